@@ -221,7 +221,7 @@ func secondSignal(t *testing.T) {
 	if after := time.Since(begun); after < time.Second {
 		t.Errorf("it ended after %v, by the first signal", after)
 	}
-	time.Sleep(time.Second) // wait for the function twice to return
+	time.Sleep(time.Second) // wait for sendDuplicateSignals to return
 }
 
 // A program may hang while building its pipeline, or in user code that ignores its context. Ctrl-C must still terminate
@@ -263,7 +263,7 @@ func hangingCode(t *testing.T) {
 	if code := (Program{Build: build, Flags: fs}).run(nil, notify, &stderr, &stderr); code != 128+int(syscall.SIGINT) {
 		t.Errorf("exit code %d:\n%s", code, stderr.String())
 	}
-	time.Sleep(time.Second) // wait for the function twice to return
+	time.Sleep(time.Second) // wait for sendDuplicateSignals to return
 }
 
 func TestMainWithoutBuild(t *testing.T) {

@@ -17,7 +17,7 @@ type Wakeups struct {
 type TriggerTree struct {
 	nodes       []Trigger
 	children    [][]int
-	subtreeEnds []int // end[i] is the index after the last descendant of node i
+	subtreeEnds []int // subtreeEnds[i] is the index after the last descendant of node i
 }
 
 // NewTriggerTree flattens t and its subtriggers in preorder.

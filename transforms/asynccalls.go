@@ -30,14 +30,14 @@ type asyncCalls struct {
 	afterFunc      func(time.Duration, func()) (stop func() bool)
 	random         func(int64) int64
 	started        bool // the task has started
-	// snapshotElement appends element i of a call to a checkpoint's list of pending elements. The take function resubmits the
-	// elements of such a list when the checkpoint is restored.
+	// snapshotElement appends element i of a call to a checkpoint's list of pending elements. restoreElements resubmits
+	// the elements of such a list when the checkpoint is restored.
 	snapshotElement func(elements asyncElements, i int, m *model.Meta, into any)
 	restoreElements func(from any)
 	// unstarted holds the calls that have not started, in input order. The last call may still receive elements.
 	unstarted      []*asyncCall
-	minHoldQueue   []*asyncCall // waiting calls with a lower watermark hold than every later call, in order
-	queuedElements int          // number of elements in the waiting calls
+	minHoldQueue   []*asyncCall // unstarted calls with a lower watermark hold than every later call, in order
+	queuedElements int          // number of elements in the unstarted calls
 	lastInputStep  uint64       // scheduling step in which the last element arrived
 	// unemitted holds the started calls whose results have not been emitted, in input order. A failed batch may be split
 	// into single-element calls; retries holds the calls in unemitted that were created this way and are waiting for the
@@ -62,7 +62,7 @@ type asyncCall struct {
 	origins        []int           // origin of each element; see engine.Op.OriginKeyGroup
 	hold           model.Timestamp // lowest watermark hold of the elements
 	ownAttempts    int             // attempts of this call
-	totalAttempts  int             // like tried, but including the attempts of the failed batch that this call was split from
+	totalAttempts  int             // like ownAttempts, but including the attempts of the failed batch that this call was split from
 	cancelBackoff  func() bool     // cancels the backoff timer
 	err            error
 	done           bool

@@ -199,8 +199,8 @@ func (c *changeBuffer[T]) emit(old, now int) {
 }
 
 // changeMatcher matches the retractions of an update with their replacements. To avoid generic instantiation, it
-// accesses elements by index through two functions: the old field returns a pointer to a retracted element, and the now
-// field returns a pointer to a new element.
+// accesses elements by index through two functions: retractionAt returns a pointer to a retracted element, and
+// replacementAt returns a pointer to a new element.
 type changeMatcher struct {
 	op                          *engine.Op
 	elementCoder                *coder.Untyped

@@ -26,8 +26,8 @@ type currentElement struct {
 	meta *model.Meta // nil when emitting is not allowed
 	v    any         // points to the element's value
 	err  error       // error from Emit or EmitAt
-	// The isFlusher field is true if the DoFn is a Flusher. In that case the last field holds a copy of the latest
-	// element's metadata, because the meta field is valid only during the call. The given field reports whether such a
+	// The isFlusher field is true if the DoFn is a Flusher. In that case lastMeta holds a copy of the latest
+	// element's metadata, because the meta field is valid only during the call. hasLastMeta reports whether such a
 	// copy has been stored.
 	isFlusher, hasLastMeta bool
 	lastMeta               model.Meta

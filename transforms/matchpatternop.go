@@ -35,8 +35,8 @@ type patternValues[V any] struct {
 	scope          state.Scope
 	retainedValues state.OrderedList[V]
 	state          patternState
-	// The readyValues field holds the values that the watermark has just passed, and the first field is the sequence number of
-	// passed[0].
+	// readyValues holds the values that the watermark has just passed, and firstReadySequenceNumber is the sequence
+	// number of readyValues[0].
 	readyValues              []V
 	firstReadySequenceNumber int64
 }

@@ -160,8 +160,8 @@ func (m *patternMatcher) keepPathIfViable(p patternPath) {
 	m.paths = append(m.paths, p)
 }
 
-// findCandidateSteps sets m.candidateSteps to the steps that may match the next value of p, and m.nots to the Not steps that a
-// skipped value must not satisfy. It reports whether p is already a valid match.
+// findCandidateSteps sets m.candidateSteps to the steps that may match the next value of p, and m.negatedSteps to the
+// Not steps that a skipped value must not satisfy. It reports whether p is already a valid match.
 func (m *patternMatcher) findCandidateSteps(p *patternPath) (complete bool) {
 	m.candidateSteps, m.negatedSteps = m.candidateSteps[:0], m.negatedSteps[:0]
 	if p.Step >= 0 {

@@ -50,7 +50,7 @@ func (p *patternSteps) add(name string, minCount, maxCount int, next, not bool) 
 	p.steps = append(p.steps, s)
 }
 
-// check validates the pattern and computes its id.
+// check validates the pattern and computes its fingerprint.
 func (p *patternSteps) check() error {
 	h := fnv.New64a()
 	fmt.Fprint(h, p.within, p.overlapping)

@@ -141,7 +141,7 @@ type rowChangeCollector struct {
 	next       engine.Emit[model.KV[string, rowChange]]
 	scratch    []byte
 	changes    []model.KV[string, rowChange] // changes of the current update
-	indexByKey map[string]int                // index into all, by key
+	indexByKey map[string]int                // index into changes, by key
 }
 
 func newRowChangeCollector(op *engine.Op, encode *coder.Untyped, key appendKeyFunc, side int, next engine.Emit[model.KV[string, rowChange]]) *rowChangeCollector {

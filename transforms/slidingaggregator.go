@@ -9,8 +9,8 @@ import (
 // engine.Retractor, it subtracts the elements that leave the range and stores the accumulator with the key.
 //
 // Other combiners use the two-stack algorithm, which splits the range into an older and a newer part. foldedKey.Sum
-// aggregates the newer part, and older[i] aggregates the last i+1 elements of the older part. When the older part is
-// empty, the newer part becomes the older part, so the amortized cost per element is constant.
+// aggregates the newer part, and suffixAggregates[i] aggregates the last i+1 elements of the older part. When the older
+// part is empty, the newer part becomes the older part, so the amortized cost per element is constant.
 //
 // One type handles all combiners, because an interface would make Go instantiate each method several times.
 type slidingAggregator[V, A, O any] struct {

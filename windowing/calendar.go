@@ -150,7 +150,8 @@ type calendarWindowCache struct {
 	next atomic.Pointer[calendarWindowCache]
 }
 
-// cachesByZone holds the few window caches in use, by unit and zone. latest holds each unit's most recently used cache.
+// cachesByZone holds the few window caches in use, by unit and zone. lastUsedCaches holds each unit's most recently
+// used cache.
 var (
 	cachesByZone   [3]sync.Map // from *time.Location to *calendarWindowCache
 	lastUsedCaches [3]atomic.Pointer[calendarWindowCache]

@@ -24,7 +24,7 @@ type partitionCursor struct {
 	// id is the topic ID, which distinguishes a recreated topic from its predecessor. It is zero if the broker has
 	// no topic IDs.
 	id kadm.TopicID
-	// The field first is the offset at which reading began. Progress is measured from that offset.
+	// startOffset is the offset at which reading began. Progress is measured from that offset.
 	startOffset, next int64
 	end               int64 // unbounded if negative
 	// leaderEpoch is the leader epoch of the last record, or -1. The client uses it to detect log truncation, even if the

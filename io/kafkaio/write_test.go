@@ -47,7 +47,7 @@ func start(t *testing.T, opts kafkaio.WriteOptions) *process {
 	return &process{t, s, w}
 }
 
-// write writes values, with event times that start at second(0).
+// write writes values, with event times that start at timestampAtSecond(0).
 func (p *process) write(values ...string) {
 	p.t.Helper()
 	for i, v := range values {

@@ -79,9 +79,9 @@ type position struct {
 	streamCreatedNanos int64  // the stream's creation time, in nanoseconds
 	lastReadSequence   uint64 // the last sequence number that was processed; 0 starts at the oldest message
 	lastStoredAtNanos  int64  // the timestamp of that message, or 0 if unknown
-	// Sequence numbers that were already missing when the job first started do not count as lost messages. The field
-	// initial is the stream's last sequence number at that time. The field gaps is how many more of the numbers up to
-	// that one may be missing.
+	// Sequence numbers that were already missing when the job first started do not count as lost messages.
+	// initialLastSequence is the stream's last sequence number at that time. remainingAllowedGaps is how many more of
+	// the numbers up to that one may be missing.
 	initialLastSequence, remainingAllowedGaps uint64
 }
 

@@ -180,8 +180,8 @@ type schemaNode struct {
 	scale, length int
 
 	optional, repeated bool
-	// definitionLevel is the Parquet definition level at which this node is present. For a repeated node, rep is the repetition level
-	// of each element after the first.
+	// definitionLevel is the Parquet definition level at which this node is present. For a repeated node,
+	// repetitionLevel is the repetition level of each element after the first.
 	definitionLevel, repetitionLevel int
 	leafIndex                        int // leaf index
 	children                         []*schemaNode

@@ -104,7 +104,7 @@ func checkFooter(footer []byte) error {
 // the requested bytes.
 type pageChecker struct {
 	*columnReader
-	// uncheckedOffset is the offset of the first unchecked byte, and end is the end of the chunk.
+	// uncheckedOffset is the offset of the first unchecked byte, and chunkEndOffset is the end of the chunk.
 	uncheckedOffset, chunkEndOffset int64
 	codec                           format.CompressionCodec
 	// deltaPageHeader is the header of the delta-encoded page whose bytes are being accumulated in c.page, or nil.

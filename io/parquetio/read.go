@@ -118,7 +118,7 @@ type readPlan struct {
 	allowNoFiles bool
 	rowShape     *typeShape
 	limits       readLimits
-	// The field time describes the type of timeField, without its pointer if it has one. It is nil if TimeColumn is not
+	// timeFieldShape describes the type of timeField, without its pointer if it has one. It is nil if TimeColumn is not
 	// set.
 	timeFieldShape *typeShape
 	timeField      field

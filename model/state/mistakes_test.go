@@ -97,8 +97,8 @@ var line = regexp.MustCompile(`\w+_test\.go:\d+`)
 // TestMistakes prints the errors for invalid state declarations and invalid state accesses. Line numbers in this file
 // are printed as LINE.
 //
-//	list NAME   binds the cells of lists[NAME]
-//	use NAME    calls uses[NAME]
+//	list NAME   binds the cells of cellDeclarationCases[NAME]
+//	use NAME    calls cellMisuseCases[NAME]
 func TestMistakes(t *testing.T) {
 	seen := map[string]bool{}
 	datadriven.RunTest(t, "testdata/mistakes", func(t *testing.T, d *datadriven.TestData) string {

@@ -43,7 +43,7 @@ func (h *bufferingFn) Flush(context.Context) error {
 	return nil
 }
 
-// A keyedBufferingFn is the keyed version of hoarder.
+// A keyedBufferingFn is the keyed version of bufferingFn.
 type keyedBufferingFn struct{ bufferingFn }
 
 func (*keyedBufferingFn) Cells() []state.Cell { return nil }

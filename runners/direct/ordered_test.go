@@ -177,7 +177,7 @@ func TestWatermarkFollowsTheSlowestSplit(t *testing.T) {
 	}
 }
 
-// nonResumableStridedSource is a lanes source that cannot be resumed.
+// nonResumableStridedSource is a stridedSource that cannot be resumed.
 type nonResumableStridedSource struct {
 	stridedSource
 	opened *atomic.Int64
@@ -200,7 +200,7 @@ func TestNonReplayableSourceIsOpenedOnce(t *testing.T) {
 	}
 }
 
-// sides is a lanes source whose splits are all read concurrently.
+// sides is a stridedSource whose splits are all read concurrently.
 type sides struct{ stridedSource }
 
 func (sides) Concurrent() {}

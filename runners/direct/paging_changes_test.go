@@ -41,7 +41,7 @@ func (d emitOneCountFn) Process(_ context.Context, e *transforms.Keyed[int64, in
 	return nil
 }
 
-// A watermarkHoldingFn is a teller that also holds the watermark with a timer far in the future.
+// A watermarkHoldingFn is an emitOneCountFn that also holds the watermark with a timer far in the future.
 type watermarkHoldingFn struct {
 	emitOneCountFn
 	far state.EventTimer

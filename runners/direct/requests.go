@@ -60,7 +60,7 @@ func (j *job) sendControlRequest(ctx context.Context, q control.Request, quit ch
 	for {
 		a, changed := j.currentAttempt()
 		if a != nil {
-			if answer, err = a.saver.Ask(ctx, q); !errors.Is(err, checkpointer.ErrAttemptEnded) { // after ErrEnded, retry with the job's next attempt
+			if answer, err = a.saver.Ask(ctx, q); !errors.Is(err, checkpointer.ErrAttemptEnded) { // after ErrAttemptEnded, retry with the job's next attempt
 				return answer, err
 			}
 		}
@@ -100,7 +100,7 @@ func (j *job) Query(ctx context.Context, q runners.Query) (answer runners.Answer
 			})
 			return err
 		})
-		if !errors.Is(err, checkpointer.ErrAttemptEnded) { // after ErrEnded, retry with the job's next attempt
+		if !errors.Is(err, checkpointer.ErrAttemptEnded) { // after ErrAttemptEnded, retry with the job's next attempt
 			return answer, err
 		}
 	}

@@ -45,7 +45,7 @@ type sinkCommitter struct {
 	// the state seen by the first bundle with a token is durable.
 	cacheToken string
 	// finalized holds the committables that were in the state when the last completed bundle finalization was
-	// requested. finalizations counts the completed bundle finalizations.
+	// requested. finalizationCount counts the completed bundle finalizations.
 	finalized         map[string]bool
 	finalizationCount int
 	// commitNotAttempted holds the committables that this committer received and has not tried to commit. If their prepared
@@ -55,7 +55,7 @@ type sinkCommitter struct {
 	// outputMissing holds the committables whose prepared output was missing on the first commit attempt. The next bundle
 	// marks them in the state, so that they do not count as committed after a restart.
 	outputMissing map[string]bool
-	// failingSince is when commits began to fail, or 0. failed is the error for the next bundle to return.
+	// failingSince is when commits began to fail, or 0. pendingErr is the error for the next bundle to return.
 	failingSince            model.Timestamp
 	pendingErr              error
 	finalizationRequestedAt model.Timestamp // when finalization was last requested
@@ -75,7 +75,7 @@ type committerBundle struct {
 	*sinkCommitter
 	bundle                           *bundleContext
 	encodedNewCommittables           []byte
-	newCommittables                  [][]byte // the bundle's new committables; the field named added has their combined encoding
+	newCommittables                  [][]byte // the bundle's new committables; encodedNewCommittables has their combined encoding
 	isFirstBundle                    bool
 	processingTimerFired, inputEnded bool
 }

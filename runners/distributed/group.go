@@ -21,8 +21,8 @@ type keyGroupTask struct {
 	isFirstBundle bool     // this is the key group's first bundle
 	firedTags     []string // tags of the timers that have fired in this bundle
 	watermark     int64    // the highest watermark implied by a fired timer
-	// These fields cache the timers that are set on the portable runner: next is the next event-time firing, clock is the
-	// next processing-time firing, and hold is the watermark hold. Each may be unknownTime.
+	// These fields cache the timers that are set on the portable runner: the next event-time firing, the next
+	// processing-time firing, and the watermark hold. Each may be unknownTime.
 	nextEventTimer, nextProcessingTimer, watermarkHold int64
 }
 

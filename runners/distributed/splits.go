@@ -49,7 +49,7 @@ func (w *worker) listSplits(r *bundleContext, stage int) (splits []source.Split,
 }
 
 // A sourceIdentity identifies the source that a piece of state belongs to, in order to detect a savepoint from another
-// pipeline. Its input field describes what the source read when the job was submitted.
+// pipeline. Its inputDescription field describes what the source read when the job was submitted.
 type sourceIdentity struct {
 	sourceNode       *model.Node
 	inputDescription string

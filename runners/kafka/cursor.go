@@ -15,7 +15,7 @@ import (
 type kafkaSourcePosition struct {
 	topic, topicID                     string
 	partition                          int32
-	firstOffset, nextOffset, endOffset int64 // end is negative if the source is unbounded
+	firstOffset, nextOffset, endOffset int64 // endOffset is negative if the source is unbounded
 	leaderEpoch                        int32
 	// watermarkEstimatorState has one line for each watermark estimator that wraps the source.
 	watermarkEstimatorState []byte

@@ -29,16 +29,16 @@ type groupWorker struct {
 
 	// Communication with other goroutines.
 	replayedChangelog chan *changelog.Reader
-	localStore        *localstate.KeyGroupStore // may be nil; set before the send on the log channel
-	minPosition       keyGroupPosition          // the changelog must reach this position; set before the send on the log channel
+	localStore        *localstate.KeyGroupStore // may be nil; set before the send on replayedChangelog
+	minPosition       keyGroupPosition          // the changelog must reach this position; set before the send on replayedChangelog
 	fetchQueue        fetchedRecordQueue
 	wake              wakeSignal
 	pendingCalls      chan func()
 	releaseRequested  chan struct{}
 	requestRelease    func(last bool)
 	// batchRequested means that a transaction is waiting for the key group's next commit batch, and batchCommitted means
-	// that the last batch is committed. woken means that a source reader has new input. workerStopping means that the
-	// worker is stopping.
+	// that the last batch is committed. readerHasInput means that a source reader has new input. workerStopping means
+	// that the worker is stopping.
 	batchRequested, batchCommitted, readerHasInput, workerStopping atomic.Bool
 	hasUnappliedRecords                                            atomic.Bool
 	restoredBytes, localStoreBytes                                 atomic.Int64 // bytes

@@ -29,8 +29,8 @@ import (
 // like those of any worker.
 type maintenanceOp struct {
 	activity, completedVerb string
-	// If runsBeforeKeyGroups is true, the operation runs before any key group is opened. If frozen is true, processing time
-	// does not advance and no source is read.
+	// If runsBeforeKeyGroups is true, the operation runs before any key group is opened. If pausesTimeAndSources is
+	// true, processing time does not advance and no source is read.
 	runsBeforeKeyGroups, pausesTimeAndSources bool
 	run                                       func(*session) error // nil if the key groups complete the operation without further calls
 	// alreadyDone, if set, reports whether another worker has completed the operation.

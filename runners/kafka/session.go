@@ -34,7 +34,7 @@ type session struct {
 	workerGoroutines     sync.WaitGroup // the groupWorkers
 
 	membership
-	producer           *kgo.Client                   // replaced only under the transaction lock
+	producer           *kgo.Client                   // replaced only while transactionMu is held
 	unansweredRequests *kafkautil.UnansweredRequests // the producer's requests that got no response
 	fetcher            *consumer
 	batchLimits        kafkautil.BatchLimits

@@ -20,7 +20,7 @@ type historySample struct {
 	at time.Time
 	// intervalSeconds is the time since the previous sample. The counts cover that interval.
 	intervalSeconds, elementsRead, elementsDropped, restarts float64
-	// The following measurements are NaN if the report lacks them. They are in seconds, except for the progress field.
+	// The following measurements are NaN if the report lacks them. They are in seconds, except for inputProgress.
 	committedWatermarkLag, outputWatermarkLag, commitAge, checkpointDuration, inputProgress float64
 	// keyGroups is the number of key groups that a Kafka-runner worker owns.
 	keyGroups int

@@ -30,9 +30,9 @@ type executableStage struct {
 
 	pending []*element
 	timers  map[timerID]*pendingTimer
-	// inputWatermark and out are the input and output watermarks.
+	// inputWatermark and outputWatermark are the input and output watermarks.
 	inputWatermark, outputWatermark int64
-	// workerByKey maps each key to its worker. tokens maps each worker to its cache token, which may be nil.
+	// workerByKey maps each key to its worker. cacheTokens maps each worker to its cache token, which may be nil.
 	workerByKey map[string]int
 	cacheTokens map[int][]byte
 }
@@ -43,8 +43,8 @@ type element struct {
 	producer  *executableStage
 	timestamp int64
 	value     []byte
-	// The watermarkHold field is a lower bound on the element's output timestamps. The clock field is the earliest processing time
-	// at which the element may be delivered.
+	// watermarkHold is a lower bound on the element's output timestamps. earliestDeliveryTime is the earliest
+	// processing time at which the element may be delivered.
 	watermarkHold, earliestDeliveryTime int64
 }
 

@@ -161,7 +161,7 @@ func (bagCombiner) Merge(a, b bag) bag { return copyAndInvalidate(a, read(b)...)
 
 func (bagCombiner) Result(a bag) []int { return slices.Clone(read(a)) }
 
-// unmergingBagCombiner extends bagging with Unmerge, which panics if a value to remove is missing.
+// unmergingBagCombiner extends bagCombiner with Unmerge, which panics if a value to remove is missing.
 type unmergingBagCombiner struct{ bagCombiner }
 
 func (unmergingBagCombiner) Unmerge(a, b bag) bag {

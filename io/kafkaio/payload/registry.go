@@ -70,10 +70,10 @@ type registry[T any] struct {
 	registryClient  *registryClient
 	codecForSchemas func(schemas []string) (schemaCodec[T], error)
 
-	latestSchemaID int // ID of latest
+	latestSchemaID int // schema ID of latestCodec
 	latestCodec    schemaCodec[T]
 
-	mu               sync.Mutex                             // held while updating known or querying server
+	mu               sync.Mutex                             // held while updating codecsBySchemaID or querying the registry
 	codecsBySchemaID atomic.Pointer[map[int]schemaCodec[T]] // by schema ID; copy-on-write
 }
 

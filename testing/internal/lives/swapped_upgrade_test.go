@@ -30,7 +30,7 @@ func mapToKey(key func(string) string) wordKeyTransform {
 	return func(words model.PCollection[string]) model.PCollection[string] { return transforms.Map(words, key) }
 }
 
-// unnamedCountsVersion returns a pipeline version with one unnamed Count transform per keying.
+// unnamedCountsVersion returns a pipeline version with one unnamed Count transform per wordKeyTransform.
 func unnamedCountsVersion(ways ...wordKeyTransform) version {
 	return version{"", 2, func(folder string, words model.PCollection[string]) {
 		var all []model.PCollection[model.KV[string, int64]]

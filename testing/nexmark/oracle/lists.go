@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// An eventStream provides events 0 to events-1 in time order.
+// An eventStream provides events 0 to count-1 in time order.
 type eventStream struct {
 	count   int64
 	eventAt func(i int64) nexmark.Event

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// periodicUpdateTrigger triggers updates of the Q15 to Q19 tables, and q12Windows triggers Q12's results. Tests replace them with
-// triggers that need no clock.
+// periodicUpdateTrigger triggers updates of the Q15 to Q19 tables, and q12Trigger triggers Q12's results. Tests
+// replace them with triggers that need no clock.
 var (
 	periodicUpdateTrigger model.Trigger = triggers.AfterProcessingTime{Align: 2 * time.Second}
 	q12Trigger            model.Trigger = triggers.AfterProcessingTime{Align: 10 * time.Second}

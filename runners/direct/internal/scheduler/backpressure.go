@@ -29,14 +29,14 @@ type taskLoad struct {
 	alignmentBufferFull    bool // the task's alignment buffer is full
 	asyncCallsAtCapacity   bool
 	asyncCallsOverCapacity bool
-	blockedTimeUpdatedAt   time.Time     // when blockedTime was last updated, if saturated
+	blockedTimeUpdatedAt   time.Time     // when blockedTime was last updated, if asyncCallsAtCapacity is set
 	blockedTime            time.Duration // saturated time not yet added to the stage's cost per element
 	overMemoryBudget       bool
 	needsCheckpoint        bool
 	watermarkAdvancePaused bool // the task has paused while advancing its watermark or firing timers
 	farOverMemoryBudget    bool // the task exceeds its memory budget by half
-	// reservedBytes is the part of the memory budget that is reserved for the task's state, and resident is the memory that the
-	// state currently uses.
+	// reservedBytes is the part of the memory budget that is reserved for the task's state, and residentBytes is the
+	// memory that the state currently uses.
 	reservedBytes, residentBytes int64
 }
 

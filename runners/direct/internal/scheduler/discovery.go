@@ -23,8 +23,8 @@ type splitDiscoverer struct {
 	scheduler *Scheduler
 	stage     *stage
 	ctx       context.Context
-	// confirmationInterval is the interval between split listings while a watermark is held back until the next listing. refresh is the
-	// interval at all other times.
+	// confirmationInterval is the interval between split listings while a watermark is held back until the next listing.
+	// discoveryInterval is the interval at all other times.
 	confirmationInterval, discoveryInterval time.Duration
 
 	mu               sync.Mutex // held during a listing

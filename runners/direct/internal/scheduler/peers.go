@@ -17,9 +17,9 @@ type sideInputPeerProgress struct {
 	boundsByStateID map[uint32][]windowExpiryBound
 }
 
-// A windowExpiryBound records the window end time up to which a task no longer needs side-input windows. The before
-// field holds that time as of the start of the current checkpoint interval. Tasks are at most one barrier apart, so no
-// older value is needed.
+// A windowExpiryBound records the window end time up to which a task no longer needs side-input windows.
+// previousWindowEnd holds that time as of the start of the current checkpoint interval. Tasks are at most one barrier
+// apart, so no older value is needed.
 type windowExpiryBound struct {
 	checkpointInterval           int
 	windowEnd, previousWindowEnd model.Timestamp

@@ -15,8 +15,8 @@ import (
 
 // sideInputDependencies holds a stage's side-input dependencies.
 type sideInputDependencies struct {
-	// For a stage with side inputs, feeders lists all stages upstream of the side inputs, and waiting counts the elements
-	// that wait for the side inputs.
+	// For a stage with side inputs, producerStages lists all stages upstream of the side inputs, and waitingElements
+	// counts the elements that wait for the side inputs.
 	producerStages  []*stage
 	waitingElements int64
 	// consumerStages lists the stages whose side inputs this stage feeds. backpressuringStages is set only for a source that

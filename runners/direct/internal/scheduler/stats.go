@@ -40,7 +40,7 @@ type spillStats struct{ compressed, evicted, loaded, residentBytes, budgetBytes 
 
 // taskStats holds the statistics that the scheduler keeps per task, for reports.
 type taskStats struct {
-	lastStep, spareBuffer *stepStats   // last is nil before the task's first scheduling step
+	lastStep, spareBuffer *stepStats   // lastStep is nil before the task's first scheduling step
 	restoredCounts        []nodeCounts // counters from the checkpoint, reported until the first scheduling step
 	elementCount          int64
 	busyTime              time.Duration

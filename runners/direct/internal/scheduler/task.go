@@ -37,7 +37,7 @@ type task struct {
 	stoppedEarly          bool            // the task was stopped before the end of its input
 	progress              source.Progress // as of the task's last read
 	watermarkSentAt       time.Time       // the last periodic watermark emission
-	// If padded is true, readerPadding is allocated before and after the task's readers, to prevent false sharing.
+	// If readersPadded is true, readerPadding is allocated before and after the task's readers, to prevent false sharing.
 	// paddedAssignments counts the split assignments that were padded.
 	readersPadded     bool
 	readerPadding     [2]cacheLinePadding
@@ -69,8 +69,8 @@ type stepInput struct {
 	sampleKeys bool       // if true, sample the next elements to find the most common key
 }
 
-// A stepResult is the outcome of a scheduling step. After an error, only the fields outbox, measured and stats are
-// valid.
+// A stepResult is the outcome of a scheduling step. After an error, only the fields outbox, measurements and stats
+// are valid.
 type stepResult struct {
 	err               error
 	done              bool
@@ -327,7 +327,7 @@ func (t *task) canSpill() bool { return t.spillConfig != nil && t.Store().IsSpil
 // stepMeasurements holds the measurements of a scheduling step.
 type stepMeasurements struct {
 	elementCount        int64            // elements received or read
-	elapsed             time.Duration    // time spent on the elements counted in rows
+	elapsed             time.Duration    // time spent on the elements counted in elementCount
 	openedSplits        int              // splits opened
 	unprocessedMessages int              // unprocessed messages
 	checkpointPause     time.Duration    // time spent on the checkpoint

@@ -20,8 +20,8 @@ const minSplitsToCompact = 1000
 // A SplitRange is a sequence of consecutive unread splits, in their compact checkpoint encoding.
 type SplitRange struct {
 	compactSplits []source.Split
-	// remainingAtStart is the number of splits from the start of this range to the end of the list of unread splits. n is
-	// the number of splits in the range.
+	// remainingAtStart is the number of splits from the start of this range to the end of the list of unread splits.
+	// splitCount is the number of splits in the range.
 	remainingAtStart, splitCount int
 }
 

@@ -26,8 +26,8 @@ type readSizeController struct {
 	// Until prioritizeShuffleUntil, processing received records has priority over reading sources. If the key group processed
 	// only one record between two long reads, its lag would keep growing.
 	prioritizeShuffleUntil model.Timestamp
-	// If gradual is true, the limit at most doubles per read. A rate limiter admits the first elements without delay, so
-	// the first reads underestimate the time per element.
+	// If slowStart is true, the limit at most doubles per read. A rate limiter admits the first elements without delay,
+	// so the first reads underestimate the time per element.
 	slowStart bool
 }
 

@@ -63,7 +63,7 @@ func LocateCheckpoint(ctx context.Context, place string, p *model.Pipeline, o co
 func (f *LocatedCheckpoint) locateCheckpoint(ctx context.Context, place string, log *slog.Logger) (err error) {
 	if !objectstore.IsURL(place) {
 		c, err := checkpoint.Find(vfs.Default, place, backend.DefaultKeyGroups)
-		if errors.Is(err, checkpoint.ErrNotStateDirectory) { // replace ErrForeign, whose advice applies only to a new state directory
+		if errors.Is(err, checkpoint.ErrNotStateDirectory) { // replace ErrNotStateDirectory, whose advice applies only to a new state directory
 			return errors.New("the path is neither a state directory of the direct runner, nor a checkpoint in one")
 		} else if err == nil {
 			f.manifest, f.sinksCommitted, f.copyTo = c.Manifest, c.SinksCommitted, c.CopyTo

@@ -9,7 +9,7 @@ import (
 // A drainBacklog tracks the data that a split held when a drain began, which must be read before the job stops.
 type drainBacklog struct {
 	endRecorded       bool
-	reader            source.Backlogged // nil if the end of the backlog is given by the total field
+	reader            source.Backlogged // nil if the end of the backlog is given by totalAtDrainStart
 	totalAtDrainStart int64             // Progress().Total when the end of the backlog was recorded
 	ranOutOfData      bool              // the reader has run out of data since the end of the backlog was recorded
 }

@@ -82,7 +82,7 @@ type manualSplit struct {
 	ends      bool
 }
 
-// manualSource is a source whose splits are of type tap.
+// manualSource is a source whose splits are of type manualSplit.
 type manualSource struct {
 	list      []*manualSplit
 	idleAfter time.Duration

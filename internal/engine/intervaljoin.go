@@ -298,8 +298,8 @@ type intervalJoinSide struct {
 	maxMatchOffset time.Duration
 	newSliceLength time.Duration // length of new time slices, while fewer than maxSlices slices have this length
 	slices         *backend.Windows
-	// slicesByLength groups the time slices by length. A slice can be longer than the size field if the watermark lags far
-	// behind the elements, as when reading a file, or if an earlier pipeline version created the slice.
+	// slicesByLength groups the time slices by length. A slice can be longer than newSliceLength if the watermark lags
+	// far behind the elements, as when reading a file, or if an earlier pipeline version created the slice.
 	slicesByLength []equalLengthSlices
 	lastUsedSlice  *backend.Table // the slice that was used last, or nil
 	// prefetchChunks prefetches the first chunk of each of the given lists.

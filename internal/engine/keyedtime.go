@@ -83,7 +83,7 @@ func (g *keyedOp) processDueWindow(due *queueEntry[backend.Entry], clock binding
 }
 
 // setEffectiveWindowEnd gives an unbounded window a finite end once the input has ended. The end is just after the
-// window's latest element or event-time timer, and is stored in the horizon field.
+// window's latest element or event-time timer, and is stored in the effectiveEnd field.
 func (g *keyedOp) setEffectiveWindowEnd(w *keyedWindow) {
 	if r := w.readTimersAndTTLs(); g.inputEnded && r.effectiveEnd == never && isUnboundedWindow(w.window) {
 		g.mutableTimersAndTTLs(w).effectiveEnd = max(w.latestTimestamp, r.timers[binding.EventTime].latestTime()) + 1

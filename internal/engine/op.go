@@ -35,7 +35,7 @@ type Op struct {
 	// every step waits for all results.
 	inFlight  *backend.TaskCells
 	onPrepare func() ([]byte, error)
-	shard     sink.Shard // the sink shard that the prepare callback pre-commits
+	shard     sink.Shard // the sink shard that onPrepare pre-commits
 
 	consumers       []*Op           // consumers of the first output
 	processBatch    func(*Elements) // nil if the op accepts only single elements or forwards batches

@@ -14,7 +14,7 @@ type pauseState struct {
 	barrierPending      bool // a checkpoint barrier is on its way to the task
 	inResumableCall     bool // the receiver is firing due windows or timers, and may pause
 	keysProcessed       int  // number of keys whose due windows or timers were processed in this scheduling step
-	keysAtLastTimeCheck int  // value of work at the last call of Config.StepTooLong
+	keysAtLastTimeCheck int  // value of keysProcessed at the last call of Config.StepTooLong
 
 	paused   bool
 	port     int       // port whose watermark advanced, or processingTimePort

@@ -25,16 +25,16 @@ type queuedKey = queueEntry[backend.Entry]
 // A keyQueue is a queue of per-key windows. Entries may refer to keys that were removed or whose numbers were
 // reused, so consumers must check each entry against its window.
 //
-// The earliest entry is always at the top of the heap. Later entries may be in the heap, in compressed blocks (the
-// packs field), or in the buffer of entries decoded from those blocks (the unpacked field).
+// The earliest entry is always at the top of the heap. Later entries may be in the heap, in compressedBlocks, or in
+// decodedEntries, the buffer of entries decoded from those blocks.
 type keyQueue struct {
 	windowHeap[backend.Entry]
 	heapLimit          int                 // maximum number of entries in the heap; 0 disables compression
 	decodedEntries     []queuedKey         // sorted, and earlier than all compressed entries; empty only if no compressed block exists
 	compressedBlocks   []compressedWakeups // compressed blocks, as a min-heap ordered by each block's first entry
-	entriesOutsideHeap int                 // total number of entries in the unpacked and packs fields
+	entriesOutsideHeap int                 // total number of entries in decodedEntries and compressedBlocks
 
-	decodedBuf    []queuedKey // backing array of unpacked
+	decodedBuf    []queuedKey // backing array of decodedEntries
 	encodeScratch []byte      // scratch
 }
 

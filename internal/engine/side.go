@@ -17,8 +17,8 @@ import (
 type sideInputOp struct {
 	op       *Op
 	replicas []*sideInputReplica
-	// These callbacks contain the operator's generic code. The rows callback processes a batch of the main input,
-	// loadView reads the side inputs for the next elements, and the resume callback processes a range of the buffered
+	// These callbacks contain the operator's generic code. processMainBatch processes a batch of the main input,
+	// loadView reads the side inputs for the next elements, and processBuffered processes a range of the buffered
 	// elements in a waitingCell.
 	processMainBatch func(batch any)
 	loadView         func(windows []model.Window)

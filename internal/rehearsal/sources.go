@@ -171,7 +171,7 @@ type reader struct {
 	remainingElements int64 // the maximum number of elements still to read
 
 	backlogMarked        bool
-	backlog              source.Backlogged // nil if the real reader cannot report its backlog; total is used instead
+	backlog              source.Backlogged // nil if the real reader cannot report its backlog; initialProgressTotal is used instead
 	initialProgressTotal int64
 	emptySince           time.Time // zero unless the last Read found no data
 }

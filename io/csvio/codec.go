@@ -28,7 +28,7 @@ type codec struct {
 	keepsRawBytes bool
 	// usesTextMethods is set if the type's own methods convert the cell.
 	usesTextMethods bool
-	// isNumber is set for numeric fields, and integer for integer fields.
+	// isNumber is set for numeric fields, and isInteger for integer fields.
 	isNumber, isInteger bool
 }
 

@@ -21,8 +21,8 @@ type batchDecoder struct {
 
 	baseOffset, lastOffset int64 // first and last offset of the batch; compaction may have removed those records
 	leaderEpoch            int32
-	// baseTimestampMillis is the base timestamp to which each record's timestamp delta is added. If usesLogAppendTime is set, millis is the
-	// timestamp of every record.
+	// baseTimestampMillis is the base timestamp to which each record's timestamp delta is added. If usesLogAppendTime
+	// is set, baseTimestampMillis is the timestamp of every record.
 	baseTimestampMillis int64
 	usesLogAppendTime   bool
 }

@@ -106,7 +106,7 @@ func (c *testCluster) configure(t testing.TB, topic, name, value string) {
 // timestampAtSecond returns the record timestamp n seconds after a fixed base time.
 func timestampAtSecond(n int) time.Time { return time.Unix(1_700_000_000+int64(n), 0) }
 
-// put writes values to a partition. The record at offset n has the timestamp second(n).
+// put writes values to a partition. The record at offset n has the timestamp timestampAtSecond(n).
 func (c *testCluster) put(t testing.TB, topic string, partition int32, values ...string) {
 	t.Helper()
 	at := 0

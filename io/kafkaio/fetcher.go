@@ -49,7 +49,7 @@ type fetcher struct {
 	lastEndOffsetPoll time.Time // start of the last end offset request
 
 	// borrowerCount counts the callers of borrowFetcher that still use the client. If the fetcher has ended, the last such
-	// caller closes the client. The source's mu guards borrowed and ended.
+	// caller closes the client. The source's mu guards borrowerCount and loopExited.
 	borrowerCount int
 	loopExited    bool
 }

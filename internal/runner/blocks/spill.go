@@ -63,8 +63,9 @@ type spiller struct {
 	isPoolMember       bool     // the task is counted as a member of the pool
 	residentBytesShare int64    // the task's share of the pool's resident bytes
 	cache              KeyCache // nil until the first call of Take
-	// evictionLogEntries holds a log entry for each eviction since the last Finish. unapplied holds the uncommitted eviction entries
-	// that have not been written to the table's overlay yet; they are written before the next read from the table.
+	// evictionLogEntries holds a log entry for each eviction since the last Finish. unappliedLogEntries holds the
+	// uncommitted eviction entries that have not been written to the table's overlay yet; they are written before the
+	// next read from the table.
 	evictionLogEntries, unappliedLogEntries [][]byte
 	// finishedBundleLogEntry is the log entry of the last finished bundle, until that bundle is committed.
 	finishedBundleLogEntry []byte

@@ -30,7 +30,7 @@ type ValueConverter struct {
 	coders           sync.Map // *coder.Untyped by reflect.Type; nil if the type cannot be encoded
 }
 
-// NewValueConverter returns the Values of n.
+// NewValueConverter returns the ValueConverter for n.
 func NewValueConverter(n *model.Node) *ValueConverter {
 	k, _ := engine.KeyedTransformOf(n)
 	return &ValueConverter{node: n, hasGroupedOutput: k.Groups}

@@ -15,8 +15,8 @@ import (
 // use.
 type FailureCounts struct {
 	byElement map[ElementID]*FailureHistory
-	// rulesSinceLastMatch counts the quarantine rules that were activated since any rule last matched an element. matches is the
-	// last seen value of Rules.MatchCount.
+	// rulesSinceLastMatch counts the quarantine rules that were activated since any rule last matched an element.
+	// lastMatchCount is the last seen value of Rules.MatchCount.
 	rulesSinceLastMatch int
 	lastMatchCount      int64
 }

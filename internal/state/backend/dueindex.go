@@ -20,8 +20,8 @@ type dueTimeIndex struct {
 type dueIndexCursor struct {
 	readAheadBuf []dueIndexEntry // read-ahead buffer
 	readAheadPos int             // index of the next unused entry in readAheadBuf
-	// unreadTimeLowerBound is a lower bound on the times of the index entries that follow readAheadBuf. resumeKey is the index key at
-	// which to resume reading. If it is nil, reading resumes at the time in the next field.
+	// unreadTimeLowerBound is a lower bound on the times of the index entries that follow readAheadBuf. resumeKey is the
+	// index key at which to resume reading. If it is nil, reading resumes at unreadTimeLowerBound.
 	unreadTimeLowerBound model.Timestamp
 	resumeKey            []byte
 	// earliestPendingChange is the earliest time, in the unread part of the index, of an index update that may not have

@@ -22,7 +22,7 @@ type compressedPages struct {
 	referenceValue deltaBase
 	stepListCache  deltaStepListCache
 	// referenceTime is the reference time: records store their [DueTimes] as deltas from it. It is taken from the entry whose
-	// value became the pattern field, and is 0 if that entry had no such time.
+	// value became referenceValue, and is 0 if that entry had no such time.
 	referenceTime model.Timestamp
 
 	dueTimesByShard [3]minTree // earliest due time per shard

@@ -49,8 +49,8 @@ func (e minTree) set(i int, t model.Timestamp) {
 	}
 }
 
-// An earliestDueCache caches the location of the record with the earliest time, for one of the [DueTimes]. The field
-// named second holds the second-earliest time in that record's page.
+// An earliestDueCache caches the location of the record with the earliest time, for one of the [DueTimes]. The
+// secondEarliestTime field holds the second-earliest time in that record's page.
 type earliestDueCache struct {
 	valid bool
 	recordLocation

@@ -163,8 +163,8 @@ type BroadcastStateTracker struct {
 	rowCount     int              // total rows in entries
 	tombstones   []byteSpan       // encoded saved keys that were deleted
 	tombstoneBuf []byte           // backing buffer of tombstones
-	// The checkpoints up to interval tombstonesSavedEpoch include tombstones[:tombstonesSaved]. The deleted map contains the keys
-	// in tombstones[:indexed].
+	// The checkpoints up to interval tombstonesSavedEpoch include tombstones[:tombstonesSaved]. The deletedKeys map
+	// contains the keys in tombstones[:tombstonesIndexed].
 	tombstonesSaved, tombstonesIndexed int
 	tombstonesSavedEpoch               checkpointEpoch
 	deletedKeys                        map[string]bool

@@ -15,7 +15,7 @@ import (
 // Invariant: a key is in its table or in the pages, never both. A key in either place counts as in memory, not as spilled.
 
 // A pageTableRef identifies a table that has records in the shared pages. The key of each such record starts with the
-// number field. A pageTableRef outlives its dropped table until the table's records are purged.
+// tableID field. A pageTableRef outlives its dropped table until the table's records are purged.
 type pageTableRef struct {
 	tableID        int
 	owner          *spillableWindows

@@ -379,8 +379,9 @@ func (c *BroadcastStateTracker) decode(value []byte) (packed any) {
 	return packed
 }
 
-// A SpilledKeyIterator iterates over the stored keys that were not deleted. If a key is also in memory, the in-memory value takes
-// precedence. A Scan holds no spill store resources between calls and need not be closed.
+// A SpilledKeyIterator iterates over the stored keys that were not deleted. If a key is also in memory, the
+// in-memory value takes precedence. The iterator holds no spill store resources between calls and need not be
+// closed.
 type SpilledKeyIterator struct {
 	// Packed is the current key and its rows, in the form that [ChunkableValue.Pack] returns.
 	Packed any
@@ -390,7 +391,7 @@ type SpilledKeyIterator struct {
 	readAheadBuf []any
 }
 
-// Scan starts a Scan, or returns nil if no keys are spilled. Like Fetch, it is safe for concurrent use.
+// Scan returns a new SpilledKeyIterator, or nil if no keys are spilled. Like Fetch, it is safe for concurrent use.
 func (c *BroadcastStateTracker) Scan() *SpilledKeyIterator {
 	if !c.HasSpilledKeys() {
 		return nil

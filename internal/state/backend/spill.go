@@ -140,8 +140,8 @@ type spillableTable struct {
 	entrySize     EntrySize
 	keySize       int // shallow in-memory size of a key
 
-	// valueSizes holds the last encoded size of each entry's user values, and values is their sum. Entries that have not
-	// been encoded yet are assumed to have medianSize, the estimated median size.
+	// valueSizes holds the last encoded size of each entry's user values, and totalValueBytes is their sum. Entries
+	// that have not been encoded yet are assumed to have medianSize, the estimated median size.
 	valueSizes                                  []uint32
 	totalValueBytes, medianSize                 int64
 	sampleCursor, sampleCount, callsUntilSample int

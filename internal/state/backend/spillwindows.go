@@ -38,8 +38,8 @@ type spillableWindows struct {
 	*Windows
 	kind       ValueKind
 	entryBytes int64 // shallow in-memory size of an entry
-	// entryCount is the number of in-memory entries. values is the estimated encoded size of their values, or 0 for
-	// fixed-size values.
+	// entryCount is the number of in-memory entries. totalValueBytes is the estimated encoded size of their values, or
+	// 0 for fixed-size values.
 	entryCount, totalValueBytes int64
 	spilledTables               int // number of tables with spilled entries
 	sizeEstimator               growthEstimator
@@ -47,7 +47,7 @@ type spillableWindows struct {
 	drainingTable               *Table       // table whose spilled entries are being reloaded for eviction into segments
 	compactionCredit            int64        // number of bytes that segment compaction may still rewrite
 	largeEntries                []largeEntry // entries to convert to value chunks
-	hasOversizedEntry           bool         // an entry listed in the large field has reached the size limit and must not grow further
+	hasOversizedEntry           bool         // an entry listed in largeEntries has reached the size limit and must not grow further
 	// droppedWindows lists dropped windows that are still in the stored state. Range deletions are expensive, so they are
 	// deferred to the next checkpoint.
 	droppedWindows []droppedWindow
@@ -80,7 +80,7 @@ type spillState struct {
 	// individually instead, and this set holds the hashes of those keys. A key whose hash is not in the set needs no
 	// spill store read.
 	spilledWithValueChunks map[uint64]bool
-	evictedFilter          bloomFilter   // filter of the evicted keys; valid while the stored field is true
+	evictedFilter          bloomFilter   // filter of the evicted keys; valid while hasStoredEntries is true
 	pageRef                *pageTableRef // nil until the table compresses an entry
 	*listState                           // nil unless the table is spillable
 }

@@ -23,8 +23,8 @@ type Table struct {
 	loadingJournal      *journalReplay  // journal being loaded into a non-spillable table
 	spillState                          // spill bookkeeping, used only for per-window state
 
-	// dirtyEntries lists the dirty entries of the current interval. frozen lists those of the interval being saved, of
-	// which frozen[:saveCursor] are done. Both may contain duplicates and removed entries.
+	// dirtyEntries lists the dirty entries of the current interval. frozenEntries lists those of the interval being
+	// saved, of which frozenEntries[:saveCursor] are done. Both may contain duplicates and removed entries.
 	dirtyEntries, frozenEntries []Entry
 	saveCursor                  int
 
@@ -138,8 +138,8 @@ func (t *Table) MarkDirty(i Entry) {
 	}
 }
 
-// addDirty appends an entry to changed. Repeatedly adding and removing the same keys creates duplicates, so the list
-// is rebuilt when it far exceeds the table size.
+// addDirty appends an entry to dirtyEntries. Repeatedly adding and removing the same keys creates duplicates, so the
+// list is rebuilt when it far exceeds the table size.
 func (t *Table) addDirty(i Entry) {
 	if t.dirtyEntries = append(t.dirtyEntries, i); len(t.dirtyEntries) <= 2*len(t.entryEpochs)+64 {
 		return

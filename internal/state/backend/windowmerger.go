@@ -185,8 +185,8 @@ type tableCursor struct {
 	memory   *sortedIterator
 	disk     *storedEntryReader
 	segments *segmentReader
-	// The key field is the lowest next key of the memory, disk and segments iterators, prefixed by its key group. The own
-	// field is the same, but considers only the memory and disk iterators.
+	// The key field is the lowest next key of the memory, disk and segments iterators, prefixed by its key group. The
+	// nextNonSegmentKey field is the same, but considers only the memory and disk iterators.
 	key, nextNonSegmentKey []byte
 }
 

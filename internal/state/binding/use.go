@@ -66,8 +66,8 @@ func (d *Declaration) ScheduleExpiry(f *Frame, t model.Timestamp) model.Timestam
 	return t
 }
 
-// TTLTime returns the current time for TTL checks: contents that expire at or before it are invisible. It returns Dead
-// if the cell has no TTL.
+// TTLTime returns the current time for TTL checks: contents that expire at or before it are invisible. It returns
+// AlreadyExpired if the cell has no TTL.
 func (d *Declaration) TTLTime(f *Frame) model.Timestamp {
 	if d.TTL == 0 {
 		return AlreadyExpired

@@ -15,7 +15,8 @@ import (
 type KeyCache struct {
 	log       keyLog
 	freeIndex func()
-	// cachedStateIDs lists the IDs of the cached states, and known those that have ever been cached. Both are sorted.
+	// cachedStateIDs lists the IDs of the cached states, and everCachedStateIDs those that have ever been cached. Both
+	// are sorted.
 	cachedStateIDs, everCachedStateIDs []uint64
 	buf                                []byte
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A keyLog is an append-only file of key-value records. An in-memory hash index, the slots field, points to each key's
+// A keyLog is an append-only file of key-value records. An in-memory hash table, the index field, points to each key's
 // latest record. Writes need no sorting, and a read takes one system call. The file is never synced, because no other
 // process reads it.
 //
@@ -34,7 +34,7 @@ type keyLog struct {
 	writeBufferCopy    []byte // copy of writeBuffer, because a vfs.File may modify the buffer that it writes
 	cache              readCache
 
-	mu    sync.Mutex // guards slots, and writes to the fields below
+	mu    sync.Mutex // guards index, and writes to the fields below
 	index hashIndex
 	// fullyIndexedStateIDs lists the state IDs for which every key has a slot or is in its bucket's filter.
 	fullyIndexedStateIDs []uint64

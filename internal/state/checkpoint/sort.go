@@ -66,7 +66,7 @@ func sortKeysFromDepth(entries []pendingEntry, keys, spare []sortKey, depth int)
 // radixSortThreshold is the largest group for which a comparison sort beats the radix sort.
 const radixSortThreshold = 96
 
-// radixSortByWord radix-sorts keys by word, skipping the byte positions at which all words are equal.
+// radixSortByWord radix-sorts keys by keyWord, skipping the byte positions at which all words are equal.
 func radixSortByWord(keys, spare []sortKey) {
 	if len(keys) <= radixSortThreshold {
 		slices.SortFunc(keys, func(a, b sortKey) int { return cmp.Compare(a.keyWord, b.keyWord) })

@@ -20,7 +20,7 @@ import (
 type spillBuffer struct {
 	logs [spillLogCount]keyLog
 	runs atomic.Pointer[sortedRuns]
-	// loggedStates lists the IDs of the states whose changes are written to the logs. The dirty field lists the prefixes
+	// loggedStates lists the IDs of the states whose changes are written to the logs. dirtyPrefixes lists the prefixes
 	// (state ID and key group) of keys whose latest change is only in the logs. Both lists are sorted.
 	loggedStates, dirtyPrefixes []uint64
 	freeIndex                   func()   // frees the logs' hash index; nil until the index is allocated

@@ -38,8 +38,8 @@ func (f shortWriteFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// A faultySpillWriter is a pager whose disk fails occasionally. Like a task, it delays writing back the keys that it reads with
-// Take.
+// A faultySpillWriter is a spillWriter whose disk fails occasionally. Like a task, it delays writing back the keys that
+// it reads with Take.
 type faultySpillWriter struct {
 	*spillWriter
 	disk *disk

@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A tablesOnlyFS is the file system given to Pebble. In the live directory, only tables are written to disk, because
+// A tablesOnlyFS is the file system given to Pebble. In the working directory, only tables are written to disk, because
 // checkpoints share them; all other files are kept in memory. Directory syncs are skipped, because the store syncs
 // each checkpoint's directory once it is complete.
 //

@@ -52,7 +52,7 @@ const (
 // Open opens the checkpoint at path, or the newest intact one if path is a state directory.
 func Open(path string) (*Checkpoint, error) {
 	r, err := checkpoint.OpenReader(vfs.Default, path, backend.DefaultKeyGroups)
-	if errors.Is(err, checkpoint.ErrNotStateDirectory) { // ErrForeign's advice applies only when creating a state directory
+	if errors.Is(err, checkpoint.ErrNotStateDirectory) { // this error's advice applies only when creating a state directory
 		return nil, fmt.Errorf("%s is neither a state directory nor a checkpoint in one", path)
 	} else if err != nil {
 		return nil, err

@@ -28,7 +28,8 @@ type DelayHistogram struct {
 	Elements int64
 
 	lateCount int64
-	// buckets[i] counts the late elements for which candidates[i] is the smallest out-of-orderness that covers their delay.
+	// buckets[i] counts the late elements for which outOfOrdernessCandidates[i] is the smallest out-of-orderness that
+	// covers their delay.
 	buckets [len(outOfOrdernessCandidates) + 1]int64
 }
 

@@ -35,7 +35,8 @@ type Cursor struct {
 	// utf8Text holds the UTF-8 conversion of the current record's first c.convertedBytes bytes.
 	utf8Text       []byte
 	convertedBytes int
-	// linesBeforeRecord and linesThroughFirstLine are the values of lines before the current record and after its first line.
+	// linesBeforeRecord and linesThroughFirstLine are the values of lineCount before the current record and after its
+	// first line.
 	linesBeforeRecord, linesThroughFirstLine int64
 
 	// validatesUTF8 enables UTF-8 validation. The content has been checked up to offset validatedUpTo, and is known to be

@@ -190,8 +190,8 @@ type globber struct {
 	// literalPrefixLen is the length of the directory before the first wildcard. Longer paths were reached through a wildcard.
 	literalPrefixLen int
 
-	// These fields are used only if toleratesRemovals is set. The targets field maps each matching symbolic link to its
-	// target. The skipped field holds the errors for paths that could not be accessed.
+	// These fields are used only if toleratesRemovals is set. symlinkTargets maps each matching symbolic link to its
+	// target. accessErrors holds the errors for paths that could not be accessed.
 	symlinkTargets map[string]string
 	accessErrors   []error
 }

@@ -133,7 +133,7 @@ type rawFileReader struct {
 	file         Handle
 	offset, size int64
 	err          error
-	// checkUnchanged, if set, is called at the end of the file to verify that the file is unchanged. An error from check is
+	// checkUnchanged, if set, is called at the end of the file to verify that the file is unchanged. Its error is
 	// returned instead of io.EOF, because the last line of a changed file may be incomplete.
 	checkUnchanged func() error
 }

@@ -18,7 +18,7 @@ import (
 // contain deleted, superseded and uncommitted rows.
 type tableFormat struct {
 	name string
-	// logDir is the child of the table root that holds the log, and marker matches a name inside it.
+	// logDir is the child of the table root that holds the log, and logFilePattern matches a name inside it.
 	logDir         string
 	logFilePattern *regexp.Regexp
 	// exportAdvice describes how to export the table's current snapshot, for use in an error message.

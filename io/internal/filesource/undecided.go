@@ -2,9 +2,10 @@ package filesource
 
 import "github.com/millrace/millrace/model"
 
-// A file is undecided, or unclassified, if a scan cannot yet determine whether it is new, renamed or copied. Each
-// undecided file holds back the watermark to the value that the watermark had before the file became undecided. The
-// watermark does not stop altogether while there are undecided files, because in a busy directory every scan has some.
+// A file is unclassified if a scan cannot yet determine whether it is new, renamed or copied. Each
+// unclassified file holds back the watermark to the value that the watermark had before the file became unclassified.
+// The watermark does not stop altogether while there are unclassified files, because in a busy directory every scan
+// has some.
 
 // A scanProgress records the wall-clock time of a directory scan and the watermark at that scan. Any file that the scan
 // did not find was created after that time.
@@ -20,7 +21,8 @@ var (
 	maxScanProgress = scanProgress{model.MaxTimestamp, model.MaxTimestamp}
 )
 
-// progressBeforeUnclassified returns the progress of the last scan before the file with the given ID became undecided.
+// progressBeforeUnclassified returns the progress of the last scan before the file with the given ID became
+// unclassified.
 func (l *directoryScan) progressBeforeUnclassified(id string) scanProgress {
 	if h, ok := l.unclassifiedFiles[id]; ok {
 		return h
@@ -35,7 +37,7 @@ func (l *directoryScan) markUnclassified(id string) {
 
 func (l *directoryScan) hasUnclassifiedFiles() bool { return len(l.newUnclassifiedFiles) > 0 }
 
-// minScanProgress returns the minimum wall-clock time and watermark over the undecided files.
+// minScanProgress returns the minimum wall-clock time and watermark over the unclassified files.
 func minScanProgress(doubts map[string]scanProgress) scanProgress {
 	first := maxScanProgress
 	for _, h := range doubts {

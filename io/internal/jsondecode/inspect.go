@@ -27,9 +27,9 @@ type recordInspector struct {
 	*Decoder
 	record []byte
 	edits  []recordEdit
-	// The caseFoldedKeys field holds the keys that match a struct field only when case is ignored. The exact field records which
-	// struct fields have an exactly matching key. Both are stacks, with one segment for each JSON object that is being
-	// inspected.
+	// The caseFoldedKeys field holds the keys that match a struct field only when case is ignored. The hasExactKey
+	// field records which struct fields have an exactly matching key. Both are stacks, with one segment for each JSON
+	// object that is being inspected.
 	caseFoldedKeys  []caseFoldedKey
 	hasExactKey     []bool // by field
 	replacementText []byte // the replacement text of the edits
@@ -328,7 +328,7 @@ func stringEnd(b []byte, i int) int {
 	}
 }
 
-// rewriteTimestamp rewrites the string or number b[from:to] as RFC 3339.
+// rewriteTimestamp rewrites the string or number in.record[from:to] as RFC 3339.
 func (in *recordInspector) rewriteTimestamp(s *Shape, layout string, from, to int) {
 	raw := in.record[from:to]
 	if layout == "" && isRFC3339(raw) {

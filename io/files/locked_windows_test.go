@@ -9,7 +9,7 @@ import (
 )
 
 func TestAFileThatIsOpenExclusivelyIsReadOnceItIsClosed(t *testing.T) {
-	w := newWorld(t)
+	w := newFollowFixture(t)
 	w.text("*", textio.Options{})
 	w.add("a", "1\n")
 	h, err := windows.CreateFile(windows.StringToUTF16Ptr(w.path("a")), windows.GENERIC_WRITE, 0, nil, windows.OPEN_EXISTING, 0, 0)

@@ -69,8 +69,8 @@ var publishedMutations = []mutant.Mutation{
 	bug("a restored table forgets its rows on the disk", ordered, "p.sortIndex.keyCounts, p.mayHaveSpilled = found, true", "p.sortIndex.keyCounts, p.mayHaveSpilled = found, false"),
 	bug("rows that were saved before the first one left get no rank", ordered, "p.addKeyCount(p.hash(i), 1); p.entryEpochs[i]&entrySavedBit != 0 {", "p.addKeyCount(p.hash(i), 1); false {"),
 	bug("a query finds a deleted row on the disk", ordered, "err != nil || t.spill.isDeleted(hash, b[head:])", "err != nil || false && t.spill.isDeleted(hash, b[head:])"),
-	bug("rows that a restart leaves on the disk get no rank", ordered, "		p.putSortIndexEntry(l.ranks, hash, p.Keys.scratch())\n", ""),
-	bug("a row is compressed without its rank", compresses, "	if p.order != nil && p.entryEpochs[i]&entrySavedBit == 0 {", "	if false {"),
+	bug("rows that a restart leaves on the disk get no rank", ordered, "		p.putSortIndexEntry(l.sortIndexChanges, hash, p.Keys.scratch())\n", ""),
+	bug("a row is compressed without its rank", compresses, "	if p.sortIndex != nil && p.entryEpochs[i]&entrySavedBit == 0 {", "	if false {"),
 	bug("a row that is taken back is still counted", ordered, "\tif p.addKeyCount(p.hash(i), -1); p.hasSortIndex()", "\tif p.hasSortIndex()"),
 	bug("a range has a row from memory and from the disk", "internal/engine/queryable.go", "if _, here := s.find(key); !here {", "if _, here := s.find(key); !here || true {"),
 }
@@ -89,16 +89,16 @@ var commonMutations = []mutant.Mutation{
 	bug("what sinks prepared for a checkpoint that failed is not in the next", checkpointerFile,
 		"\t\td.markPendingCommit()\n\t}\n", "\t\td.markPendingCommit()\n\t}\n\tclear(d.notCheckpointed)\n"),
 	bug("what finished tasks had prepared is not in the checkpoint", "runners/direct/internal/scheduler/task.go",
-		"	t.pendingSnapshot.Prepared = append(t.prepared, t.pendingSnapshot.Prepared...)\n", "	if t.Store() == nil {\n		t.pendingSnapshot.Prepared = t.prepared\n	}\n"),
+		"	t.pendingSnapshot.Prepared = append(t.finalPreparedOutput, t.pendingSnapshot.Prepared...)\n", "	if t.Store() == nil {\n		t.pendingSnapshot.Prepared = t.finalPreparedOutput\n	}\n"),
 
 	// Bugs in writing to the disk.
-	bug("the manifest is not synced", commits, "manifestName), b, true)", "manifestName), b, false)"),
+	bug("the manifest is not synced", commits, "manifestFileName), b, true)", "manifestFileName), b, false)"),
 	bug("the names in a checkpoint are not synced", commits,
 		"return &c, storedChecksum(b), s.sync(checkpointsDirName, dir)", "return &c, storedChecksum(b), nil"),
 	bug("the name of a checkpoint is not synced", commits,
-		"	if err == nil {\n		err = s.sync(checkpointsName)\n	}\n", ""),
+		"	if err == nil {\n		err = s.sync(checkpointsDirName)\n	}\n", ""),
 	bug("the name of the checkpoint that a run goes on from is not synced", opens,
-		"	if err := s.sync(checkpointsName); err != nil {\n		return err\n	}\n	needless :=", "	needless :="),
+		"	if err := s.sync(checkpointsDirName); err != nil {\n		return err\n	}\n	needless :=", "	needless :="),
 
 	// Bugs in source positions and checkpoint barriers.
 	bug("the position is that of the element before", "testing/simulate/stream.go",
@@ -169,9 +169,9 @@ var sideMutations = []mutant.Mutation{
 	bug("a side input is not kept for other tasks", "internal/state/backend/shared.go", "	return others\n", "	return max(others, model.MaxTimestamp)\n"),
 	bug("a task does not tell for which side window it waits", "internal/engine/sideshared.go", "		end = min(end, t.earliestAwaitedEnd-1)\n", ""),
 	bug("a deleted key of a side input stays in the checkpoint", "internal/state/backend/shared.go", "\t\tto.deletes = append(to.deletes, byteSpan{start, len(to.bytes)})\n", "		_ = start\n"),
-	bug("a key of a side input leaves memory before its checkpoint is durable", "internal/state/backend/sharedspill.go", "\tif e.modifiedEpoch&^epochSavedBit > d.lastCommittedEpoch() || s.Single", "	if e.stamp&^epochSavedBit == d.currentEpoch() || s.Single"),
-	bug("a deleted key of a side input comes back from the disk", "internal/state/backend/sharedspill.go", "	return c.deleted[string(key)]\n", "	return false\n"),
-	bug("a key of a side input changes without being read", "internal/state/backend/sharedspill.go", "	if c.loading {\n		return false\n", "	if c.stored {\n		return false\n"),
+	bug("a key of a side input leaves memory before its checkpoint is durable", "internal/state/backend/sharedspill.go", "\tif e.modifiedEpoch&^epochSavedBit > d.lastCommittedEpoch() || s.Single", "	if e.modifiedEpoch&^epochSavedBit == d.currentEpoch() || s.Single"),
+	bug("a deleted key of a side input comes back from the disk", "internal/state/backend/sharedspill.go", "	return c.deletedKeys[string(key)]\n", "	return false\n"),
+	bug("a key of a side input changes without being read", "internal/state/backend/sharedspill.go", "	if c.loading {\n		return false\n", "	if c.hasSpilledKeys {\n		return false\n"),
 	bug("keys of a side input keep their old encoding", "internal/state/backend/sharedload.go", "\tkept := c != nil && l.layoutHash == t.shared.layoutHash\n", "	kept := c != nil\n"),
 }
 
@@ -187,7 +187,7 @@ var windowMutations = []mutant.Mutation{
 	bug("a value that has become a part stays in its entry, too", parts, "		t.Values.(AccumulatorSlab).Start(i)\n", ""),
 	bug("an entry that comes back forgets its parts", byWindows, "	t.setValueChunkCount(i, parts)\n", "	_ = parts\n"),
 	bug("a walk prefers the value on the disk to that in memory", windowMergerFile,
-		"		if in.disk.at++; !here {\n", "		if in.disk.at++; here {\n			in.memory.at++\n			here = false\n		}\n		{\n"),
+		"		if in.disk.readAheadPos++; !here {\n", "		if in.disk.readAheadPos++; here {\n			in.memory.pos++\n			here = false\n		}\n		{\n"),
 	bug("a table that has evicted is taken for whole", byWindows, "	t.setHasSpilledEntries(true)\n", ""),
 	bug("a restored table has an empty filter", warms, "\t\t\tt.evictedFilter.disabled = true\n", ""),
 	bug("a checkpoint lacks the compressed entries of slices", "internal/state/backend/store.go", "d.budget.frozenWriter.freeze(d, &d.budget.pages)", "_ = d"),
@@ -196,7 +196,7 @@ var windowMutations = []mutant.Mutation{
 	bug("windows leave memory while a checkpoint is under way", budgetFile, "r.raisedEvictionThreshold) || d.commitPending:", "r.raisedEvictionThreshold):"),
 	bug("values become parts while a checkpoint is under way", budgetFile, "if !d.commitPending && !r.mergeInProgress {", "if !r.mergeInProgress {"),
 	bug("a window is read only as far as the first read ahead", warms,
-		"			r.from = append(bytes.Clone(key), 0)\n", "			_ = bytes.Clone(key)\n"),
+		"			r.resumeKey = append(bytes.Clone(key), 0)\n", "			_ = bytes.Clone(key)\n"),
 	bug("JoinWithin looks only at keys in memory", "internal/engine/intervaljoin.go", "if !found && t.HasSpilledKeys() {", "if false {"),
 	bug("JoinWithin does not look at parts", "internal/engine/intervaljoin.go", "earlier != nil {", "earlier != nil && false {"),
 	bug("a look at a list passes over its chunks", lists, "\tif t.inlineChunksOf(i) != nil {\n\t\tt.state.fail", "\tif false {\n\t\tt.state.fail"),
@@ -206,7 +206,7 @@ var windowMutations = []mutant.Mutation{
 	bug("a key that goes into a segment keeps its own value, too", segments, "\t\tt.deleteStoredValue(n - 1)\n", ""),
 	bug("the values of a key come from the newest segment on", compacts, "cmp.Compare(a.number, b.number)", "cmp.Compare(b.number, a.number)"),
 	bug("merged segments stay in their list", compacts, "	w.finish(list[:from])\n", "	w.finish(list[:from+1])\n"),
-	bug("a restart misses segments", warms, "			t.segmented, t.saved = true, true\n", "			_ = t\n"),
+	bug("a restart misses segments", warms, "			t.segmented, t.mayHaveSavedEntries = true, true\n", "			_ = t\n"),
 }
 
 // TestMutationsAreUpToDate checks that the source still contains the text that each mutation replaces.

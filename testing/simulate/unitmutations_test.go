@@ -18,23 +18,23 @@ const (
 // stateBackendMutations are bugs that only leak state, or that need more keys than a simulated pipeline has. The tests of
 // package backend must detect them, because those tests compare all saved state.
 var stateBackendMutations = []mutant.Mutation{
-	bug("the drop of a window is not in the next checkpoint", windows, "\t\tws.spill.applyDeferredDeletions(&ws.state.saving)\n", "\t\tws.spill.applyDeferredDeletions(new(Changes))\n"),
+	bug("the drop of a window is not in the next checkpoint", windows, "\t\tws.spill.applyDeferredDeletions(&ws.state.frozenChanges)\n", "\t\tws.spill.applyDeferredDeletions(new(Changes))\n"),
 	bug("a dropped window leaves its segments", byWindows, "w.Window); w.segmented {", "w.Window); false {"),
 	bug("a key that is only looked at is taken from the disk", byWindows, "!t.readStoredValue(hash, key, false) {", "!t.readStoredValue(hash, key, true) {"),
 	bug("a key that is aside is not read", byWindows, " && !t.spilledWithValueChunks[hash]", ""),
-	bug("a key with parts goes into a segment", segments, "		if t.valueChunkCounts != nil && t.valueChunkCounts[k.i] > 0 {\n", "		if false {\n"),
+	bug("a key with parts goes into a segment", segments, "		if t.valueChunkCounts != nil && t.valueChunkCounts[k.entry] > 0 {\n", "		if false {\n"),
 	bug("what was read ahead stays when keys go into a segment", budgetFile, "\t\t\tp.preloader.discardReadAhead()", "			_ = p"),
-	bug("a restart misses segments behind single keys", warms, "disabled = true\n\t\t\tnext = segmentsBit + lo\n", "disabled = true\n"),
-	bug("a checkpoint lacks the compressed entries of a window that is dropped meanwhile", sharedPagesFile, " || o.droppedIn == d.epoch", ""),
-	bug("such a window stays in the saved state", windows, "t.saved || t.hasCompressedEntries()", "t.saved"),
+	bug("a restart misses segments behind single keys", warms, "disabled = true\n\t\t\tnext = segmentKeyFlag + lo\n", "disabled = true\n"),
+	bug("a checkpoint lacks the compressed entries of a window that is dropped meanwhile", sharedPagesFile, " || o.droppedEpoch == d.epoch", ""),
+	bug("such a window stays in the saved state", windows, "t.mayHaveSavedEntries || t.hasCompressedEntries()", "t.mayHaveSavedEntries"),
 	bug("a compressed entry comes back as one that is saved", sharedPagesFile, "t.entryEpochs[i] = m; m|entrySavedBit", "t.entryEpochs[i] = entrySavedBit; m|entrySavedBit"),
 	bug("the records of dropped windows keep their room", budgetFile, "if r.purgeDroppedTables(); ", "if "),
-	bug("pages take the room of copies in use", budgetFile, "*r.survivingCacheBytes*3/2", "*0"),
-	bug("a copy never outlasts an eviction", lists, "min(2*c.maxIdle+1, math.MaxInt32)", "0"),
-	bug("a copy lacks the parts that came after it", lists, "c.idle = 0; c.chunkCount < parts", "c.idle = 0; c.into == nil"),
+	bug("pages take the room of copies in use", budgetFile, "*r.retainedCacheBytes*3/2", "*0"),
+	bug("a copy never outlasts an eviction", lists, "min(2*c.maxIdlePasses+1, math.MaxInt32)", "0"),
+	bug("a copy lacks the parts that came after it", lists, "c.idlePasses = 0; c.chunkCount < parts", "c.idlePasses = 0; c.targetTable == nil"),
 	bug("another key gets the chunks of an evicted one", byWindows, "\tt.clearInlineChunks(i)\n", ""),
 	bug("a checkpoint lacks a compressed list that is looked at meanwhile", byWindows, "		t.saveEntry(i) //", "		_ = i //"),
-	bug("chunks are saved in a format that older versions would misread", "internal/state/backend/inlinechunks.go", "\tt.state.next.requireFormat(listsFormat)\n", ""),
+	bug("chunks are saved in a format that older versions would misread", "internal/state/backend/inlinechunks.go", "\tt.state.pendingChanges.requireFormat(chunkedListFormat)\n", ""),
 	bug("a restart reads a key that is compressed", warms, " && !t.hasCompressedRecord(hash, k)", ""),
 	bug("merged segments stay on the disk", compacts, "		for block := range s.blocks {\n", "		for block := range s.blocks * 0 {\n"),
 	bug("a load puts segments behind the values that came later", segmentLoads,
@@ -50,7 +50,7 @@ var engineMutations = []mutant.Mutation{
 }
 
 var schedulerMutations = []mutant.Mutation{
-	bug("what a task lets go of behind a barrier is missing in that checkpoint", "runners/direct/internal/scheduler/peers.go", "min(others, n.before)", "min(others, n.end)"),
+	bug("what a task lets go of behind a barrier is missing in that checkpoint", "runners/direct/internal/scheduler/peers.go", "min(others, n.previousWindowEnd)", "min(others, n.windowEnd)"),
 }
 
 // TestUnitTestsNoticeTheirMutations is like TestMutationsAreDetected, but for the mutations in this file.

@@ -43,11 +43,6 @@ const checksumSampleBytes = 4096
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ReadFileIdentity returns the File at path. The second argument is the file's compression format, or Auto to detect the format.
-func ReadFileIdentity(path string, as compression.Format) (File, error) {
-	return readFileIdentity(diskStore{}, path, as)
-}
-
 func readFileIdentity(from store, path string, as compression.Format) (File, error) {
 	f, err := from.open(path)
 	if err != nil {

@@ -30,8 +30,8 @@ func ruleMutation(name, file string, texts ...string) mutant.Mutation {
 // ruleMutations are mutations that violate the rules listed in the package documentation of runners/kafka.
 var ruleMutations = []mutant.Mutation{
 	ruleMutation("1: watermarks come before the blocks", "transaction.go",
-		"		for to, values := range p.Sent {\n", "		for _, v := range t.plan.Broadcasts(nil, parts, false) {\n			for to := range t.KeyGroups {\n				put(blocks, to, nil, v)\n			}\n		}\n		for to, values := range p.Sent {\n"),
-	ruleMutation("2: the offsets have no generation", "membership.go", "	member, generation = s.group.GroupMetadata()\n", "	if true {\n		return \"\", -1, nil\n	}\n"),
+		"		for to, values := range p.Sent {\n", "		for _, v := range t.plan.BroadcastRecords(nil, parts, false) {\n			for to := range t.KeyGroups {\n				put(blocks, to, nil, v)\n			}\n		}\n		for to, values := range p.Sent {\n"),
+	ruleMutation("2: the offsets have no generation", "membership.go", "	member, generation = s.groupClient.GroupMetadata()\n", "	if true {\n		return \"\", -1, nil\n	}\n"),
 	ruleMutation("2: a step has no offsets", "transaction.go", "if err := t.commitOffsets(ctx); err != nil {", "if err := ctx.Err(); err != nil {"),
 	ruleMutation("3: the offsets come before the log", "transaction.go",
 		"if err := t.commitOffsets(ctx); err != nil {", "if err := ctx.Err(); err != nil {",

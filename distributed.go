@@ -34,7 +34,7 @@ func (o *Options) addDistributedFlags(fs *flag.FlagSet) {
 	fs.Func("engine-option", "an option of the portable runner, as `name=value`, such as parallelism=4; may be repeated", func(s string) error {
 		name, value, ok := strings.Cut(s, "=")
 		if !ok || name == "" {
-			return errors.New("it must be name=value, such as parallelism=4")
+			return errors.New("the option must have the form name=value, such as parallelism=4")
 		}
 		if e.Options == nil {
 			e.Options = map[string]any{}

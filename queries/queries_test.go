@@ -201,7 +201,7 @@ func TestKeysHaveAnOrderAndAText(t *testing.T) {
 		{runners.Query{Table: "small", Key: runners.KeyText("-3x")}, runners.ErrBadQuery, "is not a key of type int8"},
 		{runners.Query{Table: "small", Key: runners.KeyText("253")}, runners.ErrBadQuery, "is not a key of type int8"},
 		{runners.Query{Table: "small", Key: runners.KeyText("null")}, runners.ErrBadQuery, "is not a key of type int8"},
-		{runners.Query{Table: "small", Key: -3}, runners.ErrBadQuery, "this one is a int"},
+		{runners.Query{Table: "small", Key: -3}, runners.ErrBadQuery, "the query's key is of type int"},
 		{runners.Query{Table: "small", Prefix: "-"}, runners.ErrBadQuery, "do not begin with a string"},
 		{runners.Query{Table: "small", Limit: runners.MaxRows + 1}, runners.ErrBadQuery, "from 1 to 10000"},
 		{runners.Query{Table: "large"}, runners.ErrNoTable, "the pipeline has stalls, hosts, small"},

@@ -29,7 +29,7 @@ func (o options) supportedQueries() []nexmark.Query {
 func (o options) checkQuery() error {
 	switch {
 	case o.query != allQueries && o.measureLatency && !slices.Contains(o.supportedQueries(), o.query):
-		return fmt.Errorf("-query: -latency does not support %s, allowed: %v", o.query, o.supportedQueries())
+		return fmt.Errorf("query %s cannot be used with -latency; supported queries: %v", o.query, o.supportedQueries())
 	case o.query != allQueries && !slices.Contains(o.supportedQueries(), o.query):
 		runner := o.runner
 		if runnerSupportsQuery(runner, o.query) {

@@ -209,7 +209,7 @@ func TestUsageErrors(t *testing.T) {
 		"-latency -rate 0":                                   "-rate: 0, allowed: 1 or more",
 		"-latency -rate 5 -warmup -1s":                       "-warmup: -1s, allowed: 0s or more",
 		"-latency -rate 20000000":                            "-warmup: 1s, but the events last only 0.5 s",
-		"-latency -rate 5 -query q9":                         "-query: -latency does not support q9, allowed: [q1 q5 q8]",
+		"-latency -rate 5 -query q9":                         "query q9 cannot be used with -latency; supported queries: [q1 q5 q8]",
 		"-latency -rate 5 -runner loop":                      "-latency: runner loop is not supported",
 		"-latency -rate 5 -compare loop":                     "-latency: runner loop is not supported",
 		"-latency -rate 5 -state pebble -state-dir x":        "-latency cannot resume from a -state-dir",

@@ -170,7 +170,7 @@ func (o Options) Configure(given map[string]bool, _ []string) error {
 	case o.Debug.TraceFile != "" && !o.Debug.Trace && o.Debug.TraceKey == "":
 		return errors.New("-trace-file needs -trace-key, or -trace to choose the key while the job runs")
 	case *o.CheckpointStorage != "" && !durable:
-		return errors.New("-checkpoint-storage needs -state-dir, whose checkpoints are uploaded")
+		return errors.New("-checkpoint-storage needs -state-dir: checkpoints are written to the state directory before they are uploaded")
 	case *o.CommitAfterUpload && *o.CheckpointStorage == "":
 		return errors.New("-commit-after-upload needs -checkpoint-storage, the URL to upload to")
 	case *o.Restart != nil && !noRestart && !durable:

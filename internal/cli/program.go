@@ -192,7 +192,7 @@ func (p *Program) runWithSignalHandling(pipeline *model.Pipeline, logger *slog.L
 		}
 		var err error
 		if l, err = net.Listen("tcp", p.metricsAddr); err != nil {
-			return ExitUsage, fmt.Errorf("the address of -metrics: %w", err)
+			return ExitUsage, fmt.Errorf("listening on the address of -metrics: %w", err)
 		}
 	}
 	incoming, restore := p.Notify()

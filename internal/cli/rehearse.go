@@ -14,10 +14,10 @@ import (
 // that "millrace rehearse" made for this run.
 func (p *Program) prepareRehearsal() error {
 	if p.explain || p.planDiff {
-		return errors.New("a rehearsal runs the pipeline, so it cannot be combined with -explain or -plan-diff")
+		return errors.New("-rehearse runs the pipeline, so it cannot be combined with -explain or -plan-diff")
 	}
 	if runner := p.Backend.Role().Runner; runner != Direct {
-		return fmt.Errorf("a rehearsal needs the direct runner, but the runner is %s", runner)
+		return fmt.Errorf("-rehearse needs the direct runner, but the runner is %s", runner)
 	}
 	*p.Options.StateDir = protocol.StateDir(p.rehearse)
 	return nil

@@ -29,7 +29,7 @@ func (o Options) StartWithStatusServer(start func() (runners.Job, error)) (runne
 	}
 	server.Serve(job)
 	log := o.logger()
-	log.Info("the status is served", "at", server.URL())
+	log.Info("the status page is being served", "at", server.URL())
 	return WithCleanup(job, func() {
 		if err := server.Close(); err != nil {
 			log.Warn("closing the status server", "error", err)

@@ -19,7 +19,7 @@ func DurationFlag(fs *flag.FlagSet, to *time.Duration, name, usage string, minVa
 	fs.Func(name, usage, func(s string) error {
 		d, err := time.ParseDuration(s)
 		if err != nil || d < minValue {
-			return fmt.Errorf("it must be a duration of at least %v, such as 5s", minValue)
+			return fmt.Errorf("value must be a duration of at least %v, such as 5s", minValue)
 		}
 		*to = d
 		return nil
@@ -31,7 +31,7 @@ func CountFlag(fs *flag.FlagSet, to *int, name, usage string, minValue int) {
 	fs.Func(name, usage, func(s string) error {
 		n, err := strconv.Atoi(s)
 		if err != nil || n < minValue {
-			return fmt.Errorf("it must be a whole number, at least %d", minValue)
+			return fmt.Errorf("value must be an integer of at least %d", minValue)
 		}
 		*to = n
 		return nil
@@ -56,7 +56,7 @@ var sizePattern = regexp.MustCompile(`^\+?(\d+)(\.\d+)? ?(?:([KMGT])I?)?B?$`)
 func parseBytes(s string) (int64, error) {
 	m := sizePattern.FindStringSubmatch(strings.ToUpper(s))
 	if m == nil {
-		return 0, errors.New("it must be a number of bytes, or of KB, MB, GB or TB, such as 256MB or 1.5GB")
+		return 0, errors.New("size must be a number of bytes with an optional unit (KB, MB, GB or TB), such as 256MB or 1.5GB")
 	}
 	unit := int64(1)
 	if m[3] != "" {
@@ -70,7 +70,7 @@ func parseBytes(s string) (int64, error) {
 	if n := whole*unit + min(int64(fraction*float64(unit)), unit-1); n > 0 {
 		return n, nil
 	}
-	return 0, errors.New("it must be more than 0; omit the flag for its default")
+	return 0, errors.New("size must be more than 0; omit the flag for its default")
 }
 
 // ReadToken returns the secret in a file, without surrounding white space.

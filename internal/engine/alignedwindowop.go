@@ -167,9 +167,9 @@ func (g *alignedWindowOp) NextWatermark() model.Timestamp {
 // its window, and the pane fires before the output watermark passes that instant.
 func (*alignedWindowOp) Hold() model.Timestamp { return model.MaxTimestamp }
 
-// tableForSlice returns the accumulator table of window slice s, and counts n elements as on time. It returns nil if
-// the watermark has reached the end of s, in which case some windows that contain s may have fired, or if it is time to
-// sample an accumulator's memory size. After a nil result, the caller must use addSlowPathRecord.
+// tableForSlice returns the accumulator table of window slice s and counts n elements as on time. It returns nil if
+// a memory sample is due, or if the watermark has reached the end of s (windows that contain s may have fired). The
+// caller must then use addSlowPathRecord.
 func (g *alignedWindowOp) tableForSlice(s model.Window, n int64) *backend.Table {
 	if s.End <= g.watermark || g.unfiredSlices.ShouldSampleSize() {
 		return nil

@@ -120,8 +120,8 @@ type pollFunc = func(ctx context.Context, max int) (source.Status, error)
 // A fillFunc is the Fill method of a [source.Filler], bound to the Values of a batch.
 type fillFunc func(ctx context.Context, times []model.Timestamp) (int, source.Status, error)
 
-// batchPollFunc returns a poll function that uses f to read batches into e. If the stage does not accept batches, or
-// reader r cannot currently produce them, the poll function calls the read argument instead.
+// batchPollFunc returns a function that polls r in batches, using f to fill e. It falls back to calling read while
+// the stage or r cannot use batches.
 //
 //go:noinline
 func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFunc) pollFunc {

@@ -316,8 +316,8 @@ const (
 	// maxSlices is the maximum number of slices of one length. Once it is reached, new slices are longer.
 	maxSlices         = 256
 	sliceGrowthFactor = 8
-	// maxSliceLength is the length at which time slices stop growing. There may be more than maxSlices slices of this
-	// length.
+	// maxSliceLength is the maximum duration of a time slice. Once slices reach this duration, the maxSlices limit no
+	// longer applies.
 	maxSliceLength = 100 * 365 * 24 * time.Hour
 )
 

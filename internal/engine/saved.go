@@ -223,7 +223,7 @@ func (f triggerOpCodec) decodersFrom(history []*schema.Schema, u *schema.Upgrade
 	}
 	read, err := f.paneValueCodec.From(history, func(s *schema.Schema) *coder.Schema { return s.EmittedPanes }, u, "the values emitted last: ")
 	if err != nil {
-		return r, nil, fmt.Errorf("the values emitted last: %w", err)
+		return r, nil, fmt.Errorf("decoding the last emitted values: %w", err)
 	}
 	return r, f.g.acc.paneCodec.newDecoder(read), nil
 }

@@ -55,7 +55,7 @@ func (in *SideInput) annotateError(w model.Window, err error) error {
 	case err == nil:
 		return nil
 	case w.IsZero():
-		return fmt.Errorf("side input %s, which has no window that matches the window of the element: %w", in.What, err)
+		return fmt.Errorf("side input %s has no window matching the element's window: %w", in.What, err)
 	}
 	return fmt.Errorf("side input %s, window %v: %w", in.What, w, err)
 }

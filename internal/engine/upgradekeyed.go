@@ -173,7 +173,7 @@ func (e keyedCodec) mapSavedTimer(part schema.TimerSchema, history []*schema.Sch
 	case t.Clock.String() != part.Clock:
 		return 0, fmt.Errorf("its time domain changed from %s to %v", part.Clock, t.Clock)
 	case t.Family != part.Family:
-		return 0, fmt.Errorf("it changed between a timer and a timer family: family was %t when it was saved and is %t now", part.Family, t.Family)
+		return 0, fmt.Errorf("cannot change a timer to a timer family or the reverse: family=%t in the saved state, family=%t now", part.Family, t.Family)
 	}
 	return i, nil
 }

@@ -77,7 +77,7 @@ func replaceSourcesAndSinks(p *model.Pipeline, q protocol.Request, out *recordFi
 		}
 	}
 	if len(sinks) == 0 && len(errs) == 0 {
-		errs = append(errs, errors.New("the pipeline has no sink, ForEach or Print, so a rehearsal has nothing to compare"))
+		errs = append(errs, errors.New("the pipeline has no sink, ForEach or Print, so millrace rehearse has no output to compare"))
 	}
 	return inputs, sinks, errors.Join(errs...)
 }

@@ -229,7 +229,7 @@ func TestCountsSinceTheEpoch(t *testing.T) {
 	checkRows(t, "v\n1709280900.25\n-0.5\n253402300799\n1709280900123\n1709280900123456\n1.709E+09\n", csvio.Options[struct {
 		V time.Time `csv:",layout=unix"`
 	}]{}, "{2024-03-01 08:15:00.25}", "{1969-12-31 23:59:59.5}", "{9999-12-31 23:59:59}",
-		"!it is 2024-03-01T08:15:00Z: write layout=unixms", "!write layout=unixus", "!has an exponent")
+		"!it would be 2024-03-01T08:15:00Z: write layout=unixms", "!write layout=unixus", "!has an exponent")
 	checkRows(t, "v\n1709280900123.5\n", csvio.Options[struct {
 		V time.Time `csv:",layout=unixms"`
 	}]{}, "{2024-03-01 08:15:00.1235}")

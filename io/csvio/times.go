@@ -255,10 +255,10 @@ func epochUnitError(cell []byte, n, perSecond int64) error {
 		name, advice string
 	}{{1e3, "milliseconds", "write layout=unixms"}, {1e6, "microseconds", "write layout=unixus"}, {1e9, "nanoseconds", "make the field an int64"}} {
 		if seconds := n / u.perSecond; u.perSecond > perSecond && seconds <= maxUnixSeconds && seconds >= minUnixSeconds {
-			return fmt.Errorf("%s is outside of the years 0 to 9999; if it counts %s, it is %s: %s", quoteCell(cell), u.name, time.Unix(seconds, 0).UTC().Format(time.RFC3339), u.advice)
+			return fmt.Errorf("timestamp %s is outside the years 0 to 9999; interpreted as %s, it would be %s: %s", quoteCell(cell), u.name, time.Unix(seconds, 0).UTC().Format(time.RFC3339), u.advice)
 		}
 	}
-	return fmt.Errorf("%s is outside of the years 0 to 9999", quoteCell(cell))
+	return fmt.Errorf("timestamp %s is outside the years 0 to 9999", quoteCell(cell))
 }
 
 // epochCodecs returns codecs for Unix times with perSecond units per second.

@@ -106,7 +106,7 @@ func (o *Options) validate() error {
 	case err != nil:
 		return fmt.Errorf("httpio: Listen is %q; set a host and a port, such as localhost:8081", o.Listen)
 	case o.Authenticated:
-		return errors.New("httpio: Authenticated is only for an endpoint in your own server; remove it or Listen")
+		return errors.New("httpio: Authenticated is only for an endpoint in your own server; unset either Authenticated or Listen")
 	case !httpauth.HasServerCertOrIsNil(o.TLS):
 		return errors.New("httpio: TLS has no server certificate; set TLS.Certificates")
 	case !o.requiresAuth() && !httpauth.IsLoopback(host):

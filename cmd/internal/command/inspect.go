@@ -167,7 +167,7 @@ func readTrace(dir, file, key string) (*trace.Trace, error) {
 		return nil, fmt.Errorf("%s is not a trace file; a job writes one with -trace-key KEY -trace-file FILE", file)
 	}
 	if key != "" && key != t.Key {
-		return nil, fmt.Errorf("%s has the trace of the key %q; run the job again with -trace-key %q", file, t.Key, key)
+		return nil, fmt.Errorf("trace file %s was recorded for a different key, %q; run the job again with -trace-key %q", file, t.Key, key)
 	}
 	return &t, nil
 }

@@ -188,7 +188,7 @@ func runKafkaSavepoint(args []string, stdout, stderr io.Writer) error {
 			return err
 		}
 		if found, err := checkpoint.List(vfs.Default, *to); err != nil || len(found) == 0 {
-			return fmt.Errorf("%s has exited without writing a savepoint to %s; it must be the workers' program, with the flags of millrace.Program", f.Arg(0), *to)
+			return fmt.Errorf("%s has exited without writing a savepoint to %s; pass the executable that the workers run, which must accept the flags of millrace.Program", f.Arg(0), *to)
 		}
 		_, err := fmt.Fprintln(stdout, *to)
 		return err

@@ -27,7 +27,7 @@ func runState(args []string, stdout, stderr io.Writer) (err error) {
 	dir, words, err := parseFlagsAndArgs("state", args, stderr, func(fs *flag.FlagSet) {
 		fs.Func("largest", "list the `n` largest keys", func(s string) (err error) {
 			if largest, err = strconv.Atoi(s); err != nil || largest < 1 {
-				return errors.New("it must be a positive number")
+				return errors.New("value must be a positive integer")
 			}
 			return nil
 		})

@@ -115,7 +115,7 @@ func findProgram(name string) (string, error) {
 		return "", err
 	}
 	if !bytes.Contains(content, []byte(protocol.FlagUsage)) {
-		return "", fmt.Errorf("%s does not support rehearsals, and was not started; name the executable itself, not a script, "+
+		return "", fmt.Errorf("%s was not started because it does not support the command millrace rehearse; name the executable itself, not a script, "+
 			"and build it with millrace.Main or local.Main of a release that has millrace rehearse", path)
 	}
 	return path, nil
@@ -148,8 +148,8 @@ func (r Rehearsal) runProgram(ctx context.Context, program string, base *checkpo
 	if err := q.Write(dir); err != nil {
 		return nil, err
 	}
-	// The rehearsal flag comes first, because flag parsing stops at the first positional argument. The flag has the
-	// "millrace-" prefix, because the program may define its own -rehearse flag.
+	// -millrace-rehearse comes first, because flag parsing stops at the first positional argument. Its "millrace-"
+	// prefix avoids a conflict with the program's own flags.
 	cmd := exec.CommandContext(ctx, program, append([]string{"-millrace-" + protocol.Flag + "=" + dir, "-log-level=warn"}, r.Args...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Run(); err != nil {

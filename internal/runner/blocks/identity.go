@@ -95,7 +95,7 @@ func (of *logIdentity) checkCompatible(current *logIdentity, upgrades []schema.U
 	case of.Kind != current.Kind:
 		return fmt.Errorf("the savepoint has the state of a %s, and the transform is now a %s; make it a %[1]s again, or start without the savepoint", of.Kind, current.Kind)
 	case of.Windows != current.Windows:
-		return fmt.Errorf("the savepoint has its state in windows %s, and they are now %s; use the savepoint's windows again, or start without it", of.Windows, current.Windows)
+		return fmt.Errorf("the transform's windows changed: the savepoint used %s, and they are now %s; use the savepoint's windows again, or start without the savepoint", of.Windows, current.Windows)
 	}
 	if err := of.checkStateNotSwapped(current); err != nil {
 		return err

@@ -211,12 +211,12 @@ func (t *Task) ProcessBlock(data []byte) error { return t.ProcessBlockWithCoders
 // the coders argument must have a coder for each input port; otherwise it is nil.
 func (t *Task) ProcessBlockWithCoders(data []byte, coders []engine.BatchCoder) error {
 	if len(data) == 0 {
-		return errors.New("blocks: an empty block")
+		return errors.New("blocks: received an empty block of elements")
 	}
 	n := t.headNode()
 	p := t.job.ports[portKey{n, int(data[0])}]
 	if p == nil {
-		return fmt.Errorf("blocks: a block for input %d of %s, which does not exist", data[0], n.Name)
+		return fmt.Errorf("blocks: received elements for nonexistent input %d of %s", data[0], n.Name)
 	}
 	c := p.coder
 	if coders != nil {

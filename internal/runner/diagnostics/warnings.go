@@ -35,7 +35,7 @@ func (w *WarningLogger) Check(report runners.Report) {
 		s.observe(report)
 		if s.stalledCount == 2 && !s.logged {
 			s.logged = true
-			w.log.Warn("results wait for a watermark that does not move, although their source has sent elements",
+			w.log.Warn("results are blocked by a watermark that does not move, although the source has emitted elements",
 				"source", s.source.Name, "at", s.source.Site.String(), "waiting", s.describeAggregations(),
 				"to do", "give its elements event times and watermarks with source.WithEventTime, or source.WithWatermarks if they already have timestamps, "+
 					"and IdleAfter or FollowClock if some splits have no elements; or give the windows a count or processing-time Trigger")
@@ -57,7 +57,7 @@ func (w *WarningLogger) End(report runners.Report) {
 			w.log.Info("late elements under each out-of-orderness setting", "transform", n.Name, "sources", summary)
 		}
 		if g := report.Grouping(n.Name); report.State == runners.Finished && g.DroppedRestored > 0 && !hasLateDataOutput(n) {
-			w.log.Warn("the results also lack late elements that were dropped before the last restart",
+			w.log.Warn("late elements dropped before the last restart are missing from the results",
 				"before", g.DroppedRestored, "total", g.Dropped, "transform", n.Name, "at", n.Site.String())
 		}
 	}

@@ -163,7 +163,7 @@ func parseKey(n *model.Node, port int, text string) (p reflect.Value, err error)
 		return err
 	})
 	if err != nil {
-		return reflect.Value{}, fmt.Errorf("%s has keys of type %s, written as JSON or as the type's own text: %w", n.Name, typename.Of(t), err)
+		return reflect.Value{}, fmt.Errorf("invalid key: %s has keys of type %s; write the key as JSON or in the type's UnmarshalText format: %w", n.Name, typename.Of(t), err)
 	}
 	return p, nil
 }

@@ -34,7 +34,7 @@ func elementDigest(element reflect.Value) (string, error) {
 // canonicalText formats v, including unexported fields and pointer targets. It calls no user code.
 func canonicalText(v reflect.Value) ([]byte, error) {
 	if k := v.Kind(); k == reflect.Func || k == reflect.Chan {
-		return nil, fmt.Errorf("values of type %v cannot be distinguished", v.Type())
+		return nil, fmt.Errorf("cannot identify an element of type %v: functions and channels have no content to compare", v.Type())
 	}
 	var s canonicalTextWriter
 	if err := engine.CallWithRecover(func() error { s.writeValue(v); return nil }); err != nil { // reflection panics on some cgo types

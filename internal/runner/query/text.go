@@ -67,7 +67,7 @@ func convertKey(t reflect.Type, given any) (any, error) {
 	case reflect.TypeOf(given) == t:
 		p.Elem().Set(reflect.ValueOf(given))
 	case !isText:
-		return nil, fmt.Errorf("the table's keys are of type %s, and this one is a %T", typename.Of(t), given)
+		return nil, fmt.Errorf("the table's keys are of type %s, but the query's key is of type %T", typename.Of(t), given)
 	default:
 		if err := parseKeyText(string(text), p); err != nil {
 			like, _ := formatKey(reflect.New(t).Interface())

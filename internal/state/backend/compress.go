@@ -60,7 +60,7 @@ func (p *spillableTable) tryCompress(i Entry) (taken bool) {
 		return false
 	}
 	p.recordEncodedSize(i, len(p.value))
-	r := p.pages.appendRecord(p.record[:0], p.key, p.value, p.entryEpochs[i], p.listener.DueAt(i), p.indexedDueTimes.forEntry(i))
+	r := p.pages.appendRecord(p.record[:0], p.key, p.value, p.entryEpochs[i], p.listener.DueAt(i), p.indexedDueTimes.timesOfEntry(i))
 	switch {
 	case r == nil:
 		return false

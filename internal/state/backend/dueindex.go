@@ -69,7 +69,7 @@ func (c timesByEntry) at(i Entry) model.Timestamp {
 	return Never
 }
 
-func (x *indexedTimes) forEntry(i Entry) DueTimes {
+func (x *indexedTimes) timesOfEntry(i Entry) DueTimes {
 	return DueTimes{x[0].at(i), x[1].at(i), x[2].at(i)}
 }
 
@@ -121,7 +121,7 @@ func (p *spillableTable) updateDueTimeIndex(i Entry, c *Changes) {
 func (p *spillableTable) removeFromDueTimeIndex(i Entry, c *Changes) { p.setIndexedTimes(i, NotDue, c) }
 
 func (p *spillableTable) setIndexedTimes(i Entry, now DueTimes, c *Changes) {
-	was := p.indexedDueTimes.forEntry(i)
+	was := p.indexedDueTimes.timesOfEntry(i)
 	if was == now {
 		return
 	}

@@ -248,7 +248,7 @@ func (p *spillableTable) evict(i Entry) (more bool) {
 	if p.entryEpochs[i]&^entrySavedBit != 0 {
 		p.write(i, &d.pendingChanges)
 	}
-	p.recordEvicted(KeyGroup(p.hash(i), d.keyGroupCount), p.indexedDueTimes.forEntry(i))
+	p.recordEvicted(KeyGroup(p.hash(i), d.keyGroupCount), p.indexedDueTimes.timesOfEntry(i))
 	p.unload(i)
 	return d.saveErr == nil
 }

@@ -83,7 +83,7 @@ func (l *segmentLoader) consumeEntry(group int, key, value []byte) {
 
 func (l *segmentLoader) loadBlock(rest []byte) (err error) {
 	if _, merges := l.mergeTarget.Values.(AccumulatorSlab); !merges {
-		return fmt.Errorf("found a segment, but the state's values cannot be merged")
+		return fmt.Errorf("the stored state contains a segment of partial accumulators, but this state's values cannot be merged")
 	}
 	for len(rest) > 0 {
 		var key, value []byte

@@ -76,9 +76,9 @@ type spillState struct {
 	segmented         bool             // the spill store may hold segments
 	tableValueBytes   int64            // the table's share of spillableWindows.tableValueBytes
 	valueChunkCounts  map[Entry]uint32 // value chunk count per entry; nil if no key is known to have chunks
-	// spilledWithValueChunks is for tables that evict into segments. Their entries with value chunks are spilled
-	// individually instead, and this set holds the hashes of those keys. A key whose hash is not in the set needs no
-	// spill store read.
+	// spilledWithValueChunks holds the key hashes of entries that were spilled individually, rather than in a batch
+	// (segment), because their values span several records. Only tables that spill in batches use the set. Their other
+	// keys need no spill store read.
 	spilledWithValueChunks map[uint64]bool
 	evictedFilter          bloomFilter   // filter of the evicted keys; valid while hasStoredEntries is true
 	pageRef                *pageTableRef // nil until the table compresses an entry

@@ -22,8 +22,8 @@ const (
 
 var errCorruptJournal = errors.New("corrupt journal: a record is inconsistent with the preceding records")
 
-// A journalWindow holds a window's latest metadata record, and the chunks of its state cells or accumulator lists.
-type journalWindow struct {
+// A windowJournalEntry holds a window's latest metadata record, and the chunks of its state cells or accumulator lists.
+type windowJournalEntry struct {
 	Window
 	chunks map[int][][]byte // by index of the state cell or accumulator list; nil if the window was not saved in chunks
 }
@@ -32,16 +32,16 @@ type journalWindow struct {
 type journalReplay struct {
 	decode            windowDecoder
 	cellOrListCount   int
-	openWindows       map[model.Window]*journalWindow
-	detachedWindows   []*journalWindow
-	lastChunkedWindow *journalWindow // the chunked window whose metadata was read last, or nil
+	openWindows       map[model.Window]*windowJournalEntry
+	detachedWindows   []*windowJournalEntry
+	lastChunkedWindow *windowJournalEntry // the chunked window whose metadata was read last, or nil
 }
 
 func (s *State) replayJournal(version int, parts [][]byte) (windows []Window, err error) {
 	if err := s.checkVersion(version); err != nil {
 		return nil, err
 	}
-	j := journalReplay{decode: s.decoders[version], cellOrListCount: len(s.Schemas[version].Cells), openWindows: map[model.Window]*journalWindow{}}
+	j := journalReplay{decode: s.decoders[version], cellOrListCount: len(s.Schemas[version].Cells), openWindows: map[model.Window]*windowJournalEntry{}}
 	if s.Name == WindowsState {
 		j.cellOrListCount = maxAccumulatorLists
 	}
@@ -96,7 +96,7 @@ func (j *journalReplay) readRecord(r *reader) {
 }
 
 func (j *journalReplay) readWindow(r *reader, record byte) {
-	w := new(journalWindow)
+	w := new(windowJournalEntry)
 	j.decode(r, &w.Window)
 	old := j.openWindows[w.Bounds]
 	if record == recordMoved {

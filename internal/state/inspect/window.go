@@ -99,7 +99,7 @@ func migrationFrom[T any](stored *coder.Schema) (*coder.Migration[T], error) {
 		return nil, err
 	}
 	if stored == nil {
-		return nil, errors.New("the stored schema has no frame")
+		return nil, errors.New("the stored schema does not describe the encoding of window metadata")
 	}
 	return c.From(stored)
 }

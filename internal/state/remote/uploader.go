@@ -205,7 +205,7 @@ func (s *Uploader) createClaim(ctx context.Context, highest uint64) (n uint64, e
 	// SDK's retry fails in the same way.
 	var existing ownershipClaim
 	if err := s.readVerified(ctx, claimName(n), &existing); err != nil {
-		return 0, fmt.Errorf("the claim already exists and cannot be read: %w", err)
+		return 0, fmt.Errorf("reading the existing ownership claim on the prefix: %w", err)
 	}
 	if existing.Token != s.claimToken {
 		return 0, errors.New("another process claimed the prefix at the same time")
@@ -354,7 +354,7 @@ func (s *Uploader) checkOwnership(ctx context.Context) error {
 }
 
 func fencedError(c *ownershipClaim) error {
-	return fmt.Errorf("%w: %s, since %s; stop one of the two. To continue on this machine, restore into an empty state directory, or use another prefix",
+	return fmt.Errorf("%w: %s, since %s; stop either that process or this one. To continue on this machine, restore into an empty state directory, or use another prefix",
 		ErrFenced, c.By, c.At.UTC().Format(time.RFC3339))
 }
 

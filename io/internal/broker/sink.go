@@ -157,7 +157,7 @@ func (s *Sink[T]) publish(ctx context.Context, p Publisher, codec commitbuffer.C
 		err := p.Publish(limited, messages)
 		cancel()
 		if err != nil {
-			return fmt.Errorf("publishing, after %d of %d messages: %w", done, len(b.Elements), err)
+			return fmt.Errorf("publishing failed after %d of %d messages: %w", done, len(b.Elements), err)
 		}
 		done += len(messages)
 		s.published.Store(b.Token, done)

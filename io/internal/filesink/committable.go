@@ -127,7 +127,7 @@ func (l *listFileRef) read(ctx context.Context, n *fileNaming) (c committable, t
 		return c, false, err
 	}
 	if crc32.Checksum(content, castagnoli) != l.Checksum {
-		return c, false, fmt.Errorf("%s lists %s, but it was modified externally, or the disk lost data; restore an earlier checkpoint", n.path(string(l.Name)), plural.Format(l.Files, "prepared file"))
+		return c, false, fmt.Errorf("checksum mismatch in %s, which lists %s: the list was modified externally, or the disk lost data; restore an earlier checkpoint", n.path(string(l.Name)), plural.Format(l.Files, "prepared file"))
 	}
 	return c, true, stored.Decode("list of files", content, committableVersion, &c)
 }

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// statPath describes the file at path, and returns its type.
+// statPath returns the metadata and file type of the file at path.
 func statPath(path string) (Info, fs.FileMode, error) {
 	if info, ok := statx(unix.AT_FDCWD, path, 0); ok {
 		info.Path = path

@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// statPath describes the file at path, and returns its type.
+// statPath returns the metadata and file type of the file at path.
 func statPath(path string) (Info, fs.FileMode, error) { return portableStat(path) }
 
 func statFile(f *os.File) (Info, error) { return portableStatFile(f) }

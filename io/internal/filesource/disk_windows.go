@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/io/internal/sharedfile"
 )
 
-// statPath describes the file at path, and returns its type.
+// statPath returns the metadata and file type of the file at path.
 func statPath(path string) (Info, fs.FileMode, error) {
 	if f, err := sharedfile.OpenMetadata(path); err == nil {
 		defer f.Close()

@@ -184,9 +184,9 @@ func (s *unchangedPeriod) startIfUnset(now model.Timestamp) {
 	}
 }
 
-// hasSettled reports whether a file counts as complete. An object in a bucket always does; a local file does once it
-// has been unchanged for the duration of Follow.Settle.
-func (f *fileFollower) hasSettled(s *unchangedPeriod, modified int64) bool {
+// hasStoppedChanging reports whether a file counts as complete. An object in a bucket always does; a local file
+// does once it has been unchanged for the duration of Follow.Settle.
+func (f *fileFollower) hasStoppedChanging(s *unchangedPeriod, modified int64) bool {
 	s.startIfUnset(f.lastScan)
 	return f.store.isRemote() || f.lastScan.Sub(s.since) >= f.options.Settle || !s.sawChange && f.lastScanWallTime.Sub(model.Timestamp(modified/1e3)) >= f.options.Settle
 }
@@ -200,7 +200,7 @@ func (f *fileFollower) rebuildQueue() {
 			e.quiet.startIfUnset(f.lastScan)
 			e.quiet.sawChange = true
 		}
-		settled := f.hasSettled(&e.quiet, e.Modified)
+		settled := f.hasStoppedChanging(&e.quiet, e.Modified)
 		if e.waiting && (settled || e.isCompressed() && !e.drained && e.quiet.since < f.lastScan) {
 			e.waiting = false
 		}

@@ -372,7 +372,7 @@ func (l *directoryScan) shouldRead(s *scannedFile) bool {
 
 // isNewFile reports whether s should now be read from the beginning.
 func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*trackedFile, still unchangedPeriod) bool {
-	settled, lost := l.hasSettled(&still, s.Modified), lostByStem[pathStem(s.Path)]
+	settled, lost := l.hasStoppedChanging(&still, s.Modified), lostByStem[pathStem(s.Path)]
 	// Frequent log rotation may delete an archive before Follow.Settle has elapsed. An archive whose name fits a known
 	// rotation scheme is therefore read as soon as a scan finds it unchanged.
 	expected := s.matchesPattern || still.since < l.now && l.matchesKnownRotationScheme(s.Path)
@@ -429,7 +429,7 @@ func (l *directoryScan) dropMissingFiles(lost []*trackedFile) {
 			e.secondMissedAt = l.now
 		case 1:
 			e.firstMissedAt = l.now
-			if !e.Done || !l.hasSettled(&e.quiet, e.Modified) {
+			if !e.Done || !l.hasStoppedChanging(&e.quiet, e.Modified) {
 				l.markUnclassified(string(e.ID)) // the file may have grown before it disappeared
 			}
 		}

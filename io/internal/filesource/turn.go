@@ -229,7 +229,7 @@ func (f *fileFollower) openFileToRead(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.file = &liveFile{fileContent: fileContent{h, e.Size, e.Format}, expectedFingerprint: e.Mark, mayGrow: !f.hasSettled(&e.quiet, e.Modified)}
+	t.file = &liveFile{fileContent: fileContent{h, e.Size, e.Format}, expectedFingerprint: e.Mark, mayGrow: !f.hasStoppedChanging(&e.quiet, e.Modified)}
 	end, err := f.readableEndOffset()
 	if err != nil {
 		t.file.ioErr = err

@@ -115,9 +115,9 @@ func specsBySchemaVersion(spec *binding.Spec, history []*schema.Schema) (version
 		}
 		switch saved := stored.Cells[i]; {
 		case saved.Kind != spec.Kind.String():
-			return nil, fmt.Errorf("it was saved as a %s", saved.Kind)
+			return nil, fmt.Errorf("the state was saved as a %s", saved.Kind)
 		case saved.Expires != spec.Expires() || saved.Clock != "" && saved.Clock != spec.Clock.String():
-			return nil, errors.New("it was saved with a different expiry setting; declare it with the options that the job uses")
+			return nil, errors.New("the state was saved with a different expiry setting; declare it with the options that the job uses")
 		}
 		if versions[version], _, err = spec.ForStoredTypes(stored.Cells[i].Types, later...); err != nil {
 			return nil, err

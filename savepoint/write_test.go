@@ -148,7 +148,7 @@ func TestInvalidUseIsRejected(t *testing.T) {
 		`the transforms with state are ["counts" "sums"]`: read("other", count, nil),
 		`ReadKeyed cannot read the state of "sums"`:       read("sums", count, nil),
 		`the saved cells are ["count"]`:                   read("counts", state.NewValue[int]("total"), nil),
-		`it was saved as a value`:                         read("counts", state.NewBag[int]("count"), nil),
+		`state was saved as a value`:                      read("counts", state.NewBag[int]("count"), nil),
 		`the value "count" cannot be read`:                read("counts", state.NewValue[string]("count"), nil),
 		`read-only`:                                       read("counts", count, func(k *savepoint.Keyed[int]) { count.Set(k, 1) }),
 		`the keys of "sums" cannot be read as string`:     func(p *model.Pipeline) { savepoint.ReadAccumulators[string](p, from, "sums", transforms.Add[int]) },

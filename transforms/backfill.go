@@ -130,7 +130,7 @@ func (s *period) Describe() string {
 func (s *period) Continues(was string) (bool, error) {
 	bound, inner, _ := strings.Cut(was, ": ")
 	if bound != s.describeCutover() {
-		return false, errors.New("the cut-over time differs, which would lose or duplicate events; pass the same fixed time at every start, or start without the checkpoint")
+		return false, errors.New("the cut-over time differs from the one in the checkpoint, which would lose or duplicate events; pass the same fixed time at every start, or start without the checkpoint")
 	}
 	if c, ok := source.As[interface{ Continues(string) (bool, error) }](s.inner); ok {
 		return c.Continues(inner)

@@ -11,7 +11,7 @@ import (
 // once per pane. That is a construction error unless the panes are Retracting or EachPane is applied. Use EachPane
 // when Discarding panes add up, as in a sum of sums, or to count the panes themselves.
 //
-// It does not change the elements and has no run-time cost.
+// EachPane does not change the elements and has no run-time cost.
 //
 // State: none.
 func EachPane[T any](c model.PCollection[T], opts ...model.Option) model.PCollection[T] {

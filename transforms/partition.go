@@ -51,7 +51,7 @@ func (s partition[T]) Fuse(op *engine.Op, outs [][]any) any {
 		op.Enter(m, v)
 		i := s.partitionFn(*v)
 		if i < 0 || i >= len(nexts) {
-			op.Fail(m, *v, fmt.Errorf("the function returned %d, and there are %d parts, numbered from 0", i, len(nexts)))
+			op.Fail(m, *v, fmt.Errorf("the function returned %d, but there are %d parts, numbered from 0", i, len(nexts)))
 			return
 		}
 		nexts[i](m, v)

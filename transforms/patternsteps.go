@@ -33,9 +33,9 @@ func (p *patternSteps) add(name string, minCount, maxCount int, next, not bool) 
 	case minCount < 0 || maxCount < 0 || maxCount > 0 && maxCount < minCount:
 		s.err = fmt.Errorf("step %q has Min: %d and Max: %d; neither may be negative, and Max must not be below Min", name, minCount, maxCount)
 	case not && (next || minCount > 0 || maxCount > 0):
-		s.err = fmt.Errorf("step %q is Not, so it cannot have Next, Min or Max; to exclude only the very next value, use a step with Next whose Where returns false for it", name)
+		s.err = fmt.Errorf("step %q is negated (Not), so it cannot have Next, Min or Max; to exclude only the very next value, use a step with Next whose Where returns false for it", name)
 	case not && len(p.steps) == 0:
-		s.err = fmt.Errorf("the first step, %q, is Not; a pattern must begin with a step that matches a value", name)
+		s.err = fmt.Errorf("the first step, %q, is negated (Not); a pattern must begin with a step that matches a value", name)
 	}
 	if maxCount == 0 {
 		s.min = max(minCount, 1)

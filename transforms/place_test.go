@@ -195,7 +195,7 @@ func TestPartitionOutOfRangeFails(t *testing.T) {
 	for _, part := range []int{-1, 2} {
 		var p model.Pipeline
 		transforms.Partition(transforms.Create(&p, "a"), 2, func(string) int { return part })
-		wantFailure(t, &p, fmt.Sprintf(`Partition: the function returned %d, and there are 2 parts, numbered from 0
+		wantFailure(t, &p, fmt.Sprintf(`Partition: the function returned %d, but there are 2 parts, numbered from 0
   element: a
   timestamp: -inf
   window: global`, part))

@@ -57,7 +57,7 @@ func recodeRows(v any, by []*binding.Recoder) (err error) {
 		}
 	case *string: // a key of remainingRowEmitter.more
 		if by[0].MayCollide() {
-			return fmt.Errorf("more than %d rows have this key, and their type has lost a field; keep the field, and restore a savepoint from before the field was removed", maxOrderedRows)
+			return fmt.Errorf("more than %d rows have this key, so their state cannot be migrated after a field was removed from the row type; keep the field, and restore a savepoint from before the field was removed", maxOrderedRows)
 		}
 		row := []byte(*v)
 		err = by[0].Recode(&row)

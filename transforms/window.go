@@ -93,7 +93,7 @@ func checkWindowedTable(c model.Input, s model.WindowingStrategy) error {
 		case traits.Retimes: // the reassigned timestamps may stay the same when a row is updated
 			return nil
 		case traits.AwaitsTime: // a CombineOver, whose output is not a table
-			return fmt.Errorf("late elements correct the results in the input (created at %v), and a closed window would keep the stale ones; set Lateness to at least that of transforms.Preceding, or remove the latter if late elements may be dropped", from.Site)
+			return fmt.Errorf("late elements correct the results in the input (created at %v), and a closed window would keep the uncorrected results; set Lateness to at least Preceding.Lateness, or remove Preceding.Lateness if late elements may be dropped", from.Site)
 		}
 	}
 	return fmt.Errorf("input is a table (created at %v), and a closed window would keep rows that change later; window the table's input stream and apply transforms.LatestPerKey, or window its changelog from transforms.Changes; or set Lateness to how long a row may change; or give each row a stable timestamp upstream with transforms.WithTimestamps", from.Site)

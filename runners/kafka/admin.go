@@ -127,7 +127,7 @@ func (a *application) checkNoWorkersRunning(ctx context.Context) error {
 	for _, m := range group.Members {
 		hosts = append(hosts, memberHost(m))
 	}
-	return fmt.Errorf("%s has %s, on %s; stop all workers first. A killed worker counts until its session timeout has passed",
+	return fmt.Errorf("%s has %s, on %s; stop all workers first (a killed worker is listed as running until its session timeout has passed)",
 		a.App, plural.Format(len(group.Members), "running worker"), strings.Join(slices.Compact(slices.Sorted(slices.Values(hosts))), ", "))
 }
 

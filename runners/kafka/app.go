@@ -76,7 +76,7 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("the directory for local stores (-local-dir, or kafka.Runner.LocalDir): %w", err)
+		return fmt.Errorf("opening the directory for local stores (-local-dir, or kafka.Runner.LocalDir): %w", err)
 	}
 	// Tasks get 5/16 of StateMemory. The remainder is for the database, the indexes of the key caches, and state changes
 	// that are not yet written to Kafka.
@@ -333,7 +333,7 @@ func (a *application) checkTopicSettings(ctx context.Context, names []string) er
 	}
 	for _, topic := range configs {
 		if topic.Err != nil {
-			return fmt.Errorf("the settings of topic %s: %w", topic.Name, markUnknownTopicRetriable(topic.Err))
+			return fmt.Errorf("reading the settings of topic %s: %w", topic.Name, markUnknownTopicRetriable(topic.Err))
 		}
 		for _, c := range topic.Configs {
 			want, has := requiredTopicSettings[c.Key], c.MaybeValue()

@@ -54,16 +54,16 @@ func (s *session) retryIfFenced(err error) error {
 	var missing blocksTopicGapError
 	switch {
 	case errors.Is(answer, kerr.UnknownMemberID):
-		return fmt.Errorf("%w; before noticing, the worker failed with: %v", errFenced, err)
+		return fmt.Errorf("%w; before detecting the eviction, the worker failed with: %v", errFenced, err)
 	case errors.As(err, &missing):
 		// Only the key group's changelog shows whether another owner has processed the missing records. Rejoin, so that the
 		// next session reads the changelog.
 		if !s.job.knownBlocksTopicGaps[missing.blocksTopicGap] && s.isOutOfRangePossiblyTransient(ctx, missing.blocksTopicGap) {
 			s.job.knownBlocksTopicGaps[missing.blocksTopicGap] = true
-			return fmt.Errorf("another worker may have processed the blocks that this one is missing (consumer group response: %v): %v", cmp.Or(answer, errStillGroupMember), err)
+			return fmt.Errorf("another worker may have processed the records that this worker cannot find in the blocks topic (consumer group response: %v): %v", cmp.Or(answer, errStillGroupMember), err)
 		}
 	case final && !plain:
-		return fmt.Errorf("the cluster does not confirm whether this worker still owns its key groups (%v); it failed with: %v", answer, err)
+		return fmt.Errorf("the cluster does not confirm whether this worker still owns its key groups (%v); the worker failed with: %v", answer, err)
 	}
 	return err
 }

@@ -109,7 +109,7 @@ func (u *groupWorker) run() {
 	}
 	saved, err := u.recoverState(log)
 	if u.replayedAt = time.Now(); err == nil && saved.Step < u.minPosition.transactionNumber { // rule 11
-		err = fmt.Errorf("%w: it ends with transaction %d, but the consumer group has committed transaction %d; %s", changelog.ErrCorrupt, saved.Step, u.minPosition.transactionNumber, u.s.lostRecordsAdvice())
+		err = fmt.Errorf("%w: its last transaction is %d, but the consumer group has committed transaction %d; %s", changelog.ErrCorrupt, saved.Step, u.minPosition.transactionNumber, u.s.lostRecordsAdvice())
 	}
 	if err != nil {
 		if u.ctx.Err() == nil {
@@ -158,7 +158,7 @@ func (u *groupWorker) openKeyGroup(saved changelog.RecoveredState) (err error) {
 		return err
 	}
 	if n, local := u.restoredBytes.Load(), u.localStoreBytes.Load(); n+local >= maxFetchQueueBytes {
-		s.Logger.Info("a key group is restored", "group", u.index, "bytes", n, "local bytes", local,
+		s.Logger.Info("restored a key group's state", "group", u.index, "bytes", n, "local bytes", local,
 			"reading", u.replayedAt.Sub(u.assignedAt).Round(time.Millisecond), "decoding", time.Since(u.replayedAt).Round(time.Millisecond))
 	}
 	u.updateStats()

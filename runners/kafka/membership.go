@@ -34,7 +34,7 @@ func (s groupErrorHook) OnGroupManageError(err error) {
 	if isAnyError(err, kerr.UnknownMemberID, kerr.IllegalGeneration) {
 		err = errFenced
 	}
-	s.cancel(fmt.Errorf("the group %s: %w", s.App, err))
+	s.cancel(fmt.Errorf("maintaining membership of the group %s: %w", s.App, err))
 }
 
 // coordinatorTimeout is how long a worker retries requests to the group's coordinator. By default, the client gives up

@@ -22,7 +22,7 @@ const (
 	// The rules measure their age in checkpoints, which this runner does not take, so ten seconds count as one
 	// checkpoint.
 	observationsPerWarning, observationsPerRuleAging = 3, 10
-	// keyGroupInspectionTimeout is how long an observation waits for a key group.
+	// keyGroupInspectionTimeout is how long the monitor waits for a key group to report what holds its watermark.
 	keyGroupInspectionTimeout = 100 * time.Millisecond
 )
 

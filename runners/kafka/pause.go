@@ -100,7 +100,7 @@ func (c *controlClient) pauseWorkersForSavepoint(ctx context.Context, dir string
 		case c.app.isInMaintenance(group):
 			joined, since = true, time.Now()
 		case !since.IsZero() && time.Since(since) > pauseTimeout:
-			return fmt.Errorf("the workers have kept the program out of the consumer group for %v, and keep running; check the logs of the program and the workers", pauseTimeout)
+			return fmt.Errorf("the program that takes the savepoint could not join the consumer group within %v, so the workers keep running; check the logs of the program and the workers", pauseTimeout)
 		case joined || len(group.Members) == 0 || group.Protocol == "" && since.IsZero(): // brokers omit the protocol during a rebalance
 		case group.Protocol != "" && group.Protocol != saver.Protocol:
 			return errors.New("the program's pipeline differs from that of the running workers; use the same program and flags")

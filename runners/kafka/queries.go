@@ -311,7 +311,7 @@ func (s *session) sendQueryRequest(ctx context.Context, l *query.Lookup, k query
 		}
 		for _, a := range s.queries.takeCompleteResponses(q) {
 			if a.Failed {
-				return nil, fmt.Errorf("in another worker: %s", a.value)
+				return nil, fmt.Errorf("the query failed in another worker: %s", a.value)
 			}
 			if len(withoutElements(a.Groups, missing)) > 0 { // the response overlaps an earlier one, and the duplicate rows cannot be separated
 				continue

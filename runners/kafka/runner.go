@@ -131,7 +131,7 @@ func (r Runner) Check() error {
 	case r.SkipBacklog && !r.Drain:
 		return errors.New("-skip-backlog requires -drain")
 	case r.SaveTo != "" && r.Drain:
-		return errors.New("a drained application cannot be resumed; give -save-to or -drain, or one after the other")
+		return errors.New("-save-to cannot be combined with -drain, because a drained application cannot be resumed; to do both, run with -save-to first and then with -drain")
 	}
 	_, err := restart.NewDecider(cmp.Or(r.Restart, restart.Default()))
 	return err

@@ -265,7 +265,7 @@ func (s *session) logHandoverTimeout(u *groupWorker) {
 	case <-u.done:
 	default:
 		if s.ctx.Err() == nil {
-			s.Logger.Warn("a key group has not finished its work in time, so its next owner repeats it", "group", u.index, "after", handoverTimeout)
+			s.Logger.Warn("the handover of a key group timed out; its next owner will repeat the uncommitted work", "group", u.index, "after", handoverTimeout)
 		}
 	}
 }

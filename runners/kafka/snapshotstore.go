@@ -45,7 +45,7 @@ func (a *application) openBucket(ctx context.Context) (err error) {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("the object store for snapshots (%s): %w", storageOptionHint, err)
+		return fmt.Errorf("checking access to the object store for snapshots (%s): %w", storageOptionHint, err)
 	}
 	return nil
 }

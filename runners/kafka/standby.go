@@ -77,7 +77,7 @@ func (s *session) replicateStandbys() error {
 	for s.ctx.Err() == nil {
 		err := errors.Join(s.updateStandbyFetches(cl, followed), s.catchUpStandbys(cl, followed))
 		if err != nil && s.ctx.Err() == nil {
-			s.Logger.Warn("a standby replica is behind; retrying", "error", s.addRemedyToError(err))
+			s.Logger.Warn("updating a standby replica failed; retrying", "error", s.addRemedyToError(err))
 			select {
 			case <-s.ctx.Done():
 			case <-time.After(s.SessionTimeout / 2):

@@ -98,7 +98,7 @@ func (f FixedDelay) validate() error {
 	case f.Attempts < 0 || f.Delay < 0:
 		return fmt.Errorf("%v: attempts and delay must not be negative", f)
 	case f.Attempts == 0 && f.Delay == 0:
-		return fmt.Errorf("%v: set attempts or delay, or a job that always fails keeps a core busy", f)
+		return fmt.Errorf("%v: set attempts or delay; otherwise a job that always fails restarts forever and keeps a core busy", f)
 	}
 	return nil
 }

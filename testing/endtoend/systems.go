@@ -91,7 +91,7 @@ func (j job) run(ctx context.Context, started func(), receive func(order) (done 
 	err = consumeOrders(ctx, consumer, receive)
 	_ = cmd.Process.Kill() // fails if it has exited
 	if status := <-waited; err != nil {
-		return 0, fmt.Errorf("%s: %w; it ended with %v:\n%s", j.system, err, status, log.Bytes()[max(0, log.Len()-4000):])
+		return 0, fmt.Errorf("%s: %w; the process ended with %v:\n%s", j.system, err, status, log.Bytes()[max(0, log.Len()-4000):])
 	}
 	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), nil
 }

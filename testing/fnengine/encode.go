@@ -81,7 +81,7 @@ func (d *decoder) readString() string {
 
 func (d *decoder) expectBytes(what string, bytes ...byte) {
 	if got := d.readBytes(len(bytes)); string(got) != string(bytes) {
-		panic(fmt.Sprintf("fnengine: the worker sent %x for %s", got, what))
+		panic(fmt.Sprintf("fnengine: the worker sent unexpected bytes %x for %s", got, what))
 	}
 }
 

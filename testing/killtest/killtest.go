@@ -64,7 +64,7 @@ func (p Program) Test(t *testing.T, kills int) {
 	}
 	left := p.newDir(t)
 	if out, err := p.command(left).CombinedOutput(); err != nil {
-		t.Fatalf("undisturbed: %v\n%s", err, out)
+		t.Fatalf("the uninterrupted job failed: %v\n%s", err, out)
 	}
 	want := p.committedLines(t, left)
 	if len(want) == 0 {

@@ -106,7 +106,7 @@ func parseSchedule(text string) (s schedule, err error) {
 		for i, to := range []*int{&e.a, &e.b} {
 			if len(fields) > 2+i {
 				if _, err := fmt.Sscanf(fields[2+i], "%d", to); err != nil {
-					return nil, fmt.Errorf("the event %q: %w", w, err)
+					return nil, fmt.Errorf("parsing the event %q: %w", w, err)
 				}
 			}
 		}

@@ -133,7 +133,7 @@ func (c *simulation) runBaseline() error {
 		err = c.compareWithBaseline(got)
 	}
 	if err != nil {
-		return fmt.Errorf("the fault-free job of the later version: %w", err)
+		return fmt.Errorf("checking the output of the fault-free job of the later version: %w", err)
 	}
 	return nil
 }

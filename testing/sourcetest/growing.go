@@ -56,7 +56,7 @@ func (c *checker) checkNewSplit(s, added source.Split) error {
 	unlimited.maxElements = math.MaxInt
 	all, err := unlimited.readAll(added)
 	if err != nil {
-		return fmt.Errorf("the new split %q: %w", added.ID, err)
+		return fmt.Errorf("reading the new split %q: %w", added.ID, err)
 	}
 	before := len(all) - len(part)
 	for i, e := range part {

@@ -104,7 +104,7 @@ func (c *checker) checkTrySplit(s source.Split, n int, fraction float64, whole [
 	}
 	kept := r.Position()
 	if err := r.readRemaining(); err != nil {
-		return fmt.Errorf("the primary: %w", err)
+		return fmt.Errorf("reading the primary: %w", err)
 	}
 	got := slices.Clone(r.elementsRead)
 	if ok {
@@ -129,7 +129,7 @@ func (c *checker) checkTrySplit(s source.Split, n int, fraction float64, whole [
 		}
 	}
 	if err := checkSameOrder(whole, got); err != nil {
-		return fmt.Errorf("the primary followed by the residual: %w", err)
+		return fmt.Errorf("comparing the primary followed by the residual with the whole split: %w", err)
 	}
 	return r.close()
 }
@@ -157,7 +157,7 @@ func (c *checker) readRandomly(splits []source.Split, rng *rand.Rand) (got []any
 	waiting := slices.Clone(splits)
 	for turn := 0; len(waiting) > 0; turn++ {
 		if turn > 100*(c.maxElements+len(splits)) || len(got) > 10*c.maxElements {
-			return got, fmt.Errorf("reading does not terminate: after %d turns, %d elements were read and %d splits remain", turn, len(got), len(waiting))
+			return got, fmt.Errorf("reading does not terminate: after %d rounds of reading, %d elements were read and %d splits remain", turn, len(got), len(waiting))
 		}
 		i := rng.IntN(len(waiting))
 		s := waiting[i]

@@ -159,7 +159,7 @@ func (s *Isolated) advanceClock(clock *model.Timestamp, to string) model.Timesta
 	s.t.Helper()
 	at := s.parseTime(to)
 	if at < *clock {
-		s.failOnError(fmt.Errorf("time moves backward; it is already at %v", *clock))
+		s.failOnError(fmt.Errorf("time cannot move backward; the current time is already %v", *clock))
 	}
 	*clock = at
 	return at

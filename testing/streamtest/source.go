@@ -95,7 +95,7 @@ func rewindScriptInput(s *Script, t *scriptInput) ([]source.Split, error) {
 func scriptCursorAt(p *playback, t *scriptInput, split source.Split) (*scriptCursor, error) {
 	h := &scriptCursor{playback: p, input: t, watermark: model.MinTimestamp}
 	if _, err := fmt.Sscanf(string(split.Position), "%d %d", &h.nextStep, &h.offset); err != nil || !t.isValidPosition(h.nextStep, h.offset) {
-		return nil, fmt.Errorf("the position %q is not in this script of %s", split.Position, plural.Format(len(t.events), "step"))
+		return nil, fmt.Errorf("position %q is not in the test stream, which has %s", split.Position, plural.Format(len(t.events), "step"))
 	}
 	p.seek(t, h.nextStep)
 	for _, e := range t.events[:h.nextStep] {

@@ -60,7 +60,7 @@ func (p Pace) run(ctx context.Context, q nexmark.Query, c nexmark.Config, s *sch
 	case nexmark.Q8:
 		timedQ8(events, w)
 	default:
-		return nexmark.Result{}, Latency{}, fmt.Errorf("latency is not supported for query %q, allowed: %v", q, PacedQueries())
+		return nexmark.Result{}, Latency{}, fmt.Errorf("latency is not supported for query %q; supported queries: %v", q, PacedQueries())
 	}
 	report, err := direct.Runner{
 		Parallelism: c.Parallelism,

@@ -124,7 +124,7 @@ func TestPaceErrors(t *testing.T) {
 		want  string
 	}{
 		{Pace{}, nexmark.Q1, "rate of 0 events per second"},
-		{Pace{Rate: 1e9}, nexmark.Q9, `latency is not supported for query "q9", allowed: [q1 q5 q8]`},
+		{Pace{Rate: 1e9}, nexmark.Q9, `latency is not supported for query "q9"; supported queries: [q1 q5 q8]`},
 		{Pace{Rate: 1e9}, nexmark.Q5, "no result was due"},
 		{Pace{Rate: 1e9, Warmup: time.Second}, nexmark.Q1, "use more events or a shorter warm-up"},
 	} {

@@ -47,7 +47,7 @@ const (
 // Set replaces a value, which may be given in chunks.
 func (e *Entry) Set(name string, value ...[]byte) { e.add(opSet, name, value) }
 
-// Append appends to a value.
+// Append records that the given chunks were appended to the named state value.
 func (e *Entry) Append(name string, more ...[]byte) {
 	if totalBytes(more) > 0 {
 		e.add(opAppend, name, more)
@@ -147,7 +147,7 @@ func MissingTransactionError(step uint64) error {
 
 // DuplicateTransactionError returns the error for a changelog that repeats a transaction.
 func DuplicateTransactionError(step uint64) error {
-	return fmt.Errorf("%w: it has transaction %d twice, so two workers have processed the key group at once", ErrCorrupt, step)
+	return fmt.Errorf("%w: the log contains transaction %d twice, so two workers have processed the key group at once", ErrCorrupt, step)
 }
 
 // A Record is the key and value of a Kafka record.

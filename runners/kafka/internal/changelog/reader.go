@@ -84,7 +84,7 @@ func parseRecordKey(b []byte) (k recordKey, err error) {
 	case len(b) > 0 && b[0] > snapshotRefFormat && b[0] < ' ': // a printable byte indicates a foreign record
 		return k, ErrNewerFormat
 	case len(b) < 2 || b[1] > kindSnapshotRef || b[0] != recordKey{kind: b[1]}.format():
-		return k, fmt.Errorf("%w: another producer has written to it", ErrCorrupt)
+		return k, fmt.Errorf("%w: another producer has written to the changelog topic", ErrCorrupt)
 	}
 	k.kind, b = b[1], b[2:]
 	for _, to := range []*uint64{&k.transactionNumber, &k.part, &k.partCount} {

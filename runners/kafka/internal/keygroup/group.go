@@ -211,7 +211,7 @@ func (g *Group) ProcessRecordAt(offset int64, record []byte, now model.Timestamp
 	g.now, g.nextOffset, g.dirty = max(g.now, now), offset+1, true
 	err := g.processRecord(record)
 	if errors.Is(err, errUnreadableRecord) {
-		return fmt.Errorf("the record at offset %d of partition %d: %w", offset, g.index, err)
+		return fmt.Errorf("decoding the record at offset %d of partition %d: %w", offset, g.index, err)
 	}
 	return err
 }

@@ -101,7 +101,7 @@ func (g *Group) AreSinksCommitted() bool {
 
 // An ExportTarget receives a key group's state for export to another runner.
 type ExportTarget interface {
-	// Groups returns the target's number of key groups.
+	// Groups returns the number of key groups that the exported state is divided into.
 	Groups() int
 	State(s *plan.Stage, of blocks.ExportedState) error
 	Reading(s *plan.Stage, r SourceProgress)

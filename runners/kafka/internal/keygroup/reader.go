@@ -246,7 +246,7 @@ func (g *Group) assignSplits(s *stage) error {
 	}
 	list, err := g.listNewSplits(s, first)
 	if err != nil {
-		return &model.SourceError{Transform: s.Head.Name, Site: s.Head.Site, Err: fmt.Errorf("listing its splits: %w", err)}
+		return &model.SourceError{Transform: s.Head.Name, Site: s.Head.Site, Err: fmt.Errorf("listing the source's splits: %w", err)}
 	}
 	hands := make([][]source.Split, g.plan.Groups)
 	for _, x := range list {

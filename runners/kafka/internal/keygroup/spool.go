@@ -231,9 +231,9 @@ func (g *Group) handleCommitError(sp *sinkBuffer, err error) error {
 	case commit.Failed:
 		return err
 	case commit.OutputLossAccepted:
-		g.plan.Log.Warn("prepared output is missing, and is discarded as allowed", "sink", sp.sink.Name, "what", gone)
+		g.plan.Log.Warn("prepared output is missing; continuing without it because -allow-dropped-state is set", "sink", sp.sink.Name, "what", gone)
 	case commit.OutputLost:
-		sp.lossErr = MarkPermanent(fmt.Errorf("%w; it was removed before it was committed, and is lost: allow the loss (-allow-dropped-state), or start from scratch under another -app", err))
+		sp.lossErr = MarkPermanent(fmt.Errorf("%w; the prepared output was removed before it was committed, and is lost: allow the loss (-allow-dropped-state), or start from scratch under another -app", err))
 		if sp.saved.Lost {
 			return sp.lossErr
 		}

@@ -106,7 +106,7 @@ func (f *LocatedCheckpoint) CheckNotInUse() error {
 		return nil
 	}
 	if err := f.checkNotInUse(); err != nil {
-		return fmt.Errorf("the direct runner is still running there, and all its later results would be duplicated; stop it first: %w", err)
+		return fmt.Errorf("the direct runner is still running there, so all results after the checkpoint would be duplicated; stop it first: %w", err)
 	}
 	return nil
 }
@@ -118,11 +118,11 @@ func (f *LocatedCheckpoint) Check(groups int) error {
 	case backend.DefaultKeyGroups%groups != 0:
 		return fmt.Errorf("%d key groups cannot take over the %d key groups of a checkpoint; set -key-groups to 1, 2, 4, 8, 16, 32, 64 or 128", groups, backend.DefaultKeyGroups)
 	case m.Finished || m.Draining:
-		return errors.New("its input has ended or was drained, so it cannot be resumed; use an earlier checkpoint")
+		return errors.New("the checkpointed job cannot be resumed, because its input has ended or was drained; use an earlier checkpoint")
 	case m.HasPartialAdvance():
-		return errors.New("it was taken while many windows or timers fired; " + again + ", and take a named savepoint")
+		return errors.New("the checkpoint was taken while many windows or timers were firing; " + again + ", and take a named savepoint")
 	case !f.sinksCommitted && len(m.Sinks) > 0:
-		return errors.New("its sinks may not have committed; " + again + ", and stop it")
+		return errors.New("the sinks may not have committed the checkpoint's output; " + again + ", and stop it")
 	}
 	to := f.restorePlan()
 	for _, s := range f.plan.Stages {

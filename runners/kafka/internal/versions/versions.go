@@ -74,9 +74,9 @@ func Decode(b []byte) (*Version, error) {
 	var v Version
 	switch err := json.Unmarshal(b, &v); {
 	case v.Format > extendedFormat:
-		return nil, errors.New("a newer version of Millrace has written it; use that version")
+		return nil, errors.New("a newer version of Millrace has written the record; use that version")
 	case err != nil || v.Format < baseFormat:
-		return nil, errors.New("something other than Millrace has written it; choose another application name")
+		return nil, errors.New("something other than Millrace has written the record; choose another application name")
 	}
 	return &v, nil
 }
@@ -139,7 +139,7 @@ func (v *Version) StageIndex(name string) int {
 func CodersForEarlierVersion(job *blocks.Job, stage int, was Stage) ([]engine.BatchCoder, error) {
 	list := job.InputCoders(stage)
 	if len(list) != len(was.Inputs) {
-		return nil, fmt.Errorf("it had %d inputs, and now has %d", len(was.Inputs), len(list))
+		return nil, fmt.Errorf("the transform had %d inputs, and now has %d", len(was.Inputs), len(list))
 	}
 	if was.Folded != engine.SendsAccumulators(job.Plan.Stages[stage].Head) {
 		return nil, errors.New("only one of the two versions combines elements before it sends them; this depends on the LateData option")

@@ -67,7 +67,7 @@ func checkName(p *model.Pipeline, name string) error {
 	}
 	for _, n := range p.Nodes() {
 		if other := engine.QueryableTableInfoOf(n); other != nil && other.Table == name {
-			return fmt.Errorf("the table at %v is also named %q; rename one of them", n.Site, name)
+			return fmt.Errorf("the table published at %v is also named %q; rename one of them", n.Site, name)
 		}
 	}
 	return nil

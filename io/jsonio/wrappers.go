@@ -35,7 +35,7 @@ func (d *decoder) decodeCRI(message []byte, partial, doubtful bool) *fieldError 
 	}
 	f := d.decode(message, doubtful)
 	if f != nil {
-		f.err = fmt.Errorf("in the message of a CRI container log: %w", f.err)
+		f.err = fmt.Errorf("decoding the message of a CRI container log: %w", f.err)
 	}
 	return f
 }

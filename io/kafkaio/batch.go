@@ -27,9 +27,9 @@ type batchDecoder struct {
 	usesLogAppendTime   bool
 }
 
-// openEnvelope parses the header of a raw record batch, which the client passed through undecoded (see envelope.go),
+// newBatchDecoder parses the header of a raw record batch, which the client passed through undecoded (see envelope.go),
 // and decompresses its records.
-func openEnvelope(batch []byte, d kgo.Decompressor) (b batchDecoder, err error) {
+func newBatchDecoder(batch []byte, d kgo.Decompressor) (b batchDecoder, err error) {
 	b = batchDecoder{
 		records: batch[firstRecordPos:], remainingRecords: int(int32At(batch, recordCountPos)),
 		baseOffset: int64At(batch, 0), leaderEpoch: int32At(batch, leaderEpochPos), baseTimestampMillis: int64At(batch, baseTimestampPos),
@@ -122,7 +122,7 @@ func (b *batchDecoder) timestampOf(delta int64) model.Timestamp {
 
 // openEnvelopedBatch starts decoding the record batch that an envelope (a placeholder record; see envelope.go) carries.
 func (r *reader) openEnvelopedBatch(envelope *kgo.Record) error {
-	b, err := openEnvelope(envelope.Value, r.fetcher.decompressor)
+	b, err := newBatchDecoder(envelope.Value, r.fetcher.decompressor)
 	if err != nil {
 		return r.batchError(&b, fmt.Errorf("decompression failed: %w", err))
 	}

@@ -32,7 +32,7 @@ type storedBatchID uint64
 
 const storedBatchIDBytes = 8
 
-var errBatchDiscarded = errors.New("a batch was discarded before the client had read its envelope")
+var errBatchDiscarded = errors.New("a fetched record batch was discarded before the Kafka client processed it")
 
 var _ kgo.HookFetchRecordBuffered = (*batchStore)(nil)
 

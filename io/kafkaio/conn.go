@@ -85,8 +85,8 @@ func (c *envelopingConn) Close() error {
 	return c.Conn.Close()
 }
 
-// recordStoredBatchIDs records the IDs of the batches stored for a new fetch response. It discards the batches of
-// earlier responses, because the client fetches again only after it has processed them.
+// recordStoredBatchIDs replaces the tracked batch IDs with those of the latest fetch response. It discards the earlier
+// batches, which is safe because the client processes a response before it fetches again.
 func (c *envelopingConn) recordStoredBatchIDs(tickets []storedBatchID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -74,7 +74,7 @@ type partitionQueue struct {
 	endOffsetPolledAt atomic.Pointer[time.Time]
 	// emptyOffsets is a range of offsets at the end of the partition that has no visible records. The reader has not
 	// skipped the range yet.
-	emptyOffsets        atomic.Pointer[trailingEmptyOffsets]
+	emptyOffsets        atomic.Pointer[trailingNonDataOffsets]
 	probingEmptyOffsets bool // a fetch that looks for trailing empty offsets is in flight
 	// ready holds a token when the queue may have changed.
 	ready chan struct{}

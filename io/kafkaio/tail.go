@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/internal/kafkautil"
 )
 
-// A trailingEmptyOffsets is an offset range [startOffsets, to) at the end of a partition that has no visible records, for
+// A trailingNonDataOffsets is an offset range [from, to) at the end of a partition that has no visible records, for
 // example because their transaction was aborted.
-type trailingEmptyOffsets struct{ from, to int64 }
+type trailingNonDataOffsets struct{ from, to int64 }
 
 // skipTrailingEmptyOffsets advances the position past offsets at the end of the partition that have no visible records.
 // The client skips such offsets too, but the reader would notice only when the next record arrives, which another
@@ -41,7 +41,7 @@ func (r *reader) skipTrailingEmptyOffsets() {
 		defer f.mu.Unlock()
 		q.probingEmptyOffsets = false
 		if to > from.next {
-			q.emptyOffsets.Store(&trailingEmptyOffsets{from.next, to})
+			q.emptyOffsets.Store(&trailingNonDataOffsets{from.next, to})
 		}
 	})
 }

@@ -111,7 +111,7 @@ func Read[M Raw, T any](p *model.Pipeline, src source.Source[M], opts Options[T]
 		if err := decode(ctx, &m, new(T)); err != nil {
 			return struct{}{}, err
 		}
-		return struct{}{}, errors.New("decoding the message failed once and then succeeded")
+		return struct{}{}, errors.New("decoding the message failed once and then succeeded when repeated; the original error is unavailable")
 	}, letters...)
 	return values
 }

@@ -121,7 +121,7 @@ func (f *fetcher) runSession(ctx context.Context, connected func()) error {
 		if received++; err != nil {
 			fail(err)
 		} else if meta.Sequence.Consumer != received {
-			fail(errors.New("a delivery was dropped in transit"))
+			fail(errors.New("a message from the server was dropped in transit (gap in the consumer sequence numbers)"))
 		} else {
 			f.sendDelivery(ctx, delivery{m, meta.Sequence.Stream, meta.Timestamp.UnixNano()})
 		}

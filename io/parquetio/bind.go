@@ -151,7 +151,7 @@ func (b *columnBinder) bindNonNull(s *typeShape, n *schemaNode, element bool) (f
 }
 
 func conversionError(s *typeShape, n *schemaNode, err error) error {
-	return fmt.Errorf("column %q does not fit %s, a %v: %w", n.path, s.path, s.typ, err)
+	return fmt.Errorf("column %q does not fit %s of type %v: %w", n.path, s.path, s.typ, err)
 }
 
 // listElementOf returns a list's element node, following Parquet's backward-compatibility rules.
@@ -244,7 +244,7 @@ func (b *columnBinder) bindFields(s *typeShape, n *schemaNode, partitions hive.P
 	return fields, nil
 }
 
-// matchColumn returns the column of a field of s, or nil if it has none.
+// matchColumn returns the column in group that matches field f of s, or nil if no column matches.
 func matchColumn(s *typeShape, f field, group *schemaNode) (*schemaNode, error) {
 	var exact, alike []*schemaNode
 	for _, c := range group.children {

@@ -194,7 +194,7 @@ func newDecoder(p *readPlan, in *filesource.Input) (d *splitDecoder, err error) 
 		row = d.firstRows[sort.Search(len(d.firstRows)-1, func(g int) bool { return d.nominalOffsetOfRow(d.firstRows[g]) >= in.Offset() })]
 	}
 	if row > d.rowCount() {
-		return nil, d.wrapError(fmt.Errorf("file has %s, but %d were already read from it; restore the original file, or rename the new file", plural.Format(d.rowCount(), "row"), row))
+		return nil, d.wrapError(fmt.Errorf("file has %s, but the checkpoint records that %d rows were already read from it; restore the original file, or rename the new file", plural.Format(d.rowCount(), "row"), row))
 	}
 	d.nextRow, d.rowGroupEnd = row, row
 	return d, nil

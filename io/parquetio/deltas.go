@@ -89,7 +89,7 @@ func skipDeltaStream(data []byte, most int64) ([]byte, error) {
 	}
 	blockValues, miniblocks, values := header[0], header[1], header[2]
 	if values > uint64(most) || miniblocks == 0 || blockValues < miniblocks || blockValues > 1<<32 {
-		return nil, fmt.Errorf("a page of %d values has a delta stream of %d values in blocks of %d", most, values, blockValues)
+		return nil, fmt.Errorf("invalid delta encoding header: a page of %d values has a delta stream of %d values in blocks of %d", most, values, blockValues)
 	}
 	for done, each := uint64(1), blockValues/miniblocks; done < values; {
 		_, badMinimum := s.readVarint()

@@ -56,7 +56,7 @@ func (b *fileWriter) redundantColumns() (leaves []int) {
 			leaves = append(leaves, leaf)
 		default:
 			b.layout.warnOnce.Do(func() {
-				slog.Warn("parquetio: a column has the name of a directory level and must stay in the files, because its values differ from the directory's or it is the only column; "+
+				slog.Warn("parquetio: a column has the same name as a partition directory level, but must stay in the files because it has different values or is the only column; as a result, "+
 					"pyarrow and pandas cannot open the output directory; give the level another Name", "column", c.name)
 			})
 		}

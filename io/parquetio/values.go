@@ -58,7 +58,7 @@ func fieldSetterOf(s *typeShape, n *schemaNode) fieldSetter {
 		length := s.typ.Len()
 		return func(v *parquet.Value, p unsafe.Pointer) error {
 			if b := v.ByteArray(); len(b) != length {
-				return fmt.Errorf("value has %d bytes; make the field a []byte", len(b))
+				return fmt.Errorf("value has %d bytes, which differs from the length of the field's array; make the field a []byte", len(b))
 			}
 			copy(unsafe.Slice((*byte)(p), length), v.ByteArray())
 			return nil

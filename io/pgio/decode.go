@@ -73,7 +73,7 @@ func newDecoder[T any](fields []field, t *table, columns []string, oids []uint32
 		case f.optional:
 			d.fieldsWithoutColumn = append(d.fieldsWithoutColumn, f.name)
 		default:
-			return nil, fmt.Errorf("field %s has no column among %v, because it was dropped, renamed or added later; tag the field db:\"-\" to read past these changes, or %s", f.name, columns, resnapshotAdvice)
+			return nil, fmt.Errorf("field %s has no column among %v, because the column was dropped, renamed or added later; tag the field db:\"-\" to read past these changes, or %s", f.name, columns, resnapshotAdvice)
 		}
 	}
 	for _, k := range t.key {

@@ -220,7 +220,7 @@ func (c *capture) checkPublication(ctx context.Context, db conn, t *table) error
 		AND (schemaname, tablename) = (SELECT nspname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = $2)`,
 		c.Publication, fmt.Sprint(t.oid))
 	if err == nil && r == nil {
-		return fmt.Errorf("publication %s does not publish all changes of the table, or one of them was dropped; set Options.Publication to a new name, and %s (%w)", c.Publication, resnapshotAdvice, source.ErrChanged)
+		return fmt.Errorf("publication %s does not publish all changes of the table, or the publication or table was dropped; set Options.Publication to a new name, and %s (%w)", c.Publication, resnapshotAdvice, source.ErrChanged)
 	}
 	return err
 }

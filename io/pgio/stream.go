@@ -253,7 +253,7 @@ func (s *stream[T]) buildRelationDecoder(ctx context.Context) (err error) {
 		return err
 	}
 	if len(s.decoder.fieldsWithoutColumn) > 0 {
-		ctxlog.FromContext(ctx).Warn("the table has no columns for some optional fields, which stay nil", "table", s.Table, "fields", s.decoder.fieldsWithoutColumn)
+		ctxlog.FromContext(ctx).Warn("some optional fields match no column of the table and will stay nil", "table", s.Table, "fields", s.decoder.fieldsWithoutColumn)
 	}
 	for _, i := range s.decoder.keyColumnIndexes {
 		if s.relation.Columns[i].Flags&1 == 0 {

@@ -109,7 +109,7 @@ func (r *relation) findColumn(name string) (*sql.ColumnType, error) {
 		names = append(names, c.Name())
 	}
 	if len(similar) != 1 {
-		return nil, fmt.Errorf("%q matches %d of the columns %q", name, len(similar), names)
+		return nil, fmt.Errorf("the name %q matches %d of the columns %q, but must match exactly one", name, len(similar), names)
 	}
 	return similar[0], nil
 }

@@ -156,7 +156,7 @@ func (d *database[T]) Commit(ctx context.Context, prepared []sink.Committable) e
 	for _, c := range prepared {
 		b, err := d.codec.Open(c.Data)
 		if err == nil && !safeNamePattern.MatchString(b.Token) { // the token is interpolated into SQL
-			err = fmt.Errorf("the checkpoint contains a batch with the invalid token %.120q; restore an earlier checkpoint", b.Token)
+			err = fmt.Errorf("the checkpoint contains a batch with the invalid commit token %.120q; restore an earlier checkpoint", b.Token)
 		}
 		if err != nil {
 			return fmt.Errorf("sqlio: %s: %w", d.name, err)

@@ -64,7 +64,7 @@ func lookUpCommitTime(ctx context.Context, tx *sql.Tx, token string) (at string,
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("looking up a token in the table millrace_commits: %w", err)
+		return "", fmt.Errorf("looking up a commit token in the table millrace_commits: %w", err)
 	}
 	return at, nil
 }
@@ -100,7 +100,7 @@ func markCommitted(ctx context.Context, tx *sql.Tx, name, token string, now time
 // removeOldCommitTokens deletes the sink's commit tokens that were recorded before the given time.
 func removeOldCommitTokens(ctx context.Context, tx *sql.Tx, name string, before time.Time) error {
 	if _, err := tx.ExecContext(ctx, "DELETE FROM millrace_commits WHERE sink = '"+name+"' AND committed_at < '"+formatSortableTime(before)+"'"); err != nil {
-		return fmt.Errorf("removing old tokens from the table millrace_commits: %w", err)
+		return fmt.Errorf("removing old commit tokens from the table millrace_commits: %w", err)
 	}
 	return nil
 }

@@ -158,7 +158,7 @@ func (d *database[T]) writeBatchChunk(ctx context.Context, tx *sql.Tx, p batchCh
 func (d *database[T]) verifyTransaction(ctx context.Context, tx *sql.Tx, token string) error {
 	if d.traits.Load().endsTransactionsImplicitly {
 		if err := checkSameTransaction(ctx, tx); err != nil {
-			return fmt.Errorf("the database ended the transaction prematurely, and the function did not return an error: %w", err)
+			return fmt.Errorf("the database ended the transaction prematurely, but the function that writes rows did not return an error: %w", err)
 		}
 		return nil
 	}

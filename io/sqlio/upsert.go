@@ -110,7 +110,7 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 	for _, name := range u.keyColumns {
 		c, err := r.findColumn(name)
 		if err != nil {
-			return nil, fmt.Errorf("finding the key: %w", err)
+			return nil, fmt.Errorf("finding the key column: %w", err)
 		}
 		i := slices.Index(r.quotedFieldColumns, r.dialect.quote(c.Name()))
 		if i < 0 {

@@ -40,7 +40,7 @@ func (s Sequence) isUnbounded() bool { return s.Unbounded || s.Endless }
 func (s Sequence) Validate() error {
 	switch {
 	case !s.isUnbounded() && s.To < s.From:
-		return fmt.Errorf("source.Sequence: To is %d and From is %d; To must not be less, unless Unbounded is set", s.To, s.From)
+		return fmt.Errorf("source.Sequence: To is %d and From is %d; To must not be less than From, unless Unbounded is set", s.To, s.From)
 	case s.Count < 0 || s.Per < 0:
 		return fmt.Errorf("source.Sequence: Count is %d and Per is %v; neither may be negative", s.Count, s.Per)
 	case (s.Count == 0) != (s.Per == 0):
@@ -48,7 +48,7 @@ func (s Sequence) Validate() error {
 	case s.Per%time.Microsecond != 0:
 		return fmt.Errorf("source.Sequence: Per is %v; it must be whole microseconds", s.Per)
 	case s.Count > maxRate:
-		return fmt.Errorf("source.Sequence: Count is %d, and the most is %d; shorten Per, or leave the rate out", s.Count, maxRate)
+		return fmt.Errorf("source.Sequence: Count is %d, but the maximum is %d; shorten Per, or leave the rate out", s.Count, maxRate)
 	}
 	return nil
 }

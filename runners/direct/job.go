@@ -29,8 +29,8 @@ type job struct {
 	// stop and cancel are nil in Run, where the caller has no handle to the job.
 	stop   func()
 	cancel context.CancelCauseFunc
-	// attemptsDone is closed after the last attempt. done is closed when the result of Wait is available, which is before
-	// the last attempt ends if a stop times out.
+	// attemptsDone is closed when the last attempt ends. done is closed when Wait can return. If a stop times out, done
+	// is closed first.
 	attemptsDone, done chan struct{}
 	// stopTimedOut is cancelled when a stop times out.
 	stopTimedOut      context.Context
@@ -115,7 +115,7 @@ func (j *job) run(ctx context.Context, p *model.Pipeline) {
 			err = checkpointer.JoinShutdownError(err, writing)
 		}
 		if closing := j.jobState.Close(); closing != nil {
-			j.cfg.Logger.Warn("closing the state directory and the object store", "failure", closing)
+			j.cfg.Logger.Warn("failed to close the state directory or the object store", "failure", closing)
 		}
 	}()
 	err = errGoexit

@@ -30,7 +30,7 @@ func (r Runner) checkQuarantine() error {
 	for failures := 1; failures < min(r.QuarantineAfter, maxCountedFailures); failures++ {
 		delay, why := decide(now, 0)
 		if why != "" {
-			return fmt.Errorf("direct: no element can fail %d times (%s), because the job ends at failure %d: %s; choose a smaller number, or allow more restarts (-restart, or millrace.Options.Restart)",
+			return fmt.Errorf("direct: quarantine after %d failures (%s) can never take effect, because the job ends at failure %d: %s; choose a smaller number, or allow more restarts (-restart, or millrace.Options.Restart)",
 				r.QuarantineAfter, quarantineOptionHint, failures, why)
 		}
 		now = now.Add(delay)

@@ -229,7 +229,7 @@ func (j *job) connectionLostError(err error) error {
 	case j.isFlink:
 		what = "Flink still has the job, but its workers were in this process; end it with: flink cancel"
 	}
-	return fmt.Errorf("distributed: lost the job service at %s: %w; %s", j.runner.Endpoint, err, what)
+	return fmt.Errorf("distributed: lost the connection to the job service at %s: %w; %s", j.runner.Endpoint, err, what)
 }
 
 // finalMessageWait is how long to keep reading the job service's messages after the job has ended.

@@ -320,7 +320,7 @@ func (r *bundleContext) sendBlocks(job *blocks.Job, outs outputCollections, list
 	for _, b := range list {
 		collection, ok := outs[stageOutputName(job, b.Stage, int(b.Data[0]))]
 		if !ok {
-			return fmt.Errorf("distributed: no output leads to stage %d", b.Stage)
+			return fmt.Errorf("distributed: cannot send elements to stage %d: the transform has no output for that stage", b.Stage)
 		}
 		if err := r.send(collection, b.Group, b.Data); err != nil {
 			return err
@@ -342,7 +342,7 @@ func (r *bundleContext) encodedKey(group int) []byte {
 func decodeKeyedBlock(value []byte) (group int, data []byte, err error) {
 	key, data, err := decodeBytesPair(value)
 	if err != nil {
-		return 0, nil, fmt.Errorf("distributed: corrupt block from the portable runner: %w", err)
+		return 0, nil, fmt.Errorf("distributed: corrupt block of elements from the portable runner: %w", err)
 	}
 	group, err = keyGroupOf(key)
 	return group, data, err

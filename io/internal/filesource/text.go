@@ -197,7 +197,8 @@ func (c *Cursor) nextConvertedLine() ([]byte, error) {
 	return c.Raw(), nil
 }
 
-// convertToUTF8 returns raw, the current record, as UTF-8. It converts only newly added lines.
+// convertToUTF8 returns the current record, raw, as UTF-8. For a multi-line record, it converts only the lines appended
+// to raw since the previous call.
 func (c *Cursor) convertToUTF8(raw []byte) []byte {
 	if len(raw) < c.convertedBytes { // after Rewind
 		c.utf8Text, c.convertedBytes = c.utf8Text[:0], 0

@@ -70,7 +70,7 @@ func (p Partition) Value() (string, error) {
 	case value == DefaultPartition:
 		return "", nil
 	case hashSuffixPattern.MatchString(value):
-		return "", fmt.Errorf("the partition directory %s holds only the beginning and a hash of a long key; write the key as a column too, or remove the field", p.Directory)
+		return "", fmt.Errorf("the partition directory %s has a truncated name (a prefix and a hash of a long key), so the key cannot be recovered; write the key as a column too, or remove the field", p.Directory)
 	}
 	return unescape(value), nil
 }

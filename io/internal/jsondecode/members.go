@@ -59,7 +59,7 @@ func Members(b []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// cutValue returns the value that b begins with, and what follows its comma or colon.
+// cutValue returns the first JSON value in b, and the bytes after the comma or colon that follows it.
 func cutValue(b []byte) (value, rest []byte) {
 	i := 0
 	for depth := 0; i < len(b); i++ {

@@ -110,7 +110,7 @@ func ReadWithRestarts[T any](t *rapid.T, src source.Source[T]) (all []T) {
 			if err == nil && rapid.Bool().Draw(t, "interrupt") {
 				at := r.Position()
 				if at.ID != split.ID {
-					t.Fatalf("split %q became %q", split.ID, at.ID)
+					t.Fatalf("the split ID changed from %q to %q during reading", split.ID, at.ID)
 				}
 				r.Close()
 				r, err = src.Open(ctx, at)
@@ -121,7 +121,7 @@ func ReadWithRestarts[T any](t *rapid.T, src source.Source[T]) (all []T) {
 			t.Fatalf("after %d elements: %v", len(all), err)
 		}
 		if p := r.Progress(); p.Done != p.Total || r.Position().Size != 0 {
-			t.Fatalf("split %q has ended, and its progress is %+v and its size %d", split.ID, p, r.Position().Size)
+			t.Fatalf("split %q has ended with progress %+v and remaining size %d; want Done == Total and size 0", split.ID, p, r.Position().Size)
 		}
 		r.Close()
 	}

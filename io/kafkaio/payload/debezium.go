@@ -109,7 +109,7 @@ func DebeziumTable[T any](rows model.PCollection[model.KV[string, *T]], lateness
 	return transforms.MergeTable(rows, lateness, func(stored, update *T) {
 		if column := columns.fillFromStoredRow(reflect.ValueOf(update), reflect.ValueOf(stored)); column != "" {
 			warn.Do(func() {
-				slog.Warn("Debezium omitted an unchanged column of a row that the table does not have, so the column holds the placeholder; set REPLICA IDENTITY FULL on the source table and take a new snapshot",
+				slog.Warn("Debezium omitted an unchanged column from an update, and the table has no earlier row to copy the value from, so the column holds the placeholder; set REPLICA IDENTITY FULL on the source table and take a new snapshot",
 					"row_type", reflect.TypeFor[T]().String(), "column", column, "placeholder", unavailableValuePlaceholder)
 			})
 		}

@@ -117,7 +117,7 @@ func (k *keyCanonicalizer) convertersFor(ctx context.Context, topic string, id i
 		return nil, err
 	}
 	if len(converters) > 0 && k.options.SchemaID == 0 {
-		ctxlog.FromContext(ctx).Warn("record keys have a newer schema and are converted to an older one where it can represent them, so that each row keeps one key; if the table's checkpoint already holds keys with the newer ID, set payload.KeyOptions.SchemaID to it",
+		ctxlog.FromContext(ctx).Warn("record keys have a newer schema; converting them to an older schema where possible, to avoid duplicate rows; if the table's checkpoint already holds keys with the newer schema ID, set payload.KeyOptions.SchemaID to that ID",
 			"topic", topic, "subject", subject, "schema_id", id, "converted_to", converters[0].id)
 	}
 	t.converters.Store(id, converters)

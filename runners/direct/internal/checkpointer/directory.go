@@ -111,7 +111,7 @@ func (d *directorySaver) checkAndPrepareRestore(in checkpoint.Inspection) error 
 		}
 		for _, loss := range change.Lost {
 			if !loss.StartsAtZero {
-				d.Log.Warn("saved values are lost with the next checkpoint", "name", change.Name, "what", loss.String(),
+				d.Log.Warn("this pipeline version does not restore some saved values; they will be lost with the next checkpoint", "name", change.Name, "what", loss.String(),
 					"to do", "nothing, if the field was removed on purpose; otherwise restore a savepoint, and check new versions with -plan-diff -strict")
 			}
 		}

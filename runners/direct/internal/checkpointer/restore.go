@@ -24,7 +24,7 @@ func Diff(ctx context.Context, cfg Config) (*runners.PlanDiff, error) {
 		_, diff, err := h.findLocalCheckpoint()
 		return diff, err
 	case cfg.Dir == "":
-		return nil, errors.New("direct: there is no state directory to compare with; set one (-state-dir, or millrace.Options.StateDir)")
+		return nil, errors.New("direct: cannot compare the pipeline with a checkpoint, because there is no state directory; set one (-state-dir, or millrace.Options.StateDir)")
 	}
 	in, err := checkpoint.Inspect(cfg.FS, cfg.Dir, backend.DefaultKeyGroups)
 	if err != nil {

@@ -270,7 +270,7 @@ func (d *directorySaver) commitContext() (context.Context, context.CancelFunc) {
 		defer grace.Stop()
 		select {
 		case <-grace.C:
-			cancel(fmt.Errorf("the commit did not finish within %v after the job ended with: %w", commitGracePeriod, context.Cause(d.Context)))
+			cancel(fmt.Errorf("the sink commit did not finish within %v after the job ended; the job ended with: %w", commitGracePeriod, context.Cause(d.Context)))
 		case <-ctx.Done():
 		}
 	})

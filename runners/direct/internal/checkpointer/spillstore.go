@@ -57,7 +57,7 @@ func (b *spillStore) openLatestCheckpoint() (err error) {
 	case !b.endedCleanly:
 		return ErrAttemptEnded
 	case b.dirty.Load():
-		return errors.New("the job has ended, and had spilled rows that are in no checkpoint; restart it and query again")
+		return errors.New("the job has ended, and had spilled rows to disk that were never checkpointed; restart the job and query again")
 	case b.lastCheckpoint == nil:
 		b.lastCheckpoint, err = b.store.Last()
 	}

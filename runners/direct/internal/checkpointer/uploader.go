@@ -184,7 +184,7 @@ func (s *uploader) awaitCondition(ctx context.Context, timeout <-chan time.Time,
 			return context.Cause(ctx)
 		case <-timeout:
 			if inARow > 0 {
-				return fmt.Errorf("the upload timed out after failing %s, the last time with: %w", plural.Format(inARow, "time"), last)
+				return fmt.Errorf("the upload timed out after failing %s; the last failure: %w", plural.Format(inARow, "time"), last)
 			}
 			return errors.New("the upload timed out")
 		}
@@ -337,7 +337,7 @@ func (d *directorySaver) queueUpload(m *checkpoint.Manifest, committed bool) {
 	}
 	k, err := d.store.Pin(m.ID)
 	if err != nil {
-		d.Log.Error("a checkpoint cannot be uploaded", "failure", err)
+		d.Log.Error("a checkpoint cannot be opened for upload; skipping it", "failure", err)
 		return
 	}
 	d.jobState.uploads.enqueue(k, committed)

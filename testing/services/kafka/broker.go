@@ -19,7 +19,7 @@ import (
 //go:embed pom.xml
 var pom string
 
-//go:embed server.serverPropertiesTemplate.tmpl
+//go:embed server.properties.tmpl
 var serverPropertiesTemplate string
 
 const defaultVersion = "4.4.0"

@@ -306,7 +306,7 @@ func (c *timerModelTest) hold() (hold model.Timestamp, timers int) {
 	return hold, timers
 }
 
-// savedPerKey sorts log entries by key, preserving the order within each key.
+// byKey sorts log entries by key, preserving the order within each key.
 func byKey(log []string) []string {
 	slices.SortStableFunc(log, func(a, b string) int { return cmp.Compare(a[:1], b[:1]) })
 	return log

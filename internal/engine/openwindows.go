@@ -122,7 +122,7 @@ type windowOwner interface {
 // windowLists holds the numbers of each key's open windows, sorted by start and end. A key with a single window
 // needs no list.
 type windowLists struct {
-	// savedPerKey holds, per key, 0 for no window, the number of its only window, or listIndexBit plus the index of its list.
+	// byKey holds, per key, 0 for no window, the number of its only window, or listIndexBit plus the index of its list.
 	byKey     []backend.Entry
 	lists     []windowList
 	freeLists []backend.Entry
@@ -141,7 +141,7 @@ type windowLists struct {
 	merged                               []mergedWindow // scratch
 }
 
-// listIndexBit marks a savedPerKey value as a list index. It exceeds every window number.
+// listIndexBit marks a byKey value as a list index. It exceeds every window number.
 const listIndexBit backend.Entry = 1 << 31
 
 // A windowList holds the open windows of a key that has more than one.
@@ -162,7 +162,7 @@ func newWindowLists(owner windowOwner, w *model.Windowing, bounded bool) windowL
 // clearLists releases all memory. No keys may remain.
 func (p *windowLists) clearLists() { p.byKey, p.lists, p.freeLists = nil, nil, nil }
 
-// newKey allocates the element of savedPerKey for key k.
+// newKey allocates the element of byKey for key k.
 func (p *windowLists) newKey(k backend.Entry) {
 	if int(k) == len(p.byKey) {
 		p.byKey = append(p.byKey, 0)

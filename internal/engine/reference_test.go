@@ -36,7 +36,7 @@ type arrival struct {
 type referenceResult struct {
 	panes []firing
 	// late and dropped count an element once for each window in which it is late or
-	// dropped. hasOnTimeElement counts it once for each window that has not fired. unfired counts it
+	// dropped. onTime counts it once for each window that has not fired. unfired counts it
 	// once if there is any such window.
 	onTime, unfired, late, dropped int64
 }

@@ -37,7 +37,7 @@ type parser struct {
 	skipEmptyRows bool
 }
 
-// A fieldSpan locates a field of a quoted record, either in parser.record or in parser.inUnescapeBuffer.
+// A fieldSpan locates a field of a quoted record, either in parser.record or in parser.unescapeBuffer.
 type fieldSpan struct {
 	from, to                 int
 	quoted, inUnescapeBuffer bool
@@ -263,7 +263,7 @@ func (p *parser) parseUnquotedField(at int) (int, error) {
 // parseQuotedField reads the field whose opening quote is at the given offset. It returns the offset after the closing
 // quote and any trimmed whitespace.
 func (p *parser) parseQuotedField(at int) (int, error) {
-	unescapedStart := len(p.unescapeBuffer) // start of the field in p.inUnescapeBuffer, if the field is copied there
+	unescapedStart := len(p.unescapeBuffer) // start of the field in p.unescapeBuffer, if the field is copied there
 	from := at + 1                          // offset after the last doubled quote
 	for look, strays := from, false; ; {
 		i := bytes.IndexByte(p.record[look:], p.quote)

@@ -23,7 +23,7 @@ type columnBinder struct {
 	// columnByField maps each scalar field to its column.
 	columnByField map[*typeShape]*schemaNode
 	limits        readLimits
-	// maxRowBytes is the memory that the strings, bytes, lists and maps of the current row take so far.
+	// rowBytes is the memory that the strings, bytes, lists and maps of the current row take so far.
 	rowBytes int64
 }
 

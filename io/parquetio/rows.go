@@ -29,7 +29,7 @@ type rowReader struct {
 	binder           *columnBinder
 	rowWiseFields    []boundField
 	vectorizedFields []vectorizedField
-	rowBytes         []int64 // memory used by each row of the batch; see columnBinder.maxRowBytes
+	rowBytes         []int64 // memory used by each row of the batch; see columnBinder.rowBytes
 	numberScratch    []int64 // scratch space
 }
 
@@ -316,7 +316,7 @@ func (p *nullFreePage) takeNumbers(n int, scratch *[]int64) []int64 {
 	return numbers
 }
 
-// takeStrings stores the page's next strings in the destination rows and adds their sizes to maxRowBytes. It stops at a
+// takeStrings stores the page's next strings in the destination rows and adds their sizes to rowBytes. It stops at a
 // row whose size exceeds the limit, and returns the number of strings stored. The first argument caches the
 // dictionary's strings, so that rows can share them.
 func (p *nullFreePage) takeStrings(shared []string, to stridedRows, rowBytes []int64, limit int64) int {

@@ -89,7 +89,7 @@ type firstEventTimeCache struct {
 	known bool
 }
 
-// scanForFirstEventTime returns the split's first event time that does not exceed maxPlausibleTime. If the split has none, such as a
+// scanForFirstEventTime returns the split's first event time that does not exceed maxTime. If the split has none, such as a
 // file of comments, it returns the source's first event time, or MinTimestamp.
 func (s *firstEventTimeSearch) scanForFirstEventTime(maxTime model.Timestamp) (t model.Timestamp) {
 	if s.err != nil {

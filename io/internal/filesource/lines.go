@@ -18,7 +18,7 @@ type lineCounts struct {
 // A lineOffset records the number of line endings before an offset.
 type lineOffset struct{ offset, lines int64 }
 
-// linesBeforeRecord counts the line endings before offset. The file must be uncompressed.
+// linesBefore counts the line endings before offset. The file must be uncompressed.
 func (c *lineCounts) linesBefore(f File, form lineFormat, offset int64) (int64, error) {
 	from := c.nearestCached(f, offset)
 	n, err := f.countLines(form, from.offset, offset)

@@ -108,13 +108,13 @@ func (l *directoryScan) haveRelatedNames(e *trackedFile, s *scannedFile) bool {
 	if slices.Contains(from, path) || slices.Contains(from, e.originalPath()) {
 		return true
 	}
-	// The names are related if s is an archive of e in any directory, as with app.activeLogPath and old/app-7.activeLogPath.gz, or a copy of
-	// e in another directory, as with app.activeLogPath and old/app.activeLogPath.1.
+	// The names are related if s is an archive of e in any directory, as with app.log and old/app-7.log.gz, or a copy of
+	// e in another directory, as with app.log and old/app.log.1.
 	if s.format != compression.None && !e.isCompressed() && filepath.Base(pathStem(s.Path)) == filepath.Base(pathStem(path)) ||
 		slices.Contains(rotationBasePaths(filepath.Base(s.Path)), filepath.Base(path)) {
 		return true
 	}
-	// Two generations of one log: app.1.activeLogPath and app.2.activeLogPath, or app.activeLogPath.1 and app.activeLogPath.2.gz.
+	// Two generations of one log: app.1.log and app.2.log, or app.log.1 and app.log.2.gz.
 	for _, a := range rotationSchemesOf(s.Path) {
 		if l.activeLogPaths[a.activeLogPath] && slices.Contains(rotationSchemesOf(path), a) {
 			return true

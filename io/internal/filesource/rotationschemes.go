@@ -10,9 +10,9 @@ import (
 type rotationScheme struct {
 	activeLogPath string // the path of the active file
 	// suffixPattern is the part of the archive's name that follows the prefix it shares with the log's name, with each number
-	// replaced by "#". For the log app.activeLogPath, it is ".#" for app.activeLogPath.7.gz and "-#-#-#.activeLogPath" for app-2024-01-31.activeLogPath.
+	// replaced by "#". For the log app.log, it is ".#" for app.log.7.gz and "-#-#-#.log" for app-2024-01-31.log.
 	suffixPattern string
-	// unambiguous is true if the name alone identifies an archive, unlike app-2.activeLogPath, which may be another log.
+	// unambiguous is true if the name alone identifies an archive, unlike app-2.log, which may be another log.
 	unambiguous bool
 }
 

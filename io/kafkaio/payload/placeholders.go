@@ -11,7 +11,7 @@ import (
 	"slices"
 )
 
-// unavailableValuePlaceholder is the default of Debezium's unavailable.value.unavailableValuePlaceholder.
+// unavailableValuePlaceholder is the default of Debezium's unavailable.value.placeholder.
 const unavailableValuePlaceholder = "__debezium_unavailable_value"
 
 var (

@@ -78,7 +78,7 @@ func TestState(t *testing.T) {
 	check(exitFailed, `neither a state directory nor a checkpoint`, folder)
 	check(exitFailed, `millrace copy`, "file://"+filepath.ToSlash(dir))
 	check(exitUsage, `only one of`, dir, "-export", "-largest", "1")
-	check(exitUsage, `positive number`, dir, "-largest", "0")
+	check(exitUsage, `positive integer`, dir, "-largest", "0")
 	if !maps.Equal(before, hashFiles(t, dir)) {
 		t.Error("millrace state has modified the state directory")
 	}

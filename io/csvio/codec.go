@@ -92,9 +92,7 @@ func builtinTypeCodecs(t reflect.Type) (codecPair, bool) {
 	}
 	switch t.Kind() {
 	case reflect.String:
-		return codecsOf(
-			func(cell []byte) (string, error) { return string(cell), nil },
-			func(dst []byte, s string) ([]byte, error) { return append(dst, s...), nil }, true), true
+		return stringCodecs(), true
 	case reflect.Bool:
 		return codecsOf(parseBool, func(dst []byte, b bool) ([]byte, error) { return strconv.AppendBool(dst, b), nil }, false), true
 	case reflect.Int:
@@ -123,6 +121,20 @@ func builtinTypeCodecs(t reflect.Type) (codecPair, bool) {
 		return floatCodecs[float64](), true
 	}
 	return codecPair{}, false
+}
+
+func stringCodecs() codecPair {
+	c := codecsOf(
+		func(cell []byte) (string, error) { return string(cell), nil },
+		func(dst []byte, s string) ([]byte, error) { return append(dst, s...), nil }, true)
+	c.value.newSetter = func(field reflect.Value) cellSetter {
+		p, cache := (*string)(field.Addr().UnsafePointer()), new(stringCache)
+		return func(cell []byte) error {
+			*p = cache.stringOf(cell)
+			return nil
+		}
+	}
+	return c
 }
 
 // codecsOf builds codecs from V's parse and format functions. The codecs also work for named types with V's memory

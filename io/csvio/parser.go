@@ -2,11 +2,9 @@ package csvio
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"math/bits"
 	"slices"
 
 	"github.com/millrace/millrace/internal/util/plural"
@@ -67,6 +65,8 @@ func (p *parser) next() error {
 			if p.hasEscapes(line) {
 				return p.parseEscapedRecord()
 			}
+		case p.parseVectorized():
+			return nil
 		case !p.noQuotes && bytes.IndexByte(line, p.quote) >= 0:
 			return p.parseQuotedRecord()
 		}
@@ -118,16 +118,31 @@ func (p *parser) inputError(err error) error {
 	return err
 }
 
+// parseVectorized splits the record with vector instructions, if it has no quotes and the CPU allows it. It reports
+// whether it did.
+func (p *parser) parseVectorized() bool {
+	starts := p.fieldOffsets[:cap(p.fieldOffsets)]
+	if len(starts) == 0 {
+		return false
+	}
+	commas := vectorizedFieldOffsets(starts[1:], p.record, p.comma, p.quote)
+	if commas < 0 || commas >= p.maxColumns {
+		return false
+	}
+	starts[0] = 0
+	p.sliceUnquotedFields(starts[:commas+1])
+	return true
+}
+
 // parseUnquotedRecord splits a record without quotes.
 func (p *parser) parseUnquotedRecord() {
-	record := p.record
-	starts := append(p.fieldOffsets[:0], 0)
-	for at := 0; at < len(record); at += 64 {
-		for found := matchingByteBitmap(record[at:], p.comma); found != 0; found &= found - 1 {
-			starts = append(starts, at+bits.TrailingZeros64(found)+1)
-		}
-	}
-	n := len(starts)
+	starts := appendFieldOffsets(append(p.fieldOffsets[:0], 0), p.record, p.comma)
+	p.sliceUnquotedFields(slices.Grow(starts, vectorBytes)) // so that the next record can be vectorized
+}
+
+// sliceUnquotedFields sets the needed fields of a record without quotes, given the offsets of all its fields.
+func (p *parser) sliceUnquotedFields(starts []int) {
+	record, n := p.record, len(starts)
 	starts = append(starts, len(record)+1)
 	fields, columns := slices.Grow(p.fields[:0], n)[:n], p.neededFields
 	if columns == nil {
@@ -147,27 +162,6 @@ func (p *parser) parseUnquotedRecord() {
 		}
 	}
 	p.fields, p.fieldOffsets = fields, starts[:n]
-}
-
-// matchingByteBitmap returns a bitmap in which bit i is set if b[i] == c, for the first 64 bytes of b. Its branches
-// depend only on len(b), so the CPU predicts them better than the branches of a byte search.
-func matchingByteBitmap(b []byte, c byte) (found uint64) {
-	const lowBits, gather = 0x7f7f7f7f7f7f7f7f, 0x0002040810204081 // multiplying by gather packs the high bits into a byte
-	n, pattern := min(len(b), 64), uint64(c)*0x0101010101010101
-	if n < 8 {
-		for i := range n {
-			if b[i] == c {
-				found |= 1 << i
-			}
-		}
-		return found
-	}
-	for at := 0; at < n; at += 8 {
-		from := min(at, n-8) // the last word may overlap the previous one
-		w := binary.LittleEndian.Uint64(b[from:]) ^ pattern
-		found |= ^(w&lowBits + lowBits | w | lowBits) * gather >> 56 << (from & 63)
-	}
-	return found
 }
 
 // normalizeUnquoted applies trimming and null markers to an unquoted field.
@@ -222,7 +216,7 @@ func (p *parser) parseQuotedRecord() error {
 // buildFields fills p.fields from the byte ranges in p.spans, applying trimming and null markers.
 func (p *parser) buildFields() {
 	p.fields = p.fields[:0]
-	habits := p.trimsWhitespace || len(p.nullMarkers) > 0
+	normalize := p.trimsWhitespace || len(p.nullMarkers) > 0
 	for _, s := range p.spans {
 		from := p.record
 		if s.inUnescapeBuffer {
@@ -234,7 +228,7 @@ func (p *parser) buildFields() {
 			if field == nil {
 				field = []byte{}
 			}
-		case !habits:
+		case !normalize:
 			field = nilIfEmpty(field)
 		case !s.hasEscapes:
 			field = p.normalizeUnquoted(field)

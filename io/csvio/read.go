@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"time"
 
 	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/io/internal/filesource"
@@ -45,15 +44,15 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...mod
 // local file in UTF-8 is parsed on several cores, and its rows keep their order. Parallel parsing is disabled if a
 // field has an UnmarshalText method. Resuming in a compressed file decompresses it again from the start.
 //
-// Reading allocates memory only for text fields. If a split covers only part of a file, computing the line number for
-// an error takes an extra pass over the file.
+// Reading allocates memory only for text fields, and rows share short strings that repeat. If a split covers only part
+// of a file, computing the line number for an error takes an extra pass over the file.
 func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	p, at := readPlanOf(pattern, &opts), opts.EventTime
 	src := newRowSource(p, at)
 	if at == nil {
 		return src
 	}
-	return filesource.WithEventTimes(src, func(row T) model.Timestamp { return timestampOrNone(at(row)) }, opts.OutOfOrderness)
+	return filesource.WithEventTimes(src, at, opts.OutOfOrderness)
 }
 
 // newRowSource is like [Source], but does not assign event times. In this file, go:noinline keeps the compiler from
@@ -83,17 +82,6 @@ func newRowSource[T any](p *readPlan, at func(T) model.Timestamp) *filesource.So
 			return nil
 		}, nil
 	})
-}
-
-// zeroTime is the event time of a [time.Time] that was never set.
-var zeroTime = model.TimestampOf(time.Time{})
-
-// timestampOrNone returns t, or NoTimestamp for the zero time.
-func timestampOrNone(t model.Timestamp) model.Timestamp {
-	if t == zeroTime {
-		return model.NoTimestamp
-	}
-	return t
 }
 
 // withRowAdvice appends the remedy to a *RowError.
@@ -129,7 +117,7 @@ func sourceWithBadRows[T any](pattern string, opts Options[T]) source.Source[out
 		if o.Bad != nil {
 			return model.NoTimestamp
 		}
-		return timestampOrNone(at(o.Row))
+		return at(o.Row)
 	}, opts.OutOfOrderness)
 }
 
@@ -203,8 +191,8 @@ func newReadPlan(row reflect.Type, pattern string, opts Options[any]) *readPlan 
 	}
 	files := &filesource.Files{
 		Name: "csvio", Pattern: pattern, Options: fileSourceOptions(opts, d.textOptions), Format: d.String(), Err: errors.Join(err, dialectErr),
-		DatesByFile: opts.LastDay.IsZero(),
-		Check:       func(ctx context.Context, files []filesource.File) error { return d.checkHeaders(ctx, s, files) },
+		DatesByFile: opts.LastDay.IsZero(), ZeroTimeIsMissing: true,
+		Check: func(ctx context.Context, files []filesource.File) error { return d.checkHeaders(ctx, s, files) },
 	}
 	return &readPlan{files, s, d, err == nil && opts.EventTime != nil && opts.Follow == nil && s.hasLayoutWithoutYear() && s.yearReferenceDate.IsZero()}
 }

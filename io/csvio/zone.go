@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/model"
 )
@@ -32,7 +33,7 @@ func newYearChecker(f filesource.File, at func() model.Timestamp) func() error {
 		if checked {
 			return nil
 		}
-		t := timestampOrNone(at())
+		t := stamping.TimestampOrNone(at())
 		checked = t != model.NoTimestamp
 		return f.CheckYear(t)
 	}

@@ -80,10 +80,7 @@ func eventTimeFunc[T any](p *readPlan, at func(T) model.Timestamp) func(T) model
 	if field := p.eventTimeField; field != nil {
 		return func(row T) model.Timestamp { return field.validatedTimestamp(unsafe.Pointer(&row)) }
 	}
-	if at != nil {
-		return func(row T) model.Timestamp { return timestampOrNone(at(row)) }
-	}
-	return nil
+	return at
 }
 
 // newSource returns a source of elements of type E. rowOf returns a pointer to the row within an element. onBad
@@ -157,7 +154,7 @@ func newReadPlan(row reflect.Type, pattern string, hasEventTime bool, o Options[
 		layoutErr = fmt.Errorf("Layout is %v; use a jsonio constant, such as jsonio.Lines", o.Layout)
 	}
 	p.files = &filesource.Files{
-		Name: "jsonio", Pattern: pattern, Format: p.describeFormat(), Err: errors.Join(shapeErr, p.jsonDecoder.Err(), timeErr, layoutErr), Check: p.onFilesListed, AnyUnsplittable: p.unsplittable.Load,
+		Name: "jsonio", ZeroTimeIsMissing: hasEventTime, Pattern: pattern, Format: p.describeFormat(), Err: errors.Join(shapeErr, p.jsonDecoder.Err(), timeErr, layoutErr), Check: p.onFilesListed, AnyUnsplittable: p.unsplittable.Load,
 		Options: filesource.Options{
 			Compression: o.Compression, AllowNoFiles: o.AllowNoFiles, MaxLineBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes,
 			Unsplittable: o.Layout > Lines, Follow: o.Follow, Text: filesource.Text{Encoding: o.Encoding, Sniff: p.rejectNonJSON, CheckUTF8: true},

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 	"github.com/millrace/millrace/io/internal/timetext"
 	"github.com/millrace/millrace/model"
@@ -20,18 +21,8 @@ var (
 	timeType      = reflect.TypeFor[time.Time]()
 	timestampType = reflect.TypeFor[model.Timestamp]()
 
-	// zeroTime is the event time of a [eventTimeField.Time] that was never set.
-	zeroTime  = model.TimestampOf(time.Time{})
 	year10000 = model.TimestampOf(time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC))
 )
-
-// timestampOrNone returns t, or NoTimestamp for the zero time.
-func timestampOrNone(t model.Timestamp) model.Timestamp {
-	if t == zeroTime {
-		return model.NoTimestamp
-	}
-	return t
-}
 
 // A timeField extracts the event time from a row field. It uses offsets because reflection would move each row to
 // the heap.
@@ -125,7 +116,7 @@ func (f *timeField) timestampOf(row unsafe.Pointer) (t model.Timestamp, ok bool)
 	}
 	switch f.kind {
 	case reflect.Struct:
-		return timestampOrNone(model.TimestampOf(*(*time.Time)(p))), true
+		return stamping.TimestampOrNone(model.TimestampOf(*(*time.Time)(p))), true
 	case reflect.String:
 		return f.timestampOfText(*(*string)(p))
 	case reflect.Float64:
@@ -148,12 +139,12 @@ func (f *timeField) timestampOfInt(n int64) (model.Timestamp, bool) {
 		return model.TimestampOf(time.Unix(0, n)), n < math.MaxInt64
 	}
 	micros := int64(f.unit / time.Microsecond)
-	return model.Timestamp(n * micros), n > int64(zeroTime)/micros && n < int64(year10000)/micros
+	return model.Timestamp(n * micros), n > int64(stamping.ZeroTime)/micros && n < int64(year10000)/micros
 }
 
 func (f *timeField) timestampOfFloat(x float64) (model.Timestamp, bool) {
 	micros := math.Round(x * (float64(f.unit) / 1e3))
-	return model.Timestamp(micros), micros > float64(zeroTime) && micros < float64(year10000)
+	return model.Timestamp(micros), micros > float64(stamping.ZeroTime) && micros < float64(year10000)
 }
 
 func (f *timeField) timestampOfText(s string) (model.Timestamp, bool) {
@@ -162,7 +153,7 @@ func (f *timeField) timestampOfText(s string) (model.Timestamp, bool) {
 	}
 	if f.unit == 0 {
 		t, err := f.textParser.Parse(s)
-		return timestampOrNone(model.TimestampOf(t)), err == nil
+		return stamping.TimestampOrNone(model.TimestampOf(t)), err == nil
 	}
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
 		return f.timestampOfInt(n)

@@ -13,6 +13,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/filesource"
@@ -79,11 +80,9 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 		Follow: opts.Follow, AllowNoFiles: opts.AllowNoFiles, MinSplitBytes: opts.MinSplitBytes,
 		MaxRowBytes: opts.MaxRowBytes, MaxPageBytes: opts.MaxPageBytes, IgnoreTableLog: opts.IgnoreTableLog,
 	})
-	var at func(T) model.Timestamp
+	at := opts.EventTime
 	if p.timeFieldShape != nil {
 		at = func(row T) model.Timestamp { return p.eventTime(unsafe.Pointer(&row)) }
-	} else if opts.EventTime != nil {
-		at = func(row T) model.Timestamp { return timestampOrNone(opts.EventTime(row)) }
 	}
 	src := filesource.NewBatched(all, func(_ context.Context, in *filesource.Input) (filesource.BatchDecoder[T], error) {
 		if p.isAuxiliaryFile(in.File.Path) {
@@ -98,7 +97,7 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 			}
 			kept := 0
 			for i := range n {
-				if p.isInTimeRange(at(rows[i])) {
+				if t := at(rows[i]); p.isInTimeRange(t) && (t != stamping.ZeroTime || !all.ZeroTimeIsMissing) {
 					rows[kept] = rows[i]
 					kept++
 				}
@@ -157,7 +156,7 @@ func readPlanOf(row reflect.Type, pattern string, timed bool, o Options[any]) (*
 		err = errors.Join(err, fmt.Errorf("From is %v and Until is %v, so no row would be read; From must be before Until", o.From, o.Until))
 	}
 	all := &filesource.Files{
-		Name: "parquetio", Pattern: pattern, Format: text, Err: err, Check: p.checkFooters,
+		Name: "parquetio", Pattern: pattern, Format: text, Err: err, Check: p.checkFooters, ZeroTimeIsMissing: timed,
 		Options: filesource.Options{
 			Compression: compression.None, AllowNoFiles: o.AllowNoFiles, MinSplitBytes: o.MinSplitBytes,
 			Follow: o.Follow, OnlyComplete: true, Rows: true,
@@ -202,22 +201,12 @@ func (p *readPlan) eventTime(row unsafe.Pointer) model.Timestamp {
 		}
 	}
 	if p.timeFieldShape.typ == timeType {
-		return timestampOrNone(model.TimestampOf(*(*time.Time)(at)))
+		return stamping.TimestampOrNone(model.TimestampOf(*(*time.Time)(at)))
 	}
 	return *(*model.Timestamp)(at)
 }
 
 func (p *readPlan) isInTimeRange(t model.Timestamp) bool { return p.from <= t && t < p.until }
-
-// zeroTime is the event time of a [timeFieldShape.Time] that was never set.
-var zeroTime = model.TimestampOf(time.Time{})
-
-func timestampOrNone(t model.Timestamp) model.Timestamp {
-	if t == zeroTime {
-		return model.NoTimestamp
-	}
-	return t
-}
 
 // isAuxiliaryFile reports whether path is an auxiliary file written by Spark or Hadoop.
 func (p *readPlan) isAuxiliaryFile(path string) bool {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/internal/util/timestats"
 	"github.com/millrace/millrace/model"
 )
@@ -117,7 +118,7 @@ func (e *watermarkEstimator) observeBatch(times []model.Timestamp) {
 		earliest, latest = min(earliest, t), max(latest, t)
 		disorder = max(disorder, max(before, latest)-t)
 	}
-	if len(times) > 0 && earliest > model.MinTimestamp && latest <= min(e.maxPlausibleTime, model.MaxTimestamp) && disorder <= e.delayHistogram.Allowed {
+	if len(times) > 0 && earliest > stamping.ZeroTime && latest <= min(e.maxPlausibleTime, model.MaxTimestamp) && disorder <= e.delayHistogram.Allowed {
 		e.eventTimeRange = timestats.Range{Earliest: min(e.eventTimeRange.Earliest, earliest), Latest: max(before, latest), Disorder: max(e.eventTimeRange.Disorder, disorder)}
 		e.delayHistogram.Elements += int64(len(times))
 		if e.hasEventTimes = true; e.basis == eventTimes {
@@ -126,7 +127,7 @@ func (e *watermarkEstimator) observeBatch(times []model.Timestamp) {
 		return
 	}
 	for i, t := range times {
-		if t > model.MinTimestamp {
+		if e.source.isEventTime(t) {
 			times[i] = e.observeEventTime(t)
 		} else {
 			times[i] = e.defaultTimestamp(e.watermark())

@@ -55,16 +55,24 @@ type eventTime[T any] struct {
 func newEventTime[T any](src Source[T], at func(T) model.Timestamp, w Watermarks, nilTimeFunc bool) Source[T] {
 	s := &eventTime[T]{src: src, timestampOf: at}
 	s.inner, s.watermarks, s.nilTimeFunc = src, w, nilTimeFunc
+	rows, isRowSource := s.inner.(stamping.RowSource)
+	s.zeroTimeIsMissing = isRowSource && rows.ZeroTimeIsMissing()
 	return s
 }
 
 // An eventTimeConfig is the non-generic part of an eventTime.
 type eventTimeConfig struct {
-	inner          untypedSource
-	watermarks     Watermarks
-	nilTimeFunc    bool // WithEventTime was passed a nil function
-	firstTimeCache firstEventTimeCache
-	stats          timestats.Source
+	inner             untypedSource
+	watermarks        Watermarks
+	nilTimeFunc       bool // WithEventTime was passed a nil function
+	zeroTimeIsMissing bool // see [stamping.RowSource]
+	firstTimeCache    firstEventTimeCache
+	stats             timestats.Source
+}
+
+// isEventTime reports whether t is an event time, and not a marker for a missing one.
+func (s *eventTimeConfig) isEventTime(t model.Timestamp) bool {
+	return t > model.MinTimestamp && (t != stamping.ZeroTime || !s.zeroTimeIsMissing)
 }
 
 // An untypedSource is a [Source] without Open.
@@ -152,7 +160,7 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 				return
 			}
 		}
-		if t > model.MinTimestamp {
+		if e.source.isEventTime(t) {
 			if t = e.observeEventTime(t); e.awaitingFirstTime {
 				e.flushIfTimeKnown()
 			}

@@ -26,7 +26,8 @@ func (f *facade) Bounded() bool                      { return f.Files.Bounded() 
 func (f *facade) Repeats() bool                      { return f.Files.Repeats() }
 func (f *facade) Newer(than time.Time) []string      { return f.Files.Newer(than) }
 
-func (f *facade) DisorderOption() string { return f.Files.DisorderOption() }
+func (f *facade) ZeroTimeIsMissing() bool { return f.Files.ZeroTimeIsMissing }
+func (f *facade) DisorderOption() string  { return f.Files.DisorderOption() }
 func (f *facade) DisorderBound() (timestats.OutOfOrdernessBound, bool) {
 	return f.Files.DisorderBound()
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/internal/util/timestats"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/stored"
@@ -51,7 +52,9 @@ func WithEventTimes[T any](src *Source[T], at func(T) model.Timestamp, slack tim
 	if w := src.Files.enableEventTime(slack); src.Bounded() {
 		return source.WithEventTime(src, at, w)
 	}
-	src.eventTime = at
+	if src.eventTime = at; src.ZeroTimeIsMissing() {
+		src.eventTime = func(v T) model.Timestamp { return stamping.TimestampOrNone(at(v)) }
+	}
 	return src
 }
 

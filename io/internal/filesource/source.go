@@ -88,6 +88,8 @@ type Files struct {
 	// DatesByFile, if set, infers the missing year of an event time from the followed file's modification time. Check is
 	// not called for followed files.
 	DatesByFile bool
+	// ZeroTimeIsMissing, if set, makes the zero time.Time mean that an element has no event time.
+	ZeroTimeIsMissing bool
 	// Err is the connector's own option validation error, or nil.
 	Err error
 

@@ -210,6 +210,22 @@ func (r *reducer[V]) Merge(a, b reduced[V]) reduced[V] {
 	return r.Add(a, b.Value)
 }
 
+// InPlace implements [engine.InPlaceCombiner].
+func (r *reducer[V]) InPlace() (add func(*reduced[V], *V), merge func(into, from *reduced[V])) {
+	add = func(into *reduced[V], v *V) {
+		if into.Some {
+			into.Value = r.fn(into.Value, *v)
+		} else {
+			into.Some, into.Value = true, *v
+		}
+	}
+	return add, func(into, from *reduced[V]) {
+		if from.Some {
+			add(into, &from.Value)
+		}
+	}
+}
+
 func (r *reducer[V]) Result(a reduced[V]) V { return a.Value }
 
 // Count counts the occurrences of each element per window: PCollection[T] -> PCollection[KV[T, int64]].

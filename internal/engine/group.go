@@ -90,6 +90,10 @@ func newCombineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], o
 		Init:  func(into *A) { *into = c.New() },
 		Merge: func(into, from *A) { *into = c.Merge(*into, *from) },
 	}
+	add := func(into *A, part *V) { *into = c.Add(*into, *part) }
+	if c, ok := c.(InPlaceCombiner[V, A]); ok {
+		add, fold.Merge = c.InPlace()
+	}
 	acc := newAggregator[K](fold, singleResultEmitter(next, func(acc *A) O { return c.Result(*acc) }))
 	var panes []model.KV[K, O]
 	acc.out.fireBatch = func(out *Elements, f *firingKey, accs backend.AccumulatorSlab, entries []backend.Entry) {
@@ -115,7 +119,6 @@ func newCombineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], o
 	if usesCombinerLifting(op.Node) {
 		return newAggregationReceiver(op, acc, portHandler{feedAlignedWindowOp: alignedWindowBatchHandler[K](fold.Merge, nil)})
 	}
-	add := func(into *A, part *V) { *into = c.Add(*into, *part) }
 	remove := func(into *A, part *V) { *into = inverse.Subtract(*into, *part) }
 	drop := newDroppedEmitter[K, V](op, outs)
 	return newAggregationReceiver(op, acc, portHandler{alignedWindowBatchHandler[K](add, drop), triggerOpBatchHandler[K](add, remove, drop)})

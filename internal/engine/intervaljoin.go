@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/util/slicepool"
 	"github.com/millrace/millrace/model"
 )
 
@@ -24,8 +25,9 @@ func NewIntervalJoin[K comparable, A, B, O any](s *IntervalJoinSpec[K, A, B, O])
 
 func newIntervalJoinReceiver[K comparable, A, B, O any](s *IntervalJoinSpec[K, A, B, O], op *Op, outs [][]any) Receiver {
 	j := &intervalJoin{op: op, watermark: model.MinTimestamp}
-	j.sides[0] = newIntervalJoinSide(op, "left", s.After, sliceLength(s.Before, s.After), listValueKind[A](), newSliceTable[K, A])
-	j.sides[1] = newIntervalJoinSide(op, "right", s.Before, sliceLength(s.Before, s.After), listValueKind[B](), newSliceTable[K, B])
+	leftChunks, rightChunks := new(slicepool.Pool[stamped[A]]), new(slicepool.Pool[stamped[B]])
+	j.sides[0] = newIntervalJoinSide(op, "left", s.After, sliceLength(s.Before, s.After), listValueKind[A](), sliceTableFactory[K](leftChunks))
+	j.sides[1] = newIntervalJoinSide(op, "right", s.Before, sliceLength(s.Before, s.After), listValueKind[B](), sliceTableFactory[K](rightChunks))
 	next := Tee[O](outs[0])
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var row model.KV[K, A] // the current left element, for error messages
@@ -37,8 +39,8 @@ func newIntervalJoinReceiver[K comparable, A, B, O any](s *IntervalJoinSpec[K, A
 		out = s.Pair(*k, *a, *b)
 		next(&meta, &out)
 	}
-	j.batchHandlers[0] = intervalJoinBatchHandler(j, 0, newDroppedEmitter[K, A](op, outs), pair)
-	j.batchHandlers[1] = intervalJoinBatchHandler(j, 1, newDroppedEmitter[K, B](op, outs), func(at model.Timestamp, k *K, b *B, a *A) { pair(at, k, a, b) })
+	j.batchHandlers[0] = intervalJoinBatchHandler(j, 0, leftChunks, newDroppedEmitter[K, A](op, outs), pair)
+	j.batchHandlers[1] = intervalJoinBatchHandler(j, 1, rightChunks, newDroppedEmitter[K, B](op, outs), func(at model.Timestamp, k *K, b *B, a *A) { pair(at, k, a, b) })
 	return j
 }
 
@@ -64,37 +66,33 @@ type stamped[T any] struct {
 }
 
 // maxChunkLen is the maximum number of elements in a chunk of a stampedList.
-const maxChunkLen = 128
+const maxChunkLen = slicepool.MaxCap
 
 // add inserts an element after those with the same timestamp. The known argument is true if the list is already
 // initialized.
-func (l *stampedList[T]) add(e stamped[T], known bool) {
+func (l *stampedList[T]) add(e stamped[T], known bool, chunks *slicepool.Pool[stamped[T]]) {
 	switch {
 	case !known || l.First.At == backend.Never:
-		l.reset()
+		l.reset(chunks)
 		l.First = e
 		return
 	case e.At < l.First.At:
 		l.First, e = e, l.First
-		l.insert(0, 0, e)
+		l.insert(0, 0, e, chunks)
 		return
 	}
 	r, i := l.insertPosition(e.At)
-	l.insert(r, i, e)
+	l.insert(r, i, e, chunks)
 }
 
-// maxReusedChunkLen is the largest capacity of a chunk that is reused for a key in a later time slice.
-const maxReusedChunkLen = 16
-
-// reset empties the list. It keeps a small first chunk in the spare capacity of Runs, where insert finds it.
-func (l *stampedList[T]) reset() {
+// reset empties the list, and adds its chunks to the pool.
+func (l *stampedList[T]) reset(chunks *slicepool.Pool[stamped[T]]) {
 	l.First = stamped[T]{At: backend.Never}
-	switch {
-	case len(l.Runs) == 0:
-	case cap(l.Runs) == 1 && cap(l.Runs[0]) <= maxReusedChunkLen:
-		clear(l.Runs[0])
-		l.Runs[0], l.Runs = l.Runs[0][:0], l.Runs[:0]
-	default:
+	for _, chunk := range l.Runs {
+		chunks.Put(chunk)
+	}
+	clear(l.Runs)
+	if l.Runs = l.Runs[:0]; cap(l.Runs) > 1 {
 		l.Runs = nil
 	}
 }
@@ -123,23 +121,22 @@ func (l *stampedList[T]) insertPosition(at model.Timestamp) (r, i int) {
 }
 
 // insert inserts an element into chunk r, splitting the chunk if it is full.
-func (l *stampedList[T]) insert(r, i int, e stamped[T]) {
+func (l *stampedList[T]) insert(r, i int, e stamped[T], chunks *slicepool.Pool[stamped[T]]) {
 	if len(l.Runs) == 0 {
-		l.Runs = slices.Grow(l.Runs, 1)[:1]
-		l.Runs[0] = l.Runs[0][:0]
+		l.Runs = append(l.Runs, chunks.Get(2))
 	}
 	if run := l.Runs[r]; len(run) >= maxChunkLen {
 		half := maxChunkLen / 2
 		if i == len(run) { // keep chunks full when elements arrive in order
 			half = i
 		}
-		l.Runs = slices.Insert(l.Runs, r+1, append(make([]stamped[T], 0, maxChunkLen), run[half:]...))
+		l.Runs = slices.Insert(l.Runs, r+1, append(chunks.Get(maxChunkLen), run[half:]...))
 		clear(run[half:])
 		if l.Runs[r] = run[:half]; i >= half {
 			r, i = r+1, i-half
 		}
-	} else if n := len(run); n == cap(run) && n > 0 { // grow quickly: a key with several elements tends to get many more
-		l.Runs[r] = append(make([]stamped[T], 0, min(4*n, maxChunkLen)), run...)
+	} else if n := len(run); n == cap(run) { // grow quickly: a key with several elements tends to get many more
+		l.Runs[r] = chunks.Grow(run, min(4*n, maxChunkLen))
 	}
 	run := &l.Runs[r]
 	if *run = append(*run, e); i < len(*run)-1 {
@@ -189,20 +186,21 @@ func listValueKind[T any]() backend.ValueKind {
 	}}
 }
 
-// newSliceTable creates the keys and values of one time slice.
-func newSliceTable[K comparable, T any]() (backend.Keys, backend.Values) {
-	return new(backend.Index[K]), backend.NewSlab(&backend.AccumulatorOps[stampedList[T]]{
+// sliceTableFactory returns a function that creates the keys and values of one time slice.
+func sliceTableFactory[K comparable, T any](chunks *slicepool.Pool[stamped[T]]) func() (backend.Keys, backend.Values) {
+	ops := &backend.AccumulatorOps[stampedList[T]]{
 		Reuses: true,
-		Init:   func(l *stampedList[T]) { l.reset() },
+		Init:   func(l *stampedList[T]) { l.reset(chunks) },
 		Merge: func(into, from *stampedList[T]) {
-			into.add(from.First, true)
+			into.add(from.First, true, chunks)
 			for _, run := range from.Runs {
 				for _, e := range run {
-					into.add(e, true)
+					into.add(e, true, chunks)
 				}
 			}
 		},
-	})
+	}
+	return func() (backend.Keys, backend.Values) { return new(backend.Index[K]), backend.NewSlab(ops) }
 }
 
 // intervalJoinBatchHandler returns the function that processes one side's batches. It calls pair for each element of the
@@ -211,7 +209,7 @@ func newSliceTable[K comparable, T any]() (backend.Keys, backend.Values) {
 // It must not be inlined, because the compiler does not inline calls within the resulting copy of the closure.
 //
 //go:noinline
-func intervalJoinBatchHandler[K comparable, T, U any](j *intervalJoin, side int, drop droppedElementEmitter, pair func(at model.Timestamp, k *K, v *T, u *U)) func(batch any) {
+func intervalJoinBatchHandler[K comparable, T, U any](j *intervalJoin, side int, chunks *slicepool.Pool[stamped[T]], drop droppedElementEmitter, pair func(at model.Timestamp, k *K, v *T, u *U)) func(batch any) {
 	own, other := &j.sides[side], &j.sides[1-side]
 	var r *Record[K, T]
 	near := func(e *stamped[U]) { pair(max(r.At, e.At), &r.Key, &r.Part, &e.Value) }
@@ -268,7 +266,7 @@ func intervalJoinBatchHandler[K comparable, T, U any](j *intervalJoin, side int,
 				if due {
 					t.MeasureBeforeAdd(k, known)
 				}
-				t.Values.(*backend.Slab[stampedList[T]]).At(k).add(stamped[T]{r.At, r.Part}, known)
+				t.Values.(*backend.Slab[stampedList[T]]).At(k).add(stamped[T]{r.At, r.Part}, known, chunks)
 				if due {
 					t.MeasureAfterAdd(k)
 					j.evictExcess()

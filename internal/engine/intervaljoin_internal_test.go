@@ -22,7 +22,7 @@ func TestJoinSideDropsUnmatchableElements(t *testing.T) {
 		{-3 * time.Second, map[model.Timestamp]int{0: 3, 1: 2, 8: 2, 9: 1, 18: 1, 19: 0}},
 	} {
 		for watermark, want := range c.open {
-			side := newIntervalJoinSide(StandaloneOp(), "left", c.reach, 2*time.Second, listValueKind[int](), newSliceTable[int, int])
+			side := newIntervalJoinSide(StandaloneOp(), "left", c.reach, 2*time.Second, listValueKind[int](), sliceTableFactory[int, int](nil))
 			for _, at := range []model.Timestamp{20, 3, 11, 10, 2} {
 				if side.sliceFor(at*second, model.MinTimestamp) == nil {
 					t.Fatalf("an element at %d s is not kept", at)
@@ -41,7 +41,7 @@ func TestJoinSideDropsUnmatchableElements(t *testing.T) {
 
 // Elements without an event time have the minimum timestamp, and results of the global window have the maximum.
 func TestJoinSideHandlesExtremeTimestamps(t *testing.T) {
-	side := newIntervalJoinSide(StandaloneOp(), "left", time.Hour, 100*time.Hour, listValueKind[int](), newSliceTable[int, int])
+	side := newIntervalJoinSide(StandaloneOp(), "left", time.Hour, 100*time.Hour, listValueKind[int](), sliceTableFactory[int, int](nil))
 	for _, at := range []model.Timestamp{model.MinTimestamp, model.MinTimestamp + 1, -1, 0, model.GlobalWindow.MaxTimestamp()} {
 		if s := side.sliceFor(at, model.MinTimestamp); s == nil || !s.Window().Contains(at) {
 			t.Errorf("the slice of %v is %v", at, s)
@@ -64,7 +64,7 @@ func (s *intervalJoinSide) count() (n int) {
 // Consider a file with one element per day that is read before the watermark advances. Even if the join interval is
 // short, the elements must not each get a separate slice.
 func TestElementsFarApartShareSlices(t *testing.T) {
-	side := newIntervalJoinSide(StandaloneOp(), "left", time.Second, time.Second, listValueKind[int](), newSliceTable[int, int])
+	side := newIntervalJoinSide(StandaloneOp(), "left", time.Second, time.Second, listValueKind[int](), sliceTableFactory[int, int](nil))
 	const day = model.Timestamp(24 * 3600 * 1_000_000)
 	for i := range model.Timestamp(100_000) {
 		at := i * 7919 % 100_000 * day

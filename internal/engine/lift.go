@@ -24,6 +24,7 @@ type liftedCombiner[K comparable, V, A any] struct {
 	localHash    func(*K) uint64
 	hasLocalHash bool
 	adder        valueAdder[V, A]
+	addInPlace   func(*A, *V) // used instead of adder.Add, if not nil
 
 	bufferedWindows  []*liftedWindow[K, A] // buffered windows, in order of creation
 	current          *liftedWindow[K, A]
@@ -43,6 +44,12 @@ type liftedCombiner[K comparable, V, A any] struct {
 type valueAdder[V, A any] interface {
 	New() A
 	Add(A, V) A
+}
+
+// An InPlaceCombiner is a [model.Combiner] that also has forms of Add and Merge that modify the first argument. They
+// avoid copying a large accumulator several times for each value.
+type InPlaceCombiner[V, A any] interface {
+	InPlace() (add func(into *A, v *V), merge func(into, from *A))
 }
 
 // A Counter is a [model.Combiner] whose int64 accumulator is the number of values, which a liftedCombiner tracks anyway.
@@ -76,6 +83,9 @@ func newCombineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op 
 	l.out.writer.beforeWatermark = func(watermark model.Timestamp) { flushLiftedWindows(l, watermark) }
 	if _, ok := s.Combiner.(Counter); ok {
 		l.accumulatorFromCount, _ = any(identity).(func(int64) A)
+	}
+	if c, ok := s.Combiner.(InPlaceCombiner[V, A]); ok {
+		l.addInPlace, _ = c.InPlace()
 	}
 	_, sums := s.Combiner.(Summer)
 	l.sumsInt64s = sums && reflect.TypeFor[A]() == reflect.TypeFor[int64]()
@@ -170,8 +180,11 @@ func preAggregateBatch[K comparable, V, A any](l *liftedCombiner[K, V, A], w mod
 		if v.n++; l.sumsInt64s {
 			*any(&v.acc).(*int64) += *any(&kv.Value).(*int64)
 		} else if l.accumulatorFromCount == nil {
-			in.At = first + i
-			v.acc = l.adder.Add(v.acc, kv.Value)
+			if in.At = first + i; l.addInPlace != nil {
+				l.addInPlace(&v.acc, &kv.Value)
+			} else {
+				v.acc = l.adder.Add(v.acc, kv.Value)
+			}
 		}
 	}
 	if l.accumulatorCount >= maxLiftedAccumulators {
@@ -196,8 +209,11 @@ func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w m
 		c.accumulators = append(c.accumulators, liftedAccumulator[A]{acc: l.adder.New()})
 	}
 	v := &c.accumulators[i]
-	v.n++
-	v.acc = l.adder.Add(v.acc, kv.Value)
+	if v.n++; l.addInPlace != nil {
+		l.addInPlace(&v.acc, &kv.Value)
+	} else {
+		v.acc = l.adder.Add(v.acc, kv.Value)
+	}
 	if l.accumulatorCount >= maxLiftedAccumulators {
 		flushLiftedWindows(l, model.MaxTimestamp)
 	}
@@ -269,7 +285,7 @@ func flushLiftedWindows[K comparable, V, A any](l *liftedCombiner[K, V, A], wate
 		if !o.keys.Clear() {
 			o.accumulators = nil
 		}
-		o.window = model.Window{} // invalidates the entry in l.recent
+		o.window = model.Window{} // invalidates the entry in l.windowCache
 		l.free = append(l.free, o)
 	}
 	clear(l.bufferedWindows[len(kept):])

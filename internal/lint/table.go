@@ -23,7 +23,7 @@ type Layer struct {
 var Table = []Layer{
 	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/peek", "internal/util/quota", "internal/util/usercode", "internal/util/usermetric"}, Only: []string{}},
 	{Packages: []string{"model"}},
-	{Packages: []string{"internal/util/typename", "internal/util/splitmix"}, Only: []string{}},
+	{Packages: []string{"internal/util/typename", "internal/util/slicepool", "internal/util/splitmix"}, Only: []string{}},
 	{Packages: []string{"model/coder"}, Only: []string{"internal/util/typename"}}, // independent of the pipeline graph
 	{Packages: []string{"internal/state/binding"}},                                // independent of specific state types
 	{Packages: []string{"model/state"}},

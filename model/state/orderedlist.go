@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/internal/util/slicepool"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -39,7 +40,7 @@ func (l OrderedList[T]) Add(s Scope, at model.Timestamp, v T) {
 	if log := d.CurrentChangeLog(f); log != nil {
 		logChangedSpan(log, at, at)
 	}
-	slot.add(i)
+	slot.add(i, binding.TaskLocal[slicepool.Pool[item[T]]](d, f))
 }
 
 // Earliest returns the timestamp of the first value, or false if the list is empty. Use it to set a timer for the next
@@ -113,7 +114,7 @@ func (l OrderedList[T]) ClearRange(s Scope, from, to model.Timestamp) {
 	}
 	d.MarkModified(f)
 	d.CurrentChangeLog(f).RecordSpan(int64(from), int64(to))
-	slot.removeRange(lo, hi)
+	slot.removeRange(lo, hi, binding.TaskLocal[slicepool.Pool[item[T]]](d, f))
 	if slot.Empty() {
 		d.Drop(f)
 	}
@@ -213,7 +214,7 @@ func (c *listCell[T]) DecodeState(src []byte, s binding.CellState, piece bool) (
 			return src, err
 		}
 		if lo, hi := l.seek(from), l.seek(to); lo.before(hi) {
-			l.removeRange(lo, hi)
+			l.removeRange(lo, hi, nil)
 		}
 	}
 	n, src, err := decodeLen(src)
@@ -228,7 +229,7 @@ func (c *listCell[T]) DecodeState(src []byte, s binding.CellState, piece bool) (
 		}
 		if src, err = c.codec.decode(src, &e.v); err == nil {
 			l.mixedTTLs = l.mixedTTLs || c.decl.TTL > 0 && e.expires != e.at.Add(c.decl.TTL)
-			l.add(e)
+			l.add(e, nil)
 		}
 	}
 	return src, err
@@ -239,7 +240,7 @@ func (c *listCell[T]) MergeStates(into, from binding.CellState) {
 	l.mixedTTLs = l.mixedTTLs || from.(*sortedList[T]).mixedTTLs
 	for _, r := range from.(*sortedList[T]).runs {
 		for _, e := range r.items {
-			l.add(e)
+			l.add(e, nil)
 		}
 	}
 }
@@ -260,7 +261,7 @@ func (c *listCell[T]) RemoveExpiredState(s binding.CellState, now model.Timestam
 		if n == 0 {
 			return items[0].expires
 		}
-		l.removeRange(listPosition{}, listPosition{0, n})
+		l.removeRange(listPosition{}, listPosition{0, n}, nil)
 	}
 	return neverExpires
 }

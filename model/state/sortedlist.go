@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/internal/util/slicepool"
 	"github.com/millrace/millrace/model"
 )
 
@@ -33,7 +34,7 @@ type item[T any] struct {
 
 const (
 	// maxRunLen is the maximum number of items in a sortedRun.
-	maxRunLen = 128
+	maxRunLen = slicepool.MaxCap
 	// maxRetainedItems is the largest capacity that an emptied list keeps for reuse.
 	maxRetainedItems = 8
 )
@@ -104,8 +105,8 @@ func (l *sortedList[T]) seek(t model.Timestamp) listPosition {
 	return listPosition{r - 1, i}
 }
 
-// add inserts e after the items with the same timestamp.
-func (l *sortedList[T]) add(e item[T]) {
+// add inserts e after the items with the same timestamp. The pool, which may be nil, supplies the memory of runs.
+func (l *sortedList[T]) add(e item[T], pool *slicepool.Pool[item[T]]) {
 	l.copyRunsIfShared()
 	if cap(l.runs) == 0 { // most lists never have more than this item
 		one := &struct {
@@ -127,18 +128,27 @@ func (l *sortedList[T]) add(e item[T]) {
 	case e.at < l.lastItemOfRun(last).at:
 		p := l.seek(e.at + 1)
 		if items, half := l.mutableItems(p.run), maxRunLen/2; len(items) >= maxRunLen { // split first, so that no run outgrows its capacity
-			l.runs = slices.Insert(l.runs, p.run+1, sortedRun[T]{append(make([]item[T], 0, maxRunLen), items[half:]...), l.version})
+			l.runs = slices.Insert(l.runs, p.run+1, sortedRun[T]{append(pool.Get(maxRunLen), items[half:]...), l.version})
 			clear(items[half:])
 			if l.runs[p.run].items = items[:half]; p.i > half {
 				p = listPosition{p.run + 1, p.i - half}
 			}
 		}
-		l.runs[p.run].items = slices.Insert(l.runs[p.run].items, p.i, e)
+		l.runs[p.run].items = slices.Insert(l.itemsWithRoom(p.run, pool), p.i, e)
 	case len(l.runs[last].items) >= maxRunLen:
-		l.runs = append(l.runs, sortedRun[T]{append(make([]item[T], 0, maxRunLen), e), l.version})
+		l.runs = append(l.runs, sortedRun[T]{append(pool.Get(maxRunLen), e), l.version})
 	default:
-		l.runs[last].items = append(l.runs[last].items, e) // safe, because iterators do not see appended items
+		l.runs[last].items = append(l.itemsWithRoom(last, pool), e) // safe, because iterators do not see appended items
 	}
+}
+
+// itemsWithRoom returns the items of l.runs[r] in a slice with room for another. The caller must store the result.
+func (l *sortedList[T]) itemsWithRoom(r int, pool *slicepool.Pool[item[T]]) []item[T] {
+	run := &l.runs[r]
+	if n := len(run.items); n == cap(run.items) && run.version == l.version {
+		return pool.Grow(run.items, n+1)
+	}
+	return run.items
 }
 
 // lastItemOfRun returns the last item of the sortedRun with the given index.
@@ -166,7 +176,7 @@ func (l *sortedList[T]) mutableItems(r int) []item[T] {
 }
 
 // removeRange removes the items in the non-empty range [migration, to).
-func (l *sortedList[T]) removeRange(from, to listPosition) {
+func (l *sortedList[T]) removeRange(from, to listPosition, pool *slicepool.Pool[item[T]]) {
 	l.copyRunsIfShared()
 	if r := &l.runs[0]; len(l.runs) == 1 && to.i-from.i == len(r.items) && cap(r.items) <= maxRetainedItems && r.version == l.version {
 		clear(r.items)
@@ -179,6 +189,9 @@ func (l *sortedList[T]) removeRange(from, to listPosition) {
 		switch {
 		case lo == hi:
 		case lo == 0 && hi == len(l.runs[r].items):
+			if l.runs[r].version == l.version {
+				pool.Put(l.runs[r].items)
+			}
 			l.runs[r].items = nil
 		default:
 			l.runs[r].items = deleteRange(l.mutableItems(r), lo, hi)

@@ -50,10 +50,13 @@ type Frame struct {
 	inCall     bool
 	err        error
 	changeLogs []ChangeLog // nil unless the operator saves the current cell states incrementally
+	taskLocals []any       // by cell index; see TaskLocal
 }
 
 // NewFrame returns a Frame for a DoFn with layout l, whose cells access the host through a.
-func NewFrame(l *Layout, a Access) *Frame { return &Frame{layout: l, access: a} }
+func NewFrame(l *Layout, a Access) *Frame {
+	return &Frame{layout: l, access: a, taskLocals: make([]any, len(l.Specs))}
+}
 
 func (f *Frame) frame() *Frame { return f }
 

@@ -38,6 +38,17 @@ func StateForUpdate[S any](d *Declaration, s Scope) (*Frame, *S) {
 	return f, any(f.access.Change(d.index)).(*S)
 }
 
+// TaskLocal returns a variable that all keys and windows of the cell d share within one task. The variable is initially
+// zero and is not checkpointed. S must be the same in all calls for one cell.
+func TaskLocal[S any](d *Declaration, f *Frame) *S {
+	local, ok := f.taskLocals[d.index].(*S)
+	if !ok {
+		local = new(S)
+		f.taskLocals[d.index] = local
+	}
+	return local
+}
+
 // Clear empties the cell d for the key and window of scope s.
 func (d *Declaration) Clear(s Scope) {
 	if f := d.frameOf(s); f != nil {

@@ -21,7 +21,7 @@ type paneBatch struct {
 
 // canFireBatched reports whether the panes of table t may be emitted in batches. The key that produced a pane is known
 // only when keys fire one at a time, and an operator that processes single elements may ask for that key's key group
-// ([Op.Origin]). Every later operator in the stage must therefore accept batches. Tracing also needs the key, so the
+// ([Op.OriginKeyGroup]). Every later operator in the stage must therefore accept batches. Tracing also needs the key, so the
 // results of a join are not batched while one of its keys is traced.
 func (g *alignedWindowOp) canFireBatched(t *backend.Table) bool {
 	if g.op.Node.Traits.Pairs && g.op.task.isTracing() {

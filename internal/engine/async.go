@@ -31,7 +31,7 @@ type AsyncOperator interface {
 	// Hold returns a lower bound on the timestamps of outstanding results, or MaxTimestamp if there are none.
 	Hold() model.Timestamp
 	// Save appends the in-flight elements, in order, to one slice per key group. An element belongs to the key group that
-	// produced it ([Op.Origin]). The callback returns a pointer to the slice for a given key group.
+	// produced it ([Op.OriginKeyGroup]). The callback returns a pointer to the slice for a given key group.
 	Save(into func(origin int) any)
 	// Resume resubmits the elements of one key group. The from argument points to a slice written by Save. Resume is called
 	// before the task begins.

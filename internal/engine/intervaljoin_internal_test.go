@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/util/slicepool"
 	"github.com/millrace/millrace/model"
 )
 
@@ -81,14 +82,15 @@ func TestElementsFarApartShareSlices(t *testing.T) {
 func TestStampedListsAreInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var list stampedList[int]
-		for i := range rapid.IntRange(0, 20).Draw(t, "elements of an earlier key") { // the list reuses their memory
-			list.add(stamped[int]{model.Timestamp(i), -1}, i > 0)
+		chunks := new(slicepool.Pool[stamped[int]])
+		for i := range rapid.IntRange(0, 300).Draw(t, "elements of an earlier key") { // the list reuses their memory
+			list.add(stamped[int]{model.Timestamp(i), -1}, i > 0, chunks)
 		}
 		var want []stamped[int]
 		spread := rapid.SampledFrom([]int{1, 10, 1000}).Draw(t, "spread")
 		for i, ahead := range rapid.SliceOfN(rapid.IntRange(0, spread), 1, 1000).Draw(t, "ahead") {
 			e := stamped[int]{model.Timestamp(i + ahead), i}
-			list.add(e, i > 0)
+			list.add(e, i > 0, chunks)
 			want = append(want, e)
 		}
 		slices.SortStableFunc(want, func(a, b stamped[int]) int { return int(a.At - b.At) })

@@ -11,7 +11,7 @@ import (
 
 // A FusedSpec is the Spec of a [model.Fused] node. It builds the code that processes the node's elements.
 type FusedSpec interface {
-	// Fuse returns the Emit that processes the node's input. outs[portByChannel] lists the Emits that consume each output
+	// Fuse returns the Emit that processes the node's input. outs[port] lists the Emits that consume each output
 	// port.
 	Fuse(op *Op, outs [][]any) any
 }

@@ -279,7 +279,7 @@ func TestZoneNames(t *testing.T) {
 	}
 }
 
-// Reading a row costs one allocation per string field, and no others.
+// Reading a row costs one allocation per long string, and no others.
 func TestAllocations(t *testing.T) {
 	type numbers struct {
 		A int
@@ -288,7 +288,7 @@ func TestAllocations(t *testing.T) {
 	}
 	d := t.TempDir()
 	allocationsPerRow(t, csvio.Source(write(t, d+"/n", "a,b,c\n"+strings.Repeat("12,1.5,true\n", 5000)), csvio.Options[numbers]{}), 0)
-	allocationsPerRow(t, csvio.Source(write(t, d+"/t", "a,b,c\n"+strings.Repeat("one,\"t\"\"wo\",three\n", 5000)), csvio.Options[triple]{}), 3)
+	allocationsPerRow(t, csvio.Source(write(t, d+"/t", "a,b,c\n"+strings.Repeat("the first long string,\"the \"\"second\"\" long string\",the third long string\n", 5000)), csvio.Options[triple]{}), 3)
 }
 
 func allocationsPerRow[T any](t *testing.T, src source.Source[T], want float64) {

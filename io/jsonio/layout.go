@@ -70,7 +70,7 @@ func detectLayoutFromPrefix(s *jsondecode.Shape, head []byte) (_ Layout, sure bo
 	inner := jsondecode.TrimLeft(head[1:])
 	switch {
 	case s.IsObject() && len(inner) > 0 && inner[0] != '{' && inner[0] != ']' && inner[0] != 'n':
-		return layout, true // not an array of rows, but a line such as "[INFO] started"
+		return layout, true // not an array of rows, but a log line that starts with a bracket
 	case s.IsObject(), s.Kind == jsondecode.Scalar:
 		return Array, len(inner) > 0
 	}

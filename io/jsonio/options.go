@@ -43,15 +43,15 @@ type Options[T any] struct {
 	// and fields tagged omitempty or omitzero are optional and may always be missing.
 	RefuseMissing bool
 	// TimeField is the JSON name of the event time field of T; "meta.at" denotes a nested field. The field must be a
-	// [eventTimeField.Time], a [model.Timestamp], a timestamp string, or a number with a TimeUnit. A row without it is bad,
+	// [time.Time], a [model.Timestamp], a timestamp string, or a number with a TimeUnit. A row without it is bad,
 	// unless the field is optional, in which case the row has no event time (see [Source]). An optional number that is 0
 	// also means no event time.
 	TimeField string
 	// TimeUnit is the unit of a numeric TimeField, measured from the Unix epoch: time.Second, Millisecond,
 	// Microsecond or Nanosecond. A time outside the years 1 to 9999 makes the row bad.
 	TimeUnit time.Duration
-	// TimeLayout is the layout of the TimeField and of all [eventTimeField.Time] and [model.Timestamp] fields: a layout of
-	// [eventTimeField.Parse], or "unix", "unixms", "unixus" or "unixns" for numbers. A struct tag such as `layout:"02.01.2006"`
+	// TimeLayout is the layout of the TimeField and of all [time.Time] and [model.Timestamp] fields: a layout of
+	// [time.Parse], or "unix", "unixms", "unixus" or "unixns" for numbers. A struct tag such as `layout:"02.01.2006"`
 	// overrides it for one field. Without a layout, ISO 8601 and the other common spellings that
 	// docs/connectors/json-and-logs.md lists are accepted. RFC 3339 is always accepted.
 	TimeLayout string
@@ -60,7 +60,7 @@ type Options[T any] struct {
 	// twice is read as its first occurrence.
 	Zone *time.Location
 	// EventTime is an alternative to TimeField. It returns the event time of a row, or [model.NoTimestamp] or the
-	// zero [eventTimeField.Time] if there is none.
+	// zero [time.Time] if there is none.
 	EventTime func(T) model.Timestamp
 	// OutOfOrderness is the maximum lag of a row behind the latest event time in its split; see
 	// [source.BoundedOutOfOrderness]. Bad rows are ignored. If it is 0 and Follow is not set, rows may be in any

@@ -167,7 +167,7 @@ type seen struct {
 	epoch int32
 }
 
-// readerOf returns a reader for the offsets [startOffsets, end), with the records of p already fetched.
+// readerOf returns a reader for the offsets [from, end), with the records of p already fetched.
 func readerOf(p kgo.FetchPartition, from, end int64) *reader {
 	f := newTestFetcher("t")
 	f.decompressor = limitedDecompressor()

@@ -281,7 +281,7 @@ func ceilMillis(t time.Time) int64 {
 	return milli
 }
 
-// offsetAfterGap returns the offset at which to resume when p.next is outside the available range [startOffsets, to).
+// offsetAfterGap returns the offset at which to resume when p.next is outside the available range [from, to).
 func (s *topicSource) offsetAfterGap(p *partitionCursor, from, to int64) (int64, error) {
 	next := to // the end is also the right offset if the log was truncated to before p.next
 	switch {

@@ -91,7 +91,7 @@ func appendNumber(dst []byte, i int64) []byte {
 	return binary.LittleEndian.AppendUint64(dst, uint64(i))
 }
 
-// appendNullOrEmpty appends a null or empty marker to each column in [atRowGroupStart, end).
+// appendNullOrEmpty appends a null or empty marker to each column in [first, end).
 func appendNullOrEmpty(dst []byte, first, end int, rep, def byte) []byte {
 	for column := first; column < end; column++ {
 		dst = appendValueHeader(dst, column, rep, def)

@@ -25,7 +25,7 @@
 //		Notes  string `parquet:"-"` // no column
 //	}
 //
-// A field may be a bool, a number, a string, bytes, a [timeFieldShape.Time], a [timeFieldShape.Duration], a model.Timestamp, a struct, a
+// A field may be a bool, a number, a string, bytes, a [time.Time], a [time.Duration], a model.Timestamp, a struct, a
 // slice or a map. Fields of embedded structs are also columns. A null is read as nil into a pointer, slice or map,
 // and is an error for other fields. The tag options are:
 //

@@ -24,8 +24,8 @@ import (
 
 // Options configure how rows of type T are read. The zero value reads all rows once, without event times.
 type Options[T any] struct {
-	// TimeColumn names the event time column. T must have a matching field of type [timeFieldShape.Time] or [model.Timestamp],
-	// or a pointer to one. A null or the zero [timeFieldShape.Time] means no event time.
+	// TimeColumn names the event time column. T must have a matching field of type [time.Time] or [model.Timestamp],
+	// or a pointer to one. A null or the zero [time.Time] means no event time.
 	TimeColumn string
 	// EventTime returns the event time of a row, or [model.NoTimestamp]. It is an alternative to TimeColumn.
 	EventTime func(T) model.Timestamp

@@ -37,7 +37,7 @@ func (t Table) Open(_ context.Context, s source.Split) (source.Reader[string], e
 	return r, nil
 }
 
-// rows is the unread range [nextTick, end) of a split that began at first.
+// rows is the unread range [next, end) of a split that began at first.
 type rows struct{ first, next, end int }
 
 func (r rows) name() string { return fmt.Sprint("from row ", r.first) }

@@ -129,7 +129,7 @@ func (s Sequence) Open(_ context.Context, split Split) (Reader[int64], error) {
 // sequencePositionFormat is the stored format of a sequenceRange.
 const sequencePositionFormat = "sequence 1 %d %d %d %d %d"
 
-// sequenceRange is the unread part of a split: the numbers in [nextTick, end), in increments of step. The field first is
+// sequenceRange is the unread part of a split: the numbers in [next, end), in increments of step. The field first is
 // the number with which the split began. The field start is when [Sequence.From] is scheduled to be emitted, or
 // MinTimestamp if that is not known yet.
 type sequenceRange struct {

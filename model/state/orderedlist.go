@@ -67,7 +67,7 @@ func (l OrderedList[T]) All(s Scope) iter.Seq2[model.Timestamp, T] {
 	return l.Range(s, alreadyExpired, neverExpires)
 }
 
-// Range iterates in order over the values with timestamps in [migration, to). It reads a snapshot of the list, unaffected
+// Range iterates in order over the values with timestamps in [from, to). It reads a snapshot of the list, unaffected
 // by changes during the iteration.
 func (l OrderedList[T]) Range(s Scope, from, to model.Timestamp) iter.Seq2[model.Timestamp, T] {
 	return func(yield func(model.Timestamp, T) bool) {
@@ -101,7 +101,7 @@ func (l OrderedList[T]) Len(s Scope) int {
 	return n
 }
 
-// ClearRange removes the values with timestamps in [migration, to).
+// ClearRange removes the values with timestamps in [from, to).
 func (l OrderedList[T]) ClearRange(s Scope, from, to model.Timestamp) {
 	d := binding.DeclarationOfHandle(l.handle)
 	f, slot := binding.StateForRead[sortedList[T]](d, s)
@@ -188,7 +188,7 @@ func (c *listCell[T]) AppendEncodedState(dst []byte, s binding.CellState, p *bin
 // positionAfterTimestamp returns the exclusive end of a time span that includes the given timestamp.
 func positionAfterTimestamp(at model.Timestamp) int64 { return int64(min(at, neverExpires-1)) + 1 }
 
-// logChangedSpan records a change to the values with timestamps in the closed interval [migration, at].
+// logChangedSpan records a change to the values with timestamps in the closed interval [from, at].
 func logChangedSpan(log *binding.ChangeLog, from, at model.Timestamp) {
 	if at == neverExpires { // a half-open span cannot include the maximum timestamp
 		log.Reset()

@@ -175,7 +175,7 @@ func (l *sortedList[T]) mutableItems(r int) []item[T] {
 	return l.runs[r].items
 }
 
-// removeRange removes the items in the non-empty range [migration, to).
+// removeRange removes the items in the non-empty range [from, to).
 func (l *sortedList[T]) removeRange(from, to listPosition, pool *slicepool.Pool[item[T]]) {
 	l.copyRunsIfShared()
 	if r := &l.runs[0]; len(l.runs) == 1 && to.i-from.i == len(r.items) && cap(r.items) <= maxRetainedItems && r.version == l.version {
@@ -264,7 +264,7 @@ func (l *sortedList[T]) anyItem(so func(*item[T]) bool) bool {
 	return false
 }
 
-// forEachInRange visits the unexpired items with timestamps in [migration, to). It records them in the given change log,
+// forEachInRange visits the unexpired items with timestamps in [from, to). It records them in the given change log,
 // because user code may modify them in place.
 func (l *sortedList[T]) forEachInRange(from, to, now model.Timestamp, lent *binding.ChangeLog, yield func(model.Timestamp, T) bool) {
 	lo, hi := l.seek(from), l.seek(to)

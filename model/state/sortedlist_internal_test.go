@@ -1,9 +1,12 @@
 package state
 
 import (
+	"math/rand/v2"
 	"slices"
+	"sort"
 	"testing"
 
+	"github.com/millrace/millrace/internal/util/slicepool"
 	"github.com/millrace/millrace/model"
 )
 
@@ -11,10 +14,11 @@ import (
 func TestRemovedItemsGiveBackTheirMemory(t *testing.T) {
 	const all, lag = 100_000, 1000
 	var l sortedList[int]
+	pool := new(slicepool.Pool[item[int]])
 	for at := range model.Timestamp(all) {
-		l.add(item[int]{at: at, expires: neverExpires})
+		l.add(item[int]{at: at, expires: neverExpires}, pool)
 		if old := at - lag; old >= 0 && old%100 != 0 {
-			l.removeRange(l.seek(old), l.seek(old+1))
+			l.removeRange(l.seek(old), l.seek(old+1), pool)
 		}
 	}
 	items, room := 0, 0
@@ -32,8 +36,9 @@ func TestRemovedItemsGiveBackTheirMemory(t *testing.T) {
 func TestIterationSeesASnapshot(t *testing.T) {
 	const all = 10 * maxRunLen
 	var l sortedList[int]
+	pool := new(slicepool.Pool[item[int]])
 	for at := range model.Timestamp(all) {
-		l.add(item[int]{at: 2 * at, expires: neverExpires, v: int(at)})
+		l.add(item[int]{at: 2 * at, expires: neverExpires, v: int(at)}, pool)
 	}
 	seen := 0
 	l.forEachInRange(model.MinTimestamp, neverExpires, model.MinTimestamp, nil, func(at model.Timestamp, v int) bool {
@@ -42,9 +47,9 @@ func TestIterationSeesASnapshot(t *testing.T) {
 		}
 		if seen++; v%3 == 0 { // remove the first one, change the middle, and add at the end
 			before := slices.Clone(l.runs)
-			l.removeRange(listPosition{}, listPosition{0, 1})
-			l.add(item[int]{at: all + 1, expires: neverExpires, v: -1})
-			l.add(item[int]{at: 3 * all, expires: neverExpires, v: -1})
+			l.removeRange(listPosition{}, listPosition{0, 1}, pool)
+			l.add(item[int]{at: all + 1, expires: neverExpires, v: -1}, pool)
+			l.add(item[int]{at: 3 * all, expires: neverExpires, v: -1}, pool)
 			copied := 0
 			for _, r := range l.runs {
 				if !slices.ContainsFunc(before, func(b sortedRun[int]) bool { return &b.items[0] == &r.items[0] }) {
@@ -65,16 +70,17 @@ func TestIterationSeesASnapshot(t *testing.T) {
 // Repeatedly filling and emptying a list does not allocate.
 func TestAnEmptiedListIsUsedAgain(t *testing.T) {
 	var l sortedList[string]
+	pool := new(slicepool.Pool[item[string]])
 	var cell listCell[string]
 	allocs := testing.AllocsPerRun(10, func() {
 		for at := range model.Timestamp(maxRetainedItems / 2) {
-			l.add(item[string]{at: -at, expires: neverExpires, v: "v"})
+			l.add(item[string]{at: -at, expires: neverExpires, v: "v"}, pool)
 		}
 		if cell.RecycleState(&l) {
 			t.Error("a list with items is recycled")
 		}
-		l.removeRange(listPosition{}, listPosition{0, 1})
-		if l.removeRange(listPosition{}, l.seek(neverExpires)); !cell.RecycleState(&l) || !l.Empty() {
+		l.removeRange(listPosition{}, listPosition{0, 1}, pool)
+		if l.removeRange(listPosition{}, l.seek(neverExpires), pool); !cell.RecycleState(&l) || !l.Empty() {
 			t.Errorf("%+v is not recycled", l)
 		}
 	})
@@ -86,21 +92,60 @@ func TestAnEmptiedListIsUsedAgain(t *testing.T) {
 // An iterator still sees its items after the list has been emptied and reused for another key.
 func TestIterationSurvivesListReuse(t *testing.T) {
 	var l sortedList[int]
+	pool := new(slicepool.Pool[item[int]])
 	var cell listCell[int]
 	for v := range 3 {
-		l.add(item[int]{expires: neverExpires, v: v})
+		l.add(item[int]{expires: neverExpires, v: v}, pool)
 	}
 	var seen []int
 	l.forEachInRange(alreadyExpired, neverExpires, alreadyExpired, nil, func(_ model.Timestamp, v int) bool {
 		seen = append(seen, v)
-		l.removeRange(listPosition{}, l.seek(neverExpires))
+		l.removeRange(listPosition{}, l.seek(neverExpires), pool)
 		cell.RecycleState(&l)
 		for range 3 {
-			l.add(item[int]{expires: neverExpires, v: -1})
+			l.add(item[int]{expires: neverExpires, v: -1}, pool)
 		}
 		return true
 	})
 	if !slices.Equal(seen, []int{0, 1, 2}) {
 		t.Errorf("the iterator saw %v", seen)
+	}
+}
+
+// Lists that share a pool do not affect each other, or an iterator that is active while they change.
+func TestListsThatShareAPoolStayIndependent(t *testing.T) {
+	random, pool := rand.New(rand.NewPCG(1, 2)), new(slicepool.Pool[item[int]])
+	var lists [3]sortedList[int]
+	var want [3][]item[int]
+	next := 0
+	change := func() {
+		i, at := random.IntN(len(lists)), model.Timestamp(random.IntN(1000))
+		l := &lists[i]
+		if next++; random.IntN(150) > 0 {
+			e := item[int]{at, neverExpires, next}
+			l.add(e, pool)
+			position := sort.Search(len(want[i]), func(k int) bool { return want[i][k].at > at })
+			want[i] = slices.Insert(want[i], position, e)
+		} else if from, to := l.seek(at-600), l.seek(at+600); from.before(to) {
+			l.removeRange(from, to, pool)
+			want[i] = slices.DeleteFunc(want[i], func(e item[int]) bool { return at-600 <= e.at && e.at < at+600 })
+		}
+	}
+	for round := range 600 {
+		for range 20 {
+			change()
+		}
+		i := round % len(lists)
+		snapshot := slices.Clone(want[i])
+		var got []item[int]
+		lists[i].forEachInRange(alreadyExpired, neverExpires, alreadyExpired, nil, func(at model.Timestamp, v int) bool {
+			if got = append(got, item[int]{at, neverExpires, v}); round%2 == 0 {
+				change()
+			}
+			return true
+		})
+		if !slices.Equal(got, snapshot) {
+			t.Fatalf("round %d: list %d has %v, want %v", round, i, got, snapshot)
+		}
 	}
 }

@@ -76,7 +76,7 @@ type Runner struct {
 	// written to the topic APP-set-aside and skipped.
 	QuarantineAfter int
 	// Restart decides when a worker rejoins after user code, a source or a sink has failed; nil means
-	// [restartReport.Default]. After a cluster fault, the worker always rejoins.
+	// [restart.Default]. After a cluster fault, the worker always rejoins.
 	Restart restart.Strategy
 	// Logger receives the job's log; nil means slog.Default.
 	Logger *slog.Logger

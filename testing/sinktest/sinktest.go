@@ -64,7 +64,7 @@ func Zombies() Option { return func(o *options) { o.checkZombieWriters = true } 
 // be distinct according to [reflect.DeepEqual]; a few dozen are enough. Each call to place must return a new, empty
 // destination.
 //
-// For an at-least-once sink ([newSink.Repeating]), Check tests only for lost elements. A [newSink.AllWriter] receives some
+// For an at-least-once sink ([sink.Repeating]), Check tests only for lost elements. A [sink.AllWriter] receives some
 // elements through WriteAll and the rest through Write.
 func Check[T any](t testing.TB, elements []T, place func(testing.TB) Place[T], opts ...Option) {
 	t.Helper()

@@ -21,22 +21,22 @@ type untypedOpener struct {
 	open func(context.Context, sink.Shard) (writer, error)
 }
 
-// An untypedSink is a [newSink.Sink] without Open.
+// An untypedSink is a [sink.Sink] without Open.
 type untypedSink interface {
 	Commit(ctx context.Context, prepared []sink.Committable) error
 	Abort(ctx context.Context, prepared []sink.Committable) error
 }
 
-// A writer is a [newSink.Writer] with untyped write functions.
+// A writer is a [sink.Writer] with untyped write functions.
 type writer struct {
 	untypedWriter
 	write func(context.Context, any, *model.Meta) error
-	// writeAll is nil unless the writer is a [newSink.AllWriter]. It returns the elements as they are after the call, so
+	// writeAll is nil unless the writer is a [sink.AllWriter]. It returns the elements as they are after the call, so
 	// that the caller can detect a sink that modifies them.
 	writeAll func(context.Context, []any, *sink.Metas) ([]any, error)
 }
 
-// An untypedWriter is a [newSink.Writer] without Write.
+// An untypedWriter is a [sink.Writer] without Write.
 type untypedWriter interface {
 	Prepare(ctx context.Context) ([]byte, error)
 	Close() error

@@ -19,7 +19,7 @@ import (
 
 // This file withholds elements from the user code that has failed on them.
 
-// A Rule selects the elements to quarantine. Its exported fields are immutable once it is armed (activated by [Rules.Arm]).
+// A Rule selects the elements to quarantine. Its exported fields are immutable once it is passed to [Rules.Activate].
 type Rule struct {
 	engine.FailedElement
 	// AnyTime makes the rule match any timestamp. It is set if the element's timestamp differed between failures.

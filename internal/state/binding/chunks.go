@@ -82,7 +82,7 @@ func (l *ChangeLog) Record(i int) {
 	}
 }
 
-// RecordSpan records changes to the positions in [migration, to).
+// RecordSpan records changes to the positions in [from, to).
 func (l *ChangeLog) RecordSpan(from, to int64) {
 	if l == nil || !l.Kept || from >= l.End {
 		return

@@ -12,15 +12,14 @@ import (
 const (
 	// MaxCap is the largest capacity that a Pool keeps.
 	MaxCap = 128
-	// maxBytes limits the memory of a Pool, which is not counted in the budget for state.
-	maxBytes = 1 << 20
+	// maxBytesPerCapacity limits the memory of a Pool, which is not counted in the budget for state.
+	maxBytesPerCapacity = 256 << 10
 )
 
 // A Pool holds unused slices whose capacities are powers of two. The zero value is empty. A nil Pool keeps nothing.
 type Pool[E any] struct {
 	free        [8][][]E // free[i] holds slices of capacity 1<<i
-	elements    int      // total capacity of the slices in free
-	maxElements int      // limit on elements; 0 until the first Put
+	elementSize int      // at least 1 after the first Put
 }
 
 // Get returns an empty slice. Its capacity is n, which must be between 1 and MaxCap, rounded up to a power of two.
@@ -32,7 +31,6 @@ func (p *Pool[E]) Get(n int) []E {
 	free := p.free[class]
 	s := free[len(free)-1]
 	free[len(free)-1], p.free[class] = nil, free[:len(free)-1]
-	p.elements -= cap(s)
 	return s
 }
 
@@ -40,16 +38,15 @@ func (p *Pool[E]) Get(n int) []E {
 // memory of s afterward, and the elements beyond its length must be zero.
 func (p *Pool[E]) Put(s []E) {
 	n := cap(s)
-	if p == nil || n > MaxCap || bits.OnesCount(uint(n)) != 1 {
+	if p == nil || n < 2 || n > MaxCap || bits.OnesCount(uint(n)) != 1 {
 		return
 	}
-	if p.maxElements == 0 {
-		p.maxElements = 1 + maxBytes/max(1, int(reflect.TypeFor[E]().Size()))
+	if p.elementSize == 0 {
+		p.elementSize = max(1, int(reflect.TypeFor[E]().Size()))
 	}
-	if p.elements+n <= p.maxElements {
+	if free := &p.free[bits.Len(uint(n-1))]; (len(*free)+1)*n*p.elementSize <= maxBytesPerCapacity {
 		clear(s)
-		class := bits.Len(uint(n - 1))
-		p.free[class], p.elements = append(p.free[class], s[:0]), p.elements+n
+		*free = append(*free, s[:0])
 	}
 }
 

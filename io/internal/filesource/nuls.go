@@ -16,7 +16,7 @@ import (
 // trailingNULsOffset returns the offset of the trailing NULs of an uncompressed file. It uses binary search, because the
 // NULs may span gigabytes and every scan needs the offset.
 func (c fileContent) trailingNULsOffset() (int64, error) {
-	written, blank := int64(0), c.size // the result lies in [sizeWithoutTrailingNULs, blank]
+	written, blank := int64(0), c.size // the result lies in [written, blank]
 	for end := blank; written < blank; end = min(blank, written+(blank-written)/2+checksumSampleBytes) {
 		b, reached, err := c.bytesBefore(end, checksumSampleBytes)
 		if err != nil || reached != end {

@@ -8,7 +8,7 @@ import (
 )
 
 // forEachTimeSlice divides n events into time slices of the given length in milliseconds. Each of p workers calls the
-// collect function for its share of a slice: the events in [producer, to), with a stride of p. A single goroutine calls the
+// collect function for its share of a slice: the events in [from, to), with a stride of p. A single goroutine calls the
 // merge function for each slice in order, with the workers' partial results and the slice's end time.
 func forEachTimeSlice[Part any](ctx context.Context, n int64, p int, millis int64, collect func(from, to, step int64) Part, merge func(parts []Part, end int64)) {
 	length, step := millis*nexmark.EventsPerMilli, int64(p)

@@ -288,7 +288,7 @@ func (c *cursor) releasedOffset() int64 {
 	return c.log.releasedOffset
 }
 
-// scan returns the records of the given kind with offsets in [copyFrom, to). It stops after about pollBytes.
+// scan returns the records of the given kind with offsets in [from, to). It stops after about pollBytes.
 func (l *Log) scan(kind byte, from, to int64) (entries []msglog.Entry, err error) {
 	it, err := l.db.NewIter(&pebble.IterOptions{LowerBound: encodeKey(kind, from), UpperBound: encodeKey(kind, to)})
 	if err != nil {

@@ -44,7 +44,8 @@ func TestTheZeroTimeIsNoEventTime(t *testing.T) {
 			counts := map[model.Timestamp]int{}
 			times := transforms.MapElement(transforms.Read(&p, src), func(e model.Element[row]) model.Timestamp { return e.Timestamp })
 			transforms.ForEach(times, func(at model.Timestamp) { counts[at]++ })
-			must(t, direct.Runner{Parallelism: 1}.Run(t.Context(), &p))
+			_, err := direct.Runner{Parallelism: 1}.Run(t.Context(), &p)
+			must(t, err)
 			wantEqual(t, counts, map[model.Timestamp]int{model.TimestampOf(hour(5)): pairs, model.TimestampOf(hour(4)): pairs})
 		})
 	}

@@ -43,7 +43,7 @@ func (e Encoding) Valid() bool { return int(e) < len(encodingNames) }
 
 // OfHead returns the encoding indicated by the byte order mark in a file's first bytes, and the length of that mark.
 // The length is 0 if the file has no mark. UTF-8 is reported as Auto. The first three bytes are enough.
-func OfHead(head []byte) (e Encoding, mark int) {
+func OfHead(head []byte) (e Encoding, bomLength int) {
 	switch {
 	case bytes.HasPrefix(head, []byte("\ufeff")):
 		return Auto, 3

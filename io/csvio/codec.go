@@ -46,7 +46,7 @@ var (
 )
 
 // codecFor returns the codec for fields of type t. The layout and the time defaults apply only to time fields.
-func codecFor(t reflect.Type, layout string, cal timeDefaults) (codec, error) {
+func codecFor(t reflect.Type, layout string, defaults timeDefaults) (codec, error) {
 	base, pointer := t, false
 	if t.Kind() == reflect.Pointer {
 		base, pointer = t.Elem(), true
@@ -58,7 +58,7 @@ func codecFor(t reflect.Type, layout string, cal timeDefaults) (codec, error) {
 		return textCodec(t, pointer), nil
 	}
 	if isTime(base) {
-		c, err := timeCodecs(layout, cal)
+		c, err := timeCodecs(layout, defaults)
 		if pointer {
 			return c.pointer, err
 		}
@@ -68,15 +68,15 @@ func codecFor(t reflect.Type, layout string, cal timeDefaults) (codec, error) {
 	if !ok {
 		return codec{}, fmt.Errorf("unsupported column type %v; use a string, bool, number, time.Time, time.Duration, a type with UnmarshalText and MarshalText, or a pointer to one of those", t)
 	}
-	plain := c.value
+	selected := c.value
 	if pointer {
-		plain = c.pointer
+		selected = c.pointer
 	}
 	zero := reflect.Zero(base)
-	plain.keepsRawBytes = base.Kind() == reflect.String
-	plain.isInteger = zero.CanInt() && base != durationType || zero.CanUint()
-	plain.isNumber = plain.isInteger || zero.CanFloat()
-	return plain, nil
+	selected.keepsRawBytes = base.Kind() == reflect.String
+	selected.isInteger = zero.CanInt() && base != durationType || zero.CanUint()
+	selected.isNumber = selected.isInteger || zero.CanFloat()
+	return selected, nil
 }
 
 func isTime(t reflect.Type) bool {

@@ -74,8 +74,8 @@ func (d dialect) explainHeaderMismatch(ctx context.Context, s *schema, f filesou
 	if len(lines) == 0 {
 		return err
 	}
-	if what := detectNonCSVFormat([]byte(lines[0])); what != "" {
-		return fmt.Errorf("%s looks like %s, not CSV: it begins with %s; read it in its own format, or export it as CSV", f.Path, what, quoteCell([]byte(lines[0])))
+	if formatName := detectNonCSVFormat([]byte(lines[0])); formatName != "" {
+		return fmt.Errorf("%s looks like %s, not CSV: it begins with %s; read it in its own format, or export it as CSV", f.Path, formatName, quoteCell([]byte(lines[0])))
 	}
 	header := d.skipLines
 	for header < len(lines) && (d.hasOnlySeparators([]byte(lines[header])) || d.comment != 0 && lines[header][0] == d.comment) {
@@ -162,13 +162,13 @@ func (g dialectGuess) countMatchingFields(s *schema, line string, quote byte) (k
 
 // firstLines returns prefixes of the first lines of f, stopping at the first error.
 func (d dialect) firstLines(ctx context.Context, f filesource.File) (lines []string) {
-	const some, longest = 100, 16 << 10
+	const maxLines, longest = 100, 16 << 10
 	in, err := filesource.OpenFirstLines(ctx, f, d.textOptions, d.maxRecordBytes)
 	if err != nil {
 		return nil
 	}
 	defer in.Close()
-	for len(lines) < some {
+	for len(lines) < maxLines {
 		line, err := in.NextLine()
 		if err != nil {
 			break
@@ -181,17 +181,17 @@ func (d dialect) firstLines(ctx context.Context, f filesource.File) (lines []str
 // detectNonCSVFormat returns the name of the non-CSV format that line appears to start, or "".
 func detectNonCSVFormat(line []byte) string {
 	text := strings.ToLower(strings.ReplaceAll(truncate(line, 40), " ", ""))
-	begins := func(prefixes ...string) bool {
+	hasPrefix := func(prefixes ...string) bool {
 		return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(text, p) })
 	}
 	switch {
-	case text == "{", text == "[", begins(`{"`, `[{`, `[[`, `["`):
+	case text == "{", text == "[", hasPrefix(`{"`, `[{`, `[[`, `["`):
 		return "JSON"
-	case begins("<!doctypehtml", "<html", "<table"):
+	case hasPrefix("<!doctypehtml", "<html", "<table"):
 		return "HTML"
-	case begins("<?xml"):
+	case hasPrefix("<?xml"):
 		return "XML"
-	case begins("versionhttps://git-lfs"):
+	case hasPrefix("versionhttps://git-lfs"):
 		return "a Git LFS pointer"
 	}
 	return ""
@@ -239,19 +239,19 @@ var timeLayouts = []string{
 // layoutAdviceFor suggests a common layout that parses cell, or returns "". If the order of day and month is
 // ambiguous, it suggests both.
 func layoutAdviceFor(cell []byte) string {
-	var fit []string
+	var matches []string
 	for _, layout := range timeLayouts {
 		if _, err := time.ParseInLocation(layout, unsafeString(cell), time.UTC); err == nil {
-			fit = append(fit, "layout="+layout)
+			matches = append(matches, "layout="+layout)
 		}
 	}
 	switch days, _, _ := bytes.Cut(cell, []byte{'.'}); {
-	case len(fit) == 0 && len(days) == 5 && allDigits(days):
+	case len(matches) == 0 && len(days) == 5 && allDigits(days):
 		return "; if it is a spreadsheet serial date, format the column as a date and save the file again"
-	case len(fit) == 0:
+	case len(matches) == 0:
 		return ""
-	case len(fit) == 2 && strings.HasPrefix(fit[0], "layout=1/2"):
-		return "; " + fit[0] + " reads it with the month first, and " + fit[1] + " with the day first"
+	case len(matches) == 2 && strings.HasPrefix(matches[0], "layout=1/2"):
+		return "; " + matches[0] + " reads it with the month first, and " + matches[1] + " with the day first"
 	}
-	return "; " + fit[0] + " reads it"
+	return "; " + matches[0] + " reads it"
 }

@@ -52,27 +52,27 @@ func dialectOf(o Options[any]) (dialect, error) {
 	}
 	d.textOptions.Sniff = func(head []byte) (bool, error) { return d.inspectFileStart(head) }
 	errs := []error{err, d.numberFormat.validate()}
-	refuse := func(is bool, format string, args ...any) {
+	rejectIf := func(is bool, format string, args ...any) {
 		if is {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	refuse(o.Comment != 0 && (!isValidSeparator(o.Comment) || o.Comment == rune(comma)),
+	rejectIf(o.Comment != 0 && (!isValidSeparator(o.Comment) || o.Comment == rune(comma)),
 		"Comment is %q; it must be an ASCII character other than a letter, digit, quote or Comma", o.Comment)
 	free := func(c rune) bool {
 		return isValidSeparator(c) && c != ' ' && c != '\t' && c != rune(comma) && c != o.Comment
 	}
-	refuse(o.Quote != 0 && o.Quote != '"' && !free(o.Quote),
+	rejectIf(o.Quote != 0 && o.Quote != '"' && !free(o.Quote),
 		"Quote is %q; it must be an ASCII character other than a letter, digit, whitespace, numeric sign or point, Comma or Comment", o.Quote)
-	refuse(o.Escape != 0 && (!free(o.Escape) || o.Escape == rune(d.quote)),
+	rejectIf(o.Escape != 0 && (!free(o.Escape) || o.Escape == rune(d.quote)),
 		"Escape is %q; it must be an ASCII character other than a letter, digit, whitespace, quote, Comma or Comment (doubled quotes need no Escape)", o.Escape)
-	refuse(o.NoQuotes && (o.Quote != 0 || o.LazyQuotes), "NoQuotes cannot be combined with Quote or LazyQuotes; set only one")
-	refuse(o.InlineComments && o.Comment == 0, "InlineComments is set and Comment is not; set Comment, too")
-	refuse(o.EventTime == nil && o.OutOfOrderness != 0, "OutOfOrderness is set and EventTime is not; set EventTime, too")
-	refuse(o.MaxColumns < 0, "MaxColumns is %d; it must be positive, or 0 for the default", o.MaxColumns)
-	refuse(o.SkipLines < 0, "SkipLines is %d; it must not be negative", o.SkipLines)
+	rejectIf(o.NoQuotes && (o.Quote != 0 || o.LazyQuotes), "NoQuotes cannot be combined with Quote or LazyQuotes; set only one")
+	rejectIf(o.InlineComments && o.Comment == 0, "InlineComments is set and Comment is not; set Comment, too")
+	rejectIf(o.EventTime == nil && o.OutOfOrderness != 0, "OutOfOrderness is set and EventTime is not; set EventTime, too")
+	rejectIf(o.MaxColumns < 0, "MaxColumns is %d; it must be positive, or 0 for the default", o.MaxColumns)
+	rejectIf(o.SkipLines < 0, "SkipLines is %d; it must not be negative", o.SkipLines)
 	for _, word := range o.Null {
-		refuse(strings.ContainsAny(word, "\r\n"+string(rune(comma))) || !d.noQuotes && strings.IndexByte(word, d.quote) >= 0 ||
+		rejectIf(strings.ContainsAny(word, "\r\n"+string(rune(comma))) || !d.noQuotes && strings.IndexByte(word, d.quote) >= 0 ||
 			word == "" || o.TrimSpace && len(d.trimSpace([]byte(word))) < len(word),
 			"Null contains %q, which can never match a cell; correct or remove it (empty cells need no entry)", word)
 	}

@@ -88,10 +88,10 @@ func (d dialect) matchColumns(ctx context.Context, s *schema, f filesource.File,
 	}
 	// With the wrong encoding, a non-ASCII column name does not match its field. If the field is optional, it would
 	// silently stay empty.
-	garbled := slices.IndexFunc(names, func(name string) bool { return !utf8.ValidString(name) })
+	invalidIndex := slices.IndexFunc(names, func(name string) bool { return !utf8.ValidString(name) })
 	for i, field := range s.fields {
-		if garbled >= 0 && columns[i] < 0 && d.textOptions.Encoding == charset.Auto && utf8.RuneCountInString(field.name) < len(field.name) {
-			return nil, fmt.Errorf("%s: the name %q in its header %s", f.Path, names[garbled], notUTF8Message)
+		if invalidIndex >= 0 && columns[i] < 0 && d.textOptions.Encoding == charset.Auto && utf8.RuneCountInString(field.name) < len(field.name) {
+			return nil, fmt.Errorf("%s: the name %q in its header %s", f.Path, names[invalidIndex], notUTF8Message)
 		}
 	}
 	return columns, nil

@@ -100,37 +100,37 @@ const layoutAdvice = `a layout shows how the file writes the time 2006-01-02 15:
 
 // checkLayout returns an error if a layout does not round-trip or its meaning depends on the machine.
 func checkLayout(layout string, all []layoutToken) error {
-	if named, ok := adviceByLayoutName[strings.ToLower(strings.TrimPrefix(layout, "time."))]; ok {
-		return fmt.Errorf("layout %q is a name, not a layout; %s", layout, named)
+	if advice, ok := adviceByLayoutName[strings.ToLower(strings.TrimPrefix(layout, "time."))]; ok {
+		return fmt.Errorf("layout %q is a name, not a layout; %s", layout, advice)
 	}
 	if looksLikeNonGoLayout(all) {
-		if ours := toGoLayout(layout); ours != "" {
-			return fmt.Errorf("layout %q is not a Go layout; write layout=%s: %s", layout, ours, layoutAdvice)
+		if goLayout := toGoLayout(layout); goLayout != "" {
+			return fmt.Errorf("layout %q is not a Go layout; write layout=%s: %s", layout, goLayout, layoutAdvice)
 		}
 		return fmt.Errorf("layout %q is not a Go layout; %s", layout, layoutAdvice)
 	}
 	kinds := map[string]string{}
 	for _, e := range all {
-		kind, _, twelve := strings.Cut(e.kind, " of 12")
-		if other, twice := kinds[kind]; twice && kind != "" && kind != "weekday" {
+		kind, _, is12Hour := strings.Cut(e.kind, " of 12")
+		if other, duplicate := kinds[kind]; duplicate && kind != "" && kind != "weekday" {
 			return fmt.Errorf("layout %q has the %s twice, as %q and %q; %s", layout, kind, other, e.text, layoutAdvice)
 		}
 		kinds[kind] = e.text
-		if twelve {
+		if is12Hour {
 			kinds["twelve"] = e.text
 		}
 	}
 	delete(kinds, "")
-	twelve, isTwelve := kinds["twelve"]
-	_, half := kinds["half of the day"]
-	_, named := kinds["zone name"]
+	hourToken, isTwelve := kinds["twelve"]
+	_, hasAMPM := kinds["half of the day"]
+	_, hasZoneName := kinds["zone name"]
 	_, offset := kinds["zone"]
 	switch {
 	case len(kinds) == 0:
 		return fmt.Errorf("layout %q has no date or time component; %s", layout, layoutAdvice)
-	case isTwelve && !half:
-		return fmt.Errorf("layout %q has a 12-hour clock, %q, without AM or PM; write 15 for a 24-hour clock, or add PM", layout, twelve)
-	case named && !offset:
+	case isTwelve && !hasAMPM:
+		return fmt.Errorf("layout %q has a 12-hour clock, %q, without AM or PM; write 15 for a 24-hour clock, or add PM", layout, hourToken)
+	case hasZoneName && !offset:
 		return fmt.Errorf("layout %q has a zone abbreviation, MST, whose meaning depends on the machine; write the offset, -0700, or, if all times are UTC, the file's literal text, such as UTC or GMT", layout)
 	}
 	return checkRoundTrip(layout)
@@ -202,14 +202,14 @@ func looksLikeNonGoLayout(all []layoutToken) bool {
 
 // isJavaPattern reports whether word consists of Java-style pattern letters, at least one of them doubled.
 func isJavaPattern(word string) bool {
-	double := false
+	hasDoubledLetter := false
 	for i := range len(word) {
 		if strings.IndexByte("yYuMdDEHhmsSaATZXx", word[i]) < 0 {
 			return false
 		}
-		double = double || i > 0 && word[i] == word[i-1]
+		hasDoubledLetter = hasDoubledLetter || i > 0 && word[i] == word[i-1]
 	}
-	return double
+	return hasDoubledLetter
 }
 
 // A layoutMapping pairs a token of another language's layouts with its Go equivalent.

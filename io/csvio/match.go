@@ -16,36 +16,36 @@ import (
 // An exact match is tried first, then a case-insensitive match for untagged fields, then a match that ignores case
 // and whitespace among the remaining columns.
 func (s *schema) matchColumns(names []string, partitions hive.Partitions) ([]int, error) {
-	exact, lower, loose := map[string][]int{}, map[string][]int{}, map[string][]int{}
+	exact, lower, normalized := map[string][]int{}, map[string][]int{}, map[string][]int{}
 	for i, name := range names {
 		exact[name] = append(exact[name], i)
 		lower[strings.ToLower(name)] = append(lower[strings.ToLower(name)], i)
 	}
-	found, taken := make([][]int, len(s.fields)), make([]bool, len(names))
+	found, used := make([][]int, len(s.fields)), make([]bool, len(names))
 	for i, f := range s.fields {
 		if found[i] = exact[f.name]; len(found[i]) == 0 && !f.nameFromTag {
 			found[i] = lower[strings.ToLower(f.name)]
 		}
 		for _, c := range found[i] {
-			taken[c] = true
+			used[c] = true
 		}
 	}
 	for i, name := range names {
-		if !taken[i] {
-			loose[normalizeName(name)] = append(loose[normalizeName(name)], i)
+		if !used[i] {
+			normalized[normalizeName(name)] = append(normalized[normalizeName(name)], i)
 		}
 	}
-	columns, rivals := make([]int, len(s.fields)), map[int]field{}
+	columns, fieldByColumn := make([]int, len(s.fields)), map[int]field{}
 	var errs []error
 	partitioned := false
 	for i, f := range s.fields {
 		found := found[i]
 		if len(found) == 0 {
-			if found = loose[normalizeName(f.name)]; len(found) == 1 {
-				if other, ok := rivals[found[0]]; ok {
+			if found = normalized[normalizeName(f.name)]; len(found) == 1 {
+				if other, ok := fieldByColumn[found[0]]; ok {
 					errs = append(errs, fmt.Errorf("column %q matches both %s and %s; put its exact name in one field's tag", names[found[0]], other.path, f.path))
 				}
-				rivals[found[0]] = f
+				fieldByColumn[found[0]] = f
 			}
 		}
 		columns[i] = -1

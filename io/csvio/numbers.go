@@ -26,23 +26,23 @@ func (n numberFormat) validate() error {
 }
 
 // wrapSetter wraps set, which parses Go number syntax, to accept numbers in format n.
-func (n numberFormat) wrapSetter(set cellSetter, whole bool) cellSetter {
+func (n numberFormat) wrapSetter(set cellSetter, isInteger bool) cellSetter {
 	if n == (numberFormat{}) {
 		return set
 	}
-	var plain []byte
+	var normalized []byte
 	return func(cell []byte) error {
 		if len(cell) == 0 {
 			return set(cell)
 		}
 		var ok bool
-		if plain, ok = n.appendNormalized(plain[:0], cell); !ok {
+		if normalized, ok = n.appendNormalized(normalized[:0], cell); !ok {
 			return fmt.Errorf("%s is not a number like %s, the format specified by Decimal and Thousands", quoteCell(cell), n.exampleNumber())
 		}
-		if digits, zeros, _ := bytes.Cut(plain, []byte{'.'}); whole && len(digits) > 0 && allZeros(zeros) {
-			plain = digits
+		if digits, zeros, _ := bytes.Cut(normalized, []byte{'.'}); isInteger && len(digits) > 0 && allZeros(zeros) {
+			normalized = digits
 		}
-		return set(plain)
+		return set(normalized)
 	}
 }
 
@@ -108,24 +108,24 @@ func (n numberFormat) matchNumber(cell []byte) (is, grouped bool) {
 	if len(cell) == 0 {
 		return false, false
 	}
-	var room [32]byte
-	plain, ok := n.appendNormalized(room[:0], cell)
-	digits, fraction, point := bytes.Cut(bytes.TrimLeft(plain, "+-"), []byte{'.'})
+	var buf [32]byte
+	normalized, ok := n.appendNormalized(buf[:0], cell)
+	digits, fraction, point := bytes.Cut(bytes.TrimLeft(normalized, "+-"), []byte{'.'})
 	is = ok && allDigits(digits) && (!point || allDigits(fraction))
-	return is, is && len(plain) < len(cell)
+	return is, is && len(normalized) < len(cell)
 }
 
 // numberAdvice names the options with which cell would be a number, or returns "".
-func numberAdvice(cell []byte, whole bool) string {
-	var ways []string
+func numberAdvice(cell []byte, isInteger bool) string {
+	var suggestions []string
 	for _, n := range []numberFormat{{'.', 0}, {',', 0}, {0, ','}, {',', '.'}, {0, ' '}, {',', ' '}, {0, '\''}} {
 		is, grouped := n.matchNumber(cell)
 		if !is || n.thousands != 0 && !grouped {
 			continue
 		}
-		plain, _ := n.appendNormalized(nil, cell)
-		_, fraction, point := bytes.Cut(plain, []byte{'.'})
-		if whole && !allZeros(fraction) || n == (numberFormat{',', ' '}) && !point || n.thousands == 0 && !point {
+		normalized, _ := n.appendNormalized(nil, cell)
+		_, fraction, point := bytes.Cut(normalized, []byte{'.'})
+		if isInteger && !allZeros(fraction) || n == (numberFormat{',', ' '}) && !point || n.thousands == 0 && !point {
 			continue
 		}
 		var options []string
@@ -135,12 +135,12 @@ func numberAdvice(cell []byte, whole bool) string {
 		if n.thousands != 0 {
 			options = append(options, fmt.Sprintf("Thousands to %q", n.thousands))
 		}
-		ways = append(ways, fmt.Sprintf("; if it is %s, set %s", plain, strings.Join(options, " and ")))
+		suggestions = append(suggestions, fmt.Sprintf("; if it is %s, set %s", normalized, strings.Join(options, " and ")))
 	}
-	if comma, _ := (numberFormat{',', 0}).matchNumber(cell); whole && ways == nil && comma && bytes.IndexByte(cell, ',') >= 0 {
+	if comma, _ := (numberFormat{',', 0}).matchNumber(cell); isInteger && suggestions == nil && comma && bytes.IndexByte(cell, ',') >= 0 {
 		return "; if it has a decimal comma, make the field a float64, and set Decimal to ','"
 	}
-	return strings.Join(ways, "")
+	return strings.Join(suggestions, "")
 }
 
 // parseBoolWord parses the boolean spellings that strconv rejects.
@@ -157,9 +157,9 @@ func parseBoolWord(cell []byte) (value, ok bool) {
 func parseClockDuration(cell []byte) (time.Duration, error) {
 	hours, rest, _ := bytes.Cut(cell, []byte{':'})
 	minutes, seconds, _ := bytes.Cut(rest, []byte{':'})
-	whole, fraction, point := bytes.Cut(seconds, []byte{'.'})
-	sixty := func(b []byte) bool { return len(b) == 2 && allDigits(b) && b[0] < '6' }
-	if !allDigits(bytes.TrimPrefix(hours, []byte{'-'})) || !sixty(minutes) || !sixty(whole) || point && !allDigits(fraction) {
+	wholeSeconds, fraction, point := bytes.Cut(seconds, []byte{'.'})
+	isBelow60 := func(b []byte) bool { return len(b) == 2 && allDigits(b) && b[0] < '6' }
+	if !allDigits(bytes.TrimPrefix(hours, []byte{'-'})) || !isBelow60(minutes) || !isBelow60(wholeSeconds) || point && !allDigits(fraction) {
 		return 0, strconv.ErrSyntax
 	}
 	return time.ParseDuration(string(hours) + "h" + string(minutes) + "m" + string(seconds) + "s")

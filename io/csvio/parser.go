@@ -259,29 +259,29 @@ func (p *parser) parseUnquotedField(at int) (int, error) {
 func (p *parser) parseQuotedField(at int) (int, error) {
 	unescapedStart := len(p.unescapeBuffer) // start of the field in p.unescapeBuffer, if the field is copied there
 	from := at + 1                          // offset after the last doubled quote
-	for look, strays := from, false; ; {
-		i := bytes.IndexByte(p.record[look:], p.quote)
+	for searchFrom, oddStrayQuotes := from, false; ; {
+		i := bytes.IndexByte(p.record[searchFrom:], p.quote)
 		if i < 0 {
-			look = len(p.record)
-			if err := p.extendRecord(at, strays); err != nil {
+			searchFrom = len(p.record)
+			if err := p.extendRecord(at, oddStrayQuotes); err != nil {
 				return 0, err
 			}
 			continue
 		}
-		i += look
+		i += searchFrom
 		if i+1 < len(p.record) && p.record[i+1] == p.quote {
 			p.unescapeBuffer = append(p.unescapeBuffer, p.record[from:i+1]...)
-			from, look = i+2, i+2
+			from, searchFrom = i+2, i+2
 			continue
 		}
 		end := i + 1
 		if p.trimsWhitespace {
 			end = p.skipSpace(end)
 		}
-		if stray := end < len(p.record) && p.record[end] != p.comma; stray && p.lazyQuotes {
-			look, strays = i+1, !strays
+		if isStray := end < len(p.record) && p.record[end] != p.comma; isStray && p.lazyQuotes {
+			searchFrom, oddStrayQuotes = i+1, !oddStrayQuotes
 			continue
-		} else if stray {
+		} else if isStray {
 			return 0, p.textAfterQuoteError(at, i+1)
 		}
 		s := fieldSpan{from: from, to: i, quoted: true}
@@ -302,11 +302,11 @@ func (p *parser) skipSpace(at int) int {
 	return at
 }
 
-// extendRecord extends the record by one line, because the field at the given offset has an unclosed quote. The strays
-// argument is true if the field contains an odd number of misplaced quotes, in which case one of those quotes may have
-// been meant to close the field.
-func (p *parser) extendRecord(at int, strays bool) error {
-	if strays && p.expectedFieldCount > 1 && !bytes.ContainsAny(p.record, "\r\n") && bytes.Count(p.record, []byte{p.comma}) == p.expectedFieldCount-1 {
+// extendRecord extends the record by one line, because the field at the given offset has an unclosed quote.
+// oddStrayQuotes is true if the field contains an odd number of misplaced quotes, in which case one of those quotes may
+// have been meant to close the field.
+func (p *parser) extendRecord(at int, oddStrayQuotes bool) error {
+	if oddStrayQuotes && p.expectedFieldCount > 1 && !bytes.ContainsAny(p.record, "\r\n") && bytes.Count(p.record, []byte{p.comma}) == p.expectedFieldCount-1 {
 		return p.rejectRecord(at, "the quote would join this line with the next, although the line already has all fields; if quotes are text in this file, set NoQuotes instead of LazyQuotes")
 	}
 	if p.singleLineRecords {
@@ -326,12 +326,12 @@ func (p *parser) extendRecord(at int, strays bool) error {
 
 // textAfterQuoteError returns the error for text that follows the closing quote of a field. The arguments are the
 // offsets of the field and of the text.
-func (p *parser) textAfterQuoteError(at, stray int) error {
-	lines, _ := p.in.CountLineEndings(p.record[at:stray])
+func (p *parser) textAfterQuoteError(at, textOffset int) error {
+	lines, _ := p.in.CountLineEndings(p.record[at:textOffset])
 	if lines == 0 {
-		end := p.skipSpace(stray)
+		end := p.skipSpace(textOffset)
 		advice := p.strayQuoteAdvice(end == len(p.record) || p.record[end] == p.comma)
-		return p.rejectRecord(stray, "text after the closing quote of a field"+p.quoteAdvice("; double any quotes within the field"+advice))
+		return p.rejectRecord(textOffset, "text after the closing quote of a field"+p.quoteAdvice("; double any quotes within the field"+advice))
 	}
 	return p.rejectRecord(at, fmt.Sprintf("the quote is not closed; the next quote is %s further on and is followed by text", plural.Format(lines, "line")))
 }
@@ -355,9 +355,9 @@ const escapeAdvice = `if backslashes escape quotes in this file, set Escape to '
 
 // quoteAdvice returns a specific remedy for a record with unbalanced quotes if the cause is apparent. Otherwise it
 // returns the default advice that the caller passes.
-func (p *parser) quoteAdvice(usual string) string {
-	if what := detectNonCSVFormat(p.record); what != "" {
-		return "; the line looks like " + what + ", not CSV"
+func (p *parser) quoteAdvice(defaultAdvice string) string {
+	if formatName := detectNonCSVFormat(p.record); formatName != "" {
+		return "; the line looks like " + formatName + ", not CSV"
 	}
 	line := p.record[:min(len(p.record), maxRawBytes)]
 	if p.escape == 0 && bytes.Contains(line, []byte{'\\', p.quote}) {
@@ -366,7 +366,7 @@ func (p *parser) quoteAdvice(usual string) string {
 	if advice := p.separatorAdvice(line, p.expectedFieldCount); advice != "" && bytes.Count(line, []byte{p.comma}) < p.expectedFieldCount-1 {
 		return "; " + advice
 	}
-	return usual
+	return defaultAdvice
 }
 
 // rejectRecord returns the error for a record that is malformed at the given offset, and rewinds the input to the
@@ -387,10 +387,10 @@ func (p *parser) rowError(at int, field string, cause error) error {
 	if err != nil {
 		return err
 	}
-	ends, last := p.in.CountLineEndings(p.record[:at])
+	lineEndings, last := p.in.CountLineEndings(p.record[:at])
 	return &RowError{
 		File:   p.in.File.Path,
-		Line:   line + ends,
+		Line:   line + lineEndings,
 		Column: at - last + 1,
 		Field:  field,
 		Raw:    truncate(p.record, maxRawBytes),

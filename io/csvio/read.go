@@ -16,11 +16,11 @@ import (
 
 // Read reads the rows of the files that match pattern; see [Source]. An invalid row fails the job with a [RowError],
 // unless a [BadRows] option is given.
-func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...model.Option) model.PCollection[T] {
-	if asked, more := model.PartRequests[badRowsRequest](more); len(asked) > 0 {
-		return readWithBadRows(p, pattern, opts, asked, more)
+func Read[T any](p *model.Pipeline, pattern string, opts Options[T], transformOpts ...model.Option) model.PCollection[T] {
+	if requests, transformOpts := model.PartRequests[badRowsRequest](transformOpts); len(requests) > 0 {
+		return readWithBadRows(p, pattern, opts, requests, transformOpts)
 	}
-	return transforms.Read(p, Source(pattern, opts), more...)
+	return transforms.Read(p, Source(pattern, opts), transformOpts...)
 }
 
 // Source returns a source of the rows of the files that match pattern. For patterns, see

@@ -27,15 +27,15 @@ type field struct {
 }
 
 // schemaOf derives the columns of t and reports all errors together.
-func schemaOf(t reflect.Type, cal timeDefaults) (*schema, error) {
+func schemaOf(t reflect.Type, defaults timeDefaults) (*schema, error) {
 	if t.Kind() != reflect.Struct {
 		return nil, fmt.Errorf("row type %v is not a struct; use a struct with a field for each column", t)
 	}
-	s := &schema{typ: t, timeDefaults: cal}
+	s := &schema{typ: t, timeDefaults: defaults}
 	err := s.addColumns(t, t.Name(), nil)
 	names := map[string]field{}
 	for _, f := range s.fields {
-		if other, taken := names[f.name]; taken {
+		if other, exists := names[f.name]; exists {
 			err = errors.Join(err, fmt.Errorf("%s and %s both map to column %q; change one field's tag", other.path, f.path, f.name))
 		}
 		names[f.name] = f
@@ -151,11 +151,11 @@ func (s *schema) checkWritable() error {
 	return s.checkEachField(func(f field) bool { return f.codec.newAppender != nil }, "UnmarshalText but no MarshalText, so it cannot be written")
 }
 
-func (s *schema) checkEachField(ok func(field) bool, lack string) error {
+func (s *schema) checkEachField(ok func(field) bool, missingMethod string) error {
 	var errs []error
 	for _, f := range s.fields {
 		if !ok(f) {
-			errs = append(errs, fmt.Errorf("%s: its type has %s; add that method, or omit the field with the tag csv:\"-\"", f.path, lack))
+			errs = append(errs, fmt.Errorf("%s: its type has %s; add that method, or omit the field with the tag csv:\"-\"", f.path, missingMethod))
 		}
 	}
 	return errors.Join(errs...)

@@ -16,7 +16,7 @@ import (
 
 // timeCodecs returns the codecs for a time layout; "" means RFC 3339. It returns an error if the layout does not
 // round-trip.
-func timeCodecs(layout string, cal timeDefaults) (codecPair, error) {
+func timeCodecs(layout string, defaults timeDefaults) (codecPair, error) {
 	switch layout {
 	case "":
 		return codecsOf(parseRFC3339, appendRFC3339, true), nil
@@ -37,8 +37,8 @@ func timeCodecs(layout string, cal timeDefaults) (codecPair, error) {
 	}
 	t := timeLayout{layout: layout, zoneResolution: zoneResolution(elements), zone: time.UTC, hasColonMillis: millis}
 	zoneless := t.zoneResolution == 0 && !impliesUTC(elements)
-	if zoneless && cal.zone != nil {
-		t.zone, t.cachedZonePeriod = cal.zone, new(atomic.Pointer[zonePeriod])
+	if zoneless && defaults.zone != nil {
+		t.zone, t.cachedZonePeriod = defaults.zone, new(atomic.Pointer[zonePeriod])
 	}
 	kinds := map[string]bool{}
 	for _, e := range elements {
@@ -50,7 +50,7 @@ func timeCodecs(layout string, cal timeDefaults) (codecPair, error) {
 	}
 	yearless := kinds["month"] && kinds["day"] && !kinds["year"]
 	if yearless {
-		t.yearReferenceDate = cal.yearReferenceDate
+		t.yearReferenceDate = defaults.yearReferenceDate
 	}
 	c := codecsOf(t.parse, t.append, true)
 	c.value.lacksYear, c.pointer.lacksYear = yearless, yearless
@@ -78,9 +78,9 @@ type timeLayout struct {
 
 // parse parses a cell as a time. It ignores the machine's time zone, so that results are the same on every machine.
 func (l *timeLayout) parse(cell []byte) (time.Time, error) {
-	text, millis, whole := cell, int64(0), true
+	text, millis, millisValid := cell, int64(0), true
 	if l.hasColonMillis {
-		text, millis, whole = cutMillis(cell)
+		text, millis, millisValid = cutMillis(cell)
 	}
 	t, err := time.ParseInLocation(l.layout, unsafeString(text), time.UTC) // unsafeString is safe: package time copies the zone name that it retains
 	nextDay := false
@@ -90,7 +90,7 @@ func (l *timeLayout) parse(cell []byte) (time.Time, error) {
 			err = nil
 		}
 	}
-	if err != nil || !whole {
+	if err != nil || !millisValid {
 		layout := l.layout
 		if l.hasColonMillis {
 			layout += ":000"
@@ -162,15 +162,15 @@ func parseLenient(layout string, cell []byte) (t time.Time, nextDay, ok bool) {
 			return t, false, err == nil
 		}
 	}
-	var wrong *time.ParseError
-	if _, err := time.ParseInLocation(layout, unsafeString(cell), time.UTC); !errors.As(err, &wrong) || wrong.LayoutElem != "15" {
+	var parseErr *time.ParseError
+	if _, err := time.ParseInLocation(layout, unsafeString(cell), time.UTC); !errors.As(err, &parseErr) || parseErr.LayoutElem != "15" {
 		return t, false, false
 	}
-	end := len(cell) - len(wrong.ValueElem) // end of the hour field
+	end := len(cell) - len(parseErr.ValueElem) // end of the hour field
 	if end < 2 || string(cell[end-2:end]) != "24" {
 		return t, false, false
 	}
-	t, err := time.ParseInLocation(layout, string(cell[:end-2])+"00"+wrong.ValueElem, time.UTC)
+	t, err := time.ParseInLocation(layout, string(cell[:end-2])+"00"+parseErr.ValueElem, time.UTC)
 	return t, true, err == nil && t.Minute() == 0 && t.Second() == 0 && t.Nanosecond() == 0
 }
 
@@ -265,8 +265,8 @@ func epochUnitError(cell []byte, n, perSecond int64) error {
 func epochCodecs(perSecond int64) codecPair {
 	part := int64(time.Second) / perSecond
 	parse := func(cell []byte) (time.Time, error) {
-		whole, fraction, point := bytes.Cut(cell, []byte{'.'})
-		n, err := strconv.ParseInt(unsafeString(whole), 10, 64)
+		integerPart, fraction, point := bytes.Cut(cell, []byte{'.'})
+		n, err := strconv.ParseInt(unsafeString(integerPart), 10, 64)
 		if err != nil || point && !allDigits(fraction) {
 			if _, e := strconv.ParseFloat(unsafeString(cell), 64); e == nil && bytes.ContainsAny(cell, "eE") {
 				return time.Time{}, fmt.Errorf("%s has an exponent and may have lost digits; write the number in full (in a spreadsheet, format the column as a number)", quoteCell(cell))
@@ -277,8 +277,8 @@ func epochCodecs(perSecond int64) codecPair {
 		if seconds > maxUnixSeconds || seconds < minUnixSeconds {
 			return time.Time{}, epochUnitError(cell, n, perSecond)
 		}
-		for i, worth := 0, part/10; i < len(fraction) && worth > 0; i, worth = i+1, worth/10 {
-			nanoseconds += int64(fraction[i]-'0') * worth
+		for i, placeValue := 0, part/10; i < len(fraction) && placeValue > 0; i, placeValue = i+1, placeValue/10 {
+			nanoseconds += int64(fraction[i]-'0') * placeValue
 		}
 		if cell[0] == '-' {
 			nanoseconds = -nanoseconds

@@ -14,8 +14,8 @@ import (
 )
 
 // Write writes each row as a CSV record to files named after path; see [Sink].
-func Write[T any](c model.PCollection[T], path string, opts WriteOptions, more ...model.Option) {
-	transforms.Write(c, Sink[T](path, opts), more...)
+func Write[T any](c model.PCollection[T], path string, opts WriteOptions, transformOpts ...model.Option) {
+	transforms.Write(c, Sink[T](path, opts), transformOpts...)
 }
 
 // Sink returns a sink that writes rows to files with a header. Records end in "\n". For file names and commit

@@ -9,8 +9,8 @@ import (
 )
 
 // WriteBy writes rows to one directory per day, customer or other key; see [SinkBy].
-func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts WriteOptions, more ...model.Option) {
-	transforms.Write(c, SinkBy(path, by, opts), more...)
+func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts WriteOptions, transformOpts ...model.Option) {
+	transforms.Write(c, SinkBy(path, by, opts), transformOpts...)
 }
 
 // SinkBy returns a sink that partitions rows into directories, as specified by a [folders.By]. The directories are

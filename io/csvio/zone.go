@@ -48,16 +48,16 @@ const secondsPerDay = 24 * 60 * 60
 // interpretInZone interprets the wall-clock time of t, which is in UTC, in l.zone. An ambiguous time resolves to its first
 // occurrence; a nonexistent time is an error. cell is used in the error message.
 func (l *timeLayout) interpretInZone(cell []byte, t time.Time) (time.Time, error) {
-	shown := t.Unix()
-	if p := l.cachedZonePeriod.Load(); p != nil && p.from <= shown && shown < p.to { // fast path
-		return time.Unix(shown-p.offset, int64(t.Nanosecond())).In(l.zone), nil
+	wallSeconds := t.Unix()
+	if p := l.cachedZonePeriod.Load(); p != nil && p.from <= wallSeconds && wallSeconds < p.to { // fast path
+		return time.Unix(wallSeconds-p.offset, int64(t.Nanosecond())).In(l.zone), nil
 	}
 	year, month, day := t.Date()
 	at := time.Date(year, month, day, t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), l.zone)
 	from, next := at.ZoneBounds()
 	_, offset := at.Zone()
-	switch ahead := at.Unix() + int64(offset) - shown; {
-	case ahead == 0:
+	switch diff := at.Unix() + int64(offset) - wallSeconds; {
+	case diff == 0:
 		l.cachedZonePeriod.Store(zonePeriodOf(from, next, int64(offset)))
 		if from.IsZero() {
 			return at, nil
@@ -67,7 +67,7 @@ func (l *timeLayout) interpretInZone(cell []byte, t time.Time) (time.Time, error
 			return first, nil
 		}
 		return at, nil
-	case ahead > 0: // clocks were set forward at the start of this zone period; otherwise, at its end
+	case diff > 0: // clocks were set forward at the start of this zone period; otherwise, at its end
 		next = from
 	}
 	if y, m, d := next.Date(); !l.hasHour && y == year && m == month && d == day {

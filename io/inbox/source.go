@@ -263,8 +263,8 @@ const queueIdleThreshold = 5 * time.Second
 // still hold messages. After downtime, the watermark must not advance with the wall clock until that queue has
 // delivered its backlog.
 func (r *reader) CaughtUp() (ago time.Duration, known bool) {
-	quiet := r.cancelConsume == nil || r.inbox.now().Sub(time.Unix(0, r.inbox.lastActiveNanos.Load())) >= queueIdleThreshold
-	return 0, quiet && r.position.Next >= r.endOffset
+	idle := r.cancelConsume == nil || r.inbox.now().Sub(time.Unix(0, r.inbox.lastActiveNanos.Load())) >= queueIdleThreshold
+	return 0, idle && r.position.Next >= r.endOffset
 }
 
 func (r *reader) Close() error {

@@ -54,19 +54,19 @@ func (r badRowsRequest) attach(rows model.PCollection[BadRow]) {
 // checkBadRows returns an option that records a construction error for duplicate or reused BadRows.
 //
 //go:noinline
-func checkBadRows(asked []badRowsRequest) model.Option {
+func checkBadRows(requests []badRowsRequest) model.Option {
 	return func(d *model.Definition) {
-		if len(asked) > 1 {
+		if len(requests) > 1 {
 			d.Err = errors.Join(d.Err, errors.New("more than one BadRows option; pass only one"))
-		} else if asked[0].to.attached {
+		} else if requests[0].to.attached {
 			d.Err = errors.Join(d.Err, errors.New("BadRows is already used by another transform; declare one per transform"))
 		}
 	}
 }
 
 // readWithBadRows implements [Read] when a [BadRows] option is given.
-func readWithBadRows[T any](p *model.Pipeline, pattern string, opts Options[T], asked []badRowsRequest, more []model.Option) model.PCollection[T] {
-	all := transforms.Read(p, sourceWithBadRows(pattern, opts), append(slices.Clip(more), checkBadRows(asked))...)
+func readWithBadRows[T any](p *model.Pipeline, pattern string, opts Options[T], requests []badRowsRequest, transformOpts []model.Option) model.PCollection[T] {
+	all := transforms.Read(p, sourceWithBadRows(pattern, opts), append(slices.Clip(transformOpts), checkBadRows(requests))...)
 	rows, bad := transforms.Do2(all, func(_ context.Context, e model.Element[outcome[T]], rows transforms.Output[T], bad transforms.Output[BadRow]) error {
 		if e.Value.Bad != nil {
 			bad.Emit(*e.Value.Bad)
@@ -75,7 +75,7 @@ func readWithBadRows[T any](p *model.Pipeline, pattern string, opts Options[T], 
 		}
 		return nil
 	})
-	for _, r := range asked {
+	for _, r := range requests {
 		r.attach(bad)
 	}
 	return rows

@@ -73,12 +73,12 @@ func (d *decoder) read() error {
 		if line = jsondecode.Trim(line); len(line) == 0 {
 			continue
 		}
-		doubtful := d.in.MaybeInvalidUTF8() || !d.cursorChecksUTF8
+		checkUTF8 := d.in.MaybeInvalidUTF8() || !d.cursorChecksUTF8
 		var f *fieldError
 		if !isCRI(line) {
-			f = d.decode(line, doubtful)
+			f = d.decode(line, checkUTF8)
 		} else if message, partial := criMessage(line); len(message) > 0 || partial {
-			f = d.decodeCRI(message, partial, doubtful)
+			f = d.decodeCRI(message, partial, checkUTF8)
 		} else {
 			continue
 		}
@@ -109,10 +109,10 @@ func (d *decoder) rowError(row []byte, f *fieldError) error {
 	return &RowError{d.in.File.Path, line, d.in.Start(), f.field, toValidUTF8(string(row[:min(len(row), maxRawBytes)])), f.err}
 }
 
-// decode decodes b into the row variable. The doubtful argument means that b may be invalid UTF-8; otherwise decode
-// skips UTF-8 validation.
-func (d *decoder) decode(b []byte, doubtful bool) *fieldError {
-	if doubtful && !utf8.Valid(b) {
+// decode decodes b into the row variable. It validates b as UTF-8 only if checkUTF8 is true, which the caller must
+// set if b may be invalid.
+func (d *decoder) decode(b []byte, checkUTF8 bool) *fieldError {
+	if checkUTF8 && !utf8.Valid(b) {
 		return fieldErrorf("", "row is not UTF-8; set Encoding, for example to charset.Windows1252")
 	}
 	if err := d.jsonDecoder.Decode(b, d.rowPointer); err != nil {
@@ -157,8 +157,8 @@ func (d *decoder) toFieldError(b []byte, err error) *fieldError {
 		}
 		return fieldErrorf("", "invalid JSON: %w, after %d bytes%s", err, syntax.Offset, hint)
 	}
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fieldErrorf(wrong.Field, "the %s of JSON does not fit into %v", wrong.Value, wrong.Type)
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return fieldErrorf(typeErr.Field, "the %s of JSON does not fit into %v", typeErr.Value, typeErr.Type)
 	}
 	if b[0] == '{' && d.shape.Kind == jsondecode.Struct { // errors from custom unmarshalers do not name the field
 		for i, m := range d.shape.Match(b) {

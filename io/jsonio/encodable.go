@@ -13,12 +13,12 @@ import (
 // checkEncodable returns an error for the first value within v that JSON cannot represent, or nil. The argument s
 // describes the type of v, and depth is the nesting level of v.
 func (e *encoder) checkEncodable(s *jsondecode.Shape, v reflect.Value, depth int) *fieldError {
-	const deepest = 100 // values may be cyclic
+	const maxDepth = 100 // values may be cyclic
 	for v.Kind() == reflect.Pointer {
 		v = v.Elem()
 	}
 	switch {
-	case !v.IsValid(), depth > deepest:
+	case !v.IsValid(), depth > maxDepth:
 	case v.Kind() == reflect.Interface && !v.IsNil():
 		inner, _ := jsondecode.ShapeOf(v.Elem().Type(), true)
 		return e.checkEncodable(inner, v.Elem(), depth+1)

@@ -31,16 +31,16 @@ func (p *readPlan) detectLayout(ctx context.Context, f filesource.File) (Layout,
 		if last = last || readErr != nil || len(head) >= maxLayoutDetectionBytes; !last && len(head) < 4 {
 			continue
 		}
-		encoding, mark := charset.OfHead(head)
-		if mark == 0 && in.Offset() == 0 {
+		encoding, bomLength := charset.OfHead(head)
+		if bomLength == 0 && in.Offset() == 0 {
 			encoding = p.encoding
 		}
 		if p.layout != Auto {
 			return p.layout, encoding, nil
 		}
-		layout, sure := detectLayoutFromPrefix(p.shape, jsondecode.TrimLeft(encoding.AppendUTF8(nil, head[mark:])))
+		layout, conclusive := detectLayoutFromPrefix(p.shape, jsondecode.TrimLeft(encoding.AppendUTF8(nil, head[bomLength:])))
 		switch {
-		case !sure && !last:
+		case !conclusive && !last:
 		case layout != Auto:
 			return layout, encoding, nil
 		case readErr != nil:
@@ -53,7 +53,7 @@ func (p *readPlan) detectLayout(ctx context.Context, f filesource.File) (Layout,
 
 // detectLayoutFromPrefix returns the layout of a file, given its first bytes, or Auto if the layout is ambiguous. The
 // second result is false if more input may change the answer.
-func detectLayoutFromPrefix(s *jsondecode.Shape, head []byte) (_ Layout, sure bool) {
+func detectLayoutFromPrefix(s *jsondecode.Shape, head []byte) (_ Layout, conclusive bool) {
 	if len(head) == 0 || head[0] != '{' && head[0] != '[' {
 		return Lines, len(head) > 0
 	}

@@ -78,9 +78,9 @@ func (p *readPlan) onSplitEnded(ctx context.Context, in *filesource.Input) {
 
 // detectUnsplittableFiles sets p.unsplittable if a file that is large enough to split does not have one row per line.
 func (p *readPlan) detectUnsplittableFiles(ctx context.Context, files []filesource.File) error {
-	least := cmp.Or(p.files.Options.MinSplitBytes, filesource.DefaultMinSplitBytes)
+	minSplitBytes := cmp.Or(p.files.Options.MinSplitBytes, filesource.DefaultMinSplitBytes)
 	for _, f := range files {
-		if p.layout != Auto || f.Format != compression.None || f.Size/2 < least {
+		if p.layout != Auto || f.Format != compression.None || f.Size/2 < minSplitBytes {
 			continue
 		}
 		if layout, _, err := p.detectLayout(ctx, f); err != nil || layout != Lines {

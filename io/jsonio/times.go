@@ -99,8 +99,8 @@ func (f *timeField) setKind(t reflect.Type) error {
 
 // address returns the address of the field in row, or nil if a pointer on the path is nil.
 func (f *timeField) address(row unsafe.Pointer) unsafe.Pointer {
-	for _, hop := range f.pointerOffsets {
-		if row = *(*unsafe.Pointer)(unsafe.Add(row, hop)); row == nil {
+	for _, offset := range f.pointerOffsets {
+		if row = *(*unsafe.Pointer)(unsafe.Add(row, offset)); row == nil {
 			return nil
 		}
 	}

@@ -212,13 +212,13 @@ func (v *valueReader) readRow() (_ []byte, err error) {
 func (v *valueReader) truncatedError() error {
 	err := v.corruptError("the file is truncated: this row or its enclosing array is unterminated; fetch or write the file again")
 	v.advance(len(v.buffered), 0)
-	if more := v.in.ExtendRecord(); more != nil && more != io.EOF {
-		return more
+	if extendErr := v.in.ExtendRecord(); extendErr != nil && extendErr != io.EOF {
+		return extendErr
 	}
 	return err
 }
 
-func (v *valueReader) corruptError(what string) error {
+func (v *valueReader) corruptError(reason string) error {
 	line, err := v.in.LineNumber()
-	return errors.Join(fmt.Errorf("%s:%d: at byte %d: %s", v.in.File.Path, line, v.in.Offset(), what), err)
+	return errors.Join(fmt.Errorf("%s:%d: at byte %d: %s", v.in.File.Path, line, v.in.Offset(), reason), err)
 }

@@ -29,11 +29,11 @@ func criMessage(line []byte) (message []byte, partial bool) {
 
 // decodeCRI is like [decoder.decode], for the message in a CRI container log line. The parts of a multi-line message
 // are not joined, because a split boundary or a checkpoint may fall between them.
-func (d *decoder) decodeCRI(message []byte, partial, doubtful bool) *fieldError {
+func (d *decoder) decodeCRI(message []byte, partial, checkUTF8 bool) *fieldError {
 	if partial {
 		return fieldErrorf("", "partial line (tag P) in a CRI container log: the container runtime split a long message; raise the runtime's line size limit, or read the file with textio and join the parts")
 	}
-	f := d.decode(message, doubtful)
+	f := d.decode(message, checkUTF8)
 	if f != nil {
 		f.err = fmt.Errorf("decoding the message of a CRI container log: %w", f.err)
 	}

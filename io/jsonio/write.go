@@ -19,8 +19,8 @@ import (
 )
 
 // Write writes each row to files named after path; see [Sink].
-func Write[T any](c model.PCollection[T], path string, opts WriteOptions, more ...model.Option) {
-	transforms.Write(c, Sink[T](path, opts), more...)
+func Write[T any](c model.PCollection[T], path string, opts WriteOptions, transformOpts ...model.Option) {
+	transforms.Write(c, Sink[T](path, opts), transformOpts...)
 }
 
 // Sink returns a sink that writes one JSON row per line, or each file as an array. For file names and commit timing,
@@ -44,8 +44,8 @@ func Sink[T any](path string, opts WriteOptions) sink.Sink[T] {
 }
 
 // WriteBy writes rows to one directory per day, customer or other key; see [SinkBy].
-func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts WriteOptions, more ...model.Option) {
-	transforms.Write(c, SinkBy(path, by, opts), more...)
+func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts WriteOptions, transformOpts ...model.Option) {
+	transforms.Write(c, SinkBy(path, by, opts), transformOpts...)
 }
 
 // SinkBy returns a sink that writes each row to the directory that the by argument selects. The directories are inserted before

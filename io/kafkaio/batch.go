@@ -98,7 +98,7 @@ const invalidIndex = math.MaxInt - 1<<28
 
 // decodeShortVarint decodes the varint at in[i] and returns the index after it, or invalidIndex if the varint is truncated
 // or longer than four bytes. A caller therefore needs to check only the last index of a sequence.
-func decodeShortVarint(in []byte, i int) (v, behind int) {
+func decodeShortVarint(in []byte, i int) (v, next int) {
 	for shift := 0; shift < 28 && uint(i) < uint(len(in)); shift += 7 {
 		c := in[i]
 		v |= int(c&0x7f) << shift

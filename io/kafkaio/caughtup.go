@@ -58,7 +58,7 @@ func (f *fetcher) endOffsetsRequest() *kmsg.ListOffsetsRequest {
 
 // updateEndOffsets sends req and records the end offsets. Partitions whose leader does not respond are unchanged.
 func (f *fetcher) updateEndOffsets(req *kmsg.ListOffsetsRequest) {
-	asked := time.Now()
+	polledAt := time.Now()
 	ctx, cancel := context.WithTimeout(f.ctx, kafkautil.RequestTimeout)
 	defer cancel()
 	shards := f.client.RequestSharded(ctx, req)
@@ -75,7 +75,7 @@ func (f *fetcher) updateEndOffsets(req *kmsg.ListOffsetsRequest) {
 			for _, p := range t.Partitions {
 				if q := f.queues[partitionKey{t.Topic, p.Partition}]; q != nil && p.ErrorCode == 0 && p.Offset >= 0 {
 					q.advanceEndOffset(p.Offset)
-					q.endOffsetPolledAt.Store(&asked)
+					q.endOffsetPolledAt.Store(&polledAt)
 				}
 			}
 		}
@@ -93,8 +93,8 @@ func (r *reader) mayHaveUnreadRecords() bool {
 	if r.queue == nil {
 		return false
 	}
-	looked := r.queue.endOffsetPolledAt.Load()
-	return looked == nil || time.Since(*looked) > endOffsetTTL || r.isLagging()
+	polledAt := r.queue.endOffsetPolledAt.Load()
+	return polledAt == nil || time.Since(*polledAt) > endOffsetTTL || r.isLagging()
 }
 
 // MarkBacklog implements source.Backlogged. It records the end offset up to which a drain must read.
@@ -121,9 +121,9 @@ func (r *reader) CaughtUp() (ago time.Duration, known bool) {
 	if r.queue == nil { // the topic was deleted
 		return time.Since(r.deletedAt), true
 	}
-	looked := r.queue.endOffsetPolledAt.Load() // load before the end offset, so that the offset is at least as recent
-	if looked == nil || r.isLagging() {
+	polledAt := r.queue.endOffsetPolledAt.Load() // load before the end offset, so that the offset is at least as recent
+	if polledAt == nil || r.isLagging() {
 		return 0, false
 	}
-	return time.Since(*looked), true
+	return time.Since(*polledAt), true
 }

@@ -51,11 +51,11 @@ func (c Cluster) newLazyClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	if id == "" {
 		id = "millrace"
 	}
-	own := []kgo.Opt{kgo.SeedBrokers(c.Brokers...), kgo.ClientID(id), kgo.SASL(c.SASL...)}
+	baseOpts := []kgo.Opt{kgo.SeedBrokers(c.Brokers...), kgo.ClientID(id), kgo.SASL(c.SASL...)}
 	if c.TLS != nil {
-		own = append(own, kgo.DialTLSConfig(c.TLS))
+		baseOpts = append(baseOpts, kgo.DialTLSConfig(c.TLS))
 	}
-	cl, err := kgo.NewClient(slices.Concat(own, c.extraOpts, opts)...)
+	cl, err := kgo.NewClient(slices.Concat(baseOpts, c.extraOpts, opts)...)
 	if err != nil {
 		return nil, fmt.Errorf("kafkaio: %w", err)
 	}

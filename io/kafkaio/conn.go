@@ -18,12 +18,12 @@ type dialFunc = func(ctx context.Context, network, host string) (net.Conn, error
 
 // envelopeOptions returns the client options that wrap fetched batches in envelopes (envelope.go).
 func (c Cluster) envelopeOptions(d *batchStore) ([]kgo.Opt, error) {
-	plain, err := c.newLazyClient() // never connects; only supplies the configured dialer, including TLS
+	baseClient, err := c.newLazyClient() // never connects; only supplies the configured dialer, including TLS
 	if err != nil {
 		return nil, err
 	}
-	defer plain.Close()
-	inner, ok := plain.OptValue(kgo.Dialer).(dialFunc)
+	defer baseClient.Close()
+	inner, ok := baseClient.OptValue(kgo.Dialer).(dialFunc)
 	if !ok { // unknown client version; let the client decode all records
 		return nil, nil
 	}

@@ -72,12 +72,12 @@ func (r *reader) resumeIfRecreated(ctx context.Context) (bool, error) {
 // failRecreatedTopics delivers an error to the readers of topics that were deleted and recreated. Brokers since Kafka
 // 3.1 report that error themselves. Older brokers identify topics by name, and return no error if the new topic has the
 // requested offset.
-func (s *topicSource) failRecreatedTopics(places []partitionCursor) {
+func (s *topicSource) failRecreatedTopics(cursors []partitionCursor) {
 	s.mu.Lock()
 	fetchers := slices.Clone(s.fetchers)
 	s.mu.Unlock()
 	for _, f := range fetchers {
-		for _, p := range places {
+		for _, p := range cursors {
 			if f.hasStaleTopic(p) {
 				f.deliver(kgo.FetchTopicPartition{Topic: p.topic, FetchPartition: kgo.FetchPartition{Partition: p.partition, Err: kerr.UnknownTopicID}})
 			}
@@ -88,13 +88,13 @@ func (s *topicSource) failRecreatedTopics(places []partitionCursor) {
 // failUnknownPartitions delivers an error to the readers of partitions that the cluster has reported as unknown for a
 // while, so that the readers check whether the topic was deleted. The client may never report a deletion, because
 // within a fetch session a deleted topic looks like a topic that is being reassigned.
-func (f *fetcher) failUnknownPartitions(ends []kgo.ResponseShard) {
+func (f *fetcher) failUnknownPartitions(responses []kgo.ResponseShard) {
 	end := func(topic string, partition int32, err error) {
 		if isUnknownTopic(err) && f.isEndOffsetStale(partitionKey{topic, partition}) {
 			f.deliver(kgo.FetchTopicPartition{Topic: topic, FetchPartition: kgo.FetchPartition{Partition: partition, Err: err}})
 		}
 	}
-	for _, shard := range ends {
+	for _, shard := range responses {
 		if resp, ok := shard.Resp.(*kmsg.ListOffsetsResponse); ok && shard.Err == nil {
 			for _, t := range resp.Topics {
 				for _, p := range t.Partitions {
@@ -116,8 +116,8 @@ func (f *fetcher) isEndOffsetStale(k partitionKey) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if q := f.queues[k]; q != nil {
-		looked := q.endOffsetPolledAt.Load()
-		return looked != nil && time.Since(*looked) > endOffsetTTL
+		polledAt := q.endOffsetPolledAt.Load()
+		return polledAt != nil && time.Since(*polledAt) > endOffsetTTL
 	}
 	return false
 }

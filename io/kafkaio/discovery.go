@@ -78,7 +78,7 @@ func (s *topicSource) hasNoNewPartitions(ctx context.Context, known func(id stri
 	if err != nil {
 		return false
 	}
-	var places []partitionCursor
+	var cursors []partitionCursor
 	for _, t := range resp.Topics {
 		switch {
 		case t.Topic == nil:
@@ -91,12 +91,12 @@ func (s *topicSource) hasNoNewPartitions(ctx context.Context, known func(id stri
 			return false
 		}
 		for _, p := range t.Partitions {
-			places = append(places, partitionCursor{topic: *t.Topic, partition: p.Partition, id: t.TopicID})
-			if !known(places[len(places)-1].splitID()) {
+			cursors = append(cursors, partitionCursor{topic: *t.Topic, partition: p.Partition, id: t.TopicID})
+			if !known(cursors[len(cursors)-1].splitID()) {
 				return false
 			}
 		}
 	}
-	s.failRecreatedTopics(places)
+	s.failRecreatedTopics(cursors)
 	return true
 }

@@ -116,8 +116,8 @@ func (p *byteSlices) addEnvelope(batch []byte) {
 	t := p.store.put(batch)
 	p.storedBatchIDs = append(p.storedBatchIDs, t)
 
-	var room [96]byte
-	record := append(room[:0], 0) // record attributes
+	var buf [96]byte
+	record := append(buf[:0], 0) // record attributes
 	record = binary.AppendVarint(record, int64At(batch, maxTimestampPos)-int64At(batch, baseTimestampPos))
 	record = binary.AppendVarint(record, int64(int32At(batch, lastOffsetDeltaPos)))
 	record = append(binary.AppendVarint(record, int64(len(envelopeKey))), envelopeKey...)

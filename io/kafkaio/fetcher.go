@@ -346,7 +346,7 @@ func (f *fetcher) enqueue(p kgo.FetchTopicPartition) (wake []func()) {
 
 // advanceEndOffset raises the known end offset to end.
 func (q *partitionQueue) advanceEndOffset(end int64) {
-	for was := q.endOffset.Load(); end > was && !q.endOffset.CompareAndSwap(was, end); was = q.endOffset.Load() {
+	for previous := q.endOffset.Load(); end > previous && !q.endOffset.CompareAndSwap(previous, end); previous = q.endOffset.Load() {
 	}
 }
 

@@ -40,14 +40,14 @@ func (s *topicSource) Acknowledge(ctx context.Context, left []source.Split) erro
 	defer cl.Close()
 	for len(offsets) > 0 {
 		err = s.retryStaleMetadata(ctx, s.isMissingOnAllBrokers, func() error { return s.commitGroupOffsets(ctx, kadm.NewClient(cl), offsets) })
-		var gone *unknownPartitionError
-		if !errors.As(err, &gone) {
+		var unknown *unknownPartitionError
+		if !errors.As(err, &unknown) {
 			break
 		}
 		err = nil // deleted partitions need no offsets
-		maps.DeleteFunc(offsets[gone.topic], func(p int32, _ kadm.Offset) bool { return p >= gone.partition })
-		if len(offsets[gone.topic]) == 0 {
-			delete(offsets, gone.topic)
+		maps.DeleteFunc(offsets[unknown.topic], func(p int32, _ kadm.Offset) bool { return p >= unknown.partition })
+		if len(offsets[unknown.topic]) == 0 {
+			delete(offsets, unknown.topic)
 		}
 	}
 	if errors.Is(err, kerr.UnknownMemberID) {
@@ -65,15 +65,15 @@ func (s *topicSource) commitGroupOffsets(ctx context.Context, admin *kadm.Client
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 	defer cancel()
 	return kafkautil.Retry(ctx, func() error {
-		answers, err := admin.CommitOffsets(ctx, s.Group, offsets)
+		responses, err := admin.CommitOffsets(ctx, s.Group, offsets)
 		if err != nil {
 			return err
 		}
-		for _, o := range answers.Sorted() {
+		for _, o := range responses.Sorted() {
 			if isUnknownTopic(o.Err) {
 				return wrapUnknownPartition(o.Topic, o.Partition, o.Err)
 			}
 		}
-		return answers.Error()
+		return responses.Error()
 	})
 }

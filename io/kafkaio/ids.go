@@ -42,16 +42,16 @@ func (ids *transactionalIDs) acquire() (id string) {
 func (ids *transactionalIDs) recordTransactionEnded(id string, committed bool) {
 	ids.mu.Lock()
 	defer ids.mu.Unlock()
-	frees, open := ids.freedOnCommit[id]
+	freed, open := ids.freedOnCommit[id]
 	if !open {
 		return
 	}
 	delete(ids.freedOnCommit, id)
 	if committed {
-		ids.reusableIDs = append(ids.reusableIDs, frees...)
+		ids.reusableIDs = append(ids.reusableIDs, freed...)
 		ids.committedIDs = append(ids.committedIDs, id)
 	} else {
-		ids.committedIDs = append(ids.committedIDs, frees...)
+		ids.committedIDs = append(ids.committedIDs, freed...)
 		ids.reusableIDs = append(ids.reusableIDs, id) // no checkpoint refers to this ID
 	}
 }

@@ -56,14 +56,14 @@ func isUnknownTopic(err error) bool {
 
 // retryStaleMetadata retries a request that fails with an unknownPartitionError, because the broker's metadata may be
 // stale. It stops retrying once the first callback confirms that the partition does not exist.
-func (c Cluster) retryStaleMetadata(ctx context.Context, gone func(context.Context, *unknownPartitionError) (bool, error), ask func() error) error {
+func (c Cluster) retryStaleMetadata(ctx context.Context, isMissing func(context.Context, *unknownPartitionError) (bool, error), request func() error) error {
 	var unknown *unknownPartitionError
 	for range maxMetadataAttempts {
-		err := ask()
+		err := request()
 		if !errors.As(err, &unknown) {
 			return err
 		}
-		if is, cause := gone(ctx, unknown); cause != nil {
+		if is, cause := isMissing(ctx, unknown); cause != nil {
 			return cause
 		} else if is {
 			return err
@@ -92,33 +92,33 @@ func (c Cluster) waitBeforeRetry(ctx context.Context) error {
 // isMissingOnReachableBrokers reports whether a partition is unknown to all brokers that respond. This weaker check
 // suffices at startup, when an unknown topic usually means a misspelled name.
 func (c Cluster) isMissingOnReachableBrokers(ctx context.Context, u *unknownPartitionError) (bool, error) {
-	most, err := c.maxPartitions(ctx, u, 0)
-	return int(u.partition) >= most, err
+	count, err := c.maxPartitions(ctx, u, 0)
+	return int(u.partition) >= count, err
 }
 
 // isMissingOnAllBrokers reports whether a partition is unknown to all brokers. Unlike confirmDeleted, it needs only one
 // response from each broker, so it suits operations that will soon be repeated anyway.
 func (c Cluster) isMissingOnAllBrokers(ctx context.Context, u *unknownPartitionError) (bool, error) {
-	most, err := c.maxPartitions(ctx, u, 1)
-	return int(u.partition) >= most, err
+	count, err := c.maxPartitions(ctx, u, 1)
+	return int(u.partition) >= count, err
 }
 
 // confirmDeleted reports whether a partition was deleted. The result is cached per topic.
 func (s *topicSource) confirmDeleted(ctx context.Context, u *unknownPartitionError) (bool, error) {
 	s.deletionMu.Lock()
 	defer s.deletionMu.Unlock()
-	which := topicKey{u.topic, u.id}
-	if j := s.deletionChecks[which]; time.Since(j.observedAt) < deletionTTL && int(u.partition) >= j.count {
+	key := topicKey{u.topic, u.id}
+	if j := s.deletionChecks[key]; time.Since(j.observedAt) < deletionTTL && int(u.partition) >= j.count {
 		return true, nil
 	}
-	most, err := s.maxPartitions(ctx, u, deletionConfirmations)
-	if err != nil || int(u.partition) < most {
+	count, err := s.maxPartitions(ctx, u, deletionConfirmations)
+	if err != nil || int(u.partition) < count {
 		return false, err
 	}
 	if s.deletionChecks == nil {
 		s.deletionChecks = map[topicKey]partitionCount{}
 	}
-	s.deletionChecks[which] = partitionCount{time.Now(), most}
+	s.deletionChecks[key] = partitionCount{time.Now(), count}
 	return true, nil
 }
 
@@ -136,24 +136,24 @@ type partitionCount struct {
 // maxPartitions returns the largest partition count that any broker reports for u's topic. It polls all brokers until
 // one of them has u's partition, or until every broker has responded the given number of times. If that number is 0, it
 // polls once, even if some brokers do not respond.
-func (c Cluster) maxPartitions(ctx context.Context, u *unknownPartitionError, times int) (most int, err error) {
+func (c Cluster) maxPartitions(ctx context.Context, u *unknownPartitionError, times int) (count int, err error) {
 	cl, err := c.newCheckedClient(ctx)
 	if err != nil {
 		return 0, err
 	}
 	defer cl.Close()
 	for range times + maxMetadataAttempts {
-		said, all := queryAllBrokers(ctx, cl, u.topic)
-		for _, t := range said {
+		reported, all := queryAllBrokers(ctx, cl, u.topic)
+		for _, t := range reported {
 			if u.id == t.TopicID || u.id == (kadm.TopicID{}) {
-				most = max(most, len(t.Partitions))
+				count = max(count, len(t.Partitions))
 			}
 		}
 		if all {
 			times--
 		}
-		if int(u.partition) < most || times <= 0 {
-			return most, nil
+		if int(u.partition) < count || times <= 0 {
+			return count, nil
 		}
 		if err := c.waitBeforeRetry(ctx); err != nil {
 			return 0, err
@@ -182,8 +182,8 @@ func (s *topicSource) checkAllPartitionsListed(ctx context.Context, splits []sou
 		}
 		found[p.topic]++
 	}
-	said, _ := queryAllBrokers(ctx, cl, s.Topics...)
-	for _, t := range said {
+	reported, _ := queryAllBrokers(ctx, cl, s.Topics...)
+	for _, t := range reported {
 		name := *t.Topic
 		if n := found[name]; len(t.Partitions) > n && (s.Pattern == "" || pattern.MatchString(name) && !t.IsInternal) {
 			return wrapUnknownPartition(name, int32(n), kerr.UnknownTopicOrPartition)
@@ -194,43 +194,43 @@ func (s *topicSource) checkAllPartitionsListed(ctx context.Context, splits []sou
 
 // queryAllBrokers requests metadata for the given topics from every broker; an empty list means all topics. It returns
 // the topics that were reported without an error, and whether every broker responded.
-func queryAllBrokers(ctx context.Context, cl *kgo.Client, topics ...string) (said []kmsg.MetadataResponseTopic, all bool) {
+func queryAllBrokers(ctx context.Context, cl *kgo.Client, topics ...string) (reported []kmsg.MetadataResponseTopic, all bool) {
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 	defer cancel()
-	ask := func(who kmsg.Requestor) []kmsg.MetadataResponseTopic {
+	query := func(requestor kmsg.Requestor) []kmsg.MetadataResponseTopic {
 		req := kmsg.NewPtrMetadataRequest()
 		for _, topic := range topics {
 			t := kmsg.NewMetadataRequestTopic()
 			t.Topic = &topic
 			req.Topics = append(req.Topics, t)
 		}
-		resp, err := req.RequestWith(ctx, who)
+		resp, err := req.RequestWith(ctx, requestor)
 		if err != nil {
 			return nil
 		}
 		return resp.Topics
 	}
-	first := ask(cl) // also discovers the brokers
+	first := query(cl) // also discovers the brokers
 	brokers := cl.DiscoveredBrokers()
 	all = len(first) > 0 && len(brokers) > 0
 	var mu sync.Mutex
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, b := range brokers {
-		asked.Go(func() {
-			answer := ask(b)
+		wg.Go(func() {
+			response := query(b)
 			mu.Lock()
 			defer mu.Unlock()
-			all = all && len(answer) > 0
-			for _, t := range answer {
+			all = all && len(response) > 0
+			for _, t := range response {
 				switch err := kerr.ErrorForCode(t.ErrorCode); {
 				case err == nil:
-					said = append(said, t)
+					reported = append(reported, t)
 				case !isUnknownTopic(err):
 					all = false // the topic exists, or access is denied
 				}
 			}
 		})
 	}
-	asked.Wait()
-	return said, all
+	wg.Wait()
+	return reported, all
 }

@@ -66,43 +66,43 @@ func (s *topicSource) Open(ctx context.Context, split source.Split) (source.Read
 
 // validateAndFetch validates the position and starts fetching the partition.
 func (r *reader) validateAndFetch(ctx context.Context) error {
-	end, asked, err := r.checkOffsetsAvailable(ctx)
+	end, polledAt, err := r.checkOffsetsAvailable(ctx)
 	if err != nil {
 		return err
 	}
-	return r.attachQueue(ctx, end, asked)
+	return r.attachQueue(ctx, end, polledAt)
 }
 
 // attachQueue starts fetching at the reader's position. Its arguments are the partition's end offset and the time at
 // which that offset was requested.
-func (r *reader) attachQueue(ctx context.Context, end int64, asked time.Time) (err error) {
+func (r *reader) attachQueue(ctx context.Context, end int64, polledAt time.Time) (err error) {
 	if r.fetcher, r.queue, err = r.src.fetcherFor(ctx, r.partitionCursor); err != nil {
 		return err
 	}
 	r.queue.advanceEndOffset(end)
-	r.queue.endOffsetPolledAt.CompareAndSwap(nil, &asked)
+	r.queue.endOffsetPolledAt.CompareAndSwap(nil, &polledAt)
 	r.fetcher.setWakeCallback(r.queue, r.wake)
 	return nil
 }
 
 // checkOffsetsAvailable verifies that the partition still has the unread records. It returns the end offset and the time of the
 // request.
-func (r *reader) checkOffsetsAvailable(ctx context.Context) (end int64, asked time.Time, err error) {
+func (r *reader) checkOffsetsAvailable(ctx context.Context) (end int64, polledAt time.Time, err error) {
 	b, err := r.src.offsetBounds(ctx, r.partitionCursor)
 	if err == nil {
 		b, err = r.awaitFreshEndOffset(ctx, b)
 	}
 	if err != nil {
-		return 0, asked, err
+		return 0, polledAt, err
 	}
 	from, to, _, err := r.resolveOffsetRange(ctx, b)
 	if err != nil {
-		return 0, asked, err
+		return 0, polledAt, err
 	}
 	done := r.end >= 0 && r.next >= r.end
 	if (r.next < from || r.next > to) && !done {
 		if err := r.skipGap(from, to); err != nil {
-			return 0, asked, err
+			return 0, polledAt, err
 		}
 	}
 	return to, b.requestedAt, nil
@@ -137,11 +137,11 @@ const maxStaleOffsetRetries = 12
 func (r *reader) resolveOffsetRange(ctx context.Context, b topicOffsetRanges) (from, to int64, recreated bool, err error) {
 	recreated = r.partitionCursor.id != b.id && b.id != kadm.TopicID{} && r.partitionCursor.id != kadm.TopicID{}
 	if recreated { // b may come from a broker that still has an earlier topic with this name
-		gone, err := r.src.confirmDeleted(ctx, &unknownPartitionError{topic: r.topic, id: r.partitionCursor.id})
+		deleted, err := r.src.confirmDeleted(ctx, &unknownPartitionError{topic: r.topic, id: r.partitionCursor.id})
 		if err != nil {
 			return 0, 0, false, err
 		}
-		if !gone {
+		if !deleted {
 			return 0, 0, false, kerr.UnknownTopicID
 		}
 	}
@@ -242,22 +242,22 @@ func (r *reader) Fill(ctx context.Context, records []Record, times []model.Times
 
 func (r *reader) read(ctx context.Context, to *recordOutput) (source.Status, error) {
 	if r.queue == nil && !r.hasEnded() {
-		if back, err := r.resumeIfRecreated(ctx); !back || err != nil {
+		if resumed, err := r.resumeIfRecreated(ctx); !resumed || err != nil {
 			return source.Status{ResumeAfter: pollIntervalWithWake}, err
 		}
 	}
 	if err := r.readFetched(ctx, to); err != nil {
 		return source.Status{}, err
 	}
-	none := to.n == 0 && to.limit > 0
-	if none && r.queue != nil && !r.hasEnded() {
+	readNothing := to.n == 0 && to.limit > 0
+	if readNothing && r.queue != nil && !r.hasEnded() {
 		r.fetcher.pollEndOffsets()
 		r.skipTrailingEmptyOffsets()
 	}
 	switch {
 	case r.hasEnded():
 		return source.Status{Done: true}, r.Close() // stop fetching the partition
-	case none && !r.mayHaveUnreadRecords():
+	case readNothing && !r.mayHaveUnreadRecords():
 		if r.wake != nil {
 			return source.Status{ResumeAfter: pollIntervalWithWake}, nil
 		}
@@ -287,19 +287,19 @@ func (r *reader) readFetched(ctx context.Context, to *recordOutput) (err error) 
 // readFirstRecord emits the first record of r.batch. If that record is a placeholder for a whole undecoded batch (see
 // envelope.go), it starts decoding that batch instead.
 func (r *reader) readFirstRecord(to *recordOutput) error {
-	rec, taken := r.batch[0], false
+	rec, shouldEmit := r.batch[0], false
 	var at model.Timestamp
 	if isEnvelope(rec) {
 		if err := r.openEnvelopedBatch(rec); err != nil {
 			return err
 		}
-	} else if taken = r.advancePast(rec.Offset, rec.LeaderEpoch) && !rec.Attrs.IsControl(); taken {
+	} else if shouldEmit = r.advancePast(rec.Offset, rec.LeaderEpoch) && !rec.Attrs.IsControl(); shouldEmit {
 		*to.nextRecordBuffer() = Record{rec.Topic, rec.Partition, rec.Offset, rec.Key, rec.Value, rec.Headers}
 		at = eventTime(rec.Timestamp)
 	}
 	r.batch[0] = nil
 	r.batch = r.batch[1:]
-	if rec.Recycle(); taken {
+	if rec.Recycle(); shouldEmit {
 		to.emitBufferedRecord(at)
 	}
 	return nil
@@ -419,12 +419,12 @@ func (r *reader) WakeBy(wake func()) {
 // currentOffsetBounds returns the current offset ranges of p's topic. It uses a new client, because a client caches topic
 // metadata for several seconds.
 func (s *topicSource) currentOffsetBounds(ctx context.Context, p partitionCursor) (topicOffsetRanges, error) {
-	own, err := s.newCheckedClient(ctx)
+	client, err := s.newCheckedClient(ctx)
 	if err != nil {
 		return topicOffsetRanges{}, err
 	}
-	defer own.Close()
-	b, err := s.requestOffsetBounds(ctx, kadm.NewClient(own), p.topic)
+	defer client.Close()
+	b, err := s.requestOffsetBounds(ctx, kadm.NewClient(client), p.topic)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.offsetRangesByTopic, p.topic)

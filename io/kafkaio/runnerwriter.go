@@ -42,15 +42,15 @@ type kafkaRunnerWriter struct {
 	keylessRecordCount atomic.Uint32 // counts records without a key
 }
 
-func (s *topicSink) newKafkaRunnerWriter(outlet *kafkautil.RecordCollector) *kafkaRunnerWriter {
-	w := &kafkaRunnerWriter{sink: s, collector: outlet, keyPartitioner: kgo.StickyKeyPartitioner(s.Partitioner.hashFunc()).ForTopic("")}
+func (s *topicSink) newKafkaRunnerWriter(collector *kafkautil.RecordCollector) *kafkaRunnerWriter {
+	w := &kafkaRunnerWriter{sink: s, collector: collector, keyPartitioner: kgo.StickyKeyPartitioner(s.Partitioner.hashFunc()).ForTopic("")}
 	w.keylessRecordCount.Store(rand.Uint32())
 	w.routingCtx = kafkautil.NewRouteContext(w.partition, s.withRemedy)
 	return w
 }
 
 func (w *kafkaRunnerWriter) partition(r *kgo.Record, n int) (partition int, err error) {
-	const run = 256 // consecutive keyless records per partition
+	const recordsPerPartition = 256 // consecutive keyless records per partition
 	switch {
 	case w.sink.Partition != nil:
 		err = engine.CallWithRecover(func() error {
@@ -67,7 +67,7 @@ func (w *kafkaRunnerWriter) partition(r *kgo.Record, n int) (partition int, err 
 	case r.Key != nil:
 		return w.keyPartitioner.Partition(r, n), nil
 	}
-	return int(w.keylessRecordCount.Add(1)/run) % n, nil
+	return int(w.keylessRecordCount.Add(1)/recordsPerPartition) % n, nil
 }
 
 // Write implements [sink.Writer].

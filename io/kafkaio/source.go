@@ -56,8 +56,8 @@ type ReadOptions struct {
 }
 
 // Read reads records, as [Source] describes.
-func Read(p *model.Pipeline, opts ReadOptions, more ...model.Option) model.PCollection[Record] {
-	return transforms.Read(p, Source(opts), more...)
+func Read(p *model.Pipeline, opts ReadOptions, transformOpts ...model.Option) model.PCollection[Record] {
+	return transforms.Read(p, Source(opts), transformOpts...)
 }
 
 // Source returns a source that reads Kafka topics. Each partition is a split. The event time of a record is its
@@ -96,14 +96,14 @@ type topicSource struct {
 func (s *topicSource) Validate() error {
 	var errs []error
 	errs = append(errs, s.Cluster.validate())
-	given := 0
+	numSet := 0
 	for _, is := range []bool{len(s.Topics) > 0, s.Pattern != "", len(s.Partitions) > 0} {
 		if is {
-			given++
+			numSet++
 		}
 	}
-	if given != 1 {
-		errs = append(errs, fmt.Errorf("kafkaio: %d of Topics, Pattern and Partitions are set; set exactly one", given))
+	if numSet != 1 {
+		errs = append(errs, fmt.Errorf("kafkaio: %d of Topics, Pattern and Partitions are set; set exactly one", numSet))
 	}
 	if _, err := s.topicPattern(); err != nil {
 		errs = append(errs, fmt.Errorf("kafkaio: Pattern: %w", err))
@@ -157,9 +157,9 @@ func (s *topicSource) describeEnd(toEnd string) string {
 
 // describeInput lists the topics and partitions to read.
 func (s *topicSource) describeInput() string {
-	what := strings.Join(slices.Sorted(slices.Values(s.Topics)), ", ")
+	description := strings.Join(slices.Sorted(slices.Values(s.Topics)), ", ")
 	if s.Pattern != "" {
-		what = "topics like " + s.Pattern
+		description = "topics like " + s.Pattern
 	}
 	if len(s.Partitions) > 0 {
 		var topics []string
@@ -167,9 +167,9 @@ func (s *topicSource) describeInput() string {
 			topics = append(topics, fmt.Sprintf("%s %v", t, ps))
 		}
 		slices.Sort(topics)
-		what = strings.Join(topics, ", ")
+		description = strings.Join(topics, ", ")
 	}
-	return what
+	return description
 }
 
 // Bounded implements source.Source.

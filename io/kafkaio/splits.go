@@ -107,20 +107,20 @@ func (s *topicSource) listNewSplits(ctx context.Context, start Start, known func
 	defer cancel()
 	admin := kadm.NewClient(cl)
 	deleted := func(topic string) bool { return s.OnGap != GapFails && known(partitionCursor{topic: topic}.splitID()) }
-	places, err := s.listPartitions(ctx, admin, deleted)
+	cursors, err := s.listPartitions(ctx, admin, deleted)
 	if err != nil {
 		return nil, err
 	}
-	s.failRecreatedTopics(places)
-	places = slices.DeleteFunc(places, func(p partitionCursor) bool { return known(p.splitID()) })
-	if len(places) == 0 {
+	s.failRecreatedTopics(cursors)
+	cursors = slices.DeleteFunc(cursors, func(p partitionCursor) bool { return known(p.splitID()) })
+	if len(cursors) == 0 {
 		return nil, nil
 	}
-	if err := s.resolveOffsets(ctx, admin, places, start); err != nil {
+	if err := s.resolveOffsets(ctx, admin, cursors, start); err != nil {
 		return nil, err
 	}
-	splits := make([]source.Split, len(places))
-	for i, p := range places {
+	splits := make([]source.Split, len(cursors))
+	for i, p := range cursors {
 		splits[i] = p.toSplit()
 	}
 	return splits, nil
@@ -128,7 +128,7 @@ func (s *topicSource) listNewSplits(ctx context.Context, start Start, known func
 
 // listPartitions lists the partitions to be read, in order. A missing topic is an error, unless the callback reports
 // that the topic was deleted and may be skipped.
-func (s *topicSource) listPartitions(ctx context.Context, admin *kadm.Client, deleted func(topic string) bool) (places []partitionCursor, err error) {
+func (s *topicSource) listPartitions(ctx context.Context, admin *kadm.Client, deleted func(topic string) bool) (cursors []partitionCursor, err error) {
 	names := slices.Clone(s.Topics)
 	for t := range s.Partitions {
 		names = append(names, t)
@@ -153,7 +153,7 @@ func (s *topicSource) listPartitions(ctx context.Context, admin *kadm.Client, de
 		}
 		for _, p := range t.Partitions.Sorted() {
 			if chosen := s.Partitions[t.Topic]; chosen == nil || slices.Contains(chosen, p.Partition) {
-				places = append(places, partitionCursor{topic: t.Topic, partition: p.Partition, id: t.ID, end: -1, leaderEpoch: -1})
+				cursors = append(cursors, partitionCursor{topic: t.Topic, partition: p.Partition, id: t.ID, end: -1, leaderEpoch: -1})
 			}
 		}
 		for _, chosen := range s.Partitions[t.Topic] {
@@ -162,12 +162,12 @@ func (s *topicSource) listPartitions(ctx context.Context, admin *kadm.Client, de
 			}
 		}
 	}
-	return places, nil
+	return cursors, nil
 }
 
 // resolveOffsets sets the start offset of each partition and, for a bounded source, its end offset.
-func (s *topicSource) resolveOffsets(ctx context.Context, admin *kadm.Client, places []partitionCursor, start Start) error {
-	topics := topicsOf(places)
+func (s *topicSource) resolveOffsets(ctx context.Context, admin *kadm.Client, cursors []partitionCursor, start Start) error {
+	topics := topicsOf(cursors)
 	earliest, err := listOffsets(ctx, func() (kadm.ListedOffsets, error) { return admin.ListStartOffsets(ctx, topics...) })
 	if err != nil {
 		return wrapUnknownPartition(topics[0], 0, s.withRemedy(err))
@@ -186,8 +186,8 @@ func (s *topicSource) resolveOffsets(ctx context.Context, admin *kadm.Client, pl
 			return err
 		}
 	}
-	for i := range places {
-		p := &places[i]
+	for i := range cursors {
+		p := &cursors[i]
 		from, ferr := lookupListedOffset(earliest, p)
 		to, terr := lookupListedOffset(latest, p)
 		if err := errors.Join(ferr, terr); err != nil {
@@ -226,12 +226,12 @@ func (s *topicSource) startOffsetResolver(ctx context.Context, admin *kadm.Clien
 	case atLatest:
 		return listed(latest), nil
 	case atTime:
-		since := ceilMillis(start.time)
-		if since < 0 {
+		startMillis := ceilMillis(start.time)
+		if startMillis < 0 {
 			return listed(earliest), nil
 		}
 		l, err := listOffsets(ctx, func() (kadm.ListedOffsets, error) {
-			return admin.ListOffsetsAfterMilli(ctx, since, topics...)
+			return admin.ListOffsetsAfterMilli(ctx, startMillis, topics...)
 		})
 		if err == nil {
 			err = l.Error()
@@ -239,11 +239,11 @@ func (s *topicSource) startOffsetResolver(ctx context.Context, admin *kadm.Clien
 		if err != nil {
 			return nil, wrapUnknownPartition(topics[0], 0, s.withRemedy(err))
 		}
-		behind := listed(latest)
+		endOffsetOf := listed(latest)
 		at := listed(l)
 		return func(p *partitionCursor) (int64, bool) {
 			o, _ := at(p)
-			end, _ := behind(p)
+			end, _ := endOffsetOf(p)
 			return min(o, end), true
 		}, nil
 	case atCommitted:
@@ -303,8 +303,8 @@ func lookupListedOffset(l kadm.ListedOffsets, p *partitionCursor) (int64, error)
 	return o.Offset, o.Err
 }
 
-func topicsOf(places []partitionCursor) (topics []string) {
-	for _, p := range places {
+func topicsOf(cursors []partitionCursor) (topics []string) {
+	for _, p := range cursors {
 		if len(topics) == 0 || topics[len(topics)-1] != p.topic {
 			topics = append(topics, p.topic)
 		}

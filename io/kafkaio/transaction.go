@@ -81,15 +81,15 @@ func (t transaction) commitOrAbort(ctx context.Context, cl *kgo.Client, commit b
 
 // Commit implements [sink.Sink]. It commits the transactions concurrently.
 func (s *topicSink) Commit(ctx context.Context, prepared []sink.Committable) error {
-	gone := sink.MissingOutputError{Lost: true}
+	missing := sink.MissingOutputError{Lost: true}
 	err := s.commitOrAbortAll(ctx, prepared, true, func(t transaction) {
-		gone.Things = append(gone.Things, fmt.Sprintf("%d records in transaction %s, which the cluster has aborted, as it does %v after a transaction begins (or another job restored this checkpoint and committed them, in which case the loss can be allowed)", t.Records, t.ID, s.TransactionTimeout))
+		missing.Things = append(missing.Things, fmt.Sprintf("%d records in transaction %s, which the cluster has aborted, as it does %v after a transaction begins (or another job restored this checkpoint and committed them, in which case the loss can be allowed)", t.Records, t.ID, s.TransactionTimeout))
 	})
 	if err != nil {
 		return err
 	}
-	if len(gone.Things) > 0 {
-		return &gone
+	if len(missing.Things) > 0 {
+		return &missing
 	}
 	return nil
 }
@@ -117,24 +117,24 @@ func (s *topicSink) commitOrAbortAll(ctx context.Context, prepared []sink.Commit
 	}
 	defer cl.Close()
 	// The errgroup has no context, because one failure must not leave other transactions open.
-	var ending errgroup.Group
-	errs, gone := make([]error, len(all)), make([]bool, len(all))
+	var group errgroup.Group
+	errs, alreadyAborted := make([]error, len(all)), make([]bool, len(all))
 	for i, t := range all {
-		ending.Go(func() error {
+		group.Go(func() error {
 			err := t.commitOrAbort(ctx, cl, commit)
-			if gone[i] = wasAborted(err); err != nil && !gone[i] {
+			if alreadyAborted[i] = wasAborted(err); err != nil && !alreadyAborted[i] {
 				errs[i] = fmt.Errorf("ending transaction %s: %w", t.ID, s.withRemedy(err))
 			}
 			return errs[i]
 		})
 	}
 	// If any commit failed, the runner retries all of them, so none of the transactional IDs may be reused yet.
-	again := ending.Wait() != nil && commit
+	willRetry := group.Wait() != nil && commit
 	for i, t := range all {
 		switch {
-		case gone[i]:
+		case alreadyAborted[i]:
 			aborted(t)
-		case errs[i] == nil && !again:
+		case errs[i] == nil && !willRetry:
 			s.recordTransactionEnded(t, commit)
 		}
 	}

@@ -46,8 +46,8 @@ type WriteOptions struct {
 }
 
 // Write writes records, as [Sink] describes.
-func Write(c model.PCollection[Record], opts WriteOptions, more ...model.Option) {
-	transforms.Write(c, Sink(opts), more...)
+func Write(c model.PCollection[Record], opts WriteOptions, transformOpts ...model.Option) {
+	transforms.Write(c, Sink(opts), transformOpts...)
 }
 
 // Sink returns a sink that writes records to topics. It ignores a record's Partition and Offset. The Kafka timestamp

@@ -90,10 +90,10 @@ func ParseAccess(_ context.Context, line string) (Access, error) {
 	}
 	a.Status, a.Bytes = int(max(parseDigits(status), 0)), max(parseDigits(size), 0)
 	if strings.HasPrefix(rest, `"`) {
-		referer, more, ok := cutQuoted(rest)
-		if ok && strings.HasPrefix(more, `"`) {
+		referer, afterReferer, ok := cutQuoted(rest)
+		if ok && strings.HasPrefix(afterReferer, `"`) {
 			a.Referer = referer
-			a.UserAgent, rest, ok = cutQuoted(more)
+			a.UserAgent, rest, ok = cutQuoted(afterReferer)
 		}
 		if !ok {
 			return Access{}, formatError(format, "unterminated quote in the referer or user agent")
@@ -181,8 +181,8 @@ func decodeEscapes(s string) string {
 			return s
 		}
 	}
-	if plain := string(text); utf8.ValidString(plain) && !strings.ContainsFunc(plain, unicode.IsControl) {
-		return plain
+	if decoded := string(text); utf8.ValidString(decoded) && !strings.ContainsFunc(decoded, unicode.IsControl) {
+		return decoded
 	}
 	return s
 }

@@ -61,13 +61,13 @@ var (
 )
 
 func parseContainerEntry(line string) (e ContainerEntry, ok bool) {
-	when, rest, _ := strings.Cut(line, " ")
+	timestamp, rest, _ := strings.Cut(line, " ")
 	if e.Stream, rest, _ = strings.Cut(rest, " "); e.Stream != "stdout" && e.Stream != "stderr" {
 		return ContainerEntry{}, false
 	}
 	tags, text, _ := strings.Cut(rest, " ")
 	tag, _, _ := strings.Cut(tags, ":") // the format reserves further tags
-	e.Time, ok = parseRFC3339(when, nil)
+	e.Time, ok = parseRFC3339(timestamp, nil)
 	e.Partial, e.Text = tag == "P", text
 	return e, ok && (tag == "P" || tag == "F")
 }

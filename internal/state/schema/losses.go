@@ -29,13 +29,13 @@ func DiscardedFields(last, current *Schema) (lost []DiscardedField) {
 	}
 	add("the values emitted last", last.EmittedPanes, current.EmittedPanes)
 	for _, c := range current.Cells {
-		i := slices.IndexFunc(last.Cells, func(was StateCellSchema) bool { return was.Name == c.Name })
+		i := slices.IndexFunc(last.Cells, func(previous StateCellSchema) bool { return previous.Name == c.Name })
 		if i < 0 {
 			continue
 		}
-		for _, was := range last.Cells[i].Types {
-			if j := slices.IndexFunc(c.Types, func(t binding.TypeSpec) bool { return t.Role == was.Role }); j >= 0 {
-				add(fmt.Sprintf("the %s %q", c.Kind, c.Name), was.Schema, c.Types[j].Schema)
+		for _, oldType := range last.Cells[i].Types {
+			if j := slices.IndexFunc(c.Types, func(t binding.TypeSpec) bool { return t.Role == oldType.Role }); j >= 0 {
+				add(fmt.Sprintf("the %s %q", c.Kind, c.Name), oldType.Schema, c.Types[j].Schema)
 			}
 		}
 	}

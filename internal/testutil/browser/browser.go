@@ -37,7 +37,7 @@ func Open(t testing.TB) *Browser {
 	program := findChromium(t)
 	theirCommands, commands, err := os.Pipe()
 	must(t, err)
-	answers, theirAnswers, err := os.Pipe()
+	responses, theirAnswers, err := os.Pipe()
 	must(t, err)
 	profile, err := os.MkdirTemp("", "chromium") // not t.TempDir: child processes may still write after Chromium exits
 	must(t, err)
@@ -55,10 +55,10 @@ func Open(t testing.TB) *Browser {
 		kill := time.AfterFunc(5*time.Second, func() { cmd.Process.Kill() })
 		cmd.Wait()
 		kill.Stop()
-		answers.Close()
+		responses.Close()
 		os.RemoveAll(profile)
 	})
-	b := &Browser{t: t, commandPipe: commands, responsePipe: answers, responses: bufio.NewReader(answers)}
+	b := &Browser{t: t, commandPipe: commands, responsePipe: responses, responses: bufio.NewReader(responses)}
 	var tab struct{ TargetID, SessionID string }
 	b.Call("Target.createTarget", jsonObject{"url": "about:blank"}, &tab)
 	b.Call("Target.attachToTarget", jsonObject{"targetId": tab.TargetID, "flatten": true}, &tab)
@@ -168,16 +168,16 @@ func (b *Browser) Navigate(url string) {
 // Eval decodes the value into it.
 func (b *Browser) Eval(expression string, result any) {
 	b.t.Helper()
-	var answer struct {
+	var response struct {
 		Result           struct{ Value json.RawMessage }
 		ExceptionDetails *struct{ Exception struct{ Description string } }
 	}
-	b.Call("Runtime.evaluate", jsonObject{"expression": expression, "returnByValue": true, "awaitPromise": true}, &answer)
-	if answer.ExceptionDetails != nil {
-		b.t.Fatalf("browser: %s\npage errors: %v", answer.ExceptionDetails.Exception.Description, b.errors)
+	b.Call("Runtime.evaluate", jsonObject{"expression": expression, "returnByValue": true, "awaitPromise": true}, &response)
+	if response.ExceptionDetails != nil {
+		b.t.Fatalf("browser: %s\npage errors: %v", response.ExceptionDetails.Exception.Description, b.errors)
 	}
 	if result != nil {
-		must(b.t, json.Unmarshal(answer.Result.Value, result))
+		must(b.t, json.Unmarshal(response.Result.Value, result))
 	}
 }
 
@@ -212,14 +212,14 @@ func quoteJSString(s string) string {
 // PressKey presses "Tab", "Enter" or a single-character key.
 func (b *Browser) PressKey(key string) {
 	b.t.Helper()
-	down := jsonObject{"type": "keyDown", "key": key, "text": key}
+	keyDown := jsonObject{"type": "keyDown", "key": key, "text": key}
 	switch key {
 	case "Tab":
-		down["text"], down["windowsVirtualKeyCode"] = "", 9
+		keyDown["text"], keyDown["windowsVirtualKeyCode"] = "", 9
 	case "Enter":
-		down["text"], down["windowsVirtualKeyCode"] = "\r", 13
+		keyDown["text"], keyDown["windowsVirtualKeyCode"] = "\r", 13
 	}
-	b.Call("Input.dispatchKeyEvent", down, nil)
+	b.Call("Input.dispatchKeyEvent", keyDown, nil)
 	b.Call("Input.dispatchKeyEvent", jsonObject{"type": "keyUp", "key": key}, nil)
 }
 
@@ -244,10 +244,10 @@ func (b *Browser) Screenshot(file string, width int, scheme string) {
 	var height int
 	b.Eval("document.documentElement.scrollHeight", &height)
 	b.setViewport(width, height)
-	var picture struct{ Data []byte }
-	b.Call("Page.captureScreenshot", nil, &picture)
+	var screenshot struct{ Data []byte }
+	b.Call("Page.captureScreenshot", nil, &screenshot)
 	must(b.t, os.MkdirAll(filepath.Dir(file), 0o777))
-	must(b.t, os.WriteFile(file, picture.Data, 0o666))
+	must(b.t, os.WriteFile(file, screenshot.Data, 0o666))
 }
 
 // Errors returns the console errors since the last call: exceptions, failed requests and security policy violations.

@@ -20,9 +20,9 @@ import (
 // BuildPipeline constructs the shop's pipeline. A partition stops holding back the watermark after it has been idle for
 // idleAfter; zero disables this.
 func (w *World) BuildPipeline(p *model.Pipeline, idleAfter time.Duration) {
-	marks := source.BoundedOutOfOrderness(2 * time.Second).IdleAfter(idleAfter)
+	watermarks := source.BoundedOutOfOrderness(2 * time.Second).IdleAfter(idleAfter)
 	at := func(o Order) model.Timestamp { return model.TimestampOf(o.At) }
-	orders := transforms.Read(p, source.WithEventTime[Order](topic{w}, at, marks), model.Name("Orders"))
+	orders := transforms.Read(p, source.WithEventTime[Order](topic{w}, at, watermarks), model.Name("Orders"))
 	checked := transforms.Map(orders, func(o Order) model.KV[string, Order] {
 		_ = w.blockWhileFaultActive(context.Background(), HangingCode)
 		_ = 1_000_000 / o.Cents

@@ -32,10 +32,10 @@ var enabledByEnv = sync.OnceValue(func() bool {
 	return is
 })
 
-// SkipUnlessEnabled skips t unless thorough mode is enabled. The why argument explains why the test is slow.
-func SkipUnlessEnabled(t *testing.T, why string) {
+// SkipUnlessEnabled skips t unless thorough mode is enabled. The reason argument explains why the test is slow.
+func SkipUnlessEnabled(t *testing.T, reason string) {
 	t.Helper()
 	if !Enabled() {
-		t.Skipf("%s; enable with -run %s, or MILLRACE_THOROUGH=1", why, t.Name())
+		t.Skipf("%s; enable with -run %s, or MILLRACE_THOROUGH=1", reason, t.Name())
 	}
 }

@@ -58,12 +58,12 @@ func IsLocalRequest(r *http.Request) bool {
 
 // HasToken reports whether the bearer token or the Basic authentication password of r equals the given token.
 func HasToken(r *http.Request, token string) bool {
-	_, given, _ := r.BasicAuth()
+	_, supplied, _ := r.BasicAuth()
 	if scheme, bearer, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
-		given = strings.TrimSpace(bearer)
+		supplied = strings.TrimSpace(bearer)
 	}
 	// Compare fixed-length hashes, so that timing does not reveal the token's length.
-	got, want := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(token))
+	got, want := sha256.Sum256([]byte(supplied)), sha256.Sum256([]byte(token))
 	return token != "" && subtle.ConstantTimeCompare(got[:], want[:]) == 1
 }
 

@@ -26,7 +26,7 @@ func Reconnect(ctx context.Context, name string, session func(ctx context.Contex
 	var lost time.Time
 	var delay time.Duration
 	for {
-		worked, began := false, time.Now()
+		worked, start := false, time.Now()
 		err := Redact(session(ctx, func() { worked = true }))
 		if worked {
 			lost = time.Now()
@@ -39,7 +39,7 @@ func Reconnect(ctx context.Context, name string, session func(ctx context.Contex
 		}
 		// Reset the backoff only after a session that lasted over a second. Two clients with the same ID disconnect each
 		// other, and would otherwise reconnect in a tight loop.
-		if worked && lost.Sub(began) > time.Second {
+		if worked && lost.Sub(start) > time.Second {
 			delay = 0
 		}
 		delay = min(max(2*delay, 50*time.Millisecond), 2*time.Second)

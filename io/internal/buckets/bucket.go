@@ -60,7 +60,7 @@ func (f storeError) Is(target error) bool {
 }
 
 // callStore calls the store and annotates any error with the operation and a remedy.
-func (b *Bucket) callStore(ctx context.Context, doing, name string, call func(objectstore.FileBucket) error) error {
+func (b *Bucket) callStore(ctx context.Context, operation, name string, call func(objectstore.FileBucket) error) error {
 	store, err := b.open(ctx)
 	if err != nil {
 		return err
@@ -69,9 +69,9 @@ func (b *Bucket) callStore(ctx context.Context, doing, name string, call func(ob
 		return nil
 	}
 	if advice := store.Advice(err); advice != "" {
-		return storeError{err, fmt.Sprintf("%s %s: %s (%v)", doing, b.url.WithName(name), advice, err)}
+		return storeError{err, fmt.Sprintf("%s %s: %s (%v)", operation, b.url.WithName(name), advice, err)}
 	}
-	return storeError{err, fmt.Sprintf("%s %s: %v", doing, b.url.WithName(name), err)}
+	return storeError{err, fmt.Sprintf("%s %s: %v", operation, b.url.WithName(name), err)}
 }
 
 // List lists the objects whose names start with prefix, at any depth and in any order. An error ends the sequence.
@@ -93,12 +93,12 @@ func (b *Bucket) List(ctx context.Context, prefix string) iter.Seq2[objectstore.
 
 // Stat returns the metadata of one object.
 func (b *Bucket) Stat(ctx context.Context, name string) (f objectstore.File, err error) {
-	there := false
+	exists := false
 	err = b.callStore(ctx, "looking for", name, func(s objectstore.FileBucket) (err error) {
-		f, there, err = s.Stat(ctx, name)
+		f, exists, err = s.Stat(ctx, name)
 		return err
 	})
-	if err == nil && !there {
+	if err == nil && !exists {
 		err = fmt.Errorf("%s: %w", b.url.WithName(name), fs.ErrNotExist)
 	}
 	return f, err

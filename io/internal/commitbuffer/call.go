@@ -8,10 +8,10 @@ import (
 
 // CallWithRecover calls a user function and converts a panic or runtime.Goexit to an error. A sink needs this during a
 // commit, which is not covered by a task's panic recovery.
-func CallWithRecover(what string, f func() error) (err error) {
-	err = fmt.Errorf("%s exited its goroutine; return an error instead", what)
-	var one sync.WaitGroup
-	one.Go(func() {
+func CallWithRecover(name string, f func() error) (err error) {
+	err = fmt.Errorf("%s exited its goroutine; return an error instead", name)
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		defer func() {
 			if r := recover(); r != nil {
 				err = fmt.Errorf("panic: %v\n%s", r, debug.Stack())
@@ -19,6 +19,6 @@ func CallWithRecover(what string, f func() error) (err error) {
 		}()
 		err = f()
 	})
-	one.Wait()
+	wg.Wait()
 	return err
 }

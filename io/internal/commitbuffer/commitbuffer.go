@@ -87,8 +87,8 @@ func (b Codec[T]) Open(data []byte) (batch Batch, err error) {
 
 // canDecode reports whether schema has the same encoding as T, differing only in names.
 func (b Codec[T]) canDecode(schema string) bool {
-	var was coder.Schema
-	return was.UnmarshalText([]byte(schema)) == nil && coder.SameEncoding(&was, b.coder.Schema())
+	var previous coder.Schema
+	return previous.UnmarshalText([]byte(schema)) == nil && coder.SameEncoding(&previous, b.coder.Schema())
 }
 
 // Decode decodes an element of a batch into v.

@@ -41,14 +41,14 @@ const maxObjectBytes = 1024 - 80
 
 // checkURL validates an output path in a bucket.
 func (s *Files) checkURL(u buckets.URL) error {
-	most := maxObjectBytes
+	limit := maxObjectBytes
 	if len(s.levels) > 0 {
-		most -= maxPartitionPathBytes
+		limit -= maxPartitionPathBytes
 	}
 	name := u.Name + s.Options.Suffix
 	switch {
-	case !utf8.ValidString(name) || len(name) > most:
-		return fmt.Errorf("the path %q must be UTF-8, with at most %d bytes after the bucket", s, most)
+	case !utf8.ValidString(name) || len(name) > limit:
+		return fmt.Errorf("the path %q must be UTF-8, with at most %d bytes after the bucket", s, limit)
 	case u.Name != "" && slices.ContainsFunc(strings.Split(strings.TrimSuffix(u.Name, "/"), "/"), func(f string) bool { return !isPlainName(f) }):
 		return fmt.Errorf(`the path %q contains "//", "." or "..", which object stores interpret inconsistently; remove it`, s)
 	}

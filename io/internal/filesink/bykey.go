@@ -76,10 +76,10 @@ type keyDir struct {
 }
 
 func newKeyPartitioner(files shardSet) *keyPartitioner {
-	own := files.shardWriters[0]
+	template := files.shardWriters[0]
 	return &keyPartitioner{
-		shardSet: files, template: own, dirNamers: newDirNamers(own.sink.levels, own.sink.windowZone), dirs: map[string]*keyDir{},
-		maxOpenFiles: cmp.Or(own.sink.Options.MaxOpenFiles, defaultOpenFiles), maxBufferedBytes: maxBufferedBytes,
+		shardSet: files, template: template, dirNamers: newDirNamers(template.sink.levels, template.sink.windowZone), dirs: map[string]*keyDir{},
+		maxOpenFiles: cmp.Or(template.sink.Options.MaxOpenFiles, defaultOpenFiles), maxBufferedBytes: maxBufferedBytes,
 	}
 }
 

@@ -52,27 +52,27 @@ func (s *Files) commit(ctx context.Context, prepared []sink.Committable) error {
 	if err := b.removeReplacedFiles(ctx, files); err != nil {
 		return err
 	}
-	gone, other, err := b.publish(ctx, s.Options.Overwrite)
+	missing, other, err := b.publish(ctx, s.Options.Overwrite)
 	if err != nil {
 		return err
 	}
 	switch err := b.naming.dest.sync(files); {
-	case len(gone.Things) > 0 && errors.Is(err, fs.ErrNotExist):
-		gone.Lost = true
-		return filesElsewhereError{gone, missingDirMessage(gone, b.naming.path(""))}
+	case len(missing.Things) > 0 && errors.Is(err, fs.ErrNotExist):
+		missing.Lost = true
+		return filesElsewhereError{missing, missingDirMessage(missing, b.naming.path(""))}
 	case len(b.committables) > 0 && err != nil:
 		return err
 	}
 	if len(b.misnamedFiles) > 0 {
-		gone.Things, gone.Lost = append(gone.Things, b.misnamedFiles...), true
-		return filesElsewhereError{gone, namingMismatchMessage(b.misnamedFiles)}
+		missing.Things, missing.Lost = append(missing.Things, b.misnamedFiles...), true
+		return filesElsewhereError{missing, namingMismatchMessage(b.misnamedFiles)}
 	}
 	if other {
-		gone.Lost = true
-		return filesElsewhereError{gone, wrongDirectoryMessage(gone, b.naming.path(""))}
+		missing.Lost = true
+		return filesElsewhereError{missing, wrongDirectoryMessage(missing, b.naming.path(""))}
 	}
-	if len(gone.Things) > 0 {
-		return gone // keep the list files until cleanup, so that a repeated Commit returns the same error
+	if len(missing.Things) > 0 {
+		return missing // keep the list files until cleanup, so that a repeated Commit returns the same error
 	}
 	return b.removeListFiles(ctx)
 }
@@ -98,28 +98,28 @@ func (b *commitBatch) removeReplacedFiles(ctx context.Context, files []preparedF
 // publish renames the prepared files to their final names. Its first result lists the missing files, which exist under
 // neither their temporary nor their final name. Its second result reports whether any missing file was written to a
 // different directory.
-func (b *commitBatch) publish(ctx context.Context, overwrite bool) (gone *sink.MissingOutputError, other bool, err error) {
-	gone = &sink.MissingOutputError{Lost: len(b.missingListFile) > 0}
+func (b *commitBatch) publish(ctx context.Context, overwrite bool) (missing *sink.MissingOutputError, other bool, err error) {
+	missing = &sink.MissingOutputError{Lost: len(b.missingListFile) > 0}
 	for _, c := range b.missingListFile {
-		gone.Things = append(gone.Things, fmt.Sprintf("%s (the list of %s)", b.naming.path(string(c.List.Name)), plural.Format(c.List.Files, "file")))
+		missing.Things = append(missing.Things, fmt.Sprintf("%s (the list of %s)", b.naming.path(string(c.List.Name)), plural.Format(c.List.Files, "file")))
 	}
 	for _, c := range b.committables {
-		there := make([]bool, len(c.Files))
+		exists := make([]bool, len(c.Files))
 		err := forEachParallel(len(c.Files), ioConcurrency, func(i int) (err error) {
-			there[i], err = c.Files[i].rename(ctx, b.naming, overwrite)
+			exists[i], err = c.Files[i].rename(ctx, b.naming, overwrite)
 			return err
 		})
 		if err != nil {
 			return nil, false, err
 		}
 		for i, f := range c.Files {
-			if !there[i] {
-				gone.Things = append(gone.Things, b.naming.path(string(f.Final)))
+			if !exists[i] {
+				missing.Things = append(missing.Things, b.naming.path(string(f.Final)))
 			}
 		}
-		other = other || slices.Contains(there, false) && c.wasWrittenElsewhere(b.naming.dest)
+		other = other || slices.Contains(exists, false) && c.wasWrittenElsewhere(b.naming.dest)
 	}
-	return gone, other, nil
+	return missing, other, nil
 }
 
 func (b *commitBatch) removeListFiles(ctx context.Context) error {
@@ -201,11 +201,11 @@ func (b *commitBatch) add(c committable) {
 }
 
 func (b *commitBatch) addWithListFile(ctx context.Context, c committable) error {
-	listed, there, err := c.List.read(ctx, b.naming)
+	listed, exists, err := c.List.read(ctx, b.naming)
 	if err != nil {
 		return err
 	}
-	if there {
+	if exists {
 		listed.Folder = c.Folder
 		b.add(listed)
 		b.committables, b.listFiles = append(b.committables, c), append(b.listFiles, string(c.List.Name))
@@ -238,7 +238,7 @@ func (r replacedFile) remove(ctx context.Context, n *fileNaming) error {
 }
 
 // rename idempotently gives the file its final name. It returns false if neither the temporary nor the final file exists.
-func (f preparedFile) rename(ctx context.Context, n *fileNaming, overwrite bool) (there bool, err error) {
+func (f preparedFile) rename(ctx context.Context, n *fileNaming, overwrite bool) (exists bool, err error) {
 	size, _, err := n.dest.stat(ctx, string(f.Temporary))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -256,7 +256,7 @@ func fileExistsError(final, temporary string) error {
 }
 
 // verifyCommitted verifies that the final file matches the prepared file, whose temporary name no longer exists.
-func (f preparedFile) verifyCommitted(ctx context.Context, at destination) (there bool, err error) {
+func (f preparedFile) verifyCommitted(ctx context.Context, at destination) (exists bool, err error) {
 	size, sum, err := checksum(ctx, at, string(f.Final))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil

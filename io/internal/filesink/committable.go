@@ -66,8 +66,8 @@ func (c committable) matchesNaming(n *fileNaming) bool {
 	}
 	for _, f := range c.Files {
 		temporary, ok := n.parse(string(f.Temporary))
-		final, also := n.parse(string(f.Final))
-		if !ok || !also || !temporary.isTemporary || final.isTemporary || temporary.shard != final.shard || temporary.part != final.part {
+		final, finalOK := n.parse(string(f.Final))
+		if !ok || !finalOK || !temporary.isTemporary || final.isTemporary || temporary.shard != final.shard || temporary.part != final.part {
 			return false
 		}
 	}
@@ -113,7 +113,7 @@ func (c committable) syncAndEncode(ctx context.Context, n *fileNaming, name stri
 }
 
 // read returns the list's contents, or false if the list file is missing.
-func (l *listFileRef) read(ctx context.Context, n *fileNaming) (c committable, there bool, err error) {
+func (l *listFileRef) read(ctx context.Context, n *fileNaming) (c committable, exists bool, err error) {
 	file, err := n.dest.open(ctx, string(l.Name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, false, nil

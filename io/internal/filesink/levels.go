@@ -55,13 +55,13 @@ func checkDirectoryLevels(levels []directoryLevel) error {
 		return fmt.Errorf("folders.By has %d levels; give it 1 to %d", len(levels), maxLevels)
 	}
 	var errs []error
-	named := map[string]bool{}
+	seenNames := map[string]bool{}
 	for i, l := range levels {
 		err := l.check()
-		if name := strings.ToLower(l.name); name != "" && named[name] {
+		if name := strings.ToLower(l.name); name != "" && seenNames[name] {
 			err = fmt.Errorf("duplicate level name %q; choose another", l.name)
 		} else {
-			named[name] = true
+			seenNames[name] = true
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("level %d of folders.By: %w", i+1, err))
@@ -97,19 +97,19 @@ func (l directoryLevel) namePrefix() string {
 
 // String describes the directory level. The text is stored in checkpoints through Describe, so it must not change.
 func (l directoryLevel) String() string {
-	what := "key"
+	placeholder := "key"
 	switch {
 	case l.windowLayout != "":
-		what = "window " + l.windowLayout
+		placeholder = "window " + l.windowLayout
 	case l.timeLayout != "":
-		what = "time " + l.timeLayout
+		placeholder = "time " + l.timeLayout
 	case l.keepCase:
-		what = "key with capitals"
+		placeholder = "key with capitals"
 	}
 	if l.zone != nil && l.zone != time.UTC {
-		what += " in " + l.zone.String()
+		placeholder += " in " + l.zone.String()
 	}
-	return l.namePrefix() + "<" + what + ">"
+	return l.namePrefix() + "<" + placeholder + ">"
 }
 
 // A dirNamer generates one writer's directory names at one level of the partitioned output path.
@@ -167,16 +167,16 @@ func appendDirName[S string | []byte](dst []byte, n *dirNamer, value S) []byte {
 		if utf8.RuneStart(c) && len(dst)-start <= n.maxBytes-sumBytes {
 			cut = len(dst)
 		}
-		plain := 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || n.keepCase && 'A' <= c && c <= 'Z'
+		isSafe := 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || n.keepCase && 'A' <= c && c <= 'Z'
 		switch {
 		case i == 0: // "." and "_" would hide the directory, and "-" looks like a flag
-			plain = plain && (n.prefix != "" || !isWindowsDevice(value))
+			isSafe = isSafe && (n.prefix != "" || !isWindowsDevice(value))
 		case c == '.':
-			plain = i < len(value)-1 // Windows drops a trailing dot
+			isSafe = i < len(value)-1 // Windows drops a trailing dot
 		case c == '-' || c == '_':
-			plain = true
+			isSafe = true
 		}
-		if plain {
+		if isSafe {
 			dst = append(dst, c)
 		} else {
 			dst = append(dst, '%', digits[c>>4], digits[c&15])

@@ -152,17 +152,17 @@ func (d localDir) sync(files []preparedFile) error {
 
 // makeDir durably creates dir and its parents.
 func makeDir(dir string) error {
-	var made []string
+	var created []string
 	for d := dir; ; d = filepath.Dir(d) {
 		if _, err := os.Stat(d); !errors.Is(err, fs.ErrNotExist) || d == filepath.Dir(d) {
 			break
 		}
-		made = append(made, d)
+		created = append(created, d)
 	}
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}
-	for _, d := range made {
+	for _, d := range created {
 		if err := syncDir(filepath.Dir(d)); err != nil {
 			return err
 		}

@@ -25,22 +25,22 @@ const allowLossAdvice = "allow the output to be lost (-allow-dropped-state, or m
 
 // wrongDirectoryMessage reports that dir is not the directory that the files were written to, perhaps because the output
 // disk is not mounted.
-func wrongDirectoryMessage(gone *sink.MissingOutputError, dir string) string {
-	return fmt.Sprintf("%v; and %s is not the directory that they were written to: is its disk mounted? On some file systems, a directory's inode changes with each mount. If that is the case and consumers removed the files, or if the directory was permanently replaced, %s", gone, dir, allowLossAdvice)
+func wrongDirectoryMessage(missing *sink.MissingOutputError, dir string) string {
+	return fmt.Sprintf("%v; and %s is not the directory that they were written to: is its disk mounted? On some file systems, a directory's inode changes with each mount. If that is the case and consumers removed the files, or if the directory was permanently replaced, %s", missing, dir, allowLossAdvice)
 }
 
 // missingDirMessage reports that the output directory does not exist.
-func missingDirMessage(gone *sink.MissingOutputError, dir string) string {
-	return fmt.Sprintf("%v; and the directory %s does not exist: is its disk mounted? If it was permanently removed, %s", gone, dir, allowLossAdvice)
+func missingDirMessage(missing *sink.MissingOutputError, dir string) string {
+	return fmt.Sprintf("%v; and the directory %s does not exist: is its disk mounted? If it was permanently removed, %s", missing, dir, allowLossAdvice)
 }
 
 // namingMismatchMessage reports files that were prepared with another path, suffix or shard count.
 func namingMismatchMessage(files []string) string {
-	more := ""
+	suffix := ""
 	if len(files) > 1 {
-		more = fmt.Sprintf(" (and %d more)", len(files)-1)
+		suffix = fmt.Sprintf(" (and %d more)", len(files)-1)
 	}
-	return fmt.Sprintf("%q%s was prepared, but does not match this sink's file names: was its path, suffix or number of shards changed? Start once with the previous settings, or %s", files[0], more, allowLossAdvice)
+	return fmt.Sprintf("%q%s was prepared, but does not match this sink's file names: was its path, suffix or number of shards changed? Start once with the previous settings, or %s", files[0], suffix, allowLossAdvice)
 }
 
 // wasWrittenElsewhere reports whether the files of c were written to a directory other than the given destination.

@@ -47,10 +47,10 @@ func (s *Files) newFileNamingFor(single bool) *fileNaming {
 	return n
 }
 
-func (n *fileNaming) finalName(shard, of, part, file int) string {
+func (n *fileNaming) finalName(shard, shards, part, file int) string {
 	name := n.baseName
 	if !n.singleFile {
-		name += fmt.Sprintf("-%05d-of-%05d", shard, of)
+		name += fmt.Sprintf("-%05d-of-%05d", shard, shards)
 	}
 	if part > 0 || file > 0 {
 		name += fmt.Sprintf("-part-%05d", part)
@@ -103,8 +103,8 @@ func (n *fileNaming) isKeyDir(in string) bool {
 	return in == ""
 }
 
-func isPartitionDir(folder, label string) bool {
-	return isPlainName(folder) && folder[0] != '.' && strings.HasPrefix(folder, label)
+func isPartitionDir(dir, label string) bool {
+	return isPlainName(dir) && dir[0] != '.' && strings.HasPrefix(dir, label)
 }
 
 // list passes each of the sink's files to the callback. It lists the temporary files if hidden is true, and the
@@ -133,7 +133,7 @@ type partNumberTracker struct {
 }
 
 // nextPartNumber returns the shard's next unused part file number.
-func (p *partNumberTracker) nextPartNumber(ctx context.Context, n *fileNaming, shard, of int) (int, error) {
+func (p *partNumberTracker) nextPartNumber(ctx context.Context, n *fileNaming, shard, shards int) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.nextByShard == nil {
@@ -145,25 +145,25 @@ func (p *partNumberTracker) nextPartNumber(ctx context.Context, n *fileNaming, s
 		}
 		p.nextByShard = next
 	}
-	return p.nextByShard[n.shardComponent(shard, of)], nil
+	return p.nextByShard[n.shardComponent(shard, shards)], nil
 }
 
 // recordPartNumber records that the shard has written the part file with the given number.
-func (p *partNumberTracker) recordPartNumber(n *fileNaming, shard, of, part int) {
+func (p *partNumberTracker) recordPartNumber(n *fileNaming, shard, shards, part int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.nextByShard != nil {
-		name := n.shardComponent(shard, of)
+		name := n.shardComponent(shard, shards)
 		p.nextByShard[name] = max(p.nextByShard[name], part+1)
 	}
 }
 
 // shardComponent returns the shard component of file names.
-func (n *fileNaming) shardComponent(shard, of int) string {
+func (n *fileNaming) shardComponent(shard, shards int) string {
 	if n.singleFile {
 		return "-of-"
 	}
-	return fmt.Sprintf("%05d-of-%05d", shard, of)
+	return fmt.Sprintf("%05d-of-%05d", shard, shards)
 }
 
 func (n *fileNaming) path(name string) string { return n.dest.path(name) }

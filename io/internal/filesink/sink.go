@@ -82,8 +82,8 @@ func (s *Files) destinationAndBase() (at destination, base string) {
 			s.dest, s.base = newBucketDestination(u)
 			return
 		}
-		cased := slices.ContainsFunc(s.levels, func(l directoryLevel) bool { return l.byKey && l.keepCase })
-		s.dest, s.base = localDir{filepath.Dir(s.Path), cased}, filepath.Base(s.Path)
+		keepsCase := slices.ContainsFunc(s.levels, func(l directoryLevel) bool { return l.byKey && l.keepCase })
+		s.dest, s.base = localDir{filepath.Dir(s.Path), keepsCase}, filepath.Base(s.Path)
 	})
 	return s.dest, s.base
 }
@@ -149,13 +149,13 @@ func (s *Files) Target() string {
 	if s.Path == "" {
 		return ""
 	}
-	path, where := s.absolutePath()
-	return path + s.Options.Suffix + where
+	path, endpoint := s.absolutePath()
+	return path + s.Options.Suffix + endpoint
 }
 
 // absolutePath returns the output path in a form that does not depend on the working directory. For a bucket, the
 // second result holds the options that identify its endpoint; for a local path it is "".
-func (s *Files) absolutePath() (path, where string) {
+func (s *Files) absolutePath() (path, endpoint string) {
 	if u, ok := buckets.Parse(s.Path); ok {
 		return u.String(), u.EndpointOptions()
 	}
@@ -184,7 +184,7 @@ func (s *Files) Describe() string {
 	if s.Path == "" {
 		return ""
 	}
-	path, where := s.absolutePath()
+	path, endpoint := s.absolutePath()
 	switch s.Options.Shards {
 	case 0:
 		path += "-*" + s.Options.Suffix
@@ -193,7 +193,7 @@ func (s *Files) Describe() string {
 	default:
 		path += fmt.Sprintf("-*-of-%05d%s", s.Options.Shards, s.Options.Suffix)
 	}
-	path += where
+	path += endpoint
 	if c := s.compression(); c != compression.None {
 		path += ", " + c.String()
 	}
@@ -248,26 +248,26 @@ func (s *Files) open(ctx context.Context, shard sink.Shard) (shardSet, error) {
 }
 
 func (s *Files) openShards(ctx context.Context, shard sink.Shard) (w shardSet, err error) {
-	of := s.Options.Shards
-	if of == 0 {
-		of = shard.Of
+	shards := s.Options.Shards
+	if shards == 0 {
+		shards = shard.Of
 	}
-	if shard.Index < 0 || shard.Index >= shard.Of || shard.Of > of {
-		return w, fmt.Errorf("the runner opened writer %d of %d for the %d shards of %s; it must open no more than sink.Sharded specifies", shard.Index, shard.Of, of, s)
+	if shard.Index < 0 || shard.Index >= shard.Of || shard.Of > shards {
+		return w, fmt.Errorf("the runner opened writer %d of %d for the %d shards of %s; it must open no more than sink.Sharded specifies", shard.Index, shard.Of, shards, s)
 	}
 	names := s.newFileNaming()
-	if err := names.dest.ensureWritable(ctx, temporaryName(names.finalName(shard.Index, of, 0, 0), shard.Owner)); err != nil {
+	if err := names.dest.ensureWritable(ctx, temporaryName(names.finalName(shard.Index, shards, 0, 0), shard.Owner)); err != nil {
 		return w, err
 	}
 	w = shardSet{sinkName: s.Name, naming: names}
-	for i := shard.Index; i < of; i += shard.Of {
-		f := &shardWriter{sink: s, naming: names, shard: i, shardCount: of, owner: shard.Owner}
+	for i := shard.Index; i < shards; i += shard.Of {
+		f := &shardWriter{sink: s, naming: names, shard: i, shardCount: shards, owner: shard.Owner}
 		if shard.Resumed {
-			there, err := s.parts.nextPartNumber(ctx, names, i, of)
+			nextPart, err := s.parts.nextPartNumber(ctx, names, i, shards)
 			if err != nil {
 				return w, err
 			}
-			f.partNumber = max(int(shard.FirstPrepare), there)
+			f.partNumber = max(int(shard.FirstPrepare), nextPart)
 		}
 		w.shardWriters = append(w.shardWriters, f)
 	}

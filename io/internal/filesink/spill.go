@@ -44,7 +44,7 @@ func (s *spillFile) flush() error {
 
 // replay passes the rows of each of a key's chunks to the callback, oldest first. The first argument is the key's
 // newest chunk.
-func (s *spillFile) replay(last spillChunk, each func(rows []byte) error) error {
+func (s *spillFile) replay(last spillChunk, visit func(rows []byte) error) error {
 	var chunks []spillChunk
 	var head [chunkHeaderBytes]byte
 	for c := last; c.rowBytes > 0; c = (spillChunk{int64(binary.BigEndian.Uint64(head[:])), int64(binary.BigEndian.Uint64(head[8:]))}) {
@@ -59,7 +59,7 @@ func (s *spillFile) replay(last spillChunk, each func(rows []byte) error) error 
 		if err := s.read(rows, c.offset+chunkHeaderBytes); err != nil {
 			return err
 		}
-		if err := each(rows); err != nil {
+		if err := visit(rows); err != nil {
 			return err
 		}
 	}

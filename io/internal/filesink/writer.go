@@ -123,12 +123,12 @@ func (w *shardSet) Close() error { return w.close(w.shardWriters) }
 const closeTimeout = 30 * time.Second
 
 func (w *shardSet) close(files []*shardWriter) error {
-	var unwanted committable
+	var discarded committable
 	for _, f := range files {
-		unwanted.Files, f.finishedFiles = append(unwanted.Files, f.finishedFiles...), nil
+		discarded.Files, f.finishedFiles = append(discarded.Files, f.finishedFiles...), nil
 		if f.currentFile != nil {
 			f.currentFile.fileWriter.file.discard()
-			unwanted.Files, f.currentFile = append(unwanted.Files, preparedFile{Temporary: stored.Path(f.currentFile.name)}), nil
+			discarded.Files, f.currentFile = append(discarded.Files, preparedFile{Temporary: stored.Path(f.currentFile.name)}), nil
 		}
 	}
 	if w.err == nil {
@@ -136,7 +136,7 @@ func (w *shardSet) close(files []*shardWriter) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	if err := unwanted.removeTemporaryFiles(ctx, w.naming); err != nil {
+	if err := discarded.removeTemporaryFiles(ctx, w.naming); err != nil {
 		return fmt.Errorf("%s: removing unprepared files: %w", w.sinkName, err)
 	}
 	return nil
@@ -180,8 +180,8 @@ func (f *shardWriter) beginFile() error {
 
 // bufferLimit returns the number of bytes to buffer for a file of the given size, or 0 if the file is full.
 func (f *shardWriter) bufferLimit(size int64) int {
-	if most := f.sink.Options.MaxFileBytes; most > 0 {
-		return int(max(0, min(bufferBytes, most-size)))
+	if limit := f.sink.Options.MaxFileBytes; limit > 0 {
+		return int(max(0, min(bufferBytes, limit-size)))
 	}
 	return bufferBytes
 }

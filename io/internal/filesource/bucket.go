@@ -43,7 +43,7 @@ func (b *bucketStore) list(ctx context.Context, pattern string, _ bool) (found [
 	if at := strings.IndexAny(names, `*?[\`); at >= 0 {
 		literal = names[:at]
 	}
-	segments, folder := strings.Split(names, "/"), false
+	segments, isDir := strings.Split(names, "/"), false
 	for f, err := range b.bucket.List(ctx, literal) {
 		switch {
 		case err != nil:
@@ -52,10 +52,10 @@ func (b *bucketStore) list(ctx context.Context, pattern string, _ bool) (found [
 		case matchNames(segments, strings.Split(f.Name, "/")):
 			found = append(found, b.fileInfoOf(f))
 		case literal == names && (names == "" || strings.HasPrefix(f.Name, strings.TrimSuffix(names, "/")+"/")):
-			folder = true
+			isDir = true
 		}
 	}
-	if found == nil && folder {
+	if found == nil && isDir {
 		return nil, fmt.Errorf("%s is a directory; to read the files in it, use %s/*", pattern, strings.TrimSuffix(pattern, "/"))
 	}
 	slices.SortFunc(found, func(x, y Info) int { return strings.Compare(x.Path, y.Path) })
@@ -83,8 +83,8 @@ func (b *bucketStore) findFirst(ctx context.Context, dir string, wanted func(pat
 }
 
 func (b *bucketStore) statObject(at string) (objectstore.File, error) {
-	name, inside := strings.CutPrefix(at, b.root)
-	if !inside {
+	name, inBucket := strings.CutPrefix(at, b.root)
+	if !inBucket {
 		return objectstore.File{}, fmt.Errorf("%s is not in %s: %w", at, b.root, fs.ErrNotExist)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)

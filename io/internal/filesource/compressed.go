@@ -108,8 +108,8 @@ func zstdFramesEnd(stored io.ReaderAt, size int64) (end int64, ok bool) {
 			at += int64(h.SkippableSize)
 			continue
 		}
-		var whole bool
-		if at, whole = zstdBlocksEnd(stored, at); !whole {
+		var complete bool
+		if at, complete = zstdBlocksEnd(stored, at); !complete {
 			return 0, false
 		}
 		if h.HasCheckSum {
@@ -126,8 +126,9 @@ func startsZstdFrame(head []byte) bool {
 	return bytes.Equal(head[:n], magic[:n]) || head[0]&0xf0 == 0x50 && bytes.Equal(head[1:n], skippable[:n-1])
 }
 
-// zstdBlocksEnd returns the end of the Zstandard blocks that start at the given offset; whole is false if they are truncated.
-func zstdBlocksEnd(stored io.ReaderAt, at int64) (end int64, whole bool) {
+// zstdBlocksEnd returns the end of the Zstandard blocks that start at the given offset; complete is false if they
+// are truncated.
+func zstdBlocksEnd(stored io.ReaderAt, at int64) (end int64, complete bool) {
 	for {
 		var header [4]byte
 		if _, err := stored.ReadAt(header[:3], at); err != nil {

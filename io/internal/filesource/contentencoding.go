@@ -21,9 +21,9 @@ import (
 func (o *objectHandle) checkEncoding(ctx context.Context, head []byte) error {
 	head = head[:min(len(head), checksumSampleBytes)]
 	format, decompresses := compression.OfHead(head), o.store.compression != compression.None
-	twice := format == compression.Gzip && compression.OfHead(gunzipPrefix(head)) != compression.None
+	compressedTwice := format == compression.Gzip && compression.OfHead(gunzipPrefix(head)) != compression.None
 	switch {
-	case format != compression.None && decompresses && !twice:
+	case format != compression.None && decompresses && !compressedTwice:
 		return nil
 	case format == compression.None && (bytes.HasPrefix(head, []byte("PAR1")) || isUTF8Prefix(head)):
 		return nil
@@ -34,7 +34,7 @@ func (o *objectHandle) checkEncoding(ctx context.Context, head []byte) error {
 	switch {
 	case err != nil:
 		return err
-	case twice && encoding != "":
+	case compressedTwice && encoding != "":
 		return fmt.Errorf("%s is compressed twice: it is a compressed file that was stored with Content-Encoding: %s; %s", o.Name(), encoding, remedy)
 	case format != compression.None && (strings.Contains(encoding, "gzip") || encoding == "zstd"):
 		return fmt.Errorf("%s is stored with Content-Encoding: %s, and this source does not decompress files; for a text format, set Compression to compression.Auto; for Parquet, %s", o.Name(), encoding, remedy)

@@ -55,7 +55,7 @@ func (l *directoryScan) indexCopySources() {
 			continue
 		}
 		o.missingByHeadChecksum[e.Mark.Head] = append(o.missingByHeadChecksum[e.Mark.Head], e)
-		if _, doubted := l.newUnclassifiedFiles[string(e.ID)]; doubted && e.Mark.Bytes > 0 {
+		if _, unclassified := l.newUnclassifiedFiles[string(e.ID)]; unclassified && e.Mark.Bytes > 0 {
 			o.movedDuringScan = append(o.movedDuringScan, e)
 		}
 	}
@@ -72,21 +72,21 @@ func (l *directoryScan) candidateCopySources(s *scannedFile) (found []*scannedFi
 	}
 	newest := func(files []*scannedFile) []*scannedFile { return files[max(0, len(files)-maxCopyCandidates):] }
 	index, sum := l.copySources, checksum(s.head)
-	others := slices.Concat(newest(index.byHeadChecksum[sum]), newest(index.byStem[pathStem(s.Path)]))
+	candidates := slices.Concat(newest(index.byHeadChecksum[sum]), newest(index.byStem[pathStem(s.Path)]))
 	for _, name := range rotationBasePaths(filepath.Base(s.Path)) {
-		others = append(others, newest(index.byName[name])...)
+		candidates = append(candidates, newest(index.byName[name])...)
 	}
 	if s.format != compression.None {
-		others = append(others, newest(index.newByHeadChecksum[sum])...)
+		candidates = append(candidates, newest(index.newByHeadChecksum[sum])...)
 	}
-	begins := prefixChecksumsOf(s.writtenPrefix())
-	for _, o := range others {
+	prefixChecksums := prefixChecksumsOf(s.writtenPrefix())
+	for _, o := range candidates {
 		e := o.tracked
 		if e == nil {
 			e = &trackedFile{Path: stored.Path(o.Path), Mark: fingerprint{Bytes: o.Size, Head: sum}}
 		}
 		large := len(s.writtenPrefix()) == checksumSampleBytes && e.Mark.Head == sum
-		if (large || (bytes.HasPrefix(e.Start, begins) || e.Mark.matchesHead(s.head)) && l.haveRelatedNames(e, s)) && !slices.Contains(found, o) {
+		if (large || (bytes.HasPrefix(e.Start, prefixChecksums) || e.Mark.matchesHead(s.head)) && l.haveRelatedNames(e, s)) && !slices.Contains(found, o) {
 			found = append(found, o)
 		}
 	}
@@ -100,7 +100,7 @@ func (l *directoryScan) mayBeUnfinishedArchive(s *scannedFile) bool {
 
 // findCopySource returns the file that s appears to be a copy of, or nil. The copy may be shorter than the original if
 // copying is unfinished, or longer if the original is itself an outdated mirror of a log.
-func (l *directoryScan) findCopySource(s *scannedFile) (original *scannedFile, sure bool) {
+func (l *directoryScan) findCopySource(s *scannedFile) (original *scannedFile, conclusive bool) {
 	if slices.ContainsFunc(l.copySources.movedDuringScan, func(e *trackedFile) bool { return e.Start.mayMatch(s.writtenPrefix()) }) {
 		return nil, false
 	}
@@ -155,11 +155,11 @@ func comparedLength(o, s *scannedFile) int64 {
 // checkNotTruncated returns errChangedSinceScan if the file was truncated after the scan examined it.
 func (s *scannedFile) checkNotTruncated(c fileContent) error {
 	head, err := c.readHead()
-	same := bytes.HasPrefix(head, s.head)
-	if same && err == nil && s.tracked != nil && s.format == compression.None {
-		same, err = c.matchesFingerprint(s.tracked.Mark)
+	unchanged := bytes.HasPrefix(head, s.head)
+	if unchanged && err == nil && s.tracked != nil && s.format == compression.None {
+		unchanged, err = c.matchesFingerprint(s.tracked.Mark)
 	}
-	if err == nil && !same {
+	if err == nil && !unchanged {
 		return errChangedSinceScan
 	}
 	return err

@@ -66,8 +66,8 @@ func (e *TooLongError) Error() string {
 // argument is the initial buffer size.
 func newCursor(in io.Reader, offset, stop, buffer int64, limit int) *Cursor {
 	limit = min(limit, math.MaxInt-maxLineEndBytes)
-	room := max(min(buffer, int64(limit)+1), maxLineEndBytes)
-	return &Cursor{in: in, buf: make([]byte, room), bufOffset: offset, splitEnd: stop, maxRecordBytes: limit}
+	capacity := max(min(buffer, int64(limit)+1), maxLineEndBytes)
+	return &Cursor{in: in, buf: make([]byte, capacity), bufOffset: offset, splitEnd: stop, maxRecordBytes: limit}
 }
 
 // NextLine advances to the next line and returns it without its line ending. The result is valid until the next call. It
@@ -152,14 +152,14 @@ func (c *Cursor) Advance(n int, lines int64) {
 
 // advanceLine moves pos past the next line end, reading as needed.
 func (c *Cursor) advanceLine() error {
-	for seen := c.pos; ; {
-		at, next := c.format.lineEnd(c.buf[seen:c.end], c.eof)
-		if seen+at-c.start > c.maxRecordBytes {
+	for searchFrom := c.pos; ; {
+		at, next := c.format.lineEnd(c.buf[searchFrom:c.end], c.eof)
+		if searchFrom+at-c.start > c.maxRecordBytes {
 			c.pos = max(c.pos, c.start+c.maxRecordBytes-c.maxRecordBytes%c.format.codeUnitSize())
 			return &TooLongError{c.maxRecordBytes}
 		}
 		if next >= 0 {
-			c.pos = seen + next
+			c.pos = searchFrom + next
 			c.lineCount++
 			return nil
 		}
@@ -170,13 +170,13 @@ func (c *Cursor) advanceLine() error {
 			c.pos = c.end
 			return nil
 		}
-		seen += at
+		searchFrom += at
 		moved := c.start
 		c.growForLine()
 		if err := c.fill(); err != nil {
 			return err
 		}
-		seen -= moved - c.start
+		searchFrom -= moved - c.start
 	}
 }
 
@@ -203,17 +203,17 @@ func (c *Cursor) fill() error {
 	return io.ErrNoProgress
 }
 
-// compactBuffer moves the current record to the front of the buffer. The argument is a minimum buffer size. If the
-// buffer is smaller than that, or if the move would free less than half of the buffer, the buffer at least doubles, up
-// to the record size limit. If a string aliases the buffer (c.bufAliased), the buffer is replaced, not modified.
-func (c *Cursor) compactBuffer(least int) {
+// compactBuffer moves the current record to the front of the buffer. If the buffer is smaller than minSize, or if the
+// move would free less than half of the buffer, the buffer at least doubles, up to the record size limit. If a string
+// aliases the buffer (c.bufAliased), the buffer is replaced, not modified.
+func (c *Cursor) compactBuffer(minSize int) {
 	to, size := c.buf, len(c.buf)
 	if c.bufAliased {
 		size = max(bufferBytes, 2*(c.end-c.start))
-	} else if c.start < size/2 || least > size {
+	} else if c.start < size/2 || minSize > size {
 		size *= 2
 	}
-	if size = max(size, least); size >= c.maxRecordBytes && (c.bufAliased || size > len(to)) {
+	if size = max(size, minSize); size >= c.maxRecordBytes && (c.bufAliased || size > len(to)) {
 		size = c.maxRecordBytes + maxLineEndBytes
 	}
 	if c.bufAliased || size > len(to) {

@@ -14,17 +14,17 @@ import (
 // diskStore is the store for the local file system.
 type diskStore struct{}
 
-func (diskStore) list(_ context.Context, pattern string, changing bool) ([]Info, error) {
-	return expandPattern(pattern, changing)
+func (diskStore) list(_ context.Context, pattern string, mayChange bool) ([]Info, error) {
+	return expandPattern(pattern, mayChange)
 }
 
-func (d diskStore) listDir(_ context.Context, folder string, wanted func(string) bool) (found []Info, err error) {
-	entries, err := os.ReadDir(cmp.Or(folder, "."))
+func (d diskStore) listDir(_ context.Context, dir string, wanted func(string) bool) (found []Info, err error) {
+	entries, err := os.ReadDir(cmp.Or(dir, "."))
 	if isNotExist(err) {
 		return nil, nil
 	}
 	for _, entry := range entries {
-		if path := folder + entry.Name(); entry.Type().IsRegular() && wanted(path) {
+		if path := dir + entry.Name(); entry.Type().IsRegular() && wanted(path) {
 			if info, err := d.stat(path); err == nil {
 				found = append(found, info)
 			}

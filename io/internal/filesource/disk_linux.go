@@ -27,11 +27,11 @@ func statFile(f *os.File) (Info, error) {
 
 // statx describes a regular file. The birth time distinguishes it from an earlier file with the same inode and,
 // unlike the device number, is stable across reboots.
-func statx(folder int, path string, flags int) (Info, bool) {
+func statx(dirFD int, path string, flags int) (Info, bool) {
 	var s unix.Statx_t
 	var err error = unix.EINTR
 	for err == unix.EINTR {
-		err = unix.Statx(folder, path, flags, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &s)
+		err = unix.Statx(dirFD, path, flags, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &s)
 	}
 	if err != nil || s.Mode&unix.S_IFMT != unix.S_IFREG {
 		return Info{}, false

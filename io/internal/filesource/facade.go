@@ -16,15 +16,15 @@ import (
 // A facade is embedded in a [Source] and forwards the methods that runners need to [Files].
 type facade struct{ Files *Files }
 
-func (f *facade) Validate() error                    { return f.Files.Validate() }
-func (f *facade) String() string                     { return f.Files.String() }
-func (f *facade) Describe() string                   { return f.Files.Describe() }
-func (f *facade) Continues(was string) (bool, error) { return f.Files.Continues(was) }
-func (f *facade) Finds(file string) bool             { return f.Files.Finds(file) }
-func (f *facade) Moves() bool                        { return f.Files.Moves() }
-func (f *facade) Bounded() bool                      { return f.Files.Bounded() }
-func (f *facade) Repeats() bool                      { return f.Files.Repeats() }
-func (f *facade) Newer(than time.Time) []string      { return f.Files.Newer(than) }
+func (f *facade) Validate() error                         { return f.Files.Validate() }
+func (f *facade) String() string                          { return f.Files.String() }
+func (f *facade) Describe() string                        { return f.Files.Describe() }
+func (f *facade) Continues(previous string) (bool, error) { return f.Files.Continues(previous) }
+func (f *facade) Finds(file string) bool                  { return f.Files.Finds(file) }
+func (f *facade) Moves() bool                             { return f.Files.Moves() }
+func (f *facade) Bounded() bool                           { return f.Files.Bounded() }
+func (f *facade) Repeats() bool                           { return f.Files.Repeats() }
+func (f *facade) Newer(cutoff time.Time) []string         { return f.Files.Newer(cutoff) }
 
 func (f *facade) ZeroTimeIsMissing() bool { return f.Files.ZeroTimeIsMissing }
 func (f *facade) DisorderOption() string  { return f.Files.DisorderOption() }

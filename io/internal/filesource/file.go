@@ -59,28 +59,28 @@ func readFileIdentity(from store, path string, as compression.Format) (File, err
 // readFileIdentities examines the listed files concurrently, because each may block on a server or disk.
 func (s *Files) readFileIdentities(ctx context.Context, found []Info) ([]File, error) {
 	files, errs := make([]File, len(found)), make([]error, len(found))
-	lookers, failed := errgroup.WithContext(ctx)
-	atOnce, each := 8, 256 // batch local files: examining one is too cheap to justify a goroutine
+	group, failed := errgroup.WithContext(ctx)
+	atOnce, batchSize := 8, 256 // batch local files: examining one is too cheap to justify a goroutine
 	if s.store().isRemote() {
-		atOnce, each = 32, 1
+		atOnce, batchSize = 32, 1
 	}
-	lookers.SetLimit(atOnce)
-	for from := 0; from < len(found) && failed.Err() == nil; from += each {
-		look := func() error {
-			for i := from; i < min(from+each, len(found)); i++ {
+	group.SetLimit(atOnce)
+	for from := 0; from < len(found) && failed.Err() == nil; from += batchSize {
+		readBatch := func() error {
+			for i := from; i < min(from+batchSize, len(found)); i++ {
 				if files[i], errs[i] = readFileIdentity(s.store(), found[i].Path, s.Options.Compression); errs[i] != nil {
 					return errs[i]
 				}
 			}
 			return nil
 		}
-		if len(found) > each {
-			lookers.Go(look)
-		} else if look() != nil {
+		if len(found) > batchSize {
+			group.Go(readBatch)
+		} else if readBatch() != nil {
 			break
 		}
 	}
-	_ = lookers.Wait() // report the first error in file order, so that every attempt names the same file
+	_ = group.Wait() // report the first error in file order, so that every attempt names the same file
 	return files, cmp.Or(cmp.Or(errs...), ctx.Err())
 }
 
@@ -119,7 +119,7 @@ func detectCompression(path string, head []byte, as compression.Format) (compres
 	if as == compression.None {
 		return as, nil
 	}
-	stored, named := compression.OfHead(head), compression.OfName(path)
+	stored, fromName := compression.OfHead(head), compression.OfName(path)
 	if as == compression.Auto {
 		if err := checkSupported(path, head, stored); err != nil {
 			return as, err
@@ -128,10 +128,10 @@ func detectCompression(path string, head []byte, as compression.Format) (compres
 	switch {
 	case as != compression.Auto && stored != as:
 		return as, fmt.Errorf("%s does not begin like %v data; use compression.Auto, or specify the actual format", path, as)
-	case as == compression.Auto && stored == compression.None && named != compression.None && len(head) == 0:
-		return as, fmt.Errorf("%s is empty, which is not valid %v data: the file is truncated; write it again", path, named)
-	case as == compression.Auto && stored == compression.None && named != compression.None:
-		return as, fmt.Errorf("%s is named like %v data but does not begin like it; if it is plain text, set compression.None", path, named)
+	case as == compression.Auto && stored == compression.None && fromName != compression.None && len(head) == 0:
+		return as, fmt.Errorf("%s is empty, which is not valid %v data: the file is truncated; write it again", path, fromName)
+	case as == compression.Auto && stored == compression.None && fromName != compression.None:
+		return as, fmt.Errorf("%s is named like %v data but does not begin like it; if it is plain text, set compression.None", path, fromName)
 	}
 	return stored, nil
 }
@@ -269,8 +269,8 @@ func (changedError) Is(target error) bool { return target == source.ErrChanged }
 // and file systems store only whole seconds.
 func sameModificationTime(a, b int64) bool {
 	const second = int64(time.Second)
-	whole := a%second == 0 || b%second == 0
-	return a == b || a == 0 || b == 0 || whole && time.Unix(0, a).Unix() == time.Unix(0, b).Unix()
+	wholeSeconds := a%second == 0 || b%second == 0
+	return a == b || a == 0 || b == 0 || wholeSeconds && time.Unix(0, a).Unix() == time.Unix(0, b).Unix()
 }
 
 func formatNanos(nanoseconds int64) string {

@@ -60,7 +60,7 @@ type fileContent struct {
 
 // bytesBefore returns the n bytes of content that precede the given end offset. If the content ends before that offset,
 // it returns the content's last n bytes. The second result is the offset just after the returned bytes.
-func (c fileContent) bytesBefore(end int64, n int) (last []byte, reached int64, err error) {
+func (c fileContent) bytesBefore(end int64, n int) (last []byte, actualEnd int64, err error) {
 	if c.format == compression.None {
 		end = min(end, c.size)
 		last = make([]byte, min(end, int64(n)))
@@ -71,13 +71,13 @@ func (c fileContent) bytesBefore(end int64, n int) (last []byte, reached int64, 
 		}
 		return last[:k], from + int64(k), err
 	}
-	last, reached, _, err = c.decompress(end, n)
-	return last, reached, err
+	last, actualEnd, _, err = c.decompress(end, n)
+	return last, actualEnd, err
 }
 
 // decompress is like bytesBefore for a compressed file. The third result is the error that stopped the decompressor,
 // which is io.EOF at the end of intact data.
-func (c fileContent) decompress(end int64, n int) (last []byte, reached int64, stop, failure error) {
+func (c fileContent) decompress(end int64, n int) (last []byte, actualEnd int64, stop, failure error) {
 	stored := &rawFileReader{file: c.Handle, size: c.size}
 	var z io.Reader
 	var err error
@@ -91,14 +91,14 @@ func (c fileContent) decompress(end int64, n int) (last []byte, reached int64, s
 		z = d
 	}
 	buf := make([]byte, min(end, 64<<10))
-	for err == nil && reached < end {
+	for err == nil && actualEnd < end {
 		var k int
-		k, err = z.Read(buf[:min(int64(len(buf)), end-reached)])
-		reached += int64(k)
+		k, err = z.Read(buf[:min(int64(len(buf)), end-actualEnd)])
+		actualEnd += int64(k)
 		last = append(last, buf[max(0, k-n):k]...)
 		last = last[:copy(last, last[max(0, len(last)-n):])]
 	}
-	return last, reached, err, stored.err
+	return last, actualEnd, err, stored.err
 }
 
 func (c fileContent) readHead() ([]byte, error) {
@@ -108,12 +108,12 @@ func (c fileContent) readHead() ([]byte, error) {
 
 // fingerprintPrefix returns the fingerprint of the first n bytes, or of all bytes if there are fewer.
 func (c fileContent) fingerprintPrefix(n int64) (fingerprint, error) {
-	tail, reached, err := c.bytesBefore(n, checksumSampleBytes)
+	tail, actualEnd, err := c.bytesBefore(n, checksumSampleBytes)
 	head := tail
-	if err == nil && reached > checksumSampleBytes {
+	if err == nil && actualEnd > checksumSampleBytes {
 		head, err = c.readHead()
 	}
-	return fingerprint{reached, checksum(head), checksum(tail)}, err
+	return fingerprint{actualEnd, checksum(head), checksum(tail)}, err
 }
 
 func (c fileContent) matchesFingerprint(m fingerprint) (bool, error) {
@@ -140,11 +140,11 @@ func (c fileContent) lastLineEnd(from int64, text Text) (int64, error) {
 		cr = hasOnlyCRLineEnds(f.encoding.AppendUTF8(nil, head))
 	}
 	for end := c.size / int64(unit) * int64(unit); end > from; end -= checksumSampleBytes {
-		b, reached, err := c.bytesBefore(end, checksumSampleBytes)
+		b, actualEnd, err := c.bytesBefore(end, checksumSampleBytes)
 		if err != nil {
 			return 0, err
 		}
-		if reached != end {
+		if actualEnd != end {
 			return 0, errChangedSinceScan
 		}
 		for i := len(b) - unit; i >= 0; i -= unit {
@@ -181,9 +181,9 @@ func (l *liveFile) ReadAt(p []byte, at int64) (int, error) {
 		err = errChangedSinceScan
 	}
 	if (err == nil || err == io.EOF) && l.format == compression.None {
-		if same, e := l.matchesFingerprint(l.expectedFingerprint); e != nil {
+		if matches, e := l.matchesFingerprint(l.expectedFingerprint); e != nil {
 			err = e
-		} else if !same {
+		} else if !matches {
 			err = errChangedSinceScan
 		}
 	}

@@ -69,17 +69,17 @@ func fileDigest(name string, f File) uint64 {
 // splitPattern divides a pattern into a literal directory and a remainder. The remainder starts at the first path
 // element that has a wildcard, or is the last element if there are no wildcards. The third result is the directory
 // without escapes, which is a prefix of all matching paths.
-func splitPattern(pattern string) (folder, rest, prefix string) {
+func splitPattern(pattern string) (dir, rest, prefix string) {
 	root, segments := segmentsOf(pattern)
-	folder, prefix = root, root
+	dir, prefix = root, root
 	separator := separatorOf(pattern)
 	for len(segments) > 1 && !hasGlobMetacharacters(segments[0]) {
 		if segments[0] != "" {
-			folder, prefix = folder+segments[0]+separator, prefix+unescape(segments[0])+separator
+			dir, prefix = dir+segments[0]+separator, prefix+unescape(segments[0])+separator
 		}
 		segments = segments[1:]
 	}
-	return folder, strings.Join(segments, separator), prefix
+	return dir, strings.Join(segments, separator), prefix
 }
 
 // Fold implements [source.Folding]. To keep checkpoints small, it replaces the splits of many unstarted files with one
@@ -100,8 +100,8 @@ func (s *Files) Fold(splits []source.Split) (folded []source.Split) {
 				break
 			}
 			var p position
-			name, below := strings.CutPrefix(split.ID, prefix)
-			if !below || json.Unmarshal(split.Position, &p) != nil || string(p.Path) != split.ID || p.Offset != 0 || p.End != p.Size {
+			name, hasPrefix := strings.CutPrefix(split.ID, prefix)
+			if !hasPrefix || json.Unmarshal(split.Position, &p) != nil || string(p.Path) != split.ID || p.Offset != 0 || p.End != p.Size {
 				break
 			}
 			file, _ := p.file()
@@ -140,31 +140,31 @@ func (s *Files) Unfold(ctx context.Context, splits []source.Split) ([][]source.S
 
 // expandFileRange returns the splits that f represents. listings caches the files of each pattern listed so far.
 func (s *Files) expandFileRange(ctx context.Context, f fileSplitRange, listings map[string][]Info) (splits []source.Split, err error) {
-	folder, rest, prefix := splitPattern(string(f.Pattern))
+	dir, rest, prefix := splitPattern(string(f.Pattern))
 	if !matchesPattern(s.pattern(), prefix+string(f.First)) { // the files have moved
-		folder, _, prefix = splitPattern(s.pattern())
+		dir, _, prefix = splitPattern(s.pattern())
 	}
-	listed, ok := listings[folder+rest]
+	listed, ok := listings[dir+rest]
 	if !ok {
-		if listed, err = s.store().list(ctx, folder+rest, false); err != nil {
+		if listed, err = s.store().list(ctx, dir+rest, false); err != nil {
 			return nil, err
 		}
-		listings[folder+rest] = listed
+		listings[dir+rest] = listed
 	}
 	first, last := prefix+string(f.First), prefix+string(f.Last)
 	from, _ := slices.BinarySearchFunc(listed, first, func(file Info, path string) int { return strings.Compare(file.Path, path) })
-	var between []Info
+	var inRange []Info
 	for ; from < len(listed) && listed[from].Path <= last; from++ {
 		if listed[from].Size > 0 {
-			between = append(between, listed[from])
+			inRange = append(inRange, listed[from])
 		}
 	}
-	for _, later := range []func(Info) bool{
+	for _, exclude := range []func(Info) bool{
 		func(Info) bool { return false },
 		func(file Info) bool { return file.Modified > f.Modified },
 		func(file Info) bool { return file.Modified > f.Modified || file.Placed > f.Placed },
 	} {
-		left := slices.DeleteFunc(slices.Clone(between), later)
+		left := slices.DeleteFunc(slices.Clone(inRange), exclude)
 		if len(left) != f.Files {
 			continue
 		}
@@ -183,8 +183,8 @@ func (s *Files) expandFileRange(ctx context.Context, f fileSplitRange, listings 
 		}
 	}
 	hint := ""
-	if i := slices.IndexFunc(between, func(file Info) bool { return file.Modified > f.Modified }); i >= 0 {
-		hint = ", and " + between[i].Path + " has since been modified"
+	if i := slices.IndexFunc(inRange, func(file Info) bool { return file.Modified > f.Modified }); i >= 0 {
+		hint = ", and " + inRange[i].Path + " has since been modified"
 	}
-	return nil, changedErrorf("the files from %s to %s have changed: there were %d when splits were planned and there are %d now%s; %s; a copy must preserve modification times", first, last, f.Files, len(between), hint, changedFileAdvice)
+	return nil, changedErrorf("the files from %s to %s have changed: there were %d when splits were planned and there are %d now%s; %s; a copy must preserve modification times", first, last, f.Files, len(inRange), hint, changedFileAdvice)
 }

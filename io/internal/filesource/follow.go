@@ -45,11 +45,11 @@ func validateFollow(f *files.Follow) error {
 	return nil
 }
 
-// WithEventTimes returns a source like src that calls the given function to get each element's event time. The slack
-// argument is the allowed out-of-orderness within each file. If slack is 0 and the files are not followed, elements may
-// be in any order.
-func WithEventTimes[T any](src *Source[T], at func(T) model.Timestamp, slack time.Duration) source.Source[T] {
-	if w := src.Files.enableEventTime(slack); src.Bounded() {
+// WithEventTimes returns a source like src that calls the given function to get each element's event time.
+// outOfOrderness bounds the disorder within each file. If it is 0 and the files are not followed, elements may be in
+// any order.
+func WithEventTimes[T any](src *Source[T], at func(T) model.Timestamp, outOfOrderness time.Duration) source.Source[T] {
+	if w := src.Files.enableEventTime(outOfOrderness); src.Bounded() {
 		return source.WithEventTime(src, at, w)
 	}
 	if src.eventTime = at; src.ZeroTimeIsMissing() {
@@ -61,12 +61,12 @@ func WithEventTimes[T any](src *Source[T], at func(T) model.Timestamp, slack tim
 // enableEventTime records that elements have event times and returns the watermark strategy for bounded files.
 //
 //go:noinline
-func (s *Files) enableEventTime(slack time.Duration) source.Watermarks {
-	w := source.BoundedOutOfOrderness(slack)
-	if s.hasEventTimes, s.outOfOrderness = true, slack; !s.Bounded() {
+func (s *Files) enableEventTime(outOfOrderness time.Duration) source.Watermarks {
+	w := source.BoundedOutOfOrderness(outOfOrderness)
+	if s.hasEventTimes, s.outOfOrderness = true, outOfOrderness; !s.Bounded() {
 		s.Err = errors.Join(s.Err, w.Validate())
 	}
-	if slack == 0 {
+	if outOfOrderness == 0 {
 		return source.AtEnd()
 	}
 	return w
@@ -149,8 +149,8 @@ func (s *Files) newFollower(ctx context.Context, split source.Split) (*fileFollo
 
 // warnOnce logs a warning about a file, unless it was logged recently.
 func (f *fileFollower) warnOnce(id, message string, args ...any) {
-	const most = 100_000
-	if len(f.warned) >= most {
+	const maxWarnings = 100_000
+	if len(f.warned) >= maxWarnings {
 		clear(f.warned)
 	}
 	if !f.warned[id+message] {
@@ -237,7 +237,7 @@ func (f *fileFollower) advanceWatermark() {
 	if clock := f.lastScanWallTime.Add(-f.options.Delay); !f.options.IgnoreClock && w > model.MinTimestamp {
 		// Advance the watermark to the wall clock only after input has stopped arriving, because the arriving files may be
 		// a backfill of old data.
-		if quiet := clock >= model.Timestamp(f.Came/1e3); quiet || clock < w {
+		if idle := clock >= model.Timestamp(f.Came/1e3); idle || clock < w {
 			w = clock
 		}
 	}

@@ -42,8 +42,8 @@ func ExpandGlob(pattern string) (paths []string, err error) {
 }
 
 // expandPattern implements store.list for the local disk.
-func expandPattern(pattern string, changing bool) ([]Info, error) {
-	return (&globber{toleratesRemovals: changing}).expand(pattern)
+func expandPattern(pattern string, mayChange bool) ([]Info, error) {
+	return (&globber{toleratesRemovals: mayChange}).expand(pattern)
 }
 
 func (g *globber) expand(pattern string) ([]Info, error) {
@@ -75,24 +75,24 @@ func (g *globber) expand(pattern string) ([]Info, error) {
 
 // matchesWithoutDuplicateLinks returns the matches, omitting symbolic links to files that also match directly.
 func (g *globber) matchesWithoutDuplicateLinks() []Info {
-	folders := map[string]string{} // resolved directory paths
-	place := func(path string) string {
+	resolvedDirs := map[string]string{} // resolved directory paths
+	resolveParent := func(path string) string {
 		dir := filepath.Dir(path)
-		if folders[dir] == "" {
-			folders[dir] = resolvePath(dir)
+		if resolvedDirs[dir] == "" {
+			resolvedDirs[dir] = resolvePath(dir)
 		}
-		return filepath.Join(folders[dir], filepath.Base(path))
+		return filepath.Join(resolvedDirs[dir], filepath.Base(path))
 	}
 	direct := map[string]bool{}
 	for _, file := range g.matches {
 		if !g.symlinkMatches[file.Path] {
-			direct[place(file.Path)] = true
+			direct[resolveParent(file.Path)] = true
 		}
 	}
 	left, first := make([]Info, 0, len(g.matches)), ""
 	for _, file := range g.matches {
 		if path := file.Path; g.symlinkMatches[path] {
-			if at := place(path); direct[at] || direct[resolvePath(at)] {
+			if at := resolveParent(path); direct[at] || direct[resolvePath(at)] {
 				first = cmp.Or(first, path)
 				continue
 			}
@@ -146,8 +146,8 @@ func normalizeSeparators(path string) string {
 // matchesPattern reports whether pattern matches path, without accessing the file system.
 func matchesPattern(pattern, path string) bool {
 	root, segments := segmentsOf(pattern)
-	where, names := segmentsOf(path)
-	return root == where && matchNames(segments, names)
+	pathRoot, names := segmentsOf(path)
+	return root == pathRoot && matchNames(segments, names)
 }
 
 func matchNames(segments, names []string) bool {

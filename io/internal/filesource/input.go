@@ -43,19 +43,19 @@ func openInput(ctx context.Context, p position, text Text, maxLine int, buffer i
 		s.close()
 		return nil, err
 	}
-	stored, mark, err := text.detectFormat(s)
+	stored, bomLength, err := text.detectFormat(s)
 	if err != nil {
 		s.close()
 		return nil, err
 	}
 	unit := int64(stored.codeUnitSize())
-	fresh := p.Offset == 0
+	atStart := p.Offset == 0
 	if s.leadingNULCount > 0 && p.Offset <= s.leadingNULCount { // the first line belongs to the split in which the NULs end
-		p.Offset, p.Line, mark, fresh = s.leadingNULCount, 0, 0, file.Format != compression.None || s.leadingNULCount < p.End
+		p.Offset, p.Line, bomLength, atStart = s.leadingNULCount, 0, 0, file.Format != compression.None || s.leadingNULCount < p.End
 	}
-	cut := p.Offset == p.Start && p.Start > s.leadingNULCount // the start of the first line is not yet known
+	seekLineStart := p.Offset == p.Start && p.Start > s.leadingNULCount // the start of the first line is not yet known
 	from, stop, left := p.Offset, p.End, p.Size-p.Offset
-	if cut {
+	if seekLineStart {
 		from = (from - 1) / unit * unit
 		s.raw.offset = from
 	}
@@ -64,7 +64,7 @@ func openInput(ctx context.Context, p position, text Text, maxLine int, buffer i
 	}
 	in := &Input{
 		Cursor: newCursor(s, from, stop, min(left+1, buffer), maxLine),
-		File:   file, AtFileStart: fresh, stream: s, position: p, lineCounts: new(lineCounts),
+		File:   file, AtFileStart: atStart, stream: s, position: p, lineCounts: new(lineCounts),
 	}
 	in.format, in.customFormat = stored, stored != lineFormat{}
 	// Measuring a long line in advance reads the line twice, which is cheap only on a local disk.
@@ -76,11 +76,11 @@ func openInput(ctx context.Context, p position, text Text, maxLine int, buffer i
 	}
 	switch {
 	case err != nil:
-	case cut:
+	case seekLineStart:
 		err = in.Discard()
 		in.lineCount, in.position.Line = 0, unknownLine
 	case in.AtFileStart:
-		err = in.skipBytes(mark)
+		err = in.skipBytes(bomLength)
 	case from%unit != 0: // realign to a code unit: the position was saved while the file was read as raw bytes
 		err = in.skipBytes(1)
 	}
@@ -118,8 +118,8 @@ func (in *Input) LineNumber() (int, error) {
 	if in.customFormat {
 		return int(in.position.Line+in.linesBeforeRecord) + 1, nil
 	}
-	inside := bytes.Count(in.buf[in.start:in.pos], []byte{'\n'})
-	return int(in.position.Line+in.lineCount) - inside + 1, nil
+	recordNewlines := bytes.Count(in.buf[in.start:in.pos], []byte{'\n'})
+	return int(in.position.Line+in.lineCount) - recordNewlines + 1, nil
 }
 
 // currentPosition returns the position of the unread remainder.
@@ -133,15 +133,15 @@ func (in *Input) currentPosition() position {
 }
 
 // splitOff performs a dynamic split and returns the residual's position. The primary keeps about the given fraction of
-// the unread bytes. The argument least is the minimum size, in bytes, of both the primary and the residual.
-func (in *Input) splitOff(fraction float64, least int64) (position, bool) {
+// the unread bytes. minBytes is the minimum size of both the primary and the residual.
+func (in *Input) splitOff(fraction float64, minBytes int64) (position, bool) {
 	p := &in.position
 	left := p.End - in.Offset()
 	if in.File.Format != compression.None || left <= 0 {
 		return position{}, false
 	}
-	at := max(in.Offset()+int64(float64(left)*fraction), p.Start+least)
-	if at = min(at, p.End-least); at < max(in.Offset(), p.Start+least) {
+	at := max(in.Offset()+int64(float64(left)*fraction), p.Start+minBytes)
+	if at = min(at, p.End-minBytes); at < max(in.Offset(), p.Start+minBytes) {
 		return position{}, false
 	}
 	residual := in.File.wholeFilePosition()

@@ -112,10 +112,10 @@ func decodeLedger(b []byte) (l ledger, err error) {
 	if err := stored.Decode("position", b, ledgerVersion, &l); err != nil {
 		return ledger{}, fmt.Errorf("%w; if Follow was enabled after the checkpoint was taken, use a new state directory", err)
 	}
-	impossible := func(e *trackedFile) bool {
+	isInvalid := func(e *trackedFile) bool {
 		return e == nil || e.Path == "" || e.Offset < 0 || e.Line < 0 || e.Size < 0 || e.Mark.Bytes < 0 || e.NULs < 0 || e.NULs > e.Size || !e.Format.Valid()
 	}
-	if l.Files == nil || l.Current < 0 || l.Current > len(l.Files) || slices.ContainsFunc(l.Files, impossible) {
+	if l.Files == nil || l.Current < 0 || l.Current > len(l.Files) || slices.ContainsFunc(l.Files, isInvalid) {
 		return ledger{}, stored.CorruptError("position", b, errors.New("not a valid list of followed files"))
 	}
 	return l, nil

@@ -19,9 +19,9 @@ type lineCounts struct {
 type lineOffset struct{ offset, lines int64 }
 
 // linesBefore counts the line endings before offset. The file must be uncompressed.
-func (c *lineCounts) linesBefore(f File, form lineFormat, offset int64) (int64, error) {
+func (c *lineCounts) linesBefore(f File, format lineFormat, offset int64) (int64, error) {
 	from := c.nearestCached(f, offset)
-	n, err := f.countLines(form, from.offset, offset)
+	n, err := f.countLines(format, from.offset, offset)
 	if err != nil {
 		return 0, err
 	}
@@ -41,13 +41,13 @@ func (c *lineCounts) linesBefore(f File, form lineFormat, offset int64) (int64, 
 func (c *lineCounts) nearestCached(f File, offset int64) lineOffset {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	places := c.offsetsByFile[f]
-	i, found := slices.BinarySearchFunc(places, offset, compareLineOffset)
+	cached := c.offsetsByFile[f]
+	i, found := slices.BinarySearchFunc(cached, offset, compareLineOffset)
 	switch {
 	case found:
-		return places[i]
+		return cached[i]
 	case i > 0:
-		return places[i-1]
+		return cached[i-1]
 	}
 	return lineOffset{}
 }
@@ -63,15 +63,15 @@ func compareLineOffset(p lineOffset, offset int64) int {
 }
 
 // countLines counts the line ends between two offsets of a file that is not compressed.
-func (f File) countLines(form lineFormat, from, to int64) (n int64, err error) {
+func (f File) countLines(format lineFormat, from, to int64) (n int64, err error) {
 	file, err := f.store().open(f.Path)
 	if err != nil {
 		return 0, err
 	}
 	defer file.Close()
 	in := io.NewSectionReader(file, from, to-from)
-	if form.crEndsLine || form.codeUnitSize() > 1 {
-		return form.countLines(in)
+	if format.crEndsLine || format.codeUnitSize() > 1 {
+		return format.countLines(in)
 	}
 	buf := make([]byte, bufferBytes)
 	for {

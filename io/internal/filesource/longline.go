@@ -14,18 +14,18 @@ const lookaheadThresholdBytes = 1 << 20
 
 // growForLine grows a full buffer to fit the rest of the line, if its length can be measured.
 func (c *Cursor) growForLine() {
-	if has := c.end - c.start; c.remainingLineLength != nil && c.end == len(c.buf) && has >= lookaheadThresholdBytes {
+	if buffered := c.end - c.start; c.remainingLineLength != nil && c.end == len(c.buf) && buffered >= lookaheadThresholdBytes {
 		// The spare capacity lets the cursor detect the end of the content without growing again.
-		c.compactBuffer(has + c.remainingLineLength(c.maxRecordBytes-has) + maxLineEndBytes)
+		c.compactBuffer(buffered + c.remainingLineLength(c.maxRecordBytes-buffered) + maxLineEndBytes)
 	}
 }
 
-// remainingLineLength counts the bytes up to the next "\n", without advancing. The argument most is an approximate
-// limit. An error just ends the count; the following read reports it.
-func (b *rawFileReader) remainingLineLength(most int) (n int) {
-	ahead, buf := rawFileReader{file: b.file, offset: b.offset, size: b.size}, make([]byte, bufferBytes)
-	for n < most {
-		k, err := ahead.Read(buf)
+// remainingLineLength counts the bytes up to the next "\n", without advancing. The limit is approximate.
+// An error just ends the count; the following read reports it.
+func (b *rawFileReader) remainingLineLength(limit int) (n int) {
+	lookahead, buf := rawFileReader{file: b.file, offset: b.offset, size: b.size}, make([]byte, bufferBytes)
+	for n < limit {
+		k, err := lookahead.Read(buf)
 		if i := bytes.IndexByte(buf[:k], '\n'); i >= 0 {
 			return n + i
 		}

@@ -14,7 +14,7 @@ import (
 
 // describeInput returns the description of a source's input and format. It uses the absolute path, because the working
 // directory may differ between processes.
-func describeInput(pattern string, format compression.Format, of string) string {
+func describeInput(pattern string, format compression.Format, details string) string {
 	if pattern == "" {
 		return ""
 	}
@@ -27,8 +27,8 @@ func describeInput(pattern string, format compression.Format, of string) string 
 	if format != compression.Auto {
 		text += ", " + format.String()
 	}
-	if of != "" {
-		text += ", " + of
+	if details != "" {
+		text += ", " + details
 	}
 	return text
 }
@@ -40,16 +40,16 @@ func relocateSplit(in store, pattern string, split source.Split) (source.Split, 
 	if err != nil {
 		return source.Split{}, err
 	}
-	was := string(p.Path)
-	if matchesPattern(pattern, was) {
+	oldPath := string(p.Path)
+	if matchesPattern(pattern, oldPath) {
 		return split, nil
 	}
-	path, ok := findMovedFile(in, pattern, was)
+	path, ok := findMovedFile(in, pattern, oldPath)
 	if !ok {
-		return source.Split{}, fmt.Errorf("%s has not been fully read, and %q matches neither it nor a moved copy; restore the file, or use the pattern that the checkpoint was taken with", was, pattern)
+		return source.Split{}, fmt.Errorf("%s has not been fully read, and %q matches neither it nor a moved copy; restore the file, or use the pattern that the checkpoint was taken with", oldPath, pattern)
 	}
 	p.Path = stored.Path(path)
-	if rest, ok := strings.CutPrefix(split.ID, was); ok {
+	if rest, ok := strings.CutPrefix(split.ID, oldPath); ok {
 		split.ID = path + rest
 	}
 	split.Position = p.encode()
@@ -59,21 +59,21 @@ func relocateSplit(in store, pattern string, split source.Split) (source.Split, 
 // findMovedFile finds the new location of a file, given its old path as the last argument. It chooses the file that
 // matches the pattern and shares the longest path suffix with the old path. If the pattern has no wildcards, it chooses
 // the one file that the pattern names, even if the name differs.
-func findMovedFile(in store, pattern, was string) (string, bool) {
+func findMovedFile(in store, pattern, oldPath string) (string, bool) {
 	root, segments := segmentsOf(pattern)
-	folder := root
+	dir := root
 	for i, s := range segments {
 		if s == "**" || hasGlobMetacharacters(s) {
 			break
 		}
-		folder = joinPath(folder, unescape(s))
+		dir = joinPath(dir, unescape(s))
 		if i == len(segments)-1 {
-			return folder, exists(in, folder)
+			return dir, exists(in, dir)
 		}
 	}
-	_, names := segmentsOf(was)
+	_, names := segmentsOf(oldPath)
 	for i := range names {
-		path := joinPath(folder, strings.Join(names[i:], separatorOf(pattern)))
+		path := joinPath(dir, strings.Join(names[i:], separatorOf(pattern)))
 		if matchesPattern(pattern, path) && exists(in, path) {
 			return path, true
 		}

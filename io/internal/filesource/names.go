@@ -22,20 +22,20 @@ func trimCompressionSuffix(path string) string {
 
 // pathStem returns path up to the first separator in its base name: "logs/app" for logs/app.log.1 and logs/app-7.log.
 func pathStem(path string) string {
-	folder, name := filepath.Split(path)
+	dir, name := filepath.Split(path)
 	if name == "" {
 		return path
 	}
 	if i := strings.IndexAny(name[1:], nameSeparators); i >= 0 {
 		name = name[:i+1]
 	}
-	return folder + name
+	return dir + name
 }
 
 // rotationBasePaths returns the paths from which path derives by appending a number or date, longest first: app.log for
 // app.log.2.gz and for app.log-20240131.
 func rotationBasePaths(path string) (from []string) {
-	folder, name := filepath.Split(trimCompressionSuffix(path))
+	dir, name := filepath.Split(trimCompressionSuffix(path))
 	digits := false
 	for i := len(name) - 1; i > 0; i-- {
 		switch c := name[i]; {
@@ -44,7 +44,7 @@ func rotationBasePaths(path string) (from []string) {
 		case strings.IndexByte(nameSeparators, c) < 0:
 			return from
 		case digits:
-			from = append(from, folder+name[:i])
+			from = append(from, dir+name[:i])
 		}
 	}
 	return from
@@ -52,22 +52,22 @@ func rotationBasePaths(path string) (from []string) {
 
 // possibleOriginalPaths returns the paths of which a file at path may be a copy.
 func possibleOriginalPaths(path string) (from []string) {
-	plain := trimCompressionSuffix(path)
-	if plain != path {
-		from = append(from, plain)
+	uncompressed := trimCompressionSuffix(path)
+	if uncompressed != path {
+		from = append(from, uncompressed)
 	}
-	folder, name := filepath.Split(plain)
+	dir, name := filepath.Split(uncompressed)
 	ext := filepath.Ext(name)
 	for i := 1; i < len(name); i++ {
 		if strings.IndexByte(nameSeparators, name[i]) < 0 {
 			continue
 		}
-		from = append(from, folder+name[:i])
+		from = append(from, dir+name[:i])
 		if i < len(name)-len(ext) {
-			from = append(from, folder+name[:i]+ext)
+			from = append(from, dir+name[:i]+ext)
 		}
 	}
-	if rotated := rotationBasePaths(path); plain != path && len(rotated) > 0 { // the file may have been compressed and renumbered at the same time
+	if rotated := rotationBasePaths(path); uncompressed != path && len(rotated) > 0 { // the file may have been compressed and renumbered at the same time
 		from = append(from, rotated[0]+".1", rotated[0]+".0")
 	}
 	return from

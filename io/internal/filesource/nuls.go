@@ -18,8 +18,8 @@ import (
 func (c fileContent) trailingNULsOffset() (int64, error) {
 	written, blank := int64(0), c.size // the result lies in [written, blank]
 	for end := blank; written < blank; end = min(blank, written+(blank-written)/2+checksumSampleBytes) {
-		b, reached, err := c.bytesBefore(end, checksumSampleBytes)
-		if err != nil || reached != end {
+		b, actualEnd, err := c.bytesBefore(end, checksumSampleBytes)
+		if err != nil || actualEnd != end {
 			return 0, cmp.Or(err, errChangedSinceScan)
 		}
 		from := end - int64(len(b))
@@ -61,7 +61,7 @@ func (f *fileFollower) hideTrailingNULs(e *trackedFile, head []byte) (fileConten
 	if end, err := c.trailingNULsOffset(); err != nil || end > e.Size-e.NULs {
 		return c, cmp.Or(err, errChangedSinceScan)
 	}
-	if same, err := c.matchesFingerprint(e.Mark); err != nil || !same {
+	if matches, err := c.matchesFingerprint(e.Mark); err != nil || !matches {
 		return c, cmp.Or(err, errChangedSinceScan)
 	}
 	e.Mark, e.NULs, file.expectedFingerprint = m, 0, m

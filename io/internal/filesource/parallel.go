@@ -180,7 +180,7 @@ func (c *chunkDecoder) markBoundary() {
 // takeDecodedRecords consumes up to the given number of decoded records from the earliest chunk. It returns the index
 // of the first record and the number of records. If that number is 0, the reader must decode sequentially up to the
 // offset in the third result.
-func (s *speculativeDecoder) takeDecodedRecords(most int) (first, count int, limit int64) {
+func (s *speculativeDecoder) takeDecodedRecords(maxRecords int) (first, count int, limit int64) {
 	in := s.in
 	if len(s.chunks) == 0 && in.Offset() >= s.parallelStartOffset {
 		s.start()
@@ -191,7 +191,7 @@ func (s *speculativeDecoder) takeDecodedRecords(most int) (first, count int, lim
 		first, found := slices.BinarySearchFunc(c.boundaries, in.Offset(), compareLineOffset)
 		switch last := len(c.boundaries) - 1; {
 		case first < last && found:
-			count = min(most, last-first)
+			count = min(maxRecords, last-first)
 			from, to := c.boundaries[first], c.boundaries[first+count]
 			in.seek(to.offset)
 			in.lineCount += to.lines - from.lines

@@ -73,11 +73,11 @@ func (l *directoryScan) canBeRotatedCopy(e *trackedFile, s *scannedFile) bool {
 	if s.Path == string(e.Path) {
 		return true
 	}
-	made := s.Modified
+	created := s.Modified
 	if s.format != compression.None && !e.isCompressed() { // logrotate gives an archive the log's modification time, which may predate the copy
-		made = max(made, cmp.Or(s.Born, s.Placed))
+		created = max(created, cmp.Or(s.Born, s.Placed))
 	}
-	if made/1e9 < e.Modified/1e9 { // some compressors keep whole seconds only
+	if created/1e9 < e.Modified/1e9 { // some compressors keep whole seconds only
 		return false
 	}
 	return e.Mark.Bytes >= checksumSampleBytes || l.haveRelatedNames(e, s) && (s.format != compression.None || l.wasRotated(e, s) || !l.appearedAfterFileWentMissing(e, s))
@@ -94,8 +94,8 @@ func (l *directoryScan) wasRotated(e *trackedFile, s *scannedFile) bool {
 // rotation creates the copy before it removes the original, so such a file is unlikely to be a copy of e. One scan is
 // not enough, because it may have listed the directory just before the copy was created.
 func (l *directoryScan) appearedAfterFileWentMissing(e *trackedFile, s *scannedFile) bool {
-	was, known := l.untracked[s.ID]
-	return e.missedScans >= 2 && (!known || was.firstSeen > e.secondMissedAt)
+	untracked, known := l.untracked[s.ID]
+	return e.missedScans >= 2 && (!known || untracked.firstSeen > e.secondMissedAt)
 }
 
 // haveRelatedNames reports whether log rotation could derive the name of s from the name of tracked file e.
@@ -125,21 +125,21 @@ func (l *directoryScan) haveRelatedNames(e *trackedFile, s *scannedFile) bool {
 }
 
 func (l *directoryScan) resumeInRotatedCopy(e *trackedFile, s *scannedFile) bool {
-	was, level := string(e.Path), slog.LevelInfo
+	oldPath, level := string(e.Path), slog.LevelInfo
 	// Warn about a small file if the file names show no sign of rotation, because log rotation does not make an identical
 	// copy of a file and then delete the original.
-	odd := e.Mark.Bytes < checksumSampleBytes && !l.wasRotated(e, s) && (e.missedScans >= 2 || s.format == compression.None && l.byPath[was] == nil)
-	if !l.haveRelatedNames(e, s) || odd { // s may be an unrelated file with the same lines
+	suspicious := e.Mark.Bytes < checksumSampleBytes && !l.wasRotated(e, s) && (e.missedScans >= 2 || s.format == compression.None && l.byPath[oldPath] == nil)
+	if !l.haveRelatedNames(e, s) || suspicious { // s may be an unrelated file with the same lines
 		level = slog.LevelWarn
 	}
-	doubtful := s.Path == was && s.Size == e.Size && e.Offset > 0 && !e.Aside
+	replacedInPlace := s.Path == oldPath && s.Size == e.Size && e.Offset > 0 && !e.Aside
 	if !l.linkIfSameContent(e, s) {
 		return false
 	}
-	if doubtful {
-		l.log.Warn("a file was replaced by one with the same content; it is not read again", "file", was)
-	} else if s.Path != was {
-		l.log.Log(l.ctx, level, "a file has the content of a missing file; resuming at that file's offset", "file", s.Path, "was", was)
+	if replacedInPlace {
+		l.log.Warn("a file was replaced by one with the same content; it is not read again", "file", oldPath)
+	} else if s.Path != oldPath {
+		l.log.Log(l.ctx, level, "a file has the content of a missing file; resuming at that file's offset", "file", s.Path, "was", oldPath)
 	}
 	return true
 }

@@ -20,11 +20,11 @@ var leadingDate = regexp.MustCompile(`^.(19|20)\d\d-?[01]\d-?[0-3]\d(\D|$)`)
 
 // rotationSchemesOf returns the schemes that could have produced path.
 func rotationSchemesOf(path string) (schemes []rotationScheme) {
-	plain := trimCompressionSuffix(path)
+	uncompressed := trimCompressionSuffix(path)
 	for _, log := range rotationBasePaths(path) {
-		schemes = append(schemes, rotationScheme{log, maskNumbers(plain[len(log):]), true})
+		schemes = append(schemes, rotationScheme{log, maskNumbers(uncompressed[len(log):]), true})
 	}
-	dir, name := filepath.Split(plain)
+	dir, name := filepath.Split(uncompressed)
 	ext := filepath.Ext(name)
 	base := name[:len(name)-len(ext)]
 	for i := len(base) - 1; ext != "" && i > 0 && strings.IndexByte("0123456789T"+nameSeparators, base[i]) >= 0; i-- {

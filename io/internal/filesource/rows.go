@@ -39,7 +39,7 @@ func (in *Input) Stop() int64 { return in.splitEnd }
 
 // ClaimUpTo records that all offsets before the given offset belong to this split, so that a dynamic split cannot hand
 // them to another reader.
-func (in *Input) ClaimUpTo(place int64) { in.bufOffset = max(in.bufOffset, place) }
+func (in *Input) ClaimUpTo(offset int64) { in.bufOffset = max(in.bufOffset, offset) }
 
 // SetNextRowIndex sets the index of the next row. A decoder calls it before emitting the preceding row.
 func (in *Input) SetNextRowIndex(row int64) { in.position.Line = row }

@@ -102,35 +102,35 @@ func (l *directoryScan) listFiles() error {
 		l.log.Warn("no file matches the pattern yet; waiting for one")
 	}
 	names, paths := map[string]bool{}, map[string]bool{}
-	folders := map[string]bool{} // true if a tracked file in the directory is missing or changed
+	dirs := map[string]bool{} // true if a tracked file in the directory is missing or changed
 	for _, file := range found {
 		l.addFile(file, true)
 		l.byID[file.ID].symlinkPath = l.symlinksByTarget[file.Path]
-		folder, _ := filepath.Split(file.Path)
-		names[file.Path], folders[folder] = true, false
+		dir, _ := filepath.Split(file.Path)
+		names[file.Path], dirs[dir] = true, false
 	}
 	for _, e := range l.Files {
 		l.upgradePathID(e)
-		folder, _ := filepath.Split(string(e.Path))
+		dir, _ := filepath.Split(string(e.Path))
 		s := l.byID[string(e.ID)]
 		l.recordRotationScheme(e)
 		names[e.originalPath()], paths[string(e.Path)] = true, true
-		folders[folder] = folders[folder] || s == nil || !e.isUnchanged(s.Info)
+		dirs[dir] = dirs[dir] || s == nil || !e.isUnchanged(s.Info)
 	}
 	l.activeLogPaths = names
-	unlisted := map[string]bool{}
-	for _, folder := range slices.Sorted(maps.Keys(folders)) {
-		beside, err := l.store.listDir(l.ctx, folder, func(path string) bool {
-			return l.byPath[path] == nil && (folders[folder] || paths[path] || l.activeLogOf(path) != "")
+	deniedDirs := map[string]bool{}
+	for _, dir := range slices.Sorted(maps.Keys(dirs)) {
+		siblings, err := l.store.listDir(l.ctx, dir, func(path string) bool {
+			return l.byPath[path] == nil && (dirs[dir] || paths[path] || l.activeLogOf(path) != "")
 		})
-		if unlisted[folder] = errors.Is(err, fs.ErrPermission); err != nil && !unlisted[folder] { // a file may be readable in an unlistable directory
+		if deniedDirs[dir] = errors.Is(err, fs.ErrPermission); err != nil && !deniedDirs[dir] { // a file may be readable in an unlistable directory
 			return err
 		}
-		for _, file := range beside {
+		for _, file := range siblings {
 			l.addFile(file, false)
 		}
 	}
-	l.markAccessDenied(unlisted)
+	l.markAccessDenied(deniedDirs)
 	slices.SortStableFunc(l.scannedFiles, func(a, b *scannedFile) int { return cmp.Compare(a.Modified, b.Modified) })
 	return nil
 }
@@ -168,15 +168,15 @@ func (l *directoryScan) listMatchingFiles() ([]Info, error) {
 
 // markAccessDenied finds the tracked files that are hidden by permissions. Dropping such a file from the ledger would
 // duplicate its lines when access returns.
-func (l *directoryScan) markAccessDenied(unlisted map[string]bool) {
+func (l *directoryScan) markAccessDenied(deniedDirs map[string]bool) {
 	for _, e := range l.Files {
 		if l.store.isRemote() || l.byID[string(e.ID)] != nil {
 			continue
 		}
-		folder, _ := filepath.Split(string(e.Path))
+		dir, _ := filepath.Split(string(e.Path))
 		if file, err := l.store.stat(string(e.Path)); err == nil && file.ID == string(e.ID) {
 			l.addFile(file, false)
-		} else if errors.Is(err, fs.ErrPermission) || unlisted[folder] && l.byPath[string(e.Path)] == nil {
+		} else if errors.Is(err, fs.ErrPermission) || deniedDirs[dir] && l.byPath[string(e.Path)] == nil {
 			l.accessDenied[e] = true
 		}
 	}
@@ -264,11 +264,11 @@ func (l *directoryScan) linkIfSameContent(e *trackedFile, s *scannedFile) bool {
 		return true
 	}
 	l.withContent(s, func(c fileContent) (err error) {
-		same := e.Mark.matchesHead(s.head)
-		if same && (s.format == compression.None || !e.isUnchanged(s.Info)) {
-			same, err = c.matchesFingerprint(e.Mark)
+		matches := e.Mark.matchesHead(s.head)
+		if matches && (s.format == compression.None || !e.isUnchanged(s.Info)) {
+			matches, err = c.matchesFingerprint(e.Mark)
 		}
-		if same && err == nil {
+		if matches && err == nil {
 			return l.linkToTrackedFile(e, s, c)
 		}
 		return err
@@ -288,7 +288,7 @@ func (l *directoryScan) linkToTrackedFile(e *trackedFile, s *scannedFile, c file
 			if m, err = c.fingerprintPrefix(end); err != nil {
 				return err
 			}
-			if same, err := c.matchesFingerprint(e.Mark); err != nil || !same || m.Bytes != end {
+			if matches, err := c.matchesFingerprint(e.Mark); err != nil || !matches || m.Bytes != end {
 				return cmp.Or(err, errChangedSinceScan)
 			}
 			nuls = s.Size - end
@@ -326,22 +326,22 @@ func (l *directoryScan) addNewFiles(lost map[string][]*trackedFile) {
 		if s.tracked != nil || s.Size == 0 || !l.shouldRead(s) {
 			continue
 		}
-		was, known := before[s.ID]
+		untracked, known := before[s.ID]
 		if !known {
-			was.firstSeen = l.now
+			untracked.firstSeen = l.now
 		}
-		if !known || was.Size != s.Size || was.Modified != s.Modified {
-			was = untrackedFile{s.Info, unchangedPeriod{started: true, sawChange: known, since: l.now}, was.firstSeen}
+		if !known || untracked.Size != s.Size || untracked.Modified != s.Modified {
+			untracked = untrackedFile{s.Info, unchangedPeriod{started: true, sawChange: known, since: l.now}, untracked.firstSeen}
 		}
 		if !l.ensureFormatDetected(s) {
 			continue
 		}
-		if !l.isNewFile(s, lost, was.unchanged) {
-			l.untracked[s.ID] = was
+		if !l.isNewFile(s, lost, untracked.unchanged) {
+			l.untracked[s.ID] = untracked
 			continue
 		}
-		came := l.progressBeforeUnclassified(s.ID)
-		e := &trackedFile{Latest: model.MinTimestamp, before: &came}
+		progress := l.progressBeforeUnclassified(s.ID)
+		e := &trackedFile{Latest: model.MinTimestamp, before: &progress}
 		if !s.matchesPattern {
 			log := l.activeLogOf(s.Path)
 			e.Origin, e.Link = stored.Path(log), stored.Path(l.symlinksByTarget[log])
@@ -349,7 +349,7 @@ func (l *directoryScan) addNewFiles(lost map[string][]*trackedFile) {
 		if !l.withContent(s, func(c fileContent) error { return l.linkToTrackedFile(e, s, c) }) {
 			continue
 		}
-		e.quiet, l.Files = was.unchanged, append(l.Files, e)
+		e.quiet, l.Files = untracked.unchanged, append(l.Files, e)
 		if !s.matchesPattern {
 			l.log.Info("a file was rotated before it was discovered; reading it under its new name", "file", s.Path)
 		}
@@ -371,19 +371,19 @@ func (l *directoryScan) shouldRead(s *scannedFile) bool {
 }
 
 // isNewFile reports whether s should now be read from the beginning.
-func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*trackedFile, still unchangedPeriod) bool {
-	settled, lost := l.hasStoppedChanging(&still, s.Modified), lostByStem[pathStem(s.Path)]
+func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*trackedFile, unchanged unchangedPeriod) bool {
+	settled, lost := l.hasStoppedChanging(&unchanged, s.Modified), lostByStem[pathStem(s.Path)]
 	// Frequent log rotation may delete an archive before Follow.Settle has elapsed. An archive whose name fits a known
 	// rotation scheme is therefore read as soon as a scan finds it unchanged.
-	expected := s.matchesPattern || still.since < l.now && l.matchesKnownRotationScheme(s.Path)
+	expected := s.matchesPattern || unchanged.since < l.now && l.matchesKnownRotationScheme(s.Path)
 	if !settled && (len(s.writtenPrefix()) == 0 || !expected || l.mayBeUnfinishedArchive(s)) {
 		// A changing file that does not match the pattern may be an unrelated log, which must not hold back the watermark.
-		if s.matchesPattern || !still.sawChange {
+		if s.matchesPattern || !unchanged.sawChange {
 			l.markUnclassified(s.ID)
 		}
 		return false
 	}
-	watched := l.now.Sub(still.since) >= l.options.Settle // ignore the modification time, which a copy may inherit
+	watched := l.now.Sub(unchanged.since) >= l.options.Settle // ignore the modification time, which a copy may inherit
 	if len(s.head) == 0 {
 		return s.matchesPattern // reading the file will report the error
 	}
@@ -400,9 +400,9 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*track
 		l.deferClassification(e, s)
 		return false
 	}
-	original, sure := l.findCopySource(s)
+	original, conclusive := l.findCopySource(s)
 	switch {
-	case !sure, original != nil && !watched:
+	case !conclusive, original != nil && !watched:
 		l.markUnclassified(s.ID)
 		return false
 	case original != nil && s.matchesPattern:
@@ -434,8 +434,8 @@ func (l *directoryScan) dropMissingFiles(lost []*trackedFile) {
 			}
 		}
 	}
-	if sure := min(l.lastScanWallTime, minScanProgress(l.newUnclassifiedFiles).wallTime); l.options.Forget > 0 && sure > model.MinTimestamp {
-		l.Forgotten = max(l.Forgotten, unixNanos(sure.Add(-l.options.Forget)))
+	if safeTime := min(l.lastScanWallTime, minScanProgress(l.newUnclassifiedFiles).wallTime); l.options.Forget > 0 && safeTime > model.MinTimestamp {
+		l.Forgotten = max(l.Forgotten, unixNanos(safeTime.Add(-l.options.Forget)))
 	}
 	l.Files = slices.DeleteFunc(l.Files, func(e *trackedFile) bool {
 		if e.missedScans < 3 || l.now.Sub(e.firstMissedAt) < l.options.Settle {

@@ -145,13 +145,13 @@ const followedSuffix = ", followed"
 // Continues reports whether the source follows the same files as the checkpointed source, differing only in read options.
 // The argument is the checkpointed source's description. An error explains why the source cannot resume. The upgrade
 // compatibility check calls this method.
-func (s *Files) Continues(was string) (bool, error) {
+func (s *Files) Continues(previous string) (bool, error) {
 	switch {
-	case strings.HasSuffix(was, followedSuffix) == s.Bounded():
+	case strings.HasSuffix(previous, followedSuffix) == s.Bounded():
 		return false, errors.New("Follow was switched on or off; switch it back, or use a new state directory")
 	case s.Bounded():
 		return false, nil
-	case !strings.HasPrefix(was, describeInput(s.Pattern, compression.Auto, "")+", "):
+	case !strings.HasPrefix(previous, describeInput(s.Pattern, compression.Auto, "")+", "):
 		return false, errors.New("followed files cannot move to another directory or pattern; use the checkpoint's pattern, or a new state directory")
 	}
 	return true, nil
@@ -166,11 +166,11 @@ func (s *Files) Finds(file string) bool {
 	}
 	pattern, path := filepath.Clean(s.Pattern), filepath.Clean(file)
 	if filepath.IsAbs(pattern) != filepath.IsAbs(path) {
-		here, err := os.Getwd()
+		workDir, err := os.Getwd()
 		if err == nil && filepath.IsAbs(path) {
-			path, err = filepath.Rel(here, path)
+			path, err = filepath.Rel(workDir, path)
 		} else {
-			path = filepath.Join(here, path)
+			path = filepath.Join(workDir, path)
 		}
 		if err != nil {
 			return false
@@ -218,10 +218,10 @@ func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	for _, f := range files {
 		total += f.Size
 	}
-	share := s.targetSplitBytes(total, hint)
+	splitBytes := s.targetSplitBytes(total, hint)
 	var splits []source.Split
 	for _, f := range files {
-		splits = append(splits, s.splitFile(f, share)...)
+		splits = append(splits, s.splitFile(f, splitBytes)...)
 	}
 	return splits, nil
 }
@@ -242,7 +242,7 @@ func (s *Files) targetSplitBytes(total int64, hint int) int64 {
 
 // Newer returns the matching files modified after the given time. The direct runner uses it to warn that they will not be
 // read.
-func (s *Files) Newer(than time.Time) (newer []string) {
+func (s *Files) Newer(cutoff time.Time) (newer []string) {
 	if !s.Bounded() {
 		return nil
 	}
@@ -251,7 +251,7 @@ func (s *Files) Newer(than time.Time) (newer []string) {
 		return nil // the unread files may still exist
 	}
 	for _, file := range found {
-		if time.Unix(0, file.Modified).After(than) {
+		if time.Unix(0, file.Modified).After(cutoff) {
 			newer = append(newer, file.Path)
 		}
 	}
@@ -277,14 +277,14 @@ func (s *Files) listFiles(ctx context.Context) ([]File, error) {
 	return s.readFileIdentities(ctx, found)
 }
 
-// splitFile divides f into splits of roughly equal size. The second argument is the minimum size of a split in bytes.
-func (s *Files) splitFile(f File, share int64) []source.Split {
+// splitFile divides f into splits of roughly equal size. splitBytes is the minimum size of a split.
+func (s *Files) splitFile(f File, splitBytes int64) []source.Split {
 	if f.Size == 0 {
 		return nil
 	}
 	n := int64(1)
 	if f.Format == compression.None && !s.Options.Unsplittable {
-		n = max(f.Size/share, 1)
+		n = max(f.Size/splitBytes, 1)
 	}
 	splits := make([]source.Split, n)
 	for i := range n {

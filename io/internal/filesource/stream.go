@@ -109,9 +109,9 @@ func (s *contentStream) corruptionError(err error) error {
 			err = &trailingDataError{end}
 		}
 	}
-	var behind *trailingDataError
-	if errors.As(err, &behind) {
-		return fmt.Errorf("%s has trailing data: the %d bytes from byte %d on are not %v data; remove them, or fetch or write the file again", s.file.Path, s.file.Size-behind.offset, behind.offset, s.file.Format)
+	var trailing *trailingDataError
+	if errors.As(err, &trailing) {
+		return fmt.Errorf("%s has trailing data: the %d bytes from byte %d on are not %v data; remove them, or fetch or write the file again", s.file.Path, s.file.Size-trailing.offset, trailing.offset, s.file.Format)
 	}
 	at := fmt.Sprintf("near byte %d of %d", s.raw.offset, s.file.Size)
 	switch {

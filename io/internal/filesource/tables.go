@@ -44,16 +44,16 @@ type tableRejectingStore struct {
 	warnOnce     sync.Once
 }
 
-func (g *tableRejectingStore) list(ctx context.Context, pattern string, changing bool) ([]Info, error) {
-	found, err := g.store.list(ctx, pattern, changing)
+func (g *tableRejectingStore) list(ctx context.Context, pattern string, mayChange bool) ([]Info, error) {
+	found, err := g.store.list(ctx, pattern, mayChange)
 	if err != nil {
 		return nil, err
 	}
-	return g.rejectTableFiles(ctx, found, changing)
+	return g.rejectTableFiles(ctx, found, mayChange)
 }
 
 // rejectTableFiles returns found, or an error if one of its files belongs to a table.
-func (g *tableRejectingStore) rejectTableFiles(ctx context.Context, found []Info, changing bool) ([]Info, error) {
+func (g *tableRejectingStore) rejectTableFiles(ctx context.Context, found []Info, mayChange bool) ([]Info, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var roots []string
@@ -78,7 +78,7 @@ func (g *tableRejectingStore) rejectTableFiles(ctx context.Context, found []Info
 	if err := cmp.Or(ctx.Err(), cmp.Or(errs...)); err != nil {
 		return nil, err
 	}
-	if changing {
+	if mayChange {
 		g.checkedFiles = listed
 	}
 	return found, nil

@@ -109,31 +109,31 @@ func (f lineFormat) lineEnd(b []byte, last bool) (at, next int) {
 
 // detectFormat returns the lineFormat of s and the length of its byte order mark. It must be called before s is
 // read.
-func (t Text) detectFormat(s *contentStream) (f lineFormat, mark int, err error) {
-	const marks, some = 4, 4 << 10
-	size := marks
+func (t Text) detectFormat(s *contentStream) (f lineFormat, bomLength int, err error) {
+	const maxBOMBytes, sampleBytes = 4, 4 << 10
+	size := maxBOMBytes
 	if t.Sniff != nil || t.detectsCR() {
-		size = some
+		size = sampleBytes
 	}
 	head := s.peekHead(size)
-	if len(head) == some && bytes.IndexByte(head, '\n') < 0 {
+	if len(head) == sampleBytes && bytes.IndexByte(head, '\n') < 0 {
 		head = s.peekHead(sniffBytes)
 	}
 	if t.Encoding != charset.Bytes && (bytes.HasPrefix(head, []byte{0xff, 0xfe, 0, 0}) || bytes.HasPrefix(head, []byte{0, 0, 0xfe, 0xff})) {
 		return f, 0, fmt.Errorf("%s has a UTF-32 byte order mark; convert it to UTF-8, or set Encoding to charset.Bytes if it is not text", s.file.Path)
 	}
-	f, mark = t.detectEncoding(head)
+	f, bomLength = t.detectEncoding(head)
 	if t.Sniff != nil {
-		if f.crEndsLine, err = t.Sniff(f.encoding.AppendUTF8(nil, head[mark:])); err != nil {
+		if f.crEndsLine, err = t.Sniff(f.encoding.AppendUTF8(nil, head[bomLength:])); err != nil {
 			return f, 0, fmt.Errorf("%s %w", s.file.Path, err)
 		}
 	}
 	if t.LineEnd != charset.AutoEnd {
 		f.crEndsLine = t.LineEnd == charset.CR
 	} else if t.detectsCR() && bytes.IndexByte(head, '\r') >= 0 {
-		f.crEndsLine = hasOnlyCRLineEnds(f.encoding.AppendUTF8(nil, head[mark:]))
+		f.crEndsLine = hasOnlyCRLineEnds(f.encoding.AppendUTF8(nil, head[bomLength:]))
 	}
-	return f, mark, nil
+	return f, bomLength, nil
 }
 
 // sniffBytes is the length of the prefix searched for the first line ending.
@@ -159,15 +159,15 @@ func (in *Input) warnAboutHeuristics(text Text, warn func(message string, args .
 }
 
 // detectEncoding returns the encoding of content that starts with head, and the length of its byte order mark.
-func (t Text) detectEncoding(head []byte) (f lineFormat, mark int) {
-	f.encoding, mark = charset.OfHead(head)
+func (t Text) detectEncoding(head []byte) (f lineFormat, bomLength int) {
+	f.encoding, bomLength = charset.OfHead(head)
 	switch {
 	case t.Encoding == charset.Bytes && f.encoding != charset.Auto:
 		return lineFormat{}, 0
-	case t.Encoding != charset.Bytes && mark == 0:
+	case t.Encoding != charset.Bytes && bomLength == 0:
 		f.encoding = t.Encoding
 	}
-	return f, mark
+	return f, bomLength
 }
 
 // peekHead returns up to n leading bytes of content without consuming them. Read returns them, followed by any error
@@ -230,11 +230,11 @@ func (c *Cursor) validateUTF8() {
 }
 
 // CountLineEndings returns the number of line endings in text, a prefix of a record, and the offset of its last line.
-func (c *Cursor) CountLineEndings(text []byte) (ends, last int) {
-	for f := (lineFormat{crEndsLine: c.format.crEndsLine}); ; ends++ {
+func (c *Cursor) CountLineEndings(text []byte) (count, last int) {
+	for f := (lineFormat{crEndsLine: c.format.crEndsLine}); ; count++ {
 		_, next := f.lineEnd(text[last:], true)
 		if next < 0 {
-			return ends, last
+			return count, last
 		}
 		last += next
 	}

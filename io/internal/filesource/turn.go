@@ -67,11 +67,11 @@ func openFollowReader[T any](ctx context.Context, s *Source[T], split source.Spl
 	stamp := func(v *T, t model.Timestamp) {
 		f.recordEmittedElement()
 		if at != nil {
-			own, admitted := stamping.CallEventTimeFunc(gate, at, v)
+			eventTime, admitted := stamping.CallEventTimeFunc(gate, at, v)
 			if !admitted {
 				return
 			}
-			t = f.outputTimestamp(own)
+			t = f.outputTimestamp(eventTime)
 		}
 		r.emit(v, t)
 	}
@@ -118,8 +118,8 @@ func (f *fileFollower) read(ctx context.Context, limit int) (source.Status, erro
 			if err != nil || f.shouldSwitchFile() {
 				err = f.endReadSession(ctx, err)
 			}
-		} else if e, elements, lookErr := f.nextFile(ctx); lookErr != nil {
-			err = lookErr
+		} else if e, elements, scanErr := f.nextFile(ctx); scanErr != nil {
+			err = scanErr
 		} else if e == nil {
 			return source.Status{ResumeAfter: max(f.nextScan.Sub(f.now), time.Microsecond)}, nil
 		} else {
@@ -282,11 +282,11 @@ func (f *fileFollower) resumeAfterPartialLine(e *trackedFile, c fileContent) err
 	if !e.Cut {
 		return nil
 	}
-	b, reached, err := c.bytesBefore(e.Offset+2, 3)
-	if err != nil || reached <= e.Offset {
+	b, actualEnd, err := c.bytesBefore(e.Offset+2, 3)
+	if err != nil || actualEnd <= e.Offset {
 		return err
 	}
-	last, added := b[0], string(b[len(b)-int(reached-e.Offset):])
+	last, added := b[0], string(b[len(b)-int(actualEnd-e.Offset):])
 	if n := len(b) - len(added); n > 0 {
 		last = b[n-1]
 	}

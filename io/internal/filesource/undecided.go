@@ -38,9 +38,9 @@ func (l *directoryScan) markUnclassified(id string) {
 func (l *directoryScan) hasUnclassifiedFiles() bool { return len(l.newUnclassifiedFiles) > 0 }
 
 // minScanProgress returns the minimum wall-clock time and watermark over the unclassified files.
-func minScanProgress(doubts map[string]scanProgress) scanProgress {
+func minScanProgress(unclassified map[string]scanProgress) scanProgress {
 	first := maxScanProgress
-	for _, h := range doubts {
+	for _, h := range unclassified {
 		first = scanProgress{min(first.wallTime, h.wallTime), min(first.eventTime, h.eventTime)}
 	}
 	return first

@@ -188,7 +188,7 @@ func (in *recordInspector) inspectObject(s *Shape, i, depth int) int {
 			break
 		}
 		from := i
-		n, to, same := in.matchKey(s, i, guess)
+		n, to, isExact := in.matchKey(s, i, guess)
 		if i, c = in.nextNonSpace(to); c != ':' {
 			break
 		}
@@ -208,7 +208,7 @@ func (in *recordInspector) inspectObject(s *Shape, i, depth int) int {
 			i = in.inspectValue(f.Shape, cmp.Or(f.Layout, in.opts.Times.Layout), i+1, depth)
 			in.prefixErrorPath(f.Name, first)
 		}
-		if guess = n + 1; same {
+		if guess = n + 1; isExact {
 			in.hasExactKey[exact+n] = true
 		} else {
 			in.caseFoldedKeys = append(in.caseFoldedKeys, caseFoldedKey{n, from, to, first, len(in.edits)})

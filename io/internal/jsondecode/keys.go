@@ -102,10 +102,10 @@ func keysAreDistinct(b []byte) bool {
 // whether the keys are equal ignoring case; it may also be true for keys that differ in punctuation. The second reports
 // whether they are identical.
 func compareKeys(b []byte, i, j int) (folded, exact bool) {
-	var differ byte
+	var diff byte
 	for i, j = i-1, j-1; i >= 0 && (b[i]^b[j])&^0x20 == 0; i, j = i-1, j-1 {
-		if differ |= b[i] ^ b[j]; b[i] == '"' {
-			return true, differ == 0
+		if diff |= b[i] ^ b[j]; b[i] == '"' {
+			return true, diff == 0
 		}
 	}
 	return false, false

@@ -120,11 +120,11 @@ func (m *shapeBuilder) collectFields(t reflect.Type, path string, index []int, o
 			all = append(all, m.collectFields(inner, path, at, optional || pointer, append(outer, t))...)
 		default:
 			omitted := strings.Contains(options, "omitempty") || strings.Contains(options, "omitzero")
-			one := Field{name, at, optional || pointer || omitted, f.Tag.Get("layout"), m.buildShape(f.Type, path+"."+f.Name), name != ""}
+			field := Field{name, at, optional || pointer || omitted, f.Tag.Get("layout"), m.buildShape(f.Type, path+"."+f.Name), name != ""}
 			if name == "" {
-				one.Name = f.Name
+				field.Name = f.Name
 			}
-			all = append(all, one)
+			all = append(all, field)
 		}
 	}
 	return all

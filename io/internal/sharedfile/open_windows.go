@@ -20,20 +20,20 @@ func open(path string) (*os.File, error) {
 }
 
 func createNew(path string, access int) (*os.File, error) {
-	rights := uint32(windows.GENERIC_WRITE)
+	accessMask := uint32(windows.GENERIC_WRITE)
 	if access == os.O_RDWR {
-		rights |= windows.GENERIC_READ
+		accessMask |= windows.GENERIC_READ
 	}
 	// As with O_EXCL, a symbolic link at path is not followed.
-	return createFile(path, rights, windows.CREATE_NEW, windows.FILE_FLAG_OPEN_REPARSE_POINT)
+	return createFile(path, accessMask, windows.CREATE_NEW, windows.FILE_FLAG_OPEN_REPARSE_POINT)
 }
 
-func createFile(path string, rights, disposition, flags uint32) (*os.File, error) {
-	const share = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE
+func createFile(path string, accessMask, disposition, flags uint32) (*os.File, error) {
+	const shareMode = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE
 	var h windows.Handle
 	name, err := windows.UTF16PtrFromString(extendLongPath(path))
 	if err == nil {
-		h, err = windows.CreateFile(name, rights, share, nil, disposition, windows.FILE_ATTRIBUTE_NORMAL|flags, 0)
+		h, err = windows.CreateFile(name, accessMask, shareMode, nil, disposition, windows.FILE_ATTRIBUTE_NORMAL|flags, 0)
 	}
 	if err == windows.ERROR_SHARING_VIOLATION {
 		err = fmt.Errorf("%w: %w", os.ErrPermission, err)

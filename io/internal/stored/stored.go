@@ -27,36 +27,36 @@ func Encode(v any) []byte {
 	return b
 }
 
-// Decode decodes b, of the given version or earlier, into v. The argument what names the value in errors,
+// Decode decodes b, of the given version or earlier, into v. The label names the value in errors,
 // for example "position".
-func Decode(what string, b []byte, version int, v any) error {
+func Decode(label string, b []byte, version int, v any) error {
 	var head struct {
 		V int `json:"v"`
 	}
 	if err := json.Unmarshal(b, &head); err != nil {
-		return fmt.Errorf("the %s %s was not written by a file connector: %w; was the connector changed since the checkpoint?", what, excerpt(b), err)
+		return fmt.Errorf("the %s %s was not written by a file connector: %w; was the connector changed since the checkpoint?", label, excerpt(b), err)
 	}
 	if head.V < 1 || head.V > version {
 		reads := "version 1"
 		if version > 1 {
 			reads = fmt.Sprintf("versions up to %d", version)
 		}
-		return fmt.Errorf("the %s %s has version %d, but this program reads %s: run the program that wrote it, or a newer one", what, excerpt(b), head.V, reads)
+		return fmt.Errorf("the %s %s has version %d, but this program reads %s: run the program that wrote it, or a newer one", label, excerpt(b), head.V, reads)
 	}
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		return CorruptError(what, b, err)
+		return CorruptError(label, b, err)
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return CorruptError(what, b, errors.New("trailing data"))
+		return CorruptError(label, b, errors.New("trailing data"))
 	}
 	return nil
 }
 
 // CorruptError returns the error for data b that decodes to an invalid value.
-func CorruptError(what string, b []byte, err error) error {
-	return fmt.Errorf("the %s %s is corrupt: %w; restore an earlier checkpoint", what, excerpt(b), err)
+func CorruptError(label string, b []byte, err error) error {
+	return fmt.Errorf("the %s %s is corrupt: %w; restore an earlier checkpoint", label, excerpt(b), err)
 }
 
 // excerpt quotes the beginning of b.

@@ -47,13 +47,13 @@ type scanner struct {
 	failed bool
 }
 
-// scanNumber consumes a number; the arguments are its minimum and maximum number of digits.
-func (s *scanner) scanNumber(least, most int) (n int) {
+// scanNumber consumes a number of minDigits to maxDigits digits.
+func (s *scanner) scanNumber(minDigits, maxDigits int) (n int) {
 	i := 0
-	for ; i < most && i < len(s.rest) && s.rest[i]-'0' <= 9; i++ {
+	for ; i < maxDigits && i < len(s.rest) && s.rest[i]-'0' <= 9; i++ {
 		n = n*10 + int(s.rest[i]-'0')
 	}
-	s.rest, s.failed = s.rest[i:], s.failed || i < least
+	s.rest, s.failed = s.rest[i:], s.failed || i < minDigits
 	return n
 }
 
@@ -96,8 +96,8 @@ func parseYearFirst(text string) (wall time.Time, zone string, err error) {
 			}
 			s.rest = strings.TrimLeft(s.rest, "0123456789")
 		}
-		if half := strings.ToUpper(s.rest[:min(3, len(s.rest))]); (half == " AM" || half == " PM") && (len(s.rest) == 3 || s.rest[3] == ' ') && hour <= 12 {
-			if s.rest, hour = s.rest[3:], hour%12; half == " PM" {
+		if meridiem := strings.ToUpper(s.rest[:min(3, len(s.rest))]); (meridiem == " AM" || meridiem == " PM") && (len(s.rest) == 3 || s.rest[3] == ' ') && hour <= 12 {
+			if s.rest, hour = s.rest[3:], hour%12; meridiem == " PM" {
 				hour += 12
 			}
 		}

@@ -96,8 +96,8 @@ func parseEpoch(s string, digits int) (time.Time, bool) {
 		}
 		s = strconv.FormatFloat(x, 'f', -1, 64)
 	}
-	whole, fraction, _ := strings.Cut(s, ".")
-	n, err := strconv.ParseInt(whole, 10, 64)
+	integerPart, fraction, _ := strings.Cut(s, ".")
+	n, err := strconv.ParseInt(integerPart, 10, 64)
 	if err != nil || prefixLen(fraction, "0123456789") < len(fraction) {
 		return time.Time{}, false
 	}

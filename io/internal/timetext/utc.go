@@ -8,9 +8,9 @@ import (
 // ParseUTC parses the commonest form of RFC 3339, which ends in Z, about three times as fast as [time.Parse] and with
 // the same result. For any other text, ok is false.
 func ParseUTC(b []byte) (t time.Time, ok bool) {
-	const whole = len("2006-01-02T15:04:05")
+	const baseLen = len("2006-01-02T15:04:05")
 	last := len(b) - 1
-	if last < whole || b[last] != 'Z' {
+	if last < baseLen || b[last] != 'Z' {
 		return t, false
 	}
 	date, dateOK := parseDigitPairs(b[:8], 0x2d30302d30303030, 0xff0000ff00000000)      // 0000-00-
@@ -24,9 +24,9 @@ func ParseUTC(b []byte) (t time.Time, ok bool) {
 		return t, false
 	}
 	var nanos int64
-	if last > whole {
-		fraction := b[whole+1 : last]
-		if b[whole] != '.' || len(fraction) == 0 || len(fraction) > 9 {
+	if last > baseLen {
+		fraction := b[baseLen+1 : last]
+		if b[baseLen] != '.' || len(fraction) == 0 || len(fraction) > 9 {
 			return t, false
 		}
 		for _, c := range fraction {

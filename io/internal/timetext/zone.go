@@ -66,8 +66,8 @@ func parseOffset(zone string) (seconds int, ok bool) {
 	hours := s.scanNumber(1, 2)
 	minutes, _ := s.scanComponent(":")
 	seconds, _ = s.scanComponent(":")
-	named := strings.HasPrefix(s.rest, "[") || strings.HasPrefix(s.rest, " ") && s.rest != " AM" && s.rest != " PM"
-	ok = !s.failed && hours < 24 && minutes < 60 && seconds < 60 && (s.rest == "" || named)
+	hasZoneName := strings.HasPrefix(s.rest, "[") || strings.HasPrefix(s.rest, " ") && s.rest != " AM" && s.rest != " PM"
+	ok = !s.failed && hours < 24 && minutes < 60 && seconds < 60 && (s.rest == "" || hasZoneName)
 	if seconds += hours*3600 + minutes*60; zone[0] == '-' {
 		seconds = -seconds
 	}

@@ -135,16 +135,16 @@ func (k *keyCanonicalizer) keySubjectVersions(ctx context.Context, topic string,
 	}
 	for i, subject := range subjects {
 		versions, err := k.registryClient.client.Schemas(sr.WithParams(ctx, sr.ShowDeleted), subject)
-		answer, _ := errors.AsType[*sr.ResponseError](err)
+		responseErr, _ := errors.AsType[*sr.ResponseError](err)
 		switch {
 		case err == nil && i > 0 && !slices.ContainsFunc(versions, func(v sr.SubjectSchema) bool { return v.ID == id }):
 			// The subject belongs to another topic.
 		case err == nil:
 			slices.SortFunc(versions, func(a, b sr.SubjectSchema) int { return a.Version - b.Version })
 			return subject, versions, nil
-		case answer == nil, k.options.Subject != "", answer.StatusCode != http.StatusNotFound && answer.StatusCode != http.StatusForbidden:
+		case responseErr == nil, k.options.Subject != "", responseErr.StatusCode != http.StatusNotFound && responseErr.StatusCode != http.StatusForbidden:
 			return "", nil, fmt.Errorf("subject %q: %w", subject, withRegistryRemedy(err))
-		case answer.StatusCode == http.StatusForbidden:
+		case responseErr.StatusCode == http.StatusForbidden:
 			ctxlog.FromContext(ctx).Warn("the schema registry denies access to the key subject, so a new key schema would duplicate rows; grant read access", "subject", subject)
 		}
 	}
@@ -214,8 +214,8 @@ func avroKeyConverter(from, to *avro.Schema) func([]byte) ([]byte, bool) {
 		if _, err := to.Decode(converted, &restored); err != nil {
 			return nil, false
 		}
-		again, err := from.Encode(restored)
-		return converted, err == nil && bytes.Equal(again, body)
+		reencoded, err := from.Encode(restored)
+		return converted, err == nil && bytes.Equal(reencoded, body)
 	}
 }
 

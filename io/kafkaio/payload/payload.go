@@ -64,14 +64,14 @@ func Avro[T any](schema *avro.Schema) Format[T] {
 		resolved, err := avro.Resolve(written, reader)
 		return avroSchemaCodec[T](resolved, written), err
 	}
-	plain := avroSchemaCodec[T](schema, schema)
+	baseCodec := avroSchemaCodec[T](schema, schema)
 	if reader != schema {
 		resolved, err := resolve(schema)
-		if plain.decode = resolved.decode; err != nil {
-			plain.decode = func([]byte) (v T, _ error) { return v, err }
+		if baseCodec.decode = resolved.decode; err != nil {
+			baseCodec.decode = func([]byte) (v T, _ error) { return v, err }
 		}
 	}
-	return Format[T]{schemaType: sr.TypeAvro, codecWithoutRegistry: plain, keyCanonicalizer: new(keyCanonicalizer), codecForSchemas: func(schemas []string) (schemaCodec[T], error) {
+	return Format[T]{schemaType: sr.TypeAvro, codecWithoutRegistry: baseCodec, keyCanonicalizer: new(keyCanonicalizer), codecForSchemas: func(schemas []string) (schemaCodec[T], error) {
 		written, err := parseAvro(schemas)
 		if err != nil {
 			return schemaCodec[T]{}, err

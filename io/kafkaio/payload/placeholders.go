@@ -68,9 +68,9 @@ func (c placeholderColumns) fillFromBeforeImage(row, before reflect.Value) strin
 }
 
 func (c placeholderColumns) replacePlaceholders(row, old reflect.Value, complete bool) (unresolved string) {
-	holder := row.Elem()
-	for holder.Kind() == reflect.Pointer {
-		holder = holder.Elem()
+	target := row.Elem()
+	for target.Kind() == reflect.Pointer {
+		target = target.Elem()
 	}
 	row, old = indirect(row), indirect(old)
 	known := func(v reflect.Value) bool { return v.IsValid() && !isPlaceholder(v) && (complete || !isEmpty(v)) }
@@ -81,7 +81,7 @@ func (c placeholderColumns) replacePlaceholders(row, old reflect.Value, complete
 			case old.Kind() == reflect.Map && known(old.MapIndex(name)):
 				row = cloneMap(row) // other consumers may share the map
 				row.SetMapIndex(name, old.MapIndex(name))
-				holder.Set(row)
+				target.Set(row)
 			default:
 				unresolved = fmt.Sprint(name)
 			}

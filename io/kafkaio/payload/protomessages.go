@@ -25,19 +25,19 @@ func (l schemaCodec[T]) forProtoMessage(schema string, name protoreflect.FullNam
 	if i < 0 {
 		return l, fmt.Errorf("the schema has no message %s", name)
 	}
-	own := all[i].indexPath
+	indexPath := all[i].indexPath
 	return schemaCodec[T]{
 		func(b []byte) (v T, err error) {
-			rest, same, err := cutMessageIndexes(b, own)
+			rest, matches, err := cutMessageIndexes(b, indexPath)
 			if err != nil {
 				return v, err
 			}
-			if !same {
+			if !matches {
 				return v, fmt.Errorf("the message is %s, not %s", messageNameAt(all, b), name)
 			}
 			return l.decode(rest)
 		},
-		func(b []byte, v T) ([]byte, error) { return l.encode(appendMessageIndexes(b, own), v) },
+		func(b []byte, v T) ([]byte, error) { return l.encode(appendMessageIndexes(b, indexPath), v) },
 	}, nil
 }
 
@@ -45,7 +45,7 @@ var errCorruptMessageIndex = errors.New("corrupt Protobuf message index")
 
 // cutMessageIndexes removes the Confluent message indexes, which identify a message type in a .proto file, from the
 // start of b. It reports whether they equal the wanted indexes.
-func cutMessageIndexes(b []byte, want []int) (rest []byte, same bool, err error) {
+func cutMessageIndexes(b []byte, want []int) (rest []byte, matches bool, err error) {
 	n, size := binary.Varint(b)
 	if size <= 0 || n < 0 || n > int64(len(b)-size) {
 		return nil, false, errCorruptMessageIndex
@@ -54,16 +54,16 @@ func cutMessageIndexes(b []byte, want []int) (rest []byte, same bool, err error)
 	if n == 0 { // a count of 0 is shorthand for the first message type in the .proto file
 		return b, len(want) == 1 && want[0] == 0, nil
 	}
-	same = n == int64(len(want))
+	matches = n == int64(len(want))
 	for i := range n {
 		at, size := binary.Varint(b)
 		if size <= 0 {
 			return nil, false, errCorruptMessageIndex
 		}
 		b = b[size:]
-		same = same && at == int64(want[i])
+		matches = matches && at == int64(want[i])
 	}
-	return b, same, nil
+	return b, matches, nil
 }
 
 func appendMessageIndexes(b []byte, position []int) []byte {
@@ -80,7 +80,7 @@ func appendMessageIndexes(b []byte, position []int) []byte {
 // messageNameAt returns the name of the message type that the message indexes at the start of b identify.
 func messageNameAt(all []protoMessage, b []byte) string {
 	for _, m := range all {
-		if _, same, _ := cutMessageIndexes(b, m.indexPath); same {
+		if _, matches, _ := cutMessageIndexes(b, m.indexPath); matches {
 			return m.name
 		}
 	}
@@ -102,13 +102,13 @@ func messagesOf(schema string) (all []protoMessage) {
 	}
 	open := []scope{{}} // the file, then the enclosing blocks
 	for _, m := range protoScopeTokens.FindAllStringSubmatch(protoCommentsAndStrings.ReplaceAllString(schema, " "), -1) {
-		around := &open[len(open)-1]
+		parent := &open[len(open)-1]
 		switch {
 		case m[1] != "":
 			open[0].name = m[1] + "."
 		case m[2] != "":
-			found := protoMessage{around.name + m[2], append(slices.Clone(around.indexPath), around.inner)}
-			around.inner++
+			found := protoMessage{parent.name + m[2], append(slices.Clone(parent.indexPath), parent.inner)}
+			parent.inner++
 			all = append(all, found)
 			open = append(open, scope{protoMessage: protoMessage{found.name + ".", found.indexPath}})
 		case m[0] == "{":

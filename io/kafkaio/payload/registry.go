@@ -54,8 +54,8 @@ func withRegistryRemedy(err error) error {
 
 // registryErrorCode returns the error code of a registry response, or 0.
 func registryErrorCode(err error) int {
-	if answer, ok := errors.AsType[*sr.ResponseError](err); ok {
-		return answer.ErrorCode
+	if responseErr, ok := errors.AsType[*sr.ResponseError](err); ok {
+		return responseErr.ErrorCode
 	}
 	return 0
 }
@@ -137,15 +137,15 @@ func (r *registry[T]) fetchSchemaCodec(ctx context.Context, id int) (schemaCodec
 		return l, nil
 	}
 	var l schemaCodec[T]
-	misfit, err := r.registryClient.bindSchemaByID(ctx, id, func(schemas []string) (err error) {
+	incompatible, err := r.registryClient.bindSchemaByID(ctx, id, func(schemas []string) (err error) {
 		l, err = r.codecForSchemas(schemas)
 		return err
 	})
 	if err != nil {
 		return l, err
 	}
-	if misfit != nil {
-		l.decode = func([]byte) (v T, _ error) { return v, misfit }
+	if incompatible != nil {
+		l.decode = func([]byte) (v T, _ error) { return v, incompatible }
 	}
 	known = maps.Clone(known)
 	known[id] = l
@@ -171,7 +171,7 @@ func (r *registryClient) bindLatestSchema(ctx context.Context, subject string, b
 
 // bindSchemaByID fetches the schema with the given ID and calls the codecBinder to build its codec. The first result is
 // a permanent error, returned if the schema is incompatible with the Go type. The second result is any other error.
-func (r *registryClient) bindSchemaByID(ctx context.Context, id int, bind codecBinder) (misfit, err error) {
+func (r *registryClient) bindSchemaByID(ctx context.Context, id int, bind codecBinder) (incompatible, err error) {
 	schema, err := r.schemaByID(ctx, id)
 	if registryErrorCode(err) == sr.ErrSchemaNotFound.Code {
 		return nil, fmt.Errorf("the schema registry has no schema with the ID %d", id)
@@ -191,18 +191,18 @@ func (r *registryClient) bindSchemaByID(ctx context.Context, id int, bind codecB
 // schemaByID fetches a schema from the registry. It retries an unknown ID for a while, because a producer may have
 // just registered it.
 func (r *registryClient) schemaByID(ctx context.Context, id int) (sr.Schema, error) {
-	for began := time.Now(); ; {
+	for start := time.Now(); ; {
 		schema, err := r.client.SchemaByID(ctx, id)
 		if registryErrorCode(err) != sr.ErrSchemaNotFound.Code {
 			return schema, err
 		}
-		if began.Sub(r.unknownIDPeriodStart) >= unknownIDPeriod {
-			r.unknownIDPeriodStart, r.unknownIDs = began, map[int]bool{}
+		if start.Sub(r.unknownIDPeriodStart) >= unknownIDPeriod {
+			r.unknownIDPeriodStart, r.unknownIDs = start, map[int]bool{}
 		}
 		if r.unknownIDs[id] || len(r.unknownIDs) >= maxUnknownIDs {
 			return schema, err
 		}
-		if time.Since(began) >= maxRegistryLag {
+		if time.Since(start) >= maxRegistryLag {
 			r.unknownIDs[id] = true
 			return schema, err
 		}

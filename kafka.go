@@ -40,14 +40,14 @@ func (o *Options) addKafkaFlags(fs *flag.FlagSet) {
 }
 
 // rejectKafkaFlags returns an error if the command line sets a Kafka runner flag. It is called for the other runners.
-func rejectKafkaFlags(given map[string]bool) error {
+func rejectKafkaFlags(setFlags map[string]bool) error {
 	for _, name := range []string{"app", "brokers"} {
-		if given[name] {
+		if setFlags[name] {
 			return fmt.Errorf("-%s requires -runner=kafka; with another runner, each process would do all the work instead of sharing it", name)
 		}
 	}
 	for _, name := range []string{"drain", "local-dir", "save-to", "skip-backlog", "standby"} {
-		if given[name] {
+		if setFlags[name] {
 			return fmt.Errorf("-%s requires -runner=kafka; with the direct runner, set -state-dir and use the millrace command to take a savepoint or drain the job", name)
 		}
 	}

@@ -20,8 +20,8 @@ func (kv KV[K, V]) String() string { return formatKV(kv.Key, kv.Value, (*V)(nil)
 // to the value type.
 //
 //go:noinline
-func formatKV(key, value, of any) string {
-	if t := reflect.TypeOf(of).Elem(); t.Kind() == reflect.Func { // print an iterator's type rather than its address
+func formatKV(key, value, valueTypePtr any) string {
+	if t := reflect.TypeOf(valueTypePtr).Elem(); t.Kind() == reflect.Func { // print an iterator's type rather than its address
 		value = t
 	}
 	return fmt.Sprintf("%v: %v", key, value)

@@ -32,24 +32,24 @@ func (p *Pipeline) recordFormerNames(d *Definition, name string, site Site, comp
 	r := Renaming{Name: name, Composite: composite}
 	var errs []error
 	for _, f := range d.formerNames {
-		was := p.scopePrefix() + f
-		if was == name {
-			errs = append(errs, fmt.Errorf("former name %q is also the current name; remove the option model.FormerName", was))
+		formerName := p.scopePrefix() + f
+		if formerName == name {
+			errs = append(errs, fmt.Errorf("former name %q is also the current name; remove the option model.FormerName", formerName))
 			continue
 		}
-		if other, taken := p.names[was]; taken {
-			errs = append(errs, fmt.Errorf("former name %q is now the name of the transform at %v; rename that transform with model.Name, or remove the option model.FormerName here", was, other))
+		if other, exists := p.names[formerName]; exists {
+			errs = append(errs, fmt.Errorf("former name %q is now the name of the transform at %v; rename that transform with model.Name, or remove the option model.FormerName here", formerName, other))
 			continue
 		}
-		if other, taken := p.formerNameSites[was]; taken {
-			errs = append(errs, fmt.Errorf("former name %q is also claimed by the transform at %v, and only one of them can restore the saved state; remove the option model.FormerName from the other", was, other))
+		if other, exists := p.formerNameSites[formerName]; exists {
+			errs = append(errs, fmt.Errorf("former name %q is also claimed by the transform at %v, and only one of them can restore the saved state; remove the option model.FormerName from the other", formerName, other))
 			continue
 		}
-		r.Was = append(r.Was, was)
+		r.Was = append(r.Was, formerName)
 		if p.formerNameSites == nil {
 			p.formerNameSites = map[string]Site{}
 		}
-		p.formerNameSites[was] = site
+		p.formerNameSites[formerName] = site
 	}
 	p.renamings = append(p.renamings, r)
 	return errors.Join(errs...)

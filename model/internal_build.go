@@ -335,17 +335,17 @@ func Requesting(r Request) Option { return func(d *Definition) { d.requests = ap
 // PartRequests splits opts into the [Request] options of type R and the remaining options.
 //
 // Not for users.
-func PartRequests[R Request](opts []Option) (taken []R, others []Option) {
+func PartRequests[R Request](opts []Option) (requests []R, others []Option) {
 	for _, r := range requestsIn(opts) {
 		if r, ok := r.(R); ok {
-			taken = append(taken, r)
+			requests = append(requests, r)
 		}
 	}
-	if len(taken) == 0 {
+	if len(requests) == 0 {
 		return nil, opts
 	}
 	// Keep the options' positions, because an error may refer to one by number.
-	return taken, append(slices.Clip(opts), func(d *Definition) {
+	return requests, append(slices.Clip(opts), func(d *Definition) {
 		d.requests = slices.DeleteFunc(d.requests, func(r Request) bool { _, ok := r.(R); return ok })
 	})
 }

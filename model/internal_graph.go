@@ -169,11 +169,11 @@ func (p *Pipeline) Numbered() []Numbered { return p.numbered }
 // Not for users.
 func (p *Pipeline) PartOf(u Numbered, name string) (part string, ok bool) {
 	part, ok = strings.CutPrefix(name, u.Name)
-	inside := part
+	relative := part
 	if suffix := p.helperSuffixes[u.Name]; suffix != "" {
-		inside = strings.TrimPrefix(part, suffix)
+		relative = strings.TrimPrefix(part, suffix)
 	}
-	return part, ok && (inside == "" || inside[0] == '/')
+	return part, ok && (relative == "" || relative[0] == '/')
 }
 
 // A Renaming lists the former names of a transform.
@@ -224,8 +224,8 @@ func (p *Pipeline) Spread(spec func(*Node) any) *Pipeline {
 func (p *Pipeline) appendNode(n *Node, outputs []*Collection) {
 	n.ID = len(p.nodes)
 	p.nodes = append(p.nodes, n)
-	for port, like := range outputs {
-		c := *like
+	for port, template := range outputs {
+		c := *template
 		c.ID, c.Producer, c.Port, c.Consumers = len(p.collections), n, port, nil
 		n.Outputs = append(n.Outputs, &c)
 		p.collections = append(p.collections, &c)

@@ -124,6 +124,6 @@ func (d *Definition) addLateOutputs(n *Node) error {
 
 var errLateDataInUse = errors.New("the LateData is already used by another transform; declare one per transform")
 
-func lateDataTypeError(of, grouped reflect.Type) error {
-	return fmt.Errorf("the LateData has element type %v, but the input has %v; declare a model.LateData[%[2]v]", of, grouped)
+func lateDataTypeError(lateType, grouped reflect.Type) error {
+	return fmt.Errorf("the LateData has element type %v, but the input has %v; declare a model.LateData[%[2]v]", lateType, grouped)
 }

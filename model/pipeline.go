@@ -66,7 +66,7 @@ func (p *Pipeline) transformNameFor(d Definition, site Site) (string, error) {
 		return name, p.checkFormerNameConflict(name)
 	}
 	name := prefix + d.Name
-	if other, taken := p.names[name]; taken {
+	if other, exists := p.names[name]; exists {
 		return name, fmt.Errorf("the transform at %v is also named %q; state is saved by name, so rename one of them with model.Name", other, name)
 	}
 	p.names[name] = site
@@ -77,7 +77,7 @@ func (p *Pipeline) transformNameFor(d Definition, site Site) (string, error) {
 func (p *Pipeline) nextGeneratedName(base string) string {
 	name := base
 	for i := 2; ; i++ {
-		if _, taken := p.names[name]; !taken {
+		if _, exists := p.names[name]; !exists {
 			return name
 		}
 		name = fmt.Sprintf("%s#%d", base, i)

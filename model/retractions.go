@@ -13,13 +13,13 @@ func (d *Definition) checkRetractions(n *Node) error {
 	if !d.Appends {
 		return nil
 	}
-	instead := d.Instead
-	if instead == "" {
-		instead = "set Panes to model.Accumulating there to avoid them, or pass the option model.WithRetractions() and check each element's Pane.Retraction"
+	remedy := d.Instead
+	if remedy == "" {
+		remedy = "set Panes to model.Accumulating there to avoid them, or pass the option model.WithRetractions() and check each element's Pane.Retraction"
 	}
 	for _, c := range n.Inputs {
 		if w := c.Windowing.TakenBack; w != nil {
-			return fmt.Errorf("input has retractions (its Panes are model.Retracting: %v, set at %v), which would be treated as new elements; %s", w.Strategy, w.Site, instead)
+			return fmt.Errorf("input has retractions (its Panes are model.Retracting: %v, set at %v), which would be treated as new elements; %s", w.Strategy, w.Site, remedy)
 		}
 	}
 	return nil

@@ -59,10 +59,10 @@ func newPublication(c model.Input, name string, key, value reflect.Type) (engine
 }
 
 func checkName(p *model.Pipeline, name string) error {
-	odd := func(r rune) bool {
+	isInvalid := func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.", r)
 	}
-	if strings.Trim(name, ".") == "" || name[0] == '-' || strings.ContainsFunc(name, odd) {
+	if strings.Trim(name, ".") == "" || name[0] == '-' || strings.ContainsFunc(name, isInvalid) {
 		return fmt.Errorf("invalid table name %q, which is used in URLs and commands; use letters and digits, optionally separated by -, _ or .", name)
 	}
 	for _, n := range p.Nodes() {
@@ -75,16 +75,16 @@ func checkName(p *model.Pipeline, name string) error {
 
 // checkLastPaneIsComplete returns an error if the last pane that arrives may not be the whole result of its window.
 func checkLastPaneIsComplete(c *model.Collection) error {
-	several := c.Windowing.Several
-	if several == nil {
+	multiPane := c.Windowing.Several
+	if multiPane == nil {
 		return nil
 	}
-	if several.Strategy.Panes != model.Accumulating {
-		return fmt.Errorf("input may have several Discarding panes per window (%v, set at %v), so a query would return only the last partial result; set Panes to model.Accumulating there, or insert transforms.EachPane if you want the last pane", several.Strategy, several.Site)
+	if multiPane.Strategy.Panes != model.Accumulating {
+		return fmt.Errorf("input may have several Discarding panes per window (%v, set at %v), so a query would return only the last partial result; set Panes to model.Accumulating there, or insert transforms.EachPane if you want the last pane", multiPane.Strategy, multiPane.Site)
 	}
-	for ; c.Windowing.Several == several && len(c.Producer.Inputs) > 0; c = c.Producer.Inputs[0] {
+	for ; c.Windowing.Several == multiPane && len(c.Producer.Inputs) > 0; c = c.Producer.Inputs[0] {
 		if n := c.Producer; n.Traits.Reorders {
-			return fmt.Errorf("%s at %v may reorder panes, so a query could return a stale one; publish upstream of it, or set Panes to model.Retracting at %v", n.Name, n.Site, several.Site)
+			return fmt.Errorf("%s at %v may reorder panes, so a query could return a stale one; publish upstream of it, or set Panes to model.Retracting at %v", n.Name, n.Site, multiPane.Site)
 		}
 	}
 	return nil

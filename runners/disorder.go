@@ -33,20 +33,20 @@ type DisorderSetting struct {
 func (d DisorderReport) String() string {
 	var parts []string
 	for i, s := range d.Settings {
-		share, suffix := "none", ""
+		lateText, suffix := "none", ""
 		if percent := 100 * float64(s.Late) / float64(d.Elements); percent >= 10 {
-			share = fmt.Sprintf("%.0f %%", percent)
+			lateText = fmt.Sprintf("%.0f %%", percent)
 		} else if percent >= 0.001 {
-			share = fmt.Sprintf("%.2g %%", percent)
+			lateText = fmt.Sprintf("%.2g %%", percent)
 		} else if s.Late > 0 {
-			share = "under 0.001 %"
+			lateText = "under 0.001 %"
 		}
 		if i == 0 && s.Late > 0 {
 			suffix = " of elements are late"
 		} else if i == 0 {
-			share = "no element is late"
+			lateText = "no element is late"
 		}
-		parts = append(parts, fmt.Sprintf("with %v, %s%s", s.Allowed, share, suffix))
+		parts = append(parts, fmt.Sprintf("with %v, %s%s", s.Allowed, lateText, suffix))
 	}
 	return strings.Join(parts, "; ")
 }

@@ -86,13 +86,13 @@ func (f Logfmt) timeOf(s string) (time.Time, bool) {
 	if t, ok := parseRFC3339(s, f.Zone); ok || f.TimeUnit <= 0 || time.Second%f.TimeUnit != 0 {
 		return t, ok
 	}
-	whole, _, _ := strings.Cut(s, ".")
-	part, rest := parseFraction(s[len(whole):])
-	if whole == "" {
+	integerPart, _, _ := strings.Cut(s, ".")
+	part, rest := parseFraction(s[len(integerPart):])
+	if integerPart == "" {
 		return time.Time{}, false
 	}
 	// Parse the last digit separately, because a Unix time in nanoseconds has one more digit than parseDigits accepts.
-	tens, ones := parseDigits(cmp.Or(whole[:len(whole)-1], "0")), parseDigits(whole[len(whole)-1:])
+	tens, ones := parseDigits(cmp.Or(integerPart[:len(integerPart)-1], "0")), parseDigits(integerPart[len(integerPart)-1:])
 	n, perSecond := uint64(tens)*10+uint64(ones), uint64(time.Second/f.TimeUnit)
 	const year10000 = 253402300800
 	if tens < 0 || ones < 0 || rest != "" || n/perSecond >= year10000 {

@@ -21,8 +21,8 @@ import (
 )
 
 // formatError returns the error for a line that does not match a format.
-func formatError(format, why string, args ...any) error {
-	return transforms.Permanent(fmt.Errorf("logs: the line is not %s: %s", format, fmt.Sprintf(why, args...)))
+func formatError(format, reason string, args ...any) error {
+	return transforms.Permanent(fmt.Errorf("logs: the line is not %s: %s", format, fmt.Sprintf(reason, args...)))
 }
 
 var errBlankLine = transforms.Permanent(fmt.Errorf("logs: the line is blank: %w", transforms.ErrSkip))

@@ -49,8 +49,8 @@ func parseFraction(s string) (nanos int, rest string) {
 		return 0, s
 	}
 	i := 1
-	for worth := 100_000_000; i < len(s) && s[i]-'0' <= 9; i, worth = i+1, worth/10 {
-		nanos += int(s[i]-'0') * worth
+	for placeValue := 100_000_000; i < len(s) && s[i]-'0' <= 9; i, placeValue = i+1, placeValue/10 {
+		nanos += int(s[i]-'0') * placeValue
 	}
 	return nanos, s[i:]
 }
@@ -84,8 +84,8 @@ func inZone(t time.Time, zone *time.Location) time.Time {
 	}
 	_, before := t.Add(-24 * time.Hour).In(zone).Zone()
 	at := t.Add(-time.Duration(before) * time.Second)
-	if _, then := at.In(zone).Zone(); then != before {
-		return t.Add(-time.Duration(then) * time.Second)
+	if _, actualOffset := at.In(zone).Zone(); actualOffset != before {
+		return t.Add(-time.Duration(actualOffset) * time.Second)
 	}
 	return at
 }

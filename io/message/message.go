@@ -72,10 +72,10 @@ type Options[T any] struct {
 //	orders := message.Read(p, src, opts, bad.To())
 //
 // Dead letters do not advance the watermark. The option can be added to a job that has state.
-func Read[M Raw, T any](p *model.Pipeline, src source.Source[M], opts Options[T], more ...model.Option) model.PCollection[T] {
-	requests, more := model.PartRequests[model.Request](more)
+func Read[M Raw, T any](p *model.Pipeline, src source.Source[M], opts Options[T], transformOpts ...model.Option) model.PCollection[T] {
+	requests, transformOpts := model.PartRequests[model.Request](transformOpts)
 	if len(requests) == 0 {
-		return transforms.Read(p, Source(src, opts), more...)
+		return transforms.Read(p, Source(src, opts), transformOpts...)
 	}
 	decode := decoderOf[M](opts)
 	var at func(outcome[M, T]) model.Timestamp
@@ -93,7 +93,7 @@ func Read[M Raw, T any](p *model.Pipeline, src source.Source[M], opts Options[T]
 			o.Bad, err = new(*m), nil
 		}
 		return err
-	}}, at, opts.Watermarks), more...)
+	}}, at, opts.Watermarks), transformOpts...)
 	values, bad := transforms.Do2(all, func(_ context.Context, e model.Element[outcome[M, T]], values transforms.Output[T], bad transforms.Output[M]) error {
 		if e.Value.Bad != nil {
 			bad.Emit(*e.Value.Bad)

@@ -82,7 +82,7 @@ func (f *fetcher) close() {
 }
 
 func (f *fetcher) runSession(ctx context.Context, connected func()) error {
-	asked := time.Now()
+	polledAt := time.Now()
 	js, st, err := f.stream.connectAndLookUp(ctx)
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ func (f *fetcher) runSession(ctx context.Context, connected func()) error {
 	if err := f.verifyStreamHistory(ctx, js, info); err != nil {
 		return err
 	}
-	f.recordStreamInfo(info, asked)
+	f.recordStreamInfo(info, polledAt)
 	if info.State.Msgs == 0 {
 		f.sendDelivery(ctx, delivery{sequence: info.State.LastSeq})
 	}
@@ -169,16 +169,16 @@ func (f *fetcher) sendDelivery(ctx context.Context, d delivery) {
 	}
 }
 
-func (f *fetcher) recordStreamInfo(info *jetstream.StreamInfo, asked time.Time) {
+func (f *fetcher) recordStreamInfo(info *jetstream.StreamInfo, polledAt time.Time) {
 	f.lastStreamSequence.Store(info.State.LastSeq)
-	f.lastPolledAt.Store(&asked)
+	f.lastPolledAt.Store(&polledAt)
 }
 
 // verifyStreamHistory checks that the stream was not recreated and has not lost messages that were already read.
 func (f *fetcher) verifyStreamHistory(ctx context.Context, js jetstream.JetStream, info *jetstream.StreamInfo) error {
 	const remedy = "to read it as a new input, rename the transform (model.Name) and restore with -allow-dropped-state"
 	sameCreation := info.Created.UnixNano() == f.deliveredPosition.streamCreatedNanos
-	same := sameCreation && info.State.LastSeq >= f.deliveredPosition.lastReadSequence
+	sameStream := sameCreation && info.State.LastSeq >= f.deliveredPosition.lastReadSequence
 	// If possible, identify the stream by the timestamp of the last message read, not by its creation time. A stream
 	// restored from a backup may have a new creation time, and a server that lost unsynced messages reuses their sequence
 	// numbers.
@@ -188,11 +188,11 @@ func (f *fetcher) verifyStreamHistory(ctx context.Context, js jetstream.JetStrea
 			return err
 		}
 		if sequence == f.deliveredPosition.lastReadSequence {
-			same = stored.UnixNano() == f.deliveredPosition.lastStoredAtNanos
+			sameStream = stored.UnixNano() == f.deliveredPosition.lastStoredAtNanos
 		}
 	}
 	switch {
-	case same:
+	case sameStream:
 		f.deliveredPosition.streamCreatedNanos = info.Created.UnixNano()
 		return nil
 	case sameCreation:
@@ -213,7 +213,7 @@ func (f *fetcher) pollStreamState(ctx context.Context, js jetstream.JetStream, s
 			return context.Cause(ctx)
 		case <-tick.C:
 		}
-		asked, expected := time.Now(), f.lastStreamSequence.Load()
+		polledAt, expected := time.Now(), f.lastStreamSequence.Load()
 		info, err := st.Info(ctx)
 		if err != nil {
 			return err
@@ -221,7 +221,7 @@ func (f *fetcher) pollStreamState(ctx context.Context, js jetstream.JetStream, s
 		if info.Created.UnixNano() != f.deliveredPosition.streamCreatedNanos || info.State.LastSeq < expected {
 			return errors.New("the stream's state was reset")
 		}
-		f.recordStreamInfo(info, asked)
+		f.recordStreamInfo(info, polledAt)
 		if !f.mu.TryLock() { // a delivery is in progress, or the reader is backpressured
 			stalls = 0
 			continue

@@ -32,7 +32,7 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 	emitted := 0
 	// Limit the messages examined, not only those emitted, so that Read returns promptly if the subject filters reject
 	// most messages.
-	for seen := 0; r.err == nil && emitted < limit && seen < limit+prefetchMessages; seen++ {
+	for received := 0; r.err == nil && emitted < limit && received < limit+prefetchMessages; received++ {
 		d, ok := r.nextDelivery(ctx, emitted == 0)
 		if !ok {
 			break

@@ -37,8 +37,8 @@ type Deliver[T any] func(ctx context.Context, key string, v T) error
 // Cost: the elements between two checkpoints are held encoded in memory and stored in the checkpoint's manifest.
 // Without a state directory, all elements are buffered and delivered at the end of the input.
 func Sink[T any](name string, deliver Deliver[T]) sink.Sink[T] {
-	box, err := commitbuffer.NewCodec[T]()
-	return &outbox[T]{name: name, deliver: deliver, codec: box, err: err, deliveredByBatch: map[string][]atomic.Bool{}}
+	codec, err := commitbuffer.NewCodec[T]()
+	return &outbox[T]{name: name, deliver: deliver, codec: codec, err: err, deliveredByBatch: map[string][]atomic.Bool{}}
 }
 
 // SinkByKey is like [Sink], but delivers elements in parallel, up to the limit in the concurrency argument. Elements

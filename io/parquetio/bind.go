@@ -93,14 +93,14 @@ func skipNullOrEmpty(columns []*columnReader) error {
 
 // bindNonNull is bind for a value that is not null.
 func (b *columnBinder) bindNonNull(s *typeShape, n *schemaNode, element bool) (fieldReader, error) {
-	bare := n.repeated && !element // a repeated field without an enclosing list group
+	isBareRepeated := n.repeated && !element // a repeated field without an enclosing list group
 	wrapped := len(n.children) == 1 && n.children[0].repeated
 	switch {
 	case s.kind == pointerShape:
 		return b.bindPointer(s, n, element)
-	case bare && s.kind == listShape:
+	case isBareRepeated && s.kind == listShape:
 		return b.bindList(s, n, n)
-	case bare:
+	case isBareRepeated:
 		return nil, typeMismatchError(s, &schemaNode{path: n.path, logical: logicalList})
 	case s.kind == listShape && n.logical == logicalList && wrapped:
 		return b.bindList(s, n.children[0], listElementOf(n))
@@ -172,12 +172,12 @@ func (b *columnBinder) bindPointer(s *typeShape, n *schemaNode, element bool) (f
 // to.
 func pointerFieldReader(s *typeShape, fill fieldReader) fieldReader {
 	allocate := func() unsafe.Pointer { return reflect.New(s.elem.typ).UnsafePointer() }
-	switch form := s.elem.kind; {
+	switch kind := s.elem.kind; {
 	case s.elem.typ == timeType:
 		allocate = func() unsafe.Pointer { return unsafe.Pointer(new(time.Time)) }
-	case form == stringShape:
+	case kind == stringShape:
 		allocate = func() unsafe.Pointer { return unsafe.Pointer(new(string)) }
-	case form != structShape && form != byteArrayShape: // at most eight bytes, and no pointer
+	case kind != structShape && kind != byteArrayShape: // at most eight bytes, and no pointer
 		allocate = func() unsafe.Pointer { return unsafe.Pointer(new(uint64)) }
 	}
 	return func(p unsafe.Pointer) error {
@@ -205,7 +205,7 @@ func readFields(fields []boundField, p unsafe.Pointer) error {
 }
 
 func (b *columnBinder) bindFields(s *typeShape, n *schemaNode, partitions hive.Partitions) (fields []boundField, err error) {
-	taken := map[*schemaNode]string{}
+	fieldByColumn := map[*schemaNode]string{}
 	for _, f := range s.fields {
 		child, err := matchColumn(s, f, n)
 		if err != nil {
@@ -224,10 +224,10 @@ func (b *columnBinder) bindFields(s *typeShape, n *schemaNode, partitions hive.P
 			}
 			continue
 		}
-		if other, ok := taken[child]; ok {
+		if other, ok := fieldByColumn[child]; ok {
 			return nil, fmt.Errorf("column %q matches both %s and %s; put the exact names in their tags", child.path, other, f.path)
 		}
-		taken[child] = f.path
+		fieldByColumn[child] = f.path
 		fill, err := b.bind(f.typeShape, child, false)
 		if err != nil {
 			return nil, err
@@ -246,22 +246,22 @@ func (b *columnBinder) bindFields(s *typeShape, n *schemaNode, partitions hive.P
 
 // matchColumn returns the column in group that matches field f of s, or nil if no column matches.
 func matchColumn(s *typeShape, f field, group *schemaNode) (*schemaNode, error) {
-	var exact, alike []*schemaNode
+	var exact, candidates []*schemaNode
 	for _, c := range group.children {
 		if c.name == f.name {
 			exact = append(exact, c)
 		} else if _, other := s.fieldNamed(c.name); !other && normalizeColumnName(c.name) == normalizeColumnName(f.name) {
-			alike = append(alike, c)
+			candidates = append(candidates, c)
 		}
 	}
 	if len(exact) > 0 {
-		alike = exact
+		candidates = exact
 	}
 	switch {
-	case len(alike) == 1:
-		return alike[0], nil
-	case len(alike) > 1:
-		return nil, fmt.Errorf("columns %q and %q both match %s; put the exact name in its tag, or rename a column", alike[0].path, alike[1].path, f.path)
+	case len(candidates) == 1:
+		return candidates[0], nil
+	case len(candidates) > 1:
+		return nil, fmt.Errorf("columns %q and %q both match %s; put the exact name in its tag, or rename a column", candidates[0].path, candidates[1].path, f.path)
 	}
 	return nil, nil
 }
@@ -271,13 +271,13 @@ func normalizeColumnName(name string) string {
 }
 
 func (n *schemaNode) childNames() string {
-	const most = 50
+	const maxNames = 50
 	var names []string
-	for _, c := range n.children[:min(len(n.children), most)] {
+	for _, c := range n.children[:min(len(n.children), maxNames)] {
 		names = append(names, fmt.Sprintf("%q", c.name))
 	}
-	if more := len(n.children) - most; more > 0 {
-		names = append(names, fmt.Sprintf("and %d more", more))
+	if omitted := len(n.children) - maxNames; omitted > 0 {
+		names = append(names, fmt.Sprintf("and %d more", omitted))
 	}
 	return strings.Join(names, ", ")
 }
@@ -336,8 +336,8 @@ func (b *columnBinder) bindMap(s *typeShape, entry *schemaNode) (fieldReader, er
 	}, nil
 }
 
-// forEachElement calls take for each element of the list at the columns' current position.
-func forEachElement(columns []*columnReader, repeated *schemaNode, take func() error) error {
+// forEachElement calls readElement for each element of the list at the columns' current position.
+func forEachElement(columns []*columnReader, repeated *schemaNode, readElement func() error) error {
 	v, err := columns[0].peek()
 	if err != nil {
 		return err
@@ -346,7 +346,7 @@ func forEachElement(columns []*columnReader, repeated *schemaNode, take func() e
 		return skipNullOrEmpty(columns)
 	}
 	for more := true; more && err == nil; {
-		if err = take(); err == nil {
+		if err = readElement(); err == nil {
 			more, err = columns[0].continuesList(repeated.repetitionLevel)
 		}
 	}

@@ -86,8 +86,8 @@ func (n *schemaNode) mayHaveWideDeltas(chunk *format.ColumnMetaData) bool {
 	if len(stats.MinValue) != 4 || len(stats.MaxValue) != 4 {
 		return true
 	}
-	least, most := int32(binary.LittleEndian.Uint32(stats.MinValue)), int32(binary.LittleEndian.Uint32(stats.MaxValue))
-	return n.unsigned && most < 0 || int64(most)-int64(least) > math.MaxInt32
+	minValue, maxValue := int32(binary.LittleEndian.Uint32(stats.MinValue)), int32(binary.LittleEndian.Uint32(stats.MaxValue))
+	return n.unsigned && maxValue < 0 || int64(maxValue)-int64(minValue) > math.MaxInt32
 }
 
 func chunkByteRange(chunk *format.ColumnChunk) byteRange {
@@ -102,13 +102,13 @@ func (t *boundFile) isOutsideTimeRange(group int) (outside bool, err error) {
 		return false, nil
 	}
 	defer t.fileReader.recoverCorruption(&err)
-	least, most, ok := t.RowGroups()[group].ColumnChunks()[n.leafIndex].(*parquet.FileColumnChunk).Bounds()
+	minValue, maxValue, ok := t.RowGroups()[group].ColumnChunks()[n.leafIndex].(*parquet.FileColumnChunk).Bounds()
 	if !ok {
 		return false, nil
 	}
 	clock := timeDecoderOf(n, t.plan.timeFieldShape.unit)
-	first, badFirst := clock(&least)
-	last, badLast := clock(&most)
+	first, badFirst := clock(&minValue)
+	last, badLast := clock(&maxValue)
 	if badFirst != nil || badLast != nil || last.Before(first) {
 		return false, nil
 	}
@@ -207,7 +207,7 @@ func (d *splitDecoder) wrapError(err error) error {
 
 // availableRows returns the number of rows left in the row group, up to the given maximum. It returns io.EOF at the end
 // of the split.
-func (d *splitDecoder) availableRows(most int) (int, error) {
+func (d *splitDecoder) availableRows(limit int) (int, error) {
 	for d.nextRow == d.rowGroupEnd {
 		group := sort.Search(len(d.firstRows), func(g int) bool { return d.firstRows[g] > d.nextRow }) - 1
 		if d.nextRow == d.rowCount() || d.nominalOffsetOfRow(d.firstRows[group]) >= d.in.Stop() {
@@ -228,7 +228,7 @@ func (d *splitDecoder) availableRows(most int) (int, error) {
 		d.in.SetNextRowIndex(d.nextRow)
 	}
 	d.in.ClaimUpTo(d.nominalOffsetOfRow(d.nextRow) + 1)
-	return int(min(int64(most), d.rowGroupEnd-d.nextRow)), nil
+	return int(min(int64(limit), d.rowGroupEnd-d.nextRow)), nil
 }
 
 // read fills the destination structs, which must be zero, with as many rows as are available and fit. It returns the

@@ -78,7 +78,7 @@ func (c *pageChecker) encodedValues(h *format.PageHeader, data []byte) (_ []byte
 
 // skipDeltaStream skips the DELTA_BINARY_PACKED stream at the start of data and returns the remaining bytes. It fails
 // if the stream has more values than the given maximum.
-func skipDeltaStream(data []byte, most int64) ([]byte, error) {
+func skipDeltaStream(data []byte, maxValues int64) ([]byte, error) {
 	s := thriftScanner{rest: data}
 	var header [4]uint64 // values per block, miniblocks per block, values, and the first value
 	for i := range header {
@@ -88,10 +88,10 @@ func skipDeltaStream(data []byte, most int64) ([]byte, error) {
 		}
 	}
 	blockValues, miniblocks, values := header[0], header[1], header[2]
-	if values > uint64(most) || miniblocks == 0 || blockValues < miniblocks || blockValues > 1<<32 {
-		return nil, fmt.Errorf("invalid delta encoding header: a page of %d values has a delta stream of %d values in blocks of %d", most, values, blockValues)
+	if values > uint64(maxValues) || miniblocks == 0 || blockValues < miniblocks || blockValues > 1<<32 {
+		return nil, fmt.Errorf("invalid delta encoding header: a page of %d values has a delta stream of %d values in blocks of %d", maxValues, values, blockValues)
 	}
-	for done, each := uint64(1), blockValues/miniblocks; done < values; {
+	for done, miniblockValues := uint64(1), blockValues/miniblocks; done < values; {
 		_, badMinimum := s.readVarint()
 		widths, err := s.readBytes(miniblocks)
 		if badMinimum != nil || err != nil {
@@ -99,7 +99,7 @@ func skipDeltaStream(data []byte, most int64) ([]byte, error) {
 		}
 		for _, width := range widths {
 			if done < values { // unused miniblocks have no bytes; the Parquet library reports truncated miniblocks
-				s.rest, done = s.rest[min(each*uint64(width)/8, uint64(len(s.rest))):], done+each
+				s.rest, done = s.rest[min(miniblockValues*uint64(width)/8, uint64(len(s.rest))):], done+miniblockValues
 			}
 		}
 	}

@@ -76,9 +76,9 @@ func decodeFooter(from io.ReaderAt, size int64, footer []byte) (m *metadata, err
 		return nil, err
 	}
 	m = &metadata{encoded: bytes.Clone(footer), firstRows: []int64{0}}
-	borrowed := &struct{ io.ReaderAt }{from}
-	defer func() { borrowed.ReaderAt = bytes.NewReader(nil) }() // the metadata outlives the split and its buffers
-	m.File, err = parquet.OpenFile(borrowed, size, parquet.SkipMagicBytes(true), parquet.SkipPageIndex(true),
+	detachable := &struct{ io.ReaderAt }{from}
+	defer func() { detachable.ReaderAt = bytes.NewReader(nil) }() // the metadata outlives the split and its buffers
+	m.File, err = parquet.OpenFile(detachable, size, parquet.SkipMagicBytes(true), parquet.SkipPageIndex(true),
 		parquet.SkipBloomFilters(true), parquet.ReadBufferSize(columnReadBytes), parquet.FileCompressionCodecs(boundedCodecs...))
 	if err != nil {
 		return nil, err
@@ -130,8 +130,8 @@ func (f *file) nominalOffsetOfRow(row int64) int64 {
 		return f.Size()
 	}
 	hi, lo := bits.Mul64(uint64(f.Size()), uint64(row))
-	place, _ := bits.Div64(hi, lo, uint64(f.rowCount()))
-	return int64(place)
+	offset, _ := bits.Div64(hi, lo, uint64(f.rowCount()))
+	return int64(offset)
 }
 
 // notParquetError diagnoses a file that lacks the Parquet trailer.

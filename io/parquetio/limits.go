@@ -61,8 +61,8 @@ func readFooter(stored *cachedReader, size, length int64) ([]byte, error) {
 	if err := stored.prefetch([]byteRange{{size - trailerBytes - length, size}}); err != nil {
 		return nil, err
 	}
-	held := stored.cached[0].bytes
-	return held[int64(len(held))-trailerBytes-length : len(held)-trailerBytes], nil
+	cached := stored.cached[0].bytes
+	return cached[int64(len(cached))-trailerBytes-length : len(cached)-trailerBytes], nil
 }
 
 // checkFooter validates an encoded footer before the library decodes it.
@@ -130,8 +130,8 @@ func (c *pageChecker) ReadAt(b []byte, at int64) (int, error) {
 func (c *pageChecker) checkHeader(head []byte) error {
 	scan := thriftScanner{rest: head}
 	err := scan.skip(thrift.STRUCT, 0)
-	for most := min(c.chunkEndOffset-c.uncheckedOffset, maxPageHeaderBytes); err == io.ErrUnexpectedEOF && int64(len(head)) < most; {
-		if head, err = c.readBytes(c.uncheckedOffset, min(most, 4*int64(len(head))+4096)); err != nil {
+	for limit := min(c.chunkEndOffset-c.uncheckedOffset, maxPageHeaderBytes); err == io.ErrUnexpectedEOF && int64(len(head)) < limit; {
+		if head, err = c.readBytes(c.uncheckedOffset, min(limit, 4*int64(len(head))+4096)); err != nil {
 			return err
 		}
 		scan = thriftScanner{rest: head}

@@ -95,9 +95,9 @@ func parsePartitionValue(s *typeShape, text string) (v parquet.Value, n schemaNo
 // parseScaledDecimal returns a decimal number in units of 10^-s.scale.
 func parseScaledDecimal(text string, s *typeShape) (parquet.Value, schemaNode, error) {
 	scale := s.scale
-	whole, fraction, _ := strings.Cut(text, ".")
+	integerPart, fraction, _ := strings.Cut(text, ".")
 	if fraction = strings.TrimRight(fraction, "0"); plainDecimalPattern.MatchString(text) && len(fraction) <= scale {
-		i, _ := new(big.Int).SetString(whole+fraction+strings.Repeat("0", scale-len(fraction)), 10)
+		i, _ := new(big.Int).SetString(integerPart+fraction+strings.Repeat("0", scale-len(fraction)), 10)
 		switch {
 		case i.IsInt64():
 			return parquet.Int64Value(i.Int64()), schemaNode{logical: logicalInteger, physical: format.Int64}, nil

@@ -53,8 +53,8 @@ type Options[T any] struct {
 }
 
 // Read reads the rows of the files that match pattern; see [Source].
-func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...model.Option) model.PCollection[T] {
-	return transforms.Read(p, Source(pattern, opts), more...)
+func Read[T any](p *model.Pipeline, pattern string, opts Options[T], transformOpts ...model.Option) model.PCollection[T] {
+	return transforms.Read(p, Source(pattern, opts), transformOpts...)
 }
 
 // Source returns a source of the rows of the files that match pattern. For patterns, see

@@ -73,11 +73,11 @@ func shapeOfRow(t reflect.Type) (*typeShape, error) {
 
 // shapeOf returns a description of how the Go type t maps to columns. The last argument lists the enclosing types, to
 // detect recursive types.
-func shapeOf(t reflect.Type, path string, options fieldTag, within []reflect.Type) (s *typeShape, err error) {
-	if slices.Contains(within, t) {
+func shapeOf(t reflect.Type, path string, options fieldTag, enclosing []reflect.Type) (s *typeShape, err error) {
+	if slices.Contains(enclosing, t) {
 		return nil, fmt.Errorf(`%s has the recursive type %v, which Parquet cannot represent; omit the field with the tag parquet:"-"`, path, t)
 	}
-	within = append(within, t)
+	enclosing = append(enclosing, t)
 	s = &typeShape{typ: t, path: path, fieldTag: options}
 	switch k := t.Kind(); {
 	case t == timeType || t == timestampType:
@@ -98,11 +98,11 @@ func shapeOf(t reflect.Type, path string, options fieldTag, within []reflect.Typ
 		s.kind = byteArrayShape
 	case k == reflect.Struct:
 		s.kind = structShape
-		if err = s.addFields(t, 0, within); err == nil && len(s.fields) == 0 {
+		if err = s.addFields(t, 0, enclosing); err == nil && len(s.fields) == 0 {
 			err = fmt.Errorf("%s is a %v, which has no exported field to store; use a type with exported fields, or a string", path, t)
 		}
 	case k == reflect.Pointer || k == reflect.Slice || k == reflect.Map:
-		return s, s.buildElementShapes(within)
+		return s, s.buildElementShapes(enclosing)
 	default:
 		err = fmt.Errorf(`%s has the unsupported type %v; use another type, or omit the field with the tag parquet:"-"`, path, t)
 	}
@@ -112,7 +112,7 @@ func shapeOf(t reflect.Type, path string, options fieldTag, within []reflect.Typ
 	return s, s.checkTag()
 }
 
-func (s *typeShape) buildElementShapes(within []reflect.Type) (err error) {
+func (s *typeShape) buildElementShapes(enclosing []reflect.Type) (err error) {
 	path := s.path + "[]"
 	switch s.typ.Kind() {
 	case reflect.Pointer:
@@ -121,20 +121,20 @@ func (s *typeShape) buildElementShapes(within []reflect.Type) (err error) {
 		s.kind = listShape
 	default:
 		s.kind = mapShape
-		if s.key, err = shapeOf(s.typ.Key(), s.path+"[key]", fieldTag{}, within); err != nil {
+		if s.key, err = shapeOf(s.typ.Key(), s.path+"[key]", fieldTag{}, enclosing); err != nil {
 			return err
 		}
 		if s.key.kind >= pointerShape {
 			return fmt.Errorf("%s has keys of type %v; use strings or numbers, or a slice of structs", s.path, s.key.typ)
 		}
 	}
-	if s.elem, err = shapeOf(s.typ.Elem(), path, s.fieldTag, within); err == nil && s.kind == pointerShape && s.elem.isNilable() {
+	if s.elem, err = shapeOf(s.typ.Elem(), path, s.fieldTag, enclosing); err == nil && s.kind == pointerShape && s.elem.isNilable() {
 		err = fmt.Errorf("%s is a %v, but a column has only one kind of null; make it a %v", s.path, s.typ, s.elem.typ)
 	}
 	return err
 }
 
-func (s *typeShape) addFields(t reflect.Type, offset uintptr, within []reflect.Type) error {
+func (s *typeShape) addFields(t reflect.Type, offset uintptr, enclosing []reflect.Type) error {
 	for f := range t.Fields() {
 		text, path := f.Tag.Get("parquet"), s.path+"."+f.Name
 		name, options, err := parseTag(text)
@@ -146,7 +146,7 @@ func (s *typeShape) addFields(t reflect.Type, offset uintptr, within []reflect.T
 		case embedded && f.Type.Kind() == reflect.Pointer:
 			return fmt.Errorf("%s is an embedded pointer; embed the struct itself, or give the field a name", path)
 		case embedded && f.Type.Kind() == reflect.Struct:
-			if err := s.addFields(f.Type, offset+f.Offset, within); err != nil {
+			if err := s.addFields(f.Type, offset+f.Offset, enclosing); err != nil {
 				return err
 			}
 			continue
@@ -158,7 +158,7 @@ func (s *typeShape) addFields(t reflect.Type, offset uintptr, within []reflect.T
 		if other, ok := s.fieldNamed(name); ok {
 			return fmt.Errorf("%s and %s both map to column %q; change one field's tag", other.path, path, name)
 		}
-		inner, err := shapeOf(f.Type, path, options, within)
+		inner, err := shapeOf(f.Type, path, options, enclosing)
 		if err != nil {
 			return err
 		}

@@ -81,12 +81,12 @@ func (s *thriftScanner) skipFields(depth int) error {
 	}
 }
 
-func (s *thriftScanner) readBytes(n uint64) (taken []byte, err error) {
+func (s *thriftScanner) readBytes(n uint64) (data []byte, err error) {
 	if n > uint64(len(s.rest)) {
 		return nil, io.ErrUnexpectedEOF
 	}
-	taken, s.rest = s.rest[:n], s.rest[n:]
-	return taken, nil
+	data, s.rest = s.rest[:n], s.rest[n:]
+	return data, nil
 }
 
 func (s *thriftScanner) readVarint() (uint64, error) {

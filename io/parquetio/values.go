@@ -69,7 +69,7 @@ func fieldSetterOf(s *typeShape, n *schemaNode) fieldSetter {
 
 // integerValue returns a value of an integer column. If the second result is true, the value is unsigned and too large
 // for an int64, and the first result must be converted to uint64.
-func (n *schemaNode) integerValue(v *parquet.Value) (i int64, huge bool) {
+func (n *schemaNode) integerValue(v *parquet.Value) (i int64, exceedsInt64 bool) {
 	switch {
 	case n.physical == format.Int64:
 		i = v.Int64()
@@ -80,8 +80,8 @@ func (n *schemaNode) integerValue(v *parquet.Value) (i int64, huge bool) {
 	return int64(v.Int32()), false
 }
 
-func formatInteger(i int64, huge bool) string {
-	if huge {
+func formatInteger(i int64, exceedsInt64 bool) string {
+	if exceedsInt64 {
 		return strconv.FormatUint(uint64(i), 10)
 	}
 	return strconv.FormatInt(i, 10)
@@ -114,7 +114,7 @@ func (f intField) load(p unsafe.Pointer) int64 {
 	return int64(u) << shift >> shift
 }
 
-func (f intField) store(p unsafe.Pointer, i int64, huge bool) error {
+func (f intField) store(p unsafe.Pointer, i int64, exceedsInt64 bool) error {
 	switch f.size {
 	case 8:
 		*(*int64)(p) = i
@@ -125,8 +125,8 @@ func (f intField) store(p unsafe.Pointer, i int64, huge bool) error {
 	default:
 		*(*int8)(p) = int8(i)
 	}
-	if i < 0 && huge != f.unsigned || f.size < 8 && f.load(p) != i {
-		return fmt.Errorf("value %s is out of range; use a field type that can hold it", formatInteger(i, huge))
+	if i < 0 && exceedsInt64 != f.unsigned || f.size < 8 && f.load(p) != i {
+		return fmt.Errorf("value %s is out of range; use a field type that can hold it", formatInteger(i, exceedsInt64))
 	}
 	return nil
 }
@@ -136,8 +136,8 @@ func intSetter(s *typeShape, n *schemaNode) fieldSetter {
 	switch n.logical {
 	case logicalInteger:
 		return func(v *parquet.Value, p unsafe.Pointer) error {
-			i, huge := n.integerValue(v)
-			return to.store(p, i, huge)
+			i, exceedsInt64 := n.integerValue(v)
+			return to.store(p, i, exceedsInt64)
 		}
 	case logicalDouble: // pandas converts integer columns with nulls to doubles
 		return func(v *parquet.Value, p unsafe.Pointer) error {
@@ -155,18 +155,18 @@ func intSetter(s *typeShape, n *schemaNode) fieldSetter {
 const maxExactFloat64Int = 1 << 53
 
 func floatSetter(s *typeShape, n *schemaNode) fieldSetter {
-	switch wide := s.typ.Kind() == reflect.Float64; {
-	case n.logical == logicalFloat && !wide:
+	switch isFloat64 := s.typ.Kind() == reflect.Float64; {
+	case n.logical == logicalFloat && !isFloat64:
 		return func(v *parquet.Value, p unsafe.Pointer) error { *(*float32)(p) = v.Float(); return nil }
 	case n.logical == logicalFloat:
 		return func(v *parquet.Value, p unsafe.Pointer) error { *(*float64)(p) = float64(v.Float()); return nil }
-	case n.logical == logicalDouble && wide:
+	case n.logical == logicalDouble && isFloat64:
 		return func(v *parquet.Value, p unsafe.Pointer) error { *(*float64)(p) = v.Double(); return nil }
-	case n.logical == logicalInteger && wide:
+	case n.logical == logicalInteger && isFloat64:
 		return func(v *parquet.Value, p unsafe.Pointer) error {
-			i, huge := n.integerValue(v)
-			if huge || i > maxExactFloat64Int || i < -maxExactFloat64Int {
-				return fmt.Errorf("value %s may lose precision; make the field an integer", formatInteger(i, huge))
+			i, exceedsInt64 := n.integerValue(v)
+			if exceedsInt64 || i > maxExactFloat64Int || i < -maxExactFloat64Int {
+				return fmt.Errorf("value %s may lose precision; make the field an integer", formatInteger(i, exceedsInt64))
 			}
 			*(*float64)(p) = float64(i)
 			return nil
@@ -204,8 +204,8 @@ func timeDecoderOf(n *schemaNode, unit time.Duration) func(*parquet.Value) (time
 	}
 	perSecond := int64(time.Second / unit)
 	return func(v *parquet.Value) (time.Time, error) {
-		i, huge := n.integerValue(v)
-		if huge {
+		i, exceedsInt64 := n.integerValue(v)
+		if exceedsInt64 {
 			return time.Time{}, errYearOutOfRange
 		}
 		return timeOf(i/perSecond, i%perSecond*int64(unit))
@@ -247,9 +247,9 @@ func durationSetter(s *typeShape, n *schemaNode) fieldSetter {
 		return nil
 	}
 	return func(v *parquet.Value, p unsafe.Pointer) error {
-		i, huge := n.integerValue(v)
-		if huge || i*unit/unit != i {
-			return fmt.Errorf("value %s exceeds the maximum duration of 292 years; correct the unit, or make the field an integer", formatInteger(i, huge))
+		i, exceedsInt64 := n.integerValue(v)
+		if exceedsInt64 || i*unit/unit != i {
+			return fmt.Errorf("value %s exceeds the maximum duration of 292 years; correct the unit, or make the field an integer", formatInteger(i, exceedsInt64))
 		}
 		*(*int64)(p) = i * unit
 		return nil
@@ -325,8 +325,8 @@ func scaledIntSetter(s *typeShape, n *schemaNode) fieldSetter {
 	power := func(exponent int) *big.Int {
 		return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(exponent)), nil)
 	}
-	to, up, down := intFieldOf(s.typ), power(s.scale), power(n.scale)
-	var x, rest big.Int
+	to, up, divisor := intFieldOf(s.typ), power(s.scale), power(n.scale)
+	var x, remainder big.Int
 	return func(v *parquet.Value, p unsafe.Pointer) error {
 		i, large := n.unscaledDecimal(v)
 		if large == nil && s.scale == n.scale {
@@ -335,7 +335,7 @@ func scaledIntSetter(s *typeShape, n *schemaNode) fieldSetter {
 		if large == nil {
 			large = x.SetInt64(i)
 		}
-		if x.QuoRem(x.Mul(large, up), down, &rest); rest.Sign() != 0 || !x.IsInt64() {
+		if x.QuoRem(x.Mul(large, up), divisor, &remainder); remainder.Sign() != 0 || !x.IsInt64() {
 			return fmt.Errorf("value %s cannot be represented with scale %d; change the scale, or make the field a string", n.decimalText(v), s.scale)
 		}
 		return to.store(p, x.Int64(), false)

@@ -65,8 +65,8 @@ const (
 )
 
 // Write writes the rows to files named after path; see [Sink].
-func Write[T any](c model.PCollection[T], path string, opts WriteOptions, more ...model.Option) {
-	transforms.Write(c, Sink[T](path, opts), more...)
+func Write[T any](c model.PCollection[T], path string, opts WriteOptions, transformOpts ...model.Option) {
+	transforms.Write(c, Sink[T](path, opts), transformOpts...)
 }
 
 // Sink returns a sink that writes each row exactly once to Parquet files. Each checkpoint closes the files and makes
@@ -78,8 +78,8 @@ func Write[T any](c model.PCollection[T], path string, opts WriteOptions, more .
 func Sink[T any](path string, opts WriteOptions) sink.Sink[T] { return newSink[T](path, opts) }
 
 // WriteBy writes rows to one directory per day, customer or other key; see [SinkBy].
-func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts WriteOptions, more ...model.Option) {
-	transforms.Write(c, SinkBy(path, by, opts), more...)
+func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts WriteOptions, transformOpts ...model.Option) {
+	transforms.Write(c, SinkBy(path, by, opts), transformOpts...)
 }
 
 // SinkBy returns a sink that writes each row to the directory that the by argument selects. The directories are

@@ -226,13 +226,13 @@ func (s *session[T]) readSnapshotChunks(ctx context.Context, db conn, base posit
 }
 
 // chunkQuery selects the primary key and the other columns of the rows in (after, last], in key order.
-func (t *table) chunkQuery(others []string, after, last string) (sql string, args []string) {
+func (t *table) chunkQuery(otherColumns []string, after, last string) (sql string, args []string) {
 	var columns []string
 	for _, k := range t.key {
 		columns = append(columns, quoteIdentifier(k.name))
 	}
 	key := strings.Join(columns, ", ")
-	for _, name := range others {
+	for _, name := range otherColumns {
 		columns = append(columns, quoteIdentifier(name))
 	}
 	sql = fmt.Sprintf("SELECT %s FROM ONLY %s WHERE true", strings.Join(columns, ", "), t.name)

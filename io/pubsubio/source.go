@@ -96,7 +96,7 @@ func (s subscription) runSession(ctx context.Context, in *inbox.Inbox, connected
 			requestRedelivery(m)
 		}
 	}()
-	began, topic := time.Now(), urlWithoutQuery(s.url)
+	start, topic := time.Now(), urlWithoutQuery(s.url)
 	var messages []message.Message
 	var warning sync.Once
 	err = broker.StoreInBatches(ctx, received, func(batch []*pubsub.Message) error {
@@ -127,7 +127,7 @@ func (s subscription) runSession(ctx context.Context, in *inbox.Inbox, connected
 	})
 	// Drivers do not report a successful connection. Assume that a session was connected if it lasted longer than the
 	// drivers' connection timeouts, even if it received no messages.
-	if time.Since(began) > 2*time.Minute {
+	if time.Since(start) > 2*time.Minute {
 		connected()
 	}
 	return err

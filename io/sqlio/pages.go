@@ -51,8 +51,8 @@ func openPageReader[T any](ctx context.Context, in sourceInput, order []string, 
 		return nil, in.wrapError(err)
 	}
 	r := &pageReader[T]{input: in, paginator: k, id: s.ID, pageRows: cmp.Or(pageRows, defaultPageRows)}
-	fits := func(c cursor) bool { return c == nil || len(c) == len(k.orderColumnsSQL) }
-	if json.Unmarshal(s.Position, &r.position) != nil || r.Version != positionVersion || !fits(r.After) || !fits(r.Through) {
+	isValid := func(c cursor) bool { return c == nil || len(c) == len(k.orderColumnsSQL) }
+	if json.Unmarshal(s.Position, &r.position) != nil || r.Version != positionVersion || !isValid(r.After) || !isValid(r.Through) {
 		return nil, in.wrapError(misuseError{fmt.Errorf("the position of split %q was not written by a source ordered by %q; use the source that wrote it, or start without the checkpoint", s.ID, k.orderColumnNames)})
 	}
 	r.isLastPage = r.Through == nil

@@ -36,8 +36,8 @@ type PollOptions struct {
 }
 
 // Poll reads the existing and future rows of a table or query, as [PollSource] describes.
-func Poll[T any](p *model.Pipeline, db *sql.DB, opts PollOptions, more ...model.Option) model.PCollection[T] {
-	return transforms.Read(p, PollSource[T](db, opts), more...)
+func Poll[T any](p *model.Pipeline, db *sql.DB, opts PollOptions, transformOpts ...model.Option) model.PCollection[T] {
+	return transforms.Read(p, PollSource[T](db, opts), transformOpts...)
 }
 
 // PollSource returns an unbounded source of the rows of a table or query, in the order of Column and Key, starting

@@ -29,8 +29,8 @@ type ReadOptions struct {
 }
 
 // Read reads a table or query once, as [Source] describes.
-func Read[T any](p *model.Pipeline, db *sql.DB, opts ReadOptions, more ...model.Option) model.PCollection[T] {
-	return transforms.Read(p, Source[T](db, opts), more...)
+func Read[T any](p *model.Pipeline, db *sql.DB, opts ReadOptions, transformOpts ...model.Option) model.PCollection[T] {
+	return transforms.Read(p, Source[T](db, opts), transformOpts...)
 }
 
 // Source returns a bounded source of the rows of a table or query. It divides the keys that exist at the job's first

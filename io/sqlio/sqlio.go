@@ -47,8 +47,8 @@ type WriteOptions struct {
 }
 
 // Write writes rows to a database, as [Sink] describes.
-func Write[T any](c model.PCollection[T], db *sql.DB, name string, apply Apply[T], opts WriteOptions, more ...model.Option) {
-	transforms.Write(c, Sink(db, name, apply, opts), more...)
+func Write[T any](c model.PCollection[T], db *sql.DB, name string, apply Apply[T], opts WriteOptions, transformOpts ...model.Option) {
+	transforms.Write(c, Sink(db, name, apply, opts), transformOpts...)
 }
 
 // Sink returns a sink that passes rows to apply in the order in which they were written. The rows between two
@@ -70,8 +70,8 @@ func Write[T any](c model.PCollection[T], db *sql.DB, name string, apply Apply[T
 // transaction is in progress, the sink applies backpressure above 32 MiB of new rows. Without a state directory, all
 // rows are buffered and written at the end of the input.
 func Sink[T any](db *sql.DB, name string, apply Apply[T], opts WriteOptions) sink.Sink[T] {
-	box, err := commitbuffer.NewCodec[T]()
-	return &database[T]{WriteOptions: opts, db: db, name: name, apply: apply, codec: box, err: err}
+	codec, err := commitbuffer.NewCodec[T]()
+	return &database[T]{WriteOptions: opts, db: db, name: name, apply: apply, codec: codec, err: err}
 }
 
 // database implements the sink.

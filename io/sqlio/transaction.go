@@ -29,37 +29,37 @@ type batchChunk struct {
 	rows           [][]byte
 }
 
-func splitBatch(b commitbuffer.Batch, most int) (parts []batchChunk) {
-	for from := 0; from < len(b.Elements); from += most {
+func splitBatch(b commitbuffer.Batch, maxRows int) (parts []batchChunk) {
+	for from := 0; from < len(b.Elements); from += maxRows {
 		token := b.Token
 		if from > 0 {
 			token = fmt.Sprintf("%s-%d", b.Token, from)
 		}
-		parts = append(parts, batchChunk{token, from, len(b.Elements), b.Elements[from:min(from+most, len(b.Elements))]})
+		parts = append(parts, batchChunk{token, from, len(b.Elements), b.Elements[from:min(from+maxRows, len(b.Elements))]})
 	}
 	return parts
 }
 
 // writeBatches writes the batches, usually in one transaction.
 func (d *database[T]) writeBatches(ctx context.Context, batches []commitbuffer.Batch) error {
-	most := maxTransactionRows
+	maxRows := maxTransactionRows
 	if d.useSingleTransaction.Load() {
-		most = math.MaxInt / 2
+		maxRows = math.MaxInt / 2
 	}
 	var parts []batchChunk
 	for _, b := range batches {
-		parts = append(parts, splitBatch(b, most)...)
+		parts = append(parts, splitBatch(b, maxRows)...)
 	}
-	tidies := true // whether old commit tokens may be removed; see tryTransaction
+	mayCleanUp := true // whether old commit tokens may be removed; see tryTransaction
 	for len(parts) > 0 {
 		n, rows := 1, len(parts[0].rows)
-		for n < len(parts) && rows+len(parts[n].rows) <= most {
+		for n < len(parts) && rows+len(parts[n].rows) <= maxRows {
 			rows += len(parts[n].rows)
 			n++
 		}
 		var err error
 		for range maxAttempts {
-			err = d.tryTransaction(ctx, parts[:n], &tidies)
+			err = d.tryTransaction(ctx, parts[:n], &mayCleanUp)
 			if err == nil || ctx.Err() != nil || errors.As(err, new(misuseError)) {
 				break
 			}
@@ -73,9 +73,9 @@ func (d *database[T]) writeBatches(ctx context.Context, batches []commitbuffer.B
 }
 
 // tryTransaction writes the chunks in one transaction. On error it has no effect, except that the outcome of a COMMIT
-// may be unknown. If *tidies is true, it may also remove old commit tokens. It sets *tidies to false if a chunk was
-// already committed, because another Commit may look up that chunk's token again.
-func (d *database[T]) tryTransaction(ctx context.Context, parts []batchChunk, tidies *bool) error {
+// may be unknown. If *mayCleanUp is true, it may also remove old commit tokens. It sets *mayCleanUp to false if a chunk
+// was already committed, because another Commit may look up that chunk's token again.
+func (d *database[T]) tryTransaction(ctx context.Context, parts []batchChunk, mayCleanUp *bool) error {
 	tx, end, err := d.traits.Load().beginTransaction(ctx, d.db)
 	if err != nil {
 		return fmt.Errorf("beginning a transaction: %w", err)
@@ -89,7 +89,7 @@ func (d *database[T]) tryTransaction(ctx context.Context, parts []batchChunk, ti
 			return err
 		}
 		if known {
-			*tidies = false
+			*mayCleanUp = false
 			continue
 		}
 		if err := d.writeBatchChunk(ctx, tx, p); err != nil {
@@ -101,8 +101,8 @@ func (d *database[T]) tryTransaction(ctx context.Context, parts []batchChunk, ti
 		return nil
 	}
 	now := time.Now()
-	tidy := *tidies && d.isCleanupDue(now)
-	if tidy {
+	shouldCleanUp := *mayCleanUp && d.isCleanupDue(now)
+	if shouldCleanUp {
 		if err := removeOldCommitTokens(ctx, tx, d.name, now.Add(-tokenRetention)); err != nil {
 			return err
 		}
@@ -110,7 +110,7 @@ func (d *database[T]) tryTransaction(ctx context.Context, parts []batchChunk, ti
 	if err := tx.Commit(); err != nil {
 		return fmt.Errorf("committing: %w", err)
 	}
-	if tidy {
+	if shouldCleanUp {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.lastCleanup = now
@@ -130,14 +130,14 @@ func (d *database[T]) writeBatchChunk(ctx context.Context, tx *sql.Tx, p batchCh
 	if err := insertCommitToken(ctx, tx, d.name, p.token, commitInProgress); err != nil {
 		return err
 	}
-	most := d.MaxRows
-	if most == 0 {
-		most = d.traits.Load().defaultMaxRows
+	maxRows := d.MaxRows
+	if maxRows == 0 {
+		maxRows = d.traits.Load().defaultMaxRows
 	}
-	for from := 0; from < len(p.rows); from += most {
-		some := p.rows[from:min(from+most, len(p.rows))]
-		rows := make([]T, len(some))
-		for i, encoded := range some {
+	for from := 0; from < len(p.rows); from += maxRows {
+		batch := p.rows[from:min(from+maxRows, len(p.rows))]
+		rows := make([]T, len(batch))
+		for i, encoded := range batch {
 			if err := d.codec.Decode(encoded, &rows[i]); err != nil {
 				return err
 			}
@@ -147,7 +147,7 @@ func (d *database[T]) writeBatchChunk(ctx context.Context, tx *sql.Tx, p batchCh
 			err = d.verifyTransaction(ctx, tx, p.token)
 		}
 		if err != nil {
-			return asMisuseIfTxDone(ctx, fmt.Errorf("writing rows %d to %d of %d: %w", p.firstRowIndex+from+1, p.firstRowIndex+from+len(some), p.totalBatchRows, err))
+			return asMisuseIfTxDone(ctx, fmt.Errorf("writing rows %d to %d of %d: %w", p.firstRowIndex+from+1, p.firstRowIndex+from+len(batch), p.totalBatchRows, err))
 		}
 	}
 	return asMisuseIfTxDone(ctx, markCommitted(ctx, tx, d.name, p.token, time.Now()))

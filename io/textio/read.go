@@ -82,13 +82,13 @@ func withEventTimes[T any](src *filesource.Source[T], o Options, line func(T) st
 }
 
 // Read reads the lines of the files that match pattern, as [Source] describes.
-func Read(p *model.Pipeline, pattern string, opts Options, more ...model.Option) model.PCollection[string] {
-	return transforms.Read(p, Source(pattern, opts), more...)
+func Read(p *model.Pipeline, pattern string, opts Options, transformOpts ...model.Option) model.PCollection[string] {
+	return transforms.Read(p, Source(pattern, opts), transformOpts...)
 }
 
 // ReadLines is like [Read], with the file and the offset of each line.
-func ReadLines(p *model.Pipeline, pattern string, opts Options, more ...model.Option) model.PCollection[Line] {
-	return transforms.Read(p, LineSource(pattern, opts), more...)
+func ReadLines(p *model.Pipeline, pattern string, opts Options, transformOpts ...model.Option) model.PCollection[Line] {
+	return transforms.Read(p, LineSource(pattern, opts), transformOpts...)
 }
 
 // A Line is a line of text and its location.

@@ -42,8 +42,8 @@ func (o WriteOptions) sinkOptions() filesink.Options {
 
 // Write writes each string as a line of files named after path, as [Sink]
 // describes.
-func Write(c model.PCollection[string], path string, opts WriteOptions, more ...model.Option) {
-	transforms.Write(c, Sink(path, opts), more...)
+func Write(c model.PCollection[string], path string, opts WriteOptions, transformOpts ...model.Option) {
+	transforms.Write(c, Sink(path, opts), transformOpts...)
 }
 
 // Sink returns a sink that writes each string as one line of the files
@@ -69,8 +69,8 @@ func Sink(path string, opts WriteOptions) sink.Sink[string] {
 
 // WriteBy writes one line per element, partitioned into directories by day, customer or another key, as [SinkBy]
 // describes.
-func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], line func(T) string, opts WriteOptions, more ...model.Option) {
-	transforms.Write(c, SinkBy(path, by, line, opts), more...)
+func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], line func(T) string, opts WriteOptions, transformOpts ...model.Option) {
+	transforms.Write(c, SinkBy(path, by, line, opts), transformOpts...)
 }
 
 // SinkBy returns a sink that writes each element's line to the directory chosen by the by argument. The directories

@@ -71,27 +71,27 @@ func (d Difference) String() string {
 
 // describe formats the difference for a type whose role is "key" or "value".
 func (d Difference) describe(role string) string {
-	place := "the " + role
+	subject := "the " + role
 	if d.Path != "" {
-		place = d.Path
-		if !strings.HasSuffix(place, "]") {
-			place = "the field " + place
+		subject = d.Path
+		if !strings.HasSuffix(subject, "]") {
+			subject = "the field " + subject
 		}
 		if role == "key" {
-			place += " of the key"
+			subject += " of the key"
 		}
 	}
 	switch d.Kind {
 	case FieldAdded:
-		return fmt.Sprintf("%s (%s) is new", place, d.Current)
+		return fmt.Sprintf("%s (%s) is new", subject, d.Current)
 	case FieldRemoved:
-		return fmt.Sprintf("%s (%s) was removed", place, d.Stored)
+		return fmt.Sprintf("%s (%s) was removed", subject, d.Stored)
 	case FieldMoved:
-		return place + " has moved"
+		return subject + " has moved"
 	case FieldRenamed:
-		return place + " was called " + d.Former
+		return subject + " was called " + d.Former
 	default:
-		return fmt.Sprintf("%s was %s and is now %s", place, withArticle(d.Stored), withArticle(d.Current))
+		return fmt.Sprintf("%s was %s and is now %s", subject, withArticle(d.Stored), withArticle(d.Current))
 	}
 }
 
@@ -217,21 +217,21 @@ func (c *schemaComparison) compareFields(path string, stored, current *schemaNod
 	}
 	last := -1
 	for at, f := range current.fields {
-		place, i := joinFieldPath(path, f.name), from[at]
+		fieldPath, i := joinFieldPath(path, f.name), from[at]
 		if i < 0 {
-			c.differences = append(c.differences, Difference{Path: place, Kind: FieldAdded, Current: shortTypeName(f.node)})
+			c.differences = append(c.differences, Difference{Path: fieldPath, Kind: FieldAdded, Current: shortTypeName(f.node)})
 			continue
 		}
 		old := stored.fields[i]
 		c.renameTagsChanged = c.renameTagsChanged || !slices.Equal(old.formerNames, f.formerNames)
 		if old.name != f.name {
-			c.differences = append(c.differences, Difference{Path: place, Kind: FieldRenamed, Stored: shortTypeName(old.node), Current: shortTypeName(f.node), Former: old.name})
+			c.differences = append(c.differences, Difference{Path: fieldPath, Kind: FieldRenamed, Stored: shortTypeName(old.node), Current: shortTypeName(f.node), Former: old.name})
 		}
 		if i < last {
-			c.addDifference(place, FieldMoved, old.node, f.node)
+			c.addDifference(fieldPath, FieldMoved, old.node, f.node)
 		}
 		last = max(last, i)
-		c.compare(place, old.node, f.node)
+		c.compare(fieldPath, old.node, f.node)
 	}
 	for i, f := range stored.fields {
 		if !f.dropped && !slices.Contains(from, i) {

@@ -49,11 +49,11 @@ func codecOf(r codecRequest) (*codec, error) {
 	found, ok := codecCache.Load(r)
 	if !ok {
 		b := codecBuilder{codecsByRequest: map[codecRequest]*codec{}}
-		var made any = b.compile(r.typ, r.mode, "")
+		var result any = b.compile(r.typ, r.mode, "")
 		if len(b.unsupportedTypes) > 0 {
-			made = &RefusedError{Type: r.typ, Key: r.mode == asKey, Refused: b.unsupportedTypes}
+			result = &RefusedError{Type: r.typ, Key: r.mode == asKey, Refused: b.unsupportedTypes}
 		}
-		found, _ = codecCache.LoadOrStore(r, made)
+		found, _ = codecCache.LoadOrStore(r, result)
 	}
 	if err, ok := found.(*RefusedError); ok {
 		return nil, err

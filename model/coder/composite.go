@@ -21,7 +21,7 @@ type structField struct {
 // compileStruct compiles a struct. It inlines the fields of nested structs, whose encoding is the same concatenation.
 func (b *codecBuilder) compileStruct(c *codec, t reflect.Type, m codecMode, path string) {
 	c.node.kind, c.node.label = kindStruct, sanitizeTypeLabel(typename.Of(t))
-	least := uint64(0)
+	minSize := uint64(0)
 	for i := range t.NumField() {
 		f := t.Field(i)
 		if f.Name == "_" {
@@ -31,9 +31,9 @@ func (b *codecBuilder) compileStruct(c *codec, t reflect.Type, m codecMode, path
 			continue
 		}
 		inner := b.compile(f.Type, m, joinFieldPath(path, f.Name))
-		was := b.formerNames(f, c.node.fields, joinFieldPath(path, f.Name))
-		least += uint64(inner.minSize)
-		c.node.fields = append(c.node.fields, nodeField{name: f.Name, node: inner.node, formerNames: was})
+		formerNames := b.formerNames(f, c.node.fields, joinFieldPath(path, f.Name))
+		minSize += uint64(inner.minSize)
+		c.node.fields = append(c.node.fields, nodeField{name: f.Name, node: inner.node, formerNames: formerNames})
 		if inner.inlinable {
 			for _, g := range inner.fields {
 				g.name, g.offset = joinFieldPath(f.Name, g.name), f.Offset+g.offset
@@ -44,7 +44,7 @@ func (b *codecBuilder) compileStruct(c *codec, t reflect.Type, m codecMode, path
 		c.fields = append(c.fields, structField{name: f.Name, offset: f.Offset, enc: inner.enc, dec: inner.dec, isInt64: inner.node.kind == kindInt64 && f.Type.Size() == 8})
 	}
 	c.inlinable = true
-	c.minSize = clampToInt(least)
+	c.minSize = clampToInt(minSize)
 	c.enc, c.dec = encodeStruct(c.fields), decodeStruct(c.fields)
 }
 
@@ -78,8 +78,8 @@ func decodeStruct(fields []structField) decodeFunc {
 			f := &fields[i]
 			if f.isInt64 && len(src) >= 8 {
 				w := binary.LittleEndian.Uint64(src)
-				if ends := ^w & continuationBits; ends != 0 {
-					*(*int64)(unsafe.Add(p, f.offset)), src = unzigzag(gatherVarintBits(w, ends)), src[bits.TrailingZeros64(ends)/8+1:]
+				if terminators := ^w & continuationBits; terminators != 0 {
+					*(*int64)(unsafe.Add(p, f.offset)), src = unzigzag(gatherVarintBits(w, terminators)), src[bits.TrailingZeros64(terminators)/8+1:]
 					continue
 				}
 			}
@@ -177,14 +177,14 @@ func (b *codecBuilder) compileSlice(c *codec, t reflect.Type, m codecMode, path 
 }
 
 func encodeSlice(elem *codec, size uintptr) encodeFunc {
-	enc, least := elem.enc, elem.minSize
+	enc, minSize := elem.enc, elem.minSize
 	return func(dst []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		s := (*sliceHeader)(p)
 		if s.data == nil {
 			return append(dst, 0), nil
 		}
 		dst = appendUvarint(dst, uint64(s.len)+1)
-		if least == 0 {
+		if minSize == 0 {
 			if s.len > maxZeroSizeElements {
 				return nil, errTooManyEmptyElements
 			}
@@ -203,9 +203,9 @@ func encodeSlice(elem *codec, size uintptr) encodeFunc {
 // decodeSlice returns a decoder that allocates a new slice or, with reuse, uses the existing capacity if it
 // suffices.
 func decodeSlice(elem *codec, t reflect.Type, reuse bool) decodeFunc {
-	dec, least, size := elem.dec, elem.minSize, t.Elem().Size()
+	dec, minSize, size := elem.dec, elem.minSize, t.Elem().Size()
 	return func(src []byte, p unsafe.Pointer, depth int) ([]byte, error) {
-		n, src, err := readNilableLen(src, least)
+		n, src, err := readNilableLen(src, minSize)
 		if err != nil {
 			return nil, err
 		}
@@ -216,7 +216,7 @@ func decodeSlice(elem *codec, t reflect.Type, reuse bool) decodeFunc {
 		switch {
 		case n < 0:
 			return src, nil
-		case n == 0 || least == 0:
+		case n == 0 || minSize == 0:
 			s.data, s.len, s.cap = unsafe.Pointer(&zeroBase), n, n
 			return src, nil
 		}
@@ -254,7 +254,7 @@ func encodePointer(enc encodeFunc) encodeFunc {
 }
 
 func decodePointer(elem *codec, t reflect.Type) decodeFunc {
-	dec, least := elem.dec, elem.minSize
+	dec, minSize := elem.dec, elem.minSize
 	return func(src []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		set, src, err := readBool(src)
 		switch {
@@ -263,7 +263,7 @@ func decodePointer(elem *codec, t reflect.Type) decodeFunc {
 		case !set:
 			*(*unsafe.Pointer)(p) = nil
 			return src, nil
-		case len(src) < least:
+		case len(src) < minSize:
 			return nil, errTruncated
 		}
 		q := reflect.New(t).UnsafePointer()

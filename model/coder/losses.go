@@ -33,10 +33,10 @@ func Losses(stored, current *Schema) []Loss {
 // at the same position. The from argument is the result of storedFieldIndexes.
 func (c *schemaComparison) guessRenames(path string, stored, current *schemaNode, from []int) {
 	from = slices.Clone(from)
-	for _, anywhere := range []bool{false, true} {
+	for _, anyPosition := range []bool{false, true} {
 		for i, f := range current.fields {
 			for j, g := range stored.fields {
-				if from[i] < 0 && (anywhere || i == j) && !slices.Contains(from, j) && checkMigratable(compareStrictly(g.node, f.node)) == nil {
+				if from[i] < 0 && (anyPosition || i == j) && !slices.Contains(from, j) && checkMigratable(compareStrictly(g.node, f.node)) == nil {
 					from[i], c.renameHints[joinFieldPath(path, f.name)] = j, g.name
 				}
 			}

@@ -97,8 +97,8 @@ func (e *encodedMapEntries) appendSorted(dst []byte) []byte {
 
 // reset empties e, keeping its buffers unless they are very large.
 func (e *encodedMapEntries) reset() {
-	const keep = 1 << 16
-	if cap(e.buf) > keep {
+	const maxRetainedBytes = 1 << 16
+	if cap(e.buf) > maxRetainedBytes {
 		*e = encodedMapEntries{}
 		return
 	}

@@ -22,8 +22,8 @@ func (m *Migration[T]) Changes() []Difference { return m.untyped.changes }
 // result is therefore the same as if the values had been rewritten at each version.
 //
 // A key coder allows only renamed fields, because any other change could alter which keys are equal.
-func (c *Coder[T]) From(stored *Schema, later ...*Schema) (*Migration[T], error) {
-	m, err := c.untyped.From(stored, later...)
+func (c *Coder[T]) From(stored *Schema, intermediate ...*Schema) (*Migration[T], error) {
+	m, err := c.untyped.From(stored, intermediate...)
 	if err != nil {
 		return nil, err
 	}
@@ -73,19 +73,19 @@ func checkMigratable(changes []Difference) error {
 }
 
 // compileMigration compiles the decoder for [Coder.From], and lists the schema differences.
-func compileMigration(stored *Schema, later []*Schema, r codecRequest) (decodeFunc, []Difference, error) {
+func compileMigration(stored *Schema, intermediate []*Schema, r codecRequest) (decodeFunc, []Difference, error) {
 	c, err := codecOf(r)
 	if err != nil {
 		return nil, nil, err
 	}
-	from := pruneSchema(stored, later)
+	from := pruneSchema(stored, intermediate)
 	changes, notKey := CompareKeys(from, &Schema{root: c.node})
 	if r.mode == asKey && notKey != nil {
 		return nil, changes, notKey
 	}
 	last := stored
-	if len(later) > 0 {
-		last = later[len(later)-1]
+	if len(intermediate) > 0 {
+		last = intermediate[len(intermediate)-1]
 	}
 	if err := checkMigratable(compareStrictly(schemaRoot(last), c.node)); err != nil {
 		return nil, changes, err
@@ -103,9 +103,9 @@ func compileMigration(stored *Schema, later []*Schema, r codecRequest) (decodeFu
 
 // pruneSchema applies a sequence of newer schemas to the stored schema. A field that is missing from any newer schema
 // is marked as dropped, so that its bytes are skipped. The remaining fields get their latest names.
-func pruneSchema(stored *Schema, later []*Schema) *Schema {
+func pruneSchema(stored *Schema, intermediate []*Schema) *Schema {
 	n := schemaRoot(stored)
-	for _, l := range later {
+	for _, l := range intermediate {
 		p := schemaPruner{pruned: map[[2]*schemaNode]*schemaNode{}}
 		n = p.prune(n, schemaRoot(l))
 	}

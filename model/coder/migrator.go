@@ -164,10 +164,10 @@ func (b *migrator) minSize(n *schemaNode) int {
 		l = 3
 	case kindArray:
 		l = 0
-		if each := b.minSize(n.elem); each > 0 && n.length > 0 {
+		if elemSize := b.minSize(n.elem); elemSize > 0 && n.length > 0 {
 			l = math.MaxInt32
-			if n.length <= math.MaxInt32/each {
-				l = n.length * each
+			if n.length <= math.MaxInt32/elemSize {
+				l = n.length * elemSize
 			}
 		}
 	case kindStruct:
@@ -224,14 +224,14 @@ func integerSetter(into reflect.Kind) func(p unsafe.Pointer, bits uint64) {
 }
 
 func signedWideningDecoder(bits int, store func(unsafe.Pointer, uint64)) decodeFunc {
-	spare := 64 - bits
+	shift := 64 - bits
 	return func(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 		u, rest, err := uvarint(src)
 		if err != nil {
 			return nil, err
 		}
 		i := unzigzag(u)
-		if i<<spare>>spare != i {
+		if i<<shift>>shift != i {
 			return nil, errNumberOutOfRange
 		}
 		store(p, uint64(i))

@@ -124,18 +124,18 @@ func (n *schemaNode) fieldIndex(name string) int {
 // name. If the stored field already has the same rename tag, the rename has been applied and is not repeated.
 func matchFields(stored, current *schemaNode) []int {
 	from := slices.Repeat([]int{-1}, len(current.fields))
-	// own returns the index of the stored field with f's name, or -1 if there is none or it is already matched to another
-	// field.
-	own := func(f nodeField) int {
+	// indexByName returns the index of the stored field with f's name, or -1 if there is none or it is already matched
+	// to another field.
+	indexByName := func(f nodeField) int {
 		if i := stored.fieldIndex(f.name); !slices.Contains(from, i) {
 			return i
 		}
 		return -1
 	}
 	byTag := func(f nodeField) int {
-		mine := own(f)
+		sameNameIndex := indexByName(f)
 		for _, name := range f.formerNames {
-			if mine >= 0 && slices.Contains(stored.fields[mine].formerNames, name) {
+			if sameNameIndex >= 0 && slices.Contains(stored.fields[sameNameIndex].formerNames, name) {
 				break
 			}
 			if i := stored.fieldIndex(name); i >= 0 && !slices.Contains(from, i) {
@@ -146,18 +146,18 @@ func matchFields(stored, current *schemaNode) []int {
 	}
 	// Repeat until nothing changes: once a stored field is matched to a renamed field, the current field with the same
 	// name must be matched by its own tag instead.
-	for more := true; more; {
-		more = false
+	for changed := true; changed; {
+		changed = false
 		for i, f := range current.fields {
 			if from[i] < 0 && f.formerNames != nil {
 				from[i] = byTag(f)
-				more = more || from[i] >= 0
+				changed = changed || from[i] >= 0
 			}
 		}
 	}
 	for i, f := range current.fields {
 		if from[i] < 0 {
-			from[i] = own(f)
+			from[i] = indexByName(f)
 		}
 	}
 	return from

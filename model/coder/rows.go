@@ -13,7 +13,7 @@ func ForRows(t reflect.Type) (*Untyped, error) {
 	if err != nil {
 		return nil, err
 	}
-	of := *u
-	of.codec = &codec{enc: u.codec.enc, dec: decodeSlice(elem, t, true)}
-	return &of, nil
+	clone := *u
+	clone.codec = &codec{enc: u.codec.enc, dec: decodeSlice(elem, t, true)}
+	return &clone, nil
 }

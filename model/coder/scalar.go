@@ -216,11 +216,11 @@ func decodeTime(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	east := unzigzag(offset)
-	if nanos >= uint64(time.Second) || east != int64(int32(east)) {
+	offsetSeconds := unzigzag(offset)
+	if nanos >= uint64(time.Second) || offsetSeconds != int64(int32(offsetSeconds)) {
 		return nil, errTimeOutOfRange
 	}
-	*(*time.Time)(p) = time.Unix(unzigzag(seconds), int64(nanos)).In(zoneForOffset(int(east)))
+	*(*time.Time)(p) = time.Unix(unzigzag(seconds), int64(nanos)).In(zoneForOffset(int(offsetSeconds)))
 	return src, nil
 }
 
@@ -228,18 +228,18 @@ func decodeTime(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 // time does not allocate.
 var fixedZoneCache [2*24*4 + 1]atomic.Pointer[time.Location]
 
-func zoneForOffset(east int) *time.Location {
+func zoneForOffset(offsetSeconds int) *time.Location {
 	const quarter = 15 * 60
-	if east == 0 {
+	if offsetSeconds == 0 {
 		return time.UTC
 	}
-	i := east/quarter + len(fixedZoneCache)/2
-	if east%quarter != 0 || i < 0 || i >= len(fixedZoneCache) {
-		return time.FixedZone("", east)
+	i := offsetSeconds/quarter + len(fixedZoneCache)/2
+	if offsetSeconds%quarter != 0 || i < 0 || i >= len(fixedZoneCache) {
+		return time.FixedZone("", offsetSeconds)
 	}
 	if z := fixedZoneCache[i].Load(); z != nil {
 		return z
 	}
-	fixedZoneCache[i].CompareAndSwap(nil, time.FixedZone("", east))
+	fixedZoneCache[i].CompareAndSwap(nil, time.FixedZone("", offsetSeconds))
 	return fixedZoneCache[i].Load()
 }

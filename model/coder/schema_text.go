@@ -94,8 +94,8 @@ func (w *schemaWriter) typeText(n *schemaNode) string {
 	}
 	name := n.label
 	for i := 2; ; i++ {
-		other, clash := w.nodesByName[name]
-		if !clash {
+		other, exists := w.nodesByName[name]
+		if !exists {
 			break
 		}
 		if equalTypes(n, other) {
@@ -112,16 +112,16 @@ func (w *schemaWriter) typeText(n *schemaNode) string {
 func (w *schemaWriter) structureText(n *schemaNode) string { return nodeText(n, w.typeText) }
 
 // nodeText formats one node. It calls the given function to format each of the node's children.
-func nodeText(n *schemaNode, mention func(*schemaNode) string) string {
+func nodeText(n *schemaNode, childText func(*schemaNode) string) string {
 	switch n.kind {
 	case kindPointer:
-		return "*" + mention(n.elem)
+		return "*" + childText(n.elem)
 	case kindSlice:
-		return "[]" + mention(n.elem)
+		return "[]" + childText(n.elem)
 	case kindArray:
-		return "[" + strconv.Itoa(n.length) + "]" + mention(n.elem)
+		return "[" + strconv.Itoa(n.length) + "]" + childText(n.elem)
 	case kindMap:
-		return "map[" + mention(n.key) + "]" + mention(n.elem)
+		return "map[" + childText(n.key) + "]" + childText(n.elem)
 	case kindBinary, kindProto:
 		return kindNames[n.kind] + " " + strconv.Quote(n.name)
 	default:
@@ -225,11 +225,11 @@ func (r *schemaReader) attachFormerNames(name string) error {
 	fields := r.nodes[name].fields
 	for _, f := range list.fields {
 		i := slices.IndexFunc(fields, func(g nodeField) bool { return g.name == f.name })
-		was, ok := parseFieldNames(f.node.name)
+		formerNames, ok := parseFieldNames(f.node.name)
 		if i < 0 || !ok {
 			return fmt.Errorf("type %q has no field %q with the former name %q", name, f.name, f.node.name)
 		}
-		fields[i].formerNames = was
+		fields[i].formerNames = formerNames
 	}
 	return nil
 }

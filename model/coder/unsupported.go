@@ -28,17 +28,17 @@ type Refusal struct {
 
 // Error returns one self-contained line per unsupported part.
 func (e *RefusedError) Error() string {
-	itself, root := "the type", typename.Of(e.Type)
+	subject, root := "the type", typename.Of(e.Type)
 	if e.Key {
-		itself, root = "the key", "the key "+root
+		subject, root = "the key", "the key "+root
 	}
 	lines := make([]string, len(e.Refused))
 	for i, r := range e.Refused {
-		where := itself
+		location := subject
 		if r.Path != "" {
-			where = "the field " + r.Path + " of " + root
+			location = "the field " + r.Path + " of " + root
 		}
-		lines[i] = fmt.Sprintf("%s %s; %s", where, r.What, r.Fix)
+		lines[i] = fmt.Sprintf("%s %s; %s", location, r.What, r.Fix)
 	}
 	return strings.Join(lines, "\n")
 }

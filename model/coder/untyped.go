@@ -194,12 +194,12 @@ type UntypedMigration struct {
 }
 
 // From is [Coder.From].
-func (u *Untyped) From(stored *Schema, later ...*Schema) (*UntypedMigration, error) {
+func (u *Untyped) From(stored *Schema, intermediate ...*Schema) (*UntypedMigration, error) {
 	m := asValue
 	if u.isKeyCoder {
 		m = asKey
 	}
-	dec, changes, err := compileMigration(stored, later, codecRequest{u.typ, m})
+	dec, changes, err := compileMigration(stored, intermediate, codecRequest{u.typ, m})
 	if err != nil {
 		return nil, err
 	}
@@ -230,7 +230,7 @@ func ForFirstField(t reflect.Type) (*Untyped, error) {
 	if err != nil {
 		return nil, err
 	}
-	of := *field // the first field has the struct's address
-	of.pointerType = reflect.PointerTo(t)
-	return &of, nil
+	clone := *field // the first field has the struct's address
+	clone.pointerType = reflect.PointerTo(t)
+	return &clone, nil
 }

@@ -69,8 +69,8 @@ func uvarint(src []byte) (uint64, []byte, error) {
 func longUvarint(src []byte) (uint64, []byte, error) {
 	if len(src) >= 8 {
 		w := binary.LittleEndian.Uint64(src)
-		if ends := ^w & continuationBits; ends != 0 {
-			return gatherVarintBits(w, ends), src[bits.TrailingZeros64(ends)/8+1:], nil
+		if terminators := ^w & continuationBits; terminators != 0 {
+			return gatherVarintBits(w, terminators), src[bits.TrailingZeros64(terminators)/8+1:], nil
 		}
 		if high, n := binary.Uvarint(src[8:]); n > 0 && n <= 2 && high < 1<<8 {
 			return gatherVarintBits(w, 0) | high<<56, src[8+n:], nil
@@ -90,10 +90,10 @@ func longUvarint(src []byte) (uint64, []byte, error) {
 // continuationBits is the mask of the varint continuation bits in eight bytes.
 const continuationBits = 0x8080808080808080
 
-// gatherVarintBits decodes the varint at the start of w. The ends argument has a bit set for each continuation bit that
+// gatherVarintBits decodes the varint at the start of w. terminators has a bit set for each continuation bit that
 // is clear in w.
-func gatherVarintBits(w, ends uint64) uint64 {
-	w &= ends ^ (ends - 1) // keep the bytes up to the first terminator, then pack the 7-bit groups
+func gatherVarintBits(w, terminators uint64) uint64 {
+	w &= terminators ^ (terminators - 1) // keep the bytes up to the first terminator, then pack the 7-bit groups
 	w = w&0x007f007f007f007f | w&0x7f007f007f007f00>>1
 	w = w&0x00003fff00003fff | w&0x3fff00003fff0000>>2
 	return w&0x000000000fffffff | w&0x0fffffff00000000>>4

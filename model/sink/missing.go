@@ -20,10 +20,10 @@ type MissingOutputError struct {
 type Gone = MissingOutputError
 
 func (g *MissingOutputError) Error() string {
-	const most = 3
-	list := strings.Join(g.Things[:min(most, len(g.Things))], ", ")
-	if more := len(g.Things) - most; more > 0 {
-		list += fmt.Sprintf(" and %d more", more)
+	const maxListed = 3
+	list := strings.Join(g.Things[:min(maxListed, len(g.Things))], ", ")
+	if omitted := len(g.Things) - maxListed; omitted > 0 {
+		list += fmt.Sprintf(" and %d more", omitted)
 	}
 	return fmt.Sprintf("%s: prepared, and not found now", list)
 }

@@ -10,8 +10,8 @@ func As[I any](v any) (found I, ok bool) {
 		if found, ok = v.(I); ok {
 			return found, true
 		}
-		w, wraps := v.(interface{ Unwrap() any })
-		if !wraps {
+		w, isWrapper := v.(interface{ Unwrap() any })
+		if !isWrapper {
 			break
 		}
 		v = w.Unwrap()

@@ -84,7 +84,7 @@ func (e *watermarkEstimator) attachReader(r untypedReader, s firstEventTimeScann
 	}](r); ok && !e.source.watermarks.atEnd {
 		e.splitLocation = p.Part()
 	}
-	if again, ok := As[reopenableSource](e.source.inner); ok && again.Repeats() {
+	if reopenable, ok := As[reopenableSource](e.source.inner); ok && reopenable.Repeats() {
 		e.scanner = s
 	}
 	if needsClock = e.basis == processingTime || e.maxAhead > 0 || e.clockLag > 0; needsClock {
@@ -189,7 +189,7 @@ func (e *watermarkEstimator) advanceProcessingTime(now model.Timestamp) {
 		}
 		return
 	}
-	if back := e.latestObserved.Sub(now); !e.clockSet && back > clockSkewTolerance {
+	if rewind := e.latestObserved.Sub(now); !e.clockSet && rewind > clockSkewTolerance {
 		e.restoredClockLead = e.latestObserved - now
 	}
 	e.clockSet = true

@@ -143,12 +143,12 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 	if err != nil {
 		return nil, err
 	}
-	var held []T
+	var buffered []T
 	e.emitBuffered = func(t model.Timestamp) {
-		for i := range held {
-			r.emit(&held[i], t)
+		for i := range buffered {
+			r.emit(&buffered[i], t)
 		}
-		held = nil
+		buffered = nil
 	}
 	gate := stamping.GateFromContext(ctx)
 	r.timestampOf, r.quarantineGate = at, gate
@@ -165,7 +165,7 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 				e.flushIfTimeKnown()
 			}
 		} else if e.shouldBuffer() {
-			held = append(held, *v)
+			buffered = append(buffered, *v)
 			e.bufferedCount++
 			return
 		} else if e.awaitingFirstTime && !e.findFirstEventTime() {
@@ -309,10 +309,10 @@ func wrapPosition(latest model.Timestamp, timed bool, inner []byte) []byte {
 
 func unwrapPosition(p []byte) (latest model.Timestamp, timed bool, inner []byte, err error) {
 	rest, ok := bytes.CutPrefix(p, []byte(eventTimeMagic))
-	head, inner, more := bytes.Cut(rest, []byte{'\n'})
+	head, inner, hasNewline := bytes.Cut(rest, []byte{'\n'})
 	version, number, fields := bytes.Cut(head, []byte{' '})
 	number, timed = bytes.CutSuffix(number, []byte(hasEventTimesSuffix))
-	if !ok || !more || !fields {
+	if !ok || !hasNewline || !fields {
 		return 0, false, nil, fmt.Errorf("the position %s was not written by source.WithEventTime: was it added since the checkpoint? Use the source that wrote it, or start without the checkpoint", quotePositionPrefix(p))
 	}
 	if string(version) != eventTimeVersion {

@@ -126,7 +126,7 @@ func (s *eventTime[T]) firstEventTimeIn(ctx context.Context, split Split, maxTim
 		return first, err
 	}
 	defer r.Close()
-	look := func(v *T, t model.Timestamp) {
+	observe := func(v *T, t model.Timestamp) {
 		*left--
 		if first > model.MinTimestamp {
 			return
@@ -139,8 +139,8 @@ func (s *eventTime[T]) firstEventTimeIn(ctx context.Context, split Split, maxTim
 		}
 	}
 	for *left > 0 && first == model.MinTimestamp {
-		const few = 100
-		status, err := r.Read(ctx, min(*left, few), look)
+		const batchSize = 100
+		status, err := r.Read(ctx, min(*left, batchSize), observe)
 		if err != nil || status.Done || status.ResumeAfter > 0 {
 			return first, err
 		}

@@ -22,8 +22,8 @@ type Folding interface {
 // Fold implements [Folding]. It has the wrapped source compact a list of unstarted splits for a checkpoint.
 func (w sourceForwarder) Fold(splits []Split) []Split {
 	f, ok := As[Folding](w.src)
-	inner, fresh := unwrapSplits(splits)
-	if !ok || !fresh {
+	inner, noWatermarks := unwrapSplits(splits)
+	if !ok || !noWatermarks {
 		return splits
 	}
 	folded, _ := wrapNewSplits(f.Fold(inner), nil)
@@ -48,11 +48,11 @@ func (w sourceForwarder) Unfold(ctx context.Context, splits []Split) ([][]Split,
 
 // unwrapSplits converts splits to those of the wrapped source, and reports whether all of them are still without a
 // watermark. An invalid position is replaced by an empty one; Open reports the error later.
-func unwrapSplits(splits []Split) (inner []Split, fresh bool) {
-	inner, fresh = slices.Clone(splits), true
+func unwrapSplits(splits []Split) (inner []Split, noWatermarks bool) {
+	inner, noWatermarks = slices.Clone(splits), true
 	for i, split := range splits {
 		latest, _, position, err := unwrapPosition(split.Position)
-		inner[i].Position, fresh = position, fresh && err == nil && latest == model.MinTimestamp
+		inner[i].Position, noWatermarks = position, noWatermarks && err == nil && latest == model.MinTimestamp
 	}
-	return inner, fresh
+	return inner, noWatermarks
 }

@@ -9,11 +9,11 @@ type rewindTolerantClock struct {
 	offset  model.Timestamp // offset added to the clock
 }
 
-// readerTime converts the current clock time to the reader's time. The second argument is a time that the reader has
+// readerTime converts the current clock time to the reader's time. The reached argument is a time that the reader has
 // already reached, and is used only in the first call.
-func (c *rewindTolerantClock) readerTime(now, passed model.Timestamp) model.Timestamp {
-	if !c.started && passed.Sub(now) > clockSkewTolerance {
-		c.offset = passed - now
+func (c *rewindTolerantClock) readerTime(now, reached model.Timestamp) model.Timestamp {
+	if !c.started && reached.Sub(now) > clockSkewTolerance {
+		c.offset = reached - now
 	}
 	c.started = true
 	return min(now, model.MaxTimestamp-c.offset) + c.offset

@@ -194,11 +194,11 @@ func (r *sequenceReader) dueTime(v int64) model.Timestamp {
 		return model.MinTimestamp
 	}
 	k, per := uint64(v)-uint64(r.From), uint64(r.Per/time.Microsecond)
-	whole, part := k/uint64(r.Count), k%uint64(r.Count)
-	if whole >= uint64(math.MaxInt64/int64(time.Microsecond))/per {
+	periods, part := k/uint64(r.Count), k%uint64(r.Count)
+	if periods >= uint64(math.MaxInt64/int64(time.Microsecond))/per {
 		return model.MaxTimestamp
 	}
-	after := whole*per + part*(per/uint64(r.Count)) + part*(per%uint64(r.Count))/uint64(r.Count)
+	after := periods*per + part*(per/uint64(r.Count)) + part*(per%uint64(r.Count))/uint64(r.Count)
 	return r.start.Add(time.Duration(after) * time.Microsecond)
 }
 

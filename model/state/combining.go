@@ -18,17 +18,17 @@ type Combining[V, A, O any] struct {
 }
 
 // NewCombining declares a Combining cell.
-func NewCombining[V, A, O any](name string, by model.Combiner[V, A, O], opts ...Option) Combining[V, A, O] {
+func NewCombining[V, A, O any](name string, combiner model.Combiner[V, A, O], opts ...Option) Combining[V, A, O] {
 	d := declareCell(name, binding.KindCombining, opts)
-	d.Slots = &combiningCell[V, A, O]{d, registerCodec(d, "accumulator", coder.For[A]), by}
-	if by == nil {
+	d.Slots = &combiningCell[V, A, O]{d, registerCodec(d, "accumulator", coder.For[A]), combiner}
+	if combiner == nil {
 		d.AddError(errors.New("the combiner is nil"))
-	} else if v, ok := by.(interface{ Validate() error }); ok {
+	} else if v, ok := combiner.(interface{ Validate() error }); ok {
 		if err := v.Validate(); err != nil {
 			d.AddError(err)
 		}
 	}
-	return Combining[V, A, O]{binding.HandleOf(d), by}
+	return Combining[V, A, O]{binding.HandleOf(d), combiner}
 }
 
 // Get returns the combiner's result for the values that were added. If there are none, it

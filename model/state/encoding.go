@@ -21,14 +21,14 @@ type codec[T any] struct {
 // cell, for error messages and the stored schema.
 //
 //go:noinline
-func registerCodec[T any](d *cellDeclaration, what string, make func() (*coder.Coder[T], error)) codec[T] {
+func registerCodec[T any](d *cellDeclaration, role string, make func() (*coder.Coder[T], error)) codec[T] {
 	c, err := make()
 	if err != nil {
-		d.AddError(fmt.Errorf("the %s cannot be encoded: %w", what, err))
+		d.AddError(fmt.Errorf("the %s cannot be encoded: %w", role, err))
 		return codec[T]{}
 	}
 	d.Lends = d.Lends || binding.HasSharedReferences(reflect.TypeOf((*T)(nil)).Elem())
-	d.Types = append(d.Types, binding.TypeSpec{Role: what, Schema: c.Schema()})
+	d.Types = append(d.Types, binding.TypeSpec{Role: role, Schema: c.Schema()})
 	return codec[T]{coder: c}
 }
 

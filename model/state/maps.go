@@ -77,12 +77,12 @@ func removeKey[K comparable, V any](d *cellDeclaration, s Scope, k K) bool {
 		return false
 	}
 	d.MarkModified(f)
-	there := slot.get(k, d.TTLTime(f)) != nil
+	exists := slot.get(k, d.TTLTime(f)) != nil
 	slot.remove(slot.find(k), d.CurrentChangeLog(f))
 	if slot.Empty() {
 		d.Drop(f)
 	}
-	return there
+	return exists
 }
 
 func countKeys[K comparable, V any](d *cellDeclaration, s Scope) int {
@@ -112,8 +112,8 @@ func (c *mapCell[M, V]) AppendEncodedState(dst []byte, s binding.CellState, p *b
 	return s.(*orderedMap[M, V]).appendEncoded(c.decl, c.keys, dst, p, c.values.append)
 }
 
-func (c *mapCell[M, V]) DecodeState(src []byte, s binding.CellState, piece bool) ([]byte, error) {
-	return s.(*orderedMap[M, V]).decode(c.decl, c.keys, src, piece, c.values.decode)
+func (c *mapCell[M, V]) DecodeState(src []byte, s binding.CellState, isChunk bool) ([]byte, error) {
+	return s.(*orderedMap[M, V]).decode(c.decl, c.keys, src, isChunk, c.values.decode)
 }
 
 func (c *mapCell[M, V]) MergeStates(_, _ binding.CellState) { panic("state: a Map cannot be merged") }
@@ -143,18 +143,18 @@ func NewSet[T comparable](name string, opts ...Option) Set[T] {
 }
 
 // Add adds t, and reports whether it is new.
-func (v Set[T]) Add(s Scope, t T) (fresh bool) {
+func (v Set[T]) Add(s Scope, t T) (isNew bool) {
 	d := binding.DeclarationOfHandle(v.handle)
 	f, slot := binding.StateForUpdate[orderedMap[T, struct{}]](d, s)
 	if f == nil {
 		return false
 	}
-	e, fresh := slot.put(t, d.TTLTime(f), d.CurrentChangeLog(f))
-	if fresh {
+	e, isNew := slot.put(t, d.TTLTime(f), d.CurrentChangeLog(f))
+	if isNew {
 		e.expires = alreadyExpired
 	}
 	e.expires = max(e.expires, d.ExpiryForWrite(f)) // elements may come out of order
-	return fresh
+	return isNew
 }
 
 // Has reports whether the set contains t.
@@ -200,15 +200,15 @@ func (c *setCell[T]) AppendEncodedState(dst []byte, s binding.CellState, p *bind
 	return s.(*orderedMap[T, struct{}]).appendEncoded(c.decl, c.codec, dst, p, func(dst []byte, _ *struct{}) ([]byte, error) { return dst, nil })
 }
 
-func (c *setCell[T]) DecodeState(src []byte, s binding.CellState, piece bool) ([]byte, error) {
-	return s.(*orderedMap[T, struct{}]).decode(c.decl, c.codec, src, piece, func(src []byte, _ *struct{}) ([]byte, error) { return src, nil })
+func (c *setCell[T]) DecodeState(src []byte, s binding.CellState, isChunk bool) ([]byte, error) {
+	return s.(*orderedMap[T, struct{}]).decode(c.decl, c.codec, src, isChunk, func(src []byte, _ *struct{}) ([]byte, error) { return src, nil })
 }
 
 func (c *setCell[T]) MergeStates(into, from binding.CellState) {
 	a, b := into.(*orderedMap[T, struct{}]), from.(*orderedMap[T, struct{}])
 	b.forEachUnexpired(alreadyExpired, nil, func(e *entry[T, struct{}]) bool {
-		to, fresh := a.put(e.key, alreadyExpired, nil)
-		if fresh {
+		to, isNew := a.put(e.key, alreadyExpired, nil)
+		if isNew {
 			to.expires = e.expires
 		}
 		to.expires = max(to.expires, e.expires)

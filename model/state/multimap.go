@@ -128,8 +128,8 @@ func (c *multimapCell[M, V]) AppendEncodedState(dst []byte, s binding.CellState,
 	})
 }
 
-func (c *multimapCell[M, V]) DecodeState(src []byte, s binding.CellState, piece bool) ([]byte, error) {
-	return s.(*multimap[M, V]).decode(c.decl, c.keys, src, piece, func(src []byte, b *bag[V]) ([]byte, error) {
+func (c *multimapCell[M, V]) DecodeState(src []byte, s binding.CellState, isChunk bool) ([]byte, error) {
+	return s.(*multimap[M, V]).decode(c.decl, c.keys, src, isChunk, func(src []byte, b *bag[V]) ([]byte, error) {
 		return b.decode(c.decl, c.values, src)
 	})
 }

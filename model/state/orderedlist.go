@@ -206,9 +206,9 @@ func decodeTimeSpan(src []byte) (from, to model.Timestamp, rest []byte, err erro
 	return model.Timestamp(a), model.Timestamp(b), src[n+m:], nil
 }
 
-func (c *listCell[T]) DecodeState(src []byte, s binding.CellState, piece bool) (rest []byte, err error) {
+func (c *listCell[T]) DecodeState(src []byte, s binding.CellState, isChunk bool) (rest []byte, err error) {
 	l := s.(*sortedList[T])
-	if piece {
+	if isChunk {
 		var from, to model.Timestamp
 		if from, to, src, err = decodeTimeSpan(src); err != nil {
 			return src, err

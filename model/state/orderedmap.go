@@ -62,7 +62,7 @@ func (t *orderedMap[K, V]) get(k K, now model.Timestamp) *entry[K, V] {
 
 // put returns the entry of k, appending a zero entry if there is none or it has expired at now. It records the
 // change in log.
-func (t *orderedMap[K, V]) put(k K, now model.Timestamp, log *binding.ChangeLog) (e *entry[K, V], fresh bool) {
+func (t *orderedMap[K, V]) put(k K, now model.Timestamp, log *binding.ChangeLog) (e *entry[K, V], isNew bool) {
 	if i := t.find(k); i >= 0 {
 		if t.entries[i].expires > now {
 			log.Record(i)
@@ -127,12 +127,12 @@ func (t *orderedMap[K, V]) reindex() {
 
 // forEachUnexpired visits the entries that have not expired by the given time. It records them in the given change log,
 // because user code may modify them in place. The entry pointers are valid until the next call of put.
-func (t *orderedMap[K, V]) forEachUnexpired(now model.Timestamp, lent *binding.ChangeLog, visit func(*entry[K, V]) bool) {
+func (t *orderedMap[K, V]) forEachUnexpired(now model.Timestamp, log *binding.ChangeLog, visit func(*entry[K, V]) bool) {
 	t.iterators++
 	n := len(t.entries)
 	for i := t.first; i < n && i < len(t.entries); i++ {
 		if e := &t.entries[i]; e.expires > now {
-			if lent.Record(i); !visit(e) {
+			if log.Record(i); !visit(e) {
 				break
 			}
 		}
@@ -214,12 +214,12 @@ func appendPresenceFlag(dst []byte, p *binding.ChunkRequest, present bool) []byt
 
 // decode reads the encoding that appendEncoded wrote into t. If src encodes a whole map rather than a chunk, t must be
 // empty.
-func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec[K], src []byte, piece bool, value func([]byte, *V) ([]byte, error)) (rest []byte, err error) {
-	i, n, src, err := decodeChunkBounds(src, piece, len(t.entries))
+func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec[K], src []byte, isChunk bool, value func([]byte, *V) ([]byte, error)) (rest []byte, err error) {
+	i, n, src, err := decodeChunkBounds(src, isChunk, len(t.entries))
 	t.iterators++ // prevent put from compacting
 	for ; n > 0 && err == nil; n, i = n-1, i+1 {
-		present, known := uint64(1), piece && i < len(t.entries)
-		if piece {
+		present, known := uint64(1), isChunk && i < len(t.entries)
+		if isChunk {
 			present, src, err = decodeLen(src)
 		}
 		if present == 0 {
@@ -242,15 +242,15 @@ func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec[K], src []byte, pi
 			break
 		}
 		var e *entry[K, V]
-		fits := false
+		consistent := false
 		if known {
-			e, fits = &t.entries[i], t.entries[i].expires != alreadyExpired
+			e, consistent = &t.entries[i], t.entries[i].expires != alreadyExpired
 			*e = entry[K, V]{key: e.key}
 		} else {
-			e, fits = t.put(k, alreadyExpired, nil)
+			e, consistent = t.put(k, alreadyExpired, nil)
 		}
 		e.expires = at
-		if src, err = value(src, &e.value); piece && !fits {
+		if src, err = value(src, &e.value); isChunk && !consistent {
 			err = errInconsistentChunk
 		}
 	}
@@ -260,8 +260,8 @@ func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec[K], src []byte, pi
 
 // decodeChunkBounds reads the index of the first encoded map entry and the number of entries. length is the map's
 // current size.
-func decodeChunkBounds(src []byte, piece bool, length int) (first int, n uint64, rest []byte, err error) {
-	if piece {
+func decodeChunkBounds(src []byte, isChunk bool, length int) (first int, n uint64, rest []byte, err error) {
+	if isChunk {
 		if n, src, err = decodeLen(src); err != nil {
 			return 0, 0, src, err
 		}

@@ -109,12 +109,12 @@ func (l *sortedList[T]) seek(t model.Timestamp) listPosition {
 func (l *sortedList[T]) add(e item[T], pool *slicepool.Pool[item[T]]) {
 	l.copyRunsIfShared()
 	if cap(l.runs) == 0 { // most lists never have more than this item
-		one := &struct {
+		storage := &struct {
 			runs  [1]sortedRun[T]
 			items [1]item[T]
 		}{items: [1]item[T]{e}}
-		one.runs[0] = sortedRun[T]{one.items[:], l.version}
-		l.runs = one.runs[:]
+		storage.runs[0] = sortedRun[T]{storage.items[:], l.version}
+		l.runs = storage.runs[:]
 		return
 	}
 	if len(l.runs) == 1 && cap(l.runs) == 1 && cap(l.runs[0].items) == 1 {
@@ -253,10 +253,10 @@ func (l *sortedList[T]) removeExpired(now model.Timestamp) model.Timestamp {
 }
 
 // anyItem reports whether any item satisfies the predicate.
-func (l *sortedList[T]) anyItem(so func(*item[T]) bool) bool {
+func (l *sortedList[T]) anyItem(predicate func(*item[T]) bool) bool {
 	for _, r := range l.runs {
 		for i := range r.items {
-			if so(&r.items[i]) {
+			if predicate(&r.items[i]) {
 				return true
 			}
 		}
@@ -266,7 +266,7 @@ func (l *sortedList[T]) anyItem(so func(*item[T]) bool) bool {
 
 // forEachInRange visits the unexpired items with timestamps in [from, to). It records them in the given change log,
 // because user code may modify them in place.
-func (l *sortedList[T]) forEachInRange(from, to, now model.Timestamp, lent *binding.ChangeLog, yield func(model.Timestamp, T) bool) {
+func (l *sortedList[T]) forEachInRange(from, to, now model.Timestamp, log *binding.ChangeLog, yield func(model.Timestamp, T) bool) {
 	lo, hi := l.seek(from), l.seek(to)
 	runs, version := l.runs, l.version
 	l.iterators++
@@ -275,8 +275,8 @@ walk:
 		a, b := runItemRangeBetween(r, len(runs[r].items), lo, hi)
 		for i := a; i < b; i++ {
 			e := &runs[r].items[i]
-			if lent != nil {
-				logChangedSpan(lent, from, e.at)
+			if log != nil {
+				logChangedSpan(log, from, e.at)
 			}
 			if e.expires > now && !yield(e.at, e.v) {
 				break walk

@@ -64,9 +64,9 @@ func (driver) Open(ctx context.Context, u *url.URL) (objectstore.Bucket, error) 
 	if u.Host == "" {
 		return nil, errors.New("the URL has no bucket name")
 	}
-	bare := *u
-	bare.Path, bare.RawPath = "", ""
-	b, err := blob.DefaultURLMux().OpenBucketURL(ctx, &bare)
+	baseURL := *u
+	baseURL.Path, baseURL.RawPath = "", ""
+	b, err := blob.DefaultURLMux().OpenBucketURL(ctx, &baseURL)
 	if err != nil {
 		return nil, err
 	}

@@ -39,12 +39,12 @@ type attempt struct {
 }
 
 func newAttempt(caller context.Context, j *job) *attempt {
-	home := j.jobState
-	a := &attempt{job: j, callerCtx: caller, start: home.Host.Now(), warnings: diagnostics.NewWarningLogger(home.Plan.Pipeline, home.Log)}
+	jobState := j.jobState
+	a := &attempt{job: j, callerCtx: caller, start: jobState.Host.Now(), warnings: diagnostics.NewWarningLogger(jobState.Plan.Pipeline, jobState.Log)}
 	a.ctx, a.cancel = context.WithCancelCause(caller)
 	a.sched = scheduler.New(scheduler.Config{
-		Context: a.ctx, Cancel: a.cancel, Plan: home.Plan, Parallelism: j.cfg.Parallelism, SourceBatch: j.cfg.SourceBatch,
-		Stop: j.cfg.Stop, Host: home.Host, Clock: home.Clock, Log: home.Log, Rules: home.Rules, Inspector: j.recorder.BeginAttempt(),
+		Context: a.ctx, Cancel: a.cancel, Plan: jobState.Plan, Parallelism: j.cfg.Parallelism, SourceBatch: j.cfg.SourceBatch,
+		Stop: j.cfg.Stop, Host: jobState.Host, Clock: jobState.Clock, Log: jobState.Log, Rules: jobState.Rules, Inspector: j.recorder.BeginAttempt(),
 	})
 	return a
 }
@@ -151,16 +151,16 @@ func (a *attempt) runUntilFinished() error {
 // report returns the attempt's report and the status of its tasks. It may be called concurrently while the tasks
 // run.
 func (a *attempt) report() (runners.Report, [][]diagnostics.TaskSnapshot) {
-	view, home := a.sched.Stats(), a.job.jobState
+	view, jobState := a.sched.Stats(), a.job.jobState
 	rep := runners.Report{
-		State: runners.Running, Elapsed: home.Host.Now().Sub(a.start), Stages: view.Stages, Edges: view.Edges,
+		State: runners.Running, Elapsed: jobState.Host.Now().Sub(a.start), Stages: view.Stages, Edges: view.Edges,
 		Checkpoints: view.Checkpoints, Restart: a.job.failures.restartReport(), Guarantees: a.job.guarantees,
 		Failures: a.job.failures.recentFailures(), LastDropped: view.Dropped,
 	}
 	if a.saver != nil {
 		a.saver.Report(&rep.Checkpoints)
 	}
-	diagnostics.AddCounts(&rep, home.Plan.Pipeline, func(n *model.Node) engine.Counts {
+	diagnostics.AddCounts(&rep, jobState.Plan.Pipeline, func(n *model.Node) engine.Counts {
 		c := view.Counts[n]
 		c.Add(a.restoredTotals[n.Name].AsRestoredCounts())
 		return c
@@ -179,7 +179,7 @@ func (a *attempt) report() (runners.Report, [][]diagnostics.TaskSnapshot) {
 		rep.Groupings[i].Watermark = watermarks[rep.Groupings[i].Name]
 	}
 	tables := rep.Tables
-	for _, s := range home.Plan.Stages {
+	for _, s := range jobState.Plan.Stages {
 		if engine.QueryableTableInfoOf(s.Head) != nil {
 			tables[0].Watermark, tables = view.Stages[s.ID].Watermark, tables[1:]
 		}
@@ -201,11 +201,11 @@ func finalJobState(err error) runners.State {
 
 // reportProgress passes rep to Runner.Progress, if that is set.
 func (a *attempt) reportProgress(rep runners.Report) error {
-	show := a.job.cfg.Progress
-	if show == nil {
+	onProgress := a.job.cfg.Progress
+	if onProgress == nil {
 		return nil
 	}
-	if err := engine.CallWithRecover(func() error { show(rep); return nil }); err != nil {
+	if err := engine.CallWithRecover(func() error { onProgress(rep); return nil }); err != nil {
 		return fmt.Errorf("direct: calling Runner.Progress: %w", err)
 	}
 	return nil

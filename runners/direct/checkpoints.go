@@ -105,11 +105,11 @@ func (r Runner) checkpointerConfig(pl *plan.Plan, host env.Host) checkpointer.Co
 	}
 }
 
-func positiveOrDefault[T ~int | ~int64](v, otherwise T) T {
+func positiveOrDefault[T ~int | ~int64](v, fallback T) T {
 	if v > 0 {
 		return v
 	}
-	return otherwise
+	return fallback
 }
 
 // Diff reports what would happen to the state in Checkpoints.Dir or Checkpoints.Restore if r ran p. It has no side

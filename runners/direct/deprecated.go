@@ -39,7 +39,7 @@ func DefaultRestart() restart.Strategy { return restart.Default() }
 func ParseRestart(s string) (restart.Strategy, error) { return restart.Parse(s) }
 
 // Deprecated: Use [restart.NewDecider].
-func Delays(r restart.Strategy) (decide func(now time.Time, ran time.Duration) (delay time.Duration, why string), err error) {
+func Delays(r restart.Strategy) (decide func(now time.Time, uptime time.Duration) (delay time.Duration, reason string), err error) {
 	return restart.NewDecider(r)
 }
 

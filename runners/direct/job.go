@@ -75,18 +75,18 @@ func newJob(r Runner) *job {
 
 // mergeStopSignals makes both Job.Stop and Runner.Stop stop the job.
 func (j *job) mergeStopSignals() {
-	theirs, ours := j.cfg.Stop, make(chan struct{})
-	j.cfg.Stop, j.stop = ours, sync.OnceFunc(func() {
-		close(ours)
+	external, merged := j.cfg.Stop, make(chan struct{})
+	j.cfg.Stop, j.stop = merged, sync.OnceFunc(func() {
+		close(merged)
 		j.startStopTimeout()
 	})
 	select {
-	case <-theirs:
+	case <-external:
 		j.stop()
 	default:
 		go func() {
 			select {
-			case <-theirs:
+			case <-external:
 				j.stop()
 			case <-j.done:
 			}
@@ -178,21 +178,21 @@ func (j *job) openSharedState(ctx context.Context, p *model.Pipeline) (err error
 
 // runAttempts executes the plan, and restarts it after each failure for as long as the restart strategy allows.
 func (j *job) runAttempts(ctx context.Context) (runners.Report, error) {
-	host, began := j.jobState.Host, false
+	host, started := j.jobState.Host, false
 	for {
 		a := newAttempt(ctx, j)
 		report, err := a.run()
-		began = began || a.setupSucceeded
-		if err == nil || a.stopped || !began || ctx.Err() != nil || j.jobState.StopRequested() || host.Dead() {
+		started = started || a.setupSucceeded
+		if err == nil || a.stopped || !started || ctx.Err() != nil || j.jobState.StopRequested() || host.Dead() {
 			if err != nil && !a.stopped && ctx.Err() == nil {
 				j.failures.latestFailures = diagnostics.RecordFailure(j.failures.latestFailures, err, host.Now())
 				report.Failures = j.failures.recentFailures()
 			}
 			return report, err
 		}
-		delay, why, err := j.decideRestart(a, err)
-		if report.Failures = j.failures.recentFailures(); why != "" {
-			return report, j.failures.errorWithHistory(err, why)
+		delay, reason, err := j.decideRestart(a, err)
+		if report.Failures = j.failures.recentFailures(); reason != "" {
+			return report, j.failures.errorWithHistory(err, reason)
 		}
 		j.failures.restarts++
 		j.failures.lastMessage = err.Error()

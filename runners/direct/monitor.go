@@ -26,11 +26,11 @@ const (
 // startMonitoring monitors the job until stop is called. Simulations and jobs driven by a test script do not run in
 // real time, and are not monitored.
 func (j *job) startMonitoring() (stop func()) {
-	home := j.jobState
-	if home.Host.Driver != nil {
+	jobState := j.jobState
+	if jobState.Host.Driver != nil {
 		return func() {}
 	}
-	analyzer := diagnostics.NewAnalyzer(home.Plan, home.Log)
+	analyzer := diagnostics.NewAnalyzer(jobState.Plan, jobState.Log)
 	var fault error
 	return runPeriodically(monitorInterval, func() {
 		if fault != nil {
@@ -38,7 +38,7 @@ func (j *job) startMonitoring() (stop func()) {
 		}
 		// Monitoring must never fail a job.
 		if fault = engine.CallWithRecover(func() error { j.updateDiagnostics(analyzer); return nil }); fault != nil {
-			home.Log.Error("job monitoring failed, so diagnostics are disabled; this is a bug in Millrace", "error", fault)
+			jobState.Log.Error("job monitoring failed, so diagnostics are disabled; this is a bug in Millrace", "error", fault)
 			j.setAnalysis(nil)
 		}
 	})

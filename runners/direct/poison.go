@@ -28,10 +28,10 @@ func (r Runner) checkQuarantine() error {
 	}
 	decide, now := r.newRestartDecider(), time.Time{}
 	for failures := 1; failures < min(r.QuarantineAfter, maxCountedFailures); failures++ {
-		delay, why := decide(now, 0)
-		if why != "" {
+		delay, reason := decide(now, 0)
+		if reason != "" {
 			return fmt.Errorf("direct: quarantine after %d failures (%s) can never take effect, because the job ends at failure %d: %s; choose a smaller number, or allow more restarts (-restart, or millrace.Options.Restart)",
-				r.QuarantineAfter, quarantineOptionHint, failures, why)
+				r.QuarantineAfter, quarantineOptionHint, failures, reason)
 		}
 		now = now.Add(delay)
 	}
@@ -80,20 +80,20 @@ const maxCountedFailures = 10_000
 
 // decideRestart is called after an attempt has failed with err. It returns the delay before the next attempt, or the
 // reason for not restarting. It also returns err, annotated with quarantine advice.
-func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, why string, _ error) {
+func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, reason string, _ error) {
 	p, now := &j.poisonElements, j.jobState.Host.Now()
-	ran := now.Sub(a.start)
+	uptime := now.Sub(a.start)
 	failed := p.RecordFailure(err, a.sched.FailedElement, j.jobState.Rules, j.cfg.QuarantineAfter, j.cfg.Parallelism)
-	c, exempt := failed.Element, failed.Exempt
+	c, exemption := failed.Element, failed.Exempt
 	if j.jobState.Rules == nil {
-		if exempt == "" && p.hasFailedBefore(c.Err) {
+		if exemption == "" && p.hasFailedBefore(c.Err) {
 			err = fmt.Errorf("%w\nthis element has failed before; to continue without it, quarantine it after N failures (%s)", err, quarantineOptionHint)
 		}
-		delay, why = j.failures.decideRestart(err, ran)
-		return delay, why, err
+		delay, reason = j.failures.decideRestart(err, uptime)
+		return delay, reason, err
 	}
 	var id poison.ElementID
-	if exempt == "" {
+	if exemption == "" {
 		id = poison.ElementIDOf(c)
 	}
 	switch {
@@ -105,12 +105,12 @@ func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, why str
 		j.failures.recordFailure(err)
 		return p.lastRestartDelay, "", err
 	}
-	p.countedFailures = append(p.countedFailures[max(0, len(p.countedFailures)-maxCountedFailures):], countedFailure{now, ran, id})
-	p.lastRestartDelay, why = j.failures.decideRestart(err, ran)
-	if exempt != "" && (p.recordExemptionOnce(c, exempt) || why != "") {
-		err = fmt.Errorf("%w\n-quarantine-after does not apply: %s", err, exempt)
+	p.countedFailures = append(p.countedFailures[max(0, len(p.countedFailures)-maxCountedFailures):], countedFailure{now, uptime, id})
+	p.lastRestartDelay, reason = j.failures.decideRestart(err, uptime)
+	if exemption != "" && (p.recordExemptionOnce(c, exemption) || reason != "") {
+		err = fmt.Errorf("%w\n-quarantine-after does not apply: %s", err, exemption)
 	}
-	return p.lastRestartDelay, why, err
+	return p.lastRestartDelay, reason, err
 }
 
 // discountQuarantinedFailures rebuilds the strategy's state without the failures of a quarantined element.
@@ -125,26 +125,26 @@ func (j *job) discountQuarantinedFailures(id poison.ElementID) {
 
 // recordExemptionOnce records the reason why element c cannot be quarantined, and reports whether that reason is new
 // for c's transform. The element may be nil.
-func (p *poisonElementTracker) recordExemptionOnce(c *engine.FailedElement, exempt string) bool {
+func (p *poisonElementTracker) recordExemptionOnce(c *engine.FailedElement, exemption string) bool {
 	if c != nil {
-		exempt += c.Node.Name
+		exemption += c.Node.Name
 	}
 	if p.reportedExemptions == nil {
 		p.reportedExemptions = map[string]bool{}
 	}
-	news := !p.reportedExemptions[exempt]
-	p.reportedExemptions[exempt] = true
+	news := !p.reportedExemptions[exemption]
+	p.reportedExemptions[exemption] = true
 	return news
 }
 
 // hasFailedBefore reports whether the job has failed on e's element before. Elements match if they have the same text
 // or the same timestamp, because the text may contain pointer addresses that differ between attempts.
 func (p *poisonElementTracker) hasFailedBefore(e *model.UserError) bool {
-	again := slices.ContainsFunc(p.recentElementFailures, func(b *model.UserError) bool {
+	failedBefore := slices.ContainsFunc(p.recentElementFailures, func(b *model.UserError) bool {
 		return b.Transform == e.Transform && b.Key == e.Key &&
 			(b.Element == e.Element || b.Timestamp == e.Timestamp && e.Timestamp != model.MinTimestamp)
 	})
-	const kept = 16
-	p.recentElementFailures = append(p.recentElementFailures[max(0, len(p.recentElementFailures)-kept):], e)
-	return again
+	const maxRecent = 16
+	p.recentElementFailures = append(p.recentElementFailures[max(0, len(p.recentElementFailures)-maxRecent):], e)
+	return failedBefore
 }

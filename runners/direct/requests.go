@@ -40,17 +40,17 @@ func (j *job) checkpointPathOf(a control.Response, err error) (string, error) {
 
 // sendControlRequest passes q to the current attempt, or waits for the next attempt. If the quit channel is not nil and
 // the job is waiting to restart, it instead interrupts the restart delay and returns the zero Response.
-func (j *job) sendControlRequest(ctx context.Context, q control.Request, quit chan<- struct{}) (answer control.Response, err error) {
+func (j *job) sendControlRequest(ctx context.Context, q control.Request, quit chan<- struct{}) (response control.Response, err error) {
 	if j.stateDir == "" {
-		return answer, checkpointer.ErrNoDirectory
+		return response, checkpointer.ErrNoDirectory
 	}
 	if q.Stop {
-		withdraw := j.startStopTimeout()
+		cancelTimeout := j.startStopTimeout()
 		defer func() {
 			if checkpointer.IsStopInProgress(err) {
 				err = errors.Unwrap(err)
 			} else if err != nil { // the job continues, or has already ended
-				withdraw()
+				cancelTimeout()
 			}
 		}()
 	}
@@ -60,8 +60,8 @@ func (j *job) sendControlRequest(ctx context.Context, q control.Request, quit ch
 	for {
 		a, changed := j.currentAttempt()
 		if a != nil {
-			if answer, err = a.saver.Ask(ctx, q); !errors.Is(err, checkpointer.ErrAttemptEnded) { // after ErrAttemptEnded, retry with the job's next attempt
-				return answer, err
+			if response, err = a.saver.Ask(ctx, q); !errors.Is(err, checkpointer.ErrAttemptEnded) { // after ErrAttemptEnded, retry with the job's next attempt
+				return response, err
 			}
 		}
 		select {
@@ -69,9 +69,9 @@ func (j *job) sendControlRequest(ctx context.Context, q control.Request, quit ch
 		case quit <- struct{}{}:
 			return control.Response{}, nil
 		case <-j.attemptsDone:
-			return answer, cmp.Or(context.Cause(j.stopTimedOut), checkpointer.ErrAttemptEnded)
+			return response, cmp.Or(context.Cause(j.stopTimedOut), checkpointer.ErrAttemptEnded)
 		case <-ctx.Done():
-			return answer, context.Cause(ctx)
+			return response, context.Cause(ctx)
 		}
 	}
 }
@@ -156,24 +156,24 @@ func (j *job) openControlSocket() {
 const queryTimeout = 30 * time.Second
 
 // handleControlRequest handles a request from another process.
-func (j *job) handleControlRequest(q control.Request) (answer control.Response) {
+func (j *job) handleControlRequest(q control.Request) (response control.Response) {
 	var err error
 	switch {
 	case q.Inspect != nil:
-		answer.Inspected, err = j.inspectJSON(q.Inspect)
+		response.Inspected, err = j.inspectJSON(q.Inspect)
 	case q.Query != nil:
-		answer.Rows, err = j.queryRows(q.Query)
+		response.Rows, err = j.queryRows(q.Query)
 	case q.Report:
-		answer.Report, err = json.Marshal(j.Report())
+		response.Report, err = json.Marshal(j.Report())
 	case q.Stop && q.Savepoint == "" && !q.Drain: // a failed job has nothing to save beyond its newest checkpoint
-		answer, err = j.sendControlRequest(context.Background(), q, j.abortRestartDelay)
+		response, err = j.sendControlRequest(context.Background(), q, j.abortRestartDelay)
 	default:
-		answer, err = j.sendControlRequest(context.Background(), q, nil)
+		response, err = j.sendControlRequest(context.Background(), q, nil)
 	}
 	if err != nil {
 		return control.Response{Error: err.Error()}
 	}
-	return answer
+	return response
 }
 
 func (j *job) queryRows(q *control.Query) (rows []byte, err error) {

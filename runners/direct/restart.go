@@ -55,10 +55,10 @@ func isRetryable(err error) bool {
 	if checkpointer.IsPermanent(err) || restart.IsPermanent(err) {
 		return false
 	}
-	for _, refused := range []error{
+	for _, permanent := range []error{
 		checkpoint.ErrLocked, checkpoint.ErrNotStateDirectory, checkpoint.ErrNewerVersion, checkpoint.ErrNoIntactCheckpoint, checkpoint.ErrKeyGroupCountChanged, checkpoint.ErrCorrupt,
 	} {
-		if errors.Is(err, refused) {
+		if errors.Is(err, permanent) {
 			return false
 		}
 	}
@@ -77,12 +77,12 @@ type failureHistory struct {
 }
 
 // decideRestart returns the delay before the next attempt after err, or the reason for not restarting.
-func (f *failureHistory) decideRestart(err error, ran time.Duration) (delay time.Duration, why string) {
+func (f *failureHistory) decideRestart(err error, uptime time.Duration) (delay time.Duration, reason string) {
 	f.recordFailure(err)
 	if !isRetryable(err) {
 		return 0, "the last failure is permanent"
 	}
-	return f.restartDecider(f.host.Now(), ran)
+	return f.restartDecider(f.host.Now(), uptime)
 }
 
 // recordFailure records a failure for the summary in errorWithHistory.
@@ -96,11 +96,11 @@ func (f *failureHistory) recordFailure(err error) {
 }
 
 // errorWithHistory returns err, together with the failures before it.
-func (f *failureHistory) errorWithHistory(err error, why string) error {
+func (f *failureHistory) errorWithHistory(err error, reason string) error {
 	if f.restarts == 0 {
 		return err
 	}
-	e := &RestartsError{Restarts: f.restarts, Elapsed: f.host.Now().Sub(f.firstFailureAt), Why: why, Err: err}
+	e := &RestartsError{Restarts: f.restarts, Elapsed: f.host.Now().Sub(f.firstFailureAt), Why: reason, Err: err}
 	for _, text := range slices.Sorted(maps.Keys(f.countsByMessage)) {
 		e.Failures = append(e.Failures, FailureCount{text, f.countsByMessage[text]})
 	}
@@ -116,7 +116,7 @@ func (f *failureHistory) restartReport() runners.RestartReport {
 
 // checkRestartStrategy validates r.Restart.
 func (r Runner) checkRestartStrategy() error {
-	if _, none := r.Restart.(restart.None); none {
+	if _, isNone := r.Restart.(restart.None); isNone {
 		return nil
 	}
 	if _, err := restart.NewDecider(r.Restart); err != nil {

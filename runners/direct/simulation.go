@@ -16,8 +16,8 @@ func (a *attempt) runUnderSimulation() error {
 	saver := a.saver.Driven()
 	var failed error // a checkpoint error, possibly after all tasks have finished
 	for {
-		ready, over := a.sched.SimulationStatus()
-		if over {
+		ready, done := a.sched.SimulationStatus()
+		if done {
 			return cmp.Or(a.sched.StopTimersAndGetError(), failed, saver.Finish())
 		}
 		m := env.SchedulingChoices{Ready: ready, Phase: saver.Phase()}
@@ -42,8 +42,8 @@ func (a *attempt) runUnderSimulation() error {
 func (a *attempt) runTasksDuringCommit() error {
 	driver := a.job.jobState.Host.Driver
 	for driver != nil {
-		ready, over := a.sched.SimulationStatus()
-		if over {
+		ready, done := a.sched.SimulationStatus()
+		if done {
 			break
 		}
 		next, err := driver.Next(env.SchedulingChoices{Ready: ready, Phase: env.Committing})
@@ -57,10 +57,10 @@ func (a *attempt) runTasksDuringCommit() error {
 
 // waitForSimulatedTime waits until the driver has advanced time by d.
 func waitForSimulatedTime(host env.Host, d time.Duration) error {
-	over := false
-	timer := host.AfterFunc(d, func() { over = true })
+	done := false
+	timer := host.AfterFunc(d, func() { done = true })
 	defer timer.Stop()
-	for !over {
+	for !done {
 		next, err := host.Driver.Next(env.SchedulingChoices{Phase: env.Failed})
 		switch {
 		case err != nil:

@@ -15,52 +15,52 @@ var ErrStopTimeout = errors.New("the stop took too long")
 const userCodeGracePeriod = time.Second
 
 // startStopTimeout starts the stop timeout, which ends the job when it expires. The returned function cancels it.
-func (j *job) startStopTimeout() (withdraw func()) {
+func (j *job) startStopTimeout() (cancel func()) {
 	if j.stopTimeout <= 0 {
 		return func() {}
 	}
-	withdrawn := make(chan struct{})
-	outlasts := func(d time.Duration, withdrawn <-chan struct{}) bool {
+	canceled := make(chan struct{})
+	waitFor := func(d time.Duration, canceled <-chan struct{}) bool {
 		timer := time.NewTimer(d)
 		defer timer.Stop()
 		select {
 		case <-timer.C:
 			return true
-		case <-withdrawn:
+		case <-canceled:
 		case <-j.done:
 		}
 		return false
 	}
 	go func() {
-		if !outlasts(j.stopTimeout, withdrawn) {
+		if !waitFor(j.stopTimeout, canceled) {
 			return
 		}
 		report := j.Report()
 		err := stopTimeoutError(j.stopTimeout, report)
 		j.signalStopTimeout(err)
 		j.cancel(err)
-		if outlasts(userCodeGracePeriod, nil) {
+		if waitFor(userCodeGracePeriod, nil) {
 			report.State = runners.Failed
 			j.setResult(report, err)
 		}
 	}()
-	return func() { close(withdrawn) }
+	return func() { close(canceled) }
 }
 
 // stopTimeoutError returns an error that describes what blocked the stop, and which work the job will repeat when it is
 // next started.
 func stopTimeoutError(limit time.Duration, r runners.Report) error {
-	c, waits := r.Checkpoints, ""
+	c, blockedBy := r.Checkpoints, ""
 	if c.WaitsFor != "" {
-		waits = "; it waited for " + c.WaitsFor
+		blockedBy = "; it waited for " + c.WaitsFor
 	}
-	redone := "Without a state directory, uncommitted output is lost"
+	consequence := "Without a state directory, uncommitted output is lost"
 	switch {
 	case c.Newest > 0:
-		redone = fmt.Sprintf("Nothing is lost: the next start resumes from checkpoint %d, finishes its commits, and reprocesses the input since %s",
+		consequence = fmt.Sprintf("Nothing is lost: the next start resumes from checkpoint %d, finishes its commits, and reprocesses the input since %s",
 			c.Newest, c.At.UTC().Format(time.RFC3339))
 	case c.Every > 0:
-		redone = "There is no checkpoint yet, so the next start begins from scratch"
+		consequence = "There is no checkpoint yet, so the next start begins from scratch"
 	}
-	return fmt.Errorf("%w, more than %v (-stop-timeout, or millrace.Options.StopTimeout)%s. The job ends as if killed. %s", ErrStopTimeout, limit, waits, redone)
+	return fmt.Errorf("%w, more than %v (-stop-timeout, or millrace.Options.StopTimeout)%s. The job ends as if killed. %s", ErrStopTimeout, limit, blockedBy, consequence)
 }

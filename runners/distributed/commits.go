@@ -156,11 +156,11 @@ func (b *committerBundle) appendCommittables(bag fnapi.Bag, entries [][]byte) {
 }
 
 // selectByIndex returns the elements of list at the given indexes.
-func selectByIndex[T any](list []T, numbers []int) (some []T) {
+func selectByIndex[T any](list []T, numbers []int) (selected []T) {
 	for _, i := range numbers {
-		some = append(some, list[i])
+		selected = append(selected, list[i])
 	}
-	return some
+	return selected
 }
 
 // recordNewCommittables records that no commit has been attempted for the bundle's new committables. If an earlier
@@ -254,12 +254,12 @@ func (b *committerBundle) scheduleCommitWhenDurable(bag fnapi.Bag) error {
 	if len(list) == 0 {
 		return nil
 	}
-	question, ok := b.shouldRequestFinalization()
+	finalizations, ok := b.shouldRequestFinalization()
 	if !ok {
 		return nil
 	}
 	b.bundle.OnFinalize(time.Now().Add(finalizationCallbackTTL), func() error {
-		b.commitCheckpointedCommittables(question, entries, list)
+		b.commitCheckpointedCommittables(finalizations, entries, list)
 		return nil // some runners ignore an error here, and others fail the job
 	})
 	return nil
@@ -280,16 +280,16 @@ func (s *sinkCommitter) encodeStoredCommittable(entry []byte) []byte {
 func (s *sinkCommitter) forgetRemovedCommittables(entries [][]byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	kept := func(of map[string]bool) map[string]bool {
-		still := map[string]bool{}
+	prune := func(set map[string]bool) map[string]bool {
+		remaining := map[string]bool{}
 		for _, e := range entries {
-			if of[string(e)] {
-				still[string(e)] = true
+			if set[string(e)] {
+				remaining[string(e)] = true
 			}
 		}
-		return still
+		return remaining
 	}
-	s.committed, s.commitNotAttempted, s.outputMissing = kept(s.committed), kept(s.commitNotAttempted), kept(s.outputMissing)
+	s.committed, s.commitNotAttempted, s.outputMissing = prune(s.committed), prune(s.commitNotAttempted), prune(s.outputMissing)
 	return len(s.committed)+len(s.outputMissing) > 0
 }
 
@@ -307,7 +307,7 @@ func (s *sinkCommitter) uncommittedIndexes(entries [][]byte) (numbers []int) {
 
 // shouldRequestFinalization reports whether to request a bundle finalization callback now. It also returns the number
 // of finalizations so far, with which the callback detects that another callback has run since the request.
-func (s *sinkCommitter) shouldRequestFinalization() (question int, ok bool) {
+func (s *sinkCommitter) shouldRequestFinalization() (finalizations int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.w.now()
@@ -320,13 +320,13 @@ func (s *sinkCommitter) shouldRequestFinalization() (question int, ok bool) {
 
 // commitCheckpointedCommittables is the bundle finalization callback. It commits the committables that were in the
 // state at two consecutive finalizations, and are therefore in a completed checkpoint. It records the finalization even
-// if the commit fails, so that later committables are not delayed. The question argument is the finalization count that
+// if the commit fails, so that later committables are not delayed. The finalizations argument is the count that
 // shouldRequestFinalization returned.
-func (b *committerBundle) commitCheckpointedCommittables(question int, entries [][]byte, list []sink.Committable) {
+func (b *committerBundle) commitCheckpointedCommittables(finalizations int, entries [][]byte, list []sink.Committable) {
 	b.finalizeMu.Lock()
 	defer b.finalizeMu.Unlock()
-	began := b.w.now()
-	due, ok := b.indexesSafeToCommit(question, entries)
+	start := b.w.now()
+	due, ok := b.indexesSafeToCommit(finalizations, entries)
 	if !ok {
 		return
 	}
@@ -338,26 +338,26 @@ func (b *committerBundle) commitCheckpointedCommittables(question int, entries [
 		}
 		return err
 	}
-	fresh, missed, others := b.classifyByCommitAttempt(entries, due)
+	untried, missed, others := b.classifyByCommitAttempt(entries, due)
 	errs := []error{try(others, false), try(missed, true)} // retry earlier attempts first, because their committables are older
 	if errors.Join(errs...) != nil {
 		// A shard's newer committables must not be committed before its older ones.
-		waits := map[int]bool{}
+		blockedShards := map[int]bool{}
 		for _, i := range slices.Concat(others, missed) {
-			waits[list[i].Shard.Index] = waits[list[i].Shard.Index] || !slices.Contains(committed, i)
+			blockedShards[list[i].Shard.Index] = blockedShards[list[i].Shard.Index] || !slices.Contains(committed, i)
 		}
-		fresh = slices.DeleteFunc(fresh, func(i int) bool { return waits[list[i].Shard.Index] })
+		untried = slices.DeleteFunc(untried, func(i int) bool { return blockedShards[list[i].Shard.Index] })
 	}
-	err := try(fresh, true)
-	b.recordFirstCommitAttempt(entries, fresh, err)
+	err := try(untried, true)
+	b.recordFirstCommitAttempt(entries, untried, err)
 	b.recordFinalization(entries, committed)
 	tried := selectByIndex(entries, slices.DeleteFunc(due, func(i int) bool { return slices.Contains(committed, i) }))
-	b.recordCommitResult(began, totalBytes(tried), errors.Join(append(errs, err)...))
+	b.recordCommitResult(start, totalBytes(tried), errors.Join(append(errs, err)...))
 }
 
 // classifyByCommitAttempt divides the given indexes of entries into three lists: committables that this committer
 // received and never tried to commit, committables whose output was missing on the first attempt, and all others.
-func (s *sinkCommitter) classifyByCommitAttempt(entries [][]byte, due []int) (fresh, missed, others []int) {
+func (s *sinkCommitter) classifyByCommitAttempt(entries [][]byte, due []int) (untried, missed, others []int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, i := range due {
@@ -365,22 +365,22 @@ func (s *sinkCommitter) classifyByCommitAttempt(entries [][]byte, due []int) (fr
 		case hasMissingOutputPrefix(e):
 			missed = append(missed, i)
 		case s.commitNotAttempted[string(e)]:
-			fresh = append(fresh, i)
+			untried = append(untried, i)
 		default:
 			others = append(others, i)
 		}
 	}
-	return fresh, missed, others
+	return untried, missed, others
 }
 
 // recordFirstCommitAttempt records the result of the first commit attempt for the entries with the given indexes.
-func (s *sinkCommitter) recordFirstCommitAttempt(entries [][]byte, fresh []int, err error) {
+func (s *sinkCommitter) recordFirstCommitAttempt(entries [][]byte, untried []int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var gone lostOutputError
-	for _, i := range fresh {
+	var lost lostOutputError
+	for _, i := range untried {
 		delete(s.commitNotAttempted, string(entries[i]))
-		if errors.As(err, &gone) {
+		if errors.As(err, &lost) {
 			s.outputMissing[string(entries[i])] = true
 		}
 	}
@@ -389,7 +389,7 @@ func (s *sinkCommitter) recordFirstCommitAttempt(entries [][]byte, fresh []int, 
 // recordCommitResult records the result of commits that started at the given time. If output is lost, commits have
 // failed for too long, or too many bytes are pending, it saves the error for a later bundle to return, because only a
 // bundle can fail the job.
-func (b *committerBundle) recordCommitResult(began model.Timestamp, waiting int, err error) {
+func (b *committerBundle) recordCommitResult(start model.Timestamp, waiting int, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if err == nil {
@@ -398,10 +398,10 @@ func (b *committerBundle) recordCommitResult(began model.Timestamp, waiting int,
 	}
 	b.bundle.Logger(b.transformID).Error("commit failed; it will be retried", "error", err)
 	if b.failingSince == 0 {
-		b.failingSince = began
+		b.failingSince = start
 	}
-	var gone lostOutputError
-	if errors.As(err, &gone) && len(b.outputMissing) == 0 || waiting > b.w.maxPendingBytes || b.w.now() >= b.failingSince.Add(maxCommitFailureDuration) {
+	var lost lostOutputError
+	if errors.As(err, &lost) && len(b.outputMissing) == 0 || waiting > b.w.maxPendingBytes || b.w.now() >= b.failingSince.Add(maxCommitFailureDuration) {
 		b.pendingErr = err
 	}
 }
@@ -410,8 +410,8 @@ func (b *committerBundle) recordCommitResult(began model.Timestamp, waiting int,
 // bundle finalization, and are therefore safe to commit. It returns false if another finalization callback has run
 // since the current one was requested, because both callbacks may belong to the same checkpoint. The caller holds
 // finalizeMu, as for recordFinalization.
-func (s *sinkCommitter) indexesSafeToCommit(question int, entries [][]byte) (numbers []int, ok bool) {
-	if question != s.finalizationCount {
+func (s *sinkCommitter) indexesSafeToCommit(finalizations int, entries [][]byte) (numbers []int, ok bool) {
+	if finalizations != s.finalizationCount {
 		return nil, false
 	}
 	for _, i := range s.uncommittedIndexes(entries) {

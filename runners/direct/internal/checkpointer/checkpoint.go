@@ -21,7 +21,7 @@ type checkpointPurpose struct {
 }
 
 // persistAndCommit makes checkpoint x durable and commits the sinks. All tasks must have completed x.
-func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, why checkpointPurpose) (err error) {
+func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, purpose checkpointPurpose) (err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("checkpoint %d: %w", x.ID, err)
@@ -30,7 +30,7 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, why ch
 	if err := d.applyTaskSnapshots(x); err != nil {
 		return err
 	}
-	if why.stop {
+	if purpose.stop {
 		d.inboxes.setRejectMessages(true)
 	}
 	if err := d.inboxes.snapshot(d.store); err != nil {
@@ -39,7 +39,7 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, why ch
 	if err := d.writeQuarantined(x.ID); err != nil {
 		return err
 	}
-	m := d.buildManifest(x, why)
+	m := d.buildManifest(x, purpose)
 	if err := d.Between(); err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, why ch
 	}
 	// If the job is stopping, do not notify the tasks, so that they do not resume evicting state. Every row that a later
 	// query needs is then either in memory or in this checkpoint.
-	if d.spill.dirty.Store(false); !why.stop {
+	if d.spill.dirty.Store(false); !purpose.stop {
 		d.Steps.NotifyCheckpointDurable(m.ID)
 	}
 	d.latestManifest = m
@@ -89,7 +89,7 @@ func (d *directorySaver) End(err error) error {
 	if err != nil {
 		return err
 	}
-	begun := time.Now()
+	start := time.Now()
 	if d.pendingCheckpoint != nil { // the checkpoint timed out, but the workers completed it before they exited
 		if err := d.applyTaskSnapshots(d.pendingCheckpoint); err != nil {
 			return err
@@ -98,15 +98,15 @@ func (d *directorySaver) End(err error) error {
 	if d.pendingCheckpoint, err = d.Steps.FinalCheckpoint(d.nextCheckpointID()); err != nil {
 		return err
 	}
-	why := checkpointPurpose{final: true}
+	purpose := checkpointPurpose{final: true}
 	if d.drainRequest != nil {
-		why.savepoint = d.drainRequest.Savepoint
+		purpose.savepoint = d.drainRequest.Savepoint
 	}
-	if err := d.persistAndCommit(d.pendingCheckpoint, why); err != nil {
+	if err := d.persistAndCommit(d.pendingCheckpoint, purpose); err != nil {
 		return err
 	}
 	if d.Host.Driver == nil { // simulations do not time checkpoints
-		d.stats.recordDuration(time.Since(begun))
+		d.stats.recordDuration(time.Since(start))
 	}
 	if d.drainRequest != nil {
 		d.drainRequest.response <- d.latestCheckpointResponse()
@@ -144,7 +144,7 @@ func (d *directorySaver) applyTaskSnapshots(x *scheduler.PendingCheckpoint) (err
 }
 
 // buildManifest describes checkpoint x. The state itself is in the store.
-func (d *directorySaver) buildManifest(x *scheduler.PendingCheckpoint, why checkpointPurpose) *checkpoint.Manifest {
+func (d *directorySaver) buildManifest(x *scheduler.PendingCheckpoint, purpose checkpointPurpose) *checkpoint.Manifest {
 	totals := d.restorePlan.Totals()
 	for _, parts := range x.Stages {
 		for _, p := range parts.Tasks {
@@ -153,12 +153,12 @@ func (d *directorySaver) buildManifest(x *scheduler.PendingCheckpoint, why check
 	}
 	m := &checkpoint.Manifest{
 		ID: x.ID, Created: d.Host.Now(), Cells: d.stateCellsOf(x), Transforms: d.restorePlan.TransformsWithTotals(totals), KeyGroups: backend.DefaultKeyGroups,
-		Savepoint: why.savepoint, Finished: why.final, Draining: d.draining && !why.final,
+		Savepoint: purpose.savepoint, Finished: purpose.final, Draining: d.draining && !purpose.final,
 	}
 	for id, parts := range x.Stages {
 		head := d.Plan.Stages[id].Head
 		m.Stages = append(m.Stages, checkpointedStage(head.Name, parts.Tasks))
-		if why.final { // a finished job is never resumed, so the manifest omits unread and finished splits
+		if purpose.final { // a finished job is never resumed, so the manifest omits unread and finished splits
 			parts.Unread = splits.UnreadSplits{Listed: parts.Unread.Listed}
 		}
 		if head.Class == model.Source {
@@ -176,14 +176,14 @@ func (d *directorySaver) buildManifest(x *scheduler.PendingCheckpoint, why check
 // checkpointedStage returns a stage's watermarks and processing time in checkpoint form.
 func checkpointedStage(name string, tasks []*scheduler.TaskSnapshot) checkpoint.Stage {
 	at := checkpoint.Stage{Name: name, Out: model.MaxTimestamp, Now: model.MinTimestamp}
-	marks := make([]model.Timestamp, len(tasks))
+	watermarks := make([]model.Timestamp, len(tasks))
 	for i, p := range tasks {
-		marks[i], at.Out, at.Now = p.Watermark, min(at.Out, p.Out), max(at.Now, p.Now)
+		watermarks[i], at.Out, at.Now = p.Watermark, min(at.Out, p.Out), max(at.Now, p.Now)
 		if p.PartialAdvance != nil {
 			at.Midway = append(at.Midway, checkpoint.PartialAdvance(*p.PartialAdvance))
 		}
-		for cell, some := range p.Waiting {
-			if some && !slices.Contains(at.Waiting, cell) {
+		for cell, hasPending := range p.Waiting {
+			if hasPending && !slices.Contains(at.Waiting, cell) {
 				at.Waiting = append(at.Waiting, cell)
 			}
 		}
@@ -191,8 +191,8 @@ func checkpointedStage(name string, tasks []*scheduler.TaskSnapshot) checkpoint.
 	slices.Sort(at.Waiting)
 	// The tasks of a stage can have different watermarks. This happens if an idle input channel with a low watermark
 	// became active again, and some tasks had advanced their watermarks before they noticed.
-	if at.Watermark = slices.Min(marks); slices.Max(marks) > at.Watermark {
-		at.Tasks = marks
+	if at.Watermark = slices.Min(watermarks); slices.Max(watermarks) > at.Watermark {
+		at.Tasks = watermarks
 	}
 	return at
 }
@@ -228,13 +228,13 @@ func (d *directorySaver) stateCellsOf(x *scheduler.PendingCheckpoint) []checkpoi
 	waiting := map[string]bool{}
 	for _, parts := range x.Stages {
 		for _, p := range parts.Tasks {
-			for cell, some := range p.Waiting {
-				waiting[cell] = waiting[cell] || some
+			for cell, hasPending := range p.Waiting {
+				waiting[cell] = waiting[cell] || hasPending
 			}
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(d.cells), func(cell checkpoint.Cell) bool {
-		some, calls := waiting[cell.Name]
-		return calls && !some
+		hasPending, calls := waiting[cell.Name]
+		return calls && !hasPending
 	})
 }

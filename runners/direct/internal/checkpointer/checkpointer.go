@@ -173,14 +173,14 @@ func IsPermanent(err error) bool { return errors.As(err, new(permanentError)) }
 
 // JoinShutdownError combines a job's error with an error from its shutdown. If the shutdown failed, it drops
 // ErrStopped, which callers would mistake for a graceful stop.
-func JoinShutdownError(err, more error) error {
+func JoinShutdownError(err, shutdownErr error) error {
 	switch {
-	case more == nil:
+	case shutdownErr == nil:
 		return err
 	case err == nil || err == runners.ErrStopped:
-		return more
+		return shutdownErr
 	}
-	return errors.Join(err, more)
+	return errors.Join(err, shutdownErr)
 }
 
 // StopRequested reports whether a graceful stop was requested.

@@ -48,7 +48,7 @@ func (c *CommitTracker) initSinkReports(cfg Config) {
 	c.host, c.checkpointInterval = cfg.Host, cfg.Every
 	c.latency.Counts = make([]int64, len(latencyBounds)+1)
 	for _, n := range cfg.Plan.Pipeline.Nodes() {
-		if _, writes := n.Spec.(engine.SinkSpec); writes {
+		if _, isSink := n.Spec.(engine.SinkSpec); isSink {
 			c.sinks = append(c.sinks, runners.CommitReport{Sink: n.Name, Complete: model.MinTimestamp})
 		}
 	}
@@ -56,13 +56,13 @@ func (c *CommitTracker) initSinkReports(cfg Config) {
 
 // recordDurableCheckpoint records m as the newest checkpoint. A sink that has no prepared output in m immediately
 // counts as committed up to its watermark.
-func (c *CommitTracker) recordDurableCheckpoint(m *checkpoint.Manifest, reach map[string]model.Timestamp) {
+func (c *CommitTracker) recordDurableCheckpoint(m *checkpoint.Manifest, watermarks map[string]model.Timestamp) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.latestCheckpointID, c.latestCheckpointTime, c.watermarks = m.ID, m.Created, reach
+	c.latestCheckpointID, c.latestCheckpointTime, c.watermarks = m.ID, m.Created, watermarks
 	for i, s := range c.sinks {
 		if !slices.ContainsFunc(m.Sinks, func(prepared checkpoint.Sink) bool { return prepared.Name == s.Sink }) {
-			c.sinks[i].Committed, c.sinks[i].Complete = m.Created, reach[s.Sink]
+			c.sinks[i].Committed, c.sinks[i].Complete = m.Created, watermarks[s.Sink]
 		}
 	}
 }
@@ -103,10 +103,10 @@ func (c *CommitTracker) recordCommitLatency(arrivals scheduler.ReadTimeLog) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, a := range arrivals {
-		took := time.Since(a.At)
-		i, _ := slices.BinarySearch(latencyBounds, took)
+		elapsed := time.Since(a.At)
+		i, _ := slices.BinarySearch(latencyBounds, elapsed)
 		c.latency.Counts[i] += a.Elements
-		c.latency.Seconds += took.Seconds() * float64(a.Elements)
+		c.latency.Seconds += elapsed.Seconds() * float64(a.Elements)
 	}
 }
 
@@ -153,19 +153,19 @@ func (d *directorySaver) restoredSinkWatermarks() map[string]model.Timestamp {
 }
 
 // minWatermarkBySink returns, for each sink, the lowest watermark of the stages that contain it.
-func (d *directorySaver) minWatermarkBySink(of func(*plan.Stage) model.Timestamp) map[string]model.Timestamp {
-	marks := map[string]model.Timestamp{}
+func (d *directorySaver) minWatermarkBySink(watermarkOf func(*plan.Stage) model.Timestamp) map[string]model.Timestamp {
+	watermarks := map[string]model.Timestamp{}
 	for _, s := range d.Plan.Stages {
 		for _, n := range s.Body {
-			if _, writes := n.Spec.(engine.SinkSpec); !writes {
+			if _, isSink := n.Spec.(engine.SinkSpec); !isSink {
 				continue
 			}
-			if was, seen := marks[n.Name]; !seen || of(s) < was {
-				marks[n.Name] = of(s)
+			if previous, seen := watermarks[n.Name]; !seen || watermarkOf(s) < previous {
+				watermarks[n.Name] = watermarkOf(s)
 			}
 		}
 	}
-	return marks
+	return watermarks
 }
 
 func (d *directorySaver) Sizes() []int64 {

@@ -117,9 +117,9 @@ func (d *directorySaver) checkAndPrepareRestore(in checkpoint.Inspection) error 
 		}
 	}
 	d.restorePlan = compat.New(d.Plan, in.Manifest, diff, d.Clock.Now())
-	if back := d.restorePlan.MaxClockRewind(); back >= env.MinLoggedAdjustment {
+	if rewind := d.restorePlan.MaxClockRewind(); rewind >= env.MinLoggedAdjustment {
 		d.Log.Warn("the clock is behind that of the job which took the checkpoint; rewinding processing time to the clock",
-			"by", back.Round(time.Millisecond), "checkpoint", d.restorePlan.From.ID,
+			"by", rewind.Round(time.Millisecond), "checkpoint", d.restorePlan.From.ID,
 			"to do", "check which of the two clocks is wrong; processing-time timers and panes are shifted back by the same amount")
 	}
 	return nil
@@ -136,7 +136,7 @@ func (d *directorySaver) retainUsedStateCells() error {
 		d.cellIDs[cell.Name] = cell.ID
 	}
 	for _, cell := range d.restorePlan.From.Cells {
-		if _, taken := d.cellIDs[cell.Name]; taken {
+		if _, exists := d.cellIDs[cell.Name]; exists {
 			continue
 		}
 		if err := d.store.Write(droppedCellChanges(cell.ID)); err != nil {
@@ -225,19 +225,19 @@ func (d *directorySaver) Settle(err error, left []engine.PreparedOutput) error {
 	return d.abort(err, d.sinks())
 }
 
-func (d *directorySaver) Shutdown(why error) {
+func (d *directorySaver) Shutdown(cause error) {
 	if d.drainRequest != nil {
-		d.drainRequest.response <- controlResponse{err: cmp.Or(why, ErrAttemptEnded)}
+		d.drainRequest.response <- controlResponse{err: cmp.Or(cause, ErrAttemptEnded)}
 		d.drainRequest = nil
 	}
 	if d.jobState.uploads != nil {
 		// Finish the queued uploads if the job ended cleanly, or if it failed permanently because sink output was lost.
-		d.jobState.uploads.stopUploads(d.Caller, why == nil || errors.Is(why, runners.ErrStopped) || IsPermanent(why))
+		d.jobState.uploads.stopUploads(d.Caller, cause == nil || errors.Is(cause, runners.ErrStopped) || IsPermanent(cause))
 		ctx, cancel := context.WithTimeout(d.Caller, commitGracePeriod)
 		d.acknowledgeUploadedCheckpoint(ctx)
 		cancel()
 	}
-	d.spill.endedCleanly = why == nil || why == runners.ErrStopped
+	d.spill.endedCleanly = cause == nil || cause == runners.ErrStopped
 	close(d.requestsClosed)
 }
 

@@ -70,9 +70,9 @@ func (list inboxLogs) beginCheckpoint() {
 
 // setRejectMessages makes the inbox sources reject or accept new messages. Inboxes start rejecting messages before a
 // job's last checkpoint, so that the checkpoint contains every acknowledged message.
-func (list inboxLogs) setRejectMessages(sealed bool) {
+func (list inboxLogs) setRejectMessages(reject bool) {
 	for _, in := range list {
-		in.SetRejectAppends(sealed)
+		in.SetRejectAppends(reject)
 	}
 }
 

@@ -39,14 +39,14 @@ func (d *directorySaver) Splits(s *plan.Stage) (*splits.Assigner, error) {
 		}
 		return assigner, assigner.CompactUnreadSplits()
 	}
-	left, folds, err := splits.ExpandSplitRanges(d.Context, n, src.Splits)
+	left, ranges, err := splits.ExpandSplitRanges(d.Context, n, src.Splits)
 	if err == nil {
 		left, err = relocateSplits(n, left)
 	}
 	if err != nil {
 		return nil, permanentError{err}
 	}
-	assigner := splits.NewAssignerFromCheckpoint(n, d.Parallelism, splits.CheckpointedSplits{Splits: left, Folds: folds, Tasks: src.Tasks, Of: src.Of, Ended: src.Ended, Listed: src.Listed})
+	assigner := splits.NewAssignerFromCheckpoint(n, d.Parallelism, splits.CheckpointedSplits{Splits: left, Folds: ranges, Tasks: src.Tasks, Of: src.Of, Ended: src.Ended, Listed: src.Listed})
 	d.logIgnoredInput(n, src.Listed)
 	if assigner.GrowingSource() == nil || d.restorePlan.From.Draining {
 		return assigner, nil
@@ -81,14 +81,16 @@ func relocateSplits(n *model.Node, list []source.Split) ([]source.Split, error) 
 // logIgnoredInput logs the input that has appeared since a bounded source listed its splits. A resumed job reads
 // only the splits originally listed.
 func (d *directorySaver) logIgnoredInput(n *model.Node, listed time.Time) {
-	lister, ok := source.As[interface{ Newer(than time.Time) []string }](n.Spec.(engine.SourceSpec).Reads())
+	lister, ok := source.As[interface {
+		Newer(cutoff time.Time) []string
+	}](n.Spec.(engine.SourceSpec).Reads())
 	if !ok || listed.IsZero() {
 		return
 	}
 	if files := lister.Newer(listed); len(files) > 0 {
-		const few = 10
+		const maxListed = 10
 		d.Log.Warn("files added or changed after the first start are not read; to read them, use a new state directory",
-			"source", n.Name, "files", len(files), "such as", files[:min(len(files), few)])
+			"source", n.Name, "files", len(files), "such as", files[:min(len(files), maxListed)])
 	}
 }
 
@@ -96,8 +98,8 @@ func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.Spil
 	store := backend.NewStore(d.cellID, cfg.KeyGroups, cfg.Index, cfg.Of)
 	store.EnableSchemaMigration(d.restorePlan.Schemas)
 	store.SetDueTimesChanged(d.restorePlan.DueTimesChanged)
-	paging := &backend.SpillConfig{Store: &d.spill, Bytes: d.Memory, Allocate: checkpoint.Allocate}
-	store.EnableSpilling(paging)
+	spillConfig := &backend.SpillConfig{Store: &d.spill, Bytes: d.Memory, Allocate: checkpoint.Allocate}
+	store.EnableSpilling(spillConfig)
 	cfg.Store, cfg.Resumed, cfg.ExpiredUntil = store, d.restorePlan.HasTransform, d.restorePlan.ExpiredUntil
 	cfg.FirstPrepare, cfg.Owner, cfg.Ledger = d.peekNextCheckpointID(), d.store.ID(), d.quarantineLedger
 	t, err := engine.NewTask(cfg)
@@ -112,8 +114,8 @@ func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.Spil
 		d.cells[slices.IndexFunc(d.cells, func(cell checkpoint.Cell) bool { return cell.ID == id })].Schemas = schemas
 	})
 	d.store.DeclareWindowedStates(store.SpillableWindows()...)
-	d.unloadedTasks = append(d.unloadedTasks, unloadedTask{t, cfg.Index, paging})
-	return t, paging, nil
+	d.unloadedTasks = append(d.unloadedTasks, unloadedTask{t, cfg.Index, spillConfig})
+	return t, spillConfig, nil
 }
 
 func (d *directorySaver) Load(open func() error) error {
@@ -165,12 +167,12 @@ func (d *directorySaver) loadAllTasks(tasks []unloadedTask) error {
 // loadTaskState loads the state of a task's key groups, and restores its processing time and watermarks.
 func (d *directorySaver) loadTaskState(t unloadedTask) (err error) {
 	ctx, stage := d.Context, t.Stage()
-	place := func(err error) error {
+	wrap := func(err error) error {
 		return fmt.Errorf("%v: %s: reading checkpoint %d: %w", stage.Head.Site, stage.Head.Name, d.restorePlan.From.ID, err)
 	}
 	defer func() {
 		if r := recover(); r != nil { // a user type's own decoder has panicked
-			err = place(fmt.Errorf("panic: %v", r))
+			err = wrap(fmt.Errorf("panic: %v", r))
 		}
 	}()
 	goOn := func() error {
@@ -185,14 +187,14 @@ func (d *directorySaver) loadTaskState(t unloadedTask) (err error) {
 	case errors.Is(err, runners.ErrStopped) || ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
 		return err
 	default:
-		return place(err)
+		return wrap(err)
 	}
 	at := d.restorePlan.Progress(stage)
-	least, most := at.WatermarkRange(t.index, d.Parallelism)
+	minWatermark, maxWatermark := at.WatermarkRange(t.index, d.Parallelism)
 	if groups := at.PartialAdvanceOf(t.index, d.Parallelism); groups != nil {
-		t.RestoreMidWatermarkAdvance(groups, most, at.Out, at.Now)
+		t.RestoreMidWatermarkAdvance(groups, maxWatermark, at.Out, at.Now)
 	} else {
-		t.Restore(least, at.Out, at.Now)
+		t.Restore(minWatermark, at.Out, at.Now)
 	}
 	t.RewindClock(at.Now, at.ClockRewind)
 	// A downstream stage may have a higher watermark than this task. Elements that were late for that stage at the
@@ -212,8 +214,8 @@ func (d *directorySaver) alignRestoredWatermarks(tasks []unloadedTask) error {
 	}
 	for _, t := range tasks {
 		at := d.restorePlan.Progress(t.Stage())
-		if least, most := at.WatermarkRange(t.index, d.Parallelism); most > least && !t.Paused() {
-			if err := t.RaiseWatermarkAfterRescale(most, at.GroupWatermark); err != nil {
+		if minWatermark, maxWatermark := at.WatermarkRange(t.index, d.Parallelism); maxWatermark > minWatermark && !t.Paused() {
+			if err := t.RaiseWatermarkAfterRescale(maxWatermark, at.GroupWatermark); err != nil {
 				return err
 			}
 		}
@@ -227,8 +229,8 @@ func (c Config) databaseCacheBytes() int64 { return max(c.Memory/4, 1) }
 // divideMemoryBudget divides the memory budget, minus the database cache, equally among the tasks that can spill state.
 // The scheduler lets a task use the memory that other tasks leave unused.
 func (d *directorySaver) divideMemoryBudget(tasks []unloadedTask) {
-	pagers := slices.DeleteFunc(slices.Clone(tasks), func(t unloadedTask) bool { return !t.Store().IsSpillable() })
-	for _, t := range pagers {
-		t.spillConfig.Bytes = (d.Memory - d.databaseCacheBytes()) / int64(len(pagers))
+	spillable := slices.DeleteFunc(slices.Clone(tasks), func(t unloadedTask) bool { return !t.Store().IsSpillable() })
+	for _, t := range spillable {
+		t.spillConfig.Bytes = (d.Memory - d.databaseCacheBytes()) / int64(len(spillable))
 	}
 }

@@ -69,7 +69,7 @@ func (d *directorySaver) runCheckpointLoop(stopped bool, done <-chan struct{}) e
 	if stopped {
 		return cmp.Or(err, runners.ErrStopped)
 	}
-	var rested time.Time // end of the minimum pause after the last checkpoint
+	var pauseEnd time.Time // end of the minimum pause after the last checkpoint
 	// A stop takes priority over a due checkpoint.
 	for err = d.recordCheckpointResult(err); err == nil && !d.StopRequested(); {
 		select {
@@ -83,12 +83,12 @@ func (d *directorySaver) runCheckpointLoop(stopped bool, done <-chan struct{}) e
 		case <-d.Rules.FirstMatch():
 			due.Reset(0)
 		case <-d.Steps.CheckpointNeeded():
-			due.Reset(time.Until(rested))
+			due.Reset(time.Until(pauseEnd))
 		case <-due.C:
-			begun := time.Now()
+			start := time.Now()
 			err = d.recordCheckpointResult(d.takeCheckpoint(checkpointPurpose{}, done))
-			rested = time.Now().Add(d.MinPause)
-			due.Reset(max(d.Every-time.Since(begun), d.MinPause))
+			pauseEnd = time.Now().Add(d.MinPause)
+			due.Reset(max(d.Every-time.Since(start), d.MinPause))
 		}
 	}
 	if err != nil {
@@ -102,19 +102,19 @@ func (d *directorySaver) runCheckpointLoop(stopped bool, done <-chan struct{}) e
 }
 
 // takeCheckpoint takes one checkpoint, unless the job ends before all tasks complete it.
-func (d *directorySaver) takeCheckpoint(why checkpointPurpose, done <-chan struct{}) error {
-	begun := time.Now()
+func (d *directorySaver) takeCheckpoint(purpose checkpointPurpose, done <-chan struct{}) error {
+	start := time.Now()
 	// The barrier of a timed-out checkpoint is still in flight, and no other barrier can overtake it.
 	if late := d.pendingCheckpoint; late != nil {
-		if through, err := d.awaitTaskSnapshots(late, done); !through {
+		if completed, err := d.awaitTaskSnapshots(late, done); !completed {
 			return err
 		}
 		if err := d.applyTaskSnapshots(late); err != nil {
 			return err
 		}
 	}
-	d.beginCheckpointFor(why)
-	return d.completeCheckpoint(begun, why, done)
+	d.beginCheckpointFor(purpose)
+	return d.completeCheckpoint(start, purpose, done)
 }
 
 // beginCheckpoint starts a checkpoint, unless the job has ended.
@@ -123,24 +123,24 @@ func (d *directorySaver) beginCheckpoint() { d.beginCheckpointFor(checkpointPurp
 // beginCheckpointFor starts a checkpoint with the given purpose, unless the job has ended. The barrier of a named
 // savepoint does not interrupt a task that is firing windows for a watermark advance, because other runners and earlier
 // Millrace versions cannot restore a partly finished advance.
-func (d *directorySaver) beginCheckpointFor(why checkpointPurpose) {
+func (d *directorySaver) beginCheckpointFor(purpose checkpointPurpose) {
 	d.inboxes.beginCheckpoint()
-	d.pendingCheckpoint = d.Steps.StartCheckpoint(d.nextCheckpointID(), why.savepoint != "")
+	d.pendingCheckpoint = d.Steps.StartCheckpoint(d.nextCheckpointID(), purpose.savepoint != "")
 }
 
 // completeCheckpoint finishes the checkpoint in progress, if any.
-func (d *directorySaver) completeCheckpoint(begun time.Time, why checkpointPurpose, done <-chan struct{}) error {
+func (d *directorySaver) completeCheckpoint(start time.Time, purpose checkpointPurpose, done <-chan struct{}) error {
 	x := d.pendingCheckpoint
 	if x == nil {
 		return nil
 	}
-	if through, err := d.awaitTaskSnapshots(x, done); !through {
+	if completed, err := d.awaitTaskSnapshots(x, done); !completed {
 		return err
 	}
-	if err := d.persistAndCommit(x, why); err != nil {
+	if err := d.persistAndCommit(x, purpose); err != nil {
 		return err
 	}
-	d.stats.recordDuration(time.Since(begun))
+	d.stats.recordDuration(time.Since(start))
 	return nil
 }
 
@@ -148,7 +148,7 @@ func (d *directorySaver) completeCheckpoint(begun time.Time, why checkpointPurpo
 const slowCheckpointThreshold = 10 * time.Second
 
 // awaitTaskSnapshots waits until all tasks have completed x. It returns false if the job ends first or x times out.
-func (d *directorySaver) awaitTaskSnapshots(x *scheduler.PendingCheckpoint, done <-chan struct{}) (through bool, err error) {
+func (d *directorySaver) awaitTaskSnapshots(x *scheduler.PendingCheckpoint, done <-chan struct{}) (completed bool, err error) {
 	timeout := time.NewTimer(d.Timeout)
 	defer timeout.Stop()
 	pause := slowCheckpointThreshold
@@ -243,16 +243,16 @@ type controlResponse struct {
 }
 
 func (d *directorySaver) Ask(ctx context.Context, q control.Request) (control.Response, error) {
-	asked := controlRequest{q, make(chan controlResponse, 1)}
+	request := controlRequest{q, make(chan controlResponse, 1)}
 	select {
-	case d.requests <- asked:
+	case d.requests <- request:
 	case <-d.requestsClosed:
 		return control.Response{}, ErrAttemptEnded
 	case <-ctx.Done():
 		return control.Response{}, context.Cause(ctx)
 	}
 	select {
-	case a := <-asked.response:
+	case a := <-request.response:
 		return a.Response, a.err
 	case <-ctx.Done():
 		if q.Stop {

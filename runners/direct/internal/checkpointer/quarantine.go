@@ -134,10 +134,10 @@ func (d *directorySaver) publishOrRemoveQuarantineFiles(id uint64) error {
 	}
 	slices.Sort(names)
 	for _, name := range names {
-		number, ours := strings.CutSuffix(name, d.hiddenQuarantineSuffix())
+		number, hasSuffix := strings.CutSuffix(name, d.hiddenQuarantineSuffix())
 		file, err := strconv.ParseUint(strings.TrimPrefix(number, "."), 10, 64)
 		switch {
-		case !ours || err != nil:
+		case !hasSuffix || err != nil:
 			continue
 		case file > id:
 			err = d.FS.Remove(d.hiddenQuarantinePath(file))
@@ -158,20 +158,20 @@ func (d *directorySaver) publishOrRemoveQuarantineFiles(id uint64) error {
 // publishQuarantineFile gives a hidden file its visible name. It never overwrites a file, because another state directory may
 // have used the same number.
 func (d *directorySaver) publishQuarantineFile(file uint64) error {
-	hidden := d.hiddenQuarantinePath(file)
-	ours, err := d.readFile(hidden)
+	hiddenPath := d.hiddenQuarantinePath(file)
+	content, err := d.readFile(hiddenPath)
 	if err != nil {
 		return err
 	}
 	for i, name := 2, fmt.Sprintf("%012d.jsonl", file); ; i, name = i+1, fmt.Sprintf("%012d-%d.jsonl", file, i) {
 		path := d.FS.PathJoin(d.quarantineDir(), name)
-		there, err := d.readFile(path)
+		existing, err := d.readFile(path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			err = d.FS.Rename(hidden, path)
+			err = d.FS.Rename(hiddenPath, path)
 		case err != nil:
-		case bytes.Equal(there, ours): // a crash left the file under both its hidden and its final name
-			err = d.FS.Remove(hidden)
+		case bytes.Equal(existing, content): // a crash left the file under both its hidden and its final name
+			err = d.FS.Remove(hiddenPath)
 		default:
 			continue
 		}

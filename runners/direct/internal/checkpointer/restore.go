@@ -157,12 +157,12 @@ func (s *remoteRestoreLocation) claimUploadLocation(ctx context.Context) (map[st
 	if to == nil {
 		return nil, nil
 	}
-	theirs, err := remote.SequenceID(ctx, s.bucket, s.url)
+	sourceID, err := remote.SequenceID(ctx, s.bucket, s.url)
 	if err != nil {
 		return nil, err
 	}
-	ours, err := remote.SequenceID(ctx, to.bucket, to.url)
-	if err != nil || ours != theirs {
+	targetID, err := remote.SequenceID(ctx, to.bucket, to.url)
+	if err != nil || targetID != sourceID {
 		return nil, err
 	}
 	name, content, err := to.remoteUploader.TakeOver(ctx)

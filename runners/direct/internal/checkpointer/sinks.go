@@ -88,8 +88,8 @@ func sortByShard(list []sink.Committable) []sink.Committable {
 // sinks lists the sinks, in the order of the pipeline.
 func (o *pendingOutputs) sinks() []*model.Node {
 	return slices.DeleteFunc(slices.Clone(o.Plan.Pipeline.Nodes()), func(n *model.Node) bool {
-		_, writes := n.Spec.(engine.SinkSpec)
-		return !writes
+		_, isSink := n.Spec.(engine.SinkSpec)
+		return !isSink
 	})
 }
 
@@ -146,15 +146,15 @@ func (d *directorySaver) commitSinks(ctx context.Context, m *checkpoint.Manifest
 
 // commitSink commits the output that sink n prepared for m. If the lost argument is nil, this commit may be a retry, so
 // missing output is assumed to be already committed and consumed. Otherwise missing output is an error, and lost()
-// supplies the explanation. The elsewhere flag means that the output was prepared for another location, where this sink
+// supplies the explanation. The relocated flag means that the output was prepared for another location, where this sink
 // cannot find it.
-func (d *directorySaver) commitSink(ctx context.Context, m *checkpoint.Manifest, n *model.Node, prepared []sink.Committable, elsewhere bool, lost func() string) error {
+func (d *directorySaver) commitSink(ctx context.Context, m *checkpoint.Manifest, n *model.Node, prepared []sink.Committable, relocated bool, lost func() string) error {
 	d.jobState.Commits.recordCommitStart(n.Name)
 	err := d.commitWithTimeout(ctx, n.Name, func(ctx context.Context) error {
 		return engine.CallWithRecover(func() error { return n.Spec.(engine.SinkSpec).Commit(ctx, prepared) })
 	})
 	d.jobState.Commits.recordCommitResult(n.Name, err)
-	switch outcome, missing := commit.Classify(err, commit.Attempt{First: lost != nil, AllowLoss: d.AllowDropped, Relocated: elsewhere}); outcome {
+	switch outcome, missing := commit.Classify(err, commit.Attempt{First: lost != nil, AllowLoss: d.AllowDropped, Relocated: relocated}); outcome {
 	case commit.OutputLost:
 		if commit.MayFindOutputLater(err) {
 			err = missing // omit the advice to look for the output at this location
@@ -179,11 +179,11 @@ func (d *directorySaver) deletedOutputMessage(m *checkpoint.Manifest) string {
 	return fmt.Sprintf("it was removed before it was committed, and is lost. To regenerate it, %s. Or allow it to be lost (-allow-dropped-state, or millrace.Options.AllowDroppedState)", d.rollbackAdvice(m, "which still exists"))
 }
 
-// rollbackAdvice returns advice on how to regenerate the output of m. The second argument is a phrase about the
+// rollbackAdvice returns advice on how to regenerate the output of m. The caveat is a phrase about the
 // previous checkpoint to include in the advice, such as "if it still exists".
-func (d *directorySaver) rollbackAdvice(m *checkpoint.Manifest, there string) string {
+func (d *directorySaver) rollbackAdvice(m *checkpoint.Manifest, caveat string) string {
 	if before, newer := d.store.FindFallbackCheckpoint(m.ID); newer != nil {
-		return fmt.Sprintf("remove %s and start from checkpoint %d, %s; other results since then are duplicated", strings.Join(newer, " and "), before, there)
+		return fmt.Sprintf("remove %s and start from checkpoint %d, %s; other results since then are duplicated", strings.Join(newer, " and "), before, caveat)
 	}
 	return fmt.Sprintf("roll back to an earlier checkpoint. The state directory has none, but the checkpoint storage may: start with another state directory and -restore URL#NUMBER. "+
 		"If there is none, remove the state directory %s to start from scratch; all results are then emitted again", d.Dir)
@@ -200,18 +200,18 @@ func (d *directorySaver) recommitSinks() error {
 			continue
 		}
 		var lost func() string
-		elsewhere := false
-		switch was := d.restorePlan.PreviousDestination(n); {
+		relocated := false
+		switch previous := d.restorePlan.PreviousDestination(n); {
 		case d.AllowDropped:
-		case was != "":
-			elsewhere = true
+		case previous != "":
+			relocated = true
 			lost = func() string {
-				return fmt.Sprintf("it was prepared for %s, and may not be committed there: start once with that output; or allow it to be lost (-allow-dropped-state, or millrace.Options.AllowDroppedState)", was)
+				return fmt.Sprintf("it was prepared for %s, and may not be committed there: start once with that output; or allow it to be lost (-allow-dropped-state, or millrace.Options.AllowDroppedState)", previous)
 			}
 		case slices.Contains(d.store.SinksWithLostOutput(), n.Name):
 			lost = func() string { return d.deletedOutputMessage(from) }
 		}
-		if err := d.commitSink(d.Context, from, n, s.Prepared, elsewhere, lost); err != nil {
+		if err := d.commitSink(d.Context, from, n, s.Prepared, relocated, lost); err != nil {
 			errs = append(errs, fmt.Errorf("%v: %s: committing the output prepared for checkpoint %d: %w", n.Site, n.Name, from.ID, err))
 		}
 	}
@@ -320,7 +320,7 @@ func callWithTimeout(ctx context.Context, limit time.Duration, option string, f 
 
 // warnWhileCommitIsSlow logs warnings about a slow commit until done is closed.
 func (d *directorySaver) warnWhileCommitIsSlow(done <-chan struct{}, sink string) {
-	begun, pause := time.Now(), slowCheckpointThreshold
+	start, pause := time.Now(), slowCheckpointThreshold
 	long := time.NewTimer(pause)
 	defer long.Stop()
 	for {
@@ -328,7 +328,7 @@ func (d *directorySaver) warnWhileCommitIsSlow(done <-chan struct{}, sink string
 		case <-done:
 			return
 		case <-long.C:
-			d.Log.Warn("a sink's commit is slow", "sink", sink, "age", time.Since(begun).Round(time.Millisecond), "time-out", d.Timeout,
+			d.Log.Warn("a sink's commit is slow", "sink", sink, "age", time.Since(start).Round(time.Millisecond), "time-out", d.Timeout,
 				"to do", "check that the system it writes to responds; no other checkpoint starts meanwhile")
 			pause *= 2
 			long.Reset(pause)

@@ -30,9 +30,9 @@ func (a *ReadTimeLog) Add(x TimedReadCount) {
 	if len(list) == maxReadTimeEntries {
 		for i := range maxReadTimeEntries / 2 {
 			first, second := list[2*i], list[2*i+1]
-			both := first.Elements + second.Elements
-			later := float64(second.At.Sub(first.At)) * float64(second.Elements) / float64(both)
-			list[i] = TimedReadCount{first.At.Add(time.Duration(later)), both}
+			total := first.Elements + second.Elements
+			offset := float64(second.At.Sub(first.At)) * float64(second.Elements) / float64(total)
+			list[i] = TimedReadCount{first.At.Add(time.Duration(offset)), total}
 		}
 		list = list[:maxReadTimeEntries/2]
 	}

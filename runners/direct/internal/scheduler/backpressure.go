@@ -77,9 +77,9 @@ func (s *Scheduler) takeMessages(t *taskState) []engine.Message {
 
 // requeueMessages puts the messages that t did not process in its last scheduling step back into its mailbox.
 func (s *Scheduler) requeueMessages(t *taskState, left []engine.Message) {
-	limit, was := s.cfg.Host.Limits.Mailbox, t.mailbox.len()
+	limit, previousLen := s.cfg.Host.Limits.Mailbox, t.mailbox.len()
 	t.mailbox.putBack(left)
-	if was < limit && t.mailbox.len() >= limit {
+	if previousLen < limit && t.mailbox.len() >= limit {
 		t.stage.fullMailboxes++
 	}
 }
@@ -108,8 +108,8 @@ func (s *Scheduler) mustWaitToRead(t *taskState) bool {
 }
 
 // updateAlignmentBufferCount records how many messages t has buffered for barrier alignment.
-func (s *Scheduler) updateAlignmentBufferCount(t *taskState, held int) {
-	full := held >= s.cfg.Host.Limits.Mailbox
+func (s *Scheduler) updateAlignmentBufferCount(t *taskState, buffered int) {
+	full := buffered >= s.cfg.Host.Limits.Mailbox
 	if full == t.load.alignmentBufferFull {
 		return
 	}

@@ -47,16 +47,16 @@ type barrierState struct {
 	awaitedDurableID uint64 // the ID of the last barrier processed; 0 once the task is notified that the checkpoint is durable
 }
 
-// StartCheckpoint starts the checkpoint with the given ID, or returns nil if the job has ended. If patient is true, the
-// barrier waits for long watermark advances to finish instead of interrupting them.
-func (s *Scheduler) StartCheckpoint(id uint64, patient bool) *PendingCheckpoint {
+// StartCheckpoint starts the checkpoint with the given ID, or returns nil if the job has ended. If waitForAdvance is
+// true, the barrier waits for long watermark advances to finish instead of interrupting them.
+func (s *Scheduler) StartCheckpoint(id uint64, waitForAdvance bool) *PendingCheckpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.hasEnded() {
 		return nil
 	}
 	c := s.newPendingCheckpoint(id)
-	c.waitsForWatermarkAdvance = patient
+	c.waitsForWatermarkAdvance = waitForAdvance
 	return c
 }
 

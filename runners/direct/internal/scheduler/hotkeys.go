@@ -71,17 +71,17 @@ func (s *Scheduler) DetectHotKeys() (first []HotKey) {
 // average of the other tasks. The second result is the task's excess over that average, as a fraction of the stage's
 // elements.
 func (st *stage) busiestTask() (hot *taskState, part float64) {
-	var all, most float64
+	var all, highest float64
 	for _, t := range st.tasks {
 		b := &t.stats
 		b.recentElements, b.elementsAtLastCheck = b.recentElements*recentElementsDecay+float64(b.elementCount-b.elementsAtLastCheck), b.elementCount
-		if all += b.recentElements; b.recentElements > most {
-			hot, most = t, b.recentElements
+		if all += b.recentElements; b.recentElements > highest {
+			hot, highest = t, b.recentElements
 		}
 	}
-	others := (all - most) / float64(len(st.tasks)-1)
-	if most < minElementsForSkew || most < 2*others || hot.stats.elementCount < hotKeyMinElements && hot.stats.busyTime < hotKeyBusyThreshold {
+	othersMean := (all - highest) / float64(len(st.tasks)-1)
+	if highest < minElementsForSkew || highest < 2*othersMean || hot.stats.elementCount < hotKeyMinElements && hot.stats.busyTime < hotKeyBusyThreshold {
 		return nil, 0
 	}
-	return hot, (most - others) / all
+	return hot, (highest - othersMean) / all
 }

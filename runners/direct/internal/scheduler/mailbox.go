@@ -26,9 +26,9 @@ func (m *mailbox) elementCount() (n int64) {
 
 func (m *mailbox) put(x engine.Message) {
 	if len(m.messages) == cap(m.messages) && m.head > len(m.messages)/2 {
-		rest := copy(m.messages, m.messages[m.head:])
-		clear(m.messages[rest:])
-		m.messages, m.head = m.messages[:rest], 0
+		n := copy(m.messages, m.messages[m.head:])
+		clear(m.messages[n:])
+		m.messages, m.head = m.messages[:n], 0
 	}
 	m.messages = append(m.messages, x)
 }

@@ -74,9 +74,9 @@ func (p *elementCostEstimator) initEstimate() {
 
 // recordStep adds a step's element count and its duration in nanoseconds.
 func (p *elementCostEstimator) recordStep(rows int64, time float64) {
-	const kept = 7.0 / 8
-	p.decayedElementCount = p.decayedElementCount*kept + float64(rows)
-	p.decayedNanos = p.decayedNanos*kept + time
+	const decay = 7.0 / 8
+	p.decayedElementCount = p.decayedElementCount*decay + float64(rows)
+	p.decayedNanos = p.decayedNanos*decay + time
 	p.nanosPerElement = max(p.decayedNanos/p.decayedElementCount, 1)
 	p.batchLimit.Store(max(1, int64(float64(targetStepTime)/targetBatchesPerStep/p.nanosPerElement)))
 }

@@ -28,7 +28,7 @@ func (t *task) readSplits(o stepInput) (resumeAfter time.Duration, err error) {
 		t.stoppedEarly = t.OpenSplitCount() > 0 || d.HasMoreSplits(t.index) || d.GrowingSource() != nil
 		return 0, t.EndSource(t.stoppedEarly)
 	case t.OpenSplitCount() == 0 || d.HasNewSplits(t.index):
-		if taken, err := t.requestSplits(); !taken || err != nil {
+		if assigned, err := t.requestSplits(); !assigned || err != nil {
 			return 0, err
 		}
 	default:
@@ -53,10 +53,10 @@ func (t *task) reportSplitProgress(status source.Status) (resumeAfter time.Durat
 		return status.ResumeAfter, nil
 	}
 	if t.probingSplitWatermark {
-		verdict, err := t.splits.KeepOrReturnProbedSplit(t.Task, t.index)
-		t.probingSplitWatermark = verdict == splits.ProbeInconclusive
+		outcome, err := t.splits.KeepOrReturnProbedSplit(t.Task, t.index)
+		t.probingSplitWatermark = outcome == splits.ProbeInconclusive
 		switch {
-		case err != nil || verdict == splits.ProbeSplitReturned: // the resume delay no longer applies once the split is given back
+		case err != nil || outcome == splits.ProbeSplitReturned: // the resume delay no longer applies once the split is given back
 			return 0, err
 		case t.probingSplitWatermark:
 			return status.ResumeAfter, nil
@@ -66,33 +66,33 @@ func (t *task) reportSplitProgress(status source.Status) (resumeAfter time.Durat
 }
 
 // requestSplits assigns the task more splits. If there are none, the task waits or ends.
-func (t *task) requestSplits() (taken bool, err error) {
-	hand := t.splits.NextAssignment(t.index)
-	t.needsSplits, t.probingSplitWatermark = hand.Wait, hand.Probe
+func (t *task) requestSplits() (assigned bool, err error) {
+	assignment := t.splits.NextAssignment(t.index)
+	t.needsSplits, t.probingSplitWatermark = assignment.Wait, assignment.Probe
 	switch {
-	case hand.Wait && t.splits.GrowingSource() != nil:
-		t.SetUnassignedSplitsWatermark(hand.Floor)
+	case assignment.Wait && t.splits.GrowingSource() != nil:
+		t.SetUnassignedSplitsWatermark(assignment.Floor)
 		return false, t.SendWatermark() // marks the task as idle
-	case hand.Wait:
+	case assignment.Wait:
 		return false, nil
-	case len(hand.Splits) == 0:
+	case len(assignment.Splits) == 0:
 		return false, t.EndSource(false)
 	}
-	apart := t.readersPadded && t.paddedAssignments < maxPaddedAssignments
-	if apart {
+	shouldPad := t.readersPadded && t.paddedAssignments < maxPaddedAssignments
+	if shouldPad {
 		t.paddedAssignments++
 		t.readerPadding[0] = newCacheLinePadding()
 	}
-	for _, s := range hand.Splits {
-		if err := t.AddSplit(s, hand.Again); err != nil {
+	for _, s := range assignment.Splits {
+		if err := t.AddSplit(s, assignment.Again); err != nil {
 			return false, err
 		}
 	}
-	t.measurements.openedSplits += len(hand.Splits)
-	if apart {
+	t.measurements.openedSplits += len(assignment.Splits)
+	if shouldPad {
 		t.readerPadding[1] = newCacheLinePadding()
 	}
-	t.SetUnassignedSplitsWatermark(hand.Floor)
+	t.SetUnassignedSplitsWatermark(assignment.Floor)
 	return true, nil
 }
 

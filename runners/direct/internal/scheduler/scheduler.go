@@ -233,7 +233,7 @@ func (s *Scheduler) awaitRunnableTask() *taskState {
 }
 
 // SimulationStatus returns, for a simulation driver, the number of runnable tasks and whether the job has ended.
-func (s *Scheduler) SimulationStatus() (ready int, over bool) {
+func (s *Scheduler) SimulationStatus() (ready int, done bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err == nil && s.scriptedTime {
@@ -260,7 +260,7 @@ func (s *Scheduler) runStep(t *taskState) {
 	caused := s.deliverOutbox(t, r.outbox)
 	// Flush partial batches only if no more messages have arrived for the task. The mailbox can be checked only here,
 	// under the scheduler's lock.
-	if waits := t.mailbox.len() == 0 && (r.outOfWork || t.stage.isScriptedSource); r.err == nil && !r.done && (waits || r.asyncCallsAtCapacity) {
+	if willWait := t.mailbox.len() == 0 && (r.outOfWork || t.stage.isScriptedSource); r.err == nil && !r.done && (willWait || r.asyncCallsAtCapacity) {
 		s.callWithoutSchedulerLock(t, func() { r.outbox = t.task.flush() })
 		caused += s.deliverOutbox(t, r.outbox)
 	}
@@ -302,21 +302,21 @@ func (s *Scheduler) stepInput(t *taskState) stepInput {
 // callWithoutSchedulerLock releases the scheduler's lock while it calls f, which operates on t's task. It fails the job
 // if user code calls runtime.Goexit.
 func (s *Scheduler) callWithoutSchedulerLock(t *taskState, f func()) {
-	returned, begun := false, time.Now()
-	t.stats.stepStartedAt = begun
+	returned, start := false, time.Now()
+	t.stats.stepStartedAt = start
 	s.mu.Unlock()
 	t.task.lock.acquire()
 	pprof.SetGoroutineLabels(t.stage.pprofLabels)
 	defer func() {
 		pprof.SetGoroutineLabels(s.cfg.Context)
-		took := time.Since(begun)
+		elapsed := time.Since(start)
 		var exited error
 		if !returned {
 			exited = t.task.GoexitError()
 		}
 		t.task.lock.release()
 		s.mu.Lock()
-		t.stats.busyTime += took
+		t.stats.busyTime += elapsed
 		if !returned {
 			s.runningSteps--
 			s.fail(exited)

@@ -33,11 +33,11 @@ func (s *Scheduler) linkSideInputs() {
 	}
 	lookups := slices.DeleteFunc(slices.Clone(s.stages), func(st *stage) bool { return !engine.IsSideInputLookupOnly(st.Head) })
 	for _, st := range s.stages {
-		feeds := func(f plan.StageInput) bool {
+		isSideInput := func(f plan.StageInput) bool {
 			return f.Port > 0 && (f.From == st.Stage || slices.Contains(st.descendants, s.stages[f.From.ID]))
 		}
 		for _, to := range lookups {
-			if slices.ContainsFunc(to.Feeds, feeds) {
+			if slices.ContainsFunc(to.Feeds, isSideInput) {
 				to.sideInputs.producerStages, st.sideInputs.consumerStages = append(to.sideInputs.producerStages, st), append(st.sideInputs.consumerStages, to)
 			}
 		}

@@ -250,7 +250,7 @@ func (t *task) receiveMessages(messages []engine.Message, sample bool) error {
 	if len(messages) == 0 {
 		return nil
 	}
-	begun := time.Now()
+	start := time.Now()
 	for i, m := range messages {
 		if sample && m.Batch != nil && t.keySampler.Add(m.Batch) {
 			key, part := t.keySampler.MostFrequent()
@@ -260,7 +260,7 @@ func (t *task) receiveMessages(messages []engine.Message, sample bool) error {
 			return err
 		}
 		t.measurements.elementCount += int64(m.Rows)
-		t.measurements.elapsed = time.Since(begun) - t.measurements.checkpointPause
+		t.measurements.elapsed = time.Since(start) - t.measurements.checkpointPause
 		if t.stepsTimeLimited && t.measurements.elapsed >= targetStepTime || t.AsyncCapacity() == 0 || t.Paused() {
 			t.measurements.unprocessedMessages = len(messages) - 1 - i
 			break
@@ -271,7 +271,7 @@ func (t *task) receiveMessages(messages []engine.Message, sample bool) error {
 
 // processBarrier processes the injected barrier, if any. It reports whether the task has processed a barrier in this
 // step, which may also have come from a message.
-func (t *task) processBarrier(barrier uint64) (crossed bool, err error) {
+func (t *task) processBarrier(barrier uint64) (processed bool, err error) {
 	if barrier != 0 && !t.Done() { // a finished task processes the barrier in its next scheduling step
 		if err := t.InjectBarrier(barrier); err != nil {
 			return false, err
@@ -305,8 +305,8 @@ func (t *task) saveStateIncrement(cells int) (saved bool, err error) {
 	if t.pendingSnapshot == nil || t.Store() == nil {
 		return t.pendingSnapshot != nil, nil
 	}
-	begun := time.Now()
-	defer func() { t.measurements.checkpointPause += time.Since(begun) }()
+	start := time.Now()
+	defer func() { t.measurements.checkpointPause += time.Since(start) }()
 	for {
 		if saved, err = t.Store().Save(cells); err != nil {
 			return false, err
@@ -315,7 +315,7 @@ func (t *task) saveStateIncrement(cells int) (saved bool, err error) {
 			t.pendingSnapshot.Changes = t.Store().Changes()
 			return true, nil
 		}
-		if !t.stepsTimeLimited || time.Since(begun) >= min(t.measurements.elapsed, targetStepTime) {
+		if !t.stepsTimeLimited || time.Since(start) >= min(t.measurements.elapsed, targetStepTime) {
 			return false, nil
 		}
 	}
@@ -356,16 +356,16 @@ func (t *task) recordEngineEvent(e engine.Event) {
 	}
 }
 
-// fillStats writes the task's status to the given stepStats. If sound is false, the last scheduling step has failed,
+// fillStats writes the task's status to the given stepStats. If healthy is false, the last scheduling step has failed,
 // and the readers are not queried.
-func (t *task) fillStats(a *stepStats, sound bool) {
+func (t *task) fillStats(a *stepStats, healthy bool) {
 	a.counts = t.appendTransformCounts(a.counts[:0])
 	a.watermark = t.Watermark()
 	a.awaitsSplits = t.needsSplits && t.splits.GrowingSource() != nil
-	if sound {
+	if healthy {
 		a.status = t.Status()
 	}
-	if t.splits != nil && sound {
+	if t.splits != nil && healthy {
 		a.readProgress = readProgress{t.progress, t.AppendSplits(a.readProgress.splits[:0])}
 	}
 	if t.canSpill() {

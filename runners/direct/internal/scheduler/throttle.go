@@ -103,21 +103,21 @@ func (s *Scheduler) nextReadyIndex() int {
 
 // linkJoinedSources records which sources are joined, meaning that they share a downstream stage.
 func (s *Scheduler) linkJoinedSources() {
-	feeds := map[*stage][]*stage{} // the upstream sources of each stage
+	upstreamSources := map[*stage][]*stage{} // the upstream sources of each stage
 	for _, st := range s.stages {
 		if st.splits == nil {
 			continue
 		}
 		seen := map[*stage]bool{st: true}
 		for _, b := range st.descendants {
-			for _, other := range feeds[b] {
+			for _, other := range upstreamSources[b] {
 				if !seen[other] {
 					seen[other] = true
 					st.joinedSources = append(st.joinedSources, other)
 					other.joinedSources = append(other.joinedSources, st)
 				}
 			}
-			feeds[b] = append(feeds[b], st)
+			upstreamSources[b] = append(upstreamSources[b], st)
 		}
 	}
 }

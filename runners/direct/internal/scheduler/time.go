@@ -66,7 +66,7 @@ func (s *Scheduler) advanceToNextSourceResume() bool {
 	if !s.scriptedTime || s.runningSteps > 0 || s.isStopRequested() {
 		return false
 	}
-	waits, next := false, model.MaxTimestamp
+	anyWaiting, next := false, model.MaxTimestamp
 	for _, t := range s.tasks {
 		switch {
 		case t.finished:
@@ -75,9 +75,9 @@ func (s *Scheduler) advanceToNextSourceResume() bool {
 			return false
 		}
 		next = min(next, t.wakeAt)
-		waits = waits || t.stage.splits != nil && t.wakeAt < model.MaxTimestamp
+		anyWaiting = anyWaiting || t.stage.splits != nil && t.wakeAt < model.MaxTimestamp
 	}
-	if !waits {
+	if !anyWaiting {
 		return false
 	}
 	s.now = max(s.now, next)

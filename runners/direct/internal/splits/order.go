@@ -54,12 +54,12 @@ func (b *startedSplitHeap) Pop() any {
 	return last
 }
 
-// requeueSplit queues a split for the next free task. The again argument reports that the split's first elements were
+// requeueSplit queues a split for the next free task. The reread argument reports that the split's first elements were
 // already read.
-func (d *Assigner) requeueSplit(x source.Split, watermark model.Timestamp, again bool) {
+func (d *Assigner) requeueSplit(x source.Split, watermark model.Timestamp, reread bool) {
 	d.seq++
 	d.unassignedSize += x.Size
-	heap.Push(&d.startedSplits, startedSplit{x, watermark, d.seq, again})
+	heap.Push(&d.startedSplits, startedSplit{x, watermark, d.seq, reread})
 }
 
 // popLowestWatermarkSplit removes and returns the started split that is to be read next.
@@ -105,9 +105,9 @@ const (
 // KeepOrReturnProbedSplit decides whether t, the task with the given index, keeps the split that it has just probed.
 func (d *Assigner) KeepOrReturnProbedSplit(t *engine.Task, task int) (ProbeResult, error) {
 	d.mu.Lock()
-	lowest, others := d.minUnassignedWatermark(), d.unassignedCount() > 0
+	lowest, hasUnassigned := d.minUnassignedWatermark(), d.unassignedCount() > 0
 	d.mu.Unlock()
-	if others && !t.EventTimesKnown(WatermarkProbeElements) {
+	if hasUnassigned && !t.EventTimesKnown(WatermarkProbeElements) {
 		return ProbeInconclusive, nil
 	}
 	x, watermark, left, err := t.ReleaseSplitIfAhead(lowest)

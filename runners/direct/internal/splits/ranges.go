@@ -54,7 +54,7 @@ func (d *Assigner) CompactUnreadSplits() error {
 
 // ExpandSplitRanges expands the compactly encoded split ranges of a checkpoint into individual splits. It also returns
 // the ranges, for [CheckpointedSplits].
-func ExpandSplitRanges(ctx context.Context, n *model.Node, saved []source.Split) (all []source.Split, folds []SplitRange, err error) {
+func ExpandSplitRanges(ctx context.Context, n *model.Node, saved []source.Split) (all []source.Split, ranges []SplitRange, err error) {
 	f, ok := asRangeEncodingSource(n)
 	if !ok {
 		return saved, nil, nil
@@ -71,13 +71,13 @@ func ExpandSplitRanges(ctx context.Context, n *model.Node, saved []source.Split)
 			all = append(all, split)
 			continue
 		}
-		folds = append(folds, SplitRange{saved[i : i+1], -len(all), len(unfolded[i])})
+		ranges = append(ranges, SplitRange{saved[i : i+1], -len(all), len(unfolded[i])})
 		all = append(all, unfolded[i]...)
 	}
-	for i := range folds {
-		folds[i].remainingAtStart += len(all)
+	for i := range ranges {
+		ranges[i].remainingAtStart += len(all)
 	}
-	return all, folds, nil
+	return all, ranges, nil
 }
 
 // compactedUnreadSplits returns the unread splits in checkpoint form.

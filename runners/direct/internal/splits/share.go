@@ -64,32 +64,32 @@ func (d *Assigner) RebalanceSplit(t *engine.Task, task, batch int) error {
 		return nil
 	}
 	read := t.ReadCount()
-	pieces, turnOver := d.recordProgressAndRequestResiduals(task, read, t.MinActiveSplitWatermark())
-	turn := 0 // how many more elements the task may keep of its split; 0 means all
+	residuals, turnOver := d.recordProgressAndRequestResiduals(task, read, t.MinActiveSplitWatermark())
+	keepLimit := 0 // how many more elements the task may keep of its split; 0 means all
 	if turnOver {
-		turn = batchesPerSplitTurn * batch
+		keepLimit = batchesPerSplitTurn * batch
 	}
-	if pieces == 0 && turn == 0 {
+	if residuals == 0 && keepLimit == 0 {
 		return nil
 	}
-	given, err := t.SplitOffResiduals(pieces, turn)
+	result, err := t.SplitOffResiduals(residuals, keepLimit)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.requestedResiduals -= pieces
+	d.requestedResiduals -= residuals
 	r := &d.readers[task]
-	for _, x := range slices.Backward(given.Residuals) { // queue the first residual last
-		d.requeueSplit(x, max(r.initialWatermark, given.Watermark), false)
+	for _, x := range slices.Backward(result.Residuals) { // queue the first residual last
+		d.requeueSplit(x, max(r.initialWatermark, result.Watermark), false)
 	}
-	r.maybeSplittable = given.More
-	if given.Short {
-		r.handoffAtReadCount = read + int64(turn)
+	r.maybeSplittable = result.More
+	if result.Short {
+		r.handoffAtReadCount = read + int64(keepLimit)
 	}
 	return err
 }
 
 // recordProgressAndRequestResiduals records a task's progress. It returns how many residual splits the task should give
 // away, and whether the task has read enough of its split to leave the remainder to the next task (see batchesPerSplitTurn).
-func (d *Assigner) recordProgressAndRequestResiduals(task int, read int64, watermark model.Timestamp) (pieces int, turnOver bool) {
+func (d *Assigner) recordProgressAndRequestResiduals(task int, read int64, watermark model.Timestamp) (residuals int, turnOver bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := &d.readers[task]
@@ -98,9 +98,9 @@ func (d *Assigner) recordProgressAndRequestResiduals(task int, read int64, water
 	}
 	// The watermark that the split had when it was assigned may be higher than the one from its first few elements.
 	r.watermark = max(r.initialWatermark, watermark)
-	pieces = d.starvedTaskCount()
-	d.requestedResiduals += pieces
-	return pieces, read >= r.handoffAtReadCount && (len(d.readers) > 1 || d.unassignedCount() > 0)
+	residuals = d.starvedTaskCount()
+	d.requestedResiduals += residuals
+	return residuals, read >= r.handoffAtReadCount && (len(d.readers) > 1 || d.unassignedCount() > 0)
 }
 
 // CanShareSplits reports whether tasks may get work from each other.

@@ -69,23 +69,23 @@ func (b backend) AddFlags(fixed, yielding *flag.FlagSet) {
 
 // Configure clears the options that the program set as defaults but that the selected runner does not support. It
 // returns an error if such an option was set on the command line.
-func (b backend) Configure(given map[string]bool, args []string) error {
+func (b backend) Configure(setFlags map[string]bool, args []string) error {
 	b.Engine.Arguments = args
 	if !b.isDirect() {
-		cli.ClearDefaults(b.commonOptions().DebugSettings(), given)
+		cli.ClearDefaults(b.commonOptions().DebugSettings(), setFlags)
 		if err := b.rejectDebugOptions(); err != nil {
 			return err
 		}
 	}
 	switch b.Runner {
 	case cli.Kafka:
-		cli.ClearDefaults(b.unsupportedKafkaOptions(), given)
+		cli.ClearDefaults(b.unsupportedKafkaOptions(), setFlags)
 		return b.checkKafka()
 	case cli.Distributed:
-		cli.ClearDefaults(b.unsupportedDistributedOptions(), given)
-		return cmp.Or(b.checkDistributed(), rejectKafkaFlags(given))
+		cli.ClearDefaults(b.unsupportedDistributedOptions(), setFlags)
+		return cmp.Or(b.checkDistributed(), rejectKafkaFlags(setFlags))
 	}
-	return cmp.Or(b.commonOptions().Configure(given, args), rejectKafkaFlags(given))
+	return cmp.Or(b.commonOptions().Configure(setFlags, args), rejectKafkaFlags(setFlags))
 }
 
 func (b backend) rejectDebugOptions() error {

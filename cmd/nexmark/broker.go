@@ -31,16 +31,16 @@ func (o options) startBrokerCPUMeter() (*brokerCPUMeter, error) {
 
 func newBrokerCPUMeter(cpu func() (time.Duration, error), sleep func(time.Duration)) (*brokerCPUMeter, error) {
 	m := &brokerCPUMeter{cpu: cpu}
-	for look := range idleSamples + 1 {
-		if look > 0 {
+	for sample := range idleSamples + 1 {
+		if sample > 0 {
 			sleep(idleSampleInterval)
 		}
 		now, err := cpu()
 		if err != nil {
 			return nil, err
 		}
-		if share := (now - m.cpuAtStart).Seconds() / idleSampleInterval.Seconds(); look == 1 || share < m.idleCores {
-			m.idleCores = share
+		if cores := (now - m.cpuAtStart).Seconds() / idleSampleInterval.Seconds(); sample == 1 || cores < m.idleCores {
+			m.idleCores = cores
 		}
 		m.cpuAtStart = now
 	}

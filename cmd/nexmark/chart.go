@@ -29,11 +29,11 @@ func newChartBar(runner string, runs reports) chartBar {
 func (rs reports) bars() [][]chartBar { return [][]chartBar{{newChartBar(rs[0].Runner, rs)}} }
 
 func (c comparison) bars() [][]chartBar {
-	var of [2]reports
+	var byRunner [2]reports
 	for i, r := range c.Runs {
-		of[i%2] = append(of[i%2], r)
+		byRunner[i%2] = append(byRunner[i%2], r)
 	}
-	return [][]chartBar{{newChartBar(c.Runner, of[0]), newChartBar(c.Compare, of[1])}}
+	return [][]chartBar{{newChartBar(c.Runner, byRunner[0]), newChartBar(c.Compare, byRunner[1])}}
 }
 
 func (s suiteResults) bars() (groups [][]chartBar) {

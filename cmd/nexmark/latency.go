@@ -24,22 +24,22 @@ type latencyReport struct {
 
 // checkLatency validates -latency and related flags. The map argument holds the names of the flags that were set on the
 // command line.
-func (o options) checkLatency(given map[string]bool) error {
+func (o options) checkLatency(setFlags map[string]bool) error {
 	if !o.measureLatency {
-		if given["rate"] || given["warmup"] {
+		if setFlags["rate"] || setFlags["warmup"] {
 			return errors.New("-rate and -warmup require -latency")
 		}
 		return nil
 	}
-	switch lasts := float64(o.config.Events) / float64(o.pace.Rate); {
-	case !given["rate"]:
+	switch seconds := float64(o.config.Events) / float64(o.pace.Rate); {
+	case !setFlags["rate"]:
 		return errors.New("-latency requires -rate, in events per second")
 	case o.pace.Rate < 1:
 		return fmt.Errorf("-rate: %d, allowed: 1 or more", o.pace.Rate)
 	case o.pace.Warmup < 0:
 		return fmt.Errorf("-warmup: %v, allowed: 0s or more", o.pace.Warmup)
-	case lasts <= o.pace.Warmup.Seconds():
-		return fmt.Errorf("-warmup: %v, but the events last only %.3g s at this -rate; increase -events", o.pace.Warmup, lasts)
+	case seconds <= o.pace.Warmup.Seconds():
+		return fmt.Errorf("-warmup: %v, but the events last only %.3g s at this -rate; increase -events", o.pace.Warmup, seconds)
 	case o.source != "generator":
 		return errors.New("-latency requires -source generator")
 	case o.config.StateDir != "":

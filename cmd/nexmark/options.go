@@ -95,9 +95,9 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	if err := o.validate(); err != nil {
 		return o, err
 	}
-	given := map[string]bool{}
-	flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	return o, cmp.Or(o.checkLatency(given), o.checkChartPath())
+	setFlags := map[string]bool{}
+	flags.Visit(func(f *flag.Flag) { setFlags[f.Name] = true })
+	return o, cmp.Or(o.checkLatency(setFlags), o.checkChartPath())
 }
 
 // validate checks the constraints between flags.

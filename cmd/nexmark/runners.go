@@ -25,8 +25,8 @@ func init() { runners["loop"] = loop.Run }
 var supportedQueriesByRunner = map[string][]nexmark.Query{"loop": loop.Queries()}
 
 func runnerSupportsQuery(runner string, q nexmark.Query) bool {
-	some, listed := supportedQueriesByRunner[runner]
-	return !listed || slices.Contains(some, q)
+	supported, listed := supportedQueriesByRunner[runner]
+	return !listed || slices.Contains(supported, q)
 }
 
 // runnerSetups holds the setup functions of the runners that need one, by name.

@@ -145,8 +145,8 @@ func (wholeAuction) String() string  { return "whole auctions" }
 // supports retracted sales.
 func AveragePrices(sales model.PCollection[Sale]) model.PCollection[model.KV[int64, float64]] {
 	prices := transforms.Map(sales, func(s Sale) model.KV[int64, int64] { return model.KVOf(Category(s.Auction), s.Price) })
-	always := transforms.Window(prices, model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: model.Retracting})
-	return transforms.CombinePerKey(always, transforms.Mean)
+	windowed := transforms.Window(prices, model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: model.Retracting})
+	return transforms.CombinePerKey(windowed, transforms.Mean)
 }
 
 // SellerPrices emits, for each sale, the average price of the seller's last ten sales.

@@ -121,13 +121,13 @@ func (tallying) Result(t trafficAccumulator) Traffic { return t.Traffic }
 
 // countDistinctID counts a distinct ID: it increments the count of each price range in r in which id has not been seen yet.
 func countDistinctID(counts *ByRank, seen *map[int64]priceRangeSet, id int64, r priceRangeSet) {
-	had := (*seen)[id]
-	if r&^had == 0 {
+	previous := (*seen)[id]
+	if r&^previous == 0 {
 		return
 	}
 	if *seen == nil {
 		*seen = map[int64]priceRangeSet{}
 	}
-	(*seen)[id] = had | r
-	*counts = counts.incrementCounts(r &^ had)
+	(*seen)[id] = previous | r
+	*counts = counts.incrementCounts(r &^ previous)
 }

@@ -33,15 +33,15 @@ func OfferTable(events Events) model.PCollection[Offer] {
 
 // SellerTable returns a table with the average price of each seller's last ten sales. It supports retracted sales.
 func SellerTable(sales model.PCollection[Sale]) model.PCollection[model.KV[int64, int64]] {
-	always := transforms.Window(sales, model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: model.Retracting})
-	last := transforms.CombinePerKey(transforms.KeyBy(always, func(s Sale) int64 { return s.Seller }), transforms.Top(10, func(a, b Sale) int {
+	windowed := transforms.Window(sales, model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: model.Retracting})
+	last := transforms.CombinePerKey(transforms.KeyBy(windowed, func(s Sale) int64 { return s.Seller }), transforms.Top(10, func(a, b Sale) int {
 		return cmp.Or(cmp.Compare(a.Opened, b.Opened), cmp.Compare(a.Auction, b.Auction))
 	}))
-	return transforms.Map(last, func(of model.KV[int64, []Sale]) model.KV[int64, int64] {
+	return transforms.Map(last, func(kv model.KV[int64, []Sale]) model.KV[int64, int64] {
 		sum := int64(0)
-		for _, s := range of.Value {
+		for _, s := range kv.Value {
 			sum += s.Price
 		}
-		return model.KVOf(of.Key, sum/int64(len(of.Value)))
+		return model.KVOf(kv.Key, sum/int64(len(kv.Value)))
 	})
 }

@@ -28,8 +28,8 @@ func Hourly(departed model.PCollection[Flight], s Settings) model.PCollection[re
 func Latest(panes model.PCollection[model.KV[string, Delay]]) model.PCollection[report.Hour] {
 	return transforms.Composite("Latest", panes, func(panes model.PCollection[model.KV[string, Delay]]) model.PCollection[report.Hour] {
 		numbered := transforms.Do(panes, withPaneIndex)
-		whole := transforms.Window(numbered, model.WindowingStrategy{Windows: windowing.Global{}})
-		return transforms.Map(transforms.Reduce(whole, laterPane), toHourResult)
+		global := transforms.Window(numbered, model.WindowingStrategy{Windows: windowing.Global{}})
+		return transforms.Map(transforms.Reduce(global, laterPane), toHourResult)
 	})
 }
 

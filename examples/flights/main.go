@@ -93,13 +93,13 @@ func program(stdout, stderr io.Writer) Program {
 	}
 }
 
-// durationFlag defines a flag for a duration that is not less than least.
-func durationFlag(fs *flag.FlagSet, d *time.Duration, name string, def, least time.Duration, usage string) {
+// durationFlag defines a flag for a duration that is not less than minimum.
+func durationFlag(fs *flag.FlagSet, d *time.Duration, name string, def, minimum time.Duration, usage string) {
 	*d = def
-	fs.Func(name, fmt.Sprintf("%s, a `duration` of at least %v such as 90m (default %v)", usage, least, def), func(text string) error {
+	fs.Func(name, fmt.Sprintf("%s, a `duration` of at least %v such as 90m (default %v)", usage, minimum, def), func(text string) error {
 		v, err := time.ParseDuration(text)
-		if err != nil || v < least || v%time.Microsecond != 0 {
-			return fmt.Errorf("want a duration of at least %v, such as 15m, 1h30m or 24h", least)
+		if err != nil || v < minimum || v%time.Microsecond != 0 {
+			return fmt.Errorf("want a duration of at least %v, such as 15m, 1h30m or 24h", minimum)
 		}
 		*d = v
 		return nil
@@ -113,7 +113,7 @@ func extractEmbeddedTable(input *string, path string, table []byte) error {
 		return nil
 	}
 	*input = path
-	if there, err := os.ReadFile(path); err == nil && bytes.Equal(there, table) {
+	if existing, err := os.ReadFile(path); err == nil && bytes.Equal(existing, table) {
 		return nil
 	}
 	return writeFileAtomically(path, func(w io.Writer) error {
@@ -155,11 +155,11 @@ func printAndSaveResults(w io.Writer, out string, s Settings, found *Results, de
 	printMeanDelays(w, "The worst routes with at least 100 flights", found.Routes)
 	fmt.Fprintf(w, "\nThe stream, with the watermark %v behind and windows kept for %v:\n", s.Bound, s.Lateness)
 	fmt.Fprintf(w, "  %s on time, %s late, %s dropped as too late\n", formatThousands(delays.OnTime), formatThousands(delays.Late), formatThousands(delays.Dropped))
-	are := "are"
+	verb := "are"
 	if found.Cancelled == 1 {
-		are = "is"
+		verb = "is"
 	}
-	fmt.Fprintf(w, "  %s never left, and %s left out\n", pluralize(found.Cancelled, "flight"), are)
+	fmt.Fprintf(w, "  %s never left, and %s left out\n", pluralize(found.Cancelled, "flight"), verb)
 	if n := len(found.BadRows); n > 0 {
 		b := found.BadRows[0]
 		fmt.Fprintf(w, "  %s could not be read; one is at %s:%d:%d: %s\n", pluralize(int64(n), "row"), b.File, b.Line, b.Column, b.Reason)

@@ -44,9 +44,9 @@ func createTopics(ctx context.Context, cluster kafkaio.Cluster) (t Topics, err e
 	now := time.Now().UTC().Format("20060102-150405")
 	t = Topics{"flights-" + now, "delays-" + now}
 	forever := "-1"
-	made, err := kadm.NewClient(client).CreateTopics(ctx, int32(len(airports)), -1, map[string]*string{"retention.ms": &forever}, t.Flights, t.Delays)
+	created, err := kadm.NewClient(client).CreateTopics(ctx, int32(len(airports)), -1, map[string]*string{"retention.ms": &forever}, t.Flights, t.Delays)
 	if err == nil {
-		err = made.Error()
+		err = created.Error()
 	}
 	if err != nil {
 		return t, fmt.Errorf("creating topics: %w", err)
@@ -71,7 +71,7 @@ func replay(ctx context.Context, cluster kafkaio.Cluster, topic string, s Settin
 	if _, err := rows.Read(); err != nil { // header row
 		return 0, err
 	}
-	var first, began time.Time
+	var first, startTime time.Time
 	for s.Flights == 0 || sent < int64(s.Flights) {
 		row, err := rows.Read()
 		if errors.Is(err, io.EOF) {
@@ -88,10 +88,10 @@ func replay(ctx context.Context, cluster kafkaio.Cluster, topic string, s Settin
 			continue
 		}
 		if first.IsZero() {
-			first, began = left, time.Now()
+			first, startTime = left, time.Now()
 		}
 		if s.Speed > 0 {
-			due := began.Add(time.Duration(float64(left.Sub(first)) / s.Speed / (24 * 60 * 60)))
+			due := startTime.Add(time.Duration(float64(left.Sub(first)) / s.Speed / (24 * 60 * 60)))
 			if wait := time.Until(due); wait > time.Millisecond {
 				time.Sleep(wait)
 			}

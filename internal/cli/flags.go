@@ -115,19 +115,19 @@ func DefineFlagAlias(fs, from *flag.FlagSet, old string) {
 // Before parsing, parseFlags adds to fs only the Millrace flags that appear in args. The usage message of fs therefore
 // lists just the program's flags, and printUsage lists Millrace's flags by topic. Overridable flags that do not appear
 // in args are never added, because the program's Build function may define flags with the same names.
-func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, runner string) (given map[string]bool, yields func(name string) bool, err error) {
-	named := func(name string) bool {
+func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, runner string) (setFlags map[string]bool, yields func(name string) bool, err error) {
+	inArgs := func(name string) bool {
 		return slices.ContainsFunc(args, func(arg string) bool { return flagName(arg) == name })
 	}
-	ours, defined := map[string]flag.Flag{}, map[string]string{}
-	add := func(own *flag.Flag) {
-		f := *own
-		if fs.Lookup(f.Name) != nil || named(ConflictingFlagPrefix+f.Name) && !named(f.Name) {
+	libraryFlags, defined := map[string]flag.Flag{}, map[string]string{}
+	add := func(original *flag.Flag) {
+		f := *original
+		if fs.Lookup(f.Name) != nil || inArgs(ConflictingFlagPrefix+f.Name) && !inArgs(f.Name) {
 			f.Name = ConflictingFlagPrefix + f.Name
 		}
-		if ours[own.Name] = f; fs.Lookup(f.Name) == nil && named(f.Name) {
+		if libraryFlags[original.Name] = f; fs.Lookup(f.Name) == nil && inArgs(f.Name) {
 			fs.Var(f.Value, f.Name, f.Usage)
-			defined[f.Name] = own.Name
+			defined[f.Name] = original.Name
 		}
 	}
 	fixed.VisitAll(add)
@@ -138,7 +138,7 @@ func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, runner string)
 	}
 	fs.Usage = func() {
 		usage()
-		printUsage(fs, ours, runnerFromArgs(args, runner))
+		printUsage(fs, libraryFlags, runnerFromArgs(args, runner))
 	}
 	if err := fs.Parse(args); err != nil {
 		return nil, nil, err
@@ -148,13 +148,13 @@ func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, runner string)
 			fs.Var(f.Value, f.Name, f.Usage)
 		}
 	})
-	given = map[string]bool{}
+	setFlags = map[string]bool{}
 	fs.Visit(func(f *flag.Flag) {
-		if own, ok := defined[f.Name]; ok {
-			given[cmp.Or(DeprecatedFlagAliases[own], own)] = true
+		if originalName, ok := defined[f.Name]; ok {
+			setFlags[cmp.Or(DeprecatedFlagAliases[originalName], originalName)] = true
 		}
 	})
-	return given, func(name string) bool { return yielding.Lookup(defined[name]) != nil }, nil
+	return setFlags, func(name string) bool { return yielding.Lookup(defined[name]) != nil }, nil
 }
 
 // checkReservedFlag rejects a program that defines -plan-diff. The command millrace plan diff passes that flag, and such

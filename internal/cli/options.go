@@ -162,7 +162,7 @@ func (Options) AddFlags(fixed, _ *flag.FlagSet) {
 }
 
 // Configure implements [Backend]. It rejects flags that require another flag that is not set.
-func (o Options) Configure(given map[string]bool, _ []string) error {
+func (o Options) Configure(setFlags map[string]bool, _ []string) error {
 	_, noRestart := (*o.Restart).(restart.None)
 	switch durable := *o.StateDir != ""; {
 	case *o.QuarantineAfter > 0 && !durable:
@@ -176,7 +176,7 @@ func (o Options) Configure(given map[string]bool, _ []string) error {
 	case *o.Restart != nil && !noRestart && !durable:
 		return errors.New("-restart needs -state-dir: without a checkpoint to resume from, the failed attempt's output would be duplicated")
 	}
-	ClearDefaults(o.unusedOptions(), given) // clear defaults, so that an unused option causes a warning only if it was on the command line
+	ClearDefaults(o.unusedOptions(), setFlags) // clear defaults, so that an unused option causes a warning only if it was on the command line
 	return nil
 }
 
@@ -201,9 +201,9 @@ func SettingOf[T comparable](flag string, field *T) Setting {
 }
 
 // ClearDefaults resets the settings that were not set on the command line.
-func ClearDefaults(settings []Setting, given map[string]bool) {
+func ClearDefaults(settings []Setting, setFlags map[string]bool) {
 	for _, s := range settings {
-		if !given[s.Flag] {
+		if !setFlags[s.Flag] {
 			s.Clear()
 		}
 	}

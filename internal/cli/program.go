@@ -77,7 +77,7 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, err)
 		return ExitUsage
 	}
-	given, yields, err := parseFlags(fs, fixed, yielding, args, p.Backend.Role().Runner)
+	setFlags, yields, err := parseFlags(fs, fixed, yielding, args, p.Backend.Role().Runner)
 	if errors.Is(err, flag.ErrHelp) { // with ExitOnError, the flag package would already have exited
 		return ExitOK
 	} else if err != nil {
@@ -97,7 +97,7 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 			return fail(ExitUsage, err)
 		}
 	}
-	err = cmp.Or(checkMisplacedFlags(fs, args, func(name string) bool { return !yields(name) }), p.Backend.Configure(given, args))
+	err = cmp.Or(checkMisplacedFlags(fs, args, func(name string) bool { return !yields(name) }), p.Backend.Configure(setFlags, args))
 	if err == nil && p.strictPlanDiff && !p.planDiff {
 		err = errors.New("-strict requires -plan-diff; it does not prevent a job from starting when state fields would be lost")
 	}

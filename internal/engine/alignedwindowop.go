@@ -183,9 +183,9 @@ func (g *alignedWindowOp) tableForSlice(s model.Window, n int64) *backend.Table 
 
 // openSlice makes s the current slice. If s is new, it schedules the windows that contain it.
 func (g *alignedWindowOp) openSlice(s model.Window) {
-	t, fresh := g.unfiredSlices.Window(s)
+	t, isNew := g.unfiredSlices.Window(s)
 	g.lastSlice, g.lastTable = s, t
-	if !fresh {
+	if !isNew {
 		return
 	}
 	g.scheduleWindowsOf(s)
@@ -268,8 +268,8 @@ func (g *alignedWindowOp) addLateElements(s model.Window, n int64, row *slowPath
 }
 
 func (g *alignedWindowOp) fireLatePane(w model.Window, row *slowPathRecord) {
-	t, fresh := g.firedWindows.Window(w)
-	if fresh {
+	t, isNew := g.firedWindows.Window(w)
+	if isNew {
 		g.expiryQueue.add(g.lifetime.Expiry(w), w)
 	}
 	i := addRecordToTable(g.firedWindows, t, row, initFiredAccumulator)
@@ -394,11 +394,11 @@ func (g *alignedWindowOp) selectRunningTotal(parts []model.Window) bool {
 	if g.runningTotal == nil {
 		return false
 	}
-	pays := g.lastWindowAccumulatorCount >= slidingTotalOverhead/2 && g.runningTotal.isCheaperThanMerging(g.lastWindowAccumulatorCount, max(1, len(g.windowsOf(parts[0]))))
-	if !pays && g.runningTotal.inUse() {
+	isCheaper := g.lastWindowAccumulatorCount >= slidingTotalOverhead/2 && g.runningTotal.isCheaperThanMerging(g.lastWindowAccumulatorCount, max(1, len(g.windowsOf(parts[0]))))
+	if !isCheaper && g.runningTotal.inUse() {
 		g.runningTotal.reset()
 	}
-	return pays
+	return isCheaper
 }
 
 // hasSharedSlices reports whether w shares any slice with another window.
@@ -435,13 +435,13 @@ func (g *alignedWindowOp) mergeSlices(parts []model.Window) *backend.Table {
 func (g *alignedWindowOp) fireOnTimePanes(w model.Window, t *backend.Table, order *slidingTotal) {
 	expiry := g.lifetime.Expiry(w)
 	var keep *backend.Table
-	var kept *firedWindowValues
+	var firedValues *firedWindowValues
 	if expiry > w.End {
-		fresh := false
-		if keep, fresh = g.firedWindows.Window(w); fresh {
+		isNew := false
+		if keep, isNew = g.firedWindows.Window(w); isNew {
 			g.expiryQueue.add(expiry, w)
 		}
-		kept = keep.Values.(*firedWindowValues)
+		firedValues = keep.Values.(*firedWindowValues)
 	}
 	accs := t.Values.(backend.AccumulatorSlab)
 	pane := model.Pane{Timing: model.OnTime, First: true, Last: keep == nil}
@@ -455,9 +455,9 @@ func (g *alignedWindowOp) fireOnTimePanes(w model.Window, t *backend.Table, orde
 		}
 		g.emitPane(w, pane, t.Keys, i, accs)
 		if keep != nil {
-			j := g.acc.tables.copyAccumulator(keep, kept.accs, t, i)
-			kept.panes[j] = closedPanes{Live: true, Panes: 1}
-			if g.discardFiredAccumulator(kept, j); g.firedWindows.ShouldSampleSize() {
+			j := g.acc.tables.copyAccumulator(keep, firedValues.accs, t, i)
+			firedValues.panes[j] = closedPanes{Live: true, Panes: 1}
+			if g.discardFiredAccumulator(firedValues, j); g.firedWindows.ShouldSampleSize() {
 				keep.MeasureAfterAdd(j)
 			}
 		}

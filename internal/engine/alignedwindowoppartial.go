@@ -23,10 +23,10 @@ func (g *alignedWindowOp) watermarkAdvanceProgress() (PartialWatermarkAdvance, b
 		m.Fired = m.End
 		return m, true
 	}
-	group, between := g.spilledFiring.AtKeyGroupBoundary()
+	group, atBoundary := g.spilledFiring.AtKeyGroupBoundary()
 	m.Fired = group
-	ahead := g.keyGroupWatermarks != nil && between && slices.Max(g.keyGroupWatermarks[group:m.End]) >= g.watermark
-	return m, between && !ahead && g.lastFiredEnd < g.watermark
+	hasGroupAhead := g.keyGroupWatermarks != nil && atBoundary && slices.Max(g.keyGroupWatermarks[group:m.End]) >= g.watermark
+	return m, atBoundary && !hasGroupAhead && g.lastFiredEnd < g.watermark
 }
 
 // suspendForBarrier suspends the firing of a window that is spilled to disk, because incoming elements will modify the window's

@@ -136,16 +136,16 @@ func (a *windowAssigner) assignWindows(op *Op, m *model.Meta) ([]model.Window, e
 // windows may remain. Violating either rule would lose elements.
 func validateMerge(w *model.Windowing, fn model.MergingWindowFn, open []model.Window, lo int, targets []model.Window) error {
 	for i, target := range targets {
-		wrong := ""
+		problem := ""
 		switch {
 		case !containsWindow(target, open[lo+i]):
-			wrong = "does not cover it"
+			problem = "does not cover it"
 		case target.Start < model.MinTimestamp || target.End > model.MaxTimestamp:
-			wrong = "exceeds the range from model.MinTimestamp to model.MaxTimestamp"
+			problem = "exceeds the range from model.MinTimestamp to model.MaxTimestamp"
 		default:
 			continue
 		}
-		return fmt.Errorf("the WindowFn %v (set at %v) merged the window %v into %v, which %s", fn, w.Site, open[lo+i], target, wrong)
+		return fmt.Errorf("the WindowFn %v (set at %v) merged the window %v into %v, which %s", fn, w.Site, open[lo+i], target, problem)
 	}
 	if _, overlapping := fn.(model.OverlapMerging); !overlapping {
 		return nil

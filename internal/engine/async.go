@@ -114,13 +114,13 @@ func (t *Task) AsyncCapacity() int {
 	case !t.hasAsync:
 		return math.MaxInt
 	}
-	room := math.MaxInt
+	capacity := math.MaxInt
 	for _, o := range t.ops {
 		if o.async != nil {
-			room = min(room, o.async.Room())
+			capacity = min(capacity, o.async.Room())
 		}
 	}
-	return room
+	return capacity
 }
 
 // InputWatermark returns the task's input watermark as of its last scheduling step. While the asynchronous result for a
@@ -177,8 +177,8 @@ func (t *Task) captureStateForCheckpoint(d *backend.Store) (waiting map[string]b
 		if waiting == nil {
 			waiting = map[string]bool{}
 		}
-		waits := o.async.Waits()
-		if waiting[o.stateName(inFlightStateName)] = waits; waits {
+		hasPending := o.async.Waits()
+		if waiting[o.stateName(inFlightStateName)] = hasPending; hasPending {
 			o.async.Save(func(origin int) any {
 				cell, _ := o.inFlight.WindowInGroup(model.GlobalWindow, origin)
 				return cell.V

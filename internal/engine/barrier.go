@@ -58,16 +58,16 @@ func (t *Task) processAlignedBarrier() {
 		id := t.aligner.barrier
 		t.aligner.barrier = 0
 		t.processBarrier(id)
-		held := t.aligner.buffered
+		buffered := t.aligner.buffered
 		t.aligner.buffered = nil
-		for i, m := range held {
+		for i, m := range buffered {
 			if t.err != nil {
 				return
 			}
 			if t.aligner.bufferIfBlocked(m) { // the next barrier has already arrived
 				continue
 			}
-			held[i] = Message{}
+			buffered[i] = Message{}
 			t.processMessage(m)
 		}
 	}
@@ -216,11 +216,11 @@ func (t *Task) Restore(watermark, out, now model.Timestamp) {
 // RaiseWatermarkAfterRescale raises the watermark of a rescaled task to the highest watermark among the old tasks whose key groups
 // it inherited. The callback returns the checkpointed watermark of a key group. RaiseWatermarkAfterRescale must be called after
 // Restore, at a point where the task is allowed to emit elements.
-func (t *Task) RaiseWatermarkAfterRescale(watermark model.Timestamp, reached func(group int) model.Timestamp) error {
+func (t *Task) RaiseWatermarkAfterRescale(watermark model.Timestamp, groupWatermark func(group int) model.Timestamp) error {
 	if g, ok := t.receiver.(*alignedWindowOp); ok && g.anyWindowSharesSlices() { // only shared slices outlive a fired window and could make it fire again
 		g.keyGroupWatermarks = make([]model.Timestamp, t.cfg.KeyGroups)
 		for group := range g.keyGroupWatermarks {
-			g.keyGroupWatermarks[group] = reached(group)
+			g.keyGroupWatermarks[group] = groupWatermark(group)
 		}
 	}
 	return t.Advance(0, watermark)

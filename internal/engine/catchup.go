@@ -36,7 +36,7 @@ type perKeyWatermarkAdvancer struct {
 // receive advances the keys of a batch to the input watermark, and then processes the batch. It returns false if the
 // task must pause first, in which case the task repeats the call later. It uses reflection to avoid instantiating
 // generic code for each record type; calls are too rare for the cost to matter.
-func (c perKeyWatermarkAdvancer) receive(port int, batch any) (taken bool) {
+func (c perKeyWatermarkAdvancer) receive(port int, batch any) (accepted bool) {
 	step, target := *c.watermark, c.op.FirstInputWatermark()
 	defer func() { *c.watermark = step }()
 	rows, done := reflect.ValueOf(batch).Elem().FieldByName("Rows"), map[any]bool{}

@@ -113,7 +113,7 @@ func (g *triggerOp) hasDeadlineAt(c *model.TriggerContext, at model.Timestamp) b
 }
 
 // rewindClock implements [clockRewinder].
-func (g *keyedOp) rewindClock(now model.Timestamp, by time.Duration) {
+func (g *keyedOp) rewindClock(now model.Timestamp, offset time.Duration) {
 	const clock = binding.ProcessingTime
 	g.now = now
 	timed := g.hasTTL[clock]
@@ -125,11 +125,11 @@ func (g *keyedOp) rewindClock(now model.Timestamp, by time.Duration) {
 	}
 	g.keys.UpdateAll(func(k backend.Entry) {
 		for _, n := range g.windows.openWindows(k) {
-			g.rewindWindow(g.windows.at(n), by)
+			g.rewindWindow(g.windows.at(n), offset)
 		}
 	})
 	g.wakeupQueues[clock].retain(func(e *queuedKey) bool {
-		e.at = shiftBack(e.at, by) // preserves the order
+		e.at = shiftBack(e.at, offset) // preserves the order
 		return true
 	})
 }
@@ -137,18 +137,18 @@ func (g *keyedOp) rewindClock(now model.Timestamp, by time.Duration) {
 // rewindWindow shifts back the processing times stored in a window.
 func (g *keyedOp) rewindWindow(w *keyedWindow, offset time.Duration) {
 	const clock = binding.ProcessingTime
-	turn := func(t *model.Timestamp) { *t = shiftBack(*t, offset) }
+	rewind := func(t *model.Timestamp) { *t = shiftBack(*t, offset) }
 	if w.timerState != nil {
-		turn(&w.timerState.processingWakeup)
-		turn(&w.timerState.nextTTLExpiry[clock])
+		rewind(&w.timerState.processingWakeup)
+		rewind(&w.timerState.nextTTLExpiry[clock])
 		for i := range w.timerState.timers[clock].items {
-			turn(&w.timerState.timers[clock].items[i].at)
+			rewind(&w.timerState.timers[clock].items[i].at)
 		}
 	}
 	slots := g.cellStates(w)
 	for i, spec := range g.layout.Specs {
 		if s, ok := slots[i].(binding.ExpiringCellState); ok && spec.Expires() && spec.Clock == clock {
-			s.EachExpiry(turn)
+			s.EachExpiry(rewind)
 		}
 	}
 }

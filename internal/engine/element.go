@@ -120,21 +120,21 @@ func validateAssignment(w *model.Windowing, ws []model.Window, t model.Timestamp
 	if t == model.MinTimestamp && !isGlobalWindowFn(w.Strategy.Windows) {
 		return fmt.Errorf("the element has no event time, which the windows %v (set at %v) require; set the source's EventTime option, or apply transforms.WithTimestamps upstream of the windows", w.Strategy.Windows, w.Site)
 	}
-	held := min(max(t, model.MinTimestamp), model.MaxTimestamp-1) // clamped as documented in package windowing
+	clamped := min(max(t, model.MinTimestamp), model.MaxTimestamp-1) // clamped as documented in package windowing
 	for i, win := range ws {
-		const few = 8 // beyond this many windows, only adjacent windows are checked for duplicates
-		wrong := ""
+		const maxFullyChecked = 8 // beyond this many windows, only adjacent windows are checked for duplicates
+		problem := ""
 		switch {
-		case !win.Contains(held):
-			wrong = "does not contain it"
+		case !win.Contains(clamped):
+			problem = "does not contain it"
 		case win.Start < model.MinTimestamp || win.End > model.MaxTimestamp:
-			wrong = "exceeds the range from model.MinTimestamp to model.MaxTimestamp"
-		case i > 0 && win == ws[i-1], i < few && slices.Contains(ws[:i], win):
-			wrong = "is a duplicate"
+			problem = "exceeds the range from model.MinTimestamp to model.MaxTimestamp"
+		case i > 0 && win == ws[i-1], i < maxFullyChecked && slices.Contains(ws[:i], win):
+			problem = "is a duplicate"
 		default:
 			continue
 		}
-		return fmt.Errorf("the WindowFn %v (set at %v) assigned timestamp %v to the window %v, which %s", w.Strategy.Windows, w.Site, t, win, wrong)
+		return fmt.Errorf("the WindowFn %v (set at %v) assigned timestamp %v to the window %v, which %s", w.Strategy.Windows, w.Site, t, win, problem)
 	}
 	return nil
 }

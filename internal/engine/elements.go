@@ -125,22 +125,22 @@ type fillFunc func(ctx context.Context, times []model.Timestamp) (int, source.St
 //
 //go:noinline
 func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFunc) pollFunc {
-	wrapper, wraps := r.(batchReadReporter)
+	wrapper, isWrapper := r.(batchReadReporter)
 	// For a bounded source, a short batch does not mean that data is unavailable, so the poll must continue. Ending the
 	// poll would emit a watermark, and which elements are late would then depend on the reader's buffer sizes.
 	bounded := o.Node.Spec.(SourceSpec).Bounded()
 	return func(ctx context.Context, max int) (source.Status, error) {
-		if max < 1 || wraps && !wrapper.Fills() || !o.emitsBatches() {
+		if max < 1 || isWrapper && !wrapper.Fills() || !o.emitsBatches() {
 			return read(ctx, max)
 		}
 		if e.Times == nil {
 			e.Meta, e.Times = model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}, make([]model.Timestamp, MaxBatchLen)
 		}
 		for left := max; ; {
-			room := min(left, MaxBatchLen)
-			n, st, err := f(ctx, e.Times[:room])
-			if n < 0 || n > room {
-				return st, fmt.Errorf("the reader's Fill was given space for %d elements but returned %d; it must return the number of elements it set", room, n)
+			capacity := min(left, MaxBatchLen)
+			n, st, err := f(ctx, e.Times[:capacity])
+			if n < 0 || n > capacity {
+				return st, fmt.Errorf("the reader's Fill was given space for %d elements but returned %d; it must return the number of elements it set", capacity, n)
 			}
 			if n > 0 {
 				if left == max {
@@ -151,7 +151,7 @@ func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFu
 				o.emitBatch(e)
 				o.task.cursor.op = nil // attribute later panics to the source reader
 			}
-			if left -= n; left == 0 || n == 0 || n < room && !bounded || st != (source.Status{}) || err != nil || o.Failed() {
+			if left -= n; left == 0 || n == 0 || n < capacity && !bounded || st != (source.Status{}) || err != nil || o.Failed() {
 				return st, err
 			}
 		}
@@ -170,24 +170,24 @@ func (o *Op) enableBatchWrites(write func(values any, m *sink.Metas) error) {
 	if o.QuarantineEnabled() { // quarantining needs the failed element, which WriteAll may not identify
 		return
 	}
-	var run Elements
+	var batch Elements
 	var m sink.Metas
 	o.OnBatch(func(in *Elements) {
 		if o.Failed() {
 			return
 		}
-		if run = *in; !w.Assigned {
-			run.Meta.Window = model.GlobalWindow
+		if batch = *in; !w.Assigned {
+			batch.Meta.Window = model.GlobalWindow
 		}
-		n := len(run.Times)
-		m = sink.Metas{Window: run.Meta.Window, Pane: run.Meta.Pane, Times: run.Times[:n:n], At: -1}
+		n := len(batch.Times)
+		m = sink.Metas{Window: batch.Meta.Window, Pane: batch.Meta.Pane, Times: batch.Times[:n:n], At: -1}
 		defer func() { // also runs on panic, before the task reads the cursor
-			run.At = m.At
+			batch.At = m.At
 			o.Counts.Written += int64(min(max(m.At, 0), n))
 		}()
-		o.EnterBatch(&run)
-		if err := write(run.Values, &m); err != nil {
-			run.At = m.At
+		o.EnterBatch(&batch)
+		if err := write(batch.Values, &m); err != nil {
+			batch.At = m.At
 			o.failCurrentElement(err)
 			return
 		}

@@ -164,16 +164,16 @@ func newExchangeWriter(op *Op, port int) *exchangeWriter {
 			to = tail.To
 		}
 	}
-	feed := 0
+	inputIndex := 0
 	for i, f := range to.Feeds {
 		if f.From == t.cfg.Stage && f.Port == port {
-			feed = i
+			inputIndex = i
 		}
 	}
 	l := &exchangeWriter{
 		task:                t,
 		stage:               to.ID,
-		channel:             feed*t.cfg.Of + t.cfg.Index,
+		channel:             inputIndex*t.cfg.Of + t.cfg.Index,
 		port:                port,
 		downstreamTaskCount: t.cfg.Of,
 		keyGroupOwners:      make([]int, t.cfg.KeyGroups),

@@ -138,8 +138,8 @@ func newRecomputingReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O
 		return c.Result(acc)
 	}
 	if r, ok := c.(Retractor[V, O]); ok {
-		by := r.Retracting()
-		fold.Merge, add, remove, read = by.Join, by.Put, by.Take, by.Read
+		retractor := r.Retracting()
+		fold.Merge, add, remove, read = retractor.Join, retractor.Put, retractor.Take, retractor.Read
 	}
 	return newAggregationReceiver(op, newAggregator[K](fold, singleResultEmitter(next, read)), portHandler{feedTriggerOp: triggerOpBatchHandler[K](add, remove, newDroppedEmitter[K, V](op, outs))})
 }
@@ -171,21 +171,21 @@ func appendToListAccumulator[V any](into *[]V, part *V) { *into = append(*into, 
 
 // valueRemover returns a function that removes a retracted value from a list, comparing values by their encoding. The
 // function searches linearly from the end, because recently changed values are the most likely to change again. The
-// lent argument is true if emitted panes may still alias the list; the function then copies the list before changing
-// it.
+// aliased argument is true if emitted panes may still alias the list; the function then copies the list before
+// changing it.
 //
 //go:noinline
-func valueRemover[V any](op *Op, encode *coder.Untyped, lent bool) func(into *[]V, part *V) {
+func valueRemover[V any](op *Op, encode *coder.Untyped, aliased bool) func(into *[]V, part *V) {
 	c := encodingComparer{op: op, valueCoder: encode}
-	plain := isReferenceFree(reflect.TypeFor[V]())
+	referenceFree := isReferenceFree(reflect.TypeFor[V]())
 	return func(into *[]V, part *V) {
 		values := *into
 		c.setTarget(part)
 		i := len(values) - 1
-		for plain && i >= 0 && (any(values[i]) != any(*part) || !c.matchesTarget(&values[i])) { // == is much faster than encoding each value
+		for referenceFree && i >= 0 && (any(values[i]) != any(*part) || !c.matchesTarget(&values[i])) { // == is much faster than encoding each value
 			i--
 		}
-		if !plain || i < 0 { // some values, such as NaN, are not equal to themselves
+		if !referenceFree || i < 0 { // some values, such as NaN, are not equal to themselves
 			for i = len(values) - 1; i >= 0 && !c.matchesTarget(&values[i]); i-- {
 			}
 		}
@@ -193,7 +193,7 @@ func valueRemover[V any](op *Op, encode *coder.Untyped, lent bool) func(into *[]
 			return
 		}
 		last := len(values) - 1
-		if lent {
+		if aliased {
 			values = append([]V(nil), values...)
 		}
 		copy(values[i:], values[i+1:])
@@ -278,8 +278,8 @@ func newGroupByKeyReceiver[K comparable, V any](s *GroupSpec[K, V], op *Op, outs
 			kv := saved.(*model.KV[K, []V])
 			return &model.KV[K, iter.Seq[V]]{Key: kv.Key, Value: slices.Values(kv.Value)}
 		},
-		pack: func(said any) any {
-			kv := said.(*model.KV[K, iter.Seq[V]])
+		pack: func(pane any) any {
+			kv := pane.(*model.KV[K, iter.Seq[V]])
 			return &model.KV[K, []V]{Key: kv.Key, Value: slices.Collect(kv.Value)}
 		},
 	}

@@ -84,7 +84,7 @@ const loadPollInterval = 100 * time.Millisecond
 // updateLoaded records whether split r has read the data that it contained when the job started. It is called after a
 // Poll that returned n elements. If the source does not report its size, the split counts as loaded once it returns any
 // element.
-func (r *openSplit) updateLoaded(n int64, waits, done bool) {
+func (r *openSplit) updateLoaded(n int64, isWaiting, done bool) {
 	if r.initialLoadDone {
 		return
 	}
@@ -95,7 +95,7 @@ func (r *openSplit) updateLoaded(n int64, waits, done bool) {
 	switch {
 	case done, r.totalAtStart > 0 && p.Done >= r.totalAtStart, r.totalAtStart == 0 && n > 0:
 		r.initialLoadDone = true
-	case waits:
+	case isWaiting:
 		r.initialLoadDone = true
 		if r.caughtUp != nil { // an empty read may just mean a slow server
 			_, r.initialLoadDone = r.caughtUp.CaughtUp()

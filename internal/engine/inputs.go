@@ -45,7 +45,7 @@ func newInputChannels(s *plan.Stage, parallelism int, perPortWatermarks bool) *i
 }
 
 // advance records a channel's watermark. It returns the channel's port and whether that port's watermark advanced.
-func (in *inputChannels) advance(channel int, t model.Timestamp) (port int, rose bool) {
+func (in *inputChannels) advance(channel int, t model.Timestamp) (port int, advanced bool) {
 	port = in.portByChannel[channel]
 	return port, in.ports[port].advance(in.indexInPort[channel], t)
 }
@@ -63,7 +63,7 @@ func (in *inputChannels) watermarkAfter(m Message) model.Timestamp {
 }
 
 // setIdle records whether a channel is idle. It returns the channel's port and whether that port's watermark advanced.
-func (in *inputChannels) setIdle(channel int, idle bool) (port int, rose bool) {
+func (in *inputChannels) setIdle(channel int, idle bool) (port int, advanced bool) {
 	port = in.portByChannel[channel]
 	return port, in.ports[port].setIdle(in.indexInPort[channel], idle)
 }

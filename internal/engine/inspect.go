@@ -99,14 +99,14 @@ func IsSampled(n *model.Node) bool { return n.Class == model.Exchange || len(n.O
 
 // addSampleProbe appends a sampling callback to the list of Emits, if the Inspector has a Sampler for the given
 // consumer. The callback samples the elements that the operator sends to that consumer.
-func (t *Task) addSampleProbe(from *Op, port int, use model.Consumer, emits []any) []any {
-	to := t.cfg.Inspector.Sampler(use.Node, use.Port)
+func (t *Task) addSampleProbe(from *Op, port int, consumer model.Consumer, emits []any) []any {
+	to := t.cfg.Inspector.Sampler(consumer.Node, consumer.Port)
 	if to == nil {
 		return emits
 	}
 	p := &sampleProbe{task: t, sampler: to, refillAt: model.MinTimestamp}
 	if port == 0 {
-		from.consumers = append(from.consumers, &Op{task: t, Node: use.Node, processBatch: p.sampleBatch})
+		from.consumers = append(from.consumers, &Op{task: t, Node: consumer.Node, processBatch: p.sampleBatch})
 	}
 	return append(emits, probe(p.sampleElement))
 }
@@ -149,9 +149,9 @@ func (p *sampleProbe) sampleBatch(e *Elements) {
 
 // appendEmitWithProbes appends a downstream operator's Emit, and its sampling and tracing probes, to the list of an
 // output's consumers.
-func (t *Task) appendEmitWithProbes(from *Op, port int, use model.Consumer, to fusedOp, emits []any) []any {
-	emits = t.addSampleProbe(from, port, use, emits)
-	if s := t.newSenderTrace(use, to); s != nil {
+func (t *Task) appendEmitWithProbes(from *Op, port int, consumer model.Consumer, to fusedOp, emits []any) []any {
+	emits = t.addSampleProbe(from, port, consumer, emits)
+	if s := t.newSenderTrace(consumer, to); s != nil {
 		return append(emits, probe(s.beforeElement), to.emit, probe(s.afterElement))
 	}
 	return append(emits, to.emit)

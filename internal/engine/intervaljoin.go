@@ -105,13 +105,13 @@ func (l *stampedList[T]) insertPosition(at model.Timestamp) (r, i int) {
 	if l.Runs[r][0].At > at {
 		r = max(l.searchChunk(at+1)-1, 0)
 	}
-	run := l.Runs[r]
-	end := len(run)
-	if run[end-1].At <= at {
+	chunk := l.Runs[r]
+	end := len(chunk)
+	if chunk[end-1].At <= at {
 		return r, end
 	}
 	for i < end {
-		if mid := (i + end) >> 1; run[mid].At <= at {
+		if mid := (i + end) >> 1; chunk[mid].At <= at {
 			i = mid + 1
 		} else {
 			end = mid
@@ -125,23 +125,23 @@ func (l *stampedList[T]) insert(r, i int, e stamped[T], chunks *slicepool.Pool[s
 	if len(l.Runs) == 0 {
 		l.Runs = append(l.Runs, chunks.Get(2))
 	}
-	if run := l.Runs[r]; len(run) >= maxChunkLen {
+	if chunk := l.Runs[r]; len(chunk) >= maxChunkLen {
 		half := maxChunkLen / 2
-		if i == len(run) { // keep chunks full when elements arrive in order
+		if i == len(chunk) { // keep chunks full when elements arrive in order
 			half = i
 		}
-		l.Runs = slices.Insert(l.Runs, r+1, append(chunks.Get(maxChunkLen), run[half:]...))
-		clear(run[half:])
-		if l.Runs[r] = run[:half]; i >= half {
+		l.Runs = slices.Insert(l.Runs, r+1, append(chunks.Get(maxChunkLen), chunk[half:]...))
+		clear(chunk[half:])
+		if l.Runs[r] = chunk[:half]; i >= half {
 			r, i = r+1, i-half
 		}
-	} else if n := len(run); n == cap(run) { // grow quickly: a key with several elements tends to get many more
-		l.Runs[r] = chunks.Grow(run, min(4*n, maxChunkLen))
+	} else if n := len(chunk); n == cap(chunk) { // grow quickly: a key with several elements tends to get many more
+		l.Runs[r] = chunks.Grow(chunk, min(4*n, maxChunkLen))
 	}
-	run := &l.Runs[r]
-	if *run = append(*run, e); i < len(*run)-1 {
-		copy((*run)[i+1:], (*run)[i:])
-		(*run)[i] = e
+	chunk := &l.Runs[r]
+	if *chunk = append(*chunk, e); i < len(*chunk)-1 {
+		copy((*chunk)[i+1:], (*chunk)[i:])
+		(*chunk)[i] = e
 	}
 }
 
@@ -159,14 +159,14 @@ func (l *stampedList[T]) searchChunk(from model.Timestamp) int {
 }
 
 // forEachInRange calls the given function for each element whose timestamp lies in [from, to].
-func (l *stampedList[T]) forEachInRange(from, to model.Timestamp, near func(*stamped[T])) {
+func (l *stampedList[T]) forEachInRange(from, to model.Timestamp, visit func(*stamped[T])) {
 	if from <= l.First.At && l.First.At <= to {
-		near(&l.First)
+		visit(&l.First)
 	}
 	for r := max(l.searchChunk(from)-1, 0); r < len(l.Runs) && l.Runs[r][0].At <= to; r++ {
 		for i := range l.Runs[r] {
 			if e := &l.Runs[r][i]; from <= e.At && e.At <= to {
-				near(e)
+				visit(e)
 			}
 		}
 	}
@@ -193,8 +193,8 @@ func sliceTableFactory[K comparable, T any](chunks *slicepool.Pool[stamped[T]]) 
 		Init:   func(l *stampedList[T]) { l.reset(chunks) },
 		Merge: func(into, from *stampedList[T]) {
 			into.add(from.First, true, chunks)
-			for _, run := range from.Runs {
-				for _, e := range run {
+			for _, chunk := range from.Runs {
+				for _, e := range chunk {
 					into.add(e, true, chunks)
 				}
 			}
@@ -212,15 +212,15 @@ func sliceTableFactory[K comparable, T any](chunks *slicepool.Pool[stamped[T]]) 
 func intervalJoinBatchHandler[K comparable, T, U any](j *intervalJoin, side int, chunks *slicepool.Pool[stamped[T]], drop droppedElementEmitter, pair func(at model.Timestamp, k *K, v *T, u *U)) func(batch any) {
 	own, other := &j.sides[side], &j.sides[1-side]
 	var r *Record[K, T]
-	near := func(e *stamped[U]) { pair(max(r.At, e.At), &r.Key, &r.Part, &e.Value) }
-	own.prefetchChunks = func(values backend.Values, entries []backend.Entry) (seen int) {
+	emitMatch := func(e *stamped[U]) { pair(max(r.At, e.At), &r.Key, &r.Part, &e.Value) }
+	own.prefetchChunks = func(values backend.Values, entries []backend.Entry) (checksum int) {
 		lists := values.(*backend.Slab[stampedList[T]])
 		for _, k := range entries {
-			if runs := lists.At(k).Runs; len(runs) > 0 && len(runs[0]) > 0 {
-				seen += int(runs[0][0].At)
+			if chunkList := lists.At(k).Runs; len(chunkList) > 0 && len(chunkList[0]) > 0 {
+				checksum += int(chunkList[0][0].At)
 			}
 		}
-		return seen
+		return checksum
 	}
 	return func(batch any) {
 		rows := batch.(*Records[Record[K, T]]).Rows
@@ -255,14 +255,14 @@ func intervalJoinBatchHandler[K comparable, T, U any](j *intervalJoin, side int,
 						continue
 					}
 					if earlier := t.LoadValueChunks(lists, k); earlier != nil {
-						earlier.(*backend.Slab[stampedList[U]]).At(0).forEachInRange(from, to, near)
+						earlier.(*backend.Slab[stampedList[U]]).At(0).forEachInRange(from, to, emitMatch)
 					}
-					lists.(*backend.Slab[stampedList[U]]).At(k).forEachInRange(from, to, near)
+					lists.(*backend.Slab[stampedList[U]]).At(k).forEachInRange(from, to, emitMatch)
 				}
 			}
 			if t := own.sliceFor(r.At, j.watermark); t != nil {
-				k, fresh := t.Keys.(*backend.Index[K]).FindOrInsert(r.Hash, &r.Key)
-				known, due := t.PrepareForUpdate(k, fresh), own.slices.ShouldSampleSize()
+				k, isNew := t.Keys.(*backend.Index[K]).FindOrInsert(r.Hash, &r.Key)
+				known, due := t.PrepareForUpdate(k, isNew), own.slices.ShouldSampleSize()
 				if due {
 					t.MeasureBeforeAdd(k, known)
 				}
@@ -319,10 +319,10 @@ const (
 	maxSliceLength = 100 * 365 * 24 * time.Hour
 )
 
-func newIntervalJoinSide(op *Op, name string, reach, size time.Duration, kind backend.ValueKind, table func() (backend.Keys, backend.Values)) intervalJoinSide {
+func newIntervalJoinSide(op *Op, name string, maxMatchOffset, size time.Duration, kind backend.ValueKind, table func() (backend.Keys, backend.Values)) intervalJoinSide {
 	tables := backend.OpenSpillableWindows(op.store(), op.declareState(name, backend.PlainCodec(kind.Type)), table, kind)
 	tables.Reuses = true
-	return intervalJoinSide{maxMatchOffset: reach, newSliceLength: size, slices: tables}
+	return intervalJoinSide{maxMatchOffset: maxMatchOffset, newSliceLength: size, slices: tables}
 }
 
 // slicesFrom returns the time slices that may hold elements at or after the given timestamp.
@@ -356,9 +356,9 @@ func (s *intervalJoinSide) sliceFor(at, watermark model.Timestamp) *backend.Tabl
 		if s.lastUsedSlice = s.slices.Lookup(w); s.lastUsedSlice != nil {
 			return s.lastUsedSlice
 		}
-		if of := s.slicesWithLength(size); len(of.open) < maxSlices || size >= maxSliceLength {
+		if sameLength := s.slicesWithLength(size); len(sameLength.open) < maxSlices || size >= maxSliceLength {
 			s.lastUsedSlice, _ = s.slices.Window(w)
-			of.add(s.lastUsedSlice)
+			sameLength.add(s.lastUsedSlice)
 			return s.lastUsedSlice
 		}
 	}

@@ -131,9 +131,9 @@ func processKeyedRecords[K comparable, V any](g *keyedOp, batch any, process fun
 		r := &rows[i]
 		g.call.meta = r.Meta
 		g.op.Enter(&g.call.meta, r)
-		k, fresh := keys.FindOrInsert(r.Hash, &r.Key)
+		k, isNew := keys.FindOrInsert(r.Hash, &r.Key)
 		g.call.k = k
-		g.keys.PrepareForUpdate(k, fresh)
+		g.keys.PrepareForUpdate(k, isNew)
 		w := g.beginElement(&r.Meta)
 		if g.op.Failed() { // the WindowFn returned an invalid merge
 			return

@@ -76,19 +76,19 @@ func (a *keyedAccess) SetTimer(i int, tag string, s binding.TimerSetting) error 
 	}
 	g := (*keyedOp)(a)
 	h := &g.mutableTimersAndTTLs(c.w).timers[spec.Clock]
-	holds := s.HasOutput && (spec.Clock == binding.ProcessingTime || s.Output < s.At) &&
+	needsHold := s.HasOutput && (spec.Clock == binding.ProcessingTime || s.Output < s.At) &&
 		c.w.window.End > a.op.Watermark() // after the window's end, the output is late even with a watermark hold
 	if j := h.find(i, tag); j >= 0 {
 		old := h.remove(j)
 		switch {
 		case old.holdSeq == 0:
-		case holds && old.outputTimestamp == t.outputTimestamp: // keep the existing hold
-			t.holdSeq, holds = old.holdSeq, false
+		case needsHold && old.outputTimestamp == t.outputTimestamp: // keep the existing hold
+			t.holdSeq, needsHold = old.holdSeq, false
 		default:
 			a.holds.liveCount--
 		}
 	}
-	if holds {
+	if needsHold {
 		g.addTimerHold(int(spec.Clock), &t)
 	}
 	h.set(t)

@@ -55,9 +55,9 @@ func (g *keyedOp) discardWindow(n backend.Entry) { g.freeWindow(g.windows.at(n))
 // JournalDecoderFor implements [backend.JournalCodec]. It returns the decoder for change journals that were written
 // with the first schema in history.
 func (e keyedCodec) JournalDecoderFor(history []*schema.Schema) (_ backend.JournalDecoder, err error) {
-	g, places := e.g, e.currentMapping
+	g, mapping := e.g, e.currentMapping
 	if history != nil {
-		if places, err = e.mappingFrom(history, new(schema.Upgrade)); err != nil { // discard the schema differences, which the From method has already recorded
+		if mapping, err = e.mappingFrom(history, new(schema.Upgrade)); err != nil { // discard the schema differences, which the From method has already recorded
 			return nil, err
 		}
 	}
@@ -65,13 +65,13 @@ func (e keyedCodec) JournalDecoderFor(history []*schema.Schema) (_ backend.Journ
 		decodeWindow: func(src []byte) (n backend.Entry, rest []byte, err error) {
 			r := fieldReader{src: src}
 			if e.window.read(&r); r.err == nil {
-				n, r.err = g.restoreWindow(places, e.window)
+				n, r.err = g.restoreWindow(mapping, e.window)
 			}
 			e.window.releaseBuffers()
 			return n, r.rest(), r.err
 		},
 		decodeChunk: func(src []byte, n backend.Entry, column int) ([]byte, error) {
-			to, slots := places.cells[column], g.windows.cellStatesOf(n)
+			to, slots := mapping.cells[column], g.windows.cellStatesOf(n)
 			if !to.spec.SupportsChunks() {
 				return src, errCorruptJournal
 			}
@@ -81,7 +81,7 @@ func (e keyedCodec) JournalDecoderFor(history []*schema.Schema) (_ backend.Journ
 			return to.spec.DecodeChunk(src, slots[to.index])
 		},
 	}
-	for _, c := range places.cells {
+	for _, c := range mapping.cells {
 		if c.spec == nil {
 			c.index = -1
 		}

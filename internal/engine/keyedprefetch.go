@@ -14,30 +14,30 @@ func (g *keyedOp) shouldPrefetch() bool {
 
 // prefetch loads the windows, timers and state cells of the given keys into the CPU caches.
 func (g *keyedOp) prefetch(keys []backend.Entry) {
-	seen := g.keys.Prefetch(keys)
-	var room [prefetchKeys]*keyedWindow
-	windows := room[:0]
+	checksum := g.keys.Prefetch(keys)
+	var buf [prefetchKeys]*keyedWindow
+	windows := buf[:0]
 	for _, k := range keys {
 		if n := g.windows.singleWindow(k); n != 0 {
 			windows = append(windows, g.windows.at(n))
 		}
 	}
 	for _, w := range windows {
-		seen += int(w.window.Start) + int(w.number)
+		checksum += int(w.window.Start) + int(w.number)
 	}
 	for _, w := range windows {
 		if r := w.timerState; r != nil && len(r.timers[0].items) > 0 {
-			seen += r.timers[0].items[0].declarationIndex
+			checksum += r.timers[0].items[0].declarationIndex
 		}
 	}
 	for _, w := range windows {
 		for _, s := range g.cellStates(w) {
 			if s != nil && s.Empty() {
-				seen++
+				checksum++
 			}
 		}
 	}
-	g.prefetcher.checksum = seen
+	g.prefetcher.checksum = checksum
 }
 
 // prefetchDueKeys loads the keys whose timers or expirations come next into the CPU caches. It looks only near the top

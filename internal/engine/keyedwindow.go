@@ -109,16 +109,16 @@ func (g *keyedOp) recycleWindow(w *keyedWindow) {
 
 // releaseTimersAndTTLs detaches and recycles w's timersAndTTLs.
 func (g *keyedOp) releaseTimersAndTTLs(w *keyedWindow) {
-	rest := w.timerState
+	timerState := w.timerState
 	if w.timerState = nil; len(g.freeTimersAndTTLs) == maxFreeListLen {
 		return
 	}
-	timers := rest.timers
-	*rest = *emptyTimersAndTTLs
+	timers := timerState.timers
+	*timerState = *emptyTimersAndTTLs
 	for i := range timers {
-		rest.timers[i] = timers[i].emptyHeap()
+		timerState.timers[i] = timers[i].emptyHeap()
 	}
-	g.freeTimersAndTTLs = append(g.freeTimersAndTTLs, rest)
+	g.freeTimersAndTTLs = append(g.freeTimersAndTTLs, timerState)
 }
 
 // mutableTimersAndTTLs returns w's timersAndTTLs for modification, allocating it if necessary.

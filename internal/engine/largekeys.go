@@ -239,7 +239,7 @@ func (l *largeKeyJournals) writeModifiedWindows(w *backend.JournalChunkWriter, k
 		} else if t.windowNumber == 0 {
 			open++
 		}
-		if record, leaves := l.removalRecord(t); leaves {
+		if record, removed := l.removalRecord(t); removed {
 			w.Records = appendWindow(append(w.Records, record), t.savedBounds)
 			w.EndChunkIfFull()
 		}
@@ -252,7 +252,7 @@ func (l *largeKeyJournals) writeModifiedWindows(w *backend.JournalChunkWriter, k
 			continue
 		}
 		record := byte(recordChunkedWindow)
-		if r, leaves := l.removalRecord(t); leaves && r == recordDetached {
+		if r, removed := l.removalRecord(t); removed && r == recordDetached {
 			record = recordMoved
 		}
 		if err := l.writeWindow(w, key, t.windowNumber, record); err != nil {
@@ -266,7 +266,7 @@ func (l *largeKeyJournals) writeModifiedWindows(w *backend.JournalChunkWriter, k
 
 // removalRecord reports whether the window that t tracks was removed, or had its bounds changed, since it was last
 // written to the journal. If so, it also returns the type of journal record that invalidates the old bounds.
-func (l *largeKeyJournals) removalRecord(t *modifiedWindow) (record byte, leaves bool) {
+func (l *largeKeyJournals) removalRecord(t *modifiedWindow) (record byte, removed bool) {
 	switch {
 	case !t.inJournal || t.windowNumber != 0 && l.owner.boundsOf(t.windowNumber) == t.savedBounds:
 		return 0, false
@@ -323,19 +323,19 @@ func (l *largeKeyJournals) writeCollectionChanges(w *backend.JournalChunkWriter,
 		for span.From < span.To {
 			// Limit the number of values so that this part of the collection fills about an eighth of a journal chunk,
 			// judging by the average value size so far. Raise the limit gradually while that average is based on few values.
-			most := max(1, min(limit, size.values+1, w.Bytes/8*(size.values+1)/(size.bytes+1)))
-			l.chunkRequest = binding.ChunkRequest{Span: span, MaxValues: most}
+			maxValues := max(1, min(limit, size.values+1, w.Bytes/8*(size.values+1)/(size.bytes+1)))
+			l.chunkRequest = binding.ChunkRequest{Span: span, MaxValues: maxValues}
 			start := len(w.Records)
 			if err := l.writeCollectionChunk(w, n, c); err != nil {
 				return err
 			}
 			bytes := len(w.Records) - start
-			if most > 1 && bytes > maxChunkSizeMultiple*w.Bytes {
-				w.Records, limit = w.Records[:start], min(most, l.chunkRequest.Count)/(bytes/w.Bytes)
+			if maxValues > 1 && bytes > maxChunkSizeMultiple*w.Bytes {
+				w.Records, limit = w.Records[:start], min(maxValues, l.chunkRequest.Count)/(bytes/w.Bytes)
 				continue
 			}
 			if bytes < w.Bytes {
-				limit = max(limit, 2*most)
+				limit = max(limit, 2*maxValues)
 			}
 			size.values, size.bytes = size.values+l.chunkRequest.Count, size.bytes+bytes
 			span = l.chunkRequest.Span

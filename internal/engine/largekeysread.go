@@ -132,13 +132,13 @@ func (j *journalReader) readCollectionRecord(src []byte, record byte) (rest []by
 		}
 		return r.rest(), nil
 	}
-	count, piece := r.readRaw(4), r.readBytes()
+	count, chunk := r.readRaw(4), r.readBytes()
 	if r.err != nil || c < 0 {
 		return r.rest(), r.err
 	}
 	b.collectionTotals[c].values += int(binary.BigEndian.Uint32(count))
 	b.collectionTotals[c].bytes += 1 + r.at
-	if piece, err = j.decode.decodeChunk(piece, j.lastHeaderWindow, int(saved)); err == nil && len(piece) > 0 {
+	if chunk, err = j.decode.decodeChunk(chunk, j.lastHeaderWindow, int(saved)); err == nil && len(chunk) > 0 {
 		err = errors.New("unexpected trailing bytes")
 	}
 	return r.rest(), err

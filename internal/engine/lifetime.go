@@ -14,8 +14,8 @@ type windowLifetime struct {
 // windowLifetimeOf returns the lifetime of op's windows under w.
 func windowLifetimeOf(op *Op, w *model.Windowing) windowLifetime {
 	l := windowLifetime{w.Strategy, model.MinTimestamp}
-	if gone := op.task.cfg.ExpiredUntil; gone != nil {
-		l.expiredUntil = gone(op.Node)
+	if expiredUntil := op.task.cfg.ExpiredUntil; expiredUntil != nil {
+		l.expiredUntil = expiredUntil(op.Node)
 	}
 	return l
 }

@@ -97,7 +97,7 @@ func newCombineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op 
 	}
 	l.hasSingleKey = reflect.TypeFor[K]().Size() == 0
 	assign := newWindowAssigner(windowingOf(op.Node))
-	take := func(m *model.Meta, kv *model.KV[K, V]) {
+	emit := func(m *model.Meta, kv *model.KV[K, V]) {
 		op.Enter(m, kv)
 		if w, ok := assign.singleWindow(m); ok {
 			preAggregateElement(l, w, kv)
@@ -120,15 +120,15 @@ func newCombineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op 
 			w, end := assign.windowSpan(op, in, i)
 			if end == i || w.End <= op.task.lateThreshold {
 				for end = max(end, i+1); i < end; i++ {
-					take(in.MetaOf(i), &kvs[i])
+					emit(in.MetaOf(i), &kvs[i])
 				}
 				continue
 			}
 			if c := l.current; l.hasSingleKey && c != nil && c.window == w && len(c.accumulators) > 0 {
-				acc, by := c.accumulators[0].acc, l.adder
+				acc, adder := c.accumulators[0].acc, l.adder
 				for k := i; k < end && l.accumulatorFromCount == nil; k++ {
 					in.At = k
-					acc = by.Add(acc, kvs[k].Value)
+					acc = adder.Add(acc, kvs[k].Value)
 				}
 				c.accumulators[0].acc = acc
 				c.accumulators[0].n += int64(end - i)
@@ -138,7 +138,7 @@ func newCombineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op 
 			i = end
 		}
 	})
-	return Emit[model.KV[K, V]](take)
+	return Emit[model.KV[K, V]](emit)
 }
 
 func identity(n int64) int64 { return n }
@@ -170,8 +170,8 @@ func preAggregateBatch[K comparable, V, A any](l *liftedCombiner[K, V, A], w mod
 		kv := &kvs[i]
 		if int(j) >= len(c.accumulators) || *c.keys.At(j) != kv.Key {
 			in.At = first + i
-			fresh := false
-			if j, fresh = c.keys.FindOrInsert(hashes[i], &kv.Key); fresh {
+			isNew := false
+			if j, isNew = c.keys.FindOrInsert(hashes[i], &kv.Key); isNew {
 				l.accumulatorCount++
 				c.accumulators = append(c.accumulators, liftedAccumulator[A]{acc: l.adder.New()})
 			}
@@ -203,8 +203,8 @@ func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w m
 	if c == nil || c.window != w {
 		c = liftedWindowOf(l, w)
 	}
-	i, fresh := c.keys.FindOrInsert(l.localHash(&kv.Key), &kv.Key)
-	if fresh {
+	i, isNew := c.keys.FindOrInsert(l.localHash(&kv.Key), &kv.Key)
+	if isNew {
 		l.accumulatorCount++
 		c.accumulators = append(c.accumulators, liftedAccumulator[A]{acc: l.adder.New()})
 	}

@@ -31,7 +31,7 @@ func (p *windowLists) insertMerging(k backend.Entry, i int, n backend.Entry, w m
 		p.insert(k, i, n, w)
 		return i, nil, nil
 	}
-	was, err := p.callMergeWindows(&l, lo, hi, i, w)
+	inputs, err := p.callMergeWindows(&l, lo, hi, i, w)
 	if err != nil {
 		p.insert(k, i, n, w)
 		return i, nil, err
@@ -48,7 +48,7 @@ func (p *windowLists) insertMerging(k backend.Entry, i int, n backend.Entry, w m
 			merged[at].windowNumber = p.owner.mergeWindows(merged[at].windowNumber, o)
 			continue
 		}
-		if was[j] != target {
+		if inputs[j] != target {
 			p.owner.extendWindow(o, target)
 		}
 		merged = append(merged, mergedWindow{target, o})
@@ -78,18 +78,18 @@ func (p *windowLists) mergeableRange(l *windowList, i int, w model.Window) (lo, 
 // returns the bounds of those windows before merging, and stores each window's merge target in p.mergeTargets.
 func (p *windowLists) callMergeWindows(l *windowList, lo, hi, i int, w model.Window) ([]model.Window, error) {
 	from := max(lo-1, 0) // include one neighbor on each side for validation
-	near := p.neighbors[:0]
+	neighbors := p.neighbors[:0]
 	for j := from; j < i; j++ {
-		near = append(near, p.boundsAt(l, j))
+		neighbors = append(neighbors, p.boundsAt(l, j))
 	}
-	near = append(near, w)
+	neighbors = append(neighbors, w)
 	for j := i; j <= hi && j < len(l.open); j++ {
-		near = append(near, p.boundsAt(l, j))
+		neighbors = append(neighbors, p.boundsAt(l, j))
 	}
-	was := near[lo-from : hi-from+1]
-	p.neighbors, p.mergeInputs, p.mergeTargets = near, append(p.mergeInputs[:0], was...), append(p.mergeTargets[:0], was...)
+	inputs := neighbors[lo-from : hi-from+1]
+	p.neighbors, p.mergeInputs, p.mergeTargets = neighbors, append(p.mergeInputs[:0], inputs...), append(p.mergeTargets[:0], inputs...)
 	p.mergingFn.MergeWindows(p.mergeInputs, p.mergeTargets)
-	return was, validateMerge(p.windowing, p.mergingFn, near, lo-from, p.mergeTargets)
+	return inputs, validateMerge(p.windowing, p.mergingFn, neighbors, lo-from, p.mergeTargets)
 }
 
 // replace replaces k's windows in [lo, hi) with merged, which must be sorted.

@@ -85,8 +85,8 @@ func (t *Task) tryInterruptForBarrier() bool {
 // processBatchAheadOfBarrier processes m's batch while a watermark advance is interrupted for a barrier. If that is not yet
 // possible, the task pauses.
 func (t *Task) processBatchAheadOfBarrier(m Message) {
-	g, ends := t.receiver.(*keyedOp)
-	t.interruptedAdvance.mustFinishWatermarkAdvance = ends && !g.canRaiseTargetWatermark(t.in.mainWatermarks().min, t.in.watermarkAfter(m))
+	g, isKeyed := t.receiver.(*keyedOp)
+	t.interruptedAdvance.mustFinishWatermarkAdvance = isKeyed && !g.canRaiseTargetWatermark(t.in.mainWatermarks().min, t.in.watermarkAfter(m))
 	if t.interruptedAdvance.mustFinishWatermarkAdvance || m.Batch != nil && !t.receiver.(interruptibleReceiver).receiveAheadOfBarrier(m.Port, m.Batch) {
 		t.interruptedAdvance.awaitingBarrier, t.pause.paused, t.pause.port = false, true, 0
 	}
@@ -111,12 +111,12 @@ func (t *Task) RestoreMidWatermarkAdvance(groups []PartialWatermarkAdvance, wate
 		t.Restore(watermark, out, now)
 		return
 	}
-	least := watermark
+	lowest := watermark
 	t.interruptedAdvance.timersDue, t.pause.paused, t.pause.port = true, true, 0
 	for _, m := range groups {
-		least = min(least, m.keyGroupWatermark(m.End-1))
+		lowest = min(lowest, m.keyGroupWatermark(m.End-1))
 	}
-	t.Restore(least, out, now)
+	t.Restore(lowest, out, now)
 	t.in.restore(watermark)
 	if g, ok := t.receiver.(*alignedWindowOp); ok {
 		g.setKeyGroupWatermarks(groups...)

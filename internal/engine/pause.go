@@ -47,9 +47,9 @@ func (t *Task) EvictExcess() error {
 	return t.err
 }
 
-func (t *Task) evictExcess(relieve func()) {
+func (t *Task) evictExcess(evict func()) {
 	defer t.recover()
-	relieve()
+	evict()
 	t.checkStoreFailure()
 }
 
@@ -124,8 +124,8 @@ func (p *pauseState) deferIfPaused(m Message) bool {
 }
 
 func (t *Task) mustPause() bool {
-	crossed := t.snapshot != nil
-	return t.Store() != nil && t.Store().OverBudget() && (!t.pause.barrierPending || crossed)
+	hasSnapshot := t.snapshot != nil
+	return t.Store() != nil && t.Store().OverBudget() && (!t.pause.barrierPending || hasSnapshot)
 }
 
 // shouldPause reports whether the receiver must return before finishing the work that is due. The task repeats the

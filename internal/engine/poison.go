@@ -97,8 +97,8 @@ func (o *Op) hasInputRetractions() bool {
 // quarantined. The result is false for shuffles and sinks. Runners buffer the input of those operators, so an element
 // and its retraction might be checked against different filters.
 func (o *Op) canQuarantineRetractions() bool {
-	_, writes := o.Node.Spec.(SinkSpec)
-	return o.hasInputRetractions() && o.task.cfg.Ledger != nil && o.Node.Class == model.Fused && !writes
+	_, isSink := o.Node.Spec.(SinkSpec)
+	return o.hasInputRetractions() && o.task.cfg.Ledger != nil && o.Node.Class == model.Fused && !isSink
 }
 
 // Quarantine records a quarantined input element of o in the task's next [Snapshot].
@@ -203,11 +203,11 @@ func (t *Task) readFromSplit(r *openSplit, limit int) (st source.Status, err err
 			break
 		}
 		t.recordSourcePosition(t.quarantine.quarantined[known:], r, position)
-		some := t.sourceOp.Counts.Read > read
-		if some {
+		readAny := t.sourceOp.Counts.Read > read
+		if readAny {
 			t.cfg.Observe = nil // report no more timing events, because the runner times the batch as a whole
 		}
-		if st.Done || st.ResumeAfter > 0 || !some && !bounded {
+		if st.Done || st.ResumeAfter > 0 || !readAny && !bounded {
 			break
 		}
 	}

@@ -74,17 +74,17 @@ func (g *triggerOp) prefetch(batch any, i int) {
 		return
 	}
 	entries := l.prefetchKeys(g.keys)
-	seen := g.keys.Prefetch(entries)
+	checksum := g.keys.Prefetch(entries)
 	for i, k := range entries {
 		entries[i] = g.windows.singleWindow(k)
 	}
 	for _, n := range entries {
 		if n != 0 {
 			o := g.windows.at(n)
-			seen += int(o.window.Start) + int(o.acc)
+			checksum += int(o.window.Start) + int(o.acc)
 		}
 	}
-	l.checksum = seen + backend.PrefetchSlab(g.accs, entries)
+	l.checksum = checksum + backend.PrefetchSlab(g.accs, entries)
 }
 
 // collectNonResidentKeys collects the hashes of the upcoming keys that are compressed, spilled or absent from table t,

@@ -151,11 +151,11 @@ func (g *triggerOp) recomputeBounds(k backend.Entry, i int) {
 		g.reevaluateTrigger(k, i)
 		return
 	}
-	torn := g.splitWindow(k, i, spans)
+	wasSplit := g.splitWindow(k, i, spans)
 	g.op.task.beginUpdate(model.MinTimestamp)
 	g.windowsShareAtomicUpdate = true
 	for j := 0; j < len(spans) && !g.op.Failed(); j++ { // the indexes stay valid: none of the split windows has expired, so none is removed
-		if torn {
+		if wasSplit {
 			g.emitPane(k, g.windows.windowAt(k, i+j), false)
 		}
 		g.reevaluateTrigger(k, i+j)
@@ -214,14 +214,14 @@ func (p *preMergeWindows) dropEmpty(accs *preMergeAccumulators) {
 // window go to the first one. splitWindow reports whether the new windows must fire immediately, which is the case if
 // such a pane spans several new windows or lies outside all of them. Otherwise a window with the same bounds as the
 // pane could open later and duplicate it.
-func (g *triggerOp) splitWindow(k backend.Entry, i int, spans []model.Window) (torn bool) {
+func (g *triggerOp) splitWindow(k backend.Entry, i int, spans []model.Window) (wasSplit bool) {
 	o := g.windows.windowAt(k, i)
-	was := *o
+	original := *o
 	extra := *o.windowFiringState
-	was.windowFiringState = &extra
-	var remembered []model.TriggerCell
+	original.windowFiringState = &extra
+	var triggerState []model.TriggerCell
 	if o.hasReceivedElement() {
-		remembered = slices.Clone(g.windows.triggerState(o))
+		triggerState = slices.Clone(g.windows.triggerState(o))
 	}
 	o.panesToRetract = nil
 	left := extra.preMerge.list
@@ -242,15 +242,15 @@ func (g *triggerOp) splitWindow(k backend.Entry, i int, spans []model.Window) (t
 				n.panesToRetract = append(n.panesToRetract, s)
 			}
 		}
-		g.resetWindow(n, &was, remembered)
+		g.resetWindow(n, &original, triggerState)
 	}
 	for _, s := range extra.panesToRetract {
 		if !slices.ContainsFunc(spans, func(w model.Window) bool { return containsWindow(w, s.meta.Window) }) {
 			o.panesToRetract = append(o.panesToRetract, s)
-			torn = torn || len(spans) > 1 || !s.meta.Window.Overlaps(o.window)
+			wasSplit = wasSplit || len(spans) > 1 || !s.meta.Window.Overlaps(o.window)
 		}
 	}
-	return torn
+	return wasSplit
 }
 
 // assignPreMergeWindows takes pre-merge windows from the front of the given list for as long as they lie within the
@@ -268,29 +268,29 @@ func (g *triggerOp) assignPreMergeWindows(n *openWindow, from []preMergeWindow) 
 	return from[to:]
 }
 
-// resetWindow reinitializes o after a split; the argument `was` is the original window. The pane indexes restart at 0,
+// resetWindow reinitializes o after a split; original is the window before the split. The pane indexes restart at 0,
 // and the trigger restarts from the given state.
-func (g *triggerOp) resetWindow(o, was *openWindow, remembered []model.TriggerCell) {
+func (g *triggerOp) resetWindow(o, original *openWindow, triggerState []model.TriggerCell) {
 	o.finalPaneEmitted = false
 	o.paneCount, o.nonEarlyPanes, o.overdueWakeupRequests = 0, 0, 0
 	o.eventWakeup, o.processingWakeup = never, never
 	o.watermarkHold, o.queuedHold = model.MaxTimestamp, model.MaxTimestamp
 	// Take the earlier of the input watermark and the timestamp of the original window's pending on-time pane. The output
 	// watermark has not passed that time, so a pane at or after it is not late.
-	since := g.watermark
-	if was.hasOnTimeElement {
-		since = min(since, was.paneTime)
+	earliest := g.watermark
+	if original.hasOnTimeElement {
+		earliest = min(earliest, original.paneTime)
 	}
 	o.paneTime = never
 	for i := range o.preMerge.list {
-		if at := o.preMerge.list[i].at; g.lifetime.Timestamps != model.EndOfWindow && since <= at && at < never {
+		if at := o.preMerge.list[i].at; g.lifetime.Timestamps != model.EndOfWindow && earliest <= at && at < never {
 			g.updatePaneTimestamp(o, at)
 		}
 	}
-	o.hasOnTimeElement = o.window.End > g.watermark || was.hasOnTimeElement && o.paneTime < never
+	o.hasOnTimeElement = o.window.End > g.watermark || original.hasOnTimeElement && o.paneTime < never
 	clear(g.windows.triggerState(o))
-	if remembered != nil {
-		g.mergeTriggerState(o, remembered)
+	if triggerState != nil {
+		g.mergeTriggerState(o, triggerState)
 	}
 }
 

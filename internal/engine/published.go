@@ -60,8 +60,8 @@ func newQueryableTableReceiver[K comparable, V any](op *Op, s *QueryableTableInf
 	table.sortedKeys.compare = func(a, b backend.Entry) int { return s.Compare(keys.At(a), keys.At(b)) }
 	table.find = func(key any) (backend.Entry, bool) { return keys.Find(hash(key.(*K)), key.(*K)) }
 	table.spilledRow = stored
-	table.buildRow = func(key any, of backend.Values, i backend.Entry) Row {
-		k, latest := *key.(*K), of.(*backend.Slab[publishedRow[V]]).At(i).Latest
+	table.buildRow = func(key any, rowValues backend.Values, i backend.Entry) Row {
+		k, latest := *key.(*K), rowValues.(*backend.Slab[publishedRow[V]]).At(i).Latest
 		return Row{&k, &latest.Value, latest.Timestamp, latest.Window}
 	}
 	retractions := op.Node.Inputs[0].Windowing.Retractions
@@ -74,8 +74,8 @@ func newQueryableTableReceiver[K comparable, V any](op *Op, s *QueryableTableInf
 			}
 			e := &elements[j]
 			op.Enter(&e.Meta, e)
-			i, fresh := keys.FindOrInsert(e.Hash, &e.Key)
-			known, result := table.table.PrepareForUpdate(i, fresh), publishedResult[V]{e.Value, e.Meta.Timestamp, e.Meta.Window}
+			i, isNew := keys.FindOrInsert(e.Hash, &e.Key)
+			known, result := table.table.PrepareForUpdate(i, isNew), publishedResult[V]{e.Value, e.Meta.Timestamp, e.Meta.Window}
 			switch retraction := e.Meta.Pane.Retraction; {
 			case retraction && known:
 				if values.setTarget(&e.Value); !rows.At(i).retract(&e.Meta, &values) {
@@ -133,7 +133,7 @@ func (r *publishedRow[V]) retract(m *model.Meta, values *encodingComparer) (left
 // that result is r.Latest, and -1 if there is no match. A matching timestamp takes precedence over a matching value,
 // because after an upgrade the upstream function may compute the value differently.
 func (r *publishedRow[V]) findRetracted(m *model.Meta, values *encodingComparer) int {
-	best, most := -1, -1
+	best, bestLen := -1, -1
 	for _, byTimestamp := range [2]bool{true, false} {
 		for i := 0; i <= len(r.Others); i++ {
 			result := &r.Latest
@@ -145,8 +145,8 @@ func (r *publishedRow[V]) findRetracted(m *model.Meta, values *encodingComparer)
 			case values.matchesTarget(&result.Value):
 				return i
 			case byTimestamp:
-				if n := CommonPrefixSuffixLen(values.candidate, values.target); n > most {
-					best, most = i, n
+				if n := CommonPrefixSuffixLen(values.candidate, values.target); n > bestLen {
+					best, bestLen = i, n
 				}
 			}
 		}

@@ -40,8 +40,8 @@ type QueryableTable struct {
 
 func newQueryableTable(op *Op, publication *QueryableTableInfo, keys backend.Keys, rows backend.Values, row reflect.Type) *QueryableTable {
 	s := &QueryableTable{op: op, tableInfo: publication, watermark: model.MinTimestamp, expiryWatermark: model.MinTimestamp}
-	takes := backend.EntrySize{Memory: int(row.Size()) + 8, Encoded: 26} // Memory includes the sort index, and Encoded includes the timestamps
-	s.table = backend.OpenOrdered(op.store(), op.declareState("rows", backend.PlainCodec(row)), keys, rows, s, takes, publication.Rank)
+	entrySize := backend.EntrySize{Memory: int(row.Size()) + 8, Encoded: 26} // Memory includes the sort index, and Encoded includes the timestamps
+	s.table = backend.OpenOrdered(op.store(), op.declareState("rows", backend.PlainCodec(row)), keys, rows, s, entrySize, publication.Rank)
 	return s
 }
 
@@ -87,12 +87,12 @@ type KeyRange struct {
 
 // Scan returns up to n rows in the order of their keys.
 func (s *QueryableTable) Scan(r KeyRange, n int) (rows []Row, err error) {
-	for limit, seen := n, 0; ; limit, seen = max(n, minExtraScanRows)+1, 1 {
+	for limit, skip := n, 0; ; limit, skip = max(n, minExtraScanRows)+1, 1 {
 		page, err := s.scan(r, limit)
 		if err != nil {
 			return nil, err
 		}
-		for _, row := range page[min(seen, len(page)):] {
+		for _, row := range page[min(skip, len(page)):] {
 			if len(rows) < n && !s.isExpired(row) {
 				rows = append(rows, row)
 			}

@@ -88,12 +88,12 @@ func (q *windowHeap[T]) popDue(t model.Timestamp) (first queueEntry[T], ok bool)
 func (q *windowHeap[T]) down(i int) {
 	h := q.items
 	for {
-		below := heapArity*i + 1
-		if below >= len(h) {
+		firstChild := heapArity*i + 1
+		if firstChild >= len(h) {
 			return
 		}
-		c := below
-		for j := below + 1; j < min(below+heapArity, len(h)); j++ {
+		c := firstChild
+		for j := firstChild + 1; j < min(firstChild+heapArity, len(h)); j++ {
 			if h[j].before(&h[c]) {
 				c = j
 			}

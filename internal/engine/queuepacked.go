@@ -159,17 +159,17 @@ func (q *keyQueue) retain(keep func(*queuedKey) bool) {
 		return
 	}
 	q.addDeltaEncodedRun(q.decodedEntries)
-	packs := q.compressedBlocks
+	blocks := q.compressedBlocks
 	q.compressedBlocks, q.entriesOutsideHeap = nil, 0
 	var kept []queuedKey
-	for i := range packs {
+	for i := range blocks {
 		kept = kept[:0]
-		for p, more := &packs[i], true; more; more = p.dropFirst() {
+		for p, more := &blocks[i], true; more; more = p.dropFirst() {
 			if kept = append(kept, p.first); !keep(&kept[len(kept)-1]) {
 				kept = kept[:len(kept)-1]
 			}
 		}
-		packs[i] = compressedWakeups{}
+		blocks[i] = compressedWakeups{}
 		q.addDeltaEncodedRun(kept)
 		q.entriesOutsideHeap += len(kept)
 	}

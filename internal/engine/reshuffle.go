@@ -71,15 +71,15 @@ type shuffled[T any] struct {
 
 // Sender implements [ExchangeSpec]. It returns the Emit that distributes elements to the downstream tasks.
 func (s *ReshuffleSpec) Sender(op *Op, port int) any {
-	first, of := op.TaskIndexAndCount()
+	first, taskCount := op.TaskIndexAndCount()
 	if s.Tasks > 0 {
-		of = min(of, s.Tasks)
+		taskCount = min(taskCount, s.Tasks)
 	}
 	w := op.Node.Inputs[port].Windowing
 	_, merging := w.Strategy.Windows.(model.MergingWindowFn) // a merged window retracts elements of other windows
 	return s.sender(op, port, &partitioner{
-		op: op, taskCount: of, byOrigin: w.Retractions, byWindow: !merging && !s.Ordered,
-		next: first % of, recordsPerTask: cmp.Or(s.Turn, defaultRecordsPerTask),
+		op: op, taskCount: taskCount, byOrigin: w.Retractions, byWindow: !merging && !s.Ordered,
+		next: first % taskCount, recordsPerTask: cmp.Or(s.Turn, defaultRecordsPerTask),
 	})
 }
 
@@ -132,8 +132,8 @@ const defaultRecordsPerTask = 16
 
 // keyGroupForWindow derives a key group from an origin key group and a window, so that windows spread over all key groups.
 func keyGroupForWindow(origin int, w model.Window, groups int) int {
-	const odd = 0x9e3779b97f4a7c15 // Fibonacci hashing multiplier
-	return (origin + backend.KeyGroup((uint64(w.Start)*odd+uint64(w.End))*odd, groups)) % groups
+	const multiplier = 0x9e3779b97f4a7c15 // Fibonacci hashing multiplier
+	return (origin + backend.KeyGroup((uint64(w.Start)*multiplier+uint64(w.End))*multiplier, groups)) % groups
 }
 
 // Batch implements [ExchangeSpec]. It returns a nil batch of the type that the senders produce.

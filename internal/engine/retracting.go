@@ -19,13 +19,13 @@ type emittedPane struct {
 
 // replacePanes retracts o's previous panes and emits a new one. If the window is empty, it emits only the retractions.
 func (g *triggerOp) replacePanes(k backend.Entry, o *openWindow, last bool) {
-	var what any
+	var paneValue any
 	at := g.replacementPaneTimestamp(o)
 	if o.netCount > 0 {
 		g.meta = model.Meta{Timestamp: at, Window: o.window}
 		g.op.Enter(&g.meta, &g.currentFiringKey)
-		what = g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc)
-		if g.equalsLastPane(o, what) {
+		paneValue = g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc)
+		if g.equalsLastPane(o, paneValue) {
 			o.newElements, o.hasOnTimeElement, o.paneTime = 0, false, never
 			return
 		}
@@ -36,11 +36,11 @@ func (g *triggerOp) replacePanes(k backend.Entry, o *openWindow, last bool) {
 	}
 	g.retractPanes(o)
 	g.beginPane(o, pane)
-	if what != nil {
+	if paneValue != nil {
 		g.meta.Timestamp = at
 		g.op.Counts.Panes++
-		o.panesToRetract = append(o.panesToRetract, emittedPane{g.meta, what})
-		g.acc.out.emitPane(&g.meta, what)
+		o.panesToRetract = append(o.panesToRetract, emittedPane{g.meta, paneValue})
+		g.acc.out.emitPane(&g.meta, paneValue)
 	}
 	if !g.windowsShareAtomicUpdate {
 		g.op.task.endUpdate() // not deferred: after a panic, the update is incomplete

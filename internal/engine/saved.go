@@ -208,11 +208,13 @@ func (f triggerOpCodec) Decode(src []byte, _ backend.Values, k backend.Entry) ([
 }
 
 func (f triggerOpCodec) From(history []*schema.Schema, u *schema.Upgrade) (backend.Decoder, error) {
-	r, said, err := f.decodersFrom(history, u)
+	r, decodePane, err := f.decodersFrom(history, u)
 	if err != nil {
 		return nil, err
 	}
-	return func(src []byte, _ backend.Values, k backend.Entry) ([]byte, error) { return f.decode(src, k, r, said) }, nil
+	return func(src []byte, _ backend.Values, k backend.Entry) ([]byte, error) {
+		return f.decode(src, k, r, decodePane)
+	}, nil
 }
 
 // decodersFrom returns the decoders for windows saved with the schema history[0].
@@ -283,18 +285,18 @@ func (f triggerOpCodec) restoreWindow(w *savedWindow, o *openWindow, read paneDe
 	}
 	f.g.restoreTriggerState(w, o)
 	for _, p := range w.Said {
-		what, err := read(p.What)
+		paneValue, err := read(p.What)
 		if err != nil {
 			return err
 		}
-		o.panesToRetract = append(o.panesToRetract, emittedPane{p.Meta, what})
+		o.panesToRetract = append(o.panesToRetract, emittedPane{p.Meta, paneValue})
 	}
 	return nil
 }
 
 // triggerID identifies a trigger in saved windows. It is 0 for the default trigger, which is stateless.
 func triggerID(t model.Trigger) uint32 {
-	if _, plain := t.(triggers.Default); plain {
+	if _, isDefault := t.(triggers.Default); isDefault {
 		return 0
 	}
 	h := fnv.New32a()

@@ -48,8 +48,8 @@ func appendLenOrNil(dst []byte, n int) []byte {
 // writeBytesLength writes the length prefix of an encoded []byte whose contents, dst[at+1:], have already been
 // appended. The caller must have reserved the byte dst[at] for the prefix. A longer prefix shifts the contents.
 func writeBytesLength(dst []byte, at int) []byte {
-	var room [binary.MaxVarintLen64]byte
-	length := appendLen(room[:0], len(dst)-at-1)
+	var buf [binary.MaxVarintLen64]byte
+	length := appendLen(buf[:0], len(dst)-at-1)
 	if dst[at] = length[0]; len(length) == 1 {
 		return dst
 	}

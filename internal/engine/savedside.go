@@ -41,13 +41,13 @@ func (s *sideInputOp) saveWatermarks() {
 	cell, _ := s.progress.Window(model.GlobalWindow)
 	p := cell.V.(*sideProgress)
 	p.Main, p.Sides, p.Released = s.watermark, p.Sides[:0], p.Released[:0]
-	over := p.Main == model.MaxTimestamp
+	ended := p.Main == model.MaxTimestamp
 	for _, t := range s.replicas {
 		p.Sides = append(p.Sides, t.currentWatermark())
 		p.Released = append(p.Released, max(t.releasedUntil, p.Main.Add(-t.lateness)))
-		over = over && t.currentWatermark() == model.MaxTimestamp
+		ended = ended && t.currentWatermark() == model.MaxTimestamp
 	}
-	if over { // all inputs have ended; after a restore, the upstream tasks resend these final watermarks
+	if ended { // all inputs have ended; after a restore, the upstream tasks resend these final watermarks
 		s.progress.Drop(model.GlobalWindow)
 	}
 }

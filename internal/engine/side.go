@@ -235,8 +235,8 @@ const resumeBatchSize = 1024
 // processBlockedWindow processes the buffered elements of g.
 func (s *sideInputOp) processBlockedWindow(g *blockedWindow) {
 	s.loadView(g.sideWindows)
-	back := s.op.Node.Inputs[0].Windowing.Retractions
-	if back { // emit one atomic update, because the intermediate states were never visible downstream
+	hasRetractions := s.op.Node.Inputs[0].Windowing.Retractions
+	if hasRetractions { // emit one atomic update, because the intermediate states were never visible downstream
 		s.op.task.beginUpdate(model.MinTimestamp)
 	}
 	done := make([]int, len(g.keyGroupBuffers))
@@ -249,7 +249,7 @@ func (s *sideInputOp) processBlockedWindow(g *blockedWindow) {
 			s.evictExcess()
 		}
 	}
-	if back && !s.op.Failed() {
+	if hasRetractions && !s.op.Failed() {
 		s.op.task.endUpdate()
 	}
 	s.op.task.clearOriginKeyGroup()

@@ -48,9 +48,9 @@ func equalByEncoding(op *Op, valueCoder *coder.Untyped) EqualFunc {
 	}
 }
 
-func removeEqualValue[V any](same EqualFunc, values []V, v *V) []V {
+func removeEqualValue[V any](equal EqualFunc, values []V, v *V) []V {
 	for i := range values {
-		if same(&values[i], v) {
+		if equal(&values[i], v) {
 			// Copy, because user code may still hold the old slice.
 			return append(slices.Clone(values[:i]), values[i+1:]...)
 		}
@@ -65,8 +65,8 @@ type SideList[E any] struct {
 	values []E
 }
 
-// NewSideList returns an empty SideList that compares elements with same.
-func NewSideList[E any](same EqualFunc) *SideList[E] { return &SideList[E]{equal: same} }
+// NewSideList returns an empty SideList that compares elements with equal.
+func NewSideList[E any](equal EqualFunc) *SideList[E] { return &SideList[E]{equal: equal} }
 
 // Values returns the elements. Callers may append to the slice without changing the SideList.
 func (l *SideList[E]) Values() []E { return slices.Clip(l.values) }
@@ -96,11 +96,11 @@ func (s *singleValue[V]) add(v *V, pane int64) {
 	}
 }
 
-func (s *singleValue[V]) remove(v *V, same EqualFunc) {
+func (s *singleValue[V]) remove(v *V, equal EqualFunc) {
 	switch {
 	case s.n == 0:
-	case !same(&s.v, v):
-		s.duplicates = removeEqualValue(same, s.duplicates, v)
+	case !equal(&s.v, v):
+		s.duplicates = removeEqualValue(equal, s.duplicates, v)
 		s.n = 1 + len(s.duplicates)
 	case s.n == 1:
 		*s = singleValue[V]{}
@@ -115,8 +115,8 @@ type SideValue[E any] struct {
 	single singleValue[E]
 }
 
-// NewSideValue returns an empty SideValue that compares elements with same.
-func NewSideValue[E any](same EqualFunc) *SideValue[E] { return &SideValue[E]{equal: same} }
+// NewSideValue returns an empty SideValue that compares elements with equal.
+func NewSideValue[E any](equal EqualFunc) *SideValue[E] { return &SideValue[E]{equal: equal} }
 
 // Value returns the first element, and the number of elements.
 func (s *SideValue[E]) Value() (v E, n int) { return s.single.v, s.single.n }
@@ -169,9 +169,9 @@ type SideMap[K comparable, V any] struct {
 	duplicateCount int // number of values minus number of keys
 }
 
-// NewSideMap returns an empty SideMap that compares values with same.
-func NewSideMap[K comparable, V any](same EqualFunc) *SideMap[K, V] {
-	return &SideMap[K, V]{equal: same}
+// NewSideMap returns an empty SideMap that compares values with equal.
+func NewSideMap[K comparable, V any](equal EqualFunc) *SideMap[K, V] {
+	return &SideMap[K, V]{equal: equal}
 }
 
 // Get returns the value of k.
@@ -201,7 +201,7 @@ func (m *SideMap[K, V]) All() iter.Seq2[K, V] {
 		}
 		for s := m.keyed.tracker.Scan(); s.Next(); {
 			kv := &s.Packed.(*savedSide[model.KV[K, V]]).Rows[0].Value
-			if _, here := m.keyed.index[kv.Key]; !here && !yield(kv.Key, kv.Value) {
+			if _, inMemory := m.keyed.index[kv.Key]; !inMemory && !yield(kv.Key, kv.Value) {
 				return
 			}
 		}
@@ -273,9 +273,9 @@ type latestPaneValues[V any] struct {
 	values []V
 }
 
-// NewSideMultimap returns an empty SideMultimap that compares values with same.
-func NewSideMultimap[K comparable, V any](same EqualFunc) *SideMultimap[K, V] {
-	return &SideMultimap[K, V]{equal: same}
+// NewSideMultimap returns an empty SideMultimap that compares values with equal.
+func NewSideMultimap[K comparable, V any](equal EqualFunc) *SideMultimap[K, V] {
+	return &SideMultimap[K, V]{equal: equal}
 }
 
 // Get returns the values of k. Callers may append to the slice without changing the
@@ -315,7 +315,7 @@ func (m *SideMultimap[K, V]) All() iter.Seq2[K, []V] {
 		for s := m.keyed.tracker.Scan(); s.Next(); {
 			saved := s.Packed.(*savedSide[model.KV[K, V]])
 			k := saved.Rows[0].Value.Key
-			if _, here := m.keyed.index[k]; !here && !yield(k, valuesOf(saved)) {
+			if _, inMemory := m.keyed.index[k]; !inMemory && !yield(k, valuesOf(saved)) {
 				return
 			}
 		}

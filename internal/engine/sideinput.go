@@ -260,11 +260,11 @@ func (t *sideInputReplica) openWindowState(m *model.Meta) *sideWindowState {
 	if unneeded && w.End <= t.releasedByPeersUntil {
 		return nil
 	}
-	cell, fresh := t.windowStates.Window(w)
+	cell, isNew := t.windowStates.Window(w)
 	c := cell.V.(*sideWindowState)
-	if fresh && unneeded {
+	if isNew && unneeded {
 		t.dropWindow(w)
-	} else if fresh {
+	} else if isNew {
 		t.expiryQueue.add(w.End.Add(t.lateness), w)
 	}
 	if t.windowing.Grouped && (m.Pane.Timing != model.Unknown || t.unbounded) {
@@ -330,8 +330,8 @@ func (t *sideInputReplica) markLoaded() {
 // source, then waiting for the side input to read its initial data would buffer all main input elements read in the
 // meantime.
 func sharesSource(a, b *model.Node) bool {
-	of := SourcesOf(a)
-	return slices.ContainsFunc(SourcesOf(b), func(n *model.Node) bool { return slices.Contains(of, n) })
+	sources := SourcesOf(a)
+	return slices.ContainsFunc(SourcesOf(b), func(n *model.Node) bool { return slices.Contains(sources, n) })
 }
 
 // nextReadyWatermark is the lowest watermark, after the present one, at which w may become ready.

@@ -15,9 +15,9 @@ import (
 // openState opens the state of the side input at the given port.
 func (t *sideInputReplica) openState(port int) {
 	op, in := t.op, t.sideInput
-	how := backend.SharedKind{Freezes: t.publishReleasedWindows, Single: in.Single, RowBytes: int(in.element.Size())}
+	kind := backend.SharedKind{Freezes: t.publishReleasedWindows, Single: in.Single, RowBytes: int(in.element.Size())}
 	if t.savedPerKey = in.Keyed && !in.Whole; t.savedPerKey { // an element that holds a whole pane replaces all keys, so saving by key would not help
-		how.Key = in.element.Field(0).Type
+		kind.Key = in.element.Field(0).Type
 	}
 	t.windowStates = backend.OpenBroadcastState(op.store(), op.declareState(fmt.Sprintf("side input %d", port), t.codec()), backend.TaskKind{
 		New:        func() any { return &sideWindowState{contents: t.newContents(), table: t} },
@@ -25,7 +25,7 @@ func (t *sideInputReplica) openState(port int) {
 		// A window has the same contents in every task that has not dropped it.
 		Merge: func(_, _ any) {},
 		First: op.task.firstKeyGroup,
-	}, how)
+	}, kind)
 }
 
 // evictExcess evicts side input keys that exceed the memory budget, and reports the remaining memory use to the store.

@@ -35,7 +35,7 @@ type SideView[S any] struct {
 // those contents.
 func NewSideView[E any, C SideContents, S any](equal reflect.Type, empty func(EqualFunc) C, toView func(C) (S, error)) SideView[S] {
 	in := &SideInput{Equal: equal, element: reflect.TypeFor[E]()}
-	in.newContents = func(same EqualFunc) SideContents { return empty(same) }
+	in.newContents = func(equalFunc EqualFunc) SideContents { return empty(equalFunc) }
 	in.newSender = func(op *Op, port int) any {
 		if in.Whole {
 			return newBroadcastSender[[]E](op, port, 1)
@@ -121,13 +121,13 @@ func newSideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Rec
 	g := newSideInputOp(op, s.View.Inputs, bufferedElementsOpsFor[T]())
 	process := s.Process(op, outs)
 	var side S
-	var unseen error
-	g.loadView = func(windows []model.Window) { side, unseen = s.View.read(g.replicas, windows) }
-	hand := func(m *model.Meta, v *T) {
+	var viewErr error
+	g.loadView = func(windows []model.Window) { side, viewErr = s.View.read(g.replicas, windows) }
+	processElement := func(m *model.Meta, v *T) {
 		switch {
 		case op.SideInputLookupFailed():
-		case unseen != nil:
-			op.Fail(m, *v, unseen)
+		case viewErr != nil:
+			op.Fail(m, *v, viewErr)
 		default:
 			process(m, v, &side)
 		}
@@ -135,17 +135,17 @@ func newSideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Rec
 	g.processBuffered = func(waiting any, from, to int) {
 		elements := waiting.(*waitingCell[T]).Elements[from:to]
 		for i := range elements {
-			hand(&elements[i].Meta, &elements[i].Value)
+			processElement(&elements[i].Meta, &elements[i].Value)
 		}
 	}
 	var drop Emit[model.LateElement[T]] // nil if the pipeline does not consume dropped elements
 	if len(outs) > 1 {
 		drop = Tee[model.LateElement[T]](outs[1])
 	}
-	each := ExplodeWindows(op, op.Node.Inputs[0].Windowing, func(m *model.Meta, v *T) {
+	processWindows := ExplodeWindows(op, op.Node.Inputs[0].Windowing, func(m *model.Meta, v *T) {
 		switch g.admitElement(m) {
 		case dispositionProcess:
-			hand(m, v)
+			processElement(m, v)
 		case dispositionBuffer:
 			c := g.bufferFor(m).(*waitingCell[T])
 			c.Elements = append(c.Elements, waitingElement[T]{*m, *v})
@@ -159,7 +159,7 @@ func newSideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Rec
 	})
 	g.processMainBatch = func(batch any) {
 		b := batch.(*Records[shuffled[T]])
-		op.forEachRecord(&b.Updates, len(b.Rows), func(i int) { each(&b.Rows[i].meta, &b.Rows[i].v) })
+		op.forEachRecord(&b.Updates, len(b.Rows), func(i int) { processWindows(&b.Rows[i].meta, &b.Rows[i].v) })
 	}
 	return g
 }

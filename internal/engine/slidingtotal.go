@@ -74,7 +74,7 @@ func (t *slidingTotal) inUse() bool { return len(t.slices) > 0 }
 
 // slideTo makes t the total of the window with these slices. It returns the number of accumulators in those slices.
 func (t *slidingTotal) slideTo(parts []model.Window, pending *backend.Windows) (load int) {
-	former := t.lastWindowSlices
+	previous := t.lastWindowSlices
 	t.lastWindowSlices = t.previousWindowSlices[:0]
 	for _, w := range parts {
 		s := t.slices[w]
@@ -88,14 +88,14 @@ func (t *slidingTotal) slideTo(parts []model.Window, pending *backend.Windows) (
 		t.lastWindowSlices = append(t.lastWindowSlices, s)
 		load += len(s.entries)
 	}
-	for _, s := range former {
+	for _, s := range previous {
 		if !s.inNextWindow && s.table != nil { // the slice is not part of the new window, but a later window still needs it
 			t.removeSlice(s)
 		}
 		s.inNextWindow = false
 	}
-	clear(former)
-	t.previousWindowSlices = former
+	clear(previous)
+	t.previousWindowSlices = previous
 	return load
 }
 
@@ -156,7 +156,7 @@ func (t *slidingTotal) afterWindowFired(ending []model.Window) {
 		}
 	}
 	// Tables do not shrink, so if most keys were removed, let the next window build a smaller one.
-	if room := len(t.refCounts); room > 64 && t.table.Len() < room/8 {
+	if capacity := len(t.refCounts); capacity > 64 && t.table.Len() < capacity/8 {
 		t.reset()
 	}
 }

@@ -86,7 +86,7 @@ func checkOpenedReader(r untypedReader, err error, timed bool) error {
 func newSplitOpener[T any](src source.Source[T], op *Op, outs [][]any) SplitOpener {
 	next, timed := Tee[T](outs[0]), needsEventTimes(op.Node)
 	var vs []T // values of the batch, shared by the task's readers
-	var run Elements
+	var batch Elements
 	return func(ctx context.Context, split Split) (*SplitReader, error) {
 		typed, err := src.Open(op.contextWithQuarantineGate(ctx), split)
 		var r untypedReader = typed
@@ -108,18 +108,18 @@ func newSplitOpener[T any](src source.Source[T], op *Op, outs [][]any) SplitOpen
 			first = op.Counts.Read
 			return typed.Read(ctx, max, emit)
 		}
-		filler, fills := r.(source.Filler[T]) // not source.As, which would bypass a wrapping reader that must see each element
-		wrapper, wraps := r.(conditionalBatchReader[T])
-		if !fills && !wraps {
+		filler, isFiller := r.(source.Filler[T]) // not source.As, which would bypass a wrapping reader that must see each element
+		wrapper, isWrapper := r.(conditionalBatchReader[T])
+		if !isFiller && !isWrapper {
 			return &SplitReader{r, read}, nil
 		}
-		return &SplitReader{r, op.batchPollFunc(r, &run, func(ctx context.Context, times []model.Timestamp) (int, source.Status, error) {
+		return &SplitReader{r, op.batchPollFunc(r, &batch, func(ctx context.Context, times []model.Timestamp) (int, source.Status, error) {
 			if vs == nil {
 				vs = make([]T, MaxBatchLen)
-				run.Values = vs
+				batch.Values = vs
 			}
 			n := len(times)
-			if wraps {
+			if isWrapper {
 				return wrapper.FillWrapped(ctx, vs[:n:n], times[:n:n])
 			}
 			return filler.Fill(ctx, vs[:n:n], times[:n:n])
@@ -144,16 +144,16 @@ type conditionalBatchReader[T any] interface {
 
 type batchReadReporter interface{ Fills() bool }
 
-// AddSplit assigns a split to the task. The boolean argument is true if a task of this job has already read part of the
-// split and then released it with [Task.ReleaseSplitIfAhead]. That part is not counted as progress a second time.
-func (t *Task) AddSplit(s Split, again bool) error {
+// AddSplit assigns a split to the task. The reassigned argument is true if a task of this job has already read part of
+// the split and then released it with [Task.ReleaseSplitIfAhead]. That part is not counted as progress a second time.
+func (t *Task) AddSplit(s Split, reassigned bool) error {
 	if t.err == nil {
-		t.addSplit(s, again)
+		t.addSplit(s, reassigned)
 	}
 	return t.err
 }
 
-func (t *Task) addSplit(s Split, again bool) {
+func (t *Task) addSplit(s Split, reassigned bool) {
 	defer t.recover()
 	t.cursor.op = nil
 	r, err := t.source(t.cfg.Context, s)
@@ -170,7 +170,7 @@ func (t *Task) addSplit(s Split, again bool) {
 		w.WakeBy(t.cfg.Wake)
 	}
 	t.readers = append(t.readers, rd) // register first, so that Close closes it even after a panic
-	if rd.doneAtOpen = r.Progress().Done; again {
+	if rd.doneAtOpen = r.Progress().Done; reassigned {
 		rd.alreadyCounted = rd.doneAtOpen
 	}
 	t.syncReaderClock(rd)
@@ -223,10 +223,10 @@ func (t *Task) poll(limit, batch int) (status source.Status) {
 	defer t.recover()
 	t.cursor.op = nil
 	limit = min(limit, batch-t.readSinceWatermark)
-	ahead := t.alignmentLimit()
+	maxWatermark := t.alignmentLimit()
 	for i := 0; i < len(t.readers); {
 		r := t.readers[0]
-		if r.watermark > ahead && !r.noDataAvailable && t.readSinceWatermark == 0 {
+		if r.watermark > maxWatermark && !r.noDataAvailable && t.readSinceWatermark == 0 {
 			t.readers = append(t.readers[1:], r)
 			if status.ResumeAfter == 0 || alignmentPollInterval < status.ResumeAfter {
 				status.ResumeAfter = alignmentPollInterval

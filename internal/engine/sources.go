@@ -28,11 +28,11 @@ func SourcesOf(n *model.Node) (sources []*model.Node) {
 
 // ExplainNonReplayableSource returns a message that names a source that cannot be replayed from a checkpoint and the reason, or ""
 // if all are replayable.
-func ExplainNonReplayableSource(sources []*model.Node) (why string) {
+func ExplainNonReplayableSource(sources []*model.Node) (reason string) {
 	for _, n := range sources {
-		if forgets := NotReplayableReason(n.Spec.(SourceSpec)); forgets != "" {
-			why = fmt.Sprintf("%s cannot be read again from a checkpoint: %s", n.Name, forgets)
+		if cause := NotReplayableReason(n.Spec.(SourceSpec)); cause != "" {
+			reason = fmt.Sprintf("%s cannot be read again from a checkpoint: %s", n.Name, cause)
 		}
 	}
-	return why
+	return reason
 }

@@ -108,17 +108,17 @@ type SplitResult struct {
 // SplitOffResiduals splits off the end of the task's split as up to n residuals, each about as large as the part that the task
 // retains.
 //
-// The second argument is an approximate limit on the number of elements per part, or 0 for no limit. The limit applies
-// only if the elements have event times. The data beyond the limited parts becomes one additional residual.
-func (t *Task) SplitOffResiduals(n, turn int) (SplitResult, error) {
+// The partSize argument is an approximate limit on the number of elements per part, or 0 for no limit. The limit
+// applies only if the elements have event times. The data beyond the limited parts becomes one additional residual.
+func (t *Task) SplitOffResiduals(n, partSize int) (SplitResult, error) {
 	s := SplitResult{Watermark: model.MinTimestamp}
 	if t.err == nil {
-		t.splitIntoResiduals(&s, n, turn)
+		t.splitIntoResiduals(&s, n, partSize)
 	}
 	return s, t.err
 }
 
-func (t *Task) splitIntoResiduals(s *SplitResult, n, turn int) {
+func (t *Task) splitIntoResiduals(s *SplitResult, n, partSize int) {
 	defer t.recover()
 	t.cursor.op = nil
 	if len(t.readers) != 1 || t.readers[0].splitter == nil {
@@ -126,10 +126,10 @@ func (t *Task) splitIntoResiduals(s *SplitResult, n, turn int) {
 	}
 	r := t.readers[0]
 	s.Watermark, s.More = r.Watermark(), true
-	if turn > 0 && s.Watermark > model.MinTimestamp {
-		var keep float64
-		if keep, s.Short = r.estimateFraction((n + 1) * turn); s.Short && keep < 1 {
-			t.splitAtFraction(s, keep)
+	if partSize > 0 && s.Watermark > model.MinTimestamp {
+		var fraction float64
+		if fraction, s.Short = r.estimateFraction((n + 1) * partSize); s.Short && fraction < 1 {
+			t.splitAtFraction(s, fraction)
 		}
 	}
 	for ; n > 0 && s.More; n-- {
@@ -164,33 +164,33 @@ func (r *openSplit) estimateFraction(elements int) (fraction float64, known bool
 }
 
 // EventTimesKnown reports whether the task has read enough to determine whether its split has event times: either the split
-// has a watermark, or enough elements have been read.
-func (t *Task) EventTimesKnown(enough int64) (known bool) {
+// has a watermark, or at least minElements elements have been read.
+func (t *Task) EventTimesKnown(minElements int64) (known bool) {
 	defer t.recover()
 	if t.err != nil || len(t.readers) != 1 {
 		return true
 	}
 	r := t.readers[0]
-	return r.elementsRead >= enough || r.Watermark() > model.MinTimestamp
+	return r.elementsRead >= minElements || r.Watermark() > model.MinTimestamp
 }
 
 // ReleaseSplitIfAhead releases the task's split if the split's watermark exceeds the given timestamp. It returns the
 // unread part of the split and the split's watermark.
-func (t *Task) ReleaseSplitIfAhead(ahead model.Timestamp) (s Split, watermark model.Timestamp, ok bool, err error) {
+func (t *Task) ReleaseSplitIfAhead(limit model.Timestamp) (s Split, watermark model.Timestamp, ok bool, err error) {
 	if t.err == nil {
-		s, watermark, ok = t.releaseSplitIfAhead(ahead)
+		s, watermark, ok = t.releaseSplitIfAhead(limit)
 	}
 	return s, watermark, ok && t.err == nil, t.err
 }
 
-func (t *Task) releaseSplitIfAhead(ahead model.Timestamp) (s Split, watermark model.Timestamp, ok bool) {
+func (t *Task) releaseSplitIfAhead(limit model.Timestamp) (s Split, watermark model.Timestamp, ok bool) {
 	defer t.recover()
 	t.cursor.op = nil
 	if len(t.readers) != 1 {
 		return s, watermark, false
 	}
 	r := t.readers[0]
-	if watermark = r.Watermark(); watermark <= ahead {
+	if watermark = r.Watermark(); watermark <= limit {
 		return s, watermark, false
 	}
 	s = r.Position()
@@ -228,7 +228,7 @@ func (t *Task) SlowestWatermark() model.Timestamp {
 }
 
 // SetSlowestWatermark sets the lowest value of [Task.SlowestWatermark] among the other tasks, for watermark alignment.
-func (t *Task) SetSlowestWatermark(others model.Timestamp) { t.slowestPeerWatermark = others }
+func (t *Task) SetSlowestWatermark(watermark model.Timestamp) { t.slowestPeerWatermark = watermark }
 
 // IsAlignmentEnabled reports whether watermark alignment is enabled.
 func (t *Task) IsAlignmentEnabled() bool { return t.maxDrift > 0 }

@@ -153,17 +153,17 @@ type fusedOp struct {
 func (t *Task) outputConsumers(from *Op, built map[*model.Node]fusedOp) [][]any {
 	outs := make([][]any, len(from.Node.Outputs))
 	for port, c := range from.Node.Outputs {
-		for _, use := range c.Consumers {
-			to := built[use.Node]
-			if use.Node.Class == model.Exchange {
-				to.op = t.op(use.Node)
+		for _, consumer := range c.Consumers {
+			to := built[consumer.Node]
+			if consumer.Node.Class == model.Exchange {
+				to.op = t.op(consumer.Node)
 				to.op.isSender = true
-				to.emit = to.op.withPoisonFilterForPort(use.Port, use.Node.Spec.(ExchangeSpec).Sender(to.op, use.Port))
+				to.emit = to.op.withPoisonFilterForPort(consumer.Port, consumer.Node.Spec.(ExchangeSpec).Sender(to.op, consumer.Port))
 			}
 			if t.cfg.Inspector == nil {
 				outs[port] = append(outs[port], to.emit)
 			} else {
-				outs[port] = t.appendEmitWithProbes(from, port, use, to, outs[port])
+				outs[port] = t.appendEmitWithProbes(from, port, consumer, to, outs[port])
 			}
 			if port == 0 {
 				from.consumers = append(from.consumers, to.op)
@@ -250,8 +250,8 @@ func (t *Task) processMessage(m Message) {
 
 // advancePortWatermark passes a port's watermark to the receiver if it rose. A task that has interrupted a watermark
 // advance for a barrier defers the call.
-func (t *Task) advancePortWatermark(port int, rose bool) {
-	if rose && !t.interruptedAdvance.awaitingBarrier {
+func (t *Task) advancePortWatermark(port int, advanced bool) {
+	if advanced && !t.interruptedAdvance.awaitingBarrier {
 		t.advanceReceiverTime(port)
 	}
 }
@@ -331,7 +331,7 @@ func (t *Task) forwardWatermark() {
 	if t.emitPendingResults(); t.err != nil {
 		return
 	}
-	was, load := t.idle, t.cfg.TracksInitialLoad && !t.initialLoadReported && t.hasFinishedInitialLoad()
+	wasIdle, load := t.idle, t.cfg.TracksInitialLoad && !t.initialLoadReported && t.hasFinishedInitialLoad()
 	t.idle, t.initialLoadReported = t.isIdle(), t.initialLoadReported || load
 	w := t.watermark()
 	if t.checkStoreFailure() {
@@ -346,7 +346,7 @@ func (t *Task) forwardWatermark() {
 			return // the watermark messages already carried the idle and initial-load status
 		}
 	}
-	if t.idle != was || load {
+	if t.idle != wasIdle || load {
 		for _, s := range t.senders {
 			s.broadcastStatus()
 		}

@@ -112,8 +112,8 @@ type senderTrace struct {
 
 // newSenderTrace returns the senderTrace for the operator that sends elements to the given consumer, or nil if the
 // consumer's transform is not traced. That operator must be the sender most recently added to the task.
-func (t *Task) newSenderTrace(use model.Consumer, to fusedOp) *senderTrace {
-	tracer := t.tracerOf(use.Node)
+func (t *Task) newSenderTrace(consumer model.Consumer, to fusedOp) *senderTrace {
+	tracer := t.tracerOf(consumer.Node)
 	if tracer == nil {
 		return nil
 	}

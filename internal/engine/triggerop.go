@@ -73,17 +73,17 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 		g.paneValueCodec, err = backend.ValueOf(acc.paneCodec.typ)
 		g.canComparePanes = err == nil
 	}
-	none := make([]model.TriggerCell, g.triggerTree.Size())
-	g.ctx = g.triggerTree.Root(model.Window{}, 0, 0, none, &g.wakeups)
-	g.windows = triggerOpWindows{windowLists: newWindowLists(g, w, true), statelessCells: none, defaultFiringState: new(windowFiringState)}
+	statelessCells := make([]model.TriggerCell, g.triggerTree.Size())
+	g.ctx = g.triggerTree.Root(model.Window{}, 0, 0, statelessCells, &g.wakeups)
+	g.windows = triggerOpWindows{windowLists: newWindowLists(g, w, true), statelessCells: statelessCells, defaultFiringState: new(windowFiringState)}
 	*g.windows.defaultFiringState = emptyFiringState
 	g.keys = backend.OpenSpillable(op.store(), op.declareState("windows", g.newCodec), acc.keys.Like(), g, g, triggerOpEntrySize)
-	_, always := trigger.(triggers.Always)
+	_, isAlways := trigger.(triggers.Always)
 	_, repeats := trigger.(triggers.Repeatedly)
 	changes := w.Strategy.Panes == model.Retracting && !g.lifetime.emitsUnchangedPanes()
-	g.windowsAreTableRows, g.triggerResets = always && changes, repeats && changes
-	_, plain := trigger.(triggers.Default)
-	g.mayHoldWatermark = !plain || w.Strategy.Timestamps != model.EndOfWindow || g.windows.mergingFn != nil && w.Strategy.Panes == model.Retracting
+	g.windowsAreTableRows, g.triggerResets = isAlways && changes, repeats && changes
+	_, isDefault := trigger.(triggers.Default)
+	g.mayHoldWatermark = !isDefault || w.Strategy.Timestamps != model.EndOfWindow || g.windows.mergingFn != nil && w.Strategy.Panes == model.Retracting
 	g.windows.preMergeAccs = newPreMergeAccumulators(w, acc.accs)
 	_, g.usesSessionWindows = g.windows.mergingFn.(windowing.Sessions)
 	g.usesSessionWindows = g.usesSessionWindows && g.windows.preMergeAccs == nil
@@ -92,7 +92,7 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	if !g.needsCompaction() {
 		g.eventTimeQueue.heapLimit, g.holds.heapLimit = maxHeapLen, maxHeapLen
 	}
-	if !plain { // the default trigger is stateless
+	if !isDefault { // the default trigger is stateless
 		g.windows.cellsPerWindow = g.triggerTree.Size()
 	}
 	return g
@@ -367,9 +367,9 @@ func (g *triggerOp) compactQueue(q *keyQueue, last uint32, at func(*openWindow) 
 		lo, hi := g.windows.mergeCandidates(u.payload, u.window)
 		for i := lo; i < hi; i++ {
 			if o := g.windows.windowAt(u.payload, i); at(o) == u.at && containsWindow(o.window, u.window) {
-				again := globalQueued[u.payload]
+				isDuplicate := globalQueued[u.payload]
 				globalQueued[u.payload] = u.window == model.GlobalWindow
-				return !again
+				return !isDuplicate
 			}
 		}
 		return false

@@ -72,10 +72,10 @@ func (g *chunkedAccumulators) appendCollectionChunk(dst []byte, n backend.Entry,
 		return dst, nil
 	}
 	from, to := p.NextIndexRange(values.Len())
-	piece := reflect.New(g.acc.value).Interface()
-	accumulatorValueList(piece, c).Set(values.Slice(from, to))
+	chunk := reflect.New(g.acc.value).Interface()
+	accumulatorValueList(chunk, c).Set(values.Slice(from, to))
 	p.Count = to - from
-	return g.codec.value.Append(dst, piece)
+	return g.codec.value.Append(dst, chunk)
 }
 
 func (g *chunkedAccumulators) moveCollections(to, from backend.Entry) {
@@ -90,21 +90,21 @@ func (g *chunkedAccumulators) discardWindow(n backend.Entry) { g.releaseWindow(g
 
 // JournalDecoderFor implements [backend.JournalCodec]. It returns the decoder for journals saved with the schema history[0].
 func (f triggerOpCodec) JournalDecoderFor(history []*schema.Schema) (_ backend.JournalDecoder, err error) {
-	r, said := accumulatorWithHeaderDecoders{f.value.Decode, decodeSavedWindow}, f.decodePane
+	r, decodePane := accumulatorWithHeaderDecoders{f.value.Decode, decodeSavedWindow}, f.decodePane
 	if history != nil {
-		if r, said, err = f.decodersFrom(history, new(schema.Upgrade)); err != nil { // discard the schema differences, which the From method has already recorded
+		if r, decodePane, err = f.decodersFrom(history, new(schema.Upgrade)); err != nil { // discard the schema differences, which the From method has already recorded
 			return nil, err
 		}
 	}
-	g, piece := f.g, f.g.accs.Like()
+	g, chunk := f.g, f.g.accs.Like()
 	d := windowDecoder{
-		decodeWindow: func(src []byte) (backend.Entry, []byte, error) { return f.decodeWindow(src, r, said) },
+		decodeWindow: func(src []byte) (backend.Entry, []byte, error) { return f.decodeWindow(src, r, decodePane) },
 		decodeChunk: func(src []byte, n backend.Entry, _ int) (rest []byte, err error) {
-			piece.New(0)
-			if rest, err = r.value(src, piece.Value(0)); err == nil {
-				g.accs.Merge(n, piece, 0)
+			chunk.New(0)
+			if rest, err = r.value(src, chunk.Value(0)); err == nil {
+				g.accs.Merge(n, chunk, 0)
 			}
-			piece.Free(0)
+			chunk.Free(0)
 			return rest, err
 		},
 	}

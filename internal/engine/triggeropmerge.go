@@ -91,9 +91,9 @@ func (g *triggerOp) extendWindow(n backend.Entry, target model.Window) {
 	if g.usesDefaultTrigger {
 		return
 	}
-	was := g.windows.triggerState(o)
-	g.triggerState = append(g.triggerState[:0], was...)
-	clear(was)
+	previous := g.windows.triggerState(o)
+	g.triggerState = append(g.triggerState[:0], previous...)
+	clear(previous)
 	if o.hasReceivedElement() {
 		g.mergeTriggerState(o, g.triggerState)
 	}

@@ -14,9 +14,9 @@ func (f triggerOpCodec) appendWindowHeader(dst []byte, o *openWindow, parts []pr
 	dst = appendBool(appendWindow(dst, o.window), o.hasAccumulator)
 	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, o.netCount), o.newElements), o.hasOnTimeElement)
 	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, o.paneCount), o.nonEarlyPanes), o.finalPaneEmitted)
-	remembered := f.g.windows.triggerState(o)
-	dst = appendLen(dst, len(remembered))
-	for _, c := range remembered {
+	triggerState := f.g.windows.triggerState(o)
+	dst = appendLen(dst, len(triggerState))
+	for _, c := range triggerState {
 		dst = appendTime(binary.AppendVarint(appendBool(dst, c.Finished), c.Count), c.At)
 	}
 	dst = binary.AppendUvarint(dst, uint64(f.g.triggerHash))

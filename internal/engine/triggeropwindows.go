@@ -151,9 +151,9 @@ func (p *triggerOpWindows) release(o *openWindow, accs backend.AccumulatorSlab) 
 	}
 	if x := o.windowFiringState; x != p.defaultFiringState && len(p.freeFiringStates) < maxFreeListLen {
 		clear(x.panesToRetract)
-		said := x.panesToRetract[:0]
+		panes := x.panesToRetract[:0]
 		*x = emptyFiringState
-		x.panesToRetract = said
+		x.panesToRetract = panes
 		p.freeFiringStates = append(p.freeFiringStates, x)
 	}
 	o.windowFiringState = p.defaultFiringState

@@ -144,24 +144,24 @@ type tableOps struct {
 //go:noinline
 func tableOpsFor[K comparable, A any](fold *backend.AccumulatorOps[A]) tableOps {
 	return tableOps{
-		merge: func(into, from *backend.Table, placed []backend.Entry) {
+		merge: func(into, from *backend.Table, targets []backend.Entry) {
 			keys, accs := into.Keys.(*backend.Index[K]), into.Values.(*backend.Slab[A])
 			fromKeys, fromAccs := from.Keys.(*backend.Index[K]), from.Values.(*backend.Slab[A])
 			for i := range backend.Entry(from.Len()) { // entries are never removed individually from these tables
-				j, fresh := keys.FindOrInsert(fromKeys.Hash(i), fromKeys.At(i))
-				if !into.PrepareForUpdate(j, fresh) {
+				j, isNew := keys.FindOrInsert(fromKeys.Hash(i), fromKeys.At(i))
+				if !into.PrepareForUpdate(j, isNew) {
 					fold.Init(accs.At(j))
 				}
 				fold.Merge(accs.At(j), fromAccs.At(i))
-				if placed != nil {
-					placed[i] = j
+				if targets != nil {
+					targets[i] = j
 				}
 			}
 		},
 		copyAccumulator: func(to *backend.Table, accs backend.AccumulatorSlab, from *backend.Table, i backend.Entry) backend.Entry {
 			keys := from.Keys.(*backend.Index[K])
-			j, fresh := to.Keys.(*backend.Index[K]).FindOrInsert(keys.Hash(i), keys.At(i))
-			to.PrepareForUpdate(j, fresh)
+			j, isNew := to.Keys.(*backend.Index[K]).FindOrInsert(keys.Hash(i), keys.At(i))
+			to.PrepareForUpdate(j, isNew)
 			*accs.(*backend.Slab[A]).At(j) = *from.Values.(*backend.Slab[A]).At(i)
 			return j
 		},
@@ -184,8 +184,8 @@ type portHandler struct {
 func alignedWindowBatchHandler[K comparable, A, P any](add func(into *A, part *P), drop droppedElementEmitter) func(*alignedWindowOp, any) {
 	late := &slowPathRecord{drop: drop, add: func(t *backend.Table, row any, start accumulatorInit) backend.Entry {
 		r := row.(*Record[K, P])
-		i, fresh := t.Keys.(*backend.Index[K]).FindOrInsert(r.Hash, &r.Key)
-		add(start(t, i, t.PrepareForUpdate(i, fresh)).(*backend.Slab[A]).At(i), &r.Part)
+		i, isNew := t.Keys.(*backend.Index[K]).FindOrInsert(r.Hash, &r.Key)
+		add(start(t, i, t.PrepareForUpdate(i, isNew)).(*backend.Slab[A]).At(i), &r.Part)
 		return i
 	}}
 	return func(g *alignedWindowOp, batch any) {
@@ -211,8 +211,8 @@ func alignedWindowBatchHandler[K comparable, A, P any](add func(into *A, part *P
 			if t != last {
 				last, keys, accs = t, t.Keys.(*backend.Index[K]), t.Values.(*backend.Slab[A])
 			}
-			j, fresh := keys.FindOrInsert(r.Hash, &r.Key)
-			if !t.PrepareForUpdate(j, fresh) {
+			j, isNew := keys.FindOrInsert(r.Hash, &r.Key)
+			if !t.PrepareForUpdate(j, isNew) {
 				accs.Start(j)
 			}
 			add(accs.At(j), &r.Part)
@@ -245,8 +245,8 @@ func triggerOpBatchHandler[K comparable, A, P any](add, remove func(into *A, par
 			}
 			r := &b.Rows[i]
 			g.op.setCurrentRecord(r.Window, r)
-			k, fresh := keys.FindOrInsert(r.Hash, &r.Key)
-			known := g.keys.PrepareForUpdate(k, fresh)
+			k, isNew := keys.FindOrInsert(r.Hash, &r.Key)
+			known := g.keys.PrepareForUpdate(k, isNew)
 			if !update {
 				if o := g.admitToSession(r.Window, k, r.N); o != nil {
 					add(accs.At(o.acc), &r.Part)

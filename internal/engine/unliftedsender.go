@@ -7,7 +7,7 @@ import "github.com/millrace/millrace/model"
 //go:noinline
 func newUnliftedSender[K comparable, V any](op *Op, port int, hashOf func(*K) uint64) Emit[model.KV[K, V]] {
 	out, assign := newExchangeOutput[Record[K, V]](op, port), newWindowAssigner(windowingOf(op.Node))
-	take := func(m *model.Meta, kv *model.KV[K, V]) {
+	emit := func(m *model.Meta, kv *model.KV[K, V]) {
 		hash := hashOf(&kv.Key)
 		task, n := out.writer.taskOf(hash), int64(1)
 		if m.Pane.Retraction {
@@ -40,7 +40,7 @@ func newUnliftedSender[K comparable, V any](op *Op, port int, hashOf func(*K) ui
 		for i := 0; i < len(kvs); {
 			w, end := assign.windowSpan(op, in, i)
 			if end == i {
-				take(in.MetaOf(i), &kvs[i])
+				emit(in.MetaOf(i), &kvs[i])
 				i++
 			}
 			for ; i < end; i++ {
@@ -55,5 +55,5 @@ func newUnliftedSender[K comparable, V any](op *Op, port int, hashOf func(*K) ui
 			}
 		}
 	})
-	return take
+	return emit
 }

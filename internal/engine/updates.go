@@ -141,7 +141,7 @@ func (t *Task) endUpdate() {
 
 // forEachRecord calls the given function with the index of each record of a batch. The output produced from the records
 // of an atomic update forms a new atomic update.
-func (o *Op) forEachRecord(u *Updates, rows int, take func(i int)) {
+func (o *Op) forEachRecord(u *Updates, rows int, process func(i int)) {
 	origins := u.Origins
 	for from, to := 0, 0; from < rows; from = to {
 		var at model.Timestamp
@@ -157,7 +157,7 @@ func (o *Op) forEachRecord(u *Updates, rows int, take func(i int)) {
 				o.task.setOriginKeyGroup(int(origins[0].Group))
 				origins = origins[1:]
 			}
-			take(i)
+			process(i)
 		}
 		if update {
 			o.task.endUpdate()

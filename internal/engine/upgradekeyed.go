@@ -38,11 +38,11 @@ func (e keyedCodec) Decode(src []byte, _ backend.Values, k backend.Entry) ([]byt
 }
 
 // decodeOlderSchema is Decode for data saved with an earlier schema.
-func (e keyedCodec) decodeOlderSchema(src []byte, k backend.Entry, read backend.ValueDecoder, places *cellMapping) ([]byte, error) {
+func (e keyedCodec) decodeOlderSchema(src []byte, k backend.Entry, read backend.ValueDecoder, mapping *cellMapping) ([]byte, error) {
 	var saved []savedKeyedWindow
 	rest, err := read(src, &saved)
 	for i := 0; i < len(saved) && err == nil; i++ {
-		err = e.g.restoreKeyWindow(places, &saved[i], k)
+		err = e.g.restoreKeyWindow(mapping, &saved[i], k)
 	}
 	return rest, err
 }
@@ -87,7 +87,7 @@ func identityMapping(l *binding.Layout) *cellMapping {
 
 // From implements [backend.ValueCodec]. It returns the decoder for data saved with an earlier schema.
 func (e keyedCodec) From(history []*schema.Schema, u *schema.Upgrade) (backend.Decoder, error) {
-	places, err := e.mappingFrom(history, u)
+	mapping, err := e.mappingFrom(history, u)
 	if err != nil {
 		return nil, err
 	}
@@ -96,41 +96,41 @@ func (e keyedCodec) From(history []*schema.Schema, u *schema.Upgrade) (backend.D
 		return nil, err
 	}
 	return func(src []byte, _ backend.Values, k backend.Entry) ([]byte, error) {
-		return e.decodeOlderSchema(src, k, read, places)
+		return e.decodeOlderSchema(src, k, read, mapping)
 	}, nil
 }
 
 // mappingFrom returns the cellMapping for data saved with the schema history[0].
 func (e keyedCodec) mappingFrom(history []*schema.Schema, u *schema.Upgrade) (*cellMapping, error) {
-	places := &cellMapping{}
+	mapping := &cellMapping{}
 	for _, part := range history[0].Cells {
 		c, err := e.mapSavedCell(part, history, u)
 		if err != nil {
 			return nil, fmt.Errorf("the %s %q: %w", part.Kind, part.Name, err)
 		}
-		places.cells = append(places.cells, c)
+		mapping.cells = append(mapping.cells, c)
 	}
 	for _, part := range history[0].Timers {
 		at, err := e.mapSavedTimer(part, history, u)
 		if err != nil {
 			return nil, fmt.Errorf("the timer %q: %w", part.Name, err)
 		}
-		places.timers = append(places.timers, at)
+		mapping.timers = append(mapping.timers, at)
 	}
 	e.recordAddedStateAndTimers(history[len(history)-1], u)
-	return places, nil
+	return mapping, nil
 }
 
 // mapSavedCell returns the current state cell that corresponds to a saved state cell. If any version between the saved
 // and the current one did not declare the state cell, its saved values are not restored.
 func (e keyedCodec) mapSavedCell(part schema.StateCellSchema, history []*schema.Schema, u *schema.Upgrade) (mappedCell, error) {
-	var later [][]binding.TypeSpec
+	var laterTypes [][]binding.TypeSpec
 	for _, h := range history[1:] {
 		i := slices.IndexFunc(h.Cells, func(c schema.StateCellSchema) bool { return c.Name == part.Name })
 		if i < 0 {
 			return mappedCell{}, nil // an earlier upgrade removed the state cell and reported the removal
 		}
-		later = append(later, h.Cells[i].Types)
+		laterTypes = append(laterTypes, h.Cells[i].Types)
 	}
 	i := slices.IndexFunc(e.g.layout.Specs, func(s *binding.Spec) bool { return s.Name == part.Name })
 	if i < 0 {
@@ -147,7 +147,7 @@ func (e keyedCodec) mapSavedCell(part schema.StateCellSchema, history []*schema.
 	if part.Clock != "" && part.Clock != spec.Clock.String() {
 		return mappedCell{}, fmt.Errorf("its contents expired by %s when it was saved, and by %v now", part.Clock, spec.Clock)
 	}
-	old, changes, err := spec.ForStoredTypes(part.Types, later...)
+	old, changes, err := spec.ForStoredTypes(part.Types, laterTypes...)
 	if err != nil {
 		return mappedCell{}, err
 	}

@@ -79,9 +79,9 @@ func (w *watermarkTracker) recomputeMinimum() bool {
 	if lo == model.MaxTimestamp && w.idleCount > 0 {
 		lo = w.maxIdle()
 	}
-	rose := lo > w.min
+	advanced := lo > w.min
 	w.min = max(w.min, lo)
-	return rose
+	return advanced
 }
 
 // minActive is the minimum over the channels that are not idle.

@@ -140,8 +140,8 @@ func acceptsUpserts(s any) bool {
 	if !ok {
 		return false
 	}
-	takes, _ := c.Changelog()
-	return takes == sink.Upserts
+	mode, _ := c.Changelog()
+	return mode == sink.Upserts
 }
 
 // A shardWriter opens, pre-commits and closes the writer of one sink shard. It does not depend on the type of elements.
@@ -161,10 +161,10 @@ type untypedWriter interface {
 
 // sinkShard returns the op's shard. Shards are numbered across all tasks of all stages that run the node.
 func (o *Op) sinkShard() sink.Shard {
-	index, of := o.TaskIndexAndCount()
+	index, taskCount := o.TaskIndexAndCount()
 	c := o.task.cfg.Stage.Copies[o.Node]
 	cfg := &o.task.cfg
-	shard := sink.Shard{Index: c.Index*of + index, Of: c.Of * of, Owner: cfg.Owner}
+	shard := sink.Shard{Index: c.Index*taskCount + index, Of: c.Of * taskCount, Owner: cfg.Owner}
 	if cfg.Resumed != nil && cfg.Resumed(o.Node) {
 		shard.Resumed, shard.FirstPrepare = true, cfg.FirstPrepare
 	}

@@ -18,10 +18,10 @@ const RequestTimeout = 10 * time.Second
 
 // Retry calls the given function repeatedly while it returns a transient error, such as an unreachable broker or an
 // unavailable coordinator. It stops when ctx is done, and returns the result of the last call.
-func Retry(ctx context.Context, ask func() error) error {
+func Retry(ctx context.Context, request func() error) error {
 	const every = 50 * time.Millisecond
 	for {
-		err := ask()
+		err := request()
 		if !IsTransient(err) {
 			return err
 		}

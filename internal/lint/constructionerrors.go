@@ -36,13 +36,13 @@ func ConstructionErrorTexts(module fs.FS, dirs []string) ([]ErrorText, error) {
 	}
 	r := &reachabilityAnalysis{funcs: map[string]*ast.FuncDecl{}, errorVarTexts: map[token.Pos]string{}, info: &types.Info{Uses: map[*ast.Ident]types.Object{}}, seen: map[string]bool{}}
 	var roots []string
-	for dir, of := range src.files {
+	for dir, files := range src.files {
 		src.typeCheck(dir, r.info)
 		in := slices.ContainsFunc(dirs, func(f string) bool {
 			tree, ok := strings.CutSuffix(f, "/...")
 			return dir == f || ok && strings.HasPrefix(dir, tree+"/")
 		})
-		for _, f := range of {
+		for _, f := range files {
 			for _, d := range f.Decls {
 				if name, building := r.recordDeclaration(dir, d); in && building {
 					roots = append(roots, name)
@@ -82,11 +82,11 @@ func (r *reachabilityAnalysis) markReachable(name string) {
 				r.texts = append(r.texts, ErrorText{name, t})
 			}
 		case *ast.Ident:
-			switch of := r.info.Uses[n].(type) {
+			switch obj := r.info.Uses[n].(type) {
 			case *types.Func:
-				r.markReachable(qualifiedFuncName(of.Origin()))
+				r.markReachable(qualifiedFuncName(obj.Origin()))
 			case *types.Var:
-				if t, ok := r.errorVarTexts[of.Pos()]; ok {
+				if t, ok := r.errorVarTexts[obj.Pos()]; ok {
 					r.texts = append(r.texts, ErrorText{name, t})
 				}
 			}
@@ -108,8 +108,8 @@ func runsAtConstruction(f *ast.FuncLit) bool {
 	if !ok {
 		return false
 	}
-	of := fmt.Sprint(star.X)
-	return of == "Definition" || of == "decl" || of == "&{model Definition}"
+	typeName := fmt.Sprint(star.X)
+	return typeName == "Definition" || typeName == "decl" || typeName == "&{model Definition}"
 }
 
 // errorTextOf returns the text of the error that e creates.
@@ -122,7 +122,7 @@ func errorTextOf(e ast.Expr) (string, bool) {
 	if !ok || len(c.Args) == 0 {
 		return "", false
 	}
-	if made := fmt.Sprint(f.X, ".", f.Sel); made != "errors.New" && made != "fmt.Errorf" {
+	if callee := fmt.Sprint(f.X, ".", f.Sel); callee != "errors.New" && callee != "fmt.Errorf" {
 		return "", false
 	}
 	first := c.Args[0]
@@ -170,13 +170,13 @@ func declaredFuncName(fn *ast.FuncDecl) string {
 	}
 	t := fn.Recv.List[0].Type
 	for {
-		switch of := t.(type) {
+		switch expr := t.(type) {
 		case *ast.StarExpr:
-			t = of.X
+			t = expr.X
 		case *ast.IndexExpr:
-			t = of.X
+			t = expr.X
 		case *ast.IndexListExpr:
-			t = of.X
+			t = expr.X
 		default:
 			return fmt.Sprint(t) + "." + fn.Name.Name
 		}

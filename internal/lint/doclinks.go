@@ -78,8 +78,8 @@ func (n packageNames) resolves(pkg string, link *comment.DocLink) bool {
 		pkg = path.Base(link.ImportPath)
 	}
 	if !n.inModule[pkg] {
-		_, standard := comment.DefaultLookupPackage(pkg)
-		return standard || n.imported[pkg] || strings.Contains(link.ImportPath, "/")
+		_, isStandard := comment.DefaultLookupPackage(pkg)
+		return isStandard || n.imported[pkg] || strings.Contains(link.ImportPath, "/")
 	}
 	return n.declared[[2]string{pkg, link.Name}] && (link.Recv == "" || n.declared[[2]string{pkg, link.Recv}])
 }

@@ -70,17 +70,17 @@ func New(p *model.Pipeline) (*Plan, error) {
 }
 
 func (pl *Plan) countTransformCopies() {
-	of := map[*model.Node]int{}
+	counts := map[*model.Node]int{}
 	for _, s := range pl.Stages {
 		s.Copies = map[*model.Node]TransformCopy{}
 		for _, n := range s.Body {
-			s.Copies[n] = TransformCopy{Index: of[n]}
-			of[n]++
+			s.Copies[n] = TransformCopy{Index: counts[n]}
+			counts[n]++
 		}
 	}
 	for _, s := range pl.Stages {
 		for n, c := range s.Copies {
-			s.Copies[n] = TransformCopy{c.Index, of[n]}
+			s.Copies[n] = TransformCopy{c.Index, counts[n]}
 		}
 	}
 }
@@ -94,12 +94,12 @@ func (s *Stage) collectFusedNodes(byHead map[*model.Node]*Stage) {
 		n := frontier[0]
 		frontier = frontier[1:]
 		for _, c := range n.Outputs {
-			for _, use := range c.Consumers {
-				if use.Node.Class == model.Exchange {
-					tails = append(tails, StageOutput{use.Node, use.Port, byHead[use.Node]})
-				} else if !reached[use.Node] {
-					reached[use.Node] = true
-					frontier = append(frontier, use.Node)
+			for _, consumer := range c.Consumers {
+				if consumer.Node.Class == model.Exchange {
+					tails = append(tails, StageOutput{consumer.Node, consumer.Port, byHead[consumer.Node]})
+				} else if !reached[consumer.Node] {
+					reached[consumer.Node] = true
+					frontier = append(frontier, consumer.Node)
 				}
 			}
 		}

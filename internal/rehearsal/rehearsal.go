@@ -59,8 +59,8 @@ func replaceSourcesAndSinks(p *model.Pipeline, q protocol.Request, out *recordFi
 		name := nameInEarlierRun(p, n.Name, q.Repeat)
 		switch spec := n.Spec.(type) {
 		case engine.SourceSpec:
-			if why := readSideEffectReason(spec); why != "" {
-				reject("%s; compare the versions on a copy of the input instead", why)
+			if reason := readSideEffectReason(spec); reason != "" {
+				reject("%s; compare the versions on a copy of the input instead", reason)
 				continue
 			}
 			inputs[name] = newBoundedSource(n, name, q)
@@ -91,8 +91,8 @@ func nameInEarlierRun(p *model.Pipeline, name string, earlier *protocol.Result) 
 	for _, r := range slices.Backward(p.Renamings()) { // inner transforms before the composites that contain them
 		for _, c := range candidates {
 			if rest, ok := strings.CutPrefix(c, r.Name); ok && (rest == "" || r.Composite && rest[0] == '/') {
-				for _, was := range r.Was {
-					candidates = append(candidates, was+rest)
+				for _, oldName := range r.Was {
+					candidates = append(candidates, oldName+rest)
 				}
 			}
 		}

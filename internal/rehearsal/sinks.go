@@ -75,8 +75,8 @@ func takesUpserts(s any) bool {
 	if !ok {
 		return false
 	}
-	takes, _ := c.Changelog()
-	return takes == sink.Upserts
+	mode, _ := c.Changelog()
+	return mode == sink.Upserts
 }
 
 // hasAccumulatingPanes reports whether collection c derives from an aggregation in accumulating mode, such that each
@@ -99,7 +99,7 @@ func (r *recorder) Fuse(op *engine.Op, _ [][]any) any {
 	_, merging := windowing.Strategy.Windows.(model.MergingWindowFn)
 	// The final result does not depend on firing times if each pane is retracted by the next pane, or if it is replaced
 	// by the next pane and windows do not merge.
-	settles := windowing.TakenBack != nil || r.panesReplaceEarlier && !merging
+	timingIndependent := windowing.TakenBack != nil || r.panesReplaceEarlier && !merging
 	record := engine.ExplodeWindows(op, windowing, func(m *model.Meta, v *reflect.Value) {
 		if op.Failed() {
 			return
@@ -109,7 +109,7 @@ func (r *recorder) Fuse(op *engine.Op, _ [][]any) any {
 		if err == nil {
 			err = r.out.write(protocol.Record{
 				Sink: r.name, Key: r.keyOf(*v), Value: value, Window: m.Window, Retraction: m.Pane.Retraction,
-				Speculative: !settles && (m.Pane.Timing == model.Early || m.Pane.Timing == model.Late || !m.Pane.First),
+				Speculative: !timingIndependent && (m.Pane.Timing == model.Early || m.Pane.Timing == model.Late || !m.Pane.First),
 				Replaces:    r.panesReplaceEarlier, Pane: m.Pane.Index,
 			})
 		}

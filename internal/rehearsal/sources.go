@@ -20,8 +20,8 @@ import (
 
 // readSideEffectReason returns the reason why a rehearsal must not read the source, or "".
 func readSideEffectReason(spec engine.SourceSpec) string {
-	if why := engine.NotReplayableReason(spec); why != "" {
-		return "the source is not replayable: " + why
+	if reason := engine.NotReplayableReason(spec); reason != "" {
+		return "the source is not replayable: " + reason
 	}
 	if s, ok := source.As[source.SideEffecting](spec.Reads()); ok {
 		return s.ReadSideEffects()
@@ -110,10 +110,10 @@ func (in *boundedSource) RefreshEvery() time.Duration {
 // NewSplits implements [source.Growing]. Only the first call, during the restore, discovers splits.
 func (in *boundedSource) NewSplits(ctx context.Context, known func(id string) bool) ([]source.Split, error) {
 	in.mu.Lock()
-	again := in.splitsDiscovered
+	alreadyDiscovered := in.splitsDiscovered
 	in.splitsDiscovered = true
 	in.mu.Unlock()
-	if again {
+	if alreadyDiscovered {
 		return nil, nil
 	}
 	splits, err := engine.GrowingSourceOf(in.wrapped).NewSplits(ctx, known)
@@ -220,13 +220,13 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*reflect.Value, 
 
 // atEndOfBacklog reports whether the backlog has been read, given the result of the last Read.
 func (r *reader) atEndOfBacklog(count int64, status source.Status) bool {
-	waits := status.ResumeAfter > 0
+	isWaiting := status.ResumeAfter > 0
 	switch {
 	case r.backlog != nil:
 		return r.backlog.BacklogRead()
 	case r.parent.elementCountBySplit == nil:
-		return waits || !r.parent.Bounded() && r.initialProgressTotal > 0 && r.Progress().Done >= r.initialProgressTotal
-	case count > 0 || !waits:
+		return isWaiting || !r.parent.Bounded() && r.initialProgressTotal > 0 && r.Progress().Done >= r.initialProgressTotal
+	case count > 0 || !isWaiting:
 		r.emptySince = time.Time{}
 	case r.emptySince.IsZero():
 		r.emptySince = time.Now()

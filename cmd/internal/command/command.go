@@ -95,7 +95,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 		return exitUsage
 	}
 	err := command(args[1:], stdout, stderr)
-	var wrong usageError
+	var usageErr usageError
 	var exit *exec.ExitError
 	var code exitCodeError
 	switch {
@@ -105,7 +105,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 		return int(code)
 	case errors.As(err, &exit): // the program has printed the reason
 		return max(exit.ExitCode(), exitFailed)
-	case errors.As(err, &wrong):
+	case errors.As(err, &usageErr):
 		fmt.Fprintf(stderr, "%v\n\n%s", err, usage)
 		return exitUsage
 	}

@@ -47,15 +47,15 @@ func copyCheckpoint(from, to string) error {
 
 func downloadCheckpoint(from, to string) (err error) {
 	ctx := context.Background()
-	url, which := remote.ParseURL(from)
+	url, checkpointName := remote.ParseURL(from)
 	bucket, err := objectstore.Open(ctx, url)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, bucket.Close()) }()
-	passed := map[string]error{}
+	skipped := map[string]error{}
 	for {
-		found, err := remote.FindCheckpoint(ctx, bucket, url, which, backend.DefaultKeyGroups, passed, slog.Default())
+		found, err := remote.FindCheckpoint(ctx, bucket, url, checkpointName, backend.DefaultKeyGroups, skipped, slog.Default())
 		if err != nil {
 			return err
 		}
@@ -63,7 +63,7 @@ func downloadCheckpoint(from, to string) (err error) {
 		if !remote.IsCorrupt(err) {
 			return err
 		}
-		passed[found.Name()] = err
+		skipped[found.Name()] = err
 	}
 }
 
@@ -74,12 +74,12 @@ func uploadCheckpoint(from *checkpoint.CopySource, to string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, bucket.Close()) }()
-	kept, err := from.Pin()
+	pinned, err := from.Pin()
 	if err != nil {
 		return err
 	}
-	defer kept.Release()
-	return remote.Copy(ctx, bucket, to, kept, from.SinksCommitted, remote.Options{
+	defer pinned.Release()
+	return remote.Copy(ctx, bucket, to, pinned, from.SinksCommitted, remote.Options{
 		By: fmt.Sprintf("millrace copy, process %d", os.Getpid()), Now: time.Now,
 	})
 }

@@ -42,15 +42,15 @@ func runGet(args []string, stdout, stderr io.Writer) error {
 	if a.Rows == nil {
 		return errors.New("the job was built with a version of Millrace that does not support queries")
 	}
-	var answer struct {
+	var response struct {
 		Watermark string
 		Rows      []json.RawMessage
 	}
-	if err := json.Unmarshal(a.Rows, &answer); err != nil {
+	if err := json.Unmarshal(a.Rows, &response); err != nil {
 		return err
 	}
-	if q.Key != nil && len(answer.Rows) == 0 {
-		return fmt.Errorf("the table %s has no key %q; its watermark is %s", q.Table, *q.Key, answer.Watermark)
+	if q.Key != nil && len(response.Rows) == 0 {
+		return fmt.Errorf("the table %s has no key %q; its watermark is %s", q.Table, *q.Key, response.Watermark)
 	}
 	return printJSON(a.Rows, stdout)
 }

@@ -177,8 +177,8 @@ func runKafkaSavepoint(args []string, stdout, stderr io.Writer) error {
 			return usageError{errors.New("millrace savepoint needs -to, followed by the executable that the workers run and its flags")}
 		}
 		if err := r.SaveWhileRunning(ctx, *to, func(ctx context.Context) error {
-			own := []string{"-runner=kafka", "-brokers=" + strings.Join(r.Brokers, ","), "-app=" + r.App, "-save-to=" + *to}
-			program := exec.CommandContext(ctx, f.Arg(0), append(own, f.Args()[1:]...)...)
+			runnerArgs := []string{"-runner=kafka", "-brokers=" + strings.Join(r.Brokers, ","), "-app=" + r.App, "-save-to=" + *to}
+			program := exec.CommandContext(ctx, f.Arg(0), append(runnerArgs, f.Args()[1:]...)...)
 			program.Stdout, program.Stderr = stderr, stderr
 			// Cancel with SIGTERM so that the program can leave the consumer group. If it were killed, the workers could not
 			// rejoin the group until its session timed out.

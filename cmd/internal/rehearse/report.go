@@ -34,12 +34,12 @@ func (r *report) countDiffs(k diffKind) (n int) {
 func (r *report) inputMismatches() (list []string) {
 	for run := newRun; run < numRuns && r.results[run] != nil; run++ {
 		for _, name := range slices.Sorted(maps.Keys(r.results[oldRun].Inputs)) {
-			was := r.results[oldRun].Inputs[name]
+			previous := r.results[oldRun].Inputs[name]
 			switch now, ok := r.results[run].Inputs[name]; {
 			case !ok:
-			case now.ElementCount() != was.ElementCount():
-				list = append(list, fmt.Sprintf("source %s: the %s run read %d elements instead of %d", oneline.Escape(name), runNames[run], now.ElementCount(), was.ElementCount()))
-			case now.Type == was.Type && now.Digest != was.Digest:
+			case now.ElementCount() != previous.ElementCount():
+				list = append(list, fmt.Sprintf("source %s: the %s run read %d elements instead of %d", oneline.Escape(name), runNames[run], now.ElementCount(), previous.ElementCount()))
+			case now.Type == previous.Type && now.Digest != previous.Digest:
 				list = append(list, fmt.Sprintf("source %s: the %s run read different values; the input has changed, or is decoded differently", oneline.Escape(name), runNames[run]))
 			}
 		}
@@ -145,8 +145,8 @@ func (d *sinkDiff) write(b *strings.Builder) {
 			g.writeValues(b, oldRun)
 			g.writeValues(b, newRun)
 		}
-		if more := d.counts[k] - len(examples); more > 0 {
-			fmt.Fprintf(b, "  and %d more%s; raise -show to list them\n", more, kindLabels[k])
+		if omitted := d.counts[k] - len(examples); omitted > 0 {
+			fmt.Fprintf(b, "  and %d more%s; raise -show to list them\n", omitted, kindLabels[k])
 		}
 	}
 }

@@ -117,13 +117,13 @@ func (s *recordStore) replacePane(slot []byte, pane int64, key []byte) (latest b
 	return true, s.db.Set(slot, append(binary.BigEndian.AppendUint64(nil, uint64(pane)), key...), pebble.NoSync)
 }
 
-// compareRuns returns the differences by sink name, with up to show examples of each kind.
-func (s *recordStore) compareRuns(ctx context.Context, hasControl bool, show int) (map[string]*sinkDiff, error) {
+// compareRuns returns the differences by sink name, with up to maxExamples examples of each kind.
+func (s *recordStore) compareRuns(ctx context.Context, hasControl bool, maxExamples int) (map[string]*sinkDiff, error) {
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte(recordKeyPrefix), UpperBound: []byte(panePrefix)})
 	if err != nil {
 		return nil, err
 	}
-	c := outputComparer{sinks: map[string]*sinkDiff{}, hasControl: hasControl, maxExamples: show}
+	c := outputComparer{sinks: map[string]*sinkDiff{}, hasControl: hasControl, maxExamples: maxExamples}
 	for it.First(); it.Valid() && ctx.Err() == nil; it.Next() {
 		parts := strings.Split(string(it.Key()[len(recordKeyPrefix):]), separator)
 		sink, _ := strconv.Unquote(parts[0]) // quoted by add

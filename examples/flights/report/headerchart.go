@@ -20,9 +20,9 @@ func (g *grid) drawHeaderChart(best, worst int) string {
 	end, step := axisLimit(maxMeanDelay(g.byHour[:]))
 	y := func(mean float64) float64 { return heroTop + heroBars - heroBars*max(mean, 0)/end }
 	c.text(0, 11, `class="note"`, "Mean delay by scheduled hour, min")
-	for mark := 0.0; mark <= end; mark += step {
-		c.printf(`<path class="rule" d="M%s %sH%s"/>`, formatCoordinate(heroLeft), formatCoordinate(y(mark)), formatCoordinate(heroWidth))
-		c.text(heroLeft-8, y(mark)+4, `class="end"`, formatMinutes(mark, 0))
+	for tick := 0.0; tick <= end; tick += step {
+		c.printf(`<path class="rule" d="M%s %sH%s"/>`, formatCoordinate(heroLeft), formatCoordinate(y(tick)), formatCoordinate(heroWidth))
+		c.text(heroLeft-8, y(tick)+4, `class="end"`, formatMinutes(tick, 0))
 	}
 	width := (heroWidth - heroLeft) / float64(g.rows)
 	var bars canvas

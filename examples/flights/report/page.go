@@ -54,14 +54,14 @@ func Page(w io.Writer, in Input) error {
 		return err
 	}
 	best, worst := g.bestAndWorstHours()
-	title, story := g.summarizeDelays(best, worst)
+	title, summary := g.summarizeDelays(best, worst)
 	v := &templateData{
 		CSS:      template.CSS(pageCSS),
 		JS:       template.JS(pageJS),
 		Span:     g.periodName(),
 		Figures:  g.headlineFigures(in),
 		Title:    title,
-		Story:    story,
+		Story:    summary,
 		Missing:  formatCount(max(in.Dropped, 0)),
 		Classes:  classes,
 		Airports: g.drawAirportCharts(hours),

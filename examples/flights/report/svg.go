@@ -37,11 +37,11 @@ func (g *grid) drawHeatMaps() string {
 		paths := make([]strings.Builder, len(classes))
 		for row := range g.rows {
 			for day := 0; day < g.days; {
-				run := g.countDaysWithSameDelayClass(o, day, row)
+				runLength := g.countDaysWithSameDelayClass(o, day, row)
 				if at := g.delaysAt(o, day, row); at.flights > 0 {
-					fmt.Fprintf(&paths[delayClassOf(at.mean())], "M%d %dh%d", day, row, run)
+					fmt.Fprintf(&paths[delayClassOf(at.mean())], "M%d %dh%d", day, row, runLength)
 				}
-				day += run
+				day += runLength
 			}
 		}
 		c.printf(`<g id="cells-%d" transform="translate(0 .5)">`, o)
@@ -57,14 +57,14 @@ func (g *grid) drawHeatMaps() string {
 
 // countDaysWithSameDelayClass returns the number of consecutive days, starting at day, with the same colour in a heat map row.
 func (g *grid) countDaysWithSameDelayClass(origin, day, row int) int {
-	look := func(day int) int {
+	classOf := func(day int) int {
 		if at := g.delaysAt(origin, day, row); at.flights > 0 {
 			return delayClassOf(at.mean())
 		}
 		return -1
 	}
 	n := 1
-	for day+n < g.days && look(day+n) == look(day) {
+	for day+n < g.days && classOf(day+n) == classOf(day) {
 		n++
 	}
 	return n

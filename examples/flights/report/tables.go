@@ -44,12 +44,12 @@ func formatTimeRange(start, end time.Time) string {
 	return from + "–" + to
 }
 
-// formatPercent formats x as a percentage of whole, limited to 0 to 100.
-func formatPercent(x, whole float64) string {
-	if whole <= 0 {
+// formatPercent formats x as a percentage of total, limited to 0 to 100.
+func formatPercent(x, total float64) string {
+	if total <= 0 {
 		return "0"
 	}
-	return formatCoordinate(100 * min(max(x/whole, 0), 1))
+	return formatCoordinate(100 * min(max(x/total, 0), 1))
 }
 
 // dayRow is a row of the table of the worst days.

@@ -72,9 +72,9 @@ func (g *grid) drawDailyMeans(c *canvas, origin int) {
 	end, step := axisLimit(high)
 	base := wideHead + wideDaily
 	y := func(mean float64) float64 { return base - wideDaily*math.Max(mean, -end/20)/end }
-	for mark := 0.0; mark <= end; mark += step {
-		c.printf(`<path class="rule" d="M%s %sh%s"/>`, formatCoordinate(wideLeft), formatCoordinate(y(mark)), formatCoordinate(wideYear))
-		c.text(wideLeft-8, y(mark)+4, `class="end"`, formatMinutes(mark, 0))
+	for tick := 0.0; tick <= end; tick += step {
+		c.printf(`<path class="rule" d="M%s %sh%s"/>`, formatCoordinate(wideLeft), formatCoordinate(y(tick)), formatCoordinate(wideYear))
+		c.text(wideLeft-8, y(tick)+4, `class="end"`, formatMinutes(tick, 0))
 	}
 	c.text(0, 12, `class="note"`, "By day, min")
 	day := wideYear / float64(g.days)
@@ -99,13 +99,13 @@ func (g *grid) drawDailyMeans(c *canvas, origin int) {
 
 // labelWorstDays labels as many of an airport's worst days as fit.
 func (g *grid) labelWorstDays(c *canvas, origin int, y func(float64) float64) {
-	const among, room = 12, 108.0
+	const maxCandidates, minSpacing = 12, 108.0
 	day := wideYear / float64(g.days)
 	var peaks []int
 	worst := daysByMeanDelay(g.daily[origin], minFlights)
-	for _, i := range worst[:min(among, len(worst))] {
-		near := func(other int) bool { return math.Abs(float64(i-other))*day < room }
-		if !slices.ContainsFunc(peaks, near) {
+	for _, i := range worst[:min(maxCandidates, len(worst))] {
+		isNear := func(other int) bool { return math.Abs(float64(i-other))*day < minSpacing }
+		if !slices.ContainsFunc(peaks, isNear) {
 			peaks = append(peaks, i)
 		}
 	}
@@ -129,10 +129,10 @@ func (g *grid) drawHourlyMeans(c *canvas, origin int, bottom float64) {
 	left := wideLeft + wideYear + wideGap
 	x := func(mean float64) float64 { return left + wideBars*math.Max(mean, 0)/end }
 	c.text(left, wideTop-8, `class="note"`, "By hour, min")
-	for mark := 0.0; mark <= end; mark += step {
-		c.printf(`<path class="rule" d="M%s %sV%s"/>`, formatCoordinate(x(mark)), formatCoordinate(wideTop), formatCoordinate(bottom+4))
-		if math.Mod(mark, 2*step) == 0 { // label every second tick, for lack of space
-			c.text(x(mark), bottom+16, `class="mid"`, formatMinutes(mark, 0))
+	for tick := 0.0; tick <= end; tick += step {
+		c.printf(`<path class="rule" d="M%s %sV%s"/>`, formatCoordinate(x(tick)), formatCoordinate(wideTop), formatCoordinate(bottom+4))
+		if math.Mod(tick, 2*step) == 0 { // label every second tick, for lack of space
+			c.text(x(tick), bottom+16, `class="mid"`, formatMinutes(tick, 0))
 		}
 	}
 	var bars canvas

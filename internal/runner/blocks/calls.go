@@ -46,9 +46,9 @@ func (j *Job) PendingCallsOf(from ImportedState, group int) (*PendingCalls, erro
 // WithPendingCalls returns a copy of the job whose new tasks restore the pending calls c, which may be nil. All of
 // those tasks must belong to the same key group.
 func (j *Job) WithPendingCalls(c *PendingCalls) *Job {
-	with := *j
-	with.pendingCalls = c
-	return &with
+	clone := *j
+	clone.pendingCalls = c
+	return &clone
 }
 
 // Err returns an error if any of the pending elements were not restored by a task. It may be called on a nil c.

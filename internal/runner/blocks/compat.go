@@ -26,27 +26,27 @@ type Compatibility struct {
 // CheckCompatibility checks whether a stage can restore its saved state. savedIdentity is the Identity that this
 // method returned for the earlier pipeline version, or nil.
 func (j *Job) CheckCompatibility(stage int, savedIdentity []byte) (f Compatibility, err error) {
-	var was *logIdentity
+	var previous *logIdentity
 	if savedIdentity != nil {
-		if was, err = decodeIdentity(savedIdentity); err != nil {
+		if previous, err = decodeIdentity(savedIdentity); err != nil {
 			return f, err
 		}
 	}
-	t, now, err := j.newRestorableTask(context.Background(), j.Plan.Stages[stage], 0, was, nil)
+	t, now, err := j.newRestorableTask(context.Background(), j.Plan.Stages[stage], 0, previous, nil)
 	if err != nil {
 		return f, err
 	}
 	f.Identity, f.Upgrades = now.encode(), t.store.Upgrades()
 	switch {
-	case was == nil:
-	case was.Kind != now.Kind:
-		f.Rejected = fmt.Sprintf("it was a %s, and is now a %s", was.Kind, now.Kind)
-	case was.Windows != now.Windows:
-		f.Rejected = fmt.Sprintf("its windows were %s, and are now %s", was.Windows, now.Windows)
-	case was.checkStateNotSwapped(now) != nil:
+	case previous == nil:
+	case previous.Kind != now.Kind:
+		f.Rejected = fmt.Sprintf("it was a %s, and is now a %s", previous.Kind, now.Kind)
+	case previous.Windows != now.Windows:
+		f.Rejected = fmt.Sprintf("its windows were %s, and are now %s", previous.Windows, now.Windows)
+	case previous.checkStateNotSwapped(now) != nil:
 		f.Rejected = "it has no name, and the saved state may be that of another transform of its kind"
 	default:
-		f.Dropped = was.cellsMissingFrom(now)
+		f.Dropped = previous.cellsMissingFrom(now)
 	}
 	return f, t.Close()
 }

@@ -38,9 +38,9 @@ type logIdentity struct {
 
 // newStateIdentity returns the identity of a task whose state is in store.
 func (j *Job) newStateIdentity(s *plan.Stage, store *backend.Store, names map[uint32]string) *logIdentity {
-	of := &logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Windows: describeWindowing(s.Head), Cells: map[string][]string{}, Alike: j.siblingSignatures[s].featuresByName, signature: j.siblingSignatures[s].headSignature}
-	store.Schemas(func(id uint32, schemas []string) { of.Cells[names[id]] = schemas })
-	return of
+	identity := &logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Windows: describeWindowing(s.Head), Cells: map[string][]string{}, Alike: j.siblingSignatures[s].featuresByName, signature: j.siblingSignatures[s].headSignature}
+	store.Schemas(func(id uint32, schemas []string) { identity.Cells[names[id]] = schemas })
+	return identity
 }
 
 // describeWindowing returns the windowing strategy of an aggregation, or "".
@@ -51,8 +51,8 @@ func describeWindowing(n *model.Node) string {
 	return ""
 }
 
-func (of *logIdentity) encode() []byte {
-	b, err := json.Marshal(of)
+func (id *logIdentity) encode() []byte {
+	b, err := json.Marshal(id)
 	if err != nil {
 		panic(err) // unreachable: all fields are encodable
 	}
@@ -60,19 +60,19 @@ func (of *logIdentity) encode() []byte {
 }
 
 func decodeIdentity(b []byte) (*logIdentity, error) {
-	var of logIdentity
-	if err := json.Unmarshal(b, &of); err != nil {
+	var identity logIdentity
+	if err := json.Unmarshal(b, &identity); err != nil {
 		return nil, errCorruptLog
 	}
-	return &of, nil
+	return &identity, nil
 }
 
 // savedSchemas returns the saved schemas of a state cell.
-func (of *logIdentity) savedSchemas(cell string) []string { return of.Cells[cell] }
+func (id *logIdentity) savedSchemas(cell string) []string { return id.Cells[cell] }
 
 // cellsMissingFrom returns the saved state cells that are absent from current.
-func (of *logIdentity) cellsMissingFrom(current *logIdentity) (removedCells []string) {
-	for _, cell := range slices.Sorted(maps.Keys(of.Cells)) {
+func (id *logIdentity) cellsMissingFrom(current *logIdentity) (removedCells []string) {
+	for _, cell := range slices.Sorted(maps.Keys(id.Cells)) {
 		if _, ok := current.Cells[cell]; !ok {
 			removedCells = append(removedCells, cell)
 		}
@@ -84,20 +84,20 @@ func (of *logIdentity) cellsMissingFrom(current *logIdentity) (removedCells []st
 // describes. The upgrades argument lists the schema changes of the state cells. If allowDropped is set, state that the
 // pipeline no longer declares is not an error. The whole windowing strategy must be unchanged, including allowed
 // lateness and trigger, because the task cannot determine which windows had expired.
-func (of *logIdentity) checkCompatible(current *logIdentity, upgrades []schema.Upgrade, allowDropped bool) error {
+func (id *logIdentity) checkCompatible(current *logIdentity, upgrades []schema.Upgrade, allowDropped bool) error {
 	switch {
-	case of.Unsaved:
+	case id.Unsaved:
 		return errStateNotPersisted
-	case of.Groups != current.Groups:
-		return fmt.Errorf("the savepoint was taken with %s, and the program has %d; the number cannot change for existing state: set it to %d (-key-groups, or distributed.Runner.KeyGroups)", plural.Format(of.Groups, "key group"), current.Groups, of.Groups)
-	case of.Stage != current.Stage:
-		return fmt.Errorf("the savepoint has the state of %s in this place; transforms must keep their names and their order, so put %[1]s back, or start without the savepoint", of.Stage)
-	case of.Kind != current.Kind:
-		return fmt.Errorf("the savepoint has the state of a %s, and the transform is now a %s; make it a %[1]s again, or start without the savepoint", of.Kind, current.Kind)
-	case of.Windows != current.Windows:
-		return fmt.Errorf("the transform's windows changed: the savepoint used %s, and they are now %s; use the savepoint's windows again, or start without the savepoint", of.Windows, current.Windows)
+	case id.Groups != current.Groups:
+		return fmt.Errorf("the savepoint was taken with %s, and the program has %d; the number cannot change for existing state: set it to %d (-key-groups, or distributed.Runner.KeyGroups)", plural.Format(id.Groups, "key group"), current.Groups, id.Groups)
+	case id.Stage != current.Stage:
+		return fmt.Errorf("the savepoint has the state of %s in this place; transforms must keep their names and their order, so put %[1]s back, or start without the savepoint", id.Stage)
+	case id.Kind != current.Kind:
+		return fmt.Errorf("the savepoint has the state of a %s, and the transform is now a %s; make it a %[1]s again, or start without the savepoint", id.Kind, current.Kind)
+	case id.Windows != current.Windows:
+		return fmt.Errorf("the transform's windows changed: the savepoint used %s, and they are now %s; use the savepoint's windows again, or start without the savepoint", id.Windows, current.Windows)
 	}
-	if err := of.checkStateNotSwapped(current); err != nil {
+	if err := id.checkStateNotSwapped(current); err != nil {
 		return err
 	}
 	var dropped []string
@@ -107,8 +107,8 @@ func (of *logIdentity) checkCompatible(current *logIdentity, upgrades []schema.U
 		}
 		dropped = append(dropped, u.Dropped...)
 	}
-	for _, cell := range of.cellsMissingFrom(current) {
-		if _, isIndex := backend.IndexedStateName(cell, of.Cells[cell]); !isIndex { // a missing index is not lost state: only a task that spills has indexes
+	for _, cell := range id.cellsMissingFrom(current) {
+		if _, isIndex := backend.IndexedStateName(cell, id.Cells[cell]); !isIndex { // a missing index is not lost state: only a task that spills has indexes
 			dropped = append(dropped, cell)
 		}
 	}

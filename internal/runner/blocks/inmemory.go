@@ -13,8 +13,8 @@ import (
 // OpenInMemory creates a task with in-memory state for a key group that has no log.
 func (j *Job) OpenInMemory(ctx context.Context, stage, group int) (*Task, error) {
 	s := j.Plan.Stages[stage]
-	of := logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Unsaved: true}
-	t := &Task{job: j, loggedTimes: initialTaskTimes, pendingHeader: appendIdentity(nil, of.encode(), nil)}
+	identity := logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Unsaved: true}
+	t := &Task{job: j, loggedTimes: initialTaskTimes, pendingHeader: appendIdentity(nil, identity.encode(), nil)}
 	if err := t.buildEngineTask(j.taskConfig(ctx, s, group, nil)); err != nil {
 		return nil, err
 	}

@@ -29,9 +29,9 @@ func appendIdentity(b []byte, encodedIdentity []byte, removedCells []string) []b
 // newLogEntry returns a state log entry with a task's times and state changes. encodedIdentity is nil or the output of
 // appendIdentity, and is written after the times.
 func newLogEntry(at TaskTimes, encodedIdentity []byte, c *backend.Changes) []byte {
-	const most = 2 * binary.MaxVarintLen32 // bytes for the length prefixes of one change
-	const room = binary.MaxVarintLen64     // reserved for the entry's length, to avoid copying a large entry
-	b := append(appendTimes(make([]byte, room, 64+len(encodedIdentity)+c.Size()+most*c.Len()), at), encodedIdentity...)
+	const maxPrefixBytes = 2 * binary.MaxVarintLen32 // bytes for the length prefixes of one change
+	const reserved = binary.MaxVarintLen64           // reserved for the entry's length, to avoid copying a large entry
+	b := append(appendTimes(make([]byte, reserved, 64+len(encodedIdentity)+c.Size()+maxPrefixBytes*c.Len()), at), encodedIdentity...)
 	for start, end := range c.Drops() {
 		b = appendLengthPrefixed(appendLengthPrefixed(append(b, opDeleteRange), start), end)
 	}
@@ -41,8 +41,8 @@ func newLogEntry(at TaskTimes, encodedIdentity []byte, c *backend.Changes) []byt
 	for key, value := range c.Puts() {
 		b = appendLengthPrefixed(appendLengthPrefixed(append(b, opPut), key), value)
 	}
-	length := binary.AppendUvarint(nil, uint64(len(b)-room))
-	b = b[room-len(length):]
+	length := binary.AppendUvarint(nil, uint64(len(b)-reserved))
+	b = b[reserved-len(length):]
 	copy(b, length)
 	return b
 }
@@ -76,9 +76,9 @@ var errCorruptLog = errors.New("corrupt state log for key group")
 
 // replayLog reads a log backwards, so that only the latest value of each key is retained and deleted keys are skipped.
 // The log may be passed as several byte slices, each of which must contain whole log entries.
-func replayLog(pieces ...[]byte) (*logState, error) {
+func replayLog(chunks ...[]byte) (*logState, error) {
 	var all [][]byte
-	for _, log := range pieces {
+	for _, log := range chunks {
 		for len(log) > 0 {
 			b, rest, err := cutLengthPrefixed(log)
 			if err != nil {

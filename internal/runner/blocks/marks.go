@@ -28,11 +28,11 @@ func (t *Task) OutputWatermarkStatus() Mark {
 	return Mark{watermark, s.Idle, s.Loaded}
 }
 
-// ProcessUpstreamWatermark processes the watermark and status of one key group of an upstream stage. The feed argument is the index
-// of that stage among this stage's inputs. If an upstream task was idle, the runner must deliver a Mark whose Idle is
-// false before delivering that task's next [Block].
-func (t *Task) ProcessUpstreamWatermark(feed, group int, m Mark) error {
-	channel, out := feed*t.job.Groups+group, t.task.Watermark()
+// ProcessUpstreamWatermark processes the watermark and status of one key group of an upstream stage. The input argument
+// is the index of that stage among this stage's inputs. If an upstream task was idle, the runner must deliver a Mark
+// whose Idle is false before delivering that task's next [Block].
+func (t *Task) ProcessUpstreamWatermark(input, group int, m Mark) error {
+	channel, out := input*t.job.Groups+group, t.task.Watermark()
 	if channel == 0 { // remember the status of channel 0, because all blocks are delivered on that channel
 		t.firstInputIdle = m.Idle
 	}

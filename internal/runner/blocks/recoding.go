@@ -6,11 +6,11 @@ import "github.com/millrace/millrace/internal/engine"
 // the current types; see [engine.NewMigratingCoder]. The savedIdentity argument is the stage's [Compatibility.Identity]
 // in the earlier version.
 func (j *Job) RecodingCoder(stage int, c engine.BatchCoder, savedIdentity []byte) (engine.BatchCoder, error) {
-	was, err := decodeIdentity(savedIdentity)
+	previous, err := decodeIdentity(savedIdentity)
 	if err != nil {
 		return nil, err
 	}
 	head := j.Plan.Stages[stage].Head
-	was, _ = was.withName(head.Name)
-	return engine.NewMigratingCoder(head, c, was.savedSchemas)
+	previous, _ = previous.withName(head.Name)
+	return engine.NewMigratingCoder(head, c, previous.savedSchemas)
 }

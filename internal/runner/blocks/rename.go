@@ -9,25 +9,25 @@ import (
 // This file renames the state of a stage.
 
 // withName returns a copy of the state identity with a new stage name, and a map from old to new state cell IDs.
-func (of logIdentity) withName(name string) (*logIdentity, map[uint32]uint32) {
-	was, ids := of.Cells, map[uint32]uint32{}
-	of.Cells = map[string][]string{}
-	for cell, schemas := range was {
-		now := name + strings.TrimPrefix(cell, of.Stage)
-		of.Cells[now], ids[cellID(cell)] = schemas, cellID(now)
+func (id logIdentity) withName(name string) (*logIdentity, map[uint32]uint32) {
+	oldCells, ids := id.Cells, map[uint32]uint32{}
+	id.Cells = map[string][]string{}
+	for cell, schemas := range oldCells {
+		now := name + strings.TrimPrefix(cell, id.Stage)
+		id.Cells[now], ids[cellID(cell)] = schemas, cellID(now)
 	}
-	of.Stage, of.Alike = name, nil
-	return &of, ids
+	id.Stage, id.Alike = name, nil
+	return &id, ids
 }
 
 // RenameIdentity rewrites an encoded state identity (see [Compatibility]) for a stage that was renamed to name.
 func RenameIdentity(savedIdentity []byte, name string) ([]byte, error) {
-	of, err := decodeIdentity(savedIdentity)
+	identity, err := decodeIdentity(savedIdentity)
 	if err != nil {
 		return nil, err
 	}
-	of, _ = of.withName(name)
-	return of.encode(), nil
+	identity, _ = identity.withName(name)
+	return identity.encode(), nil
 }
 
 // RenameLog rewrites a task's log for a renamed stage. The result replaces the whole log.
@@ -36,8 +36,8 @@ func RenameLog(log [][]byte, name string) ([]byte, error) {
 	if err != nil || saved.savedIdentity == nil {
 		return slices.Concat(log...), err
 	}
-	of, ids := saved.savedIdentity.withName(name)
-	b := appendIdentity(appendTimes(nil, saved.times), of.encode(), nil)
+	identity, ids := saved.savedIdentity.withName(name)
+	b := appendIdentity(appendTimes(nil, saved.times), identity.encode(), nil)
 	var key []byte
 	for _, e := range saved.entries {
 		if len(e.key) < 4 {

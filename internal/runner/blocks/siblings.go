@@ -22,10 +22,10 @@ type siblingSignature struct {
 func siblingsByStage(pl *plan.Plan) map[*plan.Stage]siblingSignature {
 	p := pl.Pipeline
 	steps := lineage.TransformNodesOf(p, engine.Describe)
-	marks := map[*model.Node]lineage.Signature{}
+	signatures := map[*model.Node]lineage.Signature{}
 	for i, n := range p.Nodes() {
 		if n.Class == model.Exchange {
-			marks[n] = lineage.UpstreamSignature(steps, i)
+			signatures[n] = lineage.UpstreamSignature(steps, i)
 		}
 	}
 	out := map[*plan.Stage]siblingSignature{}
@@ -36,10 +36,10 @@ func siblingsByStage(pl *plan.Plan) map[*plan.Stage]siblingSignature {
 		all := map[string]lineage.Signature{}
 		for _, n := range lineage.SwappableTransforms(p, s.Head) {
 			if describeWindowing(n) == describeWindowing(s.Head) {
-				all[n.Name] = marks[n]
+				all[n.Name] = signatures[n]
 			}
 		}
-		a := siblingSignature{headSignature: marks[s.Head]}
+		a := siblingSignature{headSignature: signatures[s.Head]}
 		if len(all) > 0 {
 			a.featuresByName = lineage.DistinguishingFeatures(all)
 		}
@@ -50,16 +50,16 @@ func siblingsByStage(pl *plan.Plan) map[*plan.Stage]siblingSignature {
 
 // checkStateNotSwapped returns an error if the state saved under this transform's name probably belongs to another
 // transform.
-func (of *logIdentity) checkStateNotSwapped(current *logIdentity) error {
-	if of.Alike == nil || current.Alike == nil { // the transform has an explicit name, or an older version saved the state
+func (id *logIdentity) checkStateNotSwapped(current *logIdentity) error {
+	if id.Alike == nil || current.Alike == nil { // the transform has an explicit name, or an older version saved the state
 		return nil
 	}
-	if was, are := len(of.Alike), len(current.Alike); was < are {
-		return fmt.Errorf("there are %d unnamed transforms of this kind, and there were %d in the savepoint, so the state may belong to another one; name the new ones with model.Name", are, was)
+	if oldCount, newCount := len(id.Alike), len(current.Alike); oldCount < newCount {
+		return fmt.Errorf("there are %d unnamed transforms of this kind, and there were %d in the savepoint, so the state may belong to another one; name the new ones with model.Name", newCount, oldCount)
 	}
-	was := lineage.SignatureOf(of.Alike[of.Stage])
-	for name, marks := range of.Alike {
-		if name != of.Stage && lineage.MatchesOtherTransform(current.signature, was, lineage.SignatureOf(marks)) {
+	previous := lineage.SignatureOf(id.Alike[id.Stage])
+	for name, features := range id.Alike {
+		if name != id.Stage && lineage.MatchesOtherTransform(current.signature, previous, lineage.SignatureOf(features)) {
 			return fmt.Errorf("the savepoint probably has the state of another transform without a name: this transform's input used to feed %s; restore the previous order of the transforms, or start without the savepoint and name them with model.Name", name)
 		}
 	}

@@ -172,8 +172,8 @@ func (s *spiller) updateMemoryBudget() {
 		s.isPoolMember = true
 		s.pool.taskCount.Add(1)
 	}
-	others := s.pool.residentBytes.Add(s.config.Resident-s.residentBytesShare) - s.config.Resident
-	s.residentBytesShare, s.config.Bytes = s.config.Resident, max(1, s.pool.Bytes/s.pool.taskCount.Load(), s.pool.Bytes-others)
+	otherBytes := s.pool.residentBytes.Add(s.config.Resident-s.residentBytesShare) - s.config.Resident
+	s.residentBytesShare, s.config.Bytes = s.config.Resident, max(1, s.pool.Bytes/s.pool.taskCount.Load(), s.pool.Bytes-otherBytes)
 }
 
 func (s *spiller) leavePool() {

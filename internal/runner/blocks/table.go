@@ -65,8 +65,8 @@ func ApplyLog(log []byte, to TableWriter) error {
 // ReplaceTable clears a state table and replays the given log into it.
 func ReplaceTable(table TableWriter, log [][]byte) error {
 	err := table.DeleteRange(nil, []byte{0xff, 0xff})
-	for _, piece := range log {
-		err = errors.Join(err, ApplyLog(piece, table))
+	for _, chunk := range log {
+		err = errors.Join(err, ApplyLog(chunk, table))
 	}
 	return err
 }

@@ -84,7 +84,7 @@ func (j *Job) Open(ctx context.Context, stage, group int, log ...[]byte) (*Task,
 	if err != nil {
 		return nil, stateReadError(j.Plan.Stages[stage], err)
 	}
-	exists := slices.ContainsFunc(log, func(piece []byte) bool { return len(piece) > 0 })
+	exists := slices.ContainsFunc(log, func(chunk []byte) bool { return len(chunk) > 0 })
 	t, err := j.open(ctx, stage, group, savedState{saved.savedIdentity, saved.times, exists, saved.iterate}, nil)
 	if err == nil {
 		t.Live = saved.size()
@@ -332,7 +332,7 @@ func (t *Task) RequestFullSnapshot() {
 // FullSnapshot returns a full snapshot of the state as a log, without calling user code. It must be called directly after
 // Finish, and the task must not spill. Later log entries can be appended to either the snapshot or the existing log.
 func (t *Task) FullSnapshot() ([]byte, error) {
-	defer func(unsaid []byte) { t.pendingHeader = unsaid }(t.pendingHeader)
+	defer func(header []byte) { t.pendingHeader = header }(t.pendingHeader)
 	t.RequestFullSnapshot()
 	t.store.Freeze()
 	return t.nextLogEntry(t.loggedTimes)
@@ -393,12 +393,12 @@ func (t *Task) nextLogEntry(now TaskTimes) ([]byte, error) {
 	if !t.HasUnloggedEvictions() && c.Len() == 0 && now == t.loggedTimes && !t.needsFullSnapshot {
 		return nil, nil
 	}
-	of := t.pendingHeader
+	header := t.pendingHeader
 	if t.needsFullSnapshot {
-		of = t.snapshotHeader
+		header = t.snapshotHeader
 	}
 	t.loggedTimes, t.needsFullSnapshot, t.pendingHeader = now, false, nil
-	return newLogEntry(now, of, &c), nil
+	return newLogEntry(now, header, &c), nil
 }
 
 // Close releases the resources of user code. It must be called exactly once, even after an error.

@@ -77,14 +77,14 @@ type Server struct {
 // Listen serves requests for the state directory dir, which the process must have locked. It first removes any files
 // left by a killed process. The handler function may be called concurrently, and must return promptly once the server
 // is closing.
-func Listen(dir string, answer func(Request) Response) (*Server, error) {
+func Listen(dir string, handler func(Request) Response) (*Server, error) {
 	removeStaleSocket(dir)
-	folder, err := os.MkdirTemp("", socketDirPrefix)
+	socketDir, err := os.MkdirTemp("", socketDirPrefix)
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{addressFile: filepath.Join(dir, fileName), socketDir: folder, handler: answer}
-	path := filepath.Join(folder, "control")
+	s := &Server{addressFile: filepath.Join(dir, fileName), socketDir: socketDir, handler: handler}
+	path := filepath.Join(socketDir, "control")
 	if s.listener, err = net.Listen("unix", path); err == nil {
 		if err = os.WriteFile(s.addressFile, []byte(path+"\n"), 0o644); err == nil {
 			s.conns.Add(1)
@@ -93,7 +93,7 @@ func Listen(dir string, answer func(Request) Response) (*Server, error) {
 		}
 		err = errors.Join(err, s.listener.Close())
 	}
-	return nil, errors.Join(err, os.RemoveAll(folder))
+	return nil, errors.Join(err, os.RemoveAll(socketDir))
 }
 
 const socketDirPrefix = "millrace-"
@@ -105,8 +105,8 @@ func removeStaleSocket(dir string) {
 	if info, statErr := os.Lstat(path); err != nil || statErr != nil || info.Mode().Type() != fs.ModeSocket {
 		return
 	}
-	if folder := filepath.Dir(path); strings.HasPrefix(filepath.Base(folder), socketDirPrefix) {
-		_, _ = os.Remove(path), os.Remove(folder)
+	if socketDir := filepath.Dir(path); strings.HasPrefix(filepath.Base(socketDir), socketDirPrefix) {
+		_, _ = os.Remove(path), os.Remove(socketDir)
 	}
 }
 

@@ -117,16 +117,16 @@ type Analysis struct{ report runners.Report }
 // resetIfTasksMoved discards the samples if tasks have moved to or from this process, because their counters would
 // distort the rates.
 func (j *Analyzer) resetIfTasksMoved(tasks [][]TaskSnapshot) {
-	var here []int
+	var localTasks []int
 	for _, stage := range tasks[:min(1, len(tasks))] {
 		for i, t := range stage {
 			if !t.Remote {
-				here = append(here, i)
+				localTasks = append(localTasks, i)
 			}
 		}
 	}
-	if !slices.Equal(here, j.localTasks) {
-		j.localTasks, j.samples, j.lags = here, nil, lagHistory{}
+	if !slices.Equal(localTasks, j.localTasks) {
+		j.localTasks, j.samples, j.lags = localTasks, nil, lagHistory{}
 		clear(j.burstRateEstimators)
 	}
 }
@@ -159,27 +159,27 @@ func (v *Analysis) Add(r *runners.Report, working bool) {
 	if v == nil {
 		return
 	}
-	judged := &v.report
-	r.Findings, r.Holds = judged.Findings, judged.Holds
-	if !working || judged.State != r.State || judged.Restart.Restarts != r.Restart.Restarts || len(judged.Stages) != len(r.Stages) {
+	analyzed := &v.report
+	r.Findings, r.Holds = analyzed.Findings, analyzed.Holds
+	if !working || analyzed.State != r.State || analyzed.Restart.Restarts != r.Restart.Restarts || len(analyzed.Stages) != len(r.Stages) {
 		return
 	}
-	for i, was := range judged.Stages {
+	for i, previous := range analyzed.Stages {
 		s := &r.Stages[i]
-		s.PerSecond, s.Busiest, s.Limits, s.Calls, s.StateBytes = was.PerSecond, was.Busiest, was.Limits, was.Calls, was.StateBytes
+		s.PerSecond, s.Busiest, s.Limits, s.Calls, s.StateBytes = previous.PerSecond, previous.Busiest, previous.Limits, previous.Calls, previous.StateBytes
 	}
-	for i, was := range judged.Edges {
-		r.Edges[i].PerSecond = was.PerSecond
+	for i, previous := range analyzed.Edges {
+		r.Edges[i].PerSecond = previous.PerSecond
 	}
-	for i, src := range judged.Sources {
+	for i, src := range analyzed.Sources {
 		known := make(map[string]*runners.SplitReport, len(src.Splits))
 		for k := range src.Splits {
 			known[src.Splits[k].ID] = &src.Splits[k]
 		}
 		for k := range r.Sources[i].Splits {
 			x := &r.Sources[i].Splits[k]
-			if was := known[x.ID]; was != nil {
-				x.PerSecond, x.Last, x.Silent = was.PerSecond, was.Last, was.Silent
+			if previous := known[x.ID]; previous != nil {
+				x.PerSecond, x.Last, x.Silent = previous.PerSecond, previous.Last, previous.Silent
 			}
 		}
 	}
@@ -243,20 +243,20 @@ func (t *analysisPass) sampleOlderThan(d time.Duration) counterSample {
 const rateWindow = 10 * time.Second
 
 func (t *analysisPass) computeRates() {
-	r, was, is := &t.Report, t.sampleOlderThan(rateWindow), t.samples[len(t.samples)-1]
-	seconds := t.now.Sub(was.at).Seconds()
+	r, previous, is := &t.Report, t.sampleOlderThan(rateWindow), t.samples[len(t.samples)-1]
+	seconds := t.now.Sub(previous.at).Seconds()
 	if seconds <= 0 {
 		return
 	}
 	limits := -1
 	for id := range r.Stages {
 		s := &r.Stages[id]
-		s.PerSecond = float64(is.stageElementCounts[id]-was.stageElementCounts[id]) / seconds
+		s.PerSecond = float64(is.stageElementCounts[id]-previous.stageElementCounts[id]) / seconds
 		if t.followsExchange(id) {
 			s.PerSecond = t.burstRate(id, id).update(t.now, s.Elements, s.PerSecond)
 		}
 		for i, busy := range is.taskBusyTimes[id] {
-			s.Busiest = max(s.Busiest, min(1, (busy-was.taskBusyTimes[id][i]).Seconds()/seconds))
+			s.Busiest = max(s.Busiest, min(1, (busy-previous.taskBusyTimes[id][i]).Seconds()/seconds))
 		}
 		if s.Busiest > 0 && (limits < 0 || s.Busiest > r.Stages[limits].Busiest) {
 			limits = id
@@ -267,7 +267,7 @@ func (t *analysisPass) computeRates() {
 	}
 	for i := range r.Edges {
 		e := &r.Edges[i]
-		e.PerSecond = float64(is.edgeElementCounts[i]-was.edgeElementCounts[i]) / seconds
+		e.PerSecond = float64(is.edgeElementCounts[i]-previous.edgeElementCounts[i]) / seconds
 		if t.plan.Stages[e.From].Head.Class != model.Source {
 			e.PerSecond = t.burstRate(e.From, e.To).update(t.now, e.Elements, e.PerSecond)
 		}
@@ -375,7 +375,7 @@ func (t *analysisPass) watermarkStalledSince(stage int) time.Time {
 // limitsOfOldestCall returns the timeout and attempt limits of the transform that has the stage's oldest pending async call.
 func (t *analysisPass) limitsOfOldestCall(stage int) engine.CallLimits {
 	for _, task := range t.Tasks[stage] {
-		if of := task.Calls.Of; of != nil && of.Name == t.Report.Stages[stage].Calls.Name {
+		if call := task.Calls.Of; call != nil && call.Name == t.Report.Stages[stage].Calls.Name {
 			return task.Calls.CallLimits
 		}
 	}
@@ -417,9 +417,9 @@ const relogAfter = 10 * time.Minute
 
 // logDiagnostics logs a message when a diagnostic appears and when it is resolved. It skips the kinds of diagnostics
 // that are logged elsewhere.
-func (j *Analyzer) logDiagnostics(findings []runners.Diagnostic, now time.Time) {
+func (j *Analyzer) logDiagnostics(diagnostics []runners.Diagnostic, now time.Time) {
 	found := map[diagnosticKey]bool{}
-	for _, f := range findings {
+	for _, f := range diagnostics {
 		switch f.Kind {
 		case runners.StepHangs, runners.CallHangs, runners.WatermarkStalled, runners.FallsBehind, runners.ResultsLag:
 		default:
@@ -427,16 +427,16 @@ func (j *Analyzer) logDiagnostics(findings []runners.Diagnostic, now time.Time) 
 		}
 		s := diagnosticKey{f.Kind, f.Subject}
 		found[s] = true
-		if was := j.lastLogMessages[s]; was != nil && now.Sub(was.at) < relogAfter || j.isNeverAdvancedWatermark(f) {
+		if previous := j.lastLogMessages[s]; previous != nil && now.Sub(previous.at) < relogAfter || j.isNeverAdvancedWatermark(f) {
 			continue
 		}
 		j.lastLogMessages[s] = &lastLogMessage{f.What, now, true}
 		j.log.Warn(f.What, "finding", string(f.Kind), "since", f.Since.UTC().Truncate(time.Second), "why", f.Why, "to do", strings.Join(f.ToDo, " "))
 	}
-	for s, was := range j.lastLogMessages {
-		if was.unresolved && !found[s] {
-			was.unresolved = false
-			j.log.Info("problem resolved", "finding", string(s.kind), "was", was.summary)
+	for s, previous := range j.lastLogMessages {
+		if previous.unresolved && !found[s] {
+			previous.unresolved = false
+			j.log.Info("problem resolved", "finding", string(s.kind), "was", previous.summary)
 		}
 	}
 }

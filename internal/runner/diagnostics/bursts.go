@@ -12,8 +12,8 @@ type burstRateEstimator struct {
 
 // update records the counter's value and returns its rate. If the counter increases in bursts, the rate is the size of
 // the latest burst divided by the time between bursts, and decays once the next burst is overdue. Otherwise update
-// returns the steady argument, which is the ordinary ten-second rate.
-func (b *burstRateEstimator) update(now time.Time, n int64, steady float64) float64 {
+// returns steadyRate, which is the ordinary ten-second rate.
+func (b *burstRateEstimator) update(now time.Time, n int64, steadyRate float64) float64 {
 	switch {
 	case b.lastIncrease.at.IsZero() || n < b.lastIncrease.n:
 		*b = burstRateEstimator{lastIncrease: counterValue{now, n}}
@@ -24,7 +24,7 @@ func (b *burstRateEstimator) update(now time.Time, n int64, steady float64) floa
 		b.lastIncrease = counterValue{now, n}
 	}
 	if b.burstStart.IsZero() || b.lastIncrease.at.Sub(b.burstStart) >= rateWindow {
-		return steady
+		return steadyRate
 	}
 	period := max(b.lastIncrease.at.Sub(b.previousBurstEnd.at), now.Sub(b.lastIncrease.at))
 	return float64(b.lastIncrease.n-b.previousBurstEnd.n) / period.Seconds()

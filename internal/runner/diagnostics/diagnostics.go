@@ -28,14 +28,14 @@ func (t *analysisPass) diagnostics() []runners.Diagnostic {
 		list = append(list, t.resultLagDiagnostics(list)...)
 	}
 	list = slices.Concat(list, t.uploadFailureDiagnostics(), t.quarantineDiagnostics())
-	since := map[diagnosticKey]time.Time{}
+	startTimes := map[diagnosticKey]time.Time{}
 	for i := range list {
 		f := &list[i]
 		s := diagnosticKey{f.Kind, f.Subject}
 		f.Since = cmp.Or(t.diagnosticStartTimes[s], f.Since, t.now)
-		since[s] = f.Since
+		startTimes[s] = f.Since
 	}
-	t.diagnosticStartTimes = since
+	t.diagnosticStartTimes = startTimes
 	slices.SortStableFunc(list, func(a, b runners.Diagnostic) int { return strings.Compare(string(b.Severity), string(a.Severity)) })
 	return list
 }
@@ -77,11 +77,11 @@ func (t *analysisPass) jobFailureDiagnostics() []runners.Diagnostic {
 		return nil // the quarantined element has its own diagnostic
 	}
 	f := runners.Diagnostic{Kind: runners.RunFails, Severity: runners.SeverityError, Subject: last.Transform, Stage: t.stageOf(last.Transform), Since: last.At}
-	in, who := "", "It"
+	in, subject := "", "It"
 	if last.Transform != "" {
-		in, who = " in "+last.Transform, "`"+last.Line+"`"
+		in, subject = " in "+last.Transform, "`"+last.Line+"`"
 	}
-	f.Why = fmt.Sprintf("%s failed with %s, %s, last at %s.", who, quoteFirstLine(last.Error), plural.Format(last.Times, "time"), t.formatClockTime(last.At))
+	f.Why = fmt.Sprintf("%s failed with %s, %s, last at %s.", subject, quoteFirstLine(last.Error), plural.Format(last.Times, "time"), t.formatClockTime(last.At))
 	if r.State == runners.Running && (r.Checkpoints.Taken > 0 || r.Member != nil && r.Member.Steps > 0) && t.now.Sub(last.At) >= hangThreshold {
 		f.Severity, f.What = runners.SeverityWarning, "The job has failed"+in+", and has recovered"
 		f.Why += " Nothing is lost."
@@ -190,14 +190,14 @@ func (t *analysisPass) hungCallDiagnostic(l *runners.Link) runners.Diagnostic {
 func (t *analysisPass) hungTaskDiagnostic(stage int) runners.Diagnostic {
 	names := t.Report.Stages[stage].Transforms
 	age := slices.MaxFunc(t.Tasks[stage], func(a, b TaskSnapshot) int { return cmp.Compare(a.InStep, b.InStep) }).InStep
-	harm := "It blocks all checkpoints."
+	impact := "It blocks all checkpoints."
 	if t.Report.Member != nil {
-		harm = "So " + t.describeTask(slices.IndexFunc(t.Tasks[stage], func(x TaskSnapshot) bool { return x.InStep == age })) + " is stalled."
+		impact = "So " + t.describeTask(slices.IndexFunc(t.Tasks[stage], func(x TaskSnapshot) bool { return x.InStep == age })) + " is stalled."
 	}
 	return runners.Diagnostic{
 		Kind: runners.StepHangs, Severity: runners.SeverityError, Subject: names[0], Stage: stage, Since: t.now.Add(-age), Stuck: age >= unhealthyHangThreshold,
 		What: "Results are blocked: code in the stage " + names[0] + " does not return, or has become very slow",
-		Why:  fmt.Sprintf("A task has been in one scheduling step since %s: in your code, a source or a sink of %s. %s Nothing is lost.", t.formatClockTime(t.now.Add(-age)), strings.Join(names, ", "), harm),
+		Why:  fmt.Sprintf("A task has been in one scheduling step since %s: in your code, a source or a sink of %s. %s Nothing is lost.", t.formatClockTime(t.now.Add(-age)), strings.Join(names, ", "), impact),
 		ToDo: []string{
 			"Check the services, databases and disks that this code uses. Once they respond, the job continues automatically.",
 			"`kill -QUIT PID` prints stack traces and ends the process. The next start resumes from " + t.describeRestorePoint() + ".",
@@ -214,23 +214,23 @@ func (t *analysisPass) stalledWatermarkDiagnostics() (list []runners.Diagnostic)
 			continue
 		}
 		f := runners.Diagnostic{Kind: runners.WatermarkStalled, Severity: runners.SeverityWarning, Stage: cause.Stage, Since: c.Since}
-		stands := displayName(c.stage.Head) + " is stalled: "
+		prefix := displayName(c.stage.Head) + " is stalled: "
 		switch cause.Kind {
 		case runners.TimerLink:
 			f.Subject = t.plan.Stages[cause.Stage].Head.Name
-			f.What, f.Why = stands+"a timer of "+f.Subject+" holds the watermark", cause.Text
+			f.What, f.Why = prefix+"a timer of "+f.Subject+" holds the watermark", cause.Text
 			f.ToDo = []string{"No action is needed if the timer is meant to fire that late. Otherwise set it earlier, or with a later output timestamp, in " + t.nameWithLocation(f.Subject) + "."}
 		case runners.SourceLink, runners.SplitLink:
 			f.Subject = t.plan.Stages[cause.Stage].Head.Name
 			t.describeStalledSource(&f, c.stage.Head, cause)
-			f.What = stands + f.What
+			f.What = prefix + f.What
 		case runners.MemberLink:
 			group := ", " + t.describeTask(t.taskWithMinOutputWatermark(cause.Stage)) + " holds the watermark"
 			if slices.ContainsFunc(list, func(f runners.Diagnostic) bool { return strings.HasSuffix(f.What, group) }) { // already reported for another stage
 				continue
 			}
 			f.Subject = t.plan.Stages[cause.Stage].Head.Name
-			f.What, f.Why = stands+cause.Name+" holds the watermark", cause.Text
+			f.What, f.Why = prefix+cause.Name+" holds the watermark", cause.Text
 			f.ToDo = []string{"Check the diagnostics of the worker that owns this key group. The metric `millrace_key_group_lag_seconds` has a series for each key group of a worker."}
 		default: // the cause has its own diagnostic
 			continue
@@ -241,15 +241,15 @@ func (t *analysisPass) stalledWatermarkDiagnostics() (list []runners.Diagnostic)
 }
 
 // describeStalledSource completes the diagnostic for a source whose watermark has stalled.
-func (t *analysisPass) describeStalledSource(f *runners.Diagnostic, waits *model.Node, cause runners.Link) {
+func (t *analysisPass) describeStalledSource(f *runners.Diagnostic, stalled *model.Node, cause runners.Link) {
 	src := t.Report.Sources[slices.IndexFunc(t.Report.Sources, func(x runners.SourceReport) bool { return x.Name == f.Subject })]
-	where := t.nameWithLocation(src.Name)
+	location := t.nameWithLocation(src.Name)
 	at := slices.IndexFunc(src.Splits, func(x runners.SplitReport) bool { return cause.Kind == runners.SplitLink && x.ID == cause.Name })
 	flows := slices.ContainsFunc(src.Splits, func(x runners.SplitReport) bool { return x.PerSecond > 0 })
-	others := slices.ContainsFunc(engine.SourcesOf(waits), func(x *model.Node) bool {
+	othersActive := slices.ContainsFunc(engine.SourcesOf(stalled), func(x *model.Node) bool {
 		return x.Name != src.Name && t.Report.Stages[t.stageOf(x.Name)].PerSecond > 0
 	})
-	if flows || others {
+	if flows || othersActive {
 		f.Severity = runners.SeverityError
 	}
 	switch {
@@ -258,28 +258,28 @@ func (t *analysisPass) describeStalledSource(f *runners.Diagnostic, waits *model
 		f.Why = fmt.Sprintf("%s has sent nothing since %s, while other splits are active. As long as it might still send earlier elements, no later window can be complete. Nothing is lost.", cause.Name, t.formatClockTime(src.Splits[at].Last))
 		f.ToDo = []string{
 			"Check the producers of " + cause.Name + ". Once they write again, the job continues automatically.",
-			"If such silence is normal, give the watermarks of " + where + " `IdleAfter(time.Minute)`, and restart. Older elements that arrive afterwards are late.",
+			"If such silence is normal, give the watermarks of " + location + " `IdleAfter(time.Minute)`, and restart. Older elements that arrive afterwards are late.",
 		}
-		if others {
-			f.ToDo = append(f.ToDo, idleSourceAdvice(where))
+		if othersActive {
+			f.ToDo = append(f.ToDo, idleSourceAdvice(location))
 		}
 	case !flows && (at < 0 || src.Splits[at].Silent):
 		f.What = src.Name + " sends nothing"
 		f.Why = "Its watermark is derived from its elements, and none arrive. The open windows fire when the watermark advances. Nothing is lost."
-		f.ToDo = []string{"No action is needed if " + where + " is just quiet. Otherwise check its producers and the connection.", "For results without the watermark, give the windows an early trigger by processing time."}
-		if others || waits.Traits.AwaitsTime { // a join is waiting for this input, so an early trigger may not help
-			f.ToDo = []string{idleSourceAdvice(where), "Otherwise, check the producers of " + where + " and the connection."}
+		f.ToDo = []string{"No action is needed if " + location + " is just quiet. Otherwise check its producers and the connection.", "For results without the watermark, give the windows an early trigger by processing time."}
+		if othersActive || stalled.Traits.AwaitsTime { // a join is waiting for this input, so an early trigger may not help
+			f.ToDo = []string{idleSourceAdvice(location), "Otherwise, check the producers of " + location + " and the connection."}
 		} else {
-			f.ToDo = append(f.ToDo, idleSourceAdvice(where))
+			f.ToDo = append(f.ToDo, idleSourceAdvice(location))
 		}
 	case at >= 0 && src.Splits[at].Watermark == model.MinTimestamp && src.Splits[at].Elements > 0:
 		f.What, f.Why = src.Name+" has no watermark", cause.Name+" has sent elements, but does not report event-time progress."
-		f.ToDo = []string{"Give " + where + " event times and watermarks: `source.WithEventTime`, or `source.WithWatermarks`."}
+		f.ToDo = []string{"Give " + location + " event times and watermarks: `source.WithEventTime`, or `source.WithWatermarks`."}
 	default:
 		f.What, f.Why = fmt.Sprintf("the watermark of %s does not move", src.Name), cause.Name+": "+cause.Text
-		f.ToDo = []string{"Check that the elements of " + where + " have correct event times, and that its server responds."}
-		if others {
-			f.ToDo = append(f.ToDo, idleSourceAdvice(where))
+		f.ToDo = []string{"Check that the elements of " + location + " have correct event times, and that its server responds."}
+		if othersActive {
+			f.ToDo = append(f.ToDo, idleSourceAdvice(location))
 		}
 		if at >= 0 {
 			f.What = fmt.Sprintf("split %s of %s holds the watermark", cause.Name, src.Name)
@@ -291,8 +291,8 @@ func (t *analysisPass) describeStalledSource(f *runners.Diagnostic, waits *model
 func (t *analysisPass) lateDropDiagnostics() (list []runners.Diagnostic) {
 	before := t.sampleOlderThan(time.Minute).aggregationReports
 	for i, g := range t.Report.ThisAttempt().Groupings {
-		was, stage := before[i], t.stageOf(g.Name)
-		n, all := g.Dropped-was.Dropped, g.Dropped+g.Late+g.OnTime-was.Dropped-was.Late-was.OnTime
+		previous, stage := before[i], t.stageOf(g.Name)
+		n, all := g.Dropped-previous.Dropped, g.Dropped+g.Late+g.OnTime-previous.Dropped-previous.Late-previous.OnTime
 		if n <= 0 || hasLateDataOutput(t.plan.Stages[stage].Head) {
 			continue
 		}
@@ -340,16 +340,16 @@ func (t *analysisPass) laggingSourceDiagnostics() (list []runners.Diagnostic) {
 		if limits < 0 || !isUnbounded(t.plan.Stages[stage].Head) {
 			continue
 		}
-		why := t.describeBacklog(src, stage)
+		reason := t.describeBacklog(src, stage)
 		// A backpressured source reads in bursts, and updates its backlog only when it reads.
 		_, found := t.diagnosticStartTimes[diagnosticKey{runners.FallsBehind, src.Name}]
-		if lost := t.watermarkLagGrowth(limits); why == "" && (lost >= hangThreshold && src.Done < src.Total || lost > 0 && found) {
-			why = "The job's event time advances more slowly than the clock."
+		if lost := t.watermarkLagGrowth(limits); reason == "" && (lost >= hangThreshold && src.Done < src.Total || lost > 0 && found) {
+			reason = "The job's event time advances more slowly than the clock."
 		}
-		if why != "" {
+		if reason != "" {
 			f := runners.Diagnostic{
 				Kind: runners.FallsBehind, Severity: runners.SeverityError, Subject: src.Name, Stage: stage,
-				What: "The job falls behind " + src.Name, Why: why + " Nothing is lost as long as the source retains the input.",
+				What: "The job falls behind " + src.Name, Why: reason + " Nothing is lost as long as the source retains the input.",
 			}
 			t.addBottleneck(&f, limits)
 			list = append(list, f)
@@ -360,36 +360,36 @@ func (t *analysisPass) laggingSourceDiagnostics() (list []runners.Diagnostic) {
 
 // describeBacklog describes how a source has fallen behind in the last 30 seconds, or returns "".
 func (t *analysisPass) describeBacklog(src runners.SourceReport, stage int) string {
-	was := t.sampleOlderThan(stallThreshold)
-	passed := t.now.Sub(was.at)
-	first, known := was.sourceProgress[src.Name]
-	if !known || passed < stallThreshold {
+	previous := t.sampleOlderThan(stallThreshold)
+	elapsed := t.now.Sub(previous.at)
+	first, known := previous.sourceProgress[src.Name]
+	if !known || elapsed < stallThreshold {
 		return ""
 	}
-	if s := t.Report.Stages[stage]; s.Blocked > 0 && s.Elements == was.stageElementCounts[stage] { // the reported backlog is stale, because only a read updates it
-		return "Backpressure has kept it from reading for " + formatDuration(passed) + "."
+	if s := t.Report.Stages[stage]; s.Blocked > 0 && s.Elements == previous.stageElementCounts[stage] { // the reported backlog is stale, because only a read updates it
+		return "Backpressure has kept it from reading for " + formatDuration(elapsed) + "."
 	}
-	now, between := source.Progress{Done: src.Done, Total: src.Total}, t.sampleOlderThan(stallThreshold / 2).sourceProgress[src.Name]
+	now, midpoint := source.Progress{Done: src.Done, Total: src.Total}, t.sampleOlderThan(stallThreshold / 2).sourceProgress[src.Name]
 	left := func(p source.Progress) int64 { return p.Total - p.Done }
-	grows := left(first) < left(between) && left(between) < left(now)
-	if !grows || now.Done <= first.Done {
+	isGrowing := left(first) < left(midpoint) && left(midpoint) < left(now)
+	if !isGrowing || now.Done <= first.Done {
 		return ""
 	}
-	takes := time.Duration(float64(passed) * min(float64(left(now))/float64(now.Done-first.Done), 1e6))
-	if takes < hangThreshold {
+	timeToRead := time.Duration(float64(elapsed) * min(float64(left(now))/float64(now.Done-first.Done), 1e6))
+	if timeToRead < hangThreshold {
 		return ""
 	}
-	return "Its input grows faster than it is read. The backlog would take " + formatDuration(takes) + " to read."
+	return "Its input grows faster than it is read. The backlog would take " + formatDuration(timeToRead) + " to read."
 }
 
 // watermarkLagGrowth returns how much further a busy stage's watermark has fallen behind the wall clock in the last 30 seconds.
 func (t *analysisPass) watermarkLagGrowth(stage int) time.Duration {
-	was, s := t.sampleOlderThan(stallThreshold), t.Report.Stages[stage]
-	passed := t.now.Sub(was.at)
-	if s.Busiest < 0.8 || passed < stallThreshold || was.watermarks[stage] == model.MinTimestamp {
+	previous, s := t.sampleOlderThan(stallThreshold), t.Report.Stages[stage]
+	elapsed := t.now.Sub(previous.at)
+	if s.Busiest < 0.8 || elapsed < stallThreshold || previous.watermarks[stage] == model.MinTimestamp {
 		return 0
 	}
-	return passed - min(passed, s.Watermark.Sub(was.watermarks[stage]))
+	return elapsed - min(elapsed, s.Watermark.Sub(previous.watermarks[stage]))
 }
 
 // addBottleneck names the job's bottleneck in diagnostic f. If no stage is busy at least half of the time, the
@@ -428,14 +428,14 @@ func (t *analysisPass) quarantineDiagnostics() []runners.Diagnostic {
 	if t.QuarantinedAt.IsZero() || t.now.Sub(t.QuarantinedAt) > time.Hour {
 		return nil
 	}
-	place := "the directory of `-quarantine-dir`, or `set-aside` in the state directory"
+	location := "the directory of `-quarantine-dir`, or `set-aside` in the state directory"
 	if m := t.Report.Member; m != nil {
-		place = "the topic `" + m.App + "-set-aside`"
+		location = "the topic `" + m.App + "-set-aside`"
 	}
 	return []runners.Diagnostic{{
 		Kind: runners.ElementQuarantined, Severity: runners.SeverityWarning, Subject: t.QuarantinedIn, Stage: t.stageOf(t.QuarantinedIn), Since: t.QuarantinedAt,
 		What: "An element was quarantined because " + t.QuarantinedIn + " fails on it",
 		Why:  fmt.Sprintf("%d quarantined since the program started, the last at %s. They are missing from the results.", t.Report.SetAside, t.formatClockTime(t.QuarantinedAt)),
-		ToDo: []string{"Inspect them in " + place + ". Fix " + t.nameWithLocation(t.QuarantinedIn) + ", and send them again."},
+		ToDo: []string{"Inspect them in " + location + ". Fix " + t.nameWithLocation(t.QuarantinedIn) + ", and send them again."},
 	}}
 }

@@ -31,15 +31,15 @@ func RecordFailure(recent []runners.Failure, err error, now time.Time) []runners
 		x.Error = strings.TrimPrefix(source.Error(), x.Line+": "+x.Transform+": ")
 	}
 	x.Error, _, _ = strings.Cut(x.Error, "\n")
-	recent = slices.DeleteFunc(recent, func(was runners.Failure) bool {
-		same := was.Transform == x.Transform && maskDigits(was.Error) == maskDigits(x.Error)
+	recent = slices.DeleteFunc(recent, func(previous runners.Failure) bool {
+		same := previous.Transform == x.Transform && maskDigits(previous.Error) == maskDigits(x.Error)
 		if same {
-			x.Times += was.Times
+			x.Times += previous.Times
 		}
 		return same
 	})
-	const kept = 10
-	return slices.Insert(recent[:min(len(recent), kept-1)], 0, x)
+	const limit = 10
+	return slices.Insert(recent[:min(len(recent), limit-1)], 0, x)
 }
 
 // maskDigits masks digits, so that errors that differ only in a checkpoint, file or port number compare equal.
@@ -49,9 +49,9 @@ func maskDigits(text string) string {
 
 // RecordDroppedElements adds an aggregation's dropped elements to the recent ones, newest first. It modifies recent.
 func RecordDroppedElements(recent []runners.DroppedElement, aggregation *model.Node, list []engine.DroppedSample) []runners.DroppedElement {
-	const kept = 3
+	const limit = 3
 	for _, d := range list {
-		recent = slices.Insert(recent[:min(len(recent), kept-1)], 0, runners.DroppedElement{
+		recent = slices.Insert(recent[:min(len(recent), limit-1)], 0, runners.DroppedElement{
 			Grouping: aggregation.Name, Key: d.Key, Element: d.Element, Time: d.At, Late: max(0, d.Watermark.Sub(d.At)),
 		})
 	}

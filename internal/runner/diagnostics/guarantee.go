@@ -57,26 +57,26 @@ func Guarantees(p *model.Pipeline, guaranteeOf func(Output) (runners.Level, stri
 }
 
 // GuaranteeWithRestore returns the delivery guarantee of an output in a job that restores its state after a failure,
-// and an explanation. The first string argument is the reason why the output may contain duplicates, or "". The second
-// is the explanation to return if the output is exactly-once.
-func GuaranteeWithRestore(o Output, again, otherwise string) (runners.Level, string) {
-	forgets := engine.ExplainNonReplayableSource(o.Sources)
+// and an explanation. The duplicateReason argument is the reason why the output may contain duplicates, or "". The
+// exactlyOnceReason argument is the explanation to return if the output is exactly-once.
+func GuaranteeWithRestore(o Output, duplicateReason, exactlyOnceReason string) (runners.Level, string) {
+	lossReason := engine.ExplainNonReplayableSource(o.Sources)
 	for _, n := range o.Sources {
 		if d, ok := source.As[source.Duplicating](n.Spec.(engine.SourceSpec).Reads()); ok && d.Duplicates() != "" {
-			again = strings.TrimSuffix(n.Name+": "+d.Duplicates()+"; "+again, "; ")
+			duplicateReason = strings.TrimSuffix(n.Name+": "+d.Duplicates()+"; "+duplicateReason, "; ")
 		}
 	}
 	switch {
-	case forgets == "" && o.uncertainReplayReason() != "":
+	case lossReason == "" && o.uncertainReplayReason() != "":
 		return runners.NoGuarantee, o.uncertainReplayReason()
-	case forgets != "" && again != "":
-		return runners.NoGuarantee, forgets + "; " + again
-	case forgets != "":
-		return runners.AtMostOnce, forgets
-	case again != "":
-		return runners.AtLeastOnce, again
+	case lossReason != "" && duplicateReason != "":
+		return runners.NoGuarantee, lossReason + "; " + duplicateReason
+	case lossReason != "":
+		return runners.AtMostOnce, lossReason
+	case duplicateReason != "":
+		return runners.AtLeastOnce, duplicateReason
 	}
-	return runners.ExactlyOnce, otherwise
+	return runners.ExactlyOnce, exactlyOnceReason
 }
 
 // ExplainPlan prints the stages of pl, followed by the guarantees:

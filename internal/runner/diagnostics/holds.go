@@ -66,8 +66,8 @@ func (t *analysisPass) watermarkHold(s *plan.Stage, name string) runners.Hold {
 	if t.Tasks == nil || t.Report.Stages[s.ID].Ended == t.Report.Stages[s.ID].Tasks {
 		return h
 	}
-	first, waits := t.explainWaitingResults(s, name)
-	h.Stands = waits && t.now.Sub(h.Since) >= stallThreshold
+	first, canStall := t.explainWaitingResults(s, name)
+	h.Stands = canStall && t.now.Sub(h.Since) >= stallThreshold
 	h.Links = append([]runners.Link{first}, t.traceHoldToCause(s, true, h.Stands)...)
 	cause := h.Links[len(h.Links)-1]
 	switch cause.Kind {
@@ -120,7 +120,7 @@ func (t *analysisPass) explainNonWatermarkDelay(s *plan.Stage, name string) (lin
 
 // explainWaitingResults returns the first link of a delayCauseChain, which describes the waiting results of stage s. It
 // also reports whether those results depend on a watermark that can stall.
-func (t *analysisPass) explainWaitingResults(s *plan.Stage, name string) (l runners.Link, waits bool) {
+func (t *analysisPass) explainWaitingResults(s *plan.Stage, name string) (l runners.Link, canStall bool) {
 	l = runners.Link{Kind: runners.ResultLink, Name: name, Stage: s.ID, Watermark: t.stageWatermarks[s.ID].watermark}
 	next := slices.MinFunc(t.Tasks[s.ID], func(a, b TaskSnapshot) int { return cmp.Compare(a.Due, b.Due) })
 	inputs := watermarkInputs(s.Head)
@@ -160,8 +160,8 @@ func (t *analysisPass) traceHoldToCause(s *plan.Stage, first, stalled bool) []ru
 		return []runners.Link{l}
 	}
 	i := t.taskWithMinOutputWatermark(s.ID)
-	task, feeds := t.Tasks[s.ID][i], s.Feeds
-	if task.Remote && !first && (len(feeds) == 0 || task.Out < t.outputWatermark(t.slowestInputStage(feeds, true).ID)) {
+	task, inputs := t.Tasks[s.ID][i], s.Feeds
+	if task.Remote && !first && (len(inputs) == 0 || task.Out < t.outputWatermark(t.slowestInputStage(inputs, true).ID)) {
 		return []runners.Link{{
 			Kind: runners.MemberLink, Name: displayName(s.Head) + ", " + t.describeTask(i), Stage: s.ID, Watermark: task.Out,
 			Text: "This worker does not process that key group. Another worker owns it, or it is being restored.",
@@ -174,20 +174,20 @@ func (t *analysisPass) traceHoldToCause(s *plan.Stage, first, stalled bool) []ru
 	if s.Head.Traits.LooksUp {
 		// If elements are buffered waiting for a side input, follow the side inputs upstream. Otherwise follow only the
 		// main input.
-		waits := task.Held < model.MaxTimestamp && (first || task.Held < task.In)
-		feeds = slices.DeleteFunc(slices.Clone(feeds), func(f plan.StageInput) bool { return (f.Port > 0) != waits })
-		if waits {
+		awaitsSideInput := task.Held < model.MaxTimestamp && (first || task.Held < task.In)
+		inputs = slices.DeleteFunc(slices.Clone(inputs), func(f plan.StageInput) bool { return (f.Port > 0) != awaitsSideInput })
+		if awaitsSideInput {
 			link.Text = "Elements wait here for a side input. "
 		}
 	} else if !first && task.Held < task.In {
 		return []runners.Link{t.explainTaskWatermarkHold(s, i)}
 	}
-	from := t.slowestInputStage(feeds, stalled)
+	from := t.slowestInputStage(inputs, stalled)
 	rest := t.traceHoldToCause(from, false, stalled)
 	if first {
 		return rest
 	}
-	link.Text += t.describeInputWatermarks(feeds, from)
+	link.Text += t.describeInputWatermarks(inputs, from)
 	if queued := t.Report.Stages[s.ID].Queued; queued > 0 && t.Report.Stages[s.ID].Busiest > 0.9 {
 		link.Text += fmt.Sprintf(" It is busy, and %s wait for it.", plural.Format(queued, "element"))
 	}
@@ -196,15 +196,15 @@ func (t *analysisPass) traceHoldToCause(s *plan.Stage, first, stalled bool) []ru
 
 // slowestInputStage returns the input stage with the lowest watermark. Unless the watermark has stalled, watermarks
 // within a second count as equal, which keeps the chain stable between observations.
-func (t *analysisPass) slowestInputStage(feeds []plan.StageInput, stalled bool) *plan.Stage {
+func (t *analysisPass) slowestInputStage(inputs []plan.StageInput, stalled bool) *plan.Stage {
 	level := time.Second
 	if stalled {
 		level = 0
 	}
-	from := feeds[0].From
-	for _, f := range feeds[1:] {
-		idle, was := t.isStageIdle(f.From.ID), t.isStageIdle(from.ID)
-		if was && !idle || was == idle && t.outputWatermark(f.From.ID) < t.outputWatermark(from.ID).Add(-level) {
+	from := inputs[0].From
+	for _, f := range inputs[1:] {
+		idle, slowestIdle := t.isStageIdle(f.From.ID), t.isStageIdle(from.ID)
+		if slowestIdle && !idle || slowestIdle == idle && t.outputWatermark(f.From.ID) < t.outputWatermark(from.ID).Add(-level) {
 			from = f.From
 		}
 	}
@@ -212,43 +212,43 @@ func (t *analysisPass) slowestInputStage(feeds []plan.StageInput, stalled bool) 
 }
 
 // describeInputWatermarks describes the watermarks of a stage's inputs.
-func (t *analysisPass) describeInputWatermarks(feeds []plan.StageInput, lowest *plan.Stage) string {
-	ahead := slices.MaxFunc(feeds, func(a, b plan.StageInput) int {
+func (t *analysisPass) describeInputWatermarks(inputs []plan.StageInput, lowest *plan.Stage) string {
+	highest := slices.MaxFunc(inputs, func(a, b plan.StageInput) int {
 		return cmp.Compare(t.outputWatermark(a.From.ID), t.outputWatermark(b.From.ID))
 	}).From
-	if t.outputWatermark(ahead.ID).Sub(t.outputWatermark(lowest.ID)) <= time.Second {
+	if t.outputWatermark(highest.ID).Sub(t.outputWatermark(lowest.ID)) <= time.Second {
 		return "It forwards the watermark of its input."
 	}
-	return fmt.Sprintf("%s has reached %s, but %s only %s.", displayName(ahead.Head), t.formatEventTime(t.outputWatermark(ahead.ID)), displayName(lowest.Head), t.formatEventTime(t.outputWatermark(lowest.ID)))
+	return fmt.Sprintf("%s has reached %s, but %s only %s.", displayName(highest.Head), t.formatEventTime(t.outputWatermark(highest.ID)), displayName(lowest.Head), t.formatEventTime(t.outputWatermark(lowest.ID)))
 }
 
 // explainTaskWatermarkHold returns the delayCauseChain link that describes the timer or pane responsible for a task's watermark hold.
 func (t *analysisPass) explainTaskWatermarkHold(s *plan.Stage, task int) runners.Link {
 	at := [2]int{s.ID, task}
-	h, asked := t.holdCauseByTask[at]
-	if !asked {
+	h, cached := t.holdCauseByTask[at]
+	if !cached {
 		h = t.Holder(s.ID, task)
 		t.holdCauseByTask[at] = h
 	}
 	l := runners.Link{Kind: runners.PaneLink, Name: s.Head.Name, Stage: s.ID, Watermark: t.Tasks[s.ID][task].Held}
-	of, held := "", t.formatEventTime(l.Watermark)
+	keyClause, holdTime := "", t.formatEventTime(l.Watermark)
 	if h.Key != "" {
-		of = fmt.Sprintf(" of the key %s, in key group %d,", quoteFirstLine(h.Key), h.KeyGroup)
+		keyClause = fmt.Sprintf(" of the key %s, in key group %d,", quoteFirstLine(h.Key), h.KeyGroup)
 	}
 	switch {
 	case h.Kind == engine.HoldByTimer && h.Timer != "":
-		by := "when the watermark reaches"
+		condition := "when the watermark reaches"
 		if h.ByClock {
-			by = "when the clock reaches"
+			condition = "when the clock reaches"
 		}
 		l.Kind, l.Name = runners.TimerLink, displayName(s.Head)+", "+h.Timer
-		l.Text = fmt.Sprintf("The timer%s will emit with the timestamp %s. It fires %s %s.", of, held, by, t.formatEventTime(h.Due))
+		l.Text = fmt.Sprintf("The timer%s will emit with the timestamp %s. It fires %s %s.", keyClause, holdTime, condition, t.formatEventTime(h.Due))
 	case h.Kind == engine.HoldByTimer:
-		l.Kind, l.Text = runners.TimerLink, fmt.Sprintf("A timer will emit with the timestamp %s.", held)
+		l.Kind, l.Text = runners.TimerLink, fmt.Sprintf("A timer will emit with the timestamp %s.", holdTime)
 	case h.Key != "":
-		l.Text = fmt.Sprintf("The window%s %s, holds the watermark at %s until its pane is emitted.", of, t.formatWindow(h.Window), held)
+		l.Text = fmt.Sprintf("The window%s %s, holds the watermark at %s until its pane is emitted.", keyClause, t.formatWindow(h.Window), holdTime)
 	default:
-		l.Text = fmt.Sprintf("It holds the watermark at %s, for a pending result.", held)
+		l.Text = fmt.Sprintf("It holds the watermark at %s, for a pending result.", holdTime)
 	}
 	return l
 }
@@ -264,32 +264,32 @@ func (t *analysisPass) explainSourceWatermark(s *plan.Stage, stalled bool) (link
 	if t.Report.Member != nil {
 		defer func() { links[0].Text += " This counts only the splits of this worker." }()
 	}
-	awake := slices.DeleteFunc(slices.Clone(src.Splits), func(x runners.SplitReport) bool { return x.Idle })
-	if len(awake) == 0 {
+	active := slices.DeleteFunc(slices.Clone(src.Splits), func(x runners.SplitReport) bool { return x.Idle })
+	if len(active) == 0 {
 		l.Text = "It has no split to read."
 		if len(src.Splits) > 0 {
 			l.Text = "All its splits are idle. The watermark waits for the next element."
 		}
 		return []runners.Link{l}
 	}
-	slices.SortFunc(awake, func(a, b runners.SplitReport) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(active, func(a, b runners.SplitReport) int { return strings.Compare(a.ID, b.ID) })
 	byMark := func(a, b runners.SplitReport) int { return cmp.Compare(a.Watermark, b.Watermark) }
-	last, front := slices.MinFunc(awake, byMark), slices.MaxFunc(awake, byMark)
+	last, leader := slices.MinFunc(active, byMark), slices.MaxFunc(active, byMark)
 	switch {
 	case l.Watermark < last.Watermark && src.Waiting > 0:
 		l.Text = fmt.Sprintf("No task has started %s yet, which may have earlier elements.", plural.Format(src.Waiting, "split"))
 		return []runners.Link{l}
-	case len(awake) == 1:
+	case len(active) == 1:
 		l.Text = "It has one split that is not idle."
 		if len(src.Splits) == 1 {
 			l.Text = "It has one split."
 		}
 		return []runners.Link{l, t.explainSplitWatermark(s, last)}
-	case !stalled && !last.Silent && front.Watermark.Sub(last.Watermark) <= 2*time.Second:
-		l.Text = fmt.Sprintf("Its %d splits have similar watermarks.", len(awake))
+	case !stalled && !last.Silent && leader.Watermark.Sub(last.Watermark) <= 2*time.Second:
+		l.Text = fmt.Sprintf("Its %d splits have similar watermarks.", len(active))
 		return []runners.Link{l}
 	}
-	l.Text = fmt.Sprintf("The most advanced of its %d splits is at %s.", len(awake), t.formatEventTime(front.Watermark))
+	l.Text = fmt.Sprintf("The most advanced of its %d splits is at %s.", len(active), t.formatEventTime(leader.Watermark))
 	return []runners.Link{l, t.explainSplitWatermark(s, last)}
 }
 

@@ -38,7 +38,7 @@ func (t *analysisPass) resultLagDiagnostics(existing []runners.Diagnostic) (list
 	if !t.Report.Endless {
 		return nil
 	}
-	since := map[string]time.Time{}
+	startTimes := map[string]time.Time{}
 	for _, s := range t.plan.Stages {
 		f := t.slowQueueDiagnostic(s.ID)
 		if isUnbounded(s.Head) {
@@ -53,11 +53,11 @@ func (t *analysisPass) resultLagDiagnostics(existing []runners.Diagnostic) (list
 		if f.Since = t.lags.startTimeBySummary[f.What]; f.Since.IsZero() {
 			f.Since = t.now
 		}
-		if since[f.What] = f.Since; t.now.Sub(f.Since) >= minReportedLag {
+		if startTimes[f.What] = f.Since; t.now.Sub(f.Since) >= minReportedLag {
 			list = append(list, *f)
 		}
 	}
-	t.lags.startTimeBySummary = since
+	t.lags.startTimeBySummary = startTimes
 	if f := t.slowCommitDiagnostic(); f != nil {
 		list = append(list, *f)
 	}
@@ -69,8 +69,8 @@ func (t *analysisPass) resultLagDiagnostics(existing []runners.Diagnostic) (list
 	return list[:min(1, len(list))] // report only the first cause, instead of one diagnostic per delayed stage
 }
 
-func (t *analysisPass) lagDiagnostic(stage int, what, why string, todo ...string) *runners.Diagnostic {
-	f := &runners.Diagnostic{Kind: runners.ResultsLag, Severity: runners.SeverityWarning, Stage: stage, What: "Results are delayed: " + what, Why: why + " No data is lost.", ToDo: todo}
+func (t *analysisPass) lagDiagnostic(stage int, summary, reason string, todo ...string) *runners.Diagnostic {
+	f := &runners.Diagnostic{Kind: runners.ResultsLag, Severity: runners.SeverityWarning, Stage: stage, What: "Results are delayed: " + summary, Why: reason + " No data is lost.", ToDo: todo}
 	if stage >= 0 {
 		f.Subject = t.plan.Stages[stage].Head.Name
 	}
@@ -87,14 +87,14 @@ func (t *analysisPass) capacityAdvice() string {
 // steadyBacklogDiagnostic reports a source whose backlog does not shrink, but grows too slowly for
 // laggingSourceDiagnostics to report it. A backfill is not reported, because its backlog shrinks.
 func (t *analysisPass) steadyBacklogDiagnostic(stage int) *runners.Diagnostic {
-	name, was := t.plan.Stages[stage].Head.Name, t.sampleOlderThan(minReportedLag)
-	first, known := was.sourceProgress[name]
+	name, previous := t.plan.Stages[stage].Head.Name, t.sampleOlderThan(minReportedLag)
+	first, known := previous.sourceProgress[name]
 	now := t.samples[len(t.samples)-1].sourceProgress[name]
 	read, left := now.Done-first.Done, now.Total-now.Done
 	if !known || t.Report.CatchingUp || read <= 0 || first.Total-first.Done-left > read/10 {
 		return nil
 	}
-	wait := estimateQueueDelay(left, read, t.now.Sub(was.at))
+	wait := estimateQueueDelay(left, read, t.now.Sub(previous.at))
 	if wait < minReportedLag {
 		return nil
 	}
@@ -128,8 +128,8 @@ func (t *analysisPass) slowWatermarkDiagnostic(stage int) *runners.Diagnostic {
 	t.lags.sources[stage] = w
 	// Exclude the time since the watermark last advanced from the lag. A stalled watermark has its own diagnostic, and a
 	// source without new elements is not a fault.
-	still := t.now.Sub(w.since)
-	if w.minLag > maxLiveLag || still >= stallThreshold || lag-still-w.minLag < minReportedLag {
+	stalledFor := t.now.Sub(w.since)
+	if w.minLag > maxLiveLag || stalledFor >= stallThreshold || lag-stalledFor-w.minLag < minReportedLag {
 		return nil
 	}
 	name := t.plan.Stages[stage].Head.Name
@@ -155,10 +155,10 @@ func (t *analysisPass) minSplitWatermark(stage int) model.Timestamp {
 
 // slowQueueDiagnostic reports elements that were read but are still queued for a stage.
 func (t *analysisPass) slowQueueDiagnostic(stage int) *runners.Diagnostic {
-	s, was := t.Report.Stages[stage], t.sampleOlderThan(time.Minute)
+	s, previous := t.Report.Stages[stage], t.sampleOlderThan(time.Minute)
 	var wait time.Duration
-	if done := s.Elements - was.stageElementCounts[stage]; done > 0 && !t.Report.CatchingUp {
-		wait = max(estimateQueueDelay(s.Queued, done, t.now.Sub(was.at)), s.Wait)
+	if done := s.Elements - previous.stageElementCounts[stage]; done > 0 && !t.Report.CatchingUp {
+		wait = max(estimateQueueDelay(s.Queued, done, t.now.Sub(previous.at)), s.Wait)
 	}
 	if wait < minReportedLag {
 		return nil
@@ -170,19 +170,19 @@ func (t *analysisPass) slowQueueDiagnostic(stage int) *runners.Diagnostic {
 // slowCommitDiagnostic reports results that are computed, but not yet visible. The checkpoint interval itself does not count.
 func (t *analysisPass) slowCommitDiagnostic() *runners.Diagnostic {
 	c := t.Report.Checkpoints
-	took, why := c.Last, "The last checkpoint took %s."
-	if age := t.now.Sub(c.UnderWay); !c.UnderWay.IsZero() && age > took {
-		took, why = age, "The current checkpoint has been in progress for %s."
+	duration, format := c.Last, "The last checkpoint took %s."
+	if age := t.now.Sub(c.UnderWay); !c.UnderWay.IsZero() && age > duration {
+		duration, format = age, "The current checkpoint has been in progress for %s."
 	}
 	for _, sink := range t.Report.Commits {
 		// Cap the age at the attempt's duration, because a restored checkpoint predates the attempt.
-		if age := min(t.now.Sub(c.At), t.Report.Elapsed); sink.Committed.Before(c.At) && age > took {
-			took, why = age, "The newest checkpoint has been waiting for its commit for %s."
+		if age := min(t.now.Sub(c.At), t.Report.Elapsed); sink.Committed.Before(c.At) && age > duration {
+			duration, format = age, "The newest checkpoint has been waiting for its commit for %s."
 		}
 	}
-	if took < minReportedLag {
+	if duration < minReportedLag {
 		return nil
 	}
-	return t.lagDiagnostic(-1, "commits are slow", fmt.Sprintf(why, formatDuration(took))+" Results become visible only when a checkpoint is committed.",
+	return t.lagDiagnostic(-1, "commits are slow", fmt.Sprintf(format, formatDuration(duration))+" Results become visible only when a checkpoint is committed.",
 		"The log and the checkpoint table name the slow part: a backpressured stage, the disk, a sink, or the upload with `-commit-after-upload`.")
 }

@@ -16,7 +16,7 @@ import (
 // that the user can add names before any state is saved under the default names.
 func WarnUnnamedTransforms(p *model.Pipeline, log *slog.Logger) {
 	steps, listed := lineage.TransformNodesOf(p, engine.Describe), map[*model.Node]bool{}
-	marks := func(n *model.Node) lineage.Signature {
+	signatureOf := func(n *model.Node) lineage.Signature {
 		return lineage.UpstreamSignature(steps, slices.Index(p.Nodes(), n))
 	}
 	for _, n := range p.Nodes() {
@@ -24,9 +24,9 @@ func WarnUnnamedTransforms(p *model.Pipeline, log *slog.Logger) {
 			continue
 		}
 		var group []string
-		own := marks(n)
+		signature := signatureOf(n)
 		for _, other := range lineage.SwappableTransforms(p, n) {
-			if describeWindows(other) == describeWindows(n) && marks(other).Equal(own) {
+			if describeWindows(other) == describeWindows(n) && signatureOf(other).Equal(signature) {
 				group, listed[other] = append(group, fmt.Sprintf("%s (%v)", other.Name, other.Site)), true
 			}
 		}

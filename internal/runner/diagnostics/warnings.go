@@ -68,11 +68,11 @@ func (w *WarningLogger) End(report runners.Report) {
 // output.
 func (w *WarningLogger) logDroppedElements(report runners.Report, times int64) {
 	news := func(n *model.Node, what string, dropped int64) bool {
-		of := what + " " + n.Name
-		if was := w.loggedDropCounts[of]; dropped <= was || dropped < times*was {
+		key := what + " " + n.Name
+		if previous := w.loggedDropCounts[key]; dropped <= previous || dropped < times*previous {
 			return false
 		}
-		w.loggedDropCounts[of] = dropped
+		w.loggedDropCounts[key] = dropped
 		return true
 	}
 	for _, n := range w.pipeline.Nodes() {
@@ -99,8 +99,8 @@ func (w *WarningLogger) WarnHotKey(n *model.Node, key string, part float64) {
 
 // hotKeyAdvice returns the remedy for a hot key of n.
 func hotKeyAdvice(n *model.Node) string {
-	several := func(c *model.Collection) bool { return !engine.EmitsSinglePane(c.Windowing) }
-	if n.Traits.Pairs && !slices.ContainsFunc(n.Inputs, several) {
+	emitsMultiplePanes := func(c *model.Collection) bool { return !engine.EmitsSinglePane(c.Windowing) }
+	if n.Traits.Pairs && !slices.ContainsFunc(n.Inputs, emitsMultiplePanes) {
 		return "transforms.SpreadHotKeys upstream of the join lets all tasks work on the key"
 	}
 	return "nothing, if the job keeps up; otherwise drop elements that need no grouping, such as those with an empty key, or choose more selective keys, " +
@@ -124,8 +124,8 @@ type stallDetector struct {
 // observe updates the count of consecutive reports in which the source has sent elements but has no watermark.
 func (s *stallDetector) observe(report runners.Report) {
 	at := slices.IndexFunc(report.Sources, func(x runners.SourceReport) bool { return x.Name == s.source.Name })
-	still := at >= 0 && report.Sources[at].Elements > 0 && report.Sources[at].Watermark == model.MinTimestamp
-	if !still {
+	isStalled := at >= 0 && report.Sources[at].Elements > 0 && report.Sources[at].Watermark == model.MinTimestamp
+	if !isStalled {
 		s.stalledCount = 0
 		return
 	}

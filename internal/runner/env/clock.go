@@ -41,17 +41,17 @@ func NewClock(h Host, read func() (time.Time, time.Duration), log *slog.Logger) 
 
 // Now returns the processing time.
 func (c *Clock) Now() model.Timestamp {
-	wall, passed := c.readClocks()
+	wall, elapsed := c.readClocks()
 	if c.initialized {
-		back := max(0, passed-c.monotonic) - wall.Sub(c.lastWallTime)
-		c.wallClockOffset = max(0, c.wallClockOffset+back)
-		if back >= MinLoggedAdjustment {
+		backwardJump := max(0, elapsed-c.monotonic) - wall.Sub(c.lastWallTime)
+		c.wallClockOffset = max(0, c.wallClockOffset+backwardJump)
+		if backwardJump >= MinLoggedAdjustment {
 			c.log.Warn("the clock was set back; processing time continues ahead of the clock",
-				"by", back.Round(time.Millisecond), "ahead", c.wallClockOffset.Round(time.Millisecond), "clock", wall,
+				"by", backwardJump.Round(time.Millisecond), "ahead", c.wallClockOffset.Round(time.Millisecond), "clock", wall,
 				"to do", "nothing; the next start of the program follows the clock again")
 		}
 	}
-	c.initialized, c.lastWallTime, c.monotonic = true, wall, passed
+	c.initialized, c.lastWallTime, c.monotonic = true, wall, elapsed
 	c.lastTimestamp = max(c.lastTimestamp, model.TimestampOf(wall.Add(c.wallClockOffset)))
 	return c.lastTimestamp
 }

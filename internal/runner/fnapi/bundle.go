@@ -84,11 +84,11 @@ func newBundle(ctx context.Context, w *worker, id string, d *Descriptor, r *fnpb
 
 func (b *Bundle) open(embedded *fnpb.Elements) error {
 	urls := b.desc.dataURLs()
-	box, err := b.worker.input.claimInbox(b.id, urls)
+	inbox, err := b.worker.input.claimInbox(b.id, urls)
 	if err != nil {
 		return err
 	}
-	b.inbox = box
+	b.inbox = inbox
 	if err := b.worker.input.deliver("", embedded); err != nil {
 		return err
 	}

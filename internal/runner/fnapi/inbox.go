@@ -60,12 +60,12 @@ func newInputBuffer(limit int) *inputBuffer {
 }
 
 func (in *inputBuffer) inboxFor(id string) *bundleInbox {
-	box := in.inboxes[id]
-	if box == nil {
-		box = &bundleInbox{buffer: in, id: id, blockArrived: sync.NewCond(&in.mu)}
-		in.inboxes[id] = box
+	inbox := in.inboxes[id]
+	if inbox == nil {
+		inbox = &bundleInbox{buffer: in, id: id, blockArrived: sync.NewCond(&in.mu)}
+		in.inboxes[id] = inbox
 	}
-	return box
+	return inbox
 }
 
 // claimInbox returns the inbox of a starting bundle, and marks it as in use. urls lists the data endpoints that send the
@@ -76,18 +76,18 @@ func (in *inputBuffer) claimInbox(id string, urls []string) (*bundleInbox, error
 	if in.err != nil {
 		return nil, in.err
 	}
-	box := in.inboxFor(id)
-	if box.claimed {
+	inbox := in.inboxFor(id)
+	if inbox.claimed {
 		return nil, fmt.Errorf("fnapi: the runner sent bundle %s again while it was still running", id)
 	}
 	if in.endedBundles[id] {
 		delete(in.endedBundles, id) // the runner reuses the ID, so stop dropping its data
 	}
-	box.claimed, box.dataStreamURLs = true, append(box.dataStreamURLs, urls...)
-	for i := range box.blocks {
-		in.unclaimedBytes -= box.blocks[i].memorySize()
+	inbox.claimed, inbox.dataStreamURLs = true, append(inbox.dataStreamURLs, urls...)
+	for i := range inbox.blocks {
+		in.unclaimedBytes -= inbox.blocks[i].memorySize()
 	}
-	return box, nil
+	return inbox, nil
 }
 
 // put queues a block for bundle id, received from the data endpoint url. It waits while the inputBuffer is full.
@@ -100,51 +100,51 @@ func (in *inputBuffer) put(url, id string, b dataBlock) error {
 	if in.err != nil || in.endedBundles[id] {
 		return in.err
 	}
-	box := in.inboxFor(id)
-	if !box.claimed {
+	inbox := in.inboxFor(id)
+	if !inbox.claimed {
 		if in.unclaimedBytes += b.memorySize(); in.unclaimedBytes > 2*in.maxBytes {
 			return fmt.Errorf("fnapi: the runner sent %d bytes for bundles that it never began, most recently %s", in.unclaimedBytes, id)
 		}
 	}
-	if !slices.Contains(box.dataStreamURLs, url) {
-		box.dataStreamURLs = append(box.dataStreamURLs, url)
+	if !slices.Contains(inbox.dataStreamURLs, url) {
+		inbox.dataStreamURLs = append(inbox.dataStreamURLs, url)
 	}
 	in.bufferedBytes += b.memorySize()
-	box.blocks = append(box.blocks, b)
-	box.blockArrived.Signal()
+	inbox.blocks = append(inbox.blocks, b)
+	inbox.blockArrived.Signal()
 	return nil
 }
 
-func (box *bundleInbox) nextBlock() (dataBlock, error) {
-	in := box.buffer
+func (inbox *bundleInbox) nextBlock() (dataBlock, error) {
+	in := inbox.buffer
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for len(box.blocks) == 0 && box.err == nil && in.err == nil {
+	for len(inbox.blocks) == 0 && inbox.err == nil && in.err == nil {
 		in.blockedBundles++
 		in.spaceAvailable.Broadcast()
-		box.blockArrived.Wait()
+		inbox.blockArrived.Wait()
 		in.blockedBundles--
 	}
 	switch {
 	case in.err != nil:
 		return dataBlock{}, in.err
-	case len(box.blocks) == 0:
-		return dataBlock{}, box.err
+	case len(inbox.blocks) == 0:
+		return dataBlock{}, inbox.err
 	}
-	b := box.blocks[0]
-	box.blocks[0] = dataBlock{}
-	box.blocks = box.blocks[1:]
+	b := inbox.blocks[0]
+	inbox.blocks[0] = dataBlock{}
+	inbox.blocks = inbox.blocks[1:]
 	in.bufferedBytes -= b.memorySize()
 	in.spaceAvailable.Broadcast()
 	return b, nil
 }
 
 // countBlocks returns the number of queued blocks that satisfy the predicate.
-func (box *bundleInbox) countBlocks(last func(*dataBlock) bool) (n int) {
-	box.buffer.mu.Lock()
-	defer box.buffer.mu.Unlock()
-	for i := range box.blocks {
-		if last(&box.blocks[i]) {
+func (inbox *bundleInbox) countBlocks(last func(*dataBlock) bool) (n int) {
+	inbox.buffer.mu.Lock()
+	defer inbox.buffer.mu.Unlock()
+	for i := range inbox.blocks {
+		if last(&inbox.blocks[i]) {
 			n++
 		}
 	}
@@ -152,25 +152,25 @@ func (box *bundleInbox) countBlocks(last func(*dataBlock) bool) (n int) {
 }
 
 // discardRemaining drops the rest of the bundle's input.
-func (box *bundleInbox) discardRemaining() {
-	in := box.buffer
+func (inbox *bundleInbox) discardRemaining() {
+	in := inbox.buffer
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.removeInbox(box)
+	in.removeInbox(inbox)
 	delete(in.endedBundles, in.endedRing[in.endedRingPos])
-	in.endedBundles[box.id], in.endedRing[in.endedRingPos] = true, box.id
+	in.endedBundles[inbox.id], in.endedRing[in.endedRingPos] = true, inbox.id
 	in.endedRingPos = (in.endedRingPos + 1) % maxEndedBundles
 }
 
-func (in *inputBuffer) removeInbox(box *bundleInbox) {
-	for i := range box.blocks {
-		in.bufferedBytes -= box.blocks[i].memorySize()
-		if !box.claimed {
-			in.unclaimedBytes -= box.blocks[i].memorySize()
+func (in *inputBuffer) removeInbox(inbox *bundleInbox) {
+	for i := range inbox.blocks {
+		in.bufferedBytes -= inbox.blocks[i].memorySize()
+		if !inbox.claimed {
+			in.unclaimedBytes -= inbox.blocks[i].memorySize()
 		}
 	}
-	box.blocks = nil
-	delete(in.inboxes, box.id)
+	inbox.blocks = nil
+	delete(in.inboxes, inbox.id)
 	in.spaceAvailable.Broadcast()
 }
 
@@ -178,14 +178,14 @@ func (in *inputBuffer) removeInbox(box *bundleInbox) {
 func (in *inputBuffer) streamEnded(url string, err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for _, box := range in.inboxes {
-		if !slices.Contains(box.dataStreamURLs, url) {
+	for _, inbox := range in.inboxes {
+		if !slices.Contains(inbox.dataStreamURLs, url) {
 			continue
 		}
-		if box.err = err; !box.claimed {
-			in.removeInbox(box)
+		if inbox.err = err; !inbox.claimed {
+			in.removeInbox(inbox)
 		}
-		box.blockArrived.Broadcast()
+		inbox.blockArrived.Broadcast()
 	}
 }
 
@@ -197,7 +197,7 @@ func (in *inputBuffer) fail(err error) {
 		in.err = err
 	}
 	in.spaceAvailable.Broadcast()
-	for _, box := range in.inboxes {
-		box.blockArrived.Broadcast()
+	for _, inbox := range in.inboxes {
+		inbox.blockArrived.Broadcast()
 	}
 }

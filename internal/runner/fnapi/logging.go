@@ -57,19 +57,19 @@ func (l *logForwarder) run() {
 		l.logLocally(slog.LevelWarn, "cannot connect to the runner's logging service", slog.Any("error", err))
 		return
 	}
-	gone := make(chan struct{})
+	closed := make(chan struct{})
 	go func() {
-		defer close(gone)
+		defer close(closed)
 		for {
 			if _, err := stream.Recv(); err != nil { // log control messages have no content
 				return
 			}
 		}
 	}()
-	l.send(stream, gone)
+	l.send(stream, closed)
 	_ = stream.CloseSend()
 	select {
-	case <-gone:
+	case <-closed:
 	case <-time.After(logCloseTimeout):
 	}
 }

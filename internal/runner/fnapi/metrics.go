@@ -199,15 +199,15 @@ func (m *bundleMetrics) monitoringInfos() (infos []*pipepb.MonitoringInfo, data 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	data = map[string][]byte{}
-	for of, meter := range m.valuesByKey {
+	for key, meter := range m.valuesByKey {
 		payload := meter.payload()
 		if payload == nil {
 			continue
 		}
-		info := of.toMonitoringInfo()
+		info := key.toMonitoringInfo()
 		info.Payload = payload
 		infos = append(infos, info)
-		data[m.ids.id(of)] = payload
+		data[m.ids.id(key)] = payload
 	}
 	return infos, data
 }

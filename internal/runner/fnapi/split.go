@@ -77,9 +77,9 @@ func (r *readPosition) elementsRead() int64 {
 
 // handleSplitRequest handles a split request. The response is empty if the input cannot be split.
 func (b *Bundle) handleSplitRequest(want *fnpb.ProcessBundleSplitRequest) *fnpb.ProcessBundleSplitResponse {
-	none := &fnpb.ProcessBundleSplitResponse{}
+	empty := &fnpb.ProcessBundleSplitResponse{}
 	if !b.readPos.splittable || len(want.GetDesiredSplits()) != 1 {
-		return none
+		return empty
 	}
 	for port, d := range want.GetDesiredSplits() {
 		if b.desc.In[port] == nil {
@@ -92,7 +92,7 @@ func (b *Bundle) handleSplitRequest(want *fnpb.ProcessBundleSplitRequest) *fnpb.
 			return got
 		}
 	}
-	return none
+	return empty
 }
 
 // split keeps the requested fraction of the remaining work. If the split point is within the current element,
@@ -119,13 +119,13 @@ func (r *readPosition) split(d *fnpb.ProcessBundleSplitRequest_DesiredSplit) *fn
 			left = 1 - min(max(r.splitter.Progress(), 0), 1)
 		}
 	}
-	keep := fraction * (left + float64(size-next))
-	if keep < left && r.splitter != nil && allowed(r.index) && allowed(r.index+1) {
-		if primary, residual, ok := r.splitter.Split(keep / left); ok {
+	keepSize := fraction * (left + float64(size-next))
+	if keepSize < left && r.splitter != nil && allowed(r.index) && allowed(r.index+1) {
+		if primary, residual, ok := r.splitter.Split(keepSize / left); ok {
 			return r.splitElement(primary, residual)
 		}
 	}
-	at := next + int64(math.Round(max(keep-left, 0)))
+	at := next + int64(math.Round(max(keepSize-left, 0)))
 	if at = nextAllowedSplitPoint(d.GetAllowedSplitPoints(), max(at, next)); at < next || at >= size {
 		return nil
 	}

@@ -44,7 +44,7 @@ func (r *BagRead) requestPage(continuation []byte) {
 	done := r.responses
 	r.b.sendStateRequest(r.bag, &fnpb.StateRequest{Request: &fnpb.StateRequest_Get{
 		Get: &fnpb.StateGetRequest{ContinuationToken: continuation},
-	}}, func(answer *fnpb.StateResponse) { done <- answer })
+	}}, func(response *fnpb.StateResponse) { done <- response })
 }
 
 // Bytes waits for the contents of the bag, and returns its encoded values one after the
@@ -52,11 +52,11 @@ func (r *BagRead) requestPage(continuation []byte) {
 func (r *BagRead) Bytes() ([]byte, error) {
 	var all []byte
 	for {
-		answer := <-r.responses
-		if answer.GetError() != "" {
-			return nil, r.b.stateError("reading", r.bag, errors.New(answer.GetError()))
+		response := <-r.responses
+		if response.GetError() != "" {
+			return nil, r.b.stateError("reading", r.bag, errors.New(response.GetError()))
 		}
-		got := answer.GetGet()
+		got := response.GetGet()
 		if got == nil {
 			return nil, r.b.stateError("reading", r.bag, errors.New("the runner sent a response of the wrong type"))
 		}
@@ -86,18 +86,18 @@ func (b *Bundle) Clear(bag Bag) {
 	b.writeState("clearing", bag, &fnpb.StateRequest{Request: &fnpb.StateRequest_Clear{Clear: &fnpb.StateClearRequest{}}})
 }
 
-func (b *Bundle) writeState(doing string, bag Bag, r *fnpb.StateRequest) {
+func (b *Bundle) writeState(operation string, bag Bag, r *fnpb.StateRequest) {
 	b.pendingStateWrites.Add(1)
-	b.sendStateRequest(bag, r, func(answer *fnpb.StateResponse) {
-		if answer.GetError() != "" {
-			b.stateWriteErr.CompareAndSwap(nil, b.stateError(doing, bag, errors.New(answer.GetError())))
+	b.sendStateRequest(bag, r, func(response *fnpb.StateResponse) {
+		if response.GetError() != "" {
+			b.stateWriteErr.CompareAndSwap(nil, b.stateError(operation, bag, errors.New(response.GetError())))
 		}
 		b.pendingStateWrites.Done()
 	})
 }
 
-func (b *Bundle) stateError(doing string, bag Bag, err error) *stateError {
-	return &stateError{operation: doing, bag: bag, err: err}
+func (b *Bundle) stateError(operation string, bag Bag, err error) *stateError {
+	return &stateError{operation: operation, bag: bag, err: err}
 }
 
 type stateError struct {
@@ -112,15 +112,15 @@ func (e *stateError) Error() string {
 
 func (e *stateError) Unwrap() error { return e.err }
 
-// sendStateRequest sends a state request. It calls the answered callback exactly once, possibly from another goroutine.
-func (b *Bundle) sendStateRequest(bag Bag, r *fnpb.StateRequest, answered func(*fnpb.StateResponse)) {
+// sendStateRequest sends a state request. It calls onResponse exactly once, possibly from another goroutine.
+func (b *Bundle) sendStateRequest(bag Bag, r *fnpb.StateRequest, onResponse func(*fnpb.StateResponse)) {
 	s, err := b.worker.stateStreamFor(b.desc.stateURL)
 	if err != nil {
-		answered(&fnpb.StateResponse{Error: err.Error()})
+		onResponse(&fnpb.StateResponse{Error: err.Error()})
 		return
 	}
 	r.InstructionId, r.StateKey = b.id, bag.toStateKey()
-	s.send(r, answered)
+	s.send(r, onResponse)
 }
 
 // A stateStream is the state channel to one address, shared by all bundles of a worker.
@@ -164,18 +164,18 @@ func (w *worker) stateStreamFor(url string) (*stateStream, error) {
 	return s, nil
 }
 
-func (s *stateStream) send(r *fnpb.StateRequest, answered func(*fnpb.StateResponse)) {
+func (s *stateStream) send(r *fnpb.StateRequest, onResponse func(*fnpb.StateResponse)) {
 	s.sendMu.Lock() // send requests in ID order
 	defer s.sendMu.Unlock()
 	s.mu.Lock()
 	if s.err != nil {
 		s.mu.Unlock()
-		answered(&fnpb.StateResponse{Error: s.err.Error()})
+		onResponse(&fnpb.StateResponse{Error: s.err.Error()})
 		return
 	}
 	s.lastRequestID++
 	r.Id = strconv.FormatInt(s.lastRequestID, 36)
-	s.responseHandlers[r.Id] = answered
+	s.responseHandlers[r.Id] = onResponse
 	s.mu.Unlock()
 	if err := s.stream.Send(r); err != nil {
 		s.fail(fmt.Errorf("sending to %s: %w", s.url, err))
@@ -190,11 +190,11 @@ func (s *stateStream) receive() error {
 			return err
 		}
 		s.mu.Lock()
-		answered := s.responseHandlers[m.GetId()]
+		onResponse := s.responseHandlers[m.GetId()]
 		delete(s.responseHandlers, m.GetId())
 		s.mu.Unlock()
-		if answered != nil { // ignore unsolicited responses
-			answered(m)
+		if onResponse != nil { // ignore unsolicited responses
+			onResponse(m)
 		}
 	}
 }
@@ -208,7 +208,7 @@ func (s *stateStream) fail(err error) {
 	pending := s.responseHandlers
 	s.responseHandlers = map[string]func(*fnpb.StateResponse){}
 	s.mu.Unlock()
-	for _, answered := range pending {
-		answered(&fnpb.StateResponse{Error: err.Error()})
+	for _, onResponse := range pending {
+		onResponse(&fnpb.StateResponse{Error: err.Error()})
 	}
 }

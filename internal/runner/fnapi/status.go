@@ -40,8 +40,8 @@ func (w *worker) status() string {
 	w.mu.Unlock()
 	slices.Sort(lines)
 	w.input.mu.Lock()
-	held, boxes := w.input.bufferedBytes, len(w.input.inboxes)
+	bufferedBytes, inboxCount := w.input.bufferedBytes, len(w.input.inboxes)
 	w.input.mu.Unlock()
 	return fmt.Sprintf("worker %s\n%s\ninput waiting: %d bytes of %d bundles\nto be finalized: %d bundles\n",
-		w.opts.ID, strings.Join(lines, "\n"), held, boxes, finalizers)
+		w.opts.ID, strings.Join(lines, "\n"), bufferedBytes, inboxCount, finalizers)
 }

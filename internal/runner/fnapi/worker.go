@@ -133,9 +133,9 @@ func (w *worker) serve() error {
 	}
 }
 
-// ignoreError returns nil if err matches the second argument, and err otherwise.
-func ignoreError(err, not error) error {
-	if errors.Is(err, not) {
+// ignoreError returns nil if err matches ignored, and err otherwise.
+func ignoreError(err, ignored error) error {
+	if errors.Is(err, ignored) {
 		return nil
 	}
 	return err

@@ -80,11 +80,11 @@ func (c *ValueConverter) toTracedValue(v reflect.Value) engine.TracedValue {
 			out.Literal = binaryPrefix + base64.StdEncoding.EncodeToString(binary)
 		}
 		text, err := marshal(v)
-		back := reflect.New(v.Type())
-		if err != nil || c.parse(text, back) != nil {
+		parsed := reflect.New(v.Type())
+		if err != nil || c.parse(text, parsed) != nil {
 			return nil
 		}
-		if again, ok := c.encode(back.Elem()); encoded && ok && bytes.Equal(again, binary) || reflect.DeepEqual(v.Interface(), back.Elem().Interface()) {
+		if reencoded, ok := c.encode(parsed.Elem()); encoded && ok && bytes.Equal(reencoded, binary) || reflect.DeepEqual(v.Interface(), parsed.Elem().Interface()) {
 			out.Literal = text
 		}
 		return nil

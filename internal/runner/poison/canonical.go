@@ -101,7 +101,7 @@ func (s *canonicalTextWriter) writeValue(v reflect.Value) {
 }
 
 // writePointee formats the target of v, unless it is part of a cycle.
-func (s *canonicalTextWriter) writePointee(v reflect.Value, n int, spell func(reflect.Value)) {
+func (s *canonicalTextWriter) writePointee(v reflect.Value, n int, format func(reflect.Value)) {
 	r := visitedReference{v.Type(), v.UnsafePointer(), n}
 	if s.referencesOnPath[r] {
 		s.write("(cycle)")
@@ -111,7 +111,7 @@ func (s *canonicalTextWriter) writePointee(v reflect.Value, n int, spell func(re
 		s.referencesOnPath = map[visitedReference]bool{}
 	}
 	s.referencesOnPath[r], s.tooDeep = true, len(s.referencesOnPath) >= maxDepth
-	spell(v)
+	format(v)
 	delete(s.referencesOnPath, r)
 }
 

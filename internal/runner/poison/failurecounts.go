@@ -40,8 +40,8 @@ type FailureHistory struct {
 }
 
 // FailedElementOf returns the element that caused err, or nil. If the failure cannot be handled by quarantining an
-// element, the string result gives the reason. The find function looks up the element in the job's tasks.
-func FailedElementOf(err error, find func(*model.UserError) *engine.FailedElement) (c *engine.FailedElement, exempt string) {
+// element, exemptReason gives the reason. The find function looks up the element in the job's tasks.
+func FailedElementOf(err error, find func(*model.UserError) *engine.FailedElement) (c *engine.FailedElement, exemptReason string) {
 	var user *model.UserError
 	if errors.As(err, &user) {
 		c = find(user)
@@ -49,13 +49,13 @@ func FailedElementOf(err error, find func(*model.UserError) *engine.FailedElemen
 	if c == nil {
 		return nil, "no transform has failed on an element; fix the cause in the error above"
 	}
-	_, writes := c.Node.Spec.(engine.SinkSpec)
+	_, isSink := c.Node.Spec.(engine.SinkSpec)
 	switch {
 	case errors.As(user, new(interface{ NotCausedByElement() })):
 		return c, "the error is marked as not caused by an element"
 	case errors.Is(user, context.Canceled):
 		return c, "the work was cancelled"
-	case writes && !user.Panic && !isPermanentError(user):
+	case isSink && !user.Panic && !isPermanentError(user):
 		return c, "the sink has not marked the element as the cause, as transforms.Permanent does"
 	}
 	return c, c.Exempt
@@ -67,8 +67,8 @@ func isPermanentError(err error) bool {
 }
 
 // RecordFailure counts a failure of element c, and activates a quarantine rule once c has failed the given number of
-// times. If c cannot be quarantined, the string result gives the reason. The tasks argument is the job's parallelism.
-func (p *FailureCounts) RecordFailure(c *engine.FailedElement, rules *Rules, times, tasks int) (s *FailureHistory, armed bool, exempt string) {
+// times. If c cannot be quarantined, exemptReason gives the reason. The tasks argument is the job's parallelism.
+func (p *FailureCounts) RecordFailure(c *engine.FailedElement, rules *Rules, times, tasks int) (s *FailureHistory, activated bool, exemptReason string) {
 	s = p.countFailure(c, rules.CheckpointCount())
 	for _, r := range rules.RulesFor(c.Node) {
 		switch {
@@ -104,11 +104,11 @@ func (p *FailureCounts) countFailure(c *engine.FailedElement, checkpoints int) *
 	// succeeded on a retry. A new failure with an equal value then counts as the same element only if the timestamp is
 	// also equal.
 	maps.DeleteFunc(p.byElement, func(other ElementID, s *FailureHistory) bool {
-		since := checkpoints - s.checkpointsAtLastFailure
+		checkpointsSince := checkpoints - s.checkpointsAtLastFailure
 		if other == id {
-			return since > 0 && s.lastTimestamp != c.Timestamp
+			return checkpointsSince > 0 && s.lastTimestamp != c.Timestamp
 		}
-		return since > 0 && s.lastTimestamp == model.MinTimestamp || since >= RuleLifetime
+		return checkpointsSince > 0 && s.lastTimestamp == model.MinTimestamp || checkpointsSince >= RuleLifetime
 	})
 	s := p.byElement[id]
 	if s == nil {

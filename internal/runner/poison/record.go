@@ -75,12 +75,12 @@ func (t *QuarantineCounter) Read() (count int64, transform string, at time.Time)
 
 // Record counts and logs a quarantined element, and deactivates the rule that matched it. Call it once the element's
 // quarantine record is committed. The given slog.Attr is added to the log message.
-func (t *QuarantineCounter) Record(a engine.QuarantinedElement, rules *Rules, now time.Time, log *slog.Logger, where slog.Attr) {
+func (t *QuarantineCounter) Record(a engine.QuarantinedElement, rules *Rules, now time.Time, log *slog.Logger, attr slog.Attr) {
 	rule := a.Note.(ElementDescription).Rule
 	rules.Deactivate(rule)
 	cause, _, _ := strings.Cut(fmt.Sprint(rule.Err.Err), "\n")
 	log.Warn("an element is quarantined, and is missing from the results", "transform", rule.Err.Transform, "line", rule.Err.Site.String(),
-		"element", rule.Err.Element, "failure", cause, "failures", rule.Failures, where)
+		"element", rule.Err.Element, "failure", cause, "failures", rule.Failures, attr)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.count, t.transform, t.lastQuarantinedAt = t.count+1, rule.Err.Transform, now

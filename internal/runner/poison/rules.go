@@ -169,8 +169,8 @@ func (s *taskFilter) Armed() bool {
 }
 
 func (s *taskFilter) Filter(op *engine.Op, emit any) any {
-	if sieve := s.Sieve(op); sieve != nil {
-		return filterEmit(emit, sieve)
+	if filter := s.Sieve(op); filter != nil {
+		return filterEmit(emit, filter)
 	}
 	return emit
 }
@@ -274,9 +274,9 @@ func materializeValues(kv reflect.Value) reflect.Value {
 // formatElement returns v as JSON, if possible. It also returns v as text unless the JSON round-trips, because JSON
 // silently drops unexported fields and invalid UTF-8.
 func formatElement(v reflect.Value) (encoded json.RawMessage, text string) {
-	whole, err := canonicalText(v)
+	canonical, err := canonicalText(v)
 	if err != nil {
-		whole = []byte(err.Error())
+		canonical = []byte(err.Error())
 	}
 	decoded := reflect.New(v.Type())
 	err = engine.CallWithRecover(func() error { // the user's methods may panic
@@ -289,8 +289,8 @@ func formatElement(v reflect.Value) (encoded json.RawMessage, text string) {
 		encoded = bytes.TrimSpace(b.Bytes())
 		return json.Unmarshal(encoded, decoded.Interface())
 	})
-	if again, _ := canonicalText(decoded.Elem()); err == nil && bytes.Equal(again, whole) {
+	if roundTripped, _ := canonicalText(decoded.Elem()); err == nil && bytes.Equal(roundTripped, canonical) {
 		return encoded, ""
 	}
-	return encoded, string(whole)
+	return encoded, string(canonical)
 }

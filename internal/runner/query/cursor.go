@@ -26,9 +26,9 @@ func (l *Lookup) formatRangeBound(key any) (runners.KeyText, error) {
 
 // resolveRangeBound converts a bound of a query's key range like convertKey, but also accepts a cursor (see
 // cursorPrefix). Text that is not a valid cursor is an ordinary key.
-func (l *Lookup) resolveRangeBound(given any) (any, error) {
+func (l *Lookup) resolveRangeBound(bound any) (any, error) {
 	t := l.table.Keys.Type()
-	text, _ := given.(runners.KeyText)
+	text, _ := bound.(runners.KeyText)
 	if encoded, ok := strings.CutPrefix(string(text), cursorPrefix); ok {
 		if b, err := base64.RawURLEncoding.DecodeString(encoded); err == nil {
 			key := reflect.New(t).Interface()
@@ -37,5 +37,5 @@ func (l *Lookup) resolveRangeBound(given any) (any, error) {
 			}
 		}
 	}
-	return convertKey(t, given)
+	return convertKey(t, bound)
 }

@@ -68,9 +68,9 @@ func keyComponentsOf(t reflect.Type) (parts []keyComponent, ok bool) {
 			}
 		}
 	case reflect.Array:
-		each := compareFuncFor(t.Elem())
+		compareElem := compareFuncFor(t.Elem())
 		for i := range uintptr(t.Len()) {
-			parts = append(parts, keyComponent{t.Elem(), i * t.Elem().Size(), each})
+			parts = append(parts, keyComponent{t.Elem(), i * t.Elem().Size(), compareElem})
 		}
 	default:
 		return nil, false

@@ -85,12 +85,12 @@ type TaskVisitor func(task int, f func(*engine.QueryableTable)) error
 func (l *Lookup) Answer(tasks int, visit TaskVisitor) (runners.Answer, error) {
 	found := EmptyResult()
 	for _, task := range l.CandidateTasks(backend.DefaultKeyGroups, tasks) {
-		var more PartialResult
+		var partial PartialResult
 		var failed error
-		if err := visit(task, func(s *engine.QueryableTable) { more, failed = l.Read(s) }); err != nil || failed != nil {
+		if err := visit(task, func(s *engine.QueryableTable) { partial, failed = l.Read(s) }); err != nil || failed != nil {
 			return runners.Answer{}, cmp.Or(err, failed)
 		}
-		l.Merge(&found, more)
+		l.Merge(&found, partial)
 	}
 	return l.Finish(found)
 }
@@ -128,8 +128,8 @@ func (l *Lookup) Read(s *engine.QueryableTable) (PartialResult, error) {
 }
 
 // Merge merges the second partial result into the first.
-func (l *Lookup) Merge(into *PartialResult, more PartialResult) {
-	into.watermark, into.rows = min(into.watermark, more.watermark), append(into.rows, more.rows...)
+func (l *Lookup) Merge(into *PartialResult, partial PartialResult) {
+	into.watermark, into.rows = min(into.watermark, partial.watermark), append(into.rows, partial.rows...)
 	slices.SortFunc(into.rows, func(x, y engine.Row) int { return l.table.Compare(x.Key, y.Key) })
 	if len(into.rows) > l.limit { // narrow the range, so that later tasks skip rows beyond the limit
 		into.rows, l.to = into.rows[:l.limit+1], into.rows[l.limit].Key

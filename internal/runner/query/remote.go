@@ -109,11 +109,11 @@ func encode(v any, fill func() error) ([]byte, error) {
 	return json.Marshal(v)
 }
 
-func decode(b []byte, into any, then func() error) error {
+func decode(b []byte, into any, process func() error) error {
 	if err := json.Unmarshal(b, into); err != nil {
 		return err
 	}
-	return engine.CallWithRecover(then)
+	return engine.CallWithRecover(process)
 }
 
 func decodeValue(valueCoder *coder.Untyped, b []byte) (any, error) {

@@ -31,8 +31,8 @@ func CheckKeyTextUnique(t reflect.Type) error {
 		return CheckKeyTextUnique(t.Elem())
 	case reflect.Struct:
 		for f := range t.Fields() {
-			promotes := f.Anonymous && f.Type.Kind() == reflect.Struct
-			if f.Name != "_" && (!f.IsExported() && !promotes || f.Tag.Get("json") == "-") {
+			isEmbeddedStruct := f.Anonymous && f.Type.Kind() == reflect.Struct
+			if f.Name != "_" && (!f.IsExported() && !isEmbeddedStruct || f.Tag.Get("json") == "-") {
 				return fmt.Errorf("JSON omits the field %s of the key %s, so queries could not identify a key; export the field, or give the type MarshalText and UnmarshalText", f.Name, typename.Of(t))
 			}
 			if err := CheckKeyTextUnique(f.Type); err != nil {
@@ -57,21 +57,21 @@ func formatKey(p any) (runners.KeyText, error) {
 }
 
 // convertKey converts a query's key to a pointer to a value of type t. It returns nil for nil.
-func convertKey(t reflect.Type, given any) (any, error) {
-	if given == nil {
+func convertKey(t reflect.Type, queryKey any) (any, error) {
+	if queryKey == nil {
 		return nil, nil
 	}
 	p := reflect.New(t)
-	text, isText := given.(runners.KeyText)
+	text, isText := queryKey.(runners.KeyText)
 	switch {
-	case reflect.TypeOf(given) == t:
-		p.Elem().Set(reflect.ValueOf(given))
+	case reflect.TypeOf(queryKey) == t:
+		p.Elem().Set(reflect.ValueOf(queryKey))
 	case !isText:
-		return nil, fmt.Errorf("the table's keys are of type %s, but the query's key is of type %T", typename.Of(t), given)
+		return nil, fmt.Errorf("the table's keys are of type %s, but the query's key is of type %T", typename.Of(t), queryKey)
 	default:
 		if err := parseKeyText(string(text), p); err != nil {
-			like, _ := formatKey(reflect.New(t).Interface())
-			return nil, fmt.Errorf("%q is not a key of type %s: %w; a key looks like %s", text, typename.Of(t), err, like)
+			example, _ := formatKey(reflect.New(t).Interface())
+			return nil, fmt.Errorf("%q is not a key of type %s: %w; a key looks like %s", text, typename.Of(t), err, example)
 		}
 	}
 	return p.Interface(), nil

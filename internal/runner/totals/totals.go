@@ -45,8 +45,8 @@ func (all ByTransform) Add(name string, t Total) {
 }
 
 // AddAll adds each of the given totals to the existing total of the same transform.
-func (all ByTransform) AddAll(more ByTransform) {
-	for name, t := range more {
+func (all ByTransform) AddAll(other ByTransform) {
+	for name, t := range other {
 		all.Add(name, t)
 	}
 }

@@ -171,11 +171,11 @@ func FormatPane(p model.Pane) string {
 	if p == model.NoPane {
 		return ""
 	}
-	s, usual := fmt.Sprintf("%v #%d", p.Timing, p.Index), defaultPane(p.Timing, p.Index)
-	if p.NonSpeculativeIndex != usual.NonSpeculativeIndex {
+	s, defaults := fmt.Sprintf("%v #%d", p.Timing, p.Index), defaultPane(p.Timing, p.Index)
+	if p.NonSpeculativeIndex != defaults.NonSpeculativeIndex {
 		s += fmt.Sprintf(" non-speculative=%d", p.NonSpeculativeIndex)
 	}
-	if p.First != usual.First {
+	if p.First != defaults.First {
 		s += fmt.Sprintf(" first=%t", p.First)
 	}
 	if p.Last {

@@ -53,13 +53,13 @@ func (d *Store) shrinkBloomFilters() {
 // chunks. The chunks take priority, because they are much more expensive to reload than small entries. The limit is
 // raised only occasionally, because resizing the pages rehashes all compressed entries.
 func (d *Store) shrinkCompressedPages() {
-	r, paging := &d.budget, d.spillConfig
-	most := compressedBudget(max(0, paging.Bytes-r.bloomFilterBytes))
-	if given := paging.Compressed + paging.Evicted; given >= r.nextRaiseEvictionCount {
-		r.pagesBudget, r.nextRaiseEvictionCount = most, given+paging.Bytes/4 // raise the limit again only after enough evictions to fill the pages about four times
+	r, config := &d.budget, d.spillConfig
+	limit := compressedBudget(max(0, config.Bytes-r.bloomFilterBytes))
+	if evicted := config.Compressed + config.Evicted; evicted >= r.nextRaiseEvictionCount {
+		r.pagesBudget, r.nextRaiseEvictionCount = limit, evicted+config.Bytes/4 // raise the limit again only after enough evictions to fill the pages about four times
 	}
-	left := most - gcOverheadFactor*decodedSizeFactor*r.retainedCacheBytes*3/2
-	r.pagesBudget, r.retainedCacheBytes = min(r.pagesBudget, most, max(left, r.pagesBudget/2)), 0 // lower the limit by at most half, so that one burst of cache use has a bounded effect
+	left := limit - gcOverheadFactor*decodedSizeFactor*r.retainedCacheBytes*3/2
+	r.pagesBudget, r.retainedCacheBytes = min(r.pagesBudget, limit, max(left, r.pagesBudget/2)), 0 // lower the limit by at most half, so that one burst of cache use has a bounded effect
 	r.pages.shrinkTo(r.pagesBudget)
 }
 
@@ -106,14 +106,14 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 	case r.fetchedBytes > thrashingBytesPerElement*r.elementsSinceEviction:
 		r.raisedEvictionThreshold, r.elementsSinceEviction, r.fetchedBytes = n+n/4, 0, 0
 	default:
-		most := budget - budget/8
+		limit := budget - budget/8
 		if r.windowedStates[0].kind.Merges { // a few large segments are cheaper than many small ones
-			most = budget / 8 * 5
+			limit = budget / 8 * 5
 		} else if r.pages.bytes > 0 {
-			most = budget - max((budget-r.pages.bytes-r.bloomFilterBytes)/8, budget/32)
+			limit = budget - max((budget-r.pages.bytes-r.bloomFilterBytes)/8, budget/32)
 		}
 		filters := r.bloomFilterBytes
-		d.evictWindows(most)
+		d.evictWindows(limit)
 		n, lost = r.bytes(), true
 		r.raisedEvictionThreshold, r.elementsSinceEviction, r.fetchedBytes = 0, 0, 0
 		if n-(r.bloomFilterBytes-filters) > budget-budget/8 && r.pages.bytes == 0 { // too little was freed, because tables that a WindowMerger is reading cannot be evicted
@@ -127,7 +127,7 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 // evictWindows evicts entries until memory use is at most the given number of bytes. It starts with the tables that
 // gained no entries since the last eviction. If that is not enough, the remaining tables shrink in proportion to their
 // size.
-func (d *Store) evictWindows(most int64) {
+func (d *Store) evictWindows(limit int64) {
 	r := &d.budget
 	d.shrinkBloomFilters()
 	if r.windowedStates[0].hasListValues() {
@@ -138,14 +138,14 @@ func (d *Store) evictWindows(most int64) {
 	r.forEachEvictableTable(func(t *Table) {
 		if t.grewSinceEviction {
 			busy += t.bytes()
-		} else if over := r.bytes() - most; over > 0 {
-			t.shrink(over)
+		} else if excess := r.bytes() - limit; excess > 0 {
+			t.shrink(excess)
 		}
 	})
-	share := float64(r.bytes()-most) / float64(max(1, busy))
+	fraction := float64(r.bytes()-limit) / float64(max(1, busy))
 	r.forEachEvictableTable(func(t *Table) {
-		if t.grewSinceEviction && share > 0 {
-			t.shrink(1 + int64(min(share, 1)*float64(t.bytes())))
+		if t.grewSinceEviction && fraction > 0 {
+			t.shrink(1 + int64(min(fraction, 1)*float64(t.bytes())))
 		}
 		t.grewSinceEviction = false
 	})

@@ -171,7 +171,7 @@ func (m *segmentMerger) isAtKey(key []byte) bool {
 // append-only, it copies a single value without merging. The key then occurs several times in the new segment, and no
 // stored value is larger than it was in memory.
 func (m *segmentMerger) appendMerged(dst, key []byte) (_ []byte, err error) {
-	start, form := len(dst), m.table.state.codec
+	start, codec := len(dst), m.table.state.codec
 	dst = append(dst, m.heap[0].value...)
 	if m.next(); m.table.owner.kind.Appends || !m.isAtKey(key) {
 		return dst, nil
@@ -180,16 +180,16 @@ func (m *segmentMerger) appendMerged(dst, key []byte) (_ []byte, err error) {
 		m.scratch = m.table.Values.(AccumulatorSlab).Like()
 	}
 	m.scratch.New(0)
-	for err = checkConsumed(form.Decode(dst[start:], m.scratch, 0)); err == nil && m.isAtKey(key); m.next() {
+	for err = checkConsumed(codec.Decode(dst[start:], m.scratch, 0)); err == nil && m.isAtKey(key); m.next() {
 		m.scratch.New(1)
-		if err = checkConsumed(form.Decode(m.heap[0].value, m.scratch, 1)); err == nil {
+		if err = checkConsumed(codec.Decode(m.heap[0].value, m.scratch, 1)); err == nil {
 			m.scratch.Merge(0, m.scratch, 1)
 		}
 	}
 	if err != nil {
 		return dst, err
 	}
-	return form.Append(dst[:start], m.scratch, 0)
+	return codec.Append(dst[:start], m.scratch, 0)
 }
 
 // A segmentReader iterates over all segments of a table.

@@ -25,7 +25,7 @@ func compressedBudget(budget int64) int64 {
 }
 
 // PrefetchCompressed is like [Table.Prefetch], but prefetches the compressed entries with the given key hashes.
-func (t *Table) PrefetchCompressed(hashes []uint64) (seen int) {
+func (t *Table) PrefetchCompressed(hashes []uint64) (checksum int) {
 	if !t.HasCompressedKeys() {
 		return 0
 	}
@@ -43,7 +43,7 @@ func (p *spillableTable) mayFitInPage(i Entry) bool {
 
 // tryCompress tries to store an entry in the compressed pages and reports whether it did. Encoding errors are ignored
 // here and surface at the next write.
-func (p *spillableTable) tryCompress(i Entry) (taken bool) {
+func (p *spillableTable) tryCompress(i Entry) (stored bool) {
 	d := p.state.Store
 	if !p.mayFitInPage(i) {
 		return false
@@ -65,12 +65,12 @@ func (p *spillableTable) tryCompress(i Entry) (taken bool) {
 	case r == nil:
 		return false
 	case d.commitPending:
-		taken = p.pages.addIfFits(p.hash(i), r)
+		stored = p.pages.addIfFits(p.hash(i), r)
 	default:
-		taken = p.pages.put(p.hash(i), r, compressedBudget(d.spillConfig.Bytes))
+		stored = p.pages.put(p.hash(i), r, compressedBudget(d.spillConfig.Bytes))
 	}
 	p.record = r
-	return taken
+	return stored
 }
 
 // decompress decodes the compressed record r into the newly created table entry i, and removes r from its page.
@@ -105,12 +105,12 @@ func (p *spillableTable) decompressAt(at recordLocation) (i Entry, ok bool) {
 
 // loadDueCompressed is the part of [Table.LoadDueKeys] that loads compressed entries. It loads entries with a timer or
 // watermark hold at or before the given time.
-func (p *spillableTable) loadDueCompressed(what int, now model.Timestamp) (read bool) {
-	if p.pages.dueTimesByShard[what].minTime() > now {
+func (p *spillableTable) loadDueCompressed(timeKind int, now model.Timestamp) (read bool) {
+	if p.pages.dueTimesByShard[timeKind].minTime() > now {
 		return false
 	}
 	for range p.readAheadLimit() {
-		at, due := p.pages.earliestDueRecord(what, now)
+		at, due := p.pages.earliestDueRecord(timeKind, now)
 		if due > now {
 			break
 		}

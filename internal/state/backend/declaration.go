@@ -30,10 +30,10 @@ type declaredState struct {
 
 // registerState registers decl with the given key type. It returns nil if the state cannot be encoded.
 func (d *Store) registerState(decl Declaration, keys reflect.Type) *declaredState {
-	by, err := coder.ForKeyType(keys)
-	var form ValueCodec
+	keyCoder, err := coder.ForKeyType(keys)
+	var codec ValueCodec
 	if err == nil {
-		form, err = decl.Codec()
+		codec, err = decl.Codec()
 	}
 	if err != nil {
 		d.recordSaveError(fmt.Errorf("the state %q cannot be saved: %w", decl.Name, err))
@@ -43,7 +43,7 @@ func (d *Store) registerState(decl Declaration, keys reflect.Type) *declaredStat
 	d.stateIDs = append(d.stateIDs, id)
 	return &declaredState{
 		Store: d, name: decl.Name, prefix: binary.BigEndian.AppendUint32(nil, id),
-		keyCoder: by, codec: withSchemaMigration(d, decl.Name, by.Schema(), form),
+		keyCoder: keyCoder, codec: withSchemaMigration(d, decl.Name, keyCoder.Schema(), codec),
 	}
 }
 
@@ -85,8 +85,8 @@ func (c *declaredState) ownsKey(src []byte) (bool, error) {
 
 // decodeStoredKey decodes a stored key into keys.scratch(). The src argument starts after the state ID and the window.
 // The boolean result reports whether this task owns the key's key group; if not, the key is not decoded.
-func (c *declaredState) decodeStoredKey(src []byte, keys Keys) (hash uint64, own bool, err error) {
-	if own, err = c.ownsKey(src); err != nil || !own {
+func (c *declaredState) decodeStoredKey(src []byte, keys Keys) (hash uint64, owned bool, err error) {
+	if owned, err = c.ownsKey(src); err != nil || !owned {
 		return 0, false, err
 	}
 	hash, err = c.decodeKey(src[keyGroupBytes:], keys)

@@ -44,44 +44,44 @@ func (p deltaBase) appendDelta(dst, value []byte, shift uint64, known *deltaStep
 		dst, steps, saved int
 		value, p          []byte
 	}
-	var near uint64
+	var lastDelta uint64
 	steps := make([]byte, 0, maxDeltaSteps)
 	all, best := len(value)+len(dst), point{len(dst), 0, 0, value, p}
 	for {
-		same := commonPrefixLen(value, p)
-		if same == len(value) && same == len(p) {
+		copyLen := commonPrefixLen(value, p)
+		if copyLen == len(value) && copyLen == len(p) {
 			if all-len(dst)-len(steps) >= -2 {
 				return known.appendSteps(dst, steps)
 			}
 			break
 		}
-		for same > 0 && value[same-1] >= 0x80 { // back up to the start of the varint
-			same--
+		for copyLen > 0 && value[copyLen-1] >= 0x80 { // back up to the start of the varint
+			copyLen--
 		}
-		own, size := uvarint(value[same:])
-		usual, skip := uvarint(p[same:])
-		if size <= 0 || skip <= 0 || len(steps)+same/maxCopyLen+1 >= maxDeltaSteps {
+		actual, size := uvarint(value[copyLen:])
+		base, skip := uvarint(p[copyLen:])
+		if size <= 0 || skip <= 0 || len(steps)+copyLen/maxCopyLen+1 >= maxDeltaSteps {
 			break
 		}
-		field := value[same : same+size]
-		value, p = value[same+size:], p[same+skip:]
-		for ; same >= maxCopyLen; same -= maxCopyLen {
+		field := value[copyLen : copyLen+size]
+		value, p = value[copyLen+size:], p[copyLen+skip:]
+		for ; copyLen >= maxCopyLen; copyLen -= maxCopyLen {
 			steps = append(steps, stepCopy)
 		}
 		kind := byte(stepLiteral)
-		switch by := own - usual - shift; {
+		switch delta := actual - base - shift; {
 		case size < 3 || field[size-1] == 0: // a non-canonical varint would not round-trip
 			dst = append(dst, field...)
-		case by == 0:
+		case delta == 0:
 			kind = stepBasePlusShift
-		case by == near:
+		case delta == lastDelta:
 			kind = stepRepeatDelta
-		case bits.Len64(by<<1^uint64(int64(by)>>63)) <= 7*size:
-			kind, dst, near = stepDelta, binary.AppendVarint(dst, int64(by)), by
+		case bits.Len64(delta<<1^uint64(int64(delta)>>63)) <= 7*size:
+			kind, dst, lastDelta = stepDelta, binary.AppendVarint(dst, int64(delta)), delta
 		default:
 			dst = append(dst, field...)
 		}
-		steps = append(steps, kind|byte(same))
+		steps = append(steps, kind|byte(copyLen))
 		if saved := all - len(value) - len(dst) - len(steps); saved > best.saved {
 			best = point{len(dst), len(steps), saved, value, p}
 		} else if saved < best.saved-maxWastedBytes {
@@ -95,31 +95,31 @@ func (p deltaBase) appendDelta(dst, value []byte, shift uint64, known *deltaStep
 
 // appendValue decodes the output of appendDelta.
 func (p deltaBase) appendValue(dst, difference []byte, shift uint64, known *deltaStepListCache) []byte {
-	var near int64
-	own, steps := known.cutSteps(difference)
+	var lastDelta int64
+	operands, steps := known.cutSteps(difference)
 	for _, step := range steps {
 		if step == stepLiteralRemainder {
-			return append(append(dst, own[1:]...), p[len(p)-int(own[0]):]...)
+			return append(append(dst, operands[1:]...), p[len(p)-int(operands[0]):]...)
 		}
-		same := int(step & maxCopyLen)
-		if dst, p = append(dst, p[:same]...), p[same:]; step == stepCopy {
+		copyLen := int(step & maxCopyLen)
+		if dst, p = append(dst, p[:copyLen]...), p[copyLen:]; step == stepCopy {
 			continue
 		}
-		usual, size := uvarint(p)
+		base, size := uvarint(p)
 		p, size = p[size:], 0
 		switch step &^ maxCopyLen {
 		case stepLiteral:
-			_, size = uvarint(own)
-			dst = append(dst, own[:size]...)
+			_, size = uvarint(operands)
+			dst = append(dst, operands[:size]...)
 		case stepBasePlusShift:
-			dst = binary.AppendUvarint(dst, usual+shift)
+			dst = binary.AppendUvarint(dst, base+shift)
 		case stepDelta:
-			near, size = varint(own)
+			lastDelta, size = varint(operands)
 			fallthrough
 		default:
-			dst = binary.AppendUvarint(dst, usual+shift+uint64(near))
+			dst = binary.AppendUvarint(dst, base+shift+uint64(lastDelta))
 		}
-		own = own[size:]
+		operands = operands[size:]
 	}
 	return append(dst, p...)
 }
@@ -145,13 +145,13 @@ func varint(b []byte) (n int64, size int) {
 
 // commonPrefixLen returns the length of the common prefix of a and b.
 func commonPrefixLen(a, b []byte) (n int) {
-	most := min(len(a), len(b))
-	for ; n+8 <= most; n += 8 {
+	limit := min(len(a), len(b))
+	for ; n+8 <= limit; n += 8 {
 		if x := binary.LittleEndian.Uint64(a[n:]) ^ binary.LittleEndian.Uint64(b[n:]); x != 0 {
 			return n + bits.TrailingZeros64(x)/8
 		}
 	}
-	for n < most && a[n] == b[n] {
+	for n < limit && a[n] == b[n] {
 		n++
 	}
 	return n
@@ -159,7 +159,7 @@ func commonPrefixLen(a, b []byte) (n int) {
 
 // commonSuffixLen returns the length of the common suffix of a and b, up to 255.
 func commonSuffixLen(a, b []byte) (n int) {
-	for most := min(len(a), len(b), 255); n < most && a[len(a)-1-n] == b[len(b)-1-n]; {
+	for limit := min(len(a), len(b), 255); n < limit && a[len(a)-1-n] == b[len(b)-1-n]; {
 		n++
 	}
 	return n

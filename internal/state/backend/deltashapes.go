@@ -41,7 +41,7 @@ func (s *deltaStepListCache) appendSteps(dst, steps []byte) []byte {
 }
 
 // cutSteps decodes the trailer written by appendSteps.
-func (s *deltaStepListCache) cutSteps(difference []byte) (own, steps []byte) {
+func (s *deltaStepListCache) cutSteps(difference []byte) (operands, steps []byte) {
 	if len(difference) == 0 {
 		return nil, nil
 	}

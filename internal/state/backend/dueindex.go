@@ -34,8 +34,8 @@ type dueIndexCursor struct {
 
 // rewindIndex restarts reading the index from its beginning.
 func (p *spillableTable) rewindIndex() {
-	for what := range p.dueIndexes {
-		p.dueIndexes[what].readFrom(model.MinTimestamp)
+	for timeKind := range p.dueIndexes {
+		p.dueIndexes[timeKind].readFrom(model.MinTimestamp)
 	}
 }
 
@@ -74,12 +74,12 @@ func (x *indexedTimes) timesOfEntry(i Entry) DueTimes {
 }
 
 func (x *indexedTimes) set(i Entry, times DueTimes) {
-	for what, at := range times {
-		for at < Never && len(x[what]) <= int(i) {
-			x[what] = append(x[what], Never)
+	for timeKind, at := range times {
+		for at < Never && len(x[timeKind]) <= int(i) {
+			x[timeKind] = append(x[timeKind], Never)
 		}
-		if int(i) < len(x[what]) {
-			x[what][i] = at
+		if int(i) < len(x[timeKind]) {
+			x[timeKind][i] = at
 		}
 	}
 }
@@ -121,15 +121,15 @@ func (p *spillableTable) updateDueTimeIndex(i Entry, c *Changes) {
 func (p *spillableTable) removeFromDueTimeIndex(i Entry, c *Changes) { p.setIndexedTimes(i, NotDue, c) }
 
 func (p *spillableTable) setIndexedTimes(i Entry, now DueTimes, c *Changes) {
-	was := p.indexedDueTimes.timesOfEntry(i)
-	if was == now {
+	previous := p.indexedDueTimes.timesOfEntry(i)
+	if previous == now {
 		return
 	}
 	var err error
 	if p.dueTimesBuf, err = p.state.keyCoder.Append(p.dueTimesBuf[:0], p.Keys.Key(i)); err != nil {
 		p.state.recordSaveError(fmt.Errorf("saving %s of key %s: %w", p.state.name, p.keyText(i), err))
 	}
-	p.updateIndexedDueTimes(c, KeyGroup(p.hash(i), p.state.keyGroupCount), p.dueTimesBuf, was, now)
+	p.updateIndexedDueTimes(c, KeyGroup(p.hash(i), p.state.keyGroupCount), p.dueTimesBuf, previous, now)
 	p.indexedDueTimes.set(i, now)
 }
 
@@ -154,8 +154,8 @@ func (p *spillableTable) updateIndexedDueTimes(c *Changes, group int, key []byte
 func (p *spillableTable) recordEvicted(group int, at DueTimes) {
 	p.state.spillConfig.Evicted++
 	p.mayHaveSpilled, p.loadCursor = true, nil // restart LoadNextSpilledBatch, which may have passed the key
-	for what, t := range at {
-		x := &p.dueIndexes[what]
+	for timeKind, t := range at {
+		x := &p.dueIndexes[timeKind]
 		g := &x.keyGroupCursors[group-p.state.lo]
 		if t == Never {
 			continue
@@ -173,9 +173,9 @@ func (p *spillableTable) recordEvicted(group int, at DueTimes) {
 // invalidateReadAhead discards the buffered index entries that writes to the spill store have made stale. The argument
 // reports whether all pending changes have now been written.
 func (p *spillableTable) invalidateReadAhead(all bool) {
-	for what := range p.dueIndexes {
-		for i := range p.dueIndexes[what].keyGroupCursors {
-			g := &p.dueIndexes[what].keyGroupCursors[i]
+	for timeKind := range p.dueIndexes {
+		for i := range p.dueIndexes[timeKind].keyGroupCursors {
+			g := &p.dueIndexes[timeKind].keyGroupCursors[i]
 			if g.earliestPendingChange <= g.unreadTimeLowerBound {
 				g.discardReadAhead()
 			}
@@ -241,16 +241,16 @@ func (p *spillableTable) earliestSpilledKey(timeKind int) (d *dueIndexEntry, has
 }
 
 // readAhead reads the next due-time index entries of one key group into the read-ahead buffer.
-func (p *spillableTable) readAhead(what, group int) bool {
-	g := &p.dueIndexes[what].keyGroupCursors[group]
+func (p *spillableTable) readAhead(timeKind, group int) bool {
+	g := &p.dueIndexes[timeKind].keyGroupCursors[group]
 	g.readAheadBuf, g.readAheadPos = g.readAheadBuf[:0], 0
-	from := p.appendDueIndexPrefix(nil, what, p.state.lo+group)
+	from := p.appendDueIndexPrefix(nil, timeKind, p.state.lo+group)
 	head := len(from)
 	start := g.resumeKey
 	if start == nil {
 		start = binary.BigEndian.AppendUint64(from, sortableTime(g.unreadTimeLowerBound))
 	}
-	end := binary.BigEndian.AppendUint64(p.appendDueIndexPrefix(nil, what, p.state.lo+group), sortableTime(min(g.spilledTimeUpperBound, Never-1)+1))
+	end := binary.BigEndian.AppendUint64(p.appendDueIndexPrefix(nil, timeKind, p.state.lo+group), sortableTime(min(g.spilledTimeUpperBound, Never-1)+1))
 	seq, failed := p.state.spillConfig.Store.Scan(start, end)
 	g.unreadTimeLowerBound = Never
 	for key := range seq {
@@ -280,13 +280,13 @@ func (p *spillableTable) failIndexRead(g *dueIndexCursor, err error) {
 }
 
 // NextDue returns the earliest due time of any compressed or spilled key, or MaxTimestamp if there is none.
-func (t *Table) NextDue(what int) model.Timestamp {
+func (t *Table) NextDue(timeKind int) model.Timestamp {
 	p := t.spill
 	if p == nil {
 		return model.MaxTimestamp
 	}
-	_, compressed := p.pages.earliestDueRecord(what, Never-1)
-	d, _ := p.earliestSpilledKey(what)
+	_, compressed := p.pages.earliestDueRecord(timeKind, Never-1)
+	d, _ := p.earliestSpilledKey(timeKind)
 	switch {
 	case p.state.spillErr != nil:
 		return model.MinTimestamp
@@ -300,18 +300,18 @@ func (t *Table) NextDue(what int) model.Timestamp {
 // before the queued argument. The queued argument is the earliest such time among the keys in memory. LoadDueKeys
 // reports whether it loaded any key. It loads a limited number at a time, so call it again before processing each key's
 // timer.
-func (t *Table) LoadDueKeys(what int, queued, now model.Timestamp) bool {
+func (t *Table) LoadDueKeys(timeKind int, queued, now model.Timestamp) bool {
 	p := t.spill
 	if p == nil {
 		return false
 	}
 	now = min(now, queued-1)
-	read := p.loadDueCompressed(what, now)
-	if !p.mayHaveSpilled || p.dueIndexes[what].timeLowerBound > now {
+	read := p.loadDueCompressed(timeKind, now)
+	if !p.mayHaveSpilled || p.dueIndexes[timeKind].timeLowerBound > now {
 		return read
 	}
 	for range p.readAheadLimit() {
-		d, hash := p.earliestSpilledKey(what)
+		d, hash := p.earliestSpilledKey(timeKind)
 		if d == nil || d.dueTime > now || p.state.spillErr != nil {
 			break
 		}
@@ -322,8 +322,8 @@ func (t *Table) LoadDueKeys(what int, queued, now model.Timestamp) bool {
 		case p.state.spillErr != nil:
 		case !found:
 			p.state.fail(fmt.Errorf("reading %s of key %s: the key is in the timer index but missing from the state", p.state.name, p.keyText(i)))
-		case p.indexedDueTimes[what].at(i) != at: // fail on a mismatch, because the key would otherwise be reloaded forever
-			p.state.fail(fmt.Errorf("reading %s of key %s: the key is due at %v, but the timer index has %v", p.state.name, p.keyText(i), p.indexedDueTimes[what].at(i), at))
+		case p.indexedDueTimes[timeKind].at(i) != at: // fail on a mismatch, because the key would otherwise be reloaded forever
+			p.state.fail(fmt.Errorf("reading %s of key %s: the key is due at %v, but the timer index has %v", p.state.name, p.keyText(i), p.indexedDueTimes[timeKind].at(i), at))
 		default:
 			t.MarkDirty(i) // a due entry is about to be modified
 		}

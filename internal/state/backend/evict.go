@@ -25,13 +25,13 @@ const (
 
 // recordEncodedSize records the size of an entry's encoded value.
 func (p *spillableTable) recordEncodedSize(i Entry, n int) {
-	of := min(math.MaxUint32, int64(max(0, n-p.entrySize.Encoded)))
-	p.totalValueBytes += of - int64(p.valueSizes[i])
-	p.valueSizes[i] = uint32(of)
+	size := min(math.MaxUint32, int64(max(0, n-p.entrySize.Encoded)))
+	p.totalValueBytes += size - int64(p.valueSizes[i])
+	p.valueSizes[i] = uint32(size)
 	switch step := p.medianSize/16 + 1; { // move the estimate toward the median, which a few large entries cannot skew
-	case of > p.medianSize:
+	case size > p.medianSize:
 		p.medianSize += step
-	case of < p.medianSize:
+	case size < p.medianSize:
 		p.medianSize -= step
 	}
 }
@@ -102,10 +102,10 @@ func (t *Table) EvictExcess() {
 	}
 	d.spillConfig.Resident = p.bytes()
 	p.raisedEvictionThreshold = min(p.raisedEvictionThreshold, d.spillConfig.Resident+d.spillConfig.Bytes/8) // lower the threshold if memory use fell, as when a large entry is removed
-	switch over := d.spillConfig.Resident > max(d.spillConfig.Bytes, p.raisedEvictionThreshold); {
-	case d.commitPending && over && p.pages.bytes > 0 && p.sortIndex == nil: // not for ordered tables: queries need the sort index, which is not readable yet
+	switch overBudget := d.spillConfig.Resident > max(d.spillConfig.Bytes, p.raisedEvictionThreshold); {
+	case d.commitPending && overBudget && p.pages.bytes > 0 && p.sortIndex == nil: // not for ordered tables: queries need the sort index, which is not readable yet
 		p.compressColdEntries()
-	case !d.commitPending && (over || p.pages.bytes > 0 && (len(d.pendingChanges.fullBatches) > 0 || p.pages.isSparse())):
+	case !d.commitPending && (overBudget || p.pages.bytes > 0 && (len(d.pendingChanges.fullBatches) > 0 || p.pages.isSparse())):
 		p.evictColdEntries()
 	}
 }
@@ -177,12 +177,12 @@ func (p *spillableTable) compressColdEntries() {
 }
 
 func (p *spillableTable) notifyEvicted() {
-	paging := p.state.spillConfig
+	config := p.state.spillConfig
 	p.listener.PagedOut()
-	paging.Resident = p.bytes()
+	config.Resident = p.bytes()
 	p.raisedEvictionThreshold = 0
-	if paging.Resident > paging.Bytes { // the most recently used entry, or a checkpoint in progress, prevented further eviction
-		p.raisedEvictionThreshold = paging.Resident + paging.Bytes/8
+	if config.Resident > config.Bytes { // the most recently used entry, or a checkpoint in progress, prevented further eviction
+		p.raisedEvictionThreshold = config.Resident + config.Bytes/8
 	}
 }
 
@@ -196,7 +196,7 @@ func (p *spillableTable) evictByClockAlgorithm(evict func(i Entry) bool) {
 		p.clockHand = (p.clockHand + len(p.entryEpochs)*618/1000) % len(p.entryEpochs)
 	}
 	for n := range (maxReferenceCount + 1) * len(p.entryEpochs) {
-		if room := p.uncompressedBudget(); p.uncompressedBytes() <= room-max(room/8, d.spillConfig.Bytes/32) || d.saveErr != nil {
+		if budget := p.uncompressedBudget(); p.uncompressedBytes() <= budget-max(budget/8, d.spillConfig.Bytes/32) || d.saveErr != nil {
 			break
 		}
 		if p.clockHand >= len(p.entryEpochs) {
@@ -232,12 +232,12 @@ func (p *spillableTable) prefetchAtClockHand() {
 
 // evict removes an entry from the table after compressing it or, failing that, writing it to the spill store if it
 // is dirty.
-func (p *spillableTable) evict(i Entry) (more bool) {
+func (p *spillableTable) evict(i Entry) (canContinue bool) {
 	d := p.state.Store
-	if later, ok := p.listener.(TimerPostponer); ok && p.entryEpochs[i]&^entrySavedBit != 0 {
+	if postponer, ok := p.listener.(TimerPostponer); ok && p.entryEpochs[i]&^entrySavedBit != 0 {
 		// Postponing the wakeup costs two writes to the dueTimeIndex, so do it only if that index must be updated anyway.
-		if was := p.indexedDueTimes[EventTime].at(i); p.journals[i] == nil && (was == Never || was != p.listener.DueAt(i)[EventTime]) {
-			later.Postpone(i)
+		if indexed := p.indexedDueTimes[EventTime].at(i); p.journals[i] == nil && (indexed == Never || indexed != p.listener.DueAt(i)[EventTime]) {
+			postponer.Postpone(i)
 		}
 	}
 	if p.tryCompress(i) {
@@ -266,8 +266,8 @@ func (p *spillableTable) unload(i Entry) {
 // its unused capacity, which the compressed pages could use. Tables with entries large enough to be saved as journals
 // are not rebuilt, because such entries are slow to reload.
 func (p *spillableTable) shouldRebuild() bool {
-	free, room := len(p.entryEpochs)-p.Len(), p.state.spillConfig.Bytes
-	return free >= p.Len() && int64(free)*p.entryBytes() > room/4 && p.pages.bytes > room/16 && p.journals == nil && p.uncompressedBytes() <= room
+	free, budget := len(p.entryEpochs)-p.Len(), p.state.spillConfig.Bytes
+	return free >= p.Len() && int64(free)*p.entryBytes() > budget/4 && p.pages.bytes > budget/16 && p.journals == nil && p.uncompressedBytes() <= budget
 }
 
 // releaseMemory frees the memory of an empty table.
@@ -309,22 +309,22 @@ func (p *spillableTable) loadNextSpilledBatch() bool {
 		start = p.state.appendGroupPrefix(nil, model.Window{}, d.lo)
 	}
 	seq, failed := d.spillConfig.Store.Scan(start, p.state.appendGroupPrefix(nil, model.Window{}, d.hi))
-	n, most := 0, p.readAheadLimit()
+	n, limit := 0, p.readAheadLimit()
 	for key, value := range seq {
 		p.loadCursor = append(append(p.loadCursor[:0], key...), 0)
 		if isJournalChunk(value) {
 			continue
 		}
-		hash, own, err := p.state.decodeStoredKey(key[len(p.state.prefix):], p.Keys)
+		hash, owned, err := p.state.decodeStoredKey(key[len(p.state.prefix):], p.Keys)
 		if err != nil {
 			d.fail(err)
 			break
 		}
-		if !own || !p.mayBeOnlyOnDisk(hash, key[len(p.state.prefix)+keyGroupBytes:]) {
+		if !owned || !p.mayBeOnlyOnDisk(hash, key[len(p.state.prefix)+keyGroupBytes:]) {
 			continue
 		}
 		p.decodeIntoEntry(p.insertScratch(hash), value)
-		if n++; n >= most {
+		if n++; n >= limit {
 			break
 		}
 	}
@@ -346,15 +346,15 @@ func (t *Table) DeleteSpilled() {
 	}
 	p.pages.clear()
 	p.state.deleteWindow(&d.pendingChanges, model.Window{})
-	for what := range p.dueIndexes {
-		p.dropIndex(&d.pendingChanges, what)
-		p.dueIndexes[what].markExhausted()
+	for timeKind := range p.dueIndexes {
+		p.dropIndex(&d.pendingChanges, timeKind)
+		p.dueIndexes[timeKind].markExhausted()
 	}
 	p.mayHaveSpilled, p.loadCursor = false, nil
 }
 
 // readAheadLimit returns the number of entries that may be loaded ahead of their use.
 func (p *spillableTable) readAheadLimit() int {
-	each := p.entryBytes() + gcOverheadFactor*decodedSizeFactor*max(p.medianSize, p.totalValueBytes/int64(p.Len()+1))
-	return max(1, min(4096, int(p.uncompressedBudget()/8/each)))
+	bytesPerEntry := p.entryBytes() + gcOverheadFactor*decodedSizeFactor*max(p.medianSize, p.totalValueBytes/int64(p.Len()+1))
+	return max(1, min(4096, int(p.uncompressedBudget()/8/bytesPerEntry)))
 }

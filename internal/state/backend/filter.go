@@ -60,12 +60,12 @@ func (f *bloomFilter) add(hash uint64, expected int, maxBytes int64) {
 }
 
 // prefetch loads the filter words for the given hashes into the CPU caches.
-func (f *bloomFilter) prefetch(hashes []uint64) (seen int) {
+func (f *bloomFilter) prefetch(hashes []uint64) (checksum int) {
 	for _, link := range f.bitArrays {
 		for _, hash := range hashes {
 			word, _ := bloomProbe(link, hash)
-			seen += int(*word)
+			checksum += int(*word)
 		}
 	}
-	return seen
+	return checksum
 }

@@ -29,9 +29,9 @@ func (e *frozenRecordWriter) save(d *Store, p *compressedPages, budget int, writ
 		if spent >= budget {
 			return spent
 		}
-		some := min(budget-spent, recordsPerSizeCheck)
-		n := p.save(d.currentEntryEpoch&^entrySavedBit^3, some, func(r compressedRecord) { write(r, c) })
-		if spent, done = spent+n, n < some; d.spillErr != nil {
+		batchSize := min(budget-spent, recordsPerSizeCheck)
+		n := p.save(d.currentEntryEpoch&^entrySavedBit^3, batchSize, func(r compressedRecord) { write(r, c) })
+		if spent, done = spent+n, n < batchSize; d.spillErr != nil {
 			d.recordSaveError(fmt.Errorf("saving compressed entries: %w", d.spillErr))
 			return spent
 		}

@@ -54,7 +54,7 @@ func (x *Index[K]) Find(hash uint64, k *K) (i Entry, found bool) {
 }
 
 // FindOrInsert returns the entry of a key, creating it if necessary.
-func (x *Index[K]) FindOrInsert(hash uint64, k *K) (i Entry, fresh bool) {
+func (x *Index[K]) FindOrInsert(hash uint64, k *K) (i Entry, isNew bool) {
 	hash = nonzeroHash(hash)
 	table, keys := x.hashTable.table, x.keys
 	if table == nil {

@@ -58,16 +58,16 @@ func (t *Table) clearInlineChunks(i Entry) {
 
 // decodeInlineChunks merges an entry's inline chunks into its in-memory list. This does not make the entry dirty.
 func (t *Table) decodeInlineChunks(i Entry) error {
-	own, all := t.Values.(AccumulatorSlab), t.owner.scratchTable.Values.(AccumulatorSlab)
+	values, all := t.Values.(AccumulatorSlab), t.owner.scratchTable.Values.(AccumulatorSlab)
 	all.New(0)
 	if err := t.wrapReadError(i, checkConsumed(t.state.codec.Decode(t.inlineChunks[i], all, 0))); err != nil {
 		return err
 	}
-	if t.owner.kind.Len(own, i) > 0 {
-		all.Merge(0, own, i)
+	if t.owner.kind.Len(values, i) > 0 {
+		all.Merge(0, values, i)
 	}
-	own.Start(i)
-	own.Merge(i, all, 0)
+	values.Start(i)
+	values.Merge(i, all, 0)
 	all.Free(0)
 	t.inlineChunks[i] = nil
 	return nil

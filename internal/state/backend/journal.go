@@ -125,17 +125,17 @@ func asJournalCodec(f ValueCodec) JournalCodec {
 	if !ok {
 		return nil
 	}
-	parted, _ := e.ValueCodec.(JournalCodec)
-	return parted
+	journalCodec, _ := e.ValueCodec.(JournalCodec)
+	return journalCodec
 }
 
 // addJournalDecoder adds the journal decoder for the next schema version.
 func (e *versionedCodec) addJournalDecoder(history []*schema.Schema) error {
-	parted, ok := e.ValueCodec.(JournalCodec)
+	journalCodec, ok := e.ValueCodec.(JournalCodec)
 	if !ok {
 		return nil
 	}
-	read, err := parted.JournalDecoderFor(history)
+	read, err := journalCodec.JournalDecoderFor(history)
 	e.journalDecoders = append(e.journalDecoders, read)
 	return err
 }

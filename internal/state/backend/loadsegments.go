@@ -94,8 +94,8 @@ func (l *segmentLoader) loadBlock(rest []byte) (err error) {
 		if err != nil {
 			return err
 		}
-		i, fresh := l.mergeTarget.Keys.findOrInsertScratch(hash)
-		if l.merger.targetEntry, l.merger.started = i, true; fresh {
+		i, isNew := l.mergeTarget.Keys.findOrInsertScratch(hash)
+		if l.merger.targetEntry, l.merger.started = i, true; isNew {
 			l.merger.begin(l.mergeTarget, i)
 		}
 		if err := l.merger.mergeStoredValue(value); err != nil {
@@ -119,8 +119,8 @@ func (l *segmentLoader) mergeLoadedSegments() {
 	own, older := t.Values.(AccumulatorSlab), l.mergeTarget.Values.(AccumulatorSlab)
 	l.mergeTarget.Each(func(j Entry) bool {
 		setScratch(t.Keys, l.mergeTarget.Keys.Key(j))
-		i, fresh := t.Keys.findOrInsertScratch(l.mergeTarget.hash(j))
-		if t.PrepareForUpdate(i, fresh) {
+		i, isNew := t.Keys.findOrInsertScratch(l.mergeTarget.hash(j))
+		if t.PrepareForUpdate(i, isNew) {
 			older.Merge(j, own, i)
 		}
 		own.Start(i)

@@ -39,9 +39,9 @@ type sortIndexState struct {
 
 // OpenOrdered is [OpenSpillable] for tables that have no timers and support [Table.StoredKeys]. The codec must not be
 // a [JournalCodec].
-func OpenOrdered(d *Store, decl Declaration, keys Keys, values Values, pager SpillListener, entrySize EntrySize, rank SortKeyEncoder) *Table {
+func OpenOrdered(d *Store, decl Declaration, keys Keys, values Values, listener SpillListener, entrySize EntrySize, rank SortKeyEncoder) *Table {
 	entrySize.Memory -= timerQueueEntryBytes
-	t := OpenSpillable(d, decl, keys, values, pager, entrySize)
+	t := OpenSpillable(d, decl, keys, values, listener, entrySize)
 	if t.spill != nil {
 		t.spill.sortIndex = &sortIndexState{encodeSortKey: rank}
 	}
@@ -256,15 +256,15 @@ type sortIndexEntry struct {
 }
 
 // StoredKeys returns pointers to up to n stored keys, in order. The from argument is the sort key at which to start.
-// The scan stops at the first key that the within function rejects. Returned keys may also be in memory, and memory may
+// The scan stops at the first key that inRange rejects. Returned keys may also be in memory, and memory may
 // hold keys that are not stored.
-func (t *Table) StoredKeys(from []byte, within func(key any) bool, n int) (keys []any, err error) {
+func (t *Table) StoredKeys(from []byte, inRange func(key any) bool, n int) (keys []any, err error) {
 	if t.spill == nil || !t.spill.mayHaveSpilled {
 		return nil, nil
 	}
 	var first []sortIndexEntry
 	for g := t.state.lo; g < t.state.hi; g++ {
-		if first, err = t.spill.mergeLowestKeys(first, g, from, within, n); err != nil {
+		if first, err = t.spill.mergeLowestKeys(first, g, from, inRange, n); err != nil {
 			return nil, fmt.Errorf("reading the keys of %s: %w", t.state.name, err)
 		}
 	}
@@ -275,14 +275,14 @@ func (t *Table) StoredKeys(from []byte, within func(key any) bool, n int) (keys 
 }
 
 // mergeLowestKeys merges the stored keys of one key group into the given sorted list, and returns the n lowest keys.
-func (p *spillableTable) mergeLowestKeys(first []sortIndexEntry, group int, from []byte, within func(key any) bool, n int) (_ []sortIndexEntry, err error) {
+func (p *spillableTable) mergeLowestKeys(first []sortIndexEntry, group int, from []byte, inRange func(key any) bool, n int) (_ []sortIndexEntry, err error) {
 	start := p.appendDueIndexPrefix(nil, sortIndexEntryKind, group)
 	head, end := len(start), p.appendDueIndexPrefix(nil, sortIndexEntryKind, group+1)
 	if len(first) == n {
 		end = slices.Concat(start, first[n-1].sortKey)
 	}
 	seq, failed := p.state.spillConfig.Store.Scan(append(start, from...), end)
-	most := len(first) + n
+	limit := len(first) + n
 	for entry := range seq {
 		encoded, ok := keyOfSortIndexEntry(entry[head:])
 		if !ok {
@@ -290,13 +290,13 @@ func (p *spillableTable) mergeLowestKeys(first []sortIndexEntry, group int, from
 			break
 		}
 		key := reflect.New(keyType(p.Keys)).Interface()
-		if err = checkConsumed(p.state.keyCoder.Decode(encoded, key)); err != nil || !within(key) {
+		if err = checkConsumed(p.state.keyCoder.Decode(encoded, key)); err != nil || !inRange(key) {
 			break
 		}
 		if p.isDeleted(p.state.keyCoder.Hash(key), encoded) {
 			continue
 		}
-		if first = append(first, sortIndexEntry{slices.Clone(entry[head:]), key}); len(first) == most {
+		if first = append(first, sortIndexEntry{slices.Clone(entry[head:]), key}); len(first) == limit {
 			break
 		}
 	}

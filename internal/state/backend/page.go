@@ -32,9 +32,9 @@ func (p slottedPage) record(slot int) compressedRecord {
 	at, sizes := 0, p.sizes()
 	before := sizes[:slot]
 	for ; len(before) >= 8; before = before[8:] {
-		const even = 0x00FF00FF00FF00FF
+		const evenBytesMask = 0x00FF00FF00FF00FF
 		w := binary.LittleEndian.Uint64(before)
-		at += int((w&even + w>>8&even) * 0x0001000100010001 >> 48)
+		at += int((w&evenBytesMask + w>>8&evenBytesMask) * 0x0001000100010001 >> 48)
 	}
 	for _, n := range before {
 		at += int(n)
@@ -151,9 +151,9 @@ func beginRecord(dst, key []byte, m entryEpoch, due, indexed DueTimes, base mode
 func appendTimes(dst []byte, flags byte, times DueTimes, base model.Timestamp) []byte {
 	at := len(dst)
 	dst = append(dst, flags)
-	for what, t := range times {
+	for timeKind, t := range times {
 		if t < Never {
-			dst[at] |= flagHasDueTime << what
+			dst[at] |= flagHasDueTime << timeKind
 			dst = binary.AppendVarint(dst, int64(t-base)) // overflow is harmless: decoding wraps around too
 		}
 	}
@@ -163,10 +163,10 @@ func appendTimes(dst []byte, flags byte, times DueTimes, base model.Timestamp) [
 // cutTimes decodes the output of appendTimes.
 func cutTimes(src []byte, base model.Timestamp) (times DueTimes, rest []byte) {
 	times, rest = NotDue, src[1:]
-	for what, has := 0, src[0]/flagHasDueTime&7; has != 0; what, has = what+1, has>>1 {
-		if has&1 != 0 {
+	for timeKind, flags := 0, src[0]/flagHasDueTime&7; flags != 0; timeKind, flags = timeKind+1, flags>>1 {
+		if flags&1 != 0 {
 			t, size := varint(rest)
-			times[what], rest = base+model.Timestamp(t), rest[size:]
+			times[timeKind], rest = base+model.Timestamp(t), rest[size:]
 		}
 	}
 	return times, rest

@@ -120,26 +120,26 @@ func (p *compressedPages) mayContain(hash uint64) bool {
 }
 
 // prefetch loads the page headers for the given hashes, and then their likely records, into the CPU caches.
-func (p *compressedPages) prefetch(hashes []uint64) (seen int) {
-	var of [pagePrefetchLen]slottedPage
+func (p *compressedPages) prefetch(hashes []uint64) (checksum int) {
+	var pages [pagePrefetchLen]slottedPage
 	var tags [pagePrefetchLen]byte
-	n, seen := p.prefetchHeaders(hashes, &of, &tags)
+	n, checksum := p.prefetchHeaders(hashes, &pages, &tags)
 	found := 0
-	for i, page := range of[:n] {
+	for i, page := range pages[:n] {
 		if slot := bytes.IndexByte(page.tags(), tags[i]); slot >= 0 {
-			of[found] = []byte(page.record(slot))
+			pages[found] = []byte(page.record(slot))
 			found++
 		}
 	}
-	for _, r := range of[:found] {
-		seen += int(r[0]) + int(r[len(r)-1])
+	for _, r := range pages[:found] {
+		checksum += int(r[0]) + int(r[len(r)-1])
 	}
-	return seen
+	return checksum
 }
 
 // prefetchHeaders looks up the page and tag of up to pagePrefetchLen hashes, and loads the page headers into the CPU
 // caches.
-func (p *compressedPages) prefetchHeaders(hashes []uint64, pages *[pagePrefetchLen]slottedPage, tags *[pagePrefetchLen]byte) (n, seen int) {
+func (p *compressedPages) prefetchHeaders(hashes []uint64, pages *[pagePrefetchLen]slottedPage, tags *[pagePrefetchLen]byte) (n, checksum int) {
 	for _, hash := range hashes[:min(len(hashes), pagePrefetchLen)] {
 		at, tag := p.locate(hash)
 		if pages[n], tags[n] = p.page(at), tag; pages[n] != nil {
@@ -147,21 +147,21 @@ func (p *compressedPages) prefetchHeaders(hashes []uint64, pages *[pagePrefetchL
 		}
 	}
 	for _, page := range pages[:n] { // a tight loop lets the CPU overlap the cache misses
-		seen += int(page[0]) + int(page[len(page)/slotBytes])
+		checksum += int(page[0]) + int(page[len(page)/slotBytes])
 	}
-	return n, seen
+	return n, checksum
 }
 
 // prefetchForPut loads the page headers for the given hashes, and then the positions of their next records, into the
 // CPU caches.
-func (p *compressedPages) prefetchForPut(hashes []uint64) (seen int) {
-	var of [pagePrefetchLen]slottedPage
+func (p *compressedPages) prefetchForPut(hashes []uint64) (checksum int) {
+	var pages [pagePrefetchLen]slottedPage
 	var tags [pagePrefetchLen]byte
-	n, seen := p.prefetchHeaders(hashes, &of, &tags)
-	for _, page := range of[:n] {
-		seen += int(page[min(len(page)/8+page.usedBytes()+slotBytes/2, len(page)-1)])
+	n, checksum := p.prefetchHeaders(hashes, &pages, &tags)
+	for _, page := range pages[:n] {
+		checksum += int(page[min(len(page)/8+page.usedBytes()+slotBytes/2, len(page)-1)])
 	}
-	return seen
+	return checksum
 }
 
 // remove removes a record. Its bytes stay valid until the next put or shrinkTo.
@@ -186,16 +186,16 @@ func (p *compressedPages) addIfFits(hash uint64, r compressedRecord) bool {
 
 // put is like addIfFits, but grows the pages up to maxBytes or spills other records to make space. It returns false if
 // the budget allows no pages at all.
-func (p *compressedPages) put(hash uint64, r compressedRecord, most int64) bool {
+func (p *compressedPages) put(hash uint64, r compressedRecord, maxBytes int64) bool {
 	for !p.addIfFits(hash, r) {
 		at, _ := p.locate(hash)
 		s := &p.shards[at.shard]
-		have := len(s.dirtyEpochs)
-		want := min(max(p.minPages, have+have/2+1), p.maxShardPages(most))
+		pageCount := len(s.dirtyEpochs)
+		want := min(max(p.minPages, pageCount+pageCount/2+1), p.maxShardPages(maxBytes))
 		switch {
-		case want > have+have/16 && 4*s.usedBytes >= len(s.memory): // otherwise rehashing all records is not worthwhile
+		case want > pageCount+pageCount/16 && 4*s.usedBytes >= len(s.memory): // otherwise rehashing all records is not worthwhile
 			p.resize(at.shard, want)
-		case have == 0:
+		case pageCount == 0:
 			return false
 		default:
 			p.makeSpace(at, len(r))
@@ -336,17 +336,17 @@ func (p *compressedPages) anyRecordLocation() recordLocation {
 // interval.
 func (p *compressedPages) save(interval entryEpoch, budget int, visit func(r compressedRecord)) (spent int) {
 	for at := &p.saveCursor; at.shard < len(p.shards); *at = (recordLocation{shard: at.shard + 1}) {
-		for marks := p.shards[at.shard].dirtyEpochs; at.page < len(marks); at.page++ {
+		for epochs := p.shards[at.shard].dirtyEpochs; at.page < len(epochs); at.page++ {
 			if spent >= budget {
 				return spent
 			}
 			if at.page%256 == 255 { // scanning pages without dirty records also counts against the budget
 				spent++
 			}
-			if marks[at.page]&interval == 0 {
+			if epochs[at.page]&interval == 0 {
 				continue
 			}
-			marks[at.page] &^= interval
+			epochs[at.page] &^= interval
 			p.page(*at).forEachRecord(func(_ int, r compressedRecord) {
 				if r.epoch()&^entrySavedBit == interval {
 					visit(r)
@@ -387,11 +387,11 @@ func (p *compressedPages) dueTimeOffset(due DueTimes) uint64 {
 }
 
 // firstTimeOr returns the first time that is not Never, or the given default if there is none.
-func (d DueTimes) firstTimeOr(otherwise model.Timestamp) model.Timestamp {
+func (d DueTimes) firstTimeOr(fallback model.Timestamp) model.Timestamp {
 	for _, t := range d {
 		if t < Never {
 			return t
 		}
 	}
-	return otherwise
+	return fallback
 }

@@ -60,29 +60,29 @@ type earliestDueCache struct {
 // recordDueTimes updates the due-time trees for a new record.
 func (p *compressedPages) recordDueTimes(at recordLocation, r compressedRecord) {
 	s := &p.shards[at.shard]
-	for what := range p.dueTimesByShard {
-		if r.hasDueTime(what) {
-			t := r.dueTime(what, p.referenceTime)
-			s.dueTimesByPage[what].lowerTo(at.page, len(s.dirtyEpochs), t)
-			p.dueTimesByShard[what].lowerTo(at.shard, len(p.shards), t)
+	for timeKind := range p.dueTimesByShard {
+		if r.hasDueTime(timeKind) {
+			t := r.dueTime(timeKind, p.referenceTime)
+			s.dueTimesByPage[timeKind].lowerTo(at.page, len(s.dirtyEpochs), t)
+			p.dueTimesByShard[timeKind].lowerTo(at.shard, len(p.shards), t)
 		}
 	}
 }
 
 // recordRemoved updates the cached earliest record after a removal, which saves earliestDueRecord a second page search.
 func (p *compressedPages) recordRemoved(at recordLocation) {
-	for what := range p.earliestDue {
-		if f := &p.earliestDue[what]; f.valid && f.recordLocation == at {
+	for timeKind := range p.earliestDue {
+		if f := &p.earliestDue[timeKind]; f.valid && f.recordLocation == at {
 			f.valid = false
-			p.setDueTime(what, at, f.secondEarliestTime)
+			p.setDueTime(timeKind, at, f.secondEarliestTime)
 		}
 	}
 }
 
 func (p *compressedPages) setDueTime(timeKind int, at recordLocation, t model.Timestamp) {
-	of := p.shards[at.shard].dueTimesByPage[timeKind]
-	of.set(at.page, t)
-	p.dueTimesByShard[timeKind].set(at.shard, of.minTime())
+	pageTimes := p.shards[at.shard].dueTimesByPage[timeKind]
+	pageTimes.set(at.page, t)
+	p.dueTimesByShard[timeKind].set(at.shard, pageTimes.minTime())
 }
 
 // clearDueTimes resets the due times of an emptied shard.

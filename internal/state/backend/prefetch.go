@@ -30,29 +30,29 @@ func FindLikelyEntries(keys Keys, hashes []uint64, entries []Entry) {
 }
 
 // PrefetchKeys prefetches the keys of the given entries of an [Index].
-func PrefetchKeys(keys Keys, entries []Entry) (seen int) {
+func PrefetchKeys(keys Keys, entries []Entry) (checksum int) {
 	return peek.Prefetch(reflect.ValueOf(keys).Elem().Field(0), entries)
 }
 
 // PrefetchSlab prefetches the given values of a [Slab].
-func PrefetchSlab(slab Values, entries []Entry) (seen int) {
+func PrefetchSlab(slab Values, entries []Entry) (checksum int) {
 	return peek.Prefetch(reflect.ValueOf(slab).Elem().Field(0), entries)
 }
 
 // Prefetch prefetches the metadata needed to modify or remove the given entries.
-func (t *Table) Prefetch(entries []Entry) (seen int) {
+func (t *Table) Prefetch(entries []Entry) (checksum int) {
 	s := t.Keys.slots()
 	if s.table == nil {
 		return 0
 	}
 	mask := uint64(len(s.table) - 1)
 	for _, i := range entries {
-		seen += int(s.table[s.hashes[i]&mask])
+		checksum += int(s.table[s.hashes[i]&mask])
 	}
 	if p := t.spill; p != nil {
 		for _, i := range entries {
-			seen += int(t.entryEpochs[i]) + int(p.indexedDueTimes[EventTime].at(i)) + int(p.valueSizes[i])
+			checksum += int(t.entryEpochs[i]) + int(p.indexedDueTimes[EventTime].at(i)) + int(p.valueSizes[i])
 		}
 	}
-	return seen
+	return checksum
 }

@@ -65,15 +65,15 @@ func (d *Store) PreloadSpilled() {
 	if d.commitPending || r.mergeInProgress { // a scan would block until the commit
 		return
 	}
-	most := d.spillConfig.Bytes / 4 * 3
+	limit := d.spillConfig.Bytes / 4 * 3
 	if r.hasEvicted { // entries loaded now may be evicted again
-		most = d.spillConfig.Bytes / 2
-		if r.elementsSinceEviction*r.windowedStates[0].entryBytes < most { // too few elements since the last eviction to assume that memory stays free
-			most = 0
+		limit = d.spillConfig.Bytes / 2
+		if r.elementsSinceEviction*r.windowedStates[0].entryBytes < limit { // too few elements since the last eviction to assume that memory stays free
+			limit = 0
 		}
 	}
 	for _, p := range r.windowedStates {
-		for p.spilledTables > 0 && budget > 0 && r.bytes() < most && d.spillErr == nil {
+		for p.spilledTables > 0 && budget > 0 && r.bytes() < limit && d.spillErr == nil {
 			budget -= p.preloadNextEntry()
 		}
 		// While a table has individually spilled entries, every new key requires a spill store read. If the table evicts
@@ -117,7 +117,7 @@ func (p *spillableWindows) preloadNextEntry() (read int) {
 		return 0
 	}
 	hash := p.state.keyCoder.Hash(k)
-	if _, here := t.Keys.findScratch(hash); !here && !t.hasCompressedRecord(hash, k) {
+	if _, inMemory := t.Keys.findScratch(hash); !inMemory && !t.hasCompressedRecord(hash, k) {
 		t.insertScratch(hash, value)
 	}
 	return p.state.windowPrefixLen() + len(key) + len(value)
@@ -143,8 +143,8 @@ type storedEntryReader struct {
 	readAheadPos   int
 }
 
-func newStoredEntryReader(t *Table, ahead int) *storedEntryReader {
-	return &storedEntryReader{table: t, readAheadBytes: ahead, resumeKey: t.state.appendGroupPrefix(nil, t.window, t.state.lo)}
+func newStoredEntryReader(t *Table, readAheadBytes int) *storedEntryReader {
+	return &storedEntryReader{table: t, readAheadBytes: readAheadBytes, resumeKey: t.state.appendGroupPrefix(nil, t.window, t.state.lo)}
 }
 
 // peek returns the current entry, or nil at the end. The slices are valid until peek returns another entry.

@@ -72,8 +72,8 @@ func (p *spillableTable) dropIndex(c *Changes, kind int) {
 func (p *spillableTable) rebuildIndex(change func(i Entry)) error {
 	d := p.state.Store
 	c := &Changes{}
-	for what := range p.dueIndexes {
-		p.dropIndex(c, what)
+	for timeKind := range p.dueIndexes {
+		p.dropIndex(c, timeKind)
 	}
 	seq, failed := d.spillConfig.Store.Scan(p.state.appendGroupPrefix(nil, model.Window{}, d.lo), p.state.appendGroupPrefix(nil, model.Window{}, d.hi))
 	var err error
@@ -108,8 +108,8 @@ func (p *spillableTable) indexStoredEntry(c *Changes, key, value []byte, change 
 	if isJournalChunk(value) {
 		return nil
 	}
-	hash, own, err := p.state.decodeStoredKey(key[len(p.state.prefix):], p.Keys)
-	if err != nil || !own {
+	hash, owned, err := p.state.decodeStoredKey(key[len(p.state.prefix):], p.Keys)
+	if err != nil || !owned {
 		return err
 	}
 	i := p.insertScratch(hash)

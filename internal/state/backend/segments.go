@@ -178,11 +178,11 @@ func (w *segmentWriter) finish(older []segment) []segment {
 // shrinkToSegments evicts the newest entries into segments until t uses at most maxBytes, assuming that all entries
 // have the average size. If the remaining entries turn out to be too large, it evicts them too.
 func (t *Table) shrinkToSegments(maxBytes int64) {
-	keep := min(t.Len()-1, int(float64(t.Len())*float64(maxBytes)/float64(t.bytes())))
-	if keep >= max(1, len(t.entryEpochs)/2) {
-		t.evictToSegments(Entry(keep))
+	keepCount := min(t.Len()-1, int(float64(t.Len())*float64(maxBytes)/float64(t.bytes())))
+	if keepCount >= max(1, len(t.entryEpochs)/2) {
+		t.evictToSegments(Entry(keepCount))
 	}
-	if t.Len() > keep || t.bytes() > maxBytes+maxBytes/8 {
+	if t.Len() > keepCount || t.bytes() > maxBytes+maxBytes/8 {
 		t.evictToSegments(0)
 	}
 }

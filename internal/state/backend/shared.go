@@ -293,10 +293,10 @@ func (c *BroadcastStateTracker) write(to *Changes) {
 	c.writeHeader(to, len(c.entries)+c.spilledKeys, c.rowCount+c.spilledRows)
 }
 
-func (c *BroadcastStateTracker) writeHeader(to *Changes, pieces, rows int) {
+func (c *BroadcastStateTracker) writeHeader(to *Changes, chunks, rows int) {
 	start := to.beginKey()
 	to.bytes = c.appendKeyPrefix(to.bytes, headerTag)
-	c.putChunk(to, start, c.value.Pack(0, 0), c.cells.shared.layoutHash, uint64(pieces), uint64(rows))
+	c.putChunk(to, start, c.value.Pack(0, 0), c.cells.shared.layoutHash, uint64(chunks), uint64(rows))
 }
 
 func (c *BroadcastStateTracker) writeRows(to *Changes) {

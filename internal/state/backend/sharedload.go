@@ -67,8 +67,8 @@ func (l *broadcastChunkLoader) missingChunksError() error {
 
 // loadWholeValue loads a whole value that a task without peers saved for itself. The next checkpoint saves it in chunks.
 func (t *TaskCells) loadWholeValue(w model.Window, value []byte) error {
-	c, fresh := t.Window(w)
-	if !fresh {
+	c, isNew := t.Window(w)
+	if !isNew {
 		return nil
 	}
 	c.saved, c.tracker.hasStaleChunks = true, true
@@ -86,9 +86,9 @@ func (t *TaskCells) loadBroadcastChunk(w model.Window, tag byte, value []byte) (
 	case l == nil || l.state.window != w:
 		return fmt.Errorf("window %v has more chunks than its header declares", w)
 	default:
-		var place uint64
-		value, err = decodeChunkHeader(value, &place)
-		l.loadedChunks = append(l.loadedChunks, loadedBroadcastChunk{place, byteSpan{len(l.values), len(l.values) + len(value)}})
+		var position uint64
+		value, err = decodeChunkHeader(value, &position)
+		l.loadedChunks = append(l.loadedChunks, loadedBroadcastChunk{position, byteSpan{len(l.values), len(l.values) + len(value)}})
 		l.values = append(l.values, value...)
 	}
 	switch l := s.chunkLoader; {

@@ -142,8 +142,8 @@ func (o *pageTableRef) appendValue(dst []byte, r compressedRecord) []byte {
 }
 
 // decompress moves the value of the new entry i out of the compressed pages, and reports whether the key had a record
-// there. See decodeIntoEntry for the grows argument.
-func (t *Table) decompress(i Entry, grows bool) (found bool) {
+// there. See decodeIntoEntry for the appendOnly argument.
+func (t *Table) decompress(i Entry, appendOnly bool) (found bool) {
 	at, rec := t.findCompressedRecord(t.hash(i), t.Keys.Key(i))
 	if rec == nil {
 		return false
@@ -151,7 +151,7 @@ func (t *Table) decompress(i Entry, grows bool) (found bool) {
 	r, m := &t.state.budget.sharedPages, rec.epoch()
 	r.pages.remove(at, rec)
 	r.recordRemoved(t.pageRef, rec)
-	if !t.decodeIntoEntry(i, t.owner.value, grows) {
+	if !t.decodeIntoEntry(i, t.owner.value, appendOnly) {
 		return false
 	}
 	if t.entryEpochs[i] = m; m|entrySavedBit == t.state.currentEntryEpoch {
@@ -199,7 +199,7 @@ func (r *sharedPages) purgeDroppedTables() {
 		fallthrough
 	case r.shardsToPurge > 0:
 		r.shardsToPurge--
-		r.pages.removeRecordsIf(r.shardsToPurge, func(rec compressedRecord) (goes bool) {
+		r.pages.removeRecordsIf(r.shardsToPurge, func(rec compressedRecord) (remove bool) {
 			o, _ := r.splitRecordKey(rec.key())
 			if o.table == nil {
 				r.recordRemoved(o, rec)

@@ -135,9 +135,9 @@ func (d *Store) forEachBroadcastTracker(visit func(c *BroadcastStateTracker)) {
 // evictSharedState evicts keys to reduce the broadcast state from its current size of n bytes to maxBytes. As far as
 // possible, every window gives up the same fraction of its size.
 func (d *Store) evictSharedState(n, maxBytes int64) {
-	share := float64(n-maxBytes) / float64(n)
+	fraction := float64(n-maxBytes) / float64(n)
 	d.forEachBroadcastTracker(func(c *BroadcastStateTracker) {
-		c.evict(int64(share * float64(c.cells.shared.bytesOf(int64(len(c.entries)), int64(c.rowCount)))))
+		c.evict(int64(fraction * float64(c.cells.shared.bytesOf(int64(len(c.entries)), int64(c.rowCount)))))
 	})
 	d.forEachBroadcastTracker(func(c *BroadcastStateTracker) {
 		c.evict(d.sharedStateBytes() - maxBytes)
@@ -210,13 +210,13 @@ func (c *BroadcastStateTracker) trimTombstones() {
 	if c.tombstonesSaved == 0 || c.tombstonesSavedEpoch > c.cells.state.lastCommittedEpoch() {
 		return
 	}
-	cut := c.tombstones[c.tombstonesSaved-1].end
+	offset := c.tombstones[c.tombstonesSaved-1].end
 	rest := make([]byteSpan, 0, len(c.tombstones)-c.tombstonesSaved)
 	for _, key := range c.tombstones[c.tombstonesSaved:] {
-		rest = append(rest, byteSpan{key.start - cut, key.end - cut})
+		rest = append(rest, byteSpan{key.start - offset, key.end - offset})
 	}
 	c.cells.shared.size.tombstones -= int64(c.tombstonesSaved)
-	c.tombstones, c.tombstoneBuf, c.tombstonesSaved, c.deletedKeys, c.tombstonesIndexed = rest, bytes.Clone(c.tombstoneBuf[cut:]), 0, nil, 0
+	c.tombstones, c.tombstoneBuf, c.tombstonesSaved, c.deletedKeys, c.tombstonesIndexed = rest, bytes.Clone(c.tombstoneBuf[offset:]), 0, nil, 0
 }
 
 // isDeleted reports whether an encoded key has a tombstone. The spill store may still contain the key.
@@ -247,13 +247,13 @@ func (c *BroadcastStateTracker) resyncKeyCount() {
 		return
 	}
 	c.evict(unlimitedBudget)
-	here := map[string]bool{}
+	inMemory := map[string]bool{}
 	for i := range c.entries {
-		here[string(c.appendKey(nil, c.value.Key(c.value.Pack(i, i+1))))] = true
+		inMemory[string(c.appendKey(nil, c.value.Key(c.value.Pack(i, i+1))))] = true
 	}
 	c.spilledKeys, c.savedKeys = 0, int(head.chunks)
 	for s := c.Scan(); s.Next(); {
-		if !here[string(c.appendKey(nil, c.value.Key(s.Packed)))] {
+		if !inMemory[string(c.appendKey(nil, c.value.Key(s.Packed)))] {
 			c.spilledKeys++
 		}
 	}

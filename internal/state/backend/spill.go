@@ -164,12 +164,12 @@ type spillableTable struct {
 type EntrySize struct{ Memory, Encoded int }
 
 // OpenSpillable opens keyed state that can spill.
-func OpenSpillable(d *Store, decl Declaration, keys Keys, values Values, pager SpillListener, entrySize EntrySize) *Table {
+func OpenSpillable(d *Store, decl Declaration, keys Keys, values Values, listener SpillListener, entrySize EntrySize) *Table {
 	t := OpenTable(d, decl, keys, values)
 	if t.state == nil || d.spillConfig == nil {
 		return t
 	}
-	p := &spillableTable{Table: t, listener: pager, entrySize: entrySize, medianSize: 32, keySize: int(reflect.TypeOf(keys.scratch()).Elem().Size())}
+	p := &spillableTable{Table: t, listener: listener, entrySize: entrySize, medianSize: 32, keySize: int(reflect.TypeOf(keys.scratch()).Elem().Size())}
 	index := d.stateIDOf(indexStateName(decl.Name))
 	d.indexStateIDs = append(d.indexStateIDs, index)
 	p.openIndex(index)
@@ -245,17 +245,17 @@ func (p *spillableTable) isDeleted(hash uint64, key []byte) bool {
 		return false
 	}
 	k := string(key)
-	if _, gone := p.tombstones[0].Find(hash, &k); gone {
+	if _, deleted := p.tombstones[0].Find(hash, &k); deleted {
 		return true
 	}
-	_, gone := p.tombstones[1].Find(hash, &k)
-	return gone
+	_, deleted := p.tombstones[1].Find(hash, &k)
+	return deleted
 }
 
 // mayBeOnlyOnDisk reports whether the key that was decoded into p.Keys.scratch is not in memory, not compressed and not
 // deleted. The arguments are that key's hash and encoding.
 func (p *spillableTable) mayBeOnlyOnDisk(hash uint64, key []byte) bool {
-	if _, here := p.Keys.findScratch(hash); here || p.isDeleted(hash, key) {
+	if _, inMemory := p.Keys.findScratch(hash); inMemory || p.isDeleted(hash, key) {
 		return false
 	}
 	_, r := p.pages.find(hash, key)

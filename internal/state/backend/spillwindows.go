@@ -167,9 +167,9 @@ func (t *Table) recordEvicted(hash uint64) {
 	d := t.state.Store
 	t.setHasSpilledEntries(true)
 	d.spillConfig.Evicted++
-	r, had := &d.budget, t.evictedFilter.bytes()
+	r, oldBytes := &d.budget, t.evictedFilter.bytes()
 	t.evictedFilter.add(hash, t.expectedEvictions(), d.spillConfig.Bytes/4-r.bloomFilterBytes)
-	r.bloomFilterBytes += t.evictedFilter.bytes() - had
+	r.bloomFilterBytes += t.evictedFilter.bytes() - oldBytes
 }
 
 // expectedEvictions estimates how many keys t will evict, assuming that consecutive windows are similar.
@@ -182,11 +182,11 @@ func (t *Table) expectedEvictions() int {
 }
 
 // PrefetchStored prefetches the data that [Table.Fetch] needs for the given hashes.
-func (t *Table) PrefetchStored(hashes []uint64) (seen int) {
+func (t *Table) PrefetchStored(hashes []uint64) (checksum int) {
 	if t.hasCompressedEntries() {
-		seen = t.state.budget.pages.prefetch(t.recordHashes(hashes))
+		checksum = t.state.budget.pages.prefetch(t.recordHashes(hashes))
 	}
-	return seen + t.evictedFilter.prefetch(hashes)
+	return checksum + t.evictedFilter.prefetch(hashes)
 }
 
 // bytes estimates the size of the in-memory entries.
@@ -302,35 +302,35 @@ func (t *Table) addEmptyEntry(hash uint64) Entry {
 	return i
 }
 
-// decodeIntoEntry decodes a loaded value into the new entry i. The grows argument is true if the caller will only
+// decodeIntoEntry decodes a loaded value into the new entry i. The appendOnly argument is true if the caller will only
 // append to the value.
-func (t *Table) decodeIntoEntry(i Entry, value []byte, grows bool) bool {
-	own, parts := cutChunkCount(value)
+func (t *Table) decodeIntoEntry(i Entry, value []byte, appendOnly bool) bool {
+	payload, parts := cutChunkCount(value)
 	switch {
-	case t.owner.hasListValues() && parts > 0 && len(own) == 0:
+	case t.owner.hasListValues() && parts > 0 && len(payload) == 0:
 		t.Values.(AccumulatorSlab).Start(i)
-	case t.owner.hasListValues() && grows && t.state.budget.hasEvicted && len(own) >= t.state.minInlineChunkBytes(): // use inline chunks only after an eviction, so that state that never spills keeps the older format
-		t.attachInlineChunks(i, own)
+	case t.owner.hasListValues() && appendOnly && t.state.budget.hasEvicted && len(payload) >= t.state.minInlineChunkBytes(): // use inline chunks only after an eviction, so that state that never spills keeps the older format
+		t.attachInlineChunks(i, payload)
 	default:
-		if err := t.decodeValue(i, own); err != nil {
+		if err := t.decodeValue(i, payload); err != nil {
 			t.state.fail(err)
 			return false
 		}
 	}
 	t.setValueChunkCount(i, parts)
 	t.entryEpochs[i] = entrySavedBit
-	t.accountBytes(int64(len(own)))
+	t.accountBytes(int64(len(payload)))
 	return true
 }
 
 // shrink evicts entries until t's size has dropped by the given number of bytes. Tables do not release the memory of
 // removed entries, so it evicts everything if less than half would remain.
 func (t *Table) shrink(bytes int64) {
-	d, most := t.state.Store, t.bytes()-bytes
+	d, limit := t.state.Store, t.bytes()-bytes
 	if t.segmented || t.owner.kind.Merges && t.Len() >= d.minSegmentedEntries() {
-		t.shrinkToSegments(most)
+		t.shrinkToSegments(limit)
 	} else {
-		for n := t.Len(); n > 0 && (t.bytes() > most || n < len(t.entryEpochs)/2) && d.spillErr == nil; n-- {
+		for n := t.Len(); n > 0 && (t.bytes() > limit || n < len(t.entryEpochs)/2) && d.spillErr == nil; n-- {
 			if n%pagePrefetchLen == 0 && t.hasCompressedEntries() {
 				t.prefetchPagesForEviction()
 			}
@@ -347,16 +347,16 @@ func (t *Table) shrink(bytes int64) {
 
 // evictLast compresses or spills entry i, which must be the table's last entry.
 func (t *Table) evictLast(i Entry) {
-	size, taken := t.tryCompress(i)
-	if !taken {
+	size, compressed := t.tryCompress(i)
+	if !compressed {
 		parts := t.valueChunkCounts[i]
 		if size = t.writeIfChanged(i); t.valueChunkCounts[i] > parts { // values moved into a new chunk, so the rest of the entry may now be small enough to compress
-			if _, taken = t.tryCompress(i); !taken {
+			if _, compressed = t.tryCompress(i); !compressed {
 				t.writeIfChanged(i)
 			}
 		}
 	}
-	if taken {
+	if compressed {
 		t.state.spillConfig.Compressed++
 	} else {
 		t.recordEvicted(t.hash(i))

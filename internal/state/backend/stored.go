@@ -84,8 +84,8 @@ func (s StoredState) Lookup(group int, key []byte, visit func(*StoredEntry) erro
 		if err := r.consumeSegmentValues(e, segments); err != nil {
 			return err
 		}
-		own := append(appendKeyGroup(prefix, group), key...)
-		if r.hasEntry = r.entries.Seek(own); r.hasEntry && bytes.Equal(r.entries.Key(), own) {
+		storedKey := append(appendKeyGroup(prefix, group), key...)
+		if r.hasEntry = r.entries.Seek(storedKey); r.hasEntry && bytes.Equal(r.entries.Key(), storedKey) {
 			err = r.consumeEntry(e)
 		}
 		if err != nil || e.Bytes == 0 {
@@ -165,14 +165,14 @@ func (r *storedReader) scanWindow(prefix []byte, lo, hi int, first []byte, visit
 			}
 			key = stored[len(prefix)+keyGroupBytes:]
 		}
-		own := group < hi
+		hasEntry := group < hi
 		if segments = slices.DeleteFunc(segments, func(c *storedSegment) bool { return c.done }); len(segments) == 0 && segmented < hi {
 			segments, segmented, err = r.openSegments(prefix, segmented+1, hi, nil)
 			continue
 		}
 		for _, c := range segments {
 			if segmented < group || segmented == group && bytes.Compare(c.key, key) < 0 {
-				group, key, own = segmented, c.key, false
+				group, key, hasEntry = segmented, c.key, false
 			}
 		}
 		if group >= hi {
@@ -182,7 +182,7 @@ func (r *storedReader) scanWindow(prefix []byte, lo, hi int, first []byte, visit
 		if group == segmented {
 			err = r.consumeSegmentValues(e, segments)
 		}
-		if err == nil && own {
+		if err == nil && hasEntry {
 			err = r.consumeEntry(e)
 		}
 		if err == nil && e.Bytes > 0 {
@@ -214,16 +214,16 @@ func (r *storedReader) consumeEntry(e *StoredEntry) (err error) {
 	if r.Layout == ByTask {
 		return r.consumeTaskCell(e)
 	}
-	own, parts := cutChunkCount(r.entries.Value())
+	payload, parts := cutChunkCount(r.entries.Value())
 	journal := parts > 0 && r.Layout == ByKey
 	if journal {
-		if len(own) != 1 {
+		if len(payload) != 1 {
 			return errors.New("invalid journal header")
 		}
-		e.JournalVersion, own = int(own[0]), nil
+		e.JournalVersion, payload = int(payload[0]), nil
 	}
 	var last [][]byte
-	r.collectValue(&last, own)
+	r.collectValue(&last, payload)
 	for n := range parts {
 		if !r.entries.Next() || !isChunkKey(r.entries.Key(), r.key, n) || journal != isJournalChunk(r.entries.Value()) {
 			return fmt.Errorf("chunk %d of %d is missing", n+1, parts)

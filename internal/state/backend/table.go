@@ -71,15 +71,15 @@ func (t *Table) EachFrom(first Entry, visit func(i Entry) bool) {
 
 // PrepareForUpdate prepares an entry for modification, given the results of [Index.FindOrInsert]. It reports whether
 // the entry has a value, either already in memory or loaded from the spill store.
-func (t *Table) PrepareForUpdate(i Entry, fresh bool) (known bool) {
-	if t.state == nil && !fresh {
+func (t *Table) PrepareForUpdate(i Entry, isNew bool) (known bool) {
+	if t.state == nil && !isNew {
 		return true
 	}
-	return t.prepareEntry(i, fresh)
+	return t.prepareEntry(i, isNew)
 }
 
-func (t *Table) prepareEntry(i Entry, fresh bool) (known bool) {
-	if !fresh {
+func (t *Table) prepareEntry(i Entry, isNew bool) (known bool) {
+	if !isNew {
 		t.MarkDirty(i)
 		return true
 	}
@@ -104,8 +104,8 @@ func (t *Table) prepareEntry(i Entry, fresh bool) (known bool) {
 // key has no state, known is false.
 func (t *Table) Open(hash uint64, key reflect.Value) (i Entry, known bool) {
 	reflect.ValueOf(t.Keys.scratch()).Elem().Set(key)
-	i, fresh := t.Keys.findOrInsertScratch(hash)
-	if known = t.PrepareForUpdate(i, fresh); !known {
+	i, isNew := t.Keys.findOrInsertScratch(hash)
+	if known = t.PrepareForUpdate(i, isNew); !known {
 		t.Remove(i)
 	}
 	return i, known
@@ -279,8 +279,8 @@ func (t *Table) load(key, value []byte) error {
 	if t.loadingJournal != nil {
 		return t.loadJournalChunk(key, value)
 	}
-	hash, own, err := t.state.decodeStoredKey(key, t.Keys)
-	if err != nil || !own {
+	hash, owned, err := t.state.decodeStoredKey(key, t.Keys)
+	if err != nil || !owned {
 		return err
 	}
 	if hasJournal(value) {
@@ -301,8 +301,8 @@ func (t *Table) add(hash uint64, value []byte) error {
 // addEmpty adds a clean entry for the key that was decoded into t.Keys.scratch. The caller must decode the entry's
 // value.
 func (t *Table) addEmpty(hash uint64) (Entry, error) {
-	i, fresh := t.Keys.findOrInsertScratch(hash)
-	if !fresh {
+	i, isNew := t.Keys.findOrInsertScratch(hash)
+	if !isNew {
 		return i, fmt.Errorf("duplicate stored entry in %s for key %s", t.state.name, t.keyText(i))
 	}
 	t.Values.New(i)

@@ -82,13 +82,13 @@ func OpenTaskCells(d *Store, decl Declaration, kind TaskKind) *TaskCells {
 }
 
 // Window returns the value of w in the task's first key group for modification, creating it if necessary.
-func (t *TaskCells) Window(w model.Window) (c *TaskCell, fresh bool) {
+func (t *TaskCells) Window(w model.Window) (c *TaskCell, isNew bool) {
 	return t.WindowInGroup(w, t.kind.First)
 }
 
 // WindowInGroup is like Window, but for the given key group. If the task does not own that key group, its first key
 // group is used instead.
-func (t *TaskCells) WindowInGroup(w model.Window, group int) (c *TaskCell, fresh bool) {
+func (t *TaskCells) WindowInGroup(w model.Window, group int) (c *TaskCell, isNew bool) {
 	if t.state != nil && (group < t.state.lo || group >= t.state.hi) {
 		group = t.kind.First
 	}
@@ -257,8 +257,8 @@ func (t *TaskCells) load(key, value []byte) error {
 	case t.isSavedByOneTask():
 		return t.wrapReadError(t.loadWholeValue(w, value))
 	}
-	own := group >= t.state.lo && group < t.state.hi
-	if !own && !t.kind.Replicated {
+	owned := group >= t.state.lo && group < t.state.hi
+	if !owned && !t.kind.Replicated {
 		return nil
 	}
 	read := &TaskCell{V: t.kind.New()}
@@ -266,21 +266,21 @@ func (t *TaskCells) load(key, value []byte) error {
 		return fmt.Errorf("reading %s: %w", t.state.name, err)
 	}
 	if !t.kind.Replicated {
-		if c, fresh := t.WindowInGroup(w, group); fresh {
+		if c, isNew := t.WindowInGroup(w, group); isNew {
 			c.V, c.saved = read.V, true
 		} else { // a key group conversion mapped several old key groups to this one
 			t.kind.Merge(c.V, read.V)
 		}
 		return nil
 	}
-	c, fresh := t.Window(w)
-	c.saved = c.saved || own && group == t.kind.First
-	if fresh {
+	c, isNew := t.Window(w)
+	c.saved = c.saved || owned && group == t.kind.First
+	if isNew {
 		c.V = read.V
 	} else {
 		t.kind.Merge(c.V, read.V)
 	}
-	if own && group != t.kind.First {
+	if owned && group != t.kind.First {
 		t.deleteStoredCell(w, group)
 	}
 	return nil

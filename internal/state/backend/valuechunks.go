@@ -88,7 +88,7 @@ func (t *Table) setValueChunkCount(i Entry, n uint32) {
 
 // spillEntry adds an entry to the pending spill writes and returns the size of its value. An append-only value that
 // reaches the given minimum size becomes a value chunk, and the entry is emptied.
-func (t *Table) spillEntry(i Entry, least int) (size int64) {
+func (t *Table) spillEntry(i Entry, minChunkBytes int) (size int64) {
 	to := &t.state.pendingChanges
 	if t.write(i, to); t.state.saveErr != nil {
 		return 0
@@ -96,7 +96,7 @@ func (t *Table) spillEntry(i Entry, least int) (size int64) {
 	t.entryEpochs[i], t.mayHaveSavedEntries = entrySavedBit, true
 	put := &to.puts[len(to.puts)-1]
 	value, n := cutChunkCount(to.bytesAt(put.value))
-	if t.owner.kind.Appends && len(value) >= least {
+	if t.owner.kind.Appends && len(value) >= minChunkBytes {
 		start := len(to.bytes)
 		to.bytes = binary.BigEndian.AppendUint32(append(to.bytes, to.bytesAt(put.key)...), n)
 		put.key, put.value.start = byteSpan{start, len(to.bytes)}, put.value.end-len(value)

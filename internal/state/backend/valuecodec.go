@@ -53,8 +53,8 @@ func (e *versionedCodec) Decode(src []byte, values Values, i Entry) ([]byte, err
 
 // newVersionedCodec returns a codec that reads the stored schemas (oldest first) and writes the current one. It also
 // returns all schemas, indexed by version.
-func newVersionedCodec(form ValueCodec, current *schema.Schema, stored []string, u *schema.Upgrade) (*versionedCodec, []string, error) {
-	e := &versionedCodec{ValueCodec: form}
+func newVersionedCodec(codec ValueCodec, current *schema.Schema, stored []string, u *schema.Upgrade) (*versionedCodec, []string, error) {
+	e := &versionedCodec{ValueCodec: codec}
 	text := current.Text()
 	schemas := slices.Clone(stored)
 	if n := len(stored); n == 0 || stored[n-1] != text {
@@ -85,7 +85,7 @@ func newVersionedCodec(form ValueCodec, current *schema.Schema, stored []string,
 		if i == len(schemas)-1 { // the current schema
 			break
 		}
-		read, err := form.From(history[i:], u)
+		read, err := codec.From(history[i:], u)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -95,7 +95,7 @@ func newVersionedCodec(form ValueCodec, current *schema.Schema, stored []string,
 		}
 	}
 	e.version = byte(len(e.decoders))
-	e.decoders = append(e.decoders, form.Decode)
+	e.decoders = append(e.decoders, codec.Decode)
 	if err := e.addJournalDecoder(nil); err != nil {
 		return nil, nil, err
 	}
@@ -134,8 +134,8 @@ type ValueDecoder func(src []byte, v any) (rest []byte, err error)
 
 // ValueOf returns the encoding of type t.
 func ValueOf(t reflect.Type) (Value, error) {
-	by, err := coder.ForType(t)
-	return Value{by}, err
+	valueCoder, err := coder.ForType(t)
+	return Value{valueCoder}, err
 }
 
 // Append appends the encoding of *v.
@@ -148,9 +148,9 @@ func (e Value) Decode(src []byte, v any) (rest []byte, err error) { return e.val
 func (e Value) Schema() *coder.Schema { return e.valueCoder.Schema() }
 
 // From returns a decoder for values encoded with the oldest schema in history. The part function extracts this value's
-// schema from each element of history. From records the migrated fields in u, and uses the last argument as a prefix
-// for their descriptions.
-func (e Value) From(history []*schema.Schema, part func(*schema.Schema) *coder.Schema, u *schema.Upgrade, what string) (ValueDecoder, error) {
+// schema from each element of history. From records the migrated fields in u, and prepends prefix to their
+// descriptions.
+func (e Value) From(history []*schema.Schema, part func(*schema.Schema) *coder.Schema, u *schema.Upgrade, prefix string) (ValueDecoder, error) {
 	var schemas []*coder.Schema
 	for _, h := range history {
 		if s := part(h); s != nil {
@@ -165,7 +165,7 @@ func (e Value) From(history []*schema.Schema, part func(*schema.Schema) *coder.S
 		return nil, err
 	}
 	for _, d := range m.Changes() {
-		u.AppendUnique(&u.Changes, what+d.String())
+		u.AppendUnique(&u.Changes, prefix+d.String())
 	}
 	return m.Decode, nil
 }

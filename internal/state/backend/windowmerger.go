@@ -40,14 +40,14 @@ func (ws *Windows) NewMerger(windows []model.Window, from int) *WindowMerger {
 	}
 	k := &WindowMerger{windows: ws.spill, merger: valueMerger{state: ws.state}, currentKeyGroup: -1}
 	ws.state.budget.mergeInProgress, from = true, max(from, ws.state.lo)
-	ahead := int(min(maxMergeReadAhead, ws.state.spillConfig.Bytes/16/int64(len(windows))))
+	readAheadBytes := int(min(maxMergeReadAhead, ws.state.spillConfig.Bytes/16/int64(len(windows))))
 	for order, w := range windows {
 		t := ws.tables[w]
 		if t == nil {
 			continue
 		}
 		t.beingMerged, k.tables = true, append(k.tables, t)
-		in := &tableCursor{order: order, memory: newSortedIterator(t, 0), disk: newStoredEntryReader(t, ahead), segments: newSegmentReader(t, from)}
+		in := &tableCursor{order: order, memory: newSortedIterator(t, 0), disk: newStoredEntryReader(t, readAheadBytes), segments: newSegmentReader(t, from)}
 		in.memory.skipTo(from)
 		if in.disk.resumeKey = t.state.appendGroupPrefix(nil, t.window, from); !t.hasStoredEntries && t.valueChunkCounts == nil || from >= t.state.hi {
 			in.disk.resumeKey = nil
@@ -64,13 +64,13 @@ func (ws *Windows) NewMerger(windows []model.Window, from int) *WindowMerger {
 // false if the merge has ended or the store has failed.
 func (k *WindowMerger) Next(into *Table) bool {
 	d := k.windows.state.Store
-	most := min(maxMergeBatchKeys, d.spillConfig.Bytes/16/k.windows.entryBytes)
+	maxKeys := min(maxMergeBatchKeys, d.spillConfig.Bytes/16/k.windows.entryBytes)
 	k.currentKeyGroup, _ = k.AtKeyGroupBoundary()
 	for k.bytesRead = 0; len(k.cursors) > 0 && k.nextKeyGroup() == k.currentKeyGroup && d.spillErr == nil; {
 		if err := k.mergeNextKey(into); err != nil {
 			d.fail(err)
 		}
-		if int64(into.Len()) >= most || k.windows.estimateBytes(0, int64(k.bytesRead)) >= d.spillConfig.Bytes/16 {
+		if int64(into.Len()) >= maxKeys || k.windows.estimateBytes(0, int64(k.bytesRead)) >= d.spillConfig.Bytes/16 {
 			break
 		}
 	}
@@ -83,7 +83,7 @@ func (k *WindowMerger) Next(into *Table) bool {
 
 // AtKeyGroupBoundary returns the key group of the next keys, and reports whether the merger is at the start of that group.
 // It reports false once the merge has ended.
-func (k *WindowMerger) AtKeyGroupBoundary() (group int, between bool) {
+func (k *WindowMerger) AtKeyGroupBoundary() (group int, atBoundary bool) {
 	if len(k.cursors) == 0 {
 		return k.currentKeyGroup, false
 	}
@@ -107,8 +107,8 @@ func (k *WindowMerger) mergeNextKey(into *Table) error {
 	if err != nil {
 		return err
 	}
-	i, fresh := into.Keys.findOrInsertScratch(hash)
-	if !fresh {
+	i, isNew := into.Keys.findOrInsertScratch(hash)
+	if !isNew {
 		return fmt.Errorf("duplicate stored entry in %s for key %s", k.windows.state.name, into.keyText(i))
 	}
 	k.merger.begin(into, i)

@@ -56,7 +56,7 @@ func OpenWindows(d *Store, decl Declaration, make func() (Keys, Values)) *Window
 }
 
 // Window returns the table of w, creating it if necessary.
-func (ws *Windows) Window(w model.Window) (t *Table, fresh bool) {
+func (ws *Windows) Window(w model.Window) (t *Table, isNew bool) {
 	if t, ok := ws.tables[w]; ok {
 		return t, false
 	}
@@ -133,8 +133,8 @@ func (ws *Windows) Drop(w model.Window) {
 	if ws.state != nil {
 		ws.dropSaved(t)
 	}
-	hasRoom := len(ws.freeTables) < maxFreeTables || len(ws.freeTables) < maxFreeTinyTables && t.Len() <= maxKeysWithoutTable
-	if hasRoom && (t.Len() <= smallTableMaxLen || ws.state == nil && len(ws.freeTables) <= len(ws.tables)) {
+	hasCapacity := len(ws.freeTables) < maxFreeTables || len(ws.freeTables) < maxFreeTinyTables && t.Len() <= maxKeysWithoutTable
+	if hasCapacity && (t.Len() <= smallTableMaxLen || ws.state == nil && len(ws.freeTables) <= len(ws.tables)) {
 		if ws.Reuses {
 			t.ClearForReuse()
 		} else {
@@ -240,7 +240,7 @@ func (ws *Windows) load(key, value []byte) error {
 	if len(key) < windowBytes {
 		return fmt.Errorf("reading a key of %s: truncated key of %d bytes", ws.state.name, len(key))
 	}
-	if own, err := ws.state.ownsKey(key[windowBytes:]); err != nil || !own {
+	if owned, err := ws.state.ownsKey(key[windowBytes:]); err != nil || !owned {
 		return err
 	}
 	if ws.chunkedLoad != nil {

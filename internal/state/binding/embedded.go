@@ -33,7 +33,7 @@ type Recoder struct {
 // DeclareEmbeddedTypes declares that the cell stores values of the given types as bytes. The recode function is called
 // for data that was saved with an older schema. Its first argument points to a key or value of the cell, or to an
 // element that will be added to the cell. Its second argument holds one Recoder per type.
-func (d *Declaration) DeclareEmbeddedTypes(recode func(v any, by []*Recoder) error, types ...EmbeddedType) {
+func (d *Declaration) DeclareEmbeddedTypes(recode func(v any, recoders []*Recoder) error, types ...EmbeddedType) {
 	d.embedded, d.recode = types, recode
 	for _, t := range types {
 		d.Types = append(d.Types, TypeSpec{Role: t.Role, Schema: t.Coder.Schema()})
@@ -62,9 +62,11 @@ func (r *Recoder) MayCollide() bool { return r != nil && r.mayCollide }
 // dropsAnyField reports whether any later schema dropped a field of schemas[0]. A migration cannot provide this
 // information, because it reports only the fields lost in the most recent schema change.
 func dropsAnyField(schemas []*coder.Schema) bool {
-	lacks := func(was, now *coder.Schema) bool { return slices.ContainsFunc(coder.Compare(was, now), isFieldRemoval) }
+	dropsField := func(previous, now *coder.Schema) bool {
+		return slices.ContainsFunc(coder.Compare(previous, now), isFieldRemoval)
+	}
 	for i := 1; i < len(schemas); i++ {
-		if lacks(schemas[i-1], schemas[i]) && lacks(schemas[0], schemas[i]) { // if only one test holds, the field was just renamed, or was added after the first schema
+		if dropsField(schemas[i-1], schemas[i]) && dropsField(schemas[0], schemas[i]) { // if only one test holds, the field was just renamed, or was added after the first schema
 			return true
 		}
 	}
@@ -75,27 +77,27 @@ func isFieldRemoval(d coder.Difference) bool { return d.Kind == coder.FieldRemov
 
 // checkKey returns an error if the encoding of the lookup key field (t.Key) has changed since the given schema.
 func (t EmbeddedType) checkKey(last *coder.Schema) error {
-	var refused []coder.Difference
+	var rejected []coder.Difference
 	for _, d := range coder.Compare(last, t.Coder.Schema()) {
 		path, ok := strings.CutPrefix(d.Path, t.Key)
 		if t.Key != "" && ok && (path == "" || path[0] == '.' || path[0] == '[') && !preservesEncoding(d) {
 			d.Path = strings.TrimPrefix(path, ".")
-			refused = append(refused, d)
+			rejected = append(rejected, d)
 		}
 	}
-	if refused == nil {
+	if rejected == nil {
 		return nil
 	}
-	return &coder.MigrationError{Key: true, Refused: refused}
+	return &coder.MigrationError{Key: true, Refused: rejected}
 }
 
 // preservesEncoding reports whether difference d leaves encodings unchanged. An integer's encoding depends only on its
 // signedness.
 func preservesEncoding(d coder.Difference) bool {
-	both := func(family string) bool {
+	bothInFamily := func(family string) bool {
 		return strings.HasPrefix(d.Stored, family) && strings.HasPrefix(d.Current, family)
 	}
-	return d.Kind == coder.FieldRenamed || d.Kind == coder.Widened && (both("int") || both("uint"))
+	return d.Kind == coder.FieldRenamed || d.Kind == coder.Widened && (bothInFamily("int") || bothInFamily("uint"))
 }
 
 // EmbeddedValueMigrator returns a function that migrates the encoded user values inside an element. The stored argument
@@ -109,12 +111,12 @@ func (s *Spec) EmbeddedValueMigrator(stored []TypeSpec) (recode func(v any) erro
 // checkInputCount returns an error if the transform has fewer inputs than in the previous pipeline version. The cell s
 // has one embedded type per input. Older versions are not checked, because the upgrade from them was already accepted.
 func (h *TypeHistory) checkInputCount(s *Spec) error {
-	gone := len(h.storedTypes) - len(s.Types)
-	if len(s.embedded) == 0 || len(h.laterVersionTypes) > 0 || gone <= 0 {
+	removed := len(h.storedTypes) - len(s.Types)
+	if len(s.embedded) == 0 || len(h.laterVersionTypes) > 0 || removed <= 0 {
 		return nil
 	}
 	return fmt.Errorf("the state has rows of %d inputs, but the transform now has %d, so some rows would never be deleted; keep all inputs, or rename the transform and start it with empty state (-allow-dropped-state)",
-		len(s.embedded)+gone, len(s.embedded))
+		len(s.embedded)+removed, len(s.embedded))
 }
 
 // prepareEmbeddedMigrations prepares the migrations for the embedded types of s. If a pipeline version did not record
@@ -123,7 +125,7 @@ func (h *TypeHistory) prepareEmbeddedMigrations(s *Spec) {
 	if h.err = h.checkInputCount(s); h.err != nil {
 		return
 	}
-	by := make([]*Recoder, len(s.embedded))
+	recoders := make([]*Recoder, len(s.embedded))
 	for i, t := range s.embedded {
 		var schemas []*coder.Schema
 		for _, types := range slices.Concat([][]TypeSpec{h.storedTypes}, h.laterVersionTypes) {
@@ -145,7 +147,7 @@ func (h *TypeHistory) prepareEmbeddedMigrations(s *Spec) {
 		for _, d := range m.Changes() {
 			h.changes = append(h.changes, d.String())
 		}
-		by[i] = &Recoder{t.Coder, m, slices.ContainsFunc(m.Changes(), isFieldRemoval) || dropsAnyField(schemas)}
-		h.Recode = func(v any) error { return s.recode(v, by) }
+		recoders[i] = &Recoder{t.Coder, m, slices.ContainsFunc(m.Changes(), isFieldRemoval) || dropsAnyField(schemas)}
+		h.Recode = func(v any) error { return s.recode(v, recoders) }
 	}
 }

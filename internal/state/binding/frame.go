@@ -86,9 +86,9 @@ func (d *Declaration) frameOf(s Scope) *Frame {
 
 // requireActiveCall returns f if a call is in progress and has not failed, and nil otherwise. The argument names the
 // calling function in the error message.
-func (f *Frame) requireActiveCall(what string) *Frame {
+func (f *Frame) requireActiveCall(funcName string) *Frame {
 	if !f.inCall {
-		f.fail(fmt.Errorf("state.%s is used outside a call of %s; a Scope is valid only during the call that gets it", what, f.layout.describeOwner()))
+		f.fail(fmt.Errorf("state.%s is used outside a call of %s; a Scope is valid only during the call that gets it", funcName, f.layout.describeOwner()))
 	}
 	if f.err != nil {
 		return nil

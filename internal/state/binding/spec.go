@@ -98,8 +98,8 @@ func (s *Spec) DecodeInto(src []byte, slot CellState) (rest []byte, err error) {
 	return s.decode(src, slot, false)
 }
 
-func (s *Spec) decode(src []byte, slot CellState, piece bool) (rest []byte, err error) {
-	if rest, err = s.Slots.DecodeState(src, slot, piece); err != nil {
+func (s *Spec) decode(src []byte, slot CellState, isChunk bool) (rest []byte, err error) {
+	if rest, err = s.Slots.DecodeState(src, slot, isChunk); err != nil {
 		return src, fmt.Errorf("the %v %q: %w", s.Kind, s.Name, err)
 	}
 	return rest, nil

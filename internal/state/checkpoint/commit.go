@@ -19,9 +19,9 @@ func (s *Store) Commit(m *Manifest) error {
 	if s.closed {
 		return s.errClosed()
 	}
-	made, err := s.commit(m)
-	if made != nil {
-		s.setBaseCheckpoint(made)
+	created, err := s.commit(m)
+	if created != nil {
+		s.setBaseCheckpoint(created)
 	}
 	return s.wrapError(fmt.Sprintf("checkpoint %d", m.ID), err)
 }
@@ -54,8 +54,8 @@ func (s *Store) commit(m *Manifest) (*storedCheckpoint, error) {
 		_ = s.fs.RemoveAll(s.join(checkpointsDirName, dir+tmpSuffix)) // on failure, the next Open removes it
 		return nil, err
 	}
-	made := &storedCheckpoint{id: m.ID, savepoint: m.Savepoint, dir: dir, manifest: manifest, manifestChecksum: sum, writtenOrRestored: true, tableIDs: assignTableIDs(s.workingDB.tableIDs, manifest)}
-	s.workingDB.tableIDs = made.tableIDs
+	created := &storedCheckpoint{id: m.ID, savepoint: m.Savepoint, dir: dir, manifest: manifest, manifestChecksum: sum, writtenOrRestored: true, tableIDs: assignTableIDs(s.workingDB.tableIDs, manifest)}
+	s.workingDB.tableIDs = created.tableIDs
 	err = s.setLastID(m.ID)
 	if err == nil {
 		err = s.fs.Rename(s.join(checkpointsDirName, dir+tmpSuffix), s.join(checkpointsDirName, dir))
@@ -69,11 +69,11 @@ func (s *Store) commit(m *Manifest) (*storedCheckpoint, error) {
 		err = s.sync(checkpointsDirName)
 	}
 	if err != nil {
-		s.checkpoints = slices.Insert(s.checkpoints, 0, made)
+		s.checkpoints = slices.Insert(s.checkpoints, 0, created)
 		return nil, fmt.Errorf("%w: %w", ErrInDoubt, err)
 	}
-	s.checkpoints = slices.Insert(s.checkpoints, 0, made)
-	return made, nil
+	s.checkpoints = slices.Insert(s.checkpoints, 0, created)
+	return created, nil
 }
 
 // writeTempCheckpoint writes a complete checkpoint under a temporary name. It returns the manifest and its checksum.
@@ -157,14 +157,14 @@ func (s *Store) pruneCheckpoints() {
 // commit later output.
 func (s *Store) removeOldCheckpoints() error {
 	var old []*storedCheckpoint
-	whole, committed := 0, false
+	intact, committed := 0, false
 	for _, c := range s.checkpoints {
 		last := c.savepoint == "" && c.corruption == nil && c.committed && !committed
 		committed = committed || last
 		switch {
-		case c.savepoint != "" || c.pinCount > 0 && whole >= s.opts.Retain:
-		case c.corruption == nil && whole < s.opts.Retain:
-			whole++
+		case c.savepoint != "" || c.pinCount > 0 && intact >= s.opts.Retain:
+		case c.corruption == nil && intact < s.opts.Retain:
+			intact++
 		case last:
 		default:
 			old = append(old, c)

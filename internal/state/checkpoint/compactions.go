@@ -30,9 +30,9 @@ func newCompactionScheduler() *compactionScheduler {
 func (c *compactionScheduler) pause() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	was := c.paused
+	wasPaused := c.paused
 	c.paused = true
-	return !was
+	return !wasPaused
 }
 
 func (c *compactionScheduler) resume() {
@@ -43,9 +43,9 @@ func (c *compactionScheduler) resume() {
 }
 
 // setDeferred sets whether compactions are deferred until more tables accumulate. It is independent of pause.
-func (c *compactionScheduler) setDeferred(held bool) {
+func (c *compactionScheduler) setDeferred(deferred bool) {
 	c.mu.Lock()
-	c.deferred = held
+	c.deferred = deferred
 	c.mu.Unlock()
 	c.startWaitingCompaction()
 }
@@ -78,9 +78,9 @@ func (c *compactionScheduler) startWaitingCompaction() {
 	if waiting && c.canStartCompaction() {
 		c.running = true
 		c.mu.Unlock()
-		taken := c.db.Schedule(c)
+		started := c.db.Schedule(c)
 		c.mu.Lock()
-		if !taken {
+		if !started {
 			c.running = false
 		}
 	}

@@ -126,22 +126,22 @@ func (d directory) lock() (io.Closer, error) {
 
 // lockWithTimeout is like lock, but waits up to the given duration for another process to release the directory.
 func (d directory) lockWithTimeout(wait time.Duration) (io.Closer, error) {
-	const again = 50 * time.Millisecond
+	const retryInterval = 50 * time.Millisecond
 	for {
 		l, err := d.lock()
 		if wait <= 0 || !errors.Is(err, ErrLocked) {
 			return l, err
 		}
-		time.Sleep(again)
-		wait -= again
+		time.Sleep(retryInterval)
+		wait -= retryInterval
 	}
 }
 
 // isLockHeld reports whether err, from vfs.FS.Lock, means that the lock is taken, as opposed to unsupported. A lock
 // held by this process can be recognized only by the error text.
 func isLockHeld(goos string, err error) bool {
-	var opening *os.PathError
-	if errors.As(err, &opening) {
+	var pathErr *os.PathError
+	if errors.As(err, &pathErr) {
 		return false
 	}
 	var errno syscall.Errno
@@ -259,9 +259,9 @@ func (unrelatedFilesError) Unwrap() error { return ErrNotStateDirectory }
 // directory.
 func (d directory) inspectForReading() (used bool, err error) {
 	used, err = d.inspect()
-	if others, ok := err.(unrelatedFilesError); ok {
-		others.advice = "specify the directory that a job used as its -state-dir"
-		return false, others
+	if unrelated, ok := err.(unrelatedFilesError); ok {
+		unrelated.advice = "specify the directory that a job used as its -state-dir"
+		return false, unrelated
 	}
 	return used, err
 }

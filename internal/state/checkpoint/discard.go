@@ -14,16 +14,16 @@ const minFreeBytes = 1 << 30
 
 // removeLeftovers removes the paths or moves them aside for background deletion. They need not exist.
 func (s *Store) removeLeftovers(paths ...string) error {
-	later := false
+	inBackground := false
 	if !s.opts.Synchronous {
 		disk, err := s.fs.GetDiskUsage(s.path)
-		later = err == nil && disk.AvailBytes >= minFreeBytes && s.fs.MkdirAll(s.join(discardedDirName), 0o755) == nil
+		inBackground = err == nil && disk.AvailBytes >= minFreeBytes && s.fs.MkdirAll(s.join(discardedDirName), 0o755) == nil
 	}
-	if s.hasDiscardedFiles = later; !later {
+	if s.hasDiscardedFiles = inBackground; !inBackground {
 		paths = append(paths, s.join(discardedDirName))
 	}
 	for _, path := range paths {
-		if later {
+		if inBackground {
 			if err := s.fs.Rename(path, s.join(discardedDirName, rand.Text())); err == nil || errors.Is(err, os.ErrNotExist) {
 				continue
 			}

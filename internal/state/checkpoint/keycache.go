@@ -42,13 +42,13 @@ func (c *KeyCache) IsNewState(key []byte) bool {
 func (c *KeyCache) Enable(key []byte, scanKeys func(start, end []byte, visit func(key []byte) bool) error) error {
 	state := stateIDOf(key)
 	c.everCachedStateIDs, c.cachedStateIDs = insertSorted(c.everCachedStateIDs, state), insertSorted(c.cachedStateIDs, state)
-	few := min(len(c.log.index)/bucketBytes*bucketSlots/2, maxScannedKeys) // more keys would saturate the hash buckets' filters
+	keysLeft := min(len(c.log.index)/bucketBytes*bucketSlots/2, maxScannedKeys) // more keys would saturate the hash buckets' filters
 	err := scanKeys(firstKeyOfState(state), firstKeyOfState(state+1), func(key []byte) bool {
 		c.log.markInDatabase(key)
-		few--
-		return few >= 0
+		keysLeft--
+		return keysLeft >= 0
 	})
-	if err == nil && few >= 0 {
+	if err == nil && keysLeft >= 0 {
 		c.log.markFullyIndexed(state)
 	}
 	return err

@@ -216,7 +216,7 @@ func (l *keyLog) markFullyIndexed(cell uint64) {
 
 // appendChange appends a key's latest change and reports whether the log accepted it. Deletions and empty values are
 // never accepted. A rejected change removes the key from the index. buf is scratch space.
-func (l *keyLog) appendChange(key, value []byte, gone bool, buf *[]byte) (taken bool, err error) {
+func (l *keyLog) appendChange(key, value []byte, deleted bool, buf *[]byte) (accepted bool, err error) {
 	if len(l.writeBuffer) >= maxWriteBufferBytes {
 		if err := l.flushWriteBuffer(); err != nil {
 			return false, err
@@ -239,7 +239,7 @@ func (l *keyLog) appendChange(key, value []byte, gone bool, buf *[]byte) (taken 
 		if i >= 0 {
 			b.setSlot(i, 0, 0)
 		}
-		if !gone {
+		if !deleted {
 			b.markUnindexed(tag)
 		}
 		return false, nil
@@ -279,21 +279,21 @@ func (l *keyLog) visitLiveRecords(at int64, buf *[]byte, wanted func(key []byte)
 		return at, err
 	}
 	var (
-		ahead  prefetcher
-		starts [len(ahead.buckets)]int
+		batch  prefetcher
+		starts [len(batch.buckets)]int
 	)
 	visitAhead := func() {
-		for j := range ahead.prefetch() {
-			if i := ahead.buckets[j].slotAtOffset(ahead.tags[j], at+int64(starts[j])); i >= 0 {
+		for j := range batch.prefetch() {
+			if i := batch.buckets[j].slotAtOffset(batch.tags[j], at+int64(starts[j])); i >= 0 {
 				r := logRecord((*buf)[starts[j]:])
-				visit(r[:r.size()], ahead.buckets[j], i)
+				visit(r[:r.size()], batch.buckets[j], i)
 			}
 		}
 	}
 	n := 0 // total size of the complete records
 	for r := parseRecord(*buf); r != nil; r = parseRecord((*buf)[n:]) {
 		if wanted(r.key()) {
-			if starts[ahead.n] = n; ahead.add(l.index, r.key()) {
+			if starts[batch.n] = n; batch.add(l.index, r.key()) {
 				visitAhead()
 			}
 		}

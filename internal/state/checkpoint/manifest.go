@@ -309,8 +309,8 @@ func (m *Manifest) encode() ([]byte, error) {
 		Format: m.Format, ID: m.ID, Savepoint: m.Savepoint, Created: m.Created, KeyGroups: m.KeyGroups, Finished: m.Finished, Draining: m.Draining,
 		Transforms: mapSlice(m.Transforms, func(t Transform) encodedTransform {
 			e := encodedTransform{binaryString(t.Name), binaryString(t.Kind), binaryString(t.Windows), binaryString(t.Site), binaryString(t.Description), binaryString(t.Target), binaryString(t.Trigger), int64(t.Lateness), nil, mapSlice(t.Marks, func(m string) binaryString { return binaryString(m) }), t.Inputs, t.Totals}
-			if gone := timestampMicros(t.ExpiredUntil); t.ExpiredUntil > model.MinTimestamp {
-				e.ExpiredUntil = &gone
+			if micros := timestampMicros(t.ExpiredUntil); t.ExpiredUntil > model.MinTimestamp {
+				e.ExpiredUntil = &micros
 			}
 			return e
 		}),

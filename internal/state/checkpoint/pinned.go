@@ -127,8 +127,8 @@ func (k *PinnedCheckpoint) Verify(name string) error {
 	if err == nil && strings.HasSuffix(name, ".sst") {
 		err = verifyTable(k.files.fs, path)
 	}
-	var damage corruptionError
-	if errors.As(err, &damage) {
+	var corruption corruptionError
+	if errors.As(err, &corruption) {
 		return fmt.Errorf("checkpoint %d: %w: %w", k.Manifest.ID, ErrCorrupt, err)
 	}
 	return err

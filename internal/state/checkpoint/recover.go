@@ -107,8 +107,8 @@ func (d directory) newestIntactCheckpoint(found []*storedCheckpoint, keyGroups i
 		if err == nil {
 			return s, skipped, nil
 		}
-		var damage corruptionError
-		if !errors.As(err, &damage) {
+		var corruption corruptionError
+		if !errors.As(err, &corruption) {
 			return nil, skipped, fmt.Errorf("checkpoint %d: %w", s.id, err)
 		}
 		s.corruption = err
@@ -136,8 +136,8 @@ func (s *Store) FindFallbackCheckpoint(id uint64) (before uint64, newer []string
 	for _, committed := range []bool{true, false} {
 		newer = nil
 		for _, c := range s.checkpoints {
-			looked := *c
-			if c.id < id && c.committed == committed && c.corruption == nil && s.verifyCheckpoint(&looked) == nil {
+			candidate := *c
+			if c.id < id && c.committed == committed && c.corruption == nil && s.verifyCheckpoint(&candidate) == nil {
 				return c.id, newer
 			}
 			if c.corruption == nil {

@@ -72,9 +72,9 @@ func (rs sortedRuns) withChanges(p *pendingChanges) sortedRuns {
 	}
 	rs = append(slices.Clone(rs), r)
 	for n := len(rs) - runMergeFanIn; n >= 0 && rs[n:n+1].size() <= rs[n+1:].size(); n = len(rs) - runMergeFanIn {
-		one := rs[n:].mergeAll()
+		merged := rs[n:].mergeAll()
 		clear(rs[n:])
-		rs = append(rs[:n], one)
+		rs = append(rs[:n], merged)
 	}
 	return rs
 }

@@ -89,9 +89,9 @@ func (s *Store) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error
 		e := &Entries{store: s}
 		newer := e.open(start, end, false).iterateRange(start, end)
 		defer func() { failed = e.Close() }()
-		for there := e.Next(); (there || newer.key != nil) && e.err == nil; {
+		for hasEntry := e.Next(); (hasEntry || newer.key != nil) && e.err == nil; {
 			order := 1
-			if there {
+			if hasEntry {
 				if order = -1; newer.key != nil {
 					order = bytes.Compare(e.Key(), newer.key)
 				}
@@ -103,16 +103,16 @@ func (s *Store) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error
 				newer.next()
 			}
 			if order <= 0 {
-				there = e.Next()
+				hasEntry = e.Next()
 			}
 		}
 	}
 	return seq, func() error { return failed }
 }
 
-// open opens the database iterator. If the whole argument is false, the iterator may omit recently spilled changes.
+// open opens the database iterator. If includeSpilled is false, the iterator may omit recently spilled changes.
 // Those changes are in the returned sorted runs, and the caller must merge them with the iterator's entries.
-func (e *Entries) open(start, end []byte, whole bool) sortedRuns {
+func (e *Entries) open(start, end []byte, includeSpilled bool) sortedRuns {
 	s := e.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,7 +120,7 @@ func (e *Entries) open(start, end []byte, whole bool) sortedRuns {
 		e.err = s.errClosed()
 		return nil
 	}
-	if e.err = s.ingestPending(); e.err == nil && (whole || mayOverlapRange(s.spill.dirtyPrefixes, stateAndGroupPrefix, start, end)) {
+	if e.err = s.ingestPending(); e.err == nil && (includeSpilled || mayOverlapRange(s.spill.dirtyPrefixes, stateAndGroupPrefix, start, end)) {
 		e.err = s.flushSpillBuffer()
 	}
 	if e.err != nil {

@@ -31,9 +31,9 @@ func sortEntries(entries []pendingEntry) []pendingEntry {
 // maxComparisonSortKeys is the largest group that is sorted by comparing whole keys.
 const maxComparisonSortKeys = 16
 
-// sortKeysFromDepth sorts keys whose first depth bytes are equal. spare is scratch space of at least the same length.
-func sortKeysFromDepth(entries []pendingEntry, keys, spare []sortKey, depth int) {
-	whole := func(a, b sortKey) int {
+// sortKeysFromDepth sorts keys whose first depth bytes are equal. The scratch slice must be at least as long as keys.
+func sortKeysFromDepth(entries []pendingEntry, keys, scratch []sortKey, depth int) {
+	compareFullKeys := func(a, b sortKey) int {
 		x, y := &entries[a.entryIndex], &entries[b.entryIndex]
 		if c := bytes.Compare(x.key, y.key); c != 0 {
 			return c
@@ -47,17 +47,17 @@ func sortKeysFromDepth(entries []pendingEntry, keys, spare []sortKey, depth int)
 		keys[i].keyWord = keyWordAt(key, depth)
 	}
 	if len(keys) <= maxComparisonSortKeys || !longer {
-		slices.SortFunc(keys, whole)
+		slices.SortFunc(keys, compareFullKeys)
 		return
 	}
-	radixSortByWord(keys, spare[:len(keys)])
+	radixSortByWord(keys, scratch[:len(keys)])
 	for start := 0; start < len(keys); {
 		end := start + 1
 		for end < len(keys) && keys[end].keyWord == keys[start].keyWord {
 			end++
 		}
 		if end-start > 1 {
-			sortKeysFromDepth(entries, keys[start:end], spare, depth+8)
+			sortKeysFromDepth(entries, keys[start:end], scratch, depth+8)
 		}
 		start = end
 	}
@@ -67,18 +67,18 @@ func sortKeysFromDepth(entries []pendingEntry, keys, spare []sortKey, depth int)
 const radixSortThreshold = 96
 
 // radixSortByWord radix-sorts keys by keyWord, skipping the byte positions at which all words are equal.
-func radixSortByWord(keys, spare []sortKey) {
+func radixSortByWord(keys, scratch []sortKey) {
 	if len(keys) <= radixSortThreshold {
 		slices.SortFunc(keys, func(a, b sortKey) int { return cmp.Compare(a.keyWord, b.keyWord) })
 		return
 	}
-	var differ uint64
+	var differingBits uint64
 	for _, k := range keys {
-		differ |= k.keyWord ^ keys[0].keyWord
+		differingBits |= k.keyWord ^ keys[0].keyWord
 	}
-	from, to := keys, spare
+	from, to := keys, scratch
 	for shift := 0; shift < 64; shift += 8 {
-		if byte(differ>>shift) == 0 {
+		if byte(differingBits>>shift) == 0 {
 			continue
 		}
 		var next [256]int

@@ -63,8 +63,8 @@ func firstKeyOfState(id uint64) []byte {
 
 // insertSorted adds n to a sorted set.
 func insertSorted(set []uint64, n uint64) []uint64 {
-	i, there := slices.BinarySearch(set, n)
-	if there {
+	i, found := slices.BinarySearch(set, n)
+	if found {
 		return set
 	}
 	return slices.Insert(set, i, n)
@@ -141,16 +141,16 @@ func (s *Store) enableLogsForState(cell uint64) error {
 	if err != nil {
 		return s.workingDB.wrapCorruptionError(err)
 	}
-	few := s.hashIndexBytes() / bucketBytes * bucketSlots / 2 // maximum number of keys; more would saturate the hash index's filters
-	for it.SeekGE(firstKeyOfState(cell)); it.Valid() && stateIDOf(it.Key()) == cell && few >= 0; it.Next() {
+	keysLeft := s.hashIndexBytes() / bucketBytes * bucketSlots / 2 // maximum number of keys; more would saturate the hash index's filters
+	for it.SeekGE(firstKeyOfState(cell)); it.Valid() && stateIDOf(it.Key()) == cell && keysLeft >= 0; it.Next() {
 		s.spillLogForKey(it.Key()).markInDatabase(it.Key())
-		few--
+		keysLeft--
 	}
 	if err := it.Close(); err != nil {
 		return s.workingDB.wrapCorruptionError(err)
 	}
 	p.loggedStates = insertSorted(p.loggedStates, cell)
-	for i := 0; i < spillLogCount && few >= 0; i++ {
+	for i := 0; i < spillLogCount && keysLeft >= 0; i++ {
 		p.logs[i].markFullyIndexed(cell)
 	}
 	return nil
@@ -181,18 +181,18 @@ func (s *Store) spillChanges(c Changes) error {
 	s.prefetch(c)
 	defer p.batch.reset()
 	var failed error
-	change := func(key, value []byte, gone bool) bool {
-		taken := false
+	change := func(key, value []byte, deleted bool) bool {
+		accepted := false
 		switch {
 		case len(key) == 0:
 			failed = errEmptyKey
 		case slices.Contains(p.loggedStates, stateIDOf(key)):
-			taken, failed = s.spillLogForKey(key).appendChange(key, value, gone, &p.buf)
+			accepted, failed = s.spillLogForKey(key).appendChange(key, value, deleted, &p.buf)
 		}
-		if taken {
+		if accepted {
 			p.dirtyPrefixes = insertSorted(p.dirtyPrefixes, stateAndGroupPrefix(key))
 		} else if failed == nil {
-			p.batch.addChange(key, value, gone)
+			p.batch.addChange(key, value, deleted)
 		}
 		return failed == nil
 	}
@@ -215,10 +215,10 @@ func (s *Store) spillChanges(c Changes) error {
 
 // prefetch loads the hash buckets for c into the CPU caches.
 func (s *Store) prefetch(c Changes) {
-	var ahead prefetcher
+	var batch prefetcher
 	add := func(key []byte) {
-		if slices.Contains(s.spill.loggedStates, stateIDOf(key)) && ahead.add(s.spillLogForKey(key).index, key) {
-			ahead.prefetch()
+		if slices.Contains(s.spill.loggedStates, stateIDOf(key)) && batch.add(s.spillLogForKey(key).index, key) {
+			batch.prefetch()
 		}
 	}
 	for key := range c.DeletedKeys() {
@@ -313,21 +313,21 @@ func (s *Store) refreshSpillLogs(staged *pendingChanges) {
 	if len(p.loggedStates) == 0 {
 		return
 	}
-	forget := false
+	mustReset := false
 	if slices.ContainsFunc(staged.rangeDeletions, func(d rangeDeletion) bool { return mayOverlapRange(p.loggedStates, stateIDOf, d.start, d.end) }) {
-		for i := 0; i < spillLogCount && !forget; i++ {
-			forget = p.logs[i].removeKeys(staged.isRangeDeleted, &p.buf) != nil
+		for i := 0; i < spillLogCount && !mustReset; i++ {
+			mustReset = p.logs[i].removeKeys(staged.isRangeDeleted, &p.buf) != nil
 		}
 	}
-	for i := 0; i < len(staged.entries) && !forget; i++ {
+	for i := 0; i < len(staged.entries) && !mustReset; i++ {
 		if e := &staged.entries[i]; slices.Contains(p.loggedStates, stateIDOf(e.key)) {
 			_, err := s.spillLogForKey(e.key).appendChange(e.key, e.value, e.deleted, &p.buf)
-			forget = err != nil
+			mustReset = err != nil
 		}
 	}
 	p.markClean()
 	// Enforce the size limits here too. Otherwise the logs would grow with every checkpoint after spilling stops.
-	if forget || s.enforceSpillLimits() != nil {
+	if mustReset || s.enforceSpillLimits() != nil {
 		for i := range p.logs {
 			p.logs[i].reset()
 		}

@@ -85,12 +85,12 @@ func (s *Store) get(key, dst []byte, take bool) (value []byte, found bool, err e
 	if s.rebuildErr != nil {
 		return dst, false, s.wrapError("reading", fmt.Errorf("the state database failed and could not be rebuilt: %w", s.rebuildErr))
 	}
-	dst, found, sure, err := s.spillLogForKey(key).get(key, dst, take)
-	if sure || err != nil {
+	dst, found, definitive, err := s.spillLogForKey(key).get(key, dst, take)
+	if definitive || err != nil {
 		return dst, found, s.wrapError("reading", err)
 	}
-	if v, gone, found := s.spill.loadRuns().get(key); found {
-		return append(dst, v...), !gone, nil
+	if v, deleted, found := s.spill.loadRuns().get(key); found {
+		return append(dst, v...), !deleted, nil
 	}
 	v, closer, err := s.workingDB.db.Get(key)
 	switch {

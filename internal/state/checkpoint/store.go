@@ -271,12 +271,12 @@ func (s *Store) apply(c Changes) error {
 			failed = s.stagePendingChanges()
 		}
 	}
-	change := func(key, value []byte, gone bool) {
+	change := func(key, value []byte, deleted bool) {
 		if len(key) == 0 {
 			failed = errEmptyKey
 			return
 		}
-		s.pending.addChange(key, value, gone)
+		s.pending.addChange(key, value, deleted)
 		staging()
 	}
 	for start, end := range c.Drops() {
@@ -447,11 +447,11 @@ func (s *Store) Close() error {
 
 func (s *Store) errClosed() error { return errors.New("the store is closed") }
 
-func (s *Store) wrapError(doing string, err error) error {
+func (s *Store) wrapError(operation string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("state directory %s: %s: %w", s.path, doing, err)
+	return fmt.Errorf("state directory %s: %s: %w", s.path, operation, err)
 }
 
 // InboxDir is the subdirectory of a state directory that holds the logs of package locallog.

@@ -79,8 +79,8 @@ func (s tablesOnlyFS) List(dir string) ([]string, error) {
 	if err != nil || s.PathJoin(dir) != s.workingDir {
 		return names, err
 	}
-	more, err := s.mem.List("/")
-	return slices.Concat(names, more), err
+	memNames, err := s.mem.List("/")
+	return slices.Concat(names, memNames), err
 }
 
 func (s tablesOnlyFS) OpenDir(name string) (vfs.File, error) {

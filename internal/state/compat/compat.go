@@ -26,8 +26,8 @@ type Options struct {
 func Compare(pl *plan.Plan, in checkpoint.Inspection, o Options) (*runners.PlanDiff, error) {
 	m := planComparison{plan: pl, inspection: in, options: o, savedTransforms: map[string]checkpoint.Transform{}, diff: &runners.PlanDiff{}}
 	if from := in.Manifest; from != nil {
-		named := applyRenames(from, pl.Pipeline)
-		from, m.inspection.Manifest, m.formerNames = named.Manifest, named.Manifest, named.formerNames
+		renamed := applyRenames(from, pl.Pipeline)
+		from, m.inspection.Manifest, m.formerNames = renamed.Manifest, renamed.Manifest, renamed.formerNames
 		m.diff.Checkpoint, m.diff.Savepoint, m.diff.Created = from.ID, from.Savepoint, from.Created
 		m.diff.Finished = from.Finished
 		for _, t := range from.Transforms {
@@ -76,8 +76,8 @@ func New(pl *plan.Plan, from *checkpoint.Manifest, diff *runners.PlanDiff, now m
 // isRestored reports whether the pipeline restores the given state.
 func isRestored(cell checkpoint.Cell, diff *runners.PlanDiff) bool {
 	name := cell.Name
-	if of, ok := backend.IndexedStateName(cell.Name, cell.Schemas); ok { // an index is restored if the state that it indexes is
-		name = of
+	if indexed, ok := backend.IndexedStateName(cell.Name, cell.Schemas); ok { // an index is restored if the state that it indexes is
+		name = indexed
 	}
 	return slices.ContainsFunc(diff.Changes, func(x runners.PlanChange) bool {
 		return x.What == "state" && x.Name == name &&
@@ -96,8 +96,8 @@ func (f *RestorePlan) Schemas(cell string) []string {
 
 // HasTransform reports whether the checkpoint includes n. A sink that it does not include has not written any output yet.
 func (f *RestorePlan) HasTransform(n *model.Node) bool {
-	was := f.transform(n.Name)
-	return was != nil && was.Kind == n.Kind
+	saved := f.transform(n.Name)
+	return saved != nil && saved.Kind == n.Kind
 }
 
 // Source returns the checkpointed splits of the source that stage s starts with, and whether the checkpoint includes that

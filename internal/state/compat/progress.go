@@ -38,8 +38,8 @@ func (p StageProgress) WatermarkRange(index, tasks int) (lowest, highest model.T
 	}
 	lowest, highest = model.MaxTimestamp, model.MinTimestamp
 	for g := first; g < end; g++ {
-		mark := p.GroupWatermark(g)
-		lowest, highest = min(lowest, mark), max(highest, mark)
+		watermark := p.GroupWatermark(g)
+		lowest, highest = min(lowest, watermark), max(highest, watermark)
 	}
 	return lowest, highest
 }
@@ -49,17 +49,17 @@ func (p StageProgress) WatermarkRange(index, tasks int) (lowest, highest model.T
 func (p StageProgress) PartialAdvanceOf(index, tasks int) []engine.PartialWatermarkAdvance {
 	var groups []engine.PartialWatermarkAdvance
 	first, end := backend.OwnedGroups(backend.DefaultKeyGroups, index, tasks)
-	some := false
+	found := false
 	for g := first; g < end; g++ {
 		at := engine.PartialWatermarkAdvance{First: g, Fired: g + 1, End: g + 1, At: p.GroupWatermark(g)}
 		for _, m := range p.Midway {
 			if m.First <= g && g < m.End {
-				at.Fired, at.At, some = m.Fired, m.At, true
+				at.Fired, at.At, found = m.Fired, m.At, true
 			}
 		}
 		groups = append(groups, at)
 	}
-	if !some {
+	if !found {
 		return nil
 	}
 	return groups
@@ -87,27 +87,27 @@ func (p StageProgress) HighestWatermark() model.Timestamp {
 // may be fused into a stage whose watermark was further ahead. That stage's output watermark is then lowered, so that
 // the in-flight elements are not late.
 func progressByStage(pl *plan.Plan, from *checkpoint.Manifest, now model.Timestamp) map[*plan.Stage]StageProgress {
-	held := map[string]model.Timestamp{} // by transform name: lowest output watermark held back by in-flight elements
+	holds := map[string]model.Timestamp{} // by transform name: lowest output watermark held back by in-flight elements
 	for _, p := range from.Stages {
 		for _, cell := range p.Waiting {
 			name := transformOf(cell)
-			if at, ok := held[name]; !ok || p.Out < at {
-				held[name] = p.Out
+			if at, ok := holds[name]; !ok || p.Out < at {
+				holds[name] = p.Out
 			}
 		}
 	}
-	same := slices.EqualFunc(from.Transforms, pl.Pipeline.Nodes(), func(t checkpoint.Transform, n *model.Node) bool { return t.Name == n.Name && t.Kind == n.Kind })
+	sameTransforms := slices.EqualFunc(from.Transforms, pl.Pipeline.Nodes(), func(t checkpoint.Transform, n *model.Node) bool { return t.Name == n.Name && t.Kind == n.Kind })
 	at := map[*plan.Stage]StageProgress{}
 	for _, s := range pl.Stages {
 		p := checkpointedStageOf(s, from, at)
-		if !same && engine.IsRedistributionOnly(s.Head) { // a reshuffle is stateless, and may now have the name of another reshuffle
+		if !sameTransforms && engine.IsRedistributionOnly(s.Head) { // a reshuffle is stateless, and may now have the name of another reshuffle
 			for _, f := range s.Feeds {
 				p.Watermark, p.Tasks = min(p.Watermark, at[f.From].Out), nil
 			}
 			p.Out = min(p.Out, p.Watermark)
 		}
 		for _, n := range s.Body {
-			if out, ok := held[n.Name]; ok {
+			if out, ok := holds[n.Name]; ok {
 				p.Out = min(p.Out, out)
 			}
 		}

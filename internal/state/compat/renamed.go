@@ -30,9 +30,9 @@ func applyRenames(m *checkpoint.Manifest, p *model.Pipeline) renamedManifest {
 	now := lineage.CurrentNames(names, p)
 	out := renamedManifest{&checkpoint.Manifest{}, map[string]string{}}
 	*out.Manifest = *m
-	for was, name := range now {
-		if was != name {
-			out.formerNames[name] = was
+	for oldName, name := range now {
+		if oldName != name {
+			out.formerNames[name] = oldName
 		}
 	}
 	if len(out.formerNames) > 0 {

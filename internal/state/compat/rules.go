@@ -53,12 +53,12 @@ func (m *planComparison) compare() (*runners.PlanDiff, error) {
 	return m.diff, nil
 }
 
-func (m *planComparison) addPlanChange(v runners.Verdict, what string, n *model.Node, name string, details ...string) {
-	c := runners.PlanChange{Verdict: v, What: what, Name: name, Details: details}
+func (m *planComparison) addPlanChange(v runners.Verdict, kind string, n *model.Node, name string, details ...string) {
+	c := runners.PlanChange{Verdict: v, What: kind, Name: name, Details: details}
 	if n != nil {
 		c.Site = n.Site.String()
-		if was, ok := m.formerNames[n.Name]; ok && (v == runners.Kept || v == runners.Migrated) {
-			c.Details = append(c.Details, "renamed from "+was)
+		if oldName, ok := m.formerNames[n.Name]; ok && (v == runners.Kept || v == runners.Migrated) {
+			c.Details = append(c.Details, "renamed from "+oldName)
 		}
 	} else {
 		c.Site = m.savedTransforms[transformOf(name)].Site
@@ -85,7 +85,7 @@ func (m *planComparison) compareSource(n *model.Node) {
 }
 
 func (m *planComparison) compareSink(n *model.Node) {
-	if was, ok := m.savedTransforms[n.Name]; ok && was.Kind == n.Kind {
+	if saved, ok := m.savedTransforms[n.Name]; ok && saved.Kind == n.Kind {
 		m.addExistingConnector("sink", n)
 		return
 	}
@@ -130,12 +130,12 @@ func (m *planComparison) compareStateCells(s *plan.Stage, claimed map[string]boo
 	for _, u := range upgrades {
 		name := transformOf(u.Cell)
 		n := m.plan.Pipeline.Nodes()[slices.IndexFunc(m.plan.Pipeline.Nodes(), func(n *model.Node) bool { return n.Name == name })]
-		was, known := m.savedTransforms[name]
+		saved, known := m.savedTransforms[name]
 		if u.Fresh && n.Class == model.Fused { // a fused transform's only state is its in-flight calls, and none were saved
 			continue
 		}
 		if u.Fresh {
-			if known && was.Windows != "" && !hasCompatibleWindows(was, n) {
+			if known && saved.Windows != "" && !hasCompatibleWindows(saved, n) {
 				continue // addUnclaimedState reports the state of the old windows
 			}
 			m.addPlanChange(runners.New, "state", n, u.Cell)
@@ -143,18 +143,18 @@ func (m *planComparison) compareStateCells(s *plan.Stage, claimed map[string]boo
 		}
 		claimed[u.Cell] = true
 		switch {
-		case was.Kind != n.Kind && n.Class != model.Fused: // any asynchronous transform can restore another's in-flight elements
-			m.addPlanChange(runners.Refused, "state", n, u.Cell, fmt.Sprintf("it was saved by a %s, and the transform is now a %s", was.Kind, n.Kind))
-		case !hasCompatibleWindows(was, n):
-			m.addPlanChange(runners.Refused, "state", n, u.Cell, fmt.Sprintf("it was saved in windows %s, and they are now %s", was.Windows, describeWindows(n)))
+		case saved.Kind != n.Kind && n.Class != model.Fused: // any asynchronous transform can restore another's in-flight elements
+			m.addPlanChange(runners.Refused, "state", n, u.Cell, fmt.Sprintf("it was saved by a %s, and the transform is now a %s", saved.Kind, n.Kind))
+		case !hasCompatibleWindows(saved, n):
+			m.addPlanChange(runners.Refused, "state", n, u.Cell, fmt.Sprintf("it was saved in windows %s, and they are now %s", saved.Windows, describeWindows(n)))
 		case m.ambiguityReason(n) != "": // check before comparing types, because the state may belong to another transform
 			m.addPlanChange(runners.Refused, "state", n, u.Cell, m.ambiguityReason(n))
-		case changedDuringPartialAdvance(m.inspection.Manifest, was, n):
+		case changedDuringPartialAdvance(m.inspection.Manifest, saved, n):
 			m.addPlanChange(runners.Refused, "state", n, u.Cell, "the lateness or trigger has changed, but the checkpoint was taken while windows or timers were firing; resume with the old version, and stop it with a named savepoint")
 		case u.Incompatible != nil:
 			m.addPlanChange(runners.Refused, "state", n, u.Cell, strings.Split(u.Incompatible.Error(), "\n")...)
-		case len(u.Changes)+len(u.Added)+len(windowingChanges(was, n)) > 0:
-			details := append(slices.Clone(u.Changes), windowingChanges(was, n)...)
+		case len(u.Changes)+len(u.Added)+len(windowingChanges(saved, n)) > 0:
+			details := append(slices.Clone(u.Changes), windowingChanges(saved, n)...)
 			for _, a := range u.Added {
 				details = append(details, a+" is new")
 			}
@@ -210,11 +210,11 @@ func (m *planComparison) storedSchemas(cell string) []string {
 
 // addUnclaimedState adds to the comparison the parts of the checkpoint that no transform in the pipeline restores.
 func (m *planComparison) addUnclaimedState(claimed map[string]bool) {
-	has := func(name string, is func(*model.Node) bool) bool {
+	hasNode := func(name string, is func(*model.Node) bool) bool {
 		return slices.ContainsFunc(m.plan.Pipeline.Nodes(), func(n *model.Node) bool { return n.Name == name && is(n) })
 	}
 	for _, s := range m.inspection.Manifest.Sources {
-		if !has(s.Name, isSource) {
+		if !hasNode(s.Name, isSource) {
 			m.addPlanChange(runners.Dropped, "source", nil, s.Name, "its read position")
 		}
 	}
@@ -224,8 +224,8 @@ func (m *planComparison) addUnclaimedState(claimed map[string]bool) {
 		}
 		name := transformOf(c.Name)
 		for _, n := range m.plan.Pipeline.Nodes() {
-			if was := m.savedTransforms[name]; n.Name == name && (was.Kind != n.Kind || !hasCompatibleWindows(was, n)) {
-				m.addPlanChange(runners.Refused, "state", n, c.Name, fmt.Sprintf("it was saved by a %s, and the transform is now a %s", describeTransform(was.Kind, was.Windows), describeTransform(n.Kind, describeWindows(n))))
+			if saved := m.savedTransforms[name]; n.Name == name && (saved.Kind != n.Kind || !hasCompatibleWindows(saved, n)) {
+				m.addPlanChange(runners.Refused, "state", n, c.Name, fmt.Sprintf("it was saved by a %s, and the transform is now a %s", describeTransform(saved.Kind, saved.Windows), describeTransform(n.Kind, describeWindows(n))))
 				claimed[c.Name] = true
 			}
 		}
@@ -234,13 +234,13 @@ func (m *planComparison) addUnclaimedState(claimed map[string]bool) {
 		}
 	}
 	for _, s := range m.inspection.Manifest.Sinks {
-		if !m.inspection.SinksCommitted && !has(s.Name, isSink) {
+		if !m.inspection.SinksCommitted && !hasNode(s.Name, isSink) {
 			m.addPlanChange(runners.Dropped, "sink", nil, s.Name, "its prepared but uncommitted output")
 		}
 	}
 	for _, n := range m.plan.Pipeline.Nodes() {
-		if was := m.replacedSinkName(n); was != "" {
-			m.addPlanChange(runners.Dropped, "sink", nil, was, "its existing output, at the destination where "+n.Name+" writes now")
+		if oldName := m.replacedSinkName(n); oldName != "" {
+			m.addPlanChange(runners.Dropped, "sink", nil, oldName, "its existing output, at the destination where "+n.Name+" writes now")
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 func (f *RestorePlan) Totals() totals.ByTransform {
 	all := totals.ByTransform{}
 	for _, now := range f.Transforms {
-		if was := f.transform(now.Name); was != nil && was.Kind == now.Kind {
-			all.Add(now.Name, totals.Total(was.Totals))
+		if saved := f.transform(now.Name); saved != nil && saved.Kind == now.Kind {
+			all.Add(now.Name, totals.Total(saved.Totals))
 		}
 	}
 	return all

@@ -29,14 +29,14 @@ func (m *planComparison) ambiguityReason(n *model.Node) string {
 		}
 		now, before := m.swapCandidatesInNewPlan(n, u, part), m.swapCandidatesInCheckpoint(n, u, part)
 		if len(now) == len(before) {
-			if was, ok := m.matchByUpstream(n, u, part); ok {
+			if saved, ok := m.matchByUpstream(n, u, part); ok {
 				return fmt.Sprintf("the state probably belongs to another unnamed transform of this kind: this one's inputs used to feed the one at %s, which was called %s; name each with model.Name, and give this one model.FormerName(%q)",
-					was.Site, strings.TrimSuffix(was.Name, part), lastNameComponent(strings.TrimSuffix(was.Name, part)))
+					saved.Site, strings.TrimSuffix(saved.Name, part), lastNameComponent(strings.TrimSuffix(saved.Name, part)))
 			}
-			if was, ok := m.matchByDownstream(n, u, part); ok {
-				name := strings.TrimSuffix(was.Name, part)
+			if saved, ok := m.matchByDownstream(n, u, part); ok {
+				name := strings.TrimSuffix(saved.Name, part)
 				return fmt.Sprintf("the state probably belongs to another unnamed transform of this kind: this one feeds the transforms that %s (%s) fed; name each with model.Name, and give this one model.FormerName(%q), or model.FormerName(%q) if only their consumers were exchanged",
-					name, was.Site, lastNameComponent(name), lastNameComponent(u.Name))
+					name, saved.Site, lastNameComponent(name), lastNameComponent(u.Name))
 			}
 			continue
 		}
@@ -83,48 +83,48 @@ func couldHaveSavedState(t checkpoint.Transform, n *model.Node, u model.Numbered
 
 // matchByUpstream looks for a checkpointed transform that had a different name than n, but whose upstream graph
 // ([lineage.Signature]) matches that of n.
-func (m *planComparison) matchByUpstream(n *model.Node, u model.Numbered, part string) (was checkpoint.Transform, ok bool) {
+func (m *planComparison) matchByUpstream(n *model.Node, u model.Numbered, part string) (saved checkpoint.Transform, ok bool) {
 	all := m.inspection.Manifest.Transforms
 	steps := make([]lineage.TransformNode, len(all))
-	same := -1
+	sameNameIndex := -1
 	for i, t := range all {
 		steps[i] = lineage.TransformNode{Marks: t.Marks, Inputs: t.Inputs}
 		if t.Name == n.Name {
-			same = i
+			sameNameIndex = i
 		}
 	}
-	if same < 0 || len(all[same].Marks) == 0 { // saved by an older version, without identifying features
-		return was, false
+	if sameNameIndex < 0 || len(all[sameNameIndex].Marks) == 0 { // saved by an older version, without identifying features
+		return saved, false
 	}
 	p := m.plan.Pipeline
-	now, before := lineage.UpstreamSignature(lineage.TransformNodesOf(p, engine.Describe), slices.Index(p.Nodes(), n)), lineage.UpstreamSignature(steps, same)
+	now, before := lineage.UpstreamSignature(lineage.TransformNodesOf(p, engine.Describe), slices.Index(p.Nodes(), n)), lineage.UpstreamSignature(steps, sameNameIndex)
 	for i, t := range all {
-		if i != same && couldHaveSavedState(t, n, u, part) && lineage.MatchesOtherTransform(now, before, lineage.UpstreamSignature(steps, i)) {
+		if i != sameNameIndex && couldHaveSavedState(t, n, u, part) && lineage.MatchesOtherTransform(now, before, lineage.UpstreamSignature(steps, i)) {
 			return t, true
 		}
 	}
-	return was, false
+	return saved, false
 }
 
 // matchByDownstream is like matchByUpstream, but compares the downstream transforms and sinks. It is for transforms
 // whose upstream graphs cannot be distinguished, such as those fed by closures of the same function.
-func (m *planComparison) matchByDownstream(n *model.Node, u model.Numbered, part string) (was checkpoint.Transform, ok bool) {
+func (m *planComparison) matchByDownstream(n *model.Node, u model.Numbered, part string) (saved checkpoint.Transform, ok bool) {
 	all, p := m.inspection.Manifest.Transforms, m.plan.Pipeline
-	same := slices.IndexFunc(all, func(t checkpoint.Transform) bool { return t.Name == n.Name })
-	if same < 0 || len(all[same].Marks) == 0 {
-		return was, false
+	sameNameIndex := slices.IndexFunc(all, func(t checkpoint.Transform) bool { return t.Name == n.Name })
+	if sameNameIndex < 0 || len(all[sameNameIndex].Marks) == 0 {
+		return saved, false
 	}
 	before := transformNodesWithSinks(all)
 	for i, t := range all {
-		if i == same || !couldHaveSavedState(t, n, u, part) || !lineage.UpstreamSignature(before, i).Equal(lineage.UpstreamSignature(before, same)) {
+		if i == sameNameIndex || !couldHaveSavedState(t, n, u, part) || !lineage.UpstreamSignature(before, i).Equal(lineage.UpstreamSignature(before, sameNameIndex)) {
 			continue
 		}
 		now := lineage.DownstreamSignature(transformNodesWithSinks(transformsOf(p)), slices.Index(p.Nodes(), n))
-		if lineage.MatchesOtherTransform(now, lineage.DownstreamSignature(before, same), lineage.DownstreamSignature(before, i)) {
+		if lineage.MatchesOtherTransform(now, lineage.DownstreamSignature(before, sameNameIndex), lineage.DownstreamSignature(before, i)) {
 			return t, true
 		}
 	}
-	return was, false
+	return saved, false
 }
 
 // transformNodesWithSinks returns the lineage graph of a checkpoint's transforms, with each sink's destination as an additional

@@ -33,7 +33,7 @@ func describeWindows(n *model.Node) string {
 
 // describeTrigger describes the trigger of s. It returns "" if that is the default one.
 func describeTrigger(s *model.WindowingStrategy) string {
-	if _, plain := s.Trigger.(triggers.Default); s.Trigger == nil || plain {
+	if _, isDefault := s.Trigger.(triggers.Default); s.Trigger == nil || isDefault {
 		return ""
 	}
 	return s.Trigger.String()
@@ -49,8 +49,8 @@ func (t formerTrigger) String() string { return t.description }
 
 // hasCompatibleWindows reports whether n can restore the state of the checkpointed transform. The two windowing
 // strategies may differ only in the allowed lateness, or in the trigger if the state layout stays the same.
-func hasCompatibleWindows(was checkpoint.Transform, n *model.Node) bool {
-	if was.Windows == describeWindows(n) {
+func hasCompatibleWindows(saved checkpoint.Transform, n *model.Node) bool {
+	if saved.Windows == describeWindows(n) {
 		return true
 	}
 	now := windowingStrategyOf(n)
@@ -58,41 +58,41 @@ func hasCompatibleWindows(was checkpoint.Transform, n *model.Node) bool {
 		return false
 	}
 	s, trigger := *now, describeTrigger(now)
-	s.Lateness = was.Lateness
-	if was.Trigger != trigger {
+	s.Lateness = saved.Lateness
+	if saved.Trigger != trigger {
 		s.Trigger = nil
-		if (was.Trigger == "" || trigger == "") && engine.UsesCombinerLifting(&model.Windowing{Strategy: s}) {
+		if (saved.Trigger == "" || trigger == "") && engine.UsesCombinerLifting(&model.Windowing{Strategy: s}) {
 			return false // the default trigger's state is stored by window; other triggers' state is stored by key
 		}
-		if was.Trigger != "" {
-			s.Trigger = formerTrigger{description: was.Trigger}
+		if saved.Trigger != "" {
+			s.Trigger = formerTrigger{description: saved.Trigger}
 		}
 	}
-	if was.Windows == s.String() {
+	if saved.Windows == s.String() {
 		return true
 	}
-	onePane := was.Trigger == "" && was.Lateness == 0 || trigger == "" && now.Lateness == 0
+	onePane := saved.Trigger == "" && saved.Lateness == 0 || trigger == "" && now.Lateness == 0
 	if !onePane || s.Panes == model.Retracting {
 		return false
 	}
 	// The accumulation mode is irrelevant for windows with a single pane.
 	return slices.ContainsFunc([]model.PaneMode{0, model.Discarding, model.Accumulating}, func(p model.PaneMode) bool {
 		s.Panes = p
-		return was.Windows == s.String()
+		return saved.Windows == s.String()
 	})
 }
 
 // windowingChanges describes the changes to the allowed lateness and the trigger.
-func windowingChanges(was checkpoint.Transform, n *model.Node) (changes []string) {
+func windowingChanges(saved checkpoint.Transform, n *model.Node) (changes []string) {
 	now := windowingStrategyOf(n)
-	if now == nil || was.Windows == "" {
+	if now == nil || saved.Windows == "" {
 		return nil
 	}
-	if now.Lateness != was.Lateness {
-		changes = append(changes, fmt.Sprintf("the lateness was %v and is now %v", was.Lateness, now.Lateness))
+	if now.Lateness != saved.Lateness {
+		changes = append(changes, fmt.Sprintf("the lateness was %v and is now %v", saved.Lateness, now.Lateness))
 	}
-	if trigger := describeTrigger(now); trigger != was.Trigger {
-		changes = append(changes, fmt.Sprintf("the trigger was %s and is now %s; it is reset in open windows", cmp.Or(was.Trigger, "the default"), cmp.Or(trigger, "the default")))
+	if trigger := describeTrigger(now); trigger != saved.Trigger {
+		changes = append(changes, fmt.Sprintf("the trigger was %s and is now %s; it is reset in open windows", cmp.Or(saved.Trigger, "the default"), cmp.Or(trigger, "the default")))
 	}
 	return changes
 }
@@ -100,9 +100,9 @@ func windowingChanges(was checkpoint.Transform, n *model.Node) (changes []string
 // changedDuringPartialAdvance reports whether n's allowed lateness or trigger has changed since a checkpoint that was
 // taken in the middle of a watermark advance. The keys in such a checkpoint are at different watermarks, so no single
 // watermark determines which windows had expired or where the trigger restarts.
-func changedDuringPartialAdvance(from *checkpoint.Manifest, was checkpoint.Transform, n *model.Node) bool {
+func changedDuringPartialAdvance(from *checkpoint.Manifest, saved checkpoint.Transform, n *model.Node) bool {
 	now := windowingStrategyOf(n)
-	return now != nil && (now.Lateness != was.Lateness || describeTrigger(now) != was.Trigger) &&
+	return now != nil && (now.Lateness != saved.Lateness || describeTrigger(now) != saved.Trigger) &&
 		slices.ContainsFunc(from.Stages, func(s checkpoint.Stage) bool { return s.Name == n.Name && len(s.Midway) > 0 })
 }
 
@@ -110,14 +110,14 @@ func changedDuringPartialAdvance(from *checkpoint.Manifest, was checkpoint.Trans
 func (f *RestorePlan) recordExpiredWindows(pl *plan.Plan) {
 	for i := range f.Transforms {
 		now := &f.Transforms[i]
-		was := f.transform(now.Name)
-		if was == nil || was.Windows == "" {
+		saved := f.transform(now.Name)
+		if saved == nil || saved.Windows == "" {
 			continue
 		}
-		now.ExpiredUntil = was.ExpiredUntil
+		now.ExpiredUntil = saved.ExpiredUntil
 		s := slices.IndexFunc(pl.Stages, func(s *plan.Stage) bool { return s.Head.Name == now.Name })
-		if s >= 0 && now.Lateness > was.Lateness {
-			now.ExpiredUntil = max(now.ExpiredUntil, f.stageProgress[pl.Stages[s]].HighestWatermark().Add(-was.Lateness))
+		if s >= 0 && now.Lateness > saved.Lateness {
+			now.ExpiredUntil = max(now.ExpiredUntil, f.stageProgress[pl.Stages[s]].HighestWatermark().Add(-saved.Lateness))
 		}
 	}
 }
@@ -134,10 +134,10 @@ func (f *RestorePlan) ExpiredUntil(n *model.Node) model.Timestamp {
 // state. Such a change affects the times at which the state's windows fire and expire.
 func (f *RestorePlan) DueTimesChanged(cell string) bool {
 	name := transformOf(cell)
-	was := f.transform(name)
-	if was == nil {
+	saved := f.transform(name)
+	if saved == nil {
 		return false
 	}
 	now := findTransform(f.Transforms, name)
-	return now != nil && (now.Lateness != was.Lateness || now.Trigger != was.Trigger)
+	return now != nil && (now.Lateness != saved.Lateness || now.Trigger != saved.Trigger)
 }

@@ -44,8 +44,8 @@ func (c Cell) toJSON() (json.RawMessage, error) {
 	if c.Whole != nil {
 		r.readNested(c.Whole, func(r *reader) { d.decode(r, false) })
 	}
-	for _, piece := range c.Pieces {
-		r.readNested(piece, func(r *reader) { d.decode(r, true) })
+	for _, chunk := range c.Pieces {
+		r.readNested(chunk, func(r *reader) { d.decode(r, true) })
 	}
 	if r.err != nil {
 		return nil, fmt.Errorf("the %s %q: %w", c.Kind, c.Name, r.err)
@@ -63,7 +63,7 @@ func (c Cell) hasEncodedRows() bool {
 	return slices.ContainsFunc(c.Types, func(t binding.TypeSpec) bool { return t.Role == "row0" })
 }
 
-func (d *cellDecoder) decode(r *reader, piece bool) {
+func (d *cellDecoder) decode(r *reader, isChunk bool) {
 	switch {
 	case d.hasKind(binding.KindValue):
 		d.items = []*cellItem{d.readValue(r, "value")}
@@ -72,9 +72,9 @@ func (d *cellDecoder) decode(r *reader, piece bool) {
 	case d.hasKind(binding.KindBag):
 		d.items = append(d.items, d.readBag(r)...)
 	case d.hasKind(binding.KindOrderedList):
-		d.readOrderedList(r, piece)
+		d.readOrderedList(r, isChunk)
 	case d.hasKind(binding.KindMap), d.hasKind(binding.KindSet), d.hasKind(binding.KindMultimap):
-		d.readMapEntries(r, piece)
+		d.readMapEntries(r, isChunk)
 	default:
 		r.fail(errors.New("unknown kind of state cell"))
 	}
@@ -107,12 +107,12 @@ func (d *cellDecoder) readBag(r *reader) (items []*cellItem) {
 }
 
 // readOrderedList reads a list, or a chunk that replaces a span of time.
-func (d *cellDecoder) readOrderedList(r *reader, piece bool) {
+func (d *cellDecoder) readOrderedList(r *reader, isChunk bool) {
 	search := func(t model.Timestamp) int {
 		return sort.Search(len(d.items), func(i int) bool { return *d.items[i].Timestamp >= t })
 	}
 	from, to := 0, 0
-	if piece {
+	if isChunk {
 		from = search(r.time())
 		to = max(from, search(r.time()))
 	}
@@ -126,9 +126,9 @@ func (d *cellDecoder) readOrderedList(r *reader, piece bool) {
 }
 
 // readMapEntries reads a map, set or multimap, or a chunk that replaces a range of positions.
-func (d *cellDecoder) readMapEntries(r *reader, piece bool) {
+func (d *cellDecoder) readMapEntries(r *reader, isChunk bool) {
 	var at uint64
-	if piece {
+	if isChunk {
 		if at = r.uint(); at > uint64(len(d.items)) {
 			r.fail(errCorruptJournal)
 		}
@@ -136,7 +136,7 @@ func (d *cellDecoder) readMapEntries(r *reader, piece bool) {
 	for n := r.uint(); n > 0 && r.err == nil; n, at = n-1, at+1 {
 		var i *cellItem
 		switch {
-		case piece && r.uint() == 0: // removed
+		case isChunk && r.uint() == 0: // removed
 		case d.hasKind(binding.KindSet):
 			i = d.readValue(r, "value")
 		case d.hasKind(binding.KindMap):

@@ -169,8 +169,8 @@ func (s *State) newCellsDecoder(version int) (windowDecoder, error) {
 }
 
 // allLaterSchemasSatisfy reports whether all schemas after the given version satisfy the predicate.
-func (s *State) allLaterSchemasSatisfy(version int, has func(*schema.Schema) bool) bool {
-	return !slices.ContainsFunc(s.Schemas[version+1:], func(later *schema.Schema) bool { return !has(later) })
+func (s *State) allLaterSchemasSatisfy(version int, predicate func(*schema.Schema) bool) bool {
+	return !slices.ContainsFunc(s.Schemas[version+1:], func(later *schema.Schema) bool { return !predicate(later) })
 }
 
 // Windows decodes an entry. The result does not refer to e, but may refer to its Values and Journal.
@@ -238,19 +238,19 @@ func (s *State) decodeWindowList(values [][]byte) (windows []Window, err error) 
 }
 
 // addCellsOrAccumulators adds the state cells or accumulator values to a window, including those saved in chunks.
-func (s *State) addCellsOrAccumulators(w *Window, version int, pieces map[int][][]byte) error {
+func (s *State) addCellsOrAccumulators(w *Window, version int, chunks map[int][][]byte) error {
 	stored := s.Schemas[version]
 	if s.Name == WindowsState {
 		var r reader
 		for column := range maxAccumulatorLists {
-			for _, piece := range pieces[column] {
-				r.readNested(piece, func(r *reader) { w.Values = append(w.Values, r.readEncodedValue(stored.Value, version)) })
+			for _, chunk := range chunks[column] {
+				r.readNested(chunk, func(r *reader) { w.Values = append(w.Values, r.readEncodedValue(stored.Value, version)) })
 			}
 		}
 		return r.err
 	}
 	for i, part := range stored.Cells {
-		c := Cell{StateCellSchema: part, Version: version, Pieces: pieces[i]}
+		c := Cell{StateCellSchema: part, Version: version, Pieces: chunks[i]}
 		if i < len(w.cellStates) {
 			c.Whole = w.cellStates[i]
 		}

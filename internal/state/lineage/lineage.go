@@ -84,11 +84,11 @@ func identifyingFeaturesOf(fn any) []string {
 	if name == f.Name() {
 		return []string{"function " + name}
 	}
-	marks := []string{"function literal in " + name}
+	features := []string{"function literal in " + name}
 	if code := machineCodeHash(f.Entry()); code != "" {
-		marks = append(marks, codeFeaturePrefix+code)
+		features = append(features, codeFeaturePrefix+code)
 	}
-	return marks
+	return features
 }
 
 // A Signature is the set of identifying features of a transform and of all transforms upstream of it.
@@ -132,21 +132,21 @@ func DownstreamSignature(steps []TransformNode, i int) Signature {
 }
 
 // MatchesOtherTransform reports whether a transform appears to have swapped names with another. The arguments are the
-// signatures of the current transform (now), of the checkpointed transform with the same name (was), and of another
-// checkpointed transform (other). The result is true if the two checkpointed transforms differ in some features, and
-// the current transform agrees with the second one on all of those features.
-func MatchesOtherTransform(now, was, other Signature) bool {
+// signatures of the current transform (now), of the checkpointed transform with the same name (previous), and of
+// another checkpointed transform (other). The result is true if the two checkpointed transforms differ in some
+// features, and the current transform agrees with the second one on all of those features.
+func MatchesOtherTransform(now, previous, other Signature) bool {
 	found := false
 	for m := range other {
 		switch {
-		case was[m]:
+		case previous[m]:
 		case now[m]:
 			found = true
 		case !strings.HasPrefix(m, codeFeaturePrefix):
 			return false
 		}
 	}
-	for m := range was {
+	for m := range previous {
 		if now[m] && !other[m] {
 			return false
 		}

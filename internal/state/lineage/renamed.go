@@ -22,12 +22,12 @@ func CurrentNames(names []string, p *model.Pipeline) map[string]string {
 // applyRenaming finds the newest of r's former names in the checkpoint, and renames that transform and its subtransforms.
 // If another saved transform already has the new name, no transform of the pipeline gets its state.
 func applyRenaming(now map[string]string, r model.Renaming) {
-	under := func(name, transform string) bool {
+	isUnder := func(name, transform string) bool {
 		return name == transform || r.Composite && isSubtransform(name, transform)
 	}
-	i := slices.IndexFunc(r.Was, func(was string) bool {
+	i := slices.IndexFunc(r.Was, func(oldName string) bool {
 		for _, n := range now {
-			if under(n, was) {
+			if isUnder(n, oldName) {
 				return true
 			}
 		}
@@ -38,9 +38,9 @@ func applyRenaming(now map[string]string, r model.Renaming) {
 	}
 	for name, n := range now {
 		switch {
-		case under(n, r.Was[i]):
+		case isUnder(n, r.Was[i]):
 			now[name] = r.Name + n[len(r.Was[i]):]
-		case under(n, r.Name):
+		case isUnder(n, r.Name):
 			now[name] = r.Name + displacedSuffix + n[len(r.Name):]
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // SwappableTransforms returns the transforms, including n, that could exchange names with n when the pipeline changes:
 // those of the same kind whose automatic names differ from n's only in their number. It returns nil if the user named
 // n.
-func SwappableTransforms(p *model.Pipeline, n *model.Node) (alike []*model.Node) {
+func SwappableTransforms(p *model.Pipeline, n *model.Node) (swappable []*model.Node) {
 	byName := map[string]*model.Node{}
 	for _, o := range p.Nodes() {
 		byName[o.Name] = o
@@ -21,21 +21,21 @@ func SwappableTransforms(p *model.Pipeline, n *model.Node) (alike []*model.Node)
 			continue
 		}
 		for _, other := range p.Numbered() {
-			if o := byName[other.Name+part]; other.Base == u.Base && o != nil && o.Kind == n.Kind && !slices.Contains(alike, o) {
-				alike = append(alike, o)
+			if o := byName[other.Name+part]; other.Base == u.Base && o != nil && o.Kind == n.Kind && !slices.Contains(swappable, o) {
+				swappable = append(swappable, o)
 			}
 		}
 	}
-	return alike
+	return swappable
 }
 
 // DistinguishingFeatures returns, for each transform in all, the sorted identifying features that at least one other
 // transform lacks. These features are sufficient for MatchesOtherTransform.
 func DistinguishingFeatures(all map[string]Signature) map[string][]string {
 	out := map[string][]string{}
-	for name, marks := range all {
+	for name, features := range all {
 		out[name] = []string{}
-		for _, m := range slices.Sorted(maps.Keys(marks)) {
+		for _, m := range slices.Sorted(maps.Keys(features)) {
 			for _, other := range all {
 				if !other[m] {
 					out[name] = append(out[name], m)

@@ -112,14 +112,14 @@ func SourceOf(n *model.Node) Source {
 
 // InboxNodes returns the sources of p that need a log. It returns an error if two of them have the same log.
 func InboxNodes(p *model.Pipeline) (list []*model.Node, err error) {
-	named := map[string]*model.Node{}
+	byName := map[string]*model.Node{}
 	for _, n := range p.Nodes() {
 		if s := SourceOf(n); s != nil {
 			name, _ := s.Log()
-			if other := named[name]; other != nil {
+			if other := byName[name]; other != nil {
 				return nil, fmt.Errorf("%v: %s: the inbox %q is already read by %s (%v); give each inbox its own name, or use one collection twice", n.Site, n.Name, name, other.Name, other.Site)
 			}
-			named[name], list = n, append(list, n)
+			byName[name], list = n, append(list, n)
 		}
 	}
 	return list, nil

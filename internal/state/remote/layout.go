@@ -183,13 +183,13 @@ func (p bucketPrefix) readSequenceID(ctx context.Context) (string, error) {
 	for range maxIdentityAttempts {
 		var id sequenceIdentity
 		err := p.readVerified(ctx, identityObjectName, &id)
-		var damage corruptionError
+		var corruption corruptionError
 		switch {
 		case err == nil && id.ID == "":
 			return "", fmt.Errorf("%w: %s contains no ID", ErrNotCheckpointStorage, identityObjectName)
 		case err == nil:
 			return id.ID, nil
-		case errors.As(err, &damage):
+		case errors.As(err, &corruption):
 			return "", fmt.Errorf("%w: %w, or the object belongs to another program", ErrNotCheckpointStorage, err)
 		case !errors.Is(err, errAbsent):
 			return "", err
@@ -227,8 +227,8 @@ func (p bucketPrefix) highestClaim(ctx context.Context) (n uint64, c *ownershipC
 	}
 	c = new(ownershipClaim)
 	err = p.readVerified(ctx, claimName(n), c)
-	var damage corruptionError
-	if errors.As(err, &damage) {
+	var corruption corruptionError
+	if errors.As(err, &corruption) {
 		return n, &ownershipClaim{By: "an unknown process"}, nil
 	}
 	return n, c, err

@@ -103,8 +103,8 @@ func (p bucketPrefix) newestIntactCheckpoint(ctx context.Context, names []string
 			if err == nil {
 				return s, nil, nil
 			}
-			var damage corruptionError
-			if !errors.As(err, &damage) {
+			var corruption corruptionError
+			if !errors.As(err, &corruption) {
 				return nil, nil, err
 			}
 			log.Warn("an uploaded checkpoint is corrupt or incomplete; trying the previous one", "in", p.url, "checkpoint", name, "reason", err)
@@ -200,8 +200,8 @@ func (s *Checkpoint) CopyTo(ctx context.Context, fs vfs.FS, dir string, notes ma
 // IsCorrupt reports whether err means that a checkpoint is corrupt or incomplete. Other checkpoints may still be
 // intact.
 func IsCorrupt(err error) bool {
-	var damage corruptionError
-	return errors.As(err, &damage)
+	var corruption corruptionError
+	return errors.As(err, &corruption)
 }
 
 // A ListedCheckpoint is a checkpoint in a bucket.
@@ -246,14 +246,14 @@ func List(ctx context.Context, b objectstore.Bucket, url string) (all []ListedCh
 		if err != nil && !IsCorrupt(err) {
 			return nil, err
 		}
-		one := ListedCheckpoint{Name: strings.TrimPrefix(name, checkpointsPrefix), Err: err}
+		entry := ListedCheckpoint{Name: strings.TrimPrefix(name, checkpointsPrefix), Err: err}
 		if l != nil {
-			one.Checkpoint, one.Savepoint, one.Created, one.Finished = l.Checkpoint, l.Savepoint, l.Created, l.Finished
+			entry.Checkpoint, entry.Savepoint, entry.Created, entry.Finished = l.Checkpoint, l.Savepoint, l.Created, l.Finished
 			for _, f := range l.Files {
-				one.Bytes += f.Size
+				entry.Bytes += f.Size
 			}
 		}
-		all = append(all, one)
+		all = append(all, entry)
 	}
 	return all, nil
 }

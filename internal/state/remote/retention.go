@@ -35,34 +35,34 @@ func (s *Uploader) deleteUnretained(ctx context.Context, uploaded *fileList) (cl
 	if err := s.checkOwnership(ctx); err != nil {
 		return err, nil
 	}
-	named := map[string]bool{}
+	referenced := map[string]bool{}
 	for _, l := range kept {
 		for _, f := range l.Files {
-			named[f.Object] = true
+			referenced[f.Object] = true
 		}
 	}
 	s.objectNamesByChecksum = map[string]string{}
 	for _, f := range uploaded.Files {
 		s.objectNamesByChecksum[f.Sum] = f.Object
 	}
-	var gone []string
+	var unreferenced []string
 	for name := range sizes {
-		if !named[name] {
-			gone = append(gone, name)
+		if !referenced[name] {
+			unreferenced = append(unreferenced, name)
 		}
 	}
-	return errors.Join(s.deleteObjects(ctx, old), s.deleteObjects(ctx, gone), s.deleteObjects(ctx, claims)), nil
+	return errors.Join(s.deleteObjects(ctx, old), s.deleteObjects(ctx, unreferenced), s.deleteObjects(ctx, claims)), nil
 }
 
 // partitionByRetention reads the checkpoints' file lists. It returns those to keep and the names of those to delete.
 func (s *Uploader) partitionByRetention(ctx context.Context, names []string, uploaded *fileList) (kept []*fileList, old []string, err error) {
-	room := s.opts.Retain
+	remaining := s.opts.Retain
 	for _, name := range names {
 		l := uploaded
 		if name != uploaded.name() {
-			var damage corruptionError
+			var corruption corruptionError
 			l, err = s.readFileList(ctx, name)
-			isDamaged := errors.As(err, &damage)
+			isDamaged := errors.As(err, &corruption)
 			if isDamaged && checkpointPattern.FindStringSubmatch(name)[3] != "" {
 				// Savepoints belong to the user, and a savepoint's files cannot be identified without its file list.
 				return nil, nil, fmt.Errorf("the savepoint %s cannot be read, so nothing is removed: %w; remove that object if the error persists", name, err)
@@ -77,8 +77,8 @@ func (s *Uploader) partitionByRetention(ctx context.Context, names []string, upl
 		}
 		switch {
 		case l.Savepoint != "":
-		case room > 0:
-			room--
+		case remaining > 0:
+			remaining--
 		case l != uploaded:
 			old = append(old, name)
 			continue

@@ -30,8 +30,8 @@ var (
 
 // IsPermanent reports whether err is permanent, so that retrying is pointless.
 func IsPermanent(err error) bool {
-	for _, refused := range []error{ErrNotCheckpointStorage, ErrOtherStateDirectory, ErrFenced, checkpoint.ErrNewerVersion, objectstore.ErrUnknown} {
-		if errors.Is(err, refused) {
+	for _, permanent := range []error{ErrNotCheckpointStorage, ErrOtherStateDirectory, ErrFenced, checkpoint.ErrNewerVersion, objectstore.ErrUnknown} {
+		if errors.Is(err, permanent) {
 			return true
 		}
 	}
@@ -103,7 +103,7 @@ func (s *Uploader) claimForStateDirectory(ctx context.Context, notes Notes) erro
 	if s.claimNumber > 0 {
 		return nil
 	}
-	own, err := readClaimRecord(notes)
+	record, err := readClaimRecord(notes)
 	if err != nil {
 		return err
 	}
@@ -113,34 +113,34 @@ func (s *Uploader) claimForStateDirectory(ctx context.Context, notes Notes) erro
 	}
 	if id == "" {
 		// Write the local record first, or a crash would leave an orphaned prefix.
-		if own.ID == "" {
-			own = claimRecord{ID: rand.Text()}
+		if record.ID == "" {
+			record = claimRecord{ID: rand.Text()}
 		}
-		if err := own.write(notes, s.claimToken); err != nil {
+		if err := record.write(notes, s.claimToken); err != nil {
 			return err
 		}
-		if err := s.createWithChecksum(ctx, identityObjectName, sequenceIdentity{metadataFormatVersion, own.ID}); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := s.createWithChecksum(ctx, identityObjectName, sequenceIdentity{metadataFormatVersion, record.ID}); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 		if id, err = s.readSequenceID(ctx); err != nil {
 			return err
 		}
 	}
-	if id != own.ID {
+	if id != record.ID {
 		return fmt.Errorf("%w; restore them into an empty state directory, or specify another prefix", ErrOtherStateDirectory)
 	}
 	highest, holder, err := s.highestClaim(ctx)
 	if err != nil {
 		return err
 	}
-	if holder != nil && !slices.Contains(own.Tokens, holder.Token) {
+	if holder != nil && !slices.Contains(record.Tokens, holder.Token) {
 		s.fencedErr = fencedError(holder)
 		return s.fencedErr
 	}
 	if holder != nil {
-		own.Tokens = []string{holder.Token}
+		record.Tokens = []string{holder.Token}
 	}
-	if err := own.write(notes, s.claimToken); err != nil {
+	if err := record.write(notes, s.claimToken); err != nil {
 		return err
 	}
 	return s.acquireClaim(ctx, id, highest, holder)
@@ -224,8 +224,8 @@ func (s *Uploader) newestCheckpointObjects(ctx context.Context) (map[string]stri
 		return objects, nil
 	}
 	l, err := s.readFileList(ctx, names[0])
-	var damage corruptionError
-	if errors.As(err, &damage) {
+	var corruption corruptionError
+	if errors.As(err, &corruption) {
 		return objects, nil // upload everything again
 	}
 	if err != nil {
@@ -361,11 +361,11 @@ func fencedError(c *ownershipClaim) error {
 // HoldsClaim reports whether Upload may be called.
 func (s *Uploader) HoldsClaim() bool { return s.claimNumber > 0 && s.fencedErr == nil }
 
-func (s *Uploader) wrapError(doing string, err error) error {
+func (s *Uploader) wrapError(operation string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s: %s: %w", s.url, doing, err)
+	return fmt.Errorf("%s: %s: %w", s.url, operation, err)
 }
 
 func readClaimRecord(notes Notes) (n claimRecord, err error) {

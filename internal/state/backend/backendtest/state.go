@@ -126,9 +126,9 @@ func (s *State) Freeze() {
 }
 
 // Save saves some of the entries of the checkpoint that Freeze began, and commits the checkpoint once all are saved. If
-// the last argument is true, Save simulates a failed checkpoint: it skips the commit, and the next checkpoint includes
+// simulateFailure is true, Save simulates a failed checkpoint: it skips the commit, and the next checkpoint includes
 // the changes.
-func (s *State) Save(t fatalReporter, budget int, fails bool) (committed bool) {
+func (s *State) Save(t fatalReporter, budget int, simulateFailure bool) (committed bool) {
 	s.saveInProgress = true
 	done, err := s.store.Save(budget)
 	s.saveInProgress = false
@@ -140,7 +140,7 @@ func (s *State) Save(t fatalReporter, budget int, fails bool) (committed bool) {
 	}
 	s.Frozen = false
 	s.failedCheckpointChanges = append(s.failedCheckpointChanges, s.store.Changes())
-	if fails {
+	if simulateFailure {
 		return false
 	}
 	s.applyFailedCheckpoints()

@@ -123,10 +123,10 @@ func (l *Log) Close() error {
 }
 
 // SetRejectAppends makes the log reject or accept appends. It waits for appends in progress.
-func (l *Log) SetRejectAppends(sealed bool) {
+func (l *Log) SetRejectAppends(reject bool) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	l.rejectAppends = sealed
+	l.rejectAppends = reject
 }
 
 // Location implements [msglog.Log].

@@ -87,12 +87,12 @@ func (d *PlanDiff) countLostState() (n lostStateCounts) {
 // String is empty if nothing is lost.
 func (n lostStateCounts) String() string {
 	var parts []string
-	add := func(count int, one, many string) {
+	add := func(count int, singular, plural string) {
 		switch {
 		case count == 1:
-			parts = append(parts, "1 "+one)
+			parts = append(parts, "1 "+singular)
 		case count > 1:
-			parts = append(parts, fmt.Sprint(count, " ", many))
+			parts = append(parts, fmt.Sprint(count, " ", plural))
 		}
 	}
 	add(n.removedFields, "saved field without a counterpart", "saved fields without a counterpart")

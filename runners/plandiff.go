@@ -117,7 +117,7 @@ func (d *PlanDiff) baselineName() string {
 
 // Err returns the reason why the job would not start, or nil.
 func (d *PlanDiff) Err(allowDropped bool) error {
-	var refused, other, dropped []string
+	var rejected, other, dropped []string
 	for _, c := range d.Changes {
 		line := c.errorPrefix()
 		switch {
@@ -125,7 +125,7 @@ func (d *PlanDiff) Err(allowDropped bool) error {
 			other = append(other, "\n\t"+line+": "+strings.Join(c.Details, "; "))
 		case c.Verdict == Refused:
 			for _, detail := range c.Details {
-				refused = append(refused, "\n\t"+line+": "+detail)
+				rejected = append(rejected, "\n\t"+line+": "+detail)
 			}
 		case c.Verdict == Dropped && !allowDropped:
 			details := ""
@@ -136,9 +136,9 @@ func (d *PlanDiff) Err(allowDropped bool) error {
 		}
 	}
 	var errs []error
-	if refused != nil {
+	if rejected != nil {
 		errs = append(errs, fmt.Errorf("this pipeline cannot read all of %s:%s\nrevert to the types and windows that it was saved with, or rename the transform (model.Name) to start it without that state: it then recomputes open windows from scratch, and their results replace those already emitted",
-			d.baselineName(), strings.Join(refused, "")))
+			d.baselineName(), strings.Join(rejected, "")))
 	}
 	if other != nil {
 		errs = append(errs, d.changedIOError(strings.Join(other, "")))
@@ -154,12 +154,12 @@ func (d *PlanDiff) Err(allowDropped bool) error {
 }
 
 // changedIOError returns the error for sources and sinks whose input or output has changed.
-func (d *PlanDiff) changedIOError(which string) error {
+func (d *PlanDiff) changedIOError(details string) error {
 	if d.App != "" {
-		return fmt.Errorf("%s had a different input or output:%s\nuse the original input and output, or rename the transform (model.Name) to read all its input from the beginning", d.baselineName(), which)
+		return fmt.Errorf("%s had a different input or output:%s\nuse the original input and output, or rename the transform (model.Name) to read all its input from the beginning", d.baselineName(), details)
 	}
 	if d.Finished {
-		return fmt.Errorf("checkpoint %d is the end of a job that had a different input or output:%s\nuse the original input and output, or use a new state directory to start from scratch", d.Checkpoint, which)
+		return fmt.Errorf("checkpoint %d is the end of a job that had a different input or output:%s\nuse the original input and output, or use a new state directory to start from scratch", d.Checkpoint, details)
 	}
-	return fmt.Errorf("checkpoint %d was taken with a different input or output:%s\nuse the original input and output, use a new state directory to start from scratch, or rename the transform (model.Name) to read all its input from the beginning", d.Checkpoint, which)
+	return fmt.Errorf("checkpoint %d was taken with a different input or output:%s\nuse the original input and output, use a new state directory to start from scratch, or rename the transform (model.Name) to read all its input from the beginning", d.Checkpoint, details)
 }

@@ -88,11 +88,11 @@ func (c CheckpointReport) writeSummary(b *strings.Builder) {
 	}
 	if c.InARow > 0 {
 		text, _, _ := strings.Cut(c.LastFailure, "\n")
-		which := "checkpoint"
+		kind := "checkpoint"
 		if c.InARow > 1 {
-			which = plural.Format(c.InARow, which)
+			kind = plural.Format(c.InARow, kind)
 		}
-		fmt.Fprintf(b, "; the last %s failed: %s", which, text)
+		fmt.Fprintf(b, "; the last %s failed: %s", kind, text)
 	}
 	if s := c.Shipping; s.To != "" {
 		text, _, _ := strings.Cut(s.String(), "\n")

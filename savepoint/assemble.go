@@ -77,18 +77,18 @@ func (t Target) manifestWithBuiltState(built *inspect.Checkpoint) (*checkpoint.M
 		m.Savepoint += "-again"
 	}
 	now := states[0].Transform
-	i := slices.IndexFunc(m.Transforms, func(was checkpoint.Transform) bool { return was.Name == t.Transform })
+	i := slices.IndexFunc(m.Transforms, func(saved checkpoint.Transform) bool { return saved.Name == t.Transform })
 	if i < 0 {
 		now.Marks, now.Inputs = nil, nil // clear the lineage fields, which describe the build function's pipeline
 		m.Transforms, m.Stages = append(slices.Clip(m.Transforms), now), append(slices.Clip(m.Stages), stage)
 		return m, nil
 	}
 	isDoFn := func(kind string) bool { return kind == "DoKeyed" || kind == "ParDoKeyed" }
-	switch was := m.Transforms[i]; {
-	case was.Kind != now.Kind && !(isDoFn(was.Kind) && isDoFn(now.Kind)):
-		return nil, fmt.Errorf("%q is a %s in the savepoint, but a %s in the build function", t.Transform, was.Kind, now.Kind)
-	case was.Windows != now.Windows:
-		return nil, fmt.Errorf("%q has the windows %s in the savepoint, but %s in the build function; apply the job's transforms.Window there", t.Transform, was.Windows, now.Windows)
+	switch saved := m.Transforms[i]; {
+	case saved.Kind != now.Kind && !(isDoFn(saved.Kind) && isDoFn(now.Kind)):
+		return nil, fmt.Errorf("%q is a %s in the savepoint, but a %s in the build function", t.Transform, saved.Kind, now.Kind)
+	case saved.Windows != now.Windows:
+		return nil, fmt.Errorf("%q has the windows %s in the savepoint, but %s in the build function; apply the job's transforms.Window there", t.Transform, saved.Windows, now.Windows)
 	}
 	return m, nil
 }

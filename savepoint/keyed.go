@@ -101,10 +101,10 @@ func newCellReader(s *inspect.State, cells []state.Cell) (*cellReader, error) {
 // specsBySchemaVersion returns, for each schema version, a copy of spec that decodes the cell as saved with that version.
 func specsBySchemaVersion(spec *binding.Spec, history []*schema.Schema) (versions []*binding.Spec, err error) {
 	versions = make([]*binding.Spec, len(history))
-	var later [][]binding.TypeSpec
+	var laterTypes [][]binding.TypeSpec
 	for version, stored := range slices.Backward(history) {
 		i := slices.IndexFunc(stored.Cells, func(c schema.StateCellSchema) bool { return c.Name == spec.Name })
-		if i < 0 && later != nil {
+		if i < 0 && laterTypes != nil {
 			break
 		} else if i < 0 {
 			var names []string
@@ -119,10 +119,10 @@ func specsBySchemaVersion(spec *binding.Spec, history []*schema.Schema) (version
 		case saved.Expires != spec.Expires() || saved.Clock != "" && saved.Clock != spec.Clock.String():
 			return nil, errors.New("the state was saved with a different expiry setting; declare it with the options that the job uses")
 		}
-		if versions[version], _, err = spec.ForStoredTypes(stored.Cells[i].Types, later...); err != nil {
+		if versions[version], _, err = spec.ForStoredTypes(stored.Cells[i].Types, laterTypes...); err != nil {
 			return nil, err
 		}
-		later = slices.Insert(later, 0, stored.Cells[i].Types)
+		laterTypes = slices.Insert(laterTypes, 0, stored.Cells[i].Types)
 	}
 	return versions, nil
 }

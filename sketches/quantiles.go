@@ -88,12 +88,12 @@ func (q quantilesOf[N]) Result(h Histogram) []float64 {
 		return nil
 	}
 	n, at := h.s.GetCount(), make([]float64, len(q.quantiles))
-	below := h.s.GetNegativeValueStore().TotalCount()
+	negativeCount := h.s.GetNegativeValueStore().TotalCount()
 	for i, f := range q.quantiles {
 		rank := max(0, math.Ceil(f*n-1e-9*n)-1) // subtract an epsilon, because f*n may round to just above an integer
 		// The sketch converts a quantile to a rank by multiplying it by n-1 and rounding away from zero. Offset the rank by
 		// 0.25, so that floating-point error cannot select a neighboring rank.
-		if rank < below {
+		if rank < negativeCount {
 			rank -= 0.25
 		} else {
 			rank += 0.25

@@ -16,8 +16,8 @@ import (
 // reader. That split is never stored.
 const listingConfirmationSplitID = "\x00listed"
 
-func listingConfirmationSplit(began model.Timestamp) source.Split {
-	return source.Split{ID: listingConfirmationSplitID, Position: binary.AppendVarint(nil, int64(began))}
+func listingConfirmationSplit(startedAt model.Timestamp) source.Split {
+	return source.Split{ID: listingConfirmationSplitID, Position: binary.AppendVarint(nil, int64(startedAt))}
 }
 
 // An unconfirmedWatermarks buffers the watermarks of a split group until the enumerator confirms a split listing that
@@ -47,10 +47,10 @@ func (s *unboundedReadStep) recordIfListingConfirmation(g int, split source.Spli
 	if split.ID != listingConfirmationSplitID {
 		return false
 	}
-	began, _ := binary.Varint(split.Position)
+	startedAt, _ := binary.Varint(split.Position)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.unconfirmedWatermarksOf(g).listingStartedAt = model.Timestamp(began)
+	s.unconfirmedWatermarksOf(g).listingStartedAt = model.Timestamp(startedAt)
 	return true
 }
 

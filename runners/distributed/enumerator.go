@@ -144,7 +144,7 @@ func (b *splitEnumeratorBundle) finish() error {
 		return err
 	}
 	var list []source.Split
-	began, complete := b.w.now(), true
+	startedAt, complete := b.w.now(), true
 	switch {
 	case b.isFirstBundle:
 		if list, err = b.w.listSplits(b.bundle, b.stage); err != nil {
@@ -154,12 +154,12 @@ func (b *splitEnumeratorBundle) finish() error {
 	case growing != nil:
 		list, complete = b.discoverSplits(growing, state.knownSplitIDs)
 	}
-	whole := engine.IdleTimeout(spec) > 0 || engine.MaxWatermarkDrift(spec) > 0
-	if whole && state.splitGroupCount > 1 && !b.warnedAboutSplitAssignment.Swap(true) {
+	needsSingleGroup := engine.IdleTimeout(spec) > 0 || engine.MaxWatermarkDrift(spec) > 0
+	if needsSingleGroup && state.splitGroupCount > 1 && !b.warnedAboutSplitAssignment.Swap(true) {
 		b.bundle.Logger(b.transformID).Warn("IdleAfter or MaxDrift was added to a source whose splits are already assigned to several tasks. Each task considers only its own splits, so windows may wait for idle splits; start a new job to fix this", "source", b.identity.sourceNode.Name, "tasks", state.splitGroupCount)
 	}
 	if len(list) > 0 && state.splitGroupCount == 0 {
-		if state.splitGroupCount = min(len(list), b.w.job.Groups); whole {
+		if state.splitGroupCount = min(len(list), b.w.job.Groups); needsSingleGroup {
 			state.splitGroupCount = 1
 		}
 		b.bundle.AppendToBag(bag, fnapi.AppendBytes(nil, binary.AppendUvarint(nil, uint64(state.splitGroupCount))))
@@ -178,10 +178,10 @@ func (b *splitEnumeratorBundle) finish() error {
 	if growing != nil {
 		every = growing.RefreshEvery()
 	}
-	if often := engine.DiscoveryInterval(spec); often > 0 {
-		every = min(every, max(often, minListingInterval))
+	if interval := engine.DiscoveryInterval(spec); interval > 0 {
+		every = min(every, max(interval, minListingInterval))
 		for g := 0; g < state.splitGroupCount && complete; g++ {
-			if err := b.bundle.send(b.outs.soleCollection(), g, appendSplit(nil, listingConfirmationSplit(began))); err != nil {
+			if err := b.bundle.send(b.outs.soleCollection(), g, appendSplit(nil, listingConfirmationSplit(startedAt))); err != nil {
 				return err
 			}
 		}
@@ -230,7 +230,7 @@ func (b *splitEnumeratorBundle) readState(bag fnapi.Bag) (splitEnumeratorState, 
 }
 
 // discoverSplits polls a source for new splits. A failure is logged and retried at the next interval.
-func (b *splitEnumeratorBundle) discoverSplits(growing source.Growing, known map[string]bool) (fresh []source.Split, complete bool) {
+func (b *splitEnumeratorBundle) discoverSplits(growing source.Growing, known map[string]bool) (newSplits []source.Split, complete bool) {
 	ctx, cancel := context.WithTimeout(b.bundle.Context(), splitListingTimeout)
 	defer cancel()
 	var list []source.Split
@@ -246,9 +246,9 @@ func (b *splitEnumeratorBundle) discoverSplits(growing source.Growing, known map
 	for _, split := range list {
 		if !known[split.ID] && !added[split.ID] {
 			added[split.ID] = true
-			fresh = append(fresh, split)
+			newSplits = append(newSplits, split)
 			b.bundle.Logger(b.transformID).Info("discovered a new split", "source", b.identity.sourceNode.Name, "split", split.ID)
 		}
 	}
-	return fresh, true
+	return newSplits, true
 }

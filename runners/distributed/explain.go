@@ -27,15 +27,15 @@ func (r Runner) Guarantees(p *model.Pipeline) ([]runners.Guarantee, error) {
 }
 
 func (r Runner) deliveryGuarantee(o diagnostics.Output) (runners.Level, string) {
-	again := o.Repeats()
+	repeatReason := o.Repeats()
 	retries := fmt.Sprint(r.Options[optionRetries]) // -1 selects the runner's default
 	switch {
 	case o.Sink == nil:
-		again = "side effects of user code are repeated if the portable runner retries a bundle"
-	case again == "" && !o.HasUnboundedInput() && !slices.Contains([]string{"<nil>", "0", "-1"}, retries):
-		again = "bounded input has no checkpoints, so a job that fails after this sink has committed restarts from scratch (" + optionRetries + ") and writes everything again"
+		repeatReason = "side effects of user code are repeated if the portable runner retries a bundle"
+	case repeatReason == "" && !o.HasUnboundedInput() && !slices.Contains([]string{"<nil>", "0", "-1"}, retries):
+		repeatReason = "bounded input has no checkpoints, so a job that fails after this sink has committed restarts from scratch (" + optionRetries + ") and writes everything again"
 	}
-	return diagnostics.GuaranteeWithRestore(o, again, "prepared output is kept in the portable runner's state until it is committed")
+	return diagnostics.GuaranteeWithRestore(o, repeatReason, "prepared output is kept in the portable runner's state until it is committed")
 }
 
 // Explain describes the stages of p on r, and its guarantees.

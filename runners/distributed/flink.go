@@ -73,7 +73,7 @@ func (f *flinkClient) close() {
 }
 
 // request sends a REST request to Flink and decodes the response.
-func (f *flinkClient) request(ctx context.Context, method, path string, body, answer any) error {
+func (f *flinkClient) request(ctx context.Context, method, path string, body, result any) error {
 	var data []byte
 	var err error
 	if body != nil { // Flink rejects a null body
@@ -96,12 +96,12 @@ func (f *flinkClient) request(ctx context.Context, method, path string, body, an
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode >= 300 {
-		var said struct{ Errors []string }
-		_ = json.Unmarshal(text, &said) // a proxy's error may not be JSON
-		err = &httpStatusError{resp.StatusCode, cmp.Or(strings.Join(said.Errors[:min(1, len(said.Errors))], ""), resp.Status)}
+		var errorBody struct{ Errors []string }
+		_ = json.Unmarshal(text, &errorBody) // a proxy's error may not be JSON
+		err = &httpStatusError{resp.StatusCode, cmp.Or(strings.Join(errorBody.Errors[:min(1, len(errorBody.Errors))], ""), resp.Status)}
 	}
-	if err == nil && answer != nil {
-		err = json.Unmarshal(text, answer)
+	if err == nil && result != nil {
+		err = json.Unmarshal(text, result)
 	}
 	if err != nil {
 		return fmt.Errorf("distributed: Flink's REST API at %s: %s %s: %w", f.address, method, path, err)
@@ -162,20 +162,20 @@ func (f *flinkClient) cancel(ctx context.Context) error {
 }
 
 // savepoint takes a savepoint in the given directory; "" means Flink's configured default.
-func (f *flinkClient) savepoint(ctx context.Context, folder string) (path string, err error) {
+func (f *flinkClient) savepoint(ctx context.Context, dir string) (path string, err error) {
 	body := map[string]any{"cancel-job": false}
-	if folder != "" {
-		body["target-directory"] = folder
+	if dir != "" {
+		body["target-directory"] = dir
 	}
 	return f.triggerSavepoint(ctx, "/savepoints", body)
 }
 
 // stop stops the job with a savepoint. After a [savepointFailedJobRunningError] the job keeps running; after other errors it may
 // have stopped.
-func (f *flinkClient) stop(ctx context.Context, folder string) (path string, err error) {
+func (f *flinkClient) stop(ctx context.Context, dir string) (path string, err error) {
 	body := map[string]any{"drain": false}
-	if folder != "" {
-		body["targetDirectory"] = folder
+	if dir != "" {
+		body["targetDirectory"] = dir
 	}
 	return f.triggerSavepoint(ctx, "/stop", body)
 }
@@ -186,15 +186,15 @@ type savepointFailedJobRunningError struct{ error }
 func (e savepointFailedJobRunningError) Unwrap() error { return e.error }
 
 // triggerSavepoint requests a savepoint and waits for it to complete.
-func (f *flinkClient) triggerSavepoint(ctx context.Context, by string, body any) (path string, err error) {
+func (f *flinkClient) triggerSavepoint(ctx context.Context, endpoint string, body any) (path string, err error) {
 	job, _, err := f.findJob(ctx)
 	if err != nil {
 		return "", savepointFailedJobRunningError{err}
 	}
-	var asked struct {
+	var trigger struct {
 		ID string `json:"request-id"`
 	}
-	if err := f.request(ctx, http.MethodPost, job+by, body, &asked); err != nil {
+	if err := f.request(ctx, http.MethodPost, job+endpoint, body, &trigger); err != nil {
 		return "", savepointFailedJobRunningError{err}
 	}
 	for {
@@ -208,16 +208,16 @@ func (f *flinkClient) triggerSavepoint(ctx context.Context, by string, body any)
 			}
 		}
 		// Flink has already started the savepoint, so a failed status request does not imply that the savepoint failed.
-		err := f.request(ctx, http.MethodGet, job+"/savepoints/"+asked.ID, nil, &now)
-		var refused *httpStatusError
+		err := f.request(ctx, http.MethodGet, job+"/savepoints/"+trigger.ID, nil, &now)
+		var statusErr *httpStatusError
 		switch {
-		case errors.As(err, &refused) && refused.status == http.StatusNotFound:
+		case errors.As(err, &statusErr) && statusErr.status == http.StatusNotFound:
 			return "", savepointFailedJobRunningError{fmt.Errorf("distributed: Flink has lost the savepoint request, which happens when its JobManager restarts: %w", err)}
 		case now.Status.ID == "COMPLETED" && now.Operation.Location != "":
 			return now.Operation.Location, nil
 		case now.Status.ID == "COMPLETED":
-			why, _, _ := strings.Cut(now.Operation.Failure.Trace, "\n")
-			return "", savepointFailedJobRunningError{fmt.Errorf("distributed: Flink failed to take a savepoint: %s", why)}
+			reason, _, _ := strings.Cut(now.Operation.Failure.Trace, "\n")
+			return "", savepointFailedJobRunningError{fmt.Errorf("distributed: Flink failed to take a savepoint: %s", reason)}
 		case !sleep(ctx, pollInterval):
 			return "", errors.Join(context.Cause(ctx), err)
 		}

@@ -47,15 +47,15 @@ func (t *keyGroupTask) setTimers(b *keyedBundle, g int, result *blocks.BundleRes
 	setClock := func(at int64) { // this timer needs no watermark hold, because the end-of-input timer carries the hold
 		b.bundle.Set(b.transformID, processingTimeFamily, &fnapi.Timer{Key: key, Tag: []byte("clock"), Fire: at, Hold: fnapi.EndOfGlobalWindow})
 	}
-	rung := func(tag string, watermark int64) {
+	setTimer := func(tag string, watermark int64) {
 		b.bundle.Set(b.transformID, eventTimeFamily, b.watermarkTimer(key, tag, watermark))
 	}
 	l := newWatermarkTimerSet(b.w.watermarkResolution)
 	if t.isFirstBundle {
-		l.setInitialTimers(rung)
+		l.setInitialTimers(setTimer)
 	}
 	for _, tag := range t.firedTags {
-		l.rescheduleTimer(tag, t.watermark, rung)
+		l.rescheduleTimer(tag, t.watermark, setTimer)
 	}
 	ended := len(t.firedTags) > 0 && t.watermark >= fnapi.EndOfGlobalWindow
 	t.isFirstBundle, t.firedTags = false, nil

@@ -160,12 +160,12 @@ func (j *job) monitor() {
 // awaitStopWithSavepoint waits until Stop has logged the savepoint path, because the process may exit afterwards.
 func (j *job) awaitStopWithSavepoint() {
 	j.mu.Lock()
-	left, leaving := j.stopDone, j.cancelStop
+	left, cancelStop := j.stopDone, j.cancelStop
 	j.mu.Unlock()
 	if left == nil {
 		return
 	}
-	defer time.AfterFunc(requestTimeout, leaving).Stop() // limit the wait, because Flink's REST API may have shut down with the job
+	defer time.AfterFunc(requestTimeout, cancelStop).Stop() // limit the wait, because Flink's REST API may have shut down with the job
 	<-left
 }
 
@@ -194,13 +194,13 @@ func (j *job) readMessageStream() error {
 			time.AfterFunc(finalMessageWait, cancel)
 		}
 	}
-	for heard := time.Now(); !j.hasTerminated(); { // the stream closed early; poll instead
+	for lastContact := time.Now(); !j.hasTerminated(); { // the stream closed early; poll instead
 		s, err := j.client.GetState(state, &jobpb.GetJobStateRequest{JobId: j.jobID()})
 		switch {
 		case err == nil:
-			heard = time.Now()
+			lastContact = time.Now()
 			j.handleMessage(&jobpb.JobMessagesResponse{Response: &jobpb.JobMessagesResponse_StateResponse{StateResponse: s}})
-		case status.Code(err) != codes.Unavailable || j.isStopping() || time.Since(heard) > jobServiceOutageTimeout:
+		case status.Code(err) != codes.Unavailable || j.isStopping() || time.Since(lastContact) > jobServiceOutageTimeout:
 			return j.connectionLostError(err)
 		}
 		if !j.hasTerminated() {
@@ -222,14 +222,14 @@ func (j *job) isStopping() bool {
 
 // connectionLostError returns the error for a job service that is unreachable or no longer has the job.
 func (j *job) connectionLostError(err error) error {
-	what := "the job may still be running"
+	consequence := "the job may still be running"
 	switch {
 	case j.isFlink && j.workers == nil:
-		what = "the job is still running on Flink; monitor it in Flink's web UI, and end it with: flink cancel"
+		consequence = "the job is still running on Flink; monitor it in Flink's web UI, and end it with: flink cancel"
 	case j.isFlink:
-		what = "Flink still has the job, but its workers were in this process; end it with: flink cancel"
+		consequence = "Flink still has the job, but its workers were in this process; end it with: flink cancel"
 	}
-	return fmt.Errorf("distributed: lost the connection to the job service at %s: %w; %s", j.runner.Endpoint, err, what)
+	return fmt.Errorf("distributed: lost the connection to the job service at %s: %w; %s", j.runner.Endpoint, err, consequence)
 }
 
 // finalMessageWait is how long to keep reading the job service's messages after the job has ended.
@@ -272,11 +272,11 @@ func (j *job) finalError() error {
 	if j.workers != nil {
 		failure = j.workers.failures.findReportedFailure(j.lastErrorMessage)
 	}
-	asked := j.stopRequested || j.stoppedWithSavepoint
+	stopRequested := j.stopRequested || j.stoppedWithSavepoint
 	switch {
-	case j.state == jobpb.JobState_DONE && !(asked && hasUnboundedSource(j.plan)):
+	case j.state == jobpb.JobState_DONE && !(stopRequested && hasUnboundedSource(j.plan)):
 		return nil
-	case asked && (j.state != jobpb.JobState_FAILED || j.cancelled || j.flinkREST == nil):
+	case stopRequested && (j.state != jobpb.JobState_FAILED || j.cancelled || j.flinkREST == nil):
 		return runners.ErrStopped
 	case j.state == jobpb.JobState_FAILED && failure != nil:
 		return fmt.Errorf("distributed: the job failed: %w", failure)
@@ -371,11 +371,11 @@ var errSavepointsNeedFlink = errors.New("distributed: the portable runner contro
 // Checkpoint implements [runners.Job]. It takes a savepoint and requires [Runner.Flink]. The name is a directory on
 // Flink's machines; "" means Flink's configured default. Sinks commit later, in this job or in one restored from the
 // savepoint.
-func (j *job) Checkpoint(ctx context.Context, folder string) (path string, err error) {
+func (j *job) Checkpoint(ctx context.Context, dir string) (path string, err error) {
 	if j.flinkREST == nil {
 		return "", errSavepointsNeedFlink
 	}
-	return j.flinkREST.savepoint(ctx, folder)
+	return j.flinkREST.savepoint(ctx, dir)
 }
 
 // errDrainUnsupported is the error for a drain request. Flink cannot drain, because it would wait forever for the unbounded
@@ -383,7 +383,7 @@ func (j *job) Checkpoint(ctx context.Context, folder string) (path string, err e
 var errDrainUnsupported = errors.New("distributed: Flink cannot drain a job with Beam sources; stop it without drain, and restore the savepoint")
 
 // StopWithSavepoint implements [runners.Job], in the same way as Checkpoint. Jobs cannot be drained.
-func (j *job) StopWithSavepoint(ctx context.Context, folder string, drain bool) (path string, err error) {
+func (j *job) StopWithSavepoint(ctx context.Context, dir string, drain bool) (path string, err error) {
 	switch {
 	case j.flinkREST == nil:
 		return "", errSavepointsNeedFlink
@@ -391,7 +391,7 @@ func (j *job) StopWithSavepoint(ctx context.Context, folder string, drain bool) 
 		return "", errDrainUnsupported
 	}
 	j.setStoppedWithSavepoint(true) // before Flink stops the job
-	path, err = j.flinkREST.stop(ctx, folder)
+	path, err = j.flinkREST.stop(ctx, dir)
 	if errors.As(err, new(savepointFailedJobRunningError)) {
 		j.setStoppedWithSavepoint(false)
 	}

@@ -93,10 +93,10 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 	return t, t.AdvanceProcessingTime(b.w.now())
 }
 
-// openKeyGroup creates the task of a key group. The kept argument reports that the task stays cached between bundles.
+// openKeyGroup creates the task of a key group. If cached is true, the task is reused between bundles.
 // Such a task writes no state log if the runner takes no checkpoints.
-func (b *keyedBundle) openKeyGroup(g int, log []byte, kept bool) (*blocks.Task, error) {
-	if b.Unsaved && kept && len(log) == 0 {
+func (b *keyedBundle) openKeyGroup(g int, log []byte, cached bool) (*blocks.Task, error) {
+	if b.Unsaved && cached && len(log) == 0 {
 		return b.w.job.OpenInMemory(b.w.ctx, b.Stage, g)
 	}
 	return b.w.job.Open(b.w.ctx, b.Stage, g, log)
@@ -187,8 +187,8 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 			return err
 		}
 	}
-	whole := t.stateLogBytes >= max(minCompactionBytes, min(2*t.compactedLogBytes, t.compactedLogBytes+maxGrowthBeforeCompaction))
-	if whole {
+	fullSnapshot := t.stateLogBytes >= max(minCompactionBytes, min(2*t.compactedLogBytes, t.compactedLogBytes+maxGrowthBeforeCompaction))
+	if fullSnapshot {
 		t.RequestFullSnapshot()
 	}
 	result, err := t.FinishBundle()
@@ -198,7 +198,7 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 	if err := b.bundle.sendBlocks(b.w.job, b.outs, result.Blocks); err != nil {
 		return err
 	}
-	if err := b.saveState(g, t, result.Log, whole); err != nil {
+	if err := b.saveState(g, t, result.Log, fullSnapshot); err != nil {
 		return err
 	}
 	t.setTimers(b, g, &result)
@@ -222,16 +222,16 @@ const (
 )
 
 // saveState appends changes to a key group's log, or replaces the log if they are a full snapshot.
-func (b *keyedBundle) saveState(g int, t *keyGroupTask, changes []byte, whole bool) error {
+func (b *keyedBundle) saveState(g int, t *keyGroupTask, changes []byte, fullSnapshot bool) error {
 	if len(changes) == 0 {
 		return nil
 	}
 	bag := b.stateBag(g)
-	if whole {
+	if fullSnapshot {
 		b.bundle.Clear(bag)
 		t.stateLogBytes, t.compactedLogBytes = 0, len(changes)
 	}
-	if t.stateLogBytes += len(changes); whole && t.stateLogBytes > maxStateBytes {
+	if t.stateLogBytes += len(changes); fullSnapshot && t.stateLogBytes > maxStateBytes {
 		head := b.w.job.Plan.Stages[b.Stage].Head
 		return fmt.Errorf("%v: %s: the state of key group %d would exceed %d bytes and could not be read back: start a new job with more key groups (-key-groups, or distributed.Runner.KeyGroups), or store less state per key", head.Site, head.Name, g, maxStateBytes)
 	}
@@ -243,26 +243,26 @@ func (b *keyedBundle) saveState(g int, t *keyGroupTask, changes []byte, whole bo
 func readStateLog(r *bundleContext, bag fnapi.Bag) (log []byte, err error) {
 	data, err := r.Get(bag).Bytes()
 	for err == nil && len(data) > 0 {
-		var piece []byte
-		piece, data, err = fnapi.CutBytes(data)
-		log = append(log, piece...)
+		var chunk []byte
+		chunk, data, err = fnapi.CutBytes(data)
+		log = append(log, chunk...)
 	}
 	return log, err
 }
 
 // onBundleEnd caches the bundle's tasks, or closes them if the bundle failed or has no cache token.
 func (b *keyedBundle) onBundleEnd(failed error) {
-	var gone []*keyGroupTask
+	var toClose []*keyGroupTask
 	b.mu.Lock()
 	for g, t := range b.tasksByKeyGroup {
 		if failed != nil || t.cacheToken == "" {
-			gone = append(gone, t)
+			toClose = append(toClose, t)
 		} else {
 			b.cachedTasks[g] = t
 		}
 	}
 	b.mu.Unlock()
-	for _, t := range gone {
+	for _, t := range toClose {
 		if err := t.Close(); err != nil {
 			b.bundle.Logger(b.transformID).Error("failed to close a task", "error", err)
 		}

@@ -27,20 +27,20 @@ const (
 // launchMode splits r.Workers into a prefix and a path or image name. It returns empty strings if the portable runner
 // does not launch the workers. A number after the colon is taken as a port, so docker:7070 is a worker address rather
 // than an image.
-func (r *Runner) launchMode() (how, what string) {
-	how, what, _ = strings.Cut(r.Workers, ":")
-	if _, err := strconv.Atoi(what); err == nil || how != launchProcess && how != launchDocker {
+func (r *Runner) launchMode() (mode, target string) {
+	mode, target, _ = strings.Cut(r.Workers, ":")
+	if _, err := strconv.Atoi(target); err == nil || mode != launchProcess && mode != launchDocker {
 		return "", ""
 	}
-	return how, what
+	return mode, target
 }
 
 // checkWorkers validates r.Workers.
 func (r *Runner) checkWorkers() error {
-	switch how, what := r.launchMode(); {
-	case r.Workers != "" && !strings.Contains(r.Workers, ":"), how != "" && what == "":
+	switch mode, target := r.launchMode(); {
+	case r.Workers != "" && !strings.Contains(r.Workers, ":"), mode != "" && target == "":
 		return fmt.Errorf("distributed: invalid -workers value %q; it must be HOST:PORT, process:PATH or docker:IMAGE", r.Workers)
-	case how == launchProcess && !path.IsAbs(what):
+	case mode == launchProcess && !path.IsAbs(target):
 		return fmt.Errorf("distributed: invalid -workers value %q; the path must begin with /, because it is resolved on each machine of the cluster", r.Workers)
 	}
 	return nil
@@ -59,15 +59,15 @@ func (j *job) workerEnvironment() (env *pipepb.Environment, err error) {
 		env.Dependencies = []*pipepb.ArtifactInformation{program}
 	}
 	address := j.runner.Workers
-	switch how, what := j.runner.launchMode(); how {
+	switch mode, target := j.runner.launchMode(); mode {
 	case launchProcess:
 		args, err := json.Marshal(j.runner.Arguments)
 		if err != nil {
 			return nil, err
 		}
-		env.Urn, payload = "beam:env:process:v1", &pipepb.ProcessPayload{Command: what, Env: map[string]string{argumentsEnvVar: string(args)}}
+		env.Urn, payload = "beam:env:process:v1", &pipepb.ProcessPayload{Command: target, Env: map[string]string{argumentsEnvVar: string(args)}}
 	case launchDocker:
-		env.Urn, payload = "beam:env:docker:v1", &pipepb.DockerPayload{ContainerImage: what}
+		env.Urn, payload = "beam:env:docker:v1", &pipepb.DockerPayload{ContainerImage: target}
 	default:
 		if address == "" {
 			if j.workers, err = j.runner.startWorkers(j.ctx, j.plan); err != nil {
@@ -105,12 +105,12 @@ func Launched(ctx context.Context, args []string, s Security) (*Launch, error) {
 	return parseLaunchArgs(ctx, args, fnapi.Options{Security: s})
 }
 
-func parseLaunchArgs(ctx context.Context, args []string, by fnapi.Options) (*Launch, error) {
+func parseLaunchArgs(ctx context.Context, args []string, connOptions fnapi.Options) (*Launch, error) {
 	worker, provision, ok := fnapi.ParseLaunchArgs(args)
 	if !ok {
 		return nil, nil
 	}
-	worker.Security, worker.Dial = by.Security, by.Dial
+	worker.Security, worker.Dial = connOptions.Security, connOptions.Dial
 	l := &Launch{worker: worker}
 	var options *structpb.Struct
 	var err error
@@ -153,9 +153,9 @@ func (l *Launch) runWorker(ctx context.Context, r Runner, plan *blocks.Job) erro
 // Refuse reports to the portable runner why this process cannot be a worker, so that the job fails with that error.
 // Printing the error would not help, because runners discard the output of their workers. Refuse returns when the
 // runner stops the worker.
-func (l *Launch) Refuse(ctx context.Context, why error) error {
+func (l *Launch) Refuse(ctx context.Context, reason error) error {
 	o := l.worker
-	o.Handler = rejectingHandler{fmt.Errorf("distributed: the program launched by the portable runner cannot be a worker for this job: %w", why)}
+	o.Handler = rejectingHandler{fmt.Errorf("distributed: the program launched by the portable runner cannot be a worker for this job: %w", reason)}
 	return fnapi.Run(ctx, o)
 }
 

@@ -109,7 +109,7 @@ func (j *job) pipelineOptions() (*structpb.Struct, error) {
 	if j.isRestorable() {
 		all[optionChaining] = j.operatorChainingEnabled
 	}
-	if how, _ := r.launchMode(); how != "" {
+	if mode, _ := r.launchMode(); mode != "" {
 		args := []any{}
 		for _, a := range r.Arguments {
 			args = append(args, a)
@@ -124,11 +124,11 @@ func (j *job) pipelineOptions() (*structpb.Struct, error) {
 		return nil, errors.New("distributed: the pipeline option environment_expiration_millis would make sinks wait for finalization callbacks sent to expired workers; remove it")
 	}
 	all[optionJobName] = j.name
-	named := map[string]any{}
+	byURN := map[string]any{}
 	for name, v := range all {
-		named["beam:option:"+name+":v1"] = j.optionTypes.convertValue(name, v)
+		byURN["beam:option:"+name+":v1"] = j.optionTypes.convertValue(name, v)
 	}
-	s, err := structpb.NewStruct(named)
+	s, err := structpb.NewStruct(byURN)
 	if err != nil {
 		return nil, fmt.Errorf("distributed: encoding the pipeline options: %w", err)
 	}

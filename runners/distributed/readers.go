@@ -54,15 +54,14 @@ type residual struct {
 	watermark   model.Timestamp // lower bound for the remaining elements
 }
 
-// readWithinBudget reads from the given encoded splits and from the newly assigned splits. The share argument is the
-// time budget, and the sent argument is the limit on the bundle's output in bytes. Reading stops when either is
-// exceeded.
-func (s *splitReaderCache) readWithinBudget(r *bundleContext, splits []byte, fresh []source.Split, share time.Duration, sent int64) (residual, error) {
-	t, err := s.readerFor(splits, fresh)
+// readWithinBudget reads from the given encoded splits and from the newly assigned splits. The sent argument is the
+// limit on the bundle's output in bytes. Reading stops when that limit or timeBudget is exceeded.
+func (s *splitReaderCache) readWithinBudget(r *bundleContext, splits []byte, newSplits []source.Split, timeBudget time.Duration, sent int64) (residual, error) {
+	t, err := s.readerFor(splits, newSplits)
 	if err != nil {
 		return residual{}, err
 	}
-	status, err := s.pollWithinBudget(r, t, share, sent)
+	status, err := s.pollWithinBudget(r, t, timeBudget, sent)
 	var result blocks.BundleResult
 	if err == nil {
 		result, err = t.FinishBundle()
@@ -92,8 +91,8 @@ func (s *splitReaderCache) readWithinBudget(r *bundleContext, splits []byte, fre
 	return left, nil
 }
 
-func (s *splitReaderCache) pollWithinBudget(r *bundleContext, t *multiSplitReader, share time.Duration, sent int64) (status source.Status, err error) {
-	for began := time.Now(); ; {
+func (s *splitReaderCache) pollWithinBudget(r *bundleContext, t *multiSplitReader, timeBudget time.Duration, sent int64) (status source.Status, err error) {
+	for start := time.Now(); ; {
 		if err := t.AdvanceProcessingTime(s.w.now()); err != nil {
 			return status, err
 		}
@@ -101,22 +100,22 @@ func (s *splitReaderCache) pollWithinBudget(r *bundleContext, t *multiSplitReade
 		if status, err = t.Poll(t.pollSize); err != nil {
 			return status, err
 		}
-		if took := time.Since(at); took > maxPollTime {
+		if elapsed := time.Since(at); elapsed > maxPollTime {
 			t.pollSize = max(1, t.pollSize/4)
-		} else if took < maxPollTime/4 {
+		} else if elapsed < maxPollTime/4 {
 			t.pollSize = min(maxPollElements, t.pollSize*2)
 		}
 		if err := r.sendBlocks(s.w.job, s.outs, t.TakeOutputBlocks()); err != nil {
 			return status, err
 		}
-		if status.Done || status.ResumeAfter > 0 || time.Since(began) > share || r.SentBytes() > sent {
+		if status.Done || status.ResumeAfter > 0 || time.Since(start) > timeBudget || r.SentBytes() > sent {
 			return status, r.Context().Err()
 		}
 	}
 }
 
 // readerFor returns a cached or new reader for these splits.
-func (s *splitReaderCache) readerFor(encoded []byte, fresh []source.Split) (t *multiSplitReader, err error) {
+func (s *splitReaderCache) readerFor(encoded []byte, newSplits []source.Split) (t *multiSplitReader, err error) {
 	s.mu.Lock()
 	t = s.idleReaders[string(encoded)]
 	delete(s.idleReaders, string(encoded))
@@ -133,9 +132,9 @@ func (s *splitReaderCache) readerFor(encoded []byte, fresh []source.Split) (t *m
 			return nil, err
 		}
 		t = &multiSplitReader{Task: task, reportedCounts: map[*model.Node]engine.Counts{}, pollSize: maxPollElements}
-		fresh = append(opened, fresh...)
+		newSplits = append(opened, newSplits...)
 	}
-	for _, split := range fresh {
+	for _, split := range newSplits {
 		if err := t.Add(split); err != nil {
 			return nil, errors.Join(err, t.Close())
 		}
@@ -145,22 +144,22 @@ func (s *splitReaderCache) readerFor(encoded []byte, fresh []source.Split) (t *m
 
 // releaseReader caches a reader for the next read, and closes expired readers.
 func (s *splitReaderCache) releaseReader(r *bundleContext, at string, t *multiSplitReader, failed error) {
-	var gone []*multiSplitReader
+	var toClose []*multiSplitReader
 	now := time.Now()
 	s.mu.Lock()
 	if failed != nil || s.idleReaders[at] != nil {
-		gone = append(gone, t)
+		toClose = append(toClose, t)
 	} else {
 		s.idleReaders[at] = t
 	}
 	for at, other := range s.idleReaders {
 		if now.After(other.expiresAt) {
 			delete(s.idleReaders, at)
-			gone = append(gone, other)
+			toClose = append(toClose, other)
 		}
 	}
 	s.mu.Unlock()
-	for _, t := range gone {
+	for _, t := range toClose {
 		if err := t.Close(); err != nil {
 			r.Logger(s.transformID).Error("failed to close a reader", "error", err)
 		}

@@ -56,11 +56,11 @@ func (s *splitRestrictionStep) processElement(r *bundleContext, at int64, value 
 		return err
 	}
 	for i, split := range splits {
-		of := fnapi.AppendBytes(element[:len(element):len(element)], []byte(split.ID))
+		splitElement := fnapi.AppendBytes(element[:len(element):len(element)], []byte(split.ID))
 		if !r.unsaltedKeys {
-			of = appendSalt(append(of, saltSize), targetFlinkKeyHash(i))
+			splitElement = appendSalt(append(splitElement, saltSize), targetFlinkKeyHash(i))
 		}
-		if err := r.emit(s.outs.soleCollection(), at, encodeSizedRestriction(of, appendSplit(nil, split))); err != nil {
+		if err := r.emit(s.outs.soleCollection(), at, encodeSizedRestriction(splitElement, appendSplit(nil, split))); err != nil {
 			return err
 		}
 	}

@@ -126,25 +126,25 @@ func (b *sinkWriterBundle) finishGroup(g int, w *keyGroupSinkInput) error {
 	if w.isFirstBundle || len(w.blocks) > 0 && !w.inputEnded {
 		b.bundle.Set(b.transformID, eventTimeFamily, b.w.endOfInputTimer(key, beforeEndOfInput))
 	}
-	follows := b.w.unbounded && (w.isFirstBundle || w.processingTimerFired)
-	if follows {
+	periodicFlushDue := b.w.unbounded && (w.isFirstBundle || w.processingTimerFired)
+	if periodicFlushDue {
 		b.bundle.Set(b.transformID, processingTimeFamily, b.w.processingTimeTimer(key, b.payload.Every))
 	}
-	if !follows && !w.inputEnded {
+	if !periodicFlushDue && !w.inputEnded {
 		if len(w.blocks) > 0 {
 			b.bundle.AppendToBag(bag, append(fnapi.AppendBytes(nil, b.encodedIdentity()), w.blocks...))
 		}
 		return nil
 	}
-	kept, err := b.bundle.Get(bag).Bytes()
+	buffered, err := b.bundle.Get(bag).Bytes()
 	if err != nil {
 		return err
 	}
-	list := append(kept[:len(kept):len(kept)], w.blocks...)
+	list := append(buffered[:len(buffered):len(buffered)], w.blocks...)
 	if len(list) == 0 && !w.isFirstBundle && b.w.unbounded {
 		return nil
 	}
-	if len(kept) > 0 {
+	if len(buffered) > 0 {
 		b.bundle.Clear(bag)
 	}
 	return b.write(g, list, b.w.unbounded && !w.isFirstBundle)

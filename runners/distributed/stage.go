@@ -127,17 +127,17 @@ func (w *worker) Compile(d *fnapi.Descriptor) (fnapi.Processor, error) {
 		if d.In[id] != nil {
 			continue
 		}
-		made, err := w.newStep(d, id, t)
+		compiled, err := w.newStep(d, id, t)
 		if err != nil {
 			return nil, err
 		}
 		for _, c := range t.GetInputs() {
-			s.consumers[c] = append(s.consumers[c], made)
+			s.consumers[c] = append(s.consumers[c], compiled)
 		}
-		if k, ok := made.(statefulStep); ok {
+		if k, ok := compiled.(statefulStep); ok {
 			s.statefulSteps[id] = k
 		}
-		if c, ok := made.(io.Closer); ok {
+		if c, ok := compiled.(io.Closer); ok {
 			s.closers = append(s.closers, c)
 		}
 	}
@@ -174,7 +174,7 @@ func (w *worker) newStep(d *fnapi.Descriptor, id string, t *pipepb.PTransform) (
 		return nil, errors.New("distributed: the job was submitted by a different program than this worker: run the same binary for both, with the same arguments and the same number of key groups")
 	}
 	outs := outputCollections(t.GetOutputs())
-	switch made := f.GetDoFn().GetUrn(); made {
+	switch doFnURN := f.GetDoFn().GetUrn(); doFnURN {
 	case urnKeyGroupInit:
 		return &keyGroupInitStep{w, outs}, nil
 	case urnSource:
@@ -200,7 +200,7 @@ func (w *worker) newStep(d *fnapi.Descriptor, id string, t *pipepb.PTransform) (
 	case urnSideInput:
 		return &sideInputStep{w, p, id, outs}, nil
 	default:
-		return nil, fmt.Errorf("distributed: the portable runner requested the unknown transform %q", made)
+		return nil, fmt.Errorf("distributed: the portable runner requested the unknown transform %q", doFnURN)
 	}
 }
 

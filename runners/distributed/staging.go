@@ -28,9 +28,9 @@ const (
 // workerBinary returns the path of the binary to stage for launched workers, or "" if none is needed. The system
 // argument is this program's platform.
 func (r *Runner) workerBinary(system string) (string, error) {
-	how, _ := r.launchMode()
+	mode, _ := r.launchMode()
 	switch {
-	case how == "" || r.WorkerBinary == noBinary:
+	case mode == "" || r.WorkerBinary == noBinary:
 		return "", nil
 	case r.WorkerBinary != "":
 		return r.WorkerBinary, nil

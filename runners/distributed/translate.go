@@ -196,8 +196,8 @@ func (t *translator) addParDo(id, urn string, p transformPayload, in string, out
 const splittableRequirement = "beam:requirement:pardo:splittable_dofn:v1"
 
 // addImpulse adds an Impulse as the input of the named transform.
-func (t *translator) addImpulse(of string) string {
-	id := of + ".impulse"
+func (t *translator) addImpulse(transformID string) string {
+	id := transformID + ".impulse"
 	out := t.addCollection(id, "bytes", true)
 	t.addTransform(id, functionSpec("beam:transform:impulse:v1"), nil, map[string]string{"out": out})
 	return out

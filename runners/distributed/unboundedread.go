@@ -52,10 +52,10 @@ func (s *unboundedReadStep) setHasBacklog(g int, busy bool) {
 }
 
 // recordBundleDelay records how late a bundle started. It reports whether to log a warning.
-func (s *unboundedReadStep) recordBundleDelay(by time.Duration) bool {
+func (s *unboundedReadStep) recordBundleDelay(delay time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if by < time.Second {
+	if delay < time.Second {
 		s.consecutiveDelayedBundles = 0
 		return false
 	}
@@ -121,11 +121,11 @@ func (b *unboundedReadBundle) finish() error {
 	var order, busy []int
 	late := b.maxTimerDelay
 	for _, g := range sortedKeys(b.splitGroupsToRead) {
-		was, known := b.hadBacklog(g)
+		backlogged, known := b.hadBacklog(g)
 		if !known { // the job has just started or restarted
 			late = 0
 		}
-		if was {
+		if backlogged {
 			busy = append(busy, g)
 		} else {
 			order = append(order, g)
@@ -133,16 +133,16 @@ func (b *unboundedReadBundle) finish() error {
 	}
 	order = append(order, busy...)
 	after, pause := map[int]time.Duration{}, maxCoalescedReadDelay
-	began := time.Now()
+	start := time.Now()
 	for i, g := range order {
 		left := len(order) - i
-		share := max(0, bundleReadTime-time.Since(began)) / time.Duration(left)
+		timeBudget := max(0, bundleReadTime-time.Since(start)) / time.Duration(left)
 		sent := b.bundle.SentBytes() + max(0, maxBundleBytes-b.bundle.SentBytes())/int64(left)
-		next, ends, err := b.readSplitGroup(g, share, sent)
+		next, ended, err := b.readSplitGroup(g, timeBudget, sent)
 		if err != nil {
 			return err
 		}
-		if !ends {
+		if !ended {
 			after[g], pause = next, min(pause, next)
 		}
 	}
@@ -161,11 +161,11 @@ func (b *unboundedReadBundle) finish() error {
 }
 
 // readSplitGroup reads from one group. It returns the delay before the next read, or reports that the group's splits have ended.
-func (b *unboundedReadBundle) readSplitGroup(g int, share time.Duration, sent int64) (after time.Duration, ends bool, err error) {
-	fresh, growing := b.splitGroupsToRead[g], engine.GrowingSourceOf(b.identity.sourceNode.Spec.(engine.SourceSpec))
+func (b *unboundedReadBundle) readSplitGroup(g int, timeBudget time.Duration, sent int64) (after time.Duration, ended bool, err error) {
+	newSplits, growing := b.splitGroupsToRead[g], engine.GrowingSourceOf(b.identity.sourceNode.Spec.(engine.SourceSpec))
 	if _, known := b.hadBacklog(g); !known {
 		b.setHasBacklog(g, false)
-		if growing != nil && b.maxTimerDelay > growing.RefreshEvery() && len(fresh) == 0 {
+		if growing != nil && b.maxTimerDelay > growing.RefreshEvery() && len(newSplits) == 0 {
 			return discoveryWait, false, nil
 		}
 	}
@@ -175,42 +175,42 @@ func (b *unboundedReadBundle) readSplitGroup(g int, share time.Duration, sent in
 	if err != nil {
 		return 0, false, err
 	}
-	reached, splits, err := b.identity.decodeReadState(saved)
+	watermark, splits, err := b.identity.decodeReadState(saved)
 	if err != nil {
 		return 0, false, err
 	}
-	if len(splits)+len(fresh) == 0 {
+	if len(splits)+len(newSplits) == 0 {
 		return 0, true, nil
 	}
-	left, err := b.readWithinBudget(b.bundle, splits, fresh, share, sent)
+	left, err := b.readWithinBudget(b.bundle, splits, newSplits, timeBudget, sent)
 	if err != nil {
 		return 0, false, err
 	}
 	b.setHasBacklog(g, left.resumeDelay == 0)
-	ends = len(left.splits) == 0
-	if ends && growing != nil {
-		left.watermark = reached // more splits may be added
+	ended = len(left.splits) == 0
+	if ended && growing != nil {
+		left.watermark = watermark // more splits may be added
 	}
 	if engine.DiscoveryInterval(b.identity.sourceNode.Spec.(engine.SourceSpec)) > 0 {
 		left.watermark = b.confirmedWatermark(g, left.watermark)
 	}
-	reached = max(reached, left.watermark)
-	if now := b.identity.appendReadState(nil, reached, left.splits); !bytes.Equal(now, saved) {
+	watermark = max(watermark, left.watermark)
+	if now := b.identity.appendReadState(nil, watermark, left.splits); !bytes.Equal(now, saved) {
 		if len(saved) > 0 {
 			b.bundle.Clear(bag)
 		}
 		b.bundle.AppendToBag(bag, now)
 	}
-	b.bundle.Set(b.transformID, eventTimeFamily, b.w.endOfInputTimer(key, floorMillis(reached)))
-	return left.resumeDelay, ends, nil
+	b.bundle.Set(b.transformID, eventTimeFamily, b.w.endOfInputTimer(key, floorMillis(watermark)))
+	return left.resumeDelay, ended, nil
 }
 
 // appendReadState encodes the state of a split group: its watermark and its unread splits.
-func (o sourceIdentity) appendReadState(b []byte, reached model.Timestamp, splits []byte) []byte {
-	return fnapi.AppendBytes(b, append(binary.AppendVarint(o.appendPrefix(nil), int64(reached)), splits...))
+func (o sourceIdentity) appendReadState(b []byte, watermark model.Timestamp, splits []byte) []byte {
+	return fnapi.AppendBytes(b, append(binary.AppendVarint(o.appendPrefix(nil), int64(watermark)), splits...))
 }
 
-func (o sourceIdentity) decodeReadState(b []byte) (reached model.Timestamp, splits []byte, err error) {
+func (o sourceIdentity) decodeReadState(b []byte) (watermark model.Timestamp, splits []byte, err error) {
 	if len(b) == 0 {
 		return model.MinTimestamp, nil, nil
 	}

@@ -48,9 +48,9 @@ func setUserMetrics(reports []runners.MetricReport, results *jobpb.MetricResults
 		clear(m.Counts)
 		var newest uint64
 		for _, info := range reportedMetrics(results) {
-			suffix, ours := strings.CutPrefix(info.GetLabels()["NAMESPACE"], userMetricNamespace)
+			suffix, isUserMetric := strings.CutPrefix(info.GetLabels()["NAMESPACE"], userMetricNamespace)
 			first, n := binary.Uvarint(info.GetPayload())
-			if !ours || info.GetLabels()["NAME"] != m.Name || n <= 0 {
+			if !isUserMetric || info.GetLabels()["NAME"] != m.Name || n <= 0 {
 				continue
 			}
 			bucket, err := strconv.Atoi(strings.TrimPrefix(suffix, "."))

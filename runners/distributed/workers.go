@@ -91,7 +91,7 @@ func (r Runner) Work(ctx context.Context, p *model.Pipeline) error {
 	if r.Launch != nil {
 		return r.Launch.runWorker(ctx, r, plan)
 	}
-	if how, _ := r.launchMode(); how != "" {
+	if mode, _ := r.launchMode(); mode != "" {
 		return fmt.Errorf("distributed: with -workers %q, the portable runner starts the workers itself; do not use -work", r.Workers)
 	}
 	w, err := r.startWorkers(ctx, plan)

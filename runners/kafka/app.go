@@ -58,11 +58,11 @@ const defaultDatabaseMemory = 32 << 20
 
 // bufferSizePerKeyGroup returns the size of a per-key-group buffer: the given default size, or less if the memory budget is too
 // small.
-func (a *application) bufferSizePerKeyGroup(usual int) int {
+func (a *application) bufferSizePerKeyGroup(defaultSize int) int {
 	if a.memory == nil {
-		return usual
+		return defaultSize
 	}
-	return int(min(max(a.StateMemory/64/int64(a.KeyGroups), minFlowWindowBytes), int64(usual)))
+	return int(min(max(a.StateMemory/64/int64(a.KeyGroups), minFlowWindowBytes), int64(defaultSize)))
 }
 
 // openStorage opens the worker's storage outside the cluster.
@@ -102,16 +102,16 @@ func (r Runner) stateTopic() string  { return r.App + "-state" }
 func (r Runner) plansTopic() string  { return r.App + "-plans" }
 
 func (r Runner) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
-	own := []kgo.Opt{
+	baseOpts := []kgo.Opt{
 		kgo.SeedBrokers(r.Brokers...), kgo.ClientID("millrace"), kgo.SASL(r.SASL...), kgo.DisableClientMetrics(),
 		kgo.MetadataMinAge(100 * time.Millisecond), // refresh quickly after topic creation or a leader change
 	}
 	if r.Dial != nil {
-		own = append(own, kgo.Dialer(r.Dial))
+		baseOpts = append(baseOpts, kgo.Dialer(r.Dial))
 	} else if r.TLS != nil {
-		own = append(own, kgo.DialTLSConfig(r.TLS))
+		baseOpts = append(baseOpts, kgo.DialTLSConfig(r.TLS))
 	}
-	return kgo.NewClient(append(own, opts...)...)
+	return kgo.NewClient(append(baseOpts, opts...)...)
 }
 
 // inspectApplication inspects the cluster and builds the plan for p. If create is set, it creates the topics of a new
@@ -175,7 +175,7 @@ func (a *application) checkCluster(ctx context.Context) (string, error) {
 }
 
 func asKafkaSink(n *model.Node) (s kafkautil.Sink, ok bool) {
-	if spec, writes := n.Spec.(interface{ Writes() any }); writes {
+	if spec, isSink := n.Spec.(interface{ Writes() any }); isSink {
 		s, ok = spec.Writes().(kafkautil.Sink)
 	}
 	return s, ok
@@ -277,10 +277,10 @@ func (a *application) listTopics(ctx context.Context, names []string) (kadm.Topi
 // an error.
 func (a *application) createTopic(ctx context.Context, name string, late bool) error {
 	if late {
-		switch ends, err := a.admin.ListEndOffsets(ctx, a.plansTopic()); {
+		switch endOffsets, err := a.admin.ListEndOffsets(ctx, a.plansTopic()); {
 		case err != nil:
 			return markUnknownTopicRetriable(err)
-		case ends[a.plansTopic()][0].Offset > 0:
+		case endOffsets[a.plansTopic()][0].Offset > 0:
 			return fmt.Errorf("topic %s is missing, so the application's state is lost; to start from scratch, %s", name, a.resetAdvice())
 		}
 	}
@@ -310,8 +310,8 @@ func (a *application) ensureTopic(ctx context.Context, topic string, settings ma
 				return err
 			}
 		}
-		ends, err := a.admin.ListEndOffsets(ctx, topic)
-		at, known := ends.Lookup(topic, 0)
+		endOffsets, err := a.admin.ListEndOffsets(ctx, topic)
+		at, known := endOffsets.Lookup(topic, 0)
 		if end = at.Offset; err == nil && (!known || at.Err != nil) { // the metadata has not reached all brokers yet
 			return kerr.LeaderNotAvailable
 		}
@@ -336,15 +336,15 @@ func (a *application) checkTopicSettings(ctx context.Context, names []string) er
 			return fmt.Errorf("reading the settings of topic %s: %w", topic.Name, markUnknownTopicRetriable(topic.Err))
 		}
 		for _, c := range topic.Configs {
-			want, has := requiredTopicSettings[c.Key], c.MaybeValue()
-			if n, _ := strconv.Atoi(has); c.Key == segmentBytesSetting && n > managedKafkaSegmentBytes && topic.Name != a.plansTopic() {
+			want, got := requiredTopicSettings[c.Key], c.MaybeValue()
+			if n, _ := strconv.Atoi(got); c.Key == segmentBytesSetting && n > managedKafkaSegmentBytes && topic.Name != a.plansTopic() {
 				a.Logger.Warn("a topic keeps up to one segment of deleted records per partition on disk", "topic", topic.Name, "segment bytes", n,
 					"to do", fmt.Sprintf("set its segment.bytes to %d, or as low as the cluster allows", segmentBytes))
 			}
-			if n, _ := strconv.Atoi(has); want == "" || has == want || c.Key == maxMessageBytesSetting && n >= minMessageSizeLimit {
+			if n, _ := strconv.Atoi(got); want == "" || got == want || c.Key == maxMessageBytesSetting && n >= minMessageSizeLimit {
 				continue
 			}
-			return fmt.Errorf("topic %s has %s=%s, with which the cluster would delete or reject state; set it to %s, or choose another -app if the topic belongs to something else", topic.Name, c.Key, has, want)
+			return fmt.Errorf("topic %s has %s=%s, with which the cluster would delete or reject state; set it to %s, or choose another -app if the topic belongs to something else", topic.Name, c.Key, got, want)
 		}
 	}
 	return nil

@@ -18,12 +18,12 @@ func (j *job) readBacklog(ctx context.Context, a *application) error {
 	if err != nil {
 		return j.addRemedyToError(err)
 	}
-	own := all[len(all)-1]
-	if own.Drained {
+	current := all[len(all)-1]
+	if current.Drained {
 		return nil
 	}
 	j.Logger.Info("reading the backlog before the drain", "to do", "nothing; to end the input without reading it, add -skip-backlog")
-	return j.runSessions(ctx, a, pipelineVersion{own.Fingerprint, versions.CompatibilityKey(all)}, &maintenanceOp{activity: "drains the application", completedVerb: "drained", run: (*session).awaitBacklog})
+	return j.runSessions(ctx, a, pipelineVersion{current.Fingerprint, versions.CompatibilityKey(all)}, &maintenanceOp{activity: "drains the application", completedVerb: "drained", run: (*session).awaitBacklog})
 }
 
 // awaitBacklog returns when all key groups have read their backlog. They commit their progress when the session ends.

@@ -38,8 +38,8 @@ func (b keyGroupBalancer) JoinGroupMetadata(topics []string, owned map[string][]
 	if b.s.localStateDir == nil || meta.ReadFrom(sticky) != nil {
 		return sticky
 	}
-	own, _ := json.Marshal(b.s.describeLocalStores()) // cannot fail
-	meta.UserData = slices.Concat(meta.UserData, userDataSeparator, own)
+	localStores, _ := json.Marshal(b.s.describeLocalStores()) // cannot fail
+	meta.UserData = slices.Concat(meta.UserData, userDataSeparator, localStores)
 	return meta.AppendTo(nil)
 }
 
@@ -55,8 +55,8 @@ func (b keyGroupBalancer) Balance(all *kgo.ConsumerBalancer, _ map[string]int32)
 	claims := map[int]claim{} // by key group; a member evicted from the consumer group may still claim a reassigned one
 	for i := range members {
 		_, meta := all.MemberAt(i)
-		if _, own, ok := bytes.Cut(meta.UserData, userDataSeparator); ok {
-			_ = json.Unmarshal(own, &members[i]) // on error, assume no local stores
+		if _, localStores, ok := bytes.Cut(meta.UserData, userDataSeparator); ok {
+			_ = json.Unmarshal(localStores, &members[i]) // on error, assume no local stores
 		}
 		for _, owned := range meta.OwnedPartitions {
 			for _, g := range owned.Partitions {
@@ -76,16 +76,16 @@ func (b keyGroupBalancer) Balance(all *kgo.ConsumerBalancer, _ map[string]int32)
 		}
 	}
 	d := groupAssignment{all.NewPlan(), map[string]assign.Assignment{}}
-	for i, share := range assign.Assign(members, b.s.KeyGroups) {
+	for i, assignment := range assign.Assign(members, b.s.KeyGroups) {
 		m, _ := all.MemberAt(i)
-		for _, g := range share.Owns {
+		for _, g := range assignment.Owns {
 			d.plan.AddPartition(m, topic, int32(g))
 			if c, ok := claims[g]; ok && c.member != i && members[i].Standbys > 0 { // the member receives the key group in the next rebalance
-				share.Follows = append(share.Follows, g)
+				assignment.Follows = append(assignment.Follows, g)
 			}
 		}
-		share.Moving = moving
-		d.assignmentsByMember[m.MemberID] = share
+		assignment.Moving = moving
+		d.assignmentsByMember[m.MemberID] = assignment
 	}
 	d.plan.AdjustCooperative(all)
 	return d
@@ -111,11 +111,11 @@ func (d groupAssignment) IntoSyncAssignment() []kmsg.SyncGroupRequestGroupAssign
 
 func (b keyGroupBalancer) ParseSyncAssignment(assignment []byte) (map[string][]int32, error) {
 	var a kmsg.ConsumerMemberAssignment
-	var share assign.Assignment
+	var assigned assign.Assignment
 	if a.ReadFrom(assignment) == nil {
-		_ = json.Unmarshal(a.UserData, &share) // an error means that the group leader does not support standby replicas
+		_ = json.Unmarshal(a.UserData, &assigned) // an error means that the group leader does not support standby replicas
 	}
-	b.s.setStandbys(share)
-	b.s.onKeyGroupsMoving(share.Moving)
+	b.s.setStandbys(assigned)
+	b.s.onKeyGroupsMoving(assigned.Moving)
 	return b.GroupBalancer.ParseSyncAssignment(assignment)
 }

@@ -74,7 +74,7 @@ func (s *session) deleteObsoleteRecords(purged kadm.Offsets) error {
 	s.mu.Lock()
 	for _, u := range s.workers {
 		for topic, offset := range map[string]int64{s.blocksTopic(): u.committedPosition.nextOffset, s.stateTopic(): u.changelogStartOffset} {
-			if was, _ := purged.Lookup(topic, int32(u.index)); offset > was.At {
+			if previous, _ := purged.Lookup(topic, int32(u.index)); offset > previous.At {
 				old.AddOffset(topic, int32(u.index), offset, -1)
 			}
 		}
@@ -85,9 +85,9 @@ func (s *session) deleteObsoleteRecords(purged kadm.Offsets) error {
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, kafkautil.RequestTimeout)
 	defer cancel()
-	answers, err := s.admin.DeleteRecords(ctx, old)
+	responses, err := s.admin.DeleteRecords(ctx, old)
 	if err == nil {
-		err = answers.Error()
+		err = responses.Error()
 	}
 	if err != nil {
 		return fmt.Errorf("deleting old records: %w", s.addRequiredACLToError(err, "DELETE"))

@@ -68,12 +68,12 @@ func (c *controlClient) send(ctx context.Context, op controlOp, workers []string
 	return nil
 }
 
-// receive passes records to the take callback until the callback returns true or ctx is done.
-func (c *controlClient) receive(ctx context.Context, take func(queryRecordKey, []byte) (done bool)) error {
+// receive passes records to handle until it returns true or ctx is done.
+func (c *controlClient) receive(ctx context.Context, handle func(queryRecordKey, []byte) (done bool)) error {
 	for ctx.Err() == nil {
 		fetches := c.client.PollFetches(ctx)
 		for r := range fetches.RecordsAll() {
-			if k := (queryRecordKey{}); json.Unmarshal(r.Key, &k) == nil && take(k, r.Value) {
+			if k := (queryRecordKey{}); json.Unmarshal(r.Key, &k) == nil && handle(k, r.Value) {
 				return nil
 			}
 		}
@@ -89,9 +89,9 @@ func (c *controlClient) receive(ctx context.Context, take func(queryRecordKey, [
 func (c *controlClient) collectWorkerResponses(ctx context.Context, op controlOp, workers []string) (map[string]queryResponse, error) {
 	c.requestID++
 	responses, parts := map[string]queryResponse{}, map[string][]byte{}
-	for began := time.Now(); len(responses) < len(workers) && time.Since(began) < controlTimeout; {
-		answered := slices.Collect(maps.Keys(responses))
-		if err := c.send(ctx, op, withoutElements(workers, answered)); err != nil {
+	for start := time.Now(); len(responses) < len(workers) && time.Since(start) < controlTimeout; {
+		responded := slices.Collect(maps.Keys(responses))
+		if err := c.send(ctx, op, withoutElements(workers, responded)); err != nil {
 			return nil, err
 		}
 		round, cancel := context.WithTimeout(ctx, queryRetryInterval)

@@ -49,21 +49,21 @@ func (s *session) retryIfFenced(err error) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), kafkautil.RequestTimeout)
 	defer cancel()
-	answer := s.sendHeartbeat(ctx, *id)
-	plain := answer == nil || isAnyError(answer, kerr.RebalanceInProgress, kerr.IllegalGeneration) || restart.IsPermanent(s.addRemedyToError(answer))
+	heartbeatErr := s.sendHeartbeat(ctx, *id)
+	conclusive := heartbeatErr == nil || isAnyError(heartbeatErr, kerr.RebalanceInProgress, kerr.IllegalGeneration) || restart.IsPermanent(s.addRemedyToError(heartbeatErr))
 	var missing blocksTopicGapError
 	switch {
-	case errors.Is(answer, kerr.UnknownMemberID):
+	case errors.Is(heartbeatErr, kerr.UnknownMemberID):
 		return fmt.Errorf("%w; before detecting the eviction, the worker failed with: %v", errFenced, err)
 	case errors.As(err, &missing):
 		// Only the key group's changelog shows whether another owner has processed the missing records. Rejoin, so that the
 		// next session reads the changelog.
 		if !s.job.knownBlocksTopicGaps[missing.blocksTopicGap] && s.isOutOfRangePossiblyTransient(ctx, missing.blocksTopicGap) {
 			s.job.knownBlocksTopicGaps[missing.blocksTopicGap] = true
-			return fmt.Errorf("another worker may have processed the records that this worker cannot find in the blocks topic (consumer group response: %v): %v", cmp.Or(answer, errStillGroupMember), err)
+			return fmt.Errorf("another worker may have processed the records that this worker cannot find in the blocks topic (consumer group response: %v): %v", cmp.Or(heartbeatErr, errStillGroupMember), err)
 		}
-	case final && !plain:
-		return fmt.Errorf("the cluster does not confirm whether this worker still owns its key groups (%v); the worker failed with: %v", answer, err)
+	case final && !conclusive:
+		return fmt.Errorf("the cluster does not confirm whether this worker still owns its key groups (%v); the worker failed with: %v", heartbeatErr, err)
 	}
 	return err
 }
@@ -89,7 +89,7 @@ func (s *session) sendHeartbeat(ctx context.Context, member string) error {
 // false if the partition was truncated below the committed offset. A retry would be unsafe then, because newly written
 // records would hide the loss from the next session.
 func (s *session) isOutOfRangePossiblyTransient(ctx context.Context, g blocksTopicGap) bool {
-	ends, err := s.admin.ListEndOffsets(ctx, s.blocksTopic())
-	end, ok := ends.Lookup(s.blocksTopic(), g.partition)
+	endOffsets, err := s.admin.ListEndOffsets(ctx, s.blocksTopic())
+	end, ok := endOffsets.Lookup(s.blocksTopic(), g.partition)
 	return err != nil || !ok || end.Err != nil || end.Offset >= g.committedOffset
 }

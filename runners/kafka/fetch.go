@@ -53,12 +53,12 @@ func (s *session) runFetchLoop() error {
 // updateFetches makes the client fetch the partitions of the open key groups, and pauses the partitions whose queue of
 // fetched records is full. It records the offset at which each fetch began in the starts map.
 func (s *session) updateFetches(fetched map[int32]*groupWorker, paused map[int32]bool, starts map[int32]int64) {
-	var gone, pause, resume []int32
+	var removed, pause, resume []int32
 	from := map[int32]kgo.Offset{}
 	s.mu.Lock()
 	for g, u := range fetched {
 		if s.workers[int(g)] != u {
-			gone = append(gone, g)
+			removed = append(removed, g)
 			delete(fetched, g)
 		}
 	}
@@ -75,8 +75,8 @@ func (s *session) updateFetches(fetched map[int32]*groupWorker, paused map[int32
 		}
 	}
 	s.mu.Unlock()
-	if gone != nil {
-		s.fetcher.remove(gone...)
+	if removed != nil {
+		s.fetcher.remove(removed...)
 	}
 	if pause != nil {
 		s.fetcher.pause(pause...)
@@ -111,7 +111,7 @@ func (b *fetchedRecordQueue) put(records []*kgo.Record) {
 }
 
 // take returns the next record, or nil. The bool reports that the queue has just stopped being full.
-func (b *fetchedRecordQueue) take() (r *kgo.Record, room bool) {
+func (b *fetchedRecordQueue) take() (r *kgo.Record, becameNonFull bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.records) == 0 {

@@ -37,8 +37,8 @@ type inFlightBlocks struct {
 	movedAt                   time.Time // when the key group moved to another worker; zeroed once the new owner acknowledges a batch
 }
 
-func (l *inFlightBlocks) isFull(more int) bool {
-	return l.unackedBytes+more >= l.windowBytes+l.handoverCreditBytes
+func (l *inFlightBlocks) isFull(extraBytes int) bool {
+	return l.unackedBytes+extraBytes >= l.windowBytes+l.handoverCreditBytes
 }
 
 // A sentBatch describes the data sent to one key group in one transaction.

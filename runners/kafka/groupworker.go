@@ -218,8 +218,8 @@ func (u *groupWorker) runLoop() error {
 // maxCommitBatchBytes limits the bytes that a key group sends in one transaction, unless a single record produces more.
 const maxCommitBatchBytes = 4 << 20
 
-func (u *groupWorker) isCommitBatchFull(most int) bool {
-	return u.group.PendingBytes() >= most || u.sinkRecords.Bytes >= maxCommitBatchBytes || u.group.NeedsCommit()
+func (u *groupWorker) isCommitBatchFull(maxPendingBytes int) bool {
+	return u.group.PendingBytes() >= maxPendingBytes || u.sinkRecords.Bytes >= maxCommitBatchBytes || u.group.NeedsCommit()
 }
 
 // maxMemoryWait limits how long a key group waits for other key groups to free memory by committing their evicted
@@ -242,8 +242,8 @@ func (u *groupWorker) doBoundedWork() (due model.Timestamp, err error) {
 	if u.readerHasInput.Swap(false) {
 		g.WakeReaders()
 	}
-	r, room := u.fetchQueue.take()
-	if room {
+	r, becameNonFull := u.fetchQueue.take()
+	if becameNonFull {
 		u.s.fetchesChanged.send()
 	}
 	if r != nil {
@@ -258,9 +258,9 @@ func (u *groupWorker) doBoundedWork() (due model.Timestamp, err error) {
 	}
 	reads := !u.isCommitBatchFull(u.s.flow.bytesPerKeyGroup()) && u.s.flow.canRead() && !u.s.isFinishingInFlightOnly() && (r == nil || !g.ShouldPrioritizeShuffleInput(now))
 	if err == nil && reads {
-		began := time.Now()
+		start := time.Now()
 		if err = g.Read(now); u.s.script == nil { // scripted jobs must be deterministic
-			g.RecordReadDuration(time.Since(began))
+			g.RecordReadDuration(time.Since(start))
 		}
 	}
 	if due = g.NextWorkTime(reads); r != nil || due <= now {
@@ -315,26 +315,26 @@ const maxDeferredTransactions = 20
 // handleCommitAndBatchRequest notifies the key group if its last commit batch was committed. It then takes the next
 // commit batch if a transaction has requested one.
 func (u *groupWorker) handleCommitAndBatchRequest() (err error) {
-	s, asked := u.s, u.batchRequested.Load() // load before batchCommitted, so that the previous transaction's commit is not missed
+	s, requested := u.s, u.batchRequested.Load() // load before batchCommitted, so that the previous transaction's commit is not missed
 	if u.batchCommitted.Load() || u.hasUnappliedRecords.Load() {
 		err = u.handleCommit()
 	}
-	if err != nil || !asked {
+	if err != nil || !requested {
 		return err
 	}
 	p := &keyGroupCommitBatch{worker: u}
 	if !u.commitPending {
 		s.mu.Lock()
-		cut := keygroup.CommitBatchOptions{Now: s.now(), Last: u.workerStopping.Load() || s.isFinishingInFlightOnly(), MaySnapshot: u.snapshot == nil && u.unappliedRecords == nil && !u.releasing && !u.isBeingReleased() && !s.isFinishingInFlightOnly()}
+		opts := keygroup.CommitBatchOptions{Now: s.now(), Last: u.workerStopping.Load() || s.isFinishingInFlightOnly(), MaySnapshot: u.snapshot == nil && u.unappliedRecords == nil && !u.releasing && !u.isBeingReleased() && !s.isFinishingInFlightOnly()}
 		s.mu.Unlock()
-		cut.MaySnapshot = cut.MaySnapshot && u.snapshotWouldShrinkLog()
+		opts.MaySnapshot = opts.MaySnapshot && u.snapshotWouldShrinkLog()
 		if !u.commitRequested && !u.releasing && !u.isBeingReleased() && u.sinkRecords.Bytes == 0 && s.script == nil && s.maintenance == nil {
-			cut.DeferFor = min(s.CommitEvery, maxDeferredTransactions*s.TransactionEvery)
+			opts.DeferFor = min(s.CommitEvery, maxDeferredTransactions*s.TransactionEvery)
 		}
 		if p.commitImmediately, u.commitRequested = u.commitRequested, false; u.isBeingReleased() {
 			u.batchesSinceRelease++
 		}
-		if p.CommitBatch, err = u.group.TakeCommitBatch(cut); err != nil {
+		if p.CommitBatch, err = u.group.TakeCommitBatch(opts); err != nil {
 			return err
 		}
 		if u.commitPending = p.CommitBatch != nil; u.commitPending {
@@ -413,8 +413,8 @@ func (u *groupWorker) applyToLocalStore(records []*kgo.Record) error {
 
 // updateStats publishes the key group's status for reports.
 func (u *groupWorker) updateStats() {
-	looks := u.group.Status()
-	for _, l := range looks {
+	statuses := u.group.Status()
+	for _, l := range statuses {
 		for _, c := range l.Counts {
 			if c.Read+c.OnTime+c.Late+c.Written+c.Panes > 0 {
 				u.s.job.processedElement.Store(true)
@@ -423,6 +423,6 @@ func (u *groupWorker) updateStats() {
 	}
 	u.s.mu.Lock()
 	defer u.s.mu.Unlock()
-	u.stats, u.changelogBytes = looks, u.group.ChangelogBytes()
-	u.s.stats.recordDroppedElements(u.s.blocks.Plan, looks)
+	u.stats, u.changelogBytes = statuses, u.group.ChangelogBytes()
+	u.s.stats.recordDroppedElements(u.s.blocks.Plan, statuses)
 }

@@ -153,21 +153,21 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 			j.awaitSavepointWorker(ctx, a, paused)
 			continue
 		}
-		spared, err := j.quarantine.recordElementFailure(a, err)
-		if restart.IsPermanent(err) && !spared {
+		exempt, err := j.quarantine.recordElementFailure(a, err)
+		if restart.IsPermanent(err) && !exempt {
 			return err
 		}
 		if faults++; s.transactionCount.Load() > 0 {
 			faults = 1
 		}
 		delay := min(50*time.Millisecond<<min(faults, 10), 5*time.Second)
-		switch why := ""; {
+		switch reason := ""; {
 		case errors.Is(err, kerr.InconsistentGroupProtocol) && e != nil && e.alreadyDone != nil && e.alreadyDone():
 			return nil
 		case errors.Is(err, kerr.InconsistentGroupProtocol):
 			delay = 2 * j.heartbeatInterval()
 			j.setJoinBlockedReason(j.joinBlockedReason(e))
-		case spared:
+		case exempt:
 			delay = 0
 			j.recordRestart(err, delay)
 		case !errors.As(err, new(pipelineError)):
@@ -175,10 +175,10 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 		case !j.processedElement.Load():
 			return err
 		default:
-			if delay, why = decide(time.Now(), time.Since(s.startedAt)); why != "" && j.Report().Restart.Restarts == 0 {
+			if delay, reason = decide(time.Now(), time.Since(s.startedAt)); reason != "" && j.Report().Restart.Restarts == 0 {
 				return err
-			} else if why != "" {
-				return fmt.Errorf("%w\nthe worker does not rejoin: %s", err, why)
+			} else if reason != "" {
+				return fmt.Errorf("%w\nthe worker does not rejoin: %s", err, reason)
 			}
 			j.recordRestart(err, delay)
 		}
@@ -218,7 +218,7 @@ func (j *job) setSession(s *session) {
 }
 
 // joinBlockedReason returns the reason why a worker cannot join, and the remedy.
-func (j *job) joinBlockedReason(e *maintenanceOp) (why, do string) {
+func (j *job) joinBlockedReason(e *maintenanceOp) (reason, do string) {
 	if e != nil {
 		do = "stop them, unless they do the same"
 		if j.SaveTo != "" {
@@ -231,13 +231,13 @@ func (j *job) joinBlockedReason(e *maintenanceOp) (why, do string) {
 }
 
 // setJoinBlockedReason records why the worker cannot join; "" means that it has joined.
-func (j *job) setJoinBlockedReason(why, do string) {
+func (j *job) setJoinBlockedReason(reason, do string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if why != j.waitingReason && why != "" {
-		j.Logger.Warn("the worker is waiting to join the application", "why", why, "to do", do)
+	if reason != j.waitingReason && reason != "" {
+		j.Logger.Warn("the worker is waiting to join the application", "why", reason, "to do", do)
 	}
-	j.waitingReason = why
+	j.waitingReason = reason
 }
 
 func (j *job) recordRestart(err error, delay time.Duration) {

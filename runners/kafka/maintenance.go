@@ -215,8 +215,8 @@ func (s *session) importCheckpoint(from *savepoints.LocatedCheckpoint) error {
 	s.Logger.Info("writing the application's initial state", "from", s.Restore)
 	scratch := filepath.Join(cmp.Or(s.LocalDir, os.TempDir()), s.namePrefix()+"restore") // a retry removes the leftovers of a killed process
 	imported := make([]keyGroupPosition, s.KeyGroups)
-	err = from.Import(s.ctx, s.blocks, scratch, func(group int, of *keygroup.Snapshot) (err error) {
-		for part := range slices.Chunk(changelog.SnapshotRecords(of.Step, of.Values), maxSnapshotRecordsPerTransaction) {
+	err = from.Import(s.ctx, s.blocks, scratch, func(group int, snapshot *keygroup.Snapshot) (err error) {
+		for part := range slices.Chunk(changelog.SnapshotRecords(snapshot.Step, snapshot.Values), maxSnapshotRecordsPerTransaction) {
 			var records []*kgo.Record
 			for _, r := range part {
 				records = append(records, &kgo.Record{Topic: s.stateTopic(), Partition: int32(group), Key: r.Key, Value: r.Value})

@@ -90,8 +90,8 @@ func (s *session) onPartitionsAssigned(_ context.Context, cl *kgo.Client, added 
 }
 
 // onPartitionsRevoked releases the revoked key groups. It returns only when this worker can no longer commit for them.
-func (s *session) onPartitionsRevoked(_ context.Context, _ *kgo.Client, taken map[string][]int32) {
-	groups := slices.Sorted(slices.Values(taken[s.blocksTopic()]))
+func (s *session) onPartitionsRevoked(_ context.Context, _ *kgo.Client, revoked map[string][]int32) {
+	groups := slices.Sorted(slices.Values(revoked[s.blocksTopic()]))
 	units := slices.DeleteFunc(s.ownedGroupWorkers(), func(u *groupWorker) bool { return !slices.Contains(groups, int32(u.index)) })
 	if len(units) > 0 && s.ctx.Err() == nil {
 		s.Logger.Info("the worker releases key groups", "groups", fmt.Sprint(groups))

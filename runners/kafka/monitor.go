@@ -42,17 +42,17 @@ func (j *job) startMonitoring(a *application) (stop func()) {
 func (j *job) monitorUntil(ctx context.Context, a *application) {
 	tick, analyzer := time.NewTicker(monitorInterval), diagnostics.NewAnalyzer(a.blocks.Plan, j.Logger)
 	defer tick.Stop()
-	for looks := 1; ; looks++ {
+	for observations := 1; ; observations++ {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
 		obs := j.statusSnapshot(time.Now())
-		if looks%observationsPerWarning == 0 && obs.Report.Endless && obs.Tasks != nil {
+		if observations%observationsPerWarning == 0 && obs.Report.Endless && obs.Tasks != nil {
 			j.warnings.CheckDroppedElements(obs.Report)
 		}
-		if looks%observationsPerRuleAging == 0 && obs.Tasks != nil && !slices.ContainsFunc(obs.Report.Member.KeyGroups, func(g runners.KeyGroupReport) bool { return g.Restoring }) {
+		if observations%observationsPerRuleAging == 0 && obs.Tasks != nil && !slices.ContainsFunc(obs.Report.Member.KeyGroups, func(g runners.KeyGroupReport) bool { return g.Restoring }) {
 			j.quarantine.rules.RecordDurableCheckpoint()
 		}
 		j.setDiagnostics(analyzer.Analyze(obs))
@@ -68,7 +68,7 @@ func (j *job) setDiagnostics(v *diagnostics.Analysis) {
 // statusSnapshot returns a snapshot of the job without diagnostics.
 func (j *job) statusSnapshot(now time.Time) diagnostics.Observation {
 	j.mu.Lock()
-	s, obs, restart, waits, failures := j.session, diagnostics.Observation{Report: j.lastReport}, j.restartReport, j.waitingReason, slices.Clone(j.failures)
+	s, obs, restart, waitingReason, failures := j.session, diagnostics.Observation{Report: j.lastReport}, j.restartReport, j.waitingReason, slices.Clone(j.failures)
 	j.mu.Unlock()
 	if s != nil {
 		obs = s.statusSnapshot(now)
@@ -76,7 +76,7 @@ func (j *job) statusSnapshot(now time.Time) diagnostics.Observation {
 	r := &obs.Report
 	if r.Restart, r.Failures, obs.Quarantines = restart, failures, j.QuarantineAfter > 0; r.Member != nil {
 		member := *r.Member
-		member.Waits, r.Member, r.Now = waits, &member, now
+		member.Waits, r.Member, r.Now = waitingReason, &member, now
 	}
 	r.SetAside, obs.QuarantinedIn, obs.QuarantinedAt = j.quarantine.Tally.Read()
 	return obs

@@ -85,31 +85,31 @@ func (c *controlClient) pauseWorkersForSavepoint(ctx context.Context, dir string
 	if err != nil {
 		return c.app.addRemedyToError(err)
 	}
-	var since time.Time // when the first pause was requested, or when the savepoint worker was last seen
+	var waitStart time.Time // when the first pause was requested, or when the savepoint worker was last seen
 	for joined := false; ctx.Err() == nil; {
 		group, err := c.app.describeGroup(ctx)
 		if err != nil {
 			return err
 		}
-		if end, _ := c.app.versionsTopicEndOffset(ctx); since.IsZero() {
+		if end, _ := c.app.versionsTopicEndOffset(ctx); waitStart.IsZero() {
 			plansEnd = max(plansEnd, end)
 		} else if end > plansEnd { // a fast savepoint worker may join and leave between two polls
 			joined = true
 		}
 		switch {
 		case c.app.isInMaintenance(group):
-			joined, since = true, time.Now()
-		case !since.IsZero() && time.Since(since) > pauseTimeout:
+			joined, waitStart = true, time.Now()
+		case !waitStart.IsZero() && time.Since(waitStart) > pauseTimeout:
 			return fmt.Errorf("the program that takes the savepoint could not join the consumer group within %v, so the workers keep running; check the logs of the program and the workers", pauseTimeout)
-		case joined || len(group.Members) == 0 || group.Protocol == "" && since.IsZero(): // brokers omit the protocol during a rebalance
+		case joined || len(group.Members) == 0 || group.Protocol == "" && waitStart.IsZero(): // brokers omit the protocol during a rebalance
 		case group.Protocol != "" && group.Protocol != saver.Protocol:
 			return errors.New("the program's pipeline differs from that of the running workers; use the same program and flags")
 		default:
-			if since.IsZero() {
+			if waitStart.IsZero() {
 				if err := c.checkAllWorkersRespond(ctx, memberNames(group)); err != nil {
 					return err
 				}
-				since = time.Now()
+				waitStart = time.Now()
 			}
 			if err := c.send(ctx, opPause, memberNames(group)); err != nil {
 				return err
@@ -182,10 +182,10 @@ func (s *session) pause() {
 		return
 	}
 	s.mu.Lock()
-	already := s.closing
+	alreadyClosing := s.closing
 	s.closing = true
 	s.mu.Unlock()
-	if !already {
+	if !alreadyClosing {
 		s.releaseKeyGroups(s.ownedGroupWorkers(), true)
 		s.cancel(pausedForSavepointError{end})
 	}

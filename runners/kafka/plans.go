@@ -90,16 +90,16 @@ func (a *application) recordCurrentVersion(ctx context.Context) (*keygroup.Plan,
 	if err != nil {
 		return nil, err
 	}
-	earlier, own := all[:len(all)-1], all[len(all)-1]
-	if own.Drained {
+	earlier, current := all[:len(all)-1], all[len(all)-1]
+	if current.Drained {
 		a.Logger.Warn("the application is drained: it reads no more input, and ends when all its windows have fired")
 	} else if len(earlier) > 0 && earlier[len(earlier)-1].Saved != "" && a.SaveTo == "" {
 		a.Logger.Warn("the application continues after it was saved", "to", earlier[len(earlier)-1].Saved, "to do", "nothing, unless another job has resumed from that savepoint: then stop one of the two, or all results are duplicated")
 	}
-	if len(earlier) == 0 || !bytes.Equal(earlier[len(earlier)-1].Encode(), own.Encode()) {
+	if len(earlier) == 0 || !bytes.Equal(earlier[len(earlier)-1].Encode(), current.Encode()) {
 		ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 		defer cancel()
-		written, err := a.client.ProduceSync(ctx, &kgo.Record{Topic: a.plansTopic(), Value: own.Encode()}).First()
+		written, err := a.client.ProduceSync(ctx, &kgo.Record{Topic: a.plansTopic(), Value: current.Encode()}).First()
 		if err != nil {
 			return nil, fmt.Errorf("writing to topic %s: %w", a.plansTopic(), a.addRequiredACLToError(err, "WRITE"))
 		}
@@ -110,5 +110,5 @@ func (a *application) recordCurrentVersion(ctx context.Context) (*keygroup.Plan,
 			}
 		}
 	}
-	return &keygroup.Plan{Job: a.blocks, Fingerprint: own.Fingerprint, Versions: all, CommitEvery: a.CommitEvery, AllowLost: a.AllowDropped, Spills: a.memory != nil, Log: a.Logger}, nil
+	return &keygroup.Plan{Job: a.blocks, Fingerprint: current.Fingerprint, Versions: all, CommitEvery: a.CommitEvery, AllowLost: a.AllowDropped, Spills: a.memory != nil, Log: a.Logger}, nil
 }

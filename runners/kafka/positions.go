@@ -93,6 +93,6 @@ func (s *session) refreshVersionsTopicEnd() error {
 
 // advanceVersionsTopicEnd records that the plans topic has committed records up to end.
 func (a *application) advanceVersionsTopicEnd(end int64) {
-	for was := a.versionsTopicEnd.Load(); end > was && !a.versionsTopicEnd.CompareAndSwap(was, end); was = a.versionsTopicEnd.Load() {
+	for previous := a.versionsTopicEnd.Load(); end > previous && !a.versionsTopicEnd.CompareAndSwap(previous, end); previous = a.versionsTopicEnd.Load() {
 	}
 }

@@ -40,9 +40,9 @@ func (p *quarantineState) initQuarantine(ctx context.Context, a *application) er
 	return err
 }
 
-// recordElementFailure counts a failure on an element, and annotates err with quarantine advice. The spared result is
+// recordElementFailure counts a failure on an element, and annotates err with quarantine advice. The exempt result is
 // true if the failure should not count toward the restart strategy's limits, because the element will be quarantined.
-func (p *quarantineState) recordElementFailure(a *application, err error) (spared bool, _ error) {
+func (p *quarantineState) recordElementFailure(a *application, err error) (exempt bool, _ error) {
 	f, failed := errors.AsType[pipelineError](err)
 	if p.rules == nil || !failed {
 		return false, err
@@ -66,9 +66,9 @@ func (s *session) quarantineRecords(list []engine.QuarantinedElement) (records [
 		r := poison.RecordOf(a, time.Now())
 		value := encodeQuarantined(r)
 		if len(value) > changelog.MaxRecordBytes {
-			const kept = 16 << 10
-			r.Text = fmt.Sprintf("%.*s... (cut: the record had %d bytes)", kept, string(r.Element)+r.Text, len(value))
-			r.Element, r.Key, r.Error, r.Next = nil, nil, fmt.Sprintf("%.*s", kept, r.Error), fmt.Sprintf("%.*s", kept, r.Next)
+			const maxTextLen = 16 << 10
+			r.Text = fmt.Sprintf("%.*s... (cut: the record had %d bytes)", maxTextLen, string(r.Element)+r.Text, len(value))
+			r.Element, r.Key, r.Error, r.Next = nil, nil, fmt.Sprintf("%.*s", maxTextLen, r.Error), fmt.Sprintf("%.*s", maxTextLen, r.Next)
 			value = encodeQuarantined(r)
 		}
 		records = append(records, &kgo.Record{Topic: s.quarantineTopic(), Key: []byte(r.Transform), Value: value})

@@ -149,7 +149,7 @@ func (s *session) serveQueries() error {
 		return nil
 	}
 	defer s.queries.close()
-	room := make(chan struct{}, maxConcurrentReplies)
+	semaphore := make(chan struct{}, maxConcurrentReplies)
 	for s.ctx.Err() == nil {
 		fetches := s.queries.client.PollFetches(s.ctx)
 		s.recordQueryError(fetches.Err())
@@ -157,15 +157,15 @@ func (s *session) serveQueries() error {
 			var k queryRecordKey
 			switch {
 			case json.Unmarshal(r.Key, &k) != nil:
-			case slices.Contains(k.To, s.name) && len(room) < cap(room):
-				room <- struct{}{}
-				s.workerGoroutines.Go(func() { s.handleControlRequest(k); <-room })
+			case slices.Contains(k.To, s.name) && len(semaphore) < cap(semaphore):
+				semaphore <- struct{}{}
+				s.workerGoroutines.Go(func() { s.handleControlRequest(k); <-semaphore })
 			case k.Version != s.fingerprint:
 			case k.Answer != "" && k.Asker == s.name:
 				s.queries.receiveResponseChunk(k, r.Value)
-			case k.Answer == "" && k.Asker != s.name && len(room) < cap(room):
-				room <- struct{}{}
-				s.workerGoroutines.Go(func() { s.answerQuery(k, r.Value); <-room })
+			case k.Answer == "" && k.Asker != s.name && len(semaphore) < cap(semaphore):
+				semaphore <- struct{}{}
+				s.workerGoroutines.Go(func() { s.answerQuery(k, r.Value); <-semaphore })
 			}
 		}
 	}
@@ -189,7 +189,7 @@ func (d *pendingQueries) receiveResponseChunk(k queryRecordKey, value []byte) {
 }
 
 // answerQuery responds for the requested key groups that this worker owns.
-func (s *session) answerQuery(k queryRecordKey, asked []byte) {
+func (s *session) answerQuery(k queryRecordKey, request []byte) {
 	ctx, cancel := context.WithTimeout(s.ctx, kafkautil.RequestTimeout)
 	defer cancel()
 	units := s.openGroupWorkers(k.Groups)
@@ -198,7 +198,7 @@ func (s *session) answerQuery(k queryRecordKey, asked []byte) {
 	}
 	var value []byte
 	found := query.EmptyResult()
-	l, err := query.Decode(s.blocks.Plan, asked)
+	l, err := query.Decode(s.blocks.Plan, request)
 	if err == nil {
 		k.Groups, err = readRows(ctx, l, units, &found)
 	}
@@ -243,16 +243,16 @@ func (s *session) openGroupWorkers(groups []int) (list []*groupWorker) {
 // it has read, which excludes any that were closed in the meantime.
 func readRows(ctx context.Context, l *query.Lookup, units []*groupWorker, found *query.PartialResult) (read []int, err error) {
 	for _, u := range units {
-		var more query.PartialResult
+		var partial query.PartialResult
 		if !u.runOnGroupGoroutine(ctx, func() {
-			more, err = l.Read(u.group.EngineTask(l.Stage.ID).QueryableTable())
+			partial, err = l.Read(u.group.EngineTask(l.Stage.ID).QueryableTable())
 		}) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		l.Merge(found, more)
+		l.Merge(found, partial)
 		read = append(read, u.index)
 	}
 	return read, nil
@@ -278,11 +278,11 @@ func (s *session) query(ctx context.Context, q runners.Query) (runners.Answer, e
 		case len(missing) == 0:
 			return l.Finish(found)
 		case ctx.Err() != nil:
-			why := "they are being restored, hang, or have no worker"
+			reason := "they are being restored, hang, or have no worker"
 			if lastErr := s.queries.lastErr.Load(); lastErr != nil {
-				why += fmt.Sprint("; the queries topic also failed: ", *lastErr)
+				reason += fmt.Sprint("; the queries topic also failed: ", *lastErr)
 			}
-			return runners.Answer{}, fmt.Errorf("the table %s cannot be read: %w: the key groups %v have not answered; %s", q.Table, context.Cause(ctx), missing, why)
+			return runners.Answer{}, fmt.Errorf("the table %s cannot be read: %w: the key groups %v have not answered; %s", q.Table, context.Cause(ctx), missing, reason)
 		case s.ctx.Err() != nil:
 			return runners.Answer{}, errJobEnded
 		}
@@ -292,7 +292,7 @@ func (s *session) query(ctx context.Context, q runners.Query) (runners.Answer, e
 // sendQueryRequest sends one request, and merges the timely responses into found. It returns the key groups that are still
 // missing.
 func (s *session) sendQueryRequest(ctx context.Context, l *query.Lookup, k queryRecordKey, q *pendingQuery, found *query.PartialResult) (missing []int, err error) {
-	asked, err := l.Encode()
+	request, err := l.Encode()
 	if err != nil {
 		return nil, err
 	}
@@ -300,7 +300,7 @@ func (s *session) sendQueryRequest(ctx context.Context, l *query.Lookup, k query
 	defer cancel()
 	select {
 	case <-s.queries.consumerReady:
-		s.queries.client.TryProduce(s.ctx, s.queryRecord(k, asked), func(_ *kgo.Record, err error) { s.recordQueryError(err) })
+		s.queries.client.TryProduce(s.ctx, s.queryRecord(k, request), func(_ *kgo.Record, err error) { s.recordQueryError(err) })
 	case <-ctx.Done():
 	}
 	for missing = k.Groups; len(missing) > 0; {
@@ -316,19 +316,19 @@ func (s *session) sendQueryRequest(ctx context.Context, l *query.Lookup, k query
 			if len(withoutElements(a.Groups, missing)) > 0 { // the response overlaps an earlier one, and the duplicate rows cannot be separated
 				continue
 			}
-			more, err := l.DecodePartialResult(a.value)
+			partial, err := l.DecodePartialResult(a.value)
 			if err != nil {
 				return nil, err
 			}
-			l.Merge(found, more)
+			l.Merge(found, partial)
 			missing = withoutElements(missing, a.Groups)
 		}
 	}
 	return nil, nil
 }
 
-func withoutElements[T comparable](list, others []T) []T {
-	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return slices.Contains(others, x) })
+func withoutElements[T comparable](list, excluded []T) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return slices.Contains(excluded, x) })
 }
 
 func (d *pendingQueries) register() (uint64, *pendingQuery) {

@@ -27,7 +27,7 @@ var errStopReadingPartition = errors.New("the partition is read elsewhere")
 
 // readCommitted reads the committed records in the given offset ranges. It waits for any open transactions in those
 // ranges to end (rule 3 in doc.go). It calls the done callback for each partition that it has read completely.
-func (a *application) readCommitted(ctx context.Context, topic string, spans map[int32]offsetRange, take func(*kgo.Record) error, done func(int32)) error {
+func (a *application) readCommitted(ctx context.Context, topic string, spans map[int32]offsetRange, visit func(*kgo.Record) error, done func(int32)) error {
 	from := map[int32]kgo.Offset{}
 	for p, s := range spans {
 		if s.begin >= s.end {
@@ -62,7 +62,7 @@ func (a *application) readCommitted(ctx context.Context, topic string, spans map
 			}
 			var err error
 			if r.Offset < spans[r.Partition].end && !r.Attrs.IsControl() {
-				err = take(r)
+				err = visit(r)
 			}
 			switch {
 			case err == errStopReadingPartition:
@@ -82,17 +82,17 @@ func (a *application) readCommitted(ctx context.Context, topic string, spans map
 // the controller is replaced as a leader after 9 seconds by default. Tests shorten it.
 var staleOffsetTimeout = 30 * time.Second
 
-// offsetRanges returns the offset ranges of some partitions, up to their high watermarks. The map argument gives, for
+// offsetRanges returns the offset ranges of some partitions, up to their high watermarks. minEndOffsets gives, for
 // each partition, an offset that is known to be committed. A lower end offset must have come from a former partition
 // leader, so the request is then retried (rule 11 in doc.go).
-func (a *application) offsetRanges(ctx context.Context, topic string, least map[int32]int64) (map[int32]offsetRange, error) {
-	for began := time.Now(); ; {
-		spans, err := a.listOffsetRanges(ctx, topic, slices.Sorted(maps.Keys(least)))
+func (a *application) offsetRanges(ctx context.Context, topic string, minEndOffsets map[int32]int64) (map[int32]offsetRange, error) {
+	for start := time.Now(); ; {
+		spans, err := a.listOffsetRanges(ctx, topic, slices.Sorted(maps.Keys(minEndOffsets)))
 		if err != nil {
 			return nil, err
 		}
-		err = a.checkOffsetRanges(topic, spans, least)
-		if err == nil || time.Since(began) >= staleOffsetTimeout {
+		err = a.checkOffsetRanges(topic, spans, minEndOffsets)
+		if err == nil || time.Since(start) >= staleOffsetTimeout {
 			return spans, err
 		}
 		select {
@@ -136,8 +136,8 @@ func (a *application) listOffsetRanges(ctx context.Context, topic string, partit
 		}
 		for _, p := range partitions {
 			begin, ok := first.Lookup(topic, p)
-			end, also := last.Lookup(topic, p)
-			if !ok || !also {
+			end, hasEnd := last.Lookup(topic, p)
+			if !ok || !hasEnd {
 				return markUnknownTopicRetriable(fmt.Errorf("topic %s has no partition %d: %w", topic, p, kerr.UnknownTopicOrPartition))
 			}
 			if err := cmp.Or(begin.Err, end.Err); err != nil {

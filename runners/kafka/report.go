@@ -25,15 +25,15 @@ type sessionStats struct {
 }
 
 func (f *sessionStats) addReleasedKeyGroup(u *groupWorker, last bool) {
-	looks := u.stats
+	statuses := u.stats
 	if last {
-		f.finalStageStatuses = append(f.finalStageStatuses, looks)
+		f.finalStageStatuses = append(f.finalStageStatuses, statuses)
 		return
 	}
 	if f.releasedCounts == nil {
 		f.releasedCounts, f.releasedStageReports = map[*model.Node]engine.Counts{}, map[int]runners.StageReport{}
 	}
-	for id, l := range looks {
+	for id, l := range statuses {
 		busy, _, _ := u.timeMeter.stageTimes(id, time.Time{})
 		f.releasedStageReports[id] = runners.StageReport{Elements: f.releasedStageReports[id].Elements + l.Elements, Busy: f.releasedStageReports[id].Busy + busy}
 		for n, c := range l.Counts {
@@ -47,8 +47,8 @@ func (f *sessionStats) addReleasedKeyGroup(u *groupWorker, last bool) {
 	}
 }
 
-func (f *sessionStats) recordDroppedElements(pl *plan.Plan, looks []keygroup.StageStatus) {
-	for id, l := range looks {
+func (f *sessionStats) recordDroppedElements(pl *plan.Plan, statuses []keygroup.StageStatus) {
+	for id, l := range statuses {
 		if l.Dropped == nil {
 			continue
 		}
@@ -77,11 +77,11 @@ func (s *session) statusSnapshot(now time.Time) diagnostics.Observation {
 		m.KeyGroups = append(m.KeyGroups, runners.KeyGroupReport{Group: u.index, Restoring: !u.isOpen, Restored: u.restoredBytes.Load(), Local: u.localStoreBytes.Load(), LogBytes: u.changelogBytes, Lag: u.fetchQueue.oldestRecordAge(now)})
 		groups = append(groups, u.stats)
 	}
-	groups = slices.DeleteFunc(groups, func(looks []keygroup.StageStatus) bool { return looks == nil })
+	groups = slices.DeleteFunc(groups, func(statuses []keygroup.StageStatus) bool { return statuses == nil })
 	diagnostics.AddCounts(&r, pl.Pipeline, func(n *model.Node) engine.Counts {
 		sum := s.stats.releasedCounts[n]
-		for _, looks := range groups {
-			for _, l := range looks {
+		for _, statuses := range groups {
+			for _, l := range statuses {
 				sum.Add(l.Counts[n])
 			}
 		}
@@ -102,8 +102,8 @@ func (s *session) statusSnapshot(now time.Time) diagnostics.Observation {
 // receivedWatermark returns the lowest watermark received from a stage's active key groups, or MinTimestamp.
 func receivedWatermark(st *plan.Stage, groups [][]keygroup.StageStatus) model.Timestamp {
 	lowest := model.MaxTimestamp
-	for _, looks := range groups[:min(1, len(groups))] {
-		for _, m := range looks[st.ID].Others {
+	for _, statuses := range groups[:min(1, len(groups))] {
+		for _, m := range statuses[st.ID].Others {
 			if !m.Idle {
 				lowest = min(lowest, m.Watermark)
 			}
@@ -116,8 +116,8 @@ func receivedWatermark(st *plan.Stage, groups [][]keygroup.StageStatus) model.Ti
 }
 
 // addStageReport adds a stage to r, and sets the watermark in the report of the stage's head transform.
-func addStageReport(r *runners.Report, st *plan.Stage, groups [][]keygroup.StageStatus, past runners.StageReport) {
-	stage := runners.StageReport{Transforms: []string{st.Head.Name}, Line: st.Head.Site.String(), Tasks: len(groups), Watermark: model.MaxTimestamp, Elements: past.Elements, Busy: past.Busy}
+func addStageReport(r *runners.Report, st *plan.Stage, groups [][]keygroup.StageStatus, released runners.StageReport) {
+	stage := runners.StageReport{Transforms: []string{st.Head.Name}, Line: st.Head.Site.String(), Tasks: len(groups), Watermark: model.MaxTimestamp, Elements: released.Elements, Busy: released.Busy}
 	for _, n := range st.Body {
 		stage.Transforms = append(stage.Transforms, n.Name)
 	}
@@ -125,8 +125,8 @@ func addStageReport(r *runners.Report, st *plan.Stage, groups [][]keygroup.Stage
 	if i := slices.IndexFunc(r.Sources, func(s runners.SourceReport) bool { return s.Name == st.Head.Name }); i >= 0 {
 		src = &r.Sources[i]
 	}
-	for _, looks := range groups {
-		l := looks[st.ID]
+	for _, statuses := range groups {
+		l := statuses[st.ID]
 		switch {
 		case l.Watermark == model.MaxTimestamp:
 			stage.Ended++

@@ -39,11 +39,11 @@ func (r Runner) PlanRewind(ctx context.Context, t time.Time, sources ...string) 
 			return err
 		}
 		p.addEffect("discard all state, timers, watermarks and in-flight elements of %s", r.App)
-		since := t.Add(time.Millisecond - 1).UnixMilli()
+		targetMillis := t.Add(time.Millisecond - 1).UnixMilli()
 		for _, name := range p.sourceNames() {
 			if !slices.Contains(sources, name) {
 				p.addEffect("source %s: start as in a new application", name)
-			} else if err := p.rewindSource(ctx, name, since); err != nil {
+			} else if err := p.rewindSource(ctx, name, targetMillis); err != nil {
 				return err
 			}
 		}
@@ -73,12 +73,12 @@ func (r Runner) PlanSkipGap(ctx context.Context) (*Operation, error) {
 				if err != nil {
 					return err
 				}
-				was := c.nextOffset
-				if was > available.end {
-					return fmt.Errorf("source %s is at offset %d of partition %d of topic %s, which ends at %d, so the log was truncated; rewind the application, or set OnGap", name, was, c.partition, c.topic, available.end)
+				oldOffset := c.nextOffset
+				if oldOffset > available.end {
+					return fmt.Errorf("source %s is at offset %d of partition %d of topic %s, which ends at %d, so the log was truncated; rewind the application, or set OnGap", name, oldOffset, c.partition, c.topic, available.end)
 				}
-				if c.moveTo(available.begin); c.nextOffset > was {
-					p.addEffect("source %s, topic %s, partition %d: move from offset %d to %d, and lose up to %s", name, c.topic, c.partition, was, c.nextOffset, plural.Format(c.nextOffset-was, "deleted record"))
+				if c.moveTo(available.begin); c.nextOffset > oldOffset {
+					p.addEffect("source %s, topic %s, partition %d: move from offset %d to %d, and lose up to %s", name, c.topic, c.partition, oldOffset, c.nextOffset, plural.Format(c.nextOffset-oldOffset, "deleted record"))
 					x.source.Splits[x.index] = c.toSplit()
 					x.source.WritePositions(&x.group.entry)
 				}
@@ -258,7 +258,7 @@ func (p *offsetResetPlan) availableOffsets(ctx context.Context, c kafkaSourcePos
 }
 
 // rewindSource moves all splits of a source to a record timestamp, in milliseconds.
-func (p *offsetResetPlan) rewindSource(ctx context.Context, name string, since int64) error {
+func (p *offsetResetPlan) rewindSource(ctx context.Context, name string, targetMillis int64) error {
 	splits, listed := p.splitsOf(name), 0
 	for _, s := range p.groups[0].Sources {
 		if s.Name == name {
@@ -273,7 +273,7 @@ func (p *offsetResetPlan) rewindSource(ctx context.Context, name string, since i
 		c := x.sourcePosition()
 		available, err := p.availableOffsets(ctx, c)
 		if err == nil && starts[c.topic] == nil {
-			starts[c.topic], err = p.app.offsetsAtTime(ctx, c.topic, since)
+			starts[c.topic], err = p.app.offsetsAtTime(ctx, c.topic, targetMillis)
 		}
 		if err != nil {
 			return err
@@ -282,9 +282,9 @@ func (p *offsetResetPlan) rewindSource(ctx context.Context, name string, since i
 		if !ok || start.Offset < 0 {
 			return fmt.Errorf("the cluster has returned no offset for partition %d of topic %s; try again", c.partition, c.topic)
 		}
-		was, note := fmt.Sprint("offset ", c.nextOffset), ""
+		oldPosition, note := fmt.Sprint("offset ", c.nextOffset), ""
 		if x.source.IsFinished(x.index) {
-			was = "its end"
+			oldPosition = "its end"
 		}
 		if start.Offset == available.begin && available.begin > 0 {
 			note = " (the oldest offset; records after that time may have been deleted)"
@@ -292,7 +292,7 @@ func (p *offsetResetPlan) rewindSource(ctx context.Context, name string, since i
 		c.moveTo(start.Offset)
 		c.resetWatermarkEstimators()
 		x.source.Splits[x.index] = c.toSplit()
-		p.addEffect("source %s, topic %s, partition %d: move from %s to %d%s", name, c.topic, c.partition, was, c.nextOffset, note)
+		p.addEffect("source %s, topic %s, partition %d: move from %s to %d%s", name, c.topic, c.partition, oldPosition, c.nextOffset, note)
 	}
 	return nil
 }
@@ -346,11 +346,11 @@ func (s *session) commitChangelogEntries(groups []savedKeyGroup) error {
 	if err != nil {
 		return err
 	}
-	least := map[int32]int64{}
+	minEndOffsets := map[int32]int64{}
 	for _, g := range s.allKeyGroups() {
-		least[g] = max(positions[g].changelogEnd, groups[g].changelogEnd)
+		minEndOffsets[g] = max(positions[g].changelogEnd, groups[g].changelogEnd)
 	}
-	tails, err := s.offsetRanges(s.ctx, s.stateTopic(), least)
+	tails, err := s.offsetRanges(s.ctx, s.stateTopic(), minEndOffsets)
 	if err != nil {
 		return err
 	}

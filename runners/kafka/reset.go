@@ -59,9 +59,9 @@ func (a *application) topicsToReset(ctx context.Context) (list []kadm.TopicDetai
 	if list == nil {
 		return nil, fmt.Errorf("the cluster has no topics of %s, so there is nothing to reset; check -app and -brokers", a.App)
 	}
-	if ours, err := a.ownsTopics(ctx, found); err != nil {
+	if owned, err := a.ownsTopics(ctx, found); err != nil {
 		return nil, a.addRemedyToError(err)
-	} else if !ours {
+	} else if !owned {
 		return nil, fmt.Errorf("%s is not recognized as a Millrace application, so nothing is deleted; check -app, or use Kafka's tools to delete whichever of the topics %s belong to the application", a.App, strings.Join(names, ", "))
 	}
 	return list, nil

@@ -71,11 +71,11 @@ func (s *session) readRemainingChangelogs(all map[int32]restoringKeyGroup, spans
 			return errStopReadingPartition
 		}
 		u.restoredBytes.Add(int64(len(r.Value)))
-		take := u.reader.ReplayRecord
+		apply := u.reader.ReplayRecord
 		if u.localStore != nil {
-			take = u.localStore.Append
+			apply = u.localStore.Append
 		}
-		switch err := take(r.Offset, record); {
+		switch err := apply(r.Offset, record); {
 		case u.ctx.Err() != nil: // the key group was revoked, and its local store may have a new lease holder
 			return errStopReadingPartition
 		case err != nil:

@@ -56,7 +56,7 @@ func (s *session) runScriptedSources() (err error) {
 	if s.script == nil || s.isFinishingInFlightOnly() {
 		return nil
 	}
-	until, turn, over := model.MinTimestamp, 0, map[int]bool{}
+	until, turn, finished := model.MinTimestamp, 0, map[int]bool{}
 	for {
 		due, ok := s.awaitIdle()
 		switch {
@@ -64,7 +64,7 @@ func (s *session) runScriptedSources() (err error) {
 			return nil
 		case s.now() < until: // advance the clock one timer at a time, so that newly set timers also fire in order
 			s.script.now.Store(int64(min(due, until)))
-		case len(over) < len(s.script.stages):
+		case len(finished) < len(s.script.stages):
 			stage, done, reached := s.script.stages[turn%len(s.script.stages)], false, until
 			if units := s.ownedGroupWorkers(); len(units) > 0 {
 				u := units[0]
@@ -77,7 +77,7 @@ func (s *session) runScriptedSources() (err error) {
 				return pipelineError{error: err}
 			}
 			if turn, until = turn+1, max(until, reached); done {
-				over[stage] = true
+				finished[stage] = true
 			}
 		case due == model.MaxTimestamp:
 			return nil
@@ -95,19 +95,19 @@ func (s *session) awaitIdle() (due model.Timestamp, ok bool) {
 		steps := s.transactionCount.Load()
 		s.transactionMu.Unlock()
 		units := s.ownedGroupWorkers()
-		quiet := len(units) == s.KeyGroups
+		idle := len(units) == s.KeyGroups
 		due = model.MaxTimestamp
 		for _, u := range units {
-			if !quiet {
+			if !idle {
 				break
 			}
 			visited := u.runOnGroupGoroutine(s.ctx, func() {
 				due = min(due, u.group.NextWorkTime(!s.isFinishingInFlightOnly()))
-				quiet = u.isIdle() && due > s.now()
+				idle = u.isIdle() && due > s.now()
 			})
-			quiet = quiet && visited
+			idle = idle && visited
 		}
-		if quiet && steps == s.transactionCount.Load() {
+		if idle && steps == s.transactionCount.Load() {
 			return due, true
 		}
 		select {

@@ -79,9 +79,9 @@ func isUnavailable(err error) bool {
 // awaitPartitionLeaders waits until all partitions of the topics answer requests.
 func (a *application) awaitPartitionLeaders(ctx context.Context, topics []string) error {
 	return kafkautil.Retry(ctx, func() error {
-		ends, err := a.admin.ListEndOffsets(ctx, topics...)
+		endOffsets, err := a.admin.ListEndOffsets(ctx, topics...)
 		if err == nil {
-			err = ends.Error()
+			err = endOffsets.Error()
 		}
 		return markUnknownTopicRetriable(err)
 	})
@@ -135,10 +135,10 @@ var errDeleteRecordsUnsupported = errors.New("the cluster does not support Delet
 // policy or by ACL. It sends a request that deletes nothing. Other errors are ignored here and handled later by
 // runCleanupLoop.
 func (a *application) checkDeleteRecordsAllowed(ctx context.Context) error {
-	var nothing kadm.Offsets
-	nothing.AddOffset(a.stateTopic(), 0, 0, -1)
-	answers, err := a.admin.DeleteRecords(ctx, nothing)
-	if err = errors.Join(err, answers.Error()); isPolicyRejection(err) {
+	var noopOffsets kadm.Offsets
+	noopOffsets.AddOffset(a.stateTopic(), 0, 0, -1)
+	responses, err := a.admin.DeleteRecords(ctx, noopOffsets)
+	if err = errors.Join(err, responses.Error()); isPolicyRejection(err) {
 		return keygroup.MarkPermanent(fmt.Errorf("%v: %w", err, errDeleteRecordsUnsupported))
 	} else if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return fmt.Errorf("checking that old records can be deleted: %w", a.addRequiredACLToError(err, "DELETE"))

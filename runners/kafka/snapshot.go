@@ -33,15 +33,15 @@ type pendingSnapshot struct {
 	writerStarted   bool               // the goroutine that supplies the records was started
 }
 
-func (s *session) newSnapshot(of *keygroup.Snapshot) *pendingSnapshot {
-	x := &pendingSnapshot{Snapshot: of, recordsDrained: newWakeSignal(), hasMore: true}
+func (s *session) newSnapshot(snapshot *keygroup.Snapshot) *pendingSnapshot {
+	x := &pendingSnapshot{Snapshot: snapshot, recordsDrained: newWakeSignal(), hasMore: true}
 	switch {
-	case s.bucket != nil && len(of.Values)+of.MaxTableBytes >= minUploadedSnapshotBytes && s.maintenance == nil:
-		x.usesObjectStore, x.records = true, []changelog.Record{changelog.SnapshotStartRecord(of.Step)}
-	case of.Tables != nil:
-		x.records = []changelog.Record{changelog.SnapshotRecord(of.Step, 0, x.maxRecords(), nil)}
+	case s.bucket != nil && len(snapshot.Values)+snapshot.MaxTableBytes >= minUploadedSnapshotBytes && s.maintenance == nil:
+		x.usesObjectStore, x.records = true, []changelog.Record{changelog.SnapshotStartRecord(snapshot.Step)}
+	case snapshot.Tables != nil:
+		x.records = []changelog.Record{changelog.SnapshotRecord(snapshot.Step, 0, x.maxRecords(), nil)}
 	default:
-		x.records, x.hasMore = changelog.SnapshotRecords(of.Step, of.Values), false
+		x.records, x.hasMore = changelog.SnapshotRecords(snapshot.Step, snapshot.Values), false
 	}
 	return x
 }

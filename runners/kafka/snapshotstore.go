@@ -154,7 +154,7 @@ func (s *session) deleteObsoleteSnapshots(collected map[int]uint64) error {
 		}
 		for o, err := range s.bucket.List(ctx, s.snapshotObjectPrefix(u.index)) {
 			number, _, _ := strings.Cut(path.Base(o.Name), "-")
-			if step, odd := strconv.ParseUint(number, 10, 64); err == nil && odd == nil && step < needed {
+			if step, parseErr := strconv.ParseUint(number, 10, 64); err == nil && parseErr == nil && step < needed {
 				err = s.bucket.Delete(ctx, o.Name)
 			}
 			if err != nil {

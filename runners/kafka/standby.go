@@ -29,16 +29,16 @@ type standbyReplica struct {
 }
 
 // setStandbys applies the worker's standby assignment.
-func (s *session) setStandbys(share assign.Assignment) {
+func (s *session) setStandbys(assignment assign.Assignment) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	was := s.standbys
+	previous := s.standbys
 	s.standbys = map[int]*standbyReplica{}
-	for _, g := range share.Follows {
-		if s.standbys[g] = was[g]; was[g] == nil {
+	for _, g := range assignment.Follows {
+		if s.standbys[g] = previous[g]; previous[g] == nil {
 			s.standbys[g] = new(standbyReplica)
 		}
-		s.standbys[g].promotionPending = slices.Contains(share.Awaits, g)
+		s.standbys[g].promotionPending = slices.Contains(assignment.Awaits, g)
 	}
 	s.standbysChanged.send()
 }
@@ -180,11 +180,11 @@ func (s *session) catchUpStandbys(cl *consumer, followed map[int32]*standbyRepli
 		b.lag = max(0, b.endOffset-b.nextOffset)
 		b.caughtUp = b.caughtUp || b.lag == 0
 	}
-	awaits, ready := false, true
+	anyPending, ready := false, true
 	for _, b := range s.standbys {
-		awaits, ready = awaits || b.promotionPending, ready && (!b.promotionPending || b.caughtUp)
+		anyPending, ready = anyPending || b.promotionPending, ready && (!b.promotionPending || b.caughtUp)
 	}
-	if awaits && ready {
+	if anyPending && ready {
 		for _, b := range s.standbys {
 			b.promotionPending = false
 		}

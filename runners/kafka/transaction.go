@@ -106,7 +106,7 @@ func (s *session) commit() error {
 	if len(t.offsets) == 0 {
 		return nil
 	}
-	began := time.Now()
+	start := time.Now()
 	if err := t.run(); err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (s *session) commit() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.transactionCount.Add(1)
-	s.stats.lastTransactionDuration, s.stats.lastTransactionAt = time.Since(began), time.Now()
+	s.stats.lastTransactionDuration, s.stats.lastTransactionAt = time.Since(start), time.Now()
 	for g, r := range t.lastRecord {
 		if r != nil && s.script != nil {
 			s.script.sentEndOffsets[g] = r.Offset + 1
@@ -257,10 +257,10 @@ func (t *transaction) requestCommit() error {
 // produceRecords hands all records to the client.
 func (t *transaction) produceRecords(ctx context.Context) {
 	written, blocks, state := t.onProduced, t.blocksTopic(), t.stateTopic()
-	var since time.Time // the record timestamp; the client replaces zero with the current time
+	var timestamp time.Time // the record timestamp; the client replaces zero with the current time
 	var buffered int64
 	put := func(topic string, group int, key, value []byte) *kgo.Record {
-		r := &kgo.Record{Topic: topic, Partition: int32(group), Key: key, Value: value, Timestamp: since}
+		r := &kgo.Record{Topic: topic, Partition: int32(group), Key: key, Value: value, Timestamp: timestamp}
 		if t.producer.Produce(ctx, r, written); topic == blocks {
 			t.lastRecord[group] = r
 		}
@@ -277,13 +277,13 @@ func (t *transaction) produceRecords(ctx context.Context) {
 		for _, r := range p.Log {
 			t.changelogWrites = append(t.changelogWrites, changelogWrite{put(state, p.worker.index, r.Key, r.Value), p.worker})
 		}
-		since = p.firstBlockAt // include the wait for the transaction in lag metrics
+		timestamp = p.firstBlockAt // include the wait for the transaction in lag metrics
 		for to, values := range p.Sent {
 			for _, v := range values {
 				t.lastBlock[to], t.blockBytes[to] = put(blocks, to, nil, v), t.blockBytes[to]+len(v)
 			}
 		}
-		since = time.Time{}
+		timestamp = time.Time{}
 		topic := ""
 		for _, r := range p.records {
 			if r.Topic != topic && !t.batchLimits.IsCached(r.Topic) {

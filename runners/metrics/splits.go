@@ -38,13 +38,13 @@ func (l *splitSeriesLimiter) selectSplits(source string, splits []runners.SplitR
 		l.seen[source] = seen
 	}
 	for _, x := range splits {
-		if _, has := seen[x.ID]; has {
+		if _, ok := seen[x.ID]; ok {
 			seen[x.ID] = now
 		}
 	}
 	maps.DeleteFunc(seen, func(_ string, at time.Time) bool { return now.Sub(at) > splitSeriesTTL })
 	for _, x := range splits {
-		if _, has := seen[x.ID]; has || len(seen) < maxSplitsWithSeries || x.Silent && len(seen) < maxSplitsWithSeries+maxExtraSilentSplits {
+		if _, ok := seen[x.ID]; ok || len(seen) < maxSplitsWithSeries || x.Silent && len(seen) < maxSplitsWithSeries+maxExtraSilentSplits {
 			seen[x.ID] = now
 			listed = append(listed, x)
 		}
@@ -57,16 +57,16 @@ func (l *splitSeriesLimiter) selectSplits(source string, splits []runners.SplitR
 func mergeDuplicateSplits(splits []runners.SplitReport) (list []runners.SplitReport) {
 	at := make(map[string]int, len(splits))
 	for _, x := range splits {
-		i, twice := at[x.ID]
-		if !twice {
+		i, isDuplicate := at[x.ID]
+		if !isDuplicate {
 			at[x.ID], list = len(list), append(list, x)
 			continue
 		}
-		both := &list[i]
-		both.Done, both.Total = min(both.Done, both.Total)+min(x.Done, x.Total), both.Total+x.Total // a Total of 0 is unknown
-		both.Watermark, both.Idle, both.Silent = min(both.Watermark, x.Watermark), both.Idle && x.Idle, both.Silent || x.Silent
-		if x.Last.Before(both.Last) {
-			both.Last = x.Last
+		merged := &list[i]
+		merged.Done, merged.Total = min(merged.Done, merged.Total)+min(x.Done, x.Total), merged.Total+x.Total // a Total of 0 is unknown
+		merged.Watermark, merged.Idle, merged.Silent = min(merged.Watermark, x.Watermark), merged.Idle && x.Idle, merged.Silent || x.Silent
+		if x.Last.Before(merged.Last) {
+			merged.Last = x.Last
 		}
 	}
 	return list

@@ -34,11 +34,11 @@ func (None) newDecider() Decider {
 	}
 }
 
-func restartsExhaustedMessage(restarts int, which string) string {
+func restartsExhaustedMessage(restarts int, qualifier string) string {
 	if restarts == 1 {
-		return "the one restart " + which + " is used up"
+		return "the one restart " + qualifier + " is used up"
 	}
-	return fmt.Sprintf("the %d restarts %s are used up", restarts, which)
+	return fmt.Sprintf("the %d restarts %s are used up", restarts, qualifier)
 }
 
 func (f FixedDelay) newDecider() Decider {
@@ -55,8 +55,8 @@ func (f FixedDelay) newDecider() Decider {
 func (e ExponentialDelay) newDecider() Decider {
 	e = e.withDefaults()
 	delay, left := e.Initial, e.Attempts
-	return func(_ time.Time, ran time.Duration) (time.Duration, string) {
-		if ran >= e.ResetAfter {
+	return func(_ time.Time, uptime time.Duration) (time.Duration, string) {
+		if uptime >= e.ResetAfter {
 			delay, left = e.Initial, e.Attempts
 		}
 		if e.Attempts > 0 && left == 0 {

@@ -131,7 +131,7 @@ func (f FailureRate) validate() error {
 //	exponential,initial=1s,max=1m,factor=2,jitter=0.1,reset=10m,attempts=10
 //	rate,failures=3,within=5m,delay=10s
 func Parse(s string) (Strategy, error) {
-	name, rest, more := strings.Cut(s, ",")
+	name, rest, hasFields := strings.Cut(s, ",")
 	fixed := FixedDelay{Attempts: 3, Delay: 10 * time.Second}
 	var exponential ExponentialDelay
 	rate := FailureRate{Failures: 3, Within: 5 * time.Minute, Delay: 10 * time.Second}
@@ -156,7 +156,7 @@ func Parse(s string) (Strategy, error) {
 		return nil, fmt.Errorf("unknown restart strategy %q, allowed: none, fixed, exponential, rate", name)
 	}
 	for field := range strings.SplitSeq(rest, ",") {
-		if !more {
+		if !hasFields {
 			break
 		}
 		if err := setField(set, field); err != nil {
@@ -171,22 +171,22 @@ func Parse(s string) (Strategy, error) {
 
 func setField(set map[string]any, field string) (err error) {
 	name, value, _ := strings.Cut(field, "=")
-	like := ""
+	example := ""
 	switch p := set[name].(type) {
 	case *int:
 		*p, err = strconv.Atoi(value)
-		like = "3"
+		example = "3"
 	case *float64:
 		*p, err = strconv.ParseFloat(value, 64)
-		like = "1.5"
+		example = "1.5"
 	case *time.Duration:
 		*p, err = time.ParseDuration(value)
-		like = "10s"
+		example = "10s"
 	default:
 		return fmt.Errorf("unknown setting %q", name)
 	}
 	if err != nil {
-		return fmt.Errorf("%s is %q; it takes a value such as %s", name, value, like)
+		return fmt.Errorf("%s is %q; it takes a value such as %s", name, value, example)
 	}
 	return nil
 }

@@ -76,7 +76,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *Handler) serveAuthorizedRoutes(w http.ResponseWriter, r *http.Request, route string) {
-	switch folder, rest, nested := strings.Cut(route, "/"); {
+	switch dir, rest, nested := strings.Cut(route, "/"); {
 	case route == "":
 		serveEmbeddedFile(w, "status.html", "")
 	case route == "events":
@@ -89,11 +89,11 @@ func (h *Handler) serveAuthorizedRoutes(w http.ResponseWriter, r *http.Request, 
 		h.serveSamplesAndTraces(w, r, route)
 	case route == "tables":
 		h.serveTableList(w, r)
-	case folder == "tables" && rest != "":
+	case dir == "tables" && rest != "":
 		h.serveTable(w, r, rest)
 	case strings.HasPrefix(route, "debug/pprof/"):
 		h.serveProfile(w, r, strings.TrimPrefix(route, "debug/pprof/"))
-	case folder == "page" && nested && path.Ext(rest) != ".html":
+	case dir == "page" && nested && path.Ext(rest) != ".html":
 		serveEmbeddedFile(w, rest, "")
 	default:
 		writeNotFound(w)
@@ -130,7 +130,9 @@ type errorResponse struct {
 	Error string `json:"error"`
 }
 
-func writeError(w http.ResponseWriter, code int, why string) { writeJSON(w, code, errorResponse{why}) }
+func writeError(w http.ResponseWriter, code int, message string) {
+	writeJSON(w, code, errorResponse{message})
+}
 
 func writeJSON(w http.ResponseWriter, code int, value any) {
 	body, err := json.Marshal(value)
@@ -148,18 +150,18 @@ const reportTimeout = time.Minute
 
 // serveHealth responds from the latest report, so that a probe never blocks on the job. The response is unauthenticated,
 // and so contains no keys, elements or errors.
-func (h *Handler) serveHealth(w http.ResponseWriter, objection func(runners.Report) string) {
+func (h *Handler) serveHealth(w http.ResponseWriter, unhealthyReason func(runners.Report) string) {
 	m := h.poller.latest.Load()
-	why := objection(m.report)
+	reason := unhealthyReason(m.report)
 	if age := h.poller.clock.now().Sub(m.at); age > reportTimeout {
-		why = fmt.Sprintf("the job has produced no report for %v", age.Round(time.Second))
+		reason = fmt.Sprintf("the job has produced no report for %v", age.Round(time.Second))
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	if why == "" {
+	if reason == "" {
 		fmt.Fprintf(w, "ok: %s\n", m.report.State)
 	} else {
 		w.WriteHeader(http.StatusServiceUnavailable)
-		fmt.Fprintf(w, "not ok: %s\n", why)
+		fmt.Fprintf(w, "not ok: %s\n", reason)
 	}
 	switch r := m.report; {
 	case isWaitingForUpgrade(r):

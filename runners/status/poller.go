@@ -114,9 +114,9 @@ func (w *reportPoller) poll() {
 	if w.job.Load() != nil {
 		w.history.add(now, report)
 	}
-	past := w.history.summary(now)
+	summary := w.history.summary(now)
 	m := &reportSnapshot{at: now, report: report, superseded: make(chan struct{})}
-	m.serverSentEvent = sync.OnceValue(func() []byte { return newPageView(w.process, report, past).encodeEvent() })
+	m.serverSentEvent = sync.OnceValue(func() []byte { return newPageView(w.process, report, summary).encodeEvent() })
 	if before := w.latest.Swap(m); before != nil {
 		close(before.superseded)
 	}

@@ -41,8 +41,8 @@ const (
 	maxSplitsPerView   = 192
 )
 
-func newPageView(p processInfo, r runners.Report, past historySummary) pageView {
-	v := pageView{Program: p, Report: r, Complete: committedWatermark(r), LastCommit: lastCommitTime(r), Progress: roundedFloat(inputProgress(r)), History: past, Upgrades: isWaitingForUpgrade(r)}
+func newPageView(p processInfo, r runners.Report, history historySummary) pageView {
+	v := pageView{Program: p, Report: r, Complete: committedWatermark(r), LastCommit: lastCommitTime(r), Progress: roundedFloat(inputProgress(r)), History: history, Upgrades: isWaitingForUpgrade(r)}
 	if r.Member != nil {
 		member := *r.Member
 		member.KeyGroups, v.Report.Member = ownedKeyGroups(r), &member
@@ -63,8 +63,8 @@ func newPageView(p processInfo, r runners.Report, past historySummary) pageView 
 func (v pageView) encodeEvent() []byte {
 	data, err := json.Marshal(v)
 	if err != nil {
-		finding := runners.Diagnostic{Severity: runners.SeverityWarning, Stage: -1, What: "The report cannot be shown", Why: err.Error()}
-		data, _ = json.Marshal(newPageView(v.Program, runners.Report{State: v.Report.State, Findings: []runners.Diagnostic{finding}}, v.History))
+		diagnostic := runners.Diagnostic{Severity: runners.SeverityWarning, Stage: -1, What: "The report cannot be shown", Why: err.Error()}
+		data, _ = json.Marshal(newPageView(v.Program, runners.Report{State: v.Report.State, Findings: []runners.Diagnostic{diagnostic}}, v.History))
 	}
 	return slices.Concat([]byte("retry: 2000\ndata: "), data, []byte("\n\n"))
 }
@@ -96,18 +96,18 @@ func mostLaggingSplits(splits []runners.SplitReport, n int) []runners.SplitRepor
 		}
 		return 1
 	}
-	places := make([]int, len(splits))
-	for i := range places {
-		places[i] = i
+	indexes := make([]int, len(splits))
+	for i := range indexes {
+		indexes[i] = i
 	}
-	slices.SortFunc(places, func(i, j int) int {
+	slices.SortFunc(indexes, func(i, j int) int {
 		a, b := &splits[i], &splits[j]
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Watermark, b.Watermark), cmp.Compare(i, j))
 	})
-	slices.Sort(places[:n])
+	slices.Sort(indexes[:n])
 	worst := make([]runners.SplitReport, n)
-	for i, place := range places[:n] {
-		worst[i] = splits[place]
+	for i, index := range indexes[:n] {
+		worst[i] = splits[index]
 	}
 	return worst
 }
@@ -134,8 +134,8 @@ func outputWatermark(r runners.Report) model.Timestamp {
 	}
 	stages := r.Stages
 	if r.Member != nil { // the Kafka runner reports no edges
-		if awake := slices.DeleteFunc(slices.Clone(stages), func(s runners.StageReport) bool { return isSourceIdle(r, s) }); len(awake) > 0 {
-			stages = awake
+		if active := slices.DeleteFunc(slices.Clone(stages), func(s runners.StageReport) bool { return isSourceIdle(r, s) }); len(active) > 0 {
+			stages = active
 		}
 	}
 	lowest := model.MaxTimestamp

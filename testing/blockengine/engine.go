@@ -112,11 +112,11 @@ func (r *execution) runUntilIdle() error {
 					return err
 				}
 			}
-			rose, err := r.advanceWatermarks(s)
+			advanced, err := r.advanceWatermarks(s)
 			if err != nil {
 				return err
 			}
-			more = more || rose
+			more = more || advanced
 		}
 	}
 	return nil
@@ -124,7 +124,7 @@ func (r *execution) runUntilIdle() error {
 
 // advanceWatermarks advances the watermarks of stage s and fires the timers that are due. The stage must have no
 // pending input.
-func (r *execution) advanceWatermarks(s *stage) (rose bool, err error) {
+func (r *execution) advanceWatermarks(s *stage) (advanced bool, err error) {
 	for port := len(s.inputWatermarks) - 1; port >= 0; port-- { // side inputs first, since the main input may need them
 		in := model.MaxTimestamp
 		for _, f := range s.Feeds {
@@ -135,13 +135,13 @@ func (r *execution) advanceWatermarks(s *stage) (rose bool, err error) {
 		if in <= s.inputWatermarks[port] {
 			continue
 		}
-		s.inputWatermarks[port], rose = in, true
+		s.inputWatermarks[port], advanced = in, true
 		for _, g := range r.rng.Perm(len(s.keyGroups)) {
 			if len(s.inputWatermarks) == 1 && s.keyGroups[g].nextEventTimer > in {
 				continue
 			}
 			if err := r.runBundle(s, g, func(t *blocks.Task) error { return t.AdvanceWatermark(port, in) }); err != nil {
-				return rose, err
+				return advanced, err
 			}
 		}
 	}
@@ -150,9 +150,9 @@ func (r *execution) advanceWatermarks(s *stage) (rose bool, err error) {
 		out = min(out, g.watermarkHold)
 	}
 	if out > s.outputWatermark {
-		s.outputWatermark, rose = out, true
+		s.outputWatermark, advanced = out, true
 	}
-	return rose, nil
+	return advanced, nil
 }
 
 // runBundle runs one bundle of a key group: it processes the pending blocks of elements, and then calls f, if not nil.

@@ -52,30 +52,30 @@ func measureCPU(ctx context.Context, client *kgo.Client, systems []string) error
 		if j.outputTopic, err = createTopic(ctx, client); err != nil {
 			return err
 		}
-		var began time.Time
+		var start time.Time
 		var before time.Duration
-		var wrong error
+		var resultErr error
 		got := map[shopMinute]bool{}
-		cpu, err := j.run(ctx, func() { began, before = time.Now(), brokerCPU() }, func(o order) bool {
+		cpu, err := j.run(ctx, func() { start, before = time.Now(), brokerCPU() }, func(o order) bool {
 			key := shopMinute{o.Shop, o.At.Unix() / 60}
 			sum, ok := want[key]
 			if system == "kafka-streams" && (o.Shop == "" || o.Cents < sum || got[key] && o.Cents == sum) { // an update
 				return false
 			}
 			if !ok || got[key] || sum != o.Cents {
-				wrong = fmt.Errorf("%s: the result %v is wrong or repeated; want %d cents", system, o, sum)
+				resultErr = fmt.Errorf("%s: the result %v is wrong or repeated; want %d cents", system, o, sum)
 			}
 			got[key] = true
-			return wrong != nil || len(got) == len(want)
+			return resultErr != nil || len(got) == len(want)
 		})
-		if err := errors.Join(err, wrong); err != nil {
+		if err := errors.Join(err, resultErr); err != nil {
 			return err
 		}
 		broker := brokerCPU() - before
 		if i == 0 {
 			continue
 		}
-		fmt.Printf("| %s | %.1f | %.1f | %.1f | %.3f |\n", system, time.Since(began).Seconds(), cpu.Seconds(), broker.Seconds(), float64(*numOrders)/1e6/(cpu+broker).Seconds())
+		fmt.Printf("| %s | %.1f | %.1f | %.1f | %.3f |\n", system, time.Since(start).Seconds(), cpu.Seconds(), broker.Seconds(), float64(*numOrders)/1e6/(cpu+broker).Seconds())
 	}
 	return nil
 }

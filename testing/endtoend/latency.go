@@ -33,7 +33,7 @@ func measureLatency(ctx context.Context, client *kgo.Client, systems []string) e
 
 // measureOrderLatencies returns the latency of each order in the measured period. An order's Cents field holds its sequence number.
 func measureOrderLatencies(ctx context.Context, client *kgo.Client, j job) (all []time.Duration, err error) {
-	var inErr, outErr, wrong error
+	var inErr, outErr, resultErr error
 	j.inputTopic, inErr = createTopic(ctx, client)
 	j.outputTopic, outErr = createTopic(ctx, client)
 	if err := errors.Join(inErr, outErr); err != nil {
@@ -43,27 +43,27 @@ func measureOrderLatencies(ctx context.Context, client *kgo.Client, j job) (all 
 	defer feeding.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	var began time.Time
+	var start time.Time
 	interval := time.Second / time.Duration(*rate)
 	feed := func() {
 		for i := 0; ctx.Err() == nil; i++ {
-			due := began.Add(time.Duration(i) * interval)
+			due := start.Add(time.Duration(i) * interval)
 			time.Sleep(time.Until(due))
 			client.Produce(ctx, inputRecord(j.inputTopic, i, order{due, shopName(i * 7 % numShops), int64(i)}), nil) // errors need no check: the run cannot complete if an order is lost
 		}
 	}
 	first, count, seen := int64(-1), int64(*duration/interval), map[int64]bool{}
-	_, err = j.run(ctx, func() { began = time.Now(); feeding.Go(feed) }, func(o order) bool {
+	_, err = j.run(ctx, func() { start = time.Now(); feeding.Go(feed) }, func(o order) bool {
 		if first < 0 {
-			first = int64((time.Since(began) + warmup) / interval)
+			first = int64((time.Since(start) + warmup) / interval)
 		}
 		if seen[o.Cents] {
-			wrong = fmt.Errorf("%s: order %d is repeated", j.system, o.Cents)
+			resultErr = fmt.Errorf("%s: order %d is repeated", j.system, o.Cents)
 		}
 		if seen[o.Cents] = true; o.Cents >= first && o.Cents < first+count {
 			all = append(all, time.Since(o.At))
 		}
-		return wrong != nil || int64(len(all)) == count
+		return resultErr != nil || int64(len(all)) == count
 	})
-	return all, errors.Join(err, wrong)
+	return all, errors.Join(err, resultErr)
 }

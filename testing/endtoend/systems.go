@@ -36,12 +36,12 @@ type job struct {
 }
 
 func (j job) command(dir string) (*exec.Cmd, error) {
-	own := []string{jobCommand, "-broker", *brokers, "-in", j.inputTopic, "-out", j.outputTopic, "-shuffles", fmt.Sprint(j.shuffles)}
+	jobArgs := []string{jobCommand, "-broker", *brokers, "-in", j.inputTopic, "-out", j.outputTopic, "-shuffles", fmt.Sprint(j.shuffles)}
 	switch j.system {
 	case "direct":
-		return exec.Command(os.Args[0], append(own, "-state-dir", dir, "-checkpoint-every", j.commitEvery.String())...), nil
+		return exec.Command(os.Args[0], append(jobArgs, "-state-dir", dir, "-checkpoint-every", j.commitEvery.String())...), nil
 	case "kafka":
-		return exec.Command(os.Args[0], append(own, "-runner", "kafka", "-brokers", *brokers, "-app", j.outputTopic+"-app", "-key-groups", fmt.Sprint(partitions), "-transaction-every", j.commitEvery.String())...), nil
+		return exec.Command(os.Args[0], append(jobArgs, "-runner", "kafka", "-brokers", *brokers, "-app", j.outputTopic+"-app", "-key-groups", fmt.Sprint(partitions), "-transaction-every", j.commitEvery.String())...), nil
 	case "flink":
 		return j.javaCommand("FlinkOrders", engines.DataStreamJars, dir)
 	case "kafka-streams":

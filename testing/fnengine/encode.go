@@ -79,9 +79,9 @@ func (d *decoder) readString() string {
 	return string(d.readBytes(int(n)))
 }
 
-func (d *decoder) expectBytes(what string, bytes ...byte) {
+func (d *decoder) expectBytes(description string, bytes ...byte) {
 	if got := d.readBytes(len(bytes)); string(got) != string(bytes) {
-		panic(fmt.Sprintf("fnengine: the worker sent unexpected bytes %x for %s", got, what))
+		panic(fmt.Sprintf("fnengine: the worker sent unexpected bytes %x for %s", got, description))
 	}
 }
 

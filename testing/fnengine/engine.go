@@ -166,16 +166,16 @@ func (e *Engine) Logging(s fnpb.BeamFnLogging_LoggingServer) error {
 
 // WorkerStatus implements the status service.
 func (e *Engine) WorkerStatus(s fnpb.BeamFnWorkerStatus_WorkerStatusServer) error {
-	asks := make(chan chan string)
+	requests := make(chan chan string)
 	e.mu.Lock()
-	e.statusRequests[workerID(s.Context())] = asks
+	e.statusRequests[workerID(s.Context())] = requests
 	e.changed.Broadcast()
 	e.mu.Unlock()
 	for {
 		select {
 		case <-s.Context().Done():
 			return nil
-		case answer := <-asks:
+		case reply := <-requests:
 			if err := s.Send(&fnpb.WorkerStatusRequest{Id: "status"}); err != nil {
 				return err
 			}
@@ -183,7 +183,7 @@ func (e *Engine) WorkerStatus(s fnpb.BeamFnWorkerStatus_WorkerStatusServer) erro
 			if err != nil {
 				return err
 			}
-			answer <- r.GetStatusInfo()
+			reply <- r.GetStatusInfo()
 		}
 	}
 }
@@ -194,11 +194,11 @@ func (e *Engine) Status(worker string) string {
 	for e.statusRequests[worker] == nil && !e.closed {
 		e.changed.Wait()
 	}
-	asks := e.statusRequests[worker]
+	requests := e.statusRequests[worker]
 	e.mu.Unlock()
-	answer := make(chan string, 1)
-	asks <- answer
-	return <-answer
+	reply := make(chan string, 1)
+	requests <- reply
+	return <-reply
 }
 
 // workerID returns the ID of the calling worker.

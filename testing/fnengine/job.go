@@ -177,8 +177,8 @@ func (j *Job) advanceWatermarks() (moved bool) {
 // (e.inputWatermark, to).
 func (e *executableStage) timerWatermarksUpTo(to int64, flink bool) (at []int64) {
 	for _, t := range e.timers {
-		if fires := t.firingWatermark(flink); fires > e.inputWatermark && fires < to && !e.timerFamilies[t.family] {
-			at = append(at, fires)
+		if firesAt := t.firingWatermark(flink); firesAt > e.inputWatermark && firesAt < to && !e.timerFamilies[t.family] {
+			at = append(at, firesAt)
 		}
 	}
 	slices.Sort(at)

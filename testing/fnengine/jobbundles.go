@@ -53,33 +53,33 @@ func (j *Job) readyBundles(e *executableStage) (list []*bundle) {
 	if len(e.cacheTokens) == 0 {
 		j.renewCacheTokens(e)
 	}
-	lanes, due := j.orderedQueues(e), e.firableTimers(j.Now(), j.Flink)
+	queues, due := j.orderedQueues(e), e.firableTimers(j.Now(), j.Flink)
 	keys := map[string]bool{}
-	for _, l := range lanes {
+	for _, l := range queues {
 		keys[l.key] = true
 	}
 	for key := range due {
 		keys[key] = true
 	}
-	by := map[int]*bundle{}
+	byWorker := map[int]*bundle{}
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
 		if _, ok := e.workerByKey[key]; !ok || !e.keyed {
 			e.workerByKey[key] = j.Luck.IntN(len(j.workers))
 		}
 		w := e.workerByKey[key]
-		if by[w] == nil {
-			by[w] = &bundle{stage: e, worker: w}
-			list = append(list, by[w])
+		if byWorker[w] == nil {
+			byWorker[w] = &bundle{stage: e, worker: w}
+			list = append(list, byWorker[w])
 		} else if j.Luck.IntN(5) == 0 {
 			continue // defer this key's timers
 		}
-		by[w].timers = append(by[w].timers, due[key][:j.randomCountUpTo(len(due[key]))]...)
+		byWorker[w].timers = append(byWorker[w].timers, due[key][:j.randomCountUpTo(len(due[key]))]...)
 	}
 	if len(list) > 1 && j.Luck.IntN(3) == 0 {
 		list = list[:1]
 	}
 	for _, b := range list {
-		b.elements = j.interleaveQueues(b, lanes)
+		b.elements = j.interleaveQueues(b, queues)
 		b.size = len(b.elements)
 	}
 	return slices.DeleteFunc(list, func(b *bundle) bool { return len(b.elements)+len(b.timers) == 0 })
@@ -100,27 +100,27 @@ type orderedElementQueue struct {
 	elements []*element
 }
 
-func (j *Job) orderedQueues(e *executableStage) (lanes []*orderedElementQueue) {
+func (j *Job) orderedQueues(e *executableStage) (queues []*orderedElementQueue) {
 	for _, x := range e.pending {
 		if x.earliestDeliveryTime > j.Now() {
 			continue
 		}
 		key := e.keyOf(x)
-		i := slices.IndexFunc(lanes, func(l *orderedElementQueue) bool { return l.key == key && l.producer == x.producer })
+		i := slices.IndexFunc(queues, func(l *orderedElementQueue) bool { return l.key == key && l.producer == x.producer })
 		if i < 0 || !e.keyed {
-			i = len(lanes)
-			lanes = append(lanes, &orderedElementQueue{key: key, producer: x.producer})
+			i = len(queues)
+			queues = append(queues, &orderedElementQueue{key: key, producer: x.producer})
 		}
-		lanes[i].elements = append(lanes[i].elements, x)
+		queues[i].elements = append(queues[i].elements, x)
 	}
-	return lanes
+	return queues
 }
 
 // interleaveQueues takes a random prefix of each queue whose key belongs to the worker of bundle b, and interleaves the
 // prefixes at random.
-func (j *Job) interleaveQueues(b *bundle, lanes []*orderedElementQueue) (mixed []*element) {
+func (j *Job) interleaveQueues(b *bundle, queues []*orderedElementQueue) (mixed []*element) {
 	var rest [][]*element
-	for _, l := range lanes {
+	for _, l := range queues {
 		if b.stage.workerByKey[l.key] == b.worker {
 			rest = append(rest, l.elements[:j.randomCountUpTo(len(l.elements))])
 		}
@@ -140,14 +140,14 @@ func (j *Job) interleaveQueues(b *bundle, lanes []*orderedElementQueue) (mixed [
 // processBundles processes bundles concurrently.
 func (j *Job) processBundles(list []*bundle) error {
 	for _, b := range list {
-		calm := j.Calm
+		faultFreePercent := j.Calm
 		if j.Steady {
-			calm = 100
+			faultFreePercent = 100
 		}
-		if calm == 0 {
-			calm = 85
+		if faultFreePercent == 0 {
+			faultFreePercent = 85
 		}
-		if j.Luck.IntN(100) >= calm {
+		if j.Luck.IntN(100) >= faultFreePercent {
 			b.fault = 1 + injectedFault(j.Luck.IntN(int(numFaults-1)))
 		}
 		b.attempt = j.workers[b.worker].Begin(b.stage.id, b.stage.cacheTokens[b.worker])
@@ -170,7 +170,7 @@ func (j *Job) processBundles(list []*bundle) error {
 	for _, i := range j.Luck.Perm(len(list)) {
 		b := list[i]
 		j.Tried++
-		answer, err := b.attempt.Result()
+		response, err := b.attempt.Result()
 		switch {
 		case err == nil && b.fault == faultMalformedInput:
 			return fmt.Errorf("fnengine: %s accepted malformed elements", b.stage.transform)
@@ -189,7 +189,7 @@ func (j *Job) processBundles(list []*bundle) error {
 				j.renewCacheTokens(b.stage)
 			}
 		default:
-			if err := j.commitBundle(b, answer); err != nil {
+			if err := j.commitBundle(b, response); err != nil {
 				return err
 			}
 		}
@@ -202,22 +202,22 @@ func (j *Job) processBundles(list []*bundle) error {
 
 // sendInput sends a bundle's input in several messages. Send errors are ignored, because a dead worker is reported by Result.
 func (j *Job) sendInput(b *bundle) {
-	cut := j.Luck.IntN(len(b.elements) + 1)
+	splitAt := j.Luck.IntN(len(b.elements) + 1)
 	timersFirst := j.Luck.IntN(2) == 0
 	if timersFirst {
 		b.sendTimers()
 	}
-	_ = b.attempt.Send(In, encodeElements(b.elements[:cut]))
+	_ = b.attempt.Send(In, encodeElements(b.elements[:splitAt]))
 	if b.fault == faultMalformedInput {
 		_ = b.attempt.Send(In, []byte("poison"))
 	}
 	if len(b.timers) == 0 && j.Luck.IntN(5) == 0 {
-		answer, err := b.attempt.Split(In, j.Luck.Float64(), int64(len(b.elements)))
-		if err == nil && len(answer.GetChannelSplits()) == 1 {
-			b.size = int(answer.GetChannelSplits()[0].GetFirstResidualElement())
+		response, err := b.attempt.Split(In, j.Luck.Float64(), int64(len(b.elements)))
+		if err == nil && len(response.GetChannelSplits()) == 1 {
+			b.size = int(response.GetChannelSplits()[0].GetFirstResidualElement())
 		}
 	}
-	_ = b.attempt.Send(In, encodeElements(b.elements[cut:]))
+	_ = b.attempt.Send(In, encodeElements(b.elements[splitAt:]))
 	if !timersFirst {
 		b.sendTimers()
 	}
@@ -247,7 +247,7 @@ func (b *bundle) sendTimers() {
 }
 
 // commitBundle applies a bundle's effects.
-func (j *Job) commitBundle(b *bundle, answer *fnpb.ProcessBundleResponse) error {
+func (j *Job) commitBundle(b *bundle, response *fnpb.ProcessBundleResponse) error {
 	e := b.stage
 	b.attempt.Commit()
 	done := map[*element]bool{}
@@ -273,7 +273,7 @@ func (j *Job) commitBundle(b *bundle, answer *fnpb.ProcessBundleResponse) error 
 			}
 		}
 	}
-	for _, r := range answer.GetResidualRoots() {
+	for _, r := range response.GetResidualRoots() {
 		if got := r.GetApplication().GetTransformId(); got != e.transform {
 			return fmt.Errorf("fnengine: %s returned a residual for %q", e.transform, got)
 		}
@@ -286,7 +286,7 @@ func (j *Job) commitBundle(b *bundle, answer *fnpb.ProcessBundleResponse) error 
 		}
 		e.enqueueElement(e, r.GetApplication().GetElement(), hold, j.Now()+r.GetRequestedTimeDelay().AsDuration().Milliseconds())
 	}
-	if answer.GetRequiresFinalization() {
+	if response.GetRequiresFinalization() {
 		j.toFinalize = append(j.toFinalize, b.attempt)
 	}
 	return nil

@@ -96,7 +96,7 @@ func (pl *planner) addParDo(id string, t *pipepb.PTransform) {
 		return
 	}
 	paired := pl.addCollection(id+" paired", pl.addKVCoder(pl.Pcollections[in].GetCoderId(), payload.GetRestrictionCoderId()))
-	cut := pl.addCollection(id+" cut", pl.addKVCoder(pl.Pcollections[paired].GetCoderId(), "double"))
+	split := pl.addCollection(id+" cut", pl.addKVCoder(pl.Pcollections[paired].GetCoderId(), "double"))
 	part := func(urn, from string, outs map[string]string) *pipepb.PTransform {
 		p := proto.Clone(t).(*pipepb.PTransform)
 		p.Spec.Urn, p.Inputs, p.Outputs = urn, map[string]string{"i0": from}, outs
@@ -104,9 +104,9 @@ func (pl *planner) addParDo(id string, t *pipepb.PTransform) {
 	}
 	pl.addStage(in, map[string]*pipepb.PTransform{
 		id + ".pair":  part(urnPairWithRestriction, in, map[string]string{"o": paired}),
-		id + ".split": part(urnSplitRestrictions, paired, map[string]string{"o": cut}),
+		id + ".split": part(urnSplitRestrictions, paired, map[string]string{"o": split}),
 	}, id+".split", nil)
-	pl.addStage(cut, map[string]*pipepb.PTransform{id + ".process": part(urnProcessSizedElements, cut, t.GetOutputs())}, id+".process", nil)
+	pl.addStage(split, map[string]*pipepb.PTransform{id + ".process": part(urnProcessSizedElements, split, t.GetOutputs())}, id+".process", nil)
 }
 
 func (pl *planner) addKVCoder(parts ...string) string {

@@ -173,7 +173,7 @@ func (w *Worker) Send(m *fnpb.Elements) error {
 func (e *Engine) handleOutput(worker string, m *fnpb.Elements) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	take := func(id, transform, family string, data []byte, last bool) {
+	handle := func(id, transform, family string, data []byte, last bool) {
 		a := e.attempts[id]
 		switch to := (endpoint{transform, family}); {
 		case a == nil:
@@ -186,10 +186,10 @@ func (e *Engine) handleOutput(worker string, m *fnpb.Elements) {
 		}
 	}
 	for _, d := range m.GetData() {
-		take(d.GetInstructionId(), d.GetTransformId(), "", d.GetData(), d.GetIsLast())
+		handle(d.GetInstructionId(), d.GetTransformId(), "", d.GetData(), d.GetIsLast())
 	}
 	for _, t := range m.GetTimers() {
-		take(t.GetInstructionId(), t.GetTransformId(), t.GetTimerFamilyId(), t.GetTimers(), t.GetIsLast())
+		handle(t.GetInstructionId(), t.GetTransformId(), t.GetTimerFamilyId(), t.GetTimers(), t.GetIsLast())
 	}
 	e.changed.Broadcast()
 }

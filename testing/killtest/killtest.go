@@ -132,20 +132,20 @@ func (p Program) runToCompletion(t *testing.T, dir string, kills int) (killed, r
 // killOrWait kills the process unless it exits first. The kill comes shortly after one or two checkpoints, or a few
 // milliseconds after the process starts.
 func killOrWait(cmd *exec.Cmd, dir string, ended <-chan error) error {
-	var awaited uint64
+	var targetCheckpoint uint64
 	after := time.Duration(rand.Int64N(int64(20 * time.Millisecond)))
 	if rand.IntN(4) > 0 {
-		awaited = latestCheckpoint(dir) + 1 + rand.Uint64N(2)
+		targetCheckpoint = latestCheckpoint(dir) + 1 + rand.Uint64N(2)
 	} else {
 		after *= 3 // wait longer, to allow for process startup
 	}
-	look := time.NewTicker(500 * time.Microsecond)
-	defer look.Stop()
-	for latestCheckpoint(dir) < awaited {
+	ticker := time.NewTicker(500 * time.Microsecond)
+	defer ticker.Stop()
+	for latestCheckpoint(dir) < targetCheckpoint {
 		select {
 		case err := <-ended:
 			return err
-		case <-look.C:
+		case <-ticker.C:
 		}
 	}
 	select {
@@ -214,9 +214,9 @@ func describeDifference(got, want []string) string {
 
 // abbreviate quotes lines, omitting the middle of a long list.
 func abbreviate(lines []string) string {
-	const most = 5
-	if len(lines) <= 2*most {
+	const limit = 5
+	if len(lines) <= 2*limit {
 		return fmt.Sprintf("%q", lines)
 	}
-	return fmt.Sprintf("%q ... %q", lines[:most], lines[len(lines)-most:])
+	return fmt.Sprintf("%q ... %q", lines[:limit], lines[len(lines)-limit:])
 }

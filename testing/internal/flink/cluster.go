@@ -34,8 +34,8 @@ const (
 
 // component returns the named component's process.
 func (c Cluster) component(name string) jvm.Service {
-	folder := filepath.Join(c.Dir, name)
-	s := jvm.Service{Name: name, Dir: folder, Mark: "-Dmillrace.folder=" + folder + "/", Limit: time.Minute}
+	dir := filepath.Join(c.Dir, name)
+	s := jvm.Service{Name: name, Dir: dir, Mark: "-Dmillrace.folder=" + dir + "/", Limit: time.Minute}
 	switch name {
 	case jobManager:
 		s.Ready = "Rest endpoint listening"

@@ -185,6 +185,6 @@ func cacheDir(name string, fill func(dir string) error) (string, error) {
 
 // logTail returns the end of a log.
 func logTail(log []byte) string {
-	const most = 2000
-	return string(log[max(0, len(log)-most):])
+	const maxBytes = 2000
+	return string(log[max(0, len(log)-maxBytes):])
 }

@@ -35,9 +35,9 @@ type Proxy struct {
 
 // Start starts a proxy for the given broker's cluster. If the last argument is not nil, the proxy imitates an older
 // cluster: it advertises request versions only up to the given ones, and no cluster features.
-func Start(t testing.TB, broker string, most *kversion.Versions) *Proxy {
+func Start(t testing.TB, broker string, maxVersions *kversion.Versions) *Proxy {
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &Proxy{t: t, ctx: ctx, maxVersions: most, ports: map[string]int32{}}
+	p := &Proxy{t: t, ctx: ctx, maxVersions: maxVersions, ports: map[string]int32{}}
 	t.Cleanup(func() { cancel(); p.running.Wait() })
 	p.Handle(nil)
 	p.seedBroker = fmt.Sprint("127.0.0.1:", p.portFor(broker))
@@ -180,8 +180,8 @@ func (p *Proxy) rewriteBrokerAddresses(resp kmsg.Response) {
 		}
 		r.SupportedFeatures, r.FinalizedFeatures = nil, nil
 		for i := range r.ApiKeys {
-			if most, ok := p.maxVersions.LookupMaxKeyVersion(r.ApiKeys[i].ApiKey); ok {
-				r.ApiKeys[i].MaxVersion = min(r.ApiKeys[i].MaxVersion, most)
+			if maxVersion, ok := p.maxVersions.LookupMaxKeyVersion(r.ApiKeys[i].ApiKey); ok {
+				r.ApiKeys[i].MaxVersion = min(r.ApiKeys[i].MaxVersion, maxVersion)
 			}
 		}
 	}

@@ -45,11 +45,11 @@ func (s mutatedSources) addMutation(root string, files map[string]string, name s
 	changed := map[string][]*parsedFunction{}
 	for file, text := range files {
 		if s[file] == nil {
-			was, err := os.ReadFile(filepath.Join(root, file))
+			original, err := os.ReadFile(filepath.Join(root, file))
 			if err != nil {
 				return false, err
 			}
-			s[file] = &mutatedFile{parsedFile: parseFunctions(string(was)), dispatchCode: map[string]string{}}
+			s[file] = &mutatedFile{parsedFile: parseFunctions(string(original)), dispatchCode: map[string]string{}}
 		}
 		fs, ok := s[file].changedFunctions(parseFunctions(text))
 		if !ok {
@@ -66,19 +66,19 @@ func (s mutatedSources) addMutation(root string, files map[string]string, name s
 }
 
 // addFunction adds a mutated copy of a function. A line directive attributes its compiler errors to the mutation's name.
-func (s *mutatedFile) addFunction(f *parsedFunction, bug string, number int) {
+func (s *mutatedFile) addFunction(f *parsedFunction, mutation string, number int) {
 	name := fmt.Sprintf("%s_bug%d", f.name, number)
 	s.dispatchCode[f.qualifiedName] += fmt.Sprintf(" if plantedBug == %d { %s };", number, fmt.Sprintf(f.forwardingCallFormat, name))
-	fmt.Fprintf(&s.mutatedFunctions, "\n//line %s:1\n%s%s%s\n", strings.ReplaceAll(bug, ":", ""), f.text[:f.nameOffset], name, f.text[f.nameOffset+len(f.name):])
+	fmt.Fprintf(&s.mutatedFunctions, "\n//line %s:1\n%s%s%s\n", strings.ReplaceAll(mutation, ":", ""), f.text[:f.nameOffset], name, f.text[f.nameOffset+len(f.name):])
 }
 
 // files returns the mutated sources and the files that select a mutation.
 func (s mutatedSources) files() map[string]string {
 	files := map[string]string{}
-	for name, of := range s {
-		if len(of.dispatchCode) > 0 {
-			files[name] = of.String()
-			files[path.Join(path.Dir(name), "planted_bug.go")] = fmt.Sprintf(mutationSelectorSource, of.pkg)
+	for name, mutated := range s {
+		if len(mutated.dispatchCode) > 0 {
+			files[name] = mutated.String()
+			files[path.Join(path.Dir(name), "planted_bug.go")] = fmt.Sprintf(mutationSelectorSource, mutated.pkg)
 		}
 	}
 	return files
@@ -132,8 +132,8 @@ func parseFunctions(text string) *parsedFile {
 		begin, end := at(f.Pos()), at(f.End())
 		id := f.Name.Name
 		if f.Recv != nil {
-			of := f.Recv.List[0].Type
-			id = text[at(of.Pos()):at(of.End())] + "." + id
+			receiver := f.Recv.List[0].Type
+			id = text[at(receiver.Pos()):at(receiver.End())] + "." + id
 		}
 		p.functions = append(p.functions, &parsedFunction{
 			qualifiedName: id, name: f.Name.Name, text: text[begin:end], nameOffset: at(f.Name.Pos()) - begin, bodyOffset: at(f.Body.Lbrace) + 1, forwardingCallFormat: forwardingCall(f),
@@ -153,11 +153,11 @@ func (p *parsedFile) changedFunctions(q *parsedFile) (changed []*parsedFunction,
 		return nil, false
 	}
 	for i, f := range q.functions {
-		switch was := p.functions[i]; {
-		case was.qualifiedName != f.qualifiedName:
+		switch original := p.functions[i]; {
+		case original.qualifiedName != f.qualifiedName:
 			return nil, false
-		case was.text == f.text:
-		case was.forwardingCallFormat == "" || was.forwardingCallFormat != f.forwardingCallFormat:
+		case original.text == f.text:
+		case original.forwardingCallFormat == "" || original.forwardingCallFormat != f.forwardingCallFormat:
 			return nil, false
 		default:
 			changed = append(changed, f)

@@ -24,25 +24,25 @@ type testBinary struct {
 
 // Compile compiles the tests of the package in the working directory, with mutations applied to the module at root,
 // and writes its files to dir. Mutations of function bodies share one binary; each other mutation gets its own.
-func Compile(root, dir string, bugs []Mutation) (*TestBinaries, error) {
+func Compile(root, dir string, mutations []Mutation) (*TestBinaries, error) {
 	t := &TestBinaries{map[string]testBinary{}}
 	shared, all := mutatedSources{}, filepath.Join(dir, "all")
-	for i, b := range bugs {
+	for i, b := range mutations {
 		files, err := b.PatchedFiles(root)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", b.Name, err)
 		}
-		if planted, err := shared.addMutation(root, files, b.Name, i+1); err != nil {
+		if added, err := shared.addMutation(root, files, b.Name, i+1); err != nil {
 			return nil, err
-		} else if planted {
+		} else if added {
 			t.byMutation[b.Name] = testBinary{all, i + 1}
 			continue
 		}
-		alone := filepath.Join(dir, strconv.Itoa(i+1))
-		if err := compileTestBinary(root, alone, files); err != nil {
+		separateBinary := filepath.Join(dir, strconv.Itoa(i+1))
+		if err := compileTestBinary(root, separateBinary, files); err != nil {
 			return nil, fmt.Errorf("%s: %w", b.Name, err)
 		}
-		t.byMutation[b.Name] = testBinary{alone, 0}
+		t.byMutation[b.Name] = testBinary{separateBinary, 0}
 	}
 	return t, compileTestBinary(root, all, shared.files())
 }
@@ -77,13 +77,13 @@ func compileTestBinary(root, bin string, files map[string]string) error {
 
 // Run runs the tests with one mutation enabled. Memory is limited, because a mutation may cause unbounded growth;
 // [DescribeAbnormalExit] detects that case.
-func (t *TestBinaries) Run(bug string, args ...string) (out []byte, err error) {
-	b, ok := t.byMutation[bug]
+func (t *TestBinaries) Run(mutation string, args ...string) (out []byte, err error) {
+	b, ok := t.byMutation[mutation]
 	if !ok {
-		return nil, fmt.Errorf("unknown mutation %q", bug)
+		return nil, fmt.Errorf("unknown mutation %q", mutation)
 	}
-	const most = 4 << 20 // KiB of address space, part of which the Go runtime reserves
-	limited := fmt.Sprintf(`ulimit -v %d; exec "$0" "$@"`, most)
+	const memoryLimit = 4 << 20 // KiB of address space, part of which the Go runtime reserves
+	limited := fmt.Sprintf(`ulimit -v %d; exec "$0" "$@"`, memoryLimit)
 	cmd := exec.Command("sh", append([]string{"-c", limited, b.path}, args...)...)
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", mutationEnv, b.mutationNumber))
 	return cmd.CombinedOutput()

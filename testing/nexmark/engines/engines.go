@@ -130,7 +130,7 @@ func DataStreamsFrom(at topic.Place) func(context.Context, nexmark.Query, nexmar
 
 // runJava runs the query with a Java class that embeds its stream processor. The variadic arguments are appended to the
 // command line.
-func runJava(ctx context.Context, classPath, class string, q nexmark.Query, c nexmark.Config, more ...string) (result nexmark.Result, err error) {
+func runJava(ctx context.Context, classPath, class string, q nexmark.Query, c nexmark.Config, extraArgs ...string) (result nexmark.Result, err error) {
 	dir, remove, err := makeTempDir()
 	if err != nil {
 		return result, err
@@ -138,7 +138,7 @@ func runJava(ctx context.Context, classPath, class string, q nexmark.Query, c ne
 	defer remove()
 	args := append(flink.JVMOptions(), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Xms1g", "-Xmx6g", "-cp", classPath,
 		class, string(q), fmt.Sprint(c.Events), fmt.Sprint(c.Parallelism), fmt.Sprint(c.CheckpointEvery.Milliseconds()), dir)
-	cmd := exec.CommandContext(ctx, "java", append(args, more...)...)
+	cmd := exec.CommandContext(ctx, "java", append(args, extraArgs...)...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -48,10 +48,10 @@ func compareBidsHighestFirst(a, b bid) int {
 	return cmp.Or(cmp.Compare(b.price, a.price), cmp.Compare(a.auction, b.auction), cmp.Compare(a.bidder, b.bidder))
 }
 
-func bidFieldValues(bids []bid, of func(bid) int64) []int64 {
+func bidFieldValues(bids []bid, field func(bid) int64) []int64 {
 	list := make([]int64, len(bids))
 	for i, b := range bids {
-		list[i] = of(b)
+		list[i] = field(b)
 	}
 	return list
 }

@@ -147,8 +147,8 @@ func intervalJoin(events int64, event func(int64) nexmark.Event) nexmark.Result 
 			if b.ending != a.ending {
 				break
 			}
-			apart := max(a.time, b.time) - min(a.time, b.time)
-			if apart <= 5*60*1000 && a.price/1_000_000%2 != b.price/1_000_000%2 {
+			distance := max(a.time, b.time) - min(a.time, b.time)
+			if distance <= 5*60*1000 && a.price/1_000_000%2 != b.price/1_000_000%2 {
 				result.Count++
 				result.SumPrice += a.price + b.price
 			}

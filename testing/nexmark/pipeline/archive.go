@@ -19,22 +19,22 @@ func (run queryRunner) runWithOutputDir(ctx context.Context, q nexmark.Query, c 
 	if q != nexmark.Q10 {
 		return run(ctx, q, c, "")
 	}
-	folder, err := os.MkdirTemp("", "nexmark-q10-")
+	dir, err := os.MkdirTemp("", "nexmark-q10-")
 	if err != nil {
 		return nexmark.Result{}, fmt.Errorf("creating a directory for the bids: %w; set TMPDIR to a directory with enough free space", err)
 	}
-	defer os.RemoveAll(folder)
-	result, err := run(ctx, q, c, folder)
+	defer os.RemoveAll(dir)
+	result, err := run(ctx, q, c, dir)
 	if err != nil {
 		return nexmark.Result{}, err
 	}
-	files := os.DirFS(folder)
+	files := os.DirFS(dir)
 	names, err := fs.Glob(files, "*/*/bids*")
 	for i := 0; err == nil && i < len(names); i++ {
 		err = addFileRowsToResult(&result, files, names[i])
 	}
 	if err != nil {
-		return nexmark.Result{}, fmt.Errorf("reading the bids in %s: %w", folder, err)
+		return nexmark.Result{}, fmt.Errorf("reading the bids in %s: %w", dir, err)
 	}
 	return result, nil
 }
@@ -45,11 +45,11 @@ func addFileRowsToResult(result *nexmark.Result, files fs.FS, name string) error
 		return err
 	}
 	defer f.Close()
-	folder := emptyRow.Text(path.Dir(name))
+	dirRow := emptyRow.Text(path.Dir(name))
 	lines := bufio.NewScanner(f)
 	lines.Buffer(make([]byte, 1<<16), 1<<16)
 	for lines.Scan() {
-		result.Add(folder.Text(lines.Text()), 1)
+		result.Add(dirRow.Text(lines.Text()), 1)
 	}
 	return lines.Err()
 }

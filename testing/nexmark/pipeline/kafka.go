@@ -18,9 +18,9 @@ func (in Input) RunOnKafka(ctx context.Context, q nexmark.Query, c nexmark.Confi
 	return queryRunner(in.runOnKafka).runWithOutputDir(ctx, q, c)
 }
 
-func (in Input) runOnKafka(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string) (nexmark.Result, error) {
+func (in Input) runOnKafka(ctx context.Context, q nexmark.Query, c nexmark.Config, dir string) (nexmark.Result, error) {
 	var p model.Pipeline
-	out, err := in.build(&p, q, c, folder)
+	out, err := in.build(&p, q, c, dir)
 	if err != nil {
 		return nexmark.Result{}, err
 	}

@@ -92,8 +92,8 @@ func (r *pacedReader) Read(ctx context.Context, limit int, emit func(*nexmark.Ev
 // Fill reads the due events into a buffer. It implements [source.Filler], as the reader of [Events] does.
 func (r *pacedReader) Fill(ctx context.Context, vs []nexmark.Event, times []model.Timestamp) (int, source.Status, error) {
 	due := r.dueEventCount()
-	room := min(due, len(vs))
-	n, status, err := r.Reader.(source.Filler[nexmark.Event]).Fill(ctx, vs[:room], times[:room])
+	limit := min(due, len(vs))
+	n, status, err := r.Reader.(source.Filler[nexmark.Event]).Fill(ctx, vs[:limit], times[:limit])
 	return n, r.recordEventsRead(n, due, status), err
 }
 

@@ -38,21 +38,21 @@ func (in Input) Run(ctx context.Context, q nexmark.Query, c nexmark.Config) (nex
 	return queryRunner(in.runDirect).runWithOutputDir(ctx, q, c)
 }
 
-func (in Input) runDirect(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string) (nexmark.Result, error) {
-	return in.runWithDebug(ctx, q, c, folder, direct.Debug{})
+func (in Input) runDirect(ctx context.Context, q nexmark.Query, c nexmark.Config, dir string) (nexmark.Result, error) {
+	return in.runWithDebug(ctx, q, c, dir, direct.Debug{})
 }
 
 // RunDebug is Run with sampling on and one auction or person traced, to measure their cost. The query must have a
 // transform with integer keys.
 func (in Input) RunDebug(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
-	return queryRunner(func(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string) (nexmark.Result, error) {
-		return in.runWithDebug(ctx, q, c, folder, direct.Debug{Sample: true, TraceKey: "1100"})
+	return queryRunner(func(ctx context.Context, q nexmark.Query, c nexmark.Config, dir string) (nexmark.Result, error) {
+		return in.runWithDebug(ctx, q, c, dir, direct.Debug{Sample: true, TraceKey: "1100"})
 	}).runWithOutputDir(ctx, q, c)
 }
 
-func (in Input) runWithDebug(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string, debug direct.Debug) (nexmark.Result, error) {
+func (in Input) runWithDebug(ctx context.Context, q nexmark.Query, c nexmark.Config, dir string, debug direct.Debug) (nexmark.Result, error) {
 	var p model.Pipeline
-	out, err := in.build(&p, q, c, folder)
+	out, err := in.build(&p, q, c, dir)
 	if err != nil {
 		return nexmark.Result{}, err
 	}
@@ -77,9 +77,9 @@ func (in Input) RunDistributed(ctx context.Context, q nexmark.Query, c nexmark.C
 	return queryRunner(in.runDistributed).runWithOutputDir(ctx, q, c)
 }
 
-func (in Input) runDistributed(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string) (nexmark.Result, error) {
+func (in Input) runDistributed(ctx context.Context, q nexmark.Query, c nexmark.Config, dir string) (nexmark.Result, error) {
 	var p model.Pipeline
-	out, err := in.build(&p, q, c, folder)
+	out, err := in.build(&p, q, c, dir)
 	if err != nil {
 		return nexmark.Result{}, err
 	}
@@ -91,11 +91,11 @@ func (in Input) runDistributed(ctx context.Context, q nexmark.Query, c nexmark.C
 }
 
 // build adds q to p. Q10 writes its files to the given directory.
-func (in Input) build(p *model.Pipeline, q nexmark.Query, c nexmark.Config, folder string) (*totals, error) {
+func (in Input) build(p *model.Pipeline, q nexmark.Query, c nexmark.Config, dir string) (*totals, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	t := &totals{sum: nexmark.Result{Query: q}, outputDir: folder}
+	t := &totals{sum: nexmark.Result{Query: q}, outputDir: dir}
 	events := in(p, c.Events)
 	switch q {
 	case nexmark.Q1:
@@ -195,12 +195,12 @@ func q8(events model.PCollection[nexmark.Event], t *totals) {
 }
 
 func intervalJoin(events model.PCollection[nexmark.Event], t *totals) {
-	side := func(odd int64) model.PCollection[model.KV[int64, int64]] {
-		bids := transforms.Filter(events, func(e nexmark.Event) bool { return e.Kind == nexmark.Bid && e.Price/nexmark.WithinKeys%2 == odd })
+	side := func(parity int64) model.PCollection[model.KV[int64, int64]] {
+		bids := transforms.Filter(events, func(e nexmark.Event) bool { return e.Kind == nexmark.Bid && e.Price/nexmark.WithinKeys%2 == parity })
 		return transforms.Map(bids, func(e nexmark.Event) model.KV[int64, int64] { return model.KVOf(e.Price%nexmark.WithinKeys, e.Price) })
 	}
-	const apart = nexmark.WithinTime * time.Millisecond
-	sums := transforms.JoinWithin(side(0), side(1), transforms.Within{Before: apart, After: apart}, func(_, a, b int64) int64 { return a + b })
+	const maxGap = nexmark.WithinTime * time.Millisecond
+	sums := transforms.JoinWithin(side(0), side(1), transforms.Within{Before: maxGap, After: maxGap}, func(_, a, b int64) int64 { return a + b })
 	transforms.Write(sums, totalling[int64]{t, func(r *nexmark.Result, sum *int64) {
 		r.Count++
 		r.SumPrice += *sum

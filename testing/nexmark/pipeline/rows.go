@@ -105,9 +105,9 @@ func channelTrafficRows(t model.KV[string, auctions.Traffic], day model.Window) 
 	return checksumOfRow(appendTrafficColumns(emptyRow.Text(t.Key).Int(minute), t.Value, day))
 }
 
-func dailyPriceRows(of model.KV[int64, auctions.Prices], day model.Window) rowChecksum {
-	p := of.Value
-	return checksumOfRow(appendPriceRangeCounts(emptyRow.Int(of.Key).Int(timestampMillis(day.Start)), p.Bids).Int(p.Lowest).Int(p.Highest).Int(p.Average()).Int(p.Sum))
+func dailyPriceRows(kv model.KV[int64, auctions.Prices], day model.Window) rowChecksum {
+	p := kv.Value
+	return checksumOfRow(appendPriceRangeCounts(emptyRow.Int(kv.Key).Int(timestampMillis(day.Start)), p.Bids).Int(p.Lowest).Int(p.Highest).Int(p.Average()).Int(p.Sum))
 }
 
 func lastBidRows(b nexmark.Event, _ model.Window) rowChecksum {

@@ -83,13 +83,13 @@ func isFilled(ctx context.Context, admin *kadm.Client, name string, n int64) (bo
 	if err != nil || !topics.Has(name) {
 		return false, err
 	}
-	ends, err := admin.ListEndOffsets(ctx, name)
+	endOffsets, err := admin.ListEndOffsets(ctx, name)
 	if err == nil {
-		err = ends.Error()
+		err = endOffsets.Error()
 	}
-	var there int64
-	ends.Each(func(o kadm.ListedOffset) { there += o.Offset })
-	return there == n, err
+	var total int64
+	endOffsets.Each(func(o kadm.ListedOffset) { total += o.Offset })
+	return total == n, err
 }
 
 // Fill creates and populates the topic with the first n events, unless it is already complete.
@@ -139,11 +139,11 @@ func recreateTopic(ctx context.Context, admin *kadm.Client, name string, partiti
 			return err
 		}
 	}
-	keep := "-1" // retain forever, because the events' old timestamps would otherwise expire them
+	retention := "-1" // retain forever, because the events' old timestamps would otherwise expire them
 	for {
-		made, err := admin.CreateTopic(ctx, partitions, 1, map[string]*string{"retention.ms": &keep}, name)
+		created, err := admin.CreateTopic(ctx, partitions, 1, map[string]*string{"retention.ms": &retention}, name)
 		if err == nil {
-			err = made.Err
+			err = created.Err
 		}
 		if !errors.Is(err, kerr.TopicAlreadyExists) { // retry until the deletion has completed
 			return err

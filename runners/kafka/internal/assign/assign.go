@@ -70,21 +70,21 @@ func Assign(members []Member, groups int) []Assignment {
 			}
 		}
 	}
-	shares := make([]Assignment, len(members))
+	assignments := make([]Assignment, len(members))
 	for g, to := range t.targetOwners() {
 		ready := t.ownerByKeyGroup[g]
 		if ready == unowned {
 			ready = slices.IndexFunc(t.localStoreLevel, func(w []int) bool { return w[g] == currentLocalStore })
 		}
 		if members[to].Standbys > 0 && t.localStoreLevel[to][g] < currentLocalStore && ready != unowned {
-			shares[to].Follows, shares[to].Awaits, to = append(shares[to].Follows, g), append(shares[to].Awaits, g), ready
+			assignments[to].Follows, assignments[to].Awaits, to = append(assignments[to].Follows, g), append(assignments[to].Awaits, g), ready
 		}
-		shares[to].Owns = append(shares[to].Owns, g)
+		assignments[to].Owns = append(assignments[to].Owns, g)
 	}
-	for i := range shares {
-		t.assignStandbys(i, shares)
+	for i := range assignments {
+		t.assignStandbys(i, assignments)
 	}
-	return shares
+	return assignments
 }
 
 // targetOwners returns the eventual owner of each key group. It balances the first 2 key groups, then the first 4, and
@@ -101,61 +101,61 @@ func (t assignmentTable) targetOwners() []int {
 // keyGroupDeltas returns, for each member, how many key groups of a band (a range of key groups) the member should
 // gain, or lose if negative. It adds each member's share of the band to the member's element of the total slice.
 func (t assignmentTable) keyGroupDeltas(band []int, first int, total []int) []int {
-	room, warm := make([]int, len(t.members)), make([]int, len(t.members))
+	deltas, localStoreCounts := make([]int, len(t.members)), make([]int, len(t.members))
 	for n, owner := range band {
-		for i := range room {
+		for i := range deltas {
 			if i == owner {
-				room[i]--
+				deltas[i]--
 			} else if t.localStoreLevel[i][first+n] > noLocalStore {
-				warm[i]++
+				localStoreCounts[i]++
 			}
 		}
 	}
 	cost := func(i int) int { // cost of giving member i one more key group: zero if it can keep one that it owns
-		if room[i] < 0 {
+		if deltas[i] < 0 {
 			return 0
-		} else if room[i] < warm[i] {
+		} else if deltas[i] < localStoreCounts[i] {
 			return 1
 		}
 		return 2
 	}
 	for range band {
 		next := 0
-		for i := range room {
+		for i := range deltas {
 			if cmp.Or(total[i]-total[next], cost(i)-cost(next)) < 0 {
 				next = i
 			}
 		}
-		room[next], total[next] = room[next]+1, total[next]+1
+		deltas[next], total[next] = deltas[next]+1, total[next]+1
 	}
-	return room
+	return deltas
 }
 
 // rebalance reassigns the key groups in a band (a range of key groups) that have no owner, or whose owner has too many.
 // The argument named first is the number of the band's lowest key group.
-func (t assignmentTable) rebalance(band []int, first int, room []int) {
+func (t assignmentTable) rebalance(band []int, first int, deltas []int) {
 	inTurn := make([]int, len(band)) // bit-reversed order, so that adjacent key groups do not all move together
 	for n := range inTurn {
 		inTurn[n] = n
 	}
 	slices.SortFunc(inTurn, func(a, b int) int { return cmp.Compare(bits.Reverse(uint(a)), bits.Reverse(uint(b))) })
-	for warmth := currentLocalStore; warmth >= noLocalStore; warmth-- {
+	for level := currentLocalStore; level >= noLocalStore; level-- {
 		for _, orphans := range []bool{true, false} {
 			for _, n := range inTurn {
 				from, best := band[n], unowned
-				if orphans != (from == unowned) || from != unowned && room[from] >= 0 {
+				if orphans != (from == unowned) || from != unowned && deltas[from] >= 0 {
 					continue
 				}
-				for i := range room {
-					if room[i] > 0 && t.localStoreLevel[i][first+n] >= warmth && (best == unowned || room[i] > room[best]) {
+				for i := range deltas {
+					if deltas[i] > 0 && t.localStoreLevel[i][first+n] >= level && (best == unowned || deltas[i] > deltas[best]) {
 						best = i
 					}
 				}
 				if best == unowned {
 					continue
 				}
-				if band[n], room[best] = best, room[best]-1; from != unowned {
-					room[from]++
+				if band[n], deltas[best] = best, deltas[best]-1; from != unowned {
+					deltas[from]++
 				}
 			}
 		}
@@ -164,7 +164,7 @@ func (t assignmentTable) rebalance(band []int, first int, room []int) {
 
 // assignStandbys picks followers for a member's key groups. It spreads them, so that all other members share the load if
 // that member dies.
-func (t assignmentTable) assignStandbys(owner int, shares []Assignment) {
+func (t assignmentTable) assignStandbys(owner int, assignments []Assignment) {
 	var others []int
 	wanted := 0
 	for i, m := range t.members {
@@ -175,14 +175,14 @@ func (t assignmentTable) assignStandbys(owner int, shares []Assignment) {
 	if wanted = min(wanted, len(others)); wanted == 0 {
 		return
 	}
-	groups, load := shares[owner].Owns, make([]int, len(shares))
-	most, found := (len(groups)*wanted+len(others)-1)/len(others), map[int][]int{}
-	for warmth := currentLocalStore; warmth >= noLocalStore; warmth-- {
+	groups, load := assignments[owner].Owns, make([]int, len(assignments))
+	maxLoad, found := (len(groups)*wanted+len(others)-1)/len(others), map[int][]int{}
+	for level := currentLocalStore; level >= noLocalStore; level-- {
 		for _, g := range groups {
 			slices.SortStableFunc(others, func(a, b int) int { return cmp.Compare(load[a], load[b]) })
 			for _, i := range others {
-				fits := warmth == noLocalStore || t.localStoreLevel[i][g] == warmth && load[i] < most
-				if fits && len(found[g]) < wanted && !slices.Contains(found[g], i) {
+				eligible := level == noLocalStore || t.localStoreLevel[i][g] == level && load[i] < maxLoad
+				if eligible && len(found[g]) < wanted && !slices.Contains(found[g], i) {
 					found[g], load[i] = append(found[g], i), load[i]+1
 				}
 			}
@@ -190,8 +190,8 @@ func (t assignmentTable) assignStandbys(owner int, shares []Assignment) {
 	}
 	for _, g := range groups {
 		for _, i := range found[g] {
-			if !slices.Contains(shares[i].Follows, g) {
-				shares[i].Follows = append(shares[i].Follows, g)
+			if !slices.Contains(assignments[i].Follows, g) {
+				assignments[i].Follows = append(assignments[i].Follows, g)
 			}
 		}
 	}

@@ -48,9 +48,9 @@ const (
 func (e *Entry) Set(name string, value ...[]byte) { e.add(opSet, name, value) }
 
 // Append records that the given chunks were appended to the named state value.
-func (e *Entry) Append(name string, more ...[]byte) {
-	if totalBytes(more) > 0 {
-		e.add(opAppend, name, more)
+func (e *Entry) Append(name string, chunks ...[]byte) {
+	if totalBytes(chunks) > 0 {
+		e.add(opAppend, name, chunks)
 	}
 }
 
@@ -58,8 +58,8 @@ func (e *Entry) add(op byte, name string, value [][]byte) {
 	*e = AppendLengthPrefixed(AppendLengthPrefixed(append(*e, op), []byte(name)), value...)
 }
 
-func totalBytes(pieces [][]byte) (n int) {
-	for _, p := range pieces {
+func totalBytes(chunks [][]byte) (n int) {
+	for _, p := range chunks {
 		n += len(p)
 	}
 	return n
@@ -70,8 +70,8 @@ func AppendLengthPrefixed(b []byte, v ...[]byte) []byte {
 	n := totalBytes(v)
 	if b = binary.AppendUvarint(b, uint64(n)); n <= MaxRecordBytes {
 		b = slices.Grow(b, n+n/16) // with room for the small values that usually follow
-		for _, piece := range v {
-			b = append(b, piece...)
+		for _, chunk := range v {
+			b = append(b, chunk...)
 		}
 		return b
 	}
@@ -79,8 +79,8 @@ func AppendLengthPrefixed(b []byte, v ...[]byte) []byte {
 	// collector stops the world.
 	large := make([]byte, 0, len(b)+n+MaxRecordBytes)
 	for _, from := range append([][]byte{b}, v...) {
-		for piece := range slices.Chunk(from, MaxRecordBytes) {
-			large = append(large, piece...)
+		for chunk := range slices.Chunk(from, MaxRecordBytes) {
+			large = append(large, chunk...)
 			runtime.Gosched()
 		}
 	}
@@ -99,15 +99,15 @@ func DecodeLengthPrefixed(b []byte) (v, rest []byte, ok bool) {
 // IsTaskStateLog reports whether the named value is the state log of a task, which a local store keeps as a key-value table.
 func IsTaskStateLog(name string) bool { return strings.HasPrefix(name, "state ") }
 
-// VisitChanges calls visit for each change in e. If whole is false, e may end with an incomplete change, which
+// VisitChanges calls visit for each change in e. If complete is false, e may end with an incomplete change, which
 // VisitChanges returns.
-func (e Entry) VisitChanges(whole bool, visit func(name string, value []byte, appends bool) error) (rest Entry, err error) {
+func (e Entry) VisitChanges(complete bool, visit func(name string, value []byte, appends bool) error) (rest Entry, err error) {
 	for len(e) > 0 {
 		name, rest, ok := DecodeLengthPrefixed(e[1:])
-		value, rest, also := DecodeLengthPrefixed(rest)
-		if e[0] > opAppend || whole && !(ok && also) {
+		value, rest, valueOK := DecodeLengthPrefixed(rest)
+		if e[0] > opAppend || complete && !(ok && valueOK) {
 			return e, fmt.Errorf("%w: a changelog entry cannot be decoded", ErrCorrupt)
-		} else if !ok || !also {
+		} else if !ok || !valueOK {
 			break
 		}
 		if err := visit(string(name), value, e[0] == opAppend); err != nil {
@@ -170,8 +170,8 @@ func TransactionRecords(step uint64, e Entry) []Record {
 func SnapshotRecords(step uint64, e Entry) []Record { return splitIntoRecords(kindSnapshot, step, e) }
 
 // SnapshotRecord returns one record of a snapshot that is written incrementally. Any record may be short or empty.
-func SnapshotRecord(step uint64, part, of int, value []byte) Record {
-	return Record{recordKey{kindSnapshot, step, uint64(part), uint64(of)}.encode(), value}
+func SnapshotRecord(step uint64, part, numParts int, value []byte) Record {
+	return Record{recordKey{kindSnapshot, step, uint64(part), uint64(numParts)}.encode(), value}
 }
 
 func splitIntoRecords(kind byte, step uint64, e Entry) []Record {

@@ -99,7 +99,7 @@ func parseRecordKey(b []byte) (k recordKey, err error) {
 
 // Add adds a record, and returns the entry if it is now complete. It skips the records of an entry whose beginning
 // was deleted.
-func (p *EntryAssembler) Add(h Header, value []byte) (e Entry, whole bool) {
+func (p *EntryAssembler) Add(h Header, value []byte) (e Entry, complete bool) {
 	if h.Part == 0 {
 		*p = EntryAssembler{transactionNumber: h.Step}
 	}
@@ -126,8 +126,8 @@ func (r *Reader) ReplayRecord(offset int64, rec Record) error {
 	if k.kind != kindTransaction {
 		return r.readSnapshotRecord(offset, k, rec.Value)
 	}
-	e, whole := r.transactionAssembler.Add(k.header(), rec.Value)
-	if !whole {
+	e, complete := r.transactionAssembler.Add(k.header(), rec.Value)
+	if !complete {
 		if r.transactionAssembler.transactionNumber != k.transactionNumber && r.firstMissingTransaction == 0 { // the entry's first records were deleted
 			r.firstMissingTransaction = r.recovered.Step + 1
 		}
@@ -157,8 +157,8 @@ func (r *Reader) readSnapshotRecord(offset int64, k recordKey, value []byte) err
 	if r.firstMissingTransaction == 0 && k.transactionNumber > r.recovered.Step {
 		r.firstMissingTransaction = r.recovered.Step + 1
 	}
-	e, whole := r.snapshotAssembler.Add(k.header(), value)
-	if !whole {
+	e, complete := r.snapshotAssembler.Add(k.header(), value)
+	if !complete {
 		return nil
 	}
 	r.recovered.Progress = Progress{Step: k.transactionNumber + uint64(len(r.entriesAfterSnapshot)), SnapshotStep: k.transactionNumber, Begin: r.snapshotOffset}
@@ -167,7 +167,7 @@ func (r *Reader) readSnapshotRecord(offset int64, k recordKey, value []byte) err
 		r.entries = append([]Entry{e}, r.entries...)
 		return nil
 	}
-	if r.snapshotRef, whole = decodeSnapshotRef(e); !whole {
+	if r.snapshotRef, complete = decodeSnapshotRef(e); !complete {
 		return fmt.Errorf("at offset %d: %w: the location of a snapshot cannot be read", offset, ErrCorrupt)
 	}
 	return nil
@@ -175,9 +175,9 @@ func (r *Reader) readSnapshotRecord(offset int64, k recordKey, value []byte) err
 
 // TakeRecoveredState returns the recovered state, and resets r. It calls load if the last snapshot is stored externally.
 func (r *Reader) TakeRecoveredState(load func(SnapshotRef) (Entry, error)) (RecoveredState, error) {
-	s, stored, entries, lacks := r.recovered, r.snapshotRef, r.entries, r.firstMissingTransaction
-	if *r = (Reader{}); lacks != 0 {
-		return RecoveredState{}, MissingTransactionError(lacks)
+	s, stored, entries, firstMissing := r.recovered, r.snapshotRef, r.entries, r.firstMissingTransaction
+	if *r = (Reader{}); firstMissing != 0 {
+		return RecoveredState{}, MissingTransactionError(firstMissing)
 	}
 	if stored != nil {
 		e, err := load(*stored)

@@ -18,9 +18,9 @@ func restoreBlockBuffer(saved []byte) blockBuffer {
 }
 
 func (w *blockBuffer) add(fingerprint uint64, f frame) {
-	most := binary.MaxVarintLen64 + 8 + 2 + len(f.body)
-	if n := len(w.chunks); n == 0 || cap(w.chunks[n-1])-len(w.chunks[n-1]) < most {
-		w.chunks = append(w.chunks, make([]byte, 0, max(most, min(w.size, maxBufferChunkBytes))))
+	maxSize := binary.MaxVarintLen64 + 8 + 2 + len(f.body)
+	if n := len(w.chunks); n == 0 || cap(w.chunks[n-1])-len(w.chunks[n-1]) < maxSize {
+		w.chunks = append(w.chunks, make([]byte, 0, max(maxSize, min(w.size, maxBufferChunkBytes))))
 	}
 	last := &w.chunks[len(w.chunks)-1]
 	b := binary.BigEndian.AppendUint64(binary.AppendUvarint(*last, uint64(8+2+len(f.body))), fingerprint)
@@ -29,14 +29,14 @@ func (w *blockBuffer) add(fingerprint uint64, f frame) {
 }
 
 // takeUnloggedBytes returns the bytes not yet in the changelog, and marks them as logged.
-func (w *blockBuffer) takeUnloggedBytes() (pieces [][]byte) {
+func (w *blockBuffer) takeUnloggedBytes() (chunks [][]byte) {
 	skip := w.loggedBytes
 	for _, p := range w.chunks {
 		if skip < len(p) {
-			pieces = append(pieces, p[skip:])
+			chunks = append(chunks, p[skip:])
 		}
 		skip = max(0, skip-len(p))
 	}
 	w.loggedBytes = w.size
-	return pieces
+	return chunks
 }

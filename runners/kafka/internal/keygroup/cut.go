@@ -81,9 +81,9 @@ func (g *Group) TakeCommitBatch(c CommitBatchOptions) (p *CommitBatch, err error
 	g.changelog.writeValue("unfinished", g.partialFrames)
 	g.writeTotals(totalsValueName, g.totals())
 	g.changelog.writeValue("owners", append(slices.Clip(g.previousOwners), g.host.Owner))
-	nothing := len(g.changelog.entry) == 0 && len(p.broadcasts) == 0 && g.outgoingBytes == 0 && g.quarantined == nil
+	isEmpty := len(g.changelog.entry) == 0 && len(p.broadcasts) == 0 && g.outgoingBytes == 0 && g.quarantined == nil
 	g.needsAck, g.dirty, g.commitImmediately, g.outgoingBytes = false, false, false, 0
-	if nothing { // everything is already committed
+	if isEmpty { // everything is already committed
 		return nil, engine.CallWithRecover(func() error { g.acknowledgeSources(c.Last); return g.notifyTasksCommitted() })
 	}
 	p.Sent, g.outgoingRecords = g.outgoingRecords, make([][][]byte, len(g.outgoingRecords))
@@ -116,8 +116,8 @@ func (g *Group) finishBundles(p *CommitBatch, last bool) (err error) {
 		// A key group that receives elements marks the sender as active. An idle stage that has sent elements must
 		// therefore announce its idleness again.
 		changed := s.outputWatermark != s.lastBroadcastWatermark || s.reader != nil && s.reader.openedSplitCount != s.reader.lastBroadcastSplitCount
-		reweighs := s.outputWatermark.Idle != s.lastBroadcastWatermark.Idle && g.batchSizeForRateLimits(s) > 0 // a change in idleness redistributes the rate limits; see limits.go
-		if changed && (s.outputWatermark.hasEnded() || s.outputWatermark.sinkHasCommitted || reweighs || g.hasRemoteConsumers(s)) || s.sentSinceCommitBatch && s.outputWatermark.Idle {
+		changesRateLimits := s.outputWatermark.Idle != s.lastBroadcastWatermark.Idle && g.batchSizeForRateLimits(s) > 0 // a change in idleness redistributes the rate limits; see limits.go
+		if changed && (s.outputWatermark.hasEnded() || s.outputWatermark.sinkHasCommitted || changesRateLimits || g.hasRemoteConsumers(s)) || s.sentSinceCommitBatch && s.outputWatermark.Idle {
 			body := appendWatermarkStatuses(nil, s.outputWatermark)
 			if s.reader != nil {
 				body = s.reader.appendSplitCount(body)

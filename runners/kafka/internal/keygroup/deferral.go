@@ -57,8 +57,8 @@ func aggregationWindows(pl *plan.Plan) (windows []model.WindowFn) {
 }
 
 func isSink(n *model.Node) bool {
-	_, writes := n.Spec.(engine.SinkSpec)
-	return writes
+	_, ok := n.Spec.(engine.SinkSpec)
+	return ok
 }
 
 // reachesWindowEnd reports whether a watermark that advances from one time to another may fire a window.
@@ -99,7 +99,7 @@ func (g *Group) canSkipTransaction(c CommitBatchOptions) (bool, error) {
 			}
 			now = s.outputWatermark.Mark
 		}
-		if was := s.outputWatermarkAtBatch; now.Idle != was.Idle || now.Loaded && !was.Loaded || d.reachesWindowEnd(was.Watermark, now.Watermark) {
+		if previous := s.outputWatermarkAtBatch; now.Idle != previous.Idle || now.Loaded && !previous.Loaded || d.reachesWindowEnd(previous.Watermark, now.Watermark) {
 			return false, nil
 		}
 	}

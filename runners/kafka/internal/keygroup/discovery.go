@@ -66,17 +66,17 @@ func (g *Group) confirmWatermark(s *stage) {
 
 // sourceWatermarkWithHold returns the watermark status that a key group reports for a source, given the watermark status of
 // the source's task.
-func (g *Group) sourceWatermarkWithHold(s *stage, own blocks.Mark) blocks.Mark {
+func (g *Group) sourceWatermarkWithHold(s *stage, local blocks.Mark) blocks.Mark {
 	r := s.reader
 	// The task's watermark never decreases, so a new split may lag behind it. Count the split as opened only once the
 	// split has caught up with that watermark.
-	if s.task.EngineTask().MinActiveSplitWatermark() >= own.Watermark {
+	if s.task.EngineTask().MinActiveSplitWatermark() >= local.Watermark {
 		r.openedSplitCount = r.saved.Begun
 	}
-	if r.localWatermark = own; !g.holdsSourceWatermark(s) {
-		return own
+	if r.localWatermark = local; !g.holdsSourceWatermark(s) {
+		return local
 	}
-	return blocks.Mark{Watermark: r.confirmedWatermark.Watermark, Idle: r.confirmedWatermark.Idle && own.Idle, Loaded: own.Loaded}
+	return blocks.Mark{Watermark: r.confirmedWatermark.Watermark, Idle: r.confirmedWatermark.Idle && local.Idle, Loaded: local.Loaded}
 }
 
 // appendSplitCount appends to a source's encoded watermark status the number of splits that the watermark takes into
@@ -91,7 +91,7 @@ func (r *sourceReader) appendSplitCount(b []byte) []byte {
 // than initialWatermarkStatus is taken to mean that the splits are open.
 func (s *stage) receiveSplitCount(group int, m watermarkStatus, rest []byte) {
 	opened, n := binary.Uvarint(rest)
-	if want, waits := s.reader.saved.Unopened[group]; waits && (n > 0 && int(opened) >= want || n == 0 && m != initialWatermarkStatus) {
+	if want, pending := s.reader.saved.Unopened[group]; pending && (n > 0 && int(opened) >= want || n == 0 && m != initialWatermarkStatus) {
 		delete(s.reader.saved.Unopened, group)
 		s.ranSinceCommitBatch = true
 	}

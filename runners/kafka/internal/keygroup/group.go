@@ -164,7 +164,7 @@ func (g *Group) openStage(job *blocks.Job, s *stage) (err error) {
 	return err
 }
 
-func (s *stage) valueName(what string) string { return what + " " + s.Head.Name }
+func (s *stage) valueName(kind string) string { return kind + " " + s.Head.Name }
 
 // renameSavedStages renames the saved values of stages that a later pipeline version has renamed. It records in the
 // changelog the last pipeline version whose renames were applied.
@@ -175,18 +175,18 @@ func (g *Group) renameSavedStages() error {
 	}
 	moved := map[string][]byte{}
 	for _, name := range slices.Sorted(maps.Keys(g.changelog.restoredValues)) {
-		what, was, _ := strings.Cut(name, " ")
-		now := versions.LatestStageName(g.plan.Versions, followed, was)
-		if now == was {
+		kind, oldName, _ := strings.Cut(name, " ")
+		now := versions.LatestStageName(g.plan.Versions, followed, oldName)
+		if now == oldName {
 			continue
 		}
 		if g.changelog.entry.Set(name, nil); !changelog.IsTaskStateLog(name) {
-			moved[what+" "+now] = g.changelog.takeRestoredValue(name)
+			moved[kind+" "+now] = g.changelog.takeRestoredValue(name)
 			continue
 		}
 		log, err := g.takeStateLog(name)
 		if err == nil {
-			moved[what+" "+now], err = blocks.RenameLog(log, now)
+			moved[kind+" "+now], err = blocks.RenameLog(log, now)
 		}
 		if err != nil {
 			return err
@@ -231,8 +231,8 @@ func (g *Group) processRecord(record []byte) error {
 	if sender != broadcastSender {
 		g.needsAck, g.deferral.bytes = true, g.deferral.bytes+len(record)
 	}
-	if begun := g.partialFrames[sender]; begun != nil {
-		frames = append(begun, frames...)
+	if partial := g.partialFrames[sender]; partial != nil {
+		frames = append(partial, frames...)
 		delete(g.partialFrames, sender)
 	}
 	rest, err := forEachFrame(frames, func(f frame) error { return g.processFrame(fingerprint, version, sender, f) })
@@ -303,15 +303,15 @@ func (g *Group) processBlock(s *stage, as translatedStage, from, sender int, dat
 
 // receiveWatermarkStatus applies the watermark status of a stage in another key group.
 func (g *Group) receiveWatermarkStatus(from *stage, group int, m watermarkStatus) error {
-	was := from.watermarksByKeyGroup[group]
-	if m = was.merge(m); m == was {
+	previous := from.watermarksByKeyGroup[group]
+	if m = previous.merge(m); m == previous {
 		return nil
 	}
 	from.watermarksByKeyGroup[group], from.watermarksChanged = m, true
-	if m.isActive() != was.isActive() {
+	if m.isActive() != previous.isActive() {
 		g.updateRateLimitWeight(from)
 	}
-	g.commitImmediately = g.commitImmediately || m.hasEnded() != was.hasEnded() || m.sinkHasCommitted != was.sinkHasCommitted // do not delay the end of the job by the transaction interval
+	g.commitImmediately = g.commitImmediately || m.hasEnded() != previous.hasEnded() || m.sinkHasCommitted != previous.sinkHasCommitted // do not delay the end of the job by the transaction interval
 	return g.propagateWatermarkStatus(from, group)
 }
 

@@ -35,9 +35,9 @@ type ImportSource interface {
 }
 
 // Import returns the initial snapshot of a key group that resumes from another runner's state.
-func Import(job *blocks.Job, index int, past ImportSource) (*Snapshot, error) {
+func Import(job *blocks.Job, index int, checkpoint ImportSource) (*Snapshot, error) {
 	var e changelog.Entry
-	if calls, err := job.PendingCallsOf(past.Calls(), index); err != nil {
+	if calls, err := job.PendingCallsOf(checkpoint.Calls(), index); err != nil {
 		return nil, err
 	} else if calls != nil {
 		e.Set("calls", mustEncodeJSON(calls))
@@ -45,14 +45,14 @@ func Import(job *blocks.Job, index int, past ImportSource) (*Snapshot, error) {
 	for _, planned := range job.Plan.Stages {
 		s := &stage{Stage: planned}
 		if spec, reads := s.Head.Spec.(engine.SourceSpec); reads {
-			if r, ok := past.Reading(planned); ok {
+			if r, ok := checkpoint.Reading(planned); ok {
 				importSourceProgress(&e, s, spec, r, index, job.Groups)
 			}
 		} else if sink, _ := bufferedSinkOf(planned); sink != nil {
-			if number, ok := past.Written(sink); ok {
+			if number, ok := checkpoint.Written(sink); ok {
 				e.Set(s.valueName("sink"), mustEncodeJSON(savedSinkState{Written: true, Number: number}))
 			}
-		} else if from, ok := past.State(planned, index); ok {
+		} else if from, ok := checkpoint.State(planned, index); ok {
 			log, err := job.ImportState(s.ID, index, from)
 			if err != nil {
 				return nil, err
@@ -60,16 +60,16 @@ func Import(job *blocks.Job, index int, past ImportSource) (*Snapshot, error) {
 			e.Set(s.valueName("state"), log)
 		}
 	}
-	importTotals(&e, past.Totals(), index)
+	importTotals(&e, checkpoint.Totals(), index)
 	return &Snapshot{Step: 1, Values: e}, nil
 }
 
 func importSourceProgress(e *changelog.Entry, s *stage, spec engine.SourceSpec, r SourceProgress, index, groups int) {
 	saved := savedReaderState{Dealt: true, Watermark: int64(r.Watermark)}
-	var hand []source.Split
+	var assigned []source.Split
 	for n, x := range r.Left {
 		if ownerOfSplit(spec, n, groups) == index {
-			hand = append(hand, x)
+			assigned = append(assigned, x)
 		}
 	}
 	if index == 0 {
@@ -78,7 +78,7 @@ func importSourceProgress(e *changelog.Entry, s *stage, spec engine.SourceSpec, 
 			saved.Known = append(saved.Known, []byte(id))
 		}
 	}
-	e.Set(s.valueName("splits"), append(mustEncodeJSON(toStoredSplits(hand)), '\n'))
+	e.Set(s.valueName("splits"), append(mustEncodeJSON(toStoredSplits(assigned)), '\n'))
 	e.Set(s.valueName("reader"), mustEncodeJSON(saved))
 }
 

@@ -76,6 +76,6 @@ func (g *Group) notifyTasksCommitted() error {
 
 // SetChangelogSize sets the size of the last snapshot and of the entries after it. A key group that spills does not know the
 // size of its snapshots.
-func (g *Group) SetChangelogSize(snapshot, since int) {
-	g.changelog.snapshotBytes, g.changelog.bytesSinceSnapshot = snapshot, since
+func (g *Group) SetChangelogSize(snapshot, sinceSnapshot int) {
+	g.changelog.snapshotBytes, g.changelog.bytesSinceSnapshot = snapshot, sinceSnapshot
 }

@@ -56,12 +56,12 @@ func (g *Group) RecordReadDuration(d time.Duration) {
 	if p.lastReadCount == 0 {
 		return
 	}
-	fits := int(min(time.Duration(p.lastReadCount)*targetReadTime/max(d, 1), maxElementsPerRead))
+	newLimit := int(min(time.Duration(p.lastReadCount)*targetReadTime/max(d, 1), maxElementsPerRead))
 	if p.slowStart {
-		fits = min(fits, 2*p.lastReadCount)
+		newLimit = min(newLimit, 2*p.lastReadCount)
 	}
 	if d <= targetReadTime { // a fast, small read is no reason to lower the limit
-		fits = max(fits, p.limit)
+		newLimit = max(newLimit, p.limit)
 	}
-	p.limit = fits
+	p.limit = newLimit
 }

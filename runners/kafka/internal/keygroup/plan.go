@@ -57,8 +57,8 @@ func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*bloc
 	numbered := map[string]string{}
 	for _, n := range p.Nodes() {
 		if s, ok := n.Spec.(shardableSink); ok && s.Spread(1) == nil {
-			own := n.Inputs[0].Producer
-			numbered[n.Name+versions.SinkStageSuffix], own.Name = own.Name, n.Name+versions.SinkStageSuffix
+			producer := n.Inputs[0].Producer
+			numbered[n.Name+versions.SinkStageSuffix], producer.Name = producer.Name, n.Name+versions.SinkStageSuffix
 		}
 	}
 	job, err := blocks.NewJob(p, groups)
@@ -84,8 +84,8 @@ func bufferedSinkOf(s *plan.Stage) (n *model.Node, local bool) {
 	if !engine.IsRedistributionOnly(s.Head) || len(s.Body) != 1 {
 		return nil, false
 	}
-	spec, writes := s.Body[0].Spec.(shardableSink)
-	if !writes {
+	spec, ok := s.Body[0].Spec.(shardableSink)
+	if !ok {
 		return nil, false
 	}
 	local = spec.Spread(1) != nil
@@ -119,12 +119,12 @@ func (p *Plan) translationFrom(fingerprint uint64) (t stageTranslation, err erro
 	if i < 0 {
 		return nil, MarkPermanent(errors.New("a record comes from a pipeline version that is not in the plans topic"))
 	}
-	for _, was := range p.Versions[i].Stages {
-		name := versions.LatestStageName(p.Versions, i, was.Name)
+	for _, oldStage := range p.Versions[i].Stages {
+		name := versions.LatestStageName(p.Versions, i, oldStage.Name)
 		x := translatedStage{stage: slices.IndexFunc(p.Plan.Stages, func(s *plan.Stage) bool { return s.Head.Name == name })}
 		if x.stage >= 0 {
-			if x.coders, err = versions.CodersForEarlierVersion(p.Job, x.stage, was); err != nil {
-				x.err = MarkPermanent(fmt.Errorf("%s: in-flight elements of an earlier version cannot be read: %w; run that version until they have been processed", was.Name, err))
+			if x.coders, err = versions.CodersForEarlierVersion(p.Job, x.stage, oldStage); err != nil {
+				x.err = MarkPermanent(fmt.Errorf("%s: in-flight elements of an earlier version cannot be read: %w; run that version until they have been processed", oldStage.Name, err))
 			}
 		}
 		t = append(t, x)

@@ -248,17 +248,17 @@ func (g *Group) assignSplits(s *stage) error {
 	if err != nil {
 		return &model.SourceError{Transform: s.Head.Name, Site: s.Head.Site, Err: fmt.Errorf("listing the source's splits: %w", err)}
 	}
-	hands := make([][]source.Split, g.plan.Groups)
+	splitsByGroup := make([][]source.Split, g.plan.Groups)
 	for _, x := range list {
-		to := ownerOfSplit(r.spec, r.saved.Count, len(hands))
-		hands[to] = append(hands[to], x)
+		to := ownerOfSplit(r.spec, r.saved.Count, len(splitsByGroup))
+		splitsByGroup[to] = append(splitsByGroup[to], x)
 		if !first && r.discoveryInterval > 0 {
 			if r.saved.Unopened == nil {
 				r.saved.Unopened = map[int]int{}
 			}
 			r.saved.Unopened[to] = 0
 			for n := range r.saved.Count + 1 {
-				if ownerOfSplit(r.spec, n, len(hands)) == to {
+				if ownerOfSplit(r.spec, n, len(splitsByGroup)) == to {
 					r.saved.Unopened[to]++
 				}
 			}
@@ -267,9 +267,9 @@ func (g *Group) assignSplits(s *stage) error {
 			r.saved.Known = append(r.saved.Known, []byte(x.ID))
 		}
 	}
-	for to, hand := range hands {
-		if first || hand != nil {
-			g.sendFrame(to, frame{kind: splitsFrame, stage: s.ID, body: append(mustEncodeJSON(toStoredSplits(hand)), '\n')})
+	for to, assigned := range splitsByGroup {
+		if first || assigned != nil {
+			g.sendFrame(to, frame{kind: splitsFrame, stage: s.ID, body: append(mustEncodeJSON(toStoredSplits(assigned)), '\n')})
 			r.saved.Listed, s.ranSinceCommitBatch, g.dirty, g.commitImmediately = true, true, true, true
 		}
 	}

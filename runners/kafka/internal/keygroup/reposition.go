@@ -85,7 +85,7 @@ func (s *SavedSource) WritePositions(e *changelog.Entry) {
 // new application. Sinks keep their state, so that they add to their output instead of replacing it.
 func (v *SavedValues) Rewind(next int64, sources []string) (e changelog.Entry) {
 	for _, name := range v.valueNames {
-		if what, _, _ := strings.Cut(name, " "); !slices.Contains([]string{"sink", "spool", "owners", "renamed"}, what) {
+		if kind, _, _ := strings.Cut(name, " "); !slices.Contains([]string{"sink", "spool", "owners", "renamed"}, kind) {
 			e.Set(name, nil)
 		}
 	}

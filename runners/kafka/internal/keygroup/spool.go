@@ -94,13 +94,13 @@ func (g *Group) sinkInputWatermark(s *stage) model.Timestamp {
 }
 
 func (g *Group) flushSinkBuffer(s *stage, last bool) error {
-	sp, over := s.sinkBuf, g.sinkInputWatermark(s) == model.MaxTimestamp
-	wants := sp.blocks.size > 0 || !sp.saved.Written
-	if wants && sp.nextFlushAt == model.MaxTimestamp {
+	sp, inputEnded := s.sinkBuf, g.sinkInputWatermark(s) == model.MaxTimestamp
+	needsFlush := sp.blocks.size > 0 || !sp.saved.Written
+	if needsFlush && sp.nextFlushAt == model.MaxTimestamp {
 		sp.nextFlushAt = g.now.Add(g.plan.CommitEvery)
 	}
-	may := g.ownershipConfirmed && sp.saved.Prepared == nil && (g.index == 0 || s.watermarksByKeyGroup[0].sinkHasCommitted)
-	if wants && may && (over || last || g.now >= sp.nextFlushAt || sp.blocks.size >= sinkBufferFlushBytes) {
+	canFlush := g.ownershipConfirmed && sp.saved.Prepared == nil && (g.index == 0 || s.watermarksByKeyGroup[0].sinkHasCommitted)
+	if needsFlush && canFlush && (inputEnded || last || g.now >= sp.nextFlushAt || sp.blocks.size >= sinkBufferFlushBytes) {
 		if err := g.writeToSink(s); err != nil {
 			return err
 		}
@@ -109,11 +109,11 @@ func (g *Group) flushSinkBuffer(s *stage, last bool) error {
 	}
 	g.changelog.entry.Append(s.valueName("spool"), sp.blocks.takeUnloggedBytes()...)
 	g.changelog.writeValue(s.valueName("sink"), sp.saved)
-	settled := sp.saved.Written && sp.saved.Prepared == nil
-	if settled && over && sp.blocks.size == 0 {
+	committed := sp.saved.Written && sp.saved.Prepared == nil
+	if committed && inputEnded && sp.blocks.size == 0 {
 		s.outputWatermark = s.outputWatermark.merge(finalWatermarkStatus)
 	}
-	s.outputWatermark.sinkHasCommitted = s.outputWatermark.sinkHasCommitted || settled && g.index == 0
+	s.outputWatermark.sinkHasCommitted = s.outputWatermark.sinkHasCommitted || committed && g.index == 0
 	return nil
 }
 
@@ -129,8 +129,8 @@ func (g *Group) writeToSink(s *stage) (err error) {
 		return err
 	}
 	defer func() { g.failedElement, err = t.EngineTask().FailedElement(), errors.Join(err, t.Close()) }()
-	for _, piece := range sp.blocks.chunks {
-		if err := g.writeBufferChunkToSink(sp, t, piece); err != nil {
+	for _, chunk := range sp.blocks.chunks {
+		if err := g.writeBufferChunkToSink(sp, t, chunk); err != nil {
 			return err
 		}
 	}
@@ -144,10 +144,10 @@ func (g *Group) writeToSink(s *stage) (err error) {
 }
 
 // writeBufferChunkToSink passes the blocks in a chunk to a writer.
-func (g *Group) writeBufferChunkToSink(sp *sinkBuffer, t *blocks.Task, piece []byte) error {
-	for len(piece) > 0 {
+func (g *Group) writeBufferChunkToSink(sp *sinkBuffer, t *blocks.Task, chunk []byte) error {
+	for len(chunk) > 0 {
 		var b []byte
-		if b, piece, _ = changelog.DecodeLengthPrefixed(piece); len(b) < 8+2 {
+		if b, chunk, _ = changelog.DecodeLengthPrefixed(chunk); len(b) < 8+2 {
 			return MarkPermanent(fmt.Errorf("%w: elements for %s cannot be read", changelog.ErrCorrupt, sp.sink.Name))
 		}
 		version, err := g.stageTranslationFor(binary.BigEndian.Uint64(b))
@@ -227,11 +227,11 @@ func (g *Group) handleCommitError(sp *sinkBuffer, err error) error {
 		return nil
 	}
 	err = fmt.Errorf("%v: %s: committing: %w", sp.sink.Site, sp.sink.Name, err)
-	switch outcome, gone := commit.Classify(err, commit.Attempt{First: g.ownershipConfirmed || sp.saved.Lost, AllowLoss: g.plan.AllowLost}); outcome {
+	switch outcome, missing := commit.Classify(err, commit.Attempt{First: g.ownershipConfirmed || sp.saved.Lost, AllowLoss: g.plan.AllowLost}); outcome {
 	case commit.Failed:
 		return err
 	case commit.OutputLossAccepted:
-		g.plan.Log.Warn("prepared output is missing; continuing without it because -allow-dropped-state is set", "sink", sp.sink.Name, "what", gone)
+		g.plan.Log.Warn("prepared output is missing; continuing without it because -allow-dropped-state is set", "sink", sp.sink.Name, "what", missing)
 	case commit.OutputLost:
 		sp.lossErr = MarkPermanent(fmt.Errorf("%w; the prepared output was removed before it was committed, and is lost: allow the loss (-allow-dropped-state), or start from scratch under another -app", err))
 		if sp.saved.Lost {
@@ -239,7 +239,7 @@ func (g *Group) handleCommitError(sp *sinkBuffer, err error) error {
 		}
 		sp.saved.Lost, g.commitImmediately = true, true
 	default:
-		g.plan.Log.Warn("prepared output is missing; assuming that it was committed and then consumed by its readers", "sink", sp.sink.Name, "what", gone)
+		g.plan.Log.Warn("prepared output is missing; assuming that it was committed and then consumed by its readers", "sink", sp.sink.Name, "what", missing)
 	}
 	return nil
 }

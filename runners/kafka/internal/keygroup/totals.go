@@ -24,8 +24,8 @@ func (g *Group) readTotals(name string) (totals.ByTransform, error) {
 		return nil, err
 	}
 	p, renamed, kept := g.plan.Plan.Pipeline, totals.ByTransform{}, totals.ByTransform{}
-	for was, now := range lineage.CurrentNames(slices.Sorted(maps.Keys(saved)), p) {
-		renamed[now] = saved[was]
+	for oldName, now := range lineage.CurrentNames(slices.Sorted(maps.Keys(saved)), p) {
+		renamed[now] = saved[oldName]
 	}
 	for _, n := range p.Nodes() {
 		kept.Add(n.Name, renamed[n.Name])

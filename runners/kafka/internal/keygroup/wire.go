@@ -56,7 +56,7 @@ func (f frame) append(b []byte) []byte {
 var errUnreadableRecord = MarkPermanent(errors.New("unreadable record; something other than Millrace, or a newer version of it, has written to the topic"))
 
 // forEachFrame calls the given function for each complete frame in b, and returns the remaining bytes.
-func forEachFrame(b []byte, take func(frame) error) (rest []byte, err error) {
+func forEachFrame(b []byte, visit func(frame) error) (rest []byte, err error) {
 	for {
 		f, rest, ok := changelog.DecodeLengthPrefixed(b)
 		switch {
@@ -65,15 +65,15 @@ func forEachFrame(b []byte, take func(frame) error) (rest []byte, err error) {
 		case len(f) < frameHeaderSize:
 			return nil, errUnreadableRecord
 		}
-		if err := take(frame{f[0], int(binary.BigEndian.Uint16(f[1:])), int(binary.BigEndian.Uint16(f[3:])), f[frameHeaderSize:]}); err != nil {
+		if err := visit(frame{f[0], int(binary.BigEndian.Uint16(f[1:])), int(binary.BigEndian.Uint16(f[3:])), f[frameHeaderSize:]}); err != nil {
 			return nil, err
 		}
 		b = rest
 	}
 }
 
-func (p *Plan) recordHeader(sender, room int) []byte {
-	b := binary.BigEndian.AppendUint64(append(make([]byte, 0, headerSize+room), wireFormat), p.Fingerprint)
+func (p *Plan) recordHeader(sender, capacity int) []byte {
+	b := binary.BigEndian.AppendUint64(append(make([]byte, 0, headerSize+capacity), wireFormat), p.Fingerprint)
 	return binary.BigEndian.AppendUint16(b, uint16(sender))
 }
 
@@ -96,19 +96,19 @@ func (p *Plan) packFrame(records [][]byte, sender int, f frame) [][]byte {
 	if size <= changelog.MaxRecordBytes {
 		return append(records, f.append(p.recordHeader(sender, size)))
 	}
-	for piece := range slices.Chunk(f.append(nil), changelog.MaxRecordBytes) {
-		records = append(records, append(p.recordHeader(sender, len(piece)), piece...))
+	for chunk := range slices.Chunk(f.append(nil), changelog.MaxRecordBytes) {
+		records = append(records, append(p.recordHeader(sender, len(chunk)), chunk...))
 	}
 	return records
 }
 
-// BroadcastRecords returns the broadcast records for the commit batches of a transaction. If the waits argument is true, the
+// BroadcastRecords returns the broadcast records for the commit batches of a transaction. If requestAck is true, the
 // records ask every key group for a prompt acknowledgement.
 //
 // The arrived argument lists the key groups assigned to the worker since its last transaction. The records mark these
 // key groups as active. Their splits may have received elements while they had no owner, and the watermark must not
 // pass those elements during the restore.
-func (p *Plan) BroadcastRecords(arrived []int, parts []*CommitBatch, waits bool) (records [][]byte) {
+func (p *Plan) BroadcastRecords(arrived []int, parts []*CommitBatch, requestAck bool) (records [][]byte) {
 	for _, group := range arrived {
 		for _, s := range p.Plan.Stages {
 			records = p.packFrame(records, broadcastSender, frame{watermarkFrame, s.ID, group, appendWatermarkStatuses(nil, initialWatermarkStatus)})
@@ -119,7 +119,7 @@ func (p *Plan) BroadcastRecords(arrived []int, parts []*CommitBatch, waits bool)
 			records = p.packFrame(records, broadcastSender, f)
 		}
 	}
-	if waits {
+	if requestAck {
 		records = p.packFrame(records, broadcastSender, frame{kind: ackRequestFrame})
 	}
 	return records
@@ -147,9 +147,9 @@ func (m watermarkStatus) merge(later watermarkStatus) watermarkStatus {
 }
 
 // appendWatermarkStatuses encodes each watermark as a delta from the previous one, which is usually small.
-func appendWatermarkStatuses(b []byte, marks ...watermarkStatus) []byte {
+func appendWatermarkStatuses(b []byte, statuses ...watermarkStatus) []byte {
 	var last model.Timestamp
-	for _, m := range marks {
+	for _, m := range statuses {
 		var flags byte
 		for i, set := range []bool{m.Idle, m.Loaded, m.sinkHasCommitted} {
 			if set {
@@ -164,11 +164,11 @@ func appendWatermarkStatuses(b []byte, marks ...watermarkStatus) []byte {
 func decodeWatermarkStatuses(b []byte, into []watermarkStatus) error {
 	var last model.Timestamp
 	for i := range into {
-		by, n := binary.Varint(b[min(1, len(b)):])
+		delta, n := binary.Varint(b[min(1, len(b)):])
 		if n <= 0 {
 			return MarkPermanent(fmt.Errorf("%w: only %d of %d watermarks are present", changelog.ErrCorrupt, i, len(into)))
 		}
-		last += model.Timestamp(by)
+		last += model.Timestamp(delta)
 		into[i], b = watermarkStatus{blocks.Mark{Watermark: last, Idle: b[0]&1 != 0, Loaded: b[0]&2 != 0}, b[0]&4 != 0}, b[1+n:]
 	}
 	return nil

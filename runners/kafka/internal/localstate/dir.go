@@ -172,11 +172,11 @@ func (d *Dir) RemoveExpiredStores(now time.Time, after time.Duration, needed fun
 		return
 	}
 	for g := range d.leases {
-		slot, needs := &d.leases[g], needed(g)
+		slot, isNeeded := &d.leases[g], needed(g)
 		if !slot.mu.TryLock() { // in use
 			continue
 		}
-		if needs {
+		if isNeeded {
 			slot.lastUsed = now
 		} else if now.Sub(slot.lastUsed) > after {
 			if c, err := d.acquireLocked(g, nil); err == nil && (c.position.Next > 0 || c.hasKeys()) {

@@ -180,11 +180,11 @@ func (c *KeyGroupStore) Append(offset int64, r changelog.Record) error {
 }
 
 func (c *KeyGroupStore) appendTransactionRecord(offset int64, h changelog.Header, value []byte) error {
-	e, whole := changelog.Entry(value), true
+	e, complete := changelog.Entry(value), true
 	if h.Of > 1 { // the assembler copies the value
-		e, whole = c.transactionAssembler.Add(h, value)
+		e, complete = c.transactionAssembler.Add(h, value)
 	}
-	if !whole {
+	if !complete {
 		return nil // if the entry's first records were deleted, the next transaction or the caller detects the gap
 	}
 	p := &c.position
@@ -311,10 +311,10 @@ func (w snapshotWriter) Write(p []byte) (int, error) {
 	})
 }
 
-// apply adds the changes in e to b. If whole is false, e may end with an incomplete change, which apply returns.
-func (c *KeyGroupStore) apply(b *pebble.Batch, e changelog.Entry, whole bool) (rest changelog.Entry, err error) {
-	return e.VisitChanges(whole, func(name string, value []byte, appends bool) error {
-		key, pieces := databaseKey(c.group, valueKind, name), c.position.Pieces[name]
+// apply adds the changes in e to b. If complete is false, e may end with an incomplete change, which apply returns.
+func (c *KeyGroupStore) apply(b *pebble.Batch, e changelog.Entry, complete bool) (rest changelog.Entry, err error) {
+	return e.VisitChanges(complete, func(name string, value []byte, appends bool) error {
+		key, numChunks := databaseKey(c.group, valueKind, name), c.position.Pieces[name]
 		if changelog.IsTaskStateLog(name) {
 			start, end := keyRangeOfName(c.group, tableKind, name)
 			if !appends {
@@ -334,9 +334,9 @@ func (c *KeyGroupStore) apply(b *pebble.Batch, e changelog.Entry, whole bool) (r
 			}
 			start, _ := keyRangeOfName(c.group, appendedChunkKind, name)
 			c.position.Pieces[name]++
-			return b.Set(binary.BigEndian.AppendUint64(start, pieces), value, nil)
+			return b.Set(binary.BigEndian.AppendUint64(start, numChunks), value, nil)
 		}
-		if delete(c.position.Pieces, name); pieces > 0 {
+		if delete(c.position.Pieces, name); numChunks > 0 {
 			start, end := keyRangeOfName(c.group, appendedChunkKind, name)
 			_ = b.DeleteRange(start, end, nil)
 		}
@@ -369,11 +369,11 @@ func (c *KeyGroupStore) RecoverValues() (changelog.RecoveredState, error) {
 		}
 		for name := range c.position.Pieces {
 			start, end := keyRangeOfName(c.group, appendedChunkKind, name)
-			pieces := c.db.iterate(c.db.DB, start, end, 0)
-			for pieces.Next() {
-				s.Values[name] = append(s.Values[name], slices.Clone(pieces.Value()))
+			chunks := c.db.iterate(c.db.DB, start, end, 0)
+			for chunks.Next() {
+				s.Values[name] = append(s.Values[name], slices.Clone(chunks.Value()))
 			}
-			if err := pieces.Close(); err != nil {
+			if err := chunks.Close(); err != nil {
 				return err
 			}
 		}

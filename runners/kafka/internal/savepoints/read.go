@@ -44,14 +44,14 @@ type LocatedCheckpoint struct {
 	bucket         objectstore.Bucket // nil if the checkpoint is on a local disk
 }
 
-// LocateCheckpoint finds a checkpoint. The place argument is interpreted like the direct runner's -restore flag.
+// LocateCheckpoint finds a checkpoint. The location is interpreted like the direct runner's -restore flag.
 // LocateCheckpoint has no side effects.
-func LocateCheckpoint(ctx context.Context, place string, p *model.Pipeline, o compat.Options, log *slog.Logger) (_ *LocatedCheckpoint, err error) {
+func LocateCheckpoint(ctx context.Context, location string, p *model.Pipeline, o compat.Options, log *slog.Logger) (_ *LocatedCheckpoint, err error) {
 	f := new(LocatedCheckpoint)
 	if f.plan, err = plan.New(p); err != nil {
 		return nil, err
 	}
-	if err = f.locateCheckpoint(ctx, place, log); err == nil {
+	if err = f.locateCheckpoint(ctx, location, log); err == nil {
 		f.Diff, err = compat.Compare(f.plan, checkpoint.Inspection{Manifest: f.manifest, SinksCommitted: f.sinksCommitted}, o)
 	}
 	if err != nil {
@@ -60,9 +60,9 @@ func LocateCheckpoint(ctx context.Context, place string, p *model.Pipeline, o co
 	return f, nil
 }
 
-func (f *LocatedCheckpoint) locateCheckpoint(ctx context.Context, place string, log *slog.Logger) (err error) {
-	if !objectstore.IsURL(place) {
-		c, err := checkpoint.Find(vfs.Default, place, backend.DefaultKeyGroups)
+func (f *LocatedCheckpoint) locateCheckpoint(ctx context.Context, location string, log *slog.Logger) (err error) {
+	if !objectstore.IsURL(location) {
+		c, err := checkpoint.Find(vfs.Default, location, backend.DefaultKeyGroups)
 		if errors.Is(err, checkpoint.ErrNotStateDirectory) { // replace ErrNotStateDirectory, whose advice applies only to a new state directory
 			return errors.New("the path is neither a state directory of the direct runner, nor a checkpoint in one")
 		} else if err == nil {
@@ -71,11 +71,11 @@ func (f *LocatedCheckpoint) locateCheckpoint(ctx context.Context, place string, 
 		}
 		return err
 	}
-	url, which := remote.ParseURL(place)
+	url, selector := remote.ParseURL(location)
 	if f.bucket, err = objectstore.Open(ctx, url); err != nil {
 		return err
 	}
-	s, err := remote.FindCheckpoint(ctx, f.bucket, url, which, backend.DefaultKeyGroups, map[string]error{}, log)
+	s, err := remote.FindCheckpoint(ctx, f.bucket, url, selector, backend.DefaultKeyGroups, map[string]error{}, log)
 	if err == nil {
 		f.manifest, f.sinksCommitted = s.Manifest, s.SinksCommitted
 		f.copyTo = func(dir string) error { return s.CopyTo(ctx, vfs.Default, dir, nil) }
@@ -113,26 +113,26 @@ func (f *LocatedCheckpoint) CheckNotInUse() error {
 
 // Check returns an error if the checkpoint cannot be restored into the given number of key groups.
 func (f *LocatedCheckpoint) Check(groups int) error {
-	const again = "start the program once more with that state directory"
+	const remedy = "start the program once more with that state directory"
 	switch m := f.manifest; {
 	case backend.DefaultKeyGroups%groups != 0:
 		return fmt.Errorf("%d key groups cannot take over the %d key groups of a checkpoint; set -key-groups to 1, 2, 4, 8, 16, 32, 64 or 128", groups, backend.DefaultKeyGroups)
 	case m.Finished || m.Draining:
 		return errors.New("the checkpointed job cannot be resumed, because its input has ended or was drained; use an earlier checkpoint")
 	case m.HasPartialAdvance():
-		return errors.New("the checkpoint was taken while many windows or timers were firing; " + again + ", and take a named savepoint")
+		return errors.New("the checkpoint was taken while many windows or timers were firing; " + remedy + ", and take a named savepoint")
 	case !f.sinksCommitted && len(m.Sinks) > 0:
-		return errors.New("the sinks may not have committed the checkpoint's output; " + again + ", and stop it")
+		return errors.New("the sinks may not have committed the checkpoint's output; " + remedy + ", and stop it")
 	}
 	to := f.restorePlan()
 	for _, s := range f.plan.Stages {
 		at, transform := to.Progress(s), to.Transforms[s.Head.ID]
-		if gone := transform.ExpiredUntil; gone > model.MinTimestamp && gone.Add(transform.Lateness) > at.Watermark {
-			return fmt.Errorf("the lateness of %s was raised, and expired windows would reopen; let the direct runner continue until its watermark is past %v", s.Head.Name, gone.Add(transform.Lateness))
+		if expiredUntil := transform.ExpiredUntil; expiredUntil > model.MinTimestamp && expiredUntil.Add(transform.Lateness) > at.Watermark {
+			return fmt.Errorf("the lateness of %s was raised, and expired windows would reopen; let the direct runner continue until its watermark is past %v", s.Head.Name, expiredUntil.Add(transform.Lateness))
 		}
 		for g := range groups {
-			if least, most := at.WatermarkRange(g, groups); least != most && s.Head.Class != model.Source && !engine.IsRedistributionOnly(s.Head) {
-				return fmt.Errorf("the tasks of %s were at different watermarks; %s and -parallelism 1, and stop it", s.Head.Name, again)
+			if lowest, highest := at.WatermarkRange(g, groups); lowest != highest && s.Head.Class != model.Source && !engine.IsRedistributionOnly(s.Head) {
+				return fmt.Errorf("the tasks of %s were at different watermarks; %s and -parallelism 1, and stop it", s.Head.Name, remedy)
 			}
 		}
 	}
@@ -141,7 +141,7 @@ func (f *LocatedCheckpoint) Check(groups int) error {
 
 // Import calls the given function with the initial snapshot of each key group. It uses dir as scratch space for a copy
 // of the checkpoint, and empties dir before and afterwards.
-func (f *LocatedCheckpoint) Import(ctx context.Context, job *blocks.Job, dir string, take func(group int, s *keygroup.Snapshot) error) (err error) {
+func (f *LocatedCheckpoint) Import(ctx context.Context, job *blocks.Job, dir string, visit func(group int, s *keygroup.Snapshot) error) (err error) {
 	p := &importSource{restore: f.restorePlan(), plan: f.plan, keyGroupCount: job.Groups, progressBySource: map[string]keygroup.SourceProgress{}}
 	if err := p.readSources(ctx); err != nil {
 		return err
@@ -161,7 +161,7 @@ func (f *LocatedCheckpoint) Import(ctx context.Context, job *blocks.Job, dir str
 	for g := range job.Groups {
 		s, err := keygroup.Import(job, g, p)
 		if err == nil {
-			err = take(g, s)
+			err = visit(g, s)
 		}
 		if err != nil {
 			return err
@@ -227,11 +227,11 @@ func (p *importSource) Written(sink *model.Node) (uint64, bool) {
 func (p *importSource) Totals() totals.ByTransform { return p.restore.Totals() }
 
 func (p *importSource) State(s *plan.Stage, group int) (from blocks.ImportedState, ok bool) {
-	own := stageNamed(p.plan, s.Head.Name)
-	if own == nil {
+	savedStage := stageNamed(p.plan, s.Head.Name)
+	if savedStage == nil {
 		return from, false
 	}
-	at := p.restore.Progress(own)
+	at := p.restore.Progress(savedStage)
 	watermark, _ := at.WatermarkRange(group, p.keyGroupCount)
 	from = p.importedState(func(string) bool { return true })
 	from.Times = blocks.TaskTimes{Watermark: watermark, Out: at.Out, Now: at.Now}
@@ -244,10 +244,10 @@ func (p *importSource) Calls() blocks.ImportedState {
 	})
 }
 
-func (p *importSource) importedState(wants func(cell string) bool) blocks.ImportedState {
+func (p *importSource) importedState(include func(cell string) bool) blocks.ImportedState {
 	from := blocks.ImportedState{Groups: backend.DefaultKeyGroups, Open: func(start, end []byte) backend.Entries { return p.store.Entries(start, end) }}
 	for _, c := range p.restore.Cells {
-		if wants(c.Name) {
+		if include(c.Name) {
 			from.Cells = append(from.Cells, blocks.Cell(c))
 		}
 	}

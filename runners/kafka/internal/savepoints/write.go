@@ -79,14 +79,14 @@ func (f *exportTarget) Reading(s *plan.Stage, r keygroup.SourceProgress) {
 	f.progressBySource[s.Head.Name] = append(f.progressBySource[s.Head.Name], r)
 }
 
-func (f *exportTarget) State(s *plan.Stage, of blocks.ExportedState) error {
+func (f *exportTarget) State(s *plan.Stage, exported blocks.ExportedState) error {
 	if f.taskTimesByStage[s.Head.Name] == nil {
-		for _, c := range of.Cells {
+		for _, c := range exported.Cells {
 			f.cells = append(f.cells, checkpoint.Cell(c))
 		}
 	}
-	f.taskTimesByStage[s.Head.Name] = append(f.taskTimesByStage[s.Head.Name], of.Times)
-	return f.store.Apply(&of.Changes)
+	f.taskTimesByStage[s.Head.Name] = append(f.taskTimesByStage[s.Head.Name], exported.Times)
+	return f.store.Apply(&exported.Changes)
 }
 
 // addStage adds a stage's progress to m. The direct runner infers the progress of omitted stages.

@@ -20,15 +20,15 @@ func (v Version) withCurrentNames(job *blocks.Job) (_ *Version, stages map[strin
 	for _, s := range v.Stages {
 		names = append(names, s.Name, strings.TrimSuffix(s.Name, SinkStageSuffix))
 	}
-	now, places := lineage.CurrentNames(names, job.Plan.Pipeline), v.Places
+	now, descriptions := lineage.CurrentNames(names, job.Plan.Pipeline), v.Places
 	for name, number := range job.OriginalNames {
 		if !v.NamesSinks && v.StageIndex(number) >= 0 {
 			now[number] = name
 		}
 	}
 	v.Stages, v.Places = slices.Clone(v.Stages), map[string]string{}
-	for name, place := range places {
-		v.Places[now[name]] = place
+	for name, description := range descriptions {
+		v.Places[now[name]] = description
 	}
 	for i, s := range v.Stages {
 		name := now[s.Name]

@@ -85,11 +85,11 @@ func Decode(b []byte) (*Version, error) {
 func FromJob(job *blocks.Job) (*Version, error) {
 	v := &Version{Format: baseFormat}
 	for _, s := range job.Plan.Stages {
-		fit, err := job.CheckCompatibility(s.ID, nil)
+		compatibility, err := job.CheckCompatibility(s.ID, nil)
 		if err != nil {
 			return nil, err
 		}
-		stage := Stage{Name: s.Head.Name, Identity: fit.Identity, Folded: engine.SendsAccumulators(s.Head)}
+		stage := Stage{Name: s.Head.Name, Identity: compatibility.Identity, Folded: engine.SendsAccumulators(s.Head)}
 		for _, c := range job.InputCoders(s.ID) {
 			stage.Inputs = append(stage.Inputs, c.Schema())
 		}
@@ -102,8 +102,8 @@ func FromJob(job *blocks.Job) (*Version, error) {
 	h.Write(v.Encode())
 	v.Fingerprint, v.Places, v.NamesSinks = h.Sum64(), map[string]string{}, true
 	for _, n := range job.Plan.Pipeline.Nodes() {
-		if place := engine.Describe(n); place != "" {
-			v.Places[n.Name] = place
+		if description := engine.Describe(n); description != "" {
+			v.Places[n.Name] = description
 		}
 	}
 	return v, nil
@@ -114,7 +114,7 @@ func FromJob(job *blocks.Job) (*Version, error) {
 // that another worker has prepared in a different location.
 func CompatibilityKey(all []*Version) string {
 	last := all[len(all)-1]
-	team := fmt.Sprintf("%016x", last.Fingerprint)
+	key := fmt.Sprintf("%016x", last.Fingerprint)
 	h, moved := fnv.New64a(), false
 	for _, name := range slices.Sorted(maps.Keys(last.Places)) {
 		first := all[slices.IndexFunc(all, func(v *Version) bool { return v.Places[name] != "" })]
@@ -124,9 +124,9 @@ func CompatibilityKey(all []*Version) string {
 		}
 	}
 	if moved {
-		return fmt.Sprintf("%s-%016x", team, h.Sum64())
+		return fmt.Sprintf("%s-%016x", key, h.Sum64())
 	}
-	return team
+	return key
 }
 
 // StageIndex returns the index of a stage in v, or -1.
@@ -135,21 +135,21 @@ func (v *Version) StageIndex(name string) int {
 }
 
 // CodersForEarlierVersion returns the coders for the elements that an earlier pipeline version sent to a stage. The
-// last argument describes the stage as it was in that version.
-func CodersForEarlierVersion(job *blocks.Job, stage int, was Stage) ([]engine.BatchCoder, error) {
+// oldStage argument describes the stage as it was in that version.
+func CodersForEarlierVersion(job *blocks.Job, stage int, oldStage Stage) ([]engine.BatchCoder, error) {
 	list := job.InputCoders(stage)
-	if len(list) != len(was.Inputs) {
-		return nil, fmt.Errorf("the transform had %d inputs, and now has %d", len(was.Inputs), len(list))
+	if len(list) != len(oldStage.Inputs) {
+		return nil, fmt.Errorf("the transform had %d inputs, and now has %d", len(oldStage.Inputs), len(list))
 	}
-	if was.Folded != engine.SendsAccumulators(job.Plan.Stages[stage].Head) {
+	if oldStage.Folded != engine.SendsAccumulators(job.Plan.Stages[stage].Head) {
 		return nil, errors.New("only one of the two versions combines elements before it sends them; this depends on the LateData option")
 	}
 	for i, c := range list {
 		var err error
-		if list[i], err = c.From(was.Inputs[i]); err != nil {
+		if list[i], err = c.From(oldStage.Inputs[i]); err != nil {
 			return nil, err
 		}
-		if list[i], err = job.RecodingCoder(stage, list[i], was.Identity); err != nil {
+		if list[i], err = job.RecodingCoder(stage, list[i], oldStage.Identity); err != nil {
 			return nil, err
 		}
 	}
@@ -171,27 +171,27 @@ func NewSuccessor(job *blocks.Job, last *Version, allowChangedIO bool) (*Version
 	for _, s := range job.Plan.Stages {
 		c := runners.PlanChange{Verdict: runners.New, What: "state", Name: s.Head.Name, Site: s.Head.Site.String()}
 		if i := last.StageIndex(c.Name); i >= 0 {
-			fit, err := job.CheckCompatibility(s.ID, last.Stages[i].Identity)
+			compatibility, err := job.CheckCompatibility(s.ID, last.Stages[i].Identity)
 			if err != nil {
 				return nil, nil, err
 			}
-			v.Stages[s.ID].Identity = fit.Identity
+			v.Stages[s.ID].Identity = compatibility.Identity
 			_, unreadable := CodersForEarlierVersion(job, s.ID, last.Stages[i])
-			setStateCompatibility(&c, fit, unreadable)
+			setStateCompatibility(&c, compatibility, unreadable)
 		}
 		if s.Head.Class == model.Source {
 			c.What = "source"
 			recordRelocation(&c, last.Places[c.Name], v.Places[c.Name], allowChangedIO)
 		}
-		for was, now := range v.Renamed {
+		for oldName, now := range v.Renamed {
 			if now == c.Name {
-				c.Details = append(c.Details, "renamed from "+was)
+				c.Details = append(c.Details, "renamed from "+oldName)
 			}
 		}
 		changes = append(changes, c)
 	}
 	for _, n := range job.Plan.Pipeline.Nodes() {
-		if _, writes := n.Spec.(engine.SinkSpec); writes && last.Places[n.Name] != "" {
+		if _, isSink := n.Spec.(engine.SinkSpec); isSink && last.Places[n.Name] != "" {
 			c := runners.PlanChange{Verdict: runners.Kept, What: "sink", Name: n.Name, Site: n.Site.String()}
 			recordRelocation(&c, last.Places[c.Name], v.Places[c.Name], allowChangedIO)
 			changes = append(changes, c)
@@ -207,12 +207,12 @@ func NewSuccessor(job *blocks.Job, last *Version, allowChangedIO bool) (*Version
 
 // setStateCompatibility records in c whether a stage's saved state is compatible with the new pipeline version. The
 // unreadable argument is the reason why in-flight elements from the old version cannot be decoded, or nil.
-func setStateCompatibility(c *runners.PlanChange, fit blocks.Compatibility, unreadable error) {
-	var refused, changed []string
-	dropped := fit.Dropped
-	for _, u := range fit.Upgrades {
+func setStateCompatibility(c *runners.PlanChange, compatibility blocks.Compatibility, unreadable error) {
+	var rejected, changed []string
+	dropped := compatibility.Dropped
+	for _, u := range compatibility.Upgrades {
 		if u.Incompatible != nil {
-			refused = append(refused, u.Incompatible.Error())
+			rejected = append(rejected, u.Incompatible.Error())
 		}
 		dropped, changed = append(dropped, u.Dropped...), append(changed, u.Changes...)
 		for _, l := range u.Lost {
@@ -222,10 +222,10 @@ func setStateCompatibility(c *runners.PlanChange, fit blocks.Compatibility, unre
 		}
 	}
 	switch {
-	case fit.Rejected != "":
-		c.Verdict, c.Details = runners.Refused, []string{fit.Rejected}
-	case refused != nil:
-		c.Verdict, c.Details = runners.Refused, refused
+	case compatibility.Rejected != "":
+		c.Verdict, c.Details = runners.Refused, []string{compatibility.Rejected}
+	case rejected != nil:
+		c.Verdict, c.Details = runners.Refused, rejected
 	case unreadable != nil:
 		c.Verdict, c.Details = runners.Refused, []string{"it may have in-flight elements that cannot be read: " + unreadable.Error()}
 	case dropped != nil:
@@ -238,11 +238,11 @@ func setStateCompatibility(c *runners.PlanChange, fit blocks.Compatibility, unre
 }
 
 // recordRelocation records in c that the location of a source or sink has changed.
-func recordRelocation(c *runners.PlanChange, was, now string, allowed bool) {
-	if was == "" || now == "" || was == now || c.Verdict != runners.Kept {
+func recordRelocation(c *runners.PlanChange, previous, now string, allowed bool) {
+	if previous == "" || now == "" || previous == now || c.Verdict != runners.Kept {
 		return
 	}
-	c.Verdict, c.Details = runners.Migrated, []string{fmt.Sprintf("it was %s, and is now %s", was, now)}
+	c.Verdict, c.Details = runners.Migrated, []string{fmt.Sprintf("it was %s, and is now %s", previous, now)}
 	if !allowed {
 		c.Verdict, c.Details = runners.Refused, append(c.Details, "if it has only moved, allow that (-allow-changed-io)")
 	}

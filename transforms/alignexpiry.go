@@ -137,8 +137,8 @@ func (l expiryAligner) callbacks(op *engine.Op, s state.Scope, outs [][]any) eng
 		Process: func(_ *model.Meta, e *engine.KeyedElement[string, rowChange]) error {
 			c := &e.Value
 			waiting := l.delayedChanges.Get(s)
-			behind := slices.ContainsFunc(waiting, func(w rowChange) bool { return w.Side == c.Side })
-			if early := c.At > op.FirstInputWatermark() && !inputEnded(s); !behind && (len(c.New) > 0 || !early) {
+			sideHasDelayed := slices.ContainsFunc(waiting, func(w rowChange) bool { return w.Side == c.Side })
+			if early := c.At > op.FirstInputWatermark() && !inputEnded(s); !sideHasDelayed && (len(c.New) > 0 || !early) {
 				return out.emit(c)
 			}
 			i := len(waiting)
@@ -183,8 +183,8 @@ func (o *alignedJoinOutput) emit(c *rowChange) error {
 	if c.Side >= len(o.next) { // possible after an upgrade from state without row schemas
 		return fmt.Errorf("restored state has a change for input %d, but there are now %d inputs; restore with all inputs, or rename the transform to start it with empty state (-allow-dropped-state)", c.Side+1, len(o.next))
 	}
-	for side, fresh := range o.mayHaveBufferedInserts {
-		if fresh && side != c.Side && len(c.Old) > 0 {
+	for side, mayHaveInserts := range o.mayHaveBufferedInserts {
+		if mayHaveInserts && side != c.Side && len(c.Old) > 0 {
 			o.op.FlushBatches()
 			clear(o.mayHaveBufferedInserts)
 			break

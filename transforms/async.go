@@ -123,22 +123,22 @@ func (m resultCountError) Error() string {
 }
 
 func addAsync[T, U any](c model.PCollection[T], kind string, calls Calls, n int, missing bool, fn func(context.Context, []T) ([]U, error), opts []model.Option) model.PCollection[U] {
-	asked, opts := model.PartRequests[deadLetterRequest](opts)
-	if len(asked) > 0 {
+	requests, opts := model.PartRequests[deadLetterRequest](opts)
+	if len(requests) > 0 {
 		kind += "WithDeadLetters" // checkpoints store this name, so it must not change
 	}
 	d := asyncDefinition(c, kind, calls, n, missing, opts)
 	d.Spec = asyncSpec[T, U]{calls, n, fn}
 	d.Outputs = []reflect.Type{reflect.TypeFor[U]()}
-	if len(asked) > 0 {
+	if len(requests) > 0 {
 		d.Traits.KeepsAll = false // dead letters go to the second output
 		d.Outputs = append(d.Outputs, reflect.TypeFor[DeadLetter[T]]())
-		if asked[0].attempts != 1 {
+		if requests[0].attempts != 1 {
 			d.Err = errors.Join(d.Err, errors.New("DeadLetters.AfterAttempts is for TryMap; set Calls.Attempts here, and use DeadLetters.To"))
 		}
 	}
 	p := c.Pipeline()
-	return model.OutputOf[U](p, addWithDeadLetters(p, d, reflect.TypeFor[T](), asked), 0)
+	return model.OutputOf[U](p, addWithDeadLetters(p, d, reflect.TypeFor[T](), requests), 0)
 }
 
 func asyncDefinition(c model.Input, kind string, calls Calls, n int, missing bool, opts []model.Option) model.Definition {

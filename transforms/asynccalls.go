@@ -86,7 +86,7 @@ type asyncElements interface {
 func newAsync[T, U any](op *engine.Op, calls Calls, n int, impl asyncFunction[T, U]) engine.Emit[T] {
 	a := newAsyncCalls(op, calls, n, impl.deadLetterOutput != nil, reflect.TypeFor[[]asyncElement[T]]())
 	a.rateLimited = impl.rateLimited
-	take := func(m *model.Meta, v *T) {
+	enqueue := func(m *model.Meta, v *T) {
 		if op.Failed() {
 			return
 		}
@@ -102,27 +102,27 @@ func newAsync[T, U any](op *engine.Op, calls Calls, n int, impl asyncFunction[T,
 		list := into.(*[]asyncElement[T])
 		*list = append(*list, asyncElement[T]{*m, elements.(*asyncBatch[T, U]).in[i]})
 	}
-	resume := op.WithPoisonFilter(engine.Emit[T](take)).(engine.Emit[T]) // filter poison elements here, because restored elements bypass the input's filter
+	resume := op.WithPoisonFilter(engine.Emit[T](enqueue)).(engine.Emit[T]) // filter poison elements here, because restored elements bypass the input's filter
 	a.restoreElements = func(from any) {
 		list := *from.(*[]asyncElement[T])
 		for i := range list {
 			resume(&list[i].Meta, &list[i].Value)
 		}
 	}
-	return take
+	return enqueue
 }
 
 func newAsyncCalls(op *engine.Op, calls Calls, n int, hasDeadLetters bool, saved reflect.Type) *asyncCalls {
-	_, of := op.TaskIndexAndCount()
+	_, numTasks := op.TaskIndexAndCount()
 	if calls.Pause == 0 {
 		calls.Pause = 100 * time.Millisecond
 	}
-	most := max(1, calls.AtOnce/of)
+	maxCalls := max(1, calls.AtOnce/numTasks)
 	var pool *quota.Pool
 	if share := quota.ShareFromContext(op.Context()); share != nil {
-		most, pool = calls.AtOnce, share.Pool(op.Node.Name, calls.AtOnce, n)
+		maxCalls, pool = calls.AtOnce, share.Pool(op.Node.Name, calls.AtOnce, n)
 	}
-	a := &asyncCalls{op: op, config: calls, hasDeadLetters: hasDeadLetters, maxCalls: most, batchSize: n, finishedAttempts: make(chan *asyncCall, most), concurrencyQuota: pool}
+	a := &asyncCalls{op: op, config: calls, hasDeadLetters: hasDeadLetters, maxCalls: maxCalls, batchSize: n, finishedAttempts: make(chan *asyncCall, maxCalls), concurrencyQuota: pool}
 	if a.afterFunc, a.random = op.AsyncEnv(); a.afterFunc == nil {
 		a.afterFunc, a.random = runAfter, rand.Int64N
 	}
@@ -268,8 +268,8 @@ func (a *asyncCalls) Limits() engine.CallLimits {
 // Room returns the remaining queue capacity, in elements. It implements [engine.AsyncOperator]. The queue holds one
 // full batch per call slot, so that a new call can start as soon as another finishes.
 func (a *asyncCalls) Room() int {
-	const many = 1 << 20 // caps an unlimited batch size
-	return max(0, a.maxCalls*min(a.batchSize, many)-a.queuedElements)
+	const maxBatchSize = 1 << 20 // caps an unlimited batch size
+	return max(0, a.maxCalls*min(a.batchSize, maxBatchSize)-a.queuedElements)
 }
 
 // Hold returns the watermark hold of the pending elements. It implements [engine.AsyncOperator].
@@ -354,13 +354,13 @@ func (a *asyncCalls) handleAttemptResult(q *asyncCall) {
 		return
 	}
 	// Retry the elements individually to find the one that caused the failure.
-	alone := make([]*asyncCall, len(q.metas))
+	singleCalls := make([]*asyncCall, len(q.metas))
 	for i := range q.metas {
-		alone[i] = &asyncCall{sequenceNumber: q.sequenceNumber, elements: q.elements.singleElementBatch(i), metas: q.metas[i : i+1], origins: q.origins[i : i+1], hold: q.hold, totalAttempts: q.totalAttempts}
+		singleCalls[i] = &asyncCall{sequenceNumber: q.sequenceNumber, elements: q.elements.singleElementBatch(i), metas: q.metas[i : i+1], origins: q.origins[i : i+1], hold: q.hold, totalAttempts: q.totalAttempts}
 	}
 	at := slices.Index(a.unemitted, q)
-	a.unemitted = slices.Replace(a.unemitted, at, at+1, alone...)
-	a.retries = append(a.retries, alone...)
+	a.unemitted = slices.Replace(a.unemitted, at, at+1, singleCalls...)
+	a.retries = append(a.retries, singleCalls...)
 }
 
 // maxBackoff caps the delay between attempts.

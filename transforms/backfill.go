@@ -33,12 +33,12 @@ import (
 // is exhausted. Use [OrderByTime] upstream of a transform that depends on arrival order.
 //
 // State: the read position of each split.
-func Backfill[H, L any](p *model.Pipeline, history source.Source[H], live source.Source[L], cutover time.Time, opts ...model.Option) (before model.PCollection[H], since model.PCollection[L]) {
+func Backfill[H, L any](p *model.Pipeline, history source.Source[H], live source.Source[L], cutover time.Time, opts ...model.Option) (before model.PCollection[H], after model.PCollection[L]) {
 	p.InScope(p.ScopeName("Backfill", opts), func() {
 		before = readPeriod(p, history, period{history, cutover, false})
-		since = readPeriod(p, live, period{live, cutover, true})
+		after = readPeriod(p, live, period{live, cutover, true})
 	})
-	return before, since
+	return before, after
 }
 
 // readPeriod reads one source of a Backfill, and discards the elements on the wrong side of the cut-over time. The
@@ -127,8 +127,8 @@ func (s *period) Describe() string {
 
 // Continues reports whether the read positions in a checkpoint remain valid. Its argument is the source description
 // that was saved in that checkpoint.
-func (s *period) Continues(was string) (bool, error) {
-	bound, inner, _ := strings.Cut(was, ": ")
+func (s *period) Continues(saved string) (bool, error) {
+	bound, inner, _ := strings.Cut(saved, ": ")
 	if bound != s.describeCutover() {
 		return false, errors.New("the cut-over time differs from the one in the checkpoint, which would lose or duplicate events; pass the same fixed time at every start, or start without the checkpoint")
 	}

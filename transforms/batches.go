@@ -57,12 +57,12 @@ func (b Batches) validate() error {
 //
 // State: the buffered values, plus a few hundred bytes for each key and window that has buffered values. If Bytes is
 // set, each value is encoded one extra time to measure its size.
-func GroupIntoBatches[K comparable, V any](c model.PCollection[model.KV[K, V]], most Batches, opts ...model.Option) model.PCollection[model.KV[K, []V]] {
+func GroupIntoBatches[K comparable, V any](c model.PCollection[model.KV[K, V]], limits Batches, opts ...model.Option) model.PCollection[model.KV[K, []V]] {
 	encode, err := coderForType(reflect.TypeFor[V](), "value")
-	if err = errors.Join(requireNonMerging(c), most.validate(), err); err != nil {
+	if err = errors.Join(requireNonMerging(c), limits.validate(), err); err != nil {
 		return model.Add1[model.KV[K, []V]](c.Pipeline(), model.Definition{Kind: "GroupIntoBatches", Inputs: inputList(c), Err: err, Options: opts})
 	}
-	return parDoKeyed(c, "GroupIntoBatches", model.Traits{KeepsAll: true, KeepsKeys: true}, batches[K, V]{newBatchLimiter(most, encode), state.NewBag[V]("values")}, opts)
+	return parDoKeyed(c, "GroupIntoBatches", model.Traits{KeepsAll: true, KeepsKeys: true}, batches[K, V]{newBatchLimiter(limits, encode), state.NewBag[V]("values")}, opts)
 }
 
 // batches is the KeyedDoFn of GroupIntoBatches.

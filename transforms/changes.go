@@ -92,12 +92,12 @@ func Changes[T any](c model.PCollection[T], opts ...model.Option) model.PCollect
 		return changelog(c, opts)
 	}
 	p := c.Pipeline()
-	beside := p.Beside("Changes", " by key", opts)
+	helperOpts := p.Beside("Changes", " by key", opts)
 	log := changelog(c, opts)
 	if log.Collection() == nil {
 		return log
 	}
-	return model.OutputOf[Change[T]](p, addRemainingRowEmitter(log, rowAdapterFor[Change[T]](), remainingRowConfig{perWindow: true}, beside), 0)
+	return model.OutputOf[Change[T]](p, addRemainingRowEmitter(log, rowAdapterFor[Change[T]](), remainingRowConfig{perWindow: true}, helperOpts), 0)
 }
 
 // changelog is the stateless part of [Changes]: it does not re-emit a key's remaining row after a Delete.
@@ -223,8 +223,8 @@ func changedRowIDOf(v any, m *model.Meta) changedRowID {
 	return r
 }
 
-func (p *changeMatcher) matchPairs(olds, nows int) {
-	if olds == 1 && nows == 1 {
+func (p *changeMatcher) matchPairs(numOld, numNew int) {
+	if numOld == 1 && numNew == 1 {
 		p.a, p.b = p.encodeElement(p.a, p.retractionAt, 0), p.encodeElement(p.b, p.replacementAt, 0)
 		switch {
 		case bytes.Equal(p.a, p.b):
@@ -236,28 +236,28 @@ func (p *changeMatcher) matchPairs(olds, nows int) {
 		}
 		return
 	}
-	said, gone := p.findUnchanged(olds, nows)
+	unchanged, removed := p.findUnchanged(numOld, numNew)
 	rows := map[changedRowID][]int{} // indexes of the removed elements
-	for _, i := range gone {
+	for _, i := range removed {
 		r := changedRowIDOf(p.retractionAt(i))
 		rows[r] = append(rows[r], i)
 	}
-	replaces := make([]int, nows)  // index of the replaced element, or -1
-	replaced := make([]bool, olds) // cannot be derived from the rows map, because lookups of keys with a NaN always fail
-	for i := range nows {
+	replaces := make([]int, numNew)  // index of the replaced element, or -1
+	replaced := make([]bool, numOld) // cannot be derived from the rows map, because lookups of keys with a NaN always fail
+	for i := range numNew {
 		replaces[i] = -1
-		if r := changedRowIDOf(p.replacementAt(i)); !said[i] && len(rows[r]) > 0 {
+		if r := changedRowIDOf(p.replacementAt(i)); !unchanged[i] && len(rows[r]) > 0 {
 			replaces[i], rows[r] = rows[r][0], rows[r][1:]
 			replaced[replaces[i]] = true
 		}
 	}
-	for _, i := range gone {
+	for _, i := range removed {
 		if !replaced[i] {
 			p.emit(i, -1)
 		}
 	}
 	for i, old := range replaces {
-		if !said[i] {
+		if !unchanged[i] {
 			p.emit(old, i)
 		}
 	}
@@ -265,17 +265,17 @@ func (p *changeMatcher) matchPairs(olds, nows int) {
 
 // findUnchanged reports which new elements equal an old one, and returns the indexes of the old elements that have no
 // equal.
-func (p *changeMatcher) findUnchanged(olds, nows int) (unchanged []bool, removed []int) {
-	again := map[string][]int{} // indexes of the new elements, by encoding
-	for i := range nows {
+func (p *changeMatcher) findUnchanged(numOld, numNew int) (unchanged []bool, removed []int) {
+	newByEncoding := map[string][]int{} // indexes of the new elements, by encoding
+	for i := range numNew {
 		p.a = p.encodeElement(p.a, p.replacementAt, i)
-		again[string(p.a)] = append(again[string(p.a)], i)
+		newByEncoding[string(p.a)] = append(newByEncoding[string(p.a)], i)
 	}
-	unchanged = make([]bool, nows)
-	for i := range olds {
+	unchanged = make([]bool, numNew)
+	for i := range numOld {
 		p.a = p.encodeElement(p.a, p.retractionAt, i)
-		if same := again[string(p.a)]; len(same) > 0 {
-			unchanged[same[0]], again[string(p.a)] = true, same[1:]
+		if matches := newByEncoding[string(p.a)]; len(matches) > 0 {
+			unchanged[matches[0]], newByEncoding[string(p.a)] = true, matches[1:]
 			continue
 		}
 		removed = append(removed, i)

@@ -29,7 +29,9 @@ func CoGroup3[K comparable, A, B, C, R any](a model.PCollection[model.KV[K, A]],
 			mapValues(b, func(v B) one { return one{B: &v} }),
 			mapValues(c, func(v C) one { return one{C: &v} }),
 		}
-	}, func(k K, of *valuesByInput[A, B, C, absent, absent], emit func(R)) { fn(k, of.a, of.b, of.c, emit) })
+	}, func(k K, grouped *valuesByInput[A, B, C, absent, absent], emit func(R)) {
+		fn(k, grouped.a, grouped.b, grouped.c, emit)
+	})
 }
 
 // CoGroup4 is [CoGroup3] of four collections:
@@ -47,7 +49,9 @@ func CoGroup4[K comparable, A, B, C, D, R any](a model.PCollection[model.KV[K, A
 			mapValues(c, func(v C) one { return one{C: &v} }),
 			mapValues(d, func(v D) one { return one{D: &v} }),
 		}
-	}, func(k K, of *valuesByInput[A, B, C, D, absent], emit func(R)) { fn(k, of.a, of.b, of.c, of.d, emit) })
+	}, func(k K, grouped *valuesByInput[A, B, C, D, absent], emit func(R)) {
+		fn(k, grouped.a, grouped.b, grouped.c, grouped.d, emit)
+	})
 }
 
 // CoGroup5 is [CoGroup3] of five collections:
@@ -66,7 +70,9 @@ func CoGroup5[K comparable, A, B, C, D, E, R any](a model.PCollection[model.KV[K
 			mapValues(d, func(v D) one { return one{D: &v} }),
 			mapValues(e, func(v E) one { return one{E: &v} }),
 		}
-	}, func(k K, of *valuesByInput[A, B, C, D, E], emit func(R)) { fn(k, of.a, of.b, of.c, of.d, of.e, emit) })
+	}, func(k K, grouped *valuesByInput[A, B, C, D, E], emit func(R)) {
+		fn(k, grouped.a, grouped.b, grouped.c, grouped.d, grouped.e, emit)
+	})
 }
 
 // absent is the value type of an unused input.
@@ -138,12 +144,12 @@ func addMultiCoGroup[K comparable, A, B, C, D, E, R any](g multiCoGroupConfig, i
 		groups := GroupByKey(Flatten(alignAllExpiry(inputs())...))
 		out = FlatMap(groups, func(kv model.KV[K, iter.Seq[oneOf[A, B, C, D, E]]]) iter.Seq[R] {
 			return func(yield func(R) bool) {
-				var of valuesByInput[A, B, C, D, E]
+				var grouped valuesByInput[A, B, C, D, E]
 				for v := range kv.Value {
-					of.add(v)
+					grouped.add(v)
 				}
 				more := true
-				fn(kv.Key, &of, func(r R) { more = more && yield(r) })
+				fn(kv.Key, &grouped, func(r R) { more = more && yield(r) })
 			}
 		})
 	})

@@ -32,19 +32,19 @@ import (
 // When a sliding window fires, the accumulators of all its time slices are merged. A combiner that is a
 // [model.Unmerger], such as [Counting] or an integer [Sum], avoids most of that work, unless it is wrapped in [Field]
 // or [Combine2].
-func CombinePerKey[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], by func() model.Combiner[V, A, O], opts ...model.Option) model.PCollection[model.KV[K, O]] {
-	return combine(c, "CombinePerKey", by, opts)
+func CombinePerKey[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], newCombiner func() model.Combiner[V, A, O], opts ...model.Option) model.PCollection[model.KV[K, O]] {
+	return combine(c, "CombinePerKey", newCombiner, opts)
 }
 
 //go:noinline
-func combine[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], kind string, by func() model.Combiner[V, A, O], opts []model.Option) model.PCollection[model.KV[K, O]] {
+func combine[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], kind string, newCombiner func() model.Combiner[V, A, O], opts []model.Option) model.PCollection[model.KV[K, O]] {
 	hash, err := hashOf[K]()
 	spec := &engine.CombineSpec[K, V, A, O]{Hash: hash, CodersHash: true}
-	if by != nil {
-		spec.Combiner = by()
+	if newCombiner != nil {
+		spec.Combiner = newCombiner()
 	}
 	p, n := addCombine(c, kind, opts, combineConfig{
-		spec: engine.NewCombine(spec), valueCoder: &spec.Encode, combiner: spec.Combiner, combinerIsNil: by == nil, keyErr: err,
+		spec: engine.NewCombine(spec), valueCoder: &spec.Encode, combiner: spec.Combiner, combinerIsNil: newCombiner == nil, keyErr: err,
 		value: reflect.TypeFor[V](), accumulator: reflect.TypeFor[A](), out: reflect.TypeFor[model.KV[K, O]](),
 	})
 	return model.OutputOf[model.KV[K, O]](p, n, 0)
@@ -106,11 +106,11 @@ func validateCombiner(missing bool, combiner any) error {
 // [CombinePerKey] without keys. An empty window produces no result.
 //
 // State: one accumulator per window, until the window expires.
-func CombineGlobally[T, A, O any](c model.PCollection[T], by func() model.Combiner[T, A, O], opts ...model.Option) model.PCollection[O] {
-	return addCombineGlobally(c, "CombineGlobally", by, opts)
+func CombineGlobally[T, A, O any](c model.PCollection[T], newCombiner func() model.Combiner[T, A, O], opts ...model.Option) model.PCollection[O] {
+	return addCombineGlobally(c, "CombineGlobally", newCombiner, opts)
 }
 
-func addCombineGlobally[T, A, O any](c model.PCollection[T], kind string, by func() model.Combiner[T, A, O], opts []model.Option) (out model.PCollection[O]) {
+func addCombineGlobally[T, A, O any](c model.PCollection[T], kind string, newCombiner func() model.Combiner[T, A, O], opts []model.Option) (out model.PCollection[O]) {
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, kind, opts, func() {
 		keyed := addMapWithBatchFunc(c, "WithVoidKey", func(v T) model.KV[struct{}, T] { return model.KV[struct{}, T]{Value: v} }, func(vs []T, kvs []model.KV[struct{}, T]) {
@@ -119,7 +119,7 @@ func addCombineGlobally[T, A, O any](c model.PCollection[T], kind string, by fun
 			}
 		}, nil)
 		var dropped model.LateData[model.KV[struct{}, T]]
-		out = Values(combine(keyed, "CombinePerKey", by, lateDataOptions(&dropped, late)))
+		out = Values(combine(keyed, "CombinePerKey", newCombiner, lateDataOptions(&dropped, late)))
 		if !forwardLateElements(c, &dropped, late, func(kv model.KV[struct{}, T]) T { return kv.Value }) {
 			out = model.OutputOf[O](c.Pipeline(), nil, 0)
 		}
@@ -283,14 +283,14 @@ func keepFirstPanes[T any](c model.PCollection[T]) model.PCollection[T] {
 }
 
 // combineEqualElements uses each element as its own key, and aggregates equal elements with the given combiner.
-func combineEqualElements[T comparable, A, O any](c model.PCollection[T], by func() model.Combiner[struct{}, A, O], late []model.Option) model.PCollection[model.KV[T, O]] {
+func combineEqualElements[T comparable, A, O any](c model.PCollection[T], newCombiner func() model.Combiner[struct{}, A, O], late []model.Option) model.PCollection[model.KV[T, O]] {
 	keyed := addMapWithBatchFunc(c, "Key", func(v T) model.KV[T, struct{}] { return model.KV[T, struct{}]{Key: v} }, func(vs []T, kvs []model.KV[T, struct{}]) {
 		for i := range kvs[:len(vs)] {
 			kvs[i].Key = vs[i]
 		}
 	}, nil)
 	var dropped model.LateData[model.KV[T, struct{}]]
-	out := combine(keyed, "CombinePerKey", by, lateDataOptions(&dropped, late))
+	out := combine(keyed, "CombinePerKey", newCombiner, lateDataOptions(&dropped, late))
 	if !forwardLateElements(c, &dropped, late, func(kv model.KV[T, struct{}]) T { return kv.Key }) {
 		return model.OutputOf[model.KV[T, O]](c.Pipeline(), nil, 0)
 	}

@@ -13,11 +13,11 @@ import (
 // The returned combiner is a [model.Inverter] if the wrapped combiner is one. On an input with retractions, a combiner
 // that is not an Inverter must store all elements. This also applies to a floating-point [Sum] or [Mean] wrapped in
 // Field or [Combine2].
-func Field[T, V, A, O any](value func(T) V, by func() model.Combiner[V, A, O]) func() model.Combiner[T, A, O] {
+func Field[T, V, A, O any](value func(T) V, newCombiner func() model.Combiner[V, A, O]) func() model.Combiner[T, A, O] {
 	return func() model.Combiner[T, A, O] {
 		o := field[T, V, A, O]{value: value}
-		if by != nil {
-			o.combiner = by()
+		if newCombiner != nil {
+			o.combiner = newCombiner()
 		}
 		if inverse, ok := o.combiner.(model.Inverter[V, A]); ok {
 			return invertibleField[T, V, A, O]{o, inverse}

@@ -40,18 +40,18 @@ import (
 // A [model.Inverter], or any [Sum] or [Mean], is incremental: it adds and subtracts each element once. If the frame is
 // defined by Time, other combiners, such as [Max], aggregate the whole frame again whenever the watermark passes
 // elements of the key.
-func CombineOver[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], over Preceding, by func() model.Combiner[V, A, O], opts ...model.Option) (out model.PCollection[model.KV[K, Pair[V, O]]]) {
+func CombineOver[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], frame Preceding, newCombiner func() model.Combiner[V, A, O], opts ...model.Option) (out model.PCollection[model.KV[K, Pair[V, O]]]) {
 	var combiner model.Combiner[V, A, O]
-	if by != nil {
-		combiner = by()
+	if newCombiner != nil {
+		combiner = newCombiner()
 	}
 	encode, err := coderForType(reflect.TypeFor[O](), "result")
-	err = errors.Join(validateCombiner(by == nil, combiner), over.validate(), err, checkEncodable(reflect.TypeFor[A](), "accumulator"), requireUnwindowed(c, "an element's frame"))
+	err = errors.Join(validateCombiner(newCombiner == nil, combiner), frame.validate(), err, checkEncodable(reflect.TypeFor[A](), "accumulator"), requireUnwindowed(c, "an element's frame"))
 	if err != nil {
 		return model.Add1[model.KV[K, Pair[V, O]]](c.Pipeline(), model.Definition{Kind: "CombineOver", Inputs: inputList(c), Err: err, Options: opts})
 	}
 	impl := &combineOver[K, V, A, O]{
-		frame:          over,
+		frame:          frame,
 		resultComparer: newEncodingComparer(encode),
 		combiner:       combiner,
 		keyState:       state.NewValue[*overKey[V, A, O]]("elements"),
@@ -60,7 +60,7 @@ func CombineOver[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]],
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "CombineOver", opts, func() {
 		d := model.Definition{Kind: "Results", Windowing: preservedWindowing(c), Traits: model.Traits{KeepsAll: true, KeepsKeys: true, AwaitsTime: true}, Options: late}
-		if over.Lateness > 0 {
+		if frame.Lateness > 0 {
 			c = Window(c, tableWindowing)
 			d.Windowing = windowingAfterGrouping(c)
 		}

@@ -11,31 +11,31 @@ import (
 func (t *combineOverTask[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, watermark model.Timestamp, e *engine.KeyedElement[K, V]) {
 	t.out.Key, t.element.Key = e.Key, e.Key
 	first, end := k.indexAtOrAfter(at), min(k.indexAtOrAfter(t.frame.lastFrameContaining(at)+1), k.Passed)
-	own := k.insert(at, &e.Value)
-	k.Results = slices.Insert(k.Results, own, overResult[O]{})
+	lateIndex := k.insert(at, &e.Value)
+	k.Results = slices.Insert(k.Results, lateIndex, overResult[O]{})
 	k.Passed++
-	t.recomputeResults(k, first, end+1, own)
+	t.recomputeResults(k, first, end+1, lateIndex)
 	t.op.BeginUpdate(watermark)
 	for i := range t.recomputedResults {
 		r, now := &k.Results[first+i], &t.recomputedResults[i]
-		if first+i != own && !t.resultComparer.equal(&r.Result, now) {
+		if first+i != lateIndex && !t.resultComparer.equal(&r.Result, now) {
 			t.emit(&k.Elements[first+i], r, true)
 			*r = overResult[O]{r.Said + 1, *now}
 			t.emit(&k.Elements[first+i], r, false)
 		}
 	}
-	k.Results[own] = overResult[O]{1, t.recomputedResults[own-first]}
-	t.emit(&k.Elements[own], &k.Results[own], false) // emit the new result last, so that Changes pairs each retraction with its correction
+	k.Results[lateIndex] = overResult[O]{1, t.recomputedResults[lateIndex-first]}
+	t.emit(&k.Elements[lateIndex], &k.Results[lateIndex], false) // emit the new result last, so that Changes pairs each retraction with its correction
 	t.op.EndUpdate()
 	clear(t.recomputedResults)
-	if own == len(k.Elements)-1 {
+	if lateIndex == len(k.Elements)-1 {
 		t.scheduleCleanup(at)
 	}
 }
 
 // recomputeResults computes the results of k.Elements[first:end], and stores them in t.recomputedResults. If the combiner fails, only
-// the newly arrived element, k.Elements[own], can be quarantined.
-func (t *combineOverTask[K, V, A, O]) recomputeResults(k *overKey[V, A, O], first, end, own int) {
+// the newly arrived element, k.Elements[lateIndex], can be quarantined.
+func (t *combineOverTask[K, V, A, O]) recomputeResults(k *overKey[V, A, O], first, end, lateIndex int) {
 	t.op.Enter(&t.meta, &t.element)
 	t.initFrame(k, k.Elements[first].At, first)
 	t.recomputedResults = t.recomputedResults[:0]
@@ -43,7 +43,7 @@ func (t *combineOverTask[K, V, A, O]) recomputeResults(k *overKey[V, A, O], firs
 		at := k.Elements[from].At
 		t.aggregator.removeBefore(&k.Fold, t.frame.frameStart(at), k.Elements)
 		for t.aggregator.end < end && k.Elements[t.aggregator.end].At == at {
-			if t.op.Enter(&t.meta, &t.element); t.aggregator.end == own {
+			if t.op.Enter(&t.meta, &t.element); t.aggregator.end == lateIndex {
 				t.quarantineGate.Enter(at, &t.element)
 			}
 			t.aggregator.add(&k.Fold, k.Elements[t.aggregator.end].Value)

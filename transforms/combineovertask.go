@@ -48,9 +48,9 @@ func (t *combineOverTask[K, V, A, O]) setTimer(first model.Timestamp) {
 // initFrame initializes the aggregator with the elements of k.Elements[:end] that are in the OVER frame of an element
 // with the given timestamp.
 func (t *combineOverTask[K, V, A, O]) initFrame(k *overKey[V, A, O], at model.Timestamp, end int) {
-	since := t.frame.frameStart(at)
-	first := min(k.indexAtOrAfter(since), end)
-	t.aggregator.resetRange(&k.Fold, since, first)
+	frameStart := t.frame.frameStart(at)
+	first := min(k.indexAtOrAfter(frameStart), end)
+	t.aggregator.resetRange(&k.Fold, frameStart, first)
 	for _, e := range k.Elements[first:end] {
 		t.aggregator.add(&k.Fold, e.Value)
 	}
@@ -59,10 +59,10 @@ func (t *combineOverTask[K, V, A, O]) initFrame(k *overKey[V, A, O], at model.Ti
 // emitReadyResults emits the results of all elements that the watermark has passed. It returns false if the key's state
 // can be released.
 func (t *combineOverTask[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool {
-	passed, ended := t.op.FirstInputWatermark(), inputEnded(t.s)
+	readyBefore, ended := t.op.FirstInputWatermark(), inputEnded(t.s)
 	first := k.Elements[k.Passed].At
-	if passed = max(passed, first+1); ended {
-		passed = model.MaxTimestamp + 1
+	if readyBefore = max(readyBefore, first+1); ended {
+		readyBefore = model.MaxTimestamp + 1
 	}
 	t.op.Enter(&t.meta, &t.element)
 	t.aggregator.end = k.Passed
@@ -70,13 +70,13 @@ func (t *combineOverTask[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool
 		t.initFrame(k, first, k.Passed)
 	}
 	last := first
-	for k.Passed < len(k.Elements) && k.Elements[k.Passed].At < passed {
+	for k.Passed < len(k.Elements) && k.Elements[k.Passed].At < readyBefore {
 		last = k.Elements[k.Passed].At
 		if !t.quarantineGate.Armed() || !t.removePoisonElements(k) {
 			t.emitEarliestResults(k)
 		}
 	}
-	t.discardBefore(k, t.frame.frameStart(min(passed, model.MaxTimestamp).Add(-t.frame.Lateness)))
+	t.discardBefore(k, t.frame.frameStart(min(readyBefore, model.MaxTimestamp).Add(-t.frame.Lateness)))
 	switch {
 	case k.Passed < len(k.Elements):
 		t.setTimer(k.Elements[k.Passed].At)

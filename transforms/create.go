@@ -113,8 +113,8 @@ func (c *created[T]) Splits(_ context.Context, hint int) ([]source.Split, error)
 //
 //go:noinline
 func indexSplits(values, hint int) []source.Split {
-	const worthwhile = 1000
-	n := max(1, min(hint, values/worthwhile))
+	const minValuesPerSplit = 1000
+	n := max(1, min(hint, values/minValuesPerSplit))
 	splits := make([]source.Split, n)
 	for i := range splits {
 		splits[i] = (&createValueRange{id: strconv.Itoa(i), next: values * i / n, end: values * (i + 1) / n}).position()

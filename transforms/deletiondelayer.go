@@ -65,19 +65,19 @@ func (h *deletionDelayer[K, V]) callbacks(s state.Scope, process func(*model.Met
 // delayIfNeeded queues a deletion, or a change that must follow a queued change of the same row. It reports whether it
 // queued the change.
 func (h *deletionDelayer[K, V]) delayIfNeeded(s state.Scope, at model.Timestamp, change *V) bool {
-	waits := h.isDeletion(s, change) && !inputEnded(s)
+	delayed := h.isDeletion(s, change) && !inputEnded(s)
 	if h.isOrderIndependent == nil || !h.isOrderIndependent(change) {
 		for due, queued := range h.queue.All(s) {
 			if h.sameRow(&queued, change) {
-				waits, at = true, max(at, due)
+				delayed, at = true, max(at, due)
 			}
 		}
 	}
-	if waits {
+	if delayed {
 		h.queue.Add(s, min(at, model.GlobalWindow.MaxTimestamp()), *change)
 		h.resetTimer(s)
 	}
-	return waits
+	return delayed
 }
 
 func (h *deletionDelayer[K, V]) resetTimer(s state.Scope) {

@@ -297,9 +297,9 @@ func doSpec[T any](build func(op *engine.Op, outs [][]any, in *currentElement) f
 // registerLifecycleMethods registers the methods Open, Flush and Close of fn, if it has them.
 func registerLifecycleMethods(op *engine.Op, fn any, in *currentElement) {
 	ctx := op.Context()
-	opener, opens := fn.(Opener)
-	opened := !opens
-	if opens {
+	opener, isOpener := fn.(Opener)
+	opened := !isOpener
+	if isOpener {
 		op.OnBegin(func() error {
 			if err := opener.Open(ctx); err != nil {
 				return fmt.Errorf("%v: %s: opening: %w", op.Node.Site, op.Node.Name, err)

@@ -79,20 +79,20 @@ func hashOf[K comparable]() (func(*K) uint64, error) {
 }
 
 // checkEncodable returns an error if values of type t cannot be sent to other tasks or saved.
-func checkEncodable(t reflect.Type, what string) error {
+func checkEncodable(t reflect.Type, role string) error {
 	err := coder.Check(t)
 	switch {
 	case err == nil:
 		return nil
 	case strings.Contains(err.Error(), "iter.Seq["):
-		return fmt.Errorf("the %s (%v) contains an iter.Seq, which cannot be stored; convert it to a slice first, with slices.Collect in a transforms.Map", what, t)
+		return fmt.Errorf("the %s (%v) contains an iter.Seq, which cannot be stored; convert it to a slice first, with slices.Collect in a transforms.Map", role, t)
 	}
-	return fmt.Errorf("the %s cannot be encoded: %w", what, err)
+	return fmt.Errorf("the %s cannot be encoded: %w", role, err)
 }
 
 // coderForType returns the coder for type t, or the error of checkEncodable.
-func coderForType(t reflect.Type, what string) (*coder.Untyped, error) {
-	if err := checkEncodable(t, what); err != nil {
+func coderForType(t reflect.Type, role string) (*coder.Untyped, error) {
+	if err := checkEncodable(t, role); err != nil {
 		return nil, err
 	}
 	return coder.ForType(t)
@@ -147,14 +147,14 @@ func mayHaveMultiplePanes(s model.WindowingStrategy) bool {
 }
 
 // rejectDiscarding returns an error if c may have several Discarding panes per window. It is for transforms that need
-// all elements of a window together. The second argument completes the phrase "the transform would ..." in the error
+// all elements of a window together. The consequence completes the phrase "the transform would ..." in the error
 // message.
-func rejectDiscarding(c model.Input, what string) error {
+func rejectDiscarding(c model.Input, consequence string) error {
 	w := windowingOf(c)
 	if w == nil || normalizeStrategy(w.Strategy).Panes != 0 || !mayHaveMultiplePanes(w.Strategy) {
 		return nil
 	}
-	return fmt.Errorf("windows may have several panes (%v, set at %v), and with Discarding panes the transform would %s; set Panes to model.Retracting there, or to model.Accumulating if each pane should repeat all results", w.Strategy, w.Site, what)
+	return fmt.Errorf("windows may have several panes (%v, set at %v), and with Discarding panes the transform would %s; set Panes to model.Retracting there, or to model.Accumulating if each pane should repeat all results", w.Strategy, w.Site, consequence)
 }
 
 // neverFiringSources finds the unbounded inputs whose windows never fire, because they are in the global window with

@@ -166,10 +166,10 @@ func parDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], kin
 
 // keyedDoFnCallbacks returns the functions through which a task calls fn.
 func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s binding.Scope, layout *binding.Layout, fn KeyedDoFn[K, V, U]) (calls engine.KeyedCalls[K, V]) {
-	var wrong error
+	var instanceErr error
 	if i, ok := fn.(KeyedInstancer[K, V, U]); ok {
 		instance := i.Instance()
-		wrong = checkSameCells(layout, fn, instance)
+		instanceErr = checkSameCells(layout, fn, instance)
 		fn = instance
 	}
 	in := &currentElement{}
@@ -177,8 +177,8 @@ func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s b
 	out := newOutput[U](op, in, outs[0])
 	e := &Keyed[K, V]{Scope: s}
 	calls.Process = func(m *model.Meta, from *engine.KeyedElement[K, V]) error {
-		if wrong != nil {
-			return wrong
+		if instanceErr != nil {
+			return instanceErr
 		}
 		in.set(m, from)
 		e.Key, e.Value, e.Meta = from.Key, from.Value, *m
@@ -211,9 +211,9 @@ func firstError(err error, in *currentElement) error {
 
 // checkSameCells returns an error if fn, which was returned by a KeyedDoFn's Instance method, differs from that
 // KeyedDoFn in its type or its state cells.
-func checkSameCells[K comparable, V, U any](layout *binding.Layout, of, fn KeyedDoFn[K, V, U]) error {
-	if reflect.TypeOf(of) != reflect.TypeOf(fn) {
-		return fmt.Errorf("method Instance returned a %[2]T for a %[1]T; it must return the same type", of, fn)
+func checkSameCells[K comparable, V, U any](layout *binding.Layout, original, fn KeyedDoFn[K, V, U]) error {
+	if reflect.TypeOf(original) != reflect.TypeOf(fn) {
+		return fmt.Errorf("method Instance returned a %[2]T for a %[1]T; it must return the same type", original, fn)
 	}
 	if !binding.HasSameCells(layout, fn.Cells()) {
 		return fmt.Errorf("method Instance returned a %T with different Cells; create the cells once and share them among all instances", fn)

@@ -86,10 +86,10 @@ func exactAdd[N Number](acc *[]N, v N, sign int64) {
 		mantissa := uint64(fraction * (1 << 53))
 		zeros := bits.TrailingZeros64(mantissa)
 		mantissa, exp = mantissa>>zeros, exp-53+zeros-exactMinExponent
-		place := exp / bitsPerDigit
+		position := exp / bitsPerDigit
 		for m := mantissa << (exp % bitsPerDigit); m != 0; m >>= bitsPerDigit { // 53 bits, shifted by up to 11
-			exactAddToDigit(acc, place, float64(sign)*float64(m%(1<<bitsPerDigit)))
-			place++
+			exactAddToDigit(acc, position, float64(sign)*float64(m%(1<<bitsPerDigit)))
+			position++
 		}
 		exactTrimZeros(acc)
 	}
@@ -126,9 +126,9 @@ func exactCountCarry[N Number](n N) N {
 }
 
 // exactAddToDigit adds d to the digit at the given position, and propagates the carry to higher digits.
-func exactAddToDigit[N Number](acc *[]N, place int, d float64) {
+func exactAddToDigit[N Number](acc *[]N, position int, d float64) {
 	for d != 0 {
-		i := exactDigitIndex(acc, place)
+		i := exactDigitIndex(acc, position)
 		sum := float64((*acc)[i]) + d
 		d = 0
 		switch {
@@ -138,28 +138,28 @@ func exactAddToDigit[N Number](acc *[]N, place int, d float64) {
 			sum, d = sum+(1<<bitsPerDigit), -1
 		}
 		(*acc)[i] = N(sum)
-		place++
+		position++
 	}
 }
 
 // exactDigitIndex returns the index in acc of the digit at the given position, growing acc if needed.
-func exactDigitIndex[N Number](acc *[]N, place int) int {
+func exactDigitIndex[N Number](acc *[]N, position int) int {
 	a := *acc
 	if len(a) == firstDigitIndex {
-		a[lowestDigitPositionIndex] = N(place)
+		a[lowestDigitPositionIndex] = N(position)
 	}
 	first := int(a[lowestDigitPositionIndex])
-	if more := first - place; more > 0 {
-		had := len(a)
-		for range more {
+	if extraDigits := first - position; extraDigits > 0 {
+		oldLen := len(a)
+		for range extraDigits {
 			a = append(a, 0)
 		}
-		copy(a[firstDigitIndex+more:], a[firstDigitIndex:had])
-		clear(a[firstDigitIndex:][:more])
-		first = place
+		copy(a[firstDigitIndex+extraDigits:], a[firstDigitIndex:oldLen])
+		clear(a[firstDigitIndex:][:extraDigits])
+		first = position
 		a[lowestDigitPositionIndex] = N(first)
 	}
-	i := firstDigitIndex + place - first
+	i := firstDigitIndex + position - first
 	for len(a) <= i {
 		a = append(a, 0)
 	}
@@ -234,12 +234,12 @@ func exactFiniteSum[N Number](acc []N) *big.Float {
 }
 
 // exactSum returns the sum in an exact accumulator, rounded only once.
-func exactSum[N Number](of *[]N) N {
-	acc := *of
+func exactSum[N Number](accPtr *[]N) N {
+	acc := *accPtr
 	if acc == nil {
 		return 0
 	}
-	if f, special := exactNonFiniteSum(acc); special {
+	if f, nonFinite := exactNonFiniteSum(acc); nonFinite {
 		return N(f)
 	}
 	total := exactFiniteSum(acc)
@@ -253,12 +253,12 @@ func exactSum[N Number](of *[]N) N {
 }
 
 // exactMean returns the mean of an exact accumulator, even if the sum would overflow a float.
-func exactMean[N Number](of *[]N) float64 {
-	acc := *of
+func exactMean[N Number](accPtr *[]N) float64 {
+	acc := *accPtr
 	if acc == nil || exactCountAt(acc, valueCountIndex) == 0 {
 		return math.NaN()
 	}
-	if f, special := exactNonFiniteSum(acc); special {
+	if f, nonFinite := exactNonFiniteSum(acc); nonFinite {
 		return f
 	}
 	return divideToFloat64(exactFiniteSum(acc), exactCountAt(acc, valueCountIndex))

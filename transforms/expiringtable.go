@@ -57,21 +57,21 @@ func (t expiringTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			now := tableRow[V]{At: m.Timestamp, Said: binding.CurrentEventTime(s), Value: e.Value}
 			expires := now.At.Add(t.ttl)
-			old, some := t.row.Lookup(s)
+			old, exists := t.row.Lookup(s)
 			switch {
 			case expires <= now.Said:
 				drop(now.At, model.KV[K, V]{Key: e.Key, Value: e.Value})
 				return nil
-			case !some:
+			case !exists:
 				old.Pane = noRow
 			case now.At < old.At:
 				return nil
 			case now.At >= old.At.Add(t.ttl): // the old row expired before the new value's timestamp, though the watermark lags
 				replace(e.Key, old, tableRow[V]{Said: old.At.Add(t.ttl), Pane: noRow})
-				old, some = tableRow[V]{Pane: noRow}, false
+				old, exists = tableRow[V]{Pane: noRow}, false
 			}
 			setOrClearTimer(t.expiryTimer, s, expires)
-			if some && t.valueComparer.equal(&old.Value, &now.Value) {
+			if exists && t.valueComparer.equal(&old.Value, &now.Value) {
 				old.At = now.At // same value: only extend the lifetime
 				t.row.Set(s, old)
 				return nil

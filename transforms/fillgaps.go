@@ -30,11 +30,11 @@ func (g Grid) validate(c model.Input) error {
 //
 //	eachMinute := transforms.FillGaps(temperatures, transforms.Grid{Every: time.Minute, MaxGap: time.Hour}, nil)
 //
-// If the between function is nil, each grid point gets the latest value at or before that point, unless the value is
+// If interpolate is nil, each grid point gets the latest value at or before that point, unless the value is
 // more than MaxGap older than the point.
 //
 // Otherwise the function, such as [Linear], interpolates. A grid point that lies between two values gets the result of
-// between(before, after, part), where the part argument is the point's relative position, strictly between 0 and 1. A
+// interpolate(before, after, part), where part is the point's relative position, strictly between 0 and 1. A
 // point that coincides with a value gets that value. No points are emitted between values more than MaxGap apart.
 //
 // Values may arrive out of order, because a point waits for the watermark. An interpolated point also waits, for up
@@ -47,13 +47,13 @@ func (g Grid) validate(c model.Input) error {
 //
 // State: per key, at most two values for each grid interval that the watermark has not reached. The last value that the
 // watermark has passed is also kept for as long as a grid point may need it.
-func FillGaps[K comparable, V any](c model.PCollection[model.KV[K, V]], grid Grid, between func(before, after V, part float64) V, opts ...model.Option) model.PCollection[model.KV[K, V]] {
+func FillGaps[K comparable, V any](c model.PCollection[model.KV[K, V]], grid Grid, interpolate func(before, after V, part float64) V, opts ...model.Option) model.PCollection[model.KV[K, V]] {
 	_, err := coderForType(reflect.TypeFor[V](), "value")
 	err = errors.Join(err, grid.validate(c))
 	return addKeyed(c, &fillGaps[K, V]{
 		gridInterval:   model.Timestamp(grid.Every / time.Microsecond),
 		maxGap:         model.Timestamp(grid.MaxGap / time.Microsecond),
-		interpolate:    between,
+		interpolate:    interpolate,
 		pendingValues:  newTimeOrderedBuffer[V](),
 		previousValue:  state.NewValue[stamped[V]]("last"),
 		gridPointTimer: state.NewEventTimer("point"),
@@ -62,11 +62,11 @@ func FillGaps[K comparable, V any](c model.PCollection[model.KV[K, V]], grid Gri
 
 // nextGridPoint returns the first multiple of the given grid interval that is at or after t.
 func nextGridPoint(every, t model.Timestamp) model.Timestamp {
-	past := t % every
-	if past > 0 {
-		past -= every
+	remainder := t % every
+	if remainder > 0 {
+		remainder -= every
 	}
-	return t - past
+	return t - remainder
 }
 
 // Linear interpolates linearly between two numbers, for use with [FillGaps]. Integers are rounded to the nearest
@@ -155,8 +155,8 @@ func (g *fillGaps[K, V]) dropUnneededValue(s state.Scope, at model.Timestamp) {
 // emitPointsBetween calls emit for each grid point between the key's last value and its next value, v, which has the
 // given timestamp.
 func (g *fillGaps[K, V]) emitPointsBetween(s state.Scope, to model.Timestamp, v V, emit func(at model.Timestamp, before V, part float64)) {
-	last, some := g.previousValue.Lookup(s)
-	if !some || to-last.At > g.maxGap {
+	last, ok := g.previousValue.Lookup(s)
+	if !ok || to-last.At > g.maxGap {
 		return
 	}
 	for at := nextGridPoint(g.gridInterval, last.At+1); at < to; at += g.gridInterval {
@@ -177,16 +177,16 @@ func (g *fillGaps[K, V]) processReadyValue(s state.Scope, at model.Timestamp, v 
 // clears that value instead.
 func (g *fillGaps[K, V]) scheduleNextPoint(s state.Scope, last, after model.Timestamp) {
 	at := nextGridPoint(g.gridInterval, after+1)
-	fires, until := at+1, last+g.maxGap
+	fireAt, until := at+1, last+g.maxGap
 	if g.interpolate != nil {
-		fires, until = until+1, until-1
+		fireAt, until = until+1, until-1
 	}
-	if at <= after || at > until || fires >= model.EndOfGlobalWindow { // at <= after means that the timestamp overflowed
+	if at <= after || at > until || fireAt >= model.EndOfGlobalWindow { // at <= after means that the timestamp overflowed
 		g.previousValue.Clear(s)
 		g.gridPointTimer.Clear(s)
 		return
 	}
-	g.gridPointTimer.SetWithOutput(s, fires, at)
+	g.gridPointTimer.SetWithOutput(s, fireAt, at)
 }
 
 // emitPoint emits the last value at a grid point that the watermark has passed. When interpolating it emits nothing,
@@ -204,7 +204,7 @@ func (g *fillGaps[K, V]) emitPoint(s state.Scope, at model.Timestamp, emit func(
 	}
 	// The input has ended, so emit the remaining points directly rather than with a timer each.
 	until := last.At + g.maxGap
-	if next, waits := g.pendingValues.values.Earliest(s); waits {
+	if next, ok := g.pendingValues.values.Earliest(s); ok {
 		until = min(until, next-1)
 	}
 	for at += g.gridInterval; at <= until; at += g.gridInterval {

@@ -13,24 +13,24 @@ import (
 func Filter[T any](c model.PCollection[T], keep func(T) bool, opts ...model.Option) model.PCollection[T] {
 	return addElementwise(c, "Filter", model.Traits{KeepsKeys: true}, keep == nil, func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
 		var kept []T // copied, because subslices between dropped elements would make short batches
-		var run engine.Elements
+		var batch engine.Elements
 		op.OnBatch(func(in *engine.Elements) {
 			if kept == nil {
 				kept = make([]T, engine.MaxBatchLen)
-				run.Values, run.Times = kept, make([]model.Timestamp, engine.MaxBatchLen)
+				batch.Values, batch.Times = kept, make([]model.Timestamp, engine.MaxBatchLen)
 			}
 			vs, n := in.Values.([]T)[:len(in.Times)], 0
-			run.Times = run.Times[:engine.MaxBatchLen]
+			batch.Times = batch.Times[:engine.MaxBatchLen]
 			op.EnterBatch(in)
 			for i := range vs {
 				if in.At = i; keep(vs[i]) {
-					kept[n], run.Times[n] = vs[i], in.Times[i]
+					kept[n], batch.Times[n] = vs[i], in.Times[i]
 					n++
 				}
 			}
-			if run.Meta, run.Times = in.Meta, run.Times[:n]; n > 0 && !op.EmitBatch(&run) {
+			if batch.Meta, batch.Times = in.Meta, batch.Times[:n]; n > 0 && !op.EmitBatch(&batch) {
 				for i := range n {
-					next(op.EnterAt(&run, i), &kept[i])
+					next(op.EnterAt(&batch, i), &kept[i])
 				}
 			}
 			clear(kept[:n]) // release references for the garbage collector

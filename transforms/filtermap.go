@@ -17,22 +17,22 @@ func FilterMap[T, U any](c model.PCollection[T], fn func(v *T, out *U) (keep boo
 	return addElementwise(c, "FilterMap", model.Traits{}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var results []U
 		var from [engine.MaxBatchLen]uint8 // the index of the element that each result comes from
-		var run engine.Elements
+		var batch engine.Elements
 		op.OnBatch(func(in *engine.Elements) {
 			if results == nil {
 				results = make([]U, engine.MaxBatchLen)
-				run.Values, run.Times = results, make([]model.Timestamp, engine.MaxBatchLen)
+				batch.Values, batch.Times = results, make([]model.Timestamp, engine.MaxBatchLen)
 			}
 			vs, n := in.Values.([]T)[:len(in.Times)], 0 // use few variables: Go reloads each after a call to fn
-			run.Times = run.Times[:engine.MaxBatchLen]
+			batch.Times = batch.Times[:engine.MaxBatchLen]
 			op.EnterBatch(in)
 			for i := range vs {
 				if in.At = i; fn(&vs[i], &results[n]) {
-					run.Times[n], from[n] = in.Times[i], uint8(i)
+					batch.Times[n], from[n] = in.Times[i], uint8(i)
 					n++
 				}
 			}
-			if run.Meta, run.Times = in.Meta, run.Times[:n]; n > 0 && !op.EmitBatch(&run) {
+			if batch.Meta, batch.Times = in.Meta, batch.Times[:n]; n > 0 && !op.EmitBatch(&batch) {
 				for i := range n {
 					next(op.EnterAt(in, int(from[i])), &results[i])
 				}

@@ -201,39 +201,39 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) inputAdapters() [2]func(next engi
 // callbacks returns the operator's callbacks. A change recomputes only the affected rows, because many rows may share a
 // key.
 func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftNews[F, A, B]] {
-	var of referrer[F, A, B, R] // state of the current key
-	replace, renew := r.resultUpdaters(op, outs, &of)
+	var keyState referrer[F, A, B, R] // state of the current key
+	replace, renew := r.resultUpdaters(op, outs, &keyState)
 	return r.deletionDelayer.callbacks(s, func(m *model.Meta, e *engine.KeyedElement[K, leftNews[F, A, B]]) {
-		var some bool
-		of, some = r.row.Lookup(s)
-		if at := binding.CurrentEventTime(s); !some || at > of.Heard {
-			of.Heard = at
+		var exists bool
+		keyState, exists = r.row.Lookup(s)
+		if at := binding.CurrentEventTime(s); !exists || at > keyState.Heard {
+			keyState.Heard = at
 		}
 		if c := &e.Value.Left; c.Kind != 0 {
-			at := findReplacedRow(c, len(of.Rows), func(i int) *reference[F, A] { return &of.Rows[i].Now }, r.rowComparer)
+			at := findReplacedRow(c, len(keyState.Rows), func(i int) *reference[F, A] { return &keyState.Rows[i].Now }, r.rowComparer)
 			switch {
 			case c.Kind != Delete:
 				row := referringRow[F, A, R]{Now: c.New}
 				if at >= 0 {
-					row.Said = of.Rows[at].Said
+					row.Said = keyState.Rows[at].Said
 				}
 				renew(m, e.Key, &row)
-				of.Rows = replaceOrAppendRow(of.Rows, at, row)
+				keyState.Rows = replaceOrAppendRow(keyState.Rows, at, row)
 			case at >= 0:
-				replace(e.Key, &of.Rows[at].Said, &resultPane[R]{At: of.Heard})
-				of.Rows = slices.Delete(slices.Clone(of.Rows), at, at+1)
+				replace(e.Key, &keyState.Rows[at].Said, &resultPane[R]{At: keyState.Heard})
+				keyState.Rows = slices.Delete(slices.Clone(keyState.Rows), at, at+1)
 			}
 		} else {
-			of.Right = updateCachedRightRows(of.Right, &e.Value.Right)
-			of.Rows = slices.Clone(of.Rows) // the stored slice must not be modified
-			for i := range of.Rows {
-				if of.Rows[i].Now.To == e.Value.Right.Key {
-					renew(m, e.Key, &of.Rows[i])
+			keyState.Right = updateCachedRightRows(keyState.Right, &e.Value.Right)
+			keyState.Rows = slices.Clone(keyState.Rows) // the stored slice must not be modified
+			for i := range keyState.Rows {
+				if keyState.Rows[i].Now.To == e.Value.Right.Key {
+					renew(m, e.Key, &keyState.Rows[i])
 				}
 			}
 		}
-		if len(of.Rows)+len(of.Right) > 0 {
-			r.row.Set(s, of)
+		if len(keyState.Rows)+len(keyState.Right) > 0 {
+			r.row.Set(s, keyState)
 		} else {
 			r.row.Clear(s)
 		}
@@ -242,23 +242,23 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][
 
 // resultUpdaters returns two functions. The first retracts old results and emits new ones. The second recomputes the
 // results of a left row, provided that the given key state has cached the right rows that the row references.
-func (r foreignKeyLeftOperator[K, F, A, B, R]) resultUpdaters(op *engine.Op, outs [][]any, of *referrer[F, A, B, R]) (replace func(k K, old, now *resultPane[R]), renew func(m *model.Meta, k K, row *referringRow[F, A, R])) {
+func (r foreignKeyLeftOperator[K, F, A, B, R]) resultUpdaters(op *engine.Op, outs [][]any, keyState *referrer[F, A, B, R]) (replace func(k K, old, now *resultPane[R]), renew func(m *model.Meta, k K, row *referringRow[F, A, R])) {
 	replace = newResultReplacer[K, R](op, outs)
 	var user model.KV[K, A] // input of the user function, for error messages
 	return replace, func(m *model.Meta, k K, row *referringRow[F, A, R]) {
-		right := slices.IndexFunc(of.Right, func(r rightRows[F, B]) bool { return r.Key == row.Now.To })
+		right := slices.IndexFunc(keyState.Right, func(r rightRows[F, B]) bool { return r.Key == row.Now.To })
 		if right < 0 {
 			return
 		}
 		user.Key, user.Value = k, row.Now.Row
 		op.Enter(m, &user)
-		now := resultPane[R]{r.join(nil, k, user.Value, of.Right[right].Rows), of.Heard, of.Panes}
+		now := resultPane[R]{r.join(nil, k, user.Value, keyState.Right[right].Rows), keyState.Heard, keyState.Panes}
 		if slices.EqualFunc(row.Said.Rows, now.Rows, func(a, b R) bool { return r.resultComparer.equal(&a, &b) }) {
 			return
 		}
 		replace(k, &row.Said, &now)
 		if row.Said = now; len(now.Rows) > 0 {
-			of.Panes++
+			keyState.Panes++
 		}
 	}
 }
@@ -288,7 +288,7 @@ func newResultReplacer[K comparable, R any](op *engine.Op, outs [][]any) func(k 
 	next := engine.Tee[model.KV[K, R]](outs[0])
 	meta := model.Meta{Window: model.GlobalWindow}
 	var out model.KV[K, R]
-	say := func(p *resultPane[R], retraction bool) {
+	emit := func(p *resultPane[R], retraction bool) {
 		meta.Timestamp = p.At
 		meta.Pane = model.Pane{Index: p.Index, NonSpeculativeIndex: -1, Timing: model.Early, First: p.Index == 0, Retraction: retraction}
 		for i := range p.Rows {
@@ -302,8 +302,8 @@ func newResultReplacer[K comparable, R any](op *engine.Op, outs [][]any) func(k 
 		}
 		out.Key = k
 		op.BeginUpdate(now.At)
-		say(old, true)
-		say(now, false)
+		emit(old, true)
+		emit(now, false)
 		op.EndUpdate()
 	}
 }
@@ -319,8 +319,8 @@ func splitKeyAndChange[K comparable, V any](c *Change[model.KV[K, V]]) (K, Chang
 
 // applyChange returns the rows of a key after a change. A key may briefly have several rows, because an insert from
 // one task can overtake the delete from another.
-func applyChange[T any](rows []T, c *Change[T], alike *encodingComparer) []T {
-	at := findReplacedRow(c, len(rows), func(i int) *T { return &rows[i] }, alike)
+func applyChange[T any](rows []T, c *Change[T], comparer *encodingComparer) []T {
+	at := findReplacedRow(c, len(rows), func(i int) *T { return &rows[i] }, comparer)
 	switch {
 	case c.Kind != Delete:
 		return replaceOrAppendRow(rows, at, c.New)
@@ -331,9 +331,9 @@ func applyChange[T any](rows []T, c *Change[T], alike *encodingComparer) []T {
 }
 
 // findReplacedRow returns the index, among n rows, of the row that a change replaces or deletes, or -1.
-func findReplacedRow[T any](c *Change[T], n int, row func(i int) *T, alike *encodingComparer) int {
+func findReplacedRow[T any](c *Change[T], n int, row func(i int) *T, comparer *encodingComparer) int {
 	for i := 0; i < n && c.Kind != Insert; i++ {
-		if alike.equal(row(i), &c.Old) {
+		if comparer.equal(row(i), &c.Old) {
 			return i
 		}
 	}

@@ -54,7 +54,7 @@ func addGroup(c model.Input, spec any, encode **coder.Untyped, keyErr error, val
 
 // describeAggregation returns an aggregation's description in the plan: whether its combiner is lifted, and how it stores
 // windows.
-func describeAggregation(c model.Input, lifts bool) string {
+func describeAggregation(c model.Input, lifted bool) string {
 	col := c.Collection()
 	switch {
 	case col == nil:
@@ -63,7 +63,7 @@ func describeAggregation(c model.Input, lifts bool) string {
 		return "each key has windows of its own"
 	}
 	var details []string
-	if lifts {
+	if lifted {
 		details = append(details, "lifted: folded before the exchange")
 	}
 	if fn, ok := col.Windowing.Strategy.Windows.(model.SlicingWindowFn); ok && engine.UsesSlices(col.Windowing) {

@@ -21,14 +21,14 @@ type spreadSpec[K comparable, A any] struct {
 
 // Fuse returns a task's function that adds a salt to the key of each element. It implements engine.FusedSpec.
 func (s spreadSpec[K, A]) Fuse(op *engine.Op, outs [][]any) any {
-	next, tell := engine.Tee[model.KV[KeyPart[K], A]](outs[0]), engine.Tee[model.KV[K, partNumber]](outs[1])
+	next, announce := engine.Tee[model.KV[KeyPart[K], A]](outs[0]), engine.Tee[model.KV[K, partNumber]](outs[1])
 	keys := map[K]*hotKey{}
 	finder := newHotKeyFinder(op)
 	finder.pruneHotKeys = func(watermark model.Timestamp) {
 		maps.DeleteFunc(keys, func(_ K, h *hotKey) bool { return h.dropPassedWindows(watermark) })
 	}
 	var out model.KV[KeyPart[K], A]
-	var told model.KV[K, partNumber]
+	var announcement model.KV[K, partNumber]
 	return engine.Emit[model.KV[K, A]](func(m *model.Meta, kv *model.KV[K, A]) {
 		out.Key.Key, out.Key.Part, out.Value = kv.Key, 0, kv.Value
 		// An element that may be late keeps salt 0. The other join input's values for its window may have expired, so they
@@ -39,10 +39,10 @@ func (s spreadSpec[K, A]) Fuse(op *engine.Op, outs [][]any) any {
 				h = &hotKey{roundRobinCounter: consecutiveElementsPerSalt - 1, salts: finder.chooseSalts(func(part uint32) uint64 { return s.hashSaltedKey(&KeyPart[K]{kv.Key, part}) })}
 				keys[kv.Key] = h
 			}
-			part, fresh := h.nextSalt(m.Window)
-			if fresh {
-				told.Key, told.Value = kv.Key, partNumber(part)
-				tell(m, &told)
+			part, firstUse := h.nextSalt(m.Window)
+			if firstUse {
+				announcement.Key, announcement.Value = kv.Key, partNumber(part)
+				announce(m, &announcement)
 			}
 			out.Key.Part = part
 		}
@@ -124,8 +124,8 @@ type hotKey struct {
 }
 
 // nextSalt returns the salt for the next element in window w, and whether this is the first use of a nonzero salt in w.
-func (h *hotKey) nextSalt(w model.Window) (part uint32, fresh bool) {
-	told, known := h.usedSaltsByWindow[w]
+func (h *hotKey) nextSalt(w model.Window) (part uint32, firstUse bool) {
+	usedSalts, known := h.usedSaltsByWindow[w]
 	if !known {
 		if h.usedSaltsByWindow == nil {
 			h.usedSaltsByWindow = map[model.Window]uint32{}
@@ -135,10 +135,10 @@ func (h *hotKey) nextSalt(w model.Window) (part uint32, fresh bool) {
 	}
 	h.roundRobinCounter++
 	i := h.roundRobinCounter / consecutiveElementsPerSalt % uint32(len(h.salts))
-	if fresh = told&(1<<i) == 0; fresh {
-		h.usedSaltsByWindow[w] = told | 1<<i
+	if firstUse = usedSalts&(1<<i) == 0; firstUse {
+		h.usedSaltsByWindow[w] = usedSalts | 1<<i
 	}
-	return h.salts[i], fresh
+	return h.salts[i], firstUse
 }
 
 // dropPassedWindows drops the windows that the watermark has passed, and reports whether none remain.

@@ -115,8 +115,8 @@ func LeftJoin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b 
 				emit(fn(k, x, y, true))
 			}
 			if len(bs) == 0 {
-				var none B
-				emit(fn(k, x, none, false))
+				var zero B
+				emit(fn(k, x, zero, false))
 			}
 		}
 	}, opts)

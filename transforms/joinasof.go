@@ -193,8 +193,8 @@ func (j *asOf[A, B]) isBeforeHistory(s state.Scope, at, watermark model.Timestam
 	if first <= watermark.Add(-j.historyRetention) {
 		return true
 	}
-	since, known := j.historyCompleteFrom.Lookup(s)
-	return !known || at < since
+	completeFrom, known := j.historyCompleteFrom.Lookup(s)
+	return !known || at < completeFrom
 }
 
 // setJoinTimer sets j.joinTimer to fire just after the given timestamp of the earliest waiting element, because a version
@@ -230,16 +230,16 @@ func (j *asOf[A, B]) versionExpiry(at model.Timestamp, b B) model.Timestamp {
 // scheduleVersionCleanup sets the cleanup timer, j.versionCleanupTimer, to the time at which the oldest version stops being valid,
 // plus the history retention.
 func (j *asOf[A, B]) scheduleVersionCleanup(s state.Scope) {
-	ends := model.EndOfGlobalWindow
+	validUntil := model.EndOfGlobalWindow
 	n := 0
 	for at, b := range j.versions.All(s) {
 		if n++; n == 2 {
-			ends = min(ends, at)
+			validUntil = min(validUntil, at)
 			break
 		}
-		ends = j.versionExpiry(at, b)
+		validUntil = j.versionExpiry(at, b)
 	}
-	setOrClearTimer(j.versionCleanupTimer, s, ends.Add(j.historyRetention))
+	setOrClearTimer(j.versionCleanupTimer, s, validUntil.Add(j.historyRetention))
 }
 
 // removeExpiredVersions removes the versions that are no longer valid at now.
@@ -250,10 +250,10 @@ func (j *asOf[A, B]) removeExpiredVersions(s state.Scope, now model.Timestamp) {
 			before++
 		}
 	}
-	kept := j.versions.Len(s)
+	oldLen := j.versions.Len(s)
 	j.versions.ClearRange(s, model.MinTimestamp, before)
 	switch left := j.versions.Len(s); {
-	case j.historyRetention == 0 || left == kept:
+	case j.historyRetention == 0 || left == oldLen:
 	case left == 0:
 		j.historyCompleteFrom.Clear(s)
 	default:

@@ -30,25 +30,25 @@ type timeJoin[A, B any] interface {
 type emitJoined[A, B any] func(at model.Timestamp, a A, b B, inA, inB bool)
 
 // joinByTime adds a join of two collections that is implemented by the given timeJoin.
-func joinByTime[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], kind string, err error, by timeJoin[A, B], fn func(k K, a A, b B, inA, inB bool) R, opts []model.Option) model.PCollection[R] {
+func joinByTime[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], kind string, err error, join timeJoin[A, B], fn func(k K, a A, b B, inA, inB bool) R, opts []model.Option) model.PCollection[R] {
 	hash, errK := hashOf[K]()
 	d := timeJoinDefinition[K, A, B](a, b, kind, errors.Join(err, errK), opts)
 	d.Traits = model.Traits{AwaitsTime: true}
 	if d.Err != nil {
 		return model.Add1[R](a.Pipeline(), d)
 	}
-	layout, err := binding.Bind(reflect.TypeOf(by), by.Cells())
+	layout, err := binding.Bind(reflect.TypeOf(join), join.Cells())
 	d.Err = err
 	d.Detail = layout.String()
 	spec := newTwoInputSpec(&engine.KeyedSpec[K, leftOrRight[A, B]]{
 		Hash:   hash,
 		Layout: layout,
 		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftOrRight[A, B]] {
-			return timeJoinCallbacks(op, outs, s, by, fn)
+			return timeJoinCallbacks(op, outs, s, join, fn)
 		},
 	}, joinInputAdapters[K, A, B]())
 	d.Spec, spec.Late = spec, engine.DropsBehindWatermark
-	if rule, ok := by.(interface{ lateRule() engine.LateRule }); ok {
+	if rule, ok := join.(interface{ lateRule() engine.LateRule }); ok {
 		spec.Late = rule.lateRule()
 	}
 	return model.Add1[R](a.Pipeline(), d)
@@ -69,9 +69,9 @@ func timeJoinDefinition[K comparable, A, B any](a, b model.Input, kind string, e
 
 // checkJoinableByTime returns an error if an input is windowed, or has retractions or repeated panes.
 func checkJoinableByTime(a, b model.Input, kind string) error {
-	instead := "; to join two tables, use transforms.Join"
+	remedy := "; to join two tables, use transforms.Join"
 	if kind == "JoinAsOf" {
-		instead = "; JoinAsOf builds the table itself"
+		remedy = "; JoinAsOf builds the table itself"
 	}
 	inputs := inputList(a, b)
 	if a.Collection() == b.Collection() {
@@ -89,7 +89,7 @@ func checkJoinableByTime(a, b model.Input, kind string) error {
 		switch from := w.TakenBack; {
 		case from == nil:
 		case isTable(from.Strategy):
-			errs = append(errs, tableInputError(from, "this join cannot retract its results", instead))
+			errs = append(errs, tableInputError(from, "this join cannot retract its results", remedy))
 		default:
 			errs = append(errs, fmt.Errorf("input has retractions (its Panes are model.Retracting: %v, set at %v), and this join cannot retract its results; insert transforms.Changes to convert them to a changelog", from.Strategy, from.Site))
 		}
@@ -127,7 +127,7 @@ func joinInputAdapters[K comparable, A, B any]() [2]func(next engine.Emit[model.
 }
 
 // timeJoinCallbacks returns a task's element, timer and end-of-input callbacks for an event-time join.
-func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s state.Scope, by timeJoin[A, B], fn func(K, A, B, bool, bool) R) engine.KeyedCalls[K, leftOrRight[A, B]] {
+func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s state.Scope, join timeJoin[A, B], fn func(K, A, B, bool, bool) R) engine.KeyedCalls[K, leftOrRight[A, B]] {
 	next := engine.Tee[R](outs[0])
 	dropLeft, dropRight := lateElementDropper[K, A](op, outs), lateElementDropper[K, B](op, outs)
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
@@ -144,22 +144,22 @@ func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, leftOrRight[A, B]]) error {
 			row.Key = e.Key
 			if e.Value.isRight {
-				if !by.processRight(s, m.Timestamp, op.FirstInputWatermark(), e.Value.right, emit) {
+				if !join.processRight(s, m.Timestamp, op.FirstInputWatermark(), e.Value.right, emit) {
 					dropRight(m.Timestamp, model.KV[K, B]{Key: e.Key, Value: e.Value.right})
 				}
-			} else if !by.processLeft(s, m.Timestamp, op.FirstInputWatermark(), e.Value.left, emit) {
+			} else if !join.processLeft(s, m.Timestamp, op.FirstInputWatermark(), e.Value.left, emit) {
 				dropLeft(m.Timestamp, model.KV[K, A]{Key: e.Key, Value: e.Value.left})
 			}
 			return nil
 		},
 		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
 			row.Key = engine.FiringKey[K](f)
-			by.onTimer(s, f.Timer, f.At, op.FirstInputWatermark(), emit)
+			join.onTimer(s, f.Timer, f.At, op.FirstInputWatermark(), emit)
 			return nil
 		},
 		OnExpiry: func(_ *model.Meta, f *engine.KeyedFiring) error {
 			row.Key = engine.FiringKey[K](f)
-			by.onInputEnd(s, f.At, emit)
+			join.onInputEnd(s, f.At, emit)
 			return nil
 		},
 	}

@@ -133,9 +133,9 @@ func (j *joinWithin[A, B]) onTimer(s state.Scope, timer string, at, _ model.Time
 // releaseLeftElements removes the left elements that are older than the first timestamp argument, and emits any of them
 // that are unmatched. The second timestamp argument is the time of the timer that fired.
 func (j *joinWithin[A, B]) releaseLeftElements(s state.Scope, before, now model.Timestamp, emit emitJoined[A, B]) {
-	var none B
+	var zero B
 	for at, a := range j.lefts.unmatched.Range(s, model.MinTimestamp, before) {
-		emit(j.lefts.unmatchedOutputTimestamp(at, now), a, none, true, false)
+		emit(j.lefts.unmatchedOutputTimestamp(at, now), a, zero, true, false)
 	}
 	j.lefts.removeBefore(s, before)
 }
@@ -143,9 +143,9 @@ func (j *joinWithin[A, B]) releaseLeftElements(s state.Scope, before, now model.
 // releaseRightElements is releaseLeftElements for the right elements.
 func (j *joinWithin[A, B]) releaseRightElements(s state.Scope, before, now model.Timestamp, emit emitJoined[A, B]) {
 	if j.rights.outer {
-		var none A
+		var zero A
 		for at, b := range j.rights.unmatched.Range(s, model.MinTimestamp, before) {
-			emit(j.rights.unmatchedOutputTimestamp(at, now), none, b, false, true)
+			emit(j.rights.unmatchedOutputTimestamp(at, now), zero, b, false, true)
 		}
 	}
 	j.rights.removeBefore(s, before)

@@ -21,8 +21,8 @@ type intervalJoinSide[T any] struct {
 	cleanupTimer   state.EventTimer     // fires when the first element is no longer needed
 }
 
-func newIntervalJoinSide[T any](name string, reach time.Duration, outer bool) intervalJoinSide[T] {
-	side := intervalJoinSide[T]{outer: outer, maxMatchOffset: reach, elements: state.NewOrderedList[T](name), cleanupTimer: state.NewEventTimer(name + " done")}
+func newIntervalJoinSide[T any](name string, maxMatchOffset time.Duration, outer bool) intervalJoinSide[T] {
+	side := intervalJoinSide[T]{outer: outer, maxMatchOffset: maxMatchOffset, elements: state.NewOrderedList[T](name), cleanupTimer: state.NewEventTimer(name + " done")}
 	if outer {
 		side.unmatched = state.NewOrderedList[T](name + " alone")
 	}

@@ -59,12 +59,12 @@ func requireAppendOnly(c model.Input) error {
 	return errors.Join(err, rejectDoubleCounting(w))
 }
 
-// requireUnwindowed is like requireAppendOnly, but also requires the global window. The what argument names the
+// requireUnwindowed is like requireAppendOnly, but also requires the global window. The subject argument names the
 // thing that may span several windows, such as "a session", for the error message.
-func requireUnwindowed(c model.Input, what string) error {
+func requireUnwindowed(c model.Input, subject string) error {
 	err := requireAppendOnly(c)
 	if w := windowingOf(c); w != nil && normalizeStrategy(w.Strategy).Windows != nil {
-		err = errors.Join(err, fmt.Errorf("input is windowed (%v, set at %v), but %s may span several windows; put the input into the global window with transforms.Window and windowing.Global, and window the result instead", w.Strategy, w.Site, what))
+		err = errors.Join(err, fmt.Errorf("input is windowed (%v, set at %v), but %s may span several windows; put the input into the global window with transforms.Window and windowing.Global, and window the result instead", w.Strategy, w.Site, subject))
 	}
 	return err
 }
@@ -72,11 +72,11 @@ func requireUnwindowed(c model.Input, what string) error {
 // inputEnded reports whether the input has ended. The current callback must be in the global window.
 func inputEnded(s state.Scope) bool { return state.Expiry(s) < model.EndOfGlobalWindow }
 
-// checkDuration returns an error if d is less than the resolution of a timestamp. The what argument names the
+// checkDuration returns an error if d is less than the resolution of a timestamp. The name argument identifies the
 // parameter.
-func checkDuration(what string, d time.Duration) error {
+func checkDuration(name string, d time.Duration) error {
 	if d >= time.Microsecond {
 		return nil
 	}
-	return fmt.Errorf("%s is %v; it must be at least 1µs, the resolution of a timestamp", what, d)
+	return fmt.Errorf("%s is %v; it must be at least 1µs, the resolution of a timestamp", name, d)
 }

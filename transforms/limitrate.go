@@ -41,10 +41,10 @@ func LimitRate[T any](c model.PCollection[T], n int, per time.Duration, opts ...
 		d.Err = fmt.Errorf("input has retractions (its Panes are model.Retracting: %v, set at %v), which throttling would separate from their replacements; move LimitRate upstream of that aggregation, or insert transforms.Changes", from.Strategy, from.Site)
 	}
 	d.Detail = fmt.Sprintf("%d per %v", n, per)
-	turns := &rateLimiter{interval: max(1, per/time.Duration(n))}
-	calls := Calls{AtOnce: int(max(1, min(time.Second/10/turns.interval, 1000)))}
+	limiter := &rateLimiter{interval: max(1, per/time.Duration(n))}
+	calls := Calls{AtOnce: int(max(1, min(time.Second/10/limiter.interval, 1000)))}
 	d.Spec = singleOutputFusedSpec[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
-		return newAsync(op, calls, 1, asyncFunction[T, T]{op: op, rateLimited: true, fn: func(ctx context.Context, in []T) ([]T, error) { return in, turns.wait(ctx) }, next: next})
+		return newAsync(op, calls, 1, asyncFunction[T, T]{op: op, rateLimited: true, fn: func(ctx context.Context, in []T) ([]T, error) { return in, limiter.wait(ctx) }, next: next})
 	})
 	return model.Add1[T](c.Pipeline(), d)
 }

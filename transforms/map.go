@@ -30,11 +30,11 @@ func addMap[T, U any](c model.PCollection[T], kind string, fn func(T) U, opts []
 func addMapWithBatchFunc[T, U any](c model.PCollection[T], kind string, fn func(T) U, all func([]T, []U), opts []model.Option) model.PCollection[U] {
 	return addElementwise(c, kind, model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var results []U
-		var run engine.Elements
+		var batch engine.Elements
 		op.OnBatch(func(in *engine.Elements) {
 			if results == nil {
 				results = make([]U, engine.MaxBatchLen)
-				run.Values = results
+				batch.Values = results
 			}
 			vs, us := in.Values.([]T)[:len(in.Times)], results[:len(in.Times)]
 			op.EnterBatch(in)
@@ -46,7 +46,7 @@ func addMapWithBatchFunc[T, U any](c model.PCollection[T], kind string, fn func(
 					us[i] = fn(vs[i])
 				}
 			}
-			if run.Meta, run.Times = in.Meta, in.Times; !op.EmitBatch(&run) {
+			if batch.Meta, batch.Times = in.Meta, in.Times; !op.EmitBatch(&batch) {
 				for i := range us {
 					next(op.EnterAt(in, i), &us[i])
 				}
@@ -78,8 +78,8 @@ var ErrSkip = errors.New("element skipped")
 //
 // State: none.
 func TryMap[T, U any](c model.PCollection[T], fn func(context.Context, T) (U, error), opts ...model.Option) model.PCollection[U] {
-	if asked, opts := model.PartRequests[deadLetterRequest](opts); len(asked) > 0 {
-		return tryMapDeadLetters(c, asked, fn, opts)
+	if requests, opts := model.PartRequests[deadLetterRequest](opts); len(requests) > 0 {
+		return tryMapDeadLetters(c, requests, fn, opts)
 	}
 	return addElementwise(c, "TryMap", model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var u U

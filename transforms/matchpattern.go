@@ -73,7 +73,7 @@ func (m Match[V]) All(step string) iter.Seq2[model.Timestamp, V] {
 
 // Last returns the last value that a step matched, or the zero V if there is none.
 func (m Match[V]) Last(step string) (v V) {
-	if n, some := m.path.lastValueOfStep(m.values.steps.indexOfStep(step)); some {
+	if n, ok := m.path.lastValueOfStep(m.values.steps.indexOfStep(step)); ok {
 		return m.values.valueAt(n)
 	}
 	return v

@@ -58,13 +58,13 @@ func (v *matchPattern[K, V, R]) callbacks(op *engine.Op, s state.Scope, next eng
 	var out R
 	matcher := &patternMatcher{patternSteps: v.steps}
 	matcher.matchesStep = func(step int, n int64, p *patternPath) bool {
-		where := v.predicates[step]
-		if where == nil {
+		predicate := v.predicates[step]
+		if predicate == nil {
 			return true
 		}
 		meta.Timestamp, row.Value = values.state.timestampOfValue(n), values.valueAt(n)
 		op.Enter(&meta, &row)
-		return where(row.Value, Match[V]{meta.Timestamp, values, p})
+		return predicate(row.Value, Match[V]{meta.Timestamp, values, p})
 	}
 	matcher.onMatch = func(at model.Timestamp, p *patternPath) {
 		meta.Timestamp, row.Value = at, values.valueAt(p.endSequenceNumber()-1)
@@ -78,9 +78,9 @@ func (v *matchPattern[K, V, R]) callbacks(op *engine.Op, s state.Scope, next eng
 				drop(m.Timestamp, model.KV[K, V]{Key: e.Key, Value: e.Value})
 				return nil
 			}
-			first, waits := v.pendingValues.Earliest(s)
+			first, hasPending := v.pendingValues.Earliest(s)
 			v.pendingValues.Add(s, m.Timestamp, e.Value)
-			if !waits || m.Timestamp < first {
+			if !hasPending || m.Timestamp < first {
 				v.steps.setTimer(s, v.matcherState, v.timer, m.Timestamp)
 			}
 			return requireEventTime(m.Timestamp, "a pattern")
@@ -89,8 +89,8 @@ func (v *matchPattern[K, V, R]) callbacks(op *engine.Op, s state.Scope, next eng
 			row.Key = engine.FiringKey[K](f)
 			for at, more := m.Timestamp, true; more; {
 				v.feedReadyValues(values, at, matcher)
-				first, waits := v.pendingValues.Earliest(s)
-				at, more = v.steps.nextWakeup(&values.state, first, waits)
+				first, hasPending := v.pendingValues.Earliest(s)
+				at, more = v.steps.nextWakeup(&values.state, first, hasPending)
 				if more && !inputEnded(s) {
 					setTimerWithHold(s, v.timer, at)
 					break
@@ -153,7 +153,7 @@ func (m *patternMatcher) saveState(s state.Scope, progress state.Value[patternSt
 // If the key's state was written for a different pattern, the timer's current time is unknown, so setTimer sets the
 // timer unconditionally.
 func (p *patternSteps) setTimer(s state.Scope, progress state.Value[patternState], due state.EventTimer, at model.Timestamp) {
-	if st, some := progress.Lookup(s); some {
+	if st, ok := progress.Lookup(s); ok {
 		if st.Pattern == p.fingerprint && p.deadline(&st) <= at {
 			return
 		}

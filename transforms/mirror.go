@@ -202,7 +202,7 @@ func (r remainingRowEmitter) Cells() []state.Cell {
 }
 
 func (r remainingRowEmitter) callbacks(op *engine.Op, s state.Scope, next engine.Emit[loggedChange], _ func(model.Timestamp, model.KV[string, loggedChange])) engine.KeyedCalls[string, loggedChange] {
-	forget := r.expiryCallback(s)
+	expire := r.expiryCallback(s)
 	var replaced model.Meta
 	return engine.KeyedCalls[string, loggedChange]{
 		Process: func(_ *model.Meta, e *engine.KeyedElement[string, loggedChange]) error {
@@ -223,7 +223,7 @@ func (r remainingRowEmitter) callbacks(op *engine.Op, s state.Scope, next engine
 			return nil
 		},
 		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
-			err := forget(m, f)
+			err := expire(m, f)
 			if r.perWindow && len(r.rows.Get(s)) == 0 {
 				r.overflowRows.Clear(s)
 			}

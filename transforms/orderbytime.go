@@ -39,9 +39,9 @@ type orderByTime[K comparable, V any] struct {
 func (o orderByTime[K, V]) Cells() []state.Cell { return []state.Cell{o.pendingValues, o.releaseTimer} }
 
 func (o orderByTime[K, V]) Process(_ context.Context, e *Keyed[K, V], _ Output[model.KV[K, V]]) error {
-	first, waits := o.pendingValues.Earliest(e)
+	first, hasPending := o.pendingValues.Earliest(e)
 	o.pendingValues.Add(e, e.Timestamp, e.Value)
-	if !waits || e.Timestamp < first {
+	if !hasPending || e.Timestamp < first {
 		o.resetTimer(e, e.Window, e.Timestamp)
 	}
 	return nil

@@ -69,14 +69,14 @@ func (k *overKey[V, A, O]) removeFirst(n int) {
 // are at most n of them, or if reslicing would retain much more memory than they need.
 func dropFirstN[T any](s []T, n int) []T {
 	rest := s[n:]
-	most := 4*len(rest) + 1024
+	maxCap := 4*len(rest) + 1024
 	switch {
 	case n == 0:
 		return s
-	case len(rest) > n && cap(rest) <= most:
+	case len(rest) > n && cap(rest) <= maxCap:
 		clear(s[:n])
 		return rest
-	case len(rest) <= n && cap(s) <= most:
+	case len(rest) <= n && cap(s) <= maxCap:
 		copy(s, rest)
 		clear(s[len(rest):])
 		return s[:len(rest)]

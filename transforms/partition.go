@@ -43,17 +43,17 @@ type partition[T any] struct{ partitionFn func(T) int }
 
 // Fuse returns a task's function that routes each element to its output. It implements engine.FusedSpec.
 func (s partition[T]) Fuse(op *engine.Op, outs [][]any) any {
-	nexts := make([]engine.Emit[T], len(outs))
+	emitters := make([]engine.Emit[T], len(outs))
 	for i := range outs {
-		nexts[i] = engine.Tee[T](outs[i])
+		emitters[i] = engine.Tee[T](outs[i])
 	}
 	return engine.Emit[T](func(m *model.Meta, v *T) {
 		op.Enter(m, v)
 		i := s.partitionFn(*v)
-		if i < 0 || i >= len(nexts) {
-			op.Fail(m, *v, fmt.Errorf("the function returned %d, but there are %d parts, numbered from 0", i, len(nexts)))
+		if i < 0 || i >= len(emitters) {
+			op.Fail(m, *v, fmt.Errorf("the function returned %d, but there are %d parts, numbered from 0", i, len(emitters)))
 			return
 		}
-		nexts[i](m, v)
+		emitters[i](m, v)
 	})
 }

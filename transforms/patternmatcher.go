@@ -194,11 +194,11 @@ func (m *patternMatcher) findCandidateSteps(p *patternPath) (complete bool) {
 
 // finishDecidedMatches ends the partial matches whose outcome is final. The until argument is the timestamp up to which
 // the matcher has received all values. The result reports whether the matcher must process some values again.
-func (m *patternMatcher) finishDecidedMatches(s *patternState, until, now model.Timestamp) (again bool) {
+func (m *patternMatcher) finishDecidedMatches(s *patternState, until, now model.Timestamp) (reprocess bool) {
 	open := s.Runs[:0]
 	for _, r := range s.Runs {
-		match, certain := m.preferredMatch(r.Paths, m.lastMatchTime(s, &r) <= until)
-		if !certain {
+		match, decided := m.preferredMatch(r.Paths, m.lastMatchTime(s, &r) <= until)
+		if !decided {
 			open = append(open, r)
 			continue
 		}
@@ -208,25 +208,25 @@ func (m *patternMatcher) finishDecidedMatches(s *patternState, until, now model.
 		if m.overlapping {
 			continue
 		}
-		again = true
+		reprocess = true
 		if s.Fed = r.Start + 1; match != nil {
 			s.Fed = match.endSequenceNumber()
 		}
 	}
 	clear(s.Runs[len(open):])
 	s.Runs = open
-	return again
+	return reprocess
 }
 
 // preferredMatch returns the preferred match among the given paths, or nil, and reports whether that outcome is final.
-// The over argument reports that the partial match's deadline has passed, in which case the outcome is always final.
-func (m *patternMatcher) preferredMatch(paths []patternPath, over bool) (match *patternPath, certain bool) {
+// The expired argument reports that the partial match's deadline has passed, in which case the outcome is always final.
+func (m *patternMatcher) preferredMatch(paths []patternPath, expired bool) (match *patternPath, decided bool) {
 	for i := range paths {
 		p := &paths[i]
 		switch {
-		case p.Whole, over && m.findCandidateSteps(p):
+		case p.Whole, expired && m.findCandidateSteps(p):
 			return p, true
-		case !over:
+		case !expired:
 			return nil, false
 		}
 	}
@@ -245,11 +245,11 @@ func (p *patternSteps) deadline(s *patternState) model.Timestamp {
 
 // nextWakeup returns the event time at which the key next needs processing: the timestamp of the first waiting value or
 // the deadline of the oldest partial match, whichever is earlier.
-func (p *patternSteps) nextWakeup(s *patternState, first model.Timestamp, waits bool) (at model.Timestamp, ok bool) {
+func (p *patternSteps) nextWakeup(s *patternState, first model.Timestamp, hasPending bool) (at model.Timestamp, ok bool) {
 	if len(s.Runs) == 0 {
-		return first, waits
+		return first, hasPending
 	}
-	if end := p.deadline(s); !waits || end < first {
+	if end := p.deadline(s); !hasPending || end < first {
 		return end, true
 	}
 	return first, true

@@ -27,14 +27,14 @@ type patternStep struct {
 }
 
 // add validates a step and appends it to the pattern.
-func (p *patternSteps) add(name string, minCount, maxCount int, next, not bool) {
-	s := patternStep{name: name, min: minCount, max: maxCount, strictContiguity: next, negated: not}
+func (p *patternSteps) add(name string, minCount, maxCount int, next, negated bool) {
+	s := patternStep{name: name, min: minCount, max: maxCount, strictContiguity: next, negated: negated}
 	switch {
 	case minCount < 0 || maxCount < 0 || maxCount > 0 && maxCount < minCount:
 		s.err = fmt.Errorf("step %q has Min: %d and Max: %d; neither may be negative, and Max must not be below Min", name, minCount, maxCount)
-	case not && (next || minCount > 0 || maxCount > 0):
+	case negated && (next || minCount > 0 || maxCount > 0):
 		s.err = fmt.Errorf("step %q is negated (Not), so it cannot have Next, Min or Max; to exclude only the very next value, use a step with Next whose Where returns false for it", name)
-	case not && len(p.steps) == 0:
+	case negated && len(p.steps) == 0:
 		s.err = fmt.Errorf("the first step, %q, is negated (Not); a pattern must begin with a step that matches a value", name)
 	}
 	if maxCount == 0 {

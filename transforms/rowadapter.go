@@ -66,10 +66,10 @@ func addRowEncodingTransform[V any](c model.Input, edge rowAdapter, make func(op
 		Settles:   true,
 		Windowing: &model.Windowing{Strategy: encodedRowWindowing, Assigned: true},
 		Spec: rowFusedSpec(func(op *engine.Op, outs [][]any) any {
-			take := make(op, engine.Tee[model.KV[string, V]](outs[0]))
+			process := make(op, engine.Tee[model.KV[string, V]](outs[0]))
 			return edge.toTypedEmit(func(m *model.Meta, v any) {
 				op.Enter(m, v)
-				take(m, v)
+				process(m, v)
 			})
 		}),
 	})

@@ -20,13 +20,13 @@ import (
 // hasOneRowPerKey reports whether deleting a row of c always leaves that row's key with no rows. A key may still have
 // rows in several windows, provided that none of those rows can be deleted.
 func hasOneRowPerKey(c model.Input) bool {
-	_, overall := hasUniqueKeys(c)
-	return overall
+	_, oneRowPerKey := hasUniqueKeys(c)
+	return oneRowPerKey
 }
 
 // hasUniqueKeys reports whether c has at most one current row for each key in each window, and whether c also
 // satisfies [hasOneRowPerKey].
-func hasUniqueKeys(c model.Input) (perWindow, overall bool) {
+func hasUniqueKeys(c model.Input) (perWindow, oneRowPerKey bool) {
 	deletes := false
 	for col := c.Collection(); col != nil; {
 		n := col.Producer
@@ -249,7 +249,7 @@ func (p latestRowSelector) expiryCallback(s state.Scope) func(*model.Meta, *engi
 		rows := p.rows.Get(s)
 		var left []writtenRow
 		for i := range rows {
-			if seen := i == len(rows)-1; p.strategy.Expiry(rows[i].Window) > f.At || seen && len(left) > 0 {
+			if isLast := i == len(rows)-1; p.strategy.Expiry(rows[i].Window) > f.At || isLast && len(left) > 0 {
 				left = append(left, rows[i])
 			}
 		}
@@ -322,11 +322,11 @@ func samePane(row, old *writtenRow) bool { return row.At == old.At && row.Pane.I
 // findMostSimilarRow returns the index of the row whose encoding is most similar to that of the given retraction, or
 // -1. It considers only rows that are in the retraction's window and satisfy the predicate.
 func findMostSimilarRow(rows []writtenRow, old *writtenRow, candidate func(row, old *writtenRow) bool) int {
-	best, most := -1, -1
+	best, bestScore := -1, -1
 	for i := range rows {
 		if r := &rows[i]; r.Window == old.Window && candidate(r, old) {
-			if n := engine.CommonPrefixSuffixLen(r.Row, old.Row); n > most {
-				best, most = i, n
+			if n := engine.CommonPrefixSuffixLen(r.Row, old.Row); n > bestScore {
+				best, bestScore = i, n
 			}
 		}
 	}

@@ -14,12 +14,12 @@ import (
 // coder, which is already a construction error.
 func declareEncodedRows(cell state.Cell, rows ...*coder.Untyped) {
 	var types []binding.EmbeddedType
-	for i, by := range rows {
-		if by == nil {
+	for i, rowCoder := range rows {
+		if rowCoder == nil {
 			return
 		}
-		row := binding.EmbeddedType{Role: fmt.Sprint("row", i), Coder: by}
-		if keyAppenderFor(by.Type()) != nil {
+		row := binding.EmbeddedType{Role: fmt.Sprint("row", i), Coder: rowCoder}
+		if keyAppenderFor(rowCoder.Type()) != nil {
 			row.Key = "Key"
 		}
 		types = append(types, row)
@@ -28,14 +28,14 @@ func declareEncodedRows(cell state.Cell, rows ...*coder.Untyped) {
 }
 
 // recodeRows migrates the encoded rows in *v.
-func recodeRows(v any, by []*binding.Recoder) (err error) {
+func recodeRows(v any, recoders []*binding.Recoder) (err error) {
 	recode := func(rows []writtenRow, side int) {
 		for i := 0; i < len(rows) && err == nil; i++ {
-			err = by[side].Recode(&rows[i].Row)
+			err = recoders[side].Recode(&rows[i].Row)
 		}
 	}
 	change := func(c *rowChange) {
-		if c.Side < len(by) { // otherwise alignedJoinOutput reports the error
+		if c.Side < len(recoders) { // otherwise alignedJoinOutput reports the error
 			recode(c.Old, c.Side)
 			recode(c.New, c.Side)
 		}
@@ -52,15 +52,15 @@ func recodeRows(v any, by []*binding.Recoder) (err error) {
 	case *loggedChange:
 		for _, row := range []*writtenRow{&v.Old, &v.New} {
 			if row.Some && err == nil {
-				err = by[0].Recode(&row.Row)
+				err = recoders[0].Recode(&row.Row)
 			}
 		}
 	case *string: // a key of remainingRowEmitter.more
-		if by[0].MayCollide() {
+		if recoders[0].MayCollide() {
 			return fmt.Errorf("more than %d rows have this key, so their state cannot be migrated after a field was removed from the row type; keep the field, and restore a savepoint from before the field was removed", maxOrderedRows)
 		}
 		row := []byte(*v)
-		err = by[0].Recode(&row)
+		err = recoders[0].Recode(&row)
 		*v = string(row)
 	}
 	return err

@@ -21,9 +21,9 @@ type Session[V any] struct {
 //
 //	visits := transforms.GroupIntoSessions(clicks, 30*time.Minute, func(c Click) bool { return c.Page == "/logout" })
 //
-// A session ends when no value occurs for the gap duration, or at a closing value, which is a value for which the ends
-// function returns true. Other values with the same timestamp as the closing value belong to the same session. If the
-// function is nil, only gaps end a session.
+// A session ends when no value occurs for the gap duration, or at a closing value, which is a value for which
+// closesSession returns true. Other values with the same timestamp as the closing value belong to the same session. If
+// closesSession is nil, only gaps end a session.
 //
 // Values may arrive out of order, because a session is emitted only when the watermark passes its end. A session's
 // timestamp is that of its closing value, or else the last instant of the gap. The output watermark is held at that
@@ -39,13 +39,13 @@ type Session[V any] struct {
 // The input must be in the global window, without retractions. Apply windows downstream.
 //
 // State: the values of sessions not yet emitted, plus a few hundred bytes per key that has any.
-func GroupIntoSessions[K comparable, V any](c model.PCollection[model.KV[K, V]], gap time.Duration, ends func(V) bool, opts ...model.Option) model.PCollection[model.KV[K, Session[V]]] {
-	if ends == nil {
-		ends = func(V) bool { return false }
+func GroupIntoSessions[K comparable, V any](c model.PCollection[model.KV[K, V]], gap time.Duration, closesSession func(V) bool, opts ...model.Option) model.PCollection[model.KV[K, Session[V]]] {
+	if closesSession == nil {
+		closesSession = func(V) bool { return false }
 	}
 	return addKeyed(c, &sessions[K, V]{
 		gap:                gap,
-		closesSession:      ends,
+		closesSession:      closesSession,
 		values:             state.NewOrderedList[V]("values"),
 		earliestSessionEnd: state.NewValue[sessionEnd]("first"),
 		sessionEndTimer:    state.NewEventTimer("over"),
@@ -103,23 +103,23 @@ func (g *sessions[K, V]) callbacks(_ *engine.Op, s state.Scope, next engine.Emit
 	}
 	return engine.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
-			at, reached := m.Timestamp, binding.CurrentEventTime(s)
-			start, some := g.values.Earliest(s)
-			begun := some && start <= at // a late value falls into a pending session
-			if ended, was := g.lastClosedAt.Lookup(s); was && at <= ended || !begun && at.Add(g.gap) <= reached {
+			at, eventTime := m.Timestamp, binding.CurrentEventTime(s)
+			start, hasPending := g.values.Earliest(s)
+			inPendingSession := hasPending && start <= at // a late value falls into a pending session
+			if ended, wasClosed := g.lastClosedAt.Lookup(s); wasClosed && at <= ended || !inPendingSession && at.Add(g.gap) <= eventTime {
 				drop(at, model.KV[K, V]{Key: e.Key, Value: e.Value})
 				return nil
 			}
 			g.values.Add(s, at, e.Value)
-			switch ends := g.closesSession(e.Value); {
-			case ends && at < reached:
+			switch closes := g.closesSession(e.Value); {
+			case closes && at < eventTime:
 				g.lastClosedAt.Set(s, at)
 				out.Key = e.Key
-				emit(reached, at)
-			case !some:
-				g.scheduleSessionEnd(s, reached, sessionEnd{at, ends})
+				emit(eventTime, at)
+			case !hasPending:
+				g.scheduleSessionEnd(s, eventTime, sessionEnd{at, closes})
 			default:
-				g.recordValue(s, reached, start, at, ends)
+				g.recordValue(s, eventTime, start, at, closes)
 			}
 			return requireEventTime(at, "a session")
 		},
@@ -137,13 +137,13 @@ func (g *sessions[K, V]) callbacks(_ *engine.Op, s state.Scope, next engine.Emit
 
 // recordValue updates the end of the earliest pending session after a new value was buffered. The start argument is the
 // earliest timestamp among the values that were already buffered.
-func (g *sessions[K, V]) recordValue(s state.Scope, reached, start, at model.Timestamp, ends bool) {
+func (g *sessions[K, V]) recordValue(s state.Scope, eventTime, start, at model.Timestamp, closes bool) {
 	switch first := g.earliestSessionEnd.Get(s); {
 	case at > first.At && (first.Final || at >= first.At.Add(g.gap)): // the value is in a later session
-	case at > first.At, ends:
-		g.scheduleSessionEnd(s, reached, g.findSessionEnd(s, at))
+	case at > first.At, closes:
+		g.scheduleSessionEnd(s, eventTime, g.findSessionEnd(s, at))
 	case at.Add(g.gap) <= start: // the value starts a session before all pending sessions
-		g.scheduleSessionEnd(s, reached, sessionEnd{At: at})
+		g.scheduleSessionEnd(s, eventTime, sessionEnd{At: at})
 	}
 }
 
@@ -160,15 +160,15 @@ func (g *sessions[K, V]) findSessionEnd(s state.Scope, from model.Timestamp) ses
 	return end
 }
 
-// scheduleSessionEnd records the end of the earliest pending session and sets its timer. The reached argument is the
+// scheduleSessionEnd records the end of the earliest pending session and sets its timer. The eventTime argument is the
 // current event time. The output timestamp is never earlier than that time, even if an upgrade has shortened the gap
 // and the session's end is now in the past.
-func (g *sessions[K, V]) scheduleSessionEnd(s state.Scope, reached model.Timestamp, end sessionEnd) {
-	over := end.At.Add(g.gap)
+func (g *sessions[K, V]) scheduleSessionEnd(s state.Scope, eventTime model.Timestamp, end sessionEnd) {
+	fireAt := end.At.Add(g.gap)
 	if end.Final {
-		over = end.At + 1
+		fireAt = end.At + 1
 	}
-	over = min(max(over, reached+1), model.EndOfGlobalWindow-1) // by the end of the global window, the input has ended
+	fireAt = min(max(fireAt, eventTime+1), model.EndOfGlobalWindow-1) // by the end of the global window, the input has ended
 	g.earliestSessionEnd.Set(s, end)
-	g.sessionEndTimer.SetWithOutput(s, over, max(over-1, end.At)) // a value may have the maximum timestamp
+	g.sessionEndTimer.SetWithOutput(s, fireAt, max(fireAt-1, end.At)) // a value may have the maximum timestamp
 }

@@ -107,22 +107,22 @@ func AsSingleton[T any](c model.PCollection[T]) Side[T] {
 // Side[T].
 //
 // State: as for AsSingleton.
-func AsSingletonOr[T any](c model.PCollection[T], none T) Side[T] {
-	return singleton(c, "AsSingletonOr", func() (T, error) { return none, nil })
+func AsSingletonOr[T any](c model.PCollection[T], defaultValue T) Side[T] {
+	return singleton(c, "AsSingletonOr", func() (T, error) { return defaultValue, nil })
 }
 
-func singleton[T any](c model.PCollection[T], kind string, none func() (T, error)) Side[T] {
-	more := "the window has %d elements, but a singleton must have one; combine them, for example with transforms.CombineGlobally, or use transforms.AsIterable"
+func singleton[T any](c model.PCollection[T], kind string, onEmpty func() (T, error)) Side[T] {
+	tooManyFormat := "the window has %d elements, but a singleton must have one; combine them, for example with transforms.CombineGlobally, or use transforms.AsIterable"
 	if w := windowingOf(c); w != nil && w.Strategy.Panes == model.Accumulating && normalizeStrategy(w.Strategy).Trigger != nil {
-		more += "; for each pane to replace the previous one, set Panes to model.Discarding"
+		tooManyFormat += "; for each pane to replace the previous one, set Panes to model.Discarding"
 	}
 	return newSide[T, T](c, kind, nil, engine.NewSideValue[T], func(s *engine.SideValue[T]) (T, error) {
 		v, n := s.Value()
 		switch {
 		case n == 0:
-			return none()
+			return onEmpty()
 		case n > 1:
-			return v, fmt.Errorf(more, n)
+			return v, fmt.Errorf(tooManyFormat, n)
 		}
 		return v, nil
 	})
@@ -194,10 +194,10 @@ func newSide[E, Q any, C engine.SideContents, S any](c model.PCollection[E], kin
 }
 
 // newSideCollection validates c as a side input, and records how it is stored in the given engine.SideInput. After a
-// construction error, the result refers to the last argument, a placeholder collection, instead of c.
+// construction error, the result refers to the placeholder collection instead of c.
 //
 //go:noinline
-func newSideCollection(c model.Input, kind string, err error, element reflect.Type, in *engine.SideInput, none model.Input) sideCollection {
+func newSideCollection(c model.Input, kind string, err error, element reflect.Type, in *engine.SideInput, placeholder model.Input) sideCollection {
 	site := model.UserSite()
 	in.What = fmt.Sprintf("%s at %v", kind, site)
 	leaf := sideCollection{in: c, description: in.What, kind: kind}
@@ -214,7 +214,7 @@ func newSideCollection(c model.Input, kind string, err error, element reflect.Ty
 	}
 	if err = errors.Join(err, errQ, checkSideInputWindowing(c, kind)); err != nil {
 		c.Pipeline().Fail(site, kind, err)
-		leaf.in = none
+		leaf.in = placeholder
 		return leaf
 	}
 	leaf.mayUpdateAfterReady = normalizeStrategy(w.Strategy).Trigger != nil || w.Strategy.Lateness > 0
@@ -283,17 +283,17 @@ func rejectChangelog(c model.Input) error {
 // requireSingleKey returns an error if c comes from a keyed aggregation that may fire several panes per key.
 func requireSingleKey(c model.Input) error {
 	col := c.Collection()
-	several := col.Windowing.Several
-	if several == nil || !col.Windowing.Grouped {
+	multiPane := col.Windowing.Several
+	if multiPane == nil || !col.Windowing.Grouped {
 		return nil
 	}
-	for col.Windowing.Several == several {
+	for col.Windowing.Several == multiPane {
 		col = col.Producer.Inputs[0]
 	}
 	if kv, ok := reflect.Zero(col.Type).Interface().(interface{ AnyKey() any }); ok && kv.AnyKey() == any(struct{}{}) {
 		return nil
 	}
-	return fmt.Errorf("each key may have several panes (%v, set at %v), and a singleton cannot identify the element that a new pane replaces; use transforms.CombineGlobally, which has no keys, or transforms.AsMap with the same keys, or set Panes to model.Retracting there", several.Strategy, several.Site)
+	return fmt.Errorf("each key may have several panes (%v, set at %v), and a singleton cannot identify the element that a new pane replaces; use transforms.CombineGlobally, which has no keys, or transforms.AsMap with the same keys, or set Panes to model.Retracting there", multiPane.Strategy, multiPane.Site)
 }
 
 // checkSideInputWindowing returns an error if the windowing of c is not valid for a side input of the given kind.
@@ -371,13 +371,13 @@ func (s sideCollections) checkMainInput(c model.Input, zero bool) error {
 }
 
 func (l sideCollection) checkMainInput(main, side *model.Windowing) error {
-	of, to := normalizeStrategy(side.Strategy).Windows, normalizeStrategy(main.Strategy).Windows
-	_, byElement := of.(model.ElementAware)
+	sideWindows, to := normalizeStrategy(side.Strategy).Windows, normalizeStrategy(main.Strategy).Windows
+	_, byElement := sideWindows.(model.ElementAware)
 	switch {
-	case of != nil && to == nil:
-		return fmt.Errorf("the main input is in the global window, but the side input %s is windowed (%v, set at %v); window the main input too, or put the side input into windowing.Global", l.description, of, side.Site)
-	case byElement && !reflect.DeepEqual(of, to):
-		return fmt.Errorf("the side input %s has element-dependent windows (%v, set at %v) that differ from the main input's; give both the same windows with transforms.Window", l.description, of, side.Site)
+	case sideWindows != nil && to == nil:
+		return fmt.Errorf("the main input is in the global window, but the side input %s is windowed (%v, set at %v); window the main input too, or put the side input into windowing.Global", l.description, sideWindows, side.Site)
+	case byElement && !reflect.DeepEqual(sideWindows, to):
+		return fmt.Errorf("the side input %s has element-dependent windows (%v, set at %v) that differ from the main input's; give both the same windows with transforms.Window", l.description, sideWindows, side.Site)
 	case main.Retractions && l.mayUpdateAfterReady:
 		return fmt.Errorf("the main input has retractions, and the side input %s may change between an element and its retraction (%v, set at %v); give the side input single-pane windows, without Trigger and Lateness", l.description, side.Strategy, side.Site)
 	}

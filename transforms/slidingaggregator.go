@@ -43,14 +43,14 @@ const (
 	accumulateWindow                    // a window, whose elements all leave at once
 )
 
-func newSlidingAggregator[V, A, O any](by model.Combiner[V, A, O], over Preceding, now *V) slidingAggregator[V, A, O] {
-	f := slidingAggregator[V, A, O]{combiner: by, currentInput: now}
-	f.inverse, _ = by.(model.Inverter[V, A])
-	if r, ok := by.(engine.Retractor[V, O]); ok {
+func newSlidingAggregator[V, A, O any](combiner model.Combiner[V, A, O], frame Preceding, now *V) slidingAggregator[V, A, O] {
+	f := slidingAggregator[V, A, O]{combiner: combiner, currentInput: now}
+	f.inverse, _ = combiner.(model.Inverter[V, A])
+	if r, ok := combiner.(engine.Retractor[V, O]); ok {
 		f.retractor = r.Retracting()
 	}
 	switch {
-	case over.Window != nil:
+	case frame.Window != nil:
 		f.mode = accumulateWindow
 	case f.inverse != nil || f.retractor.Put != nil:
 		f.mode = accumulateTimeRange
@@ -59,10 +59,10 @@ func newSlidingAggregator[V, A, O any](by model.Combiner[V, A, O], over Precedin
 }
 
 // resetRange empties the aggregated range, and restarts it at the given time and element index.
-func (f *slidingAggregator[V, A, O]) resetRange(k *foldedKey[V, A], since model.Timestamp, first int) {
+func (f *slidingAggregator[V, A, O]) resetRange(k *foldedKey[V, A], start model.Timestamp, first int) {
 	clear(f.suffixAggregates)
 	f.suffixAggregates = f.suffixAggregates[:0]
-	*k = foldedKey[V, A]{Mode: f.mode, Since: since, First: first, Sum: f.combiner.New()}
+	*k = foldedKey[V, A]{Mode: f.mode, Since: start, First: first, Sum: f.combiner.New()}
 	f.end, f.newerPartStart = first, first
 }
 
@@ -109,16 +109,16 @@ func (f *slidingAggregator[V, A, O]) rebuildSuffixAggregates(elements []overElem
 }
 
 // removeBefore removes the elements earlier than the given time from the aggregated range.
-func (f *slidingAggregator[V, A, O]) removeBefore(k *foldedKey[V, A], since model.Timestamp, elements []overElement[V]) {
+func (f *slidingAggregator[V, A, O]) removeBefore(k *foldedKey[V, A], start model.Timestamp, elements []overElement[V]) {
 	switch {
-	case since <= k.Since:
-	case f.mode == accumulateWindow || f.end == 0 || elements[f.end-1].At < since:
-		f.resetRange(k, since, f.end)
+	case start <= k.Since:
+	case f.mode == accumulateWindow || f.end == 0 || elements[f.end-1].At < start:
+		f.resetRange(k, start, f.end)
 	default:
-		for elements[k.First].At < since {
+		for elements[k.First].At < start {
 			f.removeFirst(k, elements)
 		}
-		k.Since = since
+		k.Since = start
 	}
 }
 

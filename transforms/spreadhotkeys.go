@@ -107,18 +107,18 @@ func checkTransformsAfterSpread(key any, c model.Input, reportsUnmatched bool) e
 	if !isSaltedKey(key) || c.Collection() == nil {
 		return nil
 	}
-	var moves, drops *model.Node
+	var rewindows, drops *model.Node
 	split := false // true upstream of a Flatten, where another input may still supply dropped elements
 	for n := c.Collection().Producer; len(n.Inputs) > 0; n = n.Inputs[0].Producer {
 		switch t := n.Traits; {
-		case t.PartsKeys && moves != nil:
-			return fmt.Errorf("%s at %v is between transforms.SpreadHotKeys and this join, but the parts of a key are specific to the original windows; move it upstream of SpreadHotKeys", moves.Name, moves.Site)
+		case t.PartsKeys && rewindows != nil:
+			return fmt.Errorf("%s at %v is between transforms.SpreadHotKeys and this join, but the parts of a key are specific to the original windows; move it upstream of SpreadHotKeys", rewindows.Name, rewindows.Site)
 		case t.PartsKeys && drops != nil && reportsUnmatched:
 			return fmt.Errorf("%s at %v is between transforms.SpreadHotKeys and this join, and could empty one part of a key, which would then be reported as unmatched; move it upstream of SpreadHotKeys", drops.Name, drops.Site)
 		case t.PartsKeys:
 			return nil
 		case t.Rewindows:
-			moves = n
+			rewindows = n
 		case len(n.Inputs) > 1 && n.Class == model.Fused:
 			split = true
 		case !t.KeepsAll && !split:

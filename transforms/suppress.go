@@ -41,10 +41,10 @@ func Suppress[K comparable, V any](table model.PCollection[model.KV[K, V]], unti
 			Panes:      model.Retracting,
 			Timestamps: model.Latest,
 		}), late...)
-		out = FlatMap(rows, func(of model.KV[K, iter.Seq[V]]) iter.Seq[model.KV[K, V]] {
+		out = FlatMap(rows, func(kv model.KV[K, iter.Seq[V]]) iter.Seq[model.KV[K, V]] {
 			return func(yield func(model.KV[K, V]) bool) {
-				for v := range of.Value {
-					if !yield(model.KV[K, V]{Key: of.Key, Value: v}) {
+				for v := range kv.Value {
+					if !yield(model.KV[K, V]{Key: kv.Key, Value: v}) {
 						return
 					}
 				}

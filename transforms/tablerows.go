@@ -28,10 +28,10 @@ func isTable(s model.WindowingStrategy) bool {
 	return reflect.DeepEqual(normalizeStrategy(s), normalizeStrategy(tableWindowing))
 }
 
-// tableInputError returns the error for a transform that does not accept a table. The first string is the reason, and
-// the second is an optional additional remedy.
-func tableInputError(table *model.Windowing, cannot, instead string) error {
-	return fmt.Errorf("input is a table (created at %v), whose updates retract old rows, and %s; pass the table's input stream, or its changelog from transforms.Changes%s", table.Site, cannot, instead)
+// tableInputError returns the error for a transform that does not accept a table. The remedy is optional, and is
+// appended to the standard advice.
+func tableInputError(table *model.Windowing, reason, remedy string) error {
+	return fmt.Errorf("input is a table (created at %v), whose updates retract old rows, and %s; pass the table's input stream, or its changelog from transforms.Changes%s", table.Site, reason, remedy)
 }
 
 // A tableRow is the stored row of a key. The Said and Pane fields are the timestamp and pane index with which the row
@@ -52,7 +52,7 @@ const noRow = -1
 func newRowReplacer[K comparable, V any](op *engine.Op, next engine.Emit[model.KV[K, V]]) func(key K, old, now tableRow[V]) {
 	meta := model.Meta{Window: model.GlobalWindow}
 	var out model.KV[K, V]
-	say := func(r tableRow[V], retraction bool) {
+	emit := func(r tableRow[V], retraction bool) {
 		if r.Pane == noRow {
 			return
 		}
@@ -63,8 +63,8 @@ func newRowReplacer[K comparable, V any](op *engine.Op, next engine.Emit[model.K
 	return func(key K, old, now tableRow[V]) {
 		out.Key = key
 		op.BeginUpdate(now.Said)
-		say(old, true)
-		say(now, false)
+		emit(old, true)
+		emit(now, false)
 		op.EndUpdate()
 	}
 }

@@ -21,9 +21,9 @@ func newTimeOrderedBuffer[V any]() timeOrderedBuffer[V] {
 // add buffers v. The timestamp must be that of the current element.
 func (a *timeOrderedBuffer[V]) add(s state.Scope, at model.Timestamp, v V) {
 	a.values.ClearRange(s, at, at+1)
-	first, some := a.values.Earliest(s)
+	first, ok := a.values.Earliest(s)
 	a.values.Add(s, at, v)
-	if !some || at < first {
+	if !ok || at < first {
 		a.setTimer(s, at)
 	}
 }
@@ -41,7 +41,7 @@ func (a *timeOrderedBuffer[V]) popEarliest(s state.Scope) (at model.Timestamp, v
 		break
 	}
 	a.values.ClearRange(s, at, at+1)
-	if next, some := a.values.Earliest(s); some {
+	if next, ok := a.values.Earliest(s); ok {
 		a.setTimer(s, next)
 	}
 	return at, v
@@ -49,9 +49,9 @@ func (a *timeOrderedBuffer[V]) popEarliest(s state.Scope) (at model.Timestamp, v
 
 // requireEventTime returns an error if the given timestamp shows that the element has no event time. The string names
 // the operation that needs an event time, for the error message.
-func requireEventTime(at model.Timestamp, what string) error {
+func requireEventTime(at model.Timestamp, feature string) error {
 	if at > model.MinTimestamp {
 		return nil
 	}
-	return fmt.Errorf("element has no event time, which %s requires; set the source's EventTime option, or add transforms.WithTimestamps upstream", what)
+	return fmt.Errorf("element has no event time, which %s requires; set the source's EventTime option, or add transforms.WithTimestamps upstream", feature)
 }

@@ -94,8 +94,8 @@ func (w *timeWeighted[K, N]) callbacks(_ *engine.Op, s state.Scope, next engine.
 				return nil
 			}
 			at, v := w.pendingValues.popEarliest(s)
-			sum, some := w.sum.Lookup(s)
-			if some {
+			sum, exists := w.sum.Lookup(s)
+			if exists {
 				sum.integrateUntil(at)
 			} else {
 				w.scheduleIntervalEnd(s, nextGridPoint(w.gridInterval, at+1))
@@ -118,8 +118,8 @@ func (w *timeWeighted[K, N]) scheduleIntervalEnd(s state.Scope, end model.Timest
 // finishInterval emits the mean of an interval, and starts the next one if the current value extends into it.
 func (w *timeWeighted[K, N]) finishInterval(s state.Scope, end model.Timestamp, emit func(model.Timestamp, float64)) {
 	sum := w.sum.Get(s)
-	_, more := w.pendingValues.values.Earliest(s)
-	for last := !more && inputEnded(s); ; end += w.gridInterval {
+	_, hasPending := w.pendingValues.values.Earliest(s)
+	for last := !hasPending && inputEnded(s); ; end += w.gridInterval {
 		sum.integrateUntil(end)
 		if sum.Time > 0 {
 			emit(end-1, sum.Sum/sum.Time)

@@ -66,10 +66,10 @@ func (t upsertTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.E
 	return engine.KeyedCalls[K, *V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, *V]) error {
 			now := tableRow[*V]{At: m.Timestamp, Said: binding.CurrentEventTime(s), Pane: noRow}
-			forgets := now.At.Add(t.lateness)
+			expiresAt := now.At.Add(t.lateness)
 			old, known := t.row.Lookup(s)
 			switch {
-			case !known && e.Value != nil && forgets < now.Said:
+			case !known && e.Value != nil && expiresAt < now.Said:
 				drop(now.At, model.KV[K, *V]{Key: e.Key, Value: e.Value})
 				return nil
 			case !known:
@@ -82,7 +82,7 @@ func (t upsertTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.E
 				return nil
 			}
 			if e.Value == nil {
-				setOrClearTimer(t.tombstoneCleanupTimer, s, forgets) // fires at once if the deletion is beyond the allowed lateness
+				setOrClearTimer(t.tombstoneCleanupTimer, s, expiresAt) // fires at once if the deletion is beyond the allowed lateness
 			} else {
 				v := *e.Value // copy, because the pointee may change
 				now.Pane, now.Value = old.Pane+1, &v

@@ -33,8 +33,8 @@ func Wait[T, S any](c model.PCollection[T], on model.PCollection[S], opts ...mod
 		if w := windowingOf(on); w != nil {
 			d.Windowing = &model.Windowing{Strategy: model.WindowingStrategy{Windows: w.Strategy.Windows}, Site: w.Site, Assigned: true}
 		}
-		nothing := model.Add1[struct{}](on.Pipeline(), d)
-		out = FilterWith(c, AsSingletonOr(nothing, struct{}{}), func(T, struct{}) bool { return true }, late...)
+		empty := model.Add1[struct{}](on.Pipeline(), d)
+		out = FilterWith(c, AsSingletonOr(empty, struct{}{}), func(T, struct{}) bool { return true }, late...)
 	})
 	return out
 }

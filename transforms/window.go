@@ -31,10 +31,10 @@ import (
 //
 //go:noinline
 func Window[T any](c model.PCollection[T], s model.WindowingStrategy, opts ...model.Option) model.PCollection[T] {
-	byElement, looks := s.Windows.(model.ElementWindowFn[T])
-	p, n := addWindow(c, s, reflect.TypeFor[T](), looks, opts, func(op *engine.Op, outs [][]any) any {
+	byElement, usesElement := s.Windows.(model.ElementWindowFn[T])
+	p, n := addWindow(c, s, reflect.TypeFor[T](), usesElement, opts, func(op *engine.Op, outs [][]any) any {
 		next := engine.Tee[T](outs[0])
-		if looks {
+		if usesElement {
 			return engine.ExplodeWindowsByValue(op, byElement, next)
 		}
 		return engine.ExplodeWindows(op, windowingToAssign(op), next)

@@ -11,34 +11,34 @@ import (
 // checkSinkAcceptsPanes returns an error if sink s would misinterpret the panes of c. It records in definition d whether s is
 // append-only.
 func checkSinkAcceptsPanes(s any, c model.Input, d *model.Definition) error {
-	takes, option := sink.Appends, ""
+	mode, option := sink.Appends, ""
 	if changing, ok := s.(sink.Changing); ok {
-		takes, option = changing.Changelog()
+		mode, option = changing.Changelog()
 	}
-	var several *model.Windowing
+	var multiPane *model.Windowing
 	if w := windowingOf(c); w != nil {
-		several = w.Several
+		multiPane = w.Several
 	}
 	switch {
-	case takes == sink.Appends:
+	case mode == sink.Appends:
 		d.Appends, d.Instead = true, appendOnlyRemedy(option)
-	case several == nil:
-	case takes == sink.Retractions:
-		return fmt.Errorf("the sink takes retractions, but the input may have several panes per result (%v, set at %v) that do not retract earlier panes; set Panes to model.Retracting there, or insert transforms.EachPane if the panes are independent", several.Strategy, several.Site)
-	case takes == sink.Upserts && several.Strategy.Panes == model.Discarding:
-		return fmt.Errorf("the sink takes upserts and keeps only the last pane of each key, but each input pane contains only new elements (%v, set at %v); set Panes to model.Accumulating or model.Retracting there, or insert transforms.EachPane if each pane has its own key", several.Strategy, several.Site)
-	case takes == sink.Upserts:
-		return checkPaneOrder(c, several)
+	case multiPane == nil:
+	case mode == sink.Retractions:
+		return fmt.Errorf("the sink takes retractions, but the input may have several panes per result (%v, set at %v) that do not retract earlier panes; set Panes to model.Retracting there, or insert transforms.EachPane if the panes are independent", multiPane.Strategy, multiPane.Site)
+	case mode == sink.Upserts && multiPane.Strategy.Panes == model.Discarding:
+		return fmt.Errorf("the sink takes upserts and keeps only the last pane of each key, but each input pane contains only new elements (%v, set at %v); set Panes to model.Accumulating or model.Retracting there, or insert transforms.EachPane if each pane has its own key", multiPane.Strategy, multiPane.Site)
+	case mode == sink.Upserts:
+		return checkPaneOrder(c, multiPane)
 	}
 	return nil
 }
 
 // checkPaneOrder returns an error if panes may be reordered between c and the upstream aggregation with the given
 // multi-pane windowing.
-func checkPaneOrder(c model.Input, several *model.Windowing) error {
-	for col := c.Collection(); col.Windowing.Several == several; col = col.Producer.Inputs[0] {
+func checkPaneOrder(c model.Input, multiPane *model.Windowing) error {
+	for col := c.Collection(); col.Windowing.Several == multiPane; col = col.Producer.Inputs[0] {
 		if n := col.Producer; n.Traits.Reorders {
-			return fmt.Errorf("the sink takes upserts and keeps only the last pane of each key, but %s at %v may reorder the panes (%v, set at %v); remove that transform, or set Panes to model.Retracting there", n.Name, n.Site, several.Strategy, several.Site)
+			return fmt.Errorf("the sink takes upserts and keeps only the last pane of each key, but %s at %v may reorder the panes (%v, set at %v); remove that transform, or set Panes to model.Retracting there", n.Name, n.Site, multiPane.Strategy, multiPane.Site)
 		}
 	}
 	return nil
@@ -90,16 +90,16 @@ func resolveRekeyedRows[T any](c model.PCollection[T], s any, opts []model.Optio
 		return c
 	}
 	edge, p := rowAdapterFor[T](), c.Pipeline()
-	beside := p.Beside("Write", " by key", opts)
+	helperOpts := p.Beside("Write", " by key", opts)
 	keyed, ok := s.(sink.Keyed[T])
 	var last *model.Node
 	if ok && !mirrors && c.Collection().Windowing.TakenBack != nil {
-		last = addLatestRowByKey(c, edge, "RowsByKey", beside, func(dst []byte, v any) ([]byte, error) { return keyed.AppendKey(dst, v.(*T)), nil })
+		last = addLatestRowByKey(c, edge, "RowsByKey", helperOpts, func(dst []byte, v any) ([]byte, error) { return keyed.AppendKey(dst, v.(*T)), nil })
 	} else if mirrors {
 		if spec, ok := c.Collection().Producer.Spec.(remainingRowSpec); ok {
 			c = model.OutputOf[T](p, spec.unmodifiedChangelog, 0)
 		}
-		last = prepareForMirroringSink(c, edge, s, beside)
+		last = prepareForMirroringSink(c, edge, s, helperOpts)
 	}
 	if last == nil {
 		return c
@@ -112,6 +112,6 @@ func sinkAcceptsUpserts(s any) bool {
 	if !ok {
 		return false
 	}
-	takes, _ := changing.Changelog()
-	return takes == sink.Upserts
+	mode, _ := changing.Changelog()
+	return mode == sink.Upserts
 }

@@ -109,14 +109,14 @@ func (w Weeks) Validate() error { return validateCalendar("Weeks", w.Zone, w.Off
 // Validate implements [model.WindowFn].
 func (m Months) Validate() error { return validateCalendar("Months", m.Zone, m.Offset) }
 
-func validateCalendar(windows string, z *time.Location, begins time.Duration) (err error) {
+func validateCalendar(windows string, z *time.Location, offset time.Duration) (err error) {
 	switch {
 	case z == nil:
 		err = fmt.Errorf("%s.Zone is nil; set it to time.UTC, or to the result of time.LoadLocation", windows)
 	case z.String() == "Local":
 		err = errors.New(windows + ".Zone is time.Local, which may differ between machines; load the zone by name with time.LoadLocation")
 	}
-	return errors.Join(err, checkOffset(windows+".Offset", begins, "length of a day", 24*time.Hour))
+	return errors.Join(err, checkOffset(windows+".Offset", offset, "length of a day", 24*time.Hour))
 }
 
 // formatCalendarWindowFn formats a calendar WindowFn. The text is stored in checkpoints and must not change.
@@ -229,14 +229,14 @@ func (c *calendarWindowCache) addWindowsToDate(y int, m time.Month, d, n int) (i
 // given date. That local time
 // may occur twice or be skipped.
 func (c *calendarWindowCache) startInstant(y int, m time.Month, d int) time.Time {
-	shown := time.Date(y, m, d, 0, 0, 0, 0, time.UTC).Add(c.offset) // the local time, expressed in UTC
-	for t := shown.Add(-48 * time.Hour).In(c.zone); ; {             // start early enough for every zone
+	wallTime := time.Date(y, m, d, 0, 0, 0, 0, time.UTC).Add(c.offset) // the local time, expressed in UTC
+	for t := wallTime.Add(-48 * time.Hour).In(c.zone); ; {             // start early enough for every zone
 		from, to := t.ZoneBounds()
 		if !to.IsZero() && !to.After(t) { // on the last day of a leap year, ZoneBounds can return an end that is not after t
 			to = t.Add(24 * time.Hour)
 		}
-		_, east := t.Zone()
-		at := shown.Add(-time.Duration(east) * time.Second)
+		_, zoneOffset := t.Zone()
+		at := wallTime.Add(-time.Duration(zoneOffset) * time.Second)
 		if !from.IsZero() && at.Before(from) {
 			at = from
 		}

@@ -27,12 +27,12 @@ func (f Fixed) Validate() error {
 	return checkOffset("Fixed.Offset", f.Offset, "Size", f.Size)
 }
 
-func checkOffset(field string, d time.Duration, ofName string, of time.Duration) error {
+func checkOffset(field string, d time.Duration, ofName string, limit time.Duration) error {
 	if d%time.Microsecond != 0 {
 		return fmt.Errorf("%s is %v; it must be whole microseconds, the resolution of a timestamp", field, d)
 	}
-	if d <= -of || d >= of {
-		return fmt.Errorf("%s is %v; it must be between -%[3]v and %[3]v, the %[4]s", field, d, of, ofName)
+	if d <= -limit || d >= limit {
+		return fmt.Errorf("%s is %v; it must be between -%[3]v and %[3]v, the %[4]s", field, d, limit, ofName)
 	}
 	return nil
 }

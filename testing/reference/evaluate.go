@@ -113,10 +113,10 @@ func (k *keyState) processingDeadlines(l *openWindow) []model.Timestamp {
 
 // nextDeadline returns the earliest deadline in (from, to], and the windows that have that deadline. The callback
 // returns the deadlines of one window.
-func (k *keyState) nextDeadline(from, to model.Timestamp, of func(*openWindow) []model.Timestamp) (at model.Timestamp, due []*openWindow) {
+func (k *keyState) nextDeadline(from, to model.Timestamp, deadlinesOf func(*openWindow) []model.Timestamp) (at model.Timestamp, due []*openWindow) {
 	at = to + 1
 	for _, l := range k.openWindows {
-		for _, t := range of(l) {
+		for _, t := range deadlinesOf(l) {
 			switch {
 			case t <= from || t > at || t > to:
 			case t < at:
@@ -137,8 +137,8 @@ func (k *keyState) evaluateWindows(due []*openWindow) {
 }
 
 // newEvent returns an event for l's window at the current processing time and watermark.
-func (k *keyState) newEvent(what eventKind, l *openWindow) event {
-	return event{kind: what, wm: k.wm, now: k.now, windowEnd: l.End}
+func (k *keyState) newEvent(kind eventKind, l *openWindow) event {
+	return event{kind: kind, wm: k.wm, now: k.now, windowEnd: l.End}
 }
 
 // addElement adds an element to each of its windows.
@@ -254,9 +254,9 @@ func (k *keyState) closeWindow(l *openWindow) {
 // empty, has no pane to retract, and has a trigger that resets after each pane. The trigger may have counted elements
 // that were later retracted, but must not be waiting for a timer.
 func (k *keyState) canDiscardWindow(l *openWindow) bool {
-	_, renews := k.strategy.Trigger.(triggers.Repeatedly)
-	renews = renews && l.Window == model.GlobalWindow && k.strategy.Panes == model.Retracting && !k.mustFireUnchangedPane()
-	return len(l.history.paneContents(k.strategy.Panes)) == 0 && (k.isTableRow(l) || renews && len(l.history.unretractedPanes()) == 0 && (len(l.history.unemittedElements()) == 0 || !k.awaitsProcessingTime(l)))
+	_, resets := k.strategy.Trigger.(triggers.Repeatedly)
+	resets = resets && l.Window == model.GlobalWindow && k.strategy.Panes == model.Retracting && !k.mustFireUnchangedPane()
+	return len(l.history.paneContents(k.strategy.Panes)) == 0 && (k.isTableRow(l) || resets && len(l.history.unretractedPanes()) == 0 && (len(l.history.unemittedElements()) == 0 || !k.awaitsProcessingTime(l)))
 }
 
 // awaitsProcessingTime reports whether the trigger of window l waits for a future processing time.
@@ -266,8 +266,8 @@ func (k *keyState) awaitsProcessingTime(l *openWindow) bool {
 
 // isTableRow reports whether window l represents a table row. A row is not re-emitted if only its timestamp changes.
 func (k *keyState) isTableRow(l *openWindow) bool {
-	_, always := k.strategy.Trigger.(triggers.Always)
-	return always && l.Window == model.GlobalWindow && k.strategy.Panes == model.Retracting && !k.mustFireUnchangedPane()
+	_, isAlways := k.strategy.Trigger.(triggers.Always)
+	return isAlways && l.Window == model.GlobalWindow && k.strategy.Panes == model.Retracting && !k.mustFireUnchangedPane()
 }
 
 // mustFireUnchangedPane reports whether the strategy requires on-time or closing panes even if they repeat the previous pane.

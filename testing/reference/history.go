@@ -101,22 +101,22 @@ func (s history) unretractedPanes() (list []Pane) {
 // hasOnTimeElement reports whether any element that arrived since the last pane is on time. An element is on time if it
 // arrived before the watermark reached the window's end. It also becomes on time if the window later grows or merges,
 // and the watermark has not yet reached the new end.
-func (s history) hasOnTimeElement() (yes bool) {
+func (s history) hasOnTimeElement() (found bool) {
 	for i, h := range s {
 		switch h.kind {
 		case eventMerged:
 			for _, p := range h.preMergeHistories {
-				yes = yes || p.hasOnTimeElement() || h.isOnTime() && len(p.unemittedElements()) > 0
+				found = found || p.hasOnTimeElement() || h.isOnTime() && len(p.unemittedElements()) > 0
 			}
 		case eventWindowGrew:
-			yes = yes || h.isOnTime() && len(s[:i].unemittedElements()) > 0
+			found = found || h.isOnTime() && len(s[:i].unemittedElements()) > 0
 		case eventElementArrived:
-			yes = yes || h.isOnTime()
+			found = found || h.isOnTime()
 		case eventEmitted, eventSuppressed:
-			yes = false
+			found = false
 		}
 	}
-	return yes
+	return found
 }
 
 // panes returns the window's own panes, excluding those of the windows merged into it.

@@ -32,61 +32,61 @@ func isTriggerReady(t model.Trigger, s history, h event) bool {
 	case triggers.Repeatedly:
 		return isTriggerReady(t.Trigger, eventsSinceReset(t.Trigger, s), h)
 	case triggers.AfterWatermark:
-		past, active := watermarkTriggerPhase(t, s)
+		onTimeFired, active := watermarkTriggerPhase(t, s)
 		part := t.Early
-		if past {
+		if onTimeFired {
 			part = t.Late
 		}
-		return !past && !h.isOnTime() || part != nil && isTriggerReady(part, active, h)
+		return !onTimeFired && !h.isOnTime() || part != nil && isTriggerReady(part, active, h)
 	case triggers.AfterEach:
-		turn, own := afterEachState(t, s)
-		return turn < len(t) && isTriggerReady(t[turn], own[turn], h)
+		current, histories := afterEachState(t, s)
+		return current < len(t) && isTriggerReady(t[current], histories[current], h)
 	case triggers.AfterAll, triggers.AfterAny, triggers.OrFinally:
-		own, yes, _ := compositeState(t, s)
-		return !yes && isCompositeReady(t, own, h)
+		histories, finished, _ := compositeState(t, s)
+		return !finished && isCompositeReady(t, histories, h)
 	}
 	panic(fmt.Sprintf("reference: no definition of %T", t))
 }
 
 // isTriggerFinished reports whether t has finished: it never fires again, unless the window grows.
 func isTriggerFinished(t model.Trigger, s history) bool {
-	yes, _ := triggerFinishState(t, s)
-	return yes
+	finished, _ := triggerFinishState(t, s)
+	return finished
 }
 
 // triggerFinishState reports whether t has finished, and whether it finished because the watermark reached the end of
 // the window. A trigger that finished for that reason resumes if its window merges into a window that ends after the
 // watermark.
-func triggerFinishState(t model.Trigger, s history) (yes, byEnd bool) {
+func triggerFinishState(t model.Trigger, s history) (finished, byEnd bool) {
 	switch t := t.(type) {
 	case triggers.Default, triggers.Never, triggers.Always, triggers.Repeatedly:
 		return false, false
 	case triggers.AfterWatermark:
-		past, _ := watermarkTriggerPhase(t, s)
-		return past && t.Late == nil, true
+		onTimeFired, _ := watermarkTriggerPhase(t, s)
+		return onTimeFired && t.Late == nil, true
 	case triggers.AfterEach:
-		turn, own := afterEachState(t, s)
-		for i := range turn {
-			_, by := triggerFinishState(t[i], own[i])
-			byEnd = byEnd || by
+		current, histories := afterEachState(t, s)
+		for i := range current {
+			_, partByEnd := triggerFinishState(t[i], histories[i])
+			byEnd = byEnd || partByEnd
 		}
-		return turn == len(t), byEnd
+		return current == len(t), byEnd
 	case triggers.AfterAll, triggers.AfterAny, triggers.OrFinally:
-		_, yes, byEnd = compositeState(t, s)
-		return yes, byEnd
+		_, finished, byEnd = compositeState(t, s)
+		return finished, byEnd
 	}
 	for _, h := range s {
 		switch h.kind {
 		case eventMerged:
-			yes = len(h.preMergeHistories) > 0
+			finished = len(h.preMergeHistories) > 0
 			for _, p := range h.preMergeHistories {
-				yes = yes && isTriggerFinished(t, p)
+				finished = finished && isTriggerFinished(t, p)
 			}
 		case eventFired:
-			yes = true
+			finished = true
 		}
 	}
-	return yes, false
+	return finished, false
 }
 
 // wasFinalFiring reports whether the latest firing in history s finished trigger t.
@@ -111,12 +111,12 @@ func subtriggers(t model.Trigger) []model.Trigger {
 	return nil
 }
 
-// isCompositeReady reports whether the composite trigger t fires at event h. The history of subtrigger i is own[i].
-func isCompositeReady(t model.Trigger, own []history, h event) bool {
+// isCompositeReady reports whether the composite trigger t fires at event h. Subtrigger i has histories[i].
+func isCompositeReady(t model.Trigger, histories []history, h event) bool {
 	_, all := t.(triggers.AfterAll)
 	for i, part := range subtriggers(t) {
-		if yes := isTriggerReady(part, own[i], h) || all && isTriggerFinished(part, own[i]); yes != all {
-			return yes
+		if ready := isTriggerReady(part, histories[i], h) || all && isTriggerFinished(part, histories[i]); ready != all {
+			return ready
 		}
 	}
 	return all
@@ -124,81 +124,81 @@ func isCompositeReady(t model.Trigger, own []history, h event) bool {
 
 // compositeState returns the history of each subtrigger of t, an AfterAll, AfterAny or OrFinally trigger. The other
 // results are as for triggerFinishState.
-func compositeState(t model.Trigger, s history) (own []history, yes, byEnd bool) {
-	own = make([]history, len(subtriggers(t)))
+func compositeState(t model.Trigger, s history) (histories []history, finished, byEnd bool) {
+	histories = make([]history, len(subtriggers(t)))
 	for _, h := range s {
 		switch {
 		case h.kind == eventMerged:
-			own, yes, byEnd = compositeAfterMerge(t, h)
+			histories, finished, byEnd = compositeAfterMerge(t, h)
 			continue
-		case h.kind == eventFired && !yes:
-			own, yes, byEnd = compositeAfterFiring(t, own, h)
+		case h.kind == eventFired && !finished:
+			histories, finished, byEnd = compositeAfterFiring(t, histories, h)
 			continue
 		case h.kind == eventFired:
 			continue
 		case h.kind == eventWindowGrew && byEnd && h.isOnTime():
-			yes, byEnd = false, false
+			finished, byEnd = false, false
 		}
-		for i := range own {
-			own[i] = append(own[i], h)
+		for i := range histories {
+			histories[i] = append(histories[i], h)
 		}
 	}
-	return own, yes, byEnd
+	return histories, finished, byEnd
 }
 
 // compositeAfterMerge returns the compositeState after the merge event h. The trigger continues with the histories of
 // the pre-merge windows in which it had not finished. If it had finished in all of them, it keeps only the histories in
 // which the watermark finished it by reaching the window's end. Those histories are needed if the merged window later
 // grows and the trigger resumes.
-func compositeAfterMerge(t model.Trigger, h event) (own []history, yes, byEnd bool) {
-	var going, ended [][]history
+func compositeAfterMerge(t model.Trigger, h event) (histories []history, finished, byEnd bool) {
+	var active, ended [][]history
 	for _, p := range h.preMergeHistories {
-		switch was, over, by := compositeState(t, p); {
-		case !over || by && h.isOnTime():
-			going = append(going, was)
-		case by:
-			ended = append(ended, was)
+		switch preMerge, wasFinished, wasByEnd := compositeState(t, p); {
+		case !wasFinished || wasByEnd && h.isOnTime():
+			active = append(active, preMerge)
+		case wasByEnd:
+			ended = append(ended, preMerge)
 		}
 	}
-	if yes = len(h.preMergeHistories) > 0 && going == nil; yes {
-		going, byEnd = ended, ended != nil
+	if finished = len(h.preMergeHistories) > 0 && active == nil; finished {
+		active, byEnd = ended, ended != nil
 	}
 	for i := range subtriggers(t) {
 		all := h
 		all.preMergeHistories = nil
-		for _, was := range going {
-			all.preMergeHistories = append(all.preMergeHistories, was[i])
+		for _, preMerge := range active {
+			all.preMergeHistories = append(all.preMergeHistories, preMerge[i])
 		}
-		own = append(own, history{all})
+		histories = append(histories, history{all})
 	}
-	return own, yes, byEnd
+	return histories, finished, byEnd
 }
 
 // compositeAfterFiring returns the compositeState after t fired at h. If t finishes, the subtriggers that did not
 // fire are reset.
-func compositeAfterFiring(t model.Trigger, own []history, h event) (left []history, yes, byEnd bool) {
+func compositeAfterFiring(t model.Trigger, histories []history, h event) (left []history, finished, byEnd bool) {
 	before := h
 	before.wm = min(h.wm, h.windowEnd-1)
 	if f, ok := t.(triggers.OrFinally); ok {
-		main := append(slices.Clone(own[0]), h)
+		main := append(slices.Clone(histories[0]), h)
 		switch {
-		case isTriggerReady(f.Until, own[1], h):
-			return []history{nil, append(slices.Clone(own[1]), h)}, true, !isTriggerReady(f.Until, own[1], before)
+		case isTriggerReady(f.Until, histories[1], h):
+			return []history{nil, append(slices.Clone(histories[1]), h)}, true, !isTriggerReady(f.Until, histories[1], before)
 		case wasFinalFiring(f.Main, main):
 			_, byEnd = triggerFinishState(f.Main, main)
 			return []history{main, nil}, true, byEnd
 		}
-		return []history{main, own[1]}, false, false // a firing of f.Main is not added to the history of f.Until
+		return []history{main, histories[1]}, false, false // a firing of f.Main is not added to the history of f.Until
 	}
 	_, all := t.(triggers.AfterAll)
 	for i, part := range subtriggers(t) {
 		var is history
-		if all || isTriggerReady(part, own[i], h) {
-			is = append(slices.Clone(own[i]), h)
+		if all || isTriggerReady(part, histories[i], h) {
+			is = append(slices.Clone(histories[i]), h)
 		}
 		left = append(left, is)
 	}
-	return left, true, !isCompositeReady(t, own, before)
+	return left, true, !isCompositeReady(t, histories, before)
 }
 
 // withoutFinishedWindows returns history s without the pre-merge windows in which the leaf trigger t had finished.
@@ -266,31 +266,31 @@ func eventsSinceReset(t model.Trigger, s history) (out history) {
 
 // watermarkTriggerPhase reports whether t's on-time pane has fired, and returns the active subtrigger's history since its last
 // reset.
-func watermarkTriggerPhase(t triggers.AfterWatermark, s history) (past bool, active history) {
+func watermarkTriggerPhase(t triggers.AfterWatermark, s history) (onTimeFired bool, active history) {
 	for _, h := range s {
 		switch {
 		case h.kind == eventMerged:
 			var early, late []history
 			for _, p := range h.preMergeHistories {
-				if past, own := watermarkTriggerPhase(t, p); past {
-					late = append(late, own)
+				if onTimeFired, subHistory := watermarkTriggerPhase(t, p); onTimeFired {
+					late = append(late, subHistory)
 				} else {
-					early = append(early, own)
+					early = append(early, subHistory)
 				}
 			}
-			past = len(late) > 0 && !h.isOnTime()
-			if h.preMergeHistories = early; past {
+			onTimeFired = len(late) > 0 && !h.isOnTime()
+			if h.preMergeHistories = early; onTimeFired {
 				h.preMergeHistories = late
 			}
 			active = append(active, h)
-		case h.kind == eventWindowGrew && past && h.isOnTime(): // the window now ends after the watermark, so the trigger returns to its early phase
-			past, active = false, nil
-		case h.kind == eventFired && !past && !h.isOnTime():
-			past, active = true, nil
+		case h.kind == eventWindowGrew && onTimeFired && h.isOnTime(): // the window now ends after the watermark, so the trigger returns to its early phase
+			onTimeFired, active = false, nil
+		case h.kind == eventFired && !onTimeFired && !h.isOnTime():
+			onTimeFired, active = true, nil
 		default:
 			active = append(active, h)
 			if part := t.Early; h.kind == eventFired {
-				if past {
+				if onTimeFired {
 					part = t.Late
 				}
 				if wasFinalFiring(part, active) {
@@ -299,65 +299,65 @@ func watermarkTriggerPhase(t triggers.AfterWatermark, s history) (past bool, act
 			}
 		}
 	}
-	return past, active
+	return onTimeFired, active
 }
 
 // afterEachState returns the index of t's active subtrigger, and the histories of that subtrigger and its predecessors.
 // After a merge, the active index is the lowest one among the pre-merge windows. After a window grows, an earlier
 // subtrigger that is no longer finished becomes active again.
-func afterEachState(t triggers.AfterEach, s history) (turn int, own []history) {
-	own = []history{nil}
+func afterEachState(t triggers.AfterEach, s history) (current int, histories []history) {
+	histories = []history{nil}
 	for _, h := range s {
 		switch {
 		case h.kind == eventMerged && len(h.preMergeHistories) > 0:
-			turn, own = afterEachStateAfterMerge(t, h)
+			current, histories = afterEachStateAfterMerge(t, h)
 		case h.kind == eventMerged || h.kind == eventWindowGrew:
-			for i := range own {
-				own[i] = append(own[i], h)
+			for i := range histories {
+				histories[i] = append(histories[i], h)
 			}
-			for i := range turn {
-				if !isTriggerFinished(t[i], own[i]) {
-					turn, own = i, own[:i+1]
+			for i := range current {
+				if !isTriggerFinished(t[i], histories[i]) {
+					current, histories = i, histories[:i+1]
 					break
 				}
 			}
-		case turn == len(t):
+		case current == len(t):
 		default:
-			own[turn] = append(own[turn], h)
-			if h.kind == eventFired && wasFinalFiring(t[turn], own[turn]) {
-				turn++
-				if turn < len(t) {
-					own = append(own, nil)
+			histories[current] = append(histories[current], h)
+			if h.kind == eventFired && wasFinalFiring(t[current], histories[current]) {
+				current++
+				if current < len(t) {
+					histories = append(histories, nil)
 				}
 			}
 		}
 	}
-	return turn, own
+	return current, histories
 }
 
 // afterEachStateAfterMerge returns the afterEachState after the merge event h.
-func afterEachStateAfterMerge(t triggers.AfterEach, h event) (turn int, own []history) {
+func afterEachStateAfterMerge(t triggers.AfterEach, h event) (current int, histories []history) {
 	for i := range t {
-		var past, back []history
+		var reached, active []history
 		for _, p := range h.preMergeHistories {
-			at, stories := afterEachState(t, p)
-			if i >= len(stories) {
+			at, preMerge := afterEachState(t, p)
+			if i >= len(preMerge) {
 				continue
 			}
-			past = append(past, stories[i])
-			if _, by := triggerFinishState(t[i], stories[i]); at == i || by && h.isOnTime() {
-				back = append(back, stories[i])
+			reached = append(reached, preMerge[i])
+			if _, byEnd := triggerFinishState(t[i], preMerge[i]); at == i || byEnd && h.isOnTime() {
+				active = append(active, preMerge[i])
 			}
 		}
 		all := h
-		if all.preMergeHistories = past; len(back) > 0 {
-			all.preMergeHistories = back
+		if all.preMergeHistories = reached; len(active) > 0 {
+			all.preMergeHistories = active
 		}
-		if own = append(own, history{all}); len(back) > 0 {
-			return i, own
+		if histories = append(histories, history{all}); len(active) > 0 {
+			return i, histories
 		}
 	}
-	return len(t), own
+	return len(t), histories
 }
 
 // processingTimers returns the processing times at which t must be reevaluated, given history s. These are the times
@@ -375,20 +375,20 @@ func processingTimers(t model.Trigger, s history, h event) (at []model.Timestamp
 	case triggers.Repeatedly:
 		return processingTimers(t.Trigger, eventsSinceReset(t.Trigger, s), h)
 	case triggers.AfterWatermark:
-		switch past, active := watermarkTriggerPhase(t, s); {
-		case past && t.Late != nil:
+		switch onTimeFired, active := watermarkTriggerPhase(t, s); {
+		case onTimeFired && t.Late != nil:
 			return processingTimers(t.Late, active, h)
-		case !past && h.isOnTime() && t.Early != nil:
+		case !onTimeFired && h.isOnTime() && t.Early != nil:
 			return processingTimers(t.Early, active, h)
 		}
 	case triggers.AfterEach:
-		if turn, own := afterEachState(t, s); turn < len(t) {
-			return processingTimers(t[turn], own[turn], h)
+		if current, histories := afterEachState(t, s); current < len(t) {
+			return processingTimers(t[current], histories[current], h)
 		}
 	}
-	own, _, _ := compositeState(t, s)
+	histories, _, _ := compositeState(t, s)
 	for i, part := range subtriggers(t) {
-		at = append(at, processingTimers(part, own[i], h)...)
+		at = append(at, processingTimers(part, histories[i], h)...)
 	}
 	return at
 }

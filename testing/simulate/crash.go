@@ -9,15 +9,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// storageAfterCrash returns the file system as it would be after a crash. Synced changes survive. The keep argument is
+// storageAfterCrash returns the file system as it would be after a crash. Synced changes survive. keepPercent is
 // the percentage chance that each unsynced change survives. A change is an added or removed directory entry, or data
 // written to a file; written data may survive only as a prefix. A renamed file keeps at least one of its names.
 //
 // [vfs.MemFS.CrashClone] is similar, but its random choices depend on map iteration order.
-func storageAfterCrash(from persistentStorage, keep int, rng *rand.Rand) persistentStorage {
+func storageAfterCrash(from persistentStorage, keepPercent int, rng *rand.Rand) persistentStorage {
 	left := persistentStorageOf(from.mem.CrashClone(vfs.CrashCloneCfg{}))
-	if keep > 0 {
-		m := unsyncedChangeApplier{current: from, fsAfterCrash: left.mem, keepPercent: keep, rng: rng}
+	if keepPercent > 0 {
+		m := unsyncedChangeApplier{current: from, fsAfterCrash: left.mem, keepPercent: keepPercent, rng: rng}
 		m.mergeDir("/")
 		m.applyRemovals()
 	}

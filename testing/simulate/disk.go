@@ -58,22 +58,22 @@ const pebbleDir = stateDir + "/live/"
 
 // beforeOperation counts an operation and decides whether it fails. For a write, the first result is the percentage of
 // the data that is written before the error.
-func (d *simulatedDisk) beforeOperation(what, path string, kind opKind) (part int, err error) {
+func (d *simulatedDisk) beforeOperation(op, path string, kind opKind) (part int, err error) {
 	if d.dead {
 		return 0, errCrashed
 	}
-	if strings.HasPrefix(path, pebbleDir) && what != "link" {
+	if strings.HasPrefix(path, pebbleDir) && op != "link" {
 		return 100, nil
 	}
 	d.opCount++
-	d.trace.logDiskOperation(d.opCount, what, path)
+	d.trace.logDiskOperation(d.opCount, op, path)
 	part = 100
 	for len(d.scheduledFaults) > 0 && d.scheduledFaults[0].at <= d.opCount && err == nil {
 		e := d.scheduledFaults[0]
 		d.scheduledFaults = d.scheduledFaults[1:]
 		part, err = d.applyFault(e)
 	}
-	if what == "rename" || what == "sync" && kind == opChangeDirEntry {
+	if op == "rename" || op == "sync" && kind == opChangeDirEntry {
 		d.dirOpCount++
 		for len(d.scheduledDirFaults) > 0 && d.scheduledDirFaults[0].at <= d.dirOpCount && err == nil {
 			e := d.scheduledDirFaults[0]
@@ -87,10 +87,10 @@ func (d *simulatedDisk) beforeOperation(what, path string, kind opKind) (part in
 	switch {
 	case d.opCount < d.failUntilOp:
 		d.failedOps++
-		return 0, &os.PathError{Op: what, Path: path, Err: syscall.EIO}
+		return 0, &os.PathError{Op: op, Path: path, Err: syscall.EIO}
 	case d.opCount < d.fullUntilOp && kind == opAllocate:
 		d.failedOps++
-		return 50, &os.PathError{Op: what, Path: path, Err: syscall.ENOSPC}
+		return 50, &os.PathError{Op: op, Path: path, Err: syscall.ENOSPC}
 	}
 	return 100, nil
 }
@@ -122,11 +122,11 @@ func (d *simulatedDisk) afterOperation() {
 	}
 }
 
-// crash simulates a machine crash. Synced changes survive. The keep argument is the percentage chance that each
+// crash simulates a machine crash. Synced changes survive. keepPercent is the percentage chance that each
 // unsynced change survives.
-func (d *simulatedDisk) crash(keep, seed int) {
+func (d *simulatedDisk) crash(keepPercent, seed int) {
 	d.dead = true
-	d.storageAfterCrash = storageAfterCrash(d.persistentStorage, keep, rand.New(rand.NewPCG(uint64(seed), 1)))
+	d.storageAfterCrash = storageAfterCrash(d.persistentStorage, keepPercent, rand.New(rand.NewPCG(uint64(seed), 1)))
 }
 
 // kill terminates the process without losing unsynced changes.
@@ -138,11 +138,11 @@ func (d *simulatedDisk) isDead() bool {
 	return d.dead
 }
 
-func (d *simulatedDisk) runOperation(what, path string, kind opKind, f func() error) error {
+func (d *simulatedDisk) runOperation(op, path string, kind opKind, f func() error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	defer d.afterOperation()
-	if _, err := d.beforeOperation(what, path, kind); err != nil {
+	if _, err := d.beforeOperation(op, path, kind); err != nil {
 		return err
 	}
 	return f()

@@ -106,9 +106,9 @@ type shardFiles struct {
 // add buffers an encoded result, or returns err if encoding failed.
 //
 //go:noinline
-func (w *shardFiles) add(one []byte, err error) error {
-	if w.encodeBuf = one; err == nil {
-		w.buf = append(binary.AppendUvarint(w.buf, uint64(len(one))), one...)
+func (w *shardFiles) add(encoded []byte, err error) error {
+	if w.encodeBuf = encoded; err == nil {
+		w.buf = append(binary.AppendUvarint(w.buf, uint64(len(encoded))), encoded...)
 	}
 	return err
 }

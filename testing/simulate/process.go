@@ -63,10 +63,10 @@ var epoch = time.Date(2024, 2, 29, 12, 0, 0, 0, time.UTC)
 const maxSteps = 1_000_000
 
 // newProcess returns process n of a schedule.
-func newProcess(n int, s schedule, m persistentStorage, passed time.Duration, t *replayLogger) *process {
+func newProcess(n int, s schedule, m persistentStorage, elapsed time.Duration, t *replayLogger) *process {
 	steps, ops, names := s.eventsOf(n)
 	l := &process{
-		number: n, disk: newSimulatedDisk(m, ops, names, t), events: steps, trace: t, elapsed: passed,
+		number: n, disk: newSimulatedDisk(m, ops, names, t), events: steps, trace: t, elapsed: elapsed,
 		parallelism: 2, limits: env.Limits{Batch: 4, Mailbox: 4, Messages: 2, Cells: 8}, sourceBatchSize: 4, splitPausedUntil: map[int]time.Duration{},
 	}
 	for len(l.events) > 0 && (l.events[0].kind == doSetup || l.events[0].kind == doUpgrade) {

@@ -127,10 +127,10 @@ func (s schedule) numProcesses() (n int) {
 
 // eventsOf returns the sorted events of one process, grouped by where they occur: at steps, at disk operations, and
 // at renames and directory syncs.
-func (s schedule) eventsOf(life int) (steps, disk, names []event) {
+func (s schedule) eventsOf(processIndex int) (steps, disk, names []event) {
 	for _, e := range s {
 		switch {
-		case e.process != life:
+		case e.process != processIndex:
 		case e.kind < doDiskCrash:
 			steps = append(steps, e)
 		case e.kind < doDirOpCrash:
@@ -150,12 +150,12 @@ func (s schedule) eventsOf(life int) (steps, disk, names []event) {
 // the schedule includes an upgrade.
 func generateSchedule(seed uint64, steps int, upgrades bool) schedule {
 	d := scheduleGenerator{Rand: rand.New(rand.NewPCG(seed, 0)), steps: steps}
-	lives := 1 + d.IntN(4)
-	for life := range lives {
-		d.addProcess(life)
+	numProcesses := 1 + d.IntN(4)
+	for processIndex := range numProcesses {
+		d.addProcess(processIndex)
 	}
 	if upgrades {
-		d.add(1+d.IntN(lives), 0, doUpgrade, 0, 0)
+		d.add(1+d.IntN(numProcesses), 0, doUpgrade, 0, 0)
 	}
 	return d.schedule
 }
@@ -166,15 +166,15 @@ type scheduleGenerator struct {
 	schedule schedule
 }
 
-func (d *scheduleGenerator) add(life, at int, k eventKind, a, b int) {
-	d.schedule = append(d.schedule, event{life, at, k, a, b})
+func (d *scheduleGenerator) add(processIndex, at int, k eventKind, a, b int) {
+	d.schedule = append(d.schedule, event{processIndex, at, k, a, b})
 }
 
 // seed returns a seed for later random choices.
 func (d *scheduleGenerator) seed() int { return 1 + d.IntN(1_000_000) }
 
-func (d *scheduleGenerator) addProcess(life int) {
-	d.add(life, 0, doSetup, 1+d.IntN(3), d.seed())
+func (d *scheduleGenerator) addProcess(processIndex int) {
+	d.add(processIndex, 0, doSetup, 1+d.IntN(3), d.seed())
 	step := func() int { return 1 + d.IntN(d.steps) }
 	checkpoints := 1 + d.IntN(4)
 	for range checkpoints {
@@ -182,50 +182,50 @@ func (d *scheduleGenerator) addProcess(life int) {
 		if d.IntN(3) == 0 {
 			after = d.IntN(20)
 		}
-		d.add(life, step(), doCheckpoint, after, 0)
+		d.add(processIndex, step(), doCheckpoint, after, 0)
 	}
 	for range d.IntN(4) {
-		d.add(life, step(), doRandomTaskOrder, 1+d.IntN(d.steps), d.seed())
+		d.add(processIndex, step(), doRandomTaskOrder, 1+d.IntN(d.steps), d.seed())
 	}
 	if d.IntN(3) == 0 {
-		d.add(life, step(), doPauseSplit, d.IntN(3), 1+d.IntN(100_000))
+		d.add(processIndex, step(), doPauseSplit, d.IntN(3), 1+d.IntN(100_000))
 	}
 	if d.IntN(4) == 0 {
-		d.add(life, step(), doShiftClock, d.IntN(200_000)-100_000, 0)
+		d.add(processIndex, step(), doShiftClock, d.IntN(200_000)-100_000, 0)
 	}
 	if d.IntN(4) == 0 {
-		d.add(life, step(), doUserCodeError, 0, 0)
+		d.add(processIndex, step(), doUserCodeError, 0, 0)
 	}
 	op := func() int { return 1 + d.IntN(15+30*checkpoints) }
-	keep := []int{0, 0, 30, 70, 100}[d.IntN(5)]
+	keepPercent := []int{0, 0, 30, 70, 100}[d.IntN(5)]
 	name := func() int { return 1 + d.IntN(12+8*checkpoints) }
 	switch n := d.IntN(26); {
 	case n >= 24:
-		d.add(life, name(), doDirOpCrash, keep, d.seed())
+		d.add(processIndex, name(), doDirOpCrash, keepPercent, d.seed())
 	case n >= 22:
-		d.add(life, name(), doDirOpKill, 0, 0)
+		d.add(processIndex, name(), doDirOpKill, 0, 0)
 	case n >= 20:
-		d.add(life, name(), doDirOpFail, 1, 0)
+		d.add(processIndex, name(), doDirOpFail, 1, 0)
 	case n < 6:
-		d.add(life, step(), doCrash, keep, d.seed())
+		d.add(processIndex, step(), doCrash, keepPercent, d.seed())
 	case n < 7:
-		d.add(life, step(), doKill, 0, 0)
+		d.add(processIndex, step(), doKill, 0, 0)
 	case n < 13:
-		d.add(life, op(), doDiskCrash, keep, d.seed())
+		d.add(processIndex, op(), doDiskCrash, keepPercent, d.seed())
 	case n < 15:
-		d.add(life, op(), doDiskKill, 0, 0)
+		d.add(processIndex, op(), doDiskKill, 0, 0)
 	case n < 16:
-		d.add(life, op(), doTornWrite, 1+d.IntN(99), d.seed())
+		d.add(processIndex, op(), doTornWrite, 1+d.IntN(99), d.seed())
 	case n < 18:
-		d.add(life, op(), doDiskFail, 1+d.IntN(10), 0)
+		d.add(processIndex, op(), doDiskFail, 1+d.IntN(10), 0)
 	case n < 19:
-		d.add(life, op(), doDiskFull, 1+d.IntN(40), 0)
+		d.add(processIndex, op(), doDiskFull, 1+d.IntN(40), 0)
 	default:
-		d.add(life, step(), doStop, 0, 0)
+		d.add(processIndex, step(), doStop, 0, 0)
 	}
 }
 
 // upgradesAt reports whether the given process switches to the later pipeline version.
-func (s schedule) upgradesAt(life int) bool {
-	return slices.ContainsFunc(s, func(e event) bool { return e.process == life && e.kind == doUpgrade })
+func (s schedule) upgradesAt(processIndex int) bool {
+	return slices.ContainsFunc(s, func(e event) bool { return e.process == processIndex && e.kind == doUpgrade })
 }

@@ -22,8 +22,8 @@ func (c *simulation) shrinkSchedule(s schedule) schedule {
 			s, smaller = t, true
 			return true
 		}
-		for life := s.numProcesses() - 1; life >= 0; life-- {
-			try(s.withoutProcess(life))
+		for processIndex := s.numProcesses() - 1; processIndex >= 0; processIndex-- {
+			try(s.withoutProcess(processIndex))
 		}
 		for i := len(s) - 1; i >= 0; i-- {
 			try(slices.Delete(slices.Clone(s), i, i+1))
@@ -42,12 +42,12 @@ func (c *simulation) shrinkSchedule(s schedule) schedule {
 }
 
 // withoutProcess returns s with one process removed and the later ones renumbered.
-func (s schedule) withoutProcess(life int) (rest schedule) {
+func (s schedule) withoutProcess(processIndex int) (rest schedule) {
 	for _, e := range s {
 		switch {
-		case e.process == life:
+		case e.process == processIndex:
 			continue
-		case e.process > life:
+		case e.process > processIndex:
 			e.process--
 		}
 		rest = append(rest, e)

@@ -80,8 +80,8 @@ func Run(t testing.TB, build func(p *model.Pipeline), opts ...Option) {
 		return
 	}
 	s := c.shrinkSchedule(c.scheduleForSeed(failed))
-	if again := c.runSchedule(s, nil, &simulationStats{}); again != nil {
-		err = again
+	if shrunkErr := c.runSchedule(s, nil, &simulationStats{}); shrunkErr != nil {
+		err = shrunkErr
 	}
 	t.Fatalf("seed %d: %v\nto replay it:\n\tsimulate.Replay(%q)", failed, err, s)
 }
@@ -168,10 +168,10 @@ func (c *simulation) runSeeds(first uint64, n int, sum *simulationStats) (failed
 					return
 				}
 				seed := first + uint64(i)
-				var one simulationStats
-				e := c.runSchedule(c.scheduleForSeed(seed), nil, &one)
+				var seedStats simulationStats
+				e := c.runSchedule(c.scheduleForSeed(seed), nil, &seedStats)
 				mu.Lock()
-				sum.add(one)
+				sum.add(seedStats)
 				if e != nil && (err == nil || seed < failed) {
 					failed, err = seed, e
 					next.Store(int64(n)) // start no more seeds
@@ -231,10 +231,10 @@ func (c *simulation) compareWithBaseline(got map[string][]string) error {
 	for _, name := range slices.Sorted(maps.Keys(c.want)) {
 		lost, extra := diffSortedLines(c.want[name], got[name])
 		for i, lines := range [][]string{lost, extra} {
-			const most = 5
+			const limit = 5
 			for j, line := range lines {
-				if j == most {
-					texts = append(texts, fmt.Sprintf("... and %d more", len(lines)-most))
+				if j == limit {
+					texts = append(texts, fmt.Sprintf("... and %d more", len(lines)-limit))
 					break
 				}
 				texts = append(texts, fmt.Sprintf("%s: %s: %s", name, []string{"lost", "too many"}[i], line))

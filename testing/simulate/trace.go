@@ -44,14 +44,14 @@ func (t *replayLogger) logEnd(err error) {
 	}
 }
 
-func (t *replayLogger) logStep(n int, what string) {
+func (t *replayLogger) logStep(n int, description string) {
 	if t != nil {
-		t.t.Logf("step %d: %s", n, what)
+		t.t.Logf("step %d: %s", n, description)
 	}
 }
 
-func (t *replayLogger) logDiskOperation(n int, what, path string) {
+func (t *replayLogger) logDiskOperation(n int, op, path string) {
 	if t != nil {
-		t.t.Logf("operation %d: %s %s", n, what, path)
+		t.t.Logf("operation %d: %s %s", n, op, path)
 	}
 }

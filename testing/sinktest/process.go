@@ -36,7 +36,7 @@ func (c *checker) runAttempt(ctx context.Context, mayDie bool) (ended bool, err 
 		c.crashedAttempts = append(c.crashedAttempts, p)
 		return true
 	}
-	next, carried, unconfirmed := c.lastCheckpoint.elementsWritten, []sink.Committable(nil), []sink.Committable(nil)
+	next, uncommitted, unconfirmed := c.lastCheckpoint.elementsWritten, []sink.Committable(nil), []sink.Committable(nil)
 	for id := c.lastCheckpoint.id + 1; ; id++ {
 		c.runZombieWriter(ctx)
 		part := c.elements[next:][:c.rng.IntN(len(c.elements)-next+1)]
@@ -48,17 +48,17 @@ func (c *checker) runAttempt(ctx context.Context, mayDie bool) (ended bool, err 
 		if err != nil || dies("before the checkpoint is durable") {
 			return false, err
 		}
-		carried = append(carried, prepared...)
+		uncommitted = append(uncommitted, prepared...)
 		switch {
 		case mayDie && c.rng.IntN(8) == 0:
 			c.logf("checkpoint %d fails and the job fails; prepared output is aborted", id)
-			return false, errors.Join(p.close(), p.abort(ctx, carried))
+			return false, errors.Join(p.close(), p.abort(ctx, uncommitted))
 		case c.rng.IntN(8) == 0:
 			c.logf("checkpoint %d fails; the job continues", id)
 			continue
 		}
 		c.logf("checkpoint %d is durable, with %s", id, plural.Format(next, "element"))
-		c.lastCheckpoint, carried, unconfirmed = checkpoint{id, next, slices.Concat(unconfirmed, carried)}, nil, nil
+		c.lastCheckpoint, uncommitted, unconfirmed = checkpoint{id, next, slices.Concat(unconfirmed, uncommitted)}, nil, nil
 		if dies("before the commit") {
 			return false, nil
 		}

@@ -61,31 +61,31 @@ func Places(n int) Option { return func(o *options) { o.numDestinations = n } }
 func Zombies() Option { return func(o *options) { o.checkZombieWriters = true } }
 
 // Check writes elements to a series of destinations and fails t if the sink violates its contract. The elements must
-// be distinct according to [reflect.DeepEqual]; a few dozen are enough. Each call to place must return a new, empty
+// be distinct according to [reflect.DeepEqual]; a few dozen are enough. Each call to newPlace must return a new, empty
 // destination.
 //
 // For an at-least-once sink ([sink.Repeating]), Check tests only for lost elements. A [sink.AllWriter] receives some
 // elements through WriteAll and the rest through Write.
-func Check[T any](t testing.TB, elements []T, place func(testing.TB) Place[T], opts ...Option) {
+func Check[T any](t testing.TB, elements []T, newPlace func(testing.TB) Place[T], opts ...Option) {
 	t.Helper()
-	if err := verify(t.Context(), elements, func() Place[T] { return place(t) }, opts...); err != nil {
+	if err := verify(t.Context(), elements, func() Place[T] { return newPlace(t) }, opts...); err != nil {
 		t.Errorf("sinktest: %v", err)
 	}
 }
 
 // verify is like Check, but returns the first contract violation.
-func verify[T any](ctx context.Context, elements []T, place func() Place[T], opts ...Option) error {
-	return checkDestinations(ctx, toAnySlice(elements), func() untypedDestination { return toUntypedDestination(place()) }, opts)
+func verify[T any](ctx context.Context, elements []T, newPlace func() Place[T], opts ...Option) error {
+	return checkDestinations(ctx, toAnySlice(elements), func() untypedDestination { return toUntypedDestination(newPlace()) }, opts)
 }
 
-func checkDestinations(ctx context.Context, elements []any, place func() untypedDestination, opts []Option) error {
+func checkDestinations(ctx context.Context, elements []any, newDestination func() untypedDestination, opts []Option) error {
 	o := options{numDestinations: 40}
 	for _, opt := range opts {
 		opt(&o)
 	}
 	for seed := range uint64(o.numDestinations) {
 		c := &checker{
-			options: o, destination: place(), elements: elements, rng: rand.New(rand.NewPCG(seed, 0)),
+			options: o, destination: newDestination(), elements: elements, rng: rand.New(rand.NewPCG(seed, 0)),
 			owner: fmt.Sprintf("%016x", rand.Uint64()), // unique among jobs that share the storage
 		}
 		err := c.check(ctx)
@@ -147,7 +147,7 @@ func (c *checker) check(ctx context.Context) error {
 // writeWithoutCheckpoints writes all elements as a job without a state directory would.
 func (c *checker) writeWithoutCheckpoints(ctx context.Context) error {
 	c.owner = ""
-	for _, fails := range []bool{true, false} {
+	for _, shouldFail := range []bool{true, false} {
 		p, err := c.startAttempt(ctx)
 		if err != nil {
 			return err
@@ -163,7 +163,7 @@ func (c *checker) writeWithoutCheckpoints(ctx context.Context) error {
 			c.logf("the sink may expose elements before a commit")
 			return errors.Join(p.commit(ctx, prepared), p.close(), c.checkVisible(len(c.elements), "at the end"))
 		}
-		if fails {
+		if shouldFail {
 			c.logf("the job fails; its output is aborted")
 			if err := errors.Join(p.close(), p.abort(ctx, prepared), c.checkVisible(0, "after Abort")); err != nil {
 				return err
@@ -196,16 +196,16 @@ next:
 	}
 	r, ok := c.destination.newSink().untypedSink.(sink.Repeating)
 	repeats := ok && r.Repeats() != ""
-	for i, seen := range times {
+	for i, count := range times {
 		v := c.elements[i]
 		switch {
-		case i < n && seen == 0:
+		case i < n && count == 0:
 			return fmt.Errorf("%s, readers do not see %+v, which is committed", when, v)
 		case repeats:
-		case i >= n && seen > 0:
+		case i >= n && count > 0:
 			return fmt.Errorf("%s, readers see %+v, which is not committed", when, v)
-		case seen > 1:
-			return fmt.Errorf("%s, readers see %+v %d times", when, v, seen)
+		case count > 1:
+			return fmt.Errorf("%s, readers see %+v %d times", when, v, count)
 		}
 	}
 	return nil

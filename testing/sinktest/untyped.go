@@ -53,8 +53,8 @@ func toUntypedDestination[T any](p Place[T]) untypedDestination {
 			}}
 		},
 		read: func() ([]any, error) {
-			seen, err := p.Read()
-			return toAnySlice(seen), err
+			visible, err := p.Read()
+			return toAnySlice(visible), err
 		},
 	}
 }

@@ -77,12 +77,12 @@ func (r *checkedReader) readBatchWith(read readFunc, n int) error {
 	}
 	r.ended = status.Done
 	_, clocked := source.As[source.Clocked](r.untypedReader) // a Clocked reader's clock does not advance in this test
-	if waits := got == 0 && status.ResumeAfter > 0; waits && r.src.Bounded() && !clocked {
+	if mustWait := got == 0 && status.ResumeAfter > 0; mustWait && r.src.Bounded() && !clocked {
 		if err := r.waitForResume(status.ResumeAfter); err != nil {
 			return err
 		}
 	} else {
-		r.idle = waits
+		r.idle = mustWait
 	}
 	return r.checkStatus()
 }
@@ -172,8 +172,8 @@ func checkSameOrder(want, got []element) error {
 
 // trySplit calls TrySplit, if the reader implements it, and checks the result.
 func (r *checkedReader) trySplit(fraction float64) (residual source.Split, ok bool, err error) {
-	s, can := source.As[source.Splitter](r.untypedReader)
-	if !can {
+	s, canSplit := source.As[source.Splitter](r.untypedReader)
+	if !canSplit {
 		return source.Split{}, false, nil
 	}
 	r.watermarkAtLastSplit = r.Watermark()

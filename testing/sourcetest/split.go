@@ -26,12 +26,12 @@ func (c *checker) checkSplit(s source.Split) error {
 	if err != nil {
 		return err
 	}
-	places := []resumePoint{{r.Position(), 0, r.watermark}}
+	resumePoints := []resumePoint{{r.Position(), 0, r.watermark}}
 	for !r.ended && !r.idle {
 		if err := r.readUpTo(len(r.elementsRead) + 1); err != nil {
 			return err
 		}
-		places = append(places, resumePoint{r.Position(), len(r.elementsRead), r.watermark})
+		resumePoints = append(resumePoints, resumePoint{r.Position(), len(r.elementsRead), r.watermark})
 	}
 	if err := r.close(); err != nil {
 		return err
@@ -39,7 +39,7 @@ func (c *checker) checkSplit(s source.Split) error {
 	if err := c.checkZeroRead(s); err != nil {
 		return err
 	}
-	for _, p := range places { // resume only now, to check that later reads did not modify the saved positions
+	for _, p := range resumePoints { // resume only now, to check that later reads did not modify the saved positions
 		if err := c.checkResume(p, r.elementsRead); err != nil {
 			return fmt.Errorf("resumed after %s: %w", plural.Format(p.numRead, "element"), err)
 		}
@@ -49,7 +49,7 @@ func (c *checker) checkSplit(s source.Split) error {
 			return err
 		}
 	}
-	for _, p := range places {
+	for _, p := range resumePoints {
 		for _, f := range splitFractions {
 			if err := c.checkTrySplit(s, p.numRead, f, r.elementsRead); err != nil {
 				return fmt.Errorf("split at fraction %v after %s: %w", f, plural.Format(p.numRead, "element"), err)
@@ -72,7 +72,7 @@ func (c *checker) checkZeroRead(s source.Split) error {
 }
 
 // checkResume opens a reader at p and compares the reader's elements with those of the whole split.
-func (c *checker) checkResume(p resumePoint, whole []element) error {
+func (c *checker) checkResume(p resumePoint, want []element) error {
 	r, err := c.openReader(p.split)
 	if err != nil {
 		return err
@@ -83,14 +83,14 @@ func (c *checker) checkResume(p resumePoint, whole []element) error {
 	if err := r.readRemaining(); err != nil {
 		return err
 	}
-	if err := checkSameOrder(whole[p.numRead:], r.elementsRead); err != nil {
+	if err := checkSameOrder(want[p.numRead:], r.elementsRead); err != nil {
 		return err
 	}
 	return r.close()
 }
 
 // checkTrySplit splits s after n elements and checks the primary and the residual against the whole split.
-func (c *checker) checkTrySplit(s source.Split, n int, fraction float64, whole []element) error {
+func (c *checker) checkTrySplit(s source.Split, n int, fraction float64, want []element) error {
 	r, err := c.openReader(s)
 	if err != nil {
 		return err
@@ -102,33 +102,33 @@ func (c *checker) checkTrySplit(s source.Split, n int, fraction float64, whole [
 	if err != nil {
 		return err
 	}
-	kept := r.Position()
+	primaryPosition := r.Position()
 	if err := r.readRemaining(); err != nil {
 		return fmt.Errorf("reading the primary: %w", err)
 	}
 	got := slices.Clone(r.elementsRead)
 	if ok {
-		again, err := c.readAll(kept)
+		resumed, err := c.readAll(primaryPosition)
 		if err != nil {
 			return fmt.Errorf("the primary, resumed: %w", err)
 		}
-		if err := checkSameOrder(r.elementsRead[n:], again); err != nil {
+		if err := checkSameOrder(r.elementsRead[n:], resumed); err != nil {
 			return fmt.Errorf("the primary, resumed: %w", err)
 		}
-		rest, err := c.openReader(residual)
+		residualReader, err := c.openReader(residual)
 		if err != nil {
 			return fmt.Errorf("the residual: %w", err)
 		}
-		rest.watermark = max(rest.watermark, r.watermarkAtLastSplit)
-		if err := rest.readResidual(); err != nil {
+		residualReader.watermark = max(residualReader.watermark, r.watermarkAtLastSplit)
+		if err := residualReader.readResidual(); err != nil {
 			return fmt.Errorf("the residual: %w", err)
 		}
-		got = append(got, rest.elementsRead...)
-		if err := rest.close(); err != nil {
+		got = append(got, residualReader.elementsRead...)
+		if err := residualReader.close(); err != nil {
 			return fmt.Errorf("the residual: %w", err)
 		}
 	}
-	if err := checkSameOrder(whole, got); err != nil {
+	if err := checkSameOrder(want, got); err != nil {
 		return fmt.Errorf("comparing the primary followed by the residual with the whole split: %w", err)
 	}
 	return r.close()
@@ -155,9 +155,9 @@ func (c *checker) readRandomly(splits []source.Split, rng *rand.Rand) (got []any
 		ids[s.ID] = true
 	}
 	waiting := slices.Clone(splits)
-	for turn := 0; len(waiting) > 0; turn++ {
-		if turn > 100*(c.maxElements+len(splits)) || len(got) > 10*c.maxElements {
-			return got, fmt.Errorf("reading does not terminate: after %d rounds of reading, %d elements were read and %d splits remain", turn, len(got), len(waiting))
+	for round := 0; len(waiting) > 0; round++ {
+		if round > 100*(c.maxElements+len(splits)) || len(got) > 10*c.maxElements {
+			return got, fmt.Errorf("reading does not terminate: after %d rounds of reading, %d elements were read and %d splits remain", round, len(got), len(waiting))
 		}
 		i := rng.IntN(len(waiting))
 		s := waiting[i]

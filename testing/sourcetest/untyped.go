@@ -44,22 +44,22 @@ func untypedOpenFuncOf[T any](src source.Source[T]) untypedOpenFunc {
 		o.Read = func(ctx context.Context, max int, emit func(any, model.Timestamp)) (source.Status, error) {
 			return r.Read(ctx, max, func(v *T, at model.Timestamp) { emit(*v, at) })
 		}
-		if f, fills := r.(source.Filler[T]); fills {
-			o.newFillFunc = func(room int) readFunc { return readWithFill(f, room) }
+		if f, ok := r.(source.Filler[T]); ok {
+			o.newFillFunc = func(bufferSize int) readFunc { return readWithFill(f, bufferSize) }
 		}
 		return o, nil
 	}
 }
 
 // readWithFill returns a readFunc that calls Fill. Like a runner, it reuses the buffer without clearing it.
-func readWithFill[T any](f source.Filler[T], room int) readFunc {
-	vs, times := make([]T, room), make([]model.Timestamp, room)
+func readWithFill[T any](f source.Filler[T], bufferSize int) readFunc {
+	vs, times := make([]T, bufferSize), make([]model.Timestamp, bufferSize)
 	return func(ctx context.Context, _ int, emit func(any, model.Timestamp)) (source.Status, error) {
 		for i := range times {
 			times[i] = model.MaxTimestamp - 1 // sentinel that exposes timestamps that Fill does not set
 		}
 		n, status, err := f.Fill(ctx, vs, times)
-		if n < 0 || n > room {
+		if n < 0 || n > bufferSize {
 			return status, fmt.Errorf("Fill returned an invalid element count %d", n)
 		}
 		for i := range n {

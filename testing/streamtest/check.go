@@ -44,30 +44,30 @@ func (k *recording) wantSameValues(t testing.TB, other *recording) {
 	if !k.requireRun(t) || !other.requireRun(t) {
 		return
 	}
-	missing, extra, both := k.matchValues(k.unretractedValues(k.emitted), k.unretractedValues(other.emitted))
+	missing, extra, matched := k.matchValues(k.unretractedValues(k.emitted), k.unretractedValues(other.emitted))
 	if len(missing)+len(extra) > 0 {
-		t.Error(k.explainCollectionDiff(other, missing, extra, both))
+		t.Error(k.explainCollectionDiff(other, missing, extra, matched))
 	}
 }
 
-// checkPanes asserts that the emitted elements form exactly the expected panes. The where argument describes the
+// checkPanes asserts that the emitted elements form exactly the expected panes. The scope argument describes the
 // selected elements in the failure message.
-func (k *recording) checkPanes(t testing.TB, where string, fired []Fired[any], want []expectedPane) {
+func (k *recording) checkPanes(t testing.TB, scope string, fired []Fired[any], want []expectedPane) {
 	t.Helper()
 	byIndex := slices.ContainsFunc(want, func(p expectedPane) bool { return p.index != nil })
 	got := groupIntoPanes(fired, byIndex)
 	want = resolveStepNames(t, k.job.playback, want)
 	if !slices.EqualFunc(want, got, k.matchesPane) {
-		t.Error(k.explainPanes(where, want, got))
+		t.Error(k.explainPanes(scope, want, got))
 	}
 }
 
 // checkValues asserts that the emitted elements, net of retractions, have exactly the expected values.
-func (k *recording) checkValues(t testing.TB, where string, fired []Fired[any], want any) {
+func (k *recording) checkValues(t testing.TB, scope string, fired []Fired[any], want any) {
 	t.Helper()
-	missing, extra, both := k.matchValues(toAnySlice(want), k.unretractedValues(fired))
+	missing, extra, matched := k.matchValues(toAnySlice(want), k.unretractedValues(fired))
 	if len(missing)+len(extra) > 0 {
-		t.Error(k.explainValues(where, missing, extra, both))
+		t.Error(k.explainValues(scope, missing, extra, matched))
 	}
 }
 

@@ -64,34 +64,34 @@ type valueComparer struct {
 
 // matchValues pairs each expected value with an equal actual value. It returns the unmatched expected values, the
 // unmatched actual values, and the matched values.
-func (e valueComparer) matchValues(want, got []any) (missing, extra, both []any) {
-	likely, sure := e.bucketFunc(len(want) * len(got))
+func (e valueComparer) matchValues(want, got []any) (missing, extra, matched []any) {
+	bucketOf, exact := e.bucketFunc(len(want) * len(got))
 	free := make([]bool, len(got))
 	byLikeness, all := map[any][]int{}, make([]int, len(got))
 	for i, v := range got {
 		free[i], all[i] = true, i
-		byLikeness[likely(v)] = append(byLikeness[likely(v)], i)
+		byLikeness[bucketOf(v)] = append(byLikeness[bucketOf(v)], i)
 	}
-	take := func(v any, among []int) bool {
-		i := slices.IndexFunc(among, func(i int) bool { return free[i] && cmp.Equal(v, got[i], e.cmpOptions) })
+	claimMatch := func(v any, candidates []int) bool {
+		i := slices.IndexFunc(candidates, func(i int) bool { return free[i] && cmp.Equal(v, got[i], e.cmpOptions) })
 		if i >= 0 {
-			free[among[i]] = false
+			free[candidates[i]] = false
 		}
 		return i >= 0
 	}
 	for _, v := range want {
-		if take(v, byLikeness[likely(v)]) {
-			both = append(both, v)
+		if claimMatch(v, byLikeness[bucketOf(v)]) {
+			matched = append(matched, v)
 		} else {
 			missing = append(missing, v)
 		}
 	}
-	if !sure {
-		unlike := missing
+	if !exact {
+		unmatched := missing
 		missing = nil
-		for _, v := range unlike {
-			if take(v, all) {
-				both = append(both, v)
+		for _, v := range unmatched {
+			if claimMatch(v, all) {
+				matched = append(matched, v)
 			} else {
 				missing = append(missing, v)
 			}
@@ -102,15 +102,15 @@ func (e valueComparer) matchValues(want, got []any) (missing, extra, both []any)
 			extra = append(extra, v)
 		}
 	}
-	return missing, extra, both
+	return missing, extra, matched
 }
 
 // bucketFunc returns a function that usually maps equal values to the same bucket, which avoids a quadratic number
-// of comparisons. If sure is true, values in different buckets are never equal.
-func (e valueComparer) bucketFunc(comparisons int) (like func(any) any, sure bool) {
-	const few = 1000
+// of comparisons. If exact is true, values in different buckets are never equal.
+func (e valueComparer) bucketFunc(comparisons int) (bucketOf func(any) any, exact bool) {
+	const maxUnbucketedComparisons = 1000
 	switch {
-	case comparisons <= few:
+	case comparisons <= maxUnbucketedComparisons:
 		return func(any) any { return nil }, true
 	case e.defaultsOnly && isDirectlyComparable(e.valueType):
 		return func(v any) any { return v }, true

@@ -14,11 +14,11 @@ type paneConstraints struct {
 
 // clone returns a copy of d, or empty constraints if d is nil.
 func (d *paneConstraints) clone() *paneConstraints {
-	var own paneConstraints
+	var copied paneConstraints
 	if d != nil {
-		own = *d
+		copied = *d
 	}
-	return &own
+	return &copied
 }
 
 // withIndex and the similar methods below return a copy of d with one more constraint. They are not inlined, because

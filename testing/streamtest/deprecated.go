@@ -69,12 +69,12 @@ func WantFinal[T any](t testing.TB, c model.PCollection[T], w model.Window, want
 // Deprecated: Use Collect(t, a).WantSame(t, Collect(t, b)). For a single run, [Capture] both and call [Run].
 func WantSame[T any](t testing.TB, a, b model.PCollection[T]) {
 	t.Helper()
-	one, other := Capture(a), Capture(b)
+	first, other := Capture(a), Capture(b)
 	Run(t, a.Pipeline())
 	if b.Pipeline() != a.Pipeline() {
 		Run(t, b.Pipeline())
 	}
-	one.WantSame(t, other)
+	first.WantSame(t, other)
 }
 
 // WantEmpty is [Collect] followed by [Captured.WantEmpty].

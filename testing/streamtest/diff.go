@@ -35,7 +35,7 @@ func newDiffCell(sign, text string) diffCell { return diffCell{sign, strings.Spl
 // lists.
 func alignBlocks(want, got []diffBlock, pair []int) (rows []diffRow) {
 	next, pending := 0, []diffBlock(nil)
-	unlike := func(until int) {
+	addUnpaired := func(until int) {
 		for i := range max(until-next, len(pending)) {
 			switch {
 			case next+i >= until:
@@ -54,11 +54,11 @@ func alignBlocks(want, got []diffBlock, pair []int) (rows []diffRow) {
 			pending = append(pending, got[i])
 			continue
 		}
-		unlike(pair[i])
+		addUnpaired(pair[i])
 		rows = append(rows, alignBlock(&want[pair[i]], &got[i])...)
 		next++
 	}
-	unlike(len(want))
+	addUnpaired(len(want))
 	return rows
 }
 
@@ -143,17 +143,17 @@ func alignTexts(want, got []string) (rows []diffRow) {
 }
 
 // formatTable formats rows under the column headings left and right. It falls back to one column if a line is too wide.
-// The differ result is false if the sides are equal.
-func formatTable(left, right string, rows []diffRow) (heading string, lines []string, differ bool) {
-	differ = slices.ContainsFunc(rows, func(r diffRow) bool { return !r.same })
+// The hasDiff result is false if the sides are equal.
+func formatTable(left, right string, rows []diffRow) (heading string, lines []string, hasDiff bool) {
+	hasDiff = slices.ContainsFunc(rows, func(r diffRow) bool { return !r.same })
 	rows = truncateRows(elideEqualRows(rows))
-	width, wide := utf8.RuneCountInString(left), false
+	width, tooWide := utf8.RuneCountInString(left), false
 	for _, r := range rows {
 		width = max(width, r.left.width())
-		wide = wide || max(r.left.width(), r.right.width()) > maxColumnWidth
+		tooWide = tooWide || max(r.left.width(), r.right.width()) > maxColumnWidth
 	}
 	heading = "side by side:"
-	if wide {
+	if tooWide {
 		heading = fmt.Sprintf("difference (-%s +%s):", left, right)
 	} else {
 		lines = append(lines, fmt.Sprintf("  %-*s    %s", width, left, right))
@@ -162,13 +162,13 @@ func formatTable(left, right string, rows []diffRow) (heading string, lines []st
 		switch {
 		case r.elisionText != "":
 			lines = append(lines, r.elisionText)
-		case wide:
+		case tooWide:
 			lines = append(lines, r.formatStacked()...)
 		default:
 			lines = append(lines, r.formatSideBySide(width)...)
 		}
 	}
-	return heading, lines, differ
+	return heading, lines, hasDiff
 }
 
 // maxColumnWidth is the widest line that a two-column diff may contain.
@@ -176,16 +176,16 @@ const maxColumnWidth = 60
 
 // elideEqualRows omits the middle of long sequences of equal rows.
 func elideEqualRows(rows []diffRow) (out []diffRow) {
-	const around = 8
+	const contextRows = 8
 	for i := 0; i < len(rows); {
 		end := i
 		for end < len(rows) && rows[end].same {
 			end++
 		}
-		if cut := end - i - 2*around; cut > 1 {
-			out = append(out, rows[i:i+around]...)
-			out = append(out, diffRow{elisionText: fmt.Sprintf("  ... %d equal lines", cut)})
-			i = end - around
+		if omitted := end - i - 2*contextRows; omitted > 1 {
+			out = append(out, rows[i:i+contextRows]...)
+			out = append(out, diffRow{elisionText: fmt.Sprintf("  ... %d equal lines", omitted)})
+			i = end - contextRows
 		}
 		end = max(end, i+1)
 		out = append(out, rows[i:end]...)
@@ -199,17 +199,17 @@ func truncateRows(rows []diffRow) []diffRow {
 	if len(rows) <= maxDiffRows {
 		return rows
 	}
-	differ := 0
+	numDiffs := 0
 	for _, r := range rows[maxDiffRows:] {
 		if !r.same && r.elisionText == "" {
-			differ++
+			numDiffs++
 		}
 	}
-	more := fmt.Sprintf("  ... and %d more lines that differ", differ)
-	if differ == 1 {
-		more = "  ... and 1 more line that differs"
+	summary := fmt.Sprintf("  ... and %d more lines that differ", numDiffs)
+	if numDiffs == 1 {
+		summary = "  ... and 1 more line that differs"
 	}
-	return append(rows[:maxDiffRows:maxDiffRows], diffRow{elisionText: more})
+	return append(rows[:maxDiffRows:maxDiffRows], diffRow{elisionText: summary})
 }
 
 func (c diffCell) indented() diffCell {

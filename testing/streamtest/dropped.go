@@ -75,19 +75,19 @@ func (k *CapturedDrops[T]) WantDropped(t testing.TB, want ...Drop[T]) {
 
 // wantDroppedElements asserts that the actual drops equal the expected ones. The reflect.Type argument is the caller's
 // Drop[T] type.
-func (k *recording) wantDroppedElements(t testing.TB, of reflect.Type, want, got []Drop[any]) {
+func (k *recording) wantDroppedElements(t testing.TB, dropType reflect.Type, want, got []Drop[any]) {
 	t.Helper()
 	if !k.requireRun(t) {
 		return
 	}
 	want, got = mergeDrops(want), mergeDrops(got)
-	values := valueComparer{dropValueType(of), k.cmpOptions, k.defaultsOnly}
+	values := valueComparer{dropValueType(dropType), k.cmpOptions, k.defaultsOnly}
 	same := slices.EqualFunc(want, got, func(a, b Drop[any]) bool {
 		missing, extra, _ := values.matchValues(a.Values, b.Values)
 		return compareDrops(a, b) == 0 && len(missing)+len(extra) == 0
 	})
 	if !same {
-		t.Error(k.explainDroppedElements(of, want, got))
+		t.Error(k.explainDroppedElements(dropType, want, got))
 	}
 }
 
@@ -117,7 +117,7 @@ func compareDrops(a, b Drop[any]) int {
 }
 
 // explainDroppedElements returns the failure message for unexpected drops.
-func (k *recording) explainDroppedElements(of reflect.Type, want, got []Drop[any]) string {
+func (k *recording) explainDroppedElements(dropType reflect.Type, want, got []Drop[any]) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s did not drop the expected elements\n\n", k.name())
 	k.writeTimeline(&b)
@@ -126,7 +126,7 @@ func (k *recording) explainDroppedElements(of reflect.Type, want, got []Drop[any
 		pairs[i] = slices.IndexFunc(want, func(w Drop[any]) bool { return compareDrops(w, d) == 0 })
 	}
 	if !writeDiffTable(&b, "wanted", "dropped", alignBlocks(dropDiffBlocks(want), dropDiffBlocks(got), pairs)) {
-		k.writeCmpDiff(&b, "wanted", "dropped", of, typedDrops(of, want), typedDrops(of, got))
+		k.writeCmpDiff(&b, "wanted", "dropped", dropType, typedDrops(dropType, want), typedDrops(dropType, got))
 	}
 	return b.String()
 }
@@ -225,13 +225,13 @@ func (k *recording) upstreamDrops() (drops []transformDrops) {
 func (k *recording) writeDropCounts(b *strings.Builder) {
 	title := ""
 	for _, d := range k.upstreamDrops() {
-		why := "dropped as too late"
+		reason := "dropped as too late"
 		if d.windowless {
-			why = "dropped without a window"
+			reason = "dropped without a window"
 		}
-		if why != title {
-			fmt.Fprintf(b, "\n%s:\n", why)
-			title = why
+		if reason != title {
+			fmt.Fprintf(b, "\n%s:\n", reason)
+			title = reason
 		}
 		fmt.Fprintf(b, "  %d by %s\n", d.elements, d.transform)
 	}

@@ -17,11 +17,11 @@ import (
 // Construction errors fail the test. To check those, call p.Err() without running the pipeline.
 func WantError(t testing.TB, p *model.Pipeline, text string, opts ...Option) error {
 	t.Helper()
-	what := "an error"
+	wanted := "an error"
 	if text != "" {
-		what = fmt.Sprintf("an error containing %q", text)
+		wanted = fmt.Sprintf("an error containing %q", text)
 	}
-	return wantError(t, p, what, func(err error) bool { return strings.Contains(err.Error(), text) }, opts)
+	return wantError(t, p, wanted, func(err error) bool { return strings.Contains(err.Error(), text) }, opts)
 }
 
 // WantErrorIs is like [WantError], but asserts that the error matches target according to errors.Is.
@@ -39,14 +39,14 @@ func WantErrorAs[E error](t testing.TB, p *model.Pipeline, opts ...Option) (foun
 }
 
 // wantError runs p and fails the test unless p fails with an error for which the predicate argument returns true.
-func wantError(t testing.TB, p *model.Pipeline, what string, is func(error) bool, opts []Option) error {
+func wantError(t testing.TB, p *model.Pipeline, wanted string, is func(error) bool, opts []Option) error {
 	t.Helper()
 	out, err := runPipeline(t, p, opts)
 	switch {
 	case err == nil:
-		t.Fatalf("the pipeline succeeded, but was expected to fail with %s", what)
+		t.Fatalf("the pipeline succeeded, but was expected to fail with %s", wanted)
 	case !is(err):
-		t.Fatalf("the pipeline failed with an unexpected error %s\n\nwanted: %s\n\ngot:\n%s", out.describeCurrentStep(), what, strings.Join(indentLines("  ", []string{err.Error()}), "\n"))
+		t.Fatalf("the pipeline failed with an unexpected error %s\n\nwanted: %s\n\ngot:\n%s", out.describeCurrentStep(), wanted, strings.Join(indentLines("  ", []string{err.Error()}), "\n"))
 	}
 	return err
 }

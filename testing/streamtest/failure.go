@@ -12,14 +12,14 @@ import (
 )
 
 // explainPanes returns the failure message for unexpected panes.
-func (k *recording) explainPanes(where string, want []expectedPane, got []emittedPane) string {
+func (k *recording) explainPanes(scope string, want []expectedPane, got []emittedPane) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s did not emit the expected panes%s\n", k.name(), where)
+	fmt.Fprintf(&b, "%s did not emit the expected panes%s\n", k.name(), scope)
 	b.WriteString("\n")
 	k.writeTimeline(&b)
-	if same := k.countMatchingPanes(want, got); max(len(want), len(got)) > maxDiffRows && same > 1 {
-		fmt.Fprintf(&b, "\nthe first %d panes match\n", same)
-		want, got = want[same-1:], got[same-1:]
+	if numMatching := k.countMatchingPanes(want, got); max(len(want), len(got)) > maxDiffRows && numMatching > 1 {
+		fmt.Fprintf(&b, "\nthe first %d panes match\n", numMatching)
+		want, got = want[numMatching-1:], got[numMatching-1:]
 	}
 	want, got = want[:min(maxDiffRows, len(want))], got[:min(maxDiffRows, len(got))]
 	if !writeDiffTable(&b, "wanted", "emitted", k.sideBySideDiff(want, got)) {
@@ -66,13 +66,13 @@ func (k *recording) sideBySideDiff(want []expectedPane, got []emittedPane) []dif
 		wantBlocks = append(wantBlocks, diffBlock{title: p.title(), formattedValues: k.sortedStrings(p.values)})
 	}
 	for i, f := range got {
-		var like expectedPane
+		var expected expectedPane
 		if pairs[i] >= 0 {
-			like = want[pairs[i]]
+			expected = want[pairs[i]]
 		}
-		_, extra, both := k.matchValues(like.values, f.values()) // equal values are printed in their expected form
-		b := diffBlock{title: f.title(like), formattedValues: k.sortedStrings(append(both, extra...))}
-		if like.step == nil && k.job.playback != nil {
+		_, extra, matched := k.matchValues(expected.values, f.values()) // equal values are printed in their expected form
+		b := diffBlock{title: f.title(expected), formattedValues: k.sortedStrings(append(matched, extra...))}
+		if expected.step == nil && k.job.playback != nil {
 			b.note = fmt.Sprintf(" at step %d", f[0].Step)
 		}
 		gotBlocks = append(gotBlocks, b)
@@ -81,30 +81,30 @@ func (k *recording) sideBySideDiff(want []expectedPane, got []emittedPane) []dif
 }
 
 // explainValues returns the failure message for missing or unexpected values.
-func (k *recording) explainValues(where string, missing, extra, both []any) string {
+func (k *recording) explainValues(scope string, missing, extra, matched []any) string {
 	var b strings.Builder
-	if len(missing)+len(both) == 0 {
-		fmt.Fprintf(&b, "%s emitted values%s, want none\n", k.name(), where)
+	if len(missing)+len(matched) == 0 {
+		fmt.Fprintf(&b, "%s emitted values%s, want none\n", k.name(), scope)
 	} else {
-		fmt.Fprintf(&b, "%s did not emit the expected values%s\n", k.name(), where)
+		fmt.Fprintf(&b, "%s did not emit the expected values%s\n", k.name(), scope)
 	}
 	b.WriteString("\n")
 	k.writeTimeline(&b)
-	k.writeValueDiff(&b, "wanted", "emitted", missing, extra, both)
+	k.writeValueDiff(&b, "wanted", "emitted", missing, extra, matched)
 	k.writeDropCounts(&b)
 	return b.String()
 }
 
 // explainCollectionDiff returns the failure message for two collections that differ. The missing values occur only in
 // recording k, and the extra values only in the other recording.
-func (k *recording) explainCollectionDiff(other *recording, missing, extra, both []any) string {
+func (k *recording) explainCollectionDiff(other *recording, missing, extra, matched []any) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s and %s emitted different values\n", k.name(), other.name())
 	for _, c := range []*recording{k, other} {
 		fmt.Fprintf(&b, "\n%s ", c.name())
 		c.writeTimeline(&b)
 	}
-	k.writeValueDiff(&b, k.name(), other.name(), missing, extra, both)
+	k.writeValueDiff(&b, k.name(), other.name(), missing, extra, matched)
 	k.writeDropCounts(&b)
 	if other.job != k.job || !slices.Equal(k.upstreamDrops(), other.upstreamDrops()) {
 		other.writeDropCounts(&b)
@@ -113,17 +113,17 @@ func (k *recording) explainCollectionDiff(other *recording, missing, extra, both
 }
 
 // writeValueDiff prints a diff of the missing and the extra values, with the common values as context.
-func (k *recording) writeValueDiff(b *strings.Builder, left, right string, missing, extra, both []any) {
-	rows := alignTexts(k.sortedStrings(slices.Concat(missing, both)), k.sortedStrings(slices.Concat(extra, both)))
+func (k *recording) writeValueDiff(b *strings.Builder, left, right string, missing, extra, matched []any) {
+	rows := alignTexts(k.sortedStrings(slices.Concat(missing, matched)), k.sortedStrings(slices.Concat(extra, matched)))
 	if !writeDiffTable(b, left, right, rows) {
 		k.writeCmpDiff(b, left, right, k.valueType, missing[:min(maxPaneValues, len(missing))], extra[:min(maxPaneValues, len(extra))])
 	}
 }
 
 // writeCmpDiff prints a go-cmp diff for values that differ but are formatted identically.
-func (k *recording) writeCmpDiff(b *strings.Builder, left, right string, of reflect.Type, want, got []any) {
+func (k *recording) writeCmpDiff(b *strings.Builder, left, right string, elemType reflect.Type, want, got []any) {
 	fmt.Fprintf(b, "\ndifference (-%s +%s) between values that print identically:\n", left, right)
-	writeLines(b, []string{gocmp.Diff(toTypedSlice(of, want), toTypedSlice(of, got), k.cmpOptions)})
+	writeLines(b, []string{gocmp.Diff(toTypedSlice(elemType, want), toTypedSlice(elemType, got), k.cmpOptions)})
 }
 
 // sortedStrings formats values and sorts the strings.
@@ -157,8 +157,8 @@ func (k *recording) writeTimeline(b *strings.Builder) {
 	}
 	lines := k.job.describeSteps()
 	for step, i := 0, 0; step <= len(lines); step++ {
-		fires := i < len(panes) && panes[i][0].Step == step
-		if fires || step > 0 && len(lines) <= maxTimelineEntries {
+		hasPanes := i < len(panes) && panes[i][0].Step == step
+		if hasPanes || step > 0 && len(lines) <= maxTimelineEntries {
 			fmt.Fprintf(b, "  %s\n", describeStep(step, lines))
 		}
 		for ; i < len(panes) && panes[i][0].Step == step; i++ {
@@ -212,19 +212,19 @@ func writePane(b *strings.Builder, prefix, title string, values []string) {
 	for _, line := range indentLines(prefix+"  ", values[:min(maxPaneValues, len(values))]) {
 		fmt.Fprintln(b, line)
 	}
-	if more := len(values) - maxPaneValues; more > 0 {
-		fmt.Fprintf(b, "%s  ... and %d more\n", prefix, more)
+	if omitted := len(values) - maxPaneValues; omitted > 0 {
+		fmt.Fprintf(b, "%s  ... and %d more\n", prefix, omitted)
 	}
 }
 
 // writeDiffTable prints the diff. If the rows show no difference, it prints nothing and returns false.
 func writeDiffTable(b *strings.Builder, left, right string, rows []diffRow) bool {
-	heading, lines, differ := formatTable(left, right, rows)
-	if differ {
+	heading, lines, hasDiff := formatTable(left, right, rows)
+	if hasDiff {
 		b.WriteString("\n" + heading + "\n")
 		writeLines(b, lines)
 	}
-	return differ
+	return hasDiff
 }
 
 // writeLines writes lines, each indented.

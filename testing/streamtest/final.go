@@ -47,12 +47,12 @@ func (k *recording) finalPaneElements(w model.Window) (fired []Fired[any]) {
 			continue
 		}
 		key := keyOf(e.Value)
-		pane, some := last[key]
-		if !some {
+		pane, ok := last[key]
+		if !ok {
 			keys = append(keys, key)
 		}
-		switch same := len(pane) > 0 && pane[0].Pane.Index == e.Pane.Index; {
-		case len(pane) == 0, same && (e.Pane.Retraction || e.Step == pane[0].Step):
+		switch samePane := len(pane) > 0 && pane[0].Pane.Index == e.Pane.Index; {
+		case len(pane) == 0, samePane && (e.Pane.Retraction || e.Step == pane[0].Step):
 			last[key] = append(pane, e)
 		case !e.Pane.Retraction:
 			last[key] = []Fired[any]{e}

@@ -17,11 +17,11 @@ func (k *recording) wantPanesOfKey(t testing.TB, key any, want []expectedPane) {
 	if !k.requireRun(t) {
 		return
 	}
-	switch of, is := keyType(k.valueType), reflect.TypeOf(key); {
-	case of == nil:
+	switch wantType, is := keyType(k.valueType), reflect.TypeOf(key); {
+	case wantType == nil:
 		t.Fatalf("WantPanesOfKey of %s: elements of type %v have no key; check the output of a keyed aggregation, or use WantPanes", k.name(), k.valueType)
-	case of != is && (of.Kind() != reflect.Interface || is != nil && !is.Implements(of)):
-		t.Fatalf("WantPanesOfKey of %s: the key %s has type %v, but the keys of the collection have type %v", k.name(), formatValue(key), is, of)
+	case wantType != is && (wantType.Kind() != reflect.Interface || is != nil && !is.Implements(wantType)):
+		t.Fatalf("WantPanesOfKey of %s: the key %s has type %v, but the keys of the collection have type %v", k.name(), formatValue(key), is, wantType)
 	}
 	k.checkPanes(t, " for key "+formatValue(key), k.filterElements(func(e Fired[any]) bool { return keyOf(e.Value) == key }), want)
 }

@@ -84,13 +84,13 @@ func (p *playback) interleavedSteps() (steps []*step) {
 
 // describeSteps describes the steps in order. Input names are omitted for a single NewStream script.
 func (p *playback) describeSteps() (lines []string) {
-	alone := len(p.scripts) == 1 && p.scripts[0].hasSingleInput
+	singleInput := len(p.scripts) == 1 && p.scripts[0].hasSingleInput
 	for i, st := range p.interleavedSteps() {
 		line := fmt.Sprintf("step %d", i+1)
 		if st.name != "" {
 			line += " " + strconv.Quote(st.name)
 		}
-		if st.input != nil && !alone {
+		if st.input != nil && !singleInput {
 			line += ": " + st.input.name
 		}
 		lines = append(lines, line+": "+st.description)
@@ -98,13 +98,13 @@ func (p *playback) describeSteps() (lines []string) {
 	return lines
 }
 
-// start prepares the playback for a job. If the waits argument is true, the playback uses the clock of package time:
+// start prepares the playback for a job. If useWallClock is true, the playback uses the clock of package time:
 // each script step begins stepDelay after the previous step ends, including any time that an Elapse step sleeps. The
 // callback is called after the last step.
-func (p *playback) start(waits bool, over func()) {
+func (p *playback) start(useWallClock bool, onEnd func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.onEnd, p.usesWallClock = over, waits
+	p.onEnd, p.usesWallClock = onEnd, useWallClock
 	p.earliestNextStepTime = time.Now().Add(stepDelay)
 }
 
@@ -143,7 +143,7 @@ func (p *playback) finishEvent(t *scriptInput) {
 // beginStep starts the next script step of input t, provided that all earlier steps have been played and the step's
 // start time has been reached. Otherwise it returns false and a delay, possibly zero, after which the caller should
 // retry.
-func (p *playback) beginStep(t *scriptInput) (later time.Duration, begun bool) {
+func (p *playback) beginStep(t *scriptInput) (retryAfter time.Duration, started bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	next := t.events[t.eventsPlayed].step.number

@@ -25,8 +25,8 @@ type recording struct {
 	job     *jobResult // nil until the pipeline is run
 }
 
-func newRecording(c model.Input, of reflect.Type, opts []gocmp.Option) *recording {
-	return &recording{input: c, formatValue: formatValue, valueComparer: newValueComparer(of, opts)}
+func newRecording(c model.Input, valueType reflect.Type, opts []gocmp.Option) *recording {
+	return &recording{input: c, formatValue: formatValue, valueComparer: newValueComparer(valueType, opts)}
 }
 
 // addToPipeline adds the Capture node to the pipeline.
@@ -78,8 +78,8 @@ func (k *recording) elements() []Fired[any] {
 }
 
 // filterElements returns the elements that satisfy the predicate.
-func (k *recording) filterElements(are func(Fired[any]) bool) []Fired[any] {
-	return slices.DeleteFunc(slices.Clone(k.emitted), func(e Fired[any]) bool { return !are(e) })
+func (k *recording) filterElements(keep func(Fired[any]) bool) []Fired[any] {
+	return slices.DeleteFunc(slices.Clone(k.emitted), func(e Fired[any]) bool { return !keep(e) })
 }
 
 // panes implements [Captured.Panes].
@@ -103,9 +103,9 @@ func (k *recording) panes() (panes []expectedPane) {
 
 // commonValue applies the given function to each element of pane f. It returns the result if all results are equal, and
 // nil otherwise.
-func commonValue[V comparable](f emittedPane, of func(Fired[any]) V) *V {
-	v := of(f[0])
-	if slices.ContainsFunc(f, func(e Fired[any]) bool { return of(e) != v }) {
+func commonValue[V comparable](f emittedPane, get func(Fired[any]) V) *V {
+	v := get(f[0])
+	if slices.ContainsFunc(f, func(e Fired[any]) bool { return get(e) != v }) {
 		return nil
 	}
 	return &v

@@ -95,11 +95,11 @@ func (o *options) execute(t testing.TB, p *model.Pipeline, out *jobResult) (err 
 	stopped := make(chan struct{})
 	stop := sync.OnceFunc(func() { close(stopped) })
 	if out.playback != nil {
-		over := func() {}
+		onEnd := func() {}
 		if hasUnboundedSource(p) {
-			over = stop
+			onEnd = stop
 		}
-		out.playback.start(o.useSynctestClock, over)
+		out.playback.start(o.useSynctestClock, onEnd)
 		defer out.playback.start(false, nil)
 	}
 	if o.run == nil && o.stopAfter == 0 && o.sourceBatchSize == 0 && !o.useSynctestClock && !hasUnboundedSource(p) {

@@ -158,23 +158,23 @@ func (s *Script) canAdvanceWatermark(transform string, at model.Timestamp, track
 	}
 	for _, t := range tracks {
 		if at < t.watermark {
-			whose := "it"
+			subject := "it"
 			if transform == scriptName {
-				whose = "that of " + t.name
+				subject = "that of " + t.name
 			}
-			s.fail(transform, "Watermark(%s) moves backward: %s is already at %s; to add a late element, call Add without lowering the watermark", formatTime(at), whose, formatTime(t.watermark))
+			s.fail(transform, "Watermark(%s) moves backward: %s is already at %s; to add a late element, call Add without lowering the watermark", formatTime(at), subject, formatTime(t.watermark))
 			return false
 		}
 	}
 	return true
 }
 
-func (s *Script) advanceProcessingTime(transform string, owner, by *scriptInput, d time.Duration) {
+func (s *Script) advanceProcessingTime(transform string, owner, input *scriptInput, d time.Duration) {
 	if d < time.Microsecond || d%time.Microsecond != 0 {
 		s.fail(transform, "Elapse(%v) must be at least 1µs and whole microseconds, the resolution of a timestamp", d)
 		return
 	}
-	s.addStep(owner, "elapse "+d.String(), event{kind: processingTimeEvent, processingTimeDelta: d}, by)
+	s.addStep(owner, "elapse "+d.String(), event{kind: processingTimeEvent, processingTimeDelta: d}, input)
 }
 
 // end ends the script. The owner argument is the input to which the final step belongs, or nil if that step applies to

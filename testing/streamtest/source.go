@@ -124,16 +124,16 @@ func splitAt(step, offset int) source.Split {
 
 // read plays the next script step, and calls emit with the index of each element that the step adds. The first argument
 // limits the number of elements emitted by this call.
-func (h *scriptCursor) read(most int, emit func(e *event, i int)) source.Status {
+func (h *scriptCursor) read(limit int, emit func(e *event, i int)) source.Status {
 	if h.nextStep == len(h.input.events) {
 		return source.Status{Done: true}
 	}
-	if later, begun := h.playback.beginStep(h.input); !begun {
-		return source.Status{ResumeAfter: later}
+	if retryAfter, started := h.playback.beginStep(h.input); !started {
+		return source.Status{ResumeAfter: retryAfter}
 	}
 	e := &h.input.events[h.nextStep]
 	if e.kind == addElementsEvent {
-		n := min(most, e.count-h.offset)
+		n := min(limit, e.count-h.offset)
 		for i := range n {
 			emit(e, h.offset+i)
 		}

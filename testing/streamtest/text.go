@@ -44,14 +44,14 @@ func formatValue(v any) string {
 
 // formatList formats values on one line, truncating long lists.
 func formatList[T any](values []T) string {
-	const most = 8
+	const limit = 8
 	var texts []string
-	for _, v := range values[:min(most, len(values))] {
+	for _, v := range values[:min(limit, len(values))] {
 		texts = append(texts, formatValue(v))
 	}
 	s := strings.Join(texts, ", ")
-	if more := len(values) - most; more > 0 {
-		s += fmt.Sprintf(" and %d more", more)
+	if omitted := len(values) - limit; omitted > 0 {
+		s += fmt.Sprintf(" and %d more", omitted)
 	}
 	return s
 }

@@ -34,25 +34,25 @@ func (p expectedPane) title() string {
 
 // title returns the heading of the emitted pane f in failure messages. The heading shows f's value for each property
 // that the given expected pane constrains.
-func (f emittedPane) title(like expectedPane) string {
+func (f emittedPane) title(expected expectedPane) string {
 	e := f[0]
 	s := paneHeading(e.Pane.Timing, e.Window, e.Pane.Retraction)
-	if like.index != nil {
+	if expected.index != nil {
 		s += " " + f.formatDistinctValues(func(e Fired[any]) string { return fmt.Sprintf("#%d", e.Pane.Index) })
 	}
-	if like.nonSpeculativeIndex != nil {
+	if expected.nonSpeculativeIndex != nil {
 		s += " non-speculative " + f.formatDistinctValues(func(e Fired[any]) string { return fmt.Sprintf("#%d", e.Pane.NonSpeculativeIndex) })
 	}
-	if like.isFirst != nil {
+	if expected.isFirst != nil {
 		s += describeFlag(f, "first", func(e Fired[any]) bool { return e.Pane.First })
 	}
-	if like.isLast != nil {
+	if expected.isLast != nil {
 		s += describeFlag(f, "last", func(e Fired[any]) bool { return e.Pane.Last })
 	}
-	if like.timestamp != nil {
+	if expected.timestamp != nil {
 		s += " stamped " + f.formatDistinctValues(func(e Fired[any]) string { return formatTime(e.Timestamp) })
 	}
-	if like.step != nil {
+	if expected.step != nil {
 		s += fmt.Sprintf(" at step %d", e.Step)
 	}
 	return s
@@ -61,14 +61,14 @@ func (f emittedPane) title(like expectedPane) string {
 // formatDistinctValues formats each element of f with the given function, and joins the first few distinct strings with
 // "and".
 func (f emittedPane) formatDistinctValues(text func(Fired[any]) string) string {
-	const most = 3
+	const limit = 3
 	var texts []string
 	for _, e := range f {
 		if s := text(e); !slices.Contains(texts, s) {
 			texts = append(texts, s)
 		}
-		if len(texts) > most {
-			texts[most] = "others"
+		if len(texts) > limit {
+			texts[limit] = "others"
 			break
 		}
 	}

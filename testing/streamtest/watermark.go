@@ -107,14 +107,14 @@ func (k *CapturedWatermark) wantAtSteps(t testing.TB, want map[int]model.Timesta
 func (k *CapturedWatermark) explainMismatch(want map[int]model.Timestamp) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "unexpected output watermark of %s\n\nafter each step:\n", k.collection.Collection().Producer.Name)
-	lines, told := k.job.describeSteps(), 0
+	lines, printed := k.job.describeSteps(), 0
 	for i, line := range lines {
 		got := k.watermarkAfterStep(i + 1)
 		at, wanted := want[i+1]
 		if len(lines) > maxTimelineEntries && (!wanted || at == got) {
 			continue
 		}
-		if told++; told > maxTimelineEntries {
+		if printed++; printed > maxTimelineEntries {
 			b.WriteString("  ... later steps omitted\n")
 			break
 		}
@@ -131,9 +131,9 @@ func (k *CapturedWatermark) explainMismatch(want map[int]model.Timestamp) string
 // watermarkAfterStep returns the lowest of the tasks' watermarks after step n.
 func (k *CapturedWatermark) watermarkAfterStep(n int) model.Timestamp {
 	lowest := model.MaxTimestamp
-	for _, moves := range k.advancesByTask {
+	for _, advances := range k.advancesByTask {
 		at := model.MinTimestamp
-		for _, m := range moves {
+		for _, m := range advances {
 			if m.step <= n {
 				at = max(at, m.watermark)
 			}
@@ -158,12 +158,12 @@ func (s *watermarkSpec) beginStep(o *jobResult) {
 
 // Receiver returns the operator that records a task's watermark advances. It implements engine.ExchangeSpec.
 func (s *watermarkSpec) Receiver(op *engine.Op, outs [][]any) engine.Receiver {
-	index, of := op.TaskIndexAndCount()
+	index, numTasks := op.TaskIndexAndCount()
 	k := s.captured
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.advancesByTask == nil {
-		k.advancesByTask = make([][]watermarkAdvance, of)
+		k.advancesByTask = make([][]watermarkAdvance, numTasks)
 	}
 	return &watermarkReceiver{s.ReshuffleSpec.Receiver(op, outs), k, index, model.MinTimestamp}
 }

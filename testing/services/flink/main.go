@@ -66,12 +66,12 @@ func run(args []string) error {
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}
-	folder, err := filepath.Abs(*dir)
+	absDir, err := filepath.Abs(*dir)
 	if err != nil {
 		return err
 	}
-	local := flink.Local{Dir: folder, Port: *port, Version: *version}
-	c := flink.Cluster{Dir: folder, Port: *port, Version: *version, TaskManagers: *managers, Slots: *slots, Hosts: *hosts}
+	local := flink.Local{Dir: absDir, Port: *port, Version: *version}
+	c := flink.Cluster{Dir: absDir, Port: *port, Version: *version, TaskManagers: *managers, Slots: *slots, Hosts: *hosts}
 	switch args[0] {
 	case "up":
 		if *separate {
@@ -84,7 +84,7 @@ func run(args []string) error {
 		}
 		fmt.Printf("export MILLRACE_TEST_ENGINE=localhost:%d\n", *port)
 		if *separate {
-			fmt.Printf("export MILLRACE_TEST_FLINK=localhost:%d\nexport MILLRACE_TEST_FLINK_DIR=%s\nexport MILLRACE_TEST_FLINK_VERSION=%s\n", *port+1, folder, *version)
+			fmt.Printf("export MILLRACE_TEST_FLINK=localhost:%d\nexport MILLRACE_TEST_FLINK_DIR=%s\nexport MILLRACE_TEST_FLINK_VERSION=%s\n", *port+1, absDir, *version)
 		}
 		if *hosts {
 			fmt.Printf("export MILLRACE_TEST_FLINK_HOST=%s\n", flink.SecondHostNamespace)
@@ -105,7 +105,7 @@ func run(args []string) error {
 		if err := errors.Join(local.Down(), c.Down()); err != nil || !*clean {
 			return err
 		}
-		return os.RemoveAll(folder)
+		return os.RemoveAll(absDir)
 	}
 	return errors.New(usage)
 }

@@ -67,14 +67,14 @@ func run(args []string) error {
 	if *secure && *nodes > 1 {
 		return errors.New("-secure supports only one node")
 	}
-	folder, err := filepath.Abs(*dir)
+	absDir, err := filepath.Abs(*dir)
 	if err != nil {
 		return err
 	}
 	if *node = cmp.Or(*node, *nodes); *node < 1 || *node > *nodes {
 		return fmt.Errorf("-node is %d, but must be between 1 and -nodes (%d)", *node, *nodes)
 	}
-	brokers := clusterBrokers(folder, host, *port, *nodes, *replicas)
+	brokers := clusterBrokers(absDir, host, *port, *nodes, *replicas)
 	for i := range brokers {
 		brokers[i].version, brokers[i].secure = *version, *secure
 	}
@@ -98,14 +98,14 @@ func run(args []string) error {
 		}
 		return brokers[*node-1].up()
 	case "down":
-		const most = 10 // maximum number of nodes; nodes that are not running are skipped
-		for _, b := range slices.Backward(clusterBrokers(folder, host, *port, most, *replicas)) {
+		const maxNodes = 10 // maximum number of nodes; nodes that are not running are skipped
+		for _, b := range slices.Backward(clusterBrokers(absDir, host, *port, maxNodes, *replicas)) {
 			if err := b.down(); err != nil {
 				return err
 			}
 		}
 		if *clean {
-			return os.RemoveAll(folder)
+			return os.RemoveAll(absDir)
 		}
 		return nil
 	}

@@ -20,14 +20,14 @@ func (b broker) writeCertificates() error {
 	if err != nil {
 		return err
 	}
-	own, err := certs.Issue(authority, "broker", time.Now().AddDate(1, 0, 0), b.host.AsSlice())
+	brokerPEM, err := certs.Issue(authority, "broker", time.Now().AddDate(1, 0, 0), b.host.AsSlice())
 	if err != nil {
 		return err
 	}
 	if err := os.WriteFile(b.filePath("ca.pem"), authority, 0o600); err != nil {
 		return err
 	}
-	return os.WriteFile(b.filePath("broker.pem"), own, 0o600)
+	return os.WriteFile(b.filePath("broker.pem"), brokerPEM, 0o600)
 }
 
 func (b broker) printSecureVariables() {

@@ -44,11 +44,11 @@ func run(args []string) error {
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}
-	folder, err := filepath.Abs(*dir)
+	absDir, err := filepath.Abs(*dir)
 	if err != nil {
 		return err
 	}
-	s, err := serverInDir(folder)
+	s, err := serverInDir(absDir)
 	if err != nil {
 		return err
 	}

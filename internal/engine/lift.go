@@ -32,11 +32,12 @@ type liftedCombiner[K comparable, V, A any] struct {
 	accumulatorCount int
 	free             []*liftedWindow[K, A]
 
+	// sumBatch is addInt64s if the combiner adds int64 values, so that batches can skip Add.
+	sumBatch func([]liftedAccumulator[A], []backend.Entry, []model.KV[K, V])
 	// accumulatorFromCount returns the accumulator that results from adding n values. It is set only if the combiner just
 	// counts its inputs, in which case a batch can be combined without calling Add.
 	accumulatorFromCount func(n int64) A
 	integerKeyField      *peek.Field // accessor for a batch's keys, if hashIntegers supports them
-	sumsInt64s           bool        // the combiner adds int64 values, so that batches can skip Add
 	hasSingleKey         bool        // all keys are equal, as in a global combine
 }
 
@@ -87,8 +88,9 @@ func newCombineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op 
 	if c, ok := s.Combiner.(InPlaceCombiner[V, A]); ok {
 		l.addInPlace, _ = c.InPlace()
 	}
-	_, sums := s.Combiner.(Summer)
-	l.sumsInt64s = sums && reflect.TypeFor[A]() == reflect.TypeFor[int64]()
+	if _, ok := s.Combiner.(Summer); ok {
+		l.sumBatch, _ = any(addInt64s[K]).(func([]liftedAccumulator[A], []backend.Entry, []model.KV[K, V]))
+	}
 	if l.localHash, l.hasLocalHash = any(localStringHash).(func(*K) uint64); !l.hasLocalHash {
 		l.localHash = s.Hash
 	}
@@ -167,28 +169,42 @@ func preAggregateBatch[K comparable, V, A any](l *liftedCombiner[K, V, A], w mod
 	}
 	backend.FindLikelyEntries(&c.keys, hashes, entries)
 	for i, j := range entries {
-		kv := &kvs[i]
-		if int(j) >= len(c.accumulators) || *c.keys.At(j) != kv.Key {
+		if key := &kvs[i].Key; int(j) >= len(c.accumulators) || *c.keys.At(j) != *key {
 			in.At = first + i
 			isNew := false
-			if j, isNew = c.keys.FindOrInsert(hashes[i], &kv.Key); isNew {
+			if entries[i], isNew = c.keys.FindOrInsert(hashes[i], key); isNew {
 				l.accumulatorCount++
 				c.accumulators = append(c.accumulators, liftedAccumulator[A]{acc: l.adder.New()})
 			}
 		}
-		v := &c.accumulators[j]
-		if v.n++; l.sumsInt64s {
-			*any(&v.acc).(*int64) += *any(&kv.Value).(*int64)
-		} else if l.accumulatorFromCount == nil {
-			if in.At = first + i; l.addInPlace != nil {
-				l.addInPlace(&v.acc, &kv.Value)
+	}
+	switch accumulators := c.accumulators; {
+	case l.accumulatorFromCount != nil:
+		for _, j := range entries {
+			accumulators[j].n++
+		}
+	case l.sumBatch != nil:
+		l.sumBatch(accumulators, entries, kvs)
+	default:
+		for i, j := range entries {
+			v := &accumulators[j]
+			if in.At, v.n = first+i, v.n+1; l.addInPlace != nil {
+				l.addInPlace(&v.acc, &kvs[i].Value)
 			} else {
-				v.acc = l.adder.Add(v.acc, kv.Value)
+				v.acc = l.adder.Add(v.acc, kvs[i].Value)
 			}
 		}
 	}
 	if l.accumulatorCount >= maxLiftedAccumulators {
 		flushLiftedWindows(l, model.MaxTimestamp)
+	}
+}
+
+// addInt64s adds the value of kvs[i] to the accumulator entries[i], for each i.
+func addInt64s[K comparable](accumulators []liftedAccumulator[int64], entries []backend.Entry, kvs []model.KV[K, int64]) {
+	for i, j := range entries {
+		v := &accumulators[j]
+		v.n, v.acc = v.n+1, v.acc+kvs[i].Value
 	}
 }
 

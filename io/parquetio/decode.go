@@ -29,7 +29,7 @@ type boundFile struct {
 
 func (p *readPlan) openAndBindFile(path string, from io.ReaderAt, size int64) (t *boundFile, err error) {
 	t = &boundFile{plan: p, columnBinder: columnBinder{columnByField: map[*typeShape]*schemaNode{}, limits: p.limits}}
-	if t.file, err = openFile(from, size, &p.lastFooter); err != nil {
+	if t.file, err = openFile(from, size, p.readBytes, &p.lastFooter); err != nil {
 		return nil, err
 	}
 	partitions := hive.PartitionsOf(path)
@@ -151,7 +151,7 @@ func (t *boundFile) openColumnPages(group int) (err error) {
 func (t *boundFile) smallColumnRanges(group int) (joined []byteRange) {
 	var spans []byteRange
 	for _, c := range t.columns {
-		if s := chunkByteRange(&t.Metadata().RowGroups[group].Columns[c.leafIndex]); s.to-s.from < columnReadBytes/2 {
+		if s := chunkByteRange(&t.Metadata().RowGroups[group].Columns[c.leafIndex]); s.to-s.from < int64(t.plan.readBytes/2) {
 			spans = append(spans, s)
 		}
 	}

@@ -6,9 +6,9 @@ import (
 )
 
 // Scan decodes the row groups that a source with these options would decode, and returns their row count. It lets tests
-// observe reads and inject failures.
+// observe reads and inject failures. It reads as from an object store.
 func Scan(row reflect.Type, opts Options[any], from io.ReaderAt, size int64) (rows int, err error) {
-	_, p := readPlanOf(row, "", false, opts)
+	_, p := readPlanOf(row, "s3://bucket/*.parquet", false, opts)
 	t, err := p.openAndBindFile("", from, size)
 	if err != nil {
 		return 0, err

@@ -19,8 +19,9 @@ import (
 )
 
 const (
-	// columnReadBytes is the read size for a column. In an object store, each read is a request.
-	columnReadBytes = 2 << 20
+	// The sizes of a column's read buffer. In an object store, each read is a request. A local file needs only a small
+	// buffer, and larger pages are then read without an extra copy.
+	remoteReadBytes, localReadBytes = 2 << 20, 32 << 10
 	// footerPrefetchBytes is large enough for most footers.
 	footerPrefetchBytes = 64 << 10
 	// A file ends with the footer length and the magic number.
@@ -46,7 +47,7 @@ type metadata struct {
 
 // openFile opens a Parquet file. It reuses the most recently decoded footer if this file's footer is identical. A large
 // file has both a large footer and many splits, so decoding the footer for each split would take quadratic time.
-func openFile(from io.ReaderAt, size int64, last *atomic.Pointer[metadata]) (f *file, err error) {
+func openFile(from io.ReaderAt, size int64, readBytes int, last *atomic.Pointer[metadata]) (f *file, err error) {
 	f = &file{fileReader: &cachedReader{source: from}}
 	tail := byteRange{max(0, size-footerPrefetchBytes), size}
 	if err := f.fileReader.prefetch([]byteRange{tail}); err != nil {
@@ -62,7 +63,7 @@ func openFile(from io.ReaderAt, size int64, last *atomic.Pointer[metadata]) (f *
 		return nil, err
 	}
 	if f.metadata = last.Load(); f.metadata == nil || f.Size() != size || !bytes.Equal(f.encoded, footer) {
-		if f.metadata, err = decodeFooter(f.fileReader, size, footer); err != nil {
+		if f.metadata, err = decodeFooter(f.fileReader, size, footer, readBytes); err != nil {
 			return nil, err
 		}
 		last.Store(f.metadata)
@@ -71,7 +72,7 @@ func openFile(from io.ReaderAt, size int64, last *atomic.Pointer[metadata]) (f *
 	return f, nil
 }
 
-func decodeFooter(from io.ReaderAt, size int64, footer []byte) (m *metadata, err error) {
+func decodeFooter(from io.ReaderAt, size int64, footer []byte, readBytes int) (m *metadata, err error) {
 	if err := checkFooter(footer); err != nil {
 		return nil, err
 	}
@@ -79,7 +80,7 @@ func decodeFooter(from io.ReaderAt, size int64, footer []byte) (m *metadata, err
 	detachable := &struct{ io.ReaderAt }{from}
 	defer func() { detachable.ReaderAt = bytes.NewReader(nil) }() // the metadata outlives the split and its buffers
 	m.File, err = parquet.OpenFile(detachable, size, parquet.SkipMagicBytes(true), parquet.SkipPageIndex(true),
-		parquet.SkipBloomFilters(true), parquet.ReadBufferSize(columnReadBytes), parquet.FileCompressionCodecs(boundedCodecs...))
+		parquet.SkipBloomFilters(true), parquet.ReadBufferSize(readBytes), parquet.FileCompressionCodecs(boundedCodecs...))
 	if err != nil {
 		return nil, err
 	}

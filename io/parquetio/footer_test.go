@@ -14,7 +14,7 @@ func TestFooterIsDecodedOnceForAllSplitsOfAFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f, err := openFile(bytes.NewReader(b), int64(len(b)), &last)
+		f, err := openFile(bytes.NewReader(b), int64(len(b)), localReadBytes, &last)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/internal/buckets"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -70,8 +71,8 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], transformOp
 // IgnoreTableLog.
 //
 // A split is one or more row groups. A restored reader decodes the current row group again up to the checkpointed row.
-// For each column, a reader holds read buffers of up to 3 MiB, one page and one dictionary. Each pointer field and
-// each string costs an allocation, except that rows share dictionary-encoded strings.
+// For each column, a reader holds one page and one dictionary, and for an object store, read buffers of up to 3 MiB.
+// Each pointer field and each string costs an allocation, except that rows share dictionary-encoded strings.
 //
 // A row without an event time is timestamped with its split's watermark, so it is never late.
 func Source[T any](pattern string, opts Options[T]) source.Source[T] {
@@ -117,6 +118,7 @@ type readPlan struct {
 	allowNoFiles bool
 	rowShape     *typeShape
 	limits       readLimits
+	readBytes    int // size of each column's read buffer
 	// timeFieldShape describes the type of timeField, without its pointer if it has one. It is nil if TimeColumn is not
 	// set.
 	timeFieldShape *typeShape
@@ -130,6 +132,10 @@ type readPlan struct {
 // readPlanOf builds the read plan. The timed argument reports whether the user set Options.EventTime.
 func readPlanOf(row reflect.Type, pattern string, timed bool, o Options[any]) (*filesource.Files, *readPlan) {
 	p := &readPlan{pattern: pattern, allowNoFiles: o.AllowNoFiles, from: model.NoTimestamp + 1, until: model.MaxTimestamp + 1}
+	p.readBytes = localReadBytes
+	if _, remote := buckets.Parse(pattern); remote {
+		p.readBytes = remoteReadBytes
+	}
 	p.limits = readLimits{cmp.Or(o.MaxRowBytes, defaultMaxRowBytes), cmp.Or(o.MaxPageBytes, defaultMaxPageBytes)}
 	var err error
 	if p.rowShape, err = shapeOfRow(row); err == nil && o.TimeColumn != "" {

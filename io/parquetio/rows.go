@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/encoding"
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/millrace/millrace/io/internal/filesource"
@@ -104,7 +105,8 @@ func storeTimes(numbers []int64, unit time.Duration, asTime bool, to stridedRows
 			if v < minUnixSecond*1e6 || v >= endUnixSecond*1e6 {
 				return i
 			}
-			*(*time.Time)(to.at(i)) = time.UnixMicro(v).UTC()
+			micros := uint64(v - minUnixSecond*1e6) // unsigned division is faster, and the remainder needs no correction
+			*(*time.Time)(to.at(i)) = time.Unix(int64(micros/1e6)+minUnixSecond, int64(micros%1e6*1e3)).UTC()
 		}
 		return len(numbers)
 	}
@@ -265,8 +267,8 @@ func (c *columnReader) nextNullFreePage() (err error) {
 	}
 	if p.indexes != nil {
 		p.indexes = p.indexes[:min(len(p.indexes), p.len)] // without the padding of bit-packed runs
-		for _, i := range p.indexes {
-			if uint(i) >= uint(count) {
+		if len(p.indexes) > 0 {                            // Bounds uses vector instructions
+			if lowest, highest, _ := parquet.Int32Type.NewPage(0, len(p.indexes), encoding.Int32Values(p.indexes)).Bounds(); lowest.Int32() < 0 || int(highest.Int32()) >= count {
 				return nil
 			}
 		}

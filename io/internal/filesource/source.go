@@ -235,6 +235,9 @@ const maxOrderedSplitBytes, maxOrderedSplits = 32 << 20, 1024
 func (s *Files) targetSplitBytes(total int64, hint int) int64 {
 	size := total / int64(max(hint, 1))
 	if s.outOfOrderness > 0 {
+		if s.Options.Rows { // finding the first event time of a split decodes whole pages, which are decoded again later
+			size = total / int64(max(hint/4, 1))
+		}
 		size = min(size, max(maxOrderedSplitBytes, total/maxOrderedSplits))
 	}
 	return max(size, s.minSplitBytes())

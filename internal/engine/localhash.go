@@ -17,7 +17,7 @@ func localStringHash(key *string) uint64 {
 	} else if n > 0 {
 		a = uint64(s[0])<<16 | uint64(s[n/2])<<8 | uint64(s[n-1])
 	}
-	return mixWords(a, b+h*hashMultiplier)
+	return mixWords(mixWords(a, b), h)
 }
 
 const hashMultiplier = 0x9e3779b97f4a7c15

@@ -18,39 +18,39 @@ const (
 // stateBackendMutations are bugs that only leak state, or that need more keys than a simulated pipeline has. The tests of
 // package backend must detect them, because those tests compare all saved state.
 var stateBackendMutations = []mutant.Mutation{
-	bug("the drop of a window is not in the next checkpoint", windows, "\t\tws.spill.applyDeferredDeletions(&ws.state.frozenChanges)\n", "\t\tws.spill.applyDeferredDeletions(new(Changes))\n"),
-	bug("a dropped window leaves its segments", byWindows, "w.Window); w.segmented {", "w.Window); false {"),
-	bug("a key that is only looked at is taken from the disk", byWindows, "!t.readStoredValue(hash, key, false) {", "!t.readStoredValue(hash, key, true) {"),
-	bug("a key that is aside is not read", byWindows, " && !t.spilledWithValueChunks[hash]", ""),
-	bug("a key with parts goes into a segment", segments, "		if t.valueChunkCounts != nil && t.valueChunkCounts[k.entry] > 0 {\n", "		if false {\n"),
-	bug("what was read ahead stays when keys go into a segment", budgetFile, "\t\t\tp.preloader.discardReadAhead()", "			_ = p"),
-	bug("a restart misses segments behind single keys", warms, "disabled = true\n\t\t\tnext = segmentKeyFlag + lo\n", "disabled = true\n"),
-	bug("a checkpoint lacks the compressed entries of a window that is dropped meanwhile", sharedPagesFile, " || o.droppedEpoch == d.epoch", ""),
-	bug("such a window stays in the saved state", windows, "t.mayHaveSavedEntries || t.hasCompressedEntries()", "t.mayHaveSavedEntries"),
-	bug("a compressed entry comes back as one that is saved", sharedPagesFile, "t.entryEpochs[i] = m; m|entrySavedBit", "t.entryEpochs[i] = entrySavedBit; m|entrySavedBit"),
-	bug("the records of dropped windows keep their room", budgetFile, "if r.purgeDroppedTables(); ", "if "),
-	bug("pages take the room of copies in use", budgetFile, "*r.retainedCacheBytes*3/2", "*0"),
-	bug("a copy never outlasts an eviction", lists, "min(2*c.maxIdlePasses+1, math.MaxInt32)", "0"),
-	bug("a copy lacks the parts that came after it", lists, "c.idlePasses = 0; c.chunkCount < parts", "c.idlePasses = 0; c.targetTable == nil"),
-	bug("another key gets the chunks of an evicted one", byWindows, "\tt.clearInlineChunks(i)\n", ""),
-	bug("a checkpoint lacks a compressed list that is looked at meanwhile", byWindows, "		t.saveEntry(i) //", "		_ = i //"),
-	bug("chunks are saved in a format that older versions would misread", "internal/state/backend/inlinechunks.go", "\tt.state.pendingChanges.requireFormat(chunkedListFormat)\n", ""),
-	bug("a restart reads a key that is compressed", warms, " && !t.hasCompressedRecord(hash, k)", ""),
-	bug("merged segments stay on the disk", compacts, "		for block := range s.blocks {\n", "		for block := range s.blocks * 0 {\n"),
-	bug("a load puts segments behind the values that came later", segmentLoads,
+	bug("a dropped window's deletion is omitted from the next checkpoint", windows, "\t\tws.spill.applyDeferredDeletions(&ws.state.frozenChanges)\n", "\t\tws.spill.applyDeferredDeletions(new(Changes))\n"),
+	bug("a dropped window's segments are not deleted", byWindows, "w.Window); w.segmented {", "w.Window); false {"),
+	bug("a read-only fetch removes the key from the spill store", byWindows, "!t.readStoredValue(hash, key, false) {", "!t.readStoredValue(hash, key, true) {"),
+	bug("a key spilled with value chunks is not reloaded", byWindows, " && !t.spilledWithValueChunks[hash]", ""),
+	bug("a key with value chunks is written to a segment", segments, "		if t.valueChunkCounts != nil && t.valueChunkCounts[k.entry] > 0 {\n", "		if false {\n"),
+	bug("read-ahead entries are kept when keys are evicted to a segment", budgetFile, "\t\t\tp.preloader.discardReadAhead()", "			_ = p"),
+	bug("a restore skips segments that follow individually stored keys", warms, "disabled = true\n\t\t\tnext = segmentKeyFlag + lo\n", "disabled = true\n"),
+	bug("a checkpoint omits compressed entries of a window dropped after it began", sharedPagesFile, " || o.droppedEpoch == d.epoch", ""),
+	bug("a dropped window with only compressed entries stays in the saved state", windows, "t.mayHaveSavedEntries || t.hasCompressedEntries()", "t.mayHaveSavedEntries"),
+	bug("a dirty compressed entry is marked as saved when decompressed", sharedPagesFile, "t.entryEpochs[i] = m; m|entrySavedBit", "t.entryEpochs[i] = entrySavedBit; m|entrySavedBit"),
+	bug("compressed records of dropped windows are not purged", budgetFile, "if r.purgeDroppedTables(); ", "if "),
+	bug("compressed pages take the memory budget of active value chunk caches", budgetFile, "*r.retainedCacheBytes*3/2", "*0"),
+	bug("a value chunk cache never survives an eviction pass", lists, "min(2*c.maxIdlePasses+1, math.MaxInt32)", "0"),
+	bug("a value chunk cache omits chunks spilled after it was filled", lists, "c.idlePasses = 0; c.chunkCount < parts", "c.idlePasses = 0; c.targetTable == nil"),
+	bug("another key inherits an evicted key's inline chunks", byWindows, "\tt.clearInlineChunks(i)\n", ""),
+	bug("a checkpoint omits a compressed list that is read after it began", byWindows, "		t.saveEntry(i) //", "		_ = i //"),
+	bug("inline chunks are saved in a format that older versions would misread", "internal/state/backend/inlinechunks.go", "\tt.state.pendingChanges.requireFormat(chunkedListFormat)\n", ""),
+	bug("preloading after a restore reloads a key that is already compressed", warms, " && !t.hasCompressedRecord(hash, k)", ""),
+	bug("compacted segments are not deleted from disk", compacts, "		for block := range s.blocks {\n", "		for block := range s.blocks * 0 {\n"),
+	bug("a restore merges segment values after newer values", segmentLoads,
 		"			older.Merge(j, own, i)\n", "			own.Merge(i, older, j)\n			return true\n"),
 }
 
 // engineMutations and schedulerMutations need situations that the simulation's seeds do not reach. The unit tests of the
 // mutated packages cover them.
 var engineMutations = []mutant.Mutation{
-	bug("a cell that was cleared keeps its pieces", "internal/engine/keyedaccess.go", "\t\ta.windows.journals.markCollectionForRewrite(a.call.w.number, i)\n", ""),
-	bug("a step comes back to a key that has finished it", "internal/engine/keyedaccess.go", "		t = min(a.watermark, never-1) + 1\n", ""),
-	bug("a window yields behind another with the same end", byWindowMidway, " && g.lastFiredEnd < g.watermark\n", "\n"),
+	bug("a cleared state cell keeps its incrementally saved contents", "internal/engine/keyedaccess.go", "\t\ta.windows.journals.markCollectionForRewrite(a.call.w.number, i)\n", ""),
+	bug("a watermark advance revisits a key that has already caught up", "internal/engine/keyedaccess.go", "		t = min(a.watermark, never-1) + 1\n", ""),
+	bug("window firing yields after another window with the same end has fired", byWindowMidway, " && g.lastFiredEnd < g.watermark\n", "\n"),
 }
 
 var schedulerMutations = []mutant.Mutation{
-	bug("what a task lets go of behind a barrier is missing in that checkpoint", "runners/direct/internal/scheduler/peers.go", "min(others, n.previousWindowEnd)", "min(others, n.windowEnd)"),
+	bug("a checkpoint omits side input windows that a peer releases after the barrier", "runners/direct/internal/scheduler/peers.go", "min(others, n.previousWindowEnd)", "min(others, n.windowEnd)"),
 }
 
 // TestUnitTestsNoticeTheirMutations is like TestMutationsAreDetected, but for the mutations in this file.

@@ -77,7 +77,7 @@ func (w *intervalJoinSide[T]) earliestTimestamp(s state.Scope) (at model.Timesta
 	return at, ok
 }
 
-// resetTimer sets the cleanup timer, w.done, for the earliest stored element.
+// resetTimer sets w.cleanupTimer for the earliest stored element.
 func (w *intervalJoinSide[T]) resetTimer(s state.Scope) {
 	if first, ok := w.earliestTimestamp(s); ok {
 		w.setTimerFor(s, first)

@@ -55,7 +55,7 @@ func recodeRows(v any, recoders []*binding.Recoder) (err error) {
 				err = recoders[0].Recode(&row.Row)
 			}
 		}
-	case *string: // a key of remainingRowEmitter.more
+	case *string: // a key of remainingRowEmitter.overflowRows
 		if recoders[0].MayCollide() {
 			return fmt.Errorf("more than %d rows have this key, so their state cannot be migrated after a field was removed from the row type; keep the field, and restore a savepoint from before the field was removed", maxOrderedRows)
 		}

@@ -70,7 +70,7 @@ type largeKey struct {
 
 type modifiedWindow struct {
 	key          *largeKey
-	index        int           // index in key.touched
+	index        int           // index in key.modifiedWindows
 	windowNumber backend.Entry // 0 if the window was removed
 	inJournal    bool          // the journal contains the window, under the bounds savedBounds
 	savedBounds  model.Window

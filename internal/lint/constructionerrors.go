@@ -17,7 +17,7 @@ var ConstructionPackages = []string{"model", "model/source", "model/sink", "mode
 
 // An ErrorText is the first argument of a call to errors.New or fmt.Errorf.
 type ErrorText struct {
-	Func   string // the function that creates the error, such as "transforms.requireFunction" or "windowing.Fixed.Validate"
+	Func   string // the function that creates the error, such as "transforms.checkFunctionNotNil" or "windowing.Fixed.Validate"
 	Format string
 }
 

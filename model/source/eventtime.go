@@ -265,7 +265,7 @@ func (r *eventTimeReaderBase) Progress() Progress { return r.estimator.reader.Pr
 
 func (r *eventTimeReaderBase) Position() Split {
 	e := &r.estimator
-	e.watermark() // updates e.latest
+	e.watermark() // updates e.latestObserved
 	if e.bufferedCount > 0 {
 		return e.wrapSplit(e.initialSplit)
 	}
@@ -278,7 +278,7 @@ func (r *eventTimeReaderBase) TrySplit(fraction float64) (Split, bool, error) {
 	if e.splitter == nil || e.bufferedCount > 0 {
 		return Split{}, false, nil
 	}
-	e.watermark() // updates e.latest before the split is divided
+	e.watermark() // updates e.latestObserved before the split is divided
 	residual, ok, err := e.splitter.TrySplit(fraction)
 	if !ok || err != nil {
 		return Split{}, false, err

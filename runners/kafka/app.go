@@ -45,7 +45,7 @@ type application struct {
 	brokerCount, replicationFactor int
 	// transactionalSinks marks the sinks that write to this cluster, and so join the runner's transactions.
 	transactionalSinks map[kafkautil.Sink]bool
-	// The localStateDir state stores, the memory budget of tasks that spill, and the object store for snapshots. Each is nil
+	// The local state stores, the memory budget of tasks that spill, and the object store for snapshots. Each is nil
 	// unless configured.
 	localStateDir *localstate.Dir
 	memory        *blocks.MemoryPool

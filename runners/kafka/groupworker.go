@@ -62,7 +62,7 @@ type groupWorker struct {
 	lastActiveAt           model.Timestamp // when the key group last did work; set only if state spills
 	sinkRecords            kafkautil.RecordCollector
 	commitPending          bool         // the writes last handed to a transaction are not committed yet
-	batchClaimed           *atomic.Bool // shared with the uncommitted batch; see keyGroupCommitBatch.batchClaimed
+	batchClaimed           *atomic.Bool // shared with the uncommitted batch; see keyGroupCommitBatch.claimed
 	commitRequested        bool
 	firstBlockAt           time.Time // when the first block of the next commit batch was produced, or zero
 	releasing              bool      // the key group is about to be released, so no snapshot is started

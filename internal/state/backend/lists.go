@@ -19,7 +19,7 @@ type listState struct {
 	// valueChunkCaches holds the cached value chunks of lists that were read. filledCaches lists the caches that hold elements.
 	valueChunkCaches map[Entry]*valueChunkCache
 	filledCaches     []*valueChunkCache
-	cacheBytes       int64    // size of the caches; included in spillableWindows.values
+	cacheBytes       int64    // size of the caches; included in spillableWindows.totalValueBytes
 	inlineChunks     [][]byte // undecoded inline chunks per entry, grown on demand (inlinechunks.go)
 }
 

@@ -96,9 +96,9 @@ func (d *Store) NeedsCheckpointToEvict() bool {
 	return d.sharedBudget.needsCheckpoint && !d.commitPending
 }
 
-// EvictExcessShared adds the keys read by [BroadcastStateTracker.Fetch] to memory, and then evicts keys if the broadcast state
-// exceeds the memory budget. Call it after user code has read the state and before the state changes, never while user
-// code is using it.
+// EvictExcessShared adds the keys read by [BroadcastStateTracker.FetchSpilledEntry] to memory, and then evicts keys if
+// the broadcast state exceeds the memory budget. Call it after user code has read the state and before the state
+// changes, never while user code is using it.
 func (d *Store) EvictExcessShared() {
 	if len(d.spillableShared) == 0 || !d.IsSpillable() || d.spillErr != nil {
 		return

@@ -31,7 +31,7 @@ type ValueKind struct {
 // A table evicts its newest entries first. This keeps hot keys, which tend to arrive early, and keeps the entry
 // numbers dense.
 //
-// Invariant: if Table.stored is false, each entry of the table is in memory, compressed, or listed in
+// Invariant: if Table.hasStoredEntries is false, each entry of the table is in memory, compressed, or listed in
 // spilledWithValueChunks. If it is true, the spill store holds further entries. In both cases, segments (segments.go)
 // may hold additional values.
 type spillableWindows struct {
@@ -74,7 +74,7 @@ type spillState struct {
 	grewSinceEviction bool             // an entry was added since the last eviction
 	beingMerged       bool             // a WindowMerger is reading the table, so it must not change
 	segmented         bool             // the spill store may hold segments
-	tableValueBytes   int64            // the table's share of spillableWindows.tableValueBytes
+	tableValueBytes   int64            // the table's share of spillableWindows.totalValueBytes
 	valueChunkCounts  map[Entry]uint32 // value chunk count per entry; nil if no key is known to have chunks
 	// spilledWithValueChunks holds the key hashes of entries that were spilled individually, rather than in a batch
 	// (segment), because their values span several records. Only tables that spill in batches use the set. Their other
@@ -433,5 +433,5 @@ func (p *spillableWindows) applyDeferredDeletions(to *Changes) {
 	clear(p.isDropped)
 }
 
-// neverSample is the value of Windows.untilSample for non-spillable state.
+// neverSample is the value of Windows.elementsUntilSample for non-spillable state.
 const neverSample = math.MaxInt64

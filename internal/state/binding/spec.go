@@ -65,7 +65,7 @@ type CellStateType interface {
 	// method serves both purposes, because Go would instantiate a second method for every content type.
 	AppendEncodedState(dst []byte, s CellState, p *ChunkRequest) ([]byte, error)
 	// DecodeState decodes a whole encoding into a new or recycled cell state, or one chunk into any cell state.
-	DecodeState(src []byte, s CellState, piece bool) (rest []byte, err error)
+	DecodeState(src []byte, s CellState, isChunk bool) (rest []byte, err error)
 	MergeStates(into, from CellState)
 	RemoveExpiredState(s CellState, now model.Timestamp) (next model.Timestamp)
 	// Migrated returns a CellStateType that reads cell states that were saved with other types.

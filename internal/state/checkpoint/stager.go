@@ -15,8 +15,8 @@ type tableStager struct {
 	lastKey     []byte
 	entryCount  int // number of changes in table
 	stagedCount int // number of tables staged
-	// If byWindow is set, a table that has at least maxTableKeys/4 keys ends at the next window boundary, so that its key
-	// range does not overlap the tables of other key groups.
+	// If splitAtWindows is set, a table that has at least maxTableKeys/4 keys ends at the next window boundary, so that
+	// its key range does not overlap the tables of other key groups.
 	splitAtWindows bool
 }
 

@@ -53,7 +53,7 @@ type limiter struct {
 type conn struct {
 	net.Conn
 	activeRequests  int           // requests in progress; HTTP/2 allows several
-	idleListElement *list.Element // position in limiter.idleListElement; nil while the connection has requests, and after its removal
+	idleListElement *list.Element // position in limiter.idleConns; nil while the connection has requests, and after its removal
 }
 
 type connKey struct{}

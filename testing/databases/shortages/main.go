@@ -42,7 +42,7 @@ func Shortages(stock model.PCollection[Stock]) model.PCollection[model.KV[string
 	return transforms.Filter(transforms.Table(pieces), func(p model.KV[string, int]) bool { return p.Value < 10 })
 }
 
-// keep applies result changes to the database table.
+// keep updates the table "shortages": it upserts each product that is low in stock, and deletes each that no longer is.
 func keep(ctx context.Context, tx *sql.Tx, changes []transforms.Change[model.KV[string, int]]) error {
 	for _, c := range changes {
 		var err error

@@ -87,8 +87,10 @@ func Assign(members []Member, groups int) []Assignment {
 	return assignments
 }
 
-// targetOwners returns the eventual owner of each key group. It balances the first 2 key groups, then the first 4, and
-// so on.
+// targetOwners returns, for each key group, the index of the member that should own it once all moves are complete.
+// It assigns the key groups in bands of doubling size: [0, 2), [2, 4), [4, 8) and so on. After each band, all key
+// groups assigned so far are spread evenly over the members. This balances the lowest-numbered key groups, which are
+// the only ones that read a source with few splits.
 func (t assignmentTable) targetOwners() []int {
 	to, total := slices.Clone(t.ownerByKeyGroup), make([]int, len(t.members))
 	for first, end := 0, 2; first < len(to); first, end = end, 2*end {

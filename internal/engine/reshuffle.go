@@ -127,7 +127,7 @@ func (d *partitioner) noteKeyGroupAndAtomicUpdate(updates *Updates, rows int) {
 	}
 }
 
-// defaultRecordsPerTask is the default ReshuffleSpec.Turn.
+// defaultRecordsPerTask is the default number of consecutive records that a reshuffle sends to one task.
 const defaultRecordsPerTask = 16
 
 // keyGroupForWindow derives a key group from an origin key group and a window, so that windows spread over all key groups.

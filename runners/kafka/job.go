@@ -120,7 +120,7 @@ func (j *job) openAndRun(ctx context.Context) error {
 func (j *job) logExitWithoutElements(err error, isNew bool) {
 	switch {
 	case isNew && errors.As(err, new(pipelineError)):
-		j.Logger.Warn("the first start failed, but the application has recorded the inputs and outputs; later starts must use the same ones", "to do", "if you correct an input or output, start once with -allow-changed-io, or choose another -app")
+		j.Logger.Warn("the first start failed, but the application has already stored the names of its inputs and outputs; later starts must use the same ones", "to do", "if you correct an input or output, start once with -allow-changed-io, or choose another -app")
 	case !isNew && err == nil:
 		j.Logger.Info("the application's input has ended, and nothing was left for this worker", "to do", "to read the input again, choose another -app")
 	}

@@ -62,7 +62,7 @@ type execution struct {
 	counts map[*model.Node]engine.Counts
 }
 
-// A stage is a running stage of the plan. A source stage has a reader, and any other stage has key groups.
+// A stage holds the run-time state of one plan stage. A source stage has a reader, and any other stage has key groups.
 type stage struct {
 	*plan.Stage
 	reader          *sourceReader

@@ -79,7 +79,7 @@ func (u *memorySaver) End(err error) error {
 		list := slices.Concat(parts.Unread.Splits, slices.Concat(parts.Unread.Assigned...))
 		for _, p := range parts.Tasks {
 			if p.Unknown != nil {
-				u.Log.Warn("cannot determine how far a source was read", "source", n.Name, "error", p.Unknown)
+				u.Log.Warn("cannot determine the read progress of a source", "source", n.Name, "error", p.Unknown)
 			}
 			list = append(list, p.Splits...)
 		}

@@ -9,4 +9,4 @@ import (
 
 // With the onkafka build tag, tests that would run on blockengine use the Kafka runner instead. The tag keeps the
 // in-process broker out of test binaries by default.
-func init() { runby.Run = onkafka.Run }
+func init() { runby.RunnerOverride = onkafka.Run }

@@ -37,23 +37,18 @@ func checkEncodable(t reflect.Type, m codecMode) error {
 	return err
 }
 
-// coderCache caches each Coder by its type and by whether it encodes keys or values.
-var coderCache sync.Map
-
 //go:noinline
 func coderOf[T any](m codecMode) (*Coder[T], error) {
-	r := codecRequest{reflect.TypeFor[T](), m}
-	if known, ok := coderCache.Load(r); ok {
-		return known.(*Coder[T]), nil
-	}
-	u, err := cachedUntypedCoder(r.typ, m)
+	u, err := cachedUntypedCoder(reflect.TypeFor[T](), m)
 	if err != nil {
 		return nil, err
 	}
-	c := &Coder[T]{untyped: u}
-	c.scratch.New = func() any { return new(T) }
-	shared, _ := coderCache.LoadOrStore(r, c)
-	return shared.(*Coder[T]), nil
+	if u.typed.Load() == nil {
+		c := &Coder[T]{untyped: u}
+		c.scratch.New = func() any { return new(T) }
+		u.typed.CompareAndSwap(nil, c)
+	}
+	return u.typed.Load().(*Coder[T]), nil
 }
 
 // Type returns T.

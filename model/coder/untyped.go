@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/util/splitmix"
@@ -21,6 +22,7 @@ type Untyped struct {
 	typ         reflect.Type
 	pointerType reflect.Type
 	isKeyCoder  bool
+	typed       *atomic.Value // the *Coder of this type, once it has been requested
 }
 
 // ForType is [For] for a type that is known only at run time.
@@ -32,6 +34,9 @@ func ForKeyType(t reflect.Type) (*Untyped, error) { return cachedUntypedCoder(t,
 // untypedCoderCache caches Untyped coders by request.
 var untypedCoderCache sync.Map
 
+// cachedUntypedCoder is not inlined, so that the generic code of sync.Map is not compiled into its callers' packages.
+//
+//go:noinline
 func cachedUntypedCoder(t reflect.Type, m codecMode) (*Untyped, error) {
 	r := codecRequest{t, m}
 	if known, ok := untypedCoderCache.Load(r); ok {
@@ -51,6 +56,7 @@ func cachedUntypedCoder(t reflect.Type, m codecMode) (*Untyped, error) {
 		typ:         t,
 		pointerType: reflect.PointerTo(t),
 		isKeyCoder:  m == asKey,
+		typed:       new(atomic.Value),
 	})
 	return shared.(*Untyped), nil
 }

@@ -32,7 +32,7 @@ type ApplicationSummary struct {
 // Applications returns the applications whose topics r has permission to describe, ordered by name. It ignores r.App.
 func (r Runner) Applications(ctx context.Context) ([]ApplicationSummary, error) {
 	r.App = "APP" // the placeholder in messages about permissions
-	a, err := r.connect(ctx)
+	a, err := connect(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func (r Runner) Applications(ctx context.Context) ([]ApplicationSummary, error) 
 }
 
 func (r Runner) summarizeApplication(ctx context.Context, s *ApplicationSummary) error {
-	a, err := r.openExistingApplication(ctx)
+	a, err := openExistingApplication(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,10 @@ func (r Runner) summarizeApplication(ctx context.Context, s *ApplicationSummary)
 func isDrained(all []*versions.Version) bool { return len(all) > 0 && all[len(all)-1].Drained }
 
 // connect connects to the Kafka cluster. It does not inspect the application's topics.
-func (r Runner) connect(ctx context.Context) (a *application, err error) {
+//
+// Functions that return an application are not methods of Runner. Go compiles the generic code of all types that a
+// method mentions, here Pebble's, into every package that uses a Runner.
+func connect(ctx context.Context, r Runner) (a *application, err error) {
 	if err := r.Check(); err != nil {
 		return nil, err
 	}
@@ -93,8 +96,8 @@ func (r Runner) connect(ctx context.Context) (a *application, err error) {
 }
 
 // openExistingApplication opens the application with an empty pipeline. It creates nothing.
-func (r Runner) openExistingApplication(ctx context.Context) (*application, error) {
-	a, err := r.withDefaults().inspectApplication(ctx, new(model.Pipeline), false)
+func openExistingApplication(ctx context.Context, r Runner) (*application, error) {
+	a, err := inspectApplication(ctx, r.withDefaults(), new(model.Pipeline), false)
 	if err == nil && a.id == "" {
 		a.close()
 		return nil, fmt.Errorf("the cluster lacks at least one of the topics %s, %s and %s; check -app and -brokers", r.blocksTopic(), r.stateTopic(), r.plansTopic())

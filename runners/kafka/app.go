@@ -116,7 +116,7 @@ func (r Runner) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 
 // inspectApplication inspects the cluster and builds the plan for p. If create is set, it creates the topics of a new
 // application.
-func (r Runner) inspectApplication(ctx context.Context, p *model.Pipeline, create bool) (_ *application, err error) {
+func inspectApplication(ctx context.Context, r Runner, p *model.Pipeline, create bool) (_ *application, err error) {
 	if err := cmp.Or(r.Check(), p.Err()); err != nil {
 		return nil, err
 	}

@@ -80,7 +80,7 @@ func (j *job) openAndRun(ctx context.Context) error {
 	} else if from != nil {
 		defer from.Close()
 	}
-	a, err := j.inspectApplication(ctx, j.pipeline, j.SaveTo == "" && !j.Drain)
+	a, err := inspectApplication(ctx, j.Runner, j.pipeline, j.SaveTo == "" && !j.Drain)
 	if err != nil {
 		return err
 	}

@@ -167,7 +167,7 @@ func (j *job) compatibleRestoreCheckpoint(ctx context.Context) (*savepoints.Loca
 	if j.Restore == "" {
 		return nil, nil
 	}
-	a, err := j.inspectApplication(ctx, j.pipeline, false)
+	a, err := inspectApplication(ctx, j.Runner, j.pipeline, false)
 	if err != nil {
 		return nil, err
 	}

@@ -46,7 +46,7 @@ func (s *session) workerReport() workerReport {
 // ReportApplication asks all workers of the application for their reports, and combines them. If the application has
 // workers, it creates the topic APP-queries. A worker that does not respond delays the result by a few seconds.
 func (r Runner) ReportApplication(ctx context.Context) (runners.ApplicationReport, error) {
-	a, err := r.openExistingApplication(ctx)
+	a, err := openExistingApplication(ctx, r)
 	if err != nil {
 		return runners.ApplicationReport{}, err
 	}

@@ -39,7 +39,7 @@ type savepointWorkerAnnouncement struct {
 // stop that worker when the function's context is done. The other workers pause only if all of them respond, the
 // savepoint worker has started, and it has the same pipeline as they do.
 func (r Runner) SaveWhileRunning(ctx context.Context, dir string, save func(context.Context) error) error {
-	a, err := r.openExistingApplication(ctx)
+	a, err := openExistingApplication(ctx, r)
 	if err != nil {
 		return err
 	}

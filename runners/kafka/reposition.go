@@ -34,7 +34,7 @@ func (r Runner) PlanRewind(ctx context.Context, t time.Time, sources ...string) 
 	if t.UnixMilli() < 0 || t.After(time.Now()) {
 		return nil, fmt.Errorf("cannot rewind to %s; the time must be between 1970 and now", t.Format(time.RFC3339))
 	}
-	return r.planOffsetReset(ctx, "rewound", func(p *offsetResetPlan) (err error) {
+	return planOffsetReset(ctx, r, "rewound", func(p *offsetResetPlan) (err error) {
 		if sources, err = p.selectSources(sources); err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func (r Runner) PlanRewind(ctx context.Context, t time.Time, sources ...string) 
 // PlanSkipGap plans to move the application's Kafka sources past unread records that were deleted, as by retention. It
 // keeps the state.
 func (r Runner) PlanSkipGap(ctx context.Context) (*Operation, error) {
-	return r.planOffsetReset(ctx, "moved past its gaps", func(p *offsetResetPlan) error {
+	return planOffsetReset(ctx, r, "moved past its gaps", func(p *offsetResetPlan) error {
 		sources, err := p.selectSources(nil)
 		if err != nil {
 			return err
@@ -122,8 +122,8 @@ func (x savedSplit) sourcePosition() kafkaSourcePosition {
 	return c
 }
 
-func (r Runner) planOffsetReset(ctx context.Context, done string, plan func(*offsetResetPlan) error) (*Operation, error) {
-	a, err := r.openExistingApplication(ctx)
+func planOffsetReset(ctx context.Context, r Runner, done string, plan func(*offsetResetPlan) error) (*Operation, error) {
+	a, err := openExistingApplication(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +149,7 @@ func (r Runner) planOffsetReset(ctx context.Context, done string, plan func(*off
 	if err := plan(p); err != nil {
 		return nil, err
 	}
-	p.apply = func(ctx context.Context) error { return r.appendChangelogEntries(ctx, a.id, done, p.groups) }
+	p.apply = func(ctx context.Context) error { return appendChangelogEntries(ctx, r, a.id, done, p.groups) }
 	return &p.Operation, nil
 }
 
@@ -313,8 +313,8 @@ func (a *application) offsetsAtTime(ctx context.Context, topic string, millis in
 }
 
 // appendChangelogEntries commits the planned entries to the application with the given ID.
-func (r Runner) appendChangelogEntries(ctx context.Context, id, done string, groups []savedKeyGroup) error {
-	a, err := r.openExistingApplication(ctx)
+func appendChangelogEntries(ctx context.Context, r Runner, id, done string, groups []savedKeyGroup) error {
+	a, err := openExistingApplication(ctx, r)
 	if err != nil {
 		return err
 	}

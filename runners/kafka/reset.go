@@ -20,7 +20,7 @@ import (
 // PlanReset plans the deletion of the application's topics, after which the next worker starts from scratch. It also
 // works if some of the topics are missing.
 func (r Runner) PlanReset(ctx context.Context) (*Operation, error) {
-	a, err := r.connect(ctx)
+	a, err := connect(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func (a *application) ownsTopics(ctx context.Context, found kadm.TopicDetails) (
 }
 
 func (r Runner) deleteTopics(ctx context.Context, planned []kadm.TopicDetail) error {
-	a, err := r.connect(ctx)
+	a, err := connect(ctx, r)
 	if err != nil {
 		return err
 	}

@@ -162,7 +162,7 @@ func (r Runner) Start(ctx context.Context, p *model.Pipeline) runners.Job {
 // Diff reports what would happen to the application's state if a worker started with pipeline p. For a new application,
 // it compares p with the checkpoint named by r.Restore. It has no side effects.
 func (r Runner) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff, error) {
-	a, err := r.withDefaults().inspectApplication(ctx, p, false)
+	a, err := inspectApplication(ctx, r.withDefaults(), p, false)
 	if err != nil {
 		return nil, err
 	}

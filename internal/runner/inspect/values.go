@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
-	"sync"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/util/typename"
@@ -27,7 +26,6 @@ const binaryPrefix = "base64:"
 type ValueConverter struct {
 	node             *model.Node
 	hasGroupedOutput bool
-	coders           sync.Map // *coder.Untyped by reflect.Type; nil if the type cannot be encoded
 }
 
 // NewValueConverter returns the ValueConverter for n.
@@ -92,26 +90,14 @@ func (c *ValueConverter) toTracedValue(v reflect.Value) engine.TracedValue {
 	return out
 }
 
-func (c *ValueConverter) coderOf(t reflect.Type) *coder.Untyped {
-	known, ok := c.coders.Load(t)
-	if !ok {
-		u, err := coder.ForType(t)
-		if err != nil {
-			u = nil
-		}
-		known, _ = c.coders.LoadOrStore(t, u)
-	}
-	return known.(*coder.Untyped)
-}
-
 func (c *ValueConverter) encode(v reflect.Value) (b []byte, ok bool) {
-	u := c.coderOf(v.Type())
-	if u == nil {
+	u, err := coder.ForType(v.Type())
+	if err != nil {
 		return nil, false
 	}
 	p := reflect.New(v.Type())
 	p.Elem().Set(v)
-	b, err := u.Append(nil, p.Interface())
+	b, err = u.Append(nil, p.Interface())
 	return b, err == nil
 }
 
@@ -125,9 +111,9 @@ func (c *ValueConverter) parse(literal string, p reflect.Value) error {
 		d.DisallowUnknownFields()
 		return d.Decode(p.Interface())
 	}
-	u := c.coderOf(p.Type().Elem())
-	if u == nil {
-		return coder.Check(p.Type().Elem())
+	u, err := coder.ForType(p.Type().Elem())
+	if err != nil {
+		return err
 	}
 	b, err := base64.StdEncoding.DecodeString(text)
 	if err == nil {

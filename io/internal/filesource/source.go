@@ -99,7 +99,8 @@ type Files struct {
 	storeOnce      sync.Once
 	cachedStore    store
 	counts         lineCounts
-	warned         sync.Map                       // warnings already logged, because a split may be reopened
+	warnedMu       sync.Mutex
+	warned         map[string]bool                // warnings already logged, because a split may be reopened
 	listed         atomic.Pointer[listingSummary] // nil before Splits
 }
 
@@ -360,7 +361,7 @@ func (s *Files) open(ctx context.Context, split *source.Split, o *splitReaderCor
 	}
 	if p.Offset == 0 {
 		in.warnAboutHeuristics(s.Options.Text, func(message string, args ...any) {
-			if _, warned := s.warned.LoadOrStore(in.File.Path+message, true); !warned {
+			if s.isNewWarning(in.File.Path + message) {
 				ctxlog.FromContext(ctx).Warn(message, args...)
 			}
 		})
@@ -374,4 +375,18 @@ func (s *Files) open(ctx context.Context, split *source.Split, o *splitReaderCor
 func (s *Files) closeAndWrapError(in *Input, err error) error {
 	in.Close()
 	return fmt.Errorf("%s: %w", s.Name, err)
+}
+
+// isNewWarning records a warning, and reports whether it is the first with this key.
+func (s *Files) isNewWarning(key string) bool {
+	s.warnedMu.Lock()
+	defer s.warnedMu.Unlock()
+	if s.warned[key] {
+		return false
+	}
+	if s.warned == nil {
+		s.warned = map[string]bool{}
+	}
+	s.warned[key] = true
+	return true
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/model/source"
 )
@@ -44,8 +45,21 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// A Log stores an inbox's entries in a Pebble database. It implements [msglog.Log].
-type Log struct {
+// A Log stores an inbox's entries in a Pebble database. It is an interface because Go would otherwise compile Pebble's
+// generic code again in every package that uses a Log.
+type Log interface {
+	msglog.Log
+	// BeginCheckpoint must be called before a checkpoint's barrier is sent.
+	BeginCheckpoint()
+	// Snapshot updates the log's copy in store, for the checkpoint in progress. It must not be called concurrently.
+	Snapshot(store *checkpoint.Store, name string) error
+	// SetRejectAppends makes the log reject or accept appends. It waits for appends in progress.
+	SetRejectAppends(reject bool)
+	// Close closes the log, after waiting for appends in progress. Cursors must be closed.
+	Close() error
+}
+
+type pebbleLog struct {
 	opts Options
 	db   *pebble.DB
 
@@ -75,13 +89,23 @@ func encodeKey(kind byte, offset int64) []byte {
 
 func decodeOffset(b []byte) int64 { return int64(binary.BigEndian.Uint64(b[len(b)-8:])) }
 
-// Open opens or creates a log.
-func Open(o Options) (*Log, error) {
+// Open opens or creates a log. It is not inlined, to keep Pebble's types out of its callers.
+//
+//go:noinline
+func Open(o Options) (Log, error) {
+	l, err := open(o)
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+func open(o Options) (*pebbleLog, error) {
 	db, err := openDatabase(o, o.Dir)
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{opts: o, db: db}
+	l := &pebbleLog{opts: o, db: db}
 	if err := l.recoverBounds(); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
@@ -100,7 +124,7 @@ func openDatabase(o Options, dir string) (*pebble.DB, error) {
 }
 
 // recoverBounds determines the bounds of the log.
-func (l *Log) recoverBounds() error {
+func (l *pebbleLog) recoverBounds() error {
 	it, err := l.db.NewIter(nil)
 	if err != nil {
 		return err
@@ -116,24 +140,22 @@ func (l *Log) recoverBounds() error {
 	return it.Close()
 }
 
-// Close closes the log, after waiting for appends in progress. Cursors must be closed.
-func (l *Log) Close() error {
+func (l *pebbleLog) Close() error {
 	l.SetRejectAppends(true)
 	return l.db.Close()
 }
 
-// SetRejectAppends makes the log reject or accept appends. It waits for appends in progress.
-func (l *Log) SetRejectAppends(reject bool) {
+func (l *pebbleLog) SetRejectAppends(reject bool) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	l.rejectAppends = reject
 }
 
 // Location implements [msglog.Log].
-func (*Log) Location() string { return "the state directory" }
+func (*pebbleLog) Location() string { return "the state directory" }
 
 // Append implements [msglog.Log].
-func (l *Log) Append(_ context.Context, entries []msglog.Entry) error {
+func (l *pebbleLog) Append(_ context.Context, entries []msglog.Entry) error {
 	l.appendMu.RLock()
 	defer l.appendMu.RUnlock()
 	if l.rejectAppends {
@@ -160,7 +182,7 @@ func (l *Log) Append(_ context.Context, entries []msglog.Entry) error {
 }
 
 // write assigns offsets to the entries and commits the batch, without waiting for the sync.
-func (l *Log) write(batch *pebble.Batch, entries []msglog.Entry) (end int64, err error) {
+func (l *pebbleLog) write(batch *pebble.Batch, entries []msglog.Entry) (end int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.writtenOffset-l.releasedOffset >= l.opts.MaxBytes {
@@ -195,14 +217,14 @@ func (l *Log) write(batch *pebble.Batch, entries []msglog.Entry) (end int64, err
 }
 
 // Bounds implements [msglog.Log].
-func (l *Log) Bounds(context.Context) (first, end int64, err error) {
+func (l *pebbleLog) Bounds(context.Context) (first, end int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.firstEntryOffset, l.syncedOffset, nil
 }
 
 // Release implements [msglog.Log]. It allows the entries before a checkpointed position to be deleted.
-func (l *Log) Release(_ context.Context, p msglog.Position) error {
+func (l *pebbleLog) Release(_ context.Context, p msglog.Position) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.releasedOffset = max(l.releasedOffset, p.Next)
@@ -214,7 +236,7 @@ func (l *Log) Release(_ context.Context, p msglog.Position) error {
 	return errors.Join(l.deleteBefore(entryKeyPrefix, &l.firstEntryOffset, oldest.Next), l.deleteBefore(idKeyPrefix, &l.firstIDOffset, oldest.IDs))
 }
 
-func (l *Log) deleteBefore(kind byte, first *int64, to int64) error {
+func (l *pebbleLog) deleteBefore(kind byte, first *int64, to int64) error {
 	if to <= *first {
 		return nil
 	}
@@ -224,7 +246,7 @@ func (l *Log) deleteBefore(kind byte, first *int64, to int64) error {
 }
 
 // Open implements [msglog.Log].
-func (l *Log) Open(_ context.Context, p msglog.Position) (msglog.Cursor, error) {
+func (l *pebbleLog) Open(_ context.Context, p msglog.Position) (msglog.Cursor, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p.Next < l.firstEntryOffset || p.Next > l.syncedOffset {
@@ -236,7 +258,7 @@ func (l *Log) Open(_ context.Context, p msglog.Position) (msglog.Cursor, error) 
 }
 
 type cursor struct {
-	log      *Log
+	log      *pebbleLog
 	position msglog.Position
 	wake     func()
 }
@@ -289,7 +311,7 @@ func (c *cursor) releasedOffset() int64 {
 }
 
 // scan returns the records of the given kind with offsets in [from, to). It stops after about pollBytes.
-func (l *Log) scan(kind byte, from, to int64) (entries []msglog.Entry, err error) {
+func (l *pebbleLog) scan(kind byte, from, to int64) (entries []msglog.Entry, err error) {
 	it, err := l.db.NewIter(&pebble.IterOptions{LowerBound: encodeKey(kind, from), UpperBound: encodeKey(kind, to)})
 	if err != nil {
 		return nil, err

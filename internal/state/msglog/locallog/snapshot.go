@@ -16,7 +16,7 @@ import (
 // that no state uses. It is updated incrementally and omits the entries that were read before the checkpoint, so it
 // usually holds very few entries.
 
-// snapshotState is the state of a log's copy in the checkpoint store. It is guarded by Log.mu.
+// snapshotState is the state of a log's copy in the checkpoint store. It is guarded by pebbleLog.mu.
 type snapshotState struct {
 	// neededFrom is at or before the reader's position in the checkpoint in progress.
 	neededFrom msglog.Position
@@ -32,8 +32,7 @@ func snapshotKeyPrefix(name string) []byte {
 	return slices.Concat([]byte("\xff\xff\xff\xffinbox/"), []byte(name), []byte("/"))
 }
 
-// BeginCheckpoint must be called before a checkpoint's barrier is sent.
-func (l *Log) BeginCheckpoint() {
+func (l *pebbleLog) BeginCheckpoint() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.awaitingPosition = true
@@ -41,7 +40,7 @@ func (l *Log) BeginCheckpoint() {
 
 // recordReportedPosition records the first position that the reader reports after BeginCheckpoint. Positions only
 // grow, so the checkpoint stores this position or a later one.
-func (l *Log) recordReportedPosition(p msglog.Position) {
+func (l *pebbleLog) recordReportedPosition(p msglog.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.awaitingPosition {
@@ -49,8 +48,7 @@ func (l *Log) recordReportedPosition(p msglog.Position) {
 	}
 }
 
-// Snapshot updates the log's copy in store, for the checkpoint in progress. It must not be called concurrently.
-func (l *Log) Snapshot(store *checkpoint.Store, name string) error {
+func (l *pebbleLog) Snapshot(store *checkpoint.Store, name string) error {
 	l.mu.Lock()
 	s, end := l.snapshotState, l.syncedOffset
 	l.mu.Unlock()
@@ -108,7 +106,7 @@ func (c *snapshotChanges) yieldRecords(kind byte, from int64, yield func(key, va
 
 // Resume opens the log that continues the checkpoint in store. If the log does not exist, because the checkpoint was
 // restored into a new directory, it is rebuilt from the checkpoint's copy, and rebuilt is set.
-func Resume(o Options, store *checkpoint.Store, name string) (l *Log, rebuilt bool, err error) {
+func Resume(o Options, store *checkpoint.Store, name string) (_ Log, rebuilt bool, err error) {
 	prefix := snapshotKeyPrefix(name)
 	end, saved, err := store.Get(slices.Concat(prefix, []byte(endOffsetKey)), nil)
 	if err != nil {
@@ -120,10 +118,14 @@ func Resume(o Options, store *checkpoint.Store, name string) (l *Log, rebuilt bo
 		}
 		rebuilt = true
 	}
-	if l, err = Open(o); err == nil && saved {
+	l, err := open(o)
+	if err != nil {
+		return nil, false, err
+	}
+	if saved {
 		l.copiedBefore = decodeOffset(end)
 	}
-	return l, rebuilt, err
+	return l, rebuilt, nil
 }
 
 // rebuildFromCheckpoint creates the log under a temporary name, so that a crash leaves no partial log.

@@ -14,7 +14,7 @@ import (
 type inboxLogs []attachedInboxLog
 
 type attachedInboxLog struct {
-	*locallog.Log
+	locallog.Log
 	name   string
 	detach func()
 }

@@ -3,6 +3,7 @@ package transforms_test
 import (
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,56 +16,67 @@ import (
 // limits in testdata/functions.txt. These counts determine the build time and build memory of a program with many
 // transforms. The limits leave just enough slack for differences between Go versions.
 //
-//	functions VERB... [less=SOURCE] most=N  counts those of VERB, without those of
-//	                                        SOURCE, which makes only its inputs
+//	functions transform=NAME [less=SOURCE] most=N
+//
+// counts the functions of NAME, and subtracts those of SOURCE, which only creates its inputs.
 func TestFunctions(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "builds a program")
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("builds a program; go test without -short does")
 	}
-	counts := functionsByTransform(t)
+	functions := compiledFunctions(t)
+	if i := slices.IndexFunc(functions, func(name string) bool { return strings.HasPrefix(name, "github.com/cockroachdb/pebble") }); i >= 0 {
+		t.Errorf("a user's package compiles Pebble's generic code again, such as %s; "+
+			"no field or method of a public type may lead to pebble.DB, even if it is unexported", functions[i])
+	}
+	counts := countByTransform(functions)
 	datadriven.RunTest(t, "testdata/functions.txt", func(t *testing.T, d *datadriven.TestData) string {
-		var verb, less string
+		var transform, less string
 		var most int
-		d.ScanArgs(t, "verb", &verb)
+		d.ScanArgs(t, "transform", &transform)
 		d.ScanArgs(t, "most", &most)
-		n := counts[verb]
+		n := counts[transform]
 		if d.MaybeScanArgs(t, "less", &less) {
 			n -= counts[less]
 		}
-		t.Logf("%s: %d functions, limit %d", verb, n, most)
+		t.Logf("%s: %d functions, limit %d", transform, n, most)
 		switch {
-		case counts[verb] == 0:
-			t.Errorf("%s: no functions; is the transform in testdata/functions/main.go?", verb)
+		case counts[transform] == 0:
+			t.Errorf("%s: no functions; is the transform in testdata/functions/main.go?", transform)
 		case n > most:
-			t.Errorf("%s: %d functions, which is more than %d; move code that does not handle elements out of generic functions", verb, n, most)
+			t.Errorf("%s: %d functions, which is more than %d; move code that does not handle elements out of generic functions", transform, n, most)
 		case n < most*9/10:
-			t.Errorf("%s: %d functions, which is far fewer than %d; lower the limit in testdata/functions.txt", verb, n, most)
+			t.Errorf("%s: %d functions, which is far fewer than %d; lower the limit in testdata/functions.txt", transform, n, most)
 		}
 		return "ok\n" // -rewrite must not change the limits
 	})
 }
 
-// functionsByTransform compiles testdata/functions and counts, for each transform, the functions whose symbol names contain
-// a field of that transform's types.
-func functionsByTransform(t *testing.T) map[string]int {
+// compiledFunctions compiles testdata/functions and returns the symbol names of its functions.
+func compiledFunctions(t *testing.T) (names []string) {
 	// The archive contains all compiled code, including functions that the linker drops. Debug information is disabled
 	// because it slows the build and does not affect the counts.
 	archive := strings.TrimSpace(goTool(t, "list", "-export", "-f={{.Export}}", "-gcflags=-dwarf=false", "./testdata/functions"))
+	for line := range strings.Lines(goTool(t, "tool", "nm", archive)) {
+		if parts := strings.SplitN(strings.TrimSpace(line), " ", 3); len(parts) == 3 && strings.EqualFold(parts[1], "t") {
+			names = append(names, parts[2])
+		}
+	}
+	return names
+}
+
+// countByTransform counts, for each transform, the functions whose names contain a field of that transform's types.
+func countByTransform(functions []string) map[string]int {
 	field := regexp.MustCompile(`\b(\w+)(?:K|V|L|R|S|T|O|Key|Value|Left|Right|Side|To|Out)\b`)
 	counts := map[string]int{}
-	for line := range strings.Lines(goTool(t, "tool", "nm", archive)) {
-		parts := strings.SplitN(strings.TrimSpace(line), " ", 3)
-		if len(parts) < 3 || !strings.EqualFold(parts[1], "t") {
-			continue
+	for _, function := range functions {
+		mentioned := map[string]bool{}
+		for _, m := range field.FindAllStringSubmatch(function, -1) {
+			mentioned[m[1]] = true
 		}
-		verbs := map[string]bool{}
-		for _, m := range field.FindAllStringSubmatch(parts[2], -1) {
-			verbs[m[1]] = true
-		}
-		for verb := range verbs {
-			counts[verb]++
+		for transform := range mentioned {
+			counts[transform]++
 		}
 	}
 	return counts

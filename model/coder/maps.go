@@ -143,6 +143,9 @@ func (s *typedMapScratch[K, V]) release(m *mapCodec) {
 	m.scratch.Put(s)
 }
 
+// typedMapFuncs is not inlined, because each inlined call would copy its closures.
+//
+//go:noinline
 func typedMapFuncs[K comparable, V any](m *mapCodec) (encodeFunc, decodeFunc) {
 	m.scratch.New = func() any { return new(typedMapScratch[K, V]) }
 	enc := func(dst []byte, p unsafe.Pointer, depth int) ([]byte, error) {

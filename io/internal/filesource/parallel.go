@@ -41,6 +41,8 @@ const (
 
 // NewParallel is like [New]. If parallel is true, the source uses several cores to decode a large file that cannot be
 // split. A decoder's result for a record must then depend only on that record, and decoding must have no side effects.
+//
+//go:noinline
 func NewParallel[T any](files *Files, parallel bool, decoder func(context.Context, *Input) (Decoder[T], error)) *Source[T] {
 	readers := new(atomic.Int32)
 	return &Source[T]{facade: facade{files}, decoders: func(ctx context.Context, in *Input) (Decoder[T], BatchDecoder[T], error) {

@@ -1,6 +1,6 @@
-// Command functions has one of each transform that TestFunctions counts the functions of.
-// Every transform has types of its own, whose fields are named after it: so does the name of
-// each function that Go compiles for them. What their sources need is counted by itself.
+// Command functions applies each transform that TestFunctions measures. Each transform has its own types, whose fields
+// are named after it, so its name appears in every function that Go compiles for those types. Sources are counted
+// separately.
 package main
 
 import (

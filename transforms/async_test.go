@@ -134,7 +134,7 @@ const sumOfAll = 500 * 499 / 2
 
 // sumAfterStops applies the given transform to the numbers below 500 and returns the sum of its output. The job is
 // stopped four times, each after 50 more numbers, and resumes from its checkpoint.
-func sumAfterStops(t *testing.T, verb func(model.PCollection[int64]) model.PCollection[int64]) int64 {
+func sumAfterStops(t *testing.T, transform func(model.PCollection[int64]) model.PCollection[int64]) int64 {
 	dir := t.TempDir()
 	sum := int64(-1) // declared outside the loop, because a stopped job may already have emitted the sum
 	for runs := 1; ; runs++ {
@@ -147,7 +147,7 @@ func sumAfterStops(t *testing.T, verb func(model.PCollection[int64]) model.PColl
 			}
 			return n
 		})
-		transforms.ForEach(transforms.CombineGlobally(verb(numbers), transforms.Sum), func(n int64) { sum = n })
+		transforms.ForEach(transforms.CombineGlobally(transform(numbers), transforms.Sum), func(n int64) { sum = n })
 		_, err := direct.Runner{Stop: stop, SourceBatch: 10, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Millisecond}}.Run(t.Context(), &p)
 		switch {
 		case errors.Is(err, runners.ErrStopped):

@@ -196,7 +196,7 @@ func TestPanesOfEachTransform(t *testing.T) {
 			mode = map[string]model.PaneMode{"discarding": model.Discarding, "accumulating": model.Accumulating, "retracting": model.Retracting}[d.CmdArgs[0].Key]
 		}
 		var out strings.Builder
-		for _, verb := range slices.Sorted(maps.Keys(downstreamTransforms)) {
+		for _, transform := range slices.Sorted(maps.Keys(downstreamTransforms)) {
 			var p model.Pipeline
 			in := streamtest.NewStream[model.KV[string, int]](&p)
 			if d.Cmd == "global" {
@@ -209,7 +209,7 @@ func TestPanesOfEachTransform(t *testing.T) {
 			case "behind":
 				c = countedPerHour(c, mode)
 			}
-			fmt.Fprintf(&out, "%s: %s\n", verb, formatOutputBySteps(t, &p, downstreamTransforms[verb](c)))
+			fmt.Fprintf(&out, "%s: %s\n", transform, formatOutputBySteps(t, &p, downstreamTransforms[transform](c)))
 		}
 		return out.String()
 	})

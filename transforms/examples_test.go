@@ -14,7 +14,7 @@ func TestEveryTransformHasAnExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	verbs, examples := map[string]bool{}, map[string]bool{}
+	exported, examples := map[string]bool{}, map[string]bool{}
 	for _, f := range files {
 		if !strings.HasSuffix(f.Name(), ".go") {
 			continue
@@ -31,11 +31,11 @@ func TestEveryTransformHasAnExample(t *testing.T) {
 			if name, ok := strings.CutPrefix(fn.Name.Name, "Example"); ok {
 				examples[name] = true
 			} else if fn.Name.IsExported() && !strings.HasSuffix(f.Name(), "_test.go") && !strings.Contains(fn.Doc.Text(), "\nDeprecated: ") {
-				verbs[fn.Name.Name] = true
+				exported[fn.Name.Name] = true
 			}
 		}
 	}
-	for name := range verbs {
+	for name := range exported {
 		if !examples[name] {
 			t.Errorf("%s has no example", name)
 		}

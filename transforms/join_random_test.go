@@ -67,15 +67,15 @@ func TestJoinsInWindowsWithRandomScripts(t *testing.T) {
 		s := drawJoinScript(rt, &p, 0)
 		windows := drawJoinWindows(rt)
 		within := func(c orders) orders { return transforms.Window(c, model.WindowingStrategy{Windows: windows}) }
-		verb := rapid.SampledFrom([]string{"Join", "LeftJoin", "FullJoin"}).Draw(rt, "verb")
-		joined := streamtest.Capture(joinedBy(verb, within(s.left), within(s.right)))
+		transform := rapid.SampledFrom([]string{"Join", "LeftJoin", "FullJoin"}).Draw(rt, "transform")
+		joined := streamtest.Capture(joinedBy(transform, within(s.left), within(s.right)))
 		streamtest.Run(t, &p, streamtest.Parallelism(rapid.IntRange(1, 3).Draw(rt, "tasks")))
 
 		var got []string
 		for _, e := range joined.Elements() {
 			got = append(got, fmt.Sprint(e.Window, " ", e.Value))
 		}
-		wantSameUnordered(rt, "results", got, joinedInLoops(verb, windows, s.came))
+		wantSameUnordered(rt, "results", got, joinedInLoops(transform, windows, s.came))
 	})
 }
 
@@ -91,8 +91,8 @@ func TestJoinsInSeveralPanesWithRandomScripts(t *testing.T) {
 			Windows: drawJoinWindows(rt), Lateness: time.Hour, Panes: model.Retracting,
 			Trigger: drawOne(rt, "trigger", []model.Trigger{nil, triggers.Always{}, again, triggers.AfterWatermark{Early: again, Late: again}}),
 		}
-		verb := rapid.SampledFrom([]string{"Join", "LeftJoin", "FullJoin"}).Draw(rt, "verb")
-		joined := streamtest.Capture(joinedBy(verb, transforms.Window(s.left, strategy), transforms.Window(s.right, strategy)))
+		transform := rapid.SampledFrom([]string{"Join", "LeftJoin", "FullJoin"}).Draw(rt, "transform")
+		joined := streamtest.Capture(joinedBy(transform, transforms.Window(s.left, strategy), transforms.Window(s.right, strategy)))
 		streamtest.Run(t, &p, streamtest.Parallelism(rapid.IntRange(1, 3).Draw(rt, "tasks")))
 
 		times := map[string]int{}
@@ -111,13 +111,13 @@ func TestJoinsInSeveralPanesWithRandomScripts(t *testing.T) {
 		for text, n := range times {
 			got = append(got, slices.Repeat([]string{text}, n)...)
 		}
-		wantSameUnordered(rt, "results", got, joinedInLoops(verb, strategy.Windows, s.came))
+		wantSameUnordered(rt, "results", got, joinedInLoops(transform, strategy.Windows, s.came))
 	})
 }
 
-func joinedBy(verb string, left, right orders) model.PCollection[string] {
+func joinedBy(transform string, left, right orders) model.PCollection[string] {
 	text := func(key string, a, b int, inA, inB bool) string { return fmt.Sprint(key, a, b, inA, inB) }
-	switch verb {
+	switch transform {
 	case "Join":
 		return transforms.Join(left, right, func(key string, a, b int) string { return text(key, a, b, true, true) })
 	case "LeftJoin":
@@ -127,7 +127,7 @@ func joinedBy(verb string, left, right orders) model.PCollection[string] {
 }
 
 // joinedInLoops is a reference implementation that joins the values in each window using nested loops.
-func joinedInLoops(verb string, windows model.WindowFn, values []joinValue) (texts []string) {
+func joinedInLoops(transform string, windows model.WindowFn, values []joinValue) (texts []string) {
 	type group struct {
 		key    string
 		window model.Window
@@ -153,9 +153,9 @@ func joinedInLoops(verb string, windows model.WindowFn, values []joinValue) (tex
 				}
 			}
 			switch {
-			case alone && !v.right && verb != "Join":
+			case alone && !v.right && transform != "Join":
 				texts = append(texts, fmt.Sprint(g.window, " ", fmt.Sprint(g.key, v.n, 0, true, false)))
-			case alone && v.right && verb == "FullJoin":
+			case alone && v.right && transform == "FullJoin":
 				texts = append(texts, fmt.Sprint(g.window, " ", fmt.Sprint(g.key, 0, v.n, false, true)))
 			}
 		}

@@ -134,11 +134,11 @@ func TestJoinWithinMatchesANestedLoop(t *testing.T) {
 		steps := drawJoinSteps(rt)
 		before := rapid.IntRange(-5, 10).Draw(rt, "before")
 		after := rapid.IntRange(-before, 10).Draw(rt, "after")
-		verb := rapid.SampledFrom([]string{"JoinWithin", "LeftJoinWithin", "FullJoinWithin"}).Draw(rt, "verb")
-		want, dropped := nestedLoop(steps, before, after, verb != "JoinWithin", verb == "FullJoinWithin")
+		transform := rapid.SampledFrom([]string{"JoinWithin", "LeftJoinWithin", "FullJoinWithin"}).Draw(rt, "transform")
+		want, dropped := nestedLoop(steps, before, after, transform != "JoinWithin", transform == "FullJoinWithin")
 		got, gone := runJoinSteps(t, rt, steps, func(a, b orders, late model.Option) model.PCollection[string] {
 			within := transforms.Within{Before: time.Duration(before) * time.Second, After: time.Duration(after) * time.Second}
-			switch verb {
+			switch transform {
 			case "LeftJoinWithin":
 				return transforms.LeftJoinWithin(a, b, within, paidOrNot, late)
 			case "FullJoinWithin":

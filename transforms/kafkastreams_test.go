@@ -69,27 +69,27 @@ func orNull(s string) string {
 // joinAsKafka applies the join that d specifies and returns the results as text. If the result is a table, they are
 // keyed by row key.
 func joinAsKafka(t *testing.T, d *datadriven.TestData, left, right model.PCollection[record]) model.PCollection[record] {
-	var verbs []string
+	var names []string
 	for _, arg := range d.CmdArgs {
 		if arg.Key == "join" {
-			verbs = arg.Vals
+			names = arg.Vals
 		}
 	}
 	switch d.Cmd {
 	case "streams":
 		reach := durationArg(t, d, "within")
-		joined := joinStreams(verbs[0], transforms.Filter(left, hasValue), transforms.Filter(right, hasValue), transforms.Within{Before: reach, After: reach})
+		joined := joinStreams(names[0], transforms.Filter(left, hasValue), transforms.Filter(right, hasValue), transforms.Within{Before: reach, After: reach})
 		return transforms.Map(joined, func(text string) record { return model.KVOf("", text) })
 	case "lookup":
 		found := transforms.JoinAsOf(transforms.Filter(left, hasValue), right, func(_, a, b string, _ bool) record { return model.KVOf(b, joinWithDash(a, b)) })
-		if verbs[0] == "JoinAsOf+Filter" {
+		if names[0] == "JoinAsOf+Filter" {
 			found = transforms.Filter(found, func(r record) bool { return r.Key != "" })
 		}
 		return found
 	case "tables":
 		l, r := kTable(left), kTable(right)
-		for _, verb := range verbs {
-			l = joinTables(verb, l, r)
+		for _, transform := range names {
+			l = joinTables(transform, l, r)
 		}
 		return transforms.Map(transforms.Changes(l), func(c transforms.Change[record]) record {
 			if c.Kind == transforms.Delete {
@@ -99,7 +99,7 @@ func joinAsKafka(t *testing.T, d *datadriven.TestData, left, right model.PCollec
 		})
 	case "references":
 		l, r := kTable(left), kTable(right)
-		return transforms.Map(transforms.Changes(joinReferences(verbs[0], l, r)), func(c transforms.Change[record]) record {
+		return transforms.Map(transforms.Changes(joinReferences(names[0], l, r)), func(c transforms.Change[record]) record {
 			if c.Kind == transforms.Delete {
 				return model.KVOf(c.Old.Key, c.Old.Key+" gone")
 			}
@@ -110,9 +110,9 @@ func joinAsKafka(t *testing.T, d *datadriven.TestData, left, right model.PCollec
 	panic("unreachable")
 }
 
-func joinStreams(verb string, l, r model.PCollection[record], within transforms.Within) model.PCollection[string] {
+func joinStreams(transform string, l, r model.PCollection[record], within transforms.Within) model.PCollection[string] {
 	inner := func(_, a, b string) string { return joinWithDash(a, b) }
-	switch verb {
+	switch transform {
 	case "JoinWithin":
 		return transforms.JoinWithin(l, r, within, inner)
 	case "itself":
@@ -126,8 +126,8 @@ func joinStreams(verb string, l, r model.PCollection[record], within transforms.
 	return transforms.FullJoinWithin(l, r, within, func(_, a, b string, _, _ bool) string { return joinWithDash(a, b) })
 }
 
-func joinTables(verb string, l, r model.PCollection[record]) model.PCollection[record] {
-	switch verb {
+func joinTables(transform string, l, r model.PCollection[record]) model.PCollection[record] {
+	switch transform {
 	case "Join":
 		return transforms.Join(l, r, func(k, a, b string) record { return model.KVOf(k, joinWithDash(a, b)) })
 	case "LeftJoin":
@@ -137,12 +137,12 @@ func joinTables(verb string, l, r model.PCollection[record]) model.PCollection[r
 }
 
 // joinReferences joins each left row with the right row that its value refers to.
-func joinReferences(verb string, l, r model.PCollection[record]) model.PCollection[record] {
+func joinReferences(transform string, l, r model.PCollection[record]) model.PCollection[record] {
 	reference := func(_, value string) string {
 		_, to, _ := strings.Cut(value, ">")
 		return to
 	}
-	if verb == "JoinByForeignKey" {
+	if transform == "JoinByForeignKey" {
 		return transforms.JoinByForeignKey(l, r, reference, func(_, a, b string) string { return joinWithDash(a, b) })
 	}
 	return transforms.LeftJoinByForeignKey(l, r, reference, func(_, a, b string, _ bool) string { return joinWithDash(a, b) })

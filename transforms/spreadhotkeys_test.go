@@ -91,7 +91,7 @@ func TestTransformsBetweenSpreadHotKeysAndAJoin(t *testing.T) {
 		},
 	}
 	whole := func(k transforms.KeyPart[string]) string { return k.Key }
-	for name, verb := range between {
+	for name, transform := range between {
 		t.Run(name, func(t *testing.T) {
 			var p model.Pipeline
 			s, a, b := salesAndPrices(&p)
@@ -101,7 +101,7 @@ func TestTransformsBetweenSpreadHotKeysAndAJoin(t *testing.T) {
 			as, bs := byMinute(a.Collection(), 0), byMinute(b.Collection(), 0)
 			want := streamtest.Capture(joinedAs("FullJoin", as, bs, func(k string) string { return k }))
 			spreadA, spreadB := transforms.SpreadHotKeys(as, bs)
-			got := streamtest.Capture(joinedAs("FullJoin", verb(spreadA), spreadB, whole))
+			got := streamtest.Capture(joinedAs("FullJoin", transform(spreadA), spreadB, whole))
 
 			some := transforms.Filter(spreadA, func(kv part) bool { return kv.Value > 190 })
 			again := transforms.Map(some, func(kv part) order { return buy(kv.Key.Key, kv.Value) })
@@ -124,13 +124,13 @@ func values(c *streamtest.Captured[string]) (all []string) {
 
 // A drawnJoin is a join with random windows, for testing SpreadHotKeys.
 type drawnJoin struct {
-	verb    string
-	windows model.WindowFn
+	transform string
+	windows   model.WindowFn
 }
 
 func drawJoin(rt *rapid.T) drawnJoin {
 	return drawnJoin{
-		rapid.SampledFrom([]string{"Join", "LeftJoin", "FullJoin"}).Draw(rt, "verb"),
+		rapid.SampledFrom([]string{"Join", "LeftJoin", "FullJoin"}).Draw(rt, "transform"),
 		drawOne(rt, "windows", []model.WindowFn{
 			windowing.Fixed{Size: time.Minute}, windowing.Fixed{Size: 10 * time.Second}, windowing.Sliding{Size: 10 * time.Second, Every: 5 * time.Second},
 		}),
@@ -138,8 +138,8 @@ func drawJoin(rt *rapid.T) drawnJoin {
 }
 
 // joinedAs joins a and b. The name function formats a key for the results.
-func joinedAs[K comparable](verb string, a, b model.PCollection[model.KV[K, int]], name func(K) string, opts ...model.Option) model.PCollection[string] {
-	switch verb {
+func joinedAs[K comparable](transform string, a, b model.PCollection[model.KV[K, int]], name func(K) string, opts ...model.Option) model.PCollection[string] {
+	switch transform {
 	case "LeftJoin":
 		return transforms.LeftJoin(a, b, func(k K, a, b int, found bool) string { return paidOrNot(name(k), a, b, found) }, opts...)
 	case "FullJoin":
@@ -181,9 +181,9 @@ func TestSpreadHotKeysChangesNoResult(t *testing.T) {
 		var late, lateRight model.LateData[order]
 		var latePart model.LateData[model.KV[transforms.KeyPart[string], int]]
 
-		want := streamtest.Capture(joinedAs(join.verb, a, b, func(k string) string { return k }, late.To()))
+		want := streamtest.Capture(joinedAs(join.transform, a, b, func(k string) string { return k }, late.To()))
 		as, bs := transforms.SpreadHotKeys(a, b, lateRight.To())
-		got := streamtest.Capture(joinedAs(join.verb, as, bs, func(k transforms.KeyPart[string]) string { return k.Key }, latePart.To()))
+		got := streamtest.Capture(joinedAs(join.transform, as, bs, func(k transforms.KeyPart[string]) string { return k.Key }, latePart.To()))
 		wantLate, gotRight := streamtest.Capture(late.Collection()), streamtest.Capture(lateRight.Collection())
 		gotLeft := streamtest.Capture(transforms.Map(latePart.Collection(), func(l model.LateElement[model.KV[transforms.KeyPart[string], int]]) int { return l.Value.Value }))
 		streamtest.Run(t, &p, streamtest.Parallelism(rapid.SampledFrom([]int{1, 3, 8}).Draw(rt, "parallelism")))

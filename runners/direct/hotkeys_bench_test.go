@@ -124,13 +124,13 @@ func BenchmarkHotKey(b *testing.B) {
 		}
 		return 0
 	}
-	for _, verb := range hotKeyTransforms {
-		b.Run(verb.name, func(b *testing.B) {
+	for _, transform := range hotKeyTransforms {
+		b.Run(transform.name, func(b *testing.B) {
 			run := func(key func(int64) int64) time.Duration {
 				var p model.Pipeline
-				verb.build(
-					transforms.KeyBy(transforms.Read(&p, source.Source[int64](roundRobinSource{verb.n, 1})), key),
-					transforms.KeyBy(transforms.Read(&p, source.Source[int64](roundRobinSource{verb.n / 10, 10})), func(i int64) int64 { return i % keys }))
+				transform.build(
+					transforms.KeyBy(transforms.Read(&p, source.Source[int64](roundRobinSource{transform.n, 1})), key),
+					transforms.KeyBy(transforms.Read(&p, source.Source[int64](roundRobinSource{transform.n / 10, 10})), func(i int64) int64 { return i % keys }))
 				begun := time.Now()
 				if _, err := (direct.Runner{Parallelism: 2, Logger: quietLogger}).Run(context.Background(), &p); err != nil {
 					b.Fatal(err)
@@ -142,7 +142,7 @@ func BenchmarkHotKey(b *testing.B) {
 				evenly += run(even)
 				skewed += run(hot)
 			}
-			b.ReportMetric(float64(b.N)*float64(verb.n)/evenly.Seconds()/1e6, "M/s_evenly")
+			b.ReportMetric(float64(b.N)*float64(transform.n)/evenly.Seconds()/1e6, "M/s_evenly")
 			b.ReportMetric(float64(evenly)/float64(skewed), "x_with_a_hot_key")
 		})
 	}

@@ -50,10 +50,10 @@ func (r *burstyReader) Close() error               { return nil }
 // individually. Nothing is logged for evenly distributed keys, or for a combine, which pre-aggregates.
 func TestHotKeyIsLogged(t *testing.T) {
 	for _, c := range []struct {
-		what string
-		each int64 // the key 7 occurs once per this many elements
-		verb func(numbered)
-		want []string
+		what      string
+		each      int64 // the key 7 occurs once per this many elements
+		transform func(numbered)
+		want      []string
 	}{
 		{"a join", 2, func(c numbered) {
 			few := transforms.Filter(c, func(kv model.KV[int64, int64]) bool { return kv.Value%10_000 == 0 })
@@ -72,7 +72,7 @@ func TestHotKeyIsLogged(t *testing.T) {
 			log, stop := newCapturingLogger(), make(chan struct{})
 			time.AfterFunc(10*time.Second+time.Millisecond, func() { close(stop) })
 			var p model.Pipeline
-			c.verb(inTenths(transforms.KeyBy(transforms.Read(&p, source.Source[int64](burstySource{})), func(n int64) int64 {
+			c.transform(inTenths(transforms.KeyBy(transforms.Read(&p, source.Source[int64](burstySource{})), func(n int64) int64 {
 				if n%c.each == 0 {
 					return 7
 				}

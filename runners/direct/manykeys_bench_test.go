@@ -37,9 +37,9 @@ var manyKeysTransforms = []struct {
 // BenchmarkManyKeys runs transforms with state and timers over an hour of event time, in which most keys have only a
 // few records. It reports the throughput.
 func BenchmarkManyKeys(b *testing.B) {
-	for _, verb := range manyKeysTransforms {
+	for _, transform := range manyKeysTransforms {
 		for _, durable := range []bool{false, true} {
-			b.Run(fmt.Sprintf("%s, state directory %t", verb.name, durable), func(b *testing.B) {
+			b.Run(fmt.Sprintf("%s, state directory %t", transform.name, durable), func(b *testing.B) {
 				var cpu time.Duration
 				for b.Loop() {
 					r := direct.Runner{Logger: quietLogger, Parallelism: 2}
@@ -47,7 +47,7 @@ func BenchmarkManyKeys(b *testing.B) {
 						r.Checkpoints = direct.Checkpoints{Dir: b.TempDir(), Every: 2 * time.Second, Memory: 64 << 30}
 					}
 					var p model.Pipeline
-					verb.build(hourOfKeys(&p, 0), hourOfKeys(&p, 1))
+					transform.build(hourOfKeys(&p, 0), hourOfKeys(&p, 1))
 					liveHeap() // collect the garbage of earlier iterations
 					used := cpuTime()
 					if _, err := r.Run(context.Background(), &p); err != nil {

@@ -91,9 +91,9 @@ func quarantiningRunner(fs vfs.FS, n int) direct.Runner {
 }
 
 // pipelineWithTransform returns a pipeline that applies the given transform to the numbers below 40, which arrive over four seconds.
-func pipelineWithTransform(verb func(ints) ints, out *book) *model.Pipeline {
+func pipelineWithTransform(transform func(ints) ints, out *book) *model.Pipeline {
 	var p model.Pipeline
-	transforms.Write(verb(transforms.Read(&p, &counter{n: 40, pause: 100 * time.Millisecond}, model.Name("Counter"))), out)
+	transforms.Write(transform(transforms.Read(&p, &counter{n: 40, pause: 100 * time.Millisecond}, model.Name("Counter"))), out)
 	return &p
 }
 
@@ -149,7 +149,7 @@ type parcel struct {
 var poisonedTransforms = []struct {
 	name, element string
 	panics        bool
-	verb          func(ints) ints
+	transform     func(ints) ints
 }{
 	{"Map", "17", true, func(c ints) ints { return transforms.Map(c, panicOnPoison) }},
 	{"TryMap", "17", false, func(c ints) ints { return transforms.TryMap(c, failOnPoison) }},
@@ -209,12 +209,12 @@ func TestResultsMatchAJobWithoutThePoisonElement(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				want, got, fs, log := &book{}, &book{}, vfs.NewMem(), newCapturingLogger()
-				if _, err := checkpointingRunner(vfs.NewMem()).Run(t.Context(), pipelineWithTransform(func(in ints) ints { return c.verb(without17(in)) }, want)); err != nil {
+				if _, err := checkpointingRunner(vfs.NewMem()).Run(t.Context(), pipelineWithTransform(func(in ints) ints { return c.transform(without17(in)) }, want)); err != nil {
 					t.Fatal(err)
 				}
 				r := quarantiningRunner(fs, 3)
 				r.Logger = log.Logger
-				job := r.Start(t.Context(), pipelineWithTransform(c.verb, got))
+				job := r.Start(t.Context(), pipelineWithTransform(c.transform, got))
 				report, err := job.Wait()
 				if err != nil {
 					t.Fatal(err)
@@ -450,8 +450,8 @@ func TestErrorExplainsWhyNothingWasQuarantined(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		why  string
-		verb func(ints) ints
+		why       string
+		transform func(ints) ints
 	}{
 		{"not caused by an element", failsWith(transforms.NoDeadLetter(errBroken))},
 		{"was cancelled", failsWith(context.Canceled)},
@@ -474,7 +474,7 @@ func TestErrorExplainsWhyNothingWasQuarantined(t *testing.T) {
 				fs, log := vfs.NewMem(), newCapturingLogger()
 				r := quarantiningRunner(fs, 2)
 				r.Logger, r.Restart = log.Logger, restart.FixedDelay{Attempts: 3, Delay: time.Second}
-				_, err := r.Run(t.Context(), pipelineWithTransform(c.verb, &book{}))
+				_, err := r.Run(t.Context(), pipelineWithTransform(c.transform, &book{}))
 				if !errors.As(err, new(*direct.RestartsError)) || strings.Count(err.Error(), c.why) != 1 || log.count(c.why) > 1 {
 					t.Errorf("the message was logged %d times, and the error is %v", log.count(c.why), err)
 				}

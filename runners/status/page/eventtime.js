@@ -1,4 +1,4 @@
-// Event time against the clock, as the Dataflow paper draws it. On the dotted line, results would have no delay.
+// A chart of event time against processing time, as in the Dataflow paper. The dotted line marks zero lag.
 
 import {clock, day, duration, hour, minute, second} from "./format.js";
 import {html} from "./html.js";
@@ -7,7 +7,7 @@ const margin = {left: 58, right: 8, top: 24, bottom: 20};
 const steps = [2 * second, 5 * second, 10 * second, 15 * second, 30 * second, minute, 2 * minute, 5 * minute, 15 * minute, 30 * minute,
   hour, 3 * hour, 6 * hour, 12 * hour, day, 2 * day, 7 * day, 30 * day, 90 * day, 365 * day];
 
-// ticks are at most five round times, with their labels.
+// ticks returns at most five axis ticks at round times, with their labels.
 function ticks(from, to) {
   const step = steps.find(step => (to - from) / step <= 4.5) ?? Math.ceil((to - from) / (4 * 365 * day)) * 365 * day;
   const [start, end] = step < minute ? [11, 19] : step < day ? [11, 16] : step < 90 * day ? [5, 10] : [0, 7];
@@ -18,7 +18,7 @@ function ticks(from, to) {
   return all;
 }
 
-// points are pairs of the clock's time and the watermark.
+// points returns [processing time, watermark] pairs.
 function points(run, lags) {
   return lags.flatMap((lag, i) => {
     const time = run.now - run.history.age[i] * second, watermark = time - lag * second;

@@ -1,4 +1,4 @@
-// Six figures, always in the same places, each with its history. Only a diagnostic gives one a colour.
+// Six key metrics in fixed positions, each with a sparkline. A metric is coloured only if it has a diagnostic.
 
 import {bytes, count, duration, marks, nanos, none, percent, roughly, second, short, sum, timeOf} from "./format.js";
 import {html} from "./html.js";

@@ -3,7 +3,7 @@
 export const second = 1000, minute = 60 * second, hour = 60 * minute, day = 24 * hour;
 export const none = "–";
 
-// timeOf reads a time or a watermark. One that is missing is at the start of time.
+// timeOf parses a time or a watermark. A missing value is -Infinity.
 export function timeOf(text) {
   if (text === "+inf" || text === "end-of-global-window") return Infinity;
   if (!text || text === "-inf" || text.startsWith("0001-01-01T00:00:00")) return -Infinity;
@@ -11,7 +11,7 @@ export function timeOf(text) {
   return Date.parse(text);
 }
 
-// clock gives the date too, unless the time is near now.
+// clock formats a time of day. It adds the date unless the time is within 12 hours of now.
 export function clock(time, now) {
   if (!Number.isFinite(time)) return time > 0 ? "the end" : none;
   const [date, rest] = new Date(time).toISOString().split("T");
@@ -30,7 +30,7 @@ export function duration(milliseconds) {
   return Math.floor(span / (365.25 * day)) + " years";
 }
 
-// roughly is a duration in whole seconds, for values that refresh once a second.
+// roughly formats a duration rounded to whole seconds, for values that refresh once a second.
 export const roughly = span => duration(Math.max(1, Math.round(span / second)) * second).replace(".0", "");
 
 export const nanos = nanoseconds => duration(nanoseconds / 1e6);
@@ -50,7 +50,7 @@ export const short = n => scaled(n).join("");
 export const rate = n => short(n) + "/s";
 export const bytes = n => scaled(n).join(" ") + "B";
 
-// shortName is the name that the user gave, without those of the transforms inside.
+// shortName returns the top-level transform name, without the names of nested transforms.
 export const shortName = name => (name ?? "").split("/")[0] || name;
 
 export const marks = {ok: "●", watch: "▲", wrong: "■"};

@@ -25,7 +25,7 @@ const sinksOf = (run, stage) => run.sinks.filter(sink => stage.transforms?.inclu
 // sampled returns the name of the transform that an edge leads to, if its input is sampled.
 const sampled = (run, edge) => enabled.sampled.find(name => name === run.stages[edge.to].transforms?.[0]);
 
-// An edge is held if it lies on the path from stalled results to their cause.
+// held reports whether an edge lies on the path from stalled results to their cause.
 function held(run, edge) {
   return run.holds.some(hold => hold.stands && [edge.from, edge.to].every(i => hold.links.some(link => link.stage === i)));
 }

@@ -1,4 +1,4 @@
-// Watermark holds: the chain from the results that wait to the split, call, timer or sink that they wait for.
+// Watermark holds: the chain from pending results to the split, call, timer or sink that holds them back.
 
 import {duration, shortName, timeOf} from "./format.js";
 import {html, withCode} from "./html.js";
@@ -25,7 +25,7 @@ function choice(run, hold) {
 
 function link(run, links, i) {
   const {kind, name, stage, watermark, text} = links[i], next = links[i + 1];
-  // Each link adds some lag to that of the next. The cause has all the rest.
+  // Each link shows the lag that it adds to the next link's. The last link, the root cause, gets the remaining lag.
   const adds = (next ? timeOf(next.watermark) : run.endless ? run.now : NaN) - timeOf(watermark);
   return html`<li class="${!next && "cause"}">
     <p class="kind"><span>${i ? "waits for the" : "the"} ${kind === "member" ? "key group" : kind}</span><span>${Number.isFinite(adds) && adds > 50 && `+ ${duration(adds)}`}</span></p>

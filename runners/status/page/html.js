@@ -15,7 +15,7 @@ function sourceOf(value) {
   return String(value).replace(/[&<>"']/g, character => entities[character]);
 }
 
-// html is the tag of templates. It escapes each value that is not itself the result of a template.
+// html is a tag function for template literals. It escapes each value that is not itself the result of a template.
 export function html(parts, ...values) {
   return new Markup(parts.reduce((source, part, i) => source + sourceOf(values[i - 1]) + part));
 }
@@ -28,7 +28,7 @@ export function withCode(text) {
 export const section = (id, title, note, content) =>
   html`<section aria-labelledby="${id}"><h2 id="${id}">${title} <small>${note}</small></h2>${content}</section>`;
 
-// A column is its title, its classes, and a function from a row to its cell. One that is false is left out.
+// Each column is [title, CSS classes, function from a row to its cell]. Falsy columns are skipped.
 export function table(rows, ...columns) {
   const shown = columns.filter(Boolean);
   return html`<table>
@@ -37,7 +37,7 @@ export function table(rows, ...columns) {
   </table>`;
 }
 
-// draw changes only what differs, so that focus, open details and selected text stay.
+// draw updates only the DOM nodes that differ, which preserves focus, open <details> and the text selection.
 export function draw(element, markup) {
   const next = element.cloneNode(false);
   next.innerHTML = sourceOf(markup);

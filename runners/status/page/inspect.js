@@ -8,7 +8,7 @@ import {timeline} from "./timeline.js";
 export const enabled = {sampled: [], tracing: false};
 
 const panel = Object.assign(document.createElement("aside"), {className: "inspect"});
-// Each part has the parameters to poll with, and the latest response or error.
+// Each part of the panel stores its polling parameters, and the latest response or error.
 const samples = {route: "samples", params: null, version: 0}, trace = {route: "trace", params: null, version: 0};
 let paused = false;
 
@@ -21,7 +21,7 @@ async function ask(route, params, method = "GET") {
   return body;
 }
 
-// load reads a part. With chosen, it first selects a key. After an error, polling stops until the next choice.
+// load fetches a part's data. If chosen is set, it POSTs that selection. After an error, polling stops until the next selection.
 async function load(part, chosen) {
   if (!chosen && (!part.params || part.error || part.busy)) return;
   const version = ++part.version;
@@ -101,7 +101,7 @@ function start() {
   dispatchEvent(new Event("resize")); // redraws the graph, whose edges can now be clicked
 }
 
-// The page itself reports a program that does not answer.
+// Errors are ignored here, because the main page reports an unreachable program.
 ask("inspect").then(response => {
   Object.assign(enabled, response);
   if (enabled.sampled.length || enabled.tracing) start();

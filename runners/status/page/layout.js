@@ -1,5 +1,5 @@
 // Layout of the graph's boxes and edges. The result has:
-//   boxes:  for each stage x, y, width, height, and inputs: its edges, each with the y at which it comes in
+//   boxes:  for each stage x, y, width, height, and inputs: its incoming edges, each with the y of its endpoint
 //   paths:  for each edge its SVG path
 //   height, and form: the CSS classes of the graph
 
@@ -18,7 +18,7 @@ export function layout(sinks, edges, width) {
   return inColumns(sinks, edges, columnOf, boxWidth, step);
 }
 
-// An edge that passes a column gets a node in it, so that it runs through no box. A node's y is its middle.
+// An edge gets a dummy node in each column that it crosses, so that it avoids the boxes. A node's y is its centre.
 function inColumns(sinks, edges, columnOf, width, step) {
   const nodes = sinks.map((n, i) => ({
     column: columnOf[i], neighbours: [],
@@ -47,7 +47,7 @@ function inColumns(sinks, edges, columnOf, width, step) {
   return {boxes, paths: routes.map(route => ({edge: route.edge, path: curve(route, width)})), height, form: ""};
 }
 
-// arrange moves each node towards its neighbours, back and forth. In the first rounds, nodes may pass each other.
+// arrange moves each node towards its neighbours, in alternating sweeps. The first rounds may reorder a column.
 function arrange(nodes) {
   const columns = [];
   for (const node of nodes) (columns[node.column] ??= []).push(node);
@@ -90,7 +90,7 @@ function curve({way, y: arrival}, boxWidth) {
   return path;
 }
 
-// The rail has a lane for each stage that sends, left of the boxes. Where there is room, a stage is one row.
+// onRail stacks the boxes, with a lane on their left for each stage's outgoing edges. If the width allows, a stage is one row.
 function onRail(sinks, edges, width) {
   const rows = width >= 640, takenUntil = [];
   const laneOf = sinks.map((_, i) => {

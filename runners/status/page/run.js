@@ -8,7 +8,7 @@ const lists = ["stages", "edges", "sources", "groupings", "sinks", "windowless",
 const series = ["age", "behind", "computedBehind", "progress", "keyGroups", "mostBehind", "commitAge", "checkpoint", "read", "dropped", "restarts"];
 
 export class Run {
-  // picked is the name of the hold that the viewer chose. gone means that events have stopped.
+  // picked is the name of the hold that the viewer chose. gone is true if server events have stopped arriving.
   constructor(view, picked, gone) {
     Object.assign(this, view.report);
     for (const name of lists) this[name] ??= [];
@@ -29,7 +29,7 @@ export class Run {
     // A portable runner reports only counts.
     this.countsOnly = !view.report.now && !this.stages.length;
     this.checkpointed = this.checkpoints.everyNanos > 0 || this.checkpoints.taken > 0 || this.commits.length > 0;
-    // The last window is the default, so that the choice does not change while all is well.
+    // Default to the last window hold, so that the selection is stable while the job is healthy.
     this.hold = this.holds.find(hold => hold.name === picked) ?? this.holds.find(hold => hold.stands)
       ?? this.holds.findLast(hold => hold.links[0].kind === "window") ?? this.holds.at(-1);
     // A stall is never shown as more severe than the worst diagnostic.
@@ -76,7 +76,7 @@ export class Run {
     return this.commits.find(commit => commit.sink === sink);
   }
 
-  // holdOf is the hold of a stage's own results, or else of the nearest results that wait for it.
+  // holdOf returns the watermark hold of a stage's own results, or else that of the nearest downstream stage with one.
   holdOf(stage) {
     const reached = new Set([stage]);
     for (const i of reached) {

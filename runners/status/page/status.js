@@ -58,7 +58,7 @@ function listen() {
     if (!performance.getEntriesByName("shown").length) performance.mark("shown");
   };
   events.onerror = () => {
-    if (!broken && !gone) giveUpIn(3 * second); // time for one more try
+    if (!broken && !gone) giveUpIn(3 * second); // allow time for one reconnect
     broken = true;
     // The browser reconnects automatically, except after a proxy error.
     if (events.readyState === EventSource.CLOSED) setTimeout(listen, 2 * second);

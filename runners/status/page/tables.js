@@ -34,7 +34,7 @@ function inWords(value, nested) {
   return nested ? `{${fields}}` : fields;
 }
 
-// A column is its title, a function from a row to its value, and its classes.
+// Each column is [title, function from a row to its value, CSS classes].
 function grid(label, rows, columns) {
   const classes = columns.map(([, value, more]) => `${rows.every(row => value(row) instanceof Digits) ? "number" : ""} ${more ?? ""}`);
   return html`<div class="scrolls" tabindex="0" role="group" aria-label="${label}"><table>
@@ -43,7 +43,7 @@ function grid(label, rows, columns) {
   </table></div>`;
 }
 
-// valueColumns gives each field of a struct a column, unless there are so many that it is a map.
+// valueColumns gives each field of a struct a column, unless there are so many fields that the value is probably a map.
 function valueColumns(rows) {
   const fields = rows.every(row => isStruct(row.value)) ? [...new Set(rows.flatMap(row => Object.keys(row.value)))] : [];
   if (!fields.length || fields.length > 12) return [["value", row => row.value]];
@@ -57,7 +57,7 @@ function when({window, timestamp}) {
 
 function ranking(row) {
   const items = (row.value ?? []).map((value, i) => ({rank: new Digits(String(i + 1)), value})), key = inWords(row.key);
-  const title = key === "" ? "Ranking" : key; // a ranking of all has a key without fields
+  const title = key === "" ? "Ranking" : key; // the key of a global ranking is an empty struct
   return html`<section><h2>${title} <small>${when(row) !== none && when(row)}</small></h2>
     ${items.length ? grid(title, items, [["rank", item => item.rank, "rank"], ...valueColumns(items)]) : html`<p class="soft">Empty.</p>`}</section>`;
 }

@@ -7,7 +7,7 @@ const height = 340, left = 96, right = 16, top = 14, bottom = 40;
 // A long trace shows its latest events, so that the page stays responsive.
 const maxShown = 500, maxLabels = 40;
 
-// micros converts a timestamp to microseconds, or to an infinity at the ends of time. Date.parse has only milliseconds.
+// micros converts a timestamp to microseconds, or to ±Infinity for the extremes. Date.parse has only millisecond precision.
 function micros(text) {
   if (text === "-inf") return -Infinity;
   if (text === "+inf" || text === "end-of-global-window") return Infinity;

@@ -16,7 +16,7 @@ import org.apache.flink.shaded.jackson2.com.fasterxml.jackson.databind.ObjectMap
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 import org.apache.flink.streaming.api.windowing.assigners.TumblingEventTimeWindows;
 
-/** The sums of job.go in Flink's DataStream API. The arguments are those of StreamsOrders; shuffles must be 0. */
+/** The windowed sums of job.go in Flink's DataStream API. Arguments are as for StreamsOrders; shuffles must be 0. */
 public class FlinkOrders {
   /** The JSON form of an order. */
   @JsonIgnoreProperties(ignoreUnknown = true)

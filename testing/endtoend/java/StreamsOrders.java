@@ -62,8 +62,8 @@ public class StreamsOrders {
   }
 
   /**
-   * No watermark crosses the repartition topic, so a window cannot close without dropping the records of a slower input
-   * partition. This emits updates of the sums instead, when they leave the cache.
+   * Watermarks do not propagate through the repartition topic, so closing a window would drop the records of a slower
+   * input partition. This emits updated sums instead, whenever the record cache flushes them.
    */
   static KStream<String, Order> sumByMinute(KStream<String, Order> orders) {
     return orders.map((k, o) -> KeyValue.pair(o.shop, o.cents))

@@ -23,14 +23,14 @@ import org.apache.flink.streaming.api.windowing.windows.TimeWindow;
 import org.apache.flink.util.Collector;
 
 /**
- * The benchmark's queries as a user of Flink would write them, on a Flink within this process. Package
+ * The benchmark's queries as a Flink user would write them, on an in-process Flink cluster. Package
  * nexmark defines the stream and the queries. The last line of the output is the result, as JSON.
  *
- * <p>Arguments: query, number of events, parallelism, milliseconds between two checkpoints, folder. If
- * brokers and a topic follow, the events come from there.
+ * <p>Arguments: query, number of events, parallelism, checkpoint interval in ms, checkpoint directory. If
+ * brokers and a topic follow, the events are read from Kafka.
  */
 public class Queries {
-  // The sums of all tasks, by the meaning that the query gives them.
+  // Totals over all subtasks. The meaning of FIRST and SECOND depends on the query.
   static final AtomicLong COUNT = new AtomicLong(), FIRST = new AtomicLong(), SECOND = new AtomicLong();
 
   public static void main(String[] args) throws Exception {
@@ -60,7 +60,7 @@ public class Queries {
     c.setString("execution.checkpointing.dir", "file://" + folder);
     c.setString("taskmanager.memory.network.min", "64m");
     c.setString("taskmanager.memory.network.max", "64m");
-    c.setString("pipeline.object-reuse", "true"); // spares a copy of each element
+    c.setString("pipeline.object-reuse", "true"); // avoids a copy of each element
     c.setString("rest.port", "0");
     c.setString("rest.bind-address", "127.0.0.1");
     StreamExecutionEnvironment env = StreamExecutionEnvironment.createLocalEnvironment(parallelism, c);
@@ -69,8 +69,8 @@ public class Queries {
   }
 
   /**
-   * Reads the events. Flink gives each task a range of numbers. They are dealt in turns instead, so that
-   * all tasks are at about the same event time.
+   * Generates the events. Flink gives each subtask a contiguous range of numbers. This remaps them
+   * round-robin, so that all subtasks are at about the same event time.
    */
   static DataStream<Event> read(StreamExecutionEnvironment env, long events, int parallelism) {
     long each = (events + parallelism - 1) / parallelism;
@@ -89,13 +89,13 @@ public class Queries {
         .setStartingOffsets(OffsetsInitializer.earliest())
         .setBounded(OffsetsInitializer.latest())
         .setProperty("isolation.level", "read_committed")
-        .setProperty("max.poll.records", "5000") // fewer handovers between its threads
+        .setProperty("max.poll.records", "5000") // fewer handovers between the fetcher and task threads
         .setValueOnlyDeserializer(new Decoding())
         .build();
     return env.fromSource(source, WatermarkStrategy.forMonotonousTimestamps(), topic);
   }
 
-  /** Reads what package topic writes. */
+  /** Deserializes the records that package topic writes. */
   static class Decoding extends AbstractDeserializationSchema<Event> {
     @Override
     public Event deserialize(byte[] value) {
@@ -165,7 +165,7 @@ public class Queries {
     @Override public Long merge(Long a, Long b) { return a + b; }
   }
 
-  /** Makes the end of the window, the auction and its number of bids. */
+  /** Emits (window end, auction, bid count). */
   static class WithWindow extends ProcessWindowFunction<Long, Tuple3<Long, Long, Long>, Long, TimeWindow> {
     @Override
     public void process(Long id, Context c, Iterable<Long> n, Collector<Tuple3<Long, Long, Long>> out) {
@@ -175,7 +175,7 @@ public class Queries {
 
   interface Number<T> extends java.io.Serializable { long of(T result); }
 
-  /** Counts the results, and adds up two numbers of each. */
+  /** Counts the results, and sums two values extracted from each. */
   static class Sums<T> extends RichSinkFunction<T> {
     final Number<T> a, b;
     transient long count, first, second;
@@ -194,7 +194,7 @@ public class Queries {
     }
   }
 
-  /** An event of the benchmark, as package nexmark makes it. */
+  /** An event of the benchmark, as package nexmark generates it. */
   public static class Event {
     public static final byte PERSON = 0, AUCTION = 1, BID = 2;
     public byte kind;

@@ -24,8 +24,8 @@ public class Sql {
     StreamExecutionEnvironment env = Queries.environment(parallelism, checkpointMillis, folder);
     StreamTableEnvironment tables = StreamTableEnvironment.create(env);
     tables.getConfig().set("table.local-time-zone", "UTC");
-    // Tables change every 2 s, as Millrace's do. Q9 needs mini-batches to be right: without them, the planner of
-    // Flink 2.3 takes its top row for one that never changes, and retracts no bid that was outbid.
+    // Tables update every 2 s, as Millrace's do. Q9 needs mini-batching for correctness: without it, the Flink 2.3
+    // planner assumes that the top row never changes, and does not retract bids that were outbid.
     if (List.of("q4", "q9", "q15", "q16", "q17", "q18", "q19").contains(query)) {
       tables.getConfig().set("table.exec.mini-batch.enabled", "true");
       tables.getConfig().set("table.exec.mini-batch.allow-latency", "2s");
@@ -72,7 +72,7 @@ public class Sql {
     return String.join(", ", counts);
   }
 
-  /** Selects from the first n rows of each partition. Their numbers are in the column place. */
+  /** Selects from the first n rows of each partition. The row number is in the column "place". */
   static String top(int n, String columns, String from, String partition, String order) {
     return "SELECT " + columns + " FROM (SELECT *, ROW_NUMBER() OVER (PARTITION BY " + partition + " ORDER BY " + order
         + ") AS place FROM " + from + ") WHERE place <= " + n;
@@ -127,7 +127,7 @@ public class Sql {
     static final int SMALL = 10_000;
     static final List<String> LARGE = List.of(Queries.Event.CHANNELS);
 
-    /** It is filled at the first call, so other queries do not pay for it. */
+    /** Initialized lazily on the first call, so other queries do not pay for it. */
     static class Table {
       static final String[][] ROWS = new String[SMALL + LARGE.size()][];
       static {
@@ -146,7 +146,7 @@ public class Sql {
     }
   }
 
-  /** Adds up the rows as nexmark.Result.Add does. Their texts are ASCII. */
+  /** Sums the row hashes as nexmark.Result.Add does. All strings are ASCII. */
   static class Hashes extends RichSinkFunction<Row> {
     transient long count, sum;
 

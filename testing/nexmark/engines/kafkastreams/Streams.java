@@ -22,15 +22,15 @@ import org.apache.kafka.streams.kstream.TimeWindows;
  * Q5 and Q8 as a user of Kafka Streams would write them: exactly once, with the state in RocksDB. Package nexmark
  * defines the stream and the queries. The last line of the output is the result, as JSON.
  *
- * <p>Arguments: query, number of events, threads, milliseconds between two commits, folder, brokers, topic.
+ * <p>Arguments: query, number of events, threads, commit interval in ms, state directory, brokers, topic.
  */
 public class Streams {
   static final LongAdder READ = new LongAdder(), SENT = new LongAdder(), RECEIVED = new LongAdder();
   static final LongAdder PAIRS = new LongAdder(), IDS = new LongAdder();
-  static final Map<Long, Bids> HOTTEST = new ConcurrentHashMap<>(); // by the end of the window
+  static final Map<Long, Bids> HOTTEST = new ConcurrentHashMap<>(); // keyed by window end
 
   static int threads;
-  /** No watermark crosses a topic, and one thread may get far ahead of another. With less grace, records are dropped. */
+  /** Watermarks do not propagate through topics, and one thread may get far ahead of another. A shorter grace period drops records. */
   static Duration grace;
 
   public static void main(String[] args) throws Exception {
@@ -47,7 +47,7 @@ public class Streams {
     }
     try (KafkaStreams streams = new KafkaStreams(builder.build(), properties(query, commitMillis, args[4], args[5]))) {
       streams.start();
-      awaitEnd(streams, events, query.equals("q5") ? commitMillis + 5000 : 0); // counts leave their cache at a commit
+      awaitEnd(streams, events, query.equals("q5") ? commitMillis + 5000 : 0); // cached counts are flushed on commit
     }
     System.out.println(query.equals("q5")
         ? "{\"Query\":\"q5\",\"Count\":" + HOTTEST.size() + ",\"SumCount\":" + HOTTEST.values().stream().mapToLong(Bids::count).sum()
@@ -55,7 +55,7 @@ public class Streams {
         : "{\"Query\":\"q8\",\"Count\":" + PAIRS + ",\"SumID\":" + IDS + "}");
   }
 
-  /** The caches, the batches and the time between two commits are larger than by default, which saves CPU. */
+  /** Cache sizes, batch sizes and the commit interval are larger than the defaults, which saves CPU. */
   static Properties properties(String query, long commitMillis, String folder, String brokers) {
     Properties p = new Properties();
     p.put("application.id", "nexmark-" + query + "-streams-" + Long.toHexString(System.nanoTime()));
@@ -73,7 +73,7 @@ public class Streams {
     return p;
   }
 
-  /** Kafka Streams knows no end of its input. So this waits until no record has been under way for some time. */
+  /** Kafka Streams has no end of input, so this waits until all events are read and no record has been in flight for quietMillis. */
   static void awaitEnd(KafkaStreams streams, long events, long quietMillis) throws InterruptedException {
     for (long sent = -1, since = 0; ; Thread.sleep(50)) {
       if (streams.state().hasStartedOrFinishedShuttingDown()) throw new IllegalStateException("Kafka Streams has failed");
@@ -86,14 +86,14 @@ public class Streams {
     }
   }
 
-  /** Sends the records to the thread of their key, and counts those under way. */
+  /** Repartitions the records by key, and counts those in flight. */
   static <V> KStream<Long, V> shuffle(KStream<Long, V> records, String name, Serde<V> values) {
     return records.peek((k, v) -> SENT.increment())
         .repartition(Repartitioned.with(Serdes.Long(), values).withName(name).withNumberOfPartitions(threads))
         .peek((k, v) -> RECEIVED.increment());
   }
 
-  /** Counts only rise, so the hottest of all updates is the hottest in the end. That is cheaper than to suppress them. */
+  /** Counts only increase, so the maximum over all updates is the final maximum. This is cheaper than suppressing updates. */
   static void q5(KStream<byte[], Event> events) {
     KStream<Long, byte[]> bids = events.filter((k, e) -> e.kind == Event.BID).map((k, e) -> KeyValue.pair(e.id, new byte[0]));
     KStream<Long, Bids> counts = shuffle(bids, "bids", Serdes.ByteArray())
@@ -107,7 +107,7 @@ public class Streams {
         .toStream().foreach(HOTTEST::put);
   }
 
-  /** Its joins have no tumbling windows. So the values are the numbers of those windows, and pairs of unlike ones are dropped. */
+  /** Kafka Streams has no tumbling-window join, so each value is a window index, and pairs from different windows are dropped. */
   static void q8(KStream<byte[], Event> events) {
     KStream<Long, Long> persons = events.filter((k, e) -> e.kind == Event.PERSON).map((k, e) -> KeyValue.pair(e.id, e.time / 10_000));
     KStream<Long, Long> sellers = events.filter((k, e) -> e.kind == Event.AUCTION).map((k, e) -> KeyValue.pair(e.ref, e.time / 10_000));

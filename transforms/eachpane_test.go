@@ -164,11 +164,11 @@ func countedPerHour(c keyed, mode model.PaneMode) keyed {
 
 var hours = windowing.Fixed{Size: time.Hour}
 
-// formatOutputBySteps formats the elements of c by step, with retractions in parentheses. It returns "a mistake" if the pipeline has a
+// formatOutputBySteps formats the elements of c by step, with retractions in parentheses. It returns "construction error" if the pipeline has a
 // construction error.
 func formatOutputBySteps(t *testing.T, p *model.Pipeline, c model.PCollection[string]) string {
 	if p.Err() != nil {
-		return "a mistake"
+		return "construction error"
 	}
 	k := streamtest.Capture(c)
 	streamtest.Run(t, p)

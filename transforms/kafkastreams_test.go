@@ -22,10 +22,10 @@ import (
 // A result has its input record's timestamp unless "@" specifies another. Timestamps are omitted for table results. In
 // a "tables" test, if a row changes several times in one step, only the last change is compared.
 //
-//	streams join=VERB within=D [behind=D]  joins two streams. The watermark may follow the records at a distance
-//	lookup join=VERB                       joins a stream with a table. Each result is in the row of the stream's record
-//	tables join=(VERB, VERB)               joins the left table with the right one, and the result with the right one again
-//	references join=VERB                   joins two tables by a key that is in the left value, after ">"
+//	streams join=NAME within=D [behind=D]  joins two streams. The watermark may follow the records at a distance
+//	lookup join=NAME                       joins a stream with a table. Each result is in the row of the stream's record
+//	tables join=(NAME, NAME)               joins the left table with the right one, and the result with the right one again
+//	references join=NAME                   joins two tables by a key that is in the left value, after ">"
 func TestJoinsMatchKafkaStreams(t *testing.T) {
 	datadriven.RunTest(t, "testdata/kafkastreams", func(t *testing.T, d *datadriven.TestData) string {
 		table := parseComparisonTable(t, d.Expected)

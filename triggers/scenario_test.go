@@ -128,7 +128,7 @@ func (s *scenario) context(w *window) *model.TriggerContext {
 func (s *scenario) element(name string) {
 	w := s.window(name)
 	if w.cells[0].Finished {
-		s.told = append(s.told, name+" takes no more")
+		s.told = append(s.told, name+" is finished")
 		return
 	}
 	c := s.context(w)

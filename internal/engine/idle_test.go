@@ -45,16 +45,16 @@ func TestIdlenessTestDetectsMutations(t *testing.T) {
 	const script = "add a 3\nmark a 4\nadd b 5\nmark b 30\npass 9\nadd b 31\npass 1\nadd a 33\nmark b 50\nmark a 45"
 	want := newIdlenessFixture(t, pipeline).play(t, script)
 	for name, change := range map[string]func(*engine.Message){
-		"nobody says that it is idle": func(m *engine.Message) { m.Idle = false },
-		"who was idle is so for ever": func() func(*engine.Message) {
+		"no task reports idleness": func(m *engine.Message) { m.Idle = false },
+		"an idle task stays idle": func() func(*engine.Message) {
 			idle := map[int]bool{}
 			return func(m *engine.Message) {
 				idle[m.Channel] = idle[m.Channel] || m.Idle
 				m.Idle = idle[m.Channel]
 			}
 		}(),
-		"all are idle from the start":   func(m *engine.Message) { m.Idle = true },
-		"what is sent last is left out": func(m *engine.Message) { m.Batch = batchUnless(m.Batch, m.Idle) },
+		"all tasks are idle from the start":       func(m *engine.Message) { m.Idle = true },
+		"the batch of an idle message is dropped": func(m *engine.Message) { m.Batch = batchUnless(m.Batch, m.Idle) },
 	} {
 		b := newIdlenessFixture(t, pipeline)
 		mutateEachMessage(func(_ *harness, to *lane, m engine.Message) {

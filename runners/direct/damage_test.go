@@ -81,13 +81,13 @@ func TestCorruptStateDirectories(t *testing.T) {
 			if m := going.FindStringSubmatch(log.lines.String()); m != nil {
 				from = "checkpoint " + m[1]
 			}
-			fmt.Fprintf(&out, "it went on from %s\n", from)
+			fmt.Fprintf(&out, "restored from %s\n", from)
 			for _, m := range told.FindAllStringSubmatch(log.lines.String(), -1) {
 				fmt.Fprintf(&out, "%s\n", normalizeOutput(m[0]))
 			}
 			return out.String()
 		case errors.As(err, new(*direct.RestartsError)) || log.count("the job failed") > 0:
-			fmt.Fprintf(&out, "it was tried again: ")
+			fmt.Fprintf(&out, "restarted: ")
 		}
 		fmt.Fprintf(&out, "%v\n", normalizeOutput(err.Error()))
 		out.WriteString(changes(before, w.dump(t)))

@@ -25,8 +25,8 @@ func TestProgramStartedByPortableRunner(t *testing.T) {
 		code             int
 	}{
 		{"as a worker", "-count=3 -runner=distributed -endpoint=localhost:1 -workers=docker:numbers", "with an invalid plan payload", ExitOK},
-		{"of another version, without a flag", "-many=3", "not defined: -many", ExitUsage},
-		{"where the pipeline has a mistake", "-count=0", "need -count", ExitUsage},
+		{"worker version lacks a flag", "-many=3", "not defined: -many", ExitUsage},
+		{"pipeline construction fails", "-count=0", "need -count", ExitUsage},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			engine := fnengine.New()

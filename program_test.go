@@ -63,24 +63,24 @@ func TestExitCodes(t *testing.T) {
 		code  int
 		says  string // expected on stderr
 	}{
-		{"a run that ends well", sums, []string{"-progress=0"}, ExitOK, ""},
+		{"a successful job", sums, []string{"-progress=0"}, ExitOK, ""},
 		{"a user function's error", failing, nil, ExitFailed, "TryMap: no such luck"},
-		{"mistakes in the pipeline, all of them", mistaken, nil, ExitUsage, "2 construction errors"},
-		{"mistakes are found by -explain, too", mistaken, []string{"-explain"}, ExitUsage, "function is nil"},
+		{"all construction errors are reported", mistaken, nil, ExitUsage, "2 construction errors"},
+		{"-explain reports construction errors", mistaken, []string{"-explain"}, ExitUsage, "function is nil"},
 		{"a build error", func(*model.Pipeline) error { return errors.New("need -input") }, nil, ExitUsage, "need -input"},
 		{"parallelism of zero", sums, []string{"-parallelism=0"}, ExitUsage, "at least 1"},
-		{"parallelism of words", sums, []string{"-parallelism=2x"}, ExitUsage, "at least 1"},
-		{"batches of nothing", sums, []string{"-source-batch=0"}, ExitUsage, "at least 1"},
+		{"non-numeric parallelism", sums, []string{"-parallelism=2x"}, ExitUsage, "at least 1"},
+		{"source batch size of zero", sums, []string{"-source-batch=0"}, ExitUsage, "at least 1"},
 		{"an unknown runner", sums, []string{"-runner=spark"}, ExitUsage, "allowed: direct"},
-		{"a restart strategy that is none", sums, []string{"-restart=often"}, ExitUsage, "allowed: none, fixed, exponential, rate"},
+		{"an unknown restart strategy", sums, []string{"-restart=often"}, ExitUsage, "allowed: none, fixed, exponential, rate"},
 		{"restarts without a state directory", sums, []string{"-restart=fixed,attempts=3,delay=10s"}, ExitUsage, "-restart needs -state-dir"},
 		{"no restarts, without a state directory", sums, []string{"-restart=none"}, ExitOK, ""},
-		{"a time-out of nothing", sums, []string{"-checkpoint-timeout=0s"}, ExitUsage, "at least 1ms"},
-		{"fewer failures than none", sums, []string{"-checkpoint-failures=-1"}, ExitUsage, "at least 0"},
+		{"checkpoint timeout of zero", sums, []string{"-checkpoint-timeout=0s"}, ExitUsage, "at least 1ms"},
+		{"negative checkpoint failure limit", sums, []string{"-checkpoint-failures=-1"}, ExitUsage, "at least 0"},
 		{"no checkpoints kept", sums, []string{"-checkpoint-retain=0"}, ExitUsage, "at least 1"},
-		{"flags for what an engine does itself", sums, []string{"-runner=distributed", "-endpoint=localhost:1", "-source-batch=1", "-restart=none"}, ExitUsage, "does not support -restart or -source-batch"},
-		{"a flag behind a word", sums, []string{"-allow-changed-io", "true", "-state-dir=s"}, ExitUsage, `the flag -state-dir=s comes after "true"`},
-		{"words of the program's own", sums, []string{"--", "-state-dir", "s"}, ExitOK, ""},
+		{"flags unsupported by the distributed runner", sums, []string{"-runner=distributed", "-endpoint=localhost:1", "-source-batch=1", "-restart=none"}, ExitUsage, "does not support -restart or -source-batch"},
+		{"a flag after a positional argument", sums, []string{"-allow-changed-io", "true", "-state-dir=s"}, ExitUsage, `the flag -state-dir=s comes after "true"`},
+		{"positional arguments after --", sums, []string{"--", "-state-dir", "s"}, ExitOK, ""},
 		{"an unknown flag", sums, []string{"-paralelism=2"}, ExitUsage, "not defined"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -174,8 +174,8 @@ func TestSignals(t *testing.T) {
 		bounded bool
 		code    int
 	}{
-		{"end an unbounded run well", false, ExitOK},
-		{"cut a bounded run short", true, 128 + int(syscall.SIGTERM)},
+		{"unbounded job exits with success", false, ExitOK},
+		{"bounded job exits with the signal's code", true, 128 + int(syscall.SIGTERM)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			signals := make(chan os.Signal, 1)

@@ -19,9 +19,9 @@ func TestBrokerCPUExcludesIdleUsage(t *testing.T) {
 		clock []time.Duration // broker CPU time: initially, after each of two idle samples, and after a 10 s job
 		want  time.Duration
 	}{
-		"busy in the first look":  {[]time.Duration{9000 * ms, 9500 * ms, 9625 * ms, 12875 * ms}, 2000 * ms},
-		"busy in the second look": {[]time.Duration{9000 * ms, 9125 * ms, 9625 * ms, 12875 * ms}, 2000 * ms},
-		"quieter during the run":  {[]time.Duration{0, 125 * ms, 250 * ms, 300 * ms}, 0},
+		"CPU spike in the first idle sample":     {[]time.Duration{9000 * ms, 9500 * ms, 9625 * ms, 12875 * ms}, 2000 * ms},
+		"CPU spike in the second idle sample":    {[]time.Duration{9000 * ms, 9125 * ms, 9625 * ms, 12875 * ms}, 2000 * ms},
+		"less CPU during the job than when idle": {[]time.Duration{0, 125 * ms, 250 * ms, 300 * ms}, 0},
 	} {
 		m, err := newBrokerCPUMeter(func() (now time.Duration, _ error) {
 			now, c.clock = c.clock[0], c.clock[1:]

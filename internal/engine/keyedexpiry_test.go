@@ -102,10 +102,10 @@ func TestTimersAtTheExpiryOfTheirWindow(t *testing.T) {
 		element, timer model.Timestamp // the times to which Process and OnTimer set the timer; 0 means not set
 		fails          bool
 	}{
-		"the last":           {element: 104},
-		"too late":           {element: 105, fails: true},
-		"the last, by timer": {element: 50, timer: 104},
-		"too late, by timer": {element: 50, timer: 105, fails: true},
+		"latest valid time, set in Process": {element: 104},
+		"too late, set in Process":          {element: 105, fails: true},
+		"latest valid time, set in OnTimer": {element: 50, timer: 104},
+		"too late, set in OnTimer":          {element: 50, timer: 105, fails: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			timer := state.NewEventTimer("timer")
@@ -143,11 +143,11 @@ func TestTimersAtTheExpiryOfTheirWindow(t *testing.T) {
 // After the input has ended, an unbounded window expires after its last element and its last timer.
 func TestExpiryAfterTheInput(t *testing.T) {
 	for name, tt := range map[string]struct{ element, first, second, want model.Timestamp }{
-		"an element is last":   {element: 70, first: 20, second: 30, want: 71},
-		"a timer is last":      {element: 10, first: 20, second: 30, want: 31},
-		"the fired one is":     {element: 10, first: 20, second: 5, want: 21},
-		"before the epoch":     {element: -5, first: -9, second: -4, want: -3},
-		"an element, and gone": {element: 70, first: 69, second: 3, want: 71},
+		"element is latest":                   {element: 70, first: 20, second: 30, want: 71},
+		"second timer is latest":              {element: 10, first: 20, second: 30, want: 31},
+		"first timer is latest":               {element: 10, first: 20, second: 5, want: 21},
+		"before the epoch":                    {element: -5, first: -9, second: -4, want: -3},
+		"element just after the latest timer": {element: 70, first: 69, second: 3, want: 71},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := state.NewEventTimer("a"), state.NewEventTimer("b")

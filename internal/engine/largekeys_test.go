@@ -57,16 +57,16 @@ var (
 
 var testOperatorKinds = []testOperatorKind{
 	{name: "cells", open: allCells(global()), window: inGlobal},
-	{name: "cells that expire", open: allCells(global(), state.ExpireAfterEventTime(ticks(160))), window: inGlobal},
-	{name: "cells that expire by the clock", open: allCells(global(), state.ExpireAfterProcessingTime(ticks(400))), window: inGlobal},
+	{name: "cells with event-time TTL", open: allCells(global(), state.ExpireAfterEventTime(ticks(160))), window: inGlobal},
+	{name: "cells with processing-time TTL", open: allCells(global(), state.ExpireAfterProcessingTime(ticks(400))), window: inGlobal},
 	{name: "cells in many windows", open: allCells(model.WindowingStrategy{Windows: tenTicks, Lateness: ticks(100)}), window: inFixed(10)},
 	{name: "cells in sessions", open: allCells(model.WindowingStrategy{Windows: shortSessions, Lateness: ticks(30)}), window: inSession},
-	{name: "a group in sessions", open: groupingOperatorFactory(model.Windowing{Strategy: model.WindowingStrategy{Windows: shortSessions, Lateness: ticks(30), Panes: model.Accumulating}}, false), window: inSession},
-	{name: "a group with panes that discard", open: groupingOperatorFactory(model.Windowing{Strategy: model.WindowingStrategy{Windows: windowing.Fixed{Size: ticks(50)}, Lateness: ticks(100),
+	{name: "grouping in sessions", open: groupingOperatorFactory(model.Windowing{Strategy: model.WindowingStrategy{Windows: shortSessions, Lateness: ticks(30), Panes: model.Accumulating}}, false), window: inSession},
+	{name: "grouping with discarding panes", open: groupingOperatorFactory(model.Windowing{Strategy: model.WindowingStrategy{Windows: windowing.Fixed{Size: ticks(50)}, Lateness: ticks(100),
 		Trigger: triggers.Repeatedly{Trigger: triggers.AfterCount{N: 12}}}}, false), window: inFixed(50)},
-	{name: "a group with retractions", open: groupingOperatorFactory(model.Windowing{Retractions: true, Strategy: model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Never{}, Panes: model.Accumulating}}, false), window: inGlobal, retracts: true},
-	{name: "sessions that come apart", open: groupingOperatorFactory(model.Windowing{Retractions: true, Strategy: model.WindowingStrategy{Windows: shortSessions, Lateness: ticks(30), Trigger: everyFifth, Panes: model.Retracting}}, false), window: inSession, retracts: true},
-	{name: "two sides that are sorted", open: groupingOperatorFactory(model.Windowing{Strategy: model.WindowingStrategy{Windows: windowing.Global{}, Trigger: everyFifth, Panes: model.Accumulating}}, true), window: inGlobal},
+	{name: "grouping with retractions", open: groupingOperatorFactory(model.Windowing{Retractions: true, Strategy: model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Never{}, Panes: model.Accumulating}}, false), window: inGlobal, retracts: true},
+	{name: "sessions split by retractions", open: groupingOperatorFactory(model.Windowing{Retractions: true, Strategy: model.WindowingStrategy{Windows: shortSessions, Lateness: ticks(30), Trigger: everyFifth, Panes: model.Retracting}}, false), window: inSession, retracts: true},
+	{name: "two sorted inputs", open: groupingOperatorFactory(model.Windowing{Strategy: model.WindowingStrategy{Windows: windowing.Global{}, Trigger: everyFifth, Panes: model.Accumulating}}, true), window: inGlobal},
 }
 
 // allCells returns a constructor for a DoFn with state cells of every kind. Each element is the seed for a set of state

@@ -62,7 +62,7 @@ var engineMutations = map[string]harnessMutation{
 		}
 		to.queue = append(to.queue, m)
 	}),
-	"a batch is reused while it is under way": mutateEachMessage(func(h *harness, to *lane, m engine.Message) {
+	"a batch is reused while in flight": mutateEachMessage(func(h *harness, to *lane, m engine.Message) {
 		for _, s := range h.pools {
 			if m.Batch != nil {
 				s.Put(m.Batch)
@@ -71,7 +71,7 @@ var engineMutations = map[string]harnessMutation{
 		to.queue = append(to.queue, m)
 	}),
 	"a key group belongs to two tasks":             wrongOwner,
-	"two messages of a channel change places":      swapFirstTwoMessages,
+	"two messages of a channel are swapped":        swapFirstTwoMessages,
 	"the highest of the channels' watermarks wins": broadcastHighestWatermark,
 	fastestSplit: nil,
 }

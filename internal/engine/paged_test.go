@@ -75,10 +75,10 @@ func TestAPanicOfACoderOfStateIsBlamedOnNoElement(t *testing.T) {
 		room           int64
 		frozen, blamed bool
 	}{
-		"evicted":             {value: 1, room: 2000},
-		"read back":           {value: 2, room: 2000},
-		"saved for a change":  {value: 1, room: ampleMemoryBudget, frozen: true},
-		"the element's fault": {value: 3, room: 2000, blamed: true},
+		"evicted":                         {value: 1, room: 2000},
+		"read back":                       {value: 2, room: 2000},
+		"copy-on-write during a snapshot": {value: 1, room: ampleMemoryBudget, frozen: true},
+		"panic in Process":                {value: 3, room: 2000, blamed: true},
 	} {
 		disk, value := backendtest.New(), state.NewValue[brittle]("value")
 		k := newKeyedTestIn(disk.Open(c.room), t, global(), []state.Cell{value}, func(_ *keyedTest[int], s state.Scope) KeyedCalls[string, int] {

@@ -77,7 +77,7 @@ var sideUpdates = []update{
 	{"retracting sums", func(c model.PCollection[number]) transforms.Side[[]number] {
 		return transforms.AsIterable(transforms.CombinePerKey(triggered(c, model.Retracting), transforms.Sum))
 	}, sumsPerKey},
-	{"retracting sums, cut anew", func(c model.PCollection[number]) transforms.Side[[]number] {
+	{"retracting sums, rewindowed", func(c model.PCollection[number]) transforms.Side[[]number] {
 		sums := transforms.CombinePerKey(triggered(c, model.Retracting), transforms.Sum)
 		return transforms.AsIterable(triggered(sums, model.Retracting))
 	}, sumsPerKey},

@@ -169,7 +169,7 @@ func TestOpenWindowsKeepTheirOwnState(t *testing.T) {
 					m.merge(k, lo, rapid.IntRange(lo+2, len(m.want[k])).Draw(t, "hi"))
 				}
 			},
-			"let go": func(t *rapid.T) {
+			"release a window": func(t *rapid.T) {
 				if k := key.Draw(t, "of"); len(m.want[k]) > 0 {
 					i := rapid.IntRange(0, len(m.want[k])-1).Draw(t, "i")
 					m.release(m.windowAt(k, i), m.accs)
@@ -177,7 +177,7 @@ func TestOpenWindowsKeepTheirOwnState(t *testing.T) {
 					m.want[k] = slices.Delete(m.want[k], i, i+1)
 				}
 			},
-			"let go of a key": func(t *rapid.T) {
+			"release a key": func(t *rapid.T) {
 				k := key.Draw(t, "of")
 				m.releaseKey(k, m.accs)
 				m.want[k] = nil

@@ -26,16 +26,16 @@ func TestUnusedColumnsMayDiffer(t *testing.T) {
 		files []string
 		want  []visit
 	}{
-		{"a name twice", []string{"page,x,count,x\na,1,2,3\n"}, []visit{{"a", 2, ""}}},
-		{"names that are empty", []string{"page,,count,\na,1,2,3\n"}, []visit{{"a", 2, ""}}},
+		{"duplicate name", []string{"page,x,count,x\na,1,2,3\n"}, []visit{{"a", 2, ""}}},
+		{"empty names", []string{"page,,count,\na,1,2,3\n"}, []visit{{"a", 2, ""}}},
 		{"missing in one file", []string{"page,count,x\na,1,z\n", "page,count\nb,2\n"}, []visit{{"a", 1, ""}, {"b", 2, ""}}},
-		{"other ones in another", []string{"x,page,count\nz,a,1\n", "count,page,y,z\n2,b,,\n"}, []visit{{"a", 1, ""}, {"b", 2, ""}}},
-		{"more without names", []string{"page,count,\na,1,\n", "page,count,,\nb,2,,\n"}, []visit{{"a", 1, ""}, {"b", 2, ""}}},
-		{"an optional one missing", []string{"page,count\na,1\n", "page,count,note\nb,2,hi\n"}, []visit{{"a", 1, ""}, {"b", 2, "hi"}}},
+		{"different unused columns per file", []string{"x,page,count\nz,a,1\n", "count,page,y,z\n2,b,,\n"}, []visit{{"a", 1, ""}, {"b", 2, ""}}},
+		{"different numbers of unnamed columns", []string{"page,count,\na,1,\n", "page,count,,\nb,2,,\n"}, []visit{{"a", 1, ""}, {"b", 2, ""}}},
+		{"optional column missing in one file", []string{"page,count\na,1\n", "page,count,note\nb,2,hi\n"}, []visit{{"a", 1, ""}, {"b", 2, "hi"}}},
 		{"an empty file first", []string{"", "page,count\na,1\n"}, []visit{{"a", 1, ""}}},
 		{"an empty file last", []string{"page,count\na,1\n", ""}, []visit{{"a", 1, ""}}},
 		{"a file of empty lines", []string{"page,count\na,1\n", "\n\r\n\n", "page,count\nb,2\n"}, []visit{{"a", 1, ""}, {"b", 2, ""}}},
-		{"a file of a byte order mark", []string{"\ufeff", "page,count\na,1\n"}, []visit{{"a", 1, ""}}},
+		{"a file with only a byte order mark", []string{"\ufeff", "page,count\na,1\n"}, []visit{{"a", 1, ""}}},
 	} {
 		d := t.TempDir()
 		for i, content := range c.files {

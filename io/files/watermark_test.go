@@ -127,17 +127,17 @@ func TestLastWindowOfAJobFiresAndItsLogHasTheWarnings(t *testing.T) {
 
 func TestBusyDirectoryDoesNotStopTheWatermark(t *testing.T) {
 	for name, each := range map[string]func(w *followFixture, i int, line string){
-		"a cleaner removes a file before each look": func(w *followFixture, i int, line string) {
+		"a cleaner removes a file before each scan": func(w *followFixture, i int, line string) {
 			if w.add(fmt.Sprint("f", i), line+"\n"); i >= 3 {
 				w.remove(fmt.Sprint("f", i-3))
 			}
 		},
-		"each look finds the first byte of a compressed file": func(w *followFixture, i int, line string) {
+		"each scan finds the first byte of a compressed file": func(w *followFixture, i int, line string) {
 			if w.add(fmt.Sprint("f", i, ".gz"), gz("")[:1]); i > 0 {
 				w.add(fmt.Sprint("f", i-1, ".gz"), gz(line + "\n")[1:])
 			}
 		},
-		"each look finds half a line": func(w *followFixture, i int, line string) {
+		"each scan finds a partial line": func(w *followFixture, i int, line string) {
 			if w.add(fmt.Sprint("f", i), "?"); i > 0 {
 				w.add(fmt.Sprint("f", i-1), "\n")
 			}

@@ -37,9 +37,9 @@ func TestAnErrorEndsOnlyTheQueuesThatItConcerns(t *testing.T) {
 		fetch        kgo.Fetch
 		endsA, endsB bool
 	}{
-		{"of a partition that nobody reads any more", newFetchResult("a", 1, kerr.OffsetOutOfRange), false, false},
-		{"of a topic", newFetchResult("a", -1, kerr.TopicAuthorizationFailed), true, false},
-		{"of the client", newFetchResult("", -1, errors.New("it is too large")), true, true},
+		{"error for a partition with no reader", newFetchResult("a", 1, kerr.OffsetOutOfRange), false, false},
+		{"topic error", newFetchResult("a", -1, kerr.TopicAuthorizationFailed), true, false},
+		{"client error", newFetchResult("", -1, errors.New("it is too large")), true, true},
 	} {
 		f := newTestFetcher("a", "b")
 		f.deliverFetches(kgo.Fetches{tc.fetch})

@@ -23,10 +23,10 @@ func (c *testCluster) doesNotKnow(topic string, times int, request kmsg.Key, bro
 // A broker that has just started may not have topic metadata yet.
 func TestOldMetadataIsNoProofThatATopicWasDeleted(t *testing.T) {
 	for name, forget := range map[string]func(c *testCluster, topic string){
-		"one answer":                   func(c *testCluster, topic string) { c.doesNotKnow(topic, 1, kmsg.Metadata) },
-		"all brokers, for a while":     func(c *testCluster, topic string) { c.doesNotKnow(topic, 12, kmsg.Metadata) },
-		"one of three brokers, always": func(c *testCluster, topic string) { c.doesNotKnow(topic, -1, kmsg.Metadata, 1) },
-		"the leader":                   func(c *testCluster, topic string) { c.doesNotKnow(topic, 2, kmsg.ListOffsets) },
+		"one stale response":                func(c *testCluster, topic string) { c.doesNotKnow(topic, 1, kmsg.Metadata) },
+		"all brokers temporarily stale":     func(c *testCluster, topic string) { c.doesNotKnow(topic, 12, kmsg.Metadata) },
+		"one of three brokers always stale": func(c *testCluster, topic string) { c.doesNotKnow(topic, -1, kmsg.Metadata, 1) },
+		"stale partition leader":            func(c *testCluster, topic string) { c.doesNotKnow(topic, 2, kmsg.ListOffsets) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, gap := range []kafkaio.Gap{kafkaio.GapFails, kafkaio.GapToEarliest} {

@@ -102,10 +102,10 @@ func TestAFileThatIsRewrittenWhileItIsRead(t *testing.T) {
 		change func(t *testing.T, path string)
 		want   string
 	}{
-		{"its beginning", func(t *testing.T, path string) { edit(t, path, 0, 0, "x") }, "has changed: its first bytes differ from when splits were planned"},
-		{"its end", func(t *testing.T, path string) { edit(t, path, 0, int64(len(content)-2), "x") }, "has changed: its last bytes differ from when splits were planned"},
-		{"its middle", func(t *testing.T, path string) { edit(t, path, 0, 400_000, "x") }, "was modified while it was being read, according to its modification time"},
-		{"all of it, longer", func(t *testing.T, path string) { os.WriteFile(path, []byte(content+"x\n"), 0o666) }, "has changed: it had 800000 bytes when splits were planned and has 800002 now"},
+		{"first byte edited", func(t *testing.T, path string) { edit(t, path, 0, 0, "x") }, "has changed: its first bytes differ from when splits were planned"},
+		{"last bytes edited", func(t *testing.T, path string) { edit(t, path, 0, int64(len(content)-2), "x") }, "has changed: its last bytes differ from when splits were planned"},
+		{"middle edited", func(t *testing.T, path string) { edit(t, path, 0, 400_000, "x") }, "was modified while it was being read, according to its modification time"},
+		{"rewritten with an extra line", func(t *testing.T, path string) { os.WriteFile(path, []byte(content+"x\n"), 0o666) }, "has changed: it had 800000 bytes when splits were planned and has 800002 now"},
 	} {
 		t.Run(c.what, func(t *testing.T) {
 			d := dir(t, map[string]string{"f": content})

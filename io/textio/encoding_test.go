@@ -50,20 +50,20 @@ func TestEncodingsAndLineEnds(t *testing.T) {
 		opts          textio.Options
 		want          []string
 	}{
-		{"Latin-1 stays bytes", "K\xf6ln\n", textio.Options{}, []string{"K\xf6ln"}},
+		{"Latin-1 is not decoded by default", "K\xf6ln\n", textio.Options{}, []string{"K\xf6ln"}},
 		{"Latin-1", "K\xf6ln\n", textio.Options{Encoding: charset.Latin1}, []string{"Köln"}},
 		{"Windows-1252", "5 \x80\r\n", textio.Options{Encoding: charset.Windows1252}, []string{"5 €"}},
-		{"a mark counts more", "\ufeff5 €\n", textio.Options{Encoding: charset.Windows1252}, []string{"5 €"}},
+		{"BOM overrides Encoding", "\ufeff5 €\n", textio.Options{Encoding: charset.Windows1252}, []string{"5 €"}},
 		{"UTF-16", inUTF16("Köln\r\nUlm", false), textio.Options{}, []string{"Köln", "Ulm"}},
-		{"UTF-16 without a mark", inUTF16("Köln\nUlm\n", true)[2:], textio.Options{Encoding: charset.UTF16BE}, []string{"Köln", "Ulm"}},
-		{"UTF-16 that is cut short", inUTF16("a\nb", false) + "c", textio.Options{}, []string{"a", "b\ufffd"}},
-		{"bytes that begin like UTF-16", "\xff\xfe\x00\x00\nb", textio.Options{Encoding: charset.Bytes}, []string{"\xff\xfe\x00\x00", "b"}},
+		{"UTF-16 without a BOM", inUTF16("Köln\nUlm\n", true)[2:], textio.Options{Encoding: charset.UTF16BE}, []string{"Köln", "Ulm"}},
+		{"truncated UTF-16", inUTF16("a\nb", false) + "c", textio.Options{}, []string{"a", "b\ufffd"}},
+		{"charset.Bytes ignores a BOM", "\xff\xfe\x00\x00\nb", textio.Options{Encoding: charset.Bytes}, []string{"\xff\xfe\x00\x00", "b"}},
 		{"only CR", "a\rb\r", textio.Options{}, []string{"a", "b"}},
 		{"only CR in UTF-16", inUTF16("a\rb", false), textio.Options{}, []string{"a", "b"}},
 		{"CR stays in a line that ends in LF", "a\rb\n", textio.Options{}, []string{"a\rb"}},
-		{"CR stays in its line with LF", "a\rb\r", textio.Options{LineEnd: charset.LF}, []string{"a\rb"}},
-		{"CR stays in bytes", "a\rb\r", textio.Options{Encoding: charset.Bytes}, []string{"a\rb"}},
-		{"NULs stay in bytes", "\x00\x00\x00\x00a", textio.Options{Encoding: charset.Bytes}, []string{"\x00\x00\x00\x00a"}},
+		{"LineEnd LF preserves CR", "a\rb\r", textio.Options{LineEnd: charset.LF}, []string{"a\rb"}},
+		{"charset.Bytes preserves CR", "a\rb\r", textio.Options{Encoding: charset.Bytes}, []string{"a\rb"}},
+		{"charset.Bytes preserves NULs", "\x00\x00\x00\x00a", textio.Options{Encoding: charset.Bytes}, []string{"\x00\x00\x00\x00a"}},
 		{"CR", "a\rb\r\n\rc\n", textio.Options{LineEnd: charset.CR}, []string{"a", "b", "", "c"}},
 	} {
 		got := readtest.ReadAll(t, textio.Source(dir(t, map[string]string{"f": c.content})+"/f", c.opts), 1)

@@ -234,7 +234,7 @@ func TestCommitDetectsChangedFiles(t *testing.T) {
 		recover bool // the output was already committed once
 		want    string
 	}{
-		{"the prepared file was cut", func(temporary, _ string) { os.Truncate(temporary, 1) }, false,
+		{"the prepared file was truncated", func(temporary, _ string) { os.Truncate(temporary, 1) }, false,
 			".out.TOKEN.tmp was prepared with 4 bytes but has 1: it was modified externally, or the disk lost data; restore an earlier checkpoint"},
 		{"another file appeared", func(_, final string) { os.WriteFile(final, []byte("x"), 0o666) }, false,
 			"out was created after the job started; move it away and resume, and it will be replaced by .out.TOKEN.tmp"},

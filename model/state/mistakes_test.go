@@ -74,7 +74,7 @@ const errChoosy = stringError("the combiner is not in the mood")
 // cellMisuseCases holds functions that misuse state cells. Only a and b are declared.
 var cellMisuseCases = map[string]func(l *state.Local, a state.Value[int], b state.EventTimer){
 	"unlisted": func(l *state.Local, _ state.Value[int], _ state.EventTimer) { state.NewBag[int]("other").Add(l, 1) },
-	"another of the name": func(l *state.Local, _ state.Value[int], _ state.EventTimer) {
+	"undeclared cell with a declared name": func(l *state.Local, _ state.Value[int], _ state.EventTimer) {
 		state.NewValue[int]("a").Set(l, 1)
 	},
 	"no constructor": func(l *state.Local, _ state.Value[int], _ state.EventTimer) {
@@ -82,7 +82,7 @@ var cellMisuseCases = map[string]func(l *state.Local, a state.Value[int], b stat
 		v.Set(l, 1)
 	},
 	"timer past its window": func(l *state.Local, _ state.Value[int], b state.EventTimer) { b.Set(l, state.Expiry(l)) },
-	"the first counts": func(l *state.Local, a state.Value[int], b state.EventTimer) {
+	"first error wins": func(l *state.Local, a state.Value[int], b state.EventTimer) {
 		b.Set(l, model.MaxTimestamp)
 		state.NewBag[int]("other").Clear(l)
 		a.Set(l, 7)

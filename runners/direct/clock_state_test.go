@@ -73,10 +73,10 @@ func TestTriggersOfAClockThatWasAheadFireInTime(t *testing.T) {
 		trigger model.Trigger
 		want    string
 	}{
-		{"of the user's", customDelayTrigger{minute}, "a pane after 1m10s"},
-		{"with a part whose time has come", triggers.AfterAll{triggers.AfterProcessingTime{Delay: 10 * time.Second}, minute}, "a pane after 1m10s"},
-		{"beside another", triggers.AfterAny{triggers.AfterCount{N: 5}, minute}, "a pane after 1m10s"},
-		{"on the minute", triggers.AfterProcessingTime{Delay: time.Minute, Align: time.Minute}, "a pane after 2m0s"},
+		{"custom trigger", customDelayTrigger{minute}, "a pane after 1m10s"},
+		{"AfterAll with a subtrigger that is due", triggers.AfterAll{triggers.AfterProcessingTime{Delay: 10 * time.Second}, minute}, "a pane after 1m10s"},
+		{"AfterAny with a count trigger", triggers.AfterAny{triggers.AfterCount{N: 5}, minute}, "a pane after 1m10s"},
+		{"aligned to the minute", triggers.AfterProcessingTime{Delay: time.Minute, Align: time.Minute}, "a pane after 2m0s"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -232,7 +232,7 @@ func TestFailedSinkCommitIsRetried(t *testing.T) {
 		ends     bool // the failure ends the job
 	}{
 		"by the next checkpoint":     {func(i int, _ bool) bool { return i == 2 || i == 3 }, 2, false},
-		"by the next run":            {func(i int, _ bool) bool { return i == 2 }, 0, true},
+		"by the next job":            {func(i int, _ bool) bool { return i == 2 }, 0, true},
 		"after the end of the input": {func(_ int, allRead bool) bool { return allRead }, 0, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -281,8 +281,8 @@ func TestFailedSinkCommitIsRetried(t *testing.T) {
 // The next job commits the checkpoint's output and has no other work.
 func TestCheckpointedOutputIsNotAborted(t *testing.T) {
 	for name, c := range map[string]struct{ unsynced, unclosed bool }{
-		"its durability is in doubt": {unsynced: true},
-		"a writer cannot be closed":  {unclosed: true},
+		"checkpoint sync fails":     {unsynced: true},
+		"a writer cannot be closed": {unclosed: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -356,9 +356,9 @@ func TestSinkThatBlocksForever(t *testing.T) {
 		text               string
 		warnings           int
 	}{
-		"until its time is over":         {false, false, time.Minute + 10*time.Second, "committing: timed out after 1m0s", 2}, // warnings are logged after 10 s and 30 s
-		"until a little after a failure": {true, false, 5*time.Second + 10*time.Second + 10*time.Second, "cancelled by the test", 1},
-		"without a state directory":      {false, true, 10 * time.Minute, "committing: timed out after 10m0s", 0},
+		"commit times out":                   {false, false, time.Minute + 10*time.Second, "committing: timed out after 1m0s", 2}, // warnings are logged after 10 s and 30 s
+		"job is cancelled during the commit": {true, false, 5*time.Second + 10*time.Second + 10*time.Second, "cancelled by the test", 1},
+		"without a state directory":          {false, true, 10 * time.Minute, "committing: timed out after 10m0s", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

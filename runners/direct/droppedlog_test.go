@@ -155,26 +155,26 @@ func TestWindowsThatDoNotFireAreLogged(t *testing.T) {
 		build func(model.PCollection[int])
 		where string // the transform named in the log, or "" if nothing should be logged
 	}{
-		{"counts by the minute", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
+		{"Count in fixed windows", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
 			transforms.Count(transforms.Window(c, minutes), model.Name("Counts"))
 		}, "Counts/CombinePerKey"},
-		{"two groupings", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
+		{"two aggregations", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
 			transforms.Count(transforms.Keys(transforms.Count(transforms.Window(c, minutes))), model.Name("Counts"))
 		}, "Counts/CombinePerKey"},
-		{"groups, when the watermark says so", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
+		{"GroupByKey with a watermark trigger", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
 			transforms.GroupByKey(byKey(transforms.Window(c, onTime)), model.Name("Groups"))
 		}, "Groups"},
-		{"groups, under a composite that waits for the watermark", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
+		{"GroupByKey with AfterAll of count and watermark", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
 			all := onTime
 			all.Trigger = triggers.Repeatedly{Trigger: triggers.AfterAll{triggers.AfterCount{N: 1}, triggers.AfterWatermark{}}}
 			transforms.GroupByKey(byKey(transforms.Window(c, all)), model.Name("Groups"))
 		}, "Groups"},
-		{"groups, under one that does not", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
+		{"GroupByKey with AfterAny of count and watermark", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
 			first := onTime
 			first.Trigger = triggers.Repeatedly{Trigger: triggers.AfterAny{triggers.AfterCount{N: 1}, triggers.AfterWatermark{}}}
 			transforms.GroupByKey(byKey(transforms.Window(c, first)), model.Name("Groups"))
 		}, ""},
-		{"a join with what has a watermark", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
+		{"Join with one advancing watermark", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
 			other := transforms.Window((&numbers{n: 10, unbounded: true, promises: true}).read(c.Pipeline()), minutes)
 			transforms.Join(byKey(transforms.Window(c, minutes)), byKey(other), func(int, int, int) int { return 0 }, model.Name("Pairs"))
 		}, "Pairs"},
@@ -182,32 +182,32 @@ func TestWindowsThatDoNotFireAreLogged(t *testing.T) {
 			main := transforms.Window((&numbers{n: 10, unbounded: true, promises: true}).read(c.Pipeline()), minutes)
 			transforms.MapWith(main, transforms.AsIterable(transforms.Window(c, minutes)), func(n int, _ []int) int { return n }, model.Name("Looked up"))
 		}, "Looked up"},
-		{"a join that also has what is alone", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
+		{"FullJoin", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
 			keyed := byKey(transforms.Window(c, minutes))
 			transforms.FullJoin(keyed, keyed, func(int, int, int, bool, bool) int { return 0 }, model.Name("Pairs"))
 		}, "Pairs"},
-		{"a join with versions", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
+		{"JoinAsOf", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
 			transforms.JoinAsOf(byKey(c), byKey(c), func(int, int, int, bool) int { return 0 }, model.Name("Versions"))
 		}, "Versions"},
-		{"what is put in order", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
+		{"OrderByTime", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
 			transforms.OrderByTime(byKey(c), nil, model.Name("Ordered"))
 		}, "Ordered"},
-		{"sessions of values", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
+		{"GroupIntoSessions", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
 			transforms.GroupIntoSessions(byKey(c), time.Minute, nil, model.Name("Sessions"))
 		}, "Sessions"},
-		{"a watermark that moves", &numbers{n: 10, unbounded: true, promises: true}, func(c model.PCollection[int]) {
+		{"an advancing watermark", &numbers{n: 10, unbounded: true, promises: true}, func(c model.PCollection[int]) {
 			transforms.Count(transforms.Window(c, minutes))
 		}, ""},
 		{"no elements", &numbers{unbounded: true}, func(c model.PCollection[int]) {
 			transforms.Count(transforms.Window(c, minutes))
 		}, ""},
-		{"panes by count", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
+		{"a count trigger", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
 			transforms.Count(transforms.Window(c, early))
 		}, ""},
-		{"what waits for no window", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
+		{"transforms that do not wait for windows", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
 			transforms.Reshuffle(transforms.ParDoKeyed(byKey(transforms.Window(c, minutes)), sumDoFn{state.NewValue[int]("sum")}))
 		}, ""},
-		{"an input with an end", &numbers{n: 10, onRead: asleepFor(20 * time.Second)}, func(c model.PCollection[int]) {
+		{"bounded input", &numbers{n: 10, onRead: asleepFor(20 * time.Second)}, func(c model.PCollection[int]) {
 			transforms.Count(transforms.Window(c, minutes))
 		}, ""},
 	} {

@@ -116,13 +116,13 @@ func TestPanicNamesItsTransform(t *testing.T) {
 		build func(c model.PCollection[int])
 		want  string // the transform that the error must name
 	}{
-		{"a window", func(c model.PCollection[int]) {
+		{"a WindowFn", func(c model.PCollection[int]) {
 			counted(transforms.Window(c, model.WindowingStrategy{Windows: brokenWindows{}}))
 		}, "CombineGlobally/CombinePerKey"},
 		{"a combiner's Add", combinedBy("Add"), "CombineGlobally/CombinePerKey"},
 		{"a combiner's Merge", combinedBy("Merge"), "CombineGlobally/CombinePerKey"},
 		{"a combiner's Result", combinedBy("Result"), "CombineGlobally/CombinePerKey"},
-		{"what follows a grouping", func(c model.PCollection[int]) {
+		{"a DoFn downstream of GroupByKey", func(c model.PCollection[int]) {
 			groups := transforms.GroupByKey(transforms.KeyBy(c, byUnits))
 			transforms.ForEachElement(groups, func(context.Context, model.Element[model.KV[int, iter.Seq[int]]]) error { panic("broken") })
 		}, "ForEach"},

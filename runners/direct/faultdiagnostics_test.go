@@ -432,11 +432,11 @@ func TestIntentionalDelayProducesNoDiagnostic(t *testing.T) {
 			transforms.ForEach(every(p, time.Second), func(int64) {})
 			return every(p, 5*time.Minute)
 		},
-		"a limit of the rate": func(p *model.Pipeline) model.PCollection[int64] {
+		"a rate limit": func(p *model.Pipeline) model.PCollection[int64] {
 			few := transforms.Filter(every(p, time.Second), func(n int64) bool { return n < 2 })
 			return transforms.LimitRate(few, 1, 6*time.Minute)
 		},
-		"calls within their time-out": func(p *model.Pipeline) model.PCollection[int64] {
+		"async calls within their timeout": func(p *model.Pipeline) model.PCollection[int64] {
 			return transforms.Async(every(p, 10*time.Second), transforms.Calls{AtOnce: 20, Timeout: time.Minute}, func(_ context.Context, n int64) (int64, error) {
 				time.Sleep(45 * time.Second)
 				return n, nil

@@ -52,11 +52,11 @@ func TestATableIsReadBeforeItIsLookedUp(t *testing.T) {
 		names  *numbers
 		before func(model.PCollection[int]) model.PCollection[int] // if set, a transform applied upstream of the table
 	}{
-		"a topic":                       {&numbers{n: 50_000, splits: 3, unbounded: true, onRead: slow}, nil},
-		"a topic that is empty in part": {&numbers{n: 2, splits: 3, unbounded: true, onRead: slow}, nil},
-		"a file":                        {&numbers{n: 50_000, splits: 3, onRead: slow}, nil},
-		"behind an exchange":            {&numbers{n: 50_000, unbounded: true, onRead: slow}, func(c model.PCollection[int]) model.PCollection[int] { return transforms.Reshuffle(c) }},
-		"behind a slow service": {&numbers{n: 300, unbounded: true}, func(c model.PCollection[int]) model.PCollection[int] {
+		"a topic":                         {&numbers{n: 50_000, splits: 3, unbounded: true, onRead: slow}, nil},
+		"a topic with an empty partition": {&numbers{n: 2, splits: 3, unbounded: true, onRead: slow}, nil},
+		"a file":                          {&numbers{n: 50_000, splits: 3, onRead: slow}, nil},
+		"downstream of a shuffle":         {&numbers{n: 50_000, unbounded: true, onRead: slow}, func(c model.PCollection[int]) model.PCollection[int] { return transforms.Reshuffle(c) }},
+		"downstream of slow async calls": {&numbers{n: 300, unbounded: true}, func(c model.PCollection[int]) model.PCollection[int] {
 			return transforms.Async(c, transforms.Calls{AtOnce: 10}, func(_ context.Context, n int) (int, error) {
 				time.Sleep(time.Second)
 				return n, nil
@@ -88,19 +88,19 @@ func TestATableIsReadBeforeItIsLookedUp(t *testing.T) {
 func TestAggregationIsReadBeforeItIsLookedUp(t *testing.T) {
 	seen := model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: model.Accumulating}
 	for name, form := range map[string]func(model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]]{
-		"the latest": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
+		"LatestPerKey": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
 			return transforms.LatestPerKey(transforms.Window(c, seen))
 		},
-		"the highest": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
+		"Max per key": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
 			return transforms.CombinePerKey(transforms.Window(c, seen), transforms.Max[string])
 		},
-		"the highest of a table": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
+		"Max per key of a table": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
 			return transforms.CombinePerKey(transforms.Table(c), transforms.Max[string])
 		},
-		"a table with other keys": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
+		"LatestRow of a mapped table": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
 			return transforms.LatestRow(transforms.Map(transforms.Table(c), func(kv model.KV[int, string]) model.KV[int, string] { return kv }))
 		},
-		"names that come slowly": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
+		"a rate-limited table": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
 			return transforms.Table(transforms.LimitRate(c, 1000, time.Second))
 		},
 	} {

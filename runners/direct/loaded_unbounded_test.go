@@ -86,30 +86,30 @@ func TestATableIsReadyThoughItsSourceAlwaysHasMore(t *testing.T) {
 		return transforms.Read(p, s, model.Name(name))
 	}
 	for name, names := range map[string]func(p *model.Pipeline) numbersOf{
-		"no progress":        func(p *model.Pipeline) numbersOf { return read(p, tap{}, "Names") },
-		"always ten more":    func(p *model.Pipeline) numbersOf { return read(p, tap{ahead: 10}, "Names") },
-		"behind an exchange": func(p *model.Pipeline) numbersOf { return transforms.Reshuffle(read(p, tap{}, "Names")) },
-		"with one without splits": func(p *model.Pipeline) numbersOf {
+		"unknown backlog":         func(p *model.Pipeline) numbersOf { return read(p, tap{}, "Names") },
+		"constant backlog":        func(p *model.Pipeline) numbersOf { return read(p, tap{ahead: 10}, "Names") },
+		"downstream of a shuffle": func(p *model.Pipeline) numbersOf { return transforms.Reshuffle(read(p, tap{}, "Names")) },
+		"flattened with a source without splits": func(p *model.Pipeline) numbersOf {
 			return transforms.Flatten(read(p, tap{}, "Names"), read(p, splitlessSource{}, "Others"))
 		},
-		"with a file": func(p *model.Pipeline) numbersOf {
+		"flattened with a bounded source": func(p *model.Pipeline) numbersOf {
 			return transforms.Flatten(read(p, tap{}, "Names"), read(p, &numbers{n: 1000, splits: 7}, "Others"))
 		},
-		"a service that always has calls": func(p *model.Pipeline) numbersOf {
+		"async calls always in flight": func(p *model.Pipeline) numbersOf {
 			return transforms.Async(read(p, tap{}, "Names"), transforms.Calls{AtOnce: 100}, func(_ context.Context, n int) (int, error) {
 				time.Sleep(50 * time.Millisecond)
 				return n, nil
 			})
 		},
-		"a lookup that always waits": func(p *model.Pipeline) numbersOf {
+		"always waiting for a side input": func(p *model.Pipeline) numbersOf {
 			counts := transforms.CombineGlobally(transforms.Window(read(p, tap{lag: 500 * time.Millisecond}, "Counted"), seconds), transforms.Sum)
 			return transforms.MapWith(transforms.Window(read(p, tap{}, "Names"), seconds), transforms.AsSingletonOr(counts, 0), func(n, _ int) int { return n })
 		},
-		"a lookup in a table that always grows": func(p *model.Pipeline) numbersOf {
+		"a side input that keeps growing": func(p *model.Pipeline) numbersOf {
 			return transforms.MapWith(read(p, tap{}, "Names"), transforms.AsMap(namesOf(read(p, tap{}, "More names"))), func(n int, _ transforms.MapView[int, string]) int { return n })
 		},
-		"nothing at all": func(p *model.Pipeline) numbersOf { return read(p, &numbers{unbounded: true}, "Names") },
-		"a clock": func(p *model.Pipeline) numbersOf {
+		"an empty source": func(p *model.Pipeline) numbersOf { return read(p, &numbers{unbounded: true}, "Names") },
+		"PeriodicImpulse": func(p *model.Pipeline) numbersOf {
 			return transforms.Map(transforms.PeriodicImpulse(p, source.Periodic{Interval: time.Hour}), func(model.Timestamp) int { return 1 })
 		},
 	} {

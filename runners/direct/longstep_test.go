@@ -97,7 +97,7 @@ func TestAlignedOperationsWaitForALongStep(t *testing.T) {
 			}
 		})
 	})
-	t.Run("one element after another", func(t *testing.T) {
+	t.Run("a source batch size of 1", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b, r := &book{}, checkpointingRunner(vfs.NewMem())
 			r.Parallelism, r.SourceBatch = 1, 1

@@ -23,10 +23,10 @@ func TestOutputMissingBeforeCommitIsLost(t *testing.T) {
 		commit, tolerate int
 		todo             string
 	}{
-		"in the middle":                     {2, 0, "remove /state/checkpoints/000000000002 and start from checkpoint 1,"},
-		"where failures are tolerated":      {2, 5, "remove /state/checkpoints/000000000002 and start from checkpoint 1,"},
-		"with the last checkpoint of a run": {4, 0, "remove /state/checkpoints/000000000004 and start from checkpoint 3,"},
-		"with the first of all checkpoints": {1, 0, "The state directory has none"},
+		"at an intermediate checkpoint":      {2, 0, "remove /state/checkpoints/000000000002 and start from checkpoint 1,"},
+		"with checkpoint failures tolerated": {2, 5, "remove /state/checkpoints/000000000002 and start from checkpoint 1,"},
+		"at the final checkpoint":            {4, 0, "remove /state/checkpoints/000000000004 and start from checkpoint 3,"},
+		"at the first checkpoint":            {1, 0, "The state directory has none"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -24,7 +24,7 @@ func TestManyKeysKeepTheirOwnSums(t *testing.T) {
 	}{
 		"fixed windows": {groupBy(model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}), sum, 8 << 20},
 		"sessions":      {sumBy(windowing.Sessions{Gap: time.Hour}), sum, 16 << 20},
-		"sessions that do not fit when compressed": {sumBy(windowing.Sessions{Gap: time.Hour}), sum, 1 << 19},
+		"sessions that exceed memory even when compressed": {sumBy(windowing.Sessions{Gap: time.Hour}), sum, 1 << 19},
 		"a join": {func(c keyedInts) keyedInts { return joinWithin(c, c, time.Hour) }, squares, 16 << 20},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -111,14 +111,14 @@ func TestABoundedSourceIsReadInTheOrderOfEventTime(t *testing.T) {
 		tasks int
 		want  int // the maximum number of elements read ahead of an earlier, unread element
 	}{
-		{"one file, alone", one, 1, 0},
+		{"one file", one, 1, 0},
 		{"one file", one, 2, 2 * turn},
 		{"one file", one, 4, 4 * turn},
-		{"one behind another, alone", days, 1, looks},
-		{"one behind another", days, 4, 4*turn + looks},
-		{"one behind another, whole", daysWhole, 2, n/8 + looks},
-		{"side by side, alone", servers, 1, 8*turn + looks},
-		{"side by side", servers, 4, 8*turn + looks},
+		{"consecutive files", days, 1, looks},
+		{"consecutive files", days, 4, 4*turn + looks},
+		{"consecutive unsplittable files", daysWhole, 2, n/8 + looks},
+		{"overlapping files", servers, 1, 8*turn + looks},
+		{"overlapping files", servers, 4, 8*turn + looks},
 	} {
 		t.Run(fmt.Sprintf("%s, %d tasks", c.name, c.tasks), func(t *testing.T) {
 			var p model.Pipeline

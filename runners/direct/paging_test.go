@@ -187,7 +187,7 @@ func TestStateLargerThanItsMemory(t *testing.T) {
 	d := randomKeySource{n: scaledTestSize(20_000), keys: 4000}
 	sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: 10 * time.Millisecond}}
 	for name, build := range map[string]func(model.PCollection[model.KV[int64, int64]]) model.PCollection[model.KV[int64, int64]]{
-		"a count that is told in the end": func(c model.PCollection[model.KV[int64, int64]]) model.PCollection[model.KV[int64, int64]] {
+		"a count emitted at window expiration": func(c model.PCollection[model.KV[int64, int64]]) model.PCollection[model.KV[int64, int64]] {
 			return transforms.ParDoKeyed(c, newCountPerKeyFn())
 		},
 		"timers": func(c model.PCollection[model.KV[int64, int64]]) model.PCollection[model.KV[int64, int64]] {

@@ -153,13 +153,13 @@ func TestAPipelineCanBeRunAgain(t *testing.T) {
 
 func TestEmptyPipelines(t *testing.T) {
 	for name, build := range map[string]func(p *model.Pipeline){
-		"nothing at all":           func(*model.Pipeline) {},
-		"a source nobody reads":    func(p *model.Pipeline) { transforms.Create(p, 1, 2, 3) },
-		"no values":                func(p *model.Pipeline) { counted(transforms.Create[int](p)) },
-		"no splits":                func(p *model.Pipeline) { counted(transforms.Read(p, noSplits{})) },
-		"no splits side by side":   func(p *model.Pipeline) { counted(transforms.Read(p, concurrentNumbers{&numbers{}})) },
-		"a filter that keeps none": func(p *model.Pipeline) { counted(transforms.Filter((&numbers{n: 100}).read(p), isNegative)) },
-		"a join of nothing":        func(p *model.Pipeline) { joined(transforms.Create[int](p), transforms.Create[int](p)) },
+		"no transforms":                      func(*model.Pipeline) {},
+		"a source without consumers":         func(p *model.Pipeline) { transforms.Create(p, 1, 2, 3) },
+		"no values":                          func(p *model.Pipeline) { counted(transforms.Create[int](p)) },
+		"no splits":                          func(p *model.Pipeline) { counted(transforms.Read(p, noSplits{})) },
+		"a concurrent source without splits": func(p *model.Pipeline) { counted(transforms.Read(p, concurrentNumbers{&numbers{}})) },
+		"a filter that drops everything":     func(p *model.Pipeline) { counted(transforms.Filter((&numbers{n: 100}).read(p), isNegative)) },
+		"a join of empty inputs":             func(p *model.Pipeline) { joined(transforms.Create[int](p), transforms.Create[int](p)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			var p model.Pipeline

@@ -153,7 +153,7 @@ var poisonedTransforms = []struct {
 }{
 	{"Map", "17", true, func(c ints) ints { return transforms.Map(c, panicOnPoison) }},
 	{"TryMap", "17", false, func(c ints) ints { return transforms.TryMap(c, failOnPoison) }},
-	{"behind a shuffle", "17", true, func(c ints) ints { return transforms.Map(transforms.Reshuffle(c), panicOnPoison) }},
+	{"after a shuffle", "17", true, func(c ints) ints { return transforms.Map(transforms.Reshuffle(c), panicOnPoison) }},
 	{"Do in sliding windows, after it has emitted", "17", false, func(c ints) ints {
 		c = transforms.Window(c, model.WindowingStrategy{Windows: tenEveryFive})
 		return transforms.Do(c, func(ctx context.Context, e model.Element[int], out transforms.Output[int]) error {
@@ -170,7 +170,7 @@ var poisonedTransforms = []struct {
 		return without17(c)
 	}},
 	{"Add before the shuffle", `{"Key":2,"Value":17}`, true, sumsIn(tenEveryFive)},
-	{"Add behind the shuffle", `{"Key":2,"Value":17}`, true, sumsIn(windowing.Sessions{Gap: 4 * micro})},
+	{"Add after the shuffle", `{"Key":2,"Value":17}`, true, sumsIn(windowing.Sessions{Gap: 4 * micro})},
 	{"DoKeyed", `{"Key":2,"Value":17}`, false, func(c ints) ints {
 		return transforms.DoKeyed(byThree(c), nil, func(ctx context.Context, e *transforms.Keyed[int, int], out transforms.Output[int]) error {
 			v, err := failOnPoison(ctx, e.Value)

@@ -134,7 +134,7 @@ func TestAllErrorsAndPanicsRestartTheJob(t *testing.T) {
 
 func TestPermanentFailuresAreNotRestarted(t *testing.T) {
 	never := restart.FixedDelay{Attempts: 100, Delay: time.Hour}
-	t.Run("a run that cannot begin", func(t *testing.T) {
+	t.Run("a job that fails to start", func(t *testing.T) {
 		r := checkpointingRunner(vfs.NewMem())
 		r.Restart = never
 		_, err := r.Run(t.Context(), copyPipeline(&counter{n: 1}, nil, &book{openErr: errSink}))
@@ -174,7 +174,7 @@ func TestPermanentFailuresAreNotRestarted(t *testing.T) {
 			t.Errorf("the job returned %v", err)
 		}
 	})
-	t.Run("a run that is called off", func(t *testing.T) {
+	t.Run("a cancelled job", func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		r := checkpointingRunner(vfs.NewMem())
 		r.Restart = never
@@ -183,7 +183,7 @@ func TestPermanentFailuresAreNotRestarted(t *testing.T) {
 			t.Errorf("the job returned %v", err)
 		}
 	})
-	t.Run("a run in memory", func(t *testing.T) {
+	t.Run("a job without a state directory", func(t *testing.T) {
 		_, err := direct.Runner{Restart: never}.Run(t.Context(), copyPipeline(&counter{n: 100}, nil, &book{}))
 		if err == nil || !strings.Contains(err.Error(), "a restart needs a state directory") {
 			t.Errorf("the job returned %v", err)

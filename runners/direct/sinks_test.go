@@ -92,11 +92,11 @@ func TestShards(t *testing.T) {
 	for name, c := range map[string]struct {
 		parallelism, asked, sources, want int
 	}{
-		"one for each task":                        {parallelism: 3, sources: 1, want: 3},
-		"as many as the sink asks for":             {parallelism: 4, asked: 2, sources: 1, want: 2},
-		"no more than there are tasks":             {parallelism: 2, asked: 5, sources: 1, want: 2},
-		"one for each task of each of two sources": {parallelism: 3, sources: 2, want: 6},
-		"as many as asked for of two sources":      {parallelism: 3, asked: 2, sources: 2, want: 2},
+		"one per task":                             {parallelism: 3, sources: 1, want: 3},
+		"count requested by the sink":              {parallelism: 4, asked: 2, sources: 1, want: 2},
+		"capped at the parallelism":                {parallelism: 2, asked: 5, sources: 1, want: 2},
+		"two sources, one per task of each":        {parallelism: 3, sources: 2, want: 6},
+		"two sources, count requested by the sink": {parallelism: 3, asked: 2, sources: 2, want: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var p model.Pipeline

@@ -53,19 +53,19 @@ func (r *slowStatefulFn) Process(_ context.Context, e *transforms.Keyed[int, int
 }
 
 var slowPipelines = map[string]slowPipelineBuilder{
-	"behind the source": func(c *counter, b *book) *model.Pipeline { return copyPipeline(c, slowly, b) },
-	"behind a shuffle": func(c *counter, b *book) *model.Pipeline {
+	"after the source": func(c *counter, b *book) *model.Pipeline { return copyPipeline(c, slowly, b) },
+	"after a shuffle": func(c *counter, b *book) *model.Pipeline {
 		var p model.Pipeline
 		transforms.Write(transforms.TryMap(transforms.Reshuffle(transforms.Read(&p, c)), slowly), b)
 		return &p
 	},
-	"behind more of what it is given": func(c *counter, b *book) *model.Pipeline {
+	"after FlatMaps that emit more than they read": func(c *counter, b *book) *model.Pipeline {
 		var p model.Pipeline
 		many := transforms.FlatMap(transforms.Reshuffle(transforms.FlatMap(transforms.Read(&p, c), tenfold)), tenfold)
 		transforms.Write(transforms.TryMap(transforms.Reshuffle(many), slowly), b)
 		return &p
 	},
-	"at every step": func(c *counter, b *book) *model.Pipeline {
+	"in every stage": func(c *counter, b *book) *model.Pipeline {
 		var p model.Pipeline
 		out := transforms.TryMap(transforms.Read(&p, c), slowly)
 		for range 3 {

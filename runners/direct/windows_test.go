@@ -40,7 +40,7 @@ func TestWrongWindowsOfAWindowFnFailTheJob(t *testing.T) {
 	}{
 		"lifted":             {false, counted},
 		"grouped":            {false, func(c model.PCollection[int]) { transforms.GroupByKey(transforms.KeyBy(c, byUnits)) }},
-		"in front of a DoFn": {false, func(c model.PCollection[int]) { transforms.Write(c, &recordingSink{}) }},
+		"upstream of a DoFn": {false, func(c model.PCollection[int]) { transforms.Write(c, &recordingSink{}) }},
 		"by element":         {true, func(c model.PCollection[int]) { transforms.Write(c, &recordingSink{}) }},
 	}
 	for name, windows := range map[string]given{
@@ -162,7 +162,7 @@ func TestElementsWithoutAWindowAreCounted(t *testing.T) {
 		"lifted":             {timestampOnlyWindowFn{given{}}, counted, "CombineGlobally/CombinePerKey"},
 		"sliced":             {unsliced{}, counted, "CombineGlobally/CombinePerKey"},
 		"grouped":            {timestampOnlyWindowFn{given{}}, func(c model.PCollection[int]) { transforms.GroupByKey(transforms.KeyBy(c, byUnits)) }, "GroupByKey"},
-		"in front of a DoFn": {timestampOnlyWindowFn{given{}}, func(c model.PCollection[int]) { transforms.Write(c, &recordingSink{}) }, "Write"},
+		"upstream of a DoFn": {timestampOnlyWindowFn{given{}}, func(c model.PCollection[int]) { transforms.Write(c, &recordingSink{}) }, "Write"},
 		"by element":         {given{}, counted, "Window"},
 	} {
 		t.Run(name, func(t *testing.T) {

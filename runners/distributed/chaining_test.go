@@ -42,9 +42,9 @@ func TestASavepointOfAnOlderVersionIsTaken(t *testing.T) {
 		problem string
 	}{
 		{"a savepoint of this version", Runner{Savepoint: "/s"}, func(chained bool) bool { return chained }, []bool{false}, ""},
-		{"one of an older version", Runner{Savepoint: "/s"}, func(chained bool) bool { return !chained }, []bool{false, true}, ""},
-		{"one of another pipeline", Runner{Savepoint: "/s"}, func(bool) bool { return true }, []bool{false, true}, "the savepoint /s has state that matches no transform"},
-		{"the user decides", Runner{Savepoint: "/s"}.WithOption("operator_chaining", true), func(bool) bool { return true }, []bool{true}, "matches no transform"},
+		{"a savepoint of an older version", Runner{Savepoint: "/s"}, func(chained bool) bool { return !chained }, []bool{false, true}, ""},
+		{"a savepoint of another pipeline", Runner{Savepoint: "/s"}, func(bool) bool { return true }, []bool{false, true}, "the savepoint /s has state that matches no transform"},
+		{"operator_chaining set explicitly", Runner{Savepoint: "/s"}.WithOption("operator_chaining", true), func(bool) bool { return true }, []bool{true}, "matches no transform"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			chained, rep, err := restoreOnFakeJobService(t, tt.r, tt.refuses)

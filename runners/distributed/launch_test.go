@@ -110,7 +110,7 @@ func TestPortableRunnerStartsTheWorkers(t *testing.T) {
 			l.boot(t, string(options))
 		})
 	})
-	t.Run("by Beam's boot program, while that of another job writes its options", func(t *testing.T) {
+	t.Run("by Beam's boot program, with a partly written options file", func(t *testing.T) {
 		countLaunched(t, "process:/opt/boot", func(l *launcher) { l.boot(t, `{"beam:option:mill`) })
 	})
 }

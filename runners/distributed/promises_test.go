@@ -23,9 +23,9 @@ func TestLostOutputFailsTheJob(t *testing.T) {
 		gone   sink.MissingOutputError
 		allows bool
 	}{
-		{"the sink knows that it is lost", sink.MissingOutputError{Things: []string{"a"}, Lost: true}, false},
-		{"nobody has committed it before", sink.MissingOutputError{Things: []string{"a"}}, false},
-		{"allowed", sink.MissingOutputError{Things: []string{"a"}, Lost: true}, true},
+		{"the sink reports the output as lost", sink.MissingOutputError{Things: []string{"a"}, Lost: true}, false},
+		{"missing at the first commit", sink.MissingOutputError{Things: []string{"a"}}, false},
+		{"loss allowed", sink.MissingOutputError{Things: []string{"a"}, Lost: true}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var p model.Pipeline
@@ -95,11 +95,11 @@ func TestGuarantees(t *testing.T) {
 		runner Runner
 		want   runners.Level
 	}{
-		{"input without an end", endless, Runner{}, runners.ExactlyOnce},
-		{"a source that forgets", nonReplayableSource{endless}, Runner{}, runners.AtMostOnce},
-		{"input that ends", &feed{}, Runner{}, runners.ExactlyOnce},
-		{"the same, begun again after a failure", &feed{}, Runner{}.WithOption(optionRetries, 3), runners.AtLeastOnce},
-		{"without an end, begun again", endless, Runner{}.WithOption(optionRetries, 3), runners.ExactlyOnce},
+		{"unbounded input", endless, Runner{}, runners.ExactlyOnce},
+		{"non-replayable source", nonReplayableSource{endless}, Runner{}, runners.AtMostOnce},
+		{"bounded input", &feed{}, Runner{}, runners.ExactlyOnce},
+		{"bounded input with retries", &feed{}, Runner{}.WithOption(optionRetries, 3), runners.AtLeastOnce},
+		{"unbounded input with retries", endless, Runner{}.WithOption(optionRetries, 3), runners.ExactlyOnce},
 	} {
 		var p model.Pipeline
 		transforms.Write(transforms.Map(transforms.Read(&p, c.source), model.KV[string, int].String), &ledger{})

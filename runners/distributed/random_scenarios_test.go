@@ -72,7 +72,7 @@ var stories = []story{
 		}))
 		return transforms.Keys(transforms.Deduplicate(visits, func(kv model.KV[string, int]) string { return kv.Key }, 2*time.Minute))
 	}},
-	{name: "two groupings", build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
+	{name: "two aggregations", build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
 		minutes := transforms.CombinePerKey(byMinute(numbers(p, newRandomFeed(luck, randomKVGenerator(luck))), model.WindowingStrategy{}), transforms.Counting)
 		counts := transforms.Map(minutes, func(kv model.KV[string, int64]) model.KV[int64, int] { return model.KVOf(kv.Value, 1) })
 		return formatWithMetadata(transforms.CombinePerKey(transforms.Window(counts, model.WindowingStrategy{Windows: windowing.Fixed{Size: 3 * time.Minute}}), transforms.Sum))
@@ -85,7 +85,7 @@ var stories = []story{
 				return fmt.Sprint(kv, " ", sum, " ", ok)
 			})
 	}},
-	{name: "endless", endless: true, build: buildUnboundedSums, want: endlessWant},
+	{name: "unbounded", endless: true, build: buildUnboundedSums, want: endlessWant},
 	{name: "a silent split", endless: true, want: endlessWant, build: func(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
 		f := newRandomFeed(luck, randomKVGenerator(luck))
 		f.splits, f.silent = append([][]event{nil}, f.splits...), true

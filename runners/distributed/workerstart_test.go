@@ -74,7 +74,7 @@ func TestBeamsBootProgramFetchesTheProgram(t *testing.T) {
 		t.Skip("enable with: MILLRACE_TEST_BOOT=PATH of Beam's boot program, and MILLRACE_TEST_ENGINE=localhost:PORT of a Flink; .ci/soak flink does it")
 	}
 	t.Run("as a process", func(t *testing.T) { bootCounts(t, t.TempDir(), boot) })
-	t.Run("with the folder and the variables of a container", func(t *testing.T) {
+	t.Run("with a container's directory and environment", func(t *testing.T) {
 		folder := t.TempDir()
 		script := fmt.Sprintf("#!/bin/sh\nunset MILLRACE_ARGUMENTS\ncd '%s' && exec '%s' \"$@\"\n", folder, boot)
 		if err := os.WriteFile(folder+"/container", []byte(script), 0o700); err != nil {

@@ -50,28 +50,28 @@ func TestFailuresAreReported(t *testing.T) {
 		change func(*kafka.Runner)
 		want   string
 	}{
-		"no broker":              {before: func(w *kafkaTestEnv) { w.build = func(p *model.Pipeline) { sums(p, w.feed) }; w.cluster.Close() }, change: func(r *kafka.Runner) { r.StartupTimeout = time.Second }, want: "check the addresses"},
-		"no name":                {change: func(r *kafka.Runner) { r.App = "" }, want: "-app"},
-		"a bad name":             {change: func(r *kafka.Runner) { r.App = "a b" }, want: "is not a valid topic prefix"},
-		"no right to create":     {before: denies(kmsg.CreateTopics, kerr.TopicAuthorizationFailed), want: "topics that begin with app-"},
-		"no right to write":      {before: denies(kmsg.Produce, kerr.TopicAuthorizationFailed), want: "topics that begin with app-"},
-		"no right to delete":     {before: denies(kmsg.DeleteRecords, kerr.TopicAuthorizationFailed), want: "DELETE"},
-		"no right to transact":   {before: denies(kmsg.InitProducerID, kerr.TransactionalIDAuthorizationFailed), want: "transactional IDs that begin with app-"},
-		"no right to join":       {before: denies(kmsg.JoinGroup, kerr.GroupAuthorizationFailed), want: "on the group app"},
-		"a session that is long": {change: func(r *kafka.Runner) { r.SessionTimeout = 24 * time.Hour }, want: "-session-timeout"},
-		"a topic with retention": {before: func(w *kafkaTestEnv) { w.must(w.cluster.CreateTopic("app-state", groups, nil)) }, want: "topic app-state has retention.ms="},
-		"other key groups":       {before: (*kafkaTestEnv).ran, change: func(r *kafka.Runner) { r.KeyGroups = 8 }, want: "has 4 partitions, but the program has 8 key groups"},
-		"a deleted topic":        {before: func(w *kafkaTestEnv) { w.ran(); w.must(w.cluster.DeleteTopic("app-state")) }, want: "topic app-state is missing"},
-		"deleted plans":          {before: func(w *kafkaTestEnv) { w.ran(); w.must(w.cluster.DeleteTopic("app-plans")) }, want: "has no pipeline version for them"},
-		"a deleted beginning":    {before: func(w *kafkaTestEnv) { w.ran(); w.must(w.cluster.DeleteRecords("app-state", 1, 1)) }, want: "transaction 1 is missing"},
-		"a stranger's record": {before: func(w *kafkaTestEnv) {
+		"no broker":                  {before: func(w *kafkaTestEnv) { w.build = func(p *model.Pipeline) { sums(p, w.feed) }; w.cluster.Close() }, change: func(r *kafka.Runner) { r.StartupTimeout = time.Second }, want: "check the addresses"},
+		"no application name":        {change: func(r *kafka.Runner) { r.App = "" }, want: "-app"},
+		"invalid application name":   {change: func(r *kafka.Runner) { r.App = "a b" }, want: "is not a valid topic prefix"},
+		"CreateTopics denied":        {before: denies(kmsg.CreateTopics, kerr.TopicAuthorizationFailed), want: "topics that begin with app-"},
+		"Produce denied":             {before: denies(kmsg.Produce, kerr.TopicAuthorizationFailed), want: "topics that begin with app-"},
+		"DeleteRecords denied":       {before: denies(kmsg.DeleteRecords, kerr.TopicAuthorizationFailed), want: "DELETE"},
+		"InitProducerID denied":      {before: denies(kmsg.InitProducerID, kerr.TransactionalIDAuthorizationFailed), want: "transactional IDs that begin with app-"},
+		"JoinGroup denied":           {before: denies(kmsg.JoinGroup, kerr.GroupAuthorizationFailed), want: "on the group app"},
+		"session timeout too long":   {change: func(r *kafka.Runner) { r.SessionTimeout = 24 * time.Hour }, want: "-session-timeout"},
+		"state topic with retention": {before: func(w *kafkaTestEnv) { w.must(w.cluster.CreateTopic("app-state", groups, nil)) }, want: "topic app-state has retention.ms="},
+		"different key group count":  {before: (*kafkaTestEnv).ran, change: func(r *kafka.Runner) { r.KeyGroups = 8 }, want: "has 4 partitions, but the program has 8 key groups"},
+		"state topic deleted":        {before: func(w *kafkaTestEnv) { w.ran(); w.must(w.cluster.DeleteTopic("app-state")) }, want: "topic app-state is missing"},
+		"plans topic deleted":        {before: func(w *kafkaTestEnv) { w.ran(); w.must(w.cluster.DeleteTopic("app-plans")) }, want: "has no pipeline version for them"},
+		"first state record deleted": {before: func(w *kafkaTestEnv) { w.ran(); w.must(w.cluster.DeleteRecords("app-state", 1, 1)) }, want: "transaction 1 is missing"},
+		"record from a foreign producer": {before: func(w *kafkaTestEnv) {
 			w.ran()
 			w.must(w.client().ProduceSync(w.t.Context(), &kgo.Record{Topic: "app-blocks", Value: []byte("hello, is anybody there?")}).FirstErr())
 		}, want: "something other than Millrace"},
-		"a standby without a disk": {change: func(r *kafka.Runner) { r.Standbys = 1 }, want: "-local-dir"},
-		"a file as the folder":     {change: func(r *kafka.Runner) { r.LocalDir = "doc.go" }, want: "the directory for local stores"},
-		"a store that is no URL":   {change: func(r *kafka.Runner) { r.CheckpointStorage = "bucket" }, want: "must be a URL"},
-		"no topic for results":     {before: func(w *kafkaTestEnv) { w.must(w.cluster.DeleteTopic("results")) }, want: "there is no such topic"},
+		"standby without a local directory": {change: func(r *kafka.Runner) { r.Standbys = 1 }, want: "-local-dir"},
+		"local directory is a file":         {change: func(r *kafka.Runner) { r.LocalDir = "doc.go" }, want: "the directory for local stores"},
+		"checkpoint storage is not a URL":   {change: func(r *kafka.Runner) { r.CheckpointStorage = "bucket" }, want: "must be a URL"},
+		"output topic missing":              {before: func(w *kafkaTestEnv) { w.must(w.cluster.DeleteTopic("results")) }, want: "there is no such topic"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newKafkaTestEnv(t)

@@ -84,10 +84,10 @@ func TestARestartReadsOnlyTheTail(t *testing.T) {
 
 func TestCopyThatIsCorruptCostsOnlyTime(t *testing.T) {
 	for name, damage := range map[string]func(content []byte) []byte{
-		"cut short":         func(b []byte) []byte { return b[:len(b)-3] },
-		"a bit is flipped":  func(b []byte) []byte { b[len(b)/2] ^= 1; return b },
-		"empty":             func([]byte) []byte { return nil },
-		"it is there twice": func(b []byte) []byte { return append(b, b...) },
+		"truncated":          func(b []byte) []byte { return b[:len(b)-3] },
+		"a bit is flipped":   func(b []byte) []byte { b[len(b)/2] ^= 1; return b },
+		"empty":              func([]byte) []byte { return nil },
+		"duplicated content": func(b []byte) []byte { return append(b, b...) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, dir := newKafkaTestEnv(t), t.TempDir()

@@ -36,7 +36,7 @@ func TestElementsThatAlwaysFailAreQuarantinedOnce(t *testing.T) {
 			}, model.Name("picky"))
 		})
 	})
-	t.Run("when they are in the topic of blocks already", func(t *testing.T) {
+	t.Run("after the shuffle topic", func(t *testing.T) {
 		checkQuarantine(t, func(c model.PCollection[int64]) model.PCollection[int64] {
 			keyed := transforms.KeyBy(c, func(n int64) int64 { return n % 7 })
 			return transforms.DoKeyed(keyed, nil, func(_ context.Context, e *transforms.Keyed[int64, int64], out transforms.Output[int64]) error {

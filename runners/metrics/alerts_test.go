@@ -28,7 +28,7 @@ var faultScenarios = []struct {
 	alarms   within
 	findings []string
 }{
-	{"all is well", injectedFault{}, 11 * minute, nil, nil},
+	{"no fault", injectedFault{}, 11 * minute, nil, nil},
 	{"no state directory", injectedFault{runner: func(_ *testing.T, r *direct.Runner) { r.Checkpoints.Dir, r.Restart = "", nil }}, 5 * minute, nil, nil},
 	{"a partition is idle", injectedFault{silent: []string{"orders/1"}, idleAfter: 20 * time.Second}, 4 * minute, nil, nil},
 	{"one failure", injectedFault{hiccup: true}, 3 * minute, nil, []string{"run-fails watch", "run-fails wrong"}},
@@ -41,7 +41,7 @@ var faultScenarios = []struct {
 		within{"SplitSilent": 3 * minute, "WatermarkBehind": 11 * minute}, []string{"watermark-stands watch"},
 	},
 	{
-		"orders come too late", injectedFault{late: true}, 2 * minute,
+		"orders arrive late", injectedFault{late: true}, 2 * minute,
 		within{"ElementsDropped": minute / 2, "SomethingIsWrong": 2 * minute}, []string{"elements-dropped wrong"},
 	},
 	{
@@ -53,7 +53,7 @@ var faultScenarios = []struct {
 		within{"RunFailed": minute / 2}, nil,
 	},
 	{
-		"poison is set aside", injectedFault{poison: true, runner: enableQuarantine}, 2 * minute,
+		"poison is quarantined", injectedFault{poison: true, runner: enableQuarantine}, 2 * minute,
 		within{"ElementSetAside": minute}, []string{"set-aside watch"},
 	},
 	{

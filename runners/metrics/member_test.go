@@ -78,13 +78,13 @@ func TestAMemberWithoutKeyGroups(t *testing.T) {
 			func(r *runners.Report) { r.Member.KeyGroups = nil },
 			[]string{"member_key_groups 0", "member_sources_paused 0", "member_standbys 3", "member_waiting 0"},
 		},
-		"one that waits for another version": {
+		"waiting for another version": {
 			func(r *runners.Report) {
 				r.State, r.Member.KeyGroups, r.Member.Waits = runners.Starting, nil, "others have the key groups"
 			},
 			[]string{"member_key_groups 0", "member_standbys 0", "member_waiting 1"},
 		},
-		"one that has dropped them": {
+		"restarting after dropping its key groups": {
 			func(r *runners.Report) { r.State = runners.Restarting },
 			[]string{"member_key_groups 0", "member_standbys 0", "member_waiting 0"},
 		},

@@ -91,7 +91,7 @@ func TestTheHealthOfAMember(t *testing.T) {
 		healthy, ready int
 		says           string
 	}{
-		{"at work", kafkaWorkerReport, yes, yes, "ok: running"},
+		{"running", kafkaWorkerReport, yes, yes, "ok: running"},
 		{"paused", paused, yes, yes, "ok: running"},
 		{"spare", spareWorkerReport, yes, yes, "ok: running"},
 		{"joining", withReportChange(spareWorkerReport, withJobState(runners.Starting)), yes, no, "starting"},
@@ -100,13 +100,13 @@ func TestTheHealthOfAMember(t *testing.T) {
 		{"waiting for the old version to leave", waiting, yes, yes, "Waiting for workers with another pipeline"},
 		{"waiting to save", saving, yes, yes, "Waiting for the other workers to leave"},
 		{"catching up", catchingUp, yes, yes, "Catching up"},
-		{"held back by another", heldBack, yes, yes, "key group 5 holds the watermark"},
-		{"with code that hangs", withReportChange(kafkaWorkerReport, withHungStep(false)), yes, yes, "does not return"},
+		{"watermark held back by another instance", heldBack, yes, yes, "key group 5 holds the watermark"},
+		{"user code hangs", withReportChange(kafkaWorkerReport, withHungStep(false)), yes, yes, "does not return"},
 		{"stuck", withReportChange(kafkaWorkerReport, withHungStep(true)), no, yes, "does not return"},
-		{"stuck while it joins anew", withReportChange(withReportChange(kafkaWorkerReport, withHungStep(true)), withJobState(runners.Starting)), no, no, "does not return"},
-		{"without a broker after it has waited", withReportChange(waiting, withJobState(runners.Restarting)), yes, no, "restarting"},
-		{"stopped while it waited", withReportChange(waiting, withJobState(runners.Stopped)), yes, no, "stopped"},
-		{"refused after it has waited", withReportChange(waiting, withJobState(runners.Failed)), no, no, "failed"},
+		{"stuck while rejoining", withReportChange(withReportChange(kafkaWorkerReport, withHungStep(true)), withJobState(runners.Starting)), no, no, "does not return"},
+		{"restarting after waiting", withReportChange(waiting, withJobState(runners.Restarting)), yes, no, "restarting"},
+		{"stopped while waiting", withReportChange(waiting, withJobState(runners.Stopped)), yes, no, "stopped"},
+		{"failed after waiting", withReportChange(waiting, withJobState(runners.Failed)), no, no, "failed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newServerWithJob(t, Access{})

@@ -37,8 +37,8 @@ func keep(ctx context.Context, tx *sql.Tx, changes []transforms.Change[locker]) 
 func TestRowsThatSwapKeysAreAllWritten(t *testing.T) {
 	const n = 2000
 	for name, moves := range map[string]func(owner int) [][2]int{ // each move is an owner and a locker; locker 0 means no locker
-		"others take the lockers of those who leave": func(owner int) [][2]int { return [][2]int{{owner, 0}, {n + owner, owner}} },
-		"all move on by one":                         func(owner int) [][2]int { return [][2]int{{owner, owner + 1}} },
+		"new rows take over released keys": func(owner int) [][2]int { return [][2]int{{owner, 0}, {n + owner, owner}} },
+		"every key shifts by one":          func(owner int) [][2]int { return [][2]int{{owner, owner + 1}} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			everyDatabase(t, func(t *testing.T, db *sql.DB) {

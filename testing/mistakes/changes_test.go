@@ -42,39 +42,39 @@ var testKafkaCluster = kafkaio.Cluster{Brokers: []string{"localhost:9092"}}
 
 // changelogSinkCases are cases that write updating results to sinks that cannot accept them.
 var changelogSinkCases = []mistake{
-	{"retractions for a sink", func(p *model.Pipeline) {
+	{"retractions to an append-only sink", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), lateUpdateStrategy(model.Retracting)), transforms.Sum)
 		transforms.Write(sums, place[pair]{})
 	}},
-	{"retractions for text", func(p *model.Pipeline) {
+	{"retractions to a text sink", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), lateUpdateStrategy(model.Retracting)), transforms.Sum)
 		textio.Write(transforms.Keys(sums), "out", textio.WriteOptions{})
 	}},
-	{"a table for CSV", func(p *model.Pipeline) {
+	{"a table to a CSV sink", func(p *model.Pipeline) {
 		table := transforms.Table(somePairs(p))
 		csvio.Write(transforms.Map(table, toFlight), "out", csvio.WriteOptions{})
 	}},
-	{"a table for a topic", func(p *model.Pipeline) {
+	{"a table to a Kafka sink", func(p *model.Pipeline) {
 		table := transforms.Table(somePairs(p))
 		kafkaio.Write(transforms.Map(table, toRecord), kafkaio.WriteOptions{Cluster: testKafkaCluster, Topic: "sums"})
 	}},
-	{"corrections without retractions for CSV with changes", func(p *model.Pipeline) {
+	{"accumulating panes to CSV with ChangeColumn", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), lateUpdateStrategy(model.Accumulating)), transforms.Sum)
 		csvio.Write(transforms.Map(sums, toFlight), "out", csvio.WriteOptions{ChangeColumn: "change"})
 	}},
-	{"a column for changes that a field has", func(p *model.Pipeline) {
+	{"ChangeColumn collides with a field", func(p *model.Pipeline) {
 		csvio.Write(transforms.Create[flight](p), "out", csvio.WriteOptions{ChangeColumn: "from"})
 	}},
-	{"parts of sums for a topic with upserts", func(p *model.Pipeline) {
+	{"discarding panes to a Kafka upsert sink", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), lateUpdateStrategy(model.Discarding)), transforms.Sum)
 		kafkaio.Write(transforms.Map(sums, toRecord), kafkaio.WriteOptions{Cluster: testKafkaCluster, Topic: "sums", Upserts: true})
 	}},
-	{"panes for a topic with upserts that may overtake each other", func(p *model.Pipeline) {
+	{"reordered panes to a Kafka upsert sink", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), lateUpdateStrategy(model.Accumulating)), transforms.Sum)
 		records := transforms.Map(transforms.Reshuffle(sums), toRecord)
 		kafkaio.Write(records, kafkaio.WriteOptions{Cluster: testKafkaCluster, Topic: "sums", Upserts: true})
 	}},
 	{"upserts without keys", func(p *model.Pipeline) { transforms.Write(somePairs(p), placeByKey[pair]{}) }},
 	{"upserts in several shards", func(p *model.Pipeline) { transforms.Write(somePairs(p), placeInTwo{}) }},
-	{"a mirror in several shards", func(p *model.Pipeline) { transforms.Write(somePairs(p), mirrorInTwo{}) }},
+	{"a mirroring sink with several shards", func(p *model.Pipeline) { transforms.Write(somePairs(p), mirrorInTwo{}) }},
 }

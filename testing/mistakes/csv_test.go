@@ -75,26 +75,26 @@ type standIn struct {
 func (s standIn) Unwrap() any { return s.src }
 
 var rows = []mistake{
-	{"rows that are no structs", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[int]{}))},
+	{"a row type that is not a struct", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[int]{}))},
 	{"rows without fields", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[struct{}]{}))},
-	{"rows with wrong fields", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[wrong]{}))},
-	{"columns that there are not", readRows(csvio.Options[flight]{Columns: []string{"from", "FROM", "airline"}})},
-	{"columns twice", readRows(csvio.Options[flight]{Columns: []string{"From", "From", "To"}})},
-	{"a comma that is a letter", readRows(csvio.Options[flight]{Comma: 'x'})},
+	{"invalid field tags and types", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[wrong]{}))},
+	{"Columns that do not match the fields", readRows(csvio.Options[flight]{Columns: []string{"from", "FROM", "airline"}})},
+	{"duplicate Columns", readRows(csvio.Options[flight]{Columns: []string{"From", "From", "To"}})},
+	{"a letter as Comma", readRows(csvio.Options[flight]{Comma: 'x'})},
 	{"options out of range", readRows(csvio.Options[flight]{Comment: ',', SkipLines: -1, Null: []string{""}, OutOfOrderness: time.Second})},
-	{"columns for no field", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[alike]{Columns: []string{"x"}}))},
-	{"a column for two fields", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[alike]{Columns: []string{"Ab"}}))},
-	{"quotes that contradict each other", readRows(csvio.Options[flight]{Quote: ',', Escape: 'x', NoQuotes: true, InlineComments: true})},
-	{"a decimal sign that is none", readRows(csvio.Options[flight]{Decimal: ';'})},
-	{"a sign of thousands that is none", readRows(csvio.Options[flight]{Thousands: 'k'})},
-	{"one sign for thousands and fractions", readRows(csvio.Options[flight]{Thousands: '.'})},
-	{"a name with a comma", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[windy]{}))},
+	{"no column matches a field", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[alike]{Columns: []string{"x"}}))},
+	{"a column matches two fields", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[alike]{Columns: []string{"Ab"}}))},
+	{"conflicting quote options", readRows(csvio.Options[flight]{Quote: ',', Escape: 'x', NoQuotes: true, InlineComments: true})},
+	{"an invalid decimal separator", readRows(csvio.Options[flight]{Decimal: ';'})},
+	{"an invalid thousands separator", readRows(csvio.Options[flight]{Thousands: 'k'})},
+	{"the same thousands and decimal separator", readRows(csvio.Options[flight]{Thousands: '.'})},
+	{"a column name with a comma", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[windy]{}))},
 	{"rows that cannot be written", func(p *model.Pipeline) { csvio.Write(transforms.Create[guest](p), "out", csvio.WriteOptions{}) }},
 }
 
 var times = []mistake{
-	{"times with wrong layouts", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[many]{}))},
-	{"a zone for no times", readRows(csvio.Options[flight]{Zone: time.UTC})},
-	{"a last day for no dates", readRows(csvio.Options[flight]{LastDay: time.Unix(0, 0)})},
-	{"the zone of the machine", readRows(csvio.Options[flight]{Zone: time.Local})},
+	{"invalid time layouts", readWithoutInstantiating(csvio.Source("*.csv", csvio.Options[many]{}))},
+	{"Zone without time fields", readRows(csvio.Options[flight]{Zone: time.UTC})},
+	{"LastDay without a yearless layout", readRows(csvio.Options[flight]{LastDay: time.Unix(0, 0)})},
+	{"time.Local as Zone", readRows(csvio.Options[flight]{Zone: time.Local})},
 }

@@ -22,11 +22,11 @@ var deadLetterCases = []mistake{
 		transforms.TryMap[int, int](someInts(p), nil, bad.To())
 		countAll(bad.Collection())
 	}},
-	{"DeadLetters without an attempt", func(p *model.Pipeline) {
+	{"DeadLetters with zero attempts", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
 		transforms.TryMap(someInts(p), succeed, bad.AfterAttempts(0))
 	}},
-	{"DeadLetters behind a table", func(p *model.Pipeline) {
+	{"DeadLetters downstream of a table", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
 		transforms.TryMap(transforms.Values(transforms.Table(somePairs(p))), succeed, bad.To())
 	}},
@@ -35,22 +35,22 @@ var deadLetterCases = []mistake{
 		transforms.Map(someInts(p), same, bad.To())
 		countAll(bad.Collection())
 	}},
-	{"DeadLetters of Count, which is made of others", func(p *model.Pipeline) {
+	{"DeadLetters of the composite Count", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
 		transforms.Count(someInts(p), bad.To())
 		countAll(bad.Collection())
 	}},
-	{"DeadLetters behind a mistake", func(p *model.Pipeline) {
+	{"DeadLetters downstream of a construction error", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
 		transforms.Map(transforms.Filter(someInts(p), nil), same, bad.To())
 		countAll(bad.Collection())
 	}},
-	{"DeadLetters of other elements", func(p *model.Pipeline) {
+	{"DeadLetters with the wrong element type", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[string]
 		transforms.TryMap(someInts(p), succeed, bad.To())
 		countAll(bad.Collection())
 	}},
-	{"DeadLetters of two transforms", func(p *model.Pipeline) {
+	{"DeadLetters shared by two transforms", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
 		transforms.TryMap(someInts(p), succeed, bad.To())
 		transforms.Async(someInts(p), transforms.Calls{AtOnce: 1}, succeed, bad.To())
@@ -60,7 +60,7 @@ var deadLetterCases = []mistake{
 		transforms.TryMap(someInts(p), succeed, one.To(), bad.To())
 		countAll(bad.Collection())
 	}},
-	{"attempts of DeadLetters for Async", func(p *model.Pipeline) {
+	{"AfterAttempts on Async", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
 		transforms.Async(someInts(p), transforms.Calls{AtOnce: 1}, succeed, bad.AfterAttempts(3))
 	}},
@@ -68,12 +68,12 @@ var deadLetterCases = []mistake{
 		var bad transforms.DeadLetters[flight]
 		csvio.Read(p, "*.csv", csvio.Options[flight]{}, bad.To())
 	}},
-	{"BadRows of another source", func(p *model.Pipeline) {
+	{"BadRows passed to transforms.Read", func(p *model.Pipeline) {
 		var bad csvio.BadRows
 		transforms.Read(p, csvio.Source("*.csv", csvio.Options[flight]{}), bad.To())
 		countAll(bad.Collection())
 	}},
-	{"BadRows of two sources", func(p *model.Pipeline) {
+	{"BadRows shared by two sources", func(p *model.Pipeline) {
 		var bad csvio.BadRows
 		csvio.Read(p, "*.csv", csvio.Options[flight]{}, bad.To())
 		csvio.Read(p, "*.csv", csvio.Options[flight]{}, bad.To())

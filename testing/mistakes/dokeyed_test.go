@@ -30,10 +30,10 @@ var parDoKeyedCases = []mistake{
 	{"a processing-time timer without OnWindowExpiration", func(p *model.Pipeline) {
 		transforms.ParDoKeyed(somePairs(p), visits{state.NewProcessingTimer("reminder")})
 	}},
-	{"OnTimer with other arguments", func(p *model.Pipeline) {
+	{"OnTimer with the wrong signature", func(p *model.Pipeline) {
 		transforms.ParDoKeyed(somePairs(p), closing{visits{state.NewEventTimer("reminder")}})
 	}},
-	{"a value in sessions", func(p *model.Pipeline) {
+	{"value state in session windows", func(p *model.Pipeline) {
 		transforms.ParDoKeyed(transforms.Window(somePairs(p), strategy{Windows: sessions}), visits{state.NewValue[int]("count")})
 	}},
 	{"Deduplicate in sessions", func(p *model.Pipeline) {
@@ -47,19 +47,19 @@ var parDoKeyedCases = []mistake{
 
 // stateCellCases are cases with invalid state cell declarations.
 var stateCellCases = []mistake{
-	{"a cell without a constructor", func(p *model.Pipeline) { transforms.ParDoKeyed(somePairs(p), visits{state.Value[int]{}}) }},
-	{"an empty cell in a list", func(p *model.Pipeline) {
+	{"an uninitialized cell", func(p *model.Pipeline) { transforms.ParDoKeyed(somePairs(p), visits{state.Value[int]{}}) }},
+	{"an uninitialized cell for DoKeyed", func(p *model.Pipeline) {
 		transforms.DoKeyed(somePairs(p), []state.Cell{state.Value[int]{}}, func(context.Context, *transforms.Keyed[string, int], transforms.Output[int]) error { return nil })
 	}},
 	{"a cell without a name", func(p *model.Pipeline) { transforms.ParDoKeyed(somePairs(p), visits{state.NewValue[int]("")}) }},
-	{"a cell twice", func(p *model.Pipeline) {
+	{"a cell listed twice", func(p *model.Pipeline) {
 		count := state.NewValue[int]("count")
 		transforms.ParDoKeyed(somePairs(p), visits{count, count})
 	}},
-	{"two cells of one name", func(p *model.Pipeline) {
+	{"two cells with the same name", func(p *model.Pipeline) {
 		transforms.ParDoKeyed(somePairs(p), visits{state.NewValue[int]("count"), state.NewBag[int]("count")})
 	}},
-	{"a cell of two DoFns", func(p *model.Pipeline) {
+	{"a cell shared by two DoFns", func(p *model.Pipeline) {
 		count := state.NewValue[int]("count")
 		transforms.ParDoKeyed(somePairs(p), visits{count})
 		transforms.ParDoKeyed(somePairs(p), visits{count, state.NewBag[int]("all")})
@@ -68,10 +68,10 @@ var stateCellCases = []mistake{
 	{"a cell without a combiner", func(p *model.Pipeline) {
 		transforms.ParDoKeyed(somePairs(p), visits{state.NewCombining[int, int, int]("sum", nil)})
 	}},
-	{"a cell that expires at once", func(p *model.Pipeline) {
+	{"a cell with a TTL of zero", func(p *model.Pipeline) {
 		transforms.ParDoKeyed(somePairs(p), visits{state.NewValue[int]("count", state.ExpireAfterEventTime(0))})
 	}},
-	{"a cell that expires twice", func(p *model.Pipeline) {
+	{"a cell with two expiry options", func(p *model.Pipeline) {
 		transforms.ParDoKeyed(somePairs(p), visits{state.NewValue[int]("count", state.ExpireAfterEventTime(time.Hour), state.ExpireAfterProcessingTime(time.Hour))})
 	}},
 }

@@ -103,44 +103,44 @@ var downstreamOfErrorCases = []mistake{
 
 // invalidArgumentCases are cases that pass invalid functions or parameters to a transform.
 var invalidArgumentCases = []mistake{
-	{"two mistakes in one pipeline", func(p *model.Pipeline) {
+	{"two errors in one pipeline", func(p *model.Pipeline) {
 		ints := someInts(p)
 		transforms.Filter(ints, nil)
 		transforms.ForEachElement(ints, nil)
 	}},
-	{"Partition into no parts", func(p *model.Pipeline) { transforms.Partition(someInts(p), 0, same) }},
-	{"AsMultimap of the log of a table", func(p *model.Pipeline) {
+	{"Partition into zero outputs", func(p *model.Pipeline) { transforms.Partition(someInts(p), 0, same) }},
+	{"AsMultimap of a changelog", func(p *model.Pipeline) {
 		log := transforms.Changes(transforms.Table(somePairs(p)))
 		transforms.AsMultimap(transforms.Map(log, func(c transforms.Change[pair]) pair { return c.New }))
 	}},
-	{"AsMultimap of the log of a table that looks something up", func(p *model.Pipeline) {
+	{"AsMultimap of a changelog after MapWith", func(p *model.Pipeline) {
 		log := transforms.Changes(transforms.Table(somePairs(p)))
 		transforms.AsMultimap(transforms.MapWith(log, transforms.AsSingleton(someInts(p)), func(c transforms.Change[pair], _ int) pair { return c.New }))
 	}},
 	{"CombinePerKey with a constructor that returns nil", func(p *model.Pipeline) {
 		transforms.CombinePerKey(somePairs(p), func() model.Combiner[int, int, int] { return nil })
 	}},
-	{"Async without a number of calls", func(p *model.Pipeline) {
+	{"Async without Calls.AtOnce", func(p *model.Pipeline) {
 		transforms.Async(someInts(p), transforms.Calls{}, func(_ context.Context, n int) (int, error) { return n, nil })
 	}},
-	{"Async with a negative time", func(p *model.Pipeline) {
+	{"Async with a negative timeout", func(p *model.Pipeline) {
 		transforms.Async(someInts(p), transforms.Calls{AtOnce: 1, Timeout: -1}, func(_ context.Context, n int) (int, error) { return n, nil })
 	}},
-	{"Async behind a table", func(p *model.Pipeline) {
+	{"Async downstream of a table", func(p *model.Pipeline) {
 		transforms.Async(transforms.Values(transforms.Table(somePairs(p))), transforms.Calls{AtOnce: 1}, succeed)
 	}},
-	{"Async that lets panes overtake each other", func(p *model.Pipeline) {
+	{"unordered Async of accumulating panes", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), lateUpdateStrategy(model.Accumulating)), transforms.Sum)
 		transforms.Async(transforms.Values(sums), transforms.Calls{AtOnce: 1, Unordered: true}, succeed)
 	}},
-	{"AsyncBatches of nothing", func(p *model.Pipeline) {
+	{"AsyncBatches with a batch size of zero", func(p *model.Pipeline) {
 		transforms.AsyncBatches(someInts(p), transforms.Calls{AtOnce: 1}, 0, func(_ context.Context, ns []int) ([]int, error) { return ns, nil })
 	}},
 	{"LimitRate without a rate", func(p *model.Pipeline) { transforms.LimitRate(someInts(p), 0, time.Second) }},
-	{"SplitAhead behind a table", func(p *model.Pipeline) {
+	{"SplitAhead downstream of a table", func(p *model.Pipeline) {
 		transforms.SplitAhead(transforms.Values(transforms.Table(somePairs(p))), time.Hour)
 	}},
-	{"LimitRate behind a table", func(p *model.Pipeline) {
+	{"LimitRate downstream of a table", func(p *model.Pipeline) {
 		transforms.LimitRate(transforms.Values(transforms.Table(somePairs(p))), 1, time.Second)
 	}},
 	{"Combine2 without a function for the result", func(p *model.Pipeline) {
@@ -149,35 +149,35 @@ var invalidArgumentCases = []mistake{
 	{"Field without a function", func(p *model.Pipeline) {
 		transforms.CombineGlobally(someInts(p), transforms.Field[int](nil, transforms.Sum[int]))
 	}},
-	{"Changes of panes that do not take each other back", func(p *model.Pipeline) {
+	{"Changes of accumulating panes", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), strategy{Windows: minutes, Lateness: time.Hour, Panes: model.Accumulating}), transforms.Sum)
 		transforms.Changes(sums)
 	}},
-	{"SplitAhead below 0", func(p *model.Pipeline) { transforms.SplitAhead(someInts(p), -time.Second) }},
-	{"JoinWithin no time", func(p *model.Pipeline) {
+	{"SplitAhead with a negative duration", func(p *model.Pipeline) { transforms.SplitAhead(someInts(p), -time.Second) }},
+	{"JoinWithin with an empty interval", func(p *model.Pipeline) {
 		transforms.JoinWithin(somePairs(p), somePairs(p), transforms.Within{Before: time.Hour, After: -day}, join)
 	}},
-	{"Top of nothing", func(p *model.Pipeline) { transforms.CombinePerKey(somePairs(p), transforms.Top(0, cmp.Compare[int])) }},
+	{"Top with a size of zero", func(p *model.Pipeline) { transforms.CombinePerKey(somePairs(p), transforms.Top(0, cmp.Compare[int])) }},
 	{"Top without a function", func(p *model.Pipeline) { transforms.CombinePerKey(somePairs(p), transforms.Top[int](3, nil)) }},
-	{"Sample of nothing", func(p *model.Pipeline) { transforms.Sample(someInts(p), 0) }},
-	{"SamplePerKey of nothing", func(p *model.Pipeline) { transforms.SamplePerKey(somePairs(p), -1) }},
-	{"ExpiringTable whose rows expire at once", func(p *model.Pipeline) { transforms.ExpiringTable(somePairs(p), 0) }},
+	{"Sample with a size of zero", func(p *model.Pipeline) { transforms.Sample(someInts(p), 0) }},
+	{"SamplePerKey with a negative size", func(p *model.Pipeline) { transforms.SamplePerKey(somePairs(p), -1) }},
+	{"ExpiringTable with a TTL of zero", func(p *model.Pipeline) { transforms.ExpiringTable(somePairs(p), 0) }},
 	{"ExpiringTable of a table", func(p *model.Pipeline) { transforms.ExpiringTable(transforms.Table(somePairs(p)), day) }},
-	{"ExpiringTable of sums that are corrected", func(p *model.Pipeline) {
+	{"ExpiringTable of retracting panes", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), strategy{Windows: minutes, Lateness: day, Panes: model.Retracting}), transforms.Sum)
 		transforms.ExpiringTable(sums, day)
 	}},
-	{"UpsertTable with a lateness below 0", func(p *model.Pipeline) {
+	{"UpsertTable with negative lateness", func(p *model.Pipeline) {
 		transforms.UpsertTable(transforms.Create(p, model.KVOf("a", new(1))), -time.Second)
 	}},
 	{"JoinAsOf of a table", func(p *model.Pipeline) { transforms.JoinAsOf(somePairs(p), transforms.Table(somePairs(p)), joinFound) }},
-	{"JoinAsOf of versions that are valid for no time", func(p *model.Pipeline) {
+	{"JoinAsOf with ValidFor of zero", func(p *model.Pipeline) {
 		transforms.JoinAsOf(somePairs(p), somePairs(p), joinFound, transforms.ValidFor(0))
 	}},
 	{"JoinAsOf with a negative history retention", func(p *model.Pipeline) {
 		transforms.JoinAsOf(somePairs(p), somePairs(p), joinFound, transforms.HistoryRetention(-time.Hour))
 	}},
-	{"Join of versions that end", func(p *model.Pipeline) {
+	{"Join with ValidFor", func(p *model.Pipeline) {
 		transforms.Join(somePairs(p), somePairs(p), join, transforms.ValidFor(time.Hour))
 	}},
 	{"JoinWithin of a table", func(p *model.Pipeline) {
@@ -200,13 +200,13 @@ var invalidArgumentCases = []mistake{
 	{"FillGaps in windows", func(p *model.Pipeline) {
 		transforms.FillGaps(transforms.Window(somePairs(p), strategy{Windows: minutes}), transforms.Grid{Every: time.Minute, MaxGap: time.Hour}, nil)
 	}},
-	{"TimeWeightedMean without a gap", func(p *model.Pipeline) {
+	{"TimeWeightedMean without MaxGap", func(p *model.Pipeline) {
 		transforms.TimeWeightedMean(somePairs(p), transforms.Grid{Every: time.Minute})
 	}},
-	{"CombineOver of nothing", func(p *model.Pipeline) {
+	{"CombineOver with an empty Preceding", func(p *model.Pipeline) {
 		transforms.CombineOver(somePairs(p), transforms.Preceding{}, transforms.Sum)
 	}},
-	{"CombineOver of a time and a window", func(p *model.Pipeline) {
+	{"CombineOver with both Time and Window", func(p *model.Pipeline) {
 		transforms.CombineOver(somePairs(p), transforms.Preceding{Time: time.Hour, Window: minutes, Lateness: -time.Hour}, transforms.Sum)
 	}},
 	{"CombineOver of sliding windows", func(p *model.Pipeline) {
@@ -215,15 +215,15 @@ var invalidArgumentCases = []mistake{
 	{"CombineOver in windows", func(p *model.Pipeline) {
 		transforms.CombineOver(transforms.Window(somePairs(p), strategy{Windows: minutes}), transforms.Preceding{Time: time.Hour}, transforms.Sum)
 	}},
-	{"windows without a lateness behind a CombineOver with one", func(p *model.Pipeline) {
+	{"Window without lateness after CombineOver with lateness", func(p *model.Pipeline) {
 		over := transforms.CombineOver(somePairs(p), transforms.Preceding{Time: time.Hour, Lateness: time.Hour}, transforms.Sum)
 		transforms.Window(over, strategy{Windows: minutes})
 	}},
 	{"MatchPattern without steps", func(p *model.Pipeline) { transforms.MatchPattern(somePairs(p), patternOf(), matched) }},
-	{"MatchPattern for no time", func(p *model.Pipeline) {
+	{"MatchPattern without Within", func(p *model.Pipeline) {
 		transforms.MatchPattern(somePairs(p), transforms.Pattern[int]{Steps: patternOf(transforms.Step[int]{}).Steps}, matched)
 	}},
-	{"MatchPattern with wrong steps", func(p *model.Pipeline) {
+	{"MatchPattern with invalid steps", func(p *model.Pipeline) {
 		wrong := patternOf(
 			transforms.Step[int]{Name: "no refund", Not: true},
 			transforms.Step[int]{Name: "order", Min: 3, Max: 2},
@@ -238,10 +238,10 @@ var invalidArgumentCases = []mistake{
 		visits := transforms.Window(someInts(p), strategy{Windows: sessions})
 		transforms.Wait(visits, visits)
 	}},
-	{"Wait without an end", func(p *model.Pipeline) { transforms.Wait(someInts(p), transforms.Values(transforms.Read(p, events{}))) }},
-	{"Deduplicate for no time", func(p *model.Pipeline) { transforms.Deduplicate(someInts(p), same, 0) }},
+	{"Wait for an unbounded global window", func(p *model.Pipeline) { transforms.Wait(someInts(p), transforms.Values(transforms.Read(p, events{}))) }},
+	{"Deduplicate with a duration of zero", func(p *model.Pipeline) { transforms.Deduplicate(someInts(p), same, 0) }},
 	{"GroupIntoBatches without a limit", func(p *model.Pipeline) { transforms.GroupIntoBatches(somePairs(p), transforms.Batches{}) }},
-	{"GroupIntoBatches with a wait below 0", func(p *model.Pipeline) {
+	{"GroupIntoBatches with a negative Wait", func(p *model.Pipeline) {
 		transforms.GroupIntoBatches(somePairs(p), transforms.Batches{Values: 100, Wait: -time.Second})
 	}},
 	{"Composite without a name", func(p *model.Pipeline) {
@@ -252,18 +252,18 @@ var invalidArgumentCases = []mistake{
 
 // transformNameCases are cases with invalid or conflicting transform names.
 var transformNameCases = []mistake{
-	{"a name twice", func(p *model.Pipeline) {
+	{"a duplicate name", func(p *model.Pipeline) {
 		transforms.Map(someInts(p), same, model.Name("double"))
 		transforms.Map(someInts(p), same, model.Name("double"))
 	}},
-	{"a name twice in a Composite", func(p *model.Pipeline) {
+	{"a duplicate name in a Composite", func(p *model.Pipeline) {
 		transforms.Composite("sums", someInts(p), func(c model.PCollection[int]) model.PCollection[int] {
 			transforms.Map(c, same, model.Name("double"))
 			return transforms.Map(c, same, model.Name("double"))
 		})
 	}},
 	{"an empty former name", func(p *model.Pipeline) { transforms.Map(someInts(p), same, model.FormerName("")) }},
-	{"a former name that is the name", func(p *model.Pipeline) {
+	{"a former name equal to the current name", func(p *model.Pipeline) {
 		transforms.Map(someInts(p), same, model.Name("double"), model.FormerName("double"))
 	}},
 	{"a former name that another transform has", func(p *model.Pipeline) {
@@ -274,7 +274,7 @@ var transformNameCases = []mistake{
 		transforms.Map(someInts(p), same, model.Name("twice"), model.FormerName("double"))
 		transforms.Map(someInts(p), same, model.Name("double"))
 	}},
-	{"a former name of two transforms", func(p *model.Pipeline) {
+	{"a former name shared by two transforms", func(p *model.Pipeline) {
 		transforms.Map(someInts(p), same, model.Name("twice"), model.FormerName("double"))
 		transforms.Map(someInts(p), same, model.Name("thrice"), model.FormerName("double"))
 	}},
@@ -295,21 +295,21 @@ var lateDataCases = []mistake{
 		var left, right model.LateData[pair]
 		transforms.Join(somePairs(p), somePairs(p), join, left.To(), right.To())
 	}},
-	{"LateData of two groupings", func(p *model.Pipeline) {
+	{"LateData shared by two aggregations", func(p *model.Pipeline) {
 		var late model.LateData[pair]
 		transforms.GroupByKey(somePairs(p), late.To())
 		transforms.GroupByKey(somePairs(p), late.To())
 	}},
-	{"LateData of other elements", func(p *model.Pipeline) {
+	{"LateData with the wrong element type", func(p *model.Pipeline) {
 		var late model.LateData[int]
 		transforms.GroupByKey(somePairs(p), late.To())
 	}},
-	{"LateData of two, one of which is a Count", func(p *model.Pipeline) {
+	{"LateData shared by two Counts", func(p *model.Pipeline) {
 		var late model.LateData[int]
 		transforms.Count(someInts(p), late.To())
 		transforms.Count(someInts(p), late.To())
 	}},
-	{"LateData of other elements than a Count has", func(p *model.Pipeline) {
+	{"LateData of Count with the wrong element type", func(p *model.Pipeline) {
 		var late model.LateData[string]
 		transforms.Count(someInts(p), late.To())
 	}},

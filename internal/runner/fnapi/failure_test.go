@@ -268,13 +268,13 @@ func TestSplitting(t *testing.T) {
 		first     int64 // the index of the residual's first element
 		out       int
 	}{
-		{"half of what is left", []string{"a", "b", "c", "d", "e", "f"}, 1, 0.5, 6, 3, 4, 4},
-		{"before the first", []string{"a", "b", "c", "d"}, -1, 0.5, 4, 1, 2, 2},
-		{"as soon as possible", []string{"a", "b", "c"}, 0, 0, 3, 0, 1, 1},
-		{"nothing is left", []string{"a", "b"}, 1, 0.5, 2, -2, 0, 2},
-		{"the engine wishes to keep all", []string{"a", "b"}, 0, 1, 2, -2, 0, 2},
+		{"half of the remainder", []string{"a", "b", "c", "d", "e", "f"}, 1, 0.5, 6, 3, 4, 4},
+		{"before the first element", []string{"a", "b", "c", "d"}, -1, 0.5, 4, 1, 2, 2},
+		{"fraction 0", []string{"a", "b", "c"}, 0, 0, 3, 0, 1, 1},
+		{"no remainder", []string{"a", "b"}, 1, 0.5, 2, -2, 0, 2},
+		{"fraction 1 is rejected", []string{"a", "b"}, 0, 1, 2, -2, 0, 2},
 		{"within an element", []string{"a", "divisible", "c"}, 1, 0, 3, 0, 2, 2},
-		{"behind a divisible element", []string{"a", "divisible", "c", "d", "e"}, 1, 0.5, 5, 2, 3, 3},
+		{"after a splittable element", []string{"a", "divisible", "c", "d", "e"}, 1, 0.5, 5, 2, 3, 3},
 	} {
 		t.Run(tc.what, func(t *testing.T) {
 			there, on := make(chan struct{}), make(chan struct{})

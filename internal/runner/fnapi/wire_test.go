@@ -17,11 +17,11 @@ func TestWireFormat(t *testing.T) {
 	}{
 		{"an element at 0", AppendElementHeader(nil, 0), []byte("\x80\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x01\x0f")},
 		{"an element before 1970", AppendElementHeader(nil, -2), []byte("\x7f\xff\xff\xff\xff\xff\xff\xfe\x00\x00\x00\x01\x0f")},
-		{"the least time", AppendTime(nil, MinTime), []byte("\x7f\xdf\x3b\x64\x5a\x1c\xac\x09")},
-		{"the greatest time", AppendTime(nil, MaxTime), []byte("\x80\x20\xc4\x9b\xa5\xe3\x53\xf7")},
+		{"the minimum timestamp", AppendTime(nil, MinTime), []byte("\x7f\xdf\x3b\x64\x5a\x1c\xac\x09")},
+		{"the maximum timestamp", AppendTime(nil, MaxTime), []byte("\x80\x20\xc4\x9b\xa5\xe3\x53\xf7")},
 		{"a timer", appendTimer(nil, &Timer{Key: []byte("\x03key"), Tag: []byte("t"), Fire: 1000, Hold: 999}),
 			[]byte("\x03key\x01t\x00\x00\x00\x01\x00\x80\x00\x00\x00\x00\x00\x03\xe8\x80\x00\x00\x00\x00\x00\x03\xe7\x0f")},
-		{"a timer taken back", appendTimer(nil, &Timer{Key: []byte("\x03key"), Clear: true}), []byte("\x03key\x00\x00\x00\x00\x01\x01")},
+		{"a cleared timer", appendTimer(nil, &Timer{Key: []byte("\x03key"), Clear: true}), []byte("\x03key\x00\x00\x00\x00\x01\x01")},
 	} {
 		if !bytes.Equal(tc.got, tc.want) {
 			t.Errorf("%s is %x, want %x", tc.what, tc.got, tc.want)

@@ -58,13 +58,13 @@ func TestTheKeyInAnEmbeddedValueKeepsItsEncoding(t *testing.T) {
 		versions []any
 		refused  bool
 	}{
-		"a new field":       {[]any{narrow, grown}, true},
-		"another order":     {[]any{grown, struct{ Key struct{ B, A int32 } }{}}, true},
-		"now signed":        {[]any{struct{ Key uint8 }{}, struct{ Key int }{}}, true},
-		"a wider float":     {[]any{struct{ Key [1]float32 }{}, struct{ Key [1]float64 }{}}, true},
-		"a wider integer":   {[]any{narrow, struct{ Key struct{ A int64 } }{}}, false},
-		"a field beside it": {[]any{struct{ Key int }{}, struct{ Key, Keys int }{}}, false},
-		"an earlier change": {[]any{narrow, grown, grown}, false},
+		"a new field":                 {[]any{narrow, grown}, true},
+		"reordered fields":            {[]any{grown, struct{ Key struct{ B, A int32 } }{}}, true},
+		"now signed":                  {[]any{struct{ Key uint8 }{}, struct{ Key int }{}}, true},
+		"a wider float":               {[]any{struct{ Key [1]float32 }{}, struct{ Key [1]float64 }{}}, true},
+		"a wider integer":             {[]any{narrow, struct{ Key struct{ A int64 } }{}}, false},
+		"a new field outside the key": {[]any{struct{ Key int }{}, struct{ Key, Keys int }{}}, false},
+		"an earlier change":           {[]any{narrow, grown, grown}, false},
 	} {
 		_, err := readAs(t, c.versions...)
 		if (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), "the type of a key must not change") {

@@ -217,10 +217,10 @@ var injectedBugs = []struct {
 	{"the state directory is not synced", func(_ *disk, o op) bool {
 		return o.kind == "sync" && o.path == stateDir
 	}},
-	{"its parent is not synced", func(_ *disk, o op) bool {
+	{"the parent of the state directory is not synced", func(_ *disk, o op) bool {
 		return o.kind == "sync" && o.path == path.Dir(stateDir)
 	}},
-	{"older checkpoints go before the new one is there", func(d *disk, o op) bool {
+	{"old checkpoints are deleted before the rename", func(d *disk, o op) bool {
 		dir := path.Dir(o.path)
 		if o.kind == "rename" && path.Base(dir) == checkpointsDirName && !strings.HasSuffix(o.path, deletedSuffix) {
 			names, _ := d.mem.List(dir)

@@ -111,25 +111,25 @@ func TestCorruptCheckpointIsSkipped(t *testing.T) {
 		name, want string
 		damage     func(fs vfs.FS)
 	}{
-		{"a flipped bit of its manifest", "the manifest is corrupt: checksum mismatch", func(fs vfs.FS) {
+		{"bit flip in the manifest", "the manifest is corrupt: checksum mismatch", func(fs vfs.FS) {
 			overwrite(t, fs, pathOf(3, manifestFileName), flip)
 		}},
-		{"a manifest cut short", "the manifest is truncated: 9 bytes", func(fs vfs.FS) {
+		{"truncated manifest", "the manifest is truncated: 9 bytes", func(fs vfs.FS) {
 			overwrite(t, fs, pathOf(3, manifestFileName), func(b []byte) []byte { return b[:9] })
 		}},
 		{"no manifest", "manifest.json is missing", func(fs vfs.FS) {
 			_ = fs.Remove(pathOf(3, manifestFileName))
 		}},
-		{"the manifest of another", "the manifest belongs to checkpoint 000000000002", func(fs vfs.FS) {
+		{"manifest of another checkpoint", "the manifest belongs to checkpoint 000000000002", func(fs vfs.FS) {
 			_ = vfs.Copy(fs, pathOf(2, manifestFileName), pathOf(3, manifestFileName))
 		}},
-		{"a table that is missing", " is missing", func(fs vfs.FS) {
+		{"missing table", " is missing", func(fs vfs.FS) {
 			_ = fs.Remove(tableOf(t, fs, 3))
 		}},
-		{"a table cut short", " bytes instead of ", func(fs vfs.FS) {
+		{"truncated table", " bytes instead of ", func(fs vfs.FS) {
 			overwrite(t, fs, tableOf(t, fs, 3), func(b []byte) []byte { return b[:len(b)/2] })
 		}},
-		{"a flipped bit of another file", "file MANIFEST-000001 is corrupt: checksum mismatch", func(fs vfs.FS) {
+		{"bit flip in the database MANIFEST", "file MANIFEST-000001 is corrupt: checksum mismatch", func(fs vfs.FS) {
 			overwrite(t, fs, pathOf(3, "MANIFEST-000001"), flip)
 		}},
 	} {
@@ -197,28 +197,28 @@ func TestFailedOpenChangesNothing(t *testing.T) {
 		want   string
 		damage func(fs vfs.FS)
 	}{
-		{"all are damaged", ErrNoIntactCheckpoint, "checkpoint 2: the manifest is corrupt", func(fs vfs.FS) {
+		{"all checkpoints are corrupt", ErrNoIntactCheckpoint, "checkpoint 2: the manifest is corrupt", func(fs vfs.FS) {
 			overwrite(t, fs, pathOf(3, manifestFileName), flip)
 			overwrite(t, fs, pathOf(2, manifestFileName), flip)
 		}},
-		{"the newest is by a newer version", ErrNewerVersion, "checkpoint 3: written by a newer version: the checkpoint has format 7, but this version reads formats up to 6; run the newer version", func(fs vfs.FS) {
+		{"newer checkpoint format", ErrNewerVersion, "checkpoint 3: written by a newer version: the checkpoint has format 7, but this version reads formats up to 6; run the newer version", func(fs vfs.FS) {
 			overwrite(t, fs, pathOf(3, manifestFileName), func(b []byte) []byte {
 				body := bytes.Replace(b[:len(b)-checksumTrailerLen], []byte(`"format": 2`), []byte(`"format": 7`), 1)
 				return append(body, checksumTrailer(body)...)
 			})
 		}},
-		{"its layout is by a newer version", ErrNewerVersion, "layout 2", func(fs vfs.FS) {
+		{"newer directory layout", ErrNewerVersion, "layout 2", func(fs vfs.FS) {
 			overwrite(t, fs, path.Join(stateDir, identityFileName), func(b []byte) []byte {
 				return bytes.Replace(b, []byte("layout 1"), []byte("layout 2"), 1)
 			})
 		}},
-		{"files of others", ErrNotStateDirectory, "such as ID; specify an empty directory", func(fs vfs.FS) {
+		{"files but no identity file", ErrNotStateDirectory, "such as ID; specify an empty directory", func(fs vfs.FS) {
 			_ = fs.Remove(path.Join(stateDir, identityFileName))
 		}},
-		{"a damaged identity", ErrNotStateDirectory, "the file MILLRACE is corrupt", func(fs vfs.FS) {
+		{"corrupt identity file", ErrNotStateDirectory, "the file MILLRACE is corrupt", func(fs vfs.FS) {
 			overwrite(t, fs, path.Join(stateDir, identityFileName), flip)
 		}},
-		{"other key groups", ErrKeyGroupCountChanged, "the state has 16 key groups, but the job requests 8; use 16", func(fs vfs.FS) {
+		{"different key group count", ErrKeyGroupCountChanged, "the state has 16 key groups, but the job requests 8; use 16", func(fs vfs.FS) {
 			overwrite(t, fs, pathOf(3, manifestFileName), func(b []byte) []byte {
 				body := bytes.Replace(b[:len(b)-checksumTrailerLen], []byte(`"keyGroups": 8`), []byte(`"keyGroups": 16`), 1)
 				return append(body, checksumTrailer(body)...)

@@ -64,16 +64,16 @@ func TestBecame(t *testing.T) {
 		now, was, other string
 		want            bool
 	}{
-		"unchanged":                      {"read,city", "read,city", "read,product", false},
-		"changed places":                 {"read,product", "read,city", "read,product", true},
-		"nothing tells them apart":       {"read", "read", "read", false},
-		"rebuilt, with other code":       {"read,code 3", "read,code 1", "read,code 2", false},
-		"rebuilt, the other has more":    {"read,code 3", "read,code 1", "read,filter,code 2", false},
-		"rebuilt, it has more":           {"read,filter,code 3", "read,filter,code 1", "read", false},
-		"a function was renamed":         {"read,town", "read,city", "read,product", false},
-		"a step of the other one is new": {"read,city,filter", "read,city", "read,filter", false},
-		"a part of the other one is new": {"read,filter", "read", "read,filter,product", false},
-		"something else is new":          {"read,product,trim", "read,city", "read,product", true},
+		"unchanged":                   {"read,city", "read,city", "read,product", false},
+		"swapped":                     {"read,product", "read,city", "read,product", true},
+		"identical signatures":        {"read", "read", "read", false},
+		"rebuilt with different code": {"read,code 3", "read,code 1", "read,code 2", false},
+		"rebuilt, the other has an extra transform": {"read,code 3", "read,code 1", "read,filter,code 2", false},
+		"rebuilt, this one has an extra transform":  {"read,filter,code 3", "read,filter,code 1", "read", false},
+		"a function was renamed":                    {"read,town", "read,city", "read,product", false},
+		"gained a transform that the other has":     {"read,city,filter", "read,city", "read,filter", false},
+		"gained part of the other's signature":      {"read,filter", "read", "read,filter,product", false},
+		"swapped, with a new transform":             {"read,product,trim", "read,city", "read,product", true},
 	} {
 		marks := func(list string) lineage.Signature {
 			return lineage.UpstreamSignature([]lineage.TransformNode{{Marks: strings.Split(list, ",")}}, 0)

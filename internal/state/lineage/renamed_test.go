@@ -15,17 +15,17 @@ func TestNamesInACheckpointAreReplacedByTheirSuccessors(t *testing.T) {
 		want      map[string]string // the new names, by old name; unchanged names are omitted
 	}{
 		{"a transform", []string{"count", "counts", "Read"}, []model.Renaming{{Name: "tally", Was: []string{"count"}}}, map[string]string{"count": "tally"}},
-		{"something that it is made of", []string{"orders/left", "orders/right", "orders2/left"}, []model.Renaming{{Name: "sales", Was: []string{"orders"}, Composite: true}},
+		{"children of a composite", []string{"orders/left", "orders/right", "orders2/left"}, []model.Renaming{{Name: "sales", Was: []string{"orders"}, Composite: true}},
 			map[string]string{"orders/left": "sales/left", "orders/right": "sales/right"}},
-		{"both it and what it is made of", []string{"orders/left"}, []model.Renaming{{Name: "sales", Was: []string{"orders"}, Composite: true}, {Name: "sales/first", Was: []string{"sales/left"}}},
+		{"a composite and its child", []string{"orders/left"}, []model.Renaming{{Name: "sales", Was: []string{"orders"}, Composite: true}, {Name: "sales/first", Was: []string{"sales/left"}}},
 			map[string]string{"orders/left": "sales/first"}},
-		{"the newest of its names", []string{"old", "older"}, []model.Renaming{{Name: "now", Was: []string{"oldest", "old", "older"}}}, map[string]string{"old": "now"}},
-		{"one whose new name another had", []string{"count", "watch"}, []model.Renaming{{Name: "watch", Was: []string{"count"}}},
+		{"the newest former name wins", []string{"old", "older"}, []model.Renaming{{Name: "now", Was: []string{"oldest", "old", "older"}}}, map[string]string{"old": "now"}},
+		{"new name belonged to another transform", []string{"count", "watch"}, []model.Renaming{{Name: "watch", Was: []string{"count"}}},
 			map[string]string{"count": "watch", "watch": "watch (before)"}},
-		{"not what only looks like a part of it", []string{"day", "day/total"}, []model.Renaming{{Name: "daily", Was: []string{"day"}}}, map[string]string{"day": "daily"}},
-		{"though something looks like a part of the new one", []string{"total", "day/x"}, []model.Renaming{{Name: "day", Was: []string{"total"}}}, map[string]string{"total": "day"}},
-		{"nothing, once the new name is there", []string{"now"}, []model.Renaming{{Name: "now", Was: []string{"old"}}}, nil},
-		{"none that are not there", []string{"other"}, []model.Renaming{{Name: "now", Was: []string{"old"}}}, nil},
+		{"old name is a prefix, but not a composite", []string{"day", "day/total"}, []model.Renaming{{Name: "daily", Was: []string{"day"}}}, map[string]string{"day": "daily"}},
+		{"new name is a prefix, but not a composite", []string{"total", "day/x"}, []model.Renaming{{Name: "day", Was: []string{"total"}}}, map[string]string{"total": "day"}},
+		{"already renamed", []string{"now"}, []model.Renaming{{Name: "now", Was: []string{"old"}}}, nil},
+		{"former name not in the checkpoint", []string{"other"}, []model.Renaming{{Name: "now", Was: []string{"old"}}}, nil},
 	} {
 		now, got := map[string]string{}, map[string]string{}
 		for _, n := range c.there {

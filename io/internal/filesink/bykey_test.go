@@ -173,7 +173,7 @@ func TestALargeCommittable(t *testing.T) {
 			t.Errorf("got %d directories and the files %q, want %d", len(entries), files, n)
 		}
 	}
-	t.Run("a commit that failed halfway is finished", func(t *testing.T) {
+	t.Run("a retry completes a partial commit", func(t *testing.T) {
 		dir := t.TempDir()
 		s, prepared := begin(t, dir, keys)
 		check(t, os.WriteFile(dir+"/k=40", nil, 0o666))
@@ -184,7 +184,7 @@ func TestALargeCommittable(t *testing.T) {
 		check(t, s.Commit(t.Context(), prepared))
 		wantFiles(t, dir, keys)
 	})
-	t.Run("without its list, it is lost", func(t *testing.T) {
+	t.Run("a missing file list means lost output", func(t *testing.T) {
 		dir := t.TempDir()
 		s, prepared := begin(t, dir, keys)
 		check(t, os.Remove(dir+"/"+regexp.MustCompile(`"list":{"name":"(.*?)"`).FindStringSubmatch(string(prepared[0].Data))[1]))
@@ -204,7 +204,7 @@ func TestALargeCommittable(t *testing.T) {
 		check(t, s.Abort(t.Context(), prepared))
 		wantFiles(t, dir, 0)
 	})
-	t.Run("it replaces the folders of an earlier run", func(t *testing.T) {
+	t.Run("Overwrite replaces an earlier job's directories", func(t *testing.T) {
 		dir := t.TempDir()
 		for _, n := range []int{keys, 2} {
 			s, prepared := begin(t, dir, n)

@@ -91,13 +91,13 @@ func TestErrorsNameTheRecordAndTheCause(t *testing.T) {
 		value  string
 		say    []string
 	}{
-		"damaged JSON":                  {value(t, plain), `{"name": 5}`, []string{"cannot unmarshal number"}},
-		"JSON with a schema ID":         {value(t, plain), "\x00\x00\x00\x01\x07{}", []string{"zero byte", "use Format.Registered"}},
-		"no schema ID":                  {value(t, known), "{}", []string{"there is no schema ID"}},
-		"Avro that is too long":         {value(t, schema), "\x00\x00\x00\x01\x07\x02a\x02b\x02c", []string{"2 bytes are left"}},
-		"another message of the schema": {value(t, messages), "\x00\x00\x00\x01\x07\x02\x02", []string{"the message is google.protobuf.Method, not google.protobuf.Mixin"}},
-		"no message of the schema":      {value(t, messages), "\x00\x00\x00\x01\x07\x02\x0e", []string{"the message is an unknown message type"}},
-		"a damaged position":            {value(t, messages), "\x00\x00\x00\x01\x07\x08", []string{"corrupt Protobuf message index"}},
+		"JSON with a wrong field type":        {value(t, plain), `{"name": 5}`, []string{"cannot unmarshal number"}},
+		"JSON with a schema ID":               {value(t, plain), "\x00\x00\x00\x01\x07{}", []string{"zero byte", "use Format.Registered"}},
+		"no schema ID":                        {value(t, known), "{}", []string{"there is no schema ID"}},
+		"Avro with trailing bytes":            {value(t, schema), "\x00\x00\x00\x01\x07\x02a\x02b\x02c", []string{"2 bytes are left"}},
+		"wrong Protobuf message type":         {value(t, messages), "\x00\x00\x00\x01\x07\x02\x02", []string{"the message is google.protobuf.Method, not google.protobuf.Mixin"}},
+		"Protobuf message index out of range": {value(t, messages), "\x00\x00\x00\x01\x07\x02\x0e", []string{"the message is an unknown message type"}},
+		"corrupt Protobuf message index":      {value(t, messages), "\x00\x00\x00\x01\x07\x08", []string{"corrupt Protobuf message index"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := c.decode(kafkaio.Record{Topic: "visits", Partition: 3, Offset: 17, Value: []byte(c.value)})

@@ -134,17 +134,17 @@ var changedIO = []struct {
 }{
 	{"another pattern", func(c *copyJobConfig, d string) { c.in = d + "/b/*.txt" },
 		"source Read: the checkpoint was taken with D/a/*.txt, but this job has D/b/*.txt"},
-	{"one of the files", func(c *copyJobConfig, d string) { c.in = d + "/a/1.txt" },
+	{"pattern narrowed to one file", func(c *copyJobConfig, d string) { c.in = d + "/a/1.txt" },
 		"source Read: the checkpoint was taken with D/a/*.txt, but this job has D/a/1.txt"},
-	{"another compression of the input", func(c *copyJobConfig, _ string) { c.read.Compression = compression.Gzip },
+	{"different input compression", func(c *copyJobConfig, _ string) { c.read.Compression = compression.Gzip },
 		"source Read: the checkpoint was taken with D/a/*.txt, but this job has D/a/*.txt, gzip"},
 	{"another path", func(c *copyJobConfig, d string) { c.out = d + "/other" },
 		"sink Write: the checkpoint was taken with D/out, but this job has D/other"},
 	{"another suffix", func(c *copyJobConfig, _ string) { c.write.Suffix = ".txt" },
 		"sink Write: the checkpoint was taken with D/out, but this job has D/out.txt"},
-	{"another number of shards", func(c *copyJobConfig, _ string) { c.write.Shards = 3 },
+	{"different shard count", func(c *copyJobConfig, _ string) { c.write.Shards = 3 },
 		"sink Write: the checkpoint was taken with D/out, but this job has D/out-*-of-00003"},
-	{"another compression of the output", func(c *copyJobConfig, _ string) { c.write.Compression = compression.Zstd },
+	{"different output compression", func(c *copyJobConfig, _ string) { c.write.Compression = compression.Zstd },
 		"sink Write: the checkpoint was taken with D/out, but this job has D/out, zstd"},
 }
 

@@ -108,7 +108,7 @@ var crashPipelines = map[string]crashPipelineBuilder{
 			Windows: windowing.Sliding{Size: 30 * time.Second, Every: 10 * time.Second},
 		})))
 	},
-	"sessions, counted by count": func(p *model.Pipeline, folder string) {
+	"histogram of session sizes": func(p *model.Pipeline, folder string) {
 		sessions := transforms.Count(transforms.Window(crashInput(p, folder), model.WindowingStrategy{
 			Windows: windowing.Sessions{Gap: 300 * time.Millisecond},
 		}))

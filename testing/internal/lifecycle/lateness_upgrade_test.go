@@ -108,19 +108,19 @@ func TestAnotherLatenessOrTrigger(t *testing.T) {
 			want: []string{"a=1", "b=1", "c=1", "c=2", "c=3", "d=1", "e=1"}, dropped: 1,
 		},
 		{
-			name:     "lowered, with sessions that wait for late words", // the sessions of a and b expire when the second job starts
+			name:     "lowered, with sessions that fire only at expiry", // the sessions of a and b expire when the second job starts
 			strategy: model.WindowingStrategy{Windows: windowing.Sessions{Gap: 5 * time.Second}, Trigger: triggers.Never{}},
 			runs:     []latenessVersion{{time.Minute, 4, nil}, {20 * time.Second, 2, nil}, {20 * time.Second, 0, nil}},
 			late:     "6 a, 26 c, 7 a, 27 c",
 			want:     []string{"a=1", "b=1", "c=3", "d=1"}, dropped: 2,
 		},
 		{
-			name: "new", strategy: fixed, runs: []latenessVersion{{0, 4, nil}, {time.Minute, 0, nil}},
+			name: "raised from zero", strategy: fixed, runs: []latenessVersion{{0, 4, nil}, {time.Minute, 0, nil}},
 			late: "26 c, 42 d, 55 e, 43 d", // c's window has expired, but d's has not
 			want: []string{"a=1", "b=1", "c=1", "d=2", "d=3", "e=1"}, dropped: 1,
 		},
 		{
-			name: "given up", strategy: fixed, runs: []latenessVersion{{time.Minute, 4, nil}, {0, 0, nil}},
+			name: "lowered to zero", strategy: fixed, runs: []latenessVersion{{time.Minute, 4, nil}, {0, 0, nil}},
 			late: "26 c, 42 d, 55 e, 43 d",
 			want: []string{"a=1", "b=1", "c=1", "d=2", "e=1"}, dropped: 2,
 		},
@@ -130,7 +130,7 @@ func TestAnotherLatenessOrTrigger(t *testing.T) {
 			want: []string{"a=1", "b=1", "c=1", "d=3", "e=1"},
 		},
 		{
-			name: "another trigger of sessions", strategy: model.WindowingStrategy{Windows: windowing.Sessions{Gap: 5 * time.Second}},
+			name: "another trigger, in sessions", strategy: model.WindowingStrategy{Windows: windowing.Sessions{Gap: 5 * time.Second}},
 			runs: []latenessVersion{{0, 5, nil}, {0, 0, earlyAfter(2)}},
 			late: "42 d, 43 d, 52 e",
 			want: []string{"a=1", "b=1", "c=1", "d=3", "e=1"},

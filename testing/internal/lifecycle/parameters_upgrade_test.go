@@ -97,10 +97,10 @@ func TestChangedParameterKeepsState(t *testing.T) {
 		{"a shorter After at the end of the input", unmatchedLeftJoin(time.Hour), unmatchedLeftJoin(10 * time.Minute), "0 a1, 1 x, 40 y", "a1@60"},
 		{"a shorter Before", unmatchedRightJoin(time.Hour), unmatchedRightJoin(10 * time.Minute), "0 a1, 1 x, 20 a2, 61 y, 62 z", "a1@60 a2@60"},
 		{"fewer Values", inBatches(transforms.Batches{Values: 9}), inBatches(transforms.Batches{Values: 1}), "0 a1, 1 a2, 2 a3, 3 x", "a1@2 a2@2 a3@2"},
-		{"a first limit in Bytes", inBatches(transforms.Batches{Values: 9}), inBatches(transforms.Batches{Bytes: 3}), "0 a1, 1 a2, 2 a3, 3 x", "a1@2 a2@2 a3@2"},
+		{"a newly added Bytes limit", inBatches(transforms.Batches{Values: 9}), inBatches(transforms.Batches{Bytes: 3}), "0 a1, 1 a2, 2 a3, 3 x", "a1@2 a2@2 a3@2"},
 		{"fewer Bytes", inBatches(transforms.Batches{Bytes: 99}), inBatches(transforms.Batches{Bytes: 3}), "0 a1, 1 a2, 2 a3, 3 x", "a1@2 a2@2 a3@2"},
-		{"rows that last longer", expiringAfter(time.Hour), expiringAfter(2 * time.Hour), "0 a1, 1 x, 61 y, 70 a2, 200 z", ">a1@0 a1>a2@70 a2>@190"},
-		{"rows that last shorter", expiringAfter(time.Hour), expiringAfter(10 * time.Minute), "0 a1, 1 x, 30 y, 61 z", ">a1@0 a1>@60"},
+		{"a longer row TTL", expiringAfter(time.Hour), expiringAfter(2 * time.Hour), "0 a1, 1 x, 61 y, 70 a2, 200 z", ">a1@0 a1>a2@70 a2>@190"},
+		{"a shorter row TTL", expiringAfter(time.Hour), expiringAfter(10 * time.Minute), "0 a1, 1 x, 30 y, 61 z", ">a1@0 a1>@60"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			folder := t.TempDir()

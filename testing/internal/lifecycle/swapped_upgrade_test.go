@@ -67,13 +67,13 @@ func TestTransformsWithoutNamesThatChangePlacesAreRejected(t *testing.T) {
 		before, after []wordKeyTransform
 		refused       bool
 	}{
-		"functions":                      {[]wordKeyTransform{first, last}, []wordKeyTransform{last, first}, true},
-		"function literals":              {before, after, true},
-		"outputs of a transform":         {[]wordKeyTransform{partitionKeying(0), partitionKeying(1)}, []wordKeyTransform{partitionKeying(1), partitionKeying(0)}, true},
-		"functions, with another change": {[]wordKeyTransform{first, last}, []wordKeyTransform{trimmed, first}, true},
-		"the first is gone":              {[]wordKeyTransform{first, last}, []wordKeyTransform{last, mapToKey(strings.ToUpper)}, true},
-		"nothing":                        {[]wordKeyTransform{first, last}, []wordKeyTransform{first, last}, false},
-		"only another change":            {[]wordKeyTransform{first, last}, []wordKeyTransform{first, trimmed}, false},
+		"functions":                       {[]wordKeyTransform{first, last}, []wordKeyTransform{last, first}, true},
+		"function literals":               {before, after, true},
+		"outputs of a transform":          {[]wordKeyTransform{partitionKeying(0), partitionKeying(1)}, []wordKeyTransform{partitionKeying(1), partitionKeying(0)}, true},
+		"functions, with another change":  {[]wordKeyTransform{first, last}, []wordKeyTransform{trimmed, first}, true},
+		"first removed, another appended": {[]wordKeyTransform{first, last}, []wordKeyTransform{last, mapToKey(strings.ToUpper)}, true},
+		"unchanged":                       {[]wordKeyTransform{first, last}, []wordKeyTransform{first, last}, false},
+		"a change without a swap":         {[]wordKeyTransform{first, last}, []wordKeyTransform{first, trimmed}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			folder := fixture(t, 5000)

@@ -68,7 +68,7 @@ var version1 = version{"the first", 2, func(folder string, words model.PCollecti
 }}
 
 var laterVersions = []version{
-	{"the same with another parallelism", 5, version1.build},
+	{"with a different parallelism", 5, version1.build},
 	{"with other fields", 2, func(folder string, words model.PCollection[string]) {
 		put(folder, transforms.CombinePerKey(hourly(words), count2, model.Name("count")))
 	}},
@@ -76,7 +76,7 @@ var laterVersions = []version{
 		spread := transforms.Reshuffle(transforms.Map(words, strings.TrimSpace, model.Name("trim")))
 		put(folder, transforms.CombinePerKey(hourly(spread), count2, model.Name("count")))
 	}},
-	{"with another grouping and another sink", 1, func(folder string, words model.PCollection[string]) {
+	{"with an added aggregation and sink", 1, func(folder string, words model.PCollection[string]) {
 		counts := transforms.CombinePerKey(hourly(words), count2, model.Name("count"))
 		put(folder, counts)
 		more := transforms.CombineGlobally(transforms.Map(counts, func(kv model.KV[string, int64]) int { return int(kv.Value) }), transforms.Sum, model.Name("all"))

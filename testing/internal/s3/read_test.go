@@ -107,12 +107,12 @@ func TestErrorsOfReadingGiveARemedy(t *testing.T) {
 		faults          func(*http.Request) fault
 		pattern, advice string
 	}{
-		{"no right to read", "stranger", nil, p.dir + "/in/*", "check the permissions"},
+		{"no read permission", "stranger", nil, p.dir + "/in/*", "check the permissions"},
 		{"an unknown user", "nobody", nil, p.dir + "/in/*", "check the credentials"},
 		{"a denied download", "", deny, p.dir + "/in/*", "check the permissions"},
 		{"no such bucket", "", nil, "misspelt/*", "check that the bucket exists"},
 		{"no such object", "", nil, p.dir + "/out/*", "no file matches"},
-		{"a folder", "", nil, p.dir + "/in", "use " + tested.scheme + "://" + p.dir + "/in/*"},
+		{"a directory", "", nil, p.dir + "/in", "use " + tested.scheme + "://" + p.dir + "/in/*"},
 		{"a lost connection", "", disconnect, p.dir + "/in/*", "check the network"},
 	} {
 		if tt.s3User != "" && tested.scheme != "s3" {

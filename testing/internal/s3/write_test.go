@@ -101,7 +101,7 @@ func wantAdvice(t *testing.T, err error, advice string) {
 func TestErrorsGiveARemedy(t *testing.T) {
 	p := newBucketDir(t)
 	for _, tt := range []struct{ name, scheme, variable, dir, advice string }{
-		{"no right to write", "s3", "AWS_ACCESS_KEY_ID=reader", p.dir, "check the permissions"},
+		{"no write permission", "s3", "AWS_ACCESS_KEY_ID=reader", p.dir, "check the permissions"},
 		{"an unknown user", "s3", "AWS_ACCESS_KEY_ID=nobody", p.dir, "check the credentials"},
 		{"a wrong secret", "s3", "AWS_SECRET_ACCESS_KEY=wrong", p.dir, "check the credentials"},
 		// Azurite reports a wrong signature as AuthorizationFailure.

@@ -37,11 +37,11 @@ var joinsOfTwo = map[string]func(a, b orders) model.PCollection[record]{
 	"JoinByForeignKey": func(a, b orders) model.PCollection[record] {
 		return transforms.JoinByForeignKey(a, b, func(k string, _ int) string { return k }, func(_ string, a, b int) string { return formatJoinSides(a, b, true, true) })
 	},
-	"LeftJoinByForeignKey with other keys": func(a, b orders) model.PCollection[record] {
+	"LeftJoinByForeignKey of a rekeyed table": func(a, b orders) model.PCollection[record] {
 		a = transforms.Map(a, func(o order) order { return buy(fmt.Sprint("order ", o.Value%3), o.Value) })
 		return transforms.LeftJoinByForeignKey(a, b, func(string, int) string { return "tea" }, func(_ string, a, b int, found bool) string { return formatJoinSides(a, b, true, found) })
 	},
-	"a join of what was made of them": func(a, b orders) model.PCollection[record] {
+	"Join after Filter and CombinePerKey": func(a, b orders) model.PCollection[record] {
 		sum := transforms.CombinePerKey(transforms.Filter(a, func(order) bool { return true }), transforms.Sum)
 		return transforms.Join(sum, b, func(k string, a, b int) record { return model.KVOf(k, formatJoinSides(a, b, true, true)) })
 	},
@@ -154,11 +154,11 @@ func TestAllCoexistingRowsAreJoined(t *testing.T) {
 		join   func(a, b, c orders) orders
 		inputs []int
 	}{
-		{"three", func(a, b, c orders) orders { return transforms.Join(transforms.Join(a, b, pair), c, pair) }, []int{0, 1, 2}},
-		{"three, the last first", func(a, b, c orders) orders {
+		{"three-way, left-deep", func(a, b, c orders) orders { return transforms.Join(transforms.Join(a, b, pair), c, pair) }, []int{0, 1, 2}},
+		{"three-way, right-deep", func(a, b, c orders) orders {
 			return transforms.Join(a, transforms.Join(b, c, pair), func(k string, a, bc int) order { return buy(k, 1_000_000*a+bc) })
 		}, []int{0, 1, 2}},
-		{"three, by foreign key first", func(a, b, c orders) orders {
+		{"three-way, foreign-key join first", func(a, b, c orders) orders {
 			ab := transforms.JoinByForeignKey(a, b, func(k string, _ int) string { return k }, func(_ string, a, b int) int { return 1000*a + b })
 			return transforms.Join(ab, c, pair)
 		}, []int{0, 1, 2}},
@@ -169,7 +169,7 @@ func TestAllCoexistingRowsAreJoined(t *testing.T) {
 		{"filtered", func(a, b, _ orders) orders {
 			return transforms.Join(transforms.Filter(a, func(o order) bool { return o.Value%2 == 0 }), b, pair)
 		}, []int{0, 1}},
-		{"spread", func(a, b, _ orders) orders { return transforms.Join(transforms.Reshuffle(a), b, pair) }, []int{0, 1}},
+		{"reshuffled", func(a, b, _ orders) orders { return transforms.Join(transforms.Reshuffle(a), b, pair) }, []int{0, 1}},
 	}
 	rapid.Check(t, func(rt *rapid.T) {
 		way := drawOne(rt, "way", ways)

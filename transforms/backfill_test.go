@@ -106,9 +106,9 @@ func TestBackfillWatermarkAcrossTheCutover(t *testing.T) {
 		idle time.Duration
 		want []int64 // element counts of the minutes that close
 	}{
-		{"an empty live source closes the windows of history only", [][]int64{{}}, 0, []int64{3000}},
-		{"an idle live source does not follow history past the cut-over", [][]int64{{61}}, time.Microsecond, []int64{3000}},
-		{"a live source that is far ahead makes no history late", [][]int64{{58, 59, 60, 61, 120, 600}}, 0, []int64{3000, 2, 1}},
+		{"an empty live source closes only historical windows", [][]int64{{}}, 0, []int64{3000}},
+		{"an idle live source holds the watermark at the cutover", [][]int64{{61}}, time.Microsecond, []int64{3000}},
+		{"a live source far ahead does not make historical data late", [][]int64{{58, 59, 60, 61, 120, 600}}, 0, []int64{3000, 2, 1}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			history, live := new(secondSplits), &secondSplits{splits: c.live, unbounded: true}

@@ -106,18 +106,18 @@ var batchScenarios = map[string]struct {
 		windows := transforms.Window(c, model.WindowingStrategy{Windows: windowing.Sliding{Size: 2 * time.Second, Every: time.Second}})
 		writeTrial(x, transforms.MapElement(windows, func(e model.Element[int]) int64 { return int64(e.Window.End) }))
 	}},
-	"branches that meet again": {anyOrder: true, build: func(x *batchTrial, c trialNumbers) {
+	"Flatten of branches": {anyOrder: true, build: func(x *batchTrial, c trialNumbers) {
 		writeTrial(x, transforms.Flatten(c, transforms.FilterMap(c, trialThirds), transforms.Map(c, func(i int) int { return -i })))
 	}},
-	"each transform in front of one that takes single elements": {writes: true, anyOrder: true, build: func(x *batchTrial, c trialNumbers) {
+	"each transform upstream of a per-element transform": {writes: true, anyOrder: true, build: func(x *batchTrial, c trialNumbers) {
 		all := transforms.Flatten(transforms.Filter(c, func(i int) bool { return i%2 == 0 }), transforms.FilterMap(c, trialThirds), transforms.Map(c, func(i int) int { return -i }))
 		writeTrial(x, transforms.Window(all, model.WindowingStrategy{Windows: windowing.Global{}}))
 	}},
-	"one branch takes single elements": {reads: true, writes: true, build: func(x *batchTrial, c trialNumbers) {
+	"one branch without batch support": {reads: true, writes: true, build: func(x *batchTrial, c trialNumbers) {
 		transforms.ForEach(c, func(int) {})
 		writeTrial(x, c)
 	}},
-	"a sink behind windows that are not assigned yet": {reads: true, writes: true, build: func(x *batchTrial, c trialNumbers) {
+	"a sink after deferred window assignment": {reads: true, writes: true, build: func(x *batchTrial, c trialNumbers) {
 		writeTrial(x, transforms.Window(c, trialSeconds))
 	}},
 	"fixed windows that drop late elements": {build: func(x *batchTrial, c trialNumbers) { writeTrial(x, trialSums(c, 301, trialSeconds)) }},
@@ -127,7 +127,7 @@ var batchScenarios = map[string]struct {
 	"windows with gaps": {build: func(x *batchTrial, c trialNumbers) {
 		writeTrial(x, trialSums(c, 301, model.WindowingStrategy{Windows: windowing.Sliding{Size: 70 * time.Millisecond, Every: 100 * time.Millisecond}}))
 	}},
-	"more keys than a sender holds": {n: 70_000, build: func(x *batchTrial, c trialNumbers) {
+	"more keys than combiner lifting buffers": {n: 70_000, build: func(x *batchTrial, c trialNumbers) {
 		writeTrial(x, transforms.Filter(trialSums(c, 66_000, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}), func(kv trialPair) bool { return kv.Key%50 == 0 }))
 	}},
 	"a join that drops late elements": {anyOrder: true, build: func(x *batchTrial, c trialNumbers) { writeTrial(x, trialJoin(c, trialSeconds)) }},
@@ -144,11 +144,11 @@ var batchScenarios = map[string]struct {
 		writeTrial(x, transforms.CombineGlobally(windows, func() model.Combiner[int, int, int] { return trialResults{func(int) {}} }))
 		writeTrial(x, transforms.Map(transforms.CombineGlobally(windows, transforms.Counting), func(n int64) int { return int(n) }))
 	}},
-	"a join by time": {writes: true, anyOrder: true, build: func(x *batchTrial, c trialNumbers) {
+	"JoinWithin": {writes: true, anyOrder: true, build: func(x *batchTrial, c trialNumbers) {
 		keyed := transforms.KeyBy(c, func(i int) string { return fmt.Sprint(i % 100) })
 		writeTrial(x, transforms.JoinWithin(keyed, keyed, transforms.Within{After: 250 * time.Millisecond}, func(_ string, a, b int) int { return a*10_000 + b }))
 	}},
-	"groups of what a combine fires": {writes: true, build: func(x *batchTrial, c trialNumbers) {
+	"GroupByKey of combined results": {writes: true, build: func(x *batchTrial, c trialNumbers) {
 		groups := transforms.GroupByKey(transforms.Map(trialSums(c, 301, trialSeconds), func(kv trialPair) trialPair { return model.KVOf(kv.Key%7, kv.Value*1000+kv.Key) }))
 		writeTrial(x, transforms.Map(groups, func(kv model.KV[int, iter.Seq[int]]) []int { return slices.Collect(kv.Value) }))
 	}},
@@ -282,7 +282,7 @@ var failingBatchPipelines = map[string]func(x *batchTrial, c trialNumbers, check
 	"KeyBy in windows": func(x *batchTrial, c trialNumbers, check func(int)) {
 		transforms.KeyBy(transforms.Window(c, trialSeconds), func(i int) int { check(i); return i })
 	},
-	"a single call behind a run": func(x *batchTrial, c trialNumbers, check func(int)) {
+	"a per-element transform downstream of a batch": func(x *batchTrial, c trialNumbers, check func(int)) {
 		transforms.ForEach(transforms.Map(c, func(i int) int { return i }), check)
 	},
 	"Reduce": func(x *batchTrial, c trialNumbers, check func(int)) {
@@ -294,26 +294,26 @@ var failingBatchPipelines = map[string]func(x *batchTrial, c trialNumbers, check
 	"the result of a combiner": func(x *batchTrial, c trialNumbers, check func(int)) {
 		writeTrial(x, transforms.CombinePerKey(transforms.KeyBy(c, func(i int) int { return i }), func() model.Combiner[int, int, int] { return trialResults{check} }))
 	},
-	"the function of a join, behind results that were passed on": func(x *batchTrial, c trialNumbers, check func(int)) {
+	"a join function after earlier results were emitted": func(x *batchTrial, c trialNumbers, check func(int)) {
 		keyed := transforms.KeyBy(c, func(i int) int { return i })
 		writeTrial(x, transforms.Join(keyed, transforms.Flatten(keyed, keyed, keyed), func(k, _, _ int) int { check(k); return k }))
 	},
-	"a sink behind a join": func(x *batchTrial, c trialNumbers, check func(int)) {
+	"a sink downstream of a join": func(x *batchTrial, c trialNumbers, check func(int)) {
 		x.put = func(v any) error { check(v.(int)); return nil }
 		keyed := transforms.KeyBy(c, func(i int) int { return i })
 		writeTrial(x, transforms.Join(keyed, keyed, func(k, _, _ int) int { return k }))
 	},
-	"a sender that gets single elements of a Map": func(x *batchTrial, c trialNumbers, check func(int)) {
+	"a per-element shuffle after a Map": func(x *batchTrial, c trialNumbers, check func(int)) {
 		groupSingly(transforms.KeyBy(sliceChecked(c, check), func(i int) int { return i }))
 	},
-	"a sender that gets single elements of a FilterMap": func(x *batchTrial, c trialNumbers, check func(int)) {
+	"a per-element shuffle after a FilterMap": func(x *batchTrial, c trialNumbers, check func(int)) {
 		groupSingly(transforms.FilterMap(sliceChecked(c, check), func(i *int, out *trialPair) bool { out.Key = -*i; return *i%10 != 3 }))
 	},
-	"a sender that gets single elements of a Filter": func(x *batchTrial, c trialNumbers, check func(int)) {
+	"a per-element shuffle after a Filter": func(x *batchTrial, c trialNumbers, check func(int)) {
 		keyed := transforms.KeyBy(sliceChecked(c, check), func(i int) int { return i })
 		groupSingly(transforms.Filter(keyed, func(kv trialPair) bool { return kv.Key%10 != 3 }))
 	},
-	"a sink behind a window that fires": func(x *batchTrial, c trialNumbers, check func(int)) {
+	"a sink downstream of a window firing": func(x *batchTrial, c trialNumbers, check func(int)) {
 		x.put = func(v any) error { check(v.(trialPair).Key); return nil }
 		writeTrial(x, trialSums(c, 1000, model.WindowingStrategy{Windows: windowing.Global{}}))
 	},
@@ -381,10 +381,10 @@ func TestAFillerThatFails(t *testing.T) {
 		says    string
 		written int // the number of elements from that Fill call that reach the sink
 	}{
-		"an error behind some elements": {func(int) (int, error) { return 5, errInBatch }, "Read: reading all: this one is bad", 5},
-		"a panic":                       {func(int) (int, error) { panic(errInBatch) }, "Read: panic: this one is bad", 0},
-		"too many elements":             {func(n int) (int, error) { return n + 1, nil }, "space for 128 elements but returned 129", 0},
-		"fewer than none":               {func(int) (int, error) { return -1, nil }, "but returned -1", 0},
+		"an error after some elements": {func(int) (int, error) { return 5, errInBatch }, "Read: reading all: this one is bad", 5},
+		"a panic":                      {func(int) (int, error) { panic(errInBatch) }, "Read: panic: this one is bad", 0},
+		"too many elements":            {func(n int) (int, error) { return n + 1, nil }, "space for 128 elements but returned 129", 0},
+		"a negative count":             {func(int) (int, error) { return -1, nil }, "but returned -1", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := &batchTrial{inRuns: true, n: 500}

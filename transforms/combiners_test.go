@@ -166,8 +166,8 @@ func TestTopResumesFromALargerOne(t *testing.T) {
 		{"nothing new", kept(), []int{9, 7}},
 		{"a large value", top.Add(kept(), 8), []int{9, 8}},
 		{"a small value", top.Add(kept(), 6), []int{9, 7}},
-		{"others that are merged", top.Merge(kept(), []int{8}), []int{9, 8}},
-		{"merged with others", top.Merge([]int{8}, kept()), []int{9, 8}},
+		{"merge into the restored accumulator", top.Merge(kept(), []int{8}), []int{9, 8}},
+		{"merge from the restored accumulator", top.Merge([]int{8}, kept()), []int{9, 8}},
 	} {
 		if got := top.Result(c.acc); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
@@ -204,14 +204,14 @@ func TestSumOfIntegersWraps(t *testing.T) {
 func TestOnlyExactCombinersUnmerge(t *testing.T) {
 	type celsius float32
 	for name, c := range map[string]struct{ got, want bool }{
-		"Counting":         {unmerges(transforms.Counting[string]), true},
-		"Sum of int":       {unmerges(transforms.Sum[int]), true},
-		"Sum of uint8":     {unmerges(transforms.Sum[uint8]), true},
-		"Sum of float64":   {unmerges(transforms.Sum[float64]), false},
-		"Sum of own float": {unmerges(transforms.Sum[celsius]), false},
-		"Mean":             {unmerges(transforms.Mean[int]), false},
-		"Max":              {unmerges(transforms.Max[int]), false},
-		"Top":              {unmerges(transforms.Top(1, cmp.Compare[int])), false},
+		"Counting":                  {unmerges(transforms.Counting[string]), true},
+		"Sum of int":                {unmerges(transforms.Sum[int]), true},
+		"Sum of uint8":              {unmerges(transforms.Sum[uint8]), true},
+		"Sum of float64":            {unmerges(transforms.Sum[float64]), false},
+		"Sum of a named float type": {unmerges(transforms.Sum[celsius]), false},
+		"Mean":                      {unmerges(transforms.Mean[int]), false},
+		"Max":                       {unmerges(transforms.Max[int]), false},
+		"Top":                       {unmerges(transforms.Top(1, cmp.Compare[int])), false},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s is an Unmerger: %t, want %t", name, c.got, c.want)

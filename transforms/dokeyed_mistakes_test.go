@@ -78,52 +78,52 @@ func timerIn(c orders, t state.Cell, process func(e *keyedOrder)) {
 
 // faultyKeyedPipelines are pipelines whose DoFn fails or misuses the API.
 var faultyKeyedPipelines = map[string]func(orders){
-	"unlisted": func(c orders) {
+	"unlisted cell in ParDoKeyed": func(c orders) {
 		v := state.NewValue[int]("count")
 		applyKeyedFunc(c, nil, func(e *keyedOrder, _ lines) { v.Set(e, 1) })
 	},
-	"not in the list": func(c orders) {
+	"unlisted cell in DoKeyed": func(c orders) {
 		v := state.NewValue[int]("count")
 		transforms.DoKeyed(c, nil, func(_ context.Context, e *keyedOrder, _ lines) error {
 			v.Set(e, 1)
 			return nil
 		})
 	},
-	"another of the name": func(c orders) {
+	"different cell with the same name": func(c orders) {
 		v := state.NewValue[int]("count")
 		applyKeyedFunc(c, []state.Cell{state.NewValue[int]("count")}, func(e *keyedOrder, _ lines) { v.Set(e, 1) })
 	},
-	"outside a call": func(c orders) {
+	"state access outside a call": func(c orders) {
 		v := state.NewValue[int]("count")
 		transforms.ParDoKeyed(c, &flushing{remembering: remembering{cells: []state.Cell{v}}, count: v})
 	},
-	"another instance": func(c orders) {
+	"Instance with different cells": func(c orders) {
 		transforms.ParDoKeyed(c, instances{remembering{cells: []state.Cell{state.NewValue[int]("count")}}, true})
 	},
-	"another type": func(c orders) {
+	"Instance of a different type": func(c orders) {
 		transforms.ParDoKeyed(c, impostors{remembering{cells: []state.Cell{state.NewValue[int]("count")}}})
 	},
-	"past the window": func(c orders) {
+	"timer after window expiry": func(c orders) {
 		t := state.NewEventTimer("alarm")
 		timerIn(c, t, func(e *keyedOrder) { t.Set(e, e.Window.End) })
 	},
-	"for ever": func(c orders) {
+	"timer that repeats forever": func(c orders) {
 		t := state.NewEventTimer("tick")
 		transforms.ParDoKeyed(inWindows(c, windowing.Global{}), timed{
 			remembering{[]state.Cell{t}, func(e *keyedOrder, _ lines) { t.Set(e, e.Timestamp+second) }},
 			func(f *firing, _ lines) { t.Set(f, f.At+second) },
 		})
 	},
-	"in OnWindowExpiration": func(c orders) {
+	"timer set in OnWindowExpiration": func(c orders) {
 		t := state.NewProcessingTimer("soon")
 		transforms.ParDoKeyed(c, whole{timed{remembering{[]state.Cell{t}, func(e *keyedOrder, _ lines) { t.SetAfter(e, time.Hour) }}, func(*firing, lines) {}},
 			func(f *firing, _ lines) { t.SetAfter(f, time.Hour) }})
 	},
-	"output before the element": func(c orders) {
+	"timer output timestamp before the element": func(c orders) {
 		t := state.NewEventTimer("alarm")
 		timerIn(c, t, func(e *keyedOrder) { t.SetWithOutput(e, e.Timestamp+second, e.Timestamp-1) })
 	},
-	"output after the window": func(c orders) {
+	"timer output timestamp after the window": func(c orders) {
 		t := state.NewProcessingTimerFamily("soon")
 		timerIn(c, t, func(e *keyedOrder) { t.SetWithOutput(e, "a", 0, e.Window.End) })
 	},

@@ -50,7 +50,7 @@ func TestLateDataHasDroppedElementsAndReasons(t *testing.T) {
 		gotSums.Want(t, model.KVOf("tea", 1), model.KVOf("tea", 3))
 		gotLate.Want(t, tooLate)
 	})
-	t.Run("of a join, side by side", func(t *testing.T) {
+	t.Run("of one side of a join", func(t *testing.T) {
 		var p model.Pipeline
 		var late model.LateData[sale]
 		sales := transforms.Window(lateSales(&p), minutely)
@@ -61,7 +61,7 @@ func TestLateDataHasDroppedElementsAndReasons(t *testing.T) {
 		streamtest.Run(t, &p)
 		got.Want(t, tooLate)
 	})
-	t.Run("of a trigger that finished", func(t *testing.T) {
+	t.Run("of a finished trigger", func(t *testing.T) {
 		var p model.Pipeline
 		var late model.LateData[sale]
 		once := minutely

@@ -171,8 +171,8 @@ var bothOrders = []struct {
 	name    string
 	flatten func(a, b keyed) keyed
 }{
-	{"the first as it is", func(a, b keyed) keyed { return transforms.Flatten(a, b) }},
-	{"the second as it is", func(a, b keyed) keyed { return transforms.Flatten(b, a) }},
+	{"inputs in order", func(a, b keyed) keyed { return transforms.Flatten(a, b) }},
+	{"inputs swapped", func(a, b keyed) keyed { return transforms.Flatten(b, a) }},
 }
 
 func TestJoinOfGroupedAndUngroupedWindows(t *testing.T) {

@@ -239,22 +239,22 @@ func TestOnlyRowsThatMayCollideAreKept(t *testing.T) {
 		keeps bool
 	}{
 		{"a table", func(c orders) orders { return c }, false},
-		{"a part of a table", func(c orders) orders { return transforms.Filter(c, func(order) bool { return true }) }, false},
-		{"a table that changes less often", func(c orders) orders { return transforms.Suppress(c, triggers.AfterCount{N: 2}) }, false},
+		{"a filtered table", func(c orders) orders { return transforms.Filter(c, func(order) bool { return true }) }, false},
+		{"a suppressed table", func(c orders) orders { return transforms.Suppress(c, triggers.AfterCount{N: 2}) }, false},
 		{"a sum", func(c orders) orders { return transforms.CombinePerKey(rekeyByValue(c), transforms.Sum) }, false},
-		{"other keys", rekeyByValue, true},
-		{"other keys that stay apart", func(c orders) orders {
+		{"a rekeyed table", rekeyByValue, true},
+		{"a rekeyed table with KeepsKeys", func(c orders) orders {
 			return transforms.Map(c, func(o order) order { return buy("a "+o.Key, o.Value) }, transforms.KeepsKeys())
 		}, false},
 		{"a join", func(c orders) orders {
 			return transforms.Join(c, c, func(k string, a, b int) order { return buy(k, a+b) })
 		}, true},
-		{"two tables in one", func(c orders) orders { return transforms.Flatten(c, c) }, true},
-		{"minutes", func(c orders) orders { return transforms.CombinePerKey(retractingMinutes(c), transforms.Sum) }, true},
-		{"minutes of elements that stay", func(c orders) orders {
+		{"Flatten of two tables", func(c orders) orders { return transforms.Flatten(c, c) }, true},
+		{"windowed sums of a table", func(c orders) orders { return transforms.CombinePerKey(retractingMinutes(c), transforms.Sum) }, true},
+		{"windowed sums of an append-only input", func(c orders) orders {
 			return transforms.CombinePerKey(retractingMinutes(transforms.Create(c.Pipeline(), buy("tea", 3))), transforms.Sum)
 		}, false},
-		{"hours without their windows", func(c orders) orders {
+		{"windowed sums moved to the global window", func(c orders) orders {
 			hours := transforms.Window(transforms.WithTimestamps(c, func(order) model.Timestamp { return 0 }), model.WindowingStrategy{Windows: minutes, Lateness: time.Hour, Panes: model.Retracting})
 			return transforms.Window(transforms.CombinePerKey(hours, transforms.Sum), model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Repeatedly{Trigger: triggers.AfterCount{N: 2}}, Panes: model.Retracting})
 		}, true},

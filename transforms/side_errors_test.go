@@ -64,22 +64,22 @@ var sideErrors = map[string]func(*model.Pipeline){
 	"empty singleton": func(p *model.Pipeline) {
 		consumeSideInput(p, transforms.AsSingleton(inMinutes(transforms.Create[int](p))))
 	},
-	"singleton without a window": func(p *model.Pipeline) {
+	"singleton without a matching window": func(p *model.Pipeline) {
 		side := transforms.Window(transforms.Create[int](p), model.WindowingStrategy{Windows: windowing.Sliding{Size: time.Second, Every: time.Hour}})
 		consumeSideInput(p, transforms.AsSingleton(side))
 	},
-	"singleton of two": func(p *model.Pipeline) {
+	"singleton with two elements": func(p *model.Pipeline) {
 		consumeSideInput(p, transforms.AsSingleton(transforms.Create(p, 1, 2)))
 	},
-	"singleton of two with a default": func(p *model.Pipeline) {
+	"singleton with two elements and a default": func(p *model.Pipeline) {
 		consumeSideInput(p, transforms.AsSingletonOr(transforms.Create(p, 1, 2), 3))
 	},
-	"singleton of panes that add up": func(p *model.Pipeline) {
+	"singleton with accumulating panes": func(p *model.Pipeline) {
 		consumeSideInput(p, transforms.AsSingleton(transforms.Window(transforms.Create(p, 1, 2), model.WindowingStrategy{
 			Windows: windowing.Global{}, Trigger: triggers.Repeatedly{Trigger: triggers.AfterCount{N: 2}}, Panes: model.Accumulating,
 		})))
 	},
-	"map of two": func(p *model.Pipeline) {
+	"map with a duplicate key": func(p *model.Pipeline) {
 		consumeSideInput(p, transforms.AsMap(transforms.Create(p, model.KVOf("a", 1), model.KVOf("b", 2), model.KVOf("b", 3))))
 	},
 	"second of Both": func(p *model.Pipeline) {
@@ -101,7 +101,7 @@ var sideErrors = map[string]func(*model.Pipeline){
 		})
 	},
 	// No main input element reads the side input's window.
-	"nobodys": func(p *model.Pipeline) {
+	"invalid singleton that is never read": func(p *model.Pipeline) {
 		transforms.MapWith(transforms.Create[int](p), transforms.AsSingleton(transforms.Create(p, 1, 2)), func(n, _ int) int { return n })
 	},
 }
@@ -110,11 +110,11 @@ var sidePanics = map[string]func(*model.Pipeline){
 	"DoWith": func(p *model.Pipeline) {
 		transforms.DoWith(annsOrder(p), transforms.AsSingleton(ones(p)), func(context.Context, element, int, ints) error { broken(); return nil })
 	},
-	"DoWith of one that waits": func(p *model.Pipeline) {
+	"DoWith on a buffered element": func(p *model.Pipeline) {
 		side := streamtest.NewStream[int](p).Bounded().Add(0, 1).End()
 		transforms.DoWith(annsOrder(p), transforms.AsSingleton(side), func(context.Context, element, int, ints) error { broken(); return nil })
 	},
-	"DoWith afterwards": func(p *model.Pipeline) {
+	"DoWith after Emit": func(p *model.Pipeline) {
 		emitted := transforms.DoWith(annsOrder(p), transforms.AsSingleton(ones(p)), func(_ context.Context, _ element, _ int, out ints) error {
 			out.Emit(1)
 			broken()
@@ -131,7 +131,7 @@ var sidePanics = map[string]func(*model.Pipeline){
 	"downstream": func(p *model.Pipeline) {
 		addPanickingMap(transforms.FilterWith(annsOrder(p), transforms.AsSingleton(ones(p)), func(order, int) bool { return true }))
 	},
-	"windows of the main input": func(p *model.Pipeline) {
+	"window function of the main input": func(p *model.Pipeline) {
 		side := transforms.AsSingleton(ones(p))
 		transforms.FilterWith(inWindows(annsOrder(p), faultyWindows{assign: broken}), side, func(order, int) bool { return true })
 	},

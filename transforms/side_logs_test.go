@@ -34,8 +34,8 @@ func TestWinningChangeOfAChangelog(t *testing.T) {
 		"Async":                         {look(ask(log, false)), true},
 		"a table that was reshuffled":   {rowsOf(transforms.Reshuffle(table)), true},
 		"Reshuffle":                     {transforms.Reshuffle(log), false},
-		"MapWith behind Reshuffle":      {look(transforms.Reshuffle(log)), false},
-		"Async without order":           {ask(log, true), false},
+		"MapWith after Reshuffle":       {look(transforms.Reshuffle(log)), false},
+		"unordered Async":               {ask(log, true), false},
 		"Flatten with a reshuffled log": {transforms.Flatten(log, transforms.Reshuffle(log)), false},
 		"a table":                       {table, false},
 	} {

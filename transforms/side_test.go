@@ -163,15 +163,15 @@ func TestSideInputWindowsMapToMainInputWindows(t *testing.T) {
 		main, side model.WindowFn
 		want       []string // results for elements at 10 s, 70 s and 130 s; the side input has an element every 20 s
 	}{
-		{"global for all", windowing.Fixed{Size: time.Minute}, windowing.Global{}, []string{"10 sees 0 20 40 60 80 100 120 140", "70 sees 0 20 40 60 80 100 120 140", "130 sees 0 20 40 60 80 100 120 140"}},
-		{"the one around it", windowing.Fixed{Size: time.Minute}, windowing.Fixed{Size: 2 * time.Minute}, []string{"10 sees 0 20 40 60 80 100", "70 sees 0 20 40 60 80 100", "130 sees 120 140"}},
-		{"the one that holds its end", windowing.Fixed{Size: time.Minute}, windowing.Fixed{Size: 20 * time.Second}, []string{"10 sees 40", "70 sees 100", "130 sees "}},
-		{"the same", windowing.Sliding{Size: time.Minute, Every: 30 * time.Second}, windowing.Sliding{Size: time.Minute, Every: 30 * time.Second}, []string{
+		{"global side window", windowing.Fixed{Size: time.Minute}, windowing.Global{}, []string{"10 sees 0 20 40 60 80 100 120 140", "70 sees 0 20 40 60 80 100 120 140", "130 sees 0 20 40 60 80 100 120 140"}},
+		{"larger side window", windowing.Fixed{Size: time.Minute}, windowing.Fixed{Size: 2 * time.Minute}, []string{"10 sees 0 20 40 60 80 100", "70 sees 0 20 40 60 80 100", "130 sees 120 140"}},
+		{"smaller side window at the end of the main window", windowing.Fixed{Size: time.Minute}, windowing.Fixed{Size: 20 * time.Second}, []string{"10 sees 40", "70 sees 100", "130 sees "}},
+		{"identical sliding windows", windowing.Sliding{Size: time.Minute, Every: 30 * time.Second}, windowing.Sliding{Size: time.Minute, Every: 30 * time.Second}, []string{
 			"10 sees 0 20", "10 sees 0 20 40", "70 sees 40 60 80", "70 sees 60 80 100", "130 sees 100 120 140", "130 sees 120 140"}},
-		{"of several the one that ends first", windowing.Fixed{Size: time.Minute}, windowing.Sliding{Size: 40 * time.Second, Every: 20 * time.Second}, []string{"10 sees 20 40", "70 sees 80 100", "130 sees 140"}},
-		{"none", windowing.Fixed{Size: 10 * time.Second}, windowing.Sliding{Size: 20 * time.Second, Every: 60 * time.Second}, []string{"10 sees 0", "70 sees 60", "130 sees 120"}},
-		{"none at all", windowing.Fixed{Size: 20 * time.Second}, windowing.Sliding{Size: 10 * time.Second, Every: 60 * time.Second}, []string{"10 sees ", "70 sees ", "130 sees "}},
-		{"sessions before they merge", windowing.Sessions{Gap: 30 * time.Second}, windowing.Fixed{Size: time.Minute}, []string{"10 sees 0 20 40", "70 sees 60 80 100", "130 sees 120 140"}},
+		{"earliest of overlapping side windows", windowing.Fixed{Size: time.Minute}, windowing.Sliding{Size: 40 * time.Second, Every: 20 * time.Second}, []string{"10 sees 20 40", "70 sees 80 100", "130 sees 140"}},
+		{"main window between gaps in the side windows", windowing.Fixed{Size: 10 * time.Second}, windowing.Sliding{Size: 20 * time.Second, Every: 60 * time.Second}, []string{"10 sees 0", "70 sees 60", "130 sees 120"}},
+		{"main window ends in a gap in the side windows", windowing.Fixed{Size: 20 * time.Second}, windowing.Sliding{Size: 10 * time.Second, Every: 60 * time.Second}, []string{"10 sees ", "70 sees ", "130 sees "}},
+		{"unmerged main sessions", windowing.Sessions{Gap: 30 * time.Second}, windowing.Fixed{Size: time.Minute}, []string{"10 sees 0 20 40", "70 sees 60 80 100", "130 sees 120 140"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var p model.Pipeline

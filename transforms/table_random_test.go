@@ -85,7 +85,7 @@ var downstreamTableCases = []struct {
 		}
 		return rows
 	}},
-	{"the greatest of a Join", func(l, r orders) model.PCollection[record] {
+	{"Max of a Join", func(l, r orders) model.PCollection[record] {
 		all := transforms.Join(l, r, func(_ string, a, b int) order { return buy("all", 10*a+b) })
 		return transforms.Map(transforms.CombinePerKey(all, transforms.Max), func(o order) record { return model.KVOf(o.Key, fmt.Sprint(o.Value)) })
 	}, func(l, r map[string]int) map[string]string {

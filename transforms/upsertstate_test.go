@@ -36,15 +36,15 @@ func TestUpsertTableForgetsDeletions(t *testing.T) {
 		timers    int
 	}{
 		{"a row", 0, 10, new(1), true, 0},
-		{"long after", 1000, 0, nil, true, 0},
+		{"long after the insertion", 1000, 0, nil, true, 0},
 		{"its deletion", 1000, 1005, nil, true, 1},
-		{"just before the deletion is forgotten", 1024, 0, nil, true, 1},
+		{"just before the tombstone expires", 1024, 0, nil, true, 1},
 		{"another deletion", 1024, 1010, nil, true, 1},
-		{"still remembered", 1029, 0, nil, true, 1},
-		{"forgotten", 1030, 0, nil, false, 0},
-		{"a deletion of nothing", 1030, 1040, nil, true, 1},
+		{"tombstone extended", 1029, 0, nil, true, 1},
+		{"tombstone expired", 1030, 0, nil, false, 0},
+		{"deletion of a missing key", 1030, 1040, nil, true, 1},
 		{"a new row", 1030, 1040, new(2), true, 0},
-		{"long after it", 2000, 0, nil, true, 0},
+		{"long after the reinsertion", 2000, 0, nil, true, 0},
 	} {
 		advance(step.watermark)
 		if step.at > 0 {

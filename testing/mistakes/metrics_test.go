@@ -9,7 +9,7 @@ var metricErrors = []mistake{
 	{"an empty name", func(p *model.Pipeline) {
 		metric.NewCounter(p, "")
 	}},
-	{"one name for two kinds", func(p *model.Pipeline) {
+	{"a counter and a gauge with the same name", func(p *model.Pipeline) {
 		metric.NewCounter(p, "orders")
 		metric.NewGauge(p, "orders")
 	}},
@@ -19,7 +19,7 @@ var metricErrors = []mistake{
 	{"bounds that do not increase", func(p *model.Pipeline) {
 		metric.NewHistogram(p, "cents", 10, 10, 100)
 	}},
-	{"one name with different bounds", func(p *model.Pipeline) {
+	{"histograms with the same name and different bounds", func(p *model.Pipeline) {
 		metric.NewHistogram(p, "cents", 10)
 		metric.NewHistogram(p, "cents", 20)
 	}},

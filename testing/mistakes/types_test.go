@@ -59,35 +59,35 @@ var sideInputCases = []mistake{
 		both := transforms.Both(transforms.AsSingleton(someInts(p)), transforms.Side[int]{})
 		transforms.MapWith(someInts(p), both, func(n int, _ transforms.Pair[int, int]) int { return n })
 	}},
-	{"a side input of sequences", func(p *model.Pipeline) { transforms.AsMap(transforms.GroupByKey(somePairs(p))) }},
+	{"a side input with iter.Seq values", func(p *model.Pipeline) { transforms.AsMap(transforms.GroupByKey(somePairs(p))) }},
 	{"a main input that cannot be encoded", func(p *model.Pipeline) {
 		transforms.MapWith(transforms.Create[func()](p), transforms.AsSingleton(someInts(p)), func(func(), int) int { return 0 })
 	}},
 	{"a side input with keys that cannot be compared", func(p *model.Pipeline) {
 		transforms.AsMap(transforms.Create[model.KV[float64, int]](p))
 	}},
-	{"a side input without an end", func(p *model.Pipeline) { transforms.AsMap(transforms.Read(p, events{})) }},
-	{"a side input in sessions", func(p *model.Pipeline) {
+	{"an unbounded side input in the global window", func(p *model.Pipeline) { transforms.AsMap(transforms.Read(p, events{})) }},
+	{"a side input in session windows", func(p *model.Pipeline) {
 		transforms.AsMap(transforms.Window(somePairs(p), strategy{Windows: sessions}))
 	}},
-	{"a side input in windows, and a main input in none", func(p *model.Pipeline) {
+	{"a windowed side input with a main input in the global window", func(p *model.Pipeline) {
 		side := transforms.Values(transforms.Window(somePairs(p), strategy{Windows: minutes}))
 		transforms.MapWith(someInts(p), transforms.AsSingleton(side), plus)
 	}},
-	{"a side input in windows that depend on its elements", func(p *model.Pipeline) {
+	{"a side input with element-dependent windows", func(p *model.Pipeline) {
 		main := transforms.Window(someInts(p), strategy{Windows: minutes})
 		side := transforms.Window(someInts(p), strategy{Windows: byValue{minutes}})
 		transforms.MapWith(main, transforms.AsSingleton(side), plus)
 	}},
-	{"AsIterable of sums in several panes", func(p *model.Pipeline) {
+	{"AsIterable of per-key sums with multiple panes", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), strategy{Windows: minutes, Lateness: day, Panes: model.Accumulating}), transforms.Sum)
 		transforms.AsIterable(transforms.Values(sums))
 	}},
-	{"AsSingleton of the sums of several keys", func(p *model.Pipeline) {
+	{"AsSingleton of per-key sums with multiple panes", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), strategy{Windows: minutes, Lateness: day, Panes: model.Accumulating}), transforms.Sum)
 		transforms.AsSingleton(transforms.Values(sums))
 	}},
-	{"retractions beside a side input that changes", func(p *model.Pipeline) {
+	{"a retracting main input with a multi-pane side input", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), strategy{Windows: windowing.Global{}, Trigger: everyElementTrigger, Panes: model.Retracting}), transforms.Sum)
 		side := transforms.Window(someInts(p), strategy{Windows: windowing.Global{}, Trigger: everyElementTrigger, Panes: model.Discarding})
 		transforms.MapWith(transforms.Values(sums), transforms.AsSingleton(side), plus)

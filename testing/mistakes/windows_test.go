@@ -45,28 +45,28 @@ func (byValue) AssignElementWindows(dst []model.Window, _ int, _ model.Timestamp
 }
 
 var windows = []mistake{
-	{"Window without windows", func(p *model.Pipeline) { transforms.Window(somePairs(p), strategy{}) }},
+	{"Window without a window function", func(p *model.Pipeline) { transforms.Window(somePairs(p), strategy{}) }},
 	{"Fixed without a size", windowFnCase(windowing.Fixed{})},
-	{"Fixed of less than a microsecond", windowFnCase(windowing.Fixed{Size: 1500})},
-	{"Fixed with an offset of its size", windowFnCase(windowing.Fixed{Size: day, Offset: day})},
-	{"Fixed with an offset of nanoseconds", windowFnCase(windowing.Fixed{Size: day, Offset: 1})},
-	{"Sliding with many windows for each element", windowFnCase(windowing.Sliding{Size: day, Every: time.Microsecond})},
-	{"Sliding with many slices", windowFnCase(windowing.Sliding{Size: day, Every: 999999 * time.Microsecond})},
+	{"Fixed with a fractional-microsecond Size", windowFnCase(windowing.Fixed{Size: 1500})},
+	{"Fixed with Offset equal to Size", windowFnCase(windowing.Fixed{Size: day, Offset: day})},
+	{"Fixed with a sub-microsecond Offset", windowFnCase(windowing.Fixed{Size: day, Offset: 1})},
+	{"Sliding with too many windows per element", windowFnCase(windowing.Sliding{Size: day, Every: time.Microsecond})},
+	{"Sliding with too many slices", windowFnCase(windowing.Sliding{Size: day, Every: 999999 * time.Microsecond})},
 	{"Sessions without a gap", windowFnCase(windowing.Sessions{})},
 	{"Days without a zone", windowFnCase(windowing.Days{})},
-	{"Days that begin on another day", windowFnCase(windowing.Days{Zone: time.UTC, Offset: 30 * time.Hour})},
-	{"Months of this machine's zone", windowFnCase(windowing.Months{Zone: time.Local})},
-	{"a lateness below 0", func(p *model.Pipeline) {
+	{"Days with an Offset longer than a day", windowFnCase(windowing.Days{Zone: time.UTC, Offset: 30 * time.Hour})},
+	{"Months in time.Local", windowFnCase(windowing.Months{Zone: time.Local})},
+	{"negative allowed lateness", func(p *model.Pipeline) {
 		transforms.Window(somePairs(p), strategy{Windows: minutes, Lateness: -day, Panes: model.Discarding})
 	}},
-	{"windows for other elements", windowFnCase(byValue{minutes})},
+	{"a window function for a different element type", windowFnCase(byValue{minutes})},
 }
 
 var strategies = []mistake{
-	{"AfterCount of nothing", triggerCase(triggers.AfterCount{})},
-	{"AfterProcessingTime with a delay below 0", triggerCase(triggers.AfterProcessingTime{Delay: -1})},
-	{"AfterProcessingTime aligned to nanoseconds", triggerCase(triggers.AfterProcessingTime{Align: 1})},
-	{"AfterAll of nothing", triggerCase(triggers.AfterAll{})},
+	{"AfterCount of zero", triggerCase(triggers.AfterCount{})},
+	{"AfterProcessingTime with a negative Delay", triggerCase(triggers.AfterProcessingTime{Delay: -1})},
+	{"AfterProcessingTime with a sub-microsecond Align", triggerCase(triggers.AfterProcessingTime{Align: 1})},
+	{"AfterAll without subtriggers", triggerCase(triggers.AfterAll{})},
 	{"AfterAny of nil", triggerCase(triggers.AfterAny{triggers.AfterCount{N: 1}, nil})},
 	{"a trigger that finishes", triggerCase(triggers.AfterCount{N: 1})},
 }
@@ -75,8 +75,8 @@ var panes = []mistake{
 	{"a trigger without Panes", func(p *model.Pipeline) {
 		transforms.Window(somePairs(p), strategy{Windows: minutes, Trigger: everyElementTrigger})
 	}},
-	{"other Panes than there are", func(p *model.Pipeline) { transforms.Window(somePairs(p), strategy{Windows: minutes, Panes: 9}) }},
-	{"a count of panes", func(p *model.Pipeline) {
+	{"an unknown Panes value", func(p *model.Pipeline) { transforms.Window(somePairs(p), strategy{Windows: minutes, Panes: 9}) }},
+	{"Count of accumulating panes", func(p *model.Pipeline) {
 		early := transforms.Window(somePairs(p), strategy{Windows: minutes, Trigger: everyElementTrigger, Panes: model.Accumulating})
 		sums := transforms.CombinePerKey(early, transforms.Sum)
 		transforms.Count(transforms.Values(sums))
@@ -85,16 +85,16 @@ var panes = []mistake{
 		early := transforms.Window(somePairs(p), strategy{Windows: minutes, Trigger: everyElementTrigger, Panes: model.Discarding})
 		transforms.Join(early, early, join)
 	}},
-	{"Distinct in sessions of several panes", func(p *model.Pipeline) {
+	{"Distinct in sessions with accumulating panes", func(p *model.Pipeline) {
 		early := transforms.Window(somePairs(p), strategy{Windows: sessions, Trigger: everyElementTrigger, Panes: model.Accumulating})
 		transforms.Distinct(transforms.Values(early))
 	}},
-	{"retractions in windows that cannot pass them on", func(p *model.Pipeline) {
+	{"retractions into a non-retracting aggregation", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), strategy{Windows: minutes, Lateness: day, Panes: model.Retracting}), transforms.Sum)
 		daily := transforms.Window(sums, strategy{Windows: windowing.Fixed{Size: day}})
 		transforms.CombinePerKey(daily, transforms.Sum)
 	}},
-	{"a table in windows of an hour", func(p *model.Pipeline) {
+	{"a table in fixed windows", func(p *model.Pipeline) {
 		transforms.Window(transforms.Table(somePairs(p)), strategy{Windows: windowing.Fixed{Size: time.Hour}, Panes: model.Retracting})
 	}},
 	{"retractions for JoinAsOf", func(p *model.Pipeline) {
@@ -113,7 +113,7 @@ func joinFound(string, int, int, bool) int { return 0 }
 
 // inputs are cases whose inputs are incompatible with each other, or unbounded where a bounded input is required.
 var inputs = []mistake{
-	{"a pipeline that is nil", func(p *model.Pipeline) {
+	{"a nil pipeline", func(p *model.Pipeline) {
 		err := (*model.Pipeline)(nil).Err()
 		p.Fail(model.UserSite(), "Run", err)
 	}},
@@ -143,31 +143,31 @@ var inputs = []mistake{
 		byMinute := transforms.Window(somePairs(p), strategy{Windows: minutes})
 		transforms.JoinAsOf(byMinute, byMinute, joinFound)
 	}},
-	{"SpreadHotKeys in windows of several panes", func(p *model.Pipeline) {
+	{"SpreadHotKeys in windows with multiple panes", func(p *model.Pipeline) {
 		late := transforms.Window(somePairs(p), strategy{Windows: minutes, Lateness: day, Panes: model.Accumulating})
 		transforms.SpreadHotKeys(late, late)
 	}},
-	{"FullJoin of a part of what SpreadHotKeys returns", func(p *model.Pipeline) {
+	{"Filter between SpreadHotKeys and FullJoin", func(p *model.Pipeline) {
 		left, right := transforms.SpreadHotKeys(somePairs(p), somePairs(p))
 		some := transforms.Filter(left, func(kv model.KV[transforms.KeyPart[string], int]) bool { return kv.Value > 0 })
 		transforms.FullJoin(some, right, func(transforms.KeyPart[string], int, int, bool, bool) int { return 0 })
 	}},
-	{"FullJoin of a part of what SpreadHotKeys returns, after a Reshuffle", func(p *model.Pipeline) {
+	{"Filter and Reshuffle between SpreadHotKeys and FullJoin", func(p *model.Pipeline) {
 		left, right := transforms.SpreadHotKeys(somePairs(p), somePairs(p))
 		some := transforms.Filter(left, func(kv model.KV[transforms.KeyPart[string], int]) bool { return kv.Value > 0 })
 		transforms.FullJoin(transforms.Reshuffle(some), right, func(transforms.KeyPart[string], int, int, bool, bool) int { return 0 })
 	}},
-	{"FullJoin of what SpreadHotKeys returns, without what is ahead of the clock", func(p *model.Pipeline) {
+	{"SplitAhead between SpreadHotKeys and FullJoin", func(p *model.Pipeline) {
 		left, right := transforms.SpreadHotKeys(somePairs(p), somePairs(p))
 		rest, _ := transforms.SplitAhead(left, time.Hour)
 		transforms.FullJoin(rest, right, func(transforms.KeyPart[string], int, int, bool, bool) int { return 0 })
 	}},
-	{"FullJoin of what SpreadHotKeys returns, without repeated values", func(p *model.Pipeline) {
+	{"Deduplicate between SpreadHotKeys and FullJoin", func(p *model.Pipeline) {
 		left, right := transforms.SpreadHotKeys(somePairs(p), somePairs(p))
 		once := transforms.Deduplicate(left, func(kv model.KV[transforms.KeyPart[string], int]) int { return kv.Value }, time.Hour)
 		transforms.FullJoin(once, right, func(transforms.KeyPart[string], int, int, bool, bool) int { return 0 })
 	}},
-	{"Join in other windows than SpreadHotKeys had", func(p *model.Pipeline) {
+	{"Window between SpreadHotKeys and Join", func(p *model.Pipeline) {
 		left, right := transforms.SpreadHotKeys(somePairs(p), somePairs(p))
 		hourly := strategy{Windows: windowing.Fixed{Size: time.Hour}}
 		transforms.Join(transforms.Window(left, hourly), transforms.Window(right, hourly), func(transforms.KeyPart[string], int, int) int { return 0 })
@@ -176,23 +176,23 @@ var inputs = []mistake{
 		left, right := transforms.SpreadHotKeys(somePairs(p), somePairs(p))
 		transforms.JoinAsOf(left, right, func(transforms.KeyPart[string], int, int, bool) int { return 0 })
 	}},
-	{"LatestRow of rows that cannot be kept", func(p *model.Pipeline) {
+	{"LatestRow of unencodable rows", func(p *model.Pipeline) {
 		rows := transforms.Map(transforms.Table(somePairs(p)), func(kv model.KV[string, int]) model.KV[int, chan int] { return model.KV[int, chan int]{Key: kv.Value} })
 		transforms.LatestRow(rows)
 	}},
 	{"LatestRow of a stream", func(p *model.Pipeline) { transforms.LatestRow(somePairs(p)) }},
-	{"GroupByKey without an end", func(p *model.Pipeline) { transforms.GroupByKey(transforms.Read(p, events{})) }},
+	{"GroupByKey of an unbounded input", func(p *model.Pipeline) { transforms.GroupByKey(transforms.Read(p, events{})) }},
 	{"JoinByForeignKey of a stream", func(p *model.Pipeline) {
 		self := func(key string, _ int) string { return key }
 		transforms.JoinByForeignKey(transforms.Read(p, events{}), transforms.Table(transforms.Read(p, events{})), self, join)
 	}},
-	{"Count without an end", func(p *model.Pipeline) { transforms.Count(transforms.Values(transforms.Read(p, events{}))) }},
-	{"Join without an end on the left", func(p *model.Pipeline) { transforms.Join(transforms.Read(p, events{}), somePairs(p), join) }},
-	{"Join without an end on the right", func(p *model.Pipeline) { transforms.Join(somePairs(p), transforms.Read(p, events{}), join) }},
-	{"Join without an end on both sides", func(p *model.Pipeline) {
+	{"Count of an unbounded input", func(p *model.Pipeline) { transforms.Count(transforms.Values(transforms.Read(p, events{}))) }},
+	{"Join with an unbounded left input", func(p *model.Pipeline) { transforms.Join(transforms.Read(p, events{}), somePairs(p), join) }},
+	{"Join with an unbounded right input", func(p *model.Pipeline) { transforms.Join(somePairs(p), transforms.Read(p, events{}), join) }},
+	{"Join of two unbounded inputs", func(p *model.Pipeline) {
 		transforms.Join(transforms.Read(p, events{}), transforms.Read(p, events{}), join)
 	}},
-	{"Join of a collection with itself, without an end", func(p *model.Pipeline) {
+	{"self-join of an unbounded input", func(p *model.Pipeline) {
 		all := transforms.Read(p, events{})
 		transforms.Join(all, all, join)
 	}},

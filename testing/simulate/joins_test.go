@@ -14,10 +14,10 @@ import (
 // joinPipelines contain time-based joins and a join with SpreadHotKeys. JoinWithin has its own test. In each pipeline,
 // the second input ends first.
 var joinPipelines = []pipeline{
-	{name: "a join as of a time", build: func(p *model.Pipeline) {
+	{name: "JoinAsOf", build: func(p *model.Pipeline) {
 		simulate.Output(transforms.JoinAsOf(readSightings(p, sightings(60, 1)), readSightings(p, distinctTimeSightings(30, 2)), both))
 	}},
-	{name: "a join as of a time, with versions that are deleted or end", build: func(p *model.Pipeline) {
+	{name: "JoinAsOf with deleted or expiring versions", build: func(p *model.Pipeline) {
 		simulate.Output(transforms.JoinAsOf(readSightings(p, sightings(60, 1)), deleting(readSightings(p, distinctTimeSightings(40, 3))), func(word string, a sighting, b *sighting, found bool) string {
 			if !found {
 				b = &sighting{}
@@ -26,22 +26,22 @@ var joinPipelines = []pipeline{
 		}))
 		simulate.Output(transforms.JoinAsOf(readSightings(p, sightings(60, 4)), readSightings(p, distinctTimeSightings(40, 5)), both, transforms.ValidFor(6*time.Second)))
 	}},
-	{name: "a join as of a time, with a history retention", build: func(p *model.Pipeline) {
+	{name: "JoinAsOf with HistoryRetention", build: func(p *model.Pipeline) {
 		simulate.Output(transforms.JoinAsOf(readSightings(p, sightings(60, 4)), readSightings(p, distinctTimeSightings(40, 5)), both, transforms.ValidFor(6*time.Second), transforms.HistoryRetention(10*time.Second)))
 	}},
-	{name: "a left join of what is near", build: func(p *model.Pipeline) {
+	{name: "LeftJoinWithin", build: func(p *model.Pipeline) {
 		simulate.Output(transforms.LeftJoinWithin(readSightings(p, sightings(60, 1)), readSightings(p, sightings(30, 2)), nearJoinInterval, both))
 	}},
-	{name: "a full join of what is near", build: func(p *model.Pipeline) {
+	{name: "FullJoinWithin", build: func(p *model.Pipeline) {
 		simulate.Output(transforms.FullJoinWithin(readSightings(p, sightings(60, 1)), readSightings(p, sightings(30, 2)), nearJoinInterval, either))
 	}},
-	{name: "a join as of a time, with late elements", build: func(p *model.Pipeline) {
+	{name: "JoinAsOf with late elements", build: func(p *model.Pipeline) {
 		var late model.LateData[model.KV[string, sighting]]
 		joined := transforms.JoinAsOf(readLateSightings(p, sightings(60, 1)), numbered(readLateSightings(p, sightings(30, 2))),
 			func(_ string, a sighting, _ int, _ bool) fate { return fate{a.N, "joined"} }, late.To())
 		outputJoinOutcomes(joined, late.Collection())
 	}},
-	{name: "a left join of what is near, with late elements", build: func(p *model.Pipeline) {
+	{name: "LeftJoinWithin with late elements", build: func(p *model.Pipeline) {
 		var late model.LateData[model.KV[string, sighting]]
 		joined := transforms.LeftJoinWithin(readLateSightings(p, sightings(60, 1)), numbered(readLateSightings(p, sightings(30, 2))), nearJoinInterval,
 			func(_ string, a sighting, b int, found bool) fate {
@@ -52,7 +52,7 @@ var joinPipelines = []pipeline{
 			}, late.To())
 		outputJoinOutcomes(joined, late.Collection())
 	}},
-	{name: "a join whose hot key is spread", build: func(p *model.Pipeline) {
+	{name: "FullJoin with SpreadHotKeys", build: func(p *model.Pipeline) {
 		visits, pages := transforms.SpreadHotKeys(transforms.Window(readSightings(p, hotKeySightings(200)), in(fixed)), transforms.Window(readSightings(p, sightings(12, 2)), in(fixed)))
 		simulate.Output(transforms.FullJoin(visits, pages, func(page transforms.KeyPart[string], a, b sighting, inA, inB bool) string {
 			return either(page.Key, a, b, inA, inB)

@@ -16,13 +16,13 @@ import (
 // largeKeyPipelines have keys with enough state that most simulated processes checkpoint them incrementally, as
 // journals.
 var largeKeyPipelines = []pipeline{
-	{name: "cells of an earlier version", build: collected(true), later: collected(false)},
-	{name: "cells in many windows", build: func(p *model.Pipeline) {
+	{name: "state cells reordered by an upgrade", build: collected(true), later: collected(false)},
+	{name: "state cells in many windows", build: func(p *model.Pipeline) {
 		s := model.WindowingStrategy{Windows: windowing.Fixed{Size: 15 * time.Second}, Lateness: 40 * time.Second, Panes: model.Discarding}
 		simulate.Output(transforms.ParDoKeyed(transforms.Window(readSightings(p, inOneSplit(120, 2)), s), newCollector(false)))
 	}},
 	{
-		name:  "sessions of an earlier version",
+		name:  "sessions across an upgrade",
 		build: sessionsOf(func(s sighting) tallyV1 { return tallyV1{N: int32(s.N), Last: s.Word} }, func(t tallyV1) int { return int(t.N) }),
 		later: sessionsOf(func(s sighting) tallyV2 { return tallyV2{N: int64(s.N)} }, func(t tallyV2) int { return int(t.N) }),
 	},

@@ -34,8 +34,8 @@ var longStepPipelines = []pipeline{
 	}},
 	{name: "late panes of fixed windows", build: latePanes(fixed)},
 	{name: "late panes of sliding windows", build: latePanes(windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second})},
-	{name: "late panes of windows that end together", build: latePanes(nested{})},
-	{name: "what is too late for a trigger", build: func(p *model.Pipeline) {
+	{name: "late panes of windows with the same end", build: latePanes(nested{})},
+	{name: "late data output with an early trigger", build: func(p *model.Pipeline) {
 		var late model.LateData[count]
 		s := model.WindowingStrategy{Windows: fixed, Panes: model.Discarding, Trigger: triggers.AfterWatermark{Early: triggers.AfterCount{N: 100}}}
 		sums := transforms.CombinePerKey(transforms.Window(manyKeysPerTimestamp(p, true), s), transforms.Sum[int], late.To())
@@ -43,10 +43,10 @@ var longStepPipelines = []pipeline{
 		all := model.WindowingStrategy{Windows: windowing.Global{}}
 		simulate.Output(transforms.Reshuffle(transforms.Flatten(transforms.Window(sums, all), transforms.Window(dropped, all))), simulate.Reduce(sumByKey))
 	}},
-	{name: "CombineOver, which looks at the watermark", build: func(p *model.Pipeline) {
+	{name: "CombineOver with late elements", build: func(p *model.Pipeline) {
 		outputText(transforms.Reshuffle(transforms.CombineOver(manyKeysPerTimestamp(p, true), transforms.Preceding{Time: 9 * time.Second, Lateness: time.Hour}, transforms.Sum[int])))
 	}},
-	{name: "timers of both clocks", build: func(p *model.Pipeline) {
+	{name: "event-time and processing-time timers", build: func(p *model.Pipeline) {
 		d := flusher{state.NewValue[int]("sum"), state.NewValue[model.Timestamp]("due"), state.NewEventTimer("round"), state.NewProcessingTimer("soon")}
 		simulate.Output(transforms.Reshuffle(transforms.ParDoKeyed(manyKeysPerTimestamp(p, true), d)), simulate.Reduce(sumByKey))
 	}},

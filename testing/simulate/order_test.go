@@ -16,18 +16,18 @@ import (
 
 // orderPipelines have results that would depend on the order of rows or inputs if the engine did not prevent it.
 var orderPipelines = []pipeline{
-	{name: "rows that change their keys", build: func(p *model.Pipeline) {
+	{name: "LatestRow of a rekeyed table", build: func(p *model.Pipeline) {
 		lockers := transforms.Map(transforms.Table(readSightings(p, distinctTimeSightings(80, 11))), func(kv model.KV[string, sighting]) model.KV[string, string] {
 			return model.KVOf(fmt.Sprint("locker ", kv.Value.N%3), kv.Key)
 		})
 		simulate.Output(transforms.Changes(transforms.LatestRow(lockers)), simulate.Reduce(applyChangelogByKey))
 	}},
-	{name: "the last of equal timestamps", build: lastOfTies},
-	{name: "pairs of rows that expire, of inputs that are read at different speeds", build: func(p *model.Pipeline) {
+	{name: "LatestPerKey with equal timestamps", build: lastOfTies},
+	{name: "Join of expiring tables read at different speeds", build: func(p *model.Pipeline) {
 		often, rare := transforms.ExpiringTable(spaced(p, 12, 1), spacedRowTTL), transforms.ExpiringTable(spaced(p, 7, 2), spacedRowTTL)
 		simulate.Output(transforms.Join(often, rare, func(word string, a, b sighting) [2]sighting { return [2]sighting{a, b} }), simulate.Reduce(overlappingPairs))
 	}},
-	{name: "pairs by foreign key of rows that expire", build: func(p *model.Pipeline) {
+	{name: "JoinByForeignKey of expiring tables", build: func(p *model.Pipeline) {
 		often, rare := transforms.ExpiringTable(spaced(p, 12, 1), spacedRowTTL), transforms.ExpiringTable(spaced(p, 7, 2), spacedRowTTL)
 		pairs := transforms.JoinByForeignKey(often, rare, func(word string, _ sighting) string { return word }, func(_ string, a, b sighting) [2]sighting { return [2]sighting{a, b} })
 		simulate.Output(transforms.Values(pairs), simulate.Reduce(overlappingPairs))
@@ -50,7 +50,7 @@ var orderPipelines = []pipeline{
 		simulate.Output(transforms.Changes(seats), simulate.Reduce(applyChangelogByKey))
 	}},
 	{
-		name:  "remembered rows of an earlier version",
+		name:  "encoded rows across an upgrade",
 		build: encodedRowsPipeline(func(s sighting) tallyV1 { return tallyV1{N: int32(s.N), Last: s.Word} }, func(t tallyV1) int { return int(t.N) }),
 		later: encodedRowsPipeline(func(s sighting) tallyV2 { return tallyV2{N: int64(s.N)} }, func(t tallyV2) int { return int(t.N) }),
 	},

@@ -35,7 +35,7 @@ var spillingPipelines = []pipeline{
 		}), simulate.Latest(wordOf))
 	}},
 	{
-		name:  "large groups of an earlier version",
+		name:  "large groups across an upgrade",
 		build: groupedAs(func(s sighting) tallyV1 { return tallyV1{N: int32(s.N), Last: s.Word} }, func(t tallyV1) int { return int(t.N) }),
 		later: groupedAs(func(s sighting) tallyV2 { return tallyV2{N: int64(s.N)} }, func(t tallyV2) int { return int(t.N) }),
 	},
@@ -44,7 +44,7 @@ var spillingPipelines = []pipeline{
 		a, b := transforms.Window(readSightings(p, inOneSplit(80, 2)), long), transforms.Window(readSightings(p, inOneSplit(50, 3)), long)
 		simulate.Output(transforms.CoGroup(a, b, func(word string, a, b []sighting, emit func(string)) { emit(fmt.Sprint(word, a, b)) }))
 	}},
-	{name: "sums of many keys, and a stage behind them", build: func(p *model.Pipeline) {
+	{name: "sums of many keys with a downstream stage", build: func(p *model.Pipeline) {
 		numbers := transforms.FlatMap(transforms.Values(readSightings(p, sightings(40, 4))), func(s sighting) iter.Seq[model.KV[int, int]] {
 			var list []model.KV[int, int]
 			for k := range 6 {
@@ -57,7 +57,7 @@ var spillingPipelines = []pipeline{
 	}},
 	{name: "JoinWithin", build: sightingsWithin(nearJoinInterval)},
 	{
-		name:  "JoinWithin of long lists",
+		name:  "JoinWithin of long lists across an upgrade",
 		build: longLists(func(s sighting) tallyV1 { return tallyV1{N: int32(s.N), Last: s.Word} }, func(t tallyV1) int { return int(t.N) }),
 		later: longLists(func(s sighting) tallyV2 { return tallyV2{N: int64(s.N)} }, func(t tallyV2) int { return int(t.N) }),
 	},

@@ -62,7 +62,7 @@ var pipelines = []pipeline{
 	{name: "timers", build: func(p *model.Pipeline) {
 		simulate.Output(transforms.ParDoKeyed(byWord(transforms.Window(words(p, 50), in(fixed))), newBuckets()))
 	}},
-	{name: "timers of processing time", build: func(p *model.Pipeline) {
+	{name: "processing-time timers", build: func(p *model.Pipeline) {
 		simulate.Output(transforms.ParDoKeyed(byWord(transforms.Window(words(p, 50), in(fixed))), newTicks()), simulate.Reduce(total))
 	}},
 	{name: "dedupe", build: func(p *model.Pipeline) {
@@ -80,15 +80,15 @@ var pipelines = []pipeline{
 	{name: "retractions that wait for a side input", build: func(p *model.Pipeline) {
 		simulate.Output(groupIntoHalves(p, transforms.Count(transforms.Window(words(p, 60), early(model.Retracting)))))
 	}},
-	{name: "retractions that wait behind a Reshuffle", build: func(p *model.Pipeline) {
+	{name: "retractions that wait for a side input after a Reshuffle", build: func(p *model.Pipeline) {
 		simulate.Output(groupIntoHalves(p, transforms.Reshuffle(transforms.Count(transforms.Window(words(p, 60), early(model.Retracting))))))
 	}},
-	{name: "two groupings, one behind the other", build: func(p *model.Pipeline) {
+	{name: "two chained aggregations", build: func(p *model.Pipeline) {
 		counts := transforms.Count(transforms.Window(words(p, 60), in(windowing.Fixed{Size: 4 * time.Second})))
 		sizes := transforms.Map(counts, func(kv model.KV[string, int64]) string { return fmt.Sprint(kv.Value) })
 		simulate.Output(transforms.Count(transforms.Window(sizes, in(windowing.Fixed{Size: 20 * time.Second}))))
 	}},
-	{name: "two sinks, of a bounded input", build: func(p *model.Pipeline) {
+	{name: "a bounded input with two sinks", build: func(p *model.Pipeline) {
 		all := transforms.Read(p, simulate.Stream[string]{Events: events(40, 1), Ends: true, Partitions: 2})
 		simulate.Output(all)
 		groups := transforms.GroupByKey(byWord(all))
@@ -96,11 +96,11 @@ var pipelines = []pipeline{
 			return g.Key + " " + strings.Join(slices.Sorted(g.Value), ",")
 		}))
 	}},
-	{name: "a step that keeps elements back", build: func(p *model.Pipeline) {
+	{name: "a DoFn that buffers elements", build: func(p *model.Pipeline) {
 		kept := transforms.ParDo(transforms.Reshuffle(words(p, 60)), &bufferingDoFn{})
 		simulate.Output(kept, simulate.Reduce(numbers))
 	}},
-	{name: "answers of a service that fails at first", build: func(p *model.Pipeline) {
+	{name: "async calls with retries", build: func(p *model.Pipeline) {
 		calls := transforms.Calls{AtOnce: 6, Attempts: 2, Pause: 5 * time.Millisecond}
 		one, many := &service{}, &service{}
 		answers := transforms.Async(transforms.Values(readSightings(p, sightings(60, 8))), calls, func(_ context.Context, s sighting) (string, error) {
@@ -115,9 +115,9 @@ var pipelines = []pipeline{
 			return counts, many.fails(counts[0])
 		}))
 	}},
-	{name: "a Reshuffle that a later version lacks", build: asyncCountPipeline(transforms.Reshuffle[string], nil), later: asyncCountPipeline(nil, nil)},
-	{name: "a Reshuffle that a later version has elsewhere", build: asyncCountPipeline(transforms.Reshuffle[string], nil), later: asyncCountPipeline(nil, transforms.Reshuffle[string])},
-	{name: "state of an earlier version", build: func(p *model.Pipeline) {
+	{name: "a Reshuffle removed by an upgrade", build: asyncCountPipeline(transforms.Reshuffle[string], nil), later: asyncCountPipeline(nil, nil)},
+	{name: "a Reshuffle moved by an upgrade", build: asyncCountPipeline(transforms.Reshuffle[string], nil), later: asyncCountPipeline(nil, transforms.Reshuffle[string])},
+	{name: "keyed state across an upgrade", build: func(p *model.Pipeline) {
 		groups := byWord(transforms.Window(words(p, 50), in(fixed)))
 		simulate.Output(transforms.ParDoKeyed(groups, newTallies[tallyV1]()))
 	}, later: func(p *model.Pipeline) {
@@ -125,7 +125,7 @@ var pipelines = []pipeline{
 		simulate.Output(transforms.ParDoKeyed(groups, newTallies[tallyV2]()))
 	}},
 	{
-		name:  "a table with deletions, of an earlier version",
+		name:  "a table with deletions across an upgrade",
 		build: latestSecond(func(n int) tallyV1 { return tallyV1{N: int32(n)} }, func(t tallyV1) int { return int(t.N) }),
 		later: latestSecond(func(n int) tallyV2 { return tallyV2{N: int64(n)} }, func(t tallyV2) int { return int(t.N) }),
 	},

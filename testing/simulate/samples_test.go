@@ -15,7 +15,7 @@ import (
 
 // samplePipelines cover sessions, samples, sketches, waiting for another collection, and failing asynchronous calls.
 var samplePipelines = []pipeline{
-	{name: "sessions that end with a value", build: func(p *model.Pipeline) {
+	{name: "sessions closed by an element", build: func(p *model.Pipeline) {
 		sessions := transforms.GroupIntoSessions(readSightings(p, sightings(80, 21)), 9*time.Second, func(s sighting) bool { return s.N%5 == 0 })
 		simulate.Output(transforms.Map(sessions, func(kv model.KV[string, transforms.Session[sighting]]) string {
 			slices.SortFunc(kv.Value.Values, func(a, b sighting) int { return cmp.Compare(a.N, b.N) }) // values with equal timestamps are unordered
@@ -31,15 +31,15 @@ var samplePipelines = []pipeline{
 			return fmt.Sprint(kv.Key, ": ", len(distinct)) // which values are sampled depends on what the task read earlier
 		}))
 	}},
-	{name: "repeats by processing time", build: func(p *model.Pipeline) {
+	{name: "DeduplicateByProcessingTime", build: func(p *model.Pipeline) {
 		all := transforms.Values(readSightings(p, inOneSplit(80, 23)))
 		outputText(transforms.DeduplicateByProcessingTime(all, wordSeen, time.Hour))
 	}},
-	{name: "elements that wait for another collection", build: func(p *model.Pipeline) {
+	{name: "Wait on another collection", build: func(p *model.Pipeline) {
 		waiting := transforms.Wait(transforms.Window(words(p, 40), in(fixed)), transforms.Window(words(p, 60), in(fixed)))
 		simulate.Output(transforms.Count(waiting))
 	}},
-	{name: "side inputs of other kinds", build: func(p *model.Pipeline) {
+	{name: "singleton and multimap side inputs", build: func(p *model.Pipeline) {
 		side := transforms.Window(words(p, 40), in(fixed))
 		shown := transforms.Both(transforms.AsSingletonOr(transforms.CombineGlobally(side, transforms.Counting), -1), transforms.AsMultimap(byWord(side)))
 		type both = transforms.Pair[int64, transforms.MultimapView[string, string]]
@@ -47,7 +47,7 @@ var samplePipelines = []pipeline{
 			return fmt.Sprint(w, ": ", len(s.B.Get(w)), " of ", s.A)
 		}))
 	}},
-	{name: "dead letters of calls", build: func(p *model.Pipeline) {
+	{name: "dead letters of async calls", build: func(p *model.Pipeline) {
 		calls := transforms.Calls{AtOnce: 6, Attempts: 2, Pause: 5 * time.Millisecond}
 		one, many := &service{}, &service{}
 		all := transforms.Values(readSightings(p, sightings(60, 24)))

@@ -20,10 +20,10 @@ func TestSimulatedPipelinesWithSideInputsAreExactlyOnce(t *testing.T) {
 // sidePipelines have side inputs that one task checkpoints on behalf of all tasks, and that exceed the memory budget of
 // most simulated processes.
 var sidePipelines = []pipeline{
-	{name: "a side input that is there long before its elements", build: func(p *model.Pipeline) {
+	{name: "a side input that is ready long before the main input", build: func(p *model.Pipeline) {
 		outputWithSideInput(words(p, 80), transforms.Read(p, simulate.Stream[string]{Events: events(12, 2), Ends: true, Partitions: 1}))
 	}},
-	{name: "elements that have ended wait in one task", build: func(p *model.Pipeline) {
+	{name: "a finished main input buffered in one task", build: func(p *model.Pipeline) {
 		few := transforms.Read(p, simulate.Stream[string]{Events: []simulate.Timed[string]{simulate.At(0, "w1")}, Ends: true})
 		outputWithSideInput(transforms.Keys(transforms.Count(few)), transforms.Read(p, simulate.Stream[string]{Events: events(80, 3), Ends: true, Partitions: 1}))
 	}},
@@ -35,7 +35,7 @@ var sidePipelines = []pipeline{
 		}})
 		outputWithSideInput(transforms.Keys(transforms.Count(transforms.Window(few, long))), transforms.Window(side, long))
 	}},
-	{name: "a side input whose keys come and go", build: func(p *model.Pipeline) {
+	{name: "a side input with keys added and retracted", build: func(p *model.Pipeline) {
 		s := early(model.Retracting)
 		s.Windows = windowing.Fixed{Size: 60 * time.Second}
 		counts := transforms.Count(transforms.Window(words(p, 110), s))
@@ -52,7 +52,7 @@ var sidePipelines = []pipeline{
 		}))
 	}},
 	{
-		name:  "a side input of an earlier version, with other keys",
+		name:  "a side input whose key type changes in an upgrade",
 		build: multimapLookupPipeline(func(n int) narrowKey { return narrowKey{int32(n)} }, func(n int) tallyV1 { return tallyV1{N: int32(n)} }, func(t tallyV1) int { return int(t.N) }),
 		later: multimapLookupPipeline(func(n int) wideKey { return wideKey{N: int64(n)} }, func(n int) tallyV2 { return tallyV2{N: int64(n)} }, func(t tallyV2) int { return int(t.N) }),
 	},

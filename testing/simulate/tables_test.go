@@ -23,21 +23,21 @@ var tablePipelines = []pipeline{
 		simulate.Output(transforms.ExpiringTable(readSightings(p, sightingsWithIdleKeys(120)), 20*time.Second), simulate.Rows)
 	}},
 	{name: "a join of two tables, and its sum", build: buildStockValueJoin},
-	{name: "three tables, and one that refers to another", build: buildReferenceJoins},
+	{name: "CoGroup3 of tables, and a join of a rekeyed table", build: buildReferenceJoins},
 	{name: "a join of two tables by a foreign key", build: func(p *model.Pipeline) {
 		words, others := transforms.Table(readSightings(p, distinctTimeSightings(60, 7))), transforms.Table(readSightings(p, distinctTimeSightings(20, 8)))
 		joined := transforms.LeftJoinByForeignKey(words, others, func(_ string, s sighting) string { return fmt.Sprint("w", s.N%5) }, both)
 		simulate.Output(joined, simulate.Rows)
 	}},
-	{name: "a table that changes less often", build: func(p *model.Pipeline) {
+	{name: "Suppress with a count trigger", build: func(p *model.Pipeline) {
 		few := transforms.Suppress(transforms.ExpiringTable(readSightings(p, sightingsWithIdleKeys(120)), 20*time.Second), triggers.AfterCount{N: 5})
 		simulate.Output(few, simulate.Rows)
 	}},
-	{name: "a table that changes now and then", build: func(p *model.Pipeline) {
+	{name: "Suppress with a processing-time trigger", build: func(p *model.Pipeline) {
 		few := transforms.Suppress(transforms.ExpiringTable(readSightings(p, sightingsWithIdleKeys(120)), 20*time.Second), triggers.AfterProcessingTime{Delay: time.Millisecond})
 		simulate.Output(few, simulate.Rows)
 	}},
-	{name: "the latest of each key, with late elements", build: func(p *model.Pipeline) {
+	{name: "LatestPerKey with late elements", build: func(p *model.Pipeline) {
 		last := transforms.LatestPerKey(transforms.Window(readLateSightings(p, inPairs(60, 5)), longLatenessWindows))
 		simulate.Output(last, simulate.Latest(func(kv model.KV[string, sighting]) string { return kv.Key }))
 	}},

@@ -20,25 +20,25 @@ var keyedTransformPipelines = []pipeline{
 		simulate.Output(transforms.MatchPattern(all, risingRemainderPattern, matchFormatter("first", "more", "last")))
 		simulate.Output(transforms.MatchPattern(all, unansweredPattern, matchFormatter("first")))
 	}},
-	{name: "values on a grid", build: func(p *model.Pipeline) {
+	{name: "FillGaps and TimeWeightedMean", build: func(p *model.Pipeline) {
 		grid := transforms.Grid{Every: 2 * time.Second, MaxGap: 7 * time.Second}
 		all := numbered(readSightings(p, inPairs(60, 2)))
 		outputText(transforms.FillGaps(all, grid, nil))
 		outputText(transforms.FillGaps(all, grid, transforms.Linear))
 		outputText(transforms.TimeWeightedMean(all, grid))
 	}},
-	{name: "what came before each element", build: func(p *model.Pipeline) {
+	{name: "CombineOver", build: func(p *model.Pipeline) {
 		all := numbered(readSightings(p, sightings(80, 8)))
 		outputText(transforms.CombineOver(all, transforms.Preceding{Time: 9 * time.Second}, transforms.Sum))
 		outputText(transforms.CombineOver(all, transforms.Preceding{Time: 9 * time.Second}, transforms.Max))
 		outputText(transforms.CombineOver(all, transforms.Preceding{Window: windowing.Fixed{Size: 20 * time.Second}}, transforms.Max))
 	}},
-	{name: "what came before each element, with late ones", build: func(p *model.Pipeline) {
+	{name: "CombineOver with late elements", build: func(p *model.Pipeline) {
 		all := numbered(readLateSightings(p, sightings(60, 9)))
 		outputText(transforms.CombineOver(all, transforms.Preceding{Time: 9 * time.Second, Lateness: time.Hour}, transforms.Sum))
 		outputText(transforms.CombineOver(all, transforms.Preceding{Window: windowing.Fixed{Size: 20 * time.Second}, Lateness: time.Hour}, transforms.Max))
 	}},
-	{name: "values that are too late", build: func(p *model.Pipeline) {
+	{name: "late data output of MatchPattern and FillGaps", build: func(p *model.Pipeline) {
 		var unmatched, unfilled model.LateData[model.KV[string, sighting]]
 		all := stragglers(p, 80, 3)
 		simulate.Output(transforms.MatchPattern(all, risingRemainderPattern, matchFormatter("first", "more", "last"), unmatched.To()))
@@ -46,7 +46,7 @@ var keyedTransformPipelines = []pipeline{
 		outputDropped(unmatched.Collection())
 		outputDropped(unfilled.Collection())
 	}},
-	{name: "repeats", build: func(p *model.Pipeline) {
+	{name: "Deduplicate", build: func(p *model.Pipeline) {
 		all := transforms.Values(readSightings(p, inOneSplit(80, 4)))
 		outputText(transforms.Deduplicate(all, wordSeen, 15*time.Second))
 	}},
@@ -67,7 +67,7 @@ var keyedTransformPipelines = []pipeline{
 		batches := transforms.GroupIntoBatches(transforms.Window(readLateSightings(p, sightings(60, 6)), longLatenessWindows), transforms.Batches{Values: 2, Wait: time.Millisecond})
 		simulate.Output(batches, simulate.Reduce(batchMembershipLines))
 	}},
-	{name: "the order of time", build: func(p *model.Pipeline) {
+	{name: "OrderByTime", build: func(p *model.Pipeline) {
 		inOrder := transforms.OrderByTime(transforms.Window(readSightings(p, inPairs(60, 7)), in(fixed)), nil)
 		last := state.NewValue[int]("last")
 		simulate.Output(transforms.DoKeyed(inOrder, []state.Cell{last}, func(_ context.Context, e *transforms.Keyed[string, sighting], out transforms.Output[string]) error {

@@ -33,15 +33,15 @@ func TestSequences(t *testing.T) {
 		source.Sequence
 		want []int64
 	}{
-		"bounded":                   {source.Sequence{From: -3, To: 40}, numbers(-3, 40)},
-		"empty":                     {source.Sequence{From: 5, To: 5}, nil},
-		"one number":                {source.Sequence{From: 5, To: 6}, numbers(5, 6)},
-		"the last numbers":          {source.Sequence{From: math.MaxInt64 - 9, To: math.MaxInt64}, numbers(math.MaxInt64-9, math.MaxInt64)},
-		"endless, the last numbers": {source.Sequence{From: math.MaxInt64 - 9, Unbounded: true}, numbers(math.MaxInt64-9, math.MaxInt64)},
-		"bounded, with a rate":      {source.Sequence{To: 9, Count: 3, Per: time.Second, Start: start}, numbers(0, 9)},
-		"a rate, not all due":       {source.Sequence{To: 99, Count: 3, Per: time.Second, Start: start}, numbers(0, 31)},
-		"endless, with a rate":      {source.Sequence{Unbounded: true, Count: 3, Per: time.Second, Start: start}, numbers(0, 31)},
-		"from when it is read":      {source.Sequence{Unbounded: true, Count: 3, Per: time.Second}, numbers(0, 1)},
+		"bounded":                          {source.Sequence{From: -3, To: 40}, numbers(-3, 40)},
+		"empty":                            {source.Sequence{From: 5, To: 5}, nil},
+		"one number":                       {source.Sequence{From: 5, To: 6}, numbers(5, 6)},
+		"bounded, near MaxInt64":           {source.Sequence{From: math.MaxInt64 - 9, To: math.MaxInt64}, numbers(math.MaxInt64-9, math.MaxInt64)},
+		"unbounded, near MaxInt64":         {source.Sequence{From: math.MaxInt64 - 9, Unbounded: true}, numbers(math.MaxInt64-9, math.MaxInt64)},
+		"bounded, with a rate":             {source.Sequence{To: 9, Count: 3, Per: time.Second, Start: start}, numbers(0, 9)},
+		"bounded, with a rate, partly due": {source.Sequence{To: 99, Count: 3, Per: time.Second, Start: start}, numbers(0, 31)},
+		"unbounded, with a rate":           {source.Sequence{Unbounded: true, Count: 3, Per: time.Second, Start: start}, numbers(0, 31)},
+		"default Start":                    {source.Sequence{Unbounded: true, Count: 3, Per: time.Second}, numbers(0, 1)},
 	} {
 		t.Run(name, func(t *testing.T) { sourcetest.Check(t, tt.Sequence, tt.want, at) })
 	}
@@ -73,11 +73,11 @@ func TestPeriodics(t *testing.T) {
 		source.Periodic
 		want []model.Timestamp
 	}{
-		"endless":            {source.Periodic{Interval: 3 * time.Second, Start: time.Unix(-5, 0)}, instants(-5*second, 11*second, 3*second)},
-		"bounded":            {source.Periodic{Interval: 3 * time.Second, Start: time.Unix(-5, 0), End: time.Unix(1, 0)}, instants(-5*second, second, 3*second)},
-		"not yet":            {source.Periodic{Interval: 3 * time.Second, Start: time.Unix(11, 0)}, nil},
-		"from when it runs":  {source.Periodic{Interval: 3 * time.Second}, instants(10*second, 11*second, second)},
-		"over, when it runs": {source.Periodic{Interval: 3 * time.Second, End: time.Unix(9, 0)}, nil},
+		"unbounded":                      {source.Periodic{Interval: 3 * time.Second, Start: time.Unix(-5, 0)}, instants(-5*second, 11*second, 3*second)},
+		"bounded":                        {source.Periodic{Interval: 3 * time.Second, Start: time.Unix(-5, 0), End: time.Unix(1, 0)}, instants(-5*second, second, 3*second)},
+		"Start in the future":            {source.Periodic{Interval: 3 * time.Second, Start: time.Unix(11, 0)}, nil},
+		"default Start":                  {source.Periodic{Interval: 3 * time.Second}, instants(10*second, 11*second, second)},
+		"default Start, End in the past": {source.Periodic{Interval: 3 * time.Second, End: time.Unix(9, 0)}, nil},
 	} {
 		t.Run(name, func(t *testing.T) { sourcetest.Check(t, tt.Periodic, tt.want, at) })
 	}

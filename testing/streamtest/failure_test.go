@@ -32,22 +32,22 @@ var failures = map[string]func(testing.TB){
 			streamtest.Late(between(0, 60), of("be", 3)),
 			streamtest.Late(between(0, 60), of("be", 4)))
 	},
-	"panes in another order": func(t testing.TB) {
+	"panes in the wrong order": func(t testing.TB) {
 		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanes(t,
 			streamtest.Late(between(0, 60), of("be", 3)),
 			streamtest.OnTime(between(0, 60), of("to", 2), of("be", 2), of("or", 1), of("not", 1)))
 	},
-	"another window and timing": func(t testing.TB) {
+	"wrong window and timing": func(t testing.TB) {
 		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanes(t,
 			streamtest.OnTime(between(60, 120), of("to", 2), of("be", 2), of("or", 1), of("not", 1)),
 			streamtest.Early(between(0, 60), of("be", 3)))
 	},
-	"another step, index and place": func(t testing.TB) {
+	"wrong step, pane index and first and last flags": func(t testing.TB) {
 		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanes(t,
 			streamtest.OnTime(between(0, 60), of("to", 2), of("be", 2), of("or", 1), of("not", 1)).AtStep(2).First(),
 			streamtest.Late(between(0, 60), of("be", 3)).Index(2).First().Last())
 	},
-	"what is wanted of a pane beside its values": func(t testing.TB) {
+	"wrong pane metadata": func(t testing.TB) {
 		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanes(t,
 			streamtest.OnTime(between(0, 60), of("to", 2), of("be", 2), of("or", 1), of("not", 1)).NotFirst().NonSpeculativeIndex(1),
 			streamtest.Late(between(0, 60), of("be", 3)).NotFirst().NotLast().Stamped(50*second))
@@ -60,20 +60,20 @@ var failures = map[string]func(testing.TB){
 		s.End()
 		streamtest.Collect(t, count(words.Collection(), minutes(0, 0))).WantPanes(t, streamtest.OnTime(between(0, 60), of("a", 1)).AtStepNamed("a word"))
 	},
-	"an error in a step with a name": func(t testing.TB) {
+	"an error in a named step": func(t testing.TB) {
 		var p model.Pipeline
 		words := streamtest.NewStream[string](&p).Add(0, "a").Named("a word").End()
 		streamtest.Collect(t, transforms.TryMap(words, func(context.Context, string) (string, error) { return "", errors.New("no words, please") })).WantEmpty(t)
 	},
-	"a step that has no such name": func(t testing.TB) {
+	"an unknown step name": func(t testing.TB) {
 		var p model.Pipeline
 		words := streamtest.NewStream[string](&p).Add(0, "a").Named("a word").Add(0, "b").Named("another").End()
 		streamtest.Collect(t, words).WantPanes(t, streamtest.Unfired(model.GlobalWindow, "a").AtStepNamed("b word"))
 	},
-	"a name of steps that have none": func(t testing.TB) {
+	"a step name in a script without named steps": func(t testing.TB) {
 		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanes(t, streamtest.OnTime(between(0, 60), of("a", 1)).AtStepNamed("a word"))
 	},
-	"a name of two steps": func(t testing.TB) {
+	"an ambiguous step name": func(t testing.TB) {
 		var p model.Pipeline
 		a := streamtest.NewStream[string](&p).Add(0, "a").Named("a word").End()
 		b := streamtest.NewStream[string](&p).Add(0, "a").Named("a word").End()
@@ -90,7 +90,7 @@ var failures = map[string]func(testing.TB){
 		behind.WantWatermark(t, 3, 30*second)
 		behind.WantWatermark(t, 5, 30*second)
 	},
-	"a watermark of no run": func(t testing.TB) {
+	"watermarks of a pipeline that was not run": func(t testing.TB) {
 		streamtest.CaptureWatermark(lateWordCounts(&model.Pipeline{})).WantWatermarks(t)
 	},
 	"panes of a key": func(t testing.TB) {
@@ -98,10 +98,10 @@ var failures = map[string]func(testing.TB){
 			streamtest.OnTime(between(0, 60), of("be", 2)),
 			streamtest.Late(between(0, 60), of("be", 4)))
 	},
-	"panes of a key of another type": func(t testing.TB) {
+	"panes of a key of the wrong type": func(t testing.TB) {
 		streamtest.Collect(t, lateWordCounts(&model.Pipeline{})).WantPanesOfKey(t, 'b')
 	},
-	"panes of a key of what has none": func(t testing.TB) {
+	"panes of a key in an unkeyed collection": func(t testing.TB) {
 		streamtest.Collect(t, transforms.Keys(lateWordCounts(&model.Pipeline{}))).WantPanesOfKey(t, "be")
 	},
 	"a retraction": func(t testing.TB) {
@@ -143,7 +143,7 @@ var failures = map[string]func(testing.TB){
 		counted.WantDropped(t, 0)
 		windowed.WantDropped(t, 2)
 	},
-	"a difference that does not show": func(t testing.TB) {
+	"unequal values that print the same": func(t testing.TB) {
 		var p model.Pipeline
 		streamtest.Collect(t, streamtest.NewStream[secret](&p).Add(0, secret{"ann"}).End()).Want(t, secret{"bob"})
 	},
@@ -163,7 +163,7 @@ var failures = map[string]func(testing.TB){
 		sums := transforms.CombineGlobally(transforms.Window(s.End(), minutes(0, 0)), transforms.Sum)
 		streamtest.Collect(t, sums).Want(t, 150, 510, 870, 1230, 1590, 1950, 2310, 2670, 940)
 	},
-	"other times": func(t testing.TB) {
+	"timestamps printed with dates": func(t testing.TB) {
 		var p model.Pipeline
 		at := model.TimestampOf(time.Date(2024, 2, 29, 12, 30, 10, 5000, time.UTC))
 		words := streamtest.NewStream[string](&p).Add(at, "a", "b\nc").Add(-1, "d").Watermark(model.MaxTimestamp).End()
@@ -179,13 +179,13 @@ var failures = map[string]func(testing.TB){
 			return s, nil
 		})).WantEmpty(t)
 	},
-	"another error than wanted": func(t testing.TB) {
+	"wrong error text": func(t testing.TB) {
 		streamtest.WantError(t, failingPipeline(&model.Pipeline{}), "no c")
 	},
-	"another error than that": func(t testing.TB) {
+	"wrong error for WantErrorIs": func(t testing.TB) {
 		streamtest.WantErrorIs(t, failingPipeline(&model.Pipeline{}), context.Canceled)
 	},
-	"an error of another type": func(t testing.TB) {
+	"wrong error type for WantErrorAs": func(t testing.TB) {
 		streamtest.WantErrorAs[*strconv.NumError](t, failingPipeline(&model.Pipeline{}))
 	},
 	"no error": func(t testing.TB) {
@@ -193,7 +193,7 @@ var failures = map[string]func(testing.TB){
 		lateWordCounts(&p)
 		streamtest.WantError(t, &p, "no b")
 	},
-	"a mistake, and no error": func(t testing.TB) {
+	"a construction error instead of a runtime error": func(t testing.TB) {
 		var p model.Pipeline
 		streamtest.NewStream[string](&p).Add(0).End()
 		streamtest.WantError(t, &p, "")
@@ -209,7 +209,7 @@ var failures = map[string]func(testing.TB){
 		}, streamtest.SourceBatch(10))
 	},
 	"a replay that fails": func(t testing.TB) { streamtest.Replay(t, failingPipeline(&model.Pipeline{}), nil) },
-	"a replay by a runner that is not ours": func(t testing.TB) {
+	"a replay with RunBy": func(t testing.TB) {
 		streamtest.Replay(t, failingPipeline(&model.Pipeline{}), nil, streamtest.RunBy(direct.Runner{}.Run))
 	},
 	"hundreds of values": func(t testing.TB) {
@@ -245,10 +245,10 @@ var failures = map[string]func(testing.TB){
 		c.WantOnTime(t, between(0, 60), of("a", 3))
 		c.WantLate(t, between(60, 120), of("a", 3))
 	},
-	"final": func(t testing.TB) {
+	"final panes": func(t testing.TB) {
 		streamtest.Collect(t, retractingWordCounts(&model.Pipeline{})).WantFinal(t, between(0, 60), of("a", 3), of("b", 1))
 	},
-	"final of what has no key": func(t testing.TB) {
+	"final panes of an unkeyed collection": func(t testing.TB) {
 		streamtest.Collect(t, transforms.Values(retractingWordCounts(&model.Pipeline{}))).WantFinal(t, between(0, 60), 3)
 	},
 	"retractions": func(t testing.TB) {
@@ -263,7 +263,7 @@ var failures = map[string]func(testing.TB){
 		once := transforms.Distinct(transforms.Window(words, minutes(0, 0)), model.Name("Once"))
 		streamtest.Collect(t, once).WantSame(t, streamtest.Collect(t, transforms.Filter(words, func(s string) bool { return s != "b" }, model.Name("Most"))))
 	},
-	"two collections that look the same": func(t testing.TB) {
+	"unequal collections that print the same": func(t testing.TB) {
 		var p, q model.Pipeline
 		streamtest.Collect(t, streamtest.NewStream[secret](&p, model.Name("P")).Add(0, secret{"ann"}).End()).WantSame(t, streamtest.Collect(t, streamtest.NewStream[secret](&q, model.Name("Q")).Add(0, secret{"bob"}).End()))
 	},
@@ -275,24 +275,24 @@ var failures = map[string]func(testing.TB){
 			streamtest.Finished(between(0, 60), pay("b", 4)),
 			streamtest.Expired(between(60, 120), pay("a", 5)))
 	},
-	"drops that look the same": func(t testing.TB) {
+	"unequal dropped elements that print the same": func(t testing.TB) {
 		var p model.Pipeline
 		secrets := streamtest.NewStream[model.KV[string, secret]](&p).Watermark(60*second).Add(0, model.KVOf("a", secret{"ann"})).End()
 		var late model.LateData[model.KV[string, secret]]
 		transforms.GroupByKey(transforms.Window(secrets, minutes(0, 0)), late.To())
 		streamtest.CollectDropped(t, late.Collection()).WantDropped(t, streamtest.Expired(between(0, 60), model.KVOf("a", secret{"bob"})))
 	},
-	"wide": func(t testing.TB) {
+	"wide values": func(t testing.TB) {
 		var p model.Pipeline
 		words := streamtest.NewStream[string](&p).Add(0, strings.Repeat("wide ", 15), "b", "a\nb").End()
 		streamtest.Collect(t, words).Want(t, strings.Repeat("wide ", 14), "b", "a\nb", "d\ne")
 	},
-	"lines": func(t testing.TB) {
+	"multi-line values": func(t testing.TB) {
 		var p model.Pipeline
 		pages := streamtest.NewStream[page](&p).Add(0, page{"a\nb"}, page{"c\nd\ne"}).End()
 		streamtest.Collect(t, pages).Want(t, page{"a\nb"}, page{"c\nd"})
 	},
-	"a script that goes on": func(t testing.TB) {
+	"a script without End": func(t testing.TB) {
 		var p model.Pipeline
 		streamtest.Collect(t, streamtest.Input[string](streamtest.NewScript(&p), "words").Collection()).WantEmpty(t)
 	},

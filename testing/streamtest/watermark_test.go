@@ -25,13 +25,13 @@ func TestOnTimeDataDoesNotBecomeLate(t *testing.T) {
 		adds   []model.Timestamp // the timestamps of the values 1, 2, 4, and so on
 		stamp  model.Timestamp
 	}{
-		{"one behind the watermark, one not", model.Earliest, []model.Timestamp{2 * ms, 5 * ms}, 5 * ms},
-		{"the other way round", model.Earliest, []model.Timestamp{5 * ms, 2 * ms}, 5 * ms},
-		{"the latest of both", model.Latest, []model.Timestamp{5 * ms, 2 * ms}, 5 * ms},
-		{"both behind the watermark", model.Earliest, []model.Timestamp{2 * ms, 3 * ms}, 4 * ms},
-		{"both behind it, the latest", model.Latest, []model.Timestamp{2 * ms, 3 * ms}, 4 * ms},
-		{"none behind it", model.Earliest, []model.Timestamp{6 * ms, 5 * ms}, 5 * ms},
-		{"none behind it, the latest", model.Latest, []model.Timestamp{6 * ms, 5 * ms}, 6 * ms},
+		{"Earliest, first element behind the watermark", model.Earliest, []model.Timestamp{2 * ms, 5 * ms}, 5 * ms},
+		{"Earliest, second element behind the watermark", model.Earliest, []model.Timestamp{5 * ms, 2 * ms}, 5 * ms},
+		{"Latest, second element behind the watermark", model.Latest, []model.Timestamp{5 * ms, 2 * ms}, 5 * ms},
+		{"Earliest, both behind the watermark", model.Earliest, []model.Timestamp{2 * ms, 3 * ms}, 4 * ms},
+		{"Latest, both behind the watermark", model.Latest, []model.Timestamp{2 * ms, 3 * ms}, 4 * ms},
+		{"Earliest, neither behind the watermark", model.Earliest, []model.Timestamp{6 * ms, 5 * ms}, 5 * ms},
+		{"Latest, neither behind the watermark", model.Latest, []model.Timestamp{6 * ms, 5 * ms}, 6 * ms},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var p model.Pipeline

@@ -162,7 +162,7 @@ func TestAllCoexistingRowsAreJoined(t *testing.T) {
 			ab := transforms.JoinByForeignKey(a, b, func(k string, _ int) string { return k }, func(_ string, a, b int) int { return 1000*a + b })
 			return transforms.Join(ab, c, pair)
 		}, []int{0, 1, 2}},
-		{"one with itself", func(a, _, _ orders) orders { return transforms.Join(a, a, pair) }, []int{0, 0}},
+		{"self-join", func(a, _, _ orders) orders { return transforms.Join(a, a, pair) }, []int{0, 0}},
 		{"left", func(a, b, _ orders) orders {
 			return transforms.LeftJoin(a, b, func(k string, a, b int, _ bool) order { return pair(k, a, b) })
 		}, []int{0, 1}},
@@ -212,7 +212,7 @@ func TestAllCoexistingRowsAreJoined(t *testing.T) {
 				return
 			}
 			for _, r := range rows[way.inputs[i]] {
-				if way.name == "filtered" && i == 0 && r%2 != 0 || way.name == "one with itself" && i == 1 && r != value {
+				if way.name == "filtered" && i == 0 && r%2 != 0 || way.name == "self-join" && i == 1 && r != value {
 					continue
 				}
 				if f, t := max(from, r), min(to, r+lasts); f < t {

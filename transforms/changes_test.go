@@ -187,7 +187,7 @@ func TestChangelogHasTheDeletionTime(t *testing.T) {
 		"sum": func(prices model.PCollection[upsert]) orders {
 			return transforms.CombinePerKey(transforms.UpsertTable(prices, time.Hour), transforms.Sum)
 		},
-		"sum of what is left": func(prices model.PCollection[upsert]) orders {
+		"sum of remaining rows": func(prices model.PCollection[upsert]) orders {
 			teas := transforms.Map(transforms.UpsertTable(prices, time.Hour), func(p order) order { return buy("tea", p.Value) })
 			return transforms.Filter(transforms.CombinePerKey(teas, transforms.Sum), func(p order) bool { return p.Value != 0 })
 		},
@@ -200,7 +200,7 @@ func TestChangelogHasTheDeletionTime(t *testing.T) {
 			var p model.Pipeline
 			s := streamtest.NewScript(&p)
 			sales, prices := streamtest.Input[order](s, "sales"), streamtest.Input[upsert](s, "prices")
-			if name == "sum of what is left" {
+			if name == "sum of remaining rows" {
 				prices.Add(5*second, set("sample", 0))
 			}
 			prices.Add(10*second, set("tea", 100))

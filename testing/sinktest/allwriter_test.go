@@ -21,12 +21,12 @@ type flawedBatchWriter struct{ *flawedWriter }
 
 func (w flawedBatchWriter) WriteAll(_ context.Context, vs []string, _ *sink.Metas) error {
 	switch {
-	case w.has("WriteAll keeps the slice") && w.open == nil:
+	case w.has("WriteAll retains the slice") && w.open == nil:
 		w.open = vs
 		return nil
-	case w.has("WriteAll forgets what Write has got"):
+	case w.has("WriteAll discards elements buffered by Write"):
 		w.open = nil
-	case w.has("WriteAll leaves out the last element"):
+	case w.has("WriteAll drops the last element"):
 		vs = vs[:len(vs)-1]
 	case w.has("WriteAll sorts the slice"):
 		slices.Sort(vs)
@@ -49,10 +49,10 @@ func TestDefectsOfBatchWritersAreDetected(t *testing.T) {
 		t.Error(err)
 	}
 	for flaw, says := range map[string]string{
-		"WriteAll keeps the slice":             "which is not an input element",
-		"WriteAll forgets what Write has got":  "readers do not see",
-		"WriteAll leaves out the last element": "readers do not see",
-		"WriteAll sorts the slice":             "modified its elements",
+		"WriteAll retains the slice":                   "which is not an input element",
+		"WriteAll discards elements buffered by Write": "readers do not see",
+		"WriteAll drops the last element":              "readers do not see",
+		"WriteAll sorts the slice":                     "modified its elements",
 	} {
 		if err := check(flaw); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: got error %v, want one containing %q", flaw, err, says)

@@ -37,14 +37,14 @@ type part struct {
 }
 
 func (s flawedSink) Open(_ context.Context, shard sink.Shard) (sink.Writer[string], error) {
-	if s.has("the first writer clears the place") && shard.Index == 0 {
+	if s.has("the first writer clears the destination") && shard.Index == 0 {
 		clear(s.to.parts)
 	}
 	return &flawedWriter{flawedSink: s, shard: shard, number: shard.FirstPrepare}, nil
 }
 
 func (s flawedSink) Commit(_ context.Context, prepared []sink.Committable) error {
-	if s.has("a commit has one part of a shard only") {
+	if s.has("Commit applies only one part per shard") {
 		prepared = slices.CompactFunc(slices.Clone(prepared), func(a, b sink.Committable) bool { return a.Shard.Index == b.Shard.Index })
 	}
 	for i, c := range prepared {
@@ -52,17 +52,17 @@ func (s flawedSink) Commit(_ context.Context, prepared []sink.Committable) error
 		if err := json.Unmarshal(c.Data, &p); err != nil {
 			return err
 		}
-		if s.has("only the process that wrote can commit") {
+		if s.has("Commit depends on the writer's in-memory state") {
 			p.Elements = s.memory[p.Name]
 		}
 		_, again := s.to.parts[p.Name]
-		if again && i == 0 && s.has("a commit that was done in part is taken for done") {
+		if again && i == 0 && s.has("a partial commit is treated as complete") {
 			return nil
 		}
 		switch {
 		case again && s.has("a repeated commit fails"):
 			return errors.New("it is there already")
-		case again && s.has("a repeated commit doubles"):
+		case again && s.has("a repeated commit duplicates elements"):
 			s.to.parts[p.Name] = append(s.to.parts[p.Name], p.Elements...)
 		default:
 			s.to.parts[p.Name] = p.Elements
@@ -97,15 +97,15 @@ func (w *flawedWriter) Prepare(context.Context) ([]byte, error) {
 	}
 	p := part{fmt.Sprintf("%d of %d, %d", w.shard.Index, w.shard.Of, w.number), w.open}
 	switch {
-	case w.has("names come again"):
+	case w.has("part names are reused after a restart"):
 		p.Name = fmt.Sprint(w.shard.Index, w.number-w.shard.FirstPrepare)
-	case w.has("the last element waits for more"):
+	case w.has("Prepare omits the last element"):
 		p.Elements = w.open[:len(w.open)-1]
-	case w.has("a writer keeps the address of an element"):
+	case w.has("Write retains the element pointer"):
 		for i, v := range w.kept {
 			p.Elements[i] = *v
 		}
-	case w.has("what is prepared can be seen"):
+	case w.has("prepared output is visible before Commit"):
 		w.to.parts[p.Name] = p.Elements
 	}
 	w.number++
@@ -115,7 +115,7 @@ func (w *flawedWriter) Prepare(context.Context) ([]byte, error) {
 }
 
 func (w *flawedWriter) Close() error {
-	if w.has("Close writes what is left") && len(w.open) > 0 {
+	if w.has("Close publishes unprepared elements") && len(w.open) > 0 {
 		w.to.parts["left"] = w.open
 	}
 	return nil
@@ -146,24 +146,24 @@ func TestCorrectSinkPasses(t *testing.T) {
 
 func TestDefectsAreDetected(t *testing.T) {
 	for flaw, says := range map[string]string{
-		"the first writer clears the place":                "readers do not see",
-		"a commit has one part of a shard only":            "readers do not see",
-		"only the process that wrote can commit":           "readers do not see",
-		"a commit that was done in part is taken for done": "readers do not see",
-		"a repeated commit fails":                          "Commit: it is there already",
-		"a repeated commit doubles":                        "2 times",
-		"Abort commits":                                    "which is not committed",
-		"names come again":                                 "readers do not see",
-		"the last element waits for more":                  "readers do not see",
-		"a writer keeps the address of an element":         "readers do not see",
-		"what is prepared can be seen":                     "which is not committed",
+		"the first writer clears the destination":        "readers do not see",
+		"Commit applies only one part per shard":         "readers do not see",
+		"Commit depends on the writer's in-memory state": "readers do not see",
+		"a partial commit is treated as complete":        "readers do not see",
+		"a repeated commit fails":                        "Commit: it is there already",
+		"a repeated commit duplicates elements":          "2 times",
+		"Abort commits":                                  "which is not committed",
+		"part names are reused after a restart":          "readers do not see",
+		"Prepare omits the last element":                 "readers do not see",
+		"Write retains the element pointer":              "readers do not see",
+		"prepared output is visible before Commit":       "which is not committed",
 	} {
 		err := checkFlawed(t, flaw)
 		if err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: got error %v, want one containing %q", flaw, err, says)
 		}
 	}
-	if err := checkFlawed(t, "Close writes what is left", Zombies()); err == nil {
+	if err := checkFlawed(t, "Close publishes unprepared elements", Zombies()); err == nil {
 		t.Error("writes by a zombie process were not detected")
 	}
 }

@@ -29,7 +29,7 @@ func (s flawedSource) Splits(_ context.Context, hint int) ([]source.Split, error
 		second = numberRangeSplit(4, 4, 10)
 	case s.has("splits leave a gap"):
 		second = numberRangeSplit(5, 6, 10)
-	case s.has("two splits have one ID"):
+	case s.has("two splits have the same ID"):
 		second.ID = first.ID
 	}
 	return []source.Split{first, second}, nil
@@ -43,10 +43,10 @@ func numberRangeSplit(first, next, end int) source.Split {
 func (s flawedSource) Open(_ context.Context, split source.Split) (source.Reader[int], error) {
 	r := &flawedReader{flawedSource: s, id: split.ID}
 	_, err := fmt.Sscan(string(split.Position), &r.first, &r.next, &r.end)
-	if r.opened = r.next; s.has("readers share a place") {
+	if r.opened = r.next; s.has("readers share a read position") {
 		sharedReadPosition = r.next
 	}
-	if s.has("resuming takes an element twice") && r.next > r.first+2 {
+	if s.has("resuming duplicates an element") && r.next > r.first+2 {
 		r.next--
 	}
 	return r, err
@@ -67,10 +67,10 @@ type flawedReader struct {
 
 func (r *flawedReader) Read(_ context.Context, most int, emit func(*int, model.Timestamp)) (source.Status, error) {
 	r.reads++
-	if r.has("more than was asked for") {
+	if r.has("Read exceeds the element limit") {
 		most++
 	}
-	if r.has("readers share a place") {
+	if r.has("readers share a read position") {
 		r.next = sharedReadPosition
 		defer func() { sharedReadPosition = r.next }()
 	}
@@ -80,7 +80,7 @@ func (r *flawedReader) Read(_ context.Context, most int, emit func(*int, model.T
 		emit(&v, r.at(v))
 	}
 	done := r.next >= r.end
-	if r.has("never done") {
+	if r.has("Read never reports Done") {
 		return source.Status{}, nil
 	}
 	return source.Status{Done: done}, nil
@@ -89,15 +89,15 @@ func (r *flawedReader) Read(_ context.Context, most int, emit func(*int, model.T
 func (r *flawedReader) at(v int) model.Timestamp { return model.Timestamp(v) * 1_000_000 }
 
 func (r *flawedReader) Position() source.Split {
-	if r.has("the position of before the last read") && r.next > r.opened && r.next < r.end {
+	if r.has("the position lags by one element") && r.next > r.opened && r.next < r.end {
 		return numberRangeSplit(r.first, r.next-1, r.end)
 	}
 	s := numberRangeSplit(r.first, r.next, r.end)
 	s.ID = r.id
 	switch {
-	case r.has("the position keeps the old end") && r.oldEnd > 0:
+	case r.has("the position keeps the old end after TrySplit") && r.oldEnd > 0:
 		s.Position = numberRangeSplit(r.first, r.next, r.oldEnd).Position
-	case r.has("the size does not sink"):
+	case r.has("the remaining size does not decrease"):
 		s.Size = int64(r.end)
 	case r.has("positions share memory"):
 		r.buffer = append(r.buffer[:0], s.Position...)
@@ -108,11 +108,11 @@ func (r *flawedReader) Position() source.Split {
 
 func (r *flawedReader) Watermark() model.Timestamp {
 	switch {
-	case r.has("the watermark is ahead"):
+	case r.has("the watermark is ahead of unread elements"):
 		return r.at(r.next + 1)
-	case r.has("the watermark goes back") && r.next%3 == 2:
+	case r.has("the watermark decreases") && r.next%3 == 2:
 		return r.at(r.next - 2)
-	case r.has("resuming forgets the watermark") && r.next == r.opened:
+	case r.has("resuming resets the watermark") && r.next == r.opened:
 		return model.MinTimestamp
 	}
 	return r.at(r.next)
@@ -121,11 +121,11 @@ func (r *flawedReader) Watermark() model.Timestamp {
 func (r *flawedReader) Progress() source.Progress {
 	p := source.Progress{Done: int64(r.next - r.first), Total: int64(r.end - r.first)}
 	switch {
-	case r.has("progress goes back") && r.next == r.first+3:
+	case r.has("progress decreases") && r.next == r.first+3:
 		p.Done = 0
-	case r.has("progress is beyond the total"):
+	case r.has("progress exceeds the total"):
 		p.Done++
-	case r.has("progress stops short"):
+	case r.has("progress never reaches the total"):
 		p.Total++
 	}
 	return p
@@ -140,7 +140,7 @@ func (r *flawedReader) TrySplit(fraction float64) (source.Split, bool, error) {
 		keep = max(keep, 1)
 	}
 	if keep >= left {
-		if r.has("cuts and says it did not") {
+		if r.has("TrySplit shrinks the primary but returns false") {
 			r.end = max(r.next, r.end-1)
 		}
 		return source.Split{}, false, nil
@@ -149,21 +149,21 @@ func (r *flawedReader) TrySplit(fraction float64) (source.Split, bool, error) {
 	end := r.end
 	r.end, r.oldEnd = at, end
 	switch {
-	case r.has("a cut loses an element"):
+	case r.has("TrySplit loses an element"):
 		return numberRangeSplit(at+1, at+1, end), true, nil
-	case r.has("a cut doubles an element"):
+	case r.has("TrySplit duplicates an element"):
 		r.end++
-	case r.has("a cut forgets to end the reader"):
+	case r.has("TrySplit does not shrink the primary"):
 		r.end = end
-	case r.has("the residual has the name of the split"):
+	case r.has("the residual reuses the original split ID"):
 		s := numberRangeSplit(at, at, end)
 		s.ID = fmt.Sprint("from ", r.first)
 		return s, true, nil
-	case r.has("all residuals have one name"):
+	case r.has("all residuals have the same ID"):
 		s := numberRangeSplit(at, at, end)
 		s.ID = "residual"
 		return s, true, nil
-	case r.has("a cut ignores what was read"):
+	case r.has("TrySplit ignores the read position"):
 		at = r.first + 1
 		r.end = at
 	}
@@ -176,30 +176,30 @@ func TestCorrectSourcePasses(t *testing.T) {
 
 func TestDefectsAreDetected(t *testing.T) {
 	for flaw, want := range map[string]string{
-		"splits overlap":                         "is unexpected or duplicated",
-		"splits leave a gap":                     "is missing",
-		"two splits have one ID":                 "two splits have the ID",
-		"resuming takes an element twice":        "resumed after",
-		"more than was asked for":                "was asked for",
-		"never done":                             "neither Done nor ResumeAfter",
-		"the position of before the last read":   "resumed after",
-		"the size does not sink":                 "the Size of its Position",
-		"positions share memory":                 "resumed after",
-		"the watermark is ahead":                 "lower bound",
-		"the watermark goes back":                "went back",
-		"resuming forgets the watermark":         "state in the position",
-		"progress goes back":                     "Progress went back",
-		"progress is beyond the total":           "Progress is",
-		"progress stops short":                   "Progress is",
-		"cuts and says it did not":               "changed the position",
-		"a cut loses an element":                 "primary followed by the residual",
-		"a cut doubles an element":               "primary followed by the residual",
-		"a cut forgets to end the reader":        "primary followed by the residual",
-		"the position keeps the old end":         "the primary, resumed",
-		"the residual has the name of the split": "reuses the ID of the original split",
-		"all residuals have one name":            "the residual reuses the ID",
-		"a cut ignores what was read":            "Progress is 2 of 1",
-		"readers share a place":                  "read concurrently",
+		"splits overlap":                                 "is unexpected or duplicated",
+		"splits leave a gap":                             "is missing",
+		"two splits have the same ID":                    "two splits have the ID",
+		"resuming duplicates an element":                 "resumed after",
+		"Read exceeds the element limit":                 "was asked for",
+		"Read never reports Done":                        "neither Done nor ResumeAfter",
+		"the position lags by one element":               "resumed after",
+		"the remaining size does not decrease":           "the Size of its Position",
+		"positions share memory":                         "resumed after",
+		"the watermark is ahead of unread elements":      "lower bound",
+		"the watermark decreases":                        "went back",
+		"resuming resets the watermark":                  "state in the position",
+		"progress decreases":                             "Progress went back",
+		"progress exceeds the total":                     "Progress is",
+		"progress never reaches the total":               "Progress is",
+		"TrySplit shrinks the primary but returns false": "changed the position",
+		"TrySplit loses an element":                      "primary followed by the residual",
+		"TrySplit duplicates an element":                 "primary followed by the residual",
+		"TrySplit does not shrink the primary":           "primary followed by the residual",
+		"the position keeps the old end after TrySplit":  "the primary, resumed",
+		"the residual reuses the original split ID":      "reuses the ID of the original split",
+		"all residuals have the same ID":                 "the residual reuses the ID",
+		"TrySplit ignores the read position":             "Progress is 2 of 1",
+		"readers share a read position":                  "read concurrently",
 	} {
 		err := verify(flawedSource{flaw}, []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9})
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -223,10 +223,10 @@ func (s growingSource) Splits(ctx context.Context, hint int) ([]source.Split, er
 
 func (s growingSource) NewSplits(_ context.Context, known func(string) bool) (list []source.Split, err error) {
 	for _, x := range []source.Split{numberRangeSplit(0, 0, 5), numberRangeSplit(5, 5, 10)} {
-		if s.has("a new split begins in its middle") {
+		if s.has("a new split has an advanced start position") {
 			x.Position = numberRangeSplit(5, 8, 10).Position
 		}
-		if !known(x.ID) && !s.has("no split is new") || s.has("known splits are new") {
+		if !known(x.ID) && !s.has("NewSplits omits unknown splits") || s.has("NewSplits returns known splits") {
 			list = append(list, x)
 		}
 	}
@@ -237,10 +237,10 @@ func TestDefectsOfGrowingSourcesAreDetected(t *testing.T) {
 	numbers := []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
 	Check(t, growingSource{}, numbers)
 	for flaw, want := range map[string]string{
-		"the splits depend on the hint":    "stable split IDs",
-		"known splits are new":             "must omit known splits",
-		"no split is new":                  "want only the unknown split",
-		"a new split begins in its middle": "not read from its beginning",
+		"the splits depend on the hint":              "stable split IDs",
+		"NewSplits returns known splits":             "must omit known splits",
+		"NewSplits omits unknown splits":             "want only the unknown split",
+		"a new split has an advanced start position": "not read from its beginning",
 	} {
 		err := verify(growingSource{flawedSource{flaw}}, numbers)
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -30,6 +30,7 @@ func (o *Options) commonOptions() cli.Options {
 		CheckpointFailures: &o.CheckpointFailures, CheckpointRetain: &o.CheckpointRetain,
 		CheckpointStorage: &o.CheckpointShip, CommitAfterUpload: &o.CommitShipped, QuarantineAfter: &o.SetAside, QuarantineDir: &o.SetAsideDir,
 		AllowDroppedState: &o.AllowDroppedState, AllowChangedIO: &o.AllowChangedIO, Debug: &o.Debug,
+		Rebuild: &o.Rebuild, AllowPartial: &o.AllowPartial, ForbidRebuild: &o.ForbidRebuild, WithholdPartial: &o.WithholdPartial,
 	}
 }
 

@@ -31,7 +31,7 @@ type Options struct {
 	//   - "direct" or "" runs the job in this process.
 	//   - "kafka" shares the job among all processes with the same Kafka.App. It supports Progress, ProgressEvery, Logger,
 	//     Stop, Status, StatusAccess, CheckpointEvery, CheckpointStorage, Restore, Restart, QuarantineAfter,
-	//     AllowDroppedState and AllowChangedIO.
+	//     AllowDroppedState, AllowChangedIO, AllowPartial and ForbidRebuild.
 	//   - "distributed" submits the job to the portable runner that Engine names, which manages the state. It supports
 	//     Work, Parallelism, Progress, ProgressEvery, Logger, Stop, Status, StatusAccess, CheckpointEvery, CheckpointPause,
 	//     CheckpointTimeout, AllowDroppedState, and Restore with the path of a Flink savepoint.
@@ -69,6 +69,10 @@ type Options struct {
 	QuarantineDir      string
 	AllowDroppedState  bool
 	AllowChangedIO     bool
+	Rebuild            string // comma-separated transforms to compute again from their tables
+	ForbidRebuild      bool
+	AllowPartial       string // comma-separated consumers of tables to exempt from rebuilds
+	WithholdPartial    bool
 
 	// Deprecated: Use CheckpointStorage.
 	CheckpointShip string

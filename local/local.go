@@ -88,6 +88,18 @@ type Options struct {
 	// AllowChangedIO lets a job resume although the location or format of a source or sink differs from that in the
 	// checkpoint, for example because files were moved. The job continues at the new location.
 	AllowChangedIO bool
+	// Rebuild is a comma-separated list of transforms whose results are computed again from their tables before the job
+	// reads input, although no change to them is detected. A sink that mirrors a table receives every row again. See also
+	// [model.Revision].
+	Rebuild string
+	// ForbidRebuild makes the job refuse to start if it would have to rebuild state or correct a sink.
+	ForbidRebuild bool
+	// AllowPartial is a comma-separated list of consumers of tables that are neither rebuilt nor corrected. Their results
+	// may then be wrong.
+	AllowPartial string
+	// WithholdPartial makes an aggregation that this start adds to an existing stream withhold its first windows, which
+	// lack the earlier input. The setting is saved with the aggregation.
+	WithholdPartial bool
 }
 
 func (o *Options) commonOptions() cli.Options {
@@ -99,6 +111,7 @@ func (o *Options) commonOptions() cli.Options {
 		CheckpointFailures: &o.CheckpointFailures, CheckpointRetain: &o.CheckpointRetain,
 		CheckpointStorage: &o.CheckpointStorage, CommitAfterUpload: &o.CommitAfterUpload, QuarantineAfter: &o.QuarantineAfter, QuarantineDir: &o.QuarantineDir,
 		AllowDroppedState: &o.AllowDroppedState, AllowChangedIO: &o.AllowChangedIO, Debug: &o.Debug,
+		Rebuild: &o.Rebuild, AllowPartial: &o.AllowPartial, ForbidRebuild: &o.ForbidRebuild, WithholdPartial: &o.WithholdPartial,
 	}
 }
 

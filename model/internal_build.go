@@ -60,6 +60,7 @@ type Definition struct {
 	Instead     string
 	lateOutputs []lateOutput // set by the option LateData.To
 	formerNames []string     // set by the option FormerName
+	revision    string       // set by the option Revision
 	requests    []Request    // options added by Requesting that the transform has not consumed
 }
 
@@ -153,6 +154,7 @@ func (p *Pipeline) validateDefinition(d *Definition, n *Node) bool {
 	}
 	name, nameErr := p.transformNameFor(*d, n.Site)
 	n.Name = name
+	p.recordRevision(d, name)
 	nameErr = errors.Join(nameErr, p.recordFormerNames(d, name, n.Site, false))
 	if d.Err == nil && nameErr == nil {
 		d.Err = errors.Join(d.addLateOutputs(n), d.checkRetractions(n))
@@ -233,6 +235,10 @@ func (p *Pipeline) Beside(kind, suffix string, opts []Option) []Option {
 		p.helperSuffixes[full] = suffix
 		name = strings.TrimPrefix(full, p.scopePrefix())
 	}
+	if p.mainTransforms == nil {
+		p.mainTransforms = map[string]string{}
+	}
+	p.mainTransforms[p.scopePrefix()+name+suffix] = p.scopePrefix() + name
 	out := []Option{Name(name + suffix)}
 	for _, f := range d.formerNames {
 		out = append(out, FormerName(f+suffix))

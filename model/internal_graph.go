@@ -147,6 +147,13 @@ type Traits struct {
 	PartsKeys bool
 	// CallsService is set if the transform's purpose is to call an external service.
 	CallsService bool
+	// KeepsTable is set for a keyed transform whose state depends only on the current rows of its input tables, so that
+	// an upgrade can rebuild that state.
+	KeepsTable bool
+	// Replays is set for a keyed transform that can emit all its current rows again.
+	Replays bool
+	// ForwardsChanges is set for a keyed transform that passes a table's changelog on to its consumers.
+	ForwardsChanges bool
 }
 
 // With returns an option that gives a transform the traits t.
@@ -199,7 +206,7 @@ func (p *Pipeline) Renamings() []Renaming { return p.renamings }
 //
 // Not for users.
 func (p *Pipeline) Spread(spec func(*Node) any) *Pipeline {
-	q := &Pipeline{errs: p.errs, names: p.names, numbered: p.numbered, renamings: p.renamings, formerNameSites: p.formerNameSites}
+	q := &Pipeline{errs: p.errs, names: p.names, numbered: p.numbered, renamings: p.renamings, formerNameSites: p.formerNameSites, mainTransforms: p.mainTransforms, revisions: p.revisions}
 	copies := map[*Collection]*Collection{}
 	for _, n := range p.nodes {
 		c := *n

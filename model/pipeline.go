@@ -21,6 +21,8 @@ type Pipeline struct {
 	renamings       []Renaming
 	formerNameSites map[string]Site   // site of the transform that claims each former name
 	helperSuffixes  map[string]string // maps a generated transform name to the suffix of its helper transform; see Beside
+	mainTransforms  map[string]string // maps the name of a helper transform to that of the transform it accompanies
+	revisions       map[string]string // by transform name; see Revision
 	metrics         []*usermetric.Metric
 }
 
@@ -109,6 +111,7 @@ func (p *Pipeline) ScopeName(kind string, opts []Option) string {
 	site := UserSite()
 	name, err := p.transformNameFor(d, site)
 	err = errors.Join(d.Err, err, p.recordFormerNames(&d, name, site, true))
+	p.recordRevision(&d, name)
 	if len(d.lateOutputs) > 0 {
 		err = errors.Join(err, (&Definition{Kind: kind, lateOutputs: d.lateOutputs}).addLateOutputs(nil))
 		for _, l := range d.lateOutputs {

@@ -21,10 +21,12 @@ const (
 	Dropped
 	// Refused state is incompatible with the pipeline.
 	Refused
+	// Rebuilt state is computed from the stored tables before the job reads input. Any saved state is replaced.
+	Rebuilt
 )
 
 func (v Verdict) String() string {
-	return [...]string{"", "keep", "migrate", "new", "drop", "refuse"}[v]
+	return [...]string{"", "keep", "migrate", "new", "drop", "refuse", "rebuild"}[v]
 }
 
 // A PlanDiff describes what would happen to a checkpoint's state if a pipeline were restored from it.
@@ -55,11 +57,22 @@ type PlanChange struct {
 	Details []string
 	// Lost lists the fields of migrated state whose values are not carried over.
 	Lost []Loss
+	// Corrected reports that a consumer of a table, usually a sink, receives the rows by which the table now differs
+	// from what the consumer has received. Details names the tables.
+	Corrected bool
+	// Partial, if not empty, explains which results are incomplete.
+	Partial string
+	// Remedy, if not empty, is the advice for a refused change that concerns tables.
+	Remedy string
 }
 
 // String returns a line for the change, and one for each detail and each loss.
 func (c PlanChange) String() string {
-	s := fmt.Sprintf("%-8s%-7s %s", c.Verdict, c.What, c.Name)
+	verdict := c.Verdict.String()
+	if c.Corrected && c.Verdict != Refused {
+		verdict = "correct"
+	}
+	s := fmt.Sprintf("%-8s%-7s %s", verdict, c.What, c.Name)
 	if c.Site != "" {
 		s += " (" + c.Site + ")"
 	}
@@ -68,6 +81,9 @@ func (c PlanChange) String() string {
 	}
 	for _, l := range c.Lost {
 		s += "\n        lost: " + l.String()
+	}
+	if c.Partial != "" {
+		s += "\n        partial: " + c.Partial
 	}
 	return s
 }
@@ -117,10 +133,12 @@ func (d *PlanDiff) baselineName() string {
 
 // Err returns the reason why the job would not start, or nil.
 func (d *PlanDiff) Err(allowDropped bool) error {
-	var rejected, other, dropped []string
+	var rejected, other, dropped, stale []string
 	for _, c := range d.Changes {
 		line := c.errorPrefix()
 		switch {
+		case c.Verdict == Refused && c.Remedy != "":
+			stale = append(stale, "\n\t"+line+": "+strings.Join(c.Details, "; ")+"\n\t\t"+c.Remedy)
 		case c.Verdict == Refused && c.What != "state":
 			other = append(other, "\n\t"+line+": "+strings.Join(c.Details, "; "))
 		case c.Verdict == Refused:
@@ -139,6 +157,9 @@ func (d *PlanDiff) Err(allowDropped bool) error {
 	if rejected != nil {
 		errs = append(errs, fmt.Errorf("this pipeline cannot read all of %s:%s\nrevert to the types and windows that it was saved with, or rename the transform (model.Name) to start it without that state: it then recomputes open windows from scratch, and their results replace those already emitted",
 			d.baselineName(), strings.Join(rejected, "")))
+	}
+	if stale != nil {
+		errs = append(errs, fmt.Errorf("this pipeline would not compute correct results from the tables in %s:%s", d.baselineName(), strings.Join(stale, "")))
 	}
 	if other != nil {
 		errs = append(errs, d.changedIOError(strings.Join(other, "")))

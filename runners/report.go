@@ -43,6 +43,10 @@ type Report struct {
 	Endless bool `json:"endless,omitempty"`
 	// CatchingUp reports that the job is still processing input that existed when the attempt started.
 	CatchingUp bool `json:"catchingUp,omitempty"`
+	// Rebuild is the progress of an upgrade that verifies or rebuilds results from tables. It is nil at other times.
+	Rebuild *RebuildReport `json:"rebuild,omitempty"`
+	// Partial lists the transforms that an upgrade started without their earlier input.
+	Partial []PartialReport `json:"partial,omitempty"`
 	// Findings are the current diagnostics, most severe first. Holds lists the reasons why results are delayed, in
 	// pipeline order. Both fields are refreshed every second, as are the ten-second rates in other fields.
 	Findings []Diagnostic `json:"findings,omitempty"`

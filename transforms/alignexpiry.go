@@ -105,7 +105,7 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 		}}),
 		Inputs:    inputList(all),
 		Windowing: preservedWindowing(cs[0]),
-		Traits:    model.Traits{AwaitsTime: true},
+		Traits:    model.Traits{AwaitsTime: true, KeepsTable: true},
 		Outputs:   slices.Repeat([]reflect.Type{reflect.TypeFor[writtenRow]()}, len(cs)),
 		Err:       errors.Join(err, errCells, errKey),
 	})

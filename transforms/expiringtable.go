@@ -36,7 +36,7 @@ func ExpiringTable[K comparable, V any](c model.PCollection[model.KV[K, V]], aft
 	inCompositeScope(c, "ExpiringTable", opts, func() {
 		rows := Window(c, tableWindowing)
 		out = addKeyed(rows, expiringTable[K, V]{after, newEncodingComparer(encode), state.NewValue[tableRow[V]]("row"), state.NewEventTimer("expires")},
-			model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: model.Traits{KeepsKeys: true, OneRow: true, Expires: true}, Options: late})
+			model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: model.Traits{KeepsKeys: true, OneRow: true, Expires: true, Replays: true}, Options: late})
 	})
 	return out
 }
@@ -52,7 +52,7 @@ type expiringTable[K comparable, V any] struct {
 func (t expiringTable[K, V]) Cells() []state.Cell { return []state.Cell{t.row, t.expiryTimer} }
 
 func (t expiringTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
-	replace := newRowReplacer(op, next)
+	replace, emit := newRowReplacer(op, next)
 	return engine.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			now := tableRow[V]{At: m.Timestamp, Said: binding.CurrentEventTime(s), Value: e.Value}
@@ -93,6 +93,12 @@ func (t expiringTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine
 			t.row.Clear(s)
 			replace(engine.FiringKey[K](f), old, tableRow[V]{Said: f.At, Pane: noRow})
 			return nil
+		},
+		Replay: func(_ *model.Meta, f *engine.KeyedFiring) bool {
+			if row, ok := t.row.Lookup(s); ok {
+				emit(engine.FiringKey[K](f), row, false)
+			}
+			return false
 		},
 	}
 }

@@ -96,7 +96,7 @@ func joinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model
 		if bothExpire {
 			referred.deletionDelayer = referred.newDeletionDelayer()
 		}
-		rightMatches := addTwoInputExchange[model.KV[K, rightRows[F, B]]](inputList(lefts, rights), "Referred", model.Traits{AwaitsTime: bothExpire}, preservedWindowing(rights), referred, referred.deletionDelayer.cells(referred.rows, referred.subscriberCounts), engine.KeyedSpec[F, referral[K, B]]{
+		rightMatches := addTwoInputExchange[model.KV[K, rightRows[F, B]]](inputList(lefts, rights), "Referred", model.Traits{AwaitsTime: bothExpire, KeepsTable: true}, preservedWindowing(rights), referred, referred.deletionDelayer.cells(referred.rows, referred.subscriberCounts), engine.KeyedSpec[F, referral[K, B]]{
 			Hash:  hashF,
 			Calls: referred.callbacks,
 		}, referred.inputAdapters())
@@ -105,7 +105,7 @@ func joinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model
 		if bothExpire {
 			referring.deletionDelayer = referring.newDeletionDelayer()
 		}
-		out = addTwoInputExchange[model.KV[K, R]](inputList(lefts, rightMatches), "Rows", model.Traits{KeepsKeys: true, OneRow: hasOneRowPerKey(left) && hasOneRowPerKey(right), Expires: hasRowTTL(left) || hasRowTTL(right)}, windowingAfterGrouping(lefts), referring, referring.deletionDelayer.cells(referring.row), engine.KeyedSpec[K, leftNews[F, A, B]]{
+		out = addTwoInputExchange[model.KV[K, R]](inputList(lefts, rightMatches), "Rows", model.Traits{KeepsTable: true, Replays: true, KeepsKeys: true, OneRow: hasOneRowPerKey(left) && hasOneRowPerKey(right), Expires: hasRowTTL(left) || hasRowTTL(right)}, windowingAfterGrouping(lefts), referring, referring.deletionDelayer.cells(referring.row), engine.KeyedSpec[K, leftNews[F, A, B]]{
 			Hash:  hashK,
 			Calls: referring.callbacks,
 		}, referring.inputAdapters())

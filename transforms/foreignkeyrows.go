@@ -202,8 +202,28 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) inputAdapters() [2]func(next engi
 // key.
 func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftNews[F, A, B]] {
 	var keyState referrer[F, A, B, R] // state of the current key
-	replace, renew := r.resultUpdaters(op, outs, &keyState)
-	return r.deletionDelayer.callbacks(s, func(m *model.Meta, e *engine.KeyedElement[K, leftNews[F, A, B]]) {
+	emit := newResultEmitter[K, R](outs)
+	replace := func(k K, old, now *resultPane[R]) {
+		if len(old.Rows)+len(now.Rows) > 0 {
+			op.BeginUpdate(now.At)
+			emit(k, old, true)
+			emit(k, now, false)
+			op.EndUpdate()
+		}
+	}
+	recompute := r.newRecomputer(op, &keyState)
+	renew := func(m *model.Meta, k K, row *referringRow[F, A, R]) {
+		rows, changed := recompute(m, k, row)
+		if !changed {
+			return
+		}
+		now := resultPane[R]{rows, keyState.Heard, keyState.Panes}
+		replace(k, &row.Said, &now)
+		if row.Said = now; len(now.Rows) > 0 {
+			keyState.Panes++
+		}
+	}
+	calls := r.deletionDelayer.callbacks(s, func(m *model.Meta, e *engine.KeyedElement[K, leftNews[F, A, B]]) {
 		var exists bool
 		keyState, exists = r.row.Lookup(s)
 		if at := binding.CurrentEventTime(s); !exists || at > keyState.Heard {
@@ -238,28 +258,36 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][
 			r.row.Clear(s)
 		}
 	})
+	calls.Replay = func(m *model.Meta, f *engine.KeyedFiring) (outdated bool) {
+		keyState = r.row.Get(s)
+		for i := range keyState.Rows {
+			k, row := engine.FiringKey[K](f), keyState.Rows[i]
+			emit(k, &keyState.Rows[i].Said, false)
+			if results, changed := recompute(m, k, &row); changed && !outdated { // a function that is not deterministic proves nothing
+				row.Said.Rows = results
+				_, varies := recompute(m, k, &row)
+				outdated = !varies
+			}
+		}
+		return outdated
+	}
+	return calls
 }
 
-// resultUpdaters returns two functions. The first retracts old results and emits new ones. The second recomputes the
-// results of a left row, provided that the given key state has cached the right rows that the row references.
-func (r foreignKeyLeftOperator[K, F, A, B, R]) resultUpdaters(op *engine.Op, outs [][]any, keyState *referrer[F, A, B, R]) (replace func(k K, old, now *resultPane[R]), renew func(m *model.Meta, k K, row *referringRow[F, A, R])) {
-	replace = newResultReplacer[K, R](op, outs)
+// newRecomputer returns a function that computes the results of a left row, and reports whether they differ from the
+// emitted ones. The function reports no change until the given key state has cached the right rows that the row
+// references.
+func (r foreignKeyLeftOperator[K, F, A, B, R]) newRecomputer(op *engine.Op, keyState *referrer[F, A, B, R]) func(m *model.Meta, k K, row *referringRow[F, A, R]) (results []R, changed bool) {
 	var user model.KV[K, A] // input of the user function, for error messages
-	return replace, func(m *model.Meta, k K, row *referringRow[F, A, R]) {
+	return func(m *model.Meta, k K, row *referringRow[F, A, R]) ([]R, bool) {
 		right := slices.IndexFunc(keyState.Right, func(r rightRows[F, B]) bool { return r.Key == row.Now.To })
 		if right < 0 {
-			return
+			return nil, false
 		}
 		user.Key, user.Value = k, row.Now.Row
 		op.Enter(m, &user)
-		now := resultPane[R]{r.join(nil, k, user.Value, keyState.Right[right].Rows), keyState.Heard, keyState.Panes}
-		if slices.EqualFunc(row.Said.Rows, now.Rows, func(a, b R) bool { return r.resultComparer.equal(&a, &b) }) {
-			return
-		}
-		replace(k, &row.Said, &now)
-		if row.Said = now; len(now.Rows) > 0 {
-			keyState.Panes++
-		}
+		results := r.join(nil, k, user.Value, keyState.Right[right].Rows)
+		return results, !slices.EqualFunc(row.Said.Rows, results, func(a, b R) bool { return r.resultComparer.equal(&a, &b) })
 	}
 }
 
@@ -280,31 +308,20 @@ type resultPane[R any] struct {
 	Index int64
 }
 
-// newResultReplacer returns a function that replaces the results of a left row in one atomic update. Either pane may be
-// empty.
+// newResultEmitter returns a function that emits or retracts the results of a left row.
 //
 //go:noinline
-func newResultReplacer[K comparable, R any](op *engine.Op, outs [][]any) func(k K, old, now *resultPane[R]) {
+func newResultEmitter[K comparable, R any](outs [][]any) func(k K, p *resultPane[R], retraction bool) {
 	next := engine.Tee[model.KV[K, R]](outs[0])
 	meta := model.Meta{Window: model.GlobalWindow}
 	var out model.KV[K, R]
-	emit := func(p *resultPane[R], retraction bool) {
+	return func(k K, p *resultPane[R], retraction bool) {
 		meta.Timestamp = p.At
 		meta.Pane = model.Pane{Index: p.Index, NonSpeculativeIndex: -1, Timing: model.Early, First: p.Index == 0, Retraction: retraction}
 		for i := range p.Rows {
-			out.Value = p.Rows[i]
+			out.Key, out.Value = k, p.Rows[i]
 			next(&meta, &out)
 		}
-	}
-	return func(k K, old, now *resultPane[R]) {
-		if len(old.Rows)+len(now.Rows) == 0 {
-			return
-		}
-		out.Key = k
-		op.BeginUpdate(now.At)
-		emit(old, true)
-		emit(now, false)
-		op.EndUpdate()
 	}
 }
 

@@ -71,7 +71,7 @@ func addRemainingRowEmitter(c model.Input, edge rowAdapter, config remainingRowC
 		w := preservedWindowing(c)
 		impl := remainingRowEmitter{newLatestRowSelector(w, encode), state.NewMap[string, moreRows]("more"), config.perWindow}
 		declareEncodedRows(impl.overflowRows, encode)
-		rows := addKeyed(changes, impl, model.Definition{Kind: "Rows", Windowing: w})
+		rows := addKeyed(changes, impl, model.Definition{Kind: "Rows", Windowing: w, Traits: model.Traits{KeepsTable: true, ForwardsChanges: true}})
 		last = addRowDecodingTransform(rows, edge, model.Traits{KeepsAll: true, OneRow: !config.perWindow}, func(c *loggedChange, to any) error { return c.decode(encode, to.(untypedChange)) })
 		if last != nil && config.perWindow {
 			last.Spec = remainingRowSpec{last.Spec.(rowFusedSpec), c.Collection().Producer}
@@ -215,7 +215,13 @@ func (r remainingRowEmitter) callbacks(op *engine.Op, s state.Scope, next engine
 			op.SetReplacedMeta(&replaced)
 			next(&m, c)
 			op.SetReplacedMeta(nil)
-			if left := r.applyChange(s, c); c.Kind == Delete && left.Some {
+			var left writtenRow
+			if !op.IsBypassed() {
+				left = r.applyChange(s, c)
+			} else if rows := r.rows.Get(s); len(rows) > 0 {
+				left = rows[len(rows)-1]
+			}
+			if c.Kind == Delete && left.Some {
 				left.Said = max(left.Said, m.Timestamp)
 				m = left.meta()
 				next(&m, &loggedChange{Update, left, left})

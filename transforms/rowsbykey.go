@@ -111,7 +111,7 @@ func addLatestRowByKey(c model.Input, edge rowAdapter, kind string, opts []model
 	}
 	w := preservedWindowing(c)
 	inCompositeScope(c, kind, opts, func() {
-		rows := addKeyed(changesByKey(c, edge, encode, key, 0), newLatestRowSelector(w, encode), model.Definition{Kind: "Rows", Windowing: w, Traits: model.Traits{OneRow: true}})
+		rows := addKeyed(changesByKey(c, edge, encode, key, 0), newLatestRowSelector(w, encode), model.Definition{Kind: "Rows", Windowing: w, Traits: model.Traits{OneRow: true, KeepsTable: true, Replays: true}})
 		last = addRowDecoder(rows, edge, encode, model.Traits{KeepsAll: true, OneRow: true})
 	})
 	return last
@@ -229,6 +229,13 @@ func (p latestRowSelector) callbacks(op *engine.Op, s state.Scope, next engine.E
 			return nil
 		},
 		OnTimer: p.expiryCallback(s),
+		Replay: func(*model.Meta, *engine.KeyedFiring) bool {
+			if rows := p.rows.Get(s); len(rows) > 0 {
+				m := rows[len(rows)-1].meta()
+				next(&m, &rows[len(rows)-1])
+			}
+			return false
+		},
 	}
 }
 

@@ -21,7 +21,7 @@ var tableWindowing = model.WindowingStrategy{
 }
 
 // rowTraits are the traits of a transform that stores the rows of a table.
-var rowTraits = model.Traits{KeepsKeys: true, OneRow: true}
+var rowTraits = model.Traits{KeepsKeys: true, OneRow: true, Replays: true}
 
 // isTable reports whether s is the windowing strategy of a table.
 func isTable(s model.WindowingStrategy) bool {
@@ -45,28 +45,27 @@ type tableRow[V any] struct {
 
 const noRow = -1
 
-// newRowReplacer returns a function that replaces the row of a key in one atomic update. Either row may be absent (its
-// Pane is noRow).
+// newRowReplacer returns two functions. The first replaces the row of a key in one atomic update, and the second emits
+// a stored row again. A row may be absent (its Pane is noRow).
 //
 //go:noinline
-func newRowReplacer[K comparable, V any](op *engine.Op, next engine.Emit[model.KV[K, V]]) func(key K, old, now tableRow[V]) {
+func newRowReplacer[K comparable, V any](op *engine.Op, next engine.Emit[model.KV[K, V]]) (replace func(key K, old, now tableRow[V]), emit func(key K, r tableRow[V], retraction bool)) {
 	meta := model.Meta{Window: model.GlobalWindow}
 	var out model.KV[K, V]
-	emit := func(r tableRow[V], retraction bool) {
+	emit = func(key K, r tableRow[V], retraction bool) {
 		if r.Pane == noRow {
 			return
 		}
-		meta.Timestamp, out.Value = r.Said, r.Value
+		meta.Timestamp, out.Key, out.Value = r.Said, key, r.Value
 		meta.Pane = model.Pane{Index: r.Pane, NonSpeculativeIndex: -1, Timing: model.Early, First: r.Pane == 0, Retraction: retraction}
 		next(&meta, &out)
 	}
 	return func(key K, old, now tableRow[V]) {
-		out.Key = key
 		op.BeginUpdate(now.Said)
-		emit(old, true)
-		emit(now, false)
+		emit(key, old, true)
+		emit(key, now, false)
 		op.EndUpdate()
-	}
+	}, emit
 }
 
 // setOrClearTimer sets timer t to the given time, or clears the timer if that time is at or after the end of the global

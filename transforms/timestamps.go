@@ -32,6 +32,7 @@ func WithTimestamps[T any](c model.PCollection[T], fn func(T) model.Timestamp, o
 				if !timestats.IsPlausible(t) {
 					check(t)
 				}
+				op.ObserveTimestamp(t)
 				out = *m
 				out.Timestamp = t
 				next(&out, v)

@@ -62,7 +62,7 @@ type upsertTable[K comparable, V any] struct {
 func (t upsertTable[K, V]) Cells() []state.Cell { return []state.Cell{t.row, t.tombstoneCleanupTimer} }
 
 func (t upsertTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, *V])) engine.KeyedCalls[K, *V] {
-	replace := newRowReplacer(op, next)
+	replace, emit := newRowReplacer(op, next)
 	return engine.KeyedCalls[K, *V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, *V]) error {
 			now := tableRow[*V]{At: m.Timestamp, Said: binding.CurrentEventTime(s), Pane: noRow}
@@ -97,6 +97,12 @@ func (t upsertTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.E
 		OnTimer: func(*model.Meta, *engine.KeyedFiring) error {
 			t.row.Clear(s)
 			return nil
+		},
+		Replay: func(_ *model.Meta, f *engine.KeyedFiring) bool {
+			if row, ok := t.row.Lookup(s); ok {
+				emit(engine.FiringKey[K](f), dereferenceRow(row), false)
+			}
+			return false
 		},
 	}
 }

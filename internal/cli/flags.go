@@ -56,6 +56,10 @@ func (o Options) AddOverridableFlags(fs *flag.FlagSet) {
 	DurationFlag(fs, o.StopTimeout, "stop-timeout", "`duration` after which a graceful stop is aborted; the next start resumes from the last checkpoint (default none)", 0)
 	fs.StringVar(o.CheckpointStorage, "checkpoint-storage", *o.CheckpointStorage, "`URL` of an object store to which checkpoints are uploaded, so that they survive the loss of this machine (default none)")
 	fs.BoolVar(o.CommitAfterUpload, "commit-after-upload", *o.CommitAfterUpload, "commit output only after its checkpoint is uploaded")
+	listFlag(fs, o.Rebuild, "rebuild", "comma-separated `names` of transforms whose results are computed again from their tables, for changes that are not detected")
+	fs.BoolVar(o.ForbidRebuild, "forbid-rebuild", *o.ForbidRebuild, "refuse to start if results would have to be computed again from tables")
+	listFlag(fs, o.AllowPartial, "allow-partial", "comma-separated `names` of consumers of tables that start without a rebuild, although their results may be wrong")
+	fs.BoolVar(o.WithholdPartial, "withhold-partial", *o.WithholdPartial, "make an aggregation that is new on an existing stream withhold its incomplete first windows")
 	CountFlag(fs, o.QuarantineAfter, "quarantine-after", "skip an element, and write it to a file or topic, after this `number` of failures; needs -state-dir or -runner=kafka (default never)", 0)
 	fs.StringVar(o.QuarantineDir, "quarantine-dir", *o.QuarantineDir, "`directory` for quarantined elements (default set-aside in -state-dir)")
 	fs.StringVar(o.Status, "status", *o.Status, "serve the status page, health checks, metrics and tables at this `address`, such as localhost:8080 (default none)")
@@ -63,6 +67,14 @@ func (o Options) AddOverridableFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&o.Debug.Trace, "trace", o.Debug.Trace, "allow choosing a key to trace, on the status page or with millrace explain; direct runner only")
 	fs.StringVar(&o.Debug.TraceKey, "trace-key", o.Debug.TraceKey, "trace this `key` from the start; implies -trace")
 	fs.StringVar(&o.Debug.TraceFile, "trace-file", o.Debug.TraceFile, "write the trace to this `file` when the job ends, for millrace explain")
+}
+
+// listFlag defines a flag that adds its values to a comma-separated list. It may be repeated.
+func listFlag(fs *flag.FlagSet, list *string, name, usage string) {
+	fs.Func(name, usage, func(s string) error {
+		*list = strings.TrimPrefix(*list+","+s, ",")
+		return nil
+	})
 }
 
 // addStatusAccessFlags defines the flags that name the status server's token and certificate files. The launched

@@ -62,6 +62,8 @@ type Options struct {
 	ProgressEvery, StopTimeout, CheckpointEvery, CheckpointPause, CheckpointTimeout *time.Duration
 	Status, StateDir, Restore, CheckpointStorage, QuarantineDir                     *string
 	CommitAfterUpload, AllowDroppedState, AllowChangedIO                            *bool
+	ForbidRebuild, WithholdPartial                                                  *bool
+	Rebuild, AllowPartial                                                           *string
 
 	Progress     *func(runners.Report)
 	Logger       **slog.Logger
@@ -89,6 +91,7 @@ func (o Options) Runner() direct.Runner {
 			Tolerate: *o.CheckpointFailures, Retain: *o.CheckpointRetain, Restore: *o.Restore, Memory: *o.StateMemory,
 			Storage: *o.CheckpointStorage, CommitAfterUpload: *o.CommitAfterUpload,
 			AllowDropped: *o.AllowDroppedState, AllowChangedIO: *o.AllowChangedIO,
+			Rebuild: *o.Rebuild, AllowPartial: *o.AllowPartial, ForbidRebuild: *o.ForbidRebuild, WithholdPartial: *o.WithholdPartial,
 		},
 	}
 }
@@ -223,6 +226,10 @@ func (o Options) unusedOptions() []Setting {
 		SettingOf("checkpoint-retain", o.CheckpointRetain),
 		SettingOf("allow-dropped-state", o.AllowDroppedState),
 		SettingOf("allow-changed-io", o.AllowChangedIO),
+		SettingOf("rebuild", o.Rebuild),
+		SettingOf("forbid-rebuild", o.ForbidRebuild),
+		SettingOf("allow-partial", o.AllowPartial),
+		SettingOf("withhold-partial", o.WithholdPartial),
 		SettingOf("quarantine-dir", o.QuarantineDir),
 	}
 }

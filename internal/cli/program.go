@@ -55,7 +55,7 @@ func (p *Program) DefineFlags() (fixed, yielding *flag.FlagSet) {
 	p.Options.addStatusAccessFlags(yielding, p.Launched)
 	p.Backend.AddFlags(fixed, yielding)
 	fixed.BoolVar(&p.explain, "explain", false, "print the execution plan and the guarantee of each sink, and exit")
-	fixed.BoolVar(&p.planDiff, "plan-diff", false, "print which stored state the pipeline would keep, migrate or drop, and exit")
+	fixed.BoolVar(&p.planDiff, "plan-diff", false, "print which stored state the pipeline would keep, migrate, rebuild or drop, and exit")
 	yielding.BoolVar(&p.strictPlanDiff, "strict", false, "with -plan-diff: also exit with 1 if stored values would be lost, or fields would start at zero")
 	yielding.StringVar(&p.rehearse, protocol.Flag, "", protocol.FlagUsage)
 	fixed.DurationVar(&p.progressInterval, "progress", cmp.Or(*p.Options.ProgressEvery, 10*time.Second), "`interval` of progress lines in the log; 0 disables them")

@@ -16,7 +16,7 @@ var usageSections = []struct {
 }{
 	{"Execution", nil, "runner parallelism source-batch stop-timeout explain"},
 	{"State and checkpoints", nil, "state-dir state-memory checkpoint-every checkpoint-pause checkpoint-timeout checkpoint-failures checkpoint-retain checkpoint-storage commit-after-upload"},
-	{"Upgrades", nil, "restore plan-diff strict rehearse allow-dropped-state allow-changed-io"},
+	{"Upgrades", nil, "restore plan-diff strict rehearse allow-dropped-state allow-changed-io rebuild forbid-rebuild allow-partial withhold-partial"},
 	{"Failures", nil, "restart quarantine-after quarantine-dir"},
 	{"Monitoring", nil, "status status-token-file status-cert status-client-ca metrics progress log-level log-json"},
 	{"Debugging", nil, "sample trace trace-key trace-file"},

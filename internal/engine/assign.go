@@ -117,7 +117,7 @@ func (a *windowAssigner) sliceAt(t model.Timestamp) windowSlice {
 	known := &a.sliceCache[uint64(w.End)*0x9e3779b97f4a7c15>>58]
 	if known.Window != w {
 		a.scratch = a.slicing.SliceWindows(a.scratch[:0], w)
-		*known = windowSlice{w, len(a.scratch) == 0 || t == model.MinTimestamp && !isGlobalWindowFn(a.fn)}
+		*known = windowSlice{w, len(a.scratch) == 0 || t == model.MinTimestamp && !IsGlobalWindowFn(a.fn)}
 	}
 	return *known
 }

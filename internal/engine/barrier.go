@@ -137,10 +137,15 @@ type Snapshot struct {
 	Quarantined []QuarantinedElement
 	// Tallies are the operators' cumulative counters; see [Task.CheckpointedCounters].
 	Tallies []OperatorCounters
+	// Taps holds what the task's taps have observed since the previous snapshot.
+	Taps []TapChange
+	// Highest is the highest timestamp that a source or WithTimestamps has assigned in this task, or MinTimestamp.
+	Highest model.Timestamp
 }
 
 func (t *Task) takeSnapshot(id uint64) {
 	s := &Snapshot{Barrier: id, Watermark: model.MinTimestamp, Out: t.sentWatermark, Now: t.now, Done: t.done, Tallies: t.CheckpointedCounters()}
+	s.Taps, s.Highest = t.TakeTapChanges(), t.highest
 	if t.in != nil {
 		s.Watermark = t.in.checkpointWatermark()
 	}

@@ -31,6 +31,8 @@
 // A runner that tracks watermarks itself must not let the output watermark pass [Task.Hold], and need not advance
 // the task before [Task.NextWatermark].
 //
+// During an upgrade, a runner may also build tasks for a [Subgraph], and call [Task.Replay] and [Task.Correct].
+//
 // # Structure
 //
 // Start with [Task], one parallel instance of a stage. A stage begins with a source or a [Receiver] and ends with

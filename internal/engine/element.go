@@ -43,7 +43,7 @@ func ExplodeWindows[T any](op *Op, w *model.Windowing, next Emit[T]) Emit[T] {
 		return next
 	}
 	x := &windowExploder{op: op, w: w}
-	if isGlobalWindowFn(w.Strategy.Windows) {
+	if IsGlobalWindowFn(w.Strategy.Windows) {
 		return func(m *model.Meta, v *T) {
 			x.elementMeta = *m
 			x.elementMeta.Window = model.GlobalWindow
@@ -68,7 +68,7 @@ type windowExploder struct {
 // windows returns the windows of an element, and copies its Meta to x.elementMeta.
 func (x *windowExploder) windows(m *model.Meta, v any) []model.Window {
 	x.op.Enter(m, v)
-	if isGlobalWindowFn(x.w.Strategy.Windows) {
+	if IsGlobalWindowFn(x.w.Strategy.Windows) {
 		x.elementMeta, x.scratch = *m, append(x.scratch[:0], model.GlobalWindow)
 		return x.scratch
 	}
@@ -107,9 +107,9 @@ func newWindowExploder(op *Op, fn model.WindowFn) *windowExploder {
 	return &windowExploder{op: op, w: &model.Windowing{Strategy: model.WindowingStrategy{Windows: fn}, Site: op.Node.Site}}
 }
 
-// isGlobalWindowFn reports whether fn is the global window. A strategy without a WindowFn means the
+// IsGlobalWindowFn reports whether fn is the global window. A strategy without a WindowFn means the
 // global window, too.
-func isGlobalWindowFn(fn model.WindowFn) bool {
+func IsGlobalWindowFn(fn model.WindowFn) bool {
 	_, global := fn.(windowing.Global)
 	return global || fn == nil
 }
@@ -117,7 +117,7 @@ func isGlobalWindowFn(fn model.WindowFn) bool {
 // validateAssignment checks the windows ws that w's WindowFn assigned to timestamp t. An invalid window would cause
 // the element to be lost or counted twice.
 func validateAssignment(w *model.Windowing, ws []model.Window, t model.Timestamp) error {
-	if t == model.MinTimestamp && !isGlobalWindowFn(w.Strategy.Windows) {
+	if t == model.MinTimestamp && !IsGlobalWindowFn(w.Strategy.Windows) {
 		return fmt.Errorf("the element has no event time, which the windows %v (set at %v) require; set the source's EventTime option, or apply transforms.WithTimestamps upstream of the windows", w.Strategy.Windows, w.Site)
 	}
 	clamped := min(max(t, model.MinTimestamp), model.MaxTimestamp-1) // clamped as documented in package windowing

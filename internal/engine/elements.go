@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -147,7 +148,9 @@ func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFu
 					o.task.notifyObserver(Emitting)
 				}
 				o.Counts.Read += int64(n)
-				e.Times = e.Times[:n]
+				if e.Times = e.Times[:n]; o.task.cfg.Store != nil {
+					o.ObserveTimestamp(slices.Max(e.Times))
+				}
 				o.emitBatch(e)
 				o.task.cursor.op = nil // attribute later panics to the source reader
 			}
@@ -164,7 +167,7 @@ func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFu
 //go:noinline
 func (o *Op) enableBatchWrites(write func(values any, m *sink.Metas) error) {
 	w := o.Node.Inputs[0].Windowing
-	if !w.Assigned && !isGlobalWindowFn(w.Strategy.Windows) { // each element needs its own window assignment
+	if !w.Assigned && !IsGlobalWindowFn(w.Strategy.Windows) { // each element needs its own window assignment
 		return
 	}
 	if o.QuarantineEnabled() { // quarantining needs the failed element, which WriteAll may not identify

@@ -12,7 +12,7 @@ func needsEventTimes(src *model.Node) bool {
 		}
 		seen[n] = true
 		for _, out := range n.Outputs {
-			if !out.Late && !isGlobalWindowFn(out.Windowing.Strategy.Windows) {
+			if !out.Late && !IsGlobalWindowFn(out.Windowing.Strategy.Windows) {
 				return true
 			}
 			for _, c := range out.Consumers {

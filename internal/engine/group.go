@@ -76,6 +76,7 @@ func NewCombine[K comparable, V, A, O any](s *CombineSpec[K, V, A, O]) *Exchange
 		batches:     [2]any{(*Records[Record[K, V]])(nil)},
 		liftedBatch: (*Records[Record[K, A]])(nil),
 		hash:        s.Hash,
+		aggregates:  true,
 	}
 }
 
@@ -258,6 +259,7 @@ func NewGroupByKey[K comparable, V any](s *GroupSpec[K, V]) *Exchange {
 		receiver:     func(op *Op, outs [][]any) Receiver { return newGroupByKeyReceiver(s, op, outs) },
 		batches:      [2]any{(*Records[Record[K, V]])(nil)},
 		hash:         s.Hash,
+		aggregates:   true,
 		isGroupByKey: true,
 	}
 }
@@ -312,7 +314,9 @@ const maxReusedJoinValues = 4
 
 // NewCoGroup returns the exchange that s describes.
 func NewCoGroup[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O]) *Exchange {
-	return newTwoInputExchange[K, A, B](s.Hash, func(op *Op, outs [][]any) Receiver { return newCoGroupReceiver(s, op, outs) })
+	x := newTwoInputExchange[K, A, B](s.Hash, func(op *Op, outs [][]any) Receiver { return newCoGroupReceiver(s, op, outs) })
+	x.aggregates = true
+	return x
 }
 
 // newTwoInputExchange returns an exchange that shuffles the elements of two inputs without pre-aggregation.

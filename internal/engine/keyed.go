@@ -25,6 +25,9 @@ type KeyedCalls[K comparable, V any] struct {
 	OnTimer func(m *model.Meta, f *KeyedFiring) error
 	// OnExpiry is nil if the DoFn has no OnWindowExpiration.
 	OnExpiry func(m *model.Meta, f *KeyedFiring) error
+	// Replay emits the current rows of a key without changing state, and reports whether the current code would compute
+	// other rows. It is nil unless the transform has the trait Replays.
+	Replay func(m *model.Meta, f *KeyedFiring) (outdated bool)
 }
 
 // A KeyedElement is an element and its key, as delivered to the task that owns the key.
@@ -47,6 +50,7 @@ type KeyedFiring struct {
 	keys   backend.Keys
 	k      backend.Entry
 	expiry bool
+	replay bool
 }
 
 // FiringKey returns the key of a KeyedFiring. K must be the key's type.
@@ -57,6 +61,8 @@ func (f KeyedFiring) AnyKey() any { return backend.KeyOf(f.keys, f.k) }
 
 func (f KeyedFiring) String() string {
 	switch {
+	case f.replay:
+		return "the stored rows"
 	case f.expiry:
 		return "the expiry of the window"
 	case f.Tag != "":
@@ -94,6 +100,7 @@ func newKeyedReceiver[K comparable, V any](s *KeyedSpec[K, V], op *Op, outs [][]
 	g, drop := newKeyedOp(op, s.Layout, new(backend.Index[K])), newDroppedEmitter[K, V](op, outs)
 	calls := s.Calls(op, outs, g.frame)
 	g.processBatch = func(batch any) { processKeyedRecords(g, batch, calls.Process, drop) }
+	g.onReplay = calls.Replay
 	g.setCallbacks(calls.OnTimer, calls.OnExpiry)
 	return g
 }

@@ -22,6 +22,7 @@ type keyedOp struct {
 	hasTTL       [2]bool // per clock: whether any state cell has a TTL
 	onTimer      func(*model.Meta, *KeyedFiring) error
 	onExpiry     func(*model.Meta, *KeyedFiring) error
+	onReplay     func(*model.Meta, *KeyedFiring) bool
 	frame        *binding.Frame
 	processBatch func(batch any) // calls processKeyedRecords
 

@@ -70,6 +70,8 @@ type Counts struct {
 	Waiting int64
 	// Rows is the current number of rows in a published table.
 	Rows int64
+	// Withheld counts the results that were not emitted because their windows are incomplete.
+	Withheld int64
 }
 
 // Add adds o to c.
@@ -86,6 +88,7 @@ func (c *Counts) Add(o Counts) {
 	c.Panes += o.Panes
 	c.Waiting += o.Waiting
 	c.Rows += o.Rows
+	c.Withheld += o.Withheld
 }
 
 // Context is the context that user code is called with.

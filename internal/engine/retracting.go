@@ -105,9 +105,14 @@ func (g *triggerOp) equalsLastPane(o *openWindow, what any) bool {
 	if s.meta.Window != o.window || s.meta.Timestamp != g.meta.Timestamp && !g.isUpdatingTableWindow(o) {
 		return false
 	}
+	return g.haveEqualContents(what, s.contents)
+}
+
+// haveEqualContents reports whether the contents of two panes have the same encoding.
+func (g *triggerOp) haveEqualContents(a, b any) bool {
 	var err, errWas error
-	g.encodedPaneScratch[0], err = g.paneValueCodec.Append(g.encodedPaneScratch[0][:0], g.acc.paneCodec.storedForm(what))
-	g.encodedPaneScratch[1], errWas = g.paneValueCodec.Append(g.encodedPaneScratch[1][:0], g.acc.paneCodec.storedForm(s.contents))
+	g.encodedPaneScratch[0], err = g.paneValueCodec.Append(g.encodedPaneScratch[0][:0], g.acc.paneCodec.storedForm(a))
+	g.encodedPaneScratch[1], errWas = g.paneValueCodec.Append(g.encodedPaneScratch[1][:0], g.acc.paneCodec.storedForm(b))
 	return err == nil && errWas == nil && bytes.Equal(g.encodedPaneScratch[0], g.encodedPaneScratch[1])
 }
 

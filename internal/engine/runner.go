@@ -104,6 +104,15 @@ type Config struct {
 	// Ledger, if set, withholds the retractions of quarantined elements. Without a ledger, the elements of an input with
 	// retractions cannot be quarantined.
 	Ledger QuarantineLedger
+	// Taps lists the inputs whose rows are recorded in each [Snapshot]. MaxTappedBytes is the memory that the recorded rows
+	// may use before [Task.TapsAreFull] reports true.
+	Taps           []*Tap
+	MaxTappedBytes int
+	// Subgraph, if set, restricts the task to a part of its stage.
+	Subgraph *Subgraph
+	// WithheldUntil, if set, returns the start of the last window whose results an aggregation must not emit, or
+	// MinTimestamp if there is none.
+	WithheldUntil func(*model.Node) model.Timestamp
 }
 
 // An Event is a point within a step that the runner can observe.

@@ -180,7 +180,7 @@ func (s *sideInputOp) blockedWindowOf(w model.Window, side func(t *sideInputRepl
 // releaseReadyElements processes the buffered elements whose side inputs are ready. It is called after a side input changes.
 func (s *sideInputOp) releaseReadyElements() {
 	s.dispositionCached = false
-	if s.readinessChanged() {
+	if !s.op.isRebuilt() && s.readinessChanged() { // a side input that is being rebuilt is incomplete
 		s.processReadyWindows()
 	}
 	s.publishReleasedWindows()

@@ -176,8 +176,8 @@ func (in *SideInput) newReplica(op *Op, port int) *sideInputReplica {
 		lateness:         main.Strategy.Lateness,
 		panesReplace:     w.Grouped && !w.Retractions,
 		completeAtEnd:    !w.Grouped || firesAtEnd(w.Strategy.Trigger),
-		unbounded:        side.Unbounded && isGlobalWindowFn(w.Strategy.Windows),
-		initialLoadDone:  !op.task.cfg.TracksInitialLoad || !isGlobalWindowFn(w.Strategy.Windows) || sharesSource(op.Node.Inputs[0].Producer, side.Producer),
+		unbounded:        side.Unbounded && IsGlobalWindowFn(w.Strategy.Windows),
+		initialLoadDone:  !op.task.cfg.TracksInitialLoad || !IsGlobalWindowFn(w.Strategy.Windows) || sharesSource(op.Node.Inputs[0].Producer, side.Producer),
 		watermark:        model.MinTimestamp,
 		mainWatermark:    model.MinTimestamp,
 		releasedUntil:    model.MinTimestamp,
@@ -250,7 +250,7 @@ func (t *sideInputReplica) applyElement(m *model.Meta, v any) {
 // longer need it. Only task 0 counts dropped elements.
 func (t *sideInputReplica) openWindowState(m *model.Meta) *sideWindowState {
 	w := m.Window
-	if t.windowing.Strategy.Expiry(w) <= t.watermark {
+	if t.windowing.Strategy.Expiry(w) <= t.watermark && !t.op.isRebuilt() {
 		if i, _ := t.op.TaskIndexAndCount(); i == 0 {
 			t.op.Counts.Dropped++
 		}
@@ -394,7 +394,7 @@ func (t *sideInputReplica) dropObsoleteWindows(watermark model.Timestamp) {
 func sideWindowMapping(main, side *model.Windowing) func(model.Window) model.Window {
 	fn := side.Strategy.Windows
 	switch {
-	case isGlobalWindowFn(fn):
+	case IsGlobalWindowFn(fn):
 		return func(model.Window) model.Window { return model.GlobalWindow }
 	case reflect.DeepEqual(fn, main.Strategy.Windows):
 		return func(w model.Window) model.Window { return w }

@@ -12,6 +12,13 @@ import (
 // needs it, because other tasks may lag behind or have buffered elements. Map and multimap side inputs that are
 // checkpointed can spill to disk, so they may be larger than memory.
 
+func sideInputState(port int) string { return fmt.Sprintf("side input %d", port) }
+
+// SideInputStateName returns the stored name of the state that holds a side input of n.
+func SideInputStateName(n *model.Node, port int) string {
+	return (&Op{Node: n}).stateName(sideInputState(port))
+}
+
 // openState opens the state of the side input at the given port.
 func (t *sideInputReplica) openState(port int) {
 	op, in := t.op, t.sideInput
@@ -19,7 +26,7 @@ func (t *sideInputReplica) openState(port int) {
 	if t.savedPerKey = in.Keyed && !in.Whole; t.savedPerKey { // an element that holds a whole pane replaces all keys, so saving by key would not help
 		kind.Key = in.element.Field(0).Type
 	}
-	t.windowStates = backend.OpenBroadcastState(op.store(), op.declareState(fmt.Sprintf("side input %d", port), t.codec()), backend.TaskKind{
+	t.windowStates = backend.OpenBroadcastState(op.store(), op.declareState(sideInputState(port), t.codec()), backend.TaskKind{
 		New:        func() any { return &sideWindowState{contents: t.newContents(), table: t} },
 		Replicated: true,
 		// A window has the same contents in every task that has not dropped it.

@@ -100,6 +100,7 @@ func newSplitOpener[T any](src source.Source[T], op *Op, outs [][]any) SplitOpen
 				op.task.notifyObserver(Emitting)
 			}
 			op.Counts.Read++
+			op.ObserveTimestamp(ts)
 			m.Timestamp = ts
 			next(m, v)
 			op.task.cursor.op = nil // attribute later panics to the source reader

@@ -47,6 +47,7 @@ type Exchange struct {
 	layout       *binding.Layout // state layout of a DoFn
 	tableInfo    *QueryableTableInfo
 	hash         any  // the func(*K) uint64 that partitions the keys; nil if the exchange cannot be traced
+	aggregates   bool // the exchange is a combine, a GroupByKey or a CoGroup
 	isGroupByKey bool // the exchange is a GroupByKey
 
 	// Late is the rule by which the exchange drops late elements. It is used only in diagnostics.

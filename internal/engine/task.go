@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -72,6 +73,11 @@ type Task struct {
 	droppedSamples []DroppedSample // samples awaiting TakeDroppedSamples
 	quarantine     quarantineState
 	trace          *receiverTrace // nil unless the stage's first operator can be traced
+
+	taps         []*tapProbe
+	tappedBytes  int             // memory used by the rows that the taps hold
+	replayedRows int64           // rows emitted by the current Replay
+	highest      model.Timestamp // see Snapshot.Highest
 }
 
 // A sender is the upstream side of an exchange.
@@ -92,7 +98,7 @@ type sender interface {
 
 // NewTask builds a task, converting a panic in user code into an error. After an error, there is nothing to close.
 func NewTask(cfg Config) (*Task, error) {
-	t := &Task{cfg: cfg, sentWatermark: model.MinTimestamp, lateThreshold: model.MinTimestamp, inputWatermark: model.MinTimestamp, unassignedSplitsWatermark: model.MinTimestamp, watermarkCap: model.MaxTimestamp, uncappedWatermark: model.MinTimestamp, now: model.MinTimestamp, slowestPeerWatermark: model.MaxTimestamp, firstKeyGroup: cfg.firstKeyGroup()}
+	t := &Task{cfg: cfg, highest: model.MinTimestamp, sentWatermark: model.MinTimestamp, lateThreshold: model.MinTimestamp, inputWatermark: model.MinTimestamp, unassignedSplitsWatermark: model.MinTimestamp, watermarkCap: model.MaxTimestamp, uncappedWatermark: model.MinTimestamp, now: model.MinTimestamp, slowestPeerWatermark: model.MaxTimestamp, firstKeyGroup: cfg.firstKeyGroup()}
 	if err := t.callWithRecover(nil, t.build); err != nil {
 		return nil, err
 	}
@@ -102,8 +108,7 @@ func NewTask(cfg Config) (*Task, error) {
 func (t *Task) build() error {
 	cfg, built := &t.cfg, map[*model.Node]fusedOp{}
 	s := cfg.Stage
-	for i := len(s.Body) - 1; i >= 0; i-- {
-		n := s.Body[i]
+	for _, n := range slices.Backward(cfg.Subgraph.bodyOf(s)) {
 		spec, ok := n.Spec.(FusedSpec)
 		if !ok {
 			return fmt.Errorf("engine: %s: %T is not a FusedSpec", n.Name, n.Spec)
@@ -124,7 +129,8 @@ func (t *Task) build() error {
 		t.sourceNeedsAcks = AcknowledgingSourceOf(spec) != nil
 	case ExchangeSpec:
 		op := t.op(s.Head)
-		t.receiver = spec.Receiver(op, t.traceReceiver(op, t.outputConsumers(op, built)))
+		outs := t.countReplayedRows(t.withholdPartialWindows(op, t.outputConsumers(op, built)))
+		t.receiver = spec.Receiver(op, t.traceReceiver(op, outs))
 		t.emitter, _ = t.receiver.(perKeyEmitter)
 		t.in = newInputChannels(s, cfg.Of, op.perPortWatermarks)
 		for port := range s.Head.Inputs {
@@ -154,13 +160,17 @@ func (t *Task) outputConsumers(from *Op, built map[*model.Node]fusedOp) [][]any 
 	outs := make([][]any, len(from.Node.Outputs))
 	for port, c := range from.Node.Outputs {
 		for _, consumer := range c.Consumers {
+			if !t.cfg.Subgraph.runs(consumer) {
+				outs[port] = t.appendTapProbes(from, consumer, nil, outs[port])
+				continue
+			}
 			to := built[consumer.Node]
 			if consumer.Node.Class == model.Exchange {
 				to.op = t.op(consumer.Node)
 				to.op.isSender = true
 				to.emit = to.op.withPoisonFilterForPort(consumer.Port, consumer.Node.Spec.(ExchangeSpec).Sender(to.op, consumer.Port))
 			}
-			if t.cfg.Inspector == nil {
+			if outs[port] = t.appendTapProbes(from, consumer, to.emit, outs[port]); t.cfg.Inspector == nil {
 				outs[port] = append(outs[port], to.emit)
 			} else {
 				outs[port] = t.appendEmitWithProbes(from, port, consumer, to, outs[port])

@@ -49,6 +49,7 @@ type triggerOp struct {
 	windowsAreTableRows      bool // global windows are table rows; see isUpdatingTableWindow
 	triggerResets            bool // the trigger resets after each pane; see isReclaimable
 	usesSessionWindows       bool // the windows are windowing.Sessions and never split
+	rebuilding               bool // evaluateRebuiltWindow replaces the trigger
 	canComparePanes          bool // panes can be compared by their encodings
 	paneValueCodec           backend.Value
 	encodedPaneScratch       [2][]byte // scratch
@@ -83,6 +84,7 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	changes := w.Strategy.Panes == model.Retracting && !g.lifetime.emitsUnchangedPanes()
 	g.windowsAreTableRows, g.triggerResets = isAlways && changes, repeats && changes
 	_, isDefault := trigger.(triggers.Default)
+	g.rebuilding = op.isRebuilt() && !isDefault
 	g.mayHoldWatermark = !isDefault || w.Strategy.Timestamps != model.EndOfWindow || g.windows.mergingFn != nil && w.Strategy.Panes == model.Retracting
 	g.windows.preMergeAccs = newPreMergeAccumulators(w, acc.accs)
 	_, g.usesSessionWindows = g.windows.mergingFn.(windowing.Sessions)
@@ -104,6 +106,13 @@ func (g *triggerOp) Receive(port int, batch any) {
 	if g.justRestored {
 		g.justRestored = false
 		g.Advance(0, g.watermark)
+	}
+	if g.rebuilding && g.windows.mergingFn == nil { // emit one update, so that downstream results are computed once per batch
+		g.op.task.beginUpdate(model.MinTimestamp)
+		g.windowsShareAtomicUpdate = true
+		g.ports[port].feedTriggerOp(g, batch)
+		g.op.task.endUpdate()
+		return
 	}
 	g.ports[port].feedTriggerOp(g, batch)
 }
@@ -285,6 +294,10 @@ func (g *triggerOp) reevaluateTrigger(k backend.Entry, i int) {
 // It then removes the window if it has expired, or schedules its next wakeup.
 func (g *triggerOp) evaluateTrigger(k backend.Entry, i int, o *openWindow) {
 	expired := g.lifetime.Expiry(o.window) <= g.watermark
+	if g.rebuilding && !expired {
+		g.evaluateRebuiltWindow(k, i, o)
+		return
+	}
 	g.wakeups = model.Wakeups{}
 	ctx := g.ctx
 	if !ctx.Cell().Finished && ctx.Trigger().ShouldFire(ctx) {

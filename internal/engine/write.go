@@ -24,6 +24,7 @@ type WriteSpec struct {
 	sink      untypedSink
 	fuse      func(out *shardWriter) any
 	reshuffle func() *ReshuffleSpec
+	appendKey func(dst []byte, v any) []byte // must be called only if the sink is a [sink.Keyed]
 }
 
 // An untypedSink is the part of a [sink.Sink] that does not depend on the type of elements.
@@ -40,8 +41,20 @@ func NewWriteSpec[T any](s sink.Sink[T]) *WriteSpec {
 		sink:      s,
 		fuse:      func(out *shardWriter) any { return newSinkEmit(s, out) },
 		reshuffle: func() *ReshuffleSpec { return NewReshuffleSpec[T]() },
+		appendKey: func(dst []byte, v any) []byte { return s.(sink.Keyed[T]).AppendKey(dst, v.(*T)) },
 	}
 }
+
+// upsertKey returns the function that appends the key of an element, or nil if the sink does not take upserts.
+func (s *WriteSpec) upsertKey() func(dst []byte, v any) []byte {
+	if !acceptsUpserts(s.sink) {
+		return nil
+	}
+	return s.appendKey
+}
+
+// TakesUpserts reports whether an element replaces the previous one with the same key.
+func (s *WriteSpec) TakesUpserts() bool { return acceptsUpserts(s.sink) }
 
 // Spread returns the spec of a reshuffle that moves the sink into its own stage, or nil if the sink is already in its
 // own stage. The tasks argument is the number of sink tasks that receive elements; 0 means all.

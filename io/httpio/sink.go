@@ -85,6 +85,7 @@ type outboxSink[T any] interface {
 	sink.Repeating
 	sink.Described
 	fmt.Stringer
+	SinkName() string
 }
 
 type urlValidatingSink[T any] struct {

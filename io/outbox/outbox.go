@@ -93,6 +93,9 @@ func (o *outbox[T]) String() string { return o.name }
 // Describe implements [sink.Described]. It identifies the destination for the compatibility check on restore.
 func (o *outbox[T]) Describe() string { return o.name }
 
+// SinkName returns the name that identifies the sink across upgrades.
+func (o *outbox[T]) SinkName() string { return o.name }
+
 // Open implements [sink.Sink].
 func (o *outbox[T]) Open(context.Context, sink.Shard) (sink.Writer[T], error) {
 	if err := o.Validate(); err != nil {

@@ -124,6 +124,9 @@ func (d *database[T]) String() string { return d.name }
 // Describe implements [sink.Described].
 func (d *database[T]) Describe() string { return "sql: " + d.name }
 
+// SinkName returns the name that identifies the sink across upgrades.
+func (d *database[T]) SinkName() string { return d.name }
+
 // Shards implements [sink.Sharded]. It returns 1, which preserves the order of each key's changes on every runner. More
 // shards would not help, because a single transaction writes all rows.
 func (*database[T]) Shards() int { return 1 }

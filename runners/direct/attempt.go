@@ -69,13 +69,16 @@ func (a *attempt) execute() (err error) {
 	}
 	a.saver, err = a.job.jobState.NewSaver(checkpointer.Attempt{Context: a.ctx, Caller: a.callerCtx, Steps: a.sched, Between: a.runTasksDuringCommit})
 	if err != nil {
+		a.stopped = err == runners.ErrStopped
 		return err
 	}
-	a.restoredTotals = a.job.jobState.Restored
 	a.job.openControlSocket()
 	var ended bool
-	if a.setupSucceeded, ended, err = a.saver.Resume(); err == nil && !ended {
+	a.setupSucceeded, ended, err = a.saver.Resume()
+	if a.restoredTotals = a.job.jobState.Restored; err == nil && !ended {
 		err = a.runTasks()
+	} else {
+		a.stopped = err == runners.ErrStopped
 	}
 	a.saver.Shutdown(err)
 	return checkpointer.JoinShutdownError(err, a.saver.Close())
@@ -159,6 +162,12 @@ func (a *attempt) report() (runners.Report, [][]diagnostics.TaskSnapshot) {
 	}
 	if a.saver != nil {
 		a.saver.Report(&rep.Checkpoints)
+		rep.Partial = a.saver.Partial()
+	}
+	for n, c := range view.Counts {
+		if i := slices.IndexFunc(rep.Partial, func(p runners.PartialReport) bool { return p.Name == n.Name }); i >= 0 {
+			rep.Partial[i].Withheld = c.Withheld
+		}
 	}
 	diagnostics.AddCounts(&rep, jobState.Plan.Pipeline, func(n *model.Node) engine.Counts {
 		c := view.Counts[n]

@@ -3,6 +3,7 @@ package direct
 import (
 	"context"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -58,6 +59,18 @@ type Checkpoints struct {
 	// checkpoint, for example because files were moved. A [source.Movable] continues reading at the new location,
 	// and a sink writes there from now on.
 	AllowChangedIO bool
+	// Rebuild is a comma-separated list of transforms whose results are computed again from their tables before the job
+	// reads input, although no change to them is detected. A sink that mirrors a table receives every row again. See also
+	// [model.Revision].
+	Rebuild string
+	// ForbidRebuild makes the job refuse to start if it would have to rebuild state or correct a sink.
+	ForbidRebuild bool
+	// AllowPartial is a comma-separated list of consumers of tables that are neither rebuilt nor corrected. Their results
+	// may then be wrong.
+	AllowPartial string
+	// WithholdPartial makes an aggregation that this start adds to an existing stream withhold its first windows, which
+	// lack the earlier input. The setting is saved with the aggregation.
+	WithholdPartial bool
 
 	// Deprecated: Use Storage.
 	Ship string
@@ -98,11 +111,22 @@ func (r Runner) checkpointerConfig(pl *plan.Plan, host env.Host) checkpointer.Co
 		Dir: c.Dir, Every: positiveOrDefault(c.Every, 10*time.Second), MinPause: c.MinPause, Timeout: positiveOrDefault(c.Timeout, 10*time.Minute),
 		Tolerate: c.Tolerate, Retain: positiveOrDefault(c.Retain, 2), Memory: c.Memory,
 		Restore: c.Restore, Storage: c.Storage, CommitAfterUpload: c.CommitAfterUpload, AllowDropped: c.AllowDropped, AllowChangedIO: c.AllowChangedIO,
+		Rebuild: splitNames(c.Rebuild), AllowPartial: splitNames(c.AllowPartial), ForbidRebuild: c.ForbidRebuild, WithholdPartial: c.WithholdPartial,
 		FS: c.fs, UploadBackoff: c.uploadBackoff,
 		Rules: r.newQuarantineRules(), QuarantineDir: r.QuarantineDir,
 		Plan: pl, Parallelism: r.Parallelism, Stop: r.Stop, Host: host, Log: log,
 		Clock: env.NewClock(host, r.readClock, log), // shared, so that processing time is continuous across attempts
 	}
+}
+
+// splitNames splits a comma-separated list of transform names.
+func splitNames(list string) (names []string) {
+	for name := range strings.SplitSeq(list, ",") {
+		if name = strings.TrimSpace(name); name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func positiveOrDefault[T ~int | ~int64](v, fallback T) T {
@@ -112,8 +136,8 @@ func positiveOrDefault[T ~int | ~int64](v, fallback T) T {
 	return fallback
 }
 
-// Diff reports what would happen to the state in Checkpoints.Dir or Checkpoints.Restore if r ran p. It has no side
-// effects.
+// Diff reports what would happen to the state in Checkpoints.Dir or Checkpoints.Restore if r ran p. It changes
+// nothing, but it passes the stored rows of tables through the pipeline's functions to find out whether those have changed.
 func (r Runner) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff, error) {
 	r = r.withDeprecatedFieldsApplied()
 	pl, err := plan.New(p)

@@ -83,7 +83,7 @@ func (j *job) snapshotForDiagnostics() (s diagnostics.Observation, a *attempt) {
 // addCrossAttemptStats adds to r the statistics that are accumulated over all attempts.
 func (j *job) addCrossAttemptStats(r *runners.Report) {
 	r.Now, r.Endless = j.jobState.Host.Now(), diagnostics.HasUnboundedSource(j.jobState.Plan.Pipeline)
-	r.SetAside = j.quarantinedCount()
+	r.SetAside, r.Rebuild = j.quarantinedCount(), j.jobState.RebuildProgress.Load()
 	j.jobState.Commits.Report(r)
 }
 

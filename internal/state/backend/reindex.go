@@ -103,8 +103,35 @@ func (p *spillableTable) rebuildIndex(change func(i Entry)) error {
 	return nil
 }
 
-// indexStoredEntry adds a stored entry to the index. The entry is in the table only during the call.
+// indexStoredEntry adds a stored entry to the index.
 func (p *spillableTable) indexStoredEntry(c *Changes, key, value []byte, change func(i Entry)) error {
+	return p.visitStoredEntry(key, value, func(i Entry) {
+		if change == nil {
+			p.updateDueTimeIndex(i, c)
+			return
+		}
+		change(i)
+		p.invalidateJournal(i)
+		p.write(i, c)
+	})
+}
+
+// ScanStored visits the stored entries of the key groups in [first, end), until visit returns false. The table must be
+// spillable and have no entries in memory. The visit function must not modify the entry.
+func (t *Table) ScanStored(first, end int, visit func(i Entry) bool) error {
+	seq, failed := t.state.spillConfig.Store.Scan(t.state.appendGroupPrefix(nil, model.Window{}, first), t.state.appendGroupPrefix(nil, model.Window{}, end))
+	more := true
+	each := func(i Entry) { more = visit(i) }
+	for key, value := range seq {
+		if err := t.spill.visitStoredEntry(key, value, each); err != nil || !more {
+			return err
+		}
+	}
+	return failed()
+}
+
+// visitStoredEntry decodes a stored entry and passes it to visit. The entry is in the table only during the call.
+func (p *spillableTable) visitStoredEntry(key, value []byte, visit func(i Entry)) error {
 	if isJournalChunk(value) {
 		return nil
 	}
@@ -113,15 +140,8 @@ func (p *spillableTable) indexStoredEntry(c *Changes, key, value []byte, change 
 		return err
 	}
 	i := p.insertScratch(hash)
-	_, err = p.readEntry(i, value)
-	switch {
-	case err != nil:
-	case change != nil:
-		change(i)
-		p.invalidateJournal(i)
-		p.write(i, c)
-	default:
-		p.updateDueTimeIndex(i, c)
+	if _, err = p.readEntry(i, value); err == nil {
+		visit(i)
 	}
 	p.entryEpochs[i] = 0
 	p.untrack(i)

@@ -72,7 +72,10 @@ type Manifest struct {
 	Finished bool
 	// Draining is set if the job was being drained. Sources must not resume reading, even if they have Splits.
 	Draining bool
-	Files    []File
+	// Program identifies the executable and the arguments that the digests in Transforms were last verified with. It is ""
+	// if the checkpoint has no digests.
+	Program string
+	Files   []File
 }
 
 // A Transform is a checkpoint's description of a transform.
@@ -97,6 +100,7 @@ type Transform struct {
 	Inputs []int
 	// Totals holds the transform's lifetime element counts. It is optional: older versions neither save nor read it.
 	Totals Totals
+	History
 }
 
 // Totals counts a transform's elements that were dropped, assigned to no window (Windowless) or quarantined (Withheld)
@@ -126,6 +130,9 @@ type Stage struct {
 	Waiting []string
 	// Midway lists the tasks that had not finished advancing to their watermark.
 	Midway []PartialAdvance
+	// Highest is the highest timestamp that the stage has assigned to an element. It is nil if there is none, or if an
+	// older version took the checkpoint.
+	Highest *model.Timestamp
 }
 
 // A PartialAdvance records the progress of an unfinished watermark advance. The key groups in [First, End) had
@@ -180,6 +187,7 @@ type encodedManifest struct {
 	KeyGroups  int                `json:"keyGroups"`
 	Finished   bool               `json:"finished,omitempty"`
 	Draining   bool               `json:"draining,omitempty"`
+	Program    string             `json:"program,omitempty"`
 	Transforms []encodedTransform `json:"transforms"`
 	Stages     []encodedStage     `json:"stages"`
 	Sources    []encodedSource    `json:"sources"`
@@ -205,6 +213,7 @@ type encodedTransform struct {
 	Inputs []int          `json:"inputs,omitempty"`
 
 	Totals Totals `json:"totals,omitzero"`
+	History
 }
 
 type encodedCell struct {
@@ -224,7 +233,8 @@ type encodedStage struct {
 	Tasks     []timestampMicros `json:"tasks,omitempty"`
 	Waiting   []binaryString    `json:"waiting,omitempty"`
 
-	Midway []encodedPartialAdvance `json:"midway,omitempty"`
+	Midway  []encodedPartialAdvance `json:"midway,omitempty"`
+	Highest *timestampMicros        `json:"highest,omitempty"`
 }
 
 type encodedPartialAdvance struct {
@@ -306,9 +316,9 @@ func mapSlice[A, B any](in []A, f func(A) B) []B {
 // encode returns m as JSON whose last field is the checksum of everything before it.
 func (m *Manifest) encode() ([]byte, error) {
 	b, err := json.MarshalIndent(encodedManifest{
-		Format: m.Format, ID: m.ID, Savepoint: m.Savepoint, Created: m.Created, KeyGroups: m.KeyGroups, Finished: m.Finished, Draining: m.Draining,
+		Format: m.Format, ID: m.ID, Savepoint: m.Savepoint, Created: m.Created, KeyGroups: m.KeyGroups, Finished: m.Finished, Draining: m.Draining, Program: m.Program,
 		Transforms: mapSlice(m.Transforms, func(t Transform) encodedTransform {
-			e := encodedTransform{binaryString(t.Name), binaryString(t.Kind), binaryString(t.Windows), binaryString(t.Site), binaryString(t.Description), binaryString(t.Target), binaryString(t.Trigger), int64(t.Lateness), nil, mapSlice(t.Marks, func(m string) binaryString { return binaryString(m) }), t.Inputs, t.Totals}
+			e := encodedTransform{binaryString(t.Name), binaryString(t.Kind), binaryString(t.Windows), binaryString(t.Site), binaryString(t.Description), binaryString(t.Target), binaryString(t.Trigger), int64(t.Lateness), nil, mapSlice(t.Marks, func(m string) binaryString { return binaryString(m) }), t.Inputs, t.Totals, t.History}
 			if micros := timestampMicros(t.ExpiredUntil); t.ExpiredUntil > model.MinTimestamp {
 				e.ExpiredUntil = &micros
 			}
@@ -318,7 +328,7 @@ func (m *Manifest) encode() ([]byte, error) {
 			return encodedStage{binaryString(s.Name), timestampMicros(s.Watermark), timestampMicros(s.Out), timestampMicros(s.Now), mapSlice(s.Tasks, func(t model.Timestamp) timestampMicros { return timestampMicros(t) }), mapSlice(s.Waiting, func(c string) binaryString { return binaryString(c) }),
 				mapSlice(s.Midway, func(m PartialAdvance) encodedPartialAdvance {
 					return encodedPartialAdvance{m.First, m.Fired, m.End, timestampMicros(m.At)}
-				})}
+				}), (*timestampMicros)(s.Highest)}
 		}),
 		Sources: mapSlice(m.Sources, func(s Source) encodedSource {
 			e := encodedSource{binaryString(s.Name), mapSlice(s.Splits, func(s source.Split) encodedSplit {
@@ -387,12 +397,12 @@ func decodeManifest(b []byte) (*Manifest, error) {
 		return nil, fmt.Errorf("the manifest is corrupt: %w", err)
 	}
 	return &Manifest{
-		Format: e.Format, ID: e.ID, Savepoint: e.Savepoint, Created: e.Created, KeyGroups: e.KeyGroups, Finished: e.Finished, Draining: e.Draining,
+		Format: e.Format, ID: e.ID, Savepoint: e.Savepoint, Created: e.Created, KeyGroups: e.KeyGroups, Finished: e.Finished, Draining: e.Draining, Program: e.Program,
 		Transforms: mapSlice(e.Transforms, func(t encodedTransform) Transform {
 			out := Transform{
 				Name: string(t.Name), Kind: string(t.Kind), Site: string(t.Site), Description: string(t.Description), Target: string(t.Target),
 				Windows: string(t.Windows), Trigger: string(t.Trigger), Lateness: time.Duration(t.Lateness), ExpiredUntil: model.MinTimestamp,
-				Marks: mapSlice(t.Marks, func(m binaryString) string { return string(m) }), Inputs: t.Inputs, Totals: t.Totals,
+				Marks: mapSlice(t.Marks, func(m binaryString) string { return string(m) }), Inputs: t.Inputs, Totals: t.Totals, History: t.History,
 			}
 			if t.ExpiredUntil != nil {
 				out.ExpiredUntil = model.Timestamp(*t.ExpiredUntil)
@@ -403,7 +413,7 @@ func decodeManifest(b []byte) (*Manifest, error) {
 			return Stage{string(s.Name), model.Timestamp(s.Watermark), model.Timestamp(s.Out), model.Timestamp(s.Now), mapSlice(s.Tasks, func(t timestampMicros) model.Timestamp { return model.Timestamp(t) }), mapSlice(s.Waiting, func(c binaryString) string { return string(c) }),
 				mapSlice(s.Midway, func(m encodedPartialAdvance) PartialAdvance {
 					return PartialAdvance{m.First, m.Fired, m.End, model.Timestamp(m.At)}
-				})}
+				}), (*model.Timestamp)(s.Highest)}
 		}),
 		Sources: mapSlice(e.Sources, func(s encodedSource) Source {
 			out := Source{string(s.Name), mapSlice(s.Splits, func(s encodedSplit) source.Split {

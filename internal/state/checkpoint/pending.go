@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"bytes"
+	"encoding/binary"
 	"iter"
 	"slices"
 	"sort"
@@ -160,3 +161,19 @@ func (p *pendingChanges) writeTable(fs vfs.FS, path string, o sstable.WriterOpti
 	}
 	return err
 }
+
+// A DroppedState is the [Changes] that delete all entries of the state cell or ledger with this ID.
+type DroppedState uint32
+
+// Drops implements [Changes].
+func (d DroppedState) Drops() iter.Seq2[[]byte, []byte] {
+	return func(yield func(start, end []byte) bool) {
+		yield(binary.BigEndian.AppendUint32(nil, uint32(d)), binary.BigEndian.AppendUint32(nil, uint32(d)+1))
+	}
+}
+
+// DeletedKeys implements [Changes].
+func (DroppedState) DeletedKeys() iter.Seq[[]byte] { return func(func([]byte) bool) {} }
+
+// Puts implements [Changes].
+func (DroppedState) Puts() iter.Seq2[[]byte, []byte] { return func(func(_, _ []byte) bool) {} }

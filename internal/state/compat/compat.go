@@ -20,23 +20,42 @@ import (
 type Options struct {
 	// AllowChangedIO lets sources and sinks resume at a different location than in the checkpoint.
 	AllowChangedIO bool
+	// Rebuild names the transforms to rebuild although no change is detected. AllowPartial names those to exempt from
+	// rebuilds and corrections.
+	Rebuild, AllowPartial []string
+	// NoRebuild, if set, rejects an upgrade that needs a rebuild. It is the remedy to suggest.
+	NoRebuild string
+	// WithholdPartial makes a new aggregation withhold the results of its incomplete windows.
+	WithholdPartial bool
 }
 
-// Compare reports which state of the inspected checkpoint pl would keep, migrate, drop or reject.
-func Compare(pl *plan.Plan, in checkpoint.Inspection, o Options) (*runners.PlanDiff, error) {
-	m := planComparison{plan: pl, inspection: in, options: o, savedTransforms: map[string]checkpoint.Transform{}, diff: &runners.PlanDiff{}}
+// Compare reports which state of the inspected checkpoint pl would keep, migrate, rebuild, drop or reject. It reads no
+// state, so it does not detect changed functions until the caller passes a replay to [Upgrade.Classify].
+func Compare(pl *plan.Plan, in checkpoint.Inspection, o Options) (*Upgrade, error) {
+	u := NoUpgrade(pl)
+	u.options, u.inspection.SinksCommitted = o, in.SinksCommitted
 	if from := in.Manifest; from != nil {
-		renamed := applyRenames(from, pl.Pipeline)
-		from, m.inspection.Manifest, m.formerNames = renamed.Manifest, renamed.Manifest, renamed.formerNames
-		m.diff.Checkpoint, m.diff.Savepoint, m.diff.Created = from.ID, from.Savepoint, from.Created
-		m.diff.Finished = from.Finished
+		renamed := applyRenames(from, pl.Pipeline, u.Inputs)
+		from, u.inspection.Manifest, u.formerNames = renamed.Manifest, renamed.Manifest, renamed.formerNames
+		u.Diff.Checkpoint, u.Diff.Savepoint, u.Diff.Created = from.ID, from.Savepoint, from.Created
+		u.Diff.Finished = from.Finished
 		for _, t := range from.Transforms {
-			m.savedTransforms[t.Name] = t
+			u.savedTransforms[t.Name] = t
 		}
-	} else {
-		m.inspection.Manifest = &checkpoint.Manifest{}
 	}
-	return m.compare()
+	if err := u.compare(); err != nil {
+		return nil, err
+	}
+	u.baseChanges = u.Diff.Changes
+	u.Classify(nil)
+	return u, nil
+}
+
+// NoUpgrade returns the Upgrade for starting pl without a checkpoint.
+func NoUpgrade(pl *plan.Plan) *Upgrade {
+	u := &Upgrade{Inputs: inputsOf(pl.Pipeline), Diff: &runners.PlanDiff{}}
+	u.planComparison = planComparison{plan: pl, inspection: checkpoint.Inspection{Manifest: &checkpoint.Manifest{}}, savedTransforms: map[string]checkpoint.Transform{}, diff: u.Diff}
+	return u
 }
 
 // A RestorePlan describes how a pipeline resumes from a checkpoint, or starts without one. It is immutable. A nil
@@ -58,11 +77,10 @@ func NewFreshPlan(pl *plan.Plan) *RestorePlan {
 	return &RestorePlan{Transforms: transformsOf(pl.Pipeline)}
 }
 
-// New returns the RestorePlan for resuming pl from a checkpoint, given the result of [Compare] and the current
-// processing time.
-func New(pl *plan.Plan, from *checkpoint.Manifest, diff *runners.PlanDiff, now model.Timestamp) *RestorePlan {
+// newRestorePlan returns the RestorePlan for resuming pl from a checkpoint whose transforms have their current names.
+func newRestorePlan(pl *plan.Plan, from *checkpoint.Manifest, diff *runners.PlanDiff, now model.Timestamp) *RestorePlan {
 	f := NewFreshPlan(pl)
-	f.From = applyRenames(from, pl.Pipeline).Manifest
+	f.From = from
 	f.stageProgress = progressByStage(pl, f.From, now)
 	f.recordExpiredWindows(pl)
 	for _, cell := range f.From.Cells {
@@ -97,7 +115,7 @@ func (f *RestorePlan) Schemas(cell string) []string {
 // HasTransform reports whether the checkpoint includes n. A sink that it does not include has not written any output yet.
 func (f *RestorePlan) HasTransform(n *model.Node) bool {
 	saved := f.transform(n.Name)
-	return saved != nil && saved.Kind == n.Kind
+	return saved != nil && saved.Kind == n.Kind && !saved.Unopened
 }
 
 // Source returns the checkpointed splits of the source that stage s starts with, and whether the checkpoint includes that

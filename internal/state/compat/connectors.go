@@ -2,8 +2,10 @@ package compat
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -37,11 +39,29 @@ func (m *planComparison) addExistingConnector(kind string, n *model.Node, detail
 		m.addPlanChange(runners.Refused, kind, n, n.Name, detail, reason.Error())
 	case m.diff.Finished || kind == "source" && !resumable && engine.MovableSourceOf(n) == nil:
 		m.addPlanChange(runners.Refused, kind, n, n.Name, detail)
+	case isOtherDestination(m.savedTransforms[n.Name], n) && m.hasPendingOutput(n):
+		m.addPlanChange(runners.Refused, kind, n, n.Name, detail,
+			"the checkpoint has output for the former sink that may not be delivered yet; start once with that sink and stop the job gracefully, or give this transform a new name (model.Name) and discard that output (-allow-dropped-state)")
 	case m.options.AllowChangedIO:
 		m.addPlanChange(runners.Migrated, kind, n, n.Name, append([]string{detail}, details...)...)
 	default:
 		m.addPlanChange(runners.Refused, kind, n, n.Name, detail, "if this is intended, for example because files were moved, allow it (-allow-changed-io, or millrace.Options.AllowChangedIO)")
 	}
+}
+
+// isOtherDestination reports whether n is a sink with a name of its own, such as a sink of sqlio, and that name differs
+// from the saved one. It is then another sink, and not the same one at a new location.
+func isOtherDestination(saved checkpoint.Transform, n *model.Node) bool {
+	spec, ok := n.Spec.(interface{ Writes() any })
+	if !ok {
+		return false
+	}
+	_, named := spec.Writes().(interface{ SinkName() string })
+	return named && descriptionsDiffer(saved.Description, engine.Describe(n))
+}
+
+func (m *planComparison) hasPendingOutput(n *model.Node) bool {
+	return !m.inspection.SinksCommitted && slices.ContainsFunc(m.inspection.Manifest.Sinks, func(s checkpoint.Sink) bool { return s.Name == n.Name })
 }
 
 // canResumeSource asks a source whether its saved positions remain valid although the description of its input has

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file applies a pipeline's renamings (model.FormerName) to a checkpoint before the two are compared, so that
-// no other code needs to handle former names.
+// This file applies a pipeline's renamings (model.FormerName), and the new numbers of unnamed sinks, to a checkpoint
+// before the two are compared, so that no other code needs to handle former names.
 
 // renamedManifest is a manifest that uses the pipeline's current names.
 type renamedManifest struct {
@@ -19,15 +19,13 @@ type renamedManifest struct {
 }
 
 // applyRenames returns m with the pipeline's current names. It does not modify m.
-func applyRenames(m *checkpoint.Manifest, p *model.Pipeline) renamedManifest {
-	if m == nil || len(p.Renamings()) == 0 {
-		return renamedManifest{Manifest: m}
-	}
+func applyRenames(m *checkpoint.Manifest, p *model.Pipeline, inputs []*Input) renamedManifest {
 	var names []string
 	for _, t := range m.Transforms {
 		names = append(names, t.Name)
 	}
 	now := lineage.CurrentNames(names, p)
+	matchUnnamedSinks(now, m, p, inputs)
 	out := renamedManifest{&checkpoint.Manifest{}, map[string]string{}}
 	*out.Manifest = *m
 	for oldName, name := range now {

@@ -32,7 +32,7 @@ type planComparison struct {
 	diff        *runners.PlanDiff
 }
 
-func (m *planComparison) compare() (*runners.PlanDiff, error) {
+func (m *planComparison) compare() error {
 	claimed := map[string]bool{} // by state name
 	for _, n := range m.plan.Pipeline.Nodes() {
 		switch n.Spec.(type) {
@@ -46,11 +46,11 @@ func (m *planComparison) compare() (*runners.PlanDiff, error) {
 			continue
 		}
 		if err := m.compareStateCells(m.plan.Stages[i], claimed); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	m.addUnclaimedState(claimed)
-	return m.diff, nil
+	return nil
 }
 
 func (m *planComparison) addPlanChange(v runners.Verdict, kind string, n *model.Node, name string, details ...string) {
@@ -85,7 +85,7 @@ func (m *planComparison) compareSource(n *model.Node) {
 }
 
 func (m *planComparison) compareSink(n *model.Node) {
-	if saved, ok := m.savedTransforms[n.Name]; ok && saved.Kind == n.Kind {
+	if saved, ok := m.savedTransforms[n.Name]; ok && saved.Kind == n.Kind && !saved.Unopened {
 		m.addExistingConnector("sink", n)
 		return
 	}

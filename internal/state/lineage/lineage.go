@@ -47,11 +47,25 @@ func TransformNodesOf(p *model.Pipeline, describe func(*model.Node) string) []Tr
 				s.Marks = append(s.Marks, fmt.Sprintf("output %d of %s", in.Port, stripNameNumbers(in.Producer.Name)))
 			}
 		}
-		for _, fn := range n.Functions {
-			s.Marks = append(s.Marks, identifyingFeaturesOf(fn)...)
-		}
+		s.Marks = append(s.Marks, FunctionMarks(n)...)
 	}
 	return steps
+}
+
+// FunctionMarks returns the identifying features of the functions and objects that were passed to n.
+func FunctionMarks(n *model.Node) (marks []string) {
+	for _, fn := range n.Functions {
+		marks = append(marks, identifyingFeaturesOf(fn)...)
+	}
+	return marks
+}
+
+// objectFeaturePrefix is the prefix of a feature that is the type of an object, such as a combiner.
+const objectFeaturePrefix = "object "
+
+// Objects returns the features that are types of objects.
+func Objects(marks []string) []string {
+	return slices.DeleteFunc(slices.Clone(marks), func(m string) bool { return !strings.HasPrefix(m, objectFeaturePrefix) })
 }
 
 // nameNumberPattern matches the automatic numbers in transform names, as in Count#2/Map.
@@ -72,7 +86,7 @@ func identifyingFeaturesOf(fn any) []string {
 	case !v.IsValid():
 		return nil
 	case v.Kind() != reflect.Func:
-		return []string{"object " + typename.Of(v.Type())}
+		return []string{objectFeaturePrefix + typename.Of(v.Type())}
 	case v.IsNil():
 		return nil
 	}

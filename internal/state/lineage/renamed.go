@@ -41,13 +41,13 @@ func applyRenaming(now map[string]string, r model.Renaming) {
 		case isUnder(n, r.Was[i]):
 			now[name] = r.Name + n[len(r.Was[i]):]
 		case isUnder(n, r.Name):
-			now[name] = r.Name + displacedSuffix + n[len(r.Name):]
+			now[name] = r.Name + DisplacedSuffix + n[len(r.Name):]
 		}
 	}
 }
 
-// displacedSuffix is appended to the name of a saved transform when a renaming gives that name to another transform.
-const displacedSuffix = " (before)"
+// DisplacedSuffix is appended to the name of a saved transform when a renaming gives that name to another transform.
+const DisplacedSuffix = " (before)"
 
 // isSubtransform reports whether name is a subtransform of transform.
 func isSubtransform(name, transform string) bool {

@@ -78,6 +78,14 @@ func (m *Metric) TakeDelta() (change Snapshot, changed bool) {
 	return change, changed
 }
 
+// Restore sets the metric back to a snapshot. No job may be updating it.
+func (m *Metric) Restore(s Snapshot) {
+	m.Value.Store(s.Value)
+	for i, n := range s.Counts {
+		m.Counts[i].Store(n)
+	}
+}
+
 // Reset sets the metric to 0. No job may be updating it.
 func (m *Metric) Reset() {
 	m.Value.Store(0)

@@ -61,6 +61,11 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, purpos
 	if err := d.Between(); err != nil {
 		return err
 	}
+	return d.commitOutput(m)
+}
+
+// commitOutput uploads the durable checkpoint m, commits its sinks and acknowledges its sources.
+func (d *directorySaver) commitOutput(m *checkpoint.Manifest) error {
 	if d.CommitAfterUpload {
 		d.queueUpload(m, false)
 	}
@@ -69,7 +74,7 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, purpos
 	}
 	ctx, cancel := d.commitContext()
 	defer cancel()
-	err = d.commitSinks(ctx, m)
+	err := d.commitSinks(ctx, m)
 	// Queue m for upload. If m is already uploaded, this uploads only a marker, which records that the sinks have
 	// committed or have lost output. Without the marker, a job restored from m would recommit transactions that the sink
 	// may no longer have, or would not detect the loss.
@@ -137,10 +142,11 @@ func (d *directorySaver) applyTaskSnapshots(x *scheduler.PendingCheckpoint) (err
 	}
 	for _, parts := range x.Stages {
 		for _, p := range parts.Tasks {
+			d.records.Add(p.Taps)
 			err = errors.Join(err, d.store.Apply(&p.Changes))
 		}
 	}
-	return err
+	return errors.Join(err, d.records.Flush())
 }
 
 // buildManifest describes checkpoint x. The state itself is in the store.
@@ -157,7 +163,11 @@ func (d *directorySaver) buildManifest(x *scheduler.PendingCheckpoint, purpose c
 	}
 	for id, parts := range x.Stages {
 		head := d.Plan.Stages[id].Head
-		m.Stages = append(m.Stages, checkpointedStage(head.Name, parts.Tasks))
+		at := checkpointedStage(head.Name, parts.Tasks)
+		if before := d.restorePlan.Progress(d.Plan.Stages[id]).Highest; before != nil && (at.Highest == nil || *at.Highest < *before) {
+			at.Highest = before
+		}
+		m.Stages = append(m.Stages, at)
 		if purpose.final { // a finished job is never resumed, so the manifest omits unread and finished splits
 			parts.Unread = splits.UnreadSplits{Listed: parts.Unread.Listed}
 		}
@@ -165,12 +175,19 @@ func (d *directorySaver) buildManifest(x *scheduler.PendingCheckpoint, purpose c
 			m.Sources = append(m.Sources, checkpointedSource(head.Name, parts))
 		}
 	}
+	m.Sinks = d.preparedSinks()
+	d.records.Describe(m)
+	return m
+}
+
+// preparedSinks returns the output that the next checkpoint commits.
+func (d *directorySaver) preparedSinks() (all []checkpoint.Sink) {
 	for _, n := range d.sinks() {
 		if prepared := d.committablesFor(n); len(prepared) > 0 {
-			m.Sinks = append(m.Sinks, checkpoint.Sink{Name: n.Name, Prepared: prepared})
+			all = append(all, checkpoint.Sink{Name: n.Name, Prepared: prepared})
 		}
 	}
-	return m
+	return all
 }
 
 // checkpointedStage returns a stage's watermarks and processing time in checkpoint form.
@@ -179,6 +196,9 @@ func checkpointedStage(name string, tasks []*scheduler.TaskSnapshot) checkpoint.
 	watermarks := make([]model.Timestamp, len(tasks))
 	for i, p := range tasks {
 		watermarks[i], at.Out, at.Now = p.Watermark, min(at.Out, p.Out), max(at.Now, p.Now)
+		if p.Highest > model.MinTimestamp && (at.Highest == nil || p.Highest > *at.Highest) {
+			at.Highest = &p.Highest
+		}
 		if p.PartialAdvance != nil {
 			at.Midway = append(at.Midway, checkpoint.PartialAdvance(*p.PartialAdvance))
 		}

@@ -17,6 +17,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -32,7 +33,7 @@ import (
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
 
-// A Config configures checkpointing. The fields from Dir to AllowChangedIO correspond to direct.Checkpoints, with
+// A Config configures checkpointing. The fields from Dir to WithholdPartial correspond to direct.Checkpoints, with
 // defaults applied.
 type Config struct {
 	Dir                                             string
@@ -41,6 +42,8 @@ type Config struct {
 	Memory                                          int64
 	Restore, Storage                                string
 	CommitAfterUpload, AllowDropped, AllowChangedIO bool
+	Rebuild, AllowPartial                           []string
+	ForbidRebuild, WithholdPartial                  bool
 
 	FS            vfs.FS
 	UploadBackoff time.Duration // minimum backoff after a failed upload
@@ -67,6 +70,10 @@ type JobState struct {
 	// Restored holds the cumulative per-transform counts from the checkpoint that the current attempt resumed from. It is
 	// set before the tasks are built.
 	Restored totals.ByTransform
+	// upgraded is set once an attempt has verified and rebuilt the results that are computed from tables.
+	upgraded bool
+	// RebuildProgress is the progress of that work, or nil.
+	RebuildProgress atomic.Pointer[runners.RebuildReport]
 	// Commits tracks the commit progress of the sinks.
 	Commits               CommitTracker
 	unpublishedQuarantine map[uint64][]engine.QuarantinedElement // elements of quarantine files not yet published, by file number (quarantine.go)
@@ -116,10 +123,10 @@ func (h *JobState) NewSaver(a Attempt) (Saver, error) {
 }
 
 // A Saver persists the state and output of one attempt. The attempt calls its methods in the order listed. Ask,
-// Report and Sizes may be called from any goroutine.
+// Report, Partial and Sizes may be called from any goroutine.
 type Saver interface {
 	// Resume recommits the sink output of the restored checkpoint, because the process may have died before committing
-	// that output. It reports whether a checkpoint was restored, and whether the pipeline had already finished when that
+	// that output. It then rebuilds the results that an upgrade has made stale. It reports whether a checkpoint was restored, and whether the pipeline had already finished when that
 	// checkpoint was taken.
 	Resume() (resumed, ended bool, err error)
 	scheduler.InitialStateProvider
@@ -147,6 +154,8 @@ type Saver interface {
 	Query(read func() error) error
 	// Report adds the saver's statistics to r.
 	Report(r *runners.CheckpointReport)
+	// Partial lists the transforms that an upgrade started without their earlier input.
+	Partial() []runners.PartialReport
 	// Sizes estimates each stage's state size on disk, or returns nil. It may perform I/O.
 	Sizes() []int64
 }

@@ -3,12 +3,9 @@ package checkpointer
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
@@ -18,6 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct/internal/rebuild"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
 
@@ -30,6 +28,8 @@ type directorySaver struct {
 	store       *checkpoint.Store
 	spill       spillStore          // access to the state that the tasks have evicted to d.store
 	restorePlan *compat.RestorePlan // maps the restored checkpoint to the plan
+	upgrade     *compat.Upgrade     // compares the plan with the checkpoint that the attempt started from
+	records     *rebuild.Records    // what the consumers of tables have received
 
 	cellIDs       map[string]uint32 // numeric ID of each state, by state name
 	cells         []checkpoint.Cell
@@ -48,11 +48,12 @@ type directorySaver struct {
 	unacknowledged []pendingAcknowledgement // oldest first
 
 	quarantineLedger *poison.Ledger
+	partial          []runners.PartialReport
 }
 
 func openDirectorySaver(o pendingOutputs) (Saver, error) {
 	d := &directorySaver{
-		pendingOutputs: o, restorePlan: compat.NewFreshPlan(o.Plan), cellIDs: map[string]uint32{},
+		pendingOutputs: o, restorePlan: compat.NewFreshPlan(o.Plan), upgrade: compat.NoUpgrade(o.Plan), cellIDs: map[string]uint32{},
 		requests: make(chan controlRequest), requestsClosed: make(chan struct{}),
 	}
 	if err := d.rejectScriptedSources(); err != nil {
@@ -66,13 +67,18 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 	d.store, err = checkpoint.Open(d.FS, d.Dir, checkpoint.Options{
 		KeyGroups: backend.DefaultKeyGroups, Retain: d.Retain, Logger: d.Log, Synchronous: d.Host.Driver != nil,
 		CacheBytes: d.databaseCacheBytes(), Wait: 3 * time.Second,
-		Accept: d.checkAndPrepareRestore, Lease: lease,
+		Accept: d.checkCompatibility, Lease: lease,
 	})
 	if err != nil {
 		return nil, err
 	}
 	d.spill.store = d.store
-	d.jobState.Restored = d.restorePlan.Totals()
+	if err := d.verifyTables(); err != nil {
+		d.reportRebuild(nil)
+		return nil, JoinShutdownError(err, d.store.Close())
+	}
+	d.warnOfClockRewind()
+	d.jobState.Restored, d.partial = d.restorePlan.Totals(), partialReports(d.Plan, d.restorePlan)
 	d.quarantineLedger = poison.NewLedger(d.jobState.Restored)
 	if err = d.retainUsedStateCells(); err == nil {
 		err = d.startUploads()
@@ -95,34 +101,24 @@ func (d *directorySaver) rejectScriptedSources() error {
 	return errors.Join(errs...)
 }
 
-// checkAndPrepareRestore checks that the pipeline is compatible with the directory's checkpoint, and prepares to resume from it.
-func (d *directorySaver) checkAndPrepareRestore(in checkpoint.Inspection) error {
-	diff, err := d.jobState.diffAgainstCheckpoint(in)
-	if err != nil {
+// checkCompatibility rejects a checkpoint that the pipeline cannot resume from, before the directory is modified.
+func (d *directorySaver) checkCompatibility(in checkpoint.Inspection) (err error) {
+	if d.upgrade, err = d.jobState.compare(in); err != nil {
 		return err
 	}
-	if err := diff.Err(d.AllowDropped); err != nil {
+	if err := d.upgrade.Diff.Err(d.AllowDropped); err != nil {
 		return permanentError{err}
 	}
-	for _, change := range diff.Changes {
-		if change.Verdict == runners.Migrated || change.Verdict == runners.Dropped || change.Verdict == runners.New {
-			d.Log.Info("resuming from another version of the pipeline", "verdict", change.Verdict.String(),
-				"what", change.What, "name", change.Name, "details", strings.Join(change.Details, "; "))
-		}
-		for _, loss := range change.Lost {
-			if !loss.StartsAtZero {
-				d.Log.Warn("this pipeline version does not restore some saved values; they will be lost with the next checkpoint", "name", change.Name, "what", loss.String(),
-					"to do", "nothing, if the field was removed on purpose; otherwise restore a savepoint, and check new versions with -plan-diff -strict")
-			}
-		}
-	}
-	d.restorePlan = compat.New(d.Plan, in.Manifest, diff, d.Clock.Now())
+	return nil
+}
+
+// warnOfClockRewind logs a warning if the restored processing time is ahead of the clock.
+func (d *directorySaver) warnOfClockRewind() {
 	if rewind := d.restorePlan.MaxClockRewind(); rewind >= env.MinLoggedAdjustment {
 		d.Log.Warn("the clock is behind that of the job which took the checkpoint; rewinding processing time to the clock",
 			"by", rewind.Round(time.Millisecond), "checkpoint", d.restorePlan.From.ID,
 			"to do", "check which of the two clocks is wrong; processing-time timers and panes are shifted back by the same amount")
 	}
-	return nil
 }
 
 // retainUsedStateCells keeps the checkpoint's state cells that the pipeline still uses. It deletes the entries of
@@ -139,24 +135,12 @@ func (d *directorySaver) retainUsedStateCells() error {
 		if _, exists := d.cellIDs[cell.Name]; exists {
 			continue
 		}
-		if err := d.store.Write(droppedCellChanges(cell.ID)); err != nil {
+		if err := d.store.Write(checkpoint.DroppedState(cell.ID)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
-
-// droppedCellChanges is a change set that deletes all entries of one state cell.
-type droppedCellChanges uint32
-
-func (d droppedCellChanges) Drops() iter.Seq2[[]byte, []byte] {
-	return func(yield func(start, end []byte) bool) {
-		yield(binary.BigEndian.AppendUint32(nil, uint32(d)), binary.BigEndian.AppendUint32(nil, uint32(d)+1))
-	}
-}
-
-func (droppedCellChanges) DeletedKeys() iter.Seq[[]byte]   { return func(func([]byte) bool) {} }
-func (droppedCellChanges) Puts() iter.Seq2[[]byte, []byte] { return func(func(_, _ []byte) bool) {} }
 
 // cellID returns the ID of a state cell, allocating one if necessary.
 func (d *directorySaver) cellID(name string) uint32 {
@@ -193,6 +177,9 @@ func (d *directorySaver) Resume() (resumed, ended bool, err error) {
 	}
 	if err == nil && from.Finished {
 		d.Log.Info("the pipeline has already finished; remove the state directory to run it again", "dir", d.Dir)
+	}
+	if err == nil && !from.Finished {
+		err = d.upgradeTables()
 	}
 	return true, from.Finished, err
 }
@@ -244,6 +231,8 @@ func (d *directorySaver) Shutdown(cause error) {
 func (d *directorySaver) Close() error { return errors.Join(d.inboxes.close(), d.spill.close()) }
 
 func (d *directorySaver) Query(read func() error) error { return d.spill.query(read) }
+
+func (d *directorySaver) Partial() []runners.PartialReport { return slices.Clone(d.partial) }
 
 func (d *directorySaver) Report(r *runners.CheckpointReport) {
 	d.stats.addToReport(r)

@@ -25,7 +25,7 @@ import (
 // An unloadedTask is a task whose state is not loaded yet.
 type unloadedTask struct {
 	*engine.Task
-	index       int
+	index, of   int
 	spillConfig *backend.SpillConfig
 }
 
@@ -100,8 +100,8 @@ func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.Spil
 	store.SetDueTimesChanged(d.restorePlan.DueTimesChanged)
 	spillConfig := &backend.SpillConfig{Store: &d.spill, Bytes: d.Memory, Allocate: checkpoint.Allocate}
 	store.EnableSpilling(spillConfig)
-	cfg.Store, cfg.Resumed, cfg.ExpiredUntil = store, d.restorePlan.HasTransform, d.restorePlan.ExpiredUntil
-	cfg.FirstPrepare, cfg.Owner, cfg.Ledger = d.peekNextCheckpointID(), d.store.ID(), d.quarantineLedger
+	cfg.Store = store
+	d.configure(&cfg)
 	t, err := engine.NewTask(cfg)
 	if err != nil {
 		return nil, nil, err
@@ -114,8 +114,17 @@ func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.Spil
 		d.cells[slices.IndexFunc(d.cells, func(cell checkpoint.Cell) bool { return cell.ID == id })].Schemas = schemas
 	})
 	d.store.DeclareWindowedStates(store.SpillableWindows()...)
-	d.unloadedTasks = append(d.unloadedTasks, unloadedTask{t, cfg.Index, spillConfig})
+	d.unloadedTasks = append(d.unloadedTasks, unloadedTask{t, cfg.Index, cfg.Of, spillConfig})
 	return t, spillConfig, nil
+}
+
+// configure adds to cfg the settings that derive from the restored checkpoint.
+func (d *directorySaver) configure(cfg *engine.Config) {
+	cfg.Resumed, cfg.ExpiredUntil, cfg.WithheldUntil = d.restorePlan.HasTransform, d.restorePlan.ExpiredUntil, d.restorePlan.WithheldUntil
+	cfg.FirstPrepare, cfg.Owner, cfg.Ledger = d.peekNextCheckpointID(), d.store.ID(), d.quarantineLedger
+	if cfg.Subgraph == nil {
+		cfg.Taps, cfg.MaxTappedBytes = d.records.Taps(), d.maxTappedBytes()/cfg.Of
+	}
 }
 
 func (d *directorySaver) Load(open func() error) error {
@@ -190,8 +199,8 @@ func (d *directorySaver) loadTaskState(t unloadedTask) (err error) {
 		return wrap(err)
 	}
 	at := d.restorePlan.Progress(stage)
-	minWatermark, maxWatermark := at.WatermarkRange(t.index, d.Parallelism)
-	if groups := at.PartialAdvanceOf(t.index, d.Parallelism); groups != nil {
+	minWatermark, maxWatermark := at.WatermarkRange(t.index, t.of)
+	if groups := at.PartialAdvanceOf(t.index, t.of); groups != nil {
 		t.RestoreMidWatermarkAdvance(groups, maxWatermark, at.Out, at.Now)
 	} else {
 		t.Restore(minWatermark, at.Out, at.Now)
@@ -214,7 +223,7 @@ func (d *directorySaver) alignRestoredWatermarks(tasks []unloadedTask) error {
 	}
 	for _, t := range tasks {
 		at := d.restorePlan.Progress(t.Stage())
-		if minWatermark, maxWatermark := at.WatermarkRange(t.index, d.Parallelism); maxWatermark > minWatermark && !t.Paused() {
+		if minWatermark, maxWatermark := at.WatermarkRange(t.index, t.of); maxWatermark > minWatermark && !t.Paused() {
 			if err := t.RaiseWatermarkAfterRescale(maxWatermark, at.GroupWatermark); err != nil {
 				return err
 			}

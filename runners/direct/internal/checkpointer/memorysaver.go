@@ -128,3 +128,5 @@ func (*memorySaver) Query(read func() error) error    { return read() }
 func (*memorySaver) Shutdown(error)                   {}
 func (u *memorySaver) Close() error                   { return u.inboxes.close() }
 func (*memorySaver) Report(*runners.CheckpointReport) {}
+
+func (*memorySaver) Partial() []runners.PartialReport { return nil }

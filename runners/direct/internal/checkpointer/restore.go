@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
@@ -11,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/state/remote"
 	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct/internal/rebuild"
 )
 
 // Diff reports what would happen to the state in cfg.Restore or cfg.Dir if the plan resumed from it. It has no side
@@ -21,8 +25,11 @@ func Diff(ctx context.Context, cfg Config) (*runners.PlanDiff, error) {
 	case objectstore.IsURL(cfg.Restore):
 		return h.diffRemote(ctx)
 	case cfg.Restore != "":
-		_, diff, err := h.findLocalCheckpoint()
-		return diff, err
+		_, u, err := h.findLocalCheckpoint()
+		if err != nil {
+			return nil, err
+		}
+		return h.diffWithReplay(ctx, u, cfg.Restore)
 	case cfg.Dir == "":
 		return nil, errors.New("direct: cannot compare the pipeline with a checkpoint, because there is no state directory; set one (-state-dir, or millrace.Options.StateDir)")
 	}
@@ -30,11 +37,43 @@ func Diff(ctx context.Context, cfg Config) (*runners.PlanDiff, error) {
 	if err != nil {
 		return nil, err
 	}
-	return h.diffAgainstCheckpoint(in)
+	u, err := h.compare(in)
+	if err != nil {
+		return nil, err
+	}
+	return h.diffWithReplay(ctx, u, cfg.Dir)
 }
 
-func (h *JobState) diffAgainstCheckpoint(in checkpoint.Inspection) (*runners.PlanDiff, error) {
-	return compat.Compare(h.Plan, in, compat.Options{AllowChangedIO: h.AllowChangedIO})
+// compare compares the plan with a checkpoint's manifest.
+func (h *JobState) compare(in checkpoint.Inspection) (*compat.Upgrade, error) {
+	o := compat.Options{AllowChangedIO: h.AllowChangedIO, Rebuild: h.Rebuild, AllowPartial: h.AllowPartial, WithholdPartial: h.WithholdPartial}
+	if h.upgraded { // a restart after a failure must not repeat the requested rebuilds
+		o.Rebuild = nil
+	}
+	if h.ForbidRebuild {
+		o.NoRebuild = "rebuilds are forbidden; start without -forbid-rebuild (millrace.Options.ForbidRebuild), or undo the change"
+	}
+	return compat.Compare(h.Plan, in, o)
+}
+
+// diffWithReplay returns the diff of u after replaying the tables of its checkpoint, which is at path.
+func (h *JobState) diffWithReplay(ctx context.Context, u *compat.Upgrade, path string) (_ *runners.PlanDiff, err error) {
+	if inputs, _, _ := u.Verifiable(); len(inputs) == 0 {
+		return u.Diff, nil
+	}
+	r, err := checkpoint.OpenReader(h.FS, path, backend.DefaultKeyGroups)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, r.Close()) }()
+	if u, err = h.compare(r.Inspection); err != nil { // a running job may have taken another checkpoint
+		return nil, err
+	}
+	from := rebuild.Source{Context: ctx, Plan: h.Plan, State: rebuild.StateOf(r), Cells: u.Manifest().Cells, Progress: func(runners.RebuildReport) error { return context.Cause(ctx) }}
+	if _, err := rebuild.Verify(from, u, rebuild.Complete, h.Log); err != nil {
+		return nil, err
+	}
+	return u.Diff, nil
 }
 
 // restore initializes Dir with the checkpoint that Restore names, if the pipeline is compatible with it.
@@ -54,24 +93,24 @@ func (h *JobState) restore(ctx context.Context) (err error) {
 }
 
 func (h *JobState) restoreLocal() error {
-	from, diff, err := h.findLocalCheckpoint()
+	from, u, err := h.findLocalCheckpoint()
 	if err != nil {
 		return err
 	}
-	if err := diff.Err(h.AllowDropped); err != nil {
+	if err := u.Diff.Err(h.AllowDropped); err != nil {
 		return err
 	}
 	return from.CopyTo(h.Dir)
 }
 
-// findLocalCheckpoint returns the local checkpoint to restore, and its diff against the plan.
-func (h *JobState) findLocalCheckpoint() (*checkpoint.CopySource, *runners.PlanDiff, error) {
+// findLocalCheckpoint returns the local checkpoint to restore, and its comparison with the plan.
+func (h *JobState) findLocalCheckpoint() (*checkpoint.CopySource, *compat.Upgrade, error) {
 	from, err := checkpoint.Find(h.FS, h.Restore, backend.DefaultKeyGroups)
 	if err != nil {
 		return nil, nil, err
 	}
-	diff, err := h.diffAgainstCheckpoint(checkpoint.Inspection{Manifest: from.Manifest, SinksCommitted: from.SinksCommitted})
-	return from, diff, err
+	u, err := h.compare(checkpoint.Inspection{Manifest: from.Manifest, SinksCommitted: from.SinksCommitted})
+	return from, u, err
 }
 
 // A remoteRestoreLocation is the object store that holds the checkpoint to restore.
@@ -90,21 +129,21 @@ func (h *JobState) openRemoteRestoreLocation(ctx context.Context) (*remoteRestor
 	return s, err
 }
 
-// findCheckpoint returns the checkpoint to restore, and its diff against the plan.
-func (s *remoteRestoreLocation) findCheckpoint(ctx context.Context) (*remote.Checkpoint, *runners.PlanDiff, error) {
+// findCheckpoint returns the checkpoint to restore, and its comparison with the plan.
+func (s *remoteRestoreLocation) findCheckpoint(ctx context.Context) (*remote.Checkpoint, *compat.Upgrade, error) {
 	from, err := remote.FindCheckpoint(ctx, s.bucket, s.url, s.selector, backend.DefaultKeyGroups, s.corruptCheckpoints, s.Log)
 	if err != nil {
 		return nil, nil, err
 	}
-	diff, err := s.diffAgainstCheckpoint(checkpoint.Inspection{Manifest: from.Manifest, SinksCommitted: from.SinksCommitted})
-	return from, diff, err
+	u, err := s.compare(checkpoint.Inspection{Manifest: from.Manifest, SinksCommitted: from.SinksCommitted})
+	return from, u, err
 }
 
 // findCompatibleCheckpoint returns the checkpoint to restore, if the pipeline is compatible with it.
 func (s *remoteRestoreLocation) findCompatibleCheckpoint(ctx context.Context) (*remote.Checkpoint, error) {
-	from, diff, err := s.findCheckpoint(ctx)
+	from, u, err := s.findCheckpoint(ctx)
 	if err == nil {
-		err = diff.Err(s.AllowDropped)
+		err = u.Diff.Err(s.AllowDropped)
 	}
 	return from, err
 }
@@ -179,9 +218,21 @@ func (h *JobState) diffRemote(ctx context.Context) (diff *runners.PlanDiff, err 
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.bucket.Close()) }()
-	_, diff, err = s.findCheckpoint(ctx)
+	from, u, err := s.findCheckpoint(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("comparing with %s: %w", h.Restore, err)
 	}
-	return diff, nil
+	if inputs, _, _ := u.Verifiable(); len(inputs) == 0 {
+		return u.Diff, nil
+	}
+	dir, err := os.MkdirTemp("", "millrace-plan-diff-") // a replay needs the state itself
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	h.FS = vfs.Default
+	if err := from.CopyTo(ctx, h.FS, dir, nil); err != nil {
+		return nil, fmt.Errorf("comparing with %s: %w", h.Restore, err)
+	}
+	return h.diffWithReplay(ctx, u, dir)
 }

@@ -151,7 +151,7 @@ func (t *task) step(o stepInput) (r stepResult) {
 	r.skippedRead = t.splits != nil && !o.readSource && o.barrierToInject == 0
 	r.outOfWork = t.splits == nil || r.resumeAfter > 0 || r.needsSplits || r.skippedRead
 	r.asyncCallsAtCapacity, r.alignmentBufferLen, r.overMemoryBudget = t.AsyncCapacity() == 0, t.AlignmentBufferLen(), t.canSpill() && t.Store().OverBudget()
-	r.watermarkAdvancePaused, r.needsCheckpoint = t.Paused(), t.canSpill() && t.Store().NeedsCheckpointToEvict() && !r.done
+	r.watermarkAdvancePaused, r.needsCheckpoint = t.Paused(), (t.canSpill() && t.Store().NeedsCheckpointToEvict() || t.TapsAreFull()) && !r.done
 	return r
 }
 

@@ -37,6 +37,7 @@ type LocatedCheckpoint struct {
 	Diff *runners.PlanDiff
 
 	plan           *plan.Plan // the direct runner's plan
+	upgrade        *compat.Upgrade
 	manifest       *checkpoint.Manifest
 	sinksCommitted bool
 	copyTo         func(dir string) error
@@ -48,15 +49,17 @@ type LocatedCheckpoint struct {
 // LocateCheckpoint has no side effects.
 func LocateCheckpoint(ctx context.Context, location string, p *model.Pipeline, o compat.Options, log *slog.Logger) (_ *LocatedCheckpoint, err error) {
 	f := new(LocatedCheckpoint)
+	o.NoRebuild = "the Kafka runner does not rebuild state; start this program on the direct runner with -restore and a new -state-dir, stop it when it has logged that the upgrade is complete, and restore that state directory here"
 	if f.plan, err = plan.New(p); err != nil {
 		return nil, err
 	}
 	if err = f.locateCheckpoint(ctx, location, log); err == nil {
-		f.Diff, err = compat.Compare(f.plan, checkpoint.Inspection{Manifest: f.manifest, SinksCommitted: f.sinksCommitted}, o)
+		f.upgrade, err = compat.Compare(f.plan, checkpoint.Inspection{Manifest: f.manifest, SinksCommitted: f.sinksCommitted}, o)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
+	f.Diff = f.upgrade.Diff
 	return f, nil
 }
 
@@ -97,7 +100,7 @@ func (f *LocatedCheckpoint) Name() string {
 }
 
 func (f *LocatedCheckpoint) restorePlan() *compat.RestorePlan {
-	return compat.New(f.plan, f.manifest, f.Diff, model.MaxTimestamp) // MaxTimestamp keeps the saved processing times, because tasks rewind their own clocks
+	return f.upgrade.RestorePlan(model.MaxTimestamp) // MaxTimestamp keeps the saved processing times, because tasks rewind their own clocks
 }
 
 // CheckNotInUse returns an error if the direct runner is still running on the checkpoint's directory. Savepoints are exempt.

@@ -1,0 +1,35 @@
+package engine
+
+import "github.com/millrace/millrace/model"
+
+// An aggregation that an upgrade adds to a stream misses the elements that were read before. This file records the
+// highest timestamp of those elements, and withholds the results of the windows that they belong to.
+
+// ObserveTimestamp records that o has given an element the timestamp at. See Snapshot.Highest.
+func (o *Op) ObserveTimestamp(at model.Timestamp) { o.task.highest = max(o.task.highest, at) }
+
+// withholdPartialWindows returns the consumers of op's outputs, behind a filter if Config.WithheldUntil requests one.
+func (t *Task) withholdPartialWindows(op *Op, outs [][]any) [][]any {
+	if t.cfg.WithheldUntil == nil || len(outs) == 0 {
+		return outs
+	}
+	until := t.cfg.WithheldUntil(op.Node)
+	if until == model.MinTimestamp {
+		return outs
+	}
+	var consumers []probe
+	for _, emit := range outs[0] {
+		consumers = append(consumers, untypedEmit(emit))
+	}
+	op.consumers = nil // batches would bypass the filter
+	outs[0] = []any{probe(func(m *model.Meta, v any) {
+		if m.Window.Start > until {
+			for _, next := range consumers {
+				next(m, v)
+			}
+		} else if !m.Pane.Retraction {
+			op.Counts.Withheld++
+		}
+	})}
+	return outs
+}

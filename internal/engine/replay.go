@@ -1,0 +1,216 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/triggers"
+)
+
+// This file lets a runner run parts of a pipeline during an upgrade, before the job reads input. An operator that emits
+// retractions retains the rows that it may have to retract, so it can emit all its current rows again.
+
+// A Subgraph is the part of a pipeline that runs during one step of an upgrade.
+type Subgraph struct {
+	// Edges holds the inputs that receive elements. A task omits the transforms that its elements then cannot reach.
+	Edges map[model.Consumer]bool
+	// Rebuilt holds the transforms whose state is being filled from tables.
+	Rebuilt map[*model.Node]bool
+	// Bypassed holds the transforms that must forward their input without changing their state. See [Op.IsBypassed].
+	Bypassed map[*model.Node]bool
+}
+
+// runs reports whether an input receives elements. A nil Subgraph is the whole pipeline.
+func (g *Subgraph) runs(edge model.Consumer) bool { return g == nil || g.Edges[edge] }
+
+// bodyOf returns the fused transforms that the elements of a stage reach.
+func (g *Subgraph) bodyOf(s *plan.Stage) []*model.Node {
+	if g == nil {
+		return s.Body
+	}
+	reached := []*model.Node{s.Head}
+	for _, n := range s.Body {
+		for port, in := range n.Inputs {
+			if g.Edges[model.Consumer{Node: n, Port: port}] && slices.Contains(reached, in.Producer) {
+				reached = append(reached, n)
+				break
+			}
+		}
+	}
+	return reached[1:]
+}
+
+func (o *Op) isRebuilt() bool {
+	g := o.task.cfg.Subgraph
+	return g != nil && g.Rebuilt[o.Node]
+}
+
+// IsBypassed reports whether o's input consists of corrections for a downstream sink, which o's state already reflects.
+func (o *Op) IsBypassed() bool {
+	g := o.task.cfg.Subgraph
+	return g != nil && g.Bypassed[o.Node]
+}
+
+// CanReplay reports whether the state of c's producer holds every row of c that may yet be retracted.
+func CanReplay(c *model.Collection) bool {
+	return c.Port == 0 && c.Windowing.TakenBack != nil && (c.Producer.Traits.Replays || exchangeOf(c.Producer).aggregates)
+}
+
+// ReleasesRowsAtEnd reports whether n, for whose output [CanReplay] holds, deletes its rows when its input ends.
+func ReleasesRowsAtEnd(n *model.Node) bool {
+	l := windowLifetime{WindowingStrategy: n.Inputs[0].Windowing.Strategy}
+	_, always := l.Trigger.(triggers.Always)
+	return !exchangeOf(n).aggregates || !always || l.emitsUnchangedPanes()
+}
+
+// IsRebuildable reports whether the state that a transform keeps for one input depends only on the current rows of that
+// input, and not on the history of their changes.
+func IsRebuildable(edge model.Consumer) bool {
+	x, retracts := exchangeOf(edge.Node), edge.Node.Inputs[edge.Port].Windowing.TakenBack != nil
+	return edge.Node.Traits.KeepsTable || retracts && (x.aggregates || x.tableInfo != nil || x.sideInputs != nil && edge.Port > 0)
+}
+
+// A replayer is a Receiver that can emit its retained rows again.
+type replayer interface {
+	keyTable() *backend.Table
+	// replayKey emits the rows of a key. It reports whether they differ from those that the current code computes from the
+	// key's state.
+	replayKey(k backend.Entry) (outdated bool)
+}
+
+// replayBatchKeys is the number of keys whose rows are replayed as one atomic update. A downstream aggregation computes
+// its results once per update.
+const replayBatchKeys = 1024
+
+// A Replayed describes the rows that [Task.Replay] has emitted.
+type Replayed struct {
+	Rows int64
+	// Outdated is set if the transform's function now gives other results than those that the transform retains.
+	Outdated bool
+}
+
+// Replay emits the retained rows of the stage's first operator, for the key groups in [first, end). It reads the state
+// from the spill store, so the task must not be loaded, and it changes no state. It regularly calls deliver with the
+// number of rows so far, and deliver must drain the outbox.
+func (t *Task) Replay(first, end int, deliver func(rows int64) error) (r Replayed, err error) {
+	op := t.receiver.(replayer)
+	flush := func() {
+		t.endUpdate()
+		if t.Flush(); t.err == nil {
+			t.err = deliver(t.replayedRows)
+		}
+	}
+	func() {
+		defer t.recover()
+		keys := 0
+		t.replayedRows = 0
+		t.beginUpdate(model.MinTimestamp)
+		err = op.keyTable().ScanStored(first, end, func(k backend.Entry) bool {
+			r.Outdated = op.replayKey(k) || r.Outdated
+			if keys++; keys%replayBatchKeys == 0 && t.err == nil {
+				flush()
+				t.beginUpdate(model.MinTimestamp)
+			}
+			return t.err == nil
+		})
+		flush()
+	}()
+	if r.Rows = t.replayedRows; t.err != nil {
+		err = t.err
+	}
+	return r, err
+}
+
+// countReplayedRows adds a probe that counts the rows of a stage's first operator to that operator's consumers.
+func (t *Task) countReplayedRows(outs [][]any) [][]any {
+	if t.cfg.Subgraph != nil && len(outs) > 0 {
+		outs[0] = append(outs[0], probe(func(*model.Meta, any) { t.replayedRows++ }))
+	}
+	return outs
+}
+
+func (g *keyedOp) keyTable() *backend.Table { return g.keys }
+
+func (g *keyedOp) replayKey(k backend.Entry) (outdated bool) {
+	for _, n := range g.windows.openWindows(k) {
+		w := g.windows.at(n)
+		g.call.k, g.call.w, g.call.cellStates = k, w, g.windows.cellStatesOf(w.number)
+		g.call.meta = model.Meta{Timestamp: w.latestTimestamp, Window: w.window}
+		g.currentFiring = KeyedFiring{keys: g.keys.Keys, k: k, replay: true}
+		g.op.Enter(&g.call.meta, &g.currentFiring)
+		g.frame.Begin()
+		outdated = g.onReplay(&g.call.meta, &g.currentFiring) || outdated
+		if err := g.frame.End(); err != nil {
+			g.op.Fail(&g.call.meta, g.currentFiring, err)
+		}
+	}
+	return outdated
+}
+
+func (g *triggerOp) keyTable() *backend.Table { return g.keys }
+
+func (g *triggerOp) replayKey(k backend.Entry) (outdated bool) {
+	g.currentFiringKey = firingKey{g.keys.Keys, k}
+	for _, n := range g.windows.openWindows(k) {
+		o := g.windows.at(n)
+		g.meta = model.Meta{Window: o.window}
+		g.op.Enter(&g.meta, &g.currentFiringKey)
+		if o.window == model.GlobalWindow && o.netCount > 0 && o.newElements == 0 && len(o.panesToRetract) == 1 && g.canComparePanes {
+			pane := g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc)
+			if !outdated && !g.haveEqualContents(pane, o.panesToRetract[0].contents) { // a function that is not deterministic proves nothing
+				outdated = g.haveEqualContents(pane, g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc))
+			}
+		}
+		for _, s := range o.panesToRetract {
+			g.meta = s.meta
+			g.acc.out.emitPane(&g.meta, s.contents)
+		}
+	}
+	return outdated
+}
+
+// evaluateRebuiltWindow replaces evaluateTrigger while the state is being rebuilt. A table fires at once, whatever its
+// trigger, so that its consumers are rebuilt from complete results. Any other window must not fire, because its output
+// would be discarded. The job evaluates the window's trigger when it starts.
+func (g *triggerOp) evaluateRebuiltWindow(k backend.Entry, i int, o *openWindow) {
+	isTable := o.window == model.GlobalWindow && g.lifetime.Panes == model.Retracting
+	if isTable {
+		clear(g.windows.triggerState(o))
+		g.fireIfNeeded(k, o, false)
+	}
+	if g.wakeups = (model.Wakeups{}); isTable && g.isReclaimable(o) {
+		g.removeWindowAndEmptyKey(k, i)
+		return
+	}
+	g.scheduleWakeups(k, o)
+	if g.updateHold(k, o); !isTable {
+		o.processingWakeup = model.MinTimestamp
+	}
+}
+
+// A Correction is a row to add to a consumer, or to retract from it. Row points to the element.
+type Correction struct {
+	Meta model.Meta
+	Row  any
+}
+
+// Correct passes corrections to a tapped input as one atomic update with the given event time. The tap does not observe
+// them. Correct returns false if the task does not feed that input.
+func (t *Task) Correct(tap *Tap, at model.Timestamp, rows []Correction) (fed bool, err error) {
+	i := slices.IndexFunc(t.taps, func(p *tapProbe) bool { return p.Tap == tap && p.next != nil })
+	if i < 0 {
+		return false, nil
+	}
+	func() {
+		defer t.recover()
+		next := untypedEmit(t.taps[i].next)
+		t.beginUpdate(at)
+		for j := 0; j < len(rows) && t.err == nil; j++ {
+			next(&rows[j].Meta, rows[j].Row)
+		}
+		t.endUpdate()
+	}()
+	return true, t.err
+}

@@ -1,0 +1,196 @@
+package engine
+
+import (
+	"encoding/binary"
+	"reflect"
+	"unsafe"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
+)
+
+// This file records the rows that a table has passed to its consumers. After an upgrade, a runner replays the table
+// through the new code (replay.go), and compares the result with this record.
+
+// A Tap observes the rows and retractions that reach one input of a transform. It is immutable.
+type Tap struct {
+	Edge  model.Consumer
+	Coder *coder.Untyped
+	// Timed is set if the timestamp counts as part of a row, because it determines the row's window.
+	Timed bool
+	// KeepsRows is set if the tap records the rows themselves, in addition to their digest.
+	KeepsRows bool
+
+	appendKey func(dst []byte, row any) []byte // nil if the rows have no key
+}
+
+// NewTap returns a tap for an input, or nil if the input's elements cannot be encoded.
+func NewTap(edge model.Consumer, timed, keepsRows bool) *Tap {
+	typ := edge.Node.Inputs[edge.Port].Type
+	rowCoder, err := coder.ForType(typ)
+	if err != nil {
+		return nil
+	}
+	t := &Tap{Edge: edge, Coder: rowCoder, Timed: timed, KeepsRows: keepsRows}
+	if !keepsRows {
+		return t
+	}
+	if w, ok := edge.Node.Spec.(interface {
+		upsertKey() func([]byte, any) []byte
+	}); ok {
+		t.appendKey = w.upsertKey()
+	}
+	if _, isKV := reflect.New(typ).Interface().(interface{ AnyKey() any }); isKV && t.appendKey == nil && typ.Kind() == reflect.Struct {
+		if key, err := coder.ForFirstField(typ); err == nil {
+			t.appendKey = func(dst []byte, row any) []byte {
+				dst, _ = key.Append(dst, row) // the key is part of the row, whose encoding reports the error
+				return dst
+			}
+		}
+	}
+	return t
+}
+
+// keyLengthBytes is the size of the key's length in a record.
+const keyLengthBytes = 4
+
+// AppendRecord appends the record of *row to dst: the length of its key, its key and its encoding. Sorting records
+// groups them by key.
+func (t *Tap) AppendRecord(dst []byte, row any) ([]byte, error) {
+	start := len(dst)
+	if dst = append(dst, 0, 0, 0, 0); t.appendKey != nil {
+		dst = t.appendKey(dst, row)
+		binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-keyLengthBytes))
+	}
+	return t.Coder.Append(dst, row)
+}
+
+// SplitRecord returns the key and the encoded row of a record. The key is empty if the rows have no key.
+func SplitRecord(record []byte) (key, row []byte) {
+	end := min(len(record), keyLengthBytes+int(binary.BigEndian.Uint32(record)))
+	return record[keyLengthBytes:end], record[end:]
+}
+
+// A Digest identifies a multiset of rows. Its sums do not depend on the order of the rows, and a retraction undoes its
+// row.
+type Digest struct {
+	Rows int64
+	// Sum is the sum of the rows' hashes. Sample is the part of Sum that comes from the keys in [SampledKeyGroup].
+	Sum, Sample uint64
+}
+
+// SampledKeyGroup is the key group whose rows count toward Digest.Sample.
+const SampledKeyGroup = 0
+
+// Add adds the rows of other to d.
+func (d *Digest) Add(other Digest) {
+	d.Rows, d.Sum, d.Sample = d.Rows+other.Rows, d.Sum+other.Sum, d.Sample+other.Sample
+}
+
+// A RowCount is the number of copies of a row, or a change in that number. At is the latest timestamp of the copies.
+type RowCount struct {
+	N  int64
+	At model.Timestamp
+}
+
+// RowCounts maps records (see [Tap.AppendRecord]) to counts other than zero.
+type RowCounts map[string]RowCount
+
+// Add adds c to the count of a record. It returns the change in the approximate memory use of r.
+func (r RowCounts) Add(record []byte, c RowCount) (bytes int) {
+	const entryBytes = 64
+	old, known := r[string(record)]
+	if known {
+		c = RowCount{old.N + c.N, max(old.At, c.At)}
+	} else {
+		bytes = len(record) + entryBytes
+	}
+	if c.N == 0 {
+		delete(r, string(record))
+		return bytes - len(record) - entryBytes
+	}
+	r[string(record)] = c
+	return bytes
+}
+
+// A TapChange is the net effect of the elements that a tap has observed in one task.
+type TapChange struct {
+	Tap    *Tap
+	Digest Digest
+	Rows   RowCounts // nil unless the tap keeps rows
+}
+
+// A tapProbe is the instance of a Tap in one task.
+type tapProbe struct {
+	TapChange
+	task    *Task
+	next    any // the Emit of the tapped input, or nil if the task does not run it
+	scratch []byte
+	record  string // aliases scratch; a field, so that hashing it does not allocate
+}
+
+var hashRecord, _ = coder.HashOf[string]()
+
+// appendTapProbes appends the probes of an input to the consumers of the output that feeds it.
+func (t *Task) appendTapProbes(from *Op, edge model.Consumer, next any, emits []any) []any {
+	for _, tap := range t.cfg.Taps {
+		if tap.Edge != edge {
+			continue
+		}
+		p := &tapProbe{TapChange: TapChange{Tap: tap}, task: t, next: next}
+		t.taps, emits = append(t.taps, p), append(emits, probe(p.observe))
+		from.consumers = append(from.consumers, &Op{task: t, Node: edge.Node}) // accepts no batches, which would bypass the probe
+	}
+	return emits
+}
+
+func (p *tapProbe) observe(m *model.Meta, row any) {
+	var err error
+	if p.scratch, err = p.Tap.AppendRecord(p.scratch[:0], row); err != nil {
+		return // the consumer may not need to encode the row, and a replay skips it too
+	}
+	count := RowCount{1, m.Timestamp}
+	if m.Pane.Retraction {
+		count.N = -1
+	}
+	if p.Tap.KeepsRows {
+		if p.Rows == nil {
+			p.Rows = RowCounts{}
+		}
+		p.task.tappedBytes += p.Rows.Add(p.scratch, count)
+	}
+	if p.Tap.Timed {
+		p.scratch = binary.AppendVarint(p.scratch, int64(m.Timestamp))
+	}
+	p.record = unsafe.String(&p.scratch[0], len(p.scratch))
+	hash := hashRecord(&p.record) * uint64(count.N)
+	p.Digest.Rows += count.N
+	if p.Digest.Sum += hash; p.task.originKeyGroup() == SampledKeyGroup {
+		p.Digest.Sample += hash
+	}
+}
+
+// TakeTapChanges returns what the task's taps have observed since the previous call or snapshot.
+func (t *Task) TakeTapChanges() (all []TapChange) {
+	for _, p := range t.taps {
+		all, p.TapChange = append(all, p.TapChange), TapChange{Tap: p.Tap}
+	}
+	t.tappedBytes = 0
+	return all
+}
+
+// TapsAreFull reports whether the rows that the taps hold exceed Config.MaxTappedBytes. The runner should then take a
+// checkpoint, or call [Task.TakeTapChanges].
+func (t *Task) TapsAreFull() bool { return t.tappedBytes > t.cfg.MaxTappedBytes }
+
+// untypedEmit converts an Emit or a probe to a probe.
+func untypedEmit(emit any) probe {
+	if p, ok := emit.(probe); ok {
+		return p
+	}
+	// The cast is safe, because both function types take two pointers. An adapter closure would be instantiated for each
+	// element type.
+	var call func(*model.Meta, unsafe.Pointer)
+	reflect.NewAt(reflect.TypeOf(emit), unsafe.Pointer(&call)).Elem().Set(reflect.ValueOf(emit))
+	return func(m *model.Meta, v any) { call(m, reflect.ValueOf(v).UnsafePointer()) }
+}

@@ -1,0 +1,47 @@
+package checkpoint
+
+// A History records what a transform has received, so that a later version of the pipeline can tell whether the
+// transform's state is still correct. It is optional: older versions neither save nor read it.
+type History struct {
+	// Tables describes the inputs of the transform that derive from tables.
+	Tables []TableInput `json:"tables,omitempty"`
+	// Unopened is set for a sink that was added by an upgrade, and has not received anything yet.
+	Unopened bool `json:"unopened,omitempty"`
+	// Partial is set if the transform has missed input, because an upgrade added it.
+	Partial *Partial `json:"partial,omitempty"`
+}
+
+// A TableInput describes an input that derives from tables.
+type TableInput struct {
+	Port int `json:"port"`
+	// Revisions holds the labels of model.Revision on the way from the tables to the input, quoted.
+	Revisions string `json:"revisions,omitempty"`
+	// Pending is set while an upgrade is delivering corrections. Rewrite is set if these include unchanged rows.
+	Pending bool  `json:"pending,omitempty"`
+	Rewrite bool  `json:"rewrite,omitempty"`
+	Taps    []Tap `json:"taps,omitempty"`
+}
+
+// A Tap is the digest of the rows that have reached an input on one path. See engine.Digest.
+type Tap struct {
+	Rows   int64  `json:"rows"`
+	Sum    uint64 `json:"sum,string"`
+	Sample uint64 `json:"sample,string"`
+	// Schema is the schema of the rows.
+	Schema string `json:"schema"`
+	// Ledger is the ID with which the stored keys of the rows start, or 0 if the rows are not stored. The IDs of ledgers
+	// start at [FirstLedgerID].
+	Ledger uint32 `json:"ledger,omitempty"`
+}
+
+// FirstLedgerID separates the IDs of ledgers from those of state cells. Versions that do not know ledgers never
+// allocate such an ID.
+const FirstLedgerID = 1 << 31
+
+// A Partial describes the input that a transform has missed.
+type Partial struct {
+	// Until is the start, in microseconds, of the last window that may be incomplete.
+	Until int64 `json:"until"`
+	// Withhold is set if the results of incomplete windows are not emitted.
+	Withhold bool `json:"withhold,omitempty"`
+}

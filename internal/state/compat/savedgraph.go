@@ -1,0 +1,108 @@
+package compat
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/internal/state/lineage"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
+)
+
+// This file compares the inputs of a consumer with the graph in the checkpoint. The graph is the only evidence of a
+// change if the checkpoint has no digests, or if a replay is impossible.
+
+// savedStage returns the checkpointed progress of a stage. It is zero if the checkpoint has no such stage.
+func (m *planComparison) savedStage(name string) checkpoint.Stage {
+	stages := m.inspection.Manifest.Stages
+	if i := slices.IndexFunc(stages, func(s checkpoint.Stage) bool { return s.Name == name }); i >= 0 {
+		return stages[i]
+	}
+	return checkpoint.Stage{}
+}
+
+// savedPath returns the names of the nearest sources and stateful transforms upstream of an input in the checkpoint, and
+// the kinds of the transforms in between. The skip function selects further transforms to treat as stateless. The first
+// result is nil if the checkpoint does not record the input.
+func savedPath(from *checkpoint.Manifest, t checkpoint.Transform, port int, skip func(name string) bool) (origins, kinds []string) {
+	if port >= len(t.Inputs) || t.Inputs[port] < 0 || t.Inputs[port] >= len(from.Transforms) {
+		return nil, nil
+	}
+	up := from.Transforms[t.Inputs[port]]
+	isHead := slices.ContainsFunc(from.Stages, func(s checkpoint.Stage) bool { return s.Name == up.Name })
+	if isHead && up.Kind != "Reshuffle" && !skip(up.Name) {
+		return []string{up.Name}, nil
+	}
+	kinds = []string{up.Kind}
+	for port := range up.Inputs {
+		o, k := savedPath(from, up, port, skip)
+		origins, kinds = append(origins, o...), append(kinds, k...)
+	}
+	return sortedSet(origins), sortedSet(kinds)
+}
+
+func sortedSet(names []string) []string {
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// originNames returns the sorted names of the transforms that produce the input's origins.
+func (in *Input) originNames() (names []string) {
+	for _, c := range in.Origins {
+		names = append(names, c.Producer.Name)
+	}
+	return sortedSet(names)
+}
+
+// savedPathOf is savedPath for the transform that had the name of the input's consumer.
+func savedPathOf(from *checkpoint.Manifest, t checkpoint.Transform, in *Input) (origins, kinds []string) {
+	return savedPath(from, t, in.Port, func(name string) bool {
+		return slices.ContainsFunc(in.Edges[1:], func(e model.Consumer) bool { return e.Node.Name == name })
+	})
+}
+
+// isRewired reports whether an input came from other sources or stateful transforms in the checkpoint. An
+// additional origin does not count if it has no rows yet.
+func (u *Upgrade) isRewired(in *Input) bool {
+	before, _ := savedPathOf(u.Manifest(), u.savedTransforms[in.Node.Name], in)
+	now := &Input{Origins: slices.DeleteFunc(slices.Clone(in.Origins), func(c *model.Collection) bool { return u.startsEmpty(c.Producer) })}
+	return before != nil && !slices.Equal(before, now.originNames())
+}
+
+// hasOtherPath reports whether other kinds of stateless transforms fed an input in the checkpoint.
+func (m *planComparison) hasOtherPath(in *Input) bool {
+	origins, before := savedPathOf(m.inspection.Manifest, m.savedTransforms[in.Node.Name], in)
+	var now []string
+	for _, edge := range in.Edges[1:] {
+		now = append(now, edge.Node.Kind)
+	}
+	return origins != nil && !slices.Equal(before, sortedSet(now))
+}
+
+// hasOtherCombiner reports whether the type of n's combiner differs from that in the checkpoint.
+func (m *planComparison) hasOtherCombiner(n *model.Node) bool {
+	before := lineage.Objects(m.savedTransforms[n.Name].Marks)
+	return len(before) > 0 && !slices.Equal(before, lineage.Objects(lineage.FunctionMarks(n)))
+}
+
+// SchemaText returns the schema of a tap's rows as it is saved.
+func SchemaText(tap *engine.Tap) string {
+	text, _ := tap.Coder.Schema().MarshalText() // fails only for an empty schema
+	return strings.ToValidUTF8(string(text), "?")
+}
+
+func hasSchema(tap *engine.Tap, saved checkpoint.Tap) bool { return SchemaText(tap) == saved.Schema }
+
+// RowMigration returns the decoder for the rows in a tap's saved ledger, or nil if their schema is unchanged.
+func RowMigration(tap *engine.Tap, saved checkpoint.Tap) (*coder.UntypedMigration, error) {
+	if hasSchema(tap, saved) {
+		return nil, nil
+	}
+	var stored coder.Schema
+	if err := stored.UnmarshalText([]byte(saved.Schema)); err != nil {
+		return nil, err
+	}
+	return tap.Coder.From(&stored)
+}

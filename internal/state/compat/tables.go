@@ -1,0 +1,155 @@
+package compat
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/model"
+)
+
+// This file finds the consumers of tables in a pipeline, and the paths on which rows reach them.
+
+// An Input is an input of a consumer: a stateful transform, a sink or another transform with external effects.
+type Input struct {
+	model.Consumer
+	// Mirror is set if the consumer's state or external effects cannot be discarded and computed again. An upgrade sends
+	// such a consumer corrections, and so needs a ledger of the rows that it has received.
+	Mirror bool
+	// Origins are the outputs of the nearest upstream sources and consumers.
+	Origins []*model.Collection
+	// Edges are the inputs on the paths from Origins, including this one.
+	Edges []model.Consumer
+	// Taps observe the last point on each path at which the elements are still exactly the rows of tables.
+	Taps []*engine.Tap
+
+	untapped []*model.Collection // the Origins with a path that no tap observes
+}
+
+// isConsumer reports whether n ends a path. Other transforms are functions of their input, and can run again.
+func isConsumer(n *model.Node) bool {
+	return n.Class == model.Exchange && !engine.IsRedistributionOnly(n) || len(n.Outputs) == 0 || n.Traits.CallsService
+}
+
+// isStateless reports whether n is in the middle of a path.
+func isStateless(n *model.Node) bool { return n.Class != model.Source && !isConsumer(n) }
+
+// isGlobal reports whether c is in the global window.
+func isGlobal(c *model.Collection) bool { return engine.IsGlobalWindowFn(c.Windowing.Strategy.Windows) }
+
+// isTable reports whether the state of c's producer holds all rows of c. The results of other windows are released when
+// the windows expire.
+func isTable(c *model.Collection) bool { return engine.CanReplay(c) && isGlobal(c) }
+
+// holdsTableRows reports whether the elements of c are exactly the rows of tables and their retractions.
+func holdsTableRows(c *model.Collection) bool {
+	if !isStateless(c.Producer) {
+		return isTable(c)
+	}
+	return c.Windowing.TakenBack != nil && !slices.ContainsFunc(c.Producer.Inputs, func(in *model.Collection) bool { return !holdsTableRows(in) })
+}
+
+// inputsOf returns the inputs of all consumers of p, in topological order.
+func inputsOf(p *model.Pipeline) (all []*Input) {
+	for _, n := range p.Nodes() {
+		for port := range n.Inputs {
+			if !isConsumer(n) || n.Traits.ForwardsChanges && !feedsConsumer(n) { // such a helper ignores its input
+				continue
+			}
+			in := &Input{Consumer: model.Consumer{Node: n, Port: port}}
+			in.Mirror = !engine.IsRebuildable(in.Consumer)
+			in.addPath(in.Consumer, false)
+			all = append(all, in)
+		}
+	}
+	return all
+}
+
+// feedsConsumer reports whether the output of n reaches a consumer.
+func feedsConsumer(n *model.Node) bool {
+	return slices.ContainsFunc(n.Outputs[0].Consumers, func(c model.Consumer) bool { return isConsumer(c.Node) || feedsConsumer(c.Node) })
+}
+
+// addPath adds an edge and the paths that lead to it. The tapped argument is true if a tap is downstream of the edge.
+func (in *Input) addPath(edge model.Consumer, tapped bool) {
+	if slices.Contains(in.Edges, edge) {
+		return
+	}
+	in.Edges = append(in.Edges, edge)
+	c := inputOf(edge)
+	if !tapped && holdsTableRows(c) && (isGlobal(c) || !in.Mirror) { // a ledger does not store windows
+		if tap := engine.NewTap(edge, !isGlobal(c), in.Mirror); tap != nil {
+			in.Taps, tapped = append(in.Taps, tap), true
+		}
+	}
+	if n := c.Producer; isStateless(n) || n.Traits.ForwardsChanges && in.Mirror && derivesFromRetractions(n) {
+		for port := range n.Inputs {
+			in.addPath(model.Consumer{Node: n, Port: port}, tapped)
+		}
+		return
+	}
+	if !slices.Contains(in.Origins, c) {
+		in.Origins = append(in.Origins, c)
+	}
+	if !tapped {
+		in.untapped = append(in.untapped, c)
+	}
+}
+
+// derivesFromRetractions reports whether retractions reach n, or the stateless transforms and helpers that feed it.
+func derivesFromRetractions(n *model.Node) bool {
+	return slices.ContainsFunc(n.Inputs, func(c *model.Collection) bool {
+		return c.Windowing.TakenBack != nil || (isStateless(c.Producer) || c.Producer.Traits.ForwardsChanges) && derivesFromRetractions(c.Producer)
+	})
+}
+
+func inputOf(edge model.Consumer) *model.Collection { return edge.Node.Inputs[edge.Port] }
+
+// IsFromTable reports whether rows can be retracted on the way to the input.
+func (in *Input) IsFromTable() bool {
+	return slices.ContainsFunc(in.Origins, func(c *model.Collection) bool { return c.Windowing.TakenBack != nil || c.Producer.Traits.KeepsTable })
+}
+
+// ReceivesRetractions reports whether the consumer, or the library transform that prepares its input, would receive the
+// retraction of a row that it has missed.
+func (in *Input) ReceivesRetractions() bool {
+	return !in.Mirror || inputOf(in.Consumer).Windowing.TakenBack != nil
+}
+
+// EdgesToTaps returns the edges upstream of the input's taps.
+func (in *Input) EdgesToTaps() (edges []model.Consumer) {
+	for _, tap := range in.Taps {
+		edges = append(edges, upstreamOf(tap).Edges[1:]...)
+	}
+	return edges
+}
+
+// upstreamOf returns the paths that lead to a tap.
+func upstreamOf(tap *engine.Tap) *Input {
+	in := &Input{Consumer: tap.Edge}
+	in.addPath(tap.Edge, true)
+	return in
+}
+
+// revisions returns the labels of [model.Revision] on the input's paths.
+func (in *Input) revisions(p *model.Pipeline) string {
+	var all []string
+	for _, edge := range in.Edges {
+		_, labels := p.Owners(edge.Node)
+		all = append(all, labels...)
+	}
+	if slices.Sort(all); len(all) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%q", slices.Compact(all))
+}
+
+// isNamedBy reports whether one of the names refers to n.
+func isNamedBy(p *model.Pipeline, n *model.Node, names []string) bool {
+	owners, _ := p.Owners(n)
+	return slices.ContainsFunc(owners, func(owner string) bool { return slices.Contains(names, owner) })
+}
+
+// isSideInput reports whether the input is a side input. Rebuilding a side input leaves the rest of its transform's
+// state, and the transform's earlier output, as they are.
+func (in *Input) isSideInput() bool { return in.Port > 0 && engine.IsSideInputLookupOnly(in.Node) }

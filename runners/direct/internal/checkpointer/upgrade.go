@@ -1,0 +1,179 @@
+package checkpointer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct/internal/rebuild"
+	"github.com/millrace/millrace/runners/direct/internal/scheduler"
+)
+
+// This file brings the results that are computed from tables up to date before an attempt reads input. Package rebuild
+// does the work; the saver gives it state and takes its checkpoints.
+
+// verifyTables replays the restored checkpoint's tables to find changed functions, and completes the restore plan.
+func (d *directorySaver) verifyTables() error {
+	u, depth := d.upgrade, rebuild.Sampled
+	if d.jobState.upgraded {
+		depth = rebuild.Trusted
+	}
+	from := d.sourceOf(u.Manifest().Cells)
+	replay, err := rebuild.Verify(from, u, depth, d.Log)
+	if err != nil {
+		return err
+	}
+	if err := u.Diff.Err(d.AllowDropped); err != nil {
+		return permanentError{err}
+	}
+	if u.Diff.Checkpoint != 0 {
+		d.restorePlan = u.RestorePlan(d.Clock.Now())
+		d.logUpgrade()
+	}
+	if d.records, err = rebuild.Open(d.store, u, replay, d.maxTappedBytes()); err != nil {
+		return err
+	}
+	return d.records.Seed(from)
+}
+
+// maxTappedBytes returns the memory for the rows that mirrors have received since the last checkpoint.
+func (c Config) maxTappedBytes() int { return int(min(max(c.Memory/8, 4<<20), 1<<30)) }
+
+// logUpgrade logs how the pipeline differs from the restored checkpoint.
+func (d *directorySaver) logUpgrade() {
+	for _, change := range d.upgrade.Diff.Changes {
+		if verdict := change.Verdict.String(); change.Verdict != runners.Kept || change.Corrected {
+			if change.Corrected {
+				verdict = "correct"
+			}
+			d.Log.Info("resuming from another version of the pipeline", "verdict", verdict,
+				"what", change.What, "name", change.Name, "details", strings.Join(change.Details, "; "))
+		}
+		if change.Partial != "" {
+			d.Log.Warn("a transform starts without its earlier input", "name", change.Name, "partial", change.Partial)
+		}
+		for _, loss := range change.Lost {
+			if !loss.StartsAtZero {
+				d.Log.Warn("this pipeline version does not restore some saved values; they will be lost with the next checkpoint", "name", change.Name, "what", loss.String(),
+					"to do", "nothing, if the field was removed on purpose; otherwise restore a savepoint, and check new versions with -plan-diff -strict")
+			}
+		}
+	}
+}
+
+// upgradeTables rebuilds stale state and corrects stale sinks.
+func (d *directorySaver) upgradeTables() error {
+	start := d.Host.Now()
+	err := d.records.Upgrade(upgradeSaver{d})
+	d.unloadedTasks = nil
+	if d.reportRebuild(nil); err != nil {
+		return d.abort(err, d.sinks())
+	}
+	if u := d.upgrade; len(u.Rebuilt)+len(u.Corrected) > 0 {
+		d.Log.Info("the upgrade is complete", "took", d.Host.Now().Sub(start).Round(time.Millisecond), "checkpoint", d.restorePlan.From.ID)
+	}
+	d.jobState.upgraded = true
+	return nil
+}
+
+// progressLogInterval is the time between two log messages about a rebuild.
+const progressLogInterval = 5 * time.Second
+
+func (d *directorySaver) sourceOf(cells []checkpoint.Cell) rebuild.Source {
+	logged := d.Host.Now()
+	return rebuild.Source{Context: d.Context, Plan: d.Plan, State: &d.spill, Cells: cells, Progress: func(r runners.RebuildReport) error {
+		if d.reportRebuild(&r); d.Host.Now().Sub(logged) >= progressLogInterval {
+			logged = d.Host.Now()
+			d.Log.Info("upgrading", "progress", r.String())
+		}
+		if d.Context.Err() == nil && d.StopRequested() {
+			return runners.ErrStopped // the last checkpoint is consistent, and the next start continues from it
+		}
+		return context.Cause(d.Context)
+	}}
+}
+
+func (d *directorySaver) reportRebuild(r *runners.RebuildReport) { d.jobState.RebuildProgress.Store(r) }
+
+// upgradeSaver implements [rebuild.Saver].
+type upgradeSaver struct{ *directorySaver }
+
+func (d upgradeSaver) Source() rebuild.Source { return d.sourceOf(d.restorePlan.Cells) }
+
+func (d upgradeSaver) NewUpgradeTask(cfg engine.Config) (*engine.Task, error) {
+	if cfg.Store == nil {
+		t, _, err := d.NewTask(cfg)
+		return t, err
+	}
+	d.configure(&cfg)
+	t, err := engine.NewTask(cfg)
+	if at := d.Watermark(cfg.Stage.Head); err == nil && at < model.EndOfGlobalWindow {
+		t.SetDownstreamWatermark(at)
+	}
+	return t, err
+}
+
+func (d upgradeSaver) Watermark(head *model.Node) model.Timestamp {
+	return d.restorePlan.Progress(d.Plan.Stages[slices.IndexFunc(d.Plan.Stages, func(s *plan.Stage) bool { return s.Head == head })]).Out
+}
+
+func (d upgradeSaver) Advance() {
+	if d.latestManifest != nil {
+		d.restorePlan = d.restorePlan.Advance(d.Plan, d.latestManifest, d.Clock.Now())
+		d.jobState.Restored = d.restorePlan.Totals()
+	}
+}
+
+func (d upgradeSaver) Commit(ran func(*model.Node) bool, snapshot func(id uint64) ([]rebuild.Snapshot, error)) error {
+	id := d.nextCheckpointID()
+	snapshots, err := snapshot(id)
+	totals, stages := d.restorePlan.Totals(), []checkpoint.Stage(nil)
+	for _, s := range snapshots {
+		d.addPreparedOutput(s.Prepared)
+		if totals.AddOperatorCounters(s.Tallies); s.Changes != nil && err == nil {
+			stages = append(stages, checkpointedStage(s.Stage.Head.Name, []*scheduler.TaskSnapshot{{Snapshot: s.Snapshot}}))
+			err = d.store.Apply(s.Changes)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	m := d.upgrade.IntermediateManifest(d.restorePlan, totals, stages, ran)
+	m.ID, m.Created, m.Cells, m.Sinks = id, d.Host.Now(), slices.Clone(d.cells), d.preparedSinks()
+	d.records.Describe(m)
+	if err = d.inboxes.snapshot(d.store); err == nil {
+		err = d.store.Commit(m)
+	}
+	if err == nil || errors.Is(err, checkpoint.ErrInDoubt) {
+		d.markPendingCommit()
+	}
+	if err == nil {
+		d.spill.dirty.Store(false)
+		d.latestManifest = m
+		d.jobState.Commits.recordDurableCheckpoint(m, d.restoredSinkWatermarks())
+		err = d.commitOutput(m)
+	}
+	if err != nil {
+		return fmt.Errorf("checkpoint %d: %w", id, err)
+	}
+	return nil
+}
+
+// partialReports describes the transforms that have missed input.
+func partialReports(pl *plan.Plan, f *compat.RestorePlan) (all []runners.PartialReport) {
+	for i, n := range pl.Pipeline.Nodes() {
+		if p := f.Transforms[i].Partial; p != nil {
+			all = append(all, runners.PartialReport{Name: n.Name, Text: compat.DescribePartial(n, p)})
+		}
+	}
+	return all
+}

@@ -1,0 +1,19 @@
+// Package rebuild keeps the results that are computed from tables correct across an upgrade. Package compat decides what
+// is stale; this package reads and writes the state.
+//
+// While a job runs, [Records] keeps a digest of the rows that each consumer of a table has received. For a mirror, a
+// consumer whose effects cannot be discarded, it also keeps a ledger of those rows in the state database. Before the next
+// job reads input:
+//
+//  1. [Verify] replays the stored tables through the current code, and computes the digests again.
+//  2. [Records.Upgrade] replays the tables into empty state for each stale consumer, and commits one checkpoint. A crash
+//     before that commit leaves the old checkpoint.
+//  3. It then sends each stale mirror the differences between its ledger and the replayed rows. Each checkpoint commits
+//     some corrections together with their effect on the ledger, so a crash leaves only the remaining differences.
+//
+// These steps run a part of the pipeline with one task per stage, in the caller's goroutine. Watermarks and processing
+// time do not advance.
+//
+// Invariant: in every checkpoint, a mirror's ledger holds exactly the rows that the mirror has received and not had
+// retracted.
+package rebuild

@@ -1,0 +1,210 @@
+package rebuild
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+)
+
+// A Saver connects an upgrade to the state directory and the sinks.
+type Saver interface {
+	// Source returns the tables of the latest checkpoint.
+	Source() Source
+	// NewUpgradeTask creates a task. Unless cfg has a Store, the task gets the state of the latest checkpoint.
+	NewUpgradeTask(cfg engine.Config) (*engine.Task, error)
+	// Load loads the state of the tasks created so far. It calls open as soon as their sinks may be opened.
+	Load(open func() error) error
+	// Watermark returns the checkpointed output watermark of a stage's first transform.
+	Watermark(*model.Node) model.Timestamp
+	// Commit takes a checkpoint in which the given transforms have run. The snapshot function receives the checkpoint's ID.
+	Commit(ran func(*model.Node) bool, snapshot func(id uint64) ([]Snapshot, error)) error
+	// Advance makes the last committed checkpoint the one from which new tasks start.
+	Advance()
+}
+
+// Seed creates the ledgers that the checkpoint lacks for the mirrors that will be corrected. It must be called before the
+// state of the rebuilt transforms is deleted.
+func (r *Records) Seed(from Source) error {
+	j := newJob(from)
+	for _, in := range r.upgrade.Seeded {
+		r.observe(j, in)
+		for _, c := range in.Origins {
+			if _, replayed := r.replay.Tables[c.Producer]; replayed {
+				j.addTables([]*model.Node{c.Producer})
+			}
+		}
+	}
+	return r.fill(j, nil, "verifying", r.finishUncommitted)
+}
+
+// observe makes j compute new records for the taps of an input.
+func (r *Records) observe(j *job, in *compat.Input) {
+	j.addEdges(in.EdgesToTaps())
+	j.taps = append(j.taps, in.Taps...)
+	for _, tap := range in.Taps {
+		r.byTap[tap] = r.newRecord(tap)
+	}
+}
+
+// Upgrade rebuilds the stale state and corrects the stale mirrors. The output of the restored checkpoint must be
+// committed, and the state of the rebuilt transforms deleted.
+func (r *Records) Upgrade(to Saver) error {
+	u, j := r.upgrade, newJob(to.Source())
+	// In the first phase, the taps of a corrected mirror record the rows that it should have, in place of those it has.
+	other := map[*engine.Tap]*record{}
+	for _, in := range u.Corrected {
+		r.inputs[in].Pending, r.inputs[in].Rewrite = true, u.MustRewrite(in)
+		for _, tap := range in.Taps {
+			if err := errors.Join(r.migrate(tap), r.flush(r.byTap[tap])); err != nil {
+				return err
+			}
+			other[tap] = r.byTap[tap]
+		}
+	}
+	for _, in := range slices.Concat(u.Rebuilt, u.Corrected, u.Adopted) {
+		for _, tap := range in.Taps {
+			if l := r.byTap[tap].ledger; l != 0 && other[tap] == nil {
+				if err := l.drop(r.store); err != nil {
+					return err
+				}
+			}
+		}
+		r.observe(j, in)
+		j.addTables(u.TablesOf(in))
+	}
+	for _, in := range u.Rebuilt {
+		j.addEdges(in.Edges)
+		j.graph.Rebuilt[in.Node] = true
+	}
+	if len(u.Rebuilt)+len(u.Corrected) == 0 {
+		return r.fill(j, nil, "verifying", r.finishUncommitted)
+	}
+	err := r.fill(j, to, "rebuilding", func(j *job) error {
+		return to.Commit(func(n *model.Node) bool { return j.graph.Rebuilt[n] }, func(id uint64) ([]Snapshot, error) {
+			snapshots, err := r.snapshot(j, id)
+			for tap, rec := range other {
+				other[tap], r.byTap[tap] = r.byTap[tap], rec
+			}
+			for _, s := range snapshots {
+				s.Tallies = nil // rows in expired windows were not dropped from the input
+			}
+			return snapshots, err
+		})
+	})
+	// The corrections of one mirror may pass through a table to another, which must be correct by then.
+	for _, in := range slices.Backward(u.Corrected) {
+		if err != nil {
+			break
+		}
+		to.Advance()
+		if err = r.correct(to, in, other); err != nil && !errors.Is(err, runners.ErrStopped) {
+			err = fmt.Errorf("correcting %s: %w", in.Node.Name, err)
+		}
+	}
+	if err == nil {
+		to.Advance()
+	}
+	return err
+}
+
+// fill replays the tables of j, and then calls finish. The saver is nil if no stage of j has state.
+func (r *Records) fill(j *job, to Saver, phase string, finish func(*job) error) error {
+	if len(j.tables) == 0 && to == nil {
+		return nil
+	}
+	for _, m := range j.Plan.Pipeline.Metrics() { // a replay is not input
+		defer m.Restore(m.Snapshot())
+	}
+	j.afterStep = func(t *engine.Task) error {
+		if t.TapsAreFull() {
+			r.Add(t.TakeTapChanges())
+			if err := r.Flush(); err != nil {
+				return err
+			}
+		}
+		if t.Store() == nil || !t.Store().NeedsCheckpointToEvict() {
+			return nil
+		}
+		s, err := j.snapshotTask(t, 1) // a side input can evict only what it has saved
+		if err != nil {
+			return err
+		}
+		r.Add(s.Taps)
+		defer t.Store().NotifyCommitted()
+		return r.store.Write(s.Changes)
+	}
+	return r.run(j, to, func() error {
+		for _, n := range j.tables {
+			report := runners.RebuildReport{Phase: phase}
+			if r.replay != nil {
+				report.Total = r.replay.Tables[n].Rows
+			}
+			if _, err := j.replay(n, 0, backend.DefaultKeyGroups, report); err != nil {
+				return err
+			}
+		}
+		return finish(j)
+	})
+}
+
+// run builds and loads the tasks of j, calls work, and closes the tasks.
+func (r *Records) run(j *job, to Saver, work func() error) error {
+	err := j.build(func(cfg engine.Config) (*engine.Task, error) {
+		if cfg.MaxTappedBytes = r.maxBytes; to == nil {
+			return engine.NewTask(cfg)
+		}
+		return to.NewUpgradeTask(cfg)
+	})
+	switch {
+	case err != nil:
+	case to == nil:
+		err = j.begin()
+	default:
+		err = to.Load(j.begin)
+	}
+	if err == nil {
+		err = j.each((*engine.Task).Resume) // the checkpoint may have interrupted a watermark advance
+	}
+	if err == nil {
+		err = work()
+	}
+	if closing := j.close(); closing != nil && !errors.Is(err, runners.ErrStopped) {
+		return errors.Join(err, closing)
+	}
+	return err
+}
+
+// snapshot takes a snapshot of j, and adds the changes of its taps to the records.
+func (r *Records) snapshot(j *job, id uint64) ([]Snapshot, error) {
+	snapshots, err := j.snapshot(id)
+	if err != nil {
+		return snapshots, err
+	}
+	for _, s := range snapshots {
+		r.Add(s.Taps)
+	}
+	return snapshots, r.Flush()
+}
+
+// finishUncommitted ends a job that only computes records. They become part of the next checkpoint.
+func (r *Records) finishUncommitted(j *job) error {
+	_, err := r.snapshot(j, 1)
+	return err
+}
+
+// settle marks a mirror as correct. The wanted records hold the rows that it now has.
+func (r *Records) settle(in *compat.Input, wanted map[*engine.Tap]*record) (err error) {
+	r.inputs[in] = &checkpoint.TableInput{Port: in.Port, Revisions: r.inputs[in].Revisions}
+	for _, tap := range in.Taps {
+		r.byTap[tap].digest = wanted[tap].digest
+		err = errors.Join(err, wanted[tap].ledger.drop(r.store))
+	}
+	return err
+}

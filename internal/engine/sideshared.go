@@ -16,7 +16,7 @@ func sideInputState(port int) string { return fmt.Sprintf("side input %d", port)
 
 // SideInputStateName returns the stored name of the state that holds a side input of n.
 func SideInputStateName(n *model.Node, port int) string {
-	return (&Op{Node: n}).stateName(sideInputState(port))
+	return n.Name + "/" + sideInputState(port)
 }
 
 // openState opens the state of the side input at the given port.

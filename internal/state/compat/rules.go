@@ -147,6 +147,9 @@ func (m *planComparison) compareStateCells(s *plan.Stage, claimed map[string]boo
 			m.addPlanChange(runners.Refused, "state", n, u.Cell, fmt.Sprintf("it was saved by a %s, and the transform is now a %s", saved.Kind, n.Kind))
 		case !hasCompatibleWindows(saved, n):
 			m.addPlanChange(runners.Refused, "state", n, u.Cell, fmt.Sprintf("it was saved in windows %s, and they are now %s", saved.Windows, describeWindows(n)))
+		case isUnusedHelper(n):
+			m.addPlanChange(runners.Kept, "state", n, u.Cell)
+			continue
 		case m.ambiguityReason(n) != "": // check before comparing types, because the state may belong to another transform
 			m.addPlanChange(runners.Refused, "state", n, u.Cell, m.ambiguityReason(n))
 		case changedDuringPartialAdvance(m.inspection.Manifest, saved, n):

@@ -17,7 +17,7 @@ import (
 type sinkMatcher func(saved checkpoint.Transform, in *Input) bool
 
 // matchUnnamedSinks updates the current names of the saved sinks and their helpers. A sink that matches no saved sink
-// keeps the one with its name, unless another sink matches that one.
+// keeps the one with its name, unless another sink matches that one, or the two have different names of their own.
 func matchUnnamedSinks(now map[string]string, from *checkpoint.Manifest, p *model.Pipeline, inputs []*Input) {
 	renamed := renamedManifest{Manifest: new(checkpoint.Manifest)}
 	*renamed.Manifest = *from
@@ -57,6 +57,11 @@ func matchUnnamedSinks(now map[string]string, from *checkpoint.Manifest, p *mode
 			if name == t.Name && moved[name] == "" {
 				moved[name] = name + lineage.DisplacedSuffix
 			}
+		}
+	}
+	for _, in := range unnamed {
+		if saved := findTransform(renamed.Transforms, in.Node.Name); saved != nil && moved[saved.Name] == "" && isOtherDestination(*saved, in.Node) {
+			moved[saved.Name] = saved.Name + lineage.DisplacedSuffix
 		}
 	}
 	for saved, name := range now {

@@ -53,7 +53,7 @@ func holdsTableRows(c *model.Collection) bool {
 func inputsOf(p *model.Pipeline) (all []*Input) {
 	for _, n := range p.Nodes() {
 		for port := range n.Inputs {
-			if !isConsumer(n) || n.Traits.ForwardsChanges && !feedsConsumer(n) { // such a helper ignores its input
+			if !isConsumer(n) || isUnusedHelper(n) {
 				continue
 			}
 			in := &Input{Consumer: model.Consumer{Node: n, Port: port}}
@@ -64,6 +64,9 @@ func inputsOf(p *model.Pipeline) (all []*Input) {
 	}
 	return all
 }
+
+// isUnusedHelper reports whether n is a helper whose output no consumer reads. Such a helper ignores its input.
+func isUnusedHelper(n *model.Node) bool { return n.Traits.ForwardsChanges && !feedsConsumer(n) }
 
 // feedsConsumer reports whether the output of n reaches a consumer.
 func feedsConsumer(n *model.Node) bool {

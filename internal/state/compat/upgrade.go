@@ -168,17 +168,20 @@ func (u *Upgrade) causeOf(in *Input) cause {
 	case u.isNew(n):
 		return cause{"it is new", u.isHelperOfEarlierRelease(n)}
 	case !in.Mirror && u.hasVerdict(n, runners.Refused):
-		if u.ambiguityReason(n) != "" {
-			return cause{}
+		if u.ambiguityReason(n) == "" {
+			return cause{"its types, windows or kind have changed", true}
 		}
-		return cause{"its types, windows or kind have changed", true}
+		if n.Traits.KeepsTable || len(u.savedTransforms[n.Name].Tables) == len(n.Inputs) { // whoever saved the state can be rebuilt too
+			return cause{"it has no name, and its state may belong to another transform", true}
+		}
+		return cause{}
 	case u.isRequested(in):
 		return cause{reason: "a rebuild was requested"}
 	case saved != nil && saved.Pending:
 		return cause{reason: "an earlier upgrade did not finish correcting it"}
 	case saved != nil && saved.Revisions != in.revisions(p), saved == nil && in.revisions(p) != "":
 		return cause{reason: "its revision has changed"}
-	case saved == nil && u.hasDigests() && u.isRewired(in):
+	case saved == nil && u.hasDigests() && (n.Traits.KeepsTable || u.isRewired(in)):
 		return cause{reason: "its input was not a table before"}
 	case (saved == nil || !u.isVerifiable(in)) && u.isRewired(in):
 		helper := slices.ContainsFunc(in.Origins, func(c *model.Collection) bool { return u.isHelperOfEarlierRelease(c.Producer) })

@@ -102,7 +102,7 @@ func (u *Upgrade) reportRebuild(in *Input, reason string) {
 			c.Details = append(c.Details, detail)
 		}
 	}
-	if name := list[0].Name; !in.Mirror && u.Saved(in) == nil && u.hasDigests() && !u.isNew(in.Node) && in.IsFromTable() {
+	if name := list[0].Name; !in.Mirror && u.Saved(in) == nil && u.hasDigests() && !u.isNew(in.Node) && in.IsFromTable() && !in.Node.Traits.KeepsTable { // the state came from a stream
 		u.addPlanChange(runners.Dropped, "state", in.Node, name+lineage.DisplacedSuffix)
 	}
 }

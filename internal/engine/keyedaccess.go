@@ -92,6 +92,9 @@ func (a *keyedAccess) SetTimer(i int, tag string, s binding.TimerSetting) error 
 		g.addTimerHold(int(spec.Clock), &t)
 	}
 	h.set(t)
+	if f := a.op.task.frozenClock; f != nil && f.OnSetTimer != nil {
+		f.OnSetTimer(a.op.Node, s.At, spec.Clock == binding.ProcessingTime)
+	}
 	return nil
 }
 

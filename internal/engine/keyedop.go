@@ -227,7 +227,9 @@ func (g *keyedOp) fireDueTimers(w *keyedWindow) {
 		clock := binding.EventTime
 		t, ok := r.timers[clock].popDue(g.watermark)
 		if !ok {
-			clock = binding.ProcessingTime
+			if clock = binding.ProcessingTime; g.op.task.frozenClock.keepsTimers() {
+				return
+			}
 			if t, ok = r.timers[clock].popDue(g.now); !ok {
 				return
 			}

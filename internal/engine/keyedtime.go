@@ -37,7 +37,7 @@ func (g *keyedOp) Advance(_ int, watermark model.Timestamp) {
 
 // AdvanceProcessingTime implements [Receiver]. It processes every window that is due at or before now.
 func (g *keyedOp) AdvanceProcessingTime(now model.Timestamp) {
-	for !g.op.Failed() {
+	for !g.op.Failed() && !g.op.task.frozenClock.keepsTimers() {
 		loadDueKeys(&g.wakeupQueues[binding.ProcessingTime], g.keys, backend.ProcessingTime, now)
 		due, ok := g.wakeupQueues[binding.ProcessingTime].popDue(now)
 		if !ok {

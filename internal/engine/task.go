@@ -72,6 +72,8 @@ type Task struct {
 	droppedSamples []DroppedSample // samples awaiting TakeDroppedSamples
 	quarantine     quarantineState
 	trace          *receiverTrace // nil unless the stage's first operator can be traced
+
+	frozenClock *FrozenClock // nil except in offline jobs
 }
 
 // A sender is the upstream side of an exchange.
@@ -93,6 +95,7 @@ type sender interface {
 // NewTask builds a task, converting a panic in user code into an error. After an error, there is nothing to close.
 func NewTask(cfg Config) (*Task, error) {
 	t := &Task{cfg: cfg, sentWatermark: model.MinTimestamp, lateThreshold: model.MinTimestamp, inputWatermark: model.MinTimestamp, unassignedSplitsWatermark: model.MinTimestamp, watermarkCap: model.MaxTimestamp, uncappedWatermark: model.MinTimestamp, now: model.MinTimestamp, slowestPeerWatermark: model.MaxTimestamp, firstKeyGroup: cfg.firstKeyGroup()}
+	t.frozenClock = frozenClockOf(cfg.Context)
 	if err := t.callWithRecover(nil, t.build); err != nil {
 		return nil, err
 	}
@@ -258,6 +261,9 @@ func (t *Task) advancePortWatermark(port int, advanced bool) {
 
 // AdvanceProcessingTime raises the processing time to now.
 func (t *Task) AdvanceProcessingTime(now model.Timestamp) error {
+	if t.frozenClock != nil && t.receiver != nil {
+		now = t.frozenClock.Now
+	}
 	switch {
 	case t.err != nil || now <= t.now:
 	case t.interruptedAdvance.awaitingBarrier && t.in.mainWatermarks().min >= model.EndOfGlobalWindow: // processing-time timers do not fire after the input has ended
@@ -318,6 +324,8 @@ func (t *Task) NextProcessingTime() model.Timestamp {
 		return model.MaxTimestamp
 	case t.receiver == nil:
 		return t.nextReaderWakeup()
+	case t.frozenClock != nil && t.now >= t.frozenClock.Now:
+		return model.MaxTimestamp
 	}
 	return t.receiver.NextProcessingTime()
 }

@@ -27,7 +27,7 @@ type Accumulator[K comparable, A any] struct {
 // A is a slice of the values. An accumulator that was spilled to disk may be saved as several partial accumulators. The
 // merge function must combine two of them, as the combiner's Merge method does.
 //
-// The output has the window and timestamps described for [ReadKeyed].
+// The output has the window and timestamps described for [ReadKeyed]. To repair accumulators, use [UpdateAccumulators].
 func ReadAccumulators[K comparable, A any](p *model.Pipeline, from *Savepoint, transform string, merge func(older, newer A) A, opts ...model.Option) model.PCollection[Accumulator[K, A]] {
 	src := newEntrySource(from, transform, reflect.TypeFor[K](), "ReadAccumulators", inspect.PendingState, inspect.ClosedState, inspect.WindowsState)
 	var decoders [][]*coder.UntypedMigration
@@ -43,19 +43,27 @@ func ReadAccumulators[K comparable, A any](p *model.Pipeline, from *Savepoint, t
 		if err := checkNoTrailingBytes(src.keyCoder.Decode(w.key, &acc.Key)); err != nil || len(w.Values) == 0 {
 			return err
 		}
-		for i, v := range w.Values {
-			var next A
-			if err := checkNoTrailingBytes(decoders[w.state][v.Version].Decode(v.Bytes, &next)); err != nil {
-				return fmt.Errorf("key %v: %w", acc.Key, err)
-			}
-			if i > 0 {
-				next = merge(acc.Value, next)
-			}
-			acc.Value = next
+		if err := acc.decodeValue(w.Values, decoders[w.state], merge); err != nil {
+			return err
 		}
 		out.Emit(acc)
 		return nil
 	})
+}
+
+// decodeValue sets a.Value to the result of merging the saved partial accumulators.
+func (a *Accumulator[K, A]) decodeValue(values []inspect.Encoded, decoders []*coder.UntypedMigration, merge func(older, newer A) A) error {
+	for i, v := range values {
+		var next A
+		if err := checkNoTrailingBytes(decoders[v.Version].Decode(v.Bytes, &next)); err != nil {
+			return fmt.Errorf("key %v: %w", a.Key, err)
+		}
+		if i > 0 {
+			next = merge(a.Value, next)
+		}
+		a.Value = next
+	}
+	return nil
 }
 
 // accumulatorDecoders returns decoders that read saved accumulators as type t. The result is indexed first by state and

@@ -7,35 +7,52 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/inspect"
+	"github.com/millrace/millrace/model"
 )
 
-// assembleSavepoint creates the savepoint t.Dir by copying t.From and replacing the target transform's state with the
-// state in the savepoint at builtPath. It works in a scratch directory, so that t.Dir never holds an unmodified copy of
-// t.From.
-func (t Target) assembleSavepoint(ctx context.Context, builtPath, scratch string) (err error) {
+// A replacement is a call of [Write] whose state has been built.
+type replacement struct {
+	Target
+	node      *model.Node // the target transform in the build function's pipeline
+	roundTrip bool        // see stateSink
+}
+
+// assembleSavepoint creates the savepoint r.Dir by copying r.From and replacing the target transform's state with the
+// state in the savepoint at builtPath.
+func (r replacement) assembleSavepoint(ctx context.Context, builtPath, scratch string) (err error) {
 	built, err := inspect.Open(builtPath)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, built.Close()) }()
-	m, err := t.manifestWithBuiltState(built)
-	if err == nil && t.From != nil {
-		err = t.From.c.CopyTo(vfs.Default, scratch)
-	}
+	m, err := r.manifestWithBuiltState(built)
 	if err != nil {
 		return err
+	}
+	return r.createSavepoint(m, scratch, func(store *checkpoint.Store) error { return r.replaceState(ctx, store, m, built) })
+}
+
+// createSavepoint creates the savepoint t.Dir from a copy of t.From without the target transform's state. The
+// fill function writes the new state, and lists it in m. The copy is in a scratch directory, so that t.Dir never
+// holds an unmodified copy of t.From.
+func (t Target) createSavepoint(m *checkpoint.Manifest, scratch string, fill func(*checkpoint.Store) error) error {
+	if t.From != nil {
+		if err := t.From.c.CopyTo(vfs.Default, scratch); err != nil {
+			return err
+		}
 	}
 	store, err := checkpoint.Open(vfs.Default, scratch, checkpoint.Options{KeyGroups: backend.DefaultKeyGroups, Logger: discardLogger})
 	if err != nil {
 		return err
 	}
-	if err = t.replaceState(ctx, store, m, built); err == nil {
+	if err = t.swapState(store, m, fill); err == nil {
 		err = commitManifest(store, m)
 	}
 	if err := errors.Join(err, store.Close()); err != nil {
@@ -52,7 +69,7 @@ func (t Target) assembleSavepoint(ctx context.Context, builtPath, scratch string
 }
 
 // manifestWithBuiltState returns the manifest of the new savepoint. The manifest still lists the states of the original
-// savepoint; replaceState updates that list. It returns an error if the job could not restore the newly built state in
+// savepoint; createSavepoint updates that list. It returns an error if the job could not restore the newly built state in
 // place of the original state.
 func (t Target) manifestWithBuiltState(built *inspect.Checkpoint) (*checkpoint.Manifest, error) {
 	states, err := built.StatesOf(t.Transform)
@@ -68,14 +85,7 @@ func (t Target) manifestWithBuiltState(built *inspect.Checkpoint) (*checkpoint.M
 	if watermark, _ := t.watermark(); stage.Watermark != watermark || len(stage.Midway) > 0 {
 		return nil, fmt.Errorf("%q reached the watermark %v instead of %v; the build function must not hold or shift the watermark", t.Transform, stage.Watermark, watermark)
 	}
-	m := new(checkpoint.Manifest)
-	if t.From != nil {
-		*m = *t.From.c.Manifest
-	}
-	m.Created, m.Savepoint = built.Manifest.Created, savepointName
-	if t.From != nil && t.From.c.Manifest.Savepoint == savepointName { // the scratch directory holds both savepoints, so their names must differ
-		m.Savepoint += "-again"
-	}
+	m := t.newManifest()
 	now := states[0].Transform
 	i := slices.IndexFunc(m.Transforms, func(saved checkpoint.Transform) bool { return saved.Name == t.Transform })
 	if i < 0 {
@@ -90,38 +100,90 @@ func (t Target) manifestWithBuiltState(built *inspect.Checkpoint) (*checkpoint.M
 	case saved.Windows != now.Windows:
 		return nil, fmt.Errorf("%q has the windows %s in the savepoint, but %s in the build function; apply the job's transforms.Window there", t.Transform, saved.Windows, now.Windows)
 	}
+	if saved, err := t.From.c.StatesOf(t.Transform); err == nil && saved[0].Name == inspect.WindowsState && states[0].Name != inspect.WindowsState {
+		return nil, fmt.Errorf("%q receives retractions in the job, so its state cannot be built from elements; use savepoint.UpdateAccumulators", t.Transform)
+	}
 	return m, nil
 }
 
-// replaceState replaces the target transform's states and indexes with the newly built ones, both in the store and in
-// manifest m.
-func (t Target) replaceState(ctx context.Context, store *checkpoint.Store, m *checkpoint.Manifest, built *inspect.Checkpoint) error {
-	isTarget := func(c checkpoint.Cell) bool {
-		transform, _ := inspect.SplitName(c.Name)
-		return transform == t.Transform
+// newManifest returns a copy of the original savepoint's manifest, or an empty manifest, for the new savepoint.
+func (t Target) newManifest() *checkpoint.Manifest {
+	m := new(checkpoint.Manifest)
+	if t.From != nil {
+		*m = *t.From.c.Manifest
 	}
-	var lastID uint32
-	for _, c := range m.Cells {
-		if lastID = max(lastID, c.ID); isTarget(c) {
+	m.Created, m.Savepoint, m.Cells = time.Now(), savepointName, slices.Clone(m.Cells)
+	if t.From != nil && t.From.c.Manifest.Savepoint == savepointName { // the scratch directory holds both savepoints, so their names must differ
+		m.Savepoint += "-again"
+	}
+	return m
+}
+
+func (t Target) ownsState(c checkpoint.Cell) bool {
+	transform, _ := inspect.SplitName(c.Name)
+	return transform == t.Transform
+}
+
+// swapState deletes the target transform's states and indexes from the store, and calls fill. It then removes
+// them from m, so that the new states have other IDs.
+func (t Target) swapState(store *checkpoint.Store, m *checkpoint.Manifest, fill func(*checkpoint.Store) error) error {
+	old := slices.Clone(m.Cells)
+	for _, c := range old {
+		if t.ownsState(c) {
 			if err := store.Apply(stateChanges{stateID: c.ID}); err != nil {
 				return err
 			}
 		}
 	}
-	m.Cells = slices.DeleteFunc(slices.Clone(m.Cells), isTarget)
+	err := fill(store)
+	m.Cells = slices.Concat(slices.DeleteFunc(old, t.ownsState), m.Cells[len(old):])
+	return err
+}
+
+// A putFunc writes a stored key and its value.
+type putFunc = func(key, value []byte)
+
+// addState adds a state with a new ID to the store and to m. The write function produces its entries.
+func addState(store *checkpoint.Store, m *checkpoint.Manifest, c checkpoint.Cell, format int, write func(id uint32, put putFunc) error) (err error) {
+	c.ID = 1
+	for _, other := range m.Cells {
+		c.ID = max(c.ID, other.ID+1)
+	}
+	m.Cells = append(m.Cells, c)
+	applying := store.Apply(stateChanges{c.ID, format, func(put putFunc) { err = write(c.ID, put) }})
+	return errors.Join(err, applying)
+}
+
+// replaceState adds the newly built states and indexes of the target transform to the store and to m.
+func (r replacement) replaceState(ctx context.Context, store *checkpoint.Store, m *checkpoint.Manifest, built *inspect.Checkpoint) error {
 	for _, c := range built.Manifest.Cells {
-		if !isTarget(c) {
+		indexed, isIndex := backend.IndexedStateName(c.Name, c.Schemas)
+		if !r.ownsState(c) || isIndex && r.newMerger(built, indexed) != nil { // the job rebuilds a missing index
 			continue
 		}
-		lastID++
-		entries := built.Entries(stateKeyPrefix(c.ID), stateKeyPrefix(c.ID+1))
-		err := store.Apply(stateChanges{ctx, lastID, entries, built.Manifest.Format})
-		if err := errors.Join(err, entries.Close(), context.Cause(ctx)); err != nil {
+		write := func(id uint32, put putFunc) error {
+			entries, key := built.Entries(stateKeyPrefix(c.ID), stateKeyPrefix(c.ID+1)), stateKeyPrefix(id)
+			for n := len(key); ctx.Err() == nil && entries.Next(); {
+				key = append(key[:n], entries.Key()[n:]...)
+				put(key, entries.Value())
+			}
+			return errors.Join(entries.Close(), context.Cause(ctx))
+		}
+		if g := r.newMerger(built, c.Name); g != nil {
+			write = func(id uint32, put putFunc) error { return g.write(ctx, id, put) }
+			if g.sameSchema {
+				c.Schemas = cellOf(r.From.c, g.saved).Schemas
+			}
+		}
+		if err := addState(store, m, c, built.Manifest.Format, write); err != nil {
 			return err
 		}
-		m.Cells = append(m.Cells, checkpoint.Cell{ID: lastID, Name: c.Name, Schemas: c.Schemas})
 	}
 	return nil
+}
+
+func cellOf(c *inspect.Checkpoint, s *inspect.State) checkpoint.Cell {
+	return c.Manifest.Cells[slices.IndexFunc(c.Manifest.Cells, func(cell checkpoint.Cell) bool { return cell.ID == s.ID })]
 }
 
 // commitManifest writes m as the next checkpoint. From the checkpoint that the store restored, it carries over whether
@@ -145,10 +207,9 @@ func stateKeyPrefix(id uint32) []byte { return binary.BigEndian.AppendUint32(nil
 // stateChanges implements [checkpoint.Changes]. It deletes all keys of the state with the given ID, and then writes the
 // replacement entries, if any.
 type stateChanges struct {
-	ctx     context.Context
 	stateID uint32
-	entries backend.Entries
 	format  int
+	write   func(putFunc)
 }
 
 func (c stateChanges) Format() int                 { return c.format }
@@ -162,11 +223,8 @@ func (c stateChanges) Drops() iter.Seq2[[]byte, []byte] {
 
 func (c stateChanges) Puts() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
-		key := stateKeyPrefix(c.stateID)
-		for n := len(key); c.entries != nil && c.ctx.Err() == nil && c.entries.Next(); {
-			if key = append(key[:n], c.entries.Key()[n:]...); !yield(key, c.entries.Value()) {
-				return
-			}
+		if more := true; c.write != nil {
+			c.write(func(key, value []byte) { more = more && yield(key, value) })
 		}
 	}
 }

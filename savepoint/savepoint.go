@@ -2,8 +2,8 @@
 // from a PCollection. Use it to analyze, bootstrap or repair state, like Flink's State Processor API.
 //
 // [ReadKeyed] reads the state cells and timers of a DoFn, and [ReadAccumulators] the accumulators of an aggregation.
-// [Write] replaces the state of one transform. They run in an ordinary bounded pipeline on the direct runner. See
-// docs/operations/inspecting-state.md.
+// [Write] replaces the state of one transform. They run in an ordinary bounded pipeline on the direct runner.
+// [UpdateAccumulators] repairs an aggregation without a pipeline. See docs/operations/inspecting-state.md.
 //
 // Invariant: the original checkpoint is never modified.
 package savepoint

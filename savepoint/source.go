@@ -66,10 +66,14 @@ func (s *entrySource) readWindows(p *model.Pipeline, opts []model.Option) model.
 	return transforms.Do(entries, func(_ context.Context, e model.Element[[]storedWindow], out transforms.Output[*storedWindow]) error {
 		for i := range e.Value {
 			w := &e.Value[i]
-			out.EmitAt(max(w.Bounds.Start, min(s.watermark, w.Bounds.MaxTimestamp())), w)
+			out.EmitAt(clampToWindow(s.watermark, w.Bounds), w)
 		}
 		return nil
 	})
+}
+
+func clampToWindow(t model.Timestamp, w model.Window) model.Timestamp {
+	return max(w.Start, min(t, w.MaxTimestamp()))
 }
 
 func (s *entrySource) Validate() error  { return s.err }

@@ -9,9 +9,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
@@ -21,7 +23,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A Target describes the savepoint that [Write] creates.
+// A Target describes the savepoint that [Write] or [UpdateAccumulators] creates.
 type Target struct {
 	// Dir is the new state directory, which must not contain state yet. Start the job with it as -restore or
 	// -state-dir.
@@ -43,11 +45,16 @@ type Target struct {
 // The transform starts with empty state and processes all elements. Its watermark then advances to the value saved for
 // it in Target.From. Windows and timers before that watermark fire, and their output is discarded. State that expires
 // before that watermark is dropped. An element without a timestamp gets the watermark as its timestamp.
+// Processing-time timers do not fire; those that are due fire when the job starts.
+//
+// A key of an aggregation whose accumulators are unchanged keeps its trigger state, pane counts and retractions. Write
+// fails if accumulators from [ReadAccumulators] cannot return to their own sliding windows or sessions, or if a change
+// would invalidate the retractions that a downstream transform expects. [UpdateAccumulators] supports both cases.
 //
 // The pipeline must be bounded and run without a state directory. The savepoint is created when the pipeline succeeds.
 // Temporary files, including a copy of Target.From, are kept in the parent directory of Target.Dir.
 func Write[T any](c model.PCollection[T], to Target, build func(model.PCollection[T]), opts ...model.Option) {
-	s := &stateSink[T]{target: to, pipeline: c.Pipeline(), build: build}
+	s := &stateSink[T]{target: to, pipeline: c.Pipeline(), build: build, roundTrip: readsStateOf(c.Pipeline(), to.Transform)}
 	s.elementCoder, s.err = coder.For[T]()
 	transforms.Write(c, sink.Sink[T](s), opts...)
 }
@@ -59,6 +66,7 @@ type stateSink[T any] struct {
 	pipeline     *model.Pipeline
 	build        func(model.PCollection[T])
 	elementCoder *coder.Coder[T]
+	roundTrip    bool // the pipeline reads the saved state of the target transform
 	err          error
 }
 
@@ -106,20 +114,26 @@ func (s *stateSink[T]) Open(_ context.Context, shard sink.Shard) (sink.Writer[T]
 			return nil, fmt.Errorf("savepoint.Write needs a bounded pipeline, but %s is unbounded", n.Name)
 		}
 	}
-	if err := checkpoint.CheckCopyDestination(vfs.Default, s.target.Dir); err != nil {
+	dir, err := s.target.createWorkDir()
+	if err != nil {
 		return nil, err
 	}
-	dir, err := filepath.Abs(s.target.Dir)
+	return newSpoolWriter(dir, s.elementCoder)
+}
+
+// createWorkDir checks that t.Dir can be created, and creates a temporary directory beside it.
+func (t Target) createWorkDir() (string, error) {
+	if err := checkpoint.CheckCopyDestination(vfs.Default, t.Dir); err != nil {
+		return "", err
+	}
+	dir, err := filepath.Abs(t.Dir)
 	if err == nil {
 		err = os.MkdirAll(filepath.Dir(dir), 0o755)
 	}
 	if err == nil {
 		dir, err = os.MkdirTemp(filepath.Dir(dir), filepath.Base(dir)+".tmp")
 	}
-	if err != nil {
-		return nil, err
-	}
-	return newSpoolWriter(dir, s.elementCoder)
+	return dir, err
 }
 
 func (s *stateSink[T]) Abort(_ context.Context, prepared []sink.Committable) (err error) {
@@ -142,14 +156,17 @@ func (s *stateSink[T]) Commit(ctx context.Context, prepared []sink.Committable) 
 	src := &spoolSource[T]{dir: work, elementCoder: s.elementCoder, watermark: watermark, allElementsRead: make(chan struct{})}
 	var p model.Pipeline
 	s.build(transforms.Read(&p, source.Source[T](src), model.Name("savepoint input")))
-	if !slices.ContainsFunc(p.Nodes(), func(n *model.Node) bool { return n.Name == s.target.Transform }) {
+	i := slices.IndexFunc(p.Nodes(), func(n *model.Node) bool { return n.Name == s.target.Transform })
+	if i < 0 {
 		return fmt.Errorf("the build function added no transform named %q; name it with model.Name", s.target.Transform)
 	}
-	built, err := runJobUntilInputRead(ctx, &p, filepath.Join(work, "built"), src.allElementsRead)
+	frozen := engine.WithFrozenClock(ctx, engine.FrozenClock{Now: model.TimestampOf(time.Now()), KeepsTimers: true})
+	built, err := runJobUntilInputRead(frozen, &p, filepath.Join(work, "built"), src.allElementsRead)
 	if err != nil {
 		return fmt.Errorf("building the state of %q: %w", s.target.Transform, err)
 	}
-	return s.target.assembleSavepoint(ctx, built, filepath.Join(work, "assembled"))
+	r := replacement{Target: s.target, node: p.Nodes()[i], roundTrip: s.roundTrip}
+	return r.assembleSavepoint(ctx, built, filepath.Join(work, "assembled"))
 }
 
 var discardLogger = slog.New(slog.DiscardHandler)

@@ -95,6 +95,24 @@ func (s StoredState) Lookup(group int, key []byte, visit func(*StoredEntry) erro
 	})
 }
 
+// Encode calls put with the stored keys and values of e, for the state with the given ID. It is the inverse of Scan for
+// keyed layouts.
+func (s StoredState) Encode(id uint32, e *StoredEntry, put func(key, value []byte)) {
+	key := binary.BigEndian.AppendUint32(nil, id)
+	if s.Layout == ByWindow {
+		key = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(key, sortableTime(e.Window.End)), sortableTime(e.Window.Start))
+	}
+	key = slices.Clip(append(appendKeyGroup(key, e.Group), e.Key...))
+	chunks, marker, payload := e.Journal, []byte{journalChunkMarker}, []byte{byte(e.JournalVersion)}
+	if last := len(e.Values) - 1; last >= 0 {
+		chunks, marker, payload = e.Values[:last], nil, e.Values[last]
+	}
+	put(key, append(appendChunkCount(nil, uint32(len(chunks))), payload...))
+	for n, chunk := range chunks {
+		put(binary.BigEndian.AppendUint32(key, uint32(n)), slices.Concat(marker, chunk))
+	}
+}
+
 type storedReader struct {
 	StoredState
 	sizesOnly     bool

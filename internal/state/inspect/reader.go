@@ -36,6 +36,13 @@ func (r *reader) advance(rest []byte, err error) {
 	r.fail(err)
 }
 
+// readDecoded is like advance, and returns the bytes that the decoder consumed.
+func (r *reader) readDecoded(rest []byte, err error) []byte {
+	consumed := r.src[:len(r.src)-len(rest)]
+	r.advance(rest, err)
+	return consumed
+}
+
 // expectEOF returns the first error, or an error if input remains.
 func (r *reader) expectEOF() error {
 	if len(r.src) > 0 {

@@ -32,6 +32,9 @@ type Window struct {
 	Cells  []Cell
 	Timers []Timer
 
+	// Header is the encoded metadata that precedes an accumulator, such as pane counts and trigger state.
+	Header []byte
+
 	cellStates [][]byte // encoded state of each cell, in schema order
 }
 
@@ -114,7 +117,7 @@ func (s *State) newDecoder(version int) (windowDecoder, error) {
 		frame, err := migrationFrom[closedFrame](stored.Frame)
 		return func(r *reader, w *Window) {
 			var f closedFrame
-			r.advance(frame.Decode(r.src, &f))
+			w.Header = r.readDecoded(frame.Decode(r.src, &f))
 			if w.Panes = f.Panes; f.Live {
 				value(r, w)
 			}
@@ -123,7 +126,7 @@ func (s *State) newDecoder(version int) (windowDecoder, error) {
 		frame, err := migrationFrom[windowFrame](stored.Frame)
 		return func(r *reader, w *Window) {
 			var f windowFrame
-			r.advance(frame.Decode(r.src, &f))
+			w.Header = r.readDecoded(frame.Decode(r.src, &f))
 			if w.Bounds, w.Panes = f.Window, f.Panes; f.Live {
 				value(r, w)
 			}

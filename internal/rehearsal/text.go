@@ -33,23 +33,36 @@ func (w *textWriter) text(v reflect.Value, depth int) string {
 	switch v.Kind() {
 	case reflect.Invalid:
 		return "nil"
-	case reflect.Pointer, reflect.Interface:
+	case reflect.Interface:
+		v = makeAddressable(v)
+		if err, ok := v.Interface().(error); ok && !(v.Elem().Kind() == reflect.Pointer && v.Elem().IsNil()) {
+			// The unexported fields of an error value are ignored, because they often hold a stack trace.
+			if t := reflect.Indirect(v.Elem()).Type(); t.Kind() == reflect.Struct && hasExportedFields(t) {
+				return strconv.Quote(err.Error()) + " " + w.text(v.Elem(), depth+1)
+			}
+			return strconv.Quote(err.Error())
+		}
 		return w.text(v.Elem(), depth+1)
+	case reflect.Pointer:
+		return w.text(v.Elem(), depth+1)
+	case reflect.Slice, reflect.Map:
+		if v.IsNil() { // JSON and SQL distinguish null from an empty list
+			return "nil"
+		}
 	case reflect.String:
 		return strconv.Quote(v.String())
 	}
 	v = makeAddressable(v)
-	switch m := v.Addr().Interface().(type) {
-	case encoding.TextMarshaler:
+	if m, ok := v.Addr().Interface().(encoding.TextMarshaler); ok {
 		// Ignore MarshalText for a struct with exported fields. The method may be promoted from an embedded field, such as
 		// a time.Time, and would then omit the other fields.
-		if v.Kind() != reflect.Struct || !slices.ContainsFunc(reflect.VisibleFields(v.Type()), func(f reflect.StructField) bool { return f.IsExported() }) {
-			if text, err := m.MarshalText(); err == nil {
+		if v.Kind() != reflect.Struct || !hasExportedFields(v.Type()) {
+			if text, err := m.MarshalText(); err == nil && (v.CanInt() || v.CanUint() || v.CanFloat()) { // a sink may write either form
+				return strconv.Quote(string(text)) + " " + scalarText(v)
+			} else if err == nil {
 				return strconv.Quote(string(text))
 			}
 		}
-	case error:
-		return strconv.Quote(m.Error())
 	}
 	var parts []string
 	switch v.Kind() {
@@ -63,7 +76,7 @@ func (w *textWriter) text(v reflect.Value, depth int) string {
 		return "{" + strings.Join(parts, ", ") + "}"
 	case reflect.Slice, reflect.Array:
 		if v.Type().Elem().Kind() == reflect.Uint8 {
-			return strconv.Quote(string(v.Bytes()))
+			return "bytes(" + strconv.Quote(string(v.Bytes())) + ")"
 		}
 		for i := range v.Len() {
 			parts = append(parts, w.text(v.Index(i), depth+1))
@@ -73,6 +86,7 @@ func (w *textWriter) text(v reflect.Value, depth int) string {
 			parts = append(parts, w.text(key, depth+1)+": "+w.text(value, depth+1))
 		}
 		slices.Sort(parts)
+		return "{" + strings.Join(parts, ", ") + "}"
 	case reflect.Func, reflect.Chan, reflect.UnsafePointer:
 		if v.Kind() != reflect.Func || v.IsNil() || !v.Type().CanSeq() {
 			return v.Kind().String()
@@ -85,6 +99,30 @@ func (w *textWriter) text(v reflect.Value, depth int) string {
 		return scalarText(v)
 	}
 	return "[" + strings.Join(parts, ", ") + "]"
+}
+
+func hasExportedFields(t reflect.Type) bool {
+	return slices.ContainsFunc(reflect.VisibleFields(t), reflect.StructField.IsExported)
+}
+
+// structTags lists the struct tags in t, which determine the JSON keys and column names that sinks write.
+func structTags(t reflect.Type, seen map[reflect.Type]bool) (tags string) {
+	if seen[t] {
+		return ""
+	}
+	switch seen[t] = true; t.Kind() {
+	case reflect.Struct:
+		for i := range t.NumField() {
+			f := t.Field(i)
+			if f.Tag != "" {
+				tags += fmt.Sprintf("%s `%s` ", f.Name, f.Tag)
+			}
+			tags += structTags(f.Type, seen)
+		}
+	case reflect.Map, reflect.Pointer, reflect.Slice, reflect.Array:
+		return structTags(t.Elem(), seen)
+	}
+	return tags
 }
 
 func scalarText(v reflect.Value) string {

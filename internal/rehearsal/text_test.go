@@ -23,8 +23,8 @@ func TestCanonicalText(t *testing.T) {
 	}{
 		{"ann,\x1b\n", `"ann,\x1b\n"`, `"ann"`},
 		{model.KVOf(1, slices.Values([]int{3, 2})), "{Key: 1, Value: [2, 3]}", "1"},
-		{stamped{at, map[string]*int{"b": nil, "a": &n}}, `{Time: "1970-01-01T00:00:00Z", hidden: ["a": 7, "b": nil]}`, `"1970-01-01T00:00:00Z"`},
-		{[]any{math.NaN(), []byte("x"), errors.New("e")}, `[NaN, "x", "e"]`, `[NaN, "x", "e"]`},
+		{stamped{at, map[string]*int{"b": nil, "a": &n}}, `{Time: "1970-01-01T00:00:00Z", hidden: {"a": 7, "b": nil}}`, `"1970-01-01T00:00:00Z"`},
+		{[]any{math.NaN(), []byte("x"), errors.New("e")}, `[NaN, bytes("x"), "e"]`, `[NaN, bytes("x"), "e"]`},
 	} {
 		text, err := canonicalText(reflect.ValueOf(c.value))
 		key, _ := canonicalText(guessKeyField(reflect.ValueOf(c.value)))
@@ -40,5 +40,36 @@ func TestCyclicValueIsAnError(t *testing.T) {
 	n.Left, n.Right = n, n
 	if _, err := canonicalText(reflect.ValueOf(n)); err == nil {
 		t.Error("no error")
+	}
+}
+
+type failure struct{ Code int }
+
+func (failure) Error() string { return "failed" }
+
+type hiddenFailure struct{ code int }
+
+func (hiddenFailure) Error() string { return "failed" }
+
+type level int
+
+func (level) MarshalText() ([]byte, error) { return []byte("unknown"), nil }
+
+func TestValuesThatASinkCanTellApartDiffer(t *testing.T) {
+	for _, c := range [][2]any{
+		{failure{1}, failure{2}},
+		{hiddenFailure{1}, hiddenFailure{2}},
+		{[]error{&failure{1}}, []error{&failure{2}}},
+		{[]int{}, []int(nil)},
+		{[]byte{}, []byte(nil)},
+		{map[int]int{}, map[int]int(nil)},
+		{map[int]int{}, []int{}},
+		{"x", []byte("x")},
+		{level(1), level(2)},
+	} {
+		a, _ := canonicalText(reflect.ValueOf(c[0]))
+		if b, _ := canonicalText(reflect.ValueOf(c[1])); a == b {
+			t.Errorf("%#v and %#v are both %s", c[0], c[1], a)
+		}
 	}
 }

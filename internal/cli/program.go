@@ -83,6 +83,11 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 	} else if err != nil {
 		return ExitUsage
 	}
+	if protocol.Dir != "" {
+		if p.rehearse = protocol.Dir; !setFlags["log-level"] {
+			p.logLevel = slog.LevelWarn
+		}
+	}
 	logger := p.logger(stderr, p.logLevel)
 	fail := func(code int, err error) int {
 		if p.logJSON { // log the error as one JSON line, regardless of -log-level

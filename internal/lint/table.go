@@ -23,6 +23,7 @@ type Layer struct {
 var Table = []Layer{
 	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/peek", "internal/util/quota", "internal/util/usercode", "internal/util/usermetric"}, Only: []string{}},
 	{Packages: []string{"model"}},
+	{Packages: []string{"internal/rehearsal/protocol"}, Only: []string{"model"}},
 	{Packages: []string{"internal/util/typename", "internal/util/slicepool", "internal/util/splitmix"}, Only: []string{}},
 	{Packages: []string{"model/coder"}, Only: []string{"internal/util/typename"}}, // independent of the pipeline graph
 	{Packages: []string{"internal/state/binding"}},                                // independent of specific state types
@@ -99,7 +100,6 @@ var Table = []Layer{
 	{Packages: []string{"testing/fnengine"}, Only: []string{}},
 	{Packages: []string{"testing/reference"}, Only: []string{"model", "windowing"}},
 	{Packages: []string{"testing/..."}, Together: true},
-	{Packages: []string{"internal/rehearsal/protocol"}, Only: []string{"model"}},
 	{Packages: []string{"internal/rehearsal"}, Only: []string{"model", "model/source", "internal/engine", "internal/state/msglog", "runners/direct", "internal/rehearsal/protocol"}},
 	{Packages: []string{"internal/cli"}, Only: []string{"model", "internal/rehearsal", "internal/rehearsal/protocol", "internal/util/httplimit", "runners", "runners/direct", "runners/metrics", "runners/restart", "runners/status"}},
 	{Packages: []string{"local"}, Only: []string{"model", "internal/cli", "runners", "runners/direct", "runners/restart", "runners/status"}},

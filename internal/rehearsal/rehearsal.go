@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -32,14 +33,19 @@ func Run(ctx context.Context, p *model.Pipeline, program direct.Runner, dir stri
 	if err != nil {
 		return err
 	}
-	inputs, sinks, err := replaceSourcesAndSinks(p, q, out)
+	result := protocol.Result{Inputs: map[string]protocol.Input{}, Tags: map[string]string{}, Timers: map[string]protocol.Timers{}}
+	timers := timerLog{now: q.Now, byTransform: map[string]protocol.Timers{}}
+	inputs, err := replaceSourcesAndSinks(p, q, out, &result)
 	if err == nil {
+		ctx = engine.WithFrozenClock(protocol.WithIsolatedJob(ctx), engine.FrozenClock{Now: q.Now, OnSetTimer: timers.record})
 		err = runToEnd(ctx, p, program, dir)
 	}
 	if err = errors.Join(err, out.close()); err != nil {
 		return err
 	}
-	result := protocol.Result{Inputs: map[string]protocol.Input{}, Sinks: sinks}
+	for name, t := range timers.byTransform {
+		result.Timers[nameInEarlierRun(p, name, q.Repeat)] = t
+	}
 	for name, in := range inputs {
 		result.Inputs[name] = in.summary
 	}
@@ -47,9 +53,9 @@ func Run(ctx context.Context, p *model.Pipeline, program direct.Runner, dir stri
 }
 
 // replaceSourcesAndSinks replaces the sources and sinks of p with versions that have no external effects. It returns
-// the new sources and the sink names, using the names from the earlier rehearsal, if any, so that the results can be
-// compared. Transform kinds and names in p stay unchanged, so that p remains compatible with the same checkpoints.
-func replaceSourcesAndSinks(p *model.Pipeline, q protocol.Request, out *recordFile) (inputs map[string]*boundedSource, sinks []string, err error) {
+// the new sources and adds the sinks to the result, under their names in the earlier rehearsal, if any. Transform kinds
+// and names in p stay unchanged, so that p remains compatible with the same checkpoints.
+func replaceSourcesAndSinks(p *model.Pipeline, q protocol.Request, out *recordFile, result *protocol.Result) (inputs map[string]*boundedSource, err error) {
 	inputs = map[string]*boundedSource{}
 	var errs []error
 	for _, n := range p.Nodes() {
@@ -59,14 +65,15 @@ func replaceSourcesAndSinks(p *model.Pipeline, q protocol.Request, out *recordFi
 		name := nameInEarlierRun(p, n.Name, q.Repeat)
 		switch spec := n.Spec.(type) {
 		case engine.SourceSpec:
-			if reason := readSideEffectReason(spec); reason != "" {
+			if reason := rejectionReason(spec); reason != "" {
 				reject("%s; compare the versions on a copy of the input instead", reason)
 				continue
 			}
 			inputs[name] = newBoundedSource(n, name, q)
 			n.Spec = inputs[name].spec()
 		case outputSpec:
-			sinks = append(sinks, name)
+			result.Sinks = append(result.Sinks, name)
+			result.Tags[name] = structTags(n.Inputs[0].Type, map[reflect.Type]bool{})
 			n.Spec = newRecorder(n, name, out)
 		case engine.SinkSpec:
 			reject("the sink was not added by transforms.Write, so it cannot be replaced")
@@ -76,10 +83,10 @@ func replaceSourcesAndSinks(p *model.Pipeline, q protocol.Request, out *recordFi
 			}
 		}
 	}
-	if len(sinks) == 0 && len(errs) == 0 {
+	if len(result.Sinks) == 0 && len(errs) == 0 {
 		errs = append(errs, errors.New("the pipeline has no sink, ForEach or Print, so millrace rehearse has no output to compare"))
 	}
-	return inputs, sinks, errors.Join(errs...)
+	return inputs, errors.Join(errs...)
 }
 
 // nameInEarlierRun returns the name that a transform had in the earlier run, or else its current name.
@@ -98,7 +105,7 @@ func nameInEarlierRun(p *model.Pipeline, name string, earlier *protocol.Result) 
 		}
 	}
 	for _, c := range candidates {
-		if _, ok := earlier.Inputs[c]; ok || slices.Contains(earlier.Sinks, c) {
+		if _, ok := earlier.Inputs[c]; ok || slices.Contains(earlier.Sinks, c) || earlier.Timers[c].Set > 0 {
 			return c
 		}
 	}
@@ -108,9 +115,10 @@ func nameInEarlierRun(p *model.Pipeline, name string, earlier *protocol.Result) 
 // runToEnd runs the isolated pipeline until its input has ended and all windows have fired.
 func runToEnd(ctx context.Context, p *model.Pipeline, program direct.Runner, dir string) error {
 	// Only selected options are copied from the program's runner, so that checkpoint storage, quarantine and any future
-	// option stay off. Restarts stay off too, because they would record elements twice.
+	// option stay off. Restarts stay off too, because they would record elements twice. With one task per stage and a
+	// watermark after each element, the order of a source's elements and watermarks does not depend on timing.
 	runner := direct.Runner{
-		Parallelism: program.Parallelism, SourceBatch: program.SourceBatch, Logger: program.Logger,
+		Parallelism: 1, SourceBatch: 1, Logger: program.Logger,
 		Checkpoints: direct.Checkpoints{
 			Dir: protocol.StateDir(dir), Retain: 1, Memory: program.Checkpoints.Memory,
 			AllowDropped: program.Checkpoints.AllowDropped, AllowChangedIO: program.Checkpoints.AllowChangedIO,

@@ -18,13 +18,13 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// readSideEffectReason returns the reason why a rehearsal must not read the source, or "".
-func readSideEffectReason(spec engine.SourceSpec) string {
+// rejectionReason returns the reason why a pipeline with this source cannot be rehearsed, or "".
+func rejectionReason(spec engine.SourceSpec) string {
 	if reason := engine.NotReplayableReason(spec); reason != "" {
 		return "the source is not replayable: " + reason
 	}
-	if s, ok := source.As[source.SideEffecting](spec.Reads()); ok {
-		return s.ReadSideEffects()
+	if _, ok := source.As[source.SideEffecting](spec.Reads()); ok { // a source that declares side effects is not read
+		return ""
 	}
 	if engine.AcknowledgingSourceOf(spec) != nil {
 		return "the source takes acknowledgements, so reading may consume its input, and it does not declare otherwise with source.SideEffecting"
@@ -36,8 +36,9 @@ func readSideEffectReason(spec engine.SourceSpec) string {
 // summarizes the elements read. The first rehearsal ends a split at the end of its backlog. Later rehearsals end the
 // split after the same number of elements as the first.
 type boundedSource struct {
-	wrapped engine.SourceSpec
-	request protocol.Request
+	wrapped     engine.SourceSpec
+	description string
+	request     protocol.Request
 	// elementCountBySplit maps each [splitKey] to the number of elements to read. It is nil if no earlier run had this source.
 	elementCountBySplit map[string]int64
 
@@ -47,8 +48,11 @@ type boundedSource struct {
 }
 
 func newBoundedSource(n *model.Node, name string, q protocol.Request) *boundedSource {
-	in := &boundedSource{wrapped: n.Spec.(engine.SourceSpec), request: q}
+	in := &boundedSource{wrapped: n.Spec.(engine.SourceSpec), description: engine.Describe(n), request: q}
 	in.summary = protocol.Input{Splits: map[string]int64{}, Type: describeTypeStructure(n.Outputs[0].Type, map[reflect.Type]bool{})}
+	if s, ok := source.As[source.SideEffecting](in.wrapped.Reads()); ok {
+		in.summary.Unread = s.ReadSideEffects()
+	}
 	if q.Repeat != nil {
 		in.elementCountBySplit = q.Repeat.Inputs[name].Splits
 	}
@@ -63,7 +67,35 @@ func splitKey(id string) string { return strconv.Quote(id) }
 type boundedSourceSpec struct{ *engine.ReadSpec }
 
 func (in *boundedSource) spec() engine.SourceSpec {
+	if in.summary.Unread != "" {
+		return boundedSourceSpec{engine.NewReadSpec[reflect.Value](unreadSource{bounded: in.Bounded(), description: in.description})}
+	}
 	return boundedSourceSpec{engine.NewReadSpec[reflect.Value](in)}
+}
+
+// An unreadSource replaces a source that must not be read, and serves as its own reader. It ends each checkpointed split
+// at once. It has no reference to the real source, and so cannot list, open or acknowledge its splits.
+type unreadSource struct {
+	bounded     bool
+	description string
+	split       source.Split
+}
+
+func (s unreadSource) Bounded() bool                                     { return s.bounded }
+func (s unreadSource) Describe() string                                  { return s.description }
+func (unreadSource) Splits(context.Context, int) ([]source.Split, error) { return nil, nil }
+func (s unreadSource) Position() source.Split                            { return s.split }
+func (unreadSource) Watermark() model.Timestamp                          { return model.MinTimestamp }
+func (unreadSource) Progress() source.Progress                           { return source.Progress{} }
+func (unreadSource) Close() error                                        { return nil }
+
+func (s unreadSource) Open(_ context.Context, split source.Split) (source.Reader[reflect.Value], error) {
+	s.split = split
+	return s, nil
+}
+
+func (unreadSource) Read(context.Context, int, func(*reflect.Value, model.Timestamp)) (source.Status, error) {
+	return source.Status{Done: true}, nil
 }
 
 func (s boundedSourceSpec) Head(op *engine.Op, outs [][]any) engine.SplitOpener {
@@ -169,6 +201,7 @@ type reader struct {
 	parent            *boundedSource
 	key               string
 	remainingElements int64 // the maximum number of elements still to read
+	impatient         bool  // Read no longer waits for elements
 
 	backlogMarked        bool
 	backlog              source.Backlogged // nil if the real reader cannot report its backlog; initialProgressTotal is used instead
@@ -183,7 +216,31 @@ const replayReadTimeout = 10 * time.Second
 // maxPollInterval is the longest pause between two reads of a split, as in a drain.
 const maxPollInterval = 10 * time.Millisecond
 
-func (r *reader) Read(ctx context.Context, limit int, emit func(*reflect.Value, model.Timestamp)) (status source.Status, err error) {
+// maxFetchWait is how long Read waits for the next element of a split before it lets the other splits proceed.
+const maxFetchWait = 2 * time.Second
+
+// Read waits for an element or the end of the split, so that splits take turns in an order that does not depend on the
+// latency of their server. After one timeout it stops waiting, because a split may depend on the progress of another.
+func (r *reader) Read(ctx context.Context, limit int, emit func(*reflect.Value, model.Timestamp)) (source.Status, error) {
+	for start, before := time.Now(), r.remainingElements; ; {
+		status, err := r.poll(ctx, limit, emit)
+		switch {
+		case err != nil || status.Done || ctx.Err() != nil:
+			return status, err
+		case r.remainingElements < before:
+			return source.Status{}, nil
+		case r.impatient || time.Since(start) > maxFetchWait:
+			r.impatient = true
+			return status, nil
+		}
+		time.Sleep(status.ResumeAfter)
+		if clocked, ok := source.As[source.Clocked](r.untypedReader); ok {
+			clocked.AdvanceProcessingTime(model.TimestampOf(time.Now()))
+		}
+	}
+}
+
+func (r *reader) poll(ctx context.Context, limit int, emit func(*reflect.Value, model.Timestamp)) (status source.Status, err error) {
 	var count int64
 	var digest uint64
 	defer func() { r.parent.addToSummary(r.key, count, digest) }()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/rehearsal/protocol"
 	"github.com/millrace/millrace/internal/runner/control"
 	"github.com/millrace/millrace/internal/runner/diagnostics"
 	"github.com/millrace/millrace/internal/runner/env"
@@ -140,8 +141,11 @@ func (j *job) setResult(report runners.Report, err error) {
 }
 
 // configure validates the options and plans p.
-func (j *job) configure(p *model.Pipeline) (pl *plan.Plan, err error) {
+func (j *job) configure(ctx context.Context, p *model.Pipeline) (pl *plan.Plan, err error) {
 	defer close(j.recorderReady)
+	if err := protocol.CheckJob(ctx); err != nil {
+		return nil, err
+	}
 	if j.cfg, err = j.cfg.withDefaults(); err != nil {
 		return nil, err
 	}
@@ -154,7 +158,7 @@ func (j *job) configure(p *model.Pipeline) (pl *plan.Plan, err error) {
 
 // openSharedState creates the state that all attempts share.
 func (j *job) openSharedState(ctx context.Context, p *model.Pipeline) (err error) {
-	pl, err := j.configure(p)
+	pl, err := j.configure(ctx, p)
 	if err != nil {
 		return err
 	}

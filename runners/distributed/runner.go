@@ -12,6 +12,7 @@ import (
 	jobpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/jobmanagement_v1"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/rehearsal/protocol"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/fnapi"
 	"github.com/millrace/millrace/model"
@@ -104,6 +105,9 @@ func (r Runner) Run(ctx context.Context, p *model.Pipeline) (runners.Report, err
 // Start submits p and returns once the job service has accepted it. Unless r.Workers is set, the workers run in this
 // process, so the job ends when the process exits or ctx is done.
 func (r Runner) Start(ctx context.Context, p *model.Pipeline) (runners.Job, error) {
+	if err := protocol.CheckJob(ctx); err != nil {
+		return nil, err
+	}
 	if r.Endpoint == "" {
 		return nil, errors.New("distributed: the job service address is not set; set -endpoint or millrace.Options.Engine.Endpoint to an address such as localhost:8099")
 	}

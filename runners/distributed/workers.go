@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/millrace/millrace/internal/rehearsal/protocol"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/fnapi"
 	"github.com/millrace/millrace/model"
@@ -82,6 +83,9 @@ func (w *workerPool) close() {
 //
 // If r.Launch is set, Work runs as the launched worker and returns when the portable runner stops it.
 func (r Runner) Work(ctx context.Context, p *model.Pipeline) error {
+	if err := protocol.CheckJob(ctx); err != nil {
+		return err
+	}
 	r, plan, err := r.buildPlan(p)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/rehearsal/protocol"
 	"github.com/millrace/millrace/internal/runner/diagnostics"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/model"
@@ -74,6 +75,9 @@ func (j *job) run(ctx context.Context) {
 
 // openAndRun opens the application, and runs the configured operation.
 func (j *job) openAndRun(ctx context.Context) error {
+	if err := protocol.CheckJob(ctx); err != nil {
+		return err
+	}
 	from, err := j.compatibleRestoreCheckpoint(ctx)
 	if err != nil {
 		return err

@@ -30,7 +30,7 @@ func runRehearse(args []string, stdout, stderr io.Writer) error {
 		fs.Int64Var(&r.Request.Limit, "limit", 1_000_000, "maximum `number` of elements to read from each split")
 		fs.IntVar(&r.Show, "show", 20, "maximum `number` of keys to print for each sink and kind of difference")
 		fs.BoolVar(&r.Request.AllowAsync, "allow-async", false, "let Async transforms call their services, in up to three runs")
-		fs.BoolVar(&r.Request.AdvanceWatermarks, "advance-watermarks", false, "advance watermarks while reading; which elements are late then depends on timing")
+		fs.BoolVar(&r.Request.AdvanceWatermarks, "advance-watermarks", false, "advance watermarks after each element, instead of at the end of the input")
 	})
 	switch {
 	case err != nil:

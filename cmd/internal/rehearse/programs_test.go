@@ -2,11 +2,13 @@ package rehearse
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -22,7 +24,9 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
 	"github.com/millrace/millrace/windowing"
@@ -39,7 +43,33 @@ func TestMain(m *testing.M) {
 	fs.StringVar(&a.input, "input", "", "")
 	fs.StringVar(&a.broker, "broker", "", "")
 	fs.Bool("rehearse", false, "the program's own flag")
-	local.Program{Flags: fs, Build: func(p *model.Pipeline) error { return a.build(p) }, Then: func(runners.Report) error { return a.note("Then") }}.Main()
+	program := local.Program{Flags: fs, Build: func(p *model.Pipeline) error { return a.build(p) }, Then: func(runners.Report) error { return a.note("Then") }}
+	switch version {
+	case "own-arguments":
+		dir := os.Args[slices.Index(os.Args, "-dir")+1]
+		os.Clearenv()
+		os.Exit(program.Run([]string{"-dir", dir, "-input", "sequence", "-state-dir", filepath.Join(dir, "state")}, os.Stdout, os.Stderr))
+	case "direct", "local":
+		a.dir, a.input = os.Args[slices.Index(os.Args, "-dir")+1], "sequence"
+		fmt.Println(a.runWithoutProgram())
+		os.Exit(1)
+	}
+	program.Main()
+}
+
+// runWithoutProgram passes the pipeline to the runner that the version names.
+func (a app) runWithoutProgram() (err error) {
+	var p model.Pipeline
+	if err := a.build(&p); err != nil {
+		return err
+	}
+	ctx, state := context.Background(), filepath.Join(a.dir, "state")
+	if a.version == "direct" {
+		_, err = direct.Runner{Checkpoints: direct.Checkpoints{Dir: state}}.Run(ctx, &p)
+	} else {
+		_, err = local.Run(ctx, &p, local.Options{StateDir: state})
+	}
+	return err
 }
 
 // An app sums lines such as "ann,1.5" by name, and rounds the sums.
@@ -79,6 +109,9 @@ func (a app) lines(p *model.Pipeline) model.PCollection[string] {
 	case "sequence":
 		return transforms.Map(transforms.Read(p, source.Sequence{Unbounded: true}, name), func(n int64) string { return fmt.Sprintf("k%d,1", n%3) })
 	}
+	if a.version == "capture" {
+		return transforms.Read(p, captureSource{ackingSource{followed, a}}, name)
+	}
 	if a.version == "queue" {
 		return transforms.Read(p, ackingSource{followed, a}, name)
 	}
@@ -90,6 +123,10 @@ func (a app) build(p *model.Pipeline) error {
 		if err := os.WriteFile(filepath.Join(a.dir, "in", "9"), []byte("ann,100\n"), 0o600); err != nil {
 			return err
 		}
+	}
+	if a.input == "times" {
+		a.buildCounts(p)
+		return nil
 	}
 	amounts := transforms.Map(a.lines(p), func(line string) model.KV[string, float64] {
 		name, text, _ := strings.Cut(line, ",")
@@ -119,6 +156,10 @@ func (a app) build(p *model.Pipeline) error {
 	switch a.version {
 	case "async":
 		transforms.Async(amounts, transforms.Calls{AtOnce: 1}, func(context.Context, model.KV[string, float64]) (int, error) { return 0, a.note("Async") })
+	case "event-1m", "event-24h", "processing-1m", "processing-24h":
+		clock, text, _ := strings.Cut(a.version, "-")
+		delay, _ := time.ParseDuration(text)
+		transforms.ParDoKeyed[string, float64, int](amounts, reminder{state.NewEventTimer("event"), state.NewProcessingTimer("processing"), clock, delay}, model.Name("remind"))
 	case "postgres":
 		pgio.Changes[struct{ ID int64 }](p, pgio.Options{URL: "postgres:///db?host=" + a.dir, Table: "t", Slot: "s"})
 	}
@@ -126,6 +167,57 @@ func (a app) build(p *model.Pipeline) error {
 		textio.Write(transforms.Map(amounts, model.KV[string, float64].String), filepath.Join(a.dir, "out", "lines"), textio.WriteOptions{Shards: 1}, model.Name("lines"))
 	}
 	return nil
+}
+
+// buildCounts counts lines in windows of a minute. Each line is its timestamp, in seconds.
+func (a app) buildCounts(p *model.Pipeline) {
+	lines := textio.Source(filepath.Join(a.dir, "in", "*"), textio.Options{Follow: &files.Follow{Every: 5 * time.Millisecond}})
+	stamped := source.WithEventTime(lines, func(line string) model.Timestamp {
+		seconds, _ := strconv.ParseInt(line, 10, 64)
+		return model.TimestampOf(time.Unix(seconds, 0))
+	}, source.Watermarks{})
+	ones := transforms.Map(transforms.Read(p, stamped, model.Name("in")), func(string) model.KV[string, float64] { return model.KVOf("all", 1.0) })
+	strategy := model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}, Panes: model.Accumulating}
+	if a.version == "lenient" {
+		strategy.Lateness = time.Hour
+	}
+	transforms.ForEach(transforms.CombinePerKey(transforms.Window(ones, strategy), transforms.Sum[float64], model.Name("count")), func(model.KV[string, float64]) {}, model.Name("counts"))
+}
+
+// A reminder sets a timer on one of the clocks for each element, and emits nothing.
+type reminder struct {
+	event      state.EventTimer
+	processing state.ProcessingTimer
+	clock      string
+	delay      time.Duration
+}
+
+func (r reminder) Cells() []state.Cell { return []state.Cell{r.event, r.processing} }
+
+func (r reminder) Process(_ context.Context, e *transforms.Keyed[string, float64], _ transforms.Output[int]) error {
+	if r.clock == "event" {
+		r.event.Set(e, model.TimestampOf(time.Unix(0, 0)).Add(r.delay))
+	} else {
+		r.processing.SetAfter(e, r.delay)
+	}
+	return nil
+}
+
+func (reminder) OnTimer(context.Context, *transforms.Firing[string], transforms.Output[int]) error {
+	return nil
+}
+
+func (reminder) OnWindowExpiration(context.Context, *transforms.Firing[string], transforms.Output[int]) error {
+	return nil
+}
+
+// A captureSource declares that reading it has side effects, and records any attempt.
+type captureSource struct{ ackingSource }
+
+func (captureSource) ReadSideEffects() string { return "reading consumes the changes" }
+
+func (s captureSource) Open(context.Context, source.Split) (source.Reader[string], error) {
+	return nil, errors.Join(errors.New("the source was opened"), s.app.note("Open"))
 }
 
 type ackingSource struct {

@@ -14,12 +14,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/rehearsal/protocol"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/model"
 )
 
 // A Rehearsal compares two versions of a program.
@@ -41,7 +43,8 @@ type Outcome int
 const (
 	Equal Outcome = iota
 	Different
-	// Inconclusive means that the inputs differed, or that all differences may be caused by timing.
+	// Inconclusive means that the inputs differed, that all differences may be caused by timing, or that equal
+	// output does not rule out a difference in a real job.
 	Inconclusive
 )
 
@@ -63,7 +66,11 @@ func (r Rehearsal) Run(ctx context.Context, stdout, stderr io.Writer) (outcome O
 			return 0, err
 		}
 	}
-	work, err := os.MkdirTemp("", "millrace-rehearsal-")
+	temp, err := filepath.Abs(os.TempDir()) // a program may change its working directory
+	if err != nil {
+		return 0, err
+	}
+	work, err := os.MkdirTemp(temp, "millrace-rehearsal-")
 	if err != nil {
 		return 0, err
 	}
@@ -78,6 +85,7 @@ func (r Rehearsal) Run(ctx context.Context, stdout, stderr io.Writer) (outcome O
 	}
 	defer func() { err = errors.Join(err, records.close()) }()
 
+	r.Request.Now = model.TimestampOf(time.Now())
 	rep := report{checkpoint: base.Manifest, request: r.Request}
 	for run, program := range []string{r.Old, r.New, r.Old} {
 		if run == controlRun && (len(rep.inputMismatches()) > 0 || rep.countDiffs(changed) == 0) {
@@ -103,8 +111,8 @@ func (r Rehearsal) Run(ctx context.Context, stdout, stderr io.Writer) (outcome O
 }
 
 // findProgram returns the path of the named executable, or an error if the executable does not support rehearsals. It
-// searches the file for the usage text of the rehearsal flag instead of running it. Unlike a program that uses
-// millrace.Main, a script or a program that parses no flags would ignore an unknown flag and write to its real sinks.
+// searches the file for two texts of the protocol instead of running it, because any other executable would ignore the
+// request and write to its real sinks.
 func findProgram(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	if err != nil {
@@ -117,6 +125,9 @@ func findProgram(name string) (string, error) {
 	if !bytes.Contains(content, []byte(protocol.FlagUsage)) {
 		return "", fmt.Errorf("%s was not started because it does not support the command millrace rehearse; name the executable itself, not a script, "+
 			"and build it with millrace.Main or local.Main of a release that has millrace rehearse", path)
+	}
+	if !bytes.Contains(content, []byte(protocol.Refusal)) {
+		return "", fmt.Errorf("%s was not started because its release of Millrace could run the real job in a rehearsal; build the same source with the release of this command", path)
 	}
 	return path, nil
 }
@@ -148,9 +159,8 @@ func (r Rehearsal) runProgram(ctx context.Context, program string, base *checkpo
 	if err := q.Write(dir); err != nil {
 		return nil, err
 	}
-	// -millrace-rehearse comes first, because flag parsing stops at the first positional argument. Its "millrace-"
-	// prefix avoids a conflict with the program's own flags.
-	cmd := exec.CommandContext(ctx, program, append([]string{"-millrace-" + protocol.Flag + "=" + dir, "-log-level=warn"}, r.Args...)...)
+	cmd := exec.CommandContext(ctx, program, r.Args...)
+	cmd.Env = append(os.Environ(), protocol.Env+"="+dir)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Run(); err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package rehearse
 
 import (
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"maps"
@@ -164,7 +165,11 @@ func TestRehearsalsHaveNoSideEffects(t *testing.T) {
 		{"nondeterministic program", "random", "random", Inconclusive, []string{`key "cy" (nondeterministic`}},
 		{"Async", "floor", "async", outcomeFailed, []string{"-allow-async"}},
 		{"acknowledging source", "queue", "floor", outcomeFailed, []string{"in: cannot be rehearsed", "source.SideEffecting"}},
-		{"PostgreSQL", "postgres", "floor", outcomeFailed, []string{"replication slot"}},
+		{"PostgreSQL", "postgres", "postgres", Inconclusive, []string{"not exercised:\n  new input of source", "replication slot", "was not read"}},
+		{"checkpointed source with side effects", "capture", "capture", Inconclusive, []string{"source in: 0 elements", "source in was not read"}},
+		{"equal timers", "processing-1m", "processing-1m", Equal, []string{"4 processing-time timers that remind set"}},
+		{"changed processing-time timer", "processing-1m", "processing-24h", Inconclusive, []string{"remind sets different timers"}},
+		{"changed event-time timer", "event-1m", "event-24h", Inconclusive, []string{"remind sets different timers", "1970-01-02"}},
 	} {
 		t.Run(c.name, func(t *testing.T) { expect(t, a.rehearsal(t, c.old, c.new), c.want, c.texts...) })
 	}
@@ -179,6 +184,47 @@ func TestRehearsalsHaveNoSideEffects(t *testing.T) {
 		must(t, os.WriteFile(r.New, []byte("#!/bin/sh\necho script >>"+a.dir+"/calls\n"), 0o700))
 		expect(t, r, outcomeFailed, "was not started")
 	})
+}
+
+func TestProgramCannotRunTheRealJob(t *testing.T) {
+	a := app{dir: t.TempDir(), input: "sequence", version: "seldom"}
+	a.runAndStop(t, 1)
+	a.expectUnchanged(t)
+	expect(t, a.rehearsal(t, "floor", "own-arguments"), Equal)
+	for _, runner := range []string{"direct", "local"} {
+		expect(t, a.rehearsal(t, "floor", runner), outcomeFailed, protocol.Refusal)
+	}
+	r := a.rehearsal(t, "floor", "floor")
+	r.New = filepath.Join(t.TempDir(), "earlier-release")
+	must(t, os.WriteFile(r.New, []byte(protocol.FlagUsage), 0o700))
+	expect(t, r, outcomeFailed, "could run the real job")
+}
+
+func TestAdvancingWatermarksAreDeterministic(t *testing.T) {
+	a := app{dir: t.TempDir(), input: "times"}
+	a.addFile(t, "1", "0\n")
+	a.runAndStop(t, 1)
+	var lines strings.Builder
+	for minute := 1; minute <= 200; minute++ { // every second line is late
+		fmt.Fprintf(&lines, "%d\n%d\n", 60*minute+1, 60*minute-1)
+	}
+	a.addFile(t, "1", "0\n"+lines.String())
+	expect(t, a.rehearsal(t, "strict", "lenient"), Equal, "pass -advance-watermarks")
+	r := a.rehearsal(t, "strict", "strict")
+	r.Request.AdvanceWatermarks = true
+	expect(t, r, Equal, "201 results")
+	r.New = a.rehearsal(t, "strict", "lenient").New
+	expect(t, r, Different, "201 results, 200 different")
+}
+
+func TestChangedStructTagsAreInconclusive(t *testing.T) {
+	rep := report{checkpoint: new(checkpoint.Manifest), sinks: map[string]*sinkDiff{"out": {keyWindowCount: 1}}}
+	for run, tags := range []string{"ID `json:\"id\"`", "ID `json:\"key\"`"} {
+		rep.results[run] = &protocol.Result{Sinks: []string{"out"}, Tags: map[string]string{"out": tags}}
+	}
+	if outcome, text := rep.conclusion(); outcome != Inconclusive || !strings.Contains(text, "struct tags") {
+		t.Errorf("got %s", text)
+	}
 }
 
 func TestInputThatArrivesBetweenRunsIsIgnored(t *testing.T) {

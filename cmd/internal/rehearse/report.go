@@ -47,6 +47,57 @@ func (r *report) inputMismatches() (list []string) {
 	return list
 }
 
+// doubts returns the reasons why real jobs may differ although the recorded output is equal.
+func (r *report) doubts() (list []string) {
+	before, after := r.results[oldRun], r.results[newRun]
+	for _, name := range sortedKeys(before.Inputs, after.Inputs) {
+		if before.Inputs[name].Unread != "" || after.Inputs[name].Unread != "" {
+			list = append(list, fmt.Sprintf("source %s was not read", oneline.Escape(name)))
+		}
+	}
+	for _, name := range sortedKeys(before.Timers, after.Timers) {
+		if a, b := before.Timers[name], after.Timers[name]; a.Sum != b.Sum || a.Latest != b.Latest {
+			list = append(list, fmt.Sprintf("%s sets different timers (old: %s; new: %s)", oneline.Escape(name), timersText(a), timersText(b)))
+		}
+	}
+	for _, name := range sortedKeys(before.Tags, after.Tags) {
+		if before.Tags[name] != after.Tags[name] {
+			list = append(list, fmt.Sprintf("the struct tags of the elements of sink %s have changed", oneline.Escape(name)))
+		}
+	}
+	return list
+}
+
+func timersText(t protocol.Timers) string {
+	if t.Set == 0 {
+		return "none"
+	}
+	return fmt.Sprintf("%d, the latest for %v", t.Set, t.Latest)
+}
+
+// writeGaps lists the behavior that the rehearsal did not exercise.
+func (r *report) writeGaps(b *strings.Builder) {
+	b.WriteString("\nnot exercised:\n")
+	before, after := r.results[oldRun], r.results[newRun]
+	for _, name := range sortedKeys(before.Inputs, after.Inputs) {
+		if reason := cmp.Or(after.Inputs[name].Unread, before.Inputs[name].Unread); reason != "" {
+			fmt.Fprintf(b, "  new input of source %s: %s\n", oneline.Escape(name), oneline.Escape(reason))
+		}
+	}
+	for _, name := range sortedKeys(before.Timers, after.Timers) {
+		if n := max(before.Timers[name].Unfired, after.Timers[name].Unfired); n > 0 {
+			fmt.Fprintf(b, "  %s that %s set\n", plural.Format(int(n), "processing-time timer"), oneline.Escape(name))
+		}
+	}
+	b.WriteString("  the passing of processing time: timers, triggers and TTLs that are not yet due\n")
+	if r.request.AdvanceWatermarks {
+		b.WriteString("  other orders of the splits and sources, in which other elements may be late\n")
+	} else {
+		b.WriteString("  advancing watermarks: windows and event-time timers fired only at the end of the input; pass -advance-watermarks\n")
+	}
+	b.WriteString("  the sinks' own formatting, and the timestamps of their elements\n")
+}
+
 func (r *report) outcome() Outcome {
 	outcome, _ := r.conclusion()
 	return outcome
@@ -66,6 +117,8 @@ func (r *report) conclusion() (Outcome, string) {
 		return Different, "different: the programs have different sinks"
 	case uncertain > 0:
 		return Inconclusive, fmt.Sprintf("inconclusive: timing may explain all differences, in %d of %s", uncertain, plural.Format(results, "result"))
+	case len(r.doubts()) > 0:
+		return Inconclusive, fmt.Sprintf("inconclusive: no difference in %s, but %s", plural.Format(results, "result"), strings.Join(r.doubts(), "; "))
 	case results == 0:
 		return Inconclusive, "inconclusive: neither program produced output; use an older checkpoint or savepoint"
 	}
@@ -83,6 +136,7 @@ func (r *report) String() string {
 			plural.Format(d.keyWindowCount, "result"), d.counts[changed]+d.counts[timingDependent]+d.counts[nondeterministic])
 		d.write(&b)
 	}
+	r.writeGaps(&b)
 	_, text := r.conclusion()
 	fmt.Fprintf(&b, "\n%s\n", text)
 	return b.String()
@@ -90,7 +144,7 @@ func (r *report) String() string {
 
 func (r *report) writeInputs(b *strings.Builder) {
 	before, after := r.results[oldRun].Inputs, r.results[newRun].Inputs
-	for _, name := range sortedUnion(slices.Collect(maps.Keys(before)), slices.Collect(maps.Keys(after))) {
+	for _, name := range sortedKeys(before, after) {
 		in, inOld := before[name]
 		now, inNew := after[name]
 		if !inOld {
@@ -108,11 +162,10 @@ func (r *report) writeInputs(b *strings.Builder) {
 	for _, mismatch := range r.inputMismatches() {
 		fmt.Fprintf(b, "INPUT DIFFERS: %s\n", mismatch)
 	}
-	if r.request.AdvanceWatermarks {
-		b.WriteString("watermarks advanced; which elements are late may differ between any two runs\n")
-	} else {
-		b.WriteString("watermarks were held until the end of the input; to test a change of them, pass -advance-watermarks\n")
-	}
+}
+
+func sortedKeys[V any](a, b map[string]V) []string {
+	return sortedUnion(slices.Collect(maps.Keys(a)), slices.Collect(maps.Keys(b)))
 }
 
 func sortedUnion(a, b []string) []string {

@@ -16,13 +16,13 @@ import (
 )
 
 // Version is the version of the protocol.
-const Version = 1
+const Version = 2
 
-// Flag is the program's flag that names the directory.
+// Flag is the program's flag that names the directory if [Env] is not set.
 const Flag = "rehearse"
 
 // FlagUsage is the usage text of Flag. The rehearse command refuses to start an executable that does not contain this
-// text, because a program that ignores Flag would run as a real job. The text must therefore never change.
+// text, because only a Program can rehearse its pipeline. The text must therefore never change.
 const FlagUsage = "set by \"millrace rehearse\": run from the checkpoint copy in this `directory`, and record the output there instead of writing it"
 
 // StateDir returns the path of the private state directory in dir.
@@ -36,6 +36,8 @@ type Request struct {
 	Version int
 	// Limit is the maximum number of elements to read from each split.
 	Limit int64
+	// Now is the processing time, which is the same in all runs and does not advance.
+	Now model.Timestamp
 	// AllowAsync permits the calls of Async transforms.
 	AllowAsync bool
 	// AdvanceWatermarks lets the sources' watermarks advance while input is read. Otherwise the watermarks do not advance
@@ -50,6 +52,17 @@ type Request struct {
 type Result struct {
 	Inputs map[string]Input // by source name
 	Sinks  []string
+	Tags   map[string]string // the struct tags in each sink's element type, by sink name
+	Timers map[string]Timers // by transform name
+}
+
+// Timers summarizes the timers that a transform has set.
+type Timers struct {
+	// Set counts the timers, and Unfired those among them that were set for a future processing time.
+	Set, Unfired int64
+	// Sum is the wrapping sum of their times, or 0 for a built-in join. Latest is the maximum.
+	Sum    uint64
+	Latest model.Timestamp
 }
 
 // An Input summarizes the elements that a source has produced.
@@ -62,6 +75,8 @@ type Input struct {
 	Type   string
 	// Limited is set if a split has reached Request.Limit.
 	Limited bool
+	// Unread is the reason why the source was not read, or "".
+	Unread string
 }
 
 // ElementCount returns the number of elements in all splits.

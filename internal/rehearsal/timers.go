@@ -22,7 +22,7 @@ func (l *timerLog) record(n *model.Node, at model.Timestamp, processingTime bool
 	if t.Set == 0 || at > t.Latest {
 		t.Latest = at
 	}
-	if t.Set++; !n.Traits.Pairs && !n.Traits.AwaitsTime { // a built-in join's earlier timers depend on the interleaving of its inputs
+	if t.Set++; !n.Traits.Pairs && !n.Traits.AwaitsTime { // otherwise the earlier timers may depend on the interleaving of inputs
 		t.Sum += uint64(at)
 	}
 	if processingTime && at > l.now {

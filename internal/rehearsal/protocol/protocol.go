@@ -60,7 +60,7 @@ type Result struct {
 type Timers struct {
 	// Set counts the timers, and Unfired those among them that were set for a future processing time.
 	Set, Unfired int64
-	// Sum is the wrapping sum of their times, or 0 for a built-in join. Latest is the maximum.
+	// Sum is the wrapping sum of their times, or 0 for a transform that joins or orders by time. Latest is the maximum.
 	Sum    uint64
 	Latest model.Timestamp
 }

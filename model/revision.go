@@ -9,7 +9,7 @@ import "strings"
 //	transforms.CombinePerKey(amounts, newScore, model.Name("score"), model.Revision("2"))
 //
 // On a sink that mirrors a table, a new label writes every row again. Adding or removing the option counts as a change.
-// See docs/operations/upgrades.md.
+// See docs/operations/rebuilds.md.
 func Revision(label string) Option { return func(d *Definition) { d.revision = label } }
 
 // recordRevision records the revision that d declares for the named transform or composite.

@@ -15,6 +15,9 @@ func (r Report) String() string {
 	if r.Member != nil && r.State != Finished && r.State != Stopped {
 		b.WriteString(r.Member.String())
 	}
+	if r.Rebuild != nil {
+		b.WriteString(r.Rebuild.String())
+	}
 	for _, s := range r.Sources {
 		if b.Len() > 0 {
 			b.WriteString("; ")

@@ -106,3 +106,15 @@ func RowMigration(tap *engine.Tap, saved checkpoint.Tap) (*coder.UntypedMigratio
 	}
 	return tap.Coder.From(&stored)
 }
+
+// hasEvolvedSchema reports whether the type of an input's rows has changed in a way that stored rows can follow.
+func hasEvolvedSchema(in *Input, saved *checkpoint.TableInput) (evolved bool) {
+	for i := range min(len(in.Taps), len(saved.Taps)) {
+		migration, err := RowMigration(in.Taps[i], saved.Taps[i])
+		if err != nil {
+			return false
+		}
+		evolved = evolved || migration != nil && len(migration.Changes()) > 0
+	}
+	return evolved
+}

@@ -195,7 +195,7 @@ func (u *Upgrade) causeOf(in *Input) cause {
 	case !in.Mirror && u.replay.Tables[n].Outdated:
 		return cause{"its function now gives other results", u.hasVerdict(n, runners.Migrated)}
 	case saved != nil && u.isVerifiable(in) && !DigestsMatch(in, saved, u.replay.Digests, false):
-		return cause{"the functions that feed it now give other rows", !slices.EqualFunc(in.Taps, saved.Taps, hasSchema)}
+		return cause{"the functions that feed it now give other rows", hasEvolvedSchema(in, saved)}
 	}
 	return cause{}
 }

@@ -44,6 +44,13 @@ function withoutFinding(run) {
 }
 
 function runHeadline(run) {
+  if (run.rebuild) {
+    const {phase, name, rows, total} = run.rebuild;
+    return {
+      word: "Upgrading", what: "The job is bringing results that are computed from tables up to date",
+      why: `It is ${phase} ${phase === "rebuilding" ? "from " : ""}${name}: ${counted(rows, "row")}${total ? ` of ${short(total)}` : " so far"}. It reads input afterwards.`,
+    };
+  }
   if (run.state === "starting") {
     return {word: "Starting", what: "The job is starting", why: "It opens its sources, and restores its state if it has one. Nothing is read yet."};
   }
@@ -78,6 +85,10 @@ export function verdict(run, width) {
   const head = headline(run), {name, host, version, millrace, started} = run.program;
   const others = run.findings.filter(finding => finding !== head.finding);
   if (head.finding && memberWaits(run)) others.push(memberWaits(run));
+  for (const {name, text, withheld} of run.partial) {
+    const why = `An upgrade added this transform, and ${text}.${withheld ? ` It has withheld ${counted(withheld, "result")}.` : ""}`;
+    others.push({level: "ok", what: `${name} has partial results`, why});
+  }
   return html`<div class="top">
     <span><b>${name}</b>${host && ` on ${host}`}${version && `, ${version}`}, started ${run.since(started)} ago${millrace && ` · Millrace ${millrace}`}</span>
     <span>${run.tables.length > 0 && html`<a href="tables">${counted(run.tables.length, "table")}</a> · `}${run.gone && !run.ended ? "no answer" : run.state} · <b>${clock(run.now, run.now)}</b> UTC</span>

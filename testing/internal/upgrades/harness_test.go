@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,6 +43,8 @@ type world struct {
 	events map[string][]row // by source; event i has the timestamp i seconds
 	// ended makes the sources end after their events, instead of waiting for more.
 	ended bool
+	// awaitEnd, if set, is the prefix of a stateful transform whose input must end before the job is stopped.
+	awaitEnd string
 	// killAfter, if positive, counts down the calls of step, and then kills the job.
 	killAfter atomic.Int64
 	kill      context.CancelCauseFunc
@@ -112,6 +115,9 @@ func (w *world) run(build func(*model.Pipeline)) (runners.Report, error) {
 		case <-w.lastJob.Done():
 		}
 	}
+	for w.awaitEnd != "" && !w.ended && !w.hasEnded(w.awaitEnd) {
+		runtime.Gosched()
+	}
 	if !w.ended {
 		w.lastJob.Stop()
 	}
@@ -120,6 +126,14 @@ func (w *world) run(build func(*model.Pipeline)) (runners.Report, error) {
 		err = nil
 	}
 	return report, err
+}
+
+// hasEnded reports whether the job, or the input of the stateful transform with the given prefix, has ended.
+func (w *world) hasEnded(prefix string) bool {
+	report := w.lastJob.Report()
+	return report.State == runners.Failed || slices.ContainsFunc(report.Groupings, func(g runners.GroupingReport) bool {
+		return strings.HasPrefix(g.Name, prefix) && g.Watermark >= model.EndOfGlobalWindow
+	})
 }
 
 func (w *world) mustRun(build func(*model.Pipeline)) runners.Report {

@@ -412,3 +412,36 @@ func TestALargeTableIsCorrectedAcrossKills(t *testing.T) {
 		t.Errorf("the sink has %d rows such as %v, after %d writes; want %d rows with the value 2, after %d writes", len(got), got[0], writes, n, 2*n)
 	}
 }
+
+// A table whose bounded input has ended is a common dimension table.
+func TestTablesWhoseInputHasEnded(t *testing.T) {
+	version := func(w *world, suffix string, upsert, joined bool) func(*model.Pipeline) {
+		return func(p *model.Pipeline) {
+			events := transforms.CreateList(p, []row{{Key: 1, Value: 10}}, model.Name("prices"+suffix))
+			orders := w.table(p, "orders")
+			var prices rows
+			if upsert {
+				prices = upsertTable(events, "prices table"+suffix)
+			} else {
+				prices = transforms.Table(events, model.Name("prices table"))
+			}
+			if joined {
+				w.upsert(transforms.Join(orders, prices, func(k, n, price int64) row { return model.KVOf(k, n*price) }), "costs")
+			}
+		}
+	}
+	for _, upsert := range []bool{false, true} {
+		w := newWorld(t)
+		w.add("orders", 1, 3)
+		w.awaitEnd = "prices table"
+		w.mustRun(version(w, "", upsert, false))
+		suffix := ""
+		if upsert {
+			w.wantRefused(version(w, "", true, true), "prices table/Rows released its rows when its input ended", "new names")
+			suffix, w.runner.Checkpoints.AllowDropped = " again", true
+		}
+		w.ended = true
+		w.mustRun(version(w, suffix, upsert, true))
+		w.db("costs").want(1, 30)
+	}
+}

@@ -1,0 +1,130 @@
+package upgrades
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/transforms"
+)
+
+var record = flag.Bool("record", false, "record testdata/ledgers, which must not exist")
+
+// filtered mirrors the rows above a limit, and their sum.
+func filtered(w *world, limit int64) func(*model.Pipeline) {
+	return func(p *model.Pipeline) {
+		large := above(w.table(p, "orders"), limit)
+		w.mirror(large, "rows")
+		w.upsert(total(large, "sum"), "sums")
+	}
+}
+
+// The sample in testdata/ledgers was recorded when digests and ledgers were introduced. They must keep their meaning.
+func TestStoredDigestsAndLedgersStayValid(t *testing.T) {
+	sample := filepath.Join("testdata", "ledgers")
+	w := newWorld(t)
+	w.add("orders", 1, 10, 2, 20, 3, 30, 3, 31)
+	if *record {
+		w.mustRun(filtered(w, 0))
+		from, err := checkpoint.Find(vfs.Default, w.runner.Checkpoints.Dir, backend.DefaultKeyGroups)
+		if err == nil {
+			err = from.CopyTo(sample)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	if err := os.CopyFS(w.runner.Checkpoints.Dir, os.DirFS(sample)); err != nil {
+		t.Fatal(err)
+	}
+	w.wantUnchanged(filtered(w, 0))
+	w.mustRun(filtered(w, 10))
+	w.db("rows").wantWritten(write{model.KVOf[int64, int64](1, 10), true})
+	w.db("sums").wantWritten(write{Row: row{Value: 51}})
+}
+
+// forgetDigests makes the latest checkpoint look like one of a release without digests and ledgers.
+func (w *world) forgetDigests() {
+	w.t.Helper()
+	store, err := checkpoint.Open(vfs.Default, w.runner.Checkpoints.Dir, checkpoint.Options{KeyGroups: backend.DefaultKeyGroups, Logger: w.runner.Logger})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	defer store.Close()
+	m := *store.Recovered()
+	m.ID, m.Program = store.NextID(), ""
+	for i := range m.Transforms {
+		m.Transforms[i].History = checkpoint.History{}
+	}
+	if err := store.Commit(&m); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func TestACheckpointWithoutDigestsIsTrustedOnce(t *testing.T) {
+	w := newWorld(t)
+	w.add("orders", 1, 10, 2, 20)
+	w.mustRun(filtered(w, 0))
+	w.forgetDigests()
+	w.wantUnchanged(filtered(w, 0))
+	w.mustRun(filtered(w, 10))
+	w.db("rows").wantWritten(write{model.KVOf[int64, int64](1, 10), true})
+	w.db("sums").want(0, 20)
+}
+
+func TestAChangedGraphIsRebuiltWithoutDigests(t *testing.T) {
+	w := newWorld(t)
+	w.add("orders", 1, 10, 2, 20)
+	w.add("refunds", 3, 30)
+	version := func(filter bool, mirrored string) func(*model.Pipeline) {
+		return func(p *model.Pipeline) {
+			tables := map[string]rows{"orders": w.table(p, "orders"), "refunds": w.table(p, "refunds")}
+			w.upsert(tables[mirrored], "rows")
+			if filter {
+				tables["orders"] = above(tables["orders"], 10)
+			}
+			w.upsert(sum(tables["orders"], "sum"), "sums")
+		}
+	}
+	w.mustRun(version(false, "orders"))
+	w.forgetDigests()
+	w.wantRefused(version(false, "refunds"), "the checkpoint has no record of the rows that it has received", "first start the previous pipeline")
+	w.mustRun(version(true, "orders"))
+	w.db("sums").wantWritten(write{model.KVOf[int64, int64](1, 10), true})
+	w.mustRun(version(true, "refunds"))
+	w.db("rows").want(3, 30)
+}
+
+// observeChanges records the kinds of the changes of a table whose rows a function converts to type T.
+func observeChanges[T any](w *world, kinds *[]transforms.ChangeKind, convert func(int64) T) func(*model.Pipeline) {
+	return func(p *model.Pipeline) {
+		converted := transforms.Map(w.table(p, "orders"), func(r row) model.KV[int64, T] { return model.KVOf(r.Key, convert(r.Value)) }, transforms.KeepsKeys())
+		transforms.ForEach(transforms.Changes(converted), func(c transforms.Change[model.KV[int64, T]]) { *kinds = append(*kinds, c.Kind) }, model.Name("out"))
+	}
+}
+
+func TestALedgerFollowsItsRowType(t *testing.T) {
+	type (
+		narrow struct{ Cents int64 }
+		wide   struct{ Cents, Tax int64 }
+	)
+	w := newWorld(t)
+	w.runner.Parallelism = 1
+	w.add("orders", 1, 5, 2, 20)
+	var kinds []transforms.ChangeKind
+	w.mustRun(observeChanges(w, &kinds, func(v int64) narrow { return narrow{v} }))
+
+	kinds = nil
+	w.mustRun(observeChanges(w, &kinds, func(v int64) wide { return wide{v, v / 10} }))
+	if len(kinds) != 1 || kinds[0] != transforms.Update {
+		t.Errorf("the changes are %v, want one update for the row that has a tax", kinds)
+	}
+	w.wantRefused(observeChanges(w, &kinds, func(int64) string { return "" }), "cannot be converted to the new type", "give it a new name")
+}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"math"
 	"reflect"
 	"time"
@@ -60,16 +61,54 @@ func (o *Op) RegisterAsync(p AsyncOperator, elements reflect.Type) (ready func()
 	return func() {}
 }
 
-// AsyncEnv returns Config.After and Config.Random, for use by an AsyncOperator.
+// A CallGate starts the attempts of a task's asynchronous calls in place of Config.After. Before a stop, the runner
+// suspends new calls and waits for those in progress, so that the next start repeats no call.
+type CallGate interface {
+	// Start is like Config.After. A repeatable attempt has no side effects, so a stop need not wait for it.
+	Start(delay time.Duration, attempt func(), repeatable bool) (stop func() bool)
+	// Suspended reports whether new calls are withheld.
+	Suspended() bool
+}
+
+type callGateKey struct{}
+
+// WithCallGate returns a Config.Context that makes a task use g. Config.Random must be set too.
+func WithCallGate(ctx context.Context, g CallGate) context.Context {
+	return context.WithValue(ctx, callGateKey{}, g)
+}
+
+// callGate returns the task's gate. It returns nil if there is none, or if no call can span a barrier.
+func (t *Task) callGate() (g CallGate) {
+	if t.cfg.Ready != nil {
+		g, _ = t.cfg.Context.Value(callGateKey{}).(CallGate)
+	}
+	return g
+}
+
+// HasAsync reports whether the task has an [AsyncOperator]. Any goroutine may call it.
+func (t *Task) HasAsync() bool { return t.hasAsync }
+
+// AsyncEnv returns Config.After, or the task's [CallGate], and Config.Random, for use by an AsyncOperator.
 func (o *Op) AsyncEnv() (after func(time.Duration, func()) (stop func() bool), random func(int64) int64) {
-	return o.task.cfg.After, o.task.cfg.Random
+	after = o.task.cfg.After
+	if g := o.task.callGate(); g != nil {
+		after = func(delay time.Duration, attempt func()) func() bool {
+			return g.Start(delay, attempt, o.async.Limits().Paced)
+		}
+	}
+	return after, o.task.cfg.Random
+}
+
+// mayHaveHalted reports whether the task has processed a barrier in this step that may be the last before a stop.
+func (t *Task) mayHaveHalted() bool {
+	return t.snapshot != nil && t.callGate() != nil && t.callGate().Suspended()
 }
 
 // EmitCompletedAsyncResults emits the asynchronous results that have arrived since the previous call. The runner calls it once each time
 // it schedules the task.
 func (t *Task) EmitCompletedAsyncResults() error {
 	t.schedulingStepCount++
-	if t.err == nil && t.hasAsync && !t.done {
+	if t.err == nil && t.hasAsync && !t.done && !t.mayHaveHalted() {
 		t.emitAsyncResults()
 	}
 	return t.err

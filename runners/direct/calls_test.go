@@ -112,8 +112,8 @@ func TestCheckpointsContinueAfterEndOfInput(t *testing.T) {
 	})
 }
 
-// Jobs are stopped while the service is down, and resume with higher or lower parallelism. A stop does not wait for the
-// service. Each number is committed exactly once, and in order if the parallelism is always 1.
+// Jobs are stopped while the service is down, and resume with higher or lower parallelism. A stop waits five seconds for
+// the service. Each number is committed exactly once, and in order if the parallelism is always 1.
 func TestCallsAreMadeAgainAfterARestart(t *testing.T) {
 	for _, tasks := range [][]int{{1, 1, 1, 1}, {2, 3, 1, 4}} {
 		forEachAsyncPosition(t, func(t *testing.T, pipeline calling) {
@@ -130,7 +130,7 @@ func TestCallsAreMadeAgainAfterARestart(t *testing.T) {
 				time.AfterFunc(5500*time.Millisecond, func() { close(stop) })
 				begun := time.Now()
 				_, err := r.Run(t.Context(), pipeline(&counter{n: n}, s, out))
-				if took := time.Since(begun); !last && (!errors.Is(err, runners.ErrStopped) || took > 6*time.Second) || last && err != nil {
+				if took := time.Since(begun); !last && (!errors.Is(err, runners.ErrStopped) || took > 11*time.Second) || last && err != nil {
 					t.Fatalf("job %d ended after %v: %v", i, took, err)
 				}
 			}

@@ -100,7 +100,7 @@ func (r Runner) checkpointerConfig(pl *plan.Plan, host env.Host) checkpointer.Co
 		Restore: c.Restore, Storage: c.Storage, CommitAfterUpload: c.CommitAfterUpload, AllowDropped: c.AllowDropped, AllowChangedIO: c.AllowChangedIO,
 		FS: c.fs, UploadBackoff: c.uploadBackoff,
 		Rules: r.newQuarantineRules(), QuarantineDir: r.QuarantineDir,
-		Plan: pl, Parallelism: r.Parallelism, Stop: r.Stop, Host: host, Log: log,
+		Plan: pl, Parallelism: r.Parallelism, Stop: r.Stop, CallWait: positiveOrDefault(r.StopTimeout/2, 5*time.Second), Host: host, Log: log,
 		Clock: env.NewClock(host, r.readClock, log), // shared, so that processing time is continuous across attempts
 	}
 }

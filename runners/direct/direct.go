@@ -30,6 +30,9 @@ type Runner struct {
 	// StopTimeout, if not 0, limits the duration of a stop. When it expires, the job ends with [ErrStopTimeout] as
 	// if killed, and the next start repeats the work since the last checkpoint. User code that ignores its context's
 	// cancellation is abandoned, and keeps the state directory locked until it returns.
+	//
+	// With a state directory, a stop waits for asynchronous calls in progress for half of StopTimeout, or for 5 s if
+	// StopTimeout is 0. The next start repeats the calls that take longer.
 	StopTimeout time.Duration
 	// SkipBacklog makes a drain by [runners.Job.StopWithSavepoint] end the input at once. By default, a drain first
 	// reads the input that exists when it is requested.

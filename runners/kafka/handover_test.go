@@ -86,3 +86,29 @@ func TestMatchesThatHaveBegunContinueInOtherMembers(t *testing.T) {
 	a.stop()
 	w.finishAs(sequences, b)
 }
+
+// The worker is stopped just as more input arrives.
+func TestNothingIsProcessedTwiceAfterAStop(t *testing.T) {
+	const each = 500
+	w := newKafkaTestEnv(t)
+	var calls, effects atomic.Int64
+	w.build = func(p *model.Pipeline) {
+		called := transforms.Async(transforms.Read(p, w.feed), transforms.Calls{AtOnce: 8}, func(_ context.Context, n int64) (int64, error) {
+			calls.Add(1)
+			return n, nil
+		})
+		shuffled := transforms.Reshuffle(called)
+		transforms.ForEach(shuffled, func(int64) { effects.Add(1) })
+		transforms.Write(transforms.Map(shuffled, func(n int64) string { return fmt.Sprint(n) }), w.ledger)
+	}
+	w.feed.release(each / 2)
+	a := w.start(nil)
+	w.until("the first elements arrive", func() bool { return effects.Load() > 0 })
+	w.feed.release(each)
+	a.stop()
+	b := w.start(nil)
+	w.until("all elements are committed", func() bool { return len(w.ledger.lines()) >= each*splits })
+	if b.stop(); calls.Load() != each*splits || effects.Load() != each*splits {
+		t.Errorf("%d calls and %d side effects for %d elements", calls.Load(), effects.Load(), each*splits)
+	}
+}

@@ -27,6 +27,7 @@ import (
 	"github.com/millrace/millrace/internal/runner/env"
 	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/internal/runner/totals"
+	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
@@ -48,6 +49,7 @@ type Config struct {
 	Plan        *plan.Plan
 	Parallelism int
 	Stop        <-chan struct{}
+	CallWait    time.Duration // how long a stop waits for asynchronous calls in progress
 	Host        env.Host
 	Clock       *env.Clock
 	Log         *slog.Logger
@@ -110,9 +112,23 @@ type Attempt struct {
 func (h *JobState) NewSaver(a Attempt) (Saver, error) {
 	o := newPendingOutputs(h, a)
 	if h.Dir == "" {
-		return &memorySaver{pendingOutputs: o}, nil
+		return gatingSaver{&memorySaver{pendingOutputs: o}, a.Steps}, nil
 	}
-	return openDirectorySaver(o)
+	d, err := openDirectorySaver(o)
+	if err != nil {
+		return nil, err
+	}
+	return gatingSaver{d, a.Steps}, nil
+}
+
+// A gatingSaver creates tasks whose asynchronous calls a stop can suspend.
+type gatingSaver struct {
+	Saver
+	steps *scheduler.Scheduler
+}
+
+func (s gatingSaver) NewTask(cfg engine.Config) (*engine.Task, *backend.SpillConfig, error) {
+	return s.Saver.NewTask(s.steps.GateCalls(cfg))
 }
 
 // A Saver persists the state and output of one attempt. The attempt calls its methods in the order listed. Ask,

@@ -22,15 +22,12 @@ import (
 
 func (d *directorySaver) StartBackground() (wait func() error) {
 	d.resumeDrain()
-	// If a stop is already requested, start the checkpoint before the sources read anything. Otherwise the job might
-	// finish before the stop takes effect.
-	stopped := d.StopRequested()
-	if stopped || d.hasNewTailingSource() {
+	if d.hasNewTailingSource() {
 		d.beginCheckpoint()
 	}
 	done, ended := make(chan struct{}), make(chan error, 1)
 	go func() {
-		err := d.runCheckpointLoop(stopped, done)
+		err := d.runCheckpointLoop(done)
 		if err != nil {
 			d.Steps.Fail(err)
 		}
@@ -59,16 +56,12 @@ func (d *directorySaver) hasNewTailingSource() bool {
 	return false
 }
 
-// runCheckpointLoop completes the checkpoint in progress, if any. Unless a stop was requested before the call, it then
-// takes checkpoints until the done channel is closed. When a stop is requested, it takes a final checkpoint and returns
-// ErrStopped.
-func (d *directorySaver) runCheckpointLoop(stopped bool, done <-chan struct{}) error {
+// runCheckpointLoop completes the checkpoint in progress, if any. It then takes checkpoints until the done channel is
+// closed. When a stop is requested, it takes a final checkpoint and returns ErrStopped.
+func (d *directorySaver) runCheckpointLoop(done <-chan struct{}) error {
 	due := time.NewTimer(d.Every)
 	defer due.Stop()
-	err := d.completeCheckpoint(time.Now(), checkpointPurpose{stop: stopped}, done)
-	if stopped {
-		return cmp.Or(err, runners.ErrStopped)
-	}
+	err := d.completeCheckpoint(time.Now(), checkpointPurpose{}, done)
 	var pauseEnd time.Time // end of the minimum pause after the last checkpoint
 	// A stop takes priority over a due checkpoint.
 	for err = d.recordCheckpointResult(err); err == nil && !d.StopRequested(); {
@@ -103,6 +96,9 @@ func (d *directorySaver) runCheckpointLoop(stopped bool, done <-chan struct{}) e
 
 // takeCheckpoint takes one checkpoint, unless the job ends before all tasks complete it.
 func (d *directorySaver) takeCheckpoint(purpose checkpointPurpose, done <-chan struct{}) error {
+	if purpose.stop {
+		d.awaitCalls(done)
+	}
 	start := time.Now()
 	// The barrier of a timed-out checkpoint is still in flight, and no other barrier can overtake it.
 	if late := d.pendingCheckpoint; late != nil {
@@ -117,6 +113,22 @@ func (d *directorySaver) takeCheckpoint(purpose checkpointPurpose, done <-chan s
 	return d.completeCheckpoint(start, purpose, done)
 }
 
+// awaitCalls suspends reading and new asynchronous calls, and waits for the calls in progress. The wait is limited, so
+// that a job can be stopped while a service is down.
+func (d *directorySaver) awaitCalls(done <-chan struct{}) {
+	limit := time.NewTimer(d.CallWait)
+	defer limit.Stop()
+	select {
+	case <-d.Steps.BeginHalt():
+	case <-done:
+	case <-limit.C:
+		if stages := d.Steps.StagesWithCalls(); stages != nil {
+			d.Log.Warn("stopping while asynchronous calls are in progress; the next start repeats the calls whose results are not emitted", "stages", stages, "waited", d.CallWait,
+				"to do", "nothing if the calls are safe to repeat; otherwise raise -stop-timeout, half of which is the limit of this wait")
+		}
+	}
+}
+
 // beginCheckpoint starts a checkpoint, unless the job has ended.
 func (d *directorySaver) beginCheckpoint() { d.beginCheckpointFor(checkpointPurpose{}) }
 
@@ -125,7 +137,11 @@ func (d *directorySaver) beginCheckpoint() { d.beginCheckpointFor(checkpointPurp
 // Millrace versions cannot restore a partly finished advance.
 func (d *directorySaver) beginCheckpointFor(purpose checkpointPurpose) {
 	d.inboxes.beginCheckpoint()
-	d.pendingCheckpoint = d.Steps.StartCheckpoint(d.nextCheckpointID(), purpose.savepoint != "")
+	id := d.nextCheckpointID()
+	if purpose.stop {
+		d.Steps.HaltAtBarrier(id)
+	}
+	d.pendingCheckpoint = d.Steps.StartCheckpoint(id, purpose.savepoint != "")
 }
 
 // completeCheckpoint finishes the checkpoint in progress, if any.
@@ -306,7 +322,10 @@ func (d *directorySaver) handleControlRequest(q controlRequest, done <-chan stru
 	case err != nil:
 		d.inboxes.setRejectMessages(false)
 		q.response <- controlResponse{err: err}
-		return d.recordCheckpointResult(err)
+		if err = d.recordCheckpointResult(err); err == nil && q.Stop {
+			d.Steps.CancelHalt()
+		}
+		return err
 	case d.latestManifest == before:
 		q.response <- controlResponse{err: ErrAttemptEnded}
 		return nil
@@ -368,7 +387,7 @@ func (d *simulatedSaver) Do(v env.ActionKind) error {
 	d.stopping = d.stopping || v == env.Stop
 	switch phase := d.Phase(); {
 	case phase == env.BetweenCheckpoints && (v == env.BeginCheckpoint || v == env.Stop):
-		d.beginCheckpoint()
+		d.beginCheckpointFor(checkpointPurpose{stop: d.stopping})
 	case phase == env.BarrierComplete && v == env.CommitCheckpoint:
 		err := d.persistAndCommit(d.pendingCheckpoint, checkpointPurpose{stop: d.stopping})
 		if d.stopping {

@@ -43,6 +43,7 @@ type barrierState struct {
 	idToInject       uint64 // ID of a barrier that the scheduler must inject, because no message will deliver it
 	processed        bool
 	savingState      bool   // the task has processed the barrier, and still has state to save
+	halted           bool   // the task has processed the job's last barrier (halt.go)
 	inputEnded       bool   // the task's input has ended, so messages deliver no more barriers
 	awaitedDurableID uint64 // the ID of the last barrier processed; 0 once the task is notified that the checkpoint is durable
 }
@@ -117,6 +118,7 @@ func (s *Scheduler) updateCheckpointProgress(t *taskState, r *stepResult) {
 	p.inputEnded = r.inputEnded || r.done
 	if r.barrierProcessed {
 		p.idToInject, p.processed, p.savingState, p.awaitedDurableID = 0, true, r.snapshot == nil, c.ID
+		p.halted = c.ID == s.halt.barrier
 		if t.stage.splits != nil {
 			s.recordSourceBarrier(t.stage)
 		}

@@ -15,6 +15,7 @@
 // Each task has a bounded mailbox. A full mailbox blocks the upstream tasks, which propagates backpressure to the
 // sources (backpressure.go). Steps and batches are bounded by time, so that slow user code does not delay
 // checkpoints (pace.go). Only the scheduler reads the clock; it passes the time to each step (time.go).
+// A stop halts each task at the final barrier (halt.go).
 //
 // Invariant: at most one worker runs a task at a time, and messages between two tasks arrive in the order sent.
 package scheduler

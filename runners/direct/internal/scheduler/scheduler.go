@@ -45,6 +45,7 @@ type Scheduler struct {
 	backlogRead               chan struct{} // see ReadBacklog
 	sourceStoppedEarly        bool          // a source was stopped before its end
 	boundedSourceStoppedEarly bool          // a bounded source was stopped before its end
+	halt                      haltState
 
 	now              model.Timestamp
 	scriptTargetTime model.Timestamp // the processing time that a test script has requested; reached one timer at a time
@@ -61,6 +62,7 @@ type stage struct {
 	*plan.Stage
 	tasks       []*taskState
 	paddings    []cacheLinePadding // padding between the stage's tasks
+	callGates   []*callGate        // one for each task
 	priority    int                // scheduling priority, highest first
 	elementCost elementCostEstimator
 	pprofLabels context.Context // pprof labels
@@ -281,12 +283,13 @@ func (s *Scheduler) runStep(t *taskState) {
 	}
 	s.applyStepResult(t, &r)
 	s.signalIfBacklogRead()
+	s.signalIfCallsReturned()
 }
 
 // stepInput returns the input for t's next scheduling step.
 func (s *Scheduler) stepInput(t *taskState) stepInput {
-	if t.finished {
-		return stepInput{barrierToInject: t.barrier.idToInject, maxEntriesToSave: s.cfg.Host.Limits.Cells, stats: t.stats.nextStepStats()}
+	if t.finished || t.barrier.halted {
+		return stepInput{barrierToInject: t.barrier.idToInject, halted: t.barrier.halted, maxEntriesToSave: s.cfg.Host.Limits.Cells, stats: t.stats.nextStepStats()}
 	}
 	o := stepInput{messages: s.takeMessages(t), now: s.processingTime(), saveStateOnly: s.isBackpressuredWhileSnapshotting(t), barrierToInject: t.barrier.idToInject}
 	o.readSource = o.barrierToInject == 0 && !o.saveStateOnly && (s.canReadSource(t) || t.stage.splits != nil && t.wakeAt <= o.now && !s.mustWaitToRead(t))
@@ -417,7 +420,7 @@ func (s *Scheduler) hasWork(t *taskState) bool {
 	if t.barrier.idToInject != 0 || t.barrier.savingState {
 		return true
 	}
-	if t.finished || s.isWaitingForCheckpoint(t) {
+	if t.finished || t.barrier.halted || s.isWaitingForCheckpoint(t) {
 		return false
 	}
 	due := t.wakeAt <= s.now && !t.load.asyncCallsAtCapacity && !s.mustWaitToRead(t)

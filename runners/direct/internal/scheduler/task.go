@@ -60,6 +60,7 @@ type stepInput struct {
 	barrierToInject     uint64 // the barrier to inject, or 0
 	maxEntriesToSave    int    // state entries to save at a time
 	saveStateOnly       bool   // only save state, because the task is backpressured
+	halted              bool   // the task has processed the job's last barrier, and must not process anything else
 	resumeEviction      bool   // the task's last snapshot is durable, so the task may evict state again
 	barrierPending      bool   // the task has yet to process the pending barrier
 	interruptForBarrier bool   // the pending barrier interrupts a long watermark advance
@@ -157,7 +158,7 @@ func (t *task) step(o stepInput) (r stepResult) {
 
 // execute runs one scheduling step of the task. It reports whether the step has completed the task's checkpoint snapshot.
 func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
-	if t.Done() { // a finished task must not fire timers
+	if t.Done() || o.halted { // such a task must not fire timers
 		if r.barrierProcessed = o.barrierToInject != 0; r.barrierProcessed {
 			if err := t.beginFinalSnapshot(o.barrierToInject); err != nil {
 				return false, err

@@ -91,7 +91,7 @@ func (s *Scheduler) isStopRequested() bool {
 	case <-s.cfg.Stop: // a nil channel is never ready
 		return true
 	default:
-		return s.stopping
+		return s.stopping || s.halt.begun
 	}
 }
 

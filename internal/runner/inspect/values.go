@@ -10,7 +10,9 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/runner/query"
 	"github.com/millrace/millrace/internal/util/typename"
+	"github.com/millrace/millrace/internal/util/valuetext"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -140,21 +142,14 @@ func displayText(v reflect.Value) string {
 	if v.Kind() == reflect.Func {
 		return typename.Of(v.Type())
 	}
-	if v.Kind() == reflect.Pointer && !v.IsNil() && v.NumMethod() == 0 {
-		v = v.Elem()
-	}
-	s := fmt.Sprintf("%+v", v.Interface()) // package fmt recovers from a panic in a String method
-	if len(s) > maxDisplayTextBytes {
-		s = fmt.Sprintf("%s… (%d bytes)", strings.ToValidUTF8(s[:maxDisplayTextBytes], ""), len(s))
-	}
-	return s
+	return valuetext.Format(v.Interface(), maxDisplayTextBytes)
 }
 
 // keyText returns the text that a user can enter to select the key for sampling or tracing. If the key has no such
 // text, keyText returns its display text.
 func keyText(key reflect.Value) string {
 	text := displayText(key)
-	if key.Kind() == reflect.String {
+	if key.Kind() == reflect.String || query.CheckKeyTextUnique(key.Type()) != nil { // JSON would omit fields
 		return text
 	}
 	_ = engine.CallWithRecover(func() error {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/util/valuetext"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
@@ -26,7 +27,7 @@ const TracedKey = 1
 // A Case is a random pipeline.
 type Case struct {
 	Seed uint64
-	// Observe, if set, is called with each result that the last transform emits for [TracedKey], formatted by fmt.Sprint. It
+	// Observe, if set, is called with each result that the last transform emits for [TracedKey], formatted as in a trace. It
 	// may be called concurrently.
 	Observe func(m model.Meta, value string)
 
@@ -60,33 +61,33 @@ func (c *Case) Build(p *model.Pipeline) error {
 	inner := func(k, a, b int) kv { return outer(k, a, b, true) }
 	switch c.Shape {
 	case "sum":
-		observeResults(c, transforms.CombinePerKey(transforms.Window(transforms.Flatten(a, b), s), transforms.Sum[int], name), fmt.Sprint)
+		observeResults(c, transforms.CombinePerKey(transforms.Window(transforms.Flatten(a, b), s), transforms.Sum[int], name), display)
 	case "group":
-		observeResults(c, transforms.GroupByKey(transforms.Window(a, s), name), func(values ...any) string {
-			return fmt.Sprint(slices.Collect(values[0].(iter.Seq[int])))
+		observeResults(c, transforms.GroupByKey(transforms.Window(a, s), name), func(values any) string {
+			return display(slices.Collect(values.(iter.Seq[int])))
 		})
 	case "chain":
 		s.Panes, c.Deterministic = model.Retracting, false
 		sums := transforms.CombinePerKey(transforms.Window(a, s), transforms.Sum[int], model.Name(fmt.Sprint("First", c.Seed)))
 		byParity := transforms.Map(sums, func(e kv) kv { return model.KVOf(e.Value%2, e.Value) })
-		observeResults(c, transforms.CombinePerKey(byParity, transforms.Sum[int], name), fmt.Sprint)
+		observeResults(c, transforms.CombinePerKey(byParity, transforms.Sum[int], name), display)
 	case "join":
-		observeResults(c, transforms.Join(transforms.Window(a, s), transforms.Window(b, s), inner, name), fmt.Sprint)
+		observeResults(c, transforms.Join(transforms.Window(a, s), transforms.Window(b, s), inner, name), display)
 	case "interval-join":
-		observeResults(c, transforms.JoinWithin(a, b, within, inner, name), fmt.Sprint)
+		observeResults(c, transforms.JoinWithin(a, b, within, inner, name), display)
 	case "outer-interval-join":
-		observeResults(c, transforms.LeftJoinWithin(a, b, within, outer, name), fmt.Sprint)
+		observeResults(c, transforms.LeftJoinWithin(a, b, within, outer, name), display)
 	case "as-of-join":
-		observeResults(c, transforms.JoinAsOf(a, b, outer, name), fmt.Sprint)
+		observeResults(c, transforms.JoinAsOf(a, b, outer, name), display)
 	case "timers":
 		fn := timers{state.NewValue[int]("sum"), state.NewEventTimer("event"), state.NewProcessingTimer("clock")}
-		observeResults(c, transforms.ParDoKeyed(transforms.Window(a, model.WindowingStrategy{Windows: s.Windows, Lateness: s.Lateness, Panes: model.Discarding}), fn, name), fmt.Sprint)
+		observeResults(c, transforms.ParDoKeyed(transforms.Window(a, model.WindowingStrategy{Windows: s.Windows, Lateness: s.Lateness, Panes: model.Discarding}), fn, name), display)
 	case "batches":
-		observeResults(c, transforms.GroupIntoBatches(a, transforms.Batches{Values: 2 + c.IntN(3), Wait: seconds(c.IntN(4))}, name), fmt.Sprint)
+		observeResults(c, transforms.GroupIntoBatches(a, transforms.Batches{Values: 2 + c.IntN(3), Wait: seconds(c.IntN(4))}, name), display)
 	case "opaque-values":
 		values := transforms.Map(a, func(e kv) model.KV[int, opaque] { return model.KVOf(e.Key, opaque{"`\"\n\xff", e.Value}) })
 		sum := func(x, y opaque) opaque { return opaque{x.text, x.n + y.n} }
-		observeResults(c, transforms.Reduce(transforms.Window(values, s), sum, name), func(v ...any) string { return fmt.Sprintf("%+v", v[0]) })
+		observeResults(c, transforms.Reduce(transforms.Window(values, s), sum, name), display)
 	}
 	return p.Err()
 }
@@ -97,7 +98,9 @@ type opaque struct {
 	n    int
 }
 
-func observeResults[V any](c *Case, results model.PCollection[model.KV[int, V]], format func(...any) string) {
+func display(v any) string { return valuetext.Format(v, 1000) }
+
+func observeResults[V any](c *Case, results model.PCollection[model.KV[int, V]], format func(any) string) {
 	if c.Last = ""; results.Pipeline().Err() != nil {
 		return
 	}

@@ -218,6 +218,13 @@ func TestChromiumDrawsTheTimelineOfAKey(t *testing.T) {
 	}
 	wantNothingInjected(t, b)
 	checkPageInvariants(t, b, "trace")
+	var layout struct{ AboveFooter, ValueIsWidest bool }
+	b.Eval(`({
+		aboveFooter: document.querySelector(".inspect").getBoundingClientRect().bottom <= document.querySelector("footer").getBoundingClientRect().top,
+		valueIsWidest: [...document.querySelectorAll(".inspect th")].sort((a, b) => b.offsetWidth - a.offsetWidth)[0].textContent === "Value"})`, &layout)
+	if !layout.AboveFooter || !layout.ValueIsWidest {
+		t.Errorf("the layout of the trace is %+v", layout)
+	}
 
 	b.Eval(`document.querySelector("[name=traceKey]").focus()`, nil)
 	b.PressKey("x")

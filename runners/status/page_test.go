@@ -130,9 +130,9 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 			r.Stages[1].Transforms[0], r.Stages[1].Line = "Reshuffle#2", "main.go:42"
 			r.Groupings[0].Dropped = 3
 			r.Sources[0].Disorder = &runners.DisorderReport{Option: "OutOfOrderness", Allowed: 10 * time.Second, Elements: 1000, Settings: []runners.DisorderSetting{
-				{Allowed: 10 * time.Second, Late: 16}, {Allowed: 3 * time.Minute},
+				{Allowed: 10 * time.Second, Late: 16}, {Allowed: 79200 * time.Millisecond},
 			}}
-		}), "<b>refunds</b>|1,234|100 values, mean 50|p50 ≤ 100, p99 > 100|Reshuffle main.go:42|10 s (current)\t16\t1.6 %|3 min\t0\tnone", "■"},
+		}), "<b>refunds</b>|1,234|100 values, mean 50|p50 ≤ 100, p99 > 100|Reshuffle main.go:42|10 s (current)\t16\t1.6 %|80 s\t0\tnone", "■"},
 		{"young", 24, busyJobReport, "Healthy|Lost in 24 s", "hour"},
 		{"starting", 0, nil, "The job is starting", "Healthy|no state directory"},
 		{"batch", 40, batchJobReport, "Progress|70 %|2013-05-01|no state directory", "behind|Behind"},

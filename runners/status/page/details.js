@@ -1,6 +1,6 @@
 // Sources by split, sinks, checkpoints, late elements, and failures.
 
-import {bytes, count, counted, marks, nanos, none, percent, rate, roughly, short, shortName, sum, timeOf} from "./format.js";
+import {bytes, count, counted, marks, nanos, nanosAtLeast, none, percent, rate, roughly, short, shortName, sum, timeOf} from "./format.js";
 import {lastCommit} from "./graph.js";
 import {html, section, table} from "./html.js";
 import {keyGroups, standbys} from "./member.js";
@@ -109,7 +109,7 @@ function disorder({name, disorder}) {
   if (!(disorder?.settings?.length > 1)) return;
   const share = late => late ? `${Number((100 * late / disorder.elements).toPrecision(2))} %` : "none";
   return html`<p class="after">Late elements of <b>${name}</b> for each value of <code>${disorder.option}</code>:</p>${table(disorder.settings,
-    ["setting", "", ({allowedNanos}) => nanos(allowedNanos) + (allowedNanos === disorder.allowedNanos ? " (current)" : "")],
+    ["setting", "", ({allowedNanos}) => nanosAtLeast(allowedNanos) + (allowedNanos === disorder.allowedNanos ? " (current)" : "")],
     ["late", "number", ({late}) => count(late)],
     ["share", "number", ({late}) => share(late)])}`;
 }

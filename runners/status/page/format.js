@@ -34,6 +34,15 @@ export function duration(milliseconds) {
 export const roughly = span => duration(Math.max(1, Math.round(span / second)) * second).replace(".0", "");
 
 export const nanos = nanoseconds => duration(nanoseconds / 1e6);
+
+// nanosAtLeast is like nanos, but rounds up, for a setting that must not be lower than the given value.
+export function nanosAtLeast(nanoseconds) {
+  const span = nanoseconds / 1e6;
+  const [, size, unit, digits] = [[second, 1, "ms", 0], [10 * second, second, "s", 1], [100 * second, second, "s", 0], [100 * minute, minute, "min", 0],
+    [10 * hour, hour, "h", 1], [2 * day, hour, "h", 0], [Infinity, day, "days", 0]].find(([limit]) => span < limit);
+  return `${(Math.ceil(span / (size / 10 ** digits)) / 10 ** digits).toFixed(digits)} ${unit}`;
+}
+
 export const count = n => n.toLocaleString("en");
 export const counted = (n, noun) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
 export const percent = share => Math.round(100 * share) + " %";

@@ -47,8 +47,8 @@ function samplesSection() {
     ${failure(samples)}
     <p class="note">${shown && `${elements.length} ${elements.length === 1 ? "sample" : "samples"} of the input of ${shown.transform}, newest first${shown.discarded ? `; ${shown.discarded} older ones were discarded` : ""}.`}</p>
     <div class="scroll" tabindex="0" role="group" aria-label="Sampled elements">${elements.length > 0 && table(elements.toReversed(),
-      ["From", "", e => e.from], ["Timestamp", "", e => e.at], ["Windows", "", e => e.windows], ["Pane", "", e => e.pane],
-      elements.some(e => e.key) && ["Key", "", e => html`<code>${e.key}</code>`], ["Value", "", e => html`<code>${e.value}</code>`])}</div>`);
+      ["From", "", e => e.from], ["Timestamp", "", e => e.at], ["Windows", "window", e => e.windows], ["Pane", "", e => e.pane],
+      elements.some(e => e.key) && ["Key", "", e => html`<code>${e.key}</code>`], ["Value", "value", e => html`<code>${e.value}</code>`])}</div>`);
 }
 
 function traceSection() {
@@ -80,7 +80,7 @@ const actions = {
 };
 
 function start() {
-  document.body.append(panel);
+  document.querySelector("main").after(panel);
   show();
   document.addEventListener("click", event => {
     const edge = event.target.closest("[data-tap]");

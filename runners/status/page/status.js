@@ -22,13 +22,10 @@ function show() {
   const width = main.clientWidth - parseFloat(style.paddingLeft) - parseFloat(style.paddingRight);
   main.classList.toggle("gone", gone && !run.ended);
   main.classList.toggle("mild", run.mild);
-  draw(main, [verdict(run, width), figures(run), holds(run), run.member && stages(run) || graph(run, width), details(run), footer]);
+  draw(main, [verdict(run, width), figures(run), holds(run), run.member && stages(run) || graph(run, width), details(run)]);
   const {level, word} = headline(run);
   document.title = `${marks[level]} ${word}: ${run.program.name}`;
 }
-
-const footer = html`<footer class="soft">Machine-readable:
-  <a href="report">report</a>, <a href="metrics">metrics</a>, <a href="healthz">healthz</a>, <a href="readyz">readyz</a></footer>`;
 
 function giveUpIn(timeout) {
   clearTimeout(silence);

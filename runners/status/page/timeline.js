@@ -70,5 +70,5 @@ export function timeline(transform, width) {
     <div class="scroll" tabindex="0" role="group" aria-label="Events of ${transform.name}">${table(events, ["Processing time", "", e => e.now.replace(/(\.\d{3})\d+/, "$1")],
       ["Event", "", e => html`<span class="${e.kind === "dropped" && "wrong"}">${e.kind}${port(e)}</span>`],
       ["Event time", "", e => ({watermark: e.watermark, dropped: ""})[e.kind] ?? e.at],
-      ["Window", "", e => e.window], ["Pane", "", e => e.pane], ["Value", "", e => html`<code>${e.text}</code>`])}</div>`;
+      ["Window", "window", e => e.window], ["Pane", "", e => e.pane], ["Value", "value", e => html`<code>${e.text}</code>`])}</div>`;
 }

@@ -90,6 +90,7 @@ func TestMatchesThatHaveBegunContinueInOtherMembers(t *testing.T) {
 // The worker is stopped just as more input arrives.
 func TestNothingIsProcessedTwiceAfterAStop(t *testing.T) {
 	const each = 500
+	const total = (splits-1)*each + 10 // the last split has ten numbers
 	w := newKafkaTestEnv(t)
 	var calls, effects atomic.Int64
 	w.build = func(p *model.Pipeline) {
@@ -107,8 +108,8 @@ func TestNothingIsProcessedTwiceAfterAStop(t *testing.T) {
 	w.feed.release(each)
 	a.stop()
 	b := w.start(nil)
-	w.until("all elements are committed", func() bool { return len(w.ledger.lines()) >= each*splits })
-	if b.stop(); calls.Load() != each*splits || effects.Load() != each*splits {
-		t.Errorf("%d calls and %d side effects for %d elements", calls.Load(), effects.Load(), each*splits)
+	w.until("all elements are committed", func() bool { return len(w.ledger.lines()) >= total })
+	if b.stop(); calls.Load() != total || effects.Load() != total {
+		t.Errorf("%d calls and %d side effects for %d elements", calls.Load(), effects.Load(), total)
 	}
 }

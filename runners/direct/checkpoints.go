@@ -114,7 +114,7 @@ func (r Runner) checkpointerConfig(pl *plan.Plan, host env.Host) checkpointer.Co
 		Rebuild: splitNames(c.Rebuild), AllowPartial: splitNames(c.AllowPartial), ForbidRebuild: c.ForbidRebuild, WithholdPartial: c.WithholdPartial,
 		FS: c.fs, UploadBackoff: c.uploadBackoff,
 		Rules: r.newQuarantineRules(), QuarantineDir: r.QuarantineDir,
-		Plan: pl, Parallelism: r.Parallelism, Stop: r.Stop, Host: host, Log: log,
+		Plan: pl, Parallelism: r.Parallelism, Stop: r.Stop, CallWait: positiveOrDefault(r.StopTimeout/2, 5*time.Second), Host: host, Log: log,
 		Clock: env.NewClock(host, r.readClock, log), // shared, so that processing time is continuous across attempts
 	}
 }

@@ -1,6 +1,7 @@
 package pgio
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,9 @@ import (
 )
 
 const resnapshotAdvice = "start the job with an empty state directory to take a new snapshot"
+
+// fullIdentityCaveat accompanies advice to set REPLICA IDENTITY FULL, which can make the application's updates fail.
+const fullIdentityCaveat = "only if the publication has no column list and, from PostgreSQL 18, publishes every generated column"
 
 // requestTimeout limits connection attempts and status queries.
 const requestTimeout = 30 * time.Second
@@ -48,6 +52,12 @@ func (c *capture) connect(ctx context.Context, replication bool) (conn, error) {
 	defer cancel()
 	pg, err := pgconn.ConnectConfig(ctx, config)
 	return conn{pg}, err
+}
+
+// majorVersion returns the server's major version.
+func (c conn) majorVersion() (major int) {
+	_, _ = fmt.Sscanf(c.ParameterStatus("server_version"), "%d", &major) // every server reports it
+	return major
 }
 
 func (c conn) close() {
@@ -133,7 +143,7 @@ func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 	case r[2] != "t":
 		return nil, errors.New("views, unlogged tables and partitioned tables cannot be captured; name an ordinary table or a single partition")
 	case r[3] != "t":
-		return nil, fmt.Errorf("the replica identity is not the primary key; run ALTER TABLE %s REPLICA IDENTITY FULL", r[1])
+		return nil, fmt.Errorf("the replica identity is not the primary key; run ALTER TABLE %s REPLICA IDENTITY DEFAULT", r[1])
 	case r[4] != "logical":
 		return nil, fmt.Errorf("wal_level is %s; run ALTER SYSTEM SET wal_level = logical, and restart the server", r[4])
 	}
@@ -175,12 +185,8 @@ func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err
 			return p, fmt.Errorf("field %s matches none of the columns %v (generated columns are not replicated); give it a db tag with the column's name, or db:\"-\"", f.name, t.columns)
 		}
 	}
-	r, err := db.queryRow(ctx, `SELECT 1 FROM pg_publication WHERE pubname = $1`, c.Publication)
-	if err == nil && r == nil {
-		err = db.exec(ctx, "CREATE PUBLICATION "+quoteIdentifier(c.Publication)+" FOR TABLE ONLY "+t.name)
-	}
-	if err != nil {
-		return p, fmt.Errorf("creating publication %s, which requires owning the table: %w", c.Publication, err)
+	if err := c.createPublication(ctx, db, t); err != nil {
+		return p, err
 	}
 	if err := c.checkPublication(ctx, db, t); err != nil {
 		return p, err
@@ -205,6 +211,7 @@ func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err
 	// until all currently open transactions have ended.
 	next, err := db.queryRow(ctx, `SELECT pg_current_xact_id()`)
 	for err == nil {
+		var r []string
 		r, err = db.queryRow(ctx, `SELECT 1 WHERE pg_snapshot_xmin(pg_current_snapshot()) > $1::xid8`, next[0])
 		if r != nil {
 			break
@@ -212,6 +219,27 @@ func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err
 		time.Sleep(20 * time.Millisecond)
 	}
 	return position{Cluster: t.clusterID, Table: t.oid, LSN: max(s.walFlushLSN, s.confirmedFlushLSN)}, err
+}
+
+// createPublication creates the publication if it is missing. PostgreSQL rejects updates and deletes of a table whose
+// publication lacks part of its replica identity, so the publication is committed only if the server can still plan one.
+func (c *capture) createPublication(ctx context.Context, db conn, t *table) error {
+	if r, err := db.queryRow(ctx, `SELECT 1 FROM pg_publication WHERE pubname = $1`, c.Publication); err != nil || r != nil {
+		return err
+	}
+	create := "CREATE PUBLICATION " + quoteIdentifier(c.Publication) + " FOR TABLE ONLY " + t.name
+	if db.majorVersion() >= 18 { // also without generated columns, because the table may get one later
+		create += " WITH (publish_generated_columns = stored)"
+	}
+	if err := db.exec(ctx, "BEGIN; "+create+"; SAVEPOINT created"); err != nil {
+		return fmt.Errorf("creating publication %s, which requires owning the table: %w", c.Publication, err)
+	}
+	// The owner may have revoked its own privilege to delete. That grant is rolled back with the trial.
+	err := db.exec(ctx, fmt.Sprintf("GRANT DELETE ON %s TO CURRENT_USER; EXPLAIN DELETE FROM ONLY %[1]s", t.name))
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && (e.Code == "42P10" || e.Code == "55000") {
+		return fmt.Errorf("a publication would make updates and deletes of the table fail, so none was created (%s); run ALTER TABLE %s REPLICA IDENTITY DEFAULT, or replace its virtual generated columns with stored ones", cmp.Or(e.Detail, e.Message), t.name)
+	}
+	return db.exec(ctx, "ROLLBACK TO created; COMMIT")
 }
 
 func (c *capture) checkPublication(ctx context.Context, db conn, t *table) error {

@@ -321,7 +321,7 @@ func (s *stream[T]) addRowChange(ctx context.Context, op Op, row, before *tuple)
 		return err
 	}
 	if len(c.Missing) > 0 && op != Delete && !s.PartialUpdates {
-		return fmt.Errorf("PostgreSQL omitted the unchanged large values of %v from an update; set Options.PartialUpdates and check Change.Missing, or run ALTER TABLE %s REPLICA IDENTITY FULL and %s", c.Missing, s.table.name, resnapshotAdvice)
+		return fmt.Errorf("PostgreSQL omitted the unchanged large values of %v from an update; set Options.PartialUpdates and check Change.Missing, or run ALTER TABLE %s REPLICA IDENTITY FULL (%s) and %s", c.Missing, s.table.name, fullIdentityCaveat, resnapshotAdvice)
 	}
 	if before != nil {
 		old, _, err := s.decoder.decode(before.values, nil)

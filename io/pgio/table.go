@@ -73,7 +73,7 @@ func upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) m
 			out.Emit(model.KV[K, *T]{Key: k})
 			return nil
 		case len(c.Missing) > 0 && !found:
-			return fmt.Errorf("pgio: table %s: a row's primary key changed to %v, and PostgreSQL omitted the large values of %v; run ALTER TABLE %[1]s REPLICA IDENTITY FULL, and %[4]s", o.Table, k, c.Missing, resnapshotAdvice)
+			return fmt.Errorf("pgio: table %s: a row's primary key changed to %v, and PostgreSQL omitted the large values of %v; run ALTER TABLE %[1]s REPLICA IDENTITY FULL (%[4]s), and %[5]s", o.Table, k, c.Missing, fullIdentityCaveat, resnapshotAdvice)
 		}
 		row := c.Row
 		if len(c.Missing) > 0 {

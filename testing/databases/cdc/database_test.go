@@ -197,3 +197,16 @@ func wantError(t testing.TB, err error, want string) {
 		t.Fatalf("got error %v, want one with %q", err, want)
 	}
 }
+
+// requireVersion skips the test on a server before the given major version.
+func (d database) requireVersion(major int64) {
+	if d.int("SELECT current_setting('server_version_num')::int / 10000") < major {
+		d.t.Skipf("enable with: MILLRACE_POSTGRES set to PostgreSQL %d or later", major)
+	}
+}
+
+func (d database) expectRejection(want string) {
+	d.t.Helper()
+	_, err := pgio.NewSource[item](d.Options).Splits(ctx, 1)
+	wantError(d.t, err, want)
+}

@@ -74,6 +74,9 @@ func (s *session[T]) run(ctx context.Context, p position) error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkCatalog(ctx, db, s.table, &p); err != nil {
+		return err
+	}
 	s.backlogEndLSN.Store(uint64(status.walFlushLSN))
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.pollSlotStatus(ctx, db) })
@@ -89,14 +92,11 @@ func (s *session[T]) run(ctx context.Context, p position) error {
 }
 
 // pollSlotStatus polls the replication slot, to measure the lag and to advance the watermark while there are no
-// changes. It also checks the publication, because the replication stream reports no error when the table is dropped.
+// changes.
 func (s *session[T]) pollSlotStatus(ctx context.Context, db conn) error {
 	var warned time.Time
-	for poll := 0; ; poll++ {
+	for {
 		status, err := s.querySlotStatus(ctx, db)
-		if err == nil && poll%20 == 0 { // check rarely, because it is slow for a publication with many tables
-			err = s.checkPublication(ctx, db, s.table)
-		}
 		if err != nil {
 			return err
 		}
@@ -238,6 +238,9 @@ func (r *reader[T]) MarkBacklog(ctx context.Context) error {
 	defer db.close()
 	status, err := r.querySlotStatus(ctx, db)
 	r.backlogEnd = status.walFlushLSN
+	if p := r.pos; err == nil && r.session != nil && r.session.latestSlotStatus.Load() != nil {
+		err = r.checkCatalog(ctx, db, r.session.table, &p) // or a drain could end before the stream's next check
+	}
 	return r.wrapError(err)
 }
 

@@ -33,7 +33,7 @@ const requestTimeout = 30 * time.Second
 var sessionParameters = map[string]string{
 	"client_encoding": "UTF8", "DateStyle": "ISO", "IntervalStyle": "postgres", "TimeZone": "UTC",
 	"extra_float_digits": "3", "bytea_output": "hex", "row_security": "off", "synchronous_commit": "local",
-	"statement_timeout": "0", "idle_in_transaction_session_timeout": "0",
+	"statement_timeout": "0", "idle_in_transaction_session_timeout": "0", "client_min_messages": "warning",
 }
 
 type conn struct{ *pgconn.PgConn }
@@ -188,7 +188,8 @@ func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err
 	if err := c.createPublication(ctx, db, t); err != nil {
 		return p, err
 	}
-	if err := c.checkPublication(ctx, db, t); err != nil {
+	p = position{Cluster: t.clusterID, Table: t.oid}
+	if err := c.checkCatalog(ctx, db, t, &p); err != nil {
 		return p, err
 	}
 	waiting := time.AfterFunc(10*time.Second, func() {
@@ -218,7 +219,8 @@ func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	return position{Cluster: t.clusterID, Table: t.oid, LSN: max(s.walFlushLSN, s.confirmedFlushLSN)}, err
+	p.LSN = max(s.walFlushLSN, s.confirmedFlushLSN)
+	return p, err
 }
 
 // createPublication creates the publication if it is missing. PostgreSQL rejects updates and deletes of a table whose
@@ -248,9 +250,13 @@ func (c *capture) checkPublication(ctx context.Context, db conn, t *table) error
 		AND (schemaname, tablename) = (SELECT nspname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = $2)`,
 		c.Publication, fmt.Sprint(t.oid))
 	if err == nil && r == nil {
-		return fmt.Errorf("publication %s does not publish all changes of the table, or the publication or table was dropped; set Options.Publication to a new name, and %s (%w)", c.Publication, resnapshotAdvice, source.ErrChanged)
+		return c.unpublishedError()
 	}
 	return err
+}
+
+func (c *capture) unpublishedError() error {
+	return fmt.Errorf("publication %s does not publish all changes of the table, or the publication or table was dropped; set Options.Publication to a new name, and %s (%w)", c.Publication, resnapshotAdvice, source.ErrChanged)
 }
 
 // A slotStatus is the state of the replication slot and the WAL at one instant of the server's clock.

@@ -84,6 +84,9 @@ type position struct {
 	// a later transaction.
 	Ranges []keyRange    `json:"ranges,omitempty"`
 	Until  pglogrepl.LSN `json:"until,omitempty"`
+
+	// Older positions lack the following fields. A reader fills them in from the server.
+	Catalog *catalogVersion `json:"catalog,omitempty"`
 }
 
 func (p position) toSplit() source.Split {

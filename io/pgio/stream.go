@@ -23,6 +23,8 @@ const (
 	// because a transaction's commit time is assigned before its commit record is flushed, up to 600 ms earlier with
 	// asynchronous commit.
 	idleWatermarkLag = time.Second
+	// catalogCheckInterval is shorter, so that the watermark of an idle table does not pass an unnoticed catalog change.
+	catalogCheckInterval = idleWatermarkLag / 2
 )
 
 // A stream converts the messages of a replication connection into batches.
@@ -31,6 +33,7 @@ type stream[T any] struct {
 	replicationConn, db conn
 	acknowledgedLSN     atomic.Uint64 // the acknowledged LSN; never 0, which pglogrepl would replace with the write position
 	nextStandbyStatusAt time.Time
+	nextCatalogCheckAt  time.Time
 	pendingSlotStatus   *slotStatus // a polled slot status; the watermark advances to its time once the stream reaches its LSN
 
 	pos          position // position after the pending changes
@@ -93,7 +96,15 @@ func (s *stream[T]) sendStandbyStatus() error {
 }
 
 func (s *stream[T]) receiveMessages(ctx context.Context) error {
-	if !time.Now().Before(s.nextStandbyStatusAt) {
+	now := time.Now()
+	if !now.Before(s.nextCatalogCheckAt) {
+		if err := s.checkCatalog(ctx, s.db, s.table, &s.pos); err != nil {
+			return err
+		}
+		now = time.Now()
+		s.nextCatalogCheckAt = now.Add(catalogCheckInterval)
+	}
+	if !now.Before(s.nextStandbyStatusAt) {
 		if err := s.sendStandbyStatus(); err != nil {
 			return err
 		}
@@ -105,6 +116,10 @@ func (s *stream[T]) receiveMessages(ctx context.Context) error {
 	switch m := message.(type) {
 	case *pgproto3.ErrorResponse:
 		return pgconn.ErrorResponseToPgError(m)
+	case *pgproto3.NoticeResponse:
+		if m.Code == "55000" { // PostgreSQL 18 only warns, and skips the changes
+			return changesLost("publication %s did not exist at the checkpoint: %s", s.Publication, m.Message)
+		}
 	case *pgproto3.CopyDone, *pgproto3.CommandComplete:
 		return fmt.Errorf("the server ended replication: %w", io.EOF)
 	case *pgproto3.CopyData:

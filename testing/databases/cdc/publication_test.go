@@ -1,7 +1,12 @@
 package cdc_test
 
 import (
+	"strings"
 	"testing"
+	"time"
+
+	"github.com/millrace/millrace/io/pgio"
+	"github.com/millrace/millrace/model"
 )
 
 const (
@@ -35,4 +40,93 @@ func TestPublicationDoesNotBreakWrites(t *testing.T) {
 		d.exec(updateFirst)
 		c.expect("update {1 2 a}")
 	})
+}
+
+// publish creates the test's publication as an administrator would.
+func (d database) publish(what string) { d.exec("CREATE PUBLICATION " + d.Slot + " FOR " + what) }
+
+func TestTemporaryGapInPublishingIsNoticed(t *testing.T) {
+	const remove = "DELETE FROM items WHERE id = 1"
+	for name, test := range map[string]struct {
+		version           int64
+		publication, want string
+		statements        []string
+	}{
+		"membership": {13, "TABLE items", "added again", []string{"ALTER PUBLICATION @ DROP TABLE items", remove, "ALTER PUBLICATION @ ADD TABLE items"}},
+		"publish": {13, "TABLE items", "were set again", []string{"ALTER PUBLICATION @ SET (publish = 'insert')", remove,
+			"ALTER PUBLICATION @ SET (publish = 'insert, update, delete, truncate')"}},
+		"recreated":  {13, "ALL TABLES", "added again", []string{"DROP PUBLICATION @", "CREATE PUBLICATION @ FOR ALL TABLES"}},
+		"row filter": {15, "TABLE items", "added again", []string{"ALTER PUBLICATION @ SET TABLE items WHERE (id > 1)", remove, "ALTER PUBLICATION @ SET TABLE items"}},
+		"schema": {15, "TABLES IN SCHEMA public", "added again", []string{"CREATE SCHEMA away; ALTER TABLE items SET SCHEMA away", "DELETE FROM away.items",
+			"ALTER TABLE away.items SET SCHEMA public"}},
+		"unlogged": {13, "ALL TABLES", "SET UNLOGGED", []string{"ALTER TABLE items SET UNLOGGED", remove, "ALTER TABLE items SET LOGGED"}},
+		"replaced": {13, "TABLE items", "the table was recreated", []string{"ALTER TABLE items RENAME TO old", "CREATE TABLE items (LIKE old INCLUDING ALL)"}},
+	} {
+		for _, when := range []string{"running", "stopped"} {
+			t.Run(name+"/"+when, func(t *testing.T) {
+				d := newDatabase(t, items, two)
+				d.requireVersion(test.version)
+				d.publish(test.publication)
+				c := consume[item](d)
+				c.take(all)
+				if when == "stopped" {
+					c.restart()
+				}
+				// In one transaction, so that no check can see the intermediate state.
+				d.exec(strings.ReplaceAll(strings.Join(test.statements, "; "), "@", d.Slot))
+				c.expectError(test.want)
+				c.restart()
+				c.expectError(test.want)
+				must(t, c.Close())
+				d.Publication = "another"
+				if got, want := len(consume[item](d).take(all)), d.int("SELECT count(*) FROM items"); int64(got) != want {
+					t.Errorf("the new snapshot has %d rows, want %d", got, want)
+				}
+			})
+		}
+	}
+}
+
+func TestReplacedTableStopsAnIdleReader(t *testing.T) {
+	d := newDatabase(t, items)
+	c := consume[item](d)
+	c.take(all)
+	d.exec("ALTER TABLE items RENAME TO old; CREATE TABLE items (LIKE old INCLUDING ALL)")
+	replaced := model.TimestampOf(time.Now())
+	var err error
+	eventually(t, "reading fails", func() bool { _, err = c.Read(ctx, 1, nil); return err != nil || c.Watermark() > replaced })
+	wantError(t, err, "replaced by another table")
+}
+
+func TestMaintenanceDoesNotStopTheReader(t *testing.T) {
+	for _, publication := range []string{"TABLE items", "ALL TABLES"} {
+		d := newDatabase(t, items, two, "CREATE TABLE other (id int PRIMARY KEY)")
+		d.publish(publication)
+		c := consume[item](d)
+		c.take(all)
+		statements := []string{"VACUUM FULL", "VACUUM FREEZE", "CLUSTER items USING items_pkey", "REINDEX TABLE items", "GRANT SELECT ON items TO PUBLIC",
+			"ALTER TABLE items ALTER n TYPE bigint", "TRUNCATE items; " + two, "TRUNCATE items; " + two + "; GRANT INSERT ON items TO PUBLIC",
+			"ALTER PUBLICATION @ OWNER TO CURRENT_USER"}
+		if publication == "TABLE items" {
+			statements = append(statements, "ALTER PUBLICATION @ ADD TABLE other", "ALTER PUBLICATION @ SET TABLE items", "ALTER PUBLICATION @ OWNER TO pg_monitor")
+		}
+		for _, sql := range statements {
+			d.exec(strings.ReplaceAll(sql, "@", d.Slot), "UPDATE items SET n = n + 1 WHERE id = 2")
+			if changes, err := c.read(all); err != nil || len(changes) == 0 {
+				t.Fatalf("publication for %s, after %s: got %v, %v", publication, sql, changes, err)
+			}
+		}
+	}
+}
+
+func TestPublicationNewerThanTheCheckpoint(t *testing.T) {
+	d := newDatabase(t, items, two)
+	c := consume[item](d)
+	c.take(all)
+	c.restart()
+	d.exec(updateFirst, "CREATE PUBLICATION another FOR TABLE items")
+	d.Publication = "another"
+	c.src = pgio.NewSource[item](d.Options)
+	c.restart()
+	c.expectError("not exist")
 }

@@ -1,0 +1,104 @@
+package pgio
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/model/source"
+)
+
+// A catalogVersion identifies the catalog rows that make the server publish the table. The stream does not report that
+// the table was unpublished for a while, and the current settings do not show it either. However, a change that is
+// undone leaves a row with a new OID or xmin. A value is immutable, because positions share it.
+type catalogVersion struct {
+	Publication string `json:"publication"` // name
+	OID         string `json:"oid"`         // of the publication
+	Xmin        string `json:"xmin"`        // of the publication's row, which holds the publish option
+	Settings    string `json:"settings"`    // hash of that row
+	// Memberships identifies each reason for the publication to include the table: "all" tables, the "table" itself, or
+	// its schema or partitioned parent. The table was always included if one of them has lasted.
+	Memberships []string `json:"memberships"`
+	File        string   `json:"file"` // the table's file node
+}
+
+// catalogVersionQuery finds memberships in pg_depend, because the catalogs of publications differ between versions. An
+// indirect membership includes the versions of the rows that link the table to its parents or schema.
+const catalogVersionQuery = `WITH family AS (SELECT $2::oid AS id UNION SELECT relid FROM pg_partition_ancestors($2::oid)),
+	links AS (SELECT 'pg_class'::regclass::oid AS class, id, '' AS version FROM family UNION ALL
+		SELECT refclassid, refobjid, xmin::text FROM pg_depend, family
+		WHERE classid = 'pg_class'::regclass AND objid = id AND refclassid = 'pg_namespace'::regclass)
+	SELECT p.oid, p.xmin, md5(p::text), concat_ws(' ', CASE WHEN puballtables THEN 'all' END,
+		(SELECT string_agg(CASE WHEN id = $2 AND version = '' THEN 'table:' || d.objid ELSE concat_ws(':', d.objid, version,
+			(SELECT sum(xmin::text::bigint) FROM pg_inherits, family WHERE inhrelid = family.id)) END, ' ' ORDER BY d.objid)
+		FROM links JOIN pg_depend d ON d.refclassid = class AND d.refobjid = id AND d.refobjsubid = 0
+		JOIN pg_depend m ON m.classid = d.classid AND m.objid = d.objid
+		WHERE m.refclassid = 'pg_publication'::regclass AND m.refobjid = p.oid)),
+		relfilenode, c.oid::regclass, relpersistence, to_regclass($3)::oid <> c.oid
+	FROM pg_publication p, pg_class c WHERE pubname = $1 AND c.oid = $2`
+
+// checkCatalog verifies that the server has published every change of the table since p.Catalog was recorded, and
+// updates p.Catalog.
+func (c *capture) checkCatalog(ctx context.Context, db conn, t *table, p *position) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	r, err := db.queryRow(ctx, catalogVersionQuery, c.Publication, fmt.Sprint(p.Table), c.Table)
+	switch {
+	case err != nil:
+		return err
+	case r == nil:
+		return c.unpublishedError()
+	case r[7] == "t":
+		return changesLost("the table was recreated or replaced by another table with its name")
+	case r[6] != "p":
+		return changesLost("the table is unlogged; run ALTER TABLE %s SET LOGGED", r[5])
+	}
+	old, now := p.Catalog, &catalogVersion{c.Publication, r[0], r[1], r[2], strings.Fields(r[3]), r[4]}
+	if old == nil || old.Xmin != now.Xmin || !slices.Equal(old.Memberships, now.Memberships) {
+		if err := c.checkPublication(ctx, db, t); err != nil {
+			return err
+		}
+	}
+	if old == nil || old.Publication != now.Publication && old.OID != now.OID { // Options.Publication has changed
+		p.Catalog = now
+		return nil
+	}
+	lasting := slices.DeleteFunc(slices.Clone(now.Memberships), func(m string) bool { return !slices.Contains(old.Memberships, m) })
+	switch {
+	case old.OID != now.OID || len(lasting) == 0:
+		return changesLost("the table was removed from publication %s and added again, or its column list or row filter was changed, so changes may be lost", c.Publication)
+	case old.Xmin != now.Xmin && old.Settings == now.Settings:
+		return changesLost("the options of publication %s were set again, so changes may be lost", c.Publication)
+	case old.Xmin != now.Xmin:
+		ctxlog.FromContext(ctx).Warn("the publication has a new owner, name or option; if its publish option was also restricted for a while, changes are lost, so "+resnapshotAdvice, "publication", c.Publication)
+	}
+	// PostgreSQL does not let a table become unlogged while a publication names it. A snapshot restarts after a rewrite.
+	if p.Streaming && old.File != now.File && !slices.ContainsFunc(lasting, func(m string) bool { return strings.HasPrefix(m, "table:") }) {
+		if err := checkRewrite(ctx, db, r[5], p.Table); err != nil {
+			return err
+		}
+	}
+	p.Catalog = now
+	return nil
+}
+
+// checkRewrite fails if the table got its new file from SET LOGGED. ALTER TABLE inserts all rows again, and then updates
+// pg_class in the same transaction. In contrast, VACUUM FULL keeps the xmin of each row, rows that follow a TRUNCATE
+// are newer than the pg_class row, and a rewrite for a column also updates pg_attribute.
+func checkRewrite(ctx context.Context, db conn, name string, oid uint32) error {
+	r, err := db.queryRow(ctx, `SELECT 1 FROM (SELECT xmin, cmin FROM ONLY `+name+` LIMIT 10000) r, pg_class c
+		WHERE c.oid IN (SELECT $1::oid UNION SELECT indexrelid FROM pg_index WHERE indrelid = $1 AND indisprimary) AND r.xmin = c.xmin
+		AND NOT EXISTS (SELECT FROM pg_attribute a WHERE attrelid = $1 AND a.xmin = c.xmin)
+		GROUP BY c.xmin::text HAVING max(r.cmin::text::bigint) < min(c.cmin::text::bigint)`, fmt.Sprint(oid))
+	if r != nil {
+		return changesLost("the table was rewritten as by SET UNLOGGED and SET LOGGED, and changes of an unlogged table are not replicated")
+	}
+	return err
+}
+
+// changesLost returns an error that only a new snapshot resolves.
+func changesLost(format string, args ...any) error {
+	return fmt.Errorf("%s; %s (%w)", fmt.Sprintf(format, args...), resnapshotAdvice, source.ErrChanged)
+}

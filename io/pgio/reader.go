@@ -33,7 +33,8 @@ type changeWithPosition[T any] struct {
 	Change[T]
 	timestamp        model.Timestamp
 	changesToSkip    int64
-	keyStart, keyEnd int // range of the row's key in batch.keys
+	commitTime       int64 // see commit
+	keyStart, keyEnd int   // range of the row's key in batch.keys
 }
 
 func (b *batch[T]) positionAfter(i int) position {
@@ -42,6 +43,7 @@ func (b *batch[T]) positionAfter(i int) position {
 		p.Last = string(b.keys[it.keyStart:it.keyEnd])
 	} else if it.LSN != 0 {
 		p.LSN, p.Skip, p.Time = pglogrepl.LSN(it.LSN), it.changesToSkip, it.timestamp
+		p.Commit = commit{p.LSN, it.commitTime}
 	}
 	return p
 }
@@ -72,6 +74,12 @@ func (s *session[T]) run(ctx context.Context, p position) error {
 	}
 	status, err := s.checkSlot(ctx, db, p)
 	if err != nil {
+		return err
+	}
+	if p.Commit.LSN == 0 {
+		p.Commit.LSN = p.LSN
+	}
+	if err := s.checkTimeline(ctx, &p, status); err != nil {
 		return err
 	}
 	if err := s.checkCatalog(ctx, db, s.table, &p); err != nil {

@@ -219,7 +219,7 @@ func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	p.LSN = max(s.walFlushLSN, s.confirmedFlushLSN)
+	p.LSN, p.Timeline, p.ServerStart = max(s.walFlushLSN, s.confirmedFlushLSN), s.timeline, s.serverStart
 	return p, err
 }
 
@@ -263,13 +263,16 @@ func (c *capture) unpublishedError() error {
 type slotStatus struct {
 	serverTime                                 time.Time
 	walFlushLSN, confirmedFlushLSN, restartLSN pglogrepl.LSN
+	timeline                                   int32
+	serverStart                                string
 }
 
 func (c *capture) querySlotStatus(ctx context.Context, db conn) (s slotStatus, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r, err := db.queryRow(ctx, `SELECT (extract(epoch FROM now()) * 1e6)::bigint, pg_current_wal_flush_lsn(), confirmed_flush_lsn, restart_lsn,
-		wal_status, plugin = 'pgoutput' AND database = current_database() FROM pg_replication_slots WHERE slot_name = $1`, c.Slot)
+		wal_status, plugin = 'pgoutput' AND database = current_database(), ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int,
+		`+serverStart+` FROM pg_replication_slots WHERE slot_name = $1`, c.Slot)
 	switch {
 	case err != nil:
 		return s, err
@@ -281,7 +284,8 @@ func (c *capture) querySlotStatus(ctx context.Context, db conn) (s slotStatus, e
 		return s, fmt.Errorf("the server removed WAL that the slot needs (see max_slot_wal_keep_size); run SELECT pg_drop_replication_slot('%s'), and %s (%w)", c.Slot, resnapshotAdvice, source.ErrChanged)
 	}
 	micros, err := strconv.ParseInt(r[0], 10, 64)
-	return slotStatus{time.UnixMicro(micros), parseLSN(r[1]), parseLSN(r[2]), parseLSN(r[3])}, err
+	timeline, err2 := strconv.ParseInt(r[6], 10, 32)
+	return slotStatus{time.UnixMicro(micros), parseLSN(r[1]), parseLSN(r[2]), parseLSN(r[3]), int32(timeline), r[7]}, errors.Join(err, err2)
 }
 
 // checkSlot verifies that the replication slot still has all changes after position p. The server would silently skip
@@ -294,13 +298,14 @@ func (c *capture) checkSlot(ctx context.Context, db conn, p position) (slotStatu
 		err = fmt.Errorf("the slot is being recreated, so changes may be lost; %s (%w)", resnapshotAdvice, source.ErrChanged)
 	case s.confirmedFlushLSN > p.LSN:
 		err = fmt.Errorf("the slot is confirmed up to %s, ahead of the checkpoint at %s, because the checkpoint is old, the slot was recreated or another job uses it; restore the latest checkpoint, or %s (%w)", s.confirmedFlushLSN, p.LSN, resnapshotAdvice, source.ErrChanged)
-	case s.walFlushLSN < p.LSN:
-		err = fmt.Errorf("the server's WAL ends at %s, before the checkpoint at %s, as after a restore from a backup; %s (%w)", s.walFlushLSN, p.LSN, resnapshotAdvice, source.ErrChanged)
+	case s.walFlushLSN < max(p.LSN, p.Until):
+		err = fmt.Errorf("the server's WAL ends at %s, before the checkpoint at %s, as after a restore from a backup; %s (%w)", s.walFlushLSN, max(p.LSN, p.Until), resnapshotAdvice, source.ErrChanged)
 	}
 	return s, err
 }
 
-// advanceSlot confirms the LSN of p to the server while no reader is streaming.
+// advanceSlot confirms the LSN of p to the server while no reader is streaming. It does nothing after a restart of the
+// server, because advancing the slot would discard the WAL with which a reader verifies the history.
 func (c *capture) advanceSlot(ctx context.Context, p position) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -311,7 +316,8 @@ func (c *capture) advanceSlot(ctx context.Context, p position) error {
 	defer db.close()
 	for attempt := 0; ; attempt++ {
 		_, err = db.queryRow(ctx, `SELECT pg_replication_slot_advance(slot_name, $2) FROM pg_replication_slots
-			WHERE slot_name = $1 AND confirmed_flush_lsn < $2 AND (pg_control_system()).system_identifier = $3`, c.Slot, p.LSN.String(), p.Cluster)
+			WHERE slot_name = $1 AND confirmed_flush_lsn < $2 AND (pg_control_system()).system_identifier = $3
+			AND `+serverStart+`::text = $4`, c.Slot, p.LSN.String(), p.Cluster, p.ServerStart)
 		if !isTransient(err) || attempt == 10 {
 			return err
 		}

@@ -86,7 +86,10 @@ type position struct {
 	Until  pglogrepl.LSN `json:"until,omitempty"`
 
 	// Older positions lack the following fields. A reader fills them in from the server.
-	Catalog *catalogVersion `json:"catalog,omitempty"`
+	Catalog     *catalogVersion `json:"catalog,omitempty"`
+	Timeline    int32           `json:"timeline,omitempty"`
+	Commit      commit          `json:"commit,omitzero"`        // the last one that was read
+	ServerStart string          `json:"server_start,omitempty"` // the run of the server whose history is known to include LSN
 }
 
 func (p position) toSplit() source.Split {

@@ -45,6 +45,8 @@ type stream[T any] struct {
 	decoder       *decoder[T] // nil until a row change of the current relation is decoded
 	before, after tuple
 
+	replay         replay
+	commit         commit // of the current transaction
 	inTransaction  bool
 	xid            uint32
 	txnChangeCount int64 // number of changes so far in the transaction
@@ -61,13 +63,14 @@ func (s *session[T]) streamChanges(ctx context.Context, p position) (err error) 
 	}
 	defer st.replicationConn.close()
 	args := []string{"proto_version '1'", "publication_names " + quoteLiteral(quoteIdentifier(s.Publication))}
-	if err := pglogrepl.StartReplication(ctx, st.replicationConn.PgConn, quoteIdentifier(s.Slot), p.LSN, pglogrepl.StartReplicationOptions{PluginArgs: args}); err != nil {
+	if err := pglogrepl.StartReplication(ctx, st.replicationConn.PgConn, quoteIdentifier(s.Slot), p.Commit.LSN, pglogrepl.StartReplicationOptions{PluginArgs: args}); err != nil {
 		return err
 	}
 	status, err := s.checkSlot(ctx, st.db, p) // check again, now that no other client can advance the slot
 	if err != nil {
 		return err
 	}
+	st.replay = replay{end: p.LSN, commitMissing: p.Commit.Time != 0 && p.Commit.LSN >= status.confirmedFlushLSN, slot: status}
 	st.acknowledgedLSN.Store(uint64(status.confirmedFlushLSN))
 	s.streamConfirmedLSN.Store(&st.acknowledgedLSN)
 	defer func() {
@@ -91,6 +94,9 @@ func (s *stream[T]) sendStandbyStatus() error {
 		return err
 	}
 	flush := pglogrepl.LSN(s.acknowledgedLSN.Load())
+	if s.replay.end != 0 { // keep the WAL that could show a different history
+		flush = s.replay.slot.confirmedFlushLSN
+	}
 	return pglogrepl.SendStandbyStatusUpdate(context.Background(), s.replicationConn.PgConn, pglogrepl.StandbyStatusUpdate{
 		WALWritePosition: s.pos.LSN, WALFlushPosition: flush, WALApplyPosition: flush, ClientTime: now, ReplyRequested: true})
 }
@@ -157,13 +163,17 @@ func (s *stream[T]) sendPendingChanges(ctx context.Context) error {
 }
 
 // advanceToLSN records that all transactions that committed before lsn have been read.
-func (s *stream[T]) advanceToLSN(lsn pglogrepl.LSN) {
+func (s *stream[T]) advanceToLSN(lsn pglogrepl.LSN) error {
+	if err := s.verifyUpTo(lsn); err != nil {
+		return err
+	}
 	if lsn > s.pos.LSN {
 		s.pos.LSN, s.pos.Skip = lsn, 0
 	}
 	if s.pos.LSN > s.pos.Until {
 		s.pos.Ranges, s.pos.Until = nil, 0
 	}
+	return nil
 }
 
 func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
@@ -172,7 +182,9 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 		if err != nil || s.inTransaction {
 			return err
 		}
-		s.advanceToLSN(k.ServerWALEnd)
+		if err := s.advanceToLSN(k.ServerWALEnd); err != nil {
+			return err
+		}
 		// Advance the watermark to the time of an earlier slot status poll, once the stream has reached that poll's LSN.
 		// The keepalive's timestamp cannot be used, because the server may still be decoding old WAL.
 		if s.pendingSlotStatus != nil && s.pos.LSN >= s.pendingSlotStatus.walFlushLSN && s.pos.Skip == 0 {
@@ -194,14 +206,15 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 	s.pendingBytes += len(data)
 	switch m := message.(type) {
 	case *pglogrepl.BeginMessage:
-		s.advanceToLSN(m.FinalLSN)
 		// Concurrent commits can appear in the WAL out of commit time order. Keep event times monotonic, so that a later
 		// version of a row never has an earlier time.
 		s.pos.Time = max(s.pos.Time, model.TimestampOf(m.CommitTime))
 		s.inTransaction, s.xid, s.txnChangeCount = true, m.Xid, 0
+		s.commit = commit{m.FinalLSN, m.CommitTime.UnixMicro()}
+		return s.advanceToLSN(m.FinalLSN)
 	case *pglogrepl.CommitMessage:
 		s.inTransaction = false
-		s.advanceToLSN(m.TransactionEndLSN)
+		return s.advanceToLSN(m.TransactionEndLSN)
 	case *pglogrepl.RelationMessage:
 		if m.RelationID == s.pos.Table {
 			s.decoder, s.relation = nil, m
@@ -213,7 +226,13 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 	case *pglogrepl.DeleteMessage:
 		return s.handleRowMessage(ctx, Delete, m.RelationID, m.OldTuple, nil, m.OldTupleType == pglogrepl.DeleteMessageTupleTypeOld)
 	case *pglogrepl.TruncateMessage:
-		if slices.Contains(m.RelationIDs, s.pos.Table) && !s.inAllSnapshotRanges() && s.countChangeAndCheckUnread() {
+		if !slices.Contains(m.RelationIDs, s.pos.Table) {
+			return nil
+		}
+		if replayed, err := s.recordCommit(); replayed {
+			return err
+		}
+		if !s.inAllSnapshotRanges() && s.countChangeAndCheckUnread() {
 			s.addChange(Change[T]{Op: Truncate})
 		}
 	}
@@ -228,7 +247,7 @@ func (s *stream[T]) countChangeAndCheckUnread() bool {
 
 func (s *stream[T]) addChange(c Change[T]) {
 	c.LSN, s.pos.Skip = uint64(s.pos.LSN), s.txnChangeCount
-	s.pending = append(s.pending, changeWithPosition[T]{Change: c, timestamp: s.pos.Time, changesToSkip: s.txnChangeCount})
+	s.pending = append(s.pending, changeWithPosition[T]{Change: c, timestamp: s.pos.Time, changesToSkip: s.txnChangeCount, commitTime: s.commit.Time})
 }
 
 // inAllSnapshotRanges reports whether the snapshots of all key ranges include the current transaction.
@@ -281,8 +300,11 @@ func (s *stream[T]) buildRelationDecoder(ctx context.Context) (err error) {
 // handleRowMessage handles an insert, update or delete. The old row is nil for an insert. For an update, it is present
 // only if the key changed or the table has REPLICA IDENTITY FULL.
 func (s *stream[T]) handleRowMessage(ctx context.Context, op Op, relation uint32, before, after *pglogrepl.TupleData, full bool) error {
-	if relation != s.pos.Table || s.inAllSnapshotRanges() {
+	if relation != s.pos.Table {
 		return nil
+	}
+	if replayed, err := s.recordCommit(); replayed || s.inAllSnapshotRanges() {
+		return err
 	}
 	if s.decoder == nil {
 		if err := s.buildRelationDecoder(ctx); err != nil {

@@ -9,7 +9,8 @@
 //
 // It uses the PostgreSQL in PATH, or else Debian's. The up command is idempotent and returns when the server is
 // ready, after a few seconds. The down command stops the server and removes its directory. The kill command
-// crashes the server with SIGKILL, and returns when it has restarted and recovered.
+// crashes the server with SIGKILL, and returns when it has restarted and recovered. The backup command copies the
+// server's files, restore returns to that copy, and promote does so on a new timeline, like a failover.
 //
 // PostgreSQL cannot run as root, so in that case the server runs as the user "nobody".
 //
@@ -33,7 +34,7 @@ func main() {
 }
 
 func run(args []string) error {
-	const usage = "usage: go run ./testing/services/postgres up|kill|down [-dir directory] [-port n]"
+	const usage = "usage: go run ./testing/services/postgres up|kill|backup|restore|promote|down [-dir directory] [-port n]"
 	if len(args) == 0 {
 		return errors.New(usage)
 	}
@@ -62,6 +63,10 @@ func run(args []string) error {
 		return nil
 	case "kill":
 		return s.kill()
+	case "backup":
+		return s.replaceWhileStopped("backup", "data", false)
+	case "restore", "promote":
+		return s.replaceWhileStopped("data", "backup", args[0] == "promote")
 	case "down":
 		return s.down()
 	}

@@ -161,6 +161,30 @@ func (s server) kill() error {
 	}
 }
 
+// replaceWhileStopped stops the server, replaces one of its directories with a copy of another, and starts it again.
+func (s server) replaceWhileStopped(to, from string, promote bool) error {
+	if _, err := os.Stat(s.markerFile()); err != nil || !s.isRunning() {
+		return fmt.Errorf("no server is running in %s; start one with the \"up\" subcommand", s.dir)
+	}
+	if _, err := os.Stat(s.filePath(from)); err != nil {
+		return fmt.Errorf("%w; run the \"backup\" subcommand first", err)
+	}
+	if err := s.runPgCtl("stop", "-m", "fast"); err != nil {
+		return err
+	}
+	err := errors.Join(os.RemoveAll(s.filePath(to)), runCommand(exec.Command("cp", "-Rp", s.filePath(from), s.filePath(to))))
+	if err == nil && promote {
+		err = os.WriteFile(s.filePath("data/standby.signal"), nil, 0o644)
+	}
+	if err == nil {
+		err = s.runPgCtl("restart", "-l", s.filePath("log"))
+	}
+	if err == nil && promote {
+		err = s.runPgCtl("promote")
+	}
+	return err
+}
+
 func (s server) isRunning() bool { return s.runPgCtl("status") == nil }
 
 // runPgCtl runs pg_ctl.

@@ -36,7 +36,7 @@ const catalogVersionQuery = `WITH family AS (SELECT $2::oid AS id UNION SELECT r
 		FROM links JOIN pg_depend d ON d.refclassid = class AND d.refobjid = id AND d.refobjsubid = 0
 		JOIN pg_depend m ON m.classid = d.classid AND m.objid = d.objid
 		WHERE m.refclassid = 'pg_publication'::regclass AND m.refobjid = p.oid)),
-		relfilenode, c.oid::regclass, relpersistence, to_regclass($3)::oid <> c.oid
+		relfilenode, c.oid::regclass, relpersistence, to_regclass($3)::oid <> c.oid, ` + hasChildren + `
 	FROM pg_publication p, pg_class c WHERE pubname = $1 AND c.oid = $2`
 
 // checkCatalog verifies that the server has published every change of the table since p.Catalog was recorded, and
@@ -54,6 +54,9 @@ func (c *capture) checkCatalog(ctx context.Context, db conn, t *table, p *positi
 		return changesLost("the table was recreated or replaced by another table with its name")
 	case r[6] != "p":
 		return changesLost("the table is unlogged; run ALTER TABLE %s SET LOGGED", r[5])
+	}
+	if err := c.checkChildren(r[8]); err != nil {
+		return err
 	}
 	old, now := p.Catalog, &catalogVersion{c.Publication, r[0], r[1], r[2], strings.Fields(r[3]), r[4]}
 	if old == nil || old.Xmin != now.Xmin || !slices.Equal(old.Memberships, now.Memberships) {

@@ -39,6 +39,9 @@ type Options struct {
 	// [Change.Missing]. By default, such an update fails the job. PostgreSQL omits unchanged TOAST values unless the
 	// table has REPLICA IDENTITY FULL. [Upserts] and [Table] restore them from state and ignore this option.
 	PartialUpdates bool
+	// ExcludeChildren reads only the table's own rows, like ONLY in SQL. By default, a table with inheritance children
+	// is rejected, because their rows are not captured.
+	ExcludeChildren bool
 }
 
 // An Op is the kind of a [Change].

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -115,7 +116,7 @@ func isTransient(err error) bool {
 		return strings.HasPrefix(e.Code, "08") || strings.HasPrefix(e.Code, "53") || strings.HasPrefix(e.Code, "57") || e.Code == "55006" || e.Code == "55P03"
 	}
 	_, network := errors.AsType[net.Error](err)
-	return network || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || pgconn.SafeToRetry(err)
+	return network || errors.Is(err, errAlteredBeforeLock) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || pgconn.SafeToRetry(err)
 }
 
 // A table is the catalog's description of the captured table.
@@ -125,6 +126,20 @@ type table struct {
 	name      string   // quoted
 	columns   []string // the columns that logical replication sends
 	key       []keyColumn
+	keyOrder  string // identifies the columns, types and collations of the primary key
+}
+
+func (t *table) hasKeyColumn(name string) bool {
+	return slices.ContainsFunc(t.key, func(k keyColumn) bool { return k.name == name })
+}
+
+// ordersKeysOf reports whether the keys in p belong to the table's current primary key.
+func (t *table) ordersKeysOf(p position) bool {
+	if p.Key != "" {
+		return p.Key == t.keyOrder
+	}
+	differs := func(key string) bool { return key != "" && len(splitKeyColumns(key)) != len(t.key) }
+	return !differs(p.Last) && !slices.ContainsFunc(p.Ranges, func(r keyRange) bool { return differs(r.After) })
 }
 
 type keyColumn struct {
@@ -132,9 +147,19 @@ type keyColumn struct {
 	cast string // type and collation, in SQL
 }
 
+// hasChildren is an SQL condition on the pg_class row c, whose value is the argument of checkChildren.
+const hasChildren = `EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid)`
+
+func (c *capture) checkChildren(exist string) error {
+	if exist == "t" && !c.ExcludeChildren {
+		return errors.New("the table has inheritance children, whose rows are not captured; set Options.ExcludeChildren, and read each child that you need with its own source")
+	}
+	return nil
+}
+
 func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 	r, err := db.queryRow(ctx, `SELECT c.oid, c.oid::regclass, relkind = 'r' AND relpersistence = 'p', relreplident IN ('d', 'f'),
-		current_setting('wal_level'), (pg_control_system()).system_identifier FROM pg_class c WHERE c.oid = to_regclass($1)`, c.Table)
+		current_setting('wal_level'), (pg_control_system()).system_identifier, `+hasChildren+` FROM pg_class c WHERE c.oid = to_regclass($1)`, c.Table)
 	switch {
 	case err != nil:
 		return nil, err
@@ -147,19 +172,32 @@ func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 	case r[4] != "logical":
 		return nil, fmt.Errorf("wal_level is %s; run ALTER SYSTEM SET wal_level = logical, and restart the server", r[4])
 	}
+	if err := c.checkChildren(r[6]); err != nil {
+		return nil, err
+	}
 	oid, _ := strconv.ParseUint(r[0], 10, 32)
 	t := &table{clusterID: r[5], oid: uint32(oid), name: r[1]}
-	columns, err := db.queryRows(ctx, `SELECT attname, k.n, format_type(atttypid, atttypmod) || coalesce(' COLLATE ' || nullif(attcollation, 0)::regcollation::text, '')
-		FROM pg_attribute LEFT JOIN (SELECT u.* FROM pg_constraint, unnest(conkey) WITH ORDINALITY u(num, n)
+	columns, err := db.queryRows(ctx, `SELECT attname, k.n, format_type(atttypid, atttypmod) || coalesce(' COLLATE ' || nullif(attcollation, 0)::regcollation::text, ''),
+			attnum, attgenerated, EXISTS (SELECT FROM pg_attrdef, regexp_matches(adbin::text, ':varattno (\d+)', 'g') input
+				WHERE adrelid = $1 AND adnum = attnum AND input[1]::int2 <> ALL (conkey))
+		FROM pg_attribute LEFT JOIN (SELECT u.*, conkey FROM pg_constraint, unnest(conkey) WITH ORDINALITY u(num, n)
 			WHERE conrelid = $1 AND contype = 'p' AND NOT condeferrable) k ON k.num = attnum
-		WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = '' ORDER BY k.n, attnum`, r[0])
+		WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY k.n, attnum`, r[0])
 	if err != nil {
 		return nil, err
 	}
 	for _, column := range columns {
-		t.columns = append(t.columns, column[0])
-		if column[1] != "" {
-			t.key = append(t.key, keyColumn{column[0], column[2]})
+		name, inKey, cast, number, generated, usesNonKey := column[0], column[1] != "", column[2], column[3], column[4] != "", column[5] == "t"
+		if generated && inKey && usesNonKey { // otherwise the other key columns identify a row
+			return nil, fmt.Errorf("the primary key includes the generated column %s, which is not replicated; use a primary key of ordinary columns", name)
+		}
+		if generated {
+			continue
+		}
+		t.columns = append(t.columns, name)
+		if inKey {
+			t.key = append(t.key, keyColumn{name, cast})
+			t.keyOrder += number + " " + cast + ";"
 		}
 	}
 	if len(t.key) == 0 { // publishing such a table would make the application's updates fail
@@ -244,13 +282,24 @@ func (c *capture) createPublication(ctx context.Context, db conn, t *table) erro
 	return db.exec(ctx, "ROLLBACK TO created; COMMIT")
 }
 
+// checkPublication verifies that the publication currently includes every change of the table, and every needed column.
 func (c *capture) checkPublication(ctx context.Context, db conn, t *table) error {
-	r, err := db.queryRow(ctx, `SELECT 1 FROM pg_publication JOIN pg_publication_tables t USING (pubname)
+	rows, err := db.queryRows(ctx, `SELECT attname, NOT to_jsonb(t)->'attnames' ? attname FROM pg_publication JOIN pg_publication_tables t USING (pubname)
+		JOIN pg_attribute ON attrelid = $2 AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
 		WHERE pubname = $1 AND pubinsert AND pubupdate AND pubdelete AND pubtruncate AND to_jsonb(t)->>'rowfilter' IS NULL
 		AND (schemaname, tablename) = (SELECT nspname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = $2)`,
 		c.Publication, fmt.Sprint(t.oid))
-	if err == nil && r == nil {
+	if err == nil && rows == nil {
 		return c.unpublishedError()
+	}
+	var columns []string
+	for _, r := range rows {
+		columns = append(columns, r[0])
+	}
+	for i, name := range columns {
+		if rows[i][1] == "t" && (t.hasKeyColumn(name) || slices.ContainsFunc(c.fields, func(f field) bool { return f.columnIndex(columns) == i })) {
+			return changesLost("the column list of publication %s lacks column %s; set Options.Publication to a new name", c.Publication, name)
+		}
 	}
 	return err
 }

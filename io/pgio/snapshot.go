@@ -2,6 +2,7 @@ package pgio
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -14,6 +15,9 @@ import (
 
 // snapshotChunkRows is the number of rows per query of the snapshot.
 const snapshotChunkRows = 32 * maxBatchRows
+
+// errAlteredBeforeLock is transient, because a new session describes the table again.
+var errAlteredBeforeLock = errors.New("the table was altered while its snapshot was starting")
 
 // A keyRange is a range of primary keys that was read in one MVCC snapshot. It ends where the next range begins.
 type keyRange struct {
@@ -81,10 +85,15 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position) (position, er
 	if err != nil {
 		return p, err
 	}
-	if p.Last != "" && p.File != r[2] {
+	if t, err := s.describeTable(ctx, planner); err != nil {
+		return p, err
+	} else if t.oid != p.Table || t.keyOrder != s.table.keyOrder {
+		return p, errAlteredBeforeLock
+	}
+	if p.Last != "" && (p.File != r[2] || !s.table.ordersKeysOf(p)) {
 		// The table may have been truncated since the previous key range was read. That change would apply to only some of
-		// the snapshot's rows, so retract all emitted rows and start again.
-		ctxlog.FromContext(ctx).Warn("the table was truncated or rewritten during its snapshot; restarting the snapshot", "table", s.Table)
+		// the snapshot's rows, so retract all emitted rows and start again. With another key, p.Last does not bound those rows.
+		ctxlog.FromContext(ctx).Warn("the table was truncated, rewritten or given another primary key during its snapshot; restarting the snapshot", "table", s.Table)
 		p.Last, p.Ranges = "", nil
 		if err := s.sendBatch(ctx, &batch[T]{base: p, items: []changeWithPosition[T]{{Change: Change[T]{Op: Truncate}}}}); err != nil {
 			return p, err
@@ -95,6 +104,7 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position) (position, er
 		return p, err
 	}
 	p.Ranges, p.Until, p.File = append(slices.Clip(p.Ranges), current), parseLSN(until[0]), r[2]
+	p.Key = s.table.keyOrder
 
 	g, running := errgroup.WithContext(ctx)
 	ordered, work := make(chan snapshotChunk[T], len(workers)), make(chan snapshotChunk[T])
@@ -175,7 +185,7 @@ func (s *session[T]) planSnapshotChunks(ctx context.Context, db conn, after stri
 func (s *session[T]) readSnapshotChunks(ctx context.Context, db conn, base position, work <-chan snapshotChunk[T]) error {
 	var columns []string
 	for _, f := range s.fields {
-		if i := f.columnIndex(s.table.columns); i >= 0 && !slices.ContainsFunc(s.table.key, func(k keyColumn) bool { return k.name == s.table.columns[i] }) {
+		if i := f.columnIndex(s.table.columns); i >= 0 && !s.table.hasKeyColumn(s.table.columns[i]) {
 			columns = append(columns, s.table.columns[i])
 		}
 	}

@@ -90,6 +90,7 @@ type position struct {
 	Timeline    int32           `json:"timeline,omitempty"`
 	Commit      commit          `json:"commit,omitzero"`        // the last one that was read
 	ServerStart string          `json:"server_start,omitempty"` // the run of the server whose history is known to include LSN
+	Key         string          `json:"key,omitempty"`          // the table.keyOrder of Last and Ranges
 }
 
 func (p position) toSplit() source.Split {

@@ -171,7 +171,7 @@ func (s *stream[T]) advanceToLSN(lsn pglogrepl.LSN) error {
 		s.pos.LSN, s.pos.Skip = lsn, 0
 	}
 	if s.pos.LSN > s.pos.Until {
-		s.pos.Ranges, s.pos.Until = nil, 0
+		s.pos.Ranges, s.pos.Until, s.pos.Key = nil, 0, ""
 	}
 	return nil
 }
@@ -261,6 +261,9 @@ func (s *stream[T]) inAllSnapshotRanges() bool {
 func (s *stream[T]) inSnapshot(ctx context.Context, key []byte) (bool, error) {
 	for _, r := range s.pos.Ranges {
 		if r.seesTransaction(s.xid) {
+			if !s.table.ordersKeysOf(s.pos) {
+				return false, changesLost("the primary key changed before the stream had caught up with a resumed snapshot")
+			}
 			return s.table.keySortsAfter(ctx, s.db, string(key), r.After)
 		}
 	}
@@ -287,6 +290,9 @@ func (s *stream[T]) buildRelationDecoder(ctx context.Context) (err error) {
 		return err
 	}
 	if len(s.decoder.fieldsWithoutColumn) > 0 {
+		if err := s.checkPublication(ctx, s.db, s.table); err != nil { // the column may exist, but not be published
+			return err
+		}
 		ctxlog.FromContext(ctx).Warn("some optional fields match no column of the table and will stay nil", "table", s.Table, "fields", s.decoder.fieldsWithoutColumn)
 	}
 	for _, i := range s.decoder.keyColumnIndexes {

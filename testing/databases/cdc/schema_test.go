@@ -1,0 +1,69 @@
+package cdc_test
+
+import (
+	"testing"
+
+	"github.com/millrace/millrace/io/pgio"
+)
+
+func TestInheritanceParent(t *testing.T) {
+	d := newDatabase(t, items, two)
+	c := consume[item](d)
+	c.take(all)
+	d.exec("CREATE TABLE child () INHERITS (items)", "INSERT INTO child VALUES (3)")
+	c.expectError("Options.ExcludeChildren")
+	d.expectRejection("Options.ExcludeChildren")
+	d.ExcludeChildren = true
+	c.src = pgio.NewSource[item](d.Options)
+	c.restart()
+	d.exec("UPDATE items SET n = 1")
+	c.expect("update {1 1 a}", "update {2 1 b}")
+}
+
+func TestColumnList(t *testing.T) {
+	type row struct {
+		ID   int64
+		Note *string
+	}
+	d := newDatabase(t, items, two)
+	d.requireVersion(15)
+	d.publish("TABLE items (id, n)")
+	_, err := pgio.NewSource[row](d.Options).Splits(ctx, 1)
+	wantError(t, err, "lacks column note")
+
+	d.exec("ALTER TABLE items DROP note")
+	c := consume[struct{ ID, N int }](d)
+	c.take(all)
+	d.exec("ALTER TABLE items ADD note text", "UPDATE items SET n = 1, note = 'a' WHERE id = 1")
+	c.expect("update {1 1}") // no field needs the column
+	must(t, c.Close())
+
+	d.Publication = "another"
+	if got := consume[row](d).take(1); *got[0].Row.Note != "a" {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestGeneratedKeyColumn(t *testing.T) {
+	const create = "CREATE TABLE items (id int, n int, note text DEFAULT '', twice int GENERATED ALWAYS AS (n * 2) STORED, "
+	newDatabase(t, create+"PRIMARY KEY (id, twice))").expectRejection("generated column twice")
+
+	d := newDatabase(t, create+"PRIMARY KEY (id, twice, n))", "INSERT INTO items VALUES (1, 1), (1, 2)")
+	c := consume[item](d)
+	c.take(1)
+	c.restart()
+	c.expect("snapshot {1 2 }")
+}
+
+func TestKeyChangedDuringAnInterruptedSnapshot(t *testing.T) {
+	for _, key := range []string{"n, id", "n"} {
+		t.Run(key, func(t *testing.T) {
+			d := newDatabase(t, "CREATE TABLE items (id int, n int, note text, PRIMARY KEY (id, n))", "INSERT INTO items VALUES (5, 9, 'a'), (6, 1, 'b')")
+			c := consume[item](d)
+			c.take(1)
+			c.restart()
+			d.exec("ALTER TABLE items DROP CONSTRAINT items_pkey, ADD PRIMARY KEY (" + key + ")")
+			c.expect("truncate {0 0 }", "snapshot {6 1 b}", "snapshot {5 9 a}")
+		})
+	}
+}

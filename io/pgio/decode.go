@@ -22,15 +22,39 @@ func fieldsOf(t reflect.Type) (fields []field, err error) {
 	if t.Kind() != reflect.Struct {
 		return nil, fmt.Errorf("pgio: the row type %v is not a struct; use a struct with a field for each column that you need", t)
 	}
-	for _, f := range reflect.VisibleFields(t) {
-		switch tag := f.Tag.Get("db"); {
+	return appendFields(nil, t, t, nil, "")
+}
+
+// appendFields appends the fields of t, which is the row type or a struct that it embeds at the given index and path.
+// A field that Go does not promote is named by its path.
+func appendFields(fields []field, row, t reflect.Type, index []int, path string) (_ []field, err error) {
+	for i := range t.NumField() {
+		f := t.Field(i)
+		next := field{f.Name, f.Tag.Get("db"), append(slices.Clip(index), i), f.Type.Kind() == reflect.Pointer}
+		promoted, unambiguous := row.FieldByName(f.Name)
+		hidden := !slices.Equal(promoted.Index, next.index)
+		switch {
+		case hidden && unambiguous && !f.Anonymous && next.isOverriddenBy(promoted):
 		case f.Anonymous && f.Type.Kind() == reflect.Pointer:
-			return nil, fmt.Errorf("pgio: the row type %v embeds the pointer %v; embed the struct itself", t, f.Type)
-		case f.IsExported() && tag != "-" && !(f.Anonymous && f.Type.Kind() == reflect.Struct):
-			fields = append(fields, field{f.Name, tag, f.Index, f.Type.Kind() == reflect.Pointer})
+			return nil, fmt.Errorf("pgio: the row type %v embeds the pointer %v; embed the struct itself", row, f.Type)
+		case f.Anonymous && f.Type.Kind() == reflect.Struct:
+			if fields, err = appendFields(fields, row, f.Type, next.index, path+f.Name+"."); err != nil {
+				return nil, err
+			}
+		case f.IsExported() && next.tag != "-":
+			if hidden {
+				next.name = path + f.Name
+			}
+			fields = append(fields, next)
 		}
 	}
 	return fields, nil
+}
+
+// isOverriddenBy reports whether an outer field of the same name replaces f, rather than reading another column.
+func (f field) isOverriddenBy(outer reflect.StructField) bool {
+	tag := outer.Tag.Get("db")
+	return f.tag == "" || tag == "-" || field{name: outer.Name, tag: tag}.columnIndex([]string{f.tag}) == 0
 }
 
 // columnIndex returns the index of the field's column, or -1.
@@ -38,11 +62,12 @@ func (f field) columnIndex(columns []string) int {
 	if f.tag != "" {
 		return slices.Index(columns, f.tag)
 	}
-	if i := slices.Index(columns, strings.ToLower(f.name)); i >= 0 {
+	name := f.name[strings.LastIndex(f.name, ".")+1:]
+	if i := slices.Index(columns, strings.ToLower(name)); i >= 0 {
 		return i
 	}
 	return slices.IndexFunc(columns, func(c string) bool {
-		return strings.EqualFold(strings.ReplaceAll(c, "_", ""), strings.ReplaceAll(f.name, "_", ""))
+		return strings.EqualFold(strings.ReplaceAll(c, "_", ""), strings.ReplaceAll(name, "_", ""))
 	})
 }
 

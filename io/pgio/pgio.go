@@ -64,7 +64,8 @@ type Change[T any] struct {
 	// Before is the old row of an Update. It is nil unless the table has REPLICA IDENTITY FULL.
 	Before *T
 	// Missing lists the fields of Row, by Go name, that are zero because PostgreSQL did not send them. Without
-	// REPLICA IDENTITY FULL, a Delete has only the primary key; see also [Options.PartialUpdates].
+	// REPLICA IDENTITY FULL, a Delete has only the primary key; see also [Options.PartialUpdates]. A field of an embedded
+	// struct that Go does not promote is listed by its path, such as "Home.City".
 	Missing []string
 	// LSN is the position of the transaction's commit record, or 0 for the initial snapshot.
 	LSN uint64

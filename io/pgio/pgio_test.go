@@ -32,6 +32,31 @@ func TestInvalidURLDoesNotRevealThePassword(t *testing.T) {
 	}
 }
 
+func TestFieldsOfEmbeddedStructs(t *testing.T) {
+	type Home struct {
+		City    string `db:"home_city"`
+		ID, Zip int
+	}
+	type Work struct {
+		City string `db:"work_city"`
+		Zip  int
+	}
+	type row struct {
+		Home
+		Work
+		ID string // replaces Home.ID
+	}
+	d, err := newDecoder[row](newCapture[row](Options{}).fields, &table{}, []string{"id", "home_city", "work_city", "zip"}, []uint32{25, 25, 25, 23})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, missing, err := d.decode([][]byte{[]byte("a"), []byte("Oslo"), nil, []byte("7")}, []bool{false, false, true, false})
+	copyFields(&got, row{Work: Work{City: "Bergen"}}, missing)
+	if want := (row{Home{"Oslo", 0, 7}, Work{"Bergen", 7}, "a"}); got != want || err != nil {
+		t.Errorf("got %v, %v, want %v", got, err, want)
+	}
+}
+
 // Checkpoints contain this text, so it must stay readable.
 func TestStoredPosition(t *testing.T) {
 	const stored = `{"cluster":"7","table":16384,"lsn":24000000,"skip":2,"time":"2024-02-29T12:00:00.000001Z","streaming":true,"last":"k","file":"16384",` +

@@ -44,6 +44,9 @@ func (c *capture) connect(ctx context.Context, replication bool) (conn, error) {
 	if err != nil { // the parser's error may quote the password
 		return conn{}, errors.New("Options.URL is invalid or names an unreadable file; use postgres://user:password@host:port/database, with special characters percent-encoded")
 	}
+	for name := range sessionParameters { // the server ignores case, and would apply two spellings in random order
+		maps.DeleteFunc(config.RuntimeParams, func(other, _ string) bool { return strings.EqualFold(name, other) })
+	}
 	maps.Copy(config.RuntimeParams, sessionParameters)
 	delete(config.RuntimeParams, "replication")
 	if replication {

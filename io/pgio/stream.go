@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/model"
@@ -42,7 +43,8 @@ type stream[T any] struct {
 	pendingBytes int
 
 	relation      *pglogrepl.RelationMessage
-	decoder       *decoder[T] // nil until a row change of the current relation is decoded
+	baseTypes     map[uint32]string // the built-in base type of each domain, by OID
+	decoder       *decoder[T]       // nil until a row change of the current relation is decoded
 	before, after tuple
 
 	replay         replay
@@ -53,7 +55,7 @@ type stream[T any] struct {
 }
 
 func (s *session[T]) streamChanges(ctx context.Context, p position) (err error) {
-	st := &stream[T]{session: s, pos: p, sentPosition: p}
+	st := &stream[T]{session: s, pos: p, sentPosition: p, baseTypes: map[uint32]string{}}
 	if st.db, err = s.connect(ctx, false); err != nil {
 		return err
 	}
@@ -215,6 +217,10 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 	case *pglogrepl.CommitMessage:
 		s.inTransaction = false
 		return s.advanceToLSN(m.TransactionEndLSN)
+	case *pglogrepl.TypeMessage:
+		if m.Namespace == "" { // pg_catalog; the message names the base type of a domain
+			s.baseTypes[m.DataType] = m.Name
+		}
 	case *pglogrepl.RelationMessage:
 		if m.RelationID == s.pos.Table {
 			s.decoder, s.relation = nil, m
@@ -283,8 +289,13 @@ type tuple struct {
 func (s *stream[T]) buildRelationDecoder(ctx context.Context) (err error) {
 	var names []string
 	var oids []uint32
+	types := pgtype.NewMap()
 	for _, c := range s.relation.Columns {
-		names, oids = append(names, c.Name), append(oids, c.DataType)
+		oid := c.DataType
+		if base, ok := types.TypeForName(s.baseTypes[oid]); ok { // as in the result of a snapshot query
+			oid = base.OID
+		}
+		names, oids = append(names, c.Name), append(oids, oid)
 	}
 	if s.decoder, err = newDecoder[T](s.fields, s.table, names, oids); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -87,6 +88,10 @@ func upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) m
 
 func copyFields[T any](to *T, from T, names []string) {
 	for _, name := range names {
-		reflect.ValueOf(to).Elem().FieldByName(name).Set(reflect.ValueOf(from).FieldByName(name))
+		dst, src := reflect.ValueOf(to).Elem(), reflect.ValueOf(from)
+		for part := range strings.SplitSeq(name, ".") {
+			dst, src = dst.FieldByName(part), src.FieldByName(part)
+		}
+		dst.Set(src)
 	}
 }

@@ -1,7 +1,9 @@
 package cdc_test
 
 import (
+	"reflect"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/io/pgio"
 )
@@ -65,5 +67,38 @@ func TestKeyChangedDuringAnInterruptedSnapshot(t *testing.T) {
 			d.exec("ALTER TABLE items DROP CONSTRAINT items_pkey, ADD PRIMARY KEY (" + key + ")")
 			c.expect("truncate {0 0 }", "snapshot {6 1 b}", "snapshot {5 9 a}")
 		})
+	}
+}
+
+func TestDomainsAreEqualInSnapshotAndChanges(t *testing.T) {
+	type row struct {
+		ID   [16]byte
+		Raw  []byte
+		Day  time.Time
+		Doc  map[string]int
+		Tags []string
+		At   any
+	}
+	const insert = `INSERT INTO items VALUES ('00000000-0000-0000-0000-000000000001', '\x00ff', '2026-01-02', '{"a":1}', '{a,b}', '2026-01-02 03:00+02')`
+	d := newDatabase(t, `CREATE DOMAIN id AS uuid; CREATE DOMAIN bytes AS bytea; CREATE DOMAIN raw AS bytes; CREATE DOMAIN day AS date;
+		CREATE DOMAIN doc AS jsonb; CREATE DOMAIN tags AS text[]; CREATE DOMAIN at AS timestamptz;
+		CREATE TABLE items (id id PRIMARY KEY, raw raw, day day, doc doc, tags tags, at at)`, insert)
+	c := consume[row](d)
+	snapshot := c.take(all)
+	d.exec("TRUNCATE items", insert)
+	if got, want := c.take(all)[1].Row, snapshot[0].Row; !reflect.DeepEqual(got, want) {
+		t.Errorf("the change has %v, and the snapshot %v", got, want)
+	}
+}
+
+func TestClientTimeZoneDoesNotChangeKeys(t *testing.T) {
+	d := newDatabase(t, "CREATE TABLE items (at timestamptz PRIMARY KEY, n int)", "INSERT INTO items VALUES ('2026-01-02 03:00+00')")
+	t.Setenv("PGTZ", "Asia/Kolkata")
+	c := consume[struct{ At string }](d)
+	c.expect("snapshot {2026-01-02 03:00:00+00}")
+	for range 12 { // each connection chose at random
+		c.restart()
+		d.exec("UPDATE items SET n = 1")
+		c.expect("update {2026-01-02 03:00:00+00}")
 	}
 }

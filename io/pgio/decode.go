@@ -1,6 +1,7 @@
 package pgio
 
 import (
+	"bytes"
 	"fmt"
 	"hash/crc32"
 	"reflect"
@@ -90,6 +91,9 @@ type scanTarget struct {
 func newDecoder[T any](fields []field, t *table, columns []string, oids []uint32) (*decoder[T], error) {
 	d, types := new(decoder[T]), pgtype.NewMap()
 	types.RegisterType(&pgtype.Type{Name: "timestamptz", OID: pgtype.TimestamptzOID, Codec: &pgtype.TimestamptzCodec{ScanLocation: time.UTC}})
+	numeric := &pgtype.Type{Name: "numeric", OID: pgtype.NumericOID, Codec: numericCodec{}}
+	types.RegisterType(numeric)
+	types.RegisterType(&pgtype.Type{Name: "_numeric", OID: pgtype.NumericArrayOID, Codec: &pgtype.ArrayCodec{ElementType: numeric}})
 	for _, f := range fields {
 		switch i := f.columnIndex(columns); {
 		case i >= 0:
@@ -108,6 +112,28 @@ func newDecoder[T any](fields []field, t *table, columns []string, oids []uint32
 		return nil, fmt.Errorf("the primary key is not among the replicated columns %v; %s", columns, resnapshotAdvice)
 	}
 	return d, nil
+}
+
+// numericCodec reads a whole number such as 12.00 into an integer, which pgx does only in the binary format.
+type numericCodec struct{ pgtype.NumericCodec }
+
+func (c numericCodec) PlanScan(m *pgtype.Map, oid uint32, format int16, target any) pgtype.ScanPlan {
+	plan := c.NumericCodec.PlanScan(m, oid, format, target)
+	switch target.(type) {
+	case pgtype.NumericScanner, pgtype.Float64Scanner: // pgx prefers these
+	case pgtype.Int64Scanner:
+		return wholeNumberPlan{plan}
+	}
+	return plan
+}
+
+type wholeNumberPlan struct{ pgtype.ScanPlan }
+
+func (p wholeNumberPlan) Scan(text []byte, target any) error {
+	if whole, fraction, _ := bytes.Cut(text, []byte(".")); len(bytes.Trim(fraction, "0")) == 0 {
+		text = whole
+	}
+	return p.ScanPlan.Scan(text, target)
 }
 
 // decode returns the decoded row, and the names of the fields whose columns PostgreSQL did not send. The second

@@ -55,7 +55,13 @@ func (c *capture) connect(ctx context.Context, replication bool) (conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	pg, err := pgconn.ConnectConfig(ctx, config)
-	return conn{pg}, err
+	db := conn{pg}
+	if err == nil && db.majorVersion() >= 17 { // older servers would reject it as a session parameter
+		if err = db.exec(ctx, "SET transaction_timeout = 0"); err != nil {
+			db.close()
+		}
+	}
+	return db, err
 }
 
 // majorVersion returns the server's major version.
@@ -115,8 +121,8 @@ func parseLSN(s string) pglogrepl.LSN {
 // isTransient reports whether reconnecting may resolve err.
 func isTransient(err error) bool {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
-		// Connection failures, exhausted resources and shutdowns; a slot that is still in use; a lock timeout.
-		return strings.HasPrefix(e.Code, "08") || strings.HasPrefix(e.Code, "53") || strings.HasPrefix(e.Code, "57") || e.Code == "55006" || e.Code == "55P03"
+		// Connection failures, exhausted resources and shutdowns; a slot that is still in use; a lock or transaction timeout.
+		return strings.HasPrefix(e.Code, "08") || strings.HasPrefix(e.Code, "53") || strings.HasPrefix(e.Code, "57") || e.Code == "55006" || e.Code == "55P03" || e.Code == "25P04"
 	}
 	_, network := errors.AsType[net.Error](err)
 	return network || errors.Is(err, errAlteredBeforeLock) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || pgconn.SafeToRetry(err)
@@ -161,7 +167,8 @@ func (c *capture) checkChildren(exist string) error {
 }
 
 func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
-	r, err := db.queryRow(ctx, `SELECT c.oid, c.oid::regclass, relkind = 'r' AND relpersistence = 'p', relreplident IN ('d', 'f'),
+	r, err := db.queryRow(ctx, `SELECT c.oid, c.oid::regclass, relkind = 'r' AND relpersistence = 'p',
+		relreplident IN ('d', 'f') OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indisreplident),
 		current_setting('wal_level'), (pg_control_system()).system_identifier, `+hasChildren+` FROM pg_class c WHERE c.oid = to_regclass($1)`, c.Table)
 	switch {
 	case err != nil:
@@ -248,20 +255,33 @@ func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err
 	if s.confirmedFlushLSN == 0 {
 		return p, errors.New("another connection is still creating the slot, and waits for open transactions; retry when they have ended")
 	}
+	// The server cannot decode a change that is older than the publication, so start after any such change has committed.
+	if _, err := awaitOpenTransactions(ctx, db); err != nil {
+		return p, err
+	}
 	// Transactions that committed before the start LSN are not streamed, so the snapshot must see them. However, a commit
-	// becomes visible some time after it is written to the WAL, especially with synchronous replication. Therefore wait
-	// until all currently open transactions have ended.
+	// becomes visible some time after it is written to the WAL, especially with synchronous replication.
+	start, err := awaitOpenTransactions(ctx, db)
+	p.LSN, p.Timeline, p.ServerStart = max(start, s.confirmedFlushLSN), s.timeline, s.serverStart
+	return p, err
+}
+
+// awaitOpenTransactions waits until all currently open transactions have ended. It returns the end of the WAL before
+// the wait, which it has flushed.
+func awaitOpenTransactions(ctx context.Context, db conn) (pglogrepl.LSN, error) {
+	end, err := db.queryRow(ctx, `SELECT pg_logical_emit_message(true, 'millrace', '')`)
+	if err != nil {
+		return 0, err
+	}
 	next, err := db.queryRow(ctx, `SELECT pg_current_xact_id()`)
 	for err == nil {
 		var r []string
-		r, err = db.queryRow(ctx, `SELECT 1 WHERE pg_snapshot_xmin(pg_current_snapshot()) > $1::xid8`, next[0])
-		if r != nil {
+		if r, err = db.queryRow(ctx, `SELECT 1 WHERE pg_snapshot_xmin(pg_current_snapshot()) > $1::xid8`, next[0]); r != nil {
 			break
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	p.LSN, p.Timeline, p.ServerStart = max(s.walFlushLSN, s.confirmedFlushLSN), s.timeline, s.serverStart
-	return p, err
+	return parseLSN(end[0]), err
 }
 
 // createPublication creates the publication if it is missing. PostgreSQL rejects updates and deletes of a table whose
@@ -275,7 +295,7 @@ func (c *capture) createPublication(ctx context.Context, db conn, t *table) erro
 		create += " WITH (publish_generated_columns = stored)"
 	}
 	if err := db.exec(ctx, "BEGIN; "+create+"; SAVEPOINT created"); err != nil {
-		return fmt.Errorf("creating publication %s, which requires owning the table: %w", c.Publication, err)
+		return fmt.Errorf("creating publication %s, which requires the CREATE privilege on the database and owning the table: %w; grant what is missing, or have an administrator run %s", c.Publication, err, create)
 	}
 	// The owner may have revoked its own privilege to delete. That grant is rolled back with the trial.
 	err := db.exec(ctx, fmt.Sprintf("GRANT DELETE ON %s TO CURRENT_USER; EXPLAIN DELETE FROM ONLY %[1]s", t.name))

@@ -142,6 +142,14 @@ func (t *table) hasKeyColumn(name string) bool {
 	return slices.ContainsFunc(t.key, func(k keyColumn) bool { return k.name == name })
 }
 
+// findKeyOperators adds the schemas of the primary key's operator classes to the connection's search path. ORDER BY
+// finds them without it, but a comparison would fall back to the operator of another type, such as text for citext.
+func (t *table) findKeyOperators(ctx context.Context, db conn) error {
+	_, err := db.queryRow(ctx, `SELECT set_config('search_path', concat_ws(', ', nullif(current_setting('search_path'), ''), string_agg(opcnamespace::regnamespace::text, ', ')), false)
+		FROM pg_index JOIN pg_opclass c ON c.oid = ANY (indclass) WHERE indrelid = $1 AND indisprimary AND opcnamespace <> 'pg_catalog'::regnamespace`, fmt.Sprint(t.oid))
+	return err
+}
+
 // ordersKeysOf reports whether the keys in p belong to the table's current primary key.
 func (t *table) ordersKeysOf(p position) bool {
 	if p.Key != "" {

@@ -76,6 +76,16 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position) (position, er
 	if err := planner.exec(ctx, fmt.Sprintf(begin, s.table.name)); err != nil {
 		return p, err
 	}
+	if t, err := s.describeTable(ctx, planner); err != nil {
+		return p, err
+	} else if t.oid != p.Table || t.keyOrder != s.table.keyOrder {
+		return p, errAlteredBeforeLock
+	}
+	for _, db := range conns { // after describeTable, whose type names depend on the search path
+		if err := s.table.findKeyOperators(ctx, db); err != nil {
+			return p, err
+		}
+	}
 	r, err := planner.queryRow(ctx, `SELECT pg_export_snapshot(), pg_current_snapshot(), pg_relation_filenode($1::oid)`, fmt.Sprint(p.Table))
 	if err != nil {
 		return p, err
@@ -84,11 +94,6 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position) (position, er
 	until, err := workers[0].queryRow(ctx, `SELECT pg_logical_emit_message(true, 'millrace', '')`)
 	if err != nil {
 		return p, err
-	}
-	if t, err := s.describeTable(ctx, planner); err != nil {
-		return p, err
-	} else if t.oid != p.Table || t.keyOrder != s.table.keyOrder {
-		return p, errAlteredBeforeLock
 	}
 	if p.Last != "" && (p.File != r[2] || !s.table.ordersKeysOf(p)) {
 		// The table may have been truncated since the previous key range was read. That change would apply to only some of

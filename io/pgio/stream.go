@@ -60,6 +60,9 @@ func (s *session[T]) streamChanges(ctx context.Context, p position) (err error) 
 		return err
 	}
 	defer st.db.close()
+	if err := s.table.findKeyOperators(ctx, st.db); err != nil {
+		return err
+	}
 	if st.replicationConn, err = s.connect(ctx, true); err != nil {
 		return err
 	}

@@ -102,3 +102,16 @@ func TestClientTimeZoneDoesNotChangeKeys(t *testing.T) {
 		c.expect("update {2026-01-02 03:00:00+00}")
 	}
 }
+
+func TestKeyTypeOutsideTheSearchPath(t *testing.T) {
+	d := newDatabase(t, "CREATE SCHEMA extensions; CREATE EXTENSION citext SCHEMA extensions",
+		"CREATE TABLE items (name extensions.citext, n int, id int, PRIMARY KEY (name, id))", "INSERT INTO items VALUES ('a', 0, 0), ('B', 0, 0), ('c', 0, 0)")
+	c := consume[struct {
+		Name string
+		N    int
+	}](d)
+	c.take(1)
+	c.restart()
+	d.exec("UPDATE items SET n = 1")
+	c.expect("snapshot {B 1}", "snapshot {c 1}", "update {a 1}")
+}

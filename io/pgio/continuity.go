@@ -87,14 +87,14 @@ func (c *capture) checkCatalog(ctx context.Context, db conn, t *table, p *positi
 	return nil
 }
 
-// checkRewrite fails if the table got its new file from SET LOGGED. ALTER TABLE inserts all rows again, and then updates
-// pg_class in the same transaction. In contrast, VACUUM FULL keeps the xmin of each row, rows that follow a TRUNCATE
+// checkRewrite fails if the table got its new file from SET LOGGED. ALTER TABLE inserts all rows again, and updates
+// pg_class in the same command. In contrast, VACUUM FULL keeps the xmin of each row, rows that follow a TRUNCATE
 // are newer than the pg_class row, and a rewrite for a column also updates pg_attribute.
 func checkRewrite(ctx context.Context, db conn, name string, oid uint32) error {
-	r, err := db.queryRow(ctx, `SELECT 1 FROM (SELECT xmin, cmin FROM ONLY `+name+` LIMIT 10000) r, pg_class c
+	r, err := db.queryRow(ctx, `SELECT 1 FROM (SELECT xmin, cmin FROM ONLY `+name+` WHERE xmax = '0' LIMIT 10000) r, pg_class c
 		WHERE c.oid IN (SELECT $1::oid UNION SELECT indexrelid FROM pg_index WHERE indrelid = $1 AND indisprimary) AND r.xmin = c.xmin
 		AND NOT EXISTS (SELECT FROM pg_attribute a WHERE attrelid = $1 AND a.xmin = c.xmin)
-		GROUP BY c.xmin::text HAVING max(r.cmin::text::bigint) < min(c.cmin::text::bigint)`, fmt.Sprint(oid))
+		GROUP BY c.xmin::text HAVING min(r.cmin::text::bigint) <= min(c.cmin::text::bigint)`, fmt.Sprint(oid))
 	if r != nil {
 		return changesLost("the table was rewritten as by SET UNLOGGED and SET LOGGED, and changes of an unlogged table are not replicated")
 	}

@@ -305,8 +305,11 @@ func (c *capture) createPublication(ctx context.Context, db conn, t *table) erro
 	if err := db.exec(ctx, "BEGIN; "+create+"; SAVEPOINT created"); err != nil {
 		return fmt.Errorf("creating publication %s, which requires the CREATE privilege on the database and owning the table: %w; grant what is missing, or have an administrator run %s", c.Publication, err, create)
 	}
-	// The owner may have revoked its own privilege to delete. That grant is rolled back with the trial.
-	err := db.exec(ctx, fmt.Sprintf("GRANT DELETE ON %s TO CURRENT_USER; EXPLAIN DELETE FROM ONLY %[1]s", t.name))
+	trial := "EXPLAIN DELETE FROM ONLY " + t.name
+	err := db.exec(ctx, trial)
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "42501" { // the owner has revoked its own privilege
+		err = db.exec(ctx, "ROLLBACK TO created; GRANT DELETE ON "+t.name+" TO CURRENT_USER; "+trial)
+	}
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok && (e.Code == "42P10" || e.Code == "55000") {
 		return fmt.Errorf("a publication would make updates and deletes of the table fail, so none was created (%s); run ALTER TABLE %s REPLICA IDENTITY DEFAULT, or replace its virtual generated columns with stored ones", cmp.Or(e.Detail, e.Message), t.name)
 	}

@@ -14,9 +14,10 @@ import (
 
 // A field is a struct field of the row type that maps to a column.
 type field struct {
-	name, tag string
-	index     []int
-	optional  bool // the field is a pointer, which stays nil if its column does not exist
+	name, tag  string
+	index      []int
+	optional   bool // the field is a pointer, which stays nil if its column does not exist
+	incidental bool // the field is neither tagged nor promoted, so the program may not mean it to have a column
 }
 
 func fieldsOf(t reflect.Type) (fields []field, err error) {
@@ -31,7 +32,7 @@ func fieldsOf(t reflect.Type) (fields []field, err error) {
 func appendFields(fields []field, row, t reflect.Type, index []int, path string) (_ []field, err error) {
 	for i := range t.NumField() {
 		f := t.Field(i)
-		next := field{f.Name, f.Tag.Get("db"), append(slices.Clip(index), i), f.Type.Kind() == reflect.Pointer}
+		next := field{name: f.Name, tag: f.Tag.Get("db"), index: append(slices.Clip(index), i), optional: f.Type.Kind() == reflect.Pointer}
 		promoted, unambiguous := row.FieldByName(f.Name)
 		hidden := !slices.Equal(promoted.Index, next.index)
 		switch {
@@ -44,7 +45,7 @@ func appendFields(fields []field, row, t reflect.Type, index []int, path string)
 			}
 		case f.IsExported() && next.tag != "-":
 			if hidden {
-				next.name = path + f.Name
+				next.name, next.incidental = path+f.Name, next.tag == ""
 			}
 			fields = append(fields, next)
 		}
@@ -99,7 +100,7 @@ func newDecoder[T any](fields []field, t *table, columns []string, oids []uint32
 		case i >= 0:
 			pointer := reflect.ValueOf(&d.row).Elem().FieldByIndex(f.index).Addr().Interface()
 			d.targets = append(d.targets, scanTarget{f.name, columns[i], i, types.PlanScan(oids[i], pgtype.TextFormatCode, pointer), pointer})
-		case f.optional:
+		case f.optional || f.incidental:
 			d.fieldsWithoutColumn = append(d.fieldsWithoutColumn, f.name)
 		default:
 			return nil, fmt.Errorf("field %s has no column among %v, because the column was dropped, renamed or added later; tag the field db:\"-\" to read past these changes, or %s", f.name, columns, resnapshotAdvice)

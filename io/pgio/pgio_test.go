@@ -46,6 +46,9 @@ func TestFieldsOfEmbeddedStructs(t *testing.T) {
 		Work
 		ID string // replaces Home.ID
 	}
+	if _, err := newDecoder[row](newCapture[row](Options{}).fields, &table{}, []string{"id", "home_city", "work_city"}, []uint32{25, 25, 25}); err != nil {
+		t.Errorf("ambiguous fields without a tag need no column, but got %v", err)
+	}
 	d, err := newDecoder[row](newCapture[row](Options{}).fields, &table{}, []string{"id", "home_city", "work_city", "zip"}, []uint32{25, 25, 25, 23})
 	if err != nil {
 		t.Fatal(err)

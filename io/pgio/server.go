@@ -237,7 +237,7 @@ func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err
 		return p, err
 	}
 	for _, f := range c.fields {
-		if f.columnIndex(t.columns) < 0 {
+		if f.columnIndex(t.columns) < 0 && !f.incidental {
 			return p, fmt.Errorf("field %s matches none of the columns %v (generated columns are not replicated); give it a db tag with the column's name, or db:\"-\"", f.name, t.columns)
 		}
 	}

@@ -16,7 +16,7 @@ func control(t *testing.T, subcommand string) {
 	t.Helper()
 	format := os.Getenv("MILLRACE_POSTGRES_CONTROL")
 	if format == "" {
-		t.Skip("enable with: MILLRACE_POSTGRES_CONTROL='PATH %s', where PATH is the built testing/services/postgres")
+		t.Skipf("enable with: MILLRACE_POSTGRES_CONTROL='PATH %%s', where PATH is the built testing/services/postgres")
 	}
 	command := strings.Fields(fmt.Sprintf(format, subcommand))
 	if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {

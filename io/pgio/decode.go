@@ -1,6 +1,7 @@
 package pgio
 
 import (
+	"bytes"
 	"fmt"
 	"hash/crc32"
 	"reflect"
@@ -13,24 +14,49 @@ import (
 
 // A field is a struct field of the row type that maps to a column.
 type field struct {
-	name, tag string
-	index     []int
-	optional  bool // the field is a pointer, which stays nil if its column does not exist
+	name, tag  string
+	index      []int
+	optional   bool // the field is a pointer, which stays nil if its column does not exist
+	incidental bool // the field is neither tagged nor promoted, so the program may not mean it to have a column
 }
 
 func fieldsOf(t reflect.Type) (fields []field, err error) {
 	if t.Kind() != reflect.Struct {
 		return nil, fmt.Errorf("pgio: the row type %v is not a struct; use a struct with a field for each column that you need", t)
 	}
-	for _, f := range reflect.VisibleFields(t) {
-		switch tag := f.Tag.Get("db"); {
+	return appendFields(nil, t, t, nil, "")
+}
+
+// appendFields appends the fields of t, which is the row type or a struct that it embeds at the given index and path.
+// A field that Go does not promote is named by its path.
+func appendFields(fields []field, row, t reflect.Type, index []int, path string) (_ []field, err error) {
+	for i := range t.NumField() {
+		f := t.Field(i)
+		next := field{name: f.Name, tag: f.Tag.Get("db"), index: append(slices.Clip(index), i), optional: f.Type.Kind() == reflect.Pointer}
+		promoted, unambiguous := row.FieldByName(f.Name)
+		hidden := !slices.Equal(promoted.Index, next.index)
+		switch {
+		case hidden && unambiguous && !f.Anonymous && next.isOverriddenBy(promoted):
 		case f.Anonymous && f.Type.Kind() == reflect.Pointer:
-			return nil, fmt.Errorf("pgio: the row type %v embeds the pointer %v; embed the struct itself", t, f.Type)
-		case f.IsExported() && tag != "-" && !(f.Anonymous && f.Type.Kind() == reflect.Struct):
-			fields = append(fields, field{f.Name, tag, f.Index, f.Type.Kind() == reflect.Pointer})
+			return nil, fmt.Errorf("pgio: the row type %v embeds the pointer %v; embed the struct itself", row, f.Type)
+		case f.Anonymous && f.Type.Kind() == reflect.Struct:
+			if fields, err = appendFields(fields, row, f.Type, next.index, path+f.Name+"."); err != nil {
+				return nil, err
+			}
+		case f.IsExported() && next.tag != "-":
+			if hidden {
+				next.name, next.incidental = path+f.Name, next.tag == ""
+			}
+			fields = append(fields, next)
 		}
 	}
 	return fields, nil
+}
+
+// isOverriddenBy reports whether an outer field of the same name replaces f, rather than reading another column.
+func (f field) isOverriddenBy(outer reflect.StructField) bool {
+	tag := outer.Tag.Get("db")
+	return f.tag == "" || tag == "-" || field{name: outer.Name, tag: tag}.columnIndex([]string{f.tag}) == 0
 }
 
 // columnIndex returns the index of the field's column, or -1.
@@ -38,11 +64,12 @@ func (f field) columnIndex(columns []string) int {
 	if f.tag != "" {
 		return slices.Index(columns, f.tag)
 	}
-	if i := slices.Index(columns, strings.ToLower(f.name)); i >= 0 {
+	name := f.name[strings.LastIndex(f.name, ".")+1:]
+	if i := slices.Index(columns, strings.ToLower(name)); i >= 0 {
 		return i
 	}
 	return slices.IndexFunc(columns, func(c string) bool {
-		return strings.EqualFold(strings.ReplaceAll(c, "_", ""), strings.ReplaceAll(f.name, "_", ""))
+		return strings.EqualFold(strings.ReplaceAll(c, "_", ""), strings.ReplaceAll(name, "_", ""))
 	})
 }
 
@@ -65,12 +92,15 @@ type scanTarget struct {
 func newDecoder[T any](fields []field, t *table, columns []string, oids []uint32) (*decoder[T], error) {
 	d, types := new(decoder[T]), pgtype.NewMap()
 	types.RegisterType(&pgtype.Type{Name: "timestamptz", OID: pgtype.TimestamptzOID, Codec: &pgtype.TimestamptzCodec{ScanLocation: time.UTC}})
+	numeric := &pgtype.Type{Name: "numeric", OID: pgtype.NumericOID, Codec: numericCodec{}}
+	types.RegisterType(numeric)
+	types.RegisterType(&pgtype.Type{Name: "_numeric", OID: pgtype.NumericArrayOID, Codec: &pgtype.ArrayCodec{ElementType: numeric}})
 	for _, f := range fields {
 		switch i := f.columnIndex(columns); {
 		case i >= 0:
 			pointer := reflect.ValueOf(&d.row).Elem().FieldByIndex(f.index).Addr().Interface()
 			d.targets = append(d.targets, scanTarget{f.name, columns[i], i, types.PlanScan(oids[i], pgtype.TextFormatCode, pointer), pointer})
-		case f.optional:
+		case f.optional || f.incidental:
 			d.fieldsWithoutColumn = append(d.fieldsWithoutColumn, f.name)
 		default:
 			return nil, fmt.Errorf("field %s has no column among %v, because the column was dropped, renamed or added later; tag the field db:\"-\" to read past these changes, or %s", f.name, columns, resnapshotAdvice)
@@ -83,6 +113,28 @@ func newDecoder[T any](fields []field, t *table, columns []string, oids []uint32
 		return nil, fmt.Errorf("the primary key is not among the replicated columns %v; %s", columns, resnapshotAdvice)
 	}
 	return d, nil
+}
+
+// numericCodec reads a whole number such as 12.00 into an integer, which pgx does only in the binary format.
+type numericCodec struct{ pgtype.NumericCodec }
+
+func (c numericCodec) PlanScan(m *pgtype.Map, oid uint32, format int16, target any) pgtype.ScanPlan {
+	plan := c.NumericCodec.PlanScan(m, oid, format, target)
+	switch target.(type) {
+	case pgtype.NumericScanner, pgtype.Float64Scanner: // pgx prefers these
+	case pgtype.Int64Scanner:
+		return wholeNumberPlan{plan}
+	}
+	return plan
+}
+
+type wholeNumberPlan struct{ pgtype.ScanPlan }
+
+func (p wholeNumberPlan) Scan(text []byte, target any) error {
+	if whole, fraction, _ := bytes.Cut(text, []byte(".")); len(bytes.Trim(fraction, "0")) == 0 {
+		text = whole
+	}
+	return p.ScanPlan.Scan(text, target)
 }
 
 // decode returns the decoded row, and the names of the fields whose columns PostgreSQL did not send. The second

@@ -39,6 +39,9 @@ type Options struct {
 	// [Change.Missing]. By default, such an update fails the job. PostgreSQL omits unchanged TOAST values unless the
 	// table has REPLICA IDENTITY FULL. [Upserts] and [Table] restore them from state and ignore this option.
 	PartialUpdates bool
+	// ExcludeChildren reads only the table's own rows, like ONLY in SQL. By default, a table with inheritance children
+	// is rejected, because their rows are not captured.
+	ExcludeChildren bool
 }
 
 // An Op is the kind of a [Change].
@@ -61,7 +64,8 @@ type Change[T any] struct {
 	// Before is the old row of an Update. It is nil unless the table has REPLICA IDENTITY FULL.
 	Before *T
 	// Missing lists the fields of Row, by Go name, that are zero because PostgreSQL did not send them. Without
-	// REPLICA IDENTITY FULL, a Delete has only the primary key; see also [Options.PartialUpdates].
+	// REPLICA IDENTITY FULL, a Delete has only the primary key; see also [Options.PartialUpdates]. A field of an embedded
+	// struct that Go does not promote is listed by its path, such as "Home.City".
 	Missing []string
 	// LSN is the position of the transaction's commit record, or 0 for the initial snapshot.
 	LSN uint64

@@ -1,12 +1,14 @@
 package pgio
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,6 +22,9 @@ import (
 
 const resnapshotAdvice = "start the job with an empty state directory to take a new snapshot"
 
+// fullIdentityCaveat accompanies advice to set REPLICA IDENTITY FULL, which can make the application's updates fail.
+const fullIdentityCaveat = "only if the publication has no column list and, from PostgreSQL 18, publishes every generated column"
+
 // requestTimeout limits connection attempts and status queries.
 const requestTimeout = 30 * time.Second
 
@@ -29,7 +34,7 @@ const requestTimeout = 30 * time.Second
 var sessionParameters = map[string]string{
 	"client_encoding": "UTF8", "DateStyle": "ISO", "IntervalStyle": "postgres", "TimeZone": "UTC",
 	"extra_float_digits": "3", "bytea_output": "hex", "row_security": "off", "synchronous_commit": "local",
-	"statement_timeout": "0", "idle_in_transaction_session_timeout": "0",
+	"statement_timeout": "0", "idle_in_transaction_session_timeout": "0", "client_min_messages": "warning",
 }
 
 type conn struct{ *pgconn.PgConn }
@@ -39,6 +44,9 @@ func (c *capture) connect(ctx context.Context, replication bool) (conn, error) {
 	if err != nil { // the parser's error may quote the password
 		return conn{}, errors.New("Options.URL is invalid or names an unreadable file; use postgres://user:password@host:port/database, with special characters percent-encoded")
 	}
+	for name := range sessionParameters { // the server ignores case, and would apply two spellings in random order
+		maps.DeleteFunc(config.RuntimeParams, func(other, _ string) bool { return strings.EqualFold(name, other) })
+	}
 	maps.Copy(config.RuntimeParams, sessionParameters)
 	delete(config.RuntimeParams, "replication")
 	if replication {
@@ -47,7 +55,19 @@ func (c *capture) connect(ctx context.Context, replication bool) (conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	pg, err := pgconn.ConnectConfig(ctx, config)
-	return conn{pg}, err
+	db := conn{pg}
+	if err == nil && db.majorVersion() >= 17 { // older servers would reject it as a session parameter
+		if err = db.exec(ctx, "SET transaction_timeout = 0"); err != nil {
+			db.close()
+		}
+	}
+	return db, err
+}
+
+// majorVersion returns the server's major version.
+func (c conn) majorVersion() (major int) {
+	_, _ = fmt.Sscanf(c.ParameterStatus("server_version"), "%d", &major) // every server reports it
+	return major
 }
 
 func (c conn) close() {
@@ -101,11 +121,11 @@ func parseLSN(s string) pglogrepl.LSN {
 // isTransient reports whether reconnecting may resolve err.
 func isTransient(err error) bool {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
-		// Connection failures, exhausted resources and shutdowns; a slot that is still in use; a lock timeout.
-		return strings.HasPrefix(e.Code, "08") || strings.HasPrefix(e.Code, "53") || strings.HasPrefix(e.Code, "57") || e.Code == "55006" || e.Code == "55P03"
+		// Connection failures, exhausted resources and shutdowns; a slot that is still in use; a lock or transaction timeout.
+		return strings.HasPrefix(e.Code, "08") || strings.HasPrefix(e.Code, "53") || strings.HasPrefix(e.Code, "57") || e.Code == "55006" || e.Code == "55P03" || e.Code == "25P04"
 	}
 	_, network := errors.AsType[net.Error](err)
-	return network || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || pgconn.SafeToRetry(err)
+	return network || errors.Is(err, errAlteredBeforeLock) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || pgconn.SafeToRetry(err)
 }
 
 // A table is the catalog's description of the captured table.
@@ -115,6 +135,28 @@ type table struct {
 	name      string   // quoted
 	columns   []string // the columns that logical replication sends
 	key       []keyColumn
+	keyOrder  string // identifies the columns, types and collations of the primary key
+}
+
+func (t *table) hasKeyColumn(name string) bool {
+	return slices.ContainsFunc(t.key, func(k keyColumn) bool { return k.name == name })
+}
+
+// findKeyOperators adds the schemas of the primary key's operator classes to the connection's search path. ORDER BY
+// finds them without it, but a comparison would fall back to the operator of another type, such as text for citext.
+func (t *table) findKeyOperators(ctx context.Context, db conn) error {
+	_, err := db.queryRow(ctx, `SELECT set_config('search_path', concat_ws(', ', nullif(current_setting('search_path'), ''), string_agg(opcnamespace::regnamespace::text, ', ')), false)
+		FROM pg_index JOIN pg_opclass c ON c.oid = ANY (indclass) WHERE indrelid = $1 AND indisprimary AND opcnamespace <> 'pg_catalog'::regnamespace`, fmt.Sprint(t.oid))
+	return err
+}
+
+// ordersKeysOf reports whether the keys in p belong to the table's current primary key.
+func (t *table) ordersKeysOf(p position) bool {
+	if p.Key != "" {
+		return p.Key == t.keyOrder
+	}
+	differs := func(key string) bool { return key != "" && len(splitKeyColumns(key)) != len(t.key) }
+	return !differs(p.Last) && !slices.ContainsFunc(p.Ranges, func(r keyRange) bool { return differs(r.After) })
 }
 
 type keyColumn struct {
@@ -122,9 +164,20 @@ type keyColumn struct {
 	cast string // type and collation, in SQL
 }
 
+// hasChildren is an SQL condition on the pg_class row c, whose value is the argument of checkChildren.
+const hasChildren = `EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid)`
+
+func (c *capture) checkChildren(exist string) error {
+	if exist == "t" && !c.ExcludeChildren {
+		return errors.New("the table has inheritance children, whose rows are not captured; set Options.ExcludeChildren, and read each child that you need with its own source")
+	}
+	return nil
+}
+
 func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
-	r, err := db.queryRow(ctx, `SELECT c.oid, c.oid::regclass, relkind = 'r' AND relpersistence = 'p', relreplident IN ('d', 'f'),
-		current_setting('wal_level'), (pg_control_system()).system_identifier FROM pg_class c WHERE c.oid = to_regclass($1)`, c.Table)
+	r, err := db.queryRow(ctx, `SELECT c.oid, c.oid::regclass, relkind = 'r' AND relpersistence = 'p',
+		relreplident IN ('d', 'f') OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indisreplident),
+		current_setting('wal_level'), (pg_control_system()).system_identifier, `+hasChildren+` FROM pg_class c WHERE c.oid = to_regclass($1)`, c.Table)
 	switch {
 	case err != nil:
 		return nil, err
@@ -133,23 +186,36 @@ func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 	case r[2] != "t":
 		return nil, errors.New("views, unlogged tables and partitioned tables cannot be captured; name an ordinary table or a single partition")
 	case r[3] != "t":
-		return nil, fmt.Errorf("the replica identity is not the primary key; run ALTER TABLE %s REPLICA IDENTITY FULL", r[1])
+		return nil, fmt.Errorf("the replica identity is not the primary key; run ALTER TABLE %s REPLICA IDENTITY DEFAULT", r[1])
 	case r[4] != "logical":
 		return nil, fmt.Errorf("wal_level is %s; run ALTER SYSTEM SET wal_level = logical, and restart the server", r[4])
 	}
+	if err := c.checkChildren(r[6]); err != nil {
+		return nil, err
+	}
 	oid, _ := strconv.ParseUint(r[0], 10, 32)
 	t := &table{clusterID: r[5], oid: uint32(oid), name: r[1]}
-	columns, err := db.queryRows(ctx, `SELECT attname, k.n, format_type(atttypid, atttypmod) || coalesce(' COLLATE ' || nullif(attcollation, 0)::regcollation::text, '')
-		FROM pg_attribute LEFT JOIN (SELECT u.* FROM pg_constraint, unnest(conkey) WITH ORDINALITY u(num, n)
+	columns, err := db.queryRows(ctx, `SELECT attname, k.n, format_type(atttypid, atttypmod) || coalesce(' COLLATE ' || nullif(attcollation, 0)::regcollation::text, ''),
+			attnum, attgenerated, EXISTS (SELECT FROM pg_attrdef, regexp_matches(adbin::text, ':varattno (\d+)', 'g') input
+				WHERE adrelid = $1 AND adnum = attnum AND input[1]::int2 <> ALL (conkey))
+		FROM pg_attribute LEFT JOIN (SELECT u.*, conkey FROM pg_constraint, unnest(conkey) WITH ORDINALITY u(num, n)
 			WHERE conrelid = $1 AND contype = 'p' AND NOT condeferrable) k ON k.num = attnum
-		WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = '' ORDER BY k.n, attnum`, r[0])
+		WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY k.n, attnum`, r[0])
 	if err != nil {
 		return nil, err
 	}
 	for _, column := range columns {
-		t.columns = append(t.columns, column[0])
-		if column[1] != "" {
-			t.key = append(t.key, keyColumn{column[0], column[2]})
+		name, inKey, cast, number, generated, usesNonKey := column[0], column[1] != "", column[2], column[3], column[4] != "", column[5] == "t"
+		if generated && inKey && usesNonKey { // otherwise the other key columns identify a row
+			return nil, fmt.Errorf("the primary key includes the generated column %s, which is not replicated; use a primary key of ordinary columns", name)
+		}
+		if generated {
+			continue
+		}
+		t.columns = append(t.columns, name)
+		if inKey {
+			t.key = append(t.key, keyColumn{name, cast})
+			t.keyOrder += number + " " + cast + ";"
 		}
 	}
 	if len(t.key) == 0 { // publishing such a table would make the application's updates fail
@@ -171,18 +237,15 @@ func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err
 		return p, err
 	}
 	for _, f := range c.fields {
-		if f.columnIndex(t.columns) < 0 {
+		if f.columnIndex(t.columns) < 0 && !f.incidental {
 			return p, fmt.Errorf("field %s matches none of the columns %v (generated columns are not replicated); give it a db tag with the column's name, or db:\"-\"", f.name, t.columns)
 		}
 	}
-	r, err := db.queryRow(ctx, `SELECT 1 FROM pg_publication WHERE pubname = $1`, c.Publication)
-	if err == nil && r == nil {
-		err = db.exec(ctx, "CREATE PUBLICATION "+quoteIdentifier(c.Publication)+" FOR TABLE ONLY "+t.name)
+	if err := c.createPublication(ctx, db, t); err != nil {
+		return p, err
 	}
-	if err != nil {
-		return p, fmt.Errorf("creating publication %s, which requires owning the table: %w", c.Publication, err)
-	}
-	if err := c.checkPublication(ctx, db, t); err != nil {
+	p = position{Cluster: t.clusterID, Table: t.oid}
+	if err := c.checkCatalog(ctx, db, t, &p); err != nil {
 		return p, err
 	}
 	waiting := time.AfterFunc(10*time.Second, func() {
@@ -200,42 +263,99 @@ func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err
 	if s.confirmedFlushLSN == 0 {
 		return p, errors.New("another connection is still creating the slot, and waits for open transactions; retry when they have ended")
 	}
+	// The server cannot decode a change that is older than the publication, so start after any such change has committed.
+	if _, err := awaitOpenTransactions(ctx, db); err != nil {
+		return p, err
+	}
 	// Transactions that committed before the start LSN are not streamed, so the snapshot must see them. However, a commit
-	// becomes visible some time after it is written to the WAL, especially with synchronous replication. Therefore wait
-	// until all currently open transactions have ended.
+	// becomes visible some time after it is written to the WAL, especially with synchronous replication.
+	start, err := awaitOpenTransactions(ctx, db)
+	p.LSN, p.Timeline, p.ServerStart = max(start, s.confirmedFlushLSN), s.timeline, s.serverStart
+	return p, err
+}
+
+// awaitOpenTransactions waits until all currently open transactions have ended. It returns the end of the WAL before
+// the wait, which it has flushed.
+func awaitOpenTransactions(ctx context.Context, db conn) (pglogrepl.LSN, error) {
+	end, err := db.queryRow(ctx, `SELECT pg_logical_emit_message(true, 'millrace', '')`)
+	if err != nil {
+		return 0, err
+	}
 	next, err := db.queryRow(ctx, `SELECT pg_current_xact_id()`)
 	for err == nil {
-		r, err = db.queryRow(ctx, `SELECT 1 WHERE pg_snapshot_xmin(pg_current_snapshot()) > $1::xid8`, next[0])
-		if r != nil {
+		var r []string
+		if r, err = db.queryRow(ctx, `SELECT 1 WHERE pg_snapshot_xmin(pg_current_snapshot()) > $1::xid8`, next[0]); r != nil {
 			break
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	return position{Cluster: t.clusterID, Table: t.oid, LSN: max(s.walFlushLSN, s.confirmedFlushLSN)}, err
+	return parseLSN(end[0]), err
 }
 
+// createPublication creates the publication if it is missing. PostgreSQL rejects updates and deletes of a table whose
+// publication lacks part of its replica identity, so the publication is committed only if the server can still plan one.
+func (c *capture) createPublication(ctx context.Context, db conn, t *table) error {
+	if r, err := db.queryRow(ctx, `SELECT 1 FROM pg_publication WHERE pubname = $1`, c.Publication); err != nil || r != nil {
+		return err
+	}
+	create := "CREATE PUBLICATION " + quoteIdentifier(c.Publication) + " FOR TABLE ONLY " + t.name
+	if db.majorVersion() >= 18 { // also without generated columns, because the table may get one later
+		create += " WITH (publish_generated_columns = stored)"
+	}
+	if err := db.exec(ctx, "BEGIN; "+create+"; SAVEPOINT created"); err != nil {
+		return fmt.Errorf("creating publication %s, which requires the CREATE privilege on the database and owning the table: %w; grant what is missing, or have an administrator run %s", c.Publication, err, create)
+	}
+	trial := "EXPLAIN DELETE FROM ONLY " + t.name
+	err := db.exec(ctx, trial)
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "42501" { // the owner has revoked its own privilege
+		err = db.exec(ctx, "ROLLBACK TO created; GRANT DELETE ON "+t.name+" TO CURRENT_USER; "+trial)
+	}
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && (e.Code == "42P10" || e.Code == "55000") {
+		return fmt.Errorf("a publication would make updates and deletes of the table fail, so none was created (%s); run ALTER TABLE %s REPLICA IDENTITY DEFAULT, or replace its virtual generated columns with stored ones", cmp.Or(e.Detail, e.Message), t.name)
+	}
+	return db.exec(ctx, "ROLLBACK TO created; COMMIT")
+}
+
+// checkPublication verifies that the publication currently includes every change of the table, and every needed column.
 func (c *capture) checkPublication(ctx context.Context, db conn, t *table) error {
-	r, err := db.queryRow(ctx, `SELECT 1 FROM pg_publication JOIN pg_publication_tables t USING (pubname)
+	rows, err := db.queryRows(ctx, `SELECT attname, NOT to_jsonb(t)->'attnames' ? attname FROM pg_publication JOIN pg_publication_tables t USING (pubname)
+		JOIN pg_attribute ON attrelid = $2 AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
 		WHERE pubname = $1 AND pubinsert AND pubupdate AND pubdelete AND pubtruncate AND to_jsonb(t)->>'rowfilter' IS NULL
 		AND (schemaname, tablename) = (SELECT nspname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = $2)`,
 		c.Publication, fmt.Sprint(t.oid))
-	if err == nil && r == nil {
-		return fmt.Errorf("publication %s does not publish all changes of the table, or the publication or table was dropped; set Options.Publication to a new name, and %s (%w)", c.Publication, resnapshotAdvice, source.ErrChanged)
+	if err == nil && rows == nil {
+		return c.unpublishedError()
+	}
+	var columns []string
+	for _, r := range rows {
+		columns = append(columns, r[0])
+	}
+	for i, name := range columns {
+		if rows[i][1] == "t" && (t.hasKeyColumn(name) || slices.ContainsFunc(c.fields, func(f field) bool { return f.columnIndex(columns) == i })) {
+			return changesLost("the column list of publication %s lacks column %s; set Options.Publication to a new name", c.Publication, name)
+		}
 	}
 	return err
+}
+
+func (c *capture) unpublishedError() error {
+	return fmt.Errorf("publication %s does not publish all changes of the table, or the publication or table was dropped; set Options.Publication to a new name, and %s (%w)", c.Publication, resnapshotAdvice, source.ErrChanged)
 }
 
 // A slotStatus is the state of the replication slot and the WAL at one instant of the server's clock.
 type slotStatus struct {
 	serverTime                                 time.Time
 	walFlushLSN, confirmedFlushLSN, restartLSN pglogrepl.LSN
+	timeline                                   int32
+	serverStart                                string
 }
 
 func (c *capture) querySlotStatus(ctx context.Context, db conn) (s slotStatus, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r, err := db.queryRow(ctx, `SELECT (extract(epoch FROM now()) * 1e6)::bigint, pg_current_wal_flush_lsn(), confirmed_flush_lsn, restart_lsn,
-		wal_status, plugin = 'pgoutput' AND database = current_database() FROM pg_replication_slots WHERE slot_name = $1`, c.Slot)
+		wal_status, plugin = 'pgoutput' AND database = current_database(), ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int,
+		`+serverStart+` FROM pg_replication_slots WHERE slot_name = $1`, c.Slot)
 	switch {
 	case err != nil:
 		return s, err
@@ -247,7 +367,8 @@ func (c *capture) querySlotStatus(ctx context.Context, db conn) (s slotStatus, e
 		return s, fmt.Errorf("the server removed WAL that the slot needs (see max_slot_wal_keep_size); run SELECT pg_drop_replication_slot('%s'), and %s (%w)", c.Slot, resnapshotAdvice, source.ErrChanged)
 	}
 	micros, err := strconv.ParseInt(r[0], 10, 64)
-	return slotStatus{time.UnixMicro(micros), parseLSN(r[1]), parseLSN(r[2]), parseLSN(r[3])}, err
+	timeline, err2 := strconv.ParseInt(r[6], 10, 32)
+	return slotStatus{time.UnixMicro(micros), parseLSN(r[1]), parseLSN(r[2]), parseLSN(r[3]), int32(timeline), r[7]}, errors.Join(err, err2)
 }
 
 // checkSlot verifies that the replication slot still has all changes after position p. The server would silently skip
@@ -260,13 +381,14 @@ func (c *capture) checkSlot(ctx context.Context, db conn, p position) (slotStatu
 		err = fmt.Errorf("the slot is being recreated, so changes may be lost; %s (%w)", resnapshotAdvice, source.ErrChanged)
 	case s.confirmedFlushLSN > p.LSN:
 		err = fmt.Errorf("the slot is confirmed up to %s, ahead of the checkpoint at %s, because the checkpoint is old, the slot was recreated or another job uses it; restore the latest checkpoint, or %s (%w)", s.confirmedFlushLSN, p.LSN, resnapshotAdvice, source.ErrChanged)
-	case s.walFlushLSN < p.LSN:
-		err = fmt.Errorf("the server's WAL ends at %s, before the checkpoint at %s, as after a restore from a backup; %s (%w)", s.walFlushLSN, p.LSN, resnapshotAdvice, source.ErrChanged)
+	case s.walFlushLSN < max(p.LSN, p.Until):
+		err = fmt.Errorf("the server's WAL ends at %s, before the checkpoint at %s, as after a restore from a backup; %s (%w)", s.walFlushLSN, max(p.LSN, p.Until), resnapshotAdvice, source.ErrChanged)
 	}
 	return s, err
 }
 
-// advanceSlot confirms the LSN of p to the server while no reader is streaming.
+// advanceSlot confirms the LSN of p to the server while no reader is streaming. It does nothing after a restart of the
+// server, because advancing the slot would discard the WAL with which a reader verifies the history.
 func (c *capture) advanceSlot(ctx context.Context, p position) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -277,7 +399,8 @@ func (c *capture) advanceSlot(ctx context.Context, p position) error {
 	defer db.close()
 	for attempt := 0; ; attempt++ {
 		_, err = db.queryRow(ctx, `SELECT pg_replication_slot_advance(slot_name, $2) FROM pg_replication_slots
-			WHERE slot_name = $1 AND confirmed_flush_lsn < $2 AND (pg_control_system()).system_identifier = $3`, c.Slot, p.LSN.String(), p.Cluster)
+			WHERE slot_name = $1 AND confirmed_flush_lsn < $2 AND (pg_control_system()).system_identifier = $3
+			AND `+serverStart+`::text = $4`, c.Slot, p.LSN.String(), p.Cluster, p.ServerStart)
 		if !isTransient(err) || attempt == 10 {
 			return err
 		}

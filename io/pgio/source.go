@@ -84,6 +84,13 @@ type position struct {
 	// a later transaction.
 	Ranges []keyRange    `json:"ranges,omitempty"`
 	Until  pglogrepl.LSN `json:"until,omitempty"`
+
+	// Older positions lack the following fields. A reader fills them in from the server.
+	Catalog     *catalogVersion `json:"catalog,omitempty"`
+	Timeline    int32           `json:"timeline,omitempty"`
+	Commit      commit          `json:"commit,omitzero"`        // the last one that was read
+	ServerStart string          `json:"server_start,omitempty"` // the run of the server whose history is known to include LSN
+	Key         string          `json:"key,omitempty"`          // the table.keyOrder of Last and Ranges
 }
 
 func (p position) toSplit() source.Split {

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/model"
@@ -23,6 +24,8 @@ const (
 	// because a transaction's commit time is assigned before its commit record is flushed, up to 600 ms earlier with
 	// asynchronous commit.
 	idleWatermarkLag = time.Second
+	// catalogCheckInterval is shorter, so that the watermark of an idle table does not pass an unnoticed catalog change.
+	catalogCheckInterval = idleWatermarkLag / 2
 )
 
 // A stream converts the messages of a replication connection into batches.
@@ -31,6 +34,7 @@ type stream[T any] struct {
 	replicationConn, db conn
 	acknowledgedLSN     atomic.Uint64 // the acknowledged LSN; never 0, which pglogrepl would replace with the write position
 	nextStandbyStatusAt time.Time
+	nextCatalogCheckAt  time.Time
 	pendingSlotStatus   *slotStatus // a polled slot status; the watermark advances to its time once the stream reaches its LSN
 
 	pos          position // position after the pending changes
@@ -39,32 +43,39 @@ type stream[T any] struct {
 	pendingBytes int
 
 	relation      *pglogrepl.RelationMessage
-	decoder       *decoder[T] // nil until a row change of the current relation is decoded
+	baseTypes     map[uint32]string // the built-in base type of each domain, by OID
+	decoder       *decoder[T]       // nil until a row change of the current relation is decoded
 	before, after tuple
 
+	replay         replay
+	commit         commit // of the current transaction
 	inTransaction  bool
 	xid            uint32
 	txnChangeCount int64 // number of changes so far in the transaction
 }
 
 func (s *session[T]) streamChanges(ctx context.Context, p position) (err error) {
-	st := &stream[T]{session: s, pos: p, sentPosition: p}
+	st := &stream[T]{session: s, pos: p, sentPosition: p, baseTypes: map[uint32]string{}}
 	if st.db, err = s.connect(ctx, false); err != nil {
 		return err
 	}
 	defer st.db.close()
+	if err := s.table.findKeyOperators(ctx, st.db); err != nil {
+		return err
+	}
 	if st.replicationConn, err = s.connect(ctx, true); err != nil {
 		return err
 	}
 	defer st.replicationConn.close()
 	args := []string{"proto_version '1'", "publication_names " + quoteLiteral(quoteIdentifier(s.Publication))}
-	if err := pglogrepl.StartReplication(ctx, st.replicationConn.PgConn, quoteIdentifier(s.Slot), p.LSN, pglogrepl.StartReplicationOptions{PluginArgs: args}); err != nil {
+	if err := pglogrepl.StartReplication(ctx, st.replicationConn.PgConn, quoteIdentifier(s.Slot), p.Commit.LSN, pglogrepl.StartReplicationOptions{PluginArgs: args}); err != nil {
 		return err
 	}
 	status, err := s.checkSlot(ctx, st.db, p) // check again, now that no other client can advance the slot
 	if err != nil {
 		return err
 	}
+	st.replay = replay{end: p.LSN, commitMissing: p.Commit.Time != 0 && p.Commit.LSN >= status.confirmedFlushLSN, slot: status}
 	st.acknowledgedLSN.Store(uint64(status.confirmedFlushLSN))
 	s.streamConfirmedLSN.Store(&st.acknowledgedLSN)
 	defer func() {
@@ -88,12 +99,23 @@ func (s *stream[T]) sendStandbyStatus() error {
 		return err
 	}
 	flush := pglogrepl.LSN(s.acknowledgedLSN.Load())
+	if s.replay.end != 0 { // keep the WAL that could show a different history
+		flush = s.replay.slot.confirmedFlushLSN
+	}
 	return pglogrepl.SendStandbyStatusUpdate(context.Background(), s.replicationConn.PgConn, pglogrepl.StandbyStatusUpdate{
 		WALWritePosition: s.pos.LSN, WALFlushPosition: flush, WALApplyPosition: flush, ClientTime: now, ReplyRequested: true})
 }
 
 func (s *stream[T]) receiveMessages(ctx context.Context) error {
-	if !time.Now().Before(s.nextStandbyStatusAt) {
+	now := time.Now()
+	if !now.Before(s.nextCatalogCheckAt) {
+		if err := s.checkCatalog(ctx, s.db, s.table, &s.pos); err != nil {
+			return err
+		}
+		now = time.Now()
+		s.nextCatalogCheckAt = now.Add(catalogCheckInterval)
+	}
+	if !now.Before(s.nextStandbyStatusAt) {
 		if err := s.sendStandbyStatus(); err != nil {
 			return err
 		}
@@ -105,6 +127,10 @@ func (s *stream[T]) receiveMessages(ctx context.Context) error {
 	switch m := message.(type) {
 	case *pgproto3.ErrorResponse:
 		return pgconn.ErrorResponseToPgError(m)
+	case *pgproto3.NoticeResponse:
+		if m.Code == "55000" { // PostgreSQL 18 only warns, and skips the changes
+			return changesLost("publication %s did not exist at the checkpoint: %s", s.Publication, m.Message)
+		}
 	case *pgproto3.CopyDone, *pgproto3.CommandComplete:
 		return fmt.Errorf("the server ended replication: %w", io.EOF)
 	case *pgproto3.CopyData:
@@ -142,13 +168,17 @@ func (s *stream[T]) sendPendingChanges(ctx context.Context) error {
 }
 
 // advanceToLSN records that all transactions that committed before lsn have been read.
-func (s *stream[T]) advanceToLSN(lsn pglogrepl.LSN) {
+func (s *stream[T]) advanceToLSN(lsn pglogrepl.LSN) error {
+	if err := s.verifyUpTo(lsn); err != nil {
+		return err
+	}
 	if lsn > s.pos.LSN {
 		s.pos.LSN, s.pos.Skip = lsn, 0
 	}
 	if s.pos.LSN > s.pos.Until {
-		s.pos.Ranges, s.pos.Until = nil, 0
+		s.pos.Ranges, s.pos.Until, s.pos.Key = nil, 0, ""
 	}
+	return nil
 }
 
 func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
@@ -157,7 +187,9 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 		if err != nil || s.inTransaction {
 			return err
 		}
-		s.advanceToLSN(k.ServerWALEnd)
+		if err := s.advanceToLSN(k.ServerWALEnd); err != nil {
+			return err
+		}
 		// Advance the watermark to the time of an earlier slot status poll, once the stream has reached that poll's LSN.
 		// The keepalive's timestamp cannot be used, because the server may still be decoding old WAL.
 		if s.pendingSlotStatus != nil && s.pos.LSN >= s.pendingSlotStatus.walFlushLSN && s.pos.Skip == 0 {
@@ -179,14 +211,19 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 	s.pendingBytes += len(data)
 	switch m := message.(type) {
 	case *pglogrepl.BeginMessage:
-		s.advanceToLSN(m.FinalLSN)
 		// Concurrent commits can appear in the WAL out of commit time order. Keep event times monotonic, so that a later
 		// version of a row never has an earlier time.
 		s.pos.Time = max(s.pos.Time, model.TimestampOf(m.CommitTime))
 		s.inTransaction, s.xid, s.txnChangeCount = true, m.Xid, 0
+		s.commit = commit{m.FinalLSN, m.CommitTime.UnixMicro()}
+		return s.advanceToLSN(m.FinalLSN)
 	case *pglogrepl.CommitMessage:
 		s.inTransaction = false
-		s.advanceToLSN(m.TransactionEndLSN)
+		return s.advanceToLSN(m.TransactionEndLSN)
+	case *pglogrepl.TypeMessage:
+		if m.Namespace == "" { // pg_catalog; the message names the base type of a domain
+			s.baseTypes[m.DataType] = m.Name
+		}
 	case *pglogrepl.RelationMessage:
 		if m.RelationID == s.pos.Table {
 			s.decoder, s.relation = nil, m
@@ -198,7 +235,13 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 	case *pglogrepl.DeleteMessage:
 		return s.handleRowMessage(ctx, Delete, m.RelationID, m.OldTuple, nil, m.OldTupleType == pglogrepl.DeleteMessageTupleTypeOld)
 	case *pglogrepl.TruncateMessage:
-		if slices.Contains(m.RelationIDs, s.pos.Table) && !s.inAllSnapshotRanges() && s.countChangeAndCheckUnread() {
+		if !slices.Contains(m.RelationIDs, s.pos.Table) {
+			return nil
+		}
+		if replayed, err := s.recordCommit(); replayed {
+			return err
+		}
+		if !s.inAllSnapshotRanges() && s.countChangeAndCheckUnread() {
 			s.addChange(Change[T]{Op: Truncate})
 		}
 	}
@@ -213,7 +256,7 @@ func (s *stream[T]) countChangeAndCheckUnread() bool {
 
 func (s *stream[T]) addChange(c Change[T]) {
 	c.LSN, s.pos.Skip = uint64(s.pos.LSN), s.txnChangeCount
-	s.pending = append(s.pending, changeWithPosition[T]{Change: c, timestamp: s.pos.Time, changesToSkip: s.txnChangeCount})
+	s.pending = append(s.pending, changeWithPosition[T]{Change: c, timestamp: s.pos.Time, changesToSkip: s.txnChangeCount, commitTime: s.commit.Time})
 }
 
 // inAllSnapshotRanges reports whether the snapshots of all key ranges include the current transaction.
@@ -227,6 +270,9 @@ func (s *stream[T]) inAllSnapshotRanges() bool {
 func (s *stream[T]) inSnapshot(ctx context.Context, key []byte) (bool, error) {
 	for _, r := range s.pos.Ranges {
 		if r.seesTransaction(s.xid) {
+			if !s.table.ordersKeysOf(s.pos) {
+				return false, changesLost("the primary key changed before the stream had caught up with a resumed snapshot")
+			}
 			return s.table.keySortsAfter(ctx, s.db, string(key), r.After)
 		}
 	}
@@ -246,13 +292,21 @@ type tuple struct {
 func (s *stream[T]) buildRelationDecoder(ctx context.Context) (err error) {
 	var names []string
 	var oids []uint32
+	types := pgtype.NewMap()
 	for _, c := range s.relation.Columns {
-		names, oids = append(names, c.Name), append(oids, c.DataType)
+		oid := c.DataType
+		if base, ok := types.TypeForName(s.baseTypes[oid]); ok { // as in the result of a snapshot query
+			oid = base.OID
+		}
+		names, oids = append(names, c.Name), append(oids, oid)
 	}
 	if s.decoder, err = newDecoder[T](s.fields, s.table, names, oids); err != nil {
 		return err
 	}
 	if len(s.decoder.fieldsWithoutColumn) > 0 {
+		if err := s.checkPublication(ctx, s.db, s.table); err != nil { // the column may exist, but not be published
+			return err
+		}
 		ctxlog.FromContext(ctx).Warn("some optional fields match no column of the table and will stay nil", "table", s.Table, "fields", s.decoder.fieldsWithoutColumn)
 	}
 	for _, i := range s.decoder.keyColumnIndexes {
@@ -266,8 +320,11 @@ func (s *stream[T]) buildRelationDecoder(ctx context.Context) (err error) {
 // handleRowMessage handles an insert, update or delete. The old row is nil for an insert. For an update, it is present
 // only if the key changed or the table has REPLICA IDENTITY FULL.
 func (s *stream[T]) handleRowMessage(ctx context.Context, op Op, relation uint32, before, after *pglogrepl.TupleData, full bool) error {
-	if relation != s.pos.Table || s.inAllSnapshotRanges() {
+	if relation != s.pos.Table {
 		return nil
+	}
+	if replayed, err := s.recordCommit(); replayed || s.inAllSnapshotRanges() {
+		return err
 	}
 	if s.decoder == nil {
 		if err := s.buildRelationDecoder(ctx); err != nil {
@@ -321,7 +378,7 @@ func (s *stream[T]) addRowChange(ctx context.Context, op Op, row, before *tuple)
 		return err
 	}
 	if len(c.Missing) > 0 && op != Delete && !s.PartialUpdates {
-		return fmt.Errorf("PostgreSQL omitted the unchanged large values of %v from an update; set Options.PartialUpdates and check Change.Missing, or run ALTER TABLE %s REPLICA IDENTITY FULL and %s", c.Missing, s.table.name, resnapshotAdvice)
+		return fmt.Errorf("PostgreSQL omitted the unchanged large values of %v from an update; set Options.PartialUpdates and check Change.Missing, or run ALTER TABLE %s REPLICA IDENTITY FULL (%s) and %s", c.Missing, s.table.name, fullIdentityCaveat, resnapshotAdvice)
 	}
 	if before != nil {
 		old, _, err := s.decoder.decode(before.values, nil)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -73,7 +74,7 @@ func upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) m
 			out.Emit(model.KV[K, *T]{Key: k})
 			return nil
 		case len(c.Missing) > 0 && !found:
-			return fmt.Errorf("pgio: table %s: a row's primary key changed to %v, and PostgreSQL omitted the large values of %v; run ALTER TABLE %[1]s REPLICA IDENTITY FULL, and %[4]s", o.Table, k, c.Missing, resnapshotAdvice)
+			return fmt.Errorf("pgio: table %s: a row's primary key changed to %v, and PostgreSQL omitted the large values of %v; run ALTER TABLE %[1]s REPLICA IDENTITY FULL (%[4]s), and %[5]s", o.Table, k, c.Missing, fullIdentityCaveat, resnapshotAdvice)
 		}
 		row := c.Row
 		if len(c.Missing) > 0 {
@@ -87,6 +88,10 @@ func upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) m
 
 func copyFields[T any](to *T, from T, names []string) {
 	for _, name := range names {
-		reflect.ValueOf(to).Elem().FieldByName(name).Set(reflect.ValueOf(from).FieldByName(name))
+		dst, src := reflect.ValueOf(to).Elem(), reflect.ValueOf(from)
+		for part := range strings.SplitSeq(name, ".") {
+			dst, src = dst.FieldByName(part), src.FieldByName(part)
+		}
+		dst.Set(src)
 	}
 }

@@ -59,7 +59,8 @@ func (c Calls) validate() error {
 //
 // Checkpoints store pending elements instead of waiting for their calls, so sinks keep committing while the service is
 // unresponsive. After a restart, fn is called again for the stored elements and for the elements read since the
-// checkpoint; each element still yields one result. Unless Unordered is set, each task emits results in input order.
+// checkpoint; each element still yields one result. A graceful stop waits for running calls, so that it repeats none.
+// Unless Unordered is set, each task emits results in input order.
 // Across a restart, order is preserved only among elements that an upstream aggregation or table emitted for the same
 // key.
 //

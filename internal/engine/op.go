@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/util/valuetext"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 )
@@ -266,7 +267,9 @@ func formatTruncated(v any) (s string) {
 		}
 	}()
 	const limit = 200
-	s = fmt.Sprintf("%+v", v)
+	if s = fmt.Sprintf("%+v", v); strings.Contains(s, "0x") { // fmt prints nested pointers as addresses
+		return valuetext.Format(v, limit)
+	}
 	if len(s) > limit {
 		s = strings.ToValidUTF8(s[:limit], "") + "..."
 	}

@@ -3,8 +3,8 @@ package engine
 import (
 	"encoding/binary"
 	"reflect"
-	"unsafe"
 
+	"github.com/millrace/millrace/internal/util/peek"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -162,7 +162,7 @@ func (p *tapProbe) observe(m *model.Meta, row any) {
 	if p.Tap.Timed {
 		p.scratch = binary.AppendVarint(p.scratch, int64(m.Timestamp))
 	}
-	p.record = unsafe.String(&p.scratch[0], len(p.scratch))
+	p.record = peek.String(p.scratch)
 	hash := hashRecord(&p.record) * uint64(count.N)
 	p.Digest.Rows += count.N
 	if p.Digest.Sum += hash; p.task.originKeyGroup() == SampledKeyGroup {
@@ -188,9 +188,5 @@ func untypedEmit(emit any) probe {
 	if p, ok := emit.(probe); ok {
 		return p
 	}
-	// The cast is safe, because both function types take two pointers. An adapter closure would be instantiated for each
-	// element type.
-	var call func(*model.Meta, unsafe.Pointer)
-	reflect.NewAt(reflect.TypeOf(emit), unsafe.Pointer(&call)).Elem().Set(reflect.ValueOf(emit))
-	return func(m *model.Meta, v any) { call(m, reflect.ValueOf(v).UnsafePointer()) }
+	return peek.Untyped[model.Meta](emit)
 }

@@ -23,22 +23,31 @@ func (m *planComparison) savedStage(name string) checkpoint.Stage {
 	return checkpoint.Stage{}
 }
 
-// savedPath returns the names of the nearest sources and stateful transforms upstream of an input in the checkpoint, and
-// the kinds of the transforms in between. The skip function selects further transforms to treat as stateless. The first
-// result is nil if the checkpoint does not record the input.
-func savedPath(from *checkpoint.Manifest, t checkpoint.Transform, port int, skip func(name string) bool) (origins, kinds []string) {
-	if port >= len(t.Inputs) || t.Inputs[port] < 0 || t.Inputs[port] >= len(from.Transforms) {
-		return nil, nil
+// savedPathOf returns the names of the nearest sources and consumers that were upstream of an input in the checkpoint, and
+// the kinds of the transforms in between. The argument t is the saved consumer. The first result is nil if the checkpoint
+// does not record the input.
+func savedPathOf(from *checkpoint.Manifest, t checkpoint.Transform, in *Input) (origins, kinds []string) {
+	seen := map[int]bool{}
+	var visit func(i int)
+	visit = func(i int) {
+		if i < 0 || i >= len(from.Transforms) || seen[i] {
+			return
+		}
+		seen[i] = true
+		up := from.Transforms[i]
+		hasState := len(up.Inputs) == 0 || slices.ContainsFunc(from.Cells, func(c checkpoint.Cell) bool { return transformOf(c.Name) == up.Name })
+		onPath := slices.ContainsFunc(in.Edges[1:], func(e model.Consumer) bool { return e.Node.Name == up.Name })
+		if hasState && !onPath || slices.Contains(in.originNames(), up.Name) {
+			origins = append(origins, up.Name)
+			return
+		}
+		kinds = append(kinds, up.Kind)
+		for _, i := range up.Inputs {
+			visit(i)
+		}
 	}
-	up := from.Transforms[t.Inputs[port]]
-	isHead := slices.ContainsFunc(from.Stages, func(s checkpoint.Stage) bool { return s.Name == up.Name })
-	if isHead && up.Kind != "Reshuffle" && !skip(up.Name) {
-		return []string{up.Name}, nil
-	}
-	kinds = []string{up.Kind}
-	for port := range up.Inputs {
-		o, k := savedPath(from, up, port, skip)
-		origins, kinds = append(origins, o...), append(kinds, k...)
+	if in.Port < len(t.Inputs) {
+		visit(t.Inputs[in.Port])
 	}
 	return sortedSet(origins), sortedSet(kinds)
 }
@@ -54,13 +63,6 @@ func (in *Input) originNames() (names []string) {
 		names = append(names, c.Producer.Name)
 	}
 	return sortedSet(names)
-}
-
-// savedPathOf is savedPath for the transform that had the name of the input's consumer.
-func savedPathOf(from *checkpoint.Manifest, t checkpoint.Transform, in *Input) (origins, kinds []string) {
-	return savedPath(from, t, in.Port, func(name string) bool {
-		return slices.ContainsFunc(in.Edges[1:], func(e model.Consumer) bool { return e.Node.Name == name })
-	})
 }
 
 // isRewired reports whether an input came from other sources or stateful transforms in the checkpoint. An

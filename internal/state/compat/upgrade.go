@@ -2,7 +2,6 @@ package compat
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -146,7 +145,10 @@ func (u *Upgrade) Classify(replay *Replay) {
 	}
 	for _, in := range u.Inputs {
 		if c := causes[in]; c.optional {
-			with := maps.Clone(u.stale)
+			with := staleInputs{}
+			for other, reason := range u.stale {
+				with[other] = reason
+			}
 			if u.markStale(with, in, c.reason); len(u.obstacles(with)) == len(u.obstacles(u.stale)) {
 				u.stale = with
 			}

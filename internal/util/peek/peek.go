@@ -1,4 +1,4 @@
-// Package peek reads slices whose type is known only at run time, without per-element reflection.
+// Package peek reads slices and calls functions whose types are known only at run time, without per-element reflection.
 //
 // Package engine uses this package to prefetch and hash batches of elements. It avoids generics, because generic code
 // would be compiled again for each user type. Invariant: this package never writes to a slice or reads out of bounds.

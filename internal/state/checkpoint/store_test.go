@@ -116,7 +116,7 @@ func fullManifest() *Manifest {
 		},
 		KeyGroups: 128,
 		Cells:     []Cell{{1, "count/sums", []string{"record{a int32}", "record{a int64}"}}, {2, "count/closed", nil}},
-		Stages:    []Stage{{"count", 1709208000000000, model.MinTimestamp, model.MaxTimestamp, nil, nil, nil}},
+		Stages:    []Stage{{"count", 1709208000000000, model.MinTimestamp, model.MaxTimestamp, nil, nil, nil, nil}},
 		Sources: []Source{
 			{"read", []source.Split{{ID: "a.log", Position: []byte{0, 255}, Size: 9}, {ID: "b\xff.log"}}, nil, 0, nil, time.Time{}},
 			{"empty", []source.Split{}, nil, 0, nil, time.Time{}},

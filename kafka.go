@@ -57,7 +57,7 @@ func rejectKafkaFlags(setFlags map[string]bool) error {
 // unsupportedKafkaOptions returns the options that do not apply to the Kafka runner. If the command line selects that
 // runner, the program's default values for these options are cleared.
 func (o *Options) unsupportedKafkaOptions() []cli.Setting {
-	return append(withoutSettings(o.unsupportedDistributedOptions(), "restart", "allow-changed-io"),
+	return append(withoutSettings(o.unsupportedDistributedOptions(), "restart", "allow-changed-io", "allow-partial"),
 		cli.SettingOf("restore", &o.Restore),
 		cli.SettingOf("parallelism", &o.Parallelism),
 		cli.SettingOf("checkpoint-pause", &o.CheckpointPause),
@@ -89,7 +89,7 @@ func (o *Options) kafkaRunner() kafka.Runner {
 	r.KeyGroups, r.TLS = cmp.Or(o.Engine.KeyGroups, r.KeyGroups), cmp.Or(o.Engine.Security.TLS, r.TLS)
 	r.Restore, r.CommitEvery = cmp.Or(o.Restore, r.Restore), cmp.Or(o.CheckpointEvery, r.CommitEvery)
 	r.CheckpointStorage, r.QuarantineAfter = cmp.Or(*c.CheckpointStorage, r.CheckpointStorage), cmp.Or(*c.QuarantineAfter, r.QuarantineAfter)
-	r.StateMemory = cmp.Or(o.StateMemory, r.StateMemory)
+	r.StateMemory, r.AllowPartial = cmp.Or(o.StateMemory, r.StateMemory), cmp.Or(o.AllowPartial, r.AllowPartial)
 	r.AllowDropped, r.AllowChangedIO = r.AllowDropped || o.AllowDroppedState, r.AllowChangedIO || o.AllowChangedIO
 	return r
 }

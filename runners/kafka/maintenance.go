@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
@@ -138,7 +137,7 @@ func (a *application) pendingRestoreCheckpoint(ctx context.Context, p *model.Pip
 	if err != nil {
 		return nil, a.addRemedyToError(err)
 	}
-	from, err := savepoints.LocateCheckpoint(ctx, a.Restore, p, compat.Options{AllowChangedIO: a.AllowChangedIO}, a.Logger)
+	from, err := savepoints.LocateCheckpoint(ctx, a.Restore, p, a.upgradeOptions(), a.Logger)
 	switch {
 	case err != nil && all == nil:
 		return nil, fmt.Errorf("restoring %s: %w", a.Restore, err)
@@ -206,7 +205,7 @@ func (s *session) importCheckpoint(from *savepoints.LocatedCheckpoint) error {
 	if all, err := s.readPipelineVersions(s.ctx); err != nil || all != nil {
 		return err
 	}
-	first, _, err := versions.NewSuccessor(s.blocks, nil, false)
+	first, _, err := versions.NewSuccessor(s.blocks, nil, s.upgradeOptions())
 	if err != nil {
 		return keygroup.MarkPermanent(err)
 	}

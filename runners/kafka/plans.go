@@ -4,17 +4,30 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 	"github.com/millrace/millrace/runners/kafka/internal/versions"
 )
 
 // This file records the pipeline versions of an application.
+
+// upgradeOptions returns the changes that the user allows.
+func (r Runner) upgradeOptions() compat.Options {
+	o := compat.Options{AllowChangedIO: r.AllowChangedIO}
+	for name := range strings.SplitSeq(r.AllowPartial, ",") {
+		if name = strings.TrimSpace(name); name != "" {
+			o.AllowPartial = append(o.AllowPartial, name)
+		}
+	}
+	return o
+}
 
 // compareVersions returns the application's pipeline versions, with this worker's version appended. It also returns how
 // the new version affects the saved state.
@@ -40,7 +53,7 @@ func (a *application) compareVersions(ctx context.Context) (all []*versions.Vers
 	diff = &runners.PlanDiff{App: a.App, Checkpoint: uint64(len(all))}
 	var next *versions.Version
 	if err := engine.CallWithRecover(func() (err error) {
-		next, diff.Changes, err = versions.NewSuccessor(a.blocks, last, a.AllowChangedIO)
+		next, diff.Changes, err = versions.NewSuccessor(a.blocks, last, a.upgradeOptions())
 		return err
 	}); err != nil {
 		return nil, nil, keygroup.MarkPermanent(err)
@@ -105,7 +118,7 @@ func (a *application) recordCurrentVersion(ctx context.Context) (*keygroup.Plan,
 		}
 		a.advanceVersionsTopicEnd(written.Offset + 1)
 		for _, c := range diff.Changes {
-			if c.Verdict != runners.Kept {
+			if c.Verdict != runners.Kept || c.Partial != "" {
 				a.Logger.Info("the pipeline has changed", "change", c.String())
 			}
 		}

@@ -50,6 +50,9 @@ type Runner struct {
 	StartupTimeout time.Duration
 	// AllowDropped and AllowChangedIO are as in [direct.Checkpoints].
 	AllowDropped, AllowChangedIO bool
+	// AllowPartial is a comma-separated list of consumers of tables that may start although they need a rebuild, which
+	// this runner cannot do. Their results may be wrong.
+	AllowPartial string
 	// LocalDir is a local directory for the key groups' local state stores. A worker with a local store fetches only the
 	// newer changelog records on restore. Several workers may share the directory. It is a cache, and may be lost at any
 	// time.

@@ -9,51 +9,88 @@ import (
 	"github.com/millrace/millrace/internal/state/lineage"
 )
 
-// This file applies the renames declared with model.FormerName.
+// This file applies the renames declared with model.FormerName, and the new numbers of unnamed sinks.
 
 // SinkStageSuffix is the name suffix of the stage that buffers a sink's elements.
 const SinkStageSuffix = "/Reshuffle"
 
 // withCurrentNames returns v with the current names in job, and the map of renamed stages, which is nil if there are none.
 func (v Version) withCurrentNames(job *blocks.Job) (_ *Version, stages map[string]string, err error) {
-	names := slices.Collect(maps.Keys(v.Places))
+	names := slices.AppendSeq(slices.Collect(maps.Keys(v.Places)), maps.Keys(v.Consumers))
 	for _, s := range v.Stages {
 		names = append(names, s.Name, strings.TrimSuffix(s.Name, SinkStageSuffix))
 	}
-	now, descriptions := lineage.CurrentNames(names, job.Plan.Pipeline), v.Places
+	now := lineage.CurrentNames(names, job.Plan.Pipeline)
+	if v.NamesSinks || len(job.OriginalNames) == 0 { // otherwise a sink's stage cannot follow the sink
+		v.matchUnnamedSinks(now, job.Plan.Pipeline)
+	}
 	for name, number := range job.OriginalNames {
 		if !v.NamesSinks && v.StageIndex(number) >= 0 {
 			now[number] = name
 		}
 	}
-	v.Stages, v.Places = slices.Clone(v.Stages), map[string]string{}
-	for name, description := range descriptions {
-		v.Places[now[name]] = description
+	for _, s := range v.Stages {
+		if sink, ok := strings.CutSuffix(s.Name, SinkStageSuffix); ok && now[s.Name] == s.Name {
+			now[s.Name] = now[sink] + SinkStageSuffix
+		}
 	}
+	v.renameConsumers(now)
+	v.Stages = slices.Clone(v.Stages)
 	for i, s := range v.Stages {
 		name := now[s.Name]
-		if sink, ok := strings.CutSuffix(s.Name, SinkStageSuffix); ok && name == s.Name {
-			name = now[sink] + SinkStageSuffix
+		v.Stages[i].Name, v.Stages[i].Feeds = name, nil
+		for _, feed := range s.Feeds {
+			port, from, _ := strings.Cut(feed, " ")
+			v.Stages[i].Feeds = append(v.Stages[i].Feeds, port+" "+now[from])
 		}
-		if name == s.Name {
-			continue
+		if name != s.Name {
+			if stages == nil {
+				stages = map[string]string{}
+			}
+			stages[s.Name] = name
 		}
-		if stages == nil {
-			stages = map[string]string{}
-		}
-		stages[s.Name], v.Stages[i].Name = name, name
-		if v.Stages[i].Identity, err = blocks.RenameIdentity(s.Identity, name); err != nil {
-			return nil, nil, err
+		// Renaming also ends the comparison with other unnamed transforms, which a sink with a destination does not need.
+		if sink, ok := strings.CutSuffix(name, SinkStageSuffix); name != s.Name || ok && v.Places[sink] != "" {
+			if v.Stages[i].Identity, err = blocks.RenameIdentity(s.Identity, name); err != nil {
+				return nil, nil, err
+			}
 		}
 	}
 	return &v, stages, nil
 }
 
+// renameConsumers replaces v.Places and v.Consumers with copies that have the current names.
+func (v *Version) renameConsumers(now map[string]string) {
+	places, consumers := v.Places, v.Consumers
+	v.Places = map[string]string{}
+	for name, description := range places {
+		v.Places[now[name]] = description
+	}
+	if consumers != nil {
+		v.Consumers = map[string][]Input{}
+	}
+	for name, inputs := range consumers {
+		for _, in := range inputs {
+			var origins []string
+			for _, origin := range in.Origins {
+				origins = append(origins, now[origin])
+			}
+			in.Origins = sortedSet(origins)
+			v.Consumers[now[name]] = append(v.Consumers[now[name]], in)
+		}
+	}
+}
+
+// repeats reports whether v is the previous version again, which workers that start it concurrently may record. Its
+// renames must be applied only once. Unnamed sinks can exchange their names without changing the fingerprint.
+func (v *Version) repeats(previous *Version) bool {
+	return v.Fingerprint == previous.Fingerprint && maps.Equal(v.Places, previous.Places)
+}
+
 // LatestStageName returns the name that a stage of version i has in the latest version.
 func LatestStageName(all []*Version, i int, name string) string {
 	for i++; i < len(all); i++ {
-		// The same version may be recorded twice, by workers that start it concurrently. Apply its renames only once.
-		if now, ok := all[i].Renamed[name]; ok && all[i].Fingerprint != all[i-1].Fingerprint {
+		if now, ok := all[i].Renamed[name]; ok && !all[i].repeats(all[i-1]) {
 			name = now
 		}
 	}
@@ -63,7 +100,7 @@ func LatestStageName(all []*Version, i int, name string) string {
 // LastVersionWithRenames returns the last version that has renamed stages, or 0.
 func LastVersionWithRenames(all []*Version) int {
 	for i, v := range slices.Backward(all) {
-		if i > 0 && v.Renamed != nil && v.Fingerprint != all[i-1].Fingerprint {
+		if i > 0 && v.Renamed != nil && !v.repeats(all[i-1]) {
 			return i
 		}
 	}

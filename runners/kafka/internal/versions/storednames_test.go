@@ -16,8 +16,10 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/state/lineage"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 	"github.com/millrace/millrace/runners/kafka/internal/versions"
 	"github.com/millrace/millrace/sketches"
@@ -107,6 +109,14 @@ func TestStoredNamesDoNotChange(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
+		}
+		older := *v
+		older.Consumers = nil
+		for _, last := range []*versions.Version{v, &older} { // an unchanged program restarts, also after an earlier release
+			_, changes, err := versions.NewSuccessor(job, last, compat.Options{})
+			if err != nil || slices.ContainsFunc(changes, func(c runners.PlanChange) bool { return c.Verdict != runners.Kept || c.Partial != "" }) {
+				t.Errorf("%s: an unchanged program has the changes %v: %v", name, changes, err)
+			}
 		}
 		fmt.Fprintf(&b, "%s: fingerprint %016x\n", name, v.Fingerprint)
 		for _, s := range v.Stages[1:] {

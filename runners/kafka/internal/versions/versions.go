@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/runners"
@@ -33,6 +34,9 @@ type Version struct {
 	Stages []Stage `json:"stages"`
 	// Places describes the location of each source and sink, by name.
 	Places map[string]string `json:"places,omitempty"`
+	// Consumers describes the inputs of each consumer, by name. It is not part of the fingerprint, and older programs
+	// do not write it.
+	Consumers map[string][]Input `json:"consumers,omitempty"`
 	// Renamed maps stage names in the previous version to their new names.
 	Renamed map[string]string `json:"renamed,omitempty"`
 	// Drained reports that the input is treated as ended.
@@ -101,6 +105,7 @@ func FromJob(job *blocks.Job) (*Version, error) {
 	h := fnv.New64a()
 	h.Write(v.Encode())
 	v.Fingerprint, v.Places, v.NamesSinks = h.Sum64(), map[string]string{}, true
+	v.Consumers = consumersOf(job)
 	for _, n := range job.Plan.Pipeline.Nodes() {
 		if description := engine.Describe(n); description != "" {
 			v.Places[n.Name] = description
@@ -157,8 +162,8 @@ func CodersForEarlierVersion(job *blocks.Job, stage int, oldStage Stage) ([]engi
 }
 
 // NewSuccessor returns the Version of job, given the previous version, which may be nil. It also returns how the
-// upgrade affects the saved state.
-func NewSuccessor(job *blocks.Job, last *Version, allowChangedIO bool) (*Version, []runners.PlanChange, error) {
+// upgrade affects the saved state. Of the options, it uses AllowChangedIO and AllowPartial.
+func NewSuccessor(job *blocks.Job, last *Version, o compat.Options) (*Version, []runners.PlanChange, error) {
 	v, err := FromJob(job)
 	if err != nil || last == nil {
 		return v, nil, err
@@ -181,7 +186,7 @@ func NewSuccessor(job *blocks.Job, last *Version, allowChangedIO bool) (*Version
 		}
 		if s.Head.Class == model.Source {
 			c.What = "source"
-			recordRelocation(&c, last.Places[c.Name], v.Places[c.Name], allowChangedIO)
+			recordRelocation(&c, last.Places[c.Name], v.Places[c.Name], o.AllowChangedIO)
 		}
 		for oldName, now := range v.Renamed {
 			if now == c.Name {
@@ -191,12 +196,19 @@ func NewSuccessor(job *blocks.Job, last *Version, allowChangedIO bool) (*Version
 		changes = append(changes, c)
 	}
 	for _, n := range job.Plan.Pipeline.Nodes() {
-		if _, isSink := n.Spec.(engine.SinkSpec); isSink && last.Places[n.Name] != "" {
-			c := runners.PlanChange{Verdict: runners.Kept, What: "sink", Name: n.Name, Site: n.Site.String()}
-			recordRelocation(&c, last.Places[c.Name], v.Places[c.Name], allowChangedIO)
+		c := runners.PlanChange{Verdict: runners.Kept, What: "sink", Name: n.Name, Site: n.Site.String()}
+		switch {
+		case !isSink(n):
+		case last.isOtherSink(n.Name, n):
+			c.Verdict, c.Details = runners.Refused, []string{fmt.Sprintf("it was %s, and is now another sink", cmp.Or(last.Places[n.Name], "a sink with a name of its own")),
+				"the former sink may have pending output; give this transform a new name (model.Name), and discard that output (-allow-dropped-state)"}
+			changes = append(changes, c)
+		case last.Places[n.Name] != "":
+			recordRelocation(&c, last.Places[c.Name], v.Places[c.Name], o.AllowChangedIO)
 			changes = append(changes, c)
 		}
 	}
+	changes = append(checkConsumers(changes, job, last, v, o.AllowPartial), checkRenumberedSinks(job, last, v)...)
 	for _, s := range last.Stages {
 		if v.StageIndex(s.Name) < 0 {
 			changes = append(changes, runners.PlanChange{Verdict: runners.Dropped, What: "state", Name: s.Name})

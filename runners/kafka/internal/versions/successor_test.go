@@ -1,0 +1,184 @@
+package versions_test
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/queries"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+	"github.com/millrace/millrace/runners/kafka/internal/versions"
+	"github.com/millrace/millrace/transforms"
+)
+
+type (
+	row  = model.KV[int64, int64]
+	rows = model.PCollection[row]
+	// A program adds transforms to a pipeline with a stream and two tables of that stream.
+	program func(stream, a, b rows)
+)
+
+// upserts is a sink that is never opened.
+type upserts struct {
+	sink.Sink[row]
+	at string
+}
+
+func (s upserts) Describe() string                  { return s.at }
+func (upserts) Changelog() (sink.Changelog, string) { return sink.Upserts, "" }
+func (upserts) AppendKey(dst []byte, _ *row) []byte { return dst }
+
+func (upserts) Commit(context.Context, []sink.Committable) error { return nil }
+
+type namedUpserts struct{ upserts }
+
+func (s namedUpserts) SinkName() string { return s.at }
+
+// successor returns the version as it is read from its record, and the changes. The sink at "topic" has no stage.
+func successor(t *testing.T, build program, last *versions.Version, o compat.Options) (*versions.Version, *runners.PlanDiff) {
+	t.Helper()
+	var p model.Pipeline
+	stream := transforms.Create(&p, row{})
+	build(stream, transforms.Table(stream, model.Name("a")), transforms.Table(stream, model.Name("b")))
+	job, err := keygroup.NewJob(&p, 4, func(n *model.Node) bool {
+		w, ok := n.Spec.(interface{ Writes() any })
+		return ok && w.Writes() == upserts{at: "topic"}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, changes, err := versions.NewSuccessor(job, last, o)
+	if err == nil {
+		v, err = versions.Decode(v.Encode())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return v, &runners.PlanDiff{App: "app", Checkpoint: 1, Changes: changes}
+}
+
+func TestUpgradesOfTablePipelines(t *testing.T) {
+	x := model.Name("x")
+	nothing := func(_, _, _ rows) {}
+	rekey := func(c rows, opts ...model.Option) rows {
+		return transforms.Map(c, func(r row) row { return row{Key: r.Value} }, opts...)
+	}
+	sum := func(c rows, opts ...model.Option) rows { return transforms.CombinePerKey(c, transforms.Sum, opts...) }
+	sumOfA := func(_, a, _ rows) { sum(transforms.Reshuffle(a), x) }
+	writes := func(places ...string) program {
+		return func(stream, a, _ rows) {
+			for _, at := range places {
+				if at == "stream" {
+					transforms.Write(stream, upserts{at: at})
+				} else {
+					transforms.Write(rekey(a), upserts{at: at})
+				}
+			}
+		}
+	}
+	for _, c := range []struct {
+		name          string
+		before, after program
+		refusal, text string // in the error, and in the diff
+		needsRecord   bool   // the change is detected only if the record has Consumers
+	}{
+		{name: "new aggregation", before: nothing, after: sumOfA, refusal: "existing rows of a"},
+		{name: "new join", before: nothing, refusal: "existing rows of a", after: func(_, a, b rows) {
+			transforms.Join(a, b, func(_, l, r int64) int64 { return l + r }, x)
+		}},
+		{name: "new side input", before: nothing, refusal: "existing rows of a", after: func(s, a, _ rows) {
+			transforms.MapWith(s, transforms.AsMap(a), func(r row, _ transforms.MapView[int64, int64]) row { return r }, x)
+		}},
+		{name: "new published table", before: nothing, refusal: "existing rows of a", after: func(_, a, _ rows) { queries.Publish(a, "x", x) }},
+		{name: "new sink with a helper", before: nothing, refusal: "existing rows of a", after: func(_, a, _ rows) { transforms.Write(rekey(a), upserts{at: "db"}, x) }},
+		{name: "new sink without a stage", refusal: "existing rows of a",
+			before: func(_, _, b rows) { transforms.Write(b, upserts{at: "db"}) },
+			after: func(_, a, b rows) {
+				transforms.Write(b, upserts{at: "db"})
+				transforms.Write(a, upserts{at: "topic"}, x)
+			}},
+		{name: "new consumer of retractions", refusal: "existing rows of first",
+			before: func(_, a, _ rows) { sum(a, model.Name("first")) },
+			after:  func(_, a, _ rows) { sum(rekey(sum(a, model.Name("first"))), x) }},
+		{name: "rewired input", before: sumOfA, refusal: "and now comes from b/", after: func(_, _, b rows) { sum(transforms.Reshuffle(b), x) }},
+		{name: "other combiner", before: sumOfA, refusal: "combiner has changed", needsRecord: true, after: func(_, a, _ rows) {
+			transforms.CombinePerKey(transforms.Reshuffle(a), transforms.Counting[int64], x)
+		}},
+		{name: "revision upstream", refusal: "revision has changed",
+			before: func(_, a, _ rows) { sum(rekey(a), x) },
+			after:  func(_, a, _ rows) { sum(rekey(a, model.Revision("2")), x) }},
+		{name: "new source", before: nothing, after: func(s, _, _ rows) {
+			sum(transforms.Table(transforms.Create(s.Pipeline(), row{}), model.Name("c")), x)
+		}},
+		{name: "new table of an existing stream", before: nothing, text: "partial: its results omit", after: func(s, _, _ rows) {
+			sum(transforms.Table(s, model.Name("c")), x)
+		}},
+		{name: "renamed origin", text: "renamed from first",
+			before: func(_, a, _ rows) { sum(rekey(sum(a, model.Name("first"))), x) },
+			after:  func(_, a, _ rows) { sum(rekey(sum(a, model.Name("second"), model.FormerName("first"))), x) }},
+		{name: "inserted sink", before: writes("db", "topic"), after: writes("stream", "db", "topic"), text: "renamed from Write by key/Rows"},
+		{name: "inserted ForEach",
+			before: func(_, a, _ rows) { transforms.ForEachElement(a, ignore, model.WithRetractions()) },
+			after: func(s, a, _ rows) {
+				transforms.ForEachElement(s, ignore)
+				transforms.ForEachElement(a, ignore, model.WithRetractions())
+			}},
+	} {
+		for _, hasConsumers := range []bool{true, false} { // records of earlier releases lack them
+			t.Run(c.name, func(t *testing.T) {
+				record := func(build program) *versions.Version {
+					v, _ := successor(t, build, nil, compat.Options{})
+					if !hasConsumers {
+						v.Consumers = nil
+					}
+					return v
+				}
+				if last := record(c.after); hasConsumers || !strings.Contains(c.refusal, "revision") { // those releases had no model.Revision
+					_, diff := successor(t, c.after, last, compat.Options{})
+					if slices.ContainsFunc(diff.Changes, func(c runners.PlanChange) bool { return c.Verdict != runners.Kept || c.Partial != "" }) {
+						t.Errorf("an unchanged program has changes:\n%v", diff)
+					}
+				}
+				if c.needsRecord && !hasConsumers {
+					return
+				}
+				_, diff := successor(t, c.after, record(c.before), compat.Options{AllowChangedIO: true})
+				err := diff.Err(c.refusal != "")
+				if (err == nil) != (c.refusal == "") || !strings.Contains(diff.String(), cmp.Or(c.refusal, c.text)) || c.text == "" && strings.Contains(diff.String(), "partial:") {
+					t.Errorf("the error is %v, and the diff:\n%v", err, diff)
+				}
+				if c.refusal == "" {
+					return
+				}
+				next, diff := successor(t, c.after, record(c.before), compat.Options{AllowPartial: []string{"x"}})
+				if diff.Err(false) != nil || !strings.Contains(diff.String(), "partial:") {
+					t.Errorf("with -allow-partial, the diff is:\n%v", diff)
+				}
+				if _, diff = successor(t, c.after, next, compat.Options{}); diff.Err(false) != nil {
+					t.Errorf("the next start needs a flag:\n%v", diff)
+				}
+			})
+		}
+	}
+}
+
+func ignore(context.Context, model.Element[row]) error { return nil }
+
+func TestSinkWithAnotherNameGetsNoPendingOutput(t *testing.T) {
+	writes := func(to sink.Sink[row]) program {
+		return func(s, _, _ rows) { transforms.Write(s, to, model.Name("out")) }
+	}
+	last, _ := successor(t, writes(namedUpserts{upserts{at: "billing"}}), nil, compat.Options{})
+	for _, to := range []sink.Sink[row]{namedUpserts{upserts{at: "audit"}}, upserts{at: "audit"}} {
+		_, diff := successor(t, writes(to), last, compat.Options{AllowChangedIO: true})
+		if err := diff.Err(true); err == nil || !strings.Contains(err.Error(), "it was billing, and is now another sink") {
+			t.Errorf("got %v", err)
+		}
+	}
+}

@@ -1,0 +1,174 @@
+package versions
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/state/lineage"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+)
+
+// This file rejects the upgrades after which a consumer of a table would need a rebuild, which only the direct runner
+// can do. It compares graphs, and so does not detect changed functions.
+
+// An Input describes an input of a consumer: a stateful transform, a sink or another transform with external effects.
+type Input struct {
+	// Origins are the sorted names of the nearest upstream stages, other than those that only redistribute.
+	Origins []string `json:"origins,omitempty"`
+	// Combiner holds the type of the consumer's combiner, and Revisions the labels of [model.Revision] on the input's paths.
+	Combiner  []string `json:"combiner,omitempty"`
+	Revisions []string `json:"revisions,omitempty"`
+	// SinkName is the name that the sink has of its own, if any.
+	SinkName string `json:"sinkName,omitempty"`
+}
+
+// reshuffleKind is the kind in the saved identity of a stage that only redistributes.
+const reshuffleKind = "Reshuffle"
+
+// consumersOf returns the value of [Version.Consumers] for job.
+func consumersOf(job *blocks.Job) map[string][]Input {
+	all := map[string][]Input{}
+	for _, in := range compat.NoUpgrade(job.Plan).Inputs {
+		x := Input{Origins: originsOf(in.Node.Inputs[in.Port]), SinkName: sinkNameOf(in.Node)}
+		if !in.Mirror {
+			x.Combiner = lineage.Objects(lineage.FunctionMarks(in.Node))
+		}
+		for _, edge := range in.Edges {
+			_, labels := job.Plan.Pipeline.Owners(edge.Node)
+			x.Revisions = sortedSet(append(x.Revisions, labels...))
+		}
+		all[in.Node.Name] = append(all[in.Node.Name], x)
+	}
+	return all
+}
+
+// originsOf returns the value of [Input.Origins] for a consumer of c.
+func originsOf(c *model.Collection) (names []string) {
+	n := c.Producer
+	if n.Class != model.Fused && !engine.IsRedistributionOnly(n) {
+		return []string{n.Name}
+	}
+	for _, in := range n.Inputs {
+		names = append(names, originsOf(in)...)
+	}
+	return sortedSet(names)
+}
+
+func sortedSet(names []string) []string {
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// originsOfStage is like originsOf, for an input of one of v's stages.
+func (v *Version) originsOfStage(stage, port int) (names []string) {
+	for _, feed := range v.Stages[stage].Feeds {
+		name, ok := strings.CutPrefix(feed, fmt.Sprint(port, " "))
+		if !ok {
+			continue
+		}
+		var identity struct{ Kind string }
+		if i := v.StageIndex(name); i >= 0 && json.Unmarshal(v.Stages[i].Identity, &identity) == nil && identity.Kind == reshuffleKind {
+			names = append(names, v.originsOfStage(i, 0)...)
+		} else {
+			names = append(names, name)
+		}
+	}
+	return sortedSet(names)
+}
+
+// savedInput returns v's record of an input, and whether v has it. If v predates Consumers, the result has only what
+// the stages reveal, and a consumer that leaves no trace in v, such as a ForEach, is assumed to exist.
+func (v *Version) savedInput(n *model.Node, port int) (Input, bool) {
+	if list := v.Consumers[n.Name]; port < len(list) {
+		return list[port], true
+	} else if v.Consumers != nil {
+		return Input{}, false
+	}
+	if i := max(v.StageIndex(n.Name), v.StageIndex(n.Name+SinkStageSuffix)); i >= 0 {
+		return Input{Origins: v.originsOfStage(i, port)}, true
+	}
+	return Input{}, n.Class == model.Fused && (!isSink(n) || v.Places[n.Name] != "" || len(v.Places) == 0)
+}
+
+// has reports whether v has a source or consumer with n's name.
+func (v *Version) has(n *model.Node) bool {
+	_, known := v.savedInput(n, 0)
+	return known || v.StageIndex(n.Name) >= 0
+}
+
+// mayLackHelper reports whether n may be missing from v only because an earlier release of Millrace did not add it.
+func (v *Version) mayLackHelper(p *model.Pipeline, n *model.Node) bool {
+	owners, _ := p.Owners(n)
+	return v.Consumers == nil && n.Traits.KeepsTable && !v.has(n) &&
+		slices.ContainsFunc(p.Nodes(), func(o *model.Node) bool { return slices.Contains(owners, o.Name) && v.has(o) })
+}
+
+// whyStale returns the reason why a consumer would not reflect the rows of its tables after an upgrade from v, or "".
+func (v *Version) whyStale(p *model.Pipeline, in *compat.Input, now Input) string {
+	saved, known := v.savedInput(in.Node, in.Port)
+	if !in.IsFromTable() || v.mayLackHelper(p, in.Node) {
+		return ""
+	}
+	if !known {
+		// An aggregation of a changelog in windows is about the changes in each window, and not about earlier rows.
+		countsChanges := in.Node.Class == model.Exchange && !in.ReceivesRetractions() && !engine.IsGlobalWindowFn(in.Node.Inputs[in.Port].Windowing.Strategy.Windows)
+		for _, c := range in.Origins {
+			if v.has(c.Producer) && (c.Windowing.TakenBack != nil || c.Producer.Traits.KeepsTable) && !countsChanges {
+				return "it is new, and would miss the existing rows of " + c.Producer.Name
+			}
+		}
+		return ""
+	}
+	existing := slices.DeleteFunc(slices.Clone(now.Origins), func(name string) bool { return v.StageIndex(name) < 0 }) // a new origin has no rows yet
+	hasNewHelper := slices.ContainsFunc(p.Nodes(), func(n *model.Node) bool { return slices.Contains(now.Origins, n.Name) && v.mayLackHelper(p, n) })
+	switch {
+	case saved.Origins != nil && !slices.Equal(saved.Origins, existing) && !hasNewHelper:
+		return fmt.Sprintf("its input came from %s, and now comes from %s", strings.Join(saved.Origins, ", "), strings.Join(now.Origins, ", "))
+	case len(saved.Combiner) > 0 && !slices.Equal(saved.Combiner, now.Combiner):
+		return "its combiner has changed"
+	case !slices.Equal(saved.Revisions, now.Revisions):
+		return "its revision has changed"
+	}
+	return ""
+}
+
+const rebuildRemedy = "the Kafka runner does not rebuild state; take a savepoint with the previous program (-save-to), upgrade it on the direct runner, and restore it as a new application, " +
+	`as "Upgrading table pipelines" in docs/operations/kafka-operations.md describes; or accept results that may be wrong (-allow-partial %q, or kafka.Runner.AllowPartial)`
+
+// checkConsumers updates the changes for the consumers that are stale, or that start without some of their input.
+func checkConsumers(changes []runners.PlanChange, job *blocks.Job, last, v *Version, allowPartial []string) []runners.PlanChange {
+	p, partial := job.Plan.Pipeline, map[*model.Node]bool{}
+	for _, in := range compat.NoUpgrade(job.Plan).Inputs {
+		n, reason := in.Node, last.whyStale(p, in, v.Consumers[in.Node.Name][in.Port])
+		missesInput := n.Class == model.Exchange && !last.has(n) &&
+			slices.ContainsFunc(in.Origins, func(c *model.Collection) bool { return last.has(c.Producer) || partial[c.Producer] })
+		if reason == "" && !missesInput {
+			continue
+		}
+		i := slices.IndexFunc(changes, func(c runners.PlanChange) bool { return c.Name == n.Name })
+		if i < 0 { // a consumer without a stage or a saved location
+			i, changes = len(changes), append(changes, runners.PlanChange{Verdict: runners.New, What: "sink", Name: n.Name, Site: n.Site.String()})
+			if last.has(n) {
+				changes[i].Verdict = runners.Kept
+			}
+		}
+		owners, _ := p.Owners(n)
+		switch c := &changes[i]; {
+		case c.Verdict == runners.Refused:
+		case reason == "":
+			c.Partial, partial[n] = cmp.Or(c.Partial, "its results omit the input from before the upgrade"), true
+		case slices.ContainsFunc(owners, func(name string) bool { return slices.Contains(allowPartial, name) }):
+			c.Partial, partial[n] = reason+"; it is not rebuilt, and its results may be wrong", true
+		default:
+			c.Verdict, c.Details, c.Partial, c.Remedy = runners.Refused, []string{reason}, "", fmt.Sprintf(rebuildRemedy, n.Name)
+		}
+	}
+	return changes
+}

@@ -34,11 +34,12 @@ type recorder struct {
 	panesReplaceEarlier bool
 }
 
-// A sinkRecorder replaces a real sink. It reports the real sink's description and target, so that the checkpoint passes
-// the compatibility check. It discards any output that is pending commit in the checkpoint.
+// A sinkRecorder replaces a real sink. It reports the real sink's description, target and changelog mode, so that an
+// upgrade treats it like that sink. It discards any output that is pending commit in the checkpoint.
 type sinkRecorder struct {
 	*recorder
 	description, target string
+	takesUpserts        bool
 }
 
 func (sinkRecorder) Commit(context.Context, []sink.Committable) error { return nil }
@@ -46,6 +47,17 @@ func (sinkRecorder) Abort(context.Context, []sink.Committable) error  { return n
 func (s sinkRecorder) Writes() any                                    { return s }
 func (s sinkRecorder) Describe() string                               { return s.description }
 func (s sinkRecorder) Target() string                                 { return s.target }
+func (s sinkRecorder) TakesUpserts() bool                             { return s.takesUpserts }
+
+// UpsertKey returns the key function of an upsert sink, or nil. The checkpoint's ledger is sorted by that key.
+func (s sinkRecorder) UpsertKey() func(dst []byte, v any) []byte {
+	if !s.appendKey.IsValid() {
+		return nil
+	}
+	return func(dst []byte, v any) []byte {
+		return s.appendKey.Call([]reflect.Value{reflect.ValueOf(dst), reflect.ValueOf(v)})[0].Bytes()
+	}
+}
 
 // newRecorder returns the spec that records the input of n under the given name.
 func newRecorder(n *model.Node, name string, out *recordFile) engine.FusedSpec {
@@ -64,7 +76,7 @@ func newRecorder(n *model.Node, name string, out *recordFile) engine.FusedSpec {
 	}
 	r.panesReplaceEarlier = (r.appendKey.IsValid() || in.Type.Implements(reflect.TypeFor[keyedElement]())) && hasAccumulatingPanes(in)
 	if isSink {
-		return sinkRecorder{r, engine.Describe(n), w.Target()}
+		return sinkRecorder{r, engine.Describe(n), w.Target(), takesUpserts(w.Writes())}
 	}
 	return r
 }

@@ -109,7 +109,7 @@ func (a app) lines(p *model.Pipeline) model.PCollection[string] {
 	case "sequence":
 		return transforms.Map(transforms.Read(p, source.Sequence{Unbounded: true}, name), func(n int64) string { return fmt.Sprintf("k%d,1", n%3) })
 	}
-	if a.version == "capture" {
+	if a.version == "capture" || a.input == "table" && a.version != "" {
 		return transforms.Read(p, captureSource{ackingSource{followed, a}}, name)
 	}
 	if a.version == "queue" {
@@ -133,6 +133,14 @@ func (a app) build(p *model.Pipeline) error {
 		amount, _ := strconv.ParseFloat(text, 64)
 		return model.KVOf(name, amount)
 	})
+	if a.input == "table" {
+		least := map[bool]float64{false: 2, true: 5}[a.version == "stricter"]
+		large := transforms.Filter(transforms.Table(amounts, model.Name("table")), func(kv model.KV[string, float64]) bool { return kv.Value >= least })
+		transforms.Write(transforms.Map(large, func(kv model.KV[string, float64]) model.KV[string, int] {
+			return model.KVOf(kv.Key, int(kv.Value))
+		}, transforms.KeepsKeys()), upsertSink{callRecordingSink{a}}, model.Name("large"))
+		return nil
+	}
 	every := int64(1)
 	if a.version == "seldom" {
 		every = 1000
@@ -234,6 +242,13 @@ func (s ackingSource) Acknowledge(context.Context, []source.Split) error {
 type passiveSource struct{ ackingSource }
 
 func (passiveSource) ReadSideEffects() string { return "" }
+
+type upsertSink struct{ callRecordingSink }
+
+func (upsertSink) Changelog() (sink.Changelog, string) { return sink.Upserts, "" }
+func (upsertSink) AppendKey(dst []byte, v *model.KV[string, int]) []byte {
+	return append(dst, v.Key...)
+}
 
 // A callRecordingSink records every call. It implements both the sink and its writer.
 type callRecordingSink struct{ app app }

@@ -126,8 +126,11 @@ func findProgram(name string) (string, error) {
 		return "", fmt.Errorf("%s was not started because it does not support the command millrace rehearse; name the executable itself, not a script, "+
 			"and build it with millrace.Main or local.Main of a release that has millrace rehearse", path)
 	}
+	// An earlier release reads only its flag. Whether the program passes that flag on cannot be tested without running it.
 	if !bytes.Contains(content, []byte(protocol.Refusal)) {
-		return "", fmt.Errorf("%s was not started because its release of Millrace could run the real job in a rehearsal; build the same source with the release of this command", path)
+		return "", fmt.Errorf("%s was not started because its release of Millrace could run the real job in a rehearsal; "+
+			"build the same source with the release of this command (go get github.com/millrace/millrace@VERSION, with the version that millrace version prints), "+
+			"and pass that executable instead; it reads the checkpoints of the earlier release", path)
 	}
 	return path, nil
 }

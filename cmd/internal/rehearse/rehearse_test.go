@@ -197,7 +197,24 @@ func TestProgramCannotRunTheRealJob(t *testing.T) {
 	r := a.rehearsal(t, "floor", "floor")
 	r.New = filepath.Join(t.TempDir(), "earlier-release")
 	must(t, os.WriteFile(r.New, []byte(protocol.FlagUsage), 0o700))
-	expect(t, r, outcomeFailed, "could run the real job")
+	expect(t, r, outcomeFailed, "could run the real job", "build the same source")
+}
+
+func TestCorrectionsAreRehearsedWithoutReadingTheSource(t *testing.T) {
+	a := app{dir: t.TempDir(), input: "table"}
+	a.addFile(t, "1", "ann,1\nbob,3\ncy,7\n")
+	a.runAndStop(t, 3)
+	a.expectUnchanged(t)
+	with := func(version string, args ...string) Rehearsal {
+		r := a.rehearsal(t, "same", version)
+		r.Args = append(r.Args, args...)
+		return r
+	}
+	expect(t, with("stricter"), Different, "sink large: 1 result, 1 different", "bob", "new input of source in")
+	expect(t, with("same"), Inconclusive, "sink large: 0 results, 0 different", "source in was not read")
+	expect(t, with("same", "-rebuild", "nosuch"), outcomeFailed, "-rebuild names no transform")
+	expect(t, with("stricter", "-allow-partial", "large"), Inconclusive, "sink large: 0 results, 0 different")
+	expect(t, with("stricter", "-forbid-rebuild"), outcomeFailed, "rebuilds are forbidden")
 }
 
 func TestAdvancingWatermarksAreDeterministic(t *testing.T) {

@@ -69,7 +69,7 @@ type PlanChange struct {
 // String returns a line for the change, and one for each detail and each loss.
 func (c PlanChange) String() string {
 	verdict := c.Verdict.String()
-	if c.Corrected && c.Verdict != Refused {
+	if c.Corrected && c.Verdict != Refused && c.Verdict != New {
 		verdict = "correct"
 	}
 	s := fmt.Sprintf("%-8s%-7s %s", verdict, c.What, c.Name)

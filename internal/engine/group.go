@@ -70,14 +70,19 @@ func windowingOf(n *model.Node) *model.Windowing {
 //
 //go:noinline
 func NewCombine[K comparable, V, A, O any](s *CombineSpec[K, V, A, O]) *Exchange {
-	return &Exchange{
+	x := &Exchange{
 		sender:      func(op *Op, port int) any { return newCombineSender(s, op, port) },
 		receiver:    func(op *Op, outs [][]any) Receiver { return newCombineReceiver(s, op, outs) },
 		batches:     [2]any{(*Records[Record[K, V]])(nil)},
 		liftedBatch: (*Records[Record[K, A]])(nil),
 		hash:        s.Hash,
 		aggregates:  true,
+		accumulator: (*A)(nil),
 	}
+	if _, invertible := s.Combiner.(model.Inverter[V, A]); invertible {
+		x.accumulateRow = func(acc, row any) { *acc.(*A) = s.Combiner.Add(s.Combiner.New(), row.(*model.KV[K, V]).Value) }
+	}
+	return x
 }
 
 func newCombineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, outs [][]any) Receiver {

@@ -59,6 +59,7 @@ func CanReplay(c *model.Collection) bool {
 }
 
 // ReleasesRowsAtEnd reports whether n, for whose output [CanReplay] holds, deletes its rows when its input ends.
+// Config.RetainsRows prevents that for a transform with the trait Replays.
 func ReleasesRowsAtEnd(n *model.Node) bool {
 	l := windowLifetime{WindowingStrategy: n.Inputs[0].Windowing.Strategy}
 	_, always := l.Trigger.(triggers.Always)
@@ -188,6 +189,16 @@ func (g *triggerOp) evaluateRebuiltWindow(k backend.Entry, i int, o *openWindow)
 	if g.updateHold(k, o); !isTable {
 		o.processingWakeup = model.MinTimestamp
 	}
+}
+
+// RepeatCalls resubmits the asynchronous calls in Config.Resumes, which must be loaded, and emits their results.
+func (t *Task) RepeatCalls() error {
+	func() {
+		defer t.recover()
+		t.resubmitInFlight(t.sentWatermark)
+		t.emitPendingResults()
+	}()
+	return t.err
 }
 
 // A Correction is a row to add to a consumer, or to retract from it. Row points to the element.

@@ -73,6 +73,8 @@ type Config struct {
 	// Resumes is a state store that holds in-flight asynchronous elements from a checkpoint written by another runner. It
 	// lets a runner that does not set Ready restore those elements. The runner loads it in the same way as Store.
 	Resumes *backend.Store
+	// RetainsRows makes tables keep their rows after their input has ended, so that an upgrade can replay them.
+	RetainsRows bool
 	// After and Random replace time.AfterFunc and rand.Int64N in each [AsyncOperator]. After returns the equivalent
 	// of [time.Timer.Stop]. Only simulations set them.
 	After  func(d time.Duration, f func()) (stop func() bool)

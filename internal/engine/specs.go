@@ -50,6 +50,11 @@ type Exchange struct {
 	aggregates   bool // the exchange is a combine, a GroupByKey or a CoGroup
 	isGroupByKey bool // the exchange is a GroupByKey
 
+	// accumulateRow sets *acc, which has the type of accumulator, to the accumulator of the single row *row. It is nil
+	// unless the exchange is a combine that subtracts retracted rows.
+	accumulateRow func(acc, row any)
+	accumulator   any
+
 	// Late is the rule by which the exchange drops late elements. It is used only in diagnostics.
 	Late LateRule
 }

@@ -22,6 +22,9 @@ type Tap struct {
 	KeepsRows bool
 
 	appendKey func(dst []byte, row any) []byte // nil if the rows have no key
+	// accumulator, if set, encodes a row's contribution to an aggregation, which then counts as part of the row. Such an
+	// aggregation does not store its rows, so only the digest can show that its combiner has changed.
+	accumulator *coder.Untyped
 }
 
 // NewTap returns a tap for an input, or nil if the input's elements cannot be encoded.
@@ -33,12 +36,15 @@ func NewTap(edge model.Consumer, timed, keepsRows bool) *Tap {
 	}
 	t := &Tap{Edge: edge, Coder: rowCoder, Timed: timed, KeepsRows: keepsRows}
 	if !keepsRows {
+		if x := exchangeOf(edge.Node); x.accumulateRow != nil {
+			t.accumulator, _ = coder.ForType(reflect.TypeOf(x.accumulator).Elem()) // the state store reports the error
+		}
 		return t
 	}
 	if w, ok := edge.Node.Spec.(interface {
-		upsertKey() func([]byte, any) []byte
+		UpsertKey() func([]byte, any) []byte
 	}); ok {
-		t.appendKey = w.upsertKey()
+		t.appendKey = w.UpsertKey()
 	}
 	if _, isKV := reflect.New(typ).Interface().(interface{ AnyKey() any }); isKV && t.appendKey == nil && typ.Kind() == reflect.Struct {
 		if key, err := coder.ForFirstField(typ); err == nil {
@@ -127,6 +133,9 @@ type tapProbe struct {
 	next    any // the Emit of the tapped input, or nil if the task does not run it
 	scratch []byte
 	record  string // aliases scratch; a field, so that hashing it does not allocate
+
+	accumulator   any
+	accumulateRow func(acc, row any)
 }
 
 var hashRecord, _ = coder.HashOf[string]()
@@ -138,6 +147,9 @@ func (t *Task) appendTapProbes(from *Op, edge model.Consumer, next any, emits []
 			continue
 		}
 		p := &tapProbe{TapChange: TapChange{Tap: tap}, task: t, next: next}
+		if tap.accumulator != nil {
+			p.accumulator, p.accumulateRow = reflect.New(tap.accumulator.Type()).Interface(), exchangeOf(edge.Node).accumulateRow
+		}
 		t.taps, emits = append(t.taps, p), append(emits, probe(p.observe))
 		from.consumers = append(from.consumers, &Op{task: t, Node: edge.Node}) // accepts no batches, which would bypass the probe
 	}
@@ -162,11 +174,22 @@ func (p *tapProbe) observe(m *model.Meta, row any) {
 	if p.Tap.Timed {
 		p.scratch = binary.AppendVarint(p.scratch, int64(m.Timestamp))
 	}
+	if p.accumulator != nil {
+		p.appendAccumulator(row)
+	}
 	p.record = peek.String(p.scratch)
 	hash := hashRecord(&p.record) * uint64(count.N)
 	p.Digest.Rows += count.N
 	if p.Digest.Sum += hash; p.task.originKeyGroup() == SampledKeyGroup {
 		p.Digest.Sample += hash
+	}
+}
+
+func (p *tapProbe) appendAccumulator(row any) {
+	defer func() { _ = recover() }() // the aggregation fails on the same row, and reports the failure as its own
+	p.accumulateRow(p.accumulator, row)
+	if encoded, err := p.Tap.accumulator.Append(p.scratch, p.accumulator); err == nil {
+		p.scratch = encoded
 	}
 }
 

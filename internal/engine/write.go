@@ -45,8 +45,8 @@ func NewWriteSpec[T any](s sink.Sink[T]) *WriteSpec {
 	}
 }
 
-// upsertKey returns the function that appends the key of an element, or nil if the sink does not take upserts.
-func (s *WriteSpec) upsertKey() func(dst []byte, v any) []byte {
+// UpsertKey returns the function that appends the key of an element, or nil if the sink does not take upserts.
+func (s *WriteSpec) UpsertKey() func(dst []byte, v any) []byte {
 	if !acceptsUpserts(s.sink) {
 		return nil
 	}

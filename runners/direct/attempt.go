@@ -69,7 +69,7 @@ func (a *attempt) execute() (err error) {
 	}
 	a.saver, err = a.job.jobState.NewSaver(checkpointer.Attempt{Context: a.ctx, Caller: a.callerCtx, Steps: a.sched, Between: a.runTasksDuringCommit})
 	if err != nil {
-		a.stopped = err == runners.ErrStopped
+		a.stopped, a.setupSucceeded = err == runners.ErrStopped, errors.As(err, new(*model.UserError)) // user code runs on stored tables
 		return err
 	}
 	a.job.openControlSocket()

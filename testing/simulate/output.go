@@ -83,8 +83,9 @@ func Reduce[T any](f func(results []Result[T]) []string) OutputOption[T] {
 
 // Rows compares the final rows of a table, such as the output of transforms.Table. Timestamps are ignored, because a
 // row has the timestamp of the last element to arrive, which depends on timing. A retraction must still match the
-// retracted row exactly.
+// retracted row exactly, except with [Upgrade], because a rebuild gives the rows new panes and timestamps.
 func Rows[T any](s *outputSink[T]) {
+	s.isTable = true
 	s.reduce = func(results []Result[T]) []string {
 		return applyRetractions(results, func(r Result[T]) (line, details string) {
 			return fmt.Sprintf("%v in %v", r.Value, r.Window), fmt.Sprintf(" as pane %d at %v", r.Pane.Index, r.Timestamp)
@@ -146,7 +147,7 @@ type outputSpec struct {
 
 // A committedOutput returns the committed results at the end of a simulation.
 type committedOutput interface {
-	committedResults(fs vfs.FS) (name string, lines []string, err error)
+	committedResults(fs vfs.FS, upgrades bool) (name string, lines []string, err error)
 }
 
 func (s *outputSpec) output() committedOutput { return s.sink }
@@ -156,6 +157,8 @@ type outputSink[T any] struct {
 	files  *outputFiles
 	coder  *coder.Coder[Result[T]]
 	reduce func([]Result[T]) []string
+	// isTable is set by [Rows].
+	isTable bool
 }
 
 // Open implements [sink.Sink].
@@ -178,11 +181,14 @@ func (s *outputSink[T]) Abort(ctx context.Context, list []sink.Committable) erro
 }
 
 // committedResults reads the committed results.
-func (s *outputSink[T]) committedResults(fs vfs.FS) (name string, lines []string, err error) {
+func (s *outputSink[T]) committedResults(fs vfs.FS, upgrades bool) (name string, lines []string, err error) {
 	var results []Result[T]
 	err = s.files.forEachResult(fs, func(encoded []byte) error {
 		var r Result[T]
 		_, err := s.coder.Decode(encoded, &r)
+		if s.isTable && upgrades {
+			r.Pane.Index, r.Timestamp = 0, 0
+		}
 		results = append(results, r)
 		return err
 	})

@@ -115,7 +115,7 @@ func (c *simulation) runBaseline() error {
 	}
 	c.steps = l.steps
 	var err error
-	if c.want, err = committedResults(l.finalDisk().mem, l.outputs); err != nil {
+	if c.want, err = c.committedResults(l.finalDisk().mem, l.outputs); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(slices.Collect(maps.Values(c.want)), func(lines []string) bool { return len(lines) > 0 }) {
@@ -128,7 +128,7 @@ func (c *simulation) runBaseline() error {
 	if err := l.run(c.buildUpgraded, false); err != nil {
 		return fmt.Errorf("the fault-free job of the later version failed: %w", err)
 	}
-	got, err := committedResults(l.finalDisk().mem, l.outputs)
+	got, err := c.committedResults(l.finalDisk().mem, l.outputs)
 	if err == nil {
 		err = c.compareWithBaseline(got)
 	}
@@ -143,10 +143,10 @@ func (c *simulation) scheduleForSeed(seed uint64) schedule {
 }
 
 // committedResults returns the committed results of the outputs.
-func committedResults(fs vfs.FS, outputs []committedOutput) (map[string][]string, error) {
+func (c *simulation) committedResults(fs vfs.FS, outputs []committedOutput) (map[string][]string, error) {
 	got := map[string][]string{}
 	for _, o := range outputs {
-		name, lines, err := o.committedResults(fs)
+		name, lines, err := o.committedResults(fs, c.buildUpgraded != nil)
 		if err != nil {
 			return nil, err
 		}
@@ -218,7 +218,7 @@ func (c *simulation) runSchedule(s schedule, t *replayLogger, sum *simulationSta
 			return fmt.Errorf("process %d failed after it was asked to stop: %w", n, err)
 		}
 	}
-	got, err := committedResults(disk.mem.CrashClone(vfs.CrashCloneCfg{}), l.outputs)
+	got, err := c.committedResults(disk.mem.CrashClone(vfs.CrashCloneCfg{}), l.outputs)
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ import (
 // has not been retracted since.
 type Ledger struct {
 	elementCount atomic.Int64 // number of recorded elements, so that the usual empty ledger needs no lock
+	replaying    bool
 
 	mu      sync.Mutex
 	entries map[timestampBucket]map[string]int64
@@ -43,6 +44,13 @@ func NewLedger(restored totals.ByTransform) *Ledger {
 			}
 		}
 	}
+	return l
+}
+
+// NewReplayLedger returns a ledger for one replay of stored tables. It withholds the quarantined rows themselves.
+func NewReplayLedger(restored totals.ByTransform) *Ledger {
+	l := NewLedger(restored)
+	l.replaying = true
 	return l
 }
 
@@ -74,7 +82,7 @@ func (l *Ledger) Filter(op *engine.Op, emit any) any {
 		return emit
 	}
 	return filterEmit(emit, func(m *model.Meta, element reflect.Value) bool {
-		return m.Pane.Retraction && l.elementCount.Load() > 0 && l.removeRetractedElement(op, m, element)
+		return m.Pane.Retraction != l.replaying && l.elementCount.Load() > 0 && l.removeRetractedElement(op, m, element)
 	})
 }
 

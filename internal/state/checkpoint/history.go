@@ -7,6 +7,8 @@ type History struct {
 	Tables []TableInput `json:"tables,omitempty"`
 	// Unopened is set for a sink that was added by an upgrade, and has not received anything yet.
 	Unopened bool `json:"unopened,omitempty"`
+	// Retains is set for a table that still has its rows after its input has ended.
+	Retains bool `json:"retains,omitempty"`
 	// Partial is set if the transform has missed input, because an upgrade added it.
 	Partial *Partial `json:"partial,omitempty"`
 }
@@ -27,6 +29,8 @@ type Tap struct {
 	Rows   int64  `json:"rows"`
 	Sum    uint64 `json:"sum,string"`
 	Sample uint64 `json:"sample,string"`
+	// From holds the names of the tables, quoted.
+	From string `json:"from,omitempty"`
 	// Schema is the schema of the rows.
 	Schema string `json:"schema"`
 	// Ledger is the ID with which the stored keys of the rows start, or 0 if the rows are not stored. The IDs of ledgers

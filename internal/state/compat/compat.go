@@ -27,6 +27,8 @@ type Options struct {
 	NoRebuild string
 	// WithholdPartial makes a new aggregation withhold the results of its incomplete windows.
 	WithholdPartial bool
+	// Program identifies the executable and its arguments, like the field of the manifest.
+	Program string
 }
 
 // Compare reports which state of the inspected checkpoint pl would keep, migrate, rebuild, drop or reject. It reads no

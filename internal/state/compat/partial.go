@@ -39,6 +39,8 @@ func (u *Upgrade) missedUntil(in *Input, origin *model.Collection) (until model.
 		return lastPartialEnd(from.Inputs[0], model.Timestamp(p.Until)), true
 	}
 	switch filled := u.stale[in] != "" && (engine.CanReplay(origin) || from.Traits.KeepsTable); {
+	case !u.startsEmpty(from) && in.dependsOnEarlierChanges():
+		return u.highestTimestamp(from), true
 	case u.isNew(from):
 		return 0, false
 	case filled && isGlobal(origin) && isGlobal(inputOf(in.Consumer)):
@@ -47,6 +49,12 @@ func (u *Upgrade) missedUntil(in *Input, origin *model.Collection) (until model.
 		return u.savedStage(from.Name).Out, true
 	}
 	return u.highestTimestamp(from), true
+}
+
+// dependsOnEarlierChanges reports whether an input is a changelog whose consumer may need more than its current rows.
+func (in *Input) dependsOnEarlierChanges() bool {
+	keepsLatest := in.Node.Traits.Replays || engine.IsSideInputLookupOnly(in.Node)
+	return in.IsFromTable() && !in.ReceivesRetractions() && !(keepsLatest && isGlobal(inputOf(in.Consumer)))
 }
 
 // highestTimestamp returns an upper bound on the timestamps of the elements that n had emitted at the checkpoint. The

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -95,11 +96,28 @@ func SchemaText(tap *engine.Tap) string {
 	return strings.ToValidUTF8(string(text), "?")
 }
 
-func hasSchema(tap *engine.Tap, saved checkpoint.Tap) bool { return SchemaText(tap) == saved.Schema }
+// TableNames returns the names of the tables whose rows a tap observes, as they are saved.
+func TableNames(tap *engine.Tap) string { return fmt.Sprintf("%q", upstreamOf(tap).originNames()) }
+
+// alignTaps returns the saved record of each tap, or a zero record, followed by the records of the taps that are gone. A
+// tap whose tables have changed takes the first record that no other tap matches.
+func alignTaps(taps []*engine.Tap, saved []checkpoint.Tap) []checkpoint.Tap {
+	aligned, left := make([]checkpoint.Tap, len(taps)), slices.Clone(saved)
+	for _, byName := range []bool{true, false} {
+		for i, tap := range taps {
+			j := slices.IndexFunc(left, func(t checkpoint.Tap) bool { return !byName || t.From == TableNames(tap) })
+			if aligned[i].Schema == "" && j >= 0 {
+				aligned[i] = left[j]
+				left = slices.Delete(left, j, j+1)
+			}
+		}
+	}
+	return append(aligned, left...)
+}
 
 // RowMigration returns the decoder for the rows in a tap's saved ledger, or nil if their schema is unchanged.
 func RowMigration(tap *engine.Tap, saved checkpoint.Tap) (*coder.UntypedMigration, error) {
-	if hasSchema(tap, saved) {
+	if saved.Schema == "" || saved.Schema == SchemaText(tap) {
 		return nil, nil
 	}
 	var stored coder.Schema
@@ -111,7 +129,7 @@ func RowMigration(tap *engine.Tap, saved checkpoint.Tap) (*coder.UntypedMigratio
 
 // hasEvolvedSchema reports whether the type of an input's rows has changed in a way that stored rows can follow.
 func hasEvolvedSchema(in *Input, saved *checkpoint.TableInput) (evolved bool) {
-	for i := range min(len(in.Taps), len(saved.Taps)) {
+	for i := range in.Taps {
 		migration, err := RowMigration(in.Taps[i], saved.Taps[i])
 		if err != nil {
 			return false

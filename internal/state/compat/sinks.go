@@ -35,8 +35,29 @@ func matchUnnamedSinks(now map[string]string, from *checkpoint.Manifest, p *mode
 		})
 	}
 	hasFunction := func(name string, n *model.Node) bool {
-		marks := findTransform(renamed.Transforms, name).Marks
-		return hasInput(name, n) && !slices.ContainsFunc(lineage.FunctionMarks(n), func(m string) bool { return !slices.Contains(marks, m) })
+		return hasInput(name, n) && hasMarks(n, findTransform(renamed.Transforms, name).Marks)
 	}
 	lineage.MatchUnnamedSinks(now, p, isOther, hasDestination, hasFunction, hasInput)
+}
+
+// findTwin returns an existing ForEach that a new one may have been mistaken for, or nil.
+func (u *Upgrade) findTwin(in *Input) *model.Node {
+	isUnnamed := func(n *model.Node) bool {
+		return slices.ContainsFunc(u.plan.Pipeline.Numbered(), func(name model.Numbered) bool { return name.Name == n.Name })
+	}
+	if n := in.Node; !u.isNew(n) || isSink(n) || len(n.Outputs) > 0 || len(lineage.FunctionMarks(n)) == 0 || !isUnnamed(n) {
+		return nil
+	}
+	for _, other := range u.Inputs {
+		n, marks := other.Node, u.savedTransforms[other.Node.Name].Marks
+		if n.Kind == in.Node.Kind && !u.isNew(n) && isUnnamed(n) && slices.Equal(other.originNames(), in.originNames()) && (hasMarks(in.Node, marks) || !hasMarks(n, marks)) {
+			return n
+		}
+	}
+	return nil
+}
+
+// hasMarks reports whether the saved marks of a transform include those of n's functions.
+func hasMarks(n *model.Node, saved []string) bool {
+	return !slices.ContainsFunc(lineage.FunctionMarks(n), func(m string) bool { return !slices.Contains(saved, m) })
 }

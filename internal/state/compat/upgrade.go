@@ -2,10 +2,13 @@ package compat
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/runner/totals"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -51,11 +54,13 @@ type cause struct {
 	optional bool
 }
 
-// Saved returns the checkpoint's record of an input, or nil.
+// Saved returns the checkpoint's record of an input, or nil. Its taps are in the order of the input's.
 func (u *Upgrade) Saved(in *Input) *checkpoint.TableInput {
 	list := u.savedTransforms[in.Node.Name].Tables
 	if i := slices.IndexFunc(list, func(t checkpoint.TableInput) bool { return t.Port == in.Port }); i >= 0 && !u.isNew(in.Node) {
-		return &list[i]
+		saved := list[i]
+		saved.Taps = alignTaps(in.Taps, saved.Taps)
+		return &saved
 	}
 	return nil
 }
@@ -82,20 +87,34 @@ func (u *Upgrade) hasVerdict(n *model.Node, verdicts ...runners.Verdict) bool {
 // whyNotReplayable returns the reason why the checkpoint lacks rows that an existing table has emitted, or "".
 func (u *Upgrade) whyNotReplayable(table *model.Collection) string {
 	n := table.Producer
-	if isGlobal(table) && engine.ReleasesRowsAtEnd(n) && u.savedStage(n.Name).Watermark >= model.EndOfGlobalWindow {
+	if isGlobal(table) && engine.ReleasesRowsAtEnd(n) && !u.savedTransforms[n.Name].Retains &&
+		(StageProgress{Stage: u.savedStage(n.Name)}).HighestWatermark() >= model.EndOfGlobalWindow {
 		return n.Name + " released its rows when its input ended"
 	}
 	return ""
 }
 
-// whyNotRepeatable returns the reason why a replay would not give an input the elements that it has received, or "".
-func (u *Upgrade) whyNotRepeatable(in *Input) string {
-	for _, edge := range in.Edges {
-		if len(u.savedTransforms[edge.Node.Name].Totals.Withheld) > 0 {
-			return edge.Node.Name + " has quarantined rows that are still in their table"
-		}
+// RetainsRows reports whether tables should keep their rows after their input has ended. They do if the job may go on
+// running, and be upgraded.
+func RetainsRows(p *model.Pipeline) bool {
+	return slices.ContainsFunc(p.Nodes(), func(n *model.Node) bool {
+		spec, isSource := n.Spec.(engine.SourceSpec)
+		return isSource && !spec.Bounded()
+	})
+}
+
+// HasAllRows reports whether n is a table that has not released its rows, or is being rebuilt.
+func (u *Upgrade) HasAllRows(n *model.Node) bool {
+	return n.Traits.Replays && (u.Diff.Checkpoint == 0 || u.stale.isRebuilt(n) || u.whyNotReplayable(n.Outputs[0]) == "")
+}
+
+// SavedTotals returns the element counts in the checkpoint.
+func (u *Upgrade) SavedTotals() totals.ByTransform {
+	all := totals.ByTransform{}
+	for name, saved := range u.savedTransforms {
+		all.Add(name, totals.Total(saved.Totals))
 	}
-	return ""
+	return all
 }
 
 // isReadable reports whether the checkpoint has rows of a table that the pipeline can decode.
@@ -106,7 +125,7 @@ func (u *Upgrade) isReadable(table *model.Collection) bool {
 
 // isVerifiable reports whether a replay of the checkpoint gives all rows that reach an input's taps.
 func (u *Upgrade) isVerifiable(in *Input) bool {
-	return len(in.Taps) > 0 && u.whyNotRepeatable(in) == "" && !slices.ContainsFunc(in.Origins, func(c *model.Collection) bool {
+	return len(in.Taps) > 0 && !slices.ContainsFunc(in.Origins, func(c *model.Collection) bool {
 		return isTable(c) && !u.isNew(c.Producer) && !u.isReadable(c)
 	})
 }
@@ -145,10 +164,7 @@ func (u *Upgrade) Classify(replay *Replay) {
 	}
 	for _, in := range u.Inputs {
 		if c := causes[in]; c.optional {
-			with := staleInputs{}
-			for other, reason := range u.stale {
-				with[other] = reason
-			}
+			with := maps.Clone(u.stale)
 			if u.markStale(with, in, c.reason); len(u.obstacles(with)) == len(u.obstacles(u.stale)) {
 				u.stale = with
 			}
@@ -188,16 +204,16 @@ func (u *Upgrade) causeOf(in *Input) cause {
 	case (saved == nil || !u.isVerifiable(in)) && u.isRewired(in):
 		helper := slices.ContainsFunc(in.Origins, func(c *model.Collection) bool { return u.isHelperOfEarlierRelease(c.Producer) })
 		return cause{"its input now comes from other transforms", helper || len(in.Taps) == 0 && in.Mirror}
+	case saved != nil && slices.ContainsFunc(saved.Taps, func(t checkpoint.Tap) bool { return t.Schema != "" && (t.Ledger != 0) != in.Mirror }):
+		return cause{reason: "its input has changed between a table and a changelog"}
+	case saved != nil && u.replay != nil && u.isVerifiable(in) && !DigestsMatch(in, saved, u.replay.Digests, false):
+		return cause{"the functions that feed it now give other rows", hasEvolvedSchema(in, saved) || !in.Mirror && u.hasVerdict(n, runners.Migrated)}
 	case saved == nil && !in.Mirror && u.hasOtherPath(in):
 		return cause{"the transforms that feed it have changed", true}
 	case !in.Mirror && u.hasOtherCombiner(n):
 		return cause{"its combiner has changed", true}
-	case u.replay == nil:
-		return cause{}
-	case !in.Mirror && u.replay.Tables[n].Outdated:
+	case u.replay != nil && !in.Mirror && u.replay.Tables[n].Outdated:
 		return cause{"its function now gives other results", u.hasVerdict(n, runners.Migrated)}
-	case saved != nil && u.isVerifiable(in) && !DigestsMatch(in, saved, u.replay.Digests, false):
-		return cause{"the functions that feed it now give other rows", hasEvolvedSchema(in, saved)}
 	}
 	return cause{}
 }
@@ -247,16 +263,13 @@ func revisionsOf(saved *checkpoint.TableInput) string {
 // missing.
 func DigestsMatch(in *Input, saved *checkpoint.TableInput, digests map[*engine.Tap]engine.Digest, samples bool) bool {
 	var difference uint64
-	for i := range max(len(in.Taps), len(saved.Taps)) {
-		var now, before engine.Digest
+	for i, before := range saved.Taps {
+		var now engine.Digest
 		if i < len(in.Taps) {
 			var ok bool
 			if now, ok = digests[in.Taps[i]]; !ok {
 				return true
 			}
-		}
-		if i < len(saved.Taps) {
-			before = engine.Digest{Sum: saved.Taps[i].Sum, Sample: saved.Taps[i].Sample}
 		}
 		if samples {
 			now.Sum, before.Sum = now.Sample, before.Sample
@@ -322,9 +335,6 @@ func (u *Upgrade) obstacles(stale staleInputs) staleInputs {
 // obstacle returns the reason why a stale input cannot be rebuilt or corrected, or "".
 func (u *Upgrade) obstacle(stale staleInputs, in *Input) string {
 	isNew := u.isNew(in.Node)
-	if why := u.whyNotRepeatable(in); why != "" {
-		return why
-	}
 	for _, other := range u.Inputs {
 		if other.Node == in.Node && other.Mirror && !in.Mirror && !in.isSideInput() && !isNew && !u.isFedOnlyByNew(other) {
 			return "it also holds elements of a stream, which cannot be read again"
@@ -352,25 +362,24 @@ func (u *Upgrade) obstacle(stale staleInputs, in *Input) string {
 	if !in.Mirror {
 		return ""
 	}
-	if name := u.findCallsInFlight(in.Node); name != "" {
-		return name + " has calls in flight, whose results would follow the corrections; first start the previous version, and stop it gracefully"
+	if name := u.findIneffectiveRequest(in); name != "" {
+		return "the rows have already passed through " + name + ", and it would count them twice if it received them again"
 	}
 	return u.whyNoLedger(in)
 }
 
-// findCallsInFlight returns the name of a transform that has asynchronous calls in the checkpoint, and is n or downstream
-// of n. It returns "" if there is none.
-func (u *Upgrade) findCallsInFlight(n *model.Node) string {
-	for _, s := range u.Manifest().Stages {
-		if slices.ContainsFunc(s.Waiting, func(cell string) bool { return transformOf(cell) == n.Name }) {
-			return n.Name
-		}
+// findIneffectiveRequest returns the name of a transform between a mirror's taps and its destination that the user wants
+// to run again, if corrections cannot achieve that. It returns "" if there is none.
+func (u *Upgrade) findIneffectiveRequest(in *Input) string {
+	if u.isNew(in.Node) || u.MustRewrite(in) {
+		return ""
 	}
-	for _, out := range n.Outputs {
-		for _, edge := range out.Consumers {
-			if name := u.findCallsInFlight(edge.Node); name != "" {
-				return name
-			}
+	upstream, before := in.EdgesToTaps(), revisionsOf(u.Saved(in))
+	for _, edge := range in.Edges {
+		_, labels := u.plan.Pipeline.Owners(edge.Node)
+		revised := slices.ContainsFunc(labels, func(label string) bool { return !strings.Contains(before, strconv.Quote(label)) })
+		if !slices.Contains(upstream, edge) && (revised || isNamedBy(u.plan.Pipeline, edge.Node, u.options.Rebuild)) {
+			return edge.Node.Name
 		}
 	}
 	return ""
@@ -399,6 +408,9 @@ func (u *Upgrade) whyNoLedger(in *Input) string {
 		return "it no longer reads all the tables whose rows it has received"
 	}
 	for i, tap := range saved.Taps {
+		if tap.Schema != "" && tap.Ledger == 0 {
+			return "its state holds the rows of the table, which the changelog would add again"
+		}
 		if _, err := RowMigration(in.Taps[i], tap); err != nil {
 			return "the rows that it has received cannot be converted to the new type: " + strings.ReplaceAll(err.Error(), "\n", "; ")
 		}

@@ -22,12 +22,18 @@ func (u *Upgrade) report(causes map[*Input]cause) {
 		switch {
 		case obstacles[in] != "":
 			u.refuse(in, fmt.Sprintf("%s, but it cannot be rebuilt: %s", reason, obstacles[in]), u.remedy(in))
+		case reason != "" && u.findTwin(in) != nil:
+			u.refuse(in, fmt.Sprintf("either it or the one at %v is new, and only the new one must receive the existing rows", u.findTwin(in).Site), "give the new one a name (model.Name)")
 		case reason != "" && u.options.NoRebuild != "":
 			u.refuse(in, fmt.Sprintf("%s, so it must be rebuilt %s", reason, u.describeTables(in)), u.options.NoRebuild)
 		case reason != "":
 			u.reportRebuild(in, reason)
 		case u.keepsPartial(in) && (causes[in].reason != "" || slices.Contains(u.Adopted, in) && u.Saved(in) != nil):
 			u.changesOf(in)[0].Partial = "it is exempt from the rebuild, and may not reflect the current rows of its tables"
+		case causes[in].optional && !u.isNew(n) && !u.hasVerdict(n, runners.Refused) && !u.isFedByNewHelper(in):
+			u.changesOf(in)[0].Partial = causes[in].reason + ", but it cannot be rebuilt, and keeps what it has computed so far"
+		case u.Saved(in) != nil && len(in.Taps) > 0 && !u.isVerifiable(in) && u.Manifest().Program != u.options.Program:
+			u.changesOf(in)[0].Partial = "changes to the functions that feed it are not detected, because a table has released its rows"
 		case in.Mirror && in.IsFromTable() && u.Saved(in) == nil && !u.isNew(n) && u.hasOtherPath(in):
 			u.changesOf(in)[0].Partial = "the transforms that feed it have changed, and the checkpoint has no record of the rows that it has received; these are not corrected"
 		}
@@ -89,9 +95,11 @@ func (u *Upgrade) reportRebuild(in *Input, reason string) {
 	if in.Mirror && !u.isNew(in.Node) {
 		action = "corrected "
 	}
-	list := u.changesOf(in)
+	list, detail := u.changesOf(in), action+u.describeTables(in)
+	if to := engine.Describe(in.Node); isSink(in.Node) && to != "" {
+		detail = to + " is " + detail
+	}
 	for _, c := range list {
-		detail := action + u.describeTables(in)
 		switch {
 		case in.Mirror && c.Verdict == runners.Refused:
 		case in.Mirror: // the consumer keeps its state, so the verdict must not change
@@ -110,7 +118,7 @@ func (u *Upgrade) reportRebuild(in *Input, reason string) {
 // describeTables names the tables from which an input is filled, and their sizes if those are known.
 func (u *Upgrade) describeTables(in *Input) string {
 	var names []string
-	for _, n := range u.TablesOf(in) {
+	for _, n := range u.tablesOfTransform(in) {
 		name := n.Name
 		if u.replay != nil {
 			if r, ok := u.replay.Tables[n]; ok {
@@ -123,6 +131,17 @@ func (u *Upgrade) describeTables(in *Input) string {
 		return "from tables that are new and empty"
 	}
 	return "from " + strings.Join(names, ", ")
+}
+
+// tablesOfTransform returns the tables of an input, and of the other inputs that are rebuilt into the same state.
+func (u *Upgrade) tablesOfTransform(in *Input) (tables []*model.Node) {
+	for _, other := range u.Inputs {
+		if other == in || other.Node == in.Node && !other.Mirror && !in.Mirror && !in.isSideInput() {
+			tables = append(tables, u.TablesOf(other)...)
+		}
+	}
+	slices.SortFunc(tables, func(a, b *model.Node) int { return a.ID - b.ID })
+	return slices.Compact(tables)
 }
 
 // checkNames rejects a name that does not refer to a transform between a table and its consumer, because the user would

@@ -269,7 +269,8 @@ func TestAQuarantinedRowDoesNotHideAChangedFunction(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.add("orders", 1, 1)
-	w.wantCorrectOrReported(version(100), "sums", 0, 100)
+	w.mustRun(version(100))
+	w.db("sums").want(0, 100)
 }
 
 func TestAnEndedTableDoesNotHideAChangedFunction(t *testing.T) {
@@ -284,11 +285,11 @@ func TestAnEndedTableDoesNotHideAChangedFunction(t *testing.T) {
 		}
 	}
 	w.mustRun(version(1))
-	w.wantCorrectOrReported(version(100), "sums", 0, 310)
+	w.mustRun(version(100))
+	w.db("sums").want(0, 310)
 }
 
-// The documented rollback restores a savepoint, and keeps the destination.
-func TestARollbackUndoesTheCorrections(t *testing.T) {
+func TestRollbacksUndoTheCorrections(t *testing.T) {
 	w := newWorld(t)
 	w.add("orders", 1, 10, 2, 20)
 	w.mustRun(filtered(w, 0))
@@ -297,8 +298,15 @@ func TestARollbackUndoesTheCorrections(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.mustRun(filtered(w, 10))
-	w.runner.Checkpoints.Restore, w.runner.Checkpoints.Dir = before, t.TempDir()
-	w.wantCorrectOrReported(filtered(w, 0), "rows", 1, 10, 2, 20)
+	w.mustRun(filtered(w, 0))
+	w.db("rows").want(1, 10, 2, 20)
+
+	// A savepoint does not know what the destination has received since.
+	w.mustRun(filtered(w, 10))
+	clear(w.db("rows").counts)
+	w.runner.Checkpoints.Restore, w.runner.Checkpoints.Dir, w.runner.Checkpoints.Rebuild = before, t.TempDir(), "Write"
+	w.mustRun(filtered(w, 0))
+	w.db("rows").want(1, 10, 2, 20)
 }
 
 // A graceful stop does not start the calls that wait for their turn. They must not prevent an upgrade.
@@ -324,20 +332,22 @@ func TestAnInsertedForEachOfTheSameTableIsFilled(t *testing.T) {
 	w := newWorld(t)
 	w.add("orders", 1, 10)
 	var mails, audits atomic.Int64
-	version := func(audited bool) func(*model.Pipeline) {
+	version := func(audited bool, opts ...model.Option) func(*model.Pipeline) {
 		return func(p *model.Pipeline) {
-			orders := w.table(p, "orders")
-			observe := func(calls *atomic.Int64) {
-				transforms.ForEach(transforms.Changes(orders), func(transforms.Change[row]) { calls.Add(1) })
+			changes := transforms.Changes(w.table(p, "orders"))
+			observe := func(calls *atomic.Int64, opts ...model.Option) {
+				transforms.ForEach(changes, func(transforms.Change[row]) { calls.Add(1) }, opts...)
 			}
 			if audited {
-				observe(&audits)
+				observe(&audits, opts...)
 			}
 			observe(&mails)
 		}
 	}
 	w.mustRun(version(false))
-	if _, err := w.run(version(true)); err == nil && (mails.Load() != 1 || audits.Load() != 1) {
+	w.wantRefused(version(true), "only the new one must receive the existing rows", "give the new one a name")
+	w.mustRun(version(true, model.Name("audit")))
+	if mails.Load() != 1 || audits.Load() != 1 {
 		t.Errorf("the row caused %d mails and %d audits, want one of each", mails.Load(), audits.Load())
 	}
 }
@@ -495,16 +505,19 @@ func TestRebuildingASideInputLeavesAnotherAsItIs(t *testing.T) {
 	w.db("priced").want(1, 25)
 }
 
-// From scratch, the job would quarantine the row and compute the sum of the others.
-func TestAStoredRowOnWhichANewFunctionFailsIsQuarantined(t *testing.T) {
+func TestAStoredRowOnWhichANewFunctionFailsEndsTheUpgrade(t *testing.T) {
 	w := newWorld(t)
-	w.runner.QuarantineAfter, w.runner.Restart = 1, restart.FixedDelay{Attempts: 3}
 	w.add("orders", 1, 10, 2, 0)
 	w.mustRun(func(p *model.Pipeline) { w.table(p, "orders") })
-	w.ended = true
-	w.mustRun(func(p *model.Pipeline) {
-		w.upsert(total(mapRows(w.table(p, "orders"), func(r row) row { return model.KVOf(r.Key, 100/r.Value) }), "sum"), "sums")
-	})
+	version := func(limit int64) func(*model.Pipeline) {
+		return func(p *model.Pipeline) {
+			w.upsert(total(mapRows(above(w.table(p, "orders"), limit), func(r row) row { return model.KVOf(r.Key, 100/r.Value) }), "sum"), "sums")
+		}
+	}
+	if _, err := w.run(version(-1)); err == nil || !strings.Contains(err.Error(), "divide by zero") || !strings.Contains(err.Error(), "filter the row out") {
+		t.Fatal(err)
+	}
+	w.mustRun(version(0))
 	w.db("sums").want(0, 10)
 }
 

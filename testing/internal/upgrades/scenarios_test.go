@@ -415,33 +415,35 @@ func TestALargeTableIsCorrectedAcrossKills(t *testing.T) {
 
 // A table whose bounded input has ended is a common dimension table.
 func TestTablesWhoseInputHasEnded(t *testing.T) {
-	version := func(w *world, suffix string, upsert, joined bool) func(*model.Pipeline) {
-		return func(p *model.Pipeline) {
-			events := transforms.CreateList(p, []row{{Key: 1, Value: 10}}, model.Name("prices"+suffix))
-			orders := w.table(p, "orders")
-			var prices rows
-			if upsert {
-				prices = upsertTable(events, "prices table"+suffix)
-			} else {
-				prices = transforms.Table(events, model.Name("prices table"))
-			}
-			if joined {
-				w.upsert(transforms.Join(orders, prices, func(k, n, price int64) row { return model.KVOf(k, n*price) }), "costs")
+	for name, table := range map[string]func(rows, string) rows{
+		"Table":       func(events rows, name string) rows { return transforms.Table(events, model.Name(name)) },
+		"UpsertTable": upsertTable,
+		"delayed": func(events rows, name string) rows {
+			s := tableWindows
+			s.Trigger = triggers.Repeatedly{Trigger: triggers.AfterCount{N: 2}}
+			return sum(transforms.Window(events, s), name)
+		},
+	} {
+		w := newWorld(t)
+		version := func(suffix string, joined bool) func(*model.Pipeline) {
+			return func(p *model.Pipeline) {
+				prices := table(transforms.CreateList(p, []row{{Key: 1, Value: 10}}, model.Name("prices"+suffix)), "prices table"+suffix)
+				if orders := w.table(p, "orders"); joined {
+					w.upsert(transforms.Join(orders, transforms.Window(prices, tableWindows), func(k, n, price int64) row { return model.KVOf(k, n*price) }), "costs")
+				}
 			}
 		}
-	}
-	for _, upsert := range []bool{false, true} {
-		w := newWorld(t)
 		w.add("orders", 1, 3)
 		w.awaitEnd = "prices table"
-		w.mustRun(version(w, "", upsert, false))
+		w.mustRun(version("", false))
+		w.mustRun(version("", false))
 		suffix := ""
-		if upsert {
-			w.wantRefused(version(w, "", true, true), "prices table/Rows released its rows when its input ended", "new names")
+		if name == "delayed" {
+			w.wantRefused(version("", true), "released its rows when its input ended", "new names")
 			suffix, w.runner.Checkpoints.AllowDropped = " again", true
 		}
 		w.ended = true
-		w.mustRun(version(w, suffix, upsert, true))
+		w.mustRun(version(suffix, true))
 		w.db("costs").want(1, 30)
 	}
 }

@@ -47,6 +47,9 @@ func Diff(ctx context.Context, cfg Config) (*runners.PlanDiff, error) {
 // compare compares the plan with a checkpoint's manifest.
 func (h *JobState) compare(in checkpoint.Inspection) (*compat.Upgrade, error) {
 	o := compat.Options{AllowChangedIO: h.AllowChangedIO, Rebuild: h.Rebuild, AllowPartial: h.AllowPartial, WithholdPartial: h.WithholdPartial}
+	if in.Manifest != nil && in.Manifest.Program != "" {
+		o.Program = rebuild.Program()
+	}
 	if h.upgraded { // a restart after a failure must not repeat the requested rebuilds
 		o.Rebuild = nil
 	}
@@ -69,7 +72,10 @@ func (h *JobState) diffWithReplay(ctx context.Context, u *compat.Upgrade, path s
 	if u, err = h.compare(r.Inspection); err != nil { // a running job may have taken another checkpoint
 		return nil, err
 	}
-	from := rebuild.Source{Context: ctx, Plan: h.Plan, State: rebuild.StateOf(r), Cells: u.Manifest().Cells, Progress: func(runners.RebuildReport) error { return context.Cause(ctx) }}
+	from := rebuild.Source{
+		Context: ctx, Plan: h.Plan, State: rebuild.StateOf(r), Cells: u.Manifest().Cells, Totals: u.SavedTotals(),
+		Progress: func(runners.RebuildReport) error { return context.Cause(ctx) },
+	}
 	if _, err := rebuild.Verify(from, u, rebuild.Complete, h.Log); err != nil {
 		return nil, err
 	}

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/model"
@@ -39,7 +41,7 @@ func (d *directorySaver) verifyTables() error {
 		d.restorePlan = u.RestorePlan(d.Clock.Now())
 		d.logUpgrade()
 	}
-	if d.records, err = rebuild.Open(d.store, u, replay, d.maxTappedBytes()); err != nil {
+	if d.records, err = rebuild.Open(d.store, d.Plan.Pipeline, u, replay, d.maxTappedBytes()); err != nil {
 		return err
 	}
 	return d.records.Seed(from)
@@ -52,7 +54,7 @@ func (c Config) maxTappedBytes() int { return int(min(max(c.Memory/8, 4<<20), 1<
 func (d *directorySaver) logUpgrade() {
 	for _, change := range d.upgrade.Diff.Changes {
 		if verdict := change.Verdict.String(); change.Verdict != runners.Kept || change.Corrected {
-			if change.Corrected {
+			if change.Corrected && change.Verdict != runners.New {
 				verdict = "correct"
 			}
 			d.Log.Info("resuming from another version of the pipeline", "verdict", verdict,
@@ -90,7 +92,7 @@ const progressLogInterval = 5 * time.Second
 
 func (d *directorySaver) sourceOf(cells []checkpoint.Cell) rebuild.Source {
 	logged := d.Host.Now()
-	return rebuild.Source{Context: d.Context, Plan: d.Plan, State: &d.spill, Cells: cells, Progress: func(r runners.RebuildReport) error {
+	return rebuild.Source{Context: d.Context, Plan: d.Plan, State: &d.spill, Cells: cells, Totals: d.upgrade.SavedTotals(), Progress: func(r runners.RebuildReport) error {
 		if d.reportRebuild(&r); d.Host.Now().Sub(logged) >= progressLogInterval {
 			logged = d.Host.Now()
 			d.Log.Info("upgrading", "progress", r.String())
@@ -112,6 +114,9 @@ func (d upgradeSaver) Source() rebuild.Source { return d.sourceOf(d.restorePlan.
 func (d upgradeSaver) NewUpgradeTask(cfg engine.Config) (*engine.Task, error) {
 	if cfg.Store == nil {
 		t, _, err := d.NewTask(cfg)
+		if err == nil {
+			t.Store().SetPeers(new(noPeers))
+		}
 		return t, err
 	}
 	d.configure(&cfg)
@@ -120,6 +125,27 @@ func (d upgradeSaver) NewUpgradeTask(cfg engine.Config) (*engine.Task, error) {
 		t.SetDownstreamWatermark(at)
 	}
 	return t, err
+}
+
+// noPeers is the [backend.Peers] of the only task of a stage.
+type noPeers struct{ sync.Mutex }
+
+func (*noPeers) Passed(uint32, int, model.Timestamp) model.Timestamp { return model.MaxTimestamp }
+
+func (d upgradeSaver) Entries(start, end []byte) backend.Entries { return d.store.Entries(start, end) }
+
+// dropRepeatedCalls deletes the checkpointed asynchronous calls of the given states from the store and from m.
+func (d upgradeSaver) dropRepeatedCalls(m *checkpoint.Manifest, states map[string]bool) (err error) {
+	for i, s := range m.Stages {
+		m.Stages[i].Waiting = slices.DeleteFunc(slices.Clone(s.Waiting), func(name string) bool {
+			_, repeated := states[name]
+			if repeated {
+				err = errors.Join(err, d.store.Apply(checkpoint.DroppedState(d.cellIDs[name])))
+			}
+			return repeated
+		})
+	}
+	return err
 }
 
 func (d upgradeSaver) Watermark(head *model.Node) model.Timestamp {
@@ -150,7 +176,10 @@ func (d upgradeSaver) Commit(ran func(*model.Node) bool, snapshot func(id uint64
 	m := d.upgrade.IntermediateManifest(d.restorePlan, totals, stages, ran)
 	m.ID, m.Created, m.Cells, m.Sinks = id, d.Host.Now(), slices.Clone(d.cells), d.preparedSinks()
 	d.records.Describe(m)
-	if err = d.inboxes.snapshot(d.store); err == nil {
+	for _, s := range snapshots {
+		err = errors.Join(err, d.dropRepeatedCalls(m, s.Waiting))
+	}
+	if err = errors.Join(err, d.inboxes.snapshot(d.store)); err == nil {
 		err = d.store.Commit(m)
 	}
 	if err == nil || errors.Is(err, checkpoint.ErrInDoubt) {

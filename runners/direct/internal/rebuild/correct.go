@@ -35,6 +35,7 @@ type corrector struct {
 func (r *Records) correct(to Saver, in *compat.Input, wanted map[*engine.Tap]*record) error {
 	j := newJob(to.Source())
 	c := &corrector{Records: r, to: to, job: j, input: in, earliest: model.MinTimestamp}
+	j.quarantined = nil // corrections are new input
 	j.addEdges(in.Edges)
 	j.addDescendants(in.Node)
 	j.taps = slices.DeleteFunc(slices.Clone(r.taps), func(tap *engine.Tap) bool {
@@ -48,7 +49,7 @@ func (r *Records) correct(to Saver, in *compat.Input, wanted map[*engine.Tap]*re
 			continue
 		}
 		j.addTables([]*model.Node{origin.Producer})
-		if at := to.Watermark(origin.Producer); at < model.EndOfGlobalWindow && engine.IsGlobalWindowFn(in.Node.Inputs[in.Port].Windowing.Strategy.Windows) {
+		if at := to.Watermark(origin.Producer); at < model.EndOfGlobalWindow && c.isGlobal() {
 			c.earliest = max(c.earliest, at)
 		}
 	}
@@ -71,6 +72,11 @@ func (r *Records) correct(to Saver, in *compat.Input, wanted map[*engine.Tap]*re
 		}
 		return c.commit()
 	})
+}
+
+// isGlobal reports whether the timestamps of corrections have no effect on their windows.
+func (c *corrector) isGlobal() bool {
+	return engine.IsGlobalWindowFn(c.input.Node.Inputs[c.input.Port].Windowing.Strategy.Windows)
 }
 
 // addDescendants adds everything downstream of n to the subgraph.
@@ -192,7 +198,9 @@ func (c *corrector) send(tap *engine.Tap, update []difference) error {
 		}
 		meta := model.Meta{Timestamp: at, Window: model.GlobalWindow, Pane: model.Pane{NonSpeculativeIndex: -1, Timing: model.Early, First: true}}
 		if d.N < 0 {
-			meta.Timestamp, meta.Pane.Retraction = d.At, true
+			if meta.Timestamp, meta.Pane.Retraction = d.At, true; len(keyOf(d.record)) == 0 && c.isGlobal() {
+				c.earliest = max(c.earliest, d.At) // any later insert may have the key of this row, and must replace its deletion
+			}
 			retractions = append(retractions, slices.Repeat([]engine.Correction{{Meta: meta, Row: row}}, int(-d.N))...)
 		} else {
 			inserts = append(inserts, slices.Repeat([]engine.Correction{{Meta: meta, Row: row}}, int(max(d.N, 1)))...)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runner/poison"
+	"github.com/millrace/millrace/internal/runner/totals"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/model"
@@ -23,6 +25,8 @@ type Source struct {
 	// State holds the entries of Cells. It is only read.
 	State backend.SpillStore
 	Cells []checkpoint.Cell
+	// Totals identifies the quarantined rows, which a replay must withhold again.
+	Totals totals.ByTransform
 	// Progress is called regularly. An error ends the work.
 	Progress func(runners.RebuildReport) error
 }
@@ -35,6 +39,8 @@ type job struct {
 	// tasks holds the task of each stage, or nil. The stages are in topological order.
 	tasks  []*engine.Task
 	tables []*model.Node
+	// quarantined filters the input of each transform. If it is nil, the tasks use the job's own ledger.
+	quarantined engine.QuarantineLedger
 	// afterStep, if set, is called for each task whenever no elements are in flight.
 	afterStep func(*engine.Task) error
 }
@@ -43,7 +49,10 @@ type job struct {
 const batchSize = 1024
 
 func newJob(from Source) *job {
-	return &job{Source: from, graph: engine.Subgraph{Edges: map[model.Consumer]bool{}, Rebuilt: map[*model.Node]bool{}, Bypassed: map[*model.Node]bool{}}}
+	return &job{
+		Source: from, quarantined: poison.NewReplayLedger(from.Totals),
+		graph: engine.Subgraph{Edges: map[model.Consumer]bool{}, Rebuilt: map[*model.Node]bool{}, Bypassed: map[*model.Node]bool{}},
+	}
 }
 
 func (j *job) addEdges(edges []model.Consumer) {
@@ -78,6 +87,7 @@ func (j *job) build(newTask func(engine.Config) (*engine.Task, error)) (err erro
 	for _, s := range j.Plan.Stages {
 		cfg := engine.Config{
 			Context: j.Context, Stage: s, Of: 1, KeyGroups: backend.DefaultKeyGroups, BatchSize: batchSize, Subgraph: &j.graph, Taps: j.taps,
+			Ledger: j.quarantined,
 			Pool: func(n *model.Node, port int) engine.Pool {
 				edge := model.Consumer{Node: n, Port: port}
 				if pools[edge] == nil {
@@ -87,7 +97,8 @@ func (j *job) build(newTask func(engine.Config) (*engine.Task, error)) (err erro
 			},
 		}
 		if slices.Contains(j.tables, s.Head) {
-			cfg.Store = j.readOnlyStore()
+			cfg.Store = j.savedStore()
+			cfg.Store.EnableSpilling(&backend.SpillConfig{Store: j.State, Bytes: math.MaxInt64 / 4})
 		} else if !j.receives(s.Head) {
 			continue
 		}
@@ -98,8 +109,8 @@ func (j *job) build(newTask func(engine.Config) (*engine.Task, error)) (err erro
 	return nil
 }
 
-// readOnlyStore returns a store from which a task can replay its table.
-func (j *job) readOnlyStore() *backend.Store {
+// savedStore returns a store that is only for reading the checkpoint's state.
+func (j *job) savedStore() *backend.Store {
 	cell := func(name string) (c checkpoint.Cell) {
 		if i := slices.IndexFunc(j.Cells, func(c checkpoint.Cell) bool { return c.Name == name }); i >= 0 {
 			c = j.Cells[i]
@@ -108,7 +119,6 @@ func (j *job) readOnlyStore() *backend.Store {
 	}
 	store := backend.NewStore(func(name string) uint32 { return cell(name).ID }, backend.DefaultKeyGroups, 0, 1)
 	store.EnableSchemaMigration(func(name string) []string { return cell(name).Schemas })
-	store.EnableSpilling(&backend.SpillConfig{Store: j.State, Bytes: math.MaxInt64 / 4})
 	return store
 }
 
@@ -166,11 +176,17 @@ func (j *job) replay(table *model.Node, first, end int, report runners.RebuildRe
 		}
 		return j.deliver()
 	})
-	if err != nil && !errors.Is(err, runners.ErrStopped) {
+	switch {
+	case IsUserError(err):
+		err = fmt.Errorf("replaying the stored rows of %s: %w\nan upgrade does not quarantine stored rows; make the function handle the row, or filter the row out before it", table.Name, err)
+	case err != nil && !errors.Is(err, runners.ErrStopped):
 		err = fmt.Errorf("replaying the stored rows of %s: %w", table.Name, err)
 	}
 	return replayed, err
 }
+
+// IsUserError reports whether a replay has failed in user code.
+func IsUserError(err error) bool { return errors.As(err, new(*model.UserError)) }
 
 // A Snapshot is a task's part of a checkpoint.
 type Snapshot struct {

@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/model"
 )
 
 // Records holds the digests and ledgers of a pipeline's consumers of tables. One goroutine uses it at a time.
@@ -22,6 +23,7 @@ type Records struct {
 	taps       []*engine.Tap
 	byTap      map[*engine.Tap]*record
 	nextLedger ledger
+	retaining  []*model.Node // the tables that keep their rows after their input has ended
 }
 
 // A record holds what one tap has observed.
@@ -35,10 +37,13 @@ type record struct {
 
 // Open returns the records of the checkpoint that u restores, and deletes the ledgers that no consumer has any more. The
 // replay is the result of [Verify].
-func Open(store *checkpoint.Store, u *compat.Upgrade, replay *compat.Replay, maxBytes int) (*Records, error) {
+func Open(store *checkpoint.Store, p *model.Pipeline, u *compat.Upgrade, replay *compat.Replay, maxBytes int) (*Records, error) {
 	r := &Records{
 		store: store, upgrade: u, replay: replay, maxBytes: maxBytes, nextLedger: checkpoint.FirstLedgerID,
 		inputs: map[*compat.Input]*checkpoint.TableInput{}, byTap: map[*engine.Tap]*record{},
+	}
+	if compat.RetainsRows(p) {
+		r.retaining = slices.DeleteFunc(slices.Clone(p.Nodes()), func(n *model.Node) bool { return !u.HasAllRows(n) })
 	}
 	var kept []ledger
 	for _, in := range u.Inputs {
@@ -49,7 +54,7 @@ func Open(store *checkpoint.Store, u *compat.Upgrade, replay *compat.Replay, max
 		r.inputs[in], r.taps = &described, append(r.taps, in.Taps...)
 		for i, tap := range in.Taps {
 			rec := new(record)
-			if r.byTap[tap] = rec; saved != nil && i < len(saved.Taps) && (saved.Taps[i].Ledger != 0) == tap.KeepsRows {
+			if r.byTap[tap] = rec; saved != nil && (saved.Taps[i].Ledger != 0) == tap.KeepsRows {
 				rec.saved = saved.Taps[i]
 				rec.digest, rec.ledger = engine.Digest{Rows: rec.saved.Rows, Sum: rec.saved.Sum, Sample: rec.saved.Sample}, ledger(rec.saved.Ledger)
 				kept, r.nextLedger = append(kept, rec.ledger), max(r.nextLedger, rec.ledger+1)
@@ -127,6 +132,9 @@ func (r *Records) flush(rec *record) error {
 
 // Describe adds the records to m, whose transforms must be those of the pipeline.
 func (r *Records) Describe(m *checkpoint.Manifest) {
+	for _, n := range r.retaining {
+		m.Transforms[n.ID].Retains = true
+	}
 	for _, in := range r.upgrade.Inputs {
 		if r.inputs[in] == nil {
 			continue
@@ -135,7 +143,8 @@ func (r *Records) Describe(m *checkpoint.Manifest) {
 		for _, tap := range in.Taps {
 			rec := r.byTap[tap]
 			described.Taps = append(described.Taps, checkpoint.Tap{
-				Rows: rec.digest.Rows, Sum: rec.digest.Sum, Sample: rec.digest.Sample, Schema: compat.SchemaText(tap), Ledger: uint32(rec.ledger),
+				Rows: rec.digest.Rows, Sum: rec.digest.Sum, Sample: rec.digest.Sample,
+				From: compat.TableNames(tap), Schema: compat.SchemaText(tap), Ledger: uint32(rec.ledger),
 			})
 		}
 		t := &m.Transforms[in.Node.ID]
@@ -146,9 +155,6 @@ func (r *Records) Describe(m *checkpoint.Manifest) {
 // migrate converts a tap's ledger to the current type of its rows.
 func (r *Records) migrate(tap *engine.Tap) (err error) {
 	old := r.byTap[tap]
-	if old.saved.Schema == "" {
-		return nil
-	}
 	migration, err := compat.RowMigration(tap, old.saved)
 	if migration == nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
@@ -21,6 +22,8 @@ type Saver interface {
 	NewUpgradeTask(cfg engine.Config) (*engine.Task, error)
 	// Load loads the state of the tasks created so far. It calls open as soon as their sinks may be opened.
 	Load(open func() error) error
+	// Entries returns the stored entries in a range of keys.
+	Entries(start, end []byte) backend.Entries
 	// Watermark returns the checkpointed output watermark of a stage's first transform.
 	Watermark(*model.Node) model.Timestamp
 	// Commit takes a checkpoint in which the given transforms have run. The snapshot function receives the checkpoint's ID.
@@ -156,10 +159,13 @@ func (r *Records) fill(j *job, to Saver, phase string, finish func(*job) error) 
 
 // run builds and loads the tasks of j, calls work, and closes the tasks.
 func (r *Records) run(j *job, to Saver, work func() error) error {
+	calls := map[*plan.Stage]*backend.Store{}
 	err := j.build(func(cfg engine.Config) (*engine.Task, error) {
 		if cfg.MaxTappedBytes = r.maxBytes; to == nil {
 			return engine.NewTask(cfg)
 		}
+		cfg.Resumes = j.savedStore()
+		calls[cfg.Stage] = cfg.Resumes
 		return to.NewUpgradeTask(cfg)
 	})
 	switch {
@@ -171,6 +177,14 @@ func (r *Records) run(j *job, to Saver, work func() error) error {
 	}
 	if err == nil {
 		err = j.each((*engine.Task).Resume) // the checkpoint may have interrupted a watermark advance
+	}
+	if err == nil && to != nil { // the results of checkpointed calls precede all corrections
+		err = j.each(func(t *engine.Task) error {
+			if err := calls[t.Stage()].Load(to.Entries, func() error { return nil }); err != nil {
+				return err
+			}
+			return t.RepeatCalls()
+		})
 	}
 	if err == nil {
 		err = work()

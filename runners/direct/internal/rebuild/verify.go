@@ -58,7 +58,7 @@ const (
 // Verify replays the tables of u's checkpoint, and classifies u with the result. The result is nil if the digests in the
 // checkpoint are still valid.
 func Verify(from Source, u *compat.Upgrade, depth Depth, log *slog.Logger) (*compat.Replay, error) {
-	inputs, tables, required := u.Verifiable()
+	inputs, _, required := u.Verifiable()
 	if len(inputs) == 0 {
 		return nil, nil
 	}
@@ -69,6 +69,23 @@ func Verify(from Source, u *compat.Upgrade, depth Depth, log *slog.Logger) (*com
 	if unchanged && depth == Trusted {
 		return nil, nil
 	}
+	replay, err := compareDigests(from, u, unchanged, depth, log)
+	if unchanged && IsUserError(err) { // the failure may be transient
+		replay, err = compareDigests(from, u, unchanged, depth, log)
+	}
+	if unchanged && depth != Complete && IsUserError(err) { // an unchanged program must be able to restart
+		log.Warn("a function fails on a stored row, so the results computed from tables were not checked for changes", "failure", err)
+		return nil, nil
+	}
+	if replay != nil {
+		u.Classify(replay)
+	}
+	return replay, err
+}
+
+// compareDigests replays the tables. The result is nil if a sample shows that an unchanged program gives the same rows.
+func compareDigests(from Source, u *compat.Upgrade, unchanged bool, depth Depth, log *slog.Logger) (*compat.Replay, error) {
+	inputs, tables, _ := u.Verifiable()
 	if unchanged && depth == Sampled && savedRows(u, inputs) > maxRowsAlwaysVerified {
 		sample, err := replayDigests(from, inputs, tables, engine.SampledKeyGroup, engine.SampledKeyGroup+1)
 		if err != nil || !showsChange(u, inputs, sample, true) {
@@ -82,7 +99,6 @@ func Verify(from Source, u *compat.Upgrade, depth Depth, log *slog.Logger) (*com
 	if err != nil {
 		return nil, err
 	}
-	u.Classify(replay)
 	return replay, nil
 }
 

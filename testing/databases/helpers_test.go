@@ -1,6 +1,6 @@
 // Package databases_test tests io/sqlio against real databases. It always uses SQLite, and also PostgreSQL if
 // MILLRACE_POSTGRES contains a server URL. To start a server, run testing/services/postgres. The sources and the upsert
-// helpers are also tested on MySQL or MariaDB if MILLRACE_MYSQL contains a DSN; servers.sh starts MariaDB.
+// helpers are also tested on MySQL or MariaDB if MILLRACE_MYSQL contains a DSN; servers.sh starts either.
 //
 // This is a separate module because the drivers are slow to compile.
 package databases_test

@@ -46,7 +46,7 @@ func (in sourceInput) newPaginator(ctx context.Context, order []string) (*keyset
 	if err != nil {
 		return nil, err
 	}
-	return newKeysetPaginator(in.db, r, order)
+	return newKeysetPaginator(ctx, in.db, r, order)
 }
 
 // wrapError adds the input's name to an error, if there is one.

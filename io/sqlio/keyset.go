@@ -1,6 +1,7 @@
 package sqlio
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -23,12 +24,13 @@ type keysetPaginator struct {
 	orderColumnNames   []string // names of the ordering columns
 	orderColumnsSQL    []string // the same columns as SQL
 	placeholderFormats []string // format of each column's placeholder
+	operatorSchemas    []string // schema of each column's comparison operators, or "" if it is in the search path
 	cursorSelectList   string   // select list for a cursor
 	// excludesNullKeys is set if rows whose first ordering column is NULL are excluded.
 	excludesNullKeys bool
 }
 
-func newKeysetPaginator(db *sql.DB, r *relation, names []string) (*keysetPaginator, error) {
+func newKeysetPaginator(ctx context.Context, db *sql.DB, r *relation, names []string) (*keysetPaginator, error) {
 	k := &keysetPaginator{relation: r, db: db}
 	var selected []string
 	for _, name := range names {
@@ -42,10 +44,12 @@ func newKeysetPaginator(db *sql.DB, r *relation, names []string) (*keysetPaginat
 		}
 		// Select the cursor value in a form that the driver does not convert. When the value is later passed as a query
 		// parameter, it must compare equal to the original column value.
-		value, cast := column, "%s"
+		value, cast, schema := column, "%s", ""
 		switch kind := c.DatabaseTypeName(); {
 		case r.dialect == postgres:
-			value += "::text"
+			if value, schema, err = k.postgresCursor(ctx, column, kind); err != nil {
+				return nil, fmt.Errorf("finding the type of column %q: %w", c.Name(), err)
+			}
 		case r.dialect == sqlite:
 			value = "+" + column // make it an expression, because drivers convert the text of a plain DATETIME column
 		case kind == "ENUM" || kind == "SET" || kind == "BIT" || kind == "FLOAT":
@@ -55,28 +59,65 @@ func newKeysetPaginator(db *sql.DB, r *relation, names []string) (*keysetPaginat
 			cast = fmt.Sprintf("CAST(%%s AS DECIMAL(65, %d))", scale)
 		}
 		k.orderColumnNames, k.orderColumnsSQL, k.placeholderFormats = append(k.orderColumnNames, c.Name()), append(k.orderColumnsSQL, column), append(k.placeholderFormats, cast)
-		selected = append(selected, value)
+		selected, k.operatorSchemas = append(selected, value), append(k.operatorSchemas, schema)
 	}
 	k.cursorSelectList = strings.Join(selected, ", ")
 	return k, nil
 }
 
+// inexactCursor is selected instead of a text that does not convert back to the column's value.
+const inexactCursor = "millrace: inexact cursor"
+
+// postgresCursor returns an expression for a column's text that does not depend on DateStyle or extra_float_digits.
+// Setting those instead would change the results of the user's query. It also returns the schema of the column's
+// operators if that is outside the search path, where a comparison would use another type, such as text for citext.
+func (k *keysetPaginator) postgresCursor(ctx context.Context, column, kind string) (value, schema string, err error) {
+	switch kind { // for a domain, the kind is its base type
+	case "INT2", "INT4", "INT8", "NUMERIC", "TEXT", "VARCHAR", "BPCHAR", "UUID", "BYTEA":
+		return column + "::text", "", nil
+	case "DATE", "TIMESTAMP", "TIMESTAMPTZ":
+		return "to_json(" + column + ") #>> '{}'", "", nil
+	case "FLOAT4", "FLOAT8": // to_char cannot format NaN or infinity
+		return fmt.Sprintf("CASE WHEN %[1]s - %[1]s = 0 THEN to_char(%[1]s::float8, '9.9999999999999999EEEE') ELSE %[1]s::text END", column), "", nil
+	}
+	// COALESCE with NULL converts a domain to its base type.
+	err = k.db.QueryRowContext(ctx, `SELECT format_type(base, -1), COALESCE((SELECT quote_ident(nspname) FROM pg_opclass JOIN pg_namespace n ON n.oid = opcnamespace
+		WHERE opcintype = base AND opcdefault AND opcmethod = (SELECT oid FROM pg_am WHERE amname = 'btree') AND nspname <> ALL (current_schemas(true))), '')
+		FROM (SELECT pg_typeof(COALESCE((SELECT `+column+` FROM `+k.fromClause+` t LIMIT 0), NULL))::oid AS base) b`).Scan(&kind, &schema)
+	return fmt.Sprintf("CASE WHEN %[1]s IS NULL OR %[1]s::text::%s %s %[1]s THEN %[1]s::text ELSE '%[4]s' END", column, kind, operator(schema, "="), inexactCursor), schema, err
+}
+
+// operator qualifies an operator with a schema, unless that is empty.
+func operator(schema, op string) string {
+	if schema == "" {
+		return op
+	}
+	return "OPERATOR(" + schema + "." + op + ")"
+}
+
 // cursorCondition returns the SQL condition that compares a row's ordering columns with c; op is ">", "<=" or "=".
 func (k *keysetPaginator) cursorCondition(p *statementArgs, op string, c cursor) string {
 	bind := func(i int) string { return fmt.Sprintf(k.placeholderFormats[i], p.bind(c[i])) }
-	if k.dialect != mysql || op == "=" {
+	if k.dialect != mysql && cmp.Or(k.operatorSchemas...) == "" {
 		values := make([]string, len(c))
 		for i := range c {
 			values[i] = bind(i)
 		}
 		return "(" + strings.Join(k.orderColumnsSQL, ", ") + ") " + op + " (" + strings.Join(values, ", ") + ")"
 	}
-	// MySQL does not use an index range for an inequality of row values.
-	condition, last := "", len(c)-1
-	for i, column := range k.orderColumnsSQL[:last] {
-		condition += fmt.Sprintf("(%s %s %s OR %s = %s AND ", column, op[:1], bind(i), column, bind(i))
+	// MySQL does not use an index range for an inequality of row values, and PostgreSQL applies one operator to them all.
+	compare := func(i int, op string) string {
+		return k.orderColumnsSQL[i] + " " + operator(k.operatorSchemas[i], op) + " " + bind(i)
 	}
-	return condition + k.orderColumnsSQL[last] + " " + op + " " + bind(last) + strings.Repeat(")", last)
+	condition, last := "", len(c)-1
+	for i := range last {
+		if op == "=" {
+			condition += "(" + compare(i, op) + " AND "
+		} else {
+			condition += compare(i, op[:1]+"=") + " AND (" + compare(i, op[:1]) + " OR "
+		}
+	}
+	return condition + compare(last, op) + strings.Repeat(")", last)
 }
 
 // rangeQuery returns a query for the rows between two cursors, excluding the lower bound and including the upper bound.
@@ -128,7 +169,11 @@ func (k *keysetPaginator) queryCursor(ctx context.Context, query string, args []
 func (k *keysetPaginator) checkCursorStorable(c cursor) error {
 	for i, v := range c {
 		switch v.(type) {
-		case int64, uint64, float64, string, []byte, time.Time:
+		case int64, uint64, float64, []byte, time.Time:
+		case string:
+			if v == inexactCursor {
+				return misuseError{fmt.Errorf("the text of a value in column %q does not convert back to that value, so rows could be skipped; connect with datestyle=ISO and extra_float_digits=3, or order by another column", k.orderColumnNames[i])}
+			}
 		case nil:
 			return k.nullKeyError()
 		default:

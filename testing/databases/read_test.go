@@ -114,3 +114,49 @@ func TestSecretsStayOutOfDescriptionsAndErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestCursorsDoNotDependOnSessionSettings(t *testing.T) {
+	db := newDatabase(t, "pgx")
+	hidden := newDatabase(t, "pgx") // a schema outside the search path of db
+	hidden.exec(t, "CREATE EXTENSION citext")
+	schema, err := texts(hidden.DB, "SELECT current_schema()")
+	check(t, err)
+	citext := schema[0] + ".citext"
+	db.exec(t, "CREATE DOMAIN moment AS timestamptz", "CREATE DOMAIN email AS "+citext, "CREATE TYPE mood AS ENUM ('sad', 'ok', 'glad')")
+	odd := connect(t, "pgx", db.dsn+"&datestyle=SQL,DMY&timezone=Asia/Kolkata&extra_float_digits=0")
+	const times = "'2024-03-01 10:00Z'|'2024-03-01 11:00Z'|'infinity'"
+	create := func(t *testing.T, kind, values string) sqlio.ReadOptions {
+		db.exec(t, "DROP TABLE IF EXISTS keys", "CREATE TABLE keys (id INT, tie INT DEFAULT 0, k "+kind+")")
+		for id, value := range strings.Split(values, "|") {
+			db.exec(t, fmt.Sprintf("INSERT INTO keys (id, k) VALUES (%d, %s)", id, value))
+		}
+		return sqlio.ReadOptions{Query: "SELECT * FROM keys -- " + kind, Key: []string{"k"}, PageRows: 1}
+	}
+	for _, c := range [][2]string{
+		{"timestamptz", times}, {"moment", times}, {"date", "'0044-03-15 BC'|'2024-01-02'|'2024-02-01'"},
+		{"float8", "0.3|0.30000000000000004|'NaN'"}, {"float4", "1.0000001|1.0000002|'-Infinity'"},
+		{citext, "'a'|'B'|'c'"}, {"email", "'a'|'B'|'c'"}, {"mood", "'sad'|'ok'|'glad'"}, {"bit(2)", "'00'|'01'|'10'"},
+	} {
+		t.Run(c[0], func(t *testing.T) {
+			opts := create(t, c[0], c[1])
+			for _, opts.Key = range [][]string{{"k"}, {"tie", "k", "id"}} {
+				sourcetest.Check(t, sqlio.Source[item](odd.DB, opts), items(0, 1, 2))
+			}
+		})
+	}
+	t.Run("a position moves to a session with other settings", func(t *testing.T) {
+		opts := create(t, "date", "'2024-01-02'|'2024-01-03'")
+		poll := sqlio.PollOptions{Query: opts.Query, Column: "k", Delay: -1}
+		before, after := newPoller(t, odd, poll), newPoller(t, db, poll)
+		before.advance(time.Second, 0, 1)
+		db.exec(t, "INSERT INTO keys VALUES (2, 0, '2024-01-04')")
+		after.open(before.Position())
+		after.advance(time.Second, 2)
+	})
+	t.Run("another type with an inexact text is rejected", func(t *testing.T) {
+		opts := create(t, "float8[]", "'{0.3}'|'{0.30000000000000004}'|'{1}'")
+		_, err := readAll[item](t, odd, opts)
+		wantError(t, err, "extra_float_digits=3")
+		sourcetest.Check(t, sqlio.Source[item](connect(t, "pgx", db.dsn+"&extra_float_digits=3").DB, opts), items(0, 1, 2))
+	})
+}

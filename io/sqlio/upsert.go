@@ -37,21 +37,26 @@ func Upsert[T any](table string, key ...string) Apply[T] {
 
 // UpsertChanges is like [Upsert] for the output of [transforms.Changes], and also applies deletions. Its function
 // argument converts each changed value to a table row. An update that changes the key columns deletes the old row.
+//
+// Rows may exchange keys: a deletion is skipped if another row has since been written to its key. The rows of recently
+// written keys are remembered only in memory. If a restart may separate the changes of an exchange, or rows share a key
+// for longer, make the database key the key of a model.KV upstream of Changes, which stores such rows in state.
 func UpsertChanges[T, R any](table string, row func(T) R, key ...string) Apply[transforms.Change[T]] {
 	if row == nil {
 		return nil // the sink reports a construction error
 	}
 	u := &upserter{table: table, keyColumns: slices.Clone(key), rowType: reflect.TypeFor[R]()}
+	owners := new(keyOwners)
 	return func(ctx context.Context, tx *sql.Tx, changes []transforms.Change[T]) error {
 		return u.apply(ctx, tx, func(b *upsertBatch) (err error) {
-			for _, c := range changes {
-				switch c.Kind {
+			for i := range changes {
+				switch c := &changes[i]; c.Kind {
 				case transforms.Insert:
-					err = b.upsert(ctx, new(row(c.New)))
+					err = owners.apply(ctx, b, nil, new(row(c.New)), nil, &c.New)
 				case transforms.Update:
-					err = b.update(ctx, new(row(c.Old)), new(row(c.New)))
+					err = owners.apply(ctx, b, new(row(c.Old)), new(row(c.New)), &c.Old, &c.New)
 				case transforms.Delete:
-					err = b.delete(ctx, new(row(c.Old)))
+					err = owners.apply(ctx, b, new(row(c.Old)), nil, &c.Old, nil)
 				default:
 					err = fmt.Errorf("invalid change kind %v; use transforms.Insert, Update or Delete", c.Kind)
 				}
@@ -74,7 +79,8 @@ type upserter struct {
 // An upsertPlan holds the SQL fragments of the upsert statements for one table.
 type upsertPlan struct {
 	*relation
-	keyFieldIndexes []int // indexes in fields
+	keyFieldIndexes []int  // indexes in fields
+	overriding      string // lets PostgreSQL write an identity key
 	onConflict      string
 }
 
@@ -118,6 +124,13 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 		}
 		p.keyFieldIndexes, key = append(p.keyFieldIndexes, i), append(key, r.quotedFieldColumns[i])
 	}
+	if r.dialect == postgres {
+		err := tx.QueryRowContext(ctx, `SELECT COALESCE(MIN(' OVERRIDING SYSTEM VALUE'), '') FROM pg_attribute
+			WHERE attrelid = $1::text::regclass AND attidentity = 'a'`, r.fromClause).Scan(&p.overriding)
+		if err != nil {
+			return nil, fmt.Errorf("finding the identity columns: %w", err)
+		}
+	}
 	assignment := "%[1]s = excluded.%[1]s"
 	if r.dialect == mysql {
 		assignment = "%[1]s = VALUES(%[1]s)" // MariaDB lacks the row alias of MySQL 8
@@ -132,6 +145,9 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 		return p, checkUniqueIndexes(ctx, tx, u.table, key, r.quotedFieldColumns)
 	}
 	p.onConflict = " ON CONFLICT (" + strings.Join(key, ", ") + ") DO UPDATE SET " + strings.Join(updates, ", ")
+	if p.overriding != "" && len(key) == len(r.fields) { // an identity column cannot be updated
+		p.onConflict = " ON CONFLICT (" + strings.Join(key, ", ") + ") DO NOTHING"
+	}
 	return p, nil
 }
 
@@ -198,7 +214,17 @@ type upsertBatch struct {
 func (b *upsertBatch) fieldValue(row any, field int) any {
 	v := reflect.ValueOf(row).Elem().FieldByIndex(b.fields[field].index)
 	if valuer, ok := v.Addr().Interface().(driver.Valuer); ok {
-		return valuer
+		v = reflect.ValueOf(valuer)
+	}
+	if b.dialect == sqlite {
+		// Drivers may store Time.String, which cannot be parsed if the zone has no name, as after a checkpoint.
+		converted, _ := driver.DefaultParameterConverter.ConvertValue(v.Interface())
+		if t, ok := converted.(time.Time); ok {
+			if _, err := time.Parse("MST", t.Format("MST")); err != nil {
+				_, offset := t.Zone()
+				return t.In(time.FixedZone("LOC", offset))
+			}
+		}
 	}
 	return v.Interface()
 }
@@ -239,36 +265,21 @@ func (b *upsertBatch) upsert(ctx context.Context, row any) error {
 	return nil
 }
 
-func (b *upsertBatch) update(ctx context.Context, old, row any) error {
-	oldKey, oldErr := b.keyOf(old)
-	key, err := b.keyOf(row)
-	if err = errors.Join(oldErr, err); err == nil && key != oldKey {
-		err = b.delete(ctx, old)
-	}
-	if err != nil {
-		return err
-	}
-	return b.upsert(ctx, row)
-}
-
-func (b *upsertBatch) delete(ctx context.Context, row any) error {
-	if err := b.flush(ctx); err != nil {
-		return err
-	}
+// whereKey flushes the batch, and returns the FROM and WHERE clauses that select the key of a row.
+func (b *upsertBatch) whereKey(ctx context.Context, row any) (string, []any, error) {
 	p := statementArgs{dialect: b.dialect}
 	var conditions []string
 	for _, i := range b.keyFieldIndexes {
 		conditions = append(conditions, b.quotedFieldColumns[i]+" = "+p.bind(b.fieldValue(row, i)))
 	}
-	_, err := b.tx.ExecContext(ctx, "DELETE FROM "+b.fromClause+" WHERE "+strings.Join(conditions, " AND "), p.args...)
-	return err
+	return " FROM " + b.fromClause + " WHERE " + strings.Join(conditions, " AND "), p.args, b.flush(ctx)
 }
 
 func (b *upsertBatch) flush(ctx context.Context) error {
 	if len(b.tuples) == 0 {
 		return nil
 	}
-	statement := "INSERT INTO " + b.fromClause + " (" + strings.Join(b.quotedFieldColumns, ", ") + ") VALUES " + strings.Join(b.tuples, ", ") + b.onConflict
+	statement := "INSERT INTO " + b.fromClause + " (" + strings.Join(b.quotedFieldColumns, ", ") + ")" + b.overriding + " VALUES " + strings.Join(b.tuples, ", ") + b.onConflict
 	_, err := b.tx.ExecContext(ctx, statement, b.params.args...)
 	b.params.args, b.tuples = nil, nil
 	clear(b.bufferedKeys)

@@ -84,3 +84,66 @@ func TestRowsThatSwapKeysAreAllWritten(t *testing.T) {
 		})
 	}
 }
+
+func TestUpsertChangesKeepsRowsThatExchangeKeys(t *testing.T) {
+	type change = transforms.Change[price]
+	insert := func(product string, cents int64) change {
+		return change{Kind: transforms.Insert, New: price{product, cents}}
+	}
+	move := func(from, to string, cents int64) change {
+		return change{Kind: transforms.Update, Old: price{from, cents}, New: price{to, cents}}
+	}
+	remove := func(product string, cents int64) change {
+		return change{Kind: transforms.Delete, Old: price{product, cents}}
+	}
+	everyDialect(t, func(t *testing.T, db testDatabase) {
+		db.exec(t, createPrices)
+		for _, c := range []struct {
+			changes []change
+			want    []string
+		}{
+			{[]change{move("a", "b", 1), move("b", "a", 2)}, []string{"a 2 none", "b 1 none", "c 3 none"}},
+			{[]change{move("a", "b", 1), move("b", "c", 2), move("c", "a", 3)}, []string{"a 3 none", "b 1 none", "c 2 none"}},
+			{[]change{insert("a", 4), remove("a", 1), move("b", "c", 2), remove("c", 3)}, []string{"a 4 none", "c 2 none"}},
+			{[]change{move("a", "b", 1), remove("b", 2), remove("b", 1)}, []string{"c 3 none"}},
+			{[]change{remove("a", 9), move("b", "d", 9)}, []string{"c 3 none", "d 9 none"}}, // the stored values have drifted
+		} {
+			for _, perTransaction := range []int{1, len(c.changes)} {
+				db.exec(t, "DELETE FROM prices", "INSERT INTO prices (product, cents) VALUES ('a', 1), ('b', 2), ('c', 3)")
+				apply := sqlio.UpsertChanges("prices", func(p price) price { return p }, "product")
+				for changes := range slices.Chunk(c.changes, perTransaction) {
+					check(t, applyRows(t, db, apply, changes...))
+				}
+				wantPrices(t, db, c.want...)
+			}
+		}
+	})
+}
+
+func TestUpsertChangesDeletesARowThatAnotherWorkerRewrote(t *testing.T) {
+	db := newDatabase(t, "sqlite")
+	db.exec(t, createPrices)
+	apply := sqlio.UpsertChanges("prices", func(p price) price { return p }, "product")
+	check(t, applyRows(t, db, apply, transforms.Change[price]{Kind: transforms.Insert, New: price{"a", 1}}))
+	db.exec(t, "UPDATE prices SET cents = 2")
+	check(t, applyRows(t, db, apply, transforms.Change[price]{Kind: transforms.Delete, Old: price{"a", 2}}))
+	wantPrices(t, db)
+}
+
+// Each change is applied by a new function, as after a restart. The pipeline's key is the database key.
+func TestRekeyedRowsExchangeKeysAcrossRestarts(t *testing.T) {
+	db := newDatabase(t, "sqlite")
+	db.exec(t, createPrices)
+	moves := []price{{"a", 1}, {"b", 2}, {"b", 1}, {"a", 2}}
+	var p model.Pipeline
+	inOrder := transforms.WithTimestamps(transforms.Create(&p, 0, 1, 2, 3), func(i int) model.Timestamp { return model.Timestamp(0).Add(time.Duration(i) * time.Second) })
+	byCents := transforms.Table(transforms.Map(inOrder, func(i int) model.KV[int64, string] { return model.KVOf(moves[i].Cents, moves[i].Product) }))
+	type keyed = model.KV[string, int64]
+	byProduct := transforms.Map(byCents, func(r model.KV[int64, string]) keyed { return model.KVOf(r.Value, r.Key) })
+	sqlio.Write(transforms.Changes(byProduct), db.DB, "prices", func(ctx context.Context, tx *sql.Tx, changes []transforms.Change[keyed]) error {
+		return sqlio.UpsertChanges("prices", func(r keyed) price { return price{r.Key, r.Value} }, "product")(ctx, tx, changes)
+	}, sqlio.WriteOptions{MaxRows: 1})
+	_, err := direct.Runner{Parallelism: 1}.Run(t.Context(), &p)
+	check(t, err)
+	wantPrices(t, db, "a 2 none", "b 1 none")
+}

@@ -1,12 +1,16 @@
 package databases_test
 
 import (
+	"database/sql"
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/io/sqlio"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/testing/sinktest"
 	"github.com/millrace/millrace/transforms"
 )
@@ -102,5 +106,46 @@ func TestUpsertSatisfiesTheSinkContract(t *testing.T) {
 				},
 			}
 		}, sinktest.Zombies())
+	})
+}
+
+func TestUpsertWritesAnIdentityKey(t *testing.T) {
+	type named struct {
+		ID   int64
+		Name string
+	}
+	db := newDatabase(t, "pgx")
+	db.exec(t, "CREATE TABLE names (id INT GENERATED ALWAYS AS IDENTITY PRIMARY KEY, name TEXT DEFAULT '')")
+	check(t, applyRows(t, db, sqlio.Upsert[named]("names", "id"), named{7, "a"}, named{7, "b"}))
+	check(t, applyRows(t, db, sqlio.Upsert[item]("names", "id"), items(7, 8)...))
+	if got, err := texts(db.DB, "SELECT id || name FROM names ORDER BY id"); !slices.Equal(got, []string{"7b", "8"}) {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestTimesOfEveryZoneAreReadBack(t *testing.T) {
+	type event struct {
+		ID       int
+		At       time.Time
+		Pointer  *time.Time
+		Nullable sql.NullTime
+	}
+	everyDialect(t, func(t *testing.T, db testDatabase) {
+		db.exec(t, fmt.Sprintf("CREATE TABLE events (id INT PRIMARY KEY, at %[1]s, pointer %[1]s, nullable %[1]s)", db.pick("DATETIME", "TIMESTAMPTZ", "DATETIME")))
+		want := time.Date(2024, 3, 1, 10, 0, 0, 0, time.UTC)
+		var events []event
+		for id, zone := range []*time.Location{time.UTC, time.FixedZone("CET", 3600), time.FixedZone("+0545", 20700), time.FixedZone("", -12600)} {
+			at := want.In(zone)
+			events = append(events, event{id, at, &at, sql.NullTime{Time: at, Valid: true}})
+		}
+		var p model.Pipeline
+		sqlio.Write(transforms.Create(&p, events...), db.DB, "events", sqlio.Upsert[event]("events", "id"), sqlio.WriteOptions{})
+		_, err := direct.Runner{}.Run(t.Context(), &p)
+		check(t, err)
+		got, err := readAll[event](t, db, sqlio.ReadOptions{Table: "events", Key: []string{"id"}})
+		check(t, err)
+		if len(got) != len(events) || slices.ContainsFunc(got, func(e event) bool { return !e.At.Equal(want) || !e.Pointer.Equal(want) || !e.Nullable.Time.Equal(want) }) {
+			t.Errorf("got %v", got)
+		}
 	})
 }

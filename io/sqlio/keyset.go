@@ -1,7 +1,6 @@
 package sqlio
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -24,7 +23,7 @@ type keysetPaginator struct {
 	orderColumnNames   []string // names of the ordering columns
 	orderColumnsSQL    []string // the same columns as SQL
 	placeholderFormats []string // format of each column's placeholder
-	operatorSchemas    []string // schema of each column's comparison operators, or "" if it is in the search path
+	operatorFormats    []string // format of each column's comparison operators
 	cursorSelectList   string   // select list for a cursor
 	// excludesNullKeys is set if rows whose first ordering column is NULL are excluded.
 	excludesNullKeys bool
@@ -44,10 +43,10 @@ func newKeysetPaginator(ctx context.Context, db *sql.DB, r *relation, names []st
 		}
 		// Select the cursor value in a form that the driver does not convert. When the value is later passed as a query
 		// parameter, it must compare equal to the original column value.
-		value, cast, schema := column, "%s", ""
+		value, cast, operator := column, "%s", "%s"
 		switch kind := c.DatabaseTypeName(); {
 		case r.dialect == postgres:
-			if value, schema, err = k.postgresCursor(ctx, column, kind); err != nil {
+			if value, operator, err = k.postgresCursor(ctx, column, kind); err != nil {
 				return nil, fmt.Errorf("finding the type of column %q: %w", c.Name(), err)
 			}
 		case r.dialect == sqlite:
@@ -59,7 +58,7 @@ func newKeysetPaginator(ctx context.Context, db *sql.DB, r *relation, names []st
 			cast = fmt.Sprintf("CAST(%%s AS DECIMAL(65, %d))", scale)
 		}
 		k.orderColumnNames, k.orderColumnsSQL, k.placeholderFormats = append(k.orderColumnNames, c.Name()), append(k.orderColumnsSQL, column), append(k.placeholderFormats, cast)
-		selected, k.operatorSchemas = append(selected, value), append(k.operatorSchemas, schema)
+		selected, k.operatorFormats = append(selected, value), append(k.operatorFormats, operator)
 	}
 	k.cursorSelectList = strings.Join(selected, ", ")
 	return k, nil
@@ -69,45 +68,37 @@ func newKeysetPaginator(ctx context.Context, db *sql.DB, r *relation, names []st
 const inexactCursor = "millrace: inexact cursor"
 
 // postgresCursor returns an expression for a column's text that does not depend on DateStyle or extra_float_digits.
-// Setting those instead would change the results of the user's query. It also returns the schema of the column's
-// operators if that is outside the search path, where a comparison would use another type, such as text for citext.
-func (k *keysetPaginator) postgresCursor(ctx context.Context, column, kind string) (value, schema string, err error) {
+// Setting those instead would change the results of the user's query. It also returns the format of the column's
+// operators, which names their schema if necessary: outside the search path, citext would be compared as text.
+func (k *keysetPaginator) postgresCursor(ctx context.Context, column, kind string) (value, operator string, err error) {
 	switch kind { // for a domain, the kind is its base type
 	case "INT2", "INT4", "INT8", "NUMERIC", "TEXT", "VARCHAR", "BPCHAR", "UUID", "BYTEA":
-		return column + "::text", "", nil
+		return column + "::text", "%s", nil
 	case "DATE", "TIMESTAMP", "TIMESTAMPTZ":
-		return "to_json(" + column + ") #>> '{}'", "", nil
+		return "to_json(" + column + ") #>> '{}'", "%s", nil
 	case "FLOAT4", "FLOAT8": // to_char cannot format NaN or infinity
-		return fmt.Sprintf("CASE WHEN %[1]s - %[1]s = 0 THEN to_char(%[1]s::float8, '9.9999999999999999EEEE') ELSE %[1]s::text END", column), "", nil
+		return fmt.Sprintf("CASE WHEN %[1]s - %[1]s = 0 THEN to_char(%[1]s::float8, '9.9999999999999999EEEE') ELSE %[1]s::text END", column), "%s", nil
 	}
 	// COALESCE with NULL converts a domain to its base type.
-	err = k.db.QueryRowContext(ctx, `SELECT format_type(base, -1), COALESCE((SELECT quote_ident(nspname) FROM pg_opclass JOIN pg_namespace n ON n.oid = opcnamespace
-		WHERE opcintype = base AND opcdefault AND opcmethod = (SELECT oid FROM pg_am WHERE amname = 'btree') AND nspname <> ALL (current_schemas(true))), '')
-		FROM (SELECT pg_typeof(COALESCE((SELECT `+column+` FROM `+k.fromClause+` t LIMIT 0), NULL))::oid AS base) b`).Scan(&kind, &schema)
-	return fmt.Sprintf("CASE WHEN %[1]s IS NULL OR %[1]s::text::%s %s %[1]s THEN %[1]s::text ELSE '%[4]s' END", column, kind, operator(schema, "="), inexactCursor), schema, err
+	err = k.db.QueryRowContext(ctx, `SELECT format_type(base, -1), COALESCE((SELECT 'OPERATOR(' || replace(quote_ident(nspname), '%', '%%') || '.%s)' FROM pg_opclass JOIN pg_namespace n ON n.oid = opcnamespace
+		WHERE opcintype = base AND opcdefault AND opcmethod = (SELECT oid FROM pg_am WHERE amname = 'btree') AND nspname <> ALL (current_schemas(true))), '%s')
+		FROM (SELECT pg_typeof(COALESCE((SELECT `+column+` FROM `+k.fromClause+` t LIMIT 0), NULL))::oid AS base) b`).Scan(&kind, &operator)
+	return fmt.Sprintf("CASE WHEN %[1]s IS NULL OR %[1]s::text::%s %s %[1]s THEN %[1]s::text ELSE '%[4]s' END", column, kind, fmt.Sprintf(operator, "="), inexactCursor), operator, err
 }
 
-// operator qualifies an operator with a schema, unless that is empty.
-func operator(schema, op string) string {
-	if schema == "" {
-		return op
-	}
-	return "OPERATOR(" + schema + "." + op + ")"
-}
-
-// cursorCondition returns the SQL condition that compares a row's ordering columns with c; op is ">", "<=" or "=".
+// cursorCondition returns the SQL condition that compares a row's first len(c) ordering columns with c; op is ">", "<=" or "=".
 func (k *keysetPaginator) cursorCondition(p *statementArgs, op string, c cursor) string {
 	bind := func(i int) string { return fmt.Sprintf(k.placeholderFormats[i], p.bind(c[i])) }
-	if k.dialect != mysql && cmp.Or(k.operatorSchemas...) == "" {
+	if k.dialect != mysql && !strings.Contains(strings.Join(k.operatorFormats, ""), "OPERATOR") {
 		values := make([]string, len(c))
 		for i := range c {
 			values[i] = bind(i)
 		}
-		return "(" + strings.Join(k.orderColumnsSQL, ", ") + ") " + op + " (" + strings.Join(values, ", ") + ")"
+		return "(" + strings.Join(k.orderColumnsSQL[:len(c)], ", ") + ") " + op + " (" + strings.Join(values, ", ") + ")"
 	}
 	// MySQL does not use an index range for an inequality of row values, and PostgreSQL applies one operator to them all.
 	compare := func(i int, op string) string {
-		return k.orderColumnsSQL[i] + " " + operator(k.operatorSchemas[i], op) + " " + bind(i)
+		return k.orderColumnsSQL[i] + " " + fmt.Sprintf(k.operatorFormats[i], op) + " " + bind(i)
 	}
 	condition, last := "", len(c)-1
 	for i := range last {
@@ -169,8 +160,7 @@ func (k *keysetPaginator) queryCursor(ctx context.Context, query string, args []
 func (k *keysetPaginator) checkCursorStorable(c cursor) error {
 	for i, v := range c {
 		switch v.(type) {
-		case int64, uint64, float64, []byte, time.Time:
-		case string:
+		case int64, uint64, float64, string, []byte, time.Time:
 			if v == inexactCursor {
 				return misuseError{fmt.Errorf("the text of a value in column %q does not convert back to that value, so rows could be skipped; connect with datestyle=ISO and extra_float_digits=3, or order by another column", k.orderColumnNames[i])}
 			}
@@ -183,15 +173,26 @@ func (k *keysetPaginator) checkCursorStorable(c cursor) error {
 	return nil
 }
 
-// checkUnique returns an error if several rows have the cursor c, because a page that starts after c could skip some of
-// those rows. The check is a database query, because values that differ in Go may be equal in the database's collation.
-func (k *keysetPaginator) checkUnique(ctx context.Context, c cursor) error {
-	p, n := statementArgs{dialect: k.dialect}, 0
-	query := "SELECT COUNT(*) FROM " + k.fromClause + " t WHERE " + k.cursorCondition(&p, "=", c)
-	if err := k.db.QueryRowContext(ctx, query, p.args...).Scan(&n); err != nil || n <= 1 {
-		return err
+// checkBounds returns an error if a page in (after, through] could skip rows: if several rows have the lower bound, or
+// if a row ties with a bound in the first column and has NULL in another, so that it is neither above nor below. The
+// checks are database queries, because values that differ in Go may be equal in the database's collation.
+func (k *keysetPaginator) checkBounds(ctx context.Context, after, through cursor) (err error) {
+	check := func(c cursor, and string, most int, violation error) {
+		p, n := statementArgs{dialect: k.dialect}, 0
+		query := "SELECT COUNT(*) FROM " + k.fromClause + " t WHERE " + k.cursorCondition(&p, "=", c) + and
+		if err = k.db.QueryRowContext(ctx, query, p.args...).Scan(&n); n > most {
+			err = violation
+		}
 	}
-	return k.duplicateKeyError()
+	if after != nil {
+		check(after, "", 1, k.duplicateKeyError())
+	}
+	for _, c := range []cursor{after, through} {
+		if err == nil && k.excludesNullKeys && len(c) > 1 { // Read checks for NULL keys at its start
+			check(c[:1], " AND ("+strings.Join(k.orderColumnsSQL[1:], " IS NULL OR ")+" IS NULL)", 0, k.nullKeyError())
+		}
+	}
+	return err
 }
 
 func (k *keysetPaginator) duplicateKeyError() error {

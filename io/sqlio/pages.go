@@ -85,10 +85,8 @@ func (r *pageReader[T]) emitRows(ctx context.Context, limit int, emit func(*T, m
 
 func (r *pageReader[T]) fetchPage(ctx context.Context) error {
 	k := r.paginator
-	if r.After != nil {
-		if err := k.checkUnique(ctx, r.After); err != nil {
-			return err
-		}
+	if err := k.checkBounds(ctx, r.After, r.Through); err != nil {
+		return err
 	}
 	query, args := k.rangeQuery(strings.Join(k.quotedFieldColumns, ", ")+", "+k.cursorSelectList, r.After, r.Through)
 	rows, err := k.db.QueryContext(ctx, fmt.Sprintf("%s ORDER BY %s LIMIT %d", query, strings.Join(k.orderColumnsSQL, ", "), r.pageRows), args...)

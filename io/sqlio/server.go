@@ -6,6 +6,9 @@ import (
 	"database/sql/driver"
 	"fmt"
 	"strings"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/internal/util/ctxlog"
 )
 
 // A serverTraits holds the database-specific behavior that the sink depends on.
@@ -15,6 +18,9 @@ type serverTraits struct {
 	// endsTransactionsImplicitly is set if the database can end a transaction silently and keep executing statements. In MySQL,
 	// a deadlock rolls the transaction back, and statements such as CREATE TABLE commit it.
 	endsTransactionsImplicitly bool
+	// rowsOutliveRollback is set once rows were written to a table in which a second attempt would repeat them.
+	rowsOutliveRollback atomic.Bool
+	checkedEngines      atomic.Bool // rowsOutliveRollback is known
 }
 
 const (
@@ -69,6 +75,35 @@ func checkSameTransaction(ctx context.Context, tx *sql.Tx) error {
 		_, err = tx.ExecContext(ctx, setSavepointSQL)
 	}
 	return err
+}
+
+// commitIfIrreversible commits the transaction so far, including its unfinished commit token, if the sink writes to a
+// MySQL table that has neither transactions nor a key that would reject a repeated row. After a failure, the token then
+// stops the next attempt. Errors are ignored, because the sink's next statement also fails.
+func (s *serverTraits) commitIfIrreversible(ctx context.Context, tx *sql.Tx) {
+	if !s.endsTransactionsImplicitly {
+		return
+	}
+	if !s.checkedEngines.Load() {
+		const incompleteRollback = 1196
+		var code int
+		var keyless bool
+		_, _ = tx.ExecContext(ctx, "SAVEPOINT millrace_probe")
+		_, _ = tx.ExecContext(ctx, "ROLLBACK TO millrace_probe")
+		if tx.QueryRowContext(ctx, "SHOW WARNINGS").Scan(new(string), &code, new(string)) != nil || code != incompleteRollback {
+			return
+		}
+		err := tx.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM information_schema.tables t JOIN information_schema.engines USING (engine)
+			WHERE transactions <> 'YES' AND table_type = 'BASE TABLE' AND table_schema NOT IN ('mysql', 'performance_schema') AND (table_name = 'millrace_commits' OR
+			(SELECT COUNT(DISTINCT index_name) FROM information_schema.statistics s WHERE s.table_schema = t.table_schema AND s.table_name = t.table_name AND non_unique = 0) <= (auto_increment IS NOT NULL))`).Scan(&keyless)
+		s.rowsOutliveRollback.Store(keyless)
+		s.checkedEngines.Store(err == nil)
+		ctxlog.FromContext(ctx).Warn("sqlio: the sink writes to a table without transactions, such as MyISAM, so rows may not take effect exactly once; run ALTER TABLE ... ENGINE=InnoDB on its tables and on millrace_commits")
+	}
+	if s.rowsOutliveRollback.Load() && checkSameTransaction(ctx, tx) == nil {
+		_, _ = tx.ExecContext(ctx, "COMMIT")
+		_, _ = tx.ExecContext(ctx, setSavepointSQL)
+	}
 }
 
 // beginTransaction starts a transaction. The caller must call end after committing or rolling back.

@@ -73,7 +73,7 @@ func lookUpCommitTime(ctx context.Context, tx *sql.Tx, token string) (at string,
 func isCommitted(ctx context.Context, tx *sql.Tx, token string) (bool, error) {
 	at, err := lookUpCommitTime(ctx, tx, token)
 	if at == commitInProgress {
-		err = misuseError{fmt.Errorf(`an earlier attempt committed an unknown subset of the rows of this checkpoint, because the function that writes rows ended the transaction prematurely. In MySQL, CREATE, ALTER, DROP and TRUNCATE do that: remove them from the function. Then delete those rows, unless the function overwrites them, and run this statement to have all rows written again:
+		err = misuseError{fmt.Errorf(`an earlier attempt committed an unknown subset of the rows of this checkpoint, because the function that writes rows ended the transaction prematurely. In MySQL, CREATE, ALTER, DROP and TRUNCATE do that: remove them from the function. A table without transactions, such as MyISAM, has the same effect: convert it with ALTER TABLE ... ENGINE=InnoDB. Then delete those rows, unless the function overwrites them, and run this statement to have all rows written again:
 DELETE FROM millrace_commits WHERE token = '%s'`, token)}
 	}
 	return at != "", err

@@ -130,6 +130,7 @@ func (d *database[T]) writeBatchChunk(ctx context.Context, tx *sql.Tx, p batchCh
 	if err := insertCommitToken(ctx, tx, d.name, p.token, commitInProgress); err != nil {
 		return err
 	}
+	d.traits.Load().commitIfIrreversible(ctx, tx)
 	maxRows := d.MaxRows
 	if maxRows == 0 {
 		maxRows = d.traits.Load().defaultMaxRows
@@ -143,6 +144,7 @@ func (d *database[T]) writeBatchChunk(ctx context.Context, tx *sql.Tx, p batchCh
 			}
 		}
 		err := commitbuffer.CallWithRecover("the function that writes rows", func() error { return d.apply(ctx, tx, rows) })
+		d.traits.Load().commitIfIrreversible(ctx, tx)
 		if err == nil {
 			err = d.verifyTransaction(ctx, tx, p.token)
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -19,8 +20,7 @@ import (
 // key columns must be the table's primary key or a unique index, and fields of T. Columns without a field keep their
 // values or defaults.
 //
-// In MySQL, a conflict in any unique index causes an update, so a table with a second unique index on written columns
-// is rejected.
+// A conflict with the row of another key in a second unique index is an error.
 func Upsert[T any](table string, key ...string) Apply[T] {
 	u := &upserter{table: table, keyColumns: slices.Clone(key), rowType: reflect.TypeFor[T]()}
 	return func(ctx context.Context, tx *sql.Tx, rows []T) error {
@@ -141,8 +141,15 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 		}
 	}
 	if r.dialect == mysql {
-		p.onConflict = " ON DUPLICATE KEY UPDATE " + strings.Join(updates, ", ")
-		return p, checkUniqueIndexes(ctx, tx, u.table, key, r.quotedFieldColumns)
+		// MySQL updates the row that conflicts in any unique index. If that row has another key, the sum overflows, which
+		// is an error in every SQL mode.
+		var same []string
+		for _, column := range key {
+			same = append(same, fmt.Sprintf("%[1]s <=> VALUES(%[1]s)", column))
+		}
+		guard := fmt.Sprintf("%[1]s = IF(~0 + (NOT (%s)) > 0, %[1]s, NULL)", key[0], strings.Join(same, " AND "))
+		p.onConflict = " ON DUPLICATE KEY UPDATE " + guard + ", " + strings.Join(updates, ", ")
+		return p, checkKeyIsUnique(ctx, tx, u.table, key)
 	}
 	p.onConflict = " ON CONFLICT (" + strings.Join(key, ", ") + ") DO UPDATE SET " + strings.Join(updates, ", ")
 	if p.overriding != "" && len(key) == len(r.fields) { // an identity column cannot be updated
@@ -151,51 +158,22 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 	return p, nil
 }
 
-// checkUniqueIndexes verifies that MySQL's ON DUPLICATE KEY clause detects conflicts on exactly the given key columns.
-// Otherwise MySQL would silently insert duplicates or update the row of another key.
-func checkUniqueIndexes(ctx context.Context, tx *sql.Tx, table string, key, written []string) error {
-	var schema any
-	if s, name, qualified := strings.Cut(table, "."); qualified {
-		schema, table = s, name
+// checkKeyIsUnique verifies that MySQL has a unique index on exactly the key columns. Otherwise it would silently insert
+// duplicates.
+func checkKeyIsUnique(ctx context.Context, tx *sql.Tx, table string, key []string) error {
+	args := []any{nil, table, len(key), len(key)}
+	if schema, name, qualified := strings.Cut(table, "."); qualified {
+		args[0], args[1] = schema, name
 	}
-	rows, err := tx.QueryContext(ctx, `SELECT index_name, COALESCE(column_name, ''), sub_part IS NOT NULL FROM information_schema.statistics
-		WHERE table_schema = COALESCE(?, DATABASE()) AND table_name = ? AND non_unique = 0`, schema, table)
-	if err != nil {
-		return err
+	for _, column := range key {
+		args = append(args, strings.ReplaceAll(column[1:len(column)-1], "``", "`"))
 	}
-	defer rows.Close()
-	type counts struct{ columns, inKey, written int }
-	indexes := map[string]counts{}
-	for rows.Next() {
-		var index, column string
-		var prefix bool
-		if err := rows.Scan(&index, &column, &prefix); err != nil {
-			return err
-		}
-		c := indexes[index]
-		c.columns++
-		if slices.Contains(key, mysql.quote(column)) && !prefix {
-			c.inKey++
-		}
-		if column == "" || slices.Contains(written, mysql.quote(column)) { // an index on an expression has no column name, and may depend on any column
-			c.written++
-		}
-		indexes[index] = c
-	}
-	if err := rows.Err(); err != nil {
-		return err
-	}
-	found := false
-	for index, c := range indexes {
-		if c.inKey < len(key) && c.written > 0 {
-			return fmt.Errorf("the unique index %q differs from the key, so MySQL could update the row of another key; use its columns as the key, drop it, or write your own Apply", index)
-		}
-		found = found || c.inKey == len(key) && c.columns == len(key)
-	}
-	if !found {
+	err := tx.QueryRowContext(ctx, `SELECT 1 FROM information_schema.statistics WHERE table_schema = COALESCE(?, DATABASE()) AND table_name = ? AND non_unique = 0
+		GROUP BY index_name HAVING COUNT(*) = ? AND ? = SUM(sub_part IS NULL AND column_name IN (?`+strings.Repeat(", ?", len(key)-1)+"))", args...).Scan(new(int))
+	if errors.Is(err, sql.ErrNoRows) {
 		return fmt.Errorf("no primary key or unique index consists of %s; create one", strings.Join(key, ", "))
 	}
-	return nil
+	return err
 }
 
 // maxParameters is the number of parameters at which a buffered multi-row statement is executed. It is far below the
@@ -275,6 +253,9 @@ func (b *upsertBatch) whereKey(ctx context.Context, row any) (string, []any, err
 	return " FROM " + b.fromClause + " WHERE " + strings.Join(conditions, " AND "), p.args, b.flush(ctx)
 }
 
+// guardOverflow matches the error of the guard in a MySQL upsert.
+var guardOverflow = regexp.MustCompile(`out of range in '\(?~\(?0\)? \+`)
+
 func (b *upsertBatch) flush(ctx context.Context) error {
 	if len(b.tuples) == 0 {
 		return nil
@@ -283,5 +264,8 @@ func (b *upsertBatch) flush(ctx context.Context) error {
 	_, err := b.tx.ExecContext(ctx, statement, b.params.args...)
 	b.params.args, b.tuples = nil, nil
 	clear(b.bufferedKeys)
+	if err != nil && b.dialect == mysql && guardOverflow.MatchString(err.Error()) {
+		return errors.New("a row conflicts with the row of another key in a unique index that differs from the key; use the columns of that index as the key, drop the index, or correct the stored row")
+	}
 	return err
 }

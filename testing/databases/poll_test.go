@@ -97,3 +97,20 @@ func TestDrainWaitsForRowsWithinTheDelay(t *testing.T) {
 		t.Error("the backlog is not reported as read")
 	}
 }
+
+func TestPollRejectsATiedRowWithANullKey(t *testing.T) {
+	everyDialect(t, func(t *testing.T, db testDatabase) {
+		db.exec(t, "CREATE TABLE events (id INT, k INT, version INT)", "INSERT INTO events VALUES (1, 1, 5)")
+		opts := sqlio.PollOptions{Table: "events", Column: "version", Key: []string{"k"}, Delay: -1}
+		resumed := newPoller(t, db, opts)
+		resumed.advance(time.Second, 1)
+		db.exec(t, "INSERT INTO events VALUES (2, NULL, 5), (3, 3, 5)")
+		for _, p := range []*poller{resumed, newPoller(t, db, opts)} {
+			p.Reader.(source.Clocked).AdvanceProcessingTime(p.now)
+			_, err := p.Read(t.Context(), 100, func(*item, model.Timestamp) {})
+			wantError(t, err, "a row has NULL")
+		}
+		opts.Table, opts.Query = "", "SELECT * FROM events WHERE k IS NOT NULL"
+		newPoller(t, db, opts).advance(time.Second, 1, 3)
+	})
+}

@@ -42,7 +42,8 @@ func Poll[T any](p *model.Pipeline, db *sql.DB, opts PollOptions, transformOpts 
 
 // PollSource returns an unbounded source of the rows of a table or query, in the order of Column and Key, starting
 // with the lowest. It has one split, whose position is the Column and Key of the last emitted row. An updated row is
-// emitted again if its Column has increased.
+// emitted again if its Column has increased. Once the source notices that rows change within Delay, it keeps the versions
+// that each poll sees in memory, up to 100,000, and emits them after Delay even if they have been overwritten.
 //
 // Polling cannot detect the following, and silently misses them:
 //   - a row that becomes visible more than Delay after a row that sorts above it, because of a long transaction, a
@@ -101,9 +102,18 @@ func (s *pollSource[T]) Open(ctx context.Context, split source.Split) (source.Re
 // committed once PollOptions.Delay has passed.
 // Because the delay is measured on the reader's clock alone, it works for columns of any type.
 type polledUpperBound struct {
-	pollNumber    int // sequence number, from 1
-	highestCursor cursor
-	polledAt      model.Timestamp // first processing time after the poll; MaxTimestamp until the clock advances
+	pollNumber        int // sequence number, from 1
+	highestCursor     cursor
+	newRows, seenRows int             // rows since the previous bound, and how many of them are in pollReader.seen
+	polledAt          model.Timestamp // first processing time after the poll; MaxTimestamp until the clock advances
+}
+
+// maxSeenRows limits the row versions that a pollReader keeps until PollOptions.Delay has passed.
+const maxSeenRows = 100_000
+
+type seenRow[T any] struct {
+	row    T
+	cursor cursor
 }
 
 // A pollReader reads a growing table. It polls for the highest cursor, waits for PollOptions.Delay, and then extends
@@ -118,6 +128,11 @@ type pollReader[T any] struct {
 	pendingBounds                    []polledUpperBound // oldest first
 	currentBound, lastExhaustedBound polledUpperBound   // the end of the current range, and of the last exhausted range
 	backlogPollNumber                int                // sequence number of the poll made by MarkBacklog
+
+	// A row that changes more often than PollOptions.Delay is always above the range that is read.
+	expectedDone int64        // progress.Done at the end of the current range, according to the polls
+	keepsRows    bool         // a range has had fewer rows than its polls counted
+	seen         []seenRow[T] // in cursor order
 }
 
 // AdvanceProcessingTime implements [source.Clocked].
@@ -136,19 +151,65 @@ func (r *pollReader[T]) poll(ctx context.Context) error {
 	if err != nil {
 		return r.input.wrapError(err)
 	}
+	var n int64
+	before := len(r.seen)
 	if highest != nil {
-		n, err := r.paginator.countRows(ctx, r.highestCursor, highest)
+		if n, err = r.paginator.countRows(ctx, r.highestCursor, highest); err == nil && r.keepsRows && before < maxSeenRows {
+			r.seen, err = r.appendRange(ctx, r.seen, r.highestCursor, highest, maxSeenRows-before)
+		}
 		if err != nil {
 			return r.input.wrapError(err)
 		}
 		r.highestCursor, r.progress.Total = highest, r.progress.Total+n
 	}
 	r.pollCount++
-	m := polledUpperBound{r.pollCount, r.highestCursor, model.MaxTimestamp}
+	m := polledUpperBound{r.pollCount, r.highestCursor, int(n), len(r.seen) - before, model.MaxTimestamp}
 	if r.delay < 0 {
 		m.polledAt = r.now
 	}
 	r.pendingBounds, r.nextPoll = append(r.pendingBounds, m), r.now.Add(r.pollInterval)
+	return nil
+}
+
+// appendRange appends the first rows of (after, through] without moving the reader.
+func (r *pollReader[T]) appendRange(ctx context.Context, rows []seenRow[T], after, through cursor, limit int) ([]seenRow[T], error) {
+	page := pageReader[T]{paginator: r.paginator, pageRows: limit, position: position{After: after, Through: through}}
+	err := page.fetchPage(ctx)
+	for i, row := range page.rows {
+		rows = append(rows, seenRow[T]{row, page.cursors[i*len(through):][:len(through)]})
+	}
+	return rows, err
+}
+
+// loadRange loads the current range as one page, and merges in the seen rows that have since been overwritten or
+// deleted. A range that is too large is left to the pageReader, without those rows.
+func (r *pollReader[T]) loadRange(ctx context.Context, seen []seenRow[T]) error {
+	current, err := r.appendRange(ctx, nil, r.After, r.Through, 2*maxSeenRows)
+	if err != nil || len(current) == 2*maxSeenRows {
+		return r.input.wrapError(err)
+	}
+	indexes := map[string]int{} // from 1
+	for i, s := range seen {
+		indexes[fmt.Sprintf("%#v", s.cursor)] = i + 1
+	}
+	r.rows, r.cursors, r.nextRowIndex, r.isLastPage = r.rows[:0], r.cursors[:0], 0, true
+	at, next := r.After, 0
+	addGone := func(end int) { // these rows do not advance the position, because a row that committed late may sort below them
+		for ; next < end; next++ {
+			if at == nil {
+				at = seen[next].cursor // no row is below it
+			}
+			r.rows, r.cursors = append(r.rows, seen[next].row), append(r.cursors, at...)
+		}
+	}
+	for _, c := range current {
+		if i := indexes[fmt.Sprintf("%#v", c.cursor)]; i > 0 {
+			addGone(i - 1)
+			next = i
+		}
+		r.rows, r.cursors, at = append(r.rows, c.row), append(r.cursors, c.cursor...), c.cursor
+	}
+	addGone(len(seen))
 	return nil
 }
 
@@ -166,17 +227,26 @@ func (r *pollReader[T]) Read(ctx context.Context, limit int, emit func(*T, model
 			return source.Status{}, err
 		}
 	}
+	var seen []seenRow[T]
 	if r.isExhausted() {
 		for r.nextBoundReadableAt() <= r.now {
 			r.currentBound, r.pendingBounds = r.pendingBounds[0], r.pendingBounds[1:]
+			r.expectedDone += int64(r.currentBound.newRows)
+			seen, r.seen = append(seen, r.seen[:r.currentBound.seenRows]...), r.seen[r.currentBound.seenRows:]
 		}
 		if r.currentBound.highestCursor != nil && !r.currentBound.highestCursor.equal(r.Through) {
 			r.Through, r.isLastPage = r.currentBound.highestCursor, false
 		}
 	}
+	if len(seen) > 0 {
+		if err := r.loadRange(ctx, seen); err != nil {
+			return source.Status{}, err
+		}
+	}
 	if err := r.emitRows(ctx, limit, emit); err != nil || !r.isExhausted() {
 		return source.Status{}, err
 	}
+	r.keepsRows, r.expectedDone = r.keepsRows || r.delay > 0 && r.progress.Done < r.expectedDone, r.progress.Done
 	if r.lastExhaustedBound = r.currentBound; r.highestCursor.equal(r.Through) {
 		r.progress.Total = r.progress.Done // counted rows may have been updated or deleted since
 	}

@@ -1,6 +1,8 @@
 package databases_test
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -112,5 +114,44 @@ func TestPollRejectsATiedRowWithANullKey(t *testing.T) {
 		}
 		opts.Table, opts.Query = "", "SELECT * FROM events WHERE k IS NOT NULL"
 		newPoller(t, db, opts).advance(time.Second, 1, 3)
+	})
+}
+
+func TestPollEmitsARowThatChangesMoreOftenThanTheDelay(t *testing.T) {
+	type event struct{ ID, Version int64 }
+	everyDialect(t, func(t *testing.T, db testDatabase) {
+		db.exec(t, "CREATE TABLE events (id INT PRIMARY KEY, version INT)", "INSERT INTO events VALUES (0, 0)")
+		src := sqlio.PollSource[event](db.DB, sqlio.PollOptions{Table: "events", Column: "version", Key: []string{"id"}})
+		splits, err := src.Splits(t.Context(), 1)
+		check(t, err)
+		r, err := src.Open(t.Context(), splits[0])
+		check(t, err)
+		var got []event
+		var hot, others int
+		const seconds = 40
+		for second := 1; second <= seconds+10; second++ {
+			if second <= seconds {
+				db.exec(t, fmt.Sprintf("UPDATE events SET version = %d WHERE id = 0", 10*second), fmt.Sprintf("INSERT INTO events VALUES (%d, %d)", second, 10*second+second%3-1))
+			}
+			if second == 20 {
+				r, err = src.Open(t.Context(), r.Position())
+				check(t, err)
+			}
+			for tick := range 100 {
+				r.(source.Clocked).AdvanceProcessingTime(model.Timestamp(0).Add(time.Duration(second)*time.Second + time.Duration(tick)))
+				_, err := r.Read(t.Context(), 1, func(e *event, _ model.Timestamp) {
+					if got = append(got, *e); e.ID > 0 {
+						others++
+					} else if second <= seconds {
+						hot++
+					}
+				})
+				check(t, err)
+			}
+		}
+		ordered := slices.IsSortedFunc(got, func(a, b event) int { return cmp.Or(cmp.Compare(a.Version, b.Version), cmp.Compare(a.ID, b.ID)) })
+		if hot < 10 || others != seconds || !ordered || !slices.Contains(got, event{0, 10 * seconds}) || len(slices.Compact(slices.Clone(got))) != len(got) {
+			t.Errorf("got %d versions of the row while it changed, and %d other rows: %v", hot, others, got)
+		}
 	})
 }

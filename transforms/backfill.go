@@ -21,7 +21,8 @@ import (
 // source is kept if its event time is at or after the cut-over time. The sources may therefore overlap. No event is
 // lost if the history source has all events before the cut-over time and the live source has all remaining events. The
 // cut-over time must be fixed: a checkpoint taken with a different cut-over time is rejected. A live element without an
-// event time is an error.
+// event time is an error. So is discarding a live element that the history source cannot have: an event that occurred
+// while the job was running, because the cut-over time was in the future, or a snapshot row of a PostgreSQL change source.
 //
 // Until the history source is exhausted, the merged watermark is that source's watermark, capped at the cut-over time.
 // The merged watermark then advances to the cut-over time, even if the live source has no elements, and follows the
@@ -50,12 +51,15 @@ func readPeriod[T any](p *model.Pipeline, src source.Source[T], span period) mod
 	}
 	cutover := model.TimestampOf(span.cutover)
 	all := read[T](p, name, &periodSource[T]{span, src}, nil)
+	started := model.TimestampOf(time.Now())
 	return Do(all, func(_ context.Context, e model.Element[T], out Output[T]) error {
 		if span.afterCutover && e.Timestamp == model.NoTimestamp {
 			return errors.New("an element of the live source has no event time, so it cannot be compared with the cut-over time; assign event times with source.WithEventTime")
 		}
 		if (e.Timestamp >= cutover) == span.afterCutover {
 			out.Emit(e.Value)
+		} else if span.afterCutover {
+			return span.checkDiscarded(e.Timestamp, started)
 		}
 		return nil
 	}, model.Name(filter))
@@ -71,6 +75,20 @@ type period struct {
 	}
 	cutover      time.Time
 	afterCutover bool
+}
+
+// checkDiscarded returns an error if discarding a live element with the event time t loses data. Event times in the
+// future are accepted, because a history of generated or planned events may contain them.
+func (s *period) checkDiscarded(t, started model.Timestamp) error {
+	if t > started && t <= model.TimestampOf(time.Now()) {
+		return fmt.Errorf("the cut-over time %v was in the future when the job started, so the history source lacks the live event at %v; start without the checkpoint, and with a cut-over time in the past", model.TimestampOf(s.cutover), t)
+	}
+	if t == 0 && model.TimestampOf(s.cutover) < started { // pgio stamps snapshot rows with the Unix epoch
+		if d, ok := source.As[source.Described](s.inner); ok && strings.HasPrefix(d.Describe(), "PostgreSQL table ") {
+			return errors.New("the live source starts with a snapshot, whose rows have no time of their own and would be discarded with all changes since the cut-over time; read that source without Backfill, or assign event times from a column with source.WithEventTime")
+		}
+	}
+	return nil
 }
 
 // Unwrap lets [source.As] find the optional interfaces of the wrapped source.

@@ -155,3 +155,27 @@ func TestBackfillRejectsLiveElementsWithoutEventTime(t *testing.T) {
 		t.Errorf("got %v, want an error about the event time", err)
 	}
 }
+
+func TestBackfillRejectsEventsBetweenTheStartAndAFutureCutover(t *testing.T) {
+	run := func(cutover time.Time, at func(int64) model.Timestamp) ([]int64, error) {
+		var p model.Pipeline
+		live := source.WithEventTime(source.Sequence{To: 1}, at, source.Monotonic())
+		return direct.Collect(t.Context(), transforms.Flatten(transforms.Backfill(&p, source.Sequence{}, live, cutover)))
+	}
+	now := func(int64) model.Timestamp {
+		first := model.TimestampOf(time.Now())
+		for model.TimestampOf(time.Now()) == first { // the event must follow the start, even with a coarse clock
+		}
+		return model.TimestampOf(time.Now())
+	}
+	future := time.Now().Add(48 * time.Hour)
+	if _, err := run(future, now); err == nil || !strings.Contains(err.Error(), "cut-over time in the past") {
+		t.Errorf("got %v, want an error about the cut-over time", err)
+	}
+	if got, err := run(backfillStart, now); err != nil || len(got) != 1 {
+		t.Errorf("with a cut-over time in the past: got %v, %v", got, err)
+	}
+	if _, err := run(future, func(int64) model.Timestamp { return model.TimestampOf(future.Add(-time.Hour)) }); err != nil {
+		t.Errorf("with planned events: %v", err)
+	}
+}

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/io/kafkaio"
+	"github.com/millrace/millrace/io/pgio"
 	"github.com/millrace/millrace/io/sqlio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -246,4 +247,33 @@ func TestSourcesSurviveServerCrashes(t *testing.T) {
 			t.Logf("%d crashes", len(crashed))
 		})
 	}
+}
+
+func TestBackfillRejectsTheSnapshotOfAChangeSource(t *testing.T) {
+	db := newDatabase(t, "pgx")
+	db.exec(t, "CREATE TABLE events (id BIGINT PRIMARY KEY)", "INSERT INTO events VALUES (7)")
+	run := func(slot string, wrap func(source.Source[pgio.Change[item]]) source.Source[pgio.Change[item]]) error {
+		t.Cleanup(func() { // the server releases the slot shortly after the job ends
+			for range 100 {
+				if _, err := db.Exec("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1", slot); err == nil {
+					break
+				}
+				time.Sleep(50 * time.Millisecond)
+			}
+			_, _ = db.Exec("DROP PUBLICATION " + slot)
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		var p model.Pipeline
+		live := wrap(pgio.NewSource[item](pgio.Options{URL: db.dsn, Table: "events", Slot: slot}))
+		_, changes := transforms.Backfill(&p, source.Sequence{}, live, time.Unix(epoch, 0))
+		transforms.ForEachElement(changes, func(context.Context, model.Element[pgio.Change[item]]) error { return errors.New("the row arrived") })
+		_, err := direct.Runner{Checkpoints: direct.Checkpoints{Dir: t.TempDir()}, Restart: restart.None{}}.Run(ctx, &p)
+		return err
+	}
+	type changes = source.Source[pgio.Change[item]]
+	wantError(t, run("backfill_plain", func(s changes) changes { return s }), "source.WithEventTime")
+	wantError(t, run("backfill_timed", func(s changes) changes {
+		return source.WithEventTime(s, func(c pgio.Change[item]) model.Timestamp { return at(c.Row) }, source.Monotonic())
+	}), "the row arrived")
 }

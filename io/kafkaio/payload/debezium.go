@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
@@ -81,15 +82,14 @@ func (e *Envelope[T]) decodeJSON(d *jsondecode.Decoder, b []byte) error {
 // that do not refer to a single row, are errors.
 //
 // Debezium sends a placeholder for a large column that an update did not change (TOAST in PostgreSQL, LOB in Oracle).
-// If a column of T contains the placeholder and the event's Before row does not supply the value, the record is an
-// error, because UpsertTable would overwrite the stored value with the placeholder. Use [DebeziumPartialRow] for such
-// tables.
+// If the event's Before row does not supply the value, the placeholder stays in the row and a warning is logged once.
+// UpsertTable would overwrite the stored value with it, so replace it yourself or use [DebeziumTable].
 func DebeziumRow[T any](f Format[Envelope[T]]) func(context.Context, kafkaio.Record) (model.KV[string, *T], error) {
 	return debeziumRow(f, false)
 }
 
-// DebeziumPartialRow is like [DebeziumRow], but leaves the placeholders of unchanged columns in the row, for
-// [DebeziumTable] to replace:
+// DebeziumPartialRow is like [DebeziumRow], but does not warn about placeholders. Replace them yourself, or with
+// [DebeziumTable]:
 //
 //	rows := transforms.TryMap(records, payload.DebeziumPartialRow(payload.JSON[payload.Envelope[Article]]()))
 //	articles := payload.DebeziumTable(rows, time.Hour)
@@ -119,6 +119,7 @@ func DebeziumTable[T any](rows model.PCollection[model.KV[string, *T]], lateness
 func debeziumRow[T any](f Format[Envelope[T]], partial bool) func(context.Context, kafkaio.Record) (model.KV[string, *T], error) {
 	columns := placeholderColumnsOf(reflect.TypeFor[T]())
 	var keys keySchemaMonitor
+	var warn sync.Once
 	return func(ctx context.Context, r kafkaio.Record) (model.KV[string, *T], error) {
 		change, err := f.Row(ctx, r)
 		keys.observe(ctx, r.Topic, change.Key)
@@ -142,7 +143,10 @@ func debeziumRow[T any](f Format[Envelope[T]], partial bool) func(context.Contex
 		}
 		before := change.Value.Before
 		if column := columns.fillFromBeforeImage(reflect.ValueOf(change.Value.After), reflect.ValueOf(before)); column != "" && !partial {
-			return row, recordError(&r, "value", fmt.Errorf("column %s has the placeholder %s for an unchanged TOAST or LOB value, which would overwrite the stored value; use payload.DebeziumPartialRow and payload.DebeziumTable instead of DebeziumRow and UpsertTable", column, unavailableValuePlaceholder))
+			warn.Do(func() {
+				ctxlog.FromContext(ctx).Warn("a row has Debezium's placeholder for an unchanged TOAST or LOB value, which would overwrite the stored value in an UpsertTable; use payload.DebeziumPartialRow, and replace the placeholder with payload.DebeziumTable or your own code",
+					"topic", r.Topic, "partition", r.Partition, "offset", r.Offset, "column", column, "placeholder", unavailableValuePlaceholder)
+			})
 		}
 		row.Value = change.Value.After
 		return row, nil

@@ -1,6 +1,7 @@
 package payload_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/kafkaio/payload"
+	"github.com/millrace/millrace/model"
 )
 
 const unavailable = "__debezium_unavailable_value"
@@ -43,13 +45,25 @@ func changeOf(op string, before, after map[string]any) kafkaio.Record {
 	return kafkaio.Record{Key: []byte("1"), Value: value}
 }
 
-func TestAPlaceholderIsNeverReturnedAsAValue(t *testing.T) {
-	row := payload.DebeziumRow(payload.JSON[payload.Envelope[article]]())
+// A program may replace placeholders itself, so they are not errors.
+func TestAPlaceholderIsReturnedWithAWarning(t *testing.T) {
+	format := payload.JSON[payload.Envelope[article]]()
+	row := payload.DebeziumRow(format)
 	for column, v := range toastable() {
 		stored, update := map[string]any{"title": "a", column: v[0]}, map[string]any{"title": "a", column: v[1]}
 		for _, before := range []map[string]any{nil, {"title": "a", column: nil}, update} {
-			_, err := row(t.Context(), changeOf("u", before, update))
-			wantError(t, err, "unchanged TOAST", "payload.DebeziumTable")
+			ctx, log := logged(t)
+			change := changeOf("u", before, update)
+			sent, _ := format.Value(ctx, change)
+			warning := payload.DebeziumRow(format)
+			for _, row := range []func(context.Context, kafkaio.Record) (model.KV[string, *article], error){warning, warning, payload.DebeziumPartialRow(format)} {
+				if got, err := row(ctx, change); err != nil || !equal(got.Value, sent.After) {
+					t.Errorf("%s: got %v, %v", column, got.Value, err)
+				}
+			}
+			if strings.Count(log.String(), "unchanged TOAST") != 1 {
+				t.Errorf("%s: want one warning, got: %s", column, log)
+			}
 		}
 		want, _ := row(t.Context(), changeOf("c", nil, stored))
 		if got, err := row(t.Context(), changeOf("u", stored, update)); err != nil || !equal(got, want) {

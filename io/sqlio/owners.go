@@ -1,11 +1,13 @@
 package sqlio
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
 	"hash/maphash"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"weak"
@@ -13,17 +15,13 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// rememberedKeys is the minimum number of recently written keys whose owners are known. It covers a transaction.
-const rememberedKeys = maxTransactionRows
-
 var hashSeed = maphash.MakeSeed()
 
-// keyOwners records which element was last written to each database key, so that an element that leaves a key does not
-// delete its successor. Comparing the stored row with the old row would not suffice, because they also differ after
-// rounding, a trigger or an upgrade of the program.
+// keyOwners records which element was last written to each recent key, so that an element that leaves a key does not
+// delete its successor. Comparing the stored row with the old row would not suffice: rounding or an upgrade changes it.
 type keyOwners struct {
 	mu            sync.Mutex
-	recent, older map[uint64]keyOwner // by the hash of the key
+	recent, older map[string]keyOwner // each has at most as many keys as a transaction has rows
 }
 
 type keyOwner struct {
@@ -43,53 +41,52 @@ func identify(element any) uint64 {
 	return maphash.Bytes(hashSeed, encoded)
 }
 
-// apply applies a change, given pointers to its rows and elements. The old ones are nil for an insert, and the new
-// ones for a deletion.
-func (o *keyOwners) apply(ctx context.Context, b *upsertBatch, oldRow, newRow, oldElement, newElement any) (err error) {
+// apply applies a change, given pointers to its old and new rows and elements, which are nil if it has none.
+func (o *keyOwners) apply(ctx context.Context, b *upsertBatch, oldRow, newRow, oldElement, newElement any) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	var key string
-	if newRow != nil {
-		if key, err = b.keyOf(newRow); err != nil {
-			return err
-		}
+	if newRow == nil {
+		return o.release(ctx, b, oldRow, oldElement, "")
 	}
-	if oldRow != nil {
-		if oldKey, _ := b.keyOf(oldRow); oldKey != key { // a NULL key matches no row
-			err = o.release(ctx, b, maphash.String(hashSeed, oldKey), oldRow, identify(oldElement))
-		}
+	key, err := b.keyOf(newRow)
+	if err == nil && oldRow != nil {
+		err = o.release(ctx, b, oldRow, oldElement, key)
 	}
-	if err != nil || newRow == nil {
-		return err
-	}
-	if o.recent == nil || len(o.recent) >= rememberedKeys {
-		o.recent, o.older = map[uint64]keyOwner{}, o.recent
-	}
-	o.recent[maphash.String(hashSeed, key)] = keyOwner{identify(newElement), weak.Make(b.tx)}
-	return b.upsert(ctx, newRow)
-}
-
-// release deletes the row of an element, unless another element now owns its key.
-func (o *keyOwners) release(ctx context.Context, b *upsertBatch, key uint64, row any, element uint64) error {
-	where, args, err := b.whereKey(ctx, row)
 	if err != nil {
 		return err
 	}
-	owner, known := o.recent[key]
-	if !known {
-		owner, known = o.older[key]
+	if o.recent == nil || len(o.recent) >= maxTransactionRows {
+		o.recent, o.older = map[string]keyOwner{}, o.recent
 	}
-	if known && owner.element != element {
-		if owner.tx == weak.Make(b.tx) {
-			return nil
+	o.recent[key] = keyOwner{identify(newElement), weak.Make(b.tx)}
+	return b.upsert(ctx, newRow)
+}
+
+// release deletes an element's old row, unless the element keeps its key or another element now owns that key.
+func (o *keyOwners) release(ctx context.Context, b *upsertBatch, row, element any, newKey string) error {
+	key, err := b.keyOf(row)
+	if newKey != "" && (err != nil || key == newKey) {
+		return err
+	}
+	if err := b.flush(ctx); err != nil {
+		return err
+	}
+	p, where := statementArgs{dialect: b.dialect}, " FROM "+b.fromClause+" WHERE 1 = 1"
+	_, identifiable := element.(interface{ AnyKey() any }) // the old row of a CDC source may have only its key
+	for i, f := range b.fields {
+		if slices.Contains(b.keyFieldIndexes, i) {
+			where += " AND " + b.quotedFieldColumns[i] + " = " + p.bind(b.fieldValue(row, i))
+		} else if !reflect.ValueOf(row).Elem().FieldByIndex(f.index).IsZero() {
+			identifiable = true
 		}
-		// The owner's transaction may have failed, or another worker may have written the key since.
-		stored := reflect.New(reflect.TypeOf(row).Elem()).Interface()
-		err := b.tx.QueryRowContext(ctx, "SELECT "+strings.Join(b.quotedFieldColumns, ", ")+where, args...).Scan(b.scanDestinations(stored)...)
-		if err != nil || !reflect.DeepEqual(stored, row) {
+	}
+	if owner := cmp.Or(o.recent[key], o.older[key]); identifiable && owner != (keyOwner{}) && owner.element != identify(element) {
+		// An earlier transaction may have failed, or another worker may have written the key since.
+		stored, query := reflect.New(reflect.TypeOf(row).Elem()).Interface(), "SELECT "+strings.Join(b.quotedFieldColumns, ", ")+where
+		if owner.tx == weak.Make(b.tx) || b.tx.QueryRowContext(ctx, query, p.args...).Scan(b.scanDestinations(stored)...) != nil || !reflect.DeepEqual(stored, row) {
 			return nil // a row may not be scannable; the sink detects a failed transaction
 		}
 	}
-	_, err = b.tx.ExecContext(ctx, "DELETE"+where, args...)
+	_, err = b.tx.ExecContext(ctx, "DELETE"+where, p.args...)
 	return err
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -38,25 +37,23 @@ func Upsert[T any](table string, key ...string) Apply[T] {
 // UpsertChanges is like [Upsert] for the output of [transforms.Changes], and also applies deletions. Its function
 // argument converts each changed value to a table row. An update that changes the key columns deletes the old row.
 //
-// Rows may exchange keys: a deletion is skipped if another row has since been written to its key. The rows of recently
-// written keys are remembered only in memory. If a restart may separate the changes of an exchange, or rows share a key
-// for longer, make the database key the key of a model.KV upstream of Changes, which stores such rows in state.
+// A deletion is skipped if another row has since been written to its key, but a restart forgets such rows. If keys pass
+// between rows, make the database key the key of a model.KV upstream of Changes, which keeps them in state.
 func UpsertChanges[T, R any](table string, row func(T) R, key ...string) Apply[transforms.Change[T]] {
 	if row == nil {
 		return nil // the sink reports a construction error
 	}
 	u := &upserter{table: table, keyColumns: slices.Clone(key), rowType: reflect.TypeFor[R]()}
-	owners := new(keyOwners)
 	return func(ctx context.Context, tx *sql.Tx, changes []transforms.Change[T]) error {
 		return u.apply(ctx, tx, func(b *upsertBatch) (err error) {
 			for i := range changes {
 				switch c := &changes[i]; c.Kind {
 				case transforms.Insert:
-					err = owners.apply(ctx, b, nil, new(row(c.New)), nil, &c.New)
+					err = u.owners.apply(ctx, b, nil, new(row(c.New)), nil, &c.New)
 				case transforms.Update:
-					err = owners.apply(ctx, b, new(row(c.Old)), new(row(c.New)), &c.Old, &c.New)
+					err = u.owners.apply(ctx, b, new(row(c.Old)), new(row(c.New)), &c.Old, &c.New)
 				case transforms.Delete:
-					err = owners.apply(ctx, b, new(row(c.Old)), nil, &c.Old, nil)
+					err = u.owners.apply(ctx, b, new(row(c.Old)), nil, &c.Old, nil)
 				default:
 					err = fmt.Errorf("invalid change kind %v; use transforms.Insert, Update or Delete", c.Kind)
 				}
@@ -73,6 +70,7 @@ type upserter struct {
 	table      string
 	keyColumns []string
 	rowType    reflect.Type
+	owners     keyOwners
 	plan       atomic.Pointer[upsertPlan] // cleared after an error, because the table may have changed
 }
 
@@ -124,13 +122,6 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 		}
 		p.keyFieldIndexes, key = append(p.keyFieldIndexes, i), append(key, r.quotedFieldColumns[i])
 	}
-	if r.dialect == postgres {
-		err := tx.QueryRowContext(ctx, `SELECT COALESCE(MIN(' OVERRIDING SYSTEM VALUE'), '') FROM pg_attribute
-			WHERE attrelid = $1::text::regclass AND attidentity = 'a'`, r.fromClause).Scan(&p.overriding)
-		if err != nil {
-			return nil, fmt.Errorf("finding the identity columns: %w", err)
-		}
-	}
 	assignment := "%[1]s = excluded.%[1]s"
 	if r.dialect == mysql {
 		assignment = "%[1]s = VALUES(%[1]s)" // MariaDB lacks the row alias of MySQL 8
@@ -143,19 +134,19 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 	if r.dialect == mysql {
 		// MySQL updates the row that conflicts in any unique index. If that row has another key, the sum overflows, which
 		// is an error in every SQL mode.
-		var same []string
-		for _, column := range key {
-			same = append(same, fmt.Sprintf("%[1]s <=> VALUES(%[1]s)", column))
-		}
-		guard := fmt.Sprintf("%[1]s = IF(~0 + (NOT (%s)) > 0, %[1]s, NULL)", key[0], strings.Join(same, " AND "))
+		guard := fmt.Sprintf("%[1]s = IF(~0 + (NOT ((%s, 0) <=> (VALUES(%s), 0))) > 0, %[1]s, NULL)", key[0], strings.Join(key, ", "), strings.Join(key, "), VALUES("))
 		p.onConflict = " ON DUPLICATE KEY UPDATE " + guard + ", " + strings.Join(updates, ", ")
 		return p, checkKeyIsUnique(ctx, tx, u.table, key)
 	}
-	p.onConflict = " ON CONFLICT (" + strings.Join(key, ", ") + ") DO UPDATE SET " + strings.Join(updates, ", ")
-	if p.overriding != "" && len(key) == len(r.fields) { // an identity column cannot be updated
-		p.onConflict = " ON CONFLICT (" + strings.Join(key, ", ") + ") DO NOTHING"
+	if r.dialect == postgres {
+		err = tx.QueryRowContext(ctx, "SELECT COALESCE(MIN(' OVERRIDING SYSTEM VALUE'), '') FROM pg_attribute WHERE attrelid = $1::text::regclass AND attidentity = 'a'", r.fromClause).Scan(&p.overriding)
 	}
-	return p, nil
+	action := "UPDATE SET " + strings.Join(updates, ", ")
+	if p.overriding != "" && len(key) == len(r.fields) { // an identity column cannot be updated
+		action = "NOTHING"
+	}
+	p.onConflict = " ON CONFLICT (" + strings.Join(key, ", ") + ") DO " + action
+	return p, err
 }
 
 // checkKeyIsUnique verifies that MySQL has a unique index on exactly the key columns. Otherwise it would silently insert
@@ -198,8 +189,8 @@ func (b *upsertBatch) fieldValue(row any, field int) any {
 		// Drivers may store Time.String, which cannot be parsed if the zone has no name, as after a checkpoint.
 		converted, _ := driver.DefaultParameterConverter.ConvertValue(v.Interface())
 		if t, ok := converted.(time.Time); ok {
-			if _, err := time.Parse("MST", t.Format("MST")); err != nil {
-				_, offset := t.Zone()
+			name, offset := t.Zone()
+			if _, err := time.Parse("MST", name); err != nil {
 				return t.In(time.FixedZone("LOC", offset))
 			}
 		}
@@ -243,19 +234,6 @@ func (b *upsertBatch) upsert(ctx context.Context, row any) error {
 	return nil
 }
 
-// whereKey flushes the batch, and returns the FROM and WHERE clauses that select the key of a row.
-func (b *upsertBatch) whereKey(ctx context.Context, row any) (string, []any, error) {
-	p := statementArgs{dialect: b.dialect}
-	var conditions []string
-	for _, i := range b.keyFieldIndexes {
-		conditions = append(conditions, b.quotedFieldColumns[i]+" = "+p.bind(b.fieldValue(row, i)))
-	}
-	return " FROM " + b.fromClause + " WHERE " + strings.Join(conditions, " AND "), p.args, b.flush(ctx)
-}
-
-// guardOverflow matches the error of the guard in a MySQL upsert.
-var guardOverflow = regexp.MustCompile(`out of range in '\(?~\(?0\)? \+`)
-
 func (b *upsertBatch) flush(ctx context.Context) error {
 	if len(b.tuples) == 0 {
 		return nil
@@ -264,7 +242,7 @@ func (b *upsertBatch) flush(ctx context.Context) error {
 	_, err := b.tx.ExecContext(ctx, statement, b.params.args...)
 	b.params.args, b.tuples = nil, nil
 	clear(b.bufferedKeys)
-	if err != nil && b.dialect == mysql && guardOverflow.MatchString(err.Error()) {
+	if err != nil && b.dialect == mysql && strings.Contains(strings.NewReplacer("(", "", ")", "").Replace(err.Error()), "~0 + ") { // the guard in onConflict
 		return errors.New("a row conflicts with the row of another key in a unique index that differs from the key; use the columns of that index as the key, drop the index, or correct the stored row")
 	}
 	return err

@@ -106,7 +106,8 @@ func TestUpsertChangesKeepsRowsThatExchangeKeys(t *testing.T) {
 			{[]change{move("a", "b", 1), move("b", "c", 2), move("c", "a", 3)}, []string{"a 3 none", "b 1 none", "c 2 none"}},
 			{[]change{insert("a", 4), remove("a", 1), move("b", "c", 2), remove("c", 3)}, []string{"a 4 none", "c 2 none"}},
 			{[]change{move("a", "b", 1), remove("b", 2), remove("b", 1)}, []string{"c 3 none"}},
-			{[]change{remove("a", 9), move("b", "d", 9)}, []string{"c 3 none", "d 9 none"}}, // the stored values have drifted
+			{[]change{insert("d", 4), remove("d", 0), insert("a", 5), move("a", "e", 0)}, []string{"b 2 none", "c 3 none", "e 0 none"}}, // old rows with only a key
+			{[]change{remove("a", 9), move("b", "d", 9)}, []string{"c 3 none", "d 9 none"}},                                             // the stored values have drifted
 		} {
 			for _, perTransaction := range []int{1, len(c.changes)} {
 				db.exec(t, "DELETE FROM prices", "INSERT INTO prices (product, cents) VALUES ('a', 1), ('b', 2), ('c', 3)")

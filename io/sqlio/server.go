@@ -95,7 +95,8 @@ func (s *serverTraits) commitIfIrreversible(ctx context.Context, tx *sql.Tx) {
 		}
 		err := tx.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM information_schema.tables t JOIN information_schema.engines USING (engine)
 			WHERE transactions <> 'YES' AND table_type = 'BASE TABLE' AND table_schema NOT IN ('mysql', 'performance_schema') AND (table_name = 'millrace_commits' OR
-			(SELECT COUNT(DISTINCT index_name) FROM information_schema.statistics s WHERE s.table_schema = t.table_schema AND s.table_name = t.table_name AND non_unique = 0) <= (auto_increment IS NOT NULL))`).Scan(&keyless)
+			NOT EXISTS (SELECT 1 FROM information_schema.statistics s JOIN information_schema.columns c USING (table_schema, table_name, column_name)
+				WHERE s.table_schema = t.table_schema AND s.table_name = t.table_name AND non_unique = 0 GROUP BY index_name HAVING SUM(extra LIKE '%auto_increment%') = 0))`).Scan(&keyless)
 		s.rowsOutliveRollback.Store(keyless)
 		s.checkedEngines.Store(err == nil)
 		ctxlog.FromContext(ctx).Warn("sqlio: the sink writes to a table without transactions, such as MyISAM, so rows may not take effect exactly once; run ALTER TABLE ... ENGINE=InnoDB on its tables and on millrace_commits")

@@ -19,8 +19,7 @@ import (
 // key columns must be the table's primary key or a unique index, and fields of T. Columns without a field keep their
 // values or defaults.
 //
-// In MySQL, a conflict in any unique index causes an update, so a table with a second unique index on written columns
-// is rejected.
+// A conflict with the row of another key in a second unique index is an error.
 func Upsert[T any](table string, key ...string) Apply[T] {
 	u := &upserter{table: table, keyColumns: slices.Clone(key), rowType: reflect.TypeFor[T]()}
 	return func(ctx context.Context, tx *sql.Tx, rows []T) error {
@@ -37,6 +36,9 @@ func Upsert[T any](table string, key ...string) Apply[T] {
 
 // UpsertChanges is like [Upsert] for the output of [transforms.Changes], and also applies deletions. Its function
 // argument converts each changed value to a table row. An update that changes the key columns deletes the old row.
+//
+// A deletion is skipped if another row has since been written to its key, but a restart forgets such rows. If keys pass
+// between rows, make the database key the key of a model.KV upstream of Changes, which keeps them in state.
 func UpsertChanges[T, R any](table string, row func(T) R, key ...string) Apply[transforms.Change[T]] {
 	if row == nil {
 		return nil // the sink reports a construction error
@@ -44,14 +46,14 @@ func UpsertChanges[T, R any](table string, row func(T) R, key ...string) Apply[t
 	u := &upserter{table: table, keyColumns: slices.Clone(key), rowType: reflect.TypeFor[R]()}
 	return func(ctx context.Context, tx *sql.Tx, changes []transforms.Change[T]) error {
 		return u.apply(ctx, tx, func(b *upsertBatch) (err error) {
-			for _, c := range changes {
-				switch c.Kind {
+			for i := range changes {
+				switch c := &changes[i]; c.Kind {
 				case transforms.Insert:
-					err = b.upsert(ctx, new(row(c.New)))
+					err = u.owners.apply(ctx, b, nil, new(row(c.New)), nil, &c.New)
 				case transforms.Update:
-					err = b.update(ctx, new(row(c.Old)), new(row(c.New)))
+					err = u.owners.apply(ctx, b, new(row(c.Old)), new(row(c.New)), &c.Old, &c.New)
 				case transforms.Delete:
-					err = b.delete(ctx, new(row(c.Old)))
+					err = u.owners.apply(ctx, b, new(row(c.Old)), nil, &c.Old, nil)
 				default:
 					err = fmt.Errorf("invalid change kind %v; use transforms.Insert, Update or Delete", c.Kind)
 				}
@@ -68,13 +70,15 @@ type upserter struct {
 	table      string
 	keyColumns []string
 	rowType    reflect.Type
+	owners     keyOwners
 	plan       atomic.Pointer[upsertPlan] // cleared after an error, because the table may have changed
 }
 
 // An upsertPlan holds the SQL fragments of the upsert statements for one table.
 type upsertPlan struct {
 	*relation
-	keyFieldIndexes []int // indexes in fields
+	keyFieldIndexes []int  // indexes in fields
+	overriding      string // lets PostgreSQL write an identity key
 	onConflict      string
 }
 
@@ -128,58 +132,39 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 		}
 	}
 	if r.dialect == mysql {
-		p.onConflict = " ON DUPLICATE KEY UPDATE " + strings.Join(updates, ", ")
-		return p, checkUniqueIndexes(ctx, tx, u.table, key, r.quotedFieldColumns)
+		// MySQL updates the row that conflicts in any unique index. If that row has another key, the sum overflows, which
+		// is an error in every SQL mode.
+		guard := fmt.Sprintf("%[1]s = IF(~0 + (NOT ((%s, 0) <=> (VALUES(%s), 0))) > 0, %[1]s, NULL)", key[0], strings.Join(key, ", "), strings.Join(key, "), VALUES("))
+		p.onConflict = " ON DUPLICATE KEY UPDATE " + guard + ", " + strings.Join(updates, ", ")
+		return p, checkKeyIsUnique(ctx, tx, u.table, key)
 	}
-	p.onConflict = " ON CONFLICT (" + strings.Join(key, ", ") + ") DO UPDATE SET " + strings.Join(updates, ", ")
-	return p, nil
+	if r.dialect == postgres {
+		err = tx.QueryRowContext(ctx, "SELECT COALESCE(MIN(' OVERRIDING SYSTEM VALUE'), '') FROM pg_attribute WHERE attrelid = $1::text::regclass AND attidentity = 'a'", r.fromClause).Scan(&p.overriding)
+	}
+	action := "UPDATE SET " + strings.Join(updates, ", ")
+	if p.overriding != "" && len(key) == len(r.fields) { // an identity column cannot be updated
+		action = "NOTHING"
+	}
+	p.onConflict = " ON CONFLICT (" + strings.Join(key, ", ") + ") DO " + action
+	return p, err
 }
 
-// checkUniqueIndexes verifies that MySQL's ON DUPLICATE KEY clause detects conflicts on exactly the given key columns.
-// Otherwise MySQL would silently insert duplicates or update the row of another key.
-func checkUniqueIndexes(ctx context.Context, tx *sql.Tx, table string, key, written []string) error {
-	var schema any
-	if s, name, qualified := strings.Cut(table, "."); qualified {
-		schema, table = s, name
+// checkKeyIsUnique verifies that MySQL has a unique index on exactly the key columns. Otherwise it would silently insert
+// duplicates.
+func checkKeyIsUnique(ctx context.Context, tx *sql.Tx, table string, key []string) error {
+	args := []any{nil, table, len(key), len(key)}
+	if schema, name, qualified := strings.Cut(table, "."); qualified {
+		args[0], args[1] = schema, name
 	}
-	rows, err := tx.QueryContext(ctx, `SELECT index_name, COALESCE(column_name, ''), sub_part IS NOT NULL FROM information_schema.statistics
-		WHERE table_schema = COALESCE(?, DATABASE()) AND table_name = ? AND non_unique = 0`, schema, table)
-	if err != nil {
-		return err
+	for _, column := range key {
+		args = append(args, strings.ReplaceAll(column[1:len(column)-1], "``", "`"))
 	}
-	defer rows.Close()
-	type counts struct{ columns, inKey, written int }
-	indexes := map[string]counts{}
-	for rows.Next() {
-		var index, column string
-		var prefix bool
-		if err := rows.Scan(&index, &column, &prefix); err != nil {
-			return err
-		}
-		c := indexes[index]
-		c.columns++
-		if slices.Contains(key, mysql.quote(column)) && !prefix {
-			c.inKey++
-		}
-		if column == "" || slices.Contains(written, mysql.quote(column)) { // an index on an expression has no column name, and may depend on any column
-			c.written++
-		}
-		indexes[index] = c
-	}
-	if err := rows.Err(); err != nil {
-		return err
-	}
-	found := false
-	for index, c := range indexes {
-		if c.inKey < len(key) && c.written > 0 {
-			return fmt.Errorf("the unique index %q differs from the key, so MySQL could update the row of another key; use its columns as the key, drop it, or write your own Apply", index)
-		}
-		found = found || c.inKey == len(key) && c.columns == len(key)
-	}
-	if !found {
+	err := tx.QueryRowContext(ctx, `SELECT 1 FROM information_schema.statistics WHERE table_schema = COALESCE(?, DATABASE()) AND table_name = ? AND non_unique = 0
+		GROUP BY index_name HAVING COUNT(*) = ? AND ? = SUM(sub_part IS NULL AND column_name IN (?`+strings.Repeat(", ?", len(key)-1)+"))", args...).Scan(new(int))
+	if errors.Is(err, sql.ErrNoRows) {
 		return fmt.Errorf("no primary key or unique index consists of %s; create one", strings.Join(key, ", "))
 	}
-	return nil
+	return err
 }
 
 // maxParameters is the number of parameters at which a buffered multi-row statement is executed. It is far below the
@@ -198,7 +183,17 @@ type upsertBatch struct {
 func (b *upsertBatch) fieldValue(row any, field int) any {
 	v := reflect.ValueOf(row).Elem().FieldByIndex(b.fields[field].index)
 	if valuer, ok := v.Addr().Interface().(driver.Valuer); ok {
-		return valuer
+		v = reflect.ValueOf(valuer)
+	}
+	if b.dialect == sqlite {
+		// Drivers may store Time.String, which cannot be parsed if the zone has no name, as after a checkpoint.
+		converted, _ := driver.DefaultParameterConverter.ConvertValue(v.Interface())
+		if t, ok := converted.(time.Time); ok {
+			name, offset := t.Zone()
+			if _, err := time.Parse("MST", name); err != nil {
+				return t.In(time.FixedZone("LOC", offset))
+			}
+		}
 	}
 	return v.Interface()
 }
@@ -239,38 +234,16 @@ func (b *upsertBatch) upsert(ctx context.Context, row any) error {
 	return nil
 }
 
-func (b *upsertBatch) update(ctx context.Context, old, row any) error {
-	oldKey, oldErr := b.keyOf(old)
-	key, err := b.keyOf(row)
-	if err = errors.Join(oldErr, err); err == nil && key != oldKey {
-		err = b.delete(ctx, old)
-	}
-	if err != nil {
-		return err
-	}
-	return b.upsert(ctx, row)
-}
-
-func (b *upsertBatch) delete(ctx context.Context, row any) error {
-	if err := b.flush(ctx); err != nil {
-		return err
-	}
-	p := statementArgs{dialect: b.dialect}
-	var conditions []string
-	for _, i := range b.keyFieldIndexes {
-		conditions = append(conditions, b.quotedFieldColumns[i]+" = "+p.bind(b.fieldValue(row, i)))
-	}
-	_, err := b.tx.ExecContext(ctx, "DELETE FROM "+b.fromClause+" WHERE "+strings.Join(conditions, " AND "), p.args...)
-	return err
-}
-
 func (b *upsertBatch) flush(ctx context.Context) error {
 	if len(b.tuples) == 0 {
 		return nil
 	}
-	statement := "INSERT INTO " + b.fromClause + " (" + strings.Join(b.quotedFieldColumns, ", ") + ") VALUES " + strings.Join(b.tuples, ", ") + b.onConflict
+	statement := "INSERT INTO " + b.fromClause + " (" + strings.Join(b.quotedFieldColumns, ", ") + ")" + b.overriding + " VALUES " + strings.Join(b.tuples, ", ") + b.onConflict
 	_, err := b.tx.ExecContext(ctx, statement, b.params.args...)
 	b.params.args, b.tuples = nil, nil
 	clear(b.bufferedKeys)
+	if err != nil && b.dialect == mysql && strings.Contains(strings.NewReplacer("(", "", ")", "").Replace(err.Error()), "~0 + ") { // the guard in onConflict
+		return errors.New("a row conflicts with the row of another key in a unique index that differs from the key; use the columns of that index as the key, drop the index, or correct the stored row")
+	}
 	return err
 }

@@ -47,7 +47,7 @@ func (r *prefixSource) Read(_ context.Context, _ int, emit func(*int, model.Time
 	return source.Status{}, nil
 }
 
-func TestRetractionsMatchRowsPublishedBeforeAnUpgrade(t *testing.T) {
+func TestRowsPublishedBeforeAnUpgradeAreRebuilt(t *testing.T) {
 	const none = 0
 	moves := []model.KV[string, int]{
 		{Key: "ann", Value: 1}, {Key: "bob", Value: 2}, {Key: "eve", Value: 2}, {Key: "joe", Value: 3}, // before the upgrade
@@ -78,5 +78,5 @@ func TestRetractionsMatchRowsPublishedBeforeAnUpgrade(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want(t, "the rows", formatPage(table.First(t.Context(), job, 0)), "2=bob@1 4=joe@2")
+	want(t, "the rows", formatPage(table.First(t.Context(), job, 0)), "2=bob@2 4=joe@2")
 }

@@ -101,7 +101,7 @@ func TestRetractionsMatchRowsComputedBeforeAnUpgrade(t *testing.T) {
 			if err := run(1); err != nil {
 				t.Fatal(err)
 			}
-			want := map[string]string{fmt.Sprint(1 % lockers): "1"}
+			want := map[string]string{fmt.Sprint(1 % lockers): "1001"}
 			for owner := 0; owner < owners; owner += 2 {
 				want[fmt.Sprint(100+owner)] = fmt.Sprint(1000 + owner)
 			}

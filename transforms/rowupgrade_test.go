@@ -115,30 +115,35 @@ func TestRememberedRowsFollowTheirType(t *testing.T) {
 	if err := mirrorOwners(t, dir, db, false, func(id int) ownerV2 { return ownerV2{"", 2 * id, id} }, func(o ownerV2) int { return o.ID }); err != nil {
 		t.Fatal(err)
 	}
+	wantAll(t, "database", kept(db.log), finalLockers())
+}
+
+func finalLockers() map[string]string {
 	want := map[string]string{"locker-1": "1"}
 	for id := range owners {
 		if id != 1 {
 			want[fmt.Sprint("locker", id)] = fmt.Sprint(id)
 		}
 	}
-	wantAll(t, "database", kept(db.log), want)
+	return want
 }
 
 func TestRememberedRowsOfAnUnfitTypeAreRejected(t *testing.T) {
 	dir, db := firstOwners(t)
 	err := mirrorOwners(t, dir, db, false, func(id int) int { return id }, func(id int) int { return id })
-	if err == nil || !strings.Contains(err.Error(), `the value "rows"`) {
+	if err == nil || !strings.Contains(err.Error(), "cannot be converted to the new type") {
 		t.Error(err)
 	}
 }
 
-func TestManyRememberedRowsOfAKeyCannotLoseAField(t *testing.T) {
+func TestRememberedRowsOfAKeyCanLoseAField(t *testing.T) {
 	type onlyID struct{ ID int }
 	dir, db := firstOwners(t)
 	err := mirrorOwners(t, dir, db, false, func(id int) onlyID { return onlyID{id} }, func(o onlyID) int { return o.ID })
-	if err == nil || !strings.Contains(err.Error(), "keep the field") {
-		t.Error(err)
+	if err != nil {
+		t.Fatal(err)
 	}
+	wantAll(t, "database", kept(db.log), finalLockers())
 }
 
 // An emptyStallingSource is a source that emits nothing. It stalls if waits is set, and otherwise finishes immediately.
@@ -157,10 +162,10 @@ func (l *emptyStallingSource) Read(context.Context, int, func(*int, model.Timest
 
 // The values have no fields, so the state's types do not reveal that an input was removed. That input's deletions are
 // still buffered, waiting for the other inputs.
-func TestACoGroupOfExpiringTablesCannotLoseAnInput(t *testing.T) {
+func TestACoGroupOfExpiringTablesLosesAnInputOnlyByARebuild(t *testing.T) {
 	type none = struct{}
 	dir := t.TempDir()
-	run := func(inputs int, stops bool) error {
+	run := func(inputs int, stops, forbid bool) error {
 		var p model.Pipeline
 		stop := make(chan struct{})
 		present := func(name string, from source.Source[int]) model.PCollection[model.KV[int, none]] {
@@ -177,16 +182,16 @@ func TestACoGroupOfExpiringTablesCannotLoseAnInput(t *testing.T) {
 		} else {
 			transforms.CoGroup3(slow, slow, slow, func(int, []none, []none, []none, func(int)) {}, model.Name("all"))
 		}
-		_, err := direct.Runner{Parallelism: 2, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Hour}}.Run(t.Context(), &p)
+		_, err := direct.Runner{Parallelism: 2, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Hour, ForbidRebuild: forbid}}.Run(t.Context(), &p)
 		return err
 	}
-	if err := run(4, true); !errors.Is(err, runners.ErrStopped) {
+	if err := run(4, true, false); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	if err := run(3, false); err == nil || !strings.Contains(err.Error(), "the state has rows of 4 inputs, but the transform now has 3") {
+	if err := run(3, false, true); err == nil || !strings.Contains(err.Error(), "rebuilds are forbidden") {
 		t.Errorf("with three inputs: %v", err)
 	}
-	if err := run(4, false); err != nil {
-		t.Errorf("with all inputs again: %v", err)
+	if err := run(3, false, false); err != nil {
+		t.Errorf("with a rebuild: %v", err)
 	}
 }

@@ -58,12 +58,15 @@ func CanReplay(c *model.Collection) bool {
 	return c.Port == 0 && c.Windowing.TakenBack != nil && (c.Producer.Traits.Replays || exchangeOf(c.Producer).aggregates)
 }
 
-// ReleasesRowsAtEnd reports whether n, for whose output [CanReplay] holds, deletes its rows when its input ends.
-// Config.RetainsRows prevents that for a transform with the trait Replays.
-func ReleasesRowsAtEnd(n *model.Node) bool {
+// KeepsRowsAtEnd reports whether n, for whose output [CanReplay] holds, still has its rows after its input has ended,
+// given the value of Config.RetainsRows.
+func KeepsRowsAtEnd(n *model.Node, retainsRows bool) bool {
+	if !exchangeOf(n).aggregates {
+		return retainsRows
+	}
 	l := windowLifetime{WindowingStrategy: n.Inputs[0].Windowing.Strategy}
 	_, always := l.Trigger.(triggers.Always)
-	return !exchangeOf(n).aggregates || !always || l.emitsUnchangedPanes()
+	return always && !l.emitsUnchangedPanes()
 }
 
 // IsRebuildable reports whether the state that a transform keeps for one input depends only on the current rows of that

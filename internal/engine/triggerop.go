@@ -293,7 +293,7 @@ func (g *triggerOp) reevaluateTrigger(k backend.Entry, i int) {
 // evaluateTrigger fires o, which is k's i'th window, if its trigger is ready. The trigger context must be set to o.
 // It then removes the window if it has expired, or schedules its next wakeup.
 func (g *triggerOp) evaluateTrigger(k backend.Entry, i int, o *openWindow) {
-	expired := g.lifetime.Expiry(o.window) <= g.watermark
+	expired := g.lifetime.Expiry(o.window) <= g.watermark && !g.isUpdatingTableWindow(o)
 	if g.rebuilding && !expired {
 		g.evaluateRebuiltWindow(k, i, o)
 		return

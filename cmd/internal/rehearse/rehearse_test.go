@@ -214,6 +214,7 @@ func TestCorrectionsAreRehearsedWithoutReadingTheSource(t *testing.T) {
 	expect(t, with("same"), Inconclusive, "sink large: 0 results, 0 different", "source in was not read")
 	expect(t, with("same", "-rebuild", "nosuch"), outcomeFailed, "-rebuild names no transform")
 	expect(t, with("stricter", "-allow-partial", "large"), Inconclusive, "sink large: 0 results, 0 different")
+	expect(t, with("same", "-forbid-rebuild"), Inconclusive)
 	expect(t, with("stricter", "-forbid-rebuild"), outcomeFailed, "rebuilds are forbidden")
 }
 

@@ -5,6 +5,8 @@ package checkpoint
 type History struct {
 	// Tables describes the inputs of the transform that derive from tables.
 	Tables []TableInput `json:"tables,omitempty"`
+	// Revisions holds the labels of model.Revision on the transform and its composites.
+	Revisions []string `json:"revisions,omitempty"`
 	// Unopened is set for a sink that was added by an upgrade, and has not received anything yet.
 	Unopened bool `json:"unopened,omitempty"`
 	// Retains is set for a table that still has its rows after its input has ended.

@@ -157,6 +157,7 @@ func transformsOf(p *model.Pipeline) (list []checkpoint.Transform) {
 			Name: n.Name, Kind: n.Kind, Windows: describeWindows(n), ExpiredUntil: model.MinTimestamp, Site: n.Site.String(),
 			Description: engine.Describe(n), Target: exclusiveDestinationOf(n), Marks: steps[i].Marks, Inputs: steps[i].Inputs,
 		}
+		_, t.Revisions = p.Owners(n)
 		if s := windowingStrategyOf(n); s != nil {
 			t.Trigger, t.Lateness = describeTrigger(s), s.Lateness
 		}

@@ -45,7 +45,7 @@ func (u *Upgrade) findTwin(in *Input) *model.Node {
 	isUnnamed := func(n *model.Node) bool {
 		return slices.ContainsFunc(u.plan.Pipeline.Numbered(), func(name model.Numbered) bool { return name.Name == n.Name })
 	}
-	if n := in.Node; !u.isNew(n) || isSink(n) || len(n.Outputs) > 0 || len(lineage.FunctionMarks(n)) == 0 || !isUnnamed(n) {
+	if n := in.Node; !u.isNew(n) || isSink(n) || len(n.Outputs) > 0 || !isUnnamed(n) {
 		return nil
 	}
 	for _, other := range u.Inputs {

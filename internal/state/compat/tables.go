@@ -141,10 +141,14 @@ func (in *Input) revisions(p *model.Pipeline) string {
 		_, labels := p.Owners(edge.Node)
 		all = append(all, labels...)
 	}
-	if slices.Sort(all); len(all) == 0 {
+	return quoteRevisions(all)
+}
+
+func quoteRevisions(labels []string) string {
+	if len(labels) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%q", slices.Compact(all))
+	return fmt.Sprintf("%q", sortedSet(labels))
 }
 
 // isNamedBy reports whether one of the names refers to n.

@@ -2,7 +2,6 @@ package compat
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -87,7 +86,7 @@ func (u *Upgrade) hasVerdict(n *model.Node, verdicts ...runners.Verdict) bool {
 // whyNotReplayable returns the reason why the checkpoint lacks rows that an existing table has emitted, or "".
 func (u *Upgrade) whyNotReplayable(table *model.Collection) string {
 	n := table.Producer
-	if isGlobal(table) && engine.ReleasesRowsAtEnd(n) && !u.savedTransforms[n.Name].Retains &&
+	if isGlobal(table) && !u.savedTransforms[n.Name].Retains &&
 		(StageProgress{Stage: u.savedStage(n.Name)}).HighestWatermark() >= model.EndOfGlobalWindow {
 		return n.Name + " released its rows when its input ended"
 	}
@@ -103,9 +102,13 @@ func RetainsRows(p *model.Pipeline) bool {
 	})
 }
 
-// HasAllRows reports whether n is a table that has not released its rows, or is being rebuilt.
-func (u *Upgrade) HasAllRows(n *model.Node) bool {
-	return n.Traits.Replays && (u.Diff.Checkpoint == 0 || u.stale.isRebuilt(n) || u.whyNotReplayable(n.Outputs[0]) == "")
+// Retaining returns the tables that have all their rows, and will keep them after their input has ended.
+func (u *Upgrade) Retaining() []*model.Node {
+	retains := RetainsRows(u.plan.Pipeline)
+	return slices.DeleteFunc(slices.Clone(u.plan.Pipeline.Nodes()), func(n *model.Node) bool {
+		return len(n.Outputs) == 0 || !isTable(n.Outputs[0]) || !engine.KeepsRowsAtEnd(n, retains) ||
+			u.Diff.Checkpoint != 0 && !u.stale.isRebuilt(n) && u.whyNotReplayable(n.Outputs[0]) != ""
+	})
 }
 
 // SavedTotals returns the element counts in the checkpoint.
@@ -164,7 +167,10 @@ func (u *Upgrade) Classify(replay *Replay) {
 	}
 	for _, in := range u.Inputs {
 		if c := causes[in]; c.optional {
-			with := maps.Clone(u.stale)
+			with := staleInputs{}
+			for other, reason := range u.stale {
+				with[other] = reason
+			}
 			if u.markStale(with, in, c.reason); len(u.obstacles(with)) == len(u.obstacles(u.stale)) {
 				u.stale = with
 			}
@@ -197,7 +203,7 @@ func (u *Upgrade) causeOf(in *Input) cause {
 		return cause{reason: "a rebuild was requested"}
 	case saved != nil && saved.Pending:
 		return cause{reason: "an earlier upgrade did not finish correcting it"}
-	case saved != nil && saved.Revisions != in.revisions(p), saved == nil && in.revisions(p) != "":
+	case u.savedRevisions(in) != in.revisions(p):
 		return cause{reason: "its revision has changed"}
 	case saved == nil && u.hasDigests() && (n.Traits.KeepsTable || u.isRewired(in)):
 		return cause{reason: "its input was not a table before"}
@@ -249,14 +255,19 @@ func (u *Upgrade) MustRewrite(in *Input) bool {
 		return false // the consumer would count the rows twice
 	}
 	saved := u.Saved(in)
-	return u.isRequested(in) || saved != nil && saved.Rewrite || !u.isNew(in.Node) && in.revisions(u.plan.Pipeline) != revisionsOf(saved)
+	return u.isRequested(in) || saved != nil && saved.Rewrite || !u.isNew(in.Node) && in.revisions(u.plan.Pipeline) != u.savedRevisions(in)
 }
 
-func revisionsOf(saved *checkpoint.TableInput) string {
-	if saved == nil {
-		return ""
+// savedRevisions returns the result that [Input.revisions] had at the checkpoint.
+func (u *Upgrade) savedRevisions(in *Input) string {
+	if saved := u.Saved(in); saved != nil {
+		return saved.Revisions
 	}
-	return saved.Revisions
+	var labels []string // a savepoint of another runner describes only the transforms
+	for _, edge := range in.Edges {
+		labels = append(labels, u.savedTransforms[edge.Node.Name].Revisions...)
+	}
+	return quoteRevisions(labels)
 }
 
 // DigestsMatch reports whether an input's taps have the saved digests, or only their samples. It is true if a digest is
@@ -374,7 +385,7 @@ func (u *Upgrade) findIneffectiveRequest(in *Input) string {
 	if u.isNew(in.Node) || u.MustRewrite(in) {
 		return ""
 	}
-	upstream, before := in.EdgesToTaps(), revisionsOf(u.Saved(in))
+	upstream, before := in.EdgesToTaps(), u.savedRevisions(in)
 	for _, edge := range in.Edges {
 		_, labels := u.plan.Pipeline.Owners(edge.Node)
 		revised := slices.ContainsFunc(labels, func(label string) bool { return !strings.Contains(before, strconv.Quote(label)) })

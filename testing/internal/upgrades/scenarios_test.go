@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/metric"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners"
@@ -70,7 +71,7 @@ func TestANewSumIncludesTheExistingRows(t *testing.T) {
 	w.mustRun(func(p *model.Pipeline) { w.table(p, "orders") })
 
 	v2 := func(p *model.Pipeline) { w.upsert(total(w.table(p, "orders"), "sum"), "sums") }
-	wantText(t, w.diff(v2).String(), "rebuild state   sum/windows", "it is new", "filled from orders table/Rows (2 rows)", "correct sink    Write")
+	wantText(t, w.diff(v2).String(), "rebuild state   sum/windows", "it is new", "filled from orders table/Rows (2 rows)", "new     sink    Write", "sums is filled from")
 	w.mustRun(v2)
 	w.db("sums").wantWritten(write{Row: row{Value: 150}})
 	wantText(t, w.log.String(), "the upgrade is complete")
@@ -446,4 +447,24 @@ func TestTablesWhoseInputHasEnded(t *testing.T) {
 		w.mustRun(version(suffix, true))
 		w.db("costs").want(1, 30)
 	}
+}
+
+func TestRestoredRowsOutliveTheEndOfTheirInput(t *testing.T) {
+	w := newWorld(t)
+	w.add("prices", 1, 10, 2, 20)
+	version := func(ends, summed bool) func(*model.Pipeline) {
+		return func(p *model.Pipeline) {
+			w.stream(p, "orders")
+			prices := transforms.Read(p, source.Source[row](&feed{events: w.events["prices"], ends: ends}), model.Name("prices"))
+			if table := transforms.Table(prices, model.Name("prices table")); summed {
+				w.upsert(total(table, "sum"), "sums")
+			}
+		}
+	}
+	w.mustRun(version(false, false))
+	w.awaitEnd = "prices table"
+	w.mustRun(version(true, false))
+	w.ended = true
+	w.mustRun(version(true, true))
+	w.db("sums").want(0, 30)
 }

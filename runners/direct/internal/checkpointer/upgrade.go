@@ -41,7 +41,7 @@ func (d *directorySaver) verifyTables() error {
 		d.restorePlan = u.RestorePlan(d.Clock.Now())
 		d.logUpgrade()
 	}
-	if d.records, err = rebuild.Open(d.store, d.Plan.Pipeline, u, replay, d.maxTappedBytes()); err != nil {
+	if d.records, err = rebuild.Open(d.store, u, replay, d.maxTappedBytes()); err != nil {
 		return err
 	}
 	return d.records.Seed(from)

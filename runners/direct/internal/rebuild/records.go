@@ -37,13 +37,10 @@ type record struct {
 
 // Open returns the records of the checkpoint that u restores, and deletes the ledgers that no consumer has any more. The
 // replay is the result of [Verify].
-func Open(store *checkpoint.Store, p *model.Pipeline, u *compat.Upgrade, replay *compat.Replay, maxBytes int) (*Records, error) {
+func Open(store *checkpoint.Store, u *compat.Upgrade, replay *compat.Replay, maxBytes int) (*Records, error) {
 	r := &Records{
-		store: store, upgrade: u, replay: replay, maxBytes: maxBytes, nextLedger: checkpoint.FirstLedgerID,
+		store: store, upgrade: u, replay: replay, maxBytes: maxBytes, nextLedger: checkpoint.FirstLedgerID, retaining: u.Retaining(),
 		inputs: map[*compat.Input]*checkpoint.TableInput{}, byTap: map[*engine.Tap]*record{},
-	}
-	if compat.RetainsRows(p) {
-		r.retaining = slices.DeleteFunc(slices.Clone(p.Nodes()), func(n *model.Node) bool { return !u.HasAllRows(n) })
 	}
 	var kept []ledger
 	for _, in := range u.Inputs {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -86,15 +87,22 @@ func splitJSON(list []message.Message, m message.Message) ([]message.Message, *r
 	return list, nil
 }
 
+// quotedPair matches an escaped character in an HTTP quoted string.
+var quotedPair = regexp.MustCompile(`\\(.)`)
+
 // binaryCloudEventAttributes returns the context attributes of a CloudEvent in binary mode.
 func binaryCloudEventAttributes(h http.Header) map[string]string {
 	attributes := map[string]string{}
 	for name, values := range h {
 		if name, ok := strings.CutPrefix(strings.ToLower(name), "ce-"); ok {
-			value, err := url.PathUnescape(values[0])
-			if attributes[name] = value; err != nil {
-				attributes[name] = values[0]
+			value := values[0]
+			if n := len(value); n >= 2 && value[0] == '"' && value[n-1] == '"' {
+				value = quotedPair.ReplaceAllString(value[1:n-1], "$1")
 			}
+			if unescaped, err := url.PathUnescape(value); err == nil {
+				value = unescaped
+			}
+			attributes[name] = value
 		}
 	}
 	if media := h.Get("Content-Type"); media != "" {

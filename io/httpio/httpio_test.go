@@ -257,3 +257,20 @@ func clientIdentity(t *testing.T) tls.Certificate {
 	must(t, err)
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private, Leaf: leaf}
 }
+
+func TestARetriedBatchWithAnotherHeaderIsCountedOnce(t *testing.T) {
+	e, drain := start(t, httpio.Options{Headers: []string{"X-Retry"}})
+	body := strings.Repeat(`{"customer":"ada","cents":250}`+"\n", 20_000)
+	wantResponse(t, e, newPost(body, "Idempotency-Key", "k"), 202, "20000")
+	wantResponse(t, e, newPost(body, "Idempotency-Key", "k", "X-Retry", strings.Repeat("x", 100)), 202, "20000")
+	if n := len(drain()); n != 20_000 {
+		t.Errorf("got %d events", n)
+	}
+}
+
+func TestQuotedCloudEventHeadersAreUnquoted(t *testing.T) {
+	e, drain := start(t, httpio.Options{})
+	wantResponse(t, e, newPost(`{"id":"a \"b\"","source":"s","data":1}`, "Content-Type", "application/cloudevents+json"), 202, "1")
+	wantResponse(t, e, newPost("1", "Ce-Specversion", "1.0", "Ce-Id", `"a%20\"b\""`, "Ce-Source", `"s"`), 202, "1")
+	wantData(t, drain(), "1")
+}

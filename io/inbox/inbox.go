@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"strconv"
 	"sync/atomic"
@@ -156,13 +157,16 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 // targetEntryBytes is the size up to which messages share a log entry. It keeps a large batch within Kafka's record limit.
 const targetEntryBytes = 1 << 20
 
-// countMessagesFittingLogEntry returns how many leading messages fit into one log entry.
+// countMessagesFittingLogEntry returns how many leading messages fit into one log entry. Attributes that all
+// messages share do not count: they are stored once, and a retry with other headers must be divided in the same way.
 func countMessagesFittingLogEntry(messages []message.Message, withIDs bool) (n int) {
 	for size := 0; n < len(messages) && (withIDs || messages[n].ID == ""); n++ {
 		m := &messages[n]
 		size += len(m.ID) + len(m.Topic) + len(m.Key) + len(m.Data) + 24
-		for k, v := range m.Attributes {
-			size += len(k) + len(v) + 4
+		if n > 0 && !maps.Equal(m.Attributes, messages[n-1].Attributes) {
+			for k, v := range m.Attributes {
+				size += len(k) + len(v) + 4
+			}
 		}
 		if size > targetEntryBytes && n > 0 {
 			break

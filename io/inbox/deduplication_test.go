@@ -1,0 +1,80 @@
+package inbox_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/io/inbox"
+	"github.com/millrace/millrace/io/message"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+)
+
+// A clockedInbox is an attached inbox with a fake clock and an open reader.
+type clockedInbox struct {
+	*testing.T
+	*inbox.Inbox
+	now    time.Time
+	reader source.Reader[message.Message]
+}
+
+func newClockedInbox(t *testing.T, r inbox.Receiver) *clockedInbox {
+	c := &clockedInbox{T: t, Inbox: inbox.New(inbox.Options{Name: "words"}, r), now: time.Date(2024, 2, 29, 12, 0, 0, 0, time.UTC)}
+	c.SetClock(func() time.Time { return c.now })
+	attach(t, c.Inbox)
+	splits, err := c.Splits(t.Context(), 1)
+	must(t, err)
+	c.open(splits[0])
+	return c
+}
+
+func (c *clockedInbox) open(s source.Split) {
+	r, err := c.Open(c.Context(), s)
+	must(c.T, err)
+	c.Cleanup(func() { r.Close() })
+	c.reader = r
+}
+
+// sendAt appends the words at the given time, and returns how many messages the reader then emits.
+func (c *clockedInbox) sendAt(at time.Time, words string) int {
+	c.now = at
+	must(c.T, c.Append(c.Context(), messages(words)...))
+	return c.read()
+}
+
+// read reads to the end of the log, and returns the number of messages.
+func (c *clockedInbox) read() (n int) {
+	for {
+		status, err := c.reader.Read(c.Context(), 1000, func(*message.Message, model.Timestamp) { n++ })
+		if must(c.T, err); status.ResumeAfter > 0 {
+			return n
+		}
+	}
+}
+
+func TestWorkersWithDifferentClocksDoNotExpireIDs(t *testing.T) {
+	for _, skew := range []time.Duration{time.Second, 3 * time.Minute} {
+		c := newClockedInbox(t, inbox.Receiver{})
+		start := c.now
+		c.sendAt(start, "a")
+		for i := range 2000 {
+			c.sendAt(start.Add(time.Duration(i)*time.Millisecond+time.Duration(i%3)*skew), fmt.Sprint(i))
+		}
+		if c.sendAt(start.Add(2*time.Second), "a") != 0 {
+			t.Errorf("with clocks %v apart, a retry after two seconds was processed", skew)
+		}
+	}
+}
+
+func TestIDsExpireAfterAClockIsSetBack(t *testing.T) {
+	c := newClockedInbox(t, inbox.Receiver{})
+	start := c.now
+	c.sendAt(start.AddDate(1, 0, 0), "a")
+	for i := range 25 {
+		c.sendAt(start.Add(time.Duration(i)*time.Minute), fmt.Sprint(i))
+	}
+	if c.sendAt(c.now, "a") != 1 {
+		t.Error("the ID is still remembered")
+	}
+}

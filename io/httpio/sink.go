@@ -4,15 +4,20 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/outbox"
@@ -32,7 +37,8 @@ type SinkOptions[T any] struct {
 	// nil, each task's elements are posted in order. Concurrency is the maximum number of requests in flight; 0 means 16.
 	Key         func(T) string
 	Concurrency int
-	// RetryFor is how long one element is retried before the commit fails. 0 means a minute.
+	// RetryFor is how long one element is retried before the commit fails. 0 means a minute. It is also the longest
+	// Retry-After that a commit waits for, and the timeout of a request if Client has none.
 	RetryFor time.Duration
 	// OnReject is called if the server rejects an element with status 400, 410, 413 or 422. If it returns nil, the
 	// element is skipped. If OnReject is nil, the commit fails, and no later element with that key is posted.
@@ -54,6 +60,7 @@ func Sink[T any](o SinkOptions[T]) sink.Sink[T] {
 	p := &postClient{url: o.URL, header: o.Header, retryTimeout: cmp.Or(o.RetryFor, time.Minute)}
 	if o.Client != nil {
 		p.client = *o.Client
+		p.client.Timeout = cmp.Or(p.client.Timeout, p.retryTimeout)
 	} else {
 		p.client = http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, MaxIdleConnsPerHost: o.Concurrency, IdleConnTimeout: time.Minute,
@@ -121,11 +128,14 @@ func (p *postClient) post(ctx context.Context, key string, body []byte) error {
 	deadline := time.Now().Add(p.retryTimeout)
 	err := errors.New("the server's Retry-After has not elapsed")
 	for backoff := time.Duration(0); ; backoff = min(max(2*backoff, 100*time.Millisecond), 10*time.Second) {
-		delay := max(backoff/2+rand.N(backoff/2+1), time.Until(time.Unix(0, p.retryAfterUnixNanos.Load())))
-		if delay > time.Until(deadline) {
+		delay, requested := backoff/2+rand.N(backoff/2+1), time.Until(time.Unix(0, p.retryAfterUnixNanos.Load()))
+		if requested > p.retryTimeout {
+			return fmt.Errorf("%w; Retry-After ends in %v, so set SinkOptions.RetryFor to at least that to wait for it", err, requested.Truncate(time.Second)+time.Second)
+		}
+		if delay > time.Until(deadline) { // a Retry-After may pass the deadline, so that a retry follows it
 			return fmt.Errorf("still failing after retries for up to %v: %w", p.retryTimeout, err)
 		}
-		if delay > 0 {
+		if delay = max(delay, requested); delay > 0 {
 			select {
 			case <-time.After(delay):
 			case <-ctx.Done():
@@ -151,7 +161,11 @@ func (p *postClient) postOnce(ctx context.Context, key string, body []byte) (ret
 	r.Header.Set("Idempotency-Key", key)
 	response, err := p.client.Do(r)
 	if err != nil {
-		return ctx.Err() == nil, fmt.Errorf("posting to %s: %w", r.URL.Host, errors.Unwrap(err)) // Unwrap removes the full URL from the message
+		err = errors.Unwrap(err) // removes the full URL from the message
+		if text := p.redact(r.URL, err.Error()); text != err.Error() {
+			err = errors.New(text)
+		}
+		return ctx.Err() == nil, fmt.Errorf("posting to %s: %w", r.URL.Host, err)
 	}
 	defer response.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10)) // reading the body also lets the connection be reused
@@ -161,14 +175,28 @@ func (p *postClient) postOnce(ctx context.Context, key string, body []byte) (ret
 	case status/100 == 2:
 		return false, nil
 	case status == 400 || status == 410 || status == 413 || status == 422:
-		// The error includes the response body only for these statuses, because other error pages often echo the URL or the
-		// credentials.
-		return false, rejectedError{fmt.Errorf("%w: %.200q", err, text)}
+		return false, rejectedError{fmt.Errorf("%w: %.200q", err, p.redact(r.URL, string(text)))}
 	case status == 408 || status == 409 || status == 425 || status == 429 || status >= 500:
 		p.applyRetryAfter(response.Header.Get("Retry-After"))
 		return true, err
 	}
 	return false, fmt.Errorf("%w; check the sink's URL and credentials", err)
+}
+
+// redact removes the sink's headers, and the user, path and query of its URL, from a server's text. It looks for each
+// word separately, because servers escape the punctuation between words in many ways.
+func (p *postClient) redact(u *url.URL, text string) string {
+	password, _ := u.User.Password()
+	user := u.User.Username() + ":" + password
+	secrets := fmt.Sprint(user, " ", base64.StdEncoding.EncodeToString([]byte(user)), " ", u.Path, " ", u.RequestURI(), u.Query(), slices.Collect(maps.Values(p.header)))
+	words := strings.FieldsFunc(secrets, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+	slices.SortFunc(words, func(a, b string) int { return len(b) - len(a) }) // a word may contain another
+	for _, word := range append([]string{u.Path}, words...) {
+		if len(word) >= 4 {
+			text = strings.ReplaceAll(text, word, "***")
+		}
+	}
+	return text
 }
 
 // applyRetryAfter delays further requests as a Retry-After header specifies, by at most an hour.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -127,5 +128,87 @@ func TestOnRejectSkipsAnElement(t *testing.T) {
 	must(t, prepare(t, o, "a1 a2", func(w http.ResponseWriter, _, _ string) { w.WriteHeader(400) })())
 	if fmt.Sprint(rejected) != "[a1 a2]" {
 		t.Errorf("rejected %v", rejected)
+	}
+}
+
+func TestAnEchoedURLIsRedacted(t *testing.T) {
+	for _, echo := range []string{"/secret?token=secret", `\/secret`, "%2Fsecret", "Basic dXNlcjpzZWNyZXQ=", "Bearer hunter2"} {
+		o := httpio.SinkOptions[string]{Header: http.Header{"X-Key": {"hunter2"}}}
+		err := prepare(t, o, "a1", func(w http.ResponseWriter, _, _ string) { http.Error(w, "invalid amount: "+echo, 400) })()
+		if text := fmt.Sprint(err); !strings.Contains(text, "invalid amount") || strings.Contains(text, "secret") || strings.Contains(text, "dXNl") || strings.Contains(text, "hunter") {
+			t.Errorf("got %v", err)
+		}
+	}
+}
+
+func TestARetryAfterOfUpToRetryForIsAwaited(t *testing.T) {
+	for _, c := range []struct {
+		retryAfter string
+		retryFor   time.Duration
+		want       string
+	}{{"60", 0, "<nil>"}, {"120", 0, "set SinkOptions.RetryFor"}, {"120", 2 * time.Minute, "<nil>"}} {
+		synctest.Test(t, func(t *testing.T) {
+			requests := 0
+			err := prepare(t, httpio.SinkOptions[string]{RetryFor: c.retryFor}, "a1", func(w http.ResponseWriter, _, _ string) {
+				if requests++; requests == 1 {
+					w.Header().Set("Retry-After", c.retryAfter)
+					w.WriteHeader(429)
+				}
+			})()
+			if !strings.Contains(fmt.Sprint(err), c.want) {
+				t.Errorf("%+v: got %v", c, err)
+			}
+		})
+	}
+}
+
+// commitShards commits one word from each of n tasks through a client that takes the given time for each request. It
+// returns the highest number of concurrent requests.
+func commitShards(t *testing.T, o httpio.SinkOptions[string], n int, latency time.Duration) (peak int64, err error) {
+	var active atomic.Int64
+	var mu sync.Mutex
+	o.Name, o.URL = "words", "http://localhost"
+	o.Client = &http.Client{Transport: handlerTransport(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		peak = max(peak, active.Add(1))
+		mu.Unlock()
+		defer active.Add(-1)
+		select {
+		case <-time.After(latency):
+		case <-r.Context().Done():
+			w.WriteHeader(504)
+		}
+	})}
+	s := httpio.Sink(o)
+	var prepared []sink.Committable
+	for i := range n {
+		shard := sink.Shard{Index: i, Of: n}
+		w, err := s.Open(t.Context(), shard)
+		must(t, err)
+		must(t, w.Write(t.Context(), new("a"), &model.Meta{}))
+		data, err := w.Prepare(t.Context())
+		must(t, err)
+		prepared = append(prepared, sink.Committable{Shard: shard, Data: data})
+	}
+	err = s.Commit(t.Context(), prepared)
+	return peak, err
+}
+
+func TestRetryForBoundsARequestOfAClientWithoutATimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		if _, err := commitShards(t, httpio.SinkOptions[string]{}, 1, time.Hour); err == nil || time.Since(began) != time.Minute {
+			t.Errorf("got %v after %v", err, time.Since(began))
+		}
+	})
+}
+
+func TestConcurrencyAppliesWithoutAKey(t *testing.T) {
+	for concurrency, want := range map[int]int64{0: 4, 1: 1, 3: 3} {
+		synctest.Test(t, func(t *testing.T) {
+			if peak, err := commitShards(t, httpio.SinkOptions[string]{Concurrency: concurrency}, 4, time.Second); err != nil || peak != want {
+				t.Errorf("Concurrency %d: %d requests at once, %v", concurrency, peak, err)
+			}
+		})
 	}
 }

@@ -43,7 +43,12 @@ func (e *Endpoint) parseMessages(list []message.Message, r *http.Request, id str
 	case !structured && media != "" && media != "text/plain" && media != "application/x-www-form-urlencoded" && !strings.Contains(media, "json"):
 		return append(list, m), nil
 	}
-	list, rejected := splitJSON(list, m)
+	if media == "application/x-www-form-urlencoded" && bytes.HasPrefix(body, []byte("payload=")) { // as GitHub and Slack send
+		if form, err := url.ParseQuery(string(body)); err == nil && len(form) == 1 && len(form["payload"]) == 1 {
+			m.Data = []byte(form.Get("payload"))
+		}
+	}
+	list, rejected := splitJSON(list, m, strings.Contains(media, "ndjson") || strings.Contains(media, "jsonl"))
 	for i := 0; structured && rejected == nil && i < len(list); i++ {
 		if rejected = unwrapCloudEvent(&list[i]); rejected != nil {
 			rejected.reason = "event " + strconv.Itoa(i+1) + ": " + rejected.reason
@@ -52,16 +57,20 @@ func (e *Endpoint) parseMessages(list []message.Message, r *http.Request, id str
 	return list, rejected
 }
 
-// splitJSON appends one message for each JSON value in m.Data, copying the other fields from m. Each element of a
-// top-level array is a separate value.
-func splitJSON(list []message.Message, m message.Message) ([]message.Message, *rejection) {
+// splitJSON appends one message for each JSON value in m.Data, copying the other fields from m. If the only value is an
+// array, each element is a message, unless the data is declared to be JSON lines.
+func splitJSON(list []message.Message, m message.Message, lines bool) ([]message.Message, *rejection) {
+	whole, before := m, len(list)
 	b := bytes.TrimPrefix(m.Data, []byte("\uFEFF"))
 	invalid := func(i int) *rejection {
 		line := 1 + bytes.Count(b[:i], []byte("\n"))
 		return newRejection(http.StatusBadRequest, "invalid JSON in line %d, at byte %d of the body; no event was stored", line, i)
 	}
-	for i, inArray := jsondecode.SkipSpace(b, 0), false; i < len(b) || inArray; {
-		if !inArray && b[i] == '[' {
+	for i, inArray, first := jsondecode.SkipSpace(b, 0), false, true; i < len(b) || inArray; first = false {
+		if !inArray && !lines && !first { // the body has several values, so its arrays are events
+			return splitJSON(list[:before], whole, true)
+		}
+		if !inArray && !lines && b[i] == '[' {
 			if i = jsondecode.SkipSpace(b, i+1); i < len(b) && b[i] == ']' {
 				i = jsondecode.SkipSpace(b, i+1)
 				continue
@@ -80,7 +89,7 @@ func splitJSON(list []message.Message, m message.Message) ([]message.Message, *r
 		switch {
 		case inArray && i < len(b) && (b[i] == ',' || b[i] == ']'):
 			inArray, i = b[i] == ',', jsondecode.SkipSpace(b, i+1)
-		case inArray || i == end && i < len(b) && b[end-1] != '}': // reject a missing separator, so that 007 is not read as three numbers
+		case inArray || i == end && i < len(b) && b[end-1] != '}' && b[end-1] != ']': // reject a missing separator, so that 007 is not read as three numbers
 			return list, invalid(i)
 		}
 	}

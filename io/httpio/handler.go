@@ -99,7 +99,16 @@ func (e *Endpoint) storeRequest(w http.ResponseWriter, r *http.Request, q *reque
 	defer cancel()
 	control := http.NewResponseController(w)
 	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline.Add(5*time.Second)) // a wrapped ResponseWriter may not support deadlines
-	if rejected := e.readBody(w, r, &q.body); rejected != nil {
+	var reserved int64
+	defer func() { e.bodyBytes[admitted].Release(reserved) }()
+	reserve := func(n int64) bool {
+		// An HTTP/2 request must not wait, because its unread body would block the other requests of its connection.
+		if s := e.bodyBytes[admitted]; s.TryAcquire(n) || r.ProtoMajor < 2 && s.Acquire(ctx, n) == nil {
+			reserved = n
+		}
+		return reserved > 0
+	}
+	if rejected := e.readBody(w, r, &q.body, reserve); rejected != nil {
 		return rejected
 	}
 	body := q.body.Bytes()
@@ -125,7 +134,7 @@ func (e *Endpoint) storeRequest(w http.ResponseWriter, r *http.Request, q *reque
 			return rejected
 		}
 	}
-	id := cmp.Or(r.Header.Get("Idempotency-Key"), r.Header.Get("Webhook-Id"))
+	id := cmp.Or(r.Header.Get("Idempotency-Key"), r.Header.Get("Webhook-Id"), r.Header.Get("Svix-Id"))
 	if o.IDHeader != "" {
 		id = r.Header.Get(o.IDHeader)
 	}
@@ -156,12 +165,20 @@ func (e *Endpoint) storeRequest(w http.ResponseWriter, r *http.Request, q *reque
 
 const maxIDBytes = 1024
 
-func (e *Endpoint) readBody(w http.ResponseWriter, r *http.Request, into *bytes.Buffer) *rejection {
+// readBody reads the body of r. It calls reserve with the body's maximum size before it reads beyond smallBodyBytes.
+func (e *Endpoint) readBody(w http.ResponseWriter, r *http.Request, into *bytes.Buffer, reserve func(int64) bool) *rejection {
 	limit := e.opts.MaxBodyBytes
 	var err error = &http.MaxBytesError{}
 	if r.ContentLength <= limit {
 		into.Grow(int(min(max(r.ContentLength, 0), smallBodyBytes)) + bytes.MinRead)
-		_, err = into.ReadFrom(http.MaxBytesReader(w, r.Body, limit))
+		body := http.MaxBytesReader(w, r.Body, limit)
+		if _, err = into.ReadFrom(io.LimitReader(body, smallBodyBytes+1)); err == nil && into.Len() > smallBodyBytes {
+			if !reserve(cmp.Or(max(r.ContentLength, 0), limit)) {
+				return newRejection(http.StatusServiceUnavailable, "too many large requests are in progress")
+			}
+			into.Grow(int(min(max(r.ContentLength-smallBodyBytes, 0), 4<<20)) + bytes.MinRead)
+			_, err = into.ReadFrom(body)
+		}
 	}
 	switch {
 	case err == nil:

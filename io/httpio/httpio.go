@@ -20,6 +20,8 @@ import (
 	"net/http"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/httpauth"
 	"github.com/millrace/millrace/internal/util/httplimit"
@@ -44,7 +46,7 @@ type Options struct {
 	Authenticated bool
 
 	// IDHeader names the header that identifies a request, so that a retry is not counted twice. The default is
-	// Idempotency-Key, or else Webhook-Id.
+	// Idempotency-Key, or else Webhook-Id or Svix-Id.
 	IDHeader string
 	// Headers lists the request headers to copy into the attributes of each message. They are stored in the inbox.
 	Headers []string
@@ -65,12 +67,16 @@ type Endpoint struct {
 	// largeRequestSlots is a semaphore that limits the large or compressed requests in progress, because decoding them
 	// may take much more memory than their size as sent.
 	largeRequestSlots chan struct{}
+	// bodyBytes limits the total size of the large bodies in memory. Requests that are not yet authenticated have
+	// their own limit, under the key false, so that they cannot lock out the others.
+	bodyBytes map[bool]*semaphore.Weighted
 }
 
 // Source returns an endpoint that accepts POST requests. A body may be compressed with gzip. Its content type
 // determines the messages:
 //
 //   - JSON, text, a form or no content type: one JSON value, an array of values, or a sequence such as JSON lines.
+//     A form is JSON itself, or has JSON in its only field, "payload".
 //   - CloudEvents, in structured, batched or binary mode: the data of each event, deduplicated by source and ID.
 //   - Any other type: the body as one message.
 //
@@ -80,6 +86,8 @@ func Source(o Options) *Endpoint {
 	o.MaxBodyBytes, o.Timeout = cmp.Or(o.MaxBodyBytes, 4<<20), cmp.Or(o.Timeout, 30*time.Second)
 	o.MaxDecompressedBytes = cmp.Or(o.MaxDecompressedBytes, 4*o.MaxBodyBytes)
 	e := &Endpoint{opts: o, largeRequestSlots: make(chan struct{}, 4)}
+	budget := max(64<<20, o.MaxBodyBytes)
+	e.bodyBytes = map[bool]*semaphore.Weighted{false: semaphore.NewWeighted(budget), true: semaphore.NewWeighted(budget)}
 	receiver := inbox.Receiver{Err: o.validate()}
 	if o.Listen != "" {
 		receiver.Listen = e.listen

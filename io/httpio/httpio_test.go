@@ -19,7 +19,10 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/millrace/millrace/io/httpio"
@@ -107,6 +110,10 @@ func TestBodyFormats(t *testing.T) {
 		{newPost("\uFEFF{}\r\n\r\n{\"b\":2}", "Content-Type", "application/x-ndjson"), []string{"{}", `{"b":2}`}},
 		{newPost(`{}{}`, "Content-Type", "application/x-www-form-urlencoded"), []string{"{}", "{}"}},
 		{newPost(`[]`), nil},
+		{newPost("[\"a\",1]\n[\"b\",2]\n"), []string{`["a",1]`, `["b",2]`}},
+		{newPost("[]\n{}\n[1,2]"), []string{"[]", "{}", "[1,2]"}},
+		{newPost(`["a",1]`, "Content-Type", "application/x-ndjson"), []string{`["a",1]`}},
+		{newPost("payload=%7B%22a%22%3A+1%7D", "Content-Type", "application/x-www-form-urlencoded"), []string{`{"a": 1}`}},
 		{newPost(gzipped("1\n")+gzipped("2\n"), "Content-Encoding", "GZIP"), []string{"1", "2"}},
 		{newPost("\x00\n\x01", "Content-Type", "application/x-protobuf"), []string{"\x00\n\x01"}},
 	} {
@@ -190,6 +197,9 @@ func TestTokensAndSignatures(t *testing.T) {
 	standard := func(at string) []string {
 		return []string{"Webhook-Id", "m", "Webhook-Timestamp", at, "Webhook-Signature", "v1,AAAA v1," + b64(mac("m."+at+".1"))}
 	}
+	svix := func(at string) []string {
+		return []string{"Svix-Id", "m", "Svix-Timestamp", at, "Svix-Signature", "v1," + b64(mac("m."+at+".1"))}
+	}
 	stripe := func(at string) []string {
 		return []string{"Stripe-Signature", "t=" + at + ",v1=" + hex.EncodeToString(mac(at+".1"))}
 	}
@@ -201,6 +211,7 @@ func TestTokensAndSignatures(t *testing.T) {
 		{httpio.Options{Signature: httpio.BodyHMAC("Sig", "secret")}, []string{"Sig", "sha256=" + hex.EncodeToString(mac("1"))}, []string{"Sig", "sha256=" + hex.EncodeToString(mac("2"))}},
 		{httpio.Options{Signature: httpio.BodyHMAC("Sig", "secret")}, []string{"Sig", b64(mac("1"))}, []string{"Authorization", "Bearer "}},
 		{httpio.Options{Signature: httpio.StandardWebhooks("whsec_" + b64([]byte("secret")))}, standard(now), standard(old)},
+		{httpio.Options{Signature: httpio.StandardWebhooks(b64([]byte("secret")))}, svix(now), svix(old)},
 		{httpio.Options{Signature: httpio.Stripe("secret")}, stripe(now), stripe(old)},
 	} {
 		e, drain := start(t, c.opts)
@@ -273,4 +284,47 @@ func TestQuotedCloudEventHeadersAreUnquoted(t *testing.T) {
 	wantResponse(t, e, newPost(`{"id":"a \"b\"","source":"s","data":1}`, "Content-Type", "application/cloudevents+json"), 202, "1")
 	wantResponse(t, e, newPost("1", "Ce-Specversion", "1.0", "Ce-Id", `"a%20\"b\""`, "Ce-Source", `"s"`), 202, "1")
 	wantData(t, drain(), "1")
+}
+
+// A stallingBody yields left bytes, adds them to read, and then blocks until release is closed.
+type stallingBody struct {
+	left    int
+	read    *atomic.Int64
+	release chan struct{}
+}
+
+func (b *stallingBody) Read(p []byte) (int, error) {
+	if b.left == 0 {
+		<-b.release
+		return 0, io.ErrUnexpectedEOF
+	}
+	n := min(len(p), b.left)
+	b.left -= n
+	b.read.Add(int64(n))
+	return n, nil
+}
+
+func TestTheBytesInFlightAreLimited(t *testing.T) {
+	for _, length := range []int64{4 << 20, -1} {
+		synctest.Test(t, func(t *testing.T) {
+			e := httpio.Source(httpio.Options{})
+			var read atomic.Int64
+			var requests sync.WaitGroup
+			release := make(chan struct{})
+			for range 40 {
+				r := newPost("")
+				r.ContentLength, r.Body = length, io.NopCloser(&stallingBody{4<<20 - 1, &read, release})
+				requests.Go(func() { wantResponse(t, e, r, 400, "reading the body") })
+			}
+			if synctest.Wait(); read.Load() > 70<<20 {
+				t.Errorf("%d MiB are in memory", read.Load()>>20)
+			}
+			wantResponse(t, e, newPost("x"), 400, "invalid JSON") // a small request does not wait
+			multiplexed := newPost(strings.Repeat(" ", 1<<20))
+			multiplexed.ProtoMajor = 2
+			wantResponse(t, e, multiplexed, 503, "too many large requests")
+			close(release)
+			requests.Wait()
+		})
+	}
 }

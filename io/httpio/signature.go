@@ -1,6 +1,7 @@
 package httpio
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
@@ -32,12 +33,13 @@ func BodyHMAC(header, secret string) Signature {
 }
 
 // StandardWebhooks verifies the headers Webhook-Id, Webhook-Timestamp and Webhook-Signature of the Standard Webhooks
-// specification. The secret is in Base64, with an optional prefix "whsec_".
+// specification, or the same headers with the prefix Svix. The secret is in Base64, with an optional prefix "whsec_".
 func StandardWebhooks(secret string) Signature {
 	key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, "whsec_"))
 	return Signature{func(h http.Header, body []byte, now time.Time) bool {
-		at := h.Get("Webhook-Timestamp")
-		return isRecentTimestamp(at, now) && hasValidSignature(key, h.Get("Webhook-Id")+"."+at+".", body, valuesAfterPrefix(strings.Fields(h.Get("Webhook-Signature")), "v1,")...)
+		get := func(name string) string { return cmp.Or(h.Get("Webhook-"+name), h.Get("Svix-"+name)) }
+		at := get("Timestamp")
+		return isRecentTimestamp(at, now) && hasValidSignature(key, get("Id")+"."+at+".", body, valuesAfterPrefix(strings.Fields(get("Signature")), "v1,")...)
 	}, err != nil || len(key) == 0}
 }
 

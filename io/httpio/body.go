@@ -96,6 +96,30 @@ func splitJSON(list []message.Message, m message.Message, lines bool) ([]message
 	return list, nil
 }
 
+// setIDsFromField sets the ID of each message to its topic and the JSON value at a dotted path. If a message has no
+// such value, it changes nothing and returns false.
+func setIDsFromField(list []message.Message, path string) bool {
+	ids := make([]string, len(list))
+	for i, m := range list {
+		value := m.Data
+		for name := range strings.SplitSeq(path, ".") {
+			var fields map[string]json.RawMessage
+			_ = json.Unmarshal(value, &fields) // only an object has fields
+			value = fields[name]
+		}
+		if json.Unmarshal(value, &ids[i]) != nil && json.Unmarshal(value, new(json.Number)) == nil {
+			ids[i] = string(value)
+		}
+		if ids[i] == "" || len(ids[i]) > maxIDBytes {
+			return false
+		}
+	}
+	for i, id := range ids {
+		list[i].ID = strconv.Quote(list[i].Topic) + " " + id
+	}
+	return true
+}
+
 // quotedPair matches an escaped character in an HTTP quoted string.
 var quotedPair = regexp.MustCompile(`\\(.)`)
 

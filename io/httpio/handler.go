@@ -135,8 +135,11 @@ func (e *Endpoint) storeRequest(w http.ResponseWriter, r *http.Request, q *reque
 		}
 	}
 	id := cmp.Or(r.Header.Get("Idempotency-Key"), r.Header.Get("Webhook-Id"), r.Header.Get("Svix-Id"))
+	idField := o.IDField
 	if o.IDHeader != "" {
 		id = r.Header.Get(o.IDHeader)
+	} else if !admitted { // the provider has signed the request; another sender's field "id" may mean something else
+		id, idField = cmp.Or(id, r.Header.Get(o.Signature.idHeader)), cmp.Or(idField, o.Signature.idField)
 	}
 	if len(id) > maxIDBytes {
 		return newRejection(http.StatusBadRequest, "the idempotency key has %d bytes; the limit is %d", len(id), maxIDBytes)
@@ -144,7 +147,15 @@ func (e *Endpoint) storeRequest(w http.ResponseWriter, r *http.Request, q *reque
 	if q.messages, rejected = e.parseMessages(q.messages, r, id, body); rejected != nil {
 		return rejected
 	}
-	if len(q.messages) > 0 && q.messages[0].ID != id { // CloudEvents have their own IDs
+	if idField != "" && !setIDsFromField(q.messages, idField) && o.IDField != "" {
+		return newRejection(http.StatusBadRequest, "each event needs the field %q, with a number or a string of 1 to %d bytes; no event was stored", idField, maxIDBytes)
+	}
+	if e.expectsIDs && len(q.messages) > 0 && q.messages[0].ID == "" {
+		if log := e.missingIDLogger.Swap(nil); log != nil {
+			log.Warn("a request has no ID, so its retry would be processed again", "inbox", o.Inbox.Name, "to do", "make the sender set an ID, or correct IDHeader")
+		}
+	}
+	if len(q.messages) > 0 && q.messages[0].ID != id { // the events have their own IDs
 		id = ""
 	} else if id != "" {
 		id = r.URL.Path + " " + id
@@ -154,6 +165,8 @@ func (e *Endpoint) storeRequest(w http.ResponseWriter, r *http.Request, q *reque
 		return nil
 	case errors.Is(err, inbox.ErrFull):
 		return newRejection(http.StatusTooManyRequests, "%v; retry later", err)
+	case errors.Is(err, inbox.ErrReusedID):
+		return newRejection(http.StatusUnprocessableEntity, "%v", err)
 	case errors.Is(err, inbox.ErrTooLarge):
 		return newRejection(http.StatusRequestEntityTooLarge, "%v", err)
 	case errors.Is(err, inbox.ErrUnavailable):

@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -48,6 +49,15 @@ type Options struct {
 	// IDHeader names the header that identifies a request, so that a retry is not counted twice. The default is
 	// Idempotency-Key, or else Webhook-Id or Svix-Id.
 	IDHeader string
+	// IDField names the JSON field that identifies each event, such as "id" or "meta.event_id". It replaces IDHeader,
+	// and a request is rejected if an event lacks the field.
+	//
+	// The Signature of GitHub, Shopify, Standard Webhooks or Stripe selects that provider's ID, and makes
+	// Inbox.DeduplicateFor default to four days. Without such a Signature, IDHeader or IDField, the job reports its
+	// guarantee as at least once.
+	IDField string
+	// RejectReusedIDs responds with 422 if an ID was used for a different body; see [inbox.Receiver.RejectReusedIDs].
+	RejectReusedIDs bool
 	// Headers lists the request headers to copy into the attributes of each message. They are stored in the inbox.
 	Headers []string
 	// Raw makes each body one message, whatever its content type.
@@ -69,7 +79,10 @@ type Endpoint struct {
 	largeRequestSlots chan struct{}
 	// bodyBytes limits the total size of the large bodies in memory. Requests that are not yet authenticated have
 	// their own limit, under the key false, so that they cannot lock out the others.
-	bodyBytes map[bool]*semaphore.Weighted
+	bodyBytes  map[bool]*semaphore.Weighted
+	expectsIDs bool // the reported guarantee relies on an ID in every request
+	// missingIDLogger logs the first request that lacks an expected ID, and is then set to nil.
+	missingIDLogger atomic.Pointer[slog.Logger]
 }
 
 // Source returns an endpoint that accepts POST requests. A body may be compressed with gzip. Its content type
@@ -88,9 +101,14 @@ func Source(o Options) *Endpoint {
 	e := &Endpoint{opts: o, largeRequestSlots: make(chan struct{}, 4)}
 	budget := max(64<<20, o.MaxBodyBytes)
 	e.bodyBytes = map[bool]*semaphore.Weighted{false: semaphore.NewWeighted(budget), true: semaphore.NewWeighted(budget)}
-	receiver := inbox.Receiver{Err: o.validate()}
-	if o.Listen != "" {
-		receiver.Listen = e.listen
+	receiver := inbox.Receiver{Listen: e.listen, RejectReusedIDs: o.RejectReusedIDs, Err: o.validate()}
+	hasProvider := o.Signature.idHeader != "" || o.Signature.idField != ""
+	if hasProvider {
+		o.Inbox.DeduplicateFor = cmp.Or(o.Inbox.DeduplicateFor, providerRetryPeriod)
+	}
+	onlyProvider := hasProvider && o.Token == "" && !o.Authenticated && !httpauth.UsesClientCerts(o.TLS)
+	if e.expectsIDs = onlyProvider || o.IDHeader != "" || o.IDField != ""; !e.expectsIDs {
+		receiver.Duplicates = "a retried request without an ID is processed again; set IDHeader or IDField in httpio.Options"
 	}
 	e.Inbox = inbox.New(o.Inbox, receiver)
 	return e
@@ -123,13 +141,16 @@ func (o *Options) validate() error {
 	return nil
 }
 
-// listen starts the endpoint's own server.
+// listen starts the endpoint's own server, if it has one.
 func (e *Endpoint) listen(ctx context.Context, _ *inbox.Inbox) (stop func(), err error) {
+	log := ctxlog.FromContext(ctx)
+	if e.missingIDLogger.Store(log); e.opts.Listen == "" {
+		return func() {}, nil
+	}
 	listener, err := net.Listen("tcp", e.opts.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("httpio: %w", err)
 	}
-	log := ctxlog.FromContext(ctx)
 	// Requests without valid credentials have a separate concurrency limit, so that they cannot lock out authenticated
 	// requests.
 	server := httplimit.NewServer(e, func(r *http.Request) string { return fmt.Sprint(e.hasCredentials(r)) })

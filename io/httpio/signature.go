@@ -18,7 +18,15 @@ import (
 type Signature struct {
 	verify        func(h http.Header, body []byte, now time.Time) bool
 	invalidSecret bool // the secret is unusable
+	// The provider's ID of an event is in idHeader or idField. Both are "" if the provider is unknown.
+	idHeader, idField string
 }
+
+// providerIDHeaders maps the signature headers of known providers to their ID headers.
+var providerIDHeaders = map[string]string{"x-hub-signature-256": "X-GitHub-Delivery", "x-shopify-hmac-sha256": "X-Shopify-Webhook-Id"}
+
+// providerRetryPeriod exceeds the three days for which the known providers repeat an event.
+const providerRetryPeriod = 4 * 24 * time.Hour
 
 // maxSignatureAge limits how long a captured request with a signed timestamp can be replayed.
 const maxSignatureAge = 5 * time.Minute
@@ -29,7 +37,7 @@ const maxSignatureAge = 5 * time.Minute
 func BodyHMAC(header, secret string) Signature {
 	return Signature{func(h http.Header, body []byte, _ time.Time) bool {
 		return hasValidSignature([]byte(secret), "", body, strings.TrimPrefix(h.Get(header), "sha256="))
-	}, secret == "" || header == ""}
+	}, secret == "" || header == "", providerIDHeaders[strings.ToLower(header)], ""}
 }
 
 // StandardWebhooks verifies the headers Webhook-Id, Webhook-Timestamp and Webhook-Signature of the Standard Webhooks
@@ -40,17 +48,16 @@ func StandardWebhooks(secret string) Signature {
 		get := func(name string) string { return cmp.Or(h.Get("Webhook-"+name), h.Get("Svix-"+name)) }
 		at := get("Timestamp")
 		return isRecentTimestamp(at, now) && hasValidSignature(key, get("Id")+"."+at+".", body, valuesAfterPrefix(strings.Fields(get("Signature")), "v1,")...)
-	}, err != nil || len(key) == 0}
+	}, err != nil || len(key) == 0, "Webhook-Id", ""}
 }
 
-// Stripe verifies the header Stripe-Signature. Stripe sends no ID header, so remove repeated events with
-// transforms.Deduplicate.
+// Stripe verifies the header Stripe-Signature. Events are deduplicated by their field "id".
 func Stripe(secret string) Signature {
 	return Signature{func(h http.Header, body []byte, now time.Time) bool {
 		parts := strings.Split(h.Get("Stripe-Signature"), ",")
 		at := valuesAfterPrefix(parts, "t=")
 		return len(at) == 1 && isRecentTimestamp(at[0], now) && hasValidSignature([]byte(secret), at[0]+".", body, valuesAfterPrefix(parts, "v1=")...)
-	}, secret == ""}
+	}, secret == "", "", "id"}
 }
 
 // valuesAfterPrefix returns the strings that start with prefix, with the prefix removed.

@@ -1,6 +1,7 @@
 package inbox_test
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners/direct"
 )
 
 // A clockedInbox is an attached inbox with a fake clock and an open reader.
@@ -76,5 +78,24 @@ func TestIDsExpireAfterAClockIsSetBack(t *testing.T) {
 	}
 	if c.sendAt(c.now, "a") != 1 {
 		t.Error("the ID is still remembered")
+	}
+}
+
+func TestAReusedIDIsRejectedAfterARestart(t *testing.T) {
+	s, c := newService(t), direct.Checkpoints{Dir: t.TempDir()}
+	s.receiver.RejectReusedIDs = true
+	j := s.start(c)
+	j.send("a")
+	j.commits("a")
+	j.crash()
+	j = s.start(c)
+	j.send("a b")
+	j.commits("a b")
+	j.crash()
+	j = s.start(c)
+	j.send("c")
+	j.commits("a b c")
+	if err := j.in.Append(t.Context(), message.Message{ID: "a", Data: []byte("other")}); !errors.Is(err, inbox.ErrReusedID) {
+		t.Errorf("got %v", err)
 	}
 }

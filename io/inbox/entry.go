@@ -2,7 +2,10 @@ package inbox
 
 import (
 	"encoding/binary"
+	"fmt"
+	"hash/crc32"
 	"maps"
+	"strconv"
 	"time"
 
 	"github.com/millrace/millrace/internal/state/msglog"
@@ -20,6 +23,25 @@ const (
 	hasAttributes
 	knownFlags = hasAttributes<<1 - 1
 )
+
+// checksumPrefix returns the start of an entry's ID: "c" and eight hexadecimal digits that summarize the payloads of
+// the message or batch. "m" and a message's ID follow, or "b", the entry's index in its batch, "/" and the batch's ID.
+func checksumPrefix(messages []message.Message) string {
+	sum := uint32(0)
+	for i := range messages {
+		sum = crc32.Update(sum+1, crc32.IEEETable, messages[i].Data) // the increment marks the boundaries
+	}
+	return fmt.Sprintf("c%08x", max(sum, 1))
+}
+
+// splitEntryID separates the checksum from an entry's ID. The checksum is 0 if an earlier version wrote the entry.
+func splitEntryID(stored string) (id string, checksum uint32) {
+	if len(stored) <= 9 || stored[0] != 'c' {
+		return stored, 0
+	}
+	sum, _ := strconv.ParseUint(stored[1:9], 16, 32)
+	return stored[9:], uint32(sum)
+}
 
 func encodeMessages(messages []message.Message) []byte {
 	size := 64

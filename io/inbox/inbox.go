@@ -15,15 +15,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"regexp"
 	"strconv"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/metric"
 )
 
 // Options configure an inbox.
@@ -53,6 +57,9 @@ type Receiver struct {
 	// Duplicates, if set, explains why redelivered messages cannot be deduplicated, for example because they have no IDs.
 	// The job then reports its processing guarantee as at least once.
 	Duplicates string
+	// RejectReusedIDs makes an append fail with [ErrReusedID] if this process remembers one of its IDs with other
+	// payloads. Otherwise the messages are stored, and the pipeline skips, counts and logs them.
+	RejectReusedIDs bool
 	// Err is an error in the receiver's configuration, to be reported when the pipeline is built.
 	Err error
 }
@@ -66,11 +73,40 @@ type Inbox struct {
 	now      func() time.Time
 	// lastActiveNanos is when Consume started or a message last arrived, in Unix nanoseconds.
 	lastActiveNanos atomic.Int64
+	reusedIDs       atomic.Pointer[metric.Counter] // nil unless message.Read has declared it
 }
 
 type attachedLog struct {
 	msglog.Log
 	acceptsMessages bool
+	logger          *slog.Logger
+	reusedIDs       atomic.Int64
+
+	mu sync.Mutex
+	// knownIDs holds the IDs that this process has appended, or has found in the log when it began to read. It is nil
+	// without RejectReusedIDs.
+	knownIDs *recentIDs
+}
+
+// remember adds the IDs of entries to knownIDs.
+func (l *attachedLog) remember(entries ...msglog.Entry) {
+	for i := 0; l.knownIDs != nil && i < len(entries); i++ {
+		l.mu.Lock()
+		l.knownIDs.add(&entries[i])
+		l.mu.Unlock()
+	}
+}
+
+// reportReusedID counts an entry whose ID was reused. To limit the log, it logs only the 1st, 2nd, 4th and so on.
+func (in *Inbox) reportReusedID(log *attachedLog, e *msglog.Entry) {
+	if c := in.reusedIDs.Load(); c != nil {
+		c.Inc()
+	}
+	if n := log.reusedIDs.Add(1); n&(n-1) == 0 {
+		id, _ := splitEntryID(e.ID)
+		log.logger.Warn("a message is not processed, because an earlier one had the same ID and different content", "inbox", in.opts.Name,
+			"id", strings.TrimPrefix(id[1:], "0/"), "total", n, "to do", "unless this is a retry, make the sender use a new ID for each message")
+	}
 }
 
 // New returns an inbox. It does no I/O.
@@ -102,6 +138,8 @@ var (
 	ErrUnavailable = msglog.ErrUnavailable
 	// ErrTooLarge reports a message above the Kafka runner's limit of 8 MiB. Append returns it too.
 	ErrTooLarge = msglog.ErrTooLarge
+	// ErrReusedID reports an ID that was used for other payloads; see [Receiver.RejectReusedIDs]. Append returns it too.
+	ErrReusedID = errors.New("the ID was already used for different content; use a new ID")
 )
 
 // Append stores messages durably, and does not retain them. It waits while the inbox is full or unavailable, until
@@ -138,20 +176,37 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 	in.lastActiveNanos.Store(arrived.UnixNano())
 	now := model.TimestampOf(arrived)
 	var entries []msglog.Entry
+	var batchPrefix string
+	if batchID != "" {
+		batchPrefix = checksumPrefix(messages) + "b"
+	}
 	for len(messages) > 0 {
 		e, n := msglog.Entry{Time: now}, 1
 		if id := messages[0].ID; batchID == "" && id != "" {
-			e.ID = "m" + id
+			e.ID = checksumPrefix(messages[:1]) + "m" + id
 		} else {
 			n = countMessagesFittingLogEntry(messages, batchID != "")
 			if batchID != "" {
-				e.ID = "b" + strconv.Itoa(len(entries)) + "/" + batchID
+				e.ID = batchPrefix + strconv.Itoa(len(entries)) + "/" + batchID
+			}
+		}
+		if log.knownIDs != nil {
+			log.mu.Lock()
+			reused := log.knownIDs.isReused(splitEntryID(e.ID))
+			log.mu.Unlock()
+			if reused {
+				in.reportReusedID(log, &e)
+				return ErrReusedID
 			}
 		}
 		e.Data = encodeMessages(messages[:n])
 		entries, messages = append(entries, e), messages[n:]
 	}
-	return log.Append(ctx, entries)
+	if err := log.Append(ctx, entries); err != nil {
+		return err
+	}
+	log.remember(entries...)
+	return nil
 }
 
 // targetEntryBytes is the size up to which messages share a log entry. It keeps a large batch within Kafka's record limit.

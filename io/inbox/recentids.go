@@ -1,7 +1,9 @@
 package inbox
 
 import (
+	"cmp"
 	"crypto/sha256"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/state/msglog"
@@ -16,7 +18,7 @@ import (
 // redelivers its unacknowledged messages however long the downtime was.
 type recentIDs struct {
 	retention       time.Duration
-	counts          map[idHash]uint32
+	counts          map[idHash]idCount
 	queue           []recentID // oldest first
 	elapsed         time.Duration
 	latestEntryTime model.Timestamp // the maximum, because entries come from workers whose clocks differ
@@ -26,16 +28,29 @@ type recentIDs struct {
 // An idHash is the hash of an ID of any length. Senders choose IDs, so it must resist deliberate collisions.
 type idHash [16]byte
 
+// An idCount is the number of remembered entries with one ID, and the checksum of the first.
+type idCount struct{ n, checksum uint32 }
+
 type recentID struct {
 	idHash
 	offset  int64
 	addedAt time.Duration
 }
 
-// add remembers e's ID, and reports whether it was remembered already. A duplicate postpones the ID's expiry.
-func (s *recentIDs) add(e *msglog.Entry) (duplicate bool) {
+func hashID(id string) idHash {
+	sum := sha256.Sum256([]byte(id))
+	return idHash(sum[:])
+}
+
+// add remembers e's ID. It reports whether the ID was remembered already, and whether the ID was reused for other
+// payloads. A duplicate postpones the ID's expiry.
+func (s *recentIDs) add(e *msglog.Entry) (duplicate, reused bool) {
 	if e.ID == "" {
-		return false
+		return false, false
+	}
+	id, checksum := splitEntryID(e.ID)
+	if index, batch, _ := strings.Cut(id, "/"); id[0] == 'b' && index != "b0" && s.isReused("b0/"+batch, checksum) {
+		return true, false // skips the whole batch, which may be longer than the original; its first entry was reported
 	}
 	switch {
 	case len(s.queue) == 0 || e.Time >= s.latestEntryTime:
@@ -48,16 +63,27 @@ func (s *recentIDs) add(e *msglog.Entry) (duplicate bool) {
 	}
 	for len(s.queue) > 0 && s.elapsed-s.queue[0].addedAt > s.retention {
 		old := s.queue[0].idHash
-		if s.counts[old]--; s.counts[old] == 0 {
+		if c := s.counts[old]; c.n > 1 {
+			s.counts[old] = idCount{c.n - 1, c.checksum}
+		} else {
 			delete(s.counts, old)
 		}
 		s.queue = s.queue[1:]
 	}
-	sum := sha256.Sum256([]byte(e.ID))
-	d := idHash(sum[:])
+	d := hashID(id)
 	s.queue = append(s.queue, recentID{d, e.Offset, s.elapsed})
-	s.counts[d]++
-	return s.counts[d] > 1
+	c := s.counts[d]
+	s.counts[d] = idCount{c.n + 1, cmp.Or(c.checksum, checksum)}
+	return c.n > 0, c.differsFrom(checksum)
+}
+
+func (c idCount) differsFrom(checksum uint32) bool {
+	return c.checksum != 0 && checksum != 0 && c.checksum != checksum
+}
+
+// isReused reports whether id is remembered with another checksum.
+func (s *recentIDs) isReused(id string, checksum uint32) bool {
+	return s.counts[hashID(id)].differsFrom(checksum)
 }
 
 // oldestOffset returns the offset of the oldest log entry whose ID is in the set. If the set is empty, it returns its

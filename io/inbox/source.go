@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/state/msglog"
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/metric"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/transforms"
 )
@@ -78,13 +80,22 @@ func (r runnerFacade) Duplicates() string { return r.inbox.receiver.Duplicates }
 func (runnerFacade) Acknowledges() bool   { return true }
 func (runnerFacade) Replayable() bool     { return true }
 
+// DeclareMetrics is called by [message.Read].
+func (r runnerFacade) DeclareMetrics(p *model.Pipeline) {
+	r.inbox.reusedIDs.Store(new(metric.NewCounter(p, "inbox_reused_ids")))
+}
+
 // ReadSideEffects implements [source.SideEffecting]. It reports no side effects, because only the inbox's [Receiver]
 // has any, and the runner enables or disables the Receiver through Attach.
 func (runnerFacade) ReadSideEffects() string { return "" }
 
 func (r runnerFacade) Attach(ctx context.Context, log msglog.Log, receive bool) (detach func(), err error) {
 	in, stop := r.inbox, func() {}
-	if !in.attached.CompareAndSwap(nil, &attachedLog{log, receive}) {
+	attached := &attachedLog{Log: log, acceptsMessages: receive, logger: ctxlog.FromContext(ctx)}
+	if in.receiver.RejectReusedIDs {
+		attached.knownIDs = &recentIDs{retention: in.opts.DeduplicateFor, counts: map[idHash]idCount{}}
+	}
+	if !in.attached.CompareAndSwap(nil, attached) {
 		return nil, errors.New("the inbox is in use by another job; create one for each job")
 	}
 	if receive && in.receiver.Listen != nil {
@@ -126,7 +137,7 @@ func (in *Inbox) Open(ctx context.Context, s source.Split) (source.Reader[messag
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{inbox: in, log: log, cursor: cursor, position: p, endOffset: end, pollInterval: 10 * time.Millisecond, recentIDs: recentIDs{retention: in.opts.DeduplicateFor, counts: map[idHash]uint32{}}}
+	r := &reader{inbox: in, log: log, cursor: cursor, position: p, endOffset: end, initialEndOffset: end, pollInterval: 10 * time.Millisecond, recentIDs: recentIDs{retention: in.opts.DeduplicateFor, counts: map[idHash]idCount{}}}
 	if log.acceptsMessages && in.receiver.Consume != nil {
 		r.consume(ctx, in)
 	}
@@ -136,10 +147,11 @@ func (in *Inbox) Open(ctx context.Context, s source.Split) (source.Reader[messag
 // A reader emits the messages of a log, except for duplicates.
 type reader struct {
 	inbox            *Inbox
-	log              msglog.Log
+	log              *attachedLog
 	cursor           msglog.Cursor
 	position         position
 	endOffset        int64 // the last known end of the log
+	initialEndOffset int64
 	backlogEndOffset int64
 	pollInterval     time.Duration
 	recentIDs        recentIDs
@@ -215,8 +227,15 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 // beginLogEntry prepares to emit the messages of log entry e. It skips the messages if e is a duplicate, or if e was
 // already processed and is being reread only to rebuild the set of recent IDs.
 func (r *reader) beginLogEntry(e *msglog.Entry) error {
+	if e.Offset < r.initialEndOffset {
+		r.log.remember(*e)
+	}
+	duplicate, reused := r.recentIDs.add(e)
 	// An entry that was partly emitted before a restart is completed even if DeduplicateFor has changed.
-	if duplicate := r.recentIDs.add(e); e.Offset < r.position.Next || duplicate && r.position.emitted == 0 {
+	if e.Offset < r.position.Next || duplicate && r.position.emitted == 0 {
+		if reused && e.Offset >= r.position.Next {
+			r.inbox.reportReusedID(r.log, e)
+		}
 		return nil
 	}
 	r.decoder.rest = e.Data

@@ -73,6 +73,9 @@ type Options[T any] struct {
 //
 // Dead letters do not advance the watermark. The option can be added to a job that has state.
 func Read[M Raw, T any](p *model.Pipeline, src source.Source[M], opts Options[T], transformOpts ...model.Option) model.PCollection[T] {
+	if s, ok := source.As[interface{ DeclareMetrics(*model.Pipeline) }](src); ok {
+		s.DeclareMetrics(p)
+	}
 	requests, transformOpts := model.PartRequests[model.Request](transformOpts)
 	if len(requests) == 0 {
 		return transforms.Read(p, Source(src, opts), transformOpts...)

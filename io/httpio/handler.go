@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/util/httpauth"
 	"github.com/millrace/millrace/io/inbox"
 	"github.com/millrace/millrace/io/message"
+	"github.com/millrace/millrace/model/source"
 )
 
 // A rejection is an error response.
@@ -56,6 +57,9 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		switch rejected.status {
 		case http.StatusTooManyRequests, http.StatusServiceUnavailable:
 			w.Header().Set("Retry-After", "1")
+			if in, ok := source.As[interface{ Refused() }](e.Inbox); ok {
+				in.Refused()
+			}
 		case http.StatusUnauthorized:
 			w.Header().Set("WWW-Authenticate", "Bearer")
 		case http.StatusMethodNotAllowed:

@@ -101,7 +101,7 @@ func Source(o Options) *Endpoint {
 	e := &Endpoint{opts: o, largeRequestSlots: make(chan struct{}, 4)}
 	budget := max(64<<20, o.MaxBodyBytes)
 	e.bodyBytes = map[bool]*semaphore.Weighted{false: semaphore.NewWeighted(budget), true: semaphore.NewWeighted(budget)}
-	receiver := inbox.Receiver{Listen: e.listen, RejectReusedIDs: o.RejectReusedIDs, Err: o.validate()}
+	receiver := inbox.Receiver{Listen: e.listen, RejectReusedIDs: o.RejectReusedIDs, MaxAhead: time.Minute, Err: o.validate()}
 	hasProvider := o.Signature.idHeader != "" || o.Signature.idField != ""
 	if hasProvider {
 		o.Inbox.DeduplicateFor = cmp.Or(o.Inbox.DeduplicateFor, providerRetryPeriod)

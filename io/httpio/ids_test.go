@@ -155,3 +155,20 @@ func TestAReusedKeyIsCountedAndLoggedOrRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestACloudEventFromTheFutureDoesNotAdvanceTheWatermark(t *testing.T) {
+	e, _ := attach(t, httpio.Options{})
+	past, future := time.Now().Add(-time.Hour), time.Now().AddDate(1, 0, 0)
+	for i, at := range []time.Time{past, future} {
+		wantResponse(t, e, newPost("1", "Ce-Specversion", "1.0", "Ce-Id", fmt.Sprint(i), "Ce-Source", "s", "Ce-Time", at.Format(time.RFC3339Nano)), 202, "1")
+	}
+	for w, want := range map[source.Watermarks]model.Timestamp{
+		source.Monotonic(): model.TimestampOf(past),
+		source.Monotonic().MaxAhead(10_000 * time.Hour): model.TimestampOf(future),
+		source.Manual(): model.MinTimestamp,
+	} {
+		if got, watermark := readAll(t, message.Source(e, message.Options[int]{Watermarks: w})); len(got) != 2 || watermark != want {
+			t.Errorf("%v: got %d events and the watermark %v, want %v", w, len(got), watermark, want)
+		}
+	}
+}

@@ -21,8 +21,8 @@ type clockedInbox struct {
 	reader source.Reader[message.Message]
 }
 
-func newClockedInbox(t *testing.T, r inbox.Receiver) *clockedInbox {
-	c := &clockedInbox{T: t, Inbox: inbox.New(inbox.Options{Name: "words"}, r), now: time.Date(2024, 2, 29, 12, 0, 0, 0, time.UTC)}
+func newClockedInbox(t *testing.T, o inbox.Options) *clockedInbox {
+	c := &clockedInbox{T: t, Inbox: inbox.New(o, inbox.Receiver{}), now: time.Date(2024, 2, 29, 12, 0, 0, 0, time.UTC)}
 	c.SetClock(func() time.Time { return c.now })
 	attach(t, c.Inbox)
 	splits, err := c.Splits(t.Context(), 1)
@@ -57,7 +57,7 @@ func (c *clockedInbox) read() (n int) {
 
 func TestWorkersWithDifferentClocksDoNotExpireIDs(t *testing.T) {
 	for _, skew := range []time.Duration{time.Second, 3 * time.Minute} {
-		c := newClockedInbox(t, inbox.Receiver{})
+		c := newClockedInbox(t, inbox.Options{Name: "words"})
 		start := c.now
 		c.sendAt(start, "a")
 		for i := range 2000 {
@@ -70,7 +70,7 @@ func TestWorkersWithDifferentClocksDoNotExpireIDs(t *testing.T) {
 }
 
 func TestIDsExpireAfterAClockIsSetBack(t *testing.T) {
-	c := newClockedInbox(t, inbox.Receiver{})
+	c := newClockedInbox(t, inbox.Options{Name: "words"})
 	start := c.now
 	c.sendAt(start.AddDate(1, 0, 0), "a")
 	for i := range 25 {

@@ -60,6 +60,9 @@ type Receiver struct {
 	// RejectReusedIDs makes an append fail with [ErrReusedID] if this process remembers one of its IDs with other
 	// payloads. Otherwise the messages are stored, and the pipeline skips, counts and logs them.
 	RejectReusedIDs bool
+	// MaxAhead is the default of source.Watermarks.MaxAhead if the event time is the message's Time. Set it if senders
+	// choose that time.
+	MaxAhead time.Duration
 	// Err is an error in the receiver's configuration, to be reported when the pipeline is built.
 	Err error
 }
@@ -74,6 +77,8 @@ type Inbox struct {
 	// lastActiveNanos is when Consume started or a message last arrived, in Unix nanoseconds.
 	lastActiveNanos atomic.Int64
 	reusedIDs       atomic.Pointer[metric.Counter] // nil unless message.Read has declared it
+	retries         retryHold
+	appending       atomic.Int64 // the number of appends in progress
 }
 
 type attachedLog struct {
@@ -202,7 +207,12 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 		e.Data = encodeMessages(messages[:n])
 		entries, messages = append(entries, e), messages[n:]
 	}
+	in.appending.Add(1)
+	defer in.appending.Add(-1)
 	if err := log.Append(ctx, entries); err != nil {
+		if !errors.Is(err, ErrTooLarge) {
+			in.retries.refuse(in.now())
+		}
 		return err
 	}
 	log.remember(entries...)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/millrace/millrace/internal/state/msglog"
@@ -340,9 +341,10 @@ func TestOnKafkaEveryWorkerAppendsToATopic(t *testing.T) {
 
 // attach attaches a message log to the inbox, as a runner would.
 func attach(t *testing.T, in *inbox.Inbox) {
-	log, err := locallog.Open(locallog.Options{MaxBytes: 1 << 30, Logger: quiet})
-	must(t, err)
 	src, _ := source.As[msglog.Source](in)
+	_, maxBytes := src.Log()
+	log, err := locallog.Open(locallog.Options{FS: vfs.NewMem(), MaxBytes: maxBytes, Logger: quiet})
+	must(t, err)
 	detach, err := src.Attach(t.Context(), log, true)
 	must(t, err)
 	t.Cleanup(func() { detach(); log.Close() })

@@ -80,6 +80,12 @@ func (r runnerFacade) Duplicates() string { return r.inbox.receiver.Duplicates }
 func (runnerFacade) Acknowledges() bool   { return true }
 func (runnerFacade) Replayable() bool     { return true }
 
+// MaxAhead is called by package message.
+func (r runnerFacade) MaxAhead() time.Duration { return r.inbox.receiver.MaxAhead }
+
+// Refused records that a receiver has told a sender to retry, without calling TryAppend.
+func (r runnerFacade) Refused() { r.inbox.retries.refuse(r.inbox.now()) }
+
 // DeclareMetrics is called by [message.Read].
 func (r runnerFacade) DeclareMetrics(p *model.Pipeline) {
 	r.inbox.reusedIDs.Store(new(metric.NewCounter(p, "inbox_reused_ids")))
@@ -138,6 +144,9 @@ func (in *Inbox) Open(ctx context.Context, s source.Split) (source.Reader[messag
 		return nil, err
 	}
 	r := &reader{inbox: in, log: log, cursor: cursor, position: p, endOffset: end, initialEndOffset: end, pollInterval: 10 * time.Millisecond, recentIDs: recentIDs{retention: in.opts.DeduplicateFor, counts: map[idHash]idCount{}}}
+	if end > 0 { // senders are retrying what they could not deliver while the job was down
+		in.retries.refuse(in.now())
+	}
 	if log.acceptsMessages && in.receiver.Consume != nil {
 		r.consume(ctx, in)
 	}
@@ -280,10 +289,17 @@ const queueIdleThreshold = 5 * time.Second
 
 // CaughtUp implements [source.CaughtUp]. An empty inbox is not enough, because the external queue that feeds it may
 // still hold messages. After downtime, the watermark must not advance with the wall clock until that queue has
-// delivered its backlog.
+// delivered its backlog. The same holds for senders that were told to retry.
 func (r *reader) CaughtUp() (ago time.Duration, known bool) {
-	idle := r.cancelConsume == nil || r.inbox.now().Sub(time.Unix(0, r.inbox.lastActiveNanos.Load())) >= queueIdleThreshold
-	return 0, idle && r.position.Next >= r.endOffset
+	now := r.inbox.now()
+	if r.inbox.retries.isActive(now) {
+		if log, ok := r.log.Log.(interface{ Full() bool }); ok && log.Full() { // a retry would be refused too
+			r.inbox.retries.refuse(now)
+		}
+		return 0, false
+	}
+	idle := r.cancelConsume == nil || now.Sub(time.Unix(0, r.inbox.lastActiveNanos.Load())) >= queueIdleThreshold
+	return 0, idle && r.inbox.appending.Load() == 0 && r.position.Next >= r.endOffset
 }
 
 func (r *reader) Close() error {

@@ -43,6 +43,8 @@ func wrapErrorWithMessageID(m Message, err error) error {
 type decodingSource[M, T any] struct {
 	source.Source[M]
 	decode func(context.Context, *M, *T) error
+	// isDeadLetter, if set, selects elements that lose their timestamp, so that they do not advance the watermark.
+	isDeadLetter func(*T) bool
 }
 
 // Unwrap lets [source.As] find the optional interfaces of the wrapped source.
@@ -80,6 +82,9 @@ func (s *decodingSource[M, T]) Open(ctx context.Context, split source.Split) (so
 		}
 		v = zero
 		if r.err = s.decode(r.ctx, m, &v); r.err == nil {
+			if s.isDeadLetter != nil && s.isDeadLetter(&v) {
+				t = model.NoTimestamp
+			}
 			r.emit(&v, t)
 		}
 	}

@@ -34,7 +34,8 @@ type Message struct {
 	Data []byte
 	// Attributes are the message's headers. Several messages may share the map, so it must not be modified.
 	Attributes map[string]string
-	// Time is when the message was received by the broker or by the job's durable buffer (package io/inbox).
+	// Time is when the message was received by the broker or by the job's durable buffer (package io/inbox). For a
+	// CloudEvent with a time, it is that time.
 	Time time.Time
 }
 
@@ -59,7 +60,7 @@ type Options[T any] struct {
 	// Annotate, if set, copies metadata such as the topic into each decoded value. It runs before EventTime.
 	Annotate func(*T, Message)
 	// EventTime returns the event time of a value; see [source.WithEventTime]. If it is nil, the event time is the
-	// timestamp assigned by the broker or by the job's durable buffer (package io/inbox).
+	// timestamp assigned by the broker or by the job's durable buffer (package io/inbox), or a CloudEvent's own time.
 	EventTime func(T) model.Timestamp
 	// Watermarks is the watermark strategy of each split. The zero value expects event times in order.
 	Watermarks source.Watermarks
@@ -96,7 +97,7 @@ func Read[M Raw, T any](p *model.Pipeline, src source.Source[M], opts Options[T]
 			o.Bad, err = new(*m), nil
 		}
 		return err
-	}}, at, opts.Watermarks), transformOpts...)
+	}, func(o *outcome[M, T]) bool { return o.Bad != nil }}, at, opts.Watermarks), transformOpts...)
 	values, bad := transforms.Do2(all, func(_ context.Context, e model.Element[outcome[M, T]], values transforms.Output[T], bad transforms.Output[M]) error {
 		if e.Value.Bad != nil {
 			bad.Emit(*e.Value.Bad)
@@ -128,7 +129,7 @@ func Source[M Raw, T any](src source.Source[M], opts Options[T]) source.Source[T
 			return fmt.Errorf("%w; to continue without such messages, pass a transforms.DeadLetters to message.Read", err)
 		}
 		return err
-	}}, opts.EventTime, opts.Watermarks)
+	}, nil}, opts.EventTime, opts.Watermarks)
 }
 
 // An outcome is the result of decoding one message: either the decoded value or the invalid message.
@@ -145,6 +146,10 @@ func isNoDeadLetterError(err error) bool {
 
 func withTimesAndWatermarks[T any](src source.Source[T], at func(T) model.Timestamp, w source.Watermarks) source.Source[T] {
 	if at == nil {
+		// The default applies only if w has no MaxAhead, and is a strategy that supports one.
+		if s, ok := source.As[interface{ MaxAhead() time.Duration }](src); ok && w == w.MaxAhead(0) && w.MaxAhead(s.MaxAhead()).Validate() == nil {
+			w = w.MaxAhead(s.MaxAhead())
+		}
 		return source.WithWatermarks(src, w)
 	}
 	return source.WithEventTime(src, at, w)

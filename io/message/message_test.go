@@ -123,6 +123,20 @@ func TestAnInvalidMessageIsADeadLetterOrAnError(t *testing.T) {
 	}
 }
 
+func TestADeadLetterDoesNotAdvanceTheWatermarkWithoutEventTime(t *testing.T) {
+	var p model.Pipeline
+	var bad transforms.DeadLetters[message.Message]
+	message.Read(&p, topic{`{}`, `{`}, message.Options[order]{}, bad.To())
+	var got []model.Timestamp
+	transforms.ForEach(transforms.MapElement(bad.Collection(), func(e model.Element[transforms.DeadLetter[message.Message]]) int64 {
+		return int64(e.Timestamp)
+	}), func(at int64) { got = append(got, model.Timestamp(at)) })
+	// The dead letter is stamped with the watermark, which is the time of the first message.
+	if _, err := (direct.Runner{Logger: slog.New(slog.DiscardHandler)}).Run(t.Context(), &p); err != nil || !slices.Equal(got, []model.Timestamp{1}) {
+		t.Errorf("got %d, %v", got, err)
+	}
+}
+
 func TestAnOutageProducesNoDeadLetters(t *testing.T) {
 	outage := errors.New("the registry is down")
 	got, err := run(topic{`{"At":5}`}, &countingCodec{Codec: message.JSON[order](), err: transforms.NoDeadLetter(outage)}, true)

@@ -216,6 +216,13 @@ func (l *pebbleLog) write(batch *pebble.Batch, entries []msglog.Entry) (end int6
 	return end, err
 }
 
+// Full reports whether Append would return [msglog.ErrFull].
+func (l *pebbleLog) Full() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.writtenOffset-l.releasedOffset >= l.opts.MaxBytes
+}
+
 // Bounds implements [msglog.Log].
 func (l *pebbleLog) Bounds(context.Context) (first, end int64, err error) {
 	l.mu.Lock()

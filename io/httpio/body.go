@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -120,9 +119,6 @@ func setIDsFromField(list []message.Message, path string) bool {
 	return true
 }
 
-// quotedPair matches an escaped character in an HTTP quoted string.
-var quotedPair = regexp.MustCompile(`\\(.)`)
-
 // binaryCloudEventAttributes returns the context attributes of a CloudEvent in binary mode.
 func binaryCloudEventAttributes(h http.Header) map[string]string {
 	attributes := map[string]string{}
@@ -130,7 +126,7 @@ func binaryCloudEventAttributes(h http.Header) map[string]string {
 		if name, ok := strings.CutPrefix(strings.ToLower(name), "ce-"); ok {
 			value := values[0]
 			if n := len(value); n >= 2 && value[0] == '"' && value[n-1] == '"' {
-				value = quotedPair.ReplaceAllString(value[1:n-1], "$1")
+				value = strings.NewReplacer(`\\`, `\`, `\`, "").Replace(value[1 : n-1]) // an HTTP quoted string
 			}
 			if unescaped, err := url.PathUnescape(value); err == nil {
 				value = unescaped

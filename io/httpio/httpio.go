@@ -50,11 +50,9 @@ type Options struct {
 	// Idempotency-Key, or else Webhook-Id or Svix-Id.
 	IDHeader string
 	// IDField names the JSON field that identifies each event, such as "id" or "meta.event_id". It replaces IDHeader,
-	// and a request is rejected if an event lacks the field.
-	//
-	// The Signature of GitHub, Shopify, Standard Webhooks or Stripe selects that provider's ID, and makes
-	// Inbox.DeduplicateFor default to four days. Without such a Signature, IDHeader or IDField, the job reports its
-	// guarantee as at least once.
+	// and a request is rejected if an event lacks the field. The Signature of GitHub, Shopify, Standard Webhooks or
+	// Stripe selects that provider's ID and, as the only credential, makes Inbox.DeduplicateFor default to four days.
+	// Without such a Signature, IDHeader or IDField, the job reports its guarantee as at least once.
 	IDField string
 	// RejectReusedIDs responds with 422 if an ID was used for a different body; see [inbox.Receiver.RejectReusedIDs].
 	RejectReusedIDs bool
@@ -103,11 +101,9 @@ func Source(o Options) *Endpoint {
 	e.bodyBytes = map[bool]*semaphore.Weighted{false: semaphore.NewWeighted(budget), true: semaphore.NewWeighted(budget)}
 	receiver := inbox.Receiver{Listen: e.listen, RejectReusedIDs: o.RejectReusedIDs, MaxAhead: time.Minute, Err: o.validate()}
 	hasProvider := o.Signature.idHeader != "" || o.Signature.idField != ""
-	if hasProvider {
-		o.Inbox.DeduplicateFor = cmp.Or(o.Inbox.DeduplicateFor, providerRetryPeriod)
-	}
-	onlyProvider := hasProvider && o.Token == "" && !o.Authenticated && !httpauth.UsesClientCerts(o.TLS)
-	if e.expectsIDs = onlyProvider || o.IDHeader != "" || o.IDField != ""; !e.expectsIDs {
+	if e.expectsIDs = hasProvider && o.Token == "" && !o.Authenticated && !httpauth.UsesClientCerts(o.TLS); e.expectsIDs {
+		o.Inbox.DeduplicateFor = cmp.Or(o.Inbox.DeduplicateFor, 4*24*time.Hour) // providers repeat an event for three days
+	} else if e.expectsIDs = o.IDHeader != "" || o.IDField != ""; !e.expectsIDs {
 		receiver.Duplicates = "a retried request without an ID is processed again; set IDHeader or IDField in httpio.Options"
 	}
 	e.Inbox = inbox.New(o.Inbox, receiver)

@@ -25,9 +25,6 @@ type Signature struct {
 // providerIDHeaders maps the signature headers of known providers to their ID headers.
 var providerIDHeaders = map[string]string{"x-hub-signature-256": "X-GitHub-Delivery", "x-shopify-hmac-sha256": "X-Shopify-Webhook-Id"}
 
-// providerRetryPeriod exceeds the three days for which the known providers repeat an event.
-const providerRetryPeriod = 4 * 24 * time.Hour
-
 // maxSignatureAge limits how long a captured request with a signed timestamp can be replayed.
 const maxSignatureAge = 5 * time.Minute
 

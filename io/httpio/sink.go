@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -18,6 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 	"unicode"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/outbox"
@@ -68,7 +69,12 @@ func Sink[T any](o SinkOptions[T]) sink.Sink[T] {
 	}
 	// Following a redirect would turn the POST into a GET, and drop the element.
 	p.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	slots := semaphore.NewWeighted(int64(max(o.Concurrency, 1))) // the outbox limits only one commit, and only with a key
 	s := outbox.SinkByKey(o.Name, o.Key, o.Concurrency, func(ctx context.Context, key string, v T) error {
+		if err := slots.Acquire(ctx, 1); err != nil {
+			return err
+		}
+		defer slots.Release(1)
 		body, err := o.Codec.Marshal(v)
 		if err != nil {
 			err = rejectedError{fmt.Errorf("encoding the element: %w", err)}
@@ -188,7 +194,7 @@ func (p *postClient) postOnce(ctx context.Context, key string, body []byte) (ret
 func (p *postClient) redact(u *url.URL, text string) string {
 	password, _ := u.User.Password()
 	user := u.User.Username() + ":" + password
-	secrets := fmt.Sprint(user, " ", base64.StdEncoding.EncodeToString([]byte(user)), " ", u.Path, " ", u.RequestURI(), u.Query(), slices.Collect(maps.Values(p.header)))
+	secrets := fmt.Sprint(user, " ", base64.StdEncoding.EncodeToString([]byte(user)), " ", u.Path, " ", u.RequestURI(), u.Query(), p.header)
 	words := strings.FieldsFunc(secrets, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 	slices.SortFunc(words, func(a, b string) int { return len(b) - len(a) }) // a word may contain another
 	for _, word := range append([]string{u.Path}, words...) {

@@ -57,11 +57,9 @@ type Receiver struct {
 	// Duplicates, if set, explains why redelivered messages cannot be deduplicated, for example because they have no IDs.
 	// The job then reports its processing guarantee as at least once.
 	Duplicates string
-	// RejectReusedIDs makes an append fail with [ErrReusedID] if this process remembers one of its IDs with other
-	// payloads. Otherwise the messages are stored, and the pipeline skips, counts and logs them.
+	// RejectReusedIDs makes an append fail with [ErrReusedID] if this process remembers an ID with other payloads.
 	RejectReusedIDs bool
-	// MaxAhead is the default of source.Watermarks.MaxAhead if the event time is the message's Time. Set it if senders
-	// choose that time.
+	// MaxAhead is the default of source.Watermarks.MaxAhead if the event time is a Time that senders choose.
 	MaxAhead time.Duration
 	// Err is an error in the receiver's configuration, to be reported when the pipeline is built.
 	Err error
@@ -75,10 +73,9 @@ type Inbox struct {
 	attached atomic.Pointer[attachedLog] // nil while no job is running
 	now      func() time.Time
 	// lastActiveNanos is when Consume started or a message last arrived, in Unix nanoseconds.
-	lastActiveNanos atomic.Int64
-	reusedIDs       atomic.Pointer[metric.Counter] // nil unless message.Read has declared it
-	retries         retryHold
-	appending       atomic.Int64 // the number of appends in progress
+	lastActiveNanos  atomic.Int64
+	reusedIDs        atomic.Pointer[metric.Counter] // nil unless message.Read has declared it
+	lastRefusedNanos atomic.Int64                   // when a sender was last told to retry
 }
 
 type attachedLog struct {
@@ -86,20 +83,20 @@ type attachedLog struct {
 	acceptsMessages bool
 	logger          *slog.Logger
 	reusedIDs       atomic.Int64
-
-	mu sync.Mutex
-	// knownIDs holds the IDs that this process has appended, or has found in the log when it began to read. It is nil
-	// without RejectReusedIDs.
-	knownIDs *recentIDs
+	mu              sync.Mutex
+	knownIDs        recentIDs // with RejectReusedIDs, the IDs that this process has appended or found in the log at its start
 }
 
-// remember adds the IDs of entries to knownIDs.
-func (l *attachedLog) remember(entries ...msglog.Entry) {
-	for i := 0; l.knownIDs != nil && i < len(entries); i++ {
-		l.mu.Lock()
-		l.knownIDs.add(&entries[i])
-		l.mu.Unlock()
-	}
+func (l *attachedLog) remember(e *msglog.Entry) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.knownIDs.add(e)
+}
+
+func (l *attachedLog) isReused(entryID string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.knownIDs.isReused(splitEntryID(entryID))
 }
 
 // reportReusedID counts an entry whose ID was reused. To limit the log, it logs only the 1st, 2nd, 4th and so on.
@@ -181,10 +178,7 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 	in.lastActiveNanos.Store(arrived.UnixNano())
 	now := model.TimestampOf(arrived)
 	var entries []msglog.Entry
-	var batchPrefix string
-	if batchID != "" {
-		batchPrefix = checksumPrefix(messages) + "b"
-	}
+	batchPrefix := checksumPrefix(messages) + "b"
 	for len(messages) > 0 {
 		e, n := msglog.Entry{Time: now}, 1
 		if id := messages[0].ID; batchID == "" && id != "" {
@@ -195,27 +189,20 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 				e.ID = batchPrefix + strconv.Itoa(len(entries)) + "/" + batchID
 			}
 		}
-		if log.knownIDs != nil {
-			log.mu.Lock()
-			reused := log.knownIDs.isReused(splitEntryID(e.ID))
-			log.mu.Unlock()
-			if reused {
-				in.reportReusedID(log, &e)
-				return ErrReusedID
-			}
+		if in.receiver.RejectReusedIDs && log.isReused(e.ID) {
+			in.reportReusedID(log, &e)
+			return ErrReusedID
 		}
 		e.Data = encodeMessages(messages[:n])
 		entries, messages = append(entries, e), messages[n:]
 	}
-	in.appending.Add(1)
-	defer in.appending.Add(-1)
 	if err := log.Append(ctx, entries); err != nil {
-		if !errors.Is(err, ErrTooLarge) {
-			in.retries.refuse(in.now())
-		}
+		runnerFacade{in}.Refused()
 		return err
 	}
-	log.remember(entries...)
+	for i := 0; in.receiver.RejectReusedIDs && i < len(entries); i++ {
+		log.remember(&entries[i])
+	}
 	return nil
 }
 

@@ -34,8 +34,8 @@ func TestTheWatermarkDoesNotFollowTheClockWhileSendersAreRefused(t *testing.T) {
 	}
 	a, _ := source.As[source.Acknowledging](c.Inbox)
 	must(t, a.Acknowledge(t.Context(), []source.Split{c.reader.Position()}))
-	if d := c.untilCaughtUp(time.Hour); d < time.Minute || d > 65*time.Second {
-		t.Errorf("after a minute of refusals, the reader caught up after %v", d)
+	if d := c.untilCaughtUp(time.Hour); d != 4*time.Second {
+		t.Errorf("a second after the inbox was last full, the reader caught up after %v", d)
 	}
 }
 

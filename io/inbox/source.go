@@ -83,8 +83,8 @@ func (runnerFacade) Replayable() bool     { return true }
 // MaxAhead is called by package message.
 func (r runnerFacade) MaxAhead() time.Duration { return r.inbox.receiver.MaxAhead }
 
-// Refused records that a receiver has told a sender to retry, without calling TryAppend.
-func (r runnerFacade) Refused() { r.inbox.retries.refuse(r.inbox.now()) }
+// Refused records that a sender was told to retry. Package httpio calls it too.
+func (r runnerFacade) Refused() { r.inbox.lastRefusedNanos.Store(r.inbox.now().UnixNano()) }
 
 // DeclareMetrics is called by [message.Read].
 func (r runnerFacade) DeclareMetrics(p *model.Pipeline) {
@@ -97,11 +97,8 @@ func (runnerFacade) ReadSideEffects() string { return "" }
 
 func (r runnerFacade) Attach(ctx context.Context, log msglog.Log, receive bool) (detach func(), err error) {
 	in, stop := r.inbox, func() {}
-	attached := &attachedLog{Log: log, acceptsMessages: receive, logger: ctxlog.FromContext(ctx)}
-	if in.receiver.RejectReusedIDs {
-		attached.knownIDs = &recentIDs{retention: in.opts.DeduplicateFor, counts: map[idHash]idCount{}}
-	}
-	if !in.attached.CompareAndSwap(nil, attached) {
+	known := recentIDs{retention: in.opts.DeduplicateFor, counts: map[idHash]idCount{}}
+	if !in.attached.CompareAndSwap(nil, &attachedLog{Log: log, acceptsMessages: receive, logger: ctxlog.FromContext(ctx), knownIDs: known}) {
 		return nil, errors.New("the inbox is in use by another job; create one for each job")
 	}
 	if receive && in.receiver.Listen != nil {
@@ -145,7 +142,7 @@ func (in *Inbox) Open(ctx context.Context, s source.Split) (source.Reader[messag
 	}
 	r := &reader{inbox: in, log: log, cursor: cursor, position: p, endOffset: end, initialEndOffset: end, pollInterval: 10 * time.Millisecond, recentIDs: recentIDs{retention: in.opts.DeduplicateFor, counts: map[idHash]idCount{}}}
 	if end > 0 { // senders are retrying what they could not deliver while the job was down
-		in.retries.refuse(in.now())
+		runnerFacade{in}.Refused()
 	}
 	if log.acceptsMessages && in.receiver.Consume != nil {
 		r.consume(ctx, in)
@@ -236,8 +233,8 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 // beginLogEntry prepares to emit the messages of log entry e. It skips the messages if e is a duplicate, or if e was
 // already processed and is being reread only to rebuild the set of recent IDs.
 func (r *reader) beginLogEntry(e *msglog.Entry) error {
-	if e.Offset < r.initialEndOffset {
-		r.log.remember(*e)
+	if r.inbox.receiver.RejectReusedIDs && e.Offset < r.initialEndOffset {
+		r.log.remember(e)
 	}
 	duplicate, reused := r.recentIDs.add(e)
 	// An entry that was partly emitted before a restart is completed even if DeduplicateFor has changed.
@@ -292,14 +289,14 @@ const queueIdleThreshold = 5 * time.Second
 // delivered its backlog. The same holds for senders that were told to retry.
 func (r *reader) CaughtUp() (ago time.Duration, known bool) {
 	now := r.inbox.now()
-	if r.inbox.retries.isActive(now) {
+	if now.Sub(time.Unix(0, r.inbox.lastRefusedNanos.Load())) < queueIdleThreshold {
 		if log, ok := r.log.Log.(interface{ Full() bool }); ok && log.Full() { // a retry would be refused too
-			r.inbox.retries.refuse(now)
+			runnerFacade{r.inbox}.Refused()
 		}
 		return 0, false
 	}
 	idle := r.cancelConsume == nil || now.Sub(time.Unix(0, r.inbox.lastActiveNanos.Load())) >= queueIdleThreshold
-	return 0, idle && r.inbox.appending.Load() == 0 && r.position.Next >= r.endOffset
+	return 0, idle && r.position.Next >= r.endOffset
 }
 
 func (r *reader) Close() error {

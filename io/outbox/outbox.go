@@ -46,7 +46,7 @@ func Sink[T any](name string, deliver Deliver[T]) sink.Sink[T] {
 // follows a transform with the same key, this is the order in which the transform emitted them.
 func SinkByKey[T any](name string, orderingKey func(T) string, concurrency int, deliver Deliver[T]) sink.Sink[T] {
 	o := Sink(name, deliver).(*outbox[T])
-	o.orderingKey, o.slots = orderingKey, make(chan struct{}, max(concurrency, 1))
+	o.orderingKey, o.concurrency = orderingKey, max(concurrency, 1)
 	return o
 }
 
@@ -56,7 +56,7 @@ type outbox[T any] struct {
 	codec       commitbuffer.Codec[T]
 	err         error
 	orderingKey func(T) string // nil to deliver by shard
-	slots       chan struct{}  // a semaphore for the deliveries of all commits; nil without a limit
+	concurrency int
 
 	mu sync.Mutex
 	// deliveredByBatch records, for each batch, which elements a failed Commit has already delivered. A retry skips those
@@ -165,7 +165,7 @@ func (o *outbox[T]) deliveryLaneOf(shard sink.Shard, encoded []byte) (lane int, 
 		return 0, err
 	}
 	err = commitbuffer.CallWithRecover("the key function", func() error {
-		lane = int(crc32.ChecksumIEEE([]byte(o.orderingKey(v))) % uint32(cap(o.slots)))
+		lane = int(crc32.ChecksumIEEE([]byte(o.orderingKey(v))) % uint32(o.concurrency))
 		return nil
 	})
 	return lane, err
@@ -180,7 +180,7 @@ func (o *outbox[T]) deliverAll(ctx context.Context, lane []elementRef) error {
 		key := fmt.Sprintf("%s-%s-%d", o.name, e.batch.Token, e.index)
 		err := o.codec.Decode(e.batch.Elements[e.index], &v)
 		if err == nil {
-			err = commitbuffer.CallWithRecover("the deliver function", func() error { return o.deliverInSlot(ctx, key, v) })
+			err = commitbuffer.CallWithRecover("the deliver function", func() error { return o.deliver(ctx, key, v) })
 		}
 		if err != nil {
 			return fmt.Errorf("outbox: delivering %s, after %d of the %s of its batch: %w", key, e.index, plural.Format(len(e.batch.Elements), "element"), err)
@@ -188,18 +188,6 @@ func (o *outbox[T]) deliverAll(ctx context.Context, lane []elementRef) error {
 		e.delivered.Store(true)
 	}
 	return nil
-}
-
-func (o *outbox[T]) deliverInSlot(ctx context.Context, key string, v T) error {
-	if o.slots != nil {
-		select {
-		case o.slots <- struct{}{}:
-			defer func() { <-o.slots }()
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-	return o.deliver(ctx, key, v)
 }
 
 // deliveryProgress returns the flags that mark which of a batch's elements were delivered.

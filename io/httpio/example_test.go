@@ -25,7 +25,7 @@ func Example() {
 	var p model.Pipeline
 	token := "read it from a file or the environment"
 
-	endpoint := httpio.Source(httpio.Options{Inbox: inbox.Options{Name: "orders"}, Listen: ":8081", Token: token})
+	endpoint := httpio.Source(httpio.Options{Inbox: inbox.Options{Name: "orders"}, Listen: ":8081", Token: token, IDHeader: "Idempotency-Key"})
 	var invalid transforms.DeadLetters[message.Message]
 	orders := message.Read(&p, endpoint, message.Options[Order]{
 		EventTime:  func(o Order) model.Timestamp { return model.TimestampOf(o.At) },

@@ -1,13 +1,13 @@
 package httpio_test
 
 import (
+	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/millrace/millrace/internal/state/msglog"
@@ -22,14 +22,32 @@ import (
 	"github.com/millrace/millrace/runners/direct"
 )
 
+// An hourlyLog moves the entries of each append the given number of hours further into the future.
+type hourlyLog struct {
+	msglog.Log
+	hours, elapsed int
+}
+
+func (l *hourlyLog) Append(ctx context.Context, entries []msglog.Entry) error {
+	for i := range entries {
+		entries[i].Time = entries[i].Time.Add(time.Duration(l.elapsed) * time.Hour)
+	}
+	l.elapsed += l.hours
+	return l.Log.Append(ctx, entries)
+}
+
 // attach gives a new endpoint an inbox in memory, as a runner would, and returns the job's log.
 func attach(t *testing.T, o httpio.Options) (*httpio.Endpoint, *strings.Builder) {
+	return attachHourly(t, o, 0)
+}
+
+func attachHourly(t *testing.T, o httpio.Options, hours int) (*httpio.Endpoint, *strings.Builder) {
 	o.Inbox.Name = "events"
 	e, logged := httpio.Source(o), new(strings.Builder)
 	log, err := locallog.Open(locallog.Options{MaxBytes: 1 << 30, Logger: quiet})
 	must(t, err)
 	src, _ := source.As[msglog.Source](e)
-	detach, err := src.Attach(ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(logged, nil))), log, true)
+	detach, err := src.Attach(ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(logged, nil))), &hourlyLog{Log: log, hours: hours}, true)
 	must(t, err)
 	t.Cleanup(func() { detach(); log.Close() })
 	return e, logged
@@ -78,18 +96,15 @@ func TestAProvidersRetryAfterThreeDaysIsCountedOnce(t *testing.T) {
 			return []string{"Svix-Id", id, "Svix-Timestamp", at, "Svix-Signature", "v1," + sign(id+"."+at+"."+body)}
 		}},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			e, _ := attach(t, httpio.Options{Signature: c.signature})
-			for hour := range 73 {
-				id := fmt.Sprint("evt_", hour%72)
-				body := `{"id":"` + id + `"}`
-				wantResponse(t, e, newPost(body, c.headers(id, body)...), 202, "1")
-				time.Sleep(time.Hour)
-			}
-			if got, _ := readAll(t, e); len(got) != 72 {
-				t.Errorf("%v: got %d events", c.headers("", ""), len(got))
-			}
-		})
+		e, _ := attachHourly(t, httpio.Options{Signature: c.signature}, 1)
+		for hour := range 73 {
+			id := fmt.Sprint("evt_", hour%72)
+			body := `{"id":"` + id + `"}`
+			wantResponse(t, e, newPost(body, c.headers(id, body)...), 202, "1")
+		}
+		if got, _ := readAll(t, e); len(got) != 72 {
+			t.Errorf("%v: got %d events", c.headers("", ""), len(got))
+		}
 	}
 }
 

@@ -42,7 +42,12 @@ func (e *Endpoint) parseMessages(list []message.Message, r *http.Request, id str
 	case !structured && media != "" && media != "text/plain" && media != "application/x-www-form-urlencoded" && !strings.Contains(media, "json"):
 		return append(list, m), nil
 	}
-	list, rejected := splitJSON(list, m)
+	if media == "application/x-www-form-urlencoded" && bytes.HasPrefix(body, []byte("payload=")) { // as GitHub and Slack send
+		if form, err := url.ParseQuery(string(body)); err == nil && len(form) == 1 && len(form["payload"]) == 1 {
+			m.Data = []byte(form.Get("payload"))
+		}
+	}
+	list, rejected := splitJSON(list, m, strings.Contains(media, "ndjson") || strings.Contains(media, "jsonl"))
 	for i := 0; structured && rejected == nil && i < len(list); i++ {
 		if rejected = unwrapCloudEvent(&list[i]); rejected != nil {
 			rejected.reason = "event " + strconv.Itoa(i+1) + ": " + rejected.reason
@@ -51,16 +56,20 @@ func (e *Endpoint) parseMessages(list []message.Message, r *http.Request, id str
 	return list, rejected
 }
 
-// splitJSON appends one message for each JSON value in m.Data, copying the other fields from m. Each element of a
-// top-level array is a separate value.
-func splitJSON(list []message.Message, m message.Message) ([]message.Message, *rejection) {
+// splitJSON appends one message for each JSON value in m.Data, copying the other fields from m. If the only value is an
+// array, each element is a message, unless the data is declared to be JSON lines.
+func splitJSON(list []message.Message, m message.Message, lines bool) ([]message.Message, *rejection) {
+	whole, before := m, len(list)
 	b := bytes.TrimPrefix(m.Data, []byte("\uFEFF"))
 	invalid := func(i int) *rejection {
 		line := 1 + bytes.Count(b[:i], []byte("\n"))
 		return newRejection(http.StatusBadRequest, "invalid JSON in line %d, at byte %d of the body; no event was stored", line, i)
 	}
-	for i, inArray := jsondecode.SkipSpace(b, 0), false; i < len(b) || inArray; {
-		if !inArray && b[i] == '[' {
+	for i, inArray, first := jsondecode.SkipSpace(b, 0), false, true; i < len(b) || inArray; first = false {
+		if !inArray && !lines && !first { // the body has several values, so its arrays are events
+			return splitJSON(list[:before], whole, true)
+		}
+		if !inArray && !lines && b[i] == '[' {
 			if i = jsondecode.SkipSpace(b, i+1); i < len(b) && b[i] == ']' {
 				i = jsondecode.SkipSpace(b, i+1)
 				continue
@@ -79,11 +88,35 @@ func splitJSON(list []message.Message, m message.Message) ([]message.Message, *r
 		switch {
 		case inArray && i < len(b) && (b[i] == ',' || b[i] == ']'):
 			inArray, i = b[i] == ',', jsondecode.SkipSpace(b, i+1)
-		case inArray || i == end && i < len(b) && b[end-1] != '}': // reject a missing separator, so that 007 is not read as three numbers
+		case inArray || i == end && i < len(b) && b[end-1] != '}' && b[end-1] != ']': // reject a missing separator, so that 007 is not read as three numbers
 			return list, invalid(i)
 		}
 	}
 	return list, nil
+}
+
+// setIDsFromField sets the ID of each message to its topic and the JSON value at a dotted path. If a message has no
+// such value, it changes nothing and returns false.
+func setIDsFromField(list []message.Message, path string) bool {
+	ids := make([]string, len(list))
+	for i, m := range list {
+		value := m.Data
+		for name := range strings.SplitSeq(path, ".") {
+			var fields map[string]json.RawMessage
+			_ = json.Unmarshal(value, &fields) // only an object has fields
+			value = fields[name]
+		}
+		if json.Unmarshal(value, &ids[i]) != nil && json.Unmarshal(value, new(json.Number)) == nil {
+			ids[i] = string(value)
+		}
+		if ids[i] == "" || len(ids[i]) > maxIDBytes {
+			return false
+		}
+	}
+	for i, id := range ids {
+		list[i].ID = strconv.Quote(list[i].Topic) + " " + id
+	}
+	return true
 }
 
 // binaryCloudEventAttributes returns the context attributes of a CloudEvent in binary mode.
@@ -91,10 +124,14 @@ func binaryCloudEventAttributes(h http.Header) map[string]string {
 	attributes := map[string]string{}
 	for name, values := range h {
 		if name, ok := strings.CutPrefix(strings.ToLower(name), "ce-"); ok {
-			value, err := url.PathUnescape(values[0])
-			if attributes[name] = value; err != nil {
-				attributes[name] = values[0]
+			value := values[0]
+			if n := len(value); n >= 2 && value[0] == '"' && value[n-1] == '"' {
+				value = strings.NewReplacer(`\\`, `\`, `\`, "").Replace(value[1 : n-1]) // an HTTP quoted string
 			}
+			if unescaped, err := url.PathUnescape(value); err == nil {
+				value = unescaped
+			}
+			attributes[name] = value
 		}
 	}
 	if media := h.Get("Content-Type"); media != "" {

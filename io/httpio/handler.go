@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/util/httpauth"
 	"github.com/millrace/millrace/io/inbox"
 	"github.com/millrace/millrace/io/message"
+	"github.com/millrace/millrace/model/source"
 )
 
 // A rejection is an error response.
@@ -56,6 +57,9 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		switch rejected.status {
 		case http.StatusTooManyRequests, http.StatusServiceUnavailable:
 			w.Header().Set("Retry-After", "1")
+			if in, ok := source.As[interface{ Refused() }](e.Inbox); ok {
+				in.Refused()
+			}
 		case http.StatusUnauthorized:
 			w.Header().Set("WWW-Authenticate", "Bearer")
 		case http.StatusMethodNotAllowed:
@@ -99,7 +103,16 @@ func (e *Endpoint) storeRequest(w http.ResponseWriter, r *http.Request, q *reque
 	defer cancel()
 	control := http.NewResponseController(w)
 	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline.Add(5*time.Second)) // a wrapped ResponseWriter may not support deadlines
-	if rejected := e.readBody(w, r, &q.body); rejected != nil {
+	var reserved int64
+	defer func() { e.bodyBytes[admitted].Release(reserved) }()
+	reserve := func(n int64) bool {
+		// An HTTP/2 request must not wait, because its unread body would block the other requests of its connection.
+		if s := e.bodyBytes[admitted]; s.TryAcquire(n) || r.ProtoMajor < 2 && s.Acquire(ctx, n) == nil {
+			reserved = n
+		}
+		return reserved > 0
+	}
+	if rejected := e.readBody(w, r, &q.body, reserve); rejected != nil {
 		return rejected
 	}
 	body := q.body.Bytes()
@@ -125,9 +138,12 @@ func (e *Endpoint) storeRequest(w http.ResponseWriter, r *http.Request, q *reque
 			return rejected
 		}
 	}
-	id := cmp.Or(r.Header.Get("Idempotency-Key"), r.Header.Get("Webhook-Id"))
+	id := cmp.Or(r.Header.Get("Idempotency-Key"), r.Header.Get("Webhook-Id"), r.Header.Get("Svix-Id"))
+	idField := o.IDField
 	if o.IDHeader != "" {
 		id = r.Header.Get(o.IDHeader)
+	} else if !admitted { // the provider has signed the request; another sender's field "id" may mean something else
+		id, idField = cmp.Or(id, r.Header.Get(o.Signature.idHeader)), cmp.Or(idField, o.Signature.idField)
 	}
 	if len(id) > maxIDBytes {
 		return newRejection(http.StatusBadRequest, "the idempotency key has %d bytes; the limit is %d", len(id), maxIDBytes)
@@ -135,7 +151,15 @@ func (e *Endpoint) storeRequest(w http.ResponseWriter, r *http.Request, q *reque
 	if q.messages, rejected = e.parseMessages(q.messages, r, id, body); rejected != nil {
 		return rejected
 	}
-	if len(q.messages) > 0 && q.messages[0].ID != id { // CloudEvents have their own IDs
+	if idField != "" && !setIDsFromField(q.messages, idField) && o.IDField != "" {
+		return newRejection(http.StatusBadRequest, "each event needs the field %q, with a number or a string of 1 to %d bytes; no event was stored", idField, maxIDBytes)
+	}
+	if e.expectsIDs && len(q.messages) > 0 && q.messages[0].ID == "" {
+		if log := e.missingIDLogger.Swap(nil); log != nil {
+			log.Warn("a request has no ID, so its retry would be processed again", "inbox", o.Inbox.Name, "to do", "make the sender set an ID, or correct IDHeader")
+		}
+	}
+	if len(q.messages) > 0 && q.messages[0].ID != id { // the events have their own IDs
 		id = ""
 	} else if id != "" {
 		id = r.URL.Path + " " + id
@@ -145,6 +169,8 @@ func (e *Endpoint) storeRequest(w http.ResponseWriter, r *http.Request, q *reque
 		return nil
 	case errors.Is(err, inbox.ErrFull):
 		return newRejection(http.StatusTooManyRequests, "%v; retry later", err)
+	case errors.Is(err, inbox.ErrReusedID):
+		return newRejection(http.StatusUnprocessableEntity, "%v", err)
 	case errors.Is(err, inbox.ErrTooLarge):
 		return newRejection(http.StatusRequestEntityTooLarge, "%v", err)
 	case errors.Is(err, inbox.ErrUnavailable):
@@ -156,12 +182,20 @@ func (e *Endpoint) storeRequest(w http.ResponseWriter, r *http.Request, q *reque
 
 const maxIDBytes = 1024
 
-func (e *Endpoint) readBody(w http.ResponseWriter, r *http.Request, into *bytes.Buffer) *rejection {
+// readBody reads the body of r. It calls reserve with the body's maximum size before it reads beyond smallBodyBytes.
+func (e *Endpoint) readBody(w http.ResponseWriter, r *http.Request, into *bytes.Buffer, reserve func(int64) bool) *rejection {
 	limit := e.opts.MaxBodyBytes
 	var err error = &http.MaxBytesError{}
 	if r.ContentLength <= limit {
 		into.Grow(int(min(max(r.ContentLength, 0), smallBodyBytes)) + bytes.MinRead)
-		_, err = into.ReadFrom(http.MaxBytesReader(w, r.Body, limit))
+		body := http.MaxBytesReader(w, r.Body, limit)
+		if _, err = into.ReadFrom(io.LimitReader(body, smallBodyBytes+1)); err == nil && into.Len() > smallBodyBytes {
+			if !reserve(cmp.Or(max(r.ContentLength, 0), limit)) {
+				return newRejection(http.StatusServiceUnavailable, "too many large requests are in progress")
+			}
+			into.Grow(int(min(max(r.ContentLength-smallBodyBytes, 0), 4<<20)) + bytes.MinRead)
+			_, err = into.ReadFrom(body)
+		}
 	}
 	switch {
 	case err == nil:

@@ -18,7 +18,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/httpauth"
@@ -44,8 +47,15 @@ type Options struct {
 	Authenticated bool
 
 	// IDHeader names the header that identifies a request, so that a retry is not counted twice. The default is
-	// Idempotency-Key, or else Webhook-Id.
+	// Idempotency-Key, or else Webhook-Id or Svix-Id.
 	IDHeader string
+	// IDField names the JSON field that identifies each event, such as "id" or "meta.event_id". It replaces IDHeader,
+	// and a request is rejected if an event lacks the field. The Signature of GitHub, Shopify, Standard Webhooks or
+	// Stripe selects that provider's ID and, as the only credential, makes Inbox.DeduplicateFor default to four days.
+	// Without such a Signature, IDHeader or IDField, the job reports its guarantee as at least once.
+	IDField string
+	// RejectReusedIDs responds with 422 if an ID was used for a different body; see [inbox.Receiver.RejectReusedIDs].
+	RejectReusedIDs bool
 	// Headers lists the request headers to copy into the attributes of each message. They are stored in the inbox.
 	Headers []string
 	// Raw makes each body one message, whatever its content type.
@@ -65,12 +75,19 @@ type Endpoint struct {
 	// largeRequestSlots is a semaphore that limits the large or compressed requests in progress, because decoding them
 	// may take much more memory than their size as sent.
 	largeRequestSlots chan struct{}
+	// bodyBytes limits the total size of the large bodies in memory. Requests that are not yet authenticated have
+	// their own limit, under the key false, so that they cannot lock out the others.
+	bodyBytes  map[bool]*semaphore.Weighted
+	expectsIDs bool // the reported guarantee relies on an ID in every request
+	// missingIDLogger logs the first request that lacks an expected ID, and is then set to nil.
+	missingIDLogger atomic.Pointer[slog.Logger]
 }
 
 // Source returns an endpoint that accepts POST requests. A body may be compressed with gzip. Its content type
 // determines the messages:
 //
 //   - JSON, text, a form or no content type: one JSON value, an array of values, or a sequence such as JSON lines.
+//     A form is JSON itself, or has JSON in its only field, "payload".
 //   - CloudEvents, in structured, batched or binary mode: the data of each event, deduplicated by source and ID.
 //   - Any other type: the body as one message.
 //
@@ -80,9 +97,14 @@ func Source(o Options) *Endpoint {
 	o.MaxBodyBytes, o.Timeout = cmp.Or(o.MaxBodyBytes, 4<<20), cmp.Or(o.Timeout, 30*time.Second)
 	o.MaxDecompressedBytes = cmp.Or(o.MaxDecompressedBytes, 4*o.MaxBodyBytes)
 	e := &Endpoint{opts: o, largeRequestSlots: make(chan struct{}, 4)}
-	receiver := inbox.Receiver{Err: o.validate()}
-	if o.Listen != "" {
-		receiver.Listen = e.listen
+	budget := max(64<<20, o.MaxBodyBytes)
+	e.bodyBytes = map[bool]*semaphore.Weighted{false: semaphore.NewWeighted(budget), true: semaphore.NewWeighted(budget)}
+	receiver := inbox.Receiver{Listen: e.listen, RejectReusedIDs: o.RejectReusedIDs, MaxAhead: time.Minute, Err: o.validate()}
+	hasProvider := o.Signature.idHeader != "" || o.Signature.idField != ""
+	if e.expectsIDs = hasProvider && o.Token == "" && !o.Authenticated && !httpauth.UsesClientCerts(o.TLS); e.expectsIDs {
+		o.Inbox.DeduplicateFor = cmp.Or(o.Inbox.DeduplicateFor, 4*24*time.Hour) // providers repeat an event for three days
+	} else if e.expectsIDs = o.IDHeader != "" || o.IDField != ""; !e.expectsIDs {
+		receiver.Duplicates = "a retried request without an ID is processed again; set IDHeader or IDField in httpio.Options"
 	}
 	e.Inbox = inbox.New(o.Inbox, receiver)
 	return e
@@ -115,13 +137,16 @@ func (o *Options) validate() error {
 	return nil
 }
 
-// listen starts the endpoint's own server.
+// listen starts the endpoint's own server, if it has one.
 func (e *Endpoint) listen(ctx context.Context, _ *inbox.Inbox) (stop func(), err error) {
+	log := ctxlog.FromContext(ctx)
+	if e.missingIDLogger.Store(log); e.opts.Listen == "" {
+		return func() {}, nil
+	}
 	listener, err := net.Listen("tcp", e.opts.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("httpio: %w", err)
 	}
-	log := ctxlog.FromContext(ctx)
 	// Requests without valid credentials have a separate concurrency limit, so that they cannot lock out authenticated
 	// requests.
 	server := httplimit.NewServer(e, func(r *http.Request) string { return fmt.Sprint(e.hasCredentials(r)) })

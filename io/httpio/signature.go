@@ -1,6 +1,7 @@
 package httpio
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
@@ -17,7 +18,12 @@ import (
 type Signature struct {
 	verify        func(h http.Header, body []byte, now time.Time) bool
 	invalidSecret bool // the secret is unusable
+	// The provider's ID of an event is in idHeader or idField. Both are "" if the provider is unknown.
+	idHeader, idField string
 }
+
+// providerIDHeaders maps the signature headers of known providers to their ID headers.
+var providerIDHeaders = map[string]string{"x-hub-signature-256": "X-GitHub-Delivery", "x-shopify-hmac-sha256": "X-Shopify-Webhook-Id"}
 
 // maxSignatureAge limits how long a captured request with a signed timestamp can be replayed.
 const maxSignatureAge = 5 * time.Minute
@@ -28,27 +34,27 @@ const maxSignatureAge = 5 * time.Minute
 func BodyHMAC(header, secret string) Signature {
 	return Signature{func(h http.Header, body []byte, _ time.Time) bool {
 		return hasValidSignature([]byte(secret), "", body, strings.TrimPrefix(h.Get(header), "sha256="))
-	}, secret == "" || header == ""}
+	}, secret == "" || header == "", providerIDHeaders[strings.ToLower(header)], ""}
 }
 
 // StandardWebhooks verifies the headers Webhook-Id, Webhook-Timestamp and Webhook-Signature of the Standard Webhooks
-// specification. The secret is in Base64, with an optional prefix "whsec_".
+// specification, or the same headers with the prefix Svix. The secret is in Base64, with an optional prefix "whsec_".
 func StandardWebhooks(secret string) Signature {
 	key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, "whsec_"))
 	return Signature{func(h http.Header, body []byte, now time.Time) bool {
-		at := h.Get("Webhook-Timestamp")
-		return isRecentTimestamp(at, now) && hasValidSignature(key, h.Get("Webhook-Id")+"."+at+".", body, valuesAfterPrefix(strings.Fields(h.Get("Webhook-Signature")), "v1,")...)
-	}, err != nil || len(key) == 0}
+		get := func(name string) string { return cmp.Or(h.Get("Webhook-"+name), h.Get("Svix-"+name)) }
+		at := get("Timestamp")
+		return isRecentTimestamp(at, now) && hasValidSignature(key, get("Id")+"."+at+".", body, valuesAfterPrefix(strings.Fields(get("Signature")), "v1,")...)
+	}, err != nil || len(key) == 0, "Webhook-Id", ""}
 }
 
-// Stripe verifies the header Stripe-Signature. Stripe sends no ID header, so remove repeated events with
-// transforms.Deduplicate.
+// Stripe verifies the header Stripe-Signature. Events are deduplicated by their field "id".
 func Stripe(secret string) Signature {
 	return Signature{func(h http.Header, body []byte, now time.Time) bool {
 		parts := strings.Split(h.Get("Stripe-Signature"), ",")
 		at := valuesAfterPrefix(parts, "t=")
 		return len(at) == 1 && isRecentTimestamp(at[0], now) && hasValidSignature([]byte(secret), at[0]+".", body, valuesAfterPrefix(parts, "v1=")...)
-	}, secret == ""}
+	}, secret == "", "", "id"}
 }
 
 // valuesAfterPrefix returns the strings that start with prefix, with the prefix removed.

@@ -15,14 +15,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"maps"
 	"regexp"
 	"strconv"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/metric"
 )
 
 // Options configure an inbox.
@@ -52,6 +57,10 @@ type Receiver struct {
 	// Duplicates, if set, explains why redelivered messages cannot be deduplicated, for example because they have no IDs.
 	// The job then reports its processing guarantee as at least once.
 	Duplicates string
+	// RejectReusedIDs makes an append fail with [ErrReusedID] if this process remembers an ID with other payloads.
+	RejectReusedIDs bool
+	// MaxAhead is the default of source.Watermarks.MaxAhead if the event time is a Time that senders choose.
+	MaxAhead time.Duration
 	// Err is an error in the receiver's configuration, to be reported when the pipeline is built.
 	Err error
 }
@@ -64,12 +73,42 @@ type Inbox struct {
 	attached atomic.Pointer[attachedLog] // nil while no job is running
 	now      func() time.Time
 	// lastActiveNanos is when Consume started or a message last arrived, in Unix nanoseconds.
-	lastActiveNanos atomic.Int64
+	lastActiveNanos  atomic.Int64
+	reusedIDs        atomic.Pointer[metric.Counter] // nil unless message.Read has declared it
+	lastRefusedNanos atomic.Int64                   // when a sender was last told to retry
 }
 
 type attachedLog struct {
 	msglog.Log
 	acceptsMessages bool
+	logger          *slog.Logger
+	reusedIDs       atomic.Int64
+	mu              sync.Mutex
+	knownIDs        recentIDs // with RejectReusedIDs, the IDs that this process has appended or found in the log at its start
+}
+
+func (l *attachedLog) remember(e *msglog.Entry) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.knownIDs.add(e)
+}
+
+func (l *attachedLog) isReused(entryID string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.knownIDs.isReused(splitEntryID(entryID))
+}
+
+// reportReusedID counts an entry whose ID was reused. To limit the log, it logs only the 1st, 2nd, 4th and so on.
+func (in *Inbox) reportReusedID(log *attachedLog, e *msglog.Entry) {
+	if c := in.reusedIDs.Load(); c != nil {
+		c.Inc()
+	}
+	if n := log.reusedIDs.Add(1); n&(n-1) == 0 {
+		id, _ := splitEntryID(e.ID)
+		log.logger.Warn("a message is not processed, because an earlier one had the same ID and different content", "inbox", in.opts.Name,
+			"id", strings.TrimPrefix(id[1:], "0/"), "total", n, "to do", "unless this is a retry, make the sender use a new ID for each message")
+	}
 }
 
 // New returns an inbox. It does no I/O.
@@ -101,6 +140,8 @@ var (
 	ErrUnavailable = msglog.ErrUnavailable
 	// ErrTooLarge reports a message above the Kafka runner's limit of 8 MiB. Append returns it too.
 	ErrTooLarge = msglog.ErrTooLarge
+	// ErrReusedID reports an ID that was used for other payloads; see [Receiver.RejectReusedIDs]. Append returns it too.
+	ErrReusedID = errors.New("the ID was already used for different content; use a new ID")
 )
 
 // Append stores messages durably, and does not retain them. It waits while the inbox is full or unavailable, until
@@ -137,32 +178,47 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 	in.lastActiveNanos.Store(arrived.UnixNano())
 	now := model.TimestampOf(arrived)
 	var entries []msglog.Entry
+	batchPrefix := checksumPrefix(messages) + "b"
 	for len(messages) > 0 {
 		e, n := msglog.Entry{Time: now}, 1
 		if id := messages[0].ID; batchID == "" && id != "" {
-			e.ID = "m" + id
+			e.ID = checksumPrefix(messages[:1]) + "m" + id
 		} else {
 			n = countMessagesFittingLogEntry(messages, batchID != "")
 			if batchID != "" {
-				e.ID = "b" + strconv.Itoa(len(entries)) + "/" + batchID
+				e.ID = batchPrefix + strconv.Itoa(len(entries)) + "/" + batchID
 			}
+		}
+		if in.receiver.RejectReusedIDs && log.isReused(e.ID) {
+			in.reportReusedID(log, &e)
+			return ErrReusedID
 		}
 		e.Data = encodeMessages(messages[:n])
 		entries, messages = append(entries, e), messages[n:]
 	}
-	return log.Append(ctx, entries)
+	if err := log.Append(ctx, entries); err != nil {
+		runnerFacade{in}.Refused()
+		return err
+	}
+	for i := 0; in.receiver.RejectReusedIDs && i < len(entries); i++ {
+		log.remember(&entries[i])
+	}
+	return nil
 }
 
 // targetEntryBytes is the size up to which messages share a log entry. It keeps a large batch within Kafka's record limit.
 const targetEntryBytes = 1 << 20
 
-// countMessagesFittingLogEntry returns how many leading messages fit into one log entry.
+// countMessagesFittingLogEntry returns how many leading messages fit into one log entry. Attributes that all
+// messages share do not count: they are stored once, and a retry with other headers must be divided in the same way.
 func countMessagesFittingLogEntry(messages []message.Message, withIDs bool) (n int) {
 	for size := 0; n < len(messages) && (withIDs || messages[n].ID == ""); n++ {
 		m := &messages[n]
 		size += len(m.ID) + len(m.Topic) + len(m.Key) + len(m.Data) + 24
-		for k, v := range m.Attributes {
-			size += len(k) + len(v) + 4
+		if n > 0 && !maps.Equal(m.Attributes, messages[n-1].Attributes) {
+			for k, v := range m.Attributes {
+				size += len(k) + len(v) + 4
+			}
 		}
 		if size > targetEntryBytes && n > 0 {
 			break

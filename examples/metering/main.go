@@ -65,7 +65,7 @@ func main() {
 
 func build(p *model.Pipeline, address, url string) error {
 	var invalid transforms.DeadLetters[message.Message]
-	endpoint := httpio.Source(httpio.Options{Inbox: inbox.Options{Name: "usage"}, Listen: address, Token: os.Getenv("METERING_TOKEN")})
+	endpoint := httpio.Source(httpio.Options{Inbox: inbox.Options{Name: "usage"}, Listen: address, Token: os.Getenv("METERING_TOKEN"), IDHeader: "Idempotency-Key"})
 	usage := message.Read(p, endpoint, message.Options[Usage]{
 		Annotate:   func(u *Usage, m message.Message) { u.At = cmp.Or(u.At, m.Time) },
 		EventTime:  func(u Usage) model.Timestamp { return model.TimestampOf(u.At) },

@@ -64,7 +64,7 @@ func TestPoisonIsQuarantinedOnceInEverySchedule(t *testing.T) {
 			disk, ended = l.finalDisk(), err == nil
 		}
 		left := disk.mem.CrashClone(vfs.CrashCloneCfg{})
-		got, err := committedResults(left, l.outputs)
+		got, err := new(simulation).committedResults(left, l.outputs)
 		if err = errors.Join(err, c.compareWithBaseline(got)); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

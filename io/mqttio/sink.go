@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
+	"unicode"
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 
@@ -43,6 +45,10 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 			topic := opts.Topic(v)
 			if !validTopic(topic, false) {
 				return "", fmt.Errorf("invalid topic %.100q; it must be non-empty UTF-8 without wildcards", topic)
+			}
+			// MQTT allows a broker to close the connection on these characters, which would fail every retry of the commit.
+			if strings.ContainsFunc(topic, func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Noncharacter_Code_Point, r) }) {
+				return "", fmt.Errorf("invalid topic %.100q; brokers reject control characters and Unicode noncharacters, so remove or escape them in the Topic function", topic)
 			}
 			return topic, nil
 		},

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 
@@ -38,14 +40,16 @@ type Options struct {
 // Processing is exactly once with [Options.ID], and at least once without it.
 func Source(opts Options) source.Source[message.Message] {
 	opts.Inbox.Name, opts.Topics = cmp.Or(opts.Inbox.Name, "mqtt"), slices.Clone(opts.Topics)
-	r := inbox.Receiver{Consume: opts.consumeIntoInbox}
+	s := new(subscriber)
+	r := inbox.Receiver{Consume: func(ctx context.Context, _ *inbox.Inbox) error { return opts.consumeIntoInbox(ctx, s) }}
 	if err := opts.validate(); err != nil {
 		r.Err = fmt.Errorf("mqttio: %w", err)
 	}
 	if opts.ID == nil {
 		r.Duplicates = "MQTT messages have no ID, so redelivered ones are duplicated; set mqttio.Options.ID"
 	}
-	return inbox.New(opts.Inbox, r)
+	s.Inbox = inbox.New(opts.Inbox, r)
+	return s
 }
 
 func (o Options) validate() error {
@@ -63,19 +67,46 @@ func (o Options) validate() error {
 	return o.Broker.validate()
 }
 
-func (o Options) consumeIntoInbox(ctx context.Context, in *inbox.Inbox) error {
-	err := broker.Reconnect(ctx, in.String(), func(ctx context.Context, connected func()) error { return o.runSession(ctx, in, connected) })
+const (
+	// Two clients with one ID disconnect each other after at most their reconnection delay. More than maxBriefSessions
+	// consecutive connections that are shorter than briefSession count as failed attempts.
+	briefSession     = 10 * time.Second
+	maxBriefSessions = 5
+	// resubscribeAfter is how long a resumed session may deliver nothing before the source distrusts its stored filters.
+	resubscribeAfter = time.Minute
+	// manyRetained is the number of retained messages that fill a queue of Mosquitto's default size.
+	manyRetained = 1000
+)
+
+func (o Options) consumeIntoInbox(ctx context.Context, in *subscriber) error {
+	briefSessions := 0
+	err := broker.Reconnect(ctx, in.String(), func(ctx context.Context, connected func()) error {
+		start, worked := time.Now(), false
+		err := o.runSession(ctx, in, func() { worked = true })
+		if briefSessions++; !worked || time.Since(start) > briefSession {
+			briefSessions = 0
+		}
+		if worked && briefSessions <= maxBriefSessions {
+			connected()
+		}
+		return err
+	})
 	return fmt.Errorf("mqttio: client %s: %w", o.ClientID, err)
 }
 
-func (o Options) runSession(ctx context.Context, in *inbox.Inbox, connected func()) error {
+func (o Options) runSession(ctx context.Context, in *subscriber, connected func()) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	received := make(chan mqtt.Message, broker.BatchSize)
+	var delivered atomic.Bool
 	// Use the client's default handler, not a per-subscription one, because the broker sends the session's queued
 	// messages before the client has subscribed again.
 	client := mqtt.NewClient(o.Broker.clientOptions(o.ClientID).SetCleanSession(false).SetAutoAckDisabled(true).
-		SetConnectionLostHandler(func(_ mqtt.Client, err error) { fail(fmt.Errorf("connection lost: %w", err)) }).
+		SetConnectionLostHandler(func(_ mqtt.Client, err error) {
+			fail(fmt.Errorf("connection lost: %w; if the broker is running, check whether another job or client uses the client ID %q: "+
+				"such clients disconnect each other and split the messages, so give each its own ClientID", err, o.ClientID))
+		}).
 		SetDefaultPublishHandler(func(_ mqtt.Client, m mqtt.Message) {
+			delivered.Store(true)
 			select {
 			case received <- m:
 			case <-ctx.Done():
@@ -88,23 +119,43 @@ func (o Options) runSession(ctx context.Context, in *inbox.Inbox, connected func
 		return fmt.Errorf("connecting: %w", err)
 	}
 	if !connecting.(*mqtt.ConnectToken).SessionPresent() {
+		in.setFilters(o, nil)
 		ctxlog.FromContext(ctx).Warn("the MQTT broker started a new session; unless this is the job's first start, queued messages were lost", "client", o.ClientID)
 	}
 	// Subscribe in the background. Before acknowledging the subscription, the broker may send more queued messages than
 	// the channel holds, so they must be consumed concurrently.
 	subscribed := make(chan bool, 1)
 	go func() {
-		err := o.subscribe(ctx, client)
-		if subscribed <- err == nil; err != nil {
+		missing := in.missingFilters(o)
+		err := subscribe(ctx, client, missing)
+		if err == nil {
+			in.setFilters(o, o.Topics)
+		}
+		if subscribed <- err == nil; err == nil && len(missing) == 0 {
+			// The session is empty if the job was killed after the broker replaced the session and before it subscribed.
+			select {
+			case <-ctx.Done():
+			case <-time.After(resubscribeAfter):
+				if !delivered.Load() {
+					err = subscribe(ctx, client, o.Topics)
+				}
+			}
+		}
+		if err != nil {
 			fail(fmt.Errorf("subscribing: %w", err))
 		}
 	}()
 	var messages []message.Message
 	var warning sync.Once
+	retained := 0
 	err := broker.StoreInBatches(ctx, received, func(batch []mqtt.Message) error {
 		messages = messages[:0]
 		for _, m := range batch {
 			if m.Retained() {
+				if retained++; retained == manyRetained {
+					ctxlog.FromContext(ctx).Warn("a subscription replayed many retained messages; if they filled the MQTT broker's queue, live messages were lost; "+
+						"raise the queue's limit (max_queued_messages in Mosquitto) above the number of retained topics", "client", o.ClientID)
+				}
 				continue
 			}
 			next := message.Message{Topic: m.Topic(), Data: m.Payload()}
@@ -132,9 +183,12 @@ func (o Options) runSession(ctx context.Context, in *inbox.Inbox, connected func
 	return context.Cause(ctx)
 }
 
-func (o Options) subscribe(ctx context.Context, client mqtt.Client) error {
+func subscribe(ctx context.Context, client mqtt.Client, topics []string) error {
+	if len(topics) == 0 {
+		return nil
+	}
 	filters := map[string]byte{}
-	for _, topic := range o.Topics {
+	for _, topic := range topics {
 		filters[topic] = 1
 	}
 	t := client.SubscribeMultiple(filters, nil)

@@ -281,3 +281,11 @@ func sameElements(t testing.TB, got, want []string) {
 		t.Fatalf("got %d messages, %d of them distinct; want %d", len(got), len(slices.Compact(got)), len(want))
 	}
 }
+
+// writeWithoutCommit returns the error with which a sink keeps a value out of the checkpoint.
+func writeWithoutCommit(t testing.TB, s sink.Sink[string], value string) error {
+	w, err := s.Open(t.Context(), sink.Shard{})
+	must(t, err)
+	defer w.Close()
+	return w.Write(t.Context(), &value, new(model.Meta))
+}

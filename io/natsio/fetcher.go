@@ -5,10 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/millrace/millrace/io/internal/broker"
@@ -24,9 +27,10 @@ const (
 // A delivery is a message that the fetcher passes to the reader. If msg is nil, the delivery reports that no unread message
 // exists up to its sequence number.
 type delivery struct {
-	msg           jetstream.Msg
+	msg           *nats.Msg
 	sequence      uint64
 	storedAtNanos int64
+	filteredGap   bool // a mirror's filter explains the missing sequence numbers before this delivery
 }
 
 // A fetcher receives messages in the background, through an ephemeral consumer without acknowledgements. After any
@@ -39,11 +43,14 @@ type fetcher struct {
 	deliveries chan delivery // closed when err is set
 	err        error
 
-	lastStreamSequence atomic.Uint64             // the stream's last sequence number
-	lastPolledAt       atomic.Pointer[time.Time] // when the last sequence number was requested
-	connected          atomic.Bool
-	needsWake          atomic.Bool // the reader needs a notification
-	wake               atomic.Pointer[func()]
+	lastStreamSequence  atomic.Uint64             // the stream's last sequence number
+	lastPolledAt        atomic.Pointer[time.Time] // when the last sequence number was requested
+	firstStreamSequence atomic.Uint64             // the stream's first sequence number
+	streamCreatedNanos  atomic.Int64              // the creation time that the server reported at the last verification
+	filteredMirror      atomic.Bool
+	connected           atomic.Bool
+	needsWake           atomic.Bool // the reader needs a notification
+	wake                atomic.Pointer[func()]
 
 	mu                sync.Mutex // held while sending on deliveries
 	deliveredPosition position   // the position after the last delivery
@@ -59,11 +66,19 @@ func startFetcher(ctx context.Context, s *stream, at position) (*fetcher, error)
 		var once sync.Once
 		f.err = broker.Reconnect(f.ctx, s.String(), func(ctx context.Context, connected func()) error {
 			defer f.connected.Store(false)
-			return f.runSession(ctx, func() {
-				connected()
+			from, established, caughtUp := f.deliveredPosition.lastReadSequence, false, false
+			err := f.runSession(ctx, func() {
+				established, caughtUp = true, from >= f.lastStreamSequence.Load()
 				f.connected.Store(true)
-				once.Do(func() { started <- nil })
+				once.Do(func() { connected(); started <- nil })
 			})
+			// A session that delivers none of the waiting messages is a failed attempt, unless the reader is backpressured.
+			if established && (caughtUp || f.deliveredPosition.lastReadSequence > from || len(f.deliveries) == prefetchMessages) {
+				connected()
+			} else if established {
+				err = fmt.Errorf("no message after sequence number %d was delivered: %w; check the server's log, and the permission to use CONSUMER.MSG.NEXT", from, err)
+			}
+			return err
 		})
 		once.Do(func() { started <- f.err })
 	}()
@@ -109,6 +124,7 @@ func (f *fetcher) runSession(ctx context.Context, connected func()) error {
 	if err := f.verifyStreamHistory(ctx, js, info); err != nil {
 		return err
 	}
+	f.streamCreatedNanos.Store(info.Created.UnixNano())
 	f.recordStreamInfo(info, polledAt)
 	if info.State.Msgs == 0 {
 		f.sendDelivery(ctx, delivery{sequence: info.State.LastSeq})
@@ -116,19 +132,19 @@ func (f *fetcher) runSession(ctx context.Context, connected func()) error {
 
 	ctx, fail := context.WithCancelCause(ctx)
 	var received uint64
-	consuming, err := consumer.Consume(func(m jetstream.Msg) {
+	nextSubject := f.stream.Server.apiPrefix() + "CONSUMER.MSG.NEXT." + f.stream.Stream + "." + consumer.CachedInfo().Name
+	pulling, err := pull(js.Conn(), nextSubject, func(m *nats.Msg) {
 		meta, err := m.Metadata()
 		if received++; err != nil {
 			fail(err)
 		} else if meta.Sequence.Consumer != received {
 			fail(errors.New("a message from the server was dropped in transit (gap in the consumer sequence numbers)"))
 		} else {
-			f.sendDelivery(ctx, delivery{m, meta.Sequence.Stream, meta.Timestamp.UnixNano()})
+			f.sendDelivery(ctx, delivery{msg: m, sequence: meta.Sequence.Stream, storedAtNanos: meta.Timestamp.UnixNano()})
 		}
-	}, jetstream.PullMaxBytes(max(4<<20, 2*js.Conn().MaxPayload())),
-		jetstream.ConsumeErrHandler(func(_ jetstream.ConsumeContext, err error) { fail(err) }))
+	}, fail)
 	if err == nil {
-		defer consuming.Stop()
+		defer func() { _ = pulling.Unsubscribe() }() // fails if the connection is closed
 		connected()
 		err = f.pollStreamState(ctx, js, st)
 	}
@@ -154,6 +170,10 @@ func (f *fetcher) sendDelivery(ctx context.Context, d delivery) {
 	if ctx.Err() != nil || d.sequence <= f.deliveredPosition.lastReadSequence {
 		return
 	}
+	// A mirror keeps its origin's sequence numbers, so a filter leaves gaps. A gap can hide a loss by retention or a purge
+	// only if the mirror now starts after the position.
+	read := f.deliveredPosition.lastReadSequence
+	d.filteredGap = f.filteredMirror.Load() && (read == 0 || f.firstStreamSequence.Load() <= read+1)
 	select {
 	case f.deliveries <- d:
 	default:
@@ -170,14 +190,34 @@ func (f *fetcher) sendDelivery(ctx context.Context, d delivery) {
 }
 
 func (f *fetcher) recordStreamInfo(info *jetstream.StreamInfo, polledAt time.Time) {
+	m := info.Config.Mirror
+	f.filteredMirror.Store(m != nil && (isFilter(m.FilterSubject) || slices.ContainsFunc(m.SubjectTransforms, func(t jetstream.SubjectTransformConfig) bool { return isFilter(t.Source) })))
+	f.firstStreamSequence.Store(info.State.FirstSeq)
 	f.lastStreamSequence.Store(info.State.LastSeq)
 	f.lastPolledAt.Store(&polledAt)
+}
+
+func isFilter(subject string) bool { return subject != "" && subject != ">" }
+
+// unstableCreationTime matches the server versions that may report a later creation time after a restart, an update of
+// the stream and another restart.
+var unstableCreationTime = regexp.MustCompile(`^2\.(9|10|11)\.`)
+
+// predatesCreation reports whether a stream stored a message before its reported creation time, which shows that it was
+// not created then. A mirror shows nothing, because it keeps its origin's timestamps.
+func predatesCreation(info *jetstream.StreamInfo) bool {
+	stored := info.State.FirstTime
+	if info.State.Msgs == 0 {
+		stored = info.State.LastTime
+	}
+	return info.Config.Mirror == nil && stored.Unix() > 0 && stored.Before(info.Created)
 }
 
 // verifyStreamHistory checks that the stream was not recreated and has not lost messages that were already read.
 func (f *fetcher) verifyStreamHistory(ctx context.Context, js jetstream.JetStream, info *jetstream.StreamInfo) error {
 	const remedy = "to read it as a new input, rename the transform (model.Name) and restore with -allow-dropped-state"
-	sameCreation := info.Created.UnixNano() == f.deliveredPosition.streamCreatedNanos
+	sameCreation := info.Created.UnixNano() == f.deliveredPosition.streamCreatedNanos ||
+		unstableCreationTime.MatchString(js.Conn().ConnectedServerVersion()) && predatesCreation(info)
 	sameStream := sameCreation && info.State.LastSeq >= f.deliveredPosition.lastReadSequence
 	// If possible, identify the stream by the timestamp of the last message read, not by its creation time. A stream
 	// restored from a backup may have a new creation time, and a server that lost unsynced messages reuses their sequence

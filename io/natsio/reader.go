@@ -37,9 +37,9 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 		if !ok {
 			break
 		}
-		if r.advancePosition(d) && r.stream.matchesSubjects(d.msg.Subject()) {
-			r.message = message.Message{ID: strconv.FormatUint(d.sequence, 10), Topic: d.msg.Subject(), Data: d.msg.Data(), Time: time.Unix(0, d.storedAtNanos).UTC()}
-			if headers := d.msg.Headers(); len(headers) > 0 {
+		if r.advancePosition(d) && r.stream.matchesSubjects(d.msg.Subject) {
+			r.message = message.Message{ID: strconv.FormatUint(d.sequence, 10), Topic: d.msg.Subject, Data: d.msg.Data, Time: time.Unix(0, d.storedAtNanos).UTC()}
+			if headers := d.msg.Header; len(headers) > 0 {
 				r.message.Attributes = make(map[string]string, len(headers))
 				for name, values := range headers {
 					r.message.Attributes[name] = strings.Join(values, ", ")
@@ -97,14 +97,23 @@ func (r *reader) advancePosition(d delivery) bool {
 	if d.msg != nil {
 		missing--
 	}
-	if lost := at.skipMissingSequences(missing); r.stream.SkipRemoved {
+	lost := at.skipMissingSequences(missing)
+	if d.filteredGap {
+		lost = 0
+	}
+	if r.stream.SkipRemoved {
 		r.unloggedSkippedCount += lost
+	} else if lost > 0 && r.fetcher.filteredMirror.Load() {
+		r.err = fmt.Errorf("%w: retention or a purge trimmed this filtered mirror past the job's position, so messages among the sequence numbers %d to %d may be lost; "+
+			"to accept that, set Options.SkipRemoved", source.ErrChanged, r.pos.lastReadSequence+1, missing)
+		return false
 	} else if lost > 0 {
 		r.err = fmt.Errorf("%w: %s removed before being read, by retention, a purge or a delete (sequence numbers %d to %d are missing); "+
 			"to accept the loss, set Options.SkipRemoved", source.ErrChanged, plural.Format(int(lost), "message"), r.pos.lastReadSequence+1, missing)
 		return false
 	}
 	r.pos = at
+	r.pos.streamCreatedNanos = r.fetcher.streamCreatedNanos.Load()
 	r.pos.lastReadSequence, r.pos.lastStoredAtNanos = d.sequence, d.storedAtNanos
 	return d.msg != nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -34,8 +36,16 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 	if err == nil && opts.Subject == nil {
 		err = errors.New("the Subject function is nil; set it to choose each element's subject")
 	}
+	limit := &payloadLimit{server: opts.Server}
 	return &broker.Sink[T]{
-		Name: "natsio", Destination: "NATS JetStream", Err: err, Marshal: opts.Codec.Marshal,
+		Name: "natsio", Destination: "NATS JetStream", Err: err,
+		Marshal: func(v T) ([]byte, error) {
+			data, err := opts.Codec.Marshal(v)
+			if err != nil {
+				return nil, err
+			}
+			return data, limit.check(len(data))
+		},
 		Duplicates: "after a failure, messages are republished with the same Nats-Msg-Id: exactly once if the job recovers within the stream's duplicate window",
 		Route: func(v T) (string, error) {
 			subject := opts.Subject(v)
@@ -49,6 +59,40 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 			return publisher{js}, err
 		},
 	}
+}
+
+// A payloadLimit caches the server's max_payload, so that an oversized message never enters a checkpoint.
+type payloadLimit struct {
+	server    Server
+	mu        sync.Mutex
+	bytes     int // 0 if the last lookup failed
+	checkedAt time.Time
+}
+
+// minHeaderBytes is the size of the header block with the shortest Nats-Msg-Id. It counts toward max_payload.
+const minHeaderBytes = 55
+
+// check rejects a body that is known to exceed the limit. An unreachable server is left for the commit to report.
+func (l *payloadLimit) check(bodyBytes int) error {
+	size := bodyBytes + minHeaderBytes
+	if size <= 1024 { // below any practical limit
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	// Look the limit up again before a rejection, because an operator may have raised it.
+	if time.Since(l.checkedAt) > time.Minute || l.bytes > 0 && size > l.bytes {
+		l.bytes = 0
+		if js, err := l.server.connect(); err == nil {
+			l.bytes = int(js.Conn().MaxPayload())
+			js.Conn().Close()
+		}
+		l.checkedAt = time.Now()
+	}
+	if l.bytes > 0 && size > l.bytes {
+		return fmt.Errorf("the message has %d bytes with its header, but the server's max_payload is %d; shrink the element, filter it out before the sink, or raise max_payload", size, l.bytes)
+	}
+	return nil
 }
 
 type publisher struct{ js jetstream.JetStream }

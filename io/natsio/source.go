@@ -165,5 +165,6 @@ func (s *stream) Open(ctx context.Context, split source.Split) (source.Reader[me
 	if err != nil {
 		return nil, s.wrapError(err)
 	}
+	p.streamCreatedNanos = f.streamCreatedNanos.Load()
 	return &reader{stream: s, fetcher: f, pos: p}, nil
 }

@@ -55,7 +55,12 @@ type natsStream struct {
 func startNATS(t testing.TB, config jetstream.StreamConfig) *natsStream {
 	config.Name, config.Subjects = "S", []string{"s.>"}
 	s := &natsStream{t: t, config: config, dir: t.TempDir()}
-	s.server = startProcess(t, natsAddress, func() *exec.Cmd { return subprocess("nats-server", s.dir) })
+	s.server = startProcess(t, natsAddress, func() *exec.Cmd {
+		if program := os.Getenv("MILLRACE_NATS"); program != "" { // another version than the embedded one
+			return exec.Command(program, "-a", "127.0.0.1", "-p", "25620", "-js", "-sd", s.dir, "--user", "user", "--pass", "hunter2")
+		}
+		return subprocess("nats-server", s.dir)
+	})
 	conn, err := nats.Connect(natsServer.URL, nats.MaxReconnects(-1), nats.ReconnectWait(20*time.Millisecond))
 	must(t, err)
 	t.Cleanup(conn.Close)

@@ -1,0 +1,116 @@
+package queues
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/millrace/millrace/internal/testutil/thorough"
+	"github.com/millrace/millrace/io/message"
+	"github.com/millrace/millrace/io/natsio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+)
+
+func TestNATSReadsMessagesThatResembleStatusReports(t *testing.T) {
+	s := startNATS(t, jetstream.StreamConfig{})
+	want := []string{"shipped", "100", "404", "409", "503", "408"}
+	for _, status := range want {
+		_, err := s.js.PublishMsg(t.Context(), &nats.Msg{Subject: "s.a", Header: nats.Header{"Status": {status}}})
+		must(t, err)
+	}
+	r, err := natsSource().Open(t.Context(), firstSplit(t, natsSource()))
+	must(t, err)
+	defer r.Close()
+	var got []string
+	for start := time.Now(); len(got) < len(want) && time.Since(start) < 5*time.Second; time.Sleep(time.Millisecond) {
+		_, err := r.Read(t.Context(), 10, func(m *message.Message, _ model.Timestamp) { got = append(got, m.Attributes["Status"]) })
+		must(t, err)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestNATSReadsManyPullRequestsWithoutStalling(t *testing.T) {
+	s := startNATS(t, jetstream.StreamConfig{})
+	for i := range 60 {
+		s.publish("s.a", strings.Repeat("x", 1_000_000>>(i%5)))
+	}
+	start := time.Now()
+	got, _, err := readBacklog(t, natsSource(), firstSplit(t, natsSource()), 100)
+	if len(got) != 60 || time.Since(start) > 9*time.Second {
+		t.Errorf("got %d messages and %v after %v", len(got), err, time.Since(start))
+	}
+}
+
+func TestNATSReconnectingWithoutProgressFails(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "waits for a minute")
+	deny := &server.Permissions{Publish: &server.SubjectPermission{Deny: []string{"$JS.API.CONSUMER.MSG.NEXT.>"}}}
+	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: -1, NoSigs: true, JetStream: true, StoreDir: t.TempDir(), Users: []*server.User{{Username: "u", Password: "p", Permissions: deny}}})
+	must(t, err)
+	s.Start()
+	defer s.Shutdown()
+	eventually(t, "the server", func() bool { return s.ReadyForConnections(time.Second) })
+	url := "nats://u:p@" + s.Addr().String()
+	conn, err := nats.Connect(url)
+	must(t, err)
+	defer conn.Close()
+	js, err := jetstream.New(conn)
+	must(t, err)
+	_, err = js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "S"})
+	must(t, err)
+	_, err = js.Publish(t.Context(), "S", []byte("e1"))
+	must(t, err)
+	src := natsio.Source(natsio.Options{Server: natsio.Server{URL: url}, Stream: "S"})
+	if _, _, err := readBacklog(t, src, firstSplit(t, src), 1); !strings.Contains(fmt.Sprint(err), "no message after sequence number 0") {
+		t.Error(err)
+	}
+}
+
+func TestNATSFilteredMirror(t *testing.T) {
+	s := startNATS(t, jetstream.StreamConfig{})
+	mirror, err := s.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "M", Mirror: &jetstream.StreamSource{Name: "S", FilterSubject: "s.a"}})
+	must(t, err)
+	publish := func(bodies ...string) {
+		for _, body := range bodies {
+			s.publish("s.b", "other")
+			s.publish("s.a", body)
+		}
+		eventually(t, "the mirror", func() bool {
+			m, err := mirror.GetLastMsgForSubject(t.Context(), "s.a")
+			return err == nil && string(m.Data) == bodies[len(bodies)-1]
+		})
+	}
+	src := natsio.Source(natsio.Options{Server: natsServer, Stream: "M"})
+	at := firstSplit(t, src)
+	for round := range 2 {
+		publish(events(3*round, 3)...)
+		var got []string
+		got, at, err = readBacklog(t, src, at, 100)
+		must(t, err)
+		sameElements(t, got, events(3*round, 3))
+	}
+	publish("lost")
+	must(t, mirror.Purge(t.Context()))
+	if _, _, err := readBacklog(t, src, at, 100); !errors.Is(err, source.ErrChanged) {
+		t.Errorf("after a purge: got %v", err)
+	}
+}
+
+func TestNATSSinkRejectsOversizedMessagesBeforeTheCheckpoint(t *testing.T) {
+	must(t, writeWithoutCommit(t, natsSink("s.a"), strings.Repeat("x", 2000))) // the server is down
+	startNATS(t, jetstream.StreamConfig{})
+	const largest = 1<<20 - 55
+	must(t, write(t.Context(), natsSink("s.a"), []string{strings.Repeat("x", largest)}))
+	if err := writeWithoutCommit(t, natsSink("s.a"), strings.Repeat("x", largest+1)); !strings.Contains(fmt.Sprint(err), "max_payload") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"strings"
 	"unicode/utf8"
 
 	"gocloud.dev/pubsub"
@@ -51,7 +52,18 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 		u.RawQuery = q.Encode()
 	}
 	return &broker.Sink[T]{
-		Name: "pubsubio", Destination: urlWithoutQuery(u), Err: err, Marshal: opts.Codec.Marshal,
+		Name: "pubsubio", Destination: urlWithoutQuery(u), Err: err,
+		Marshal: func(v T) ([]byte, error) {
+			data, err := opts.Codec.Marshal(v)
+			if err != nil || !isAmazon(u) || opts.Customize != nil || len(data) <= maxBatchedBytes { // Customize may shrink the message
+				return data, err
+			}
+			o := broker.OutgoingMessage{ID: strings.Repeat("0", minIDBytes), Data: data}
+			if opts.Key != nil {
+				o.Route = opts.Key(v)
+			}
+			return data, checkAmazonSize(u, newMessage(u, o))
+		},
 		Duplicates: "after a failure, messages are republished with the same " + IDAttribute + " attribute: exactly once if the receiver deduplicates by it",
 		Route: func(v T) (key string, err error) {
 			if opts.Key != nil {
@@ -63,20 +75,40 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 			return key, nil
 		},
 		Connect: func(ctx context.Context) (broker.Publisher, error) {
-			// The context must outlive this commit, because some drivers keep it to refresh credentials.
-			topic, err := pubsub.OpenTopic(context.WithoutCancel(ctx), u.String())
-			return publisher{u, topic, opts.Customize}, err
+			topic, err := openTopic(ctx, u)
+			p := publisher{u, topic, opts.Customize, make(chan *pubsub.Topic, maxSingleSends)}
+			for range maxSingleSends {
+				p.idleTopics <- nil
+			}
+			return p, err
 		},
 	}
+}
+
+// minIDBytes is the length of the shortest [IDAttribute].
+const minIDBytes = 28
+
+func openTopic(ctx context.Context, u *url.URL) (*pubsub.Topic, error) {
+	// The context must outlive this commit, because some drivers keep it to refresh credentials.
+	return pubsub.OpenTopic(context.WithoutCancel(ctx), u.String())
 }
 
 type publisher struct {
 	url       *url.URL
 	topic     *pubsub.Topic
 	customize func(*pubsub.Message)
+	// idleTopics holds the topics for messages that must be sent alone. A nil topic is opened on first use.
+	idleTopics chan *pubsub.Topic
 }
 
-func (p publisher) Close() { shutDown(p.url, p.topic.Shutdown) }
+func (p publisher) Close() {
+	shutDown(p.url, p.topic.Shutdown)
+	for range maxSingleSends {
+		if topic := <-p.idleTopics; topic != nil {
+			shutDown(p.url, topic.Shutdown)
+		}
+	}
+}
 
 // Publish sends messages concurrently, because gocloud.dev/pubsub batches only concurrent Send calls.
 func (p publisher) Publish(ctx context.Context, messages []broker.OutgoingMessage) error {
@@ -98,20 +130,29 @@ func (p publisher) Publish(ctx context.Context, messages []broker.OutgoingMessag
 }
 
 func (p publisher) send(ctx context.Context, sequence []broker.OutgoingMessage) error {
+	send := p.topic.Send
+	if isAmazon(p.url) {
+		send = p.sendToAmazon
+	}
 	for _, o := range sequence {
-		m := &pubsub.Message{Body: o.Data, Metadata: map[string]string{IDAttribute: o.ID}}
-		if o.Route != "" {
-			m.Metadata[KeyAttribute] = o.Route
-		}
-		if isFIFO(p.url) { // the keys below are the values of the driver's MetadataKey constants
-			m.Metadata["DeduplicationId"], m.Metadata["MessageGroupId"] = o.ID, o.Route
-		}
+		m := newMessage(p.url, o)
 		if p.customize != nil {
 			p.customize(m)
 		}
-		if err := p.topic.Send(ctx, m); err != nil {
+		if err := send(ctx, m); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func newMessage(u *url.URL, o broker.OutgoingMessage) *pubsub.Message {
+	m := &pubsub.Message{Body: o.Data, Metadata: map[string]string{IDAttribute: o.ID}}
+	if o.Route != "" {
+		m.Metadata[KeyAttribute] = o.Route
+	}
+	if isFIFO(u) { // the keys below are the values of the driver's MetadataKey constants
+		m.Metadata["DeduplicationId"], m.Metadata["MessageGroupId"] = o.ID, o.Route
+	}
+	return m
 }

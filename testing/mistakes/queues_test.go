@@ -22,7 +22,6 @@ func init() {
 	}
 	topics["queues"] = queueMistakes()
 	nonConstructionErrors["io/internal/broker"] = "connection errors"
-	nonConstructionErrors["io/mqttio.Options.consumeIntoInbox"] = "connection errors"
 	nonConstructionErrors["io/pubsubio.subscription.consumeIntoInbox"] = "connection errors"
 }
 

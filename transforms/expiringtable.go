@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/rowcheck"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -35,7 +36,7 @@ func ExpiringTable[K comparable, V any](c model.PCollection[model.KV[K, V]], aft
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "ExpiringTable", opts, func() {
 		rows := Window(c, tableWindowing)
-		out = addKeyed(rows, expiringTable[K, V]{after, newEncodingComparer(encode), state.NewValue[tableRow[V]]("row"), state.NewEventTimer("expires")},
+		out = addKeyed(rows, expiringTable[K, V]{after, newEncodingComparer(encode), state.NewValue[tableRow[V]]("row"), state.NewEventTimer("expires"), rowCheckFor[V](c)},
 			model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: model.Traits{KeepsKeys: true, OneRow: true, Expires: true, Replays: true}, Options: late})
 	})
 	return out
@@ -47,6 +48,7 @@ type expiringTable[K comparable, V any] struct {
 	valueComparer *encodingComparer
 	row           state.Value[tableRow[V]]
 	expiryTimer   state.EventTimer
+	check         rowcheck.Func // nil if every row may be stored
 }
 
 func (t expiringTable[K, V]) Cells() []state.Cell { return []state.Cell{t.row, t.expiryTimer} }
@@ -58,6 +60,11 @@ func (t expiringTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine
 			now := tableRow[V]{At: m.Timestamp, Said: binding.CurrentEventTime(s), Value: e.Value}
 			expires := now.At.Add(t.ttl)
 			old, exists := t.row.Lookup(s)
+			if t.check != nil && expires > now.Said && (!exists || now.At >= old.At) {
+				if err := t.check(&e.Value); err != nil {
+					return err
+				}
+			}
 			switch {
 			case expires <= now.Said:
 				drop(now.At, model.KV[K, V]{Key: e.Key, Value: e.Value})

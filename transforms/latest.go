@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/rowcheck"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -24,15 +25,15 @@ func LatestPerKey[K comparable, V any](c model.PCollection[model.KV[K, V]], opts
 	if _, err := coderForType(reflect.TypeFor[V](), "value"); err != nil {
 		return model.Add1[model.KV[K, V]](c.Pipeline(), model.Definition{Kind: "LatestPerKey", Inputs: inputList(c), Err: err, Options: opts})
 	}
-	return addLatestPerKey(c, opts)
+	return addLatestPerKey(c, nil, opts)
 }
 
-// addLatestPerKey implements LatestPerKey without checking that V is encodable.
-func addLatestPerKey[K comparable, V any](c model.PCollection[model.KV[K, V]], opts []model.Option) (out model.PCollection[model.KV[K, V]]) {
+// addLatestPerKey implements LatestPerKey without checking that V is encodable. The check may be nil.
+func addLatestPerKey[K comparable, V any](c model.PCollection[model.KV[K, V]], check rowcheck.Func, opts []model.Option) (out model.PCollection[model.KV[K, V]]) {
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "LatestPerKey", opts, func() {
 		var dropped model.LateData[model.KV[K, stamped[V]]]
-		out = combine(attachTimestamps(c), "CombinePerKey", func() model.Combiner[stamped[V], stamped[V], V] { return latest[V]{} }, lateDataOptions(&dropped, late))
+		out = combine(attachTimestamps(c, check), "CombinePerKey", func() model.Combiner[stamped[V], stamped[V], V] { return latest[V]{} }, lateDataOptions(&dropped, late))
 		if !forwardLateElements(c, &dropped, late, func(kv model.KV[K, stamped[V]]) model.KV[K, V] {
 			return model.KV[K, V]{Key: kv.Key, Value: kv.Value.Value}
 		}) {
@@ -51,11 +52,18 @@ type stamped[V any] struct {
 }
 
 // attachTimestamps attaches each element's timestamp to its value. Unlike MapElement, it does not copy an element once
-// per window, so overlapping sliding windows can still share the accumulators of their common time slices.
-func attachTimestamps[K comparable, V any](c model.PCollection[model.KV[K, V]]) model.PCollection[model.KV[K, stamped[V]]] {
-	return addElementwise(c, "WithTimes", model.Traits{KeepsAll: true, KeepsKeys: true}, false, func(_ *engine.Op, next engine.Emit[model.KV[K, stamped[V]]]) engine.Emit[model.KV[K, V]] {
+// per window, so overlapping sliding windows can still share the accumulators of their common time slices. If check is
+// not nil, a value that it rejects fails the job.
+func attachTimestamps[K comparable, V any](c model.PCollection[model.KV[K, V]], check rowcheck.Func) model.PCollection[model.KV[K, stamped[V]]] {
+	return addElementwise(c, "WithTimes", model.Traits{KeepsAll: true, KeepsKeys: true}, false, func(op *engine.Op, next engine.Emit[model.KV[K, stamped[V]]]) engine.Emit[model.KV[K, V]] {
 		var out model.KV[K, stamped[V]]
 		return func(m *model.Meta, kv *model.KV[K, V]) {
+			if check != nil && !m.Pane.Retraction {
+				if err := check(&kv.Value); err != nil {
+					op.Fail(m, *kv, err)
+					return
+				}
+			}
 			out.Key, out.Value = kv.Key, stamped[V]{true, m.Timestamp, kv.Value}
 			next(m, &out)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/rowcheck"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -28,10 +29,15 @@ func MergeTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], laten
 	if err = errors.Join(err, checkFunctionNotNil(merge == nil), requireAppendOnly(c)); err != nil {
 		return model.Add1[model.KV[K, V]](c.Pipeline(), model.Definition{Kind: "MergeTable", Inputs: inputList(c), Err: err, Options: opts})
 	}
+	var check rowcheck.Func
+	skip, opts := model.PartRequests[rowcheck.Skip](opts)
+	if len(skip) == 0 {
+		check = rowCheckFor[V](c)
+	}
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "UpsertTable", opts, func() {
 		rows := Window(c, tableWindowing)
-		table := upsertTable[K, V]{lateness, newEncodingComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets")}
+		table := upsertTable[K, V]{lateness, newEncodingComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets"), check}
 		out = addKeyed(rows, mergeTable[K, V]{table, merge}, model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: rowTraits, Options: late})
 	})
 	return out

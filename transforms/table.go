@@ -20,7 +20,7 @@ import "github.com/millrace/millrace/model"
 func Table[K comparable, V any](c model.PCollection[model.KV[K, V]], opts ...model.Option) (out model.PCollection[model.KV[K, V]]) {
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "Table", opts, func() {
-		out = addLatestPerKey(Window(c, tableWindowing), late)
+		out = addLatestPerKey(Window(c, tableWindowing), rowCheckFor[V](c), late)
 	})
 	return out
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/rowcheck"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -42,7 +43,7 @@ func UpsertTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], late
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "UpsertTable", opts, func() {
 		rows := Window(c, tableWindowing)
-		out = addKeyed(rows, upsertTable[K, V]{lateness, newEncodingComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets")},
+		out = addKeyed(rows, upsertTable[K, V]{lateness, newEncodingComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets"), rowCheckFor[V](c)},
 			model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: rowTraits, Options: late})
 	})
 	return out
@@ -57,6 +58,12 @@ type upsertTable[K comparable, V any] struct {
 	valueComparer         *encodingComparer
 	row                   state.Value[tableRow[*V]] // a tombstone if Pane is noRow
 	tombstoneCleanupTimer state.EventTimer          // set only for a tombstone
+	check                 rowcheck.Func             // nil if every row may be stored
+}
+
+// rowCheckFor returns the check that a table with the input c applies before it stores a row, or nil.
+func rowCheckFor[V any](c model.Input) rowcheck.Func {
+	return rowcheck.For(c.Collection(), reflect.TypeFor[V]())
 }
 
 func (t upsertTable[K, V]) Cells() []state.Cell { return []state.Cell{t.row, t.tombstoneCleanupTimer} }
@@ -84,6 +91,11 @@ func (t upsertTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.E
 			if e.Value == nil {
 				setOrClearTimer(t.tombstoneCleanupTimer, s, expiresAt) // fires at once if the deletion is beyond the allowed lateness
 			} else {
+				if t.check != nil {
+					if err := t.check(e.Value); err != nil {
+						return err
+					}
+				}
 				v := *e.Value // copy, because the pointee may change
 				now.Pane, now.Value = old.Pane+1, &v
 				if known && old.Pane == noRow {

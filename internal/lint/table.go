@@ -23,6 +23,7 @@ type Layer struct {
 var Table = []Layer{
 	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/peek", "internal/util/quota", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
 	{Packages: []string{"model"}},
+	{Packages: []string{"internal/rowcheck"}, Only: []string{"model"}},
 	{Packages: []string{"internal/rehearsal/protocol"}, Only: []string{"model"}},
 	{Packages: []string{"internal/util/typename", "internal/util/slicepool", "internal/util/splitmix"}, Only: []string{}},
 	{Packages: []string{"model/coder"}, Only: []string{"internal/util/typename"}}, // independent of the pipeline graph
@@ -92,8 +93,8 @@ var Table = []Layer{
 	{Packages: []string{"io/message/avrocodec", "io/message/protocodec"}, Only: []string{"io/message"}},
 	{Packages: []string{"io/inbox", "io/outbox"}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},
-	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio", "io/internal/jsondecode", "io/message", "io/message/avrocodec", "internal/util/ctxlog"}}, // a separate package, because most programs need none of its formats
-	{Packages: []string{"io/kafkaio/awsiam"}, Only: []string{"internal/kafkautil"}},                                                                                                         // a separate package, because it links the AWS SDK
+	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio", "io/internal/jsondecode", "io/message", "io/message/avrocodec", "internal/rowcheck", "internal/util/ctxlog"}}, // a separate package, because most programs need none of its formats
+	{Packages: []string{"io/kafkaio/awsiam"}, Only: []string{"internal/kafkautil"}},                                                                                                                              // a separate package, because it links the AWS SDK
 	// The test oracles share no code with the packages whose results they check.
 	{Packages: []string{"testing/nexmark"}, Only: []string{}},
 	{Packages: []string{"testing/nexmark/loop", "testing/nexmark/oracle"}, Only: []string{"testing/nexmark"}},

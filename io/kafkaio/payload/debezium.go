@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/rowcheck"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 	"github.com/millrace/millrace/io/kafkaio"
@@ -83,13 +85,15 @@ func (e *Envelope[T]) decodeJSON(d *jsondecode.Decoder, b []byte) error {
 //
 // Debezium sends a placeholder for a large column that an update did not change (TOAST in PostgreSQL, LOB in Oracle).
 // If the event's Before row does not supply the value, the placeholder stays in the row and a warning is logged once.
-// UpsertTable would overwrite the stored value with it, so replace it yourself or use [DebeziumTable].
+// Replace it yourself or use [DebeziumTable]: a downstream UpsertTable, MergeTable, Table or ExpiringTable fails the job
+// instead of storing the placeholder. Tables are checked only if T is the element or value type of a collection upstream.
 func DebeziumRow[T any](f Format[Envelope[T]]) func(context.Context, kafkaio.Record) (model.KV[string, *T], error) {
+	rowcheck.Register(reflect.TypeFor[kafkaio.Record](), reflect.TypeFor[T](), placeholderCheckFor)
 	return debeziumRow(f, false)
 }
 
-// DebeziumPartialRow is like [DebeziumRow], but does not warn about placeholders. Replace them yourself, or with
-// [DebeziumTable]:
+// DebeziumPartialRow is like [DebeziumRow], but neither warns about placeholders nor makes tables reject them. Replace
+// them yourself, or with [DebeziumTable]:
 //
 //	rows := transforms.TryMap(records, payload.DebeziumPartialRow(payload.JSON[payload.Envelope[Article]]()))
 //	articles := payload.DebeziumTable(rows, time.Hour)
@@ -113,7 +117,7 @@ func DebeziumTable[T any](rows model.PCollection[model.KV[string, *T]], lateness
 					"row_type", reflect.TypeFor[T]().String(), "column", column, "placeholder", unavailableValuePlaceholder)
 			})
 		}
-	}, opts...)
+	}, append(slices.Clip(opts), model.Requesting(rowcheck.Skip{}))...)
 }
 
 func debeziumRow[T any](f Format[Envelope[T]], partial bool) func(context.Context, kafkaio.Record) (model.KV[string, *T], error) {
@@ -144,7 +148,7 @@ func debeziumRow[T any](f Format[Envelope[T]], partial bool) func(context.Contex
 		before := change.Value.Before
 		if column := columns.fillFromBeforeImage(reflect.ValueOf(change.Value.After), reflect.ValueOf(before)); column != "" && !partial {
 			warn.Do(func() {
-				ctxlog.FromContext(ctx).Warn("a row has Debezium's placeholder for an unchanged TOAST or LOB value, which would overwrite the stored value in an UpsertTable; use payload.DebeziumPartialRow, and replace the placeholder with payload.DebeziumTable or your own code",
+				ctxlog.FromContext(ctx).Warn("a row has Debezium's placeholder for an unchanged TOAST or LOB value, which must be replaced before the row is stored; use payload.DebeziumPartialRow, and replace the placeholder with payload.DebeziumTable or your own code",
 					"topic", r.Topic, "partition", r.Partition, "offset", r.Offset, "column", column, "placeholder", unavailableValuePlaceholder)
 			})
 		}

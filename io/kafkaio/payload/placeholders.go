@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+
+	"github.com/millrace/millrace/internal/rowcheck"
 )
 
 // unavailableValuePlaceholder is the default of Debezium's unavailable.value.placeholder.
@@ -52,6 +54,20 @@ func placeholderColumnsOf(row reflect.Type) (c placeholderColumns) {
 		}
 	}
 	return c
+}
+
+// placeholderCheckFor returns a check that rejects rows of type t that contain a placeholder.
+func placeholderCheckFor(t reflect.Type) rowcheck.Func {
+	columns := placeholderColumnsOf(t)
+	return func(row any) error {
+		v, where := reflect.ValueOf(row), "the row"
+		if column := columns.fillFromStoredRow(v, reflect.Value{}); column != "" { // without a stored row, nothing is modified
+			where = "column " + column
+		} else if columns != nil || !isPlaceholder(v) { // a row without columns may be a single value
+			return nil
+		}
+		return fmt.Errorf("%s has Debezium's placeholder %s for an unchanged TOAST or LOB value, which would overwrite the stored value; use payload.DebeziumPartialRow and payload.DebeziumTable instead of DebeziumRow and this table, or replace the placeholder before the table", where, unavailableValuePlaceholder)
+	}
 }
 
 // fillFromStoredRow replaces the placeholders in row with the columns of stored, which may be a nil pointer.

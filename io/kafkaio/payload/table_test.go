@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners/restart"
 	"github.com/millrace/millrace/transforms"
 )
 
@@ -65,11 +66,66 @@ func TestUnchangedColumnsKeepTheValuesOfARestoredTable(t *testing.T) {
 	if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "articles", Key: []byte("1"), Value: changeOf("u", nil, update).Value}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
+	var p model.Pipeline // the unchanged program fails, and the remedy resumes from its checkpoint
+	records := kafkaio.Read(&p, kafkaio.ReadOptions{Cluster: cluster, Topics: []string{"articles"}, Start: kafkaio.Earliest()})
+	table := transforms.UpsertTable(transforms.TryMap(records, payload.DebeziumRow(format)), time.Hour)
+	transforms.ForEachElement(transforms.Changes(table), func(context.Context, model.Element[transforms.Change[model.KV[string, article]]]) error {
+		return errors.New("the row was stored")
+	})
+	_, err = direct.Runner{Parallelism: 1, Restart: restart.None{}, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Hour}}.Run(t.Context(), &p)
+	wantError(t, err, "unchanged TOAST", "payload.DebeziumTable")
+
 	got := runUntil("new", func(c model.PCollection[kafkaio.Record]) model.PCollection[model.KV[string, article]] {
 		return payload.DebeziumTable(transforms.TryMap(c, payload.DebeziumPartialRow(format)), time.Hour)
 	})
 	if want.Title = "new"; !equal(got, want) {
 		text, _ := json.Marshal(got)
 		t.Errorf("the row is %s", text)
+	}
+}
+
+func TestTablesRejectUnreplacedPlaceholders(t *testing.T) {
+	type row = model.KV[string, *article]
+	type rows = model.PCollection[row]
+	upsert := func(c rows) { transforms.UpsertTable(c, time.Hour) }
+	decode := payload.DebeziumRow(payload.JSON[payload.Envelope[article]]())
+	run := func(column string, table func(rows)) error {
+		var p model.Pipeline
+		records := transforms.Create(&p, changeOf("u", nil, map[string]any{column: toastable()[column][1]}), changeOf("d", nil, nil))
+		table(transforms.TryMap(records, func(ctx context.Context, r kafkaio.Record) (row, error) { return decode(ctx, r) }))
+		ctx, _ := logged(t)
+		_, err := direct.Runner{Parallelism: 1}.Run(ctx, &p)
+		return err
+	}
+	for column := range toastable() {
+		wantError(t, run(column, upsert), "unchanged TOAST", "payload.DebeziumTable")
+	}
+	updates := func(c rows) rows { return transforms.Filter(c, func(r row) bool { return r.Value != nil }) }
+	for name, c := range map[string]struct {
+		table func(rows)
+		want  string
+	}{
+		"Table":         {func(c rows) { transforms.Table(c) }, "column Body"},
+		"ExpiringTable": {func(c rows) { transforms.ExpiringTable(c, time.Hour) }, "column Body"},
+		"MergeTable":    {func(c rows) { transforms.MergeTable(c, time.Hour, func(_, _ *article) {}) }, "column Body"},
+		"converted": {func(c rows) {
+			transforms.UpsertTable(transforms.Map(updates(c), func(r row) model.KV[int, *string] { return model.KV[int, *string]{Value: &r.Value.Body} }), time.Hour)
+		}, "the row has Debezium's placeholder"},
+		"replaced before the table": {func(c rows) {
+			upsert(transforms.Map(updates(c), func(r row) row { return row{Key: r.Key, Value: &article{Body: "fetched"}} }))
+		}, ""},
+		"replaced by MergeTable": {func(c rows) { transforms.MergeTable(c, time.Hour, func(_, a *article) { a.Body = "fetched" }) }, ""},
+		"DebeziumTable":          {func(c rows) { payload.DebeziumTable(c, time.Hour) }, ""},
+		"another source": {func(c rows) {
+			upsert(transforms.Create(c.Pipeline(), row{Value: &article{Body: unavailable}}))
+		}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if err := run("body", c.table); c.want != "" {
+				wantError(t, err, c.want)
+			} else if err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }

@@ -105,6 +105,25 @@ func openExistingApplication(ctx context.Context, r Runner) (*application, error
 	return a, err
 }
 
+// wasReplaced reports whether another application has started under the same name since a was opened. Topics that were
+// recreated without a reset do not count, because their pipeline versions still name the old topics.
+func (a *application) wasReplaced(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
+	defer cancel()
+	r := a.Runner
+	r.KeyGroups = 0 // a reset may change the number
+	current, err := openExistingApplication(ctx, r)
+	if err != nil {
+		return false
+	}
+	defer current.close()
+	if current.id == a.id {
+		return false
+	}
+	all, err := current.readPipelineVersions(ctx)
+	return err == nil && (all == nil || all[len(all)-1].Topics == current.id)
+}
+
 // describeGroup describes the application's consumer group. A group that does not exist has no members.
 func (a *application) describeGroup(ctx context.Context) (group kadm.DescribedGroup, err error) {
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)

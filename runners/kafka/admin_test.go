@@ -4,10 +4,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/runners/kafka"
 )
@@ -86,4 +88,21 @@ func TestResetKeepsTopicsOfOtherPrograms(t *testing.T) {
 	w.must(w.client().ProduceSync(t.Context(), &kgo.Record{Topic: "app-state", Key: []byte("ohio")}).FirstErr())
 	_, err = w.runner().PlanReset(t.Context())
 	wantError(t, err, "not recognized")
+}
+
+func TestAWorkerPausedDuringAResetDoesNotAdviseAnother(t *testing.T) {
+	w := newKafkaTestEnv(t)
+	paused := w.start(func(r *kafka.Runner) { r.SessionTimeout = time.Second })
+	w.reads(500)
+	for key := range kmsg.Key(kmsg.MaxKey + 1) {
+		paused.hold(key)
+	}
+	w.until("the application is reset", func() bool {
+		reset, err := w.runner().PlanReset(t.Context())
+		return err == nil && reset.Apply(t.Context()) == nil
+	})
+	w.start(nil).has(groups)
+	paused.release()
+	paused.fails("was reset and started again", "restart this worker")
+	w.start(nil).has(groups / 2)
 }

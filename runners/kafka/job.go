@@ -114,6 +114,9 @@ func (j *job) openAndRun(ctx context.Context) error {
 	}
 	e := j.requestedMaintenance()
 	err = j.runSessions(ctx, a, pipelineVersion{all[len(all)-1].Fingerprint, versions.CompatibilityKey(all)}, e)
+	if restart.IsPermanent(err) && a.wasReplaced(ctx) { // the error's remedy would delete the new application
+		return keygroup.MarkPermanent(fmt.Errorf("%s was reset and started again while this worker was paused or disconnected; the new application needs no repair: restart this worker to join it", a.App))
+	}
 	if e == nil && !j.processedElement.Load() {
 		j.logExitWithoutElements(err, len(all) == 1)
 	}

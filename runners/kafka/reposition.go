@@ -27,7 +27,8 @@ import (
 // worker's transaction.
 
 // PlanRewind plans to discard the application's state, and to move its Kafka sources to their first records at or after
-// t. If sources are named, only those are moved. All other sources start as in a new application.
+// t. If sources are named, only those are moved. All other sources start as in a new application. If t is after a
+// partition's position, the unread records before t are skipped, and the operation's effects state their number.
 //
 // The state cannot be kept: it already includes the records that are read again, and its watermarks would make them late.
 func (r Runner) PlanRewind(ctx context.Context, t time.Time, sources ...string) (*Operation, error) {
@@ -289,7 +290,11 @@ func (p *offsetResetPlan) rewindSource(ctx context.Context, name string, targetM
 		if start.Offset == available.begin && available.begin > 0 {
 			note = " (the oldest offset; records after that time may have been deleted)"
 		}
+		firstUnread := max(c.nextOffset, available.begin)
 		c.moveTo(start.Offset)
+		if skipped := c.nextOffset - firstUnread; skipped > 0 && !x.source.IsFinished(x.index) {
+			note = fmt.Sprintf(", and skip up to %s, whose results are never written; to keep them, choose an earlier time", plural.Format(skipped, "unread record"))
+		}
 		c.resetWatermarkEstimators()
 		x.source.Splits[x.index] = c.toSplit()
 		p.addEffect("source %s, topic %s, partition %d: move from %s to %d%s", name, c.topic, c.partition, oldPosition, c.nextOffset, note)

@@ -178,3 +178,15 @@ func TestRewindOfOneSourceRestartsTheOthers(t *testing.T) {
 		t.Errorf("the counts are %q, and the table was read as %d rows", got, len(table.lines()))
 	}
 }
+
+func TestRewindPlansToSkipUnreadRecords(t *testing.T) {
+	w := newInputTopicEnv(t, false)
+	w.produce(0, 15)
+	w.run(30, "0: 20")
+	w.produce(15, 35)
+	rewind, err := w.runner().PlanRewind(t.Context(), w.at(20))
+	w.must(err)
+	wantEffect(t, rewind, "partition 1: move from offset 15 to 20, and skip up to 5 unread records")
+	w.must(rewind.Apply(t.Context()))
+	w.run(30, "0: 20", "20: 20")
+}

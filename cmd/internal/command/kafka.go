@@ -176,6 +176,9 @@ func runKafkaSavepoint(args []string, stdout, stderr io.Writer) error {
 		if *to == "" || f.NArg() == 0 {
 			return usageError{errors.New("millrace savepoint needs -to, followed by the executable that the workers run and its flags")}
 		}
+		if err := checkProgramFlags(f.Args()[1:], map[string]string{"runner": "kafka", "app": r.App, "save-to": *to}); err != nil {
+			return usageError{err}
+		}
 		if err := r.SaveWhileRunning(ctx, *to, func(ctx context.Context) error {
 			runnerArgs := []string{"-runner=kafka", "-brokers=" + strings.Join(r.Brokers, ","), "-app=" + r.App, "-save-to=" + *to}
 			program := exec.CommandContext(ctx, f.Arg(0), append(runnerArgs, f.Args()[1:]...)...)
@@ -193,6 +196,28 @@ func runKafkaSavepoint(args []string, stdout, stderr io.Writer) error {
 		_, err := fmt.Fprintln(stdout, *to)
 		return err
 	})
+}
+
+// checkProgramFlags returns an error if a program's arguments would override a flag that the command adds with another
+// value.
+func checkProgramFlags(args []string, added map[string]string) error {
+	for i, arg := range args {
+		if arg == "--" {
+			break
+		}
+		name, value, hasValue := strings.Cut(arg, "=")
+		want, ok := added[strings.TrimLeft(name, "-")]
+		if !ok || !strings.HasPrefix(name, "-") {
+			continue
+		}
+		if !hasValue && i+1 < len(args) {
+			value = args[i+1]
+		}
+		if value != want {
+			return fmt.Errorf("the program's arguments set %s to %q, but millrace savepoint runs it with %q; remove %s from the program's arguments", name, value, want, name)
+		}
+	}
+	return nil
 }
 
 func runKafkaReport(args []string, stdout, stderr io.Writer) error {

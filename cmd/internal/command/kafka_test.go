@@ -98,7 +98,10 @@ func TestKafkaCommands(t *testing.T) {
 	t.Setenv(copyProgramEnv, "1")
 	dir := filepath.Join(t.TempDir(), "saved")
 	expect(exitUsage, "", "the executable that the workers run", "savepoint", "-to", dir)
-	expect(exitOK, "", dir, "savepoint", "-to", dir, os.Args[0], "-input-broker", broker)
+	for _, conflict := range [][]string{{"-app", "copy-v2"}, {"--app=copy-v2"}, {"-save-to", dir + "2"}} {
+		expect(exitUsage, "", "from the program's arguments", "savepoint", append([]string{"-to", dir, os.Args[0], "-input-broker", broker}, conflict...)...)
+	}
+	expect(exitOK, "", dir, "savepoint", "-to", dir, os.Args[0], "-input-broker", broker, "-app", "copy")
 	if got := runMillrace(t, exitOK, "checkpoints", "-state-dir", dir); !strings.Contains(got, "bytes") {
 		t.Errorf("unexpected savepoint directory contents: %s", got)
 	}

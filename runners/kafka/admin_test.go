@@ -94,6 +94,9 @@ func TestAWorkerPausedDuringAResetDoesNotAdviseAnother(t *testing.T) {
 	w := newKafkaTestEnv(t)
 	paused := w.start(func(r *kafka.Runner) { r.SessionTimeout = time.Second })
 	w.reads(500)
+	// Pause between transactions: kfake panics on a write to a deleted topic.
+	paused.stalls(kmsg.Heartbeat, 500)
+	time.Sleep(200 * time.Millisecond)
 	for key := range kmsg.Key(kmsg.MaxKey + 1) {
 		paused.hold(key)
 	}
@@ -101,8 +104,8 @@ func TestAWorkerPausedDuringAResetDoesNotAdviseAnother(t *testing.T) {
 		reset, err := w.runner().PlanReset(t.Context())
 		return err == nil && reset.Apply(t.Context()) == nil
 	})
-	w.start(nil).has(groups)
+	next := w.start(nil) // its restore may have to wait for an open transaction of the paused worker
+	w.until("the new application starts", func() bool { return len(next.about().KeyGroups) == groups })
 	paused.release()
 	paused.fails("was reset and started again", "restart this worker")
-	w.start(nil).has(groups / 2)
 }

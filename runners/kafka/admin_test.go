@@ -94,9 +94,7 @@ func TestAWorkerPausedDuringAResetDoesNotAdviseAnother(t *testing.T) {
 	w := newKafkaTestEnv(t)
 	paused := w.start(func(r *kafka.Runner) { r.SessionTimeout = time.Second })
 	w.reads(500)
-	// Pause between transactions: kfake panics on a write to a deleted topic.
-	paused.stalls(kmsg.Heartbeat, 500)
-	time.Sleep(200 * time.Millisecond)
+	paused.stalls(kmsg.EndTxn, 600) // no write is in flight then; kfake panics on a write to a deleted topic
 	for key := range kmsg.Key(kmsg.MaxKey + 1) {
 		paused.hold(key)
 	}

@@ -119,6 +119,11 @@ func (in *Input) ReceivesRetractions() bool {
 	return !in.Mirror || inputOf(in.Consumer).Windowing.TakenBack != nil
 }
 
+// ExpectsUniqueKeys reports whether the input is a changelog that does not repeat a key's remaining row after a deletion.
+func (in *Input) ExpectsUniqueKeys() bool {
+	return !in.ReceivesRetractions() && !slices.ContainsFunc(in.Edges, func(e model.Consumer) bool { return e.Node.Traits.ForwardsChanges })
+}
+
 // EdgesToTaps returns the edges upstream of the input's taps.
 func (in *Input) EdgesToTaps() (edges []model.Consumer) {
 	for _, tap := range in.Taps {

@@ -577,3 +577,15 @@ func TestCorrectionsAreCommittedOnceFromCheckpointStorage(t *testing.T) {
 		w.db("sums").want(0, 60)
 	}
 }
+
+func TestAMirrorKeepsTheRowThatRemainsOfASharedKey(t *testing.T) {
+	w := newWorld(t)
+	w.runner.Checkpoints.AllowDropped = true
+	w.add("orders", 1, 10, 2, 20)
+	w.mustRun(func(p *model.Pipeline) {
+		orders := w.table(p, "orders")
+		w.mirror(transforms.Flatten(orders, scaled(orders, 2), scaled(above(orders, 10), 1)), "rows")
+	})
+	w.mustRun(func(p *model.Pipeline) { w.mirror(w.table(p, "orders"), "rows") })
+	w.db("rows").want(1, 10, 2, 20)
+}

@@ -2,6 +2,7 @@ package rebuild
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"reflect"
 	"slices"
@@ -57,6 +58,13 @@ func (r *Records) correct(to Saver, in *compat.Input, wanted map[*engine.Tap]*re
 		for _, n := range r.upgrade.UntappedTables(in) {
 			if _, err := j.replay(n, 0, backend.DefaultKeyGroups, runners.RebuildReport{Phase: "rebuilding"}); err != nil {
 				return err
+			}
+		}
+		for _, tap := range in.Taps {
+			if in.ExpectsUniqueKeys() {
+				if err := c.deleteSharedKeys(tap); err != nil {
+					return err
+				}
 			}
 		}
 		// All deletions come first, because the destination may identify a deleted row and a new one by the same key.
@@ -146,6 +154,28 @@ func (c *corrector) sendDifferences(tap *engine.Tap, wanted ledger, deletions bo
 		return err
 	}
 	return send()
+}
+
+// deleteSharedKeys retracts all rows of each key that has several. The deletion of one of them deletes the key at the
+// destination, so the row that remains must be sent again.
+func (c *corrector) deleteSharedKeys(tap *engine.Tap) (err error) {
+	have := c.byTap[tap].ledger.open(c.store)
+	defer func() { err = cmp.Or(have.close(), err) }()
+	var rows []difference
+	for more := true; more && err == nil; {
+		more = have.next()
+		switch {
+		case len(rows) > 0 && (!more || len(keyOf(have.record)) == 0 || !bytes.Equal(keyOf(have.record), keyOf(rows[0].record))):
+			if len(keyOf(rows[0].record)) > 0 && (len(rows) > 1 || rows[0].N < -1) {
+				err = c.send(tap, rows)
+			}
+			rows = rows[:0]
+		case len(rows) == 2*maxUpdateRows: // several rows stay, so that a restart still finds the key
+			err, rows = c.send(tap, rows[:maxUpdateRows]), rows[maxUpdateRows:]
+		}
+		rows = append(rows, difference{bytes.Clone(have.record), engine.RowCount{N: -have.count.N, At: have.count.At}})
+	}
+	return err
 }
 
 func keyOf(record []byte) []byte {

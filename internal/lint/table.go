@@ -73,7 +73,7 @@ var Table = []Layer{
 		Only:     []string{"model", "model/source", "internal/util/plural", "internal/plan", "internal/state/backend", "internal/engine", "internal/runner/env", "runners", "internal/runner/diagnostics", "internal/runner/poison", "runners/direct/internal/splits"},
 	},
 	{Packages: []string{"runners/direct/internal/rebuild"}, Only: []string{"model", "internal/plan", "internal/state/backend", "internal/engine", "internal/state/checkpoint", "internal/state/compat", "internal/runner/poison", "internal/runner/totals", "runners"}}, // independent of scheduling and sinks
-	{Packages: []string{"runners/direct/internal/checkpointer"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/fnapi", "internal/runner/diagnostics"}},                                  // independent of scheduling
+	{Packages: []string{"runners/direct/internal/checkpointer"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/fnapi", "internal/runner/diagnostics"}},                                                                                      // independent of scheduling
 	{Packages: []string{"runners/direct", "runners/distributed"}},
 	{Packages: []string{"savepoint"}},
 	{Packages: []string{"internal/kafkautil"}, Only: []string{}},               // independent of pipelines

@@ -12,9 +12,9 @@ import (
 
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/metric"
 	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"

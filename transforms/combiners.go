@@ -175,8 +175,8 @@ func (top[T]) New() []T { return nil }
 
 func (t top[T]) Add(a []T, v T) []T {
 	last := len(a) - 1
-	if len(a) == t.n && t.compare(v, a[last]) <= 0 && (last == 0 || t.compare(v, a[0]) <= 0) {
-		return a // the minimum is first in a heap and last in a sorted slice
+	if len(a) == t.n && t.compare(v, a[last]) <= 0 && (last == 0 || t.compare(v, a[0]) <= 0) { // rejects, inlined
+		return a
 	}
 	if last > 0 {
 		if c := t.compare(a[0], a[last]); c < 0 || c == 0 && t.compare(v, a[0]) != 0 || len(a) > t.n {
@@ -205,10 +205,22 @@ func (t top[T]) Add(a []T, v T) []T {
 func (t top[T]) sort(a []T) { slices.SortStableFunc(a, func(a, b T) int { return t.compare(b, a) }) }
 
 func (t top[T]) Merge(a, b []T) []T {
+	isSorted := len(b) > 1 && len(b) <= t.n && t.compare(b[0], b[len(b)-1]) > 0 // a heap has its minimum first
+	if isSorted && len(a) == 0 {
+		return append(a, b...)
+	}
 	for _, v := range b {
+		if isSorted && t.rejects(a, v) {
+			break
+		}
 		a = t.Add(a, v)
 	}
 	return a
+}
+
+// rejects reports whether a is full, and has no value below v. The minimum is first in a heap and last in a sorted slice.
+func (t top[T]) rejects(a []T, v T) bool {
+	return len(a) == t.n && t.compare(v, a[t.n-1]) <= 0 && (t.n == 1 || t.compare(v, a[0]) <= 0)
 }
 
 func (t top[T]) Result(a []T) []T {

@@ -19,39 +19,47 @@ import (
 //
 // State: every value of both inputs, until the window expires.
 func CoGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], fn func(k K, a []A, b []B, emit func(R)), opts ...model.Option) model.PCollection[R] {
-	return coGroup(a, b, joinConfig{kind: "CoGroup"}, checkFunctionNotNil(fn == nil), fn, opts)
+	return coGroup(a, b, "CoGroup", checkFunctionNotNil(fn == nil), &engine.CoGroupSpec[K, A, B, R]{Fire: fn}, model.Traits{}, opts)
 }
 
-// A joinConfig describes the transform that calls coGroup.
-type joinConfig struct {
-	kind   string
-	isJoin bool    // the transform is a join, which pairs the two inputs' values by key
-	outer  [2]bool // per input, whether unmatched values produce results
-}
-
-func coGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], config joinConfig, err error, fn func(k K, a []A, b []B, emit func(R)), opts []model.Option) model.PCollection[R] {
-	hash, errK := hashOf[K]()
-	encodeA, errA := coderForType(reflect.TypeFor[A](), "left value")
-	encodeB, errB := coderForType(reflect.TypeFor[B](), "right value")
+// coGroup adds a CoGroup or join. It completes the spec, which must have either Fire or Join.
+func coGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], kind string, err error, spec *engine.CoGroupSpec[K, A, B, R], traits model.Traits, opts []model.Option) model.PCollection[R] {
+	var outer [2]bool
+	if spec.Join != nil {
+		outer = spec.Join.Unmatched
+	}
+	var errK, errA, errB error
+	spec.Hash, errK = hashOf[K]()
+	spec.EncodeA, errA = coderForType(reflect.TypeFor[A](), "left value")
+	spec.EncodeB, errB = coderForType(reflect.TypeFor[B](), "right value")
 	err = errors.Join(err, errK, errA, errB, addTableStreamHint(a, b, requireSameWindows(a, b)), rejectSeparatelyMerged(a, b), checkGroupable(a, b),
-		checkTransformsAfterSpread(*new(K), a, config.outer[1]), checkTransformsAfterSpread(*new(K), b, config.outer[0]))
+		checkTransformsAfterSpread(*new(K), a, outer[1]), checkTransformsAfterSpread(*new(K), b, outer[0]))
 	if err == nil {
-		a, b = alignExpiry(a, b, config.kind, opts)
+		a, b = alignExpiry(a, b, kind, opts)
 	}
 	w := commonWindowing(a, b)
 	inputs := inputList(conformWindowing(a, w), conformWindowing(b, w))
+	traits.AwaitsWindows = true
 	return model.Add1[R](a.Pipeline(), model.Definition{
-		Kind:      config.kind,
+		Kind:      kind,
 		Class:     model.Exchange,
 		TakesLate: true,
 		Detail:    describeAggregation(inputs[0], false),
-		Spec:      engine.NewCoGroup(&engine.CoGroupSpec[K, A, B, R]{Hash: hash, EncodeA: encodeA, EncodeB: encodeB, Fire: fn, Outer: config.outer}),
+		Spec:      engine.NewCoGroup(spec),
 		Inputs:    inputs,
 		Windowing: windowingAfterGrouping(inputs[0]),
-		Traits:    model.Traits{KeepsAll: config.outer[0], AwaitsWindows: true, Pairs: config.isJoin},
+		Traits:    traits,
 		Err:       err,
 		Options:   opts,
 	})
+}
+
+// addJoin adds a join. The result function receives nil for an absent value.
+func addJoin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], name string, kind engine.JoinKind, fnIsNil bool, result func(K, *A, *B) R, opts []model.Option) model.PCollection[R] {
+	join := &engine.JoinSpec[K, A, B, R]{JoinKind: kind, Result: result}
+	opts, err := takeJoinPredicate(&join.Match, kind, isSaltedKey(*new(K)), opts)
+	traits := model.Traits{Pairs: true, KeepsAll: kind.Pairs && kind.Unmatched[0], KeepsKeys: !kind.Pairs}
+	return coGroup(a, b, name, errors.Join(checkJoin(a, fnIsNil), err), &engine.CoGroupSpec[K, A, B, R]{Join: join}, traits, opts)
 }
 
 // addTableStreamHint adds a suggestion to an error from requireSameWindows if exactly one input is a table.
@@ -72,18 +80,16 @@ func addTableStreamHint(a, b model.Input, err error) error {
 // repeats all pairs, or Retracting. Discarding panes are a construction error, because a pair whose values arrive in
 // different panes would be lost. A trigger that may finish before the window ends is a construction error too.
 //
-// See docs/guide/joins.md for choosing a join and for the handling of late data.
+// With Retracting panes, as for tables, a change retracts and emits only the results of the changed value. The other
+// results keep their timestamps. An on-time or last pane, and any pane of a merging window, replaces all results.
 //
-// State: every value of both inputs, until the window expires. A retracted value is released immediately, so a join
-// of two tables stores only their current rows.
+// To pair only some values of a key, pass [On]. See docs/guide/joins.md for choosing a join and for the handling of late
+// data.
+//
+// State: every value of both inputs, until the window expires, and with Retracting panes every result. A retracted
+// value is released, so a join of two tables stores only their current rows and results.
 func Join[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], fn func(K, A, B) R, opts ...model.Option) model.PCollection[R] {
-	return coGroup(a, b, joinConfig{kind: "Join", isJoin: true}, checkJoin(a, fn == nil), func(k K, as []A, bs []B, emit func(R)) {
-		for _, x := range as {
-			for _, y := range bs {
-				emit(fn(k, x, y))
-			}
-		}
-	}, opts)
+	return addJoin(a, b, "Join", engine.JoinKind{Pairs: true}, fn == nil, func(k K, a *A, b *B) R { return fn(k, *a, *b) }, opts)
 }
 
 // checkJoin returns an error if a join would lose pairs or its function is nil.
@@ -109,16 +115,11 @@ func rejectFinishingTrigger(c model.Input) error {
 //
 // State: every value of both inputs, until the window expires.
 func LeftJoin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], fn func(k K, a A, b B, found bool) R, opts ...model.Option) model.PCollection[R] {
-	return coGroup(a, b, joinConfig{kind: "LeftJoin", isJoin: true, outer: [2]bool{true, false}}, checkJoin(a, fn == nil), func(k K, as []A, bs []B, emit func(R)) {
-		for _, x := range as {
-			for _, y := range bs {
-				emit(fn(k, x, y, true))
-			}
-			if len(bs) == 0 {
-				var zero B
-				emit(fn(k, x, zero, false))
-			}
+	return addJoin(a, b, "LeftJoin", engine.JoinKind{Pairs: true, Unmatched: [2]bool{true, false}}, fn == nil, func(k K, a *A, b *B) R {
+		if b == nil {
+			return fn(k, *a, *new(B), false)
 		}
+		return fn(k, *a, *b, true)
 	}, opts)
 }
 

@@ -1,9 +1,7 @@
 package transforms
 
 import (
-	"bytes"
 	"reflect"
-	"sync"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/rowcheck"
@@ -84,25 +82,16 @@ func (latest[V]) Merge(a, b stamped[V]) stamped[V] {
 	return a
 }
 
-// encodingComparer compares values of a type by their encodings. All tasks share it.
-type encodingComparer struct {
-	valueCoder *coder.Untyped
-	scratch    sync.Pool // of *[2][]byte
-}
+// encodingComparer compares values of a type by their encodings.
+type encodingComparer coder.Untyped
 
-func newEncodingComparer(encode *coder.Untyped) *encodingComparer {
-	return &encodingComparer{encode, sync.Pool{New: func() any { return new([2][]byte) }}}
-}
+func newEncodingComparer(encode *coder.Untyped) *encodingComparer { return (*encodingComparer)(encode) }
 
 // equal reports whether *a and *b have the same encoding.
 func (e *encodingComparer) equal(a, b any) bool {
-	s := e.scratch.Get().(*[2][]byte)
-	defer e.scratch.Put(s)
-	for i, v := range [2]any{a, b} {
-		var err error
-		if s[i], err = e.valueCoder.Append(s[i][:0], v); err != nil {
-			panic(err)
-		}
+	equal, err := (*coder.Untyped)(e).Equal(a, b)
+	if err != nil {
+		panic(err)
 	}
-	return bytes.Equal(s[0], s[1])
+	return equal
 }

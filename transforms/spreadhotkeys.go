@@ -67,7 +67,7 @@ func SpreadHotKeys[K comparable, A, B any](a model.PCollection[model.KV[K, A]], 
 			Err:     err,
 		})
 		as = model.OutputOf[model.KV[KeyPart[K], A]](p, n, 0)
-		bs = coGroup(b, model.OutputOf[model.KV[K, partNumber]](p, n, 1), joinConfig{kind: "Copy"}, nil, replicateForSalts[K, B], late)
+		bs = coGroup(b, model.OutputOf[model.KV[K, partNumber]](p, n, 1), "Copy", nil, &engine.CoGroupSpec[K, B, partNumber, model.KV[KeyPart[K], B]]{Fire: replicateForSalts[K, B]}, model.Traits{}, late)
 	})
 	return as, bs
 }

@@ -40,7 +40,8 @@
 // elements through an [Emit] or element batches as [Elements]. Each Receiver's files share its name as a prefix:
 //
 //   - alignedWindowOp aggregates aligned windows under the default trigger.
-//   - triggerOp aggregates with merging windows, other triggers or retractions.
+//   - triggerOp aggregates with merging windows, other triggers or retractions. A window with many retained values has
+//     an index (valueindex.go): a combineTree or a joinIndex.
 //   - keyedOp runs a DoFn with state and timers.
 //   - sideInputOp buffers elements until their side inputs are ready.
 //   - intervalJoin (intervaljoin.go) joins elements that are close in event time.

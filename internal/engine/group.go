@@ -89,9 +89,6 @@ func newCombineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], o
 	c := s.Combiner
 	next := Tee[model.KV[K, O]](outs[0])
 	inverse, invertible := c.(model.Inverter[V, A])
-	if windowingOf(op.Node).Retractions && !invertible {
-		return newRecomputingReceiver(s, op, outs, next)
-	}
 	fold := &backend.AccumulatorOps[A]{
 		Init:  func(into *A) { *into = c.New() },
 		Merge: func(into, from *A) { *into = c.Merge(*into, *from) },
@@ -99,6 +96,9 @@ func newCombineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], o
 	add := func(into *A, part *V) { *into = c.Add(*into, *part) }
 	if c, ok := c.(InPlaceCombiner[V, A]); ok {
 		add, fold.Merge = c.InPlace()
+	}
+	if windowingOf(op.Node).Retractions && !invertible {
+		return newRecomputingReceiver(s, op, outs, next, backend.NewSlab(fold))
 	}
 	acc := newAggregator[K](fold, singleResultEmitter(next, func(acc *A) O { return c.Result(*acc) }))
 	var panes []model.KV[K, O]
@@ -131,23 +131,41 @@ func newCombineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], o
 }
 
 // newRecomputingReceiver returns a Receiver that handles retractions for a combiner that cannot subtract a value. The
-// Receiver retains all input values and recomputes the result without the retracted ones. If the combiner implements
-// Retractor, fewer values are retained.
-func newRecomputingReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, outs [][]any, next Emit[model.KV[K, O]]) Receiver {
+// Receiver retains all input values and recomputes the result without the retracted ones, from a combineTree if there
+// are many. If the combiner implements Retractor, fewer values are retained.
+func newRecomputingReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, outs [][]any, next Emit[model.KV[K, O]], partials backend.AccumulatorSlab) Receiver {
 	c := s.Combiner
 	fold, add, remove := listAccumulatorOps[V](), appendToListAccumulator[V], valueRemover[V](op, s.Encode, false)
+	trees := &treeCombiner{listType: listType{op: op, coder: s.Encode, at: elementAt[V]}, partials: partials}
+	trees.addRange = func(into, list any, links []int32, from, to int) {
+		acc, values := *into.(*A), *list.(*[]V)
+		for i := from; i < to; i++ {
+			if links[i] != hole {
+				acc = c.Add(acc, values[i])
+			}
+		}
+		*into.(*A) = acc
+	}
 	read := func(values *[]V) O {
+		if all, ok := trees.firingAccumulator().(*A); ok {
+			return c.Result(*all)
+		}
 		acc := c.New()
 		for _, v := range *values {
 			acc = c.Add(acc, v)
 		}
 		return c.Result(acc)
 	}
-	if r, ok := c.(Retractor[V, O]); ok {
+	r, subtracts := c.(Retractor[V, O])
+	if subtracts {
 		retractor := r.Retracting()
 		fold.Merge, add, remove, read = retractor.Join, retractor.Put, retractor.Take, retractor.Read
 	}
-	return newAggregationReceiver(op, newAggregator[K](fold, singleResultEmitter(next, read)), portHandler{feedTriggerOp: triggerOpBatchHandler[K](add, remove, newDroppedEmitter[K, V](op, outs))})
+	g := newAggregationReceiver(op, newAggregator[K](fold, singleResultEmitter(next, read)), portHandler{feedTriggerOp: triggerOpBatchHandler[K](add, remove, newDroppedEmitter[K, V](op, outs))})
+	if !subtracts {
+		trees.attach(g)
+	}
+	return g
 }
 
 // A Retractor is a [model.Combiner] with an alternative accumulator for inputs that have retractions.
@@ -182,18 +200,12 @@ func appendToListAccumulator[V any](into *[]V, part *V) { *into = append(*into, 
 //
 //go:noinline
 func valueRemover[V any](op *Op, encode *coder.Untyped, aliased bool) func(into *[]V, part *V) {
-	c := encodingComparer{op: op, valueCoder: encode}
-	referenceFree := isReferenceFree(reflect.TypeFor[V]())
+	t := &listType{op: op, coder: encode}
 	return func(into *[]V, part *V) {
 		values := *into
-		c.setTarget(part)
 		i := len(values) - 1
-		for referenceFree && i >= 0 && (any(values[i]) != any(*part) || !c.matchesTarget(&values[i])) { // == is much faster than encoding each value
+		for i >= 0 && !t.equal(part, &values[i]) {
 			i--
-		}
-		if !referenceFree || i < 0 { // some values, such as NaN, are not equal to themselves
-			for i = len(values) - 1; i >= 0 && !c.matchesTarget(&values[i]); i-- {
-			}
 		}
 		if i < 0 {
 			return
@@ -300,11 +312,9 @@ type CoGroupSpec[K comparable, A, B, O any] struct {
 	EncodeA *coder.Untyped
 	EncodeB *coder.Untyped
 	// Fire emits the results for a key's pane, given the values of both sides. The slices are
-	// valid only during the call.
+	// valid only during the call. It is unused if Join is set.
 	Fire func(k K, a []A, b []B, emit func(O))
-	// Outer specifies, for each side, whether Fire emits its values when the other side is empty. Such results are
-	// delayed until the end of the window.
-	Outer [2]bool
+	Join *JoinSpec[K, A, B, O]
 }
 
 // Both holds the values of a key on the two sides of a CoGroup.
@@ -360,21 +370,26 @@ func newCoGroupReceiver[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O], o
 			into.B = append(into.B, from.B...)
 		},
 	}
-	out := multiResultEmitter(op, Tee[O](outs[0]), func(k K, acc *Both[A, B], emit func(O)) { s.Fire(k, acc.A, acc.B, emit) })
+	next := Tee[O](outs[0])
+	out := multiResultEmitter(op, next, func(k K, acc *Both[A, B], emit func(O)) {
+		if s.Join != nil {
+			fireJoin(s.Join, k, acc.A, acc.B, emit)
+		} else {
+			s.Fire(k, acc.A, acc.B, emit)
+		}
+	})
 	acc := newAggregator[K](fold, out)
 	acc.tables, acc.retainsAllValues = tableOpsFor[K](fold), true
-	if s.Outer != [2]bool{} {
-		acc.hasUnmatched = func(accs backend.AccumulatorSlab, a backend.Entry) bool {
-			both := accs.(*backend.Slab[Both[A, B]]).At(a)
-			return s.Outer[0] && len(both.A) > 0 && len(both.B) == 0 || s.Outer[1] && len(both.B) > 0 && len(both.A) == 0
-		}
-	}
 	removeA, removeB := valueRemover[A](op, s.EncodeA, false), valueRemover[B](op, s.EncodeB, false)
 	addA := func(into *Both[A, B], part *A) { into.A = append(into.A, *part) }
 	addB := func(into *Both[A, B], part *B) { into.B = append(into.B, *part) }
 	dropA, dropB := newDroppedEmitter[K, A](op, outs), newDroppedEmitter[K, B](op, outs)
-	return newAggregationReceiver(op, acc,
+	r := newAggregationReceiver(op, acc,
 		portHandler{alignedWindowBatchHandler[K](addA, dropA), triggerOpBatchHandler[K](addA, func(into *Both[A, B], part *A) { removeA(&into.A, part) }, dropA)},
 		portHandler{alignedWindowBatchHandler[K](addB, dropB), triggerOpBatchHandler[K](addB, func(into *Both[A, B], part *B) { removeB(&into.B, part) }, dropB)},
 	)
+	if s.Join != nil {
+		newJoiner(s.Join, next).attach(r, s.EncodeA, s.EncodeB)
+	}
+	return r
 }

@@ -57,7 +57,7 @@ func callbackPaneEmitter(say func(at *model.Meta, what string)) paneEmitter {
 		fire: func(at *model.Meta, _ backend.Keys, _ backend.Entry, accs backend.AccumulatorSlab, a backend.Entry) {
 			say(at, *accs.Value(a).(*string))
 		},
-		buildPane: func(_ backend.Keys, _ backend.Entry, accs backend.AccumulatorSlab, a backend.Entry) any {
+		buildPane: func(_ backend.Keys, _ backend.Entry, accs backend.AccumulatorSlab, a backend.Entry, _ any) any {
 			pane := *accs.Value(a).(*string)
 			return &pane
 		},

@@ -161,11 +161,8 @@ func (g *triggerOp) replayKey(k backend.Entry) (outdated bool) {
 		o := g.windows.at(n)
 		g.meta = model.Meta{Window: o.window}
 		g.op.Enter(&g.meta, &g.currentFiringKey)
-		if o.window == model.GlobalWindow && o.netCount > 0 && o.newElements == 0 && len(o.panesToRetract) == 1 && g.canComparePanes {
-			pane := g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc)
-			if !outdated && !g.haveEqualContents(pane, o.panesToRetract[0].contents) { // a function that is not deterministic proves nothing
-				outdated = g.haveEqualContents(pane, g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc))
-			}
+		if o.window == model.GlobalWindow && o.netCount > 0 && o.newElements == 0 && len(o.panesToRetract) > 0 && g.paneCoder != nil {
+			outdated = outdated || g.isOutdated(k, o)
 		}
 		for _, s := range o.panesToRetract {
 			g.meta = s.meta
@@ -173,6 +170,18 @@ func (g *triggerOp) replayKey(k backend.Entry) (outdated bool) {
 		}
 	}
 	return outdated
+}
+
+// isOutdated reports whether the current code computes other results for o than the emitted ones.
+func (g *triggerOp) isOutdated(k backend.Entry, o *openWindow) bool {
+	pane := g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc, nil)
+	switch {
+	case len(o.panesToRetract) == 1 && g.haveEqualContents(pane, o.panesToRetract[0].contents),
+		g.join != nil && g.newIndex != nil && g.join.adopt(k, o) != nil, // the same results in another order
+		g.trees != nil && g.trees.dependsOnGrouping(k, o, pane):
+		return false
+	}
+	return g.haveEqualContents(pane, g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc, nil)) // a function that is not deterministic proves nothing
 }
 
 // evaluateRebuiltWindow replaces evaluateTrigger while the state is being rebuilt. A table fires at once, whatever its

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/millrace/millrace/internal/state/backend"
@@ -19,13 +18,21 @@ type emittedPane struct {
 
 // replacePanes retracts o's previous panes and emits a new one. If the window is empty, it emits only the retractions.
 func (g *triggerOp) replacePanes(k backend.Entry, o *openWindow, last bool) {
+	if x, ok := o.index.(*joinIndex); ok {
+		if !last && !g.isNextPaneOnTime(o) {
+			x.emitChanges(k)
+			return
+		}
+		o.dropIndex() // a consumer may select the on-time or last pane, so it must hold all results
+	}
 	var paneValue any
 	at := g.replacementPaneTimestamp(o)
 	if o.netCount > 0 {
 		g.meta = model.Meta{Timestamp: at, Window: o.window}
 		g.op.Enter(&g.meta, &g.currentFiringKey)
-		paneValue = g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc)
-		if g.equalsLastPane(o, paneValue) {
+		paneValue = g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc, g.sparePane)
+		if g.sparePane = nil; g.equalsLastPane(o, paneValue) {
+			g.sparePane = paneValue
 			o.newElements, o.hasOnTimeElement, o.paneTime = 0, false, never
 			return
 		}
@@ -52,10 +59,14 @@ func (g *triggerOp) replacePanes(k backend.Entry, o *openWindow, last bool) {
 // changelog would move backward in time.
 func (g *triggerOp) replacementPaneTimestamp(o *openWindow) model.Timestamp {
 	at := g.paneTimestamp(o)
-	if o.window == model.GlobalWindow && g.lifetime.Timestamps == model.Latest && len(o.panesToRetract) == 1 {
-		at = max(at, o.panesToRetract[0].meta.Timestamp)
+	if n := len(o.panesToRetract); n > 0 && g.hasAscendingPanes(o) {
+		at = max(at, o.panesToRetract[n-1].meta.Timestamp)
 	}
 	return at
+}
+
+func (g *triggerOp) hasAscendingPanes(o *openWindow) bool {
+	return o.window == model.GlobalWindow && g.lifetime.Timestamps == model.Latest
 }
 
 // retractPanes emits retractions for all of o's retained panes.
@@ -65,6 +76,7 @@ func (g *triggerOp) retractPanes(o *openWindow) {
 		g.meta.Pane.Retraction = true
 		g.op.Enter(&g.meta, &g.currentFiringKey)
 		g.acc.out.emitPane(&g.meta, s.contents)
+		g.sparePane = s.contents
 	}
 	clear(o.panesToRetract)
 	o.panesToRetract = o.panesToRetract[:0]
@@ -98,7 +110,7 @@ func (l *windowLifetime) emitsUnchangedPanes() bool {
 
 // equalsLastPane reports whether the given pane contents equal those of o's last pane.
 func (g *triggerOp) equalsLastPane(o *openWindow, what any) bool {
-	if len(o.panesToRetract) != 1 || !g.canComparePanes || g.lifetime.emitsUnchangedPanes() {
+	if len(o.panesToRetract) != 1 || g.paneCoder == nil || g.lifetime.emitsUnchangedPanes() {
 		return false
 	}
 	s := &o.panesToRetract[0]
@@ -110,10 +122,8 @@ func (g *triggerOp) equalsLastPane(o *openWindow, what any) bool {
 
 // haveEqualContents reports whether the contents of two panes have the same encoding.
 func (g *triggerOp) haveEqualContents(a, b any) bool {
-	var err, errWas error
-	g.encodedPaneScratch[0], err = g.paneValueCodec.Append(g.encodedPaneScratch[0][:0], g.acc.paneCodec.storedForm(a))
-	g.encodedPaneScratch[1], errWas = g.paneValueCodec.Append(g.encodedPaneScratch[1][:0], g.acc.paneCodec.storedForm(b))
-	return err == nil && errWas == nil && bytes.Equal(g.encodedPaneScratch[0], g.encodedPaneScratch[1])
+	equal, _ := g.paneCoder.Equal(g.acc.paneCodec.storedForm(a), g.acc.paneCodec.storedForm(b))
+	return equal
 }
 
 // hasChanges reports whether o has anything to emit: new elements since its last pane, or unretracted panes of

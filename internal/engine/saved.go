@@ -190,6 +190,7 @@ func (f triggerOpCodec) Append(dst []byte, _ backend.Values, k backend.Entry) (_
 // appendOpenWindow appends the encoding of window n. The acc argument points to the window's accumulator.
 func (f *triggerOpCodec) appendOpenWindow(dst []byte, n backend.Entry, acc any) (_ []byte, err error) {
 	o := f.g.windows.at(n)
+	o.compactValues()
 	var parts []preMergeWindow
 	if o.preMerge != nil {
 		parts = o.preMerge.list
@@ -309,6 +310,7 @@ func triggerID(t model.Trigger) uint32 {
 // restoreTriggerState restores o's trigger state. If the trigger has changed since the checkpoint, it is reset and
 // evaluated when the watermark or processing time next advances. A finished window stays finished.
 func (g *triggerOp) restoreTriggerState(w *savedWindow, o *openWindow) {
+	g.hasFinishedWindows = g.hasFinishedWindows || len(w.Cells) > 0 && w.Cells[0].Finished
 	if w.Trigger == g.triggerHash {
 		copy(g.windows.triggerState(o), w.Cells)
 		return

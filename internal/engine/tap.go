@@ -93,37 +93,11 @@ func (d *Digest) Add(other Digest) {
 	d.Rows, d.Sum, d.Sample = d.Rows+other.Rows, d.Sum+other.Sum, d.Sample+other.Sample
 }
 
-// A RowCount is the number of copies of a row, or a change in that number. At is the latest timestamp of the copies.
-type RowCount struct {
-	N  int64
-	At model.Timestamp
-}
-
-// RowCounts maps records (see [Tap.AppendRecord]) to counts other than zero.
-type RowCounts map[string]RowCount
-
-// Add adds c to the count of a record. It returns the change in the approximate memory use of r.
-func (r RowCounts) Add(record []byte, c RowCount) (bytes int) {
-	const entryBytes = 64
-	old, known := r[string(record)]
-	if known {
-		c = RowCount{old.N + c.N, max(old.At, c.At)}
-	} else {
-		bytes = len(record) + entryBytes
-	}
-	if c.N == 0 {
-		delete(r, string(record))
-		return bytes - len(record) - entryBytes
-	}
-	r[string(record)] = c
-	return bytes
-}
-
 // A TapChange is the net effect of the elements that a tap has observed in one task.
 type TapChange struct {
 	Tap    *Tap
 	Digest Digest
-	Rows   RowCounts // nil unless the tap keeps rows
+	Rows   RowCounts // empty unless the tap keeps rows
 }
 
 // A tapProbe is the instance of a Tap in one task.
@@ -165,20 +139,21 @@ func (p *tapProbe) observe(m *model.Meta, row any) {
 	if m.Pane.Retraction {
 		count.N = -1
 	}
+	var hash uint64
 	if p.Tap.KeepsRows {
-		if p.Rows == nil {
-			p.Rows = RowCounts{}
+		hash = p.Rows.Add(p.scratch, count)
+	}
+	if p.Tap.Timed || !p.Tap.KeepsRows {
+		if p.Tap.Timed {
+			p.scratch = binary.AppendVarint(p.scratch, int64(m.Timestamp))
 		}
-		p.task.tappedBytes += p.Rows.Add(p.scratch, count)
+		if p.accumulator != nil {
+			p.appendAccumulator(row)
+		}
+		p.record = peek.String(p.scratch)
+		hash = hashRecord(&p.record)
 	}
-	if p.Tap.Timed {
-		p.scratch = binary.AppendVarint(p.scratch, int64(m.Timestamp))
-	}
-	if p.accumulator != nil {
-		p.appendAccumulator(row)
-	}
-	p.record = peek.String(p.scratch)
-	hash := hashRecord(&p.record) * uint64(count.N)
+	hash *= uint64(count.N)
 	p.Digest.Rows += count.N
 	if p.Digest.Sum += hash; p.task.originKeyGroup() == SampledKeyGroup {
 		p.Digest.Sample += hash
@@ -198,13 +173,18 @@ func (t *Task) TakeTapChanges() (all []TapChange) {
 	for _, p := range t.taps {
 		all, p.TapChange = append(all, p.TapChange), TapChange{Tap: p.Tap}
 	}
-	t.tappedBytes = 0
 	return all
 }
 
 // TapsAreFull reports whether the rows that the taps hold exceed Config.MaxTappedBytes. The runner should then take a
 // checkpoint, or call [Task.TakeTapChanges].
-func (t *Task) TapsAreFull() bool { return t.tappedBytes > t.cfg.MaxTappedBytes }
+func (t *Task) TapsAreFull() bool {
+	bytes := 0
+	for _, p := range t.taps {
+		bytes += p.Rows.Bytes()
+	}
+	return bytes > t.cfg.MaxTappedBytes
+}
 
 // untypedEmit converts an Emit or a probe to a probe.
 func untypedEmit(emit any) probe {

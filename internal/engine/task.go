@@ -75,7 +75,6 @@ type Task struct {
 	trace          *receiverTrace // nil unless the stage's first operator can be traced
 
 	taps         []*tapProbe
-	tappedBytes  int             // memory used by the rows that the taps hold
 	replayedRows int64           // rows emitted by the current Replay
 	highest      model.Timestamp // see Snapshot.Highest
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/triggers"
 	"github.com/millrace/millrace/windowing"
 )
@@ -50,10 +51,20 @@ type triggerOp struct {
 	triggerResets            bool // the trigger resets after each pane; see isReclaimable
 	usesSessionWindows       bool // the windows are windowing.Sessions and never split
 	rebuilding               bool // evaluateRebuiltWindow replaces the trigger
-	canComparePanes          bool // panes can be compared by their encodings
-	paneValueCodec           backend.Value
-	encodedPaneScratch       [2][]byte // scratch
+	isTable                  bool // all windows are table rows; see triggeroptable.go
+	hasFinishedWindows       bool // a restored window's trigger has finished
 	prefetcher               prefetcher
+
+	paneCoder *coder.Untyped // nil unless panes are retracting and can be compared
+	sparePane any            // a retracted pane, whose memory can be reused
+
+	// newIndex returns an index for a window that is about to receive n elements, or nil. It is nil if the operator's
+	// windows never have an index.
+	newIndex    func(k backend.Entry, o *openWindow, n int64) windowIndex
+	port        int           // the input of the current batch
+	firingIndex windowIndex   // the index of the window that is firing
+	trees       *treeCombiner // nil unless the indexes are combineTrees
+	join        *joiner       // nil unless the operator is a join
 }
 
 func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggregator, ports ...portHandler) *triggerOp {
@@ -70,9 +81,7 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	g.accs = acc.accs.Like()
 	g.accs.New(0) // reserve the invalid window number 0
 	if w.Strategy.Panes == model.Retracting {
-		var err error
-		g.paneValueCodec, err = backend.ValueOf(acc.paneCodec.typ)
-		g.canComparePanes = err == nil
+		g.paneCoder, _ = coder.ForType(acc.paneCodec.typ) // the state store reports the error
 	}
 	statelessCells := make([]model.TriggerCell, g.triggerTree.Size())
 	g.ctx = g.triggerTree.Root(model.Window{}, 0, 0, statelessCells, &g.wakeups)
@@ -85,6 +94,7 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	g.windowsAreTableRows, g.triggerResets = isAlways && changes, repeats && changes
 	_, isDefault := trigger.(triggers.Default)
 	g.rebuilding = op.isRebuilt() && !isDefault
+	g.isTable = g.windowsAreTableRows && IsGlobalWindowFn(w.Strategy.Windows) && !g.rebuilding
 	g.mayHoldWatermark = !isDefault || w.Strategy.Timestamps != model.EndOfWindow || g.windows.mergingFn != nil && w.Strategy.Panes == model.Retracting
 	g.windows.preMergeAccs = newPreMergeAccumulators(w, acc.accs)
 	_, g.usesSessionWindows = g.windows.mergingFn.(windowing.Sessions)
@@ -103,7 +113,7 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 // Receive implements [Receiver]. After a restore, it first expires windows whose allowed lateness was reduced, so
 // that no element is merged into them.
 func (g *triggerOp) Receive(port int, batch any) {
-	if g.justRestored {
+	if g.port = port; g.justRestored {
 		g.justRestored = false
 		g.Advance(0, g.watermark)
 	}
@@ -121,6 +131,11 @@ func (g *triggerOp) Receive(port int, batch any) {
 // retraction, and the known argument reports whether k already has state. The caller must then add the element and call
 // afterElement. If the element is dropped, admitElement returns nil and the reason.
 func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n int64, at model.Timestamp) (*openWindow, model.DropReason) {
+	if g.isTable {
+		if o := g.admitToTable(k, n, at); o != nil {
+			return o, 0
+		}
+	}
 	count := max(n, -n)
 	i, open := g.windowFor(k, w, n)
 	if g.lastWindow = w; open {
@@ -221,6 +236,10 @@ func (g *triggerOp) combineTimestamps(pane, at model.Timestamp) model.Timestamp 
 // afterElement notifies the trigger of the element accepted by admitElement. Unless g.usesDefaultTrigger is set, it relies on the
 // trigger context that admitElement prepared.
 func (g *triggerOp) afterElement(k backend.Entry) {
+	if g.isTable {
+		g.updateTableRow(k, g.targetWindow)
+		return
+	}
 	if o := g.targetWindow; g.usesDefaultTrigger {
 		if o.window.End > g.watermark && !o.needsResize() { // the default trigger would only request a wakeup at the window end
 			o.nextWakeup = wakeAtWindowEnd
@@ -246,9 +265,11 @@ type windowInAtomicUpdate struct {
 
 // afterAtomicUpdateElement is afterElement for an element of an atomic update. It defers trigger evaluation to finishAtomicUpdate.
 func (g *triggerOp) afterAtomicUpdateElement(k backend.Entry) {
-	g.ctx.Trigger().OnElement(g.ctx)
-	g.wakeups = model.Wakeups{}
-	g.scheduleWakeups(k, g.targetWindow) // schedule now, because merging treats a window without a queued wakeup as empty
+	if !g.isTable {
+		g.ctx.Trigger().OnElement(g.ctx)
+		g.wakeups = model.Wakeups{}
+		g.scheduleWakeups(k, g.targetWindow) // schedule now, because merging treats a window without a queued wakeup as empty
+	}
 	if !g.targetWindow.inPartialUpdate {
 		g.windows.ensureMutableFiringState(g.targetWindow)
 		g.targetWindow.inPartialUpdate = true
@@ -259,6 +280,13 @@ func (g *triggerOp) afterAtomicUpdateElement(k backend.Entry) {
 // finishAtomicUpdate evaluates the triggers of the windows changed by an atomic update.
 func (g *triggerOp) finishAtomicUpdate() {
 	for _, a := range g.partialUpdates {
+		if g.isTable {
+			if o := g.windows.windowAt(a.k, 0); !g.op.Failed() {
+				o.inPartialUpdate = false
+				g.updateTableRow(a.k, o)
+			}
+			continue
+		}
 		lo, hi := g.windows.mergeCandidates(a.k, a.window)
 		for i := lo; i < hi && !g.op.Failed(); i++ {
 			if o := g.windows.windowAt(a.k, i); o.inPartialUpdate && containsWindow(o.window, a.window) {
@@ -422,7 +450,7 @@ func (g *triggerOp) fireIfNeeded(k backend.Entry, o *openWindow, last bool) {
 	onTime := g.lifetime.OnTime == model.FireAlways && o.nonEarlyPanes == 0 && o.window.End <= g.watermark
 	switch {
 	case !o.hasChanges() && !onTime:
-	case !last && g.hasUnmatchedJoinValues(o):
+	case !last && g.hasUnmatchedJoinValues(k, o):
 		g.retractWithoutReplacement(k, o)
 	default:
 		g.emitPane(k, o, last)
@@ -430,7 +458,7 @@ func (g *triggerOp) fireIfNeeded(k backend.Entry, o *openWindow, last bool) {
 }
 
 func (g *triggerOp) emitPane(k backend.Entry, o *openWindow, last bool) {
-	g.currentFiringKey = firingKey{g.keys.Keys, k}
+	g.currentFiringKey, g.firingIndex = firingKey{g.keys.Keys, k}, o.index
 	if g.windows.journals.isTracking() {
 		g.trackPaneInJournal(o)
 	}
@@ -446,6 +474,7 @@ func (g *triggerOp) emitPane(k backend.Entry, o *openWindow, last bool) {
 	g.op.Counts.Panes++
 	g.acc.out.fire(&g.meta, g.keys.Keys, k, g.accs, o.acc)
 	if g.lifetime.Panes != model.Accumulating {
+		o.dropIndex()
 		g.accs.Free(o.acc)
 		o.hasAccumulator = false
 	}
@@ -495,4 +524,9 @@ func (g *triggerOp) heldTimestamp(o *openWindow) model.Timestamp {
 		return o.window.MaxTimestamp()
 	}
 	return o.paneTime
+}
+
+// isNextPaneOnTime reports whether a pane that o emitted now would be its on-time pane.
+func (g *triggerOp) isNextPaneOnTime(o *openWindow) bool {
+	return o.window.End <= g.watermark && o.nonEarlyPanes == 0 && (o.hasOnTimeElement || o.newElements == 0)
 }

@@ -67,6 +67,7 @@ func (g *chunkedAccumulators) appendOpenWindow(dst []byte, n backend.Entry, colu
 }
 
 func (g *chunkedAccumulators) appendCollectionChunk(dst []byte, n backend.Entry, c int, p *binding.ChunkRequest) ([]byte, error) {
+	g.windows.at(n).compactValues()
 	values := accumulatorValueList(g.accs.Value(n), c)
 	if p.ReportSizeIfRequested(values.Len(), int64(values.Len())) {
 		return dst, nil

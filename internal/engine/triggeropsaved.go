@@ -20,11 +20,12 @@ func (f triggerOpCodec) appendWindowHeader(dst []byte, o *openWindow, parts []pr
 		dst = appendTime(binary.AppendVarint(appendBool(dst, c.Finished), c.Count), c.At)
 	}
 	dst = binary.AppendUvarint(dst, uint64(f.g.triggerHash))
-	dst = appendLenOrNil(dst, len(o.panesToRetract))
-	for i := range o.panesToRetract {
-		dst = appendMeta(dst, &o.panesToRetract[i].meta)
+	panes := o.emittedPanes()
+	dst = appendLenOrNil(dst, len(panes))
+	for i := range panes {
+		dst = appendMeta(dst, &panes[i].meta)
 		at := len(dst)
-		if dst, err = f.paneValueCodec.Append(append(dst, 0), f.g.acc.paneCodec.storedForm(o.panesToRetract[i].contents)); err != nil {
+		if dst, err = f.paneValueCodec.Append(append(dst, 0), f.g.acc.paneCodec.storedForm(panes[i].contents)); err != nil {
 			return dst, err
 		}
 		if len(dst) > at+1 { // an empty encoding is stored as nil

@@ -77,6 +77,7 @@ type windowFiringState struct {
 	queuedHold           model.Timestamp
 	customEvaluationTime model.Timestamp  // next trigger evaluation, if at neither the window's end nor its expiry
 	panesToRetract       []emittedPane    // panes to retract before the next pane
+	index                windowIndex      // nil unless the window has many values
 	preMerge             *preMergeWindows // pre-merge windows; nil if the window cannot split
 	inPartialUpdate      bool             // the window has received only some elements of an atomic update
 	finalPaneEmitted     bool             // the final pane was emitted

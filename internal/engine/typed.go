@@ -29,9 +29,6 @@ type aggregator struct {
 	// retainsAllValues is set if an accumulator retains all of its values.
 	retainsAllValues   bool
 	reusesAccumulators bool // see backend.AccumulatorOps
-	// hasUnmatched reports whether an outer join would emit unmatched values from this accumulator. It is nil for
-	// other aggregations.
-	hasUnmatched func(accs backend.AccumulatorSlab, a backend.Entry) bool
 }
 
 // newAggregator returns an aggregator without tableOps.
@@ -56,8 +53,9 @@ type paneEmitter struct {
 	// of the out argument. It sets f.k to the current key before calling user code. The field is nil if panes must be
 	// fired one at a time.
 	fireBatch func(out *Elements, f *firingKey, accs backend.AccumulatorSlab, entries []backend.Entry)
-	// buildPane builds a pane that may later be retracted, and emitPane emits the pane or its retraction.
-	buildPane func(keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry) (pane any)
+	// buildPane builds a pane that may later be retracted, and emitPane emits the pane or its retraction. If spare is not
+	// nil, it is an unused pane that buildPane may overwrite.
+	buildPane func(keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry, spare any) (pane any)
 	emitPane  func(m *model.Meta, pane any)
 	// paneType is the type that the result of buildPane points to.
 	paneType reflect.Type
@@ -73,8 +71,13 @@ func singleResultEmitter[K comparable, A, O any](next Emit[model.KV[K, O]], resu
 			out.Key, out.Value = *keys.(*backend.Index[K]).At(k), result(accs.(*backend.Slab[A]).At(a))
 			next(m, &out)
 		},
-		buildPane: func(keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry) any {
-			return &model.KV[K, O]{Key: *keys.(*backend.Index[K]).At(k), Value: result(accs.(*backend.Slab[A]).At(a))}
+		buildPane: func(keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry, spare any) any {
+			pane, ok := spare.(*model.KV[K, O])
+			if !ok {
+				pane = new(model.KV[K, O])
+			}
+			pane.Key, pane.Value = *keys.(*backend.Index[K]).At(k), result(accs.(*backend.Slab[A]).At(a))
+			return pane
 		},
 		emitPane: func(m *model.Meta, pane any) { next(m, pane.(*model.KV[K, O])) },
 		paneType: reflect.TypeFor[model.KV[K, O]](),
@@ -111,7 +114,7 @@ func multiResultEmitter[K comparable, A, O any](op *Op, next Emit[O], call func(
 			meta = m
 			call(*keys.(*backend.Index[K]).At(k), accs.(*backend.Slab[A]).At(a), emit)
 		},
-		buildPane: func(keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry) any {
+		buildPane: func(keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry, _ any) any {
 			pane := new([]O)
 			call(*keys.(*backend.Index[K]).At(k), accs.(*backend.Slab[A]).At(a), func(o O) { *pane = append(*pane, o) })
 			return pane
@@ -229,13 +232,13 @@ func triggerOpBatchHandler[K comparable, A, P any](add, remove func(into *A, par
 		b := batch.(*Records[Record[K, P]])
 		keys, accs := g.keys.Keys.(*backend.Index[K]), g.accs.(*backend.Slab[A])
 		parts := g.windows.preMergeAccs
-		to, update := 0, false
+		to, update, updates := 0, false, b.Updates.Runs
 		for i := range b.Rows {
 			if i == to {
 				if update {
 					g.finishAtomicUpdate()
 				}
-				to, g.atomicUpdateTime, update = b.Updates.nextUpdateOrPlainRange(i, len(b.Rows))
+				to, g.atomicUpdateTime, update = nextUpdateOrPlainRange(&updates, i, len(b.Rows))
 			}
 			if g.op.Failed() {
 				return
@@ -256,17 +259,22 @@ func triggerOpBatchHandler[K comparable, A, P any](add, remove func(into *A, par
 			}
 			o, reason := g.admitElement(r.Window, k, known, r.N, r.At)
 			g.op.setCurrentRecord(r.Window, r) // set the record again, because admitElement may have fired a merged window
-			switch {
-			case o == nil:
+			if o == nil {
 				g.op.reportDroppedRecord(r, g.watermark)
 				if drop != nil {
 					drop(r, g.lastWindow, g.watermark, reason)
 				}
 				continue
-			case r.N < 0:
-				remove(accs.At(o.acc), &r.Part)
+			}
+			switch index := g.indexFor(k, o, r.N); {
+			case r.N >= 0:
+				if add(accs.At(o.acc), &r.Part); index != nil {
+					index.add(g.port, &r.Part)
+				}
+			case index != nil:
+				index.remove(g.port, &r.Part)
 			default:
-				add(accs.At(o.acc), &r.Part)
+				remove(accs.At(o.acc), &r.Part)
 			}
 			if parts != nil && parts.currentAccumulator != 0 {
 				fold := add

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
-	"sort"
 
 	"github.com/millrace/millrace/model"
 )
@@ -59,15 +58,18 @@ func (u *Updates) reset() { u.Runs, u.last, u.Origins = u.Runs[:0], 0, u.Origins
 
 // nextUpdateOrPlainRange returns the end of the range of records that starts at the given index of a batch. The range
 // is either one atomic update, whose event time is also returned, or consecutive records that belong to no update.
-func (u *Updates) nextUpdateOrPlainRange(from, rows int) (to int, at model.Timestamp, update bool) {
-	i := sort.Search(len(u.Runs), func(i int) bool { return u.Runs[i].To > from })
-	switch {
-	case i == len(u.Runs):
+//
+// The runs are the updates that have not been returned yet.
+func nextUpdateOrPlainRange(runs *[]UpdateRange, from, rows int) (to int, at model.Timestamp, update bool) {
+	if len(*runs) == 0 {
 		return rows, model.MinTimestamp, false
-	case u.Runs[i].From <= from:
-		return u.Runs[i].To, u.Runs[i].At, true
 	}
-	return u.Runs[i].From, model.MinTimestamp, false
+	next := (*runs)[0]
+	if next.From > from {
+		return next.From, model.MinTimestamp, false
+	}
+	*runs = (*runs)[1:]
+	return next.To, next.At, true
 }
 
 // encode appends two numbers for each atomic update: the count of records since the previous update, and the count of
@@ -142,11 +144,11 @@ func (t *Task) endUpdate() {
 // forEachRecord calls the given function with the index of each record of a batch. The output produced from the records
 // of an atomic update forms a new atomic update.
 func (o *Op) forEachRecord(u *Updates, rows int, process func(i int)) {
-	origins := u.Origins
+	origins, updates := u.Origins, u.Runs
 	for from, to := 0, 0; from < rows; from = to {
 		var at model.Timestamp
 		var update bool
-		if to, at, update = u.nextUpdateOrPlainRange(from, rows); update {
+		if to, at, update = nextUpdateOrPlainRange(&updates, from, rows); update {
 			o.task.beginUpdate(at)
 		}
 		for i := from; i < to; i++ {

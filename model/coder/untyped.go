@@ -20,7 +20,8 @@ type Untyped struct {
 	schema      *Schema
 	name        string
 	typ         reflect.Type
-	pointerType reflect.Type
+	pointerType unsafe.Pointer // the type word of a *T in an interface
+	equal       equalFunc      // nil if values are compared by their encodings
 	isKeyCoder  bool
 	typed       *atomic.Value // the *Coder of this type, once it has been requested
 }
@@ -54,7 +55,8 @@ func cachedUntypedCoder(t reflect.Type, m codecMode) (*Untyped, error) {
 		schema:      &Schema{root: compiled.node},
 		name:        typename.Of(t),
 		typ:         t,
-		pointerType: reflect.PointerTo(t),
+		pointerType: pointerTypeWord(t),
+		equal:       compileEqual(t, nil),
 		isKeyCoder:  m == asKey,
 		typed:       new(atomic.Value),
 	})
@@ -78,13 +80,21 @@ func (u *Untyped) Decode(src []byte, v any) (rest []byte, err error) {
 // Hash is [Coder.Hash].
 func (u *Untyped) Hash(v any) uint64 { return u.hash(u.pointerOf(v)) }
 
-// pointerOf returns the pointer in v.
+// An emptyInterface is the memory layout of an any that holds a pointer.
+type emptyInterface struct{ typ, pointer unsafe.Pointer }
+
+func pointerTypeWord(t reflect.Type) unsafe.Pointer {
+	v := reflect.Zero(reflect.PointerTo(t)).Interface()
+	return (*emptyInterface)(unsafe.Pointer(&v)).typ
+}
+
+// pointerOf returns the pointer in v. It avoids package reflect, which would cost as much as encoding a small value.
 func (u *Untyped) pointerOf(v any) unsafe.Pointer {
-	p := reflect.ValueOf(v)
-	if !p.IsValid() || p.Type() != u.pointerType {
-		panic(fmt.Sprintf("coder: got a %T, want a %v", v, u.pointerType))
+	i := (*emptyInterface)(unsafe.Pointer(&v))
+	if i.typ != u.pointerType {
+		panic(fmt.Sprintf("coder: got a %T, want a *%v", v, u.typ))
 	}
-	return p.UnsafePointer()
+	return i.pointer
 }
 
 func (u *Untyped) append(dst []byte, p unsafe.Pointer) ([]byte, error) {
@@ -237,6 +247,6 @@ func ForFirstField(t reflect.Type) (*Untyped, error) {
 		return nil, err
 	}
 	clone := *field // the first field has the struct's address
-	clone.pointerType = reflect.PointerTo(t)
+	clone.pointerType = pointerTypeWord(t)
 	return &clone, nil
 }

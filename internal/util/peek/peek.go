@@ -71,3 +71,6 @@ func Prefetch[I ~uint32](slice reflect.Value, indexes []I) (seen int) {
 	}
 	return seen
 }
+
+// FirstByte returns the first byte of the value that p points to, which must not have the size 0.
+func FirstByte(p any) int { return int(*(*byte)(reflect.ValueOf(p).UnsafePointer())) }

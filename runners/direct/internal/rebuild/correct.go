@@ -235,8 +235,9 @@ func (c *corrector) send(tap *engine.Tap, update []difference) error {
 		} else {
 			inserts = append(inserts, slices.Repeat([]engine.Correction{{Meta: meta, Row: row}}, int(max(d.N, 1)))...)
 		}
-		c.uncommittedBytes += sent.Add(d.record, engine.RowCount{N: d.N, At: meta.Timestamp})
+		sent.Add(d.record, engine.RowCount{N: d.N, At: meta.Timestamp})
 	}
+	c.uncommittedBytes += sent.Bytes()
 	rows := append(retractions, inserts...)
 	fed := false
 	err := c.job.each(func(t *engine.Task) (err error) {

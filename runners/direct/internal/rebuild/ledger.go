@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"iter"
-	"maps"
 	"math"
 	"slices"
 
@@ -58,27 +57,34 @@ func (c *ledgerCursor) load(found bool) bool {
 func (c *ledgerCursor) close() error { return errors.Join(c.err, c.entries.Close()) }
 
 // merged returns the changes to the database that add rows to l. A retraction without its row is ignored.
-func (l ledger) merged(store *checkpoint.Store, rows engine.RowCounts) (checkpoint.Changes, error) {
-	changes := &ledgerChanges{ledger: l, records: slices.Sorted(maps.Keys(rows))}
+func (l ledger) merged(store *checkpoint.Store, rows *engine.RowCounts) (checkpoint.Changes, error) {
+	changes := &ledgerChanges{ledger: l, rows: make([]countedRecord, 0, rows.Len())}
+	for record, count := range rows.All() {
+		changes.rows = append(changes.rows, countedRecord{record, count})
+	}
+	slices.SortFunc(changes.rows, func(a, b countedRecord) int { return bytes.Compare(a.record, b.record) })
 	c, key, atEnd := l.open(store), l.prefix(), false
-	for _, record := range changes.records {
-		count := rows[record]
-		if key = append(key[:ledgerIDBytes], record...); !atEnd && (c.record == nil || bytes.Compare(c.record, key[ledgerIDBytes:]) < 0) {
+	for i := range changes.rows {
+		r := &changes.rows[i]
+		if key = append(key[:ledgerIDBytes], r.record...); !atEnd && (c.record == nil || bytes.Compare(c.record, r.record) < 0) {
 			atEnd = !c.load(c.entries.Seek(key))
 		}
-		if !atEnd && string(c.record) == record {
-			count = engine.RowCount{N: count.N + c.count.N, At: max(count.At, c.count.At)}
+		if !atEnd && bytes.Equal(c.record, r.record) {
+			r.N, r.At = r.N+c.count.N, max(r.At, c.count.At)
 		}
-		changes.counts = append(changes.counts, count)
 	}
 	return changes, c.close()
 }
 
 // ledgerChanges implements [checkpoint.Changes]. It sets the counts of some records of a ledger.
 type ledgerChanges struct {
-	ledger  ledger
-	records []string
-	counts  []engine.RowCount
+	ledger ledger
+	rows   []countedRecord
+}
+
+type countedRecord struct {
+	record []byte
+	engine.RowCount
 }
 
 func (*ledgerChanges) Drops() iter.Seq2[[]byte, []byte] { return func(func(_, _ []byte) bool) {} }
@@ -86,8 +92,8 @@ func (*ledgerChanges) Drops() iter.Seq2[[]byte, []byte] { return func(func(_, _ 
 func (c *ledgerChanges) DeletedKeys() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		key := c.ledger.prefix()
-		for i, record := range c.records {
-			if key = append(key[:ledgerIDBytes], record...); c.counts[i].N <= 0 && !yield(key) {
+		for _, r := range c.rows {
+			if key = append(key[:ledgerIDBytes], r.record...); r.N <= 0 && !yield(key) {
 				return
 			}
 		}
@@ -97,10 +103,10 @@ func (c *ledgerChanges) DeletedKeys() iter.Seq[[]byte] {
 func (c *ledgerChanges) Puts() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		key, value := c.ledger.prefix(), []byte(nil)
-		for i, record := range c.records {
-			key = append(key[:ledgerIDBytes], record...)
-			value = binary.AppendVarint(binary.AppendVarint(value[:0], c.counts[i].N), int64(c.counts[i].At))
-			if c.counts[i].N > 0 && !yield(key, value) {
+		for _, r := range c.rows {
+			key = append(key[:ledgerIDBytes], r.record...)
+			value = binary.AppendVarint(binary.AppendVarint(value[:0], r.N), int64(r.At))
+			if r.N > 0 && !yield(key, value) {
 				return
 			}
 		}

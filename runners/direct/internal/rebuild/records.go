@@ -96,11 +96,11 @@ func (r *Records) Taps() []*engine.Tap { return r.taps }
 func (r *Records) Add(changes []engine.TapChange) {
 	for _, c := range changes {
 		rec := r.byTap[c.Tap]
-		if rec.digest.Add(c.Digest); len(rec.rows) < len(c.Rows) {
+		if rec.digest.Add(c.Digest); rec.rows.Len() < c.Rows.Len() {
 			rec.rows, c.Rows = c.Rows, rec.rows
 		}
-		for record, count := range c.Rows {
-			rec.rows.Add([]byte(record), count)
+		for record, count := range c.Rows.All() {
+			rec.rows.Add(record, count)
 		}
 	}
 }
@@ -116,14 +116,14 @@ func (r *Records) Flush() error {
 }
 
 func (r *Records) flush(rec *record) error {
-	if len(rec.rows) == 0 {
+	if rec.rows.Len() == 0 {
 		return nil
 	}
-	changes, err := rec.ledger.merged(r.store, rec.rows)
+	changes, err := rec.ledger.merged(r.store, &rec.rows)
 	if err != nil {
 		return err
 	}
-	rec.rows = nil // Apply keeps the changes even if it fails
+	rec.rows = engine.RowCounts{} // Apply keeps the changes even if it fails
 	return r.store.Apply(changes)
 }
 
@@ -156,8 +156,8 @@ func (r *Records) migrate(tap *engine.Tap) (err error) {
 	if migration == nil {
 		return err
 	}
-	rec, row, bytes := r.newRecord(tap), reflect.New(tap.Coder.Type()).Interface(), 0
-	r.byTap[tap], rec.rows = rec, engine.RowCounts{}
+	rec, row := r.newRecord(tap), reflect.New(tap.Coder.Type()).Interface()
+	r.byTap[tap] = rec
 	var converted []byte
 	c := old.ledger.open(r.store)
 	for err == nil && c.next() {
@@ -168,8 +168,8 @@ func (r *Records) migrate(tap *engine.Tap) (err error) {
 		if err != nil {
 			break
 		}
-		if bytes += rec.rows.Add(converted, c.count); bytes > r.maxBytes {
-			err, rec.rows, bytes = r.flush(rec), engine.RowCounts{}, 0
+		if rec.rows.Add(converted, c.count); rec.rows.Bytes() > r.maxBytes {
+			err = r.flush(rec)
 		}
 	}
 	if closing := c.close(); err == nil {

@@ -1,11 +1,11 @@
 package transforms
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
@@ -126,6 +126,7 @@ type changeBuffer[T any] struct {
 	next                      engine.Emit[Change[T]]
 	retractions, replacements []bufferedElement[T]
 	out                       Change[T]
+	meta                      model.Meta // of out
 }
 
 // maxReusedBufferCapacity is the largest buffer capacity, in elements, that is reused for the next update.
@@ -140,7 +141,7 @@ type bufferedElement[T any] struct {
 func newChangeBuffer[T any](op *engine.Op, encode *coder.Untyped, next engine.Emit[Change[T]]) engine.Emit[T] {
 	c := &changeBuffer[T]{op: op, next: next}
 	pairs := changeMatcher{
-		op: op, elementCoder: encode, emit: c.emit,
+		op: op, elementCoder: encode, keyCoder: scalarKeyCoder(encode.Type()), emit: c.emit,
 		retractionAt:  func(i int) (any, *model.Meta) { return &c.retractions[i].value, &c.retractions[i].meta },
 		replacementAt: func(i int) (any, *model.Meta) { return &c.replacements[i].value, &c.replacements[i].meta },
 	}
@@ -172,7 +173,7 @@ func newChangeBuffer[T any](op *engine.Op, encode *coder.Untyped, next engine.Em
 // emit emits the change from the retracted element c.retractions[old] to the new element c.replacements[now]. An index of -1 means that
 // there is no such element, so the change is an Insert or a Delete.
 func (c *changeBuffer[T]) emit(old, now int) {
-	var m model.Meta
+	m := &c.meta
 	var origin int
 	if now < 0 {
 		origin = c.retractions[old].origin
@@ -181,19 +182,19 @@ func (c *changeBuffer[T]) emit(old, now int) {
 	}
 	switch {
 	case old < 0:
-		c.out, m = Change[T]{Kind: Insert, New: c.replacements[now].value}, c.replacements[now].meta
+		c.out, *m = Change[T]{Kind: Insert, New: c.replacements[now].value}, c.replacements[now].meta
 	case now < 0:
-		c.out, m = Change[T]{Kind: Delete, Old: c.retractions[old].value}, c.retractions[old].meta
+		c.out, *m = Change[T]{Kind: Delete, Old: c.retractions[old].value}, c.retractions[old].meta
 		m.Pane.Retraction = false
 		m.Timestamp = min(max(m.Timestamp, c.op.UpdateTime(), c.op.Watermark()), m.Window.MaxTimestamp())
 	default:
-		c.out, m = Change[T]{Update, c.retractions[old].value, c.replacements[now].value}, c.replacements[now].meta
+		c.out, *m = Change[T]{Update, c.retractions[old].value, c.replacements[now].value}, c.replacements[now].meta
 	}
 	before := c.op.SetOriginKeyGroup(origin)
 	if old >= 0 {
 		c.op.SetReplacedMeta(&c.retractions[old].meta)
 	}
-	c.next(&m, &c.out)
+	c.next(m, &c.out)
 	c.op.SetReplacedMeta(nil)
 	c.op.RestoreOriginKeyGroup(before)
 }
@@ -203,10 +204,10 @@ func (c *changeBuffer[T]) emit(old, now int) {
 // replacementAt returns a pointer to a new element.
 type changeMatcher struct {
 	op                          *engine.Op
-	elementCoder                *coder.Untyped
+	elementCoder, keyCoder      *coder.Untyped // keyCoder may be nil
 	retractionAt, replacementAt func(i int) (any, *model.Meta)
 	emit                        func(old, now int)
-	a, b                        []byte
+	a                           []byte
 }
 
 // A changedRowID is the key and window that identify the row replaced by an update.
@@ -223,16 +224,58 @@ func changedRowIDOf(v any, m *model.Meta) changedRowID {
 	return r
 }
 
+// scalarKeyCoder returns a coder that compares the keys of elements of type t without allocating. It returns nil unless t
+// is a [model.KV] with an integer or string key.
+func scalarKeyCoder(t reflect.Type) *coder.Untyped {
+	kv := reflect.TypeFor[model.KV[int, int]]()
+	if t.PkgPath() != kv.PkgPath() || !strings.HasPrefix(t.Name(), "KV[") {
+		return nil
+	}
+	key := reflect.Zero(t.Field(0).Type)
+	if !key.CanInt() && !key.CanUint() && key.Kind() != reflect.String || reflect.PointerTo(key.Type()).NumMethod() > 0 {
+		return nil
+	}
+	c, _ := coder.ForFirstField(t)
+	return c
+}
+
+// matchOnePair is matchPairs for one retraction and one replacement.
+func (p *changeMatcher) matchOnePair() {
+	old, oldMeta := p.retractionAt(0)
+	now, nowMeta := p.replacementAt(0)
+	equal, err := p.elementCoder.Equal(old, now)
+	if err != nil {
+		p.fail(nowMeta, now, err)
+	}
+	sameRow := oldMeta.Window == nowMeta.Window
+	switch {
+	case !sameRow:
+	case equal:
+		return
+	case p.keyCoder != nil:
+		sameRow, _ = p.keyCoder.Equal(old, now)
+	default:
+		sameRow = changedRowIDOf(old, oldMeta) == changedRowIDOf(now, nowMeta)
+	}
+	if sameRow {
+		p.emit(0, 0)
+		return
+	}
+	p.emit(0, -1)
+	p.emit(-1, 0)
+}
+
 func (p *changeMatcher) matchPairs(numOld, numNew int) {
-	if numOld == 1 && numNew == 1 {
-		p.a, p.b = p.encodeElement(p.a, p.retractionAt, 0), p.encodeElement(p.b, p.replacementAt, 0)
-		switch {
-		case bytes.Equal(p.a, p.b):
-		case changedRowIDOf(p.retractionAt(0)) == changedRowIDOf(p.replacementAt(0)):
-			p.emit(0, 0)
-		default:
-			p.emit(0, -1)
-			p.emit(-1, 0)
+	switch {
+	case numOld == 1 && numNew == 1:
+		p.matchOnePair()
+		return
+	case numOld == 0 || numNew == 0:
+		for i := range numOld {
+			p.emit(i, -1)
+		}
+		for i := range numNew {
+			p.emit(-1, i)
 		}
 		return
 	}
@@ -290,7 +333,11 @@ func (p *changeMatcher) encodeElement(dst []byte, at func(int) (any, *model.Meta
 	dst = binary.BigEndian.AppendUint64(dst, uint64(m.Window.End))
 	dst, err := p.elementCoder.Append(dst, v)
 	if err != nil {
-		p.op.Fail(m, reflect.ValueOf(v).Elem().Interface(), fmt.Errorf("encoding the element to compare it with its previous value: %w", err))
+		p.fail(m, v, err)
 	}
 	return dst
+}
+
+func (p *changeMatcher) fail(m *model.Meta, v any, err error) {
+	p.op.Fail(m, reflect.ValueOf(v).Elem().Interface(), fmt.Errorf("encoding the element to compare it with its previous value: %w", err))
 }

@@ -202,6 +202,7 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) inputAdapters() [2]func(next engi
 // key.
 func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftNews[F, A, B]] {
 	var keyState referrer[F, A, B, R] // state of the current key
+	var now resultPane[R]             // the new results of a row; declared here, because it escapes
 	emit := newResultEmitter[K, R](outs)
 	replace := func(k K, old, now *resultPane[R]) {
 		if len(old.Rows)+len(now.Rows) > 0 {
@@ -217,8 +218,9 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][
 		if !changed {
 			return
 		}
-		now := resultPane[R]{rows, keyState.Heard, keyState.Panes}
+		now = resultPane[R]{rows, keyState.Heard, keyState.Panes}
 		replace(k, &row.Said, &now)
+		now.Rows = append(slices.Delete(row.Said.Rows, 0, len(row.Said.Rows)), rows...)
 		if row.Said = now; len(now.Rows) > 0 {
 			keyState.Panes++
 		}
@@ -231,21 +233,20 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][
 		}
 		if c := &e.Value.Left; c.Kind != 0 {
 			at := findReplacedRow(c, len(keyState.Rows), func(i int) *reference[F, A] { return &keyState.Rows[i].Now }, r.rowComparer)
+			if c.Kind != Delete && at < 0 {
+				at, keyState.Rows = len(keyState.Rows), append(keyState.Rows, referringRow[F, A, R]{})
+			}
 			switch {
 			case c.Kind != Delete:
-				row := referringRow[F, A, R]{Now: c.New}
-				if at >= 0 {
-					row.Said = keyState.Rows[at].Said
-				}
-				renew(m, e.Key, &row)
-				keyState.Rows = replaceOrAppendRow(keyState.Rows, at, row)
+				keyState.Rows[at].Now = c.New
+				renew(m, e.Key, &keyState.Rows[at])
 			case at >= 0:
-				replace(e.Key, &keyState.Rows[at].Said, &resultPane[R]{At: keyState.Heard})
-				keyState.Rows = slices.Delete(slices.Clone(keyState.Rows), at, at+1)
+				now = resultPane[R]{At: keyState.Heard}
+				replace(e.Key, &keyState.Rows[at].Said, &now)
+				keyState.Rows = slices.Delete(keyState.Rows, at, at+1)
 			}
 		} else {
 			keyState.Right = updateCachedRightRows(keyState.Right, &e.Value.Right)
-			keyState.Rows = slices.Clone(keyState.Rows) // the stored slice must not be modified
 			for i := range keyState.Rows {
 				if keyState.Rows[i].Now.To == e.Value.Right.Key {
 					renew(m, e.Key, &keyState.Rows[i])
@@ -264,7 +265,7 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][
 			k, row := engine.FiringKey[K](f), keyState.Rows[i]
 			emit(k, &keyState.Rows[i].Said, false)
 			if results, changed := recompute(m, k, &row); changed && !outdated { // a function that is not deterministic proves nothing
-				row.Said.Rows = results
+				row.Said.Rows = slices.Clone(results)
 				_, varies := recompute(m, k, &row)
 				outdated = !varies
 			}
@@ -276,9 +277,10 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][
 
 // newRecomputer returns a function that computes the results of a left row, and reports whether they differ from the
 // emitted ones. The function reports no change until the given key state has cached the right rows that the row
-// references.
+// references. The results are valid until the next call.
 func (r foreignKeyLeftOperator[K, F, A, B, R]) newRecomputer(op *engine.Op, keyState *referrer[F, A, B, R]) func(m *model.Meta, k K, row *referringRow[F, A, R]) (results []R, changed bool) {
 	var user model.KV[K, A] // input of the user function, for error messages
+	var results []R
 	return func(m *model.Meta, k K, row *referringRow[F, A, R]) ([]R, bool) {
 		right := slices.IndexFunc(keyState.Right, func(r rightRows[F, B]) bool { return r.Key == row.Now.To })
 		if right < 0 {
@@ -286,15 +288,18 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) newRecomputer(op *engine.Op, keyS
 		}
 		user.Key, user.Value = k, row.Now.Row
 		op.Enter(m, &user)
-		results := r.join(nil, k, user.Value, keyState.Right[right].Rows)
-		return results, !slices.EqualFunc(row.Said.Rows, results, func(a, b R) bool { return r.resultComparer.equal(&a, &b) })
+		results = r.join(results[:0], k, user.Value, keyState.Right[right].Rows)
+		changed := len(results) != len(row.Said.Rows)
+		for i := 0; i < len(results) && !changed; i++ {
+			changed = !r.resultComparer.equal(&results[i], &row.Said.Rows[i])
+		}
+		return results, changed
 	}
 }
 
-// updateCachedRightRows returns the cached right rows, updated with a response. It does not modify the cache, which is stored
-// in state.
+// updateCachedRightRows returns the cached right rows, updated with a response.
 func updateCachedRightRows[F comparable, B any](known []rightRows[F, B], response *rightRows[F, B]) []rightRows[F, B] {
-	known = slices.DeleteFunc(slices.Clone(known), func(r rightRows[F, B]) bool { return r.Key == response.Key })
+	known = slices.DeleteFunc(known, func(r rightRows[F, B]) bool { return r.Key == response.Key })
 	if response.Refers {
 		known = append(known, *response)
 	}
@@ -358,7 +363,7 @@ func findReplacedRow[T any](c *Change[T], n int, row func(i int) *T, comparer *e
 }
 
 // replaceOrAppendRow returns the rows with the one at the given index replaced by the new row, or with the new row
-// appended if the index is -1. It does not modify existing slice elements, because they are stored in state. Appending
+// appended if the index is -1. It does not modify existing slice elements, because responses share them. Appending
 // in place is safe because only a key's latest slice is ever extended.
 func replaceOrAppendRow[T any](rows []T, at int, row T) []T {
 	if at < 0 {

@@ -37,7 +37,7 @@ func MergeTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], laten
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "UpsertTable", opts, func() {
 		rows := Window(c, tableWindowing)
-		table := upsertTable[K, V]{lateness, newEncodingComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets"), check}
+		table := upsertTable[K, V]{lateness, newEncodingComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets"), check, true}
 		out = addKeyed(rows, mergeTable[K, V]{table, merge}, model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: rowTraits, Options: late})
 	})
 	return out

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
@@ -222,7 +223,11 @@ func (p latestRowSelector) callbacks(op *engine.Op, s state.Scope, next engine.E
 			if len(rows) > 0 {
 				now = rows[len(rows)-1]
 			}
-			p.saveRows(s, rows)
+			if len(rows) > 1 && engine.IsGlobalWindowFn(p.strategy.Windows) { // avoid searching the rows for a window that expires
+				p.rows.Set(s, rows)
+			} else {
+				p.saveRows(s, rows)
+			}
 			if !sameRow(&before, &now) {
 				emitReplacement(op, next, c.At, &before, &now)
 			}
@@ -281,26 +286,23 @@ func (p latestRowSelector) resetTimer(s state.Scope, rows []writtenRow) {
 }
 
 // applyRowChange returns the rows of a key after a change, and the row that was the latest, and thus visible
-// downstream, before the change. It does not modify the rows argument, which is stored in state.
+// downstream, before the change. It modifies the rows argument.
 //
 // If no rows are stored, an upgrade may have just added this transform to the pipeline. The retracted row is then
 // assumed to have been visible downstream.
 func applyRowChange(rows []writtenRow, c *rowChange) (after []writtenRow, before writtenRow) {
-	if known := slices.Concat(c.Old, rows); len(known) > 0 {
-		before = known[len(known)-1]
+	if after = rows; len(rows) > 0 {
+		before = rows[len(rows)-1]
+	} else if len(c.Old) > 0 {
+		before = c.Old[len(c.Old)-1]
 	}
-	after = slices.Clone(rows)
 	for _, old := range c.Old {
 		if i := findRetractedRow(after, &old); i >= 0 {
-			after = slices.Delete(after, i, i+1)
+			after = deleteFromNearerEnd(after, i)
 		}
 	}
 	for _, now := range c.New {
-		i := len(after)
-		for i > 0 && after[i-1].At > now.At {
-			i--
-		}
-		after = slices.Insert(after, i, now)
+		after = slices.Insert(after, indexAfter(after, now.At), now)
 	}
 	if len(after) > 0 {
 		last := &after[len(after)-1]
@@ -312,9 +314,27 @@ func applyRowChange(rows []writtenRow, c *rowChange) (after []writtenRow, before
 	return after, before
 }
 
+// indexAfter returns the index of the first row whose timestamp is later than at.
+func indexAfter(rows []writtenRow, at model.Timestamp) int {
+	return sort.Search(len(rows), func(i int) bool { return rows[i].At > at })
+}
+
+func deleteFromNearerEnd(rows []writtenRow, i int) []writtenRow {
+	if i >= len(rows)/2 {
+		return slices.Delete(rows, i, i+1)
+	}
+	copy(rows[1:], rows[:i])
+	rows[0] = writtenRow{}
+	return rows[1:]
+}
+
 // findRetractedRow returns the index of the row to which the given retraction refers, or -1. After an upgrade of an
 // upstream function, the retraction's value may differ from the row's, but its window, timestamp and pane still match.
 func findRetractedRow(rows []writtenRow, old *writtenRow) int {
+	first := sort.Search(len(rows), func(i int) bool { return rows[i].At >= old.At })
+	if i := findEqualRow(rows[first:indexAfter(rows, old.At)], old); i >= 0 {
+		return first + i
+	}
 	equal := findEqualRow(rows, old)
 	if equal < 0 || rows[equal].At != old.At {
 		if i := findMostSimilarRow(rows, old, samePane); i >= 0 {

@@ -17,7 +17,7 @@ func TestUpsertTableForgetsDeletions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	table := upsertTable[string, int]{20 * time.Microsecond, newEncodingComparer(encode), state.NewValue[tableRow[*int]]("row"), state.NewEventTimer("forgets"), nil}
+	table := upsertTable[string, int]{20 * time.Microsecond, newEncodingComparer(encode), state.NewValue[tableRow[*int]]("row"), state.NewEventTimer("forgets"), nil, false}
 	key := state.NewLocal(table.Cells()...)
 	calls := table.callbacks(engine.StandaloneOp(), key, func(*model.Meta, *model.KV[string, int]) {}, func(model.Timestamp, model.KV[string, *int]) {})
 	advance := func(to model.Timestamp) {

@@ -43,7 +43,7 @@ func UpsertTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], late
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "UpsertTable", opts, func() {
 		rows := Window(c, tableWindowing)
-		out = addKeyed(rows, upsertTable[K, V]{lateness, newEncodingComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets"), rowCheckFor[V](c)},
+		out = addKeyed(rows, upsertTable[K, V]{lateness, newEncodingComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets"), rowCheckFor[V](c), false},
 			model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: rowTraits, Options: late})
 	})
 	return out
@@ -59,6 +59,7 @@ type upsertTable[K comparable, V any] struct {
 	row                   state.Value[tableRow[*V]] // a tombstone if Pane is noRow
 	tombstoneCleanupTimer state.EventTimer          // set only for a tombstone
 	check                 rowcheck.Func             // nil if every row may be stored
+	exposesRows           bool                      // user code may point into a stored row, so its memory must not be reused
 }
 
 // rowCheckFor returns the check that a table with the input c applies before it stores a row, or nil.
@@ -88,6 +89,7 @@ func (t upsertTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.E
 				t.row.Set(s, old)
 				return nil
 			}
+			retracted := dereferenceRow(old)
 			if e.Value == nil {
 				setOrClearTimer(t.tombstoneCleanupTimer, s, expiresAt) // fires at once if the deletion is beyond the allowed lateness
 			} else {
@@ -96,14 +98,16 @@ func (t upsertTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.E
 						return err
 					}
 				}
-				v := *e.Value // copy, because the pointee may change
-				now.Pane, now.Value = old.Pane+1, &v
+				if now.Pane, now.Value = old.Pane+1, old.Value; now.Value == nil || t.exposesRows {
+					now.Value = new(V)
+				}
+				*now.Value = *e.Value // copy, because the pointee may change
 				if known && old.Pane == noRow {
 					t.tombstoneCleanupTimer.Clear(s)
 				}
 			}
 			t.row.Set(s, now)
-			replace(e.Key, dereferenceRow(old), dereferenceRow(now))
+			replace(e.Key, retracted, dereferenceRow(now))
 			return nil
 		},
 		OnTimer: func(*model.Meta, *engine.KeyedFiring) error {

@@ -106,7 +106,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/cli"}, Only: []string{"model", "internal/rehearsal", "internal/rehearsal/protocol", "internal/util/httplimit", "runners", "runners/direct", "runners/metrics", "runners/restart", "runners/status"}},
 	{Packages: []string{"local"}, Only: []string{"model", "internal/cli", "runners", "runners/direct", "runners/restart", "runners/status"}},
 	{Packages: []string{"."}}, // package millrace
-	{Packages: []string{"testing/internal/lifecycle", "testing/internal/upgrades", "testing/internal/kafkacluster", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend"}}, // these packages run programs the way a user would
+	{Packages: []string{"testing/internal/lifecycle", "testing/internal/upgrades", "testing/internal/tables", "testing/internal/kafkacluster", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend"}}, // these packages run programs the way a user would
 	{Packages: []string{"cmd/...", "examples/...", "testing/databases/...", "testing/promises/..."}, Together: true},
 	{Packages: []string{"internal/testutil/browser"}, Only: []string{}}, // for web page tests
 	{Packages: []string{"internal/lint"}, Only: []string{}},

@@ -94,6 +94,9 @@ func TestRule3AMemberThatIsLateWithItsLogCommitsNothing(t *testing.T) {
 	a := w.start(withShortSessionTimeout)
 	w.reads(500)
 	w.noFunerals()
+	a.stalls(kmsg.EndTxn, 750) // a transaction that had already written some records would block the new owner
+	a.hold(kmsg.Produce)
+	a.release(kmsg.EndTxn)
 	a.stalls(kmsg.Produce, 1000)
 	a.hold(kmsg.Heartbeat, kmsg.JoinGroup)
 	b := w.start(nil)

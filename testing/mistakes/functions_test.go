@@ -180,6 +180,19 @@ var invalidArgumentCases = []mistake{
 	{"Join with ValidFor", func(p *model.Pipeline) {
 		transforms.Join(somePairs(p), somePairs(p), join, transforms.ValidFor(time.Hour))
 	}},
+	{"On with other types than the join", func(p *model.Pipeline) {
+		transforms.Join(somePairs(p), somePairs(p), join, transforms.On(func(int, int, int) bool { return true }))
+	}},
+	{"On twice", func(p *model.Pipeline) {
+		on := transforms.On(func(string, int, int) bool { return true })
+		transforms.Join(somePairs(p), somePairs(p), join, on, on)
+	}},
+	{"On without a function", func(p *model.Pipeline) {
+		transforms.Join(somePairs(p), somePairs(p), join, transforms.On[string, int, int](nil))
+	}},
+	{"GroupByKey with On", func(p *model.Pipeline) {
+		transforms.GroupByKey(somePairs(p), transforms.On(func(string, int, int) bool { return true }))
+	}},
 	{"JoinWithin of a table", func(p *model.Pipeline) {
 		transforms.JoinWithin(somePairs(p), transforms.Table(somePairs(p)), transforms.Within{}, join)
 	}},

@@ -167,6 +167,11 @@ var inputs = []mistake{
 		once := transforms.Deduplicate(left, func(kv model.KV[transforms.KeyPart[string], int]) int { return kv.Value }, time.Hour)
 		transforms.FullJoin(once, right, func(transforms.KeyPart[string], int, int, bool, bool) int { return 0 })
 	}},
+	{"FullJoin with On of SpreadHotKeys", func(p *model.Pipeline) {
+		left, right := transforms.SpreadHotKeys(somePairs(p), somePairs(p))
+		on := transforms.On(func(transforms.KeyPart[string], int, int) bool { return true })
+		transforms.FullJoin(left, right, func(transforms.KeyPart[string], int, int, bool, bool) int { return 0 }, on)
+	}},
 	{"Window between SpreadHotKeys and Join", func(p *model.Pipeline) {
 		left, right := transforms.SpreadHotKeys(somePairs(p), somePairs(p))
 		hourly := strategy{Windows: windowing.Fixed{Size: time.Hour}}

@@ -29,9 +29,9 @@ import (
 // time slices, and share one accumulator per slice. With the default trigger and non-merging windows, each task
 // pre-aggregates before the shuffle (combiner lifting), so a hot key costs little more than any other key.
 //
-// When a sliding window fires, the accumulators of all its time slices are merged. A combiner that is a
-// [model.Unmerger], such as [Counting] or an integer [Sum], avoids most of that work, unless it is wrapped in [Field]
-// or [Combine2].
+// When a sliding window fires, the accumulators of its time slices are merged. Long windows share merged blocks of
+// slices, so that their cost grows with the logarithm of Size/Every. A combiner that is a [model.Unmerger], such as
+// [Counting] or an integer [Sum], avoids most of the remaining work, unless it is wrapped in [Field] or [Combine2].
 func CombinePerKey[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], newCombiner func() model.Combiner[V, A, O], opts ...model.Option) model.PCollection[model.KV[K, O]] {
 	return combine(c, "CombinePerKey", newCombiner, opts)
 }

@@ -15,8 +15,8 @@ import (
 // slicing WindowFn shares between several windows; it is dropped after its last window fires. A fired window stays
 // in firedWindows until its allowed lateness ends.
 //
-// When a window fires, the operator computes its result either by merging the window's slices or by incrementally
-// updating a running total (slidingTotal).
+// When a window fires, the operator computes its result by merging the window's slices, by merging cached blocks of
+// slices (slidingBlocks), or by incrementally updating a running total (slidingTotal).
 type alignedWindowOp struct {
 	op       *Op
 	lifetime windowLifetime
@@ -37,6 +37,7 @@ type alignedWindowOp struct {
 	queuedWindows              map[model.Window]struct{}
 	slicesToDrop               map[model.Window][]model.Window // the slices to drop after a window has fired
 	runningTotal               *slidingTotal                   // nil if the combiner cannot unmerge a slice
+	blocks                     *slidingBlocks                  // nil unless the windows are long sliding windows
 	lastWindowAccumulatorCount int                             // total accumulators in the slices of the last sliding window fired
 
 	lastSlice model.Window // most recently used window slice; lastTable holds its accumulators
@@ -142,7 +143,7 @@ func newAlignedWindowOp(op *Op, w *model.Windowing, acc aggregator, ports ...por
 	g.unfiredSlices.BeforeMerge = g.setCurrentWindow // otherwise a panic would be attributed to the last element, which might be quarantined
 	keys, values := accs()
 	g.mergeScratch = backend.OpenTable(nil, backend.Declaration{}, keys, values)
-	g.runningTotal = newSlidingTotal(&g.acc)
+	g.runningTotal, g.blocks = newSlidingTotal(&g.acc), newSlidingBlocks(g)
 	return g
 }
 
@@ -193,9 +194,13 @@ func (g *alignedWindowOp) openSlice(s model.Window) {
 
 // scheduleWindowsOf queues the windows that contain slice s, and arranges for s to be dropped after the last one fires.
 func (g *alignedWindowOp) scheduleWindowsOf(s model.Window) {
-	for _, w := range g.windowsOf(s) {
-		if w.End > g.watermark || w.End == g.watermark && g.keyGroupWatermarks != nil {
-			g.enqueueWindow(w)
+	if g.blocks.covers(s) && g.keyGroupWatermarks == nil {
+		g.blocks.schedule(s)
+	} else {
+		for _, w := range g.windowsOf(s) {
+			if w.End > g.watermark || w.End == g.watermark && g.keyGroupWatermarks != nil {
+				g.enqueueWindow(w)
+			}
 		}
 	}
 	if g.slicing != nil {
@@ -225,6 +230,20 @@ func (g *alignedWindowOp) windowsOf(s model.Window) []model.Window {
 	return g.windows
 }
 
+// windowsUpToFirstUnfired is like windowsOf, but may omit the windows after the first that ends after the watermark.
+func (g *alignedWindowOp) windowsUpToFirstUnfired(s model.Window) []model.Window {
+	if !g.blocks.covers(s) {
+		return g.windowsOf(s)
+	}
+	g.windows = g.windows[:0]
+	for end, last := g.blocks.windowEnds(s); end <= last; end += g.blocks.every {
+		if g.windows = append(g.windows, g.blocks.windowEndingAt(end)); end > g.watermark {
+			break
+		}
+	}
+	return g.windows
+}
+
 func (g *alignedWindowOp) slicesOf(w model.Window) []model.Window {
 	g.slices = g.slices[:0]
 	if g.slicing == nil {
@@ -240,7 +259,7 @@ func (g *alignedWindowOp) slicesOf(w model.Window) []model.Window {
 // emits a late pane, and each expired window drops the elements.
 func (g *alignedWindowOp) addLateElements(s model.Window, n int64, row *slowPathRecord) {
 	kept, dropped := false, g.op.Counts.Dropped
-	for _, w := range g.windowsOf(s) {
+	for _, w := range g.windowsUpToFirstUnfired(s) {
 		switch {
 		case w.End > g.watermark || g.isUnfiredForKey(w, row):
 			kept = true
@@ -261,6 +280,7 @@ func (g *alignedWindowOp) addLateElements(s model.Window, n int64, row *slowPath
 		g.op.Counts.OnTime += n
 		g.openSlice(s)
 		i := addRecordToTable(g.unfiredSlices, g.lastTable, row, initOpenAccumulator)
+		g.blocks.discard(s)
 		if g.runningTotal != nil {
 			g.runningTotal.addLateRecord(s, i, row)
 		}
@@ -330,6 +350,14 @@ func (g *alignedWindowOp) Advance(_ int, watermark model.Timestamp) {
 
 func (g *alignedWindowOp) fireWindow(w model.Window) {
 	g.resetKeyGroupWatermarksBefore(w)
+	if g.blocks.covers(w) {
+		if g.setCurrentWindow(w); g.blocks.mergeWindow(w, g.mergeScratch) {
+			g.resetRunningTotal()
+			g.fireTable(w, g.mergeScratch, nil)
+			return
+		}
+		g.clearMergedSlices()
+	}
 	parts := g.slicesOf(w)
 	t := g.unfiredSlices.Lookup(parts[0])
 	shared := g.hasSharedSlices(w, parts)
@@ -348,7 +376,15 @@ func (g *alignedWindowOp) fireWindow(w model.Window) {
 			t = g.mergeSlices(parts)
 		}
 	}
+	g.fireTable(w, t, order)
+}
+
+// fireTable fires window w, whose accumulators are in t, which may be nil. The order is as for fireOnTimePanes.
+func (g *alignedWindowOp) fireTable(w model.Window, t *backend.Table, order *slidingTotal) {
 	if t != nil && t.Len() > 0 {
+		if g.blocks != nil {
+			g.blocks.lastKeyCount = t.Len()
+		}
 		g.op.addToStepWork(t.Len())
 		g.fireOnTimePanes(w, t, order)
 	}
@@ -408,11 +444,16 @@ func (g *alignedWindowOp) hasSharedSlices(w model.Window, slices []model.Window)
 
 // lastWindowOf returns the window of slice s that fires last.
 func (g *alignedWindowOp) lastWindowOf(s model.Window) model.Window {
+	if g.blocks.covers(s) {
+		_, last := g.blocks.windowEnds(s)
+		return g.blocks.windowEndingAt(last)
+	}
 	return slices.MaxFunc(g.windowsOf(s), model.Window.Compare)
 }
 
 func (g *alignedWindowOp) dropSlice(s model.Window) {
 	g.unfiredSlices.Drop(s)
+	g.blocks.discard(s)
 	if g.lastSlice == s {
 		g.lastTable = nil
 	}

@@ -70,6 +70,7 @@ func (g *alignedWindowOp) fireNextKeys() {
 func (g *alignedWindowOp) evictExcess() {
 	if g.op.evictWindows() {
 		g.resetRunningTotal()
+		g.blocks.reset()
 	}
 }
 

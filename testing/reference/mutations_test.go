@@ -36,8 +36,9 @@ var totalMutations = []mutation{
 	{"running total: late panes share the total's accumulators", []change{{totals, "if t.paneAccumulatorCopies == nil {", "if true {"}}},
 	{"running total: a key fires once per slice", []change{{totals, "			seen[j/64] |= bit\n", ""}}},
 	{"running total: the total is not reset when slices are evicted", []change{
-		{winPaged, "\tif g.op.evictWindows() {\n\t\tg.resetRunningTotal()\n\t}\n", "\tg.op.evictWindows()\n"},
-		{byWindow, "\t\tg.resetRunningTotal()\n", ""}}},
+		{winPaged, "\t\tg.resetRunningTotal()\n", ""},
+		{byWindow, "\t\tg.resetRunningTotal()\n\t\tg.spilledFiring", "\t\tg.spilledFiring"}}},
+	{"blocks: a late element is added only to its slice", []change{{byWindow, "initOpenAccumulator)\n\t\tg.blocks.discard(s)\n", "initOpenAccumulator)\n"}}},
 	{"running total: Count's Unmerge adds instead of subtracting", []change{{combiners, "Unmerge(a, b int64) int64 { return a - b }", "Unmerge(a, b int64) int64 { return a + b }"}}},
 	{"running total: Sum's Unmerge swaps its operands", []change{{combiners, "Unmerge(a, b N) N { return a - b }", "Unmerge(a, b N) N { return b - a }"}}},
 }
@@ -107,7 +108,7 @@ var mutations = []mutation{
 	{"aligned windows: an on-time pane is never marked as last", []change{{byWindow, "Last: keep == nil", "Last: false"}}},
 	{"aligned windows: discarding mode accumulates panes", []change{{byWindow, "		values.accs.Free(i)\n		values.panes[i].Live = false\n", ""}}},
 	{"aligned windows: only the first unfired window of a slice is scheduled", []change{{byWindow,
-		"g.enqueueWindow(w)\n		}", "g.enqueueWindow(w)\n			break\n		}"}}},
+		"g.enqueueWindow(w)\n			}", "g.enqueueWindow(w)\n				break\n			}"}}},
 
 	// Bugs in per-key windows.
 	{"an element is accepted when the watermark equals the window expiry", []change{{paned,

@@ -10,19 +10,25 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// TestTotalsAgreeWithReference tests sliding-window combines that can use a running total, on both the rig and the
-// block runner. The other tests rarely generate such cases.
+// TestTotalsAgreeWithReference tests sliding-window combines that can use a running total or blocks of slices, on both the
+// rig and the block runner. The other tests rarely generate such cases.
 func TestTotalsAgreeWithReference(t *testing.T) {
 	check(t, func(t *rapid.T) {
 		d := draw{t}
 		every := d.between(1, 4, "every")
+		size, isLong := d.between(every, 6*every, "size"), d.upTo(3, "long") == 0
+		if isLong {
+			size = d.between(32*every, 70*every, "long size")
+		}
 		c := d.around(model.WindowingStrategy{
-			Windows:  windowing.Sliding{Size: us(d.between(every, 6*every, "size")), Every: us(every), Offset: us(d.upTo(every-1, "offset"))},
+			Windows:  windowing.Sliding{Size: us(size), Every: us(every), Offset: us(d.upTo(every-1, "offset"))},
 			Lateness: us(pick(d, "lateness", 0, 1, 3, 8, 30)),
 			Panes:    pick(d, "panes", model.Discarding, model.Accumulating),
 		}, combined)
-		c.combiner = pick(d, "unmerger", unmerging, unmerging, summing, tallying)
-		multiplyKeys(c.steps, pick(d, "crowd", 6, 12, 24))
+		if !isLong || d.upTo(3, "many keys") == 0 {
+			c.combiner = pick(d, "unmerger", unmerging, unmerging, summing, tallying)
+			multiplyKeys(c.steps, pick(d, "crowd", 6, 12, 24))
+		}
 		c.layout.room *= pick(d, "more room", int64(1), 4, 8, 16) // otherwise window slices would be evicted before they have a total
 		var err error
 		if d.upTo(3, "host") < 3 {

@@ -9,12 +9,14 @@ import (
 	"runtime"
 	"runtime/metrics"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/internal/util/splitmix"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
 )
 
 var changeCount = flag.Int64("changes", 500_000, "number of changes in each benchmark's changelog")
@@ -94,4 +96,33 @@ func BenchmarkGrowth(b *testing.B) {
 // fixedRows returns a table with one row for each key.
 func fixedRows(p *model.Pipeline, keys int64) rows {
 	return transforms.Table(transforms.Map(transforms.GenerateSequence(p, source.Sequence{To: keys}), func(k int64) row { return model.KVOf(k, k) }))
+}
+
+// BenchmarkSlidingGrowth compares the CPU time of an element in a day that slides by the minute with that in a day that
+// slides by ten minutes. Each of ten keys has two elements per slide.
+func BenchmarkSlidingGrowth(b *testing.B) {
+	for _, c := range []struct {
+		name  string
+		build func(rows)
+	}{
+		{"Sum", func(c rows) { discard(transforms.CombinePerKey(c, transforms.Sum)) }},
+		{"Max", func(c rows) { discard(transforms.CombinePerKey(c, transforms.Max)) }},
+		{"Top", func(c rows) { discard(transforms.CombinePerKey(c, transforms.Top(10, cmp.Compare[int64]))) }},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			run := func(every time.Duration) float64 {
+				return cpuSeconds(b, func(p *model.Pipeline) {
+					values := transforms.Map(transforms.GenerateSequence(p, source.Sequence{To: *changeCount}), func(i int64) row { return model.KVOf(i, i) })
+					timed := transforms.WithTimestamps(values, func(r row) model.Timestamp { return model.Timestamp(r.Key * every.Microseconds() / 20) })
+					keyed := transforms.Map(timed, func(r row) row { return model.KVOf(r.Key%10, int64(splitmix.Hash(uint64(r.Key))>>40)) })
+					c.build(transforms.Window(keyed, model.WindowingStrategy{Windows: windowing.Sliding{Size: 24 * time.Hour, Every: every}}))
+				})
+			}
+			for b.Loop() {
+				long := run(time.Minute)
+				b.ReportMetric(long/float64(*changeCount)*1e6, "µs/element")
+				b.ReportMetric(long/run(10*time.Minute), "growth")
+			}
+		})
+	}
 }

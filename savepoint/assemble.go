@@ -86,6 +86,9 @@ func (t Target) manifestWithBuiltState(built *inspect.Checkpoint) (*checkpoint.M
 		return nil, fmt.Errorf("%q reached the watermark %v instead of %v; the build function must not hold or shift the watermark", t.Transform, stage.Watermark, watermark)
 	}
 	m := t.newManifest()
+	if m.Program != "" { // an unchanged program would check only a sample of a large table, and miss the new rows
+		m.Program = "savepoint.Write"
+	}
 	now := states[0].Transform
 	i := slices.IndexFunc(m.Transforms, func(saved checkpoint.Transform) bool { return saved.Name == t.Transform })
 	if i < 0 {

@@ -51,6 +51,8 @@ type Target struct {
 // fails if accumulators from [ReadAccumulators] cannot return to their own sliding windows or sessions, or if a change
 // would invalidate the retractions that a downstream transform expects. [UpdateAccumulators] supports both cases.
 //
+// If the transform is a table, the direct runner rebuilds the table's consumers when it restores the savepoint.
+//
 // The pipeline must be bounded and run without a state directory. The savepoint is created when the pipeline succeeds.
 // Temporary files, including a copy of Target.From, are kept in the parent directory of Target.Dir.
 func Write[T any](c model.PCollection[T], to Target, build func(model.PCollection[T]), opts ...model.Option) {

@@ -112,7 +112,7 @@ func TestAJoinOfTablesEmitsOnlyTheResultsOfTheChangedRow(t *testing.T) {
 	}
 }
 
-// Each trigger lets several changes accumulate. The watermark passes the end of the window halfway through.
+// Each trigger lets several changes accumulate.
 func TestAWindowJoinWithRetractionsAgreesWithNestedLoops(t *testing.T) {
 	for _, j := range joins() {
 		for seed, trigger := range []model.Trigger{
@@ -142,6 +142,35 @@ func TestAWindowJoinWithRetractionsAgreesWithNestedLoops(t *testing.T) {
 				wantAfterEachStep(t, elements, [][]row{j.of(tables[0].grouped(), tables[1].grouped())})
 			})
 		}
+	}
+}
+
+func TestLateRowsOfAWindowJoinAgreeWithNestedLoops(t *testing.T) {
+	const onTime, steps = 8, 40
+	for _, j := range joins() {
+		t.Run(j.name, func(t *testing.T) {
+			var p model.Pipeline
+			r, script := rand.New(rand.NewPCG(1, 3)), streamtest.NewScript(&p)
+			inputs := [2]*streamtest.Stream[row]{streamtest.Input[row](script, "left"), streamtest.Input[row](script, "right")}
+			var added [2][]row
+			want := make([][]row, steps)
+			for step := range steps {
+				if side, v := r.IntN(2), model.KVOf(r.Int64N(3), r.Int64N(6)); step == onTime {
+					script.Watermark(streamtest.At(time.Minute))
+				} else {
+					inputs[side].Add(0, v)
+					added[side] = append(added[side], v)
+				}
+				if step >= onTime {
+					want[step] = j.of(added[0], added[1])
+				}
+			}
+			script.End()
+			minutes := model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}, Lateness: time.Hour, Panes: model.Retracting}
+			out := streamtest.Capture(j.build(transforms.Window(inputs[0].Collection(), minutes), transforms.Window(inputs[1].Collection(), minutes)))
+			streamtest.Run(t, &p)
+			wantAfterEachStep(t, out.Elements(), want)
+		})
 	}
 }
 

@@ -62,3 +62,30 @@ func TestAChangedCombinerOfALargeGroupIsRebuilt(t *testing.T) {
 	w.mustRun(version(func(a, b int64) int64 { return min(a, b) }))
 	w.db("extreme").want(0, 0)
 }
+
+func TestAJoinWithoutResultsIsRebuiltIfItsPredicateChanges(t *testing.T) {
+	w := newWorld(t)
+	w.add("orders", 1, 1, 2, 2, 3, 3)
+	w.mustRun(selfJoin(w, 100, 1))
+	w.db("distances").want()
+	w.mustRun(selfJoin(w, 1, 1))
+	w.db("distances").want(1, 2, 2, 1)
+}
+
+func TestAChangedFloatSumOfALargeGroupIsRebuilt(t *testing.T) {
+	w := newWorld(t)
+	for i := range int64(200) {
+		w.add("orders", i, i)
+	}
+	version := func(rate float64) func(*model.Pipeline) {
+		return func(p *model.Pipeline) {
+			all := mapRows(w.table(p, "orders"), func(r row) row { return model.KVOf[int64](0, r.Value) })
+			taxes := transforms.Field(func(v int64) float64 { return rate * float64(v) }, transforms.Sum[float64])
+			w.upsert(transforms.Map(transforms.CombinePerKey(all, taxes), func(r model.KV[int64, float64]) row { return model.KVOf(r.Key, int64(math.Round(r.Value))) }), "tax")
+		}
+	}
+	w.mustRun(version(0.07))
+	w.db("tax").want(0, 1393)
+	w.mustRun(version(0.19))
+	w.db("tax").want(0, 3781)
+}

@@ -52,7 +52,7 @@ func (f *formatter) value(v reflect.Value) {
 		v = addressable
 	}
 	v = reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Elem()
-	if text, ok := methodText(v); ok {
+	if text, ok := methodText(v); ok && !(isKV(v.Type()) && strings.Contains(text, "0x")) { // fmt prints nested pointers as addresses
 		f.text(text)
 		return
 	}
@@ -171,6 +171,11 @@ func methodText(v reflect.Value) (text string, ok bool) {
 		return x.String(), true
 	}
 	return "", false
+}
+
+// isKV reports whether t is a model.KV or a pointer to one. Its String method formats the user's value with package fmt.
+func isKV(t reflect.Type) bool {
+	return t.Implements(reflect.TypeFor[interface{ AnyKey() any }]())
 }
 
 func hasTextMethod(t reflect.Type) bool {

@@ -59,7 +59,7 @@ func addJoin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b m
 	join := &engine.JoinSpec[K, A, B, R]{JoinKind: kind, Result: result}
 	opts, err := takeJoinPredicate(&join.Match, kind, isSaltedKey(*new(K)), opts)
 	traits := model.Traits{Pairs: true, KeepsAll: kind.Pairs && kind.Unmatched[0], KeepsKeys: !kind.Pairs}
-	return coGroup(a, b, name, errors.Join(checkJoin(a, fnIsNil), err), &engine.CoGroupSpec[K, A, B, R]{Join: join}, traits, opts)
+	return coGroup(a, b, name, errors.Join(checkJoin(a, fnIsNil), checkAntiJoinPanes(a, kind), err), &engine.CoGroupSpec[K, A, B, R]{Join: join}, traits, opts)
 }
 
 // addTableStreamHint adds a suggestion to an error from requireSameWindows if exactly one input is a table.

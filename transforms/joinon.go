@@ -35,7 +35,7 @@ func (joinPredicate) Refuse(*model.Pipeline) error {
 func takeJoinPredicate(match any, kind engine.JoinKind, salted bool, opts []model.Option) ([]model.Option, error) {
 	on, opts := model.PartRequests[joinPredicate](opts)
 	switch target := reflect.ValueOf(match).Elem(); {
-	case salted && (kind.Matched || len(on) > 0 && kind.Unmatched != [2]bool{}):
+	case salted && kind.NeedsWholeKeys(len(on) > 0):
 		return opts, errors.New("SemiJoin, and an outer or anti join with transforms.On, need all values of a key together; remove transforms.SpreadHotKeys")
 	case len(on) == 0:
 	case len(on) > 1:

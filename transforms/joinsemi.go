@@ -1,6 +1,8 @@
 package transforms
 
 import (
+	"fmt"
+
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
 )
@@ -22,7 +24,8 @@ func SemiJoin[K comparable, A, B any](a model.PCollection[model.KV[K, A]], b mod
 //
 //	unpaid := transforms.AntiJoin(orders, payments)
 //
-// The elements are emitted when [LeftJoin] would emit them as unmatched. It accepts [On].
+// The elements are emitted when [LeftJoin] would emit them as unmatched. It accepts [On]. If a window may fire
+// several panes, they must be Retracting, because a late match withdraws an element.
 //
 // State: as for [Join].
 func AntiJoin[K comparable, A, B any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], opts ...model.Option) model.PCollection[model.KV[K, A]] {
@@ -31,4 +34,12 @@ func AntiJoin[K comparable, A, B any](a model.PCollection[model.KV[K, A]], b mod
 
 func leftElement[K comparable, A, B any](k K, a *A, _ *B) model.KV[K, A] {
 	return model.KV[K, A]{Key: k, Value: *a}
+}
+
+func checkAntiJoinPanes(c model.Input, kind engine.JoinKind) error {
+	w := windowingOf(c)
+	if w == nil || kind.Pairs || !kind.Unmatched[0] || w.Strategy.Panes != model.Accumulating || !mayHaveMultiplePanes(w.Strategy) {
+		return nil
+	}
+	return fmt.Errorf("windows may have several Accumulating panes (%v, set at %v), which cannot withdraw an element when its match arrives; set Panes to model.Retracting there", w.Strategy, w.Site)
 }

@@ -73,16 +73,20 @@ func (c *treeCombiner) firingAccumulator() any {
 	return t.levels[root].accs.Value(0)
 }
 
-// dependsOnGrouping reports whether the pane of o, which has no index, could differ from the given one if a tree
-// grouped the values. That is the case for floating-point sums, for example.
-func (c *treeCombiner) dependsOnGrouping(k backend.Entry, o *openWindow, pane any) (depends bool) {
+// explainsDifference reports whether a tree could have computed the emitted pane of o, which has no index, although
+// adding its values in order gives another pane. Floating-point sums, for example, depend on how values are grouped.
+func (c *treeCombiner) explainsDifference(k backend.Entry, o *openWindow, pane any) bool {
 	g := c.g
-	for shift := 0; shift <= defaultLeafShift && !depends && c.at(g.accs.Value(o.acc), minTreeValues-1) != nil; shift++ {
+	if len(o.panesToRetract) != 1 || c.at(g.accs.Value(o.acc), minTreeValues-1) == nil {
+		return false
+	}
+	panes := []any{pane}
+	for shift := range defaultLeafShift + 1 {
 		g.firingIndex = c.newTree(o, shift)
-		depends = !g.haveEqualContents(pane, g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc, nil))
+		panes = append(panes, g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc, nil))
 	}
 	g.firingIndex = nil
-	return depends
+	return differsByRounding(o.panesToRetract[0].contents, panes)
 }
 
 func (t *combineTree) list() any { return t.g.accs.Value(t.window.acc) }

@@ -330,7 +330,7 @@ const maxReusedJoinValues = 4
 // NewCoGroup returns the exchange that s describes.
 func NewCoGroup[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O]) *Exchange {
 	x := newTwoInputExchange[K, A, B](s.Hash, func(op *Op, outs [][]any) Receiver { return newCoGroupReceiver(s, op, outs) })
-	x.aggregates = true
+	x.aggregates, x.needsWholeKeys = true, s.Join != nil && s.Join.NeedsWholeKeys(s.Join.Match != nil)
 	return x
 }
 
@@ -371,9 +371,13 @@ func newCoGroupReceiver[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O], o
 		},
 	}
 	next := Tee[O](outs[0])
+	var join *joiner
+	if s.Join != nil {
+		join = newJoiner(s.Join, next)
+	}
 	out := multiResultEmitter(op, next, func(k K, acc *Both[A, B], emit func(O)) {
-		if s.Join != nil {
-			fireJoin(s.Join, k, acc.A, acc.B, emit)
+		if join != nil {
+			fireJoin(s.Join, join.JoinKind, k, acc.A, acc.B, emit)
 		} else {
 			s.Fire(k, acc.A, acc.B, emit)
 		}
@@ -388,8 +392,8 @@ func newCoGroupReceiver[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O], o
 		portHandler{alignedWindowBatchHandler[K](addA, dropA), triggerOpBatchHandler[K](addA, func(into *Both[A, B], part *A) { removeA(&into.A, part) }, dropA)},
 		portHandler{alignedWindowBatchHandler[K](addB, dropB), triggerOpBatchHandler[K](addB, func(into *Both[A, B], part *B) { removeB(&into.B, part) }, dropB)},
 	)
-	if s.Join != nil {
-		newJoiner(s.Join, next).attach(r, s.EncodeA, s.EncodeB)
+	if join != nil {
+		join.attach(r, s.EncodeA, s.EncodeB)
 	}
 	return r
 }

@@ -25,6 +25,14 @@ func (k JoinKind) emitsAlone(side int, matched bool) bool {
 	return k.Unmatched[side]
 }
 
+// NeedsWholeKeys reports whether the join would give wrong results if the values of a key were divided among tasks.
+func (k JoinKind) NeedsWholeKeys(hasPredicate bool) bool {
+	return k.Matched || hasPredicate && k.Unmatched != [2]bool{}
+}
+
+// CanSpreadKeys reports whether n is a join whose hot keys can be divided among tasks.
+func CanSpreadKeys(n *model.Node) bool { return n.Traits.Pairs && !exchangeOf(n).needsWholeKeys }
+
 // A JoinSpec describes a join of the values that have the same key and window.
 type JoinSpec[K comparable, A, B, O any] struct {
 	JoinKind
@@ -34,30 +42,31 @@ type JoinSpec[K comparable, A, B, O any] struct {
 	Result func(k K, a *A, b *B) O
 }
 
-// fireJoin emits all results of a key. It is a function, because a generic method would be compiled twice.
-func fireJoin[K comparable, A, B, O any](j *JoinSpec[K, A, B, O], k K, as []A, bs []B, emit func(O)) {
+// fireJoin emits the results of a key that the given kind selects. It is a function, because a generic method would be
+// compiled twice.
+func fireJoin[K comparable, A, B, O any](j *JoinSpec[K, A, B, O], kind JoinKind, k K, as []A, bs []B, emit func(O)) {
 	var matchedRight []bool // nil if all right values match alike
-	if j.Match != nil && j.Unmatched[1] {
+	if j.Match != nil && kind.Unmatched[1] {
 		matchedRight = make([]bool, len(bs))
 	}
 	for i := range as {
 		matched := j.Match == nil && len(bs) > 0
-		for n := 0; n < len(bs) && (j.Pairs || !matched); n++ {
+		for n := 0; n < len(bs) && (kind.Pairs || !matched); n++ {
 			if j.Match != nil && !j.Match(k, as[i], bs[n]) {
 				continue
 			}
 			if matched = true; matchedRight != nil {
 				matchedRight[n] = true
 			}
-			if j.Pairs {
+			if kind.Pairs {
 				emit(j.Result(k, &as[i], &bs[n]))
 			}
 		}
-		if j.emitsAlone(0, matched) {
+		if kind.emitsAlone(0, matched) {
 			emit(j.Result(k, &as[i], nil))
 		}
 	}
-	for n := 0; n < len(bs) && j.Unmatched[1] && (len(as) == 0 || matchedRight != nil); n++ {
+	for n := 0; n < len(bs) && kind.Unmatched[1] && (len(as) == 0 || matchedRight != nil); n++ {
 		if matchedRight == nil || !matchedRight[n] {
 			emit(j.Result(k, nil, &bs[n]))
 		}
@@ -102,7 +111,6 @@ type joiner struct {
 
 	// The scratch space of joinIndex.
 	stale, fresh []int32 // the cells to retract and to emit
-	touched      []*joinRow
 }
 
 // attach connects j to r, the Receiver of its join.
@@ -129,7 +137,7 @@ func (j *joiner) mayDeferUnmatched(o *openWindow) bool {
 }
 
 // hasUnmatchedJoinValues reports whether an early pane of window o would contain outer join values that have no match
-// yet. Such a pane is deferred.
+// yet. Such values are deferred.
 func (g *triggerOp) hasUnmatchedJoinValues(k backend.Entry, o *openWindow) bool {
 	j := g.join
 	if j == nil || !o.hasAccumulator || !j.mayDeferUnmatched(o) {
@@ -155,6 +163,20 @@ func (g *triggerOp) hasUnmatchedJoinValues(k backend.Entry, o *openWindow) bool 
 		}
 	}
 	return false
+}
+
+// deferUnmatched fires an early pane of a window that has unmatched values. Without a predicate, such a window has no
+// pairs, and emits nothing.
+func (g *triggerOp) deferUnmatched(k backend.Entry, o *openWindow) {
+	j := g.join
+	if j.match == nil || !j.Pairs {
+		g.retractWithoutReplacement(k, o)
+		return
+	}
+	outer, onTime := j.Unmatched, o.hasOnTimeElement
+	j.Unmatched = [2]bool{}
+	g.emitPane(k, o, false)
+	j.Unmatched, o.newElements, o.hasOnTimeElement = outer, 1, onTime // the unmatched values are still pending
 }
 
 // retractWithoutReplacement retracts the panes that window o has emitted, without emitting a new pane.

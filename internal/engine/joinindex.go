@@ -17,12 +17,14 @@ import (
 // with their rows again after a load.
 type joinIndex struct {
 	*joiner
+	key    backend.Entry
 	window *openWindow
 	values [2]valueIndex
 	rows   [2][]*joinRow // by position in the accumulator's lists; nil for a hole
 
-	// The rows that have changed since the last pane, and whether each side was empty then.
+	// The changes since the last pane, and whether each side was empty then.
 	added, removed []*joinRow
+	touched        []*joinRow // rows that may have gained their first match or lost their last
 	wasEmpty       [2]bool
 
 	cells     []joinCell // cell 0 is unused
@@ -34,6 +36,7 @@ type joinIndex struct {
 type joinRow struct {
 	position    int32 // -1 after its removal
 	first, last int32 // the list of the cells of its pairs
+	matches     int32 // the number of partners of a left row, if the join countsMatches
 	alone       int32 // the cell of its result without a partner, or 0
 	side        uint8
 	isNew       bool // not yet joined with the other side
@@ -61,12 +64,12 @@ func (j *joiner) newIndex(k backend.Entry, o *openWindow, n int64) windowIndex {
 			return x
 		}
 	}
-	return j.unjoinedIndex(o) // its first pane retracts all of panesToRetract
+	return j.unjoinedIndex(k, o) // its first pane retracts all of panesToRetract
 }
 
 // unjoinedIndex returns an index in which all rows of o are new.
-func (j *joiner) unjoinedIndex(o *openWindow) *joinIndex {
-	x := &joinIndex{joiner: j, window: o, cells: make([]joinCell, 1), output: reflect.New(j.g.acc.paneCodec.typ).Interface(), latest: model.MinTimestamp}
+func (j *joiner) unjoinedIndex(k backend.Entry, o *openWindow) *joinIndex {
+	x := &joinIndex{joiner: j, key: k, window: o, cells: make([]joinCell, 1), output: reflect.New(j.g.acc.paneCodec.typ).Interface(), latest: model.MinTimestamp}
 	for side, list := range x.rowLists() {
 		x.values[side] = newValueIndex(list)
 		for range x.values[side].next {
@@ -91,8 +94,8 @@ func (j *joiner) adopt(k backend.Entry, o *openWindow) *joinIndex {
 			panes = append(panes, &meta)
 		}
 	}
-	x, list := j.unjoinedIndex(o), emitted.Interface()
-	if x.join(k, x.latest); len(j.fresh) != len(panes) {
+	x, list := j.unjoinedIndex(k, o), emitted.Interface()
+	if x.join(x.latest); len(j.fresh) != len(panes) {
 		return nil
 	}
 	unclaimed := newValueIndex(list)
@@ -127,12 +130,28 @@ func (x *joinIndex) remove(side int, v any) {
 	r := x.rows[side][i]
 	if r.position, x.rows[side][i] = -1, nil; !r.isNew {
 		x.removed = append(x.removed, r)
+		if side == 1 && x.countsMatches() {
+			x.uncountMatches(v)
+		}
 	}
 	switch {
 	case x.values[0].len()+x.values[1].len() == 0:
 		x.window.dropIndex()
 	case x.values[side].isSparse():
 		x.compactSide(side)
+	}
+}
+
+// uncountMatches updates the counts of the left rows for the removal of the right value *v. It cannot wait for the next
+// pane, when the value may be gone.
+func (x *joinIndex) uncountMatches(v any) {
+	key, left := x.g.keys.Keys.Key(x.key), x.rowLists()[0]
+	for i, r := range x.rows[0] {
+		if r != nil && !r.isNew && x.match(key, [2]any{x.sides[0].at(left, i), v}) {
+			if r.matches--; r.matches == 0 {
+				x.touched = append(x.touched, r)
+			}
+		}
 	}
 }
 
@@ -183,17 +202,21 @@ func (o *openWindow) emittedPanes() []emittedPane {
 		list.Index(n).Set(results.Index(c))
 	}
 	slices.SortStableFunc(panes, func(a, b emittedPane) int { return cmp.Compare(a.meta.Pane.Index, b.meta.Pane.Index) })
+	if n := len(panes); x.g.hasAscendingPanes(o) && (n == 0 || panes[n-1].meta.Timestamp < x.latest) { // the next pane must not be older than a deletion
+		meta := model.Meta{Timestamp: x.latest, Window: o.window, Pane: model.Pane{Index: max(0, o.paneCount-1)}}
+		panes = append(panes, emittedPane{meta, reflect.New(results.Type()).Interface()})
+	}
 	return panes
 }
 
 // emitChanges emits the next pane of the window as its difference from the earlier panes.
-func (x *joinIndex) emitChanges(k backend.Entry) {
+func (x *joinIndex) emitChanges() {
 	g, o := x.g, x.window
 	at := g.paneTimestamp(o)
 	if g.hasAscendingPanes(o) {
 		at = max(at, x.latest)
 	}
-	x.join(k, at)
+	x.join(at)
 	x.skipUnchanged(at)
 	if len(x.stale)+len(x.fresh)+len(o.panesToRetract) == 0 {
 		o.newElements, o.hasOnTimeElement, o.paneTime = 0, false, never
@@ -257,13 +280,13 @@ func (x *joinIndex) skipUnchanged(at model.Timestamp) {
 
 // join updates the cells for the rows that have changed. It lists the cells whose results must be retracted in x.stale,
 // and computes the new results, which it lists in x.fresh.
-func (x *joinIndex) join(k backend.Entry, at model.Timestamp) {
+func (x *joinIndex) join(at model.Timestamp) {
 	g := x.g
 	cursor := g.op.task.cursor
-	g.currentFiringKey, g.meta = firingKey{g.keys.Keys, k}, model.Meta{Timestamp: at, Window: x.window.window}
+	g.currentFiringKey, g.meta = firingKey{g.keys.Keys, x.key}, model.Meta{Timestamp: at, Window: x.window.window}
 	g.op.Enter(&g.meta, &g.currentFiringKey)
 	x.stale, x.fresh = x.stale[:0], x.fresh[:0]
-	key, lists := g.keys.Keys.Key(k), x.rowLists()
+	key, lists := g.keys.Keys.Key(x.key), x.rowLists()
 	for _, r := range x.removed {
 		x.removePairs(r)
 	}
@@ -293,8 +316,12 @@ func emptied(rows []*joinRow) []*joinRow {
 	return rows[:0]
 }
 
-// tracksPairs reports whether matching rows have cells. Otherwise a row is matched if the other side has any row.
+// tracksPairs reports whether a change must visit the rows of the other side. Otherwise a row is matched if the other side
+// has any row.
 func (j *joiner) tracksPairs() bool { return j.Pairs || j.match != nil }
+
+// countsMatches reports whether left rows count their partners, instead of having a cell for each.
+func (j *joiner) countsMatches() bool { return !j.Pairs && j.match != nil }
 
 func (x *joinIndex) removePairs(r *joinRow) {
 	side, other := r.side, 1-r.side
@@ -314,11 +341,11 @@ func (x *joinIndex) removePairs(r *joinRow) {
 		if partner.first == 0 {
 			x.touched = append(x.touched, partner)
 		}
-		x.retract(c)
+		x.stale = append(x.stale, c)
 		c = cell.next[side]
 	}
 	if r.alone != 0 {
-		x.retract(r.alone)
+		x.stale = append(x.stale, r.alone)
 	}
 }
 
@@ -336,15 +363,19 @@ func (x *joinIndex) addPairs(r *joinRow, key any, lists [2]any) {
 		if values[other] = x.sides[other].at(lists[other], i); x.match != nil && !x.match(key, values) {
 			continue
 		}
-		if partner.first == 0 {
+		if partner.first == 0 && partner.matches == 0 {
 			x.touched = append(x.touched, partner)
+		}
+		if x.countsMatches() {
+			r.matches++
+			partner.matches++
+			continue
 		}
 		c := x.newCell()
 		x.link(c, r)
-		if x.link(c, partner); x.Pairs {
-			x.compute(x.result(c), key, values)
-			x.fresh = append(x.fresh, c)
-		}
+		x.link(c, partner)
+		x.compute(x.result(c), key, values)
+		x.fresh = append(x.fresh, c)
 	}
 }
 
@@ -361,7 +392,7 @@ func (x *joinIndex) link(c int32, r *joinRow) {
 
 // updateAlone adds or retracts the result that r has without a partner.
 func (x *joinIndex) updateAlone(r *joinRow, key any, lists [2]any) {
-	matched := r.first != 0 || !x.tracksPairs() && x.values[1-r.side].len() > 0
+	matched := r.first != 0 || r.matches > 0 || !x.tracksPairs() && x.values[1-r.side].len() > 0
 	switch wanted := x.emitsAlone(int(r.side), matched); {
 	case wanted && r.alone == 0:
 		var values [2]any
@@ -369,17 +400,8 @@ func (x *joinIndex) updateAlone(r *joinRow, key any, lists [2]any) {
 		x.compute(x.result(r.alone), key, values)
 		x.fresh = append(x.fresh, r.alone)
 	case !wanted && r.alone != 0:
-		x.retract(r.alone)
+		x.stale = append(x.stale, r.alone)
 		r.alone = 0
-	}
-}
-
-// retract frees cell c, after the next pane if it has a result.
-func (x *joinIndex) retract(c int32) {
-	if x.cells[c].pane == nil {
-		x.freeCell(c)
-	} else {
-		x.stale = append(x.stale, c)
 	}
 }
 

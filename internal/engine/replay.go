@@ -161,7 +161,7 @@ func (g *triggerOp) replayKey(k backend.Entry) (outdated bool) {
 		o := g.windows.at(n)
 		g.meta = model.Meta{Window: o.window}
 		g.op.Enter(&g.meta, &g.currentFiringKey)
-		if o.window == model.GlobalWindow && o.netCount > 0 && o.newElements == 0 && len(o.panesToRetract) > 0 && g.paneCoder != nil {
+		if o.window == model.GlobalWindow && o.netCount > 0 && o.newElements == 0 && (len(o.panesToRetract) > 0 || g.join != nil) && g.paneCoder != nil {
 			outdated = outdated || g.isOutdated(k, o)
 		}
 		for _, s := range o.panesToRetract {
@@ -178,7 +178,7 @@ func (g *triggerOp) isOutdated(k backend.Entry, o *openWindow) bool {
 	switch {
 	case len(o.panesToRetract) == 1 && g.haveEqualContents(pane, o.panesToRetract[0].contents),
 		g.join != nil && g.newIndex != nil && g.join.adopt(k, o) != nil, // the same results in another order
-		g.trees != nil && g.trees.dependsOnGrouping(k, o, pane):
+		g.trees != nil && g.trees.explainsDifference(k, o, pane):
 		return false
 	}
 	return g.haveEqualContents(pane, g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc, nil)) // a function that is not deterministic proves nothing

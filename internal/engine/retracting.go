@@ -19,8 +19,8 @@ type emittedPane struct {
 // replacePanes retracts o's previous panes and emits a new one. If the window is empty, it emits only the retractions.
 func (g *triggerOp) replacePanes(k backend.Entry, o *openWindow, last bool) {
 	if x, ok := o.index.(*joinIndex); ok {
-		if !last && !g.isNextPaneOnTime(o) {
-			x.emitChanges(k)
+		if !last && !g.isNextPaneOnTime(o) && o.netCount > 0 {
+			x.emitChanges()
 			return
 		}
 		o.dropIndex() // a consumer may select the on-time or last pane, so it must hold all results
@@ -93,7 +93,7 @@ func (g *triggerOp) isUpdatingTableWindow(o *openWindow) bool {
 // A window whose elements were all retracted counts as empty, unless the trigger is still scheduled to fire for those
 // elements. The caller must have just evaluated the trigger.
 func (g *triggerOp) isReclaimable(o *openWindow) bool {
-	return o.window == model.GlobalWindow && o.netCount == 0 && len(o.panesToRetract) == 0 && (g.windowsAreTableRows || g.triggerResets && (o.newElements == 0 || !g.hasWakeupBeforeEnd(o)))
+	return o.window == model.GlobalWindow && o.netCount == 0 && len(o.emittedPanes()) == 0 && (g.windowsAreTableRows || g.triggerResets && (o.newElements == 0 || !g.hasWakeupBeforeEnd(o)))
 }
 
 // hasWakeupBeforeEnd reports whether the last trigger evaluation requested a wakeup before the end of o.

@@ -42,13 +42,14 @@ type Exchange struct {
 	receiver func(op *Op, outs [][]any) Receiver
 	batches  [2]any // batch type per port; the second is nil if all ports use the first
 
-	liftedBatch  any             // batch type for a lifted combine's accumulators
-	sideInputs   []*SideInput    // side inputs, starting at port 1
-	layout       *binding.Layout // state layout of a DoFn
-	tableInfo    *QueryableTableInfo
-	hash         any  // the func(*K) uint64 that partitions the keys; nil if the exchange cannot be traced
-	aggregates   bool // the exchange is a combine, a GroupByKey or a CoGroup
-	isGroupByKey bool // the exchange is a GroupByKey
+	liftedBatch    any             // batch type for a lifted combine's accumulators
+	sideInputs     []*SideInput    // side inputs, starting at port 1
+	layout         *binding.Layout // state layout of a DoFn
+	tableInfo      *QueryableTableInfo
+	hash           any  // the func(*K) uint64 that partitions the keys; nil if the exchange cannot be traced
+	aggregates     bool // the exchange is a combine, a GroupByKey or a CoGroup
+	isGroupByKey   bool // the exchange is a GroupByKey
+	needsWholeKeys bool // see JoinKind.NeedsWholeKeys
 
 	// accumulateRow sets *acc, which has the type of accumulator, to the accumulator of the single row *row. It is nil
 	// unless the exchange is a combine that subtracts retracted rows.

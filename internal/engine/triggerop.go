@@ -451,7 +451,7 @@ func (g *triggerOp) fireIfNeeded(k backend.Entry, o *openWindow, last bool) {
 	switch {
 	case !o.hasChanges() && !onTime:
 	case !last && g.hasUnmatchedJoinValues(k, o):
-		g.retractWithoutReplacement(k, o)
+		g.deferUnmatched(k, o)
 	default:
 		g.emitPane(k, o, last)
 	}

@@ -172,6 +172,10 @@ var inputs = []mistake{
 		on := transforms.On(func(transforms.KeyPart[string], int, int) bool { return true })
 		transforms.FullJoin(left, right, func(transforms.KeyPart[string], int, int, bool, bool) int { return 0 }, on)
 	}},
+	{"AntiJoin with Accumulating panes", func(p *model.Pipeline) {
+		late := transforms.Window(somePairs(p), strategy{Windows: minutes, Lateness: day, Panes: model.Accumulating})
+		transforms.AntiJoin(late, late)
+	}},
 	{"Window between SpreadHotKeys and Join", func(p *model.Pipeline) {
 		left, right := transforms.SpreadHotKeys(somePairs(p), somePairs(p))
 		hourly := strategy{Windows: windowing.Fixed{Size: time.Hour}}

@@ -11,8 +11,8 @@ import (
 //
 // A key's last pane is the one that the key emitted most recently, even if its trigger could have fired again. The pane
 // includes only the elements emitted in that script step, and its contents depend on the pane mode. An accumulating
-// pane covers all of the key's input, so the last one is the final result. The same holds for retracting panes, except
-// that the result is empty if the last pane was retracted and not replaced. A discarding pane covers only the input
+// pane covers all of the key's input, so the last one is the final result. With retracting panes, the final
+// result is all elements that have not been retracted. A discarding pane covers only the input
 // since the previous pane, so [Captured.WantInWindow] is usually the better check. An element that was not emitted by a
 // trigger firing counts as a last pane of its own.
 //
@@ -38,11 +38,12 @@ func (k *recording) wantFinal(t testing.TB, w model.Window, want any) {
 func (k *recording) finalPaneElements(w model.Window) (fired []Fired[any]) {
 	var keys []any // in arrival order
 	last := map[any][]Fired[any]{}
+	retracts := k.input.Collection().Windowing.TakenBack != nil
 	for _, e := range k.emitted {
 		if e.Window != w {
 			continue
 		}
-		if e.Pane.Timing == model.Unknown {
+		if e.Pane.Timing == model.Unknown || retracts { // a join's results stay valid in later panes, until they are retracted
 			fired = append(fired, e)
 			continue
 		}

@@ -100,7 +100,7 @@ func (w *WarningLogger) WarnHotKey(n *model.Node, key string, part float64) {
 // hotKeyAdvice returns the remedy for a hot key of n.
 func hotKeyAdvice(n *model.Node) string {
 	emitsMultiplePanes := func(c *model.Collection) bool { return !engine.EmitsSinglePane(c.Windowing) }
-	if n.Traits.Pairs && !slices.ContainsFunc(n.Inputs, emitsMultiplePanes) {
+	if engine.CanSpreadKeys(n) && !slices.ContainsFunc(n.Inputs, emitsMultiplePanes) {
 		return "transforms.SpreadHotKeys upstream of the join lets all tasks work on the key"
 	}
 	return "nothing, if the job keeps up; otherwise drop elements that need no grouping, such as those with an empty key, or choose more selective keys, " +

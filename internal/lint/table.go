@@ -21,7 +21,7 @@ type Layer struct {
 // Table lists the module's packages, lowest layer first. The transforms are above the engine because they instantiate
 // the engine's generic operators, and Go can instantiate generic code only where the element types are known.
 var Table = []Layer{
-	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/peek", "internal/util/quota", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
+	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/peek", "internal/util/quota", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
 	{Packages: []string{"model"}},
 	{Packages: []string{"internal/rowcheck"}, Only: []string{"model"}},
 	{Packages: []string{"internal/rehearsal/protocol"}, Only: []string{"model"}},
@@ -59,9 +59,9 @@ var Table = []Layer{
 	{Packages: []string{"internal/runner/trace"}, Only: []string{"model", "internal/util/oneline"}},                                                             // plain data, independent of the engine
 	{Packages: []string{"internal/runner/inspect"}, Only: []string{"model", "model/coder", "internal/util/typename", "internal/util/valuetext", "internal/engine", "internal/runner/query", "internal/runner/trace"}},
 	{Packages: []string{"queries"}, Only: []string{"model", "model/coder", "internal/engine", "internal/runner/query", "runners", "windowing"}},
-	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}},                                                                                                                                               // a test pipeline that uses only the public API
-	{Packages: []string{"internal/runner/diagnostics"}, Only: []string{"model", "model/source", "internal/util/timestats", "internal/util/plural", "internal/util/typename", "triggers", "internal/plan", "internal/state/lineage", "internal/engine", "runners"}}, // independent of any specific runner
-	{Packages: []string{"internal/state/compat"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/env", "internal/runner/control", "internal/state/remote", "objectstore"}},                                                              // independent of any specific runner
+	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}}, // a test pipeline that uses only the public API
+	{Packages: []string{"internal/runner/diagnostics"}, Only: []string{"model", "model/source", "internal/util/timestats", "internal/util/plural", "internal/util/stalls", "internal/util/typename", "triggers", "internal/plan", "internal/state/lineage", "internal/engine", "runners"}}, // independent of any specific runner
+	{Packages: []string{"internal/state/compat"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/env", "internal/runner/control", "internal/state/remote", "objectstore"}},                                                                                      // independent of any specific runner
 	{Packages: []string{"internal/runner/commit"}, Only: []string{"model/sink"}},
 	{Packages: []string{"runners/restart"}, Only: []string{"model", "model/source"}},
 	{Packages: []string{"runners/metrics"}, Only: []string{"model", "internal/util/buildinfo", "runners"}},                                                                       // depends on reports, not on specific runners
@@ -76,8 +76,8 @@ var Table = []Layer{
 	{Packages: []string{"runners/direct/internal/checkpointer"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/fnapi", "internal/runner/diagnostics"}},                                                                                      // independent of scheduling
 	{Packages: []string{"runners/direct", "runners/distributed"}},
 	{Packages: []string{"savepoint"}},
-	{Packages: []string{"internal/kafkautil"}, Only: []string{}},               // independent of pipelines
-	{Packages: []string{"runners/kafka/internal/changelog"}, Only: []string{}}, // independent of log contents
+	{Packages: []string{"internal/kafkautil"}, Only: []string{"internal/util/stalls"}}, // independent of pipelines
+	{Packages: []string{"runners/kafka/internal/changelog"}, Only: []string{}},         // independent of log contents
 	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"model", "model/coder", "internal/engine", "internal/state/lineage", "internal/state/compat", "internal/runner/blocks", "runners"}},
 	{Packages: []string{"runners/kafka/internal/assign"}, Only: []string{}},
 	{Packages: []string{"runners/kafka/internal/localstate"}, Only: []string{"internal/state/backend", "internal/runner/blocks", "runners/kafka/internal/changelog"}},

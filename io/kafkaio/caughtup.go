@@ -14,8 +14,8 @@ import (
 // therefore polls the leaders for end offsets and compares them with the reader's position.
 
 const (
-	// endPollInterval is the minimum interval between end offset requests. They are sent only while a reader has no
-	// records.
+	// endPollInterval is the minimum interval between end offset requests. They are sent that often only while a reader
+	// has no records.
 	endPollInterval = 2 * maxFetchWait
 	// endOffsetTTL is how long an end offset stays valid. If the broker has not reported a newer one by then, the
 	// partition may have more records.

@@ -127,6 +127,7 @@ func (s *topicSource) newFetcher(ctx context.Context) (*fetcher, error) {
 	}
 	f.queuesDrained.L = &f.mu
 	go f.run(ctx)
+	f.backgroundRequests.Go(f.watchPartitions)
 	return f, nil
 }
 

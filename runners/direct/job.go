@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/runner/env"
 	"github.com/millrace/millrace/internal/runner/inspect"
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/checkpointer"
@@ -40,6 +41,7 @@ type job struct {
 	// recorderReady is closed once the recorder field no longer changes. The recorder is nil unless Runner.Debug enables it.
 	recorderReady chan struct{}
 	recorder      *inspect.Recorder
+	stalls        stalls.Registry // set by sources, and read by the monitor
 
 	// These fields are owned by the job's goroutine, which changes them only between attempts.
 	cfg            Runner
@@ -97,7 +99,7 @@ func (j *job) mergeStopSignals() {
 
 // run runs p to completion.
 func (j *job) run(ctx context.Context, p *model.Pipeline) {
-	ctx = ctxlog.WithLogger(ctx, j.cfg.Logger)
+	ctx = stalls.WithRegistry(ctxlog.WithLogger(ctx, j.cfg.Logger), &j.stalls)
 	report := runners.Report{State: runners.Failed}
 	err := errGoexit
 	defer func() { j.setResult(report, err) }()

@@ -51,6 +51,7 @@ func (j *job) updateDiagnostics(analyzer *diagnostics.Analyzer) {
 	if a != nil && a.sched.HasScriptedTime() {
 		return
 	}
+	obs.Stalls = j.stalls.List()
 	if a != nil {
 		a.logWarnings(&obs)
 	}

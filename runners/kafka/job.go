@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/rehearsal/protocol"
 	"github.com/millrace/millrace/internal/runner/diagnostics"
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
@@ -33,6 +34,7 @@ type job struct {
 	knownBlocksTopicGaps map[blocksTopicGap]bool // missing records that earlier sessions encountered; used only by the run method
 	quarantine           quarantineState
 	warnings             *diagnostics.WarningLogger
+	stalls               stalls.Registry
 
 	mu             sync.Mutex
 	session        *session       // the current session, or nil
@@ -53,7 +55,7 @@ func newJob(r Runner, p *model.Pipeline) *job {
 
 func (j *job) run(ctx context.Context) {
 	defer close(j.done)
-	err := j.openAndRun(ctxlog.WithLogger(ctx, j.Logger))
+	err := j.openAndRun(stalls.WithRegistry(ctxlog.WithLogger(ctx, j.Logger), &j.stalls))
 	if ctx.Err() != nil && err != nil {
 		err = context.Cause(ctx)
 	}

@@ -36,6 +36,7 @@ func (j *job) startMonitoring(a *application) (stop func()) {
 			j.setDiagnostics(nil)
 		}
 	})
+	watching.Go(func() { j.watchTransactions(ctx, a) })
 	return func() { cancel(); watching.Wait() }
 }
 
@@ -78,6 +79,7 @@ func (j *job) statusSnapshot(now time.Time) diagnostics.Observation {
 		member := *r.Member
 		member.Waits, r.Member, r.Now = waitingReason, &member, now
 	}
+	obs.Stalls = j.stalls.List()
 	r.SetAside, obs.QuarantinedIn, obs.QuarantinedAt = j.quarantine.Tally.Read()
 	return obs
 }

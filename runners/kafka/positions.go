@@ -49,7 +49,7 @@ func (a *application) parsePosition(offset int64, metadata *string) keyGroupPosi
 func (s *session) committedPositions(ctx context.Context, groups []int32, stable bool) (map[int32]keyGroupPosition, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*transactionTimeout) // long enough for the cluster to abort an abandoned transaction
 	defer cancel()
-	found := map[int32]keyGroupPosition{}
+	found, unstable := map[int32]keyGroupPosition{}, false
 	err := kafkautil.Retry(ctx, func() error {
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.Group, req.RequireStable = s.App, stable
@@ -67,8 +67,12 @@ func (s *session) committedPositions(ctx context.Context, groups []int32, stable
 				found[p.Partition] = s.parsePosition(p.Offset, p.Metadata)
 			}
 		}
+		unstable = errors.Is(err, kerr.UnstableOffsetCommit)
 		return markUnknownTopicRetriable(err)
 	})
+	if unstable && ctx.Err() == context.DeadlineExceeded {
+		err = explainUnstableOffsets(kerr.UnstableOffsetCommit)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the offsets of consumer group %s: %w", s.App, err)
 	}

@@ -59,6 +59,7 @@ For applications of the Kafka runner, where CONN is -brokers ADDRESSES, with a w
   millrace reset CONN -app APP [-yes]                       delete the application's topics and state
   millrace rewind CONN -app APP -to TIME [-yes]             discard the state, and read the input again from a time
   millrace skip-gap CONN -app APP [-yes]                    continue after unread input that retention has deleted
+  millrace end-transaction CONN -producer ID [-outcome O]   commit or abort a transaction that the cluster left open
 `
 
 // Run runs the command, and returns its exit code.
@@ -68,22 +69,23 @@ func Run(args []string, stdout, stderr io.Writer) int {
 		return exitUsage
 	}
 	commands := map[string]func([]string, io.Writer, io.Writer) error{
-		"apps":        runApps,
-		"checkpoints": runListCheckpoints,
-		"copy":        runCopy,
-		"explain":     runExplain,
-		"get":         runGet,
-		"plan":        runPlanDiff,
-		"rehearse":    runRehearse,
-		"report":      dispatchByRunner(runReport, runKafkaReport),
-		"reset":       runReset,
-		"rewind":      runRewind,
-		"savepoint":   dispatchByRunner(runSavepoint, runKafkaSavepoint),
-		"skip-gap":    runSkipGap,
-		"state":       runState,
-		"stop":        runStop,
-		"tap":         runTap,
-		"version":     runVersion,
+		"apps":            runApps,
+		"checkpoints":     runListCheckpoints,
+		"copy":            runCopy,
+		"end-transaction": runEndTransaction,
+		"explain":         runExplain,
+		"get":             runGet,
+		"plan":            runPlanDiff,
+		"rehearse":        runRehearse,
+		"report":          dispatchByRunner(runReport, runKafkaReport),
+		"reset":           runReset,
+		"rewind":          runRewind,
+		"savepoint":       dispatchByRunner(runSavepoint, runKafkaSavepoint),
+		"skip-gap":        runSkipGap,
+		"state":           runState,
+		"stop":            runStop,
+		"tap":             runTap,
+		"version":         runVersion,
 	}
 	command, ok := commands[args[0]]
 	switch {

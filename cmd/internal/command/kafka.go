@@ -108,8 +108,12 @@ func (f *kafkaFlags) runDestructiveOperation(args []string, stdout io.Writer, pl
 		for _, effect := range o.Effects {
 			fmt.Fprintln(stdout, "  -", oneline.Escape(effect))
 		}
-		if !*yes && !confirmByAppName(ctx, r.App, f.Output()) {
-			return errors.New("not confirmed, so nothing has changed; type the application's name, or pass -yes")
+		word, meaning := r.App, "the application's name"
+		if outcome := f.Lookup("outcome"); outcome != nil {
+			word, meaning = outcome.Value.String(), "the outcome"
+		}
+		if !*yes && !confirmByWord(ctx, word, f.Output()) {
+			return fmt.Errorf("not confirmed, so nothing has changed; type %s, or pass -yes", meaning)
 		}
 		if err := o.Apply(ctx); err != nil {
 			return err
@@ -119,9 +123,9 @@ func (f *kafkaFlags) runDestructiveOperation(args []string, stdout io.Writer, pl
 	})
 }
 
-// confirmByAppName asks for the application's name, which guards against confirming out of habit.
-func confirmByAppName(ctx context.Context, app string, prompt io.Writer) bool {
-	fmt.Fprintf(prompt, "This cannot be undone. Type %s to continue: ", app)
+// confirmByWord asks for a word such as the application's name, which guards against confirming out of habit.
+func confirmByWord(ctx context.Context, word string, prompt io.Writer) bool {
+	fmt.Fprintf(prompt, "This cannot be undone. Type %s to continue: ", word)
 	typed, from := make(chan string, 1), bufio.NewReader(stdin)
 	go func() {
 		line, _ := from.ReadString('\n') // input that ends before the name is typed counts as "no"
@@ -132,7 +136,7 @@ func confirmByAppName(ctx context.Context, app string, prompt io.Writer) bool {
 		if !strings.HasSuffix(line, "\n") {
 			fmt.Fprintln(prompt)
 		}
-		return strings.TrimSpace(line) == app
+		return strings.TrimSpace(line) == word
 	case <-ctx.Done():
 		fmt.Fprintln(prompt)
 		return false
@@ -248,6 +252,18 @@ func runRewind(args []string, stdout, stderr io.Writer) error {
 			return nil, usageError{errors.New("millrace rewind needs -to with a time and its zone, such as 2026-03-01T00:00:00Z")}
 		}
 		return r.PlanRewind(ctx, t, sources...)
+	})
+}
+
+func runEndTransaction(args []string, stdout, stderr io.Writer) error {
+	f := newKafkaFlags("end-transaction", stderr)
+	producer := f.Int64("producer", -1, "the producer `ID` that the diagnostic transaction-hangs names")
+	outcome := f.String("outcome", "", "`commit` or abort; without this flag, the command prints the coordinator's state")
+	return f.runDestructiveOperation(args, stdout, func(r kafka.Runner, ctx context.Context) (*kafka.Operation, error) {
+		if *producer < 0 {
+			return nil, usageError{errors.New("millrace end-transaction needs -producer with the ID that the diagnostic transaction-hangs names")}
+		}
+		return r.PlanEndTransaction(ctx, *producer, kafka.Outcome(*outcome))
 	})
 }
 

@@ -74,7 +74,7 @@ func TestKafkaCommands(t *testing.T) {
 	expect := func(code int, typed, want, command string, args ...string) string {
 		t.Helper()
 		stdin = strings.NewReader(typed)
-		if args = append([]string{command, "-brokers", broker}, args...); command != "apps" {
+		if args = append([]string{command, "-brokers", broker}, args...); command != "apps" && command != "end-transaction" {
 			args = append([]string{command, "-app=copy"}, args[1:]...)
 		}
 		got := runMillrace(t, code, args...)
@@ -112,6 +112,10 @@ func TestKafkaCommands(t *testing.T) {
 	expect(exitFailed, "yes\n", "nothing has changed", "rewind", "-to", "2020-01-01T00:00:00Z")
 	expect(exitOK, "copy\n", "move from offset 5 to 0", "rewind", "-to", "2020-01-01T00:00:00Z")
 	stop(startWorker(5))
+
+	expect(exitUsage, "", "needs -producer", "end-transaction")
+	expect(exitFailed, "", "use commit or abort", "end-transaction", "-producer=7", "-outcome=undo")
+	expect(exitOK, "", "nothing to do", "end-transaction", "-producer=7", "-outcome=commit")
 
 	expect(exitOK, "", "nothing to do", "skip-gap")
 	produce(4)

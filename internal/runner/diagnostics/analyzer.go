@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -50,6 +51,8 @@ type Observation struct {
 	// QuarantinedIn and QuarantinedAt are the transform and time of the last quarantined element.
 	QuarantinedIn string
 	QuarantinedAt time.Time
+	// Stalls are the open transactions that block reading.
+	Stalls []stalls.Stall
 }
 
 // An Analyzer derives diagnostics from observations of a job, across all attempts. It takes the time from the
@@ -421,7 +424,7 @@ func (j *Analyzer) logDiagnostics(diagnostics []runners.Diagnostic, now time.Tim
 	found := map[diagnosticKey]bool{}
 	for _, f := range diagnostics {
 		switch f.Kind {
-		case runners.StepHangs, runners.CallHangs, runners.WatermarkStalled, runners.FallsBehind, runners.ResultsLag:
+		case runners.StepHangs, runners.CallHangs, runners.TransactionHangs, runners.WatermarkStalled, runners.FallsBehind, runners.ResultsLag:
 		default:
 			continue
 		}

@@ -27,7 +27,7 @@ func (t *analysisPass) diagnostics() []runners.Diagnostic {
 		}
 		list = append(list, t.resultLagDiagnostics(list)...)
 	}
-	list = slices.Concat(list, t.uploadFailureDiagnostics(), t.quarantineDiagnostics())
+	list = slices.Concat(t.attributeToStalls(list), t.uploadFailureDiagnostics(), t.quarantineDiagnostics())
 	startTimes := map[diagnosticKey]time.Time{}
 	for i := range list {
 		f := &list[i]

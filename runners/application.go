@@ -28,6 +28,8 @@ type ApplicationReport struct {
 	// Dropped is the number of elements dropped since the application's first start, because they were late or were
 	// assigned to no window.
 	Dropped int64 `json:"dropped"`
+	// Backlog is the sum of [KeyGroupReport.Backlog]: all unread input and unprocessed shuffled elements.
+	Backlog int64 `json:"backlog"`
 
 	Workers []ApplicationWorker `json:"workers"`
 	// Sources, Stages and Holds are in pipeline order.

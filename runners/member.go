@@ -41,6 +41,11 @@ type KeyGroupReport struct {
 	LogBytes int64 `json:"logBytes"`
 	// Lag is the age of the oldest unprocessed batch of elements sent to the key group.
 	Lag time.Duration `json:"lagNanos"`
+	// Backlog is the unread input of the key group's splits, in the unit of [SourceReport.Total], plus the shuffled
+	// elements that the key group has not processed. BacklogPartial reports that the worker has not measured all of it
+	// yet, because the key group has only just moved to the worker.
+	Backlog        int64 `json:"backlog"`
+	BacklogPartial bool  `json:"backlogPartial,omitempty"`
 }
 
 // A StandbyReport describes a standby replica of a key group's changelog.

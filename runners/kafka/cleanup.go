@@ -34,6 +34,7 @@ func (s *session) runCleanupLoop() error {
 			if err == nil {
 				err = errors.Join(s.deleteObsoleteRecords(purged), s.deleteObsoleteSnapshots(collected))
 			}
+			s.refreshShuffleEndOffsets()
 			s.localStateDir.RemoveExpiredStores(time.Now(), localStoreRetention, s.needsLocalStore)
 		}
 		if err = s.addRemedyToError(err); restart.IsPermanent(err) {

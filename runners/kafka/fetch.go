@@ -95,6 +95,12 @@ type fetchedRecordQueue struct {
 	records []*kgo.Record
 	bytes   int
 	limit   int // the size at which fetching pauses
+
+	// See shufflebacklog.go.
+	hasFetched    bool  // a fetch has returned records; a new owner always gets its own announcement
+	elements      int64 // elements in records
+	takenElements int64 // elements in the record that the last call of take returned
+	endOffset     int64 // the partition's end offset when the queue was last long
 }
 
 // maxFetchQueueBytes limits a key group's queue of fetched records. The limit may be lower if the worker has a memory
@@ -104,9 +110,10 @@ const maxFetchQueueBytes = 8 << 20
 func (b *fetchedRecordQueue) put(records []*kgo.Record) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.records = append(b.records, records...)
+	b.records, b.hasFetched = append(b.records, records...), true
 	for _, r := range records {
 		b.bytes += len(r.Value)
+		b.elements += elementCount(r)
 	}
 }
 
@@ -114,11 +121,13 @@ func (b *fetchedRecordQueue) put(records []*kgo.Record) {
 func (b *fetchedRecordQueue) take() (r *kgo.Record, becameNonFull bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.records) == 0 {
+	if b.takenElements = 0; len(b.records) == 0 {
 		return nil, false
 	}
 	r, b.records[0], b.records = b.records[0], nil, b.records[1:]
 	b.bytes -= len(r.Value)
+	b.takenElements = elementCount(r)
+	b.elements -= b.takenElements
 	return r, b.bytes < b.limit && b.bytes+len(r.Value) >= b.limit
 }
 

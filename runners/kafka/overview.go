@@ -118,6 +118,9 @@ func combineReports(all *runners.ApplicationReport, reports []workerReport) {
 		open := false
 		for _, g := range r.Member.KeyGroups {
 			if !g.Restoring {
+				if !covered[g.Group] { // during a handover, two workers may report a key group
+					all.Backlog += g.Backlog
+				}
 				covered[g.Group], open = true, true
 			}
 		}

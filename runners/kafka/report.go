@@ -74,7 +74,7 @@ func (s *session) statusSnapshot(now time.Time) diagnostics.Observation {
 	units = slices.DeleteFunc(units, func(u *groupWorker) bool { return s.workers[u.index] != u }) // released meanwhile
 	groups := slices.Clone(s.stats.finalStageStatuses)
 	for _, u := range units {
-		m.KeyGroups = append(m.KeyGroups, runners.KeyGroupReport{Group: u.index, Restoring: !u.isOpen, Restored: u.restoredBytes.Load(), Local: u.localStoreBytes.Load(), LogBytes: u.changelogBytes, Lag: u.fetchQueue.oldestRecordAge(now)})
+		m.KeyGroups = append(m.KeyGroups, runners.KeyGroupReport{Group: u.index, Restoring: !u.isOpen, Restored: u.restoredBytes.Load(), Local: u.localStoreBytes.Load(), LogBytes: u.changelogBytes, Lag: u.fetchQueue.oldestRecordAge(now), Backlog: u.backlog(), BacklogPartial: u.isBacklogPartial()})
 		groups = append(groups, u.stats)
 	}
 	groups = slices.DeleteFunc(groups, func(statuses []keygroup.StageStatus) bool { return statuses == nil })

@@ -279,8 +279,9 @@ func (t *transaction) produceRecords(ctx context.Context) {
 		}
 		timestamp = p.firstBlockAt // include the wait for the transaction in lag metrics
 		for to, values := range p.Sent {
-			for _, v := range values {
-				t.lastBlock[to], t.blockBytes[to] = put(blocks, to, nil, v), t.blockBytes[to]+len(v)
+			keys := elementCountKeys(values, p.SentElements[to])
+			for i, v := range values {
+				t.lastBlock[to], t.blockBytes[to] = put(blocks, to, keys[i], v), t.blockBytes[to]+len(v)
 			}
 		}
 		timestamp = time.Time{}

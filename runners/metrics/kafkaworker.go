@@ -81,6 +81,9 @@ func (s sampleWriter) exportKeyGroup(g runners.KeyGroupReport) {
 		s.add(keyGroupLag, g.Lag.Seconds(), group)
 		s.add(keyGroupChangelogBytes, float64(g.LogBytes), group)
 	}
+	if !g.Restoring && !g.BacklogPartial {
+		s.add(backlog, float64(g.Backlog), group)
+	}
 }
 
 func (s sampleWriter) exportStandbys(list []runners.StandbyReport) {

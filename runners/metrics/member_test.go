@@ -22,7 +22,7 @@ func kafkaWorkerReport() runners.Report {
 		Member: &runners.MemberReport{
 			App: "orders", Name: "orders-1a2b", Of: 32, Paused: true, Steps: 70, LastStep: 25 * time.Millisecond, LastStepAt: now.Add(-time.Second),
 			KeyGroups: []runners.KeyGroupReport{
-				{Group: 0, Restored: 1000, LogBytes: 4096, Local: 3000, Lag: 2500 * time.Millisecond},
+				{Group: 0, Restored: 1000, LogBytes: 4096, Local: 3000, Lag: 2500 * time.Millisecond, Backlog: 530},
 				{Group: 17, Restoring: true, Restored: 512},
 			},
 			Standbys: []runners.StandbyReport{{Group: 3, Current: true}, {Group: 4, Behind: 250}, {Group: 5}},

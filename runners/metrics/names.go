@@ -119,6 +119,7 @@ var (
 	transactionDuration = defineGauge("member_last_step_duration_seconds", "Duration of the last transaction.")
 	lastTransactionTime = defineGauge("member_last_step_timestamp_seconds", "When the last transaction was committed. An idle worker commits none.")
 
+	backlog                    = defineGauge("backlog", "Unread input (offsets for Kafka, bytes for files) plus unprocessed shuffled elements. The sum is the application's backlog.", "key_group")
 	keyGroupLag                = defineGauge("key_group_lag_seconds", "Age of the key group's oldest unprocessed record, or 0.", "key_group")
 	keyGroupChangelogBytes     = defineGauge("key_group_log_bytes", "Changelog bytes that the next owner of the key group must replay.", "key_group")
 	keyGroupRestoring          = defineGauge("key_group_restoring", "1 while the key group's changelog is being replayed.", "key_group")

@@ -21,6 +21,8 @@ type Block struct {
 	// At is a lower bound on the event times of the records, except for late ones.
 	At   model.Timestamp
 	Data []byte
+	// Rows is the number of records.
+	Rows int
 }
 
 // A Task executes one key group of a stage, or one reader of a source. It consumes record batches ([Block]) and
@@ -310,7 +312,7 @@ func (t *Task) encodeOutputBlocks(at model.Timestamp) error {
 		}
 		m.Batch.(interface{ Reset() }).Reset()
 		p.Put(m.Batch)
-		t.outputBlocks = append(t.outputBlocks, Block{e.Stage, e.Task, at, data})
+		t.outputBlocks = append(t.outputBlocks, Block{e.Stage, e.Task, at, data, m.Rows})
 	}
 	return nil
 }

@@ -17,7 +17,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -27,12 +26,12 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-const ordersProgram, ordersTopic, ordersGroup = "orders", "orders", "orders-input"
+const ordersProgram, ordersTopic = "orders", "orders"
 
 // runOrdersProgram is the program that the Deployment in the Kafka runner's documentation runs.
 func runOrdersProgram(args []string) int {
 	return millrace.Program{Flags: flag.NewFlagSet(ordersProgram, flag.ContinueOnError), Build: func(p *model.Pipeline) error {
-		records := kafkaio.Read(p, kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: brokers()}, Topics: []string{ordersTopic}, Group: ordersGroup, Start: kafkaio.Earliest()})
+		records := kafkaio.Read(p, kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: brokers()}, Topics: []string{ordersTopic}, Start: kafkaio.Earliest()})
 		transforms.ForEach(records, func(kafkaio.Record) {})
 		return nil
 	}}.Run(args, os.Stdout, os.Stderr)
@@ -62,7 +61,7 @@ func (m manifest) args(token string) (args []string) {
 		m.t.Fatal(err)
 	}
 	for there, here := range map[string]string{
-		"-brokers=" + m.find(`bootstrapServers: (.*)`):                                       "-brokers=" + brokers()[0],
+		"-brokers=" + m.find("the brokers are at `(.*?)`"):                                   "-brokers=" + brokers()[0],
 		"-status=:" + m.find(`name: status, containerPort: (\d+)`):                           "-status=127.0.0.1:0",
 		"-status-token-file=" + m.find(`mountPath: ([^,]*)`) + "/" + m.find("a key `(.*?)`"): "-status-token-file=" + token,
 	} {
@@ -75,13 +74,18 @@ func (m manifest) args(token string) (args []string) {
 	return args
 }
 
-func TestDocumentedDeploymentMatchesTheProgram(t *testing.T) {
+func readManifest(t *testing.T) manifest {
+	t.Helper()
 	page, err := os.ReadFile("../../../docs/runners/kafka-runner.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, text, _ := strings.Cut(string(page), "## On Kubernetes")
-	m, folder := manifest{t, text}, t.TempDir()
+	return manifest{t, text}
+}
+
+func TestDocumentedDeploymentMatchesTheProgram(t *testing.T) {
+	m, folder := readManifest(t), t.TempDir()
 	token := filepath.Join(folder, "token")
 	if err := os.WriteFile(token, []byte("sesame\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -112,11 +116,10 @@ func TestDocumentedDeploymentMatchesTheProgram(t *testing.T) {
 		m.find(probe + `:\s+httpGet: {path: /(` + route + `), port: status}`)
 		until(probe+" succeeds", func() bool { return probeStatus(t, server+route) == http.StatusOK })
 	}
-	group, topic := m.find(`consumerGroup: (.*)`), m.find(`\n +topic: (.*)`)
-	until("the scaler sees no lag", func() bool {
-		offsets, _ := kadm.NewClient(cl).FetchOffsets(t.Context(), group)
-		offset, _ := offsets.Lookup(topic, 0)
-		return offset.At == 2
+	m.find(`query: >-\s+(` + regexp.QuoteMeta(scalingQuery) + `)\n`)
+	until("the scaler sees no backlog", func() bool {
+		backlog, ok := scrapeBacklog(t, []*process{p})
+		return ok && backlog == 0
 	})
 	p.signal(syscall.SIGTERM)
 	p.mustEndWell(t)

@@ -25,6 +25,8 @@ func TestMain(m *testing.M) {
 			os.Exit(runHeavyProgram(os.Args[2:]))
 		case largeProgram:
 			os.Exit(runLargeProgram(os.Args[2:]))
+		case limitedProgram:
+			os.Exit(runLimitedProgram(os.Args[2:]))
 		case ordersProgram:
 			os.Exit(runOrdersProgram(os.Args[2:]))
 		}

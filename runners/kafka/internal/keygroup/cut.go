@@ -31,6 +31,8 @@ type CommitBatch struct {
 	Quarantined []engine.QuarantinedElement
 	// Sent holds the record values to send, by destination key group.
 	Sent [][][]byte
+	// SentElements is the number of elements in Sent, by destination key group.
+	SentElements []int64
 
 	broadcasts []frame
 }
@@ -87,6 +89,7 @@ func (g *Group) TakeCommitBatch(c CommitBatchOptions) (p *CommitBatch, err error
 		return nil, engine.CallWithRecover(func() error { g.acknowledgeSources(c.Last); return g.notifyTasksCommitted() })
 	}
 	p.Sent, g.outgoingRecords = g.outgoingRecords, make([][][]byte, len(g.outgoingRecords))
+	p.SentElements, g.outgoingElements = g.outgoingElements, make([]int64, len(g.outgoingElements))
 	p.Log, p.Quarantined, g.quarantined = g.changelog.finishEntry(), g.quarantined, nil
 	p.Step = g.changelog.transactionNumber
 	if c.MaySnapshot && g.changelog.bytesSinceSnapshot > g.changelog.snapshotBytes+minGrowthBetweenSnapshots {

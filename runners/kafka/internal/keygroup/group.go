@@ -67,6 +67,7 @@ type Group struct {
 
 	// Contents of the next commit batch.
 	outgoingRecords   [][][]byte // records by key group
+	outgoingElements  []int64    // elements in outgoingRecords, by key group
 	outgoingBytes     int
 	quarantined       []engine.QuarantinedElement
 	needsAck          bool // the key group has processed a non-broadcast record, and must acknowledge it
@@ -100,7 +101,7 @@ func Open(p *Plan, host Host, index int, saved changelog.RecoveredState) (*Group
 	g := &Group{
 		plan: p, host: host, index: index, now: model.MinTimestamp, changelog: newChangelogState(saved), readSize: readSizeController{limit: maxElementsPerRead, prioritizeShuffleUntil: model.MinTimestamp},
 		deferral:      transactionDeferral{windows: aggregationWindows(p.Plan)},
-		partialFrames: map[int][]byte{}, translationsByVersion: map[uint64]stageTranslation{}, outgoingRecords: make([][][]byte, p.Groups),
+		partialFrames: map[int][]byte{}, translationsByVersion: map[uint64]stageTranslation{}, outgoingRecords: make([][][]byte, p.Groups), outgoingElements: make([]int64, p.Groups),
 		needsAck: true, dirty: true, commitImmediately: true, // resend acknowledgements and watermark statuses, which this pipeline version may have missed
 	}
 	if err := engine.CallWithRecover(g.open); err != nil {
@@ -380,6 +381,7 @@ func (g *Group) sendBlocks(from *stage, list []blocks.Block) {
 			continue
 		}
 		from.sentSinceCommitBatch = true
+		g.outgoingElements[b.Group] += int64(b.Rows)
 		g.sendFrame(b.Group, f)
 	}
 }

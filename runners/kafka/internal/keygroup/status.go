@@ -27,6 +27,8 @@ type StageStatus struct {
 	Splits      []engine.SplitProgress
 	Waiting     int
 	Done, Total int64
+	// LagUnknown reports that an unbounded source has yet to receive or open its splits, so Total omits their input.
+	LagUnknown bool
 }
 
 // Status returns the status of each stage.
@@ -56,6 +58,7 @@ func (g *Group) Status() []StageStatus {
 		if r := s.reader; r != nil {
 			p, _ := s.task.Progress() // the next Read returns the same error
 			l.Splits, l.Waiting, l.Done, l.Total = s.task.EngineTask().AppendSplits(nil), len(r.unopenedSplits()), p.Done, p.Total
+			l.LagUnknown = !r.spec.Bounded() && (!r.saved.Dealt || len(l.Splits) == 0 && !r.isDone())
 			for _, x := range r.unopenedSplits() {
 				l.Total += x.Size
 			}

@@ -59,6 +59,7 @@ type groupWorker struct {
 	// Owned by the key group's goroutine.
 	assignedAt, replayedAt time.Time // when the key group was assigned, and when its changelog was replayed
 	group                  *keygroup.Group
+	unfinishedRecord       *kgo.Record     // the record that the last step did not complete, or nil
 	lastActiveAt           model.Timestamp // when the key group last did work; set only if state spills
 	sinkRecords            kafkautil.RecordCollector
 	commitPending          bool         // the writes last handed to a transaction are not committed yet
@@ -151,6 +152,9 @@ func (u *groupWorker) discardPreparedOutput() {
 func (u *groupWorker) openKeyGroup(saved changelog.RecoveredState) (err error) {
 	s := u.s
 	host := keygroup.Host{Context: kafkautil.WithRecordCollector(u.ctx, &u.sinkRecords), Owner: randomHex(8), Taken: s.onAcknowledged, Enter: u.timeMeter.enterStage, Shares: s.rateLimitShares, Wake: func() { u.readerHasInput.Store(true); u.wake.send() }}
+	if s.script == nil || s.isFinishingInFlightOnly() { // scripted sources must be deterministic
+		host.Clock = time.Now
+	}
 	if u.localStore != nil {
 		host.Table, host.Memory = u.localStore.Table, s.memory
 	}
@@ -242,16 +246,22 @@ func (u *groupWorker) doBoundedWork() (due model.Timestamp, err error) {
 	if u.readerHasInput.Swap(false) {
 		g.WakeReaders()
 	}
-	r, becameNonFull := u.fetchQueue.take()
-	if becameNonFull {
-		u.s.fetchesChanged.send()
+	r := u.unfinishedRecord
+	if r == nil {
+		var becameNonFull bool
+		if r, becameNonFull = u.fetchQueue.take(); becameNonFull {
+			u.s.fetchesChanged.send()
+		}
 	}
 	if r != nil {
 		if !keygroup.IsBroadcast(r.Value) {
 			u.timeMeter.recordSentAt = r.Timestamp
 		}
 		err = g.ProcessRecordAt(r.Offset, r.Value, now)
-		u.timeMeter.recordSentAt = time.Time{}
+		u.timeMeter.recordSentAt, u.unfinishedRecord = time.Time{}, nil
+		if g.Next() == r.Offset {
+			u.unfinishedRecord = r
+		}
 	}
 	if err == nil {
 		err = g.FireTimers(now)

@@ -210,13 +210,22 @@ func (t *Task) ProcessBlock(data []byte) error { return t.ProcessBlockWithCoders
 // ProcessBlockWithCoders is like ProcessBlock, but also accepts data written by another pipeline version. In that case,
 // the coders argument must have a coder for each input port; otherwise it is nil.
 func (t *Task) ProcessBlockWithCoders(data []byte, coders []engine.BatchCoder) error {
+	b, err := t.DecodeBlock(data, coders)
+	if err != nil {
+		return err
+	}
+	return t.ProcessPart(&b, b.Rows)
+}
+
+// DecodeBlock decodes a block for [Task.ProcessPart]. The arguments are those of [Task.ProcessBlockWithCoders].
+func (t *Task) DecodeBlock(data []byte, coders []engine.BatchCoder) (b DecodedBlock, err error) {
 	if len(data) == 0 {
-		return errors.New("blocks: received an empty block of elements")
+		return b, errors.New("blocks: received an empty block of elements")
 	}
 	n := t.headNode()
 	p := t.job.ports[portKey{n, int(data[0])}]
 	if p == nil {
-		return fmt.Errorf("blocks: received elements for nonexistent input %d of %s", data[0], n.Name)
+		return b, fmt.Errorf("blocks: received elements for nonexistent input %d of %s", data[0], n.Name)
 	}
 	c := p.coder
 	if coders != nil {
@@ -224,15 +233,9 @@ func (t *Task) ProcessBlockWithCoders(data []byte, coders []engine.BatchCoder) e
 	}
 	batch, rows, err := c.Decode(data[1:], p.Get())
 	if err != nil {
-		return fmt.Errorf("%v: %s: reading a block: %w", n.Site, n.Name, err)
+		return b, fmt.Errorf("%v: %s: reading a block: %w", n.Site, n.Name, err)
 	}
-	out := t.task.Watermark()
-	t.Taken += int64(rows)
-	t.task.FilterPoison(int(data[0]), batch)
-	if err := t.task.Receive(engine.Message{Port: int(data[0]), Batch: batch, Rows: rows, Watermark: model.MinTimestamp, Idle: t.firstInputIdle}); err != nil {
-		return err
-	}
-	return t.encodeOutputBlocks(out)
+	return DecodedBlock{Rows: rows, port: int(data[0]), batch: batch}, nil
 }
 
 func (t *Task) headNode() *model.Node { return t.task.Stage().Head }

@@ -69,15 +69,15 @@ func (g *Group) TakeCommitBatch(c CommitBatchOptions) (p *CommitBatch, err error
 	if err := engine.CallWithRecover(func() (err error) { deferred, err = g.canSkipTransaction(c); return err }); deferred || err != nil {
 		return nil, err
 	}
-	p = &CommitBatch{Next: g.nextOffset}
+	p = &CommitBatch{Next: g.next.Offset}
 	if err := engine.CallWithRecover(func() error { return g.finishBundles(p, c.Last) }); err != nil {
 		return nil, err
 	}
 	g.resetTransactionDeferral()
 	if g.needsAck {
-		p.broadcasts = append(p.broadcasts, frame{kind: ackFrame, number: g.index, body: binary.BigEndian.AppendUint64(nil, uint64(g.nextOffset))})
+		p.broadcasts = append(p.broadcasts, frame{kind: ackFrame, number: g.index, body: binary.BigEndian.AppendUint64(nil, uint64(g.next.Offset))})
 	}
-	g.changelog.writeValue("next", g.nextOffset)
+	g.changelog.writeValue("next", g.next)
 	g.changelog.writeValue("unfinished", g.partialFrames)
 	g.writeTotals(totalsValueName, g.totals())
 	g.changelog.writeValue("owners", append(slices.Clip(g.previousOwners), g.host.Owner))

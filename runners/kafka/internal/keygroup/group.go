@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
@@ -28,6 +29,8 @@ type Host struct {
 	Owner string
 	// Wake signals that a split has new elements. Any goroutine may call it.
 	Wake func()
+	// Clock measures the duration of steps (step.go). If it is nil, a step processes a whole record.
+	Clock func() time.Time
 	// Taken is called when a key group acknowledges that it has processed its records before offset.
 	Taken func(group int, offset int64)
 	// Enter attributes the following work to a stage, for busy-time metrics and profiles.
@@ -56,8 +59,10 @@ type Group struct {
 
 	deferral transactionDeferral
 
-	nextOffset            int64          // the offset of the next record
-	partialFrames         map[int][]byte // incomplete frames, by sender
+	next                  inputPosition
+	openBlock             blocks.DecodedBlock // the partly processed block at next, or the zero value
+	stepTime              time.Duration       // time that the current step has spent on blocks
+	partialFrames         map[int][]byte      // incomplete frames, by sender
 	translationsByVersion map[uint64]stageTranslation
 	previousOwners        []string              // earlier owners, which may have left uncommitted output
 	ownershipConfirmed    bool                  // this owner has committed a transaction, which proves exclusive ownership
@@ -81,6 +86,8 @@ type stage struct {
 	reader  *sourceReader
 	sinkBuf *sinkBuffer
 
+	partSize int // number of received elements to process at once; see step.go
+
 	watermarksByKeyGroup   []watermarkStatus // the last watermark status received from each key group
 	outputWatermark        watermarkStatus   // this key group's watermark status at the last commit batch
 	lastBroadcastWatermark watermarkStatus
@@ -97,6 +104,9 @@ func Open(p *Plan, host Host, index int, saved changelog.RecoveredState) (*Group
 	if host.Shares == nil {
 		host.Shares = NewRateLimitShares(len(p.Plan.Stages), p.Groups)
 	}
+	if host.Clock == nil {
+		host.Clock = func() time.Time { return time.Time{} }
+	}
 	g := &Group{
 		plan: p, host: host, index: index, now: model.MinTimestamp, changelog: newChangelogState(saved), readSize: readSizeController{limit: maxElementsPerRead, prioritizeShuffleUntil: model.MinTimestamp},
 		deferral:      transactionDeferral{windows: aggregationWindows(p.Plan)},
@@ -111,7 +121,7 @@ func Open(p *Plan, host Host, index int, saved changelog.RecoveredState) (*Group
 }
 
 func (g *Group) open() error {
-	if err := errors.Join(g.changelog.readValue("next", &g.nextOffset), g.changelog.readValue("unfinished", &g.partialFrames), g.changelog.readValue("owners", &g.previousOwners), g.renameSavedStages(), g.restoreTotals()); err != nil {
+	if err := errors.Join(g.changelog.readValue("next", &g.next), g.changelog.readValue("unfinished", &g.partialFrames), g.changelog.readValue("owners", &g.previousOwners), g.renameSavedStages(), g.restoreTotals()); err != nil {
 		return err
 	}
 	calls, err := g.takeImportedCalls()
@@ -201,15 +211,23 @@ func (g *Group) renameSavedStages() error {
 }
 
 // Next returns the offset of the next record to process.
-func (g *Group) Next() int64 { return g.nextOffset }
+func (g *Group) Next() int64 { return g.next.Offset }
 
-// ProcessRecordAt processes the record at an offset of the key group's partition.
+// ProcessRecordAt processes the record at an offset of the key group's partition. If user code is slow, it returns before
+// the record is complete. [Group.Next] then returns the same offset, and the next call must pass the same record.
 func (g *Group) ProcessRecordAt(offset int64, record []byte, now model.Timestamp) error {
-	if offset < g.nextOffset {
+	if offset < g.next.Offset {
 		return nil
 	}
-	g.now, g.nextOffset, g.dirty = max(g.now, now), offset+1, true
+	if offset > g.next.Offset {
+		g.next = inputPosition{Offset: offset}
+	}
+	g.now, g.dirty, g.stepTime = max(g.now, now), true, 0
 	err := g.processRecord(record)
+	if err == errStepEnded {
+		return nil
+	}
+	g.next = inputPosition{Offset: offset + 1}
 	if errors.Is(err, errUnreadableRecord) {
 		return fmt.Errorf("decoding the record at offset %d of partition %d: %w", offset, g.index, err)
 	}
@@ -233,13 +251,24 @@ func (g *Group) processRecord(record []byte) error {
 	}
 	if partial := g.partialFrames[sender]; partial != nil {
 		frames = append(partial, frames...)
-		delete(g.partialFrames, sender)
 	}
-	rest, err := forEachFrame(frames, func(f frame) error { return g.processFrame(fingerprint, version, sender, f) })
-	if len(rest) > 0 {
+	count := 0
+	rest, err := forEachFrame(frames, func(f frame) (err error) {
+		if count++; count <= g.next.Frames { // an earlier step has processed the frame
+			return nil
+		}
+		if err = g.processFrame(fingerprint, version, sender, f); err == nil {
+			g.next.Frames, g.next.Rows = count, 0
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if delete(g.partialFrames, sender); len(rest) > 0 {
 		g.partialFrames[sender] = rest
 	}
-	return err
+	return nil
 }
 
 func (g *Group) stageTranslationFor(fingerprint uint64) (t stageTranslation, err error) {
@@ -298,7 +327,7 @@ func (g *Group) processBlock(s *stage, as translatedStage, from, sender int, dat
 			return err
 		}
 	}
-	return g.runTask(s, func(t *blocks.Task) error { return t.ProcessBlockWithCoders(data, as.coders) })
+	return g.processBlockInParts(s, as, data)
 }
 
 // receiveWatermarkStatus applies the watermark status of a stage in another key group.

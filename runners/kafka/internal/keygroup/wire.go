@@ -23,7 +23,7 @@ const (
 	headerSize = 1 + 8 + 2
 	// broadcastSender is the sender of broadcast records.
 	broadcastSender = 0xffff
-	// targetRecordBytes is the target record size. A key group processes a whole record at a time.
+	// targetRecordBytes is the target record size. A key group processes a whole record at a time, unless user code is slow.
 	targetRecordBytes = 64 << 10
 	// spillingRecordBytes is the target record size if tasks spill. It is smaller, because processing one element may
 	// evict much more state than the element's own size.

@@ -1,0 +1,92 @@
+package keygroup
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/runners/kafka/internal/changelog"
+)
+
+// This file bounds the duration of a step, which is one call of [Group.ProcessRecordAt]. A record can hold thousands of
+// elements, so slow user code needs several steps for one record, and the key group commits between them.
+//
+// Invariant: the key group starts no other record until the current one is complete, so no watermark overtakes its
+// elements.
+
+// targetStepTime is the duration after which a step processes no further elements.
+const targetStepTime = 250 * time.Millisecond
+
+// An inputPosition is the position of the next element in the key group's partition.
+type inputPosition struct {
+	Offset int64
+	// Frames is the number of processed frames of the record at Offset, and Rows is the number of processed elements of
+	// the next frame.
+	Frames, Rows int
+}
+
+// MarshalJSON encodes a position between records as a number. Any other position is an array, which a version that
+// would process the whole record again cannot decode.
+func (p inputPosition) MarshalJSON() ([]byte, error) {
+	if p.Frames == 0 && p.Rows == 0 {
+		return json.Marshal(p.Offset)
+	}
+	return json.Marshal([]int64{p.Offset, int64(p.Frames), int64(p.Rows)})
+}
+
+func (p *inputPosition) UnmarshalJSON(b []byte) error {
+	if b[0] != '[' {
+		return json.Unmarshal(b, &p.Offset)
+	}
+	var fields [3]int64
+	err := json.Unmarshal(b, &fields)
+	*p = inputPosition{fields[0], int(fields[1]), int(fields[2])}
+	return err
+}
+
+// errStepEnded ends a step in the middle of a record.
+var errStepEnded = errors.New("the step has reached its time limit")
+
+// processBlockInParts processes a block until it is complete or the step has taken too long. A step always processes
+// at least one part. The parts of a stage start at one element, and grow as far as their measured duration allows.
+func (g *Group) processBlockInParts(s *stage, as translatedStage, data []byte) error {
+	for {
+		if g.stepTime >= targetStepTime {
+			return errStepEnded
+		}
+		start, from := g.host.Clock(), g.next.Rows
+		err := g.runTask(s, func(t *blocks.Task) (err error) {
+			if g.openBlock.Rows == 0 {
+				if g.openBlock, err = t.DecodeBlock(data, as.coders); err != nil {
+					return err
+				}
+				if g.openBlock.Done = from; from < 0 || from > g.openBlock.Rows {
+					return MarkPermanent(fmt.Errorf("%w: the position %+v is outside its block", changelog.ErrCorrupt, g.next))
+				}
+			}
+			return t.ProcessPart(&g.openBlock, max(1, s.partSize, g.batchSizeForRateLimits(s)))
+		})
+		if err != nil {
+			return err
+		}
+		elapsed := g.host.Clock().Sub(start)
+		g.next.Rows, g.stepTime = g.openBlock.Done, g.stepTime+elapsed
+		s.adaptPartSize(g.next.Rows-from, elapsed)
+		if g.next.Rows == g.openBlock.Rows {
+			g.openBlock = blocks.DecodedBlock{}
+			return nil
+		}
+	}
+}
+
+// adaptPartSize sets the size of the stage's next part from the duration of the last. The size at most doubles, because a
+// few elements say little about the cost of the others.
+func (s *stage) adaptPartSize(rows int, elapsed time.Duration) {
+	size := int(min(time.Duration(rows)*targetStepTime/max(elapsed, 1), time.Duration(2*rows)))
+	if elapsed <= targetStepTime { // a fast, small block is no reason to lower the size
+		size = max(size, s.partSize)
+	}
+	s.partSize = size
+}

@@ -176,7 +176,7 @@ func runKafkaSavepoint(args []string, stdout, stderr io.Writer) error {
 		if *to == "" || f.NArg() == 0 {
 			return usageError{errors.New("millrace savepoint needs -to, followed by the executable that the workers run and its flags")}
 		}
-		if err := checkProgramFlags(f.Args()[1:], map[string]string{"runner": "kafka", "app": r.App, "save-to": *to}); err != nil {
+		if err := checkProgramFlags(f.Args()[1:], map[string]string{"runner": "kafka", "brokers": strings.Join(r.Brokers, ","), "app": r.App, "save-to": *to}); err != nil {
 			return usageError{err}
 		}
 		if err := r.SaveWhileRunning(ctx, *to, func(ctx context.Context) error {
@@ -199,7 +199,7 @@ func runKafkaSavepoint(args []string, stdout, stderr io.Writer) error {
 }
 
 // checkProgramFlags returns an error if a program's arguments would override a flag that the command adds with another
-// value.
+// value. Two lists of brokers are equivalent if they have an address in common.
 func checkProgramFlags(args []string, added map[string]string) error {
 	for i, arg := range args {
 		if arg == "--" {
@@ -212,6 +212,11 @@ func checkProgramFlags(args []string, added map[string]string) error {
 		}
 		if !hasValue && i+1 < len(args) {
 			value = args[i+1]
+		}
+		if strings.TrimLeft(name, "-") == "brokers" && slices.ContainsFunc(strings.Split(value, ","), func(address string) bool {
+			return slices.Contains(strings.Split(want, ","), strings.TrimSpace(address))
+		}) {
+			continue
 		}
 		if value != want {
 			return fmt.Errorf("the program's arguments set %s to %q, but millrace savepoint runs it with %q; remove %s from the program's arguments", name, value, want, name)

@@ -98,10 +98,12 @@ func TestKafkaCommands(t *testing.T) {
 	t.Setenv(copyProgramEnv, "1")
 	dir := filepath.Join(t.TempDir(), "saved")
 	expect(exitUsage, "", "the executable that the workers run", "savepoint", "-to", dir)
-	for _, conflict := range [][]string{{"-app", "copy-v2"}, {"--app=copy-v2"}, {"-save-to", dir + "2"}} {
+	otherCluster := kfake.MustCluster(kfake.NumBrokers(1))
+	defer otherCluster.Close()
+	for _, conflict := range [][]string{{"-app", "copy-v2"}, {"--app=copy-v2"}, {"-save-to", dir + "2"}, {"-brokers", otherCluster.ListenAddrs()[0]}} {
 		expect(exitUsage, "", "from the program's arguments", "savepoint", append([]string{"-to", dir, os.Args[0], "-input-broker", broker}, conflict...)...)
 	}
-	expect(exitOK, "", dir, "savepoint", "-to", dir, os.Args[0], "-input-broker", broker, "-app", "copy")
+	expect(exitOK, "", dir, "savepoint", "-to", dir, os.Args[0], "-input-broker", broker, "-app", "copy", "-brokers", broker+", "+broker)
 	if got := runMillrace(t, exitOK, "checkpoints", "-state-dir", dir); !strings.Contains(got, "bytes") {
 		t.Errorf("unexpected savepoint directory contents: %s", got)
 	}

@@ -34,9 +34,35 @@ func checksumPrefix(messages []message.Message) string {
 	return fmt.Sprintf("c%08x", max(sum, 1))
 }
 
+// batchIDPrefix returns the start of the IDs of a batch's entries. It begins with "C" instead of "c" if a version
+// without checksums may have divided the batch differently, because that version counted the attributes of every
+// message. The entries that such a version stored for the batch then cannot stand in for these.
+func batchIDPrefix(messages []message.Message) string {
+	prefix, size, attributeSize := checksumPrefix(messages)+"b", 0, 0
+	for i := range messages {
+		size, attributeSize = size+messageBytes(&messages[i]), attributeSize+attributeBytes(&messages[i])
+	}
+	if len(messages) > 1 && attributeSize > 0 && size+attributeSize > targetEntryBytes/2 { // the first attempt may have had more attributes
+		return "C" + prefix[1:]
+	}
+	return prefix
+}
+
+// messageBytes and attributeBytes estimate the encoded size of a message without its attributes, and of its attributes.
+func messageBytes(m *message.Message) int {
+	return len(m.ID) + len(m.Topic) + len(m.Key) + len(m.Data) + 24
+}
+
+func attributeBytes(m *message.Message) (size int) {
+	for k, v := range m.Attributes {
+		size += len(k) + len(v) + 4
+	}
+	return size
+}
+
 // splitEntryID separates the checksum from an entry's ID. The checksum is 0 if an earlier version wrote the entry.
 func splitEntryID(stored string) (id string, checksum uint32) {
-	if len(stored) <= 9 || stored[0] != 'c' {
+	if len(stored) <= 9 || stored[0] != 'c' && stored[0] != 'C' {
 		return stored, 0
 	}
 	sum, _ := strconv.ParseUint(stored[1:9], 16, 32)

@@ -178,7 +178,10 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 	in.lastActiveNanos.Store(arrived.UnixNano())
 	now := model.TimestampOf(arrived)
 	var entries []msglog.Entry
-	batchPrefix := checksumPrefix(messages) + "b"
+	var batchPrefix string
+	if batchID != "" {
+		batchPrefix = batchIDPrefix(messages)
+	}
 	for len(messages) > 0 {
 		e, n := msglog.Entry{Time: now}, 1
 		if id := messages[0].ID; batchID == "" && id != "" {
@@ -214,11 +217,9 @@ const targetEntryBytes = 1 << 20
 func countMessagesFittingLogEntry(messages []message.Message, withIDs bool) (n int) {
 	for size := 0; n < len(messages) && (withIDs || messages[n].ID == ""); n++ {
 		m := &messages[n]
-		size += len(m.ID) + len(m.Topic) + len(m.Key) + len(m.Data) + 24
+		size += messageBytes(m)
 		if n > 0 && !maps.Equal(m.Attributes, messages[n-1].Attributes) {
-			for k, v := range m.Attributes {
-				size += len(k) + len(v) + 4
-			}
+			size += attributeBytes(m)
 		}
 		if size > targetEntryBytes && n > 0 {
 			break

@@ -74,7 +74,8 @@ func (s *recentIDs) add(e *msglog.Entry) (duplicate, reused bool) {
 	s.queue = append(s.queue, recentID{d, e.Offset, s.elapsed})
 	c := s.counts[d]
 	s.counts[d] = idCount{c.n + 1, cmp.Or(c.checksum, checksum)}
-	return c.n > 0, c.differsFrom(checksum)
+	dividedDifferently := c.checksum == 0 && e.ID[0] == 'C' // see batchIDPrefix
+	return c.n > 0 && !dividedDifferently, c.differsFrom(checksum)
 }
 
 func (c idCount) differsFrom(checksum uint32) bool {

@@ -56,6 +56,8 @@ type service struct {
 	receiver inbox.Receiver
 	// paused prevents the next job from reading its inbox.
 	paused bool
+	// sourceName, if set, is the name of the next job's source.
+	sourceName string
 
 	mu        sync.Mutex
 	committed map[string]string // by delivery key
@@ -85,7 +87,11 @@ func (s *service) pipeline() (*model.Pipeline, *inbox.Inbox) {
 	if s.paused {
 		src = pausedSource{in}
 	}
-	transforms.Write(message.Read(&p, src, message.Options[string]{Codec: message.Text()}), outbox.Sink("out", func(_ context.Context, key, word string) error {
+	var opts []model.Option
+	if s.sourceName != "" {
+		opts = append(opts, model.Name(s.sourceName))
+	}
+	transforms.Write(message.Read(&p, src, message.Options[string]{Codec: message.Text()}, opts...), outbox.Sink("out", func(_ context.Context, key, word string) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.committed[key] = word

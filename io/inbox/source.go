@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/state/msglog"
@@ -19,19 +20,27 @@ import (
 // A position is the point in the log at which a reader resumes.
 type position struct {
 	location string
+	logID    string // "" if the log has no ID, or if an earlier version wrote the position
 	msglog.Position
 	// emitted is the number of messages of the log entry at Next that were already emitted.
 	emitted int
 }
 
+// positionFormat is followed by logIDSeparator and the log's ID, if it has one.
 const positionFormat = "inbox 1 %q %d %d %d"
 
+const logIDSeparator = " log="
+
 func (p position) toSplit() source.Split {
-	return source.Split{ID: "inbox", Position: fmt.Appendf(nil, positionFormat, p.location, p.IDs, p.Next, p.emitted)}
+	b := fmt.Appendf(nil, positionFormat, p.location, p.IDs, p.Next, p.emitted)
+	if p.logID != "" {
+		b = append(append(b, logIDSeparator...), p.logID...)
+	}
+	return source.Split{ID: "inbox", Position: b}
 }
 
 // resolvePosition returns the attached log and the position of s in it.
-func (in *Inbox) resolvePosition(s source.Split) (log *attachedLog, p position, err error) {
+func (in *Inbox) resolvePosition(ctx context.Context, s source.Split) (log *attachedLog, p position, err error) {
 	if log = in.attached.Load(); log == nil {
 		return nil, p, errDetached
 	}
@@ -41,6 +50,13 @@ func (in *Inbox) resolvePosition(s source.Split) (log *attachedLog, p position, 
 	if p.location != log.Location() {
 		return nil, p, fmt.Errorf("%w: the restored inbox is in %s, but this job's is in %s; stop the senders, let the old job read its inbox to the end, "+
 			"and then restore with a new name for this transform (model.Name) and -allow-dropped-state", source.ErrChanged, p.location, log.Location())
+	}
+	if p.logID, err = log.ID(ctx); err != nil {
+		return nil, p, err
+	}
+	if _, stored, ok := strings.Cut(string(s.Position), logIDSeparator); ok && p.logID != "" && stored != p.logID {
+		return nil, p, fmt.Errorf("%w: the log of %v in %s was deleted or replaced after its position was stored (its ID is %s, not %s), so unread messages of the old log are lost; "+
+			"to read the new log from its start, rename the transform (model.Name) and start once with -allow-dropped-state", source.ErrChanged, in, p.location, p.logID, stored)
 	}
 	return log, p, nil
 }
@@ -61,11 +77,15 @@ func (in *Inbox) Splits(ctx context.Context, _ int) ([]source.Split, error) {
 	if log == nil {
 		return nil, errDetached
 	}
+	id, err := log.ID(ctx)
+	if err != nil {
+		return nil, err
+	}
 	first, _, err := log.Bounds(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return []source.Split{position{location: log.Location(), Position: msglog.Position{IDs: first, Next: first}}.toSplit()}, nil
+	return []source.Split{position{location: log.Location(), logID: id, Position: msglog.Position{IDs: first, Next: first}}.toSplit()}, nil
 }
 
 // Unwrap lets [source.As] find the methods that only runners call.
@@ -115,7 +135,7 @@ func (r runnerFacade) Attach(ctx context.Context, log msglog.Log, receive bool) 
 
 func (r runnerFacade) Acknowledge(ctx context.Context, left []source.Split) error {
 	for _, s := range left {
-		log, p, err := r.inbox.resolvePosition(s)
+		log, p, err := r.inbox.resolvePosition(ctx, s)
 		if err == nil {
 			err = log.Release(ctx, p.Position)
 		}
@@ -128,7 +148,7 @@ func (r runnerFacade) Acknowledge(ctx context.Context, left []source.Split) erro
 
 // Open implements [source.Source].
 func (in *Inbox) Open(ctx context.Context, s source.Split) (source.Reader[message.Message], error) {
-	log, p, err := in.resolvePosition(s)
+	log, p, err := in.resolvePosition(ctx, s)
 	if err != nil {
 		return nil, err
 	}

@@ -3,11 +3,13 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -39,7 +41,7 @@ func (j *job) attachInboxes(ctx context.Context, a *application) (detach func(),
 	for _, n := range nodes {
 		src := msglog.SourceOf(n)
 		name, _ := src.Log()
-		log := &topicLog{application: a, topic: a.App + "-inbox-" + name}
+		log := &topicLog{application: a, topic: a.inboxTopicPrefix() + name}
 		var stop func()
 		if err = log.open(ctx); err == nil {
 			cleanups = append(cleanups, log.producer.Close)
@@ -76,6 +78,32 @@ func (l *topicLog) open(ctx context.Context) (err error) {
 }
 
 func (l *topicLog) Location() string { return "the topic " + l.topic }
+
+// ID asks the cluster each time, because the topic may be recreated while the worker runs.
+func (l *topicLog) ID(ctx context.Context) (id string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
+	defer cancel()
+	if err := kafkautil.Retry(ctx, func() error {
+		found, err := l.listTopics(ctx, []string{l.topic})
+		if t := found[l.topic]; t.ID != (kadm.TopicID{}) {
+			id = hex.EncodeToString(t.ID[:])
+		}
+		return markUnknownTopicRetriable(cmp.Or(err, found.Error()))
+	}); err != nil {
+		return "", fmt.Errorf("looking up the inbox topic %s (if it was deleted, restart the worker): %w", l.topic, err)
+	}
+	return id, nil
+}
+
+// inboxTopics returns the names of the application's inbox topics, in order.
+func (a *application) inboxTopics(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
+	defer cancel()
+	all, err := a.admin.ListTopics(ctx)
+	return slices.DeleteFunc(all.Names(), func(name string) bool { return !strings.HasPrefix(name, a.inboxTopicPrefix()) }), err
+}
+
+func (r Runner) inboxTopicPrefix() string { return r.App + "-inbox-" }
 
 func (l *topicLog) Append(ctx context.Context, entries []msglog.Entry) error {
 	records := make([]*kgo.Record, len(entries))
@@ -133,7 +161,12 @@ func (l *topicLog) Release(ctx context.Context, p msglog.Position) error {
 	return cmp.Or(err, deleted.Error())
 }
 
-func (l *topicLog) Open(_ context.Context, p msglog.Position) (msglog.Cursor, error) {
+func (l *topicLog) Open(ctx context.Context, p msglog.Position) (msglog.Cursor, error) {
+	if _, end, err := l.Bounds(ctx); err != nil {
+		return nil, err
+	} else if end < p.Next { // the reader would skip new messages until the topic has grown to p.Next
+		return nil, l.missingRecordsError(p.Next - 1)
+	}
 	c, err := l.newConsumer(l.topic, kgo.FetchMaxWait(200*time.Millisecond), kgo.ConsumeResetOffset(kgo.NoResetOffset()))
 	if err != nil {
 		return nil, err
@@ -153,7 +186,9 @@ func (c *topicCursor) Poll() (entries []msglog.Entry, end int64, err error) {
 	c.client.PollFetches(nil).EachPartition(func(p kgo.FetchTopicPartition) {
 		if p.Err != nil {
 			if errors.Is(p.Err, kerr.OffsetOutOfRange) {
-				err = c.missingRecordsError()
+				err = c.log.missingRecordsError(c.nextOffset)
+			} else if errors.Is(p.Err, kerr.UnknownTopicID) { // retrying is futile, because the client never follows a recreated topic
+				err = fmt.Errorf("the inbox topic %s was probably deleted; restart the worker: %w", c.topic, p.Err)
 			} else if !kafkautil.IsTransient(p.Err) {
 				err = fmt.Errorf("topic %s: %w", c.topic, p.Err)
 			}
@@ -163,7 +198,7 @@ func (c *topicCursor) Poll() (entries []msglog.Entry, end int64, err error) {
 		for _, r := range p.Records {
 			e, invalid := msglog.Decode(r.Value)
 			if r.Offset != c.nextOffset { // the topic has neither transactions nor compaction, so it has no gaps
-				err = cmp.Or(err, c.missingRecordsError())
+				err = cmp.Or(err, c.log.missingRecordsError(c.nextOffset))
 			} else if invalid != nil {
 				err = cmp.Or(err, fmt.Errorf("topic %s, offset %d: %w", c.topic, r.Offset, invalid))
 			}
@@ -175,8 +210,8 @@ func (c *topicCursor) Poll() (entries []msglog.Entry, end int64, err error) {
 	return entries, c.endOffset, err
 }
 
-func (c *topicCursor) missingRecordsError() error {
-	return fmt.Errorf("%w: topic %s no longer has offset %d, so acknowledged messages may be lost; to continue without them, rename the transform (model.Name) and start once with -allow-dropped-state", source.ErrChanged, c.topic, c.nextOffset)
+func (l *topicLog) missingRecordsError(offset int64) error {
+	return fmt.Errorf("%w: topic %s no longer has offset %d, so acknowledged messages may be lost; to continue without them, rename the transform (model.Name) and start once with -allow-dropped-state", source.ErrChanged, l.topic, offset)
 }
 
 func (*topicCursor) WakeBy(func()) bool       { return false }

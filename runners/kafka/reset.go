@@ -34,6 +34,13 @@ func (r Runner) PlanReset(ctx context.Context) (*Operation, error) {
 	for _, t := range planned {
 		o.addEffect("delete the topic %s (%s)", t.Topic, plural.Format(len(t.Partitions), "partition"))
 	}
+	inboxes, err := a.inboxTopics(ctx)
+	if err != nil {
+		return nil, a.addRemedyToError(err)
+	}
+	for _, topic := range inboxes {
+		o.addEffect("keep the inbox topic %s, which a savepoint needs; without -restore, the next worker processes its retained messages again, unless you delete the topic", topic)
+	}
 	o.addEffect("keep the input, the committed output, quarantined elements, and any files in -local-dir and -checkpoint-storage")
 	return o, nil
 }

@@ -68,6 +68,9 @@ var (
 type Log interface {
 	// Location identifies the storage. A position is meaningless in a log with another location.
 	Location() string
+	// ID returns a word that differs for each log that is ever created at the location, or "" if there is none. A position
+	// is meaningless in a log with another ID.
+	ID(ctx context.Context) (string, error)
 	// Append returns once the entries are durable.
 	Append(ctx context.Context, entries []Entry) error
 	// Bounds returns the offset of the first retained entry, and the end of the log.

@@ -5,6 +5,7 @@
 //
 //	e OFFSET   an entry
 //	i OFFSET   an entry that has an ID, without its data; kept for the deduplication period
+//	l          the random ID of the log, which a log rebuilt from a checkpoint inherits
 //	m          the end of the log
 //
 // Each checkpoint stores a copy of the keys that the inbox's reader still needs (snapshot.go), so savepoints and
@@ -15,6 +16,7 @@ package locallog
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -62,6 +64,7 @@ type Log interface {
 type pebbleLog struct {
 	opts Options
 	db   *pebble.DB
+	id   string // "" for a log in memory
 
 	// appendMu is held for reading during an append, so that SetRejectAppends can wait for appends in progress.
 	appendMu      sync.RWMutex
@@ -80,6 +83,7 @@ type pebbleLog struct {
 const (
 	entryKeyPrefix = 'e'
 	idKeyPrefix    = 'i'
+	logIDKey       = "l"
 	endOffsetKey   = "m"
 )
 
@@ -106,7 +110,7 @@ func open(o Options) (*pebbleLog, error) {
 		return nil, err
 	}
 	l := &pebbleLog{opts: o, db: db}
-	if err := l.recoverBounds(); err != nil {
+	if err := errors.Join(l.recoverBounds(), l.loadOrCreateID()); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return l, nil
@@ -139,6 +143,24 @@ func (l *pebbleLog) recoverBounds() error {
 	l.releasedOffset = l.firstEntryOffset
 	return it.Close()
 }
+
+func (l *pebbleLog) loadOrCreateID() error {
+	if l.opts.FS == nil {
+		return nil
+	}
+	id, closer, err := l.db.Get([]byte(logIDKey))
+	if errors.Is(err, pebble.ErrNotFound) {
+		l.id = rand.Text()
+		return l.db.Set([]byte(logIDKey), []byte(l.id), pebble.Sync)
+	} else if err != nil {
+		return err
+	}
+	l.id = string(id)
+	return closer.Close()
+}
+
+// ID implements [msglog.Log].
+func (l *pebbleLog) ID(context.Context) (string, error) { return l.id, nil }
 
 func (l *pebbleLog) Close() error {
 	l.SetRejectAppends(true)

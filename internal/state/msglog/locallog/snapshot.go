@@ -26,6 +26,7 @@ type snapshotState struct {
 	// copiedBefore.
 	droppedBefore msglog.Position
 	copiedBefore  int64
+	idCopied      bool // the checkpoint store has the log's ID
 }
 
 func snapshotKeyPrefix(name string) []byte {
@@ -52,22 +53,23 @@ func (l *pebbleLog) Snapshot(store *checkpoint.Store, name string) error {
 	l.mu.Lock()
 	s, end := l.snapshotState, l.syncedOffset
 	l.mu.Unlock()
-	if s.neededFrom == s.droppedBefore && end == s.copiedBefore {
+	if s.idCopied && s.neededFrom == s.droppedBefore && end == s.copiedBefore {
 		return nil
 	}
-	c := &snapshotChanges{db: l.db, prefix: snapshotKeyPrefix(name), endOffset: end, dropBefore: s.neededFrom, copyFrom: msglog.Position{IDs: max(s.copiedBefore, s.neededFrom.IDs), Next: max(s.copiedBefore, s.neededFrom.Next)}}
+	c := &snapshotChanges{db: l.db, logID: l.id, prefix: snapshotKeyPrefix(name), endOffset: end, dropBefore: s.neededFrom, copyFrom: msglog.Position{IDs: max(s.copiedBefore, s.neededFrom.IDs), Next: max(s.copiedBefore, s.neededFrom.Next)}}
 	if err := errors.Join(store.Apply(c), c.err); err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.droppedBefore, l.copiedBefore = s.neededFrom, end
+	l.droppedBefore, l.copiedBefore, l.idCopied = s.neededFrom, end, true
 	return nil
 }
 
 // snapshotChanges is an incremental update of the log's copy in the checkpoint store. It implements [checkpoint.Changes].
 type snapshotChanges struct {
 	db                   *pebble.DB
+	logID                string
 	prefix               []byte
 	dropBefore, copyFrom msglog.Position
 	endOffset            int64
@@ -87,7 +89,8 @@ func (*snapshotChanges) DeletedKeys() iter.Seq[[]byte] { return func(func([]byte
 
 func (c *snapshotChanges) Puts() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
-		_ = c.yieldRecords(entryKeyPrefix, c.copyFrom.Next, yield) && c.yieldRecords(idKeyPrefix, c.copyFrom.IDs, yield) && yield(c.prefixedKey([]byte(endOffsetKey)), encodeKey(0, c.endOffset))
+		_ = c.yieldRecords(entryKeyPrefix, c.copyFrom.Next, yield) && c.yieldRecords(idKeyPrefix, c.copyFrom.IDs, yield) &&
+			yield(c.prefixedKey([]byte(logIDKey)), []byte(c.logID)) && yield(c.prefixedKey([]byte(endOffsetKey)), encodeKey(0, c.endOffset))
 	}
 }
 

@@ -89,7 +89,7 @@ var Table = []Layer{
 	{Packages: []string{"runners/kafka"}, Except: []string{"transforms", "runners/direct"}},
 	{Packages: []string{"io/compression", "io/charset", "io/files", "io/folders"}, Only: []string{}}, // file connector options
 	{Packages: []string{"io/internal/..."}, Except: []string{"runners/direct"}, Together: true},
-	{Packages: []string{"io/message"}, Only: []string{"model", "model/source", "transforms", "io/internal/..."}},
+	{Packages: []string{"io/message"}, Only: []string{"model", "model/source", "model/sink", "transforms", "io/internal/..."}},
 	{Packages: []string{"io/message/avrocodec", "io/message/protocodec"}, Only: []string{"io/message"}},
 	{Packages: []string{"io/inbox", "io/outbox"}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},

@@ -20,8 +20,10 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/outbox"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 )
 
@@ -89,7 +91,7 @@ func Sink[T any](o SinkOptions[T]) sink.Sink[T] {
 		}
 		return fmt.Errorf("%w; to skip such elements, set SinkOptions.OnReject", err)
 	})
-	return urlValidatingSink[T]{s.(outboxSink[T]), o.URL}
+	return validatingSink[T]{s.(outboxSink[T]), o}
 }
 
 type outboxSink[T any] interface {
@@ -97,17 +99,51 @@ type outboxSink[T any] interface {
 	sink.Validator
 	sink.Repeating
 	sink.Described
+	rejects.Checker[T]
 	fmt.Stringer
 	SinkName() string
 }
 
-type urlValidatingSink[T any] struct {
+// A validatingSink adds checks of the URL and of each element's body to an outbox.
+type validatingSink[T any] struct {
 	outboxSink[T]
-	url string
+	opts SinkOptions[T]
 }
 
-func (s urlValidatingSink[T]) Validate() error {
-	return cmp.Or(validateURL(s.url), s.outboxSink.Validate())
+func (s validatingSink[T]) Validate() error {
+	return cmp.Or(validateURL(s.opts.URL), s.outboxSink.Validate())
+}
+
+// CheckElement implements [rejects.Checker].
+func (s validatingSink[T]) CheckElement(ctx context.Context, v T) error {
+	return cmp.Or(s.checkBody(v), s.outboxSink.CheckElement(ctx, v))
+}
+
+func (s validatingSink[T]) checkBody(v T) error {
+	if _, err := s.opts.Codec.Marshal(v); err != nil {
+		return fmt.Errorf("httpio: encoding the element: %w", err)
+	}
+	return nil
+}
+
+func (s validatingSink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], error) {
+	w, err := s.outboxSink.Open(ctx, shard)
+	if err != nil || s.opts.OnReject != nil { // OnReject also receives the elements that cannot be encoded
+		return w, err
+	}
+	return validatingWriter[T]{w, s.checkBody}, nil
+}
+
+type validatingWriter[T any] struct {
+	sink.Writer[T]
+	check func(T) error
+}
+
+func (w validatingWriter[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
+	if err := w.check(*v); rejects.CausedByElement(err) { // after an outage, the commit encodes the element again
+		return rejects.WithRemedy(err)
+	}
+	return w.Writer.Write(ctx, v, m)
 }
 
 func validateURL(text string) error {
@@ -163,6 +199,7 @@ func (p *postClient) postOnce(ctx context.Context, key string, body []byte) (ret
 	for name, values := range p.header {
 		r.Header[http.CanonicalHeaderKey(name)] = values
 	}
+	r.Host = cmp.Or(r.Header.Get("Host"), r.Host) // net/http ignores this header
 	r.Header.Set("Content-Type", cmp.Or(r.Header.Get("Content-Type"), "application/json"))
 	r.Header.Set("Idempotency-Key", key)
 	response, err := p.client.Do(r)
@@ -185,6 +222,8 @@ func (p *postClient) postOnce(ctx context.Context, key string, body []byte) (ret
 	case status == 408 || status == 409 || status == 425 || status == 429 || status >= 500:
 		p.applyRetryAfter(response.Header.Get("Retry-After"))
 		return true, err
+	case status/100 == 3:
+		return false, fmt.Errorf("%w, and the sink does not follow redirects; check the sink's URL, and use the final one (often https instead of http)", err)
 	}
 	return false, fmt.Errorf("%w; check the sink's URL and credentials", err)
 }

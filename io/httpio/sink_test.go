@@ -99,7 +99,7 @@ func TestRetriesKeepTheOrderOfAKeyAndHonorRetryAfter(t *testing.T) {
 }
 
 func TestFailuresOfTheSink(t *testing.T) {
-	for status, want := range map[int]string{503: "still failing after retries for up to 1m0s", 302: "check the sink's URL", 401: "credentials", 422: "OnReject"} {
+	for status, want := range map[int]string{503: "still failing after retries for up to 1m0s", 302: "does not follow redirects", 401: "credentials", 422: "OnReject"} {
 		synctest.Test(t, func(t *testing.T) {
 			var delivered []string
 			failing := true
@@ -210,5 +210,21 @@ func TestConcurrencyAppliesWithoutAKey(t *testing.T) {
 				t.Errorf("Concurrency %d: %d requests at once, %v", concurrency, peak, err)
 			}
 		})
+	}
+}
+
+func TestTheHostHeaderIsSent(t *testing.T) {
+	hosts := make(chan string, 1)
+	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { hosts <- r.Host }))
+	defer receiver.Close()
+	s := httpio.Sink(httpio.SinkOptions[string]{Name: "n", URL: receiver.URL, Header: http.Header{"host": {"ingest.example.com"}}})
+	w, err := s.Open(t.Context(), sink.Shard{Of: 1})
+	must(t, err)
+	must(t, w.Write(t.Context(), new("a"), &model.Meta{}))
+	data, err := w.Prepare(t.Context())
+	must(t, err)
+	must(t, s.Commit(t.Context(), []sink.Committable{{Data: data}}))
+	if got := <-hosts; got != "ingest.example.com" {
+		t.Errorf("got the host %s", got)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/model"
 )
 
@@ -74,7 +75,7 @@ func (w *kafkaRunnerWriter) partition(r *kgo.Record, n int) (partition int, err 
 func (w *kafkaRunnerWriter) Write(_ context.Context, r *Record, m *model.Meta) error {
 	out, err := w.sink.toClientRecord(r, m)
 	if err != nil {
-		return err
+		return rejects.WithRemedy(err)
 	}
 	out.Context = w.routingCtx
 	w.collector.Add(out)

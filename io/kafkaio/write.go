@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -14,9 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/internal/rowcheck"
+	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
-	"github.com/millrace/millrace/transforms"
 )
 
 // WriteOptions configure a Kafka sink.
@@ -45,9 +47,14 @@ type WriteOptions struct {
 	Transactions string
 }
 
-// Write writes records, as [Sink] describes.
+// Write writes records, as [Sink] describes. Like message.Write, it accepts a transforms.DeadLetters for the records
+// that the sink rejects.
 func Write(c model.PCollection[Record], opts WriteOptions, transformOpts ...model.Option) {
-	transforms.Write(c, Sink(opts), transformOpts...)
+	s := Sink(opts).(*topicSink)
+	if opts.Upserts {
+		s.checkValue = rowcheck.For(c.Collection(), reflect.TypeFor[rowcheck.Encoded]())
+	}
+	rejects.Write(c, s, transformOpts)
 }
 
 // Sink returns a sink that writes records to topics. It ignores a record's Partition and Offset. The Kafka timestamp
@@ -81,6 +88,8 @@ func Sink(opts WriteOptions) sink.Sink[Record] {
 // topicSink implements the sink.
 type topicSink struct {
 	WriteOptions
+	checkValue    rowcheck.Func         // nil if every value may replace its key's previous value
+	checkedLimits kafkautil.BatchLimits // the size limits that CheckElement applies
 
 	mu                 sync.Mutex
 	ids                map[string]*transactionalIDs // by owner
@@ -180,7 +189,7 @@ func (s *topicSink) checkTopic(ctx context.Context, operations string) error {
 
 // producerOptions returns the options common to all clients of w.
 func (s *topicSink) producerOptions(w *writer) []kgo.Opt {
-	opts := []kgo.Opt{kgo.DisableClientMetrics(), kgo.MaxBufferedRecords(10_000), kgo.MaxBufferedBytes(64 << 20), kgo.ProducerBatchMaxBytesFn(w.batchLimits.Limit), s.Partitioner.clientOption()}
+	opts := []kgo.Opt{kgo.DisableClientMetrics(), kgo.MaxBufferedRecords(10_000), kgo.MaxBufferedBytes(maxBufferedBytes), kgo.ProducerBatchMaxBytesFn(w.batchLimits.Limit), s.Partitioner.clientOption()}
 	if s.Partition != nil {
 		opts = append(opts, kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(func(string) func(*kgo.Record, int) int {
 			return func(r *kgo.Record, n int) (partition int) {

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/internal/rowcheck"
+	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/model"
 )
 
@@ -38,7 +40,7 @@ func (w *writer) Write(ctx context.Context, r *Record, m *model.Meta) error {
 	}
 	out, err := w.sink.toClientRecord(r, m)
 	if err != nil {
-		return err
+		return rejects.WithRemedy(err)
 	}
 	if w.client == nil {
 		if err := w.begin(ctx); err != nil {
@@ -77,6 +79,10 @@ func (s *topicSink) toClientRecord(r *Record, m *model.Meta) (*kgo.Record, error
 		}
 		if m.Pane.Retraction {
 			out.Value = nil
+		} else if s.checkValue != nil {
+			if err := s.checkValue((*rowcheck.Encoded)(&out.Value)); err != nil {
+				return nil, fmt.Errorf("kafkaio: topic %s: %w", out.Topic, err)
+			}
 		}
 	}
 	return out, nil

@@ -18,7 +18,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/transforms"
 )
@@ -93,7 +95,7 @@ func Read[M Raw, T any](p *model.Pipeline, src source.Source[M], opts Options[T]
 	}
 	all := transforms.Read(p, withTimesAndWatermarks(&decodingSource[M, outcome[M, T]]{src, func(ctx context.Context, m *M, o *outcome[M, T]) error {
 		err := decode(ctx, m, &o.Value)
-		if err != nil && ctx.Err() == nil && !isNoDeadLetterError(err) {
+		if rejects.CausedByElement(err) && ctx.Err() == nil {
 			o.Bad, err = new(*m), nil
 		}
 		return err
@@ -125,23 +127,31 @@ func Source[M Raw, T any](src source.Source[M], opts Options[T]) source.Source[T
 	decode := decoderOf[M](opts)
 	return withTimesAndWatermarks(&decodingSource[M, T]{src, func(ctx context.Context, m *M, v *T) error {
 		err := decode(ctx, m, v)
-		if err != nil && !isNoDeadLetterError(err) {
+		if rejects.CausedByElement(err) {
 			return fmt.Errorf("%w; to continue without such messages, pass a transforms.DeadLetters to message.Read", err)
 		}
 		return err
 	}, nil}, opts.EventTime, opts.Watermarks)
 }
 
+// Write is like [transforms.Write], but accepts a [transforms.DeadLetters] for the elements that the sink rejects, such
+// as oversized ones:
+//
+//	var bad transforms.DeadLetters[Order]
+//	message.Write(orders, natsio.Sink(opts), bad.To())
+//
+// The sinks of natsio, mqttio, pubsubio, httpio, kafkaio and outbox support the option. It can be added to a job that
+// has state. As for [transforms.TryMap], an input with retractions also needs [model.WithRetractions].
+//
+// Cost: with the option, each element is encoded once more.
+func Write[T any](c model.PCollection[T], s sink.Sink[T], opts ...model.Option) {
+	rejects.Write(c, s, opts)
+}
+
 // An outcome is the result of decoding one message: either the decoded value or the invalid message.
 type outcome[M, T any] struct {
 	Value T
 	Bad   *M
-}
-
-// isNoDeadLetterError reports whether err is marked with [transforms.NoDeadLetter].
-func isNoDeadLetterError(err error) bool {
-	var marked interface{ NoDeadLetter() }
-	return errors.As(err, &marked)
 }
 
 func withTimesAndWatermarks[T any](src source.Source[T], at func(T) model.Timestamp, w source.Watermarks) source.Source[T] {

@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"math/bits"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -24,6 +26,9 @@ type SinkOptions[T any] struct {
 	Retain bool
 	// Codec encodes the elements; nil means [message.JSON].
 	Codec message.Codec[T]
+	// MaxPacketBytes is the broker's maximum packet size, which MQTT 3.1.1 does not report. The sink rejects an element
+	// whose packet, with its topic and header, is larger. 0 means the protocol's limit of 256 MiB.
+	MaxPacketBytes int
 }
 
 // Sink returns a sink that publishes the elements of each checkpoint with QoS 1, once the checkpoint is durable.
@@ -38,8 +43,12 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 	if err == nil && opts.Topic == nil {
 		err = errors.New("the Topic function is nil; set it to choose each element's topic")
 	}
+	if err == nil && opts.MaxPacketBytes < 0 {
+		err = fmt.Errorf("MaxPacketBytes is %d; set it to the broker's limit, or to 0 for the protocol's", opts.MaxPacketBytes)
+	}
 	return &broker.Sink[T]{
 		Name: "mqttio", Destination: "MQTT", Err: err, Marshal: opts.Codec.Marshal,
+		CheckSize:  func(topic string, bodyBytes int) error { return checkPacketSize(topic, bodyBytes, opts.MaxPacketBytes) },
 		Duplicates: "after a failure, messages are republished, and MQTT has no message IDs to deduplicate them",
 		Route: func(v T) (string, error) {
 			topic := opts.Topic(v)
@@ -65,6 +74,20 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 	}
 }
 
+// checkPacketSize rejects a QoS 1 PUBLISH packet that exceeds the protocol's limit, or limitBytes unless that is 0.
+func checkPacketSize(topic string, bodyBytes, limitBytes int) error {
+	const maxRemainingLength = 1<<28 - 1
+	remaining := 2 + len(topic) + 2 + bodyBytes // the topic with its length, the packet ID and the body
+	if remaining > maxRemainingLength {
+		return fmt.Errorf("the message for topic %.100q has %d bytes, but MQTT allows %d; shrink the element", topic, remaining, maxRemainingLength)
+	}
+	lengthBytes := (bits.Len(uint(remaining)) + 6) / 7
+	if size := 1 + lengthBytes + remaining; limitBytes > 0 && size > limitBytes {
+		return fmt.Errorf("the packet for topic %.100q has %d bytes, but MaxPacketBytes is %d; shrink the element, or raise that option and the broker's limit", topic, size, limitBytes)
+	}
+	return nil
+}
+
 type publisher struct {
 	client mqtt.Client
 	retain bool
@@ -79,7 +102,9 @@ func (p publisher) Publish(ctx context.Context, messages []broker.OutgoingMessag
 	}
 	for i, ack := range acks {
 		if err := awaitToken(ctx, ack); err != nil {
-			return fmt.Errorf("topic %q: %w", messages[i].Route, err)
+			largest := slices.MaxFunc(messages[i:], func(a, b broker.OutgoingMessage) int { return len(a.Data) - len(b.Data) })
+			return fmt.Errorf("topic %q: %w; if this repeats, check whether the broker's size limit allows a body of %d bytes: "+
+				"raise that limit, and set MaxPacketBytes to reject larger elements before the checkpoint", messages[i].Route, err, len(largest.Data))
 		}
 	}
 	return nil

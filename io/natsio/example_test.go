@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/io/jsonio"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/natsio"
 	"github.com/millrace/millrace/model"
@@ -30,6 +31,20 @@ func Example() {
 			Server:  server,
 			Subject: func(o Order) string { return "review." + o.Region },
 		}))
+		return nil
+	})
+}
+
+func ExampleSink_deadLetters() {
+	millrace.Main(func(p *model.Pipeline) error {
+		orders := transforms.Create(p, Order{Region: "north"}, Order{Region: "not a subject"})
+		out := natsio.Sink(natsio.SinkOptions[Order]{
+			Server:  natsio.Server{URL: "nats://localhost:4222"},
+			Subject: func(o Order) string { return "review." + o.Region },
+		})
+		var rejected transforms.DeadLetters[Order]
+		message.Write(orders, out, rejected.To())
+		jsonio.Write(rejected.Collection(), "rejected/orders", jsonio.WriteOptions{})
 		return nil
 	})
 }

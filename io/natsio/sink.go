@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/millrace/millrace/io/internal/broker"
@@ -39,13 +41,7 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 	limit := &payloadLimit{server: opts.Server}
 	return &broker.Sink[T]{
 		Name: "natsio", Destination: "NATS JetStream", Err: err,
-		Marshal: func(v T) ([]byte, error) {
-			data, err := opts.Codec.Marshal(v)
-			if err != nil {
-				return nil, err
-			}
-			return data, limit.check(len(data))
-		},
+		Marshal: opts.Codec.Marshal, CheckSize: limit.check,
 		Duplicates: "after a failure, messages are republished with the same Nats-Msg-Id: exactly once if the job recovers within the stream's duplicate window",
 		Route: func(v T) (string, error) {
 			subject := opts.Subject(v)
@@ -56,24 +52,27 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 		},
 		Connect: func(context.Context) (broker.Publisher, error) {
 			js, err := opts.Server.connect()
-			return publisher{js}, err
+			return &publisher{opts.Server, js}, err
 		},
 	}
 }
 
-// A payloadLimit caches the server's max_payload, so that an oversized message never enters a checkpoint.
+// A payloadLimit caches the server's max_payload and the streams' max_msg_size, so that an oversized message never
+// enters a checkpoint.
 type payloadLimit struct {
-	server    Server
-	mu        sync.Mutex
-	bytes     int // 0 if the last lookup failed
-	checkedAt time.Time
+	server     Server
+	mu         sync.Mutex
+	bytes      int                      // 0 if the last lookup failed
+	streams    []jetstream.StreamConfig // the streams that have a max_msg_size
+	listDenied bool                     // the credentials do not allow listing the streams
+	checkedAt  time.Time
 }
 
 // minHeaderBytes is the size of the header block with the shortest Nats-Msg-Id. It counts toward max_payload.
 const minHeaderBytes = 55
 
 // check rejects a body that is known to exceed the limit. An unreachable server is left for the commit to report.
-func (l *payloadLimit) check(bodyBytes int) error {
+func (l *payloadLimit) check(subject string, bodyBytes int) error {
 	size := bodyBytes + minHeaderBytes
 	if size <= 1024 { // below any practical limit
 		return nil
@@ -81,25 +80,80 @@ func (l *payloadLimit) check(bodyBytes int) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// Look the limit up again before a rejection, because an operator may have raised it.
-	if time.Since(l.checkedAt) > time.Minute || l.bytes > 0 && size > l.bytes {
-		l.bytes = 0
-		if js, err := l.server.connect(); err == nil {
-			l.bytes = int(js.Conn().MaxPayload())
-			js.Conn().Close()
-		}
-		l.checkedAt = time.Now()
+	if time.Since(l.checkedAt) <= time.Minute && l.compare(subject, size) == nil {
+		return nil
 	}
+	l.lookUp()
+	return l.compare(subject, size)
+}
+
+func (l *payloadLimit) compare(subject string, size int) error {
 	if l.bytes > 0 && size > l.bytes {
-		return fmt.Errorf("the message has %d bytes with its header, but the server's max_payload is %d; shrink the element, filter it out before the sink, or raise max_payload", size, l.bytes)
+		return fmt.Errorf("the message has %d bytes with its header, but the server's max_payload is %d; shrink the element or raise max_payload", size, l.bytes)
+	}
+	for _, s := range l.streams {
+		if size > int(s.MaxMsgSize) && slices.ContainsFunc(s.Subjects, func(filter string) bool { return subjectMatchesFilter(filter, subject) }) {
+			return fmt.Errorf("the message has %d bytes with its header, but the max_msg_size of stream %s is %d; shrink the element or raise max_msg_size", size, s.Name, s.MaxMsgSize)
+		}
 	}
 	return nil
 }
 
-type publisher struct{ js jetstream.JetStream }
+func (l *payloadLimit) lookUp() {
+	defer func() { l.checkedAt = time.Now() }()
+	l.bytes, l.streams = 0, nil
+	js, err := l.server.connect()
+	if err != nil {
+		return
+	}
+	defer js.Conn().Close()
+	if l.bytes = int(js.Conn().MaxPayload()); l.listDenied {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second) // the server does not answer a denied request
+	defer cancel()
+	for info := range js.ListStreams(ctx).Info() {
+		if info.Config.MaxMsgSize > 0 {
+			l.streams = append(l.streams, info.Config)
+		}
+	}
+	l.listDenied = errors.Is(js.Conn().LastError(), nats.ErrPermissionViolation)
+}
 
-func (p publisher) Close() { p.js.Conn().Close() }
+type publisher struct {
+	server Server
+	js     jetstream.JetStream
+}
 
-func (p publisher) Publish(ctx context.Context, messages []broker.OutgoingMessage) (err error) {
+func (p *publisher) Close() { p.js.Conn().Close() }
+
+// failoverTimeout is how long a publisher waits for a cluster to elect a stream leader.
+const failoverTimeout = 30 * time.Second
+
+// Publish retries in a cluster, because otherwise each election would use up several of the job's restarts. The server
+// discards the messages that it already has, by their IDs.
+func (p *publisher) Publish(ctx context.Context, messages []broker.OutgoingMessage) error {
+	clustered, start := p.js.Conn().ConnectedClusterName() != "", time.Now()
+	for {
+		err := p.publishOnce(ctx, messages)
+		refusal, refused := errors.AsType[*jetstream.APIError](err)
+		permanent := refused && refusal.Code != 503 || errors.Is(err, nats.ErrMaxPayload)
+		if err == nil || !clustered || permanent || time.Since(start) > failoverTimeout {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(500 * time.Millisecond):
+		}
+		p.Close()
+		if js, err := p.server.connect(); err == nil { // otherwise the next attempt fails on the closed connection
+			p.js = js
+		}
+	}
+}
+
+func (p *publisher) publishOnce(ctx context.Context, messages []broker.OutgoingMessage) (err error) {
 	acks := make([]jetstream.PubAckFuture, len(messages))
 	for i, m := range messages {
 		// The client's own retries would reorder messages.
@@ -112,7 +166,7 @@ func (p publisher) Publish(ctx context.Context, messages []broker.OutgoingMessag
 		case <-ack.Ok():
 		case err := <-ack.Err():
 			if errors.Is(err, jetstream.ErrNoStreamResponse) {
-				err = fmt.Errorf("%w; check that a stream includes this subject", err)
+				err = fmt.Errorf("%w; check that a stream includes this subject and has a leader", err)
 			}
 			return fmt.Errorf("subject %q: %w", messages[i].Route, err)
 		case <-ctx.Done():

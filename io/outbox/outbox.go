@@ -19,6 +19,8 @@ import (
 
 	"github.com/millrace/millrace/internal/util/plural"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
+	"github.com/millrace/millrace/io/internal/rejects"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 )
 
@@ -101,7 +103,21 @@ func (o *outbox[T]) Open(context.Context, sink.Shard) (sink.Writer[T], error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	return o.codec.Writer(), nil
+	return writer[T]{o.codec.Writer()}, nil
+}
+
+type writer[T any] struct{ *commitbuffer.Writer[T] }
+
+func (w writer[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
+	return rejects.WithRemedy(w.Writer.Write(ctx, v, m))
+}
+
+// CheckElement implements [rejects.Checker]. It also calls the key function, whose panic would block the commit.
+func (o *outbox[T]) CheckElement(ctx context.Context, v T) error {
+	if o.orderingKey != nil {
+		o.orderingKey(v)
+	}
+	return o.codec.Writer().Write(ctx, &v, nil)
 }
 
 // Abort implements [sink.Sink]. It does nothing, because the elements exist only in the committables.

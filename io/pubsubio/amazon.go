@@ -61,7 +61,7 @@ func checkAmazonSize(u *url.URL, m *pubsub.Message) error {
 		limit = 256 << 10
 	}
 	if size := amazonSize(u, m); size > limit {
-		return fmt.Errorf("the message has %d bytes with its attributes and encoding, but %s accepts at most %d; shrink the element or filter it out before the sink", size, urlWithoutQuery(u), limit)
+		return fmt.Errorf("the message has %d bytes with its attributes and encoding, but %s accepts at most %d; shrink the element", size, urlWithoutQuery(u), limit)
 	}
 	return nil
 }

@@ -126,3 +126,14 @@ func TestMQTTSinkContract(t *testing.T) {
 		}
 	}, sinktest.Places(10))
 }
+
+func TestMQTTReadsLargeMessagesThroughASharedSubscription(t *testing.T) {
+	startMosquitto(t, "allow_anonymous true")
+	const filter = "$share/group/s/#"
+	subscribe(t, "job", filter, nil).Disconnect(1000)
+	dir, want := t.TempDir(), []string{strings.Repeat("x", 11_000), strings.Repeat("y", 2<<20), "last"}
+	defer startCopying(t, mqttio.Source(mqttio.Options{Broker: mqttBroker, ClientID: "job", Topics: []string{filter}}), dir)()
+	must(t, write(t.Context(), mqttSink("s/a", false), want))
+	eventually(t, "the messages", func() bool { return slices.Contains(committed(t, dir), "last") })
+	sameElements(t, committed(t, dir), want)
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/io/internal/commitbuffer"
+	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 )
@@ -44,6 +45,7 @@ type Sink[T any] struct {
 	Err         error  // an error in the configuration
 	Route       func(T) (string, error)
 	Marshal     func(T) ([]byte, error)
+	CheckSize   func(route string, bodyBytes int) error // may be nil
 	Connect     func(context.Context) (Publisher, error)
 
 	// published maps the token of each batch in a failed commit to the number of its messages that the broker
@@ -95,13 +97,29 @@ type writer[T any] struct {
 }
 
 func (w *writer[T]) Write(ctx context.Context, v *T, m *model.Meta) (err error) {
-	if w.record.Route, err = w.sink.Route(*v); err != nil {
-		return w.sink.wrapError(err)
-	}
-	if w.record.Data, err = w.sink.Marshal(*v); err != nil {
-		return fmt.Errorf("%s: encoding a message: %w", w.sink.Name, err)
+	if w.record, err = w.sink.encode(*v); err != nil {
+		return rejects.WithRemedy(err)
 	}
 	return w.Writer.Write(ctx, &w.record, m)
+}
+
+// CheckElement implements [rejects.Checker].
+func (s *Sink[T]) CheckElement(_ context.Context, v T) error {
+	_, err := s.encode(v)
+	return err
+}
+
+func (s *Sink[T]) encode(v T) (r record, err error) {
+	if r.Route, err = s.Route(v); err != nil {
+		return r, s.wrapError(err)
+	}
+	if r.Data, err = s.Marshal(v); err != nil {
+		return r, fmt.Errorf("%s: encoding a message: %w", s.Name, err)
+	}
+	if s.CheckSize != nil {
+		err = s.CheckSize(r.Route, len(r.Data))
+	}
+	return r, s.wrapError(err)
 }
 
 // Abort implements [sink.Sink]. It does nothing, because the messages exist only in the committables.

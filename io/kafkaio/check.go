@@ -1,0 +1,48 @@
+package kafkaio
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/transforms"
+)
+
+const (
+	maxBufferedBytes = 64 << 20 // per writer, and therefore also per record
+	// Upper bounds of the encoding's overhead, for a batch of one record and for each header.
+	recordOverheadBytes, headerOverheadBytes = 88, 10
+)
+
+var validTopicName = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
+
+// CheckElement returns the reason why r cannot be written, or nil. It implements rejects.Checker.
+func (s *topicSink) CheckElement(ctx context.Context, r Record) error {
+	out, err := s.toClientRecord(&r, new(model.Meta))
+	if err != nil {
+		return err
+	}
+	if s.Topic == "" && !validTopicName.MatchString(out.Topic) {
+		return fmt.Errorf("kafkaio: invalid topic name %q; use only ASCII letters, digits, '.', '_' and '-'", out.Topic)
+	}
+	size := recordOverheadBytes + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += headerOverheadBytes + len(h.Key) + len(h.Value)
+	}
+	limit := func() int { return min(int(s.checkedLimits.Limit(out.Topic)), maxBufferedBytes) }
+	if size <= 512 || s.checkedLimits.IsCached(out.Topic) && size <= limit() { // the client never applies a limit below 512
+		return nil
+	}
+	// Look the limit up again before a rejection, because an operator may have raised it.
+	cl, err := s.newCheckedClient(ctx)
+	if err != nil {
+		return transforms.NoDeadLetter(err)
+	}
+	defer cl.Close()
+	if s.checkedLimits.Fetch(ctx, cl, out.Topic); size > limit() {
+		return fmt.Errorf("kafkaio: the record has up to %d bytes with its framing, but the limit for topic %s is %d; "+
+			"shrink the record, or raise the topic's max.message.bytes and grant DESCRIBE_CONFIGS on the topic", size, out.Topic, limit())
+	}
+	return nil
+}

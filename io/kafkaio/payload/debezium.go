@@ -86,7 +86,7 @@ func (e *Envelope[T]) decodeJSON(d *jsondecode.Decoder, b []byte) error {
 // Debezium sends a placeholder for a large column that an update did not change (TOAST in PostgreSQL, LOB in Oracle).
 // If the event's Before row does not supply the value, the placeholder stays in the row and a warning is logged once.
 // Replace it yourself or use [DebeziumTable]: a downstream UpsertTable, MergeTable, Table or ExpiringTable fails the job
-// instead of storing the placeholder. Tables are checked only if T is the element or value type of a collection upstream.
+// instead of storing the placeholder. So does [kafkaio.Write] with Upserts. Other sinks write the placeholder.
 func DebeziumRow[T any](f Format[Envelope[T]]) func(context.Context, kafkaio.Record) (model.KV[string, *T], error) {
 	rowcheck.Register(reflect.TypeFor[kafkaio.Record](), reflect.TypeFor[T](), placeholderCheckFor)
 	return debeziumRow(f, false)
@@ -98,6 +98,7 @@ func DebeziumRow[T any](f Format[Envelope[T]]) func(context.Context, kafkaio.Rec
 //	rows := transforms.TryMap(records, payload.DebeziumPartialRow(payload.JSON[payload.Envelope[Article]]()))
 //	articles := payload.DebeziumTable(rows, time.Hour)
 func DebeziumPartialRow[T any](f Format[Envelope[T]]) func(context.Context, kafkaio.Record) (model.KV[string, *T], error) {
+	rowcheck.Register(reflect.TypeFor[kafkaio.Record](), reflect.TypeFor[T](), nil)
 	return debeziumRow(f, true)
 }
 

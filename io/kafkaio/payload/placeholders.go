@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/md5"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -58,6 +59,9 @@ func placeholderColumnsOf(row reflect.Type) (c placeholderColumns) {
 
 // placeholderCheckFor returns a check that rejects rows of type t that contain a placeholder.
 func placeholderCheckFor(t reflect.Type) rowcheck.Func {
+	if t == reflect.TypeFor[rowcheck.Encoded]() {
+		return checkEncodedRow
+	}
 	columns := placeholderColumnsOf(t)
 	return func(row any) error {
 		v, where := reflect.ValueOf(row), "the row"
@@ -68,6 +72,22 @@ func placeholderCheckFor(t reflect.Type) rowcheck.Func {
 		}
 		return fmt.Errorf("%s has Debezium's placeholder %s for an unchanged TOAST or LOB value, which would overwrite the stored value; use payload.DebeziumPartialRow and payload.DebeziumTable instead of DebeziumRow and this table, or replace the placeholder before the table", where, unavailableValuePlaceholder)
 	}
+}
+
+// encodedPlaceholders lists the encodings of a whole column that holds the placeholder: JSON strings, and the
+// length-prefixed strings of Avro and Protobuf.
+var encodedPlaceholders = func() (list [][]byte) {
+	for _, text := range placeholderTexts {
+		list = append(list, fmt.Appendf(nil, "%q", text), append(binary.AppendVarint(nil, int64(len(text))), text...), append(binary.AppendUvarint(nil, uint64(len(text))), text...))
+	}
+	return list
+}()
+
+func checkEncodedRow(row any) error {
+	if slices.ContainsFunc(encodedPlaceholders, func(p []byte) bool { return bytes.Contains(*row.(*rowcheck.Encoded), p) }) {
+		return fmt.Errorf("the record has Debezium's placeholder %s for an unchanged TOAST or LOB value, which would overwrite the key's previous value; use payload.DebeziumPartialRow instead of DebeziumRow, and payload.DebeziumTable unless the topic's readers replace the placeholder", unavailableValuePlaceholder)
+	}
+	return nil
 }
 
 // fillFromStoredRow replaces the placeholders in row with the columns of stored, which may be a nil pointer.

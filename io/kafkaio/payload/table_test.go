@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/io/kafkaio"
@@ -126,6 +127,68 @@ func TestTablesRejectUnreplacedPlaceholders(t *testing.T) {
 			} else if err != nil {
 				t.Error(err)
 			}
+		})
+	}
+}
+
+func TestTablesCheckRowsThatAreConvertedWhileDecoding(t *testing.T) {
+	type row = model.KV[string, *string]
+	decode := payload.DebeziumRow(payload.JSON[payload.Envelope[article]]())
+	for _, replace := range []bool{false, true} {
+		var p model.Pipeline
+		records := transforms.Create(&p, changeOf("u", nil, map[string]any{"body": unavailable}))
+		transforms.UpsertTable(transforms.TryMap(records, func(ctx context.Context, r kafkaio.Record) (row, error) {
+			decoded, err := decode(ctx, r)
+			if err != nil || replace {
+				return row{Key: decoded.Key, Value: new("fetched")}, err
+			}
+			return row{Key: decoded.Key, Value: &decoded.Value.Body}, nil
+		}), time.Hour)
+		ctx, _ := logged(t)
+		if _, err := (direct.Runner{Parallelism: 1}).Run(ctx, &p); !replace {
+			wantError(t, err, "Debezium's placeholder")
+		} else if err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestATopicOfUpsertsRejectsPlaceholders(t *testing.T) {
+	cluster, err := kfake.NewCluster(kfake.SeedTopics(1, "out"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	type post struct{ Body string }
+	format := payload.JSON[payload.Envelope[post]]()
+	type other struct{ Body string }
+	run := func(upserts bool, encode func(model.PCollection[kafkaio.Record]) model.PCollection[kafkaio.Record], body string) error {
+		var p model.Pipeline
+		records := transforms.Create(&p, changeOf("u", nil, map[string]any{"Body": body}))
+		kafkaio.Write(encode(records), kafkaio.WriteOptions{Cluster: kafkaio.Cluster{Brokers: cluster.ListenAddrs()}, Topic: "out", Upserts: upserts})
+		ctx, _ := logged(t)
+		_, err := direct.Runner{Parallelism: 1}.Run(ctx, &p)
+		return err
+	}
+	strict := reencoding(payload.DebeziumRow(format))
+	wantError(t, run(true, strict, unavailable), "Debezium's placeholder", "DebeziumPartialRow")
+	for name, err := range map[string]error{
+		"appends":     run(false, strict, unavailable),
+		"a mention":   run(true, strict, `about "`+unavailable+`"`),
+		"partial":     run(true, reencoding(payload.DebeziumPartialRow(payload.JSON[payload.Envelope[other]]())), unavailable),
+		"not decoded": run(true, func(c model.PCollection[kafkaio.Record]) model.PCollection[kafkaio.Record] { return c }, unavailable),
+	} {
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func reencoding[T any](decode func(context.Context, kafkaio.Record) (model.KV[string, *T], error)) func(model.PCollection[kafkaio.Record]) model.PCollection[kafkaio.Record] {
+	return func(c model.PCollection[kafkaio.Record]) model.PCollection[kafkaio.Record] {
+		return transforms.TryMap(transforms.TryMap(c, decode), func(_ context.Context, row model.KV[string, *T]) (kafkaio.Record, error) {
+			value, err := json.Marshal(row.Value)
+			return kafkaio.Record{Key: []byte(row.Key), Value: value}, err
 		})
 	}
 }

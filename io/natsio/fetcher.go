@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,6 +46,7 @@ type fetcher struct {
 	lastPolledAt        atomic.Pointer[time.Time] // when the last sequence number was requested
 	firstStreamSequence atomic.Uint64             // the stream's first sequence number
 	streamCreatedNanos  atomic.Int64              // the creation time that the server reported at the last verification
+	mirror              atomic.Bool
 	filteredMirror      atomic.Bool
 	connected           atomic.Bool
 	needsWake           atomic.Bool // the reader needs a notification
@@ -190,14 +190,12 @@ func (f *fetcher) sendDelivery(ctx context.Context, d delivery) {
 }
 
 func (f *fetcher) recordStreamInfo(info *jetstream.StreamInfo, polledAt time.Time) {
-	m := info.Config.Mirror
-	f.filteredMirror.Store(m != nil && (isFilter(m.FilterSubject) || slices.ContainsFunc(m.SubjectTransforms, func(t jetstream.SubjectTransformConfig) bool { return isFilter(t.Source) })))
+	f.mirror.Store(info.Config.Mirror != nil)
+	f.filteredMirror.Store(mirrorFilters(info.Config.Mirror) != nil)
 	f.firstStreamSequence.Store(info.State.FirstSeq)
 	f.lastStreamSequence.Store(info.State.LastSeq)
 	f.lastPolledAt.Store(&polledAt)
 }
-
-func isFilter(subject string) bool { return subject != "" && subject != ">" }
 
 // unstableCreationTime matches the server versions that may report a later creation time after a restart, an update of
 // the stream and another restart.
@@ -216,6 +214,9 @@ func predatesCreation(info *jetstream.StreamInfo) bool {
 // verifyStreamHistory checks that the stream was not recreated and has not lost messages that were already read.
 func (f *fetcher) verifyStreamHistory(ctx context.Context, js jetstream.JetStream, info *jetstream.StreamInfo) error {
 	const remedy = "to read it as a new input, rename the transform (model.Name) and restore with -allow-dropped-state"
+	if c := info.Cluster; c != nil && c.Leader == "" && len(c.Replicas) > 0 { // a lagging replica may have answered
+		return errors.New("the stream has no leader; check that a majority of its replicas is running")
+	}
 	sameCreation := info.Created.UnixNano() == f.deliveredPosition.streamCreatedNanos ||
 		unstableCreationTime.MatchString(js.Conn().ConnectedServerVersion()) && predatesCreation(info)
 	sameStream := sameCreation && info.State.LastSeq >= f.deliveredPosition.lastReadSequence
@@ -286,9 +287,14 @@ func (f *fetcher) pollStreamState(ctx context.Context, js jetstream.JetStream, s
 // firstMessageFrom returns the first existing message at or after a sequence number; the result is 0 if there is none. It
 // asks the stream's leader, whereas [jetstream.Stream.GetMsg] may be answered by a lagging replica.
 func (f *fetcher) firstMessageFrom(ctx context.Context, js jetstream.JetStream, from uint64) (sequence uint64, stored time.Time, err error) {
+	return firstMatchFrom(ctx, js, f.stream.Server.apiPrefix()+"STREAM.MSG.GET."+f.stream.Stream, ">", from)
+}
+
+// firstMatchFrom is like firstMessageFrom for the messages that match filter, in the stream with the given API subject.
+func firstMatchFrom(ctx context.Context, js jetstream.JetStream, getSubject, filter string, from uint64) (sequence uint64, stored time.Time, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	reply, err := js.Conn().RequestWithContext(ctx, f.stream.Server.apiPrefix()+"STREAM.MSG.GET."+f.stream.Stream, fmt.Appendf(nil, `{"seq":%d,"next_by_subj":">"}`, from))
+	reply, err := js.Conn().RequestWithContext(ctx, getSubject, fmt.Appendf(nil, `{"seq":%d,"next_by_subj":%q}`, from, filter))
 	var response struct {
 		Error   *jetstream.APIError
 		Message struct {

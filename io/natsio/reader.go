@@ -37,7 +37,7 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 		if !ok {
 			break
 		}
-		if r.advancePosition(d) && r.stream.matchesSubjects(d.msg.Subject) {
+		if r.advancePosition(ctx, d) && r.stream.matchesSubjects(d.msg.Subject) {
 			r.message = message.Message{ID: strconv.FormatUint(d.sequence, 10), Topic: d.msg.Subject, Data: d.msg.Data, Time: time.Unix(0, d.storedAtNanos).UTC()}
 			if headers := d.msg.Header; len(headers) > 0 {
 				r.message.Attributes = make(map[string]string, len(headers))
@@ -89,7 +89,7 @@ func (r *reader) nextDelivery(ctx context.Context, wait bool) (d delivery, ok bo
 }
 
 // advancePosition moves the position past d, and reports whether d is a new message.
-func (r *reader) advancePosition(d delivery) bool {
+func (r *reader) advancePosition(ctx context.Context, d delivery) bool {
 	if d.sequence <= r.pos.lastReadSequence {
 		return false
 	}
@@ -98,14 +98,20 @@ func (r *reader) advancePosition(d delivery) bool {
 		missing--
 	}
 	lost := at.skipMissingSequences(missing)
-	if d.filteredGap {
+	// A new mirror can be empty when the job starts, and then copy an origin that is already trimmed. A first message that
+	// is older than the stream shows that the gap predates the job.
+	predatesJob := r.pos.lastReadSequence == 0 && r.fetcher.mirror.Load() && d.msg != nil && d.storedAtNanos < r.pos.streamCreatedNanos
+	if d.filteredGap || predatesJob {
+		lost = 0
+	}
+	if lost > 0 && !r.stream.SkipRemoved && r.fetcher.filteredMirror.Load() && r.stream.originExplainsGap(ctx, r.pos, missing) {
 		lost = 0
 	}
 	if r.stream.SkipRemoved {
 		r.unloggedSkippedCount += lost
 	} else if lost > 0 && r.fetcher.filteredMirror.Load() {
-		r.err = fmt.Errorf("%w: retention or a purge trimmed this filtered mirror past the job's position, so messages among the sequence numbers %d to %d may be lost; "+
-			"to accept that, set Options.SkipRemoved", source.ErrChanged, r.pos.lastReadSequence+1, missing)
+		r.err = fmt.Errorf("%w: retention or a purge trimmed this filtered mirror past the job's position, so messages among the sequence numbers %d to %d may be lost, "+
+			"and its origin does not rule that out or cannot be read; to accept that, set Options.SkipRemoved", source.ErrChanged, r.pos.lastReadSequence+1, missing)
 		return false
 	} else if lost > 0 {
 		r.err = fmt.Errorf("%w: %s removed before being read, by retention, a purge or a delete (sequence numbers %d to %d are missing); "+

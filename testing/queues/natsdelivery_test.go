@@ -114,3 +114,71 @@ func TestNATSSinkRejectsOversizedMessagesBeforeTheCheckpoint(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestNATSTrimmedFilteredMirror(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		unread []string
+		change func(*natsStream)
+		fails  bool
+	}{
+		{"only read messages are trimmed", []string{"e1"}, func(*natsStream) {}, false},
+		{"an unread message is trimmed", []string{"lost", "e1"}, func(*natsStream) {}, true},
+		{"the origin has deleted it too", []string{"lost", "e1"}, func(s *natsStream) { s.delete(4) }, true},
+		{"the origin is purged too", []string{"lost", "e1"}, func(s *natsStream) { must(s.t, s.Purge(s.t.Context())) }, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := startNATS(t, jetstream.StreamConfig{})
+			mirror, err := s.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "M", MaxMsgs: 1, Mirror: &jetstream.StreamSource{Name: "S", FilterSubject: "s.a"}})
+			must(t, err)
+			publish := func(bodies ...string) {
+				for _, body := range bodies {
+					s.publish("s.b", "other")
+					s.publish("s.a", body)
+				}
+				eventually(t, "the mirror", func() bool {
+					m, err := mirror.GetLastMsgForSubject(t.Context(), "s.a")
+					return err == nil && string(m.Data) == bodies[len(bodies)-1]
+				})
+			}
+			src := natsio.Source(natsio.Options{Server: natsServer, Stream: "M"})
+			publish("e0")
+			_, at, err := readBacklog(t, src, firstSplit(t, src), 100)
+			must(t, err)
+			publish(c.unread...)
+			c.change(s)
+			got, _, err := readBacklog(t, src, at, 100)
+			if errors.Is(err, source.ErrChanged) != c.fails || !c.fails && !slices.Equal(got, c.unread) {
+				t.Errorf("got %v, %v", got, err)
+			}
+		})
+	}
+}
+
+func TestNATSNewMirrorOfATrimmedStream(t *testing.T) {
+	s := startNATS(t, jetstream.StreamConfig{MaxMsgs: 2})
+	s.publish("s.a", events(0, 5)...)
+	mirror, err := s.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "M", Mirror: &jetstream.StreamSource{Name: "S"}})
+	must(t, err)
+	// This is the first position of a job that starts before the mirror has copied anything.
+	at := source.Split{ID: "stream", Position: fmt.Appendf(nil, "nats 1 %d 0 0 0 0", mirror.CachedInfo().Created.UnixNano())}
+	eventually(t, "the mirror", func() bool { info, err := mirror.Info(t.Context()); return err == nil && info.State.Msgs == 2 })
+	got, _, err := readBacklog(t, natsio.Source(natsio.Options{Server: natsServer, Stream: "M"}), at, 100)
+	must(t, err)
+	sameElements(t, got, events(3, 2))
+}
+
+func TestNATSSourceDoesNotReplyToPublishers(t *testing.T) {
+	s := startNATS(t, jetstream.StreamConfig{})
+	requests, err := s.js.Conn().SubscribeSync("replies")
+	must(t, err)
+	must(t, s.js.Conn().PublishRequest("s.a", "replies", []byte("e0")))
+	_, err = requests.NextMsg(10 * time.Second) // the stream's acknowledgement
+	must(t, err)
+	got, _, err := readBacklog(t, natsSource(), firstSplit(t, natsSource()), 100)
+	must(t, err)
+	sameElements(t, got, events(0, 1))
+	if m, err := requests.NextMsg(200 * time.Millisecond); err == nil {
+		t.Errorf("the publisher received %q", m.Data)
+	}
+}

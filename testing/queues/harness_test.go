@@ -47,6 +47,8 @@ func TestMain(m *testing.M) {
 		os.Exit(m.Run())
 	case "nats-server":
 		serveNATS(dir)
+	case "nats-node":
+		serveNATSNode(dir)
 	default:
 		_, err := millrace.Run(context.Background(), copying(sources[role](), dir), jobOptions(dir))
 		fmt.Fprintln(os.Stderr, "the job ended:", err)

@@ -20,7 +20,7 @@ type DeadLetter[T any] struct {
 }
 
 // DeadLetters collects the elements for which a function fails, so that the job continues without them. [TryMap],
-// [Async] and [AsyncBatches] accept it. Declare one per transform, pass its To as an option, and then read its
+// [Async] and [AsyncBatches] accept it, as does message.Write for the elements that a sink rejects. Declare one per transform, pass its To as an option, and then read its
 // Collection:
 //
 //	var bad transforms.DeadLetters[string]
@@ -76,7 +76,7 @@ type deadLetterRequest struct {
 // [model.Request].
 func (r deadLetterRequest) Refuse(p *model.Pipeline) error {
 	r.attach(p, nil)
-	return errors.New("this transform does not accept transforms.DeadLetters; pass the option to TryMap, Async or AsyncBatches")
+	return errors.New("this transform does not accept transforms.DeadLetters; pass the option to TryMap, Async, AsyncBatches or message.Write")
 }
 
 // attach binds the DeadLetters to transform n, unless the DeadLetters is already bound.

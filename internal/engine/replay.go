@@ -215,8 +215,9 @@ func (t *Task) RepeatCalls() error {
 
 // A Correction is a row to add to a consumer, or to retract from it. Row points to the element.
 type Correction struct {
-	Meta model.Meta
-	Row  any
+	Meta   model.Meta
+	Row    any
+	Origin int // the row's origin key group, if the tap keeps it
 }
 
 // Correct passes corrections to a tapped input as one atomic update with the given event time. The tap does not observe
@@ -231,8 +232,10 @@ func (t *Task) Correct(tap *Tap, at model.Timestamp, rows []Correction) (fed boo
 		next := untypedEmit(t.taps[i].next)
 		t.beginUpdate(at)
 		for j := 0; j < len(rows) && t.err == nil; j++ {
+			t.setOriginKeyGroup(rows[j].Origin)
 			next(&rows[j].Meta, rows[j].Row)
 		}
+		t.clearOriginKeyGroup()
 		t.endUpdate()
 	}()
 	return true, t.err

@@ -20,6 +20,9 @@ type Tap struct {
 	Timed bool
 	// KeepsRows is set if the tap records the rows themselves, in addition to their digest.
 	KeepsRows bool
+	// KeepsOrigin is set if each record ends with the row's origin key group, as a uvarint. A correction that may have to
+	// wait for a side input needs it, so that a later change to its row cannot overtake it; see origin.go.
+	KeepsOrigin bool
 
 	appendKey func(dst []byte, row any) []byte // nil if the rows have no key
 	// accumulator, if set, encodes a row's contribution to an aggregation, which then counts as part of the row. Such an
@@ -71,7 +74,7 @@ func (t *Tap) AppendRecord(dst []byte, row any) ([]byte, error) {
 	return t.Coder.Append(dst, row)
 }
 
-// SplitRecord returns the key and the encoded row of a record. The key is empty if the rows have no key.
+// SplitRecord returns the key of a record, and the encoded row followed by its origin, if any. The key is empty if the rows have no key.
 func SplitRecord(record []byte) (key, row []byte) {
 	end := min(len(record), keyLengthBytes+int(binary.BigEndian.Uint32(record)))
 	return record[keyLengthBytes:end], record[end:]
@@ -139,6 +142,10 @@ func (p *tapProbe) observe(m *model.Meta, row any) {
 	if m.Pane.Retraction {
 		count.N = -1
 	}
+	origin := p.task.originKeyGroup()
+	if p.Tap.KeepsOrigin {
+		p.scratch = binary.AppendUvarint(p.scratch, uint64(origin))
+	}
 	var hash uint64
 	if p.Tap.KeepsRows {
 		hash = p.Rows.Add(p.scratch, count)
@@ -155,7 +162,7 @@ func (p *tapProbe) observe(m *model.Meta, row any) {
 	}
 	hash *= uint64(count.N)
 	p.Digest.Rows += count.N
-	if p.Digest.Sum += hash; p.task.originKeyGroup() == SampledKeyGroup {
+	if p.Digest.Sum += hash; origin == SampledKeyGroup {
 		p.Digest.Sample += hash
 	}
 }

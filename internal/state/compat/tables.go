@@ -82,6 +82,7 @@ func (in *Input) addPath(edge model.Consumer, tapped bool) {
 	c := inputOf(edge)
 	if !tapped && holdsTableRows(c) && (isGlobal(c) || !in.Mirror) { // a ledger does not store windows
 		if tap := engine.NewTap(edge, !isGlobal(c), in.Mirror); tap != nil {
+			tap.KeepsOrigin = in.Mirror && engine.IsSideInputLookupOnly(in.Node)
 			in.Taps, tapped = append(in.Taps, tap), true
 		}
 	}

@@ -3,6 +3,7 @@ package rebuild
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"reflect"
 	"slices"
@@ -223,17 +224,19 @@ func (c *corrector) send(tap *engine.Tap, update []difference) error {
 	for _, d := range update {
 		row := reflect.New(tap.Coder.Type()).Interface()
 		_, encoded := engine.SplitRecord(d.record)
-		if _, err := tap.Coder.Decode(encoded, row); err != nil {
+		rest, err := tap.Coder.Decode(encoded, row)
+		if err != nil {
 			return err
 		}
+		origin, _ := binary.Uvarint(rest)
 		meta := model.Meta{Timestamp: at, Window: model.GlobalWindow, Pane: model.Pane{NonSpeculativeIndex: -1, Timing: model.Early, First: true}}
 		if d.N < 0 {
 			if meta.Timestamp, meta.Pane.Retraction = d.At, true; len(keyOf(d.record)) == 0 && c.isGlobal() {
 				c.earliest = max(c.earliest, d.At) // any later insert may have the key of this row, and must replace its deletion
 			}
-			retractions = append(retractions, slices.Repeat([]engine.Correction{{Meta: meta, Row: row}}, int(-d.N))...)
+			retractions = append(retractions, slices.Repeat([]engine.Correction{{Meta: meta, Row: row, Origin: int(origin)}}, int(-d.N))...)
 		} else {
-			inserts = append(inserts, slices.Repeat([]engine.Correction{{Meta: meta, Row: row}}, int(max(d.N, 1)))...)
+			inserts = append(inserts, slices.Repeat([]engine.Correction{{Meta: meta, Row: row, Origin: int(origin)}}, int(max(d.N, 1)))...)
 		}
 		sent.Add(d.record, engine.RowCount{N: d.N, At: meta.Timestamp})
 	}

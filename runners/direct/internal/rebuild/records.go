@@ -158,12 +158,13 @@ func (r *Records) migrate(tap *engine.Tap) (err error) {
 	}
 	rec, row := r.newRecord(tap), reflect.New(tap.Coder.Type()).Interface()
 	r.byTap[tap] = rec
-	var converted []byte
+	var converted, origin []byte
 	c := old.ledger.open(r.store)
 	for err == nil && c.next() {
 		_, encoded := engine.SplitRecord(c.record)
-		if _, err = migration.Decode(encoded, row); err == nil {
+		if origin, err = migration.Decode(encoded, row); err == nil {
 			converted, err = tap.AppendRecord(converted[:0], row)
+			converted = append(converted, origin...)
 		}
 		if err != nil {
 			break

@@ -163,6 +163,8 @@ var nonConstructionErrors = map[string]string{
 	"io/csvio.timeLayout.append":                           "of a row to write",
 	"io/csvio.timeLayout.interpretInZone":                  "of a cell",
 	"io/kafkaio/payload.schemaProjection.projectNode":      "of a record",
+	"io/kafkaio/payload.checkEncodedRow":                   "of a record",
+	"io/natsio.payloadLimit.compare":                       "of a message",
 	"io/logs.formatError":                                  "of a line",
 	"io/internal/filesource.File.reopen":                   "of a file",
 	"io/internal/filesource.Text.detectFormat":             "of a file",

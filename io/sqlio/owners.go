@@ -5,7 +5,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"hash/maphash"
+	"hash/fnv"
 	"reflect"
 	"slices"
 	"strings"
@@ -15,10 +15,9 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-var hashSeed = maphash.MakeSeed()
-
 // keyOwners records which element was last written to each recent key, so that an element that leaves a key does not
 // delete its successor. Comparing the stored row with the old row would not suffice: rounding or an upgrade changes it.
+// A [takeover] is the durable form, for the keys that need one.
 type keyOwners struct {
 	mu            sync.Mutex
 	recent, older map[string]keyOwner // each has at most as many keys as a transaction has rows
@@ -29,16 +28,20 @@ type keyOwner struct {
 	tx      weak.Pointer[sql.Tx]
 }
 
-// identify returns a hash of the key of a *model.KV, or else of the whole element.
+// A keyed is a *model.KV.
+type keyed interface{ AnyKey() any }
+
+// identify returns a hash of the key of a *model.KV, or else of the whole element. Takeovers store it.
 func identify(element any) uint64 {
-	if kv, ok := element.(interface{ AnyKey() any }); ok {
-		return maphash.String(hashSeed, fmt.Sprintf("%#v", kv.AnyKey()))
-	}
 	var encoded []byte
-	if c, err := coder.ForType(reflect.TypeOf(element).Elem()); err == nil { // the sink reports encoding errors
+	if kv, ok := element.(keyed); ok {
+		encoded = fmt.Appendf(nil, "%#v", kv.AnyKey())
+	} else if c, err := coder.ForType(reflect.TypeOf(element).Elem()); err == nil { // the sink reports encoding errors
 		encoded, _ = c.Append(nil, element)
 	}
-	return maphash.Bytes(hashSeed, encoded)
+	h := fnv.New64a()
+	h.Write(encoded)
+	return h.Sum64()
 }
 
 // apply applies a change, given pointers to its old and new rows and elements, which are nil if it has none.
@@ -49,8 +52,13 @@ func (o *keyOwners) apply(ctx context.Context, b *upsertBatch, oldRow, newRow, o
 		return o.release(ctx, b, oldRow, oldElement, "")
 	}
 	key, err := b.keyOf(newRow)
+	arrives := true
 	if err == nil && oldRow != nil {
-		err = o.release(ctx, b, oldRow, oldElement, key)
+		oldKey, _ := b.keyOf(oldRow) // release reports the error
+		arrives, err = oldKey != key, o.release(ctx, b, oldRow, oldElement, key)
+	}
+	if err == nil && arrives && b.bufferedKeys[key] { // recordTakeovers looks for the displaced row in the table
+		err = b.flush(ctx)
 	}
 	if err != nil {
 		return err
@@ -58,8 +66,12 @@ func (o *keyOwners) apply(ctx context.Context, b *upsertBatch, oldRow, newRow, o
 	if o.recent == nil || len(o.recent) >= maxTransactionRows {
 		o.recent, o.older = map[string]keyOwner{}, o.recent
 	}
-	o.recent[key] = keyOwner{identify(newElement), weak.Make(b.tx)}
-	return b.upsert(ctx, newRow)
+	owner := identify(newElement)
+	o.recent[key] = keyOwner{owner, weak.Make(b.tx)}
+	if err = b.upsert(ctx, newRow); err == nil && hasTokenTable(ctx) {
+		b.writes = append(b.writes, keyWrite{b.takeoverToken(key, newElement), owner, newRow, newElement, arrives})
+	}
+	return err
 }
 
 // release deletes an element's old row, unless the element keeps its key or another element now owns that key.
@@ -71,13 +83,17 @@ func (o *keyOwners) release(ctx context.Context, b *upsertBatch, row, element an
 	if err := b.flush(ctx); err != nil {
 		return err
 	}
-	p, where := statementArgs{dialect: b.dialect}, " FROM "+b.fromClause+" WHERE 1 = 1"
-	_, identifiable := element.(interface{ AnyKey() any }) // the old row of a CDC source may have only its key
+	p := statementArgs{dialect: b.dialect}
+	where := " FROM " + b.fromClause + " WHERE " + b.keyCondition(&p, row)
+	_, identifiable := element.(keyed) // the old row of a CDC source may have only its key
 	for i, f := range b.fields {
-		if slices.Contains(b.keyFieldIndexes, i) {
-			where += " AND " + b.quotedFieldColumns[i] + " = " + p.bind(b.fieldValue(row, i))
-		} else if !reflect.ValueOf(row).Elem().FieldByIndex(f.index).IsZero() {
+		if !slices.Contains(b.keyFieldIndexes, i) && !reflect.ValueOf(row).Elem().FieldByIndex(f.index).IsZero() {
 			identifiable = true
+		}
+	}
+	if hasTokenTable(ctx) {
+		if displaced, err := b.leaveTakeover(ctx, key, element, identifiable); displaced || err != nil {
+			return err
 		}
 	}
 	if owner := cmp.Or(o.recent[key], o.older[key]); identifiable && owner != (keyOwner{}) && owner.element != identify(element) {
@@ -89,4 +105,13 @@ func (o *keyOwners) release(ctx context.Context, b *upsertBatch, row, element an
 	}
 	_, err = b.tx.ExecContext(ctx, "DELETE"+where, p.args...)
 	return err
+}
+
+// keyCondition returns an SQL condition that selects the key of a row.
+func (b *upsertBatch) keyCondition(p *statementArgs, row any) string {
+	var terms []string
+	for _, i := range b.keyFieldIndexes {
+		terms = append(terms, b.quotedFieldColumns[i]+" = "+p.bind(b.fieldValue(row, i)))
+	}
+	return strings.Join(terms, " AND ")
 }

@@ -97,9 +97,9 @@ func markCommitted(ctx context.Context, tx *sql.Tx, name, token string, now time
 	return insertCommitToken(ctx, tx, name, token, formatSortableTime(now))
 }
 
-// removeOldCommitTokens deletes the sink's commit tokens that were recorded before the given time.
+// removeOldCommitTokens deletes the sink's commit tokens, and all takeovers, that were recorded before the given time.
 func removeOldCommitTokens(ctx context.Context, tx *sql.Tx, name string, before time.Time) error {
-	if _, err := tx.ExecContext(ctx, "DELETE FROM millrace_commits WHERE sink = '"+name+"' AND committed_at < '"+formatSortableTime(before)+"'"); err != nil {
+	if _, err := tx.ExecContext(ctx, "DELETE FROM millrace_commits WHERE (sink = '"+name+"' OR sink LIKE '"+takeoverPrefix+"%') AND committed_at < '"+formatSortableTime(before)+"'"); err != nil {
 		return fmt.Errorf("removing old commit tokens from the table millrace_commits: %w", err)
 	}
 	return nil

@@ -143,7 +143,7 @@ func (d *database[T]) writeBatchChunk(ctx context.Context, tx *sql.Tx, p batchCh
 				return err
 			}
 		}
-		err := commitbuffer.CallWithRecover("the function that writes rows", func() error { return d.apply(ctx, tx, rows) })
+		err := commitbuffer.CallWithRecover("the function that writes rows", func() error { return d.apply(withTokenTable(ctx), tx, rows) })
 		d.traits.Load().commitIfIrreversible(ctx, tx)
 		if err == nil {
 			err = d.verifyTransaction(ctx, tx, p.token)

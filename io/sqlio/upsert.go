@@ -37,8 +37,9 @@ func Upsert[T any](table string, key ...string) Apply[T] {
 // UpsertChanges is like [Upsert] for the output of [transforms.Changes], and also applies deletions. Its function
 // argument converts each changed value to a table row. An update that changes the key columns deletes the old row.
 //
-// A deletion is skipped if another row has since been written to its key, but a restart forgets such rows. If keys pass
-// between rows, make the database key the key of a model.KV upstream of Changes, which keeps them in state.
+// Rows may exchange their keys: a deletion is skipped if another row has since been written to its key, also after a
+// restart. An overwritten row is not restored when its successor leaves. If keys pass between rows in quick succession,
+// make the database key the key of a model.KV upstream of Changes, which keeps all rows of a key in state.
 func UpsertChanges[T, R any](table string, row func(T) R, key ...string) Apply[transforms.Change[T]] {
 	if row == nil {
 		return nil // the sink reports a construction error
@@ -178,6 +179,7 @@ type upsertBatch struct {
 	params       statementArgs
 	tuples       []string
 	bufferedKeys map[string]bool // keys of the buffered rows
+	writes       []keyWrite      // the buffered rows of UpsertChanges
 }
 
 func (b *upsertBatch) fieldValue(row any, field int) any {
@@ -198,19 +200,25 @@ func (b *upsertBatch) fieldValue(row any, field int) any {
 	return v.Interface()
 }
 
+// comparableValue returns the value of a field without pointers and time zones.
+func (b *upsertBatch) comparableValue(row any, field int) any {
+	v, err := driver.DefaultParameterConverter.ConvertValue(b.fieldValue(row, field))
+	if err != nil { // use the raw value, whose type the driver itself may support
+		v = b.fieldValue(row, field)
+	}
+	if t, ok := v.(time.Time); ok {
+		return t.UnixMicro()
+	}
+	return v
+}
+
 // keyOf returns a text that identifies the key of a row.
 func (b *upsertBatch) keyOf(row any) (string, error) {
 	var text []byte
 	for _, i := range b.keyFieldIndexes {
-		v, err := driver.DefaultParameterConverter.ConvertValue(b.fieldValue(row, i))
-		if err != nil { // use the raw value, whose type the driver itself may support
-			v = b.fieldValue(row, i)
-		}
-		switch t := v.(type) {
-		case nil:
+		v := b.comparableValue(row, i)
+		if v == nil {
 			return "", fmt.Errorf("the key field %s is NULL, which matches no row; filter such rows upstream of the sink", b.fields[i].name)
-		case time.Time:
-			v = t.UnixMicro()
 		}
 		text = fmt.Appendf(text, "%#v,", v)
 	}
@@ -238,9 +246,12 @@ func (b *upsertBatch) flush(ctx context.Context) error {
 	if len(b.tuples) == 0 {
 		return nil
 	}
+	if err := b.recordTakeovers(ctx); err != nil {
+		return err
+	}
 	statement := "INSERT INTO " + b.fromClause + " (" + strings.Join(b.quotedFieldColumns, ", ") + ")" + b.overriding + " VALUES " + strings.Join(b.tuples, ", ") + b.onConflict
 	_, err := b.tx.ExecContext(ctx, statement, b.params.args...)
-	b.params.args, b.tuples = nil, nil
+	b.params.args, b.tuples, b.writes = nil, nil, nil
 	clear(b.bufferedKeys)
 	if err != nil && b.dialect == mysql && strings.Contains(strings.NewReplacer("(", "", ")", "").Replace(err.Error()), "~0 + ") { // the guard in onConflict
 		return errors.New("a row conflicts with the row of another key in a unique index that differs from the key; use the columns of that index as the key, drop the index, or correct the stored row")

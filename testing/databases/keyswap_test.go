@@ -148,3 +148,92 @@ func TestRekeyedRowsExchangeKeysAcrossRestarts(t *testing.T) {
 	check(t, err)
 	wantPrices(t, db, "a 2 none", "b 1 none")
 }
+
+// runJob writes the changes with a new sink and a new function, which know nothing of earlier jobs.
+func runJob[T, R any](t *testing.T, db testDatabase, row func(T) R, changes ...transforms.Change[T]) {
+	t.Helper()
+	var p model.Pipeline
+	sqlio.Write(transforms.Create(&p, changes...), db.DB, "prices", sqlio.UpsertChanges("prices", row, "product"), sqlio.WriteOptions{})
+	_, err := direct.Runner{Parallelism: 1}.Run(t.Context(), &p)
+	check(t, err)
+}
+
+func TestRowsExchangeKeysAcrossRestarts(t *testing.T) {
+	type row = model.KV[int, price]
+	at := func(id int, product string, cents int64) row { return model.KVOf(id, price{product, cents}) }
+	var none row
+	everyDialect(t, func(t *testing.T, db testDatabase) {
+		db.exec(t, createPrices)
+		for name, c := range map[string]struct {
+			changes [][2]row // old and new
+			want    []string
+			needsID bool
+		}{
+			"exchange":        {changes: [][2]row{{at(1, "a", 1), at(1, "b", 1)}, {at(2, "b", 2), at(2, "a", 2)}}, want: []string{"a 2 none", "b 1 none"}},
+			"takeover":        {changes: [][2]row{{none, at(3, "a", 3)}, {at(1, "a", 1), none}}, want: []string{"a 3 none", "b 2 none"}},
+			"updated between": {changes: [][2]row{{none, at(3, "a", 3)}, {at(3, "a", 3), at(3, "a", 4)}, {at(1, "a", 1), none}}, want: []string{"a 4 none", "b 2 none"}},
+			"two displaced":   {changes: [][2]row{{none, at(3, "c", 3)}, {none, at(4, "c", 4)}, {none, at(5, "c", 5)}, {at(3, "c", 3), none}, {at(4, "c", 4), none}}, want: []string{"a 1 none", "b 2 none", "c 5 none"}},
+			"both leave":      {changes: [][2]row{{none, at(3, "a", 3)}, {at(1, "a", 1), none}, {at(3, "a", 3), none}}, want: []string{"b 2 none"}},
+			"filled before":   {changes: [][2]row{{none, at(1, "a", 7)}, {at(1, "a", 7), at(1, "a", 8)}, {at(1, "a", 8), none}}, want: []string{"b 2 none"}},
+			"drifted":         {changes: [][2]row{{none, at(3, "a", 3)}, {at(1, "a", 9), none}, {at(2, "b", 9), none}}, want: []string{"a 3 none"}},
+			"equal rows":      {changes: [][2]row{{none, at(3, "a", 1)}, {at(1, "a", 1), none}}, want: []string{"a 1 none", "b 2 none"}, needsID: true},
+		} {
+			var keyed []transforms.Change[row]
+			var plain []transforms.Change[price]
+			for _, pair := range c.changes {
+				kind := transforms.Update
+				if pair[0] == none {
+					kind = transforms.Insert
+				} else if pair[1] == none {
+					kind = transforms.Delete
+				}
+				keyed = append(keyed, transforms.Change[row]{Kind: kind, Old: pair[0], New: pair[1]})
+				plain = append(plain, transforms.Change[price]{Kind: kind, Old: pair[0].Value, New: pair[1].Value})
+			}
+			t.Run(name, func(t *testing.T) {
+				for perJob := 1; perJob < len(keyed); perJob++ {
+					reset := []string{"DELETE FROM prices", "INSERT INTO prices (product, cents) VALUES ('a', 1), ('b', 2)", "DROP TABLE IF EXISTS millrace_commits"}
+					db.exec(t, reset...)
+					for changes := range slices.Chunk(keyed, perJob) {
+						runJob(t, db, func(r row) price { return r.Value }, changes...)
+					}
+					wantPrices(t, db, c.want...)
+					if c.needsID {
+						continue
+					}
+					db.exec(t, reset...)
+					for changes := range slices.Chunk(plain, perJob) {
+						runJob(t, db, func(p price) price { return p }, changes...)
+					}
+					wantPrices(t, db, c.want...)
+				}
+			})
+		}
+	})
+}
+
+func TestOnlyUnfinishedExchangesAreRecorded(t *testing.T) {
+	type row = model.KV[string, int64]
+	type change = transforms.Change[row]
+	everyDialect(t, func(t *testing.T, db testDatabase) {
+		db.exec(t, createPrices)
+		write := func(want string, changes ...change) {
+			t.Helper()
+			runJob(t, db, func(r row) price { return price{r.Key, r.Value} }, changes...)
+			if got, err := texts(db.DB, "SELECT COUNT(*) FROM millrace_commits WHERE sink <> 'prices'"); err != nil || got[0] != want {
+				t.Errorf("got %v records, %v, want %s", got, err, want)
+			}
+		}
+		var all []change
+		for i := range 700 {
+			all = append(all, change{Kind: transforms.Insert, New: model.KVOf(fmt.Sprint(i), int64(i))})
+		}
+		write("0", all...)
+		write("0", all...) // as after a new snapshot
+		db.exec(t, "UPDATE prices SET cents = -1 WHERE cents IN (5, 650)")
+		write("2", all...)
+		write("1", change{Kind: transforms.Delete, Old: all[5].New})
+		db.exec(t, "UPDATE millrace_commits SET committed_at = '2000-01-01T00:00:00Z'")
+		write("0", all[5])
+	})
+}

@@ -1,0 +1,191 @@
+package sqlio
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A takeover records that an element overwrote the row of a key, so that the displaced element's departure does not
+// delete the new row, even after a restart. It is a row of the token table, which the sink can already write, and it
+// commits with the rows. A displaced row that came from another job never departs, so a takeover expires like a token.
+type takeover struct {
+	owner     uint64 // see identify
+	displaced int    // number of elements that have yet to leave the key; 0 if there is no takeover
+}
+
+// A takeover is stored in the column sink. No sink's name has a colon.
+const (
+	takeoverPrefix = "takeover:"
+	takeoverFormat = takeoverPrefix + "%x:%d"
+)
+
+// keysPerLookup limits the conditions of a query, which the database evaluates for each row that it finds.
+const keysPerLookup = 100
+
+type tokenTableKey struct{}
+
+// withTokenTable marks the context of an Apply that a sink calls. Other callers may have no token table.
+func withTokenTable(ctx context.Context) context.Context {
+	return context.WithValue(ctx, tokenTableKey{}, true)
+}
+
+func hasTokenTable(ctx context.Context) bool { return ctx.Value(tokenTableKey{}) != nil }
+
+// A keyWrite is a buffered row of UpsertChanges.
+type keyWrite struct {
+	token        string
+	owner        uint64
+	row, element any
+	arrives      bool // the element is new, or had another key
+}
+
+// takeoverToken returns the primary key of a key's takeover. It depends on the type that identify hashes, because an
+// owner is not recognized once that type has changed.
+func (b *upsertBatch) takeoverToken(key string, element any) string {
+	t := reflect.TypeOf(element).Elem()
+	if kv, ok := element.(keyed); ok && kv.AnyKey() != nil {
+		t = reflect.TypeOf(kv.AnyKey())
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %#v %s", b.fromClause, reflect.Zero(t), key))
+	return fmt.Sprintf("key:%x", sum[:16])
+}
+
+// recordTakeovers is called before the buffered rows are written.
+func (b *upsertBatch) recordTakeovers(ctx context.Context) error {
+	var tokens []string
+	var arrivals []keyWrite
+	for _, w := range b.writes {
+		if tokens = append(tokens, w.token); w.arrives {
+			arrivals = append(arrivals, w)
+		}
+	}
+	takeovers, err := b.loadTakeovers(ctx, tokens)
+	if err != nil {
+		return err
+	}
+	for chunk := range slices.Chunk(arrivals, keysPerLookup) {
+		if err := b.countDisplaced(ctx, chunk, takeovers); err != nil {
+			return fmt.Errorf("looking up the keys of new rows: %w", err)
+		}
+	}
+	for _, w := range b.writes {
+		if t, ok := takeovers[w.token]; ok {
+			takeovers[w.token] = takeover{w.owner, t.displaced}
+		}
+	}
+	return b.storeTakeovers(ctx, takeovers)
+}
+
+// countDisplaced adds the stored rows that the arrivals will overwrite to takeovers. The database matches the keys,
+// because it may round or fold them.
+func (b *upsertBatch) countDisplaced(ctx context.Context, arrivals []keyWrite, takeovers map[string]takeover) error {
+	p := statementArgs{dialect: b.dialect}
+	var cases, conditions []string
+	for i, w := range arrivals {
+		cases = append(cases, fmt.Sprintf("WHEN %s THEN %d", b.keyCondition(&p, w.row), i))
+	}
+	for _, w := range arrivals {
+		conditions = append(conditions, b.keyCondition(&p, w.row))
+	}
+	rows, err := b.tx.QueryContext(ctx, "SELECT CASE "+strings.Join(cases, " ")+" END, "+strings.Join(b.quotedFieldColumns, ", ")+
+		" FROM "+b.fromClause+" WHERE "+strings.Join(conditions, " OR "), p.args...)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		i, stored := 0, reflect.New(reflect.TypeOf(arrivals[0].row).Elem()).Interface()
+		err := rows.Scan(append([]any{&i}, b.scanDestinations(stored)...)...) // sets i even if a field is not scannable
+		if w := arrivals[i]; err != nil || !b.repeats(w, stored) {
+			takeovers[w.token] = takeover{displaced: takeovers[w.token].displaced + 1}
+		}
+	}
+	return rows.Err()
+}
+
+// repeats reports whether w writes a stored element again, as a new snapshot does for a whole table. An equal row may
+// belong to another model.KV, unless the key of the KV is the database key.
+func (b *upsertBatch) repeats(w keyWrite, stored any) bool {
+	var key []string
+	for i := range b.fields {
+		if !reflect.DeepEqual(b.comparableValue(w.row, i), b.comparableValue(stored, i)) {
+			return false
+		}
+		if slices.Contains(b.keyFieldIndexes, i) {
+			key = append(key, fmt.Sprint(b.fieldValue(w.row, i)))
+		}
+	}
+	kv, ok := w.element.(keyed)
+	return !ok || strings.Trim(fmt.Sprint(kv.AnyKey()), "{}") == strings.Join(key, " ")
+}
+
+// leaveTakeover records that an element has left a key, and reports whether the key's row belongs to another element.
+func (b *upsertBatch) leaveTakeover(ctx context.Context, key string, element any, identifiable bool) (displaced bool, err error) {
+	token := b.takeoverToken(key, element)
+	takeovers, err := b.loadTakeovers(ctx, []string{token})
+	t, ok := takeovers[token]
+	if err != nil || !ok {
+		return false, err
+	}
+	if displaced = identifiable && t.owner != identify(element); displaced {
+		t.displaced--
+	} else {
+		t.displaced = 0
+	}
+	return displaced, b.storeTakeovers(ctx, map[string]takeover{token: t})
+}
+
+func whereTokenIn(tokens []string) string {
+	return " FROM millrace_commits WHERE token IN ('" + strings.Join(tokens, "', '") + "')"
+}
+
+func (b *upsertBatch) loadTakeovers(ctx context.Context, tokens []string) (map[string]takeover, error) {
+	if len(tokens) == 0 {
+		return nil, nil
+	}
+	rows, err := b.tx.QueryContext(ctx, "SELECT token, sink"+whereTokenIn(tokens))
+	if err != nil {
+		return nil, fmt.Errorf("looking up overwritten keys in the table millrace_commits: %w", err)
+	}
+	defer rows.Close()
+	takeovers := map[string]takeover{}
+	for rows.Next() {
+		var token, text string
+		var t takeover
+		if err = rows.Scan(&token, &text); err == nil {
+			_, err = fmt.Sscanf(text, takeoverFormat, &t.owner, &t.displaced)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("reading token %s of the table millrace_commits: %w; delete that row", token, err)
+		}
+		takeovers[token] = t
+	}
+	return takeovers, rows.Err()
+}
+
+// storeTakeovers deletes and reinserts the rows, because the sink may lack the UPDATE privilege.
+func (b *upsertBatch) storeTakeovers(ctx context.Context, takeovers map[string]takeover) error {
+	if len(takeovers) == 0 {
+		return nil
+	}
+	var tuples []string
+	for token, t := range takeovers {
+		if t.displaced > 0 {
+			tuples = append(tuples, fmt.Sprintf("('%s', '"+takeoverFormat+"', '%s')", token, t.owner, t.displaced, formatSortableTime(time.Now())))
+		}
+	}
+	_, err := b.tx.ExecContext(ctx, "DELETE"+whereTokenIn(slices.Collect(maps.Keys(takeovers))))
+	if err == nil && len(tuples) > 0 {
+		_, err = b.tx.ExecContext(ctx, "INSERT INTO millrace_commits (token, sink, committed_at) VALUES "+strings.Join(tuples, ", "))
+	}
+	if err != nil {
+		return fmt.Errorf("recording overwritten keys in the table millrace_commits: %w", err)
+	}
+	return nil
+}

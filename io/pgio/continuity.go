@@ -22,6 +22,8 @@ type catalogVersion struct {
 	// its schema or partitioned parent. The table was always included if one of them has lasted.
 	Memberships []string `json:"memberships"`
 	File        string   `json:"file"` // the table's file node
+	// Columns has the version of each column that a field reads. It is nil in older positions.
+	Columns map[string]columnVersion `json:"columns,omitempty"`
 }
 
 // catalogVersionQuery finds memberships in pg_depend, because the catalogs of publications differ between versions. An
@@ -36,7 +38,8 @@ const catalogVersionQuery = `WITH family AS (SELECT $2::oid AS id UNION SELECT r
 		FROM links JOIN pg_depend d ON d.refclassid = class AND d.refobjid = id AND d.refobjsubid = 0
 		JOIN pg_depend m ON m.classid = d.classid AND m.objid = d.objid
 		WHERE m.refclassid = 'pg_publication'::regclass AND m.refobjid = p.oid)),
-		relfilenode, c.oid::regclass, relpersistence, to_regclass($3)::oid <> c.oid, ` + hasChildren + `
+		relfilenode, c.oid::regclass, relpersistence, to_regclass($3)::oid <> c.oid, ` + hasChildren + `, pubviaroot AND relispartition,
+		EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indimmediate)
 	FROM pg_publication p, pg_class c WHERE pubname = $1 AND c.oid = $2`
 
 // checkCatalog verifies that the server has published every change of the table since p.Catalog was recorded, and
@@ -54,15 +57,20 @@ func (c *capture) checkCatalog(ctx context.Context, db conn, t *table, p *positi
 		return changesLost("the table was recreated or replaced by another table with its name")
 	case r[6] != "p":
 		return changesLost("the table is unlogged; run ALTER TABLE %s SET LOGGED", r[5])
+	case r[10] == "t":
+		return changesLost("the primary key has become deferrable, so two rows may share a key; replace it with one that is not deferrable")
 	}
 	if err := c.checkChildren(r[8]); err != nil {
 		return err
 	}
-	old, now := p.Catalog, &catalogVersion{c.Publication, r[0], r[1], r[2], strings.Fields(r[3]), r[4]}
-	if old == nil || old.Xmin != now.Xmin || !slices.Equal(old.Memberships, now.Memberships) {
+	old, now := p.Catalog, &catalogVersion{c.Publication, r[0], r[1], r[2], strings.Fields(r[3]), r[4], nil}
+	if mayUseRoot := r[9] == "t"; mayUseRoot || old == nil || old.Xmin != now.Xmin || !slices.Equal(old.Memberships, now.Memberships) {
 		if err := c.checkPublication(ctx, db, t); err != nil {
 			return err
 		}
+	}
+	if now.Columns, err = c.checkColumns(ctx, db, *p); err != nil {
+		return err
 	}
 	if old == nil || old.Publication != now.Publication && old.OID != now.OID { // Options.Publication has changed
 		p.Catalog = now

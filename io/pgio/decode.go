@@ -148,7 +148,7 @@ func (d *decoder[T]) decode(values [][]byte, omitted []bool) (row T, missing []s
 		} else if err := t.plan.Scan(values[t.index], t.pointer); err != nil {
 			// The error is not wrapped with %w, because an io.EOF from a value parser would be mistaken for a lost
 			// connection.
-			return row, nil, fmt.Errorf("reading column %s into field %s: %v; change the field's type, to a pointer if the column is nullable", t.column, t.field, err)
+			return row, nil, fmt.Errorf("reading column %s into field %s: %v; change the field's type, to a pointer if the column is nullable, or to a string for a value such as infinity", t.column, t.field, err)
 		}
 	}
 	return d.row, missing, nil

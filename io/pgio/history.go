@@ -56,6 +56,22 @@ func (c *capture) checkTimeline(ctx context.Context, p *position, slot slotStatu
 	return nil
 }
 
+// checkSnapshotHistory verifies that a restarted server has the transactions that the snapshot has seen and the stream
+// has yet to reach. They precede the logical message that ends at p.Until, so it suffices to find that message.
+func (c *capture) checkSnapshotHistory(ctx context.Context, db conn, p position, slot slotStatus) error {
+	if p.Until == 0 || p.ServerStart == slot.serverStart || db.majorVersion() < 14 { // older servers do not send messages
+		return nil
+	}
+	for _, end := range []pglogrepl.LSN{p.Until + 1<<20, slot.walFlushLSN} { // the message's commit is usually the next record
+		r, err := db.queryRow(ctx, `SELECT 1 FROM pg_logical_slot_peek_binary_changes($1, $2, NULL, 'proto_version', '1', 'publication_names', $3, 'messages', 'true')
+			WHERE lsn = $4 AND get_byte(data, 0) = ascii('M')`, c.Slot, end.String(), quoteIdentifier(c.Publication), p.Until.String())
+		if r != nil || err != nil {
+			return err
+		}
+	}
+	return historyError(fmt.Sprintf("the start of the snapshot at %s is missing", p.Until))
+}
+
 // A replay is the start of a stream, up to the position at which the reader stopped.
 type replay struct {
 	end           pglogrepl.LSN // 0 once the history is verified

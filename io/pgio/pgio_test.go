@@ -74,10 +74,12 @@ func TestStoredPosition(t *testing.T) {
 // A renamed field would be ignored and filled in from the server, which would silently disable its check.
 func TestStoredPositionWithHistory(t *testing.T) {
 	const stored = `{"cluster":"7","table":16384,"lsn":24000000,"time":"1970-01-01T00:00:00Z",` +
-		`"catalog":{"publication":"millrace_prices","oid":"16390","xmin":"731","settings":"9e107d9d","memberships":["all","table:16391"],"file":"16384"},` +
+		`"catalog":{"publication":"millrace_prices","oid":"16390","xmin":"731","settings":"9e107d9d","memberships":["all","table:16391"],"file":"16384",` +
+		`"columns":{"mood":{"number":"2","xmin":"730","file":"16384","labels":["0cc175b9"]}}},` +
 		`"timeline":2,"commit":{"lsn":23999000,"time":1709208000000001},"server_start":"1709200000000000","key":"1 bigint;"}`
 	want := position{Cluster: "7", Table: 16384, LSN: 24000000, Timeline: 2, Commit: commit{23999000, 1709208000000001}, ServerStart: "1709200000000000", Key: "1 bigint;",
-		Catalog: &catalogVersion{Publication: "millrace_prices", OID: "16390", Xmin: "731", Settings: "9e107d9d", Memberships: []string{"all", "table:16391"}, File: "16384"}}
+		Catalog: &catalogVersion{Publication: "millrace_prices", OID: "16390", Xmin: "731", Settings: "9e107d9d", Memberships: []string{"all", "table:16391"}, File: "16384",
+			Columns: map[string]columnVersion{"mood": {Number: "2", Xmin: "730", File: "16384", Labels: []string{"0cc175b9"}}}}}
 	if got, err := parsePosition(source.Split{Position: []byte(stored)}); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v", got, err)
 	}

@@ -85,6 +85,9 @@ func (s *session[T]) run(ctx context.Context, p position) error {
 	if err := s.checkCatalog(ctx, db, s.table, &p); err != nil {
 		return err
 	}
+	if err := s.checkSnapshotHistory(ctx, db, p, status); err != nil {
+		return err
+	}
 	s.backlogEndLSN.Store(uint64(status.walFlushLSN))
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.pollSlotStatus(ctx, db) })

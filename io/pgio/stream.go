@@ -43,6 +43,7 @@ type stream[T any] struct {
 	pendingBytes int
 
 	relation      *pglogrepl.RelationMessage
+	announced     bool              // the last message described the table
 	baseTypes     map[uint32]string // the built-in base type of each domain, by OID
 	decoder       *decoder[T]       // nil until a row change of the current relation is decoded
 	before, after tuple
@@ -218,14 +219,14 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 		s.commit = commit{m.FinalLSN, m.CommitTime.UnixMicro()}
 		return s.advanceToLSN(m.FinalLSN)
 	case *pglogrepl.CommitMessage:
-		s.inTransaction = false
+		s.inTransaction, s.announced = false, false
 		return s.advanceToLSN(m.TransactionEndLSN)
 	case *pglogrepl.TypeMessage:
 		if m.Namespace == "" { // pg_catalog; the message names the base type of a domain
 			s.baseTypes[m.DataType] = m.Name
 		}
 	case *pglogrepl.RelationMessage:
-		if m.RelationID == s.pos.Table {
+		if s.announced = m.RelationID == s.pos.Table; s.announced {
 			s.decoder, s.relation = nil, m
 		}
 	case *pglogrepl.InsertMessage:
@@ -235,6 +236,7 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 	case *pglogrepl.DeleteMessage:
 		return s.handleRowMessage(ctx, Delete, m.RelationID, m.OldTuple, nil, m.OldTupleType == pglogrepl.DeleteMessageTupleTypeOld)
 	case *pglogrepl.TruncateMessage:
+		s.announced = false
 		if !slices.Contains(m.RelationIDs, s.pos.Table) {
 			return nil
 		}
@@ -320,7 +322,12 @@ func (s *stream[T]) buildRelationDecoder(ctx context.Context) (err error) {
 // handleRowMessage handles an insert, update or delete. The old row is nil for an insert. For an update, it is present
 // only if the key changed or the table has REPLICA IDENTITY FULL.
 func (s *stream[T]) handleRowMessage(ctx context.Context, op Op, relation uint32, before, after *pglogrepl.TupleData, full bool) error {
-	if relation != s.pos.Table {
+	announced := s.announced
+	if s.announced = false; relation != s.pos.Table {
+		// The server describes a relation just before its first change, also if it then publishes the change as another's.
+		if announced && !s.inAllSnapshotRanges() {
+			return changesLost("publication %s published changes of the table as those of its partitioned parent; set Options.Publication to a new name", s.Publication)
+		}
 		return nil
 	}
 	if replayed, err := s.recordCommit(); replayed || s.inAllSnapshotRanges() {

@@ -82,3 +82,30 @@ func TestPositionWithoutOptionalFields(t *testing.T) {
 	reopen()
 	c.expect("update {2 1 b}")
 }
+
+func TestServerRestoredDuringTheSnapshot(t *testing.T) {
+	for _, read := range []int{1, 2} {
+		t.Run(fmt.Sprint(read, " rows"), func(t *testing.T) {
+			d := newDatabase(t, items, two)
+			d.requireVersion(14)
+			c := consume[item](d)
+			control(t, "backup")
+			d.exec(updateFirst)
+			c.take(read)
+			c.restart()
+			control(t, "restore")
+			d.exec(writeOtherWAL)
+			c.expectError("history differs")
+			must(t, c.Close())
+
+			c = consume[item](d)
+			if got := c.take(1); got[0].Row.N != 0 {
+				t.Errorf("the new snapshot has %v", got)
+			}
+			c.restart()
+			control(t, "backup")
+			control(t, "restore") // loses nothing
+			c.expect("snapshot {2 0 b}")
+		})
+	}
+}

@@ -149,3 +149,22 @@ func TestTimesOfEveryZoneAreReadBack(t *testing.T) {
 		}
 	})
 }
+
+func TestUpsertChangesWithOnlyKeyColumnsOfPostgreSQLTypes(t *testing.T) {
+	type row struct{ Product, Mood string }
+	const id = "d25f41f4-7379-dead-beef-a98811111111"
+	db := newDatabase(t, "pgx")
+	db.exec(t, "CREATE TYPE mood AS ENUM ('sad', 'ok')", "CREATE TABLE prices (product UUID, mood mood, PRIMARY KEY (product, mood))")
+	var p model.Pipeline
+	sqlio.Write(transforms.Create(&p, []transforms.Change[row]{
+		{Kind: transforms.Insert, New: row{id, "ok"}},
+		{Kind: transforms.Insert, New: row{id, "sad"}},
+		{Kind: transforms.Insert, New: row{id, "ok"}},
+		{Kind: transforms.Delete, Old: row{id, "sad"}},
+	}...), db.DB, "prices", sqlio.UpsertChanges("prices", func(r row) row { return r }, "product", "mood"), sqlio.WriteOptions{})
+	_, err := direct.Runner{Parallelism: 1}.Run(t.Context(), &p)
+	check(t, err)
+	if got, err := texts(db.DB, "SELECT mood FROM prices"); !slices.Equal(got, []string{"ok"}) {
+		t.Errorf("got %q, %v", got, err)
+	}
+}

@@ -3,10 +3,12 @@ package pgio
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
+	"maps"
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/model/source"
 )
 
 // A columnVersion identifies the catalog rows with which DDL can change a column's values. The stream reports no such
@@ -15,23 +17,49 @@ type columnVersion struct {
 	Number string   `json:"number"`           // attnum
 	Xmin   string   `json:"xmin"`             // of the pg_attribute row
 	File   string   `json:"file"`             // the table's file node
-	Labels []string `json:"labels,omitempty"` // a hash of each enum value, also within domains and arrays
+	Labels []string `json:"labels,omitempty"` // a hash of each enum value, also within other types
+	// Parts has the xmin of each enum value, which shows a renaming that was undone, and the attribute numbers of each
+	// composite type. Older positions lack it and Horizon.
+	Parts []string `json:"parts,omitempty"`
+	// Horizon is a transaction ID. All earlier transactions had ended when this version was read.
+	Horizon string `json:"horizon,omitempty"`
 }
 
-const columnVersionQuery = `SELECT attname, attnum, a.xmin, relfilenode, CASE WHEN atttypid >= 16384 THEN ( -- not built in
-		WITH RECURSIVE parts(id) AS (SELECT atttypid UNION SELECT greatest(typbasetype, typelem) FROM pg_type, parts WHERE oid = id)
-		SELECT string_agg(left(md5(oid || ' ' || enumlabel), 8), ' ' ORDER BY oid) FROM pg_enum, parts WHERE enumtypid = id) END
-	FROM pg_attribute a JOIN pg_class c ON c.oid = attrelid WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = '' ORDER BY attnum`
+const columnVersionQuery = `SELECT attname, attnum, a.xmin, relfilenode, labels, concat_ws(' ', enums, composites),
+		pg_snapshot_xmin(pg_current_snapshot())::text::bigint % 4294967296
+	FROM pg_attribute a JOIN pg_class c ON c.oid = attrelid, LATERAL (
+		WITH RECURSIVE parts(id) AS (SELECT a.atttypid WHERE a.atttypid >= 16384 -- not built in
+			UNION SELECT part FROM parts JOIN pg_type t ON t.oid = id, LATERAL (SELECT greatest(typbasetype, typelem)
+				UNION ALL SELECT atttypid FROM pg_attribute WHERE attrelid = typrelid AND attnum > 0
+				UNION ALL SELECT rngsubtype FROM pg_range WHERE rngtypid = id) inner_types(part) WHERE part >= 16384)
+		SELECT string_agg(left(md5(oid || ' ' || enumlabel), 8), ' ' ORDER BY oid) AS labels, string_agg(oid || ':' || xmin, ' ' ORDER BY oid) AS enums,
+			(SELECT string_agg(id || ':' || (SELECT string_agg(attnum::text, ',' ORDER BY attnum) FROM pg_attribute
+				WHERE attrelid = typrelid AND attnum > 0 AND NOT attisdropped), ' ' ORDER BY id) FROM parts JOIN pg_type t ON t.oid = id) AS composites
+		FROM pg_enum, parts WHERE enumtypid = id) types
+	WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = '' ORDER BY attnum`
 
-// mayDifferFrom reports whether the column was added, dropped, replaced or rewritten, or an enum value was renamed.
-func (v columnVersion) mayDifferFrom(old columnVersion) bool {
-	return v.Number != old.Number || v.Xmin != old.Xmin && v.File != old.File ||
-		slices.ContainsFunc(old.Labels, func(label string) bool { return !slices.Contains(v.Labels, label) })
+// mayDifferFrom reports whether the column was added, dropped, replaced or rewritten, an enum value was renamed, or a
+// composite type has other attributes.
+func (v columnVersion) mayDifferFrom(ctx context.Context, db conn, old columnVersion, table string) (bool, error) {
+	if v.Number != old.Number || !containsAll(v.Labels, old.Labels) || !containsAll(v.Parts, old.Parts) {
+		return true, nil
+	}
+	if suspect := v.Xmin != old.Xmin && v.File != old.File; !suspect || old.Horizon == "" {
+		return suspect, nil
+	}
+	// A rewrite by ALTER TABLE gives every row a new xmin, so an older row shows that the file is from VACUUM FULL or CLUSTER.
+	r, err := db.queryRow(ctx, `SELECT 1 FROM (SELECT xmin FROM ONLY `+table+` LIMIT 10000) r WHERE age(xmin) > age($1::xid) LIMIT 1`, old.Horizon)
+	return r == nil, err
 }
 
-// checkColumns returns the versions of the columns that fields read, and warns of DDL that may have changed emitted
-// rows. It cannot fail the job, because the catalog looks the same after DDL that keeps all values, such as a wider type.
-func (c *capture) checkColumns(ctx context.Context, db conn, p position) (map[string]columnVersion, error) {
+func containsAll(list, wanted []string) bool {
+	return !slices.ContainsFunc(wanted, func(s string) bool { return !slices.Contains(list, s) })
+}
+
+// checkColumns returns the versions of the columns that fields read. If DDL may have changed emitted rows, it makes an
+// unfinished snapshot restart, or else fails. Only the user can rule out such a change, because the catalog looks the
+// same after a rewrite with and without a USING clause.
+func (c *capture) checkColumns(ctx context.Context, db conn, table string, p *position) (map[string]columnVersion, error) {
 	rows, err := db.queryRows(ctx, columnVersionQuery, fmt.Sprint(p.Table))
 	if err != nil {
 		return nil, err
@@ -43,7 +71,7 @@ func (c *capture) checkColumns(ctx context.Context, db conn, p position) (map[st
 	versions := map[string]columnVersion{}
 	for _, f := range c.fields {
 		if i := f.columnIndex(names); i >= 0 {
-			versions[names[i]] = columnVersion{rows[i][1], rows[i][2], rows[i][3], strings.Fields(rows[i][4])}
+			versions[names[i]] = columnVersion{rows[i][1], rows[i][2], rows[i][3], strings.Fields(rows[i][4]), strings.Fields(rows[i][5]), rows[i][6]}
 		} else { // keep the name of a dropped column, which may return
 			for name := range p.columns() {
 				if f.columnIndex([]string{name}) == 0 {
@@ -52,14 +80,28 @@ func (c *capture) checkColumns(ctx context.Context, db conn, p position) (map[st
 			}
 		}
 	}
-	for name, v := range versions {
-		if old, known := p.columns()[name]; known && v.mayDifferFrom(old) && (p.Streaming || len(p.Ranges) > 0) {
+	migration := crc32.NewIEEE() // omits the file, so that a VACUUM FULL does not invalidate the ID
+	for _, name := range slices.Sorted(maps.Keys(versions)) {
+		v := versions[name]
+		old, known := p.columns()[name]
+		if !known {
+			continue
+		}
+		if differs, err := v.mayDifferFrom(ctx, db, old, table); err != nil {
+			return nil, err
+		} else if differs {
 			altered = append(altered, name)
+			fmt.Fprintln(migration, p.Table, name, old.Number, v.Number, v.Xmin, v.Labels, v.Parts)
 		}
 	}
-	if slices.Sort(altered); len(altered) > 0 {
-		ctxlog.FromContext(ctx).Warn("ALTER TABLE or ALTER TYPE may have changed values, which PostgreSQL does not replicate; if it has, "+resnapshotAdvice,
-			"table", c.Table, "columns", altered)
+	switch id := fmt.Sprintf("%08x", migration.Sum32()); {
+	case len(altered) == 0 || strings.Contains(c.AcceptMigrations, id):
+	case !p.Streaming:
+		p.File = "" // see readSnapshot
+	default:
+		return nil, fmt.Errorf("the columns %v were rewritten, replaced, renamed or dropped, or their type was altered, so rows that were already read may be stale; %s. "+
+			"If the migration kept every value, as from int to bigint without USING, add %q to Options.AcceptMigrations instead; for a dropped column, tag its field db:\"-\" (%w)",
+			altered, resnapshotAdvice, id, source.ErrChanged)
 	}
 	return versions, nil
 }

@@ -69,7 +69,7 @@ func (c *capture) checkCatalog(ctx context.Context, db conn, t *table, p *positi
 			return err
 		}
 	}
-	if now.Columns, err = c.checkColumns(ctx, db, *p); err != nil {
+	if now.Columns, err = c.checkColumns(ctx, db, r[5], p); err != nil {
 		return err
 	}
 	if old == nil || old.Publication != now.Publication && old.OID != now.OID { // Options.Publication has changed

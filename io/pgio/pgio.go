@@ -42,6 +42,10 @@ type Options struct {
 	// ExcludeChildren reads only the table's own rows, like ONLY in SQL. By default, a table with inheritance children
 	// is rejected, because their rows are not captured.
 	ExcludeChildren bool
+	// AcceptMigrations lists, separated by spaces, the IDs of migrations that kept every value. PostgreSQL does not
+	// replicate values that DDL changes, so the job fails after DDL that may have done so, with an error that has the
+	// migration's ID. An ID applies to one migration, and can be removed after the next checkpoint.
+	AcceptMigrations string
 }
 
 // An Op is the kind of a [Change].

@@ -98,7 +98,7 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position) (position, er
 	if p.Last != "" && (p.File != r[2] || !s.table.ordersKeysOf(p)) {
 		// The table may have been truncated since the previous key range was read. That change would apply to only some of
 		// the snapshot's rows, so retract all emitted rows and start again. With another key, p.Last does not bound those rows.
-		ctxlog.FromContext(ctx).Warn("the table was truncated, rewritten or given another primary key during its snapshot; restarting the snapshot", "table", s.Table)
+		ctxlog.FromContext(ctx).Warn("the table was truncated, altered or given another primary key during its snapshot; restarting the snapshot", "table", s.Table)
 		p.Last, p.Ranges = "", nil
 		if err := s.sendBatch(ctx, &batch[T]{base: p, items: []changeWithPosition[T]{{Change: Change[T]{Op: Truncate}}}}); err != nil {
 			return p, err

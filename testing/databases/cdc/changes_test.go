@@ -232,7 +232,11 @@ func TestAddedAndDroppedColumns(t *testing.T) {
 	c.take(all)
 	d.exec("ALTER TABLE items ADD extra int DEFAULT 7", "UPDATE items SET n = 1 WHERE id = 1")
 	c.expect("update {1 1 a}")
+	c.restart()
 	d.exec("ALTER TABLE items DROP n", "UPDATE items SET note = 'c' WHERE id = 1")
+	_, err := c.read(all)
+	c.acceptMigration(&d.Options, err)
+	stopped := c.Position()
 	c.expectError("field N has no column")
 	type upgraded struct {
 		ID    int64
@@ -245,6 +249,18 @@ func TestAddedAndDroppedColumns(t *testing.T) {
 	u.open(c.Position())
 	defer u.Close()
 	u.expect("update {1 <nil> 0 c 7}")
+	must(t, u.Close())
+
+	type tagged struct {
+		ID   int64
+		N    int `db:"-"`
+		Note string
+	}
+	d.AcceptMigrations = ""
+	v := &consumer[tagged]{t: t, src: pgio.NewSource[tagged](d.Options)}
+	v.open(stopped)
+	defer v.Close()
+	v.expect("update {1 0 c}")
 }
 
 func TestTypesAreEqualInSnapshotAndChanges(t *testing.T) {

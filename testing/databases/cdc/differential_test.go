@@ -84,38 +84,38 @@ var (
 
 // A migration is DDL that leaves a table that can be captured. In its statements, @ is the publication.
 type migration struct {
-	sql          string
-	errors       []string // the documented errors that it may cause
-	altersValues bool     // it changes values without replicating them, which causes a documented warning
+	sql    string
+	errors []string // the documented errors that it may cause
+	// The catalog shows that a column's values may have changed if its definition and the table's file both have.
+	redefines, rewrites bool
 }
-
-const alteredWarning = "may have changed values"
 
 var migrations = []migration{
 	{sql: "ALTER TABLE items ADD IF NOT EXISTS extra int DEFAULT 7"},
-	{sql: "ALTER TABLE items ADD IF NOT EXISTS noise float8 DEFAULT random()"},
-	{sql: "ALTER TABLE items ADD IF NOT EXISTS derived bool GENERATED ALWAYS AS (ok IS NULL) STORED"},
+	{sql: "ALTER TABLE items ADD IF NOT EXISTS noise float8 DEFAULT random()", rewrites: true},
+	{sql: "ALTER TABLE items ADD IF NOT EXISTS derived bool GENERATED ALWAYS AS (ok IS NULL) STORED", rewrites: true},
 	{sql: "ALTER TABLE items DROP IF EXISTS extra, DROP IF EXISTS noise, DROP IF EXISTS derived"},
-	{sql: "ALTER TABLE items ALTER id TYPE bigint", errors: []string{"primary key changed before", "does not match the rows read so far"}},
-	{sql: "ALTER TABLE items ALTER large SET DEFAULT 'default', ALTER large SET STATISTICS 50"},
+	{sql: "ALTER TABLE items ALTER id TYPE bigint", redefines: true, rewrites: true, errors: []string{"primary key changed before", "does not match the rows read so far"}},
+	{sql: "ALTER TABLE items ALTER large SET DEFAULT 'default', ALTER large SET STATISTICS 50", redefines: true},
 	{sql: "ALTER TABLE items RENAME TO moved; UPDATE moved SET counts = NULL; ALTER TABLE moved RENAME TO items"},
 	{sql: "ALTER TYPE mood ADD VALUE IF NOT EXISTS 'glad' BEFORE 'happy'"},
 	{sql: "ALTER TABLE items REPLICA IDENTITY FULL"},
 	{sql: "ALTER TABLE items REPLICA IDENTITY DEFAULT"},
 	{sql: "ALTER TABLE items REPLICA IDENTITY USING INDEX items_pkey"},
-	{sql: "VACUUM FULL items"},
-	{sql: "CLUSTER items USING items_pkey"},
+	{sql: "VACUUM FULL items", rewrites: true},
+	{sql: "CLUSTER items USING items_pkey", rewrites: true},
 	{sql: "REINDEX TABLE CONCURRENTLY items"},
-	{sql: "TRUNCATE items"},
+	{sql: "TRUNCATE items", rewrites: true},
 	{sql: "ALTER TABLE items REPLICA IDENTITY NOTHING; INSERT INTO items ($columns) VALUES $row ON CONFLICT DO NOTHING; ALTER TABLE items REPLICA IDENTITY DEFAULT",
 		errors: []string{"replica identity has changed"}},
-	{sql: "ALTER TABLE items RENAME words TO away; UPDATE items SET away = NULL; ALTER TABLE items RENAME away TO words", errors: []string{"field Words has no column"}},
+	{sql: "ALTER TABLE items RENAME words TO away; UPDATE items SET away = NULL; ALTER TABLE items RENAME away TO words", redefines: true,
+		errors: []string{"columns [words]", "field Words has no column"}},
 	{sql: "ALTER PUBLICATION @ SET (publish = 'insert'); DELETE FROM items WHERE ok; ALTER PUBLICATION @ SET (publish = 'insert, update, delete, truncate')",
 		errors: []string{"were set again"}},
-	{sql: "ALTER TABLE items ALTER large TYPE text USING upper(large)", altersValues: true},
-	{sql: "ALTER TABLE items DROP document, ADD document jsonb DEFAULT '7'", altersValues: true},
-	{sql: "ALTER TYPE mood RENAME VALUE 'ok' TO 'was'; ALTER TYPE mood RENAME VALUE 'sad' TO 'ok'; ALTER TYPE mood RENAME VALUE 'was' TO 'sad'", altersValues: true,
-		errors: []string{"does not match the rows read so far"}},
+	{sql: "ALTER TABLE items ALTER large TYPE text USING upper(large)", redefines: true, rewrites: true},
+	{sql: "ALTER TABLE items DROP document, ADD document jsonb DEFAULT '7'", errors: []string{alteredError}},
+	{sql: "ALTER TYPE mood RENAME VALUE 'ok' TO 'was'; ALTER TYPE mood RENAME VALUE 'sad' TO 'ok'; ALTER TYPE mood RENAME VALUE 'was' TO 'sad'",
+		errors: []string{alteredError, "does not match the rows read so far"}},
 }
 
 // render returns a text that identifies a value.
@@ -159,11 +159,10 @@ type experiment struct {
 	key   []string
 
 	// The following fields are reset by each new snapshot.
-	allowed []string // errors
-	altered bool
-	log     *lockedLog
-	mu      sync.Mutex
-	copy    map[string]wideRow
+	allowed              []string // errors
+	redefined, rewritten bool
+	mu                   sync.Mutex
+	copy                 map[string]wideRow
 }
 
 func pick[T any](e *experiment, from []T) T { return from[e.IntN(len(from))] }
@@ -238,7 +237,10 @@ func (e *experiment) transaction() {
 func (e *experiment) migrate() {
 	m := pick(e, migrations)
 	e.run(strings.NewReplacer("@", e.Publication, "$columns", strings.Join(columnNames, ", "), "$row", e.row()).Replace(m.sql))
-	e.allowed, e.altered = append(e.allowed, m.errors...), e.altered || m.altersValues
+	e.allowed, e.redefined, e.rewritten = append(e.allowed, m.errors...), e.redefined || m.redefines, e.rewritten || m.rewrites
+	if e.redefined && e.rewritten {
+		e.allowed = append(e.allowed, alteredError)
+	}
 }
 
 func (e *experiment) keyOf(r wideRow) (key string) {
@@ -278,8 +280,8 @@ func (e *experiment) difference() string {
 	return ""
 }
 
-func (e *experiment) loggingContext() context.Context {
-	return ctxlog.WithLogger(ctx, slog.New(slog.NewTextHandler(e.log, nil)))
+func quietContext() context.Context {
+	return ctxlog.WithLogger(ctx, slog.New(slog.DiscardHandler))
 }
 
 // A follower maintains the copy of an experiment. It starts with a new snapshot.
@@ -297,13 +299,13 @@ type changeFollower struct {
 }
 
 func (f changeFollower) advance(limit int) (err error) {
-	backlog, logged := f.c.Reader.(source.Backlogged), f.loggingContext()
-	if err := backlog.MarkBacklog(logged); err != nil {
+	backlog, quiet := f.c.Reader.(source.Backlogged), quietContext()
+	if err := backlog.MarkBacklog(quiet); err != nil {
 		return err
 	}
 	eventually(f.t, "the backlog is read", func() bool {
 		var invalid error
-		_, err = f.c.Read(logged, limit, func(c *pgio.Change[wideRow], _ model.Timestamp) {
+		_, err = f.c.Read(quiet, limit, func(c *pgio.Change[wideRow], _ model.Timestamp) {
 			limit, invalid = limit-1, errors.Join(invalid, f.apply(c))
 		})
 		err = errors.Join(err, invalid)
@@ -367,7 +369,7 @@ func (f *tableFollower) start() {
 			f.copy[c.New.Key] = c.New.Value
 		}
 	})
-	running, cancel := context.WithCancel(f.loggingContext())
+	running, cancel := context.WithCancel(quietContext())
 	runner := direct.Runner{Parallelism: 2, Logger: ctxlog.FromContext(running), Checkpoints: direct.Checkpoints{Dir: f.dir, Every: 100 * time.Millisecond}}
 	job, done := runner.Start(running, &p), make(chan error, 1)
 	go func() {
@@ -385,13 +387,13 @@ func (f *tableFollower) start() {
 	}
 }
 
-// advance waits for an equal copy or a warning, because the job reads at its own pace.
+// advance waits for an equal copy or an error, because the job reads at its own pace.
 func (f *tableFollower) advance(limit int) error {
 	for deadline := time.Now().Add(30 * time.Second); limit == all && time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		if len(f.done) > 0 {
 			return <-f.done
 		}
-		if f.difference() == "" || f.altered && f.log.has(alteredWarning) {
+		if f.difference() == "" {
 			break
 		}
 	}
@@ -410,7 +412,7 @@ func (f *tableFollower) stop() { f.cancel(); <-f.done }
 
 // snapshot starts a follower with an empty copy and a new publication, as the errors advise.
 func (e *experiment) snapshot(asTable bool) follower {
-	e.allowed, e.altered, e.log, e.copy = []string{omittedError}, false, new(lockedLog), map[string]wideRow{}
+	e.allowed, e.redefined, e.rewritten, e.copy = []string{omittedError}, false, false, map[string]wideRow{}
 	e.Publication, e.PartialUpdates = fmt.Sprint("p", e.Uint32()), true
 	if !asTable {
 		return changeFollower{e, consume[wideRow](e.database)}
@@ -423,7 +425,7 @@ func (e *experiment) snapshot(asTable bool) follower {
 	return f
 }
 
-// After random writes, migrations and restarts, the copy equals the table, unless the source has reported a documented
+// After random writes, migrations and restarts, the copy equals the table, unless the source has failed with a documented
 // consequence of a migration. Every third seed uses pgio.Table.
 func TestRandomTablesEqualTheirQuery(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+uint64(*randomCases); seed++ {
@@ -442,13 +444,11 @@ func TestRandomTablesEqualTheirQuery(t *testing.T) {
 			defer func() { f.stop() }()
 			for step := 1; step <= 60; step++ {
 				var err error
-				var stale bool
 				switch n := e.IntN(10); {
 				case step%15 == 0:
 					t.Log("compare")
 					if err = f.advance(all); err == nil {
-						difference := e.difference()
-						if stale = e.altered && e.log.has(alteredWarning); difference != "" && !stale {
+						if difference := e.difference(); difference != "" {
 							t.Fatalf("repeat with -seed=%d -cases=1\n%s", seed, difference)
 						}
 					}
@@ -467,8 +467,8 @@ func TestRandomTablesEqualTheirQuery(t *testing.T) {
 				if err != nil && !slices.ContainsFunc(e.allowed, func(text string) bool { return strings.Contains(err.Error(), text) }) {
 					t.Fatalf("repeat with -seed=%d -cases=1\n%v", seed, err)
 				}
-				if err != nil || stale {
-					t.Logf("new snapshot; warning: %t, error: %v", stale, err)
+				if err != nil {
+					t.Logf("new snapshot after: %v", err)
 					f.stop()
 					f = e.snapshot(seed%3 == 0)
 				}

@@ -1,57 +1,97 @@
 package cdc_test
 
 import (
+	"errors"
 	"fmt"
-	"log/slog"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/pgio"
-	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
 
-func TestValuesAlteredByDDLAreReported(t *testing.T) {
+const alteredError = "rows that were already read may be stale"
+
+// acceptMigration follows the advice of an error for a migration that kept every value.
+func (c *consumer[T]) acceptMigration(o *pgio.Options, err error) {
+	c.t.Helper()
+	wantError(c.t, err, alteredError)
+	o.AcceptMigrations += " " + regexp.MustCompile(`add "(\w+)" to Options.AcceptMigrations`).FindStringSubmatch(err.Error())[1]
+	c.src = pgio.NewSource[T](*o)
+	c.restart()
+}
+
+func TestValuesAlteredByDDLFailTheJob(t *testing.T) {
 	type row struct {
-		ID   int64
-		N    *int
-		Mood []string
+		ID         int64
+		N          *int
+		Mood       []string
+		Note, Pair string
 	}
-	d := newDatabase(t, "CREATE TYPE mood AS ENUM ('ok'); CREATE DOMAIN moods AS mood[]",
-		"CREATE TABLE items (id int PRIMARY KEY, n int, mood moods, other int)", "INSERT INTO items VALUES (1, 1, '{ok}', 1)")
+	d := newDatabase(t, "CREATE TYPE mood AS ENUM ('ok'); CREATE DOMAIN moods AS mood[]; CREATE TYPE size AS ENUM ('s'); CREATE TYPE pair AS (n int, s size)",
+		"CREATE TABLE items (id int PRIMARY KEY, n int, mood moods, other int, note varchar(3), pair pair)", "INSERT INTO items VALUES (1, 1, '{ok}', 1, 'a', '(1,s)')")
 	c := consume[row](d)
 	c.take(all)
 	for _, step := range []struct{ sql, column string }{
-		{"ALTER TABLE items ALTER n TYPE int USING n * 100", "n"},
+		{"ALTER TABLE items ALTER n TYPE bigint USING n * 100", "n"},
+		{"ALTER TABLE items ALTER n TYPE int USING n * 100", "n"}, // the earlier ID does not apply
 		{"ALTER TABLE items ALTER other TYPE bigint, ADD more float8 DEFAULT random()", ""},
+		{"ALTER TABLE items ALTER note TYPE varchar(9)", ""},
+		{"ALTER TABLE items ALTER note TYPE text", ""},
 		{"ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'", "mood"},
+		{"ALTER TYPE mood RENAME VALUE 'fine' TO 'ok'; ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'", "mood"},
 		{"ALTER TYPE mood ADD VALUE 'sad' BEFORE 'fine'", ""},
+		{"ALTER TYPE size RENAME VALUE 's' TO 'small'", "pair"},
+		{"ALTER TYPE pair DROP ATTRIBUTE n", "pair"},
 		{"ALTER TABLE items ALTER n SET NOT NULL", ""},
 		{"VACUUM FULL items", ""},
+		{"ALTER TABLE items ALTER n DROP NOT NULL; CLUSTER items USING items_pkey", ""},
 		{"ALTER TABLE items DROP n, ADD n int DEFAULT 7", "n"},
 		{"ALTER TABLE items DROP n", "n"},
 		{"ALTER TABLE items ADD n int DEFAULT 8", "n"},
 	} {
+		t.Log(step.sql)
 		c.restart()
 		d.exec(step.sql)
-		var log lockedLog
-		logged, backlog := ctxlog.WithLogger(ctx, slog.New(slog.NewTextHandler(&log, nil))), c.Reader.(source.Backlogged)
-		must(t, backlog.MarkBacklog(logged))
-		eventually(t, "the backlog is read", func() bool {
-			_, err := c.Read(logged, 1, func(*pgio.Change[row], model.Timestamp) {})
-			must(t, err)
-			return backlog.BacklogRead()
-		})
-		if log.has(alteredWarning) != (step.column != "") || step.column != "" && !log.has("columns=["+step.column+"]") {
-			t.Errorf("%s: got the log %q, want a warning for %q", step.sql, log.text, step.column)
+		if step.column != "" {
+			_, err := c.read(all)
+			if wantError(t, err, "columns ["+step.column+"]"); !errors.Is(err, source.ErrChanged) {
+				t.Errorf("%v would be retried", err)
+			}
+			c.acceptMigration(&d.Options, err)
 		}
+		c.expect()
 	}
 	must(t, c.Close())
 	if got := consume[row](d).take(all); len(got) != 1 || *got[0].Row.N != 8 || got[0].Row.Mood[0] != "fine" {
 		t.Errorf("got %v", got)
 	}
+}
+
+func TestAcceptedMigrationLosesNoChange(t *testing.T) {
+	d := newDatabase(t, items, two)
+	c := consume[item](d)
+	c.take(all)
+	c.restart()
+	d.exec(updateFirst, "ALTER TABLE items ALTER n TYPE bigint", "UPDATE items SET n = 5000000000 WHERE id = 2")
+	_, err := c.read(all)
+	c.acceptMigration(&d.Options, err)
+	c.expect("update {1 1 a}", "update {2 5000000000 b}")
+	d.AcceptMigrations = ""
+	c.src = pgio.NewSource[item](d.Options)
+	c.restart()
+	c.expect()
+}
+
+func TestValuesAlteredDuringAnInterruptedSnapshot(t *testing.T) {
+	d := newDatabase(t, "CREATE TYPE mood AS ENUM ('a', 'b'); CREATE TABLE items (id int PRIMARY KEY, n int, note mood)", two)
+	c := consume[item](d)
+	c.take(1)
+	c.restart()
+	d.exec("ALTER TYPE mood RENAME VALUE 'a' TO 'c'")
+	c.expect("truncate {0 0 }", "snapshot {1 0 c}", "snapshot {2 0 b}")
 }
 
 func TestTableAttachedToAParentThatIsPublishedAsTheRoot(t *testing.T) {

@@ -87,5 +87,5 @@ func Changes[T any](p *model.Pipeline, o Options, opts ...model.Option) model.PC
 
 // NewSource returns the source that [Changes] reads.
 func NewSource[T any](o Options) source.Source[Change[T]] {
-	return &cdcSource[T]{newCapture[T](o)}
+	return &cdcSource[T]{capture: newCapture[T](o)}
 }

@@ -25,9 +25,9 @@ func TestVisibilityAcrossTransactionIDWraparound(t *testing.T) {
 
 func TestInvalidURLDoesNotRevealThePassword(t *testing.T) {
 	for _, url := range []string{"postgres://ann:se/cret@127.0.0.1:port/db", "password='se cret"} {
-		c := newCapture[struct{}](Options{URL: url, Table: "prices"})
+		c := NewSource[struct{}](Options{URL: url, Table: "prices"})
 		_, err := c.Splits(t.Context(), 1)
-		if text := fmt.Sprint(err, c.Describe()); !strings.Contains(text, "Options.URL is invalid") || strings.Contains(text, "cret") {
+		if text := fmt.Sprint(err, c.(source.Described).Describe()); !strings.Contains(text, "Options.URL is invalid") || strings.Contains(text, "cret") {
 			t.Errorf("got %q, want an error without the password", text)
 		}
 	}
@@ -88,10 +88,10 @@ func TestStoredPositionWithHistory(t *testing.T) {
 	}
 }
 
-func TestStoredPositionWithTypeParts(t *testing.T) {
+func TestStoredPositionWithTypePartsAndGoKeys(t *testing.T) {
 	const stored = `{"cluster":"7","table":16384,"lsn":24000000,"time":"1970-01-01T00:00:00Z",` +
 		`"catalog":{"publication":"p","oid":"16390","xmin":"731","settings":"9e107d9d","memberships":["all"],"file":"16384",` +
-		`"columns":{"mood":{"number":"2","xmin":"730","file":"16384","labels":["0cc175b9"],"parts":["16386:729","16388:1,2"],"horizon":"735"}}}}`
+		`"columns":{"mood":{"number":"2","xmin":"730","file":"16384","labels":["0cc175b9"],"parts":["16386:729","16388:1,2"],"horizon":"735"}}},"hashes_go_keys":true}`
 	p, err := parsePosition(source.Split{Position: []byte(stored)})
 	if got := p.toSplit().Position; err != nil || string(got) != stored {
 		t.Errorf("got %s, %v", got, err)

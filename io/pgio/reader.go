@@ -135,7 +135,8 @@ func (s *session[T]) sendBatch(ctx context.Context, b *batch[T]) error {
 type reader[T any] struct {
 	*capture
 	pos        position
-	session    *session[T] // nil while disconnected
+	hashGoKey  func(T) uint32 // nil unless pos.HashesGoKeys
+	session    *session[T]    // nil while disconnected
 	batch      *batch[T]
 	next       int // index of the next item in batch
 	wake       func()
@@ -178,6 +179,9 @@ func (r *reader[T]) Read(ctx context.Context, limit int, emit func(*Change[T], m
 			c := &b.items[r.next]
 			if r.next == len(b.items)-1 || n == limit-1 {
 				r.pos = b.positionAfter(r.next) // before emit, which may modify the element
+			}
+			if r.hashGoKey != nil && c.Op != Truncate {
+				c.KeyHash = r.hashGoKey(c.Row)
 			}
 			emit(&c.Change, c.timestamp)
 		}

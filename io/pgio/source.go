@@ -91,6 +91,11 @@ type position struct {
 	Commit      commit          `json:"commit,omitzero"`        // the last one that was read
 	ServerStart string          `json:"server_start,omitempty"` // the run of the server whose history is known to include LSN
 	Key         string          `json:"key,omitempty"`          // the table.keyOrder of Last and Ranges
+
+	// HashesGoKeys is set if Change.KeyHash is the hash of the key function's result instead of the key's text. Two texts
+	// of one key, such as 1.0 and 1.00, then share a state shard, which keeps their changes in order. The field never
+	// changes, because it determines the shards of the stored rows.
+	HashesGoKeys bool `json:"hashes_go_keys,omitempty"`
 }
 
 func (p position) toSplit() source.Split {
@@ -106,11 +111,12 @@ func parsePosition(s source.Split) (p position, err error) {
 }
 
 // Splits creates the publication and the slot if they are missing.
-func (c *capture) Splits(ctx context.Context, _ int) ([]source.Split, error) {
-	p, err := c.createPublicationAndSlot(ctx)
+func (s *cdcSource[T]) Splits(ctx context.Context, _ int) ([]source.Split, error) {
+	p, err := s.createPublicationAndSlot(ctx)
 	if err != nil {
-		return nil, c.wrapError(err)
+		return nil, s.wrapError(err)
 	}
+	p.HashesGoKeys = s.hashGoKey != nil
 	return []source.Split{p.toSplit()}, nil
 }
 
@@ -141,12 +147,19 @@ func (c *capture) Acknowledge(ctx context.Context, left []source.Split) error {
 	return nil
 }
 
-type cdcSource[T any] struct{ *capture }
+type cdcSource[T any] struct {
+	*capture
+	hashGoKey func(T) uint32 // nil if there is no key function
+}
 
 func (s *cdcSource[T]) Open(ctx context.Context, split source.Split) (source.Reader[Change[T]], error) {
 	p, err := parsePosition(split)
 	if err != nil {
 		return nil, s.wrapError(err)
 	}
-	return &reader[T]{capture: s.capture, pos: p, wake: func() {}}, nil
+	r := &reader[T]{capture: s.capture, pos: p, wake: func() {}}
+	if p.HashesGoKeys {
+		r.hashGoKey = s.hashGoKey
+	}
+	return r, nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/transforms"
 )
@@ -38,7 +39,7 @@ const numStateShards = 1 << 16
 
 func upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) model.PCollection[model.KV[K, *T]] {
 	o.PartialUpdates = true
-	src := &cdcSource[T]{newCapture[T](o)}
+	src := &cdcSource[T]{capture: newCapture[T](o), hashGoKey: goKeyHasher(key)}
 	if key == nil {
 		src.configErr = errors.Join(src.configErr, errors.New("pgio: the key function is nil"))
 	}
@@ -84,6 +85,16 @@ func upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) m
 		out.Emit(model.KVOf(k, &row))
 		return nil
 	})
+}
+
+// goKeyHasher returns a function that hashes the key of a row. It returns nil if K is not a valid key type, which the
+// transforms that store the rows report.
+func goKeyHasher[K comparable, T any](key func(T) K) func(T) uint32 {
+	keys, err := coder.ForKey[K]()
+	if err != nil {
+		return nil
+	}
+	return func(row T) uint32 { return uint32(keys.Hash(new(key(row)))) }
 }
 
 func copyFields[T any](to *T, from T, names []string) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -124,5 +125,22 @@ func TestOrdersAreJoinedWithThePriceAtTheirCommit(t *testing.T) {
 		case err := <-failed:
 			t.Fatal(err)
 		}
+	}
+}
+
+// The key's text changes, so the source emits a Delete and an Insert, which must stay in order.
+func TestKeyChangesOnlyItsText(t *testing.T) {
+	d := newDatabase(t, "CREATE TABLE items (id numeric PRIMARY KEY, n int, note text); INSERT INTO items SELECT generate_series(1, 200), 0, ''")
+	var p model.Pipeline
+	var sum atomic.Int64
+	transforms.ForEach(transforms.Changes(pgio.Table(&p, d.Options, idOf)), func(c transforms.Change[model.KV[int64, item]]) {
+		sum.Add(int64(c.New.Value.N - c.Old.Value.N))
+	})
+	failed, drain := start(t, &p, direct.Runner{Parallelism: 3, Checkpoints: direct.Checkpoints{Dir: t.TempDir()}})
+	d.exec("UPDATE items SET n = 1")
+	eventually(t, "the snapshot is read", func() bool { return len(failed) > 0 || sum.Load() == 200 })
+	d.exec("UPDATE items SET id = id * 1.0, n = 2")
+	if must(t, drain()); sum.Load() != 400 {
+		t.Errorf("the sum is %d, want 400", sum.Load())
 	}
 }

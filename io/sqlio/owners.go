@@ -111,7 +111,51 @@ func (o *keyOwners) release(ctx context.Context, b *upsertBatch, row, element an
 func (b *upsertBatch) keyCondition(p *statementArgs, row any) string {
 	var terms []string
 	for _, i := range b.keyFieldIndexes {
-		terms = append(terms, b.quotedFieldColumns[i]+" = "+p.bind(b.fieldValue(row, i)))
+		column, value := b.quotedFieldColumns[i], p.bind(b.fieldValue(row, i))
+		if sqlType := b.roundingTypes[column]; sqlType != "" {
+			value = "CAST(" + value + " AS " + sqlType + ")"
+		}
+		terms = append(terms, column+" = "+value)
 	}
 	return strings.Join(terms, " AND ")
+}
+
+// findRoundingTypes returns the SQL type of each column that may round a number or time, by quoted name. The database
+// rounds a value that it stores, but not one that it compares.
+func (r *relation) findRoundingTypes(ctx context.Context, tx *sql.Tx) (map[string]string, error) {
+	types := map[string]string{}
+	switch r.dialect {
+	case mysql:
+		for _, c := range r.columns {
+			_, scale, _ := c.DecimalSize()
+			switch column, name := r.dialect.quote(c.Name()), c.DatabaseTypeName(); name {
+			case "DECIMAL":
+				types[column] = fmt.Sprintf("DECIMAL(65, %d)", scale)
+			case "DATETIME", "TIMESTAMP":
+				types[column] = fmt.Sprintf("DATETIME(%d)", scale)
+			case "TIME":
+				types[column] = fmt.Sprintf("TIME(%d)", scale)
+			case "DATE":
+				types[column] = name
+			}
+		}
+	case postgres:
+		rows, err := tx.QueryContext(ctx, `WITH RECURSIVE types(name, id, modifier) AS (
+				SELECT attname, atttypid, atttypmod FROM pg_attribute WHERE attrelid = $1::text::regclass
+				UNION ALL SELECT name, typbasetype, typtypmod FROM types JOIN pg_type t ON t.oid = id WHERE typtype = 'd')
+			SELECT name, format_type(id, modifier) FROM types JOIN pg_type t ON t.oid = id WHERE typcategory IN ('N', 'D', 'T') AND modifier >= 0`, r.fromClause)
+		if err != nil {
+			return nil, err
+		}
+		defer rows.Close()
+		for rows.Next() {
+			var name, sqlType string
+			if err := rows.Scan(&name, &sqlType); err != nil {
+				return nil, err
+			}
+			types[r.dialect.quote(name)] = sqlType
+		}
+		return types, rows.Err()
+	}
+	return types, nil
 }

@@ -81,6 +81,7 @@ type upsertPlan struct {
 	keyFieldIndexes []int  // indexes in fields
 	overriding      string // lets PostgreSQL write an identity key
 	onConflict      string
+	roundingTypes   map[string]string // see findRoundingTypes
 }
 
 func (u *upserter) apply(ctx context.Context, tx *sql.Tx, add func(*upsertBatch) error) (err error) {
@@ -111,6 +112,9 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 		return nil, err
 	}
 	p := &upsertPlan{relation: r}
+	if p.roundingTypes, err = r.findRoundingTypes(ctx, tx); err != nil {
+		return nil, fmt.Errorf("listing the types of the columns: %w", err)
+	}
 	var key, updates []string
 	for _, name := range u.keyColumns {
 		c, err := r.findColumn(name)

@@ -168,3 +168,28 @@ func TestUpsertChangesWithOnlyKeyColumnsOfPostgreSQLTypes(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
+
+func TestUpsertChangesDeletesARoundedKey(t *testing.T) {
+	type row struct {
+		K any
+		N int
+	}
+	at := time.Date(2026, 1, 2, 3, 4, 5, 678_900_000, time.UTC)
+	everyDialect(t, func(t *testing.T, db testDatabase) {
+		keys := map[string]any{"DECIMAL(10, 2)": 1.236, "DECIMAL(10)": "7.5", "DATE": at, "TIMESTAMP(0)": at, "TIMESTAMP(2)": at, "TIME(0)": "03:04:05.6"}
+		if db.driver == "pgx" {
+			db.exec(t, "CREATE DOMAIN cents AS numeric(10, 2)", "CREATE DOMAIN amount AS cents")
+			keys["amount"], keys["real"] = 1.236, 0.1
+		}
+		for sqlType, key := range keys {
+			table := fmt.Sprintf("rounded_%x", sqlType)
+			db.exec(t, "CREATE TABLE "+table+" (k "+sqlType+" PRIMARY KEY, n INT)")
+			apply := sqlio.UpsertChanges(table, func(n int) row { return row{key, n} }, "k")
+			check(t, applyRows(t, db, apply, transforms.Change[int]{Kind: transforms.Insert, New: 1}))
+			check(t, applyRows(t, db, apply, transforms.Change[int]{Kind: transforms.Delete, Old: 1}))
+			if got, err := texts(db.DB, "SELECT n FROM "+table); err != nil || len(got) > 0 {
+				t.Errorf("%s: got %v, %v, want no rows", sqlType, got, err)
+			}
+		}
+	})
+}

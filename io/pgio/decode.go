@@ -77,6 +77,7 @@ func (f field) columnIndex(columns []string) int {
 // the same variable, so that reflection is needed only once, to find the field addresses.
 type decoder[T any] struct {
 	row                 T
+	boxed               reflect.Value // replaces row if T is any; see capture.sharedRowType
 	targets             []scanTarget
 	keyColumnIndexes    []int    // columns of the primary key
 	fieldsWithoutColumn []string // optional fields without a column
@@ -95,10 +96,15 @@ func newDecoder[T any](fields []field, t *table, columns []string, oids []uint32
 	numeric := &pgtype.Type{Name: "numeric", OID: pgtype.NumericOID, Codec: numericCodec{}}
 	types.RegisterType(numeric)
 	types.RegisterType(&pgtype.Type{Name: "_numeric", OID: pgtype.NumericArrayOID, Codec: &pgtype.ArrayCodec{ElementType: numeric}})
+	row := reflect.ValueOf(&d.row).Elem()
+	if t.sharedRowType != nil {
+		d.boxed = reflect.New(t.sharedRowType).Elem()
+		row = d.boxed
+	}
 	for _, f := range fields {
 		switch i := f.columnIndex(columns); {
 		case i >= 0:
-			pointer := reflect.ValueOf(&d.row).Elem().FieldByIndex(f.index).Addr().Interface()
+			pointer := row.FieldByIndex(f.index).Addr().Interface()
 			d.targets = append(d.targets, scanTarget{f.name, columns[i], i, types.PlanScan(oids[i], pgtype.TextFormatCode, pointer), pointer})
 		case f.optional || f.incidental:
 			d.fieldsWithoutColumn = append(d.fieldsWithoutColumn, f.name)
@@ -141,6 +147,9 @@ func (p wholeNumberPlan) Scan(text []byte, target any) error {
 // argument marks those columns and may be nil.
 func (d *decoder[T]) decode(values [][]byte, omitted []bool) (row T, missing []string, err error) {
 	d.row = row // earlier rows must not share memory with this one
+	if d.boxed.IsValid() {
+		d.boxed.SetZero()
+	}
 	for i := range d.targets {
 		t := &d.targets[i]
 		if omitted != nil && omitted[t.index] {
@@ -150,6 +159,9 @@ func (d *decoder[T]) decode(values [][]byte, omitted []bool) (row T, missing []s
 			// connection.
 			return row, nil, fmt.Errorf("reading column %s into field %s: %v; change the field's type, to a pointer if the column is nullable, or to a string for a value such as infinity", t.column, t.field, err)
 		}
+	}
+	if d.boxed.IsValid() {
+		d.row = d.boxed.Interface().(T) // a copy
 	}
 	return d.row, missing, nil
 }

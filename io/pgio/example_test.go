@@ -35,6 +35,31 @@ func ExampleUpserts() {
 	// Output: <nil>
 }
 
+type Checking struct{ ID, Cents int64 }
+
+type Savings struct {
+	IBAN    string
+	Balance int64
+}
+
+func Total(p *model.Pipeline, url string) model.PCollection[int64] {
+	bank := pgio.ShareSlot(p, pgio.Options{URL: url, Slot: "bank"})
+	checking := pgio.SharedTable(bank, "checking", func(c Checking) int64 { return c.ID })
+	savings := pgio.SharedTable(bank, "savings", func(s Savings) string { return s.IBAN })
+	return transforms.CombineGlobally(transforms.Flatten(
+		transforms.Map(checking, func(c model.KV[int64, Checking]) int64 { return c.Value.Cents }),
+		transforms.Map(savings, func(s model.KV[string, Savings]) int64 { return s.Value.Balance }),
+	), transforms.Sum[int64])
+}
+
+// At every checkpoint, the total includes either both halves of a transfer or neither.
+func ExampleShareSlot() {
+	var p model.Pipeline
+	Total(&p, "dbname=bank")
+	fmt.Println(p.Err())
+	// Output: <nil>
+}
+
 func ExampleChanges() {
 	var p model.Pipeline
 	changes := pgio.Changes[Price](&p, pgio.Options{URL: os.Getenv("DATABASE_URL"), Table: "prices"})

@@ -92,6 +92,9 @@ func (s *stream[T]) verifyUpTo(lsn pglogrepl.LSN) error {
 
 // recordCommit is called for each change of the table. It reports whether the transaction precedes the position.
 func (s *stream[T]) recordCommit() (replayed bool, err error) {
+	if s.commit.LSN < s.pos.Commit.LSN { // a shared stream starts at the earliest of its tables' last commits
+		return true, nil
+	}
 	replayed = s.commit.LSN < s.replay.end
 	if (replayed || s.replay.commitMissing) && s.commit != s.pos.Commit {
 		return true, historyError(fmt.Sprintf("the transaction at %s is new", s.commit.LSN))

@@ -1,6 +1,6 @@
 // Package pgio reads a PostgreSQL table by change data capture: a snapshot of its rows, then every later change,
 // through logical replication. [Changes] returns change events, [Upserts] the input of a temporal join, and [Table]
-// a table. See docs/connectors/postgresql.md.
+// a table. [ShareSlot] reads several tables, and keeps transactions whole. See docs/connectors/postgresql.md.
 //
 // The row type is a struct with the columns that you need. An exported field matches the column in its `db` tag, or
 // else the column with its name, ignoring case and underscores; the tag `db:"-"` excludes a field. Field types are
@@ -23,7 +23,7 @@ import (
 type Options struct {
 	// URL is a connection URL or keyword/value string, as for libpq. Required.
 	URL string
-	// Table is the table's name as in SQL, optionally with a schema. Required.
+	// Table is the table's name as in SQL, optionally with a schema. Required, except by [ShareSlot].
 	Table string
 	// Slot names the replication slot, which is created if it is missing. Each source needs its own. The default is
 	// "millrace_" followed by the table's name.

@@ -27,10 +27,14 @@ type batch[T any] struct {
 	keys  []byte    // primary keys of the snapshot rows
 	base  position  // the position fields that all items in the batch share
 	end   *position // the position after the batch, if it differs from that after the last item
+	// boundary has the position of each table of a shared slot after the batch. It is nil if the batch does not end at a
+	// boundary; see sharedSource.
+	boundary []position
 }
 
 type changeWithPosition[T any] struct {
 	Change[T]
+	table            int // see session.index
 	timestamp        model.Timestamp
 	changesToSkip    int64
 	commitTime       int64 // see commit
@@ -52,6 +56,7 @@ func (b *batch[T]) positionAfter(i int) position {
 type session[T any] struct {
 	*capture
 	table            *table
+	index            int            // of the table, among those of a shared slot
 	batches          chan *batch[T] // closed after err is set
 	err              error
 	cancel           func()
@@ -66,40 +71,48 @@ func (s *session[T]) run(ctx context.Context, p position) error {
 		return err
 	}
 	defer db.close()
+	if err := s.checkPosition(ctx, db, &p); err != nil {
+		return err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return s.pollSlotStatus(ctx, db) })
+	g.Go(func() (err error) {
+		if !p.Streaming {
+			if p, err = s.readSnapshot(ctx, p, ""); err != nil {
+				return err
+			}
+		}
+		return streamChanges(ctx, []*session[T]{s}, []position{p})
+	})
+	return g.Wait()
+}
+
+// checkPosition describes the table, verifies that reading can continue at p, and updates p.
+func (s *session[T]) checkPosition(ctx context.Context, db conn, p *position) (err error) {
 	if s.table, err = s.describeTable(ctx, db); err != nil {
 		return err
 	}
 	if s.table.clusterID != p.Cluster || s.table.oid != p.Table {
 		return fmt.Errorf("the checkpoint belongs to another server, or the table was recreated; %s (%w)", resnapshotAdvice, source.ErrChanged)
 	}
-	status, err := s.checkSlot(ctx, db, p)
+	status, err := s.checkSlot(ctx, db, *p)
 	if err != nil {
 		return err
 	}
 	if p.Commit.LSN == 0 {
 		p.Commit.LSN = p.LSN
 	}
-	if err := s.checkTimeline(ctx, &p, status); err != nil {
+	if err := s.checkTimeline(ctx, p, status); err != nil {
 		return err
 	}
-	if err := s.checkCatalog(ctx, db, s.table, &p); err != nil {
+	if err := s.checkCatalog(ctx, db, s.table, p); err != nil {
 		return err
 	}
-	if err := s.checkSnapshotHistory(ctx, db, p, status); err != nil {
+	if err := s.checkSnapshotHistory(ctx, db, *p, status); err != nil {
 		return err
 	}
 	s.backlogEndLSN.Store(uint64(status.walFlushLSN))
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return s.pollSlotStatus(ctx, db) })
-	g.Go(func() (err error) {
-		if !p.Streaming {
-			if p, err = s.readSnapshot(ctx, p); err != nil {
-				return err
-			}
-		}
-		return s.streamChanges(ctx, p)
-	})
-	return g.Wait()
+	return nil
 }
 
 // pollSlotStatus polls the replication slot, to measure the lag and to advance the watermark while there are no
@@ -146,19 +159,25 @@ type reader[T any] struct {
 	backlogEnd pglogrepl.LSN
 }
 
-func (r *reader[T]) Read(ctx context.Context, limit int, emit func(*Change[T], model.Timestamp)) (source.Status, error) {
+// startSession runs a session for the table of c in the background.
+func (r *reader[T]) startSession(ctx context.Context, c *capture, run func(context.Context, *session[T]) error) {
 	if !r.started {
 		r.started = true
 		r.activeReaders.Add(1)
 	}
+	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	s := &session[T]{capture: c, batches: make(chan *batch[T], 16), cancel: cancel, wake: r.wake}
+	go func() {
+		s.err = run(background, s)
+		close(s.batches)
+	}()
+	r.session = s
+}
+
+func (r *reader[T]) Read(ctx context.Context, limit int, emit func(*Change[T], model.Timestamp)) (source.Status, error) {
 	if r.session == nil {
-		background, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		s := &session[T]{capture: r.capture, batches: make(chan *batch[T], 16), cancel: cancel, wake: r.wake}
-		go func(p position) {
-			s.err = s.run(background, p)
-			close(s.batches)
-		}(r.pos)
-		r.session = s
+		p := r.pos
+		r.startSession(ctx, r.capture, func(ctx context.Context, s *session[T]) error { return s.run(ctx, p) })
 	}
 	for n, wait := 0, true; n < limit; {
 		if r.batch == nil {
@@ -254,7 +273,7 @@ func (r *reader[T]) MarkBacklog(ctx context.Context) error {
 	status, err := r.querySlotStatus(ctx, db)
 	r.backlogEnd = status.walFlushLSN
 	if p := r.pos; err == nil && r.session != nil && r.session.latestSlotStatus.Load() != nil {
-		err = r.checkCatalog(ctx, db, r.session.table, &p) // or a drain could end before the stream's next check
+		err = r.session.nameSharedTable(r.session.checkCatalog(ctx, db, r.session.table, &p)) // or a drain could end before the stream's next check
 	}
 	return r.wrapError(err)
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -130,12 +131,13 @@ func isTransient(err error) bool {
 
 // A table is the catalog's description of the captured table.
 type table struct {
-	clusterID string
-	oid       uint32
-	name      string   // quoted
-	columns   []string // the columns that logical replication sends
-	key       []keyColumn
-	keyOrder  string // identifies the columns, types and collations of the primary key
+	clusterID     string
+	oid           uint32
+	name          string   // quoted
+	columns       []string // the columns that logical replication sends
+	key           []keyColumn
+	keyOrder      string       // identifies the columns, types and collations of the primary key
+	sharedRowType reflect.Type // see capture
 }
 
 func (t *table) hasKeyColumn(name string) bool {
@@ -194,7 +196,7 @@ func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 		return nil, err
 	}
 	oid, _ := strconv.ParseUint(r[0], 10, 32)
-	t := &table{clusterID: r[5], oid: uint32(oid), name: r[1]}
+	t := &table{clusterID: r[5], oid: uint32(oid), name: r[1], sharedRowType: c.sharedRowType}
 	columns, err := db.queryRows(ctx, `SELECT attname, k.n, format_type(atttypid, atttypmod) || coalesce(' COLLATE ' || nullif(attcollation, 0)::regcollation::text, ''),
 			attnum, attgenerated, EXISTS (SELECT FROM pg_attrdef, regexp_matches(adbin::text, ':varattno (\d+)', 'g') input
 				WHERE adrelid = $1 AND adnum = attnum AND input[1]::int2 <> ALL (conkey))
@@ -225,28 +227,32 @@ func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 }
 
 // createPublicationAndSlot creates the publication and the replication slot, and returns the position at which a new
-// job starts reading.
-func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err error) {
+// job starts reading each of the tables.
+func (c *capture) createPublicationAndSlot(ctx context.Context, captures ...*capture) ([]position, error) {
 	db, err := c.connect(ctx, false)
 	if err != nil {
-		return p, err
+		return nil, err
 	}
 	defer db.close()
-	t, err := c.describeTable(ctx, db)
-	if err != nil {
-		return p, err
-	}
-	for _, f := range c.fields {
-		if f.columnIndex(t.columns) < 0 && !f.incidental {
-			return p, fmt.Errorf("field %s matches none of the columns %v (generated columns are not replicated); give it a db tag with the column's name, or db:\"-\"", f.name, t.columns)
+	tables, positions := make([]*table, len(captures)), make([]position, len(captures))
+	for i, c := range captures {
+		if tables[i], err = c.describeTable(ctx, db); err != nil {
+			return nil, c.nameSharedTable(err)
+		}
+		for _, f := range c.fields {
+			if f.columnIndex(tables[i].columns) < 0 && !f.incidental {
+				return nil, c.nameSharedTable(fmt.Errorf("field %s matches none of the columns %v (generated columns are not replicated); give it a db tag with the column's name, or db:\"-\"", f.name, tables[i].columns))
+			}
 		}
 	}
-	if err := c.createPublication(ctx, db, t); err != nil {
-		return p, err
+	if err := c.createPublication(ctx, db, tables); err != nil {
+		return nil, err
 	}
-	p = position{Cluster: t.clusterID, Table: t.oid}
-	if err := c.checkCatalog(ctx, db, t, &p); err != nil {
-		return p, err
+	for i, t := range tables {
+		positions[i] = position{Cluster: t.clusterID, Table: t.oid}
+		if err := captures[i].checkCatalog(ctx, db, t, &positions[i]); err != nil {
+			return nil, captures[i].nameSharedTable(err)
+		}
 	}
 	waiting := time.AfterFunc(10*time.Second, func() {
 		ctxlog.FromContext(ctx).Warn("the PostgreSQL snapshot is waiting for open transactions to end; see pg_stat_activity", "slot", c.Slot)
@@ -254,24 +260,27 @@ func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err
 	defer waiting.Stop()
 	if _, err := db.queryRow(ctx, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')
 		WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1)`, c.Slot); err != nil {
-		return p, fmt.Errorf("creating the slot: %w", err)
+		return nil, fmt.Errorf("creating the slot: %w", err)
 	}
 	s, err := c.querySlotStatus(ctx, db)
 	if err != nil {
-		return p, err
+		return nil, err
 	}
 	if s.confirmedFlushLSN == 0 {
-		return p, errors.New("another connection is still creating the slot, and waits for open transactions; retry when they have ended")
+		return nil, errors.New("another connection is still creating the slot, and waits for open transactions; retry when they have ended")
 	}
 	// The server cannot decode a change that is older than the publication, so start after any such change has committed.
 	if _, err := awaitOpenTransactions(ctx, db); err != nil {
-		return p, err
+		return nil, err
 	}
 	// Transactions that committed before the start LSN are not streamed, so the snapshot must see them. However, a commit
 	// becomes visible some time after it is written to the WAL, especially with synchronous replication.
 	start, err := awaitOpenTransactions(ctx, db)
-	p.LSN, p.Timeline, p.ServerStart = max(start, s.confirmedFlushLSN), s.timeline, s.serverStart
-	return p, err
+	for i := range positions {
+		p := &positions[i]
+		p.LSN, p.Timeline, p.ServerStart = max(start, s.confirmedFlushLSN), s.timeline, s.serverStart
+	}
+	return positions, err
 }
 
 // awaitOpenTransactions waits until all currently open transactions have ended. It returns the end of the WAL before
@@ -294,26 +303,35 @@ func awaitOpenTransactions(ctx context.Context, db conn) (pglogrepl.LSN, error) 
 
 // createPublication creates the publication if it is missing. PostgreSQL rejects updates and deletes of a table whose
 // publication lacks part of its replica identity, so the publication is committed only if the server can still plan one.
-func (c *capture) createPublication(ctx context.Context, db conn, t *table) error {
+func (c *capture) createPublication(ctx context.Context, db conn, tables []*table) error {
 	if r, err := db.queryRow(ctx, `SELECT 1 FROM pg_publication WHERE pubname = $1`, c.Publication); err != nil || r != nil {
 		return err
 	}
-	create := "CREATE PUBLICATION " + quoteIdentifier(c.Publication) + " FOR TABLE ONLY " + t.name
+	var names []string
+	for _, t := range tables {
+		names = append(names, t.name)
+	}
+	create := "CREATE PUBLICATION " + quoteIdentifier(c.Publication) + " FOR TABLE ONLY " + strings.Join(names, ", ONLY ")
 	if db.majorVersion() >= 18 { // also without generated columns, because the table may get one later
 		create += " WITH (publish_generated_columns = stored)"
 	}
 	if err := db.exec(ctx, "BEGIN; "+create+"; SAVEPOINT created"); err != nil {
 		return fmt.Errorf("creating publication %s, which requires the CREATE privilege on the database and owning the table: %w; grant what is missing, or have an administrator run %s", c.Publication, err, create)
 	}
-	trial := "EXPLAIN DELETE FROM ONLY " + t.name
-	err := db.exec(ctx, trial)
-	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "42501" { // the owner has revoked its own privilege
-		err = db.exec(ctx, "ROLLBACK TO created; GRANT DELETE ON "+t.name+" TO CURRENT_USER; "+trial)
+	for _, t := range tables {
+		trial := "EXPLAIN DELETE FROM ONLY " + t.name
+		err := db.exec(ctx, trial)
+		if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "42501" { // the owner has revoked its own privilege
+			err = db.exec(ctx, "ROLLBACK TO created; GRANT DELETE ON "+t.name+" TO CURRENT_USER; "+trial)
+		}
+		if e, ok := errors.AsType[*pgconn.PgError](err); ok && (e.Code == "42P10" || e.Code == "55000") {
+			return fmt.Errorf("a publication would make updates and deletes of the table fail, so none was created (%s); run ALTER TABLE %s REPLICA IDENTITY DEFAULT, or replace its virtual generated columns with stored ones", cmp.Or(e.Detail, e.Message), t.name)
+		}
+		if err := db.exec(ctx, "ROLLBACK TO created"); err != nil {
+			return err
+		}
 	}
-	if e, ok := errors.AsType[*pgconn.PgError](err); ok && (e.Code == "42P10" || e.Code == "55000") {
-		return fmt.Errorf("a publication would make updates and deletes of the table fail, so none was created (%s); run ALTER TABLE %s REPLICA IDENTITY DEFAULT, or replace its virtual generated columns with stored ones", cmp.Or(e.Detail, e.Message), t.name)
-	}
-	return db.exec(ctx, "ROLLBACK TO created; COMMIT")
+	return db.exec(ctx, "COMMIT")
 }
 
 // checkPublication verifies that the publication currently includes every change of the table, and every needed column.

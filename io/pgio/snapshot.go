@@ -16,6 +16,11 @@ import (
 // snapshotChunkRows is the number of rows per query of the snapshot.
 const snapshotChunkRows = 32 * maxBatchRows
 
+// beginSnapshot locks the table before the snapshot is taken, because TRUNCATE is not MVCC-safe. The lock timeout breaks
+// a possible deadlock: a TRUNCATE waits for the planner's lock, a worker's lock request queues behind the TRUNCATE, and
+// the planner waits for the worker.
+const beginSnapshot = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '10s'; SET LOCAL jit = off; LOCK TABLE ONLY %s IN ACCESS SHARE MODE"
+
 // errAlteredBeforeLock is transient, because a new session describes the table again.
 var errAlteredBeforeLock = errors.New("the table was altered while its snapshot was starting")
 
@@ -57,12 +62,8 @@ type snapshotChunk[T any] struct {
 
 // readSnapshot sends the rows after p.Last in key order, and returns the position at which streaming starts. One
 // connection (the planner) divides the keys into chunks, and worker connections read the chunks in the same MVCC
-// snapshot.
-func (s *session[T]) readSnapshot(ctx context.Context, p position) (position, error) {
-	// Lock the table before taking the snapshot, because TRUNCATE is not MVCC-safe. The lock timeout breaks a possible
-	// deadlock: a TRUNCATE waits for the planner's lock, a worker's lock request queues behind the TRUNCATE, and the
-	// planner waits for the worker.
-	const begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '10s'; SET LOCAL jit = off; LOCK TABLE ONLY %s IN ACCESS SHARE MODE"
+// snapshot, which is new unless the ID of an exported one is given.
+func (s *session[T]) readSnapshot(ctx context.Context, p position, exported string) (position, error) {
 	conns := make([]conn, 1+s.SnapshotConnections)
 	for i := range conns {
 		db, err := s.connect(ctx, false)
@@ -73,8 +74,13 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position) (position, er
 		conns[i] = db
 	}
 	planner, workers := conns[0], conns[1:]
-	if err := planner.exec(ctx, fmt.Sprintf(begin, s.table.name)); err != nil {
+	if err := planner.exec(ctx, fmt.Sprintf(beginSnapshot, s.table.name)); err != nil {
 		return p, err
+	}
+	if exported != "" {
+		if err := planner.exec(ctx, "SET TRANSACTION SNAPSHOT "+quoteLiteral(exported)); err != nil {
+			return p, err
+		}
 	}
 	if t, err := s.describeTable(ctx, planner); err != nil {
 		return p, err
@@ -116,7 +122,7 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position) (position, er
 	g.Go(func() error { return s.planSnapshotChunks(running, planner, p.Last, ordered, work) })
 	for _, db := range workers {
 		g.Go(func() error {
-			if err := db.exec(running, fmt.Sprintf(begin, s.table.name)+"; SET TRANSACTION SNAPSHOT "+quoteLiteral(r[0])); err != nil {
+			if err := db.exec(running, fmt.Sprintf(beginSnapshot, s.table.name)+"; SET TRANSACTION SNAPSHOT "+quoteLiteral(r[0])); err != nil {
 				return err
 			}
 			return s.readSnapshotChunks(running, db, p, work)
@@ -219,7 +225,7 @@ func (s *session[T]) readSnapshotChunks(ctx context.Context, db conn, base posit
 				return err
 			}
 			b.keys = d.appendKey(b.keys, values)
-			b.items = append(b.items, changeWithPosition[T]{Change: Change[T]{Op: Snapshot, Row: row, KeyHash: hashKey(b.keys[from:])}, keyStart: from, keyEnd: len(b.keys)})
+			b.items = append(b.items, changeWithPosition[T]{Change: Change[T]{Op: Snapshot, Row: row, KeyHash: hashKey(b.keys[from:])}, table: s.index, keyStart: from, keyEnd: len(b.keys)})
 			for _, v := range values {
 				size += len(v)
 			}

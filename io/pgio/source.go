@@ -22,6 +22,14 @@ type capture struct {
 	Options
 	fields    []field
 	configErr error
+	// sharedRowType is the row type of a table of a shared slot, whose rows are decoded into interface values. It is nil
+	// for other captures.
+	sharedRowType reflect.Type
+	*slotUse
+}
+
+// A slotUse is this process's use of a replication slot.
+type slotUse struct {
 	// streamConfirmedLSN points to the LSN that this process's replication connection confirms to the server. It is nil if there
 	// is no such connection. While that connection holds the replication slot, no other connection can confirm an LSN.
 	streamConfirmedLSN atomic.Pointer[atomic.Uint64]
@@ -34,15 +42,23 @@ var (
 )
 
 func newCapture[T any](o Options) *capture {
+	c := newSlotCapture(o)
+	fields, err := fieldsOf(reflect.TypeFor[T]())
+	c.fields, c.configErr = fields, cmp.Or(c.configErr, err)
+	if o.URL == "" || o.Table == "" {
+		c.configErr = errors.New("pgio: Options.URL and Options.Table are required")
+	}
+	return c
+}
+
+// newSlotCapture returns a capture without fields.
+func newSlotCapture(o Options) *capture {
 	o.Slot = cmp.Or(o.Slot, "millrace_"+strings.Trim(invalidSlotChars.ReplaceAllString(strings.ToLower(o.Table), "_"), "_"))
 	o.Publication = cmp.Or(o.Publication, o.Slot)
 	o.SnapshotConnections = cmp.Or(o.SnapshotConnections, 2)
 	o.WarnRetainedBytes = cmp.Or(o.WarnRetainedBytes, 1<<30)
-	c := &capture{Options: o}
-	c.fields, c.configErr = fieldsOf(reflect.TypeFor[T]())
+	c := &capture{Options: o, slotUse: new(slotUse)}
 	switch {
-	case o.URL == "" || o.Table == "":
-		c.configErr = errors.New("pgio: Options.URL and Options.Table are required")
 	case !slotNamePattern.MatchString(o.Slot):
 		c.configErr = fmt.Errorf("pgio: invalid slot name %q; set Options.Slot to at most 63 lowercase letters, digits and underscores", o.Slot)
 	case o.SnapshotConnections < 0 || o.WarnRetainedBytes < 0:
@@ -63,7 +79,18 @@ func (c *capture) wrapError(err error) error {
 	if err == nil {
 		return nil
 	}
+	if c.Table == "" {
+		return fmt.Errorf("pgio: slot %s: %w", c.Slot, err)
+	}
 	return fmt.Errorf("pgio: table %s, slot %s: %w", c.Table, c.Slot, err)
+}
+
+// nameSharedTable adds the table's name to an error of a shared slot, whose wrapError names only the slot.
+func (c *capture) nameSharedTable(err error) error {
+	if err == nil || c.sharedRowType == nil {
+		return err
+	}
+	return fmt.Errorf("table %s: %w", c.Table, err)
 }
 
 // A position is the stored form of a reader's progress.
@@ -112,10 +139,11 @@ func parsePosition(s source.Split) (p position, err error) {
 
 // Splits creates the publication and the slot if they are missing.
 func (s *cdcSource[T]) Splits(ctx context.Context, _ int) ([]source.Split, error) {
-	p, err := s.createPublicationAndSlot(ctx)
+	positions, err := s.createPublicationAndSlot(ctx, s.capture)
 	if err != nil {
 		return nil, s.wrapError(err)
 	}
+	p := positions[0]
 	p.HashesGoKeys = s.hashGoKey != nil
 	return []source.Split{p.toSplit()}, nil
 }

@@ -28,9 +28,12 @@ const (
 	catalogCheckInterval = idleWatermarkLag / 2
 )
 
-// A stream converts the messages of a replication connection into batches.
+// A stream converts the messages of a replication connection into batches. On a shared slot, each table has a stream
+// that handles every message. The lead stream, which is the first, owns the connections and the pending changes.
 type stream[T any] struct {
 	*session[T]
+	lead                *stream[T]
+	tables              []*stream[T] // all streams of the slot; set only in the lead
 	replicationConn, db conn
 	acknowledgedLSN     atomic.Uint64 // the acknowledged LSN; never 0, which pglogrepl would replace with the write position
 	nextStandbyStatusAt time.Time
@@ -41,6 +44,7 @@ type stream[T any] struct {
 	sentPosition position // position after the last batch sent
 	pending      []changeWithPosition[T]
 	pendingBytes int
+	boundaryDue  bool // the reader of a shared slot may be waiting for a boundary
 
 	relation      *pglogrepl.RelationMessage
 	announced     bool              // the last message described the table
@@ -55,28 +59,41 @@ type stream[T any] struct {
 	txnChangeCount int64 // number of changes so far in the transaction
 }
 
-func (s *session[T]) streamChanges(ctx context.Context, p position) (err error) {
-	st := &stream[T]{session: s, pos: p, sentPosition: p, baseTypes: map[uint32]string{}}
-	if st.db, err = s.connect(ctx, false); err != nil {
+// streamChanges sends the changes of each session's table, from the position with the same index.
+func streamChanges[T any](ctx context.Context, sessions []*session[T], positions []position) (err error) {
+	s, p := sessions[0], positions[0]
+	st, start := &stream[T]{sentPosition: p, boundaryDue: len(p.Ranges) > 0}, p.Commit.LSN
+	db, err := s.connect(ctx, false)
+	if err != nil {
 		return err
 	}
-	defer st.db.close()
-	if err := s.table.findKeyOperators(ctx, st.db); err != nil {
-		return err
+	defer db.close()
+	for i, session := range sessions {
+		t := st
+		if i > 0 {
+			t = new(stream[T])
+		}
+		t.session, t.lead, t.db, t.pos, t.baseTypes = session, st, db, positions[i], map[uint32]string{}
+		st.tables, start = append(st.tables, t), min(start, t.pos.Commit.LSN)
+		if err := t.table.findKeyOperators(ctx, db); err != nil {
+			return err
+		}
 	}
 	if st.replicationConn, err = s.connect(ctx, true); err != nil {
 		return err
 	}
 	defer st.replicationConn.close()
 	args := []string{"proto_version '1'", "publication_names " + quoteLiteral(quoteIdentifier(s.Publication))}
-	if err := pglogrepl.StartReplication(ctx, st.replicationConn.PgConn, quoteIdentifier(s.Slot), p.Commit.LSN, pglogrepl.StartReplicationOptions{PluginArgs: args}); err != nil {
+	if err := pglogrepl.StartReplication(ctx, st.replicationConn.PgConn, quoteIdentifier(s.Slot), start, pglogrepl.StartReplicationOptions{PluginArgs: args}); err != nil {
 		return err
 	}
 	status, err := s.checkSlot(ctx, st.db, p) // check again, now that no other client can advance the slot
 	if err != nil {
 		return err
 	}
-	st.replay = replay{end: p.LSN, commitMissing: p.Commit.Time != 0 && p.Commit.LSN >= status.confirmedFlushLSN, slot: status}
+	for _, t := range st.tables {
+		t.replay = replay{end: p.LSN, commitMissing: t.pos.Commit.Time != 0 && t.pos.Commit.LSN >= status.confirmedFlushLSN, slot: status}
+	}
 	st.acknowledgedLSN.Store(uint64(status.confirmedFlushLSN))
 	s.streamConfirmedLSN.Store(&st.acknowledgedLSN)
 	defer func() {
@@ -100,7 +117,7 @@ func (s *stream[T]) sendStandbyStatus() error {
 		return err
 	}
 	flush := pglogrepl.LSN(s.acknowledgedLSN.Load())
-	if s.replay.end != 0 { // keep the WAL that could show a different history
+	if slices.ContainsFunc(s.tables, func(t *stream[T]) bool { return t.replay.end != 0 }) { // keep the WAL that could show a different history
 		flush = s.replay.slot.confirmedFlushLSN
 	}
 	return pglogrepl.SendStandbyStatusUpdate(context.Background(), s.replicationConn.PgConn, pglogrepl.StandbyStatusUpdate{
@@ -110,7 +127,7 @@ func (s *stream[T]) sendStandbyStatus() error {
 func (s *stream[T]) receiveMessages(ctx context.Context) error {
 	now := time.Now()
 	if !now.Before(s.nextCatalogCheckAt) {
-		if err := s.checkCatalog(ctx, s.db, s.table, &s.pos); err != nil {
+		if err := s.forEachTable(func(t *stream[T]) error { return t.checkCatalog(ctx, t.db, t.table, &t.pos) }); err != nil {
 			return err
 		}
 		now = time.Now()
@@ -139,20 +156,39 @@ func (s *stream[T]) receiveMessages(ctx context.Context) error {
 			return err
 		}
 	}
-	if len(s.pending) >= maxBatchRows || s.pendingBytes >= maxBatchBytes || s.replicationConn.Frontend().ReadBufferLen() == 0 {
-		return s.sendPendingChanges(ctx)
+	idle := s.replicationConn.Frontend().ReadBufferLen() == 0
+	if s.sharedRowType != nil {
+		return s.sendTransactions(ctx, idle)
+	}
+	if !s.batchIsDue(idle) || s.nothingToSend() {
+		return nil
+	}
+	return s.send(ctx, &batch[T]{items: s.pending, base: s.sentPosition, end: new(s.pos)})
+}
+
+// forEachTable calls fn for each stream of the slot. All streams follow the lead's event time, because only the lead
+// advances it while there are no changes.
+func (s *stream[T]) forEachTable(fn func(*stream[T]) error) error {
+	for _, t := range s.tables {
+		t.pos.Time = s.pos.Time
+		if err := fn(t); err != nil {
+			return t.nameSharedTable(err)
+		}
 	}
 	return nil
 }
 
-// sendPendingChanges sends the pending changes. It keeps sending status updates during backpressure, or the server would disconnect.
-func (s *stream[T]) sendPendingChanges(ctx context.Context) error {
-	if len(s.pending) == 0 && s.pos.LSN == s.sentPosition.LSN && s.pos.Time == s.sentPosition.Time {
-		return nil
-	}
-	end := s.pos
-	b := &batch[T]{items: s.pending, base: s.sentPosition, end: &end}
-	s.sentPosition, s.pending, s.pendingBytes = end, nil, 0
+func (s *stream[T]) batchIsDue(idle bool) bool {
+	return idle || len(s.pending) >= maxBatchRows || s.pendingBytes >= maxBatchBytes
+}
+
+func (s *stream[T]) nothingToSend() bool {
+	return len(s.pending) == 0 && s.pos.LSN == s.sentPosition.LSN && s.pos.Time == s.sentPosition.Time
+}
+
+// send sends a batch of the pending changes. It keeps sending status updates during backpressure, or the server would disconnect.
+func (s *stream[T]) send(ctx context.Context, b *batch[T]) error {
+	s.sentPosition, s.pending, s.pendingBytes = s.pos, nil, 0
 	for {
 		select {
 		case s.batches <- b:
@@ -188,18 +224,7 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 		if err != nil || s.inTransaction {
 			return err
 		}
-		if err := s.advanceToLSN(k.ServerWALEnd); err != nil {
-			return err
-		}
-		// Advance the watermark to the time of an earlier slot status poll, once the stream has reached that poll's LSN.
-		// The keepalive's timestamp cannot be used, because the server may still be decoding old WAL.
-		if s.pendingSlotStatus != nil && s.pos.LSN >= s.pendingSlotStatus.walFlushLSN && s.pos.Skip == 0 {
-			s.pos.Time, s.pendingSlotStatus = max(s.pos.Time, model.TimestampOf(s.pendingSlotStatus.serverTime.Add(-idleWatermarkLag))), nil
-		}
-		if s.pendingSlotStatus == nil {
-			s.pendingSlotStatus = s.latestSlotStatus.Load()
-		}
-		return nil
+		return s.forEachTable(func(t *stream[T]) error { return t.handleKeepalive(k.ServerWALEnd) })
 	}
 	x, err := pglogrepl.ParseXLogData(data[1:])
 	if err != nil {
@@ -210,6 +235,25 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 		return err
 	}
 	s.pendingBytes += len(data)
+	return s.forEachTable(func(t *stream[T]) error { return t.handleLogicalMessage(ctx, message) })
+}
+
+func (s *stream[T]) handleKeepalive(walEnd pglogrepl.LSN) error {
+	if err := s.advanceToLSN(walEnd); err != nil {
+		return err
+	}
+	// Advance the watermark to the time of an earlier slot status poll, once the stream has reached that poll's LSN.
+	// The keepalive's timestamp cannot be used, because the server may still be decoding old WAL.
+	if s.pendingSlotStatus != nil && s.pos.LSN >= s.pendingSlotStatus.walFlushLSN && s.pos.Skip == 0 {
+		s.pos.Time, s.pendingSlotStatus = max(s.pos.Time, model.TimestampOf(s.pendingSlotStatus.serverTime.Add(-idleWatermarkLag))), nil
+	}
+	if s.pendingSlotStatus == nil {
+		s.pendingSlotStatus = s.latestSlotStatus.Load()
+	}
+	return nil
+}
+
+func (s *stream[T]) handleLogicalMessage(ctx context.Context, message pglogrepl.Message) error {
 	switch m := message.(type) {
 	case *pglogrepl.BeginMessage:
 		// Concurrent commits can appear in the WAL out of commit time order. Keep event times monotonic, so that a later
@@ -258,7 +302,7 @@ func (s *stream[T]) countChangeAndCheckUnread() bool {
 
 func (s *stream[T]) addChange(c Change[T]) {
 	c.LSN, s.pos.Skip = uint64(s.pos.LSN), s.txnChangeCount
-	s.pending = append(s.pending, changeWithPosition[T]{Change: c, timestamp: s.pos.Time, changesToSkip: s.txnChangeCount, commitTime: s.commit.Time})
+	s.lead.pending = append(s.lead.pending, changeWithPosition[T]{Change: c, table: s.index, timestamp: s.pos.Time, changesToSkip: s.txnChangeCount, commitTime: s.commit.Time})
 }
 
 // inAllSnapshotRanges reports whether the snapshots of all key ranges include the current transaction.

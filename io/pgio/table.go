@@ -18,7 +18,7 @@ import (
 //
 // State: two copies of each row.
 func Table[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, opts ...model.Option) (out model.PCollection[model.KV[K, T]]) {
-	p.InScope(p.ScopeName("pgio.Table", opts), func() { out = transforms.UpsertTable(upserts(p, o, key), 0) })
+	p.InScope(p.ScopeName("pgio.Table", opts), func() { out = transforms.UpsertTable(upserts(readForUpserts(p, o, key), o.Table, key), 0) })
 	return out
 }
 
@@ -28,7 +28,7 @@ func Table[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, opt
 //
 // State: one copy of each row.
 func Upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, opts ...model.Option) (out model.PCollection[model.KV[K, *T]]) {
-	p.InScope(p.ScopeName("pgio.Upserts", opts), func() { out = upserts(p, o, key) })
+	p.InScope(p.ScopeName("pgio.Upserts", opts), func() { out = upserts(readForUpserts(p, o, key), o.Table, key) })
 	return out
 }
 
@@ -37,13 +37,17 @@ func Upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, o
 // changed shard. Changing it would invalidate existing checkpoints.
 const numStateShards = 1 << 16
 
-func upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) model.PCollection[model.KV[K, *T]] {
+func readForUpserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) model.PCollection[Change[T]] {
 	o.PartialUpdates = true
 	src := &cdcSource[T]{capture: newCapture[T](o), hashGoKey: goKeyHasher(key)}
 	if key == nil {
 		src.configErr = errors.Join(src.configErr, errors.New("pgio: the key function is nil"))
 	}
-	sharded := transforms.Do(transforms.Read(p, src), func(_ context.Context, e model.Element[Change[T]], out transforms.Output[model.KV[uint32, Change[T]]]) error {
+	return transforms.Read(p, src)
+}
+
+func upserts[K comparable, T any](changes model.PCollection[Change[T]], table string, key func(T) K) model.PCollection[model.KV[K, *T]] {
+	sharded := transforms.Do(changes, func(_ context.Context, e model.Element[Change[T]], out transforms.Output[model.KV[uint32, Change[T]]]) error {
 		c := e.Value
 		c.Before = nil
 		if c.Op != Truncate {
@@ -69,13 +73,13 @@ func upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) m
 		stored, found := rows.Lookup(e, k)
 		switch {
 		case found != (c.Op == Update || c.Op == Delete):
-			return fmt.Errorf("pgio: table %s: the %s of key %v does not match the rows read so far; the key function must return the whole primary key and use no other column; if the key's columns, types or enum labels have changed, %s", o.Table, c.Op, k, resnapshotAdvice)
+			return fmt.Errorf("pgio: table %s: the %s of key %v does not match the rows read so far; the key function must return the whole primary key and use no other column; if the key's columns, types or enum labels have changed, %s", table, c.Op, k, resnapshotAdvice)
 		case c.Op == Delete:
 			rows.Remove(e, k)
 			out.Emit(model.KV[K, *T]{Key: k})
 			return nil
 		case len(c.Missing) > 0 && !found:
-			return fmt.Errorf("pgio: table %s: a row's primary key changed to %v, and PostgreSQL omitted the large values of %v; run ALTER TABLE %[1]s REPLICA IDENTITY FULL (%[4]s), and %[5]s", o.Table, k, c.Missing, fullIdentityCaveat, resnapshotAdvice)
+			return fmt.Errorf("pgio: table %s: a row's primary key changed to %v, and PostgreSQL omitted the large values of %v; run ALTER TABLE %[1]s REPLICA IDENTITY FULL (%[4]s), and %[5]s", table, k, c.Missing, fullIdentityCaveat, resnapshotAdvice)
 		}
 		row := c.Row
 		if len(c.Missing) > 0 {

@@ -9,6 +9,8 @@ type priceRow struct{ ID int }
 
 var priceTable = pgio.Options{URL: "dbname=shop", Table: "prices"}
 
+var shopSlot = pgio.Options{URL: "dbname=shop", Slot: "shop"}
+
 var postgresql = []mistake{
 	{"pgio without a table", func(p *model.Pipeline) {
 		pgio.Changes[priceRow](p, pgio.Options{URL: "dbname=shop"})
@@ -27,5 +29,16 @@ var postgresql = []mistake{
 	}},
 	{"pgio.Table without a key function", func(p *model.Pipeline) {
 		pgio.Table[int, priceRow](p, priceTable, nil)
+	}},
+	{"pgio.ShareSlot without a slot name", func(p *model.Pipeline) {
+		pgio.ShareSlot(p, priceTable)
+	}},
+	{"pgio.SharedTable without a key function", func(p *model.Pipeline) {
+		pgio.SharedTable[int, priceRow](pgio.ShareSlot(p, shopSlot), "prices", nil)
+	}},
+	{"pgio.SharedTable twice for one table", func(p *model.Pipeline) {
+		slot, id := pgio.ShareSlot(p, shopSlot), func(r priceRow) int { return r.ID }
+		pgio.SharedTable(slot, "prices", id)
+		pgio.SharedTable(slot, "prices", id)
 	}},
 }

@@ -110,7 +110,7 @@ var counting = killtest.Program{Name: "versions", Outputs: []string{"out*"}, Run
 	}
 }}
 
-func TestMain(m *testing.M) { os.Exit(killtest.Main(m, counting, shop)) }
+func TestMain(m *testing.M) { os.Exit(killtest.Main(m, counting, shop, bank)) }
 
 func TestKilledProgramReadsEachChangeOnce(t *testing.T) {
 	d := newDatabase(t)

@@ -2,6 +2,7 @@ package pgio
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -24,9 +25,9 @@ func TestVisibilityAcrossTransactionIDWraparound(t *testing.T) {
 
 func TestInvalidURLDoesNotRevealThePassword(t *testing.T) {
 	for _, url := range []string{"postgres://ann:se/cret@127.0.0.1:port/db", "password='se cret"} {
-		c := newCapture[struct{}](Options{URL: url, Table: "prices"})
+		c := NewSource[struct{}](Options{URL: url, Table: "prices"})
 		_, err := c.Splits(t.Context(), 1)
-		if text := fmt.Sprint(err, c.Describe()); !strings.Contains(text, "Options.URL is invalid") || strings.Contains(text, "cret") {
+		if text := fmt.Sprint(err, c.(source.Described).Describe()); !strings.Contains(text, "Options.URL is invalid") || strings.Contains(text, "cret") {
 			t.Errorf("got %q, want an error without the password", text)
 		}
 	}
@@ -67,5 +68,45 @@ func TestStoredPosition(t *testing.T) {
 	p, err := parsePosition(source.Split{Position: []byte(stored)})
 	if got := p.toSplit().Position; err != nil || string(got) != stored {
 		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+// A renamed field would be ignored and filled in from the server, which would silently disable its check.
+func TestStoredPositionWithHistory(t *testing.T) {
+	const stored = `{"cluster":"7","table":16384,"lsn":24000000,"time":"1970-01-01T00:00:00Z",` +
+		`"catalog":{"publication":"millrace_prices","oid":"16390","xmin":"731","settings":"9e107d9d","memberships":["all","table:16391"],"file":"16384",` +
+		`"columns":{"mood":{"number":"2","xmin":"730","file":"16384","labels":["0cc175b9"]}}},` +
+		`"timeline":2,"commit":{"lsn":23999000,"time":1709208000000001},"server_start":"1709200000000000","key":"1 bigint;"}`
+	want := position{Cluster: "7", Table: 16384, LSN: 24000000, Timeline: 2, Commit: commit{23999000, 1709208000000001}, ServerStart: "1709200000000000", Key: "1 bigint;",
+		Catalog: &catalogVersion{Publication: "millrace_prices", OID: "16390", Xmin: "731", Settings: "9e107d9d", Memberships: []string{"all", "table:16391"}, File: "16384",
+			Columns: map[string]columnVersion{"mood": {Number: "2", Xmin: "730", File: "16384", Labels: []string{"0cc175b9"}}}}}
+	if got, err := parsePosition(source.Split{Position: []byte(stored)}); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if got := want.toSplit().Position; string(got) != stored {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestStoredPositionWithTypePartsAndGoKeys(t *testing.T) {
+	const stored = `{"cluster":"7","table":16384,"lsn":24000000,"time":"1970-01-01T00:00:00Z",` +
+		`"catalog":{"publication":"p","oid":"16390","xmin":"731","settings":"9e107d9d","memberships":["all"],"file":"16384",` +
+		`"columns":{"mood":{"number":"2","xmin":"730","file":"16384","labels":["0cc175b9"],"parts":["16386:729","16388:1,2"],"horizon":"735"}}},"hashes_go_keys":true}`
+	p, err := parsePosition(source.Split{Position: []byte(stored)})
+	if got := p.toSplit().Position; err != nil || string(got) != stored {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+func TestStoredSharedPosition(t *testing.T) {
+	const stored = `{"tables":{"checking":{"cluster":"7","table":16384,"lsn":24000000,"time":"2024-02-29T12:00:00Z","streaming":true,"commit":{"lsn":23999000,"time":1709208000000000}},` +
+		`"savings":{"cluster":"7","table":16390,"lsn":24000000,"time":"2024-02-29T12:00:00Z","streaming":true,"commit":{"lsn":23000000}}}}`
+	s := &sharedSource{newSlotCapture(Options{Slot: "bank"}), []*capture{{Options: Options{Table: "savings"}}, {Options: Options{Table: "checking"}}}}
+	r, err := s.Open(t.Context(), source.Split{Position: []byte(stored)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := r.Position(); got.ID != "slot" || string(got.Position) != stored || s.Describe() != "PostgreSQL shared slot bank" {
+		t.Errorf("got split %s at %s of %s", got.ID, got.Position, s.Describe())
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -23,10 +24,18 @@ type columnVersion struct {
 	Parts []string `json:"parts,omitempty"`
 	// Horizon is a transaction ID. All earlier transactions had ended when this version was read.
 	Horizon string `json:"horizon,omitempty"`
+	Type    string `json:"type,omitempty"` // without its modifiers
+}
+
+// widens reports whether v has a wider integer type than old. That migration is routine and rarely has a USING clause.
+func (v columnVersion) widens(old columnVersion) bool {
+	types := []string{"smallint", "integer", "bigint", "numeric"}
+	i := slices.Index(types, old.Type)
+	return v.Number == old.Number && i >= 0 && slices.Index(types, v.Type) > i
 }
 
 const columnVersionQuery = `SELECT attname, attnum, a.xmin, relfilenode, labels, concat_ws(' ', enums, composites),
-		pg_snapshot_xmin(pg_current_snapshot())::text::bigint % 4294967296
+		pg_snapshot_xmin(pg_current_snapshot())::text::bigint % 4294967296, format_type(atttypid, NULL)
 	FROM pg_attribute a JOIN pg_class c ON c.oid = attrelid, LATERAL (
 		WITH RECURSIVE parts(id) AS (SELECT a.atttypid WHERE a.atttypid >= 16384 -- not built in
 			UNION SELECT part FROM parts JOIN pg_type t ON t.oid = id, LATERAL (SELECT greatest(typbasetype, typelem)
@@ -38,7 +47,7 @@ const columnVersionQuery = `SELECT attname, attnum, a.xmin, relfilenode, labels,
 		FROM pg_enum, parts WHERE enumtypid = id) types
 	WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = '' ORDER BY attnum`
 
-// mayDifferFrom reports whether the column was added, dropped, replaced or rewritten, an enum value was renamed, or a
+// mayDifferFrom reports whether the column was added, replaced or rewritten, an enum value was renamed, or a
 // composite type has other attributes.
 func (v columnVersion) mayDifferFrom(ctx context.Context, db conn, old columnVersion, table string) (bool, error) {
 	if v.Number != old.Number || !containsAll(v.Labels, old.Labels) || !containsAll(v.Parts, old.Parts) {
@@ -71,7 +80,7 @@ func (c *capture) checkColumns(ctx context.Context, db conn, table string, p *po
 	versions := map[string]columnVersion{}
 	for _, f := range c.fields {
 		if i := f.columnIndex(names); i >= 0 {
-			versions[names[i]] = columnVersion{rows[i][1], rows[i][2], rows[i][3], strings.Fields(rows[i][4]), strings.Fields(rows[i][5]), rows[i][6]}
+			versions[names[i]] = columnVersion{rows[i][1], rows[i][2], rows[i][3], strings.Fields(rows[i][4]), strings.Fields(rows[i][5]), rows[i][6], rows[i][7]}
 		} else { // keep the name of a dropped column, which may return
 			for name := range p.columns() {
 				if f.columnIndex([]string{name}) == 0 {
@@ -84,7 +93,11 @@ func (c *capture) checkColumns(ctx context.Context, db conn, table string, p *po
 	for _, name := range slices.Sorted(maps.Keys(versions)) {
 		v := versions[name]
 		old, known := p.columns()[name]
-		if !known {
+		if !known || v.Number == "" { // the stream reports a missing column, and only a pointer field can do without it
+			continue
+		}
+		if v.widens(old) && p.Streaming {
+			ctxlog.FromContext(ctx).Warn("a column has a wider type; if the migration had a USING clause, rows that were already read are stale, so "+resnapshotAdvice, "table", table, "column", name)
 			continue
 		}
 		if differs, err := v.mayDifferFrom(ctx, db, old, table); err != nil {
@@ -99,8 +112,8 @@ func (c *capture) checkColumns(ctx context.Context, db conn, table string, p *po
 	case !p.Streaming:
 		p.File = "" // see readSnapshot
 	default:
-		return nil, fmt.Errorf("the columns %v were rewritten, replaced, renamed or dropped, or their type was altered, so rows that were already read may be stale; %s. "+
-			"If the migration kept every value, as from int to bigint without USING, add %q to Options.AcceptMigrations instead; for a dropped column, tag its field db:\"-\" (%w)",
+		return nil, fmt.Errorf("the columns %v were rewritten or replaced, or their type was altered, so rows that were already read may be stale; %s. "+
+			"If the migration kept every value, add %q to Options.AcceptMigrations instead (%w)",
 			altered, resnapshotAdvice, id, source.ErrChanged)
 	}
 	return versions, nil

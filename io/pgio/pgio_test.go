@@ -91,7 +91,7 @@ func TestStoredPositionWithHistory(t *testing.T) {
 func TestStoredPositionWithTypePartsAndGoKeys(t *testing.T) {
 	const stored = `{"cluster":"7","table":16384,"lsn":24000000,"time":"1970-01-01T00:00:00Z",` +
 		`"catalog":{"publication":"p","oid":"16390","xmin":"731","settings":"9e107d9d","memberships":["all"],"file":"16384",` +
-		`"columns":{"mood":{"number":"2","xmin":"730","file":"16384","labels":["0cc175b9"],"parts":["16386:729","16388:1,2"],"horizon":"735"}}},"hashes_go_keys":true}`
+		`"columns":{"mood":{"number":"2","xmin":"730","file":"16384","labels":["0cc175b9"],"parts":["16386:729","16388:1,2"],"horizon":"735","type":"mood"}}},"hashes_go_keys":true}`
 	p, err := parsePosition(source.Split{Position: []byte(stored)})
 	if got := p.toSplit().Position; err != nil || string(got) != stored {
 		t.Errorf("got %s, %v", got, err)

@@ -64,7 +64,8 @@ type Reader[T any] interface {
 	//
 	// Downstream transforms process an element before emit returns. Read blocks its task, including the task's other
 	// splits and any checkpoint. It should therefore return promptly, with fewer than max elements if necessary. It
-	// should also return when ctx is done.
+	// should also return when ctx is done. Because a checkpoint never falls within a call, a reader may exceed max, and
+	// wait, to emit the rest of a transaction that its source has already committed.
 	Read(ctx context.Context, max int, emit func(v *T, t model.Timestamp)) (Status, error)
 	// Position returns the remainder of the split after all emitted elements.
 	Position() Split

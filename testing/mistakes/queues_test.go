@@ -50,7 +50,7 @@ func queueMistakes() []mistake {
 		{"MQTT without a scheme", toQueue(mqttio.Sink(mqttio.SinkOptions[int]{Broker: mqttio.Broker{URL: "localhost:1883"}}))},
 		{"MQTT with TLS on a plain connection", toQueue(mqttio.Sink(mqttio.SinkOptions[int]{Broker: mqttio.Broker{URL: mqttBroker.URL, TLS: new(tls.Config)}}))},
 		{"MQTT sink without a topic", toQueue(mqttio.Sink(mqttio.SinkOptions[int]{Broker: mqttBroker}))},
-		{"MQTT with a negative packet size", toQueue(mqttio.Sink(mqttio.SinkOptions[int]{Broker: mqttBroker, MaxPacketBytes: -1}))},
+		{"MQTT with a negative packet size", toQueue(mqttio.Sink(mqttio.SinkOptions[int]{Broker: mqttBroker, Topic: func(int) string { return "t" }, MaxPacketBytes: -1}))},
 		{"cloud queue without a URL", fromQueue(pubsubio.Source(pubsubio.Options{}))},
 		{"cloud queue with a password", fromQueue(pubsubio.Source(pubsubio.Options{URL: "rabbit://user:secret@host/q"}))},
 		{"cloud queue without its driver", fromQueue(pubsubio.Source(pubsubio.Options{URL: "azuresb://t?subscription=s"}))},

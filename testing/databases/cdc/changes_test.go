@@ -234,8 +234,6 @@ func TestAddedAndDroppedColumns(t *testing.T) {
 	c.expect("update {1 1 a}")
 	c.restart()
 	d.exec("ALTER TABLE items DROP n", "UPDATE items SET note = 'c' WHERE id = 1")
-	_, err := c.read(all)
-	c.acceptMigration(&d.Options, err)
 	stopped := c.Position()
 	c.expectError("field N has no column")
 	type upgraded struct {
@@ -256,7 +254,6 @@ func TestAddedAndDroppedColumns(t *testing.T) {
 		N    int `db:"-"`
 		Note string
 	}
-	d.AcceptMigrations = ""
 	v := &consumer[tagged]{t: t, src: pgio.NewSource[tagged](d.Options)}
 	v.open(stopped)
 	defer v.Close()

@@ -35,7 +35,8 @@ func TestValuesAlteredByDDLFailTheJob(t *testing.T) {
 	c := consume[row](d)
 	c.take(all)
 	for _, step := range []struct{ sql, column string }{
-		{"ALTER TABLE items ALTER n TYPE bigint USING n * 100", "n"},
+		{"ALTER TABLE items ALTER n TYPE int USING n * 100", "n"},
+		{"ALTER TABLE items ALTER n TYPE bigint", ""},
 		{"ALTER TABLE items ALTER n TYPE int USING n * 100", "n"}, // the earlier ID does not apply
 		{"ALTER TABLE items ALTER other TYPE bigint, ADD more float8 DEFAULT random()", ""},
 		{"ALTER TABLE items ALTER note TYPE varchar(9)", ""},
@@ -49,7 +50,7 @@ func TestValuesAlteredByDDLFailTheJob(t *testing.T) {
 		{"VACUUM FULL items", ""},
 		{"ALTER TABLE items ALTER n DROP NOT NULL; CLUSTER items USING items_pkey", ""},
 		{"ALTER TABLE items DROP n, ADD n int DEFAULT 7", "n"},
-		{"ALTER TABLE items DROP n", "n"},
+		{"ALTER TABLE items DROP n", ""},
 		{"ALTER TABLE items ADD n int DEFAULT 8", "n"},
 	} {
 		t.Log(step.sql)
@@ -75,10 +76,10 @@ func TestAcceptedMigrationLosesNoChange(t *testing.T) {
 	c := consume[item](d)
 	c.take(all)
 	c.restart()
-	d.exec(updateFirst, "ALTER TABLE items ALTER n TYPE bigint", "UPDATE items SET n = 5000000000 WHERE id = 2")
+	d.exec(updateFirst, "ALTER TABLE items ALTER n TYPE smallint", "UPDATE items SET n = 5 WHERE id = 2")
 	_, err := c.read(all)
 	c.acceptMigration(&d.Options, err)
-	c.expect("update {1 1 a}", "update {2 5000000000 b}")
+	c.expect("update {1 1 a}", "update {2 5 b}")
 	d.AcceptMigrations = ""
 	c.src = pgio.NewSource[item](d.Options)
 	c.restart()

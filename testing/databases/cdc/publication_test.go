@@ -105,7 +105,7 @@ func TestMaintenanceDoesNotStopTheReader(t *testing.T) {
 		c := consume[item](d)
 		c.take(all)
 		statements := []string{"VACUUM FULL", "VACUUM FREEZE", "CLUSTER items USING items_pkey", "REINDEX TABLE items", "GRANT SELECT ON items TO PUBLIC",
-			"ALTER TABLE items ADD noise float8 DEFAULT random()", "TRUNCATE items; " + two, "TRUNCATE items; " + two + "; GRANT INSERT ON items TO PUBLIC",
+			"ALTER TABLE items ADD noise float8 DEFAULT random()", "ALTER TABLE items ALTER n TYPE bigint", "TRUNCATE items; " + two, "TRUNCATE items; " + two + "; GRANT INSERT ON items TO PUBLIC",
 			"ALTER PUBLICATION @ OWNER TO CURRENT_USER"}
 		if publication == "TABLE items" {
 			statements = append(statements, "ALTER PUBLICATION @ ADD TABLE other", "ALTER PUBLICATION @ SET TABLE items", "ALTER PUBLICATION @ OWNER TO pg_monitor")

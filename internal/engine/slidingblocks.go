@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"maps"
 	"time"
 
 	"github.com/millrace/millrace/internal/state/backend"
@@ -102,7 +101,7 @@ func (b *slidingBlocks) mergeWindow(w model.Window, into *backend.Table) bool {
 		return false
 	}
 	if int64(len(b.merged)) > (to-from)/2 { // blocks without slices have no other occasion to be removed
-		maps.DeleteFunc(b.merged, func(id blockID, _ *backend.Table) bool { return id.index<<id.shift < from })
+		b.reset()
 	}
 	for from < to {
 		shift := 0

@@ -40,6 +40,12 @@ func (t OpenTransaction) IsAbandoned() bool {
 	return t.Latest != nil && !t.Latest.Topics.Lookup(t.Topic, t.Partition)
 }
 
+// IsSuperseded reports whether Latest is known to be a later transaction. The end of a transaction raises the epoch by
+// at most one. A later transaction may also have the same epoch, so false proves nothing.
+func (t OpenTransaction) IsSuperseded() bool {
+	return t.Latest != nil && int(t.Latest.ProducerEpoch) > int(t.ProducerEpoch)+1
+}
+
 // DescribeCoordinatorState returns a sentence about the producer's latest transaction.
 func (t OpenTransaction) DescribeCoordinatorState() string {
 	l := t.Latest

@@ -80,6 +80,10 @@ func (r Runner) PlanEndTransaction(ctx context.Context, producer int64, outcome 
 		return o, nil
 	}
 	first := planned[0]
+	if outcome == "" && (first.Latest == nil || first.IsSuperseded()) {
+		return nil, fmt.Errorf("producer %d has an open transaction with epoch %d, whose outcome is not available from the coordinator. %s See \"Ending a hanging transaction\" in docs/operations/kafka-operations.md",
+			producer, first.ProducerEpoch, first.DescribeCoordinatorState())
+	}
 	if outcome == "" {
 		return nil, fmt.Errorf("producer %d has an open transaction with epoch %d. %s If that transaction began before reading stopped, pass its outcome: -outcome commit for CompleteCommit, "+
 			"or -outcome abort for CompleteAbort. Otherwise see \"Ending a hanging transaction\" in docs/operations/kafka-operations.md", producer, first.ProducerEpoch, first.DescribeCoordinatorState())
@@ -87,8 +91,10 @@ func (r Runner) PlanEndTransaction(ctx context.Context, producer int64, outcome 
 	for _, t := range planned {
 		o.addEffect("%s the records of producer %d (epoch %d) in partition %d of topic %s, from offset %d on", outcome, producer, t.ProducerEpoch, t.Partition, t.Topic, t.CurrentTxnStartOffset)
 	}
-	if l := first.Latest; l == nil || l.State != map[Outcome]string{Commit: "CompleteCommit", Abort: "CompleteAbort"}[outcome] {
+	if l := first.Latest; l == nil || first.IsSuperseded() || l.State != map[Outcome]string{Commit: "CompleteCommit", Abort: "CompleteAbort"}[outcome] {
 		o.addEffect("lose or duplicate records if that outcome is wrong; the coordinator does not confirm it. %s", first.DescribeCoordinatorState())
+	} else {
+		o.addEffect("apply the outcome of the producer's latest transaction, which is correct only if that transaction began before reading stopped. %s", first.DescribeCoordinatorState())
 	}
 	return o, nil
 }

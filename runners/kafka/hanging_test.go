@@ -137,6 +137,31 @@ func TestHangingTransactionInTheInputIsNamedAndEnded(t *testing.T) {
 	}
 }
 
+func TestALaterTransactionDoesNotConfirmAnOutcome(t *testing.T) {
+	w := newKafkaTestEnv(t, kfake.SeedTopics(1, "in"))
+	producer := w.beginTransaction()
+	described, err := kadm.NewClient(w.client()).DescribeTransactions(t.Context(), "upstream")
+	w.must(err)
+	var bumps atomic.Int32
+	w.cluster.ControlKey(int16(kmsg.DescribeTransactions), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		w.cluster.KeepControl()
+		resp := r.ResponseKind().(*kmsg.DescribeTransactionsResponse)
+		resp.TransactionStates = []kmsg.DescribeTransactionsResponseTransactionState{{TransactionalID: "upstream", State: "CompleteCommit", ProducerID: producer, ProducerEpoch: described["upstream"].ProducerEpoch + int16(bumps.Load())}}
+		return resp, nil, true
+	})
+	for n, later := range []bool{false, false, true} {
+		bumps.Store(int32(n))
+		o, err := w.runner().PlanEndTransaction(t.Context(), producer, kafka.Commit)
+		w.must(err)
+		if plan := strings.Join(o.Effects, "\n"); strings.Contains(plan, "does not confirm") != later || !strings.Contains(plan, "latest transaction of upstream") {
+			t.Errorf("%d epochs later, the plan is:\n%s", n, plan)
+		}
+		if _, err := w.runner().PlanEndTransaction(t.Context(), producer, ""); strings.Contains(fmt.Sprint(err), "-outcome commit") == later {
+			t.Errorf("%d epochs later, the advice is: %v", n, err)
+		}
+	}
+}
+
 // recoverInput checks that jobs on both runners diagnose a hanging transaction in their input, and that they read the
 // wanted number of records once it has ended.
 func (w *kafkaTestEnv) recoverInput(topic string, producer int64, outcome kafka.Outcome, want int64) {

@@ -99,7 +99,7 @@ type fetchedRecordQueue struct {
 	// See shufflebacklog.go.
 	hasFetched    bool  // a fetch has returned records; a new owner always gets its own announcement
 	elements      int64 // elements in records
-	takenElements int64 // elements in the record that the last call of take returned
+	takenElements int64 // unprocessed elements in the record that the last call of take returned
 	endOffset     int64 // the partition's end offset when the queue was last long
 }
 

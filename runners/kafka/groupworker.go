@@ -261,6 +261,7 @@ func (u *groupWorker) doBoundedWork() (due model.Timestamp, err error) {
 		u.timeMeter.recordSentAt, u.unfinishedRecord = time.Time{}, nil
 		if g.Next() == r.Offset {
 			u.unfinishedRecord = r
+			u.fetchQueue.recordPartialProgress(r, g.RemainingFraction())
 		}
 	}
 	if err == nil {

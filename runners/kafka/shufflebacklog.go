@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -64,6 +65,13 @@ func (b *fetchedRecordQueue) unprocessedElements() int64 {
 		n += b.elements * max(0, b.endOffset-next) / (next - first)
 	}
 	return n
+}
+
+// recordPartialProgress records that only the given fraction of r, the last record taken, is unprocessed.
+func (b *fetchedRecordQueue) recordPartialProgress(r *kgo.Record, remaining float64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.takenElements = int64(math.Ceil(remaining * float64(elementCount(r))))
 }
 
 // mayOmitRecords reports whether the queue is so long that fetching may have been paused.

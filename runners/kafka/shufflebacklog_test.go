@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -56,6 +58,24 @@ func TestBacklogIncludesShuffledElements(t *testing.T) {
 	}
 	open()
 	w.until("the backlog is empty", func() bool { return scrapeBacklog(m) == 0 })
+}
+
+func TestBacklogOmitsTheProcessedPartOfARecord(t *testing.T) {
+	w := newKafkaTestEnv(t)
+	const total = 50 * groups
+	var calls atomic.Int64
+	w.build = func(p *model.Pipeline) {
+		transforms.ForEach(transforms.Reshuffle(transforms.CreateList(p, make([]int, total))), func(int) {
+			time.Sleep(100 * time.Millisecond)
+			calls.Add(1)
+		})
+	}
+	m := w.start(nil)
+	defer m.stop()
+	w.until("half of the elements are processed", func() bool { return calls.Load() >= total/2 })
+	if got := scrapeBacklog(m); got > total*4/5 || got < total-calls.Load()-groups { // the count lags by a few steps
+		t.Errorf("after %d of %d elements, the backlog is %d", calls.Load(), total, got)
+	}
 }
 
 func TestNewOwnerReportsNoBacklogUntilItHasFetched(t *testing.T) {

@@ -61,6 +61,7 @@ type Group struct {
 
 	next                  inputPosition
 	openBlock             blocks.DecodedBlock // the partly processed block at next, or the zero value
+	remainingFraction     float64             // see RemainingFraction
 	stepTime              time.Duration       // time that the current step has spent on blocks
 	partialFrames         map[int][]byte      // incomplete frames, by sender
 	translationsByVersion map[uint64]stageTranslation
@@ -223,7 +224,7 @@ func (g *Group) ProcessRecordAt(offset int64, record []byte, now model.Timestamp
 	if offset > g.next.Offset {
 		g.next = inputPosition{Offset: offset}
 	}
-	g.now, g.dirty, g.stepTime = max(g.now, now), true, 0
+	g.now, g.dirty, g.stepTime, g.remainingFraction = max(g.now, now), true, 0, 0
 	err := g.processRecord(record)
 	if err == errStepEnded {
 		return nil
@@ -253,13 +254,16 @@ func (g *Group) processRecord(record []byte) error {
 	if partial := g.partialFrames[sender]; partial != nil {
 		frames = append(partial, frames...)
 	}
-	count := 0
+	count, laterBytes := 0, len(frames)
 	rest, err := forEachFrame(frames, func(f frame) (err error) {
+		laterBytes -= frameHeaderSize + len(f.body)
 		if count++; count <= g.next.Frames { // an earlier step has processed the frame
 			return nil
 		}
 		if err = g.processFrame(fingerprint, version, sender, f); err == nil {
 			g.next.Frames, g.next.Rows = count, 0
+		} else if err == errStepEnded {
+			g.remainingFraction = (float64(laterBytes) + g.remainingBlockFraction()*float64(len(f.body))) / float64(len(frames))
 		}
 		return err
 	})

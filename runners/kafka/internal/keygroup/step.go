@@ -81,6 +81,17 @@ func (g *Group) processBlockInParts(s *stage, as translatedStage, data []byte) e
 	}
 }
 
+// RemainingFraction returns the unprocessed fraction of the last step's record, estimated from the sizes of its blocks.
+func (g *Group) RemainingFraction() float64 { return g.remainingFraction }
+
+// remainingBlockFraction returns the unprocessed fraction of the block at which the step has ended.
+func (g *Group) remainingBlockFraction() float64 {
+	if g.openBlock.Rows == 0 {
+		return 1
+	}
+	return 1 - float64(g.openBlock.Done)/float64(g.openBlock.Rows)
+}
+
 // adaptPartSize sets the size of the stage's next part from the duration of the last. The size at most doubles, because a
 // few elements say little about the cost of the others.
 func (s *stage) adaptPartSize(rows int, elapsed time.Duration) {

@@ -1,7 +1,9 @@
 package kafkautil
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"strconv"
 	"sync"
 
@@ -40,18 +42,21 @@ func (l *BatchLimits) IsCached(topic string) bool {
 
 // Fetch fetches the limit of a topic from the cluster. The client must not have written to the topic yet, because the
 // client calls Limit only once per topic. If the limit is unavailable, the default applies.
-func (l *BatchLimits) Fetch(ctx context.Context, cl *kgo.Client, topic string) {
+//
+// Fetch returns the limit that applies. The error is nil if the topic does not exist or the user may not describe it,
+// because another attempt would have the same result.
+func (l *BatchLimits) Fetch(ctx context.Context, cl *kgo.Client, topic string) (int32, error) {
 	bytes := int32(defaultBatchLimit)
 	limited, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
-	_ = Retry(limited, func() error {
+	err := Retry(limited, func() error {
 		configs, err := kadm.NewClient(cl).DescribeTopicConfigs(limited, topic)
 		if err != nil {
 			return err
 		}
 		config, err := configs.On(topic, nil)
 		if err != nil || config.Err != nil {
-			return kerr.UnknownTopicOrPartition // the producer reports the actual cause later
+			return cmp.Or(err, config.Err)
 		}
 		for _, c := range config.Configs {
 			if n, err := strconv.ParseInt(c.MaybeValue(), 10, 32); c.Key == "max.message.bytes" && err == nil {
@@ -66,4 +71,15 @@ func (l *BatchLimits) Fetch(ctx context.Context, cl *kgo.Client, topic string) {
 		l.maxBytesByTopic = map[string]int32{}
 	}
 	l.maxBytesByTopic[topic] = bytes
+	if errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException) {
+		err = nil // the producer reports the cause if it cannot write either
+	}
+	return bytes, err
+}
+
+// Clear empties the cache.
+func (l *BatchLimits) Clear() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	clear(l.maxBytesByTopic)
 }

@@ -30,8 +30,7 @@ func (s *topicSink) CheckElement(ctx context.Context, r Record) error {
 	for _, h := range r.Headers {
 		size += headerOverheadBytes + len(h.Key) + len(h.Value)
 	}
-	limit := func() int { return min(int(s.checkedLimits.Limit(out.Topic)), maxBufferedBytes) }
-	if size <= 512 || s.checkedLimits.IsCached(out.Topic) && size <= limit() { // the client never applies a limit below 512
+	if size <= 512 || s.checkedLimits.IsCached(out.Topic) && size <= min(int(s.checkedLimits.Limit(out.Topic)), maxBufferedBytes) { // the client never applies a limit below 512
 		return nil
 	}
 	// Look the limit up again before a rejection, because an operator may have raised it.
@@ -40,9 +39,14 @@ func (s *topicSink) CheckElement(ctx context.Context, r Record) error {
 		return transforms.NoDeadLetter(err)
 	}
 	defer cl.Close()
-	if s.checkedLimits.Fetch(ctx, cl, out.Topic); size > limit() {
-		return fmt.Errorf("kafkaio: the record has up to %d bytes with its framing, but the limit for topic %s is %d; "+
-			"shrink the record, or raise the topic's max.message.bytes and grant DESCRIBE_CONFIGS on the topic", size, out.Topic, limit())
+	fetched, err := s.checkedLimits.Fetch(ctx, cl, out.Topic)
+	limit := min(int(fetched), maxBufferedBytes)
+	switch {
+	case size <= limit:
+		return nil
+	case err != nil: // the topic may accept the record
+		return transforms.NoDeadLetter(fmt.Errorf("kafkaio: looking up the max.message.bytes of topic %s for a record of up to %d bytes: %w", out.Topic, size, err))
 	}
-	return nil
+	return fmt.Errorf("kafkaio: the record has up to %d bytes with its framing, but the limit for topic %s is %d; "+
+		"shrink the record, or raise the topic's max.message.bytes and grant DESCRIBE_CONFIGS on the topic", size, out.Topic, limit)
 }

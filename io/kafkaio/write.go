@@ -150,6 +150,7 @@ func (s *topicSink) Immediate() bool { return true }
 
 // Open implements [sink.Sink]. It checks that the cluster can be reached and has the topic.
 func (s *topicSink) Open(ctx context.Context, shard sink.Shard) (sink.Writer[Record], error) {
+	s.checkedLimits.Clear() // the job may be restarting because an operator has lowered a limit
 	if to := kafkautil.RecordCollectorFor(ctx, s); to != nil {
 		return s.newKafkaRunnerWriter(to), nil
 	}

@@ -29,7 +29,7 @@ func Write[T any](c model.PCollection[T], s sink.Sink[T], opts []model.Option) {
 		transforms.Write(c, s, opts...)
 		return
 	}
-	checkOpts := c.Pipeline().Beside("Write", " check", others)
+	checkOpts := append(c.Pipeline().Beside("Write", " check", others), preserveKeyUniqueness)
 	for _, r := range requests {
 		checkOpts = append(checkOpts, model.Requesting(r))
 	}
@@ -39,6 +39,10 @@ func Write[T any](c model.PCollection[T], s sink.Sink[T], opts []model.Option) {
 	accepted := transforms.TryMap(c, func(ctx context.Context, v T) (T, error) { return v, checker.CheckElement(ctx, v) }, checkOpts...)
 	transforms.Write(accepted, s, others...)
 }
+
+// preserveKeyUniqueness stops [transforms.Write] from adding a stage that tracks the rows of each key because of the
+// check. In a job that has state, that stage would lack the rows that were already written.
+func preserveKeyUniqueness(d *model.Definition) { d.Traits.KeepsKeys, d.Traits.KeepsAll = true, true }
 
 // allowsRetractions reports whether opts include [model.WithRetractions].
 func allowsRetractions(opts []model.Option) bool {

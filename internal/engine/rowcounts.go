@@ -21,7 +21,8 @@ type RowCounts struct {
 	len     int
 	records []byte // the records of the slots, and removed ones
 	garbage int    // the bytes of removed records
-	text    string // a field, so that hashing a record does not allocate
+	// The last removed record usually leaves enough room for its replacement.
+	freedOffset, freedSize int
 }
 
 type rowSlot struct {
@@ -52,33 +53,77 @@ func (r *RowCounts) All() iter.Seq2[[]byte, RowCount] {
 
 func (r *RowCounts) record(s *rowSlot) []byte { return r.records[s.offset:][:s.size:s.size] }
 
-// Add adds c to the count of a record, and returns the record's hash.
-func (r *RowCounts) Add(record []byte, c RowCount) (hash uint64) {
+// Add adds c to the count of a record.
+func (r *RowCounts) Add(record []byte, c RowCount) {
+	text := peek.String(record)
+	r.add(record, uint32(hashRecord(&text)), c)
+}
+
+func (r *RowCounts) add(record []byte, hash uint32, c RowCount) {
 	if 2*r.len >= len(r.slots) || 2*r.garbage > len(r.records)+len(r.slots) {
 		r.rebuild()
 	}
-	r.text = peek.String(record)
-	hash = hashRecord(&r.text)
 	mask := uint32(len(r.slots) - 1)
-	for i := uint32(hash) & mask; c.N != 0; i = (i + 1) & mask {
+	for i := hash & mask; c.N != 0; i = (i + 1) & mask {
 		switch s := &r.slots[i]; {
 		case s.N == 0:
-			*s = rowSlot{c, len(r.records), uint32(len(record)), uint32(hash)}
-			r.records, r.len = append(r.records, record...), r.len+1
-			return hash
-		case s.hash == uint32(hash) && string(r.record(s)) == r.text:
+			*s, r.len = rowSlot{c, r.store(record), uint32(len(record)), hash}, r.len+1
+			return
+		case s.hash == hash && string(r.record(s)) == string(record):
 			if s.N, s.At = s.N+c.N, max(s.At, c.At); s.N == 0 {
 				r.remove(i)
 			}
-			return hash
+			return
 		}
 	}
-	return hash
+}
+
+// store copies a record into r.records, and returns its offset.
+func (r *RowCounts) store(record []byte) (offset int) {
+	if len(record) > r.freedSize {
+		r.records = append(r.records, record...)
+		return len(r.records) - len(record)
+	}
+	r.garbage, r.freedSize = r.garbage-copy(r.records[r.freedOffset:], record), 0
+	return r.freedOffset
+}
+
+// A rowBatch holds changes to RowCounts. Applying them together lets the CPU overlap their cache misses.
+type rowBatch struct {
+	changes  []rowSlot // the offsets refer to records
+	records  []byte
+	checksum int // see prefetcher
+}
+
+// add appends a change, and applies the batch to r if it is full.
+func (b *rowBatch) add(r *RowCounts, record []byte, hash uint64, c RowCount) {
+	b.changes = append(b.changes, rowSlot{c, len(b.records), uint32(len(record)), uint32(hash)})
+	if b.records = append(b.records, record...); len(b.changes) == prefetchKeys {
+		b.applyTo(r)
+	}
+}
+
+func (b *rowBatch) applyTo(r *RowCounts) {
+	if mask := uint32(len(r.slots) - 1); r.len > 0 {
+		for _, c := range b.changes {
+			b.checksum += r.slots[c.hash&mask].offset
+		}
+		for _, c := range b.changes {
+			if s := &r.slots[c.hash&mask]; s.N != 0 && s.size > 0 {
+				b.checksum += int(r.records[s.offset])
+			}
+		}
+	}
+	for _, c := range b.changes {
+		r.add(b.records[c.offset:][:c.size], c.hash, c.RowCount)
+	}
+	b.changes, b.records = b.changes[:0], b.records[:0]
 }
 
 // remove frees slot i by backward-shift deletion, which keeps probe sequences intact.
 func (r *RowCounts) remove(i uint32) {
-	r.len, r.garbage = r.len-1, r.garbage+int(r.slots[i].size)
+	r.freedOffset, r.freedSize = r.slots[i].offset, int(r.slots[i].size)
+	r.len, r.garbage = r.len-1, r.garbage+r.freedSize
 	mask := uint32(len(r.slots) - 1)
 	for next := (i + 1) & mask; r.slots[next].N != 0; next = (next + 1) & mask {
 		if (next-r.slots[next].hash)&mask >= (next-i)&mask {
@@ -110,5 +155,5 @@ func (r *RowCounts) rebuild() {
 			s.offset, kept = len(kept), append(kept, r.record(s)...)
 		}
 	}
-	r.records, r.garbage = kept, 0
+	r.records, r.garbage, r.freedOffset, r.freedSize = kept, 0, 0, 0
 }

@@ -16,7 +16,7 @@ import (
 type Tap struct {
 	Edge  model.Consumer
 	Coder *coder.Untyped
-	// Timed is set if the timestamp counts as part of a row, because it determines the row's window.
+	// Timed is set if the timestamp counts as part of a row, because it determines the row's window. It excludes KeepsRows.
 	Timed bool
 	// KeepsRows is set if the tap records the rows themselves, in addition to their digest.
 	KeepsRows bool
@@ -108,6 +108,7 @@ type tapProbe struct {
 	TapChange
 	task    *Task
 	next    any // the Emit of the tapped input, or nil if the task does not run it
+	batch   rowBatch
 	scratch []byte
 	record  string // aliases scratch; a field, so that hashing it does not allocate
 
@@ -146,19 +147,16 @@ func (p *tapProbe) observe(m *model.Meta, row any) {
 	if p.Tap.KeepsOrigin {
 		p.scratch = binary.AppendUvarint(p.scratch, uint64(origin))
 	}
-	var hash uint64
-	if p.Tap.KeepsRows {
-		hash = p.Rows.Add(p.scratch, count)
+	if p.Tap.Timed {
+		p.scratch = binary.AppendVarint(p.scratch, int64(m.Timestamp))
 	}
-	if p.Tap.Timed || !p.Tap.KeepsRows {
-		if p.Tap.Timed {
-			p.scratch = binary.AppendVarint(p.scratch, int64(m.Timestamp))
-		}
-		if p.accumulator != nil {
-			p.appendAccumulator(row)
-		}
-		p.record = peek.String(p.scratch)
-		hash = hashRecord(&p.record)
+	if p.accumulator != nil {
+		p.appendAccumulator(row)
+	}
+	p.record = peek.String(p.scratch)
+	hash := hashRecord(&p.record)
+	if p.Tap.KeepsRows { // such a tap is not timed and has no accumulator
+		p.batch.add(&p.Rows, p.scratch, hash, count)
 	}
 	hash *= uint64(count.N)
 	p.Digest.Rows += count.N
@@ -178,6 +176,7 @@ func (p *tapProbe) appendAccumulator(row any) {
 // TakeTapChanges returns what the task's taps have observed since the previous call or snapshot.
 func (t *Task) TakeTapChanges() (all []TapChange) {
 	for _, p := range t.taps {
+		p.batch.applyTo(&p.Rows)
 		all, p.TapChange = append(all, p.TapChange), TapChange{Tap: p.Tap}
 	}
 	return all

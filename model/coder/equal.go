@@ -12,8 +12,8 @@ import (
 // recursive types and types that marshal themselves, and only those can cause an error.
 func (u *Untyped) Equal(a, b any) (bool, error) {
 	p, q := u.pointerOf(a), u.pointerOf(b)
-	if u.equal != nil {
-		return u.equal(p, q), nil
+	if equal := *u.equal; equal != nil {
+		return equal(p, q), nil
 	}
 	buf := hashBuffers.Get().(*[]byte)
 	defer hashBuffers.Put(buf)

@@ -21,7 +21,7 @@ type Untyped struct {
 	name        string
 	typ         reflect.Type
 	pointerType unsafe.Pointer // the type word of a *T in an interface
-	equal       equalFunc      // nil if values are compared by their encodings
+	equal       *equalFunc     // points to nil if values are compared by their encodings; a func would make Untyped incomparable
 	isKeyCoder  bool
 	typed       *atomic.Value // the *Coder of this type, once it has been requested
 }
@@ -56,7 +56,7 @@ func cachedUntypedCoder(t reflect.Type, m codecMode) (*Untyped, error) {
 		name:        typename.Of(t),
 		typ:         t,
 		pointerType: pointerTypeWord(t),
-		equal:       compileEqual(t, nil),
+		equal:       new(compileEqual(t, nil)),
 		isKeyCoder:  m == asKey,
 		typed:       new(atomic.Value),
 	})

@@ -26,6 +26,7 @@ import (
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/restart"
 	"github.com/millrace/millrace/transforms"
 )
@@ -114,7 +115,7 @@ func TestNATSDeadLettersUnblockAJobThatHasState(t *testing.T) {
 	dir := t.TempDir()
 	opts := jobOptions(dir)
 	opts.Restart = restart.None{}
-	start := func(deadLetters bool) millrace.Job {
+	start := func(deadLetters bool) runners.Job {
 		var p model.Pipeline
 		in := message.Read(&p, natsio.Source(natsio.Options{Server: natsServer, Stream: "S", Subjects: []string{"s.in"}}), message.Options[string]{Codec: message.Text()})
 		out := natsio.Sink(natsio.SinkOptions[string]{Server: natsServer, Subject: func(v string) string { return "s.out." + v }})

@@ -186,10 +186,9 @@ func TestALateRowEmitsOnlyItsOwnPairs(t *testing.T) {
 	minutes := model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}, Lateness: time.Hour, Panes: model.Retracting}
 	joined := transforms.Join(transforms.Window(left.Collection(), minutes), transforms.Window(right.Collection(), minutes), paired)
 	w := streamtest.Between(0, time.Minute)
-	streamtest.WantPanes(t, joined,
+	streamtest.Collect(t, joined).WantPanes(t,
 		streamtest.OnTime(w, paired(1, 1, 3), paired(1, 1, 4), paired(1, 2, 3), paired(1, 2, 4)),
 		streamtest.Late(w, paired(1, 5, 3), paired(1, 5, 4)))
-	streamtest.Run(t, &p)
 }
 
 func TestAnEarlyPaneHasNoRowThatOnRejected(t *testing.T) {
@@ -201,8 +200,7 @@ func TestAnEarlyPaneHasNoRowThatOnRejected(t *testing.T) {
 	script.End()
 	minutes := model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}, Trigger: triggers.Always{}, Panes: model.Retracting}
 	unmatched := transforms.AntiJoin(transforms.Window(left.Collection(), minutes), transforms.Window(right.Collection(), minutes), transforms.On(ascending))
-	streamtest.WantPanes(t, unmatched, streamtest.OnTime(streamtest.Between(0, time.Minute), model.KVOf[int64, int64](1, 5)))
-	streamtest.Run(t, &p)
+	streamtest.Collect(t, unmatched).WantPanes(t, streamtest.OnTime(streamtest.Between(0, time.Minute), model.KVOf[int64, int64](1, 5)))
 }
 
 // A join retracts what it has emitted, and does not call its function again for that.

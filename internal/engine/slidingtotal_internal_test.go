@@ -148,7 +148,7 @@ func TestTotalsChangeNeitherPanesNorTheirOrder(t *testing.T) {
 func TestTotalsAreUsedOnlyWhereTheySaveWork(t *testing.T) {
 	for _, c := range []struct{ size, every, keys, want int }{
 		{1, 1, 40, 0}, {2, 1, 40, 2}, {5, 3, 40, 5}, {5, 1, 2, 5}, // each slice is merged
-		{3, 1, 40, 2}, {5, 1, 40, 2}, {60, 1, 2, 2}, {60, 7, 40, 14},
+		{3, 1, 40, 2}, {5, 1, 40, 2}, {30, 1, 2, 2}, {60, 1, 40, 2}, {60, 7, 40, 14},
 	} {
 		calls := 0
 		g := newSlidingCombineFixture[int64](sliding(c.size, c.every), exactSum{&calls}, ignorePane)
@@ -161,6 +161,20 @@ func TestTotalsAreUsedOnlyWhereTheySaveWork(t *testing.T) {
 		if g.Advance(0, model.Timestamp(200+c.every)); calls != c.want*c.keys {
 			t.Errorf("%d every %d: a window has merged and unmerged %d times, want %d for each of %d keys", c.size, c.every, calls, c.want, c.keys)
 		}
+	}
+}
+
+func TestALongWindowMergesFewBlocks(t *testing.T) {
+	const size, windows, keys = 1440, 1000, 2
+	calls := 0
+	g := newSlidingCombineFixture[int64](sliding(size, 1), withoutUnmerge[int64]{exactSum{&calls}}, ignorePane)
+	for at := range model.Timestamp(size + windows) {
+		g.add(at, 1, keysFrom(0, keys)...)
+	}
+	g.Advance(0, size)
+	calls = 0
+	if g.Advance(0, size+windows); calls == 0 || calls > 30*windows*keys {
+		t.Errorf("%d merges per window and key, want at most 30", calls/(windows*keys))
 	}
 }
 

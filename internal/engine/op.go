@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/util/usercode"
 	"github.com/millrace/millrace/internal/util/valuetext"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -197,6 +198,9 @@ func (t *Task) GoexitError() error {
 
 // panicToError converts a recovered panic into an error. It must be called before the panicking stack unwinds.
 func (t *Task) panicToError(r any) error {
+	if f, ok := r.(usercode.Failure); ok {
+		return t.attributeError(f.Err)
+	}
 	stack := debug.Stack()
 	cause, ok := r.(error)
 	if !ok {

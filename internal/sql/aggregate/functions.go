@@ -1,0 +1,433 @@
+package aggregate
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strings"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/sketches"
+)
+
+// Names lists the built-in aggregate functions.
+var Names = strings.Fields(`count sum avg min max any_value bool_and bool_or every stddev stddev_samp stddev_pop variance var_samp var_pop
+	percentile_cont percentile_disc median mode approx_percentile approx_count_distinct array_agg string_agg jsonb_agg`)
+
+// A SortKey is an item of ORDER BY.
+type SortKey struct {
+	Expr             *expr.Expr
+	Desc, NullsFirst bool
+}
+
+// Order returns the order of k for rows that have it in the given column.
+func (k SortKey) Order(column int) value.Order {
+	return value.Order{Column: column, Type: k.Expr.Type, Desc: k.Desc, NullsFirst: k.NullsFirst}
+}
+
+// Direction returns the SQL text that follows the expression of k.
+func (k SortKey) Direction() (s string) {
+	if k.Desc {
+		s = " DESC"
+	}
+	if k.NullsFirst != k.Desc {
+		s += map[bool]string{true: " NULLS FIRST", false: " NULLS LAST"}[k.NullsFirst]
+	}
+	return s
+}
+
+// A Request is a call of an aggregate function, as the query has written it.
+type Request struct {
+	syntax.Pos
+	Name                  string
+	Args                  []*expr.Expr // empty for count(*)
+	Distinct, WithinGroup bool
+	Order                 []SortKey
+	Filter                *expr.Expr
+}
+
+// A Call is a type-checked aggregate. It has one argument, which includes its FILTER, and skips NULL.
+type Call struct {
+	Type value.Type
+
+	name     string // includes the constant parameters
+	arg      *expr.Expr
+	distinct bool
+
+	// A function with a running result has fold, merge and result. Fold and merge run before Count is updated.
+	fold   func(s *Slot, v value.Value, times int64)
+	merge  func(s, from *Slot)
+	result func(s *Slot) value.Value
+	// invertible is set if fold accepts negative times. extreme is set if the running result is one of the values.
+	invertible, extreme bool
+
+	// Other functions compute their result from all values, in the order of compare.
+	ofSorted func(values []occurrence, count int64) value.Value
+	compare  func(a, b value.Value) int
+}
+
+// KeepsValues reports whether the state of c grows with the number of distinct values.
+func (c *Call) KeepsValues() bool { return c.distinct || c.fold == nil }
+
+// NeedsValuesToRetract reports whether c can remove a value only by computing its result from the others.
+func (c *Call) NeedsValuesToRetract() bool { return !c.invertible }
+
+// IsCount reports whether the result for no rows is 0, not NULL.
+func (c *Call) IsCount() bool { return c.name == "count" || c.name == "approx_count_distinct" }
+
+// Arg returns the expression that c aggregates, or nil.
+func (c *Call) Arg() *expr.Expr { return c.arg }
+
+// Equal reports whether c and o are the same aggregate.
+func (c *Call) Equal(o *Call) bool {
+	return c.name == o.name && c.distinct == o.distinct && (c.arg == o.arg || c.arg != nil && o.arg != nil && c.arg.Equal(o.arg))
+}
+
+func (c *Call) String() string { return c.text((*expr.Expr).String) }
+
+// Canonical returns text that identifies the state of c. It is a stored format.
+func (c *Call) Canonical() string {
+	return c.text(func(e *expr.Expr) string { return e.Canonical() + " " + e.Type.String() })
+}
+
+func (c *Call) text(of func(*expr.Expr) string) string {
+	switch {
+	case c.arg == nil:
+		return c.name + "(*)"
+	case c.distinct:
+		return c.name + "(DISTINCT " + of(c.arg) + ")"
+	}
+	return c.name + "(" + of(c.arg) + ")"
+}
+
+// New checks a request. The custom function, if not nil, is the program's own.
+func New(ch *expr.Checker, r Request, custom *Function) *Call {
+	c := &Call{name: r.Name, distinct: r.Distinct}
+	switch collects := strings.HasSuffix(r.Name, "_agg") && custom == nil; {
+	case custom == nil && (strings.Contains(r.Name, "percentile") || r.Name == "median" || r.Name == "mode"):
+		c.defineRanked(ch, r)
+	case r.WithinGroup || r.Order != nil && !collects:
+		r.Fail("the result of %s does not depend on the order of its input; remove ORDER BY", r.Name)
+	case custom != nil:
+		c.arg, c.Type = ch.Arguments(r.Pos, r.Name, []value.Type{custom.param}, r.Args)[0], custom.result
+		custom.define(c)
+	case collects:
+		c.defineCollection(ch, r)
+	case r.Name == "count" && len(r.Args) == 0:
+		if c.defineCount(); r.Filter != nil {
+			c.arg = expr.Int(1)
+		}
+	case len(r.Args) != 1:
+		r.Fail("%s takes one argument", r.Name)
+	default:
+		c.arg = ch.Typed(r.Args[0])
+		c.define(ch, r)
+	}
+	if r.Filter != nil {
+		c.arg = ch.Call(r.Pos, "case", []*expr.Expr{r.Filter, c.arg, expr.Const(c.arg.Type, value.Null)})
+	}
+	if c.compare == nil && c.arg != nil {
+		c.compare = value.Comparer(c.arg.Type)
+	}
+	return c
+}
+
+func running(s *Slot) value.Value { return s.Value }
+
+// foldWith makes the running result of c a value that the function combines, like a sum.
+func (c *Call) foldWith(fold func(s *Slot, v value.Value, times int64)) {
+	c.fold, c.result, c.merge = fold, running, func(s, from *Slot) { fold(s, from.Value, 1) }
+}
+
+func (c *Call) defineCount() {
+	c.foldWith(func(*Slot, value.Value, int64) {})
+	c.Type, c.invertible, c.result = value.BigInt.Type(), true, func(s *Slot) value.Value { return value.Value{N: s.Count} }
+}
+
+func (c *Call) define(ch *expr.Checker, r Request) {
+	switch k := c.arg.Type.Kind; r.Name {
+	case "count":
+		c.defineCount()
+	case "approx_count_distinct":
+		c.defineDistinctEstimate()
+	case "min", "max", "any_value":
+		if r.Name != "any_value" {
+			expr.Ordered(c.arg)
+		}
+		better := value.Order{Type: c.arg.Type, Desc: r.Name == "max"}.Comparer()
+		c.foldWith(func(s *Slot, v value.Value, _ int64) {
+			// The scale breaks ties, so that the result does not depend on the arrival order.
+			if s.Count == 0 || cmp.Or(better(v, s.Value), int(s.Value.Aux-v.Aux)) < 0 {
+				s.Value = v
+			}
+		})
+		c.Type, c.extreme, c.distinct = c.arg.Type, true, false
+	case "bool_and", "every", "bool_or":
+		c.arg, c.Type, c.invertible = ch.Coerce(r.Args[0], value.Bool, "the argument of "+r.Name), value.Bool.Type(), true
+		c.foldWith(func(s *Slot, v value.Value, times int64) { s.Value.N += v.N * times })
+		c.result = func(s *Slot) value.Value {
+			return value.OfBool(s.Value.N == s.Count || r.Name == "bool_or" && s.Value.N > 0)
+		}
+	case "sum", "avg":
+		if !k.IsNumber() && k != value.Interval {
+			c.arg.Fail("%s needs a number or an interval, not %v; add a cast, as in x::numeric", r.Name, c.arg.Type)
+		}
+		c.defineSum(k, r.Name == "avg")
+	default:
+		if !k.IsNumber() {
+			c.arg.Fail("%s needs a number, not %v; add a cast, as in x::numeric", r.Name, c.arg.Type)
+		}
+		c.defineVariance(k.IsFloat(), strings.HasSuffix(r.Name, "_pop"), strings.HasPrefix(r.Name, "stddev"))
+	}
+}
+
+func addNumeric(sum *value.Value, v value.Value, times int64) {
+	if times != 1 {
+		v = value.MulNumeric(v, value.Value{N: times})
+	}
+	if n, fits := value.AddInts(sum.N, v.N); fits && sum.Aux == v.Aux && sum.S == "" && v.S == "" {
+		sum.N = n
+	} else {
+		*sum = value.AddNumeric(*sum, v)
+	}
+}
+
+func (c *Call) defineSum(k value.Kind, average bool) {
+	switch {
+	case k.IsFloat(): // subtraction would leave rounding errors in the sum
+		c.foldWith(func(s *Slot, v value.Value, times int64) {
+			s.Value = value.OfFloat(s.Value.Float() + v.Float()*float64(times))
+		})
+		if c.Type = value.Double.Type(); average {
+			c.result = func(s *Slot) value.Value { return value.OfFloat(s.Value.Float() / float64(s.Count)) }
+		} else if k == value.Real {
+			c.Type, c.result = k.Type(), func(s *Slot) value.Value { return value.OfFloat(float64(float32(s.Value.Float()))) }
+		}
+	case k == value.Interval:
+		c.foldWith(func(s *Slot, v value.Value, times int64) {
+			s.Value = value.AddIntervals(s.Value, value.OfInterval(v.Months()*times, int64(v.Aux)*times, v.N*times))
+		})
+		if c.Type, c.invertible = k.Type(), true; average {
+			c.result = func(s *Slot) value.Value { return value.ScaleInterval(s.Value, 1, float64(s.Count)) }
+		}
+	default:
+		c.foldWith(func(s *Slot, v value.Value, times int64) { addNumeric(&s.Value, v, times) })
+		if c.Type, c.invertible = value.Numeric.Type(), true; average {
+			c.result = func(s *Slot) value.Value { return value.DivNumeric(s.Value, value.Value{N: s.Count}) }
+		} else if k < value.BigInt {
+			c.Type, c.result = value.BigInt.Type(), func(s *Slot) value.Value {
+				if s.Value.S != "" {
+					value.FailRange(value.BigInt)
+				}
+				return s.Value
+			}
+		}
+	}
+}
+
+// defineVariance uses exact sums for exact numbers, and otherwise the mean and the sum of squared deviations, which
+// Chan, Golub and LeVeque showed how to merge.
+func (c *Call) defineVariance(float, population, root bool) {
+	add := func(s *Slot, mean, squares float64, n int64) {
+		delta, share := mean-s.Value.Float(), float64(n)/float64(s.Count+n)
+		s.more().Squares = value.OfFloat(s.more().Squares.Float() + squares + delta*delta*share*float64(s.Count))
+		s.Value = value.OfFloat(s.Value.Float() + delta*share)
+	}
+	c.Type = value.Double.Type()
+	c.fold = func(s *Slot, v value.Value, times int64) { add(s, v.Float(), 0, times) }
+	c.merge = func(s, from *Slot) { add(s, from.Value.Float(), from.More.Squares.Float(), from.Count) }
+	if !float {
+		c.Type, c.invertible = value.Numeric.Type(), true
+		c.fold = func(s *Slot, v value.Value, times int64) {
+			addNumeric(&s.Value, v, times)
+			addNumeric(&s.more().Squares, value.MulNumeric(v, v), times)
+		}
+		c.merge = func(s, from *Slot) {
+			addNumeric(&s.Value, from.Value, 1)
+			addNumeric(&s.more().Squares, from.More.Squares, 1)
+		}
+	}
+	c.result = func(s *Slot) value.Value {
+		n, degrees := value.Value{N: s.Count}, value.Value{N: s.Count - 1 + value.OfBool(population).N}
+		switch {
+		case degrees.N == 0:
+			return value.Null
+		case float && root:
+			return value.OfFloat(math.Sqrt(s.More.Squares.Float() / float64(degrees.N)))
+		case float:
+			return value.OfFloat(s.More.Squares.Float() / float64(degrees.N))
+		}
+		v := value.AddNumeric(value.MulNumeric(n, s.More.Squares), value.NegateNumeric(value.MulNumeric(s.Value, s.Value)))
+		if value.Sign(v) <= 0 {
+			return value.Value{}
+		} else if v = value.DivNumeric(v, value.MulNumeric(n, degrees)); root {
+			return value.SqrtNumeric(v)
+		}
+		return v
+	}
+}
+
+func (c *Call) defineDistinctEstimate() {
+	sketch, t := sketches.CountDistinct[value.Row](), c.arg.Type
+	c.Type = value.BigInt.Type()
+	c.fold = func(s *Slot, v value.Value, _ int64) {
+		s.more().Registers = sketch.Add(s.more().Registers, value.RowOf([]value.Kind{t.Kind}, value.Normalize(t, v)))
+	}
+	c.merge = func(s, from *Slot) { s.more().Registers = sketch.Merge(s.more().Registers, from.More.Registers) }
+	c.result = func(s *Slot) value.Value {
+		if s.Count == 0 {
+			return value.Value{}
+		}
+		return value.Value{N: sketch.Result(s.More.Registers)}
+	}
+}
+
+// Scale returns an aggregate for the number of decimal places of a numeric key, which is stored without trailing zeros.
+// Its result is their mean, rounded up, because that can be retracted and is exact if all values have the same scale.
+func Scale(key *expr.Expr) *Call {
+	c := &Call{name: "scale", arg: key, Type: value.BigInt.Type(), invertible: true}
+	c.fold = func(s *Slot, v value.Value, times int64) { s.Value.N += int64(v.Aux) * times }
+	c.merge = func(s, from *Slot) { s.Value.N += from.Value.N }
+	c.result = func(s *Slot) value.Value { return value.Value{N: (s.Value.N + s.Count - 1) / s.Count} }
+	return c
+}
+
+// defineRanked defines the percentiles, median and mode.
+func (c *Call) defineRanked(ch *expr.Checker, r Request) {
+	switch {
+	case r.Name == "median" && len(r.Args) == 1 && r.Order == nil:
+		r.Order, r.Args = []SortKey{{Expr: r.Args[0]}}, []*expr.Expr{expr.Number(r.Pos, "0.5")}
+	case r.Name == "median":
+		r.Fail("median takes one argument")
+	case r.Name == "mode" && r.WithinGroup && len(r.Order) == 1 && len(r.Args) == 0:
+		r.Args = []*expr.Expr{expr.Int(0)}
+	case r.Name == "mode":
+		r.Fail("write mode() WITHIN GROUP (ORDER BY value)")
+	case !r.WithinGroup || len(r.Order) != 1 || len(r.Args) != 1 || r.Distinct:
+		r.Fail("write %s(0.95) WITHIN GROUP (ORDER BY value)", r.Name)
+	}
+	given := ch.Coerce(r.Args[0], value.Double, "the fraction").Constant("the fraction")
+	fraction, key := given.Float(), r.Order[0]
+	if given.Null || !(fraction >= 0 && fraction <= 1) {
+		r.Args[0].Fail("the fraction must be between 0 and 1; write 0.95 for the 95th percentile")
+	}
+	if key.Expr = expr.Ordered(ch.Typed(key.Expr)); r.Name != "mode" && r.Name != "percentile_disc" {
+		key.Expr = ch.Coerce(key.Expr, value.Double, "the input of "+r.Name)
+	}
+	c.name, c.arg, c.Type, c.compare = fmt.Sprint(r.Name, " ", fraction, key.Direction()), key.Expr, key.Expr.Type, key.Order(0).Comparer()
+	switch r.Name {
+	case "mode":
+		c.ofSorted = func(values []occurrence, _ int64) value.Value {
+			var best, run occurrence
+			for i, o := range values {
+				if i == 0 || c.compare(o.Value, run.Value) != 0 {
+					run = occurrence{Value: o.Value}
+				}
+				if run.times += o.times; run.times > best.times {
+					best = run
+				}
+			}
+			return best.Value
+		}
+	case "percentile_disc":
+		c.ofSorted = func(values []occurrence, n int64) value.Value { return nth(values, math.Ceil(fraction*float64(n))-1) }
+	case "approx_percentile":
+		if key.Desc {
+			fraction = 1 - fraction
+		}
+		c.definePercentileEstimate(fraction)
+	default:
+		c.ofSorted = func(values []occurrence, n int64) value.Value {
+			rank := fraction * float64(n-1)
+			low, high := nth(values, math.Floor(rank)).Float(), nth(values, math.Ceil(rank)).Float()
+			if low == high {
+				return value.OfFloat(low)
+			}
+			return value.OfFloat(low + float64((rank-math.Floor(rank))*(high-low)))
+		}
+	}
+}
+
+// nth returns the value at a position that counts from 0.
+func nth(values []occurrence, position float64) value.Value {
+	for _, o := range values {
+		if position -= float64(o.times); position < 0 {
+			return o.Value
+		}
+	}
+	return value.Null
+}
+
+func (c *Call) definePercentileEstimate(fraction float64) {
+	sketch := sketches.Quantiles[float64](0.01, fraction)()
+	c.fold = func(s *Slot, v value.Value, times int64) {
+		if f := v.Float(); math.IsNaN(f - f) {
+			value.Fail("approx_percentile does not accept %v; exclude it with FILTER", f)
+		}
+		for range times {
+			s.more().Histogram = sketch.Add(s.more().Histogram, v.Float())
+		}
+	}
+	c.merge = func(s, from *Slot) { s.more().Histogram = sketch.Merge(s.more().Histogram, from.More.Histogram) }
+	c.result = func(s *Slot) value.Value { return value.OfFloat(sketch.Result(s.More.Histogram)[0]) }
+}
+
+// defineCollection defines array_agg, jsonb_agg and string_agg. Their argument is a row of the value, the separator and
+// the sort keys. Without ORDER BY, they sort by the value.
+func (c *Call) defineCollection(ch *expr.Checker, r Request) {
+	joins := r.Name == "string_agg"
+	if want := 1 + int(value.OfBool(joins).N); len(r.Args) != want {
+		r.Fail("%s takes %d arguments, not %d", r.Name, want, len(r.Args))
+	}
+	parts, t := []*expr.Expr{ch.Typed(r.Args[0])}, ch.Typed(r.Args[0]).Type
+	if c.Type = value.ArrayOf(t); joins {
+		c.Type, parts = value.Text.Type(), ch.Arguments(r.Pos, r.Name, []value.Type{value.Text.Type(), value.Text.Type()}, r.Args)
+	} else if r.Name == "jsonb_agg" {
+		c.Type = value.JSON.Type()
+	}
+	var order []value.Order
+	for _, key := range r.Order {
+		if r.Distinct && !key.Expr.Equal(r.Args[0]) {
+			key.Expr.Fail("with DISTINCT, %s can sort only by its argument", r.Name)
+		}
+		order, parts, c.name = append(order, key.Order(len(parts))), append(parts, key.Expr), c.name+key.Direction()+" by"
+	}
+	compare := value.TotalOrder(append(order, value.Order{Type: t}))
+	c.compare = func(a, b value.Value) int { return compare(value.Row(a.S), value.Row(b.S)) }
+	c.arg = expr.New(r.Pos, "row", value.Text.Type(), parts, func(_ *expr.Expr, args []expr.Eval) expr.Eval {
+		return func(p unsafe.Pointer) value.Value {
+			b := value.StartRow(make([]byte, 0, 128), len(args))
+			for i, arg := range args {
+				v := arg(p)
+				if v.Null && joins && i == 0 {
+					return v
+				} else if r.Distinct && !v.Null {
+					v = value.Normalize(parts[i].Type, v)
+				}
+				b = value.Set(b, 0, i, parts[i].Type.Kind, v)
+			}
+			return value.Value{S: string(b)}
+		}
+	})
+	c.ofSorted = func(values []occurrence, _ int64) value.Value {
+		var elements []value.Value
+		var joined strings.Builder
+		for _, o := range values {
+			for range o.times {
+				v := value.Row(o.S).Get(0)
+				if joins && elements != nil {
+					joined.WriteString(value.Row(o.S).Get(1).S)
+				}
+				joined.WriteString(v.S)
+				elements = append(elements, v)
+			}
+		}
+		if joins {
+			return value.Value{S: joined.String()}
+		}
+		return value.OfArray(t, elements)
+	}
+}

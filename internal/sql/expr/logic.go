@@ -1,0 +1,258 @@
+package expr
+
+import (
+	"slices"
+	"strings"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/value"
+)
+
+var boolean = value.Bool.Type()
+
+var polymorphicNames = strings.Fields("coalesce nullif greatest least concat concat_ws to_jsonb jsonb_build_object")
+
+// polymorphic returns a call of an operation that accepts many types or handles NULL itself. For others, it returns nil.
+func (c *Checker) polymorphic(pos syntax.Pos, name string, args []*Expr) *Expr {
+	if len(args) == 0 && (name == "array" || slices.Contains(polymorphicNames, name)) || name == "nullif" && len(args) != 2 || name == "to_jsonb" && len(args) != 1 {
+		pos.Fail("%s does not take %d arguments", name, len(args))
+	}
+	switch name {
+	case "and", "or":
+		role := "an operand of " + strings.ToUpper(name)
+		return Logic(name, c.Coerce(args[0], value.Bool, role), c.Coerce(args[1], value.Bool, role)).At(pos)
+	case "not":
+		return New(pos, name, boolean, []*Expr{c.Coerce(args[0], value.Bool, "the operand of NOT")}, unary(func(a value.Value) value.Value { return integer(1 - a.N) }))
+	case "is null":
+		return New(pos, name, boolean, args, func(_ *Expr, args []Eval) Eval {
+			return func(p unsafe.Pointer) value.Value { return value.OfBool(args[0](p).Null) }
+		})
+	case "=", "<>", "<", "<=", ">", ">=", "is not distinct from":
+		return comparison(pos, name, c.Comparable(pos, "operator "+strings.ToUpper(name), args...))
+	case "in":
+		return membership(pos, c.Comparable(pos, "IN", args...))
+	case "case":
+		return c.caseOf(pos, args)
+	case "nullif":
+		equal := c.Call(pos, "=", args)
+		if a, b := args[0].Type.Kind, args[1].Type.Kind; a.IsInteger() && b.IsInteger() || a.IsFloat() {
+			return c.caseOf(pos, []*Expr{equal, Const(args[0].Type, value.Null), args[0]})
+		}
+		first := c.Comparable(pos, name, args...)[0]
+		return c.caseOf(pos, []*Expr{equal, Const(first.Type, value.Null), first})
+	case "coalesce":
+		args = c.Common(pos, name, args...)
+		return New(pos, name, args[0].Type, args, func(_ *Expr, args []Eval) Eval {
+			return func(p unsafe.Pointer) (v value.Value) {
+				for _, a := range args {
+					if v = a(p); !v.Null {
+						break
+					}
+				}
+				return v
+			}
+		})
+	case "greatest", "least":
+		args = c.Common(pos, name, args...)
+		compare := value.Order{Type: Ordered(args[0]).Type, Desc: name == "greatest"}.Comparer()
+		return New(pos, name, args[0].Type, args, func(_ *Expr, args []Eval) Eval {
+			return func(p unsafe.Pointer) value.Value {
+				best := value.Null
+				for _, a := range args {
+					if v := a(p); compare(v, best) < 0 {
+						best = v
+					}
+				}
+				return best
+			}
+		})
+	case "round", "trunc":
+		if len(args) == 2 && args[0].Type.Kind.IsFloat() { // PostgreSQL makes the user write this cast
+			return c.Call(pos, name, []*Expr{c.Cast(args[0], value.Numeric.Type()), args[1]})
+		}
+	case "concat", "concat_ws", "||":
+		return c.concat(pos, name, args)
+	case "row":
+		pos.Fail("a list in parentheses is supported only before IN (SELECT ...); compare the columns one by one")
+	}
+	return c.polymorphicJSON(pos, name, args)
+}
+
+// Ordered returns e, or fails if its type has no order.
+func Ordered(e *Expr) *Expr {
+	if !e.Type.IsOrdered() {
+		e.Fail("values of type %v have no order; select a field with ->>, and cast it", e.Type)
+	}
+	return e
+}
+
+// Logic returns the AND or the OR of boolean expressions. It does not evaluate operands after the deciding one.
+func Logic(op string, args ...*Expr) *Expr {
+	if len(args) == 1 {
+		return args[0]
+	}
+	deciding := value.OfBool(op == "or")
+	return New(syntax.Pos{}, op, boolean, args, func(_ *Expr, args []Eval) Eval {
+		return func(p unsafe.Pointer) value.Value {
+			result := integer(1 - deciding.N)
+			for _, a := range args {
+				if v := a(p); v.Null {
+					result = value.Null
+				} else if v.N == deciding.N {
+					return deciding
+				}
+			}
+			return result
+		}
+	})
+}
+
+// Comparable converts the operands of a comparison to one representation.
+func (c *Checker) Comparable(pos syntax.Pos, role string, args ...*Expr) []*Expr {
+	if !slices.ContainsFunc(args, func(a *Expr) bool { return !a.Type.Kind.IsInteger() }) {
+		return args // all integers have the same representation
+	}
+	converted := c.Common(pos, role, args...)
+	if converted[0].Type.Kind == value.Real { // a real cannot represent the other operand
+		for i, a := range args {
+			if a.Type.Kind != value.Unknown {
+				converted[i] = a
+			}
+			converted[i] = c.Cast(converted[i], value.Double.Type())
+		}
+	}
+	return converted
+}
+
+func comparison(pos syntax.Pos, op string, args []*Expr) *Expr {
+	t := args[0].Type
+	if op == "is not distinct from" {
+		compare := value.Order{Type: t}.Comparer()
+		return New(pos, op, boolean, args, func(_ *Expr, args []Eval) Eval {
+			return func(p unsafe.Pointer) value.Value { return value.OfBool(compare(args[0](p), args[1](p)) == 0) }
+		})
+	}
+	if op != "=" && op != "<>" {
+		Ordered(args[0])
+	}
+	less, equal, greater := value.OfBool(op[0] == '<').N, value.OfBool(op[len(op)-1] == '=').N, value.OfBool(strings.Contains(op, ">")).N
+	compare := value.Comparer(t)
+	if t.Kind.IsWord() && t.Kind.IsNormal() {
+		compare = nil
+	}
+	return New(pos, op, boolean, args, binary(func(a, b value.Value) value.Value {
+		if compare != nil {
+			a.N, b.N = int64(compare(a, b)), 0
+		}
+		if a.N < b.N {
+			return integer(less)
+		} else if a.N > b.N {
+			return integer(greater)
+		}
+		return integer(equal)
+	}))
+}
+
+// membership returns IN with a list. Constants are looked up in a set.
+func membership(pos syntax.Pos, args []*Expr) *Expr {
+	t := args[0].Type
+	return New(pos, "in", boolean, args, func(e *Expr, args []Eval) Eval {
+		set, otherwise := map[value.Value]bool{}, value.OfBool(false)
+		var others []Eval
+		for i, a := range e.Args[1:] {
+			if !a.IsConst() {
+				others = append(others, args[i+1])
+			} else if a.Value.Null {
+				otherwise = value.Null
+			} else {
+				set[value.Normalize(t, a.Value)] = true
+			}
+		}
+		return func(p unsafe.Pointer) value.Value {
+			v, result := args[0](p), otherwise
+			if v.Null {
+				return value.Null
+			} else if v = value.Normalize(t, v); set[v] {
+				return value.OfBool(true)
+			}
+			for _, other := range others {
+				if o := other(p); o.Null {
+					result = value.Null
+				} else if value.Normalize(t, o) == v {
+					return value.OfBool(true)
+				}
+			}
+			return result
+		}
+	})
+}
+
+// caseOf takes conditions and results in turn, followed by the ELSE result.
+func (c *Checker) caseOf(pos syntax.Pos, args []*Expr) *Expr {
+	args = slices.Clone(args)
+	last := len(args) - 1
+	results := []*Expr{args[last]}
+	for i := 0; i < last; i += 2 {
+		args[i], results = c.Coerce(args[i], value.Bool, "the condition of WHEN"), append(results, args[i+1])
+	}
+	results = c.Common(pos, "CASE", results...)
+	for i, r := range results[1:] {
+		args[2*i+1] = r
+	}
+	args[last] = results[0]
+	return New(pos, "case", args[last].Type, args, func(_ *Expr, args []Eval) Eval {
+		return func(p unsafe.Pointer) value.Value {
+			for i := 0; i < last; i += 2 {
+				if args[i](p).IsTrue() {
+					return args[i+1](p)
+				}
+			}
+			return args[last](p)
+		}
+	})
+}
+
+// concat returns a concatenation of text. The functions skip NULL, and the operator does not.
+func (c *Checker) concat(pos syntax.Pos, name string, args []*Expr) *Expr {
+	texts := make([]*Expr, len(args))
+	for i, a := range args {
+		if other := args[len(args)-1-i].Type.Kind; name == "||" && (a.Type.Kind.IsJSON() && other != value.Text || a.Type.Kind == value.Array) {
+			pos.Fail("operator || is not supported for %v; cast the operand to text", a.Type)
+		}
+		if texts[i] = c.Cast(a, value.Text.Type()); a.Type.Kind == value.Bool && name != "||" {
+			texts[i] = c.Cast(texts[i], value.Type{Kind: value.Text, Precision: 1})
+		}
+	}
+	if name == "||" {
+		return New(pos, name, value.Text.Type(), texts, binary(func(a, b value.Value) value.Value { return text(a.S + b.S) }))
+	}
+	return New(pos, name, value.Text.Type(), texts, func(_ *Expr, args []Eval) Eval {
+		return func(p unsafe.Pointer) value.Value {
+			separator, parts, rest := text(""), make([]string, 0, 8), args
+			if name == "concat_ws" {
+				if separator, rest = args[0](p), args[1:]; separator.Null {
+					return value.Null
+				}
+			}
+			for _, a := range rest {
+				if v := a(p); !v.Null {
+					parts = append(parts, v.S)
+				}
+			}
+			return text(strings.Join(parts, separator.S))
+		}
+	})
+}
+
+// Single returns the value of a scalar subquery, given one of its values and the number of its rows.
+func Single(pos syntax.Pos, v, count *Expr) *Expr {
+	return New(pos, "single", v.Type, []*Expr{v, count}, func(_ *Expr, args []Eval) Eval {
+		return func(p unsafe.Pointer) value.Value {
+			if n := args[1](p); n.N > 1 {
+				value.Fail("a subquery that is used as a value has %d rows; use an aggregate such as max, or LIMIT 1", n.N)
+			}
+			return args[0](p)
+		}
+	})
+}

@@ -1,0 +1,272 @@
+package expr
+
+import (
+	"crypto/md5"
+	"encoding/hex"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/millrace/millrace/internal/sql/value"
+)
+
+// maxTextBytes limits the text that one function call can produce from short arguments.
+const maxTextBytes = 1 << 28
+
+func repeat(s string, n int64) string {
+	if n > maxTextBytes/int64(max(len(s), 1)) {
+		value.Fail("the text would be longer than %d bytes; use a smaller count", maxTextBytes)
+	}
+	return strings.Repeat(s, int(max(n, 0)))
+}
+
+func runes(s string) int64 { return int64(utf8.RuneCountInString(s)) }
+
+func (l library) addText() {
+	for name, f := range map[string]func(string) string{
+		"lower": strings.ToLower, "upper": strings.ToUpper,
+		"md5":     func(s string) string { sum := md5.Sum([]byte(s)); return hex.EncodeToString(sum[:]) },
+		"reverse": func(s string) string { r := []rune(s); slices.Reverse(r); return string(r) },
+	} {
+		l.add(name+"(text) text", unary(func(a value.Value) value.Value { return text(f(a.S)) }))
+	}
+	for name, f := range map[string]func(s, set string) string{"btrim": strings.Trim, "ltrim": strings.TrimLeft, "rtrim": strings.TrimRight} {
+		l.add(name+"(text) text", unary(func(a value.Value) value.Value { return text(f(a.S, " ")) }))
+		l.add(name+"(text text) text", binary(func(a, b value.Value) value.Value { return text(f(a.S, b.S)) }))
+	}
+	l.add("length char_length character_length(text) integer", unary(func(a value.Value) value.Value { return integer(runes(a.S)) }))
+	l.add("octet_length(text) integer", unary(func(a value.Value) value.Value { return integer(len(a.S)) }))
+	l.add("starts_with(text text) boolean", binary(func(a, b value.Value) value.Value { return value.OfBool(strings.HasPrefix(a.S, b.S)) }))
+	l.add("strpos(text text) integer", binary(func(a, b value.Value) value.Value {
+		if before, _, found := strings.Cut(a.S, b.S); found {
+			return integer(runes(before) + 1)
+		}
+		return integer(0)
+	}))
+	l.add("repeat(text bigint) text", binary(func(a, n value.Value) value.Value { return text(repeat(a.S, n.N)) }))
+	l.add("replace(text text text) text", nary(func(a operands) value.Value {
+		if a[1].S == "" {
+			return a[0]
+		}
+		return text(strings.ReplaceAll(a[0].S, a[1].S, a[2].S))
+	}))
+	l.add("left(text bigint) text", binary(func(a, n value.Value) value.Value {
+		if n.N < 0 {
+			n.N += runes(a.S)
+		}
+		return text(a.S[:value.RuneOffset(a.S, n.N)])
+	}))
+	l.add("right(text bigint) text", binary(func(a, n value.Value) value.Value {
+		if n.N >= 0 {
+			n.N -= runes(a.S)
+		}
+		return text(a.S[value.RuneOffset(a.S, -n.N):])
+	}))
+	for _, optional := range []string{"", " bigint"} {
+		l.add("substr substring(text bigint"+optional+") text", nary(substring))
+	}
+	for _, optional := range []string{"", " text"} {
+		l.add("lpad(text bigint"+optional+") text", nary(func(a operands) value.Value { s, pad := padding(a); return text(pad + s) }))
+		l.add("rpad(text bigint"+optional+") text", nary(func(a operands) value.Value { s, pad := padding(a); return text(s + pad) }))
+	}
+	l.add("split_part(text text bigint) text", nary(splitPart))
+	l.add("string_to_array(text text) text[]", binary(func(a, b value.Value) value.Value {
+		if a.S == "" {
+			return textArray(nil)
+		} else if b.S == "" {
+			return textArray([]string{a.S})
+		}
+		return textArray(strings.Split(a.S, b.S))
+	}))
+	l.addPatterns()
+}
+
+func substring(a operands) value.Value {
+	s, start := a[0].S, max(a[1].N, math.MinInt32)
+	if s = s[value.RuneOffset(s, start-1):]; a[2].Null {
+		return text(s)
+	} else if a[2].N < 0 {
+		value.Fail("the length of a substring is negative (%d); use greatest(length, 0)", a[2].N)
+	}
+	return text(s[:value.RuneOffset(s, a[2].N+min(start-1, 0))])
+}
+
+func padding(a operands) (s, pad string) {
+	if s, pad = a[0].S[:value.RuneOffset(a[0].S, a[1].N)], a[2].S; a[2].Null {
+		pad = " "
+	}
+	missing := a[1].N - runes(s)
+	pad = repeat(pad, missing/max(runes(pad), 1)+1)
+	return s, pad[:value.RuneOffset(pad, missing)]
+}
+
+func splitPart(a operands) value.Value {
+	s, separator, n := a[0].S, a[1].S, a[2].N
+	switch {
+	case n == 0:
+		value.Fail("the position of split_part is 0; positions start at 1")
+	case separator == "" && (n == 1 || n == -1):
+		return a[0]
+	case separator == "":
+		return text("")
+	case n < 0:
+		n += int64(strings.Count(s, separator)) + 2
+	}
+	for found := true; found && n > 0; n-- {
+		var part string
+		if part, s, found = strings.Cut(s, separator); n == 1 {
+			return text(part)
+		}
+	}
+	return text("")
+}
+
+func textArray(parts []string) value.Value {
+	elements := make([]value.Value, len(parts))
+	for i, s := range parts {
+		elements[i].S = s
+	}
+	return value.OfArray(value.Text.Type(), elements)
+}
+
+// compileRegexp compiles a regular expression with PostgreSQL's flags i and g. A dot matches a line ending, and without
+// a non-greedy quantifier the longest match wins.
+func compileRegexp(pattern, flags value.Value) *regexp.Regexp {
+	if strings.Trim(flags.S, "ig") != "" {
+		value.Fail("the regular expression flags %q are not supported; use i and g", flags.S)
+	}
+	source := pattern.S
+	for i := 0; i < len(source)-1; i++ {
+		if source[i] == '\\' {
+			if i++; source[i]|0x20 == 'b' {
+				value.Fail(`\b and \B have other meanings in PostgreSQL; write a word boundary as \y`)
+			} else if source[i] == 'y' {
+				source = source[:i] + "b" + source[i+1:]
+			}
+		}
+	}
+	re, err := regexp.Compile("(?s" + strings.ReplaceAll(flags.S, "g", "") + ")" + source)
+	if err != nil {
+		value.Fail("%v", err)
+	}
+	if !strings.Contains(source, "*?") && !strings.Contains(source, "+?") && !strings.Contains(source, "??") && !strings.Contains(source, "}?") {
+		re.Longest()
+	}
+	return re
+}
+
+// compileLike returns the function that matches a pattern of LIKE.
+func compileLike(pattern, escape value.Value) func(string) bool {
+	if escape.Null {
+		escape.S = `\`
+	} else if runes(escape.S) > 1 {
+		value.Fail("ESCAPE needs one character, not %q", escape.S)
+	}
+	source, literal, escaped := "", "", false
+	for _, r := range pattern.S {
+		switch c := string(r); {
+		case !escaped && c == escape.S:
+			escaped = true
+		case !escaped && r == '%':
+			source += ".*"
+		case !escaped && r == '_':
+			source += "."
+		default:
+			source, literal, escaped = source+regexp.QuoteMeta(c), literal+c, false
+		}
+	}
+	if escaped {
+		value.Fail("the pattern %q ends with the escape character; write that character twice", pattern.S)
+	}
+	switch quoted := regexp.QuoteMeta(literal); source {
+	case quoted + ".*":
+		return func(s string) bool { return strings.HasPrefix(s, literal) }
+	case ".*" + quoted:
+		return func(s string) bool { return strings.HasSuffix(s, literal) }
+	case ".*" + quoted + ".*":
+		return func(s string) bool { return strings.Contains(s, literal) }
+	}
+	return compileRegexp(text("^"+source+"$"), value.Null).MatchString
+}
+
+func (l library) addPatterns() {
+	for _, optional := range []string{"", " text"} {
+		for name, fold := range map[string]func(string) string{"like": func(s string) string { return s }, "ilike": strings.ToLower} {
+			l.add(name+"(text text"+optional+") boolean", func(e *Expr, args []Eval) Eval {
+				match := prepared(e, 1, 2, func(pattern, escape value.Value) func(string) bool { return compileLike(text(fold(pattern.S)), escape) })
+				return nary(func(a operands) value.Value { return value.OfBool(match(a[1], a[2])(fold(a[0].S))) })(e, args)
+			})
+		}
+		l.add("regexp_like(text text"+optional+") boolean", withRegexp(2, func(re *regexp.Regexp, a operands) value.Value { return value.OfBool(re.MatchString(a[0].S)) }))
+		l.add("regexp_match(text text"+optional+") text[]", withRegexp(2, func(re *regexp.Regexp, a operands) value.Value {
+			if groups := matchGroups(re, a[0].S); groups != nil {
+				return value.OfArray(value.Text.Type(), groups)
+			}
+			return value.Null
+		}))
+		l.add("regexp_replace(text text text"+optional+") text", withRegexp(3, regexpReplace))
+	}
+	for _, op := range []string{"~", "~*", "!~", "!~*"} {
+		l.add(op+"(text text) boolean", func(e *Expr, args []Eval) Eval {
+			re := prepared(e, 1, 2, func(pattern, _ value.Value) *regexp.Regexp {
+				return compileRegexp(pattern, text(strings.Repeat("i", strings.Count(op, "*"))))
+			})
+			return binary(func(a, b value.Value) value.Value {
+				return value.OfBool(re(b, value.Null).MatchString(a.S) != (op[0] == '!'))
+			})(e, args)
+		})
+	}
+	l.add("substring(text text) text", withRegexp(2, func(re *regexp.Regexp, a operands) value.Value {
+		return append(matchGroups(re, a[0].S), value.Null)[0]
+	}))
+	l.add("regexp_count(text text) integer", withRegexp(2, func(re *regexp.Regexp, a operands) value.Value {
+		return integer(len(re.FindAllStringIndex(a[0].S, -1)))
+	}))
+}
+
+// withRegexp compiles a function whose second argument is a regular expression, given the index of its flags.
+func withRegexp(flags int, f func(re *regexp.Regexp, a operands) value.Value) compiler {
+	return func(e *Expr, args []Eval) Eval {
+		re := prepared(e, 1, flags, compileRegexp)
+		return nary(func(a operands) value.Value { return f(re(a[1], a[flags]), a) })(e, args)
+	}
+}
+
+// matchGroups returns the groups of the first match, or the whole match if re has no groups.
+func matchGroups(re *regexp.Regexp, s string) (groups []value.Value) {
+	m := re.FindStringSubmatchIndex(s)
+	for i := 2 * min(re.NumSubexp(), 1); i < len(m); i += 2 {
+		if groups = append(groups, value.Null); m[i] >= 0 {
+			groups[len(groups)-1] = text(s[m[i]:m[i+1]])
+		}
+	}
+	return groups
+}
+
+func regexpReplace(re *regexp.Regexp, a operands) value.Value {
+	s, template, limit := a[0].S, a[2].S, 1
+	if strings.Contains(a[3].S, "g") {
+		limit = -1
+	}
+	var b []byte
+	done := 0
+	for _, m := range re.FindAllStringSubmatchIndex(s, limit) {
+		b, done = append(b, s[done:m[0]]...), m[1]
+		for i := 0; i < len(template); i++ {
+			group := -1
+			if template[i] == '\\' && i+1 < len(template) {
+				if group = strings.IndexByte("&123456789", template[i+1]); group >= 0 || template[i+1] == '\\' {
+					i++
+				}
+			}
+			if group < 0 {
+				b = append(b, template[i])
+			} else if 2*group < len(m) && m[2*group] >= 0 {
+				b = append(b, s[m[2*group]:m[2*group+1]]...)
+			}
+		}
+	}
+	return text(string(append(b, s[done:]...)))
+}

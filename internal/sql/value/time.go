@@ -1,0 +1,229 @@
+package value
+
+import (
+	"strings"
+	"sync"
+	"time"
+)
+
+// The lengths of time units, in microseconds.
+const (
+	Second = 1_000_000
+	Minute = 60 * Second
+	Hour   = 60 * Minute
+	Day    = 24 * Hour
+)
+
+// Dates and timestamps lie in the years 1 to 9999.
+const minTime, endTime = -719162 * Day, 2932897 * Day
+
+// OfTime returns a timestamp, or fails if it is out of range.
+func OfTime(micros int64) Value {
+	if micros < minTime || micros >= endTime {
+		Fail("timestamp out of range: it must lie in the years 1 to 9999; check the unit of the number that it comes from")
+	}
+	return Value{N: micros}
+}
+
+// Time returns a date or timestamp, in UTC.
+func (v Value) Time() time.Time { return time.UnixMicro(v.N).UTC() }
+
+// FloorTo returns the largest multiple of unit that is at most n.
+func FloorTo(n, unit int64) int64 {
+	rest := n % unit
+	return n - rest - rest>>63&unit
+}
+
+func offsetAt(instant int64, zone *time.Location) int64 {
+	_, seconds := time.UnixMicro(instant).In(zone).Zone()
+	return int64(seconds) * Second
+}
+
+// ToLocal converts a timestamptz to the timestamp that clocks in the zone show.
+func ToLocal(instant int64, zone *time.Location) int64 {
+	if zone == time.UTC {
+		return instant
+	}
+	return instant + offsetAt(instant, zone)
+}
+
+// FromLocal is the inverse of [ToLocal]. As in PostgreSQL, a repeated time has the offset that follows the transition,
+// and a skipped time the offset that precedes it.
+func FromLocal(local int64, zone *time.Location) int64 {
+	if zone == time.UTC {
+		return local
+	}
+	if after := offsetAt(local+Day, zone); offsetAt(local-after, zone) == after {
+		return local - after
+	}
+	return local - offsetAt(local-Day, zone)
+}
+
+var zones sync.Map // of *time.Location by name
+
+// LoadZone returns the time zone with the given name, such as Europe/Berlin.
+func LoadZone(name string) *time.Location {
+	if strings.EqualFold(name, "utc") || strings.EqualFold(name, "gmt") {
+		return time.UTC
+	}
+	if zone, ok := zones.Load(name); ok {
+		return zone.(*time.Location)
+	}
+	zone, err := time.LoadLocation(name)
+	// Abbreviations such as CET are fixed offsets in PostgreSQL, but have daylight saving time in Go.
+	if err != nil || !strings.Contains(name, "/") {
+		Fail("unknown time zone %q; use UTC or a name such as 'Europe/Berlin'", name)
+	}
+	zones.Store(strings.Clone(name), zone)
+	return zone
+}
+
+// MakeDate returns midnight of a date, and whether the date exists.
+func MakeDate(year, month, day int64) (int64, bool) {
+	if year < 1 || year > 9999 || month < 1 || month > 12 || day < 1 || day > daysIn(year, month) {
+		return 0, false
+	}
+	if month <= 2 { // count from March, so that a leap day ends its year
+		year, month = year-1, month+12
+	}
+	return (365*year + year/4 - year/100 + year/400 + (153*(month-3)+2)/5 + day - 719469) * Day, true
+}
+
+func daysIn(year, month int64) int64 {
+	switch {
+	case month != 2:
+		return 30 + (month+month>>3)&1
+	case year%4 == 0 && (year%100 != 0 || year%400 == 0):
+		return 29
+	}
+	return 28
+}
+
+// AddInterval adds an interval to a timestamp. Months and days are added to the local time in the zone.
+func AddInterval(t int64, d Value, zone *time.Location) Value {
+	if months := d.Months(); months != 0 {
+		local := ToLocal(t, zone)
+		y, m, day := time.UnixMicro(local).UTC().Date()
+		months += int64(y)*12 + int64(m) - 1
+		date, ok := MakeDate(months/12, months%12+1, min(int64(day), daysIn(months/12, months%12+1)))
+		if !ok {
+			FailRange(Timestamp)
+		}
+		t = FromLocal(date+local-FloorTo(local, Day), zone)
+	}
+	if d.Aux != 0 {
+		t = FromLocal(OfTime(ToLocal(t, zone)+int64(max(min(d.Aux, 1<<22), -1<<22))*Day).N, zone)
+	}
+	return OfTime(t + max(min(d.N, 1<<62), -1<<62))
+}
+
+// digitsAt returns the number in s[i:i+n], or a negative number if it has other characters.
+func digitsAt(s string, i, n int) (v int64) {
+	if i+n > len(s) {
+		return -1
+	}
+	for _, c := range []byte(s[i : i+n]) {
+		if c-'0' > 9 {
+			return -1
+		}
+		v = v*10 + int64(c-'0')
+	}
+	return v
+}
+
+// ParseTime parses an ISO 8601 date or timestamp. The kind reports the form of s: a Date, a Timestamp without a zone, or
+// a TimestampTZ. It is Unknown if s is invalid. The offset of the zone is not applied to the local time.
+func ParseTime(s string) (local, offset int64, kind Kind) {
+	if len(s) < 10 || s[4] != s[7] || s[4] != '-' && s[4] != '/' {
+		return 0, 0, Unknown
+	}
+	local, ok := MakeDate(digitsAt(s, 0, 4), digitsAt(s, 5, 2), digitsAt(s, 8, 2))
+	if ok && len(s) == 10 {
+		return local, 0, Date
+	} else if !ok || s[10] != ' ' && s[10]|0x20 != 't' {
+		return 0, 0, Unknown
+	}
+	clock, rest := parseClock(s[11:])
+	if clock < 0 || clock > Day {
+		return 0, 0, Unknown
+	}
+	switch local, rest = local+clock, strings.TrimPrefix(rest, " "); {
+	case rest == "":
+		return local, 0, Timestamp
+	case rest == "Z" || rest == "z":
+		return local, 0, TimestampTZ
+	case rest[0] != '+' && rest[0] != '-':
+		if Try(func() { offset = local - FromLocal(local, LoadZone(rest)) }) != nil {
+			return 0, 0, Unknown
+		}
+		return local, offset, TimestampTZ
+	}
+	digits := strings.ReplaceAll(rest[1:], ":", "")
+	if len(digits)%2 != 0 || len(digits) == 0 || len(digits) > 6 {
+		return 0, 0, Unknown
+	}
+	for i, unit := 0, int64(Hour); i < len(digits); i, unit = i+2, unit/60 {
+		n := digitsAt(digits, i, 2)
+		if offset += n * unit; n < 0 || n > 59 || offset >= 16*Hour {
+			return 0, 0, Unknown
+		}
+	}
+	if rest[0] == '-' {
+		offset = -offset
+	}
+	return local, offset, TimestampTZ
+}
+
+// parseClock parses H:MM[:SS[.fraction]] at the start of s. The result is negative if there is no such prefix.
+func parseClock(s string) (micros int64, rest string) {
+	i := 2
+	if len(s) < 3 || s[2] != ':' {
+		i = strings.IndexByte(s, ':')
+	}
+	if i < 1 || i > 9 {
+		return -1, s
+	}
+	hours, minutes := digitsAt(s, 0, i), digitsAt(s, i+1, 2)
+	if hours < 0 || minutes < 0 || minutes > 59 {
+		return -1, s
+	}
+	if micros, i = hours*Hour+minutes*Minute, i+3; i == len(s) || s[i] != ':' {
+		return micros, s[i:]
+	}
+	seconds := digitsAt(s, i+1, 2)
+	if seconds < 0 || seconds > 60 {
+		return -1, s
+	}
+	if micros, i = micros+seconds*Second, i+3; i == len(s) || s[i] != '.' && s[i] != ',' {
+		return micros, s[i:]
+	}
+	unit := int64(Second)
+	for i++; i < len(s) && s[i]-'0' <= 9; i, unit = i+1, unit/10 {
+		if micros += int64(s[i]-'0') * (unit / 10); unit == 1 && s[i] >= '5' {
+			micros++
+		}
+	}
+	return micros, s[i:]
+}
+
+// appendTime formats a date or timestamp. JSON has a T before the time, and minutes in every offset.
+func appendTime(b []byte, k Kind, v Value, zone *time.Location, json bool) []byte {
+	layout := "2006-01-02 15:04:05.999999"
+	if k == Date {
+		layout = time.DateOnly
+	} else if json {
+		layout = "2006-01-02T15:04:05.999999"
+	}
+	if k != TimestampTZ {
+		return v.Time().AppendFormat(b, layout)
+	}
+	t := v.Time().In(zone)
+	_, offset := t.Zone()
+	switch b = t.AppendFormat(b, layout); {
+	case offset%60 != 0:
+		return t.AppendFormat(b, "-07:00:00")
+	case offset%3600 != 0 || json:
+		return t.AppendFormat(b, "-07:00")
+	}
+	return t.AppendFormat(b, "-07")
+}

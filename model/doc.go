@@ -26,10 +26,28 @@
 //
 // # Not for users
 //
-// Some names are exported only because transforms and runners are in other packages. They are declared in the files
-// internal_*.go and marked "Not for users":
+// The remaining names are exported only because the library's transforms and runners are in other packages. Each is
+// marked "Not for users". A program never needs them: it builds its own transforms from package transforms, and its own
+// connectors from packages source and sink.
 //
-//   - the graph: [Node], [Collection], [Windowing] and their parts
-//   - graph construction: [Definition], [Pipeline.Add], [Request], [UserSite] and their helpers
-//   - trigger evaluation: [TriggerTree] and [Wakeups]
+// A transform adds itself to the graph with these:
+//
+//   - add a node: [Pipeline.Add] takes a [Definition] of [Input] collections; [Add1] and [OutputOf] type its outputs
+//   - report a construction error at the user's line: [Pipeline.Fail], [UserSite]
+//   - name a helper transform after its main transform: [Pipeline.Beside]
+//   - accept an option that only some transforms support: [Request], [Requesting], [PartRequests]
+//   - forward a [LateData] option within a composite transform: [PartLate], [GiveLate]
+//   - declare a user metric: [Pipeline.AddMetric]
+//
+// A runner reads the finished graph with these:
+//
+//   - the transforms: [Pipeline.Nodes], and each [Node] with its [Class] and [Traits]
+//   - the untyped collections: [Pipeline.Collections], [PCollection.Collection], and each [Collection] with its
+//     [Windowing] and [Consumer] list
+//   - the names that match transforms to saved state: [Numbered], [Pipeline.Numbered], [Pipeline.PartOf], [Renaming],
+//     [Pipeline.Renamings], [Pipeline.Owners]
+//   - the user metrics: [Pipeline.Metrics]
+//   - a copy of the graph with added shuffles: [Pipeline.Spread]
+//
+// The engine evaluates triggers with [TriggerTree], [NewTriggerTree], [Wakeups] and [TriggerContext.Set].
 package model

@@ -37,9 +37,11 @@ const (
 //
 // Not for users.
 type Node struct {
-	ID    int
-	Kind  string // "Map", "GroupByKey", ...
-	Name  string // unique in the pipeline; keys persisted state
+	ID   int
+	Kind string // "Map", "GroupByKey", ...
+	Name string // unique in the pipeline; keys persisted state
+	// Label, if set, replaces Name in error messages; see [Definition].
+	Label string
 	Class Class
 	// Detail is the description that Explain prints beside the name.
 	Detail  string
@@ -240,4 +242,24 @@ func (p *Pipeline) appendNode(n *Node, outputs []*Collection) {
 	for port, c := range n.Inputs {
 		c.Consumers = append(c.Consumers, Consumer{n, port})
 	}
+}
+
+// Owners returns the names by which a user can refer to n: its own, those of the composites that contain it, and that of
+// the transform that it accompanies as a helper (see [Pipeline.Beside]). The second result lists the revisions of those
+// transforms.
+//
+// Not for users.
+func (p *Pipeline) Owners(n *Node) (names, revisions []string) {
+	for end := len(n.Name); end > 0; end = strings.LastIndexByte(n.Name[:end], '/') {
+		names = append(names, n.Name[:end])
+		if main, ok := p.mainTransforms[n.Name[:end]]; ok {
+			names = append(names, main)
+		}
+	}
+	for _, name := range names {
+		if label, ok := p.revisions[name]; ok {
+			revisions = append(revisions, label)
+		}
+	}
+	return names, revisions
 }

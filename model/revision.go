@@ -1,7 +1,5 @@
 package model
 
-import "strings"
-
 // Revision labels the code of a transform that is computed from tables. If the label differs from the one in the
 // checkpoint, the direct runner rebuilds the transform's results from those tables before it reads input. Use it for
 // changes that are not detected, such as an edit to the Add method of a combiner:
@@ -21,24 +19,4 @@ func (p *Pipeline) recordRevision(d *Definition, name string) {
 		p.revisions = map[string]string{}
 	}
 	p.revisions[name] = d.revision
-}
-
-// Owners returns the names by which a user can refer to n: its own, those of the composites that contain it, and that of
-// the transform that it accompanies as a helper (see [Pipeline.Beside]). The second result lists the revisions of those
-// transforms.
-//
-// Not for users.
-func (p *Pipeline) Owners(n *Node) (names, revisions []string) {
-	for end := len(n.Name); end > 0; end = strings.LastIndexByte(n.Name[:end], '/') {
-		names = append(names, n.Name[:end])
-		if main, ok := p.mainTransforms[n.Name[:end]]; ok {
-			names = append(names, main)
-		}
-	}
-	for _, name := range names {
-		if label, ok := p.revisions[name]; ok {
-			revisions = append(revisions, label)
-		}
-	}
-	return names, revisions
 }

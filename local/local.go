@@ -1,7 +1,7 @@
 // Package local runs pipelines on the direct runner, in one process. [Main] adds flags, signal handling, logging and
 // exit codes.
 //
-// The package has the same API as [github.com/millrace/millrace]. That package also supports Kafka and Flink, and
+// The package has the same functions as [github.com/millrace/millrace]. That package also supports Kafka and Flink, and
 // therefore links gRPC, Beam's protobufs and a Kafka client. To move a program to a cluster, change the import: flags
 // and checkpoints are the same.
 //
@@ -115,7 +115,10 @@ func (o *Options) commonOptions() cli.Options {
 	}
 }
 
-// Run runs p until its sources end, ctx is done, or the job fails. It returns a [runners.ConstructionError] if p is
+// A ConstructionError is returned for an invalid pipeline, which is not started.
+type ConstructionError = runners.ConstructionError
+
+// Run runs p until its sources end, ctx is done, or the job fails. It returns a [ConstructionError] if p is
 // invalid, and [runners.ErrStopped] after a graceful stop.
 func Run(ctx context.Context, p *model.Pipeline, o Options) (runners.Report, error) {
 	return o.commonOptions().Run(ctx, p)
@@ -125,6 +128,31 @@ func Run(ctx context.Context, p *model.Pipeline, o Options) (runners.Report, err
 // returns an error only if p is invalid or o.Status cannot be bound. The job's Wait returns all other errors.
 func Start(ctx context.Context, p *model.Pipeline, o Options) (runners.Job, error) {
 	return o.commonOptions().Start(ctx, p)
+}
+
+// Explain describes the stages of p, and the delivery guarantee of each sink (exactly, at least or at most once) with
+// its reason.
+func Explain(p *model.Pipeline) (string, error) { return Options{}.Explain(p) }
+
+// Explain is like [Explain], for a job with these options.
+func (o Options) Explain(p *model.Pipeline) (string, error) { return o.commonOptions().Explain(p) }
+
+// Diff reports which state in o.StateDir or o.Restore would be kept, migrated, dropped or rejected if p were run with
+// o. It runs nothing and changes nothing.
+func Diff(ctx context.Context, p *model.Pipeline, o Options) (*runners.PlanDiff, error) {
+	return o.commonOptions().Diff(ctx, p)
+}
+
+// AddFlags defines the flags that set o, with the current values of o as defaults. They are the direct runner's flags
+// of [github.com/millrace/millrace.Options.AddFlags], a frozen subset of the flags of [Program]. Like package flag,
+// AddFlags panics if fs already has a flag with one of these names.
+func (o *Options) AddFlags(fs *flag.FlagSet) {
+	common, yielding := o.commonOptions(), flag.NewFlagSet("", flag.ContinueOnError)
+	common.AddFixedFlags(fs)
+	common.AddOverridableFlags(yielding)
+	common.AddFlags(fs, yielding)
+	cli.DefineFlagAlias(fs, yielding, "checkpoint-ship")
+	cli.DefineFlagAlias(fs, yielding, "commit-shipped")
 }
 
 // Exit codes of Main, as in package millrace.

@@ -2,7 +2,9 @@ package local_test
 
 import (
 	"bytes"
+	"errors"
 	"flag"
+	"fmt"
 	"os/exec"
 	"strings"
 	"testing"
@@ -42,6 +44,35 @@ func TestAnotherRunnerIsRejectedWithTheRemedy(t *testing.T) {
 	code := local.Program{Flags: fs, Build: func(*model.Pipeline) error { return nil }}.Run([]string{"-runner=kafka"}, &log, &log)
 	if code != 2 || !strings.Contains(log.String(), "call millrace.Main") {
 		t.Errorf("exit code %d:\n%s", code, &log)
+	}
+}
+
+func TestFlagsExplainAndDiff(t *testing.T) {
+	var o local.Options
+	fs := flag.NewFlagSet("test", flag.ContinueOnError)
+	o.AddFlags(fs)
+	dir := t.TempDir()
+	if err := fs.Parse([]string{"-state-dir", dir, "-runner=direct"}); err != nil || o.StateDir != dir {
+		t.Fatalf("StateDir is %q: %v", o.StateDir, err)
+	}
+	named := func(name string) *model.Pipeline {
+		var p model.Pipeline
+		transforms.ForEach(transforms.CreateList(&p, []int{1}, model.Name(name)), func(int) {})
+		return &p
+	}
+	if text, err := local.Explain(named("before")); err != nil || !strings.Contains(text, "before") {
+		t.Errorf("Explain returned %q, %v", text, err)
+	}
+	if _, err := local.Run(t.Context(), named("before"), o); err != nil {
+		t.Fatal(err)
+	}
+	if diff, err := local.Diff(t.Context(), named("after"), o); err != nil || !strings.Contains(fmt.Sprint(diff), "before") {
+		t.Errorf("Diff returned %v, %v", diff, err)
+	}
+	var invalid model.Pipeline
+	transforms.ForEach(transforms.Create(&invalid, 1), nil)
+	if _, err := local.Explain(&invalid); !errors.As(err, new(*local.ConstructionError)) {
+		t.Errorf("Explain of an invalid pipeline returned %v", err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -21,11 +22,14 @@ type UserError struct {
 	Panic  bool
 	Stack  string // stack trace of a panic
 	Err    error
+	// Label, if set, replaces Transform in the message. Transform is the name used in reports and checkpoints, which
+	// may be that of a step that the library added; Label is then the transform that the program called.
+	Label string
 }
 
 func (e *UserError) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s: ", e.Site, e.Transform)
+	fmt.Fprintf(&b, "%s: %s: ", e.Site, cmp.Or(e.Label, e.Transform))
 	if e.Panic {
 		b.WriteString("panic: ")
 	}

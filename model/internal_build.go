@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -44,6 +45,9 @@ type Definition struct {
 	Options []Option
 	// Name is set by the option [Name].
 	Name string
+	// Label, if set, identifies an unnamed transform in error messages. It is for transforms whose generated name
+	// does not appear in the user's program, and cannot change because state is stored under it.
+	Label string
 	// TakesLate is set if the transform drops late elements, and so accepts a LateData.
 	TakesLate bool
 	Traits    Traits
@@ -154,15 +158,18 @@ func (p *Pipeline) validateDefinition(d *Definition, n *Node) bool {
 	}
 	name, nameErr := p.transformNameFor(*d, n.Site)
 	n.Name = name
+	if d.Name == "" && d.Label != "" {
+		n.Label = p.scopePrefix() + strings.TrimPrefix(d.Label, p.scopePrefix())
+	}
 	p.recordRevision(d, name)
 	nameErr = errors.Join(nameErr, p.recordFormerNames(d, name, n.Site, false))
 	if d.Err == nil && nameErr == nil {
 		d.Err = errors.Join(d.addLateOutputs(n), d.checkRetractions(n))
 	}
 	if err := errors.Join(d.Err, nameErr); err != nil {
-		p.Fail(n.Site, name, err)
+		p.Fail(n.Site, cmp.Or(n.Label, name), err)
 		if other != nil { // fail both pipelines
-			other.Fail(n.Site, name, err)
+			other.Fail(n.Site, cmp.Or(n.Label, name), err)
 		}
 		return false
 	}

@@ -125,14 +125,12 @@ func (m resultCountError) Error() string {
 
 func addAsync[T, U any](c model.PCollection[T], kind string, calls Calls, n int, missing bool, fn func(context.Context, []T) ([]U, error), opts []model.Option) model.PCollection[U] {
 	requests, opts := model.PartRequests[deadLetterRequest](opts)
-	if len(requests) > 0 {
-		kind += "WithDeadLetters" // checkpoints store this name, so it must not change
-	}
 	d := asyncDefinition(c, kind, calls, n, missing, opts)
 	d.Spec = asyncSpec[T, U]{calls, n, fn}
 	d.Outputs = []reflect.Type{reflect.TypeFor[U]()}
 	if len(requests) > 0 {
-		d.Traits.KeepsAll = false // dead letters go to the second output
+		d.Kind, d.Label = kind+"WithDeadLetters", kind // checkpoints store the kind, so it must not change
+		d.Traits.KeepsAll = false                      // dead letters go to the second output
 		d.Outputs = append(d.Outputs, reflect.TypeFor[DeadLetter[T]]())
 		if requests[0].attempts != 1 {
 			d.Err = errors.Join(d.Err, errors.New("DeadLetters.AfterAttempts is for TryMap; set Calls.Attempts here, and use DeadLetters.To"))

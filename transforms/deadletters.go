@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
@@ -20,8 +21,8 @@ type DeadLetter[T any] struct {
 }
 
 // DeadLetters collects the elements for which a function fails, so that the job continues without them. [TryMap],
-// [Async] and [AsyncBatches] accept it, as does message.Write for the elements that a sink rejects. Declare one per transform, pass its To as an option, and then read its
-// Collection:
+// [Async] and [AsyncBatches] accept it, as do message.Read for invalid messages and message.Write for the elements that
+// a sink rejects. Pass its To as an option, and then read its Collection:
 //
 //	var bad transforms.DeadLetters[string]
 //	orders := transforms.TryMap(lines, parse, bad.To())
@@ -32,11 +33,17 @@ type DeadLetter[T any] struct {
 // that occurs after the job is cancelled. Attempt counts are not checkpointed, so the count restarts at zero for an
 // element that is replayed.
 //
-// The option changes the transform's kind, and thus its default name (see [model.Name]), to TryMapWithDeadLetters,
-// AsyncWithDeadLetters or AsyncBatchesWithDeadLetters.
+// Several transforms can share a DeadLetters if their inputs have the same type and windows, as two sources of
+// messages do. Build all of them before calling Collection.
+//
+// In reports and checkpoints, the option changes the transform's default name (see [model.Name]) to
+// TryMapWithDeadLetters, AsyncWithDeadLetters or AsyncBatchesWithDeadLetters.
 //
 // A [DoFn] does not accept DeadLetters, because output emitted before a failure cannot be undone.
-type DeadLetters[T any] struct{ output deadLetterOutput }
+type DeadLetters[T any] struct {
+	output deadLetterOutput
+	merged model.PCollection[DeadLetter[T]] // the result of Collection
+}
 
 // To returns the option that sends dead letters to l. [TryMap] then makes one attempt per element; [Async] and
 // [AsyncBatches] use the Attempts of their [Calls].
@@ -50,19 +57,36 @@ func (l *DeadLetters[T]) AfterAttempts(n int) model.Option {
 	return model.Requesting(deadLetterRequest{to: &l.output, element: reflect.TypeFor[T](), attempts: n})
 }
 
-// Collection returns the dead letters. Call it after the transform was built.
+// Collection returns the dead letters of all transforms that were given l. Call it after they have been built.
 func (l *DeadLetters[T]) Collection() model.PCollection[DeadLetter[T]] {
-	if l.output.pipeline == nil {
+	if l.output.last == nil {
 		panic("millrace: DeadLetters is not attached to a transform; pass its To() as an option before calling Collection")
 	}
-	return model.OutputOf[DeadLetter[T]](l.output.pipeline, l.output.node, 1)
+	if !l.output.collected {
+		var all []model.PCollection[DeadLetter[T]]
+		for s := l.output.last; s != nil; s = s.previous {
+			all = append(all, model.OutputOf[DeadLetter[T]](s.pipeline, s.node, 1))
+		}
+		if l.output.collected, l.merged = true, all[0]; len(all) > 1 {
+			slices.Reverse(all)
+			l.merged = Flatten(all...)
+		}
+	}
+	return l.merged
 }
 
-// A deadLetterOutput identifies the transform that a DeadLetters is attached to. Its node is nil after a construction
-// error.
+// A deadLetterOutput lists the transforms that a DeadLetters is attached to. The list is linked so that DeadLetters is
+// comparable.
 type deadLetterOutput struct {
+	last      *deadLetterSender
+	collected bool // Collection was called, so the letters of a further transform would be lost
+}
+
+// A deadLetterSender is a transform with dead letters. Its node is nil after a construction error.
+type deadLetterSender struct {
 	pipeline *model.Pipeline
 	node     *model.Node
+	previous *deadLetterSender
 }
 
 // A deadLetterRequest holds the settings of a DeadLetters option in non-generic form.
@@ -79,11 +103,9 @@ func (r deadLetterRequest) Refuse(p *model.Pipeline) error {
 	return errors.New("this transform does not accept transforms.DeadLetters; pass the option to TryMap, Async, AsyncBatches or message.Write")
 }
 
-// attach binds the DeadLetters to transform n, unless the DeadLetters is already bound.
+// attach binds the DeadLetters to transform n.
 func (r deadLetterRequest) attach(p *model.Pipeline, n *model.Node) {
-	if r.to.pipeline == nil {
-		*r.to = deadLetterOutput{p, n}
-	}
+	r.to.last = &deadLetterSender{p, n, r.to.last}
 }
 
 // addWithDeadLetters adds the transform defined by d. If the user passed a DeadLetters option, it attaches the
@@ -94,10 +116,15 @@ func addWithDeadLetters(p *model.Pipeline, d model.Definition, element reflect.T
 	}
 	for _, r := range requests {
 		switch {
-		case r.to.pipeline != nil:
-			d.Err = errors.Join(d.Err, errors.New("the DeadLetters is already used by another transform; declare one per transform"))
+		case r.to.collected:
+			d.Err = errors.Join(d.Err, errors.New("the Collection of the DeadLetters was already taken, and would lack this transform's dead letters; call Collection after building all transforms that share the DeadLetters, or declare another one"))
 		case r.element != element:
 			d.Err = errors.Join(d.Err, fmt.Errorf("the DeadLetters has element type %v, but the input has %v; declare a transforms.DeadLetters[%[2]v]", r.element, element))
+		case r.to.last != nil && r.to.last.node != nil:
+			other := r.to.last
+			if requireSameWindows(model.OutputOf[struct{}](other.pipeline, other.node, 1), d.Inputs[0]) != nil {
+				d.Err = errors.Join(d.Err, fmt.Errorf("the DeadLetters is shared with the transform at %v, whose input has different windows; declare another DeadLetters for this transform", other.node.Site))
+			}
 		}
 	}
 	n := p.Add(d)
@@ -117,6 +144,7 @@ func tryMapDeadLetters[T, U any](c model.PCollection[T], requests []deadLetterRe
 	p := c.Pipeline()
 	n := addWithDeadLetters(p, model.Definition{
 		Kind:    "TryMapWithDeadLetters", // checkpoints store this name, so it must not change
+		Label:   "TryMap",
 		Class:   model.Fused,
 		Spec:    deadLetterSpec[T, U]{attempts, fn},
 		Inputs:  inputList(c),

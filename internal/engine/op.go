@@ -45,6 +45,9 @@ type Op struct {
 	collector       *outputBatcher  // see CollectOutput; may be nil
 	keyed           *keyedOp        // nil unless the op is the receiver of a KeyedSpec
 
+	watched *model.Collection // see WatchUpstream; nil outside tests
+	watch   func(v any)
+
 	quarantineGate        *QuarantineGate // nil until Op.QuarantineGate is called
 	quarantineCountDeltas []WithheldDelta // changes in the number of quarantined elements that await a retraction
 }
@@ -213,11 +216,11 @@ func (t *Task) attributeError(cause error) *model.UserError {
 		m, v := c.element()
 		return c.op.userError(m, v, cause)
 	}
-	return &model.UserError{Transform: t.cfg.Stage.Head.Name, Site: t.cfg.Stage.Head.Site, Err: cause}
+	return &model.UserError{Transform: t.cfg.Stage.Head.Name, Label: t.cfg.Stage.Head.Label, Site: t.cfg.Stage.Head.Site, Err: cause}
 }
 
 func (o *Op) userError(m *model.Meta, v any, err error) *model.UserError {
-	e := &model.UserError{Transform: o.Node.Name, Site: o.Node.Site, Timestamp: m.Timestamp, Window: m.Window, Err: err}
+	e := &model.UserError{Transform: o.Node.Name, Label: o.Node.Label, Site: o.Node.Site, Timestamp: m.Timestamp, Window: m.Window, Err: err}
 	o.recordFailedElement(e, m, v)
 	if kv, ok := v.(interface{ AnyKey() any }); ok {
 		e.Key = formatTruncated(kv.AnyKey())

@@ -74,7 +74,8 @@ type Options[T any] struct {
 //	var bad transforms.DeadLetters[message.Message]
 //	orders := message.Read(p, src, opts, bad.To())
 //
-// Dead letters do not advance the watermark. The option can be added to a job that has state.
+// Sources of the same element type can share one. Dead letters do not advance the watermark. The
+// option can be added to a job that has state.
 func Read[M Raw, T any](p *model.Pipeline, src source.Source[M], opts Options[T], transformOpts ...model.Option) model.PCollection[T] {
 	if s, ok := source.As[interface{ DeclareMetrics(*model.Pipeline) }](src); ok {
 		s.DeclareMetrics(p)
@@ -109,7 +110,11 @@ func Read[M Raw, T any](p *model.Pipeline, src source.Source[M], opts Options[T]
 		return nil
 	})
 	// TryMap decodes each invalid message again, so that these dead letters are counted and reported like all others.
-	var letters []model.Option
+	letters := []model.Option{func(d *model.Definition) {
+		if read := all.Collection(); read != nil {
+			d.Label = read.Producer.Name
+		}
+	}}
 	for _, r := range requests {
 		letters = append(letters, model.Requesting(r))
 	}

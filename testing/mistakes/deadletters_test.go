@@ -2,10 +2,12 @@ package mistakes_test
 
 import (
 	"context"
+	"time"
 
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
 )
 
 func succeed[T any](_ context.Context, v T) (T, error) { return v, nil }
@@ -50,9 +52,15 @@ var deadLetterCases = []mistake{
 		transforms.TryMap(someInts(p), succeed, bad.To())
 		countAll(bad.Collection())
 	}},
-	{"DeadLetters shared by two transforms", func(p *model.Pipeline) {
+	{"DeadLetters shared between different windows", func(p *model.Pipeline) {
+		var bad transforms.DeadLetters[int]
+		transforms.TryMap(transforms.Window(someInts(p), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}), succeed, bad.To())
+		transforms.TryMap(someInts(p), succeed, bad.To())
+	}},
+	{"DeadLetters shared after its Collection was taken", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
 		transforms.TryMap(someInts(p), succeed, bad.To())
+		countAll(bad.Collection())
 		transforms.Async(someInts(p), transforms.Calls{AtOnce: 1}, succeed, bad.To())
 	}},
 	{"two DeadLetters", func(p *model.Pipeline) {

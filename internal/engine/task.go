@@ -184,6 +184,7 @@ func (t *Task) outputConsumers(from *Op, built map[*model.Node]fusedOp) [][]any 
 				from.consumers = append(from.consumers, to.op)
 			}
 		}
+		outs[port] = t.addWatchProbes(from, c, outs[port])
 	}
 	return outs
 }

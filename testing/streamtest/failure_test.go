@@ -249,7 +249,7 @@ var failures = map[string]func(testing.TB){
 		streamtest.Collect(t, retractingWordCounts(&model.Pipeline{})).WantFinal(t, between(0, 60), of("a", 3), of("b", 1))
 	},
 	"final panes of an unkeyed collection": func(t testing.TB) {
-		streamtest.Collect(t, transforms.Values(retractingWordCounts(&model.Pipeline{}))).WantFinal(t, between(0, 60), 3)
+		streamtest.Collect(t, transforms.Reshuffle(transforms.Values(updatedWordCounts(&model.Pipeline{}, model.Accumulating)))).WantFinal(t, between(0, 60), 3)
 	},
 	"retractions": func(t testing.TB) {
 		streamtest.Collect(t, retractingWordCounts(&model.Pipeline{})).WantPanes(t,

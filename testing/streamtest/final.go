@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
 )
 
@@ -16,7 +17,9 @@ import (
 // since the previous pane, so [Captured.WantInWindow] is usually the better check. An element that was not emitted by a
 // trigger firing counts as a last pane of its own.
 //
-// Elements must be [model.KV] pairs, or else come from unkeyed aggregations such as CombineGlobally.
+// The key of a [model.KV] is its Key. Any other element, such as a struct, has the key of the aggregation result that it
+// was mapped from. If accumulating or discarding panes fire several times, only element-wise transforms such as Map may
+// lie between the aggregation and such an element.
 func (k *Captured[T]) WantFinal(t testing.TB, w model.Window, want ...T) {
 	t.Helper()
 	k.recording.wantFinal(t, w, want)
@@ -27,19 +30,42 @@ func (k *recording) wantFinal(t testing.TB, w model.Window, want any) {
 	if !k.requireRun(t) {
 		return
 	}
-	if keyType(k.valueType) == nil && !hasSingleKey(k.input.Collection()) {
-		t.Fatalf("WantFinal of %s: elements of type %v do not carry their pane's key; check the aggregation's output directly, or use WantInWindow", k.name(), k.valueType)
+	fired, ok := k.finalPaneElements(w)
+	if !ok {
+		t.Fatalf("WantFinal of %s: elements of type %v cannot be traced to their pane's key; check the aggregation's output or a Map of it, or use WantInWindow", k.name(), k.valueType)
 	}
-	k.checkValues(t, " in final panes of "+formatWindow(w), k.finalPaneElements(w), want)
+	k.checkValues(t, " in final panes of "+formatWindow(w), fired, want)
+}
+
+// watchPaneKey returns a variable that holds the aggregation result from which the current input of the Capture op was
+// mapped. The variable stays nil if the key is unnecessary or cannot be traced.
+func watchPaneKey(op *engine.Op) *untypedKV {
+	result, c := new(untypedKV), op.Node.Inputs[0]
+	if keyType(c.Type) != nil {
+		return result
+	}
+	// A call to a service returns while another element is being processed.
+	for n := c.Producer; n.Class == model.Fused && len(n.Inputs) == 1 && !n.Traits.CallsService; n = c.Producer {
+		c = n.Inputs[0]
+	}
+	if c.Producer.Class == model.Exchange && c.Windowing.Several != nil && keyType(c.Type) != nil {
+		op.WatchUpstream(c, func(v any) {
+			if *result = nil; v != nil {
+				*result = reflect.ValueOf(v).Elem().Interface().(untypedKV) // a copy, because the engine reuses *v
+			}
+		})
+	}
+	return result
 }
 
 // finalPaneElements returns the elements of each key's last pane in w, and their retractions. It relies on arrival order rather
-// than the pane index, because the index restarts at 0 after a table row is deleted.
-func (k *recording) finalPaneElements(w model.Window) (fired []Fired[any]) {
+// than the pane index, because the index restarts at 0 after a table row is deleted. It returns false if a key is needed but unknown.
+func (k *recording) finalPaneElements(w model.Window) (fired []Fired[any], ok bool) {
 	var keys []any // in arrival order
 	last := map[any][]Fired[any]{}
-	retracts := k.input.Collection().Windowing.TakenBack != nil
-	for _, e := range k.emitted {
+	c := k.input.Collection()
+	retracts, hasKeys := c.Windowing.TakenBack != nil, keyType(k.valueType) != nil || hasSingleKey(c)
+	for i, e := range k.emitted {
 		if e.Window != w {
 			continue
 		}
@@ -48,6 +74,16 @@ func (k *recording) finalPaneElements(w model.Window) (fired []Fired[any]) {
 			continue
 		}
 		key := keyOf(e.Value)
+		switch {
+		case hasKeys:
+		case k.keys[i] != nil:
+			key = k.keys[i].AnyKey()
+		case c.Windowing.Several == nil && e.Pane.Index == 0: // each key has only this pane
+			fired = append(fired, e)
+			continue
+		default:
+			return nil, false
+		}
 		pane, ok := last[key]
 		if !ok {
 			keys = append(keys, key)
@@ -62,7 +98,7 @@ func (k *recording) finalPaneElements(w model.Window) (fired []Fired[any]) {
 	for _, key := range keys {
 		fired = append(fired, last[key]...)
 	}
-	return fired
+	return fired, true
 }
 
 // hasSingleKey reports whether the nearest aggregations upstream of c, which assign its pane indices, each have a

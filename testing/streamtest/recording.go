@@ -22,7 +22,8 @@ type recording struct {
 
 	mu      sync.Mutex
 	emitted []Fired[any]
-	job     *jobResult // nil until the pipeline is run
+	keys    []untypedKV // for each emitted element, the result that it was mapped from, or nil; see watchPaneKey
+	job     *jobResult  // nil until the pipeline is run
 }
 
 func newRecording(c model.Input, valueType reflect.Type, opts []gocmp.Option) *recording {
@@ -46,10 +47,10 @@ func (k *recording) name() string { return k.input.Collection().Producer.Name }
 func (k *recording) beginStep(o *jobResult) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.emitted, k.job = nil, o
+	k.emitted, k.keys, k.job = nil, nil, o
 }
 
-func (k *recording) record(m *model.Meta, v any) {
+func (k *recording) record(m *model.Meta, v any, key untypedKV) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	step := 0
@@ -57,6 +58,7 @@ func (k *recording) record(m *model.Meta, v any) {
 		step = k.job.playback.currentStep()
 	}
 	k.emitted = append(k.emitted, Fired[any]{model.Element[any]{Meta: *m, Value: v}, step})
+	k.keys = append(k.keys, key)
 }
 
 // requireRun fails the test if the pipeline has not run since the collection was captured.

@@ -122,6 +122,26 @@ func TestFinalPanesWithoutKeys(t *testing.T) {
 	unfired.WantFinal(t, between(0, 60), "a", "b", "a")
 }
 
+// The mapped results lack their keys, and the keys have different numbers of panes.
+func TestFinalPanesOfMappedResults(t *testing.T) {
+	type row struct{ N int64 }
+	toRows := func(c model.PCollection[model.KV[string, int64]]) model.PCollection[row] {
+		return transforms.Map(transforms.Values(c), func(n int64) row { return row{n} })
+	}
+	for panes, want := range map[model.PaneMode][]row{model.Discarding: {{1}, {1}}, model.Accumulating: {{4}, {1}}, model.Retracting: {{4}, {1}}} {
+		var p model.Pipeline
+		rows := streamtest.Capture(toRows(updatedWordCounts(&p, panes)))
+		for _, n := range []int{1, 3} {
+			streamtest.Run(t, &p, streamtest.Parallelism(n))
+			rows.WantFinal(t, between(0, 60), want...)
+			rows.WantFinal(t, between(60, 120), row{1})
+		}
+	}
+	var p model.Pipeline
+	words := streamtest.NewStream[string](&p).Add(10*second, "a", "b", "a").End()
+	streamtest.Collect(t, toRows(count(words, minutes(0, model.Discarding)))).WantFinal(t, between(0, 60), row{2}, row{1})
+}
+
 func TestSameValuesOfTwoCollections(t *testing.T) {
 	var p model.Pipeline
 	words := streamtest.NewStream[string](&p).

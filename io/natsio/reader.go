@@ -32,7 +32,7 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 	emitted := 0
 	// Limit the messages examined, not only those emitted, so that Read returns promptly if the subject filters reject
 	// most messages.
-	for received := 0; r.err == nil && emitted < limit && received < limit+prefetchMessages; received++ {
+	for received := 0; r.err == nil && !r.atEnd() && emitted < limit && received < limit+prefetchMessages; received++ {
 		d, ok := r.nextDelivery(ctx, emitted == 0)
 		if !ok {
 			break
@@ -52,6 +52,8 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 	switch {
 	case r.err != nil:
 		return source.Status{}, r.stream.wrapError(r.err)
+	case r.atEnd():
+		return source.Status{Done: true}, nil
 	case emitted > 0:
 		return source.Status{}, nil
 	case len(r.fetcher.deliveries) > 0:
@@ -60,6 +62,11 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 		return source.Status{ResumeAfter: 200 * time.Millisecond}, nil
 	}
 	return source.Status{ResumeAfter: 10 * time.Millisecond}, nil
+}
+
+// atEnd reports whether a source with ToEnd has read its last message.
+func (r *reader) atEnd() bool {
+	return r.stream.ToEnd && r.pos.lastReadSequence >= r.pos.initialLastSequence
 }
 
 // nextDelivery returns the next delivery. If wait is set, it waits briefly for a message that is known to exist.
@@ -92,6 +99,9 @@ func (r *reader) nextDelivery(ctx context.Context, wait bool) (d delivery, ok bo
 func (r *reader) advancePosition(ctx context.Context, d delivery) bool {
 	if d.sequence <= r.pos.lastReadSequence {
 		return false
+	}
+	if end := r.pos.initialLastSequence; r.stream.ToEnd && d.sequence > end { // the last messages of the input were removed
+		d = delivery{sequence: end, filteredGap: d.filteredGap}
 	}
 	at, missing := r.pos, d.sequence
 	if d.msg != nil {
@@ -136,6 +146,9 @@ func (*reader) Watermark() model.Timestamp { return model.MinTimestamp }
 
 // Progress is measured in sequence numbers.
 func (r *reader) Progress() source.Progress {
+	if r.stream.ToEnd {
+		return source.Progress{Done: int64(r.pos.lastReadSequence), Total: int64(r.pos.initialLastSequence)}
+	}
 	return source.Progress{Done: int64(r.pos.lastReadSequence), Total: int64(max(r.pos.lastReadSequence, r.fetcher.lastStreamSequence.Load()))}
 }
 

@@ -2,6 +2,7 @@ package natsio
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,12 +23,15 @@ type Options struct {
 	Subjects []string
 	// Latest makes a new job start after the newest message instead of at the oldest.
 	Latest bool
+	// ToEnd makes the input bounded: the stream is read up to its last message at the job's first start.
+	ToEnd bool
 	// SkipRemoved logs a warning instead of failing the job if messages were removed before they were read.
 	SkipRemoved bool
 }
 
-// Source returns an unbounded source of a stream's messages, with one split. Decode them with [message.Read]. A
-// message's Topic is its subject, its ID is its sequence number, and its Time is when the server stored it.
+// Source returns a source of a stream's messages, with one split. It is unbounded unless ToEnd is set. Decode the
+// messages with [message.Read]. A message's Topic is its subject, its ID is its sequence number, and its Time is
+// when the server stored it.
 //
 // Reading fails with [source.ErrChanged] if unread messages were removed, or if the stream was recreated or has lost
 // messages that were already read.
@@ -38,17 +42,21 @@ func Source(opts Options) source.Source[message.Message] {
 
 type stream struct{ Options }
 
-func (*stream) Bounded() bool    { return false }
+func (s *stream) Bounded() bool  { return s.ToEnd }
 func (s *stream) Tails() bool    { return s.Latest }
 func (s *stream) String() string { return "NATS stream " + s.Stream }
 
 // Describe omits the URL, which may change while the stream remains the same. A different stream is detected from the
 // checkpointed position instead.
 func (s *stream) Describe() string {
-	if len(s.Subjects) == 0 {
-		return s.String()
+	text := s.String()
+	if len(s.Subjects) > 0 {
+		text += ", subjects " + strings.Join(s.Subjects, " ")
 	}
-	return s.String() + ", subjects " + strings.Join(s.Subjects, " ")
+	if s.ToEnd {
+		text += ", to its end"
+	}
+	return text
 }
 
 func (s *stream) Validate() error {
@@ -57,6 +65,9 @@ func (s *stream) Validate() error {
 	}
 	if s.Stream == "" || strings.ContainsAny(s.Stream, ".*>/\\ \t\r\n") {
 		return fmt.Errorf("natsio: Stream is %q; set it to the name of a stream, and put subjects in Subjects", s.Stream)
+	}
+	if s.Latest && s.ToEnd {
+		return errors.New("natsio: both Latest and ToEnd are set, so nothing would be read; set only one")
 	}
 	for _, filter := range s.Subjects {
 		if !validSubject(filter, true) {
@@ -81,7 +92,7 @@ type position struct {
 	lastStoredAtNanos  int64  // the timestamp of that message, or 0 if unknown
 	// Sequence numbers that were already missing when the job first started do not count as lost messages.
 	// initialLastSequence is the stream's last sequence number at that time. remainingAllowedGaps is how many more of
-	// the numbers up to that one may be missing.
+	// the numbers up to that one may be missing. With ToEnd, reading ends at initialLastSequence.
 	initialLastSequence, remainingAllowedGaps uint64
 }
 

@@ -42,6 +42,7 @@ func queueMistakes() []mistake {
 	return []mistake{
 		{"NATS without a URL", fromQueue(natsio.Source(natsio.Options{Stream: "S"}))},
 		{"NATS with a subject as its stream", fromQueue(natsio.Source(natsio.Options{Server: natsServer, Stream: "orders.>"}))},
+		{"NATS with Latest and ToEnd", fromQueue(natsio.Source(natsio.Options{Server: natsServer, Stream: "S", Latest: true, ToEnd: true}))},
 		{"NATS with an invalid filter", fromQueue(natsio.Source(natsio.Options{Server: natsServer, Stream: "S", Subjects: []string{"a.>.b"}}))},
 		{"NATS sink without a subject", toQueue(natsio.Sink(natsio.SinkOptions[int]{Server: natsServer}))},
 		{"MQTT without a client ID", fromQueue(mqttio.Source(mqttio.Options{Broker: mqttBroker}))},

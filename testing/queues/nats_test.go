@@ -226,6 +226,41 @@ func TestNATSDetectsLossAfterStartingOnAnEmptyStream(t *testing.T) {
 	}
 }
 
+func TestNATSToEnd(t *testing.T) {
+	s := startNATS(t, jetstream.StreamConfig{})
+	src := natsio.Source(natsio.Options{Server: natsServer, Stream: "S", ToEnd: true})
+	want := func(from source.Split, bodies string, wantErr error) {
+		t.Helper()
+		r, err := src.Open(t.Context(), from)
+		must(t, err)
+		defer r.Close()
+		var got string
+		var status source.Status
+		eventually(t, "the end", func() bool {
+			status, err = r.Read(t.Context(), 100, func(m *message.Message, _ model.Timestamp) { got += string(m.Data) })
+			return status.Done || err != nil
+		})
+		if got != bodies || !errors.Is(err, wantErr) {
+			t.Errorf("read %q with error %v, want %q and %v", got, err, bodies, wantErr)
+		}
+	}
+	empty := firstSplit(t, src)
+	s.publish("s.a", "a", "b", "c")
+	three := firstSplit(t, src)
+	s.publish("s.a", "d")
+	want(empty, "", nil)
+	want(three, "abc", nil)
+
+	s.delete(4) // before the start, so not a loss
+	gapAtEnd := firstSplit(t, src)
+	want(gapAtEnd, "abc", nil)
+	s.publish("s.a", "e")
+	want(gapAtEnd, "abc", nil)
+
+	s.delete(3) // after the start
+	want(three, "ab", source.ErrChanged)
+}
+
 func TestNATSLatestAndLag(t *testing.T) {
 	s := startNATS(t, jetstream.StreamConfig{})
 	s.publish("s.a", "old")

@@ -70,7 +70,7 @@ func withEventTimes[T any](src *filesource.Source[T], o Options, line func(T) st
 		src.Files.Format = "last day " + o.LastDay.Format(time.DateOnly)
 		return filesource.WithEventTimes(src, func(v T) model.Timestamp { return withInferredYear(o.EventTime(line(v)), o.LastDay) }, o.OutOfOrderness)
 	case o.EventTime != nil:
-		src.Files.DatesByFile = true
+		src.Files.DatesByFile, src.Files.ChecksStdin = true, true
 		src.Files.Check = func(ctx context.Context, files []filesource.File) error { return o.checkEventTimesHaveYear(ctx, files) }
 		return filesource.WithEventTimes(src, func(v T) model.Timestamp { return o.EventTime(line(v)) }, o.OutOfOrderness)
 	case o.OutOfOrderness != 0:
@@ -105,6 +105,10 @@ type Line struct {
 // In the pattern, "*", "?" and "[a-z]" match within one path element, as in [path/filepath.Match], and "**" matches any
 // number of directories. Wildcards do not match a dot at the start of a name. A link is skipped and logged if its
 // target also matches the pattern.
+//
+// The pattern "-" reads standard input, and "./-" a file of that name. Lines are emitted as they arrive, and the input
+// is bounded: it ends when the writer closes it. Standard input cannot be read again, so delivery is at most once, and a
+// job that reads it fails instead of restarting or resuming from a checkpoint.
 //
 // Uncompressed files are divided into splits that are read in parallel. A compressed file is one split, and resuming
 // in it decompresses it again from the start.

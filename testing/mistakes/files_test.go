@@ -5,6 +5,7 @@ import (
 
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/folders"
+	"github.com/millrace/millrace/io/parquetio"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
@@ -40,6 +41,8 @@ var places = []mistake{
 	{"a bucket path with a .. segment", writePath("s3://logs/a/../b", textio.WriteOptions{})},
 	{"a bucket path with invalid UTF-8", writePath("s3://logs/\xff", textio.WriteOptions{})},
 	{"negative file limits", writePath("out", textio.WriteOptions{MaxFileBytes: -1, MaxOpenFiles: -1})},
+	{"standard input with Follow", func(p *model.Pipeline) { textio.Read(p, "-", textio.Options{Follow: &files.Follow{}}) }},
+	{"standard input as Parquet", func(p *model.Pipeline) { parquetio.Read(p, "-", parquetio.Options[flight]{}) }},
 	{"negative Follow.Every", follow(files.Follow{Every: -1})},
 	{"Follow.Forget too short", follow(files.Follow{Forget: time.Second})},
 	{"Follow.Delay with IgnoreClock", follow(files.Follow{Delay: time.Hour, IgnoreClock: true})},

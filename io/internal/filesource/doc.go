@@ -19,6 +19,8 @@
 // before it. This also applies to multi-frame Zstandard files: a frame need not declare its content size or start at
 // a line boundary.
 //
+// The pattern "-" is standard input, a single split that cannot be resumed (stdin.go).
+//
 // A source that follows its files has a single split (follow.go). The position of that split, called the ledger, lists
 // the files and their read offsets. A periodic directory scan (scan.go) updates the ledger from the file system, and
 // the reader alternates between the files (turn.go). The store interface (store.go) lists and opens files. To keep

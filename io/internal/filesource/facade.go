@@ -24,6 +24,7 @@ func (f *facade) Finds(file string) bool                  { return f.Files.Finds
 func (f *facade) Moves() bool                             { return f.Files.Moves() }
 func (f *facade) Bounded() bool                           { return f.Files.Bounded() }
 func (f *facade) Repeats() bool                           { return f.Files.Repeats() }
+func (f *facade) Forgets() string                         { return f.Files.Forgets() }
 func (f *facade) Newer(cutoff time.Time) []string         { return f.Files.Newer(cutoff) }
 
 func (f *facade) ZeroTimeIsMissing() bool { return f.Files.ZeroTimeIsMissing }

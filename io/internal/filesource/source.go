@@ -81,6 +81,8 @@ type Files struct {
 	Format string
 	// Check, if set, validates all files before any is read.
 	Check func(context.Context, []File) error
+	// ChecksStdin is set if Check needs only the first lines of a file, so that it also applies to standard input.
+	ChecksStdin bool
 	// AnyUnsplittable, if set, is called after Check and reports whether any file is unsplittable (see
 	// Input.Unsplittable). If so, Splits returns one split per file, and the files that are splittable can still be split
 	// dynamically.
@@ -122,7 +124,7 @@ func (s *Files) Validate() error {
 	if s.Options.MaxLineBytes < 0 || s.Options.MinSplitBytes < 0 {
 		errs = append(errs, errors.New("a byte limit is negative; use a positive value, or 0 for the default"))
 	}
-	errs = append(errs, validateFollow(s.Options.Follow))
+	errs = append(errs, validateFollow(s.Options.Follow), s.validateStdin())
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%s: %w", s.Name, err)
 	}
@@ -133,6 +135,9 @@ func (s *Files) String() string { return s.pattern() }
 
 // Describe implements [source.Described].
 func (s *Files) Describe() string {
+	if s.readsStdin() {
+		return stdinDescription()
+	}
 	text := s.Options.Text.appendDescription(describeInput(s.Pattern, s.Options.Compression, s.Format))
 	if s.Options.Follow != nil && text != "" {
 		text += followedSuffix
@@ -148,6 +153,8 @@ const followedSuffix = ", followed"
 // compatibility check calls this method.
 func (s *Files) Continues(previous string) (bool, error) {
 	switch {
+	case s.readsStdin():
+		return false, errStdinConsumed
 	case strings.HasSuffix(previous, followedSuffix) == s.Bounded():
 		return false, errors.New("Follow was switched on or off; switch it back, or use a new state directory")
 	case s.Bounded():
@@ -181,7 +188,7 @@ func (s *Files) Finds(file string) bool {
 }
 
 // Moves implements [source.Movable]. It reports whether the source can resume after its files are relocated.
-func (s *Files) Moves() bool { return s.Bounded() }
+func (s *Files) Moves() bool { return s.Bounded() && !s.readsStdin() }
 
 // Moved implements [source.Movable]. It maps a checkpointed split to the current location of its file.
 func (s *Files) Moved(split source.Split) (source.Split, error) {
@@ -196,7 +203,7 @@ func (s *Files) Bounded() bool { return s.Options.Follow == nil }
 
 // Repeats reports whether a split may be opened by several readers at once. Package source uses this to sample event
 // times.
-func (s *Files) Repeats() bool { return s.Bounded() }
+func (s *Files) Repeats() bool { return s.Bounded() && !s.readsStdin() }
 
 func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	if err := s.Validate(); err != nil {
@@ -204,6 +211,9 @@ func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	}
 	if !s.Bounded() {
 		return []source.Split{{ID: followedSplitID, Position: stored.Encode(newLedger())}}, nil
+	}
+	if s.readsStdin() {
+		return []source.Split{stdinSplit()}, nil
 	}
 	files, err := s.listFiles(ctx)
 	if err == nil && s.Check != nil {
@@ -247,7 +257,7 @@ func (s *Files) targetSplitBytes(total int64, hint int) int64 {
 // Newer returns the matching files modified after the given time. The direct runner uses it to warn that they will not be
 // read.
 func (s *Files) Newer(cutoff time.Time) (newer []string) {
-	if !s.Bounded() {
+	if !s.Bounded() || s.readsStdin() {
 		return nil
 	}
 	found, err := s.store().list(context.Background(), s.pattern(), false)
@@ -331,6 +341,9 @@ func (s *Files) maxLineBytes() int {
 func (s *Source[T]) Open(ctx context.Context, split source.Split) (source.Reader[T], error) {
 	if !s.Bounded() {
 		return openFollowReader(ctx, s, split)
+	}
+	if s.Files.readsStdin() {
+		return openStdinReader(ctx, s, split)
 	}
 	r := new(reader[T])
 	err := s.Files.open(ctx, &split, &r.splitReaderCore)

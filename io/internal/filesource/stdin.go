@@ -1,0 +1,221 @@
+package filesource
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/io/charset"
+	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+)
+
+// Reading standard input blocks, which a reader must not, so a goroutine runs the decoder and queues the elements.
+// The source's description and its position both identify the process. A checkpoint of another process is therefore
+// refused, even if that job had finished and has no split left.
+
+const (
+	stdinName = "standard input"
+	// stdinQueueLen is the number of elements that are decoded ahead of the reader.
+	stdinQueueLen = 512
+	// stdinWait is how long a Read waits for the decoder, so that a busy pipe is not mistaken for an idle one.
+	stdinWait = 5 * time.Millisecond
+)
+
+var (
+	stdinDescription = sync.OnceValue(func() string {
+		return fmt.Sprintf("%s of process %d at %s", stdinName, os.Getpid(), formatNanos(time.Now().UnixNano()))
+	})
+	// claimedStdin is the value of os.Stdin that a reader has opened.
+	claimedStdin atomic.Pointer[os.File]
+
+	errStdinConsumed = changedErrorf("standard input can be read only once, by one source in one process, so the job cannot restart or resume; " +
+		"start it with a new state directory, or read a file, with Follow if it grows")
+)
+
+func (s *Files) readsStdin() bool { return s.Pattern == "-" }
+
+func stdinSplit() source.Split {
+	return source.Split{ID: stdinName, Position: []byte(stdinDescription())}
+}
+
+func (s *Files) validateStdin() error {
+	switch {
+	case !s.readsStdin():
+	case s.Options.Rows:
+		return errors.New(`the pattern "-" is standard input, but this format needs random access; write the input to a file`)
+	case s.Options.Follow != nil:
+		return errors.New(`the pattern "-" is standard input, which is always read as it arrives; remove Follow`)
+	}
+	return nil
+}
+
+// Forgets implements [source.Forgetful].
+func (s *Files) Forgets() string {
+	if s.readsStdin() {
+		return "it reads " + stdinName
+	}
+	return ""
+}
+
+// openStdin waits for the first line of stdin, and returns an Input of all its content. The Input's File holds only the
+// data that has arrived by then, from which formats detect their encoding and layout.
+func (s *Files) openStdin(ctx context.Context, stdin io.Reader) (*Input, error) {
+	head, lineEnds := make([]byte, 0, sniffBytes), "\n"
+	if s.Options.Text.LineEnd == charset.CR {
+		lineEnds = "\r\n"
+	}
+	for len(head) < cap(head) && !bytes.ContainsAny(head, lineEnds) {
+		n, err := stdin.Read(head[len(head):cap(head)])
+		if head = head[:len(head)+n]; err == io.EOF {
+			stdin = bytes.NewReader(nil) // a terminal would wait for more
+			break
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	h := stdinHead{Reader: bytes.NewReader(head), modified: time.Now().UnixNano()}
+	file, err := identityOfHandle(h, s.Options.Compression)
+	if err != nil {
+		return nil, err
+	}
+	if file.Format != compression.None {
+		return nil, fmt.Errorf("%s is %v data; decompress it in the pipe, for example with zcat or zstdcat", stdinName, file.Format)
+	}
+	if file.from = h; s.ChecksStdin {
+		if err := s.Check(ctx, []File{file}); err != nil {
+			return nil, err
+		}
+	}
+	in, err := s.openInputAt(ctx, file.wholeFilePosition())
+	if err != nil {
+		return nil, err
+	}
+	in.seek(in.Offset()) // empties the buffer, so that ReadAhead returns the head instead of waiting for more
+	in.in, in.splitEnd, in.remainingLineLength = io.MultiReader(in.stream, stdin), math.MaxInt64, nil
+	in.compactBuffer(bufferBytes)
+	return in, nil
+}
+
+// A stdinHead presents the first bytes of standard input as a [Handle], and as the store that holds it.
+type stdinHead struct {
+	*bytes.Reader
+	diskStore // for the methods that list files, which are never called
+	modified  int64
+}
+
+func (h stdinHead) open(string) (Handle, error) { return h, nil }
+func (h stdinHead) Info() (Info, error)         { return Info{Size: h.Size(), Modified: h.modified}, nil }
+func (stdinHead) Name() string                  { return stdinName }
+func (stdinHead) Close() error                  { return nil }
+
+// A stdinReader is the [source.Reader] of standard input.
+type stdinReader[T any] struct {
+	stdinReaderCore
+	queue   chan T // closed after err is set
+	element T      // reused, because emit takes its address
+}
+
+// stdinReaderCore is the non-generic core of a stdinReader.
+type stdinReaderCore struct {
+	err          error // io.EOF at the end of the input
+	decodedBytes atomic.Int64
+	cancel       context.CancelFunc
+}
+
+func openStdinReader[T any](ctx context.Context, s *Source[T], split source.Split) (source.Reader[T], error) {
+	stdin := os.Stdin
+	if string(split.Position) != stdinDescription() || claimedStdin.Swap(stdin) == stdin {
+		return nil, fmt.Errorf("%s: %w", s.Files.Name, errStdinConsumed)
+	}
+	r := &stdinReader[T]{queue: make(chan T, stdinQueueLen)}
+	ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	emit := func(v *T, _ model.Timestamp) {
+		select {
+		case r.queue <- *v:
+		case <-ctx.Done():
+		}
+	}
+	go func() {
+		defer close(r.queue)
+		r.err = r.decodeAll(ctx, s.Files, stdin, func(in *Input) (func() error, error) {
+			decode, _, err := openDecoders(ctx, s, in)
+			return func() error { return decode(1, emit) }, err
+		})
+	}()
+	return r, nil
+}
+
+// decodeAll decodes stdin until it ends, which it reports as io.EOF, or until the reader is closed.
+func (r *stdinReaderCore) decodeAll(ctx context.Context, s *Files, stdin io.Reader, newDecoder func(*Input) (func() error, error)) (err error) {
+	defer func() {
+		if p := recover(); p != nil { // a field's unmarshaling method is user code
+			err = fmt.Errorf("panic: %v", p)
+		}
+		if err != io.EOF {
+			err = fmt.Errorf("%s: %w", s.Name, err)
+		}
+	}()
+	in, err := s.openStdin(ctx, stdin)
+	if err != nil {
+		return err
+	}
+	decodeNext, err := newDecoder(in)
+	for err == nil && ctx.Err() == nil {
+		err = decodeNext()
+		r.decodedBytes.Store(in.Offset())
+	}
+	if _, long := errors.AsType[*TooLongError](err); long {
+		return fmt.Errorf("%s: the line at byte %d: %w", stdinName, in.Start(), err)
+	}
+	return cmp.Or(err, ctx.Err())
+}
+
+func (r *stdinReader[T]) Read(_ context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error) {
+	for n := range max {
+		open := true
+		select {
+		case r.element, open = <-r.queue:
+		default:
+			if n > 0 {
+				return source.Status{}, nil
+			}
+			select {
+			case r.element, open = <-r.queue:
+			case <-time.After(stdinWait):
+				return source.Status{ResumeAfter: 4 * stdinWait}, nil
+			}
+		}
+		switch {
+		case open:
+			emit(&r.element, model.NoTimestamp)
+		case r.err == io.EOF:
+			return source.Status{Done: true}, nil
+		default:
+			return source.Status{}, r.err
+		}
+	}
+	return source.Status{}, nil
+}
+
+func (*stdinReaderCore) Position() source.Split     { return stdinSplit() }
+func (*stdinReaderCore) Watermark() model.Timestamp { return model.MinTimestamp }
+
+func (r *stdinReaderCore) Progress() source.Progress {
+	return source.Progress{Done: r.decodedBytes.Load()}
+}
+
+// Close does not wait for the goroutine, because a read of standard input cannot be interrupted.
+func (r *stdinReaderCore) Close() error {
+	r.cancel()
+	return nil
+}

@@ -205,7 +205,7 @@ func (p *Program) runWithSignalHandling(pipeline *model.Pipeline, logger *slog.L
 	signals := watchSignals(context.Background(), logger, incoming)
 	defer signals.stopWatching()
 	defer signals.restoreAfterSecondSignal(restore)() // user code may ignore the cancelled context, so a third signal must terminate
-	*p.Options.Stop = signals.stop
+	*p.Options.Stop = eitherClosed(signals.ctx, signals.stop, *p.Options.Stop)
 	report, err := p.runWithMetrics(signals.ctx, pipeline, l, logger)
 	switch {
 	case err == nil, err == runners.ErrStopped && (hasUnboundedSource(pipeline) || signals.firstSignal() == nil): // the job finished, or stopped on request

@@ -87,3 +87,20 @@ func (s *signalHandler) firstSignal() os.Signal {
 
 // stopWatching ends signal handling and cancels ctx.
 func (s *signalHandler) stopWatching() { s.cancel(nil) }
+
+// eitherClosed returns a channel that is closed when one of the given channels is. The second may be nil.
+func eitherClosed(ctx context.Context, a, b <-chan struct{}) <-chan struct{} {
+	if b == nil {
+		return a
+	}
+	either := make(chan struct{})
+	go func() {
+		select {
+		case <-a:
+		case <-b:
+		case <-ctx.Done():
+		}
+		close(either)
+	}()
+	return either
+}

@@ -264,3 +264,17 @@ func checkFloat(k value.Kind, result, a, b float64) value.Value {
 	}
 	return value.OfFloat(result)
 }
+
+// Exact is like [Checker.Assign], but the conversion to an integer fails instead of rounding.
+func (c *Checker) Exact(e *Expr, t value.Type, column string) *Expr {
+	if k := e.Type.Kind; t.Kind.IsInteger() && k.IsNumber() && !k.IsInteger() {
+		from, compare := e.Type, value.Comparer(e.Type)
+		e = New(e.Pos, "whole", from, []*Expr{e, c.Cast(c.Call(e.Pos, "trunc", []*Expr{e}), from)}, binary(func(v, whole value.Value) value.Value {
+			if compare(v, whole) != 0 {
+				value.Fail("the result %s has a fraction, which %s cannot hold; use round, or another type", value.Format(from, v, nil), column)
+			}
+			return v
+		}))
+	}
+	return c.Assign(e, t, column)
+}

@@ -164,6 +164,8 @@ func (c *Catalog) Bind(q *syntax.Query) *Query {
 type Result struct {
 	// Updating is set if the rows can be retracted, and Unbounded if the result never ends.
 	Updating, Unbounded bool
+	// Shuffled is set if the rows have passed through a stateful transform, and so have lost the order of their input.
+	Shuffled bool
 	// Key has the columns that identify a row, if HasKey is set. Without columns, there is at most one row.
 	Key    []int
 	HasKey bool
@@ -183,7 +185,7 @@ var ErrReported = errors.New("an input has a construction error")
 func (q *Query) Build(p *model.Pipeline, name string, columns []*expr.Expr, explain bool) *Result {
 	b := &builder{Catalog: q.catalog, pipeline: p, scope: name, names: map[string]int{}, explain: explain, pos: q.Pos}
 	r := b.build(q.node, columnSet{}.with(columns...))
-	result := &Result{Updating: r.updating(), Unbounded: r.unbounded(), HasKey: r.keyed, Plan: r.describe(), builder: b, relation: r, exprs: columns}
+	result := &Result{Updating: r.updating(), Unbounded: r.unbounded(), Shuffled: b.shuffles, HasKey: r.keyed, Plan: r.describe(), builder: b, relation: r, exprs: columns}
 	for _, c := range r.key {
 		i := slices.IndexFunc(columns, func(e *expr.Expr) bool { return e.Column == c })
 		result.Key, result.HasKey = append(result.Key, i), result.HasKey && i >= 0
@@ -201,4 +203,14 @@ func (r *Result) Rows(key []int) model.PCollection[Pair] {
 		keys = append(keys, r.exprs[i])
 	}
 	return r.builder.rows(r.relation, layout{exprs: keys, isKey: true}, layout{exprs: r.exprs})
+}
+
+// Keep rejects a result that a consumer would store forever. The consumer and the remedy are for the error.
+func (r *Result) Keep(consumer, remedy string) {
+	r.builder.modeFor(storage{operator: consumer, remedy: remedy}, r.relation)
+}
+
+// AsTable makes an aggregation of c emit each change of its result.
+func AsTable[T any](c model.PCollection[T], name string) model.PCollection[T] {
+	return transforms.Window(c, onEachChange, model.Name(name))
 }

@@ -124,6 +124,7 @@ type builder struct {
 	names    map[string]int // the uses of each name
 	emit     *emit          // of the enclosing query, or nil
 	explain  bool
+	shuffles bool // a stateful transform has been added
 	pos      syntax.Pos // of the node that is being built
 }
 
@@ -148,7 +149,7 @@ func (b *builder) named(name string) model.Option { return model.Name(b.name(nam
 // name, and a new revision rebuilds it. Other state cannot be rebuilt, so it gets a new name, and the upgrade reports
 // that the old state would be lost.
 func (b *builder) stateName(kind string, signature []string, inputs ...*relation) []model.Option {
-	if slices.ContainsFunc(inputs, func(r *relation) bool { return !r.updating() }) {
+	if b.shuffles = true; slices.ContainsFunc(inputs, func(r *relation) bool { return !r.updating() }) {
 		return []model.Option{b.named(kind + " " + Digest(signature...))}
 	}
 	return []model.Option{b.named(kind), model.Revision(Digest(signature...))}

@@ -35,7 +35,7 @@ func (s *scan) open(b *builder, n *node, needed columnSet) *openTable {
 	input, err := t.Open(b.pipeline, name, mapped(n.defines, func(c *expr.Column) bool { return shared || needed[c] }))
 	n.Check(err)
 	if input.collection == nil {
-		checked(model.PCollection[Pair]{})
+		n.Check(ErrReported)
 	}
 	o := &openTable{input: input}
 	if shared {

@@ -1,0 +1,268 @@
+// Package console prints the results of SQL statements as tables, CSV or JSON lines.
+//
+// Invariant: a bounded query prints only its final rows, and the results of a script appear in the order of its
+// statements.
+package console
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/internal/sql/plan"
+	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/transforms"
+)
+
+// A Console collects the output of one script.
+type Console struct {
+	// Format is table, csv or json.
+	Format string
+	// Size, if set, returns the size of the terminal. An updating table is then redrawn in place.
+	Size func() (columns, lines int)
+	// Enough is called when the only query has printed the rows of its LIMIT.
+	Enough func()
+
+	mu      sync.Mutex
+	out     *bufio.Writer
+	results []*result
+	isJob   bool // the script has a statement that writes
+}
+
+// New returns a console that writes to w.
+func New(w io.Writer) *Console { return &Console{out: bufio.NewWriterSize(w, 64<<10)} }
+
+// A result is the output of one statement: text, or rows.
+type result struct {
+	text    string
+	printer *printer
+	compare func(a, b value.Row) int
+	// rows has the rows that are not printed yet, in the order of their arrival, and counts the current rows of an updating
+	// result.
+	rows   []value.Row
+	counts map[value.Row]int
+	// live is set if rows are printed as they arrive, and redraws if the current rows replace the screen.
+	isQuery, unbounded, live, redraws, dirty bool
+	limit                           int64 // the rows that remain to be accepted, or -1
+}
+
+// Writes reports whether a statement writes or publishes a result.
+func Writes(statement syntax.Statement) bool {
+	view, isView := statement.(*syntax.CreateView)
+	_, isInsert := statement.(*syntax.Insert)
+	return isInsert || isView && view.Materialized
+}
+
+// Run executes a script, and adds its queries to p.
+func (c *Console) Run(s *script.Session, p *model.Pipeline, statements []syntax.Statement) {
+	queries := 0
+	for _, st := range statements {
+		if _, ok := st.(*syntax.Query); ok {
+			queries++
+		}
+	}
+	c.isJob = slices.ContainsFunc(statements, Writes)
+	for _, statement := range statements {
+		switch st := statement.(type) {
+		case *syntax.Query:
+			c.query(s, p, st, queries == 1)
+		case *syntax.Explain:
+			c.results = append(c.results, &result{text: s.Explain(st.Statement)})
+		case *syntax.Describe:
+			_, columns := s.Select(st.Query)
+			r := &result{printer: newPrinter(c.Format, []value.Field{{Name: "column", Type: value.Text.Type()}, {Name: "type", Type: value.Text.Type()}}, s.Zone)}
+			for _, column := range columns {
+				r.rows = append(r.rows, value.RowOf([]value.Kind{value.Text, value.Text}, value.Value{S: column.Name}, value.Value{S: column.Type.String()}))
+			}
+			c.results = append(c.results, r)
+		default:
+			s.Execute(p, st)
+		}
+	}
+}
+
+// firstRows returns the query without its LIMIT if any rows will do, so that it can end after the first ones.
+func firstRows(s *script.Session, query *syntax.Query) (_ *syntax.Query, limit int64) {
+	if query.Limit == nil || query.OrderBy != nil || query.Offset != nil {
+		return query, -1
+	}
+	s.Bind(query) // checks the limit
+	unlimited, n := *query, s.Coerce(s.Scalar(query.Limit, nil, "LIMIT"), value.BigInt, "LIMIT").Constant("LIMIT")
+	unlimited.Limit = nil
+	if q, _ := s.Select(&unlimited); n.Null || q.Order != nil || q.Build(new(model.Pipeline), "query", q.Exprs, true).Updating {
+		return query, -1
+	}
+	return &unlimited, n.N
+}
+
+func (c *Console) query(s *script.Session, p *model.Pipeline, query *syntax.Query, only bool) {
+	r := &result{isQuery: true}
+	query, r.limit = firstRows(s, query)
+	q, columns := s.Select(query)
+	exprs, order := q.Exprs, []value.Order(nil)
+	for _, k := range q.Order {
+		exprs, order = append(exprs, k.Expr), append(order, k.Order(len(exprs)))
+	}
+	name := fmt.Sprint("query ", len(c.results)+1)
+	built := q.Build(p, name, exprs, false)
+	r.printer, r.unbounded = newPrinter(c.Format, columns, s.Zone), built.Unbounded
+	r.redraws = built.Unbounded && built.Updating && c.Format == "table" && c.Size != nil
+	r.live = only && (built.Unbounded && !r.redraws || !built.Updating && order == nil && c.Format != "table")
+	switch {
+	case built.Unbounded && !only:
+		query.Fail("this query never ends, so the script can have no other; use INSERT INTO or CREATE MATERIALIZED VIEW for the others")
+	case built.Unbounded && !r.redraws:
+		script.RejectOrder(query)
+	case order == nil && (built.Updating || built.Shuffled): // the arrival order would vary from run to run
+		for i, column := range columns {
+			order = append(order, value.Order{Column: i, Type: column.Type})
+		}
+		r.live = false
+	}
+	if order != nil {
+		r.compare = value.TotalOrder(order)
+	}
+	c.results = append(c.results, r)
+	rows := built.Rows(nil)
+	if r.printer.changes = built.Updating && r.live; built.Updating {
+		r.counts = map[value.Row]int{}
+		transforms.ForEach(transforms.Changes(rows, model.Name(name+"/changes")), func(change transforms.Change[plan.Pair]) { c.apply(r, change) }, model.Name(name+"/print"))
+		return
+	}
+	transforms.ForEachElement(rows, func(_ context.Context, e model.Element[plan.Pair]) error {
+		c.add(r, e.Value.Value, only)
+		return nil
+	}, model.Name(name+"/print"))
+}
+
+func (c *Console) add(r *result, row value.Row, only bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r.limit != 0 {
+		if r.rows, r.limit = append(r.rows, row), max(r.limit-1, -1); r.live && len(r.rows) >= 1000 {
+			c.printLive(r)
+		}
+	}
+	if r.limit == 0 && only && !c.isJob {
+		c.Enough()
+	}
+}
+
+func (c *Console) apply(r *result, change transforms.Change[plan.Pair]) {
+	if change.Kind == transforms.Update && change.Old == change.New {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, row := range [2]value.Row{change.Old.Value, change.New.Value} {
+		switch {
+		case change.Kind == [2]transforms.ChangeKind{transforms.Insert, transforms.Delete}[i]:
+		case r.live:
+			r.rows, r.printer.deleted = append(r.rows, row), append(r.printer.deleted, i == 0)
+		default:
+			if r.counts[row], r.dirty = r.counts[row]+2*i-1, true; r.counts[row] == 0 {
+				delete(r.counts, row)
+			}
+		}
+	}
+	if len(r.rows) >= 1000 {
+		c.printLive(r)
+	}
+}
+
+// printLive prints the waiting rows of r, after the results of earlier statements.
+func (c *Console) printLive(r *result) {
+	for c.results[0] != r {
+		c.printFinal(c.results[0])
+		c.results = c.results[1:]
+	}
+	r.printer.print(c.out, r.rows)
+	r.rows, r.printer.deleted = r.rows[:0], r.printer.deleted[:0]
+}
+
+func (r *result) current() []value.Row {
+	rows := slices.Clip(r.rows)
+	for _, row := range slices.Collect(maps.Keys(r.counts)) {
+		rows = append(rows, slices.Repeat([]value.Row{row}, max(r.counts[row], 0))...)
+	}
+	if r.compare != nil && !r.live {
+		slices.SortFunc(rows, r.compare)
+	}
+	return rows
+}
+
+func (c *Console) printFinal(r *result) {
+	if r.redraws {
+		c.out.WriteString(clearScreen)
+		r.printer.widths = nil
+	}
+	if c.out.WriteString(r.text); r.printer != nil {
+		r.printer.print(c.out, r.current())
+	}
+	if len(c.results) > 1 && c.Format != "json" {
+		c.out.WriteByte('\n')
+	}
+}
+
+const clearScreen = "\x1b[H\x1b[J"
+
+// redraw replaces the screen with as many of the current rows as fit.
+func (c *Console) redraw(r *result) {
+	width, height := c.Size()
+	rows := r.current()
+	var screen strings.Builder
+	shown := rows[:min(len(rows), max(height-4, 1))]
+	r.printer.widths, r.dirty = nil, false
+	r.printer.print(&screen, shown)
+	c.out.WriteString(clearScreen)
+	for line := range strings.Lines(screen.String()) {
+		fmt.Fprintln(c.out, strings.TrimSuffix(line[:value.RuneOffset(line, int64(width))], "\n"))
+	}
+	fmt.Fprintf(c.out, "(%d of %d rows; Ctrl-C stops the query and prints them all)\n", len(shown), len(rows))
+}
+
+// HasQuery reports whether the script has a query that ends, or one that does not.
+func (c *Console) HasQuery(unbounded bool) bool {
+	return slices.ContainsFunc(c.results, func(r *result) bool { return r.isQuery && r.unbounded == unbounded })
+}
+
+// Follow prints the rows of an unbounded query ten times a second, until ctx is done.
+func (c *Console) Follow(ctx context.Context) {
+	for tick := time.Tick(100 * time.Millisecond); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		c.mu.Lock()
+		if i := slices.IndexFunc(c.results, func(r *result) bool { return r.unbounded }); i >= 0 {
+			if r := c.results[i]; r.redraws && r.dirty {
+				c.redraw(r)
+			} else if len(r.rows) > 0 {
+				c.printLive(r)
+			}
+		}
+		c.out.Flush()
+		c.mu.Unlock()
+	}
+}
+
+// Finish prints the remaining results, after the job has succeeded.
+func (c *Console) Finish() (err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer value.Catch(&err)
+	for ; len(c.results) > 0; c.results = c.results[1:] {
+		c.printFinal(c.results[0])
+	}
+	return c.out.Flush()
+}

@@ -1,0 +1,185 @@
+package script
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/plan"
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/model"
+)
+
+// A Connector reads and writes the tables whose option "connector" is its name. Read and Write only add transforms, and
+// do no I/O, because EXPLAIN calls them too.
+type Connector struct {
+	Name string
+	// Options and Secrets list the options that its tables may have. A secret must come from env or file.
+	Options, Secrets []string
+	// Infer, if set, returns the columns of a table that declares none.
+	Infer func(t *Table) ([]value.Field, error)
+	// Read adds a source with the given transform name. Needed marks the columns that the queries use. If the table has an
+	// event time, it must be the timestamp of each element, and the watermark must trail it by the table's Delay.
+	Read func(p *model.Pipeline, t *Table, name string, needed []bool) (plan.Input, error)
+	// Write adds a sink. It returns an error if the output is updating and the table cannot accept that.
+	Write func(t *Table, out Output) error
+}
+
+// FileConnector is the name of the connector that reads quoted paths and the functions read_csv, read_json and
+// read_parquet. Such a table has the option "path", and for a function the option "format".
+const FileConnector = "file"
+
+// A Table is a table of a connector.
+type Table struct {
+	Name string
+	// Columns has the stored columns, which excludes generated ones. NotNull marks those that must have a value.
+	Columns []value.Field
+	NotNull []bool
+	// Key has the columns of the primary key, or is nil.
+	Key []int
+	// Inferred is set if the connector has inferred Columns.
+	Inferred bool
+	// EventTime, if not nil, returns the function that computes the event time from the given functions of the columns.
+	// That function calls [value.Fail] instead of returning NULL.
+	EventTime func(columns []expr.Eval) expr.Eval
+	Delay     time.Duration
+	// Zone is the time zone of a timestamptz without an offset.
+	Zone *time.Location
+
+	options map[string]option
+}
+
+type option struct {
+	syntax.Pos
+	text string
+}
+
+// An Output is the result that is inserted into a table.
+type Output struct {
+	// Rows has the table's columns in its values. Its keys have the primary key in a normalized form, or are empty.
+	Rows model.PCollection[plan.Pair]
+	// Updating is set if Rows has retractions. Convert the rows to the sink's type before [transforms.Changes].
+	Updating bool
+	// Name is the name for the sink, and the prefix for other transforms.
+	Name string
+}
+
+// Has reports whether the table has an option.
+func (t *Table) Has(name string) bool { _, ok := t.options[name]; return ok }
+
+// Text returns an option, or the given default.
+func (t *Table) Text(name, otherwise string) string {
+	if o, ok := t.options[name]; ok {
+		return o.text
+	}
+	return otherwise
+}
+
+// Required returns an option that the table must have. Like the other methods for options, it reports a mistake with
+// [syntax.Pos.Fail], so it may be called only during a call of the connector.
+func (t *Table) Required(name string) string {
+	if !t.Has(name) {
+		t.Fail("connector", "table %s needs the option %s; add it to WITH (...)", t.Name, name)
+	}
+	return t.options[name].text
+}
+
+// Choice returns an option that has one of the given values. The first is the default.
+func (t *Table) Choice(name string, choices ...string) string {
+	choice := strings.ToLower(t.Text(name, choices[0]))
+	if !slices.Contains(choices, choice) {
+		t.Fail(name, "option %s must be one of '%s'", name, strings.Join(choices, "', '"))
+	}
+	return choice
+}
+
+func (t *Table) typed(name string, k value.Kind, otherwise string) value.Value {
+	v, err := value.Parse(k.Type(), t.Text(name, otherwise), t.Zone)
+	if err != nil || v.S != "" {
+		t.Fail(name, "option %s must be a valid %v", name, k)
+	}
+	return v
+}
+
+// Bool returns a boolean option, whose default is false.
+func (t *Table) Bool(name string) bool { return t.typed(name, value.Bool, "false").IsTrue() }
+
+// Int returns an integer option, or the given default.
+func (t *Table) Int(name string, otherwise int) int { return int(t.typed(name, value.Int, fmt.Sprint(otherwise)).N) }
+
+// Duration returns an interval option, whose default is 0.
+func (t *Table) Duration(name string) time.Duration {
+	v := t.typed(name, value.Interval, "0")
+	return time.Duration(v.N+int64(v.Aux)*value.Day) * time.Microsecond
+}
+
+// Fail reports a mistake at an option of the table, or at its connector if it lacks that option.
+func (t *Table) Fail(name, format string, args ...any) {
+	if !t.Has(name) {
+		name = "connector"
+	}
+	t.options[name].Fail(format, args...)
+}
+
+// optionText evaluates the value of an option: a constant, a word, env('NAME') or file('path').
+func (s *Session) optionText(o syntax.Option, secret bool) string {
+	switch e := o.Value; {
+	case e.Kind == syntax.Call && len(e.Args) == 1 && e.Args[0].Kind == syntax.String && e.Text == "env":
+		text, ok := os.LookupEnv(e.Args[0].Text)
+		if !ok {
+			e.Fail("the environment variable %s is not set", e.Args[0].Text)
+		}
+		return text
+	case e.Kind == syntax.Call && len(e.Args) == 1 && e.Args[0].Kind == syntax.String && e.Text == "file":
+		text, err := os.ReadFile(e.Args[0].Text)
+		e.Check(err)
+		return strings.TrimRight(string(text), "\r\n")
+	case secret: // without a position, which would show the secret
+		syntax.Pos{}.Fail("option %s is a secret, which must not be in the script; write %[1]s = env('NAME') or %[1]s = file('path')", o.Name.Text)
+	case e.Kind == syntax.Column && len(e.Path) == 1:
+		return e.Path[0].Text
+	}
+	e := s.Typed(s.Scalar(o.Value, nil, "an option"))
+	v := e.Constant("an option")
+	if v.Null {
+		e.Fail("option %s is NULL; remove it", o.Name.Text)
+	}
+	return value.Format(e.Type, v, s.Zone)
+}
+
+// A Record is a row as a JSON object.
+type Record string
+
+// MarshalJSON implements [json.Marshaler].
+func (r Record) MarshalJSON() ([]byte, error) { return json.RawMessage(r).MarshalJSON() }
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (r *Record) UnmarshalJSON(b []byte) error {
+	*r = Record(b)
+	return nil
+}
+
+// Encoder returns the function that converts the first columns of a row to a JSON object. A name that is repeated gets
+// a number.
+func Encoder(columns []value.Field, zone *time.Location) func(value.Row) Record {
+	keys, used := make([]string, len(columns)), map[string]bool{}
+	for i, c := range columns {
+		name := c.Name
+		for n := 1; used[name]; n++ {
+			name = fmt.Sprint(c.Name, "_", n)
+		}
+		keys[i], used[name] = ","+string(value.AppendQuoted(nil, name))+":", true
+	}
+	return func(r value.Row) Record {
+		b := make([]byte, 0, 256)
+		for i, c := range columns {
+			b = value.AppendJSON(append(b, keys[i]...), c.Type, r.Get(i), zone)
+		}
+		return Record("{" + string(b[min(len(b), 1):]) + "}")
+	}
+}

@@ -1,0 +1,192 @@
+// Package script runs the statements of an SQL script: it declares tables and views, and adds each query to a pipeline.
+// Connectors are registered with it, so it depends on none of them.
+//
+// Invariant: the value of a secret option is passed only to its connector.
+package script
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/sql/aggregate"
+	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/plan"
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/queries"
+	"github.com/millrace/millrace/transforms"
+)
+
+// A Session has the tables, functions and settings of one script. Its methods report mistakes with [syntax.Pos.Fail].
+type Session struct {
+	plan.Catalog
+	Connectors map[string]*Connector
+
+	tables map[string]*declaredTable
+	files  map[string]*plan.Table
+}
+
+// New returns a session without tables or connectors.
+func New() *Session {
+	s := &Session{Connectors: map[string]*Connector{}, tables: map[string]*declaredTable{}, files: map[string]*plan.Table{}}
+	s.Checker = expr.Checker{Zone: time.UTC, Functions: map[string]expr.Function{}}
+	s.Aggregates, s.Files = map[string]*aggregate.Function{}, s.file
+	s.UnboundedStateOption, s.EventTimeOption = "SET allow_unbounded_state = true", "declare the event time with WATERMARK FOR in CREATE TABLE"
+	return s
+}
+
+// Execute runs a statement that has no output of its own.
+func (s *Session) Execute(p *model.Pipeline, statement syntax.Statement) {
+	switch st := statement.(type) {
+	case *syntax.Set:
+		s.set(st)
+	case *syntax.CreateTable:
+		s.createTable(st)
+	case *syntax.CreateView:
+		if s.AddView(st); st.Materialized {
+			s.publish(p, st)
+		}
+	case *syntax.Insert:
+		t, result := s.insertion(p, st, false)
+		if t.written {
+			st.Fail("an earlier statement inserts into %s; combine the queries with UNION ALL", t.Name)
+		}
+		t.written = true
+		st.Table.Check(t.connector.Write(t.Table, Output{result.Rows(t.Key), result.Updating, t.Name + "/write"}))
+	default:
+		st.Fail("a statement with a result is not allowed here; use INSERT INTO or CREATE MATERIALIZED VIEW")
+	}
+}
+
+func (s *Session) set(st *syntax.Set) {
+	text := s.optionText(st.Option, false)
+	switch st.Name.Text {
+	case "timezone":
+		st.Value.Check(value.Try(func() { s.Zone = value.LoadZone(text) }))
+	case "allow_unbounded_state":
+		v, err := value.Parse(value.Bool.Type(), text, nil)
+		st.Value.Check(err)
+		s.AllowUnboundedState = v.IsTrue()
+	default:
+		st.Name.Fail("setting %s does not exist%s", st.Name.Text, syntax.Suggest(st.Name.Text, []string{"timezone", "allow_unbounded_state"}))
+	}
+}
+
+// Select binds a query, and returns it with the columns of its result.
+func (s *Session) Select(query *syntax.Query) (q *plan.Query, columns []value.Field) {
+	q = s.Bind(query)
+	for i, e := range q.Exprs {
+		q.Exprs[i] = s.Typed(e)
+		columns = append(columns, value.Field{Name: q.Names[i], Type: q.Exprs[i].Type})
+	}
+	return q, columns
+}
+
+// RejectOrder fails if a query has an ORDER BY without any effect on a collection.
+func RejectOrder(q *syntax.Query) {
+	if q.OrderBy != nil && q.Limit == nil && q.Offset == nil && (q.Select == nil || q.Select.DistinctOn == nil) {
+		q.OrderBy[0].Expr.Fail("ORDER BY needs LIMIT here, because the destination does not keep the order of rows; remove it, or add a column with row_number()")
+	}
+}
+
+func (s *Session) insertion(p *model.Pipeline, st *syntax.Insert, explain bool) (*declaredTable, *plan.Result) {
+	t := s.tables[st.Table.Text]
+	if t == nil {
+		st.Table.Fail("table %s does not exist; declare it with CREATE TABLE", syntax.Quote(st.Table.Text))
+	} else if t.connector.Write == nil {
+		st.Table.Fail("connector %s cannot write", t.connector.Name)
+	}
+	RejectOrder(st.Query)
+	q, stored := s.Bind(st.Query), t.columns[:len(t.Columns)]
+	targets := make([]int, len(stored))
+	for i := range targets {
+		targets[i] = i
+	}
+	if st.Columns != nil {
+		targets = nil
+		for _, name := range st.Columns {
+			if slices.Contains(targets, indexOf(stored, name)) {
+				name.Fail("column %s is listed twice", name.Text)
+			}
+			targets = append(targets, indexOf(stored, name))
+		}
+	}
+	if len(q.Exprs) != len(targets) {
+		st.Query.Fail("the query has %d columns, and INSERT INTO %s needs %d", len(q.Exprs), t.Name, len(targets))
+	}
+	row := make([]*expr.Expr, len(stored))
+	for i, c := range stored {
+		row[i] = expr.Const(c.Type, value.Null)
+		if from := slices.Index(targets, i); from >= 0 {
+			row[i] = s.Assign(q.Exprs[from], c.Type, c.Name)
+		}
+		if t.NotNull[i] {
+			row[i] = notNull(row[i], c.Name+" of "+t.Name)
+		}
+	}
+	return t, q.Build(p, t.Name+"/insert", row, explain)
+}
+
+func notNull(e *expr.Expr, column string) *expr.Expr {
+	return expr.New(e.Pos, "not null", e.Type, []*expr.Expr{e}, func(_ *expr.Expr, args []expr.Eval) expr.Eval {
+		return func(p unsafe.Pointer) value.Value {
+			v := args[0](p)
+			if v.Null {
+				value.Fail("column %s must not be NULL; use coalesce or WHERE", column)
+			}
+			return v
+		}
+	})
+}
+
+// publish serves a materialized view as a table. The key of a row is the text of its unique columns. A view without such
+// columns is keyed by its whole rows, and equal rows are numbered.
+func (s *Session) publish(p *model.Pipeline, v *syntax.CreateView) {
+	name, all := v.Name.Text, []syntax.Item{{Expr: &syntax.Expr{Pos: v.Pos, Kind: syntax.Star}}}
+	q, columns := s.Select(&syntax.Query{Pos: v.Pos, Select: &syntax.Select{Items: all, From: &syntax.Table{Pos: v.Pos, Name: v.Name}}})
+	result, zone, encode := q.Build(p, name, q.Exprs, false), s.Zone, Encoder(columns, s.Zone)
+	result.Keep("the materialized view", "write it to a table with INSERT INTO")
+	key := result.Key
+	rows := transforms.Map(result.Rows(key), func(kv plan.Pair) model.KV[string, Record] {
+		parts := make([]string, len(key))
+		for i, c := range key {
+			if parts[i] = value.Literal(columns[c].Type, kv.Key.Get(i)); len(key) == 1 && !kv.Key.Get(0).Null && parts[0] != "'NULL'" && !strings.HasPrefix(parts[0], "'''") {
+				parts[i] = value.Format(columns[c].Type, kv.Key.Get(0), zone)
+			}
+		}
+		return model.KVOf(strings.Join(parts, ","), encode(kv.Value))
+	}, model.Name(name+"/records"))
+	if !result.HasKey {
+		counts := transforms.Count(plan.AsTable(rows, name+"/table"), model.Name(name+"/count"))
+		rows = transforms.Do(counts, func(_ context.Context, e model.Element[model.KV[model.KV[string, Record], int64]], out transforms.Output[model.KV[string, Record]]) error {
+			for i := range e.Value.Value {
+				out.Emit(model.KVOf(fmt.Sprint(e.Value.Key.Value, " ", i+1), e.Value.Key.Value))
+			}
+			return nil
+		}, model.Name(name+"/number"))
+	}
+	queries.Publish(rows, name, model.Name(name+"/publish"))
+}
+
+// Explain returns the plan of a statement, without running it.
+func (s *Session) Explain(statement syntax.Statement) string {
+	var p model.Pipeline
+	query, _ := statement.(*syntax.Query)
+	switch st := statement.(type) {
+	case *syntax.Insert:
+		_, result := s.insertion(&p, st, true)
+		return result.Plan
+	case *syntax.CreateView:
+		query = st.Query
+	}
+	if query == nil {
+		statement.Fail("EXPLAIN needs a query, INSERT INTO or CREATE VIEW")
+	}
+	q, _ := s.Select(query)
+	return q.Build(&p, "query", q.Exprs, true).Plan
+}

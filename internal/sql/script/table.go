@@ -1,0 +1,203 @@
+package script
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/plan"
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/model"
+)
+
+// A declaredTable is a table of a connector, with its generated columns.
+type declaredTable struct {
+	*Table
+	connector *Connector
+	// columns has the stored columns, and then one for each generated expression.
+	columns   []*expr.Column
+	generated []*expr.Expr
+	eventTime int // the index in columns, or -1
+	written   bool
+}
+
+func (s *Session) newTable(pos syntax.Pos, name, connector string, options []syntax.Option) *declaredTable {
+	t := &declaredTable{Table: &Table{Name: name, Zone: s.Zone, options: map[string]option{}}, connector: s.Connectors[connector], eventTime: -1}
+	if t.connector == nil {
+		pos.Fail("this program has no connector %q%s", connector, syntax.Suggest(connector, slices.Sorted(maps.Keys(s.Connectors))))
+	}
+	known := slices.Concat(t.connector.Options, t.connector.Secrets, []string{"connector"})
+	for _, o := range options {
+		name := strings.ToLower(o.Name.Text)
+		if !slices.Contains(known, name) {
+			o.Name.Fail("connector %s has no option %s%s", connector, name, syntax.Suggest(name, known))
+		} else if t.Has(name) {
+			o.Name.Fail("option %s is given twice; remove one", name)
+		}
+		t.options[name] = option{o.Name.Pos, s.optionText(o, slices.Contains(t.connector.Secrets, name))}
+	}
+	t.options["connector"] = option{pos, connector}
+	return t
+}
+
+func (t *declaredTable) infer(pos syntax.Pos) {
+	if t.connector.Infer == nil {
+		pos.Fail("connector %s cannot infer the columns of %s; list them with their types", t.connector.Name, t.Name)
+	}
+	columns, err := t.connector.Infer(t.Table)
+	pos.Check(err)
+	t.Columns, t.NotNull, t.Inferred = columns, make([]bool, len(columns)), true
+}
+
+func (t *declaredTable) defineColumns() {
+	for _, f := range t.Columns {
+		t.columns = append(t.columns, &expr.Column{Name: f.Name, Type: f.Type, Origin: f.Name})
+	}
+}
+
+// indexOf returns the index of the named column.
+func indexOf(columns []*expr.Column, name syntax.Name) int {
+	var names []string
+	for _, c := range columns {
+		names = append(names, c.Name)
+	}
+	i := slices.Index(names, name.Text)
+	if i < 0 {
+		if i = slices.IndexFunc(names, name.Matches); i < 0 {
+			name.Fail("column %s does not exist%s", syntax.Quote(name.Text), syntax.Suggest(name.Text, names))
+		}
+	}
+	return i
+}
+
+func (s *Session) createTable(c *syntax.CreateTable) {
+	connector, pos := "", c.Name.Pos
+	for _, o := range c.Options {
+		if strings.EqualFold(o.Name.Text, "connector") {
+			connector, pos = s.optionText(o, false), o.Name.Pos
+		}
+	}
+	if connector == "" {
+		c.Name.Fail("the table needs a connector, as in WITH (connector = 'file', path = 'orders.csv')")
+	}
+	t := s.newTable(pos, c.Name.Text, connector, c.Options)
+	for i, def := range c.Columns {
+		if slices.ContainsFunc(c.Columns[:i], func(o syntax.ColumnDef) bool { return o.Name.Text == def.Name.Text }) {
+			def.Name.Fail("column %s is declared twice", def.Name.Text)
+		} else if def.Generated == nil {
+			t.Columns, t.NotNull = append(t.Columns, value.Field{Name: def.Name.Text, Type: expr.TypeOf(def.Type)}), append(t.NotNull, def.NotNull)
+		} else if def.NotNull {
+			def.Name.Fail("NOT NULL is not supported for a generated column")
+		}
+	}
+	if t.Columns == nil {
+		t.infer(c.Name.Pos)
+	}
+	t.defineColumns()
+	for _, name := range c.PrimaryKey {
+		i := indexOf(t.columns, name)
+		t.Key, t.NotNull[i] = append(t.Key, i), true
+	}
+	for _, def := range c.Columns {
+		if def.Generated != nil {
+			e := s.Typed(s.Scalar(def.Generated, t.columns[:len(t.Columns)], "a generated column"))
+			t.generated, t.columns = append(t.generated, e), append(t.columns, &expr.Column{Name: def.Name.Text, Type: e.Type})
+		}
+	}
+	if c.Watermark != nil {
+		s.defineWatermark(t, c)
+	}
+	s.tables[t.Name] = t
+	s.AddTable(c.Name.Pos, t.planned(true))
+}
+
+func (s *Session) defineWatermark(t *declaredTable, c *syntax.CreateTable) {
+	t.eventTime = indexOf(t.columns, c.EventTime)
+	column, e := t.columns[t.eventTime], s.Scalar(c.Watermark, t.columns, "WATERMARK")
+	if k := column.Type.Kind; k != value.Timestamp && k != value.TimestampTZ {
+		c.EventTime.Fail("the event time must be a timestamp, not %v; add a generated column, as in at AS to_timestamp(seconds)", column.Type)
+	}
+	if strings.HasPrefix(e.Op, "-") && len(e.Args) == 2 && e.Args[1].IsConst() && e.Args[1].Type.Kind == value.Interval {
+		if delay := e.Args[1].Value; delay != (value.Value{}) {
+			e.Check(value.Try(func() { t.Delay = time.Duration(expr.Length(delay)) * time.Microsecond }))
+		}
+		e = e.Args[0]
+	}
+	if e.Column != column {
+		c.Watermark.Fail("write the watermark as %s - INTERVAL '5' SECOND, with the delay by which rows can be out of order", syntax.Quote(column.Name))
+	}
+	t.EventTime = func(columns []expr.Eval) expr.Eval {
+		at := t.evals(columns)[t.eventTime]
+		return func(p unsafe.Pointer) value.Value {
+			v := at(p)
+			if v.Null {
+				value.Fail("the event time %s is NULL; correct the row, or use coalesce in a generated column", column.Name)
+			}
+			return v
+		}
+	}
+}
+
+// evals returns the functions of all columns, given those of the stored ones.
+func (t *declaredTable) evals(stored []expr.Eval) []expr.Eval {
+	all := slices.Clip(stored)
+	for _, e := range t.generated {
+		all = append(all, e.Compile(func(ref *expr.Expr) expr.Eval { return stored[slices.Index(t.columns, ref.Column)] }))
+	}
+	return all
+}
+
+// planned returns the table as queries read it.
+func (t *declaredTable) planned(shared bool) *plan.Table {
+	table := &plan.Table{Name: t.Name, Key: t.Key, Shared: shared}
+	for _, c := range t.columns {
+		table.Columns = append(table.Columns, value.Field{Name: c.Name, Type: c.Type})
+	}
+	if t.eventTime >= 0 {
+		table.EventTime = t.columns[t.eventTime].Name
+	}
+	table.Open = func(p *model.Pipeline, name string, needed []bool) (plan.Input, error) {
+		if t.connector.Read == nil {
+			return plan.Input{}, fmt.Errorf("connector %s cannot read; use %s only in INSERT INTO", t.connector.Name, t.Name)
+		}
+		input, err := t.connector.Read(p, t.Table, name, needed[:len(t.Columns)])
+		if err == nil {
+			input.Columns = t.evals(input.Columns)
+		}
+		return input, err
+	}
+	return table
+}
+
+// file resolves a quoted path, or a function such as read_csv.
+func (s *Session) file(from *syntax.Table) (*plan.Table, error) {
+	path := from.Name.Text
+	format, isReader := strings.CutPrefix(from.Function, "read_")
+	switch {
+	case !from.IsPath && !isReader, s.Connectors[FileConnector] == nil:
+		return nil, nil
+	case isReader && (len(from.Args) != 1 || from.Args[0].Kind != syntax.String):
+		return nil, fmt.Errorf("write %s('path'), optionally followed by options such as delimiter => ';'", from.Function)
+	case isReader:
+		path = from.Args[0].Text
+	}
+	t := s.newTable(from.Pos, path, FileConnector, from.Options)
+	if t.options["path"] = (option{from.Pos, path}); isReader {
+		t.options["format"] = option{from.Pos, strings.TrimSuffix(format, "_auto")}
+	}
+	key := fmt.Sprint(t.Zone)
+	for _, name := range slices.Sorted(maps.Keys(t.options)) {
+		key += fmt.Sprintf(" %s=%q", name, t.options[name].text)
+	}
+	if s.files[key] == nil {
+		t.infer(from.Pos)
+		t.defineColumns()
+		s.files[key] = t.planned(path == "-") // standard input can be read only once
+	}
+	return s.files[key], nil
+}

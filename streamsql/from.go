@@ -1,0 +1,126 @@
+package streamsql
+
+import (
+	"errors"
+	"reflect"
+	"slices"
+	"time"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/plan"
+	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+// A TableOption describes the table of [From].
+type TableOption func(*tableOptions)
+
+type tableOptions struct {
+	eventTime string
+	key       []string
+}
+
+// EventTime declares the column that holds the event time, which must be a time.Time or a [model.Timestamp]. Windows and
+// joins on that column emit final results as the source's watermark advances. Without it, they treat the column like any
+// other: their results update, or wait for the end of a bounded input.
+func EventTime(column string) TableOption { return func(o *tableOptions) { o.eventTime = column } }
+
+// PrimaryKey declares the columns that identify a row. In a collection without retractions, each element then replaces
+// the row of its key, as in [transforms.Table]. FOR SYSTEM_TIME AS OF needs a primary key.
+func PrimaryKey(columns ...string) TableOption { return func(o *tableOptions) { o.key = columns } }
+
+// From makes a collection available to a query as a table. A collection with retractions is an updating table, and any
+// other is an append-only stream. Its windows are ignored.
+func From[T any](name string, c model.PCollection[T], opts ...TableOption) Option {
+	return func(s *script.Session) {
+		s.AddTable(syntax.Pos{}, tableOf(name, reflect.TypeFor[T](), c, opts, func(name string, columns []expr.Eval, at *field) plan.Input {
+			c := c
+			if w := c.Collection().Windowing; w.Strategy.Windows != nil && w.TakenBack == nil {
+				c = transforms.Window(c, model.WindowingStrategy{Windows: windowing.Global{}}, model.Name(name+"/window"))
+			}
+			if at != nil {
+				offset, isTime := at.offset, at.goType == timeType
+				c = transforms.WithTimestamps(c, func(v T) model.Timestamp { // reading through at.read would move v to the heap
+					if p := unsafe.Add(unsafe.Pointer(&v), offset); isTime {
+						return model.TimestampOf(*(*time.Time)(p))
+					} else {
+						return *(*model.Timestamp)(p)
+					}
+				}, model.Name(name+"/event time"))
+			}
+			return plan.InputOf(c, columns)
+		}))
+	}
+}
+
+// tableOf is the part of From that is not generic. The last argument of open is the event-time field, if it is needed.
+func tableOf(name string, t reflect.Type, c model.Input, opts []TableOption, open func(name string, columns []expr.Eval, at *field) plan.Input) *plan.Table {
+	var o tableOptions
+	for _, opt := range opts {
+		opt(&o)
+	}
+	table := &plan.Table{Name: name}
+	var fields []field
+	var names []string
+	var columns []expr.Eval
+	for _, f := range fieldsOf(t) {
+		if !slices.Contains(names, f.name) { // the key and the value of a KV may have a field in common
+			fields, names, columns = append(fields, f), append(names, f.name), append(columns, f.eval())
+			table.Columns = append(table.Columns, value.Field{Name: f.name, Type: f.typ})
+		}
+	}
+	find := func(column string) int {
+		i := slices.IndexFunc(fields, func(f field) bool { return f.matches(column) })
+		if i < 0 {
+			fail("table %s has no column %s%s", name, column, syntax.Suggest(column, names))
+		}
+		return i
+	}
+	for _, column := range o.key {
+		table.Key = append(table.Key, find(column))
+	}
+	at := -1
+	if o.eventTime != "" {
+		if at = find(o.eventTime); fields[at].goType != timeType && fields[at].goType != timestampType {
+			fail("the event time %s has type %v; make it a time.Time or a model.Timestamp", fields[at].path, fields[at].goType)
+		}
+		table.EventTime = names[at]
+	}
+	table.Open = func(p *model.Pipeline, name string, needed []bool) (plan.Input, error) {
+		switch collection := c.Collection(); {
+		case collection == nil:
+			return plan.Input{}, plan.ErrReported
+		case collection.Windowing.Several != nil:
+			return plan.Input{}, errors.New("the collection has several panes per result, and each would be a row; set its Panes to model.Retracting, or apply transforms.EachPane")
+		case p != c.Pipeline():
+			return standIn(p, collection, columns), nil
+		case at >= 0 && needed[at] && collection.Windowing.TakenBack == nil:
+			return open(name, columns, &fields[at]), nil
+		}
+		return open(name, columns, nil), nil
+	}
+	return table
+}
+
+// standIn returns an input of p that is planned like a collection of another pipeline. It is for [Explain], and fails
+// the job if it is read.
+func standIn(p *model.Pipeline, like *model.Collection, columns []expr.Eval) plan.Input {
+	instants := source.Periodic{Interval: time.Second}
+	if !like.Unbounded {
+		instants.Start, instants.End = time.Unix(0, 0), time.Unix(1, 0)
+	}
+	rows := transforms.Map(transforms.PeriodicImpulse(p, instants), func(model.Timestamp) plan.Pair {
+		value.Fail("a table of the query belongs to another pipeline; pass that pipeline to streamsql.Query")
+		return plan.Pair{}
+	})
+	if like.Windowing.TakenBack != nil {
+		rows = transforms.Table(rows)
+	}
+	return plan.InputOf(rows, columns)
+}

@@ -65,8 +65,6 @@ func (p *parser) next() error {
 			if p.hasEscapes(line) {
 				return p.parseEscapedRecord()
 			}
-		case p.parseVectorized():
-			return nil
 		case !p.noQuotes && bytes.IndexByte(line, p.quote) >= 0:
 			return p.parseQuotedRecord()
 		}
@@ -118,30 +116,9 @@ func (p *parser) inputError(err error) error {
 	return err
 }
 
-// parseVectorized splits the record with vector instructions, if it has no quotes and the CPU allows it. It reports
-// whether it did.
-func (p *parser) parseVectorized() bool {
-	starts := p.fieldOffsets[:cap(p.fieldOffsets)]
-	if len(starts) == 0 {
-		return false
-	}
-	commas := vectorizedFieldOffsets(starts[1:], p.record, p.comma, p.quote)
-	if commas < 0 || commas >= p.maxColumns {
-		return false
-	}
-	starts[0] = 0
-	p.sliceUnquotedFields(starts[:commas+1])
-	return true
-}
-
-// parseUnquotedRecord splits a record without quotes.
+// parseUnquotedRecord sets the needed fields of a record without quotes.
 func (p *parser) parseUnquotedRecord() {
 	starts := appendFieldOffsets(append(p.fieldOffsets[:0], 0), p.record, p.comma)
-	p.sliceUnquotedFields(slices.Grow(starts, vectorBytes)) // so that the next record can be vectorized
-}
-
-// sliceUnquotedFields sets the needed fields of a record without quotes, given the offsets of all its fields.
-func (p *parser) sliceUnquotedFields(starts []int) {
 	record, n := p.record, len(starts)
 	starts = append(starts, len(record)+1)
 	fields, columns := slices.Grow(p.fields[:0], n)[:n], p.neededFields

@@ -15,9 +15,6 @@ func appendFieldOffsets(offsets []int, record []byte, comma byte) []int {
 	return offsets
 }
 
-// vectorBytes is the number of bytes that vectorizedFieldOffsets examines at once.
-const vectorBytes = 16
-
 // matchingByteBitmap returns a bitmap in which bit i is set if b[i] == c, for the first 64 bytes of b. Its branches
 // depend only on len(b), so the CPU predicts them better than the branches of a byte search.
 func matchingByteBitmap(b []byte, c byte) (found uint64) {

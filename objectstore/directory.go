@@ -12,10 +12,11 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/millrace/millrace/internal/util/durable"
 )
 
 func init() { Register(fileDriver{}) }
@@ -115,7 +116,7 @@ func (f *dirBucket) write(name string, r io.Reader, into func(from, to string) e
 	}
 	f.cleanupOnce.Do(f.removeAbandonedTempFiles)
 	dir := filepath.Dir(path)
-	if err := mkdirAllSync(dir); err != nil {
+	if err := durable.MkdirAll(dir); err != nil {
 		return err
 	}
 	tmp, err := os.CreateTemp(dir, "*"+tempSuffix)
@@ -137,7 +138,7 @@ func (f *dirBucket) write(name string, r io.Reader, into func(from, to string) e
 	if err := into(tmp.Name(), path); err != nil {
 		return err
 	}
-	return syncDir(runtime.GOOS, dir)
+	return durable.SyncDir(dir)
 }
 
 func (f *dirBucket) Open(_ context.Context, name string) (io.ReadCloser, error) {
@@ -202,32 +203,3 @@ func (f *dirBucket) Delete(_ context.Context, name string) error {
 }
 
 func (f *dirBucket) Close() error { return nil }
-
-// mkdirAllSync creates a directory and its parents, and syncs them.
-func mkdirAllSync(path string) error {
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return nil
-	}
-	parent := filepath.Dir(path)
-	if parent != path {
-		if err := mkdirAllSync(parent); err != nil {
-			return err
-		}
-	}
-	if err := os.Mkdir(path, 0o777); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return syncDir(runtime.GOOS, parent)
-}
-
-// syncDir makes the entries of a directory durable. Windows cannot sync directories.
-func syncDir(goos, path string) error {
-	if goos == "windows" {
-		return nil
-	}
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}

@@ -70,14 +70,3 @@ func TestObjectsAreCreatedOnceWithoutHardLinks(t *testing.T) {
 		t.Errorf("there are %v: %v", left, err)
 	}
 }
-
-// Windows does not support syncing a directory. On other systems, a failure to sync a directory is an error.
-func TestOnlyOnWindowsDirectoriesAreNotSynced(t *testing.T) {
-	cannot := filepath.Join(t.TempDir(), "none")
-	if err := syncDir("windows", cannot); err != nil {
-		t.Error(err)
-	}
-	if err := syncDir("linux", cannot); err == nil {
-		t.Error("syncing a missing directory succeeded")
-	}
-}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/util/ctxtime"
 )
 
 // RequestTimeout is the timeout for metadata and admin requests.
@@ -25,10 +27,8 @@ func Retry(ctx context.Context, request func() error) error {
 		if !IsTransient(err) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, every) {
 			return err
-		case <-time.After(every):
 		}
 	}
 }

@@ -21,7 +21,7 @@ type Layer struct {
 // Table lists the module's packages, lowest layer first. The transforms are above the engine because they instantiate
 // the engine's generic operators, and Go can instantiate generic code only where the element types are known.
 var Table = []Layer{
-	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/peek", "internal/util/quota", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
+	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/ctxtime", "internal/util/durable", "internal/util/peek", "internal/util/quota", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
 	{Packages: []string{"model"}},
 	{Packages: []string{"internal/rowcheck"}, Only: []string{"model"}},
 	{Packages: []string{"internal/rehearsal/protocol"}, Only: []string{"model"}},
@@ -43,13 +43,13 @@ var Table = []Layer{
 	{Packages: []string{"internal/runner/totals"}, Only: []string{"internal/engine"}},
 	{Packages: []string{"internal/runner/blocks"}}, // uses tasks, but not transforms
 	{Packages: []string{"transforms"}},
-	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}},                   // a separate package, because most programs need no sketches
-	{Packages: []string{"internal/state/checkpoint"}, Only: []string{"model", "model/source", "model/sink"}}, // independent of the engine
+	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}},                                            // a separate package, because most programs need no sketches
+	{Packages: []string{"internal/state/checkpoint"}, Only: []string{"internal/util/durable", "model", "model/source", "model/sink"}}, // independent of the engine
 	{Packages: []string{"internal/state/inspect"}, Only: []string{"model", "model/coder", "internal/state/binding", "internal/state/schema", "internal/state/backend", "internal/state/checkpoint"}},
 	{Packages: []string{"internal/state/msglog"}, Only: []string{"model", "model/source"}},
 	{Packages: []string{"internal/state/msglog/locallog"}, Only: []string{"model/source", "internal/state/checkpoint", "internal/state/msglog"}},
-	{Packages: []string{"objectstore"}, Only: []string{}},                                                     // independent of object contents
-	{Packages: []string{"objectstore/blobs"}, Only: []string{"objectstore"}},                                  // a separate package, because most programs do not need it
+	{Packages: []string{"objectstore"}, Only: []string{"internal/util/durable"}},                              // independent of object contents
+	{Packages: []string{"objectstore/blobs"}, Only: []string{"internal/util/ctxtime", "objectstore"}},         // a separate package, because most programs do not need it
 	{Packages: []string{"internal/state/remote"}, Only: []string{"internal/state/checkpoint", "objectstore"}}, // independent of file contents
 	{Packages: []string{"internal/runner/env"}, Only: []string{"model"}},                                      // independent of the runners
 	{Packages: []string{"internal/runner/control", "internal/util/httpauth", "internal/util/httplimit"}, Only: []string{}},

@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/outbox"
@@ -177,12 +178,8 @@ func (p *postClient) post(ctx context.Context, key string, body []byte) error {
 		if delay > time.Until(deadline) { // a Retry-After may pass the deadline, so that a retry follows it
 			return fmt.Errorf("still failing after retries for up to %v: %w", p.retryTimeout, err)
 		}
-		if delay = max(delay, requested); delay > 0 {
-			select {
-			case <-time.After(delay):
-			case <-ctx.Done():
-				return fmt.Errorf("%w, after: %w", context.Cause(ctx), err)
-			}
+		if delay = max(delay, requested); delay > 0 && !ctxtime.Sleep(ctx, delay) {
+			return fmt.Errorf("%w, after: %w", context.Cause(ctx), err)
 		}
 		var retry bool
 		if retry, err = p.postOnce(ctx, key, body); !retry {

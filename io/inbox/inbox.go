@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/state/msglog"
+	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/metric"
@@ -155,10 +156,8 @@ func (in *Inbox) Append(ctx context.Context, messages ...message.Message) error 
 		if !errors.Is(err, ErrFull) && !errors.Is(err, ErrUnavailable) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, 20*time.Millisecond) {
 			return context.Cause(ctx)
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -130,10 +131,8 @@ func (s *session[T]) pollSlotStatus(ctx context.Context, db conn) error {
 			ctxlog.FromContext(ctx).Warn("the replication slot retains WAL, which can fill the server's disk; it advances only after checkpoints, so check that the job has a state directory and keeps up",
 				"slot", s.Slot, "retained_bytes", retained, "unconfirmed_bytes", int64(status.walFlushLSN-status.confirmedFlushLSN))
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, pollInterval) {
 			return ctx.Err()
-		case <-time.After(pollInterval):
 		}
 	}
 }

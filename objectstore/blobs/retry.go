@@ -9,6 +9,8 @@ import (
 	"net"
 	"regexp"
 	"time"
+
+	"github.com/millrace/millrace/internal/util/ctxtime"
 )
 
 const (
@@ -71,9 +73,5 @@ func backOff(ctx context.Context, attempt int) bool {
 		return false
 	}
 	half := firstBackoff << (attempt - 1) / 2
-	select {
-	case <-time.After(half + rand.N(half)):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
+	return ctxtime.Sleep(ctx, half+rand.N(half))
 }

@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/millrace/millrace/internal/util/ctxtime"
 )
 
 // A flinkClient is a client of Flink's REST API for one job. Unlike Beam's job service, that API can cancel the job and
@@ -133,7 +135,7 @@ func (f *flinkClient) findJob(ctx context.Context) (path string, ended bool, err
 		if path != "" {
 			return path, ended, nil
 		}
-		if !sleep(ctx, pollInterval) {
+		if !ctxtime.Sleep(ctx, pollInterval) {
 			return "", false, errors.Join(fmt.Errorf("distributed: Flink at %s has no job %q", f.address, f.jobName), err)
 		}
 	}
@@ -141,16 +143,6 @@ func (f *flinkClient) findJob(ctx context.Context) (path string, ended bool, err
 
 // pollInterval is the interval between REST polls.
 const pollInterval = 200 * time.Millisecond
-
-// sleep waits for d. It returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
 
 // cancel cancels the job.
 func (f *flinkClient) cancel(ctx context.Context) error {
@@ -218,7 +210,7 @@ func (f *flinkClient) triggerSavepoint(ctx context.Context, endpoint string, bod
 		case now.Status.ID == "COMPLETED":
 			reason, _, _ := strings.Cut(now.Operation.Failure.Trace, "\n")
 			return "", savepointFailedJobRunningError{fmt.Errorf("distributed: Flink failed to take a savepoint: %s", reason)}
-		case !sleep(ctx, pollInterval):
+		case !ctxtime.Sleep(ctx, pollInterval):
 			return "", errors.Join(context.Cause(ctx), err)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/diagnostics"
+	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )
@@ -441,7 +442,7 @@ func (j *job) stopWithRetries(ctx context.Context) {
 			return
 		}
 		j.runner.Logger.Warn("savepoint failed; the job keeps running until one succeeds; another signal ends the job without a savepoint", "error", err)
-		if !sleep(ctx, savepointRetryInterval) {
+		if !ctxtime.Sleep(ctx, savepointRetryInterval) {
 			return
 		}
 	}

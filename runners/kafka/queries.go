@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/kafkautil"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/query"
+	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
@@ -105,10 +106,8 @@ func (s *session) openQueryTopic() (opened bool) {
 		if s.recordQueryError(err); err != nil {
 			pause, longest = max(pause, time.Second), time.Minute
 		}
-		select {
-		case <-s.ctx.Done():
+		if !ctxtime.Sleep(s.ctx, pause) {
 			return false
-		case <-time.After(pause):
 		}
 		pause = min(2*pause, longest)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
 
@@ -95,10 +96,8 @@ func (a *application) offsetRanges(ctx context.Context, topic string, minEndOffs
 		if err == nil || time.Since(start) >= staleOffsetTimeout {
 			return spans, err
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, 100*time.Millisecond) {
 			return nil, fmt.Errorf("topic %s may have a new leader: %v", topic, context.Cause(ctx))
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }

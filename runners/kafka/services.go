@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
@@ -46,10 +47,8 @@ func (r Runner) awaitCluster(ctx context.Context, try func(context.Context) erro
 		if last == nil || limit.Err() == nil { // the error of an interrupted attempt is less informative
 			last = err
 		}
-		select {
-		case <-time.After(pause):
+		if ctxtime.Sleep(limit, pause) {
 			continue
-		case <-limit.Done():
 		}
 		select {
 		case <-stopping:

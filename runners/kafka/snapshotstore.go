@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
@@ -78,10 +79,8 @@ func (u *groupWorker) uploadSnapshot(x *pendingSnapshot, write func(io.Writer) e
 		if u.ctx.Err() == nil {
 			s.Logger.Warn("a snapshot could not be stored, so the changelog of its key group grows; retrying", "group", u.index, "error", err, "in", pause)
 		}
-		select {
-		case <-u.ctx.Done():
+		if !ctxtime.Sleep(u.ctx, pause) {
 			return errSnapshotAbandoned
-		case <-time.After(pause):
 		}
 	}
 }

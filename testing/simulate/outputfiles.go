@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/util/durable"
 	"github.com/millrace/millrace/model/sink"
 )
 
@@ -33,7 +34,7 @@ func (s *outputFiles) open(ctx context.Context, shard sink.Shard) (*shardFiles, 
 	err := d.FS().MkdirAll(s.dir(), 0o755)
 	for _, dir := range []string{"/", outputsDir, s.dir()} {
 		if err == nil {
-			err = syncDir(d.FS(), dir)
+			err = durable.Sync(d.FS().OpenDir(dir))
 		}
 	}
 	return &shardFiles{sink: s, fs: d.FS(), shard: shard}, err
@@ -55,7 +56,7 @@ func (s *outputFiles) commit(ctx context.Context, list []sink.Committable) error
 		}
 		return err
 	}
-	return syncDir(fs, s.dir())
+	return durable.Sync(fs.OpenDir(s.dir()))
 }
 
 func (s *outputFiles) abort(ctx context.Context, list []sink.Committable) error {
@@ -132,7 +133,7 @@ func (w *shardFiles) prepare() ([]byte, error) {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = syncDir(w.fs, w.sink.dir())
+		err = durable.Sync(w.fs.OpenDir(w.sink.dir()))
 	}
 	if err != nil {
 		return nil, err
@@ -150,12 +151,4 @@ func nextFileNumber(files []string) (n int) {
 		}
 	}
 	return n
-}
-
-func syncDir(fs vfs.FS, path string) error {
-	f, err := fs.OpenDir(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/testutil/thorough"
+	"github.com/millrace/millrace/internal/util/durable"
 )
 
 // A crashImage is a disk image after a crash, with the checkpoints that recovery may find on it.
@@ -229,7 +230,7 @@ var injectedBugs = []struct {
 					_ = d.mem.RemoveAll(path.Join(dir, n))
 				}
 			}
-			_ = syncDir(d.mem, dir)
+			_ = durable.Sync(d.mem.OpenDir(dir))
 			_ = d.before(o)
 		}
 		return false

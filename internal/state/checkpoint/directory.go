@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/util/durable"
 )
 
 // Errors returned by [Open], wrapped with details.
@@ -195,19 +197,7 @@ func (d directory) write(name string, b []byte, sync bool) error {
 
 // sync makes the entries of a directory below d durable.
 func (d directory) sync(names ...string) error {
-	return syncDir(d.fs, d.join(names...))
-}
-
-func syncDir(fs vfs.FS, path string) error {
-	f, err := fs.OpenDir(path)
-	if err != nil {
-		return err
-	}
-	err = f.Sync()
-	if closing := f.Close(); err == nil {
-		err = closing
-	}
-	return err
+	return durable.Sync(d.fs.OpenDir(d.join(names...)))
 }
 
 // mkdirAllSynced creates a directory and its parents, and syncs them.
@@ -230,7 +220,7 @@ func mkdirAllSynced(fs vfs.FS, path string) error {
 		return err
 	}
 	for _, p := range missing {
-		if err := syncDir(fs, p); err != nil {
+		if err := durable.Sync(fs.OpenDir(p)); err != nil {
 			return err
 		}
 	}

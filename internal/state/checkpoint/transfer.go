@@ -7,6 +7,8 @@ import (
 	"os"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/util/durable"
 )
 
 // A Transfer is a checkpoint to be imported from another location.
@@ -83,7 +85,7 @@ func (t Transfer) copy(to directory) error {
 	if err := t.writeCommitted(to, tmp); err != nil {
 		return err
 	}
-	if err := syncDir(to.fs, tmp); err != nil {
+	if err := durable.Sync(to.fs.OpenDir(tmp)); err != nil {
 		return err
 	}
 	if err := to.skipCheckpointIDs(t.Manifest.ID); err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -44,10 +45,8 @@ func Reconnect(ctx context.Context, name string, session func(ctx context.Contex
 		}
 		delay = min(max(2*delay, 50*time.Millisecond), 2*time.Second)
 		ctxlog.FromContext(ctx).Warn("connection to the broker failed; reconnecting", "source", name, "error", err)
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, delay) {
 			return context.Cause(ctx)
-		case <-time.After(delay):
 		}
 	}
 }

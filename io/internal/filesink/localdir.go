@@ -9,10 +9,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"syscall"
 
+	"github.com/millrace/millrace/internal/util/durable"
 	"github.com/millrace/millrace/io/internal/sharedfile"
 )
 
@@ -29,7 +29,7 @@ func (d localDir) path(name string) string { return filepath.Join(d.dir, filepat
 func (d localDir) id() uint64 { return dirID(d.dir) }
 
 func (d localDir) ensureWritable(_ context.Context, probe string) error {
-	if err := makeDir(d.dir); err != nil || !d.caseSensitive {
+	if err := durable.MkdirAll(d.dir); err != nil || !d.caseSensitive {
 		return err
 	}
 	if err := os.WriteFile(d.path(probe), nil, 0o666); err != nil {
@@ -139,7 +139,7 @@ func (d localDir) sync(files []preparedFile) error {
 		}
 	}
 	err := forEachParallel(len(dirs), ioConcurrency, func(i int) error {
-		if err := syncDir(d.path(dirs[i])); !errors.Is(err, fs.ErrNotExist) { // a consumer may have removed the directory
+		if err := durable.SyncDir(d.path(dirs[i])); !errors.Is(err, fs.ErrNotExist) { // a consumer may have removed the directory
 			return err
 		}
 		return nil
@@ -147,39 +147,5 @@ func (d localDir) sync(files []preparedFile) error {
 	if err != nil {
 		return err
 	}
-	return syncDir(d.dir) // last, so that temporary names are removed only after the final names are durable
-}
-
-// makeDir durably creates dir and its parents.
-func makeDir(dir string) error {
-	var created []string
-	for d := dir; ; d = filepath.Dir(d) {
-		if _, err := os.Stat(d); !errors.Is(err, fs.ErrNotExist) || d == filepath.Dir(d) {
-			break
-		}
-		created = append(created, d)
-	}
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return err
-	}
-	for _, d := range created {
-		if err := syncDir(filepath.Dir(d)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// syncDir makes the entries of dir durable, if the platform supports it. It fails if dir is missing.
-func syncDir(dir string) error {
-	if runtime.GOOS == "windows" {
-		_, err := os.Stat(dir)
-		return err
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
+	return durable.SyncDir(d.dir) // last, so that temporary names are removed only after the final names are durable
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/transforms"
 )
 
@@ -206,10 +207,8 @@ func (r *registryClient) schemaByID(ctx context.Context, id int) (sr.Schema, err
 			r.unknownIDs[id] = true
 			return schema, err
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, retryInterval) {
 			return schema, ctx.Err()
-		case <-time.After(retryInterval):
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/poison"
+	"github.com/millrace/millrace/internal/util/durable"
 )
 
 // This file writes quarantined elements exactly once. Before a checkpoint commits, the elements are synced to a hidden
@@ -72,7 +73,7 @@ func (d *directorySaver) writeQuarantined(id uint64) error {
 		return d.quarantineError(err)
 	}
 	_, err = f.Write(lines.Bytes())
-	if err = errors.Join(err, f.Sync(), f.Close(), d.syncDir(d.quarantineDir())); err != nil {
+	if err = errors.Join(err, f.Sync(), f.Close(), durable.Sync(d.FS.OpenDir(d.quarantineDir()))); err != nil {
 		return d.quarantineError(err)
 	}
 	d.jobState.unpublishedQuarantine[u.retryFileNumber], *u = u.elements, quarantineBuffer{}
@@ -86,19 +87,11 @@ func (d *directorySaver) makeQuarantineDir() error {
 	}
 	for dir := d.quarantineDir(); dir != d.Dir && dir != d.FS.PathDir(dir); {
 		dir = d.FS.PathDir(dir)
-		if err := d.syncDir(dir); err != nil && !errors.Is(err, fs.ErrPermission) { // if permission is denied, the job cannot have changed the directory
+		if err := durable.Sync(d.FS.OpenDir(dir)); err != nil && !errors.Is(err, fs.ErrPermission) { // if permission is denied, the job cannot have changed the directory
 			return err
 		}
 	}
 	return nil
-}
-
-func (d *directorySaver) syncDir(path string) error {
-	dir, err := d.FS.OpenDir(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // publishQuarantined gives visible names to the hidden quarantine files that the given durable checkpoint covers.
@@ -148,7 +141,7 @@ func (d *directorySaver) publishOrRemoveQuarantineFiles(id uint64) error {
 			return err
 		}
 	}
-	if err := d.syncDir(d.quarantineDir()); err != nil {
+	if err := durable.Sync(d.FS.OpenDir(d.quarantineDir())); err != nil {
 		return err
 	}
 	clear(d.jobState.unpublishedQuarantine)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/remote"
+	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/internal/util/plural"
 	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/runners"
@@ -213,12 +214,7 @@ func (s *uploader) runUploadLoop(ctx context.Context, store *checkpoint.Store) {
 			pause = s.minBackoff
 			continue
 		}
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-		}
-		timer.Stop()
+		ctxtime.Sleep(ctx, pause)
 		pause = min(2*pause, max(maxUploadBackoff, s.minBackoff))
 	}
 }

@@ -2,9 +2,9 @@ package jsonio
 
 import (
 	"context"
-	"errors"
 	"slices"
 
+	"github.com/millrace/millrace/io/internal/badrows"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 )
@@ -18,55 +18,26 @@ import (
 //
 // Bad rows are timestamped with the watermark. File-level errors, such as a truncated array or corrupt compression,
 // still fail the job.
-type BadRows struct {
-	rows     model.PCollection[BadRow]
-	attached bool
-}
+type BadRows struct{ output badrows.Output[BadRow] }
 
 // To returns the option that sends bad rows to b.
-func (b *BadRows) To() model.Option { return model.Requesting(badRowsRequest{b}) }
+func (b *BadRows) To() model.Option {
+	return model.Requesting(badRowsRequest{To: &b.output, Format: "jsonio"})
+}
 
 // Collection returns the bad rows. Call it after [Read].
 func (b *BadRows) Collection() model.PCollection[BadRow] {
-	if !b.attached {
+	if !b.output.Attached {
 		panic("millrace: BadRows is not attached to a jsonio.Read; pass its To() as an option before calling Collection")
 	}
-	return b.rows
+	return b.output.Rows
 }
 
-// A badRowsRequest is the option returned by BadRows.To.
-type badRowsRequest struct{ to *BadRows }
-
-// Refuse implements [model.Request]. It returns the construction error for passing the option to a transform other
-// than [Read].
-func (r badRowsRequest) Refuse(p *model.Pipeline) error {
-	r.attach(model.OutputOf[BadRow](p, nil, 0))
-	return errors.New("this transform does not accept jsonio.BadRows; pass the option to jsonio.Read")
-}
-
-// attach stores rows as the collection of the user's BadRows, unless another transform has already stored one.
-func (r badRowsRequest) attach(rows model.PCollection[BadRow]) {
-	if !r.to.attached {
-		*r.to = BadRows{rows, true}
-	}
-}
-
-// checkBadRows returns an option that records a construction error for duplicate or reused BadRows.
-//
-//go:noinline
-func checkBadRows(requests []badRowsRequest) model.Option {
-	return func(d *model.Definition) {
-		if len(requests) > 1 {
-			d.Err = errors.Join(d.Err, errors.New("more than one BadRows option; pass only one"))
-		} else if requests[0].to.attached {
-			d.Err = errors.Join(d.Err, errors.New("BadRows is already used by another transform; declare one per transform"))
-		}
-	}
-}
+type badRowsRequest = badrows.Request[BadRow]
 
 // readWithBadRows implements [Read] when a [BadRows] option is given.
 func readWithBadRows[T any](p *model.Pipeline, pattern string, opts Options[T], requests []badRowsRequest, transformOpts []model.Option) model.PCollection[T] {
-	all := transforms.Read(p, sourceWithBadRows(pattern, opts), append(slices.Clip(transformOpts), checkBadRows(requests))...)
+	all := transforms.Read(p, sourceWithBadRows(pattern, opts), append(slices.Clip(transformOpts), badrows.Check(requests))...)
 	rows, bad := transforms.Do2(all, func(_ context.Context, e model.Element[outcome[T]], rows transforms.Output[T], bad transforms.Output[BadRow]) error {
 		if e.Value.Bad != nil {
 			bad.Emit(*e.Value.Bad)
@@ -75,8 +46,6 @@ func readWithBadRows[T any](p *model.Pipeline, pattern string, opts Options[T], 
 		}
 		return nil
 	})
-	for _, r := range requests {
-		r.attach(bad)
-	}
+	badrows.Attach(bad, requests...)
 	return rows
 }

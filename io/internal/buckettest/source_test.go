@@ -1,4 +1,4 @@
-package filesource_test
+package buckettest
 
 import (
 	"bytes"

@@ -1,4 +1,6 @@
-package filesink
+// Package buckettest tests packages filesink and filesource on in-memory buckets. It is separate because the buckets import
+// cloud SDKs, and go mod tidy downloads the test dependencies of every package that a user imports.
+package buckettest
 
 import (
 	"context"
@@ -14,11 +16,56 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/testutil/thorough"
+	"github.com/millrace/millrace/io/folders"
+	"github.com/millrace/millrace/io/internal/filesink"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/objectstore"
 	_ "github.com/millrace/millrace/objectstore/blobs"
 	"github.com/millrace/millrace/testing/sinktest"
 )
+
+// lines returns a sink of lines, optionally with a directory for the first word of each.
+func lines(path string, o filesink.Options, byKey bool) *filesink.Sink[string] {
+	s := filesink.New(&filesink.Files{Name: "lines", Path: path, filesink.Options: o}, func() filesink.Encoder[string] {
+		return func(dst []byte, v *string) ([]byte, error) { return append(append(dst, *v...), '\n'), nil }
+	})
+	if !byKey {
+		return s
+	}
+	return s.By(folders.By[string]{{Name: "k", Key: func(line string) string { key, _, _ := strings.Cut(line, " "); return key }}})
+}
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func opened(t *testing.T, s *filesink.Sink[string]) sink.Writer[string] {
+	t.Helper()
+	w, err := s.Open(t.Context(), sink.Shard{Of: 1, Owner: "0123456789abcdef"})
+	check(t, err)
+	t.Cleanup(func() { w.Close() })
+	return w
+}
+
+// writeRoundRobin writes one row per key in each round.
+func writeRoundRobin(t *testing.T, w sink.Writer[string], keys, rounds int) {
+	t.Helper()
+	for i := range keys * rounds {
+		line := fmt.Sprint(i%keys, " ", i/keys)
+		check(t, w.Write(t.Context(), &line, &model.Meta{}))
+	}
+}
+
+func prepare(t *testing.T, w sink.Writer[string]) []sink.Committable {
+	t.Helper()
+	data, err := w.Prepare(t.Context())
+	check(t, err)
+	return []sink.Committable{{Data: data}}
+}
 
 // newMemoryBucket returns a new bucket, and its URL.
 func newMemoryBucket(t testing.TB) (objectstore.FileBucket, string) {
@@ -51,7 +98,7 @@ func TestABucketHasEachLineOnce(t *testing.T) {
 		all = append(all, fmt.Sprint("../", i, " x"))
 	}
 	for _, byKey := range []bool{false, true} {
-		for _, o := range []Options{{}, {Shards: 1, MaxFileBytes: 100}} {
+		for _, o := range []filesink.Options{{}, {Shards: 1, MaxFileBytes: 100}} {
 			sinktest.Check(t, all, func(t testing.TB) sinktest.Place[string] {
 				b, u := newMemoryBucket(t)
 				return sinktest.Place[string]{
@@ -109,7 +156,7 @@ func TestInterruptedCommitInABucket(t *testing.T) {
 	b, _ := newMemoryBucket(t)
 	store := &shaky{FileBucket: b, scheme: "shaky" + strings.ToLower(rand.Text())}
 	objectstore.Register(shakyDriver{store})
-	s := lines(store.scheme+"://b/out", Options{Shards: 1}, false)
+	s := lines(store.scheme+"://b/out", filesink.Options{Shards: 1}, false)
 	w := opened(t, s)
 	writeRoundRobin(t, w, 1, 1)
 	prepared := prepare(t, w)
@@ -144,7 +191,7 @@ func TestInterruptedCommitInABucket(t *testing.T) {
 func TestOverwritingAndSweepingABucket(t *testing.T) {
 	b, u := newMemoryBucket(t)
 	for _, keys := range []int{3, 1} {
-		s := lines(u+"/out", Options{Shards: 1, Overwrite: true}, true)
+		s := lines(u+"/out", filesink.Options{Shards: 1, Overwrite: true}, true)
 		w := opened(t, s)
 		writeRoundRobin(t, w, keys, keys)
 		check(t, s.Commit(t.Context(), prepare(t, w)))
@@ -160,14 +207,14 @@ func TestOverwritingAndSweepingABucket(t *testing.T) {
 }
 
 func TestPathsInBuckets(t *testing.T) {
-	if got := lines("mem://b/a/out?region=x&prefix=p/", Options{Suffix: ".gz"}, true).Describe(); got != "mem://b/a/out-*.gz?prefix=p/, gzip, in folders k=<key>/" {
+	if got := lines("mem://b/a/out?region=x&prefix=p/", filesink.Options{Suffix: ".gz"}, true).Describe(); got != "mem://b/a/out-*.gz?prefix=p/, gzip, in folders k=<key>/" {
 		t.Error(got)
 	}
 	for path, want := range map[string]string{
 		"mem://b": "no file name", "mem://b/a/?region=x": "no file name", "mem://b/a/../x": "remove it", "mem:///x": "has no bucket name",
 		"mem://b/.x": "begins with a dot", "mem://b/\xff": "must be UTF-8", "s3://b/x": "gocloud.dev/blob/s3blob",
 	} {
-		if err := lines(path, Options{}, false).Validate(); err == nil || !strings.Contains(err.Error(), want) {
+		if err := lines(path, filesink.Options{}, false).Validate(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", path, err, want)
 		}
 	}

@@ -1,4 +1,6 @@
-package remote_test
+// Package buckettest tests package remote on an in-memory bucket. It is separate because the bucket imports cloud SDKs, and
+// go mod tidy downloads the test dependencies of every package that a user imports.
+package buckettest
 
 import (
 	"bytes"

@@ -1,5 +1,0 @@
-//go:build onkafka
-
-package dedupe_test
-
-import _ "github.com/millrace/millrace/testing/blockengine" // runs the scenarios on the Kafka runner

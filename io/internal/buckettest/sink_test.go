@@ -27,7 +27,7 @@ import (
 
 // lines returns a sink of lines, optionally with a directory for the first word of each.
 func lines(path string, o filesink.Options, byKey bool) *filesink.Sink[string] {
-	s := filesink.New(&filesink.Files{Name: "lines", Path: path, filesink.Options: o}, func() filesink.Encoder[string] {
+	s := filesink.New(&filesink.Files{Name: "lines", Path: path, Options: o}, func() filesink.Encoder[string] {
 		return func(dst []byte, v *string) ([]byte, error) { return append(append(dst, *v...), '\n'), nil }
 	})
 	if !byKey {

@@ -6,7 +6,18 @@
 //
 // The -count=1 flag is required because the test cache does not track the programs that the tests build.
 //
-// Package declared pins the API's names and types, and testdata/flags.txt pins the flags.
+// # The API
+//
+// testdata/flags.txt pins the flags. testdata/api.zst holds the export data of the public packages, which apidiff
+// compares with the current code. This command adds new names to the file, unless a change is incompatible:
+//
+//	go test -count=1 -run ReleasedAPI -record-api
+//
+// One compatible change is reported as well: moving a type to another package, with an alias in its place. If such moves
+// are the only reported changes, delete the file before running the command.
+//
+// The version of golang.org/x/tools in go.mod writes and reads the file, so its format does not depend on the Go
+// compiler. Run the command after updating that module as well, to keep the file in its newest format.
 //
 // # Samples
 //

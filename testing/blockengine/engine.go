@@ -1,4 +1,4 @@
-// Package blockengine is an in-memory test runner that executes pipelines by key group, as portable runners such as
+// Package blockengine (not for users) is an in-memory test runner that executes pipelines by key group, as portable runners such as
 // Flink do. A pipeline must produce the same results on it as on the direct runner.
 //
 // All data between tasks is encoded, and each key group's state is stored as a changelog. Between bundles, tasks are

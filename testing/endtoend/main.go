@@ -1,6 +1,6 @@
 //go:build unix
 
-// Command endtoend runs the same exactly-once jobs, with JSON in and out of Kafka, on Millrace and on other stream
+// Command endtoend (not for users) runs the same exactly-once jobs, with JSON in and out of Kafka, on Millrace and on other stream
 // processors. It needs Linux, Java 17, Maven and a local broker:
 //
 //	go run ./testing/services/kafka up -dir /tmp/broker

@@ -1,4 +1,4 @@
-// Package fnengine is a fake portable runner that implements the runner side of Beam's Fn API, for testing worker
+// Package fnengine (not for users) is a fake portable runner that implements the runner side of Beam's Fn API, for testing worker
 // code.
 //
 // It runs in the test's process over in-memory connections, and produces behavior that Flink and Prism exhibit only

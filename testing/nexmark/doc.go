@@ -1,4 +1,4 @@
-// Package nexmark defines Millrace's benchmark: a Nexmark-like auction stream and queries over it.
+// Package nexmark (not for users) defines Millrace's benchmark: a Nexmark-like auction stream and queries over it.
 //
 // It contains what all implementations share: the generator ([At]), the query names ([Query]), the workload
 // ([Config]) and the comparable outcome ([Result]). The queries are Nexmark's [Q0] to [Q22], plus [Within].

@@ -1,4 +1,4 @@
-// Package otherengine runs tests on a portable runner, such as Prism or Apache Flink. MILLRACE_TEST_ENGINE holds the
+// Package otherengine (not for users) runs tests on a portable runner, such as Prism or Apache Flink. MILLRACE_TEST_ENGINE holds the
 // address of the runner's job service. The package is separate from package blockengine, so that a change to the
 // distributed runner does not rebuild tests that need only blockengine.
 package otherengine

@@ -23,9 +23,9 @@ func TestRandomPipelines(t *testing.T) {
 
 // TestSuites reruns tests written for the direct runner on Prism.
 func TestSuites(t *testing.T) {
-	suites := []suite{{"./runners/distributed", "-"}, {"./testing/dataflowpaper", "-"}}
+	suites := []suite{{"./runners/distributed", "-"}, {"./testing/internal/dataflowpaper", "-"}}
 	if *all {
-		suites = append(suites, suite{"./testing/scenarios", "-"}, suite{"./testing/streamtest",
+		suites = append(suites, suite{"./testing/internal/scenarios", "-"}, suite{"./testing/streamtest",
 			// These tests have thousands of steps, which take minutes on Prism. TestRandomPipelines runs a subset.
 			"TestLargeDiffsAreTruncated|TestPanesWithRandomScripts|TestPanesAreTheSameInEachRunOfAReplay|" +
 				// In this test, a timer in one stage sets a timer in the next stage. On Prism, the stages process an Elapse

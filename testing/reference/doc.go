@@ -1,4 +1,4 @@
-// Package reference is a naive model of windowed aggregation, used as the oracle for the engine. It follows the
+// Package reference (not for users) is a naive model of windowed aggregation, used as the oracle for the engine. It follows the
 // definitions directly, is slow, and shares no code with the engine. It reads the fields of types in packages
 // windowing and triggers, but calls none of their methods.
 //

@@ -1,6 +1,6 @@
 //go:build unix
 
-// Package engines runs the benchmark's queries on other stream processors, which it starts and stops on this
+// Package engines (not for users) runs the benchmark's queries on other stream processors, which it starts and stops on this
 // machine. Flink and Kafka Streams require Java 17 and Maven.
 //
 // Invariant: Run returns only after every process that it started has exited, so that the operating system includes

@@ -1,4 +1,4 @@
-// Package loop implements queries of package nexmark as hand-written Go, using only goroutines, maps and channels.
+// Package loop (not for users) implements queries of package nexmark as hand-written Go, using only goroutines, maps and channels.
 // The loops are specialized for this workload, and serve as the throughput baseline for the engine.
 //
 // The loops hard-code facts that an engine must determine at run time: that event times never decrease, which windows

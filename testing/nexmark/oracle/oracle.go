@@ -1,4 +1,4 @@
-// Package oracle computes the queries of package nexmark naively, to check the other implementations.
+// Package oracle (not for users) computes the queries of package nexmark naively, to check the other implementations.
 //
 // A single goroutine reads the stream in order and evaluates one window or key at a time from a list of its events,
 // by sorting or by nested loops. To verify the oracle itself, compare it with the query definitions

@@ -1,4 +1,4 @@
-// Package pipeline implements the benchmark's queries as Millrace pipelines, written as a user would write them. It
+// Package pipeline (not for users) implements the benchmark's queries as Millrace pipelines, written as a user would write them. It
 // defines Q1, Q5, Q8 and Within, and takes the others from package examples/auctions.
 //
 // It shares no code with the hand-written loops or the oracle, which do not use the library.

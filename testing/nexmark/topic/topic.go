@@ -1,4 +1,4 @@
-// Package topic stores the benchmark's events in a Kafka topic, so that measurements include fetching and decoding,
+// Package topic (not for users) stores the benchmark's events in a Kafka topic, so that measurements include fetching and decoding,
 // as in a typical deployment.
 //
 // Invariant: after [Fill], the topic contains each event once, and each partition is in event order.

@@ -1,4 +1,4 @@
-// Flink starts and stops Apache Flink and Apache Beam's job service for tests. They are reachable only from this
+// Flink (not for users) starts and stops Apache Flink and Apache Beam's job service for tests. They are reachable only from this
 // machine.
 //
 //	go run ./testing/services/flink up

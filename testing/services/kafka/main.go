@@ -1,4 +1,4 @@
-// Kafka starts and stops an Apache Kafka broker for tests. The broker has no authentication, so it listens on loopback;
+// Kafka (not for users) starts and stops an Apache Kafka broker for tests. The broker has no authentication, so it listens on loopback;
 // -host selects another address, for use with network namespaces. With -nodes 2, partitions can move between brokers.
 // With -replicas 2, the cluster also survives the loss of the second broker. The kill command sends SIGKILL to the
 // broker selected by -node, and the up command starts it again. The restart command stops one broker gracefully and

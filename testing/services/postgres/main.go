@@ -1,6 +1,6 @@
 //go:build unix
 
-// Postgres starts and stops a PostgreSQL server for tests. It is reachable only from this machine.
+// Postgres (not for users) starts and stops a PostgreSQL server for tests. It is reachable only from this machine.
 //
 //	go run ./testing/services/postgres up
 //	export MILLRACE_POSTGRES=postgres://postgres:...@127.0.0.1:25432/postgres

@@ -15,7 +15,7 @@ import (
 // TestDocsMatchTheTestedFigures checks that each figure's section in the documentation contains, verbatim, the pipeline
 // and the panes from that figure's test.
 func TestDocsMatchTheTestedFigures(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/dataflow-paper.md")
+	page, err := os.ReadFile("../../../docs/reference/dataflow-paper.md")
 	if err != nil {
 		t.Fatal(err)
 	}

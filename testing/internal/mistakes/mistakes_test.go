@@ -51,7 +51,7 @@ var topics = map[string][]mistake{
 }
 
 // Each command in testdata/mistakes names a topic, and its output lists the topic's cases with their errors. In an
-// error, main.go:1 is the first line of the case. After changing cases or error texts, run: go test ./testing/mistakes
+// error, main.go:1 is the first line of the case. After changing cases or error texts, run: go test ./testing/internal/mistakes
 // -rewrite
 func TestMistakes(t *testing.T) {
 	told := map[string]bool{}
@@ -107,7 +107,7 @@ func relativizeLocations(text string, build func(*model.Pipeline)) string {
 
 // testdata/mistakes must contain every error text that pipeline construction can produce.
 func TestAllConstructionErrorsAreCovered(t *testing.T) {
-	texts, err := lint.ConstructionErrorTexts(os.DirFS("../.."), lint.ConstructionPackages)
+	texts, err := lint.ConstructionErrorTexts(os.DirFS("../../.."), lint.ConstructionPackages)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func TestAllConstructionErrorsAreCovered(t *testing.T) {
 			continue
 		}
 		if !pattern(text.Format).Match(list) {
-			t.Errorf("%s returns an error that no test case covers: %q\nadd a case, and run: go test ./testing/mistakes -rewrite", text.Func, text.Format)
+			t.Errorf("%s returns an error that no test case covers: %q\nadd a case, and run: go test ./testing/internal/mistakes -rewrite", text.Func, text.Format)
 		}
 	}
 	for name := range nonConstructionErrors {

@@ -1,4 +1,6 @@
-package files_test
+// Package followtest tests the following of files, in all formats. It is separate from package files because go mod tidy
+// downloads the test dependencies of every package that a user imports.
+package followtest
 
 import (
 	"bytes"

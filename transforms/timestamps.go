@@ -26,6 +26,25 @@ func WithTimestamps[T any](c model.PCollection[T], fn func(T) model.Timestamp, o
 		Spec: singleOutputFusedSpec[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
 			var out model.Meta
 			check := newTimeUnitChecker(op, units)
+			var batch engine.Elements
+			op.OnBatch(func(in *engine.Elements) {
+				vs := in.Values.([]T)[:len(in.Times)]
+				batch.Meta, batch.Values, batch.Times = in.Meta, in.Values, batch.Times[:0]
+				op.EnterBatch(in)
+				for in.At = range vs {
+					t := fn(vs[in.At])
+					if !timestats.IsPlausible(t) {
+						check(t)
+					}
+					op.ObserveTimestamp(t)
+					batch.Times = append(batch.Times, t)
+				}
+				if !op.EmitBatch(&batch) {
+					for i := range vs {
+						next(op.EnterAt(&batch, i), &vs[i])
+					}
+				}
+			})
 			return func(m *model.Meta, v *T) {
 				op.Enter(m, v)
 				t := fn(*v)

@@ -94,7 +94,15 @@ var Table = []Layer{
 	{Packages: []string{"io/inbox", "io/outbox"}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio", "io/internal/jsondecode", "io/message", "io/message/avrocodec", "internal/rowcheck", "internal/util/ctxlog"}}, // a separate package, because most programs need none of its formats
-	{Packages: []string{"io/kafkaio/awsiam"}, Only: []string{"internal/kafkautil"}},                                                                                                                              // a separate package, because it links the AWS SDK
+	{Packages: []string{"internal/sql/syntax", "internal/sql/value"}, Only: []string{"internal/util/usercode"}},
+	{Packages: []string{"internal/sql/expr"}, Only: []string{"internal/sql/value"}},
+	{Packages: []string{"internal/sql/aggregate"}, Only: []string{"model", "model/coder", "sketches", "internal/sql/value", "internal/sql/expr"}},
+	{Packages: []string{"internal/sql/plan"}, Only: []string{"model", "model/state", "windowing", "transforms", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate"}}, // compiles to the public transforms
+	{Packages: []string{"internal/sql/script"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
+	{Packages: []string{"internal/sql/console", "streamsql"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
+	{Packages: []string{"io/tables/internal/..."}, Except: []string{"internal/engine", "runners/direct"}, Together: true},
+	{Packages: []string{"io/tables/..."}, Except: []string{"internal/engine", "runners/direct"}}, // the connectors of SQL
+	{Packages: []string{"io/kafkaio/awsiam"}, Only: []string{"internal/kafkautil"}},              // a separate package, because it links the AWS SDK
 	// The test oracles share no code with the packages whose results they check.
 	{Packages: []string{"testing/nexmark"}, Only: []string{}},
 	{Packages: []string{"testing/nexmark/loop", "testing/nexmark/oracle"}, Only: []string{"testing/nexmark"}},
@@ -106,7 +114,8 @@ var Table = []Layer{
 	{Packages: []string{"internal/cli"}, Only: []string{"model", "internal/rehearsal", "internal/rehearsal/protocol", "internal/util/httplimit", "runners", "runners/direct", "runners/metrics", "runners/restart", "runners/status"}},
 	{Packages: []string{"local"}, Only: []string{"model", "internal/cli", "runners", "runners/direct", "runners/restart", "runners/status"}},
 	{Packages: []string{"."}}, // package millrace
-	{Packages: []string{"testing/internal/lifecycle", "testing/internal/upgrades", "testing/internal/tables", "testing/internal/kafkacluster", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend"}}, // these packages run programs the way a user would
+	{Packages: []string{"streamsql/sqlcommand"}},
+	{Packages: []string{"testing/internal/sql", "testing/internal/lifecycle", "testing/internal/upgrades", "testing/internal/tables", "testing/internal/kafkacluster", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend"}}, // these packages run programs the way a user would
 	{Packages: []string{"cmd/...", "examples/...", "testing/databases/...", "testing/promises/..."}, Together: true},
 	{Packages: []string{"internal/testutil/browser"}, Only: []string{}}, // for web page tests
 	{Packages: []string{"internal/lint"}, Only: []string{}},

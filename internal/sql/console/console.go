@@ -52,7 +52,7 @@ type result struct {
 	counts map[value.Row]int
 	// live is set if rows are printed as they arrive, and redraws if the current rows replace the screen.
 	isQuery, unbounded, live, redraws, dirty bool
-	limit                           int64 // the rows that remain to be accepted, or -1
+	limit                                    int64 // the rows that remain to be accepted, or -1
 }
 
 // Writes reports whether a statement writes or publishes a result.

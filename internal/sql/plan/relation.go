@@ -124,7 +124,7 @@ type builder struct {
 	names    map[string]int // the uses of each name
 	emit     *emit          // of the enclosing query, or nil
 	explain  bool
-	shuffles bool // a stateful transform has been added
+	shuffles bool       // a stateful transform has been added
 	pos      syntax.Pos // of the node that is being built
 }
 

@@ -110,7 +110,9 @@ func (t *Table) typed(name string, k value.Kind, otherwise string) value.Value {
 func (t *Table) Bool(name string) bool { return t.typed(name, value.Bool, "false").IsTrue() }
 
 // Int returns an integer option, or the given default.
-func (t *Table) Int(name string, otherwise int) int { return int(t.typed(name, value.Int, fmt.Sprint(otherwise)).N) }
+func (t *Table) Int(name string, otherwise int) int {
+	return int(t.typed(name, value.Int, fmt.Sprint(otherwise)).N)
+}
 
 // Duration returns an interval option, whose default is 0.
 func (t *Table) Duration(name string) time.Duration {

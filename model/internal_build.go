@@ -57,11 +57,12 @@ type Definition struct {
 	Appends bool
 	// Instead is the remedy to suggest in the construction error for an input with retractions (see Appends). If the
 	// field is empty, the error suggests another pane mode or WithRetractions.
-	Instead     string
-	lateOutputs []lateOutput // set by the option LateData.To
-	formerNames []string     // set by the option FormerName
-	revision    string       // set by the option Revision
-	requests    []Request    // options added by Requesting that the transform has not consumed
+	Instead      string
+	lateOutputs  []lateOutput // set by the option LateData.To
+	expectsDrops bool         // set by the option ExpectDrops
+	formerNames  []string     // set by the option FormerName
+	revision     string       // set by the option Revision
+	requests     []Request    // options added by Requesting that the transform has not consumed
 }
 
 // applyOptions applies d's options.
@@ -155,6 +156,8 @@ func (p *Pipeline) validateDefinition(d *Definition, n *Node) bool {
 	name, nameErr := p.transformNameFor(*d, n.Site)
 	n.Name = name
 	p.recordRevision(d, name)
+	p.recordExpectedDrops(d, name)
+	n.ExpectsDrops = p.expectsDrops(n)
 	nameErr = errors.Join(nameErr, p.recordFormerNames(d, name, n.Site, false))
 	if d.Err == nil && nameErr == nil {
 		d.Err = errors.Join(d.addLateOutputs(n), d.checkRetractions(n))

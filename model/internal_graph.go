@@ -52,6 +52,8 @@ type Node struct {
 	Traits Traits
 	// Functions holds the user functions and objects passed to the transform.
 	Functions []any
+	// ExpectsDrops is set by the option [ExpectDrops].
+	ExpectsDrops bool
 }
 
 // A Collection is the untyped representation of a PCollection.
@@ -132,6 +134,8 @@ type Traits struct {
 	Expires bool
 	// Rewindows is set if elements are assigned new windows.
 	Rewindows bool
+	// WindowsTable is set if the rows of a table are assigned to windows that expire.
+	WindowsTable bool
 	// Retimes is set if timestamps are derived from the elements alone.
 	Retimes bool
 	// Reorders is set if the elements of a key may be reordered.

@@ -97,6 +97,28 @@ func (l *LateData[T]) Collection() PCollection[LateElement[T]] {
 	return OutputOf[LateElement[T]](l.binding.pipeline, l.binding.node, l.binding.port)
 }
 
+// ExpectDrops declares that a transform may drop late elements, as a live ranking does when an element misses the
+// oldest of its sliding windows:
+//
+//	counts := transforms.Count(lastHour, model.ExpectDrops())
+//
+// The drops are still counted, but cause no warning, diagnostic or alert. A dropped retraction is still reported,
+// because the retracted value stays in a result. On a composite transform, the option applies to all its parts.
+func ExpectDrops() Option { return func(d *Definition) { d.expectsDrops = true } }
+
+// recordExpectedDrops records the option ExpectDrops for the named transform or composite.
+func (p *Pipeline) recordExpectedDrops(d *Definition, name string) {
+	if d.expectsDrops {
+		p.expectingDrops = append(p.expectingDrops, name)
+	}
+}
+
+// expectsDrops reports whether n, or a transform that n is part of, has the option ExpectDrops.
+func (p *Pipeline) expectsDrops(n *Node) bool {
+	owners, _ := p.Owners(n)
+	return slices.ContainsFunc(owners, func(name string) bool { return slices.Contains(p.expectingDrops, name) })
+}
+
 // A lateOutput is a LateData without its type parameter.
 type lateOutput struct {
 	typ, elementType reflect.Type
@@ -104,8 +126,11 @@ type lateOutput struct {
 	attach           func(p *Pipeline, n *Node, port int)
 }
 
-// addLateOutputs gives d an output for each LateData.
+// addLateOutputs checks the options that concern late elements, and gives d an output for each LateData.
 func (d *Definition) addLateOutputs(n *Node) error {
+	if d.expectsDrops && !d.TakesLate {
+		return errors.New("this transform never drops late elements, so it does not accept ExpectDrops; pass the option to one that does, such as an aggregation or a join")
+	}
 	for i, l := range d.lateOutputs {
 		switch {
 		case !d.TakesLate:

@@ -23,6 +23,7 @@ type Pipeline struct {
 	helperSuffixes  map[string]string // maps a generated transform name to the suffix of its helper transform; see Beside
 	mainTransforms  map[string]string // maps the name of a helper transform to that of the transform it accompanies
 	revisions       map[string]string // by transform name; see Revision
+	expectingDrops  []string          // names of the transforms with the option ExpectDrops
 	metrics         []*usermetric.Metric
 }
 
@@ -112,6 +113,7 @@ func (p *Pipeline) ScopeName(kind string, opts []Option) string {
 	name, err := p.transformNameFor(d, site)
 	err = errors.Join(d.Err, err, p.recordFormerNames(&d, name, site, true))
 	p.recordRevision(&d, name)
+	p.recordExpectedDrops(&d, name)
 	if len(d.lateOutputs) > 0 {
 		err = errors.Join(err, (&Definition{Kind: kind, lateOutputs: d.lateOutputs}).addLateOutputs(nil))
 		for _, l := range d.lateOutputs {

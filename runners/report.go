@@ -198,7 +198,11 @@ type GroupingReport struct {
 	// the Kafka runner, the counts move with their key groups, so DroppedRestored can be negative after this worker loses
 	// key groups.
 	DroppedRestored int64 `json:"droppedRestored,omitempty"`
-	Panes           int64 `json:"panes"`
+	// DroppedRetractions is the number of retractions that this attempt has dropped. Dropped includes them.
+	DroppedRetractions int64 `json:"droppedRetractions,omitempty"`
+	// ExpectsDrops is set if the aggregation has the option [model.ExpectDrops].
+	ExpectsDrops bool  `json:"expectsDrops,omitempty"`
+	Panes        int64 `json:"panes"`
 	// Waiting counts the elements buffered in memory until side inputs are ready.
 	Waiting int64 `json:"waiting"`
 	// Watermark is the minimum over the aggregation's tasks.

@@ -115,7 +115,7 @@ func (g *fillGaps[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.Emi
 				return nil
 			}
 			g.pendingValues.add(s, m.Timestamp, e.Value)
-			g.dropUnneededValue(s, m.Timestamp)
+			g.pendingValues.thin(s, g.gridInterval, m.Timestamp) // a point needs only the nearest value on each side
 			return requireEventTime(m.Timestamp, "a time grid")
 		},
 		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
@@ -134,21 +134,6 @@ func (g *fillGaps[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.Emi
 			g.processReadyValue(s, at, v, emit)
 			return nil
 		},
-	}
-}
-
-// dropUnneededValue removes a buffered value that no grid point needs. A point needs only the nearest values on both sides, so
-// only the first and the last value between two points are kept.
-func (g *fillGaps[K, V]) dropUnneededValue(s state.Scope, at model.Timestamp) {
-	to := nextGridPoint(g.gridInterval, at) + 1
-	n, second := 0, at
-	for t := range g.pendingValues.values.Range(s, to-g.gridInterval, to) {
-		if n++; n == 2 {
-			second = t
-		}
-	}
-	if n > 2 {
-		g.pendingValues.values.ClearRange(s, second, second+1)
 	}
 }
 

@@ -28,6 +28,21 @@ func (a *timeOrderedBuffer[V]) add(s state.Scope, at model.Timestamp, v V) {
 	}
 }
 
+// thin keeps only the first and the last value between two multiples of the given interval. Call it after each add,
+// with the same timestamp.
+func (a *timeOrderedBuffer[V]) thin(s state.Scope, every, at model.Timestamp) {
+	to := nextGridPoint(every, at) + 1
+	n, second := 0, at
+	for t := range a.values.Range(s, to-every, to) {
+		if n++; n == 2 {
+			second = t
+		}
+	}
+	if n > 2 {
+		a.values.ClearRange(s, second, second+1)
+	}
+}
+
 // setTimer sets the timer for the earliest value and holds the watermark at its timestamp. The timer is capped at the
 // end of the global window, after which no value can arrive.
 func (a *timeOrderedBuffer[V]) setTimer(s state.Scope, at model.Timestamp) {

@@ -23,9 +23,11 @@ import (
 // If no results appear, the watermark has probably stalled; see docs/connectors/sources.md. For triggers and late data, see
 // docs/guide/triggers.md.
 //
-// The timestamp of a [Table] row changes with each update, so an update may retract a row from a window that has
-// already closed, and that window's result would keep the stale row. Windowing a table therefore requires a Lateness,
-// or stable row timestamps from [WithTimestamps].
+// To aggregate a [Table] by time, such as revenue per five minutes with refunds, do not use Window. Put a time bucket
+// in the key instead; see docs/guide/tables.md. An expired window drops the retraction of a row that changes later, so
+// its result keeps the old row. [WithTimestamps] does not prevent that, and a Lateness only postpones it. A windowed
+// table needs one of the two, and is correct only if no row changes after its window has expired. If the table is
+// unbounded, the job therefore warns at its start, unless the aggregation has [model.ExpectDrops] or a [model.LateData].
 //
 // State: none. Downstream aggregations keep each window until the watermark passes its end plus s.Lateness.
 //
@@ -55,7 +57,7 @@ func addWindow(c model.Input, s model.WindowingStrategy, t reflect.Type, usesEle
 		Inputs:    inputList(c),
 		Err:       checkStrategy(s, t, usesElement),
 		Windowing: &model.Windowing{Strategy: s, Assigned: usesElement || global},
-		Traits:    model.Traits{KeepsAll: true, KeepsKeys: true, Rewindows: true},
+		Traits:    model.Traits{KeepsAll: true, KeepsKeys: true, Rewindows: true, WindowsTable: windowsTable(c, s)},
 		Options:   opts,
 	}
 	if !usesElement {
@@ -76,27 +78,46 @@ func windowingToAssign(op *engine.Op) *model.Windowing {
 	return &model.Windowing{Assigned: true}
 }
 
+// mayRetractFromExpiredWindows reports whether c has retractions that may arrive after their windows in s have expired.
+func mayRetractFromExpiredWindows(c model.Input, s model.WindowingStrategy) bool {
+	w := windowingOf(c)
+	if w == nil || w.TakenBack == nil || normalizeStrategy(s).Windows == nil {
+		return false
+	}
+	return normalizeStrategy(w.TakenBack.Strategy).Windows == nil && w.TakenBack.Strategy.Timestamps != model.EndOfWindow
+}
+
+// windowsTable reports whether s assigns the rows of a table to windows that expire. The results of [CombineOver] are not
+// a table, because its own Lateness limits their corrections.
+func windowsTable(c model.Input, s model.WindowingStrategy) bool {
+	if !mayRetractFromExpiredWindows(c, s) {
+		return false
+	}
+	for rows := c.Collection(); rows.Windowing.TakenBack == windowingOf(c).TakenBack; rows = rows.Producer.Inputs[0] {
+		if traits := rows.Producer.Traits; traits.AwaitsTime && !traits.KeepsTable {
+			return false
+		}
+	}
+	return true
+}
+
 // checkWindowedTable returns an error if windows without lateness are applied to a table. A row has the timestamp of
 // its last update, so its retraction may fall into a closed window, which would keep the stale row. The same holds
 // for [CombineOver] results that late elements correct.
 func checkWindowedTable(c model.Input, s model.WindowingStrategy) error {
-	w := windowingOf(c)
-	if w == nil || w.TakenBack == nil || normalizeStrategy(s).Windows == nil || s.Lateness > 0 {
+	if s.Lateness > 0 || !mayRetractFromExpiredWindows(c, s) {
 		return nil
 	}
-	from := w.TakenBack
-	if normalizeStrategy(from.Strategy).Windows != nil || from.Strategy.Timestamps == model.EndOfWindow {
-		return nil
-	}
+	from := windowingOf(c).TakenBack
 	for rows := c.Collection(); rows.Windowing.TakenBack == from; rows = rows.Producer.Inputs[0] {
 		switch traits := rows.Producer.Traits; {
 		case traits.Retimes: // the reassigned timestamps may stay the same when a row is updated
 			return nil
-		case traits.AwaitsTime: // a CombineOver, whose output is not a table
+		case traits.AwaitsTime && !traits.KeepsTable: // a CombineOver, whose output is not a table
 			return fmt.Errorf("late elements correct the results in the input (created at %v), and a closed window would keep the uncorrected results; set Lateness to at least Preceding.Lateness, or remove Preceding.Lateness if late elements may be dropped", from.Site)
 		}
 	}
-	return fmt.Errorf("input is a table (created at %v), and a closed window would keep rows that change later; window the table's input stream and apply transforms.LatestPerKey, or window its changelog from transforms.Changes; or set Lateness to how long a row may change; or give each row a stable timestamp upstream with transforms.WithTimestamps", from.Site)
+	return fmt.Errorf("input is a table (created at %v), and a closed window would keep rows that change later; to aggregate rows by time, remove the Window and put a time bucket in the key (see docs/guide/tables.md); or window the table's input stream and apply transforms.LatestPerKey, or window its changelog from transforms.Changes; or set Lateness to how long a row may change", from.Site)
 }
 
 func checkStrategy(s model.WindowingStrategy, t reflect.Type, usesElement bool) error {

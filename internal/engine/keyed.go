@@ -151,7 +151,7 @@ func processKeyedRecords[K comparable, V any](g *keyedOp, batch any, process fun
 			return
 		}
 		if w == nil && (g.packed == nil || !g.admitToPackedKey()) {
-			g.op.Counts.Dropped++
+			g.op.Counts.countDropped(&r.Meta)
 			g.op.task.traceDropped(r)
 			if g.op.NeedsDroppedSample() {
 				g.op.RecordDroppedSample(r.Key, r.Value, r.Meta.Timestamp, g.watermark)

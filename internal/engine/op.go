@@ -59,6 +59,8 @@ type Counts struct {
 	// watermark reaches the end of its window, and late otherwise. It is dropped if the watermark has reached the
 	// end plus the allowed lateness.
 	OnTime, Late, Dropped int64
+	// DroppedRetractions is the number of retractions among Dropped. It is not checkpointed.
+	DroppedRetractions int64
 	// Windowless counts the elements that the WindowFn assigned to no window.
 	Windowless int64
 	// Skipped counts the elements that a user function discarded with transforms.ErrSkip.
@@ -83,6 +85,7 @@ func (c *Counts) Add(o Counts) {
 	c.OnTime += o.OnTime
 	c.Late += o.Late
 	c.Dropped += o.Dropped
+	c.DroppedRetractions += o.DroppedRetractions
 	c.Windowless += o.Windowless
 	c.Skipped += o.Skipped
 	c.DroppedRestored += o.DroppedRestored
@@ -91,6 +94,14 @@ func (c *Counts) Add(o Counts) {
 	c.Waiting += o.Waiting
 	c.Rows += o.Rows
 	c.Withheld += o.Withheld
+}
+
+// countDropped counts the element with metadata m as dropped.
+func (c *Counts) countDropped(m *model.Meta) {
+	c.Dropped++
+	if m.Pane.Retraction {
+		c.DroppedRetractions++
+	}
 }
 
 // Context is the context that user code is called with.

@@ -115,7 +115,7 @@ func (s *sideInputOp) admitElement(m *model.Meta) elementDisposition {
 	}
 	switch c := &s.op.Counts; {
 	case s.disposition == dispositionDrop:
-		c.Dropped++
+		c.countDropped(m)
 	case m.Window.End <= s.watermark:
 		c.Late++
 	default:

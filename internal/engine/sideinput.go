@@ -260,7 +260,7 @@ func (t *sideInputReplica) openWindowState(m *model.Meta) *sideWindowState {
 	w := m.Window
 	if t.windowing.Strategy.Expiry(w) <= t.watermark && !t.op.isRebuilt() {
 		if i, _ := t.op.TaskIndexAndCount(); i == 0 {
-			t.op.Counts.Dropped++
+			t.op.Counts.countDropped(m)
 		}
 		return nil
 	}

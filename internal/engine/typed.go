@@ -267,6 +267,7 @@ func triggerOpBatchHandler[K comparable, A, P any](add, remove func(into *A, par
 			o, reason := g.admitElement(r.Window, k, known, r.N, r.At)
 			g.op.setCurrentRecord(r.Window, r) // set the record again, because admitElement may have fired a merged window
 			if o == nil {
+				g.op.Counts.DroppedRetractions += max(-r.N, 0)
 				g.op.reportDroppedRecord(r, g.watermark)
 				if drop != nil {
 					drop(r, g.lastWindow, g.watermark, reason)

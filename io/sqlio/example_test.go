@@ -54,6 +54,13 @@ func ExampleUpsert() {
 	sqlio.Write(products, db, "catalog", sqlio.Upsert[Product]("products", "id"), sqlio.WriteOptions{})
 }
 
+func ExampleMirror() {
+	var p model.Pipeline
+	updates := transforms.Create(&p, model.KVOf("tea", Product{"tea", 250}))
+	products := transforms.Values(transforms.Table(updates))
+	sqlio.Mirror(products, db, sqlio.MirrorOptions{Table: "products", Key: []string{"id"}})
+}
+
 // An archive table is read in parallel, and a table of recent orders is polled.
 func ExampleSource() {
 	var p model.Pipeline

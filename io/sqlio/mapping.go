@@ -103,7 +103,7 @@ func (r *relation) findColumn(name string) (*sql.ColumnType, error) {
 		if c.Name() == name {
 			return c, nil
 		}
-		if strings.EqualFold(strings.ReplaceAll(c.Name(), "_", ""), strings.ReplaceAll(name, "_", "")) {
+		if similarNames(c.Name(), name) {
 			similar = append(similar, c)
 		}
 		names = append(names, c.Name())
@@ -112,6 +112,11 @@ func (r *relation) findColumn(name string) (*sql.ColumnType, error) {
 		return nil, fmt.Errorf("the name %q matches %d of the columns %q, but must match exactly one", name, len(similar), names)
 	}
 	return similar[0], nil
+}
+
+// similarNames reports whether two names are equal, ignoring case and underscores.
+func similarNames(a, b string) bool {
+	return strings.EqualFold(strings.ReplaceAll(a, "_", ""), strings.ReplaceAll(b, "_", ""))
 }
 
 // scanDestinations returns pointers to the mapped fields of *row, for [sql.Rows.Scan].

@@ -3,7 +3,7 @@
 // # Reading
 //
 // [Read] reads a table or query once, [Poll] follows it by an increasing column, and [Lookup] reloads it periodically
-// as a side input. They support PostgreSQL, MySQL, MariaDB and SQLite, as do [Upsert] and [UpsertChanges].
+// as a side input. They support PostgreSQL, MySQL, MariaDB and SQLite, as do [Mirror], [Upsert] and [UpsertChanges].
 //
 // A row is a struct. Each exported field, including those of embedded structs, maps to the column with its name,
 // ignoring case and underscores. The tag `db:"name"` selects another column, and `db:"-"` skips the field. A field

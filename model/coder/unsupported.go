@@ -142,7 +142,7 @@ func checkKeyType(t reflect.Type, m codecMode) (unsupportedReason, bool) {
 		if isTime(t) {
 			return unsupportedReason{
 				fmt.Sprintf("is a time (%s), for which == also compares the location and the monotonic clock", name),
-				"use model.Timestamp, or the int64 of its UnixNano()",
+				"use a model.Timestamp, which model.TimestampOf(t) returns and its Time method converts back",
 			}, true
 		}
 	}

@@ -173,6 +173,7 @@ func (j *job) openSharedState(ctx context.Context, p *model.Pipeline) (err error
 	j.failures = failureHistory{host: host, restartDecider: j.cfg.newRestartDecider(), countsByMessage: map[string]int{}}
 	j.guarantees = diagnostics.Guarantees(pl.Pipeline, j.cfg.deliveryGuarantee)
 	j.cfg.logGuarantees(pl.Pipeline, j.guarantees)
+	diagnostics.WarnWindowedTables(p, j.cfg.Logger)
 	if j.cfg.Checkpoints.Dir != "" {
 		diagnostics.WarnUnnamedTransforms(p, j.cfg.Logger)
 	}

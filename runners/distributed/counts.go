@@ -28,6 +28,7 @@ var countFields = []struct {
 	{"onTime", func(c *engine.Counts) *int64 { return &c.OnTime }},
 	{"late", func(c *engine.Counts) *int64 { return &c.Late }},
 	{"dropped", func(c *engine.Counts) *int64 { return &c.Dropped }},
+	{"droppedRetractions", func(c *engine.Counts) *int64 { return &c.DroppedRetractions }},
 	{"skipped", func(c *engine.Counts) *int64 { return &c.Skipped }},
 	{"windowless", func(c *engine.Counts) *int64 { return &c.Windowless }},
 	{"panes", func(c *engine.Counts) *int64 { return &c.Panes }},

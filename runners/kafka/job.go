@@ -95,6 +95,7 @@ func (j *job) openAndRun(ctx context.Context) error {
 		return j.addRemedyToError(err)
 	}
 	j.warnings = diagnostics.NewWarningLogger(j.pipeline, j.Logger)
+	diagnostics.WarnWindowedTables(j.pipeline, j.Logger)
 	diagnostics.WarnUnnamedTransforms(j.pipeline, j.Logger)
 	defer j.startMonitoring(a)()
 	detach, err := j.attachInboxes(ctx, a)

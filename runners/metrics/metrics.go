@@ -183,7 +183,12 @@ func (s sampleWriter) exportSource(x runners.SourceReport) {
 func (s sampleWriter) exportAggregation(x runners.GroupingReport) {
 	s.add(aggregationElements, float64(x.OnTime), x.Name, "on time")
 	s.add(aggregationElements, float64(x.Late), x.Name, "late")
-	s.add(aggregationElements, float64(x.Dropped-x.DroppedRestored), x.Name, "dropped")
+	dropped := x.Dropped - x.DroppedRestored
+	if x.ExpectsDrops { // a separate label keeps expected drops out of the alert
+		s.add(aggregationElements, float64(dropped-x.DroppedRetractions), x.Name, "dropped as expected")
+		dropped = x.DroppedRetractions
+	}
+	s.add(aggregationElements, float64(dropped), x.Name, "dropped")
 	s.add(droppedElementsTotal, float64(x.Dropped), x.Name, "late")
 	s.add(aggregationPanes, float64(x.Panes), x.Name)
 	s.add(elementsAwaitingSideInputs, float64(x.Waiting), x.Name)

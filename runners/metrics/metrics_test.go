@@ -143,6 +143,20 @@ func TestMetricsHaveNamesAsPrometheusWantsThem(t *testing.T) {
 
 // A name may come from a file name, which can be in any encoding. The scrape must still contain all metrics, and
 // distinct names must produce distinct series.
+// The alert for dropped elements selects came="dropped".
+func TestExpectedDropsHaveTheirOwnLabelUnlessTheyAreRetractions(t *testing.T) {
+	got := values(t, metrics.Handler(func() runners.Report {
+		r := fullyPopulatedReport()
+		r.Groupings = []runners.GroupingReport{{Name: "top", Dropped: 100, DroppedRestored: 10, DroppedRetractions: 1, ExpectsDrops: true}}
+		return r
+	}))
+	for came, want := range map[string]float64{"dropped": 1, "dropped as expected": 89} {
+		if n := got[`millrace_grouping_elements_total{came="`+came+`",grouping="top"}`]; n != want {
+			t.Errorf("%s: got %v, want %v", came, n, want)
+		}
+	}
+}
+
 func TestNamesThatAreNotUTF8(t *testing.T) {
 	names := []string{"caf\xe9", "caf\xe8", "caf\ufffd", "caf\ufffde9", "caf\xef\xbf", "café", `caf\xe9`, "caf"}
 	var r runners.Report

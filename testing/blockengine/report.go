@@ -40,6 +40,7 @@ func (r *execution) report(err error) (rep runners.Report) {
 			if !engine.IsRedistributionOnly(n) {
 				rep.Groupings = append(rep.Groupings, runners.GroupingReport{
 					Name: n.Name, OnTime: c.OnTime, Late: c.Late, Dropped: c.Dropped, Panes: c.Panes, Waiting: c.Waiting,
+					DroppedRetractions: c.DroppedRetractions, ExpectsDrops: n.ExpectsDrops,
 				})
 			}
 		}

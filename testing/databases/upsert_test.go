@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/testing/sinktest"
+	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
 )
 
@@ -73,6 +74,22 @@ func TestUpsertChangesMirrorsATable(t *testing.T) {
 			{Kind: transforms.Update, Old: price{"jam", 2}, New: price{"jelly", 2}},
 		}...))
 		wantPrices(t, db, "jelly 2 none", "tea 4 none")
+	})
+}
+
+func TestMirrorAppliesTheChangesOfATable(t *testing.T) {
+	everyDialect(t, func(t *testing.T, db testDatabase) {
+		db.exec(t, createPrices, "INSERT INTO prices VALUES ('oil', 9, 'kept')")
+		var p model.Pipeline
+		updates := streamtest.NewStream[model.KV[string, *price]](&p).
+			Add(1, model.KVOf("tea", &price{"tea", 1}), model.KVOf("jam", &price{"jam", 2})).
+			Watermark(2).
+			Add(2, model.KVOf("tea", &price{"tea", 3}), model.KVOf("jam", (*price)(nil))).
+			End()
+		sqlio.Mirror(transforms.Values(transforms.UpsertTable(updates, 0)), db.DB, sqlio.MirrorOptions{Table: "prices", Key: []string{"product"}})
+		_, err := direct.Runner{}.Run(t.Context(), &p)
+		check(t, err)
+		wantPrices(t, db, "oil 9 kept", "tea 3 none")
 	})
 }
 

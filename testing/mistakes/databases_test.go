@@ -27,6 +27,15 @@ func init() {
 			sqlio.Lookup[string, flight](p, db, nil, sqlio.LookupOptions{Table: "flights", MaxRows: -1})
 		}},
 	}
+	topics["sql-mirrors"] = []mistake{
+		{"a mirror without a key", func(p *model.Pipeline) { sqlio.Mirror(somePairs(p), db, sqlio.MirrorOptions{Table: "sums"}) }},
+		{"a mirror whose key is not a field", func(p *model.Pipeline) {
+			sqlio.Mirror(somePairs(p), db, sqlio.MirrorOptions{Table: "sums", Key: []string{"name"}})
+		}},
+		{"a mirror of a table whose name is not a sink name", func(p *model.Pipeline) {
+			sqlio.Mirror(somePairs(p), db, sqlio.MirrorOptions{Table: "daily sums", Key: []string{"key"}})
+		}},
+	}
 	topics["backfill"] = []mistake{
 		{"swapped sources", func(p *model.Pipeline) {
 			transforms.Backfill[int64, int64](p, source.Sequence{Unbounded: true}, source.Sequence{To: 1}, cutover)

@@ -213,6 +213,12 @@ var invalidArgumentCases = []mistake{
 	{"FillGaps in windows", func(p *model.Pipeline) {
 		transforms.FillGaps(transforms.Window(somePairs(p), strategy{Windows: minutes}), transforms.Grid{Every: time.Minute, MaxGap: time.Hour}, nil)
 	}},
+	{"DetectSilence in windows and without a limit", func(p *model.Pipeline) {
+		transforms.DetectSilence(transforms.Window(somePairs(p), strategy{Windows: minutes}), 0)
+	}},
+	{"ExpectDrops on a Window", func(p *model.Pipeline) {
+		transforms.Window(somePairs(p), strategy{Windows: minutes}, model.ExpectDrops())
+	}},
 	{"TimeWeightedMean without MaxGap", func(p *model.Pipeline) {
 		transforms.TimeWeightedMean(somePairs(p), transforms.Grid{Every: time.Minute})
 	}},

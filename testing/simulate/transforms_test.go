@@ -27,6 +27,11 @@ var keyedTransformPipelines = []pipeline{
 		outputText(transforms.FillGaps(all, grid, transforms.Linear))
 		outputText(transforms.TimeWeightedMean(all, grid))
 	}},
+	{name: "DetectSilence", build: func(p *model.Pipeline) {
+		// Only silences that end are compared, because an alert for a key's last element depends on the last watermark.
+		silences := transforms.DetectSilence(numbered(readSightings(p, inPairs(60, 2))), time.Second)
+		outputText(transforms.Filter(silences, func(s model.KV[string, transforms.Silence]) bool { return s.Value.Resumed }))
+	}},
 	{name: "CombineOver", build: func(p *model.Pipeline) {
 		all := numbered(readSightings(p, sightings(80, 8)))
 		outputText(transforms.CombineOver(all, transforms.Preceding{Time: 9 * time.Second}, transforms.Sum))

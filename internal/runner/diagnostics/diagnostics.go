@@ -21,7 +21,7 @@ import (
 func (t *analysisPass) diagnostics() []runners.Diagnostic {
 	list := slices.Concat(t.jobFailureDiagnostics(), t.hungCommitDiagnostics(), t.checkpointFailureDiagnostics())
 	if t.Tasks != nil {
-		list = slices.Concat(list, t.hungStageDiagnostics(), t.stalledWatermarkDiagnostics(), t.lateDropDiagnostics())
+		list = slices.Concat(list, t.hungStageDiagnostics(), t.stalledWatermarkDiagnostics(), t.droppedRetractionDiagnostics(), t.lateDropDiagnostics())
 		if t.explainMostDownstreamHang() == nil {
 			list = slices.Concat(list, t.hotKeyDiagnostics(), t.laggingSourceDiagnostics())
 		}
@@ -293,7 +293,7 @@ func (t *analysisPass) lateDropDiagnostics() (list []runners.Diagnostic) {
 	for i, g := range t.Report.ThisAttempt().Groupings {
 		previous, stage := before[i], t.stageOf(g.Name)
 		n, all := g.Dropped-previous.Dropped, g.Dropped+g.Late+g.OnTime-previous.Dropped-previous.Late-previous.OnTime
-		if n <= 0 || hasLateDataOutput(t.plan.Stages[stage].Head) {
+		if n <= 0 || acceptsDrops(t.plan.Stages[stage].Head) {
 			continue
 		}
 		f := runners.Diagnostic{
@@ -302,7 +302,7 @@ func (t *analysisPass) lateDropDiagnostics() (list []runners.Diagnostic) {
 			Why:  fmt.Sprintf("%d of %d arrived behind the watermark in the last minute, and are missing from the results.", n, all),
 			ToDo: []string{
 				"For " + t.nameWithLocation(g.Name) + ", " + lateDataAdvice(t.plan.Stages[stage].Head) + ".",
-				"To receive the dropped elements, give it a `model.LateData`.",
+				"To receive the dropped elements, give it a `model.LateData`. If the drops are acceptable, give it `model.ExpectDrops()`.",
 			},
 		}
 		if at := slices.IndexFunc(t.Report.LastDropped, func(d runners.DroppedElement) bool { return d.Grouping == g.Name }); at >= 0 {

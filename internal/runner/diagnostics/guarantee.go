@@ -1,6 +1,7 @@
 package diagnostics
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -91,6 +92,9 @@ func ExplainPlan(pl *plan.Plan, list []runners.Guarantee) string {
 	}
 	for _, g := range list {
 		b.WriteString("  " + g.String() + "\n")
+	}
+	for n, window := range windowedTableAggregations(pl.Pipeline) {
+		fmt.Fprintf(&b, "\nwarning: %s (%v): %s; %s\n", n.Name, n.Site, windowedTableWarning, windowedTableAdvice(window))
 	}
 	return b.String()
 }

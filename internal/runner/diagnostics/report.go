@@ -37,6 +37,7 @@ func AddCounts(rep *runners.Report, p *model.Pipeline, counts func(*model.Node) 
 				rep.Groupings = append(rep.Groupings, runners.GroupingReport{
 					Name: n.Name, OnTime: c.OnTime, Late: c.Late, Panes: c.Panes, Waiting: c.Waiting,
 					Dropped: c.Dropped + c.DroppedRestored, DroppedRestored: c.DroppedRestored,
+					DroppedRetractions: c.DroppedRetractions, ExpectsDrops: n.ExpectsDrops,
 				})
 			}
 		}

@@ -53,10 +53,10 @@ func (w *WarningLogger) CheckDroppedElements(report runners.Report) {
 func (w *WarningLogger) End(report runners.Report) {
 	w.logDroppedElements(report.ThisAttempt(), 1)
 	for _, n := range w.pipeline.Nodes() {
-		if summary := outOfOrdernessSummary(n); summary != "" && report.ThisAttempt().Grouping(n.Name).Dropped > 0 && !hasLateDataOutput(n) {
+		if summary := outOfOrdernessSummary(n); summary != "" && report.ThisAttempt().Grouping(n.Name).Dropped > 0 && !acceptsDrops(n) {
 			w.log.Info("late elements under each out-of-orderness setting", "transform", n.Name, "sources", summary)
 		}
-		if g := report.Grouping(n.Name); report.State == runners.Finished && g.DroppedRestored > 0 && !hasLateDataOutput(n) {
+		if g := report.Grouping(n.Name); report.State == runners.Finished && g.DroppedRestored > 0 && !acceptsDrops(n) {
 			w.log.Warn("late elements dropped before the last restart are missing from the results",
 				"before", g.DroppedRestored, "total", g.Dropped, "transform", n.Name, "at", n.Site.String())
 		}
@@ -65,7 +65,7 @@ func (w *WarningLogger) End(report runners.Report) {
 
 // logDroppedElements logs how many elements each transform dropped. It logs the same transform again only when the
 // count has grown by the given factor. It omits late elements that the program receives through a [model.LateData]
-// output.
+// output. Of expected drops, it logs only the retractions.
 func (w *WarningLogger) logDroppedElements(report runners.Report, times int64) {
 	news := func(n *model.Node, what string, dropped int64) bool {
 		key := what + " " + n.Name
@@ -76,10 +76,14 @@ func (w *WarningLogger) logDroppedElements(report runners.Report, times int64) {
 		return true
 	}
 	for _, n := range w.pipeline.Nodes() {
-		if g := report.Grouping(n.Name); !hasLateDataOutput(n) && news(n, "late", g.Dropped) {
+		if g := report.Grouping(n.Name); !acceptsDrops(n) && news(n, "late", g.Dropped) {
 			w.log.Warn("elements were dropped as too late", "dropped", g.Dropped, "of", g.Dropped+g.OnTime+g.Late,
 				"transform", n.Name, "at", n.Site.String(),
-				"to do", lateDataAdvice(n)+"; a model.LateData receives the dropped elements")
+				"to do", lateDataAdvice(n)+"; a model.LateData receives the dropped elements, and model.ExpectDrops accepts the loss")
+		}
+		if g := report.Grouping(n.Name); !hasLateDataOutput(n) && news(n, "retractions", g.DroppedRetractions) {
+			w.log.Warn("retractions were dropped as too late, so results may keep values that were changed or deleted",
+				"retractions", g.DroppedRetractions, "transform", n.Name, "at", n.Site.String(), "to do", droppedRetractionAdvice(n))
 		}
 		for _, x := range report.Windowless {
 			if x.Name == n.Name && news(n, "windowless", x.Elements) {
@@ -106,6 +110,9 @@ func hotKeyAdvice(n *model.Node) string {
 	return "nothing, if the job keeps up; otherwise drop elements that need no grouping, such as those with an empty key, or choose more selective keys, " +
 		"or use a combine if possible: it pre-aggregates elements before the shuffle"
 }
+
+// acceptsDrops reports whether the program receives or expects the elements that n drops.
+func acceptsDrops(n *model.Node) bool { return n.ExpectsDrops || hasLateDataOutput(n) }
 
 // hasLateDataOutput reports whether the elements that n drops go to a LateData.
 func hasLateDataOutput(n *model.Node) bool {

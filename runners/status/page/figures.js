@@ -60,7 +60,7 @@ function lost(run) {
   return {
     name: `Lost in ${run.span}`, value: `${n < 1e5 ? count(n) : short(n)} element${n === 1 ? "" : "s"}`, line: dropped, floor: 10,
     note: `of ${short(elements)}` + (run.setAside ? `; ${count(run.setAside)} quarantined` : ""),
-    finding: run.finding("elements-dropped", "set-aside"),
+    finding: run.finding("retractions-dropped", "elements-dropped", "set-aside"),
   };
 }
 

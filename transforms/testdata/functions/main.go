@@ -125,6 +125,9 @@ type (
 	GapsKey   struct{ GapsK string }
 	GapsValue struct{ GapsV int64 }
 
+	SilenceKey   struct{ SilenceK string }
+	SilenceValue struct{ SilenceV int64 }
+
 	WeightedKey struct{ WeightedK string }
 
 	OverKey      struct{ OverK string }
@@ -155,6 +158,8 @@ func everyday(p *model.Pipeline) {
 
 	measured := transforms.Create(p, model.KVOf(GapsKey{}, GapsValue{}))
 	transforms.FillGaps(measured, transforms.Grid{Every: time.Minute, MaxGap: time.Hour}, nil)
+
+	transforms.DetectSilence(transforms.Create(p, model.KVOf(SilenceKey{}, SilenceValue{})), time.Minute)
 
 	weighted := transforms.Create(p, model.KVOf(WeightedKey{}, 1.5))
 	transforms.TimeWeightedMean(weighted, transforms.Grid{Every: time.Minute, MaxGap: time.Hour})

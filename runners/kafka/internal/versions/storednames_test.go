@@ -54,6 +54,7 @@ var builtins = map[string]func(c, windowed pairs){
 	"Count":         func(_, w pairs) { transforms.Count(transforms.Keys(w)) },
 	"CountDistinct": func(_, w pairs) { transforms.CombinePerKey(w, sketches.CountDistinct[int]) },
 	"Deduplicate":   func(c, _ pairs) { transforms.Deduplicate(c, keyOf, time.Hour) },
+	"DetectSilence": func(c, _ pairs) { transforms.DetectSilence(c, time.Hour) },
 	"Distinct":      func(_, w pairs) { transforms.Distinct(transforms.Keys(w)) },
 	"ExpiringTable": func(c, _ pairs) { transforms.ExpiringTable(c, time.Hour) },
 	"FillGaps": func(c, _ pairs) {

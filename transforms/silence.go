@@ -1,0 +1,134 @@
+package transforms
+
+import (
+	"errors"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/state"
+)
+
+// A Silence is a period in which a key had no element. [DetectSilence] emits one when the period exceeds its limit, and
+// another when the period ends.
+type Silence struct {
+	// Since is the timestamp of the last element before the silence.
+	Since model.Timestamp
+	// Until is the timestamp of the element that ended the silence if Resumed is set, and otherwise Since plus the limit.
+	Until   model.Timestamp
+	Resumed bool
+}
+
+// DetectSilence emits an alert when a key has had no element for longer than limit, and another when the key resumes:
+// PCollection[KV[K, V]] -> PCollection[KV[K, Silence]].
+//
+//	alerts := transforms.DetectSilence(heartbeats, 5*time.Minute)
+//
+// Silence is measured in event time, from a key's first element on. Elements may arrive out of order, because both
+// results wait for the watermark to pass their timestamp, which is Until. To detect that a whole source is silent, give
+// its watermarks FollowClock; see docs/connectors/sources.md. The end of the input does not start a silence, so draining a
+// job raises no alerts.
+//
+// An element that is late by at most limit still counts. If it ends a silence, the result has the watermark as its
+// timestamp. Other late elements are dropped and counted, or sent to a [model.LateData].
+//
+// The input must be in the global window, without retractions.
+//
+// State: one timestamp for each key, until the input ends, so the set of keys should be bounded. Ahead of the watermark,
+// a key has at most two more timestamps for each period of length limit.
+func DetectSilence[K comparable, V any](c model.PCollection[model.KV[K, V]], limit time.Duration, opts ...model.Option) model.PCollection[model.KV[K, Silence]] {
+	return addKeyed(c, &silenceDetector[K, V]{newSilenceCells(limit)}, model.Definition{
+		Kind:      "DetectSilence",
+		Windowing: preservedWindowing(c),
+		Traits:    model.Traits{KeepsKeys: true, AwaitsTime: true},
+		Err:       errors.Join(checkDuration("the limit", limit), requireUnwindowed(c, "a silence")),
+		Options:   opts,
+	})
+}
+
+// silenceDetector is the keyedTransform of DetectSilence. It processes the timestamps of a key in order as the
+// watermark passes them.
+type silenceDetector[K comparable, V any] struct{ *silenceCells }
+
+// silenceCells is the part of a silenceDetector that does not depend on the element type.
+type silenceCells struct {
+	limit    time.Duration
+	pending  timeOrderedBuffer[bool] // only the timestamps matter
+	last     state.Value[lastActivity]
+	deadline state.EventTimer // fires when the watermark has passed the last timestamp plus the limit
+}
+
+// lastActivity is the latest timestamp of a key that the watermark has passed.
+type lastActivity struct {
+	At      model.Timestamp
+	Alerted bool
+}
+
+func newSilenceCells(limit time.Duration) *silenceCells {
+	return &silenceCells{limit, newTimeOrderedBuffer[bool](), state.NewValue[lastActivity]("last"), state.NewEventTimer("deadline")}
+}
+
+// Cells lists the buffer's timer first, so that an element exactly at the deadline prevents the alert.
+func (d *silenceCells) Cells() []state.Cell {
+	return []state.Cell{d.last, d.pending.values, d.pending.releaseTimer, d.deadline}
+}
+
+func (d *silenceDetector[K, V]) callbacks(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Silence]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
+	var out model.KV[K, Silence]
+	return engine.KeyedCalls[K, V]{
+		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
+			switch at, eventTime := m.Timestamp, binding.CurrentEventTime(s); {
+			case at >= eventTime:
+				d.pending.add(s, at, true)
+				d.pending.thin(s, model.Timestamp(d.limit/time.Microsecond), at) // no silence fits between the values that remain
+				return requireEventTime(at, "detecting silence")
+			case at.Add(d.limit) < eventTime:
+				drop(at, model.KV[K, V]{Key: e.Key, Value: e.Value})
+			default:
+				if silence, ok := d.recordActivity(s, at); ok {
+					meta.Timestamp, out.Key, out.Value = eventTime, e.Key, silence
+					next(&meta, &out)
+				}
+			}
+			return nil
+		},
+		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
+			if silence, ok := d.fire(s, f.Timer, m.Timestamp); ok {
+				meta.Timestamp, out.Key, out.Value = m.Timestamp, engine.FiringKey[K](f), silence
+				next(&meta, &out)
+			}
+			return nil
+		},
+	}
+}
+
+// fire handles the named timer, which has the given output timestamp, and returns the result to emit, if any.
+func (d *silenceCells) fire(s state.Scope, timer string, at model.Timestamp) (Silence, bool) {
+	if timer != d.deadline.Name() {
+		at, _ = d.pending.popEarliest(s)
+		return d.recordActivity(s, at)
+	}
+	if _, resumes := d.pending.values.Earliest(s); !resumes && inputEnded(s) {
+		return Silence{}, false
+	}
+	since := d.last.Get(s).At
+	d.last.Set(s, lastActivity{since, true})
+	return Silence{Since: since, Until: at}, true
+}
+
+// recordActivity records a timestamp that the watermark has passed, and returns the silence that it ends, if any.
+func (d *silenceCells) recordActivity(s state.Scope, at model.Timestamp) (Silence, bool) {
+	last, ok := d.last.Lookup(s)
+	if ok && at <= last.At {
+		return Silence{}, false
+	}
+	d.last.Set(s, lastActivity{At: at})
+	if deadline := at.Add(d.limit); deadline < model.GlobalWindow.MaxTimestamp() {
+		d.deadline.SetWithOutput(s, deadline+1, deadline)
+	} else {
+		d.deadline.Clear(s)
+	}
+	return Silence{Since: last.At, Until: at, Resumed: true}, last.Alerted
+}

@@ -78,12 +78,13 @@ func TestOnlyUnexpectedDropsAndRetractionsAreLogged(t *testing.T) {
 
 func TestRetractionsDroppedWithSideInputsAreCounted(t *testing.T) {
 	var p model.Pipeline
+	rates := streamtest.NewStream[int64](&p).Add(0, 2).End()
+	rate := transforms.AsSingletonOr(transforms.Window(rates, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}), 1)
 	orders := perMinute(transforms.Table(streamtest.NewStream[amount](&p).
 		Add(0, amount{Key: 1, Value: 500}).
 		Watermark(streamtest.At(time.Hour)).
 		Add(streamtest.At(time.Hour), amount{Key: 1}).
 		End()))
-	rate := transforms.AsSingleton(transforms.Create(&p, int64(2)))
 	streamtest.Capture(transforms.MapWith(orders, rate, func(o amount, rate int64) int64 { return o.Value * rate }, model.Name("convert")))
 	report, err := direct.Runner{Logger: slog.New(slog.DiscardHandler)}.Run(t.Context(), &p)
 	if g := report.Grouping("convert"); err != nil || g.DroppedRetractions != 1 {

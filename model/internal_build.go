@@ -61,11 +61,12 @@ type Definition struct {
 	Appends bool
 	// Instead is the remedy to suggest in the construction error for an input with retractions (see Appends). If the
 	// field is empty, the error suggests another pane mode or WithRetractions.
-	Instead     string
-	lateOutputs []lateOutput // set by the option LateData.To
-	formerNames []string     // set by the option FormerName
-	revision    string       // set by the option Revision
-	requests    []Request    // options added by Requesting that the transform has not consumed
+	Instead      string
+	lateOutputs  []lateOutput // set by the option LateData.To
+	expectsDrops bool         // set by the option ExpectDrops
+	formerNames  []string     // set by the option FormerName
+	revision     string       // set by the option Revision
+	requests     []Request    // options added by Requesting that the transform has not consumed
 }
 
 // applyOptions applies d's options.
@@ -162,6 +163,8 @@ func (p *Pipeline) validateDefinition(d *Definition, n *Node) bool {
 		n.Label = p.scopePrefix() + strings.TrimPrefix(d.Label, p.scopePrefix())
 	}
 	p.recordRevision(d, name)
+	p.recordExpectedDrops(d, name)
+	n.ExpectsDrops = p.expectsDrops(n)
 	nameErr = errors.Join(nameErr, p.recordFormerNames(d, name, n.Site, false))
 	if d.Err == nil && nameErr == nil {
 		d.Err = errors.Join(d.addLateOutputs(n), d.checkRetractions(n))

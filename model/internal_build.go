@@ -48,6 +48,9 @@ type Definition struct {
 	// Label, if set, identifies an unnamed transform in error messages. It is for transforms whose generated name
 	// does not appear in the user's program, and cannot change because state is stored under it.
 	Label string
+	// KeyColumns and ValueColumns name the columns of the output's keys and values, if those are SQL rows. They are used
+	// only for display.
+	KeyColumns, ValueColumns []string
 	// TakesLate is set if the transform drops late elements, and so accepts a LateData.
 	TakesLate bool
 	Traits    Traits
@@ -91,7 +94,7 @@ func (p *Pipeline) Add(d Definition) *Node {
 	site := UserSite()
 	d.applyOptions()
 	d.rejectRequests(p)
-	n := &Node{ID: len(p.nodes), Kind: d.Kind, Class: d.Class, Detail: d.Detail, Spec: d.Spec, Site: site, Traits: d.Traits, Functions: d.Functions}
+	n := &Node{ID: len(p.nodes), Kind: d.Kind, Class: d.Class, Detail: d.Detail, Spec: d.Spec, Site: site, Traits: d.Traits, Functions: d.Functions, KeyColumns: d.KeyColumns, ValueColumns: d.ValueColumns}
 	outputs := len(d.Outputs)
 	if !p.validateDefinition(&d, n) {
 		for _, l := range d.lateOutputs {

@@ -42,7 +42,9 @@ type Node struct {
 	Name string // unique in the pipeline; keys persisted state
 	// Label, if set, replaces Name in error messages; see [Definition].
 	Label string
-	Class Class
+	// KeyColumns and ValueColumns name the columns of SQL rows in the output; see [Definition].
+	KeyColumns, ValueColumns []string
+	Class                    Class
 	// Detail is the description that Explain prints beside the name.
 	Detail  string
 	Inputs  []*Collection

@@ -36,7 +36,8 @@
 //   - set event times: [WithTimestamps], and [SplitAhead] to divert those in the future
 //   - set windows and triggers: [Window], and [EachPane] to count every pane downstream
 //   - order or delay elements: [OrderByTime], [Wait]
-//   - process time series: [CombineOver] for running aggregates, [TimeWeightedMean], [FillGaps] with [Linear]
+//   - process time series: [CombineOver] for running aggregates, [TimeWeightedMean], [FillGaps] with [Linear],
+//     [DetectSilence] for keys without recent elements
 //   - detect sequences of events: [MatchPattern], [GroupIntoSessions]
 //
 // # Aggregating

@@ -174,7 +174,11 @@ func innerPair(_, left, right value.Row) Pair { return Pair{Key: left, Value: ri
 
 func (s *joining) stateName(kind string, more ...string) []model.Option {
 	signature := append(signatureOf(s.left.keys, s.right.keys, s.left.stored, s.right.stored, s.residual), more...)
-	return s.b.stateName(kind, append(signature, fmt.Sprint(s.strict)), s.left.relation, s.right.relation)
+	key, row := s.left.stored, s.right.stored
+	if kind == string(semiJoin) || kind == string(antiJoin) {
+		key, row = s.left.keys, s.left.stored
+	}
+	return append(s.b.stateName(kind, append(signature, fmt.Sprint(s.strict)), s.left.relation, s.right.relation), showing(mapped(key, (*expr.Expr).String), mapped(row, (*expr.Expr).String)))
 }
 
 func (s *joining) result(pairs model.PCollection[Pair], p properties, kind, state string) *relation {

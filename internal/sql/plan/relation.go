@@ -235,7 +235,14 @@ func (b *builder) rows(r *relation, key, row layout) model.PCollection[Pair] {
 		both := value.Row(buf)
 		out.Key, out.Value = both[:n], both[n:]
 		return true
-	}, b.named("select")))
+	}, b.named("select"), showing(mapped(key.exprs, (*expr.Expr).String), mapped(row.exprs, (*expr.Expr).String))))
+}
+
+// showing names the columns of a transform's output, for traces and inspection.
+func showing(key, row []string) model.Option {
+	return func(d *model.Definition) {
+		d.KeyColumns, d.ValueColumns = append([]string{}, key...), append([]string{}, row...)
+	}
 }
 
 // checked returns c, or stops building if its transform has a construction error.

@@ -143,7 +143,7 @@ func build(p *model.Pipeline, text string, out *console.Console, flags *flag.Fla
 	}
 	out.Run(s, p, statements)
 	switch runner := flags.Lookup("runner").Value.String(); {
-	case (out.HasQuery(true) || out.HasQuery(false)) && runner != "direct":
+	case (out.HasQuery(true) || out.HasQuery(false)) && runner != "" && runner != "direct":
 		return fmt.Errorf("with -runner %s, the workers would print the result of SELECT; write it to a table with INSERT INTO", runner)
 	case out.HasQuery(false) && flags.Lookup("state-dir").Value.String() != "":
 		return errors.New("with -state-dir, a resumed SELECT would lack the rows that it had already collected; remove the flag, or write the result to a table with INSERT INTO")

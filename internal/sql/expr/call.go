@@ -105,8 +105,21 @@ func RejectNondeterministic(pos syntax.Pos, name string) {
 	}
 }
 
-// Call returns a call of a function or operator. The other names are suggested if it does not exist.
-func (c *Checker) Call(pos syntax.Pos, name string, args []*Expr, otherNames ...string) *Expr {
+// Defines reports whether name is a scalar function.
+func (c *Checker) Defines(name string) bool {
+	_, own := c.Functions[name]
+	return own || builtins()[name] != nil || slices.Contains(polymorphicNames, name)
+}
+
+// FailUnknown reports a function that does not exist. It suggests a scalar function, or one of the others.
+func (c *Checker) FailUnknown(pos syntax.Pos, name string, others []string) {
+	RejectNondeterministic(pos, name)
+	known := slices.Concat(others, polymorphicNames, slices.Sorted(maps.Keys(c.Functions)), slices.Sorted(maps.Keys(builtins())))
+	pos.Fail("function %s is not supported%s", name, syntax.Suggest(name, known))
+}
+
+// Call returns a call of a function or operator.
+func (c *Checker) Call(pos syntax.Pos, name string, args []*Expr) *Expr {
 	if f, ok := c.Functions[name]; ok {
 		return New(pos, name, f.Result, c.Arguments(pos, name, f.Params, args), func(_ *Expr, args []Eval) Eval { return f.Compile(args) })
 	}
@@ -114,11 +127,6 @@ func (c *Checker) Call(pos syntax.Pos, name string, args []*Expr, otherNames ...
 		return e
 	}
 	overloads := builtins()[name]
-	if overloads == nil {
-		RejectNondeterministic(pos, name)
-		known := slices.Concat(otherNames, polymorphicNames, slices.Sorted(maps.Keys(c.Functions)), slices.Sorted(maps.Keys(builtins())))
-		pos.Fail("function %s is not supported%s", name, syntax.Suggest(name, known))
-	}
 	var best overload
 	least := -1
 	for _, o := range overloads {

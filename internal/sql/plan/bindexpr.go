@@ -83,12 +83,10 @@ func (b *binder) call(e *syntax.Expr, c *clause) *expr.Expr {
 	_, own := b.Functions[e.Text]
 	isAggregate := b.Aggregates[e.Text] != nil || !own && slices.Contains(aggregate.Names, e.Text)
 	isWindow := !own && !isAggregate && slices.Contains(aggregate.WindowNames, e.Text)
-	known := slices.Concat(aggregate.Names, aggregate.WindowNames, generators, slices.Sorted(maps.Keys(b.Aggregates)))
 	switch {
+	case !isAggregate && !isWindow && !slices.Contains(generators, e.Text) && !b.Defines(e.Text):
+		b.FailUnknown(e.Pos, e.Text, slices.Concat(aggregate.Names, aggregate.WindowNames, generators, slices.Sorted(maps.Keys(b.Aggregates))))
 	case !isAggregate && (e.Distinct || e.OrderBy != nil || e.Filter != nil || e.Over != nil && !isWindow):
-		if !isWindow {
-			b.Call(e.Pos, e.Text, b.exprs(e.Args, c), known...)
-		}
 		e.Fail("%s is not an aggregate function, so it cannot have DISTINCT, ORDER BY, FILTER or OVER here", e.Text)
 	case e.Over != nil:
 		return b.windowCall(e, c, isAggregate)
@@ -104,7 +102,7 @@ func (b *binder) call(e *syntax.Expr, c *clause) *expr.Expr {
 		c.selection.generated = &pendingGenerator{e, args, b.generate(e.Pos, e.Text, args, c.selection.node, false).defines[0]}
 		return expr.Of(c.selection.generated.column).At(e.Pos)
 	}
-	return b.Call(e.Pos, e.Text, b.exprs(e.Args, c), known...)
+	return b.Call(e.Pos, e.Text, b.exprs(e.Args, c))
 }
 
 // request binds the arguments of an aggregate function.

@@ -149,6 +149,9 @@ func (f from) aliased(t *syntax.Table) from {
 		f.entries, _ = partition(f.entries, func(e entry) bool { return !e.hidden })
 		for i, name := range renamed(mapped(f.entries, func(e entry) string { return e.name }), t.Columns) {
 			f.entries[i].table, f.entries[i].name = t.Alias.Text, name
+			if c := f.entries[i].expr.Column; c != nil {
+				c.Name = name
+			}
 		}
 	}
 	return f

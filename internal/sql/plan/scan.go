@@ -51,8 +51,8 @@ func (s *scan) relation(n *node, input Input) *relation {
 	r := &relation{input: input, columns: map[*expr.Column]compiledColumn{}, properties: derived()}
 	source := s.table.Name + " (" + noEventTime + ")"
 	for i, c := range n.defines {
-		if r.columns[c] = (compiledColumn{eval: input.Columns[i]}); c.Name == s.table.EventTime {
-			r.times[c], source = 0, s.table.Name+" (event time "+c.Name+")"
+		if r.columns[c] = (compiledColumn{eval: input.Columns[i]}); s.table.Columns[i].Name == s.table.EventTime {
+			r.times[c], source = 0, s.table.Name+" (event time "+s.table.EventTime+")"
 		}
 	}
 	if r.grows = r.unbounded() && !r.updating(); r.updating() {

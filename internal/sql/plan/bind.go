@@ -23,6 +23,8 @@ type binder struct {
 	// text is a hash of all expressions so far; see emit.signature.
 	text  hash.Hash
 	steps int
+	// targets has the columns that the statement inserts VALUES into.
+	targets []*expr.Column
 }
 
 // A withScope is the last visible entry of WITH.
@@ -202,6 +204,9 @@ func (b *binder) values(q *syntax.Query) (r boundQuery) {
 	})
 	var columns []*expr.Column
 	for i := range rows[0] {
+		for j := 0; j < len(rows) && i < len(b.targets); j++ {
+			rows[j][i] = b.Assign(rows[j][i], b.targets[i].Type, b.targets[i].Name)
+		}
 		for j, e := range b.Common(q.Pos, "VALUES", mapped(rows, func(row []*expr.Expr) *expr.Expr { return row[i] })...) {
 			rows[j][i] = e
 		}

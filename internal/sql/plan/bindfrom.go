@@ -253,6 +253,10 @@ var generators = []string{"unnest", "jsonb_array_elements", "jsonb_array_element
 // generate returns the node that repeats the rows of n for each value of a function.
 func (b *binder) generate(pos syntax.Pos, name string, args []*expr.Expr, n *node, outer bool) *node {
 	u, t := &unnest{name: name, args: args, outer: outer}, value.JSON.Type()
+	if strings.HasPrefix(name, "jsonb") {
+		u.args = b.Arguments(pos, name, []value.Type{t}, args)
+		args = u.args
+	}
 	switch {
 	case name == "generate_series":
 		t = b.series(pos, u)

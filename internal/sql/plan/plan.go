@@ -154,9 +154,14 @@ type Query struct {
 	node    *node
 }
 
-// Bind resolves the names and types of q. A literal in the result has no type yet; see [expr.Checker.Typed].
-func (c *Catalog) Bind(q *syntax.Query) *Query {
-	r := newBinder(c).query(q, nil, nil)
+// Bind resolves the names and types of q. A literal in the result has no type yet; see [expr.Checker.Typed]. If q is
+// inserted into a table, targets has the columns that it fills, which give the entries of VALUES their types.
+func (c *Catalog) Bind(q *syntax.Query, targets ...*expr.Column) *Query {
+	b := newBinder(c)
+	if q.Values != nil && q.With == nil {
+		b.targets = targets
+	}
+	r := b.query(q, nil, nil)
 	return &Query{Pos: q.Pos, Names: r.names, Exprs: r.exprs, Order: r.order, catalog: new(*c), node: pushDown(r.node, nil)}
 }
 

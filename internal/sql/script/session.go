@@ -101,35 +101,40 @@ func (s *Session) insertion(p *model.Pipeline, st *syntax.Insert, explain bool) 
 	} else if t.connector.Write == nil {
 		st.Table.Fail("connector %s cannot write", t.connector.Name)
 	}
-	RejectOrder(st.Query)
-	q, stored := s.Bind(st.Query), t.columns[:len(t.Columns)]
-	targets := make([]int, len(stored))
-	for i := range targets {
-		targets[i] = i
-	}
-	if st.Columns != nil {
-		targets = nil
-		for _, name := range st.Columns {
-			if slices.Contains(targets, indexOf(stored, name)) {
-				name.Fail("column %s is listed twice", name.Text)
-			}
-			targets = append(targets, indexOf(stored, name))
-		}
-	}
-	if len(q.Exprs) != len(targets) {
-		st.Query.Fail("the query has %d columns, and INSERT INTO %s needs %d", len(q.Exprs), t.Name, len(targets))
-	}
-	row := make([]*expr.Expr, len(stored))
-	for i, c := range stored {
-		row[i] = expr.Const(c.Type, value.Null)
-		if from := slices.Index(targets, i); from >= 0 {
-			row[i] = s.Assign(q.Exprs[from], c.Type, c.Name)
-		}
+	q, row := s.Insertion(st, t.columns[:len(t.Columns)])
+	for i, c := range t.Columns {
 		if t.NotNull[i] {
 			row[i] = notNull(row[i], c.Name+" of "+t.Name)
 		}
 	}
 	return t, q.Build(p, t.Name+"/insert", row, explain)
+}
+
+// Insertion binds the query of INSERT INTO, and returns its expression for each column of the table.
+func (s *Session) Insertion(st *syntax.Insert, columns []*expr.Column) (q *plan.Query, row []*expr.Expr) {
+	RejectOrder(st.Query)
+	targets := columns
+	if st.Columns != nil {
+		targets = nil
+		for _, name := range st.Columns {
+			c := columns[indexOf(columns, name)]
+			if slices.Contains(targets, c) {
+				name.Fail("column %s is listed twice", name.Text)
+			}
+			targets = append(targets, c)
+		}
+	}
+	if q = s.Bind(st.Query, targets...); len(q.Exprs) != len(targets) {
+		st.Query.Fail("the query has %d columns, and INSERT INTO %s needs %d", len(q.Exprs), st.Table.Text, len(targets))
+	}
+	for _, c := range columns {
+		e := expr.Const(c.Type, value.Null)
+		if i := slices.Index(targets, c); i >= 0 {
+			e = s.Assign(q.Exprs[i], c.Type, c.Name)
+		}
+		row = append(row, e)
+	}
+	return q, row
 }
 
 func notNull(e *expr.Expr, column string) *expr.Expr {

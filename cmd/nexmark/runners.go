@@ -19,10 +19,12 @@ type Runner func(context.Context, nexmark.Query, nexmark.Config) (nexmark.Result
 // runners holds the runners for generated events, by their -runner and -compare names.
 var runners = runnersForInput(pipeline.Generated)
 
-func init() { runners["loop"] = loop.Run }
+func init() { runners["loop"], runners["sql"] = loop.Run, inSQL(pipeline.Streamed.Run) }
 
 // supportedQueriesByRunner lists the supported queries by runner name. Unlisted runners support all queries.
-var supportedQueriesByRunner = map[string][]nexmark.Query{"loop": loop.Queries()}
+var supportedQueriesByRunner = map[string][]nexmark.Query{
+	"loop": loop.Queries(), "sql": pipeline.SQLQueries(), "sql-distributed": pipeline.SQLQueries(), "sql-kafka": pipeline.SQLQueries(),
+}
 
 func runnerSupportsQuery(runner string, q nexmark.Query) bool {
 	supported, listed := supportedQueriesByRunner[runner]
@@ -40,6 +42,17 @@ func runnersForInput(in pipeline.Input) map[string]Runner {
 		"direct-in-memory": in.RunInMemory,
 		"distributed":      in.RunDistributed,
 		"kafka":            in.RunOnKafka,
+		"sql":              inSQL(in.Run),
+		"sql-distributed":  inSQL(in.RunDistributed),
+		"sql-kafka":        inSQL(in.RunOnKafka),
+	}
+}
+
+// inSQL returns a runner for the SQL form of the queries.
+func inSQL(run Runner) Runner {
+	return func(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
+		c.SQL = true
+		return run(ctx, q, c)
 	}
 }
 

@@ -71,6 +71,8 @@ type Config struct {
 	// application.
 	App       string
 	KeyGroups int
+	// SQL selects the SQL form of the query, on Millrace's runners.
+	SQL bool
 	// Saved, if not nil, receives checkpoint statistics.
 	Saved *Saved
 }

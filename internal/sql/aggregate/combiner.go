@@ -42,6 +42,7 @@ type More struct {
 	Histogram sketches.Histogram
 	Registers sketches.Registers
 	Custom    customState
+	Index     valueIndex
 }
 
 func (s *Slot) more() *More {
@@ -64,17 +65,20 @@ type Combiner struct {
 type boundCall struct {
 	*Call
 	column int // of the argument, or -1
-	// counted is set if the slot counts the occurrences of each value, and folded if it also has a running result.
-	counted, folded bool
+	// counted is set if the slot counts the occurrences of each value, folded if it has a running result, and indexed if
+	// it maintains a valueIndex.
+	counted, folded, indexed bool
 }
 
 // NewCombiner returns the combiner of the given calls. Its Args start with the given columns. If subtracts is set, it
-// supports [Inverter.Subtract], and keeps the values that this requires.
-func NewCombiner(calls []*Call, columns []*expr.Expr, subtracts bool) *Combiner {
+// supports [Inverter.Subtract], and keeps the values that this requires. If often is set, it expects a call of Result after
+// each change.
+func NewCombiner(calls []*Call, columns []*expr.Expr, subtracts, often bool) *Combiner {
 	c := &Combiner{Args: slices.Clip(columns)}
 	for _, call := range calls {
 		b := boundCall{Call: call, column: -1, counted: call.KeepsValues() || subtracts && !call.invertible}
-		b.folded = call.fold != nil && (!subtracts || call.invertible || call.extreme)
+		b.folded = call.fold != nil && (!subtracts || call.invertible)
+		b.indexed = often && !b.folded && (call.ofRanks != nil || call.sumsFloats)
 		if call.arg != nil {
 			if b.column = slices.IndexFunc(c.Args, call.arg.Equal); b.column < 0 {
 				b.column, c.Args = len(c.Args), append(c.Args, call.arg)
@@ -90,10 +94,10 @@ func NewCombiner(calls []*Call, columns []*expr.Expr, subtracts bool) *Combiner 
 
 // ForGroups returns the combiner for GROUP BY, and the columns of its input. With retractions, a combiner that is not a
 // [model.Inverter] makes the engine keep a tree of partial results. That is the cheapest form for min and max, but not if
-// each node of the tree has a set of values.
-func ForGroups(calls []*Call, retractions bool) (combiner model.Combiner[value.Row, Accumulator, value.Row], args []*expr.Expr) {
-	subtracts := retractions && (slices.ContainsFunc(calls, (*Call).KeepsValues) || !slices.ContainsFunc(calls, (*Call).NeedsValuesToRetract))
-	c := NewCombiner(calls, nil, subtracts)
+// each node of the tree has a set of values or a sketch.
+func ForGroups(calls []*Call, retractions, often bool) (combiner model.Combiner[value.Row, Accumulator, value.Row], args []*expr.Expr) {
+	subtracts := retractions && (slices.ContainsFunc(calls, func(c *Call) bool { return c.KeepsValues() || c.isSketch }) || !slices.ContainsFunc(calls, (*Call).NeedsValuesToRetract))
+	c := NewCombiner(calls, nil, subtracts, often)
 	if subtracts {
 		return Inverter{c}, c.Args
 	}
@@ -150,8 +154,14 @@ func (c *Combiner) apply(a Accumulator, r value.Row, times int64) Accumulator {
 // count changes the number of occurrences of v, and updates the running result.
 func (c *boundCall) count(s *Slot, v value.Value, times int64) {
 	m, t := s.more(), c.arg.Type
-	if c.distinct {
+	if c.distinct || c.isSketch {
 		v = value.Normalize(t, v)
+	}
+	if c.indexed && !m.Index.built {
+		m.Index.built = true
+		for _, o := range c.results(s) {
+			c.index(m, o)
+		}
 	}
 	var after int64
 	switch {
@@ -167,14 +177,20 @@ func (c *boundCall) count(s *Slot, v value.Value, times int64) {
 			return
 		}
 	}
-	switch {
-	case !c.folded:
-	case times > 0 || c.invertible:
+	if c.folded {
 		c.fold(s, v, times)
-	case after == 0 && v == s.Value:
-		s.Value = c.refold(c.values(s)).Value
+	} else if c.indexed {
+		c.index(m, occurrence{v, times})
 	}
 	s.Count += times
+}
+
+func (c *boundCall) index(m *More, o occurrence) {
+	if c.sumsFloats {
+		m.Index.addFloat(o)
+	} else {
+		m.Index.add(o, c.compare)
+	}
 }
 
 func increase[K comparable](counts *map[K]int64, k K, by int64) int64 {
@@ -213,13 +229,16 @@ func (c *boundCall) values(s *Slot) []occurrence {
 	return all
 }
 
-// refold computes a running result from scratch.
-func (c *boundCall) refold(values []occurrence) (s Slot) {
-	for _, o := range values {
-		c.fold(&s, o.Value, o.times)
-		s.Count += o.times
+// results returns the values from which the result of s is computed, in order.
+func (c *boundCall) results(s *Slot) []occurrence {
+	values := c.values(s)
+	for i := range values {
+		if c.distinct {
+			values[i].times = 1
+		}
 	}
-	return s
+	slices.SortFunc(values, func(a, b occurrence) int { return c.compare(a.Value, b.Value) })
+	return values
 }
 
 // Merge implements [model.Combiner].
@@ -263,20 +282,26 @@ func (c *boundCall) resultOf(s *Slot) value.Value {
 	switch {
 	case s.Partial, s.Count == 0 && !c.IsCount():
 		return value.Null
-	case c.folded:
+	case c.folded || s.Count == 0:
 		return c.result(s)
+	case c.isSketch && c.IsCount(): // with all values, the exact result is cheaper than an estimate
+		return value.Value{N: int64(len(s.More.Words) + len(s.More.Texts))}
+	case c.ofRanks != nil && s.More.Index.built:
+		return c.ofRanks(&s.More.Index, s.Count)
+	case c.ofRanks != nil:
+		return c.ofRanks(&valueIndex{blocks: []block{{c.results(s), s.Count}}}, s.Count)
+	case s.More.Index.sum != nil && s.More.Index.nonFinite == 0:
+		sum, _ := s.More.Index.sum.Float64()
+		return c.result(&Slot{Count: s.Count, Value: value.OfFloat(sum)})
+	case c.fold == nil:
+		return c.ofSorted(c.results(s))
 	}
-	values := c.values(s)
-	for i := range values {
-		if c.distinct {
-			values[i].times = 1
-		}
+	var fresh Slot
+	for _, o := range c.results(s) {
+		c.fold(&fresh, o.Value, o.times)
+		fresh.Count += o.times
 	}
-	slices.SortFunc(values, func(a, b occurrence) int { return c.compare(a.Value, b.Value) })
-	if c.fold == nil {
-		return c.ofSorted(values, s.Count)
-	}
-	return c.result(new(c.refold(values)))
+	return c.result(&fresh)
 }
 
 // An Inverter is a [Combiner] that can remove rows.

@@ -61,11 +61,13 @@ type Call struct {
 	fold   func(s *Slot, v value.Value, times int64)
 	merge  func(s, from *Slot)
 	result func(s *Slot) value.Value
-	// invertible is set if fold accepts negative times. extreme is set if the running result is one of the values.
-	invertible, extreme bool
+	// invertible is set if fold accepts negative times.
+	invertible, isSketch, sumsFloats bool
 
-	// Other functions compute their result from all values, in the order of compare.
-	ofSorted func(values []occurrence, count int64) value.Value
+	// Without a running result, a function computes its result from all values, in the order of compare. It has ofRanks
+	// if it needs only the values at a few positions.
+	ofSorted func(values []occurrence) value.Value
+	ofRanks  func(values *valueIndex, count int64) value.Value
 	compare  func(a, b value.Value) int
 }
 
@@ -164,7 +166,8 @@ func (c *Call) define(ch *expr.Checker, r Request) {
 				s.Value = v
 			}
 		})
-		c.Type, c.extreme, c.distinct = c.arg.Type, true, false
+		c.Type, c.distinct, c.compare = c.arg.Type, false, better
+		c.ofRanks = func(values *valueIndex, _ int64) value.Value { return values.nth(0) }
 	case "bool_and", "every", "bool_or":
 		c.arg, c.Type, c.invertible = ch.Coerce(r.Args[0], value.Bool, "the argument of "+r.Name), value.Bool.Type(), true
 		c.foldWith(func(s *Slot, v value.Value, times int64) { s.Value.N += v.N * times })
@@ -201,7 +204,7 @@ func (c *Call) defineSum(k value.Kind, average bool) {
 		c.foldWith(func(s *Slot, v value.Value, times int64) {
 			s.Value = value.OfFloat(s.Value.Float() + v.Float()*float64(times))
 		})
-		if c.Type = value.Double.Type(); average {
+		if c.Type, c.sumsFloats = value.Double.Type(), true; average {
 			c.result = func(s *Slot) value.Value { return value.OfFloat(s.Value.Float() / float64(s.Count)) }
 		} else if k == value.Real {
 			c.Type, c.result = k.Type(), func(s *Slot) value.Value { return value.OfFloat(float64(float32(s.Value.Float()))) }
@@ -272,7 +275,7 @@ func (c *Call) defineVariance(float, population, root bool) {
 
 func (c *Call) defineDistinctEstimate() {
 	sketch, t := sketches.CountDistinct[value.Row](), c.arg.Type
-	c.Type = value.BigInt.Type()
+	c.Type, c.isSketch = value.BigInt.Type(), true
 	c.fold = func(s *Slot, v value.Value, _ int64) {
 		s.more().Registers = sketch.Add(s.more().Registers, value.RowOf([]value.Kind{t.Kind}, value.Normalize(t, v)))
 	}
@@ -320,7 +323,7 @@ func (c *Call) defineRanked(ch *expr.Checker, r Request) {
 	c.name, c.arg, c.Type, c.compare = fmt.Sprint(r.Name, " ", fraction, key.Direction()), key.Expr, key.Expr.Type, key.Order(0).Comparer()
 	switch r.Name {
 	case "mode":
-		c.ofSorted = func(values []occurrence, _ int64) value.Value {
+		c.ofSorted = func(values []occurrence) value.Value {
 			var best, run occurrence
 			for i, o := range values {
 				if i == 0 || c.compare(o.Value, run.Value) != 0 {
@@ -332,17 +335,19 @@ func (c *Call) defineRanked(ch *expr.Checker, r Request) {
 			}
 			return best.Value
 		}
-	case "percentile_disc":
-		c.ofSorted = func(values []occurrence, n int64) value.Value { return nth(values, math.Ceil(fraction*float64(n))-1) }
-	case "approx_percentile":
-		if key.Desc {
-			fraction = 1 - fraction
+	case "percentile_disc", "approx_percentile":
+		c.ofRanks = func(values *valueIndex, n int64) value.Value {
+			return values.nth(max(int64(math.Ceil(fraction*float64(n)))-1, 0))
 		}
-		c.definePercentileEstimate(fraction)
+		if r.Name == "approx_percentile" && key.Desc {
+			c.definePercentileEstimate(1 - fraction)
+		} else if r.Name == "approx_percentile" {
+			c.definePercentileEstimate(fraction)
+		}
 	default:
-		c.ofSorted = func(values []occurrence, n int64) value.Value {
+		c.ofRanks = func(values *valueIndex, n int64) value.Value {
 			rank := fraction * float64(n-1)
-			low, high := nth(values, math.Floor(rank)).Float(), nth(values, math.Ceil(rank)).Float()
+			low, high := values.nth(int64(rank)).Float(), values.nth(int64(math.Ceil(rank))).Float()
 			if low == high {
 				return value.OfFloat(low)
 			}
@@ -351,18 +356,9 @@ func (c *Call) defineRanked(ch *expr.Checker, r Request) {
 	}
 }
 
-// nth returns the value at a position that counts from 0.
-func nth(values []occurrence, position float64) value.Value {
-	for _, o := range values {
-		if position -= float64(o.times); position < 0 {
-			return o.Value
-		}
-	}
-	return value.Null
-}
-
 func (c *Call) definePercentileEstimate(fraction float64) {
 	sketch := sketches.Quantiles[float64](0.01, fraction)()
+	c.isSketch = true
 	c.fold = func(s *Slot, v value.Value, times int64) {
 		if f := v.Float(); math.IsNaN(f - f) {
 			value.Fail("approx_percentile does not accept %v; exclude it with FILTER", f)
@@ -412,7 +408,7 @@ func (c *Call) defineCollection(ch *expr.Checker, r Request) {
 			return value.Value{S: string(b)}
 		}
 	})
-	c.ofSorted = func(values []occurrence, _ int64) value.Value {
+	c.ofSorted = func(values []occurrence) value.Value {
 		var elements []value.Value
 		var joined strings.Builder
 		for _, o := range values {

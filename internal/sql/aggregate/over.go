@@ -179,7 +179,7 @@ func NewEvaluator(ch *expr.Checker, calls []*WindowCall, keys []SortKey, columns
 			}
 		}
 		if call.aggregate != nil {
-			b.combiner = NewCombiner([]*Call{call.aggregate}, e.Columns, !call.frame.From.Unbounded)
+			b.combiner = NewCombiner([]*Call{call.aggregate}, e.Columns, !call.frame.From.Unbounded, true)
 			e.Columns = b.combiner.Args
 		}
 		e.calls = append(e.calls, b)

@@ -59,6 +59,7 @@ func (g *group) build(b *builder, n *node, needed columnSet) *relation {
 		s.mode, s.grows = s.modeWithoutWindows(b, input)
 	}
 	if s.strategy == onEachChange {
+		s.strategy = b.emit.throttle()
 		// The stored result is retracted through the new code, so it must have the same columns.
 		signature = append(signature, mapped(s.calls, (*aggregate.Call).Canonical)...)
 	} else if s.strategy != whenInputEnds {
@@ -119,7 +120,7 @@ func (s *grouping) combine(b *builder, input *relation, always bool, signature [
 			scales[s.keyColumns[i]], s.calls = len(s.calls), append(s.calls, aggregate.Scale(k))
 		}
 	}
-	combiner, args := aggregate.ForGroups(s.calls, input.updating())
+	combiner, args := aggregate.ForGroups(s.calls, input.updating(), s.strategy.Panes == model.Retracting)
 	rows := inWindows(b, b.rows(input, layout{exprs: s.keys, isKey: true}, layout{exprs: args}), s.strategy)
 	if always {
 		seed := transforms.CreateList(b.pipeline, []Pair{{Value: aggregate.Seed}}, b.named("empty input"))

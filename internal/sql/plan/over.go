@@ -66,7 +66,9 @@ func (o *over) evaluate(b *builder, n *node, input *relation, needed columnSet) 
 	default:
 		timed := input.grows && slices.ContainsFunc(o.partition, func(k *expr.Expr) bool { return k.Type.Kind.IsTime() })
 		m = b.modeFor(storage{kind, o.top > 0 && !input.updating() && !timed, "order by the event-time column without looking ahead, or partition by window_start of a TUMBLE on it"}, input)
-		p.grows = p.grows && (o.top == 0 || timed)
+		if p.grows = p.grows && (o.top == 0 || timed); m.strategy == onEachChange {
+			m.strategy = b.emit.throttle()
+		}
 	}
 	if m.strategy.Windows != nil {
 		rows = o.byPartition(b, inWindows(b, rows, m.strategy), e, signature, input)

@@ -175,24 +175,27 @@ func (u *unnest) build(b *builder, n *node, needed columnSet) *relation {
 	return relationOf(rows, columnsOf(stored), n.defines, p).explain(u.name+"("+listOf(u.args)+")", input)
 }
 
-// An emit applies the clauses EMIT and ALLOW LATENESS to the windowed aggregations below it.
+// An emit applies the clauses EMIT and ALLOW LATENESS to the aggregations below it.
 type emit struct {
 	syntax.Pos
 	onClose         bool
 	delay, lateness int64
 	// signature covers the whole query, because retractions of earlier panes pass through all of it.
 	signature string
-	used      bool
+	// windowed and throttled record which kinds of operators have applied the clauses.
+	windowed, throttled bool
 }
 
 func (e *emit) build(b *builder, n *node, needed columnSet) *relation {
 	defer func(outer *emit) { b.emit = outer }(b.emit)
-	b.emit, e.used = e, false
+	b.emit, e.windowed, e.throttled = e, false, false
 	r := b.build(n.inputs[0], needed)
 	if e.onClose && r.updating() {
 		e.Fail("EMIT ON WINDOW CLOSE needs final results, but this query updates its rows; group by window_start of a window on an event-time column (%s)", b.EventTimeOption)
-	} else if e.delay+e.lateness > 0 && !e.used {
-		e.Fail("this clause applies to GROUP BY window_start of a window on an event-time column, and the query has none (%s)", b.EventTimeOption)
+	} else if e.lateness > 0 && !e.windowed {
+		e.Fail("ALLOW LATENESS applies to GROUP BY window_start of a window on an event-time column, and the query has none (%s)", b.EventTimeOption)
+	} else if e.delay > 0 && !e.windowed && !e.throttled {
+		e.Fail("EMIT AFTER DELAY applies to aggregations and window functions whose results can change, and the query has none; remove it")
 	}
 	return r
 }
@@ -202,8 +205,17 @@ func (e *emit) apply(s model.WindowingStrategy) (_ model.WindowingStrategy, retr
 	if e == nil || e.delay+e.lateness == 0 {
 		return s, false
 	}
-	if e.used, s.Lateness, s.Panes = true, micros(e.lateness), model.Retracting; e.delay > 0 {
+	if e.windowed, s.Lateness, s.Panes = true, micros(e.lateness), model.Retracting; e.delay > 0 {
 		s.Trigger = triggers.AfterWatermark{Early: triggers.AfterProcessingTime{Delay: micros(e.delay)}, Late: triggers.Always{}}
 	}
 	return s, true
+}
+
+// throttle returns the strategy of an updating operator without windows.
+func (e *emit) throttle() model.WindowingStrategy {
+	s := onEachChange
+	if e != nil && e.delay > 0 {
+		e.throttled, s.Trigger = true, triggers.Repeatedly{Trigger: triggers.AfterProcessingTime{Delay: micros(e.delay)}}
+	}
+	return s
 }

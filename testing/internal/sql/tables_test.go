@@ -27,6 +27,7 @@ type table struct {
 	// changes is in the order of arrival. The row of a change is followed by a column that marks a deletion.
 	changes []simulate.Timed[value.Row]
 	rows    [][]value.Value
+	keys    map[string]bool // of rows
 }
 
 // A form is how a query reads a table.
@@ -49,10 +50,18 @@ func (t *table) encode(values []value.Value, deleted bool) value.Row {
 // change appends a change to the changelog, and applies it to the final rows.
 func (t *table) change(values []value.Value, deleted bool) {
 	t.changes = append(t.changes, simulate.At(model.Timestamp(len(t.changes))*1e6, t.encode(values, deleted)))
-	t.rows = slices.DeleteFunc(t.rows, func(row []value.Value) bool {
-		return !slices.ContainsFunc(t.key, func(i int) bool { return row[i] != values[i] })
-	})
-	if !deleted {
+	var key string
+	for _, i := range t.key {
+		key += value.Literal(t.columns[i].Type, values[i]) + ","
+	}
+	if t.keys[key] {
+		t.rows = slices.DeleteFunc(t.rows, func(row []value.Value) bool {
+			return !slices.ContainsFunc(t.key, func(i int) bool { return row[i] != values[i] })
+		})
+	} else if t.keys == nil {
+		t.keys = map[string]bool{}
+	}
+	if t.keys[key] = !deleted; !deleted {
 		t.rows = append(t.rows, values)
 	}
 }

@@ -97,6 +97,9 @@ func (in Input) build(p *model.Pipeline, q nexmark.Query, c nexmark.Config, dir 
 	}
 	t := &totals{sum: nexmark.Result{Query: q}, outputDir: dir}
 	events := in(p, c.Events)
+	if c.SQL {
+		return t, addSQLQuery(q, events, t)
+	}
 	switch q {
 	case nexmark.Q1:
 		q1(events, t)

@@ -1,0 +1,110 @@
+// Package icebergio writes Apache Iceberg tables. It appends a stream to a table, or mirrors a changing result by key
+// with equality delete files. See docs/connectors/iceberg.md.
+//
+// The package is a separate module, because github.com/apache/iceberg-go has hundreds of dependencies.
+//
+// Invariant: the catalog commit that adds a writer's output also records that output in the table's properties. A
+// repeated commit therefore adds nothing, even after compaction or the expiration of snapshots.
+package icebergio
+
+import (
+	"context"
+	"reflect"
+	"time"
+	"unsafe"
+
+	"github.com/apache/iceberg-go/catalog"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/transforms"
+)
+
+// WriteOptions select the table and configure the sink.
+type WriteOptions struct {
+	// Catalog is any catalog of iceberg-go, such as a REST or SQL catalog. The caller owns it.
+	Catalog catalog.Catalog
+	// Table is the table's namespace and name, separated by dots: "shop.orders". The sink creates both if necessary.
+	Table string
+	// Key lists the top-level columns that identify a row. If Key is set, a row replaces the earlier row with the same
+	// key, and a retraction deletes the key. Otherwise rows are appended.
+	Key []string
+	// PartitionBy lists the partition fields of a new table: "region", "year(at)", "month(at)", "day(at)", "hour(at)",
+	// "bucket(16, id)" or "truncate(4, name)". An existing table keeps its partition spec.
+	PartitionBy []string
+	// Properties are the properties of a new table, such as "write.parquet.compression-codec".
+	Properties map[string]string
+	// AddColumns adds an optional column for each field that an existing table lacks. Otherwise such a field is an error.
+	AddColumns bool
+	// CommitInterval is the time for which the rows of successive checkpoints are collected into one snapshot. They
+	// are added earlier if they exceed 256 MiB, and when the job ends or stops. 0 means a snapshot for each checkpoint.
+	CommitInterval time.Duration
+}
+
+// Write writes the rows to an Iceberg table; see [Sink].
+func Write[T any](c model.PCollection[T], opts WriteOptions, transformOpts ...model.Option) {
+	transforms.Write(c, Sink[T](opts), transformOpts...)
+}
+
+// Sink returns a sink that writes each row exactly once to an Iceberg table. T is a struct with a field for each
+// column. The tag iceberg:"name,option" names a column, and iceberg:"-" omits a field. The options are:
+//
+//   - id=N: the field ID of the column in an existing table, which is then not matched by name
+//   - date: a date instead of a timestamptz
+//   - scale=N: a decimal(18, N) whose unscaled value is the int64
+//   - uuid: a uuid instead of a fixed[16]
+//
+// Pointers, slices and maps are optional columns, and nil is NULL. A value that its column cannot represent fails
+// the job.
+func Sink[T any](opts WriteOptions) sink.Sink[T] {
+	row, err := rowTypeOf(reflect.TypeFor[T](), opts.Key)
+	if err != nil {
+		return &typedSink[T]{destination: &destination{opts: opts, err: err}}
+	}
+	return &typedSink[T]{
+		destination: newDestination(opts, row.schema),
+		appendRow:   func(dst []byte, v *T) ([]byte, error) { return row.encode(dst, unsafe.Pointer(v)) },
+		appendKey:   func(dst []byte, v *T) ([]byte, error) { return row.encodeKey(dst, unsafe.Pointer(v)) },
+	}
+}
+
+// A typedSink adapts a destination to an element type. Its functions append the encoding described in rows.go: of
+// all columns of the destination's schema, and of the key columns in the order of WriteOptions.Key.
+type typedSink[T any] struct {
+	*destination
+	appendRow, appendKey func(dst []byte, v *T) ([]byte, error)
+}
+
+func (s *typedSink[T]) AppendKey(dst []byte, v *T) []byte {
+	dst, _ = s.appendKey(dst, v) // Write reports the error
+	return dst
+}
+
+func (s *typedSink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], error) {
+	w, err := s.open(ctx, shard)
+	if err != nil {
+		return nil, s.wrap(err)
+	}
+	return &typedWriter[T]{writer: w, sink: s}, nil
+}
+
+type typedWriter[T any] struct {
+	*writer
+	sink     *typedSink[T]
+	key, row []byte
+}
+
+func (w *typedWriter[T]) Write(_ context.Context, v *T, m *model.Meta) (err error) {
+	w.row = w.row[:0]
+	keyed := len(w.sink.opts.Key) > 0
+	if keyed {
+		w.key, err = w.sink.appendKey(w.key[:0], v)
+	}
+	if err == nil && !(keyed && m.Pane.Retraction) {
+		w.row, err = w.sink.appendRow(w.row, v)
+	}
+	if err == nil {
+		err = w.write(w.key, w.row)
+	}
+	return w.sink.wrap(err)
+}

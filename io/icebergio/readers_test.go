@@ -1,0 +1,132 @@
+package icebergio_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/table"
+
+	"github.com/millrace/millrace/io/icebergio"
+)
+
+type part struct {
+	Name  string
+	Sizes []*int32
+}
+
+type everything struct {
+	ID     int64
+	Small  *int32
+	Name   *string
+	Price  *int64 `iceberg:",scale=2"`
+	At     *time.Time
+	Day    *time.Time `iceberg:",date"`
+	OK     *bool
+	Ratio  float32
+	Weight float64
+	Raw    []byte
+	Code   [2]byte
+	UUID   [16]byte `iceberg:",uuid"`
+	Main   *part
+	Parts  []part
+	Stock  map[string][]int64
+}
+
+// foreignTables writes tables, and returns their metadata files and the lines that the programs in testdata must print.
+func foreignTables(t *testing.T, withDeletes bool) (paths, want []string) {
+	add := func(o icebergio.WriteOptions, lines ...string) {
+		for _, line := range lines {
+			want = append(want, fmt.Sprintln(len(paths), line))
+		}
+		paths = append(paths, load(o).MetadataLocation())
+	}
+	recent, old := time.Date(2024, 2, 29, 23, 30, 0, 123456000, time.FixedZone("", -3600)), time.UnixMicro(-1).UTC()
+	rows := []everything{
+		{ID: 1},
+		{2, new(int32(7)), new("żółw/a b"), new(int64(1234)), &recent, &recent, new(true), 1.5, -2.25, []byte{0, 255}, [2]byte{1, 2}, [16]byte{15: 1},
+			&part{"m", []*int32{nil, new(int32(1))}}, []part{{"a", nil}, {"b", []*int32{}}}, map[string][]int64{"x": {1, 2}, "y": nil}},
+		{-3, new(int32(-7)), new(""), new(int64(-5)), &old, &old, new(false), -1.5, 0.5, []byte{}, [2]byte{255, 0}, [16]byte{15: 255},
+			&part{}, []part{}, map[string][]int64{}},
+	}
+	lines := []string{
+		"(1 null null null null null null 0.0 0.0 null x0000 00000000-0000-0000-0000-000000000000 null null null)",
+		"(2 7 'żółw/a b' 12.34 1709253000123456us 2024-02-29 true 1.5 -2.25 x00ff x0102 00000000-0000-0000-0000-000000000001 ('m' [null 1]) [('a' null) ('b' [])] {'x':[1 2] 'y':null})",
+		"(-3 -7 '' -0.05 -1us 1969-12-31 false -1.5 0.5 x xff00 00000000-0000-0000-0000-0000000000ff ('' null) [] {})",
+	}
+	for _, partitionBy := range [][]string{
+		nil,
+		{"Small", "Name", "Price", "At", "Day", "OK", "Raw", "Weight"},
+		{"day(At)", "month(Day)", "bucket(16, ID)", "truncate(2, Name)", "truncate(10, Price)", "Main.Name"},
+		{"hour(At)", "year(Day)", "bucket(16, Name)", "bucket(16, Price)", "bucket(16, UUID)", "truncate(5, Small)"},
+	} {
+		o := newOptions(t)
+		o.PartitionBy = partitionBy
+		start[everything](o).commit(rows...)
+		add(o, lines...)
+		if withDeletes {
+			o = newOptions(t)
+			o.PartitionBy, o.Key = partitionBy, []string{"UUID", "ID"}
+			p, moved := start[everything](o), rows[1]
+			moved.Name, moved.At = new("before"), &old
+			p.commit(moved, rows[0], everything{ID: 9})
+			p.retract(everything{ID: 9})
+			p.commit(rows[1:]...)
+			add(o, lines...)
+		}
+	}
+
+	// A table of another program, with other types, that gains a column and a partition field.
+	type payment struct {
+		Fee    int64 `iceberg:",scale=2"`
+		Total  int64 `iceberg:",scale=2"`
+		PaidAt time.Time
+	}
+	type noted struct {
+		Note string
+		payment
+	}
+	o := newOptions(t)
+	check(o.Catalog.CreateNamespace(ctx, tableID[:1], nil))
+	must(o.Catalog.CreateTable(ctx, tableID, iceberg.NewSchema(0,
+		iceberg.NestedField{ID: 1, Name: "paid_at", Type: iceberg.PrimitiveTypes.Timestamp},
+		iceberg.NestedField{ID: 2, Name: "total", Type: iceberg.DecimalTypeOf(38, 2)},
+		iceberg.NestedField{ID: 3, Name: "fee", Type: iceberg.DecimalTypeOf(5, 2)})))
+	start[payment](o).commit(payment{-1, -123456789012345, old}, payment{99999, 1, old})
+	alter(o, func(tx *table.Transaction) error { return tx.UpdateSpec(true).AddIdentity("total").Commit() })
+	o.AddColumns, o.CommitInterval = true, time.Nanosecond
+	start[noted](o).commit(noted{"n", payment{2, -3, recent}})
+	add(o, "(-1us -1234567890123.45 -0.01 null)", "(-1us 0.01 999.99 null)", "(1709253000123456us -0.03 0.02 'n')")
+	return paths, want
+}
+
+func testReader(t *testing.T, variable string, withDeletes bool, command ...string) {
+	paths, want := foreignTables(t, withDeletes)
+	if os.Getenv(variable) == "" {
+		t.Skipf("enable with: .ci/soak iceberg (sets %s)", variable)
+	}
+	var log strings.Builder
+	cmd := exec.Command(command[0], append(command[1:], paths...)...)
+	cmd.Stderr = &log
+	out, err := cmd.Output()
+	slices.Sort(want)
+	if got := slices.Sorted(strings.Lines(string(out))); err != nil || !slices.Equal(got, want) {
+		t.Errorf("%v\n%s\ngot:\n%s\nwant:\n%s", err, &log, strings.Join(got, ""), strings.Join(want, ""))
+	}
+}
+
+func TestJavaReadsTheTables(t *testing.T) {
+	const variable = "MILLRACE_ICEBERG_JARS"
+	testReader(t, variable, true, "java", "-cp", filepath.Join(os.Getenv(variable), "*"), "testdata/Read.java")
+}
+
+func TestPyIcebergReadsAppendedTables(t *testing.T) {
+	const variable = "MILLRACE_ICEBERG_PYTHON"
+	testReader(t, variable, false, os.Getenv(variable), "testdata/read.py")
+}

@@ -1,0 +1,263 @@
+package icebergio
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"unicode/utf8"
+
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/apache/iceberg-go"
+	"github.com/parquet-go/parquet-go"
+)
+
+// Rows are passed, spilled and staged as bytes. Staged rows outlive a process, so the encoding must not change.
+//
+// A row is its values in schema order. A value is the byte null, or the byte present followed by:
+//   - for a string, binary, fixed or uuid: a uvarint length and the bytes;
+//   - for a float or double: the eight bytes of a float64;
+//   - for other primitives: an int64 (0 or 1, days, microseconds, or an unscaled decimal);
+//   - for a list or map: an int64 count, and the elements or the alternating keys and values;
+//   - for a struct: its values.
+const null, present byte = 0, 1
+
+func appendNumber(dst []byte, n int64) []byte {
+	return binary.LittleEndian.AppendUint64(append(dst, present), uint64(n))
+}
+
+func appendFloat(dst []byte, f float64) []byte { return appendNumber(dst, int64(math.Float64bits(f))) }
+
+func appendText[S string | []byte](dst []byte, s S) []byte {
+	return appendSized(append(dst, present), s)
+}
+
+func appendSized[S string | []byte](dst []byte, s S) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
+}
+
+func cutSized(b []byte) (value, rest []byte) {
+	length, n := binary.Uvarint(b)
+	return b[n:][:length], b[n:][length:]
+}
+
+// A shredder splits encoded rows into the values of Parquet columns. The values refer to the rows' bytes.
+type shredder struct {
+	schema *parquet.Schema
+	leaves []*leaf
+	fields []shredFunc
+	err    error // an invalid value in the current row
+}
+
+// A leaf is a primitive column.
+type leaf struct {
+	iceberg.NestedField
+	parquetType parquet.Type
+	repeated    bool
+	values      []parquet.Value
+}
+
+// A shredFunc consumes one value, whose repetition level is rep, and returns the remaining bytes.
+type shredFunc func(b []byte, rep int) []byte
+
+func newShredder(fields []iceberg.NestedField) *shredder {
+	s := &shredder{}
+	var root parquet.Node
+	root, s.fields = s.group(fields, "", 0, 0)
+	s.schema = parquet.NewSchema("table", root)
+	return s
+}
+
+func (s *shredder) add(row []byte) error {
+	s.err = nil
+	for _, shred := range s.fields {
+		row = shred(row, 0)
+	}
+	return s.err
+}
+
+func (s *shredder) reset() {
+	for _, l := range s.leaves {
+		l.values = l.values[:0]
+	}
+}
+
+// An orderedGroup preserves field order, unlike parquet.Group, which sorts by name.
+type orderedGroup struct {
+	parquet.Group
+	fields []parquet.Field
+}
+
+func (g orderedGroup) Fields() []parquet.Field { return g.fields }
+
+func (s *shredder) group(fields []iceberg.NestedField, prefix string, depth, def int) (parquet.Node, []shredFunc) {
+	g, funcs := orderedGroup{Group: parquet.Group{}}, make([]shredFunc, len(fields))
+	for i, f := range fields {
+		g.Group[f.Name], funcs[i] = s.field(f, prefix+f.Name, depth, def)
+		g.fields = append(g.fields, parquet.Group{f.Name: g.Group[f.Name]}.Fields()...)
+	}
+	return g, funcs
+}
+
+// field adds the leaves of f, whose parent has the repetition level depth and the definition level parentDef.
+func (s *shredder) field(f iceberg.NestedField, path string, depth, parentDef int) (node parquet.Node, _ shredFunc) {
+	def, first, end := parentDef, len(s.leaves), 0
+	if !f.Required {
+		def++
+	}
+	absent := func(rep, def int) {
+		for i := first; i < end; i++ {
+			s.leaves[i].values = append(s.leaves[i].values, parquet.Value{}.Level(rep, def, i))
+		}
+	}
+	repeat := func(parts ...shredFunc) shredFunc {
+		return func(b []byte, rep int) []byte {
+			n := binary.LittleEndian.Uint64(b)
+			if b = b[8:]; n == 0 {
+				absent(rep, def)
+			}
+			for ; n > 0; n, rep = n-1, depth+1 {
+				for _, part := range parts {
+					b = part(b, rep)
+				}
+			}
+			return b
+		}
+	}
+	var shred shredFunc
+	switch t := f.Type.(type) {
+	case *iceberg.StructType:
+		var parts []shredFunc
+		node, parts = s.group(t.FieldList, path+".", depth, def)
+		shred = func(b []byte, rep int) []byte {
+			for _, part := range parts {
+				b = part(b, rep)
+			}
+			return b
+		}
+	case *iceberg.ListType:
+		elem, shredElem := s.field(t.ElementField(), path+".element", depth+1, def+1)
+		node, shred = parquet.List(elem), repeat(shredElem)
+	case *iceberg.MapType:
+		key, shredKey := s.field(t.KeyField(), path+".key", depth+1, def+1)
+		value, shredValue := s.field(t.ValueField(), path+".value", depth+1, def+1)
+		node, shred = parquet.Map(key, value), repeat(shredKey, shredValue)
+	default:
+		node = primitiveNode(t)
+		l := &leaf{NestedField: f, parquetType: node.Type(), repeated: depth > 0}
+		s.leaves, shred = append(s.leaves, l), s.primitive(l, path, def, first)
+	}
+	if end = len(s.leaves); !f.Required {
+		node = parquet.Optional(node)
+	}
+	return parquet.FieldID(node, f.ID), func(b []byte, rep int) []byte {
+		if b[0] == present {
+			return shred(b[1:], rep)
+		}
+		if f.Required {
+			s.err = fmt.Errorf("the required column %s is NULL; set a value, or make the column optional", path)
+		}
+		absent(rep, parentDef)
+		return b[1:]
+	}
+}
+
+// primitiveNode follows appendix A of the Iceberg specification.
+func primitiveNode(t iceberg.Type) parquet.Node {
+	switch t := t.(type) {
+	case iceberg.BooleanType:
+		return parquet.Leaf(parquet.BooleanType)
+	case iceberg.Int32Type:
+		return parquet.Leaf(parquet.Int32Type)
+	case iceberg.Int64Type:
+		return parquet.Leaf(parquet.Int64Type)
+	case iceberg.Float32Type:
+		return parquet.Leaf(parquet.FloatType)
+	case iceberg.Float64Type:
+		return parquet.Leaf(parquet.DoubleType)
+	case iceberg.DateType:
+		return parquet.Date()
+	case iceberg.TimestampType:
+		return parquet.TimestampAdjusted(parquet.Microsecond, false)
+	case iceberg.TimestampTzType:
+		return parquet.Timestamp(parquet.Microsecond)
+	case iceberg.StringType:
+		return parquet.Encoded(parquet.String(), &parquet.RLEDictionary)
+	case iceberg.BinaryType:
+		return parquet.Encoded(parquet.Leaf(parquet.ByteArrayType), &parquet.Plain)
+	case iceberg.UUIDType:
+		return parquet.UUID()
+	case iceberg.FixedType:
+		return parquet.Leaf(parquet.FixedLenByteArrayType(t.Len()))
+	case iceberg.DecimalType:
+		physical := parquet.Int64Type
+		if p := t.Precision(); p <= 9 {
+			physical = parquet.Int32Type
+		} else if p > 18 { // the fewest bytes that hold the digits and a sign
+			physical = parquet.FixedLenByteArrayType(int(math.Ceil((float64(p)*math.Log2(10) + 1) / 8)))
+		}
+		return parquet.Decimal(t.Scale(), t.Precision(), physical)
+	}
+	panic(fmt.Sprintf("icebergio: no Parquet type for %v", t)) // the binder accepts only the types above
+}
+
+func (s *shredder) primitive(l *leaf, path string, def, column int) shredFunc {
+	kind, length := l.parquetType.Kind(), l.parquetType.Length()
+	_, isString := l.Type.(iceberg.StringType)
+	decimal, isDecimal := l.Type.(iceberg.DecimalType)
+	if kind == parquet.ByteArray || kind == parquet.FixedLenByteArray && !isDecimal {
+		return func(b []byte, rep int) []byte {
+			text, rest := cutSized(b)
+			v := parquet.ByteArrayValue(text)
+			if kind == parquet.FixedLenByteArray {
+				v = parquet.FixedLenByteArrayValue(text)
+			} else if isString && !utf8.Valid(text) {
+				s.err = fmt.Errorf("the column %s is %.40q, which is not UTF-8; convert it, or use a binary column", path, text)
+			}
+			l.values = append(l.values, v.Level(rep, def, column))
+			return rest
+		}
+	}
+	var limit int64
+	if isDecimal && decimal.Precision() <= 18 {
+		limit = int64(math.Pow10(decimal.Precision()))
+	}
+	var wide []byte // storage for the values of a wide decimal
+	return func(b []byte, rep int) []byte {
+		n := int64(binary.LittleEndian.Uint64(b))
+		if limit > 0 && (n >= limit || n <= -limit) {
+			s.err = fmt.Errorf("the column %s has the unscaled value %d, which exceeds %v; increase the column's precision", path, n, l.Type)
+		}
+		var v parquet.Value
+		switch kind {
+		case parquet.Int64:
+			v = parquet.Int64Value(n)
+		case parquet.Int32:
+			v = parquet.Int32Value(int32(n))
+		case parquet.Double:
+			v = parquet.DoubleValue(math.Float64frombits(uint64(n)))
+		case parquet.Float:
+			v = parquet.FloatValue(float32(math.Float64frombits(uint64(n))))
+		case parquet.Boolean:
+			v = parquet.BooleanValue(n != 0)
+		default:
+			if len(l.values) == 0 {
+				wide = wide[:0]
+			}
+			wide = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(wide, uint64(n>>63)), uint64(n))
+			v = parquet.FixedLenByteArrayValue(wide[len(wide)-length:])
+		}
+		l.values = append(l.values, v.Level(rep, def, column))
+		return b[8:]
+	}
+}
+
+// literal converts a non-null value of the column.
+func (l *leaf) literal(v parquet.Value) (iceberg.Literal, error) {
+	if t, ok := l.Type.(iceberg.DecimalType); ok && v.Kind() == parquet.Int32 {
+		return iceberg.DecimalLiteral{Val: decimal128.FromI64(int64(v.Int32())), Scale: t.Scale()}, nil
+	} else if ok && v.Kind() == parquet.Int64 {
+		return iceberg.DecimalLiteral{Val: decimal128.FromI64(v.Int64()), Scale: t.Scale()}, nil
+	}
+	// For other values, Parquet's plain encoding equals Iceberg's single-value serialization.
+	return iceberg.LiteralFromBytes(l.Type, v.AppendBytes([]byte{}))
+}

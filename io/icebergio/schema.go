@@ -1,0 +1,244 @@
+package icebergio
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/catalog"
+	"github.com/apache/iceberg-go/table"
+)
+
+// sameName compares column names without regard to case and underscores.
+func sameName(a, b string) bool {
+	return strings.EqualFold(strings.ReplaceAll(a, "_", ""), strings.ReplaceAll(b, "_", ""))
+}
+
+// indexOfField returns the index of the named field, or -1. It prefers an exact match.
+func indexOfField(fields []iceberg.NestedField, name string) int {
+	if i := slices.IndexFunc(fields, func(f iceberg.NestedField) bool { return f.Name == name }); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(fields, func(f iceberg.NestedField) bool { return sameName(f.Name, name) })
+}
+
+var partitionSyntax = regexp.MustCompile(`^(\w+)\(\s*(?:(\d+)\s*,\s*)?(.+?)\s*\)$`)
+
+// planTable sets the schema and partition spec of a new table.
+func (d *destination) planTable() (err error) {
+	lastID := 0
+	fields := numbered(d.row, &lastID).(*iceberg.StructType).FieldList
+	var keyIDs []int
+	for _, name := range d.opts.Key {
+		i := indexOfField(fields, name)
+		if i < 0 || slices.Contains(d.key, i) {
+			return fmt.Errorf("the Key column %q is repeated or is not a column of the rows; list top-level columns, once each", name)
+		}
+		f := fields[i]
+		if _, nested := f.Type.(iceberg.NestedType); nested || !f.Required || isFloat(f.Type) {
+			return fmt.Errorf("the Key column %q is optional, nested or a floating-point number, which Iceberg forbids; use other columns", name)
+		}
+		d.key, keyIDs = append(d.key, i), append(keyIDs, f.ID)
+	}
+	d.newSchema = iceberg.NewSchemaWithIdentifiers(0, keyIDs, fields...)
+	var parts []iceberg.PartitionOption
+	for _, text := range d.opts.PartitionBy {
+		column, function, suffix := text, "identity", ""
+		if m := partitionSyntax.FindStringSubmatch(text); m != nil {
+			if column, function, suffix = m[3], m[1], "_"+m[1]; m[2] != "" {
+				function += "[" + m[2] + "]"
+			}
+		}
+		source, found := d.newSchema.FindFieldByName(column)
+		if i := indexOfField(fields, column); i >= 0 {
+			source, found, column = fields[i], true, fields[i].Name
+		}
+		transform, err := iceberg.ParseTransform(function)
+		if _, unknown := transform.(iceberg.UnknownTransform); err != nil || unknown || !found || !transform.CanTransform(source.Type) {
+			return fmt.Errorf(`invalid PartitionBy field %q; name a primitive column, or a transform that fits its type, such as "day(at)" or "bucket(16, id)"`, text)
+		}
+		parts = append(parts, iceberg.AddPartitionFieldBySourceID(source.ID, column+suffix, transform, d.newSchema, nil))
+	}
+	d.newSpec, err = iceberg.NewPartitionSpecOpts(parts...)
+	return err
+}
+
+func isFloat(t iceberg.Type) bool {
+	return t.Equals(iceberg.PrimitiveTypes.Float32) || t.Equals(iceberg.PrimitiveTypes.Float64)
+}
+
+// numbered returns a copy of t with distinct field IDs after *last.
+func numbered(t iceberg.Type, last *int) iceberg.Type {
+	next := func() int { *last++; return *last }
+	switch t := t.(type) {
+	case *iceberg.StructType:
+		fields := slices.Clone(t.FieldList)
+		for i := range fields {
+			fields[i].ID = next()
+		}
+		for i := range fields {
+			fields[i].Type = numbered(fields[i].Type, last)
+		}
+		return &iceberg.StructType{FieldList: fields}
+	case *iceberg.ListType:
+		return &iceberg.ListType{ElementID: next(), Element: numbered(t.Element, last), ElementRequired: t.ElementRequired}
+	case *iceberg.MapType:
+		return &iceberg.MapType{KeyID: next(), ValueID: next(), KeyType: numbered(t.KeyType, last), ValueType: numbered(t.ValueType, last), ValueRequired: t.ValueRequired}
+	}
+	return t
+}
+
+// ensureTable creates the table or adds columns if necessary. It returns the table and the schema of its new files:
+// the columns of the rows in their order, with the table's field IDs and types.
+func (d *destination) ensureTable(ctx context.Context) (*table.Table, *iceberg.Schema, error) {
+	t, err := d.load(ctx)
+	if isMissing(err) {
+		t, err = d.create(ctx)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	tx := t.NewTransaction()
+	b := binder{history: t.Metadata().Schemas(), update: tx.UpdateSchema(true, false)}
+	fields, err := b.bindFields(d.row.FieldList, t.Schema().Fields(), nil)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case len(b.missing) > 0 && !d.opts.AddColumns:
+		return nil, nil, fmt.Errorf("the table has no column for %s; set WriteOptions.AddColumns, or name a column in the field's tag", strings.Join(b.missing, ", "))
+	case len(b.missing) > 0:
+		if err = b.update.Commit(); err == nil {
+			_, err = tx.Commit(ctx)
+		}
+		if err != nil {
+			return nil, nil, fmt.Errorf("adding columns: %w", err)
+		}
+		return d.ensureTable(ctx)
+	}
+	var keyIDs []int
+	for _, i := range d.key {
+		keyIDs = append(keyIDs, fields[i].ID)
+	}
+	if len(keyIDs) > 0 && t.Metadata().Version() < 2 {
+		return nil, nil, errors.New("WriteOptions.Key needs delete files, which format version 1 lacks; set the table's format-version to 2")
+	}
+	if ids := slices.Sorted(slices.Values(t.Schema().IdentifierFieldIDs)); len(keyIDs) > 0 && len(ids) > 0 && !slices.Equal(ids, slices.Sorted(slices.Values(keyIDs))) {
+		return nil, nil, fmt.Errorf("WriteOptions.Key has the field IDs %v, but the table's identifier fields are %v; use those columns as the key", keyIDs, ids)
+	}
+	return t, iceberg.NewSchemaWithIdentifiers(0, keyIDs, fields...), nil
+}
+
+func isMissing(err error) bool {
+	return errors.Is(err, catalog.ErrNoSuchTable) || errors.Is(err, catalog.ErrNoSuchNamespace)
+}
+
+func (d *destination) create(ctx context.Context) (*table.Table, error) {
+	cat, namespace := d.opts.Catalog, d.id[:len(d.id)-1]
+	if exists, err := cat.CheckNamespaceExists(ctx, namespace); err == nil && !exists {
+		if err := cat.CreateNamespace(ctx, namespace, nil); err != nil {
+			return nil, transientError{fmt.Errorf("creating the namespace: %w", err)}
+		}
+	}
+	properties := iceberg.Properties{"format-version": "2", "write.metadata.delete-after-commit.enabled": "true"}
+	maps.Copy(properties, d.opts.Properties)
+	if _, err := cat.CreateTable(ctx, d.id, d.newSchema, catalog.WithPartitionSpec(&d.newSpec), catalog.WithProperties(properties)); err != nil {
+		return nil, transientError{fmt.Errorf("creating the table: %w", err)} // another process may have been first
+	}
+	return d.load(ctx)
+}
+
+// A binder matches the columns of the rows to those of a table.
+type binder struct {
+	history []*iceberg.Schema
+	update  *table.UpdateSchema // adds the missing columns, if it is committed
+	missing []string
+}
+
+// find returns the index of the column for f, or -1. A renamed column keeps its field ID, so its former names match.
+func (b *binder) find(f iceberg.NestedField, columns []iceberg.NestedField) int {
+	if f.ID > 0 {
+		return slices.IndexFunc(columns, func(c iceberg.NestedField) bool { return c.ID == f.ID })
+	}
+	if i := indexOfField(columns, f.Name); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(columns, func(c iceberg.NestedField) bool {
+		return slices.ContainsFunc(b.history, func(s *iceberg.Schema) bool {
+			former, ok := s.FindFieldByID(c.ID)
+			return ok && sameName(former.Name, f.Name)
+		})
+	})
+}
+
+func (b *binder) bindFields(fields, columns []iceberg.NestedField, parent []string) ([]iceberg.NestedField, error) {
+	bound, boundTo := make([]iceberg.NestedField, len(fields)), make([]string, len(columns))
+	path := func(name string) []string { return append(slices.Clip(parent), name) }
+	for n, f := range fields {
+		name := strings.Join(path(f.Name), ".")
+		switch i := b.find(f, columns); {
+		case i < 0 && f.ID > 0:
+			return nil, fmt.Errorf("the table has no column with the field ID %d for %s; correct or remove the tag option id", f.ID, name)
+		case i < 0:
+			b.missing = append(b.missing, name)
+			b.update.AddColumn(path(f.Name), numbered(f.Type, new(int)), "", false, nil)
+		case boundTo[i] != "":
+			return nil, fmt.Errorf("%s and %s both match the column %s; remove or rename one of the fields", boundTo[i], name, columns[i].Name)
+		default:
+			t, err := b.bindType(f.Type, columns[i].Type, path(columns[i].Name))
+			if err != nil {
+				return nil, err
+			}
+			boundTo[i], bound[n] = name, iceberg.NestedField{ID: columns[i].ID, Name: columns[i].Name, Required: columns[i].Required, Type: t}
+		}
+	}
+	for i, c := range columns {
+		if boundTo[i] == "" && (c.Required || c.WriteDefault != nil || c.InitialDefault != nil) {
+			return nil, fmt.Errorf("the column %s is required or has a default, but the rows have no field for it; add one", strings.Join(path(c.Name), "."))
+		}
+	}
+	return bound, nil
+}
+
+func (b *binder) bindType(field, column iceberg.Type, path []string) (_ iceberg.Type, err error) {
+	path = slices.Clip(path)
+	fits := field.Equals(column)
+	switch c := column.(type) {
+	case *iceberg.StructType:
+		if f, ok := field.(*iceberg.StructType); ok {
+			fields, err := b.bindFields(f.FieldList, c.FieldList, path)
+			return &iceberg.StructType{FieldList: fields}, err
+		}
+	case *iceberg.ListType:
+		if f, ok := field.(*iceberg.ListType); ok {
+			list := *c
+			list.Element, err = b.bindType(f.Element, c.Element, append(path, "element"))
+			return &list, err
+		}
+	case *iceberg.MapType:
+		if f, ok := field.(*iceberg.MapType); ok {
+			m := *c
+			if m.KeyType, err = b.bindType(f.KeyType, c.KeyType, append(path, "key")); err == nil {
+				m.ValueType, err = b.bindType(f.ValueType, c.ValueType, append(path, "value"))
+			}
+			return &m, err
+		}
+	case iceberg.DecimalType: // the shredder checks the precision of each value
+		f, ok := field.(iceberg.DecimalType)
+		fits = ok && f.Scale() == c.Scale()
+	case iceberg.Int64Type:
+		fits = fits || field.Equals(iceberg.PrimitiveTypes.Int32)
+	case iceberg.Float64Type:
+		fits = isFloat(field)
+	case iceberg.TimestampType:
+		fits = fits || field.Equals(iceberg.PrimitiveTypes.TimestampTz)
+	}
+	if !fits {
+		return nil, fmt.Errorf("the column %s has the type %v, but its field maps to %v; change the field's type or tag", strings.Join(path, "."), column, field)
+	}
+	return column, nil
+}

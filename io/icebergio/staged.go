@@ -1,0 +1,196 @@
+package icebergio
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"slices"
+
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/table"
+)
+
+const (
+	segmentBytes   = 4 << 20
+	mergeBytes     = 64 << 20  // keyed rows that are merged in memory for one snapshot
+	maxStagedBytes = 256 << 20 // limits the duration of a commit
+)
+
+// A segment is a file of encoded rows in the table's data directory, which a commit converts to Parquet. It holds a
+// segmentHeader and then pairs of a key and a row, each with a length prefix.
+type segment struct {
+	Path     string `json:"path"`
+	Bytes    int    `json:"bytes"`
+	Checksum uint32 `json:"crc32"`
+}
+
+// A segmentHeader makes a segment readable by a later version of the program, whose row type may differ.
+type segmentHeader struct {
+	Schema *iceberg.Schema `json:"schema"`
+	Key    []int           `json:"key"` // field IDs, in the order of the encoded key
+}
+
+func (w *writer) endSegment() error {
+	if len(w.records) == 0 {
+		return nil
+	}
+	path, out, err := w.files.create(".staged")
+	if err != nil {
+		return err
+	}
+	content := append(appendSized(nil, w.header), w.records...)
+	w.segments, w.records = append(w.segments, segment{path, len(content), crc32.ChecksumIEEE(content)}), w.records[:0]
+	_, err = out.Write(content)
+	return errors.Join(err, closeDurably(out))
+}
+
+func (s store) readSegment(seg segment) (header, records []byte, err error) {
+	in, err := s.Open(seg.Path)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer in.Close()
+	content := make([]byte, seg.Bytes)
+	if _, err = io.ReadFull(in, content); err != nil || crc32.ChecksumIEEE(content) != seg.Checksum {
+		return nil, nil, cmp.Or(err, errors.New("checksum mismatch"))
+	}
+	header, records = cutSized(content)
+	return header, records, nil
+}
+
+// A delta is the content of one snapshot. Its equality deletes apply only to the rows of earlier snapshots.
+type delta struct {
+	rows, deletes []dataFile
+	key           []int
+}
+
+// convert returns the snapshots that apply the outputs in order.
+func convert(ctx context.Context, t *table.Table, outputs []output) (deltas []delta, err error) {
+	s, err := storeOf(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	var appended delta
+	var m *merger
+	defer func() {
+		if m != nil {
+			m.rows.discard()
+		}
+	}()
+	finish := func() error {
+		if m == nil {
+			return nil
+		}
+		d, err := m.finish(t)
+		deltas = append(deltas, d)
+		return err
+	}
+	for _, out := range outputs {
+		appended.rows = append(appended.rows, out.Files...)
+		for _, seg := range out.Segments {
+			header, records, err := s.readSegment(seg)
+			if err != nil { // transient, because another process may have just published and removed the segment
+				return nil, transientError{fmt.Errorf("reading the staged rows in %s: %w; %s", seg.Path, err, lostRemedy(out))}
+			}
+			if m == nil || !bytes.Equal(header, m.header) || m.size >= mergeBytes {
+				if err = finish(); err == nil {
+					m, err = newMerger(s, t, header)
+				}
+			}
+			if err == nil {
+				err = m.add(records)
+			}
+			if err = cmp.Or(err, ctx.Err()); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if err = finish(); len(appended.rows) > 0 {
+		deltas = append(deltas, appended)
+	}
+	return deltas, err
+}
+
+// A merger converts consecutive segments with the same header into one delta.
+type merger struct {
+	segmentHeader
+	header  []byte
+	rows    *fileSet
+	changes [][2][]byte    // the key and the last row of each changed key
+	indexes map[string]int // in changes
+	size    int            // of the segments that changes refers to
+}
+
+func newMerger(s store, t *table.Table, header []byte) (*merger, error) {
+	m := &merger{header: header, indexes: map[string]int{}}
+	err := json.Unmarshal(header, &m.segmentHeader)
+	if err == nil {
+		m.rows, err = newFileSet(s, t, t.Spec(), m.Schema.Fields())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
+func (m *merger) add(records []byte) (err error) {
+	if len(m.Key) > 0 {
+		m.size += len(records)
+	}
+	for key, row := []byte(nil), []byte(nil); len(records) > 0 && err == nil; {
+		key, records = cutSized(records)
+		row, records = cutSized(records)
+		if len(m.Key) == 0 {
+			err = m.rows.add(row)
+		} else if i, ok := m.indexes[string(key)]; ok {
+			m.changes[i][1] = row
+		} else {
+			m.indexes[string(key)], m.changes = len(m.changes), append(m.changes, [2][]byte{key, row})
+		}
+	}
+	return err
+}
+
+func (m *merger) finish(t *table.Table) (d delta, err error) {
+	if d.key = m.Key; len(m.Key) > 0 {
+		fields := make([]iceberg.NestedField, len(m.Key))
+		for i, id := range m.Key {
+			fields[i], _ = m.Schema.FindFieldByID(id)
+		}
+		spec, _ := globalSpec(t)
+		deletes, err := newFileSet(m.rows.store, t, spec, fields)
+		if err != nil {
+			return d, err
+		}
+		defer deletes.discard()
+		for _, c := range m.changes {
+			if err = deletes.add(c[0]); err == nil && len(c[1]) > 0 {
+				err = m.rows.add(c[1])
+			}
+			if err != nil {
+				return d, err
+			}
+		}
+		if d.deletes, err = deletes.finish(); err != nil {
+			return d, err
+		}
+	}
+	d.rows, err = m.rows.finish()
+	return d, err
+}
+
+// globalSpec returns the table's unpartitioned spec, or else a new one to add. Delete files with such a spec apply to
+// all partitions, so a row may move to another partition, and the table's spec may change.
+func globalSpec(t *table.Table) (_ iceberg.PartitionSpec, exists bool) {
+	specs := t.Metadata().PartitionSpecs()
+	if i := slices.IndexFunc(specs, func(s iceberg.PartitionSpec) bool { return s.NumFields() == 0 }); i >= 0 {
+		return specs[i], true
+	}
+	last := slices.MaxFunc(specs, func(a, b iceberg.PartitionSpec) int { return a.ID() - b.ID() })
+	return iceberg.NewPartitionSpecID(last.ID() + 1), false
+}

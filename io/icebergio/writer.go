@@ -1,0 +1,183 @@
+package icebergio
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/table"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
+)
+
+// A destination is the part of the sink that does not depend on the element type. It takes encoded rows (rows.go).
+type destination struct {
+	opts      WriteOptions
+	err       error // a construction error
+	id        table.Identifier
+	row       *iceberg.StructType // the columns of the rows; a field ID is 0 unless it selects the table's column
+	key       []int               // indexes in row
+	newSchema *iceberg.Schema
+	newSpec   iceberg.PartitionSpec
+
+	mu          sync.Mutex // guards the fields below, and serializes changes to the table
+	openWriters int
+	series      map[shardID]*series
+	attempted   map[string]uint64 // by series, the highest number passed to Commit
+	watermarks  map[int]model.Timestamp
+	shardCount  int // of the shards in watermarks
+}
+
+type shardID struct {
+	owner string
+	index int
+}
+
+// A series numbers the outputs of one shard in one process. Its ID is random, so the outputs of different jobs, or of
+// attempts restored from the same savepoint, are never mistaken for each other.
+type series struct {
+	id   string
+	last atomic.Uint64
+}
+
+func newDestination(opts WriteOptions, row *iceberg.StructType) *destination {
+	d := &destination{opts: opts, id: strings.Split(opts.Table, "."), row: row, series: map[shardID]*series{}, attempted: map[string]uint64{}}
+	switch {
+	case opts.Catalog == nil:
+		d.err = errors.New("WriteOptions.Catalog is nil; open a catalog with a package of iceberg-go, such as catalog/rest")
+	case len(d.id) < 2 || slices.Contains(d.id, ""):
+		d.err = errors.New(`WriteOptions.Table needs a namespace and a name, such as "shop.orders"`)
+	case opts.CommitInterval < 0:
+		d.err = fmt.Errorf("WriteOptions.CommitInterval is %v; it must be positive, or 0 for a snapshot per checkpoint", opts.CommitInterval)
+	default:
+		d.err = d.planTable()
+	}
+	return d
+}
+
+func (d *destination) Validate() error  { return d.wrap(d.err) }
+func (d *destination) Describe() string { return "Iceberg table " + d.opts.Table }
+func (d *destination) String() string   { return d.Describe() }
+
+func (d *destination) Changelog() (sink.Changelog, string) {
+	if len(d.opts.Key) > 0 {
+		return sink.Upserts, ""
+	}
+	return sink.Appends, "WriteOptions.Key"
+}
+
+func (d *destination) wrap(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("icebergio: table %q: %w", d.opts.Table, err)
+}
+
+// A writer writes one shard. If rows must be merged with those of other shards or checkpoints, by key or for the
+// commit interval, it writes them to segments (staged.go). Otherwise it writes the table's Parquet files.
+type writer struct {
+	*destination
+	table     *table.Table
+	series    *series
+	files     *fileSet
+	header    []byte // of each segment; nil if the writer writes Parquet files
+	records   []byte
+	segments  []segment
+	watermark *model.Timestamp
+	closed    bool
+}
+
+func (d *destination) open(ctx context.Context, shard sink.Shard) (*writer, error) {
+	if d.err != nil {
+		return nil, d.err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	w := &writer{destination: d}
+	var schema *iceberg.Schema
+	if err := retry(ctx, func() (err error) { w.table, schema, err = d.ensureTable(ctx); return err }); err != nil {
+		return nil, err
+	}
+	s, err := storeOf(ctx, w.table)
+	if err == nil {
+		w.files, err = newFileSet(s, w.table, w.table.Spec(), schema.Fields())
+	}
+	if err == nil && (len(d.key) > 0 || d.opts.CommitInterval > 0) {
+		w.header, err = json.Marshal(segmentHeader{schema, schema.IdentifierFieldIDs})
+	}
+	if err != nil {
+		return nil, err
+	}
+	id := shardID{shard.Owner, shard.Index}
+	if w.series = d.series[id]; w.series == nil || shard.Owner == "" {
+		w.series = &series{id: rand.Text()}
+		d.series[id] = w.series
+	}
+	d.openWriters++
+	return w, nil
+}
+
+// write adds a row, or deletes the key if the row is empty. The key is empty if the sink appends.
+func (w *writer) write(key, row []byte) error {
+	if w.header == nil {
+		return w.files.add(row)
+	}
+	if len(row) > 0 { // An invalid row must fail now, because it would fail every commit after its checkpoint.
+		if _, err := w.files.partitionOf(row); err != nil {
+			return err
+		}
+	}
+	if w.records = appendSized(appendSized(w.records, key), row); len(w.records) < segmentBytes {
+		return nil
+	}
+	return w.endSegment()
+}
+
+// SetWatermark receives the watermark of the writer's input before a Prepare.
+func (w *writer) SetWatermark(t model.Timestamp) { w.watermark = &t }
+
+func (w *writer) Prepare(context.Context) (_ []byte, err error) {
+	out := output{Format: outputFormat, Table: w.table.Metadata().TableUUID().String(), Series: w.series.id, Time: time.Now().UnixMilli(), Watermark: w.watermark, Keyed: len(w.key) > 0}
+	if err = w.endSegment(); err == nil {
+		out.Files, err = w.files.finish()
+	}
+	if err != nil {
+		return nil, w.wrap(err)
+	}
+	out.Segments, w.segments = w.segments, nil
+	// An empty output still causes a Commit, which advances the watermark and publishes staged rows that are due.
+	if len(out.paths()) == 0 && w.opts.CommitInterval == 0 && w.watermark == nil {
+		return nil, nil
+	}
+	out.Number = w.series.last.Add(1)
+	return json.Marshal(out)
+}
+
+// Close publishes the staged rows if no other writer is open, because no further Commit may follow.
+func (w *writer) Close() error {
+	w.files.discard()
+	for _, s := range w.segments {
+		_ = w.files.Remove(s.Path)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed {
+		return nil
+	}
+	w.closed = true
+	if w.openWriters--; w.openWriters > 0 || w.opts.CommitInterval == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	defer cancel()
+	return w.wrap(w.commit(ctx, nil, w.summary(w.watermarks)))
+}

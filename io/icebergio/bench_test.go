@@ -61,6 +61,7 @@ func TestMemoryIsFlatWithAThousandPartitions(t *testing.T) {
 	peak := func(rows int64) (mib float64) {
 		o := newOptions(t)
 		o.PartitionBy = []string{"Store"}
+		o.Properties = map[string]string{"write.parquet.compression-codec": "uncompressed"}
 		writeSales(start[sale](o), rows, func(i int64) {
 			if i%50_000 == 0 {
 				var stats runtime.MemStats

@@ -319,7 +319,11 @@ func publish(ctx context.Context, t *table.Table, outputs []output, deltas []del
 			}
 			change.AddDeletes(entry)
 		}
-		if err := change.Commit(ctx); err != nil {
+		err := change.Commit(ctx)
+		if err == nil && slices.ContainsFunc(d.rows, func(f dataFile) bool { return len(f.Partition) > 0 }) {
+			err = repairEmptyBounds(ctx, tx)
+		}
+		if err != nil {
 			return transientError{fmt.Errorf("writing manifests: %w", err)} // the parent snapshot may have just expired
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 
@@ -63,7 +64,7 @@ type dataFile struct {
 	Bytes     int64          `json:"bytes"`
 	Rows      int64          `json:"rows"`
 	Spec      int            `json:"spec"`
-	Partition []byte         `json:"partition,omitempty"` // see fileSet.partitionOf
+	Partition []byte         `json:"partition,omitempty"` // see fileSet.partition
 	Values    map[int]int64  `json:"values"`
 	Nulls     map[int]int64  `json:"nulls"`
 	Lower     map[int][]byte `json:"lower"`
@@ -79,8 +80,7 @@ type fileSet struct {
 	spec         iceberg.PartitionSpec
 	codec        compress.Codec
 	targetBytes  int64
-	columns      *shredder // of the open file
-	probe        *shredder // extracts partition values
+	columns      *shredder // values that are not yet in the open file
 	partitioners []partitioner
 	key          []byte
 
@@ -116,15 +116,19 @@ func newFileSet(s store, t *table.Table, spec iceberg.PartitionSpec, fields []ic
 	codec := t.Properties().Get("write.parquet.compression-codec", "zstd")
 	f := &fileSet{
 		store: s, spec: spec, codec: codecs[codec], targetBytes: int64(t.Properties().GetInt("write.target-file-size-bytes", 512<<20)),
-		columns: newShredder(fields), probe: newShredder(fields), waiting: map[string]*waitingRows{},
+		columns: newShredder(fields), waiting: map[string]*waitingRows{},
 	}
 	if f.codec == nil {
 		return nil, fmt.Errorf("the table's write.parquet.compression-codec is %q; set it to zstd, snappy, gzip or uncompressed", codec)
 	}
+	// Otherwise the first commit would fail, after its checkpoint.
+	if _, err := iceberg.NewManifestWriter(t.Metadata().Version(), io.Discard, spec, t.Schema(), 0); err != nil {
+		return nil, fmt.Errorf("iceberg-go cannot write manifests for the partition spec: %w; rename or remove that partition field", err)
+	}
 	for _, field := range spec.Fields() {
 		p := partitioner{transform: field.Transform, results: map[string][]byte{}}
-		if i := slices.IndexFunc(f.probe.leaves, func(l *leaf) bool { return l.ID == field.SourceID() }); i >= 0 {
-			p.source = f.probe.leaves[i]
+		if i := slices.IndexFunc(f.columns.leaves, func(l *leaf) bool { return l.ID == field.SourceID() }); i >= 0 {
+			p.source = f.columns.leaves[i]
 		}
 		switch field.Transform.(type) {
 		case iceberg.UnknownTransform:
@@ -139,20 +143,16 @@ func newFileSet(s store, t *table.Table, spec iceberg.PartitionSpec, fields []ic
 	return f, nil
 }
 
-// partitionOf returns the partition values of a row, each as null or as a text with its single-value serialization.
-func (f *fileSet) partitionOf(row []byte) ([]byte, error) {
-	f.probe.reset()
-	if err := f.probe.add(row); err != nil {
-		return nil, err
-	}
+// partition returns the partition values of the last row, each as null or as a text with its single-value serialization.
+func (f *fileSet) partition() ([]byte, error) {
 	f.key = f.key[:0]
 	for i := range f.partitioners {
 		p := &f.partitioners[i]
-		if p.source == nil || p.source.values[0].IsNull() {
+		if p.source == nil || p.source.values[p.source.rowStart].IsNull() {
 			f.key = append(f.key, null)
 			continue
 		}
-		v := p.source.values[0]
+		v := p.source.values[p.source.rowStart]
 		if p.step > 0 {
 			v = parquet.Int64Value(v.Int64() - (v.Int64()%p.step+p.step)%p.step)
 		}
@@ -182,10 +182,10 @@ func (f *fileSet) partitionOf(row []byte) ([]byte, error) {
 }
 
 func (f *fileSet) add(row []byte) error {
-	if len(f.partitioners) == 0 {
-		return f.addToFile(row)
+	if err := f.shred(row); err != nil {
+		return err
 	}
-	partition, err := f.partitionOf(row)
+	partition, err := f.partition()
 	if err != nil {
 		return err
 	}
@@ -193,8 +193,9 @@ func (f *fileSet) add(row []byte) error {
 		f.current = string(partition)
 	}
 	if f.current == string(partition) {
-		return f.addToFile(row)
+		return f.keepRow()
 	}
+	f.dropRow(row)
 	w := f.waiting[string(partition)]
 	if w == nil {
 		w = &waitingRows{}
@@ -223,7 +224,24 @@ func (f *fileSet) add(row []byte) error {
 	return nil
 }
 
-func (f *fileSet) addToFile(row []byte) (err error) {
+// shred validates a row and adds its values to the columns. If it succeeds, keepRow or dropRow must follow.
+func (f *fileSet) shred(row []byte) error {
+	f.buffer = append(f.buffer, row...)
+	err := f.columns.add(f.buffer[len(f.buffer)-len(row):])
+	if err != nil {
+		f.dropRow(row)
+	}
+	return err
+}
+
+func (f *fileSet) dropRow(row []byte) {
+	f.buffer = f.buffer[:len(f.buffer)-len(row)]
+	for _, l := range f.columns.leaves {
+		l.values, l.wide = l.values[:l.rowStart], l.wide[:min(len(l.wide), 16*l.rowStart)]
+	}
+}
+
+func (f *fileSet) keepRow() (err error) {
 	if f.out == nil {
 		f.file, f.groupStart = dataFile{Spec: f.spec.ID(), Partition: []byte(f.current)}, 0
 		path, out, err := f.create(".parquet")
@@ -234,10 +252,8 @@ func (f *fileSet) addToFile(row []byte) (err error) {
 		f.parquet = parquet.NewGenericWriter[any](out, f.columns.schema, parquet.Compression(f.codec), parquet.DataPageVersion(1), parquet.DictionaryMaxBytes(1<<20))
 		f.file.Path, f.out = path, out
 	}
-	f.buffer = append(f.buffer, row...)
-	f.file.Rows++
-	if err := f.columns.add(f.buffer[len(f.buffer)-len(row):]); err != nil || len(f.buffer) < flushBytes {
-		return err
+	if f.file.Rows++; len(f.buffer) < flushBytes {
+		return nil
 	}
 	switch err = f.flush(); {
 	case err != nil:
@@ -345,7 +361,9 @@ func (f *fileSet) finish() ([]dataFile, error) {
 func (f *fileSet) addAllToFile(rows []byte) (err error) {
 	for row := []byte(nil); len(rows) > 0 && err == nil; {
 		row, rows = cutSized(rows)
-		err = f.addToFile(row)
+		if err = f.shred(row); err == nil {
+			err = f.keepRow()
+		}
 	}
 	return err
 }

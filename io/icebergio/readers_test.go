@@ -40,7 +40,7 @@ type everything struct {
 }
 
 // foreignTables writes tables, and returns their metadata files and the lines that the programs in testdata must print.
-func foreignTables(t *testing.T, withDeletes bool) (paths, want []string) {
+func foreignTables(t *testing.T, java bool) (paths, want []string) {
 	add := func(o icebergio.WriteOptions, lines ...string) {
 		for _, line := range lines {
 			want = append(want, fmt.Sprintln(len(paths), line))
@@ -60,17 +60,21 @@ func foreignTables(t *testing.T, withDeletes bool) (paths, want []string) {
 		"(2 7 'żółw/a b' 12.34 1709253000123456us 2024-02-29 true 1.5 -2.25 x00ff x0102 00000000-0000-0000-0000-000000000001 ('m' [null 1]) [('a' null) ('b' [])] {'x':[1 2] 'y':null})",
 		"(-3 -7 '' -0.05 -1us 1969-12-31 false -1.5 0.5 x xff00 00000000-0000-0000-0000-0000000000ff ('' null) [] {})",
 	}
+	if !java { // PyIceberg 0.12 converts a NULL list of structs to an empty list
+		lines[0] = strings.Replace(lines[0], "null null)", "[] null)", 1)
+	}
 	for _, partitionBy := range [][]string{
 		nil,
 		{"Small", "Name", "Price", "At", "Day", "OK", "Raw", "Weight"},
-		{"day(At)", "month(Day)", "bucket(16, ID)", "truncate(2, Name)", "truncate(10, Price)", "Main.Name"},
+		{"day(At)", "month(Day)", "bucket(16, ID)", "truncate(2, Name)", "truncate(10, Price)", "truncate(1, Main.Name)"},
 		{"hour(At)", "year(Day)", "bucket(16, Name)", "bucket(16, Price)", "bucket(16, UUID)", "truncate(5, Small)"},
 	} {
 		o := newOptions(t)
 		o.PartitionBy = partitionBy
-		start[everything](o).commit(rows...)
+		start[everything](o).commit(rows[1:]...)
+		start[everything](o).commit(rows[0]) // carries the first manifest over to a new list
 		add(o, lines...)
-		if withDeletes {
+		if java { // PyIceberg does not support equality deletes
 			o = newOptions(t)
 			o.PartitionBy, o.Key = partitionBy, []string{"UUID", "ID"}
 			p, moved := start[everything](o), rows[1]
@@ -80,6 +84,14 @@ func foreignTables(t *testing.T, withDeletes bool) (paths, want []string) {
 			p.commit(rows[1:]...)
 			add(o, lines...)
 		}
+	}
+
+	for _, version := range []string{"1", "3"} {
+		o := newOptions(t)
+		o.PartitionBy, o.Properties = []string{"Shelf"}, map[string]string{"format-version": version}
+		start[item](o).commit(item{1, ""}, item{2, "a"})
+		start[item](o).commit(item{3, ""})
+		add(o, "(1 '')", "(2 'a')", "(3 '')")
 	}
 
 	// A table of another program, with other types, that gains a column and a partition field.
@@ -106,8 +118,8 @@ func foreignTables(t *testing.T, withDeletes bool) (paths, want []string) {
 	return paths, want
 }
 
-func testReader(t *testing.T, variable string, withDeletes bool, command ...string) {
-	paths, want := foreignTables(t, withDeletes)
+func testReader(t *testing.T, variable string, java bool, command ...string) {
+	paths, want := foreignTables(t, java)
 	if os.Getenv(variable) == "" {
 		t.Skipf("enable with: .ci/soak iceberg (sets %s)", variable)
 	}

@@ -54,6 +54,8 @@ type leaf struct {
 	parquetType parquet.Type
 	repeated    bool
 	values      []parquet.Value
+	rowStart    int    // index of the last row's first value
+	wide        []byte // 16 bytes for each non-null value of a wide decimal
 }
 
 // A shredFunc consumes one value, whose repetition level is rep, and returns the remaining bytes.
@@ -69,6 +71,9 @@ func newShredder(fields []iceberg.NestedField) *shredder {
 
 func (s *shredder) add(row []byte) error {
 	s.err = nil
+	for _, l := range s.leaves {
+		l.rowStart = len(l.values)
+	}
 	for _, shred := range s.fields {
 		row = shred(row, 0)
 	}
@@ -77,7 +82,7 @@ func (s *shredder) add(row []byte) error {
 
 func (s *shredder) reset() {
 	for _, l := range s.leaves {
-		l.values = l.values[:0]
+		l.values, l.wide = l.values[:0], l.wide[:0]
 	}
 }
 
@@ -221,7 +226,6 @@ func (s *shredder) primitive(l *leaf, path string, def, column int) shredFunc {
 	if isDecimal && decimal.Precision() <= 18 {
 		limit = int64(math.Pow10(decimal.Precision()))
 	}
-	var wide []byte // storage for the values of a wide decimal
 	return func(b []byte, rep int) []byte {
 		n := int64(binary.LittleEndian.Uint64(b))
 		if limit > 0 && (n >= limit || n <= -limit) {
@@ -240,11 +244,8 @@ func (s *shredder) primitive(l *leaf, path string, def, column int) shredFunc {
 		case parquet.Boolean:
 			v = parquet.BooleanValue(n != 0)
 		default:
-			if len(l.values) == 0 {
-				wide = wide[:0]
-			}
-			wide = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(wide, uint64(n>>63)), uint64(n))
-			v = parquet.FixedLenByteArrayValue(wide[len(wide)-length:])
+			l.wide = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(l.wide, uint64(n>>63)), uint64(n))
+			v = parquet.FixedLenByteArrayValue(l.wide[len(l.wide)-length:])
 		}
 		l.values = append(l.values, v.Level(rep, def, column))
 		return b[8:]

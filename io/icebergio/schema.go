@@ -27,7 +27,10 @@ func indexOfField(fields []iceberg.NestedField, name string) int {
 	return slices.IndexFunc(fields, func(f iceberg.NestedField) bool { return sameName(f.Name, name) })
 }
 
-var partitionSyntax = regexp.MustCompile(`^(\w+)\(\s*(?:(\d+)\s*,\s*)?(.+?)\s*\)$`)
+var (
+	partitionSyntax = regexp.MustCompile(`^(\w+)\(\s*(?:(\d+)\s*,\s*)?(.+?)\s*\)$`)
+	notInAvroName   = regexp.MustCompile(`^\d|\W`) // manifests have an Avro field for each partition field
+)
 
 // planTable sets the schema and partition spec of a new table.
 func (d *destination) planTable() (err error) {
@@ -62,7 +65,7 @@ func (d *destination) planTable() (err error) {
 		if _, unknown := transform.(iceberg.UnknownTransform); err != nil || unknown || !found || !transform.CanTransform(source.Type) {
 			return fmt.Errorf(`invalid PartitionBy field %q; name a primitive column, or a transform that fits its type, such as "day(at)" or "bucket(16, id)"`, text)
 		}
-		parts = append(parts, iceberg.AddPartitionFieldBySourceID(source.ID, column+suffix, transform, d.newSchema, nil))
+		parts = append(parts, iceberg.AddPartitionFieldBySourceID(source.ID, notInAvroName.ReplaceAllString(column, "_")+suffix, transform, d.newSchema, nil))
 	}
 	d.newSpec, err = iceberg.NewPartitionSpecOpts(parts...)
 	return err

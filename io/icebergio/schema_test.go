@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/table"
 
 	"github.com/millrace/millrace/io/icebergio"
@@ -88,5 +89,28 @@ func TestColumnsAreAddedAndRenamed(t *testing.T) {
 	want := []string{`{"ID":1,"Tags":null,"rack":"a"}` + "\n", `{"ID":2,"Tags":null,"rack":"b"}` + "\n", `{"ID":3,"Tags":["new"],"rack":"c"}` + "\n"}
 	if got := scan(o.Catalog); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestUnwritablePartitionFieldFailsAtStartup(t *testing.T) {
+	o := newOptions(t)
+	start[item](o)
+	alter(o, func(tx *table.Transaction) error {
+		return tx.UpdateSpec(true).AddField("ID", iceberg.BucketTransform{NumBuckets: 2}, "id bucket").Commit()
+	})
+	wantError(t, openError[item](o), "rename or remove that partition field")
+	alter(o, func(tx *table.Transaction) error {
+		return tx.UpdateSpec(true).RenameField("id bucket", "id_bucket").Commit()
+	})
+	start[item](o).commit(item{1, "a"})
+	wantItems(t, o, item{1, "a"})
+}
+
+func TestEmptyPartitionValueHasBounds(t *testing.T) {
+	o := partitioned(t, "append")
+	start[item](o).commit(item{1, ""}, item{2, "a"})
+	start[item](o).commit(item{3, ""})
+	if tasks := must(load(o).Scan(table.WithRowFilter(iceberg.LessThanEqual(iceberg.Reference("Shelf"), "a"))).PlanFiles(ctx)); len(tasks) != 3 {
+		t.Errorf("the filter selects %d files, want 3", len(tasks))
 	}
 }

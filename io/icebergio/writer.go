@@ -132,9 +132,10 @@ func (w *writer) write(key, row []byte) error {
 		return w.files.add(row)
 	}
 	if len(row) > 0 { // An invalid row must fail now, because it would fail every commit after its checkpoint.
-		if _, err := w.files.partitionOf(row); err != nil {
+		if err := w.files.shred(row); err != nil {
 			return err
 		}
+		w.files.dropRow(row)
 	}
 	if w.records = appendSized(appendSized(w.records, key), row); len(w.records) < segmentBytes {
 		return nil

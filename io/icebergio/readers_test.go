@@ -113,6 +113,10 @@ func foreignTables(t *testing.T, java bool) (paths, want []string) {
 	start[payment](o).commit(payment{-1, -123456789012345, old}, payment{99999, 1, old})
 	alter(o, func(tx *table.Transaction) error { return tx.UpdateSpec(true).AddIdentity("total").Commit() })
 	o.AddColumns, o.CommitInterval = true, time.Nanosecond
+	if java { // the key column is optional
+		o.Key = []string{"Fee"}
+		start[noted](o).commit(noted{"replaced", payment{2, 5, old}})
+	}
 	start[noted](o).commit(noted{"n", payment{2, -3, recent}})
 	add(o, "(-1us -1234567890123.45 -0.01 null)", "(-1us 0.01 999.99 null)", "(1709253000123456us -0.03 0.02 'n')")
 	return paths, want

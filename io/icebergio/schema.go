@@ -98,7 +98,7 @@ func numbered(t iceberg.Type, last *int) iceberg.Type {
 
 // ensureTable creates the table or adds columns if necessary. It returns the table and the schema of its new files:
 // the columns of the rows in their order, with the table's field IDs and types.
-func (d *destination) ensureTable(ctx context.Context) (*table.Table, *iceberg.Schema, error) {
+func (d *destination) ensureTable(ctx context.Context) (*table.Table, *segmentHeader, error) {
 	t, err := d.load(ctx)
 	if isMissing(err) {
 		t, err = d.create(ctx)
@@ -133,7 +133,7 @@ func (d *destination) ensureTable(ctx context.Context) (*table.Table, *iceberg.S
 	if ids := slices.Sorted(slices.Values(t.Schema().IdentifierFieldIDs)); len(keyIDs) > 0 && len(ids) > 0 && !slices.Equal(ids, slices.Sorted(slices.Values(keyIDs))) {
 		return nil, nil, fmt.Errorf("WriteOptions.Key has the field IDs %v, but the table's identifier fields are %v; use those columns as the key", keyIDs, ids)
 	}
-	return t, iceberg.NewSchemaWithIdentifiers(0, keyIDs, fields...), nil
+	return t, &segmentHeader{iceberg.NewSchema(0, fields...), keyIDs}, nil
 }
 
 func isMissing(err error) bool {
@@ -141,6 +141,9 @@ func isMissing(err error) bool {
 }
 
 func (d *destination) create(ctx context.Context) (*table.Table, error) {
+	if iceberg.NewSchema(0, d.row.FieldList...).HighestFieldID() > 0 { // the catalog would assign other IDs
+		return nil, errors.New("the table does not exist, so the tag option id refers to no column; create the table, or remove the option")
+	}
 	cat, namespace := d.opts.Catalog, d.id[:len(d.id)-1]
 	if exists, err := cat.CheckNamespaceExists(ctx, namespace); err == nil && !exists {
 		if err := cat.CreateNamespace(ctx, namespace, nil); err != nil {

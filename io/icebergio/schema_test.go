@@ -42,6 +42,7 @@ func TestMistakes(t *testing.T) {
 		`PartitionBy field "bucket(0, ID)"`:       openError[item](with("ID", "bucket(0, ID)")),
 		"column Shelf is required":                openError[struct{ ID int64 }](o),
 		"column ID has the type long":             openError[struct{ ID, Shelf string }](o),
+		"the table does not exist":                openError[unknownID](newOptions(t)),
 		"no column with the field ID 7":           openError[unknownID](o),
 	} {
 		wantError(t, err, want)

@@ -103,16 +103,16 @@ func (d *destination) open(ctx context.Context, shard sink.Shard) (*writer, erro
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	w := &writer{destination: d}
-	var schema *iceberg.Schema
-	if err := retry(ctx, func() (err error) { w.table, schema, err = d.ensureTable(ctx); return err }); err != nil {
+	var header *segmentHeader
+	if err := retry(ctx, func() (err error) { w.table, header, err = d.ensureTable(ctx); return err }); err != nil {
 		return nil, err
 	}
 	s, err := storeOf(ctx, w.table)
 	if err == nil {
-		w.files, err = newFileSet(s, w.table, w.table.Spec(), schema.Fields())
+		w.files, err = newFileSet(s, w.table, w.table.Spec(), header.Schema.Fields())
 	}
 	if err == nil && (len(d.key) > 0 || d.opts.CommitInterval > 0) {
-		w.header, err = json.Marshal(segmentHeader{schema, schema.IdentifierFieldIDs})
+		w.header, err = json.Marshal(header)
 	}
 	if err != nil {
 		return nil, err

@@ -359,6 +359,17 @@ func updateRecords(properties iceberg.Properties, outputs []output) (set iceberg
 	return set, removed
 }
 
+// Sweep publishes the staged rows of a process that died before it closed its writers. If that process had finished the
+// job, a runner calls only Sweep. Uncommitted files are left to the removal of orphan files.
+func (d *destination) Sweep(ctx context.Context, _ string) (int, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.commit(ctx, nil, nil); !isMissing(err) {
+		return 0, d.wrap(err)
+	}
+	return 0, nil
+}
+
 // Abort removes the files of the outputs, except those passed to Commit: a failed request may still take effect.
 func (d *destination) Abort(ctx context.Context, prepared []sink.Committable) error {
 	d.mu.Lock()

@@ -166,6 +166,12 @@ func TestCommitIntervalCollectsCheckpointsAcrossRestarts(t *testing.T) {
 	o.CommitInterval = time.Nanosecond
 	start[item](o).commit()
 	wantItems(t, o, item{0, "4"}, item{1, "b"}, item{2, "a"})
+
+	// The process dies after the job's last commit, so its successor opens no writer.
+	o.CommitInterval = time.Hour
+	start[item](o).commit(item{2, "b"})
+	must(icebergio.Sink[item](o).(sink.Sweeper).Sweep(ctx, p.shard.Owner))
+	wantItems(t, o, item{0, "4"}, item{1, "b"}, item{2, "b"})
 }
 
 func TestSnapshotHasTheLowestWatermark(t *testing.T) {

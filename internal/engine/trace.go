@@ -23,7 +23,7 @@ type Tracer interface {
 	Key() *SelectedKey
 	// Input returns a description of an input element, which is a [model.KV] that is valid only during the call. The
 	// engine later passes the description to Record, as part of an event.
-	Input(element reflect.Value) TracedValue
+	Input(port int, element reflect.Value) TracedValue
 	// Output describes an output for key.
 	Output(key *SelectedKey, element reflect.Value) TracedValue
 	// Record receives the next event of key. Only the task that owns the key calls it.
@@ -169,7 +169,7 @@ func (s *senderTrace) beforeElement(m *model.Meta, v any) {
 			}
 		}
 	}
-	e := TraceEvent{Kind: TraceElement, Meta: *m, Port: s.out.port, Value: s.tracer.Input(reflect.ValueOf(v).Elem())}
+	e := TraceEvent{Kind: TraceElement, Meta: *m, Port: s.out.port, Value: s.tracer.Input(s.out.port, reflect.ValueOf(v).Elem())}
 	if s.op.InUpdate() {
 		e.Update, e.UpdateAt = len(s.pendingElements.events)+1, t.atomicUpdateTime
 	}

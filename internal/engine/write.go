@@ -205,6 +205,10 @@ func (w *shardWriter) prepare() ([]byte, error) {
 	if w.writer == nil {
 		return nil, nil
 	}
+	// The sent watermark is a lower bound on the future output of every operator in the task.
+	if to, ok := w.writer.(interface{ SetWatermark(model.Timestamp) }); ok {
+		to.SetWatermark(w.op.task.sentWatermark)
+	}
 	data, err := w.writer.Prepare(w.op.Context())
 	if err != nil {
 		return nil, fmt.Errorf("%s: %s: preparing shard %d of %d: %w", w.op.Node.Site, w.op.Node.Name, w.shard.Index, w.shard.Of, err)

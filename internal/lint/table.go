@@ -57,7 +57,7 @@ var Table = []Layer{
 	{Packages: []string{"runners"}, Only: []string{"model", "internal/util/plural"}},                                                                            // independent of any specific runner
 	{Packages: []string{"internal/runner/query"}, Except: []string{"transforms", "internal/runner/blocks", "internal/state/checkpoint", "internal/runner/env"}}, // independent of the query transport
 	{Packages: []string{"internal/runner/trace"}, Only: []string{"model", "internal/util/oneline"}},                                                             // plain data, independent of the engine
-	{Packages: []string{"internal/runner/inspect"}, Only: []string{"model", "model/coder", "internal/util/typename", "internal/util/valuetext", "internal/engine", "internal/runner/query", "internal/runner/trace"}},
+	{Packages: []string{"internal/runner/inspect"}, Only: []string{"model", "model/coder", "internal/util/typename", "internal/util/valuetext", "internal/plan", "internal/engine", "internal/runner/query", "internal/runner/trace"}},
 	{Packages: []string{"queries"}, Only: []string{"model", "model/coder", "internal/engine", "internal/runner/query", "runners", "windowing"}},
 	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}}, // a test pipeline that uses only the public API
 	{Packages: []string{"internal/runner/diagnostics"}, Only: []string{"model", "model/source", "internal/util/timestats", "internal/util/plural", "internal/util/stalls", "internal/util/typename", "triggers", "internal/plan", "internal/state/lineage", "internal/engine", "runners"}}, // independent of any specific runner

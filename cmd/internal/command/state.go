@@ -12,6 +12,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/inspect"
 	"github.com/millrace/millrace/internal/util/oneline"
@@ -115,6 +116,7 @@ func printLargestKeys(states []*inspect.State, n int, stdout io.Writer) error {
 		if err != nil {
 			return k.State.WrapError(err)
 		}
+		key = readableRows(k.State, key)
 		window := "all"
 		if k.State.Layout == backend.ByWindow {
 			window = k.Window.String()
@@ -130,19 +132,27 @@ func printKeyState(c *inspect.Checkpoint, states []*inspect.State, key string, i
 		return fmt.Errorf("the state of %q is not stored by key; print it with -export", transform)
 	}
 	text := []byte(key)
-	if !isJSON && states[0].HasStringKeys() {
+	if columns, isSQL := states[0].Transform.Columns["key"]; isSQL {
+		var row value.Row
+		if err := row.ParseKey(key, columns); err != nil {
+			return err
+		}
+		if text, err = inspect.Text(row).MarshalJSON(); err != nil {
+			return err
+		}
+	} else if !isJSON && states[0].HasStringKeys() {
 		if text, err = inspect.Text(key).MarshalJSON(); err != nil {
 			return err
 		}
 	}
 	var records []*inspect.Record
 	for _, s := range states {
-		if err := s.Get(text, func(r *inspect.Record) error { records = append(records, r); return nil }); err != nil {
+		if err := s.Get(text, func(r *inspect.Record) error { records = append(records, readableRecord(s, r)); return nil }); err != nil {
 			return err
 		}
 	}
 	if len(records) == 0 {
-		return fmt.Errorf("%q has no state for the key %s in %s", transform, text, c.Path)
+		return fmt.Errorf("%q has no state for the key %s in %s", transform, readableRows(states[0], text), c.Path)
 	}
 	e := json.NewEncoder(stdout)
 	e.SetEscapeHTML(false)
@@ -155,7 +165,7 @@ func exportStates(states []*inspect.State, stdout io.Writer) error {
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
 	for _, s := range states {
-		if err := s.Export(func(r *inspect.Record) error { return e.Encode(r) }); err != nil {
+		if err := s.Export(func(r *inspect.Record) error { return e.Encode(readableRecord(s, r)) }); err != nil {
 			_ = w.Flush() // flush so that the output ends with a complete line
 			return err
 		}

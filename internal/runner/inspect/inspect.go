@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/query"
 	"github.com/millrace/millrace/internal/runner/trace"
 	"github.com/millrace/millrace/internal/util/typename"
@@ -157,6 +158,11 @@ func parseKey(n *model.Node, port int, text string) (p reflect.Value, err error)
 		return p, fmt.Errorf("%s reads %s, which has no key", n.Name, typename.Of(n.Inputs[port].Type))
 	}
 	err = engine.CallWithRecover(func() (err error) { // parsing may run user code
+		p = reflect.New(t)
+		if row, ok := p.Interface().(interface{ ParseKey(string, []string) error }); ok {
+			columns, _ := plan.ColumnsOf(n.Inputs[port])
+			return row.ParseKey(text, columns)
+		}
 		if p, err = query.ParseKey(text, t); err == nil && !p.Elem().Comparable() {
 			err = errors.New("the value is not comparable")
 		}

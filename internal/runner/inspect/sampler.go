@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/trace"
 	"github.com/millrace/millrace/model"
 )
@@ -47,10 +48,14 @@ func (in *inputSampler) Key() *engine.SelectedKey { return in.selectedKey.Load()
 
 func (in *inputSampler) Sample(key *engine.SelectedKey, m *model.Meta, v reflect.Value) {
 	sample := trace.Sample{From: in.input.Producer.Name, At: m.Timestamp, Windows: windowsOf(in.input.Windowing, m), Pane: trace.FormatPane(m.Pane)}
+	whole := v
 	if engine.KeyTypeOf(v.Type()) != nil {
 		sample.Key, v = keyText(v.Field(0)), v.Field(1)
 	}
-	sample.Value = displayText(v)
+	keyColumns, columns := plan.ColumnsOf(in.input)
+	if sample.Value = labelledText(v, nil, columns); len(keyColumns) > 0 {
+		sample.Value = labelledText(whole, keyColumns, columns)
+	}
 	s := in.parent
 	s.mu.Lock()
 	defer s.mu.Unlock()

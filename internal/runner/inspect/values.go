@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/query"
 	"github.com/millrace/millrace/internal/util/typename"
 	"github.com/millrace/millrace/internal/util/valuetext"
@@ -37,8 +38,12 @@ func NewValueConverter(n *model.Node) *ValueConverter {
 }
 
 // Input converts an input element to text and a literal, for [engine.Tracer].
-func (c *ValueConverter) Input(kv reflect.Value) engine.TracedValue {
-	return c.toTracedValue(kv.Field(1))
+func (c *ValueConverter) Input(port int, kv reflect.Value) engine.TracedValue {
+	out := c.toTracedValue(kv.Field(1))
+	if _, columns := plan.ColumnsOf(c.node.Inputs[port]); columns != nil {
+		out.Text = labelledText(kv.Field(1), nil, columns)
+	}
+	return out
 }
 
 // Output converts an output element to text and a literal, for [engine.Tracer].
@@ -53,7 +58,11 @@ func (c *ValueConverter) Output(key *engine.SelectedKey, v reflect.Value) engine
 		}
 		v = list
 	}
-	return c.toTracedValue(v)
+	out := c.toTracedValue(v)
+	if c.node.ValueColumns != nil {
+		out.Text = labelledText(v, c.node.KeyColumns, c.node.ValueColumns)
+	}
+	return out
 }
 
 // ParseKey returns a pointer to the key that text denotes.
@@ -148,6 +157,9 @@ func displayText(v reflect.Value) string {
 // keyText returns the text that a user can enter to select the key for sampling or tracing. If the key has no such
 // text, keyText returns its display text.
 func keyText(key reflect.Value) string {
+	if row, ok := reflect.TypeAssert[sqlRow](key); ok {
+		return row.KeyText()
+	}
 	text := displayText(key)
 	if key.Kind() == reflect.String || query.CheckKeyTextUnique(key.Type()) != nil { // JSON would omit fields
 		return text

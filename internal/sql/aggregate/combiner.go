@@ -163,17 +163,17 @@ func (c *boundCall) count(s *Slot, v value.Value, times int64) {
 			c.index(m, o)
 		}
 	}
-	var after int64
+	var distinct int64
 	switch {
 	case t.Kind.IsWord():
-		after = increase(&m.Words, v.N, times)
+		distinct = increase(&m.Words, v.N, times)
 	case t.Kind >= value.Text:
-		after = increase(&m.Texts, v.S, times)
+		distinct = increase(&m.Texts, v.S, times)
 	default:
-		after = increase(&m.Texts, string(value.RowOf([]value.Kind{t.Kind}, v)), times)
+		distinct = increase(&m.Texts, string(value.RowOf([]value.Kind{t.Kind}, v)), times)
 	}
 	if c.distinct {
-		if times = min(after, 1) - min(after-times, 1); times == 0 {
+		if times = distinct; times == 0 {
 			return
 		}
 	}
@@ -193,15 +193,16 @@ func (c *boundCall) index(m *More, o occurrence) {
 	}
 }
 
+// increase changes the count of k, and returns the change in the number of keys.
 func increase[K comparable](counts *map[K]int64, k K, by int64) int64 {
 	if *counts == nil {
 		*counts = map[K]int64{}
 	}
-	n := (*counts)[k] + by
-	if (*counts)[k] = n; n == 0 {
+	before := len(*counts)
+	if (*counts)[k] += by; by < 0 && (*counts)[k] == 0 {
 		delete(*counts, k)
 	}
-	return n
+	return int64(len(*counts) - before)
 }
 
 // An occurrence is a value with the number of times that it occurs.

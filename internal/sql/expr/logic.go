@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"unsafe"
@@ -140,6 +141,16 @@ func comparison(pos syntax.Pos, op string, args []*Expr) *Expr {
 	compare := value.Comparer(t)
 	if t.Kind.IsWord() && t.Kind.IsNormal() {
 		compare = nil
+	}
+	if compare == nil && args[1].IsConst() && !args[1].Value.Null { // the most common condition takes one call
+		results, n := [3]int64{less, equal, greater}, args[1].Value.N
+		return New(pos, op, boolean, args, func(_ *Expr, args []Eval) Eval {
+			x := args[0]
+			return func(p unsafe.Pointer) value.Value {
+				a := x(p)
+				return value.Value{N: results[cmp.Compare(a.N, n)+1], Null: a.Null}
+			}
+		})
 	}
 	return New(pos, op, boolean, args, binary(func(a, b value.Value) value.Value {
 		if compare != nil {

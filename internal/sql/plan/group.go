@@ -134,7 +134,7 @@ func (s *grouping) combine(b *builder, input *relation, always bool, signature [
 		kind += " by " + expr.Shorten(strings.Join(mapped(s.keys, (*expr.Expr).Canonical), ", "))
 	}
 	results := transforms.CombinePerKey(rows, func() model.Combiner[value.Row, aggregate.Accumulator, value.Row] { return combiner },
-		append(b.stateName(kind, signature, input), showing(mapped(s.keys, (*expr.Expr).String), mapped(s.calls, (*aggregate.Call).String)))...)
+		append(b.stateName(kind, signature, input), showing(s.keys, references(s.callColumns)))...)
 	r := relationOf(results, s.keyColumns, s.callColumns, s.properties)
 	for _, c := range s.keyColumns {
 		if key := r.columns[c].eval; c.Type.Kind == value.Numeric { // a key has no trailing zeros

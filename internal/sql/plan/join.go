@@ -178,7 +178,7 @@ func (s *joining) stateName(kind string, more ...string) []model.Option {
 	if kind == string(semiJoin) || kind == string(antiJoin) {
 		key, row = s.left.keys, s.left.stored
 	}
-	return append(s.b.stateName(kind, append(signature, fmt.Sprint(s.strict)), s.left.relation, s.right.relation), showing(mapped(key, (*expr.Expr).String), mapped(row, (*expr.Expr).String)))
+	return append(s.b.stateName(kind, append(signature, fmt.Sprint(s.strict)), s.left.relation, s.right.relation), showing(key, row))
 }
 
 func (s *joining) result(pairs model.PCollection[Pair], p properties, kind, state string) *relation {

@@ -235,14 +235,13 @@ func (b *builder) rows(r *relation, key, row layout) model.PCollection[Pair] {
 		both := value.Row(buf)
 		out.Key, out.Value = both[:n], both[n:]
 		return true
-	}, b.named("select"), showing(mapped(key.exprs, (*expr.Expr).String), mapped(row.exprs, (*expr.Expr).String))))
+	}, b.named("select"), showing(key.exprs, row.exprs)))
 }
 
 // showing names the columns of a transform's output, for traces and inspection.
-func showing(key, row []string) model.Option {
-	return func(d *model.Definition) {
-		d.KeyColumns, d.ValueColumns = append([]string{}, key...), append([]string{}, row...)
-	}
+func showing(key, row []*expr.Expr) model.Option {
+	label := func(e *expr.Expr) string { return value.Label(expr.Shorten(e.String()), e.Type) }
+	return func(d *model.Definition) { d.KeyColumns, d.ValueColumns = mapped(key, label), mapped(row, label) }
 }
 
 // checked returns c, or stops building if its transform has a construction error.

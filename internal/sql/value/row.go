@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"math/big"
 	"strconv"
-	"strings"
-	"time"
 	"unsafe"
 )
 
@@ -124,30 +122,6 @@ func (r Row) Len() int {
 		}
 	}
 	return n
-}
-
-var kindsOfTags = [...]Kind{Unknown, Bool, BigInt, Double, Date, Timestamp, TimestampTZ, Text, JSON, Interval, Numeric}
-
-// Cells returns each column as an SQL literal, for display.
-func (r Row) Cells() []string {
-	cells := make([]string, r.Len())
-	for i := range cells {
-		cells[i] = Literal(kindsOfTags[min(r[slotBytes*i], bigNumericTag)].Type(), r.Get(i))
-	}
-	return cells
-}
-
-func (r Row) String() string { return "(" + strings.Join(r.Cells(), ", ") + ")" }
-
-// Literal returns v as it would be written in a query.
-func Literal(t Type, v Value) string {
-	switch {
-	case v.Null:
-		return "NULL"
-	case t.Kind == Bool || t.Kind.IsNumber():
-		return Format(t, v, time.UTC)
-	}
-	return "'" + strings.ReplaceAll(Format(t, v, time.UTC), "'", "''") + "'"
 }
 
 // View returns b as a string without copying it. The caller must not retain the string beyond the next change to b.

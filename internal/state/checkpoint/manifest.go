@@ -100,6 +100,8 @@ type Transform struct {
 	Inputs []int
 	// Totals holds the transform's lifetime element counts. It is optional: older versions neither save nor read it.
 	Totals Totals
+	// Columns names the columns of the SQL rows in the transform's state, for display. It is optional, like Totals.
+	Columns map[string][]string `json:",omitempty"`
 	History
 }
 

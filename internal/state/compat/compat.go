@@ -158,6 +158,7 @@ func transformsOf(p *model.Pipeline) (list []checkpoint.Transform) {
 			Description: engine.Describe(n), Target: exclusiveDestinationOf(n), Marks: steps[i].Marks, Inputs: steps[i].Inputs,
 		}
 		_, t.Revisions = p.Owners(n)
+		t.Columns = plan.StoredColumnsOf(n)
 		if s := windowingStrategyOf(n); s != nil {
 			t.Trigger, t.Lateness = describeTrigger(s), s.Lateness
 		}

@@ -20,6 +20,8 @@ type Record struct {
 	KeyGroup  *int            `json:"keyGroup,omitempty"`
 	Position  *int64          `json:"position,omitempty"`
 	Window    *Bounds         `json:"window,omitempty"`
+	// Columns names the columns of SQL rows.
+	Columns map[string][]string `json:"columns,omitempty"`
 
 	Value         json.RawMessage            `json:"value,omitempty"`
 	PartialValues []json.RawMessage          `json:"partialValues,omitempty"`

@@ -2,6 +2,7 @@ package pgio
 
 import (
 	"bytes"
+	"database/sql"
 	"fmt"
 	"hash/crc32"
 	"reflect"
@@ -18,6 +19,8 @@ type field struct {
 	index      []int
 	optional   bool // the field is a pointer, which stays nil if its column does not exist
 	incidental bool // the field is neither tagged nor promoted, so the program may not mean it to have a column
+	// isText is set for an entry of [TextColumns], and inKey if it is also declared as part of the primary key.
+	isText, inKey bool
 }
 
 func fieldsOf(t reflect.Type) (fields []field, err error) {
@@ -65,6 +68,11 @@ func (f field) columnIndex(columns []string) int {
 		return slices.Index(columns, f.tag)
 	}
 	name := f.name[strings.LastIndex(f.name, ".")+1:]
+	if f.isText {
+		if name = f.name; slices.Contains(columns, name) {
+			return slices.Index(columns, name)
+		}
+	}
 	if i := slices.Index(columns, strings.ToLower(name)); i >= 0 {
 		return i
 	}
@@ -103,6 +111,10 @@ func newDecoder[T any](fields []field, t *table, columns []string, oids []uint32
 	}
 	for _, f := range fields {
 		switch i := f.columnIndex(columns); {
+		case f.isText && i < 0:
+			return nil, f.missingColumnError(columns)
+		case f.isText:
+			d.targets = append(d.targets, scanTarget{field: f.name, index: i})
 		case i >= 0:
 			pointer := row.FieldByIndex(f.index).Addr().Interface()
 			d.targets = append(d.targets, scanTarget{f.name, columns[i], i, types.PlanScan(oids[i], pgtype.TextFormatCode, pointer), pointer})
@@ -146,6 +158,10 @@ func (p wholeNumberPlan) Scan(text []byte, target any) error {
 // decode returns the decoded row, and the names of the fields whose columns PostgreSQL did not send. The second
 // argument marks those columns and may be nil.
 func (d *decoder[T]) decode(values [][]byte, omitted []bool) (row T, missing []string, err error) {
+	if texts, ok := any(&d.row).(*[]sql.NullString); ok {
+		*texts, missing = d.decodeTexts(values, omitted)
+		return d.row, missing, nil
+	}
 	d.row = row // earlier rows must not share memory with this one
 	if d.boxed.IsValid() {
 		d.boxed.SetZero()

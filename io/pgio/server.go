@@ -227,7 +227,7 @@ func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 	if len(t.key) == 0 { // publishing such a table would make the application's updates fail
 		return nil, errors.New("the table has no primary key, or a deferrable one; add a primary key that is not deferrable")
 	}
-	return t, nil
+	return t, c.checkTextColumns(t)
 }
 
 // createPublicationAndSlot creates the publication and the replication slot, and returns the position at which a new

@@ -2,6 +2,7 @@ package pgio
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"reflect"
@@ -18,7 +19,9 @@ import (
 //
 // State: two copies of each row.
 func Table[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, opts ...model.Option) (out model.PCollection[model.KV[K, T]]) {
-	p.InScope(p.ScopeName("pgio.Table", opts), func() { out = transforms.UpsertTable(upserts(readForUpserts(p, o, key), o.Table, key), 0) })
+	p.InScope(p.ScopeName("pgio.Table", opts), func() {
+		out = transforms.UpsertTable(upserts(readForUpserts(p, newCapture[T](o), key), o.Table, key), 0)
+	})
 	return out
 }
 
@@ -28,7 +31,7 @@ func Table[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, opt
 //
 // State: one copy of each row.
 func Upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, opts ...model.Option) (out model.PCollection[model.KV[K, *T]]) {
-	p.InScope(p.ScopeName("pgio.Upserts", opts), func() { out = upserts(readForUpserts(p, o, key), o.Table, key) })
+	p.InScope(p.ScopeName("pgio.Upserts", opts), func() { out = upserts(readForUpserts(p, newCapture[T](o), key), o.Table, key) })
 	return out
 }
 
@@ -37,9 +40,9 @@ func Upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, o
 // changed shard. Changing it would invalidate existing checkpoints.
 const numStateShards = 1 << 16
 
-func readForUpserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) model.PCollection[Change[T]] {
-	o.PartialUpdates = true
-	src := &cdcSource[T]{capture: newCapture[T](o), hashGoKey: goKeyHasher(key)}
+func readForUpserts[K comparable, T any](p *model.Pipeline, c *capture, key func(T) K) model.PCollection[Change[T]] {
+	c.PartialUpdates = true
+	src := &cdcSource[T]{capture: c, hashGoKey: goKeyHasher(key)}
 	if key == nil {
 		src.configErr = errors.Join(src.configErr, errors.New("pgio: the key function is nil"))
 	}
@@ -114,7 +117,12 @@ func goKeyHasher[K comparable, T any](key func(T) K) func(T) uint32 {
 	return func(row T) uint32 { return uint32(keys.Hash(new(key(row)))) }
 }
 
+// copyFields copies the named fields of a struct, or the omitted columns of a row of [TextUpserts].
 func copyFields[T any](to *T, from T, names []string) {
+	if texts, ok := any(to).(*[]sql.NullString); ok {
+		*texts = restoreTexts(*texts, any(from).([]sql.NullString))
+		return
+	}
 	for _, name := range names {
 		dst, src := reflect.ValueOf(to).Elem(), reflect.ValueOf(from)
 		for part := range strings.SplitSeq(name, ".") {

@@ -6,7 +6,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 )
 
@@ -14,7 +13,7 @@ import (
 type sourceInput struct {
 	db           *sql.DB
 	table, query string
-	row          reflect.Type
+	row          rowLayout
 }
 
 // String returns the table name or a hash of the query. It omits the query's text, which may contain secrets.
@@ -34,7 +33,7 @@ func (in sourceInput) validate(errs ...error) error {
 	if (in.table == "") == (in.query == "") {
 		errs = append(errs, errors.New("set exactly one of Table and Query"))
 	}
-	_, err := fieldsOf(in.row)
+	_, err := in.row.fields()
 	if err := errors.Join(append(errs, err)...); err != nil {
 		return fmt.Errorf("sqlio: %w", err)
 	}

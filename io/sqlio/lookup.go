@@ -6,7 +6,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 	"time"
 
@@ -37,7 +36,7 @@ type LookupOptions struct {
 //
 // State: all rows, in memory and in checkpoints.
 func Lookup[K comparable, T any](p *model.Pipeline, db *sql.DB, key func(T) K, opts LookupOptions, transformOpts ...model.Option) transforms.Side[map[K]T] {
-	loads := transforms.Read(p, &lookupSource[K, T]{sourceInput{db, opts.Table, opts.Query, reflect.TypeFor[T]()}, opts, key}, transformOpts...)
+	loads := transforms.Read(p, &lookupSource[K, T]{sourceInput{db, opts.Table, opts.Query, layoutOf[T]()}, opts, key}, transformOpts...)
 	return transforms.AsSingleton(transforms.Window(loads, model.WindowingStrategy{
 		Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: model.Discarding,
 	}))

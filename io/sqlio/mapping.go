@@ -3,6 +3,8 @@ package sqlio
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -47,6 +49,35 @@ func fieldsOf(t reflect.Type) ([]field, error) {
 	return fields, nil
 }
 
+// A rowLayout is a row type: a struct, or a slice with an element for each of the given columns.
+type rowLayout struct {
+	reflect.Type
+	columns []string // nil for a struct
+}
+
+func layoutOf[T any]() rowLayout { return rowLayout{Type: reflect.TypeFor[T]()} }
+
+func (l rowLayout) fields() (fields []field, err error) {
+	if l.columns == nil {
+		return fieldsOf(l.Type)
+	} else if len(l.columns) == 0 {
+		return nil, errors.New("the list of columns is empty")
+	}
+	for i, name := range l.columns {
+		fields = append(fields, field{name, name, []int{i}})
+	}
+	return fields, nil
+}
+
+// of returns the field in *row.
+func (f field) of(row any) reflect.Value {
+	v := reflect.ValueOf(row).Elem()
+	if v.Kind() == reflect.Slice {
+		return v.Index(f.index[0])
+	}
+	return v.FieldByIndex(f.index)
+}
+
 // isSingleColumnStruct reports whether a struct type holds a single column.
 func isSingleColumnStruct(t reflect.Type) bool {
 	return t == reflect.TypeFor[time.Time]() || reflect.PointerTo(t).Implements(reflect.TypeFor[sql.Scanner]())
@@ -62,9 +93,9 @@ type relation struct {
 }
 
 // inspectRelation reads the columns of a table or, if table is empty, of a query.
-func inspectRelation(ctx context.Context, q executor, table, query string, row reflect.Type) (r *relation, err error) {
+func inspectRelation(ctx context.Context, q executor, table, query string, row rowLayout) (r *relation, err error) {
 	r = new(relation)
-	if r.fields, err = fieldsOf(row); err != nil {
+	if r.fields, err = row.fields(); err != nil {
 		return nil, err
 	}
 	if r.dialect, err = detectDialect(ctx, q); err != nil {
@@ -83,11 +114,15 @@ func inspectRelation(ctx context.Context, q executor, table, query string, row r
 	}
 	for _, f := range r.fields {
 		c, err := r.findColumn(f.column)
-		if err != nil {
+		if err != nil && row.columns != nil {
+			return nil, fmt.Errorf("%w; correct the name of the column", err)
+		} else if err != nil {
 			return nil, fmt.Errorf("field %s of %v: %w; name its column with a tag such as `db:\"name\"`, or skip it with `db:\"-\"`", f.name, row, err)
 		}
 		quoted := r.dialect.quote(c.Name())
-		if i := slices.Index(r.quotedFieldColumns, quoted); i >= 0 {
+		if i := slices.Index(r.quotedFieldColumns, quoted); i >= 0 && row.columns != nil {
+			return nil, fmt.Errorf("%s and %s both match column %q; remove one", r.fields[i].name, f.name, c.Name())
+		} else if i >= 0 {
 			return nil, fmt.Errorf("fields %s and %s of %v both map to column %q; skip one with `db:\"-\"`", r.fields[i].name, f.name, row, c.Name())
 		}
 		r.quotedFieldColumns = append(r.quotedFieldColumns, quoted)
@@ -121,10 +156,17 @@ func similarNames(a, b string) bool {
 
 // scanDestinations returns pointers to the mapped fields of *row, for [sql.Rows.Scan].
 func (r *relation) scanDestinations(row any) []any {
-	v := reflect.ValueOf(row).Elem()
+	if values, ok := row.(*[]driver.Value); ok {
+		*values = make([]driver.Value, len(r.fields))
+	}
 	pointers := make([]any, len(r.fields))
 	for i, f := range r.fields {
-		pointers[i] = v.FieldByIndex(f.index).Addr().Interface()
+		if texts, ok := row.(*[]sql.NullString); ok {
+			c, _ := r.findColumn(f.column) // inspectRelation has found it
+			pointers[i] = textScanner{texts, i, len(r.fields), c.DatabaseTypeName()}
+		} else {
+			pointers[i] = f.of(row).Addr().Interface()
+		}
 	}
 	return pointers
 }

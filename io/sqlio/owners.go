@@ -87,7 +87,7 @@ func (o *keyOwners) release(ctx context.Context, b *upsertBatch, row, element an
 	where := " FROM " + b.fromClause + " WHERE " + b.keyCondition(&p, row)
 	_, identifiable := element.(keyed) // the old row of a CDC source may have only its key
 	for i, f := range b.fields {
-		if !slices.Contains(b.keyFieldIndexes, i) && !reflect.ValueOf(row).Elem().FieldByIndex(f.index).IsZero() {
+		if !slices.Contains(b.keyFieldIndexes, i) && !f.of(row).IsZero() {
 			identifiable = true
 		}
 	}

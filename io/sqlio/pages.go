@@ -3,6 +3,7 @@ package sqlio
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -88,7 +89,11 @@ func (r *pageReader[T]) fetchPage(ctx context.Context) error {
 	if err := k.checkBounds(ctx, r.After, r.Through); err != nil {
 		return err
 	}
-	query, args := k.rangeQuery(strings.Join(k.quotedFieldColumns, ", ")+", "+k.cursorSelectList, r.After, r.Through)
+	separator, prefix := ", ", ""
+	if _, isText := any(r.rows).([][]sql.NullString); isText && k.dialect == sqlite {
+		separator, prefix = ", +", "+" // drivers convert the text of a plain DATETIME column, and hide whether it has an offset
+	}
+	query, args := k.rangeQuery(prefix+strings.Join(k.quotedFieldColumns, separator)+", "+k.cursorSelectList, r.After, r.Through)
 	rows, err := k.db.QueryContext(ctx, fmt.Sprintf("%s ORDER BY %s LIMIT %d", query, strings.Join(k.orderColumnsSQL, ", "), r.pageRows), args...)
 	if err != nil {
 		return err

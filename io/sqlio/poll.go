@@ -6,7 +6,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 	"time"
 
@@ -54,7 +53,7 @@ func Poll[T any](p *model.Pipeline, db *sql.DB, opts PollOptions, transformOpts 
 //
 // Rows have no event time; assign one with [source.WithEventTime].
 func PollSource[T any](db *sql.DB, opts PollOptions) source.Source[T] {
-	return &pollSource[T]{sourceInput{db, opts.Table, opts.Query, reflect.TypeFor[T]()}, opts, append([]string{opts.Column}, opts.Key...)}
+	return &pollSource[T]{sourceInput{db, opts.Table, opts.Query, layoutOf[T]()}, opts, append([]string{opts.Column}, opts.Key...)}
 }
 
 type pollSource[T any] struct {

@@ -6,7 +6,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,7 +41,7 @@ func Read[T any](p *model.Pipeline, db *sql.DB, opts ReadOptions, transformOpts 
 //
 // Rows have no event time; assign one with [source.WithEventTime].
 func Source[T any](db *sql.DB, opts ReadOptions) source.Source[T] {
-	return &rangeSource[T]{sourceInput{db, opts.Table, opts.Query, reflect.TypeFor[T]()}, slices.Clone(opts.Key), opts.PageRows}
+	return &rangeSource[T]{sourceInput{db, opts.Table, opts.Query, layoutOf[T]()}, slices.Clone(opts.Key), opts.PageRows}
 }
 
 type rangeSource[T any] struct {

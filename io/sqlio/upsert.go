@@ -21,7 +21,7 @@ import (
 //
 // A conflict with the row of another key in a second unique index is an error.
 func Upsert[T any](table string, key ...string) Apply[T] {
-	u := &upserter{table: table, keyColumns: slices.Clone(key), rowType: reflect.TypeFor[T]()}
+	u := &upserter{table: table, keyColumns: slices.Clone(key), row: layoutOf[T]()}
 	return func(ctx context.Context, tx *sql.Tx, rows []T) error {
 		return u.apply(ctx, tx, func(b *upsertBatch) error {
 			for i := range rows {
@@ -45,7 +45,10 @@ func UpsertChanges[T, R any](table string, row func(T) R, key ...string) Apply[t
 	if row == nil {
 		return nil // the sink reports a construction error
 	}
-	u := &upserter{table: table, keyColumns: slices.Clone(key), rowType: reflect.TypeFor[R]()}
+	return upsertChanges(&upserter{table: table, keyColumns: slices.Clone(key), row: layoutOf[R]()}, row)
+}
+
+func upsertChanges[T, R any](u *upserter, row func(T) R) Apply[transforms.Change[T]] {
 	n := netting[transforms.Change[T]]{u, func(c *transforms.Change[T]) (old, now any) {
 		if c.Kind == transforms.Update || c.Kind == transforms.Delete {
 			old = new(row(c.Old))
@@ -80,7 +83,8 @@ func UpsertChanges[T, R any](table string, row func(T) R, key ...string) Apply[t
 type upserter struct {
 	table      string
 	keyColumns []string
-	rowType    reflect.Type
+	row        rowLayout
+	inserts    bool // the table has no key
 	owners     keyOwners
 	plan       atomic.Pointer[upsertPlan] // cleared after an error, because the table may have changed
 }
@@ -107,21 +111,24 @@ func (u *upserter) apply(ctx context.Context, tx *sql.Tx, add func(*upsertBatch)
 	}
 	if err != nil {
 		u.plan.Store(nil)
-		return fmt.Errorf("upserting into %s: %w", u.table, err)
+		return fmt.Errorf("%s into %s: %w", map[bool]string{false: "upserting", true: "inserting"}[u.inserts], u.table, err)
 	}
 	u.plan.Store(plan)
 	return nil
 }
 
 func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, error) {
-	if u.table == "" || len(u.keyColumns) == 0 {
+	if u.table == "" || len(u.keyColumns) == 0 && !u.inserts {
 		return nil, misuseError{errors.New("the table or key is missing; pass the table's name and the columns of its primary key")}
 	}
-	r, err := inspectRelation(ctx, tx, u.table, "", u.rowType)
+	r, err := inspectRelation(ctx, tx, u.table, "", u.row)
 	if err != nil {
 		return nil, err
 	}
 	p := &upsertPlan{relation: r}
+	if u.inserts {
+		return p, nil
+	}
 	if p.roundingTypes, err = r.findRoundingTypes(ctx, tx); err != nil {
 		return nil, fmt.Errorf("listing the types of the columns: %w", err)
 	}
@@ -133,7 +140,7 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 		}
 		i := slices.Index(r.quotedFieldColumns, r.dialect.quote(c.Name()))
 		if i < 0 {
-			return nil, fmt.Errorf("%v has no field for the key column %q; add one", u.rowType, c.Name())
+			return nil, fmt.Errorf("%v has no field for the key column %q; add one", u.row, c.Name())
 		}
 		p.keyFieldIndexes, key = append(p.keyFieldIndexes, i), append(key, r.quotedFieldColumns[i])
 	}
@@ -197,7 +204,7 @@ type upsertBatch struct {
 }
 
 func (b *upsertBatch) fieldValue(row any, field int) any {
-	v := reflect.ValueOf(row).Elem().FieldByIndex(b.fields[field].index)
+	v := b.fields[field].of(row)
 	if valuer, ok := v.Addr().Interface().(driver.Valuer); ok {
 		v = reflect.ValueOf(valuer)
 	}
@@ -242,7 +249,7 @@ func (b *upsertBatch) keyOf(row any) (string, error) {
 func (b *upsertBatch) upsert(ctx context.Context, row any) error {
 	key, err := b.keyOf(row)
 	// PostgreSQL rejects a statement that affects a row twice.
-	if err == nil && (b.dialect == postgres && b.bufferedKeys[key] || len(b.params.args) >= maxParameters) {
+	if err == nil && (b.dialect == postgres && key != "" && b.bufferedKeys[key] || len(b.params.args) >= maxParameters) {
 		err = b.flush(ctx)
 	}
 	if err != nil {

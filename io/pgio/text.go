@@ -1,0 +1,86 @@
+package pgio
+
+import (
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/model"
+)
+
+// TextColumns lists columns that are known only at run time.
+type TextColumns struct {
+	// Names match the table's columns exactly, or else ignoring case and underscores.
+	Names []string
+	// Key has the indexes in Names of the table's primary key.
+	Key []int
+}
+
+// TextUpserts is like [Upserts] for columns that are known only at run time: -> PCollection[KV[K, *[]sql.NullString]]. A
+// row has PostgreSQL's text of each column, with ISO dates and times in UTC.
+//
+// State: one copy of each row. It does not record the columns, so give the transform a new name when they change.
+func TextUpserts[K comparable](p *model.Pipeline, o Options, columns TextColumns, key func([]sql.NullString) K, opts ...model.Option) (out model.PCollection[model.KV[K, *[]sql.NullString]]) {
+	c := newCapture[struct{}](o)
+	for i, name := range columns.Names {
+		c.fields = append(c.fields, field{name: name, isText: true, inKey: slices.Contains(columns.Key, i)})
+	}
+	if len(c.fields) == 0 {
+		c.configErr = errors.New("pgio: TextColumns.Names is empty; list the columns that you need")
+	}
+	p.InScope(p.ScopeName("pgio.TextUpserts", opts), func() { out = upserts(readForUpserts(p, c, key), o.Table, key) })
+	return out
+}
+
+// checkTextColumns verifies that the table has the columns and the primary key of [TextColumns].
+func (c *capture) checkTextColumns(t *table) error {
+	var declared, actual []string
+	for _, f := range c.fields {
+		switch i := f.columnIndex(t.columns); {
+		case !f.isText:
+			return nil
+		case i < 0:
+			return f.missingColumnError(t.columns)
+		case f.inKey:
+			declared = append(declared, t.columns[i])
+		}
+	}
+	for _, k := range t.key {
+		actual = append(actual, k.name)
+	}
+	if len(c.fields) > 0 && !slices.Equal(slices.Sorted(slices.Values(declared)), slices.Sorted(slices.Values(actual))) {
+		return fmt.Errorf("the table's primary key is %v, and not %v; declare that key", actual, declared)
+	}
+	return nil
+}
+
+func (f field) missingColumnError(columns []string) error {
+	return fmt.Errorf("column %s is not among the replicated columns %v; correct or remove its declaration, and if the job has state, %s", f.name, columns, resnapshotAdvice)
+}
+
+// omittedText stands for a value that PostgreSQL did not send, until it is restored from state. It differs from NULL.
+var omittedText = sql.NullString{String: "omitted"}
+
+func restoreTexts(row, stored []sql.NullString) []sql.NullString {
+	row = slices.Clone(row)
+	for i := range row {
+		if row[i] == omittedText {
+			row[i] = stored[i]
+		}
+	}
+	return row
+}
+
+// decodeTexts is decode for the rows of [TextUpserts].
+func (d *decoder[T]) decodeTexts(values [][]byte, omitted []bool) (texts []sql.NullString, missing []string) {
+	texts = make([]sql.NullString, len(d.targets))
+	for i, t := range d.targets {
+		if omitted != nil && omitted[t.index] {
+			texts[i], missing = omittedText, append(missing, t.field)
+		} else {
+			texts[i] = sql.NullString{String: string(values[t.index]), Valid: values[t.index] != nil}
+		}
+	}
+	return texts, missing
+}

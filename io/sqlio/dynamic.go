@@ -1,0 +1,100 @@
+package sqlio
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/transforms"
+)
+
+// TextSource is like [Source] for columns that are known only at run time. A row has the text of each given column.
+// Times are in ISO 8601, and have an offset only if the database stores one.
+func TextSource(db *sql.DB, opts ReadOptions, columns []string) source.Source[[]sql.NullString] {
+	s := Source[[]sql.NullString](db, opts).(*rangeSource[[]sql.NullString])
+	s.row.columns = append([]string{}, columns...)
+	return s
+}
+
+// TextPollSource is like [PollSource], with the rows of [TextSource].
+func TextPollSource(db *sql.DB, opts PollOptions, columns []string) source.Source[[]sql.NullString] {
+	s := PollSource[[]sql.NullString](db, opts).(*pollSource[[]sql.NullString])
+	s.row.columns = append([]string{}, columns...)
+	return s
+}
+
+// A textScanner scans a column into a row of texts, which the first column allocates.
+type textScanner struct {
+	row      *[]sql.NullString
+	i, width int
+	typeName string
+}
+
+func (s textScanner) Scan(v any) error {
+	if s.i == 0 {
+		*s.row = make([]sql.NullString, s.width)
+	}
+	switch t := v.(type) {
+	case float64:
+		v = strconv.FormatFloat(t, 'f', -1, 64) // without an exponent, so that a whole number is a valid integer
+	case time.Time:
+		switch s.typeName {
+		case "DATE":
+			v = t.Format(time.DateOnly)
+		case "TIMESTAMPTZ":
+			v = t.UTC().Format(time.RFC3339Nano)
+		default:
+			v = t.Format("2006-01-02 15:04:05.999999")
+		}
+	}
+	return (*s.row)[s.i].Scan(v)
+}
+
+// A Target is a table whose columns are known only at run time.
+type Target[T any] struct {
+	Table string
+	// Columns match the table's columns exactly, or else ignoring case and underscores.
+	Columns []string
+	// Key lists the columns of the primary key or of a unique index. Without it, rows are only inserted.
+	Key []string
+	// Values returns the value of each of Columns.
+	Values func(T) []driver.Value
+}
+
+func (t Target[T]) upserter() *upserter {
+	row := rowLayout{reflect.TypeFor[[]driver.Value](), append([]string{}, t.Columns...)}
+	return &upserter{table: t.Table, keyColumns: slices.Clone(t.Key), row: row}
+}
+
+func (t Target[T]) row(v T) []driver.Value {
+	values := t.Values(v)
+	if len(values) != len(t.Columns) {
+		panic(fmt.Sprintf("Target.Values returned %d values for %d columns", len(values), len(t.Columns)))
+	}
+	return values
+}
+
+// Apply returns an [Apply] that inserts each row. With a Key, it is like [Upsert].
+func (t Target[T]) Apply() Apply[T] {
+	u := t.upserter()
+	u.inserts = len(t.Key) == 0
+	return func(ctx context.Context, tx *sql.Tx, rows []T) error {
+		return u.apply(ctx, tx, func(b *upsertBatch) (err error) {
+			for i := 0; i < len(rows) && err == nil; i++ {
+				err = b.upsert(ctx, new(t.row(rows[i])))
+			}
+			return err
+		})
+	}
+}
+
+// ApplyChanges is like [UpsertChanges]. It needs a Key.
+func (t Target[T]) ApplyChanges() Apply[transforms.Change[T]] {
+	return upsertChanges(t.upserter(), t.row)
+}

@@ -1,0 +1,134 @@
+// Package dbtable is the SQL connector 'database', which reads and writes the tables of PostgreSQL, MySQL, MariaDB and
+// SQLite through package sqlio. It imports no driver, so the program must register one:
+//
+//	import _ "github.com/jackc/pgx/v5/stdlib"
+//
+// See docs/reference/sql-connectors.md.
+//
+// Invariant: names are quoted, values are parameters, and errors contain no password from the URL.
+package dbtable
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/sql/plan"
+	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/io/sqlio"
+	"github.com/millrace/millrace/io/tables/internal/service"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/streamsql"
+	"github.com/millrace/millrace/transforms"
+)
+
+// Connector returns the option that registers the connector.
+func Connector() streamsql.Option {
+	return func(s *script.Session) {
+		s.Connectors["database"] = &script.Connector{
+			Name: "database", Read: read, Write: write, Secrets: []string{"url"},
+			Options: service.Options("driver", "table", "key", "poll_column", "poll_every", "poll_delay"),
+		}
+	}
+}
+
+func read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input, error) {
+	db, table, columns := open(t), t.Text("table", t.Name), service.Names(t)
+	key, poll := service.List(t.Text("key", "")), t.Text("poll_column", "")
+	if key == nil {
+		key = service.KeyNames(t)
+	}
+	var src source.Source[[]sql.NullString]
+	if poll == "" {
+		service.RejectOptions(t, "without poll_column", "poll_every", "poll_delay", "idle_timeout", "follow_clock", "max_ahead")
+		if key == nil {
+			t.Fail("key", "table %s is read in the order of a unique key; add an option such as key = 'id'", t.Name)
+		}
+		src = sqlio.TextSource(db, sqlio.ReadOptions{Table: table, Key: key}, columns)
+	} else {
+		o := sqlio.PollOptions{Table: table, Column: poll, Key: key, Every: t.Duration("poll_every"), Delay: t.Duration("poll_delay")}
+		if t.Has("poll_delay") && o.Delay == 0 {
+			o.Delay = -1
+		}
+		src = sqlio.TextPollSource(db, o, columns)
+	}
+	var shown []int // the columns that identify a row in an error
+	for i, c := range columns {
+		if slices.ContainsFunc(append(key[:len(key):len(key)], poll), func(k string) bool { return service.Fold(k) == service.Fold(c) }) {
+			shown = append(shown, i)
+		}
+	}
+	if shown == nil {
+		shown = []int{0}
+	}
+	rows := service.Read(p, t, src, service.Format[[]sql.NullString]{
+		Untimed: true,
+		Locate:  func(texts *[]sql.NullString) string { return service.LocateRow(t, *texts, shown) },
+		Decode: func(_ context.Context, texts *[]sql.NullString, e *service.Element) (err error) {
+			e.Row, err = service.RowFromTexts(t, *texts)
+			return err
+		},
+	}, service.SourceName(t, name))
+	return service.Input(t, rows, false), nil
+}
+
+// A cell is a column that is not NULL. Checkpoints store the rows of a sink, so a cell has its name, which keeps its
+// meaning when the columns change.
+type cell struct{ Column, Text string }
+
+type row = model.KV[value.Row, []cell]
+
+func write(t *script.Table, out script.Output) error {
+	if t.Key == nil && out.Updating {
+		return service.RejectUpdates(t, out, "declare its PRIMARY KEY to update and delete rows")
+	} else if t.Choice("on_error", "fail", "skip") == "skip" {
+		t.Fail("on_error", "INSERT INTO cannot skip the rows that the database rejects; remove the option")
+	}
+	rows := transforms.Map(out.Rows, func(kv plan.Pair) row {
+		cells := make([]cell, 0, len(t.Columns))
+		for i, c := range t.Columns {
+			if v := kv.Value.Get(i); !v.Null {
+				cells = append(cells, cell{c.Name, value.Format(c.Type, v, time.UTC)})
+			}
+		}
+		return model.KVOf(kv.Key, cells)
+	}, model.Name(out.Name+"/records"))
+	target := sqlio.Target[row]{Table: t.Text("table", t.Name), Columns: service.Names(t), Key: service.KeyNames(t), Values: func(r row) []driver.Value {
+		values := make([]driver.Value, len(t.Columns))
+		for _, c := range r.Value {
+			if i := slices.IndexFunc(t.Columns, func(f value.Field) bool { return f.Name == c.Column }); i >= 0 {
+				values[i] = parameter(t.Columns[i].Type, c.Text)
+			}
+		}
+		return values
+	}}
+	if db, name := open(t), service.StorageName(t); out.Updating {
+		sqlio.Write(transforms.Changes(rows, model.Name(out.Name+"/changes")), db, name, target.ApplyChanges(), sqlio.WriteOptions{}, model.Name(out.Name))
+	} else {
+		sqlio.Write(rows, db, name, target.Apply(), sqlio.WriteOptions{}, model.Name(out.Name))
+	}
+	return nil
+}
+
+// parameter converts the text of a cell. Databases parse the types that drivers lack, such as decimals, without loss.
+func parameter(t value.Type, text string) driver.Value {
+	if k := t.Kind; k != value.Bool && !k.IsInteger() && k != value.Double && k != value.TimestampTZ {
+		return text
+	}
+	switch v, err := value.ParseInput(t, text, time.UTC); {
+	case err != nil: // the column had another type when the row was stored
+		return text
+	case t.Kind == value.Bool:
+		return v.IsTrue()
+	case t.Kind == value.Double:
+		return v.Float()
+	case t.Kind == value.TimestampTZ:
+		return time.UnixMicro(v.N).UTC()
+	default:
+		return v.N
+	}
+}

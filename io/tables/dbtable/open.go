@@ -1,0 +1,82 @@
+package dbtable
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/syntax"
+)
+
+// open returns the table's database without connecting to it.
+func open(t *script.Table) *sql.DB {
+	name, dsn := t.Required("driver"), t.Required("url")
+	if !slices.Contains(sql.Drivers(), name) {
+		t.Fail("driver", "this program has no database driver %q; import one in its main package%s", name, syntax.Suggest(name, sql.Drivers()))
+	}
+	probe, err := sql.Open(name, dsn) // the only way to look a driver up
+	if err != nil {
+		t.Fail("url", "driver %s rejects the URL: %v", name, redact(err, dsn))
+	}
+	defer probe.Close()
+	db := sql.OpenDB(connector{probe.Driver(), dsn})
+	db.SetConnMaxIdleTime(time.Minute) // a pipeline has no hook with which to close the database
+	return db
+}
+
+// A connector removes passwords from the errors of a driver, which may quote a URL that it cannot parse.
+type connector struct {
+	driver driver.Driver
+	dsn    string
+}
+
+func (c connector) Driver() driver.Driver { return c.driver }
+
+func (c connector) Connect(ctx context.Context) (conn driver.Conn, err error) {
+	var inner driver.Connector
+	if d, ok := c.driver.(driver.DriverContext); !ok {
+		conn, err = c.driver.Open(c.dsn)
+	} else if inner, err = d.OpenConnector(c.dsn); err == nil {
+		conn, err = inner.Connect(ctx)
+	}
+	if err != nil {
+		return nil, redact(err, c.dsn)
+	}
+	return conn, nil
+}
+
+// passwordPatterns match a password in a URL or MySQL's form of one, and in a list of parameters.
+var passwordPatterns = []*regexp.Regexp{
+	regexp.MustCompile(`(?s)^(?:\w+://)?[^:]*:(.*)@`),
+	regexp.MustCompile(`(?i)(?:password|pwd|pass|token|secret)\s*=\s*('(?:[^'\\]|\\.)*'?|[^\s&;]*)`),
+}
+
+// redact replaces each word of a password separately, because a parser may quote only a part of it.
+func redact(err error, dsn string) error {
+	words := []string{dsn}
+	for _, pattern := range passwordPatterns {
+		for _, match := range pattern.FindAllStringSubmatch(dsn, -1) {
+			unescaped, _ := url.QueryUnescape(match[1])
+			words = append(append(words, match[1]), strings.FieldsFunc(match[1]+" "+unescaped, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })...)
+		}
+	}
+	slices.SortFunc(words, func(a, b string) int { return len(b) - len(a) })
+	text := err.Error()
+	for _, word := range words {
+		if len(word) >= 3 {
+			text = strings.ReplaceAll(text, word, "***")
+		}
+	}
+	if text == err.Error() {
+		return err
+	}
+	return errors.New(text)
+}

@@ -1,0 +1,199 @@
+package service
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"unicode/utf8"
+
+	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/io/internal/jsondecode"
+	"github.com/millrace/millrace/io/message"
+)
+
+// A Decoder converts JSON objects to the rows of a table. It is safe for concurrent use.
+type Decoder struct {
+	table *script.Table
+	// exact and similar have the index of each column by its name and by its folded name.
+	exact, similar map[string]int
+	// settled marks the columns that a message has had, or whose absence has been logged.
+	settled []atomic.Bool
+}
+
+// NewDecoder returns the decoder of a table.
+func NewDecoder(t *script.Table) *Decoder {
+	d := &Decoder{t, map[string]int{}, map[string]int{}, make([]atomic.Bool, len(t.Columns))}
+	for i, c := range t.Columns {
+		d.exact[c.Name], d.similar[Fold(c.Name)] = i, i
+	}
+	return d
+}
+
+// Fold returns a name in lower case and without underscores.
+func Fold(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
+
+// Object returns the JSON object in b, with which it shares memory.
+func Object(b []byte) (string, error) {
+	b = jsondecode.Trim(b)
+	switch end, ok := jsondecode.Skip(b, 0); {
+	case len(b) > 0 && b[0] == 0:
+		return "", errors.New("the message begins with a zero byte, as with a schema registry; produce plain JSON")
+	case len(b) == 0 || b[0] != '{':
+		return "", fmt.Errorf("%.40q is not a JSON object", b)
+	case !ok || end != len(b):
+		return "", fmt.Errorf("invalid JSON: %v", json.Unmarshal(b, new(struct{})))
+	case !utf8.Valid(b):
+		return "", errors.New("the message is not valid UTF-8")
+	}
+	return value.View(b), nil
+}
+
+// Members appends the JSON value of each column in an object to the empty slice, or "" for a column that it lacks. A key
+// with the exact name is preferred to one that differs in case or underscores.
+func (d *Decoder) Members(members []string, object string) ([]string, error) {
+	members = append(members, make([]string, len(d.table.Columns))...)
+	hasOthers := false
+	for key, member := range value.Members(object) {
+		if i, ok := d.exact[key]; ok {
+			members[i] = member
+		} else {
+			hasOthers = true
+		}
+	}
+	if !hasOthers || !slices.Contains(members, "") {
+		return members, nil
+	}
+	for key, member := range value.Members(object) {
+		if _, ok := d.exact[key]; ok {
+			continue
+		}
+		i, ok := d.similar[Fold(key)]
+		if ok && members[i] == "" {
+			members[i] = member
+		} else if ok && members[i] != member && value.Member(object, d.table.Columns[i].Name) == "" {
+			return nil, fmt.Errorf("several keys match column %s; declare it with the exact name, such as \"%s\"", d.table.Columns[i].Name, key)
+		}
+	}
+	return members, nil
+}
+
+// Row converts the result of Members for the given object.
+func (d *Decoder) Row(ctx context.Context, members []string, object string) (value.Row, error) {
+	var scratch [256]byte
+	b := value.StartRow(scratch[:0], len(members))
+	for i, c := range d.table.Columns {
+		v, err := value.FromJSON(c.Type, members[i], d.table.Zone)
+		switch {
+		case err != nil:
+			return "", invalidColumn(c, err)
+		case members[i] == "" && d.table.NotNull[i]:
+			return "", fmt.Errorf("the message lacks column %s, which must not be NULL%s", c.Name, d.suggest(c.Name, object))
+		case v.Null && d.table.NotNull[i]:
+			return "", nullColumn(c)
+		case !d.settled[i].Load() && !d.settled[i].Swap(true) && members[i] == "":
+			ctxlog.FromContext(ctx).Warn("the first message lacks a column, which is therefore NULL"+d.suggest(c.Name, object),
+				"table", d.table.Name, "column", c.Name, "to do", "unless the column is optional, correct its name")
+		}
+		b = value.Set(b, 0, i, c.Type.Kind, v)
+	}
+	return value.Row(b), nil
+}
+
+func (d *Decoder) suggest(column, object string) string {
+	var others []string
+	for key := range value.Members(object) {
+		if _, ok := d.similar[Fold(key)]; !ok {
+			others = append(others, key)
+		}
+	}
+	return syntax.Suggest(column, others)
+}
+
+// Decode converts a JSON object.
+func (d *Decoder) Decode(ctx context.Context, data []byte) (value.Row, error) {
+	object, err := Object(data)
+	if err != nil {
+		return "", err
+	}
+	var scratch [32]string
+	members, err := d.Members(scratch[:0], object)
+	if err != nil {
+		return "", err
+	}
+	return d.Row(ctx, members, object)
+}
+
+// JSON returns the format of messages that are JSON objects.
+func JSON(t *script.Table, locate func(*message.Message) string) Format[message.Message] {
+	d := NewDecoder(t)
+	return Format[message.Message]{Locate: locate, Decode: func(ctx context.Context, m *message.Message, e *Element) (err error) {
+		e.Row, err = d.Decode(ctx, m.Data)
+		return err
+	}}
+}
+
+func invalidColumn(c value.Field, err error) error {
+	return fmt.Errorf("column %s: %w; declare the column with another type, such as text", c.Name, err)
+}
+
+func nullColumn(c value.Field) error {
+	return fmt.Errorf("column %s is NULL, but is declared NOT NULL or in the primary key; correct the row or the declaration", c.Name)
+}
+
+// FromText converts a database's text of a column.
+func FromText(t *script.Table, column int, text sql.NullString) (value.Value, error) {
+	c := t.Columns[column]
+	if !text.Valid && t.NotNull[column] {
+		return value.Null, nullColumn(c)
+	} else if !text.Valid {
+		return value.Null, nil
+	}
+	if whole, fraction, _ := strings.Cut(text.String, "."); c.Type.Kind.IsInteger() && strings.Trim(fraction, "0") == "" {
+		text.String = whole // a numeric such as 12.00
+	}
+	v, err := value.ParseInput(c.Type, text.String, t.Zone)
+	if err != nil {
+		return v, invalidColumn(c, err)
+	}
+	return v, nil
+}
+
+// RowFromTexts converts a database's texts of all columns.
+func RowFromTexts(t *script.Table, texts []sql.NullString) (value.Row, error) {
+	var scratch [256]byte
+	b := value.StartRow(scratch[:0], len(texts))
+	for i, c := range t.Columns {
+		v, err := FromText(t, i, texts[i])
+		if err != nil {
+			return "", err
+		}
+		b = value.Set(b, 0, i, c.Type.Kind, v)
+	}
+	return value.Row(b), nil
+}
+
+// LocateRow describes a row of a database by the given columns.
+func LocateRow(t *script.Table, texts []sql.NullString, key []int) string {
+	var terms []string
+	for _, i := range key {
+		terms = append(terms, fmt.Sprintf("%s = %.80q", t.Columns[i].Name, texts[i].String))
+	}
+	return "the row with " + strings.Join(terms, " and ")
+}
+
+// List splits the value of an option at its commas. It returns nil for "".
+func List(text string) []string {
+	list := strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
+	for i := range list {
+		list[i] = strings.TrimSpace(list[i])
+	}
+	return append([]string(nil), list...)
+}

@@ -1,0 +1,270 @@
+// Package service contains the code that the SQL connectors of services share: the conversion of messages to rows, event
+// times, and the options that they have in common.
+//
+// Invariant: a message that contradicts the declared columns fails the job, or is skipped and counted.
+package service
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"sync/atomic"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/plan"
+	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/metric"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/transforms"
+)
+
+// Options returns the given options of a connector, and those that [Read] uses.
+func Options(own ...string) []string {
+	return append(own, "on_error", "idle_timeout", "follow_clock", "max_ahead")
+}
+
+// An Element is a row of a table, or the deletion of the row with its primary key.
+type Element struct {
+	Row     value.Row
+	Deleted bool
+	// EventTime is the value of the table's event-time column, or NoTimestamp.
+	EventTime model.Timestamp
+}
+
+func columnsOf(t *script.Table) []expr.Eval {
+	evals := make([]expr.Eval, len(t.Columns))
+	for i, c := range t.Columns {
+		evals[i] = plan.RowColumn(unsafe.Offsetof(Element{}.Row), i, c.Type.Kind)
+	}
+	return evals
+}
+
+// Input returns the elements of a table as an input of queries.
+func Input(t *script.Table, c model.PCollection[Element], hasDeletions bool) plan.Input {
+	input := plan.InputOf(c, columnsOf(t))
+	if hasDeletions {
+		input.Deleted = func(p unsafe.Pointer) value.Value { return value.OfBool((*Element)(p).Deleted) }
+	}
+	return input
+}
+
+// SourceName returns the transform name for a source that can be read again. The stored rows of a table with a primary
+// key are dropped when its columns change, so its position must be dropped with them. Other sources keep their position.
+func SourceName(t *script.Table, name string) model.Option {
+	if t.Key == nil {
+		return model.Name(name)
+	}
+	signature := []string{fmt.Sprint(t.Key)}
+	for _, c := range t.Columns {
+		signature = append(signature, c.Name, c.Type.String())
+	}
+	return model.Name(name + " " + plan.Digest(signature...))
+}
+
+// KeyNames returns the names of the columns of the primary key.
+func KeyNames(t *script.Table) (names []string) {
+	for _, i := range t.Key {
+		names = append(names, t.Columns[i].Name)
+	}
+	return names
+}
+
+// Names returns the names of all stored columns.
+func Names(t *script.Table) (names []string) {
+	for _, c := range t.Columns {
+		names = append(names, c.Name)
+	}
+	return names
+}
+
+// A Format converts the messages of a source.
+type Format[M any] struct {
+	// Decode sets the Row and Deleted fields of an element. It is called concurrently.
+	Decode func(context.Context, *M, *Element) error
+	// Locate describes a message in an error.
+	Locate func(*M) string
+	// Untimed is set if the messages have no timestamps, and are not ordered by event time unless they are unbounded.
+	Untimed bool
+}
+
+// Read adds a source of the table's rows. Without an event time, a row has the latest timestamp so far among the
+// messages of its split, so that the last message of a key wins. A deletion likewise has the latest event time so far.
+func Read[M any](p *model.Pipeline, t *script.Table, src source.Source[M], f Format[M], name model.Option) model.PCollection[Element] {
+	if s, ok := source.As[interface{ DeclareMetrics(*model.Pipeline) }](src); ok {
+		s.DeclareMetrics(p)
+	}
+	var eventTime expr.Eval
+	if t.EventTime != nil {
+		eventTime = t.EventTime(columnsOf(t))
+	}
+	decode := func(ctx context.Context, m *M, e *Element) (err error) {
+		defer value.Catch(&err)
+		*e = Element{EventTime: model.NoTimestamp}
+		if err = f.Decode(ctx, m, e); err == nil && eventTime != nil && !e.Deleted {
+			e.EventTime = model.Timestamp(eventTime(unsafe.Pointer(e)).N)
+		}
+		return err
+	}
+	reject := Rejecter(p, t)
+	var rows source.Source[Element] = &decodingSource[M]{src, func(ctx context.Context, m *M, e *Element) (bool, error) {
+		if err := decode(ctx, m, e); err != nil {
+			return false, reject(ctx, fmt.Errorf("table %s: %s: %w", t.Name, f.Locate(m), err))
+		}
+		return true, nil
+	}}
+	w := source.BoundedOutOfOrderness(t.Delay).IdleAfter(t.Duration("idle_timeout")).FollowClock(t.Duration("follow_clock")).MaxAhead(t.Duration("max_ahead"))
+	if f.Untimed && src.Bounded() {
+		w = source.AtEnd()
+	}
+	switch {
+	case eventTime != nil:
+		rows = source.WithEventTime(rows, func(e Element) model.Timestamp { return e.EventTime }, w)
+	case !f.Untimed || !src.Bounded():
+		rows = source.WithWatermarks(rows, w)
+	}
+	return transforms.Read(p, source.Source[Element](&orderingSource{rows, t}), name)
+}
+
+// Rejecter returns the function that applies the option on_error to the error of one message. It returns nil if the
+// message is skipped.
+func Rejecter(p *model.Pipeline, t *script.Table) func(context.Context, error) error {
+	if t.Choice("on_error", "fail", "skip") == "fail" {
+		return func(_ context.Context, err error) error {
+			return transforms.Permanent(fmt.Errorf("%w; to continue without such rows, add on_error = 'skip' to the table", err))
+		}
+	}
+	var total atomic.Int64
+	skipped := metric.NewCounter(p, "sql_skipped_rows")
+	return func(ctx context.Context, err error) error {
+		skipped.Inc()
+		if n := total.Add(1); n&(n-1) == 0 { // the 1st, 2nd, 4th and so on
+			ctxlog.FromContext(ctx).Warn("a row is skipped", "error", err, "total", n)
+		}
+		return nil
+	}
+}
+
+// RejectUpdates returns an error if a result is updating, for a table that can only append.
+func RejectUpdates(t *script.Table, out script.Output, remedy string) error {
+	if !out.Updating {
+		return nil
+	}
+	return fmt.Errorf("the result is updating, and table %s can only append rows; %s, or group by a window so that each row is final", t.Name, remedy)
+}
+
+// Records returns the rows of a result as JSON objects. Unlike rows, they keep their meaning in a checkpoint when the
+// columns change.
+func Records(t *script.Table, out script.Output) model.PCollection[string] {
+	encode := script.Encoder(t.Columns, t.Zone)
+	return transforms.Map(out.Rows, func(kv plan.Pair) string { return string(encode(kv.Value)) }, model.Name(out.Name+"/records"))
+}
+
+// RejectOptions fails if the table has one of the options, which would have no effect for the given reason.
+func RejectOptions(t *script.Table, reason string, names ...string) {
+	if i := slices.IndexFunc(names, t.Has); i >= 0 {
+		t.Fail(names[i], "option %s has no effect %s; remove it", names[i], reason)
+	}
+}
+
+// describe never prints the fields of a source, which may have secrets.
+func describe(src any) string {
+	if s, ok := source.As[fmt.Stringer](src); ok {
+		return s.String()
+	}
+	return "messages"
+}
+
+// A decodingSource converts the messages of another source, whose splits and positions it keeps.
+type decodingSource[M any] struct {
+	source.Source[M]
+	decode func(context.Context, *M, *Element) (keep bool, err error)
+}
+
+func (s *decodingSource[M]) Unwrap() any    { return s.Source }
+func (s *decodingSource[M]) String() string { return describe(s.Source) }
+
+func (s *decodingSource[M]) Open(ctx context.Context, split source.Split) (source.Reader[Element], error) {
+	r, err := s.Source.Open(ctx, split)
+	if err != nil {
+		return nil, err
+	}
+	return &decodingReader[M]{Reader: r, source: s}, nil
+}
+
+type decodingReader[M any] struct {
+	source.Reader[M]
+	source  *decodingSource[M]
+	element Element
+	err     error // ends all reading, because the wrapped reader has passed the message
+}
+
+func (r *decodingReader[M]) Unwrap() any { return r.Reader }
+
+func (r *decodingReader[M]) Read(ctx context.Context, limit int, emit func(*Element, model.Timestamp)) (source.Status, error) {
+	status, err := r.Reader.Read(ctx, limit, func(m *M, at model.Timestamp) {
+		keep := false
+		if r.err == nil {
+			keep, r.err = r.source.decode(ctx, m, &r.element)
+		}
+		if keep {
+			emit(&r.element, at)
+		}
+	})
+	if r.err != nil {
+		return source.Status{}, r.err
+	}
+	return status, err
+}
+
+// An orderingSource gives each element without an event time the latest timestamp of its split.
+type orderingSource struct {
+	source.Source[Element]
+	table *script.Table
+}
+
+func (s *orderingSource) Unwrap() any    { return s.Source }
+func (s *orderingSource) String() string { return describe(s.Source) }
+
+func (s *orderingSource) Open(ctx context.Context, split source.Split) (source.Reader[Element], error) {
+	r, err := s.Source.Open(ctx, split)
+	if err != nil {
+		return nil, err
+	}
+	latest := r.Watermark() // it is restored with the position, and trails the latest timestamp by the delay
+	if latest != model.MinTimestamp {
+		latest = latest.Add(s.table.Delay)
+	}
+	return &orderingReader{r, latest}, nil
+}
+
+type orderingReader struct {
+	source.Reader[Element]
+	latest model.Timestamp
+}
+
+func (r *orderingReader) Unwrap() any { return r.Reader }
+
+func (r *orderingReader) Read(ctx context.Context, limit int, emit func(*Element, model.Timestamp)) (source.Status, error) {
+	return r.Reader.Read(ctx, limit, func(e *Element, at model.Timestamp) {
+		if r.latest = max(r.latest, at); e.EventTime == model.NoTimestamp {
+			at = r.latest
+		}
+		emit(e, at)
+	})
+}
+
+var unsafeCharacters = regexp.MustCompile(`[^a-z0-9_-]+`)
+
+// StorageName returns a name for the table that an inbox or a database sink accepts.
+func StorageName(t *script.Table) string {
+	name := unsafeCharacters.ReplaceAllString(t.Name, "_")
+	if name != t.Name || len(name) > 64 {
+		name = fmt.Sprintf("%.50s-%s", name, plan.Digest(t.Name))
+	}
+	return name
+}

@@ -1,0 +1,75 @@
+// Package pgtable is the SQL connector 'postgres-cdc', which reads a PostgreSQL table by change data capture through
+// package pgio. See docs/reference/sql-connectors.md.
+//
+// Invariant: the table has the rows that [pgio.Table] would have, and each version has its commit time.
+package pgtable
+
+import (
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/sql/plan"
+	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/io/pgio"
+	"github.com/millrace/millrace/io/tables/internal/service"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/streamsql"
+	"github.com/millrace/millrace/transforms"
+)
+
+// Connector returns the option that registers the connector.
+func Connector() streamsql.Option {
+	return func(s *script.Session) {
+		s.Connectors["postgres-cdc"] = &script.Connector{
+			Name: "postgres-cdc", Read: read, Secrets: []string{"url"},
+			Options: []string{"table", "slot", "publication", "exclude_children", "accept_migrations"},
+		}
+	}
+}
+
+func read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input, error) {
+	if t.Key == nil {
+		return plan.Input{}, fmt.Errorf("change data capture updates and deletes rows; declare the PRIMARY KEY that %s has in PostgreSQL", t.Name)
+	} else if t.EventTime != nil { // ordering the versions by a column would lose each update that lowers it
+		return plan.Input{}, errors.New("the event time of a 'postgres-cdc' table is the commit time of each change; remove its WATERMARK")
+	}
+	o := pgio.Options{
+		URL: t.Required("url"), Table: t.Text("table", t.Name), Slot: t.Text("slot", ""), Publication: t.Text("publication", ""),
+		ExcludeChildren: t.Bool("exclude_children"), AcceptMigrations: t.Text("accept_migrations", ""),
+	}
+	columns := pgio.TextColumns{Names: service.Names(t), Key: t.Key}
+	upserts := pgio.TextUpserts(p, o, columns, func(texts []sql.NullString) value.Row { return keyOf(t, texts) }, service.SourceName(t, name))
+	rows := transforms.FilterMap(upserts, func(kv *model.KV[value.Row, *[]sql.NullString], out *service.Element) bool {
+		if kv.Value == nil {
+			*out = service.Element{Row: kv.Key, Deleted: true}
+			return true
+		}
+		row, err := service.RowFromTexts(t, *kv.Value)
+		if err != nil {
+			value.Fail("table %s: %s: %v", t.Name, service.LocateRow(t, *kv.Value, t.Key), err)
+		}
+		*out = service.Element{Row: row}
+		return true
+	}, model.Name(name+"/decode"))
+	return service.Input(t, rows, true), nil
+}
+
+// keyOf returns a row with only the columns of the primary key. They are normalized, so that the changes of equal keys,
+// such as 1.0 and 1.00, stay in order.
+func keyOf(t *script.Table, texts []sql.NullString) value.Row {
+	b := value.StartRow(nil, len(t.Columns))
+	for i, c := range t.Columns {
+		if !slices.Contains(t.Key, i) {
+			continue
+		}
+		if v, err := service.FromText(t, i, texts[i]); err == nil {
+			b = value.Set(b, 0, i, c.Type.Kind, value.Normalize(c.Type, v))
+		} else { // the conversion of the whole row reports the error
+			b = value.Set(b, 0, i, value.Text, value.Value{S: texts[i].String})
+		}
+	}
+	return value.Row(b)
+}

@@ -1,0 +1,176 @@
+// Package sqltables_test tests the SQL connectors 'database' and 'postgres-cdc' through the command line.
+package sqltables_test
+
+import (
+	"crypto/rand"
+	"database/sql"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+	_ "modernc.org/sqlite"
+
+	"github.com/millrace/millrace/internal/testutil/sqljob"
+	"github.com/millrace/millrace/io/tables/dbtable"
+	"github.com/millrace/millrace/io/tables/pgtable"
+	"github.com/millrace/millrace/streamsql/sqlcommand"
+)
+
+func TestMain(m *testing.M) {
+	sqljob.Main(m, func() { sqlcommand.Main(dbtable.Connector(), pgtable.Connector()) })
+}
+
+// A database is private to one test. Its URL is in the variable DB.
+type database struct {
+	*sql.DB
+	t                    *testing.T
+	driver, name, secret string
+}
+
+func connect(t *testing.T, driver, dsn string) *database {
+	db, err := sql.Open(driver, dsn)
+	sqljob.Must(t, err)
+	t.Cleanup(func() { db.Close() })
+	t.Setenv("DB", dsn)
+	return &database{DB: db, t: t, driver: driver, secret: dsn}
+}
+
+func newSQLite(t *testing.T) *database {
+	return connect(t, "sqlite", "file:"+filepath.Join(t.TempDir(), "db")+"?_pragma=busy_timeout(30000)&_pragma=journal_mode(wal)&_txlock=immediate")
+}
+
+func newPostgres(t *testing.T) *database {
+	if os.Getenv("MILLRACE_POSTGRES") == "" {
+		t.Skip("enable with: eval $(go run ./testing/services/postgres up)")
+	}
+	u, err := url.Parse(os.Getenv("MILLRACE_POSTGRES"))
+	sqljob.Must(t, err)
+	server, name := connect(t, "pgx", u.String()), "sql_"+strings.ToLower(rand.Text())
+	server.exec("CREATE DATABASE " + name)
+	t.Cleanup(func() {
+		for range 100 { // until the server has noticed that the job has ended
+			if _, err := server.Exec("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = $1", name); err == nil {
+				break
+			}
+			time.Sleep(50 * time.Millisecond)
+		}
+		server.exec("DROP DATABASE " + name + " WITH (FORCE)")
+	})
+	u.Path = name
+	d := connect(t, "pgx", u.String())
+	d.name = name
+	d.secret, _ = u.User.Password()
+	return d
+}
+
+func onEachDatabase(t *testing.T, test func(*testing.T, *database)) {
+	t.Run("SQLite", func(t *testing.T) { test(t, newSQLite(t)) })
+	t.Run("PostgreSQL", func(t *testing.T) { test(t, newPostgres(t)) })
+}
+
+func (d *database) exec(statements ...string) {
+	d.t.Helper()
+	for _, s := range statements {
+		_, err := d.Exec(s)
+		sqljob.Must(d.t, err)
+	}
+}
+
+// text returns a function that runs a query with one column, and joins its rows.
+func (d *database) text(query string) func() string {
+	return func() string {
+		rows, err := d.Query(query)
+		sqljob.Must(d.t, err)
+		defer rows.Close()
+		var list []string
+		for rows.Next() {
+			list = append(list, "")
+			sqljob.Must(d.t, rows.Scan(&list[len(list)-1]))
+		}
+		sqljob.Must(d.t, rows.Err())
+		return strings.Join(list, " ")
+	}
+}
+
+func (d *database) table(name, columns, options string) string {
+	return fmt.Sprintf("CREATE TABLE %s (%s) WITH (connector = 'database', driver = '%s', url = env('DB')%s);\n", name, columns, d.driver, options)
+}
+
+func TestEachTypeIsWrittenAndRead(t *testing.T) {
+	onEachDatabase(t, func(t *testing.T, d *database) {
+		const columns = `id bigint, "a ""b""; --" text, ok boolean, price numeric(6,2), r real, x double precision, day date, at timestamp, tz timestamptz, span interval, doc jsonb, list text[]`
+		const values = `VALUES (1, '''); DROP TABLE x; --', true, 1.5, 0.1::real, 1e-7::double precision, DATE '2026-01-02', TIMESTAMP '2026-01-02 03:04:05.678901',
+			TIMESTAMPTZ '2026-07-02 03:04:05.5', INTERVAL '1 day 2 hours', '{"a": [1]}'::jsonb, ARRAY['x y', NULL]),
+			(2, '', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL)`
+		d.exec(`CREATE TABLE "All Types" (` + strings.Replace(columns, "text[]", map[string]string{"pgx": "text[]", "sqlite": "text"}[d.driver], 1) + ")")
+		const zone = "SET timezone = 'Europe/Berlin';"
+		table := zone + d.table("t", columns, `, table = 'All Types', key = 'id'`)
+		sqljob.Run(t, table+"INSERT INTO t "+values)
+		want := sqljob.Run(t, zone+"CREATE VIEW v AS "+values+"; SELECT * FROM v ORDER BY 1")
+		_, want, _ = strings.Cut(strings.Replace(want, ",1.5,", ",1.50,", 1), "\n")
+		_, got, _ := strings.Cut(sqljob.Run(t, table+"SELECT * FROM t ORDER BY id"), "\n")
+		sqljob.Equal(t, got, want)
+
+		local := zone + d.table("t", "at timestamptz", `, table = 'All Types', key = 'id'`)
+		sqljob.Equal(t, sqljob.Run(t, local+"SELECT max(at) FROM t"), "max\n2026-01-02 03:04:05.678901+01\n")
+		for columns, want := range map[string]string{
+			"id int, prise numeric": `"prise"`, "id int, price int": "column price:", "id int, ok boolean NOT NULL": "column ok is NULL", "id int, tz timestamp": "column tz:",
+		} {
+			job := sqljob.Start(t, d.table("t", columns, `, table = 'All Types', key = 'id'`)+"SELECT * FROM t")
+			job.Wait()
+			sqljob.Contains(t, strings.ReplaceAll(job.Fails().Output(), `\"`, `"`), want)
+		}
+	})
+}
+
+func TestATableIsReadInAnyOrderOfEventTimes(t *testing.T) {
+	d := newSQLite(t)
+	d.exec("CREATE TABLE t (id int PRIMARY KEY, at text)", "INSERT INTO t VALUES (1, '2026-01-02'), (2, '2026-01-09'), (3, '2026-01-02')")
+	table := d.table("t", "at timestamp, WATERMARK FOR at AS at", ", key = 'id'")
+	got := sqljob.Run(t, table+"SELECT count(*) FROM TUMBLE(t, at, INTERVAL '1' DAY) GROUP BY window_start ORDER BY 1", "-source-batch=1")
+	sqljob.Equal(t, got, "count\n1\n2\n")
+}
+
+func TestAPolledTableIsMirrored(t *testing.T) {
+	onEachDatabase(t, func(t *testing.T, d *database) {
+		d.exec("CREATE TABLE orders (id int PRIMARY KEY, shop text, n int, version int)", "CREATE TABLE totals (shop text PRIMARY KEY, n int)",
+			"INSERT INTO orders VALUES (1, 'a', 1, 1), (2, 'b', 2, 2)")
+		input, dir := d.table("orders", "id int PRIMARY KEY, shop text, n int", ", poll_column = 'version', poll_every = '50 ms', poll_delay = '0'"), t.TempDir()
+		const insert = "INSERT INTO totals SELECT shop, sum(n) FROM orders GROUP BY shop"
+		sqljob.Start(t, input+d.table("totals", "shop text, n int", "")+insert).Fails("the result is updating", "declare its PRIMARY KEY")
+		script, totals := input+d.table("totals", "shop text PRIMARY KEY, n int", "")+insert, d.text("SELECT shop || n FROM totals ORDER BY 1")
+		sqljob.Lacks(t, sqljob.Run(t, script, "-explain"), d.secret)
+		job := sqljob.Serve(t, script, dir)
+		job.Await("a1 b2", totals)
+		job.StopAndCheckSecret(d.secret, dir)
+		d.exec("UPDATE orders SET shop = 'a', version = 3 WHERE id = 2")
+		sqljob.Serve(t, script, dir).Await("a3", totals)
+	})
+}
+
+func TestAnAppendOnlyResultReplacesTheRowsOfItsKeys(t *testing.T) {
+	onEachDatabase(t, func(t *testing.T, d *database) {
+		d.exec("CREATE TABLE t (id int PRIMARY KEY, v text)", "INSERT INTO t VALUES (1, 'a'), (2, 'b')")
+		sqljob.Run(t, d.table("t", "id int PRIMARY KEY, v text", "")+"INSERT INTO t VALUES (2, 'c'), (3, 'd')")
+		sqljob.Equal(t, d.text("SELECT v FROM t ORDER BY id")(), "a c d")
+	})
+}
+
+func TestErrorsHaveNoPassword(t *testing.T) {
+	const secret = "hunter2hunter2"
+	d, sockets := &database{driver: "pgx"}, t.TempDir()
+	for _, dsn := range []string{
+		"postgres://u:" + secret + "%zz@/db?host=" + sockets, "host=" + sockets + " password = '" + secret, "postgres:///db?host=" + sockets + "&sslmode=x&password=" + secret,
+	} {
+		t.Setenv("DB", dsn)
+		sqljob.Lacks(t, sqljob.Start(t, d.table("t", "id int PRIMARY KEY", "")+"SELECT * FROM t").Fails("parse").Output(), secret)
+		sqljob.Lacks(t, sqljob.Start(t, d.cdc("id int PRIMARY KEY")+"SELECT * FROM items").Fails("URL is invalid").Output(), secret)
+	}
+	d.driver = "pg"
+	sqljob.Start(t, d.table("t", "id int PRIMARY KEY", "")+"SELECT * FROM t").Fails("no database driver", "did you mean pgx?")
+}

@@ -212,6 +212,9 @@ func (b *upsertBatch) fieldValue(row any, field int) any {
 		// Drivers may store Time.String, which cannot be parsed if the zone has no name, as after a checkpoint.
 		converted, _ := driver.DefaultParameterConverter.ConvertValue(v.Interface())
 		if t, ok := converted.(time.Time); ok {
+			if _, isTarget := row.(*[]driver.Value); isTarget {
+				return t.Format("2006-01-02 15:04:05.999999Z07:00") // a form that SQLite's functions accept
+			}
 			name, offset := t.Zone()
 			if _, err := time.Parse("MST", name); err != nil {
 				return t.In(time.FixedZone("LOC", offset))

@@ -2,6 +2,7 @@ package sqltables_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -34,19 +35,22 @@ func TestCapturedChangesAreMirrored(t *testing.T) {
 		job.Await(d.text(fmt.Sprintf(rows, `"bigText"`, "items"))(), d.text(fmt.Sprintf(rows, "big", "copy")))
 	}
 	job.StopAndCheckSecret(d.secret, dir)
-	d.exec("ALTER TABLE items ALTER n TYPE int USING n * 2")
-	sqljob.Serve(t, script, dir).Fails("the columns [n] were rewritten")
+	d.exec("ALTER TABLE items ALTER n TYPE int USING n * 1 + 0")
+	output := sqljob.Serve(t, script, dir).Fails("the columns [n] were rewritten").Output()
+	id := regexp.MustCompile(`add \W+([0-9a-f]{8})`).FindStringSubmatch(output)[1]
+	d.exec("INSERT INTO items VALUES (14)")
+	sqljob.Serve(t, strings.Replace(script, "slot =", "accept_migrations = '"+id+"', slot =", 1), dir).Await("2", d.text("SELECT count(*) FROM copy"))
 }
 
 func TestAnEditedQueryCorrectsItsMirror(t *testing.T) {
 	d, dir := newPostgres(t), t.TempDir()
-	d.exec("CREATE TABLE items (id int PRIMARY KEY, shop text, n int)", "CREATE TABLE totals (shop text PRIMARY KEY, total int, orders int)",
+	d.exec("CREATE TABLE items (id int PRIMARY KEY, shop text, n int)", "CREATE TABLE totals (shop text PRIMARY KEY, total int, letters int)",
 		"INSERT INTO items VALUES (1, 'a', 1), (2, 'a', 20), (3, 'b', 3)")
-	items, totals := d.cdc("id int PRIMARY KEY, shop text, n int"), d.text("SELECT concat(shop, total, '/', orders) FROM totals ORDER BY 1")
+	items, totals := d.cdc("id int PRIMARY KEY, shop text, n int"), d.text("SELECT concat(shop, total, '/', letters) FROM totals ORDER BY 1")
 	for _, version := range []struct{ columns, query, want string }{
 		{"shop text PRIMARY KEY, total int", "shop, sum(n) FROM items", "a21/ b3/"},
 		{"shop text PRIMARY KEY, total int", "shop, sum(n) FROM items WHERE n <> 3 AND id > 1", "a20/"},
-		{"orders int, shop text PRIMARY KEY, total int", "count(*), shop, sum(n) FROM items WHERE id > 2", "b3/1"},
+		{"letters int, shop text PRIMARY KEY, total int", "length(shop), shop, sum(n) FROM items WHERE id > 2", "b3/1"},
 	} {
 		job := sqljob.Serve(t, items+d.table("totals", version.columns, "")+"INSERT INTO totals SELECT "+version.query+" GROUP BY shop", dir)
 		job.Await(version.want, totals)

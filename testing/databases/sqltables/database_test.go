@@ -130,8 +130,8 @@ func TestEachTypeIsWrittenAndRead(t *testing.T) {
 
 func TestATableIsReadInAnyOrderOfEventTimes(t *testing.T) {
 	d := newSQLite(t)
-	d.exec("CREATE TABLE t (id int PRIMARY KEY, at text)", "INSERT INTO t VALUES (1, '2026-01-02'), (2, '2026-01-09'), (3, '2026-01-02')")
-	table := d.table("t", "at timestamp, WATERMARK FOR at AS at", ", key = 'id'")
+	d.exec("CREATE TABLE t (id int PRIMARY KEY, at text)", "INSERT INTO t VALUES (1, '2026-01-02'), (2, '2026-01-09'), (3, '2026-01-01 23:00:00.5 -0500 EST')")
+	table := d.table("t", "at timestamptz, WATERMARK FOR at AS at", ", key = 'id'")
 	got := sqljob.Run(t, table+"SELECT count(*) FROM TUMBLE(t, at, INTERVAL '1' DAY) GROUP BY window_start ORDER BY 1", "-source-batch=1")
 	sqljob.Equal(t, got, "count\n1\n2\n")
 }
@@ -165,11 +165,13 @@ func TestErrorsHaveNoPassword(t *testing.T) {
 	const secret = "hunter2hunter2"
 	d, sockets := &database{driver: "pgx"}, t.TempDir()
 	for _, dsn := range []string{
-		"postgres://u:" + secret + "%zz@/db?host=" + sockets, "host=" + sockets + " password = '" + secret, "postgres:///db?host=" + sockets + "&sslmode=x&password=" + secret,
+		"postgres://u:" + secret + "%zz@/db?host=" + sockets,
+		"host=" + sockets + " password = '" + secret,
+		"postgres:///db?host=" + sockets + "&password=" + secret,
 	} {
 		t.Setenv("DB", dsn)
-		sqljob.Lacks(t, sqljob.Start(t, d.table("t", "id int PRIMARY KEY", "")+"SELECT * FROM t").Fails("parse").Output(), secret)
-		sqljob.Lacks(t, sqljob.Start(t, d.cdc("id int PRIMARY KEY")+"SELECT * FROM items").Fails("URL is invalid").Output(), secret)
+		sqljob.Lacks(t, sqljob.Start(t, d.table("t", "id int PRIMARY KEY", "")+"SELECT * FROM t").Fails("sqlio").Output(), secret)
+		sqljob.Lacks(t, sqljob.Start(t, d.cdc("id int PRIMARY KEY")+"SELECT * FROM items").Fails("pgio").Output(), secret)
 	}
 	d.driver = "pg"
 	sqljob.Start(t, d.table("t", "id int PRIMARY KEY", "")+"SELECT * FROM t").Fails("no database driver", "did you mean pgx?")

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/sql/script"
@@ -160,6 +161,11 @@ func FromText(t *script.Table, column int, text sql.NullString) (value.Value, er
 		text.String = whole // a numeric such as 12.00
 	}
 	v, err := value.ParseInput(c.Type, text.String, t.Zone)
+	if err != nil && c.Type.Kind == value.TimestampTZ { // some SQLite drivers store Time.String
+		if at, err := time.Parse("2006-01-02 15:04:05 -0700 MST", text.String); err == nil {
+			return value.Value{N: at.UnixMicro()}, nil
+		}
+	}
 	if err != nil {
 		return v, invalidColumn(c, err)
 	}

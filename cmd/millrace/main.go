@@ -1,5 +1,6 @@
-// Command millrace controls jobs that run with a state directory, and manages their checkpoints:
+// Command millrace runs SQL, controls jobs that run with a state directory, and manages their checkpoints:
 //
+//	millrace sql [-format FORMAT] "QUERY" | -f FILE         run a query or a script
 //	millrace savepoint -state-dir DIR [-name NAME] [-to TO] take a checkpoint of the running job
 //	millrace stop -state-dir DIR [-savepoint NAME] [-drain] stop the job after a checkpoint
 //	millrace report -state-dir DIR                          print the job's progress as JSON
@@ -27,6 +28,7 @@ package main
 
 import (
 	"os"
+	_ "time/tzdata" // SQL names time zones, and a container may have no zone database
 
 	_ "gocloud.dev/blob/azureblob"
 	_ "gocloud.dev/blob/gcsblob"
@@ -34,9 +36,14 @@ import (
 
 	"github.com/millrace/millrace/cmd/internal/command"
 	_ "github.com/millrace/millrace/io/kafkaio/awsiam"
+	"github.com/millrace/millrace/io/tables/filetable"
 	_ "github.com/millrace/millrace/objectstore/blobs"
+	"github.com/millrace/millrace/streamsql/sqlcommand"
 )
 
 func main() {
+	if len(os.Args) > 1 && os.Args[1] == "sql" { // not in package command, whose tests would link the compiler and every connector
+		os.Exit(sqlcommand.Run(os.Args[2:], os.Stdout, os.Stderr, filetable.Connector()))
+	}
 	os.Exit(command.Run(os.Args[1:], os.Stdout, os.Stderr))
 }

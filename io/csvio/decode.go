@@ -37,19 +37,9 @@ type columnBinding struct {
 // newDecoder returns a decoder that reads from in and stores each record in row.
 func newDecoder(ctx context.Context, s *schema, d dialect, in *filesource.Input, row reflect.Value) (*decoder, error) {
 	dec := &decoder{parser: parser{dialect: d, in: in}, row: row}
-	var names []string
-	rows, err := int64(0), io.EOF // offset of the first row
-	if in.AtFileStart {
-		names, err = dec.parser.readHeader()
-	}
-	if err == io.EOF { // the header, if any, is in another split
-		names, rows, err = d.headerOf(ctx, in.File)
-	}
+	names, err := dec.parser.skipHeader(ctx)
 	if err == io.EOF {
 		return dec, dec.parser.skipTo(math.MaxInt64)
-	}
-	if err == nil {
-		err = dec.parser.skipTo(rows)
 	}
 	columns, err := d.matchColumns(ctx, s, in.File, names, err)
 	if err != nil {

@@ -46,6 +46,22 @@ func (p *parser) readHeader() ([]string, error) {
 	return names, nil
 }
 
+// skipHeader returns the column names of p's file, and advances p to the first row of its split. It returns io.EOF if
+// the file has no header.
+func (p *parser) skipHeader(ctx context.Context) (names []string, err error) {
+	rows, err := int64(0), io.EOF // offset of the first row
+	if p.in.AtFileStart {
+		names, err = p.readHeader()
+	}
+	if err == io.EOF { // the header, if any, is in another split
+		names, rows, err = p.headerOf(ctx, p.in.File)
+	}
+	if err == nil {
+		err = p.skipTo(rows)
+	}
+	return names, err
+}
+
 // headerOf returns the header of f and the offset of the first row, or io.EOF if f has no header.
 func (d dialect) headerOf(ctx context.Context, f filesource.File) (names []string, rows int64, err error) {
 	if d.columns != nil && d.skipLines == 0 {

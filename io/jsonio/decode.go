@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/jsondecode"
+	"github.com/millrace/millrace/io/internal/records"
 )
 
 // A decoder reads the rows of one split into a reused variable. It is not generic, so it is compiled only once.
@@ -20,6 +21,8 @@ type decoder struct {
 	ctx    context.Context // carries the job's logger
 	in     *filesource.Input
 	values *valueReader // nil for Lines
+	// consume, if set, receives each row instead of the variable; see [Records].
+	consume records.JSONConsumer
 	// The following fields all refer to the variable into which rows are decoded.
 	rowPointer any
 	rowValue   reflect.Value
@@ -114,6 +117,9 @@ func (d *decoder) rowError(row []byte, f *fieldError) error {
 func (d *decoder) decode(b []byte, checkUTF8 bool) *fieldError {
 	if checkUTF8 && !utf8.Valid(b) {
 		return fieldErrorf("", "row is not UTF-8; set Encoding, for example to charset.Windows1252")
+	}
+	if d.consume != nil {
+		return d.consumeRow(b)
 	}
 	if err := d.jsonDecoder.Decode(b, d.rowPointer); err != nil {
 		return d.toFieldError(b, err)

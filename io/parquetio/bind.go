@@ -34,6 +34,10 @@ func (b *columnBinder) bindRow(s *typeShape, root *schemaNode, partitions hive.P
 	if err != nil {
 		return nil, err
 	}
+	return b.rowReaderOf(fields, root), nil
+}
+
+func (b *columnBinder) rowReaderOf(fields []boundField, root *schemaNode) *rowReader {
 	if len(b.columns) == 0 { // read at least one column, to verify the row count in the footer
 		leaf := root
 		for len(leaf.children) > 0 {
@@ -43,7 +47,7 @@ func (b *columnBinder) bindRow(s *typeShape, root *schemaNode, partitions hive.P
 		b.columns = append(b.columns, counted)
 		fields = append(fields, boundField{readInto: func(unsafe.Pointer) error { return counted.skipRows(1) }})
 	}
-	return newRowReader(b, fields), nil
+	return newRowReader(b, fields)
 }
 
 // addRowBytes adds the size of a value of column n to the memory used by the current row. It returns an error if the

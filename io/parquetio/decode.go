@@ -39,15 +39,20 @@ func (p *readPlan) openAndBindFile(path string, from io.ReaderAt, size int64) (t
 	if _, partitioned := partitions.Find(p.timeField.name); p.timeFieldShape != nil && t.columnByField[p.timeFieldShape] == nil && !partitioned {
 		return nil, fmt.Errorf("no column for the TimeColumn field %s; the columns are %s", p.timeFieldShape.path, t.root.childNames())
 	}
+	return t, t.prepareColumns()
+}
+
+// prepareColumns attaches the bound columns to the file, and checks that they can be read.
+func (t *boundFile) prepareColumns() error {
 	for _, c := range t.columns {
-		c.fileReader, c.limits = t.fileReader, p.limits
+		c.fileReader, c.limits = t.fileReader, t.limits
 		for _, group := range t.Metadata().RowGroups {
 			if err := t.checkReadable(c, group.Columns); err != nil {
-				return nil, err
+				return err
 			}
 		}
 	}
-	return t, nil
+	return nil
 }
 
 func (t *boundFile) checkReadable(c *columnReader, chunks []format.ColumnChunk) error {
@@ -189,15 +194,21 @@ func newDecoder(p *readPlan, in *filesource.Input) (d *splitDecoder, err error) 
 	if d.boundFile, err = p.openAndBindFile(in.File.Path, in.RawFile(), in.File.Size); err != nil {
 		return nil, d.wrapError(err)
 	}
+	return d, d.findFirstRow()
+}
+
+// findFirstRow continues at the position of the split.
+func (d *splitDecoder) findFirstRow() error {
+	in := d.in
 	row, known := in.NextRowIndex()
 	if !known {
 		row = d.firstRows[sort.Search(len(d.firstRows)-1, func(g int) bool { return d.nominalOffsetOfRow(d.firstRows[g]) >= in.Offset() })]
 	}
 	if row > d.rowCount() {
-		return nil, d.wrapError(fmt.Errorf("file has %s, but the checkpoint records that %d rows were already read from it; restore the original file, or rename the new file", plural.Format(d.rowCount(), "row"), row))
+		return d.wrapError(fmt.Errorf("file has %s, but the checkpoint records that %d rows were already read from it; restore the original file, or rename the new file", plural.Format(d.rowCount(), "row"), row))
 	}
 	d.nextRow, d.rowGroupEnd = row, row
-	return d, nil
+	return nil
 }
 
 // wrapError adds the file name to err. If the file has changed, it reports that as the cause instead.

@@ -177,6 +177,8 @@ type schemaNode struct {
 	physical   format.Type
 	// The following fields are parameters of the logical type. Each is set only for the types to which it applies.
 	unsigned      bool
+	local         bool // a timestamp without a time zone
+	json          bool
 	unit          time.Duration
 	scale, length int
 
@@ -267,6 +269,7 @@ func (n *schemaNode) applyLogicalType(e *format.SchemaElement) {
 		}
 	case *format.StringType, *format.EnumType, *format.JsonType:
 		n.refineLogicalType(logicalText, logicalBinary)
+		_, n.json = l.(*format.JsonType)
 	case *format.BsonType, *format.GeometryType, *format.GeographyType:
 	case *format.UUIDType:
 		if n.refineLogicalType(logicalUUID, logicalBinary); n.length != 16 {
@@ -281,6 +284,7 @@ func (n *schemaNode) applyLogicalType(e *format.SchemaElement) {
 		n.refineLogicalType(logicalDate, logicalInteger)
 	case *format.TimestampType:
 		n.setUnit(logicalTimestamp, l.Unit)
+		n.local = !l.IsAdjustedToUTC
 	case *format.TimeType:
 		n.setUnit(logicalTimeOfDay, l.Unit)
 	case *format.NullType:

@@ -29,8 +29,9 @@ const (
 	exitUsage  = 2 // invalid command line
 )
 
-const usage = `millrace manages jobs that run with a state directory.
+const usage = `millrace runs SQL, and manages jobs that run with a state directory.
 
+  millrace sql [-format table|csv|json] "QUERY" | -f FILE   run a query or a script; millrace sql -h lists the flags
   millrace savepoint -state-dir DIR [-name NAME] [-to TO]   take a checkpoint of the running job; a named one is a
                                                             savepoint, which is kept; -to copies it
   millrace stop -state-dir DIR [-savepoint NAME]            stop the job after a checkpoint

@@ -76,7 +76,7 @@ func (s *Files) enableEventTime(outOfOrderness time.Duration) source.Watermarks 
 // configured the source's watermarks. Otherwise it returns "", because the user configures the watermarks directly.
 func (s *Files) DisorderOption() string {
 	if s.hasEventTimes {
-		return "OutOfOrderness"
+		return cmp.Or(s.DelayOption, "OutOfOrderness")
 	}
 	return ""
 }

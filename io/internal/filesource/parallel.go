@@ -82,7 +82,7 @@ func NewParallel[T any](files *Files, parallel bool, decoder func(context.Contex
 // canDecodeInParallel reports whether in is a large file that cannot be split but allows cheap random access.
 func (s *Files) canDecodeInParallel(in *Input) bool {
 	return s.Repeats() && s.Options.Unsplittable && in.File.Format == compression.None && !in.File.store().isRemote() &&
-		!in.customFormat && in.splitEnd-in.Offset() > 2*SequentialBytes
+		!in.customFormat && !in.Unsplittable && in.splitEnd-in.Offset() > 2*SequentialBytes
 }
 
 // A speculativeDecoder is the non-generic state of a reader that decodes chunks ahead of its position.

@@ -92,6 +92,10 @@ type Files struct {
 	DatesByFile bool
 	// ZeroTimeIsMissing, if set, makes the zero time.Time mean that an element has no event time.
 	ZeroTimeIsMissing bool
+	// Reword, if set, converts the errors of listing and opening files, for a connector whose options have other names.
+	// DelayOption is then its name for the out-of-orderness.
+	Reword      func(error) error
+	DelayOption string
 	// Err is the connector's own option validation error, or nil.
 	Err error
 
@@ -220,7 +224,7 @@ func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 		err = s.Check(ctx, files)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", s.Name, err)
+		return nil, fmt.Errorf("%s: %w", s.Name, s.reworded(err))
 	}
 	if s.AnyUnsplittable != nil && s.AnyUnsplittable() {
 		hint = 1
@@ -370,7 +374,7 @@ func (s *Files) open(ctx context.Context, split *source.Split, o *splitReaderCor
 	}
 	in, err := s.openInputAt(ctx, p)
 	if err != nil {
-		return fmt.Errorf("%s: %w", s.Name, err)
+		return fmt.Errorf("%s: %w", s.Name, s.reworded(err))
 	}
 	if p.Offset == 0 {
 		in.warnAboutHeuristics(s.Options.Text, func(message string, args ...any) {

@@ -83,15 +83,11 @@ func (s *Files) openStdin(ctx context.Context, stdin io.Reader) (*Input, error) 
 			return nil, err
 		}
 	}
-	h := stdinHead{Reader: bytes.NewReader(head), modified: time.Now().UnixNano()}
-	file, err := identityOfHandle(h, s.Options.Compression)
+	file, err := s.stdinFile(head)
 	if err != nil {
 		return nil, err
 	}
-	if file.Format != compression.None {
-		return nil, fmt.Errorf("%s is %v data; decompress it in the pipe, for example with zcat or zstdcat", stdinName, file.Format)
-	}
-	if file.from = h; s.ChecksStdin {
+	if s.ChecksStdin {
 		if err := s.Check(ctx, []File{file}); err != nil {
 			return nil, err
 		}
@@ -104,6 +100,16 @@ func (s *Files) openStdin(ctx context.Context, stdin io.Reader) (*Input, error) 
 	in.in, in.splitEnd, in.remainingLineLength = io.MultiReader(in.stream, stdin), math.MaxInt64, nil
 	in.compactBuffer(bufferBytes)
 	return in, nil
+}
+
+// stdinFile returns the first bytes of standard input as a file.
+func (s *Files) stdinFile(head []byte) (File, error) {
+	h := stdinHead{Reader: bytes.NewReader(head), modified: time.Now().UnixNano()}
+	file, err := identityOfHandle(h, s.Options.Compression)
+	if file.from = h; err == nil && file.Format != compression.None {
+		err = fmt.Errorf("%s is %v data; decompress it in the pipe, for example with zcat or zstdcat", stdinName, file.Format)
+	}
+	return file, err
 }
 
 // A stdinHead presents the first bytes of standard input as a [Handle], and as the store that holds it.
@@ -147,7 +153,7 @@ func openStdinReader[T any](ctx context.Context, s *Source[T], split source.Spli
 	}
 	go func() {
 		defer close(r.queue)
-		r.err = r.decodeAll(ctx, s.Files, stdin, func(in *Input) (func() error, error) {
+		r.err = r.decodeAll(ctx, s.Files, withSample(stdin), func(in *Input) (func() error, error) {
 			decode, _, err := openDecoders(ctx, s, in)
 			return func() error { return decode(1, emit) }, err
 		})

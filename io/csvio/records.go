@@ -1,0 +1,65 @@
+package csvio
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"math"
+	"slices"
+
+	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/io/internal/records"
+)
+
+// Records reads files without a row type, for the file connector of SQL. Programs use [Source].
+func Records(pattern string, opts Options[struct{}]) records.Input[records.CSV] {
+	o := untypedOptions(&opts)
+	d, err := dialectOf(o)
+	files := &filesource.Files{Name: "csvio", Pattern: pattern, Options: fileSourceOptions(o, d.textOptions), Format: d.String(), Err: err}
+	return records.Input[records.CSV]{Files: files, Open: func(ctx context.Context, in *filesource.Input) (records.CSV, error) {
+		r := &recordReader{decoder: decoder{parser: parser{dialect: d, in: in}}}
+		var err error
+		if r.names, err = r.parser.skipHeader(ctx); err == io.EOF {
+			return r, r.parser.skipTo(math.MaxInt64)
+		}
+		r.parser.expectedFieldCount, r.parser.skipEmptyRows = len(r.names), false // a line of commas is a row of nulls
+		return r, err
+	}}
+}
+
+// A recordReader implements [records.CSV].
+type recordReader struct {
+	decoder
+	names []string
+}
+
+func (r *recordReader) Header() []string { return r.names }
+
+func (r *recordReader) Select(columns []int) {
+	r.parser.neededFields, r.columnBindings = append([]int{}, columns...), slices.Grow(r.columnBindings[:0], len(columns))
+	for _, c := range columns {
+		r.columnBindings = append(r.columnBindings, columnBinding{column: c, name: r.names[c]})
+	}
+}
+
+func (r *recordReader) Next() (_ [][]byte, err error) {
+	for p := &r.parser; ; {
+		if err = p.next(); err == nil && len(p.fields) != p.expectedFieldCount {
+			if len(bytes.Trim(p.record, " \x1a")) == 0 { // as in [decoder.next]
+				continue
+			}
+			err = r.adjustFieldCount()
+		}
+		if err == nil && p.in.MaybeInvalidUTF8() {
+			err = r.checkUTF8()
+		}
+		return p.fields, err
+	}
+}
+
+func (r *recordReader) Locate(column int, err error) error {
+	if column < 0 {
+		return r.parser.rowError(0, "", err)
+	}
+	return r.parser.rowError(r.parser.fieldOffsets[column], r.names[column], err)
+}

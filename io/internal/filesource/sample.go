@@ -1,0 +1,116 @@
+package filesource
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"os"
+	"sync/atomic"
+	"time"
+)
+
+// This file lets a connector inspect its input before a job starts, to infer the columns.
+
+// sampleWait limits the wait for further lines of standard input, which may be a slow stream.
+const sampleWait = 200 * time.Millisecond
+
+// Sample returns the files that match now. For standard input, it returns a file with about the given number of lines,
+// or with those that arrive promptly; 0 waits for the end. The source still reads those lines.
+func (s *Files) Sample(ctx context.Context, lines int) ([]File, error) {
+	if err := s.Validate(); err != nil {
+		return nil, err
+	} else if !s.readsStdin() {
+		return s.listFiles(ctx)
+	}
+	sample := sampledStdin.Load()
+	if sample == nil || sample.of != os.Stdin {
+		sample = &stdinSample{of: os.Stdin}
+		sampledStdin.Store(sample)
+	}
+	file, err := s.stdinFile(sample.first(lines))
+	return []File{file}, err
+}
+
+// OpenWhole opens all of a file, apart from any split.
+func (s *Files) OpenWhole(ctx context.Context, f File) (*Input, error) {
+	return s.openInputAt(ctx, f.wholeFilePosition())
+}
+
+func (s *Files) reworded(err error) error {
+	if s.Reword == nil {
+		return err
+	}
+	return s.Reword(err)
+}
+
+var sampledStdin atomic.Pointer[stdinSample]
+
+// A stdinSample holds the bytes that were read ahead from standard input. As an [io.Reader], it returns them first.
+type stdinSample struct {
+	of    *os.File
+	data  []byte
+	lines int
+	err   error
+	// pending delivers the result of a read that is in progress, which cannot be canceled.
+	pending chan stdinChunk
+}
+
+type stdinChunk struct {
+	data []byte
+	err  error
+}
+
+// withSample returns all of stdin, including the part that Sample has consumed.
+func withSample(stdin *os.File) io.Reader {
+	if sample := sampledStdin.Swap(nil); sample != nil && sample.of == stdin {
+		return sample
+	}
+	return stdin
+}
+
+// first returns complete lines from the start of the input.
+func (s *stdinSample) first(lines int) []byte {
+	var timeout <-chan time.Time
+	for s.err == nil && (lines == 0 || s.lines <= lines) {
+		if hasRow := s.lines > 1 || s.lines == 1 && s.data[0] == '{'; hasRow && lines > 0 && timeout == nil { // a first line may be a header
+			timeout = time.After(sampleWait)
+		}
+		if s.pending == nil {
+			s.pending = make(chan stdinChunk, 1)
+			go func(result chan<- stdinChunk) {
+				b := make([]byte, 64<<10)
+				n, err := s.of.Read(b)
+				result <- stdinChunk{b[:n], err}
+			}(s.pending)
+		}
+		select {
+		case chunk := <-s.pending:
+			s.add(chunk)
+		case <-timeout:
+			lines = -1
+		}
+	}
+	if s.err != nil {
+		return s.data
+	}
+	return s.data[:bytes.LastIndexByte(s.data, '\n')+1]
+}
+
+func (s *stdinSample) add(chunk stdinChunk) {
+	s.data, s.err, s.pending = append(s.data, chunk.data...), chunk.err, nil
+	s.lines += bytes.Count(chunk.data, []byte{'\n'})
+}
+
+func (s *stdinSample) Read(b []byte) (int, error) {
+	if len(s.data) == 0 && s.pending != nil {
+		s.add(<-s.pending)
+	}
+	switch n := copy(b, s.data); {
+	case n > 0:
+		s.data = s.data[n:]
+		return n, nil
+	case s.err != nil:
+		return 0, s.err
+	}
+	return s.of.Read(b)
+}

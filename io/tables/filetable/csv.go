@@ -1,0 +1,319 @@
+package filetable
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/io/charset"
+	"github.com/millrace/millrace/io/csvio"
+	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/io/internal/records"
+	"github.com/millrace/millrace/model"
+)
+
+// dialectRows is the number of records from which the delimiter and the header are detected.
+const dialectRows = 200
+
+type csvFormat struct {
+	table            *script.Table
+	options          csvio.Options[struct{}]
+	header, detected bool
+}
+
+func newCSV(t *script.Table, tabs bool) *csvFormat {
+	character := func(option string) rune {
+		text := strings.Replace(t.Text(option, ""), `\t`, "\t", 1)
+		if text == "" && (option != "delimiter" || !t.Has(option)) {
+			return 0
+		} else if len(text) != 1 {
+			t.Fail(option, "option %s must be one ASCII character", option)
+		}
+		return rune(text[0])
+	}
+	c := &csvFormat{table: t, header: !t.Has("header") || t.Bool("header"), options: csvio.Options[struct{}]{
+		Comma: character("delimiter"), Quote: character("quote"), NoQuotes: t.Text("quote", `"`) == "", Escape: character("escape"), Comment: character("comment"),
+		SkipLines: t.Int("skip_lines", 0), TrimSpace: t.Bool("trim_space"), LazyQuotes: t.Bool("lazy_quotes"), SingleLineRecords: t.Bool("split"),
+		AllowShortRows: t.Bool("allow_short_rows"), AllowLongRows: t.Bool("allow_long_rows"), AllowNoFiles: t.Bool("allow_no_files"),
+		Null:     strings.FieldsFunc(t.Text("null_values", ""), func(r rune) bool { return r == ',' }),
+		Encoding: encoding(t), MaxRecordBytes: t.Int("max_record_bytes", 0), Follow: follow(t),
+		LineEnd: map[string]charset.LineEnd{"lf": charset.LF, "cr": charset.CR}[t.Choice("line_end", "auto", "lf", "cr")],
+	}}
+	if c.options.Comma == 0 {
+		if c.options.Comma = ','; tabs {
+			c.options.Comma = '\t'
+		}
+	}
+	for i, marker := range c.options.Null {
+		c.options.Null[i] = strings.TrimSpace(marker)
+	}
+	if c.options.Escape == '"' && c.options.Quote == 0 { // doubled quotes need no escape character
+		c.options.Escape = 0
+	}
+	if !c.header {
+		for _, column := range t.Columns {
+			c.options.Columns = append(c.options.Columns, column.Name)
+		}
+	}
+	return c
+}
+
+func (c *csvFormat) input() records.Input[records.CSV] {
+	return csvio.Records(c.table.Required("path"), c.options)
+}
+
+func (c *csvFormat) files() *filesource.Files { return c.input().Files }
+
+// scan passes up to the given number of records of a file to the function, and returns the header. It skips malformed
+// records, which the job reports, and returns their number.
+func (c *csvFormat) scan(ctx context.Context, f filesource.File, rows int, each func(cells [][]byte)) (header []string, malformed int, err error) {
+	input := c.input()
+	if err := input.Validate(); err != nil {
+		return nil, 0, err
+	}
+	err = withFile(ctx, input.Files, f, func(in *filesource.Input) error {
+		r, err := input.Open(ctx, in)
+		if err != nil {
+			return err
+		}
+		for header = r.Header(); rows > 0; rows-- {
+			cells, err := r.Next()
+			if _, bad := err.(*csvio.RowError); bad {
+				malformed++
+			} else if err != nil {
+				break
+			} else {
+				each(cells[:len(header)])
+			}
+		}
+		return nil
+	})
+	return header, malformed, err
+}
+
+// detectDelimiter returns the delimiter that best divides the first records of a file.
+func (c *csvFormat) detectDelimiter(ctx context.Context, f filesource.File) rune {
+	best, bestRank := c.options.Comma, []int{0}
+	for _, delimiter := range []rune{c.options.Comma, '\t', ';', ',', '|'} {
+		candidate, good := *c, 0
+		candidate.options.Comma, candidate.options.AllowShortRows, candidate.options.AllowLongRows, candidate.options.TrimSpace = delimiter, false, false, true
+		header, malformed, _ := candidate.scan(ctx, f, dialectRows, func([][]byte) { good++ })
+		var rank []int
+		switch {
+		case len(header) > 1 && malformed == 0 && good > 0 && (delimiter == '\t' || delimiter == ';'): // the cells may have commas, as in 1,5
+			rank = []int{4, len(header)}
+		case len(header) > 1 && malformed <= good:
+			rank = []int{3, -malformed, len(header)}
+		case len(header) > 1:
+			rank = []int{2, len(header)}
+		case len(header) == 1 && malformed > good: // the first line may be a title, which is an error and not the only column
+			rank = []int{1}
+		}
+		if slices.Compare(rank, bestRank) > 0 {
+			best, bestRank = delimiter, rank
+		}
+	}
+	return best
+}
+
+// detect sets the options that the table does not specify.
+func (c *csvFormat) detect(ctx context.Context, f filesource.File) error {
+	if !c.table.Has("delimiter") {
+		c.options.Comma = c.detectDelimiter(ctx, f)
+	}
+	if !c.table.Has("trim_space") {
+		loose := *c
+		loose.options.LazyQuotes = !c.options.NoQuotes
+		first, _, _ := loose.scan(ctx, f, 0, nil)
+		c.options.TrimSpace = len(first) > 1 && !slices.ContainsFunc(first[1:], func(cell string) bool { return !strings.HasPrefix(cell, " ") })
+	}
+	var columns []guess
+	first, _, err := c.scan(ctx, f, dialectRows, func(cells [][]byte) {
+		columns = append(columns, make([]guess, len(cells)-len(columns))...)
+		for i, cell := range cells {
+			columns[i].add(kindOfText(value.View(cell)))
+		}
+	})
+	if c.detected = first != nil; !c.table.Has("header") {
+		c.header = !looksLikeData(first, append(columns, make([]guess, len(first))...), c.options.Null)
+	}
+	for i := 0; i < len(first) && !c.header; i++ {
+		c.options.Columns = append(c.options.Columns, fmt.Sprint("column", i))
+	}
+	return err
+}
+
+// looksLikeData reports whether the first record has the types of the following ones, which must not all be text.
+func looksLikeData(first []string, columns []guess, nulls []string) (typed bool) {
+	for i, cell := range first {
+		k, rest := kindOfText(cell), columns[i].kind
+		if k == value.Unknown || rest == value.Text || slices.Contains(nulls, cell) {
+			continue
+		} else if columns[i].add(k); columns[i].kind == value.Text && rest != value.Unknown {
+			return false
+		}
+		typed = typed || k != value.Text
+	}
+	return typed
+}
+
+// columnNames returns names that are distinct and not empty.
+func columnNames(header []string) []string {
+	names, used := make([]string, len(header)), map[string]int{}
+	for _, name := range header {
+		used[strings.TrimSpace(name)] = 0
+	}
+	for i, name := range header {
+		if name = strings.TrimSpace(name); name == "" {
+			name = fmt.Sprint("column", i)
+		}
+		for base, taken := name, used[name] > 0; taken; used[base]++ {
+			name = fmt.Sprint(base, "_", used[base])
+			_, taken = used[name]
+		}
+		names[i], used[name] = name, 1
+	}
+	return names
+}
+
+func (c *csvFormat) sample(ctx context.Context, f filesource.File, rows int, row *guess) error {
+	if !c.detected {
+		if err := c.detect(ctx, f); err != nil {
+			return err
+		}
+	}
+	var columns []guess
+	header, _, err := c.scan(ctx, f, rows, func(cells [][]byte) {
+		columns = append(columns, make([]guess, len(cells)-len(columns))...)
+		for i, cell := range cells {
+			if columns[i].kind != value.Text {
+				columns[i].add(kindOfText(value.View(cell)))
+			}
+		}
+	})
+	known := len(row.fields) > 0 && !c.table.Bool("union_by_name")
+	for i, name := range columnNames(header) {
+		if !utf8.ValidString(name) && c.options.Encoding == charset.Auto {
+			return fmt.Errorf("%s: the column name %q is not UTF-8; set encoding, for example to 'windows-1252'", f.Path, name)
+		} else if known && row.byName[name] == nil { // reading reports it, if it matters
+			continue
+		}
+		if g := row.field(name); i < len(columns) {
+			g.add(columns[i].kind)
+		}
+	}
+	return err
+}
+
+func (c *csvFormat) source(r *reading) *filesource.Source[value.Row] {
+	input := c.input()
+	open := func(ctx context.Context, in *filesource.Input) (filesource.Decoder[value.Row], error) {
+		reader, err := input.Open(ctx, in)
+		if err != nil {
+			return nil, reword(err)
+		} else if reader.Header() == nil {
+			return func(int, func(*value.Row, model.Timestamp)) error { return io.EOF }, nil
+		}
+		d := &csvDecoder{rowBuilder: r.newBuilder(), reader: reader}
+		if d.columns, err = d.match(in.File.Path, columnNames(reader.Header())); err != nil {
+			return nil, err
+		}
+		reader.Select(slices.DeleteFunc(slices.Clone(d.columns), func(c int) bool { return c < 0 }))
+		return d.decode, nil
+	}
+	input.Check = checkFiles(input.Files, open)
+	return filesource.NewParallel(input.Files, true, open)
+}
+
+type csvDecoder struct {
+	*rowBuilder
+	reader  records.CSV
+	columns []int // of the file, by slot
+}
+
+func (d *csvDecoder) decode(max int, emit func(*value.Row, model.Timestamp)) error {
+	for range max {
+		cells, err := d.reader.Next()
+		if err != nil {
+			return reword(err)
+		}
+		d.begin()
+		for i, column := range d.columns {
+			v, t := d.absent[i], &d.slots[i].Type
+			if column >= 0 {
+				switch cell := value.View(cells[column]); {
+				case t.Kind == value.Text && t.Precision == 0:
+					v = value.Value{S: cell, Null: cells[column] == nil}
+				case cell == "" && (t.Kind != value.Text || cells[column] == nil):
+				case d.Inferred && (t.Kind == value.Bool && kindOfText(cell) != value.Bool || t.Kind.IsNumber() && isCode(cell) && cell[0] == '0'):
+					err = value.Error(fmt.Sprintf("%.80q is text, and not a %v", cell, t))
+				default:
+					v, err = value.ParseInput(*t, cell, d.Zone)
+				}
+			}
+			if err != nil || !d.set(i, v) {
+				return d.reader.Locate(column, d.invalid(err, "; if the value stands for NULL, add it to null_values"))
+			}
+		}
+		if err := d.end(); err != nil {
+			return d.reader.Locate(-1, err)
+		}
+		emit(&d.row, model.NoTimestamp)
+	}
+	return nil
+}
+
+func (c *csvFormat) output(w *writing) encoder {
+	for _, option := range []string{"quote", "escape", "skip_lines", "line_end"} {
+		if w.Has(option) {
+			w.Fail(option, "option %s is only for reading; remove it", option)
+		}
+	}
+	delimiter, null := byte(c.options.Comma), append(slices.Clip(c.options.Null), "")[0]
+	special := string(delimiter) + "\"\r\n"
+	appendText := func(dst []byte, s string) []byte {
+		// Other readers would drop a leading space, comment character or byte order mark.
+		if s != "" && !strings.ContainsAny(s, special) && strings.IndexByte(" \t#\xef", s[0]) < 0 && s[len(s)-1] > ' ' && rune(s[0]) != c.options.Comment && !slices.Contains(c.options.Null, s) {
+			return append(dst, s...)
+		}
+		return append(append(append(dst, '"'), strings.ReplaceAll(s, `"`, `""`)...), '"')
+	}
+	w.files.Format, w.files.Err = fmt.Sprintf("csv, delimiter %q, null %q, header %v", delimiter, null, c.header), reword(c.files().Err)
+	if w.changeColumn != "" {
+		w.files.Header, w.files.Inserted, w.files.Deleted = append(appendText(nil, w.changeColumn), delimiter), "insert"+string(delimiter), "delete"+string(delimiter)
+	}
+	for _, column := range w.Columns {
+		w.files.Header = append(appendText(w.files.Header, column.Name), delimiter)
+	}
+	if w.files.Header[len(w.files.Header)-1] = '\n'; !c.header {
+		w.files.Header = nil
+	}
+	return func(dst []byte, row value.Row) []byte {
+		start := len(dst)
+		for i := range w.Columns {
+			switch v, t, from := row.Get(i), &w.Columns[i].Type, len(dst); {
+			case v.Null:
+				dst = append(dst, null...)
+			case t.Kind == value.Text:
+				dst = appendText(dst, v.S)
+			default:
+				if dst = value.Append(dst, *t, v, w.Zone); strings.ContainsAny(value.View(dst[from:]), special) || slices.Contains(c.options.Null, value.View(dst[from:])) {
+					dst = appendText(dst[:from], string(dst[from:]))
+				}
+			}
+			dst = append(dst, delimiter)
+		}
+		if dst = dst[:len(dst)-1]; len(dst) == start && w.changeColumn == "" { // readers skip an empty line
+			if w.Columns[0].Type.Kind == value.Text {
+				value.Fail("a CSV file with one text column cannot hold NULL without a marker; set null_values, or use coalesce")
+			}
+			dst = append(dst, `""`...)
+		}
+		return append(dst, '\n')
+	}
+}

@@ -1,0 +1,183 @@
+// Package filetable is the SQL connector for CSV, JSON and Parquet files. It reads quoted paths, the functions read_csv,
+// read_json and read_parquet, and tables with connector = 'file'; see docs/reference/sql-files.md.
+//
+// It converts between SQL rows and the records of packages csvio, jsonio and parquetio, which list, decompress, parse,
+// resume and commit the files.
+//
+// Invariant: a value that does not fit its column is an error with its file and line, and never NULL.
+package filetable
+
+import (
+	"context"
+	"errors"
+	"io"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/sql/plan"
+	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/io/charset"
+	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/streamsql"
+)
+
+// Connector returns the option that lets SQL read and write files.
+func Connector() streamsql.Option {
+	return func(s *script.Session) {
+		inferred := map[*script.Table]format{} // with the dialect that was detected
+		formatOf := func(t *script.Table) format {
+			if f := inferred[t]; f != nil {
+				return f
+			}
+			return newFormat(t, formatName(t))
+		}
+		s.Connectors[script.FileConnector] = &script.Connector{
+			Name: script.FileConnector, Options: slices.Concat(commonOptions, csvOptions, []string{"layout", "ignore_table_log", "codec"}),
+			Infer: func(t *script.Table) (columns []value.Field, err error) {
+				inferred[t], columns, err = infer(context.Background(), t)
+				return columns, reword(err)
+			},
+			Read: func(p *model.Pipeline, t *script.Table, name string, needed []bool) (plan.Input, error) {
+				return read(p, t, formatOf(t), name, needed)
+			},
+			Write: func(t *script.Table, out script.Output) error { return write(t, formatOf(t), out) },
+		}
+	}
+}
+
+var (
+	commonOptions = []string{
+		"path", "format", "sample_rows", "all_text", "union_by_name", "encoding", "max_record_bytes", "allow_no_files", "split",
+		"follow", "follow_delay", "ignore_clock", "change_column", "overwrite", "shards", "max_file_bytes",
+	}
+	csvOptions = []string{
+		"delimiter", "header", "quote", "escape", "comment", "skip_lines", "null_values", "trim_space", "lazy_quotes",
+		"allow_short_rows", "allow_long_rows", "line_end",
+	}
+	optionsOfFormats = map[string][]string{"csv": csvOptions, "json": {"layout"}, "parquet": {"ignore_table_log", "codec"}}
+	formatsOfNames   = map[string]string{".csv": "csv", ".tsv": "tsv", ".json": "json", ".jsonl": "json", ".ndjson": "json", ".parquet": "parquet"}
+)
+
+// A format is a file format with the options of one table.
+type format interface {
+	// files returns a new description of the input.
+	files() *filesource.Files
+	// sample adds up to the given number of rows of a file to the guess of the row type.
+	sample(ctx context.Context, f filesource.File, rows int, row *guess) error
+	// source returns the source of the rows.
+	source(r *reading) *filesource.Source[value.Row]
+	// output completes the description of the output, and returns the encoder of its rows.
+	output(w *writing) encoder
+}
+
+// formatName returns the format that the options or the extension specify, or "".
+func formatName(t *script.Table) string {
+	_, extension, _ := splitName(t.Required("path"))
+	implied := formatsOfNames[strings.ToLower(extension)]
+	if !t.Has("format") {
+		return implied
+	} else if name := t.Choice("format", "csv", "tsv", "json", "parquet"); name != "csv" || implied != "tsv" {
+		return name
+	}
+	return implied
+}
+
+// splitName splits a path such as out/a.csv.gz into out/a, .csv and .gz.
+func splitName(name string) (base, extension, compressed string) {
+	if compression.OfName(name) > compression.None {
+		compressed = path.Ext(name)
+	}
+	name = strings.TrimSuffix(name, compressed)
+	return strings.TrimSuffix(name, path.Ext(name)), path.Ext(name), compressed
+}
+
+func newFormat(t *script.Table, name string) format {
+	if name == "" {
+		t.Fail("path", "the path does not show the format; add format = 'csv', 'json' or 'parquet'")
+	}
+	for _, other := range []string{"csv", "json", "parquet"} {
+		for _, option := range optionsOfFormats[other] {
+			if t.Has(option) && other != strings.Replace(name, "tsv", "csv", 1) {
+				t.Fail(option, "option %s is for %s, and the format is %s; remove it, or set format", option, other, name)
+			}
+		}
+	}
+	switch name {
+	case "json":
+		return newJSON(t)
+	case "parquet":
+		return newParquet(t)
+	}
+	return newCSV(t, name == "tsv")
+}
+
+func follow(t *script.Table) *files.Follow {
+	if t.Bool("follow") {
+		return &files.Follow{Delay: t.Duration("follow_delay"), IgnoreClock: t.Bool("ignore_clock")}
+	}
+	for _, option := range []string{"follow_delay", "ignore_clock"} {
+		if t.Has(option) {
+			t.Fail(option, "option %s needs the option follow", option)
+		}
+	}
+	return nil
+}
+
+func encoding(t *script.Table) charset.Encoding {
+	names := []string{"utf-8", "bytes", "latin-1", "windows-1252", "utf-16le", "utf-16be"} // in the order of the constants
+	return charset.Encoding(slices.Index(names, t.Choice("encoding", names...)))
+}
+
+// The formats word their remedies for Go programs. These replace their names, except in quoted data.
+var (
+	quotedOrNot = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|(?:\\"|'"'|[^"])+`)
+	sqlWording  = strings.NewReplacer(
+		"set AllowShortRows", "set allow_short_rows", "set AllowLongRows to drop the extra fields", "set allow_long_rows to drop the extra fields; for lines before the header, set skip_lines or comment",
+		"set AllowNoFiles", "set allow_no_files", "set Comma", "set delimiter", "and Comma", "and delimiter", "Comma is", "delimiter is", " or Comma", " or delimiter",
+		"set SkipLines", "set skip_lines", "SkipLines is", "skip_lines is", "set TrimSpace", "set trim_space", "set Escape to '\\\\'", `set escape to '\'`,
+		"set LazyQuotes, or NoQuotes", "set lazy_quotes, or quote to ''", "set NoQuotes instead of LazyQuotes", "set quote to '' instead of lazy_quotes",
+		"NoQuotes cannot be combined with Quote or LazyQuotes", "an empty quote cannot be combined with lazy_quotes", "Null contains", "null_values contains",
+		"as SingleLineRecords requires", "as the option split requires", "set LineEnd", "set line_end", "charset.CR", "'cr'", "set Encoding", "set encoding",
+		"charset.Windows1252", "'windows-1252'", "charset.UTF16LE", "'utf-16le'", "charset.UTF16BE", "'utf-16be'", "charset.Bytes", "'bytes'",
+		"raise MaxRecordBytes", "raise max_record_bytes", "raise MaxRowBytes", "raise max_record_bytes", "raise MaxPageBytes", "raise max_record_bytes",
+		"; raise MaxColumns if that is intended", "", "remove the field from the struct", "do not select the column",
+		"set Layout", "set layout", "jsonio.Sequence", "'sequence'", "jsonio.Array", "'array'", "jsonio.Lines", "'lines'", "with csvio", "with read_csv", "with parquetio", "with read_parquet",
+		"set IgnoreTableLog", "set ignore_table_log", "remove Follow", "remove follow", "csvio: ", "", "jsonio: ", "", "parquetio: ", "",
+	)
+)
+
+// reword returns an error of a format with the names of SQL options.
+func reword(err error) error {
+	if err == nil || err == io.EOF {
+		return err
+	}
+	return rewordedError{err}
+}
+
+type rewordedError struct{ error }
+
+func (e rewordedError) Unwrap() error { return e.error }
+
+func (e rewordedError) Error() string {
+	return quotedOrNot.ReplaceAllStringFunc(e.error.Error(), func(part string) string {
+		if part[0] == '"' {
+			return part
+		}
+		return sqlWording.Replace(part)
+	})
+}
+
+// withFile calls use with all of a file.
+func withFile(ctx context.Context, all *filesource.Files, f filesource.File, use func(*filesource.Input) error) error {
+	in, err := all.OpenWhole(ctx, f)
+	if err != nil {
+		return err
+	}
+	return errors.Join(use(in), in.Close())
+}

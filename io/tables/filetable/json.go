@@ -1,0 +1,215 @@
+package filetable
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/io/internal/jsondecode"
+	"github.com/millrace/millrace/io/jsonio"
+	"github.com/millrace/millrace/model"
+)
+
+// errNotObject also stands for a syntax error, which package jsonio then describes.
+var errNotObject = errors.New("the row is not a JSON object; write each row as one, as in {\"n\": 1}")
+
+type jsonFormat struct {
+	path    string
+	options jsonio.Options[struct{}]
+}
+
+func newJSON(t *script.Table) *jsonFormat {
+	layouts := []string{"auto", "lines", "array", "sequence"} // in the order of the constants
+	return &jsonFormat{t.Required("path"), jsonio.Options[struct{}]{
+		Layout:   jsonio.Layout(slices.Index(layouts, t.Choice("layout", layouts...))),
+		Encoding: encoding(t), MaxRecordBytes: t.Int("max_record_bytes", 0), AllowNoFiles: t.Bool("allow_no_files"), Follow: follow(t),
+	}}
+}
+
+func (j *jsonFormat) files() *filesource.Files { return jsonio.Records(j.path, j.options).Files }
+
+// columnOfKey returns the name of the column for a key, which may be empty.
+func columnOfKey(key string) string {
+	if key == "" {
+		return "unnamed"
+	}
+	return key
+}
+
+func (j *jsonFormat) sample(ctx context.Context, f filesource.File, rows int, row *guess) error {
+	input := jsonio.Records(j.path, j.options)
+	return withFile(ctx, input.Files, f, func(in *filesource.Input) error {
+		next, err := input.Open(ctx, in)
+		for ; err == nil && rows > 0; rows-- {
+			err = next(func(b []byte) (string, error) {
+				if end, ok := jsondecode.Skip(b, 0); !ok || end < len(b) || b[0] != '{' {
+					return "", errNotObject
+				}
+				for key, member := range value.Members(value.View(b)) {
+					row.field(columnOfKey(key)).addJSON(member, 0)
+				}
+				return "", nil
+			})
+			if len(row.fields) > maxColumns {
+				return fmt.Errorf("%s has more than %d keys; declare the columns that you need in CREATE TABLE", f.Path, maxColumns)
+			}
+		}
+		if err == io.EOF || len(row.fields) > 0 { // the job reports a bad row, unless only the sample of a stream cut it off
+			return nil
+		}
+		return err
+	})
+}
+
+func (j *jsonFormat) source(r *reading) *filesource.Source[value.Row] {
+	input, slots, warned := jsonio.Records(j.path, j.options), map[string]int{}, make([]sync.Once, len(r.slots))
+	for _, c := range r.Columns {
+		slots[c.Name] = -1
+	}
+	for i, s := range r.slots {
+		slots[s.Name] = i
+	}
+	return filesource.NewParallel(input.Files, true, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[value.Row], error) {
+		next, err := input.Open(ctx, in)
+		d := &jsonDecoder{rowBuilder: r.newBuilder(), slotsByKey: slots, values: make([]string, len(r.slots)), seen: make([]bool, len(r.slots))}
+		for i := 0; i < len(r.slots) && err == nil; i++ {
+			d.seen[i], err = d.usePartition(i, in.File.Path)
+		}
+		// Other readers see only a part of a file, so they cannot tell that a key never occurs.
+		consume, seesAll := d.consume, !r.Inferred && input.Bounded() && in.AtFileStart && in.File.Size <= filesource.SequentialBytes
+		return func(max int, emit func(*value.Row, model.Timestamp)) error {
+			for range max {
+				if err := next(consume); err != nil {
+					for i, seen := range d.seen {
+						if !seen && seesAll && err == io.EOF && d.row != "" {
+							warned[i].Do(func() {
+								ctxlog.FromContext(ctx).Warn("no row has a key for a column, so it is NULL; check its name", "file", in.File.Path, "column", r.slots[i].Name)
+							})
+						}
+					}
+					return reword(err)
+				}
+				emit(&d.row, model.NoTimestamp)
+			}
+			return nil
+		}, reword(err)
+	})
+}
+
+type jsonDecoder struct {
+	*rowBuilder
+	slotsByKey map[string]int // -1 for a column that is not needed
+	// members has the keys of the previous row. Most files repeat their order, so a key rarely needs parsing.
+	members []member
+	values  []string // of the current row, by slot
+	seen    []bool
+}
+
+type member struct {
+	prefix []byte // from the end of the previous value through the colon
+	slot   int
+	folded bool // the key differs from the column's name in case
+}
+
+// learn parses the key at b[i], which follows the brace or a value, into d.members[n].
+func (d *jsonDecoder) learn(b []byte, i, n int) (field string, err error) {
+	start, ok := jsondecode.SkipSpace(b, i), true
+	if n > 0 {
+		start, ok = jsondecode.SkipSpace(b, start+1), start < len(b) && b[start] == ','
+	}
+	end, valid := jsondecode.Skip(b, start)
+	colon := jsondecode.SkipSpace(b, end)
+	if !ok || !valid || b[start] != '"' || colon == len(b) || b[colon] != ':' {
+		return "", errNotObject
+	}
+	key := columnOfKey(value.Unquote(value.View(b[start:end])))
+	slot, exact := d.slotsByKey[key]
+	if !exact {
+		if d.selectsAll() {
+			return string([]byte(key)), errors.New("the key did not occur in the sample; set sample_rows to 0 to sample all rows, or select columns by name")
+		} else if slot = -1; !d.Inferred {
+			if column := d.foldedColumn(key); column >= 0 {
+				slot = d.slotsByKey[d.Columns[column].Name]
+			}
+		}
+	}
+	if n == len(d.members) {
+		d.members = append(d.members, member{})
+	}
+	d.members[n] = member{append(d.members[n].prefix[:0], b[i:colon+1]...), slot, !exact}
+	return "", nil
+}
+
+// consume validates an object, and builds its row.
+func (d *jsonDecoder) consume(b []byte) (field string, err error) {
+	if clear(d.values); b[0] != '{' {
+		return "", errNotObject
+	}
+	for i, n := 1, 0; ; n++ {
+		if n >= len(d.members) || !bytes.HasPrefix(b[i:], d.members[n].prefix) {
+			if jsondecode.SkipSpace(b, i) == len(b)-1 && b[len(b)-1] == '}' {
+				break
+			} else if field, err := d.learn(b, i, n); err != nil {
+				return field, err
+			}
+		}
+		m := &d.members[n]
+		start, ok := jsondecode.SkipSpace(b, i+len(m.prefix)), false
+		if i, ok = jsondecode.Skip(b, start); !ok {
+			return "", errNotObject
+		} else if m.slot >= 0 && (!m.folded || d.values[m.slot] == "") {
+			d.values[m.slot], d.seen[m.slot] = value.View(b[start:i]), true
+		}
+	}
+	d.begin()
+	for i, s := range d.values {
+		v, t := d.absent[i], &d.slots[i].Type
+		switch {
+		case s == "":
+		case s[0] != '"' && (t.Kind != value.BigInt || s[0] > '9'), s[0] == '"' && t.Kind.IsJSON():
+			v, err = value.FromJSON(*t, s, d.Zone)
+		case s[0] != '"':
+			if v, err = value.ParseInput(*t, s, d.Zone); err != nil {
+				v, err = value.FromJSON(*t, s, d.Zone)
+			}
+		case d.Inferred && t.Kind <= value.Double:
+			err = value.Error(fmt.Sprintf("%.80s is a string, and not a %v", s, t))
+		default:
+			v, err = value.ParseInput(*t, value.Unquote(s), d.Zone)
+		}
+		if err != nil || !d.set(i, v) {
+			return d.slots[i].Name, d.invalid(err, "")
+		}
+	}
+	return "", d.end()
+}
+
+func (j *jsonFormat) output(w *writing) encoder {
+	if j.options.Layout > jsonio.Lines {
+		w.Fail("layout", "JSON is written as lines; remove the option layout")
+	}
+	keys := make([]string, len(w.Columns))
+	for i, c := range w.Columns {
+		keys[i] = "," + string(value.AppendQuoted(nil, c.Name)) + ":"
+	}
+	if w.files.Format = "JSON lines"; w.changeColumn == "" {
+		keys[0] = "{" + keys[0][1:]
+	} else {
+		key := "{" + string(value.AppendQuoted(nil, w.changeColumn))
+		w.files.Inserted, w.files.Deleted = key+`:"insert"`, key+`:"delete"`
+	}
+	return func(dst []byte, row value.Row) []byte {
+		for i, key := range keys {
+			dst = value.AppendJSON(append(dst, key...), w.Columns[i].Type, row.Get(i), w.Zone)
+		}
+		return append(dst, "}\n"...)
+	}
+}

@@ -33,6 +33,8 @@ type parser struct {
 	expectedFieldCount int
 	// skipEmptyRows is set if lines of only commas are skipped.
 	skipEmptyRows bool
+	// emptyLineIsRecord is set if an empty line is a record with one empty field.
+	emptyLineIsRecord bool
 }
 
 // A fieldSpan locates a field of a quoted record, either in parser.record or in parser.unescapeBuffer.
@@ -51,6 +53,11 @@ func (p *parser) next() error {
 			return p.inputError(err)
 		}
 		if len(line) == 0 || line[0] == p.comment && p.comment != 0 || p.trimsWhitespace && len(p.trimSpace(line)) == 0 {
+			if len(line) == 0 && p.emptyLineIsRecord {
+				p.record = line
+				p.parseUnquotedRecord()
+				return nil
+			}
 			continue
 		}
 		if (line[0] == p.comma || p.trimsWhitespace) && p.skipEmptyRows && p.hasOnlySeparators(line) {

@@ -22,7 +22,8 @@ func Records(pattern string, opts Options[struct{}]) records.Input[records.CSV] 
 		if r.names, err = r.parser.skipHeader(ctx); err == io.EOF {
 			return r, r.parser.skipTo(math.MaxInt64)
 		}
-		r.parser.expectedFieldCount, r.parser.skipEmptyRows = len(r.names), false // a line of commas is a row of nulls
+		// As in PostgreSQL, a line without values is a row of nulls.
+		r.parser.expectedFieldCount, r.parser.skipEmptyRows, r.parser.emptyLineIsRecord = len(r.names), false, len(r.names) == 1
 		return r, err
 	}}
 }

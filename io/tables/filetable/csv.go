@@ -136,7 +136,7 @@ func (c *csvFormat) detect(ctx context.Context, f filesource.File) error {
 	first, _, err := c.scan(ctx, f, dialectRows, func(cells [][]byte) {
 		columns = append(columns, make([]guess, len(cells)-len(columns))...)
 		for i, cell := range cells {
-			columns[i].add(kindOfText(value.View(cell)))
+			columns[i].add(kindForHeader(value.View(cell)))
 		}
 	})
 	if c.detected = first != nil; !c.table.Has("header") {
@@ -148,10 +148,20 @@ func (c *csvFormat) detect(ctx context.Context, f filesource.File) error {
 	return err
 }
 
+// kindForHeader is kindOfText, except that text such as 1/2/2020, 12:30 or 007 has a kind of its own, because it is
+// unlikely to be a name.
+func kindForHeader(cell string) value.Kind {
+	k := kindOfText(cell)
+	if k == value.Text && strings.ContainsAny(cell, "0123456789") && strings.Trim(cell, "0123456789/:.,+- ") == "" {
+		return value.Interval // any kind that kindOfText does not return
+	}
+	return k
+}
+
 // looksLikeData reports whether the first record has the types of the following ones, which must not all be text.
 func looksLikeData(first []string, columns []guess, nulls []string) (typed bool) {
 	for i, cell := range first {
-		k, rest := kindOfText(cell), columns[i].kind
+		k, rest := kindForHeader(cell), columns[i].kind
 		if k == value.Unknown || rest == value.Text || slices.Contains(nulls, cell) {
 			continue
 		} else if columns[i].add(k); columns[i].kind == value.Text && rest != value.Unknown {
@@ -246,6 +256,12 @@ func (d *csvDecoder) decode(max int, emit func(*value.Row, model.Timestamp)) err
 		for i, column := range d.columns {
 			v, t := d.absent[i], &d.slots[i].Type
 			if column >= 0 {
+				if t.Kind == value.BigInt {
+					if n, ok := plainInteger(value.View(cells[column])); ok {
+						d.set(i, value.Value{N: n})
+						continue
+					}
+				}
 				switch cell := value.View(cells[column]); {
 				case t.Kind == value.Text && t.Precision == 0:
 					v = value.Value{S: cell, Null: cells[column] == nil}
@@ -294,7 +310,6 @@ func (c *csvFormat) output(w *writing) encoder {
 		w.files.Header = nil
 	}
 	return func(dst []byte, row value.Row) []byte {
-		start := len(dst)
 		for i := range w.Columns {
 			switch v, t, from := row.Get(i), &w.Columns[i].Type, len(dst); {
 			case v.Null:
@@ -308,12 +323,6 @@ func (c *csvFormat) output(w *writing) encoder {
 			}
 			dst = append(dst, delimiter)
 		}
-		if dst = dst[:len(dst)-1]; len(dst) == start && w.changeColumn == "" { // readers skip an empty line
-			if w.Columns[0].Type.Kind == value.Text {
-				value.Fail("a CSV file with one text column cannot hold NULL without a marker; set null_values, or use coalesce")
-			}
-			dst = append(dst, `""`...)
-		}
-		return append(dst, '\n')
+		return append(dst[:len(dst)-1], '\n')
 	}
 }

@@ -28,8 +28,10 @@ import (
 )
 
 // Connector returns the option that lets SQL read and write files.
+//
+//go:noinline
 func Connector() streamsql.Option {
-	return func(s *script.Session) {
+	return func(s *script.Session) { // if inlined, this would pass for the user's code in errors
 		inferred := map[*script.Table]format{} // with the dialect that was detected
 		formatOf := func(t *script.Table) format {
 			if f := inferred[t]; f != nil {
@@ -146,7 +148,7 @@ var (
 		"as SingleLineRecords requires", "as the option split requires", "set LineEnd", "set line_end", "charset.CR", "'cr'", "set Encoding", "set encoding",
 		"charset.Windows1252", "'windows-1252'", "charset.UTF16LE", "'utf-16le'", "charset.UTF16BE", "'utf-16be'", "charset.Bytes", "'bytes'",
 		"raise MaxRecordBytes", "raise max_record_bytes", "raise MaxRowBytes", "raise max_record_bytes", "raise MaxPageBytes", "raise max_record_bytes",
-		"; raise MaxColumns if that is intended", "", "remove the field from the struct", "do not select the column",
+		"; raise MaxColumns if that is intended", "", "; if it is plain text, set compression.None", "", "remove the field from the struct", "do not select the column",
 		"set Layout", "set layout", "jsonio.Sequence", "'sequence'", "jsonio.Array", "'array'", "jsonio.Lines", "'lines'", "with csvio", "with read_csv", "with parquetio", "with read_parquet",
 		"set IgnoreTableLog", "set ignore_table_log", "remove Follow", "remove follow", "csvio: ", "", "jsonio: ", "", "parquetio: ", "",
 	)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/millrace/millrace/internal/sql/script"
@@ -79,7 +80,7 @@ func (j *jsonFormat) source(r *reading) *filesource.Source[value.Row] {
 	}
 	return filesource.NewParallel(input.Files, true, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[value.Row], error) {
 		next, err := input.Open(ctx, in)
-		d := &jsonDecoder{rowBuilder: r.newBuilder(), slotsByKey: slots, values: make([]string, len(r.slots)), seen: make([]bool, len(r.slots))}
+		d := &jsonDecoder{rowBuilder: r.newBuilder(), slotsByKey: slots, values: make([]span, len(r.slots)), seen: make([]bool, len(r.slots))}
 		for i := 0; i < len(r.slots) && err == nil; i++ {
 			d.seen[i], err = d.usePartition(i, in.File.Path)
 		}
@@ -109,9 +110,12 @@ type jsonDecoder struct {
 	slotsByKey map[string]int // -1 for a column that is not needed
 	// members has the keys of the previous row. Most files repeat their order, so a key rarely needs parsing.
 	members []member
-	values  []string // of the current row, by slot
+	values  []span // of the current row, by slot
 	seen    []bool
 }
+
+// A span locates a value in its row. It is zero if the row lacks the value.
+type span struct{ start, end int }
 
 type member struct {
 	prefix []byte // from the end of the previous value through the colon
@@ -134,7 +138,7 @@ func (d *jsonDecoder) learn(b []byte, i, n int) (field string, err error) {
 	slot, exact := d.slotsByKey[key]
 	if !exact {
 		if d.selectsAll() {
-			return string([]byte(key)), errors.New("the key did not occur in the sample; set sample_rows to 0 to sample all rows, or select columns by name")
+			return strings.Clone(key), errors.New("the key did not occur in the sample; set sample_rows to 0 to sample all rows, or select columns by name")
 		} else if slot = -1; !d.Inferred {
 			if column := d.foldedColumn(key); column >= 0 {
 				slot = d.slotsByKey[d.Columns[column].Name]
@@ -165,23 +169,27 @@ func (d *jsonDecoder) consume(b []byte) (field string, err error) {
 		start, ok := jsondecode.SkipSpace(b, i+len(m.prefix)), false
 		if i, ok = jsondecode.Skip(b, start); !ok {
 			return "", errNotObject
-		} else if m.slot >= 0 && (!m.folded || d.values[m.slot] == "") {
-			d.values[m.slot], d.seen[m.slot] = value.View(b[start:i]), true
+		} else if m.slot >= 0 && (!m.folded || d.values[m.slot].end == 0) {
+			d.values[m.slot], d.seen[m.slot] = span{start, i}, true
 		}
 	}
 	d.begin()
-	for i, s := range d.values {
-		v, t := d.absent[i], &d.slots[i].Type
+	for i, at := range d.values {
+		s, v, t := value.View(b[at.start:at.end]), d.absent[i], &d.slots[i].Type
+		if t.Kind == value.BigInt {
+			if n, ok := plainInteger(s); ok {
+				d.set(i, value.Value{N: n})
+				continue
+			}
+		}
 		switch {
 		case s == "":
-		case s[0] != '"' && (t.Kind != value.BigInt || s[0] > '9'), s[0] == '"' && t.Kind.IsJSON():
+		case s[0] != '"' || t.Kind.IsJSON():
 			v, err = value.FromJSON(*t, s, d.Zone)
-		case s[0] != '"':
-			if v, err = value.ParseInput(*t, s, d.Zone); err != nil {
-				v, err = value.FromJSON(*t, s, d.Zone)
-			}
 		case d.Inferred && t.Kind <= value.Double:
 			err = value.Error(fmt.Sprintf("%.80s is a string, and not a %v", s, t))
+		case t.Kind == value.Text && t.Precision == 0:
+			v = value.Value{S: value.Unquote(s)}
 		default:
 			v, err = value.ParseInput(*t, value.Unquote(s), d.Zone)
 		}

@@ -182,6 +182,17 @@ func (b *rowBuilder) set(i int, v value.Value) bool {
 	return !v.Null || !s.notNull
 }
 
+// plainInteger parses up to 18 digits without a sign or a leading zero. It is the fast path for most integers.
+func plainInteger(s string) (n int64, ok bool) {
+	for _, c := range []byte(s) {
+		if c -= '0'; c > 9 {
+			return 0, false
+		}
+		n = n*10 + int64(c)
+	}
+	return n, len(s) == 1 || len(s) > 1 && len(s) <= 18 && s[0] != '0'
+}
+
 // end completes b.row.
 func (b *rowBuilder) end() error {
 	if b.row = value.Row(value.View(b.chunk[b.start:])); b.eventTime == nil {

@@ -12,6 +12,8 @@ import (
 )
 
 // Records reads files without a row type, for the file connector of SQL. Programs use [Source].
+//
+// Not for users.
 func Records(pattern string, opts Options[struct{}]) records.Input[records.CSV] {
 	o := untypedOptions(&opts)
 	d, err := dialectOf(o)

@@ -10,6 +10,8 @@ import (
 )
 
 // Records reads files of objects without a row type, for the file connector of SQL. Programs use [Source].
+//
+// Not for users.
 func Records(pattern string, opts Options[struct{}]) records.Input[records.JSON] {
 	type object = map[string]json.RawMessage
 	p := newReadPlan(reflect.TypeFor[object](), pattern, false, Options[any]{

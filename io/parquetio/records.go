@@ -24,6 +24,8 @@ import (
 )
 
 // Records reads files without a row type, for the file connector of SQL. Programs use [Source].
+//
+// Not for users.
 func Records(pattern string, opts Options[struct{}]) records.Input[records.Parquet] {
 	files, p := readPlanOf(reflect.TypeFor[records.Cell](), pattern, false, Options[any]{
 		Follow: opts.Follow, AllowNoFiles: opts.AllowNoFiles, MaxRowBytes: opts.MaxRowBytes, MaxPageBytes: opts.MaxPageBytes, IgnoreTableLog: opts.IgnoreTableLog,
@@ -324,6 +326,8 @@ func appendJSONString(dst []byte, s string) []byte {
 
 // WriteRecords makes out write Parquet files with the given flat columns, for the file connector of SQL. It returns the
 // function that encodes a cell; a row is the cells of all columns. Programs use [Sink].
+//
+// Not for users.
 func WriteRecords(out *filesink.Files, columns []records.Column, opts WriteOptions) func(dst []byte, column int, c records.Cell) []byte {
 	l, root := new(outputLayout), orderedGroup{Group: parquet.Group{}}
 	if opts.ChangeColumn != "" {

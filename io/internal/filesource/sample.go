@@ -16,7 +16,7 @@ const sampleWait = 200 * time.Millisecond
 
 // Sample returns the files that match now. For standard input, it returns a file with about the given number of lines,
 // or with those that arrive promptly; 0 waits for the end. The source still reads those lines.
-func (s *Files) Sample(ctx context.Context, lines int) ([]File, error) {
+func Sample(ctx context.Context, s *Files, lines int) ([]File, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	} else if !s.readsStdin() {
@@ -32,7 +32,7 @@ func (s *Files) Sample(ctx context.Context, lines int) ([]File, error) {
 }
 
 // OpenWhole opens all of a file, apart from any split.
-func (s *Files) OpenWhole(ctx context.Context, f File) (*Input, error) {
+func OpenWhole(ctx context.Context, s *Files, f File) (*Input, error) {
 	return s.openInputAt(ctx, f.wholeFilePosition())
 }
 

@@ -177,7 +177,7 @@ func (e rewordedError) Error() string {
 
 // withFile calls use with all of a file.
 func withFile(ctx context.Context, all *filesource.Files, f filesource.File, use func(*filesource.Input) error) error {
-	in, err := all.OpenWhole(ctx, f)
+	in, err := filesource.OpenWhole(ctx, all, f)
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func infer(ctx context.Context, t *script.Table) (f format, columns []value.Fiel
 		f = newFormat(t, name)
 		all = f.files()
 	}
-	found, err := all.Sample(ctx, rows)
+	found, err := filesource.Sample(ctx, all, rows)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -55,6 +55,9 @@ type PlanChange struct {
 	// it is the location in the program that took the checkpoint.
 	Site    string
 	Details []string
+	// Derived reports that Dropped state was computed from tables by an SQL query, so dropping it loses nothing and needs no
+	// permission.
+	Derived bool `json:",omitempty"`
 	// Lost lists the fields of migrated state whose values are not carried over.
 	Lost []Loss
 	// Corrected reports that a consumer of a table, usually a sink, receives the rows by which the table now differs
@@ -145,7 +148,7 @@ func (d *PlanDiff) Err(allowDropped bool) error {
 			for _, detail := range c.Details {
 				rejected = append(rejected, "\n\t"+line+": "+detail)
 			}
-		case c.Verdict == Dropped && !allowDropped:
+		case c.Verdict == Dropped && !allowDropped && !c.Derived:
 			details := ""
 			if len(c.Details) > 0 {
 				details = ": " + strings.Join(c.Details, ", ")

@@ -92,7 +92,7 @@ func tableOf(name string, t reflect.Type, c model.Input, opts []TableOption, ope
 		}
 		table.EventTime = names[at]
 	}
-	table.Open = func(p *model.Pipeline, name string, needed []bool) (plan.Input, error) {
+	table.Open = func(p *model.Pipeline, use plan.Use) (plan.Input, error) {
 		switch collection := c.Collection(); {
 		case collection == nil:
 			return plan.Input{}, plan.ErrReported
@@ -100,10 +100,10 @@ func tableOf(name string, t reflect.Type, c model.Input, opts []TableOption, ope
 			return plan.Input{}, errors.New("the collection has several panes per result, and each would be a row; set its Panes to model.Retracting, or apply transforms.EachPane")
 		case p != c.Pipeline():
 			return standIn(p, collection, columns), nil
-		case at >= 0 && needed[at] && collection.Windowing.TakenBack == nil:
-			return open(name, columns, &fields[at]), nil
+		case at >= 0 && use.Needed[at] && collection.Windowing.TakenBack == nil:
+			return open(use.Name, columns, &fields[at]), nil
 		}
-		return open(name, columns, nil), nil
+		return open(use.Name, columns, nil), nil
 	}
 	return table
 }

@@ -305,7 +305,7 @@ func compoundCodec(t reflect.Type, path string, outer []reflect.Type) *codec {
 	}
 	c.write = func(p unsafe.Pointer, v value.Value) {
 		for i, f := range fields {
-			fields[i].set(p, value.Nested(f.typ, value.Member(v.S, f.name)))
+			fields[i].set(p, value.Nested(f.typ, value.FieldOf(v.S, f.name)))
 		}
 	}
 	return c

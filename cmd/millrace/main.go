@@ -30,20 +30,27 @@ import (
 	"os"
 	_ "time/tzdata" // SQL names time zones, and a container may have no zone database
 
+	_ "github.com/jackc/pgx/v5/stdlib" // the driver of the connector 'database'
 	_ "gocloud.dev/blob/azureblob"
 	_ "gocloud.dev/blob/gcsblob"
 	_ "gocloud.dev/blob/s3blob"
 
 	"github.com/millrace/millrace/cmd/internal/command"
 	_ "github.com/millrace/millrace/io/kafkaio/awsiam"
+	"github.com/millrace/millrace/io/tables/dbtable"
 	"github.com/millrace/millrace/io/tables/filetable"
+	"github.com/millrace/millrace/io/tables/httptable"
+	"github.com/millrace/millrace/io/tables/kafkatable"
+	"github.com/millrace/millrace/io/tables/natstable"
+	"github.com/millrace/millrace/io/tables/pgtable"
 	_ "github.com/millrace/millrace/objectstore/blobs"
 	"github.com/millrace/millrace/streamsql/sqlcommand"
 )
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == "sql" { // not in package command, whose tests would link the compiler and every connector
-		os.Exit(sqlcommand.Run(os.Args[2:], os.Stdout, os.Stderr, filetable.Connector()))
+		os.Exit(sqlcommand.Run(os.Args[2:], os.Stdout, os.Stderr,
+			filetable.Connector(), kafkatable.Connector(), natstable.Connector(), httptable.Connector(), pgtable.Connector(), dbtable.Connector()))
 	}
 	os.Exit(command.Run(os.Args[1:], os.Stdout, os.Stderr))
 }

@@ -97,7 +97,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/sql/syntax", "internal/sql/value"}, Only: []string{"internal/util/usercode"}},
 	{Packages: []string{"internal/sql/expr"}, Only: []string{"internal/sql/value"}},
 	{Packages: []string{"internal/sql/aggregate"}, Only: []string{"model", "model/coder", "sketches", "internal/sql/value", "internal/sql/expr"}},
-	{Packages: []string{"internal/sql/plan"}, Only: []string{"model", "model/state", "windowing", "transforms", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate"}}, // compiles to the public transforms
+	{Packages: []string{"internal/sql/plan"}, Only: []string{"model", "model/state", "windowing", "internal/plan", "transforms", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate"}}, // compiles to the public transforms
 	{Packages: []string{"internal/sql/script"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
 	{Packages: []string{"internal/sql/console", "streamsql"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
 	{Packages: []string{"io/tables/internal/..."}, Except: []string{"internal/engine", "runners/direct"}, Together: true},
@@ -115,7 +115,7 @@ var Table = []Layer{
 	{Packages: []string{"local"}, Only: []string{"model", "internal/cli", "runners", "runners/direct", "runners/restart", "runners/status"}},
 	{Packages: []string{"."}}, // package millrace
 	{Packages: []string{"streamsql/sqlcommand"}},
-	{Packages: []string{"testing/internal/sql", "testing/internal/sqltables", "testing/queues/sqltables", "testing/internal/lifecycle", "testing/internal/upgrades", "testing/internal/tables", "testing/internal/kafkacluster", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend"}}, // these packages run programs the way a user would
+	{Packages: []string{"testing/internal/sqlanswers", "testing/internal/sqltables", "testing/queues/sqltables", "testing/internal/lifecycle", "testing/internal/upgrades", "testing/internal/tables", "testing/internal/kafkacluster", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend"}}, // these packages run programs the way a user would
 	{Packages: []string{"cmd/...", "examples/...", "testing/databases/...", "testing/promises/..."}, Together: true},
 	{Packages: []string{"internal/testutil/browser"}, Only: []string{}}, // for web page tests
 	{Packages: []string{"internal/lint"}, Only: []string{}},

@@ -35,3 +35,7 @@ func StoredColumnsOf(n *model.Node) map[string][]string {
 	}
 	return columns
 }
+
+// DerivedRevision starts the [model.Revision] of a transform that an SQL query computes from tables. An edited query may
+// no longer have the transform, and nothing is lost with its state.
+const DerivedRevision = "derived from tables "

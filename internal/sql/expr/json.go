@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -109,8 +110,8 @@ func RequireArray(s string) string {
 func (c *Checker) Field(e *Expr, name syntax.Name) *Expr {
 	var names []string
 	for _, f := range e.Type.Fields {
-		if names = append(names, f.Name); name.Matches(f.Name) {
-			return New(name.Pos, "field "+f.Name, f.Type, []*Expr{e}, unary(func(a value.Value) value.Value { return value.Nested(f.Type, value.Member(a.S, f.Name)) }))
+		if names = append(names, f.Name); f.Name == name.Text || name.Matches(f.Name) && !slices.ContainsFunc(e.Type.Fields, func(o value.Field) bool { return o.Name == name.Text }) {
+			return New(name.Pos, "field "+f.Name, f.Type, []*Expr{e}, unary(func(a value.Value) value.Value { return value.Nested(f.Type, value.FieldOf(a.S, f.Name)) }))
 		}
 	}
 	if e.Type.Kind != value.Struct {

@@ -149,7 +149,8 @@ func compileRegexp(pattern, flags value.Value) *regexp.Regexp {
 	}
 	re, err := regexp.Compile("(?s" + strings.ReplaceAll(flags.S, "g", "") + ")" + source)
 	if err != nil {
-		value.Fail("%v", err)
+		reason, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "error parsing regexp: "), ": `")
+		value.Fail("the regular expression %q is invalid or not supported: %s", pattern.S, reason)
 	}
 	if !strings.Contains(source, "*?") && !strings.Contains(source, "+?") && !strings.Contains(source, "??") && !strings.Contains(source, "}?") {
 		re.Longest()

@@ -337,16 +337,16 @@ func (b *binder) lateral(t *syntax.Table, left from, outer *scope, keepEmpty boo
 func (b *binder) join(t *syntax.Table, outer *scope) from {
 	j, left := t.Join, b.from(t.Join.Left, outer)
 	if slices.Contains(generators, j.Right.Function) && j.Using == nil && !j.Natural && j.Right.Options == nil && j.Right.AsOf == nil &&
-		(j.Kind == "inner" || j.Kind == "left" && j.On.Kind == syntax.Constant && j.On.Text == "true") {
-		f := b.lateral(j.Right, left, outer, j.Kind == "left")
+		(j.Type == "inner" || j.Type == "left" && j.On.Kind == syntax.Constant && j.On.Text == "true") {
+		f := b.lateral(j.Right, left, outer, j.Type == "left")
 		if j.On != nil {
 			f.node = filtered(f.node, b.condition(j.On, &clause{name: "ON", scope: &scope{f.entries, outer}}).Conjuncts()...)
 		}
 		return f
 	}
-	op := &join{kind: map[string]joinKind{"inner": innerJoin, "left": leftJoin, "right": leftJoin, "full": fullJoin}[j.Kind]}
+	op := &join{kind: map[string]joinKind{"inner": innerJoin, "left": leftJoin, "right": leftJoin, "full": fullJoin}[j.Type]}
 	var right from
-	if j.Right.AsOf != nil && (j.Kind == "inner" || j.Kind == "left") {
+	if j.Right.AsOf != nil && (j.Type == "inner" || j.Type == "left") {
 		op.asOf, right = b.scalar(j.Right.AsOf, &scope{entries: left.entries}, "FOR SYSTEM_TIME AS OF"), b.fromItem(j.Right, outer)
 	} else {
 		right = b.from(j.Right, outer)
@@ -362,7 +362,7 @@ func (b *binder) join(t *syntax.Table, outer *scope) from {
 	} else {
 		f.entries, op.on = b.using(t, left.entries, right.entries)
 	}
-	if j.Kind == "right" {
+	if j.Type == "right" {
 		left, right = right, left
 	}
 	f.node = joined(t.Pos, op, left.node, right.node)
@@ -389,7 +389,7 @@ func (b *binder) using(t *syntax.Table, left, right []entry) (entries []entry, o
 			both, merged.name, e.hidden = append([]*expr.Expr{e.expr.At(name.Pos)}, both...), e.name, true
 		}
 		on, both = append(on, b.Call(name.Pos, "=", both)), b.Common(name.Pos, "USING", both...)
-		switch merged.expr = both[0]; t.Join.Kind {
+		switch merged.expr = both[0]; t.Join.Type {
 		case "right":
 			merged.expr = both[1]
 		case "full":

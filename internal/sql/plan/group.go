@@ -123,9 +123,9 @@ func (s *grouping) combine(b *builder, input *relation, always bool, signature [
 	combiner, args := aggregate.ForGroups(s.calls, input.updating(), s.strategy.Panes == model.Retracting)
 	rows := inWindows(b, b.rows(input, layout{exprs: s.keys, isKey: true}, layout{exprs: args}), s.strategy)
 	if always {
-		seed := transforms.CreateList(b.pipeline, []Pair{{Value: aggregate.Seed}}, b.named("empty input"))
+		seed := transforms.CreateList(b.pipeline, []Pair{{Value: aggregate.Seed}}, b.named("empty input"), derivedRevision(""))
 		if input.updating() { // only the consumers of tables can be rebuilt
-			seed = transforms.Table(seed, b.named("empty table"))
+			seed = transforms.Table(seed, b.named("empty table"), derivedRevision(""))
 		}
 		rows = transforms.Flatten(rows, inWindows(b, seed, s.strategy))
 	}

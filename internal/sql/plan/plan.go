@@ -75,12 +75,24 @@ type Table struct {
 	Key []int
 	// EventTime is the name of the column that equals the timestamps of the elements, or "".
 	EventTime string
-	// Open adds the transforms that read the table, with the given name. It is called for each use of the table, with the
-	// columns of that use, unless Shared or Key is set. Then it is called once per pipeline, with all columns.
-	Open   func(p *model.Pipeline, name string, needed []bool) (Input, error)
+	// Open adds the transforms that read the table. It is called for each use of the table, unless Shared or Key is set.
+	// Then it is called once per pipeline.
+	Open   func(p *model.Pipeline, use Use) (Input, error)
 	Shared bool
+	// Signature is anything besides Columns and Key that determines the stored rows of a table with a key.
+	Signature string
 
 	opened map[*model.Pipeline]*openTable
+}
+
+// A Use describes how a table is read.
+type Use struct {
+	// Name is the name for the source.
+	Name string
+	// Needed marks the columns that are evaluated.
+	Needed []bool
+	// InOrder is set if the order of the rows may affect the result, or the order in which it is printed.
+	InOrder bool
 }
 
 // A Catalog has the names and settings with which queries are compiled.

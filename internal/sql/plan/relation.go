@@ -10,6 +10,7 @@ import (
 	"time"
 	"unsafe"
 
+	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/value"
@@ -119,18 +120,22 @@ func (r *relation) describe() string {
 // A builder adds the transforms of one statement.
 type builder struct {
 	*Catalog
-	pipeline *model.Pipeline
-	scope    string         // the prefix of transform names
-	names    map[string]int // the uses of each name
-	emit     *emit          // of the enclosing query, or nil
-	explain  bool
-	shuffles bool       // a stateful transform has been added
-	pos      syntax.Pos // of the node that is being built
+	pipeline   *model.Pipeline
+	scope      string         // the prefix of transform names
+	names      map[string]int // the uses of each name
+	emit       *emit          // of the enclosing query, or nil
+	explain    bool
+	shuffles   bool       // a stateful transform has been added
+	pos        syntax.Pos // of the node that is being built
+	belowState bool       // that node feeds a stateful operator, or is one
 }
 
 func (b *builder) build(n *node, needed columnSet) *relation {
-	defer func(outer syntax.Pos) { b.pos = outer }(b.pos)
-	b.pos = n.Pos
+	defer func(pos syntax.Pos, belowState bool) { b.pos, b.belowState = pos, belowState }(b.pos, b.belowState)
+	switch b.pos = n.Pos; n.op.(type) {
+	case *group, *join, *over:
+		b.belowState = true
+	}
 	return n.op.build(b, n, needed)
 }
 
@@ -152,7 +157,14 @@ func (b *builder) stateName(kind string, signature []string, inputs ...*relation
 	if b.shuffles = true; slices.ContainsFunc(inputs, func(r *relation) bool { return !r.updating() }) {
 		return []model.Option{b.named(kind + " " + Digest(signature...))}
 	}
-	return []model.Option{b.named(kind), model.Revision(Digest(signature...))}
+	if derived(inputs...).grows {
+		return []model.Option{b.named(kind), model.Revision(Digest(signature...))}
+	}
+	return []model.Option{b.named(kind), derivedRevision(Digest(signature...))}
+}
+
+func derivedRevision(label string) model.Option {
+	return model.Revision(stages.DerivedRevision + label)
 }
 
 // Digest returns a short hash for the name of a transform.
@@ -315,6 +327,8 @@ func (b *builder) modeFor(s storage, inputs ...*relation) mode {
 	case s.perKey && m.state != "bounded by the input":
 		m.state = "one entry per key"
 	case p.grows:
+		growing, _ := partition(inputs, func(r *relation) bool { return r.grows })
+		p = derived(growing...)
 		if m.state = "UNBOUNDED, it grows with " + strings.Join(p.sources, " and "); !b.AllowUnboundedState && !b.explain {
 			if strings.Contains(m.state, noEventTime) {
 				s.remedy += " (" + b.EventTimeOption + ")"

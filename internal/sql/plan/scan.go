@@ -32,7 +32,7 @@ func (s *scan) open(b *builder, n *node, needed columnSet) *openTable {
 	if !shared {
 		name = b.name(t.Name)
 	}
-	input, err := t.Open(b.pipeline, name, mapped(n.defines, func(c *expr.Column) bool { return shared || needed[c] }))
+	input, err := t.Open(b.pipeline, Use{name, mapped(n.defines, func(c *expr.Column) bool { return shared || needed[c] }), shared || !b.belowState})
 	n.Check(err)
 	if input.collection == nil {
 		n.Check(ErrReported)
@@ -72,7 +72,7 @@ func (s *scan) build(b *builder, n *node, needed columnSet) *relation {
 	r := s.relation(n, o.input)
 	if s.table.Key != nil && !r.updating() {
 		if o.current == nil {
-			name := model.Name(s.table.Name + "/rows " + Digest(signatureOf(references(r.key), references(n.defines))...))
+			name := model.Name(s.table.Name + "/rows " + Digest(append(signatureOf(references(r.key), references(n.defines)), s.table.Signature)...))
 			var rows model.PCollection[Pair]
 			if o.input.Deleted != nil {
 				rows = transforms.UpsertTable(s.versions(b, n), o.input.Lateness, name)

@@ -44,6 +44,8 @@ type Table struct {
 	Key []int
 	// Inferred is set if the connector has inferred Columns.
 	Inferred bool
+	// InOrder is set during Read if the rows may be printed in the order of the input.
+	InOrder bool
 	// EventTime, if not nil, returns the function that computes the event time from the given functions of the columns.
 	// That function calls [value.Fail] instead of returning NULL.
 	EventTime func(columns []expr.Eval) expr.Eval
@@ -51,7 +53,14 @@ type Table struct {
 	// Zone is the time zone of a timestamptz without an offset.
 	Zone *time.Location
 
-	options map[string]option
+	options   map[string]option
+	signature string // of the stored rows, if the table has a primary key
+}
+
+// SourceName returns the transform name for a source that can be read again. The stored rows of a table with a primary
+// key are dropped when its columns change, so its position must be dropped with them. Other sources keep their position.
+func (t *Table) SourceName(name string) model.Option {
+	return model.Name(strings.TrimSpace(name + " " + t.signature))
 }
 
 type option struct {

@@ -109,6 +109,13 @@ func (s *Session) createTable(c *syntax.CreateTable) {
 			t.generated, t.columns = append(t.generated, e), append(t.columns, &expr.Column{Name: def.Name.Text, Type: e.Type})
 		}
 	}
+	if t.Key != nil {
+		signature := []string{fmt.Sprint(t.Key, t.Columns, t.Zone)}
+		for _, e := range t.generated {
+			signature = append(signature, e.Canonical())
+		}
+		t.signature = plan.Digest(signature...)
+	}
 	if c.Watermark != nil {
 		s.defineWatermark(t, c)
 	}
@@ -154,18 +161,19 @@ func (t *declaredTable) evals(stored []expr.Eval) []expr.Eval {
 
 // planned returns the table as queries read it.
 func (t *declaredTable) planned(shared bool) *plan.Table {
-	table := &plan.Table{Name: t.Name, Key: t.Key, Shared: shared}
+	table := &plan.Table{Name: t.Name, Key: t.Key, Shared: shared, Signature: t.signature}
 	for _, c := range t.columns {
 		table.Columns = append(table.Columns, value.Field{Name: c.Name, Type: c.Type})
 	}
 	if t.eventTime >= 0 {
 		table.EventTime = t.columns[t.eventTime].Name
 	}
-	table.Open = func(p *model.Pipeline, name string, needed []bool) (plan.Input, error) {
+	table.Open = func(p *model.Pipeline, use plan.Use) (plan.Input, error) {
 		if t.connector.Read == nil {
 			return plan.Input{}, fmt.Errorf("connector %s cannot read; use %s only in INSERT INTO", t.connector.Name, t.Name)
 		}
-		input, err := t.connector.Read(p, t.Table, name, needed[:len(t.Columns)])
+		t.InOrder = use.InOrder
+		input, err := t.connector.Read(p, t.Table, use.Name, use.Needed[:len(t.Columns)])
 		if err == nil {
 			input.Columns = t.evals(input.Columns)
 		}

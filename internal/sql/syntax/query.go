@@ -127,7 +127,7 @@ func (p *parser) selectBody() *Select {
 	if p.accept("from") {
 		before := p.depth
 		for s.From = p.joins(); p.at(","); p.nest() {
-			s.From = &Table{Pos: p.take().pos, Join: &Join{Kind: "inner", Left: s.From, Right: p.joins()}}
+			s.From = &Table{Pos: p.take().pos, Join: &Join{Type: "inner", Left: s.From, Right: p.joins()}}
 		}
 		p.restore(before)
 	}
@@ -195,10 +195,10 @@ func (p *parser) joins() *Table {
 	defer p.restore(p.depth)
 	for t := p.table(); ; p.nest() {
 		pos, start := p.pos(), p.next
-		j := &Join{Kind: "inner", Left: t, Natural: p.accept("natural")}
+		j := &Join{Type: "inner", Left: t, Natural: p.accept("natural")}
 		cross := !j.Natural && p.accept("cross")
 		if !cross && (p.at("left") || p.at("right") || p.at("full")) {
-			j.Kind = p.take().text
+			j.Type = p.take().text
 			p.accept("outer")
 		} else if !cross {
 			p.accept("inner")

@@ -144,9 +144,9 @@ type Table struct {
 	Columns []Name
 }
 
-// A Join combines two tables. Kind is inner, left, right or full.
+// A Join combines two tables. Type is inner, left, right or full.
 type Join struct {
-	Kind        string
+	Type        string
 	Left, Right *Table
 	On          *Expr
 	Using       []Name

@@ -81,6 +81,18 @@ func Member(s, key string) (found string) {
 	return found
 }
 
+// FieldOf is [Member] for the field of a struct, whose name ignores case if there is no exact match.
+func FieldOf(s, name string) (found string) {
+	if found = Member(s, name); found == "" {
+		for k, v := range Members(s) {
+			if strings.EqualFold(k, name) {
+				found = v
+			}
+		}
+	}
+	return found
+}
+
 // Unquote returns the content of a JSON string.
 func Unquote(s string) string {
 	if strings.IndexByte(s, '\\') < 0 {
@@ -126,7 +138,7 @@ func FromJSON(t Type, s string, zone *time.Location) (Value, error) {
 		return inUTC(t, Value{S: s}, zone), nil
 	case k == Struct && s[0] == '{':
 		for _, f := range t.Fields {
-			if _, err := FromJSON(f.Type, Member(s, f.Name), zone); err != nil {
+			if _, err := FromJSON(f.Type, FieldOf(s, f.Name), zone); err != nil {
 				return Null, fmt.Errorf("field %s: %w", f.Name, err)
 			}
 		}
@@ -227,14 +239,14 @@ func appendJSON(b []byte, t Type, v Value, from, to *time.Location, asKey bool) 
 	case v.S[0] == '{':
 		members := sortedMembers(v.S)
 		for _, f := range t.Fields {
-			if Member(v.S, f.Name) == "" && !asKey {
+			if FieldOf(v.S, f.Name) == "" && !asKey {
 				members = append(members, [2]string{f.Name, "null"})
 			}
 		}
 		b = append(b, '{')
 		for _, m := range members {
 			field := JSON.Type()
-			if i := slices.IndexFunc(t.Fields, func(f Field) bool { return f.Name == m[0] }); i >= 0 {
+			if i := slices.IndexFunc(t.Fields, func(f Field) bool { return strings.EqualFold(f.Name, m[0]) && FieldOf(v.S, f.Name) == m[1] }); i >= 0 {
 				field = t.Fields[i].Type
 			}
 			if !asKey || k == JSON || m[1] != "null" {

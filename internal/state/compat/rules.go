@@ -219,6 +219,7 @@ func (m *planComparison) addUnclaimedState(claimed map[string]bool) {
 	for _, s := range m.inspection.Manifest.Sources {
 		if !hasNode(s.Name, isSource) {
 			m.addPlanChange(runners.Dropped, "source", nil, s.Name, "its read position")
+			m.markIfDerived(s.Name)
 		}
 	}
 	for _, c := range m.inspection.Manifest.Cells {
@@ -234,6 +235,7 @@ func (m *planComparison) addUnclaimedState(claimed map[string]bool) {
 		}
 		if !claimed[c.Name] {
 			m.addPlanChange(runners.Dropped, "state", nil, c.Name)
+			m.markIfDerived(name)
 		}
 	}
 	for _, s := range m.inspection.Manifest.Sinks {
@@ -246,6 +248,13 @@ func (m *planComparison) addUnclaimedState(claimed map[string]bool) {
 			m.addPlanChange(runners.Dropped, "sink", nil, oldName, "its existing output, at the destination where "+n.Name+" writes now")
 		}
 	}
+}
+
+// markIfDerived marks the last change if the saved transform has declared that its state is derived from tables.
+func (m *planComparison) markIfDerived(transform string) {
+	m.diff.Changes[len(m.diff.Changes)-1].Derived = slices.ContainsFunc(m.savedTransforms[transform].Revisions, func(label string) bool {
+		return strings.HasPrefix(label, plan.DerivedRevision)
+	})
 }
 
 func describeTransform(kind, windows string) string {

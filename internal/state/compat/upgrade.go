@@ -133,11 +133,19 @@ func (u *Upgrade) isVerifiable(in *Input) bool {
 	})
 }
 
+// isRevised reports whether c is rebuilt because of a new [model.Revision]. Its consumers are then stale in any case, and
+// their functions need not accept its old rows.
+func (u *Upgrade) isRevised(c *model.Collection) bool {
+	return u.stale.isRebuilt(c.Producer) && slices.ContainsFunc(u.Inputs, func(in *Input) bool {
+		return in.Node == c.Producer && !u.isNew(in.Node) && u.savedRevisions(in) != in.revisions(u.plan.Pipeline)
+	})
+}
+
 // Verifiable returns the inputs whose digests a replay of the checkpoint can compute, and the tables to replay. It also
 // reports whether the upgrade needs those digests whatever the code does, because the graph has changed.
 func (u *Upgrade) Verifiable() (inputs []*Input, tables []*model.Node, required bool) {
 	for _, in := range u.Inputs {
-		if u.Diff.Checkpoint == 0 || u.Diff.Finished || !u.isVerifiable(in) {
+		if u.Diff.Checkpoint == 0 || u.Diff.Finished || !u.isVerifiable(in) || slices.ContainsFunc(in.Origins, u.isRevised) {
 			continue
 		}
 		inputs, required = append(inputs, in), required || u.Saved(in) == nil || len(u.stale) > 0

@@ -72,7 +72,7 @@ func read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input
 			e.Row, err = service.RowFromTexts(t, *texts)
 			return err
 		},
-	}, service.SourceName(t, name))
+	}, t.SourceName(name))
 	return service.Input(t, rows, false), nil
 }
 

@@ -35,7 +35,7 @@ type slot struct {
 }
 
 func read(p *model.Pipeline, t *script.Table, f format, name string, needed []bool) (plan.Input, error) {
-	r, columns := &reading{Table: t, split: t.Bool("split"), unionByName: t.Bool("union_by_name")}, make([]expr.Eval, len(t.Columns))
+	r, columns := &reading{Table: t, split: t.Bool("split") || !t.Has("split") && !t.InOrder, unionByName: t.Bool("union_by_name")}, make([]expr.Eval, len(t.Columns))
 	for i, c := range t.Columns {
 		if needed[i] || t.NotNull[i] || t.EventTime != nil { // the event time may use any column
 			columns[i], r.slots = plan.RowColumn(0, len(r.slots), c.Type.Kind), append(r.slots, slot{c, i, t.NotNull[i]})
@@ -57,7 +57,7 @@ func read(p *model.Pipeline, t *script.Table, f format, name string, needed []bo
 			rows = source.WithEventTime(src, at, source.Monotonic())
 		}
 	}
-	return plan.InputOf(transforms.Read(p, rows, model.Name(name)), columns), nil
+	return plan.InputOf(transforms.Read(p, rows, t.SourceName(name)), columns), nil
 }
 
 // checkFiles returns the check that opens each file before any row is read, so that a job does not fail on its last file.

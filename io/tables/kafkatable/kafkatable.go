@@ -77,7 +77,7 @@ func read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input
 	src := kafkaio.Source(kafkaio.ReadOptions{
 		Cluster: clusterOf(t), Topics: service.List(t.Required("topic")), Start: startOf(t), ToEnd: t.Bool("to_end"), Group: t.Text("group_id", ""),
 	})
-	rows := service.Read(p, t, src, service.Format[kafkaio.Record]{Decode: d.decode, Locate: locate}, service.SourceName(t, name))
+	rows := service.Read(p, t, src, service.Format[kafkaio.Record]{Decode: d.decode, Locate: locate}, t.SourceName(name))
 	input := service.Input(t, rows, t.Key != nil)
 	// A table drops the first row of a key if it is later than the deletions that are kept. Only these options make rows late.
 	if t.EventTime != nil || t.Has("idle_timeout") || t.Has("follow_clock") {

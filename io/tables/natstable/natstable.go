@@ -50,7 +50,7 @@ func read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input
 		Latest: t.Choice("start", "earliest", "latest") == "latest", ToEnd: t.Bool("to_end"),
 	})
 	format := service.JSON(t, func(m *message.Message) string { return fmt.Sprintf("subject %s, sequence %s", m.Topic, m.ID) })
-	return service.Input(t, service.Read(p, t, src, format, service.SourceName(t, name)), false), nil
+	return service.Input(t, service.Read(p, t, src, format, t.SourceName(name)), false), nil
 }
 
 func write(t *script.Table, out script.Output) error {

@@ -41,7 +41,7 @@ func read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input
 		ExcludeChildren: t.Bool("exclude_children"), AcceptMigrations: t.Text("accept_migrations", ""),
 	}
 	columns := pgio.TextColumns{Names: service.Names(t), Key: t.Key}
-	upserts := pgio.TextUpserts(p, o, columns, func(texts []sql.NullString) value.Row { return keyOf(t, texts) }, service.SourceName(t, name))
+	upserts := pgio.TextUpserts(p, o, columns, func(texts []sql.NullString) value.Row { return keyOf(t, texts) }, t.SourceName(name))
 	rows := transforms.FilterMap(upserts, func(kv *model.KV[value.Row, *[]sql.NullString], out *service.Element) bool {
 		if kv.Value == nil {
 			*out = service.Element{Row: kv.Key, Deleted: true}

@@ -53,19 +53,6 @@ func Input(t *script.Table, c model.PCollection[Element], hasDeletions bool) pla
 	return input
 }
 
-// SourceName returns the transform name for a source that can be read again. The stored rows of a table with a primary
-// key are dropped when its columns change, so its position must be dropped with them. Other sources keep their position.
-func SourceName(t *script.Table, name string) model.Option {
-	if t.Key == nil {
-		return model.Name(name)
-	}
-	signature := []string{fmt.Sprint(t.Key)}
-	for _, c := range t.Columns {
-		signature = append(signature, c.Name, c.Type.String())
-	}
-	return model.Name(name + " " + plan.Digest(signature...))
-}
-
 // KeyNames returns the names of the columns of the primary key.
 func KeyNames(t *script.Table) (names []string) {
 	for _, i := range t.Key {

@@ -1,4 +1,4 @@
-package sql
+package sqlanswers
 
 import (
 	"crypto/md5"

@@ -1,4 +1,4 @@
-package sql
+package sqlanswers
 
 import (
 	"context"
@@ -80,8 +80,8 @@ func (t *table) planned(f form) *plan.Table {
 	if f == asStream {
 		planned.EventTime = t.columns[len(t.columns)-1].Name
 	}
-	planned.Open = func(p *model.Pipeline, name string, _ []bool) (plan.Input, error) {
-		input := plan.RowInput(transforms.Read(p, source, model.Name(name)), t.columns)
+	planned.Open = func(p *model.Pipeline, use plan.Use) (plan.Input, error) {
+		input := plan.RowInput(transforms.Read(p, source, model.Name(use.Name)), t.columns)
 		if f == asChangelog {
 			input.Deleted, input.Lateness = plan.RowColumn(0, len(t.columns), value.Bool), time.Hour
 		}
@@ -181,9 +181,9 @@ func addScript(p *model.Pipeline, s *script.Session, sql string) (a *answer, row
 // hideRowNumber makes a planned table omit its last column, which is the primary key.
 func (t *table) hideRowNumber(planned *plan.Table, f form) {
 	open := planned.Open
-	planned.Open = func(p *model.Pipeline, name string, needed []bool) (plan.Input, error) {
+	planned.Open = func(p *model.Pipeline, use plan.Use) (plan.Input, error) {
 		if f != asChangelog {
-			return open(p, name, needed)
+			return open(p, use)
 		}
 		upserts := transforms.Map(transforms.Read(p, simulate.Stream[value.Row]{Events: t.changes}), func(row value.Row) model.KV[int64, *value.Row] {
 			if key := row.Get(len(t.columns) - 1).N; row.Get(len(t.columns)).IsTrue() {

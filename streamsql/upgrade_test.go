@@ -1,0 +1,141 @@
+package streamsql_test
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/streamsql"
+	"github.com/millrace/millrace/transforms"
+)
+
+// A job runs successive versions of a query on one state directory. Its input is a log that grows between the runs.
+type job struct {
+	dir    string
+	key    []streamsql.TableOption
+	orders []Order
+	stop   func()
+
+	mu   sync.Mutex
+	rows map[Line]int // the net result of all runs
+}
+
+func newJob(t *testing.T, key ...streamsql.TableOption) *job {
+	return &job{dir: t.TempDir(), key: key, rows: map[Line]int{}}
+}
+
+func (*job) Bounded() bool { return false }
+
+func (*job) Splits(context.Context, int) ([]source.Split, error) {
+	return []source.Split{{ID: "log", Position: []byte("0")}}, nil
+}
+
+func (j *job) Open(_ context.Context, s source.Split) (source.Reader[Order], error) {
+	next, err := strconv.Atoi(string(s.Position))
+	return &logReader{j, next}, err
+}
+
+type logReader struct {
+	*job
+	next int
+}
+
+func (r *logReader) Read(_ context.Context, _ int, emit func(*Order, model.Timestamp)) (source.Status, error) {
+	if r.next == len(r.orders) {
+		r.stop()
+		return source.Status{ResumeAfter: time.Millisecond}, nil
+	}
+	emit(&r.orders[r.next], r.orders[r.next].At)
+	r.next++
+	return source.Status{}, nil
+}
+
+func (r *logReader) Position() source.Split {
+	return source.Split{ID: "log", Position: []byte(strconv.Itoa(r.next))}
+}
+func (r *logReader) Watermark() model.Timestamp { return r.orders[max(r.next-1, 0)].At }
+func (*logReader) Progress() source.Progress    { return source.Progress{} }
+func (*logReader) Close() error                 { return nil }
+
+// run appends orders to the log, runs a query until it has read them, and returns the net result.
+func (j *job) run(sql string, orders ...Order) (string, error) {
+	var p model.Pipeline
+	stop := make(chan struct{})
+	j.orders, j.stop = append(j.orders, orders...), sync.OnceFunc(func() { close(stop) })
+	input := stream("orders", transforms.Read(&p, j, model.Name("log")), j.key...)
+	rows := streamsql.Query[Line](&p, "q", sql, input, streamsql.AllowUnboundedState())
+	transforms.ForEach(transforms.Changes(rows), func(c transforms.Change[Line]) {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.rows[c.Old]--
+		j.rows[c.New]++
+		maps.DeleteFunc(j.rows, func(row Line, n int) bool { return n == 0 || row == "" })
+	}, model.Name("mirror"))
+	_, err := direct.Runner{Stop: stop, Checkpoints: direct.Checkpoints{Dir: j.dir}, Logger: slog.New(slog.DiscardHandler)}.Run(context.Background(), &p)
+	if err == runners.ErrStopped {
+		err = nil
+	}
+	return strings.Join(slices.Sorted(maps.Keys(j.rows)), "; "), err
+}
+
+func (j *job) want(t *testing.T, want, sql string, orders ...Order) {
+	t.Helper()
+	if got, err := j.run(sql, orders...); got != want || err != nil {
+		t.Fatalf("%s\ngot %q and error %v, want %q", sql, got, err, want)
+	}
+}
+
+func TestEditedQueriesOverTablesAreRebuilt(t *testing.T) {
+	j := newJob(t, streamsql.PrimaryKey("id"))
+	j.want(t, "a 30; b 5", "SELECT shop || ' ' || sum(cents) FROM orders GROUP BY shop", Order{1, "a", 10, at(1)}, Order{2, "a", 20, at(2)}, Order{3, "b", 5, at(3)})
+	j.want(t, "a 2 21; b 1 5", "SELECT concat_ws(' ', shop, count(*), sum(cents)) FROM orders GROUP BY shop", Order{1, "a", 1, at(4)})
+	j.want(t, "a 1 20; b 1 5", "SELECT concat_ws(' ', shop, count(*), sum(cents)) FROM orders WHERE cents > 1 GROUP BY shop")
+	j.want(t, "0 20; 1 5", "SELECT id % 2 || ' ' || max(cents) FROM orders GROUP BY id % 2")
+	j.want(t, "a 3; b 3", "SELECT a.shop || ' ' || sum(b.id) FROM orders a JOIN orders b ON a.id = b.id GROUP BY a.shop")
+	j.want(t, "a 21; b 5", "SELECT a.shop || ' ' || sum(b.cents) FROM orders a LEFT JOIN orders b ON a.id = b.id GROUP BY a.shop")
+	j.want(t, "4", "SELECT count(*) FROM orders", Order{4, "c", 1, at(5)})
+	j.want(t, "27", "SELECT sum(cents) FROM orders")
+	j.want(t, "1; 4", "SELECT id FROM orders ORDER BY cents LIMIT 2")
+	j.want(t, "c", "SELECT shop FROM orders WHERE id > 3")
+}
+
+func TestOpenWindowsKeepTheAggregatesThatDidNotChange(t *testing.T) {
+	const from = " FROM TUMBLE(orders, at, INTERVAL '1' MINUTE) GROUP BY shop, window_start"
+	j := newJob(t)
+	j.want(t, "", "SELECT concat(min(cents), sum(cents))"+from, Order{1, "a", 10, at(1)})
+	j.want(t, "count=1 sum=7; count=? sum=30", "SELECT 'count=' || coalesce(count(*)::text, '?') || ' sum=' || sum(cents)"+from,
+		Order{2, "a", 20, at(2)}, Order{3, "a", 7, at(61)}, Order{4, "a", 1, at(121)})
+}
+
+func TestEditsThatWouldLoseTheStateOfAStreamAreRejected(t *testing.T) {
+	const windows, join = "SELECT sum(cents) FROM TUMBLE(orders, at, INTERVAL '1' MINUTE) GROUP BY window_start", "SELECT a.shop FROM orders a JOIN orders b USING (id)"
+	for _, edit := range [][2]string{
+		{windows + ", shop", windows + ", id"},
+		{windows, strings.Replace(windows, "'1'", "'2'", 1)},
+		{windows + " ALLOW LATENESS '1 hour'", strings.Replace(windows, "sum(cents)", "sum(cents) + 1", 1) + " ALLOW LATENESS '1 hour'"},
+		{"SELECT sum(cents) FROM orders GROUP BY shop", "SELECT max(cents) FROM orders GROUP BY shop"},
+		{join, strings.Replace(join, "a.shop", "a.cents", 1)},
+		{"SELECT lag(cents, 1, 0) OVER (ORDER BY at) FROM orders", "SELECT lag(id, 1, 0) OVER (ORDER BY at) FROM orders"},
+	} {
+		j := newJob(t)
+		if _, err := j.run(edit[0], Order{1, "a", 10, at(1)}, Order{2, "a", 10, at(2)}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := j.run(edit[1]); err == nil || !strings.Contains(err.Error(), "-allow-dropped-state") {
+			t.Errorf("%s\nafter %s\ngot error %v, want one about dropped state", edit[1], edit[0], err)
+		}
+		if _, err := j.run(edit[0]); err != nil {
+			t.Errorf("%s: returning to the first version: %v", edit[0], err)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -138,4 +139,22 @@ func TestEditsThatWouldLoseTheStateOfAStreamAreRejected(t *testing.T) {
 			t.Errorf("%s: returning to the first version: %v", edit[0], err)
 		}
 	}
+}
+
+// testdata/state has a checkpoint of this query, with one operator of each kind. Every later version must continue from
+// it, so never write it again.
+func TestStoredStateOpens(t *testing.T) {
+	const sql = `SELECT concat_ws(' ', 'window', shop, count(DISTINCT id), sum(cents * 0.5), max(at - '1970-01-01'), median(cents), approx_count_distinct(id), array_agg(id), stddev(cents::float8))
+		FROM TUMBLE(orders, at, INTERVAL '1' MINUTE) GROUP BY shop, window_start
+		UNION ALL SELECT concat_ws(' ', 'join', a.id, b.id) FROM orders a JOIN orders b ON a.shop = b.shop AND b.at > a.at AND b.at < a.at + INTERVAL '10' SECOND
+		UNION ALL SELECT concat_ws(' ', 'over', id, sum(cents) OVER (ORDER BY at ROWS 1 PRECEDING)) FROM orders
+		UNION ALL SELECT concat_ws(' ', 'top', id) FROM (SELECT id FROM orders ORDER BY cents DESC LIMIT 2)
+		UNION ALL SELECT concat_ws(' ', 'total', avg(cents)::int) FROM orders`
+	j := newJob(t)
+	j.orders = []Order{{1, "a", 10, at(1)}, {2, "a", 30, at(20)}}
+	j.rows = map[Line]int{"over 1 10": 1, "top 1": 1, "top 2": 1, "total 20": 1}
+	if err := os.CopyFS(j.dir, os.DirFS("testdata/state")); err != nil {
+		t.Fatal(err)
+	}
+	j.want(t, "join 2 3; over 1 10; over 2 40; over 3 50; top 2; top 3; total 15; window a 3 30.0 00:00:25 20 3 {1,2,3} 10", sql, Order{3, "a", 20, at(25)}, Order{4, "a", 0, at(61)})
 }

@@ -5,11 +5,14 @@ import (
 	"database/sql"
 	"encoding/json"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/streamsql"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -207,5 +210,20 @@ func TestRunTimeErrorsAndTheirRemedies(t *testing.T) {
 		p, result = build(tt.remedy)
 		streamtest.Want(t, result, 0)
 		streamtest.Run(t, p)
+	}
+}
+
+func TestTracesShowColumnNames(t *testing.T) {
+	var p model.Pipeline
+	orders := streamtest.NewStream[Order](&p)
+	add(orders, Order{1, "a", 10, at(1)}, Order{1, "b", 5, at(2)})
+	transforms.ForEach(streamsql.Query[Line](&p, "totals", perMinute+", id", stream("orders", orders.End())), func(Line) {})
+	path := filepath.Join(t.TempDir(), "trace")
+	if _, err := (direct.Runner{Debug: direct.Debug{TraceKey: `["a", 1]`, TraceFile: path}}).Run(t.Context(), &p); err != nil {
+		t.Fatal(err)
+	}
+	trace, err := os.ReadFile(path)
+	if text := string(trace); err != nil || !strings.Contains(text, `"cents=10"`) || !strings.Contains(text, `"sum(cents)=10"`) || strings.Contains(text, "=5") {
+		t.Errorf("error %v, trace:\n%s", err, trace)
 	}
 }

@@ -9,12 +9,14 @@
 package sqlcommand
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -53,6 +55,11 @@ func Run(args []string, stdout, stderr io.Writer, opts ...streamsql.Option) int 
 	defer following.Wait()
 	defer cancel()
 	following.Go(func() { out.Follow(ctx) })
+	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
+		// A query allocates for each row, and often keeps little. This block, which is never touched, stops the garbage
+		// collector from running after every few megabytes.
+		defer runtime.KeepAlive(make([]byte, 32<<20))
+	}
 	read := cachedReader()
 	return millrace.Program{
 		Flags:   flags,
@@ -72,6 +79,7 @@ func Run(args []string, stdout, stderr io.Writer, opts ...streamsql.Option) int 
 					return err
 				}
 			}
+			out.File = cmp.Or(*file, "SQL")
 			return build(p, text, out, flags, opts)
 		},
 		Then: func(runners.Report) error { return out.Finish() },

@@ -25,6 +25,8 @@ import (
 
 // A Console collects the output of one script.
 type Console struct {
+	// File names the script in errors and reports.
+	File string
 	// Format is table, csv or json.
 	Format string
 	// Size, if set, returns the size of the terminal. An updating table is then redrawn in place.
@@ -72,6 +74,7 @@ func (c *Console) Run(s *script.Session, p *model.Pipeline, statements []syntax.
 	}
 	c.isJob = slices.ContainsFunc(statements, Writes)
 	for _, statement := range statements {
+		before := len(p.Nodes())
 		switch st := statement.(type) {
 		case *syntax.Query:
 			c.query(s, p, st, queries == 1)
@@ -86,6 +89,9 @@ func (c *Console) Run(s *script.Session, p *model.Pipeline, statements []syntax.
 			c.results = append(c.results, r)
 		default:
 			s.Execute(p, st)
+		}
+		for _, n := range p.Nodes()[before:] { // the line of the Go program would be the same for all
+			n.Site = model.Site{File: c.File, Line: statement.Line()}
 		}
 	}
 }

@@ -12,6 +12,14 @@ type Pos struct {
 	offset int
 }
 
+// Line returns the number of the line, which counts from 1.
+func (p Pos) Line() int {
+	if p.text == nil {
+		return 0
+	}
+	return strings.Count((*p.text)[:p.offset], "\n") + 1
+}
+
 // An Error is a mistake in a script. Its message shows the line of the script, with a caret under the mistake.
 type Error struct {
 	Pos     Pos
@@ -41,7 +49,7 @@ func (e *Error) Error() string {
 	}
 	indent := strings.TrimLeft(string(before), " \t")
 	line := strings.ReplaceAll(indent+string(after), "\t", " ")
-	return fmt.Sprintf("%s\n  at line %d, column %d:\n    %s\n    %*s^", e.Message, strings.Count(text[:at], "\n")+1, column, line, utf8.RuneCountInString(indent), "")
+	return fmt.Sprintf("%s\n  at line %d, column %d:\n    %s\n    %*s^", e.Message, e.Pos.Line(), column, line, utf8.RuneCountInString(indent), "")
 }
 
 // Fail reports a mistake at p, by a panic that [Catch] recovers. The parser and the compiler are deeply recursive and

@@ -160,7 +160,10 @@ type Option struct {
 }
 
 // A Statement is a *[Query], *[CreateTable], *[CreateView], *[Insert], *[Explain], *[Describe] or *[Set].
-type Statement interface{ Fail(string, ...any) }
+type Statement interface {
+	Fail(format string, args ...any)
+	Line() int
+}
 
 // CreateTable declares an external table.
 type CreateTable struct {

@@ -30,7 +30,19 @@ func (v Value) Time() time.Time { return time.UnixMicro(v.N).UTC() }
 
 // FloorTo returns the largest multiple of unit that is at most n.
 func FloorTo(n, unit int64) int64 {
-	rest := n % unit
+	var rest int64
+	switch unit { // division by a constant is several times faster
+	case Second:
+		rest = n % Second
+	case Minute:
+		rest = n % Minute
+	case Hour:
+		rest = n % Hour
+	case Day:
+		rest = n % Day
+	default:
+		rest = n % unit
+	}
 	return n - rest - rest>>63&unit
 }
 

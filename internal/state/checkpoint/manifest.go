@@ -101,7 +101,7 @@ type Transform struct {
 	// Totals holds the transform's lifetime element counts. It is optional: older versions neither save nor read it.
 	Totals Totals
 	// Columns names the columns of the SQL rows in the transform's state, for display. It is optional, like Totals.
-	Columns map[string][]string `json:",omitempty"`
+	Columns map[string][]string
 	History
 }
 
@@ -214,7 +214,8 @@ type encodedTransform struct {
 	Marks  []binaryString `json:"marks,omitempty"`
 	Inputs []int          `json:"inputs,omitempty"`
 
-	Totals Totals `json:"totals,omitzero"`
+	Totals  Totals              `json:"totals,omitzero"`
+	Columns map[string][]string `json:"columns,omitempty"`
 	History
 }
 
@@ -320,7 +321,7 @@ func (m *Manifest) encode() ([]byte, error) {
 	b, err := json.MarshalIndent(encodedManifest{
 		Format: m.Format, ID: m.ID, Savepoint: m.Savepoint, Created: m.Created, KeyGroups: m.KeyGroups, Finished: m.Finished, Draining: m.Draining, Program: m.Program,
 		Transforms: mapSlice(m.Transforms, func(t Transform) encodedTransform {
-			e := encodedTransform{binaryString(t.Name), binaryString(t.Kind), binaryString(t.Windows), binaryString(t.Site), binaryString(t.Description), binaryString(t.Target), binaryString(t.Trigger), int64(t.Lateness), nil, mapSlice(t.Marks, func(m string) binaryString { return binaryString(m) }), t.Inputs, t.Totals, t.History}
+			e := encodedTransform{binaryString(t.Name), binaryString(t.Kind), binaryString(t.Windows), binaryString(t.Site), binaryString(t.Description), binaryString(t.Target), binaryString(t.Trigger), int64(t.Lateness), nil, mapSlice(t.Marks, func(m string) binaryString { return binaryString(m) }), t.Inputs, t.Totals, t.Columns, t.History}
 			if micros := timestampMicros(t.ExpiredUntil); t.ExpiredUntil > model.MinTimestamp {
 				e.ExpiredUntil = &micros
 			}
@@ -404,7 +405,7 @@ func decodeManifest(b []byte) (*Manifest, error) {
 			out := Transform{
 				Name: string(t.Name), Kind: string(t.Kind), Site: string(t.Site), Description: string(t.Description), Target: string(t.Target),
 				Windows: string(t.Windows), Trigger: string(t.Trigger), Lateness: time.Duration(t.Lateness), ExpiredUntil: model.MinTimestamp,
-				Marks: mapSlice(t.Marks, func(m binaryString) string { return string(m) }), Inputs: t.Inputs, Totals: t.Totals, History: t.History,
+				Marks: mapSlice(t.Marks, func(m binaryString) string { return string(m) }), Inputs: t.Inputs, Totals: t.Totals, Columns: t.Columns, History: t.History,
 			}
 			if t.ExpiredUntil != nil {
 				out.ExpiredUntil = model.Timestamp(*t.ExpiredUntil)

@@ -292,29 +292,3 @@ func TestRanksSortAsTheirKeys(t *testing.T) {
 	// Sort keys are stored in checkpoints, so their encoding must not change.
 	want(t, "a rank", fmt.Sprintf("%x", rank(nil, &mixedKey{true, "a\x00", [2]int16{-300, 0}, netip.MustParseAddr("10.0.0.1"), 256, -1})), "81016100ff00007dfed480040a00ff00ff0100008201007f")
 }
-
-// BenchmarkRowsOnTheDisk queries a table built from a million changes, with a memory budget that fits all rows and one
-// that fits only some.
-func BenchmarkRowsOnTheDisk(b *testing.B) {
-	for _, memory := range []int64{1 << 30, 64 << 20} {
-		src := &gatedChangeSource{keys: 1_000_000, every: 5 * time.Second}
-		job, table := src.publish(b.Context(), b.TempDir(), 2, memory)
-		src.flow(b, job, table, 1_000_000)
-		for _, rows := range []int{1, 100} {
-			b.Run(fmt.Sprint(memory>>20, " MB, ", rows, " rows"), func(b *testing.B) {
-				for n := int64(0); b.Loop(); n++ {
-					var err error
-					if key := src.change(n).Key; rows == 1 {
-						_, _, err = table.Get(b.Context(), job, key)
-					} else {
-						_, err = table.From(b.Context(), job, key, rows)
-					}
-					if err != nil {
-						b.Fatal(err)
-					}
-				}
-			})
-		}
-		stop(b, job)
-	}
-}

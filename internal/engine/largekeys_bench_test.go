@@ -1,30 +1,15 @@
+//go:build bench
+
 package engine
 
 import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/backend/backendtest"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
-
-// oneCell returns a constructor for a DoFn that updates one state cell for each element.
-func oneCell(w model.WindowingStrategy, declare func() (state.Cell, func(s state.Scope, v int))) func(testing.TB, *backend.Store) *operatorUnderTest {
-	return func(t testing.TB, d *backend.Store) *operatorUnderTest {
-		cell, change := declare()
-		k := newKeyedTestIn(d, t, w, []state.Cell{cell}, func(_ *keyedTest[int], s state.Scope) KeyedCalls[string, int] {
-			return KeyedCalls[string, int]{Process: func(_ *model.Meta, e *KeyedElement[string, int]) error { change(s, e.Value); return nil }}
-		})
-		return &operatorUnderTest{
-			keys:                k.keys,
-			rebuildAfterRestore: k.rebuildAfterRestore,
-			whole:               func(key backend.Entry) ([]byte, error) { return k.appendKey(nil, key) },
-			element:             func(key string, at model.Timestamp, w model.Window, v int, _ int64) { k.element(key, at, w, v) },
-		}
-	}
-}
 
 // BenchmarkLargeKey repeatedly checkpoints a key with a million values, with a hundred changes between checkpoints. It
 // reports the size and pause time of a checkpoint, both absolute and relative to encoding the entire key.

@@ -1,3 +1,5 @@
+//go:build bench
+
 package csvio_test
 
 import (

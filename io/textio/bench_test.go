@@ -1,3 +1,5 @@
+//go:build bench
+
 package textio_test
 
 import (

@@ -1,3 +1,5 @@
+//go:build bench
+
 package coder_test
 
 import (
@@ -157,6 +159,7 @@ func decoders() []benchmarkedCodec {
 }
 
 func BenchmarkEncode(b *testing.B) { benchmarkEach(b, encoders()) }
+
 func BenchmarkDecode(b *testing.B) { benchmarkEach(b, decoders()) }
 
 func benchmarkEach(b *testing.B, all []benchmarkedCodec) {
@@ -250,11 +253,4 @@ func benchmarkHash[T any](b *testing.B, k T) {
 		local := k
 		c.Hash(&local)
 	}
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }

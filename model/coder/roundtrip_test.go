@@ -339,3 +339,10 @@ func fullOrder() *order {
 		origin: &origin{Host: "mill"},
 	}
 }
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}

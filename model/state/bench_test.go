@@ -1,9 +1,10 @@
+//go:build bench
+
 package state_test
 
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model/state"
 )
 
@@ -40,7 +41,3 @@ func BenchmarkCombining(b *testing.B) {
 		b.Fatal(err)
 	}
 }
-
-// state.Scope must be the same type as binding.Scope. If it were a distinct interface type, every state access would
-// incur an interface conversion.
-var _ func(binding.Scope) = func(state.Scope) {}

@@ -1,3 +1,5 @@
+//go:build bench
+
 package direct_test
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
-	"github.com/millrace/millrace/windowing"
 )
 
 // roundRobinSource is a source of the numbers below n, where number i has the timestamp i*step. The numbers are assigned to splits
@@ -23,7 +24,8 @@ type roundRobinSource struct {
 }
 
 func (roundRobinSource) Bounded() bool { return true }
-func (roundRobinSource) Concurrent()   {}
+
+func (roundRobinSource) Concurrent() {}
 
 func (t roundRobinSource) Splits(_ context.Context, hint int) (splits []source.Split, _ error) {
 	for i := range hint {
@@ -53,11 +55,12 @@ func (r *roundRobinReader) Read(_ context.Context, max int, emit func(*int64, mo
 func (r *roundRobinReader) Position() source.Split {
 	return source.Split{ID: r.id, Position: binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(r.at)), uint64(r.of))}
 }
-func (r *roundRobinReader) Watermark() model.Timestamp { return model.Timestamp(r.at) * r.step }
-func (r *roundRobinReader) Progress() source.Progress  { return source.Progress{} }
-func (r *roundRobinReader) Close() error               { return nil }
 
-type numbered = model.PCollection[model.KV[int64, int64]]
+func (r *roundRobinReader) Watermark() model.Timestamp { return model.Timestamp(r.at) * r.step }
+
+func (r *roundRobinReader) Progress() source.Progress { return source.Progress{} }
+
+func (r *roundRobinReader) Close() error { return nil }
 
 // hotKeyTransforms lists the transforms that BenchmarkHotKey measures. Input b contains each key once per window of input a.
 var hotKeyTransforms = []struct {
@@ -95,8 +98,6 @@ var hotKeyTransforms = []struct {
 	}},
 }
 
-func sumOfBoth(k, a, b int64) int64 { return k + a + b }
-
 // workOfBoth takes about three microseconds.
 func workOfBoth(k, a, b int64) int64 {
 	sum := uint64(k + a + b)
@@ -105,10 +106,6 @@ func workOfBoth(k, a, b int64) int64 {
 		sum ^= sum >> 31
 	}
 	return int64(sum)
-}
-
-func inTenths(c numbered) numbered {
-	return transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: 100 * time.Millisecond}})
 }
 
 func discard[T any](c model.PCollection[T]) { transforms.ForEach(c, func(T) {}) }

@@ -95,3 +95,11 @@ func TestHotKeyIsLogged(t *testing.T) {
 		})
 	}
 }
+
+type numbered = model.PCollection[model.KV[int64, int64]]
+
+func sumOfBoth(k, a, b int64) int64 { return k + a + b }
+
+func inTenths(c numbered) numbered {
+	return transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: 100 * time.Millisecond}})
+}

@@ -1,3 +1,5 @@
+//go:build bench
+
 package direct_test
 
 import (

@@ -1,3 +1,5 @@
+//go:build bench
+
 package direct_test
 
 import (
@@ -60,53 +62,3 @@ func BenchmarkRestore(b *testing.B) {
 		}
 	}
 }
-
-// untilStopped is a source of a given number of keys. After the last key, it either ends or stops the job.
-type untilStopped struct {
-	keys   int64
-	stop   chan struct{} // if nil, the source ends instead of stopping the job
-	opened time.Time
-}
-
-func (*untilStopped) Bounded() bool { return true }
-func (*untilStopped) Splits(context.Context, int) ([]source.Split, error) {
-	return []source.Split{{ID: "all"}}, nil
-}
-
-func (s *untilStopped) Open(_ context.Context, split source.Split) (source.Reader[int64], error) {
-	r := &untilStoppedReader{untilStopped: s}
-	s.opened = time.Now()
-	_, _ = fmt.Sscan(string(split.Position), &r.at)
-	return r, nil
-}
-
-type untilStoppedReader struct {
-	*untilStopped
-	at, key int64
-}
-
-func (r *untilStoppedReader) Read(_ context.Context, most int, emit func(*int64, model.Timestamp)) (source.Status, error) {
-	for end := min(r.at+int64(most), r.keys); r.at < end; r.at++ {
-		r.key = r.at * 1_000_003
-		emit(&r.key, 0)
-	}
-	if r.at < r.keys {
-		return source.Status{}, nil
-	}
-	if r.stop == nil {
-		return source.Status{Done: true}, nil
-	}
-	select {
-	case <-r.stop:
-	default:
-		close(r.stop)
-	}
-	return source.Status{ResumeAfter: time.Millisecond}, nil
-}
-
-func (r *untilStoppedReader) Position() source.Split {
-	return source.Split{ID: "all", Position: fmt.Append(nil, r.at)}
-}
-func (r *untilStoppedReader) Watermark() model.Timestamp { return model.MinTimestamp }
-func (r *untilStoppedReader) Progress() source.Progress  { return source.Progress{} }
-func (r *untilStoppedReader) Close() error               { return nil }

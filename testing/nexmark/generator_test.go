@@ -95,12 +95,3 @@ func TestAtDoesNotAllocate(t *testing.T) {
 		t.Errorf("%v allocations per event", n)
 	}
 }
-
-func BenchmarkAt(b *testing.B) {
-	var e Event
-	i := int64(0)
-	for b.Loop() {
-		At(i, &e)
-		i++
-	}
-}

@@ -1,10 +1,10 @@
+//go:build bench
+
 package checkpoint
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"iter"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -13,27 +13,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
-
-// puts generates entries that resemble aggregation state: a state ID, a key group, an 8-byte key and a 24-byte value.
-type puts []uint64
-
-func (puts) Drops() iter.Seq2[[]byte, []byte] { return func(func(a, b []byte) bool) {} }
-func (puts) DeletedKeys() iter.Seq[[]byte]    { return func(func([]byte) bool) {} }
-func (p puts) Puts() iter.Seq2[[]byte, []byte] {
-	return func(yield func(k, v []byte) bool) {
-		var key [14]byte
-		var value [24]byte
-		for _, k := range p {
-			binary.BigEndian.PutUint32(key[:], 1)
-			binary.BigEndian.PutUint16(key[4:], uint16(k%128))
-			binary.BigEndian.PutUint64(key[6:], k)
-			binary.LittleEndian.PutUint64(value[:], k)
-			if !yield(key[:], value[:]) {
-				return
-			}
-		}
-	}
-}
 
 // BenchmarkCommit takes checkpoints of random keys, each with the changes of four tasks. It reports the time of Apply
 // and Commit relative to using Pebble directly (a batch through the memtable, a flush and a Pebble checkpoint). A ratio

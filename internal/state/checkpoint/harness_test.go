@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"encoding/binary"
 	"fmt"
 	"iter"
 	"log/slog"
@@ -137,4 +138,25 @@ func listCheckpoints(fs vfs.FS) []string {
 	names, _ := fs.List(path.Join(stateDir, checkpointsDirName))
 	slices.Sort(names)
 	return slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, lastIDPrefix) })
+}
+
+// puts generates entries that resemble aggregation state: a state ID, a key group, an 8-byte key and a 24-byte value.
+type puts []uint64
+
+func (puts) Drops() iter.Seq2[[]byte, []byte] { return func(func(a, b []byte) bool) {} }
+func (puts) DeletedKeys() iter.Seq[[]byte]    { return func(func([]byte) bool) {} }
+func (p puts) Puts() iter.Seq2[[]byte, []byte] {
+	return func(yield func(k, v []byte) bool) {
+		var key [14]byte
+		var value [24]byte
+		for _, k := range p {
+			binary.BigEndian.PutUint32(key[:], 1)
+			binary.BigEndian.PutUint16(key[4:], uint16(k%128))
+			binary.BigEndian.PutUint64(key[6:], k)
+			binary.LittleEndian.PutUint64(value[:], k)
+			if !yield(key[:], value[:]) {
+				return
+			}
+		}
+	}
 }

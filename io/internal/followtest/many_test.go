@@ -1,9 +1,7 @@
 package followtest
 
 import (
-	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"log/slog"
 	"os"
@@ -13,7 +11,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/textio"
@@ -23,8 +20,6 @@ import (
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
-
-var benchFileCount = flag.Int("files", 200_000, "the number of files that BenchmarkManyFiles reads; it also reads a tenth as many, for comparison")
 
 // createOneLineFiles creates n one-line files in folder.
 func createOneLineFiles(t testing.TB, folder string, n int) {
@@ -131,32 +126,4 @@ func TestFoldedSplits(t *testing.T) {
 	if _, err := f.Unfold(w.ctx, folded); err == nil || !strings.Contains(err.Error(), "were 20 when splits were planned and there are 19 now") {
 		t.Errorf("after a removal: %v", err)
 	}
-}
-
-// BenchmarkManyFiles compares the time per file in a large directory with that in a directory a tenth the size.
-func BenchmarkManyFiles(b *testing.B) {
-	folder := b.TempDir()
-	createOneLineFiles(b, folder, *benchFileCount/10)
-	few, _ := readMany(b, folder, *benchFileCount/10)
-	createOneLineFiles(b, folder, *benchFileCount)
-	for b.Loop() {
-		each, manifest := readMany(b, folder, *benchFileCount)
-		b.ReportMetric(each, "µs/file")
-		b.ReportMetric(each/few, "ratio")
-		b.ReportMetric(float64(manifest), "manifest-bytes")
-	}
-}
-
-func readMany(b *testing.B, folder string, n int) (microsEach float64, manifest int64) {
-	var p model.Pipeline
-	transforms.ForEachElement(textio.Read(&p, filepath.Join(folder, "*/*"), textio.Options{}), func(context.Context, model.Element[string]) error { return nil })
-	state, began := b.TempDir(), time.Now()
-	_, err := direct.Runner{
-		Parallelism: 2, Logger: slog.New(slog.DiscardHandler), Checkpoints: direct.Checkpoints{Dir: state, Every: 200 * time.Millisecond},
-		ProgressEvery: 100 * time.Millisecond, Progress: func(runners.Report) { manifest = max(manifest, largestManifest(state)) },
-	}.Run(b.Context(), &p)
-	if err != nil {
-		b.Fatal(err)
-	}
-	return float64(time.Since(began).Microseconds()) / float64(n), manifest
 }

@@ -1,3 +1,5 @@
+//go:build bench
+
 package tables
 
 import (
@@ -33,10 +35,6 @@ func changelog(p *model.Pipeline, size, changes int64) rows {
 		}
 		return change
 	}), 0)
-}
-
-func keyedBy(table rows, keys int64) rows {
-	return transforms.Map(table, func(r row) row { return model.KVOf(r.Key%keys, r.Value) })
 }
 
 func discard[T any](c model.PCollection[T]) {

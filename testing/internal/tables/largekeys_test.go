@@ -203,3 +203,7 @@ func TestSlidingWindowsWithEarlyPanesSurviveCrashesAndSpilling(t *testing.T) {
 		simulate.Output(transforms.CombinePerKey(transforms.Window(transforms.Read(p, simulate.Stream[row]{Events: events}), w), transforms.Sum), simulate.Rows)
 	}, simulate.Seeds(10))
 }
+
+func keyedBy(table rows, keys int64) rows {
+	return transforms.Map(table, func(r row) row { return model.KVOf(r.Key%keys, r.Value) })
+}

@@ -1,3 +1,5 @@
+//go:build bench
+
 package tables
 
 import (
@@ -10,8 +12,6 @@ import (
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
 )
-
-type multimap = transforms.MultimapView[int64, int64]
 
 // BenchmarkViewGrowth compares the CPU time of a change at 10,000 rows per key with that at 1,000. The table has one key.
 // A side input is read after about one change in a thousand.

@@ -118,3 +118,5 @@ func TestViewsOfLargeGroupsAgreeWithListsAcrossRestarts(t *testing.T) {
 		})
 	}
 }
+
+type multimap = transforms.MultimapView[int64, int64]

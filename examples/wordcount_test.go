@@ -1,4 +1,4 @@
-package wordcount_test
+package examples_test
 
 import (
 	"testing"
@@ -9,12 +9,10 @@ import (
 	"github.com/millrace/millrace/testing/streamtest"
 )
 
-const second model.Timestamp = 1_000_000
-
 var (
-	minute = model.Window{Start: 0, End: 60 * second}
-	next   = model.Window{Start: 60 * second, End: 120 * second}
-	word   = model.KVOf[string, int64]
+	firstMinute = model.Window{Start: 0, End: 60 * second}
+	nextMinute  = model.Window{Start: 60 * second, End: 120 * second}
+	word        = model.KVOf[string, int64]
 )
 
 func TestWordCount(t *testing.T) {
@@ -32,10 +30,10 @@ func TestWordCount(t *testing.T) {
 	counts := streamtest.Capture(wordcount.WordCount(lines))
 	streamtest.Run(t, &p)
 	counts.WantPanes(t,
-		streamtest.Early(minute, word("to", 1), word("be", 1)),
-		streamtest.OnTime(minute, word("to", 2), word("be", 2), word("or", 1), word("not", 1)),
-		streamtest.Late(minute, word("be", 3)))
-	counts.WantFinal(t, minute, word("to", 2), word("be", 3), word("or", 1), word("not", 1))
+		streamtest.Early(firstMinute, word("to", 1), word("be", 1)),
+		streamtest.OnTime(firstMinute, word("to", 2), word("be", 2), word("or", 1), word("not", 1)),
+		streamtest.Late(firstMinute, word("be", 3)))
+	counts.WantFinal(t, firstMinute, word("to", 2), word("be", 3), word("or", 1), word("not", 1))
 	counts.WantDropped(t, 1)
 }
 
@@ -51,8 +49,8 @@ func TestRunningCountEvery10Seconds(t *testing.T) {
 		Elapse(10 * time.Second).   // step 7
 		End()                       // step 8: no words since the last pane
 	streamtest.Collect(t, wordcount.WordCount(lines)).WantPanes(t,
-		streamtest.Early(minute, word("be", 2)).AtStep(4),
-		streamtest.Early(minute, word("be", 4)).AtStep(7))
+		streamtest.Early(firstMinute, word("be", 2)).AtStep(4),
+		streamtest.Early(firstMinute, word("be", 4)).AtStep(7))
 }
 
 func TestEachMinuteIsCountedByItself(t *testing.T) {
@@ -62,8 +60,8 @@ func TestEachMinuteIsCountedByItself(t *testing.T) {
 		Add(60*second, "the race").
 		End()
 	streamtest.Collect(t, wordcount.WordCount(lines)).WantPanes(t,
-		streamtest.OnTime(minute, word("the", 1), word("mill", 1)),
-		streamtest.OnTime(next, word("the", 1), word("race", 1)))
+		streamtest.OnTime(firstMinute, word("the", 1), word("mill", 1)),
+		streamtest.OnTime(nextMinute, word("the", 1), word("race", 1)))
 }
 
 func TestLineWithoutWordsCountsNothing(t *testing.T) {

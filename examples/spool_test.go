@@ -1,4 +1,4 @@
-package spool_test
+package examples_test
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package recipes_test
+package examples_test
 
 import (
 	"testing"
@@ -75,7 +75,7 @@ func TestBreakIns(t *testing.T) {
 	streamtest.Collect(t, recipes.BreakIns(logins.End())).Want(t, "ann", "joe")
 }
 
-func TestUnpaid(t *testing.T) {
+func TestUnpaidRecipe(t *testing.T) {
 	order := func(id string) recipes.Order { return recipes.Order{ID: id, Cents: 5} }
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)

@@ -1,4 +1,4 @@
-package recipes_test
+package examples_test
 
 import (
 	"testing"

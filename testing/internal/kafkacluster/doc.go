@@ -5,7 +5,7 @@
 //
 // Three worker processes read a topic while it is being filled, and the test kills and pauses them. In the script
 // .ci/soak, the "members" step also kills a broker, and the "endurance" step runs for an hour on three brokers. -bench
-// Moves measures how long a 1 GB key group takes to migrate. -bench Spilling measures throughput and memory use when
+// Moves measures how long a 1 GB key group takes to migrate. -tags bench -bench Spilling measures throughput and memory use when
 // state exceeds its memory budget.
 //
 // Two tests need no cluster. One runs a worker configured like the Kubernetes Deployment in

@@ -92,6 +92,7 @@ var Table = []Layer{
 	{Packages: []string{"io/message"}, Only: []string{"model", "model/source", "model/sink", "transforms", "io/internal/..."}},
 	{Packages: []string{"io/message/avrocodec", "io/message/protocodec"}, Only: []string{"io/message"}},
 	{Packages: []string{"io/inbox", "io/outbox"}, Except: []string{"runners/direct"}},
+	{Packages: []string{"io/icebergio/internal/tablesink"}, Only: []string{"model", "model/sink"}},
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio", "io/internal/jsondecode", "io/message", "io/message/avrocodec", "internal/rowcheck", "internal/util/ctxlog"}}, // a separate package, because most programs need none of its formats
 	{Packages: []string{"internal/sql/syntax", "internal/sql/value"}, Only: []string{"internal/util/usercode"}},
@@ -102,7 +103,8 @@ var Table = []Layer{
 	{Packages: []string{"internal/sql/console", "streamsql"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
 	{Packages: []string{"io/tables/internal/..."}, Except: []string{"internal/engine", "runners/direct"}, Together: true},
 	{Packages: []string{"io/tables/..."}, Except: []string{"internal/engine", "runners/direct"}}, // the connectors of SQL
-	{Packages: []string{"io/kafkaio/awsiam"}, Only: []string{"internal/kafkautil"}},              // a separate package, because it links the AWS SDK
+	{Packages: []string{"io/icebergio/icebergtable"}, Except: []string{"internal/engine", "runners/direct"}},
+	{Packages: []string{"io/kafkaio/awsiam"}, Only: []string{"internal/kafkautil"}}, // a separate package, because it links the AWS SDK
 	// The test oracles share no code with the packages whose results they check.
 	{Packages: []string{"testing/nexmark"}, Only: []string{}},
 	{Packages: []string{"testing/nexmark/loop", "testing/nexmark/oracle"}, Only: []string{"testing/nexmark"}},

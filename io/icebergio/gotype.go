@@ -12,6 +12,7 @@ import (
 
 	"github.com/apache/iceberg-go"
 
+	"github.com/millrace/millrace/io/icebergio/internal/tablesink"
 	"github.com/millrace/millrace/model"
 )
 
@@ -39,7 +40,7 @@ func rowTypeOf(t reflect.Type, key []string) (rowType, error) {
 	fields, encoders, err := structFields(t, cmp.Or(t.Name(), "row"), nil)
 	var keyEncoders []encoder
 	for _, name := range key {
-		if i := indexOfField(fields, name); i >= 0 { // newDestination reports unknown columns
+		if i := tablesink.IndexOfField(fields, name); i >= 0 { // tablesink reports unknown columns
 			keyEncoders = append(keyEncoders, encoders[i])
 		}
 	}
@@ -77,7 +78,7 @@ func structFields(t reflect.Type, path string, enclosing []reflect.Type) (fields
 			return nil, nil, err
 		}
 		for i, encode := range innerEncoders {
-			if indexOfField(fields, inner[i].Name) >= 0 {
+			if tablesink.IndexOfField(fields, inner[i].Name) >= 0 {
 				return nil, nil, fmt.Errorf("%s maps to the column %q, as does an earlier field; change one field's tag", path, inner[i].Name)
 			}
 			fields = append(fields, inner[i])
@@ -128,14 +129,16 @@ func columnOf(t reflect.Type, path string, tag fieldTag, enclosing []reflect.Typ
 		encode = func(dst []byte, p unsafe.Pointer) ([]byte, error) { return encodeElem(dst, *(*unsafe.Pointer)(p)) }
 	case k == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
 		f.Type = iceberg.PrimitiveTypes.Binary
-		encode = func(dst []byte, p unsafe.Pointer) ([]byte, error) { return appendText(dst, *(*[]byte)(p)), nil }
+		encode = func(dst []byte, p unsafe.Pointer) ([]byte, error) {
+			return tablesink.AppendText(dst, *(*[]byte)(p)), nil
+		}
 	case k == reflect.Slice:
 		elem, encodeElem, err = columnOf(t.Elem(), path+"[]", tag, enclosing)
 		f.Type = &iceberg.ListType{Element: elem.Type, ElementRequired: elem.Required}
 		size := t.Elem().Size()
 		encode = func(dst []byte, p unsafe.Pointer) (_ []byte, err error) {
 			list := reflect.NewAt(t, p).Elem()
-			dst = appendNumber(dst, int64(list.Len()))
+			dst = tablesink.AppendNumber(dst, int64(list.Len()))
 			for i := 0; i < list.Len() && err == nil; i++ {
 				dst, err = encodeElem(dst, unsafe.Add(list.UnsafePointer(), uintptr(i)*size))
 			}
@@ -149,7 +152,7 @@ func columnOf(t reflect.Type, path string, tag fieldTag, enclosing []reflect.Typ
 		f.Type = &iceberg.MapType{KeyType: key.Type, ValueType: elem.Type, ValueRequired: elem.Required}
 		encode = func(dst []byte, p unsafe.Pointer) (_ []byte, err error) {
 			m, k, v := reflect.NewAt(t, p).Elem(), reflect.New(t.Key()), reflect.New(t.Elem())
-			dst = appendNumber(dst, int64(m.Len()))
+			dst = tablesink.AppendNumber(dst, int64(m.Len()))
 			for entries := m.MapRange(); err == nil && entries.Next(); {
 				k.Elem().SetIterKey(entries)
 				v.Elem().SetIterValue(entries)
@@ -163,7 +166,7 @@ func columnOf(t reflect.Type, path string, tag fieldTag, enclosing []reflect.Typ
 		fields, encoders, err := structFields(t, path, enclosing)
 		all := sequence(encoders)
 		f.Type, f.Required = &iceberg.StructType{FieldList: fields}, true
-		return f, func(dst []byte, p unsafe.Pointer) ([]byte, error) { return all(append(dst, present), p) }, err
+		return f, func(dst []byte, p unsafe.Pointer) ([]byte, error) { return all(append(dst, tablesink.Present), p) }, err
 	default:
 		f.Type, encode, err = primitiveOf(t, path, tag)
 		f.Required = true
@@ -171,7 +174,7 @@ func columnOf(t reflect.Type, path string, tag fieldTag, enclosing []reflect.Typ
 	}
 	return f, func(dst []byte, p unsafe.Pointer) ([]byte, error) {
 		if *(*unsafe.Pointer)(p) == nil { // the first word of a pointer, a slice and a map
-			return append(dst, null), nil
+			return append(dst, tablesink.Null), nil
 		}
 		return encode(dst, p)
 	}, err
@@ -194,11 +197,13 @@ func primitiveOf(t reflect.Type, path string, tag fieldTag) (iceberg.Type, encod
 	case tag.scale >= 0:
 		return iceberg.DecimalTypeOf(18, tag.scale), encodeNumber[int64], nil
 	case k == reflect.String:
-		return types.String, func(dst []byte, p unsafe.Pointer) ([]byte, error) { return appendText(dst, *(*string)(p)), nil }, nil
+		return types.String, func(dst []byte, p unsafe.Pointer) ([]byte, error) {
+			return tablesink.AppendText(dst, *(*string)(p)), nil
+		}, nil
 	case isFixed:
 		n := t.Len()
 		encode := func(dst []byte, p unsafe.Pointer) ([]byte, error) {
-			return appendText(dst, unsafe.Slice((*byte)(p), n)), nil
+			return tablesink.AppendText(dst, unsafe.Slice((*byte)(p), n)), nil
 		}
 		if tag.uuid {
 			return types.UUID, encode, nil
@@ -225,11 +230,11 @@ var intEncoders = map[reflect.Kind]encoder{
 }
 
 func encodeNumber[N int8 | int16 | int32 | int64 | int | uint8 | uint16 | uint32](dst []byte, p unsafe.Pointer) ([]byte, error) {
-	return appendNumber(dst, int64(*(*N)(p))), nil
+	return tablesink.AppendNumber(dst, int64(*(*N)(p))), nil
 }
 
 func encodeFloat[F float32 | float64](dst []byte, p unsafe.Pointer) ([]byte, error) {
-	return appendFloat(dst, float64(*(*F)(p))), nil
+	return tablesink.AppendFloat(dst, float64(*(*F)(p))), nil
 }
 
 var minTime, endTime = time.Date(1, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -246,6 +251,6 @@ func timeEncoder(typ reflect.Type, path string, count func(time.Time) int64) enc
 		if s := t.Unix(); s < minTime.Unix() || s >= endTime.Unix() {
 			return dst, fmt.Errorf("%s is %v, outside of the years 1 to 9999; use a nil pointer for a missing time", path, t)
 		}
-		return appendNumber(dst, count(t)), nil
+		return tablesink.AppendNumber(dst, count(t)), nil
 	}
 }

@@ -183,3 +183,10 @@ func overREST(t *testing.T, cat catalog.Catalog, intercept func(apply func() int
 	t.Cleanup(server.Close)
 	return must(rest.NewCatalog(ctx, "rest", server.URL))
 }
+
+func wantRows(t *testing.T, o icebergio.WriteOptions, want ...string) {
+	t.Helper()
+	if got, want := strings.Join(scan(o.Catalog), ""), strings.Join(want, "\n")+"\n"; got != want {
+		t.Errorf("the table has\n%swant\n%s", got, want)
+	}
+}

@@ -8,13 +8,13 @@
 package icebergio
 
 import (
-	"context"
 	"reflect"
 	"time"
 	"unsafe"
 
 	"github.com/apache/iceberg-go/catalog"
 
+	"github.com/millrace/millrace/io/icebergio/internal/tablesink"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/transforms"
@@ -58,53 +58,9 @@ func Write[T any](c model.PCollection[T], opts WriteOptions, transformOpts ...mo
 // the job.
 func Sink[T any](opts WriteOptions) sink.Sink[T] {
 	row, err := rowTypeOf(reflect.TypeFor[T](), opts.Key)
-	if err != nil {
-		return &typedSink[T]{destination: &destination{opts: opts, err: err}}
-	}
-	return &typedSink[T]{
-		destination: newDestination(opts, row.schema),
-		appendRow:   func(dst []byte, v *T) ([]byte, error) { return row.encode(dst, unsafe.Pointer(v)) },
-		appendKey:   func(dst []byte, v *T) ([]byte, error) { return row.encodeKey(dst, unsafe.Pointer(v)) },
-	}
-}
-
-// A typedSink adapts a destination to an element type. Its functions append the encoding described in rows.go: of
-// all columns of the destination's schema, and of the key columns in the order of WriteOptions.Key.
-type typedSink[T any] struct {
-	*destination
-	appendRow, appendKey func(dst []byte, v *T) ([]byte, error)
-}
-
-func (s *typedSink[T]) AppendKey(dst []byte, v *T) []byte {
-	dst, _ = s.appendKey(dst, v) // Write reports the error
-	return dst
-}
-
-func (s *typedSink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], error) {
-	w, err := s.open(ctx, shard)
-	if err != nil {
-		return nil, s.wrap(err)
-	}
-	return &typedWriter[T]{writer: w, sink: s}, nil
-}
-
-type typedWriter[T any] struct {
-	*writer
-	sink     *typedSink[T]
-	key, row []byte
-}
-
-func (w *typedWriter[T]) Write(_ context.Context, v *T, m *model.Meta) (err error) {
-	w.row = w.row[:0]
-	keyed := len(w.sink.opts.Key) > 0
-	if keyed {
-		w.key, err = w.sink.appendKey(w.key[:0], v)
-	}
-	if err == nil && !(keyed && m.Pane.Retraction) {
-		w.row, err = w.sink.appendRow(w.row, v)
-	}
-	if err == nil {
-		err = w.write(w.key, w.row)
-	}
-	return w.sink.wrap(err)
+	return tablesink.New(tablesink.Options(opts), tablesink.Format[T]{
+		Columns: row.schema, Err: err,
+		AppendRow: func(dst []byte, v *T) ([]byte, error) { return row.encode(dst, unsafe.Pointer(v)) },
+		AppendKey: func(dst []byte, v *T) ([]byte, error) { return row.encodeKey(dst, unsafe.Pointer(v)) },
+	})
 }

@@ -2,6 +2,7 @@ package icebergio_test
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -94,6 +95,10 @@ func foreignTables(t *testing.T, java bool) (paths, want []string) {
 		add(o, "(1 '')", "(2 'a')", "(3 '')")
 	}
 
+	if java {
+		addEdgeCases(t, add)
+	}
+
 	// A table of another program, with other types, that gains a column and a partition field.
 	type payment struct {
 		Fee    int64 `iceberg:",scale=2"`
@@ -120,6 +125,43 @@ func foreignTables(t *testing.T, java bool) (paths, want []string) {
 	start[noted](o).commit(noted{"n", payment{2, -3, recent}})
 	add(o, "(-1us -1234567890123.45 -0.01 null)", "(-1us 0.01 999.99 null)", "(1709253000123456us -0.03 0.02 'n')")
 	return paths, want
+}
+
+// addEdgeCases writes tables whose values or history are easy to get wrong.
+func addEdgeCases(t *testing.T, add func(icebergio.WriteOptions, ...string)) {
+	type edge struct {
+		UUID  [16]byte `iceberg:",uuid"` // apache/iceberg#14216: bounds that span the sign bit
+		Code  [1]byte
+		Price int64 `iceberg:",scale=2"`
+		Ratio float64
+		Name  string `iceberg:"a name"`
+	}
+	long := strings.Repeat("\U0010ffff", 20)
+	edges := []edge{{[16]byte{0x10}, [1]byte{0x80}, 0, math.NaN(), long}, {[16]byte{0x90}, [1]byte{}, -128, 1, "\uffff"}, {[16]byte{0x20}, [1]byte{1}, 128, math.Inf(-1), "😀"}}
+	for _, partitionBy := range [][]string{nil, {"bucket(16, Code)", "Price", "Ratio", "a name"}} {
+		o := newOptions(t)
+		o.PartitionBy, o.Key, o.Properties = partitionBy, []string{"UUID"}, map[string]string{"format-version": "3"}
+		start[edge](o).commit(edges...)
+		start[edge](o).commit(edges[2])
+		add(o, "(10000000-0000-0000-0000-000000000000 x80 0.00 NaN '"+long+"')", "(90000000-0000-0000-0000-000000000000 x00 -1.28 1.0 '\uffff')",
+			"(20000000-0000-0000-0000-000000000000 x01 1.28 -Infinity '😀')")
+	}
+
+	o := newOptions(t)
+	sqlTypes(o, "PRIMARY KEY")
+	add(o, "(1 true 7 0.5 0.1 1.50 -12345678901.500000000000000000 1969-12-31 1000000us 2000000us 'é' 'null' [(2.0 3000000us) null (null null)])",
+		"(2"+strings.Repeat(" null", 12)+")")
+
+	o = partitioned(t, "append")
+	dropPartitionColumn(o)
+	add(o, "(1)", "(2)", "(3)")
+
+	// iceberg-go 0.7.0 cannot check this table, because it does not match a long in a delete file to an int.
+	o = newOptions(t)
+	o.Key = []string{"ID"}
+	promoteColumns(o)
+	start[reading](o).commit(reading{-1, 2.5})
+	add(o, "(-1 2.5)", "(34 1.5)")
 }
 
 func testReader(t *testing.T, variable string, java bool, command ...string) {

@@ -28,7 +28,7 @@ public class Read {
         String name = column.name();
         for (Record row : rows) {
           Object value = row.getField(name);
-          Expression filter = value == null ? Expressions.isNull(name) : Expressions.equal(name, literal(value));
+          Expression filter = value == null ? Expressions.isNull(name) : NaNUtil.isNaN(value) ? Expressions.isNaN(name) : Expressions.equal(name, literal(value));
           long want = rows.stream().filter(r -> text(r.getField(name)).equals(text(value))).count();
           long got = read(table, filter).size();
           if (got != want) out.println(i + " WRONG: " + filter + " matches " + got + " rows instead of " + want);

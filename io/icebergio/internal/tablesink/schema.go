@@ -1,4 +1,4 @@
-package icebergio
+package tablesink
 
 import (
 	"context"
@@ -19,8 +19,8 @@ func sameName(a, b string) bool {
 	return strings.EqualFold(strings.ReplaceAll(a, "_", ""), strings.ReplaceAll(b, "_", ""))
 }
 
-// indexOfField returns the index of the named field, or -1. It prefers an exact match.
-func indexOfField(fields []iceberg.NestedField, name string) int {
+// IndexOfField returns the index of the named field, or -1. It prefers an exact match.
+func IndexOfField(fields []iceberg.NestedField, name string) int {
 	if i := slices.IndexFunc(fields, func(f iceberg.NestedField) bool { return f.Name == name }); i >= 0 {
 		return i
 	}
@@ -38,7 +38,7 @@ func (d *destination) planTable() (err error) {
 	fields := numbered(d.row, &lastID).(*iceberg.StructType).FieldList
 	var keyIDs []int
 	for _, name := range d.opts.Key {
-		i := indexOfField(fields, name)
+		i := IndexOfField(fields, name)
 		if i < 0 || slices.Contains(d.key, i) {
 			return fmt.Errorf("the Key column %q is repeated or is not a column of the rows; list top-level columns, once each", name)
 		}
@@ -50,6 +50,7 @@ func (d *destination) planTable() (err error) {
 	}
 	d.newSchema = iceberg.NewSchemaWithIdentifiers(0, keyIDs, fields...)
 	var parts []iceberg.PartitionOption
+	leaves := newShredder(fields).leaves
 	for _, text := range d.opts.PartitionBy {
 		column, function, suffix := text, "identity", ""
 		if m := partitionSyntax.FindStringSubmatch(text); m != nil {
@@ -57,13 +58,17 @@ func (d *destination) planTable() (err error) {
 				function += "[" + m[2] + "]"
 			}
 		}
-		source, found := d.newSchema.FindFieldByName(column)
-		if i := indexOfField(fields, column); i >= 0 {
-			source, found, column = fields[i], true, fields[i].Name
+		source, _ := d.newSchema.FindFieldByName(column)
+		if i := IndexOfField(fields, column); i >= 0 {
+			source, column = fields[i], fields[i].Name
 		}
+		found := slices.ContainsFunc(leaves, func(l *leaf) bool { return l.ID == source.ID && !l.repeated })
 		transform, err := iceberg.ParseTransform(function)
 		if _, unknown := transform.(iceberg.UnknownTransform); err != nil || unknown || !found || !transform.CanTransform(source.Type) {
-			return fmt.Errorf(`invalid PartitionBy field %q; name a primitive column, or a transform that fits its type, such as "day(at)" or "bucket(16, id)"`, text)
+			return fmt.Errorf(`invalid PartitionBy field %q; name a primitive column outside of lists and maps, or a transform that fits its type, such as "day(at)" or "bucket(16, id)"`, text)
+		}
+		if _, fixed := source.Type.(iceberg.FixedType); function == "identity" && (fixed || source.Type.Equals(iceberg.UUIDType{})) {
+			return fmt.Errorf(`the PartitionBy field %q is a %v, whose partition values Iceberg's Java library misreads; use "bucket(16, %[1]s)"`, text, source.Type)
 		}
 		parts = append(parts, iceberg.AddPartitionFieldBySourceID(source.ID, notInAvroName.ReplaceAllString(column, "_")+suffix, transform, d.newSchema, nil))
 	}
@@ -105,6 +110,9 @@ func (d *destination) ensureTable(ctx context.Context) (*table.Table, *segmentHe
 	}
 	if err != nil {
 		return nil, nil, err
+	}
+	if t.Properties()["encryption.key-id"] != "" {
+		return nil, nil, errors.New("the table is encrypted, but the sink writes unencrypted files; use a table without encryption.key-id")
 	}
 	tx := t.NewTransaction()
 	b := binder{history: t.Metadata().Schemas(), update: tx.UpdateSchema(true, false)}
@@ -170,7 +178,7 @@ func (b *binder) find(f iceberg.NestedField, columns []iceberg.NestedField) int 
 	if f.ID > 0 {
 		return slices.IndexFunc(columns, func(c iceberg.NestedField) bool { return c.ID == f.ID })
 	}
-	if i := indexOfField(columns, f.Name); i >= 0 {
+	if i := IndexOfField(columns, f.Name); i >= 0 {
 		return i
 	}
 	return slices.IndexFunc(columns, func(c iceberg.NestedField) bool {

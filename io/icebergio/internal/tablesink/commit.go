@@ -1,4 +1,4 @@
-package icebergio
+package tablesink
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package icebergio
+package tablesink
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 
 // A destination is the part of the sink that does not depend on the element type. It takes encoded rows (rows.go).
 type destination struct {
-	opts      WriteOptions
+	opts      Options
 	err       error // a construction error
 	id        table.Identifier
 	row       *iceberg.StructType // the columns of the rows; a field ID is 0 unless it selects the table's column
@@ -49,7 +49,7 @@ type series struct {
 	last atomic.Uint64
 }
 
-func newDestination(opts WriteOptions, row *iceberg.StructType) *destination {
+func newDestination(opts Options, row *iceberg.StructType) *destination {
 	d := &destination{opts: opts, id: strings.Split(opts.Table, "."), row: row, series: map[shardID]*series{}, attempted: map[string]uint64{}}
 	switch {
 	case opts.Catalog == nil:

@@ -1,4 +1,4 @@
-package icebergio
+package tablesink
 
 import (
 	"encoding/binary"
@@ -13,22 +13,35 @@ import (
 
 // Rows are passed, spilled and staged as bytes. Staged rows outlive a process, so the encoding must not change.
 //
-// A row is its values in schema order. A value is the byte null, or the byte present followed by:
+// A row is its values in schema order. A value is the byte Null, or the byte Present followed by:
 //   - for a string, binary, fixed or uuid: a uvarint length and the bytes;
 //   - for a float or double: the eight bytes of a float64;
 //   - for other primitives: an int64 (0 or 1, days, microseconds, or an unscaled decimal);
 //   - for a list or map: an int64 count, and the elements or the alternating keys and values;
 //   - for a struct: its values.
-const null, present byte = 0, 1
+//
+// A decimal that exceeds an int64 is instead the byte wide, followed by 16 bytes in big-endian order.
+const Null, Present, wide byte = 0, 1, 2
 
-func appendNumber(dst []byte, n int64) []byte {
-	return binary.LittleEndian.AppendUint64(append(dst, present), uint64(n))
+// AppendNumber appends a value that is encoded as an int64.
+func AppendNumber(dst []byte, n int64) []byte {
+	return binary.LittleEndian.AppendUint64(append(dst, Present), uint64(n))
 }
 
-func appendFloat(dst []byte, f float64) []byte { return appendNumber(dst, int64(math.Float64bits(f))) }
+// AppendDecimal appends an unscaled decimal.
+func AppendDecimal(dst []byte, n decimal128.Num) []byte {
+	if low := int64(n.LowBits()); n.HighBits() == low>>63 {
+		return AppendNumber(dst, low)
+	}
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(append(dst, wide), uint64(n.HighBits())), n.LowBits())
+}
 
-func appendText[S string | []byte](dst []byte, s S) []byte {
-	return appendSized(append(dst, present), s)
+// AppendFloat appends a float or a double.
+func AppendFloat(dst []byte, f float64) []byte { return AppendNumber(dst, int64(math.Float64bits(f))) }
+
+// AppendText appends a string, binary, fixed or uuid.
+func AppendText[S string | []byte](dst []byte, s S) []byte {
+	return appendSized(append(dst, Present), s)
 }
 
 func appendSized[S string | []byte](dst []byte, s S) []byte {
@@ -39,6 +52,8 @@ func cutSized(b []byte) (value, rest []byte) {
 	length, n := binary.Uvarint(b)
 	return b[n:][:length], b[n:][length:]
 }
+
+const exceedsPrecision = "the column %s has the unscaled value %d, which exceeds %v; increase the column's precision"
 
 // A shredder splits encoded rows into the values of Parquet columns. The values refer to the rows' bytes.
 type shredder struct {
@@ -155,8 +170,16 @@ func (s *shredder) field(f iceberg.NestedField, path string, depth, parentDef in
 		node = parquet.Optional(node)
 	}
 	return parquet.FieldID(node, f.ID), func(b []byte, rep int) []byte {
-		if b[0] == present {
+		if b[0] == Present {
 			return shred(b[1:], rep)
+		} else if b[0] == wide {
+			l, t := s.leaves[first], f.Type.(iceberg.DecimalType)
+			if n := decimal128.New(int64(binary.BigEndian.Uint64(b[1:])), binary.BigEndian.Uint64(b[9:])); n.FitsInPrecision(int32(t.Precision())) {
+				l.values = append(l.values, parquet.FixedLenByteArrayValue(b[17-l.parquetType.Length():17]).Level(rep, def, first))
+			} else {
+				s.err = fmt.Errorf(exceedsPrecision, path, n.BigInt(), t)
+			}
+			return b[17:]
 		}
 		if f.Required {
 			s.err = fmt.Errorf("the required column %s is NULL; set a value, or make the column optional", path)
@@ -229,7 +252,7 @@ func (s *shredder) primitive(l *leaf, path string, def, column int) shredFunc {
 	return func(b []byte, rep int) []byte {
 		n := int64(binary.LittleEndian.Uint64(b))
 		if limit > 0 && (n >= limit || n <= -limit) {
-			s.err = fmt.Errorf("the column %s has the unscaled value %d, which exceeds %v; increase the column's precision", path, n, l.Type)
+			s.err = fmt.Errorf(exceedsPrecision, path, n, l.Type)
 		}
 		var v parquet.Value
 		switch kind {

@@ -1,4 +1,4 @@
-package icebergio
+package tablesink
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/apache/iceberg-go"
 	iceio "github.com/apache/iceberg-go/io"
@@ -78,7 +79,7 @@ type dataFile struct {
 type fileSet struct {
 	store
 	spec         iceberg.PartitionSpec
-	codec        compress.Codec
+	options      []parquet.WriterOption
 	targetBytes  int64
 	columns      *shredder // values that are not yet in the open file
 	partitioners []partitioner
@@ -113,13 +114,21 @@ type partitioner struct {
 }
 
 func newFileSet(s store, t *table.Table, spec iceberg.PartitionSpec, fields []iceberg.NestedField) (*fileSet, error) {
-	codec := t.Properties().Get("write.parquet.compression-codec", "zstd")
+	codec := strings.ToLower(t.Properties().Get("write.parquet.compression-codec", "zstd"))
+	if codecs[codec] == nil {
+		return nil, fmt.Errorf("the table's write.parquet.compression-codec is %q; set it to zstd, snappy, gzip or uncompressed", codec)
+	}
 	f := &fileSet{
-		store: s, spec: spec, codec: codecs[codec], targetBytes: int64(t.Properties().GetInt("write.target-file-size-bytes", 512<<20)),
+		store: s, spec: spec, targetBytes: int64(t.Properties().GetInt("write.target-file-size-bytes", 512<<20)),
 		columns: newShredder(fields), waiting: map[string]*waitingRows{},
 	}
-	if f.codec == nil {
-		return nil, fmt.Errorf("the table's write.parquet.compression-codec is %q; set it to zstd, snappy, gzip or uncompressed", codec)
+	// Version 1 pages are supported by every reader.
+	f.options = []parquet.WriterOption{f.columns.schema, parquet.Compression(codecs[codec]), parquet.DataPageVersion(1), parquet.DictionaryMaxBytes(1 << 20)}
+	for i, path := range f.columns.schema.Columns() {
+		// The Java library compares UUIDs as signed numbers, so correct bounds make it skip rows and delete files.
+		if f.columns.leaves[i].Type.Equals(iceberg.UUIDType{}) {
+			f.options = append(f.options, parquet.SkipPageBounds(path...))
+		}
 	}
 	// Otherwise the first commit would fail, after its checkpoint.
 	if _, err := iceberg.NewManifestWriter(t.Metadata().Version(), io.Discard, spec, t.Schema(), 0); err != nil {
@@ -143,13 +152,13 @@ func newFileSet(s store, t *table.Table, spec iceberg.PartitionSpec, fields []ic
 	return f, nil
 }
 
-// partition returns the partition values of the last row, each as null or as a text with its single-value serialization.
+// partition returns the partition values of the last row, each as Null or as a text with its single-value serialization.
 func (f *fileSet) partition() ([]byte, error) {
 	f.key = f.key[:0]
 	for i := range f.partitioners {
 		p := &f.partitioners[i]
 		if p.source == nil || p.source.values[p.source.rowStart].IsNull() {
-			f.key = append(f.key, null)
+			f.key = append(f.key, Null)
 			continue
 		}
 		v := p.source.values[p.source.rowStart]
@@ -163,13 +172,13 @@ func (f *fileSet) partition() ([]byte, error) {
 			if err != nil {
 				return nil, err
 			}
-			result = []byte{null}
+			result = []byte{Null}
 			if out := p.transform.Apply(iceberg.Optional[iceberg.Literal]{Val: literal, Valid: true}); out.Valid {
 				serialized, err := out.Val.MarshalBinary()
 				if err != nil {
 					return nil, err
 				}
-				result = appendText(nil, serialized)
+				result = AppendText(nil, serialized)
 			}
 			if len(p.results) >= 4096 {
 				clear(p.results)
@@ -248,9 +257,7 @@ func (f *fileSet) keepRow() (err error) {
 		if err != nil {
 			return err
 		}
-		// Version 1 pages are supported by every reader.
-		f.parquet = parquet.NewGenericWriter[any](out, f.columns.schema, parquet.Compression(f.codec), parquet.DataPageVersion(1), parquet.DictionaryMaxBytes(1<<20))
-		f.file.Path, f.out = path, out
+		f.file.Path, f.out, f.parquet = path, out, parquet.NewGenericWriter[any](out, f.options...)
 	}
 	if f.file.Rows++; len(f.buffer) < flushBytes {
 		return nil
@@ -384,6 +391,8 @@ func (f *fileSet) discard() {
 	f.current, f.out, f.done, f.spill, f.spillSize, f.waitingBytes = "", nil, nil, nil, 0, 0
 }
 
+var promotedFrom = map[string]iceberg.Type{"long": iceberg.Int32Type{}, "double": iceberg.Float32Type{}}
+
 // entry converts the file for a manifest. If key is not empty, the file is an equality delete file on those field IDs.
 func (d dataFile) entry(t *table.Table, key []int) (iceberg.DataFile, error) {
 	spec := t.Metadata().PartitionSpecByID(d.Spec)
@@ -392,13 +401,19 @@ func (d dataFile) entry(t *table.Table, key []int) (iceberg.DataFile, error) {
 	}
 	values, rest := map[int]any{}, d.Partition
 	for _, field := range spec.PartitionType(t.Schema()).FieldList {
-		isNull := rest[0] == null
+		isNull := rest[0] == Null
 		if values[field.ID], rest = nil, rest[1:]; isNull {
 			continue
 		}
 		var serialized []byte
-		serialized, rest = cutSized(rest)
+		if serialized, rest = cutSized(rest); field.Type.Equals(iceberg.UnknownType{}) { // the column was dropped
+			continue
+		}
 		literal, err := iceberg.LiteralFromBytes(field.Type, serialized)
+		if narrow := promotedFrom[field.Type.String()]; narrow != nil && len(serialized) == 4 { // promoted since the file was written
+			literal, _ = iceberg.LiteralFromBytes(narrow, serialized)
+			literal, err = literal.To(field.Type)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("the partition field %s of %s: %w", field.Name, d.Path, err)
 		}

@@ -133,7 +133,7 @@ func TestNestedColumnsAreAdded(t *testing.T) {
 		`{"List":[{"A":3,"B":2},{"A":5,"B":4}],"Map":[{"key":"k","value":{"A":7,"B":6}}],"One":{"Inner":{"A":9,"B":8}}}`)
 }
 
-// apache/beam#35417, apache/beam#32865, risingwavelabs/risingwave#23719: wrong or failing partitions by time.
+// apache/beam#35417, apache/beam#32865: wrong or failing partitions by time.
 func TestPartitionValues(t *testing.T) {
 	type row struct {
 		ID int64

@@ -278,7 +278,7 @@ func TestVersionPrintsTheVersionsOfMillraceAndGo(t *testing.T) {
 
 func TestInvalidCommandLines(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
-		{"", "millrace manages jobs"},
+		{"", "and manages jobs"},
 		{"sing", `unknown command "sing"`},
 		{"stop", "millrace stop needs -state-dir"},
 		{"stop -state-dir x y", `millrace stop: unexpected argument "y"`},

@@ -152,6 +152,19 @@ func TestStdinOfAnySize(t *testing.T) {
 	}
 }
 
+// The layout must not depend on how the pipe divides the input.
+func TestStdinThatStartsWithABlankLine(t *testing.T) {
+	for _, rest := range []string{`[{"Name":"a"}]`, "{\n\"Name\":\"a\"\n}\n"} {
+		w, job := pipeToStdin(t), startStdinJob(t, local.Options{}, stdinJSON)
+		fmt.Fprint(w, "\r\n")
+		time.Sleep(200 * time.Millisecond) // a pipe does not report that it has been read
+		fmt.Fprint(w, rest)
+		w.Close()
+		job.wantNext("a")
+		job.wantEnd("")
+	}
+}
+
 func TestInvalidStdin(t *testing.T) {
 	for _, c := range []struct {
 		read        func(*model.Pipeline) model.PCollection[string]

@@ -70,11 +70,14 @@ func (s *Files) Forgets() string {
 // openStdin waits for the first line of stdin, and returns an Input of all its content. The Input's File holds only the
 // data that has arrived by then, from which formats detect their encoding and layout.
 func (s *Files) openStdin(ctx context.Context, stdin io.Reader) (*Input, error) {
-	head, lineEnds := make([]byte, 0, sniffBytes), "\n"
+	head, lineEnds, blank := make([]byte, 0, sniffBytes), "\n", ""
 	if s.Options.Text.LineEnd == charset.CR {
 		lineEnds = "\r\n"
 	}
-	for len(head) < cap(head) && !bytes.ContainsAny(head, lineEnds) {
+	if s.Format != "" { // blank lines do not show a layout
+		blank = "\ufeff \t\r\n"
+	}
+	for len(head) < cap(head) && !bytes.ContainsAny(bytes.TrimLeft(head, blank), lineEnds) {
 		n, err := stdin.Read(head[len(head):cap(head)])
 		if head = head[:len(head)+n]; err == io.EOF {
 			stdin = bytes.NewReader(nil) // a terminal would wait for more

@@ -29,6 +29,9 @@ type MirrorOptions struct {
 //
 // It is short for a [Write] of [transforms.Changes] with [UpsertChanges], and has their guarantees, limits and state.
 // Database rows whose keys the pipeline never emits are left unchanged.
+//
+// Key must identify a row at all times, so include the window of a windowed result. If two rows share a key, even
+// briefly, one overwrites the other and is not restored; [UpsertChanges] has the remedy.
 func Mirror[T any](rows model.PCollection[T], db *sql.DB, opts MirrorOptions, transformOpts ...model.Option) {
 	if err := opts.validate(reflect.TypeFor[T]()); err != nil {
 		rows.Pipeline().Fail(model.UserSite(), "sqlio.Mirror", err)

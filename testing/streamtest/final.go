@@ -19,7 +19,8 @@ import (
 //
 // The key of a [model.KV] is its Key. Any other element, such as a struct, has the key of the aggregation result that it
 // was mapped from. If accumulating or discarding panes fire several times, only element-wise transforms such as Map may
-// lie between the aggregation and such an element.
+// lie between the aggregation and such an element. If a Filter removes such a pane entirely, the key's previous pane
+// counts as its last.
 func (k *Captured[T]) WantFinal(t testing.TB, w model.Window, want ...T) {
 	t.Helper()
 	k.recording.wantFinal(t, w, want)

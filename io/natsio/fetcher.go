@@ -214,8 +214,8 @@ func predatesCreation(info *jetstream.StreamInfo) bool {
 // verifyStreamHistory checks that the stream was not recreated and has not lost messages that were already read.
 func (f *fetcher) verifyStreamHistory(ctx context.Context, js jetstream.JetStream, info *jetstream.StreamInfo) error {
 	const remedy = "to read it as a new input, rename the transform (model.Name) and restore with -allow-dropped-state"
-	if c := info.Cluster; c != nil && c.Leader == "" && len(c.Replicas) > 0 { // a lagging replica may have answered
-		return errors.New("the stream has no leader; check that a majority of its replicas is running")
+	if err := requireLeader(info); err != nil {
+		return err
 	}
 	sameCreation := info.Created.UnixNano() == f.deliveredPosition.streamCreatedNanos ||
 		unstableCreationTime.MatchString(js.Conn().ConnectedServerVersion()) && predatesCreation(info)

@@ -143,12 +143,24 @@ func (s *stream) connectAndLookUp(ctx context.Context) (jetstream.JetStream, jet
 	return js, st, nil
 }
 
+// requireLeader returns an error if the stream had no leader, because a lagging replica may then have supplied info.
+func requireLeader(info *jetstream.StreamInfo) error {
+	if c := info.Cluster; c != nil && c.Leader == "" && len(c.Replicas) > 0 {
+		return errors.New("the stream has no leader; check that a majority of its replicas is running")
+	}
+	return nil
+}
+
+// fetchInfo returns the stream's state as its leader reports it.
 func (s *stream) fetchInfo(ctx context.Context) (*jetstream.StreamInfo, error) {
 	js, st, err := s.connectAndLookUp(ctx)
 	if err != nil {
 		return nil, s.wrapError(err)
 	}
 	js.Conn().Close()
+	if err := requireLeader(st.CachedInfo()); err != nil {
+		return nil, s.wrapError(err)
+	}
 	return st.CachedInfo(), nil
 }
 

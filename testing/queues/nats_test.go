@@ -259,6 +259,26 @@ func TestNATSToEnd(t *testing.T) {
 
 	s.delete(3) // after the start
 	want(three, "ab", source.ErrChanged)
+
+	src = natsio.Source(natsio.Options{Server: natsServer, Stream: "S", ToEnd: true, Subjects: []string{"s.none"}})
+	want(firstSplit(t, src), "", nil)
+	must(t, s.Purge(t.Context()))
+	want(firstSplit(t, src), "", nil)
+}
+
+// The replicas of a stream without a leader answer with their own last sequence number, which may be too low.
+func TestNATSTakesItsEndOnlyFromALeader(t *testing.T) {
+	s := startNATS(t, jetstream.StreamConfig{})
+	replica, err := s.js.Conn().Subscribe("$JS.lagging.API.STREAM.INFO.S", func(m *nats.Msg) {
+		_ = m.Respond([]byte(`{"config":{"name":"S","retention":"limits"},"state":{"last_seq":1},"cluster":{"replicas":[{"name":"n1"}]}}`))
+	})
+	must(t, err)
+	defer replica.Unsubscribe()
+	must(t, s.js.Conn().Flush())
+	src := natsio.Source(natsio.Options{Server: natsio.Server{URL: natsServer.URL, Domain: "lagging"}, Stream: "S", ToEnd: true})
+	if splits, err := src.Splits(t.Context(), 1); !strings.Contains(fmt.Sprint(err), "no leader") {
+		t.Errorf("got %d splits and error %v", len(splits), err)
+	}
 }
 
 func TestNATSLatestAndLag(t *testing.T) {

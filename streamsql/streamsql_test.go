@@ -90,6 +90,31 @@ func TestWindowsOfWindowsAreFinal(t *testing.T) {
 	streamtest.Run(t, &p)
 }
 
+func TestSessionsWithTheSameStartAreOneGroup(t *testing.T) {
+	for _, sessions := range []string{
+		"SELECT window_start FROM SESSION(orders, at, '10 s') GROUP BY shop, window_start",
+		"SELECT DISTINCT shop, window_start, window_end FROM SESSION(orders, at, '10 s')",
+	} {
+		var p model.Pipeline
+		orders := transforms.Create(&p, Order{1, "a", 0, at(0)}, Order{2, "b", 0, at(0)}, Order{3, "b", 0, at(5)})
+		streamtest.Want(t, streamsql.Query[Line](&p, "starts", "SELECT count(*) FROM ("+sessions+") GROUP BY window_start", stream("orders", orders)), "2")
+		streamtest.Run(t, &p)
+	}
+}
+
+func TestLatenessAppliesOnlyToItsOwnUseOfAView(t *testing.T) {
+	const onTime, late = "SELECT 'on time ' || total FROM w", "(SELECT 'late ' || total FROM w ALLOW LATENESS '1 hour')"
+	for _, union := range []string{onTime + " UNION ALL " + late, late + " UNION ALL " + onTime} {
+		var p model.Pipeline
+		orders := streamtest.NewStream[Order](&p)
+		add(orders, Order{1, "a", 10, at(1)})
+		add(orders.Watermark(at(60)), Order{2, "a", 400, at(2)})
+		totals := streamsql.Query[Line](&p, "totals", "WITH w(total) AS ("+perMinute+") "+union, stream("orders", orders.End()))
+		streamtest.WantFinal(t, totals, model.GlobalWindow, "on time a 10", "late a 410")
+		streamtest.Run(t, &p)
+	}
+}
+
 func TestATemporalJoinUsesTheVersionAtTheEventTime(t *testing.T) {
 	for _, tt := range []struct {
 		join string

@@ -118,6 +118,19 @@ func TestOpenWindowsKeepTheAggregatesThatDidNotChange(t *testing.T) {
 		Order{2, "a", 20, at(2)}, Order{3, "a", 7, at(61)}, Order{4, "a", 1, at(121)})
 }
 
+func TestAnEditTellsTheSidesOfASelfJoinApart(t *testing.T) {
+	const from = ` FROM TUMBLE((SELECT b.at, a.cents AS earlier, b.cents AS later FROM orders a JOIN orders b ON b.at > a.at AND b.at < a.at + INTERVAL '10' SECOND),
+		at, INTERVAL '1' MINUTE) GROUP BY window_start`
+	j := newJob(t)
+	j.want(t, "", "SELECT concat_ws(' ', sum(earlier), sum(later))"+from, Order{1, "a", 1, at(1)}, Order{2, "a", 20, at(2)}, Order{3, "a", 0, at(30)})
+	j.want(t, "20 1", "SELECT concat_ws(' ', sum(later), sum(earlier))"+from, Order{4, "a", 0, at(90)})
+
+	j = newJob(t, streamsql.PrimaryKey("id"))
+	const pairs = " FROM orders a JOIN orders b ON a.id + 1 = b.id WHERE a.cents <> b.cents"
+	j.want(t, "1", "SELECT concat(sum(a.cents))"+pairs, Order{1, "a", 1, at(1)}, Order{2, "a", 20, at(2)})
+	j.want(t, "20", "SELECT concat(sum(b.cents))"+pairs)
+}
+
 func TestEditsThatWouldLoseTheStateOfAStreamAreRejected(t *testing.T) {
 	const windows, join = "SELECT sum(cents) FROM TUMBLE(orders, at, INTERVAL '1' MINUTE) GROUP BY window_start", "SELECT a.shop FROM orders a JOIN orders b USING (id)"
 	for _, edit := range [][2]string{

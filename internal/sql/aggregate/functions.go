@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"time"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/sql/expr"
@@ -379,10 +380,13 @@ func (c *Call) defineCollection(ch *expr.Checker, r Request) {
 		r.Fail("%s takes %d arguments, not %d", r.Name, want, len(r.Args))
 	}
 	parts, t := []*expr.Expr{ch.Typed(r.Args[0])}, ch.Typed(r.Args[0]).Type
+	zone := time.UTC
 	if c.Type = value.ArrayOf(t); joins {
 		c.Type, parts = value.Text.Type(), ch.Arguments(r.Pos, r.Name, []value.Type{value.Text.Type(), value.Text.Type()}, r.Args)
 	} else if r.Name == "jsonb_agg" {
-		c.Type = value.JSON.Type()
+		if c.Type = value.JSON.Type(); ch.Zone != zone && t.Contains(value.TimestampTZ) {
+			zone, c.name = ch.Zone, c.name+" in "+ch.Zone.String()
+		}
 	}
 	var order []value.Order
 	for _, key := range r.Order {
@@ -423,6 +427,8 @@ func (c *Call) defineCollection(ch *expr.Checker, r Request) {
 		}
 		if joins {
 			return value.Value{S: joined.String()}
+		} else if zone != time.UTC {
+			return value.Value{S: string(value.AppendJSON(nil, value.ArrayOf(t), value.OfArray(t, elements), zone))}
 		}
 		return value.OfArray(t, elements)
 	}

@@ -182,7 +182,7 @@ func (c *Checker) Arguments(pos syntax.Pos, name string, params []value.Type, ar
 
 // zoned adds the time zone to the name of an operation that may depend on it.
 func (c *Checker) zoned(op string, result value.Type, args ...*Expr) string {
-	if c.Zone != time.UTC && (result.Kind == value.TimestampTZ || slices.ContainsFunc(args, func(a *Expr) bool { return a.Type.Kind == value.TimestampTZ })) {
+	if c.Zone != time.UTC && (result.Contains(value.TimestampTZ) || slices.ContainsFunc(args, func(a *Expr) bool { return a.Type.Contains(value.TimestampTZ) })) {
 		return op + " in " + c.Zone.String()
 	}
 	return op

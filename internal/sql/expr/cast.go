@@ -82,9 +82,17 @@ func commonType(a, b value.Type) (value.Type, bool) {
 	case a.Kind == value.Struct && b.Kind == value.Struct:
 		return value.JSON.Type(), true
 	case widens(a.Kind, b.Kind):
-		return value.Type{Kind: b.Kind, Fields: b.Fields}, true
+		return unlimited(b), true
 	}
-	return value.Type{Kind: a.Kind, Fields: a.Fields}, widens(b.Kind, a.Kind)
+	return unlimited(a), widens(b.Kind, a.Kind)
+}
+
+// unlimited returns t without a length or a scale, which would cut or round the value that it is combined with.
+func unlimited(t value.Type) value.Type {
+	if t.Kind == value.Array {
+		return value.ArrayOf(unlimited(t.Elem()))
+	}
+	return value.Type{Kind: t.Kind, Fields: t.Fields}
 }
 
 // Typed gives a literal without a type the type text.
@@ -110,6 +118,9 @@ func (c *Checker) Assign(e *Expr, t value.Type, column string) *Expr {
 	from, to := e.Type.Kind, t.Kind
 	if !widens(from, to) && !widens(to, from) && to != value.Text {
 		e.Fail("column %s has type %v, but the value has type %v; add a cast", column, t, e.Type)
+	}
+	if from == value.Array && to == value.Array && t.Elem().Kind == value.Text && t.Elem().Precision > 0 {
+		e = c.Cast(c.Cast(e, unlimited(t)), value.JSON.Type()) // a cast from jsonb rejects long elements instead of cutting them
 	}
 	if to != value.Text || t.Precision == 0 {
 		return c.Cast(e, t)

@@ -89,9 +89,14 @@ func (l library) addJSON() {
 		return binary(func(a, separator value.Value) value.Value {
 			var parts []string
 			for _, v := range value.Elements(t, a) {
-				if !v.Null {
-					parts = append(parts, value.Format(t.Elem(), v, c.Zone))
+				if v.Null {
+					continue
 				}
+				part := value.Format(t.Elem(), v, c.Zone)
+				if t.Elem().Kind == value.Bool {
+					part = part[:1]
+				}
+				parts = append(parts, part)
 			}
 			return text(strings.Join(parts, separator.S))
 		})(e, args)
@@ -186,11 +191,16 @@ func buildObject(_ *Expr, args []Eval) Eval {
 // anyElement returns e = ANY (array).
 func (c *Checker) anyElement(pos syntax.Pos, e, array *Expr) *Expr {
 	if array.Type.Kind == value.Unknown {
-		array = c.Cast(array, value.ArrayOf(c.Typed(e).Type))
+		array = c.Cast(array, value.ArrayOf(unlimited(c.Typed(e).Type)))
 	} else if array.Type.Kind != value.Array {
 		array.Fail("ANY and ALL need an array or a subquery, not %v", array.Type)
 	}
-	e = c.Common(pos, "ANY", e, Const(array.Type.Elem(), value.Null))[0]
+	element := Const(array.Type.Elem(), value.Null)
+	if common := c.Common(pos, "ANY", e, element)[0]; common.Type.Kind == value.Real {
+		e = c.Comparable(pos, "ANY", e, element)[0]
+	} else {
+		e = common
+	}
 	t, compare := value.ArrayOf(e.Type), value.Comparer(e.Type)
 	return New(pos, "= any", boolean, []*Expr{e, c.Cast(array, t)}, func(_ *Expr, args []Eval) Eval {
 		return func(p unsafe.Pointer) (result value.Value) {

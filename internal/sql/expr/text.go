@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+	"unsafe"
 
 	"github.com/millrace/millrace/internal/sql/value"
 )
@@ -72,14 +73,22 @@ func (l library) addText() {
 		l.add("rpad(text bigint"+optional+") text", nary(func(a operands) value.Value { s, pad := padding(a); return text(s + pad) }))
 	}
 	l.add("split_part(text text bigint) text", nary(splitPart))
-	l.add("string_to_array(text text) text[]", binary(func(a, b value.Value) value.Value {
-		if a.S == "" {
-			return textArray(nil)
-		} else if b.S == "" {
-			return textArray([]string{a.S})
+	l.add("string_to_array(text text) text[]", func(_ *Expr, args []Eval) Eval {
+		return func(p unsafe.Pointer) value.Value {
+			switch a, separator := args[0](p), args[1](p); {
+			case a.Null:
+				return value.Null
+			case a.S == "":
+				return textArray(nil)
+			case separator.Null:
+				return textArray(strings.Split(a.S, ""))
+			case separator.S == "":
+				return textArray([]string{a.S})
+			default:
+				return textArray(strings.Split(a.S, separator.S))
+			}
 		}
-		return textArray(strings.Split(a.S, b.S))
-	}))
+	})
 	l.addPatterns()
 }
 

@@ -266,28 +266,110 @@ func (f timeFormat) format(t time.Time) string {
 }
 
 // parse is stricter than PostgreSQL: the text must have the template's punctuation, and the template must have a year.
+// It does not use [time.Parse], which would take literal text such as _ for a part of the layout.
 func (f timeFormat) parse(s string, k value.Kind, zone *time.Location) value.Value {
-	layout, template := "", ""
-	for i, p := range f {
-		switch template += p.name; {
-		case p.layout == "":
-			layout += p.name
-		case p.layout[0] == '.':
-			layout += strings.Repeat("9", len(p.layout)-1)
-		case len(p.layout) == 2 && p.layout[0] == '0' && p.name != "YY" && (i+1 == len(f) || f[i+1].layout == ""): // the leading zero is optional
-			layout += p.layout[1:]
+	var year, dayOfYear, hour, minute, second, micros, offset int64
+	month, day, twelveHours, afternoon := int64(1), int64(1), false, false
+	r := timeReader{rest: s, valid: true}
+	for _, p := range f {
+		switch p.layout {
+		case "":
+			r.literal(p.name)
+		case "2006":
+			year = r.number(4, 4, 1, 9999)
+		case "06": // the year that is nearest to 2020
+			year = 1970 + (r.number(2, 2, 0, 99)+30)%100
+		case "January", "Jan":
+			month = 1 + r.name(12, p.layout == "Jan", func(i int) string { return time.Month(i + 1).String() })
+		case "Monday", "Mon":
+			r.name(7, p.layout == "Mon", func(i int) string { return time.Weekday(i).String() })
+		case "01":
+			month = r.number(1, 2, 1, 12)
+		case "002":
+			dayOfYear = r.number(1, 3, 1, 366)
+		case "02":
+			day = r.number(1, 2, 1, 31)
+		case "15":
+			hour = r.number(1, 2, 0, 23)
+		case "03":
+			hour, twelveHours = r.number(1, 2, 1, 12), true
+		case "04":
+			minute = r.number(1, 2, 0, 59)
+		case "05":
+			second = r.number(1, 2, 0, 59)
+		case ".000", ".000000":
+			before := len(r.rest)
+			micros = r.number(1, len(p.layout)-1, 0, 999_999)
+			micros *= int64(math.Pow10(6 - before + len(r.rest)))
+		case "PM":
+			afternoon, twelveHours = r.name(2, false, func(i int) string { return [...]string{"AM", "PM"}[i] }) == 1, true
 		default:
-			layout += p.layout
+			sign := 1 - 2*r.name(2, false, func(i int) string { return "+-"[i : i+1] })
+			if offset = r.number(2, 2, 0, 15) * value.Hour; p.layout == "-07:00" {
+				r.literal(":")
+			}
+			offset, zone = sign*(offset+r.number(2, 2, 0, 59)*value.Minute), time.UTC
 		}
 	}
-	t, err := time.Parse(layout, s)
-	if err != nil || t.Year() == 0 {
+	if twelveHours {
+		r.valid, hour = r.valid && hour <= 12, hour%12+12*value.OfBool(afternoon).N
+	}
+	date, exists := value.MakeDate(year, month, day)
+	if dayOfYear > 0 {
+		date, exists = value.MakeDate(year, 1, 1)
+		date += (dayOfYear - 1) * value.Day
+		exists = exists && int64(integer(date).Time().Year()) == year
+	}
+	if !r.valid || !exists || r.rest != "" {
+		template := ""
+		for _, p := range f {
+			template += p.name
+		}
 		value.Fail("%.80q does not match the template %q, or has no year", s, template)
 	}
 	if k == value.Date {
-		return makeDate(int64(t.Year()), int64(t.Month()), int64(t.Day()))
-	} else if strings.Contains(template, "TZH") {
-		zone = time.UTC
+		return integer(date)
 	}
-	return value.OfTime(value.FromLocal(t.UnixMicro(), zone))
+	return value.OfTime(value.FromLocal(date+hour*value.Hour+minute*value.Minute+second*value.Second+micros, zone) - offset)
+}
+
+// A timeReader consumes the fields of a time. After a mismatch, valid is false and the results have no meaning.
+type timeReader struct {
+	rest  string
+	valid bool
+}
+
+// literal reads text. A space matches several, because to_char pads names with spaces.
+func (r *timeReader) literal(text string) {
+	if text == " " {
+		r.rest = strings.TrimLeft(r.rest, " ")
+		return
+	}
+	rest, found := strings.CutPrefix(r.rest, text)
+	r.rest, r.valid = rest, r.valid && found
+}
+
+func (r *timeReader) number(minDigits, maxDigits int, least, most int64) (n int64) {
+	i := 0
+	for ; i < min(maxDigits, len(r.rest)) && r.rest[i]-'0' <= 9; i++ {
+		n = 10*n + int64(r.rest[i]-'0')
+	}
+	r.rest, r.valid = r.rest[i:], r.valid && i >= minDigits && n >= least && n <= most
+	return n
+}
+
+// name reads one of count names in any case, and returns its index.
+func (r *timeReader) name(count int, abbreviated bool, nameOf func(int) string) int64 {
+	for i := range count {
+		name := nameOf(i)
+		if abbreviated {
+			name = name[:3]
+		}
+		if len(r.rest) >= len(name) && strings.EqualFold(r.rest[:len(name)], name) {
+			r.rest = r.rest[len(name):]
+			return int64(i)
+		}
+	}
+	r.valid = false
+	return 0
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"hash"
@@ -20,6 +21,9 @@ type binder struct {
 	views map[*named]*sharedQuery
 	// siblings maps each window_start column to its window_end, and the reverse.
 	siblings map[*expr.Column]*expr.Column
+	// sessions has the bounds of SESSION. They are siblings only until they are grouped, because the sessions of different
+	// keys can share one bound and differ in the other.
+	sessions columnSet
 	// text is a hash of all expressions so far; see emit.signature.
 	text  hash.Hash
 	steps int
@@ -34,7 +38,7 @@ type withScope struct {
 }
 
 func newBinder(c *Catalog) *binder {
-	return &binder{Catalog: c, views: map[*named]*sharedQuery{}, siblings: map[*expr.Column]*expr.Column{}, text: sha256.New()}
+	return &binder{Catalog: c, views: map[*named]*sharedQuery{}, siblings: map[*expr.Column]*expr.Column{}, sessions: columnSet{}, text: sha256.New()}
 }
 
 // maxSteps limits the work of binding. BETWEEN and CASE repeat an operand, so nesting them doubles the work each time.
@@ -90,6 +94,9 @@ func (b *binder) share(q boundQuery) *sharedQuery {
 func (b *binder) refer(pos syntax.Pos, q *sharedQuery) boundQuery {
 	q.uses++
 	columns := mapped(q.exprs, func(e *expr.Expr) *expr.Column { return new(*e.Column) })
+	for i, name := range q.names {
+		columns[i].Name = cmp.Or(name, columns[i].Name)
+	}
 	for i, e := range q.exprs {
 		if j := slices.IndexFunc(q.exprs, func(o *expr.Expr) bool { return o.Column == b.siblings[e.Column] }); j >= 0 {
 			b.siblings[columns[i]] = columns[j]

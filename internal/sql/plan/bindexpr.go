@@ -71,6 +71,13 @@ func (b *binder) expr(e *syntax.Expr, c *clause) *expr.Expr {
 	case syntax.Subquery:
 		return b.subqueryExpr(e, c)
 	case syntax.Operator:
+		if e.Text == "case" && c.selection != nil && c.selection.generated == nil {
+			args := b.exprs(e.Args, c)
+			if g := c.selection.generated; g != nil { // it would also repeat the rows of the other branches
+				g.Fail("%s is not allowed in CASE; move the CASE into its argument", g.Text)
+			}
+			return b.Call(e.Pos, e.Text, args)
+		}
 		return b.Call(e.Pos, e.Text, b.exprs(e.Args, c))
 	case syntax.Call:
 		return b.call(e, c)
@@ -120,6 +127,13 @@ func (b *binder) request(e *syntax.Expr, c *clause) aggregate.Request {
 	return r
 }
 
+// collectInOrder gives an aggregate such as array_agg the order of its input, unless it has its own.
+func (b *binder) collectInOrder(r *aggregate.Request, order []aggregate.SortKey) {
+	if r.Order == nil && !r.Distinct && strings.HasSuffix(r.Name, "_agg") && b.Aggregates[r.Name] == nil {
+		r.Order = order
+	}
+}
+
 func (b *binder) aggregateCall(e *syntax.Expr, c *clause) *expr.Expr {
 	if !c.aggregates && c.name == "WHERE" {
 		e.Fail("an aggregate function is not allowed in WHERE; use HAVING")
@@ -128,9 +142,7 @@ func (b *binder) aggregateCall(e *syntax.Expr, c *clause) *expr.Expr {
 	}
 	s := c.selection
 	r := b.request(e, &clause{name: "another aggregate function", scope: c.scope, joins: &s.early})
-	if r.Order == nil && !r.Distinct && strings.HasSuffix(r.Name, "_agg") && b.Aggregates[r.Name] == nil {
-		r.Order = s.order
-	}
+	b.collectInOrder(&r, s.order)
 	call := aggregate.New(&b.Checker, r, b.Aggregates[e.Text])
 	i := slices.IndexFunc(s.calls, call.Equal)
 	if i < 0 {
@@ -183,6 +195,7 @@ func (b *binder) windowCall(e *syntax.Expr, c *clause, isAggregate bool) *expr.E
 		w.order = s.order // the rows of an ordered subquery are numbered in their order
 	}
 	r, frame := b.request(e, inner), b.frame(spec, w.order)
+	b.collectInOrder(&r, w.order)
 	create := func(rewrite func(*expr.Expr) *expr.Expr) *aggregate.WindowCall {
 		r, frame := r, frame
 		r.Args, r.Order = mapped(r.Args, rewrite), rewriteOrder(r.Order, rewrite)
@@ -233,7 +246,11 @@ func (b *binder) frame(w *syntax.Window, order []aggregate.SortKey) aggregate.Fr
 		if s.Offset == nil {
 			return out
 		} else if w.Rows {
-			out.Rows = int64(s.Direction) * min(b.count(s.Offset, "the number of rows", 0), math.MaxInt32)
+			rows := b.count(s.Offset, "the number of rows", -1)
+			if rows < 0 {
+				s.Offset.Fail("the number of rows must not be NULL")
+			}
+			out.Rows = int64(s.Direction) * min(rows, math.MaxInt32)
 			return out
 		} else if len(order) != 1 {
 			s.Offset.Fail("RANGE with an offset needs exactly one item in ORDER BY")

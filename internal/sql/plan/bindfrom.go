@@ -238,12 +238,17 @@ func (b *binder) window(t *syntax.Table, outer *scope) from {
 	}
 	var bounds []*expr.Column
 	f.entries = slices.Clone(f.entries)
+	table := cmp.Or(t.Input.Alias.Text, t.Input.Name.Text)
+	if t.Input.IsPath || t.Input.Function != "" {
+		table = f.entries[0].table
+	}
 	for _, name := range []string{"window_start", "window_end"} {
 		c := &expr.Column{Name: name, Type: w.time.Type, Origin: expr.Shorten(fmt.Sprint(name, w.windowSpec, w.time.Canonical()))}
 		f.entries = slices.DeleteFunc(f.entries, func(e entry) bool { return e.name == name }) // the bound of an earlier window
-		bounds, f.entries = append(bounds, c), append(f.entries, entry{table: cmp.Or(t.Input.Alias.Text, t.Input.Name.Text), name: name, expr: expr.Of(c)})
+		bounds, f.entries = append(bounds, c), append(f.entries, entry{table: table, name: name, expr: expr.Of(c)})
 	}
 	b.siblings[bounds[0]], b.siblings[bounds[1]] = bounds[1], bounds[0]
+	b.sessions[bounds[0]], b.sessions[bounds[1]] = w.gap > 0, w.gap > 0
 	return from{node: extend(t.Pos, w, f.node, bounds...), entries: f.entries}
 }
 
@@ -344,6 +349,7 @@ func (b *binder) join(t *syntax.Table, outer *scope) from {
 		}
 		return f
 	}
+	rejectLateral(j.Right, &scope{entries: left.entries})
 	op := &join{kind: map[string]joinKind{"inner": innerJoin, "left": leftJoin, "right": leftJoin, "full": fullJoin}[j.Type]}
 	var right from
 	if j.Right.AsOf != nil && (j.Type == "inner" || j.Type == "left") {
@@ -356,6 +362,7 @@ func (b *binder) join(t *syntax.Table, outer *scope) from {
 			j.Right.Fail("the table name %s is used twice; give one of them an alias", e.table)
 		}
 	}
+	distinguish(left.node, right.node)
 	f := from{entries: slices.Concat(left.entries, right.entries)}
 	if j.On != nil {
 		op.on = b.condition(j.On, &clause{name: "ON", scope: &scope{f.entries, outer}}).Conjuncts()
@@ -368,6 +375,37 @@ func (b *binder) join(t *syntax.Table, outer *scope) from {
 	f.node = joined(t.Pos, op, left.node, right.node)
 	b.text.Write([]byte(op.kind))
 	return f
+}
+
+// otherSide marks the origins that distinguish has changed. It is a stored format.
+const otherSide = "′"
+
+// distinguish gives the columns of the right side of a self-join origins of their own. An edit that exchanges the sides in
+// an expression would otherwise restore the state of the other side.
+func distinguish(left, right *node) {
+	taken := map[string]bool{}
+	for _, c := range left.columns {
+		taken[c.Origin] = true
+	}
+	for slices.ContainsFunc(right.columns, func(c *expr.Column) bool { return taken[c.Origin] }) {
+		for _, c := range right.columns { // all of them, so that they stay different from each other
+			c.Origin += otherSide
+		}
+	}
+}
+
+// rejectLateral reports a function at the start of t that uses the tables before t, in a join that cannot provide them.
+func rejectLateral(t *syntax.Table, before *scope) {
+	for t.Join != nil {
+		t = t.Join.Left
+	}
+	var uses func(e *syntax.Expr) bool
+	uses = func(e *syntax.Expr) bool {
+		return e.Kind == syntax.Column && (before.matches(e.Path) != nil || before.matches(e.Path[:1]) != nil) || slices.ContainsFunc(e.Args, uses)
+	}
+	if slices.Contains(generators, t.Function) && slices.ContainsFunc(t.Args, uses) {
+		t.Fail("%s cannot use the tables before it in this join; write CROSS JOIN %[1]s(...), or LEFT JOIN %[1]s(...) ON true", t.Function)
+	}
 }
 
 // using returns the columns and the conditions of a join with USING or NATURAL.

@@ -259,6 +259,9 @@ type grouper struct {
 func (b *binder) newGrouper(input *node, keys []*expr.Expr) *grouper {
 	g := &grouper{input: input, mistake: "column %s must be in GROUP BY or inside an aggregate function"}
 	for _, k := range keys {
+		if b.sessions[k.Column] {
+			delete(b.siblings, k.Column)
+		}
 		if k = b.Typed(k); !slices.ContainsFunc(g.keys, k.Equal) {
 			column := k.Column // a column keeps its identity, and with it what is known about it
 			if column == nil {

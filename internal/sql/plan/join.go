@@ -40,6 +40,15 @@ func joined(pos syntax.Pos, j *join, left, right *node) *node {
 	return n
 }
 
+// mayJoin reports whether n has a join, or a shared view that may have one.
+func (n *node) mayJoin() bool {
+	switch n.op.(type) {
+	case *join, *reference:
+		return true
+	}
+	return slices.ContainsFunc(n.inputs, (*node).mayJoin)
+}
+
 // equality returns the operands of a condition that equates the two nodes, in the order of the nodes.
 func equality(c *expr.Expr, left, right *node) (l, r *expr.Expr, ok bool) {
 	if c.Op != "=" && c.Op != "is not distinct from" {
@@ -174,6 +183,11 @@ func innerPair(_, left, right value.Row) Pair { return Pair{Key: left, Value: ri
 
 func (s *joining) stateName(kind string, more ...string) []model.Option {
 	signature := append(signatureOf(s.left.keys, s.right.keys, s.left.stored, s.right.stored, s.residual), more...)
+	for i, side := range []*node{s.left.node, s.right.node, s.left.node, s.right.node} {
+		if !side.mayJoin() { // the position in the signature identifies the table
+			signature[i] = strings.ReplaceAll(signature[i], otherSide, "")
+		}
+	}
 	key, row := s.left.stored, s.right.stored
 	if kind == string(semiJoin) || kind == string(antiJoin) {
 		key, row = s.left.keys, s.left.stored

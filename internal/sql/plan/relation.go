@@ -81,14 +81,16 @@ func (p properties) clone() properties {
 	return p
 }
 
-func (r *relation) eval(e *expr.Expr) expr.Eval {
-	return e.Compile(func(ref *expr.Expr) expr.Eval {
+func (r *relation) eval(e *expr.Expr) (eval expr.Eval) {
+	column := func(ref *expr.Expr) expr.Eval {
 		c, ok := r.columns[ref.Column]
 		if !ok {
 			ref.Fail("%s cannot be used here; a subquery can refer to the query directly around it only in its own WHERE clause, so rewrite it as a join", ref.Column.Name)
 		}
 		return c.eval
-	})
+	}
+	e.Check(value.Try(func() { eval = e.Compile(column) })) // pushdown can turn an argument into an invalid constant
+	return eval
 }
 
 func (r *relation) cost(e *expr.Expr) int {

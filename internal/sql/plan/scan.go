@@ -72,7 +72,9 @@ func (s *scan) build(b *builder, n *node, needed columnSet) *relation {
 	r := s.relation(n, o.input)
 	if s.table.Key != nil && !r.updating() {
 		if o.current == nil {
-			name := model.Name(s.table.Name + "/rows " + Digest(append(signatureOf(references(r.key), references(n.defines)), s.table.Signature)...))
+			all := references(scanOf(n.Pos, s.table, "").node.defines) // a self-join changes the origins of n.defines
+			key := mapped(s.table.Key, func(i int) *expr.Expr { return all[i] })
+			name := model.Name(s.table.Name + "/rows " + Digest(append(signatureOf(key, all), s.table.Signature)...))
 			var rows model.PCollection[Pair]
 			if o.input.Deleted != nil {
 				rows = transforms.UpsertTable(s.versions(b, n), o.input.Lateness, name)
@@ -211,26 +213,35 @@ type sharedQuery struct {
 	uses   int
 	scope  string // the name of a materialized view, or ""
 	pushed bool
-	built  map[*model.Pipeline]*relation
+	built  map[sharing]*relation
+}
+
+// A sharing identifies the uses of a sharedQuery that have the same result. EMIT and ALLOW LATENESS change that result.
+type sharing struct {
+	pipeline *model.Pipeline
+	emit     *emit
 }
 
 // A reference reads a sharedQuery.
 type reference struct{ query *sharedQuery }
 
 func (ref *reference) build(b *builder, n *node, _ columnSet) *relation {
-	q := ref.query
-	if q.built[b.pipeline] == nil {
+	q, use := ref.query, sharing{pipeline: b.pipeline}
+	if q.scope == "" && b.emit != nil && b.emit.delay+b.emit.lateness > 0 {
+		use.emit = b.emit
+	}
+	if q.built[use] == nil {
 		if q.scope != "" {
 			b = &builder{Catalog: b.Catalog, pipeline: b.pipeline, scope: q.scope + "/view", names: map[string]int{}, explain: b.explain, pos: b.pos}
 		}
 		r := b.build(q.node, columnSet{}.with(q.exprs...))
 		r.input = InputOf(b.rows(r, layout{}, layout{exprs: q.exprs}), nil)
 		if q.built == nil {
-			q.built = map[*model.Pipeline]*relation{}
+			q.built = map[sharing]*relation{}
 		}
-		q.built[b.pipeline] = r
+		q.built[use] = r
 	}
-	built := q.built[b.pipeline]
+	built := q.built[use]
 	r := &relation{input: built.input, columns: map[*expr.Column]compiledColumn{}, properties: built.clone(), plan: built.plan}
 	r.bind(nil, n.defines)
 	for i, c := range n.defines {

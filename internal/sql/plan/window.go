@@ -104,7 +104,7 @@ func (w *window) build(b *builder, n *node, needed columnSet) *relation {
 
 func (w *window) addColumns(b *builder, n *node, r *relation, needed columnSet) *relation {
 	if w.gap > 0 {
-		n.Fail("SESSION needs GROUP BY window_start or window_end in the same SELECT, and no join; the other keys partition the sessions")
+		n.Fail("SESSION needs GROUP BY window_start or window_end in the same SELECT, and no join; the other keys partition the sessions, and conditions on the bounds belong in HAVING")
 	}
 	start, end, follows, time := n.defines[0], n.defines[1], w.follows(r), r.eval(w.time)
 	if w.size == w.slide {
@@ -188,7 +188,7 @@ type emit struct {
 
 func (e *emit) build(b *builder, n *node, needed columnSet) *relation {
 	defer func(outer *emit) { b.emit = outer }(b.emit)
-	b.emit, e.windowed, e.throttled = e, false, false
+	b.emit = e
 	r := b.build(n.inputs[0], needed)
 	if e.onClose && r.updating() {
 		e.Fail("EMIT ON WINDOW CLOSE needs final results, but this query updates its rows; group by window_start of a window on an event-time column (%s)", b.EventTimeOption)

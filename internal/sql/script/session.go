@@ -7,6 +7,7 @@ package script
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -95,7 +96,10 @@ func RejectOrder(q *syntax.Query) {
 }
 
 func (s *Session) insertion(p *model.Pipeline, st *syntax.Insert, explain bool) (*declaredTable, *plan.Result) {
-	t := s.tables[st.Table.Text]
+	t, names := s.tables[st.Table.Text], slices.Sorted(maps.Keys(s.tables))
+	if i := slices.IndexFunc(names, st.Table.Matches); t == nil && i >= 0 {
+		t = s.tables[names[i]]
+	}
 	if t == nil {
 		st.Table.Fail("table %s does not exist; declare it with CREATE TABLE", syntax.Quote(st.Table.Text))
 	} else if t.connector.Write == nil {

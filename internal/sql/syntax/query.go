@@ -1,5 +1,7 @@
 package syntax
 
+import "slices"
+
 // atQuery reports whether a query starts at the next token, possibly in parentheses.
 func (p *parser) atQuery() bool {
 	n := 0
@@ -135,12 +137,16 @@ func (p *parser) selectBody() *Select {
 		s.Where = p.expr()
 	}
 	if s.GroupByAll = p.accept("group by all"); !s.GroupByAll && p.accept("group by") {
-		s.GroupBy = list(p, func() *Expr {
+		s.GroupBy = slices.Concat(list(p, func() []*Expr {
 			if p.at("grouping sets") || p.at("rollup (") || p.at("cube (") {
 				p.rejectUnsupported()
 			}
-			return p.expr()
-		})
+			e := p.expr()
+			if e.Kind == Operator && e.Text == "row" {
+				return e.Args
+			}
+			return []*Expr{e}
+		})...)
 	}
 	if p.accept("having") {
 		s.Having = p.expr()

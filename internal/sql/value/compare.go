@@ -37,7 +37,7 @@ func (k Kind) IsNormal() bool { return k <= BigInt || k.IsTime() || k == Text }
 func (k Kind) IsWord() bool { return k != Unknown && k != Numeric && k < Interval }
 
 // IsOrdered reports whether values of type t have an order. JSON and structs can only be tested for equality.
-func (t Type) IsOrdered() bool { return !t.contains(JSON) && !t.contains(Struct) }
+func (t Type) IsOrdered() bool { return !t.Contains(JSON) && !t.Contains(Struct) }
 
 // Comparer returns the comparison function for values of type t that are not NULL. Text is ordered by its bytes, and
 // NaN is the largest number.

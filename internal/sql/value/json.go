@@ -157,14 +157,15 @@ func FromJSON(t Type, s string, zone *time.Location) (Value, error) {
 
 // inUTC makes the timestamps inside an array or struct independent of the zone in which they were read.
 func inUTC(t Type, v Value, zone *time.Location) Value {
-	if zone == time.UTC || !t.contains(TimestampTZ) {
+	if zone == time.UTC || !t.Contains(TimestampTZ) {
 		return v
 	}
 	return Value{S: string(appendJSON(nil, t, v, zone, zone, false))}
 }
 
-func (t Type) contains(k Kind) bool {
-	return t.Kind == k || slices.ContainsFunc(t.Fields, func(f Field) bool { return f.Type.contains(k) })
+// Contains reports whether t, or an element or field at any depth, has kind k.
+func (t Type) Contains(k Kind) bool {
+	return t.Kind == k || slices.ContainsFunc(t.Fields, func(f Field) bool { return f.Type.Contains(k) })
 }
 
 // Nested returns an element of an array or a field of a struct, given as JSON.

@@ -208,6 +208,19 @@ func TestWrittenRowsAreReadBack(t *testing.T) {
 	}
 }
 
+func TestInsertRejectsLongElements(t *testing.T) {
+	inDirectory(t, nil)
+	const insert = `CREATE TABLE "Codes" (codes varchar(2)[]) WITH (connector = 'file', path = 'codes.jsonl', overwrite = true); INSERT INTO codes SELECT `
+	expectError(t, insert+"ARRAY['abc']", "abc")
+	expect(t, insert+"ARRAY['ab', NULL]", "")
+	expect(t, "SELECT codes[1], cardinality(codes) FROM 'codes*'", "?column?,cardinality / ab,2")
+}
+
+func TestWindowBoundsHaveTheNameOfTheirFile(t *testing.T) {
+	inDirectory(t, files{"log.csv": "at\n2024-01-01 10:00:30\n"})
+	expect(t, "SELECT log.window_end FROM TUMBLE('log.csv', at, INTERVAL '1' MINUTE)", "window_end / 2024-01-01 10:01:00")
+}
+
 func TestUpdatingOutputNeedsAChangeColumn(t *testing.T) {
 	for _, name := range []string{"t.csv", "t.jsonl", "t.parquet"} {
 		inDirectory(t, files{"in.csv": "k,n\na,1\nb,2\na,3\n"})

@@ -32,6 +32,9 @@ func (c *Checker) polymorphic(pos syntax.Pos, name string, args []*Expr) *Expr {
 	case "=", "<>", "<", "<=", ">", ">=", "is not distinct from":
 		return comparison(pos, name, c.Comparable(pos, "operator "+strings.ToUpper(name), args...))
 	case "in":
+		if len(args) > 2 && args[0].Type.Kind == value.Real { // unlike =, a list takes the type of the operand
+			return membership(pos, c.Common(pos, "IN", args...))
+		}
 		return membership(pos, c.Comparable(pos, "IN", args...))
 	case "case":
 		return c.caseOf(pos, args)

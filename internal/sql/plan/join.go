@@ -95,6 +95,7 @@ func (j *join) build(b *builder, n *node, needed columnSet) *relation {
 	appendOnly := !s.left.updating() && !s.right.updating()
 	for i, k := range s.left.keys {
 		if bound, ok := s.left.bounds[k.Column]; ok && appendOnly && bound == s.right.bounds[s.right.keys[i].Column] {
+			b.emit.rejectLateness("a join on window bounds")
 			p := s.properties()
 			if j.kind != fullJoin {
 				p.keepBounds(s.left.relation, bound.windowSpec)
@@ -303,6 +304,7 @@ func (s *joining) interval() *relation {
 	if least == math.MinInt64 || most == math.MaxInt64 || least > most || s.kind != innerJoin && (len(rest) > 0 || s.kind == semiJoin) {
 		return nil
 	}
+	s.b.emit.rejectLateness("an interval join")
 	s.residual = rest
 	left, right := s.rows(&s.left, whenInputEnds), s.rows(&s.right, whenInputEnds)
 	within, opts := transforms.Within{Before: micros(-least), After: micros(most)}, s.stateName("interval "+string(s.kind), fmt.Sprint(least, most))

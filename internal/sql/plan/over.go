@@ -57,9 +57,11 @@ func (o *over) evaluate(b *builder, n *node, input *relation, needed columnSet) 
 	var m mode
 	switch bound, closes := input.boundIn(o.partition); {
 	case closes:
+		b.emit.rejectLateness(kind)
 		m = mode{bound.strategy(), closedBy(input)}
 		p.keepBounds(input, bound.windowSpec)
 	case o.followsTime(input):
+		b.emit.rejectLateness(kind)
 		s := storage{kind, !slices.ContainsFunc(o.calls, (*aggregate.WindowCall).KeepsValues), "limit the frame with ROWS or RANGE"}
 		p.times, p.bounds, m.state = input.times, input.bounds, b.modeFor(s, input).state+" with its frame"
 		rows = inTimeOrder(b, rows, e, b.name("over "+Digest(signature...)))

@@ -219,3 +219,10 @@ func (e *emit) throttle() model.WindowingStrategy {
 	}
 	return s
 }
+
+// rejectLateness fails if an operator that drops late rows is part of a query that allows them.
+func (e *emit) rejectLateness(operator string) {
+	if e != nil && e.lateness > 0 {
+		e.Fail("ALLOW LATENESS would have no effect, because %s drops late rows; remove the clause, and increase the delay of the watermark", operator)
+	}
+}

@@ -97,6 +97,10 @@ func storedLines(t *testing.T, path string, lines *[]string) []string {
 			}
 		})
 	}
+	return readLines(t, path)
+}
+
+func readLines(t *testing.T, path string) []string {
 	text, err := os.ReadFile(path)
 	if err != nil && !*rewrite {
 		t.Fatal(err)

@@ -140,6 +140,8 @@ type CommitReport struct {
 	Complete  model.Timestamp `json:"complete"`
 	// Committing is the start time of the Commit call in progress, or zero.
 	Committing time.Time `json:"committing,omitzero"`
+	// Progressed is when that call last delivered part of its output, or zero. Only some sinks report it.
+	Progressed time.Time `json:"progressed,omitzero"`
 }
 
 // A Histogram counts durations.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"mime"
 	"net/http"
 	"net/url"
 	"slices"
@@ -41,18 +42,27 @@ type SinkOptions[T any] struct {
 	// nil, each task's elements are posted in order. Concurrency is the maximum number of requests in flight; 0 means 16.
 	Key         func(T) string
 	Concurrency int
-	// RetryFor is how long one element is retried before the commit fails. 0 means a minute. It is also the longest
+	// Batch, if set, makes each request carry a batch. The body is a JSON array if the Content-Type is application/json,
+	// and otherwise has a newline after each element. Batch.MaxBytes limits the body, unless Batch.Size is set. Each
+	// task's batches are posted in order, and Key has no effect.
+	Batch *outbox.BatchOptions[T]
+	// CheckResponse, if set, is called with the body of each 2xx response, for APIs that report failures there. An error
+	// fails the commit, and the request is repeated with the next checkpoint or after a restart.
+	CheckResponse func(body []byte) error
+	// RetryFor is how long one request is retried before the commit fails. 0 means a minute. It is also the longest
 	// Retry-After that a commit waits for, and the timeout of a request if Client has none.
 	RetryFor time.Duration
 	// OnReject is called if the server rejects an element with status 400, 410, 413 or 422. If it returns nil, the
-	// element is skipped. If OnReject is nil, the commit fails, and no later element with that key is posted.
+	// element is skipped. If OnReject is nil, the commit fails, and no later element with that key is posted. If the server
+	// rejects a batch, OnReject is called for each of its elements.
 	OnReject func(v T, err error) error
 	// Client makes the requests; nil means a client with a timeout of 30 seconds. Redirects are never followed.
 	Client *http.Client
 }
 
-// Sink returns a sink that posts each element once its checkpoint is durable, with an Idempotency-Key header that is
-// the same for every retry. Delivery is at least once, or exactly once if the server deduplicates by that header.
+// Sink returns a sink that posts each element or batch once its checkpoint is durable, with an Idempotency-Key header
+// that is the same for every retry. Delivery is at least once, or exactly once if the server deduplicates by that
+// header.
 //
 // Network errors and the statuses 408, 409, 425, 429 and 5xx are retried with exponential backoff, or after the delay
 // in Retry-After. If a commit fails, its remaining elements are posted with the next checkpoint or after a restart.
@@ -61,7 +71,7 @@ func Sink[T any](o SinkOptions[T]) sink.Sink[T] {
 		o.Codec = message.JSON[T]()
 	}
 	o.Concurrency = cmp.Or(o.Concurrency, 16)
-	p := &postClient{url: o.URL, header: o.Header, retryTimeout: cmp.Or(o.RetryFor, time.Minute)}
+	p := &postClient{url: o.URL, header: o.Header, checkResponse: o.CheckResponse, retryTimeout: cmp.Or(o.RetryFor, time.Minute)}
 	if o.Client != nil {
 		p.client = *o.Client
 		p.client.Timeout = cmp.Or(p.client.Timeout, p.retryTimeout)
@@ -73,26 +83,80 @@ func Sink[T any](o SinkOptions[T]) sink.Sink[T] {
 	// Following a redirect would turn the POST into a GET, and drop the element.
 	p.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	slots := semaphore.NewWeighted(int64(max(o.Concurrency, 1))) // the outbox limits only one commit, and only with a key
-	s := outbox.SinkByKey(o.Name, o.Key, o.Concurrency, func(ctx context.Context, key string, v T) error {
+	frame := o.framing()
+	deliver := func(ctx context.Context, key string, batch []T) error {
 		if err := slots.Acquire(ctx, 1); err != nil {
 			return err
 		}
 		defer slots.Release(1)
-		body, err := o.Codec.Marshal(v)
-		if err != nil {
-			err = rejectedError{fmt.Errorf("encoding the element: %w", err)}
-		} else {
-			err = p.post(ctx, key, body)
+		var parts [][]byte
+		var posted []T
+		for _, v := range batch {
+			if part, err := o.Codec.Marshal(v); err == nil {
+				parts, posted = append(parts, part), append(posted, v)
+			} else if err := o.reject(fmt.Errorf("encoding the element: %w", err), v); err != nil {
+				return err
+			}
 		}
-		switch {
-		case !errors.As(err, new(rejectedError)):
-			return err
-		case o.OnReject != nil:
-			return o.OnReject(v, err)
+		if parts == nil {
+			return nil
 		}
-		return fmt.Errorf("%w; to skip such elements, set SinkOptions.OnReject", err)
-	})
+		err := p.post(ctx, key, frame(parts))
+		if errors.As(err, new(rejectedError)) {
+			return o.reject(err, posted...)
+		}
+		return err
+	}
+	var s sink.Sink[T]
+	if o.Batch != nil {
+		s = outbox.BatchSink(o.Name, o.batchOptions(), deliver)
+	} else {
+		s = outbox.SinkByKey(o.Name, o.Key, o.Concurrency, func(ctx context.Context, key string, v T) error { return deliver(ctx, key, []T{v}) })
+	}
 	return validatingSink[T]{s.(outboxSink[T]), o}
+}
+
+// reject passes elements that cannot be delivered to OnReject.
+func (o SinkOptions[T]) reject(reason error, elements ...T) error {
+	if o.OnReject == nil {
+		return fmt.Errorf("%w; to skip such elements, set SinkOptions.OnReject", reason)
+	}
+	for _, v := range elements {
+		if err := o.OnReject(v, reason); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// framing returns the function that combines encoded elements into a body.
+func (o SinkOptions[T]) framing() func(parts [][]byte) []byte {
+	mediaType := "application/json"
+	for name, values := range o.Header {
+		if strings.EqualFold(name, "Content-Type") && len(values) > 0 && values[0] != "" {
+			mediaType, _, _ = mime.ParseMediaType(values[0])
+		}
+	}
+	switch {
+	case o.Batch == nil:
+		return func(parts [][]byte) []byte { return parts[0] }
+	case mediaType == "application/json" || strings.HasSuffix(mediaType, "+json"):
+		return func(parts [][]byte) []byte {
+			return slices.Concat([]byte("["), bytes.Join(parts, []byte(",")), []byte("]"))
+		}
+	}
+	return func(parts [][]byte) []byte { return append(bytes.Join(parts, []byte("\n")), '\n') }
+}
+
+func (o SinkOptions[T]) batchOptions() outbox.BatchOptions[T] {
+	b := *o.Batch
+	if b.Size == nil {
+		b.Size = func(v T) int {
+			part, _ := o.Codec.Marshal(v) // the writer or the commit reports the error
+			return len(part) + len("[]")  // an upper bound of the separators
+		}
+	}
+	return b
 }
 
 type outboxSink[T any] interface {
@@ -159,10 +223,11 @@ type rejectedError struct{ error }
 
 // A postClient makes the requests of a sink.
 type postClient struct {
-	url          string
-	header       http.Header
-	client       http.Client
-	retryTimeout time.Duration
+	url           string
+	header        http.Header
+	client        http.Client
+	checkResponse func([]byte) error
+	retryTimeout  time.Duration
 	// retryAfterUnixNanos is the end of the last Retry-After, in Unix nanoseconds. It also applies to later commits.
 	retryAfterUnixNanos atomic.Int64
 }
@@ -208,6 +273,16 @@ func (p *postClient) postOnce(ctx context.Context, key string, body []byte) (ret
 		return ctx.Err() == nil, fmt.Errorf("posting to %s: %w", r.URL.Host, err)
 	}
 	defer response.Body.Close()
+	if p.checkResponse != nil && response.StatusCode/100 == 2 {
+		text, err := io.ReadAll(io.LimitReader(response.Body, 64<<20))
+		if err != nil {
+			return ctx.Err() == nil, fmt.Errorf("reading the response of %s: %w", r.URL.Host, err)
+		}
+		if err := p.checkResponse(text); err != nil {
+			return false, fmt.Errorf("CheckResponse: %s", p.redact(r.URL, err.Error()))
+		}
+		return false, nil
+	}
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10)) // reading the body also lets the connection be reused
 	status := response.StatusCode
 	err = fmt.Errorf("%s responded with status %d", r.URL.Host, status)

@@ -1,10 +1,10 @@
 // Package outbox delivers elements to systems without two-phase commit, such as HTTP endpoints and queues.
 //
-// The elements written between two checkpoints form a batch. The batch is stored in the checkpoint and delivered
-// once the checkpoint is durable.
+// The elements written between two checkpoints are stored in the checkpoint, and delivered singly or in batches once
+// the checkpoint is durable.
 //
 // Invariant: no element is delivered while a restore could still roll it back. An element that is redelivered after
-// a failure has the same key each time.
+// a failure has the same key each time, and a batch also has the same elements.
 package outbox
 
 import (
@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/util/plural"
+	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/model"
@@ -39,6 +40,13 @@ type Deliver[T any] func(ctx context.Context, key string, v T) error
 // Cost: the elements between two checkpoints are held encoded in memory and stored in the checkpoint's manifest.
 // Without a state directory, all elements are buffered and delivered at the end of the input.
 func Sink[T any](name string, deliver Deliver[T]) sink.Sink[T] {
+	if deliver == nil {
+		return newOutbox[T](name, nil)
+	}
+	return newOutbox(name, func(ctx context.Context, key string, batch []T) error { return deliver(ctx, key, batch[0]) })
+}
+
+func newOutbox[T any](name string, deliver DeliverBatch[T]) *outbox[T] {
 	codec, err := commitbuffer.NewCodec[T]()
 	return &outbox[T]{name: name, deliver: deliver, codec: codec, err: err, deliveredByBatch: map[string][]atomic.Bool{}}
 }
@@ -54,7 +62,8 @@ func SinkByKey[T any](name string, orderingKey func(T) string, concurrency int, 
 
 type outbox[T any] struct {
 	name        string
-	deliver     Deliver[T]
+	deliver     DeliverBatch[T]
+	batching    *BatchOptions[T] // nil to deliver single elements
 	codec       commitbuffer.Codec[T]
 	err         error
 	orderingKey func(T) string // nil to deliver by shard
@@ -75,6 +84,9 @@ func (o *outbox[T]) Validate() error {
 	}
 	if o.deliver == nil {
 		errs = append(errs, errors.New("the deliver function is nil"))
+	}
+	if b := o.batching; b != nil && (b.MaxCount < 0 || b.MaxBytes < 0) {
+		errs = append(errs, errors.New("a limit of the batches is negative; set a positive one, or 0 for the default"))
 	}
 	if o.err != nil {
 		errs = append(errs, o.err)
@@ -103,6 +115,9 @@ func (o *outbox[T]) Open(context.Context, sink.Shard) (sink.Writer[T], error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
+	if o.batching != nil {
+		return &batchWriter[T]{BatchOptions: o.batching, codec: o.codec, indexByKey: map[string]int{}}, nil
+	}
 	return writer[T]{o.codec.Writer()}, nil
 }
 
@@ -129,19 +144,25 @@ func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) err
 	if err := o.Validate(); err != nil {
 		return err
 	}
-	lanes, tokens := map[int][]elementRef{}, []string{}
+	lanes, tokens := map[int][]delivery{}, []string{}
 	for _, c := range prepared {
 		b, err := o.codec.Open(c.Data)
 		if err != nil {
 			return fmt.Errorf("outbox: %s: %w", o.name, err)
 		}
-		delivered := o.deliveryProgress(&b)
-		for i := range b.Elements {
+		if b.Ends != nil && o.batching == nil {
+			return fmt.Errorf("outbox: %s: the checkpoint has batches, whose elements would be redelivered with other keys; enable batches again, with MaxCount 1 for single elements", o.name)
+		}
+		delivered, ends := o.deliveryProgress(&b), b.Ends
+		for i, end := 0, 0; i < len(b.Elements); i = end {
+			if end = i + 1; len(ends) > 0 {
+				end, ends = ends[0], ends[1:]
+			}
 			lane, err := o.deliveryLaneOf(c.Shard, b.Elements[i])
 			if err != nil {
 				return fmt.Errorf("outbox: %s: %w", o.name, err)
 			}
-			lanes[lane] = append(lanes[lane], elementRef{&b, i, &delivered[i]})
+			lanes[lane] = append(lanes[lane], delivery{&b, i, end, &delivered[i]})
 		}
 		tokens = append(tokens, b.Token)
 	}
@@ -163,11 +184,11 @@ func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) err
 	return nil
 }
 
-// An elementRef refers to one encoded element of a batch and to the flag that marks it as delivered.
-type elementRef struct {
-	batch     *commitbuffer.Batch
-	index     int
-	delivered *atomic.Bool
+// A delivery refers to the encoded elements of one call of deliver, and to the flag that marks them as delivered.
+type delivery struct {
+	from       *commitbuffer.Batch
+	start, end int
+	delivered  *atomic.Bool
 }
 
 // deliveryLaneOf returns the index of the ordered delivery queue (lane) for an element. The index is derived from the
@@ -187,23 +208,29 @@ func (o *outbox[T]) deliveryLaneOf(shard sink.Shard, encoded []byte) (lane int, 
 	return lane, err
 }
 
-func (o *outbox[T]) deliverAll(ctx context.Context, lane []elementRef) error {
-	for _, e := range lane {
-		if e.delivered.Load() {
+func (o *outbox[T]) deliverAll(ctx context.Context, lane []delivery) error {
+	for _, d := range lane {
+		if d.delivered.Load() {
 			continue
 		}
-		var v T
-		key := fmt.Sprintf("%s-%s-%d", o.name, e.batch.Token, e.index)
-		err := o.codec.Decode(e.batch.Elements[e.index], &v)
-		if err == nil {
-			err = commitbuffer.CallWithRecover("the deliver function", func() error { return o.deliver(ctx, key, v) })
+		key := fmt.Sprintf("%s-%s-%d", o.name, d.from.Token, d.start)
+		if err := o.decodeAndDeliver(ctx, key, d.from.Elements[d.start:d.end]); err != nil {
+			return fmt.Errorf("outbox: delivering %s, after %d of the %s of its batch: %w", key, d.start, plural.Format(len(d.from.Elements), "element"), err)
 		}
-		if err != nil {
-			return fmt.Errorf("outbox: delivering %s, after %d of the %s of its batch: %w", key, e.index, plural.Format(len(e.batch.Elements), "element"), err)
-		}
-		e.delivered.Store(true)
+		d.delivered.Store(true)
+		stalls.ReportProgress(ctx)
 	}
 	return nil
+}
+
+func (o *outbox[T]) decodeAndDeliver(ctx context.Context, key string, encoded [][]byte) error {
+	batch := make([]T, len(encoded))
+	for i := range batch {
+		if err := o.codec.Decode(encoded[i], &batch[i]); err != nil {
+			return err
+		}
+	}
+	return commitbuffer.CallWithRecover("the deliver function", func() error { return o.deliver(ctx, key, batch) })
 }
 
 // deliveryProgress returns the flags that mark which of a batch's elements were delivered.

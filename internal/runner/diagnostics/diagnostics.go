@@ -113,11 +113,15 @@ func (t *analysisPass) describeQuarantineDestination() string {
 
 func (t *analysisPass) hungCommitDiagnostics() (list []runners.Diagnostic) {
 	for _, c := range t.Report.Commits {
-		if age := t.now.Sub(c.Committing); !c.Committing.IsZero() && age >= hangThreshold {
+		since := c.Committing
+		if c.Progressed.After(since) {
+			since = c.Progressed
+		}
+		if age := t.now.Sub(since); !c.Committing.IsZero() && age >= hangThreshold {
 			list = append(list, runners.Diagnostic{
-				Kind: runners.CommitHangs, Severity: runners.SeverityError, Subject: c.Sink, Stage: t.stageOf(c.Sink), Since: c.Committing, Stuck: age >= unhealthyHangThreshold,
+				Kind: runners.CommitHangs, Severity: runners.SeverityError, Subject: c.Sink, Stage: t.stageOf(c.Sink), Since: since, Stuck: age >= unhealthyHangThreshold,
 				What: "Nothing is committed: the sink " + c.Sink + " does not respond",
-				Why:  fmt.Sprintf("Its commit of %s has hung since %s, and no other checkpoint starts until it returns. No new results become visible. Nothing is lost.", t.describeRestorePoint(), t.formatClockTime(c.Committing)),
+				Why:  fmt.Sprintf("Its commit of %s has hung since %s, and no other checkpoint starts until it returns. No new results become visible. Nothing is lost.", t.describeRestorePoint(), t.formatClockTime(since)),
 				ToDo: []string{
 					"Check the system that " + t.nameWithLocation(c.Sink) + " writes to. Once it responds, all pending output is committed automatically.",
 					"To let other sinks continue during such an outage: `-checkpoint-timeout 1m -checkpoint-failures 30`",

@@ -8,7 +8,9 @@ package commitbuffer
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/millrace/millrace/io/internal/stored"
 	"github.com/millrace/millrace/model"
@@ -22,9 +24,12 @@ type Batch struct {
 	Token    string   `json:"token"`
 	Schema   string   `json:"schema"`
 	Elements [][]byte `json:"elements"`
+	// Ends has the end index of each group of elements that is delivered together, or is nil if there are no groups.
+	Ends []int `json:"ends,omitempty"`
 }
 
-const batchVersion = 1
+// A batch has the second version only if it has Ends, so that older programs can read all other batches.
+const batchVersion, groupedBatchVersion = 1, 2
 
 // A Codec encodes and decodes the batches of a sink.
 type Codec[T any] struct{ coder *coder.Coder[T] }
@@ -60,15 +65,27 @@ func (w *Writer[T]) Write(_ context.Context, v *T, _ *model.Meta) error {
 	return nil
 }
 
-// Prepare implements sink.Writer. The token is random because checkpoint numbers are not unique: a failed
-// checkpoint's number may be reused after a restart.
+// Prepare implements sink.Writer.
 func (w *Writer[T]) Prepare(context.Context) ([]byte, error) {
 	if len(w.elements) == 0 {
 		return nil, nil
 	}
-	b := Batch{batchVersion, rand.Text(), w.coder.Schema().String(), w.elements}
+	data := Codec[T]{w.coder}.Prepare(w.elements, nil)
 	w.elements, w.Bytes = nil, 0
-	return stored.Encode(b), nil
+	return data, nil
+}
+
+// Encode encodes an element for [Codec.Prepare].
+func (b Codec[T]) Encode(v *T) ([]byte, error) { return b.coder.Append(nil, v) }
+
+// Prepare returns the committable of a batch with a new token. The token is random because checkpoint numbers are not
+// unique: a failed checkpoint's number may be reused after a restart.
+func (b Codec[T]) Prepare(elements [][]byte, ends []int) []byte {
+	batch := Batch{batchVersion, rand.Text(), b.coder.Schema().String(), elements, ends}
+	if ends != nil {
+		batch.Version = groupedBatchVersion
+	}
+	return stored.Encode(batch)
 }
 
 // Close implements sink.Writer.
@@ -76,8 +93,11 @@ func (w *Writer[T]) Close() error { return nil }
 
 // Open decodes a prepared batch and checks that its schema is compatible.
 func (b Codec[T]) Open(data []byte) (batch Batch, err error) {
-	if err := stored.Decode("batch", data, batchVersion, &batch); err != nil {
+	if err := stored.Decode("batch", data, groupedBatchVersion, &batch); err != nil {
 		return batch, err
+	}
+	if n := len(batch.Ends); n > 0 && (batch.Ends[0] < 1 || !slices.IsSorted(batch.Ends) || batch.Ends[n-1] != len(batch.Elements)) {
+		return batch, stored.CorruptError("batch", data, errors.New("its groups do not match its elements"))
 	}
 	if is := b.coder.Schema().String(); batch.Schema != is && !b.canDecode(batch.Schema) {
 		return batch, fmt.Errorf("an undelivered batch was written as\n%s\nand would be read as\n%s\nrun the program that wrote it until it is delivered", batch.Schema, is)

@@ -83,9 +83,13 @@ func (c *CommitTracker) recordCommitStart(name string) {
 	c.updateSinkReport(name, func(s *runners.CommitReport) { s.Committing = c.host.Now() })
 }
 
+func (c *CommitTracker) recordCommitProgress(name string) {
+	c.updateSinkReport(name, func(s *runners.CommitReport) { s.Progressed = c.host.Now() })
+}
+
 func (c *CommitTracker) recordCommitResult(name string, err error) {
 	c.updateSinkReport(name, func(s *runners.CommitReport) {
-		if s.Committing = (time.Time{}); err == nil || errors.As(err, new(*sink.MissingOutputError)) {
+		if s.Committing, s.Progressed = (time.Time{}), (time.Time{}); err == nil || errors.As(err, new(*sink.MissingOutputError)) {
 			s.Committed, s.Complete = c.host.Now(), c.watermarks[name]
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/commit"
 	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
@@ -150,6 +151,7 @@ func (d *directorySaver) commitSinks(ctx context.Context, m *checkpoint.Manifest
 // cannot find it.
 func (d *directorySaver) commitSink(ctx context.Context, m *checkpoint.Manifest, n *model.Node, prepared []sink.Committable, relocated bool, lost func() string) error {
 	d.jobState.Commits.recordCommitStart(n.Name)
+	ctx = stalls.WithProgress(ctx, func() { d.jobState.Commits.recordCommitProgress(n.Name) })
 	err := d.commitWithTimeout(ctx, n.Name, func(ctx context.Context) error {
 		return engine.CallWithRecover(func() error { return n.Spec.(engine.SinkSpec).Commit(ctx, prepared) })
 	})
@@ -329,7 +331,7 @@ func (d *directorySaver) warnWhileCommitIsSlow(done <-chan struct{}, sink string
 			return
 		case <-long.C:
 			d.Log.Warn("a sink's commit is slow", "sink", sink, "age", time.Since(start).Round(time.Millisecond), "time-out", d.Timeout,
-				"to do", "check that the system it writes to responds; no other checkpoint starts meanwhile")
+				"to do", "check that the system it writes to responds and keeps up; no other checkpoint starts meanwhile")
 			pause *= 2
 			long.Reset(pause)
 		}

@@ -74,8 +74,8 @@ func TestBatchesKeepTheirBoundariesWhenTheLimitsChange(t *testing.T) {
 
 func TestStoredFormatsOpen(t *testing.T) {
 	for data, want := range map[string]string{
-		`{"v":1,"token":"T","schema":"string","elements":["AWE=","AWI="]}`:            "0:[a] 1:[b]",
-		`{"v":2,"token":"T","schema":"string","elements":["AWE=","AWI="],"ends":[2]}`: "0:[a b]",
+		`{"v":1,"token":"T","schema":"millrace schema 1\nroot string\n","elements":["AWE=","AWI="]}`:            "0:[a] 1:[b]",
+		`{"v":2,"token":"T","schema":"millrace schema 1\nroot string\n","elements":["AWE=","AWI="],"ends":[2]}`: "0:[a b]",
 	} {
 		if got := batchesOf(t, wordBatches{}, []sink.Committable{{Data: []byte(data)}}); got != want {
 			t.Errorf("%s: got %s, want %s", data, got, want)

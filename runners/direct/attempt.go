@@ -157,8 +157,10 @@ func (a *attempt) report() (runners.Report, [][]diagnostics.TaskSnapshot) {
 	view, jobState := a.sched.Stats(), a.job.jobState
 	rep := runners.Report{
 		State: runners.Running, Elapsed: jobState.Host.Now().Sub(a.start), Stages: view.Stages, Edges: view.Edges,
-		Checkpoints: view.Checkpoints, Restart: a.job.failures.restartReport(), Guarantees: a.job.guarantees,
-		Failures: a.job.failures.recentFailures(), LastDropped: view.Dropped,
+		Checkpoints: view.Checkpoints, Restart: a.job.failures.restartReport(),
+		// A sink may determine its guarantee only once it has connected.
+		Guarantees: diagnostics.Guarantees(jobState.Plan.Pipeline, a.job.cfg.deliveryGuarantee),
+		Failures:   a.job.failures.recentFailures(), LastDropped: view.Dropped,
 	}
 	if a.saver != nil {
 		a.saver.Report(&rep.Checkpoints)

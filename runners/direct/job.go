@@ -46,7 +46,6 @@ type job struct {
 	// These fields are owned by the job's goroutine, which changes them only between attempts.
 	cfg            Runner
 	jobState       *checkpointer.JobState
-	guarantees     []runners.Guarantee
 	failures       failureHistory
 	controlServer  *control.Server // nil if the control socket is not open
 	poisonElements poisonElementTracker
@@ -171,8 +170,7 @@ func (j *job) openSharedState(ctx context.Context, p *model.Pipeline) (err error
 	}
 	j.jobState.QuarantineTally = &j.poisonElements.Tally
 	j.failures = failureHistory{host: host, restartDecider: j.cfg.newRestartDecider(), countsByMessage: map[string]int{}}
-	j.guarantees = diagnostics.Guarantees(pl.Pipeline, j.cfg.deliveryGuarantee)
-	j.cfg.logGuarantees(pl.Pipeline, j.guarantees)
+	j.cfg.logGuarantees(pl.Pipeline, diagnostics.Guarantees(pl.Pipeline, j.cfg.deliveryGuarantee))
 	diagnostics.WarnWindowedTables(p, j.cfg.Logger)
 	if j.cfg.Checkpoints.Dir != "" {
 		diagnostics.WarnUnnamedTransforms(p, j.cfg.Logger)

@@ -1,13 +1,16 @@
 package mistakes_test
 
 import (
+	"context"
 	"crypto/tls"
 
 	"gocloud.dev/pubsub"
 
+	"github.com/millrace/millrace/io/clickhouseio"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/mqttio"
 	"github.com/millrace/millrace/io/natsio"
+	"github.com/millrace/millrace/io/outbox"
 	"github.com/millrace/millrace/io/pubsubio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -56,6 +59,10 @@ func queueMistakes() []mistake {
 		{"cloud queue with a password", fromQueue(pubsubio.Source(pubsubio.Options{URL: "rabbit://user:secret@host/q"}))},
 		{"cloud queue without its driver", fromQueue(pubsubio.Source(pubsubio.Options{URL: "azuresb://t?subscription=s"}))},
 		{"FIFO queue without a key", toQueue(pubsubio.Sink(pubsubio.SinkOptions[int]{URL: "awssqs://localhost/1/q.fifo"}))},
+		{"outbox with a negative batch size", toQueue(outbox.BatchSink("s", outbox.BatchOptions[int]{MaxCount: -1}, func(context.Context, string, []int) error { return nil }))},
+		{"ClickHouse without a URL", toQueue(clickhouseio.Sink[int](clickhouseio.Options{Table: "t"}))},
+		{"ClickHouse without a table", toQueue(clickhouseio.Sink[int](clickhouseio.Options{URL: "http://localhost"}))},
+		{"ClickHouse with oversized inserts", toQueue(clickhouseio.Sink[int](clickhouseio.Options{URL: "http://localhost", Table: "t", MaxRows: 2e6}))},
 		{"RabbitMQ sink with transient messages", toQueue(pubsubio.Sink(pubsubio.SinkOptions[int]{URL: "rabbit://x"}))},
 	}
 }

@@ -1,0 +1,312 @@
+// Package clickhouseio writes streams and tables to ClickHouse through its HTTP interface. See
+// docs/connectors/clickhouse.md.
+//
+// Rows are stored in the checkpoint, and inserted in the batches of package outbox once it is durable.
+//
+// Invariant: a repeated insert has the same rows, versions and deduplication token, and a later change of a key has a
+// higher version.
+package clickhouseio
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/io/internal/rejects"
+	"github.com/millrace/millrace/io/outbox"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/transforms"
+)
+
+// Options configure a [Sink].
+type Options struct {
+	// URL is the address of the HTTP interface, such as http://localhost:8123. Its query may have settings, such as
+	// insert_quorum=2. Only its host is logged, and no part of it is stored.
+	URL            string
+	User, Password string
+	// Table is the name of an existing table, optionally after its database and a dot.
+	Table string
+	// Key, if set, makes the sink mirror a table by these columns: a row replaces the previous one with its key, and a
+	// retraction deletes it. The ClickHouse table must be a ReplacingMergeTree that is ordered by these columns.
+	Key []string
+	// MaxRows and MaxBytes limit one insert. 0 means 100,000 rows and 16 MiB of JSON.
+	MaxRows, MaxBytes int
+	// RetryFor is how long a request is retried before the commit fails. 0 means a minute.
+	RetryFor time.Duration
+	// Client makes the requests; nil means a client with a timeout of two minutes. Redirects are never followed.
+	Client *http.Client
+}
+
+// maxRowsPerBlock is the largest insert. It is a single block, which the server writes only after parsing all of it.
+const maxRowsPerBlock = 1_000_000
+
+// Sink returns a sink that inserts rows into a ClickHouse table, or mirrors a table if [Options.Key] is set. A row is
+// the JSON object that encoding/json produces for a T. Its keys match columns regardless of case and underscores.
+//
+// The sink inspects the table when it starts. Appending is exactly once if the table, and the tables of its
+// materialized views, deduplicate inserts; otherwise the sink logs a warning and reports at least once. Mirroring is
+// exactly once for queries with FINAL, and fails if the table cannot represent it.
+//
+// Cost: the rows between two checkpoints are held in memory and stored in the checkpoint's manifest. Each task makes at
+// least one insert per checkpoint in which it has rows.
+func Sink[T any](o Options) sink.Sink[T] {
+	w := &tableWriter{Options: o, client: newClient(o), versionReadBy: map[string]bool{}}
+	batches := outbox.BatchOptions[record]{
+		MaxCount: cmp.Or(o.MaxRows, 100_000), MaxBytes: cmp.Or(o.MaxBytes, 16<<20), Size: func(r record) int { return len(r.Members) },
+	}
+	if len(o.Key) > 0 {
+		batches.LastPerKey = func(r record) string { return r.Key }
+	}
+	w.outbox = outbox.BatchSink("millrace", batches, w.insert)
+	return tableSink[T]{w}
+}
+
+// A record is a row as the checkpoint stores it.
+type record struct {
+	// Members has the members of the row's JSON object under the names of their columns, each followed by a comma.
+	Members string
+	// The other fields are set only for a mirrored table.
+	Key     string
+	Version uint64
+	Deleted bool
+}
+
+type tableSink[T any] struct{ *tableWriter }
+
+// A tableWriter is the part of a sink that does not depend on the type of elements.
+type tableWriter struct {
+	Options
+	client *client
+	outbox sink.Sink[record]
+
+	lastVersion atomic.Uint64
+	// inspected is the latest result of an inspection. Unlike table, it is kept after an error.
+	inspected atomic.Pointer[table]
+
+	mu            sync.Mutex
+	table         *table          // nil if the table must be inspected
+	versionReadBy map[string]bool // by [sink.Shard.Owner]
+}
+
+// Validate implements [sink.Validator].
+func (w *tableWriter) Validate() error {
+	if u, err := url.Parse(w.URL); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return errors.New("clickhouseio: the URL is not a valid http or https URL; set that of the HTTP interface, such as http://localhost:8123")
+	}
+	if w.Table == "" {
+		return errors.New("clickhouseio: the table name is empty; set one, such as analytics.orders")
+	}
+	if w.MaxRows < 0 || w.MaxRows > maxRowsPerBlock || w.MaxBytes < 0 {
+		return errors.New("clickhouseio: a limit of the inserts is out of range; set at most 1,000,000 rows and a positive number of bytes")
+	}
+	return nil
+}
+
+func (w *tableWriter) String() string { return w.Table }
+
+// Describe implements [sink.Described].
+func (w *tableWriter) Describe() string {
+	if len(w.Key) > 0 {
+		return "clickhouse: " + w.Table + ", mirrored"
+	}
+	return "clickhouse: " + w.Table
+}
+
+// Changelog implements [sink.Changing].
+func (w *tableWriter) Changelog() (sink.Changelog, string) {
+	if len(w.Key) > 0 {
+		return sink.Upserts, ""
+	}
+	return sink.Appends, "Options.Key"
+}
+
+// Repeats implements [sink.Repeating]. For an appended table, its result depends on the inspection.
+func (w *tableWriter) Repeats() string {
+	if t := w.inspected.Load(); t != nil {
+		return t.weakness
+	} else if len(w.Key) > 0 {
+		return ""
+	}
+	return "exactly once if the table deduplicates inserts, which the sink checks and logs when it connects"
+}
+
+func (w *tableWriter) wrap(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("clickhouseio: table %s: %w", w.Table, err)
+}
+
+// currentTable returns the description of the table, and inspects the table if necessary.
+func (w *tableWriter) currentTable(ctx context.Context) (*table, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.table != nil {
+		return w.table, nil
+	}
+	t, err := inspect(ctx, w.client, w.Table, w.Key)
+	if err != nil {
+		return nil, transforms.NoDeadLetter(w.wrap(err))
+	}
+	w.table = t
+	if previous := w.inspected.Swap(t); previous == nil || previous.weakness != t.weakness {
+		log := ctxlog.FromContext(ctx).With("table", w.Table)
+		if t.weakness != "" {
+			log.Warn("a ClickHouse table is written at least once", "why", t.weakness)
+		} else {
+			log.Info("a ClickHouse table is written exactly once")
+		}
+	}
+	return t, nil
+}
+
+// forgetTableAfter makes the next attempt inspect the table again after an error, whose remedy may be to alter it.
+func (w *tableWriter) forgetTableAfter(err error) error {
+	if err != nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.table = nil
+	}
+	return w.wrap(err)
+}
+
+// readLastVersion makes new versions exceed those in the table, which a process with a faster clock may have written.
+// It queries once per owner, because the Kafka runner opens a writer for each commit.
+func (w *tableWriter) readLastVersion(ctx context.Context, t *table, owner string) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if t.version == "" || w.versionReadBy[owner] {
+		return nil
+	}
+	rows, err := query[struct {
+		Last uint64 `json:",string"`
+	}](ctx, w.client, "SELECT toString(max("+quoteName(t.version)+")) AS Last FROM "+t.quotedName)
+	if err != nil {
+		return err
+	}
+	for _, r := range rows {
+		w.nextVersion(r.Last)
+	}
+	w.versionReadBy[owner] = owner != ""
+	return nil
+}
+
+// nextVersion returns a version that is at least the minimum, and exceeds all earlier ones.
+func (w *tableWriter) nextVersion(minimum uint64) uint64 {
+	for {
+		last := w.lastVersion.Load()
+		if next := max(last+1, minimum); w.lastVersion.CompareAndSwap(last, next) {
+			return next
+		}
+	}
+}
+
+// Commit implements [sink.Sink].
+func (w *tableWriter) Commit(ctx context.Context, prepared []sink.Committable) error {
+	return w.outbox.Commit(ctx, prepared)
+}
+
+// Abort implements [sink.Sink]. It does nothing, because the rows exist only in the committables.
+func (*tableWriter) Abort(context.Context, []sink.Committable) error { return nil }
+
+func (w *tableWriter) insert(ctx context.Context, token string, batch []record) error {
+	t, err := w.currentTable(ctx) // a restored job commits before it opens a writer
+	if err != nil {
+		return err
+	}
+	statement, body := t.encodeInsert(batch)
+	settings := url.Values{"query": {statement}}
+	for name, value := range t.settings {
+		settings.Set(name, value)
+	}
+	if t.hasTokens {
+		settings.Set("insert_deduplication_token", token)
+	}
+	err = w.client.insert(ctx, settings, body)
+	if errors.As(err, new(serverError)) {
+		err = fmt.Errorf("%w; the rows are kept, so correct the server, or alter the table to accept them", err)
+	}
+	return w.forgetTableAfter(err)
+}
+
+// AppendKey implements [sink.Keyed]. Write reports the errors of a row.
+func (s tableSink[T]) AppendKey(dst []byte, v *T) []byte {
+	object, err := marshalObject(v)
+	if err == nil {
+		dst, _ = appendKey(dst, object, s.Key)
+	}
+	return dst
+}
+
+// CheckElement implements [rejects.Checker].
+func (s tableSink[T]) CheckElement(ctx context.Context, v T) error {
+	t, err := s.currentTable(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = s.encode(t, &v)
+	return s.wrap(err)
+}
+
+func (s tableSink[T]) encode(t *table, v *T) (r record, err error) {
+	object, err := marshalObject(v)
+	if err != nil {
+		return r, err
+	}
+	key, missing := appendKey(nil, object, s.Key)
+	if missing != "" {
+		return r, fmt.Errorf("the row lacks the key column %s; add a field for it, without omitempty", missing)
+	}
+	members, err := t.encodeRow(object)
+	return record{Members: string(members), Key: string(key)}, err
+}
+
+// Open implements [sink.Sink]. It inspects the table.
+func (s tableSink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], error) {
+	if err := s.Validate(); err != nil {
+		return nil, err
+	}
+	t, err := s.currentTable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.readLastVersion(ctx, t, shard.Owner); err != nil {
+		return nil, s.forgetTableAfter(err)
+	}
+	records, err := s.outbox.Open(ctx, shard)
+	return rowWriter[T]{records, s, t}, err
+}
+
+type rowWriter[T any] struct {
+	sink.Writer[record]
+	sink  tableSink[T]
+	table *table
+}
+
+func (w rowWriter[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
+	r, err := w.sink.encode(w.table, v)
+	if err != nil {
+		return rejects.WithRemedy(w.sink.forgetTableAfter(err))
+	}
+	if w.table.version != "" {
+		r.Version, r.Deleted = w.sink.nextVersion(uint64(max(0, time.Now().UnixNano()))), m.Pane.Retraction
+	}
+	return w.Writer.Write(ctx, &r, m)
+}
+
+// fold returns a name in lower case and without underscores.
+func fold(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
+
+func containsFolded(names []string, name string) bool {
+	return slices.ContainsFunc(names, func(n string) bool { return fold(n) == fold(name) })
+}

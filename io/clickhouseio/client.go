@@ -1,0 +1,164 @@
+package clickhouseio
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/internal/util/ctxtime"
+)
+
+// A client makes the requests of a sink.
+type client struct {
+	url, user, password string
+	retryFor            time.Duration
+	http                http.Client
+}
+
+func newClient(o Options) *client {
+	c := &client{o.URL, o.User, o.Password, cmp.Or(o.RetryFor, time.Minute), http.Client{}}
+	if o.Client != nil {
+		c.http = *o.Client
+	}
+	c.http.Timeout = cmp.Or(c.http.Timeout, 2*time.Minute)
+	// Following a redirect would turn the POST into a GET, and drop the rows.
+	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return c
+}
+
+// query returns the rows of a SELECT.
+func query[R any](ctx context.Context, c *client, sql string) ([]R, error) {
+	var result struct {
+		Data      []R
+		Rows      *int
+		Exception string
+	}
+	err := c.post(ctx, nil, "", []byte(sql+" FORMAT JSON"), func(response []byte) bool {
+		result.Data, result.Rows, result.Exception = nil, nil, ""
+		return json.Unmarshal(response, &result) == nil && result.Rows != nil && result.Exception == ""
+	})
+	return result.Data, err
+}
+
+// insert compresses the rows so that the server detects a truncated body. Some versions ignore Content-Length, and
+// would insert the first rows under the token of the whole batch.
+func (c *client) insert(ctx context.Context, settings url.Values, rows []byte) error {
+	var body bytes.Buffer
+	z, _ := gzip.NewWriterLevel(&body, gzip.BestSpeed)
+	_, _ = z.Write(rows) // writing to a buffer cannot fail
+	_ = z.Close()
+	return c.post(ctx, settings, "gzip", body.Bytes(), func(response []byte) bool { return len(response) == 0 })
+}
+
+// post makes a request, with retries. The server can fail after it has sent status 200, so succeeded checks the body.
+func (c *client) post(ctx context.Context, settings url.Values, encoding string, body []byte, succeeded func(response []byte) bool) error {
+	deadline := time.Now().Add(c.retryFor)
+	for backoff := 100 * time.Millisecond; ; backoff = min(2*backoff, 10*time.Second) {
+		err := c.postOnce(ctx, settings, encoding, body, succeeded)
+		if e := (serverError{}); err == nil || errors.As(err, &e) && !e.isTemporary() {
+			return err
+		}
+		delay := backoff/2 + rand.N(backoff/2)
+		if delay > time.Until(deadline) {
+			return fmt.Errorf("still failing after retries for up to %v: %w", c.retryFor, err)
+		}
+		if !ctxtime.Sleep(ctx, delay) {
+			return fmt.Errorf("%w, after: %w", context.Cause(ctx), err)
+		}
+	}
+}
+
+func (c *client) postOnce(ctx context.Context, settings url.Values, encoding string, body []byte, succeeded func([]byte) bool) error {
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
+	if err != nil {
+		return errors.Unwrap(err)
+	}
+	parameters := r.URL.Query()
+	maps.Copy(parameters, settings)
+	parameters.Set("wait_end_of_query", "1")
+	r.URL.RawQuery = parameters.Encode()
+	if encoding != "" {
+		r.Header.Set("Content-Encoding", encoding)
+	}
+	if c.user != "" || c.password != "" {
+		r.SetBasicAuth(cmp.Or(c.user, "default"), c.password)
+	}
+	response, err := c.http.Do(r)
+	if err != nil {
+		return fmt.Errorf("posting to %s: %w", r.URL.Host, errors.Unwrap(err)) // removes the full URL from the message
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(response.Body, 64<<20))
+	if err != nil {
+		return fmt.Errorf("reading the response of %s: %w", r.URL.Host, err)
+	}
+	code := response.Header.Get("X-ClickHouse-Exception-Code")
+	if response.StatusCode == http.StatusOK && code == "" && succeeded(text) {
+		return nil
+	}
+	if at := exceptionCode.FindSubmatchIndex(text); at != nil {
+		code, text = string(text[at[2]:at[3]]), text[at[0]:]
+	}
+	message := strings.TrimSpace(string(text))
+	inURL, _ := r.URL.User.Password()
+	for _, secret := range []string{c.password, inURL, parameters.Get("password")} {
+		if secret != "" {
+			message = strings.NewReplacer(secret, "***", url.QueryEscape(secret), "***").Replace(message)
+		}
+	}
+	return serverError{r.URL.Host, response.StatusCode, code, message}
+}
+
+var exceptionCode = regexp.MustCompile(`Code: (\d+)[.,]`)
+
+// A serverError is an unsuccessful response. The code is empty if it is not from ClickHouse.
+type serverError struct {
+	host          string
+	status        int
+	code, message string
+}
+
+func (e serverError) Error() string {
+	return fmt.Sprintf("%s responded with status %d: %.600q", e.host, e.status, e.message)
+}
+
+// temporaryCodes are the error codes of overload and outages.
+var temporaryCodes = []string{
+	"3",   // UNEXPECTED_END_OF_FILE
+	"159", // TIMEOUT_EXCEEDED
+	"202", // TOO_MANY_SIMULTANEOUS_QUERIES
+	"209", // SOCKET_TIMEOUT
+	"210", // NETWORK_ERROR
+	"241", // MEMORY_LIMIT_EXCEEDED
+	"242", // TABLE_IS_READ_ONLY
+	"252", // TOO_MANY_PARTS
+	"285", // TOO_FEW_LIVE_REPLICAS
+	"286", // UNSATISFIED_QUORUM_FOR_PREVIOUS_WRITE
+	"319", // UNKNOWN_STATUS_OF_INSERT
+	"999", // KEEPER_EXCEPTION
+}
+
+func (e serverError) isTemporary() bool {
+	if e.code != "" {
+		return slices.Contains(temporaryCodes, e.code)
+	}
+	return e.status == http.StatusRequestTimeout || e.status == http.StatusTooManyRequests || e.status >= 500
+}
+
+var escaper = strings.NewReplacer(`\`, `\\`, "'", `\'`, "`", "\\`")
+
+func quoteName(name string) string { return "`" + escaper.Replace(name) + "`" }
+func quoteText(text string) string { return "'" + escaper.Replace(text) + "'" }

@@ -1,0 +1,73 @@
+package clickhousetable_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	ch "github.com/millrace/millrace/internal/testutil/clickhousetest"
+	"github.com/millrace/millrace/io/tables/clickhousetable"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/streamsql"
+	"github.com/millrace/millrace/transforms"
+)
+
+type order struct {
+	ID    int
+	Shop  string
+	Price streamsql.Decimal
+	Note  *string
+	At    time.Time
+}
+
+func run(t *testing.T, sql string, opts ...streamsql.TableOption) error {
+	t.Setenv("CLICKHOUSE_PASSWORD", ch.Password)
+	var p model.Pipeline
+	at := time.Date(2024, 1, 2, 3, 4, 5, 0, time.UTC)
+	orders := transforms.Create(&p, order{1, "a", "1.25", nil, at}, order{2, "b", "2.25", new("gift"), at}, order{3, "a", "3.50", nil, at})
+	streamsql.Script(&p, sql, clickhousetable.Connector(), streamsql.From("orders", orders, opts...))
+	return direct.Run(t.Context(), &p)
+}
+
+func with(table string) string {
+	return fmt.Sprintf(` WITH (connector = 'clickhouse', url = '%s', table = '%s', user = 'default', password = env('CLICKHOUSE_PASSWORD'), max_rows = 2);`, ch.URL(), table)
+}
+
+func TestAppend(t *testing.T) {
+	table := ch.Create(t, ch.Appended(t, "id Int64, price Decimal(9, 2), note Nullable(String), at DateTime('UTC'), day Date, large UInt8", "ORDER BY id"))
+	err := run(t, `SET timezone = 'America/New_York';
+		CREATE TABLE copy (id bigint, price numeric(9, 2), note text, at timestamptz, day date, large boolean)`+with(table)+`
+		INSERT INTO copy SELECT id, price, note, at, at::date, price > 2 FROM orders WHERE id < 3`)
+	want := "1\t1.25\t\\N\t2024-01-02 03:04:05\t2024-01-01\t0\n2\t2.25\tgift\t2024-01-02 03:04:05\t2024-01-01\t1"
+	if got := ch.Must(t, "SELECT * FROM "+table+" ORDER BY id"); err != nil || got != want {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestMirror(t *testing.T) {
+	table := ch.Create(t, ch.Mirrored(t, "shop String, n Int64", "ORDER BY shop"))
+	err := run(t, `CREATE TABLE single (shop text PRIMARY KEY, n bigint)`+with(table)+`
+		INSERT INTO single SELECT shop, count(*) FROM orders GROUP BY shop HAVING count(*) = 1`, streamsql.PrimaryKey("id"))
+	if got := ch.Must(t, "SELECT shop, n FROM "+table+" FINAL WHERE is_deleted = 0"); err != nil || got != "b\t1" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestMistakes(t *testing.T) {
+	const local, insert = "url = 'http://localhost:26299'", "INSERT INTO t SELECT id FROM orders"
+	for _, c := range [][4]string{
+		{"", local, insert, "declare its PRIMARY KEY"},
+		{"PRIMARY KEY", local + ", password = 'hunter2'", insert, "is a secret"},
+		{"PRIMARY KEY", "url = 'http://me:hunter2@localhost:26299'", insert, "has credentials"},
+		{"PRIMARY KEY", "url = 'localhost:26299'", insert, "not a valid http"},
+		{"PRIMARY KEY", "user = 'me'", insert, "needs the option url"},
+		{"PRIMARY KEY", local, "INSERT INTO t SELECT id FROM t", "cannot read"},
+	} {
+		err := run(t, fmt.Sprintf("CREATE TABLE t (id bigint %s) WITH (connector = 'clickhouse', %s);\n%s", c[0], c[1], c[2]), streamsql.PrimaryKey("id"))
+		if err == nil || !strings.Contains(err.Error(), c[3]) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: got %v", c[3], err)
+		}
+	}
+}

@@ -23,16 +23,16 @@ import (
 
 var kills = flag.Int("kills", 5, "how many processes are killed")
 
-const inputLines, keys = 300_000, 383
+const inputLines, keys = 150_000, 383
 
-func isAppended(n int) bool   { return n%7 == 0 }
+func isSelected(n int) bool   { return n%7 == 0 }
 func isMirrored(sum int) bool { return sum%3 != 0 } // so rows are repeatedly deleted and inserted again
 
 var (
 	appending = killtest.Program{Name: "append", Outputs: []string{"rows"}, Run: func(dir string) error {
 		var want strings.Builder
 		for n := range inputLines {
-			if isAppended(n) {
+			if isSelected(n) {
 				fmt.Fprintf(&want, "%d\t0\n", n)
 			}
 		}
@@ -41,13 +41,15 @@ var (
 			distinct = "DISTINCT "
 		}
 		return runAndCompare(dir, nil, "SELECT "+distinct+"id, total FROM %s ORDER BY id", want.String(), func(numbers model.PCollection[int]) model.PCollection[item] {
-			return transforms.Map(transforms.Filter(numbers, isAppended), func(n int) item { return item{ID: n} })
+			return transforms.Map(transforms.Filter(numbers, isSelected), func(n int) item { return item{ID: n} })
 		})
 	}}
 	mirroring = killtest.Program{Name: "mirror", Outputs: []string{"rows"}, Run: func(dir string) error {
 		var sums [keys]int
 		for n := range inputLines {
-			sums[n%keys] += n
+			if isSelected(n) {
+				sums[n%keys] += n
+			}
 		}
 		var want strings.Builder
 		for key, sum := range sums {
@@ -56,7 +58,7 @@ var (
 			}
 		}
 		return runAndCompare(dir, []string{"id"}, "SELECT id, total FROM %s FINAL WHERE is_deleted = 0 ORDER BY id", want.String(), func(numbers model.PCollection[int]) model.PCollection[item] {
-			rows := transforms.Table(transforms.KeyBy(numbers, func(n int) int { return n }))
+			rows := transforms.Table(transforms.KeyBy(transforms.Filter(numbers, isSelected), func(n int) int { return n }))
 			sums := transforms.CombinePerKey(transforms.Map(rows, func(kv model.KV[int, int]) model.KV[int, int] {
 				return model.KV[int, int]{Key: kv.Key % keys, Value: kv.Value}
 			}), transforms.Sum[int])

@@ -55,6 +55,8 @@ type tableInfo struct {
 	ViewDatabases          []string `json:"dependencies_database"`
 	Views                  []string `json:"dependencies_table"`
 	Statement              string   `json:"create_table_query"`
+	TargetDatabase         string   `json:"target_database"` // only on recent servers
+	Target                 string   `json:"target_table"`
 	UUID, ServerVersion    string
 }
 
@@ -69,6 +71,9 @@ var viewTarget = regexp.MustCompile(strings.ReplaceAll(`^CREATE MATERIALIZED VIE
 
 // target returns the table that stores the rows of a materialized view.
 func (t *tableInfo) target() (database, name string) {
+	if t.Target != "" {
+		return t.TargetDatabase, t.Target
+	}
 	if m := viewTarget.FindStringSubmatch(t.Statement); m != nil {
 		return strings.Trim(m[3], "`"), strings.Trim(m[4], "`")
 	}

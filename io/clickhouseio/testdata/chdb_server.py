@@ -16,12 +16,12 @@ engine, lock = session.Session(sys.argv[1]), threading.Lock()
 def run(query, settings):
     with lock:
         try:
-            for name, value in settings.items():
-                engine.query("SET %s = '%s'" % (name, value.replace("\\", "\\\\").replace("'", "\\'")))
+            if settings:
+                engine.query("SET " + ", ".join("%s = %r" % setting for setting in settings.items()))
             return engine.query(query, "JSON" if query.endswith("FORMAT JSON") else "TabSeparated").bytes()
         finally:
-            for name in settings:
-                engine.query("SET %s = DEFAULT" % name)
+            if settings:
+                engine.query("SET " + ", ".join(name + " = DEFAULT" for name in settings))
 
 
 class Handler(BaseHTTPRequestHandler):

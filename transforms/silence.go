@@ -28,7 +28,8 @@ type Silence struct {
 // Silence is measured in event time, from a key's first element on. Elements may arrive out of order, because both
 // results wait for the watermark to pass their timestamp, which is Until. To detect that a whole source is silent, give
 // its watermarks FollowClock; see docs/connectors/sources.md. The end of the input does not start a silence, so draining a
-// job raises no alerts.
+// job raises no alerts. If a bounded source holds its watermark until its end, only keys that resume are reported; to
+// report keys that stay silent, give the source an out-of-orderness bound.
 //
 // An element that is late by at most limit still counts. If it ends a silence, the result has the watermark as its
 // timestamp. Other late elements are dropped and counted, or sent to a [model.LateData].

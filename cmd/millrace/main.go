@@ -37,6 +37,7 @@ import (
 
 	"github.com/millrace/millrace/cmd/internal/command"
 	_ "github.com/millrace/millrace/io/kafkaio/awsiam"
+	"github.com/millrace/millrace/io/tables/clickhousetable"
 	"github.com/millrace/millrace/io/tables/dbtable"
 	"github.com/millrace/millrace/io/tables/filetable"
 	"github.com/millrace/millrace/io/tables/httptable"
@@ -50,7 +51,7 @@ import (
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == "sql" { // not in package command, whose tests would link the compiler and every connector
 		os.Exit(sqlcommand.Run(os.Args[2:], os.Stdout, os.Stderr,
-			filetable.Connector(), kafkatable.Connector(), natstable.Connector(), httptable.Connector(), pgtable.Connector(), dbtable.Connector()))
+			filetable.Connector(), kafkatable.Connector(), natstable.Connector(), httptable.Connector(), pgtable.Connector(), dbtable.Connector(), clickhousetable.Connector()))
 	}
 	os.Exit(command.Run(os.Args[1:], os.Stdout, os.Stderr))
 }

@@ -28,6 +28,9 @@ func init() {
 		}},
 	}
 	topics["sql-mirrors"] = []mistake{
+		{"a read of text without columns", func(p *model.Pipeline) {
+			transforms.Read(p, sqlio.TextSource(db, sqlio.ReadOptions{Table: "flights", Key: []string{"id"}}, nil))
+		}},
 		{"a mirror without a key", func(p *model.Pipeline) { sqlio.Mirror(somePairs(p), db, sqlio.MirrorOptions{Table: "sums"}) }},
 		{"a mirror whose key is not a field", func(p *model.Pipeline) {
 			sqlio.Mirror(somePairs(p), db, sqlio.MirrorOptions{Table: "sums", Key: []string{"name"}})

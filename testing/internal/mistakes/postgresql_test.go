@@ -1,6 +1,8 @@
 package mistakes_test
 
 import (
+	"database/sql"
+
 	"github.com/millrace/millrace/io/pgio"
 	"github.com/millrace/millrace/model"
 )
@@ -12,6 +14,9 @@ var priceTable = pgio.Options{URL: "dbname=shop", Table: "prices"}
 var shopSlot = pgio.Options{URL: "dbname=shop", Slot: "shop"}
 
 var postgresql = []mistake{
+	{"pgio text without columns", func(p *model.Pipeline) {
+		pgio.TextUpserts(p, priceTable, pgio.TextColumns{}, func([]sql.NullString) string { return "" })
+	}},
 	{"pgio without a table", func(p *model.Pipeline) {
 		pgio.Changes[priceRow](p, pgio.Options{URL: "dbname=shop"})
 	}},

@@ -250,12 +250,29 @@ func (s tableSink[T]) AppendKey(dst []byte, v *T) []byte {
 
 // CheckElement implements [rejects.Checker].
 func (s tableSink[T]) CheckElement(ctx context.Context, v T) error {
+	_, err := s.encodeForCurrentTable(ctx, &v)
+	return err
+}
+
+// reinspectAfter is the age at which an inspection no longer suffices to reject a row.
+const reinspectAfter = time.Second
+
+// encodeForCurrentTable inspects the table again before it rejects a row, because the table may have been altered to
+// accept the row. A job with dead letters would otherwise reject such rows until it restarts.
+func (s tableSink[T]) encodeForCurrentTable(ctx context.Context, v *T) (record, error) {
+	if t := s.inspected.Load(); t != nil {
+		r, err := s.encode(t, v)
+		if err == nil || time.Since(t.inspectedAt) < reinspectAfter {
+			return r, s.wrap(err)
+		}
+		_ = s.forgetTableAfter(err)
+	}
 	t, err := s.currentTable(ctx)
 	if err != nil {
-		return err
+		return record{}, err
 	}
-	_, err = s.encode(t, &v)
-	return s.wrap(err)
+	r, err := s.encode(t, v)
+	return r, s.wrap(err)
 }
 
 func (s tableSink[T]) encode(t *table, v *T) (r record, err error) {
@@ -284,21 +301,20 @@ func (s tableSink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T
 		return nil, s.forgetTableAfter(err)
 	}
 	records, err := s.outbox.Open(ctx, shard)
-	return rowWriter[T]{records, s, t}, err
+	return rowWriter[T]{records, s}, err
 }
 
 type rowWriter[T any] struct {
 	sink.Writer[record]
-	sink  tableSink[T]
-	table *table
+	sink tableSink[T]
 }
 
 func (w rowWriter[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
-	r, err := w.sink.encode(w.table, v)
+	r, err := w.sink.encodeForCurrentTable(ctx, v)
 	if err != nil {
-		return rejects.WithRemedy(w.sink.forgetTableAfter(err))
+		return rejects.WithRemedy(err)
 	}
-	if w.table.version != "" {
+	if len(w.sink.Key) > 0 {
 		r.Version, r.Deleted = w.sink.nextVersion(uint64(max(0, time.Now().UnixNano()))), m.Pane.Retraction
 	}
 	return w.Writer.Write(ctx, &r, m)

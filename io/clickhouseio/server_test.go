@@ -249,6 +249,42 @@ func TestValues(t *testing.T) {
 		{"LowCardinality(Nullable(String))", nil, `\N`, true},
 		{"Map(String, Int8)", map[string]int{"a": 1}, "{'a':1}", true},
 		{"Tuple(a Int8, b String)", row{"b": "x", "a": 1}, "(1,'x')", true},
+		{"Tuple(user_id UInt8, `a, b` Array(Int8))", row{"UserID": 1, "a, b": nil}, "(1,[])", true},
+		{"Tuple(Int8, Enum8('a b' = 1))", []any{1, "a b"}, "(1,'a b')", true},
+		{"Map(UInt8, Array(Int8))", map[int][]int{7: nil}, "{7:[]}", true},
+		{"Int128", "-170141183460469231731687303715884105728", "-170141183460469231731687303715884105728", true},
+		{"Decimal(38, 10)", "1234567890123456789012345678.0123456789", "1234567890123456789012345678.0123456789", true},
+		{"Decimal(5, 2)", "-999.999", "-999.99", true},
+		{"Decimal(7, 7)", 1e-7, "0.0000001", true},
+		{"DateTime('UTC')", 1700000000, "2023-11-14 22:13:20", false},
+		{"DateTime64(6, 'America/Chicago')", at, "2024-01-01 17:04:05.123456", true},
+		{"DateTime64(3, 'Asia/Tokyo')", "2024-01-02T03:04:05.5", "2024-01-02 03:04:05.500", true},
+		{`Enum8('<\', (' = -1, 'b' = 2)`, "<', (", `<\', (`, true},
+		{"Enum8('a' = 1)", 1, "a", true},
+		{"FixedString(2)", "<>", "<>", false},
+		{"UUID", "550e8400-e29b-41d4-a716-446655440000", "550e8400-e29b-41d4-a716-446655440000", false},
+		{"IPv6", "1.2.3.4", "::ffff:1.2.3.4", true},
+		{"Map(String, UInt8)", row{"a": 300}, "error: in its range", true},
+		{"Map(UInt8, UInt8)", row{"300": 1}, "error: in its range", true},
+		{"Map(String, DateTime)", row{"a": time.Time{}}, "error: the year", true},
+		{"Tuple(a UInt8)", row{"a": 300}, "error: in its range", true},
+		{"Tuple(a UInt8)", row{"a": 1, "A": 2}, "error: two fields", true},
+		{"Tuple(Int8, Int8)", []int{1}, "error: 2 elements", true},
+		{"Int128", "170141183460469231731687303715884105728", "error: in its range", true},
+		{"UInt256", -1, "error: in its range", true},
+		{"Float32", 1e300, "error: in its range", false},
+		{"Decimal(5, 2)", 1000, "error: in its range", false},
+		{"Decimal(22, 1)", 1e21, "error: in its range", false},
+		{"Decimal(5, 2)", "", "error: not a number", false},
+		{"Enum8('a' = 1)", 257, "error: not in the enumeration", false},
+		{"FixedString(2)", "éa", "error: too long", false},
+		{"UUID", "", "error: not a UUID", false},
+		{"IPv4", "::1", "error: not such an address", true},
+		{"DateTime", 1700000000000, "error: ISO 8601", false},
+		{"DateTime64(3)", 1700000000000, "error: ISO 8601", true},
+		{"DateTime64(9)", "2280-01-01T00:00:00Z", "error: the year", true},
+		{"Date", 20240102, "error: ISO 8601", false},
+		{"Date", "2024-02-30", "error: ISO 8601", false},
 		{"UInt8", 300, "error: in its range", false},
 		{"Int32", 1.5, "error: not an integer", false},
 		{"Array(UInt8)", []int{-1}, "error: in its range", false},
@@ -268,6 +304,31 @@ func TestValues(t *testing.T) {
 		write(t, o, row{"TheValue": c.value})
 		wantRows(t, "SELECT * FROM "+o.Table, c.want+"\t7")
 	}
+}
+
+func TestKeysAreNotTruncated(t *testing.T) {
+	o := options(ch.Create(t, ch.Mirrored(t, "at DateTime, price Decimal(9, 2)", "ORDER BY (at, price)")), "at", "price")
+	at := time.Unix(1700000000, 0)
+	for _, r := range []row{{"at": at.Add(time.Millisecond), "price": 1}, {"at": at, "price": 1.001}} {
+		_, err := prepare(t, o, r)
+		wantError(t, err, "would truncate the key")
+	}
+	write(t, o, row{"at": at, "price": 1.01}, row{"at": at, "price": 1.02})
+	wantRows(t, "SELECT count() FROM "+o.Table+" FINAL", "2")
+}
+
+func TestARunningWriterUsesTheAlteredTable(t *testing.T) {
+	o := options(ch.Create(t, ch.Appended(t, "id Int8, kind Enum8('a' = 1)", "ORDER BY id")))
+	w, err := clickhouseio.Sink[row](o).Open(t.Context(), sink.Shard{Of: 1})
+	must(t, err)
+	r := row{"id": 1, "kind": "b"}
+	wantError(t, w.Write(t.Context(), &r, &model.Meta{}), "not in the enumeration")
+	ch.Must(t, "ALTER TABLE "+o.Table+" MODIFY COLUMN kind Enum8('a' = 1, 'b' = 2)")
+	time.Sleep(time.Second) // the sink inspects the table at most once a second
+	must(t, w.Write(t.Context(), &r, &model.Meta{}))
+	data, err := w.Prepare(t.Context())
+	must(t, errors.Join(err, commit(t, o, []sink.Committable{{Data: data}})))
+	wantRows(t, "SELECT * FROM "+o.Table, "1\tb")
 }
 
 func TestInvalidRowsGoToDeadLetters(t *testing.T) {

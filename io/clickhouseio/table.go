@@ -11,13 +11,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // A table is the result of inspecting a ClickHouse table. It is immutable.
 type table struct {
-	quotedName string
-	// columns has the columns that a row may set, by name and by folded name.
-	columns map[string]*column
+	quotedName  string
+	inspectedAt time.Time
+	// columns has the columns that a row may set.
+	columns columnsByName
 	// version and deleted name the columns that the sink sets in a mirrored table.
 	version, deleted string
 	// settings has the settings of each insert, and hasTokens reports that the server accepts deduplication tokens.
@@ -40,7 +42,7 @@ var insertSettings = map[string]string{
 	// Invalid data must not be skipped or replaced.
 	"input_format_skip_unknown_fields": "0", "input_format_json_ignore_unknown_keys_in_named_tuple": "0", "input_format_null_as_default": "0",
 	"input_format_allow_errors_num": "0", "input_format_allow_errors_ratio": "0", "input_format_defaults_for_omitted_fields": "1",
-	"date_time_input_format": "best_effort",
+	"date_time_input_format": "best_effort", "precise_float_parsing": "1",
 }
 
 // minWindow is the smallest deduplication window that counts as sufficient. A restart repeats all inserts of a
@@ -151,7 +153,9 @@ func inspect(ctx context.Context, c *client, name string, key []string) (*table,
 	default:
 		t.weakness, err = findWeakness(ctx, c, info, 0)
 	}
-	t.indexColumns(columns)
+	columns = slices.DeleteFunc(columns, func(c columnInfo) bool { return !c.isWritable() || c.Name == t.version || c.Name == t.deleted })
+	t.columns = indexColumns(columns, func(name string) bool { return containsFolded(key, name) })
+	t.inspectedAt = time.Now()
 	return t, err
 }
 
@@ -220,7 +224,10 @@ func (t *table) checkMirror(info *tableInfo, columns []columnInfo, key []string)
 			return fmt.Errorf("a mirrored table needs the column %s %s%s", want[0], want[1], remedy)
 		}
 	}
-	sorted := strings.Split(strings.ReplaceAll(info.SortingKey, "`", ""), ", ")
+	sorted := splitList(info.SortingKey)
+	for i := range sorted {
+		sorted[i] = unquoteSQL(sorted[i])
+	}
 	for _, name := range key {
 		if !containsFolded(sorted, name) {
 			return fmt.Errorf("ORDER BY (%s) lacks the key column %s, so different rows would replace each other%s", info.SortingKey, name, remedy)
@@ -241,15 +248,4 @@ func (t *table) checkMirror(info *tableInfo, columns []columnInfo, key []string)
 
 func (c columnInfo) isWritable() bool {
 	return c.DefaultKind != "MATERIALIZED" && c.DefaultKind != "ALIAS"
-}
-
-func (t *table) indexColumns(list []columnInfo) {
-	list = slices.DeleteFunc(list, func(c columnInfo) bool { return !c.isWritable() || c.Name == t.version || c.Name == t.deleted })
-	t.columns = map[string]*column{}
-	for _, c := range list {
-		t.columns[fold(c.Name)] = newColumn(c)
-	}
-	for _, c := range list { // an exact name takes precedence
-		t.columns[c.Name] = newColumn(c)
-	}
 }

@@ -50,7 +50,7 @@ func TestAWindowEmitsOnceWhenTheWatermarkClosesIt(t *testing.T) {
 	add(orders, Order{1, "a", 10, at(50)}, Order{2, "a", 1, at(70)}, Order{3, "a", 20, at(5)})
 	add(orders.Watermark(at(60)), Order{4, "a", 400, at(30)})
 	totals := streamsql.Query[Line](&p, "totals", perMinute+" EMIT ON WINDOW CLOSE", stream("orders", orders.End()))
-	streamtest.WantPanes(t, totals, streamtest.OnTime(firstMinute, "a 30"), streamtest.OnTime(secondMinute, "a 1"))
+	streamtest.Collect(t, totals).WantPanes(t, streamtest.OnTime(firstMinute, "a 30"), streamtest.OnTime(secondMinute, "a 1"))
 	streamtest.Run(t, &p)
 }
 
@@ -63,7 +63,7 @@ func TestEarlyAndLateResultsRetractEarlierOnes(t *testing.T) {
 	add(orders.Watermark(at(130)), Order{4, "a", 5000, at(4)})
 	totals := streamsql.Query[Line](&p, "totals", perMinute+" EMIT AFTER DELAY INTERVAL '5' SECOND ALLOW LATENESS INTERVAL '1' MINUTE", stream("orders", orders.End()))
 	type change = transforms.Change[Line]
-	streamtest.Want(t, transforms.Changes(totals), change{Kind: transforms.Insert, New: "a 10"},
+	streamtest.Collect(t, transforms.Changes(totals)).Want(t, change{Kind: transforms.Insert, New: "a 10"},
 		change{Kind: transforms.Update, Old: "a 10", New: "a 30"}, change{Kind: transforms.Update, Old: "a 30", New: "a 430"})
 	streamtest.Run(t, &p)
 }
@@ -75,7 +75,7 @@ func TestADelayLimitsTheUpdatesOfATable(t *testing.T) {
 	add(orders.Elapse(6*time.Second), Order{3, "a", 4, at(3)})
 	total := streamsql.Query[Line](&p, "total", "SELECT sum(cents) FROM orders GROUP BY shop EMIT AFTER DELAY INTERVAL '5' SECOND", stream("orders", orders.End()))
 	type change = transforms.Change[Line]
-	streamtest.Want(t, transforms.Changes(total), change{Kind: transforms.Insert, New: "3"}, change{Kind: transforms.Update, Old: "3", New: "7"})
+	streamtest.Collect(t, transforms.Changes(total)).Want(t, change{Kind: transforms.Insert, New: "3"}, change{Kind: transforms.Update, Old: "3", New: "7"})
 	streamtest.Run(t, &p)
 }
 
@@ -86,7 +86,7 @@ func TestWindowsOfWindowsAreFinal(t *testing.T) {
 	peak := streamsql.Query[Line](&p, "peak", `
 		WITH tens AS (SELECT window_start AS ten, sum(cents) AS cents FROM TUMBLE(orders, at, INTERVAL '10' SECOND) GROUP BY 1)
 		SELECT max(cents) FROM TUMBLE(tens, ten, INTERVAL '1' MINUTE) GROUP BY window_start EMIT ON WINDOW CLOSE`, stream("orders", orders.End()))
-	streamtest.WantPanes(t, peak, streamtest.OnTime(firstMinute, "3"), streamtest.OnTime(secondMinute, "9"))
+	streamtest.Collect(t, peak).WantPanes(t, streamtest.OnTime(firstMinute, "3"), streamtest.OnTime(secondMinute, "9"))
 	streamtest.Run(t, &p)
 }
 
@@ -97,7 +97,7 @@ func TestSessionsWithTheSameStartAreOneGroup(t *testing.T) {
 	} {
 		var p model.Pipeline
 		orders := transforms.Create(&p, Order{1, "a", 0, at(0)}, Order{2, "b", 0, at(0)}, Order{3, "b", 0, at(5)})
-		streamtest.Want(t, streamsql.Query[Line](&p, "starts", "SELECT count(*) FROM ("+sessions+") GROUP BY window_start", stream("orders", orders)), "2")
+		streamtest.Collect(t, streamsql.Query[Line](&p, "starts", "SELECT count(*) FROM ("+sessions+") GROUP BY window_start", stream("orders", orders))).Want(t, "2")
 		streamtest.Run(t, &p)
 	}
 }
@@ -110,7 +110,7 @@ func TestLatenessAppliesOnlyToItsOwnUseOfAView(t *testing.T) {
 		add(orders, Order{1, "a", 10, at(1)})
 		add(orders.Watermark(at(60)), Order{2, "a", 400, at(2)})
 		totals := streamsql.Query[Line](&p, "totals", "WITH w(total) AS ("+perMinute+") "+union, stream("orders", orders.End()))
-		streamtest.WantFinal(t, totals, model.GlobalWindow, "on time a 10", "late a 410")
+		streamtest.Collect(t, totals).WantFinal(t, model.GlobalWindow, "on time a 10", "late a 410")
 		streamtest.Run(t, &p)
 	}
 }
@@ -134,8 +134,8 @@ func TestATemporalJoinUsesTheVersionAtTheEventTime(t *testing.T) {
 			if isTable {
 				versions = transforms.Values(transforms.Table(transforms.KeyBy(versions, func(o Order) string { return o.Shop })))
 			}
-			streamtest.Want(t, streamsql.Query[Line](&p, "priced", "SELECT concat(o.id, ' ', p.cents) FROM orders o "+tt.join+" prices FOR SYSTEM_TIME AS OF o.at p ON p.shop = o.shop AND p.cents <> 200",
-				stream("orders", orders.Collection()), stream("prices", versions, streamsql.PrimaryKey("shop"))), tt.want...)
+			streamtest.Collect(t, streamsql.Query[Line](&p, "priced", "SELECT concat(o.id, ' ', p.cents) FROM orders o "+tt.join+" prices FOR SYSTEM_TIME AS OF o.at p ON p.shop = o.shop AND p.cents <> 200",
+				stream("orders", orders.Collection()), stream("prices", versions, streamsql.PrimaryKey("shop")))).Want(t, tt.want...)
 			streamtest.Run(t, &p)
 		}
 	}
@@ -146,8 +146,8 @@ func TestDeduplicationByEventTimeIsAppendOnly(t *testing.T) {
 	orders := streamtest.NewStream[Order](&p)
 	add(orders, Order{1, "second", 0, at(9)}, Order{1, "first", 0, at(3)}, Order{2, "only", 0, at(4)})
 	add(orders.Watermark(at(10)), Order{1, "third", 0, at(11)})
-	streamtest.Want(t, streamsql.Query[Line](&p, "first", `SELECT shop FROM (SELECT *, row_number() OVER (PARTITION BY id ORDER BY at) AS n FROM orders) WHERE n = 1
-		EMIT ON WINDOW CLOSE`, stream("orders", orders.End())), "first", "only")
+	streamtest.Collect(t, streamsql.Query[Line](&p, "first", `SELECT shop FROM (SELECT *, row_number() OVER (PARTITION BY id ORDER BY at) AS n FROM orders) WHERE n = 1
+		EMIT ON WINDOW CLOSE`, stream("orders", orders.End()))).Want(t, "first", "only")
 	streamtest.Run(t, &p)
 }
 
@@ -179,9 +179,9 @@ func TestGoTypesPassThroughAQuery(t *testing.T) {
 	row := Everything{Device{"ios", []int{1}}, true, -3, 1 << 63, 0.1, "1.50", time.UnixMicro(1).UTC(), time.Second, netip.MustParseAddr("::1"), nil,
 		sql.NullInt64{Int64: 0, Valid: true}, &Device{"a\"", []int{2, 3}}, json.RawMessage(`{"a": [1]}`), map[string]int{"x": 1}, nil}
 	rows := streamsql.From("t", transforms.Create(&p, row))
-	streamtest.Want(t, streamsql.Query[Everything](&p, "same", "SELECT DISTINCT * FROM t", rows), row)
-	streamtest.Want(t, streamsql.Query[Line](&p, "parts", `SELECT concat_ws(' ', os, large + 1, price * 2, placed_at + took, address, missing IS NULL,
-		(device).os, device.widths[2], raw -> 'a' ->> 0, labels ->> 'x') FROM t`, rows), `ios 9223372036854775809 3.00 1970-01-01 00:00:01.000001+00 ::1 t a" 3 1 1`)
+	streamtest.Collect(t, streamsql.Query[Everything](&p, "same", "SELECT DISTINCT * FROM t", rows)).Want(t, row)
+	streamtest.Collect(t, streamsql.Query[Line](&p, "parts", `SELECT concat_ws(' ', os, large + 1, price * 2, placed_at + took, address, missing IS NULL,
+		(device).os, device.widths[2], raw -> 'a' ->> 0, labels ->> 'x') FROM t`, rows)).Want(t, `ios 9223372036854775809 3.00 1970-01-01 00:00:01.000001+00 ::1 t a" 3 1 1`)
 	streamtest.Run(t, &p)
 }
 
@@ -189,28 +189,28 @@ func TestKeyedCollectionsHaveTheColumnsOfKeyAndValue(t *testing.T) {
 	var p model.Pipeline
 	prices := transforms.Table(transforms.Create(&p, model.KVOf("tea", 3), model.KVOf("tea", 4), model.KVOf("milk", 1)))
 	doubled := streamsql.Query[model.KV[string, int]](&p, "doubled", "SELECT key, 2 * value AS value FROM prices", streamsql.From("prices", prices))
-	streamtest.WantFinal(t, doubled, model.GlobalWindow, model.KVOf("tea", 8), model.KVOf("milk", 2))
+	streamtest.Collect(t, doubled).WantFinal(t, model.GlobalWindow, model.KVOf("tea", 8), model.KVOf("milk", 2))
 	streamtest.Run(t, &p)
 }
 
 func TestGoFunctionsAndCombiners(t *testing.T) {
 	var p model.Pipeline
 	orders := transforms.Create(&p, Order{1, "a", 10, 0}, Order{2, "a", 30, 0}, Order{3, "a", 20, 0})
-	streamtest.Want(t, streamsql.Query[Line](&p, "calls", "SELECT concat_ws(' ', top2(net(cents)), net(NULL) IS NULL, describe(NULL), clamp(7, 1, 5), shout(shop, 2)) FROM orders GROUP BY shop",
+	streamtest.Collect(t, streamsql.Query[Line](&p, "calls", "SELECT concat_ws(' ', top2(net(cents)), net(NULL) IS NULL, describe(NULL), clamp(7, 1, 5), shout(shop, 2)) FROM orders GROUP BY shop",
 		streamsql.From("orders", orders),
 		streamsql.Func("net", func(cents int) int { return cents * 9 / 10 }),
 		streamsql.Func("describe", func(s *string) string { return "missing" }),
 		streamsql.Func2("shout", strings.Repeat),
 		streamsql.Func3("Clamp", func(x, low, high float64) float64 { return max(low, min(x, high)) }),
 		streamsql.Aggregate("top2", transforms.Top(2, cmp.Compare[int])),
-	), "{27,18} t missing 5 aa")
+	)).Want(t, "{27,18} t missing 5 aa")
 	streamtest.Run(t, &p)
 }
 
 func TestApproximateAggregates(t *testing.T) {
 	var p model.Pipeline
-	streamtest.Want(t, streamsql.Query[Line](&p, "estimates", `SELECT abs(approx_count_distinct(n % 5000) - 5000) < 150 AND
-		abs(approx_percentile(0.9) WITHIN GROUP (ORDER BY n) - 18000) <= 180 AND approx_count_distinct(n) FILTER (WHERE n < 0) = 0 FROM generate_series(1, 20000) n`), "true")
+	streamtest.Collect(t, streamsql.Query[Line](&p, "estimates", `SELECT abs(approx_count_distinct(n % 5000) - 5000) < 150 AND
+		abs(approx_percentile(0.9) WITHIN GROUP (ORDER BY n) - 18000) <= 180 AND approx_count_distinct(n) FILTER (WHERE n < 0) = 0 FROM generate_series(1, 20000) n`)).Want(t, "true")
 	streamtest.Run(t, &p)
 }
 
@@ -233,7 +233,7 @@ func TestRunTimeErrorsAndTheirRemedies(t *testing.T) {
 			t.Errorf("the error has a stack trace: %v", err)
 		}
 		p, result = build(tt.remedy)
-		streamtest.Want(t, result, 0)
+		streamtest.Collect(t, result).Want(t, 0)
 		streamtest.Run(t, p)
 	}
 }

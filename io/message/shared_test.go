@@ -19,7 +19,7 @@ func TestSourcesShareDeadLetters(t *testing.T) {
 	var bad transforms.DeadLetters[message.Message]
 	orders := streamtest.Capture(message.Read(&p, topic{`{"At":1}`, "x"}, message.Options[order]{}, bad.To()))
 	numbers := streamtest.Capture(message.Read(&p, topic{"y", "2"}, message.Options[int]{}, bad.To()))
-	if bad.Collection() != bad.Collection() {
+	if first := bad.Collection(); bad.Collection() != first {
 		t.Error("each call of Collection adds a transform")
 	}
 	streamtest.Collect(t, transforms.Map(bad.Collection(), func(l transforms.DeadLetter[message.Message]) string {

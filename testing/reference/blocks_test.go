@@ -48,7 +48,7 @@ func (c testCase) checkByBlocks(ctx context.Context) error {
 func countsOf(r runners.Report, name string) (c engine.Counts) {
 	for _, g := range r.Groupings {
 		if g.Name == name {
-			c = engine.Counts{OnTime: g.OnTime, Late: g.Late, Dropped: g.Dropped, Panes: g.Panes, Waiting: g.Waiting}
+			c = engine.Counts{OnTime: g.OnTime, Late: g.Late, Dropped: g.Dropped, DroppedRetractions: g.DroppedRetractions, Panes: g.Panes, Waiting: g.Waiting}
 		}
 	}
 	for _, w := range r.Windowless {

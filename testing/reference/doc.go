@@ -100,6 +100,8 @@ type Result struct {
 	// OnTime counts the elements that arrived before the watermark reached the window's end, Late counts those accepted
 	// afterward, and Dropped counts those dropped. An element is counted once for each of its windows.
 	OnTime, Late, Dropped int64
+	// DroppedRetractions counts the retractions among Dropped.
+	DroppedRetractions int64
 	// Windowless counts elements without a window.
 	Windowless int64
 }

@@ -181,6 +181,9 @@ func (k *keyState) addElementToWindow(e Element, w model.Window) {
 		return
 	}
 	k.out.Dropped++
+	if e.Retraction {
+		k.out.DroppedRetractions++
+	}
 	k.out.Drops = append(k.out.Drops, drop)
 }
 

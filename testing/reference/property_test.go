@@ -208,7 +208,7 @@ func (d drop) String() string {
 
 // sameCounts compares the counters of an aggregation with the reference.
 func (c testCase) sameCounts(want reference.Result, got engine.Counts) error {
-	counts := engine.Counts{OnTime: want.OnTime, Late: want.Late, Dropped: want.Dropped, Windowless: want.Windowless}
+	counts := engine.Counts{OnTime: want.OnTime, Late: want.Late, Dropped: want.Dropped, DroppedRetractions: want.DroppedRetractions, Windowless: want.Windowless}
 	for _, p := range want.Panes {
 		if !p.Retraction {
 			counts.Panes++

@@ -66,6 +66,8 @@ func Writes(statement syntax.Statement) bool {
 
 // Run executes a script, and adds its queries to p.
 func (c *Console) Run(s *script.Session, p *model.Pipeline, statements []syntax.Statement) {
+	c.mu.Lock() // Follow is already running
+	defer c.mu.Unlock()
 	queries := 0
 	for _, st := range statements {
 		if _, ok := st.(*syntax.Query); ok {

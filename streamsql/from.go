@@ -92,6 +92,7 @@ func tableOf(name string, t reflect.Type, c model.Input, opts []TableOption, ope
 		}
 		table.EventTime = names[at]
 	}
+	var timed *plan.Input // assigns the timestamps once for all uses
 	table.Open = func(p *model.Pipeline, use plan.Use) (plan.Input, error) {
 		switch collection := c.Collection(); {
 		case collection == nil:
@@ -101,7 +102,10 @@ func tableOf(name string, t reflect.Type, c model.Input, opts []TableOption, ope
 		case p != c.Pipeline():
 			return standIn(p, collection, columns), nil
 		case at >= 0 && use.Needed[at] && collection.Windowing.TakenBack == nil:
-			return open(use.Name, columns, &fields[at]), nil
+			if timed == nil {
+				timed = new(open(use.Name, columns, &fields[at]))
+			}
+			return *timed, nil
 		}
 		return open(use.Name, columns, nil), nil
 	}

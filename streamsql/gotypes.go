@@ -48,9 +48,13 @@ func (f field) eval() expr.Eval {
 		if f.typ.Kind == value.Text && !hasTextMethods(f.goType) {
 			return func(p unsafe.Pointer) value.Value { return value.Value{S: *(*string)(unsafe.Add(p, offset))} }
 		}
-	case reflect.Int64:
-		if f.typ.Kind == value.BigInt {
+	case reflect.Int64, reflect.Int:
+		if f.typ.Kind == value.BigInt && f.goType.Size() == 8 {
 			return func(p unsafe.Pointer) value.Value { return value.Value{N: *(*int64)(unsafe.Add(p, offset))} }
+		}
+	case reflect.Uint8:
+		if f.typ.Kind == value.SmallInt {
+			return func(p unsafe.Pointer) value.Value { return value.Value{N: int64(*(*uint8)(unsafe.Add(p, offset)))} }
 		}
 	}
 	return func(p unsafe.Pointer) value.Value { return read(unsafe.Add(p, offset)) }
@@ -127,12 +131,11 @@ func codecFor[T any](k value.Kind, read func(T) value.Value, write func(value.Va
 }
 
 func integerCodec[T int | int8 | int16 | int32 | int64 | uint8 | uint16 | uint32](k value.Kind, path string) *codec {
-	return codecFor(k, func(n T) value.Value { return value.Value{N: int64(n)} }, func(v value.Value) T {
-		if int64(T(v.N)) != v.N {
+	return &codec{typ: k.Type(), read: func(p unsafe.Pointer) value.Value { return value.Value{N: int64(*(*T)(p))} }, write: func(p unsafe.Pointer, v value.Value) {
+		if *(*T)(p) = T(v.N); int64(T(v.N)) != v.N {
 			value.Fail("%d does not fit in %s; use a wider type", v.N, path)
 		}
-		return T(v.N)
-	})
+	}}
 }
 
 func unsignedCodec[T uint | uint64](path string) *codec {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -204,6 +205,29 @@ func TestGoFunctionsAndCombiners(t *testing.T) {
 		streamsql.Func3("Clamp", func(x, low, high float64) float64 { return max(low, min(x, high)) }),
 		streamsql.Aggregate("top2", transforms.Top(2, cmp.Compare[int])),
 	)).Want(t, "{27,18} t missing 5 aa")
+	streamtest.Run(t, &p)
+}
+
+func TestARepeatedCallIsComputedOnceAndOnlyIfNeeded(t *testing.T) {
+	var p model.Pipeline
+	var calls atomic.Int64
+	orders := transforms.Create(&p, Order{ID: 1, Shop: "a", Cents: 0}, Order{ID: 2, Shop: "b", Cents: 4}, Order{ID: 3, Shop: "c", Cents: 5})
+	lines := streamsql.Query[Line](&p, "lines", `
+		SELECT CASE label WHEN 'A' THEN 'free' WHEN 'B' THEN label || share ELSE share END
+		FROM (SELECT counted(shop) AS label, (100 / cents)::text AS share FROM orders) WHERE label <> 'C'`,
+		streamsql.From("orders", orders), streamsql.Func("counted", func(s string) string { calls.Add(1); return strings.ToUpper(s) }))
+	got := streamtest.Collect(t, lines)
+	got.Want(t, "free", "B25")
+	if _, err := (direct.Runner{}).Run(t.Context(), &p); err != nil || calls.Load() != 3 {
+		t.Errorf("got %v and %d calls, want one for each row", err, calls.Load())
+	}
+}
+
+func TestSimilarCollectionsKeepTheirOwnRules(t *testing.T) {
+	var p model.Pipeline
+	streamtest.Collect(t, streamsql.Query[Line](&p, "collections", `
+		SELECT concat_ws(' ', array_agg(n), array_agg(DISTINCT n), string_agg(a, b), array_agg(a ORDER BY b))
+		FROM (VALUES (1.0, 'x', ','), (1.00, NULL, ';')) v(n, a, b)`)).Want(t, "{1.0,1.00} {1} x {x,NULL}")
 	streamtest.Run(t, &p)
 }
 

@@ -412,6 +412,9 @@ func (c *Call) defineCollection(ch *expr.Checker, r Request) {
 			return value.Value{S: string(b)}
 		}
 	})
+	if !c.arg.IsConst() { // these variants must not share an argument, and the operation's name is a stored format
+		c.arg.Value.N = value.OfBool(joins).N + 2*value.OfBool(r.Distinct).N
+	}
 	c.ofSorted = func(values []occurrence) value.Value {
 		var elements []value.Value
 		var joined strings.Builder

@@ -197,6 +197,8 @@ func (c *Checker) converter(from, to value.Type) (convert conversion, ok bool) {
 		return nil, true
 	case f.IsInteger() && t == value.Bool:
 		return func(v value.Value) value.Value { return value.OfBool(v.N != 0) }, true
+	case f.IsTime() && t.IsTime() && t != value.Date && zone == time.UTC:
+		return nil, true
 	case f.IsTime() && t == value.TimestampTZ:
 		return func(v value.Value) value.Value { return value.Value{N: value.FromLocal(v.N, zone)} }, true
 	case f.IsTime() && t.IsTime():

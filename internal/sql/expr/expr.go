@@ -34,7 +34,7 @@ type Expr struct {
 	Type   value.Type
 	Column *Column
 	Value  value.Value
-	// Op identifies the operation. Equal operations on equal Args give equal results.
+	// Op identifies the operation. Equal operations with an equal Value on equal Args give equal results.
 	Op   string
 	Args []*Expr
 
@@ -119,7 +119,11 @@ func (e *Expr) Replace(replacement func(*Expr) *Expr) *Expr {
 	if slices.Equal(args, e.Args) {
 		return e
 	}
-	return New(e.Pos, e.Op, e.Type, args, e.compile)
+	r := New(e.Pos, e.Op, e.Type, args, e.compile)
+	if !r.IsConst() {
+		r.Value = e.Value
+	}
+	return r
 }
 
 // Uses reports whether e refers to a column that satisfies the predicate.

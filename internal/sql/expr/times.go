@@ -40,6 +40,12 @@ func (l library) addTimes() {
 		}))
 		add("date_trunc(text T) T", func(zone *time.Location, e *Expr) compiler {
 			unit := prepared(e, 0, 2, func(name, _ value.Value) timeUnit { return lookUp("unit", timeUnits, name.S) })
+			if name := e.Args[0]; name.IsConst() && !name.Value.Null {
+				u := unit(name.Value, value.Null)
+				return func(e *Expr, args []Eval) Eval {
+					return unary(func(t value.Value) value.Value { return u.truncate(t.N, zone) })(e, args[1:])
+				}
+			}
 			return binary(func(name, t value.Value) value.Value { return unit(name, value.Null).truncate(t.N, zone) })
 		})
 		add("extract(text T) numeric", func(zone *time.Location, e *Expr) compiler { return binary(extractor(e, zone)) })

@@ -373,7 +373,7 @@ func (s *joining) temporal() *relation {
 	r := s.result(pairs, p, "temporal "+string(s.kind), "one entry per key, and rows "+closedBy(s.left.relation, s.right.relation))
 	if s.kind == innerJoin { // a primary key is never NULL
 		key := r.columns[s.right.node.defines[table.table.Key[0]]].eval
-		r.where = append(r.where, func(p unsafe.Pointer) value.Value { return value.OfBool(!key(p).Null) })
+		r.require(func(p unsafe.Pointer) value.Value { return value.OfBool(!key(p).Null) })
 	}
 	return r
 }

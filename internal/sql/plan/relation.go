@@ -24,7 +24,7 @@ import (
 type relation struct {
 	input   Input
 	columns map[*expr.Column]compiledColumn
-	where   []expr.Eval
+	where   []*expr.Expr
 	properties
 	plan []string // the lines of EXPLAIN
 }
@@ -32,6 +32,8 @@ type relation struct {
 type compiledColumn struct {
 	eval expr.Eval
 	cost int // the operations of one evaluation
+	// pending is the expression that eval computes, or nil if the column is read from the element.
+	pending *expr.Expr
 }
 
 // properties are what the planner knows about the rows of a relation.
@@ -183,79 +185,6 @@ func signatureOf(exprs ...[]*expr.Expr) []string {
 
 func listOf[T fmt.Stringer](items []T) string {
 	return strings.Join(mapped(items, T.String), ", ")
-}
-
-// A layout describes the columns of a row that is built from a relation.
-type layout struct {
-	exprs []*expr.Expr
-	isKey bool // equal values must have equal bytes
-	// The key of a join has strict columns, in which NULL matches nothing. Such a row is dropped, unless unmatched is set.
-	// That suffix then keeps its key different from all keys of the other side.
-	strict    []bool
-	unmatched string
-}
-
-type columnWriter struct {
-	eval              expr.Eval
-	typ               value.Type
-	normalize, strict bool
-}
-
-func (r *relation) writers(l layout) []columnWriter {
-	writers := make([]columnWriter, len(l.exprs))
-	for i, e := range l.exprs {
-		writers[i] = columnWriter{r.eval(e), e.Type, l.isKey && !e.Type.Kind.IsNormal(), l.strict != nil && l.strict[i]}
-	}
-	return writers
-}
-
-// appendRow appends a row to b, and reports whether a strict column is NULL.
-func appendRow(b []byte, writers []columnWriter, p unsafe.Pointer) (_ []byte, hasNull bool) {
-	start := len(b)
-	b = value.StartRow(b, len(writers))
-	for i := range writers {
-		w := &writers[i]
-		v := w.eval(p)
-		if v.Null {
-			hasNull = hasNull || w.strict
-			continue
-		} else if w.normalize {
-			v = value.Normalize(w.typ, v)
-		}
-		b = value.Set(b, start, i, w.typ.Kind, v)
-	}
-	return b, hasNull
-}
-
-// rows applies the pending filters and projections of r, and returns pairs with the given layouts. A pair takes one
-// allocation.
-func (b *builder) rows(r *relation, key, row layout) model.PCollection[Pair] {
-	where, keyWriters, rowWriters := r.where, r.writers(key), r.writers(row)
-	return checked(r.input.filterMap(func(p unsafe.Pointer, out *Pair) bool {
-		for _, condition := range where {
-			if !condition(p).IsTrue() {
-				return false
-			}
-		}
-		var scratch [256]byte
-		buf, hasNull := appendRow(scratch[:0], keyWriters, p)
-		if hasNull && key.unmatched == "" {
-			return false
-		} else if hasNull {
-			buf = append(buf, key.unmatched...)
-		}
-		n := len(buf)
-		buf, _ = appendRow(buf, rowWriters, p)
-		both := value.Row(buf)
-		out.Key, out.Value = both[:n], both[n:]
-		return true
-	}, b.named("select"), showing(key.exprs, row.exprs)))
-}
-
-// showing names the columns of a transform's output, for traces and inspection.
-func showing(key, row []*expr.Expr) model.Option {
-	label := func(e *expr.Expr) string { return value.Label(expr.Shorten(e.String()), e.Type) }
-	return func(d *model.Definition) { d.KeyColumns, d.ValueColumns = mapped(key, label), mapped(row, label) }
 }
 
 // checked returns c, or stops building if its transform has a construction error.

@@ -95,7 +95,7 @@ func (s *scan) keyedRows(b *builder, n *node, r *relation) model.PCollection[Pai
 	key := references(r.key)
 	for _, c := range r.key {
 		column := r.columns[c]
-		r.where = append(r.where, func(p unsafe.Pointer) value.Value {
+		r.require(func(p unsafe.Pointer) value.Value {
 			if column.eval(p).Null {
 				value.Fail("column %s of the primary key of %s is NULL; correct the row, or remove the primary key", c.Name, s.table.Name)
 			}
@@ -173,7 +173,10 @@ func (r *relation) filter(conditions []*expr.Expr) *relation {
 	if len(conditions) == 0 {
 		return r
 	}
-	r.where = append(slices.Clip(r.where), mapped(conditions, r.eval)...)
+	for _, c := range conditions {
+		r.eval(c) // reports mistakes
+	}
+	r.where = append(slices.Clip(r.where), conditions...)
 	return r.explain("filter "+strings.Join(mapped(conditions, (*expr.Expr).String), " and "), r)
 }
 
@@ -200,7 +203,7 @@ func (p *project) build(b *builder, n *node, needed columnSet) *relation {
 	}
 	for i, c := range n.defines {
 		if e := p.exprs[i]; needed[c] {
-			r.columns[c] = compiledColumn{r.eval(e), r.cost(e)}
+			r.columns[c] = compiledColumn{r.eval(e), r.cost(e), e}
 			r.alias(c, e.Column)
 		}
 	}

@@ -108,11 +108,11 @@ func (w *window) addColumns(b *builder, n *node, r *relation, needed columnSet) 
 	}
 	start, end, follows, time := n.defines[0], n.defines[1], w.follows(r), r.eval(w.time)
 	if w.size == w.slide {
-		r.columns[start] = compiledColumn{func(p unsafe.Pointer) value.Value {
+		r.columns[start] = compiledColumn{eval: func(p unsafe.Pointer) value.Value {
 			t := time(p)
 			t.N = w.lastStart(t.N)
 			return t
-		}, r.cost(w.time)}
+		}, cost: r.cost(w.time)}
 		if follows {
 			r.bounds[start], r.bounds[end] = windowBound{w.windowSpec, false}, windowBound{w.windowSpec, true}
 		}
@@ -133,11 +133,11 @@ func (w *window) addColumns(b *builder, n *node, r *relation, needed columnSet) 
 		r = relationOf(rows, columnsOf(stored), n.defines[:1], p).explain(fmt.Sprintf("repeat in %v", w.windowFn()), input)
 	}
 	first := r.columns[start]
-	r.columns[end] = compiledColumn{func(p unsafe.Pointer) value.Value {
+	r.columns[end] = compiledColumn{eval: func(p unsafe.Pointer) value.Value {
 		t := first.eval(p)
 		t.N += w.size
 		return t
-	}, first.cost}
+	}, cost: first.cost}
 	return r
 }
 

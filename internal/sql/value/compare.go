@@ -96,7 +96,18 @@ func RowComparer(order []Order) func(a, b Row) int {
 	}
 	return func(a, b Row) int {
 		for i := range order {
-			if c := compare[i](a.Get(order[i].Column), b.Get(order[i].Column)); c != 0 {
+			o := &order[i]
+			if k := o.Type.Kind; k.IsWord() && !k.IsFloat() {
+				if x, y := a.Word(o.Column), b.Word(o.Column); !x.Null && !y.Null {
+					if x.N == y.N {
+						continue
+					} else if x.N < y.N != o.Desc {
+						return -1
+					}
+					return 1
+				}
+			}
+			if c := compare[i](a.Get(o.Column), b.Get(o.Column)); c != 0 {
 				return c
 			}
 		}

@@ -103,6 +103,13 @@ func Set(b []byte, start, i int, k Kind, v Value) []byte {
 	return b
 }
 
+// SetWord is [Set] for a value that is not NULL and whose kind [Kind.IsWord].
+func SetWord(row []byte, i int, k Kind, n int64) {
+	slot := row[slotBytes*i:][:slotBytes]
+	slot[0] = tags[k]
+	binary.LittleEndian.PutUint64(slot[1:], uint64(n))
+}
+
 // RowOf returns the row of the given values, which have the given kinds.
 func RowOf(kinds []Kind, values ...Value) Row {
 	var scratch [256]byte

@@ -186,6 +186,35 @@ func ParseTime(s string) (local, offset int64, kind Kind) {
 	return local, offset, TimestampTZ
 }
 
+// A UTCParser parses timestamps such as 2026-01-02T03:04:05.678Z. It is faster than [ParseTime], because it reuses the
+// date and the hour of the previous timestamp.
+type UTCParser struct {
+	prefix [len("2026-01-02T03")]byte
+	hour   int64
+}
+
+// Parse reports false if s has another form, even a valid one.
+func (p *UTCParser) Parse(s string) (micros int64, ok bool) {
+	if len(s) < 20 || len(s) > 27 || s[13] != ':' || s[16] != ':' || s[len(s)-1] != 'Z' || len(s) > 20 && s[19] != '.' {
+		return 0, false
+	}
+	if s[:len(p.prefix)] != string(p.prefix[:]) || s[0] == 0 {
+		hour, _, kind := ParseTime(s)
+		if kind != TimestampTZ || digitsAt(s, 11, 2) > 23 {
+			return 0, false
+		}
+		p.hour = FloorTo(hour-digitsAt(s, 14, 2)*Minute-digitsAt(s, 17, 2)*Second, Hour)
+		copy(p.prefix[:], s)
+	}
+	m1, m2, s1, s2 := s[14]-'0', s[15]-'0', s[17]-'0', s[18]-'0'
+	fraction, digits := int64(0), max(len(s)-21, 0)
+	if digits > 0 {
+		fraction = digitsAt(s, 20, digits)
+	}
+	micros = p.hour + int64(m1*10+m2)*Minute + int64(s1*10+s2)*Second + fraction*[...]int64{0, 1e5, 1e4, 1e3, 100, 10, 1}[digits]
+	return micros, m1 <= 5 && m2 <= 9 && s1 <= 5 && s2 <= 9 && fraction >= 0
+}
+
 // parseClock parses H:MM[:SS[.fraction]] at the start of s. The result is negative if there is no such prefix.
 func parseClock(s string) (micros int64, rest string) {
 	i := 2

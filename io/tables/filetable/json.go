@@ -176,14 +176,10 @@ func (d *jsonDecoder) consume(b []byte) (field string, err error) {
 	d.begin()
 	for i, at := range d.values {
 		s, v, t := value.View(b[at.start:at.end]), d.absent[i], &d.slots[i].Type
-		if t.Kind == value.BigInt {
-			if n, ok := plainInteger(s); ok {
-				d.set(i, value.Value{N: n})
-				continue
-			}
-		}
 		switch {
 		case s == "":
+		case t.Kind == value.BigInt && d.setPlain(i, s), t.Kind == value.TimestampTZ && s[0] == '"' && d.setPlain(i, s[1:len(s)-1]):
+			continue
 		case s[0] != '"' || t.Kind.IsJSON():
 			v, err = value.FromJSON(*t, s, d.Zone)
 		case d.Inferred && t.Kind <= value.Double:

@@ -86,6 +86,7 @@ type rowBuilder struct {
 	chunk  []byte
 	start  int
 	row    value.Row
+	times  value.UTCParser
 }
 
 func (r *reading) newBuilder() *rowBuilder {
@@ -182,7 +183,23 @@ func (b *rowBuilder) set(i int, v value.Value) bool {
 	return !v.Null || !s.notNull
 }
 
-// plainInteger parses up to 18 digits without a sign or a leading zero. It is the fast path for most integers.
+// setPlain sets slot i if the text is a number or a timestamp in its most common form, and reports whether it was.
+func (b *rowBuilder) setPlain(i int, text string) (ok bool) {
+	var n int64
+	k := b.slots[i].Type.Kind
+	switch k {
+	case value.BigInt:
+		n, ok = plainInteger(text)
+	case value.TimestampTZ:
+		n, ok = b.times.Parse(text)
+	}
+	if ok {
+		value.SetWord(b.chunk[b.start:], i, k, n)
+	}
+	return ok
+}
+
+// plainInteger parses up to 18 digits without a sign or a leading zero.
 func plainInteger(s string) (n int64, ok bool) {
 	for _, c := range []byte(s) {
 		if c -= '0'; c > 9 {

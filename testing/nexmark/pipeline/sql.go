@@ -125,26 +125,30 @@ func addSQLQuery(q nexmark.Query, events model.PCollection[nexmark.Event], t *to
 	for i, kind := range sqlColumns[q] {
 		names, hash = fmt.Sprint(names, ", c", i), fmt.Sprintf("hash_%c(%s, c%d%s)", kind, hash, i, map[rune]string{'i': "::bigint"}[kind])
 	}
-	type result struct{ Hash, Price, Count, Auction, ID int64 }
-	sums := map[nexmark.Query]string{nexmark.Q1: "c2, 0, 0, 0", nexmark.Q5: "0, c0, c1, 0", nexmark.Q8: "0, 0, 0, c0"}[q]
-	if sums != "" {
-		hash = "0, " + sums
-	} else {
-		hash += ", 0, 0, 0, 0"
-	}
 	query := sqlQueries[q]
 	if slices.Contains(periodic, q) && events.Collection().Unbounded {
 		query += " EMIT AFTER DELAY INTERVAL '2' SECOND"
 	}
-	sql := fmt.Sprintf("%s SELECT * FROM (SELECT %s FROM (%s) q(%s)) r(hash, price, count, auction, id)", sqlViews, hash, query, names[2:])
-	results := streamsql.Query[result](events.Pipeline(), string(q), sql, opts...)
-	if sums == "" {
-		addRowsToTotals(t, results, func(r result, _ model.Window) rowChecksum { return checksumOfRow(nexmark.Row(r.Hash)) })
-		return nil
+	selecting := func(columns string) string {
+		return fmt.Sprintf("%s SELECT %s FROM (%s) q(%s)", sqlViews, columns, query, names[2:])
 	}
-	transforms.Write(results, totalling[result]{t, func(sum *nexmark.Result, r *result) {
-		sum.Count, sum.SumPrice, sum.SumCount, sum.SumAuction, sum.SumID = sum.Count+1, sum.SumPrice+r.Price, sum.SumCount+r.Count, sum.SumAuction+r.Auction, sum.SumID+r.ID
-	}})
+	type summands struct{ A, B int64 }
+	sum := func(columns string, add func(*nexmark.Result, *summands)) {
+		transforms.Write(streamsql.Query[summands](events.Pipeline(), string(q), selecting(columns), opts...), totalling[summands]{t, add})
+	}
+	switch q {
+	case nexmark.Q1:
+		sum("c2 AS a, 0 AS b", func(r *nexmark.Result, s *summands) { r.Count, r.SumPrice = r.Count+1, r.SumPrice+s.A })
+	case nexmark.Q5:
+		sum("c0 AS a, c1 AS b", func(r *nexmark.Result, s *summands) {
+			r.Count, r.SumCount, r.SumAuction = r.Count+1, r.SumCount+s.A, r.SumAuction+s.B
+		})
+	case nexmark.Q8:
+		sum("c0 AS a, 0 AS b", func(r *nexmark.Result, s *summands) { r.Count, r.SumID = r.Count+1, r.SumID+s.A })
+	default:
+		rows := streamsql.Query[int64](events.Pipeline(), string(q), selecting(hash), opts...)
+		addRowsToTotals(t, rows, func(hash int64, _ model.Window) rowChecksum { return checksumOfRow(nexmark.Row(hash)) })
+	}
 	return nil
 }
 

@@ -1,0 +1,127 @@
+package plan
+
+import (
+	"slices"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/model"
+)
+
+// A layout describes the columns of a row that is built from a relation.
+type layout struct {
+	exprs []*expr.Expr
+	isKey bool // equal values must have equal bytes
+	// The key of a join has strict columns, in which NULL matches nothing. Such a row is dropped, unless unmatched is set.
+	// That suffix then keeps its key different from all keys of the other side.
+	strict    []bool
+	unmatched string
+}
+
+type columnWriter struct {
+	eval                    expr.Eval
+	typ                     value.Type
+	word, normalize, strict bool
+}
+
+func (l layout) writers(evals []expr.Eval) []columnWriter {
+	writers := make([]columnWriter, len(l.exprs))
+	for i, e := range l.exprs {
+		normalize := l.isKey && !e.Type.Kind.IsNormal()
+		writers[i] = columnWriter{evals[i], e.Type, e.Type.Kind.IsWord() && !normalize, normalize, l.strict != nil && l.strict[i]}
+	}
+	return writers
+}
+
+// appendRow appends a row to b, and reports whether a strict column is NULL.
+func appendRow(b []byte, writers []columnWriter, p unsafe.Pointer) (_ []byte, hasNull bool) {
+	start := len(b)
+	b = value.StartRow(b, len(writers))
+	for i := range writers {
+		w := &writers[i]
+		switch v := w.eval(p); {
+		case v.Null:
+			hasNull = hasNull || w.strict
+		case w.word:
+			value.SetWord(b[start:], i, w.typ.Kind, v.N)
+		case w.normalize:
+			b = value.Set(b, start, i, w.typ.Kind, value.Normalize(w.typ, v))
+		default:
+			b = value.Set(b, start, i, w.typ.Kind, v)
+		}
+	}
+	return b, hasNull
+}
+
+// A selector is the pending filters and projections of a relation, compiled together.
+type selector struct {
+	*expr.Batch
+	where    []expr.Eval
+	key, row []columnWriter
+	// unmatched is that of the key's layout.
+	unmatched string
+}
+
+func (r *relation) selector(key, row layout) *selector {
+	exprs := slices.Concat(r.where, key.exprs, row.exprs)
+	for _, e := range exprs[len(r.where):] {
+		r.eval(e) // reports mistakes
+	}
+	b := expr.NewBatch(exprs, func(ref *expr.Expr) (*expr.Expr, expr.Eval) {
+		return r.columns[ref.Column].pending, r.columns[ref.Column].eval
+	})
+	columns := b.Evals[len(r.where):]
+	return &selector{b, b.Evals[:len(r.where)], key.writers(columns), row.writers(columns[len(key.exprs):]), key.unmatched}
+}
+
+// apply sets out to the pair of an element, which takes one allocation, and reports whether there is one.
+func (s *selector) apply(element unsafe.Pointer, out *Pair) bool {
+	p := s.Enter(element)
+	for _, condition := range s.where {
+		if !condition(p).IsTrue() {
+			s.Leave(p)
+			return false
+		}
+	}
+	keep := s.encode(p, out)
+	s.Leave(p)
+	return keep
+}
+
+func (s *selector) encode(p unsafe.Pointer, out *Pair) bool {
+	var scratch [256]byte
+	buf, hasNull := scratch[:0], false
+	if len(s.key) > 0 {
+		buf, hasNull = appendRow(buf, s.key, p)
+	}
+	if hasNull && s.unmatched == "" {
+		return false
+	} else if hasNull {
+		buf = append(buf, s.unmatched...)
+	}
+	n := len(buf)
+	if len(s.row) > 0 {
+		buf, _ = appendRow(buf, s.row, p)
+	}
+	both := value.Row(buf)
+	out.Key, out.Value = both[:n], both[n:]
+	return true
+}
+
+// rows applies the pending filters and projections of r, and returns pairs with the given layouts.
+func (b *builder) rows(r *relation, key, row layout) model.PCollection[Pair] {
+	return checked(r.input.filterMap(r.selector(key, row).apply, b.named("select"), showing(key.exprs, row.exprs)))
+}
+
+// require adds a condition that has no expression.
+func (r *relation) require(condition expr.Eval) {
+	c := &expr.Column{Type: value.Bool.Type()}
+	r.columns[c], r.where = compiledColumn{eval: condition}, append(slices.Clip(r.where), expr.Of(c))
+}
+
+// showing names the columns of a transform's output, for traces and inspection.
+func showing(key, row []*expr.Expr) model.Option {
+	label := func(e *expr.Expr) string { return value.Label(expr.Shorten(e.String()), e.Type) }
+	return func(d *model.Definition) { d.KeyColumns, d.ValueColumns = mapped(key, label), mapped(row, label) }
+}

@@ -1,0 +1,24 @@
+package value
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+func TestUTCParserAgreesWithParseTime(t *testing.T) {
+	var p UTCParser
+	random, at := rand.New(rand.NewPCG(1, 2)), time.Date(1969, 12, 31, 0, 0, 0, 0, time.UTC)
+	for range 200_000 {
+		at = at.Add(time.Duration(random.Int64N(3e9)))
+		text := []byte(at.Truncate([]time.Duration{1e3, 1e6, 1e9}[random.IntN(3)]).Format(time.RFC3339Nano))
+		damaged := random.IntN(2) == 0
+		if damaged {
+			text[random.IntN(len(text))] = "012469:.-+ Z\x00"[random.IntN(13)]
+		}
+		local, offset, kind := ParseTime(string(text))
+		if got, ok := p.Parse(string(text)); ok && (kind != TimestampTZ || got != local-offset) || !ok && !damaged {
+			t.Fatalf("%q: got %d, %v; want %d, %v", text, got, ok, local-offset, kind)
+		}
+	}
+}

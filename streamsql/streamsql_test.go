@@ -216,10 +216,11 @@ func TestARepeatedCallIsComputedOnceAndOnlyIfNeeded(t *testing.T) {
 		SELECT CASE label WHEN 'A' THEN 'free' WHEN 'B' THEN label || share ELSE share END
 		FROM (SELECT counted(shop) AS label, (100 / cents)::text AS share FROM orders) WHERE label <> 'C'`,
 		streamsql.From("orders", orders), streamsql.Func("counted", func(s string) string { calls.Add(1); return strings.ToUpper(s) }))
-	got := streamtest.Collect(t, lines)
-	got.Want(t, "free", "B25")
-	if _, err := (direct.Runner{}).Run(t.Context(), &p); err != nil || calls.Load() != 3 {
-		t.Errorf("got %v and %d calls, want one for each row", err, calls.Load())
+	var got []Line
+	transforms.ForEach(lines, func(l Line) { got = append(got, l) })
+	_, err := direct.Runner{Parallelism: 1}.Run(t.Context(), &p)
+	if err != nil || strings.Join(got, " ") != "free B25" || calls.Load() != 3 {
+		t.Errorf("got %q, %v and %d calls, want one call for each row", got, err, calls.Load())
 	}
 }
 

@@ -64,12 +64,16 @@ func (l library) addIntegers(name string) {
 	l.add(same("/(T T) T"), binary(func(a, b value.Value) value.Value {
 		if b.N == 0 {
 			value.FailDivision()
+		} else if (a.N|b.N)>>32 == 0 { // many processors divide 32 bits several times faster
+			return integer(int64(uint32(a.N) / uint32(b.N)))
 		}
 		return checked(a.N/b.N, a.N != math.MinInt64 || b.N != -1)
 	}))
 	l.add(same("% mod(T T) T"), binary(func(a, b value.Value) value.Value {
 		if b.N == 0 {
 			value.FailDivision()
+		} else if (a.N|b.N)>>32 == 0 {
+			return integer(int64(uint32(a.N) % uint32(b.N)))
 		}
 		return integer(a.N % b.N)
 	}))

@@ -7,7 +7,14 @@ import (
 
 // Skip validates the JSON value that starts at b[i], and returns the index after it. If the value is invalid, it
 // returns the index of the error. It accepts the same values as [encoding/json.Valid], several times faster.
-func Skip(b []byte, i int) (end int, ok bool) { return skipValue(b, i, 0) }
+func Skip(b []byte, i int) (end int, ok bool) {
+	if hasByteAt(b, i, '"') { // the most common value takes one call
+		if end = plainStringEnd(b, i+1); hasByteAt(b, end, '"') {
+			return end + 1, true
+		}
+	}
+	return skipValue(b, i, 0)
+}
 
 // SkipSpace returns the index of the first byte at or after b[i] that is not white space.
 func SkipSpace(b []byte, i int) int {

@@ -3,6 +3,7 @@ package filetable
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -121,6 +122,16 @@ type member struct {
 	prefix []byte // from the end of the previous value through the colon
 	slot   int
 	folded bool // the key differs from the column's name in case
+	// words has the first 16 bytes of the prefix, and masks marks those that exist.
+	words, masks [2]uint64
+}
+
+// starts reports whether b starts with the prefix of m.
+func (m *member) starts(b []byte) bool {
+	if n := len(m.prefix); n <= 16 && len(b) >= 16 {
+		return (binary.LittleEndian.Uint64(b)^m.words[0])&m.masks[0]|(binary.LittleEndian.Uint64(b[8:])^m.words[1])&m.masks[1] == 0
+	}
+	return bytes.HasPrefix(b, m.prefix)
 }
 
 // learn parses the key at b[i], which follows the brace or a value, into d.members[n].
@@ -148,7 +159,12 @@ func (d *jsonDecoder) learn(b []byte, i, n int) (field string, err error) {
 	if n == len(d.members) {
 		d.members = append(d.members, member{})
 	}
-	d.members[n] = member{append(d.members[n].prefix[:0], b[i:colon+1]...), slot, !exact}
+	m := &d.members[n]
+	*m = member{prefix: append(m.prefix[:0], b[i:colon+1]...), slot: slot, folded: !exact}
+	for j, c := range m.prefix[:min(len(m.prefix), 16)] {
+		m.words[j/8] |= uint64(c) << (j % 8 * 8)
+		m.masks[j/8] |= 0xff << (j % 8 * 8)
+	}
 	return "", nil
 }
 
@@ -158,7 +174,7 @@ func (d *jsonDecoder) consume(b []byte) (field string, err error) {
 		return "", errNotObject
 	}
 	for i, n := 1, 0; ; n++ {
-		if n >= len(d.members) || !bytes.HasPrefix(b[i:], d.members[n].prefix) {
+		if n >= len(d.members) || !d.members[n].starts(b[i:]) {
 			if jsondecode.SkipSpace(b, i) == len(b)-1 && b[len(b)-1] == '}' {
 				break
 			} else if field, err := d.learn(b, i, n); err != nil {

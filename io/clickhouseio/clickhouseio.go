@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/io/internal/commitbuffer"
 	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/io/outbox"
 	"github.com/millrace/millrace/model"
@@ -54,8 +55,9 @@ const maxRowsPerBlock = 1_000_000
 // the JSON object that encoding/json produces for a T. Its keys match columns regardless of case and underscores.
 //
 // The sink inspects the table when it starts. Appending is exactly once if the table, and the tables of its
-// materialized views, deduplicate inserts; otherwise the sink logs a warning and reports at least once. Mirroring is
-// exactly once for queries with FINAL, and fails if the table cannot represent it.
+// materialized views, deduplicate inserts; otherwise the sink logs a warning and reports at least once. A commit
+// that would overflow a deduplication window fails, and keeps its rows. Mirroring is exactly once for queries with
+// FINAL, and fails if the table cannot represent it.
 //
 // Cost: the rows between two checkpoints are held in memory and stored in the checkpoint's manifest. Each task makes at
 // least one insert per checkpoint in which it has rows.
@@ -232,7 +234,7 @@ func (w *tableWriter) insert(ctx context.Context, token string, batch []record) 
 	if t.hasTokens {
 		settings.Set("insert_deduplication_token", token)
 	}
-	err = w.client.insert(ctx, settings, body)
+	err = t.insertWithinWindows(commitbuffer.LaneOf(ctx), len(batch), settings, func() error { return w.client.insert(ctx, settings, body) })
 	if errors.As(err, new(serverError)) {
 		err = fmt.Errorf("%w; the rows are kept, so correct the server, or alter the table to accept them", err)
 	}

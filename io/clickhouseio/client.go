@@ -151,9 +151,14 @@ var temporaryCodes = []string{
 	"999", // KEEPER_EXCEPTION
 }
 
+// hasTooManyPartitions reports that an insert exceeded max_partitions_per_insert_block, which shares its code with overload.
+func (e serverError) hasTooManyPartitions() bool {
+	return e.code == "252" && strings.Contains(e.message, "Too many partitions")
+}
+
 func (e serverError) isTemporary() bool {
 	if e.code != "" {
-		return slices.Contains(temporaryCodes, e.code)
+		return slices.Contains(temporaryCodes, e.code) && !e.hasTooManyPartitions()
 	}
 	return e.status == http.StatusRequestTimeout || e.status == http.StatusTooManyRequests || e.status >= 500
 }

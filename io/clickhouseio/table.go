@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net/url"
 	"regexp"
 	"slices"
@@ -27,6 +28,10 @@ type table struct {
 	hasTokens bool
 	// weakness is the reason why the table is not written exactly once, or "".
 	weakness string
+	// windows is empty unless the guarantee depends on deduplication.
+	windows []window
+	// maxPartitions is the URL's limit on the partitions of an insert.
+	maxPartitions int64
 }
 
 // insertSettings override the user's profile. Those that a server lacks are omitted.
@@ -37,7 +42,7 @@ var insertSettings = map[string]string{
 	"input_format_parallel_parsing": "0", "max_insert_block_size": "1048576", "max_insert_block_size_bytes": "0",
 	"input_format_max_block_size_bytes": "0", "input_format_max_block_wait_ms": "0",
 	"insert_deduplicate": "1", "deduplicate_insert": "enable", "deduplicate_blocks_in_dependent_materialized_views": "1",
-	// A stored batch cannot be split, so a limit would block it forever.
+	// A stored batch cannot be split, so a fixed limit would block it forever. See also insertWithinWindows.
 	"max_partitions_per_insert_block": "0",
 	// Invalid data must not be skipped or replaced.
 	"input_format_skip_unknown_fields": "0", "input_format_json_ignore_unknown_keys_in_named_tuple": "0", "input_format_null_as_default": "0",
@@ -45,8 +50,7 @@ var insertSettings = map[string]string{
 	"date_time_input_format": "best_effort", "precise_float_parsing": "1",
 }
 
-// minWindow is the smallest deduplication window that counts as sufficient. A restart repeats all inserts of a
-// checkpoint, and each partition of each insert takes one entry.
+// minWindow is the smallest deduplication window with which a table counts as exactly once.
 const minWindow = 1000
 
 // A tableInfo is a row of system.tables.
@@ -54,6 +58,7 @@ type tableInfo struct {
 	Database, Name, Engine string
 	Definition             string   `json:"engine_full"`
 	SortingKey             string   `json:"sorting_key"`
+	PartitionKey           string   `json:"partition_key"`
 	ViewDatabases          []string `json:"dependencies_database"`
 	Views                  []string `json:"dependencies_table"`
 	Statement              string   `json:"create_table_query"`
@@ -62,12 +67,14 @@ type tableInfo struct {
 	UUID, ServerVersion    string
 }
 
-// deduplicatesViews reports whether the server has version 24.7, before which deduplication in views could drop new rows.
-func (t *tableInfo) deduplicatesViews() bool {
-	var year, month int
-	_, _ = fmt.Sscanf(t.ServerVersion, "%d.%d", &year, &month) // an unknown version counts as old
-	return year > 24 || year == 24 && month >= 7
+func (t *tableInfo) serverIsAtLeast(year, month int) bool {
+	var y, m int
+	_, _ = fmt.Sscanf(t.ServerVersion, "%d.%d", &y, &m) // an unknown version counts as old
+	return y > year || y == year && m >= month
 }
+
+// deduplicatesViews reports whether the server has version 24.7, before which deduplication in views could drop new rows.
+func (t *tableInfo) deduplicatesViews() bool { return t.serverIsAtLeast(24, 7) }
 
 var viewTarget = regexp.MustCompile(strings.ReplaceAll(`^CREATE MATERIALIZED VIEW NAME\.NAME TO NAME\.NAME `, "NAME", "(`[^`]+`|\\w+)"))
 
@@ -134,7 +141,7 @@ func inspect(ctx context.Context, c *client, name string, key []string) (*table,
 	if err != nil {
 		return nil, err
 	}
-	t := &table{quotedName: quoteName(info.Database) + "." + quoteName(name), settings: maps.Clone(insertSettings)}
+	t := &table{quotedName: quoteName(info.Database) + "." + quoteName(name), settings: maps.Clone(insertSettings), maxPartitions: math.MaxInt64}
 	if _, t.hasTokens = supported["insert_deduplication_token"]; !t.hasTokens {
 		t.settings["insert_deduplicate"] = "0" // the server would drop a new batch that equals an earlier one
 	}
@@ -142,8 +149,12 @@ func inspect(ctx context.Context, c *client, name string, key []string) (*table,
 		t.settings["deduplicate_blocks_in_dependent_materialized_views"] = "0"
 	}
 	maps.DeleteFunc(t.settings, func(name, _ string) bool { _, ok := supported[name]; return !ok })
+	throws := supported["throw_on_max_partitions_per_insert_block"]
 	if u, err := url.Parse(c.url); err == nil && u.Query().Has("max_partitions_per_insert_block") {
 		delete(t.settings, "max_partitions_per_insert_block")
+		if limit, _ := strconv.ParseInt(supported["max_partitions_per_insert_block"], 10, 64); limit > 0 && throws != "0" {
+			t.maxPartitions = limit
+		}
 	}
 	switch {
 	case len(key) > 0:
@@ -151,7 +162,11 @@ func inspect(ctx context.Context, c *client, name string, key []string) (*table,
 	case !t.hasTokens:
 		t.weakness = "the server has no deduplication tokens, so a restart repeats rows; upgrade to ClickHouse 22.2 or later"
 	default:
-		t.weakness, err = findWeakness(ctx, c, info, 0)
+		if t.weakness, err = t.findWeakness(ctx, c, info, 0); t.weakness != "" {
+			t.windows = nil
+		} else if throws == "0" {
+			t.settings["throw_on_max_partitions_per_insert_block"] = "1"
+		}
 	}
 	columns = slices.DeleteFunc(columns, func(c columnInfo) bool { return !c.isWritable() || c.Name == t.version || c.Name == t.deleted })
 	t.columns = indexColumns(columns, func(name string) bool { return containsFolded(key, name) })
@@ -159,16 +174,19 @@ func inspect(ctx context.Context, c *client, name string, key []string) (*table,
 	return t, err
 }
 
-// findWeakness returns the reason why a repeated insert may repeat rows in a table or its views, or "".
-func findWeakness(ctx context.Context, c *client, info *tableInfo, depth int) (string, error) {
+// findWeakness returns the reason why a repeated insert may repeat rows in a table or its views, or "". It collects
+// their windows.
+func (t *table) findWeakness(ctx context.Context, c *client, info *tableInfo, depth int) (string, error) {
 	name := info.Database + "." + info.Name
 	switch {
 	case info.Engine == "Buffer" || info.Engine == "Memory":
 		return fmt.Sprintf("%s has the engine %s, which repeats rows after a restart of the job, and loses them if the server crashes; write to a MergeTree table", name, info.Engine), nil
 	case strings.HasSuffix(info.Engine, "MergeTree"):
-		setting := "non_replicated_deduplication_window"
+		setting, weight := "non_replicated_deduplication_window", int64(1)
 		if strings.HasPrefix(info.Engine, "Replicated") || strings.HasPrefix(info.Engine, "Shared") {
 			setting = "replicated_deduplication_window"
+		} else if info.serverIsAtLeast(26, 2) && !info.serverIsAtLeast(26, 7) {
+			weight = 2 // these versions may store two hashes per part; see insert_deduplication_version
 		}
 		defaults, err := readSettings(ctx, c, "system.merge_tree_settings WHERE name = "+quoteText(setting))
 		if err != nil {
@@ -178,9 +196,15 @@ func findWeakness(ctx context.Context, c *client, info *tableInfo, depth int) (s
 		if m := regexp.MustCompile(`\b` + setting + ` = '?(\d+)`).FindStringSubmatch(info.Definition); m != nil {
 			text = m[1]
 		}
-		if window, _ := strconv.ParseUint(text, 10, 64); window < minWindow {
-			return fmt.Sprintf("%s deduplicates only its last %d blocks, so a restart may repeat rows; run ALTER TABLE %s.%s MODIFY SETTING %s = 10000",
-				name, window, quoteName(info.Database), quoteName(info.Name), setting), nil
+		size, _ := strconv.ParseInt(text, 10, 64)
+		alter := fmt.Sprintf("ALTER TABLE %s.%s MODIFY SETTING %s = ", quoteName(info.Database), quoteName(info.Name), setting)
+		if size < minWindow {
+			return fmt.Sprintf("%s deduplicates only its last %d blocks, so a restart may repeat rows; run %s10000", name, size, alter), nil
+		}
+		if i := slices.IndexFunc(t.windows, func(w window) bool { return w.alter == alter }); i >= 0 {
+			t.windows[i].weight += weight
+		} else {
+			t.windows = append(t.windows, window{alter, size, weight, info.PartitionKey != "" && info.PartitionKey != "tuple()"})
 		}
 	case info.Engine != "Null":
 		return fmt.Sprintf("%s has the engine %s, for which the sink cannot verify deduplication; write to a MergeTree table", name, info.Engine), nil
@@ -201,7 +225,7 @@ func findWeakness(ctx context.Context, c *client, info *tableInfo, depth int) (s
 			return fmt.Sprintf("the table of the materialized view %s cannot be inspected, so a restart may repeat rows there; grant the user SHOW TABLES on both", viewName), nil
 		}
 		target.Views, target.ViewDatabases = append(target.Views, view.Views...), append(target.ViewDatabases, view.ViewDatabases...)
-		if weakness, err := findWeakness(ctx, c, target, depth+1); weakness != "" || err != nil {
+		if weakness, err := t.findWeakness(ctx, c, target, depth+1); weakness != "" || err != nil {
 			return "in the materialized view " + viewName + ", " + weakness, err
 		}
 	}

@@ -48,7 +48,7 @@ func Sink[T any](name string, deliver Deliver[T]) sink.Sink[T] {
 
 func newOutbox[T any](name string, deliver DeliverBatch[T]) *outbox[T] {
 	codec, err := commitbuffer.NewCodec[T]()
-	return &outbox[T]{name: name, deliver: deliver, codec: codec, err: err, deliveredByBatch: map[string][]atomic.Bool{}}
+	return &outbox[T]{name: name, deliver: deliver, codec: codec, err: err, deliveredByBatch: map[string][]atomic.Int64{}}
 }
 
 // SinkByKey is like [Sink], but delivers elements in parallel, up to the limit in the concurrency argument. Elements
@@ -71,9 +71,9 @@ type outbox[T any] struct {
 
 	mu sync.Mutex
 	// deliveredByBatch records, for each batch, which elements a failed Commit has already delivered. A retry skips those
-	// elements; otherwise a large Commit might never succeed. The flags are not persisted, so a new process redelivers
-	// whole batches.
-	deliveredByBatch map[string][]atomic.Bool
+	// elements; otherwise a large Commit might never succeed. A flag is 0 before the delivery, and then 1 plus
+	// [commitbuffer.Lane.Cost]. The flags are not persisted, so a new process redelivers whole batches.
+	deliveredByBatch map[string][]atomic.Int64
 }
 
 // Validate implements [sink.Validator].
@@ -144,7 +144,7 @@ func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) err
 	if err := o.Validate(); err != nil {
 		return err
 	}
-	lanes, tokens := map[int][]delivery{}, []string{}
+	lanes, tokens, shards := map[int][]delivery{}, []string{}, 1
 	for _, c := range prepared {
 		b, err := o.codec.Open(c.Data)
 		if err != nil {
@@ -164,13 +164,13 @@ func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) err
 			}
 			lanes[lane] = append(lanes[lane], delivery{&b, i, end, &delivered[i]})
 		}
-		tokens = append(tokens, b.Token)
+		tokens, shards = append(tokens, b.Token), max(shards, c.Shard.Of)
 	}
 	// A failure in one delivery queue (lane) does not cancel delivery in the other queues.
 	var delivering sync.WaitGroup
 	errs := make([]error, len(lanes))
 	for i, lane := range slices.Sorted(maps.Keys(lanes)) {
-		delivering.Go(func() { errs[i] = o.deliverAll(ctx, lanes[lane]) })
+		delivering.Go(func() { errs[i] = o.deliverAll(ctx, lanes[lane], shards) })
 	}
 	delivering.Wait()
 	if err := errors.Join(errs...); err != nil {
@@ -188,7 +188,7 @@ func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) err
 type delivery struct {
 	from       *commitbuffer.Batch
 	start, end int
-	delivered  *atomic.Bool
+	delivered  *atomic.Int64
 }
 
 // deliveryLaneOf returns the index of the ordered delivery queue (lane) for an element. The index is derived from the
@@ -208,16 +208,20 @@ func (o *outbox[T]) deliveryLaneOf(shard sink.Shard, encoded []byte) (lane int, 
 	return lane, err
 }
 
-func (o *outbox[T]) deliverAll(ctx context.Context, lane []delivery) error {
-	for _, d := range lane {
-		if d.delivered.Load() {
+func (o *outbox[T]) deliverAll(ctx context.Context, deliveries []delivery, shards int) error {
+	lane := &commitbuffer.Lane{Shards: shards, Len: len(deliveries)}
+	ctx = commitbuffer.WithLane(ctx, lane)
+	for i, d := range deliveries {
+		if flag := d.delivered.Load(); flag > 0 {
+			lane.Cost = flag - 1
 			continue
 		}
+		lane.Index = i
 		key := fmt.Sprintf("%s-%s-%d", o.name, d.from.Token, d.start)
 		if err := o.decodeAndDeliver(ctx, key, d.from.Elements[d.start:d.end]); err != nil {
 			return fmt.Errorf("outbox: delivering %s, after %d of the %s of its batch: %w", key, d.start, plural.Format(len(d.from.Elements), "element"), err)
 		}
-		d.delivered.Store(true)
+		d.delivered.Store(1 + lane.Cost)
 		stalls.ReportProgress(ctx)
 	}
 	return nil
@@ -234,11 +238,11 @@ func (o *outbox[T]) decodeAndDeliver(ctx context.Context, key string, encoded []
 }
 
 // deliveryProgress returns the flags that mark which of a batch's elements were delivered.
-func (o *outbox[T]) deliveryProgress(b *commitbuffer.Batch) []atomic.Bool {
+func (o *outbox[T]) deliveryProgress(b *commitbuffer.Batch) []atomic.Int64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.deliveredByBatch[b.Token] == nil {
-		o.deliveredByBatch[b.Token] = make([]atomic.Bool, len(b.Elements))
+		o.deliveredByBatch[b.Token] = make([]atomic.Int64, len(b.Elements))
 	}
 	return o.deliveredByBatch[b.Token]
 }

@@ -1,0 +1,68 @@
+package clickhouseio
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/millrace/millrace/io/internal/commitbuffer"
+)
+
+// A window is the deduplication window of a table that receives the inserted rows. Each partition of each insert takes
+// an entry, and a restart repeats all inserts of a commit, so a commit must not take more entries than the window has.
+//
+// Each shard has an equal share. Shards cannot borrow from each other: they may commit in different processes, and a
+// restart could otherwise admit other batches than the refused attempt, which would evict the entries of that attempt.
+type window struct {
+	alter       string // the statement that resizes the window, without the size
+	size        int64
+	weight      int64 // entries per partition of an insert; several views may write to one table
+	partitioned bool
+}
+
+func (w *window) share(l *commitbuffer.Lane) int64 { return w.size / (w.weight * int64(l.Shards)) }
+
+// insertWithinWindows calls insert with a limit on the number of partitions, which the server checks before it writes
+// to a table. The server does not report the actual number, so the limit starts low, grows after each refusal, and is
+// charged in full. The charges overestimate by at most a quarter, plus a sixteenth of the share.
+func (t *table) insertWithinWindows(l *commitbuffer.Lane, rows int, settings url.Values, insert func() error) error {
+	share := int64(math.MaxInt64)
+	for _, w := range t.windows {
+		if w.partitioned {
+			share = min(share, w.share(l))
+		} else if int64(l.Index) >= w.share(l) {
+			return t.windowError(l, max(w.share(l), int64(l.Len)/10+1))
+		}
+	}
+	if share == math.MaxInt64 {
+		return insert()
+	}
+	left, limit := share-l.Cost, max(1, min(int64(rows), share/int64(16*l.Len)))
+	for refused := int64(0); refused < left; refused, limit = limit, limit+limit/4+1 {
+		limit = min(limit, left, t.maxPartitions)
+		settings.Set("max_partitions_per_insert_block", strconv.FormatInt(limit, 10))
+		err := insert()
+		if err == nil {
+			l.Cost += limit
+		}
+		if e := (serverError{}); !errors.As(err, &e) || !e.hasTooManyPartitions() || limit == t.maxPartitions {
+			return err
+		}
+	}
+	return t.windowError(l, max(share, int64(l.Len)))
+}
+
+// windowError advises to raise each shard's share of every window to ten times the given one.
+func (t *table) windowError(l *commitbuffer.Lane, share int64) error {
+	var statements []string
+	for _, w := range t.windows {
+		if w.share(l) < 10*share {
+			statements = append(statements, fmt.Sprint(w.alter, 10*share*w.weight*int64(l.Shards)))
+		}
+	}
+	return fmt.Errorf("the inserts of a task or key group need more than its share (1/%d) of the deduplication window, and a restart could repeat them; the rows are kept, so run %s",
+		l.Shards, strings.Join(statements, "; "))
+}

@@ -2,9 +2,11 @@ package clickhouseio_test
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"hash/crc64"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -23,33 +25,32 @@ import (
 
 var kills = flag.Int("kills", 5, "how many processes are killed")
 
-const inputLines, keys = 150_000, 383
+const inputLines, keys = 2500, 83
 
-func isSelected(n int) bool   { return n%7 == 0 }
+// lineDelay keeps checkpoints small. A kill follows one or two checkpoints, so if they covered the whole input, each
+// kill would cost a complete run and its repetition.
+const lineDelay = 4 * time.Millisecond
+
 func isMirrored(sum int) bool { return sum%3 != 0 } // so rows are repeatedly deleted and inserted again
 
 var (
 	appending = killtest.Program{Name: "append", Outputs: []string{"rows"}, Run: func(dir string) error {
 		var want strings.Builder
 		for n := range inputLines {
-			if isSelected(n) {
-				fmt.Fprintf(&want, "%d\t0\n", n)
-			}
+			fmt.Fprintf(&want, "%d\t0\n", n)
 		}
 		distinct := ""
 		if version, _ := ch.Query("SELECT version()"); strings.HasPrefix(version, "18.") {
 			distinct = "DISTINCT "
 		}
 		return runAndCompare(dir, nil, "SELECT "+distinct+"id, total FROM %s ORDER BY id", want.String(), func(numbers model.PCollection[int]) model.PCollection[item] {
-			return transforms.Map(transforms.Filter(numbers, isSelected), func(n int) item { return item{ID: n} })
+			return transforms.Map(numbers, func(n int) item { return item{ID: n} })
 		})
 	}}
 	mirroring = killtest.Program{Name: "mirror", Outputs: []string{"rows"}, Run: func(dir string) error {
 		var sums [keys]int
 		for n := range inputLines {
-			if isSelected(n) {
-				sums[n%keys] += n
-			}
+			sums[n%keys] += n
 		}
 		var want strings.Builder
 		for key, sum := range sums {
@@ -58,7 +59,7 @@ var (
 			}
 		}
 		return runAndCompare(dir, []string{"id"}, "SELECT id, total FROM %s FINAL WHERE is_deleted = 0 ORDER BY id", want.String(), func(numbers model.PCollection[int]) model.PCollection[item] {
-			rows := transforms.Table(transforms.KeyBy(transforms.Filter(numbers, isSelected), func(n int) int { return n }))
+			rows := transforms.Table(transforms.KeyBy(numbers, func(n int) int { return n }))
 			sums := transforms.CombinePerKey(transforms.Map(rows, func(kv model.KV[int, int]) model.KV[int, int] {
 				return model.KV[int, int]{Key: kv.Key % keys, Value: kv.Value}
 			}), transforms.Sum[int])
@@ -76,11 +77,15 @@ func tableOf(dir string) string {
 
 func runAndCompare(dir string, key []string, query, want string, build func(model.PCollection[int]) model.PCollection[item]) error {
 	var p model.Pipeline
-	numbers := transforms.TryMap(textio.Read(&p, filepath.Join(dir, "in"), textio.Options{}), func(_ context.Context, line string) (int, error) { return strconv.Atoi(line) })
+	numbers := transforms.TryMap(textio.Read(&p, filepath.Join(dir, "in*"), textio.Options{}), func(_ context.Context, line string) (int, error) {
+		time.Sleep(lineDelay)
+		return strconv.Atoi(line)
+	})
 	o := options(tableOf(dir), key...)
-	o.MaxRows = 150 + os.Getpid()%200 // each process has another limit
+	o.MaxRows = 8 + os.Getpid()%10 // each process has another limit
+	o.Client = &http.Client{Transport: insertMarker(dir)}
 	transforms.Write(build(numbers), clickhouseio.Sink[item](o))
-	r := direct.Runner{Parallelism: 2, SourceBatch: 64, Checkpoints: direct.Checkpoints{Dir: filepath.Join(dir, "state"), Every: 5 * time.Millisecond}}
+	r := direct.Runner{Parallelism: 2, SourceBatch: 24, Checkpoints: direct.Checkpoints{Dir: filepath.Join(dir, "state"), Every: 5 * time.Millisecond}}
 	if _, err := r.Run(context.Background(), &p); err != nil {
 		return err
 	}
@@ -93,17 +98,44 @@ func runAndCompare(dir string, key []string, query, want string, build func(mode
 	return os.WriteFile(filepath.Join(dir, "rows"), []byte(want), 0o666)
 }
 
+// An insertMarker keeps a subdirectory for the duration of each insert, so that a kill leaves it behind.
+type insertMarker string
+
+func (dir insertMarker) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Query().Has("query") {
+		marker, err := os.MkdirTemp(string(dir), fmt.Sprintf("pending-%d.", os.Getpid()))
+		if err != nil {
+			return nil, err
+		}
+		defer os.Remove(marker)
+	}
+	return http.DefaultTransport.RoundTrip(r)
+}
+
 func testKills(t *testing.T, p killtest.Program, definition string) {
+	var dirs []string
 	p.Prepare = func(dir string) error {
 		ch.Must(t, "CREATE TABLE "+tableOf(dir)+" "+definition)
 		t.Cleanup(func() { ch.Must(t, "DROP TABLE "+tableOf(dir)) })
-		var lines []byte
+		dirs = append(dirs, dir)
+		var lines [2][]byte // a file for each task
 		for n := range inputLines {
-			lines = fmt.Appendln(lines, n)
+			lines[n*2/inputLines] = fmt.Appendln(lines[n*2/inputLines], n)
 		}
-		return os.WriteFile(filepath.Join(dir, "in"), lines, 0o666)
+		return errors.Join(os.WriteFile(filepath.Join(dir, "in0"), lines[0], 0o666), os.WriteFile(filepath.Join(dir, "in1"), lines[1], 0o666))
 	}
 	p.Test(t, *kills)
+	interrupted := map[string]bool{}
+	for _, dir := range dirs {
+		markers, _ := filepath.Glob(filepath.Join(dir, "pending-*"))
+		for _, m := range markers {
+			interrupted[strings.TrimSuffix(m, filepath.Ext(m))] = true
+		}
+	}
+	t.Logf("%d kills interrupted an insert", len(interrupted))
+	if *kills >= 50 && len(interrupted) < *kills/20 {
+		t.Error("too few kills interrupted an insert")
+	}
 }
 
 func TestKilledProcessesAppendEachRow(t *testing.T) {

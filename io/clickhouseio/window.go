@@ -15,7 +15,7 @@ import (
 // an entry, and a restart repeats all inserts of a commit, so a commit must not take more entries than the window has.
 //
 // Each shard has an equal share. Shards cannot borrow from each other: they may commit in different processes, and a
-// restart could otherwise admit other batches than the refused attempt, which would evict the entries of that attempt.
+// restart could otherwise admit different batches than a refused attempt did, and evict that attempt's entries.
 type window struct {
 	alter       string // the statement that resizes the window, without the size
 	size        int64
@@ -55,7 +55,7 @@ func (t *table) insertWithinWindows(l *commitbuffer.Lane, rows int, settings url
 	return t.windowError(l, max(share, int64(l.Len)))
 }
 
-// windowError advises to raise each shard's share of every window to ten times the given one.
+// windowError lists the statements that raise a shard's share of each window to ten times the given one.
 func (t *table) windowError(l *commitbuffer.Lane, share int64) error {
 	var statements []string
 	for _, w := range t.windows {

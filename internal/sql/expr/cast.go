@@ -140,7 +140,7 @@ func (c *Checker) Cast(e *Expr, t value.Type) *Expr {
 	case e.Type.Kind == value.Unknown:
 		v, err := value.Parse(t, e.Value.S, c.Zone)
 		e.Check(err)
-		return Const(t, v).At(e.Pos)
+		return Const(t, value.Project(t, v)).At(e.Pos)
 	}
 	convert, ok := c.converter(e.Type, t)
 	if !ok {
@@ -191,7 +191,7 @@ func (c *Checker) converter(from, to value.Type) (convert conversion, ok bool) {
 			if err != nil {
 				value.Fail("%v; to get NULL instead, use try_cast", err)
 			}
-			return v
+			return value.Project(to, v)
 		}, true
 	case f == value.Bool && t.IsInteger():
 		return nil, true
@@ -230,7 +230,7 @@ func (c *Checker) converter(from, to value.Type) (convert conversion, ok bool) {
 			return round(v)
 		}, true
 	case f.IsJSON():
-		return func(v value.Value) value.Value { return orFail(value.FromJSON(to, v.S, zone)) }, f == value.JSON || f == t
+		return func(v value.Value) value.Value { return value.Project(to, orFail(value.FromJSON(to, v.S, zone))) }, f == value.JSON || f == t
 	}
 	return nil, false
 }

@@ -13,6 +13,9 @@ import (
 
 // element returns the element of a JSON array at an index that counts from 0, or from the end if it is negative.
 func element(s string, index int64) string {
+	if s[0] != '[' && s[0] != '{' { // PostgreSQL stores a scalar as an array of one element
+		s = "[" + s + "]"
+	}
 	if s[0] != '[' {
 		return ""
 	} else if index < 0 {
@@ -24,6 +27,14 @@ func element(s string, index int64) string {
 		}
 	}
 	return ""
+}
+
+// descend applies one step of a path or a subscript, which is a key or an index depending on the value.
+func descend(s, step string) string {
+	if i, err := strconv.ParseInt(strings.TrimLeft(step, " "), 10, 64); err == nil && s[0] == '[' {
+		return element(s, i)
+	}
+	return value.Member(s, step)
 }
 
 func count(s string) (n int64) {
@@ -61,13 +72,8 @@ func (l library) addJSON() {
 			})
 			return binary(func(a, path value.Value) value.Value {
 				for _, step := range steps(path, value.Null) {
-					if i, err := strconv.ParseInt(step.S, 10, 64); err == nil && a.S[0] == '[' {
-						a.S = element(a.S, i)
-					} else if a.S = value.Member(a.S, step.S); step.Null {
+					if a.S = descend(a.S, step.S); step.Null || a.S == "" {
 						return value.Null
-					}
-					if a.S == "" {
-						break
 					}
 				}
 				return form.convert(a.S)
@@ -143,7 +149,9 @@ func (c *Checker) polymorphicJSON(pos syntax.Pos, name string, args []*Expr) *Ex
 		})
 	case "[]":
 		if args[0].Type.Kind != value.Array {
-			return c.Call(pos, "->", args)
+			c.Call(pos, "->", args) // checks the types
+			args = []*Expr{c.Cast(args[0], value.JSON.Type()), c.Cast(args[1], value.Text.Type())}
+			return New(pos, name, value.JSON.Type(), args, binary(func(a, step value.Value) value.Value { return asJSON(descend(a.S, step.S)) }))
 		}
 		t := args[0].Type.Elem()
 		return New(pos, name, t, []*Expr{args[0], c.Coerce(args[1], value.BigInt, "an array index")}, binary(func(a, i value.Value) value.Value {

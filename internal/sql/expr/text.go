@@ -140,33 +140,6 @@ func textArray(parts []string) value.Value {
 	return value.OfArray(value.Text.Type(), elements)
 }
 
-// compileRegexp compiles a regular expression with PostgreSQL's flags i and g. A dot matches a line ending, and without
-// a non-greedy quantifier the longest match wins.
-func compileRegexp(pattern, flags value.Value) *regexp.Regexp {
-	if strings.Trim(flags.S, "ig") != "" {
-		value.Fail("the regular expression flags %q are not supported; use i and g", flags.S)
-	}
-	source := pattern.S
-	for i := 0; i < len(source)-1; i++ {
-		if source[i] == '\\' {
-			if i++; source[i]|0x20 == 'b' {
-				value.Fail(`\b and \B have other meanings in PostgreSQL; write a word boundary as \y`)
-			} else if source[i] == 'y' {
-				source = source[:i] + "b" + source[i+1:]
-			}
-		}
-	}
-	re, err := regexp.Compile("(?s" + strings.ReplaceAll(flags.S, "g", "") + ")" + source)
-	if err != nil {
-		reason, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "error parsing regexp: "), ": `")
-		value.Fail("the regular expression %q is invalid or not supported: %s", pattern.S, reason)
-	}
-	if !strings.Contains(source, "*?") && !strings.Contains(source, "+?") && !strings.Contains(source, "??") && !strings.Contains(source, "}?") {
-		re.Longest()
-	}
-	return re
-}
-
 // compileLike returns the function that matches a pattern of LIKE.
 func compileLike(pattern, escape value.Value) func(string) bool {
 	if escape.Null {
@@ -198,7 +171,7 @@ func compileLike(pattern, escape value.Value) func(string) bool {
 	case ".*" + quoted + ".*":
 		return func(s string) bool { return strings.Contains(s, literal) }
 	}
-	return compileRegexp(text("^"+source+"$"), value.Null).MatchString
+	return compileRegexp(text("^"+source+"$"), value.Null).first.MatchString
 }
 
 func (l library) addPatterns() {
@@ -209,8 +182,8 @@ func (l library) addPatterns() {
 				return nary(func(a operands) value.Value { return value.OfBool(match(a[1], a[2])(fold(a[0].S))) })(e, args)
 			})
 		}
-		l.add("regexp_like(text text"+optional+") boolean", withRegexp(2, func(re *regexp.Regexp, a operands) value.Value { return value.OfBool(re.MatchString(a[0].S)) }))
-		l.add("regexp_match(text text"+optional+") text[]", withRegexp(2, func(re *regexp.Regexp, a operands) value.Value {
+		l.add("regexp_like(text text"+optional+") boolean", withRegexp(2, func(re *pattern, a operands) value.Value { return value.OfBool(re.first.MatchString(a[0].S)) }))
+		l.add("regexp_match(text text"+optional+") text[]", withRegexp(2, func(re *pattern, a operands) value.Value {
 			if groups := matchGroups(re, a[0].S); groups != nil {
 				return value.OfArray(value.Text.Type(), groups)
 			}
@@ -220,24 +193,27 @@ func (l library) addPatterns() {
 	}
 	for _, op := range []string{"~", "~*", "!~", "!~*"} {
 		l.add(op+"(text text) boolean", func(e *Expr, args []Eval) Eval {
-			re := prepared(e, 1, 2, func(pattern, _ value.Value) *regexp.Regexp {
-				return compileRegexp(pattern, text(strings.Repeat("i", strings.Count(op, "*"))))
+			re := prepared(e, 1, 2, func(source, _ value.Value) *pattern {
+				return compileRegexp(source, text(strings.Repeat("i", strings.Count(op, "*"))))
 			})
 			return binary(func(a, b value.Value) value.Value {
-				return value.OfBool(re(b, value.Null).MatchString(a.S) != (op[0] == '!'))
+				return value.OfBool(re(b, value.Null).first.MatchString(a.S) != (op[0] == '!'))
 			})(e, args)
 		})
 	}
-	l.add("substring(text text) text", withRegexp(2, func(re *regexp.Regexp, a operands) value.Value {
+	l.add("substring(text text) text", withRegexp(2, func(re *pattern, a operands) value.Value {
 		return append(matchGroups(re, a[0].S), value.Null)[0]
 	}))
-	l.add("regexp_count(text text) integer", withRegexp(2, func(re *regexp.Regexp, a operands) value.Value {
-		return integer(len(re.FindAllStringIndex(a[0].S, -1)))
+	l.add("regexp_count(text text) integer", withRegexp(2, func(re *pattern, a operands) (n value.Value) {
+		for range re.matches(a[0].S) {
+			n.N++
+		}
+		return n
 	}))
 }
 
 // withRegexp compiles a function whose second argument is a regular expression, given the index of its flags.
-func withRegexp(flags int, f func(re *regexp.Regexp, a operands) value.Value) compiler {
+func withRegexp(flags int, f func(re *pattern, a operands) value.Value) compiler {
 	return func(e *Expr, args []Eval) Eval {
 		re := prepared(e, 1, flags, compileRegexp)
 		return nary(func(a operands) value.Value { return f(re(a[1], a[flags]), a) })(e, args)
@@ -245,24 +221,23 @@ func withRegexp(flags int, f func(re *regexp.Regexp, a operands) value.Value) co
 }
 
 // matchGroups returns the groups of the first match, or the whole match if re has no groups.
-func matchGroups(re *regexp.Regexp, s string) (groups []value.Value) {
-	m := re.FindStringSubmatchIndex(s)
-	for i := 2 * min(re.NumSubexp(), 1); i < len(m); i += 2 {
-		if groups = append(groups, value.Null); m[i] >= 0 {
-			groups[len(groups)-1] = text(s[m[i]:m[i+1]])
+func matchGroups(re *pattern, s string) (groups []value.Value) {
+	for m := range re.matches(s) {
+		for i := 2 * min(re.groups, 1); i < len(m); i += 2 {
+			if groups = append(groups, value.Null); m[i] >= 0 {
+				groups[len(groups)-1] = text(s[m[i]:m[i+1]])
+			}
 		}
+		break
 	}
 	return groups
 }
 
-func regexpReplace(re *regexp.Regexp, a operands) value.Value {
-	s, template, limit := a[0].S, a[2].S, 1
-	if strings.Contains(a[3].S, "g") {
-		limit = -1
-	}
+func regexpReplace(re *pattern, a operands) value.Value {
+	s, template := a[0].S, a[2].S
 	var b []byte
 	done := 0
-	for _, m := range re.FindAllStringSubmatchIndex(s, limit) {
+	for m := range re.matches(s) {
 		b, done = append(b, s[done:m[0]]...), m[1]
 		for i := 0; i < len(template); i++ {
 			group := -1
@@ -276,6 +251,9 @@ func regexpReplace(re *regexp.Regexp, a operands) value.Value {
 			} else if 2*group < len(m) && m[2*group] >= 0 {
 				b = append(b, s[m[2*group]:m[2*group+1]]...)
 			}
+		}
+		if !strings.Contains(a[3].S, "g") {
+			break
 		}
 	}
 	return text(string(append(b, s[done:]...)))

@@ -155,6 +155,25 @@ func FromJSON(t Type, s string, zone *time.Location) (Value, error) {
 	return v, err
 }
 
+// Project returns v with exactly the fields of the structs in t, at any depth. [FromJSON] keeps other members, because an
+// inferred type may lack fields that the sample did not have.
+func Project(t Type, v Value) Value {
+	if v.Null || !t.Contains(Struct) {
+		return v
+	} else if t.Kind == Array {
+		elements := Elements(t, v)
+		for i, e := range elements {
+			elements[i] = Project(t.Elem(), e)
+		}
+		return OfArray(t.Elem(), elements)
+	}
+	b := []byte{'{'}
+	for _, f := range t.Fields {
+		b = AppendJSON(append(AppendQuoted(separate(b), f.Name), ": "...), f.Type, Project(f.Type, Nested(f.Type, FieldOf(v.S, f.Name))), time.UTC)
+	}
+	return Value{S: string(append(b, '}'))}
+}
+
 // inUTC makes the timestamps inside an array or struct independent of the zone in which they were read.
 func inUTC(t Type, v Value, zone *time.Location) Value {
 	if zone == time.UTC || !t.Contains(TimestampTZ) {

@@ -103,7 +103,7 @@ func (d *Decoder) Row(ctx context.Context, members []string, object string) (val
 			ctxlog.FromContext(ctx).Warn("the first message lacks a column, which is therefore NULL"+d.suggest(c.Name, object),
 				"table", d.table.Name, "column", c.Name, "to do", "unless the column is optional, correct its name")
 		}
-		b = value.Set(b, 0, i, c.Type.Kind, v)
+		b = value.Set(b, 0, i, c.Type.Kind, value.Project(c.Type, v))
 	}
 	return value.Row(b), nil
 }
@@ -169,7 +169,7 @@ func FromText(t *script.Table, column int, text sql.NullString) (value.Value, er
 	if err != nil {
 		return v, invalidColumn(c, err)
 	}
-	return v, nil
+	return value.Project(c.Type, v), nil
 }
 
 // RowFromTexts converts a database's texts of all columns.

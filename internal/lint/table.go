@@ -21,7 +21,8 @@ type Layer struct {
 // Table lists the module's packages, lowest layer first. The transforms are above the engine because they instantiate
 // the engine's generic operators, and Go can instantiate generic code only where the element types are known.
 var Table = []Layer{
-	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/clickhousetest", "internal/testutil/sqljob", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/ctxtime", "internal/util/durable", "internal/util/peek", "internal/util/quota", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
+	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/clickhousetest", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/ctxtime", "internal/util/durable", "internal/util/peek", "internal/util/quota", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
+	{Packages: []string{"internal/testutil/sqljob"}, Only: []string{"internal/testutil/certs"}},
 	{Packages: []string{"model"}},
 	{Packages: []string{"internal/rowcheck"}, Only: []string{"model"}},
 	{Packages: []string{"internal/rehearsal/protocol"}, Only: []string{"model"}},

@@ -50,8 +50,10 @@ type part struct {
 
 var (
 	regexpOptions = regexp.MustCompile(`^\(\?[is]+\)`)
-	regexpToken   = regexp.MustCompile(`(?s)\\[pPx]\{.*?\}|\\(?:[pP].|x..|[0-7]{1,3}|.)|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]|\(\?.|(?:[*+?]|\{\d+,?\d*\})\??|.`)
-	quantifier    = regexp.MustCompile(`^(?:[*+?]|\{(\d+)(,?)(\d*)\})(\??)$`)
+	regexpToken   = regexp.MustCompile(`(?s)\\[pPx]\{.*?\}|\\(?:[pP].|x[[:xdigit:]]+|[0-7]{1,3}|.)|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]|\(\?.|(?:[*+?]|\{\d+,?\d*\})\??|.`)
+	// unsupportedToken matches Go's extensions, and constructs of PostgreSQL that Go would read as literals.
+	unsupportedToken = regexp.MustCompile(`^(?:\\Q|\(\?[^:]|\[.*\[(?:\..+\.|=.+=)\]|\\x\w{3}|\{(?:\d+,)?0\d)`)
+	quantifier       = regexp.MustCompile(`^(?:[*+?]|\{(\d+)(,?)(\d*)\})(\??)$`)
 )
 
 // compileRegexp compiles a regular expression with PostgreSQL's flags i and g. A dot matches a line ending.
@@ -67,7 +69,7 @@ func compileRegexp(source, flags value.Value) *pattern {
 			value.Fail(`\b and \B have other meanings in PostgreSQL; write a word boundary as \y`)
 		case token == `\y`:
 			p.tokens[i] = `\b`
-		case token == `\Q`, strings.HasPrefix(token, "(?") && token != "(?:", strings.HasPrefix(token, "[[.") && strings.HasSuffix(token[3:], ".]"), strings.HasPrefix(token, "[[=") && strings.HasSuffix(token[3:], "=]"):
+		case unsupportedToken.MatchString(token):
 			value.Fail("the regular expression %q is invalid or not supported: remove the construct that starts with %s", source.S, token)
 		}
 	}

@@ -3,17 +3,24 @@ package sqljob
 
 import (
 	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"io"
 	"io/fs"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testutil/certs"
 )
 
 const childVariable = "MILLRACE_TEST_SQL_JOB"
@@ -125,6 +132,12 @@ func (j *Job) Await(want string, get func() string) {
 	}
 }
 
+// AwaitOutput waits until the output has the given text.
+func (j *Job) AwaitOutput(text string) {
+	j.t.Helper()
+	j.Await("true", func() string { return strconv.FormatBool(strings.Contains(j.Output(), text)) })
+}
+
 // Address waits for a line of the log with the given text and a local address, and returns the address.
 func (j *Job) Address(line string) (address string) {
 	j.t.Helper()
@@ -219,4 +232,21 @@ func Must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// TLS returns the configuration of a server on 127.0.0.1 that requires a client certificate. It also returns the files of
+// the authority, and of a certificate that suits both servers and clients. Clients can use the same configuration.
+func TLS(t *testing.T) (config *tls.Config, caFile, certFile string) {
+	t.Helper()
+	ca, err := certs.NewCA()
+	Must(t, err)
+	cert, err := certs.Issue(ca, "test", time.Now().Add(time.Hour), net.IPv4(127, 0, 0, 1))
+	Must(t, err)
+	pair, err := tls.X509KeyPair(cert, cert)
+	Must(t, err)
+	pool := x509.NewCertPool()
+	pool.AppendCertsFromPEM(ca)
+	caFile, certFile = filepath.Join(t.TempDir(), "ca.pem"), filepath.Join(t.TempDir(), "cert.pem")
+	Must(t, errors.Join(os.WriteFile(caFile, ca, 0o600), os.WriteFile(certFile, cert, 0o600)))
+	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert}, caFile, certFile
 }

@@ -13,6 +13,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/sql/plan"
@@ -97,11 +98,12 @@ func write(t *script.Table, out script.Output) error {
 		}
 		return model.KVOf(kv.Key, cells)
 	}, model.Name(out.Name+"/records"))
+	driverName := t.Required("driver")
 	target := sqlio.Target[row]{Table: t.Text("table", t.Name), Columns: service.Names(t), Key: service.KeyNames(t), Values: func(r row) []driver.Value {
 		values := make([]driver.Value, len(t.Columns))
 		for _, c := range r.Value {
 			if i := slices.IndexFunc(t.Columns, func(f value.Field) bool { return f.Name == c.Column }); i >= 0 {
-				values[i] = parameter(t.Columns[i].Type, c.Text)
+				values[i] = parameter(t.Columns[i].Type, c.Text, driverName, t.Zone)
 			}
 		}
 		return values
@@ -115,7 +117,8 @@ func write(t *script.Table, out script.Output) error {
 }
 
 // parameter converts the text of a cell. Databases parse the types that drivers lack, such as decimals, without loss.
-func parameter(t value.Type, text string) driver.Value {
+// A column without an offset is read in the given zone, so it must be written in that zone.
+func parameter(t value.Type, text, driverName string, zone *time.Location) driver.Value {
 	if k := t.Kind; k != value.Bool && !k.IsInteger() && k != value.Double && k != value.TimestampTZ {
 		return text
 	}
@@ -126,9 +129,13 @@ func parameter(t value.Type, text string) driver.Value {
 		return v.IsTrue()
 	case t.Kind == value.Double:
 		return v.Float()
-	case t.Kind == value.TimestampTZ:
+	case t.Kind != value.TimestampTZ:
+		return v.N
+	case strings.Contains(driverName, "mysql"): // the driver would convert a time to its own zone
+		return time.UnixMicro(v.N).In(zone).Format("2006-01-02 15:04:05.999999")
+	case strings.Contains(driverName, "sqlite"): // the stored text has the offset, and is compared as text
 		return time.UnixMicro(v.N).UTC()
 	default:
-		return v.N
+		return time.UnixMicro(v.N).In(zone)
 	}
 }

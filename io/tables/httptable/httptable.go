@@ -70,6 +70,9 @@ func write(t *script.Table, out script.Output) error {
 	if err := service.RejectUpdates(t, out, "serve it with CREATE MATERIALIZED VIEW, write to a 'kafka' or 'database' table with a PRIMARY KEY"); err != nil {
 		return err
 	}
+	if !t.Has("listen") {
+		service.RejectOptions(t, "without listen", "tls_cert")
+	}
 	reject := service.Rejecter(out.Rows.Pipeline(), t)
 	o := httpio.SinkOptions[string]{Name: t.Name, URL: t.Required("url"), Codec: message.Text(), OnReject: func(_ string, err error) error {
 		return reject(context.Background(), fmt.Errorf("table %s: %w", t.Name, err))

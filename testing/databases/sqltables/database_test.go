@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-sql-driver/mysql"
 	_ "github.com/jackc/pgx/v5/stdlib"
 	_ "modernc.org/sqlite"
 
@@ -68,9 +69,28 @@ func newPostgres(t *testing.T) *database {
 	return d
 }
 
+// newMySQL returns a database of MySQL or MariaDB. The job has the driver's default settings, besides the given ones.
+func newMySQL(t *testing.T, settings string) *database {
+	if os.Getenv("MILLRACE_MYSQL") == "" {
+		t.Skip(`enable with: eval "$(../servers.sh mariadb-up /tmp/mariadb 23306)"`)
+	}
+	config, err := mysql.ParseDSN(os.Getenv("MILLRACE_MYSQL"))
+	sqljob.Must(t, err)
+	server := connect(t, "mysql", config.FormatDSN())
+	config.DBName = "sql_" + strings.ToLower(rand.Text())
+	server.exec("CREATE DATABASE " + config.DBName)
+	t.Cleanup(func() { server.exec("DROP DATABASE " + config.DBName) })
+	d := connect(t, "mysql", config.FormatDSN()+"?sql_mode=ANSI")
+	t.Setenv("DB", config.FormatDSN()+settings)
+	d.secret = config.Passwd
+	return d
+}
+
 func onEachDatabase(t *testing.T, test func(*testing.T, *database)) {
 	t.Run("SQLite", func(t *testing.T) { test(t, newSQLite(t)) })
 	t.Run("PostgreSQL", func(t *testing.T) { test(t, newPostgres(t)) })
+	t.Run("MySQL", func(t *testing.T) { test(t, newMySQL(t, "")) })
+	t.Run("MySQL with parseTime", func(t *testing.T) { test(t, newMySQL(t, "?parseTime=true&loc=Asia%2FTokyo")) })
 }
 
 func (d *database) exec(statements ...string) {
@@ -107,7 +127,11 @@ func TestEachTypeIsWrittenAndRead(t *testing.T) {
 		const values = `VALUES (1, '''); DROP TABLE x; --', true, 1.5, 0.1::real, 1e-7::double precision, DATE '2026-01-02', TIMESTAMP '2026-01-02 03:04:05.678901',
 			TIMESTAMPTZ '2026-07-02 03:04:05.5', INTERVAL '1 day 2 hours', '{"a": [1]}'::jsonb, ARRAY['x y', NULL]),
 			(2, '', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL)`
-		d.exec(`CREATE TABLE "All Types" (` + strings.Replace(columns, "text[]", map[string]string{"pgx": "text[]", "sqlite": "text"}[d.driver], 1) + ")")
+		types := map[string][]string{
+			"sqlite": {"text[]", "text"},
+			"mysql":  {"text[]", "text", "timestamptz", "timestamp(6) NULL", "timestamp", "datetime(6)", "interval", "text", "jsonb", "json", "real", "float"},
+		}
+		d.exec(`CREATE TABLE "All Types" (` + strings.NewReplacer(types[d.driver]...).Replace(columns) + ")")
 		const zone = "SET timezone = 'Europe/Berlin';"
 		table := zone + d.table("t", columns, `, table = 'All Types', key = 'id'`)
 		sqljob.Run(t, table+"INSERT INTO t "+values)
@@ -121,10 +145,33 @@ func TestEachTypeIsWrittenAndRead(t *testing.T) {
 		for columns, want := range map[string]string{
 			"id int, prise numeric": `"prise"`, "id int, price int": "column price:", "id int, ok boolean NOT NULL": "column ok is NULL", "id int, tz timestamp": "column tz:",
 		} {
+			if want == "column tz:" && d.driver == "mysql" { // its times have no offset
+				continue
+			}
 			job := sqljob.Start(t, d.table("t", columns, `, table = 'All Types', key = 'id'`)+"SELECT * FROM t")
 			job.Wait()
 			sqljob.Contains(t, strings.ReplaceAll(job.Fails().Output(), `\"`, `"`), want)
 		}
+	})
+}
+
+func TestAColumnWithoutAnOffsetHasTheTimeZoneOfTheScript(t *testing.T) {
+	onEachDatabase(t, func(t *testing.T, d *database) {
+		d.exec("CREATE TABLE t (id int PRIMARY KEY, at timestamp)")
+		table := "SET timezone = 'Europe/Berlin';" + d.table("t", "id int PRIMARY KEY, at timestamptz", "")
+		sqljob.Run(t, table+"INSERT INTO t VALUES (1, '2026-07-02 10:00:00Z'::timestamptz)")
+		sqljob.Equal(t, sqljob.Run(t, table+"SELECT at FROM t"), "at\n2026-07-02 12:00:00+02\n")
+	})
+}
+
+func TestAnIdleTableDoesNotHoldTheWatermark(t *testing.T) {
+	onEachDatabase(t, func(t *testing.T, d *database) {
+		d.exec("CREATE TABLE busy (id int PRIMARY KEY, at timestamp)", "CREATE TABLE idle (id int PRIMARY KEY, at timestamp)", "CREATE TABLE counts (n int)",
+			"INSERT INTO busy VALUES (1, '2026-01-01 12:00:00'), (2, '2026-01-01 12:01:30')")
+		const columns, poll = "at timestamp, WATERMARK FOR at AS at", ", poll_column = 'id', poll_every = '50 ms', poll_delay = '0'"
+		sqljob.Serve(t, d.table("busy", columns, poll)+d.table("idle", columns, poll+", idle_timeout = '200 ms'")+d.table("counts", "n int", "")+
+			`CREATE VIEW v AS SELECT * FROM busy UNION ALL SELECT * FROM idle;
+			INSERT INTO counts SELECT count(*) FROM TUMBLE(v, at, INTERVAL '1' MINUTE) GROUP BY window_start`, t.TempDir()).Await("1", d.text("SELECT n FROM counts"))
 	})
 }
 
@@ -138,7 +185,7 @@ func TestATableIsReadInAnyOrderOfEventTimes(t *testing.T) {
 
 func TestAPolledTableIsMirrored(t *testing.T) {
 	onEachDatabase(t, func(t *testing.T, d *database) {
-		d.exec("CREATE TABLE orders (id int PRIMARY KEY, shop text, n int, version int)", "CREATE TABLE totals (shop text PRIMARY KEY, n int)",
+		d.exec("CREATE TABLE orders (id int PRIMARY KEY, shop text, n int, version int)", "CREATE TABLE totals (shop varchar(9) PRIMARY KEY, n int)",
 			"INSERT INTO orders VALUES (1, 'a', 1, 1), (2, 'b', 2, 2)")
 		input, dir := d.table("orders", "id int PRIMARY KEY, shop text, n int", ", poll_column = 'version', poll_every = '50 ms', poll_delay = '0'"), t.TempDir()
 		const insert = "INSERT INTO totals SELECT shop, sum(n) FROM orders GROUP BY shop"

@@ -61,3 +61,12 @@ func TestRowNumbersWithoutAnOrderDoNotDependOnArrival(t *testing.T) {
 		}
 	}
 }
+
+// PostgreSQL accepts these patterns, and Go would give them another meaning.
+func TestPatternsThatGoWouldMisreadAreRejected(t *testing.T) {
+	for _, pattern := range []string{`[[.a.]]`, `[b[=a=]]`, `\x41B`, `(?m)a.b`, `\ba`, `a{01}`} {
+		if _, _, err := addScript(new(model.Pipeline), script.New(), "SELECT 'a' ~ '"+pattern+"'"); err == nil {
+			t.Errorf("%s is accepted", pattern)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -66,4 +67,27 @@ func TestARejectedPostFailsOrIsSkipped(t *testing.T) {
 	const script = "CREATE TABLE hook (n int) WITH (connector = 'http', url = env('HOOK')); INSERT INTO hook VALUES (1)"
 	sqljob.Lacks(t, sqljob.Start(t, script).Fails("status 400", "on_error = 'skip'").Output(), secret)
 	sqljob.Contains(t, sqljob.Run(t, strings.Replace(script, "url =", "on_error = 'skip', url =", 1)), "a row is skipped")
+}
+
+func TestHTTPWithTLS(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("SSL_CERT_FILE has no effect on some systems")
+	}
+	_, ca, cert := sqljob.TLS(t)
+	job := sqljob.Serve(t, "CREATE TABLE t (n int) WITH (connector = 'http', listen = '127.0.0.1:0', tls_cert = '"+cert+"'); CREATE MATERIALIZED VIEW v AS SELECT sum(n) FROM t", t.TempDir())
+	t.Setenv("HOOK", "https://"+job.Address("accepting events"))
+	t.Setenv("SSL_CERT_FILE", ca)
+	const script = "CREATE TABLE hook (n int) WITH (connector = 'http', url = env('HOOK')); INSERT INTO hook VALUES (7)"
+	sqljob.Start(t, strings.Replace(script, "url =", "tls_cert = '"+cert+"', url =", 1)).Fails("tls_cert has no effect without listen")
+	sqljob.Run(t, script)
+	job.AwaitRow("v", `{"sum":7}`)
+}
+
+func TestAnIdleHTTPTableDoesNotHoldTheWatermark(t *testing.T) {
+	c := newCluster(t)
+	c.produce(`{"at": "2026-01-01 12:00:00"}`, `{"at": "2026-01-01 12:01:30"}`)
+	const columns = "at timestamp, WATERMARK FOR at AS at"
+	sqljob.Serve(t, c.table("t", columns, "")+"CREATE TABLE idle ("+columns+`) WITH (connector = 'http', listen = '127.0.0.1:0', idle_timeout = '200 ms');
+		WITH v AS (SELECT * FROM t UNION ALL SELECT * FROM idle) SELECT count(*) FROM TUMBLE(v, at, INTERVAL '1' MINUTE) GROUP BY window_start`,
+		t.TempDir(), "-format", "json").AwaitOutput(`{"count":1}`)
 }

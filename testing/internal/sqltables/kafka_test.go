@@ -184,3 +184,66 @@ func TestKafkaOptions(t *testing.T) {
 		sqljob.Start(t, c.table("t", "n int", ", "+options)+"SELECT * FROM t").Fails(want)
 	}
 }
+
+func TestKafkaWithTLS(t *testing.T) {
+	config, ca, cert := sqljob.TLS(t)
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "out"), kfake.TLS(config))
+	sqljob.Must(t, err)
+	defer fake.Close()
+	c := &cluster{brokers: fake.ListenAddrs()[0]}
+	table := c.table("o", "n int", fmt.Sprintf(", to_end = true, tls_ca = '%s', tls_cert = '%s'", ca, cert))
+	sqljob.Run(t, table+"INSERT INTO o VALUES (7)")
+	sqljob.Equal(t, sqljob.Run(t, table+"SELECT * FROM o"), "n\n7\n")
+	sqljob.Start(t, strings.Replace(table, ca, "system", 1)+"SELECT * FROM o").Fails("unknown authority")
+}
+
+func TestAnIdlePartitionDoesNotHoldTheWatermark(t *testing.T) {
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "in"))
+	sqljob.Must(t, err)
+	defer fake.Close()
+	client, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	sqljob.Must(t, err)
+	defer client.Close()
+	c := &cluster{t, fake.ListenAddrs()[0], client}
+	c.produce(`{"at": "2026-01-01 12:00:00"}`, `{"at": "2026-01-01 12:00:30"}`, `{"at": "2026-01-01 12:01:30"}`)
+	job := sqljob.Start(t, c.table("t", "at timestamp, WATERMARK FOR at AS at", ", idle_timeout = INTERVAL '1' SECOND")+
+		"SELECT count(*) FROM TUMBLE(t, at, INTERVAL '1' MINUTE) GROUP BY window_start", "-format", "csv")
+	job.AwaitOutput("count\n2\n")
+}
+
+func TestADeclaredStructHasOnlyItsFields(t *testing.T) {
+	c := newCluster(t)
+	c.produce(`{"d": {"os": "a", "id": 1}}`, `{"d": {"OS": "a", "id": 2}}`)
+	sqljob.Equal(t, sqljob.Run(t, c.table("t", "d struct(os text)", ", to_end = true")+"SELECT d, count(*) FROM t GROUP BY d"), "d,count\n"+`"{""os"": ""a""}",2`+"\n")
+}
+
+// The second record makes the query fail, and the third removes the cause. The remedy must work on the state of the failed job.
+func TestAnErrorInATransientRowAndItsRemedy(t *testing.T) {
+	const columns, large = "id int PRIMARY KEY, n int", "(SELECT n FROM t WHERE abs(n) < 3)"
+	for _, tt := range []struct{ columns, failing, message, remedy, before, after string }{
+		{columns, "SELECT 12 / sum(n) AS x FROM t", "nullif(divisor, 0)", "SELECT 12 / nullif(sum(n), 0) AS x FROM t", "6", "2"},
+		{"n int", "SELECT 12 / sum(n) AS x FROM t", "nullif(divisor, 0)", "SELECT 12 / nullif(sum(n), 0) AS x FROM t", "6", "3"},
+		{columns, "SELECT " + large + " AS x", "an aggregate such as max", "SELECT (SELECT max(n) FROM t WHERE abs(n) < 3) AS x", "2", "2"},
+		{columns, "SELECT " + large + " AS x", "LIMIT 1", "SELECT (SELECT n FROM t WHERE abs(n) < 3 LIMIT 1) AS x", "2", "2"},
+		{columns, "SELECT sum(" + large + " + id) AS x FROM t", "an aggregate such as max", "SELECT sum((SELECT max(n) FROM t WHERE abs(n) < 3) + id) AS x FROM t", "3", "7"},
+		{columns, "SELECT sum(" + large + " + id) AS x FROM t", "LIMIT 1", "SELECT sum((SELECT n FROM t WHERE abs(n) < 3 LIMIT 1) + id) AS x FROM t", "3", "7"},
+	} {
+		t.Run(tt.remedy, func(t *testing.T) {
+			c, dir := newCluster(t), t.TempDir()
+			view := c.table("t", tt.columns, "") + "CREATE MATERIALIZED VIEW v AS "
+			c.produce(`{"id": 1, "n": 2}`)
+			job := sqljob.Serve(t, view+tt.failing, dir)
+			job.AwaitRow("v", `"x":`+tt.before)
+			job.Stop()
+			c.produce(`{"id": 2, "n": -2}`)
+			sqljob.Serve(t, view+tt.failing, dir).Fails(tt.message)
+			c.produce(`{"id": 2, "n": 4}`)
+			sqljob.Serve(t, view+tt.failing, dir, "-source-batch=1").Fails(tt.message) // a restart repeats the error
+			if !strings.HasSuffix(tt.remedy, "FROM t") {                               // the other side of the subquery's join cannot be rebuilt
+				sqljob.Serve(t, view+tt.remedy, dir).Fails("left join")
+				dir = t.TempDir()
+			}
+			sqljob.Serve(t, view+tt.remedy, dir, "-source-batch=1").AwaitRow("v", `"x":`+tt.after)
+		})
+	}
+}

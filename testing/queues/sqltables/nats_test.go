@@ -3,6 +3,7 @@ package sqltables_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -59,4 +60,34 @@ func TestNATSTables(t *testing.T) {
 		t.Setenv("NATS", fmt.Sprintf("nats://u:%s@%v", password, s.Addr()))
 		sqljob.Lacks(t, sqljob.Start(t, read).Fails("connecting").Output(), secret)
 	}
+}
+
+func TestNATSWithTLSAndAnIdleSubject(t *testing.T) {
+	config, ca, cert := sqljob.TLS(t)
+	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: -1, NoSigs: true, JetStream: true, StoreDir: t.TempDir(), TLSConfig: config, TLSVerify: true, TLSTimeout: 30})
+	sqljob.Must(t, err)
+	s.Start()
+	defer s.Shutdown()
+	if !s.ReadyForConnections(time.Minute) {
+		t.Fatal("the server has not started")
+	}
+	t.Setenv("NATS", fmt.Sprint("nats://", s.Addr()))
+	conn, err := nats.Connect(fmt.Sprint(s.Addr()), nats.Secure(config))
+	sqljob.Must(t, err)
+	defer conn.Close()
+	js, err := conn.JetStream()
+	sqljob.Must(t, err)
+	_, err = js.AddStream(&nats.StreamConfig{Name: "S", Subjects: []string{"s.>"}})
+	sqljob.Must(t, err)
+	table := func(name, options string) string {
+		return fmt.Sprintf(`CREATE TABLE %s (at timestamp, WATERMARK FOR at AS at)
+			WITH (connector = 'nats', url = env('NATS'), stream = 'S', subject = 's.%[1]s', tls_ca = '%s', tls_cert = '%s'%s);`, name, ca, cert, options)
+	}
+	for _, at := range []string{"12:00:00", "12:01:30"} {
+		sqljob.Run(t, table("busy", "")+"INSERT INTO busy VALUES ('2026-01-01 "+at+"'::timestamp)")
+	}
+	const query = "WITH v AS (SELECT * FROM busy UNION ALL SELECT * FROM idle) SELECT count(*) FROM TUMBLE(v, at, INTERVAL '1' MINUTE) GROUP BY window_start"
+	script := table("busy", "") + table("idle", ", idle_timeout = '200 ms'") + query
+	sqljob.Start(t, script, "-format", "json").AwaitOutput(`{"count":1}`)
+	sqljob.Start(t, strings.ReplaceAll(script, ca, "system")).Fails("unknown authority")
 }

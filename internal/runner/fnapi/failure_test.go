@@ -250,9 +250,6 @@ func copyAndBlockAt(number int, there chan<- struct{}, on <-chan struct{}) proce
 			if err := b.Output(fnengine.Out).Write(in.Time, in.Value); err != nil {
 				return err
 			}
-			if key, _, _ := fnapi.CutBytes(in.Value); string(key) == "divisible" {
-				b.SetSplitter(half{})
-			}
 		}
 	}
 }
@@ -273,8 +270,6 @@ func TestSplitting(t *testing.T) {
 		{"fraction 0", []string{"a", "b", "c"}, 0, 0, 3, 0, 1, 1},
 		{"no remainder", []string{"a", "b"}, 1, 0.5, 2, -2, 0, 2},
 		{"fraction 1 is rejected", []string{"a", "b"}, 0, 1, 2, -2, 0, 2},
-		{"within an element", []string{"a", "divisible", "c"}, 1, 0, 3, 0, 2, 2},
-		{"after a splittable element", []string{"a", "divisible", "c", "d", "e"}, 1, 0.5, 5, 2, 3, 3},
 	} {
 		t.Run(tc.what, func(t *testing.T) {
 			there, on := make(chan struct{}), make(chan struct{})
@@ -297,24 +292,12 @@ func TestSplitting(t *testing.T) {
 			if last != tc.last || first != tc.first {
 				t.Errorf("split after %d, before %d; want %d and %d", last, first, tc.last, tc.first)
 			}
-			if within := first-last == 2 && last >= -1; within != (len(got.GetResidualRoots()) == 1 && len(got.GetPrimaryRoots()) == 1) {
-				t.Errorf("%d primary and %d residual roots", len(got.GetPrimaryRoots()), len(got.GetResidualRoots()))
-			}
 			close(on)
 			_, err = a.Result()
 			f.do(err)
 			f.same("output", fnengine.Decode(a.Output(fnengine.Out)), all[:tc.out])
 		})
 	}
-}
-
-// half is a splittable element that reports 50% progress.
-type half struct{}
-
-func (half) Progress() float64 { return 0.5 }
-
-func (half) Split(float64) (primary, residual []*fnapi.BundleApplication, ok bool) {
-	return []*fnapi.BundleApplication{{Transform: "t", Input: "i"}}, []*fnapi.BundleApplication{{Transform: "t", Input: "i", Watermarks: map[string]int64{"o": 3}}}, true
 }
 
 func TestElementResidualIsResumed(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/io/internal/filesource"
@@ -47,41 +48,42 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], transformOp
 // Reading allocates memory only for text fields, and rows share short strings that repeat. If a split covers only part
 // of a file, computing the line number for an error takes an extra pass over the file.
 func Source[T any](pattern string, opts Options[T]) source.Source[T] {
-	p, at := readPlanOf(pattern, &opts), opts.EventTime
-	src := newRowSource(p, at)
-	if at == nil {
-		return src
-	}
-	return filesource.WithEventTimes(src, at, opts.OutOfOrderness)
+	return newSource(readPlanOf(pattern, &opts), opts.EventTime, opts.OutOfOrderness, func(row *T) any { return row }, func(_ *T, bad *RowError) error { return withRowAdvice(bad) })
 }
 
-// newRowSource is like [Source], but does not assign event times. In this file, go:noinline keeps the compiler from
-// inlining a copy of a function for each row type.
+// newSource returns a source of elements that each hold a row, to which rowOf returns a pointer. The function onBad
+// stores a bad row in an element, or returns an error. In this file, go:noinline keeps the compiler from inlining a copy
+// of a function for each row type.
 //
 //go:noinline
-func newRowSource[T any](p *readPlan, at func(T) model.Timestamp) *filesource.Source[T] {
-	return filesource.NewParallel(p.files, p.allowsParallelDecoding(), func(ctx context.Context, in *filesource.Input) (filesource.Decoder[T], error) {
-		row, zero := new(T), *new(T)
-		dec, year, err := p.newDecoder(ctx, in, row, func() model.Timestamp { return stamping.PeekEventTime(at, row) })
+func newSource[E any](p *readPlan, at func(E) model.Timestamp, outOfOrderness time.Duration, rowOf func(*E) any, onBad func(*E, *RowError) error) source.Source[E] {
+	src := filesource.NewParallel(p.files, p.allowsParallelDecoding(), func(ctx context.Context, in *filesource.Input) (filesource.Decoder[E], error) {
+		e, zero := new(E), *new(E)
+		dec, year, err := p.newDecoder(ctx, in, rowOf(e), func() model.Timestamp { return stamping.PeekEventTime(at, e) })
 		if err != nil {
 			return nil, err
 		}
-		return func(max int, emit func(*T, model.Timestamp)) error {
+		return func(max int, emit func(*E, model.Timestamp)) error {
 			for range max {
-				*row = zero
-				if err := dec.next(); err != nil {
-					return withRowAdvice(err)
+				*e = zero
+				err := dec.next()
+				if bad, ok := err.(*RowError); ok {
+					err = onBad(e, bad)
+				} else if err == nil && year != nil {
+					err = year()
 				}
-				if year != nil {
-					if err := year(); err != nil {
-						return err
-					}
+				if err != nil {
+					return err
 				}
-				emit(row, model.NoTimestamp)
+				emit(e, model.NoTimestamp)
 			}
 			return nil
 		}, nil
 	})
+	if at == nil {
+		return src
+	}
+	return filesource.WithEventTimes(src, at, outOfOrderness)
 }
 
 // withRowAdvice appends the remedy to a *RowError.
@@ -108,47 +110,18 @@ func badRowOf(bad *RowError) *BadRow {
 
 // sourceWithBadRows is like [Source] but also emits bad rows.
 func sourceWithBadRows[T any](pattern string, opts Options[T]) source.Source[outcome[T]] {
-	p, at := readPlanOf(pattern, &opts), opts.EventTime
-	src := newRowOrBadRowSource(p, at)
-	if at == nil {
-		return src
-	}
-	return filesource.WithEventTimes(src, func(o outcome[T]) model.Timestamp {
-		if o.Bad != nil {
-			return model.NoTimestamp
-		}
-		return at(o.Row)
-	}, opts.OutOfOrderness)
-}
-
-// newRowOrBadRowSource is sourceWithBadRows without event times.
-//
-//go:noinline
-func newRowOrBadRowSource[T any](p *readPlan, at func(T) model.Timestamp) *filesource.Source[outcome[T]] {
-	return filesource.NewParallel(p.files, p.allowsParallelDecoding(), func(ctx context.Context, in *filesource.Input) (filesource.Decoder[outcome[T]], error) {
-		o, zero := new(outcome[T]), *new(outcome[T])
-		dec, year, err := p.newDecoder(ctx, in, &o.Row, func() model.Timestamp { return stamping.PeekEventTime(at, &o.Row) })
-		if err != nil {
-			return nil, err
-		}
-		return func(max int, emit func(*outcome[T], model.Timestamp)) error {
-			for range max {
-				*o = zero
-				if err := dec.next(); err != nil {
-					bad, ok := err.(*RowError)
-					if !ok {
-						return err
-					}
-					*o = outcome[T]{Bad: badRowOf(bad)}
-				} else if year != nil {
-					if err := year(); err != nil {
-						return err
-					}
-				}
-				emit(o, model.NoTimestamp)
+	var at func(outcome[T]) model.Timestamp
+	if ofRow := opts.EventTime; ofRow != nil {
+		at = func(o outcome[T]) model.Timestamp {
+			if o.Bad != nil {
+				return model.NoTimestamp
 			}
-			return nil
-		}, nil
+			return ofRow(o.Row)
+		}
+	}
+	return newSource(readPlanOf(pattern, &opts), at, opts.OutOfOrderness, func(o *outcome[T]) any { return &o.Row }, func(o *outcome[T], bad *RowError) error {
+		*o = outcome[T]{Bad: badRowOf(bad)}
+		return nil
 	})
 }
 

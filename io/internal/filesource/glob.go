@@ -29,19 +29,11 @@ func separatorOf(path string) string {
 	return separator
 }
 
-// ExpandGlob returns the regular files that match pattern, sorted by path. It differs from filepath.Glob as follows.
+// expandPattern implements store.list for the local disk. It returns the regular files that match pattern, sorted by
+// path, and differs from filepath.Glob as follows.
 // "**" matches zero or more directories. As in a shell, a wildcard does not match a leading dot, which hides files
 // that are being written. An unreadable directory is an error. Directories that match a wildcard are omitted, as are
 // symbolic links to files that also match directly.
-func ExpandGlob(pattern string) (paths []string, err error) {
-	found, err := expandPattern(pattern, false)
-	for _, file := range found {
-		paths = append(paths, file.Path)
-	}
-	return paths, err
-}
-
-// expandPattern implements store.list for the local disk.
 func expandPattern(pattern string, mayChange bool) ([]Info, error) {
 	return (&globber{toleratesRemovals: mayChange}).expand(pattern)
 }

@@ -9,6 +9,14 @@ import (
 	"github.com/millrace/millrace/io/internal/readtest"
 )
 
+func expandGlob(pattern string) (paths []string, err error) {
+	found, err := expandPattern(pattern, false)
+	for _, file := range found {
+		paths = append(paths, file.Path)
+	}
+	return paths, err
+}
+
 // A symbolic link to a file in the same directory, or to a directory, does not cause a file to be read twice. Links to
 // a file elsewhere count as separate files.
 func TestALinkedFileIsFoundOnce(t *testing.T) {
@@ -27,7 +35,7 @@ func TestALinkedFileIsFoundOnce(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "away"), nil, 0o666); err != nil {
 		t.Fatal(err)
 	}
-	got, err := ExpandGlob(filepath.Join(dir, "*/*.log"))
+	got, err := expandGlob(filepath.Join(dir, "*/*.log"))
 	want := []string{dir + "/monday/a.log", dir + "/monday/c.log", dir + "/monday/d.log", dir + "/tuesday/a.log"}
 	for i := range want {
 		want[i] = filepath.FromSlash(want[i])
@@ -35,10 +43,10 @@ func TestALinkedFileIsFoundOnce(t *testing.T) {
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v, want %q", got, err, want)
 	}
-	if got, err := ExpandGlob(filepath.Join(dir, "latest/*.log")); err != nil || len(got) != 1 {
+	if got, err := expandGlob(filepath.Join(dir, "latest/*.log")); err != nil || len(got) != 1 {
 		t.Errorf("through the link alone: %q, %v", got, err)
 	}
-	if got, err := ExpandGlob(filepath.Join(dir, "*/today")); err != nil || len(got) != 1 {
+	if got, err := expandGlob(filepath.Join(dir, "*/today")); err != nil || len(got) != 1 {
 		t.Errorf("a link that the pattern names: %q, %v", got, err)
 	}
 }

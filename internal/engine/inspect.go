@@ -78,18 +78,20 @@ func (k *SelectedKey) nextMatchIndex(e *Elements, from int) int {
 // A probe is an Emit for elements of any type; v points to the element. [Tee] accepts it in place of an Emit.
 type probe func(m *model.Meta, v any)
 
-// WatchUpstream lets o observe collection c, which must be upstream of o in the same stage. The function receives a
-// pointer to each element of c before the consumers of c do, and nil after they have returned. Call WatchUpstream from
-// Fuse. It disables batches on c, so it is only for tests.
-func (o *Op) WatchUpstream(c *model.Collection, watch func(v any)) { o.watched, o.watch = c, watch }
+// WatchUpstream lets o observe collection c, which must be upstream of o in the same stage. The function receives the
+// metadata of each element of c and a pointer to it before the consumers of c do, and nils after they have returned. Call
+// WatchUpstream from Fuse. It disables batches on c, so it is only for tests.
+func (o *Op) WatchUpstream(c *model.Collection, watch func(m *model.Meta, v any)) {
+	o.watched, o.watch = c, watch
+}
 
 // addWatchProbes surrounds the Emits of the consumers of c with the probes that [Op.WatchUpstream] requested.
 func (t *Task) addWatchProbes(from *Op, c *model.Collection, emits []any) []any {
 	for _, o := range t.ops {
 		if o.watched == c {
 			from.consumers = append(from.consumers, &Op{task: t, Node: o.Node}) // a consumer that accepts no batches
-			emits = append([]any{probe(func(_ *model.Meta, v any) { o.watch(v) })}, emits...)
-			emits = append(emits, probe(func(*model.Meta, any) { o.watch(nil) }))
+			emits = append([]any{o.watch}, emits...)
+			emits = append(emits, probe(func(*model.Meta, any) { o.watch(nil, nil) }))
 		}
 	}
 	return emits

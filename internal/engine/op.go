@@ -47,7 +47,7 @@ type Op struct {
 	keyed           *keyedOp        // nil unless the op is the receiver of a KeyedSpec
 
 	watched *model.Collection // see WatchUpstream; nil outside tests
-	watch   func(v any)
+	watch   probe
 
 	quarantineGate        *QuarantineGate // nil until Op.QuarantineGate is called
 	quarantineCountDeltas []WithheldDelta // changes in the number of quarantined elements that await a retraction

@@ -22,8 +22,8 @@ type Captured[T any] struct{ recording *recording }
 func Capture[T any](c model.PCollection[T], opts ...gocmp.Option) *Captured[T] {
 	all := newRecording(c, reflect.TypeFor[T](), opts)
 	all.addToPipeline(&captureSpec{all, func(op *engine.Op, _ [][]any) any {
-		key := watchPaneKey(op)
-		return engine.ExplodeWindows(op, op.Node.Inputs[0].Windowing, engine.Emit[T](func(m *model.Meta, v *T) { all.record(m, *v, *key) }))
+		origin := all.watchPanes(op)
+		return engine.ExplodeWindows(op, op.Node.Inputs[0].Windowing, engine.Emit[T](func(m *model.Meta, v *T) { all.record(m, *v, *origin) }))
 	}})
 	return &Captured[T]{all}
 }

@@ -251,6 +251,10 @@ var failures = map[string]func(testing.TB){
 	"final panes of an unkeyed collection": func(t testing.TB) {
 		streamtest.Collect(t, transforms.Reshuffle(transforms.Values(updatedWordCounts(&model.Pipeline{}, model.Accumulating)))).WantFinal(t, between(0, 60), 3)
 	},
+	"final panes after a filter and a reshuffle": func(t testing.TB) {
+		rare := transforms.Filter(updatedWordCounts(&model.Pipeline{}, model.Accumulating), func(c model.KV[string, int64]) bool { return c.Value < 3 })
+		streamtest.Collect(t, transforms.Values(transforms.Reshuffle(rare))).WantFinal(t, between(0, 60), 2, 1)
+	},
 	"retractions": func(t testing.TB) {
 		streamtest.Collect(t, retractingWordCounts(&model.Pipeline{})).WantPanes(t,
 			streamtest.Early(between(0, 60), of("a", 1)),

@@ -19,8 +19,9 @@ import (
 //
 // The key of a [model.KV] is its Key. Any other element, such as a struct, has the key of the aggregation result that it
 // was mapped from. If accumulating or discarding panes fire several times, only element-wise transforms such as Map may
-// lie between the aggregation and such an element. If a Filter removes such a pane entirely, the key's previous pane
-// counts as its last.
+// lie between the aggregation and such an element. If a Filter removes a key's last pane, the key has no final
+// result. That cannot be observed across a Reshuffle or an asynchronous call: the assertion then fails, except that for a
+// model.KV the previous pane counts as the last.
 func (k *Captured[T]) WantFinal(t testing.TB, w model.Window, want ...T) {
 	t.Helper()
 	k.recording.wantFinal(t, w, want)
@@ -31,6 +32,9 @@ func (k *recording) wantFinal(t testing.TB, w model.Window, want any) {
 	if !k.requireRun(t) {
 		return
 	}
+	if n := findHiddenFilter(k.input.Collection()); n != nil && keyType(k.valueType) == nil {
+		t.Fatalf("WantFinal of %s: %s may remove a key's last pane, which cannot be observed from here; check the aggregation's output or a Map or Filter of it, or use WantInWindow", k.name(), n.Name)
+	}
 	fired, ok := k.finalPaneElements(w)
 	if !ok {
 		t.Fatalf("WantFinal of %s: elements of type %v cannot be traced to their pane's key; check the aggregation's output or a Map of it, or use WantInWindow", k.name(), k.valueType)
@@ -38,25 +42,66 @@ func (k *recording) wantFinal(t testing.TB, w model.Window, want any) {
 	k.checkValues(t, " in final panes of "+formatWindow(w), fired, want)
 }
 
-// watchPaneKey returns a variable that holds the aggregation result from which the current input of the Capture op was
-// mapped. The variable stays nil if the key is unnecessary or cannot be traced.
-func watchPaneKey(op *engine.Op) *untypedKV {
-	result, c := new(untypedKV), op.Node.Inputs[0]
-	if keyType(c.Type) != nil {
-		return result
-	}
+// A paneOrigin is a pane of the aggregation upstream of a Capture.
+type paneOrigin struct {
+	key        any
+	index      int64
+	step       int
+	superseded bool // the key has a later pane in the same window, which may not have reached the Capture
+}
+
+// tracedOutput returns the output of the exchange from whose panes the elements of c are mapped. It returns nil if
+// panes do not replace each other, cannot be traced, or all reach c with their keys.
+func tracedOutput(c *model.Collection) *model.Collection {
+	needed := keyType(c.Type) == nil && !hasSingleKey(c)
 	// A call to a service returns while another element is being processed.
 	for n := c.Producer; n.Class == model.Fused && len(n.Inputs) == 1 && !n.Traits.CallsService; n = c.Producer {
-		c = n.Inputs[0]
+		c, needed = n.Inputs[0], needed || !n.Traits.KeepsAll
 	}
-	if c.Producer.Class == model.Exchange && c.Windowing.Several != nil && keyType(c.Type) != nil {
-		op.WatchUpstream(c, func(v any) {
-			if *result = nil; v != nil {
-				*result = reflect.ValueOf(v).Elem().Interface().(untypedKV) // a copy, because the engine reuses *v
+	if !needed || c.Producer.Class != model.Exchange || c.Windowing.Several == nil || keyType(c.Type) == nil && !hasSingleKey(c) {
+		return nil
+	}
+	return c
+}
+
+// watchPanes returns a variable that holds the pane from which the current input of the Capture op was mapped, or nil.
+func (k *recording) watchPanes(op *engine.Op) **paneOrigin {
+	type keyWindow struct {
+		key    any
+		window model.Window
+	}
+	current, latest := new(*paneOrigin), map[keyWindow]*paneOrigin{}
+	if c := tracedOutput(op.Node.Inputs[0]); c != nil {
+		op.WatchUpstream(c, func(m *model.Meta, v any) {
+			if *current = nil; v == nil {
+				return
 			}
+			k.mu.Lock()
+			defer k.mu.Unlock()
+			id, step := keyWindow{keyOf(reflect.ValueOf(v).Elem().Interface()), m.Window}, k.currentStep()
+			if before := latest[id]; before == nil || before.index != m.Pane.Index || before.step != step {
+				if latest[id] = (&paneOrigin{key: id.key, index: m.Pane.Index, step: step}); before != nil {
+					before.superseded = true
+				}
+			}
+			*current = latest[id]
 		})
 	}
-	return result
+	return current
+}
+
+// findHiddenFilter returns a transform that may remove a pane of c where watchPanes cannot observe it, or nil.
+func findHiddenFilter(c *model.Collection) *model.Node {
+	several := c.Windowing.Several
+	if traced := tracedOutput(c); traced != nil {
+		c = traced
+	}
+	for n := c.Producer; several != nil && len(n.Inputs) == 1 && n.Inputs[0].Windowing.Several == several; n = n.Inputs[0].Producer {
+		if !n.Traits.KeepsAll {
+			return n
+		}
+	}
+	return nil
 }
 
 // finalPaneElements returns the elements of each key's last pane in w, and their retractions. It relies on arrival order rather
@@ -75,10 +120,12 @@ func (k *recording) finalPaneElements(w model.Window) (fired []Fired[any], ok bo
 			continue
 		}
 		key := keyOf(e.Value)
-		switch {
+		switch origin := k.origins[i]; {
+		case origin != nil && origin.superseded:
+			continue
 		case hasKeys:
-		case k.keys[i] != nil:
-			key = k.keys[i].AnyKey()
+		case origin != nil:
+			key = origin.key
 		case c.Windowing.Several == nil && e.Pane.Index == 0: // each key has only this pane
 			fired = append(fired, e)
 			continue

@@ -22,8 +22,8 @@ type recording struct {
 
 	mu      sync.Mutex
 	emitted []Fired[any]
-	keys    []untypedKV // for each emitted element, the result that it was mapped from, or nil; see watchPaneKey
-	job     *jobResult  // nil until the pipeline is run
+	origins []*paneOrigin // for each emitted element, the pane that it was mapped from, or nil; see watchPanes
+	job     *jobResult    // nil until the pipeline is run
 }
 
 func newRecording(c model.Input, valueType reflect.Type, opts []gocmp.Option) *recording {
@@ -47,18 +47,22 @@ func (k *recording) name() string { return k.input.Collection().Producer.Name }
 func (k *recording) beginStep(o *jobResult) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.emitted, k.keys, k.job = nil, nil, o
+	k.emitted, k.origins, k.job = nil, nil, o
 }
 
-func (k *recording) record(m *model.Meta, v any, key untypedKV) {
+func (k *recording) record(m *model.Meta, v any, origin *paneOrigin) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	step := 0
-	if k.job != nil && k.job.playback != nil {
-		step = k.job.playback.currentStep()
+	k.emitted = append(k.emitted, Fired[any]{model.Element[any]{Meta: *m, Value: v}, k.currentStep()})
+	k.origins = append(k.origins, origin)
+}
+
+// currentStep returns the script step that is being played. The caller must hold k.mu.
+func (k *recording) currentStep() int {
+	if k.job == nil || k.job.playback == nil {
+		return 0
 	}
-	k.emitted = append(k.emitted, Fired[any]{model.Element[any]{Meta: *m, Value: v}, step})
-	k.keys = append(k.keys, key)
+	return k.job.playback.currentStep()
 }
 
 // requireRun fails the test if the pipeline has not run since the collection was captured.

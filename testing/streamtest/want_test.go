@@ -142,6 +142,41 @@ func TestFinalPanesOfMappedResults(t *testing.T) {
 	streamtest.Collect(t, toRows(count(words, minutes(0, model.Discarding)))).WantFinal(t, between(0, 60), row{2}, row{1})
 }
 
+// The counts of "a" are 1, 2, 3 and 4, and "b" stays at 1. In the next window, "c" has 1.
+func TestFinalPanesAfterAFilter(t *testing.T) {
+	type (
+		counted = model.KV[string, int64]
+		row     struct{ N int64 }
+	)
+	for _, panes := range []model.PaneMode{model.Accumulating, model.Retracting} {
+		var p model.Pipeline
+		counts := updatedWordCounts(&p, panes)
+		toRow := func(c counted) row { return row{c.Value} }
+		rare := transforms.Filter(counts, func(c counted) bool { return c.Value < 3 })
+		pairs, rows := streamtest.Capture(rare), streamtest.Capture(transforms.Map(rare, toRow))
+		frequent := streamtest.Capture(transforms.Filter(transforms.Map(counts, toRow), func(r row) bool { return r.N > 2 }))
+		for _, n := range []int{1, 3} {
+			streamtest.Run(t, &p, streamtest.Parallelism(n))
+			pairs.WantFinal(t, between(0, 60), of("b", 1))
+			rows.WantFinal(t, between(0, 60), row{1})
+			frequent.WantFinal(t, between(0, 60), row{4})
+		}
+	}
+
+	// A removed pane affects only its own window, with or without keys.
+	var p model.Pipeline
+	words := streamtest.NewStream[string](&p).Add(10*second, "a").Add(70*second, "a").Watermark(120*second).Add(80*second, "a").End()
+	perMinute := transforms.Window(words, minutes(time.Hour, model.Accumulating))
+	isOne := func(n int64) bool { return n == 1 }
+	keyed := streamtest.Capture(transforms.Filter(transforms.Values(transforms.Count(perMinute)), isOne))
+	global := streamtest.Capture(transforms.Filter(transforms.CombineGlobally(perMinute, transforms.Counting), isOne))
+	streamtest.Run(t, &p)
+	for _, k := range []*streamtest.Captured[int64]{keyed, global} {
+		k.WantFinal(t, between(0, 60), 1)
+		k.WantFinal(t, between(60, 120))
+	}
+}
+
 func TestSameValuesOfTwoCollections(t *testing.T) {
 	var p model.Pipeline
 	words := streamtest.NewStream[string](&p).

@@ -97,7 +97,16 @@ func Changes[T any](c model.PCollection[T], opts ...model.Option) model.PCollect
 	if log.Collection() == nil {
 		return log
 	}
-	return model.OutputOf[Change[T]](p, addRemainingRowEmitter(log, rowAdapterFor[Change[T]](), remainingRowConfig{perWindow: true}, helperOpts), 0)
+	return model.OutputOf[Change[T]](p, addRemainingRowsPerWindow(log, rowAdapterFor[Change[T]](), helperOpts), 0)
+}
+
+// addRemainingRowsPerWindow adds the stateful part of [Changes], and returns its last transform.
+func addRemainingRowsPerWindow(log model.Input, edge rowAdapter, opts []model.Option) (last *model.Node) {
+	encode, key := changedRowCoders(edge)
+	inCompositeScope(log, "Mirrored", opts, func() {
+		last = addRemainingRowEmitter(log, edge, encode, key, remainingRowConfig{perWindow: true})
+	})
+	return last
 }
 
 // changelog is the stateless part of [Changes]: it does not re-emit a key's remaining row after a Delete.

@@ -21,15 +21,47 @@ import (
 // After rekeying, several rows may share a key, and a consumer that deletes by key would remove them all. The rows
 // of each key are therefore stored, and a deletion is followed by an update that re-emits the latest remaining row.
 
+// mirrorKeyOf returns the function by which a mirroring sink identifies the rows of changelog c. It returns nil if the sink
+// relies on the keys of [model.KV] rows, or if no row is ever deleted.
+func mirrorKeyOf(c model.Input, s any) appendKeyFunc {
+	keyed, ok := s.(interface {
+		MirrorKey() func(dst []byte, row any) ([]byte, error)
+	})
+	if inputs := c.Collection().Producer.Inputs; !ok || len(inputs) == 0 || inputs[0].Windowing.TakenBack == nil {
+		return nil
+	}
+	return keyed.MirrorKey()
+}
+
 // prepareForMirroringSink adds the transforms that prepare c for a mirroring sink, and returns the last one. It returns nil if
-// c is not a changelog of keyed rows.
-func prepareForMirroringSink(c model.Input, edge rowAdapter, s any, opts []model.Option) (last *model.Node) {
+// c needs none. The options are those of the Write, and outputOf returns the output of a transform with the type of c.
+func prepareForMirroringSink(c model.Input, edge rowAdapter, s any, opts []model.Option, outputOf func(*model.Node) model.Input) (last *model.Node) {
+	unique := hasOneRowPerKey(c)
+	if spec, ok := c.Collection().Producer.Spec.(remainingRowSpec); ok {
+		c = outputOf(spec.unmodifiedChangelog)
+	}
+	encode, key := changedRowCoders(edge)
+	sinkKey := mirrorKeyOf(c, s)
+	if encode == nil || sinkKey == nil && (unique || key == nil) {
+		return nil
+	}
 	sharded, ok := s.(sink.Sharded)
-	return addRemainingRowEmitter(c, edge, remainingRowConfig{routeToSingleTask: ok && sharded.Shards() == 1}, opts)
+	p, config := c.Pipeline(), remainingRowConfig{routeToSingleTask: ok && sharded.Shards() == 1}
+	inCompositeScope(c, "Mirrored", p.Beside("Write", " by key", opts), func() {
+		if !unique && key != nil { // even if the sink has its own key, because checkpoints hold this state
+			last = addRemainingRowEmitter(c, edge, encode, key, config)
+			c = outputOf(last)
+		}
+		if config.revealsSharing = true; sinkKey != nil {
+			p.InScope("Mirror", func() { last = addRemainingRowEmitter(c, edge, encode, sinkKey, config) })
+		}
+	})
+	return last
 }
 
 // remainingRowConfig configures [addRemainingRowEmitter].
 type remainingRowConfig struct {
+	revealsSharing    bool // see remainingRowEmitter
 	routeToSingleTask bool // route all keys to one task, to preserve the order across keys
 	perWindow         bool // rows of different windows are independent, as in the output of Changes
 }
@@ -42,41 +74,43 @@ type remainingRowSpec struct {
 	unmodifiedChangelog *model.Node
 }
 
-// addRemainingRowEmitter adds the transforms that re-emit a key's remaining row after each deletion in the changelog c, and
-// returns the last one. It returns nil if the rows of c have no keys.
-func addRemainingRowEmitter(c model.Input, edge rowAdapter, config remainingRowConfig, opts []model.Option) (last *model.Node) {
+// changedRowCoders returns the coder and the key function of the rows in a changelog. The key function is nil if the
+// rows have no keys. Both are nil unless the elements are changes of encodable rows.
+func changedRowCoders(edge rowAdapter) (*coder.Untyped, appendKeyFunc) {
 	logged, ok := reflect.New(edge.typ).Interface().(untypedChange)
 	if !ok {
-		return nil
+		return nil, nil
 	}
 	_, old, _ := logged.rows()
-	row := reflect.TypeOf(old).Elem()
-	encode, err := coder.ForType(row)
-	key := keyAppenderFor(row)
-	if err != nil || key == nil {
-		return nil
+	encode, err := coder.ForType(reflect.TypeOf(old).Elem())
+	if err != nil {
+		return nil, nil
 	}
-	inCompositeScope(c, "Mirrored", opts, func() {
-		changes := addRowEncodingTransform(c, edge, func(op *engine.Op, next engine.Emit[model.KV[string, loggedChange]]) func(*model.Meta, any) {
-			if len(last.Outputs[0].Consumers) == 0 { // only mirroring sinks read the changelog
-				return func(*model.Meta, any) {}
-			}
-			log := &changeEncoder{op: op, rowCoder: encode, key: key, perWindow: config.perWindow, next: next}
-			if config.routeToSingleTask {
-				hash, _ := hashOf[string]()
-				log.router = &singleTaskRouter{hash: hash}
-			}
-			return log.encodeChange
-		})
-		w := preservedWindowing(c)
-		impl := remainingRowEmitter{newLatestRowSelector(w, encode), state.NewMap[string, moreRows]("more"), config.perWindow}
-		declareEncodedRows(impl.overflowRows, encode)
-		rows := addKeyed(changes, impl, model.Definition{Kind: "Rows", Windowing: w, Traits: model.Traits{KeepsTable: true, ForwardsChanges: true}})
-		last = addRowDecodingTransform(rows, edge, model.Traits{KeepsAll: true, OneRow: !config.perWindow}, func(c *loggedChange, to any) error { return c.decode(encode, to.(untypedChange)) })
-		if last != nil && config.perWindow {
-			last.Spec = remainingRowSpec{last.Spec.(rowFusedSpec), c.Collection().Producer}
+	return encode, keyAppenderFor(reflect.TypeOf(old).Elem())
+}
+
+// addRemainingRowEmitter adds the transforms that re-emit a key's remaining row after each deletion in the changelog c, and
+// returns the last one.
+func addRemainingRowEmitter(c model.Input, edge rowAdapter, encode *coder.Untyped, key appendKeyFunc, config remainingRowConfig) (last *model.Node) {
+	changes := addRowEncodingTransform(c, edge, func(op *engine.Op, next engine.Emit[model.KV[string, loggedChange]]) func(*model.Meta, any) {
+		if len(last.Outputs[0].Consumers) == 0 { // only mirroring sinks read the changelog
+			return func(*model.Meta, any) {}
 		}
+		log := &changeEncoder{op: op, rowCoder: encode, key: key, perWindow: config.perWindow, next: next}
+		if config.routeToSingleTask {
+			hash, _ := hashOf[string]()
+			log.router = &singleTaskRouter{hash: hash}
+		}
+		return log.encodeChange
 	})
+	w := preservedWindowing(c)
+	impl := remainingRowEmitter{newLatestRowSelector(w, encode), state.NewMap[string, moreRows]("more"), config.perWindow, config.revealsSharing}
+	declareEncodedRows(impl.overflowRows, encode)
+	rows := addKeyed(changes, impl, model.Definition{Kind: "Rows", Windowing: w, Traits: model.Traits{KeepsTable: true, ForwardsChanges: true}})
+	last = addRowDecodingTransform(rows, edge, model.Traits{KeepsAll: true, OneRow: !config.perWindow}, func(c *loggedChange, to any) error { return c.decode(encode, to.(untypedChange)) })
+	if last != nil && config.perWindow {
+		last.Spec = remainingRowSpec{last.Spec.(rowFusedSpec), c.Collection().Producer}
+	}
 	return last
 }
 
@@ -130,46 +164,61 @@ func (c *loggedChange) decode(row *coder.Untyped, to untypedChange) error {
 
 // A changeEncoder encodes each [Change] of a changelog as a loggedChange, keyed by the encoded key of its row.
 type changeEncoder struct {
-	op        *engine.Op
-	rowCoder  *coder.Untyped
-	key       appendKeyFunc
-	perWindow bool              // the window is part of the key
-	router    *singleTaskRouter // nil if the keys are distributed across all tasks
-	next      engine.Emit[model.KV[string, loggedChange]]
-	scratch   []byte
+	op             *engine.Op
+	rowCoder       *coder.Untyped
+	key            appendKeyFunc
+	perWindow      bool              // the window is part of the key
+	router         *singleTaskRouter // nil if the keys are distributed across all tasks
+	next           engine.Emit[model.KV[string, loggedChange]]
+	oldKey, newKey []byte
 }
 
 func (l *changeEncoder) encodeChange(m *model.Meta, v any) {
 	kind, old, now := v.(untypedChange).rows()
-	kv := model.KV[string, loggedChange]{Value: loggedChange{Kind: *kind}}
-	var err error
-	for _, side := range []struct {
-		some bool
-		v    any
-		to   *writtenRow
-	}{{*kind != Insert, old, &kv.Value.Old}, {*kind != Delete, now, &kv.Value.New}} {
-		if !side.some || err != nil {
-			continue
-		}
-		*side.to = writtenRow{Some: true, At: m.Timestamp, Said: m.Timestamp, Window: m.Window, Pane: m.Pane}
-		if side.to.Row, err = l.rowCoder.Append(nil, side.v); err == nil {
-			l.scratch, err = l.key(l.scratch[:0], side.v)
-		}
+	c := loggedChange{Kind: *kind}
+	var oldErr, newErr error
+	if c.Kind != Insert {
+		c.Old, oldErr = l.encodeRow(m, old, &l.oldKey)
 	}
-	if err != nil {
+	if c.Kind != Delete {
+		c.New, newErr = l.encodeRow(m, now, &l.newKey)
+	}
+	if err := cmp.Or(oldErr, newErr); err != nil {
 		l.op.Fail(m, nil, err)
 		return
 	}
-	if replaced := l.op.ReplacedMeta(); replaced != nil && kv.Value.Old.Some {
-		kv.Value.Old.At, kv.Value.Old.Pane.Index = replaced.Timestamp, replaced.Pane.Index
+	if replaced := l.op.ReplacedMeta(); replaced != nil && c.Old.Some {
+		c.Old.At, c.Old.Pane.Index = replaced.Timestamp, replaced.Pane.Index
+	}
+	switch {
+	case c.Kind == Delete:
+		l.emit(m, l.oldKey, c)
+	case c.Kind == Update && string(l.oldKey) != string(l.newKey): // possible only with the key of a sink
+		l.emit(m, l.oldKey, loggedChange{Kind: Delete, Old: c.Old})
+		l.emit(m, l.newKey, loggedChange{Kind: Insert, New: c.New})
+	default:
+		l.emit(m, l.newKey, c)
+	}
+}
+
+// encodeRow encodes the row that v points to, and stores its key in *key.
+func (l *changeEncoder) encodeRow(m *model.Meta, v any, key *[]byte) (row writtenRow, err error) {
+	row = writtenRow{Some: true, At: m.Timestamp, Said: m.Timestamp, Window: m.Window, Pane: m.Pane}
+	if row.Row, err = l.rowCoder.Append(nil, v); err == nil {
+		*key, err = l.key((*key)[:0], v)
 	}
 	if l.perWindow && m.Window != model.GlobalWindow {
-		l.scratch = binary.AppendVarint(binary.AppendVarint(l.scratch, int64(m.Window.Start)), int64(m.Window.End))
+		*key = binary.AppendVarint(binary.AppendVarint(*key, int64(m.Window.Start)), int64(m.Window.End))
 	}
+	return row, err
+}
+
+func (l *changeEncoder) emit(m *model.Meta, key []byte, c loggedChange) {
+	kv := model.KV[string, loggedChange]{Value: c}
 	if l.router != nil {
-		kv.Key = l.router.key(l.scratch)
+		kv.Key = l.router.key(key)
 	} else {
-		kv.Key = string(l.scratch)
+		kv.Key = string(key)
 	}
 	l.next(&model.Meta{Timestamp: m.Timestamp, Window: model.GlobalWindow, Pane: model.NoPane}, &kv)
 }
@@ -184,6 +233,9 @@ type remainingRowEmitter struct {
 	// perWindow is set if all rows of a key have the same window. If it is not set, only rows in the global window may be
 	// moved to the overflow map.
 	perWindow bool
+	// revealsSharing is set if an insertion into an occupied key is preceded by an update that repeats the occupant. A
+	// sink can then detect shared keys without storing all keys.
+	revealsSharing bool
 }
 
 // moreRows is an entry of the map that holds a key's rows in excess of maxOrderedRows. It counts rows of one window
@@ -211,6 +263,11 @@ func (r remainingRowEmitter) callbacks(op *engine.Op, s state.Scope, next engine
 			if !c.New.Some {
 				m = c.Old.meta()
 			}
+			if r.revealsSharing && c.Kind == Insert && !op.IsBypassed() {
+				if rows := r.rows.Get(s); len(rows) > 0 {
+					repeatRow(next, rows[len(rows)-1], m.Timestamp)
+				}
+			}
 			replaced = model.Meta{Timestamp: c.Old.At, Pane: c.Old.Pane}
 			op.SetReplacedMeta(&replaced)
 			next(&m, c)
@@ -222,9 +279,7 @@ func (r remainingRowEmitter) callbacks(op *engine.Op, s state.Scope, next engine
 				left = rows[len(rows)-1]
 			}
 			if c.Kind == Delete && left.Some {
-				left.Said = max(left.Said, m.Timestamp)
-				m = left.meta()
-				next(&m, &loggedChange{Update, left, left})
+				repeatRow(next, left, m.Timestamp)
 			}
 			return nil
 		},
@@ -236,6 +291,12 @@ func (r remainingRowEmitter) callbacks(op *engine.Op, s state.Scope, next engine
 			return err
 		},
 	}
+}
+
+// repeatRow emits an update from a row to itself, no earlier than at.
+func repeatRow(next engine.Emit[loggedChange], row writtenRow, at model.Timestamp) {
+	row.Said = max(row.Said, at)
+	next(new(row.meta()), &loggedChange{Update, row, row})
 }
 
 // applyChange applies a change and returns one of the key's current rows. This is the latest row, unless the key has

@@ -85,21 +85,15 @@ func checkMirroringSink(s any) error {
 // resolveRekeyedRows prepares c for a sink that maintains a table by key. It returns c unchanged unless several rows
 // may share a key. The options are those of the Write.
 func resolveRekeyedRows[T any](c model.PCollection[T], s any, opts []model.Option) model.PCollection[T] {
-	_, mirrors := s.(sink.Mirroring)
-	if !mirrors && !sinkAcceptsUpserts(s) || c.Collection() == nil || hasOneRowPerKey(c) {
+	if c.Collection() == nil {
 		return c
 	}
 	edge, p := rowAdapterFor[T](), c.Pipeline()
-	helperOpts := p.Beside("Write", " by key", opts)
-	keyed, ok := s.(sink.Keyed[T])
 	var last *model.Node
-	if ok && !mirrors && c.Collection().Windowing.TakenBack != nil {
-		last = addLatestRowByKey(c, edge, "RowsByKey", helperOpts, func(dst []byte, v any) ([]byte, error) { return keyed.AppendKey(dst, v.(*T)), nil })
-	} else if mirrors {
-		if spec, ok := c.Collection().Producer.Spec.(remainingRowSpec); ok {
-			c = model.OutputOf[T](p, spec.unmodifiedChangelog, 0)
-		}
-		last = prepareForMirroringSink(c, edge, s, helperOpts)
+	if _, mirrors := s.(sink.Mirroring); mirrors {
+		last = prepareForMirroringSink(c, edge, s, opts, func(n *model.Node) model.Input { return model.OutputOf[T](p, n, 0) })
+	} else if keyed, ok := s.(sink.Keyed[T]); ok && sinkAcceptsUpserts(s) && !hasOneRowPerKey(c) && c.Collection().Windowing.TakenBack != nil {
+		last = addLatestRowByKey(c, edge, "RowsByKey", p.Beside("Write", " by key", opts), func(dst []byte, v any) ([]byte, error) { return keyed.AppendKey(dst, v.(*T)), nil })
 	}
 	if last == nil {
 		return c

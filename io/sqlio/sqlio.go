@@ -82,6 +82,9 @@ type database[T any] struct {
 	apply Apply[T]
 	codec commitbuffer.Codec[T]
 	err   error
+	// mirror and watch, which passes it a change, are nil unless the sink is that of a Mirror.
+	mirror *mirrorKeys
+	watch  func(*T)
 
 	// useSingleTransaction is set if the job cannot be restored. The sink then writes all rows in a single transaction.
 	useSingleTransaction atomic.Bool
@@ -134,16 +137,38 @@ func (*database[T]) Shards() int { return 1 }
 // Mirrors implements [sink.Mirroring]. It marks the sink as one that applies a table's changes by key.
 func (*database[T]) Mirrors() {}
 
+// MirrorKey returns the function by which [transforms.Write] identifies the rows of the sink's changelog, or nil if it
+// should use the keys of model.KV rows.
+func (d *database[T]) MirrorKey() func(dst []byte, row any) ([]byte, error) {
+	if d.mirror == nil || d.mirror.isKVKey {
+		return nil
+	}
+	return d.mirror.appendKey
+}
+
+// wrap adds the sink's name to an error.
+func (d *database[T]) wrap(err error) error {
+	if d.mirror != nil {
+		return fmt.Errorf("sqlio.Mirror: %s: %w", d.name, err)
+	}
+	return fmt.Errorf("sqlio: %s: %w", d.name, err)
+}
+
 // Open implements [sink.Sink]. It connects to the database and creates the table of commit tokens if necessary.
 func (d *database[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], error) {
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
 	if err := d.ensureTokenTable(ctx); err != nil {
-		return nil, fmt.Errorf("sqlio: %s: %w", d.name, err)
+		return nil, d.wrap(err)
 	}
 	d.useSingleTransaction.Store(shard.Owner == "")
-	return &writer[T]{d.codec.Writer(), d}, nil
+	w := &writer[T]{d.codec.Writer(), d}
+	if d.mirror == nil {
+		return w, nil
+	}
+	d.mirror.open(shard.Owner)
+	return mirrorWriter[T]{w, ctx, shard.Owner}, nil
 }
 
 // Abort implements [sink.Sink]. It does nothing, because the rows exist only in the committables.
@@ -162,7 +187,7 @@ func (d *database[T]) Commit(ctx context.Context, prepared []sink.Committable) e
 			err = fmt.Errorf("the checkpoint contains a batch with the invalid commit token %.120q; restore an earlier checkpoint", b.Token)
 		}
 		if err != nil {
-			return fmt.Errorf("sqlio: %s: %w", d.name, err)
+			return d.wrap(err)
 		}
 		batches = append(batches, b)
 	}
@@ -171,12 +196,12 @@ func (d *database[T]) Commit(ctx context.Context, prepared []sink.Committable) e
 	}
 	if d.traits.Load() == nil { // a restored job commits before it opens a writer, possibly to a new database
 		if err := d.ensureTokenTable(ctx); err != nil {
-			return fmt.Errorf("sqlio: %s: %w", d.name, err)
+			return d.wrap(err)
 		}
 	}
 	defer d.beginCommit()()
 	if err := d.writeBatches(ctx, batches); err != nil {
-		return fmt.Errorf("sqlio: %s: %w", d.name, err)
+		return d.wrap(err)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func Upsert[T any](table string, key ...string) Apply[T] {
 //
 // Rows may exchange their keys: a deletion is skipped if another row has since been written to its key, also after a
 // restart. An overwritten row is not restored when its successor leaves. If keys pass between rows in quick succession,
-// make the database key the key of a model.KV upstream of Changes, which keeps all rows of a key in state.
+// use [Mirror], which keeps all rows of a key in state.
 func UpsertChanges[T, R any](table string, row func(T) R, key ...string) Apply[transforms.Change[T]] {
 	if row == nil {
 		return nil // the sink reports a construction error

@@ -3,11 +3,13 @@ package versions_test
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/io/sqlio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/queries"
@@ -164,6 +166,21 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 					t.Errorf("the next start needs a flag:\n%v", diff)
 				}
 			})
+		}
+	}
+}
+
+func TestMirrorContinuesAVersionWithoutItsHelper(t *testing.T) {
+	last, _ := successor(t, func(_, a, _ rows) {
+		sqlio.Write(transforms.Changes(a), new(sql.DB), "t", sqlio.UpsertChanges("t", func(r row) row { return r }, "value"), sqlio.WriteOptions{})
+	}, nil, compat.Options{})
+	mirror := func(_, a, _ rows) {
+		sqlio.Mirror(a, new(sql.DB), sqlio.MirrorOptions{Table: "t", Key: []string{"value"}})
+	}
+	for range 2 {
+		next, diff := successor(t, mirror, last, compat.Options{})
+		if last = next; diff.Err(false) != nil {
+			t.Fatalf("the start needs a flag:\n%v", diff)
 		}
 	}
 }

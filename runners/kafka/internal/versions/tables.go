@@ -106,7 +106,7 @@ func (v *Version) has(n *model.Node) bool {
 // mayLackHelper reports whether n may be missing from v only because an earlier release of Millrace did not add it.
 func (v *Version) mayLackHelper(p *model.Pipeline, n *model.Node) bool {
 	owners, _ := p.Owners(n)
-	return v.Consumers == nil && n.Traits.KeepsTable && !v.has(n) &&
+	return (v.Consumers == nil || compat.MayStartEmpty(n)) && n.Traits.KeepsTable && !v.has(n) &&
 		slices.ContainsFunc(p.Nodes(), func(o *model.Node) bool { return slices.Contains(owners, o.Name) && v.has(o) })
 }
 

@@ -49,10 +49,12 @@ type part struct {
 }
 
 var (
-	regexpOptions = regexp.MustCompile(`^\(\?[is]+\)`)
+	regexpOptions = regexp.MustCompile(`^\(\?(?:[is]+|i?mi?)\)`)
 	regexpToken   = regexp.MustCompile(`(?s)\\[pPx]\{.*?\}|\\(?:[pP].|x[[:xdigit:]]+|[0-7]{1,3}|.)|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]|\(\?.|(?:[*+?]|\{\d+,?\d*\})\??|.`)
-	// unsupportedToken matches Go's extensions, and constructs of PostgreSQL that Go would read as literals.
-	unsupportedToken = regexp.MustCompile(`^(?:\\Q|\(\?[^:]|\[.*\[(?:\..+\.|=.+=)\]|\\x\w{3}|\{(?:\d+,)?0\d)`)
+	// extensionToken matches syntax of RE2, such as a named group. A pattern with it follows the rules of RE2.
+	extensionToken = regexp.MustCompile(`^(?:\\Q|\(\?[^:])`)
+	// unsupportedToken matches constructs of PostgreSQL that Go would read as literals.
+	unsupportedToken = regexp.MustCompile(`^(?:\[.*\[(?:\..+\.|=.+=)\]|\\x\w{3}|\{(?:\d+,)?0\d)`)
 	quantifier       = regexp.MustCompile(`^(?:[*+?]|\{(\d+)(,?)(\d*)\})(\??)$`)
 )
 
@@ -71,6 +73,13 @@ func compileRegexp(source, flags value.Value) *pattern {
 			p.tokens[i] = `\b`
 		case unsupportedToken.MatchString(token):
 			value.Fail("the regular expression %q is invalid or not supported: remove the construct that starts with %s", source.S, token)
+		case !strings.Contains(options, "m"):
+		case token == ".": // in PostgreSQL, that option also keeps these two from matching a line ending
+			p.tokens[i] = `[^\n]`
+		case strings.HasPrefix(token, "[^]"), strings.HasPrefix(token, "[^-"):
+			p.tokens[i] = `[^\n\` + token[2:]
+		case strings.HasPrefix(token, "[^"):
+			p.tokens[i] = `[^\n` + token[2:]
 		}
 	}
 	compile := func(before, after string) *regexp.Regexp {
@@ -85,7 +94,15 @@ func compileRegexp(source, flags value.Value) *pattern {
 	if slices.ContainsFunc(p.tokens, func(t string) bool { return t == "^" || t == `\A` || t == `\b` }) {
 		p.later = compile(".(", ")")
 	}
-	if p.whole = p.alternatives(); p.whole.prefers == shortest {
+	if slices.ContainsFunc(p.tokens, extensionToken.MatchString) {
+		p.groups = p.first.NumSubexp()
+		if slices.ContainsFunc(p.tokens, func(t string) bool { return len(t) > 1 && t[len(t)-1] == '?' && quantifier.MatchString(t) }) {
+			return p
+		}
+	} else {
+		p.whole = p.alternatives()
+	}
+	if p.whole.prefers == shortest {
 		p.wholeEnds = p.compile(p.whole.source)
 	} else if p.first.Longest(); p.later != nil {
 		p.later.Longest()

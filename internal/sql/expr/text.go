@@ -39,6 +39,12 @@ func (l library) addText() {
 	}
 	l.add("length char_length character_length(text) integer", unary(func(a value.Value) value.Value { return integer(runes(a.S)) }))
 	l.add("octet_length(text) integer", unary(func(a value.Value) value.Value { return integer(len(a.S)) }))
+	l.add("chr(bigint) text", unary(func(a value.Value) value.Value {
+		if a.N <= 0 || a.N > utf8.MaxRune || !utf8.ValidRune(rune(a.N)) {
+			value.Fail("chr has no character for %d; pass a Unicode code point other than 0", a.N)
+		}
+		return text(string(rune(a.N)))
+	}))
 	l.add("starts_with(text text) boolean", binary(func(a, b value.Value) value.Value { return value.OfBool(strings.HasPrefix(a.S, b.S)) }))
 	l.add("strpos(text text) integer", binary(func(a, b value.Value) value.Value {
 		if before, _, found := strings.Cut(a.S, b.S); found {

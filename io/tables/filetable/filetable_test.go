@@ -65,6 +65,7 @@ func TestInferredTypes(t *testing.T) {
 	expect(t, "SELECT zip, n, tz, day IS NULL AS x FROM 'a.csv'", "zip,n,tz,x / 007,1,2024-02-29 10:00:00+00,false / 12,2.50,2024-02-29 10:00:00+00,true")
 	expect(t, "DESCRIBE SELECT * FROM 'a.jsonl'", `column,type / o,"struct(a bigint, b date)" / l,numeric[] / m,jsonb / s,text / e,jsonb / unnamed,boolean`)
 	expect(t, "SELECT (o).a, l[2] AS l, unnamed FROM 'a.jsonl'", "a,l,unnamed / 1,2.5, / ,,true")
+	expect(t, "CREATE TABLE t (o struct(a int)) WITH (connector = 'file', path = 'a.jsonl'); SELECT o::jsonb ->> 'b' IS NULL AS x FROM t", "x / true / true")
 	expect(t, "SELECT i || 'x' AS i FROM read_csv('a.csv', all_text => true)", "i / 1x / -2x")
 }
 

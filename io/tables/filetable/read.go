@@ -179,6 +179,9 @@ func (b *rowBuilder) begin() {
 // set sets slot i, and reports whether its column permits the value.
 func (b *rowBuilder) set(i int, v value.Value) bool {
 	s := &b.slots[i]
+	if s.Type.Kind > value.JSON && !b.Inferred {
+		v = value.Project(s.Type, v)
+	}
 	b.chunk = value.Set(b.chunk, b.start, i, s.Type.Kind, v)
 	return !v.Null || !s.notNull
 }

@@ -64,9 +64,17 @@ func TestRowNumbersWithoutAnOrderDoNotDependOnArrival(t *testing.T) {
 
 // PostgreSQL accepts these patterns, and Go would give them another meaning.
 func TestPatternsThatGoWouldMisreadAreRejected(t *testing.T) {
-	for _, pattern := range []string{`[[.a.]]`, `[b[=a=]]`, `\x41B`, `(?m)a.b`, `\ba`, `a{01}`} {
+	for _, pattern := range []string{`[[.a.]]`, `[b[=a=]]`, `\x41B`, `\ba`, `a{01}`} {
 		if _, _, err := addScript(new(model.Pipeline), script.New(), "SELECT 'a' ~ '"+pattern+"'"); err == nil {
 			t.Errorf("%s is accepted", pattern)
 		}
+	}
+}
+
+// PostgreSQL rejects these patterns.
+func TestPatternsWithTheSyntaxOfRE2FollowItsRules(t *testing.T) {
+	const query = `SELECT regexp_match('k=12', '(?P<key>\w)=(?P<n>\d+?)'), 'a.b' ~ '^\Qa.b\E$', 'axb' ~ '\Qa.b\E', substring('xAb' FROM 'x((?i:a)b|A)')`
+	if got, want := cellsOf(t, query), "[[{k,1} t f Ab]]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

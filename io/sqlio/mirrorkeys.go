@@ -1,0 +1,137 @@
+package sqlio
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/transforms"
+)
+
+// maxSharingTime is how long rows may share a key without a warning.
+const maxSharingTime = time.Minute
+
+// mirrorKeys computes the keys of a Mirror's rows, and warns about the keys that stay shared.
+//
+// It counts the rows of recent keys in memory, because windows release their state while their rows stay in the
+// database. A count may be too low, since an older row is counted only when an update reveals it.
+type mirrorKeys struct {
+	table   string
+	site    model.Site
+	reader  upsertBatch // only reads keys
+	prefix  []byte      // identifies the key columns, so that rows stored under other columns are never restored
+	isKVKey bool        // the key is the Key field of a model.KV
+
+	mu            sync.Mutex
+	resumable     string               // the Owner of a writer that may continue the counts, or ""
+	recent, older map[string]int       // the number of rows by key; each has at most maxTransactionRows keys
+	sharedSince   map[string]time.Time // the keys with several rows that have not been reported
+	found, logged int                  // the number of keys that stayed shared: in total, and at the last warning
+}
+
+// appendKey appends the key of *row in the form that checkpoints store.
+func (k *mirrorKeys) appendKey(dst []byte, row any) ([]byte, error) {
+	key, err := k.reader.keyOf(row)
+	if err != nil {
+		err = fmt.Errorf("sqlio.Mirror: %s: %w", k.table, err)
+	}
+	return append(append(dst, k.prefix...), key...), err
+}
+
+// open starts a writer. The counts carry over only from a writer that prepared all its rows, which are therefore not
+// written again. Some runners open a writer for each batch.
+func (k *mirrorKeys) open(owner string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if owner == "" || owner != k.resumable {
+		k.recent, k.older, k.sharedSince = map[string]int{}, nil, map[string]time.Time{}
+	}
+	k.resumable = ""
+}
+
+// count applies a change, given pointers to its rows. An update does not change the key.
+func (k *mirrorKeys) count(kind transforms.ChangeKind, old, now any) {
+	if kind == transforms.Delete {
+		now = old
+	}
+	key := k.reader.keyOrEmpty(now)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	n, ok := k.recent[key]
+	if !ok {
+		if n = k.older[key]; len(k.recent) >= maxTransactionRows {
+			k.recent, k.older = map[string]int{}, k.recent
+		}
+	}
+	switch kind {
+	case transforms.Insert:
+		n++
+	case transforms.Update:
+		n = max(n, 1)
+	default:
+		n = max(n-1, 0)
+	}
+	if k.recent[key] = n; n < 2 {
+		delete(k.sharedSince, key)
+	} else if kind == transforms.Insert && k.sharedSince[key].IsZero() && len(k.sharedSince) < maxTransactionRows {
+		k.sharedSince[key] = time.Now()
+	}
+}
+
+// warn reports the keys that have been shared for at least the given time. It logs again when their number has doubled.
+func (k *mirrorKeys) warn(ctx context.Context, after time.Duration) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	example := ""
+	for key, since := range k.sharedSince {
+		if time.Since(since) >= after {
+			example, k.found = max(example, key), k.found+1
+			delete(k.sharedSince, key)
+		}
+	}
+	if example != "" && k.found >= 2*k.logged {
+		k.logged = k.found
+		ctxlog.FromContext(ctx).Warn("sqlio.Mirror: several rows have the same key, and the table holds only one of them",
+			"table", k.table, "key", strings.TrimSuffix(example, ","), "times", k.found, "at", k.site.String(),
+			"to do", "unless the key is passing from one row to another, add the columns that distinguish the rows, such as the start of their window, to MirrorOptions.Key and to the table's primary key")
+	}
+}
+
+// close ends a writer that has prepared all its rows.
+func (k *mirrorKeys) close(ctx context.Context, owner string) {
+	k.warn(ctx, 0)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.resumable = owner
+}
+
+// A mirrorWriter is a writer that reports shared keys.
+type mirrorWriter[T any] struct {
+	*writer[T]
+	ctx   context.Context // for its logger
+	owner string
+}
+
+// Write implements [sink.Writer].
+func (w mirrorWriter[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
+	w.sink.watch(v)
+	return w.writer.Write(ctx, v, m)
+}
+
+// Prepare implements [sink.Writer].
+func (w mirrorWriter[T]) Prepare(ctx context.Context) ([]byte, error) {
+	w.sink.mirror.warn(w.ctx, maxSharingTime)
+	return w.writer.Prepare(ctx)
+}
+
+// Close implements [sink.Writer].
+func (w mirrorWriter[T]) Close() error {
+	if w.Bytes == 0 {
+		w.sink.mirror.close(w.ctx, w.owner)
+	}
+	return w.writer.Close()
+}

@@ -17,14 +17,21 @@ import (
 
 // A pattern is a regular expression that chooses among possible matches as PostgreSQL does. There, the whole expression
 // and then each of its parts takes the longest text, or the shortest if its first quantifier is non-greedy. Package regexp
-// finds where a match starts. It also chooses the same groups if only single characters are repeated, all greedily.
+// finds where a match starts.
+//
+// It also chooses the same groups within a match if only single characters are repeated, no group has both preferences,
+// and no alternative can match inside another. Among the ways to match a part, one then has all its boundaries furthest
+// in the preferred direction, and package regexp tries that way first.
 type pattern struct {
 	first *regexp.Regexp
-	// later also matches the preceding character. It is nil if no assertion depends on that character.
-	later *regexp.Regexp
+	// parsed delays the work that a test for a match does not need, because a pattern may differ in each row.
+	parsed sync.Once
+	search *regexp.Regexp
+	// later is search with the preceding character. It is nil if no assertion depends on that character.
+	later func() *regexp.Regexp
 	whole part
-	// wholeEnds is set if the shortest match is preferred.
-	wholeEnds matcher
+	// wholeEnds is set if the shortest match is preferred and search may find a longer one.
+	wholeEnds *matcher
 	simple    bool // package regexp chooses the groups
 
 	prefix string   // the flags, in Go's syntax
@@ -50,12 +57,14 @@ type part struct {
 
 var (
 	regexpOptions = regexp.MustCompile(`^\(\?(?:[is]+|i?mi?)\)`)
-	regexpToken   = regexp.MustCompile(`(?s)\\[pPx]\{.*?\}|\\(?:[pP].|x[[:xdigit:]]+|[0-7]{1,3}|.)|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]|\(\?.|(?:[*+?]|\{\d+,?\d*\})\??|.`)
+	regexpToken   = regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\\[pPx]\{.*?\}|\\(?:[pP].|x[[:xdigit:]]+|[0-7]{1,3}|.)|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]|\(\?.|(?:[*+?]|\{\d+,?\d*\})\??|.`)
 	// extensionToken matches syntax of RE2, such as a named group. A pattern with it follows the rules of RE2.
 	extensionToken = regexp.MustCompile(`^(?:\\Q|\(\?[^:])`)
 	// unsupportedToken matches constructs of PostgreSQL that Go would read as literals.
 	unsupportedToken = regexp.MustCompile(`^(?:\[.*\[(?:\..+\.|=.+=)\]|\\x\w{3}|\{(?:\d+,)?0\d)`)
 	quantifier       = regexp.MustCompile(`^(?:[*+?]|\{(\d+)(,?)(\d*)\})(\??)$`)
+	// wordList matches alternatives that overlap only if one occurs in the text of another.
+	wordList = regexp.MustCompile(`^(?:[\w /|-]+|\\d\+\|[[:alpha:]|-]+)$`)
 )
 
 // compileRegexp compiles a regular expression with PostgreSQL's flags i and g. A dot matches a line ending.
@@ -71,7 +80,9 @@ func compileRegexp(source, flags value.Value) *pattern {
 			value.Fail(`\b and \B have other meanings in PostgreSQL; write a word boundary as \y`)
 		case token == `\y`:
 			p.tokens[i] = `\b`
-		case unsupportedToken.MatchString(token):
+		case strings.HasPrefix(token, `\Q`):
+			p.tokens[i] = strings.TrimSuffix(token, `\E`) + `\E`
+		case len(token) > 2 && unsupportedToken.MatchString(token):
 			value.Fail("the regular expression %q is invalid or not supported: remove the construct that starts with %s", source.S, token)
 		case !strings.Contains(options, "m"):
 		case token == ".": // in PostgreSQL, that option also keeps these two from matching a line ending
@@ -82,56 +93,95 @@ func compileRegexp(source, flags value.Value) *pattern {
 			p.tokens[i] = `[^\n` + token[2:]
 		}
 	}
-	compile := func(before, after string) *regexp.Regexp {
-		re, err := regexp.Compile(p.prefix + before + strings.Join(p.tokens, "") + after)
-		if err != nil {
-			reason, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "error parsing regexp: "), ": `")
-			value.Fail("the regular expression %q is invalid or not supported: %s", source.S, reason)
-		}
-		return re
-	}
-	p.first = compile("", "")
-	if slices.ContainsFunc(p.tokens, func(t string) bool { return t == "^" || t == `\A` || t == `\b` }) {
-		p.later = compile(".(", ")")
-	}
-	if slices.ContainsFunc(p.tokens, extensionToken.MatchString) {
-		p.groups = p.first.NumSubexp()
-		if slices.ContainsFunc(p.tokens, func(t string) bool { return len(t) > 1 && t[len(t)-1] == '?' && quantifier.MatchString(t) }) {
-			return p
-		}
-	} else {
-		p.whole = p.alternatives()
-	}
-	if p.whole.prefers == shortest {
-		p.wholeEnds = p.compile(p.whole.source)
-	} else if p.first.Longest(); p.later != nil {
-		p.later.Longest()
-	}
+	p.first = compileRE2(p.prefix+strings.Join(p.tokens, ""), source.S)
+	p.first.Longest()
 	return p
 }
 
-// matches iterates over the matches in s. Each has the offsets of its groups, as in [regexp.Regexp.FindSubmatchIndex].
-func (p *pattern) matches(s string) iter.Seq[[]int] {
-	return func(yield func([]int) bool) {
-		for from := 0; from <= len(s); {
-			re := p.first
-			if _, size := utf8.DecodeLastRuneInString(s[:from]); size > 0 && p.later != nil {
-				re, from = p.later, from-size
+// compileRE2 compiles the translation of a pattern.
+func compileRE2(translated, source string) *regexp.Regexp {
+	re, err := regexp.Compile(translated)
+	if err != nil {
+		reason, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "error parsing regexp: "), ": `")
+		value.Fail("the regular expression %q is invalid or not supported: %s", source, reason)
+	}
+	return re
+}
+
+func isQuantifier(token string) bool {
+	return strings.IndexByte("*+?{", token[0]) >= 0 && token != "{"
+}
+
+func isNonGreedy(token string) bool {
+	return len(token) > 1 && token[len(token)-1] == '?' && isQuantifier(token)
+}
+
+func (p *pattern) parse() {
+	tokens, isLongest := p.tokens, true
+	if slices.ContainsFunc(tokens, func(t string) bool { return len(t) > 1 && extensionToken.MatchString(t) }) {
+		p.groups, isLongest = p.first.NumSubexp(), !slices.ContainsFunc(tokens, isNonGreedy)
+	} else {
+		p.whole = p.alternatives()
+		hasOneEnd := p.simple && len(tokens) > 0 && tokens[len(tokens)-1] == "$" && !strings.Contains(p.prefix, "m")
+		isLongest = p.whole.prefers != shortest || hasOneEnd
+	}
+	if !isLongest && (!p.simple || p.whole.isMixed()) {
+		if !p.simple {
+			p.wholeEnds = p.compile(p.whole.source)
+		}
+		p.simple = false
+		for i, t := range tokens { // a greedy part could scan the rest of the text for each match
+			if isQuantifier(t) && !isNonGreedy(t) {
+				tokens[i] += "?"
 			}
-			m := re.FindStringSubmatchIndex(s[from:])
+		}
+	}
+	source := strings.Join(tokens, "")
+	if p.search = p.first; !isLongest {
+		p.search = compileRE2(p.prefix+source, source)
+	}
+	if slices.ContainsFunc(tokens, func(t string) bool { return t == "^" || t == `\A` || t == `\b` }) {
+		p.later = sync.OnceValue(func() *regexp.Regexp {
+			re := compileRE2(p.prefix+".(?:"+source+")", source)
+			if isLongest {
+				re.Longest()
+			}
+			return re
+		})
+	}
+}
+
+// matches iterates over the matches in s. Each has its offsets, followed by those of its groups if they are requested.
+func (p *pattern) matches(s string, withGroups bool) iter.Seq[[]int] {
+	return func(yield func([]int) bool) {
+		p.parsed.Do(p.parse)
+		for from := 0; from <= len(s); {
+			re := p.search
+			if _, size := utf8.DecodeLastRuneInString(s[:from]); size > 0 && p.later != nil {
+				re, from = p.later(), from-size
+			}
+			var m []int
+			if withGroups && p.simple {
+				m = re.FindStringSubmatchIndex(s[from:])
+			} else {
+				m = re.FindStringIndex(s[from:])
+			}
 			if m == nil {
 				return
 			}
-			m = m[len(m)-2*p.groups-2:]
 			for i := range m {
-				if m[i] += from; m[i] < from || i > 1 && !p.simple {
-					m[i] = -1
+				if m[i] >= 0 {
+					m[i] += from
 				}
 			}
-			if p.whole.prefers == shortest {
-				m[1] = p.wholeEnds(s, m[0], m[1])[0]
+			if _, size := utf8.DecodeRuneInString(s[m[0]:]); re != p.search {
+				m[0] += size
 			}
-			if !p.simple {
+			if p.wholeEnds != nil {
+				m[1] = p.whole.choose(p.wholeEnds, s, m[0], m[1], func(int) bool { return true })
+			}
+			if withGroups && !p.simple {
+				m = append(m, slices.Repeat([]int{-1}, 2*p.groups)...)
 				p.whole.capture(m, s, m[0], m[1])
 			}
 			if from = m[1]; !yield(m) {
@@ -142,6 +192,8 @@ func (p *pattern) matches(s string) iter.Seq[[]int] {
 		}
 	}
 }
+
+func (a part) isMixed() bool { return a.traits&^captures == longest|shortest }
 
 func (a part) capture(m []int, s string, from, to int) {
 	if a.traits&captures != 0 {
@@ -160,18 +212,28 @@ func (p *pattern) branchEnds() bool {
 
 // alternatives parses up to the end of a group. The first alternative that matches has the groups.
 func (p *pattern) alternatives() part {
-	a := p.branch()
-	if len(p.tokens) == 0 || p.next() == ")" {
-		return a
+	var branches []part
+	var sources []string
+	traits := longest
+	for more := true; more; more = len(p.tokens) > 0 && p.next() == "|" {
+		a := p.branch()
+		branches, sources, traits = append(branches, a), append(sources, a.source), traits|a.traits
 	}
-	b, ends := p.alternatives(), p.compile(a.source)
-	p.simple = false
-	return part{a.source + "|" + b.source, longest, longest | a.traits | b.traits, func(m []int, s string, from, to int) {
-		if ends.reach(s, from, to) {
-			a.capture(m, s, from, to)
-		} else {
-			b.capture(m, s, from, to)
+	if len(branches) == 1 {
+		return branches[0]
+	}
+	source, ends := strings.Join(sources, "|"), make([]*matcher, len(branches))
+	lower := strings.ToLower(source)
+	p.simple = p.simple && len(source) < 1000 && wordList.MatchString(source)
+	for i, a := range branches {
+		ends[i], p.simple = p.compile(a.source), p.simple && strings.Count(lower, strings.ToLower(a.source)) == 1
+	}
+	return part{source, longest, traits, func(m []int, s string, from, to int) {
+		i := 0
+		for i < len(ends)-1 && !ends[i].reach(s, from, to) {
+			i++
 		}
+		branches[i].capture(m, s, from, to)
 	}}
 }
 
@@ -190,21 +252,34 @@ func (p *pattern) branch() (run part) {
 func (p *pattern) concat(a, b part) part {
 	left, right := p.compile(a.source), p.compile(b.source)
 	return part{a.source + b.source, cmp.Or(a.prefers, b.prefers), a.traits | b.traits, func(m []int, s string, from, to int) {
-		middle := a.choose(left(s, from, to), right, s, to)
+		middle, candidates := to, 0
+		if b.source != "" {
+			scan(left.forward(), s, from, to, func(end int) bool { // the next byte often leaves one candidate
+				if end == to || right.firstBytes()[s[end]] {
+					middle, candidates = end, candidates+1
+				}
+				return candidates < 2
+			})
+		}
+		if candidates > 1 {
+			starts := right.starts(s, from, to)
+			middle = a.choose(left, s, from, to, func(end int) bool { return starts[to-end] })
+		}
 		a.capture(m, s, from, middle)
 		b.capture(m, s, middle, to)
 	}}
 }
 
-// choose returns the preferred end of a from which the rest matches up to the given offset. One of the ends must qualify.
-func (a part) choose(ends []int, rest matcher, s string, to int) int {
-	if a.prefers != shortest {
-		slices.Reverse(ends)
-	}
-	for len(ends) > 1 && !rest.reach(s, ends[0], to) {
-		ends = ends[1:]
-	}
-	return ends[0]
+// choose returns the preferred end of a among those that fit. There must be one.
+func (a part) choose(ends *matcher, s string, from, to int, fits func(end int) bool) int {
+	best := -1
+	scan(ends.forward(), s, from, to, func(end int) bool {
+		if fits(end) {
+			best = end
+		}
+		return best < 0 || a.prefers != shortest
+	})
+	return best
 }
 
 func (p *pattern) atom() part {
@@ -216,6 +291,7 @@ func (p *pattern) atom() part {
 	}
 	group := p.groups
 	inner := p.alternatives()
+	p.simple = p.simple && !inner.isMixed()
 	if inner.source = "(?:" + inner.source + ")"; token != "(" {
 		return inner
 	}
@@ -227,7 +303,7 @@ func (p *pattern) atom() part {
 
 // quantified parses the quantifier of a, if it has one. The groups are those of the last repetition.
 func (p *pattern) quantified(a part) part {
-	if len(p.tokens) == 0 || !quantifier.MatchString(p.tokens[0]) {
+	if len(p.tokens) == 0 || !isQuantifier(p.tokens[0]) {
 		return a
 	}
 	token := p.next()
@@ -245,7 +321,10 @@ func (p *pattern) quantified(a part) part {
 		return a
 	}
 	r.traits |= r.prefers
-	p.simple = p.simple && r.prefers != shortest && !strings.HasPrefix(a.source, "(")
+	p.simple = p.simple && !strings.HasPrefix(a.source, "(")
+	if a.traits&captures == 0 {
+		return r
+	}
 	fewer := func(n int) string { // the repetitions other than n of them
 		if most < 0 {
 			return fmt.Sprintf("%s{%d,}", a.source, max(least-n, 0))
@@ -256,7 +335,7 @@ func (p *pattern) quantified(a part) part {
 		r.assign = p.concat(part{source: fewer(1), prefers: r.prefers}, a).assign
 		return r
 	}
-	one, rests := p.compile(a.source), make([]matcher, max(most, 1))
+	one, rests := p.compile(a.source), make([]*matcher, max(most, 1))
 	for i := range rests {
 		rests[i] = p.compile(fewer(i + 1))
 	}
@@ -264,54 +343,112 @@ func (p *pattern) quantified(a part) part {
 		if from == to && (a.prefers == shortest || !one.reach(s, from, to)) {
 			return
 		}
-		for i, end := 0, from; end < to; i++ {
-			from = end
-			end = a.choose(slices.DeleteFunc(one(s, from, to), func(e int) bool { return e == from }), rests[min(i, len(rests)-1)], s, to)
+		var starts []bool
+		for i, end := 0, from; end < to && most != 1; i++ {
+			if from = end; i < len(rests) {
+				starts = rests[i].starts(s, from, to)
+			}
+			end = a.choose(one, s, from, to, func(end int) bool { return end > from && starts[to-end] })
 		}
 		a.capture(m, s, from, to)
 	}
 	return r
 }
 
-// A matcher returns the ends of all matches within s[from:to] that start at from, in increasing order.
-type matcher func(s string, from, to int) []int
+// A matcher has the automata of a part. They are simulated here, because package regexp reports only one end of a match.
+type matcher struct {
+	forward, backward func() *syntax.Prog
+	// firstBytes marks at least the bytes with which a match can start.
+	firstBytes func() *[256]bool
+}
 
-func (ends matcher) reach(s string, from, to int) bool { return slices.Contains(ends(s, from, to), to) }
+// reach reports whether the part matches s[from:to].
+func (m *matcher) reach(s string, from, to int) (ok bool) {
+	scan(m.forward(), s, from, to, func(end int) bool { ok = end == to; return true })
+	return ok
+}
 
-// compile returns the matcher of a part. It simulates the automaton itself, because package regexp reports only one end.
-func (p *pattern) compile(source string) matcher {
-	program := sync.OnceValue(func() *syntax.Prog {
-		tree, _ := syntax.Parse(p.prefix+source, syntax.Perl) // the whole pattern is valid
-		program, _ := syntax.Compile(tree.Simplify())
-		return program
-	})
-	return func(s string, from, to int) (ends []int) {
-		program, before := program(), rune(-1)
-		if from > 0 {
-			before, _ = utf8.DecodeLastRuneInString(s[:from])
-		}
-		visited, states, next := make([]int, len(program.Inst)), append(make([]uint32, 0, 16), uint32(program.Start)), make([]uint32, 0, 16)
-		for at := from; at <= to && len(states) > 0; states, next = next, states[:0] {
-			r, size := utf8.DecodeRuneInString(s[at:])
-			if size == 0 {
-				r, size = -1, 1
-			}
-			for i := 0; i < len(states); i++ {
-				inst, seen := &program.Inst[states[i]], visited[states[i]] > at
-				switch visited[states[i]] = at + 1; {
-				case seen, inst.Op == syntax.InstFail:
-				case inst.Op == syntax.InstMatch:
-					ends = append(ends, at)
-				case inst.Op == syntax.InstAlt:
-					states = append(states, inst.Out, inst.Arg)
-				case inst.Op == syntax.InstNop, inst.Op == syntax.InstEmptyWidth && inst.MatchEmptyWidth(before, r):
-					states = append(states, inst.Out)
-				case inst.MatchRune(r):
-					next = append(next, inst.Out)
+// starts reports for each length whether the part matches the suffix of s[from:to] that has this length.
+func (m *matcher) starts(s string, from, to int) []bool {
+	starts := make([]bool, to-from+1)
+	scan(m.backward(), s, to, from, func(start int) bool { starts[to-start] = true; return true })
+	return starts
+}
+
+func (p *pattern) compile(source string) *matcher {
+	program := func(edit func(*syntax.Regexp)) func() *syntax.Prog {
+		return sync.OnceValue(func() *syntax.Prog {
+			tree, _ := syntax.Parse(p.prefix+source, syntax.Perl) // the whole pattern is valid
+			edit(tree)
+			program, _ := syntax.Compile(tree.Simplify())
+			return program
+		})
+	}
+	m := &matcher{forward: program(func(*syntax.Regexp) {}), backward: program(reverse)}
+	m.firstBytes = sync.OnceValue(func() *[256]bool {
+		program, first := m.forward(), new([256]bool)
+		seen := make([]bool, len(program.Inst))
+		for states := []uint32{uint32(program.Start)}; len(states) > 0; states = states[1:] {
+			inst, again := &program.Inst[states[0]], seen[states[0]]
+			switch seen[states[0]] = true; {
+			case again:
+			case inst.Op == syntax.InstAlt:
+				states = append(states, inst.Out, inst.Arg)
+			case inst.Op == syntax.InstNop, inst.Op == syntax.InstEmptyWidth:
+				states = append(states, inst.Out)
+			default:
+				for c := range first {
+					first[c] = first[c] || c >= utf8.RuneSelf || inst.MatchRune(rune(c))
 				}
 			}
-			at, before = at+size, r
 		}
-		return ends
+		return first
+	})
+	return m
+}
+
+// reverse makes an expression match from right to left.
+func reverse(tree *syntax.Regexp) {
+	if slices.Reverse(tree.Sub); tree.Op == syntax.OpLiteral {
+		slices.Reverse(tree.Rune)
 	}
+	for _, sub := range tree.Sub {
+		reverse(sub)
+	}
+}
+
+// scan runs a program from one offset toward another, which may be smaller, and yields each offset where it matches.
+func scan(program *syntax.Prog, s string, from, to int, yield func(int) bool) {
+	visited := append(make([]int, 0, 64), make([]int, len(program.Inst))...)
+	states, next := append(make([]uint32, 0, 32), uint32(program.Start)), make([]uint32, 0, 32)
+	for at := from; len(states) > 0; states, next = next, states[:0] {
+		r, size := utf8.DecodeRuneInString(s[at:])
+		if to < from {
+			r, size = utf8.DecodeLastRuneInString(s[:at])
+			size = -size
+		}
+		for i := 0; i < len(states); i++ {
+			inst, seen := &program.Inst[states[i]], visited[states[i]] == at+1
+			switch visited[states[i]] = at + 1; {
+			case seen:
+			case inst.Op == syntax.InstMatch && !yield(at):
+				return
+			case inst.Op == syntax.InstAlt:
+				states = append(states, inst.Out, inst.Arg)
+			case inst.Op == syntax.InstNop, inst.Op == syntax.InstEmptyWidth && inst.MatchEmptyWidth(byteAt(s, at-1), byteAt(s, at)):
+				states = append(states, inst.Out)
+			case at != to && inst.MatchRune(r):
+				next = append(next, inst.Out)
+			}
+		}
+		at += size
+	}
+}
+
+// byteAt returns s[i], or -1 outside s. Bytes suffice for assertions, which distinguish only ASCII characters.
+func byteAt(s string, i int) rune {
+	if i < 0 || i >= len(s) {
+		return -1
+	}
+	return rune(s[i])
 }

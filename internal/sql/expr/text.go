@@ -211,7 +211,7 @@ func (l library) addPatterns() {
 		return append(matchGroups(re, a[0].S), value.Null)[0]
 	}))
 	l.add("regexp_count(text text) integer", withRegexp(2, func(re *pattern, a operands) (n value.Value) {
-		for range re.matches(a[0].S) {
+		for range re.matches(a[0].S, false) {
 			n.N++
 		}
 		return n
@@ -228,7 +228,7 @@ func withRegexp(flags int, f func(re *pattern, a operands) value.Value) compiler
 
 // matchGroups returns the groups of the first match, or the whole match if re has no groups.
 func matchGroups(re *pattern, s string) (groups []value.Value) {
-	for m := range re.matches(s) {
+	for m := range re.matches(s, true) {
 		for i := 2 * min(re.groups, 1); i < len(m); i += 2 {
 			if groups = append(groups, value.Null); m[i] >= 0 {
 				groups[len(groups)-1] = text(s[m[i]:m[i+1]])
@@ -243,7 +243,7 @@ func regexpReplace(re *pattern, a operands) value.Value {
 	s, template := a[0].S, a[2].S
 	var b []byte
 	done := 0
-	for m := range re.matches(s) {
+	for m := range re.matches(s, strings.Contains(template, `\`)) {
 		b, done = append(b, s[done:m[0]]...), m[1]
 		for i := 0; i < len(template); i++ {
 			group := -1

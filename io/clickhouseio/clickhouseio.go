@@ -92,6 +92,8 @@ type tableWriter struct {
 	outbox sink.Sink[record]
 
 	lastVersion atomic.Uint64
+	// runsOnce is set if the job has no checkpoints, so that no restart repeats its inserts.
+	runsOnce atomic.Bool
 	// inspected is the latest result of an inspection. Unlike table, it is kept after an error.
 	inspected atomic.Pointer[table]
 
@@ -234,7 +236,12 @@ func (w *tableWriter) insert(ctx context.Context, token string, batch []record) 
 	if t.hasTokens {
 		settings.Set("insert_deduplication_token", token)
 	}
-	err = t.insertWithinWindows(commitbuffer.LaneOf(ctx), len(batch), settings, func() error { return w.client.insert(ctx, settings, body) })
+	if send := func() error { return w.client.insert(ctx, settings, body) }; w.runsOnce.Load() {
+		settings.Del("throw_on_max_partitions_per_insert_block")
+		err = send()
+	} else {
+		err = t.insertWithinWindows(commitbuffer.LaneOf(ctx), len(batch), settings, send)
+	}
 	if errors.As(err, new(serverError)) {
 		err = fmt.Errorf("%w; the rows are kept, so correct the server, or alter the table to accept them", err)
 	}
@@ -302,6 +309,7 @@ func (s tableSink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T
 	if err := s.readLastVersion(ctx, t, shard.Owner); err != nil {
 		return nil, s.forgetTableAfter(err)
 	}
+	s.runsOnce.Store(shard.Owner == "" && !shard.Resumed)
 	records, err := s.outbox.Open(ctx, shard)
 	return rowWriter[T]{records, s}, err
 }

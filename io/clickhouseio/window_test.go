@@ -151,3 +151,18 @@ func TestPartitionSettingsInTheURL(t *testing.T) {
 	}
 	wantRows(t, "SELECT count() FROM "+o.Table, "0")
 }
+
+// Without a state directory no restart repeats an insert, and a refusal would lose the remaining rows.
+func TestAJobThatCannotBeResumedHasNoShare(t *testing.T) {
+	skipIfOld(t)
+	o := options(ch.Create(t, "(id Int64, total Int64) ENGINE = MergeTree PARTITION BY id % 40"+smallWindow))
+	items := make([]item, 40)
+	for i := range items {
+		items[i].ID = i
+	}
+	var p model.Pipeline
+	transforms.Write(transforms.Create(&p, items...), clickhouseio.Sink[item](o))
+	_, err := direct.Runner{Parallelism: 32}.Run(t.Context(), &p)
+	must(t, err)
+	wantRows(t, "SELECT count(), uniqExact(id) FROM "+o.Table, "40\t40")
+}

@@ -33,8 +33,8 @@ type MirrorOptions struct {
 // pipeline never emits are left unchanged.
 //
 // Rows may share a key for a while, as when a key passes from one row to another. The database then holds one of them,
-// and another takes its place when it leaves. If rows share a key for a minute or until the job stops, as when Key omits
-// the window of a windowed result, the job logs a warning with that key.
+// and another takes its place when it leaves. If rows share a key for a minute or until a job of the direct runner
+// stops, as when Key omits the window of a windowed result, the job logs a warning with that key.
 //
 // State: the current rows of a table, or of open windows with Retracting panes. There is none if the rows are [model.KV]s
 // with unique keys and Key is the column of their Key field. To avoid the state for other rows whose keys never pass

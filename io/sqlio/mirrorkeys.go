@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/transforms"
 )
 
@@ -44,10 +45,10 @@ func (k *mirrorKeys) appendKey(dst []byte, row any) ([]byte, error) {
 
 // open starts a writer. The counts carry over only from a writer that prepared all its rows, which are therefore not
 // written again. Some runners open a writer for each batch.
-func (k *mirrorKeys) open(owner string) {
+func (k *mirrorKeys) open(shard sink.Shard) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if owner == "" || owner != k.resumable {
+	if !shard.Resumed || shard.Owner == "" || shard.Owner != k.resumable {
 		k.recent, k.older, k.sharedSince = map[string]int{}, nil, map[string]time.Time{}
 	}
 	k.resumable = ""
@@ -101,9 +102,8 @@ func (k *mirrorKeys) warn(ctx context.Context, after time.Duration) {
 	}
 }
 
-// close ends a writer that has prepared all its rows.
-func (k *mirrorKeys) close(ctx context.Context, owner string) {
-	k.warn(ctx, 0)
+// keepFor lets the next writer of the given owner continue the counts.
+func (k *mirrorKeys) keepFor(owner string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.resumable = owner
@@ -112,26 +112,32 @@ func (k *mirrorKeys) close(ctx context.Context, owner string) {
 // A mirrorWriter is a writer that reports shared keys.
 type mirrorWriter[T any] struct {
 	*writer[T]
-	ctx   context.Context // for its logger
-	owner string
+	ctx      context.Context // for its logger
+	shard    sink.Shard
+	prepares int
 }
 
 // Write implements [sink.Writer].
-func (w mirrorWriter[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
+func (w *mirrorWriter[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
 	w.sink.watch(v)
 	return w.writer.Write(ctx, v, m)
 }
 
 // Prepare implements [sink.Writer].
-func (w mirrorWriter[T]) Prepare(ctx context.Context) ([]byte, error) {
+func (w *mirrorWriter[T]) Prepare(ctx context.Context) ([]byte, error) {
+	w.prepares++
 	w.sink.mirror.warn(w.ctx, maxSharingTime)
 	return w.writer.Prepare(ctx)
 }
 
-// Close implements [sink.Writer].
-func (w mirrorWriter[T]) Close() error {
-	if w.Bytes == 0 {
-		w.sink.mirror.close(w.ctx, w.owner)
+// Close implements [sink.Writer]. A writer that prepared only once may be that of a single batch, whose end is not the
+// end of the job.
+func (w *mirrorWriter[T]) Close() error {
+	if w.Bytes == 0 && w.prepares == 1 {
+		w.sink.mirror.keepFor(w.shard.Owner)
+	}
+	if w.Bytes == 0 && (w.prepares > 1 || !w.shard.Resumed) {
+		w.sink.mirror.warn(w.ctx, 0)
 	}
 	return w.writer.Close()
 }

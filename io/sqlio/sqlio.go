@@ -167,8 +167,8 @@ func (d *database[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T
 	if d.mirror == nil {
 		return w, nil
 	}
-	d.mirror.open(shard.Owner)
-	return mirrorWriter[T]{w, ctx, shard.Owner}, nil
+	d.mirror.open(shard)
+	return &mirrorWriter[T]{writer: w, ctx: ctx, shard: shard}, nil
 }
 
 // Abort implements [sink.Sink]. It does nothing, because the rows exist only in the committables.

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/syntax"
@@ -23,7 +25,7 @@ import (
 )
 
 var (
-	sqllogictest = flag.String("sqllogictest", "", "a `directory` of sqllogictest files, such as its test/random")
+	sqllogictest = flag.String("sqllogictest", "", "a `directory` of sqllogictest files, such as its test/random; MILLRACE_POSTGRES decides where SQLite's results differ")
 	risingwave   = flag.String("risingwave", "", "a `directory` of RisingWave's scripts, such as its e2e_test/streaming")
 )
 
@@ -285,6 +287,29 @@ func (d *database) update(name, assignments, where string) {
 type tally struct {
 	passed, wrong int
 	rejected      map[string]int // by the start of the error
+	// Sqllogictest expects the results of SQLite, in which coalesce(7, avg(1)) / 2 is an integer. The server, if any,
+	// decides such records, and asServer counts those with its answer.
+	server   *pgconn.PgConn
+	asServer int
+}
+
+// tell runs a statement on the server, if there is one.
+func (n *tally) tell(t *testing.T, sql string) {
+	if n.server != nil {
+		if _, _, err := ask(t, n.server, sql); err != nil {
+			t.Errorf("PostgreSQL rejects %s: %v", sql, err)
+		}
+	}
+}
+
+// equalsServer reports whether the server's answer to a query has exactly the same types and rows.
+func (n *tally) equalsServer(t *testing.T, sql string, a *answer) bool {
+	if n.server == nil {
+		return false
+	}
+	types, cells, err := ask(t, n.server, sql)
+	got, errOurs := a.cells()
+	return err == nil && errOurs == nil && canonical(a.types(), got) == canonical(types, cells)
 }
 
 // disputed lists the records whose expected result is not that of PostgreSQL. They are counted apart from the others.
@@ -330,6 +355,8 @@ func (n *tally) check(t *testing.T, d *database, batch []record, matches func(re
 				n.passed++
 			} else if reason := disputed[filepath.Base(r.place)]; reason != "" {
 				n.rejected["disputed: "+reason]++
+			} else if n.equalsServer(t, r.sql, answers[i]) {
+				n.asServer++
 			} else {
 				n.wrong++
 				t.Errorf("%s: wrong result\n%sgot:\n%s\nwant:\n%s", r.place, r.sql, got, strings.Join(r.expected, "\n"))
@@ -340,15 +367,21 @@ func (n *tally) check(t *testing.T, d *database, batch []record, matches func(re
 
 func runSuite(t *testing.T, dir, suffix, engine string, f form, matches func(record, *answer) (string, bool)) {
 	n := &tally{rejected: map[string]int{}}
+	if engine == "postgresql" {
+		n.server = connect(t)
+	}
 	err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, suffix) {
 			return err
 		}
 		d, all := &database{form: f, tables: map[string]*table{}, causes: map[string]string{}}, records(t, path, engine)
+		n.tell(t, "DISCARD TEMP")
+		n.tell(t, "SET search_path = pg_temp")
 		for len(all) > 0 {
 			end := slices.IndexFunc(all[:min(len(all), 16)], func(r record) bool { return r.header[0] != "query" })
 			if end == 0 {
 				d.execute(all[0].sql)
+				n.tell(t, all[0].sql)
 				end = 1
 			} else {
 				if end < 0 {
@@ -365,7 +398,7 @@ func runSuite(t *testing.T, dir, suffix, engine string, f form, matches func(rec
 		t.Logf("rejected %7d: %s", n.rejected[reason], reason)
 		total += n.rejected[reason]
 	}
-	if t.Logf("passed %d, rejected %d, wrong %d", n.passed, total, n.wrong); err != nil || n.passed == 0 {
+	if t.Logf("passed %d, equal to PostgreSQL but not to the script %d, rejected %d, wrong %d", n.passed, n.asServer, total, n.wrong); err != nil || n.passed == 0 {
 		t.Errorf("no query passed; error: %v", err)
 	}
 }

@@ -46,6 +46,7 @@ func BenchmarkAppend(b *testing.B) {
 				o.Properties = map[string]string{"write.parquet.compression-codec": "snappy"}
 				change(&o)
 				for i, s := range []sink.Sink[sale]{icebergio.Sink[sale](o), parquetio.Sink[sale](filepath.Join(b.TempDir(), "sales"), parquetio.WriteOptions{})} {
+					runtime.GC() // so that neither sink collects the other's garbage
 					began := time.Now()
 					writeSales(openShard(s, 0, 1), rows, func(int64) {})
 					spent[i] += time.Since(began)

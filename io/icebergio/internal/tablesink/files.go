@@ -86,6 +86,7 @@ type fileSet struct {
 	key          []byte
 
 	current    string // the partition of the open file
+	diverted   bool   // the last row was for another partition, so the next one probably is too
 	file       dataFile
 	out        iceio.FileWriter
 	parquet    *parquet.GenericWriter[any]
@@ -108,9 +109,10 @@ type waitingRows struct {
 type partitioner struct {
 	source    *leaf // nil if the rows lack the column, which is then NULL
 	transform iceberg.Transform
-	step      int64             // if not 0, the result is the same for all values in [n*step, (n+1)*step)
+	hourly    bool              // the result is the same for all timestamps of an hour
 	results   map[string][]byte // by source value, because the library's transforms allocate
-	scratch   []byte
+	// The last source value and its result, because consecutive rows often share them.
+	value, result, scratch []byte
 }
 
 func newFileSet(s store, t *table.Table, spec iceberg.PartitionSpec, fields []iceberg.NestedField) (*fileSet, error) {
@@ -138,14 +140,13 @@ func newFileSet(s store, t *table.Table, spec iceberg.PartitionSpec, fields []ic
 		p := partitioner{transform: field.Transform, results: map[string][]byte{}}
 		if i := slices.IndexFunc(f.columns.leaves, func(l *leaf) bool { return l.ID == field.SourceID() }); i >= 0 {
 			p.source = f.columns.leaves[i]
+			p.source.partitions = true
 		}
 		switch field.Transform.(type) {
 		case iceberg.UnknownTransform:
 			return nil, fmt.Errorf("the partition transform %v is unknown; change the table's partition spec", field.Transform)
 		case iceberg.YearTransform, iceberg.MonthTransform, iceberg.DayTransform, iceberg.HourTransform:
-			if p.source != nil && p.source.parquetType.Kind() == parquet.Int64 {
-				p.step = 3600e6
-			}
+			p.hourly = p.source != nil && p.source.kind == parquet.Int64
 		}
 		f.partitioners = append(f.partitioners, p)
 	}
@@ -154,6 +155,7 @@ func newFileSet(s store, t *table.Table, spec iceberg.PartitionSpec, fields []ic
 
 // partition returns the partition values of the last row, each as Null or as a text with its single-value serialization.
 func (f *fileSet) partition() ([]byte, error) {
+	const hour = 3600e6 // microseconds
 	f.key = f.key[:0]
 	for i := range f.partitioners {
 		p := &f.partitioners[i]
@@ -161,18 +163,20 @@ func (f *fileSet) partition() ([]byte, error) {
 			f.key = append(f.key, Null)
 			continue
 		}
-		v := p.source.values[p.source.rowStart]
-		if p.step > 0 {
-			v = parquet.Int64Value(v.Int64() - (v.Int64()%p.step+p.step)%p.step)
+		v := &p.source.values[p.source.rowStart]
+		if p.hourly {
+			n := v.Int64()
+			v = new(parquet.Int64Value(n - (n%hour+hour)%hour))
 		}
-		p.scratch = v.AppendBytes(p.scratch[:0])
-		result, ok := p.results[string(p.scratch)]
-		if !ok {
-			literal, err := p.source.literal(v)
+		if p.scratch = v.AppendBytes(p.scratch[:0]); p.result == nil || !bytes.Equal(p.scratch, p.value) {
+			p.value, p.result = append(p.value[:0], p.scratch...), p.results[string(p.scratch)]
+		}
+		if p.result == nil {
+			literal, err := p.source.literal(*v)
 			if err != nil {
 				return nil, err
 			}
-			result = []byte{Null}
+			result := []byte{Null}
 			if out := p.transform.Apply(iceberg.Optional[iceberg.Literal]{Val: literal, Valid: true}); out.Valid {
 				serialized, err := out.Val.MarshalBinary()
 				if err != nil {
@@ -183,15 +187,16 @@ func (f *fileSet) partition() ([]byte, error) {
 			if len(p.results) >= 4096 {
 				clear(p.results)
 			}
-			p.results[string(p.scratch)] = result
+			p.results[string(p.value)], p.result = result, result
 		}
-		f.key = append(f.key, result...)
+		f.key = append(f.key, p.result...)
 	}
 	return f.key, nil
 }
 
 func (f *fileSet) add(row []byte) error {
-	if err := f.shred(row); err != nil {
+	checkOnly := f.diverted
+	if err := f.shred(row, checkOnly); err != nil {
 		return err
 	}
 	partition, err := f.partition()
@@ -201,10 +206,12 @@ func (f *fileSet) add(row []byte) error {
 	if f.current == "" {
 		f.current = string(partition)
 	}
-	if f.current == string(partition) {
+	if f.diverted = f.current != string(partition); !f.diverted && !checkOnly {
 		return f.keepRow()
 	}
-	f.dropRow(row)
+	if f.dropRow(row); !f.diverted {
+		return f.addToFile(row)
+	}
 	w := f.waiting[string(partition)]
 	if w == nil {
 		w = &waitingRows{}
@@ -226,17 +233,22 @@ func (f *fileSet) add(row []byte) error {
 				return err
 			}
 			w.spilled = append(w.spilled, [2]int64{f.spillSize, int64(len(w.rows))})
-			f.spillSize, w.rows = f.spillSize+int64(len(w.rows)), nil
+			f.spillSize += int64(len(w.rows))
 		}
+		if cap(w.rows) > 2*len(w.rows) { // so the buffers that are reused total at most twice spillBytes
+			w.rows = nil
+		}
+		w.rows = w.rows[:0]
 	}
 	f.waitingBytes = 0
 	return nil
 }
 
-// shred validates a row and adds its values to the columns. If it succeeds, keepRow or dropRow must follow.
-func (f *fileSet) shred(row []byte) error {
+// shred validates a row and adds its values to the columns. If it succeeds, keepRow or dropRow must follow, and
+// with checkOnly it must be dropRow.
+func (f *fileSet) shred(row []byte, checkOnly bool) error {
 	f.buffer = append(f.buffer, row...)
-	err := f.columns.add(f.buffer[len(f.buffer)-len(row):])
+	err := f.columns.add(f.buffer[len(f.buffer)-len(row):], checkOnly)
 	if err != nil {
 		f.dropRow(row)
 	}
@@ -307,7 +319,7 @@ func (f *fileSet) collectMetrics() error {
 		}
 		// Floating-point bounds need NaN counts, and the footer's order of wide decimals depends on the Parquet library.
 		_, isDecimal := l.Type.(iceberg.DecimalType)
-		kind := l.parquetType.Kind()
+		kind := l.kind
 		bounded := !isFloat(l.Type) && !(isDecimal && kind == parquet.FixedLenByteArray)
 		var extremes []parquet.Value
 		for _, group := range f.parquet.File().Metadata().RowGroups {
@@ -368,11 +380,16 @@ func (f *fileSet) finish() ([]dataFile, error) {
 func (f *fileSet) addAllToFile(rows []byte) (err error) {
 	for row := []byte(nil); len(rows) > 0 && err == nil; {
 		row, rows = cutSized(rows)
-		if err = f.shred(row); err == nil {
-			err = f.keepRow()
-		}
+		err = f.addToFile(row)
 	}
 	return err
+}
+
+func (f *fileSet) addToFile(row []byte) error {
+	if err := f.shred(row, false); err != nil {
+		return err
+	}
+	return f.keepRow()
 }
 
 // discard removes unfinished output. It ignores errors, because the removal of orphan files collects what remains.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
@@ -60,14 +61,20 @@ type shredder struct {
 	schema *parquet.Schema
 	leaves []*leaf
 	fields []shredFunc
-	err    error // an invalid value in the current row
+	words  []*leaf // by field: its column if that is an int64 or a double without invalid values, or else nil
+	err    error   // an invalid value in the current row
+	// checkOnly validates a row without creating its values, which is most of the cost, except for partition sources.
+	checkOnly bool
 }
 
 // A leaf is a primitive column.
 type leaf struct {
 	iceberg.NestedField
 	parquetType parquet.Type
+	kind        parquet.Kind
+	def, column int // the definition level of a non-null value, and the index in the shredder's leaves
 	repeated    bool
+	partitions  bool // the column is the source of a partition field
 	values      []parquet.Value
 	rowStart    int    // index of the last row's first value
 	wide        []byte // 16 bytes for each non-null value of a wide decimal
@@ -80,17 +87,36 @@ func newShredder(fields []iceberg.NestedField) *shredder {
 	s := &shredder{}
 	var root parquet.Node
 	root, s.fields = s.group(fields, "", 0, 0)
-	s.schema = parquet.NewSchema("table", root)
+	s.schema, s.words = parquet.NewSchema("table", root), make([]*leaf, len(fields))
+	for i, path := range s.schema.Columns() {
+		l := s.leaves[i]
+		_, isDecimal := l.Type.(iceberg.DecimalType)
+		if len(path) == 1 && !isDecimal && (l.kind == parquet.Int64 || l.kind == parquet.Double) {
+			s.words[slices.IndexFunc(fields, func(f iceberg.NestedField) bool { return f.Name == path[0] })] = l
+		}
+	}
 	return s
 }
 
-func (s *shredder) add(row []byte) error {
-	s.err = nil
+func (s *shredder) add(row []byte, checkOnly bool) error {
+	s.err, s.checkOnly = nil, checkOnly
 	for _, l := range s.leaves {
 		l.rowStart = len(l.values)
 	}
-	for _, shred := range s.fields {
-		row = shred(row, 0)
+	for i, l := range s.words {
+		if l == nil || row[0] != Present {
+			row = s.fields[i](row, 0)
+			continue
+		}
+		if !checkOnly || l.partitions { // a shortcut for the most common columns
+			if n := binary.LittleEndian.Uint64(row[1:]); l.kind == parquet.Int64 {
+				l.values = append(l.values, parquet.Int64Value(int64(n)))
+			} else {
+				l.values = append(l.values, parquet.DoubleValue(math.Float64frombits(n)))
+			}
+			l.setLevels(0)
+		}
+		row = row[9:]
 	}
 	return s.err
 }
@@ -163,8 +189,8 @@ func (s *shredder) field(f iceberg.NestedField, path string, depth, parentDef in
 		node, shred = parquet.Map(key, value), repeat(shredKey, shredValue)
 	default:
 		node = primitiveNode(t)
-		l := &leaf{NestedField: f, parquetType: node.Type(), repeated: depth > 0}
-		s.leaves, shred = append(s.leaves, l), s.primitive(l, path, def, first)
+		l := &leaf{NestedField: f, parquetType: node.Type(), kind: node.Type().Kind(), def: def, column: first, repeated: depth > 0}
+		s.leaves, shred = append(s.leaves, l), s.primitive(l, path)
 	}
 	if end = len(s.leaves); !f.Required {
 		node = parquet.Optional(node)
@@ -228,20 +254,25 @@ func primitiveNode(t iceberg.Type) parquet.Node {
 	panic(fmt.Sprintf("icebergio: no Parquet type for %v", t)) // the binder accepts only the types above
 }
 
-func (s *shredder) primitive(l *leaf, path string, def, column int) shredFunc {
-	kind, length := l.parquetType.Kind(), l.parquetType.Length()
+func (s *shredder) primitive(l *leaf, path string) shredFunc {
+	kind, length := l.kind, l.parquetType.Length()
 	_, isString := l.Type.(iceberg.StringType)
 	decimal, isDecimal := l.Type.(iceberg.DecimalType)
 	if kind == parquet.ByteArray || kind == parquet.FixedLenByteArray && !isDecimal {
 		return func(b []byte, rep int) []byte {
 			text, rest := cutSized(b)
-			v := parquet.ByteArrayValue(text)
-			if kind == parquet.FixedLenByteArray {
-				v = parquet.FixedLenByteArrayValue(text)
-			} else if isString && !utf8.Valid(text) {
+			if isString && !utf8.Valid(text) {
 				s.err = fmt.Errorf("the column %s is %.40q, which is not UTF-8; convert it, or use a binary column", path, text)
 			}
-			l.values = append(l.values, v.Level(rep, def, column))
+			switch {
+			case s.checkOnly && !l.partitions:
+				return rest
+			case kind == parquet.ByteArray:
+				l.values = append(l.values, parquet.ByteArrayValue(text))
+			default:
+				l.values = append(l.values, parquet.FixedLenByteArrayValue(text))
+			}
+			l.setLevels(rep)
 			return rest
 		}
 	}
@@ -254,24 +285,35 @@ func (s *shredder) primitive(l *leaf, path string, def, column int) shredFunc {
 		if limit > 0 && (n >= limit || n <= -limit) {
 			s.err = fmt.Errorf(exceedsPrecision, path, n, l.Type)
 		}
-		var v parquet.Value
+		if s.checkOnly && !l.partitions {
+			return b[8:]
+		}
 		switch kind {
 		case parquet.Int64:
-			v = parquet.Int64Value(n)
+			l.values = append(l.values, parquet.Int64Value(n))
 		case parquet.Int32:
-			v = parquet.Int32Value(int32(n))
+			l.values = append(l.values, parquet.Int32Value(int32(n)))
 		case parquet.Double:
-			v = parquet.DoubleValue(math.Float64frombits(uint64(n)))
+			l.values = append(l.values, parquet.DoubleValue(math.Float64frombits(uint64(n))))
 		case parquet.Float:
-			v = parquet.FloatValue(float32(math.Float64frombits(uint64(n))))
+			l.values = append(l.values, parquet.FloatValue(float32(math.Float64frombits(uint64(n)))))
 		case parquet.Boolean:
-			v = parquet.BooleanValue(n != 0)
+			l.values = append(l.values, parquet.BooleanValue(n != 0))
 		default:
 			l.wide = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(l.wide, uint64(n>>63)), uint64(n))
-			v = parquet.FixedLenByteArrayValue(l.wide[len(l.wide)-length:])
+			l.values = append(l.values, parquet.FixedLenByteArrayValue(l.wide[len(l.wide)-length:]))
 		}
-		l.values = append(l.values, v.Level(rep, def, column))
+		l.setLevels(rep)
 		return b[8:]
+	}
+}
+
+// setLevels completes the last value. Value.Level is slow, and a column that is neither optional nor repeated does not
+// need it: its levels are 0, and a ColumnWriter ignores the column index.
+func (l *leaf) setLevels(rep int) {
+	if l.def > 0 {
+		v := &l.values[len(l.values)-1]
+		*v = v.Level(rep, l.def, l.column)
 	}
 }
 

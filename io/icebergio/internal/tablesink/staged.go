@@ -43,9 +43,12 @@ func (w *writer) endSegment() error {
 	if err != nil {
 		return err
 	}
-	content := append(appendSized(nil, w.header), w.records...)
-	w.segments, w.records = append(w.segments, segment{path, len(content), crc32.ChecksumIEEE(content)}), w.records[:0]
-	_, err = out.Write(content)
+	header, records := appendSized(nil, w.header), w.records
+	checksum := crc32.Update(crc32.ChecksumIEEE(header), crc32.IEEETable, records)
+	w.segments, w.records = append(w.segments, segment{path, len(header) + len(records), checksum}), w.records[:0]
+	if _, err = out.Write(header); err == nil {
+		_, err = out.Write(records)
+	}
 	return errors.Join(err, closeDurably(out))
 }
 

@@ -132,7 +132,7 @@ func (w *writer) write(key, row []byte) error {
 		return w.files.add(row)
 	}
 	if len(row) > 0 { // An invalid row must fail now, because it would fail every commit after its checkpoint.
-		if err := w.files.shred(row); err != nil {
+		if err := w.files.shred(row, true); err != nil {
 			return err
 		}
 		w.files.dropRow(row)

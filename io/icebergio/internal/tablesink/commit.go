@@ -10,9 +10,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/apache/iceberg-go"
+	iceio "github.com/apache/iceberg-go/io"
 	"github.com/apache/iceberg-go/table"
 
 	"github.com/millrace/millrace/model"
@@ -115,7 +117,27 @@ func (d *destination) load(ctx context.Context) (*table.Table, error) {
 	} else if err != nil {
 		return nil, transientError{fmt.Errorf("loading the table: %w", err)}
 	}
-	return table.New(d.id, t.Metadata(), t.MetadataLocation(), t.FS, singleAttemptCatalog{d.opts.Catalog}), nil
+	return table.New(d.id, t.Metadata(), t.MetadataLocation(), reusedFS(ctx, t), singleAttemptCatalog{d.opts.Catalog}), nil
+}
+
+// reusedFS opens the table's file system at most once a minute. Each call of Table.FS may create a client with its own
+// connections, but only such a call renews the credentials of a REST catalog, up to five minutes before they expire.
+func reusedFS(ctx context.Context, t *table.Table) table.FSysF {
+	var mu sync.Mutex
+	var fs iceio.IO
+	var opened time.Time
+	return func(context.Context) (iceio.IO, error) { // a file system retains its context, and the caller's may end first
+		mu.Lock()
+		defer mu.Unlock()
+		if fs == nil || time.Since(opened) >= time.Minute {
+			fresh, err := t.FS(ctx)
+			if err != nil {
+				return nil, err
+			}
+			fs, opened = fresh, time.Now()
+		}
+		return fs, nil
+	}
 }
 
 func (d *destination) Commit(ctx context.Context, prepared []sink.Committable) error {

@@ -32,6 +32,7 @@ var codecs = map[string]compress.Codec{"zstd": &parquet.Zstd, "snappy": &parquet
 type store struct {
 	iceio.WriteFileIO
 	table.LocationProvider
+	reopen func() (store, error) // with current credentials
 }
 
 func storeOf(ctx context.Context, t *table.Table) (s store, err error) {
@@ -42,11 +43,17 @@ func storeOf(ctx context.Context, t *table.Table) (s store, err error) {
 	if s.WriteFileIO, _ = fs.(iceio.WriteFileIO); s.WriteFileIO == nil {
 		return s, fmt.Errorf("the file system of %s is read-only; use another location", t.Location())
 	}
+	s.reopen = func() (store, error) { return storeOf(ctx, t) }
 	s.LocationProvider, err = t.LocationProvider()
 	return s, err
 }
 
-func (s store) create(suffix string) (string, iceio.FileWriter, error) {
+func (s *store) create(suffix string) (string, iceio.FileWriter, error) {
+	current, err := s.reopen()
+	if err != nil {
+		return "", nil, err
+	}
+	*s = current
 	path := s.NewDataLocation(rand.Text() + suffix)
 	out, err := s.Create(path)
 	return path, out, err

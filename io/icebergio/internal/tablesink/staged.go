@@ -35,9 +35,10 @@ type segmentHeader struct {
 	Key    []int           `json:"key"` // field IDs, in the order of the encoded key
 }
 
+// endSegment writes the records to a segment, which is durable after awaitSegment.
 func (w *writer) endSegment() error {
-	if len(w.records) == 0 {
-		return nil
+	if err := w.awaitSegment(); err != nil || len(w.records) == 0 {
+		return err
 	}
 	path, out, err := w.files.create(".staged")
 	if err != nil {
@@ -49,7 +50,14 @@ func (w *writer) endSegment() error {
 	if _, err = out.Write(header); err == nil {
 		_, err = out.Write(records)
 	}
-	return errors.Join(err, closeDurably(out))
+	// The sync or upload overlaps with the encoding of the next segment.
+	w.closing.Go(func() { w.segmentErr = errors.Join(err, closeDurably(out)) })
+	return err
+}
+
+func (w *writer) awaitSegment() error {
+	w.closing.Wait()
+	return w.segmentErr
 }
 
 func (s store) readSegment(seg segment) (header, records []byte, err error) {

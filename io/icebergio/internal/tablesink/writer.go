@@ -1,6 +1,7 @@
 package tablesink
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -86,14 +87,16 @@ func (d *destination) wrap(err error) error {
 // commit interval, it writes them to segments (staged.go). Otherwise it writes the table's Parquet files.
 type writer struct {
 	*destination
-	table     *table.Table
-	series    *series
-	files     *fileSet
-	header    []byte // of each segment; nil if the writer writes Parquet files
-	records   []byte
-	segments  []segment
-	watermark *model.Timestamp
-	closed    bool
+	table      *table.Table
+	series     *series
+	files      *fileSet
+	header     []byte // of each segment; nil if the writer writes Parquet files
+	records    []byte
+	segments   []segment
+	closing    sync.WaitGroup // of the last segment; guards segmentErr
+	segmentErr error
+	watermark  *model.Timestamp
+	closed     bool
 }
 
 func (d *destination) open(ctx context.Context, shard sink.Shard) (*writer, error) {
@@ -148,7 +151,7 @@ func (w *writer) SetWatermark(t model.Timestamp) { w.watermark = &t }
 
 func (w *writer) Prepare(context.Context) (_ []byte, err error) {
 	out := output{Format: outputFormat, Table: w.table.Metadata().TableUUID().String(), Series: w.series.id, Time: time.Now().UnixMilli(), Watermark: w.watermark, Keyed: len(w.key) > 0}
-	if err = w.endSegment(); err == nil {
+	if err = cmp.Or(w.endSegment(), w.awaitSegment()); err == nil {
 		out.Files, err = w.files.finish()
 	}
 	if err != nil {
@@ -166,6 +169,7 @@ func (w *writer) Prepare(context.Context) (_ []byte, err error) {
 // Close publishes the staged rows if no other writer is open, because no further Commit may follow.
 func (w *writer) Close() error {
 	w.files.discard()
+	w.closing.Wait()
 	for _, s := range w.segments {
 		_ = w.files.Remove(s.Path)
 	}

@@ -1,0 +1,93 @@
+package icebergio_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/apache/iceberg-go/catalog"
+	iceio "github.com/apache/iceberg-go/io"
+	"github.com/apache/iceberg-go/table"
+
+	"github.com/millrace/millrace/model"
+)
+
+// A clientCatalog gives its tables a new client for each call of Table.FS, as for an object store.
+type clientCatalog struct {
+	catalog.Catalog
+	clients     int
+	failUploads bool
+}
+
+func (c *clientCatalog) LoadTable(ctx context.Context, id table.Identifier) (*table.Table, error) {
+	t, err := c.Catalog.LoadTable(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return table.New(id, t.Metadata(), t.MetadataLocation(), func(context.Context) (iceio.IO, error) {
+		c.clients++
+		return client{expires: time.Now().Add(5 * time.Minute), failUploads: c.failUploads}, nil
+	}, c), nil
+}
+
+type client struct {
+	iceio.LocalFS
+	expires     time.Time
+	failUploads bool
+}
+
+func (c client) Create(path string) (iceio.FileWriter, error) {
+	if time.Now().After(c.expires) {
+		return nil, errors.New("the credentials have expired")
+	}
+	out, err := c.LocalFS.Create(path)
+	if c.failUploads {
+		out = failedUpload{out}
+	}
+	return out, err
+}
+
+type failedUpload struct{ iceio.FileWriter }
+
+func (u failedUpload) Close() error {
+	return errors.Join(u.FileWriter.Close(), errors.New("the upload failed"))
+}
+
+func TestClientsAreReusedAndRenewed(t *testing.T) {
+	for mode := range modes {
+		synctest.Test(t, func(t *testing.T) {
+			o := partitioned(t, mode)
+			o.Properties = map[string]string{"write.parquet.compression-codec": "uncompressed"} // bubbles cannot share zstd's channels
+			cat := &clientCatalog{Catalog: o.Catalog}
+			o.Catalog = cat
+			p := start[item](o)
+			cat.clients = 0
+			prepared := p.prepare(item{1, "a"})
+			time.Sleep(time.Second)
+			if check(p.Commit(ctx, prepared)); cat.clients != 1 {
+				t.Errorf("%s: a commit created %d clients, want 1", mode, cat.clients)
+			}
+			time.Sleep(time.Hour)
+			p.commit(item{2, "a"})
+			check(p.Close())
+			wantItems(t, o, item{1, "a"}, item{2, "a"})
+		})
+	}
+}
+
+func TestFailedUploadFailsTheCheckpoint(t *testing.T) {
+	for mode := range modes {
+		for _, size := range []int{1, 5 << 20} { // the large row ends a segment before the checkpoint
+			o := newOptions(t)
+			modes[mode](&o)
+			o.Catalog = &clientCatalog{Catalog: o.Catalog, failUploads: true}
+			p := start[item](o)
+			check(p.Write(ctx, &item{1, strings.Repeat("x", size)}, &model.Meta{}))
+			_, err := p.Prepare(ctx)
+			wantError(t, err, "the upload failed")
+		}
+	}
+}

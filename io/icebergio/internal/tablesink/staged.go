@@ -35,18 +35,29 @@ type segmentHeader struct {
 	Key    []int           `json:"key"` // field IDs, in the order of the encoded key
 }
 
+// endSegment writes the records to a segment, which is durable after awaitSegment.
 func (w *writer) endSegment() error {
-	if len(w.records) == 0 {
-		return nil
+	if err := w.awaitSegment(); err != nil || len(w.records) == 0 {
+		return err
 	}
 	path, out, err := w.files.create(".staged")
 	if err != nil {
 		return err
 	}
-	content := append(appendSized(nil, w.header), w.records...)
-	w.segments, w.records = append(w.segments, segment{path, len(content), crc32.ChecksumIEEE(content)}), w.records[:0]
-	_, err = out.Write(content)
-	return errors.Join(err, closeDurably(out))
+	header, records := appendSized(nil, w.header), w.records
+	checksum := crc32.Update(crc32.ChecksumIEEE(header), crc32.IEEETable, records)
+	w.segments, w.records = append(w.segments, segment{path, len(header) + len(records), checksum}), w.records[:0]
+	if _, err = out.Write(header); err == nil {
+		_, err = out.Write(records)
+	}
+	// The sync or upload overlaps with the encoding of the next segment.
+	w.closing.Go(func() { w.segmentErr = errors.Join(err, closeDurably(out)) })
+	return err
+}
+
+func (w *writer) awaitSegment() error {
+	w.closing.Wait()
+	return w.segmentErr
 }
 
 func (s store) readSegment(seg segment) (header, records []byte, err error) {

@@ -445,7 +445,8 @@ func TestIntentionalDelayProducesNoDiagnostic(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var p model.Pipeline
-			transforms.CombineGlobally(transforms.Window(build(&p), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}), transforms.Sum[int64])
+			hours := transforms.Window(build(&p), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})
+			transforms.CombineGlobally(transforms.Map(hours, func(n int64) int { return int(n) }), transforms.Sum[int])
 			job := direct.Runner{Parallelism: 2, Logger: silentLogger}.Start(t.Context(), &p)
 			for i := 0; i < 400 && !t.Failed(); i++ {
 				time.Sleep(time.Second)

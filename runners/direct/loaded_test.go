@@ -17,13 +17,16 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-type nameOf = model.KV[int, *string]
+// Names are integers, because a table of strings would be compiled for these tests alone.
+type nameOf = model.KV[int, *int]
+
+const anyName = 42
 
 // countLookupHits counts the elements of c that have an entry in names. It stops the job when the number of processed elements
 // reaches the last argument.
-func countLookupHits(c model.PCollection[int], names transforms.Side[transforms.MapView[int, string]], last int, stop chan struct{}) *int {
+func countLookupHits(c model.PCollection[int], names transforms.Side[transforms.MapView[int, int]], last int, stop chan struct{}) *int {
 	with, all := new(int), 0
-	transforms.ForEach(transforms.MapWith(c, names, func(n int, names transforms.MapView[int, string]) bool {
+	transforms.ForEach(transforms.MapWith(c, names, func(n int, names transforms.MapView[int, int]) bool {
 		_, ok := names.Get(n)
 		return ok
 	}), func(ok bool) {
@@ -37,8 +40,8 @@ func countLookupHits(c model.PCollection[int], names transforms.Side[transforms.
 	return with
 }
 
-func namesOf(c model.PCollection[int]) model.PCollection[model.KV[int, string]] {
-	name := "a name"
+func namesOf(c model.PCollection[int]) model.PCollection[model.KV[int, int]] {
+	name := anyName
 	return transforms.UpsertTable(transforms.Map(c, func(n int) nameOf { return model.KVOf(n, &name) }), time.Hour)
 }
 
@@ -87,20 +90,20 @@ func TestATableIsReadBeforeItIsLookedUp(t *testing.T) {
 // A task emits an aggregation's buffered output before it reports that loading is complete.
 func TestAggregationIsReadBeforeItIsLookedUp(t *testing.T) {
 	seen := model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: model.Accumulating}
-	for name, form := range map[string]func(model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]]{
-		"LatestPerKey": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
+	for name, form := range map[string]func(model.PCollection[model.KV[int, int]]) model.PCollection[model.KV[int, int]]{
+		"LatestPerKey": func(c model.PCollection[model.KV[int, int]]) model.PCollection[model.KV[int, int]] {
 			return transforms.LatestPerKey(transforms.Window(c, seen))
 		},
-		"Max per key": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
-			return transforms.CombinePerKey(transforms.Window(c, seen), transforms.Max[string])
+		"Max per key": func(c model.PCollection[model.KV[int, int]]) model.PCollection[model.KV[int, int]] {
+			return transforms.CombinePerKey(transforms.Window(c, seen), transforms.Max[int])
 		},
-		"Max per key of a table": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
-			return transforms.CombinePerKey(transforms.Table(c), transforms.Max[string])
+		"Max per key of a table": func(c model.PCollection[model.KV[int, int]]) model.PCollection[model.KV[int, int]] {
+			return transforms.CombinePerKey(transforms.Table(c), transforms.Max[int])
 		},
-		"LatestRow of a mapped table": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
-			return transforms.LatestRow(transforms.Map(transforms.Table(c), func(kv model.KV[int, string]) model.KV[int, string] { return kv }))
+		"LatestRow of a mapped table": func(c model.PCollection[model.KV[int, int]]) model.PCollection[model.KV[int, int]] {
+			return transforms.LatestRow(transforms.Map(transforms.Table(c), func(kv model.KV[int, int]) model.KV[int, int] { return kv }))
 		},
-		"a rate-limited table": func(c model.PCollection[model.KV[int, string]]) model.PCollection[model.KV[int, string]] {
+		"a rate-limited table": func(c model.PCollection[model.KV[int, int]]) model.PCollection[model.KV[int, int]] {
 			return transforms.Table(transforms.LimitRate(c, 1000, time.Second))
 		},
 	} {
@@ -108,7 +111,7 @@ func TestAggregationIsReadBeforeItIsLookedUp(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var p model.Pipeline
 				n := thorough.Size(4000, 20_000)
-				names := transforms.Map(transforms.Read(&p, &numbers{n: n, unbounded: true}, model.Name("Names")), func(i int) model.KV[int, string] { return model.KVOf(i, "a name") })
+				names := transforms.Map(transforms.Read(&p, &numbers{n: n, unbounded: true}, model.Name("Names")), func(i int) model.KV[int, int] { return model.KVOf(i, anyName) })
 				sales := transforms.Map(transforms.Read(&p, &numbers{n: 100, unbounded: true}, model.Name("Sales")), func(i int) int { return n - 1 - i })
 				stop := make(chan struct{})
 				with := countLookupHits(sales, transforms.AsMap(form(names)), 100, stop)
@@ -180,7 +183,7 @@ func TestAStopDoesNotMakeATableReady(t *testing.T) {
 		}}, model.Name("Names"))
 		sales := transforms.Read(&p, &numbers{n: 100, unbounded: true}, model.Name("Sales"))
 		processed := 0
-		transforms.ForEach(transforms.MapWith(sales, transforms.AsMap(namesOf(names)), func(n int, _ transforms.MapView[int, string]) int { return n }), func(int) { processed++ })
+		transforms.ForEach(transforms.MapWith(sales, transforms.AsMap(namesOf(names)), func(n int, _ transforms.MapView[int, int]) int { return n }), func(int) { processed++ })
 		stop := make(chan struct{})
 		time.AfterFunc(1500*time.Millisecond, func() { close(stop) })
 		if _, err := (direct.Runner{Parallelism: 1, Stop: stop, Logger: silentLogger}).Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {

@@ -106,7 +106,7 @@ func TestATableIsReadyThoughItsSourceAlwaysHasMore(t *testing.T) {
 			return transforms.MapWith(transforms.Window(read(p, tap{}, "Names"), seconds), transforms.AsSingletonOr(counts, 0), func(n, _ int) int { return n })
 		},
 		"a side input that keeps growing": func(p *model.Pipeline) numbersOf {
-			return transforms.MapWith(read(p, tap{}, "Names"), transforms.AsMap(namesOf(read(p, tap{}, "More names"))), func(n int, _ transforms.MapView[int, string]) int { return n })
+			return transforms.MapWith(read(p, tap{}, "Names"), transforms.AsMap(namesOf(read(p, tap{}, "More names"))), func(n int, _ transforms.MapView[int, int]) int { return n })
 		},
 		"an empty source": func(p *model.Pipeline) numbersOf { return read(p, &numbers{unbounded: true}, "Names") },
 		"PeriodicImpulse": func(p *model.Pipeline) numbersOf {
@@ -165,7 +165,7 @@ func TestSalesThatWaitForATableAtAStopFindTheirNamesLater(t *testing.T) {
 						var p model.Pipeline
 						names := namesOf(transforms.Read(&p, &numbers{n: n, unbounded: true, onRead: slow}, model.Name("Names")))
 						sales := transforms.Map(transforms.Read(&p, &numbers{n: n, unbounded: true}, model.Name("Sales")), func(i int) int { return n - 1 - i })
-						transforms.ForEach(transforms.MapWith(sales, transforms.AsMap(names), func(i int, names transforms.MapView[int, string]) bool {
+						transforms.ForEach(transforms.MapWith(sales, transforms.AsMap(names), func(i int, names transforms.MapView[int, int]) bool {
 							_, ok := names.Get(i)
 							return ok
 						}), func(ok bool) {

@@ -2,6 +2,7 @@ package streamsql_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
 	"os"
@@ -22,17 +23,20 @@ import (
 
 // A job runs successive versions of a query on one state directory. Its input is a log that grows between the runs.
 type job struct {
-	dir    string
-	key    []streamsql.TableOption
-	orders []Order
-	stop   func()
+	name        string
+	checkpoints direct.Checkpoints
+	key         []streamsql.TableOption
+	orders      []Order
+	stop        func()
+	// awaited, if set, delays the stop until the result has that row, because a bounded input may be read after the log.
+	awaited Line
 
 	mu   sync.Mutex
 	rows map[Line]int // the net result of all runs
 }
 
 func newJob(t *testing.T, key ...streamsql.TableOption) *job {
-	return &job{dir: t.TempDir(), key: key, rows: map[Line]int{}}
+	return &job{name: "q", checkpoints: direct.Checkpoints{Dir: t.TempDir()}, key: key, rows: map[Line]int{}}
 }
 
 func (*job) Bounded() bool { return false }
@@ -53,7 +57,11 @@ type logReader struct {
 
 func (r *logReader) Read(_ context.Context, _ int, emit func(*Order, model.Timestamp)) (source.Status, error) {
 	if r.next == len(r.orders) {
-		r.stop()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.awaited == "" || r.rows[r.awaited] > 0 {
+			r.stop()
+		}
 		return source.Status{ResumeAfter: time.Millisecond}, nil
 	}
 	emit(&r.orders[r.next], r.orders[r.next].At)
@@ -74,7 +82,7 @@ func (j *job) run(sql string, orders ...Order) (string, error) {
 	stop := make(chan struct{})
 	j.orders, j.stop = append(j.orders, orders...), sync.OnceFunc(func() { close(stop) })
 	input := stream("orders", transforms.Read(&p, j, model.Name("log")), j.key...)
-	rows := streamsql.Query[Line](&p, "q", sql, input, streamsql.AllowUnboundedState())
+	rows := streamsql.Query[Line](&p, j.name, sql, input, streamsql.AllowUnboundedState())
 	transforms.ForEach(transforms.Changes(rows), func(c transforms.Change[Line]) {
 		j.mu.Lock()
 		defer j.mu.Unlock()
@@ -82,7 +90,7 @@ func (j *job) run(sql string, orders ...Order) (string, error) {
 		j.rows[c.New]++
 		maps.DeleteFunc(j.rows, func(row Line, n int) bool { return n == 0 || row == "" })
 	}, model.Name("mirror"))
-	_, err := direct.Runner{Stop: stop, Checkpoints: direct.Checkpoints{Dir: j.dir}, Logger: slog.New(slog.DiscardHandler)}.Run(context.Background(), &p)
+	_, err := direct.Runner{Stop: stop, Checkpoints: j.checkpoints, Logger: slog.New(slog.DiscardHandler)}.Run(context.Background(), &p)
 	if err == runners.ErrStopped {
 		err = nil
 	}
@@ -154,6 +162,58 @@ func TestEditsThatWouldLoseTheStateOfAStreamAreRejected(t *testing.T) {
 	}
 }
 
+const regions = " FROM orders JOIN (VALUES ('a', 'x', 1), ('b', 'y', 2)) v(shop, region, n) USING (shop)"
+
+func TestEditsThatNeedABoundedInputAgainAreRejected(t *testing.T) {
+	const first = "SELECT concat(id, region)" + regions + " WHERE n = 1"
+	for _, key := range [][]streamsql.TableOption{nil, {streamsql.PrimaryKey("id")}} {
+		for edit, want := range map[string]Line{
+			strings.Replace(first, "n = 1", "n = 2", 1):      "3y",
+			strings.Replace(first, "id, region", "id, n", 1): "21",
+			strings.Replace(first, "'x'", "'z'", 1):          "2z",
+		} {
+			j := newJob(t, key...)
+			j.awaited = "1x"
+			j.want(t, "1x", first, Order{1, "a", 10, at(1)})
+			j.checkpoints.AllowDropped = true
+			if _, err := j.run(edit); err == nil || !strings.Contains(err.Error(), "give new names to the query") {
+				t.Fatalf("%s\ngot error %v, want one about the bounded input", edit, err)
+			}
+			j.name, j.awaited = "renamed", want
+			if _, err := j.run(edit, Order{2, "a", 10, at(2)}, Order{3, "b", 10, at(3)}); err != nil || key != nil && j.rows["1x"] != 0 {
+				t.Errorf("%s\nwith a new name, got %v and error %v", edit, j.rows, err)
+			}
+		}
+	}
+}
+
+func TestABoundedEditCanBeAccepted(t *testing.T) {
+	const first = "SELECT concat(id, region)" + regions
+	j := newJob(t)
+	j.awaited = "1x"
+	j.want(t, "1x", first, Order{1, "a", 10, at(1)})
+	_, err := j.run(first + " WHERE n > 0")
+	_, name, _ := strings.Cut(fmt.Sprint(err), `-allow-partial "`)
+	j.checkpoints.AllowPartial, j.awaited = strings.TrimSuffix(name, `")`), "2y"
+	j.want(t, "1x; 2y", first+" WHERE n > 0", Order{2, "b", 10, at(2)})
+}
+
+func TestEditsBesideABoundedInputApply(t *testing.T) {
+	j := newJob(t, streamsql.PrimaryKey("id"))
+	j.awaited = "1x"
+	j.want(t, "1x", "SELECT concat(id, region)"+regions, Order{1, "a", 10, at(1)})
+	j.awaited = "x1"
+	j.want(t, "x1", "SELECT concat(region, id)"+regions)
+
+	j = newJob(t, streamsql.PrimaryKey("id"))
+	j.awaited = "k"
+	j.want(t, "1; k", "SELECT concat(id) FROM orders UNION ALL SELECT 'k'", Order{1, "a", 10, at(1)})
+	j.want(t, "10; k", "SELECT concat(cents) FROM orders UNION ALL SELECT 'k'")
+	if _, err := j.run("SELECT concat(cents) FROM orders UNION ALL SELECT 'l'"); err == nil || !strings.Contains(err.Error(), "has been read already") {
+		t.Errorf("after editing the constant row, got error %v", err)
+	}
+}
+
 // testdata/state has a checkpoint of this query, with one operator of each kind. Every later version must continue from
 // it, so never write it again.
 func TestStoredStateOpens(t *testing.T) {
@@ -166,7 +226,7 @@ func TestStoredStateOpens(t *testing.T) {
 	j := newJob(t)
 	j.orders = []Order{{1, "a", 10, at(1)}, {2, "a", 30, at(20)}}
 	j.rows = map[Line]int{"over 1 10": 1, "top 1": 1, "top 2": 1, "total 20": 1}
-	if err := os.CopyFS(j.dir, os.DirFS("testdata/state")); err != nil {
+	if err := os.CopyFS(j.checkpoints.Dir, os.DirFS("testdata/state")); err != nil {
 		t.Fatal(err)
 	}
 	j.want(t, "join 2 3; over 1 10; over 2 40; over 3 50; top 2; top 3; total 15; window a 3 30.0 00:00:25 20 3 {1,2,3} 10", sql, Order{3, "a", 20, at(25)}, Order{4, "a", 0, at(61)})

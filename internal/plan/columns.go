@@ -39,3 +39,7 @@ func StoredColumnsOf(n *model.Node) map[string][]string {
 // DerivedRevision starts the [model.Revision] of a transform that an SQL query computes from tables. An edited query may
 // no longer have the transform, and nothing is lost with its state.
 const DerivedRevision = "derived from tables "
+
+// SelectionRevision starts the [model.Revision] of the filters and expressions that an SQL query applies to a bounded
+// input. That input is read only once, so an edit cannot take effect afterwards.
+const SelectionRevision = "selection "

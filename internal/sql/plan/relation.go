@@ -47,12 +47,17 @@ type properties struct {
 	keyed bool
 	// grows is set if the number of rows increases forever, as in a stream and unlike in a table.
 	grows bool
+	// mixed is set for the union of a table and rows that are read once.
+	mixed bool
 	// sources describes the tables that the rows come from, with their event-time columns.
 	sources []string
 }
 
 func (r *relation) updating() bool  { return r.input.collection.Windowing.TakenBack != nil }
 func (r *relation) unbounded() bool { return r.input.collection.Unbounded }
+
+// readOnce reports whether r has rows of a bounded input that no table stores.
+func (r *relation) readOnce() bool { return r.mixed || !r.unbounded() && !r.updating() }
 
 // alias gives a column the properties of the column that it copies.
 func (p *properties) alias(c, of *expr.Column) {

@@ -268,6 +268,7 @@ func (u *union) build(b *builder, n *node, needed columnSet) *relation {
 		}
 	}
 	p := derived(inputs[:]...)
+	p.mixed = strategy == onEachChange && slices.ContainsFunc(inputs[:], (*relation).readOnce)
 	for i, c := range n.defines {
 		left, right := u.exprs[0][i].Column, u.exprs[1][i].Column
 		offset, ok := inputs[0].times[left]

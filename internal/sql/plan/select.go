@@ -4,6 +4,7 @@ import (
 	"slices"
 	"unsafe"
 
+	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/model"
@@ -111,7 +112,13 @@ func (s *selector) encode(p unsafe.Pointer, out *Pair) bool {
 
 // rows applies the pending filters and projections of r, and returns pairs with the given layouts.
 func (b *builder) rows(r *relation, key, row layout) model.PCollection[Pair] {
-	return checked(r.input.filterMap(r.selector(key, row).apply, b.named("select"), showing(key.exprs, row.exprs)))
+	opts := []model.Option{b.named("select"), showing(key.exprs, row.exprs)}
+	if r.readOnce() {
+		conditions := mapped(r.where, (*expr.Expr).Canonical)
+		slices.Sort(conditions)
+		opts = append(opts, model.Revision(stages.SelectionRevision+Digest(append(signatureOf(key.exprs, row.exprs), conditions...)...)))
+	}
+	return checked(r.input.filterMap(r.selector(key, row).apply, opts...))
 }
 
 // require adds a condition that has no expression.

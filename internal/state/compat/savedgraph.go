@@ -25,9 +25,9 @@ func (m *planComparison) savedStage(name string) checkpoint.Stage {
 }
 
 // savedPathOf returns the names of the nearest sources and consumers that were upstream of an input in the checkpoint, and
-// the kinds of the transforms in between. The argument t is the saved consumer. The first result is nil if the checkpoint
+// the transforms in between. The argument t is the saved consumer. The first result is nil if the checkpoint
 // does not record the input.
-func savedPathOf(from *checkpoint.Manifest, t checkpoint.Transform, in *Input) (origins, kinds []string) {
+func savedPathOf(from *checkpoint.Manifest, t checkpoint.Transform, in *Input) (origins []string, between []checkpoint.Transform) {
 	seen := map[int]bool{}
 	var visit func(i int)
 	visit = func(i int) {
@@ -42,7 +42,7 @@ func savedPathOf(from *checkpoint.Manifest, t checkpoint.Transform, in *Input) (
 			origins = append(origins, up.Name)
 			return
 		}
-		kinds = append(kinds, up.Kind)
+		between = append(between, up)
 		for _, i := range up.Inputs {
 			visit(i)
 		}
@@ -50,7 +50,7 @@ func savedPathOf(from *checkpoint.Manifest, t checkpoint.Transform, in *Input) (
 	if in.Port < len(t.Inputs) {
 		visit(t.Inputs[in.Port])
 	}
-	return sortedSet(origins), sortedSet(kinds)
+	return sortedSet(origins), between
 }
 
 func sortedSet(names []string) []string {
@@ -76,12 +76,15 @@ func (u *Upgrade) isRewired(in *Input) bool {
 
 // hasOtherPath reports whether other kinds of stateless transforms fed an input in the checkpoint.
 func (m *planComparison) hasOtherPath(in *Input) bool {
-	origins, before := savedPathOf(m.inspection.Manifest, m.savedTransforms[in.Node.Name], in)
-	var now []string
+	origins, between := savedPathOf(m.inspection.Manifest, m.savedTransforms[in.Node.Name], in)
+	var before, now []string
+	for _, t := range between {
+		before = append(before, t.Kind)
+	}
 	for _, edge := range in.Edges[1:] {
 		now = append(now, edge.Node.Kind)
 	}
-	return origins != nil && !slices.Equal(before, sortedSet(now))
+	return origins != nil && !slices.Equal(sortedSet(before), sortedSet(now))
 }
 
 // hasOtherCombiner reports whether the type of n's combiner differs from that in the checkpoint.

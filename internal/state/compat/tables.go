@@ -140,18 +140,21 @@ func upstreamOf(tap *engine.Tap) *Input {
 	return in
 }
 
-// revisions returns the labels of [model.Revision] on the input's paths.
-func (in *Input) revisions(p *model.Pipeline) string {
-	var all []string
+// Labels returns the sorted labels of [model.Revision] on the input's paths.
+func (in *Input) Labels(p *model.Pipeline) (all []string) {
 	for _, edge := range in.Edges {
 		_, labels := p.Owners(edge.Node)
 		all = append(all, labels...)
 	}
-	return quoteRevisions(all)
+	return sortedSet(all)
 }
 
-func quoteRevisions(labels []string) string {
-	if len(labels) == 0 {
+// revisions returns the labels that call for a rebuild when they change, as they are saved.
+func (in *Input) revisions(p *model.Pipeline) string { return QuoteRevisions(in.Labels(p)) }
+
+// QuoteRevisions returns the labels other than those of selections, in a form that can be compared.
+func QuoteRevisions(labels []string) string {
+	if labels = slices.DeleteFunc(slices.Clone(labels), isSelection); len(labels) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%q", sortedSet(labels))

@@ -292,7 +292,7 @@ func (u *Upgrade) savedRevisions(in *Input) string {
 	for _, edge := range in.Edges {
 		labels = append(labels, u.savedTransforms[edge.Node.Name].Revisions...)
 	}
-	return quoteRevisions(labels)
+	return QuoteRevisions(labels)
 }
 
 // DigestsMatch reports whether an input's taps have the saved digests, or only their samples. It is true if a digest is

@@ -19,7 +19,9 @@ func (u *Upgrade) report(causes map[*Input]cause) {
 	obstacles := u.obstacles(u.stale)
 	for _, in := range u.Inputs {
 		n, reason := in.Node, u.stale[in]
-		switch {
+		switch edit, remedy := u.boundedEdit(in); {
+		case edit != "" && !isNamedBy(u.plan.Pipeline, n, u.options.AllowPartial):
+			u.refuse(in, edit, remedy)
 		case obstacles[in] != "":
 			u.refuse(in, fmt.Sprintf("%s, but it cannot be rebuilt: %s", reason, obstacles[in]), u.remedy(in))
 		case reason != "" && u.findTwin(in) != nil:
@@ -28,6 +30,8 @@ func (u *Upgrade) report(causes map[*Input]cause) {
 			u.refuse(in, fmt.Sprintf("%s, so it must be rebuilt %s", reason, u.describeTables(in)), u.options.NoRebuild)
 		case reason != "":
 			u.reportRebuild(in, reason)
+		case edit != "":
+			u.changesOf(in)[0].Partial = edit
 		case u.keepsPartial(in) && (causes[in].reason != "" || slices.Contains(u.Adopted, in) && u.Saved(in) != nil):
 			u.changesOf(in)[0].Partial = "it is exempt from the rebuild, and may not reflect the current rows of its tables"
 		case causes[in].optional && !u.isNew(n) && !u.hasVerdict(n, runners.Refused) && !u.isFedByNewHelper(in):
@@ -155,7 +159,8 @@ func (u *Upgrade) checkNames(flag string, names []string) {
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(u.Inputs, func(in *Input) bool {
-			return in.IsFromTable() && slices.ContainsFunc(in.Edges, func(e model.Consumer) bool {
+			edit, _ := u.boundedEdit(in)
+			return (in.IsFromTable() || edit != "" && flag != "-rebuild") && slices.ContainsFunc(in.Edges, func(e model.Consumer) bool {
 				return isNamedBy(u.plan.Pipeline, e.Node, []string{name}) && (flag == "-rebuild" || e == in.Consumer)
 			})
 		}) {

@@ -7,11 +7,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/io/sqlio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/queries"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
@@ -73,6 +76,12 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 	}
 	sum := func(c rows, opts ...model.Option) rows { return transforms.CombinePerKey(c, transforms.Sum, opts...) }
 	sumOfA := func(_, a, _ rows) { sum(transforms.Reshuffle(a), x) }
+	selects := func(label string) program {
+		return func(s, _, _ rows) {
+			transforms.PeriodicImpulse(s.Pipeline(), source.Periodic{Every: time.Second})
+			sum(rekey(s, model.Revision(plan.SelectionRevision+label)), x)
+		}
+	}
 	writes := func(places ...string) program {
 		return func(stream, a, _ rows) {
 			for _, at := range places {
@@ -115,6 +124,7 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 		{name: "revision upstream", refusal: "revision has changed",
 			before: func(_, a, _ rows) { sum(rekey(a), x) },
 			after:  func(_, a, _ rows) { sum(rekey(a, model.Revision("2")), x) }},
+		{name: "edited selection of a bounded input", refusal: "has been read already", needsRecord: true, before: selects("1"), after: selects("2")},
 		{name: "new source", before: nothing, after: func(s, _, _ rows) {
 			sum(transforms.Table(transforms.Create(s.Pipeline(), row{}), model.Name("c")), x)
 		}},

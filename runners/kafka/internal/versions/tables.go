@@ -36,13 +36,9 @@ const reshuffleKind = "Reshuffle"
 func consumersOf(job *blocks.Job) map[string][]Input {
 	all := map[string][]Input{}
 	for _, in := range compat.NoUpgrade(job.Plan).Inputs {
-		x := Input{Origins: originsOf(in.Node.Inputs[in.Port]), SinkName: sinkNameOf(in.Node)}
+		x := Input{Origins: originsOf(in.Node.Inputs[in.Port]), Revisions: in.Labels(job.Plan.Pipeline), SinkName: sinkNameOf(in.Node)}
 		if !in.Mirror {
 			x.Combiner = lineage.Objects(lineage.FunctionMarks(in.Node))
-		}
-		for _, edge := range in.Edges {
-			_, labels := job.Plan.Pipeline.Owners(edge.Node)
-			x.Revisions = sortedSet(append(x.Revisions, labels...))
 		}
 		all[in.Node.Name] = append(all[in.Node.Name], x)
 	}
@@ -133,7 +129,7 @@ func (v *Version) whyStale(p *model.Pipeline, in *compat.Input, now Input) strin
 		return fmt.Sprintf("its input came from %s, and now comes from %s", strings.Join(saved.Origins, ", "), strings.Join(now.Origins, ", "))
 	case len(saved.Combiner) > 0 && !slices.Equal(saved.Combiner, now.Combiner):
 		return "its combiner has changed"
-	case !slices.Equal(saved.Revisions, now.Revisions):
+	case compat.QuoteRevisions(saved.Revisions) != compat.QuoteRevisions(now.Revisions):
 		return "its revision has changed"
 	}
 	return ""
@@ -147,6 +143,11 @@ func checkConsumers(changes []runners.PlanChange, job *blocks.Job, last, v *Vers
 	p, partial := job.Plan.Pipeline, map[*model.Node]bool{}
 	for _, in := range compat.NoUpgrade(job.Plan).Inputs {
 		n, reason := in.Node, last.whyStale(p, in, v.Consumers[in.Node.Name][in.Port])
+		remedy := fmt.Sprintf(rebuildRemedy, n.Name)
+		saved, _ := last.savedInput(n, in.Port)
+		if edit, advice := in.BoundedEdit(p, compat.InputHistory{Has: last.has, Origins: saved.Origins, Labels: saved.Revisions}); edit != "" {
+			reason, remedy = edit, advice
+		}
 		missesInput := n.Class == model.Exchange && !last.has(n) &&
 			slices.ContainsFunc(in.Origins, func(c *model.Collection) bool { return last.has(c.Producer) || partial[c.Producer] })
 		if reason == "" && !missesInput {
@@ -167,7 +168,7 @@ func checkConsumers(changes []runners.PlanChange, job *blocks.Job, last, v *Vers
 		case slices.ContainsFunc(owners, func(name string) bool { return slices.Contains(allowPartial, name) }):
 			c.Partial, partial[n] = reason+"; it is not rebuilt, and its results may be wrong", true
 		default:
-			c.Verdict, c.Details, c.Partial, c.Remedy = runners.Refused, []string{reason}, "", fmt.Sprintf(rebuildRemedy, n.Name)
+			c.Verdict, c.Details, c.Partial, c.Remedy = runners.Refused, []string{reason}, "", remedy
 		}
 	}
 	return changes

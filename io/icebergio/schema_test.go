@@ -69,6 +69,16 @@ func TestInvalidValuesFailBeforeTheCheckpoint(t *testing.T) {
 	wantError(t, start[nullable](o).Write(ctx, &nullable{}, &model.Meta{}), "the required column ID is NULL")
 }
 
+func TestInvalidKeyOfARetractionFailsBeforeTheCheckpoint(t *testing.T) {
+	o := newOptions(t)
+	o.Key = []string{"Shelf"}
+	p := start[item](o)
+	wantError(t, p.Write(ctx, &item{1, "\xff"}, &model.Meta{Pane: model.Pane{Retraction: true}}), "not UTF-8")
+	p.retract(item{1, "a"})
+	p.commit(item{2, "b"})
+	wantItems(t, o, item{2, "b"})
+}
+
 func TestColumnsAreAddedAndRenamed(t *testing.T) {
 	type wider struct {
 		Tags  []string

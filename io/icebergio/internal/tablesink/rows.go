@@ -121,6 +121,12 @@ func (s *shredder) add(row []byte, checkOnly bool) error {
 	return s.err
 }
 
+// check validates a row. It discards the values of earlier rows.
+func (s *shredder) check(row []byte) error {
+	s.reset()
+	return s.add(row, true)
+}
+
 func (s *shredder) reset() {
 	for _, l := range s.leaves {
 		l.values, l.wide = l.values[:0], l.wide[:0]

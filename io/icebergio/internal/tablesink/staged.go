@@ -35,6 +35,15 @@ type segmentHeader struct {
 	Key    []int           `json:"key"` // field IDs, in the order of the encoded key
 }
 
+// keyFields returns the columns of an encoded key, which are those of a delete file.
+func (h segmentHeader) keyFields() []iceberg.NestedField {
+	fields := make([]iceberg.NestedField, len(h.Key))
+	for i, id := range h.Key {
+		fields[i], _ = h.Schema.FindFieldByID(id)
+	}
+	return fields
+}
+
 // endSegment writes the records to a segment, which is durable after awaitSegment.
 func (w *writer) endSegment() error {
 	if err := w.awaitSegment(); err != nil || len(w.records) == 0 {
@@ -169,12 +178,8 @@ func (m *merger) add(records []byte) (err error) {
 
 func (m *merger) finish(t *table.Table) (d delta, err error) {
 	if d.key = m.Key; len(m.Key) > 0 {
-		fields := make([]iceberg.NestedField, len(m.Key))
-		for i, id := range m.Key {
-			fields[i], _ = m.Schema.FindFieldByID(id)
-		}
 		spec, _ := globalSpec(t)
-		deletes, err := newFileSet(m.rows.store, t, spec, fields)
+		deletes, err := newFileSet(m.rows.store, t, spec, m.keyFields())
 		if err != nil {
 			return d, err
 		}

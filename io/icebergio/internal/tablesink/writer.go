@@ -90,7 +90,8 @@ type writer struct {
 	table      *table.Table
 	series     *series
 	files      *fileSet
-	header     []byte // of each segment; nil if the writer writes Parquet files
+	keys       *shredder // validates the keys of deletions; nil if the sink appends
+	header     []byte    // of each segment; nil if the writer writes Parquet files
 	records    []byte
 	segments   []segment
 	closing    sync.WaitGroup // of the last segment; guards segmentErr
@@ -120,6 +121,9 @@ func (d *destination) open(ctx context.Context, shard sink.Shard) (*writer, erro
 	if err != nil {
 		return nil, err
 	}
+	if len(d.key) > 0 {
+		w.keys = newShredder(header.keyFields())
+	}
 	id := shardID{shard.Owner, shard.Index}
 	if w.series = d.series[id]; w.series == nil || shard.Owner == "" {
 		w.series = &series{id: rand.Text()}
@@ -134,11 +138,13 @@ func (w *writer) write(key, row []byte) error {
 	if w.header == nil {
 		return w.files.add(row)
 	}
-	if len(row) > 0 { // An invalid row must fail now, because it would fail every commit after its checkpoint.
-		if err := w.files.shred(row, true); err != nil {
-			return err
-		}
-		w.files.dropRow(row)
+	// An invalid row or key must fail now, because it would fail every commit after its checkpoint.
+	columns, values := w.files.columns, row
+	if len(row) == 0 {
+		columns, values = w.keys, key
+	}
+	if err := columns.check(values); err != nil {
+		return err
 	}
 	if w.records = appendSized(appendSized(w.records, key), row); len(w.records) < segmentBytes {
 		return nil

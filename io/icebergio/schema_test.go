@@ -28,7 +28,12 @@ func TestMistakes(t *testing.T) {
 	type unknownID struct {
 		ID int64 `iceberg:",id=7"`
 	}
+	type repeatedID struct {
+		ID    int64  `iceberg:",id=1"`
+		Shelf string `iceberg:",id=1"`
+	}
 	for want, err := range map[string]error{
+		"for id 1: ID and Shelf; remove one":      openError[repeatedID](newOptions(t)),
 		"Catalog is nil":                          openError[item](icebergio.WriteOptions{Table: tableName}),
 		"needs a namespace":                       openError[item](icebergio.WriteOptions{Catalog: o.Catalog, Table: "items"}),
 		"is not a struct":                         openError[int](o),

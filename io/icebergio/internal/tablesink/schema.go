@@ -33,9 +33,12 @@ var (
 )
 
 // planTable sets the schema and partition spec of a new table.
-func (d *destination) planTable() (err error) {
-	lastID := 0
-	fields := numbered(d.row, &lastID).(*iceberg.StructType).FieldList
+func (d *destination) planTable() error {
+	schema, err := numbered(d.row.FieldList)
+	if err != nil {
+		return err
+	}
+	fields := schema.Fields()
 	var keyIDs []int
 	for _, name := range d.opts.Key {
 		i := IndexOfField(fields, name)
@@ -80,25 +83,14 @@ func isFloat(t iceberg.Type) bool {
 	return t.Equals(iceberg.PrimitiveTypes.Float32) || t.Equals(iceberg.PrimitiveTypes.Float64)
 }
 
-// numbered returns a copy of t with distinct field IDs after *last.
-func numbered(t iceberg.Type, last *int) iceberg.Type {
-	next := func() int { *last++; return *last }
-	switch t := t.(type) {
-	case *iceberg.StructType:
-		fields := slices.Clone(t.FieldList)
-		for i := range fields {
-			fields[i].ID = next()
+// numbered returns a schema with a new field ID for each column.
+func numbered(columns []iceberg.NestedField) (_ *iceberg.Schema, err error) {
+	defer func() {
+		if r := recover(); r != nil { // NewSchema panics if two columns have the same positive ID
+			err = fmt.Errorf("%v; remove one of the fields, or correct its tag option id", r)
 		}
-		for i := range fields {
-			fields[i].Type = numbered(fields[i].Type, last)
-		}
-		return &iceberg.StructType{FieldList: fields}
-	case *iceberg.ListType:
-		return &iceberg.ListType{ElementID: next(), Element: numbered(t.Element, last), ElementRequired: t.ElementRequired}
-	case *iceberg.MapType:
-		return &iceberg.MapType{KeyID: next(), ValueID: next(), KeyType: numbered(t.KeyType, last), ValueType: numbered(t.ValueType, last), ValueRequired: t.ValueRequired}
-	}
-	return t
+	}()
+	return iceberg.AssignFreshSchemaIDs(iceberg.NewSchema(0, columns...), nil)
 }
 
 // ensureTable creates the table or adds columns if necessary. It returns the table and the schema of its new files:
@@ -199,7 +191,7 @@ func (b *binder) bindFields(fields, columns []iceberg.NestedField, parent []stri
 			return nil, fmt.Errorf("the table has no column with the field ID %d for %s; correct or remove the tag option id", f.ID, name)
 		case i < 0:
 			b.missing = append(b.missing, name)
-			b.update.AddColumn(path(f.Name), numbered(f.Type, new(int)), "", false, nil)
+			b.update.AddColumn(path(f.Name), f.Type, "", false, nil)
 		case boundTo[i] != "":
 			return nil, fmt.Errorf("%s and %s both match the column %s; remove or rename one of the fields", boundTo[i], name, columns[i].Name)
 		default:

@@ -303,15 +303,17 @@ func (d *destination) due(pending []output) bool {
 }
 
 func stage(ctx context.Context, t *table.Table, outputs []output) error {
-	if len(outputs) == 0 {
-		return nil
-	}
-	tx, properties := t.NewTransaction(), iceberg.Properties{}
+	properties := iceberg.Properties{}
 	for _, o := range outputs {
 		value, _ := json.Marshal(o) // cannot fail
 		properties[o.stagedKey()] = string(value)
 	}
-	err := tx.SetProperties(properties)
+	return commitWithProperties(ctx, t.NewTransaction(), properties, nil)
+}
+
+// commitWithProperties changes the properties and commits the transaction. An empty transaction sends no request.
+func commitWithProperties(ctx context.Context, tx *table.Transaction, set iceberg.Properties, removed []string) error {
+	err := errors.Join(tx.SetProperties(set), tx.RemoveProperties(removed))
 	if err == nil {
 		_, err = tx.Commit(ctx)
 	}
@@ -350,11 +352,7 @@ func publish(ctx context.Context, t *table.Table, outputs []output, deltas []del
 		}
 	}
 	set, removed := updateRecords(t.Properties(), outputs)
-	err := errors.Join(tx.SetProperties(set), tx.RemoveProperties(removed))
-	if err == nil {
-		_, err = tx.Commit(ctx)
-	}
-	return err
+	return commitWithProperties(ctx, tx, set, removed)
 }
 
 // updateRecords returns the property changes that record the outputs as committed, and remove old records.

@@ -38,10 +38,7 @@ type Format[T any] struct {
 
 // New returns a sink.
 func New[T any](opts Options, f Format[T]) sink.Sink[T] {
-	if f.Err != nil {
-		return &typedSink[T]{destination: &destination{opts: opts, err: f.Err}}
-	}
-	return &typedSink[T]{newDestination(opts, f.Columns), f}
+	return &typedSink[T]{newDestination(opts, f.Columns, f.Err), f}
 }
 
 type typedSink[T any] struct {

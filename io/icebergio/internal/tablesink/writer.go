@@ -50,9 +50,11 @@ type series struct {
 	last atomic.Uint64
 }
 
-func newDestination(opts Options, row *iceberg.StructType) *destination {
+func newDestination(opts Options, row *iceberg.StructType, rowErr error) *destination {
 	d := &destination{opts: opts, id: strings.Split(opts.Table, "."), row: row, series: map[shardID]*series{}, attempted: map[string]uint64{}}
 	switch {
+	case rowErr != nil:
+		d.err = rowErr
 	case opts.Catalog == nil:
 		d.err = errors.New("WriteOptions.Catalog is nil; open a catalog with a package of iceberg-go, such as catalog/rest")
 	case len(d.id) < 2 || slices.Contains(d.id, ""):

@@ -28,7 +28,12 @@ func TestMistakes(t *testing.T) {
 	type unknownID struct {
 		ID int64 `iceberg:",id=7"`
 	}
+	type repeatedID struct {
+		ID    int64  `iceberg:",id=1"`
+		Shelf string `iceberg:",id=1"`
+	}
 	for want, err := range map[string]error{
+		"for id 1: ID and Shelf; remove one":      openError[repeatedID](newOptions(t)),
 		"Catalog is nil":                          openError[item](icebergio.WriteOptions{Table: tableName}),
 		"needs a namespace":                       openError[item](icebergio.WriteOptions{Catalog: o.Catalog, Table: "items"}),
 		"is not a struct":                         openError[int](o),
@@ -67,6 +72,16 @@ func TestInvalidValuesFailBeforeTheCheckpoint(t *testing.T) {
 	o := newOptions(t)
 	start[item](o)
 	wantError(t, start[nullable](o).Write(ctx, &nullable{}, &model.Meta{}), "the required column ID is NULL")
+}
+
+func TestInvalidKeyOfARetractionFailsBeforeTheCheckpoint(t *testing.T) {
+	o := newOptions(t)
+	o.Key = []string{"Shelf"}
+	p := start[item](o)
+	wantError(t, p.Write(ctx, &item{1, "\xff"}, &model.Meta{Pane: model.Pane{Retraction: true}}), "not UTF-8")
+	p.retract(item{1, "a"})
+	p.commit(item{2, "b"})
+	wantItems(t, o, item{2, "b"})
 }
 
 func TestColumnsAreAddedAndRenamed(t *testing.T) {

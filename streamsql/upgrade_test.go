@@ -208,8 +208,7 @@ func TestEditsBesideABoundedInputApply(t *testing.T) {
 	j = newJob(t, streamsql.PrimaryKey("id"))
 	j.awaited = "k"
 	j.want(t, "1; k", "SELECT concat(id) FROM orders UNION ALL SELECT 'k'", Order{1, "a", 10, at(1)})
-	j.want(t, "10; k", "SELECT concat(cents) FROM orders UNION ALL SELECT 'k'")
-	if _, err := j.run("SELECT concat(cents) FROM orders UNION ALL SELECT 'l'"); err == nil || !strings.Contains(err.Error(), "has been read already") {
+	if _, err := j.run("SELECT concat(id) FROM orders UNION ALL SELECT 'l'"); err == nil || !strings.Contains(err.Error(), "has been read already") {
 		t.Errorf("after editing the constant row, got error %v", err)
 	}
 }

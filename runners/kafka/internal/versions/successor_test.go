@@ -78,7 +78,7 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 	sumOfA := func(_, a, _ rows) { sum(transforms.Reshuffle(a), x) }
 	selects := func(label string) program {
 		return func(s, _, _ rows) {
-			transforms.PeriodicImpulse(s.Pipeline(), source.Periodic{Every: time.Second})
+			transforms.PeriodicImpulse(s.Pipeline(), source.Periodic{Interval: time.Second})
 			sum(rekey(s, model.Revision(plan.SelectionRevision+label)), x)
 		}
 	}

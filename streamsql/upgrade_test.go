@@ -213,6 +213,13 @@ func TestEditsBesideABoundedInputApply(t *testing.T) {
 	}
 }
 
+func TestTheTableInAUnionCanBeEdited(t *testing.T) {
+	j := newJob(t, streamsql.PrimaryKey("id"))
+	j.awaited = "k"
+	j.want(t, "1; 2; k", "SELECT concat(id) FROM orders UNION ALL SELECT 'k'", Order{1, "a", 10, at(1)}, Order{2, "b", 10, at(2)})
+	j.want(t, "2; k", "SELECT concat(id) FROM orders WHERE id > 1 UNION ALL SELECT 'k'")
+}
+
 // testdata/state has a checkpoint of this query, with one operator of each kind. Every later version must continue from
 // it, so never write it again.
 func TestStoredStateOpens(t *testing.T) {

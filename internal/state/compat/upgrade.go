@@ -413,7 +413,9 @@ func (u *Upgrade) findIneffectiveRequest(in *Input) string {
 	upstream, before := in.EdgesToTaps(), u.savedRevisions(in)
 	for _, edge := range in.Edges {
 		_, labels := u.plan.Pipeline.Owners(edge.Node)
-		revised := slices.ContainsFunc(labels, func(label string) bool { return !strings.Contains(before, strconv.Quote(label)) })
+		revised := slices.ContainsFunc(labels, func(label string) bool {
+			return !isSelection(label) && !strings.Contains(before, strconv.Quote(label))
+		})
 		if !slices.Contains(upstream, edge) && (revised || isNamedBy(u.plan.Pipeline, edge.Node, u.options.Rebuild)) {
 			return edge.Node.Name
 		}

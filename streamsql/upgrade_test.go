@@ -218,6 +218,11 @@ func TestTheTableInAUnionCanBeEdited(t *testing.T) {
 	j.awaited = "k"
 	j.want(t, "1; 2; k", "SELECT concat(id) FROM orders UNION ALL SELECT 'k'", Order{1, "a", 10, at(1)}, Order{2, "b", 10, at(2)})
 	j.want(t, "2; k", "SELECT concat(id) FROM orders WHERE id > 1 UNION ALL SELECT 'k'")
+	j.want(t, "a; b; k", "SELECT shop FROM orders UNION ALL SELECT 'k'")
+	j.want(t, "2; k", "SELECT concat(count(*)) FROM orders UNION ALL SELECT 'k'")
+	if _, err := j.run("SELECT upper(x) FROM (SELECT shop AS x FROM orders UNION ALL SELECT 'k') u"); !strings.Contains(fmt.Sprint(err), "has been read already") {
+		t.Errorf("after editing an expression over the union, got error %v", err)
+	}
 }
 
 // testdata/state has a checkpoint of this query, with one operator of each kind. Every later version must continue from

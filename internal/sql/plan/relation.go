@@ -34,6 +34,8 @@ type compiledColumn struct {
 	cost int // the operations of one evaluation
 	// pending is the expression that eval computes, or nil if the column is read from the element.
 	pending *expr.Expr
+	// position locates a column that is read from a Pair.
+	position string
 }
 
 // properties are what the planner knows about the rows of a relation.
@@ -211,7 +213,7 @@ func (r *relation) bind(key, row []*expr.Column) {
 	for part, columns := range [][]*expr.Column{key, row} {
 		for i, c := range columns {
 			if c != nil {
-				r.columns[c] = compiledColumn{eval: RowColumn(uintptr(part)*unsafe.Offsetof(Pair{}.Value), i, c.Type.Kind)}
+				r.columns[c] = compiledColumn{eval: RowColumn(uintptr(part)*unsafe.Offsetof(Pair{}.Value), i, c.Type.Kind), position: fmt.Sprint(part, i)}
 			}
 		}
 	}

@@ -203,7 +203,7 @@ func (p *project) build(b *builder, n *node, needed columnSet) *relation {
 	}
 	for i, c := range n.defines {
 		if e := p.exprs[i]; needed[c] {
-			r.columns[c] = compiledColumn{r.eval(e), r.cost(e), e}
+			r.columns[c] = compiledColumn{eval: r.eval(e), cost: r.cost(e), pending: e}
 			r.alias(c, e.Column)
 		}
 	}

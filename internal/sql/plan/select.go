@@ -114,11 +114,34 @@ func (s *selector) encode(p unsafe.Pointer, out *Pair) bool {
 func (b *builder) rows(r *relation, key, row layout) model.PCollection[Pair] {
 	opts := []model.Option{b.named("select"), showing(key.exprs, row.exprs)}
 	if r.readOnce() {
-		conditions := mapped(r.where, (*expr.Expr).Canonical)
-		slices.Sort(conditions)
-		opts = append(opts, model.Revision(stages.SelectionRevision+Digest(append(signatureOf(key.exprs, row.exprs), conditions...)...)))
+		opts = append(opts, model.Revision(stages.SelectionRevision+r.selection(key, row)))
 	}
 	return checked(r.input.filterMap(r.selector(key, row).apply, opts...))
+}
+
+// selection returns the digest of the filters and expressions that are applied to r.
+func (r *relation) selection(key, row layout) string {
+	text := (*expr.Expr).Canonical
+	if r.mixed { // the origin of a union's column also describes the table's side, which may be edited
+		text = r.byPosition
+	}
+	typed := func(e *expr.Expr) string { return text(e) + " " + e.Type.String() }
+	conditions := mapped(r.where, text)
+	slices.Sort(conditions)
+	return Digest(append(conditions, Digest(mapped(key.exprs, typed)...), Digest(mapped(row.exprs, typed)...))...)
+}
+
+// byPosition is like [expr.Expr.Canonical], but identifies columns by their positions in the elements of r.
+func (r *relation) byPosition(e *expr.Expr) string {
+	switch c := r.columns[e.Column]; {
+	case c.pending != nil:
+		return r.byPosition(c.pending)
+	case c.position != "":
+		return "column " + c.position
+	case e.Op == "":
+		return e.Canonical()
+	}
+	return Digest(append(mapped(e.Args, r.byPosition), e.Op)...)
 }
 
 // require adds a condition that has no expression.

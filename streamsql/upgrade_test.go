@@ -30,6 +30,8 @@ type job struct {
 	stop        func()
 	// awaited, if set, delays the stop until the result has that row, because a bounded input may be read after the log.
 	awaited Line
+	// fixed, if set, holds the options of a bounded table with that name and one order.
+	fixed []streamsql.TableOption
 
 	mu   sync.Mutex
 	rows map[Line]int // the net result of all runs
@@ -82,7 +84,11 @@ func (j *job) run(sql string, orders ...Order) (string, error) {
 	stop := make(chan struct{})
 	j.orders, j.stop = append(j.orders, orders...), sync.OnceFunc(func() { close(stop) })
 	input := stream("orders", transforms.Read(&p, j, model.Name("log")), j.key...)
-	rows := streamsql.Query[Line](&p, j.name, sql, input, streamsql.AllowUnboundedState())
+	opts := []streamsql.Option{input, streamsql.AllowUnboundedState()}
+	if j.fixed != nil {
+		opts = append(opts, stream("fixed", transforms.CreateList(&p, []Order{{7, "f", 10, at(1)}}, model.Name("fixed")), j.fixed...))
+	}
+	rows := streamsql.Query[Line](&p, j.name, sql, opts...)
 	transforms.ForEach(transforms.Changes(rows), func(c transforms.Change[Line]) {
 		j.mu.Lock()
 		defer j.mu.Unlock()
@@ -223,6 +229,14 @@ func TestTheTableInAUnionCanBeEdited(t *testing.T) {
 	if _, err := j.run("SELECT upper(x) FROM (SELECT shop AS x FROM orders UNION ALL SELECT 'k') u"); !strings.Contains(fmt.Sprint(err), "has been read already") {
 		t.Errorf("after editing an expression over the union, got error %v", err)
 	}
+}
+
+func TestASelfJoinOfABoundedTableWithAKeyCanBeEdited(t *testing.T) {
+	const sql = "SELECT shop FROM orders UNION ALL SELECT concat(a.shop, b.id) FROM fixed a %s fixed b ON a.id = b.id"
+	j := newJob(t, streamsql.PrimaryKey("id"))
+	j.fixed, j.awaited = j.key, "f7"
+	j.want(t, "a; f7", fmt.Sprintf(sql, "JOIN"), Order{1, "a", 10, at(1)})
+	j.want(t, "a; f7", fmt.Sprintf(sql, "RIGHT JOIN"))
 }
 
 // testdata/state has a checkpoint of this query, with one operator of each kind. Every later version must continue from

@@ -111,7 +111,8 @@ func (s *scan) keyedRows(b *builder, n *node, r *relation) model.PCollection[Pai
 		}
 		row = append(row, expr.Of(flag))
 	}
-	return b.rows(r, layout{exprs: key, isKey: true}, layout{exprs: row})
+	// The selection does not depend on the query, whereas a self-join changes the origins of the columns.
+	return b.selected(r, layout{exprs: key, isKey: true}, layout{exprs: row}, "all")
 }
 
 // versions returns the changes of a table with a primary key. The rows have all columns.

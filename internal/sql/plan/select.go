@@ -112,9 +112,14 @@ func (s *selector) encode(p unsafe.Pointer, out *Pair) bool {
 
 // rows applies the pending filters and projections of r, and returns pairs with the given layouts.
 func (b *builder) rows(r *relation, key, row layout) model.PCollection[Pair] {
+	return b.selected(r, key, row, r.selection(key, row))
+}
+
+// selected is like rows, with the label that identifies the selection if r is read once.
+func (b *builder) selected(r *relation, key, row layout, label string) model.PCollection[Pair] {
 	opts := []model.Option{b.named("select"), showing(key.exprs, row.exprs)}
 	if r.readOnce() {
-		opts = append(opts, model.Revision(stages.SelectionRevision+r.selection(key, row)))
+		opts = append(opts, model.Revision(stages.SelectionRevision+label))
 	}
 	return checked(r.input.filterMap(r.selector(key, row).apply, opts...))
 }

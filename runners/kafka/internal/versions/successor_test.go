@@ -82,6 +82,11 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 			sum(rekey(s, model.Revision(plan.SelectionRevision+label)), x)
 		}
 	}
+	calls := func(label string) program {
+		return func(s, a, b rows) {
+			selects(label)(transforms.Async(s, transforms.Calls{AtOnce: 1}, func(_ context.Context, r row) (row, error) { return r, nil }), a, b)
+		}
+	}
 	writes := func(places ...string) program {
 		return func(stream, a, _ rows) {
 			for _, at := range places {
@@ -125,6 +130,7 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 			before: func(_, a, _ rows) { sum(rekey(a), x) },
 			after:  func(_, a, _ rows) { sum(rekey(a, model.Revision("2")), x) }},
 		{name: "edited selection of a bounded input", refusal: "has been read already", needsRecord: true, before: selects("1"), after: selects("2")},
+		{name: "edited selection after a call", refusal: "has been read already", needsRecord: true, before: calls("1"), after: calls("2")},
 		{name: "new source", before: nothing, after: func(s, _, _ rows) {
 			sum(transforms.Table(transforms.Create(s.Pipeline(), row{}), model.Name("c")), x)
 		}},

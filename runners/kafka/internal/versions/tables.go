@@ -145,6 +145,9 @@ func checkConsumers(changes []runners.PlanChange, job *blocks.Job, last, v *Vers
 		n, reason := in.Node, last.whyStale(p, in, v.Consumers[in.Node.Name][in.Port])
 		remedy := fmt.Sprintf(rebuildRemedy, n.Name)
 		saved, _ := last.savedInput(n, in.Port)
+		if slices.Equal(saved.Origins, v.Consumers[n.Name][in.Port].Origins) {
+			saved.Origins = nil // they may still differ from in.Origins, which end at calls to services
+		}
 		if edit, advice := in.BoundedEdit(p, compat.InputHistory{Has: last.has, Origins: saved.Origins, Labels: saved.Revisions}); edit != "" {
 			reason, remedy = edit, advice
 		}

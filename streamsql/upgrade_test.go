@@ -23,7 +23,7 @@ import (
 
 // A job runs successive versions of a query on one state directory. Its input is a log that grows between the runs.
 type job struct {
-	name        string
+	name, sink  string
 	checkpoints direct.Checkpoints
 	key         []streamsql.TableOption
 	orders      []Order
@@ -38,7 +38,7 @@ type job struct {
 }
 
 func newJob(t *testing.T, key ...streamsql.TableOption) *job {
-	return &job{name: "q", checkpoints: direct.Checkpoints{Dir: t.TempDir()}, key: key, rows: map[Line]int{}}
+	return &job{name: "q", sink: "mirror", checkpoints: direct.Checkpoints{Dir: t.TempDir()}, key: key, rows: map[Line]int{}}
 }
 
 func (*job) Bounded() bool { return false }
@@ -95,7 +95,7 @@ func (j *job) run(sql string, orders ...Order) (string, error) {
 		j.rows[c.Old]--
 		j.rows[c.New]++
 		maps.DeleteFunc(j.rows, func(row Line, n int) bool { return n == 0 || row == "" })
-	}, model.Name("mirror"))
+	}, model.Name(j.sink))
 	_, err := direct.Runner{Stop: stop, Checkpoints: j.checkpoints, Logger: slog.New(slog.DiscardHandler)}.Run(context.Background(), &p)
 	if err == runners.ErrStopped {
 		err = nil
@@ -237,6 +237,23 @@ func TestASelfJoinOfABoundedTableWithAKeyCanBeEdited(t *testing.T) {
 	j.fixed, j.awaited = j.key, "f7"
 	j.want(t, "a; f7", fmt.Sprintf(sql, "JOIN"), Order{1, "a", 10, at(1)})
 	j.want(t, "a; f7", fmt.Sprintf(sql, "RIGHT JOIN"))
+}
+
+func TestASinkDoesNotKeepTheRemovedRowsOfAUnion(t *testing.T) {
+	const table = "SELECT shop FROM orders"
+	for edit, want := range map[string]Line{table: "a", table + " UNION ALL VALUES ('l')": "l"} {
+		j := newJob(t, streamsql.PrimaryKey("id"))
+		j.awaited = "k"
+		j.want(t, "a; k", table+" UNION ALL VALUES ('k')", Order{1, "a", 10, at(1)})
+		j.checkpoints.AllowDropped = true
+		if _, err := j.run(edit); !strings.Contains(fmt.Sprint(err), "to its sink") {
+			t.Fatalf("%s\ngot error %v, want one about the bounded input", edit, err)
+		}
+		j.name, j.sink, j.awaited, j.rows = "renamed", "new mirror", want, map[Line]int{}
+		if _, err := j.run(edit); err != nil || j.rows["a"] != 1 || j.rows[want] != 1 || j.rows["k"] != 0 {
+			t.Errorf("%s\nwith new names, got %v and error %v", edit, j.rows, err)
+		}
+	}
 }
 
 // testdata/state has a checkpoint of this query, with one operator of each kind. Every later version must continue from

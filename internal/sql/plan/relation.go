@@ -25,6 +25,8 @@ type relation struct {
 	input   Input
 	columns map[*expr.Column]compiledColumn
 	where   []*expr.Expr
+	// constants is the digest of the rows of VALUES, or "".
+	constants string
 	properties
 	plan []string // the lines of EXPLAIN
 }

@@ -150,9 +150,9 @@ func (v *values) build(b *builder, n *node, _ columnSet) *relation {
 	rows := mapped(v.rows, func(row []*expr.Expr) Pair {
 		return Pair{Value: value.RowOf(kinds, mapped(row, func(e *expr.Expr) value.Value { return e.Constant("an entry of VALUES") })...)}
 	})
-	name := b.named("values " + Digest(mapped(rows, func(p Pair) string { return string(p.Value) })...))
-	r := relationOf(transforms.CreateList(b.pipeline, rows, name), nil, n.defines, derived())
-	r.keyed = len(rows) == 1
+	digest := Digest(mapped(rows, func(p Pair) string { return string(p.Value) })...)
+	r := relationOf(transforms.CreateList(b.pipeline, rows, b.named("values "+digest)), nil, n.defines, derived())
+	r.keyed, r.constants = len(rows) == 1, digest
 	return r.explain(fmt.Sprintf("values (%d rows)", len(rows)))
 }
 

@@ -133,7 +133,7 @@ func (r *relation) selection(key, row layout) string {
 	typed := func(e *expr.Expr) string { return text(e) + " " + e.Type.String() }
 	conditions := mapped(r.where, text)
 	slices.Sort(conditions)
-	return Digest(append(conditions, Digest(mapped(key.exprs, typed)...), Digest(mapped(row.exprs, typed)...))...)
+	return Digest(append(conditions, r.constants, Digest(mapped(key.exprs, typed)...), Digest(mapped(row.exprs, typed)...))...)
 }
 
 // byPosition is like [expr.Expr.Canonical], but identifies columns by their positions in the elements of r.

@@ -35,13 +35,17 @@ func (in *Input) BoundedEdit(p *model.Pipeline, before InputHistory) (reason, re
 		return "", ""
 	case wasRead && (edited || stateful && !before.Has(in.Node) && slices.ContainsFunc(labels, isSelection)):
 		reason = "the query now needs other rows or columns of a bounded input, which has been read already"
-	case stateful && (edited || replaced):
+	case stateful && (edited || replaced) || edited && in.IsFromTable():
 		reason = "it holds rows of a bounded input that the query no longer reads"
 	default:
 		return "", ""
 	}
-	return reason, fmt.Sprintf("undo the edit; or give new names to the query (its view, its target table or its name in Go) and to any bounded table or Go source "+
-		"that it reads, and start once with -allow-dropped-state; or accept results that may be wrong (-allow-partial %q)", in.Node.Name)
+	sink := ""
+	if !stateful {
+		sink = ", to its sink"
+	}
+	return reason, fmt.Sprintf("undo the edit; or give new names to the query (its view, its target table or its name in Go)%s and to any bounded table or Go source "+
+		"that it reads, and start once with -allow-dropped-state; or accept results that may be wrong (-allow-partial %q)", sink, in.Node.Name)
 }
 
 func (u *Upgrade) boundedEdit(in *Input) (reason, remedy string) {

@@ -256,6 +256,21 @@ func TestASinkDoesNotKeepTheRemovedRowsOfAUnion(t *testing.T) {
 	}
 }
 
+func TestASinkDoesNotMissTheRowsOfABoundedInput(t *testing.T) {
+	const table = "SELECT shop FROM orders"
+	for first, sink := range map[string]string{table: "mirror", table + " UNION ALL SELECT shop FROM fixed": "new mirror"} {
+		j := newJob(t, streamsql.PrimaryKey("id"))
+		j.fixed = []streamsql.TableOption{}
+		if _, err := j.run(first, Order{1, "a", 10, at(1)}); err != nil {
+			t.Fatal(err)
+		}
+		j.sink, j.checkpoints.AllowDropped = sink, true
+		if _, err := j.run(table + " UNION ALL SELECT shop FROM fixed"); !strings.Contains(fmt.Sprint(err), "has been read already") {
+			t.Errorf("after %s\ngot error %v, want one about the bounded input", first, err)
+		}
+	}
+}
+
 // testdata/state has a checkpoint of this query, with one operator of each kind. Every later version must continue from
 // it, so never write it again.
 func TestStoredStateOpens(t *testing.T) {

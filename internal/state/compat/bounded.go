@@ -26,14 +26,17 @@ type InputHistory struct {
 // an unbounded source as one run that the edit applies to from now on.
 func (in *Input) BoundedEdit(p *model.Pipeline, before InputHistory) (reason, remedy string) {
 	labels, stateful := in.Labels(p), in.Node.Class == model.Exchange
-	wasRead := slices.ContainsFunc(in.Origins, func(c *model.Collection) bool { return !c.Unbounded && !isTable(c) && before.Has(c.Producer) })
+	wasRead := func(c *model.Collection) bool { return !c.Unbounded && !isTable(c) && before.Has(c.Producer) }
+	missed := slices.ContainsFunc(in.Origins, func(c *model.Collection) bool {
+		return wasRead(c) && (!before.Has(in.Node) || before.Origins != nil && !slices.Contains(before.Origins, c.Producer.Name))
+	})
 	edited := slices.ContainsFunc(before.Labels, func(l string) bool { return isSelection(l) && !slices.Contains(labels, l) })
 	replaced := slices.ContainsFunc(before.Labels, isSelection) &&
 		slices.ContainsFunc(before.Origins, func(name string) bool { return !slices.Contains(in.originNames(), name) })
 	switch {
 	case inputOf(in.Consumer).Unbounded && !in.IsFromTable() || !RetainsRows(p) || MayStartEmpty(in.Node):
 		return "", ""
-	case wasRead && (edited || stateful && !before.Has(in.Node) && slices.ContainsFunc(labels, isSelection)):
+	case edited && slices.ContainsFunc(in.Origins, wasRead) || missed && slices.ContainsFunc(labels, isSelection):
 		reason = "the query now needs other rows or columns of a bounded input, which has been read already"
 	case stateful && (edited || replaced) || edited && in.IsFromTable():
 		reason = "it holds rows of a bounded input that the query no longer reads"

@@ -202,6 +202,7 @@ func TestABoundedEditCanBeAccepted(t *testing.T) {
 	_, name, _ := strings.Cut(fmt.Sprint(err), `-allow-partial "`)
 	j.checkpoints.AllowPartial, j.awaited = strings.TrimSuffix(name, `")`), "2y"
 	j.want(t, "1x; 2y", first+" WHERE n > 0", Order{2, "b", 10, at(2)})
+	j.want(t, "1x; 2y", first+" WHERE n > 0") // a restart with the same flags
 }
 
 func TestEditsBesideABoundedInputApply(t *testing.T) {

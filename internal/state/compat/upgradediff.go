@@ -160,7 +160,8 @@ func (u *Upgrade) checkNames(flag string, names []string) {
 	for _, name := range names {
 		if !slices.ContainsFunc(u.Inputs, func(in *Input) bool {
 			edit, _ := u.boundedEdit(in)
-			return (in.IsFromTable() || edit != "" && flag != "-rebuild") && slices.ContainsFunc(in.Edges, func(e model.Consumer) bool {
+			bounded := edit != "" || slices.ContainsFunc(in.Labels(u.plan.Pipeline), isSelection) // a restart may repeat the flag
+			return (in.IsFromTable() || bounded && flag != "-rebuild") && slices.ContainsFunc(in.Edges, func(e model.Consumer) bool {
 				return isNamedBy(u.plan.Pipeline, e.Node, []string{name}) && (flag == "-rebuild" || e == in.Consumer)
 			})
 		}) {

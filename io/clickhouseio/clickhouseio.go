@@ -69,7 +69,7 @@ func Sink[T any](o Options) sink.Sink[T] {
 	if len(o.Key) > 0 {
 		batches.LastPerKey = func(r record) string { return r.Key }
 	}
-	w.outbox = outbox.BatchSink("millrace", batches, w.insert)
+	w.Sink = outbox.BatchSink("millrace", batches, w.insert)
 	return tableSink[T]{w}
 }
 
@@ -89,7 +89,8 @@ type tableSink[T any] struct{ *tableWriter }
 type tableWriter struct {
 	Options
 	client *client
-	outbox sink.Sink[record]
+	// Sink is the outbox, which provides Commit and Abort.
+	sink.Sink[record]
 
 	lastVersion atomic.Uint64
 	// runsOnce is set if the job has no checkpoints, so that no restart repeats its inserts.
@@ -215,14 +216,6 @@ func (w *tableWriter) nextVersion(minimum uint64) uint64 {
 	}
 }
 
-// Commit implements [sink.Sink].
-func (w *tableWriter) Commit(ctx context.Context, prepared []sink.Committable) error {
-	return w.outbox.Commit(ctx, prepared)
-}
-
-// Abort implements [sink.Sink]. It does nothing, because the rows exist only in the committables.
-func (*tableWriter) Abort(context.Context, []sink.Committable) error { return nil }
-
 func (w *tableWriter) insert(ctx context.Context, token string, batch []record) error {
 	t, err := w.currentTable(ctx) // a restored job commits before it opens a writer
 	if err != nil {
@@ -310,7 +303,7 @@ func (s tableSink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T
 		return nil, s.forgetTableAfter(err)
 	}
 	s.runsOnce.Store(shard.Owner == "" && !shard.Resumed)
-	records, err := s.outbox.Open(ctx, shard)
+	records, err := s.Sink.Open(ctx, shard)
 	return rowWriter[T]{records, s}, err
 }
 

@@ -263,7 +263,7 @@ const reinspectAfter = time.Second
 // accept the row. A job with dead letters would otherwise reject such rows until it restarts.
 func (s tableSink[T]) encodeForCurrentTable(ctx context.Context, v *T) (record, error) {
 	if t := s.inspected.Load(); t != nil {
-		r, err := s.encode(t, v)
+		r, err := encodeRow(t, s.Key, v)
 		if err == nil || time.Since(t.inspectedAt) < reinspectAfter {
 			return r, s.wrap(err)
 		}
@@ -273,21 +273,8 @@ func (s tableSink[T]) encodeForCurrentTable(ctx context.Context, v *T) (record, 
 	if err != nil {
 		return record{}, err
 	}
-	r, err := s.encode(t, v)
+	r, err := encodeRow(t, s.Key, v)
 	return r, s.wrap(err)
-}
-
-func (s tableSink[T]) encode(t *table, v *T) (r record, err error) {
-	object, err := marshalObject(v)
-	if err != nil {
-		return r, err
-	}
-	key, missing := appendKey(nil, object, s.Key)
-	if missing != "" {
-		return r, fmt.Errorf("the row lacks the key column %s; add a field for it, without omitempty", missing)
-	}
-	members, err := t.encodeRow(object)
-	return record{Members: string(members), Key: string(key)}, err
 }
 
 // Open implements [sink.Sink]. It inspects the table.

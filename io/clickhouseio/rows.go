@@ -64,13 +64,21 @@ func appendKey(dst, object []byte, key []string) (_ []byte, missing string) {
 	return dst, missing
 }
 
-// encodeRow returns the Members of a [record].
-func (t *table) encodeRow(object []byte) ([]byte, error) {
+// encodeRow returns the Members and the Key of a [record].
+func encodeRow[T any](t *table, keyColumns []string, v *T) (record, error) {
+	object, err := marshalObject(v)
+	if err != nil {
+		return record{}, err
+	}
+	key, missing := appendKey(nil, object, keyColumns)
+	if missing != "" {
+		return record{}, fmt.Errorf("the row lacks the key column %s; add a field for it, without omitempty", missing)
+	}
 	members, err := t.columns.appendMembers(make([]byte, 0, len(object)+16), object)
 	if err == nil && len(members) == 0 {
-		return nil, errors.New("the row has no fields; export a field per column")
+		return record{}, errors.New("the row has no fields; export a field per column")
 	}
-	return members, err
+	return record{Members: string(members), Key: string(key)}, err
 }
 
 // appendMembers appends the members of an object under the names of their columns, each followed by a comma.

@@ -25,16 +25,12 @@ type columnsByName map[string]*column
 func indexColumns(list []columnInfo, isKey func(name string) bool) columnsByName {
 	exact, all := columnsByName{}, columnsByName{}
 	for _, c := range list {
-		exact[c.Name] = &column{c, memberName(c.Name), converterFor(c.Type, isKey(c.Name))}
+		quoted, _ := json.Marshal(c.Name) // cannot fail for a string
+		exact[c.Name] = &column{c, string(quoted) + ":", converterFor(c.Type, isKey(c.Name))}
 		all[fold(c.Name)] = exact[c.Name]
 	}
 	maps.Copy(all, exact) // an exact name takes precedence
 	return all
-}
-
-func memberName(name string) string {
-	quoted, _ := json.Marshal(name) // cannot fail for a string
-	return string(quoted) + ":"
 }
 
 func marshalObject[T any](v *T) ([]byte, error) {

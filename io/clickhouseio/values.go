@@ -149,19 +149,20 @@ func enumConverter(elements []string) converter {
 	return checking("the value is not in the enumeration", func(text []byte) bool { return valid[string(text)] })
 }
 
-func closeWith(dst []byte, bracket byte) []byte {
-	return append(bytes.TrimSuffix(dst, []byte(",")), bracket)
+// enclosing returns the converter of an array or an object. The converter of its content ends each member with a comma.
+func enclosing(brackets, kind string, content converter) converter {
+	return func(dst, value []byte) ([]byte, error) {
+		if value[0] != brackets[0] {
+			return nil, errors.New("the value is not " + kind + "; change the type of the column or the field")
+		}
+		dst, err := content(append(dst, brackets[0]), value)
+		return append(bytes.TrimSuffix(dst, []byte(",")), brackets[1]), err
+	}
 }
-
-var errNotAnObject = errors.New("the value is not a map or a struct; change the type of the column or the field")
 
 // arrayConverter converts an array with one converter for all elements, or with one for each element.
 func arrayConverter(elements ...converter) converter {
-	return func(dst, value []byte) (_ []byte, err error) {
-		if value[0] != '[' {
-			return nil, errors.New("the value is not an array; change the type of the column or the field")
-		}
-		dst = append(dst, '[')
+	return enclosing("[]", "an array", func(dst, value []byte) (_ []byte, err error) {
 		n := 0
 		for _, v := range jsondecode.Members(value) {
 			if dst, err = elements[n%len(elements)](dst, v); err != nil {
@@ -172,16 +173,12 @@ func arrayConverter(elements ...converter) converter {
 		if len(elements) > 1 && n != len(elements) {
 			return nil, fmt.Errorf("the array does not have %d elements; change the type of the column or the field", len(elements))
 		}
-		return closeWith(dst, ']'), nil
-	}
+		return dst, nil
+	})
 }
 
 func mapConverter(key, element converter) converter {
-	return func(dst, value []byte) (_ []byte, err error) {
-		if value[0] != '{' {
-			return nil, errNotAnObject
-		}
-		dst = append(dst, '{')
+	return enclosing("{}", "a map or a struct", func(dst, value []byte) (_ []byte, err error) {
 		for k, v := range jsondecode.Members(value) {
 			quoted, _ := json.Marshal(string(k))       // cannot fail for a string
 			if _, err = key(dst, quoted); err != nil { // only a check, because a JSON key must remain a string
@@ -192,8 +189,8 @@ func mapConverter(key, element converter) converter {
 			}
 			dst = append(dst, ',')
 		}
-		return closeWith(dst, '}'), nil
-	}
+		return dst, nil
+	})
 }
 
 var namedElement = regexp.MustCompile("(?s)^(\\w+|`(?:[^`\\\\]|\\\\.)*`) (.+)$")
@@ -213,13 +210,9 @@ func tupleConverter(elements []string, isKey bool) converter {
 		return arrayConverter(unnamed...)
 	}
 	columns := indexColumns(named, func(string) bool { return isKey })
-	return func(dst, value []byte) (_ []byte, err error) {
-		if value[0] != '{' {
-			return nil, errNotAnObject
-		}
-		dst, err = columns.appendMembers(append(dst, '{'), value)
-		return closeWith(dst, '}'), err
-	}
+	return enclosing("{}", "a map or a struct", func(dst, value []byte) ([]byte, error) {
+		return columns.appendMembers(dst, value)
+	})
 }
 
 func integerConverter(unsigned bool, bits int) converter {

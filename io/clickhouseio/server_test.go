@@ -251,6 +251,7 @@ func TestValues(t *testing.T) {
 		{"Tuple(a Int8, b String)", row{"b": "x", "a": 1}, "(1,'x')", true},
 		{"Tuple(user_id UInt8, `a, b` Array(Int8))", row{"UserID": 1, "a, b": nil}, "(1,[])", true},
 		{"Tuple(Int8, Enum8('a b' = 1))", []any{1, "a b"}, "(1,'a b')", true},
+		{"Map(Date, Int8)", map[time.Time]int{at: 1}, "{'2024-01-02':1}", true},
 		{"Map(UInt8, Array(Int8))", map[int][]int{7: nil}, "{7:[]}", true},
 		{"Int128", "-170141183460469231731687303715884105728", "-170141183460469231731687303715884105728", true},
 		{"Decimal(38, 10)", "1234567890123456789012345678.0123456789", "1234567890123456789012345678.0123456789", true},

@@ -178,13 +178,16 @@ func arrayConverter(elements ...converter) converter {
 }
 
 func mapConverter(key, element converter) converter {
-	return enclosing("{}", "a map or a struct", func(dst, value []byte) (_ []byte, err error) {
+	return enclosing("{}", "a map or a struct", func(dst, value []byte) ([]byte, error) {
 		for k, v := range jsondecode.Members(value) {
-			quoted, _ := json.Marshal(string(k))       // cannot fail for a string
-			if _, err = key(dst, quoted); err != nil { // only a check, because a JSON key must remain a string
+			quoted, _ := json.Marshal(string(k)) // cannot fail for a string
+			withKey, err := key(dst, quoted)
+			if err != nil {
 				return nil, err
+			} else if withKey[len(dst)] != '"' { // a JSON key must remain a string
+				withKey = append(dst, quoted...)
 			}
-			if dst, err = element(append(append(dst, quoted...), ':'), v); err != nil {
+			if dst, err = element(append(withKey, ':'), v); err != nil {
 				return nil, err
 			}
 			dst = append(dst, ',')

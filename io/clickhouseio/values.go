@@ -37,7 +37,7 @@ func converterFor(typ string, isKey bool) converter {
 	case name == "Nullable":
 		convert, null = converterFor(list, isKey), "null"
 	case name == "Array":
-		convert, null = arrayConverter(converterFor(list, isKey)), "[]"
+		convert, null = arrayConverter(false, converterFor(list, isKey)), "[]"
 	case name == "Map":
 		convert, null = mapConverter(converterFor(arguments[0], true), converterFor(arguments[1], isKey)), "{}"
 	case name == "Tuple":
@@ -160,8 +160,8 @@ func enclosing(brackets, kind string, content converter) converter {
 	}
 }
 
-// arrayConverter converts an array with one converter for all elements, or with one for each element.
-func arrayConverter(elements ...converter) converter {
+// arrayConverter converts an array with one converter for each element of a tuple, or else with one for all elements.
+func arrayConverter(isTuple bool, elements ...converter) converter {
 	return enclosing("[]", "an array", func(dst, value []byte) (_ []byte, err error) {
 		n := 0
 		for _, v := range jsondecode.Members(value) {
@@ -170,7 +170,7 @@ func arrayConverter(elements ...converter) converter {
 			}
 			dst, n = append(dst, ','), n+1
 		}
-		if len(elements) > 1 && n != len(elements) {
+		if isTuple && n != len(elements) {
 			return nil, fmt.Errorf("the array does not have %d elements; change the type of the column or the field", len(elements))
 		}
 		return dst, nil
@@ -210,7 +210,7 @@ func tupleConverter(elements []string, isKey bool) converter {
 		}
 	}
 	if named == nil {
-		return arrayConverter(unnamed...)
+		return arrayConverter(elements[0] != "", unnamed...) // splitList returns one empty item for Tuple()
 	}
 	columns := indexColumns(named, func(string) bool { return isKey })
 	return enclosing("{}", "a map or a struct", func(dst, value []byte) ([]byte, error) {

@@ -60,6 +60,23 @@ func appendKey(dst, object []byte, key []string) (_ []byte, missing string) {
 	return dst, missing
 }
 
+// truncatedDateKey returns the position of a Date column for which a key has a time of day, or -1.
+func (t *table) truncatedDateKey(key string) int {
+	if len(t.dateKeys) == 0 {
+		return -1
+	}
+	i := 0
+	for _, value := range jsondecode.Members([]byte("[" + key + "0]")) {
+		if slices.Contains(t.dateKeys, i) {
+			if at, _ := parseTime(strings.Trim(string(value), `"`)); at.Hour()+at.Minute()+at.Second()+at.Nanosecond() > 0 {
+				return i
+			}
+		}
+		i++
+	}
+	return -1
+}
+
 // encodeRow returns the Members and the Key of a [record].
 func encodeRow[T any](t *table, keyColumns []string, v *T) (record, error) {
 	object, err := marshalObject(v)

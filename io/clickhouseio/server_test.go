@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	ch "github.com/millrace/millrace/internal/testutil/clickhousetest"
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/clickhouseio"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model"
@@ -320,6 +322,20 @@ func TestKeysAreNotTruncated(t *testing.T) {
 	}
 	write(t, o, row{"at": at, "price": 1.01}, row{"at": at, "price": 1.02})
 	wantRows(t, "SELECT count() FROM "+o.Table+" FINAL", "2")
+}
+
+func TestATimeOfDayInADateKeyIsReported(t *testing.T) {
+	o := options(ch.Create(t, ch.Mirrored(t, "shop String, day Date", "ORDER BY (shop, day)")), "shop", "day")
+	var log strings.Builder
+	ctx := ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&log, nil)))
+	w, err := clickhouseio.Sink[row](o).Open(ctx, sink.Shard{Of: 1})
+	must(t, err)
+	for hour := range 3 {
+		must(t, w.Write(ctx, &row{"shop": "a,b", "day": time.Date(2024, 5, 1, hour, 0, 0, 0, time.FixedZone("", 7200))}, &model.Meta{}))
+		if got := strings.Count(log.String(), "column=day"); got != min(hour, 1) {
+			t.Errorf("after a row for %d:00, the log has %d warnings:\n%s", hour, got, &log)
+		}
+	}
 }
 
 func TestARunningWriterUsesTheAlteredTable(t *testing.T) {

@@ -21,6 +21,8 @@ type table struct {
 	inspectedAt time.Time
 	// columns has the columns that a row may set.
 	columns columnsByName
+	// dateKeys has the positions of the Date columns in the key.
+	dateKeys []int
 	// version and deleted name the columns that the sink sets in a mirrored table.
 	version, deleted string
 	// settings has the settings of each insert, and hasTokens reports that the server accepts deduplication tokens.
@@ -170,6 +172,11 @@ func inspect(ctx context.Context, c *client, name string, key []string) (*table,
 	}
 	columns = slices.DeleteFunc(columns, func(c columnInfo) bool { return !c.isWritable() || c.Name == t.version || c.Name == t.deleted })
 	t.columns = indexColumns(columns, func(name string) bool { return containsFolded(key, name) })
+	for i, name := range key {
+		if c := t.columns[fold(name)]; c != nil && strings.Contains(c.Type, "Date") && !strings.Contains(c.Type, "DateTime") {
+			t.dateKeys = append(t.dateKeys, i)
+		}
+	}
 	t.inspectedAt = time.Now()
 	return t, err
 }

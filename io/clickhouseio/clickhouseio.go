@@ -69,7 +69,7 @@ func Sink[T any](o Options) sink.Sink[T] {
 	if len(o.Key) > 0 {
 		batches.LastPerKey = func(r record) string { return r.Key }
 	}
-	w.outbox = outbox.BatchSink("millrace", batches, w.insert)
+	w.Sink = outbox.BatchSink("millrace", batches, w.insert)
 	return tableSink[T]{w}
 }
 
@@ -89,11 +89,14 @@ type tableSink[T any] struct{ *tableWriter }
 type tableWriter struct {
 	Options
 	client *client
-	outbox sink.Sink[record]
+	// Sink is the outbox, which provides Commit and Abort.
+	sink.Sink[record]
 
 	lastVersion atomic.Uint64
 	// runsOnce is set if the job has no checkpoints, so that no restart repeats its inserts.
 	runsOnce atomic.Bool
+	// warnedOfDateKey limits a warning to one. It is not an error, because a table may have only one row per day.
+	warnedOfDateKey atomic.Bool
 	// inspected is the latest result of an inspection. Unlike table, it is kept after an error.
 	inspected atomic.Pointer[table]
 
@@ -215,14 +218,6 @@ func (w *tableWriter) nextVersion(minimum uint64) uint64 {
 	}
 }
 
-// Commit implements [sink.Sink].
-func (w *tableWriter) Commit(ctx context.Context, prepared []sink.Committable) error {
-	return w.outbox.Commit(ctx, prepared)
-}
-
-// Abort implements [sink.Sink]. It does nothing, because the rows exist only in the committables.
-func (*tableWriter) Abort(context.Context, []sink.Committable) error { return nil }
-
 func (w *tableWriter) insert(ctx context.Context, token string, batch []record) error {
 	t, err := w.currentTable(ctx) // a restored job commits before it opens a writer
 	if err != nil {
@@ -270,7 +265,7 @@ const reinspectAfter = time.Second
 // accept the row. A job with dead letters would otherwise reject such rows until it restarts.
 func (s tableSink[T]) encodeForCurrentTable(ctx context.Context, v *T) (record, error) {
 	if t := s.inspected.Load(); t != nil {
-		r, err := s.encode(t, v)
+		r, err := encodeRow(t, s.Key, v)
 		if err == nil || time.Since(t.inspectedAt) < reinspectAfter {
 			return r, s.wrap(err)
 		}
@@ -280,21 +275,8 @@ func (s tableSink[T]) encodeForCurrentTable(ctx context.Context, v *T) (record, 
 	if err != nil {
 		return record{}, err
 	}
-	r, err := s.encode(t, v)
+	r, err := encodeRow(t, s.Key, v)
 	return r, s.wrap(err)
-}
-
-func (s tableSink[T]) encode(t *table, v *T) (r record, err error) {
-	object, err := marshalObject(v)
-	if err != nil {
-		return r, err
-	}
-	key, missing := appendKey(nil, object, s.Key)
-	if missing != "" {
-		return r, fmt.Errorf("the row lacks the key column %s; add a field for it, without omitempty", missing)
-	}
-	members, err := t.encodeRow(object)
-	return record{Members: string(members), Key: string(key)}, err
 }
 
 // Open implements [sink.Sink]. It inspects the table.
@@ -310,7 +292,7 @@ func (s tableSink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T
 		return nil, s.forgetTableAfter(err)
 	}
 	s.runsOnce.Store(shard.Owner == "" && !shard.Resumed)
-	records, err := s.outbox.Open(ctx, shard)
+	records, err := s.Sink.Open(ctx, shard)
 	return rowWriter[T]{records, s}, err
 }
 
@@ -326,6 +308,10 @@ func (w rowWriter[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
 	}
 	if len(w.sink.Key) > 0 {
 		r.Version, r.Deleted = w.sink.nextVersion(uint64(max(0, time.Now().UnixNano()))), m.Pane.Retraction
+		if i := w.sink.inspected.Load().truncatedDateKey(r.Key); i >= 0 && !w.sink.warnedOfDateKey.Swap(true) {
+			ctxlog.FromContext(ctx).Warn("a Date column in the key of a ClickHouse table receives a time of day, so rows of one day can replace or delete each other",
+				"table", w.sink.Table, "column", w.sink.Key[i], "to do", "truncate the time to midnight in the pipeline, or use a DateTime column")
+		}
 	}
 	return w.Writer.Write(ctx, &r, m)
 }

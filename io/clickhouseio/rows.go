@@ -25,16 +25,12 @@ type columnsByName map[string]*column
 func indexColumns(list []columnInfo, isKey func(name string) bool) columnsByName {
 	exact, all := columnsByName{}, columnsByName{}
 	for _, c := range list {
-		exact[c.Name] = &column{c, memberName(c.Name), converterFor(c.Type, isKey(c.Name))}
+		quoted, _ := json.Marshal(c.Name) // cannot fail for a string
+		exact[c.Name] = &column{c, string(quoted) + ":", converterFor(c.Type, isKey(c.Name))}
 		all[fold(c.Name)] = exact[c.Name]
 	}
 	maps.Copy(all, exact) // an exact name takes precedence
 	return all
-}
-
-func memberName(name string) string {
-	quoted, _ := json.Marshal(name) // cannot fail for a string
-	return string(quoted) + ":"
 }
 
 func marshalObject[T any](v *T) ([]byte, error) {
@@ -64,13 +60,38 @@ func appendKey(dst, object []byte, key []string) (_ []byte, missing string) {
 	return dst, missing
 }
 
-// encodeRow returns the Members of a [record].
-func (t *table) encodeRow(object []byte) ([]byte, error) {
+// truncatedDateKey returns the position of a Date column for which a key has a time of day, or -1.
+func (t *table) truncatedDateKey(key string) int {
+	if len(t.dateKeys) == 0 {
+		return -1
+	}
+	i := 0
+	for _, value := range jsondecode.Members([]byte("[" + key + "0]")) {
+		if slices.Contains(t.dateKeys, i) {
+			if at, _ := parseTime(strings.Trim(string(value), `"`)); at.Hour()+at.Minute()+at.Second()+at.Nanosecond() > 0 {
+				return i
+			}
+		}
+		i++
+	}
+	return -1
+}
+
+// encodeRow returns the Members and the Key of a [record].
+func encodeRow[T any](t *table, keyColumns []string, v *T) (record, error) {
+	object, err := marshalObject(v)
+	if err != nil {
+		return record{}, err
+	}
+	key, missing := appendKey(nil, object, keyColumns)
+	if missing != "" {
+		return record{}, fmt.Errorf("the row lacks the key column %s; add a field for it, without omitempty", missing)
+	}
 	members, err := t.columns.appendMembers(make([]byte, 0, len(object)+16), object)
 	if err == nil && len(members) == 0 {
-		return nil, errors.New("the row has no fields; export a field per column")
+		return record{}, errors.New("the row has no fields; export a field per column")
 	}
-	return members, err
+	return record{Members: string(members), Key: string(key)}, err
 }
 
 // appendMembers appends the members of an object under the names of their columns, each followed by a comma.

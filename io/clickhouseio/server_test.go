@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	ch "github.com/millrace/millrace/internal/testutil/clickhousetest"
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/clickhouseio"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model"
@@ -250,7 +252,10 @@ func TestValues(t *testing.T) {
 		{"Map(String, Int8)", map[string]int{"a": 1}, "{'a':1}", true},
 		{"Tuple(a Int8, b String)", row{"b": "x", "a": 1}, "(1,'x')", true},
 		{"Tuple(user_id UInt8, `a, b` Array(Int8))", row{"UserID": 1, "a, b": nil}, "(1,[])", true},
+		{"Tuple(Int8)", []int{1}, "(1)", true},
+		{"Tuple()", []int{}, "()", true},
 		{"Tuple(Int8, Enum8('a b' = 1))", []any{1, "a b"}, "(1,'a b')", true},
+		{"Map(Date, Int8)", map[time.Time]int{at: 1}, "{'2024-01-02':1}", true},
 		{"Map(UInt8, Array(Int8))", map[int][]int{7: nil}, "{7:[]}", true},
 		{"Int128", "-170141183460469231731687303715884105728", "-170141183460469231731687303715884105728", true},
 		{"Decimal(38, 10)", "1234567890123456789012345678.0123456789", "1234567890123456789012345678.0123456789", true},
@@ -269,6 +274,8 @@ func TestValues(t *testing.T) {
 		{"Map(String, DateTime)", row{"a": time.Time{}}, "error: the year", true},
 		{"Tuple(a UInt8)", row{"a": 300}, "error: in its range", true},
 		{"Tuple(a UInt8)", row{"a": 1, "A": 2}, "error: two fields", true},
+		{"Tuple(Int8)", []int{1, 2}, "error: 1 elements", true},
+		{"Tuple(Int8)", []int{}, "error: 1 elements", true},
 		{"Tuple(Int8, Int8)", []int{1}, "error: 2 elements", true},
 		{"Int128", "170141183460469231731687303715884105728", "error: in its range", true},
 		{"UInt256", -1, "error: in its range", true},
@@ -315,6 +322,20 @@ func TestKeysAreNotTruncated(t *testing.T) {
 	}
 	write(t, o, row{"at": at, "price": 1.01}, row{"at": at, "price": 1.02})
 	wantRows(t, "SELECT count() FROM "+o.Table+" FINAL", "2")
+}
+
+func TestATimeOfDayInADateKeyIsReported(t *testing.T) {
+	o := options(ch.Create(t, ch.Mirrored(t, "shop String, day Date", "ORDER BY (shop, day)")), "shop", "day")
+	var log strings.Builder
+	ctx := ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&log, nil)))
+	w, err := clickhouseio.Sink[row](o).Open(ctx, sink.Shard{Of: 1})
+	must(t, err)
+	for hour := range 3 {
+		must(t, w.Write(ctx, &row{"shop": "a,b", "day": time.Date(2024, 5, 1, hour, 0, 0, 0, time.FixedZone("", 7200))}, &model.Meta{}))
+		if got := strings.Count(log.String(), "column=day"); got != min(hour, 1) {
+			t.Errorf("after a row for %d:00, the log has %d warnings:\n%s", hour, got, &log)
+		}
+	}
 }
 
 func TestARunningWriterUsesTheAlteredTable(t *testing.T) {

@@ -37,7 +37,7 @@ func converterFor(typ string, isKey bool) converter {
 	case name == "Nullable":
 		convert, null = converterFor(list, isKey), "null"
 	case name == "Array":
-		convert, null = arrayConverter(converterFor(list, isKey)), "[]"
+		convert, null = arrayConverter(false, converterFor(list, isKey)), "[]"
 	case name == "Map":
 		convert, null = mapConverter(converterFor(arguments[0], true), converterFor(arguments[1], isKey)), "{}"
 	case name == "Tuple":
@@ -149,19 +149,20 @@ func enumConverter(elements []string) converter {
 	return checking("the value is not in the enumeration", func(text []byte) bool { return valid[string(text)] })
 }
 
-func closeWith(dst []byte, bracket byte) []byte {
-	return append(bytes.TrimSuffix(dst, []byte(",")), bracket)
+// enclosing returns the converter of an array or an object. The converter of its content ends each member with a comma.
+func enclosing(brackets, kind string, content converter) converter {
+	return func(dst, value []byte) ([]byte, error) {
+		if value[0] != brackets[0] {
+			return nil, errors.New("the value is not " + kind + "; change the type of the column or the field")
+		}
+		dst, err := content(append(dst, brackets[0]), value)
+		return append(bytes.TrimSuffix(dst, []byte(",")), brackets[1]), err
+	}
 }
 
-var errNotAnObject = errors.New("the value is not a map or a struct; change the type of the column or the field")
-
-// arrayConverter converts an array with one converter for all elements, or with one for each element.
-func arrayConverter(elements ...converter) converter {
-	return func(dst, value []byte) (_ []byte, err error) {
-		if value[0] != '[' {
-			return nil, errors.New("the value is not an array; change the type of the column or the field")
-		}
-		dst = append(dst, '[')
+// arrayConverter converts an array with one converter for each element of a tuple, or else with one for all elements.
+func arrayConverter(isTuple bool, elements ...converter) converter {
+	return enclosing("[]", "an array", func(dst, value []byte) (_ []byte, err error) {
 		n := 0
 		for _, v := range jsondecode.Members(value) {
 			if dst, err = elements[n%len(elements)](dst, v); err != nil {
@@ -169,31 +170,30 @@ func arrayConverter(elements ...converter) converter {
 			}
 			dst, n = append(dst, ','), n+1
 		}
-		if len(elements) > 1 && n != len(elements) {
+		if isTuple && n != len(elements) {
 			return nil, fmt.Errorf("the array does not have %d elements; change the type of the column or the field", len(elements))
 		}
-		return closeWith(dst, ']'), nil
-	}
+		return dst, nil
+	})
 }
 
 func mapConverter(key, element converter) converter {
-	return func(dst, value []byte) (_ []byte, err error) {
-		if value[0] != '{' {
-			return nil, errNotAnObject
-		}
-		dst = append(dst, '{')
+	return enclosing("{}", "a map or a struct", func(dst, value []byte) ([]byte, error) {
 		for k, v := range jsondecode.Members(value) {
-			quoted, _ := json.Marshal(string(k))       // cannot fail for a string
-			if _, err = key(dst, quoted); err != nil { // only a check, because a JSON key must remain a string
+			quoted, _ := json.Marshal(string(k)) // cannot fail for a string
+			withKey, err := key(dst, quoted)
+			if err != nil {
 				return nil, err
+			} else if withKey[len(dst)] != '"' { // a JSON key must remain a string
+				withKey = append(dst, quoted...)
 			}
-			if dst, err = element(append(append(dst, quoted...), ':'), v); err != nil {
+			if dst, err = element(append(withKey, ':'), v); err != nil {
 				return nil, err
 			}
 			dst = append(dst, ',')
 		}
-		return closeWith(dst, '}'), nil
-	}
+		return dst, nil
+	})
 }
 
 var namedElement = regexp.MustCompile("(?s)^(\\w+|`(?:[^`\\\\]|\\\\.)*`) (.+)$")
@@ -210,16 +210,12 @@ func tupleConverter(elements []string, isKey bool) converter {
 		}
 	}
 	if named == nil {
-		return arrayConverter(unnamed...)
+		return arrayConverter(elements[0] != "", unnamed...) // splitList returns one empty item for Tuple()
 	}
 	columns := indexColumns(named, func(string) bool { return isKey })
-	return func(dst, value []byte) (_ []byte, err error) {
-		if value[0] != '{' {
-			return nil, errNotAnObject
-		}
-		dst, err = columns.appendMembers(append(dst, '{'), value)
-		return closeWith(dst, '}'), err
-	}
+	return enclosing("{}", "a map or a struct", func(dst, value []byte) ([]byte, error) {
+		return columns.appendMembers(dst, value)
+	})
 }
 
 func integerConverter(unsigned bool, bits int) converter {

@@ -16,5 +16,6 @@ func init() {
 
 func TestAllFiguresOnTheBlockEngine(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "runs all tests again")
-	blockengine.Again(t, "nothing")
+	// This runner recreates its tasks, and a Capture traces filtered panes only within one task.
+	blockengine.Again(t, "TestFinalPanesAfterAFilter")
 }

@@ -50,6 +50,11 @@ type paneOrigin struct {
 	superseded bool // the key has a later pane in the same window, which may not have reached the Capture
 }
 
+type keyWindow struct {
+	key    any
+	window model.Window
+}
+
 // tracedOutput returns the output of the exchange from whose panes the elements of c are mapped. It returns nil if
 // panes do not replace each other, cannot be traced, or all reach c with their keys.
 func tracedOutput(c *model.Collection) *model.Collection {
@@ -66,11 +71,7 @@ func tracedOutput(c *model.Collection) *model.Collection {
 
 // watchPanes returns a variable that holds the pane from which the current input of the Capture op was mapped, or nil.
 func (k *recording) watchPanes(op *engine.Op) **paneOrigin {
-	type keyWindow struct {
-		key    any
-		window model.Window
-	}
-	current, latest := new(*paneOrigin), map[keyWindow]*paneOrigin{}
+	current := new(*paneOrigin)
 	if c := tracedOutput(op.Node.Inputs[0]); c != nil {
 		op.WatchUpstream(c, func(m *model.Meta, v any) {
 			if *current = nil; v == nil {
@@ -79,12 +80,12 @@ func (k *recording) watchPanes(op *engine.Op) **paneOrigin {
 			k.mu.Lock()
 			defer k.mu.Unlock()
 			id, step := keyWindow{keyOf(reflect.ValueOf(v).Elem().Interface()), m.Window}, k.currentStep()
-			if before := latest[id]; before == nil || before.index != m.Pane.Index || before.step != step {
-				if latest[id] = (&paneOrigin{key: id.key, index: m.Pane.Index, step: step}); before != nil {
+			if before := k.latestPanes[id]; before == nil || before.index != m.Pane.Index || before.step != step {
+				if k.latestPanes[id] = (&paneOrigin{key: id.key, index: m.Pane.Index, step: step}); before != nil {
 					before.superseded = true
 				}
 			}
-			*current = latest[id]
+			*current = k.latestPanes[id]
 		})
 	}
 	return current

@@ -24,10 +24,12 @@ type recording struct {
 	emitted []Fired[any]
 	origins []*paneOrigin // for each emitted element, the pane that it was mapped from, or nil; see watchPanes
 	job     *jobResult    // nil until the pipeline is run
+	// latestPanes is shared by all tasks, because a runner may replace a task between two panes of a key.
+	latestPanes map[keyWindow]*paneOrigin
 }
 
 func newRecording(c model.Input, valueType reflect.Type, opts []gocmp.Option) *recording {
-	return &recording{input: c, formatValue: formatValue, valueComparer: newValueComparer(valueType, opts)}
+	return &recording{input: c, formatValue: formatValue, valueComparer: newValueComparer(valueType, opts), latestPanes: map[keyWindow]*paneOrigin{}}
 }
 
 // addToPipeline adds the Capture node to the pipeline.
@@ -47,7 +49,7 @@ func (k *recording) name() string { return k.input.Collection().Producer.Name }
 func (k *recording) beginStep(o *jobResult) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.emitted, k.origins, k.job = nil, nil, o
+	k.emitted, k.origins, k.job, k.latestPanes = nil, nil, o, map[keyWindow]*paneOrigin{}
 }
 
 func (k *recording) record(m *model.Meta, v any, origin *paneOrigin) {

@@ -48,18 +48,22 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], transformOp
 // Reading allocates memory only for text fields, and rows share short strings that repeat. If a split covers only part
 // of a file, computing the line number for an error takes an extra pass over the file.
 func Source[T any](pattern string, opts Options[T]) source.Source[T] {
-	return newSource(readPlanOf(pattern, &opts), opts.EventTime, opts.OutOfOrderness, func(row *T) any { return row }, func(_ *T, bad *RowError) error { return withRowAdvice(bad) })
+	return newSource(readPlanOf(pattern, &opts), opts.EventTime, opts.OutOfOrderness, nil, nil)
 }
 
-// newSource returns a source of elements that each hold a row, to which rowOf returns a pointer. The function onBad
-// stores a bad row in an element, or returns an error. In this file, go:noinline keeps the compiler from inlining a copy
-// of a function for each row type.
+// newSource returns a source of elements that each hold a row, to which rowOf returns a pointer, or a bad row, which
+// fromBadRow converts. If both functions are nil, the elements are the rows, and a bad row is an error. In this file,
+// go:noinline keeps the compiler from inlining a copy of a function for each row type.
 //
 //go:noinline
-func newSource[E any](p *readPlan, at func(E) model.Timestamp, outOfOrderness time.Duration, rowOf func(*E) any, onBad func(*E, *RowError) error) source.Source[E] {
+func newSource[E any](p *readPlan, at func(E) model.Timestamp, outOfOrderness time.Duration, rowOf func(*E) any, fromBadRow func(*RowError) E) source.Source[E] {
 	src := filesource.NewParallel(p.files, p.allowsParallelDecoding(), func(ctx context.Context, in *filesource.Input) (filesource.Decoder[E], error) {
 		e, zero := new(E), *new(E)
-		dec, year, err := p.newDecoder(ctx, in, rowOf(e), func() model.Timestamp { return stamping.PeekEventTime(at, e) })
+		row := any(e)
+		if rowOf != nil {
+			row = rowOf(e)
+		}
+		dec, year, err := p.newDecoder(ctx, in, row, func() model.Timestamp { return stamping.PeekEventTime(at, e) })
 		if err != nil {
 			return nil, err
 		}
@@ -67,13 +71,13 @@ func newSource[E any](p *readPlan, at func(E) model.Timestamp, outOfOrderness ti
 			for range max {
 				*e = zero
 				err := dec.next()
-				if bad, ok := err.(*RowError); ok {
-					err = onBad(e, bad)
+				if bad, ok := err.(*RowError); ok && fromBadRow != nil {
+					*e, err = fromBadRow(bad), nil
 				} else if err == nil && year != nil {
 					err = year()
 				}
 				if err != nil {
-					return err
+					return withRowAdvice(err)
 				}
 				emit(e, model.NoTimestamp)
 			}
@@ -119,9 +123,8 @@ func sourceWithBadRows[T any](pattern string, opts Options[T]) source.Source[out
 			return ofRow(o.Row)
 		}
 	}
-	return newSource(readPlanOf(pattern, &opts), at, opts.OutOfOrderness, func(o *outcome[T]) any { return &o.Row }, func(o *outcome[T], bad *RowError) error {
-		*o = outcome[T]{Bad: badRowOf(bad)}
-		return nil
+	return newSource(readPlanOf(pattern, &opts), at, opts.OutOfOrderness, func(o *outcome[T]) any { return &o.Row }, func(bad *RowError) outcome[T] {
+		return outcome[T]{Bad: badRowOf(bad)}
 	})
 }
 

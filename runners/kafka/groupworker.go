@@ -257,7 +257,10 @@ func (u *groupWorker) doBoundedWork() (due model.Timestamp, err error) {
 		if !keygroup.IsBroadcast(r.Value) {
 			u.timeMeter.recordSentAt = r.Timestamp
 		}
-		err = g.ProcessRecordAt(r.Offset, r.Value, now)
+		awaitedSplits := g.AwaitsSplits()
+		if err = g.ProcessRecordAt(r.Offset, r.Value, now); err == nil && awaitedSplits && !g.AwaitsSplits() {
+			u.updateStats() // if user code blocked on the next record, the backlog would stay partial, and have no metric
+		}
 		u.timeMeter.recordSentAt, u.unfinishedRecord = time.Time{}, nil
 		if g.Next() == r.Offset {
 			u.unfinishedRecord = r

@@ -1,6 +1,7 @@
 package kafka_test
 
 import (
+	"bytes"
 	"net/http/httptest"
 	"regexp"
 	"slices"
@@ -42,9 +43,12 @@ func TestBacklogIncludesShuffledElements(t *testing.T) {
 		values := transforms.Map(w.readInput(p), func(r kafkaio.Record) string { return string(r.Value) })
 		transforms.ForEach(transforms.Reshuffle(values), func(string) { <-gate })
 	}
-	// More records could take a second transaction, which would wait for the blocked key group, and never be shuffled.
-	const total = 1
-	w.must(w.client().ProduceSync(t.Context(), &kgo.Record{Topic: "in", Value: []byte("x")}).FirstErr())
+	const total = 300
+	var records []*kgo.Record
+	for range total {
+		records = append(records, &kgo.Record{Topic: "in", Value: bytes.Repeat([]byte("x"), 100)})
+	}
+	w.must(w.client().ProduceSync(t.Context(), records...).FirstErr())
 	m := w.start(nil)
 	w.until("the backlog includes elements that the source has read", func() bool {
 		return scrapeBacklog(m) == total && m.Report().Sources[0].Done > 0

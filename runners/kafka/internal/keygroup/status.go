@@ -2,6 +2,7 @@ package keygroup
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/blocks"
@@ -72,6 +73,11 @@ func (g *Group) Status() []StageStatus {
 		}
 	}
 	return list
+}
+
+// AwaitsSplits reports whether the key group has yet to learn which splits of a source it reads, if any.
+func (g *Group) AwaitsSplits() bool {
+	return slices.ContainsFunc(g.stages, func(s *stage) bool { return s.reader != nil && !s.reader.saved.Dealt })
 }
 
 func addTaskCounts(into map[*model.Node]engine.Counts, t *blocks.Task) {

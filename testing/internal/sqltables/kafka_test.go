@@ -173,6 +173,27 @@ func TestUpsertsOnTheKafkaRunner(t *testing.T) {
 	sqljob.Equal(t, sqljob.Run(t, c.table("o", columns, ", to_end = true")+"SELECT * FROM o"), "id,v\n2,6\n")
 }
 
+func TestAnEditThatNeedsABoundedInputAgainOnTheKafkaRunner(t *testing.T) {
+	c := newCluster(t)
+	const columns = "id int, region text"
+	start := func(target, region string, flags ...string) *sqljob.Job {
+		return sqljob.Start(t, c.table("t", "id int, shop text", "")+c.table(target, columns, "")+
+			"INSERT INTO "+target+" SELECT id, region FROM t JOIN (VALUES ('a', '"+region+"')) v(shop, region) USING (shop)",
+			append(flags, "-runner", "kafka", "-brokers", c.brokers, "-app", "edits", "-key-groups", "2")...)
+	}
+	results := func() string {
+		return sqljob.Run(t, c.table("o", columns, ", to_end = true")+"SELECT * FROM o ORDER BY 1")
+	}
+	c.produce(`{"id": 1, "shop": "a"}`)
+	job := start("o", "x")
+	job.Await("id,region\n1,x\n", results)
+	job.Stop()
+
+	start("o", "y", "-allow-dropped-state").Fails("bounded input", "give new names to the query")
+	c.produce(`{"id": 2, "shop": "a"}`)
+	start("renamed", "y", "-allow-dropped-state").Await("id,region\n1,x\n2,y\n", results)
+}
+
 func TestKafkaOptions(t *testing.T) {
 	c := newCluster(t)
 	c.produce(`{"n": 1}`)

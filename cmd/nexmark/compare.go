@@ -136,7 +136,8 @@ func (o options) runInSubprocess(ctx context.Context, args ...string) ([]byte, e
 		return nil, err
 	}
 	args = append(args, "-query", string(o.query), "-events", strconv.FormatInt(o.config.Events, 10), "-source", o.source, "-brokers", strings.Join(o.brokers, ","), "-endpoint", o.config.Endpoint,
-		"-partitions", strconv.Itoa(o.partitions), "-key-groups", strconv.Itoa(o.config.KeyGroups), "-broker-pid", strconv.Itoa(o.brokerPID))
+		"-partitions", strconv.Itoa(o.partitions), "-key-groups", strconv.Itoa(o.config.KeyGroups), "-broker-pid", strconv.Itoa(o.brokerPID),
+		"-state-memory-mib", strconv.FormatInt(o.config.StateMemoryMiB, 10))
 	cmd := exec.CommandContext(ctx, self, args...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr

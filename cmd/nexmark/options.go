@@ -60,6 +60,7 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	flags.StringVar(&o.stateBackend, "state", "mem", "state backend of the direct runner: mem, or pebble with checkpoints")
 	flags.DurationVar(&o.config.CheckpointEvery, "checkpoint", 5*time.Second, "checkpoint interval for -state pebble, Flink and Kafka Streams")
 	flags.StringVar(&o.config.StateDir, "state-dir", "", "with -state pebble: the state `directory` to use and resume from (default: a temporary one)")
+	flags.Int64Var(&o.config.StateMemoryMiB, "state-memory-mib", 0, "with -state pebble: `MiB` of state to keep in memory (default 1024)")
 	flags.StringVar(&o.config.Endpoint, "endpoint", "", "`address` of the job service for -runner distributed, or of a broker for -runner kafka")
 	flags.StringVar(&o.source, "source", "generator", "event source: generator or kafka")
 	brokers := flags.String("brokers", "", "with -source kafka: comma-separated broker `addresses`; a topic with the events is created there")
@@ -119,6 +120,9 @@ func (o options) validate() error {
 	}
 	if o.config.StateDir != "" && o.stateBackend != "pebble" {
 		return errors.New("-state-dir requires -state pebble")
+	}
+	if mib := o.config.StateMemoryMiB; mib < 0 || mib > 1<<30 {
+		return fmt.Errorf("-state-memory-mib: %d, allowed: 0 to %d", mib, 1<<30)
 	}
 	if o.config.CheckpointEvery < time.Millisecond {
 		return fmt.Errorf("-checkpoint: %v, allowed: 1ms or more", o.config.CheckpointEvery)

@@ -65,6 +65,8 @@ type Config struct {
 	// checkpoint interval.
 	StateDir        string
 	CheckpointEvery time.Duration
+	// StateMemoryMiB is the direct runner's memory budget for state, with StateDir; 0 means its default.
+	StateMemoryMiB int64
 	// Endpoint is the job service or broker address, for runners that need one.
 	Endpoint string
 	// App and KeyGroups configure the Kafka runner. If App is empty, the job is the only worker of a new

@@ -64,7 +64,7 @@ func (p Pace) run(ctx context.Context, q nexmark.Query, c nexmark.Config, s *sch
 	}
 	report, err := direct.Runner{
 		Parallelism: c.Parallelism,
-		Checkpoints: direct.Checkpoints{Dir: c.StateDir, Every: c.CheckpointEvery},
+		Checkpoints: direct.Checkpoints{Dir: c.StateDir, Every: c.CheckpointEvery, Memory: c.StateMemoryMiB << 20},
 		// Suppress the warning about unbounded input without a state directory; this input ends.
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
 	}.Run(ctx, &pipeline)

@@ -59,7 +59,7 @@ func (in Input) runWithDebug(ctx context.Context, q nexmark.Query, c nexmark.Con
 	report, err := direct.Runner{
 		Parallelism: c.Parallelism,
 		Debug:       debug,
-		Checkpoints: direct.Checkpoints{Dir: c.StateDir, Every: c.CheckpointEvery},
+		Checkpoints: direct.Checkpoints{Dir: c.StateDir, Every: c.CheckpointEvery, Memory: c.StateMemoryMiB << 20},
 	}.Run(ctx, &p)
 	if err != nil {
 		return nexmark.Result{}, err

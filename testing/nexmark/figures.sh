@@ -23,7 +23,7 @@ trap finish EXIT
 declare -A queries=([q1]="map" [q5]="sliding count" [q8]="window join" [q20]="join with a table")
 declare -A runners=(
 	[direct]="direct runner" [kafka]="Kafka runner" [sql]="SQL" [loop]="hand-written Go loop"
-	[flink-datastream]="Flink DataStream" [flink-sql]="Flink SQL" [kafka-streams]="Kafka Streams"
+	[flink-datastream]="Flink DataStream" [kafka-streams]="Kafka Streams"
 )
 
 # field prints each value of a JSON field of the last comparison on its own line.
@@ -67,8 +67,6 @@ row q8 20 1 direct flink-datastream -state pebble
 
 row q5 4 3 sql direct
 row q8 4 3 sql direct
-row q5 4 1 sql flink-sql -state pebble
-row q8 4 1 sql flink-sql -state pebble
 
 "$dir/kafka" up -dir "$dir/broker" -port $port >/dev/null
 topic=(-source kafka -brokers "127.0.0.1:$port" -endpoint "127.0.0.1:$port")

@@ -52,8 +52,8 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 }
 
 // newSource returns a source of elements that each hold a row, to which rowOf returns a pointer, or a bad row, which
-// fromBadRow converts. If both functions are nil, the elements are the rows, and a bad row is an error. In this file,
-// go:noinline keeps the compiler from inlining a copy of a function for each row type.
+// fromBadRow converts. If both functions are nil, the elements are the rows, and a bad row is an error. In this
+// file, go:noinline keeps the compiler from inlining a copy of a function for each row type.
 //
 //go:noinline
 func newSource[E any](p *readPlan, at func(E) model.Timestamp, outOfOrderness time.Duration, rowOf func(*E) any, fromBadRow func(*RowError) E) source.Source[E] {

@@ -165,6 +165,7 @@ func (e *execution) build(p *model.Pipeline, statements []syntax.Statement) (err
 	isDurable := e.line.values["state-dir"] != ""
 	if !isDurable && !e.line.needsOtherRunner {
 		s.Interrupt = &e.interrupt
+		s.Transient = true
 
 		// A restart or another worker would build the job with another time.
 		s.Now = time.Now()

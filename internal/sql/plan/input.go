@@ -152,4 +152,6 @@ type Use struct {
 	InOrder bool
 	// CollectsRejected is set if the input should have the rows that the source skips.
 	CollectsRejected bool
+	// AcceptsBatches is set if the elements of the source are never stored, so that it may return a [BatchInput].
+	AcceptsBatches bool
 }

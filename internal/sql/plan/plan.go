@@ -31,6 +31,9 @@ type Catalog struct {
 	// Interrupt is set if a person waits for the queries. Their errors can then also be of type [RowFailure].
 	Interrupt *Interrupt
 
+	// Transient is set if the script runs in one process and stores no state, so that no later run depends on its plans.
+	Transient bool
+
 	// SkipsFailingRows is set by SET on_error = 'skip'.
 	SkipsFailingRows bool
 	// ViewSources has the text of each CREATE VIEW so far, for the status page.

@@ -47,6 +47,7 @@ func (b *builder) open(t *Table, n *physical.Node, inOrder bool) *openTable {
 	shared := t.Shared || t.Key != nil
 	use := Use{Name: t.Name, InOrder: shared || inOrder, CollectsRejected: b.RejectedTable != ""}
 	use.Needed = lists.Map(n.Logical.Defines, func(c *expr.Column) bool { return shared || n.Needed[c] })
+	use.AcceptsBatches = b.Transient && t.Key == nil && t.EventTime == "" && !b.skipsFailingRows()
 	if !shared {
 		use.Name = b.names.Name(t.Name)
 	}

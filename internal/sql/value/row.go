@@ -133,6 +133,27 @@ func SetWord(row []byte, i int, k Kind, n int64) {
 	binary.LittleEndian.PutUint64(slot[1:], uint64(n))
 }
 
+// SlotBytes returns the size of a row with the given number of columns, without its variable-length data.
+func SlotBytes(columns int) int { return slotBytes * columns }
+
+// MaxSlotScale is the largest scale of a numeric that needs no variable-length data.
+const MaxSlotScale = 127
+
+// SetDecimal is [SetWord] for a numeric whose digits fit in 64 bits, and whose scale is at most MaxSlotScale.
+func SetDecimal(row []byte, i int, scale int32, n int64) {
+	slot := row[slotBytes*i:][:slotBytes]
+	slot[0] = numericTag + byte(scale)
+	binary.LittleEndian.PutUint64(slot[1:], uint64(n))
+}
+
+// SetText is [SetWord] for a text. It copies s to row[start:], which must follow the data of the earlier columns.
+func SetText(row []byte, i, start int, s string) {
+	end := start + copy(row[start:], s)
+	slot := row[slotBytes*i:][:slotBytes]
+	slot[0] = textTag
+	binary.LittleEndian.PutUint64(slot[1:], uint64(start)<<32|uint64(end))
+}
+
 // RowOf returns the row of the given values, which have the given kinds.
 func RowOf(kinds []Kind, values ...Value) Row {
 	var scratch [256]byte

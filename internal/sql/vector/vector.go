@@ -1,13 +1,15 @@
 // Package vector has the column batches on which SQL operators work within a stage. Rows remain the format of state and
 // of exchanges.
 //
-// Invariant: a vector does not change once it is in a batch that has been passed on, so batches may share vectors.
+// Invariant: the receiver of a batch does not change it, so batches may share vectors. The batches of a source never
+// change. An operator reuses its vectors for its next batch, but not the bytes of their texts, so values may be retained.
 package vector
 
 import (
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/model"
 )
 
 // BatchLen is the usual number of rows in a batch. The vectors of a typical query then fit the processor's L2 cache.
@@ -23,7 +25,7 @@ type Vector struct {
 	Scale int32
 	// Texts has [value.Value.S], for the kind Text.
 	Texts []string
-	// Nulls marks the NULL rows of Words or Texts, whose entries are 0 or "". It may be nil if there are none.
+	// Nulls marks the NULL rows of Words or Texts, whose entries have no meaning. It may be nil if there are none.
 	Nulls []bool
 	// Values holds values of any kind, including NULL.
 	Values []value.Value
@@ -42,10 +44,23 @@ func (v *Vector) At(i int) value.Value {
 	return v.Values[i]
 }
 
+// IsNull reports whether row i is NULL.
+func (v *Vector) IsNull(i int) bool {
+	return v.Nulls != nil && v.Nulls[i] || v.Values != nil && v.Values[i].Null
+}
+
+// MayHaveNulls reports whether a row can be NULL.
+func (v *Vector) MayHaveNulls() bool { return v.Nulls != nil || v.Values != nil }
+
+// A Pair is two encoded rows, such as a key and its results.
+type Pair = model.KV[value.Row, value.Row]
+
 // A Batch is a list of rows that is stored by column. It has at least one row, and may have no columns.
 type Batch struct {
 	Len     int
 	Columns []Vector
+	// Pairs replaces Columns in the output of an operator that computes whole rows.
+	Pairs []Pair
 	// Locate, if set, returns the place of a row in its input, such as "orders.parquet: row 12".
 	Locate func(row int) string
 }

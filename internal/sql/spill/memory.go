@@ -1,0 +1,137 @@
+// Package spill holds the rows that an operator needs again when its bounded input has ended. They stay in memory up to a
+// budget, and the rest is written to a temporary file. [Partitions] groups rows by the hash of a key, and a [Sorter] sorts
+// them.
+//
+// Invariant: rows are read only once, and only after all writers have finished. Their bytes never change, so a reader may
+// retain them.
+package spill
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/util/usercode"
+)
+
+// defaultBudget is the default of the flag -state-memory.
+const defaultBudget = 1 << 30
+
+// A Memory is the budget and the temporary file that the queries of a script share. It is safe for concurrent use.
+//
+// A quarter of the budget is for rows that wait, and a quarter for the tables of joins and aggregations. The garbage
+// collector needs the other half.
+type Memory struct {
+	budget          int64
+	waiting, tables atomic.Int64
+
+	mu      sync.Mutex
+	file    *os.File // nil until a chunk is written
+	written int64
+	// leftover is the name of the file, if the system could not remove it while it was open.
+	leftover string
+}
+
+// NewMemory returns a Memory with the given budget in bytes. 0 means 1 GiB.
+func NewMemory(budget int64) *Memory { return &Memory{budget: cmp.Or(budget, defaultBudget)} }
+
+// Reserve takes bytes for a table from the budget, and reports whether they were available.
+func (m *Memory) Reserve(bytes int64) bool { return m.take(&m.tables, bytes) }
+
+// Release returns the bytes that Reserve has taken.
+func (m *Memory) Release(bytes int64) { m.tables.Add(-bytes) }
+
+func (m *Memory) take(share *atomic.Int64, bytes int64) bool {
+	if share.Add(bytes) <= m.budget/4 {
+		return true
+	}
+	share.Add(-bytes)
+	return false
+}
+
+// WorkingBytes returns how many bytes of rows one task may load at a time, without reserving them. More than 8 MiB would
+// not be faster, because they would not fit the processor's caches.
+func (m *Memory) WorkingBytes() int64 { return min(m.budget/32, 8<<20) }
+
+// Spilled returns the number of bytes that have been written to the temporary file.
+func (m *Memory) Spilled() int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.written
+}
+
+// Close removes the temporary file.
+func (m *Memory) Close() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.file == nil {
+		return nil
+	}
+	err := m.file.Close()
+	if m.leftover != "" {
+		return os.Remove(m.leftover)
+	}
+	return err
+}
+
+// A chunk is a list of records, in memory or in the file.
+type chunk struct {
+	data   string
+	offset int64 // in the file, if data is empty
+	size   int
+}
+
+// put stores a copy of the bytes, which must not be empty.
+func (m *Memory) put(b []byte) chunk {
+	if m.take(&m.waiting, int64(len(b))) {
+		return chunk{data: string(b), size: len(b)}
+	}
+	file, offset := m.allocate(len(b))
+	_, err := file.WriteAt(b, offset)
+	check(err)
+	return chunk{offset: offset, size: len(b)}
+}
+
+// allocate returns a part of the file that no other chunk uses.
+func (m *Memory) allocate(size int) (file *os.File, offset int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.file == nil {
+		created, err := os.CreateTemp("", "millrace-spill-*")
+		check(err)
+		m.file = created
+
+		// An open file without a name disappears with the process, however that ends.
+		if os.Remove(created.Name()) != nil {
+			m.leftover = created.Name()
+		}
+	}
+	offset = m.written
+	m.written += int64(size)
+	return m.file, offset
+}
+
+// get returns the bytes of a chunk, and releases it.
+func (m *Memory) get(c *chunk) string {
+	data := c.data
+	if data != "" {
+		c.data = ""
+		m.waiting.Add(-int64(c.size))
+		return data
+	}
+	b := make([]byte, c.size)
+	_, err := m.file.ReadAt(b, c.offset)
+	check(err)
+	return unsafe.String(&b[0], len(b))
+}
+
+// check fails the query if the temporary file cannot be used.
+func check(err error) {
+	if err != nil {
+		panic(usercode.Failure{Err: fmt.Errorf("the query has more rows than fit in memory, and cannot store them in %s: %w; "+
+			"free some space there, set TMPDIR to another directory, or increase -state-memory", os.TempDir(), err)})
+	}
+}

@@ -1,0 +1,194 @@
+package spill
+
+import (
+	"encoding/binary"
+	"iter"
+	"slices"
+	"strings"
+	"sync"
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/util/flat"
+)
+
+// A Sorter is an external merge sort of records by their bytes. No record may be a proper prefix of another.
+//
+// Each task fills a buffer, sorts it, and stores it as a run. Groups are divided among shards by their hash, so that
+// several tasks can merge the runs. A sort with one shard is a total order.
+type Sorter struct {
+	memory *Memory
+	limit  int
+
+	mu      sync.Mutex
+	writers []*SortWriter
+	finish  sync.Once
+	runs    [][]list // by shard
+}
+
+// NewSorter returns an empty sorter. If limit is positive, it may drop all but that many first records of each group.
+func NewSorter(m *Memory, shards, limit int) *Sorter {
+	return &Sorter{memory: m, limit: limit, runs: make([][]list, shards)}
+}
+
+// A SortWriter adds the records of one task.
+type SortWriter struct {
+	sorter *Sorter
+	// arena has the bytes of each record, followed by the ends of its group and its key. Spare is its replacement.
+	arena, spare []byte
+	radixSorter
+	shards []listWriter
+	bound  string
+}
+
+// trailerBytes is the size of the two ends that follow a record in the arena.
+const trailerBytes = 8
+
+// minPrunedRecords keeps a small limit from causing a sort after every few records.
+const minPrunedRecords = 512
+
+// NewWriter returns a writer. It need not be closed.
+func (s *Sorter) NewWriter() *SortWriter {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	w := &SortWriter{sorter: s, shards: make([]listWriter, len(s.runs))}
+	s.writers = append(s.writers, w)
+	return w
+}
+
+// Add copies a record. The first groupLen bytes of the key are its group.
+func (w *SortWriter) Add(key []byte, groupLen int, row string) {
+	w.entries = append(w.entries, entry{start: uint32(len(w.arena)), size: uint32(len(key) + len(row))})
+	b := append(w.arena, key...)
+	b = append(b, row...)
+	w.arena = binary.LittleEndian.AppendUint64(b, uint64(len(key))<<32|uint64(groupLen))
+
+	limit := w.sorter.limit
+	isFull := int64(len(w.arena)) >= w.sorter.memory.WorkingBytes()
+	canRaiseBound := limit > 0 && groupLen == 0 && len(w.entries) >= max(2*limit, minPrunedRecords)
+	if !isFull && !canRaiseBound {
+		return
+	}
+	w.sortAndPrune()
+	if int64(len(w.arena)) >= w.sorter.memory.WorkingBytes()/2 {
+		w.storeRun()
+	}
+}
+
+// Bound returns the row of a record that no record within the limit follows, or "". It is set only without groups.
+func (w *SortWriter) Bound() string { return w.bound }
+
+func (w *SortWriter) record(e entry) Record {
+	b := w.arena[e.start:]
+	ends := binary.LittleEndian.Uint64(b[e.size:])
+	return Record{Data: unsafe.String(unsafe.SliceData(b), e.size), groupEnd: int(uint32(ends)), keyEnd: int(ends >> 32)}
+}
+
+// sortAndPrune sorts the buffer, and drops the records beyond the limit of their group.
+func (w *SortWriter) sortAndPrune() {
+	w.sort(w.arena)
+	limit := w.sorter.limit
+	if limit == 0 {
+		return
+	}
+
+	kept := w.entries[:0]
+	w.spare = w.spare[:0]
+	group := ""
+	rank := 0
+	for _, e := range w.entries {
+		r := w.record(e)
+		if r.Group() != group {
+			group = r.Group()
+			rank = 0
+		}
+		rank++
+		if rank > limit {
+			continue
+		}
+		if rank == limit && group == "" {
+			w.bound = strings.Clone(r.Row())
+		}
+		kept = append(kept, entry{start: uint32(len(w.spare)), size: e.size})
+		w.spare = append(w.spare, w.arena[e.start:][:e.size+trailerBytes]...)
+	}
+	w.entries = kept
+	w.arena, w.spare = w.spare, w.arena
+}
+
+// storeRun moves the sorted buffer to a new run of each shard.
+func (w *SortWriter) storeRun() {
+	s := w.sorter
+	shard := &w.shards[0]
+	group := ""
+	for _, e := range w.entries {
+		r := w.record(e)
+		if r.Group() != group {
+			group = r.Group()
+			shard = &w.shards[flat.Hash(group)%uint64(len(w.shards))]
+		}
+		shard.add(s.memory, group, r.Key(), r.Row())
+	}
+	w.entries = w.entries[:0]
+	w.arena = w.arena[:0]
+
+	for i := range w.shards {
+		w.shards[i].flush(s.memory)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := range w.shards {
+		s.runs[i] = append(s.runs[i], w.shards[i].list)
+		w.shards[i].list = list{}
+	}
+}
+
+// collect stores the last run of each writer.
+func (s *Sorter) collect() {
+	for _, w := range s.writers {
+		w.sortAndPrune()
+		w.storeRun()
+		*w = SortWriter{}
+	}
+}
+
+// Sorted returns the records of a shard in order. The writers must have finished.
+func (s *Sorter) Sorted(shard int) iter.Seq[Record] {
+	return func(yield func(Record) bool) {
+		s.finish.Do(s.collect)
+		var heap runHeap
+		for _, run := range s.runs[shard] {
+			r := &listReader{memory: s.memory, chunks: run.chunks}
+			if r.next() {
+				heap = append(heap, r)
+			}
+		}
+		s.runs[shard] = nil
+		for i := range slices.Backward(heap) {
+			heap.siftDown(i)
+		}
+
+		for len(heap) > 0 && yield(heap[0].Record) {
+			if !heap[0].next() {
+				heap[0] = heap[len(heap)-1]
+				heap = heap[:len(heap)-1]
+			}
+			heap.siftDown(0)
+		}
+	}
+}
+
+// A runHeap has the run with the smallest next record at its top.
+type runHeap []*listReader
+
+func (h runHeap) siftDown(i int) {
+	for child := 2*i + 1; child < len(h); child = 2*i + 1 {
+		if child+1 < len(h) && h[child+1].Data < h[child].Data {
+			child++
+		}
+		if h[i].Data <= h[child].Data {
+			return
+		}
+		h[i], h[child] = h[child], h[i]
+		i = child
+	}
+}

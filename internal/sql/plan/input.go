@@ -98,6 +98,8 @@ type Table struct {
 	// Reload, if set, adds a source with the given name that periodically emits all rows. It also returns the function for
 	// each column, which is evaluated on a pointer to a row.
 	Reload func(p *model.Pipeline, name string) (model.PCollection[[]value.Row], []expr.Eval)
+	// Measure, if set, returns the estimated contents, or nil. It may do I/O, so only transient plans call it.
+	Measure func() *Statistics
 	// Signature is anything besides Columns and Key that determines the stored rows of a table with a key.
 	Signature string
 	// Generated maps the name of each generated column to the canonical text of its expression.

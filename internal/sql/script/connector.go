@@ -33,6 +33,9 @@ type Connector struct {
 	Implicit func(t *Table) (columns []value.Field, ordered bool)
 	// Reload, if set, adds a source with the given name that periodically emits all rows, for a lookup join.
 	Reload func(p *model.Pipeline, t *Table, name string) model.PCollection[[]value.Row]
+	// Measure, if set, estimates the contents of a table, or returns nil. It may do I/O, and is not called for a job that
+	// stores state.
+	Measure func(t *Table) *plan.Statistics
 	// Write adds a sink. It returns an error if the output is updating and the table cannot accept that.
 	Write func(t *Table, out Output) error
 }

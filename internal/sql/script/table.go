@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unsafe"
 
@@ -210,6 +211,9 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 	}
 	if t.connector.Reload != nil {
 		table.Reload = t.reload
+	}
+	if t.connector.Measure != nil {
+		table.Measure = sync.OnceValue(func() *plan.Statistics { return t.connector.Measure(t.Table) })
 	}
 	return table
 }

@@ -57,6 +57,12 @@ func Connector() streamsql.Option {
 				}
 				return read(p, t, formatOf(t), samples[t], pipes.of(t), name, needed)
 			},
+			Measure: func(t *script.Table) *plan.Statistics {
+				if pipes.of(t) != nil {
+					return nil
+				}
+				return measure(context.Background(), t, formatOf(t))
+			},
 			Implicit: originColumns,
 			Write:    func(t *script.Table, out script.Output) error { return write(t, formatOf(t), out) },
 		}

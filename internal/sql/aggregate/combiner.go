@@ -244,6 +244,11 @@ func (c *boundCall) apply(s *Slot, r value.Row, tie string, times int64) {
 	if c.followsOrder && tie != "" {
 		v = c.withTie(v, tie)
 	}
+	c.applyValue(s, v, times)
+}
+
+// applyValue adds an argument that is not NULL the given number of times.
+func (c *boundCall) applyValue(s *Slot, v value.Value, times int64) {
 	if c.counted {
 		c.count(s, v, times)
 		return
@@ -402,11 +407,7 @@ func (c *Combiner) Result(a Accumulator) value.Row {
 		a = c.migrate(a)
 	}
 	var scratch [256]byte
-	b := value.StartRow(scratch[:0], len(c.calls))
-	for i := range c.calls {
-		b = value.Set(b, 0, i, c.calls[i].Type.Kind, c.calls[i].resultOf(&a.Slots[i]))
-	}
-	return value.Row(b)
+	return value.Row(c.AppendResult(scratch[:0], a.Slots))
 }
 
 func (c *boundCall) resultOf(s *Slot) value.Value {

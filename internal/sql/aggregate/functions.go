@@ -64,6 +64,8 @@ type Call struct {
 	result func(s *Slot) value.Value
 	// invertible is set if fold accepts negative times.
 	invertible, isSketch, sumsFloats bool
+	// kernel is equivalent to fold, for a vector of words.
+	kernel kernel
 
 	// Without a running result, a function computes its result from all values, in the order of compare. It has ofRanks
 	// if it needs only the values at a few positions.
@@ -165,6 +167,7 @@ func (c *Call) foldWith(fold func(s *Slot, v value.Value, times int64)) {
 
 func (c *Call) defineCount() {
 	c.foldWith(func(*Slot, value.Value, int64) {})
+	c.kernel = countKernel
 	c.Type, c.invertible, c.result = value.BigInt.Type(), true, func(s *Slot) value.Value { return value.Value{N: s.Count} }
 }
 
@@ -178,6 +181,10 @@ func (c *Call) define(ch *expr.Checker, r Request) {
 		c.Type = expr.Ordered(c.arg).Type
 		c.compare = value.Order{Type: c.Type, Desc: r.Name == "max"}.Comparer()
 		c.pickFirst(unchanged)
+		c.kernel = minKernel
+		if r.Name == "max" {
+			c.kernel = maxKernel
+		}
 	case "any_value":
 		c.defineAnyValue(r)
 	case "bit_and", "bit_or":
@@ -221,6 +228,7 @@ func (c *Call) defineSum(k value.Kind, average bool) {
 		c.foldWith(func(s *Slot, v value.Value, times int64) {
 			s.Value = value.OfFloat(s.Value.Float() + v.Float()*float64(times))
 		})
+		c.kernel = floatSumKernel
 		if c.Type, c.sumsFloats = value.Double.Type(), true; average {
 			c.result = func(s *Slot) value.Value { return value.OfFloat(s.Value.Float() / float64(s.Count)) }
 		} else if k == value.Real {
@@ -235,6 +243,7 @@ func (c *Call) defineSum(k value.Kind, average bool) {
 		}
 	default:
 		c.foldWith(func(s *Slot, v value.Value, times int64) { addNumeric(&s.Value, v, times) })
+		c.kernel = sumKernel
 		if c.Type, c.invertible = value.Numeric.Type(), true; average {
 			c.result = func(s *Slot) value.Value { return value.DivNumeric(s.Value, value.Value{N: s.Count}) }
 		} else if k < value.BigInt {

@@ -155,11 +155,13 @@ type Evaluator struct {
 	// Columns are the columns of its input rows, and Compare is their order.
 	Columns []*expr.Expr
 	Compare func(a, b value.Row) int
+	// Order is the ORDER BY of the window, and Peers compares rows only by that.
+	Order []value.Order
+	Peers func(a, b value.Row) int
 	// SharesOrder makes aggregates such as array_agg break ties by the order of the partition, instead of by their values.
 	SharesOrder bool
 
 	calls []boundWindowCall
-	peers func(a, b value.Row) int
 }
 
 type boundWindowCall struct {
@@ -180,11 +182,11 @@ func NewEvaluator(ch *expr.Checker, calls []*WindowCall, keys []SortKey, columns
 		e.Columns = append(e.Columns, x)
 		return len(e.Columns) - 1
 	}
-	var order []value.Order
 	for _, k := range keys {
-		order = append(order, k.Order(column(k.Expr)))
+		e.Order = append(e.Order, k.Order(column(k.Expr)))
 	}
-	e.Compare, e.peers = value.TotalOrder(order), value.RowComparer(order)
+	e.Compare = value.TotalOrder(e.Order)
+	e.Peers = value.RowComparer(e.Order)
 	for _, call := range calls {
 		b := boundWindowCall{WindowCall: call}
 		for _, arg := range call.args {
@@ -213,7 +215,7 @@ func (e *Evaluator) FollowPosition(position *expr.Expr) {
 	column := len(e.Columns)
 	e.Columns = append(slices.Clip(e.Columns), position)
 	e.Compare = func(a, b value.Row) int {
-		if order := e.peers(a, b); order != 0 {
+		if order := e.Peers(a, b); order != 0 {
 			return order
 		}
 		if order := cmp.Compare(a.GetOptional(column).S, b.GetOptional(column).S); order != 0 {
@@ -221,6 +223,13 @@ func (e *Evaluator) FollowPosition(position *expr.Expr) {
 		}
 		return cmp.Compare(a, b)
 	}
+}
+
+// NeedsWholePartition reports whether [Evaluator.Append] must receive all rows of a partition at once.
+func (e *Evaluator) NeedsWholePartition() bool {
+	return slices.ContainsFunc(e.calls, func(c boundWindowCall) bool {
+		return c.LooksAhead() || strings.HasPrefix(c.Name, "session_")
+	})
 }
 
 // A cursor is the position of a row in its partition.
@@ -253,7 +262,7 @@ func (e *Evaluator) Append(p *Partition, rows []value.Row, emit func(row, result
 	for c.end, c.peersTo = c.at+int64(len(rows)), c.at; c.at < c.end; c.at++ {
 		if c.at == c.peersTo {
 			p.PeerGroups++
-			for c.peersFrom = c.at; c.peersTo < c.end && e.peers(c.row(c.at), c.row(c.peersTo)) == 0; {
+			for c.peersFrom = c.at; c.peersTo < c.end && e.Peers(c.row(c.at), c.row(c.peersTo)) == 0; {
 				c.peersTo++
 			}
 		}

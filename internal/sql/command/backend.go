@@ -77,13 +77,18 @@ func inTermsOfSQL(ctx context.Context, err error) error {
 		return plan.ErrInterrupted
 	}
 	failure, ok := errors.AsType[*model.UserError](err)
-	if _, ofExpression := errors.AsType[value.Error](err); !ok || !ofExpression {
+	_, isOfExpression := errors.AsType[value.Error](err)
+	row, isOfRow := errors.AsType[*plan.RowFailure](err)
+	if !ok || !isOfExpression && !isOfRow {
 		return err
 	}
-	if row, ok := errors.AsType[*plan.RowFailure](err); ok {
+	if isOfRow && row.Locate != nil {
 		if position := row.Locate(ctx); position != "" {
 			return fmt.Errorf("%s: %w\n  in the statement at %v", position, failure.Err, failure.Site)
 		}
+	}
+	if isOfRow && row.IsOfBatch {
+		failure.Element = strings.TrimPrefix(row.Row, "row ")
 	}
 	if failure.Element == "" {
 		return fmt.Errorf("%v: %w", failure.Site, failure.Err)

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/console"
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/spill"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -33,6 +34,10 @@ type execution struct {
 	statements []syntax.Statement
 	parseErr   error
 
+	// options has the flags of the direct runner, and memory the temporary file of the queries, or is nil.
+	options cli.Options
+	memory  *spill.Memory
+
 	// kind is set when the script has been built.
 	kind scriptKind
 	// stop closes stopped, which requests a graceful stop.
@@ -48,6 +53,7 @@ type execution struct {
 
 func (c Command) newExecution(line *commandLine, stdout, stderr io.Writer) *execution {
 	e := &execution{Command: c, line: line, screen: newScreen(stdout, stderr), stopped: make(chan struct{}), finishing: make(chan struct{})}
+	e.options = newOptions()
 	e.stop = sync.OnceFunc(func() { close(e.stopped) })
 	e.aborted, e.cancel = context.WithCancel(context.Background())
 	e.out = console.New(e.screen.stdout)
@@ -98,6 +104,9 @@ func (e *execution) run() int {
 			e.cancel()
 			following.Wait()
 		}
+		if e.memory != nil {
+			e.memory.Close() // the result is complete, so an error would not matter
+		}
 		e.screen.close()
 	}()
 
@@ -111,7 +120,7 @@ func (e *execution) run() int {
 		return e.RunAnywhere(p, args, e.screen.stdout, e.screen.stderr)
 	}
 
-	options := newOptions()
+	options := e.options
 	*options.Stop = p.Stop
 	if e.quiet && e.screen.stderr.size != nil && !e.line.has("progress") {
 		*options.Progress = e.screen.setReport
@@ -165,7 +174,9 @@ func (e *execution) build(p *model.Pipeline, statements []syntax.Statement) (err
 	isDurable := e.line.values["state-dir"] != ""
 	if !isDurable && !e.line.needsOtherRunner {
 		s.Interrupt = &e.interrupt
-		s.Transient = true
+		s.Transient = e.line.values["restore"] == ""
+		s.Memory = spill.NewMemory(*e.options.StateMemory)
+		e.memory = s.Memory
 
 		// A restart or another worker would build the job with another time.
 		s.Now = time.Now()

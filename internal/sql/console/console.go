@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -61,6 +62,8 @@ type result struct {
 	changeOrder func(a, b value.Row) int
 	rows        []value.Row
 	counts      map[value.Row]int
+	// sorted replaces rows if the job sorts the result.
+	sorted iter.Seq[value.Row]
 	// live is set if rows are printed as they arrive, and redraws if the current rows replace the screen.
 	isQuery, unbounded, live, redraws, dirty bool
 	limit                                    int64 // the rows that remain to be accepted, or -1
@@ -151,6 +154,10 @@ func (c *Console) query(s *script.Session, p *model.Pipeline, query *syntax.Quer
 		r.compare = value.TotalOrder(order)
 	}
 	c.results = append(c.results, r)
+	if order != nil && r.limit < 0 && built.SortsInProcess() {
+		r.sorted = built.SortedRows(order)
+		return
+	}
 	rows := built.Rows(nil)
 	name += " " + naming.Digest(fmt.Sprint(columns, order)) // a restored job corrects the printed rows, and must be able to read them
 	if r.printer.changes = built.Updating && r.live; built.Updating {
@@ -235,6 +242,9 @@ func (c *Console) printLive(r *result) {
 }
 
 func (r *result) current() []value.Row {
+	if r.sorted != nil {
+		return slices.Collect(r.sorted)
+	}
 	rows := slices.Clip(r.rows)
 	for _, row := range slices.Collect(maps.Keys(r.counts)) {
 		rows = append(rows, slices.Repeat([]value.Row{row}, max(r.counts[row], 0))...)
@@ -256,6 +266,8 @@ func (c *Console) printFinal(r *result) {
 		c.out.WriteString(Escape(r.text))
 	case r.printer == nil:
 		c.out.WriteString(r.text)
+	case r.sorted != nil && c.Format != "table": // a table needs all rows for the widths of its columns
+		r.printer.printAll(c.out, r.sorted)
 	case r.printer.fits() && !r.live && !r.redraws:
 		r.printer.printFitted(c.out, r.current(), c.FullHint)
 	case r.redraws: // as the status line has promised

@@ -2,6 +2,7 @@ package console
 
 import (
 	"io"
+	"iter"
 	"math"
 	"strconv"
 	"strings"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/util/spreadsheet"
 )
 
 // A printer formats the rows of one result, in one batch or several.
@@ -25,6 +25,9 @@ type printer struct {
 	changes bool
 	deleted []bool
 	widths  []int // of the table's columns; nil until the header is printed
+	// hasHeader is set once the header of CSV is printed, and buffer is memory for a line.
+	hasHeader bool
+	buffer    []byte
 	// escapes is set if the output is a terminal. Size is set if a table must fit it.
 	escapes bool
 	size    func() (columns, lines int)
@@ -68,6 +71,11 @@ func (p *printer) print(w io.StringWriter, rows []value.Row) {
 		}
 		return
 	}
+	if p.format != "table" {
+		p.printCSV(w, rows)
+		return
+	}
+
 	var lines [][]string
 	first := p.widths == nil
 	if first {
@@ -81,23 +89,28 @@ func (p *printer) print(w io.StringWriter, rows []value.Row) {
 		}
 		lines = append(lines, p.line(change, row.Get, false))
 	}
-	if p.format == "table" {
-		p.printTable(w, lines, first)
-		return
+	p.printTable(w, lines, first)
+}
+
+// printAll prints rows that need not fit in memory.
+func (p *printer) printAll(w io.StringWriter, rows iter.Seq[value.Row]) {
+	const batchLen = 1000
+	batch := make([]value.Row, 0, batchLen)
+	for row := range rows {
+		batch = append(batch, row)
+		if len(batch) == batchLen {
+			p.print(w, batch)
+			batch = batch[:0]
+		}
 	}
-	if first && p.format == "spreadsheet" && !p.escapes {
-		w.WriteString(spreadsheet.ByteOrderMark)
-	}
-	for _, line := range lines {
-		p.writeLine(w, strings.Join(line, ","))
-	}
+	p.print(w, batch)
 }
 
 func (p *printer) header() []string {
 	return p.line("change", func(i int) value.Value { return value.Value{S: p.columns[i].Name} }, true)
 }
 
-// line returns the cells of a row or of the header.
+// line returns the cells of a table for a row or for the header.
 func (p *printer) line(change string, get func(column int) value.Value, isHeader bool) []string {
 	cells := make([]string, 0, len(p.columns)+1)
 	if p.changes {
@@ -108,24 +121,15 @@ func (p *printer) line(change string, get func(column int) value.Value, isHeader
 		if !isHeader && !v.Null {
 			v.S = value.Format(c.Type, v, p.zone)
 		}
-		if p.format == "spreadsheet" && !v.Null {
-			v.S = string(spreadsheet.EscapeFormula([]byte(v.S), 0, isHeader || c.Type.Kind == value.Text))
-		}
 		switch {
-		case p.format == "table" && v.Null:
+		case v.Null:
 			v.S = "NULL"
-		case p.format == "table" && strings.ContainsFunc(v.S, func(r rune) bool { return !unicode.IsGraphic(r) || r == unicode.ReplacementChar }):
+		case strings.ContainsFunc(v.S, func(r rune) bool { return !unicode.IsGraphic(r) || r == unicode.ReplacementChar }):
 			v.S = strconv.QuoteToGraphic(v.S) // control characters would act on the terminal
-		case p.format != "table" && !v.Null && p.needsQuotes(v.S):
-			v.S = `"` + strings.ReplaceAll(v.S, `"`, `""`) + `"`
 		}
 		cells = append(cells, v.S)
 	}
 	return cells
-}
-
-func (p *printer) needsQuotes(cell string) bool {
-	return cell == "" || strings.ContainsAny(cell, ",\"\r\n") || p.format == "spreadsheet" && strings.ContainsAny(cell, spreadsheet.Separators)
 }
 
 // printTable aligns the lines. In a later batch, columns can only become wider.

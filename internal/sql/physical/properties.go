@@ -46,6 +46,11 @@ type InputKind struct {
 // ReadOnce reports whether some rows come from a bounded input that no table stores.
 func (p *Properties) ReadOnce() bool { return p.Mixed || !p.Unbounded && !p.Updating }
 
+// IsStatic reports whether the rows are bounded and append-only, and no operator above can depend on their timestamps.
+func (p *Properties) IsStatic() bool {
+	return !p.Updating && !p.Unbounded && len(p.times) == 0 && len(p.bounds) == 0
+}
+
 // A source is a table whose watermark may bound state.
 type source struct {
 	table     string

@@ -16,6 +16,9 @@ import (
 )
 
 func (b *builder) aggregate(n *physical.Node, a *physical.Aggregate) *relation {
+	if b.runsOnBatches(a.Mode) {
+		return b.aggregateBatches(n, a)
+	}
 	input := n.Inputs[0]
 	combiner, args, optional := a.Combined.Combiner()
 	rows := b.rows(b.build(input), layout{exprs: a.Keys, isKey: true}, layout{exprs: args, optional: optional})
@@ -53,17 +56,25 @@ func (b *builder) seed(input *physical.Node) model.PCollection[Pair] {
 	return seed
 }
 
-// seedEmptySets is like seed, for the grouping sets without keys.
-func (b *builder) seedEmptySets(g *logical.Group, input *physical.Node) model.PCollection[Pair] {
+// emptySetKeys returns the key of each grouping set without keys.
+func emptySetKeys(g *logical.Group) (keys []value.Row) {
 	kinds := slices.Repeat([]value.Kind{value.BigInt}, len(g.Keys))
 	key := slices.Repeat([]value.Value{value.Null}, len(g.Keys))
-	var rows []Pair
 	for _, number := range g.EmptySets {
 		key[len(key)-1] = value.Value{N: number}
-		rows = append(rows, Pair{Key: value.RowOf(kinds, key...), Value: aggregate.Seed})
+		keys = append(keys, value.RowOf(kinds, key...))
+	}
+	return keys
+}
+
+// seedEmptySets is like seed, for the grouping sets without keys.
+func (b *builder) seedEmptySets(g *logical.Group, input *physical.Node) model.PCollection[Pair] {
+	var rows []Pair
+	for _, key := range emptySetKeys(g) {
+		rows = append(rows, Pair{Key: key, Value: aggregate.Seed})
 	}
 
-	inputName, tableName := b.names.EmptySets(naming.Digest(fmt.Sprint(len(key), g.EmptySets)))
+	inputName, tableName := b.names.EmptySets(naming.Digest(fmt.Sprint(len(g.Keys), g.EmptySets)))
 	seed := transforms.CreateList(b.pipeline, rows, inputName, naming.DerivedRevision(""))
 	b.operatorOf(checked(seed).Collection().Producer).Constant = true
 	if input.Updating {

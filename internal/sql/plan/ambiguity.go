@@ -31,6 +31,7 @@ func (r *relation) checkAmbiguities(t *Table, columns []*expr.Column, isStored b
 			}
 			return v
 		}
+		column.isVector = false
 		r.columns[columns[a.Column]] = column
 	}
 }

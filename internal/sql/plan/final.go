@@ -20,6 +20,9 @@ const insertedMark, deletedMark = "+", "-"
 // FinalRows returns the rows of a bounded result without retractions. If order is not nil, one task emits them in that
 // order. Unless the result is append-only and unordered, all its rows are held until the input ends.
 func (r *Result) FinalRows(order []value.Order) model.PCollection[Pair] {
+	if order != nil && r.SortsInProcess() {
+		return r.sortedPairs(order)
+	}
 	b := r.builder
 	rows := r.Rows(nil)
 	if order == nil && !r.Updating {

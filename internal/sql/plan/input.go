@@ -47,11 +47,22 @@ type Input struct {
 	// only those that are requested before the job runs.
 	Provide func(column string) expr.Eval
 
+	// flow is set if the columns are evaluated on a [vector.Cursor]. The output of an operator then has no collection.
+	flow flow
+	// vectorOf returns the position in a batch of a column of a table, or -1. provideVector is that for Provide.
+	vectorOf      func(column int) int
+	provideVector func(column string) int
+	// gate is that of [Use], for the input of a table.
+	gate *Gate
+
 	collection *model.Collection
 	filterMap  func(fn func(unsafe.Pointer, *Pair) bool, opts ...model.Option) model.PCollection[Pair]
 }
 
 func (in Input) kind() physical.InputKind {
+	if in.flow != nil {
+		return physical.InputKind{}
+	}
 	return physical.InputKind{Updating: in.collection.Windowing.TakenBack != nil, Unbounded: in.collection.Unbounded}
 }
 
@@ -156,4 +167,6 @@ type Use struct {
 	CollectsRejected bool
 	// AcceptsBatches is set if the elements of the source are never stored, so that it may return a [BatchInput].
 	AcceptsBatches bool
+	// Gate, if not nil, tells the source when to start reading.
+	Gate *Gate
 }

@@ -34,11 +34,14 @@ func (i *Interrupt) check() {
 //go:noinline
 func failInterrupted() { panic(usercode.Failure{Err: ErrInterrupted}) }
 
-// A RowFailure is the failure of an expression on a row that comes directly from a file.
+// A RowFailure is the failure of an expression on a row that comes directly from a file, or that is part of a batch.
 type RowFailure struct {
 	Err error
-	// Locate reads the input again, and returns the position of the row, such as orders.csv:12, or "".
+	// Locate, if set, returns the position of the row, such as orders.csv:12, or "". It may read the input again.
 	Locate func(context.Context) string
+	// IsOfBatch is set if the failing element is not a row. Row then describes the row, or is "" if that is unknown.
+	IsOfBatch bool
+	Row       string
 }
 
 func (f *RowFailure) Error() string { return f.Err.Error() }

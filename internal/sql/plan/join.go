@@ -47,6 +47,9 @@ func (b *builder) join(n *physical.Node, op *physical.Join) *relation {
 	case physical.IntervalJoin:
 		return j.result(j.interval())
 	}
+	if b.runsOnBatches(op.Mode) {
+		return j.hashJoin()
+	}
 	if op.Kind == logical.InnerJoin && n.Updating && slices.ContainsFunc(op.Residual, mayFail) {
 		return j.withWithheldFailures()
 	}

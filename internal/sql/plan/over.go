@@ -30,6 +30,9 @@ func (b *builder) over(n *physical.Node, o *physical.Over) *relation {
 		stored = append(stored, o.Position.Column)
 	}
 
+	if b.runsOnBatches(o.Mode) {
+		return b.overBatches(n, o, input, e, stored)
+	}
 	rows := b.rows(input, layout{exprs: o.Partition, isKey: true}, layout{exprs: e.Columns})
 	if o.Timing == physical.InTimeOrder {
 		rows = b.overInTimeOrder(o, rows, e)

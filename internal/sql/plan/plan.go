@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/physical"
 	"github.com/millrace/millrace/internal/sql/rewrite"
+	"github.com/millrace/millrace/internal/sql/spill"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
@@ -32,7 +33,10 @@ type Catalog struct {
 	Interrupt *Interrupt
 
 	// Transient is set if the script runs in one process and stores no state, so that no later run depends on its plans.
+	// Its pipeline may run only once, because operators keep their rows outside the state of the runner.
 	Transient bool
+	// Memory is the budget of those operators. Nil means the default.
+	Memory *spill.Memory
 
 	// SkipsFailingRows is set by SET on_error = 'skip'.
 	SkipsFailingRows bool
@@ -49,6 +53,7 @@ type sharedResults struct {
 	plans    map[physical.Sharing]*physical.Shared
 	built    map[*physical.Shared]Input
 	rejected rejectedRows
+	memory   *spill.Memory // nil until it is needed
 	// shownViews is the number of Catalog.ViewSources that earlier statements have recorded.
 	shownViews int
 }

@@ -36,6 +36,9 @@ type compiledColumn struct {
 	position string
 	// isOfUnion is set for a column that has the values of the branches of a union.
 	isOfUnion bool
+	// isVector is set if eval only reads the vector of a batch with the given index.
+	isVector    bool
+	vectorIndex int
 }
 
 // relationOf returns the relation of pairs whose keys and values have the given columns. A nil column is skipped.

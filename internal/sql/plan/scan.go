@@ -51,6 +51,9 @@ func (b *builder) open(t *Table, n *physical.Node, inOrder bool) *openTable {
 	if !shared {
 		use.Name = b.names.Name(t.Name)
 	}
+	if b.Transient && !shared { // a join may need the rows of a shared source before it is ready
+		use.Gate = new(Gate)
+	}
 
 	first := len(b.pipeline.Nodes())
 	if t.ReadsRejected {
@@ -61,6 +64,7 @@ func (b *builder) open(t *Table, n *physical.Node, inOrder bool) *openTable {
 	if input.collection == nil {
 		n.Logical.Check(ErrReported)
 	}
+	input.setGate(use.Gate)
 	b.describeNew(first, "table "+t.Name)
 	if input.Rejected.Collection() != nil {
 		b.addRejected(input.Rejected)
@@ -82,13 +86,13 @@ func tableRelation(t *Table, n *physical.Node, input Input) *relation {
 	r.table = t
 	for i, c := range n.Logical.Defines {
 		if i < len(input.Columns) {
-			r.columns[c] = compiledColumn{eval: input.Columns[i]}
+			r.columns[c] = input.column(i)
 		} else if n.Needed[c] {
-			r.columns[c] = compiledColumn{eval: input.Provide(t.Columns[i].Name)}
+			r.columns[c] = input.provided(t.Columns[i].Name)
 		}
 	}
 	if position := n.Logical.Position; n.Needed[position] {
-		r.columns[position] = compiledColumn{eval: input.Provide(PositionColumn)}
+		r.columns[position] = input.provided(PositionColumn)
 	}
 	return r
 }

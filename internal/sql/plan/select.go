@@ -148,6 +148,9 @@ func (l layout) complete() layout {
 
 // selected is like rows, with the label that identifies the selection if r is read once.
 func (b *builder) selected(r *relation, key, row layout, label string) model.PCollection[Pair] {
+	if r.input.flow != nil && !b.skipsFailingRows() {
+		return b.rowsOfFlow(r, key.complete(), row.complete())
+	}
 	opts := []model.Option{b.names.Named("select"), showing(key.exprs, row.exprs)}
 	if r.readOnce() {
 		opts = append(opts, model.Revision(stages.SelectionRevision+label))

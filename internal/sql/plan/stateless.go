@@ -33,7 +33,7 @@ func (b *builder) project(n *physical.Node, p *physical.Project) *relation {
 	isExpensive := func(e *expr.Expr) bool { return r.cost(e)-e.Size() > logical.MaxInlinedCost }
 	if slices.ContainsFunc(n.Logical.NeededExprs(p.Exprs, n.Needed), isExpensive) {
 		stored := n.Logical.Inputs[0].Needed(n.Logical.NeededFromInput(0, n.Needed))
-		r = relationOf(b.rows(r, layout{}, layout{exprs: stored}), nil, logical.ColumnsOf(stored))
+		r = b.computed(r, stored)
 	}
 
 	for i, c := range n.Logical.Defines {
@@ -42,6 +42,14 @@ func (b *builder) project(n *physical.Node, p *physical.Project) *relation {
 		}
 	}
 	return r
+}
+
+// computed returns a relation that reads the given columns of r, and has nothing pending.
+func (b *builder) computed(r *relation, columns []*expr.Expr) *relation {
+	if r.input.flow != nil && !b.skipsFailingRows() {
+		return relationOfVectors(b.vectors(r, columns), logical.ColumnsOf(columns))
+	}
+	return relationOf(b.rows(r, layout{}, layout{exprs: columns}), nil, logical.ColumnsOf(columns))
 }
 
 // reference reads a shared query, which the first reference builds.
@@ -62,6 +70,8 @@ func (b *builder) reference(n *physical.Node, ref *physical.Reference) *relation
 
 func (b *builder) union(n *physical.Node, u *physical.Union) *relation {
 	var rows [2]model.PCollection[Pair]
+	var flows flow
+	onBatches := b.Transient && !b.skipsFailingRows() && n.IsStatic()
 	for side, input := range n.Inputs {
 		exprs := n.Logical.NeededExprs(u.Exprs[side], n.Needed)
 		r := b.build(input)
@@ -69,7 +79,14 @@ func (b *builder) union(n *physical.Node, u *physical.Union) *relation {
 			r.addUnionPosition(n, side)
 			exprs = append(exprs, expr.Of(n.Logical.Position))
 		}
-		rows[side] = b.rows(r, layout{}, layout{exprs: exprs})
+		if onBatches {
+			flows = append(flows, b.vectors(r, exprs)...)
+		} else {
+			rows[side] = b.rows(r, layout{}, layout{exprs: exprs})
+		}
+	}
+	if onBatches {
+		return relationOfVectors(flows, logical.ColumnsOf(n.Logical.Needed(n.Needed)))
 	}
 
 	// The inputs of a Flatten must have the same strategy.

@@ -1,0 +1,87 @@
+package columnar
+
+import (
+	"encoding/binary"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/internal/sql/spill"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/flat"
+)
+
+// A joinTable has one partition of the build side. After it is loaded, only matched changes.
+//
+// The value of a key is its latest row, and the value of each row is the row before it. The first row of a key directly
+// follows it in the arena, so the lookup of a unique key reads two cache lines:
+//
+//	[-> row 2] key a  [0] row 1  [-> row 3] key b  [0] row 3  [-> row 1] row 2
+//
+// For a join with a range, the value of a key is an index of sorted instead.
+type joinTable struct {
+	entries flat.Table
+	sorted  []sortedRows
+
+	// If the output has rows of the build side alone, each row starts with its number. That is its index in rows, which has
+	// its entry, and in matched, which tasks set concurrently.
+	isNumbered bool
+	rows       []flat.Ref
+	matched    []atomic.Bool
+}
+
+const numberBytes = 4
+
+// tableBytes estimates the memory of the table for rows with the given total size.
+func (j *Join) tableBytes(bytes, records int64) int64 {
+	const indexBytes, sortedRowBytes = 24, 40
+	perRow := int64(2*flat.EntryBytes + indexBytes)
+	if j.Range != nil {
+		perRow += sortedRowBytes
+	}
+	return bytes + records*perRow
+}
+
+func (j *Join) newTable(rows *spill.Partition) *joinTable {
+	t := &joinTable{isNumbered: j.Build.Alone != NoRows}
+	bytes, records := rows.Size()
+	t.entries.Reserve(int(min(bytes+records*2*flat.EntryBytes, maxTableBytes)))
+
+	var numbered []byte
+	for r := range rows.Records {
+		data := r.Row()
+		if t.isNumbered {
+			numbered = binary.LittleEndian.AppendUint32(numbered[:0], uint32(len(t.rows)))
+			numbered = append(numbered, data...)
+			data = value.View(numbered)
+		}
+		key, _ := t.entries.Insert(r.Key(), flat.Hash(r.Key()), 0)
+		row := t.entries.Append(data, t.entries.Value(key))
+		t.entries.SetValue(key, uint32(row))
+		checkSize(&t.entries)
+		if t.isNumbered {
+			t.rows = append(t.rows, row)
+		}
+	}
+
+	t.matched = make([]atomic.Bool, len(t.rows))
+	if j.Range != nil {
+		t.sortRows(j.Range)
+	}
+	return t
+}
+
+// next returns the first row of a key, or the row after another. It returns 0 after the last row.
+func (t *joinTable) next(keyOrRow flat.Ref) flat.Ref { return flat.Ref(t.entries.Value(keyOrRow)) }
+
+func (t *joinTable) row(ref flat.Ref) value.Row {
+	row := value.Row(t.entries.Key(ref))
+	if t.isNumbered {
+		return row[numberBytes:]
+	}
+	return row
+}
+
+// isMatched returns the flag of a numbered row.
+func (t *joinTable) isMatched(ref flat.Ref) *atomic.Bool {
+	number := t.entries.Key(ref)[:numberBytes]
+	return &t.matched[binary.LittleEndian.Uint32([]byte(number))]
+}

@@ -1,0 +1,67 @@
+package columnar
+
+import (
+	"github.com/millrace/millrace/internal/sql/aggregate"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/sql/vector"
+)
+
+// Over produces window functions of a sort whose groups are their partitions. Each pair has a row and its results.
+func (s *Sort) Over(e *aggregate.Evaluator) Source {
+	return Source{Partitions: s.shards, NewReader: func(next Sink) func(int) {
+		r := &overReader{Sort: s, evaluator: e, out: pairBuffer{next: next}}
+		return r.read
+	}}
+}
+
+// An overReader passes sorted rows to the window functions.
+type overReader struct {
+	*Sort
+	evaluator *aggregate.Evaluator
+	partition aggregate.Partition
+	// rows has the rows of the partition that the evaluator has not received, and retained is memory for those that it has.
+	rows, retained []value.Row
+	out            pairBuffer
+}
+
+func (r *overReader) read(shard int) {
+	needsAll := r.evaluator.NeedsWholePartition()
+	group := ""
+	rank := 0
+	for record := range r.sorter.Sorted(shard) {
+		row := value.Row(record.Row())
+		if record.Group() != group {
+			r.endPartition()
+			group = record.Group()
+			rank = 0
+		}
+		rank++
+		if r.Limit > 0 && rank > r.Limit {
+			continue
+		}
+
+		// A long partition is evaluated in pieces, which must not separate peers.
+		if !needsAll && len(r.rows) >= vector.BatchLen && r.evaluator.Peers(r.rows[len(r.rows)-1], row) != 0 {
+			r.evaluate()
+		}
+		r.rows = append(r.rows, row)
+	}
+	r.endPartition()
+	r.out.flush()
+}
+
+func (r *overReader) evaluate() {
+	r.evaluator.Append(&r.partition, r.rows, r.out.add)
+	r.rows = r.rows[:0]
+}
+
+func (r *overReader) endPartition() {
+	if len(r.rows) == 0 {
+		return
+	}
+	r.evaluate()
+	if r.retained == nil {
+		r.retained = make([]value.Row, 0, vector.BatchLen)
+	}
+	r.partition = aggregate.Partition{Rows: r.retained}
+}

@@ -1,0 +1,211 @@
+package columnar
+
+import (
+	"sync/atomic"
+
+	"github.com/millrace/millrace/internal/sql/spill"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/sql/vector"
+	"github.com/millrace/millrace/internal/util/flat"
+)
+
+// A prober looks up the batches of one task in the tables of a join. It collects pairs with equal keys as candidates, and
+// tests the residual conditions on a batch of them.
+type prober struct {
+	*Join
+	lookIn   *joinTables
+	next     Sink
+	encoder  vector.Encoder
+	residual *filter
+
+	// input is the current batch, and the slices have an entry for each of its rows.
+	input     vector.Cursor
+	hashes    []uint64
+	keys      []flat.Ref
+	isMatched []bool
+
+	// The candidates: a row of input, a row of the build side, and the flag of that row if it has one.
+	probeRows []int32
+	buildRows []value.Row
+	flags     []*atomic.Bool
+
+	probeColumns, matches gatherer
+	buildColumns          vector.Decoder
+	absentProbe           []vector.Builder
+	out                   vector.Batch
+}
+
+func (j *Join) newProber(tables *joinTables, next Sink) *prober {
+	return &prober{
+		Join:         j,
+		lookIn:       tables,
+		next:         next,
+		encoder:      vector.Encoder{Types: j.Probe.Keys, IsKey: true},
+		residual:     newFilter(j.Columns, j.Residual),
+		buildColumns: vector.Decoder{Types: j.Build.Stored},
+		absentProbe:  make([]vector.Builder, len(j.Probe.Stored)),
+	}
+}
+
+func (p *prober) probe(b *vector.Batch) {
+	p.input.Batch = b
+	p.isMatched = vector.Resize(p.isMatched, b.Len)
+	clear(p.isMatched)
+	p.findKeys(b)
+
+	for row, key := range p.keys {
+		if key == 0 {
+			continue
+		}
+		t := p.lookIn[spill.PartitionOf(p.hashes[row])]
+		if p.Range != nil {
+			p.addRange(row, t, key)
+		} else {
+			p.addChain(row, t, key)
+		}
+	}
+	p.testCandidates()
+	p.emitProbeRowsAlone()
+}
+
+// findKeys looks up all rows before any is paired. The loop is short, so the processor overlaps its cache misses.
+func (p *prober) findKeys(b *vector.Batch) {
+	keys := p.encoder.Encode(b.Columns[:len(p.Strict)], b.Len)
+	p.hashes = vector.Resize(p.hashes, b.Len)
+	p.keys = vector.Resize(p.keys, b.Len)
+	for row, key := range keys {
+		p.hashes[row] = flat.Hash(string(key))
+	}
+	for row, hash := range p.hashes {
+		p.keys[row] = p.lookIn[spill.PartitionOf(hash)].entries.Find(string(keys[row]), hash)
+	}
+
+	for _, key := range p.nullableKeys(b) {
+		for row := range p.keys {
+			if key.IsNull(row) {
+				p.keys[row] = 0
+			}
+		}
+	}
+}
+
+// addChain pairs a row with all rows of its key.
+func (p *prober) addChain(row int, t *joinTable, key flat.Ref) {
+	first := t.next(key)
+	if p.EmitsPairs || p.Residual != nil {
+		for ref := first; ref != 0 && p.addCandidate(row, t, ref); {
+			ref = t.next(ref)
+		}
+		return
+	}
+
+	// All rows of the key match, so the first lookup of a key is enough to flag them.
+	p.isMatched[row] = true
+	if !t.isNumbered || t.isMatched(first).Load() {
+		return
+	}
+	for ref := first; ref != 0; ref = t.next(ref) {
+		t.isMatched(ref).Store(true)
+	}
+}
+
+// addRange pairs a row with those rows of its key that are in its range.
+func (p *prober) addRange(row int, t *joinTable, key flat.Ref) {
+	sorted := &t.sorted[t.entries.Value(key)]
+	p.input.Row = row
+	for _, candidate := range p.Range.within(sorted.rows, &p.input) {
+		if !p.addCandidate(row, t, candidate.ref) {
+			return
+		}
+	}
+	for _, ref := range sorted.failed {
+		p.addCandidate(row, t, ref)
+	}
+}
+
+// addCandidate reports whether further candidates of the row can change the output.
+func (p *prober) addCandidate(row int, t *joinTable, ref flat.Ref) bool {
+	if t.isNumbered {
+		flag := t.isMatched(ref)
+		if !p.EmitsPairs && flag.Load() {
+			return true
+		}
+		p.flags = append(p.flags, flag)
+	}
+	p.probeRows = append(p.probeRows, int32(row))
+	p.buildRows = append(p.buildRows, t.row(ref))
+	if len(p.probeRows) == vector.BatchLen {
+		p.testCandidates()
+	}
+	return p.EmitsPairs || t.isNumbered || !p.isMatched[row]
+}
+
+// pairs returns the batch of probeRows and buildRows.
+func (p *prober) pairs() *vector.Batch {
+	stored := p.input.Batch.Columns[len(p.Strict):]
+	p.out.Len = len(p.probeRows)
+	p.out.Columns = append(p.out.Columns[:0], p.probeColumns.anyRows(stored, p.probeRows)...)
+	p.out.Columns = p.buildColumns.AppendColumns(p.out.Columns, p.buildRows)
+	return &p.out
+}
+
+func (p *prober) testCandidates() {
+	if len(p.probeRows) == 0 {
+		return
+	}
+	p.CheckInterrupt()
+	pairs := p.pairs()
+	matches := p.residual.apply(pairs)
+	for _, i := range matches {
+		p.isMatched[p.probeRows[i]] = true
+		if p.Build.Alone != NoRows && !p.flags[i].Load() {
+			p.flags[i].Store(true)
+		}
+	}
+	p.probeRows = p.probeRows[:0]
+	p.buildRows = p.buildRows[:0]
+	p.flags = p.flags[:0]
+
+	if p.EmitsPairs && len(matches) > 0 {
+		pairs.Columns = append(pairs.Columns[:0], p.matches.columns(pairs.Columns, matches, pairs.Len)...)
+		pairs.Len = len(matches)
+		p.next(pairs)
+	}
+}
+
+func (p *prober) emitProbeRowsAlone() {
+	if p.Probe.Alone == NoRows {
+		return
+	}
+	for row, isMatched := range p.isMatched {
+		if p.Probe.Alone.include(isMatched) {
+			p.probeRows = append(p.probeRows, int32(row))
+			p.buildRows = append(p.buildRows, "")
+		}
+	}
+	if len(p.probeRows) > 0 {
+		p.next(p.pairs())
+	}
+	p.probeRows = p.probeRows[:0]
+	p.buildRows = p.buildRows[:0]
+}
+
+// emitBuildRowsAlone must be called when all rows of the probe side have been looked up in t.
+func (p *prober) emitBuildRowsAlone(t *joinTable) {
+	rows := newRowBuffer(p.Build.Stored)
+	emit := func(b *vector.Batch) {
+		p.out.Len = b.Len
+		p.out.Columns = p.out.Columns[:0]
+		for i, typ := range p.Probe.Stored {
+			p.out.Columns = append(p.out.Columns, p.absentProbe[i].Repeat(typ.Kind, b.Len, value.Null))
+		}
+		p.out.Columns = append(p.out.Columns, b.Columns...)
+		p.next(&p.out)
+	}
+	for number, ref := range t.rows {
+		if p.Build.Alone.include(t.matched[number].Load()) {
+			rows.add(t.row(ref), emit)
+		}
+	}
+	rows.flush(emit)
+}

@@ -1,0 +1,147 @@
+package columnar
+
+import (
+	"unsafe"
+
+	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/sql/vector"
+	"github.com/millrace/millrace/internal/util/usercode"
+)
+
+// A Column describes how an expression reads a column from a batch.
+type Column struct {
+	// Eval computes the column at a pointer to a [vector.Cursor].
+	Eval expr.Eval
+	// Definition is the expression that Eval computes, if there is one.
+	Definition *expr.Expr
+	// IsVector is set if Eval only reads the vector with the given Index.
+	IsVector bool
+	Index    int
+}
+
+// VectorColumn returns the column that is vector i of a batch.
+func VectorColumn(i int) Column { return Column{Eval: vector.Column(i), IsVector: true, Index: i} }
+
+// Columns has the columns to which expressions may refer.
+type Columns map[*expr.Column]Column
+
+// compile returns the functions that evaluate expressions on one row.
+func (c Columns) compile(exprs ...*expr.Expr) *expr.Batch {
+	return expr.NewBatch(exprs, func(ref *expr.Expr) (*expr.Expr, expr.Eval) {
+		return c[ref.Column].Definition, c[ref.Column].Eval
+	})
+}
+
+// A Selection keeps the rows for which all conditions are true, and computes a vector for each expression.
+type Selection struct {
+	Columns      Columns
+	Where, Exprs []*expr.Expr
+	// Describe adds the first failing row of a batch to its error.
+	Describe func(err error, row *vector.Cursor) error
+}
+
+// Stage is the [Stage] of the selection.
+func (s *Selection) Stage(next Sink) Sink {
+	conditions := newFilter(s.Columns, s.Where)
+	outputs := newScope(s.Columns)
+	var nodes []*node
+	for _, e := range s.Exprs {
+		nodes = append(nodes, outputs.nodeOf(e))
+	}
+
+	out := &vector.Batch{Columns: make([]vector.Vector, len(nodes))}
+	return func(in *vector.Batch) {
+		err := value.Try(func() {
+			rows := conditions.apply(in)
+			out.Len = len(rows)
+			if out.Len == 0 {
+				return
+			}
+			outputs.begin(in, rows)
+			for i, n := range nodes {
+				out.Columns[i] = *n.vector()
+			}
+		})
+		if err != nil {
+			panic(usercode.Failure{Err: s.firstFailure(in, err)})
+		}
+		if out.Len > 0 {
+			next(out)
+		}
+	}
+}
+
+// firstFailure evaluates a batch again row by row, so that the error does not depend on the order of the columns.
+func (s *Selection) firstFailure(in *vector.Batch, otherwise error) error {
+	conditions := s.Columns.compile(s.Where...)
+	outputs := s.Columns.compile(s.Exprs...)
+	for row := range in.Len {
+		cursor := &vector.Cursor{Batch: in, Row: row}
+		err := value.Try(func() {
+			p := conditions.Enter(unsafe.Pointer(cursor))
+			for _, condition := range conditions.Evals {
+				if !condition(p).IsTrue() {
+					return
+				}
+			}
+			p = outputs.Enter(unsafe.Pointer(cursor))
+			for _, eval := range outputs.Evals {
+				eval(p)
+			}
+		})
+		if err != nil {
+			return s.Describe(err, cursor)
+		}
+	}
+	return otherwise
+}
+
+// A filter evaluates each condition only on the rows for which the earlier ones are true, because it may fail on others.
+type filter struct {
+	conditions []*node
+	selected   []int32
+}
+
+func newFilter(columns Columns, conditions []*expr.Expr) *filter {
+	f := new(filter)
+	for _, c := range conditions {
+		f.conditions = append(f.conditions, newScope(columns).nodeOf(c))
+	}
+	return f
+}
+
+// apply returns the selected rows in ascending order. They are valid until the next call.
+func (f *filter) apply(b *vector.Batch) []int32 {
+	rows := allRows()[:b.Len]
+	f.selected = vector.Resize(f.selected, b.Len)
+	for _, c := range f.conditions {
+		if len(rows) == 0 {
+			break
+		}
+		c.scope.begin(b, rows)
+		rows = keepTrue(f.selected, rows, c.vector())
+	}
+	return rows
+}
+
+// keepTrue copies the rows whose condition is true to kept, which may be the same memory.
+func keepTrue(kept, rows []int32, condition *vector.Vector) []int32 {
+	n := 0
+	if condition.MayHaveNulls() {
+		for i, row := range rows {
+			kept[n] = row
+			if condition.At(i).IsTrue() {
+				n++
+			}
+		}
+		return kept[:n]
+	}
+
+	// A branch on the condition would often be mispredicted.
+	for i, isTrue := range condition.Words[:len(rows)] {
+		kept[n] = rows[i]
+		n += int(isTrue)
+	}
+	return kept[:n]
+}

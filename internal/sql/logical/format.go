@@ -17,6 +17,10 @@ func (n *Node) String() string {
 }
 
 func (n *Node) format(b *strings.Builder, indent string) {
+	if p, ok := n.Op.(*Project); ok && p.KeepsOrder {
+		n.Inputs[0].format(b, indent)
+		return
+	}
 	b.WriteString(indent + n.describe() + "\n")
 	if ref, ok := n.Op.(*Reference); ok {
 		ref.Query.Node.format(b, indent+"  ")
@@ -33,7 +37,7 @@ func (n *Node) describe() string {
 	case *Values:
 		return fmt.Sprintf("values (%d rows)", len(op.Rows))
 	case *Reference:
-		return "shared query"
+		return "shared query (" + lists.Join(References(n.Defines)) + ")"
 	case *Filter:
 		return "filter " + Conjunction(op.Conditions)
 	case *Project:

@@ -83,7 +83,12 @@ type Reference struct{ Query *Shared }
 type Filter struct{ Conditions []*expr.Expr }
 
 // A Project adds a computed column for each expression.
-type Project struct{ Exprs []*expr.Expr }
+type Project struct {
+	Exprs []*expr.Expr
+	// KeepsOrder is set for the results of [WithPlace] and [OrderedByPlaces]. The latter has the former as its Places.
+	KeepsOrder bool
+	Places     []*Node
+}
 
 // MaxInlinedCost limits the operations of an expression in which computed columns are replaced by their definitions. Each
 // use evaluates a definition again, so the cost of nested subqueries could otherwise grow exponentially.

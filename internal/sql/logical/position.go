@@ -59,3 +59,25 @@ func (n *Node) WithPositions(columns, needed ColumnSet) ColumnSet {
 	}
 	return columns
 }
+
+// The position of a join's row is that of its left row followed by that of its right row. If joins are reordered, each
+// table instead copies its position to an ordinary column, its place, and a projection concatenates the places in the
+// original order. Like positions, these columns cost nothing unless they are needed.
+
+// WithPlace returns n with a column for its place, which is empty until package physical gives n a position.
+func WithPlace(n *Node) *Node {
+	place := &expr.Column{Name: "place", Type: value.Text.Type(), Origin: "place of the row"}
+	return Extend(n.Pos, &Project{Exprs: []*expr.Expr{expr.Const(place.Type, value.Value{})}, KeepsOrder: true}, n, place)
+}
+
+// OrderedByPlaces returns a tree of joins whose rows are ordered by the given results of [WithPlace].
+func OrderedByPlaces(joins *Node, tables []*Node) *Node {
+	var places []*expr.Expr
+	for _, t := range tables {
+		places = append(places, expr.Of(t.Defines[0]))
+	}
+	position := new(expr.Checker).Call(joins.Pos, "concat", places)
+	n := Extend(joins.Pos, &Project{Exprs: []*expr.Expr{position}, KeepsOrder: true, Places: tables}, joins)
+	n.Defines = []*expr.Column{NewPosition()}
+	return n
+}

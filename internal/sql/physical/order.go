@@ -103,6 +103,10 @@ func (o *orderer) derive(n *logical.Node) *expr.Column {
 		return newPositionIf(len(op.Rows) > 1)
 	case *logical.Reference:
 		return newPositionIf(op.Query.View == "" && o.position(op.Query.Node) != nil)
+	case *logical.Project:
+		if op.Places != nil {
+			return o.fillPlaces(n, op.Places)
+		}
 	}
 
 	first := o.position(n.Inputs[0])
@@ -120,6 +124,17 @@ func (o *orderer) derive(n *logical.Node) *expr.Column {
 		}
 	}
 	return first
+}
+
+// fillPlaces returns the position of reordered joins; see [logical.OrderedByPlaces].
+func (o *orderer) fillPlaces(n *logical.Node, tables []*logical.Node) (position *expr.Column) {
+	for _, t := range tables {
+		if own := o.position(t.Inputs[0]); own != nil {
+			t.Op.(*logical.Project).Exprs[0] = expr.Of(own)
+			position = n.Defines[0]
+		}
+	}
+	return position
 }
 
 func newPositionIf(isOrdered bool) *expr.Column {

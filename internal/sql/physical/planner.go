@@ -54,6 +54,8 @@ type Planner struct {
 	Warnings []string
 	// KindOf returns the kind of a table's input.
 	KindOf func(syntax.Pos, logical.Table) InputKind
+	// DecodesAll, if set, reports whether the source of a table also decodes the columns that a query does not need.
+	DecodesAll func(logical.Table) bool
 	// Shared holds the plans of shared queries. The planners of one pipeline use the same map.
 	Shared map[Sharing]*Shared
 

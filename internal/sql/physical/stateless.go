@@ -18,11 +18,13 @@ type Scan struct {
 	StoresRows bool
 	// InOrder is set if the order of the rows may be the order in which the result is printed.
 	InOrder bool
+
+	decodesAll bool
 }
 
 func (p *Planner) scan(n *logical.Node, op *logical.Scan, needed logical.ColumnSet) *Node {
 	kind := p.KindOf(n.Pos, op.Table)
-	s := &Scan{Table: op.Table, InOrder: !p.belowState}
+	s := &Scan{Table: op.Table, InOrder: !p.belowState, decodesAll: p.DecodesAll != nil && p.DecodesAll(op.Table)}
 	if op.Table.Schema().Key != nil && !kind.Updating {
 		s.StoresRows = true
 		kind.Updating = true
@@ -55,6 +57,10 @@ func tableProperties(n *logical.Node, t logical.Schema, kind InputKind) Properti
 func (s *Scan) explain(n *Node) string {
 	columns, position := logical.CutPosition(n.Logical.Needed(n.Needed))
 	text := fmt.Sprintf("read %s (%s)", s.Table.Schema().Name, lists.Join(columns))
+	explicit := n.Logical.Defines[:s.Table.Schema().Explicit()]
+	if s.decodesAll && slices.ContainsFunc(explicit, func(c *expr.Column) bool { return !n.Needed[c] }) {
+		text += " and its other columns"
+	}
 	if position != nil {
 		text += " with the positions of its rows"
 	}
@@ -106,7 +112,7 @@ func (p *Planner) shared(q *logical.Shared) *Shared {
 	planner := p
 	switch {
 	case q.View != "": // a materialized view does not depend on the statement that reads it
-		planner = &Planner{Settings: p.Settings, Zone: p.Zone, Explains: p.Explains, KindOf: p.KindOf, Shared: p.Shared}
+		planner = &Planner{Settings: p.Settings, Zone: p.Zone, Explains: p.Explains, KindOf: p.KindOf, DecodesAll: p.DecodesAll, Shared: p.Shared}
 		defer func() { p.Warnings = append(p.Warnings, planner.Warnings...) }()
 	case p.emit != nil && p.emit.AddsPanes():
 		use.emit = p.emit.Emit

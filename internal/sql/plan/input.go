@@ -95,6 +95,11 @@ type Table struct {
 	// Then it is called once per pipeline. It must have no other effect, because some pipelines never run.
 	Open   func(p *model.Pipeline, use Use) (Input, error)
 	Shared bool
+	// Repeats is set if reading a bounded table again is cheap, and gives the same rows. A transient script then ignores
+	// Shared, so that each use reads only its own columns.
+	Repeats bool
+	// Decodes is set if the source does work for each column that it is asked for, unlike a collection of Go values.
+	Decodes bool
 	// Reload, if set, adds a source with the given name that periodically emits all rows. It also returns the function for
 	// each column, which is evaluated on a pointer to a row.
 	Reload func(p *model.Pipeline, name string) (model.PCollection[[]value.Row], []expr.Eval)

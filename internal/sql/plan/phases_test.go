@@ -2,6 +2,7 @@ package plan_test
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -22,6 +23,16 @@ type table struct {
 }
 
 func (t *table) Schema() logical.Schema { return t.schema }
+
+// Statistics gives the tables a, b and c a million, a thousand and ten rows. Their columns k are unique, and x has ten values.
+func (t *table) Statistics() *logical.Statistics {
+	rows, ok := map[string]float64{"a": 1e6, "b": 1000, "c": 10}[t.schema.Name]
+	if !ok {
+		return nil
+	}
+	columns := map[string]logical.ColumnStatistics{"k": {Least: 1, Greatest: rows, Step: 1}, "x": {Least: 1, Greatest: 10, Step: 1}}
+	return &logical.Statistics{Rows: rows, Columns: columns}
+}
 
 // tables returns the bounded tables a, b and c, the streams s and t with an event time, and the updating table u.
 func tables() []*table {
@@ -56,20 +67,25 @@ func bindQuery(t *testing.T, sql string) bind.Query {
 	return catalog.Bind(statements[0].(*syntax.Query))
 }
 
-func rewritten(t *testing.T, sql string, disabled ...rewrite.Rule) string {
+func rewritten(t *testing.T, sql string, transient bool, disabled ...rewrite.Rule) string {
 	t.Helper()
 	r := rewrite.Rewriter{Disabled: disabled}
-	return r.Rewrite(bindQuery(t, sql).Node).String()
+	q := bindQuery(t, sql)
+	if transient {
+		return r.RewriteTransient(q.Node, q.Exprs).String()
+	}
+	return r.Rewrite(q.Node).String()
 }
 
 // Each rule has a file. The directive applies prints the plan without the rule and with it, and keeps prints a plan that
 // the rule must not change.
 func TestRewriteRules(t *testing.T) {
-	for _, rule := range rewrite.Rules() {
+	for _, rule := range slices.Concat(rewrite.Rules(), rewrite.TransientRules()) {
+		transient := slices.Contains(rewrite.TransientRules(), rule)
 		t.Run(string(rule), func(t *testing.T) {
 			datadriven.RunTest(t, "testdata/rules/"+string(rule), func(t *testing.T, d *datadriven.TestData) string {
-				before := rewritten(t, d.Input, rule)
-				after := rewritten(t, d.Input)
+				before := rewritten(t, d.Input, transient, rule)
+				after := rewritten(t, d.Input, transient)
 				if changed := before != after; changed != (d.Cmd == "applies") {
 					d.Fatalf(t, "without the rule:\n%swith it:\n%s", before, after)
 				}
@@ -127,5 +143,28 @@ func TestPropertiesOfResults(t *testing.T) {
 			got := fmt.Sprintf("updating %v, unbounded %v, key %v", root.Updating, root.Unbounded, key)
 			t.Errorf("%s: %s; want %v, %v, %v", tt.sql, got, tt.updating, tt.unbounded, tt.key)
 		}
+	}
+}
+
+func TestEstimatedRows(t *testing.T) {
+	for sql, want := range map[string]float64{
+		"SELECT * FROM a WHERE k BETWEEN 101 AND 300":           200,
+		"SELECT * FROM a WHERE x IN (1, 2) AND 1000 >= k":       200,
+		"SELECT * FROM a JOIN b USING (k)":                      1000,
+		"SELECT * FROM a JOIN c ON a.x = c.k WHERE c.x = 1":     1e5,
+		"SELECT * FROM a LEFT JOIN b USING (k)":                 1e6,
+		"SELECT x, count(*) FROM a GROUP BY x":                  10,
+		"SELECT count(*) FROM s":                                1,
+		"SELECT * FROM a ORDER BY x LIMIT 7":                    7,
+		"SELECT k FROM b UNION ALL SELECT k FROM c":             1010,
+		"SELECT * FROM generate_series(1, 5000) n CROSS JOIN c": 50_000,
+	} {
+		got, known := logical.EstimateRows(new(rewrite.Rewriter).Rewrite(bindQuery(t, sql).Node))
+		if math.Round(got) != want || !known {
+			t.Errorf("%s: %v rows, known %v; want %v", sql, got, known, want)
+		}
+	}
+	if _, known := logical.EstimateRows(bindQuery(t, "SELECT * FROM a JOIN s USING (k)").Node); known {
+		t.Error("the size of a stream is known")
 	}
 }

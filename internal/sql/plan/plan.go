@@ -67,7 +67,7 @@ func (c *Catalog) Bind(q *syntax.Query, targets ...*expr.Column) *Query {
 	}
 	c.Warnings = nil
 	bound := c.Catalog.Bind(q, targets...)
-	bound.Node = c.Rewrite(bound.Node)
+	bound.Node = c.rewritten(bound)
 	return &Query{Query: bound, source: q.Source, catalog: new(*c)}
 }
 
@@ -126,6 +126,7 @@ func (q *Query) BuildStatement(p *model.Pipeline, s Statement, columns []*expr.E
 		Shared:   q.catalog.sharedIn(p).plans,
 		Warnings: slices.Clone(q.catalog.Warnings),
 	}
+	planner.DecodesAll = q.catalog.decodesAllColumns
 	root := planner.Plan(q.Node, columns)
 
 	b := newBuilder(q.catalog, p, s, s.scope)

@@ -44,7 +44,7 @@ func (b *builder) open(t *Table, n *physical.Node, inOrder bool) *openTable {
 	}
 
 	// Later queries may need any column of a shared source.
-	shared := t.Shared || t.Key != nil
+	shared := b.sharesSource(t)
 	use := Use{Name: t.Name, InOrder: shared || inOrder, CollectsRejected: b.RejectedTable != ""}
 	use.Needed = lists.Map(n.Logical.Defines, func(c *expr.Column) bool { return shared || n.Needed[c] })
 	use.AcceptsBatches = b.Transient && t.Key == nil && t.EventTime == "" && !b.skipsFailingRows()

@@ -43,8 +43,8 @@ func inlineView(r *Rewriter, n *logical.Node, conditions []*expr.Expr) *logical.
 	if !ok || ref.Query.Uses != 1 || ref.Query.View != "" {
 		return nil
 	}
-	inlined := logical.Extend(n.Pos, &logical.Project{Exprs: ref.Query.Exprs}, ref.Query.Node, n.Defines...)
-	return r.visit(inlined, conditions)
+	query := logical.Extend(n.Pos, &logical.Project{Exprs: ref.Query.Exprs}, ref.Query.Node, n.Defines...)
+	return r.visit(query, conditions)
 }
 
 // PushFilterThroughProject moves conditions below a projection, and replaces its columns by their definitions.
@@ -62,23 +62,28 @@ func pushFilterThroughProject(r *Rewriter, n *logical.Node, conditions []*expr.E
 	if !ok {
 		return nil
 	}
-	definitionOf := func(c *expr.Column) *expr.Expr {
-		if i := slices.Index(n.Defines, c); i >= 0 {
-			return p.Exprs[i]
-		}
-		return nil
-	}
+	below, above := lists.Partition(conditions, func(c *expr.Expr) bool { return isCheapToInline(c, n.Defines, p.Exprs) })
+	return r.split(n, above, inlined(below, n.Defines, p.Exprs))
+}
 
-	above, below := lists.Partition(conditions, func(condition *expr.Expr) bool {
-		return condition.Uses(func(c *expr.Column) bool {
-			definition := definitionOf(c)
-			return definition != nil && definition.Size()*(1+condition.Size()) > logical.MaxInlinedCost
+// isCheapToInline reports whether the given columns of a condition may be replaced by their definitions.
+func isCheapToInline(condition *expr.Expr, columns []*expr.Column, definitions []*expr.Expr) bool {
+	return !condition.Uses(func(c *expr.Column) bool {
+		i := slices.Index(columns, c)
+		return i >= 0 && definitions[i].Size()*(1+condition.Size()) > logical.MaxInlinedCost
+	})
+}
+
+// inlined returns the conditions with the given columns replaced by their definitions.
+func inlined(conditions []*expr.Expr, columns []*expr.Column, definitions []*expr.Expr) []*expr.Expr {
+	return lists.Map(conditions, func(condition *expr.Expr) *expr.Expr {
+		return condition.Replace(func(e *expr.Expr) *expr.Expr {
+			if i := slices.Index(columns, e.Column); i >= 0 {
+				return definitions[i]
+			}
+			return nil
 		})
 	})
-	for i, condition := range below {
-		below[i] = condition.Replace(func(e *expr.Expr) *expr.Expr { return definitionOf(e.Column) })
-	}
-	return r.split(n, above, below)
 }
 
 // PushFilterThroughExpansion moves conditions below TUMBLE, HOP, SESSION or a function such as unnest.

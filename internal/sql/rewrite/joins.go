@@ -46,9 +46,15 @@ func pushFilterIntoJoin(r *Rewriter, n *logical.Node, conditions []*expr.Expr) *
 		j.On = append(j.On, above...)
 		above = nil
 	}
+	if r.isEnabledIfTransient(TransferPredicates) {
+		right = appendNew(right, r.transferred(n.Inputs[1:], j.On, left))
+	}
 
 	n.Inputs[0] = r.visit(n.Inputs[0], left)
 	n.Inputs[1] = r.visit(n.Inputs[1], right)
+	if !j.Kind.HasRightColumns() && r.isEnabledIfTransient(PushSemiJoinDown) {
+		n = pushSemiJoinDown(n, j)
+	}
 	return logical.Filtered(n, above...)
 }
 
@@ -77,6 +83,7 @@ func orderInnerJoins(r *Rewriter, root *logical.Node, above []*expr.Expr) *logic
 			conditions = append(conditions, commonEqualities(c)...)
 		}
 	}
+	conditions = r.withImplied(tables, conditions)
 
 	for i, t := range tables {
 		var own []*expr.Expr
@@ -85,12 +92,19 @@ func orderInnerJoins(r *Rewriter, root *logical.Node, above []*expr.Expr) *logic
 	}
 
 	n := tables[0]
+	ordered := []*logical.Node{n}
+	var applied []*expr.Expr
 	for rest := tables[1:]; len(rest) > 0; {
 		next := firstConnected(n, rest, conditions)
 		j := &logical.Join{Kind: logical.InnerJoin}
 		n = logical.Joined(root.Pos, j, n, rest[next])
 		j.On, conditions = lists.Partition(conditions, n.Covers)
+		ordered = append(ordered, rest[next])
+		applied = append(applied, j.On...)
 		rest = slices.Delete(rest, next, next+1)
+	}
+	if len(ordered) > 2 && len(ordered) <= logical.MaxInputs && r.isEnabledIfTransient(OrderJoinsBySize) {
+		n = orderBySize(root, ordered, applied)
 	}
 	return logical.Filtered(n, conditions...)
 }

@@ -3,7 +3,8 @@
 // rule matches, the conditions stay above the node.
 //
 // Invariant: a rule does not change the rows of a query. The names of stored state depend on the rewritten plan, so a new
-// rule must not change the plan of a job that has a state directory; see package naming.
+// rule must not change the plan of a job that has a state directory; see package naming. New rules therefore apply only
+// to transient plans, whose tables are bounded and whose state no later run reads.
 package rewrite
 
 import (
@@ -22,26 +23,45 @@ type Rule string
 type rule struct {
 	name  Rule
 	apply func(r *Rewriter, n *logical.Node, conditions []*expr.Expr) *logical.Node
+	// onlyTransient is set if the rule would change the names of stored state.
+	onlyTransient bool
 }
 
 // rules returns the rules in the order in which they are tried. It is a function, because rules call the rewriter.
 func rules() []rule {
 	return []rule{
-		{MergeFilters, mergeFilters},
-		{InlineView, inlineView},
-		{PushFilterThroughProject, pushFilterThroughProject},
-		{PushFilterThroughExpansion, pushFilterThroughExpansion},
-		{LimitPartitions, limitPartitions},
-		{OrderInnerJoins, orderInnerJoins},
-		{PushFilterIntoJoin, pushFilterIntoJoin},
+		{name: MergeFilters, apply: mergeFilters},
+		{name: InlineView, apply: inlineView},
+		{name: CopySimpleView, apply: copySimpleView, onlyTransient: true},
+		{name: PushFilterThroughProject, apply: pushFilterThroughProject},
+		{name: PushFilterThroughExpansion, apply: pushFilterThroughExpansion},
+		{name: PushFilterThroughUnion, apply: pushFilterThroughUnion, onlyTransient: true},
+		{name: PushFilterThroughGroup, apply: pushFilterThroughGroup, onlyTransient: true},
+		{name: PushFilterThroughPartition, apply: pushFilterThroughPartition, onlyTransient: true},
+		{name: LimitPartitions, apply: limitPartitions},
+		{name: MakeLeftJoinInner, apply: makeLeftJoinInner, onlyTransient: true},
+		{name: SplitNotIn, apply: splitNotIn, onlyTransient: true},
+		{name: OrderInnerJoins, apply: orderInnerJoins},
+		{name: PushFilterIntoJoin, apply: pushFilterIntoJoin},
 	}
 }
 
-// Rules returns the names of all rules.
+// Rules returns the names of the rules that apply to all plans.
 func Rules() []Rule {
-	names := []Rule{ExtractCommonEqualities} // a step of OrderInnerJoins
+	return appendNames([]Rule{ExtractCommonEqualities}, false) // a step of OrderInnerJoins
+}
+
+// TransientRules returns the names of the rules that only [Rewriter.RewriteTransient] applies.
+func TransientRules() []Rule {
+	steps := []Rule{DeriveFiltersFromOr, TransferPredicates, OrderJoinsBySize, PushSemiJoinDown, PruneSharedColumns}
+	return appendNames(steps, true)
+}
+
+func appendNames(names []Rule, onlyTransient bool) []Rule {
 	for _, rule := range rules() {
-		names = append(names, rule.name)
+		if rule.onlyTransient == onlyTransient {
+			names = append(names, rule.name)
+		}
 	}
 	return names
 }
@@ -50,17 +70,34 @@ func Rules() []Rule {
 type Rewriter struct {
 	// Disabled lists rules to omit. Tests use it to show that a rule does not change results.
 	Disabled []Rule
+
+	isTransient  bool
+	totalColumns map[*expr.Column]bool // the results of isTotalColumn
 }
 
 // Rewrite returns the improved plan. It may modify the nodes of its argument.
 func (r *Rewriter) Rewrite(root *logical.Node) *logical.Node { return r.visit(root, nil) }
 
+// RewriteTransient is like Rewrite, for a plan that no later run depends on. It may read the statistics of tables. Those
+// must be bounded and have no changes or event times, and the plan must not have sessions or materialized views. Only the
+// given expressions may be evaluated on the result.
+func (r *Rewriter) RewriteTransient(root *logical.Node, results []*expr.Expr) *logical.Node {
+	transient := &Rewriter{Disabled: r.Disabled, isTransient: true, totalColumns: map[*expr.Column]bool{}}
+	root = transient.visit(root, nil)
+	if r.isEnabled(PruneSharedColumns) {
+		pruneSharedColumns(root, results)
+	}
+	return root
+}
+
 func (r *Rewriter) isEnabled(name Rule) bool { return !slices.Contains(r.Disabled, name) }
+
+func (r *Rewriter) isEnabledIfTransient(name Rule) bool { return r.isTransient && r.isEnabled(name) }
 
 // visit returns n filtered by the conditions, after applying the rules to n and the nodes below it.
 func (r *Rewriter) visit(n *logical.Node, conditions []*expr.Expr) *logical.Node {
 	for _, rule := range rules() {
-		if !r.isEnabled(rule.name) {
+		if !r.isEnabled(rule.name) || rule.onlyTransient && !r.isTransient {
 			continue
 		}
 		if replacement := rule.apply(r, n, conditions); replacement != nil {

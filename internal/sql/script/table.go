@@ -175,10 +175,11 @@ func (t *declaredTable) evals(stored []expr.Eval) []expr.Eval {
 
 // planned returns the table as queries read it.
 func (t *declaredTable) planned(shared bool) *plan.Table {
-	table := &plan.Table{Name: t.Name, Key: t.Key, Shared: shared, Signature: t.signature}
+	table := &plan.Table{Name: t.Name, Key: t.Key, Shared: shared, Signature: t.signature, Decodes: true}
 	for _, c := range t.columns {
 		table.Columns = append(table.Columns, value.Field{Name: c.Name, Type: c.Type})
 	}
+	table.Repeats = t.connector.Name == FileConnector && !isStandardInput(t.Text("path", ""))
 	t.addImplicitColumns(table)
 	table.Generated = map[string]string{}
 	for i, e := range t.generated {
@@ -196,7 +197,7 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 		}
 		t.InOrder = use.InOrder
 		t.CollectsRejected = use.CollectsRejected
-		input, err := t.connector.Read(p, t.Table, use.Name, use.Needed[:len(t.Columns)])
+		input, err := t.connector.Read(p, t.Table, use.Name, t.neededStored(use.Needed))
 		if err != nil {
 			return input, err
 		}
@@ -216,6 +217,23 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 		table.Measure = sync.OnceValue(func() *plan.Statistics { return t.connector.Measure(t.Table) })
 	}
 	return table
+}
+
+// isStandardInput reports whether a path names standard input, which can be read only once.
+func isStandardInput(path string) bool { return path == "-" || path == "/dev/stdin" }
+
+// neededStored marks the stored columns that are needed themselves, or by a generated column that is.
+func (t *declaredTable) neededStored(needed []bool) []bool {
+	stored := slices.Clone(needed[:len(t.Columns)])
+	for i, e := range t.generated {
+		if !needed[len(stored)+i] {
+			continue
+		}
+		for c := range logical.UsedBy(e) {
+			stored[slices.Index(t.columns, c)] = true
+		}
+	}
+	return stored
 }
 
 // addImplicitColumns adds those of the connector's implicit columns whose names the table does not have.
@@ -264,7 +282,7 @@ func (s *Session) file(from *syntax.Table) (logical.Table, error) {
 	if s.files[key] == nil {
 		t.infer(from.Pos)
 		t.defineColumns()
-		s.files[key] = t.planned(path == "-" || path == "/dev/stdin") // standard input can be read only once
+		s.files[key] = t.planned(isStandardInput(path))
 	}
 	return s.files[key], nil
 }

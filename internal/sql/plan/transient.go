@@ -1,0 +1,72 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/sql/bind"
+	"github.com/millrace/millrace/internal/sql/logical"
+	"github.com/millrace/millrace/internal/sql/physical"
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/model"
+)
+
+// This file decides which plans may change from run to run; see [Catalog.Transient].
+
+// rewritten returns the plan of q after the rules that apply to it.
+func (c *Catalog) rewritten(q bind.Query) *logical.Node {
+	// Moving a condition would change which failing rows are skipped and reported.
+	if !c.Transient || c.SkipsFailingRows || !isStatic(q.Node, map[*logical.Shared]bool{}) {
+		return c.Rewrite(q.Node)
+	}
+	results := slices.Clone(q.Exprs)
+	for _, key := range q.Order {
+		results = append(results, key.Expr)
+	}
+	return c.RewriteTransient(q.Node, results)
+}
+
+// isStatic reports whether the result of n depends only on the rows of bounded tables, and not on how they arrive. The map
+// has the shared queries that have been checked.
+func isStatic(n *logical.Node, checked map[*logical.Shared]bool) bool {
+	switch op := n.Op.(type) {
+	case *logical.Scan:
+		return op.Table.(*Table).isStatic()
+	case *logical.Reference:
+		if checked[op.Query] {
+			return true
+		}
+		checked[op.Query] = true
+		return op.Query.View == "" && isStatic(op.Query.Node, checked)
+	case *logical.Emit:
+		return false
+	case *logical.Join:
+		if op.AsOf != nil {
+			return false
+		}
+	case *logical.Window:
+		if op.IsSession() { // a condition that enters SESSION changes the sessions
+			return false
+		}
+	}
+	return !slices.ContainsFunc(n.Inputs, func(input *logical.Node) bool { return !isStatic(input, checked) })
+}
+
+// isStatic reports whether t is bounded, and has neither changes nor late rows.
+func (t *Table) isStatic() bool {
+	if t.ReadsRejected || t.Key != nil || t.EventTime != "" {
+		return false
+	}
+	var err error
+	defer syntax.Catch(&err) // planning reports it, and DESCRIBE does not need the table
+	return t.inputKind(syntax.Pos{}, new(model.Pipeline)) == physical.InputKind{}
+}
+
+// sharesSource reports whether all queries of a pipeline read t from one source, which must then have all columns.
+func (c *Catalog) sharesSource(t *Table) bool {
+	return t.Key != nil || t.Shared && !(c.Transient && t.Repeats && t.isStatic())
+}
+
+// decodesAllColumns reports whether the source of a table ignores which columns a query needs.
+func (c *Catalog) decodesAllColumns(t logical.Table) bool {
+	return t.(*Table).Decodes && c.sharesSource(t.(*Table))
+}

@@ -34,20 +34,25 @@ func (b *columnBinder) bindRow(s *typeShape, root *schemaNode, partitions hive.P
 	if err != nil {
 		return nil, err
 	}
-	return b.rowReaderOf(fields, root), nil
-}
-
-func (b *columnBinder) rowReaderOf(fields []boundField, root *schemaNode) *rowReader {
-	if len(b.columns) == 0 { // read at least one column, to verify the row count in the footer
-		leaf := root
-		for len(leaf.children) > 0 {
-			leaf = leaf.children[0]
-		}
-		counted := &columnReader{schemaNode: leaf}
-		b.columns = append(b.columns, counted)
+	if len(b.columns) == 0 {
+		counted := b.bindFirstLeaf(root)
 		fields = append(fields, boundField{readInto: func(unsafe.Pointer) error { return counted.skipRows(1) }})
 	}
-	return newRowReader(b, fields)
+	return newRowReader(b, fields), nil
+}
+
+// bindFirstLeaf adds a column that is read only to verify the row count in the footer.
+func (b *columnBinder) bindFirstLeaf(root *schemaNode) *columnReader {
+	counted := &columnReader{schemaNode: root.firstLeaf()}
+	b.columns = append(b.columns, counted)
+	return counted
+}
+
+func (n *schemaNode) firstLeaf() *schemaNode {
+	for len(n.children) > 0 {
+		n = n.children[0]
+	}
+	return n
 }
 
 // addRowBytes adds the size of a value of column n to the memory used by the current row. It returns an error if the

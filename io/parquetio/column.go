@@ -28,6 +28,8 @@ type columnReader struct {
 	stringCache *dictionaryStringCache
 	// bulkPage holds the unread values of the current page if a rowReader reads them in bulk. In that case, c.pageValues is nil.
 	bulkPage nullFreePage
+	// flat is set if a vectorReader reads all pages of the column in bulk.
+	flat *flatColumn
 }
 
 var errTooFewValues = corruptError(errors.New("a column has fewer values than its row group has rows"))
@@ -38,6 +40,9 @@ func (c *columnReader) beginRowGroup(pages parquet.Pages) {
 	}
 	c.pages, c.pageValues, c.values, c.nextValueIndex = pages, nil, c.values[:0], 0
 	c.atRowGroupStart, c.bulkPage = true, nullFreePage{}
+	if c.flat != nil {
+		c.flat.rows = 0
+	}
 }
 
 // peek returns the next value. The error is errTooFewValues at the end of the row group.
@@ -131,7 +136,7 @@ func (c *columnReader) skipRows(n int64) error {
 // checkFullyConsumed checks that all values of the row group were consumed.
 func (c *columnReader) checkFullyConsumed() error {
 	var err error
-	if c.bulkPage.len == 0 {
+	if c.bulkPage.len == 0 && (c.flat == nil || c.flat.rows == 0) {
 		_, err = c.peek()
 	}
 	switch err {

@@ -24,7 +24,9 @@ type boundFile struct {
 	*file
 	columnBinder
 	plan *readPlan
-	rows *rowReader
+	rows *rowReader // nil if the rows are read as vectors
+	// restrictions select the rows that are read; see skip.go.
+	restrictions []restriction
 }
 
 func (p *readPlan) openAndBindFile(path string, from io.ReaderAt, size int64) (t *boundFile, err error) {
@@ -125,30 +127,37 @@ func (t *boundFile) seekToRow(group int, row int64) error {
 	if err := t.fileReader.prefetch(t.smallColumnRanges(group)); err != nil {
 		return err
 	}
-	if err := t.openColumnPages(group); err != nil {
-		return err
-	}
+	row -= t.firstRows[group]
 	for _, c := range t.columns {
+		first, err := t.openColumnPages(c, group, row)
+		if err != nil {
+			return err
+		}
 		skip := c.skipRows
-		if slices.ContainsFunc(t.rows.vectorizedFields, func(f vectorizedField) bool { return f.column == c }) {
+		if c.flat != nil {
+			skip = c.flat.skip
+		} else if t.rows != nil && slices.ContainsFunc(t.rows.vectorizedFields, func(f vectorizedField) bool { return f.column == c }) {
 			skip = c.skipRowsByPage
 		}
-		if err := skip(row - t.firstRows[group]); err != nil {
+		if err := skip(row - first); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (t *boundFile) openColumnPages(group int) (err error) {
+// openColumnPages opens a column at or before a row, and returns its first row. Both count from the start of the row group.
+func (t *boundFile) openColumnPages(c *columnReader, group int, row int64) (first int64, err error) {
 	defer t.fileReader.recoverCorruption(&err)
-	chunks := t.RowGroups()[group].ColumnChunks()
-	for _, c := range t.columns {
-		chunk := &t.Metadata().RowGroups[group].Columns[c.leafIndex]
-		checker := &pageChecker{columnReader: c, codec: chunk.MetaData.Codec, uncheckedOffset: chunkByteRange(chunk).from, chunkEndOffset: chunkByteRange(chunk).to}
-		c.beginRowGroup(chunks[c.leafIndex].(*parquet.FileColumnChunk).PagesFrom(checker))
+	chunk := &t.Metadata().RowGroups[group].Columns[c.leafIndex]
+	stored := chunkByteRange(chunk)
+	checker := &pageChecker{columnReader: c, codec: chunk.MetaData.Codec, uncheckedOffset: stored.from, chunkEndOffset: stored.to}
+	if row > 0 {
+		checker.omitted, first = t.pagesBefore(group, c.leafIndex, row)
+		checker.chunkEndOffset -= checker.omitted.to - checker.omitted.from
 	}
-	return nil
+	c.beginRowGroup(t.RowGroups()[group].ColumnChunks()[c.leafIndex].(*parquet.FileColumnChunk).PagesFrom(checker))
+	return first, nil
 }
 
 // smallColumnRanges returns the byte ranges of a row group's small columns. Adjacent ranges are merged so that they take
@@ -187,6 +196,8 @@ type splitDecoder struct {
 	in *filesource.Input
 	// nextRow is the next row to read, and rowGroupEnd the end of the open row group. They are equal if no group is open.
 	nextRow, rowGroupEnd int64
+	// wantedEnd is the end of the rows of the open row group that may match the restrictions.
+	wantedEnd int64
 }
 
 func newDecoder(p *readPlan, in *filesource.Input) (d *splitDecoder, err error) {
@@ -207,7 +218,7 @@ func (d *splitDecoder) findFirstRow() error {
 	if row > d.rowCount() {
 		return d.wrapError(fmt.Errorf("file has %s, but the checkpoint records that %d rows were already read from it; restore the original file, or rename the new file", plural.Format(d.rowCount(), "row"), row))
 	}
-	d.nextRow, d.rowGroupEnd = row, row
+	d.nextRow, d.wantedEnd, d.rowGroupEnd = row, row, row
 	return nil
 }
 
@@ -219,27 +230,38 @@ func (d *splitDecoder) wrapError(err error) error {
 // availableRows returns the number of rows left in the row group, up to the given maximum. It returns io.EOF at the end
 // of the split.
 func (d *splitDecoder) availableRows(limit int) (int, error) {
-	for d.nextRow == d.rowGroupEnd {
+	for d.nextRow == d.wantedEnd {
+		d.nextRow = d.rowGroupEnd
 		group := sort.Search(len(d.firstRows), func(g int) bool { return d.firstRows[g] > d.nextRow }) - 1
 		if d.nextRow == d.rowCount() || d.nominalOffsetOfRow(d.firstRows[group]) >= d.in.Stop() {
 			d.in.ClaimUpTo(d.in.Stop())
 			return 0, cmp.Or(d.fileReader.prefetch(nil), io.EOF) // recycles the buffers
 		}
 		d.in.ClaimUpTo(d.nominalOffsetOfRow(d.nextRow) + 1)
-		d.rowGroupEnd = d.firstRows[group+1]
-		outside, err := d.isOutsideTimeRange(group)
-		if outside {
-			d.nextRow = d.rowGroupEnd
-		} else if err == nil {
-			err = d.seekToRow(group, d.nextRow)
-		}
-		if err != nil {
+		if err := d.openRowGroup(group); err != nil {
 			return 0, d.wrapError(err)
 		}
 		d.in.SetNextRowIndex(d.nextRow)
 	}
 	d.in.ClaimUpTo(d.nominalOffsetOfRow(d.nextRow) + 1)
-	return int(min(int64(limit), d.rowGroupEnd-d.nextRow)), nil
+	return int(min(int64(limit), d.wantedEnd-d.nextRow)), nil
+}
+
+// openRowGroup moves to the next wanted row of the row group that has nextRow, or to the end of that group.
+func (d *splitDecoder) openRowGroup(group int) error {
+	d.rowGroupEnd = d.firstRows[group+1]
+	outside, err := d.isOutsideTimeRange(group)
+	if err != nil {
+		return err
+	}
+	from, to := d.wantedRows(group)
+	d.nextRow = max(d.nextRow, d.firstRows[group]+from)
+	d.wantedEnd = d.firstRows[group] + to
+	if outside || d.nextRow >= d.wantedEnd {
+		d.nextRow, d.wantedEnd = d.rowGroupEnd, d.rowGroupEnd
+		return nil
+	}
+	return d.seekToRow(group, d.nextRow)
 }
 
 // read fills the destination structs, which must be zero, with as many rows as are available and fit. It returns the
@@ -248,7 +270,12 @@ func (d *splitDecoder) read(to stridedRows) (n int, err error) {
 	if to.len, err = d.availableRows(to.len); err != nil {
 		return 0, err
 	}
-	if n, err = d.rows.read(to); err == nil && d.nextRow+int64(n) == d.rowGroupEnd {
+	return d.advance(d.rows.read(to))
+}
+
+// advance records the result of reading n rows, and returns the result for the caller.
+func (d *splitDecoder) advance(n int, err error) (int, error) {
+	if err == nil && d.nextRow+int64(n) == d.rowGroupEnd {
 		if err = d.finishRowGroup(); err != nil {
 			n-- // attribute the error to the row group's last row
 		}

@@ -10,6 +10,7 @@ import (
 	"math/bits"
 	"regexp"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -43,6 +44,8 @@ type metadata struct {
 	encoded []byte
 	// firstRows holds the index of each row group's first row, followed by the total row count.
 	firstRows []int64
+	// nullCounts returns the footer's null counts, which are decoded when they are first needed.
+	nullCounts func() *nullCounts
 }
 
 // openFile opens a Parquet file. It reuses the most recently decoded footer if this file's footer is identical. A large
@@ -77,6 +80,7 @@ func decodeFooter(from io.ReaderAt, size int64, footer []byte, readBytes int) (m
 		return nil, err
 	}
 	m = &metadata{encoded: bytes.Clone(footer), firstRows: []int64{0}}
+	m.nullCounts = sync.OnceValue(func() *nullCounts { return decodeNullCounts(m.encoded) })
 	detachable := &struct{ io.ReaderAt }{from}
 	defer func() { detachable.ReaderAt = bytes.NewReader(nil) }() // the metadata outlives the split and its buffers
 	m.File, err = parquet.OpenFile(detachable, size, parquet.SkipMagicBytes(true), parquet.SkipPageIndex(true),

@@ -110,10 +110,32 @@ type pageChecker struct {
 	// deltaPageHeader is the header of the delta-encoded page whose bytes are being accumulated in c.page, or nil.
 	deltaPageHeader *format.PageHeader
 	page, scratch   []byte
+	// omitted has the data pages that are skipped. The offsets above are those of a chunk without these bytes.
+	omitted byteRange
+}
+
+// readRemaining reads the chunk as if it lacked the omitted pages.
+func (c *pageChecker) readRemaining(b []byte, at int64) (n int, err error) {
+	if c.omitted.from == c.omitted.to {
+		return c.fileReader.ReadAt(b, at)
+	}
+	if before := min(c.omitted.from-at, int64(len(b))); before > 0 {
+		n, err = c.fileReader.ReadAt(b[:before], at)
+		if n < int(before) {
+			return n, err
+		}
+	}
+	at += int64(n)
+	after := b[n:][:max(0, min(int64(len(b)-n), c.chunkEndOffset-at))]
+	read, err := c.fileReader.ReadAt(after, at+c.omitted.to-c.omitted.from)
+	if err == nil && n+read < len(b) {
+		err = io.EOF
+	}
+	return n + read, err
 }
 
 func (c *pageChecker) ReadAt(b []byte, at int64) (int, error) {
-	n, err := c.fileReader.ReadAt(b, at)
+	n, err := c.readRemaining(b, at)
 	for at <= c.uncheckedOffset && c.uncheckedOffset < min(at+int64(n), c.chunkEndOffset) {
 		check := c.checkHeader
 		if c.deltaPageHeader != nil {
@@ -187,7 +209,7 @@ func pageValueCount(h *format.PageHeader) int64 {
 
 func (c *pageChecker) readBytes(at, length int64) ([]byte, error) {
 	b := make([]byte, length)
-	if n, err := c.fileReader.ReadAt(b, at); n < len(b) {
+	if n, err := c.readRemaining(b, at); n < len(b) {
 		return nil, cmp.Or(c.fileReader.lastIOErr, fmt.Errorf("reading a page: %v", err))
 	}
 	return b, nil

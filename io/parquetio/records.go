@@ -8,7 +8,6 @@ import (
 	"io"
 	"math"
 	"reflect"
-	"slices"
 	"strconv"
 	"time"
 	"unicode/utf8"
@@ -44,11 +43,10 @@ func Records(pattern string, opts Options[struct{}]) records.Input[records.Parqu
 	}}
 }
 
-// A recordReader implements [records.Parquet]. It treats the cells of a row like the fields of a struct.
+// A recordReader implements [records.Parquet].
 type recordReader struct {
 	splitDecoder // without a boundFile for an auxiliary file
-	cells        []records.Cell
-	width        int
+	vectors      vectorReader
 }
 
 func (r *recordReader) Columns() []records.Column {
@@ -90,34 +88,57 @@ func columnOf(n *schemaNode, element bool) records.Column {
 }
 
 func (r *recordReader) Select(columns []int) error {
-	if r.width = len(columns); r.boundFile == nil {
+	if r.boundFile == nil {
 		return nil
 	}
-	var fields []boundField
-	for i, column := range columns {
-		f, err := r.bindCell(r.root.children[column])
-		if err != nil {
+	r.vectors.binder = &r.columnBinder
+	for _, column := range columns {
+		if err := r.vectors.add(r.root.children[column]); err != nil {
 			return r.wrapError(err)
 		}
-		f.offset += uintptr(i) * unsafe.Sizeof(records.Cell{})
-		fields = append(fields, f)
 	}
-	r.rows = r.rowReaderOf(fields, r.root)
+	if len(columns) == 0 && !r.hasConsistentCounts() {
+		r.vectors.counted = r.bindFirstLeaf(r.root)
+	}
 	if err := r.prepareColumns(); err != nil {
 		return r.wrapError(err)
 	}
 	return nil
 }
 
-func (r *recordReader) Read(rows int) ([]records.Cell, int, error) {
+// hasConsistentCounts reports whether the column chunks confirm the row count of each row group, so that counting the
+// rows needs no page.
+func (f *file) hasConsistentCounts() bool {
+	leaf := f.root.firstLeaf()
+	for _, group := range f.Metadata().RowGroups {
+		if len(group.Columns) == 0 || group.Columns[0].FilePath != "" {
+			return false
+		}
+		values := group.Columns[0].MetaData.NumValues
+		if values < group.NumRows || values > group.NumRows && leaf.repetitionLevel == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+func (r *recordReader) Restrict(column int, mayMatch func(records.Statistics) bool) {
+	if n := r.root.children[column]; len(n.children) == 0 && !n.repeated && n.logical != logicalStruct {
+		r.restrictions = append(r.restrictions, restriction{n, mayMatch})
+	}
+}
+
+func (r *recordReader) Read(rows int) ([]records.Vector, int, error) {
 	if r.boundFile == nil {
 		r.in.ClaimUpTo(r.in.Stop())
 		return nil, 0, io.EOF
 	}
-	r.cells = slices.Grow(r.cells[:0], rows*r.width+1)[:rows*r.width+1] // never empty, so that it has an address
-	clear(r.cells)
-	n, err := r.read(stridedRows{unsafe.Pointer(&r.cells[0]), uintptr(r.width) * unsafe.Sizeof(r.cells[0]), rows})
-	return r.cells, n, err
+	rows, err := r.availableRows(rows)
+	if err != nil {
+		return nil, 0, err
+	}
+	n, err := r.advance(r.vectors.read(rows))
+	return r.vectors.first(n), n, err
 }
 
 // bindCell binds node n to the field of a [records.Cell] that holds its kind.

@@ -2,8 +2,10 @@ package parquetio
 
 import (
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
+	"strconv"
 	"time"
 	"unsafe"
 
@@ -73,8 +75,11 @@ func newRowReader(b *columnBinder, fields []boundField) *rowReader {
 // a field of type s in consecutive rows, or nil if these types cannot be converted in batches.
 func vectorizedSetterOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) int {
 	integers := (n.physical == format.Int32 || n.physical == format.Int64) && !n.unsigned
+	isDecimal := n.logical == logicalDecimal && integers
+	isSameScale := isDecimal && s.kind == intShape && s.scale == n.scale
 	switch {
 	case n.logical == logicalInteger && integers && s.kind == intShape && intFieldOf(s.typ) == intField{size: 8},
+		isSameScale && intFieldOf(s.typ) == intField{size: 8},
 		n.logical == logicalDouble && s.typ.Kind() == reflect.Float64:
 		return func(numbers []int64, to stridedRows) int {
 			for i, v := range numbers {
@@ -82,7 +87,7 @@ func vectorizedSetterOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) 
 			}
 			return len(numbers)
 		}
-	case n.logical == logicalInteger && integers && s.kind == intShape:
+	case n.logical == logicalInteger && integers && s.kind == intShape, isSameScale:
 		field := intFieldOf(s.typ)
 		return func(numbers []int64, to stridedRows) int {
 			for i, v := range numbers {
@@ -92,10 +97,27 @@ func vectorizedSetterOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) 
 			}
 			return len(numbers)
 		}
-	case n.logical == logicalTimestamp && integers && s.kind == timeShape:
-		return func(numbers []int64, to stridedRows) int { return storeTimes(numbers, n.unit, s.typ == timeType, to) }
+	case isDecimal && s.typ.Kind() == reflect.Float64 && n.scale <= maxExactPowerOfTen:
+		return func(numbers []int64, to stridedRows) int { return storeDecimalsAsFloats(numbers, n.scale, to) }
+	case (n.logical == logicalTimestamp || n.logical == logicalDate) && integers && s.kind == timeShape:
+		return func(numbers []int64, to stridedRows) int {
+			return storeTimes(numbers, n.timeUnit(), s.typ == timeType, to)
+		}
 	}
 	return nil
+}
+
+// storeDecimalsAsFloats stores the float64 that is nearest to each decimal.
+func storeDecimalsAsFloats(numbers []int64, scale int, to stridedRows) int {
+	power := math.Pow10(scale)
+	for i, v := range numbers {
+		f := float64(v) / power // correctly rounded if both are exact
+		if v < -maxExactFloat64Int || v > maxExactFloat64Int {
+			f, _ = strconv.ParseFloat(fmt.Sprintf("%de-%d", v, scale), 64)
+		}
+		*(*float64)(to.at(i)) = f
+	}
+	return len(numbers)
 }
 
 // storeTimes stores each number as a time.Time if asTime is set, and otherwise as a model.Timestamp.
@@ -117,6 +139,8 @@ func storeTimes(numbers []int64, unit time.Duration, asTime bool, to stridedRows
 			seconds, nanoseconds = v/1e6, v%1e6*1e3
 		case time.Millisecond:
 			seconds, nanoseconds = v/1e3, v%1e3*1e6
+		case secondsPerDay * time.Second:
+			seconds = v * secondsPerDay
 		default:
 			seconds, nanoseconds = v/1e9, v%1e9
 		}

@@ -154,6 +154,9 @@ func intSetter(s *typeShape, n *schemaNode) fieldSetter {
 // maxExactFloat64Int is the bound up to which float64 represents every integer.
 const maxExactFloat64Int = 1 << 53
 
+// maxExactPowerOfTen is the largest exponent for which float64 represents the power of ten.
+const maxExactPowerOfTen = 22
+
 func floatSetter(s *typeShape, n *schemaNode) fieldSetter {
 	switch isFloat64 := s.typ.Kind() == reflect.Float64; {
 	case n.logical == logicalFloat && !isFloat64:
@@ -304,10 +307,9 @@ func decimalSetter(s *typeShape, n *schemaNode) fieldSetter {
 	case s.kind == stringShape:
 		return func(v *parquet.Value, p unsafe.Pointer) error { *(*string)(p) = n.decimalText(v); return nil }
 	case s.typ.Kind() == reflect.Float64:
-		const exactPowers = 22
 		power := math.Pow10(n.scale)
 		return func(v *parquet.Value, p unsafe.Pointer) (err error) {
-			if i, large := n.unscaledDecimal(v); large == nil && -maxExactFloat64Int <= i && i <= maxExactFloat64Int && n.scale <= exactPowers {
+			if i, large := n.unscaledDecimal(v); large == nil && -maxExactFloat64Int <= i && i <= maxExactFloat64Int && n.scale <= maxExactPowerOfTen {
 				*(*float64)(p) = float64(i) / power // both are exact, so the quotient is correctly rounded
 			} else {
 				*(*float64)(p), err = strconv.ParseFloat(n.decimalText(v), 64)

@@ -19,6 +19,8 @@ type builder struct {
 	recorded  int         // the number of the pipeline's transforms that record has visited
 	late      []*lateRows // of the operator that is being built
 	shuffles  bool        // a transform that reorders the rows has been added
+	// filtered is the input of the latest filter, with that filter's conditions; see [builder.rangesOf].
+	filtered filteredNode
 }
 
 func newBuilder(c *Catalog, p *model.Pipeline, s Statement, prefix string) *builder {

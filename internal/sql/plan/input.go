@@ -154,4 +154,6 @@ type Use struct {
 	CollectsRejected bool
 	// AcceptsBatches is set if the elements of the source are never stored, so that it may return a [BatchInput].
 	AcceptsBatches bool
+	// Ranges are conditions that the query requires of each row. The source may omit the rows that fail one.
+	Ranges []Range
 }

@@ -1,7 +1,9 @@
 package plan
 
 import (
+	"bytes"
 	"hash/fnv"
+	"slices"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/sql/expr"
@@ -19,6 +21,32 @@ func AppendOrdinal(position []byte, n int64) []byte {
 		position = append(position, digits[n>>shift&15])
 	}
 	return position
+}
+
+// Positions returns the results of [AppendOrdinal] for n consecutive numbers. They share one buffer.
+func Positions(prefix []byte, first int64, n int) []string {
+	const digits = "0123456789abcdef"
+	template := AppendOrdinal(slices.Clip(prefix), first)
+	size := len(template)
+	buffer := bytes.Repeat(template, n)
+	positions := make([]string, n)
+	for i := range positions {
+		position := buffer[i*size:][:size]
+		ordinal := first + int64(i)
+
+		// Usually only the last four digits differ from those of the template.
+		if ordinal>>16 == first>>16 {
+			last := position[size-4:][:4]
+			last[0] = digits[ordinal>>12&15]
+			last[1] = digits[ordinal>>8&15]
+			last[2] = digits[ordinal>>4&15]
+			last[3] = digits[ordinal&15]
+		} else {
+			AppendOrdinal(position[:len(prefix)], ordinal)
+		}
+		positions[i] = value.View(position)
+	}
+	return positions
 }
 
 // optionalColumn is like [RowColumn], for a column that a stored row may lack.

@@ -50,6 +50,7 @@ func (b *builder) open(t *Table, n *physical.Node, inOrder bool) *openTable {
 	use.AcceptsBatches = b.Transient && t.Key == nil && t.EventTime == "" && !b.skipsFailingRows()
 	if !shared {
 		use.Name = b.names.Name(t.Name)
+		use.Ranges = b.rangesOf(t, n)
 	}
 
 	first := len(b.pipeline.Nodes())

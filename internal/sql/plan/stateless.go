@@ -18,6 +18,7 @@ import (
 // This file builds the operators that keep no state.
 
 func (b *builder) filter(n *physical.Node, f *physical.Filter) *relation {
+	b.filtered = filteredNode{n.Inputs[0], f.Conditions}
 	r := b.build(n.Inputs[0])
 	for _, c := range f.Conditions {
 		r.eval(c) // reports mistakes

@@ -57,6 +57,9 @@ type Table struct {
 	InOrder bool
 	// CollectsRejected is set during Read if the script wants the rows that the source skips; see [plan.Input.Rejected].
 	CollectsRejected bool
+	// AcceptsBatches and Ranges are set during Read; see [plan.Use]. A range may be that of a generated or implicit column.
+	AcceptsBatches bool
+	Ranges         []plan.Range
 	// EventTime, if not nil, returns the function that computes the event time from the given functions of the columns.
 	// That function calls [value.Fail] instead of returning NULL.
 	EventTime func(columns []expr.Eval) expr.Eval

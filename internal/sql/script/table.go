@@ -195,6 +195,8 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 		}
 		t.InOrder = use.InOrder
 		t.CollectsRejected = use.CollectsRejected
+		t.AcceptsBatches = use.AcceptsBatches
+		t.Ranges = use.Ranges
 		input, err := t.connector.Read(p, t.Table, use.Name, use.Needed[:len(t.Columns)])
 		if err != nil {
 			return input, err

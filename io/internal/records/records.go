@@ -41,9 +41,11 @@ type Parquet interface {
 	Columns() []Column
 	// Select chooses the columns to read. It must be called once, before Read.
 	Select(columns []int) error
-	// Read returns the cells of up to the given number of rows, one row after the other, and the number of rows. They are
-	// valid until the next call, and also if there is an error.
-	Read(rows int) ([]Cell, int, error)
+	// Restrict lets Read skip rows. The test reports whether some rows are wanted, given their statistics for a column.
+	Restrict(column int, mayMatch func(Statistics) bool)
+	// Read returns up to the given number of consecutive rows, as a vector for each selected column, and the number of
+	// rows. They are valid also if there is an error. The next call reuses the list, but not the content of its vectors.
+	Read(rows int) ([]Vector, int, error)
 }
 
 // A Column describes a column of a Parquet file.
@@ -83,4 +85,22 @@ type Cell struct {
 	N    int64
 	S    string
 	Null bool
+}
+
+// A Vector has the values of a [Column] in consecutive rows. Words has [Cell.N], or else Texts has [Cell.S]. A vector of
+// the kind BigDecimal may have Words, which are then like those of a Decimal.
+type Vector struct {
+	Words []int64
+	Texts []string
+	// Nulls marks the null rows, whose entries are 0 or "". It is nil if there are none.
+	Nulls []bool
+}
+
+// Statistics describe the values of a [Column] in some rows.
+type Statistics struct {
+	// Min and Max are bounds of the values, or null if unknown. They need not occur. A BigDecimal is like a Decimal. A
+	// floating-point column has no Max, because it may have NaN, which statistics omit.
+	Min, Max Cell
+	// HasNoNulls and HasOnlyNulls are false if unknown.
+	HasNoNulls, HasOnlyNulls bool
 }

@@ -36,15 +36,20 @@ func originColumns(t *script.Table) (columns []value.Field, ordered bool) {
 
 // provide adds a column of originColumns, or the position, to the rows of the given files.
 func (r *reading) provide(all *filesource.Files, column string) expr.Eval {
-	if !slices.Contains(r.origins, column) {
-		r.origins = append(r.origins, column)
-	}
 	kind := value.Text
 	if column == rowNumberColumn {
 		kind = value.BigInt
 		all.Options.Unsplittable = all.Options.Unsplittable || !all.Options.Rows
 	}
-	return plan.RowColumn(0, r.firstOrigin()+slices.Index(r.origins, column), kind)
+	return plan.RowColumn(0, r.addOrigin(column), kind)
+}
+
+// addOrigin adds a column to r.origins, and returns its index in a row or a batch.
+func (r *reading) addOrigin(column string) int {
+	if !slices.Contains(r.origins, column) {
+		r.origins = append(r.origins, column)
+	}
+	return r.firstOrigin() + slices.Index(r.origins, column)
 }
 
 // firstOrigin returns the index in a row of the first column of r.origins.

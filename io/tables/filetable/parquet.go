@@ -2,15 +2,18 @@ package filetable
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/sql/vector"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/records"
 	"github.com/millrace/millrace/io/parquetio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/transforms"
 )
 
 // kindsOfColumns maps the kinds of Parquet to those of SQL.
@@ -78,115 +81,34 @@ func (p *parquetFormat) sample(ctx context.Context, f filesource.File, _ int, ro
 }
 
 func (p *parquetFormat) source(r *reading) *filesource.Source[value.Row] {
+	return parquetSource(p, r, (*parquetDecoder).decodeRows)
+}
+
+// readBatches adds a source whose elements are column batches.
+func (p *parquetFormat) readBatches(pipeline *model.Pipeline, r *reading, name string) (plan.Input, error) {
+	src := parquetSource(p, r, (*parquetDecoder).decodeBatch)
+	if err := r.configure(src.Files); err != nil {
+		return plan.Input{}, err
+	}
+	indexes := slices.Repeat([]int{-1}, len(r.Columns))
+	for i, s := range r.slots {
+		indexes[s.column] = i
+	}
+	return plan.BatchInput(transforms.Read[*vector.Batch](pipeline, src, r.SourceName(name)), indexes, r.addOrigin), nil
+}
+
+func parquetSource[T any](p *parquetFormat, r *reading, decode func(*parquetDecoder, []T) (int, error)) *filesource.Source[T] {
 	input := p.input()
-	open := func(ctx context.Context, in *filesource.Input) (filesource.BatchDecoder[value.Row], error) {
+	open := func(ctx context.Context, in *filesource.Input) (filesource.BatchDecoder[T], error) {
 		reader, err := input.Open(ctx, in)
 		if err != nil {
 			return nil, reword(err)
 		}
-		d, all := &parquetDecoder{rowBuilder: r.newBuilder(ctx, in.File.Path), in: in, reader: reader}, reader.Columns()
-		var indexes, selected []int
-		if all != nil {
-			indexes, err = d.match(namesOf(all))
-		}
-		if err != nil {
-			return nil, err
-		}
-		for i, index := range indexes {
-			c := parquetColumn{cell: -1}
-			if index >= 0 {
-				var stored guess
-				stored.addColumn(all[index])
-				c = parquetColumn{len(selected), all[index].Kind, int32(all[index].Scale), stored.result(), false}
-				to := r.slots[i].Type
-				c.fits = c.stored.Equal(to) || c.kind == records.Int32 && to.Kind == value.BigInt
-				selected = append(selected, index)
-			}
-			d.columns = append(d.columns, c)
-		}
-		d.width = len(selected)
-		return d.decode, reword(reader.Select(selected))
+		d := &parquetDecoder{rowBuilder: r.newBuilder(ctx, in.File.Path), in: in, reader: reader}
+		return func(elements []T) (int, error) { return decode(d, elements) }, d.selectColumns()
 	}
 	input.Check = checkFiles(input.Files, open)
 	return filesource.NewBatched(input.Files, open)
-}
-
-type parquetDecoder struct {
-	*rowBuilder
-	in      *filesource.Input
-	reader  records.Parquet
-	columns []parquetColumn // by slot
-	width   int             // the cells per row
-	text    []byte
-}
-
-type parquetColumn struct {
-	cell   int // -1 if the file lacks the column
-	kind   records.Kind
-	scale  int32
-	stored value.Type
-	fits   bool // a stored value needs no conversion
-}
-
-// A parquetRowError is the error of a row, whose number counts from 1.
-type parquetRowError struct {
-	file string
-	row  int64
-	err  error
-}
-
-func (e *parquetRowError) Error() string { return fmt.Sprintf("%s: row %d: %v", e.file, e.row, e.err) }
-func (e *parquetRowError) Unwrap() error { return e.err }
-
-func (d *parquetDecoder) decode(rows []value.Row) (int, error) {
-	cells, n, readErr := d.reader.Read(len(rows))
-	next, _ := d.in.NextRowIndex()
-	d.rowNumber = next - int64(n)
-	for i := range n {
-		if err := d.build(cells[i*d.width:]); err != nil {
-			return i, &parquetRowError{d.in.File.Path, next - int64(n-i) + 1, err}
-		}
-		rows[i] = d.row
-	}
-	return n, reword(readErr)
-}
-
-func (d *parquetDecoder) build(cells []records.Cell) (err error) {
-	d.begin()
-	for i := range d.columns {
-		c, v := &d.columns[i], d.absent[i]
-		if c.cell >= 0 && !cells[c.cell].Null {
-			v, err = d.convert(c, &cells[c.cell], i)
-		}
-		if err != nil || !d.set(i, v) {
-			return fmt.Errorf("column %q: %w", d.slots[i].Name, d.invalid(i, err, ""))
-		}
-	}
-	return d.end()
-}
-
-// convert returns a cell as a value of slot i. Different types are converted through their text, which fails rather than
-// lose a part of the value.
-func (d *parquetDecoder) convert(c *parquetColumn, cell *records.Cell, i int) (value.Value, error) {
-	t := &d.slots[i].Type
-	v := value.Value{N: cell.N, S: cell.S, Aux: c.scale}
-	switch c.kind {
-	case records.TimeOfDay:
-		v.N /= 1000
-	case records.List, records.Struct:
-		return value.FromJSON(*t, cell.S, d.Zone)
-	case records.BigDecimal, records.JSONText:
-		return value.ParseInput(*t, cell.S, d.Zone)
-	}
-	if c.fits {
-		return v, nil
-	}
-	d.text = value.Append(d.text[:0], c.stored, v, d.Zone)
-	v, err := value.ParseInput(*t, value.View(d.text), d.Zone)
-	if err == nil {
-		d.checkNumber(i, value.View(d.text), v)
-	}
-	return v, err
 }
 
 // maxDecimalDigits is the precision of a decimal that is stored in 64 bits.

@@ -36,6 +36,8 @@ type reading struct {
 	pipe *pipe
 	// sought, if set, is the row at which reading fails; see [reading.locate].
 	sought *value.Row
+	// ranges are those of this use. The next use replaces the ranges of the Table.
+	ranges []plan.Range
 }
 
 // A slot is a column that is needed.
@@ -62,12 +64,15 @@ func read(p *model.Pipeline, t *script.Table, f format, s *sample, pipe *pipe, n
 	if t.EventTime != nil {
 		r.eventTime = t.EventTime(columns)
 	}
+	r.ranges = t.Ranges
+	if parquet, ok := f.(*parquetFormat); ok && t.AcceptsBatches && pipe == nil && !t.Bool("follow") {
+		return parquet.readBatches(p, r, name)
+	}
+
 	src := f.source(r)
 	all := src.Files
-	r.pattern = pipe.named(all.String())
-	all.Name, all.Reword, all.DelayOption, all.Options.Unsplittable = script.FileConnector, reword, "the interval of WATERMARK FOR", !r.split
-	if err := all.Validate(); err != nil {
-		return plan.Input{}, reword(err)
+	if err := r.configure(all); err != nil {
+		return plan.Input{}, err
 	}
 	input := plan.InputOf(transforms.Read(p, r.withEventTimes(src), t.SourceName(name)), columns)
 	input.Provide = func(column string) expr.Eval { return r.provide(all, column) }
@@ -75,6 +80,16 @@ func read(p *model.Pipeline, t *script.Table, f format, s *sample, pipe *pipe, n
 		input.Locate = func(ctx context.Context, row value.Row) string { return r.locate(ctx, f, row) }
 	}
 	return input, nil
+}
+
+// configure completes and validates the description of the input.
+func (r *reading) configure(all *filesource.Files) error {
+	r.pattern = r.pipe.named(all.String())
+	all.Name = script.FileConnector
+	all.Reword = reword
+	all.DelayOption = "the interval of WATERMARK FOR"
+	all.Options.Unsplittable = !r.split
+	return reword(all.Validate())
 }
 
 // withEventTimes returns the source of the table, with the timestamps and the watermark that it declares.

@@ -174,4 +174,6 @@ type Use struct {
 	AcceptsBatches bool
 	// Gate, if not nil, tells the source when to start reading.
 	Gate *Gate
+	// Ranges are conditions that the query requires of each row. The source may omit the rows that fail one.
+	Ranges []Range
 }

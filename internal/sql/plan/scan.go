@@ -50,6 +50,7 @@ func (b *builder) open(t *Table, n *physical.Node, inOrder bool) *openTable {
 	use.AcceptsBatches = b.Transient && t.Key == nil && t.EventTime == "" && !b.skipsFailingRows()
 	if !shared {
 		use.Name = b.names.Name(t.Name)
+		use.Ranges = b.rangesOf(t, n)
 	}
 	if b.Transient && !shared { // a join may need the rows of a shared source before it is ready
 		use.Gate = new(Gate)

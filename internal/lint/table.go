@@ -21,7 +21,7 @@ type Layer struct {
 // Table lists the module's packages, lowest layer first. The transforms are above the engine because they instantiate
 // the engine's generic operators, and Go can instantiate generic code only where the element types are known.
 var Table = []Layer{
-	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/contents", "internal/util/lists", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/clickhousetest", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/ctxtime", "internal/util/durable", "internal/util/peek", "internal/util/quota", "internal/util/spreadsheet", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
+	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/contents", "internal/util/flat", "internal/util/lists", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/clickhousetest", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/ctxtime", "internal/util/durable", "internal/util/peek", "internal/util/quota", "internal/util/spreadsheet", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
 	{Packages: []string{"internal/testutil/sqljob"}, Only: []string{"internal/testutil/certs"}},
 	{Packages: []string{"model"}},
 	{Packages: []string{"internal/mirror"}, Only: []string{"model"}},    // shared by connectors and runners
@@ -103,15 +103,17 @@ var Table = []Layer{
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio", "io/internal/jsondecode", "io/internal/schemaregistry", "io/message", "io/message/avrocodec", "internal/rowcheck", "internal/util/ctxlog"}}, // a separate package, because most programs need none of its formats
 	{Packages: []string{"internal/sql/syntax", "internal/sql/value"}, Only: []string{"internal/util/usercode"}},
-	{Packages: []string{"internal/sql/vector"}, Only: []string{"internal/sql/value"}},
+	{Packages: []string{"internal/sql/vector"}, Only: []string{"model", "internal/sql/value"}},
+	{Packages: []string{"internal/sql/spill"}, Only: []string{"internal/util/flat", "internal/util/usercode"}},
 	{Packages: []string{"internal/sql/expr"}, Only: []string{"internal/sql/value"}},
-	{Packages: []string{"internal/sql/aggregate"}, Only: []string{"internal/util/lists", "model", "model/coder", "sketches", "internal/sql/value", "internal/sql/expr"}},
+	{Packages: []string{"internal/sql/aggregate"}, Only: []string{"internal/util/lists", "model", "model/coder", "sketches", "internal/sql/value", "internal/sql/vector", "internal/sql/expr"}},
+	{Packages: []string{"internal/sql/columnar"}, Only: []string{"internal/util/flat", "internal/util/lists", "internal/util/usercode", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/expr", "internal/sql/aggregate"}},
 	{Packages: []string{"internal/sql/logical"}, Only: []string{"internal/util/lists", "model", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate"}},
 	{Packages: []string{"internal/sql/rewrite"}, Only: []string{"internal/util/lists", "internal/sql/expr", "internal/sql/logical"}},
 	{Packages: []string{"internal/sql/physical"}, Only: []string{"internal/util/lists", "model", "windowing", "triggers", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical"}}, // plans without transforms
 	{Packages: []string{"internal/sql/naming"}, Only: []string{"internal/util/lists", "model", "internal/plan", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/physical"}},
 	{Packages: []string{"internal/sql/bind"}, Only: []string{"internal/util/lists", "model", "windowing", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/naming"}},
-	{Packages: []string{"internal/sql/plan"}, Only: []string{"internal/util/lists", "model", "model/metric", "model/state", "windowing", "internal/plan", "transforms", "internal/sql/value", "internal/sql/vector", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind"}}, // compiles to the public transforms
+	{Packages: []string{"internal/sql/plan"}, Only: []string{"internal/util/lists", "model", "model/metric", "model/state", "windowing", "internal/plan", "transforms", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind"}}, // compiles to the public transforms
 	{Packages: []string{"internal/sql/script"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
 	{Packages: []string{"internal/sql/console", "streamsql"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
 	{Packages: []string{"io/tables/internal/..."}, Except: []string{"internal/engine", "runners/direct"}, Together: true},
@@ -129,7 +131,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/rehearsal"}, Only: []string{"model", "model/source", "internal/engine", "internal/state/msglog", "runners/direct", "internal/rehearsal/protocol"}},
 	{Packages: []string{"internal/cli"}, Only: []string{"model", "internal/rehearsal", "internal/rehearsal/protocol", "internal/runner/program", "internal/util/httplimit", "runners", "runners/direct", "runners/metrics", "runners/restart", "runners/status"}},
 	{Packages: []string{"local"}, Only: []string{"model", "internal/cli", "runners", "runners/direct", "runners/restart", "runners/status"}},
-	{Packages: []string{"."}, Except: []string{"streamsql", "internal/sql/value", "internal/sql/vector", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind", "internal/sql/plan", "internal/sql/script", "io/tables/..."}}, // package millrace, which links no SQL
+	{Packages: []string{"."}, Except: []string{"streamsql", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind", "internal/sql/plan", "internal/sql/script", "io/tables/..."}}, // package millrace, which links no SQL
 	{Packages: []string{"internal/sql/command"}, Except: []string{".", "runners/kafka", "io/tables/..."}},                                                                                                                                                                                                           // links only the direct runner
 	{Packages: []string{"streamsql/sqlcommand"}},
 	{Packages: []string{"testing/internal/sqlanswers", "testing/internal/sqltables", "testing/queues/sqltables", "testing/internal/lifecycle", "testing/internal/upgrades", "testing/internal/tables", "testing/internal/kafkacluster", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend"}}, // these packages run programs the way a user would

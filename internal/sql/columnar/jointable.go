@@ -2,6 +2,7 @@ package columnar
 
 import (
 	"encoding/binary"
+	"math/bits"
 	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/sql/spill"
@@ -20,6 +21,8 @@ import (
 type joinTable struct {
 	entries flat.Table
 	sorted  []sortedRows
+	// filter is a Bloom filter of the keys. It is much smaller than the index, and testing it takes no branch.
+	filter []uint64
 
 	// If the output has rows of the build side alone, each row starts with its number. That is its index in rows, which has
 	// its entry, and in matched, which tasks set concurrently.
@@ -28,7 +31,17 @@ type joinTable struct {
 	matched    []atomic.Bool
 }
 
-const numberBytes = 4
+const (
+	numberBytes       = 4
+	keysPerFilterWord = 4
+	// maxReservedKeys limits the unused index of a table whose rows have few keys.
+	maxReservedKeys = 1 << 16
+)
+
+// filterBits returns the word of the filter for a hash, and the two bits of it that a key with that hash sets.
+func (t *joinTable) filterBits(hash uint64) (word *uint64, mask uint64) {
+	return &t.filter[hash>>12&uint64(len(t.filter)-1)], 1<<(hash&63) | 1<<(hash>>6&63)
+}
 
 // tableBytes estimates the memory of the table for rows with the given total size.
 func (j *Join) tableBytes(bytes, records int64) int64 {
@@ -43,7 +56,8 @@ func (j *Join) tableBytes(bytes, records int64) int64 {
 func (j *Join) newTable(rows *spill.Partition) *joinTable {
 	t := &joinTable{isNumbered: j.Build.Alone != NoRows}
 	bytes, records := rows.Size()
-	t.entries.Reserve(int(min(bytes+records*2*flat.EntryBytes, maxTableBytes)))
+	t.entries.Reserve(int(min(records, maxReservedKeys)), int(min(bytes+records*2*flat.EntryBytes, maxTableBytes)))
+	t.filter = make([]uint64, 1<<bits.Len64(uint64(records/keysPerFilterWord)))
 
 	var numbered []byte
 	for r := range rows.Records {
@@ -53,7 +67,10 @@ func (j *Join) newTable(rows *spill.Partition) *joinTable {
 			numbered = append(numbered, data...)
 			data = value.View(numbered)
 		}
-		key, _ := t.entries.Insert(r.Key(), flat.Hash(r.Key()), 0)
+		hash := flat.Hash(r.Key())
+		word, mask := t.filterBits(hash)
+		*word |= mask
+		key, _ := t.entries.Insert(r.Key(), hash, 0)
 		row := t.entries.Append(data, t.entries.Value(key))
 		t.entries.SetValue(key, uint32(row))
 		checkSize(&t.entries)

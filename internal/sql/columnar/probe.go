@@ -18,11 +18,13 @@ type prober struct {
 	encoder  vector.Encoder
 	residual *filter
 
-	// input is the current batch, and the slices have an entry for each of its rows.
+	// input is the current batch, and isMatched has an entry for each of its rows.
 	input     vector.Cursor
-	hashes    []uint64
-	keys      []flat.Ref
 	isMatched []bool
+	// found has the rows whose keys may be in a table, and the other slices have an entry for each of those.
+	found         []int32
+	hashes, slots []uint64
+	keys          []flat.Ref
 
 	// The candidates: a row of input, a row of the build side, and the flag of that row if it has one.
 	probeRows []int32
@@ -53,40 +55,60 @@ func (p *prober) probe(b *vector.Batch) {
 	clear(p.isMatched)
 	p.findKeys(b)
 
-	for row, key := range p.keys {
-		if key == 0 {
-			continue
-		}
-		t := p.lookIn[spill.PartitionOf(p.hashes[row])]
-		if p.Range != nil {
-			p.addRange(row, t, key)
-		} else {
-			p.addChain(row, t, key)
+	for i, row := range p.found {
+		t := p.lookIn[spill.PartitionOf(p.hashes[i])]
+		switch key := p.keys[i]; {
+		case key == 0:
+		case p.Range != nil:
+			p.addRange(int(row), t, key)
+		default:
+			p.addChain(int(row), t, key)
 		}
 	}
 	p.testCandidates()
 	p.emitProbeRowsAlone()
 }
 
-// findKeys looks up all rows before any is paired. The loop is short, so the processor overlaps its cache misses.
+// findKeys looks up all rows before any is paired. Each step is a loop of its own, so that its cache misses overlap.
 func (p *prober) findKeys(b *vector.Batch) {
 	keys := p.encoder.Encode(b.Columns[:len(p.Strict)], b.Len)
-	p.hashes = vector.Resize(p.hashes, b.Len)
-	p.keys = vector.Resize(p.keys, b.Len)
-	for row, key := range keys {
-		p.hashes[row] = flat.Hash(string(key))
+	p.applyFilters(keys)
+
+	p.slots = vector.Resize(p.slots, len(p.found))
+	for i, hash := range p.hashes {
+		p.slots[i] = p.lookIn[spill.PartitionOf(hash)].entries.Prefetch(hash)
 	}
-	for row, hash := range p.hashes {
-		p.keys[row] = p.lookIn[spill.PartitionOf(hash)].entries.Find(string(keys[row]), hash)
+	for i, hash := range p.hashes {
+		p.slots[i] = p.lookIn[spill.PartitionOf(hash)].entries.PrefetchEntry(p.slots[i])
 	}
 
+	p.keys = vector.Resize(p.keys, len(p.found))
+	for i, hash := range p.hashes {
+		p.keys[i] = p.lookIn[spill.PartitionOf(hash)].entries.Find(string(keys[p.found[i]]), hash)
+	}
 	for _, key := range p.nullableKeys(b) {
-		for row := range p.keys {
-			if key.IsNull(row) {
-				p.keys[row] = 0
+		for i, row := range p.found {
+			if key.IsNull(int(row)) {
+				p.keys[i] = 0
 			}
 		}
 	}
+}
+
+// applyFilters sets found and hashes to the rows that pass the filter of their table.
+func (p *prober) applyFilters(keys []value.Row) {
+	found := vector.Resize(p.found, len(keys))
+	hashes := vector.Resize(p.hashes, len(keys))
+	n := 0
+	for row, key := range keys {
+		hash := flat.Hash(string(key))
+		word, mask := p.lookIn[spill.PartitionOf(hash)].filterBits(hash)
+		found[n] = int32(row)
+		hashes[n] = hash
+		n += int(bit(*word&mask == mask))
+	}
+	p.found = found[:n]
+	p.hashes = hashes[:n]
 }
 
 // addChain pairs a row with all rows of its key.

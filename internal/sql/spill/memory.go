@@ -52,9 +52,9 @@ func (m *Memory) take(share *atomic.Int64, bytes int64) bool {
 	return false
 }
 
-// WorkingBytes returns how many bytes of rows one task may load at a time, without reserving them. More than 8 MiB would
+// WorkingBytes returns how many bytes of rows one task may load at a time, without reserving them. More than 4 MiB would
 // not be faster, because they would not fit the processor's caches.
-func (m *Memory) WorkingBytes() int64 { return min(m.budget/32, 8<<20) }
+func (m *Memory) WorkingBytes() int64 { return min(m.budget/32, 4<<20) }
 
 // Spilled returns the number of bytes that have been written to the temporary file.
 func (m *Memory) Spilled() int64 {

@@ -38,6 +38,8 @@ type SortWriter struct {
 	radixSorter
 	shards []listWriter
 	bound  string
+	// prefetched only keeps the compiler from removing the loads of prefetch.
+	prefetched byte
 }
 
 // trailerBytes is the size of the two ends that follow a record in the arena.
@@ -57,7 +59,11 @@ func (s *Sorter) NewWriter() *SortWriter {
 
 // Add copies a record. The first groupLen bytes of the key are its group.
 func (w *SortWriter) Add(key []byte, groupLen int, row string) {
-	w.entries = append(w.entries, entry{start: uint32(len(w.arena)), size: uint32(len(key) + len(row))})
+	size := len(key) + len(row)
+	w.entries = append(w.entries, entry{start: uint32(len(w.arena)), size: uint32(size)})
+	if needed := size + trailerBytes; needed > cap(w.arena)-len(w.arena) { // append would grow it in many small steps
+		w.arena = slices.Grow(w.arena, needed+len(w.arena))
+	}
 	b := append(w.arena, key...)
 	b = append(b, row...)
 	w.arena = binary.LittleEndian.AppendUint64(b, uint64(len(key))<<32|uint64(groupLen))
@@ -115,12 +121,25 @@ func (w *SortWriter) sortAndPrune() {
 	w.arena, w.spare = w.spare, w.arena
 }
 
+// prefetchLen is the number of records whose cache misses overlap.
+const prefetchLen = 32
+
+// prefetch reads both ends of the first records, which are scattered over the arena once they are sorted.
+func (w *SortWriter) prefetch(entries []entry) {
+	for _, e := range entries[:min(len(entries), prefetchLen)] {
+		w.prefetched += w.arena[e.start] + w.arena[e.start+e.size]
+	}
+}
+
 // storeRun moves the sorted buffer to a new run of each shard.
 func (w *SortWriter) storeRun() {
 	s := w.sorter
 	shard := &w.shards[0]
 	group := ""
-	for _, e := range w.entries {
+	for i, e := range w.entries {
+		if i%prefetchLen == 0 {
+			w.prefetch(w.entries[i:])
+		}
 		r := w.record(e)
 		if r.Group() != group {
 			group = r.Group()

@@ -139,12 +139,18 @@ func SlotBytes(columns int) int { return slotBytes * columns }
 // MaxSlotScale is the largest scale of a numeric that needs no variable-length data.
 const MaxSlotScale = 127
 
-// SetDecimal is [SetWord] for a numeric whose digits fit in 64 bits, and whose scale is at most MaxSlotScale.
-func SetDecimal(row []byte, i int, scale int32, n int64) {
-	slot := row[slotBytes*i:][:slotBytes]
-	slot[0] = numericTag + byte(scale)
+// WordTag returns the tag of a kind that [Kind.IsWord], or of numerics that fit in 64 bits with a scale up to MaxSlotScale.
+func WordTag(k Kind, scale int32) byte { return tags[k] + byte(scale) }
+
+// SetTagged sets the slot at the start of b to a word with a [WordTag].
+func SetTagged(b []byte, tag byte, n int64) {
+	slot := (*[slotBytes]byte)(b)
+	slot[0] = tag
 	binary.LittleEndian.PutUint64(slot[1:], uint64(n))
 }
+
+// SetNull sets column i of a row to NULL.
+func SetNull(row []byte, i int) { SetTagged(row[slotBytes*i:], nullTag, 0) }
 
 // SetText is [SetWord] for a text. It copies s to row[start:], which must follow the data of the earlier columns.
 func SetText(row []byte, i, start int, s string) {

@@ -38,53 +38,64 @@ func (e *Encoder) Encode(columns []Vector, n int) []value.Row {
 
 // measure sets the start of each row, and reports whether it could do so without encoding the values.
 func (e *Encoder) measure(columns []Vector, n int) bool {
-	sizes := e.starts[1:]
-	fixed := value.SlotBytes(len(columns))
-	for i := range sizes {
-		sizes[i] = fixed
-	}
-
+	e.filled = Resize(e.filled, n)
+	sizes := e.filled
+	clear(sizes)
 	for c := range columns {
 		v := &columns[c]
 		if v.Values != nil || v.Scale > value.MaxSlotScale || e.IsKey && !e.Types[c].Kind.IsNormal() {
 			return false
 		}
+		nulls := v.Nulls
 		for i, text := range v.Texts {
-			if v.Nulls == nil || !v.Nulls[i] {
+			if nulls == nil || !nulls[i] {
 				sizes[i] += len(text)
 			}
 		}
 	}
 
-	for i := range n {
-		e.starts[i+1] += e.starts[i]
+	fixed := value.SlotBytes(len(columns))
+	end := 0
+	ends := e.starts[1:][:n]
+	for i, size := range sizes {
+		end += fixed + size
+		ends[i] = end
+		sizes[i] = fixed
 	}
-	return e.starts[n] < math.MaxInt32 // value.Set reports a row that is too large
+	return end < math.MaxInt32 // value.Set reports a row that is too large
 }
 
 func (e *Encoder) encodeByColumn(columns []Vector, n int) {
 	e.bytes = Resize(e.bytes, e.starts[n])
-	clear(e.bytes)
-	e.filled = Resize(e.filled, n)
-	clear(e.filled)
-	bytes := e.bytes
-	starts := e.starts[:n]
-	fixed := value.SlotBytes(len(columns))
-
 	for c := range columns {
 		v := &columns[c]
-		kind := e.Types[c].Kind
-		for i, start := range starts {
-			switch {
-			case v.Nulls != nil && v.Nulls[i]:
-			case v.Texts != nil:
-				value.SetText(bytes[start:], c, fixed+e.filled[i], v.Texts[i])
-				e.filled[i] += len(v.Texts[i])
-			case kind == value.Numeric:
-				value.SetDecimal(bytes[start:], c, v.Scale, v.Words[i])
-			default:
-				value.SetWord(bytes[start:], c, kind, v.Words[i])
+		if v.Texts != nil {
+			e.encodeTexts(c, v.Texts, v.Nulls)
+		} else {
+			e.encodeWords(c, value.WordTag(e.Types[c].Kind, v.Scale), v.Words)
+		}
+		for i, isNull := range v.Nulls {
+			if isNull {
+				value.SetNull(e.bytes[e.starts[i]:], c)
 			}
+		}
+	}
+}
+
+func (e *Encoder) encodeWords(column int, tag byte, words []int64) {
+	slots := e.bytes[value.SlotBytes(column):]
+	for i, start := range e.starts[:len(words)] {
+		value.SetTagged(slots[start:], tag, words[i])
+	}
+}
+
+func (e *Encoder) encodeTexts(column int, texts []string, nulls []bool) {
+	bytes := e.bytes
+	filled := e.filled[:len(texts)]
+	for i, start := range e.starts[:len(texts)] {
+		if nulls == nil || !nulls[i] {
+			value.SetText(bytes[start:], column, filled[i], texts[i])
+			filled[i] += len(texts[i])
 		}
 	}
 }

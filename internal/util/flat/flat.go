@@ -5,17 +5,11 @@ package flat
 
 import (
 	"encoding/binary"
-	"hash/maphash"
 	"math"
+	"math/bits"
 	"slices"
 	"unsafe"
 )
-
-// The seed is random, so that no input can be prepared to collide.
-var seed = maphash.MakeSeed()
-
-// Hash returns the hash of a key. A table uses only the low 32 bits, so the others can assign keys to tables.
-func Hash(key string) uint64 { return maphash.String(seed, key) }
 
 // A Table maps byte strings to 32-bit values. The zero Table is empty.
 //
@@ -56,8 +50,28 @@ func (t *Table) Reset() {
 	t.len = 0
 }
 
-// Reserve makes room for entries with the given total size.
-func (t *Table) Reserve(bytes int) { t.arena = slices.Grow(t.arena, EntryBytes+bytes) }
+// Reserve makes room in an empty table for a number of keys, and for entries with the given total size.
+func (t *Table) Reserve(keys, bytes int) {
+	t.index = make([]uint64, max(minSlots, 1<<bits.Len(uint(2*keys))))
+	t.arena = slices.Grow(t.arena, EntryBytes+bytes)
+}
+
+// Prefetch reads the slot of a hash, so that a later lookup finds it in the cache. A loop of these calls has no branches
+// that depend on the table, so the processor overlaps their cache misses. The caller must use the result, as in a sum.
+func (t *Table) Prefetch(hash uint64) uint64 {
+	if len(t.index) == 0 {
+		return 0
+	}
+	return t.index[uint32(hash)&uint32(len(t.index)-1)]
+}
+
+// PrefetchEntry is like [Table.Prefetch], for the entry of the result of that.
+func (t *Table) PrefetchEntry(slot uint64) uint64 {
+	if len(t.arena) == 0 {
+		return 0
+	}
+	return uint64(t.arena[Ref(slot)])
+}
 
 // Find returns the entry of a key with the given [Hash], or 0.
 func (t *Table) Find(key string, hash uint64) Ref {

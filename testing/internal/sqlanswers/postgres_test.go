@@ -19,6 +19,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/spill"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/model"
@@ -213,9 +214,26 @@ func sessionWith(tables []*table, forms [3]form) *script.Session {
 	return s
 }
 
+// answerOf returns the answer of a stored job. If a table is a file, a transient plan that spills must have the same one.
 func answerOf(sql string, tables []*table, forms [3]form, parallelism int) (string, error) {
-	return answerIn(sessionWith(tables, forms), sql, parallelism)
+	answer, err := answerIn(sessionWith(tables, forms), sql, parallelism)
+	if err != nil || !slices.Contains(forms[:], asFile) {
+		return answer, err
+	}
+
+	s := sessionWith(tables, forms)
+	s.Transient = true
+	s.Memory = spill.NewMemory(tinyBudget)
+	defer s.Memory.Close()
+	transient, err := answerIn(s, sql, parallelism)
+	if err != nil || transient != answer {
+		return transient, fmt.Errorf("a transient plan has another answer, or the error %v", err)
+	}
+	return answer, nil
 }
+
+// tinyBudget has room for a few rows.
+const tinyBudget = 2 << 10
 
 func answerIn(s *script.Session, sql string, parallelism int) (string, error) {
 	var p model.Pipeline

@@ -5,6 +5,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/model/state"
@@ -203,8 +204,11 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) inputAdapters() [2]func(next engi
 // callbacks returns the operator's callbacks. A change recomputes only the affected rows, because many rows may share a
 // key.
 func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftNews[F, A, B]] {
-	var keyState referrer[F, A, B, R] // state of the current key
-	var now resultPane[R]             // the new results of a row; declared here, because it escapes
+	packed := new(packedReferrers[F, A, B, R])
+	packed.cell = r.row
+	packed.scope = s
+	keyState := &packed.current // state of the current key
+	var now resultPane[R]       // the new results of a row; declared here, because it escapes
 	emit := newResultEmitter[K, R](outs)
 	replace := func(k K, old, now *resultPane[R]) {
 		if len(old.Rows)+len(now.Rows) > 0 {
@@ -215,17 +219,24 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][
 		}
 	}
 	var index referrerIndex // of the current key
-	load := func() (exists bool) {
-		keyState, exists = r.row.Lookup(s)
-		if x, ok := op.CellIndex().(*referrerIndex); ok {
+	prepareIndex := func(stored engine.CellIndex) (created *referrerIndex) {
+		index = referrerIndex{}
+		if x, ok := stored.(*referrerIndex); ok && x != nil {
 			index = *x
-		} else if index = (referrerIndex{}); len(keyState.Rows)+len(keyState.Right) > maxRowsWithoutIndex {
-			index = r.newIndex(&keyState)
-			op.SetCellIndex(new(index))
+		} else if len(keyState.Rows)+len(keyState.Right) > tables.MaxUnindexedValues {
+			index = r.newIndex(keyState)
+			return new(index)
+		}
+		return nil
+	}
+	loadFromCell := func() (exists bool) {
+		*keyState, exists = r.row.Lookup(s)
+		if x := prepareIndex(op.CellIndex()); x != nil {
+			op.SetCellIndex(x)
 		}
 		return exists
 	}
-	recompute := r.newRecomputer(op, &keyState, &index)
+	recompute := r.newRecomputer(op, keyState, &index)
 	renew := func(m *model.Meta, k K, row *referringRow[F, A, R]) {
 		rows, changed := recompute(m, k, row)
 		if !changed {
@@ -239,16 +250,28 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][
 		}
 	}
 	calls := r.deletionDelayer.callbacks(s, func(m *model.Meta, e *engine.KeyedElement[K, leftNews[F, A, B]]) {
-		exists := load()
-		if at := binding.CurrentEventTime(s); !exists || at > keyState.Heard {
+		var exists bool
+		k, at := op.PackedKey()
+		if r.deletionDelayer == nil {
+			at = max(at, m.Timestamp)
+			exists = packed.load(k)
+			if x := prepareIndex(packed.index); x != nil {
+				packed.index = x
+			}
+		} else {
+			at = binding.CurrentEventTime(s)
+			exists = loadFromCell()
+		}
+		if !exists || at > keyState.Heard {
 			keyState.Heard = at
 		}
+
 		if c := &e.Value.Left; c.Kind != 0 {
 			n := len(keyState.Rows)
 			at := n
 			if c.Kind != Insert {
-				for at = index.rows.first(&c.Old); at < n && !r.rowComparer.equal(&keyState.Rows[at].Now, &c.Old); {
-					at = index.rows.next(at)
+				for at = index.rows.First(&c.Old); at < n && !r.rowComparer.equal(&keyState.Rows[at].Now, &c.Old); {
+					at = index.rows.Next(at)
 				}
 				if at >= n {
 					op.CountUnmatchedRetraction()
@@ -260,34 +283,41 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][
 					at, keyState.Rows = n, append(keyState.Rows, referringRow[F, A, R]{})
 				}
 				keyState.Rows[at].Now = c.New
-				index.rows.set(at, &c.New)
-				index.foreignKeys.set(at, &c.New.To)
+				index.rows.Set(at, &c.New)
+				index.foreignKeys.Set(at, &c.New.To)
 				renew(m, e.Key, &keyState.Rows[at])
 			case at < n:
 				now = resultPane[R]{At: keyState.Heard}
 				replace(e.Key, &keyState.Rows[at].Said, &now)
 				keyState.Rows[at], keyState.Rows[n-1] = keyState.Rows[n-1], referringRow[F, A, R]{}
 				keyState.Rows = keyState.Rows[:n-1]
-				index.rows.remove(at)
-				index.foreignKeys.remove(at)
+				index.rows.Remove(at)
+				index.foreignKeys.Remove(at)
 			}
 		} else {
 			response := &e.Value.Right
 			keyState.Right = updateCachedRightRows(keyState.Right, index.cached, response)
-			for i := index.foreignKeys.first(&response.Key); i < len(keyState.Rows); i = index.foreignKeys.next(i) {
+			for i := index.foreignKeys.First(&response.Key); i < len(keyState.Rows); i = index.foreignKeys.Next(i) {
 				if keyState.Rows[i].Now.To == response.Key {
 					renew(m, e.Key, &keyState.Rows[i])
 				}
 			}
 		}
-		if len(keyState.Rows)+len(keyState.Right) > 0 {
-			r.row.Set(s, keyState)
-		} else {
+
+		switch {
+		case r.deletionDelayer == nil:
+			packed.store(k)
+		case len(keyState.Rows)+len(keyState.Right) > 0:
+			r.row.Set(s, *keyState)
+		default:
 			r.row.Clear(s)
 		}
 	})
+	if r.deletionDelayer == nil { // its queue and timer need a window
+		calls.Packed = packed
+	}
 	calls.Replay = func(m *model.Meta, f *engine.KeyedFiring) (outdated bool) {
-		load()
+		loadFromCell()
 		for i := range keyState.Rows {
 			k, row := engine.FiringKey[K](f), keyState.Rows[i]
 			emit(k, &keyState.Rows[i].Said, false)
@@ -328,24 +358,24 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) newRecomputer(op *engine.Op, keyS
 }
 
 // updateCachedRightRows returns the cached right rows, updated with a response.
-func updateCachedRightRows[F comparable, B any](known []rightRows[F, B], index *positionIndex, response *rightRows[F, B]) []rightRows[F, B] {
+func updateCachedRightRows[F comparable, B any](known []rightRows[F, B], index *tables.Positions, response *rightRows[F, B]) []rightRows[F, B] {
 	switch i, last := findCachedRightRows(known, index, &response.Key), len(known)-1; {
 	case i <= last && response.Refers:
 		known[i] = *response
 	case i <= last:
 		known[i], known[last] = known[last], rightRows[F, B]{}
-		index.remove(i)
+		index.Remove(i)
 		return known[:last]
 	case response.Refers:
-		index.set(i, &response.Key)
+		index.Set(i, &response.Key)
 		return append(known, *response)
 	}
 	return known
 }
 
 // findCachedRightRows returns the position of the cached rows of a right key, or len(known).
-func findCachedRightRows[F comparable, B any](known []rightRows[F, B], index *positionIndex, key *F) int {
-	for i := index.first(key); i < len(known); i = index.next(i) {
+func findCachedRightRows[F comparable, B any](known []rightRows[F, B], index *tables.Positions, key *F) int {
+	for i := index.First(key); i < len(known); i = index.Next(i) {
 		if known[i].Key == *key {
 			return i
 		}
@@ -356,22 +386,25 @@ func findCachedRightRows[F comparable, B any](known []rightRows[F, B], index *po
 // A referrerIndex is the engine.CellIndex of a left key that many rows share. The zero value searches linearly.
 type referrerIndex struct {
 	readOnlyIndex
-	rows, foreignKeys *positionIndex // of referrer.Rows
-	cached            *positionIndex // of referrer.Right
+	rows, foreignKeys *tables.Positions // of referrer.Rows
+	cached            *tables.Positions // of referrer.Right
 }
 
 func (r foreignKeyLeftOperator[K, F, A, B, R]) newIndex(of *referrer[F, A, B, R]) referrerIndex {
 	hash := func(key any) uint64 { return r.hashForeignKey(key.(*F)) }
-	x := referrerIndex{rows: newPositionIndex(encodingHasher((*coder.Untyped)(r.rowComparer))), foreignKeys: newPositionIndex(hash), cached: newPositionIndex(hash)}
+	rows := &tables.ListType{Coder: (*coder.Untyped)(r.rowComparer), Fail: panicWithError}
+	x := referrerIndex{rows: tables.NewPositions(rows.Hash), foreignKeys: tables.NewPositions(hash), cached: tables.NewPositions(hash)}
 	for i := range of.Rows {
-		x.rows.set(i, &of.Rows[i].Now)
-		x.foreignKeys.set(i, &of.Rows[i].Now.To)
+		x.rows.Set(i, &of.Rows[i].Now)
+		x.foreignKeys.Set(i, &of.Rows[i].Now.To)
 	}
 	for i := range of.Right {
-		x.cached.set(i, &of.Right[i].Key)
+		x.cached.Set(i, &of.Right[i].Key)
 	}
 	return x
 }
+
+func panicWithError(_ any, err error) { panic(err) }
 
 // A resultPane holds the results of a left row, which are emitted together.
 type resultPane[R any] struct {

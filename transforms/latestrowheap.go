@@ -3,10 +3,12 @@ package transforms
 import (
 	"cmp"
 	"container/heap"
-	"hash/maphash"
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/tables"
+	"github.com/millrace/millrace/internal/util/flat"
+	"github.com/millrace/millrace/internal/util/peek"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -19,14 +21,14 @@ type rowHeap struct {
 	rows        []writtenRow
 	arrivals    []int // orders rows with equal timestamps
 	added       int
-	byValue     *positionIndex
+	byValue     *tables.Positions
 	firstExpiry model.Timestamp // no row's window expires earlier
 }
 
 func newRowHeap(p latestRowSelector, s state.Scope, rows []writtenRow) *rowHeap {
-	h := &rowHeap{selector: p, scope: s, firstExpiry: model.EndOfGlobalWindow, byValue: newPositionIndex(func(v any) uint64 {
+	h := &rowHeap{selector: p, scope: s, firstExpiry: model.EndOfGlobalWindow, byValue: tables.NewPositions(func(v any) uint64 {
 		r := v.(*writtenRow)
-		return maphash.Bytes(indexSeed, r.Row) + uint64(r.At) + 31*uint64(r.Window.End)
+		return flat.Hash(peek.String(r.Row)) + uint64(r.At) + 31*uint64(r.Window.End)
 	})}
 	for i := range rows {
 		heap.Push(h, &rows[i])
@@ -69,7 +71,7 @@ func (h *rowHeap) apply(op *engine.Op, c *rowChange) (before, now writtenRow) {
 }
 
 func (h *rowHeap) find(old *writtenRow) int {
-	for i := h.byValue.first(old); i < len(h.rows); i = h.byValue.next(i) {
+	for i := h.byValue.First(old); i < len(h.rows); i = h.byValue.Next(i) {
 		if sameRow(&h.rows[i], old) {
 			return i
 		}
@@ -101,18 +103,18 @@ func (h *rowHeap) Less(i, j int) bool { return h.compare(i, j) > 0 }
 func (h *rowHeap) Swap(i, j int) {
 	h.rows[i], h.rows[j] = h.rows[j], h.rows[i]
 	h.arrivals[i], h.arrivals[j] = h.arrivals[j], h.arrivals[i]
-	h.byValue.swap(i, j)
+	h.byValue.Swap(i, j)
 }
 
 func (h *rowHeap) Push(row any) {
-	h.byValue.set(len(h.rows), row)
+	h.byValue.Set(len(h.rows), row)
 	h.rows, h.arrivals = append(h.rows, *row.(*writtenRow)), append(h.arrivals, h.added)
 	h.added++
 }
 
 func (h *rowHeap) Pop() any {
 	last := len(h.rows) - 1
-	h.byValue.remove(last)
+	h.byValue.Remove(last)
 	h.rows, h.arrivals = slices.Delete(h.rows, last, last+1), h.arrivals[:last]
 	return nil
 }

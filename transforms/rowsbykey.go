@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/mirror"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
@@ -268,7 +269,7 @@ func (p latestRowSelector) trackKeys(op *engine.Op, newTracker func(*slog.Logger
 // apply applies a change to the rows of the current key, and returns the latest row before and after it.
 func (p latestRowSelector) apply(op *engine.Op, s state.Scope, c *rowChange) (before, now writtenRow) {
 	h, _ := op.CellIndex().(*rowHeap)
-	if rows := p.rows.Get(s); h == nil && len(rows) <= maxRowsWithoutIndex {
+	if rows := p.rows.Get(s); h == nil && len(rows) <= tables.MaxUnindexedValues {
 		rows, before = applyRowChange(op, rows, c)
 		if p.saveRows(s, rows); len(rows) > 0 {
 			now = rows[len(rows)-1]
@@ -278,7 +279,7 @@ func (p latestRowSelector) apply(op *engine.Op, s state.Scope, c *rowChange) (be
 		h = newRowHeap(p, s, rows)
 		op.SetCellIndex(h)
 	}
-	if before, now = h.apply(op, c); h.Len() < maxRowsWithoutIndex/2 {
+	if before, now = h.apply(op, c); h.Len() < tables.MaxUnindexedValues/2 {
 		dropCellIndex(op)
 		p.saveRows(s, p.rows.Get(s))
 	} else {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/triggers"
@@ -127,7 +128,7 @@ func newCombineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], o
 	}
 	remove := func(into *A, part *V) { *into = inverse.Subtract(*into, *part) }
 	drop := newDroppedEmitter[K, V](op, outs)
-	r := newAggregationReceiver(op, acc, portHandler{alignedWindowBatchHandler[K](add, drop), triggerOpBatchHandler[K](add, remove, drop)})
+	r := newAggregationReceiver(op, acc, newPortHandler[K](add, remove, drop, alignedWindowBatchHandler[K](add, drop)))
 	attachSliceCombiner(r, func(keys backend.Keys, record any) (backend.Entry, bool) {
 		r := record.(*Record[K, V])
 		return keys.(*backend.Index[K]).FindOrInsert(r.Hash, &r.Key)
@@ -136,23 +137,23 @@ func newCombineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], o
 }
 
 // newRecomputingReceiver returns a Receiver that handles retractions for a combiner that cannot subtract a value. The
-// Receiver retains all input values and recomputes the result without the retracted ones, from a combineTree if there
+// Receiver retains all input values and recomputes the result without the retracted ones, from a [tables.Tree] if there
 // are many. If the combiner implements Retractor, fewer values are retained.
 func newRecomputingReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, outs [][]any, next Emit[model.KV[K, O]], partials backend.AccumulatorSlab) Receiver {
 	c := s.Combiner
 	fold, add, remove := listAccumulatorOps[V](), appendToListAccumulator[V], valueRemover[V](op, s.Encode, false)
-	trees := &treeCombiner{listType: listType{op: op, coder: s.Encode, at: elementAt[V]}, partials: partials}
-	trees.addRange = func(into, list any, links []int32, from, to int) {
+	trees := &tables.TreeCombiner{ListType: op.listType(s.Encode, tables.ElementAt[V]), Partials: partials}
+	trees.AddRange = func(into, list any, index *tables.ValueIndex, from, to int) {
 		acc, values := *into.(*A), *list.(*[]V)
 		for i := from; i < to; i++ {
-			if links[i] != hole {
+			if !index.IsHole(i) {
 				acc = c.Add(acc, values[i])
 			}
 		}
 		*into.(*A) = acc
 	}
 	read := func(values *[]V) O {
-		if all, ok := trees.firingAccumulator().(*A); ok {
+		if all, ok := trees.FiringAccumulator(values).(*A); ok {
 			return c.Result(*all)
 		}
 		acc := c.New()
@@ -166,11 +167,11 @@ func newRecomputingReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O
 		retractor := r.Retracting()
 		fold.Merge, add, remove, read = retractor.Join, retractor.Put, retractor.Take, retractor.Read
 	}
-	g := newAggregationReceiver(op, newAggregator[K](fold, singleResultEmitter(next, read)), portHandler{feedTriggerOp: triggerOpBatchHandler[K](add, remove, newDroppedEmitter[K, V](op, outs))})
+	acc := newAggregator[K](fold, singleResultEmitter(next, read))
 	if !subtracts {
-		trees.attach(g)
+		acc.trees = trees
 	}
-	return g
+	return newAggregationReceiver(op, acc, newPortHandler[K](add, remove, newDroppedEmitter[K, V](op, outs), nil))
 }
 
 // A Retractor is a [model.Combiner] with an alternative accumulator for inputs that have retractions.
@@ -205,11 +206,11 @@ func appendToListAccumulator[V any](into *[]V, part *V) { *into = append(*into, 
 //
 //go:noinline
 func valueRemover[V any](op *Op, encode *coder.Untyped, aliased bool) func(into *[]V, part *V) {
-	t := &listType{op: op, coder: encode}
+	t := new(op.listType(encode, nil))
 	return func(into *[]V, part *V) {
 		values := *into
 		i := len(values) - 1
-		for i >= 0 && !t.equal(part, &values[i]) {
+		for i >= 0 && !t.Equal(part, &values[i]) {
 			i--
 		}
 		if i < 0 {
@@ -309,7 +310,7 @@ func newGroupByKeyReceiver[K comparable, V any](s *GroupSpec[K, V], op *Op, outs
 		},
 	}
 	drop := newDroppedEmitter[K, V](op, outs)
-	return newAggregationReceiver(op, acc, portHandler{alignedWindowBatchHandler[K](appendToListAccumulator[V], drop), triggerOpBatchHandler[K](appendToListAccumulator[V], valueRemover[V](op, s.Encode, true), drop)})
+	return newAggregationReceiver(op, acc, newPortHandler[K](appendToListAccumulator[V], valueRemover[V](op, s.Encode, true), drop, alignedWindowBatchHandler[K](appendToListAccumulator[V], drop)))
 }
 
 // A CoGroupSpec describes two collections grouped by a common key.
@@ -377,9 +378,9 @@ func newCoGroupReceiver[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O], o
 		},
 	}
 	next := Tee[O](outs[0])
-	var join *joiner
+	var join *tables.Joiner
 	if s.Join != nil {
-		join = newJoiner(s.Join, next)
+		join = newJoiner(op, s, next)
 	}
 	out := multiResultEmitter(op, next, func(k K, acc *Both[A, B], emit func(O)) {
 		if join != nil {
@@ -390,16 +391,13 @@ func newCoGroupReceiver[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O], o
 	})
 	acc := newAggregator[K](fold, out)
 	acc.tables, acc.retainsAllValues = tableOpsFor[K](fold), true
+	acc.join = join
 	removeA, removeB := valueRemover[A](op, s.EncodeA, false), valueRemover[B](op, s.EncodeB, false)
 	addA := func(into *Both[A, B], part *A) { into.A = append(into.A, *part) }
 	addB := func(into *Both[A, B], part *B) { into.B = append(into.B, *part) }
 	dropA, dropB := newDroppedEmitter[K, A](op, outs), newDroppedEmitter[K, B](op, outs)
-	r := newAggregationReceiver(op, acc,
-		portHandler{alignedWindowBatchHandler[K](addA, dropA), triggerOpBatchHandler[K](addA, func(into *Both[A, B], part *A) { removeA(&into.A, part) }, dropA)},
-		portHandler{alignedWindowBatchHandler[K](addB, dropB), triggerOpBatchHandler[K](addB, func(into *Both[A, B], part *B) { removeB(&into.B, part) }, dropB)},
+	return newAggregationReceiver(op, acc,
+		newPortHandler[K](addA, func(into *Both[A, B], part *A) { removeA(&into.A, part) }, dropA, alignedWindowBatchHandler[K](addA, dropA)),
+		newPortHandler[K](addB, func(into *Both[A, B], part *B) { removeB(&into.B, part) }, dropB, alignedWindowBatchHandler[K](addB, dropB)),
 	)
-	if join != nil {
-		join.attach(r, s.EncodeA, s.EncodeB)
-	}
-	return r
 }

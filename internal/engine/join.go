@@ -1,34 +1,15 @@
 package engine
 
 import (
+	"reflect"
+
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/coder"
 )
 
 // A JoinKind specifies which results a join emits.
-type JoinKind struct {
-	// Pairs is set if each pair of matching values has a result.
-	Pairs bool
-	// Matched is set if each left value that has a match has one result, as in a semi join.
-	Matched bool
-	// Unmatched specifies, for each side, whether a value without a match has a result. Such results are delayed until
-	// the end of the window.
-	Unmatched [2]bool
-}
-
-// emitsAlone reports whether a value of the given side has a result without a partner.
-func (k JoinKind) emitsAlone(side int, matched bool) bool {
-	if matched {
-		return k.Matched && side == 0
-	}
-	return k.Unmatched[side]
-}
-
-// NeedsWholeKeys reports whether the join would give wrong results if the values of a key were divided among tasks.
-func (k JoinKind) NeedsWholeKeys(hasPredicate bool) bool {
-	return k.Matched || hasPredicate && k.Unmatched != [2]bool{}
-}
+type JoinKind = tables.JoinKind
 
 // CanSpreadKeys reports whether n is a join whose hot keys can be divided among tasks.
 func CanSpreadKeys(n *model.Node) bool { return n.Traits.Pairs && !exchangeOf(n).needsWholeKeys }
@@ -62,7 +43,7 @@ func fireJoin[K comparable, A, B, O any](j *JoinSpec[K, A, B, O], kind JoinKind,
 				emit(j.Result(k, &as[i], &bs[n]))
 			}
 		}
-		if kind.emitsAlone(0, matched) {
+		if kind.EmitsAlone(0, matched) {
 			emit(j.Result(k, &as[i], nil))
 		}
 	}
@@ -76,100 +57,51 @@ func fireJoin[K comparable, A, B, O any](j *JoinSpec[K, A, B, O], kind JoinKind,
 // newJoiner returns the type-erased form of a join.
 //
 //go:noinline
-func newJoiner[K comparable, A, B, O any](j *JoinSpec[K, A, B, O], next Emit[O]) *joiner {
-	x := &joiner{
-		JoinKind: j.JoinKind,
-		sides:    [2]listType{{at: elementAt[A]}, {at: elementAt[B]}},
-		results:  listType{at: elementAt[O]},
-		emit:     untypedEmit(next),
-		lists: func(acc any) [2]any {
+func newJoiner[K comparable, A, B, O any](op *Op, s *CoGroupSpec[K, A, B, O], next Emit[O]) *tables.Joiner {
+	j := s.Join
+	x := &tables.Joiner{
+		JoinKind:   j.JoinKind,
+		Sides:      [2]tables.ListType{op.listType(s.EncodeA, tables.ElementAt[A]), op.listType(s.EncodeB, tables.ElementAt[B])},
+		Results:    op.listType(nil, tables.ElementAt[O]),
+		ResultList: reflect.TypeFor[[]O](),
+		Emit:       untypedEmit(next),
+		Lists: func(acc any) [2]any {
 			both := acc.(*Both[A, B])
 			return [2]any{&both.A, &both.B}
 		},
-		compute: func(result, k any, values [2]any) {
+		Compute: func(result, k any, values [2]any) {
 			a, _ := values[0].(*A)
 			b, _ := values[1].(*B)
 			*result.(*O) = j.Result(*k.(*K), a, b)
 		},
 	}
 	if j.Match != nil {
-		x.match = func(k any, values [2]any) bool { return j.Match(*k.(*K), *values[0].(*A), *values[1].(*B)) }
+		x.Match = func(k any, values [2]any) bool { return j.Match(*k.(*K), *values[0].(*A), *values[1].(*B)) }
 	}
 	return x
 }
 
-// A joiner gives triggerOp access to the values and functions of a join. Values, keys and results are pointers.
-type joiner struct {
-	JoinKind
-	g       *triggerOp
-	sides   [2]listType
-	results listType
-	lists   func(acc any) [2]any
-	match   func(k any, values [2]any) bool // nil if all pairs match
-	compute func(result, k any, values [2]any)
-	emit    probe
-
-	// The scratch space of joinIndex.
-	stale, fresh []int32 // the cells to retract and to emit
-}
-
-// attach connects j to r, the Receiver of its join.
-//
-//go:noinline
-func (j *joiner) attach(r Receiver, left, right *coder.Untyped) {
-	g, ok := r.(*triggerOp)
-	if !ok {
-		return
-	}
-	j.g, g.join = g, j
-	j.sides[0].op, j.sides[1].op, j.results.op = g.op, g.op, g.op
-	j.sides[0].coder, j.sides[1].coder = left, right
-	if g.paneCoder != nil && g.windows.mergingFn == nil {
-		j.results.coder, _ = coder.ForType(g.paneCoder.Type().Elem()) // cannot fail, because the list has a coder
-		g.newIndex = j.newIndex
-	}
-}
-
 // mayDeferUnmatched reports whether the next pane of o must not contain values without a match, because the match may
 // still arrive. It is false for the global window, whose panes represent the current rows of a table.
-func (j *joiner) mayDeferUnmatched(o *openWindow) bool {
-	return j.Unmatched != [2]bool{} && o.window.End > j.g.watermark && o.window != model.GlobalWindow
+func (g *triggerOp) mayDeferUnmatched(o *openWindow) bool {
+	return g.join != nil && g.join.Unmatched != [2]bool{} && o.window.End > g.watermark && o.window != model.GlobalWindow
 }
 
 // hasUnmatchedJoinValues reports whether an early pane of window o would contain outer join values that have no match
 // yet. Such values are deferred.
 func (g *triggerOp) hasUnmatchedJoinValues(k backend.Entry, o *openWindow) bool {
-	j := g.join
-	if j == nil || !o.hasAccumulator || !j.mayDeferUnmatched(o) {
+	if !o.hasAccumulator || !g.mayDeferUnmatched(o) {
 		return false
 	}
-	g.currentFiringKey, g.meta = firingKey{g.keys.Keys, k}, model.Meta{Timestamp: o.window.MaxTimestamp(), Window: o.window}
-	g.op.Enter(&g.meta, &g.currentFiringKey)
-	lists, key := j.lists(g.accs.Value(o.acc)), g.keys.Keys.Key(k)
-	var pair [2]any
-	for side, isOuter := range j.Unmatched {
-		other := 1 - side
-		for i := 0; isOuter && j.sides[side].at(lists[side], i) != nil; i++ {
-			pair[side] = j.sides[side].at(lists[side], i)
-			for n := 0; ; n++ {
-				if pair[other] = j.sides[other].at(lists[other], n); pair[other] == nil {
-					return true
-				}
-				if j.match == nil || j.match(key, pair) {
-					break
-				}
-			}
-			isOuter = j.match != nil // without a predicate, one value stands for all
-		}
-	}
-	return false
+	g.enterWindow(k, o, o.window.MaxTimestamp())
+	return g.join.HasUnmatched(g.groupOf(k, o))
 }
 
 // deferUnmatched fires an early pane of a window that has unmatched values. Without a predicate, such a window has no
 // pairs, and emits nothing.
 func (g *triggerOp) deferUnmatched(k backend.Entry, o *openWindow) {
 	j := g.join
-	if j.match == nil || !j.Pairs {
+	if j.Match == nil || !j.Pairs {
 		g.retractWithoutReplacement(k, o)
 		return
 	}
@@ -185,11 +117,7 @@ func (g *triggerOp) retractWithoutReplacement(k backend.Entry, o *openWindow) {
 		return
 	}
 	g.currentFiringKey = firingKey{g.keys.Keys, k}
-	if !g.windowsShareAtomicUpdate {
-		g.op.task.beginUpdate(model.MinTimestamp)
-	}
+	g.beginUpdate(model.MinTimestamp)
 	g.retractPanes(o)
-	if !g.windowsShareAtomicUpdate {
-		g.op.task.endUpdate()
-	}
+	g.endUpdate()
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file implements incremental checkpoints for large keys of triggerOp and keyedOp. It tracks changes to keys that
+// This file implements incremental checkpoints for large keys of triggerOp, tableOp and keyedOp. It tracks changes to keys that
 // are saved as journals ([backend.JournalCodec]) and writes them as journal records.
 //
 // A window consists of a header and zero or more collections. A collection is state that can be saved in chunks, such
@@ -30,25 +30,39 @@ const (
 
 // A chunkedStateOwner is an operator whose windows have collections that can be saved in chunks. Windows are identified by number.
 type chunkedStateOwner interface {
-	windowOwner
+	// boundsOf returns the bounds of window n.
+	boundsOf(n backend.Entry) model.Window
 	// appendOpenWindow appends the encoding of window n. If the columns argument is false, the window's collections (such
 	// as Bag contents) are encoded as empty.
 	appendOpenWindow(dst []byte, n backend.Entry, columns bool) ([]byte, error)
 	// appendCollectionChunk appends the chunk that p requests from one collection of window n, or only reports the
 	// collection's size if p asks for that. It leaves p unchanged if the collection is empty.
 	appendCollectionChunk(dst []byte, n backend.Entry, column int, p *binding.ChunkRequest) ([]byte, error)
+	clearCollection(n backend.Entry, column int)
+}
+
+// A windowListOwner is a chunkedStateOwner whose keys have lists of windows.
+type windowListOwner interface {
+	chunkedStateOwner
 	// moveCollections moves all collections from one window to another, whose collections must be empty.
 	moveCollections(to, from backend.Entry)
-	clearCollection(n backend.Entry, column int)
 	// discardWindow releases a window that belongs to no key.
 	discardWindow(n backend.Entry)
+}
+
+// newWindowListJournals returns the journals of an operator whose keys have lists of windows.
+func newWindowListJournals(owner windowListOwner, lists *windowLists, collectionsPerWindow int) largeKeyJournals {
+	return largeKeyJournals{owner: owner, listOwner: owner, lists: lists, windowsOf: lists.openWindows, collectionsPerWindow: collectionsPerWindow}
 }
 
 // largeKeyJournals checkpoints an operator's large keys incrementally, as journals of changes to their windows. It
 // implements [backend.JournalCodec].
 type largeKeyJournals struct {
-	owner                chunkedStateOwner
+	owner     chunkedStateOwner
+	windowsOf func(k backend.Entry) []backend.Entry
+	// lists and listOwner are nil for a table.
 	lists                *windowLists
+	listOwner            windowListOwner
 	collectionsPerWindow int // collections per window; some may always be empty
 	// keys holds the keys whose changes are tracked. If no key is tracked, this map and the two below are nil.
 	keys            map[backend.Entry]*largeKey
@@ -118,7 +132,7 @@ func (l *largeKeyJournals) markMergeCandidatesModified(k backend.Entry, i int, w
 	if !l.isTracking() || l.keys[k] == nil {
 		return
 	}
-	open := l.lists.openWindows(k)
+	open := l.windowsOf(k)
 	lo, hi := l.lists.mergeableRange(&windowList{open: open}, i, w)
 	for _, n := range open[lo:hi] {
 		l.trackWindow(k, n, true)
@@ -199,14 +213,14 @@ func (l *largeKeyJournals) Unwatch(k backend.Entry) {
 		l.keys, l.modifiedWindows, l.chunkedWindows = nil, nil, nil
 		return
 	}
-	for _, n := range l.lists.openWindows(k) {
+	for _, n := range l.windowsOf(k) {
 		l.untrackWindow(n)
 	}
 }
 
 // Count implements [backend.JournalCodec]. It counts windows, and the values in their collections.
 func (l *largeKeyJournals) Count(k backend.Entry) (count int) {
-	for _, n := range l.lists.openWindows(k) {
+	for _, n := range l.windowsOf(k) {
 		count += 1 + l.countValues(n)
 	}
 	return count
@@ -214,7 +228,7 @@ func (l *largeKeyJournals) Count(k backend.Entry) (count int) {
 
 // WriteJournalChunks implements [backend.JournalCodec]. It writes a key's journal records.
 func (l *largeKeyJournals) WriteJournalChunks(w *backend.JournalChunkWriter, k backend.Entry) (size int, err error) {
-	key, open := l.keys[k], l.lists.openWindows(k)
+	key, open := l.keys[k], l.windowsOf(k)
 	if key != nil {
 		err = l.writeModifiedWindows(w, key, len(open))
 	} else {

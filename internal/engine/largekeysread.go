@@ -34,11 +34,13 @@ type journalReader struct {
 
 // decoder returns a journal decoder that uses d to decode windows.
 func (l *largeKeyJournals) decoder(d windowDecoder) backend.JournalDecoder {
-	return func(k backend.Entry) backend.JournalChunkReader {
-		key := l.trackKey(k)
-		key.replayingJournal = true
-		return &journalReader{largeKeyJournals: l, decode: d, k: k, key: key}
-	}
+	return func(k backend.Entry) backend.JournalChunkReader { return l.newReader(d, k) }
+}
+
+func (l *largeKeyJournals) newReader(d windowDecoder, k backend.Entry) *journalReader {
+	key := l.trackKey(k)
+	key.replayingJournal = true
+	return &journalReader{largeKeyJournals: l, decode: d, k: k, key: key}
 }
 
 // Read implements [backend.JournalChunkReader]. It applies journal records to the key's windows.
@@ -69,7 +71,7 @@ func (j *journalReader) readRemoval(src []byte, record byte) (rest []byte, err e
 	if j.lastHeaderWindow = 0; record == recordDetached {
 		j.detached = append(j.detached, n)
 	} else {
-		j.owner.discardWindow(n)
+		j.listOwner.discardWindow(n)
 	}
 	return r.rest(), nil
 }
@@ -100,7 +102,7 @@ func (j *journalReader) readWindow(src []byte, record byte) (rest []byte, err er
 		j.inheritChunkedCollections(n, old).headerBytes, j.lastHeaderWindow = size, n
 	}
 	if old != 0 {
-		j.owner.discardWindow(old)
+		j.listOwner.discardWindow(old)
 	}
 	return rest, nil
 }
@@ -112,7 +114,7 @@ func (j *journalReader) inheritChunkedCollections(n, old backend.Entry) *chunked
 	if b == nil {
 		return j.startChunkingWindow(j.key, n)
 	}
-	j.owner.moveCollections(n, old)
+	j.listOwner.moveCollections(n, old)
 	delete(j.chunkedWindows, old)
 	j.chunkedWindows[n] = b
 	return b
@@ -149,7 +151,7 @@ func (j *journalReader) Close() (size int, err error) {
 	if len(j.detached) > 0 {
 		return 0, errCorruptJournal
 	}
-	open := j.lists.openWindows(j.k)
+	open := j.windowsOf(j.k)
 	for _, n := range open {
 		b := j.chunkedWindows[n]
 		if b == nil {

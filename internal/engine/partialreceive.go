@@ -27,7 +27,7 @@ func (t *Task) receiveBatch(m Message) (whole bool) {
 		switch r := t.receiver.(type) {
 		case *triggerOp:
 			t.partial.active = r.slices == nil // a sliceCombiner points into the batch
-		case *keyedOp:
+		case *keyedOp, *tableOp:
 			t.partial.active = true
 		}
 	}

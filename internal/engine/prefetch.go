@@ -70,7 +70,7 @@ func (g *alignedWindowOp) prefetch(batch any, i int) {
 // prefetch loads the keys, windows and accumulators of upcoming records.
 func (g *triggerOp) prefetch(batch any, i int) {
 	l := &g.prefetcher
-	if l.loadKeyHashes(batch, i); g.keys.Len() <= g.keysFittingCPUCache() && !g.keys.HasCompressedKeys() {
+	if l.loadKeyHashes(batch, i); g.keys.Len() <= keysFittingCPUCache && !g.keys.HasCompressedKeys() {
 		return
 	}
 	entries := l.prefetchKeys(g.keys)
@@ -84,18 +84,18 @@ func (g *triggerOp) prefetch(batch any, i int) {
 			checksum += int(o.window.Start) + int(o.acc)
 		}
 	}
-	if g.isTable {
-		checksum += g.prefetchPanes(entries)
-	}
 	l.checksum = checksum + backend.PrefetchSlab(g.accs, entries)
 }
 
-// keysFittingCPUCache is lower for a table, whose keys also hold their emitted rows.
-func (g *triggerOp) keysFittingCPUCache() int {
-	if g.isTable {
-		return keysFittingCPUCache / 8
+// prefetch loads the keys and rows of upcoming records. A table starts earlier, because its keys also hold their results.
+func (t *tableOp) prefetch(batch any, i int) {
+	if t.keys.Len() <= keysFittingCPUCache/8 && !t.keys.HasCompressedKeys() {
+		return
 	}
-	return keysFittingCPUCache
+	l := &t.prefetcher
+	l.loadKeyHashes(batch, i)
+	entries := l.prefetchKeys(t.keys)
+	l.checksum += t.keys.Prefetch(entries) + t.rows.Prefetch(entries)
 }
 
 // collectNonResidentKeys collects the hashes of the upcoming keys that are compressed, spilled or absent from table t,

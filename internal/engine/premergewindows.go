@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 )
 
@@ -132,7 +133,7 @@ func (g *triggerOp) selectPreMergeWindow(o *openWindow, w model.Window, n int64,
 		p.emptied = append(p.emptied, w)
 	}
 	if at >= g.watermark {
-		into.at = g.combineTimestamps(into.at, at)
+		into.at = tables.CombineTimestamps(g.lifetime.Timestamps, into.at, at)
 	}
 	accs.currentAccumulator = into.acc
 	return true
@@ -227,7 +228,7 @@ func (p *preMergeWindows) isCoveredByNeighbors(i int) bool {
 func (g *triggerOp) splitWindow(k backend.Entry, i int, spans []model.Window) (wasSplit bool) {
 	o := g.windows.windowAt(k, i)
 	if len(spans) > 1 {
-		o.dropIndex()
+		g.dropIndex(o)
 	}
 	original := *o
 	extra := *o.windowFiringState
@@ -251,16 +252,16 @@ func (g *triggerOp) splitWindow(k backend.Entry, i int, spans []model.Window) (w
 			left = g.assignPreMergeWindows(n, left)
 		}
 		for _, s := range extra.panesToRetract {
-			if containsWindow(span, s.meta.Window) {
+			if containsWindow(span, s.Meta.Window) {
 				n.panesToRetract = append(n.panesToRetract, s)
 			}
 		}
 		g.resetWindow(n, &original, triggerState)
 	}
 	for _, s := range extra.panesToRetract {
-		if !slices.ContainsFunc(spans, func(w model.Window) bool { return containsWindow(w, s.meta.Window) }) {
+		if !slices.ContainsFunc(spans, func(w model.Window) bool { return containsWindow(w, s.Meta.Window) }) {
 			o.panesToRetract = append(o.panesToRetract, s)
-			wasSplit = wasSplit || len(spans) > 1 || !s.meta.Window.Overlaps(o.window)
+			wasSplit = wasSplit || len(spans) > 1 || !s.Meta.Window.Overlaps(o.window)
 		}
 	}
 	return wasSplit

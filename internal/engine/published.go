@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -82,8 +83,8 @@ func newQueryableTableReceiver[K comparable, V any](op *Op, s *QueryableTableInf
 			switch retraction := e.Meta.Pane.Retraction; {
 			case retraction && known:
 				x := table.indexes.forRetraction(i, len(rows.At(i).Others))
-				left := rows.At(i).retract(&result, x, &values)
-				if x != nil && (x.values.isSparse() || x.values.len() == 0) {
+				left := rows.At(i).retract(&result, x, table.indexes.results, &values)
+				if x != nil && (x.IsSparse() || x.Len() == 0) {
 					table.indexes.compact(i)
 				}
 				if !left {
@@ -99,8 +100,8 @@ func newQueryableTableReceiver[K comparable, V any](op *Op, s *QueryableTableInf
 				case x == nil:
 				case len(row.Others) == 0:
 					delete(table.indexes.byRow, i)
-				case len(row.Others) > len(x.values.next):
-					x.add(&row.Others[len(row.Others)-1])
+				case len(row.Others) > x.End():
+					x.Add()
 				}
 			default:
 				rows.At(i).Latest = result
@@ -130,8 +131,8 @@ func (r *publishedRow[V]) addResult(result *publishedResult[V], pane, retraction
 
 // retract removes a retracted result from the row, and reports whether any result remains. The index x of r.Others
 // may be nil.
-func (r *publishedRow[V]) retract(retracted *publishedResult[V], x *fifoIndex, values *encodingComparer) (left bool) {
-	i, n := r.findRetracted(retracted, x, values), len(r.Others)
+func (r *publishedRow[V]) retract(retracted *publishedResult[V], x *tables.ValueIndex, results *tables.ListType, values *encodingComparer) (left bool) {
+	i, n := r.findRetracted(retracted, x, results, values), len(r.Others)
 	switch {
 	case i < 0: // usually, the retraction belongs to an earlier window
 		return true
@@ -144,8 +145,8 @@ func (r *publishedRow[V]) retract(retracted *publishedResult[V], x *fifoIndex, v
 	if x == nil {
 		r.Others = slices.Delete(r.Others, i, i+1)
 	} else {
-		x.remove(i)
-		r.Others = slices.Delete(r.Others, x.trim(), n)
+		x.Remove(i)
+		r.Others = slices.Delete(r.Others, x.Trim(), n)
 	}
 	return true
 }
@@ -153,15 +154,15 @@ func (r *publishedRow[V]) retract(retracted *publishedResult[V], x *fifoIndex, v
 // findRetracted returns the index in r.Others of the result that a retraction refers to. It returns len(r.Others) if
 // that result is r.Latest, and -1 if there is no match. A matching timestamp takes precedence over a matching value,
 // because after an upgrade the upstream function may compute the value differently. The index finds only exact matches.
-func (r *publishedRow[V]) findRetracted(m *publishedResult[V], x *fifoIndex, values *encodingComparer) int {
+func (r *publishedRow[V]) findRetracted(m *publishedResult[V], x *tables.ValueIndex, results *tables.ListType, values *encodingComparer) int {
 	if m.Window.End != r.Latest.Window.End {
 		return -1
 	}
 	if x != nil {
-		if i := x.find(&r.Others, m); i >= 0 {
+		if i := x.FindFirst(results, &r.Others, m); i >= 0 {
 			return i
 		}
-		if x.equal(m, &r.Latest) {
+		if results.Equal(m, &r.Latest) {
 			return len(r.Others)
 		}
 	}
@@ -174,7 +175,7 @@ func (r *publishedRow[V]) findRetracted(m *publishedResult[V], x *fifoIndex, val
 				result = &r.Others[i]
 			}
 			switch {
-			case i < len(r.Others) && x.isHole(i):
+			case i < len(r.Others) && x.IsHole(i):
 			case result.Window != m.Window || (result.Timestamp == m.Timestamp) != byTimestamp:
 			case values.matchesTarget(&result.Value):
 				return i

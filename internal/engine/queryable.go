@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -43,7 +44,7 @@ type QueryableTable struct {
 func newQueryableTable(op *Op, publication *QueryableTableInfo, keys backend.Keys, rows backend.AccumulatorSlab, row reflect.Type) *QueryableTable {
 	s := &QueryableTable{op: op, tableInfo: publication, watermark: model.MinTimestamp, expiryWatermark: model.MinTimestamp}
 	entrySize := backend.EntrySize{Memory: int(row.Size()) + 8, Encoded: 26} // Memory includes the sort index, and Encoded includes the timestamps
-	s.indexes = rowIndexes{op: op, rows: rows, byRow: map[backend.Entry]*fifoIndex{}}
+	s.indexes = rowIndexes{op: op, rows: rows, byRow: map[backend.Entry]*tables.ValueIndex{}}
 	newCodec := func() (backend.ValueCodec, error) {
 		plain, err := backend.PlainCodec(row)()
 		return compactingCodec{plain, &s.indexes}, err
@@ -57,8 +58,8 @@ func newQueryableTable(op *Op, publication *QueryableTableInfo, keys backend.Key
 type rowIndexes struct {
 	op      *Op
 	rows    backend.AccumulatorSlab
-	results *listType // nil until the first index is built
-	byRow   map[backend.Entry]*fifoIndex
+	results *tables.ListType // nil until the first index is built
+	byRow   map[backend.Entry]*tables.ValueIndex
 }
 
 // others returns a pointer to the Others field of row i.
@@ -67,14 +68,14 @@ func (r *rowIndexes) others(i backend.Entry) any {
 }
 
 // forRetraction returns the index of row i, whose list has length n, or nil if the list is too short to need one.
-func (r *rowIndexes) forRetraction(i backend.Entry, n int) *fifoIndex {
+func (r *rowIndexes) forRetraction(i backend.Entry, n int) *tables.ValueIndex {
 	x := r.byRow[i]
-	if x == nil && n > maxUnindexedValues {
+	if x == nil && n > tables.MaxUnindexedValues {
 		if r.results == nil {
 			results, _ := coder.ForType(reflect.TypeOf(r.others(i)).Elem().Elem()) // cannot fail, because the value has a coder
-			r.results = newListType(r.op, results)
+			r.results = new(r.op.listType(results, tables.ElementAtByReflection))
 		}
-		x = &fifoIndex{listType: r.results, values: newValueIndex(r.others(i))}
+		x = new(tables.NewValueIndex(r.others(i)))
 		r.byRow[i] = x
 	}
 	return x
@@ -83,7 +84,7 @@ func (r *rowIndexes) forRetraction(i backend.Entry, n int) *fifoIndex {
 // compact removes the holes from the list of row i, and drops its index.
 func (r *rowIndexes) compact(i backend.Entry) {
 	if x := r.byRow[i]; x != nil {
-		x.values.compact(r.others(i))
+		x.Compact(r.others(i))
 		delete(r.byRow, i)
 	}
 }

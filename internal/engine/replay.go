@@ -6,9 +6,10 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/internal/util/contents"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/triggers"
+	"github.com/millrace/millrace/model/coder"
 )
 
 // This file lets a runner run parts of a pipeline during an upgrade, before the job reads input. An operator that emits
@@ -68,9 +69,7 @@ func KeepsRowsAtEnd(n *model.Node, retainsRows bool) bool {
 	if !exchangeOf(n).aggregates {
 		return retainsRows
 	}
-	l := windowLifetime{WindowingStrategy: n.Inputs[0].Windowing.Strategy}
-	_, always := l.Trigger.(triggers.Always)
-	return always && !l.emitsUnchangedPanes()
+	return isTableStrategy(n.Inputs[0].Windowing.Strategy)
 }
 
 // IsRebuildable reports whether the state that a transform keeps for one input depends only on the current rows of that
@@ -212,28 +211,48 @@ func (g *triggerOp) replayKey(k backend.Entry) (outdated bool) {
 		o := g.windows.at(n)
 		g.meta = model.Meta{Window: o.window}
 		g.op.Enter(&g.meta, &g.currentFiringKey)
-		if o.window == model.GlobalWindow && o.netCount > 0 && o.newElements == 0 && (len(o.panesToRetract) > 0 || g.join != nil) && g.paneCoder != nil {
-			outdated = outdated || g.isOutdated(k, o)
+		if o.window == model.GlobalWindow && o.netCount > 0 && o.newElements == 0 && !outdated {
+			stored := storedResults{keys: g.keys.Keys, k: k, accs: g.accs, a: o.acc, emitted: o.panesToRetract}
+			outdated = g.acc.isOutdated(g.op, g.paneCoder, stored)
 		}
 		for _, s := range o.panesToRetract {
-			g.meta = s.meta
-			g.acc.out.emitPane(&g.meta, s.contents)
+			g.meta = s.Meta
+			g.acc.out.emitPane(&g.meta, s.Contents)
 		}
 	}
 	return outdated
 }
 
-// isOutdated reports whether the current code computes other results for o than the emitted ones.
-func (g *triggerOp) isOutdated(k backend.Entry, o *openWindow) bool {
-	pane := g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc, nil)
-	switch {
-	case len(o.panesToRetract) == 1 && g.haveEqualContents(pane, o.panesToRetract[0].contents),
-		g.join != nil && g.newIndex != nil && g.join.adopt(k, o) != nil, // the same results in another order
-		g.trees != nil && g.trees.explainsDifference(k, o, pane):
+// storedResults identifies a key and its accumulator, with the panes that were emitted for it.
+type storedResults struct {
+	keys    backend.Keys
+	k       backend.Entry
+	accs    backend.AccumulatorSlab
+	a       backend.Entry
+	emitted []tables.Pane
+}
+
+// isOutdated reports whether the current code computes other results than the emitted ones. The coder of panes may be nil.
+func (acc *aggregator) isOutdated(op *Op, panes *coder.Untyped, s storedResults) bool {
+	if panes == nil || len(s.emitted) == 0 && acc.join == nil {
 		return false
 	}
-	if !g.haveEqualContents(pane, g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc, nil)) {
-		g.op.NoteVaryingResults()
+	if acc.trees != nil {
+		acc.trees.Firing = nil
+	}
+	build := func() any { return acc.out.buildPane(s.keys, s.k, s.accs, s.a, nil) }
+	group := tables.Group{Key: s.keys.Key(s.k), Acc: s.accs.Value(s.a)}
+	pane := build()
+	hasOnePane := len(s.emitted) == 1
+	switch {
+	case hasOnePane && acc.paneCodec.equal(panes, pane, s.emitted[0].Contents):
+		return false
+	case acc.join != nil && acc.join.Results.Coder != nil && acc.join.HasResults(group, s.emitted):
+		return false
+	case hasOnePane && acc.trees != nil && acc.trees.ExplainsDifference(group.Acc, s.emitted[0].Contents, pane, build):
+		return false
+	case !acc.paneCodec.equal(panes, pane, build()):
+		op.NoteVaryingResults()
 		return false
 	}
 	return true

@@ -4,54 +4,67 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 )
 
 // This file implements retracting mode for triggerOp. A pane and the retractions that precede it form one atomic update. A
 // pane identical to the previous one is suppressed, which saves downstream work.
 
-// An emittedPane is a pane retained so that it can be retracted later.
-type emittedPane struct {
-	meta     model.Meta
-	contents any
-}
-
 // replacePanes retracts o's previous panes and emits a new one. If the window is empty, it emits only the retractions.
 func (g *triggerOp) replacePanes(k backend.Entry, o *openWindow, last bool) {
-	if x, ok := o.index.(*joinIndex); ok {
+	if x, ok := o.index.(*tables.JoinIndex); ok {
 		if !last && !g.isNextPaneOnTime(o) && o.netCount > 0 {
-			x.emitChanges()
+			g.emitJoinChanges(k, o, x)
 			return
 		}
-		o.dropIndex() // a consumer may select the on-time or last pane, so it must hold all results
+		g.dropIndex(o) // a consumer may select the on-time or last pane, so it must hold all results
 	}
+
 	var paneValue any
 	at := g.replacementPaneTimestamp(o)
 	if o.netCount > 0 {
-		g.meta = model.Meta{Timestamp: at, Window: o.window}
-		g.op.Enter(&g.meta, &g.currentFiringKey)
+		g.enterWindow(k, o, at)
 		paneValue = g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc, g.sparePane)
-		if g.sparePane = nil; g.equalsLastPane(o, paneValue) {
+		g.sparePane = nil
+		if g.equalsLastPane(o, paneValue) {
 			g.sparePane = paneValue
-			o.newElements, o.hasOnTimeElement, o.paneTime = 0, false, never
+			o.forgetNewElements()
 			return
 		}
 	}
+
 	pane := g.nextPane(o, last)
-	if !g.windowsShareAtomicUpdate {
-		g.op.task.beginUpdate(at)
-	}
+	g.beginUpdate(at)
 	g.retractPanes(o)
 	g.beginPane(o, pane)
 	if paneValue != nil {
 		g.meta.Timestamp = at
 		g.op.Counts.Panes++
-		o.panesToRetract = append(o.panesToRetract, emittedPane{g.meta, paneValue})
+		o.panesToRetract = append(o.panesToRetract, tables.Pane{Meta: g.meta, Contents: paneValue})
 		g.acc.out.emitPane(&g.meta, paneValue)
 	}
+	g.endUpdate() // not deferred: after a panic, the update is incomplete
+}
+
+// beginUpdate starts the atomic update of one window, unless all windows share one.
+func (g *triggerOp) beginUpdate(at model.Timestamp) {
 	if !g.windowsShareAtomicUpdate {
-		g.op.task.endUpdate() // not deferred: after a panic, the update is incomplete
+		g.op.task.beginUpdate(at)
 	}
+}
+
+func (g *triggerOp) endUpdate() {
+	if !g.windowsShareAtomicUpdate {
+		g.op.task.endUpdate()
+	}
+}
+
+// forgetNewElements records that the elements since the last pane need no further one.
+func (o *openWindow) forgetNewElements() {
+	o.newElements = 0
+	o.hasOnTimeElement = false
+	o.paneTime = never
 }
 
 // replacementPaneTimestamp returns the timestamp of the next pane of window o. In the global window, each pane replaces
@@ -60,7 +73,7 @@ func (g *triggerOp) replacePanes(k backend.Entry, o *openWindow, last bool) {
 func (g *triggerOp) replacementPaneTimestamp(o *openWindow) model.Timestamp {
 	at := g.paneTimestamp(o)
 	if n := len(o.panesToRetract); n > 0 && g.hasAscendingPanes(o) {
-		at = max(at, o.panesToRetract[n-1].meta.Timestamp)
+		at = max(at, o.panesToRetract[n-1].Meta.Timestamp)
 	}
 	return at
 }
@@ -72,20 +85,14 @@ func (g *triggerOp) hasAscendingPanes(o *openWindow) bool {
 // retractPanes emits retractions for all of o's retained panes.
 func (g *triggerOp) retractPanes(o *openWindow) {
 	for _, s := range o.panesToRetract {
-		g.meta = s.meta
+		g.meta = s.Meta
 		g.meta.Pane.Retraction = true
 		g.op.Enter(&g.meta, &g.currentFiringKey)
-		g.acc.out.emitPane(&g.meta, s.contents)
-		g.sparePane = s.contents
+		g.acc.out.emitPane(&g.meta, s.Contents)
+		g.sparePane = s.Contents
 	}
 	clear(o.panesToRetract)
 	o.panesToRetract = o.panesToRetract[:0]
-}
-
-// isUpdatingTableWindow reports whether o represents a table row, which is fully described by its last pane. A pane with unchanged
-// content is then redundant whatever its timestamp, and no final pane is needed at the end of the input.
-func (g *triggerOp) isUpdatingTableWindow(o *openWindow) bool {
-	return g.windowsAreTableRows && o.window == model.GlobalWindow
 }
 
 // isReclaimable reports whether o is a global window that can be removed because it is equivalent to a newly created
@@ -93,7 +100,7 @@ func (g *triggerOp) isUpdatingTableWindow(o *openWindow) bool {
 // A window whose elements were all retracted counts as empty, unless the trigger is still scheduled to fire for those
 // elements. The caller must have just evaluated the trigger.
 func (g *triggerOp) isReclaimable(o *openWindow) bool {
-	return o.window == model.GlobalWindow && o.netCount == 0 && len(o.emittedPanes()) == 0 && (g.windowsAreTableRows || g.triggerResets && (o.newElements == 0 || !g.hasWakeupBeforeEnd(o)))
+	return o.window == model.GlobalWindow && o.netCount == 0 && len(g.emittedPanes(o)) == 0 && g.triggerResets && (o.newElements == 0 || !g.hasWakeupBeforeEnd(o))
 }
 
 // hasWakeupBeforeEnd reports whether the last trigger evaluation requested a wakeup before the end of o.
@@ -114,16 +121,10 @@ func (g *triggerOp) equalsLastPane(o *openWindow, what any) bool {
 		return false
 	}
 	s := &o.panesToRetract[0]
-	if s.meta.Window != o.window || s.meta.Timestamp != g.meta.Timestamp && !g.isUpdatingTableWindow(o) {
+	if s.Meta.Window != o.window || s.Meta.Timestamp != g.meta.Timestamp {
 		return false
 	}
-	return g.haveEqualContents(what, s.contents)
-}
-
-// haveEqualContents reports whether the contents of two panes have the same encoding.
-func (g *triggerOp) haveEqualContents(a, b any) bool {
-	equal, _ := g.paneCoder.Equal(g.acc.paneCodec.storedForm(a), g.acc.paneCodec.storedForm(b))
-	return equal
+	return g.acc.paneCodec.equal(g.paneCoder, what, s.Contents)
 }
 
 // hasChanges reports whether o has anything to emit: new elements since its last pane, or unretracted panes of
@@ -133,5 +134,5 @@ func (o *openWindow) hasChanges() bool {
 }
 
 func (o *openWindow) hasMergedPanes() bool {
-	return slices.ContainsFunc(o.panesToRetract, func(s emittedPane) bool { return s.meta.Window != o.window })
+	return slices.ContainsFunc(o.panesToRetract, func(s tables.Pane) bool { return s.Meta.Window != o.window })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/schema"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/triggers"
@@ -137,45 +138,65 @@ type savedPart struct {
 	At     model.Timestamp
 }
 
-// savedPane is the stored form of an emittedPane.
+// savedPane is the stored form of a [tables.Pane].
 type savedPane struct {
 	Meta model.Meta
 	What []byte
 }
 
-// triggerOpCodec encodes a key's windows: their count, then for each window its header, its accumulator if not empty,
-// and the accumulators of its pre-merge windows.
-type triggerOpCodec struct {
+// savedWindowCodec has the codecs of the parts of a window. Tables are stored as windows too, so that an upgrade can change
+// the trigger of a global window in both directions.
+type savedWindowCodec struct {
 	accumulatorWithHeaderCodec
-	*largeKeyJournals
-	g              *triggerOp
+	panes          paneCodec
 	paneValueCodec backend.Value // codec for panes retained for retraction
 	decodePane     paneDecoder   // nil unless panes are retracting
 	window         *savedWindow  // scratch
 }
 
-// newCodec returns the codec for a key's windows.
-func (g *triggerOp) newCodec() (backend.ValueCodec, error) {
-	framed, err := newAccumulatorWithHeaderCodec(g.acc.value, reflect.TypeFor[savedWindow]())
-	if err != nil {
-		return nil, err
+func newSavedWindowCodec(acc *aggregator, isRetracting bool) (f savedWindowCodec, err error) {
+	f = savedWindowCodec{panes: acc.paneCodec, window: new(savedWindow)}
+	f.accumulatorWithHeaderCodec, err = newAccumulatorWithHeaderCodec(acc.value, reflect.TypeFor[savedWindow]())
+	if err != nil || !isRetracting { // in other modes, pane elements need no coder
+		return f, err
 	}
-	f := triggerOpCodec{accumulatorWithHeaderCodec: framed, largeKeyJournals: &g.windows.journals, g: g, window: new(savedWindow)}
-	if g.lifetime.Panes == model.Retracting { // in other modes, pane elements need no coder
-		if f.paneValueCodec, err = backend.ValueOf(g.acc.paneCodec.typ); err != nil {
-			return nil, err
-		}
-		f.decodePane = g.acc.paneCodec.newDecoder(f.paneValueCodec.Decode)
-	}
-	g.windows.journals = largeKeyJournals{owner: &chunkedAccumulators{g, f}, lists: &g.windows.windowLists, collectionsPerWindow: accumulatorValueListCount(&g.acc)}
-	return f, nil
+	f.paneValueCodec, err = backend.ValueOf(acc.paneCodec.typ)
+	f.decodePane = acc.paneCodec.newDecoder(f.paneValueCodec.Decode)
+	return f, err
 }
 
-func (f triggerOpCodec) Describe(s *schema.Schema) {
+func (f savedWindowCodec) Describe(s *schema.Schema) {
 	f.accumulatorWithHeaderCodec.Describe(s)
 	if f.decodePane != nil {
 		s.EmittedPanes = f.paneValueCodec.Schema()
 	}
+}
+
+// journalDecoders is like decodersFrom. A nil history selects the current schema.
+func (f savedWindowCodec) journalDecoders(history []*schema.Schema) (accumulatorWithHeaderDecoders, paneDecoder, error) {
+	if history == nil {
+		return accumulatorWithHeaderDecoders{f.value.Decode, decodeSavedWindow}, f.decodePane, nil
+	}
+	return f.decodersFrom(history, new(schema.Upgrade)) // discard the schema differences, which the From method has already recorded
+}
+
+// triggerOpCodec encodes a key's windows: their count, then for each window its header, its accumulator if not empty,
+// and the accumulators of its pre-merge windows.
+type triggerOpCodec struct {
+	savedWindowCodec
+	*largeKeyJournals
+	g *triggerOp
+}
+
+// newCodec returns the codec for a key's windows.
+func (g *triggerOp) newCodec() (backend.ValueCodec, error) {
+	parts, err := newSavedWindowCodec(&g.acc, g.lifetime.Panes == model.Retracting)
+	if err != nil {
+		return nil, err
+	}
+	f := triggerOpCodec{savedWindowCodec: parts, largeKeyJournals: &g.windows.journals, g: g}
+	g.windows.journals = newWindowListJournals(&chunkedAccumulators{g, f}, &g.windows.windowLists, accumulatorValueListCount(&g.acc))
+	return f, nil
 }
 
 func (f triggerOpCodec) Append(dst []byte, _ backend.Values, k backend.Entry) (_ []byte, err error) {
@@ -190,7 +211,7 @@ func (f triggerOpCodec) Append(dst []byte, _ backend.Values, k backend.Entry) (_
 // appendOpenWindow appends the encoding of window n. The acc argument points to the window's accumulator.
 func (f *triggerOpCodec) appendOpenWindow(dst []byte, n backend.Entry, acc any) (_ []byte, err error) {
 	o := f.g.windows.at(n)
-	o.compactValues()
+	f.g.compactValues(o)
 	var parts []preMergeWindow
 	if o.preMerge != nil {
 		parts = o.preMerge.list
@@ -219,7 +240,7 @@ func (f triggerOpCodec) From(history []*schema.Schema, u *schema.Upgrade) (backe
 }
 
 // decodersFrom returns the decoders for windows saved with the schema history[0].
-func (f triggerOpCodec) decodersFrom(history []*schema.Schema, u *schema.Upgrade) (accumulatorWithHeaderDecoders, paneDecoder, error) {
+func (f savedWindowCodec) decodersFrom(history []*schema.Schema, u *schema.Upgrade) (accumulatorWithHeaderDecoders, paneDecoder, error) {
 	r, err := f.decodersForHistory(history, u)
 	if err != nil || f.decodePane == nil {
 		return r, nil, err
@@ -228,7 +249,7 @@ func (f triggerOpCodec) decodersFrom(history []*schema.Schema, u *schema.Upgrade
 	if err != nil {
 		return r, nil, fmt.Errorf("decoding the last emitted values: %w", err)
 	}
-	return r, f.g.acc.paneCodec.newDecoder(read), nil
+	return r, f.panes.newDecoder(read), nil
 }
 
 func (f triggerOpCodec) decode(src []byte, k backend.Entry, r accumulatorWithHeaderDecoders, decodePane paneDecoder) (_ []byte, err error) {
@@ -271,9 +292,7 @@ func (f *triggerOpCodec) decodeWindow(src []byte, r accumulatorWithHeaderDecoder
 func (f triggerOpCodec) restoreWindow(w *savedWindow, o *openWindow, read paneDecoder) error {
 	o.hasAccumulator, o.newElements, o.hasOnTimeElement = w.Live, w.Fresh, w.OnTime
 	expiry := f.g.lifetime.Expiry(w.Window) // earlier than the saved wakeup if the allowed lateness was reduced
-	if o.eventWakeup = w.Wake; !f.g.windowsAreTableRows || w.Window != model.GlobalWindow {
-		o.eventWakeup = min(w.Wake, expiry)
-	}
+	o.eventWakeup = min(w.Wake, expiry)
 	f.g.setNextEvaluationTime(o, min(w.Next, expiry))
 	if w.Panes > 0 {
 		f.g.windows.ensureMutableFiringState(o)
@@ -292,7 +311,7 @@ func (f triggerOpCodec) restoreWindow(w *savedWindow, o *openWindow, read paneDe
 		if err != nil {
 			return err
 		}
-		o.panesToRetract = append(o.panesToRetract, emittedPane{p.Meta, paneValue})
+		o.panesToRetract = append(o.panesToRetract, tables.Pane{Meta: p.Meta, Contents: paneValue})
 	}
 	return nil
 }
@@ -347,6 +366,12 @@ func (f paneCodec) storedForm(contents any) any {
 		return contents
 	}
 	return f.pack(contents)
+}
+
+// equal reports whether the contents of two panes have the same encoding.
+func (f paneCodec) equal(c *coder.Untyped, a, b any) bool {
+	equal, _ := c.Equal(f.storedForm(a), f.storedForm(b))
+	return equal
 }
 
 // A paneDecoder decodes a saved pane.

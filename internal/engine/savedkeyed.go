@@ -34,7 +34,7 @@ type savedTimer struct {
 
 func (g *keyedOp) newCodec() (backend.ValueCodec, error) {
 	value, err := backend.ValueOf(reflect.TypeFor[[]savedKeyedWindow]())
-	g.windows.journals = largeKeyJournals{owner: g, lists: &g.windows.windowLists, collectionsPerWindow: len(g.layout.Specs)}
+	g.windows.journals = newWindowListJournals(g, &g.windows.windowLists, len(g.layout.Specs))
 	return keyedCodec{&g.windows.journals, g, value, identityMapping(g.layout), new(savedKeyedWindow)}, err
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 )
 
@@ -52,8 +53,8 @@ func removeEqualValue[V any](equal EqualFunc, values []V, v *V) []V {
 // A sideMatcher finds the retracted values of a list or multimap.
 type sideMatcher struct {
 	equal EqualFunc
-	lists *listType // nil if lists are never indexed
-	lock  Locker    // guards sideIndex.live against concurrent readers
+	lists *tables.ListType // nil if lists are never indexed
+	lock  Locker           // guards sideIndex.live against concurrent readers
 }
 
 func (m *sideMatcher) matcher() *sideMatcher { return m }
@@ -66,13 +67,13 @@ type sideValues[V any] struct {
 }
 
 type sideIndex[V any] struct {
-	fifoIndex
+	tables.ValueIndex
 	live []V // the values without the holes; nil if there has been no read since the last retraction
 }
 
 func (s *sideValues[V]) len() int {
 	if s.index != nil {
-		return s.index.values.len()
+		return s.index.Len()
 	}
 	return len(s.values)
 }
@@ -87,8 +88,8 @@ func (s *sideValues[V]) read(m *sideMatcher) []V {
 	defer m.lock.Unlock()
 	if x.live == nil {
 		live := make([]V, 0, s.len())
-		for i, next := range x.values.next {
-			if next != hole {
+		for i := range s.values {
+			if !x.IsHole(i) {
 				live = append(live, s.values[i])
 			}
 		}
@@ -101,26 +102,26 @@ func (s *sideValues[V]) add(v *V) {
 	if s.values = append(s.values, *v); s.index == nil {
 		return
 	}
-	if s.index.add(v); s.index.live != nil {
+	if s.index.Add(); s.index.live != nil {
 		s.index.live = append(s.index.live, *v)
 	}
 }
 
 func (s *sideValues[V]) remove(m *sideMatcher, v *V) (found bool) {
 	if s.index == nil {
-		if before := len(s.values); before <= maxUnindexedValues || m.lists == nil {
+		if before := len(s.values); before <= tables.MaxUnindexedValues || m.lists == nil {
 			s.values = removeEqualValue(m.equal, s.values, v)
 			return len(s.values) < before
 		}
-		s.index = &sideIndex[V]{fifoIndex: fifoIndex{listType: m.lists, values: newValueIndex(&s.values)}}
+		s.index = &sideIndex[V]{ValueIndex: tables.NewValueIndex(&s.values)}
 	}
-	i := s.index.find(&s.values, v)
+	i := s.index.FindFirst(m.lists, &s.values, v)
 	if i < 0 {
 		return false
 	}
-	s.index.remove(i)
+	s.index.Remove(i)
 	s.index.live = nil
-	if s.index.values.isSparse() {
+	if s.index.IsSparse() {
 		*s = sideValues[V]{values: s.read(m)}
 	}
 	return true

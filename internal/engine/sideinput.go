@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/triggers"
@@ -295,8 +296,8 @@ func (t *sideInputReplica) newContents() SideContents {
 	if t.sideInput.Encode == nil {
 		return t.sideInput.newContents(nil)
 	}
-	lists := newListType(t.op, t.sideInput.Encode)
-	contents := t.sideInput.newContents(lists.equal)
+	lists := new(t.op.listType(t.sideInput.Encode, tables.ElementAtByReflection))
+	contents := t.sideInput.newContents(lists.Equal)
 	if c, ok := contents.(interface{ matcher() *sideMatcher }); ok && t.sideInput.NewLock != nil {
 		c.matcher().lists, c.matcher().lock = lists, t.sideInput.NewLock()
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/triggers"
@@ -11,7 +12,7 @@ import (
 )
 
 // triggerOp is the general aggregation operator. Unlike alignedWindowOp, it supports merging windows, non-default
-// triggers and retractions. Each key has a sorted list of open windows, each with its own accumulator, pane counters
+// triggers and retractions; tables have tableOp. Each key has a sorted list of open windows, each with its own accumulator, pane counters
 // and trigger state. A wakeup is an internal timer at which a window's trigger or expiry is checked. In each wakeup
 // queue, a window has at most one valid entry, which is for its earliest wakeup.
 //
@@ -47,25 +48,19 @@ type triggerOp struct {
 	meta                     model.Meta          // metadata of the pane being fired
 	currentFiringKey         firingKey
 	windowsShareAtomicUpdate bool // output of all windows belongs to one atomic update
-	windowsAreTableRows      bool // global windows are table rows; see isUpdatingTableWindow
 	triggerResets            bool // the trigger resets after each pane; see isReclaimable
 	usesSessionWindows       bool // the windows are windowing.Sessions and never split
 	rebuilding               bool // evaluateRebuiltWindow replaces the trigger
-	isTable                  bool // all windows are table rows; see triggeroptable.go
 	hasFinishedWindows       bool // a restored window's trigger has finished
 	prefetcher               prefetcher
 
 	paneCoder *coder.Untyped // nil unless panes are retracting and can be compared
 	sparePane any            // a retracted pane, whose memory can be reused
 
-	// newIndex returns an index for a window that is about to receive n elements, or nil. It is nil if the operator's
-	// windows never have an index.
-	newIndex    func(k backend.Entry, o *openWindow, n int64) windowIndex
-	port        int            // the input of the current batch
-	firingIndex windowIndex    // the index of the window that is firing
-	trees       *treeCombiner  // nil unless the indexes are combineTrees
-	join        *joiner        // nil unless the operator is a join
-	slices      *sliceCombiner // nil unless records may have slices
+	indexer *tables.Indexer // nil if the operator's windows never have an index
+	port    int             // the input of the current batch
+	join    *tables.Joiner  // nil unless the operator is a join
+	slices  *sliceCombiner  // nil unless records may have slices
 }
 
 func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggregator, ports ...portHandler) *triggerOp {
@@ -89,19 +84,15 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	g.windows = triggerOpWindows{windowLists: newWindowLists(g, w, true), statelessCells: statelessCells, defaultFiringState: new(windowFiringState)}
 	*g.windows.defaultFiringState = emptyFiringState
 	g.keys = backend.OpenSpillable(op.store(), op.declareState("windows", g.newCodec), acc.keys.Like(), g, g, triggerOpEntrySize)
-	_, isAlways := trigger.(triggers.Always)
 	_, repeats := trigger.(triggers.Repeatedly)
-	changes := w.Strategy.Panes == model.Retracting && !g.lifetime.emitsUnchangedPanes()
-	g.windowsAreTableRows, g.triggerResets = isAlways && changes, repeats && changes
+	g.triggerResets = repeats && w.Strategy.Panes == model.Retracting && !g.lifetime.emitsUnchangedPanes()
 	_, isDefault := trigger.(triggers.Default)
 	g.rebuilding = op.isRebuilt() && !isDefault
-	g.isTable = g.windowsAreTableRows && IsGlobalWindowFn(w.Strategy.Windows) && !g.rebuilding
 	g.mayHoldWatermark = !isDefault || w.Strategy.Timestamps != model.EndOfWindow || g.windows.mergingFn != nil && w.Strategy.Panes == model.Retracting
 	g.windows.preMergeAccs = newPreMergeAccumulators(w, acc.accs)
 	_, g.usesSessionWindows = g.windows.mergingFn.(windowing.Sessions)
 	g.usesSessionWindows = g.usesSessionWindows && g.windows.preMergeAccs == nil
 	g.windows.needsFiringState = g.mayHoldWatermark || w.Strategy.Panes == model.Retracting
-	g.windows.holdsRows = g.isTable
 	g.usesDefaultTrigger = !g.windows.needsFiringState
 	if !g.needsCompaction() {
 		g.eventTimeQueue.heapLimit, g.holds.heapLimit = maxHeapLen, maxHeapLen
@@ -109,6 +100,7 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	if !isDefault { // the default trigger is stateless
 		g.windows.cellsPerWindow = g.triggerTree.Size()
 	}
+	g.useIndexes()
 	return g
 }
 
@@ -135,11 +127,6 @@ func (g *triggerOp) Receive(port int, batch any) {
 // retraction, and the known argument reports whether k already has state. The caller must then add the element and call
 // afterElement. If the element is dropped, admitElement returns nil and the reason.
 func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n int64, at model.Timestamp) (*openWindow, model.DropReason) {
-	if g.isTable {
-		if o := g.admitToTable(k, n, at); o != nil {
-			return o, 0
-		}
-	}
 	count := max(n, -n)
 	i, open := g.windowFor(k, w, n)
 	if g.lastWindow = w; open {
@@ -218,7 +205,7 @@ func (g *triggerOp) updateFiringState(o *openWindow, n int64, at model.Timestamp
 	}
 	o.netCount += n
 	if n < 0 {
-		g.checkNetCount(o)
+		g.acc.checkNetCount(g.op, o.netCount)
 	}
 	o.overdueWakeupRequests = 0
 }
@@ -226,27 +213,12 @@ func (g *triggerOp) updateFiringState(o *openWindow, n int64, at model.Timestamp
 // updatePaneTimestamp combines an element's timestamp into the timestamp of window o's next pane. The element's
 // timestamp must not be before the watermark.
 func (g *triggerOp) updatePaneTimestamp(o *openWindow, at model.Timestamp) {
-	o.paneTime = g.combineTimestamps(o.paneTime, at)
-}
-
-// combineTimestamps combines the timestamp of a pane with that of one more element.
-func (g *triggerOp) combineTimestamps(pane, at model.Timestamp) model.Timestamp {
-	switch {
-	case pane == never,
-		g.lifetime.Timestamps == model.Earliest && at < pane,
-		g.lifetime.Timestamps == model.Latest && at > pane:
-		return at
-	}
-	return pane
+	o.paneTime = tables.CombineTimestamps(g.lifetime.Timestamps, o.paneTime, at)
 }
 
 // afterElement notifies the trigger of the element accepted by admitElement. Unless g.usesDefaultTrigger is set, it relies on the
 // trigger context that admitElement prepared.
 func (g *triggerOp) afterElement(k backend.Entry) {
-	if g.isTable {
-		g.updateTableRow(k, g.targetWindow)
-		return
-	}
 	if o := g.targetWindow; g.usesDefaultTrigger {
 		if o.window.End > g.watermark && !o.needsResize() { // the default trigger would only request a wakeup at the window end
 			o.nextWakeup = wakeAtWindowEnd
@@ -272,11 +244,9 @@ type windowInAtomicUpdate struct {
 
 // afterAtomicUpdateElement is afterElement for an element of an atomic update. It defers trigger evaluation to finishAtomicUpdate.
 func (g *triggerOp) afterAtomicUpdateElement(k backend.Entry) {
-	if !g.isTable {
-		g.ctx.Trigger().OnElement(g.ctx)
-		g.wakeups = model.Wakeups{}
-		g.scheduleWakeups(k, g.targetWindow) // schedule now, because merging treats a window without a queued wakeup as empty
-	}
+	g.ctx.Trigger().OnElement(g.ctx)
+	g.wakeups = model.Wakeups{}
+	g.scheduleWakeups(k, g.targetWindow) // schedule now, because merging treats a window without a queued wakeup as empty
 	if !g.targetWindow.inPartialUpdate {
 		g.windows.ensureMutableFiringState(g.targetWindow)
 		g.targetWindow.inPartialUpdate = true
@@ -287,13 +257,6 @@ func (g *triggerOp) afterAtomicUpdateElement(k backend.Entry) {
 // finishAtomicUpdate evaluates the triggers of the windows changed by an atomic update.
 func (g *triggerOp) finishAtomicUpdate() {
 	for _, a := range g.partialUpdates {
-		if g.isTable {
-			if o := g.windows.windowAt(a.k, 0); !g.op.Failed() {
-				o.inPartialUpdate = false
-				g.updateTableRow(a.k, o)
-			}
-			continue
-		}
 		lo, hi := g.windows.mergeCandidates(a.k, a.window)
 		for i := lo; i < hi && !g.op.Failed(); i++ {
 			if o := g.windows.windowAt(a.k, i); o.inPartialUpdate && containsWindow(o.window, a.window) {
@@ -328,7 +291,7 @@ func (g *triggerOp) reevaluateTrigger(k backend.Entry, i int) {
 // evaluateTrigger fires o, which is k's i'th window, if its trigger is ready. The trigger context must be set to o.
 // It then removes the window if it has expired, or schedules its next wakeup.
 func (g *triggerOp) evaluateTrigger(k backend.Entry, i int, o *openWindow) {
-	expired := g.lifetime.Expiry(o.window) <= g.watermark && !g.isUpdatingTableWindow(o)
+	expired := g.lifetime.Expiry(o.window) <= g.watermark
 	if g.rebuilding && !expired {
 		g.evaluateRebuiltWindow(k, i, o)
 		return
@@ -360,9 +323,6 @@ func (g *triggerOp) evaluateTrigger(k backend.Entry, i int, o *openWindow) {
 
 // scheduleWakeups schedules o's wakeups for the times requested by its trigger and for its expiry.
 func (g *triggerOp) scheduleWakeups(k backend.Entry, o *openWindow) {
-	if g.isUpdatingTableWindow(o) {
-		return
-	}
 	if w := &g.wakeups; w.HasEvent && w.EventTime <= g.watermark || w.HasProcessing && w.ProcessingTime <= g.now {
 		g.windows.ensureMutableFiringState(o)
 		if o.overdueWakeupRequests++; o.overdueWakeupRequests > maxOverdueWakeupRequests {
@@ -465,7 +425,8 @@ func (g *triggerOp) fireIfNeeded(k backend.Entry, o *openWindow, last bool) {
 }
 
 func (g *triggerOp) emitPane(k backend.Entry, o *openWindow, last bool) {
-	g.currentFiringKey, g.firingIndex = firingKey{g.keys.Keys, k}, o.index
+	g.currentFiringKey = firingKey{g.keys.Keys, k}
+	g.prepareIndexForPane(o)
 	if g.windows.journals.isTracking() {
 		g.trackPaneInJournal(o)
 	}
@@ -481,7 +442,7 @@ func (g *triggerOp) emitPane(k backend.Entry, o *openWindow, last bool) {
 	g.op.Counts.Panes++
 	g.acc.out.fire(&g.meta, g.keys.Keys, k, g.accs, o.acc)
 	if g.lifetime.Panes != model.Accumulating {
-		o.dropIndex()
+		g.dropIndex(o)
 		g.accs.Free(o.acc)
 		o.hasAccumulator = false
 	}
@@ -490,7 +451,7 @@ func (g *triggerOp) emitPane(k backend.Entry, o *openWindow, last bool) {
 // beginPane sets up the metadata of o's next pane and resets its count of new elements.
 func (g *triggerOp) beginPane(o *openWindow, pane model.Pane) {
 	g.meta = model.Meta{Timestamp: g.paneTimestamp(o), Window: o.window, Pane: pane}
-	o.newElements, o.hasOnTimeElement, o.paneTime = 0, false, never
+	o.forgetNewElements()
 	g.op.Enter(&g.meta, &g.currentFiringKey)
 }
 

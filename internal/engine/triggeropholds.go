@@ -24,8 +24,8 @@ func (g *triggerOp) updateHold(k backend.Entry, o *openWindow) {
 		at = g.heldTimestamp(o)
 	}
 	for _, s := range o.panesToRetract {
-		if s.meta.Window != o.window {
-			at = min(at, g.lifetime.Expiry(s.meta.Window)-1)
+		if s.Meta.Window != o.window {
+			at = min(at, g.lifetime.Expiry(s.Meta.Window)-1)
 		}
 	}
 	o.watermarkHold = at

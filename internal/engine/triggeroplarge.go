@@ -67,16 +67,21 @@ func (g *chunkedAccumulators) appendOpenWindow(dst []byte, n backend.Entry, colu
 }
 
 func (g *chunkedAccumulators) appendCollectionChunk(dst []byte, n backend.Entry, c int, p *binding.ChunkRequest) ([]byte, error) {
-	g.windows.at(n).compactValues()
-	values := accumulatorValueList(g.accs.Value(n), c)
+	g.compactValues(g.windows.at(n))
+	return g.codec.appendListChunk(dst, g.accs.Value(n), c, p)
+}
+
+// appendListChunk appends the requested part of the c'th list of *acc, as an accumulator with only those values.
+func (f accumulatorWithHeaderCodec) appendListChunk(dst []byte, acc any, c int, p *binding.ChunkRequest) ([]byte, error) {
+	values := accumulatorValueList(acc, c)
 	if p.ReportSizeIfRequested(values.Len(), int64(values.Len())) {
 		return dst, nil
 	}
 	from, to := p.NextIndexRange(values.Len())
-	chunk := reflect.New(g.acc.value).Interface()
+	chunk := reflect.New(reflect.TypeOf(acc).Elem()).Interface()
 	accumulatorValueList(chunk, c).Set(values.Slice(from, to))
 	p.Count = to - from
-	return g.codec.value.Append(dst, chunk)
+	return f.value.Append(dst, chunk)
 }
 
 func (g *chunkedAccumulators) moveCollections(to, from backend.Entry) {
@@ -90,27 +95,37 @@ func (g *chunkedAccumulators) clearCollection(n backend.Entry, c int) {
 func (g *chunkedAccumulators) discardWindow(n backend.Entry) { g.releaseWindow(g.windows.at(n)) }
 
 // JournalDecoderFor implements [backend.JournalCodec]. It returns the decoder for journals saved with the schema history[0].
-func (f triggerOpCodec) JournalDecoderFor(history []*schema.Schema) (_ backend.JournalDecoder, err error) {
-	r, decodePane := accumulatorWithHeaderDecoders{f.value.Decode, decodeSavedWindow}, f.decodePane
-	if history != nil {
-		if r, decodePane, err = f.decodersFrom(history, new(schema.Upgrade)); err != nil { // discard the schema differences, which the From method has already recorded
-			return nil, err
-		}
+func (f triggerOpCodec) JournalDecoderFor(history []*schema.Schema) (backend.JournalDecoder, error) {
+	r, decodePane, err := f.journalDecoders(history)
+	if err != nil {
+		return nil, err
 	}
-	g, chunk := f.g, f.g.accs.Like()
 	d := windowDecoder{
-		decodeWindow: func(src []byte) (backend.Entry, []byte, error) { return f.decodeWindow(src, r, decodePane) },
-		decodeChunk: func(src []byte, n backend.Entry, _ int) (rest []byte, err error) {
-			chunk.New(0)
-			if rest, err = r.value(src, chunk.Value(0)); err == nil {
-				g.accs.Merge(n, chunk, 0)
-			}
-			chunk.Free(0)
-			return rest, err
-		},
-	}
-	for c := range f.collectionsPerWindow {
-		d.collectionMapping = append(d.collectionMapping, c)
+		decodeWindow:      func(src []byte) (backend.Entry, []byte, error) { return f.decodeWindow(src, r, decodePane) },
+		decodeChunk:       listChunkDecoder(f.g.accs, r.value),
+		collectionMapping: sameCollections(f.collectionsPerWindow),
 	}
 	return f.decoder(d), nil
+}
+
+// listChunkDecoder returns the function that appends a chunk of values to the lists of accumulator n.
+func listChunkDecoder(accs backend.AccumulatorSlab, decode backend.ValueDecoder) func(src []byte, n backend.Entry, _ int) ([]byte, error) {
+	chunk := accs.Like()
+	return func(src []byte, n backend.Entry, _ int) ([]byte, error) {
+		chunk.New(0)
+		defer chunk.Free(0)
+		rest, err := decode(src, chunk.Value(0))
+		if err == nil {
+			accs.Merge(n, chunk, 0)
+		}
+		return rest, err
+	}
+}
+
+// sameCollections is the collectionMapping of an operator whose collections no upgrade changes.
+func sameCollections(count int) (mapping []int) {
+	for c := range count {
+		mapping = append(mapping, c)
+	}
+	return mapping
 }

@@ -114,8 +114,8 @@ func (g *triggerOp) mergeWindows(first, second backend.Entry) backend.Entry {
 // mergeWindowInto merges o into n. Afterwards the caller releases o.
 func (g *triggerOp) mergeWindowInto(n, o *openWindow) {
 	if o.hasAccumulator {
-		n.dropIndex()
-		o.dropIndex()
+		g.dropIndex(n)
+		g.dropIndex(o)
 		if !n.hasAccumulator {
 			g.accs.Start(n.acc)
 			n.hasAccumulator = true

@@ -4,35 +4,49 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 )
 
 // This file writes and reads a savedWindow field by field.
 
 // appendWindowHeader appends the header of window o, including its pre-merge windows, as a savedWindow.
-func (f triggerOpCodec) appendWindowHeader(dst []byte, o *openWindow, parts []preMergeWindow) (_ []byte, err error) {
-	dst = appendBool(appendWindow(dst, o.window), o.hasAccumulator)
-	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, o.netCount), o.newElements), o.hasOnTimeElement)
-	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, o.paneCount), o.nonEarlyPanes), o.finalPaneEmitted)
-	triggerState := f.g.windows.triggerState(o)
-	dst = appendLen(dst, len(triggerState))
-	for _, c := range triggerState {
+func (f triggerOpCodec) appendWindowHeader(dst []byte, o *openWindow, parts []preMergeWindow) ([]byte, error) {
+	g := f.g
+	w := savedWindow{
+		Window: o.window, Live: o.hasAccumulator, Net: o.netCount, Fresh: o.newElements, OnTime: o.hasOnTimeElement,
+		Panes: o.paneCount, Settled: o.nonEarlyPanes, Closed: o.finalPaneEmitted,
+		Cells: g.windows.triggerState(o), Trigger: g.triggerHash,
+		At: o.paneTime, Wake: o.eventWakeup, WakeNow: o.processingWakeup, Held: o.watermarkHold, Next: g.nextEvaluationTime(o),
+	}
+	return f.appendHeader(dst, &w, g.emittedPanes(o), parts)
+}
+
+// appendHeader appends w with the given panes and pre-merge windows in place of its own.
+func (f *savedWindowCodec) appendHeader(dst []byte, w *savedWindow, panes []tables.Pane, parts []preMergeWindow) (_ []byte, err error) {
+	dst = appendBool(appendWindow(dst, w.Window), w.Live)
+	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, w.Net), w.Fresh), w.OnTime)
+	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, w.Panes), w.Settled), w.Closed)
+	dst = appendLen(dst, len(w.Cells))
+	for _, c := range w.Cells {
 		dst = appendTime(binary.AppendVarint(appendBool(dst, c.Finished), c.Count), c.At)
 	}
-	dst = binary.AppendUvarint(dst, uint64(f.g.triggerHash))
-	panes := o.emittedPanes()
+	dst = binary.AppendUvarint(dst, uint64(w.Trigger))
+
 	dst = appendLenOrNil(dst, len(panes))
 	for i := range panes {
-		dst = appendMeta(dst, &panes[i].meta)
+		dst = appendMeta(dst, &panes[i].Meta)
 		at := len(dst)
-		if dst, err = f.paneValueCodec.Append(append(dst, 0), f.g.acc.paneCodec.storedForm(panes[i].contents)); err != nil {
+		dst, err = f.paneValueCodec.Append(append(dst, 0), f.panes.storedForm(panes[i].Contents))
+		if err != nil {
 			return dst, err
 		}
 		if len(dst) > at+1 { // an empty encoding is stored as nil
 			dst = writeBytesLength(dst, at)
 		}
 	}
-	for _, t := range [...]model.Timestamp{o.paneTime, o.eventWakeup, o.processingWakeup, o.watermarkHold, f.g.nextEvaluationTime(o)} {
+
+	for _, t := range [...]model.Timestamp{w.At, w.Wake, w.WakeNow, w.Held, w.Next} {
 		dst = appendTime(dst, t)
 	}
 	dst = appendLenOrNil(dst, len(parts))

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 )
 
@@ -75,12 +76,12 @@ type windowFiringState struct {
 	// queuedHold is the time of the window's entry in the hold queue. It may be earlier than watermarkHold, because a hold
 	// that rises with each element is not requeued every time.
 	queuedHold           model.Timestamp
-	customEvaluationTime model.Timestamp  // next trigger evaluation, if at neither the window's end nor its expiry
-	panesToRetract       []emittedPane    // panes to retract before the next pane
-	index                windowIndex      // nil unless the window has many values
-	preMerge             *preMergeWindows // pre-merge windows; nil if the window cannot split
-	inPartialUpdate      bool             // the window has received only some elements of an atomic update
-	finalPaneEmitted     bool             // the final pane was emitted
+	customEvaluationTime model.Timestamp   // next trigger evaluation, if at neither the window's end nor its expiry
+	panesToRetract       []tables.Pane     // panes to retract before the next pane
+	index                tables.GroupIndex // nil unless the window has many values
+	preMerge             *preMergeWindows  // pre-merge windows; nil if the window cannot split
+	inPartialUpdate      bool              // the window has received only some elements of an atomic update
+	finalPaneEmitted     bool              // the final pane was emitted
 }
 
 var emptyFiringState = windowFiringState{paneTime: never, processingWakeup: never, watermarkHold: model.MaxTimestamp, queuedHold: never}
@@ -95,7 +96,6 @@ type triggerOpWindows struct {
 	statelessCells     []model.TriggerCell   // placeholder trigger state for stateless triggers
 	defaultFiringState *windowFiringState    // shared default windowFiringState
 	needsFiringState   bool                  // whether each window needs a windowFiringState of its own
-	holdsRows          bool                  // whether each window keeps one pane, its table row
 	freeFiringStates   []*windowFiringState  // free list
 	preMergeAccs       *preMergeAccumulators // accumulators of pre-merge windows; nil if windows cannot split
 }
@@ -122,15 +122,7 @@ func (p *triggerOpWindows) ensureMutableFiringState(o *openWindow) {
 		o.windowFiringState, p.freeFiringStates = p.freeFiringStates[n-1], p.freeFiringStates[:n-1]
 		return
 	}
-	if !p.holdsRows {
-		o.windowFiringState = new(emptyFiringState)
-		return
-	}
-	x := &struct { // one allocation, because each change reads both parts
-		pane [1]emittedPane
-		windowFiringState
-	}{windowFiringState: emptyFiringState}
-	x.panesToRetract, o.windowFiringState = x.pane[:0], &x.windowFiringState
+	o.windowFiringState = new(emptyFiringState)
 }
 
 // newWindow returns a new open window, with a new accumulator in accs.
@@ -152,6 +144,9 @@ func (p *triggerOpWindows) newWindow(w model.Window, accs backend.AccumulatorSla
 
 func (p *triggerOpWindows) release(o *openWindow, accs backend.AccumulatorSlab) {
 	accs.Free(o.acc)
+	if o.index != nil {
+		o.index.Discard()
+	}
 	if p.cellsPerWindow == 0 {
 		clear(p.statelessCells)
 	}

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/triggers"
 	"github.com/millrace/millrace/windowing"
@@ -91,7 +92,7 @@ func (m *manyWindows) say(k backend.Entry, i int) {
 	m.ensureMutableFiringState(o)
 	w := &m.want[k][i]
 	w.extra = true
-	o.netCount, o.panesToRetract = int64(w.mark), append(o.panesToRetract[:0], emittedPane{contents: w.mark})
+	o.netCount, o.panesToRetract = int64(w.mark), append(o.panesToRetract[:0], tables.Pane{Contents: w.mark})
 }
 
 // merge merges the windows of key k at indexes [lo, hi) into one window that covers them all.
@@ -128,7 +129,7 @@ func (m *manyWindows) check(t *rapid.T) {
 			if cells := m.triggerState(o); m.cellsPerWindow > 0 && (cells[0].Count != int64(w.mark) || cells[len(cells)-1].At != model.Timestamp(w.mark)) {
 				t.Fatalf("window %d of key %d has the trigger state %v, want %d", i, k, cells, w.mark)
 			}
-			if own := o.windowFiringState != m.defaultFiringState; own != w.extra || own && (o.netCount != int64(w.mark) || o.panesToRetract[0].contents != w.mark) {
+			if own := o.windowFiringState != m.defaultFiringState; own != w.extra || own && (o.netCount != int64(w.mark) || o.panesToRetract[0].Contents != w.mark) {
 				t.Fatalf("window %d of key %d has %+v, want %v", i, k, *o.windowFiringState, w)
 			}
 		}

@@ -4,12 +4,13 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 )
 
 // This file contains the generic code of aggregations, which is instantiated for each key, accumulator, value and
 // result type. It looks up keys, adds values to accumulators and turns accumulators into panes. The rest is in
-// alignedWindowOp and triggerOp, which handle only table indexes.
+// alignedWindowOp, triggerOp and tableOp, which handle only table indexes.
 
 // To limit binary size and compile time, code that does not touch a key or value per element should not be generic.
 // TestFunctions in package transforms checks the number of functions instantiated per transform; add a line to its
@@ -29,6 +30,9 @@ type aggregator struct {
 	// retainsAllValues is set if an accumulator retains all of its values.
 	retainsAllValues   bool
 	reusesAccumulators bool // see backend.AccumulatorOps
+	// trees is set for a combine that recomputes its results after a retraction, and join for a join.
+	trees *tables.TreeCombiner
+	join  *tables.Joiner
 }
 
 // newAggregator returns an aggregator without tableOps.
@@ -114,8 +118,12 @@ func multiResultEmitter[K comparable, A, O any](op *Op, next Emit[O], call func(
 			meta = m
 			call(*keys.(*backend.Index[K]).At(k), accs.(*backend.Slab[A]).At(a), emit)
 		},
-		buildPane: func(keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry, _ any) any {
-			pane := new([]O)
+		buildPane: func(keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry, spare any) any {
+			pane, ok := spare.(*[]O)
+			if !ok {
+				pane = new([]O)
+			}
+			*pane = nil // a table may still hold a copy of the slice
 			call(*keys.(*backend.Index[K]).At(k), accs.(*backend.Slab[A]).At(a), func(o O) { *pane = append(*pane, o) })
 			return pane
 		},
@@ -171,10 +179,11 @@ func tableOpsFor[K comparable, A any](fold *backend.AccumulatorOps[A]) tableOps 
 	}
 }
 
-// A portHandler feeds the batches of one input port to alignedWindowOp or triggerOp.
+// A portHandler feeds the batches of one input port to the operator of an aggregation.
 type portHandler struct {
 	feedAlignedWindowOp func(*alignedWindowOp, any)
 	feedTriggerOp       func(*triggerOp, any)
+	feedTableOp         func(*tableOp, any)
 }
 
 // alignedWindowBatchHandler returns the alignedWindowOp handler for records with values of type P. The handler accumulates values
@@ -223,12 +232,38 @@ func alignedWindowBatchHandler[K comparable, A, P any](add func(into *A, part *P
 	}
 }
 
-// triggerOpBatchHandler is the triggerOp counterpart of alignedWindowBatchHandler. It applies retractions with remove, which is nil
-// if the input has none.
+// newPortHandler is like alignedWindowBatchHandler for all operators, given the result of that or nil. It applies
+// retractions with remove, which is nil if the input has none.
 //
 //go:noinline
-func triggerOpBatchHandler[K comparable, A, P any](add, remove func(into *A, part *P), drop droppedElementEmitter) func(*triggerOp, any) {
-	return func(g *triggerOp, batch any) {
+func newPortHandler[K comparable, A, P any](add, remove func(into *A, part *P), drop droppedElementEmitter, feedAlignedWindowOp func(*alignedWindowOp, any)) portHandler {
+	h := portHandler{feedAlignedWindowOp: feedAlignedWindowOp}
+	h.feedTableOp = func(t *tableOp, batch any) {
+		b := batch.(*Records[Record[K, P]])
+		keys := t.keys.Keys.(*backend.Index[K])
+		accs := t.rows.Accs.(*backend.Slab[A])
+		t.beginBatch(batch, &b.Updates, len(b.Rows))
+		for i := range b.Rows {
+			if i == t.nextBoundary && !t.crossBoundary(i) {
+				return
+			}
+			r := &b.Rows[i]
+			k, isNew := keys.FindOrInsert(r.Hash, &r.Key)
+			switch t.admit(k, isNew, r, r.N, r.At, drop) {
+			case actionAdd:
+				add(accs.At(k), &r.Part)
+			case actionRemove:
+				remove(accs.At(k), &r.Part)
+			case actionAddToIndex:
+				add(accs.At(k), &r.Part)
+				t.rows.AddToIndex(k, t.port)
+			case actionRemoveFromIndex:
+				t.rows.RemoveFromIndex(k, t.port, &r.Part)
+			}
+		}
+		t.endUpdate()
+	}
+	h.feedTriggerOp = func(g *triggerOp, batch any) {
 		b := batch.(*Records[Record[K, P]])
 		keys, accs := g.keys.Keys.(*backend.Index[K]), g.accs.(*backend.Slab[A])
 		parts := g.windows.preMergeAccs
@@ -274,13 +309,13 @@ func triggerOpBatchHandler[K comparable, A, P any](add, remove func(into *A, par
 				}
 				continue
 			}
-			switch index := g.indexFor(k, o, r.N); {
+			switch hasIndex := g.indexer != nil && g.prepareIndex(k, o, r.N); {
 			case r.N >= 0:
-				if add(accs.At(o.acc), &r.Part); index != nil {
-					index.add(g.port, &r.Part)
+				if add(accs.At(o.acc), &r.Part); hasIndex {
+					g.addToIndex(k, o)
 				}
-			case index != nil:
-				index.remove(g.port, &r.Part)
+			case hasIndex:
+				g.removeFromIndex(k, o, &r.Part)
 			default:
 				remove(accs.At(o.acc), &r.Part)
 			}
@@ -302,6 +337,7 @@ func triggerOpBatchHandler[K comparable, A, P any](add, remove func(into *A, par
 			g.finishAtomicUpdate()
 		}
 	}
+	return h
 }
 
 // setCurrentRecord notes the record being processed, so that a panic in the combiner can be attributed to it.

@@ -18,9 +18,8 @@ func (o *Op) countUnmatchedValue() {
 
 // checkNetCount detects an unmatched retraction in an aggregation that subtracts values. Such an aggregation does not
 // store its values, so it can see only that a window has had more retractions than elements.
-func (g *triggerOp) checkNetCount(o *openWindow) {
-	storesValues := g.acc.retainsAllValues || g.trees != nil
-	if o.netCount < 0 && !storesValues {
-		g.op.countUnmatchedValue()
+func (a *aggregator) checkNetCount(op *Op, netCount int64) {
+	if netCount < 0 && !a.retainsAllValues && a.trees == nil {
+		op.countUnmatchedValue()
 	}
 }

@@ -45,6 +45,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/state/schema"}, Only: []string{"model/coder", "internal/state/binding"}},
 	{Packages: []string{"internal/state/backend"}, Except: []string{"internal/plan"}}, // independent of operators
 	{Packages: []string{"internal/state/backend/backendtest"}, Only: []string{"internal/state/backend"}},
+	{Packages: []string{"internal/tables"}, Only: []string{"model", "model/coder", "internal/state/backend", "internal/util/flat", "internal/util/peek"}}, // independent of tasks
 	{Packages: []string{"internal/engine"}},
 	{Packages: []string{"internal/runner/totals"}, Only: []string{"internal/engine"}},
 	{Packages: []string{"internal/runner/blocks"}}, // uses tasks, but not transforms

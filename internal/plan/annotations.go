@@ -54,6 +54,15 @@ func (WithholdsFailures) isAnnotation() {}
 // HasWithholdsFailures reports whether n is marked with [WithholdsFailures].
 func HasWithholdsFailures(n *model.Node) bool { return len(annotationsOf[WithholdsFailures](n)) > 0 }
 
+// RepeatableResults marks an inner Join whose functions give the same results in every version of the program that keeps its
+// state. If its inputs have no retractions, it need not store its results.
+type RepeatableResults struct{}
+
+func (RepeatableResults) isAnnotation() {}
+
+// HasRepeatableResults reports whether n is marked with [RepeatableResults].
+func HasRepeatableResults(n *model.Node) bool { return len(annotationsOf[RepeatableResults](n)) > 0 }
+
 // KeysInOrder marks an UpsertTable whose input has the changes of each key in order, as a topic does. A value that
 // follows a tombstone is then newer than the tombstone, so it is never dropped.
 type KeysInOrder struct{}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"unsafe"
 
+	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/physical"
@@ -166,7 +167,11 @@ func (j *joinBuilder) regular(match func(key, left, right value.Row) bool) model
 	}
 	switch j.Kind {
 	case logical.InnerJoin:
-		return transforms.Join(left, right, innerPair, opts...)
+		pairs := checked(transforms.Join(left, right, innerPair, opts...))
+		if !slices.ContainsFunc(j.Residual, mayFail) { // such conditions call no function that an upgrade could change
+			stages.Annotate(pairs.Collection().Producer, stages.RepeatableResults{})
+		}
+		return pairs
 	case logical.LeftJoin:
 		return transforms.LeftJoin(left, right, j.leftPair, opts...)
 	case logical.FullJoin:

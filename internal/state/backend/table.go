@@ -14,6 +14,8 @@ type Table struct {
 	Values Values
 	// BeforeSave, if set, receives the next entries to be saved, for prefetching. Some may have been removed.
 	BeforeSave func(next []Entry)
+	// IndexBytes is the memory of the operator's indexes of the entries, which it releases when an entry is freed.
+	IndexBytes int64
 
 	window              model.Window
 	state               *declaredState  // nil if the state is not checkpointed

@@ -1,7 +1,8 @@
 // Package peek reads slices and calls functions whose types are known only at run time, without per-element reflection.
 //
 // Package engine uses this package to prefetch and hash batches of elements. It avoids generics, because generic code
-// would be compiled again for each user type. Invariant: this package never writes to a slice or reads out of bounds.
+// would be compiled again for each user type. Invariant: this package never reads out of bounds, and writes only to its own
+// arrays.
 package peek
 
 import (
@@ -71,6 +72,3 @@ func Prefetch[I ~uint32](slice reflect.Value, indexes []I) (seen int) {
 	}
 	return seen
 }
-
-// FirstByte returns the first byte of the value that p points to, which must not have the size 0.
-func FirstByte(p any) int { return int(*(*byte)(reflect.ValueOf(p).UnsafePointer())) }

@@ -47,11 +47,22 @@ type Input struct {
 	// only those that are requested before the job runs.
 	Provide func(column string) expr.Eval
 
+	// flow is set if the columns are evaluated on a [vector.Cursor]. The output of an operator then has no collection.
+	flow flow
+	// vectorOf returns the position in a batch of a column of a table, or -1. provideVector is that for Provide.
+	vectorOf      func(column int) int
+	provideVector func(column string) int
+	// gate is that of [Use], for the input of a table.
+	gate *Gate
+
 	collection *model.Collection
 	filterMap  func(fn func(unsafe.Pointer, *Pair) bool, opts ...model.Option) model.PCollection[Pair]
 }
 
 func (in Input) kind() physical.InputKind {
+	if in.flow != nil {
+		return physical.InputKind{}
+	}
 	return physical.InputKind{Updating: in.collection.Windowing.TakenBack != nil, Unbounded: in.collection.Unbounded}
 }
 
@@ -95,9 +106,16 @@ type Table struct {
 	// Then it is called once per pipeline. It must have no other effect, because some pipelines never run.
 	Open   func(p *model.Pipeline, use Use) (Input, error)
 	Shared bool
+	// Repeats is set if reading a bounded table again is cheap, and gives the same rows. A transient script then ignores
+	// Shared, so that each use reads only its own columns.
+	Repeats bool
+	// Decodes is set if the source does work for each column that it is asked for, unlike a collection of Go values.
+	Decodes bool
 	// Reload, if set, adds a source with the given name that periodically emits all rows. It also returns the function for
 	// each column, which is evaluated on a pointer to a row.
 	Reload func(p *model.Pipeline, name string) (model.PCollection[[]value.Row], []expr.Eval)
+	// Measure, if set, returns the estimated contents, or nil. It may do I/O, so only transient plans call it.
+	Measure func() *Statistics
 	// Signature is anything besides Columns and Key that determines the stored rows of a table with a key.
 	Signature string
 	// Generated maps the name of each generated column to the canonical text of its expression.
@@ -154,6 +172,8 @@ type Use struct {
 	CollectsRejected bool
 	// AcceptsBatches is set if the elements of the source are never stored, so that it may return a [BatchInput].
 	AcceptsBatches bool
+	// Gate, if not nil, tells the source when to start reading.
+	Gate *Gate
 	// Ranges are conditions that the query requires of each row. The source may omit the rows that fail one.
 	Ranges []Range
 }

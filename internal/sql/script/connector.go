@@ -33,6 +33,9 @@ type Connector struct {
 	Implicit func(t *Table) (columns []value.Field, ordered bool)
 	// Reload, if set, adds a source with the given name that periodically emits all rows, for a lookup join.
 	Reload func(p *model.Pipeline, t *Table, name string) model.PCollection[[]value.Row]
+	// Measure, if set, estimates the contents of a table, or returns nil. It may do I/O, and is not called for a job that
+	// stores state.
+	Measure func(t *Table) *plan.Statistics
 	// Write adds a sink. It returns an error if the output is updating and the table cannot accept that.
 	Write func(t *Table, out Output) error
 }
@@ -57,9 +60,10 @@ type Table struct {
 	InOrder bool
 	// CollectsRejected is set during Read if the script wants the rows that the source skips; see [plan.Input.Rejected].
 	CollectsRejected bool
-	// AcceptsBatches and Ranges are set during Read; see [plan.Use]. A range may be that of a generated or implicit column.
+	// AcceptsBatches, Ranges and Gate are set during Read; see [plan.Use]. A range may be that of a generated or implicit column.
 	AcceptsBatches bool
 	Ranges         []plan.Range
+	Gate           *plan.Gate
 	// EventTime, if not nil, returns the function that computes the event time from the given functions of the columns.
 	// That function calls [value.Fail] instead of returning NULL.
 	EventTime func(columns []expr.Eval) expr.Eval

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/millrace/millrace/internal/util/timestats"
 	"github.com/millrace/millrace/model"
@@ -26,6 +27,9 @@ func (r *reader[T]) Read(ctx context.Context, max int, emit func(*T, model.Times
 	if r.done {
 		return source.Status{Done: true}, nil
 	}
+	if r.mustWait() {
+		return source.Status{ResumeAfter: mayReadInterval}, nil
+	}
 	return readStatus(&r.splitReaderCore, r.decode(max, emit))
 }
 
@@ -33,6 +37,9 @@ func (r *reader[T]) Read(ctx context.Context, max int, emit func(*T, model.Times
 func (r *reader[T]) Fill(ctx context.Context, vs []T, times []model.Timestamp) (int, source.Status, error) {
 	if err := ctx.Err(); err != nil || r.done {
 		return 0, source.Status{Done: err == nil}, err
+	}
+	if r.mustWait() {
+		return 0, source.Status{ResumeAfter: mayReadInterval}, nil
 	}
 	n, err := r.decodeBatch(vs)
 	for i := range n {
@@ -49,6 +56,11 @@ type splitReaderCore struct {
 	in    *Input
 	done  bool
 }
+
+// mayReadInterval is how often a waiting reader calls [Files.MayRead].
+const mayReadInterval = 5 * time.Millisecond
+
+func (r *splitReaderCore) mustWait() bool { return r.files.MayRead != nil && !r.files.MayRead() }
 
 // readStatus converts a decoder's error to the result of Read. It is not a method, because a method would
 // be compiled for each reader type.

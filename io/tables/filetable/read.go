@@ -89,6 +89,9 @@ func (r *reading) configure(all *filesource.Files) error {
 	all.Reword = reword
 	all.DelayOption = "the interval of WATERMARK FOR"
 	all.Options.Unsplittable = !r.split
+	if r.Gate != nil && r.EventTime == nil { // a split that waits could become idle
+		all.MayRead = r.Gate.IsOpen
+	}
 	return reword(all.Validate())
 }
 

@@ -211,15 +211,33 @@ func (c *Call) define(ch *expr.Checker, r Request) {
 	}
 }
 
+// addNumeric adds to a running sum. If the sum has digits in S, its N has the terms that are not yet in those digits,
+// because parsing and printing them for each row is slow. Only [settled] makes such a sum a valid numeric.
 func addNumeric(sum *value.Value, v value.Value, times int64) {
 	if times != 1 {
 		v = value.MulNumeric(v, value.Value{N: times})
 	}
-	if n, fits := value.AddInts(sum.N, v.N); fits && sum.Aux == v.Aux && sum.S == "" && v.S == "" {
+	if n, fits := value.AddInts(sum.N, v.N); fits && sum.Aux == v.Aux && v.S == "" {
 		sum.N = n
-	} else {
-		*sum = value.AddNumeric(*sum, v)
+		return
 	}
+	recent := value.AddNumeric(value.Value{N: sum.N, Aux: sum.Aux}, settled(v))
+	switch {
+	case sum.S == "":
+		*sum = recent
+	case recent.S == "" && recent.Aux == sum.Aux:
+		sum.N = recent.N
+	default:
+		*sum = value.AddNumeric(value.Value{S: sum.S, Aux: sum.Aux}, recent)
+	}
+}
+
+// settled returns a running sum of [addNumeric] as a numeric.
+func settled(sum value.Value) value.Value {
+	if sum.S == "" || sum.N == 0 {
+		return sum
+	}
+	return value.AddNumeric(value.Value{S: sum.S, Aux: sum.Aux}, value.Value{N: sum.N, Aux: sum.Aux})
 }
 
 func (c *Call) defineSum(k value.Kind, average bool) {
@@ -243,15 +261,17 @@ func (c *Call) defineSum(k value.Kind, average bool) {
 		}
 	default:
 		c.foldWith(func(s *Slot, v value.Value, times int64) { addNumeric(&s.Value, v, times) })
+		c.result = func(s *Slot) value.Value { return settled(s.Value) }
 		c.kernel = sumKernel
 		if c.Type, c.invertible = value.Numeric.Type(), true; average {
-			c.result = func(s *Slot) value.Value { return value.DivNumeric(s.Value, value.Value{N: s.Count}) }
+			c.result = func(s *Slot) value.Value { return value.DivNumeric(settled(s.Value), value.Value{N: s.Count}) }
 		} else if k < value.BigInt {
 			c.Type, c.result = value.BigInt.Type(), func(s *Slot) value.Value {
-				if s.Value.S != "" {
+				sum := settled(s.Value)
+				if sum.S != "" {
 					value.FailRange(value.BigInt)
 				}
-				return s.Value
+				return sum
 			}
 		}
 	}
@@ -289,7 +309,8 @@ func (c *Call) defineVariance(float, population, root bool) {
 		case float:
 			return value.OfFloat(s.More.Squares.Float() / float64(degrees.N))
 		}
-		v := value.AddNumeric(value.MulNumeric(n, s.More.Squares), value.NegateNumeric(value.MulNumeric(s.Value, s.Value)))
+		sum := settled(s.Value)
+		v := value.AddNumeric(value.MulNumeric(n, settled(s.More.Squares)), value.NegateNumeric(value.MulNumeric(sum, sum)))
 		if value.Sign(v) <= 0 {
 			return value.Value{}
 		} else if v = value.DivNumeric(v, value.MulNumeric(n, degrees)); root {

@@ -63,8 +63,9 @@ func elements(pos syntax.Pos, u *logical.Unnest) value.Type {
 	return t
 }
 
-// maxSeries limits the rows of generate_series, because a transform cannot be interrupted while it expands one row.
-const maxSeries = 10_000_000
+func failZeroStep() {
+	value.Fail("the step of generate_series is zero, so it would never end; use another step")
+}
 
 func (b *binder) series(pos syntax.Pos, u *logical.Unnest) value.Type {
 	if len(u.Args) < 2 || len(u.Args) > 3 {
@@ -86,9 +87,9 @@ func (b *binder) series(pos syntax.Pos, u *logical.Unnest) value.Type {
 	u.Generate = func(args value.Row, emit func(value.Value)) {
 		v, last, step := args.Get(0), args.Get(1), args.Get(2)
 		direction := value.Comparer(u.Args[2].Type)(step, value.Value{})
-		for count, more := 0, !v.Null && !last.Null && !step.Null; more && cmp.Compare(v.N, last.N) != direction; count++ {
-			if direction == 0 || count == maxSeries {
-				value.Fail("generate_series would return more than %d rows; check its step", maxSeries)
+		for more := !v.Null && !last.Null && !step.Null; more && cmp.Compare(v.N, last.N) != direction; {
+			if direction == 0 {
+				failZeroStep()
 			}
 			emit(v)
 			if kind.IsTime() {
@@ -112,10 +113,10 @@ func (b *binder) numericSeries(pos syntax.Pos, u *logical.Unnest, args []*expr.E
 		if v.Null || last.Null || step.Null {
 			return
 		}
-		for count := 0; value.Sign(step) == 0 || compare(v, last) != value.Sign(step); count++ {
-			if value.Sign(step) == 0 || count == maxSeries {
-				value.Fail("generate_series would return more than %d rows; check its step", maxSeries)
-			}
+		if value.Sign(step) == 0 {
+			failZeroStep()
+		}
+		for compare(v, last) != value.Sign(step) {
 			emit(v)
 			v = value.AddNumeric(v, step)
 		}

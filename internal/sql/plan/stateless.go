@@ -194,9 +194,16 @@ func (b *builder) unnest(n *physical.Node, u *physical.Unnest) *relation {
 
 // expand returns the stored columns of each row once for each row that the function generates from its arguments.
 func (b *builder) expand(r *relation, stored, args []*expr.Expr, generate func(args value.Row, emit func(value.Row))) model.PCollection[Pair] {
-	return transforms.Do(b.rows(r, layout{exprs: stored}, layout{exprs: args}), func(_ context.Context, e model.Element[Pair], out transforms.Output[Pair]) error {
+	return transforms.Do(b.rows(r, layout{exprs: stored}, layout{exprs: args}), func(ctx context.Context, e model.Element[Pair], out transforms.Output[Pair]) error {
+		count := 0
 		generate(e.Value.Value, func(row value.Row) {
 			b.Interrupt.check()
+
+			// A series has no limit, and a runner notices cancellation only between elements.
+			count++
+			if count%(1<<16) == 0 && ctx.Err() != nil {
+				failInterrupted()
+			}
 			out.Emit(Pair{Key: e.Value.Key, Value: row})
 		})
 		return nil

@@ -119,10 +119,34 @@ func leadingGroup(a Value) (weight int32, group int) {
 	if Sign(a) == 0 {
 		return 0, 0
 	}
+	if a.S == "" {
+		return leadingGroupOfSmall(magnitude(a.N), a.Aux)
+	}
 	digits := digitsOf(a)
 	exponent := int32(len(digits)) - a.Aux - 1
 	group, _ = strconv.Atoi((digits + "000")[:exponent&3+1])
 	return exponent >> 2, group
+}
+
+func leadingGroupOfSmall(n uint64, scale int32) (weight int32, group int) {
+	last := int32(0) // the index of the last digit
+	for int(last+1) < len(powersOfTen) && n >= uint64(powersOfTen[last+1]) {
+		last++
+	}
+	exponent := last - scale
+	if excess := last - exponent&3; excess >= 0 {
+		n /= uint64(powersOfTen[excess])
+	} else {
+		n *= uint64(powersOfTen[-excess])
+	}
+	return exponent >> 2, int(n)
+}
+
+func magnitude(n int64) uint64 {
+	if n < 0 {
+		return -uint64(n)
+	}
+	return uint64(n)
 }
 
 // FailDivision fails because a divisor is zero.
@@ -139,8 +163,69 @@ func DivNumeric(a, b Value) Value {
 		weightA--
 	}
 	scale := min(max(16-4*(weightA-weightB), a.Aux, b.Aux, 0), MaxScale)
+	if quotient, ok := divideSmall(a, b, scale); ok {
+		return quotient
+	}
+	return divideBig(a, b, scale)
+}
+
+func divideBig(a, b Value, scale int32) Value {
 	common := max(a.Aux, b.Aux)
 	return ofBig(divideRounding(bigAt(a, common+scale), bigAt(b, common), HalfUp), scale)
+}
+
+// divideSmall is like divideBig, if the operands fit in 64 bits, and the scaled dividend in 123 bits.
+func divideSmall(a, b Value, scale int32) (quotient Value, ok bool) {
+	const maxExponent = int32(len(powersOfTen) - 1)
+	exponent := scale - a.Aux + b.Aux
+	if a.S != "" || b.S != "" || exponent < 0 {
+		return Value{}, false
+	}
+
+	var high uint64
+	low := magnitude(a.N)
+	for ; exponent > 0; exponent -= maxExponent {
+		factor := uint64(powersOfTen[min(exponent, maxExponent)])
+		overflow, upper := bits.Mul64(high, factor)
+		high, low = bits.Mul64(low, factor)
+		high += upper
+		if overflow != 0 || upper>>59 != 0 || high>>59 != 0 {
+			return Value{}, false
+		}
+	}
+
+	divisor := magnitude(b.N)
+	low, rest := bits.Div64(high%divisor, low, divisor)
+	high /= divisor
+	if rest >= divisor-rest {
+		var carry uint64
+		low, carry = bits.Add64(low, 1, 0)
+		high += carry
+	}
+	return ofMagnitude(high, low, (a.N < 0) != (b.N < 0), scale), true
+}
+
+// ofMagnitude returns the numeric whose coefficient has the given absolute value, which must be at most 2^123.
+func ofMagnitude(high, low uint64, negative bool, scale int32) Value {
+	switch {
+	case high == 0 && negative && low <= 1<<63:
+		return Value{N: int64(-low), Aux: scale}
+	case high == 0 && low < 1<<63:
+		return Value{N: int64(low), Aux: scale}
+	}
+
+	var buffer [48]byte
+	digits := buffer[:0]
+	if negative {
+		digits = append(digits, '-')
+	}
+	first, last := bits.Div64(high, low, 1e18)
+	digits = strconv.AppendUint(digits, first, 10)
+
+	// The added 1 keeps the leading zeros of the last digits, and is then removed.
+	at := len(digits)
+	digits = strconv.AppendUint(digits, 1e18+last, 10)
+	return Value{S: string(append(digits[:at], digits[at+1:]...)), Aux: scale}
 }
 
 // ModNumeric returns the remainder of a / b, which has the sign of a.

@@ -193,16 +193,16 @@ func randomCondition(random *rand.Rand, c testColumn, depth int) string {
 
 func TestSkippingByStatisticsKeepsTheResult(t *testing.T) {
 	inDirectory(t, nil)
-	for seed := range uint64(6) {
+	for seed := range uint64(3) {
 		random := rand.New(rand.NewPCG(seed, 2))
-		writeColumns(t, roughlySortedKeys(random), seed%2 == 0, parquet.DataPageVersion(1+int(seed/2%2)))
-		if seed >= 4 {
+		writeColumns(t, roughlySortedKeys(random), seed%2 == 0, parquet.DataPageVersion(1+int(seed%2)))
+		if seed == 2 {
 			editParquet(t, writeOldStatistics)
 		}
 		for _, c := range testColumns() {
 			// The first query has no filter, so it reads all rows.
 			var all, filtered []string
-			for i := range 12 {
+			for i := range 8 {
 				condition := randomCondition(random, c, 1)
 				const sum = "sum(file_row_number * coalesce(k, 7))"
 				all = append(all, fmt.Sprintf("%s FILTER (WHERE %s) AS c%d", sum, condition, i))

@@ -28,7 +28,7 @@ type columnReader struct {
 	stringCache *dictionaryStringCache
 	// bulkPage holds the unread values of the current page if a rowReader reads them in bulk. In that case, c.pageValues is nil.
 	bulkPage nullFreePage
-	// flat is set if a vectorReader reads all pages of the column in bulk.
+	// flat is set if a vectorReader reads the column in bulk. It then replaces pages and values.
 	flat *flatColumn
 }
 
@@ -40,9 +40,6 @@ func (c *columnReader) beginRowGroup(pages parquet.Pages) {
 	}
 	c.pages, c.pageValues, c.values, c.nextValueIndex = pages, nil, c.values[:0], 0
 	c.atRowGroupStart, c.bulkPage = true, nullFreePage{}
-	if c.flat != nil {
-		c.flat.rows = 0
-	}
 }
 
 // peek returns the next value. The error is errTooFewValues at the end of the row group.
@@ -136,7 +133,9 @@ func (c *columnReader) skipRows(n int64) error {
 // checkFullyConsumed checks that all values of the row group were consumed.
 func (c *columnReader) checkFullyConsumed() error {
 	var err error
-	if c.bulkPage.len == 0 && (c.flat == nil || c.flat.rows == 0) {
+	if c.flat != nil {
+		err = c.flat.openPage()
+	} else if c.bulkPage.len == 0 {
 		_, err = c.peek()
 	}
 	switch err {

@@ -156,7 +156,14 @@ func (t *boundFile) openColumnPages(c *columnReader, group int, row int64) (firs
 		checker.omitted, first = t.pagesBefore(group, c.leafIndex, row)
 		checker.chunkEndOffset -= checker.omitted.to - checker.omitted.from
 	}
-	c.beginRowGroup(t.RowGroups()[group].ColumnChunks()[c.leafIndex].(*parquet.FileColumnChunk).PagesFrom(checker))
+
+	pages := t.RowGroups()[group].ColumnChunks()[c.leafIndex].(*parquet.FileColumnChunk)
+	if c.flat == nil {
+		c.beginRowGroup(pages.PagesFrom(checker))
+		return first, nil
+	}
+	size := checker.chunkEndOffset - stored.from
+	c.flat.beginChunk(io.NewSectionReader(checker, stored.from, size), int(min(size, int64(t.plan.readBytes))), checker.codec, pages.Type())
 	return first, nil
 }
 

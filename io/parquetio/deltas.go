@@ -1,7 +1,6 @@
 package parquetio
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -68,10 +67,10 @@ func (c *pageChecker) encodedValues(h *format.PageHeader, data []byte) (_ []byte
 		if h.Type == format.DataPageV2 || maxLevel == 0 {
 			continue
 		}
-		if len(data) < 4 || int64(binary.LittleEndian.Uint32(data)) > int64(len(data)-4) {
-			return nil, errTruncatedPage
+		_, data, err = cutSized(data)
+		if err != nil {
+			return nil, err
 		}
-		data = data[4+binary.LittleEndian.Uint32(data):]
 	}
 	return data, nil
 }

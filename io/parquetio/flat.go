@@ -1,17 +1,16 @@
 package parquetio
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 	"unsafe"
 
 	"github.com/parquet-go/parquet-go"
-	"github.com/parquet-go/parquet-go/encoding"
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/millrace/millrace/io/internal/records"
@@ -20,26 +19,19 @@ import (
 // A flatColumn reads a top-level scalar column into vectors. It first copies the values that are not null from the page
 // or its dictionary, then converts them in place, and finally moves them to their rows.
 type flatColumn struct {
+	flatPages
 	column *columnReader
 	shape  *typeShape // for errors
 	kind   records.Kind
 	vector int
 
-	// rows is the number of unread rows in the page, and levels has their definition levels if the page has nulls.
-	rows   int
-	levels []byte
-	// next is the position of the next value in indexes or, if the page has no indexes, in data.
-	next    int
-	indexes []int32
-	// data and offsets have the values of the page or of its dictionary.
-	data    []byte
-	offsets []uint32
-
-	// entries has the texts of the dictionary, which share one allocation.
-	dictionary   parquet.Dictionary
-	entries      []string
-	longestEntry int64
-	// longest is an upper bound for the length of the texts of the latest vector.
+	// The values of the latest rows are at the positions picked if the page has indexes, and otherwise start at first.
+	picked      []int32
+	first, next int
+	// plain has their bytes instead if the page has plainTexts, and ends has the end of each.
+	plain []byte
+	ends  []uint32
+	// longest is an upper bound for the length of their texts.
 	longest int64
 }
 
@@ -62,97 +54,106 @@ func isFlat(n *schemaNode) bool {
 // openPage opens the next page with rows, unless the current one has some left.
 func (c *flatColumn) openPage() error {
 	for c.rows == 0 {
-		if c.column.pages == nil {
+		found, err := c.nextPage()
+		if err != nil {
+			return fmt.Errorf("column %q: %w", c.path, err)
+		}
+		if !found {
 			return errTooFewValues
 		}
-		if err := c.nextPage(); err != nil {
-			return fmt.Errorf("column %q: %w", c.column.path, err)
-		}
 	}
 	return nil
 }
 
-func (c *flatColumn) nextPage() (err error) {
+func (c *flatColumn) nextPage() (found bool, err error) {
 	defer c.column.fileReader.recoverCorruption(&err)
-	if err := c.column.nextPage(); err != nil || c.column.pages == nil {
-		return err
-	}
-	c.column.pageValues = nil
-	page := c.column.page
-	rows := int(page.NumValues())
-	values := rows
-
-	c.levels = nil
-	if page.NumNulls() > 0 {
-		c.levels = page.DefinitionLevels()[:rows]
-		values = bytes.Count(c.levels, []byte{1})
-	}
-
 	c.next = 0
-	c.indexes = nil
-	data := page.Data()
-	stored := 0
-	if dictionary := page.Dictionary(); dictionary != nil {
-		c.indexes = data.Int32() // the library has checked them
-		stored = len(c.indexes)
-		c.useDictionary(dictionary)
-	} else {
-		stored = c.useValues(data)
-	}
-	if stored < values {
-		return errors.New("a page has fewer values than its levels declare")
-	}
-	c.rows = rows
-	return nil
+	return c.readPage()
 }
 
-// useValues sets data and offsets, and returns the number of values that they hold.
-func (c *flatColumn) useValues(values encoding.Values) int {
-	c.data, c.offsets = values.Data()
-	switch c.column.physical {
-	case format.Boolean:
-		return 8 * len(c.data)
-	case format.Int32, format.Float:
-		return len(c.data) / 4
-	case format.Int64, format.Double:
-		return len(c.data) / 8
-	case format.Int96:
-		return len(c.data) / int96Bytes
-	case format.FixedLenByteArray:
-		return len(c.data) / c.column.length
+// take consumes n rows of the page. It returns their levels if some are null, and the number of their other values.
+func (c *flatColumn) take(n int) (levels []int32, count int, err error) {
+	c.rows -= n
+	levels, count, err = c.takeLevels(n)
+	if err == nil {
+		err = c.takeValues(count)
 	}
-	return max(len(c.offsets)-1, 0)
+	if err != nil {
+		return nil, 0, fmt.Errorf("column %q: %w", c.path, corruptError(err))
+	}
+	return levels, count, nil
 }
 
-func (c *flatColumn) useDictionary(dictionary parquet.Dictionary) {
-	count := c.useValues(dictionary.Page().Data())
-	if c.column.physical != format.ByteArray || c.dictionary == dictionary {
-		return
+func (c *flatColumn) takeLevels(n int) (levels []int32, count int, err error) {
+	if !c.optional || c.levels.skipRepeated(n, 1) {
+		return nil, n, nil
 	}
-	c.dictionary = dictionary
-	c.entries = make([]string, count)
-	c.longestEntry = 0
-	text := string(c.data)
-	for i := range c.entries {
-		c.entries[i] = text[c.offsets[i]:c.offsets[i+1]]
-		c.longestEntry = max(c.longestEntry, int64(len(c.entries[i])))
-	}
-}
-
-// take consumes n rows of the page. It returns their levels if some are null, and the range of their other values.
-func (c *flatColumn) take(n int) (levels []byte, first, count int) {
-	count = n
-	if c.levels != nil {
-		levels, c.levels = c.levels[:n], c.levels[n:]
-		count = bytes.Count(levels, []byte{1})
+	levels, err = c.levels.next(n)
+	for _, level := range levels {
+		if uint32(level) > 1 {
+			return nil, 0, errors.New("a page has an invalid level")
+		}
+		count += int(level)
 	}
 	if count == n {
 		levels = nil
 	}
-	first = c.next
-	c.next += count
-	c.rows -= n
-	return levels, first, count
+	return levels, count, err
+}
+
+func (c *flatColumn) takeValues(count int) (err error) {
+	switch {
+	case c.hasIndexes:
+		c.picked, err = c.indexes.next(count)
+		if err != nil && err != errEndOfRuns { // some writers omit trailing zeros
+			return err
+		}
+		if !areBelow(c.picked, c.values.len) {
+			return errors.New("a page has an index that is not in its dictionary")
+		}
+	case c.plainTexts != nil:
+		return c.takePlainTexts(count)
+	default:
+		c.first = c.next
+		c.next += count
+		if c.next > c.values.len {
+			return errTruncatedPage
+		}
+	}
+	return nil
+}
+
+// areBelow reports whether all indexes are from 0 to limit - 1. It checks four at a time, by the signs of differences.
+func areBelow(indexes []int32, limit int) bool {
+	last := int32(limit - 1)
+	var signs int32
+	for ; len(indexes) >= 4; indexes = indexes[4:] {
+		a, b, c, d := indexes[0], indexes[1], indexes[2], indexes[3]
+		signs |= a | b | c | d | (last - a) | (last - b) | (last - c) | (last - d)
+	}
+	for _, index := range indexes {
+		signs |= index | (last - index)
+	}
+	return signs >= 0
+}
+
+func (c *flatColumn) takePlainTexts(count int) error {
+	page := c.plainTexts
+	ends := slices.Grow(c.ends[:0], count)[:count]
+	end := uint64(0)
+	for i := range ends {
+		if end+4 > uint64(len(page)) {
+			return errTruncatedPage
+		}
+		end += 4 + uint64(binary.LittleEndian.Uint32(page[end:end+4]))
+		ends[i] = uint32(end)
+	}
+	if end > uint64(len(page)) {
+		return errTruncatedPage
+	}
+	c.ends = ends
+	c.plain, c.plainTexts = page[:end], page[end:]
+	return nil
 }
 
 // skip discards rows.
@@ -161,8 +162,11 @@ func (c *flatColumn) skip(rows int64) error {
 		if err := c.openPage(); err != nil {
 			return err
 		}
-		n := min(rows, int64(c.rows))
-		c.take(int(n))
+		const maxRows = 4096 // limits the scratch space
+		n := min(rows, int64(c.rows), maxRows)
+		if _, _, err := c.take(int(n)); err != nil {
+			return err
+		}
 		rows -= n
 	}
 	return nil
@@ -170,10 +174,11 @@ func (c *flatColumn) skip(rows int64) error {
 
 // read sets v to the next n rows, which must be in the current page. It returns the number of rows before an invalid one.
 func (c *flatColumn) read(v *records.Vector, n int) (int, error) {
-	levels, first, count := c.take(n)
-	if err := c.copyValues(v, n, first, count); err != nil {
-		return 0, fmt.Errorf("column %q: %w", c.column.path, err)
+	levels, count, err := c.take(n)
+	if err != nil {
+		return 0, err
 	}
+	c.copyValues(v, n, count)
 	if levels != nil {
 		v.Nulls = make([]bool, n)
 		if v.Words != nil {
@@ -184,15 +189,15 @@ func (c *flatColumn) read(v *records.Vector, n int) (int, error) {
 	}
 
 	if c.shape.kind == timeShape {
-		if valid := toMicroseconds(v.Words, c.column.timeUnit()); valid < n {
-			return valid, conversionError(c.shape, c.column.schemaNode, errYearOutOfRange)
+		if valid := toMicroseconds(v.Words, c.timeUnit()); valid < n {
+			return valid, conversionError(c.shape, c.schemaNode, errYearOutOfRange)
 		}
 	}
 	return n, nil
 }
 
 // spread moves the first count entries to the rows whose level is 1, and marks the other rows as null.
-func spread[T any](entries []T, count int, levels []byte, nulls []bool) {
+func spread[T any](entries []T, count int, levels []int32, nulls []bool) {
 	var zero T
 	for row := len(levels) - 1; row >= 0; row-- {
 		if levels[row] == 1 {
@@ -205,38 +210,36 @@ func spread[T any](entries []T, count int, levels []byte, nulls []bool) {
 	}
 }
 
-// copyValues gives v n entries, and copies a range of the page's values to the first of them.
-func (c *flatColumn) copyValues(v *records.Vector, n, first, count int) (err error) {
-	defer c.column.fileReader.recoverCorruption(&err)
-	if c.column.physical == format.ByteArray {
+// copyValues gives v n entries, and copies the values of the latest rows to the first of them.
+func (c *flatColumn) copyValues(v *records.Vector, n, count int) {
+	if c.physical == format.ByteArray {
 		v.Texts = make([]string, n)
-		c.copyTexts(v.Texts[:count], first)
-		return nil
+		c.copyTexts(v.Texts[:count])
+		return
 	}
 
 	// Unlike make, append does not clear the memory first.
-	if c.indexes == nil && count == n && (c.column.physical == format.Int64 || c.column.physical == format.Double) {
-		v.Words = append([]int64(nil), numbersOf[int64](c.data)[first:first+n]...)
+	if !c.hasIndexes && count == n && (c.physical == format.Int64 || c.physical == format.Double) {
+		v.Words = append([]int64(nil), numbersOf[int64](c.values.data)[c.first:][:n]...)
 	} else {
 		v.Words = make([]int64, n)
-		if !c.copyWords(v.Words[:count], first) {
+		if !c.copyWords(v.Words[:count]) {
 			*v = records.Vector{Texts: make([]string, n)}
 			for i := range count {
-				decimal := parquet.FixedLenByteArrayValue(c.fixedAt(first+i, c.column.length))
-				v.Texts[i] = c.column.decimalText(&decimal)
+				decimal := parquet.FixedLenByteArrayValue(c.fixedAt(i, c.length))
+				v.Texts[i] = c.decimalText(&decimal)
 			}
-			return nil
+			return
 		}
 	}
 
-	if c.kind == records.BigDecimal && c.column.unsigned && hasNegative(v.Words) {
+	if c.kind == records.BigDecimal && c.unsigned && hasNegative(v.Words) {
 		texts := make([]string, n)
 		for i, word := range v.Words[:count] {
 			texts[i] = strconv.FormatUint(uint64(word), 10)
 		}
 		*v = records.Vector{Texts: texts}
 	}
-	return nil
 }
 
 func hasNegative(words []int64) bool {
@@ -247,61 +250,65 @@ func hasNegative(words []int64) bool {
 	return all < 0
 }
 
-func (c *flatColumn) copyTexts(to []string, first int) {
-	if len(to) == 0 {
-		return
-	}
-	if c.indexes != nil {
-		entries := c.entries
-		for i, index := range c.indexes[first:][:len(to)] {
-			to[i] = entries[index]
+// copyTexts copies the texts of a page with one allocation, because the page's buffer is reused.
+func (c *flatColumn) copyTexts(to []string) {
+	switch {
+	case len(to) == 0:
+	case c.hasIndexes:
+		texts := c.values.texts
+		for i, index := range c.picked[:len(to)] {
+			to[i] = texts[index]
 		}
-		c.longest = c.longestEntry
-		return
+		c.longest = c.values.longest
+	case c.plainTexts != nil:
+		text := string(c.plain)
+		from := uint32(0)
+		for i, end := range c.ends[:len(to)] {
+			to[i] = text[from+4 : end]
+			from = end
+		}
+		c.longest = int64(len(text))
+	default:
+		offsets := c.values.offsets[c.first:][:len(to)+1]
+		start := offsets[0]
+		text := string(c.values.data[start:offsets[len(to)]])
+		for i := range to {
+			to[i] = text[offsets[i]-start : offsets[i+1]-start]
+		}
+		c.longest = int64(len(text))
 	}
-
-	// The page's buffer is reused, so the texts are copied, with one allocation.
-	start := c.offsets[first]
-	ends := c.offsets[first+1:][:len(to)]
-	text := string(c.data[start:ends[len(ends)-1]])
-	from := uint32(0)
-	for i, end := range ends {
-		to[i] = text[from : end-start]
-		from = end - start
-	}
-	c.longest = int64(len(text))
 }
 
 const int96Bytes = 12
 
 // copyWords copies values as words, without converting the unit of a time. It reports whether all of them fit.
-func (c *flatColumn) copyWords(to []int64, first int) bool {
-	switch c.column.physical {
+func (c *flatColumn) copyWords(to []int64) bool {
+	switch c.physical {
 	case format.Int64, format.Double:
-		copyNumbers[int64](c, to, first)
+		copyNumbers[int64](c, to)
 	case format.Int32:
-		if c.column.unsigned {
-			copyNumbers[uint32](c, to, first)
+		if c.unsigned {
+			copyNumbers[uint32](c, to)
 		} else {
-			copyNumbers[int32](c, to, first)
+			copyNumbers[int32](c, to)
 		}
 	case format.Float:
-		copyNumbers[uint32](c, to, first)
+		copyNumbers[uint32](c, to)
 		for i, bits := range to {
 			to[i] = int64(math.Float64bits(float64(math.Float32frombits(uint32(bits)))))
 		}
 	case format.Boolean:
 		for i := range to {
-			at := c.positionOf(first + i)
-			to[i] = int64(c.data[at/8] >> (at % 8) & 1)
+			at := c.positionOf(i)
+			to[i] = int64(c.values.data[at/8] >> (at % 8) & 1)
 		}
 	case format.Int96:
 		for i := range to {
-			to[i] = int96Microseconds(c.fixedAt(first+i, int96Bytes))
+			to[i] = int96Microseconds(c.fixedAt(i, int96Bytes))
 		}
 	default:
 		for i := range to {
-			word, fits := bigEndianWord(c.fixedAt(first+i, c.column.length))
+			word, fits := bigEndianWord(c.fixedAt(i, c.length))
 			if !fits {
 				return false
 			}
@@ -315,31 +322,31 @@ func numbersOf[T int32 | uint32 | int64](data []byte) []T {
 	return unsafe.Slice((*T)(unsafe.Pointer(unsafe.SliceData(data))), len(data)/int(unsafe.Sizeof(T(0))))
 }
 
-func copyNumbers[T int32 | uint32 | int64](c *flatColumn, to []int64, first int) {
-	numbers := numbersOf[T](c.data)
-	if c.indexes == nil {
-		for i, number := range numbers[first:][:len(to)] {
+func copyNumbers[T int32 | uint32 | int64](c *flatColumn, to []int64) {
+	numbers := numbersOf[T](c.values.data)
+	if !c.hasIndexes {
+		for i, number := range numbers[c.first:][:len(to)] {
 			to[i] = int64(number)
 		}
 		return
 	}
-	for i, index := range c.indexes[first:][:len(to)] {
+	for i, index := range c.picked[:len(to)] {
 		to[i] = int64(numbers[index])
 	}
 }
 
-// positionOf returns the position in data of value i of the page.
+// positionOf returns the position among the page's values of value i of the latest rows.
 func (c *flatColumn) positionOf(i int) int {
-	if c.indexes != nil {
-		return int(c.indexes[i])
+	if c.hasIndexes {
+		return int(c.picked[i])
 	}
-	return i
+	return c.first + i
 }
 
-// fixedAt returns value i of a page whose values all have the given size.
+// fixedAt returns value i of the latest rows, whose values all have the given size.
 func (c *flatColumn) fixedAt(i, size int) []byte {
 	at := c.positionOf(i) * size
-	return c.data[at : at+size]
+	return c.values.data[at : at+size]
 }
 
 // bigEndianWord returns a signed number of any length, and whether it fits.

@@ -17,7 +17,9 @@ type vectorReader struct {
 	rowWise []rowWiseColumn
 	// counted, if set, is a column that is read only to verify the row count.
 	counted *columnReader
-	cell    records.Cell // scratch space
+	// Scratch space.
+	cell       records.Cell
+	storedPage []byte
 }
 
 // A rowWiseColumn is a column that is read through a [records.Cell].
@@ -38,6 +40,7 @@ func (r *vectorReader) add(n *schemaNode) error {
 		c := r.binder.columns[len(r.binder.columns)-1]
 		c.stringCache = nil
 		c.flat = &flatColumn{column: c, shape: f.typeShape, kind: kind, vector: len(r.vectors)}
+		c.flat.flatPages = flatPages{schemaNode: n, stored: &r.storedPage}
 		r.flat = append(r.flat, c.flat)
 	} else {
 		r.rowWise = append(r.rowWise, rowWiseColumn{f, len(r.vectors), kind >= records.BigDecimal})
@@ -139,7 +142,7 @@ func (r *vectorReader) checkRowSizes(n int, rowBytes []int64) (int, error) {
 		}
 		for _, c := range r.flat {
 			if texts := r.vectors[c.vector].Texts; texts != nil {
-				if err := r.binder.addRowBytes(c.column.schemaNode, len(texts[row])); err != nil {
+				if err := r.binder.addRowBytes(c.schemaNode, len(texts[row])); err != nil {
 					return row, err
 				}
 			}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unsafe"
@@ -127,6 +128,8 @@ type readPlan struct {
 	hasTimeRange bool
 	from, until  model.Timestamp
 	lastFooter   atomic.Pointer[metadata]
+	// pageBuffers holds the *pageBuffers of finished splits.
+	pageBuffers sync.Pool
 }
 
 // readPlanOf builds the read plan. The timed argument reports whether the user set Options.EventTime.

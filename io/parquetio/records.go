@@ -133,7 +133,11 @@ func (r *recordReader) Read(rows int) ([]records.Vector, int, error) {
 		r.in.ClaimUpTo(r.in.Stop())
 		return nil, 0, io.EOF
 	}
+	r.vectors.takeBuffers(&r.plan.pageBuffers)
 	rows, err := r.availableRows(rows)
+	if err == io.EOF {
+		r.vectors.releaseBuffers(&r.plan.pageBuffers)
+	}
 	if err != nil {
 		return nil, 0, err
 	}

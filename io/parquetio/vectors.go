@@ -2,6 +2,7 @@ package parquetio
 
 import (
 	"slices"
+	"sync"
 	"unsafe"
 
 	"github.com/millrace/millrace/io/internal/filesource"
@@ -17,9 +18,41 @@ type vectorReader struct {
 	rowWise []rowWiseColumn
 	// counted, if set, is a column that is read only to verify the row count.
 	counted *columnReader
-	// Scratch space.
-	cell       records.Cell
+	cell    records.Cell // scratch space
+	// storedPage is the shared buffer for compressed pages, and hasBuffers is set once the pool has been asked for buffers.
 	storedPage []byte
+	hasBuffers bool
+}
+
+// pageBuffers are the large buffers of a vectorReader. A split would otherwise allocate megabytes for each column.
+type pageBuffers struct {
+	stored   []byte
+	contents [][]byte // by flat column
+}
+
+// takeBuffers reuses the buffers of an earlier split. Only its first call has an effect.
+func (r *vectorReader) takeBuffers(pool *sync.Pool) {
+	if r.hasBuffers {
+		return
+	}
+	r.hasBuffers = true
+	if b, ok := pool.Get().(*pageBuffers); ok {
+		r.storedPage = b.stored
+		for i := range min(len(r.flat), len(b.contents)) {
+			r.flat[i].content = b.contents[i]
+		}
+	}
+}
+
+// releaseBuffers passes the buffers on to a later split. No vector refers to them.
+func (r *vectorReader) releaseBuffers(pool *sync.Pool) {
+	b := &pageBuffers{stored: r.storedPage}
+	r.storedPage = nil
+	for _, c := range r.flat {
+		b.contents = append(b.contents, c.content)
+		c.content = nil
+	}
+	pool.Put(b)
 }
 
 // A rowWiseColumn is a column that is read through a [records.Cell].

@@ -71,6 +71,17 @@ func NewBatched[T any](files *Files, decoder func(context.Context, *Input) (Batc
 	}}
 }
 
+// Convert returns a source of the same files, whose decoder for each split wraps that of src.
+func Convert[T, U any](src *Source[T], wrap func(context.Context, BatchDecoder[T]) BatchDecoder[U]) *Source[U] {
+	return NewBatched(src.Files, func(ctx context.Context, in *Input) (BatchDecoder[U], error) {
+		_, fill, err := openDecoders(ctx, src, in)
+		if err != nil {
+			return nil, err
+		}
+		return wrap(ctx, fill), nil
+	})
+}
+
 // Files is the non-generic part of a source, so it is compiled only once.
 type Files struct {
 	// Name prefixes error messages, for example "textio".

@@ -36,16 +36,21 @@ func originColumns(t *script.Table) (columns []value.Field, ordered bool) {
 
 // provide adds a column of originColumns, or the position, to the rows of the given files.
 func (r *reading) provide(all *filesource.Files, column string) expr.Eval {
-	kind := value.Text
+	return plan.RowColumn(0, r.addOrigin(all, column), kindOfOrigin(column))
+}
+
+func kindOfOrigin(column string) value.Kind {
 	if column == rowNumberColumn {
-		kind = value.BigInt
-		all.Options.Unsplittable = all.Options.Unsplittable || !all.Options.Rows
+		return value.BigInt
 	}
-	return plan.RowColumn(0, r.addOrigin(column), kind)
+	return value.Text
 }
 
 // addOrigin adds a column to r.origins, and returns its index in a row or a batch.
-func (r *reading) addOrigin(column string) int {
+func (r *reading) addOrigin(all *filesource.Files, column string) int {
+	if column == rowNumberColumn && !all.Options.Rows {
+		all.Options.Unsplittable = true
+	}
 	if !slices.Contains(r.origins, column) {
 		r.origins = append(r.origins, column)
 	}

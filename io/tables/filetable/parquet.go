@@ -5,15 +5,11 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/sql/vector"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/records"
 	"github.com/millrace/millrace/io/parquetio"
-	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/transforms"
 )
 
 // kindsOfColumns maps the kinds of Parquet to those of SQL.
@@ -82,19 +78,6 @@ func (p *parquetFormat) sample(ctx context.Context, f filesource.File, _ int, ro
 
 func (p *parquetFormat) source(r *reading) *filesource.Source[value.Row] {
 	return parquetSource(p, r, (*parquetDecoder).decodeRows)
-}
-
-// readBatches adds a source whose elements are column batches.
-func (p *parquetFormat) readBatches(pipeline *model.Pipeline, r *reading, name string) (plan.Input, error) {
-	src := parquetSource(p, r, (*parquetDecoder).decodeBatch)
-	if err := r.configure(src.Files); err != nil {
-		return plan.Input{}, err
-	}
-	indexes := slices.Repeat([]int{-1}, len(r.Columns))
-	for i, s := range r.slots {
-		indexes[s.column] = i
-	}
-	return plan.BatchInput(transforms.Read[*vector.Batch](pipeline, src, r.SourceName(name)), indexes, r.addOrigin), nil
 }
 
 func parquetSource[T any](p *parquetFormat, r *reading, decode func(*parquetDecoder, []T) (int, error)) *filesource.Source[T] {

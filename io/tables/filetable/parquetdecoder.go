@@ -24,9 +24,7 @@ type parquetDecoder struct {
 	// constants has, by slot, the vector of a column that the file lacks. All batches share them, and fileNames.
 	constants []vector.Vector
 	fileNames vector.Vector
-	// batches counts the batches since the last pause.
-	batches int
-	text    []byte
+	text      []byte
 }
 
 type parquetColumn struct {
@@ -113,18 +111,8 @@ func (d *parquetDecoder) restrict(i, index int) {
 	}
 }
 
-// batchesPerPause is the number of batches after which decodeBatch returns none. A task otherwise reads as many batches
-// as it would read rows, before it shares its split or notices that the job has ended.
-const batchesPerPause = 8
-
-// decodeBatch returns only one batch, so that it is processed while it is in the processor's cache.
+// decodeBatch returns at most one batch.
 func (d *parquetDecoder) decodeBatch(batches []*vector.Batch) (int, error) {
-	if d.batches >= batchesPerPause && len(batches) > 1 {
-		d.batches = 0
-		return 0, nil
-	}
-	d.batches++
-
 	limit := vector.BatchLen
 	if len(d.slots)+len(d.origins) == 0 {
 		limit = vector.MaxBatchLen
@@ -300,38 +288,6 @@ func (d *parquetDecoder) convert(i int, from *records.Vector, row int) (value.Va
 func (d *parquetDecoder) projected(i int, v value.Value) value.Value {
 	if t := &d.slots[i].Type; t.Kind > value.JSON && !d.Inferred {
 		return value.Project(*t, v)
-	}
-	return v
-}
-
-// vectorOf returns values of kind k in the most compact form of a vector.
-func vectorOf(k value.Kind, values []value.Value) vector.Vector {
-	var v vector.Vector
-	if first := slices.IndexFunc(values, func(x value.Value) bool { return !x.Null }); first >= 0 && k == value.Numeric {
-		v.Scale = values[first].Aux
-	}
-	isIrregular := func(x value.Value) bool { return !x.Null && (x.S != "" || x.Aux != v.Scale) }
-	switch {
-	case k == value.Text:
-		v.Texts = make([]string, len(values))
-	case k.IsWord(), k == value.Numeric && !slices.ContainsFunc(values, isIrregular):
-		v.Words = make([]int64, len(values))
-	default:
-		return vector.Vector{Values: values}
-	}
-
-	for row, x := range values {
-		switch {
-		case x.Null:
-			if v.Nulls == nil {
-				v.Nulls = make([]bool, len(values))
-			}
-			v.Nulls[row] = true
-		case v.Texts != nil:
-			v.Texts[row] = x.S
-		default:
-			v.Words[row] = x.N
-		}
 	}
 	return v
 }

@@ -65,8 +65,8 @@ func read(p *model.Pipeline, t *script.Table, f format, s *sample, pipe *pipe, n
 		r.eventTime = t.EventTime(columns)
 	}
 	r.ranges = t.Ranges
-	if parquet, ok := f.(*parquetFormat); ok && t.AcceptsBatches && pipe == nil && !t.Bool("follow") {
-		return parquet.readBatches(p, r, name)
+	if t.AcceptsBatches && pipe == nil && f.files().Repeats() { // a row of a stream must not wait for others
+		return r.readBatches(p, f, name)
 	}
 
 	src := f.source(r)

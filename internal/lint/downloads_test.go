@@ -34,7 +34,7 @@ func TestUsersOfTestsAndSQLDownloadNoRunnerOrCloudClient(t *testing.T) {
 	roots := []string{"testing/streamtest", "streamsql", "io/tables/filetable", "cmd/millrace-sql"}
 	allowed := slices.Concat(lightModules, []string{
 		"github.com/DataDog/sketches-go", "github.com/axiomhq/hyperloglog", // approximate aggregates
-		"github.com/parquet-go/parquet-go", "github.com/andybalholm/brotli", "github.com/pierrec/lz4",
+		"github.com/parquet-go/bitpack", "github.com/parquet-go/parquet-go", "github.com/andybalholm/brotli", "github.com/pierrec/lz4",
 	})
 	wantNone(t, heavyImports(t, module, roots, allowed), nil)
 }

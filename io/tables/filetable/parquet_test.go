@@ -287,3 +287,34 @@ func TestDeclaredTypesOfParquetColumns(t *testing.T) {
 	expectError(t, table("k bigint NOT NULL")+"SELECT * FROM t", `a.parquet: row 3: column "k": the value is NULL`)
 	expectError(t, "SELECT s FROM read_parquet('a.parquet', max_record_bytes => 40)", "max_record_bytes")
 }
+
+// A table with an event time is read as rows, and without skipping.
+func TestParquetRowsEqualBatches(t *testing.T) {
+	inDirectory(t, nil)
+	writeColumns(t, roughlySortedKeys(rand.New(rand.NewPCG(1, 1))), true)
+	const columns = "k bigint, b boolean, u64 numeric, f32 real, d128 numeric(9,2), d date, ns timestamptz, s text"
+	const query = " WITH (connector = 'file', path = 'a.parquet'); SELECT file_row_number, filename, k, b, u64, f32, d128, d, ns, s FROM t WHERE k > 100 OR k IS NULL"
+	batches := result(t, "CREATE TABLE t ("+columns+")"+query)
+	rows := result(t, "CREATE TABLE t ("+columns+", at AS coalesce(ns, '1970-01-01'), WATERMARK FOR at AS at - INTERVAL '1' SECOND)"+query)
+	if rows != batches || len(rows) < 1000 {
+		t.Errorf("rows:\n%.300s\nbatches:\n%.300s", rows, batches)
+	}
+}
+
+func TestExcludedPartitionsAreNotRead(t *testing.T) {
+	inDirectory(t, files{"p=1/empty": "", "p=2/empty": ""})
+	writeColumns(t, []int{1, 2, 3}, false)
+	err := os.Rename("a.parquet", "p=1/a.parquet")
+	writeColumns(t, []int{4}, false)
+	editParquet(t, func(file []byte, m *format.FileMetaData) { clear(file[4:][:m.RowGroups[0].TotalCompressedSize]) })
+	if err := cmp.Or(err, os.Rename("a.parquet", "p=2/a.parquet")); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, "SELECT p, sum(k) FROM '*/a.parquet' WHERE p < 2 GROUP BY p", "p,sum / 1,6")
+	expectError(t, "SELECT sum(k) FROM '*/a.parquet' WHERE p <= 2", "corrupt")
+}
+
+func TestASeriesNeedsAStep(t *testing.T) {
+	expectError(t, "SELECT * FROM generate_series(1, 3, 0)", "the step of generate_series is zero")
+	expectError(t, "SELECT * FROM generate_series(1.5, 3, 0)", "the step of generate_series is zero")
+}

@@ -44,8 +44,8 @@ type keyedOp struct {
 	freeCellStates    [][]binding.CellState // free list of cell states, per state cell
 	freeTimersAndTTLs []*timersAndTTLs      // free list
 
-	packed        PackedRows        // nil unless the transform packs its rows
-	packedWakeups []model.Timestamp // by key: the time of its queue entry, or never
+	packed           PackedRows // nil unless the transform packs its rows
+	queuedPackedKeys entrySet   // the keys that have a queue entry
 
 	prefetchBuf []backend.Entry // keys to prefetch
 	prefetcher  prefetcher

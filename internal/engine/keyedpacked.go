@@ -60,27 +60,45 @@ func (g *keyedOp) packedExpiry(k backend.Entry) model.Timestamp {
 	return never
 }
 
+// schedulePackedKey queues key k, unless it is queued already. An earlier entry only makes the key be visited twice, and a
+// later one only delays its removal.
 func (g *keyedOp) schedulePackedKey(k backend.Entry, at model.Timestamp) {
-	if at < never && at < g.packedWakeups[k] {
-		g.packedWakeups[k] = at
+	if at < never && !g.queuedPackedKeys.has(k) {
+		g.queuedPackedKeys.add(k)
 		g.wakeupQueues[binding.EventTime].add(at, model.GlobalWindow, k)
 	}
 }
 
-// wakePackedKey processes a queue entry, unless it is stale.
+// wakePackedKey processes a queue entry, unless its key has been removed.
 func (g *keyedOp) wakePackedKey(due *queueEntry[backend.Entry]) {
-	if k := due.payload; g.packedWakeups[k] == due.at {
-		g.packedWakeups[k] = never
+	if k := due.payload; g.queuedPackedKeys.has(k) {
+		g.queuedPackedKeys.remove(k)
 		g.keys.MarkDirty(k) // to update the spill store's index of due times
 		g.removeOrSchedulePackedKey(k)
 	}
 }
 
 func (g *keyedOp) resetPackedKey(k backend.Entry) {
-	if g.packed.New(k); int(k) == len(g.packedWakeups) {
-		g.packedWakeups = append(g.packedWakeups, never)
+	g.packed.New(k)
+	g.queuedPackedKeys.remove(k)
+}
+
+// An entrySet has a bit for each key. It stays in the CPU caches even for millions of keys.
+type entrySet []uint64
+
+func (s entrySet) has(k backend.Entry) bool { return int(k/64) < len(s) && s[k/64]&(1<<(k%64)) != 0 }
+
+func (s *entrySet) add(k backend.Entry) {
+	for int(k/64) >= len(*s) {
+		*s = append(*s, 0)
 	}
-	g.packedWakeups[k] = never
+	(*s)[k/64] |= 1 << (k % 64)
+}
+
+func (s entrySet) remove(k backend.Entry) {
+	if int(k/64) < len(s) {
+		s[k/64] &^= 1 << (k % 64)
+	}
 }
 
 func (g *keyedOp) isPacked(k backend.Entry) bool {

@@ -32,7 +32,7 @@ func (g *keyedOp) Free(k backend.Entry) {
 func (g *keyedOp) Clear(bool) {
 	g.windows.clearLists()
 	g.windows.clearChunks()
-	if g.packedWakeups = nil; g.packed != nil {
+	if g.queuedPackedKeys = nil; g.packed != nil {
 		g.packed.Clear()
 	}
 	g.wakeupQueues, g.holds, g.call, g.cellIndexes = [2]keyQueue{}, timerHoldQueue{}, keyedCall{}, nil

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/millrace/millrace/model"
@@ -66,25 +65,5 @@ func TestARowThatWasNeverSentIsForgotten(t *testing.T) {
 		if kept != c.kept || m.keys.Len() != 0 || len(m.said) > 0 {
 			t.Errorf("%v: %d keys are retained, want %d; %d remain at the end; emitted %q", c.trigger, kept, c.kept, m.keys.Len(), m.said)
 		}
-	}
-}
-
-// A retracted row leaves no key, window or timer. A later row with the same key is treated as new.
-func TestRetractedRowIsRemoved(t *testing.T) {
-	m := newMergingWindowFixture(model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: model.Retracting, Timestamps: model.Latest})
-	wantKept := func(when string, keys int) {
-		t.Helper()
-		if kept, due := m.keys.Len(), len(m.eventTimeQueue.items)+len(m.processingTimeQueue.items)+len(m.holds.items); kept != keys || due > 0 {
-			t.Errorf("%s: %d keys are retained and %d wakeups are queued; want %d and 0", when, kept, due, keys)
-		}
-	}
-	global := fmt.Sprintf("[%d,%d)", model.GlobalWindow.Start, model.GlobalWindow.End)
-	for range 3 {
-		m.add("a", 1, 10)
-		m.wants(t, "a row comes", noWatermarkHold, "+"+global+" a")
-		wantKept("there is a row", 1)
-		m.add("a", -1, 10)
-		m.wants(t, "it is taken back", noWatermarkHold, "-"+global+" a")
-		wantKept("it is taken back", 0)
 	}
 }

@@ -18,7 +18,8 @@ func newUnliftedSender[K comparable, V any](op *Op, port int, hashOf func(*K) ui
 			n = -1
 		}
 		if w, ok := assign.singleWindow(m); ok && !(slicesEarly && op.InUpdate()) { // a sliceCombiner does not keep updates atomic
-			*appendRecordForTask(out, task) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
+			r := appendRecordForTask(out, task) // a composite literal would be built on the stack, and then copied
+			r.Hash, r.Key, r.Window, r.N, r.At, r.Part = hash, kv.Key, w, n, m.Timestamp, kv.Value
 			if op.InUpdate() {
 				b := out.batches[task]
 				if b.Updates.add(len(b.Rows), op); len(b.Rows) == cap(b.Rows)-cap(b.Rows)/4 {

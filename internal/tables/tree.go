@@ -38,8 +38,8 @@ type TreeCombiner struct {
 }
 
 const (
-	defaultLeafShift = 5 // large leaves save memory, and adding a value is cheaper than merging
-	fanoutShift      = 3
+	defaultLeafShift = 4 // large leaves save memory, and adding a value is cheaper than merging
+	fanoutShift      = 2
 	// A group gets a tree when it has more than 2*minTreeValues values, and keeps it while it has minTreeValues.
 	minTreeValues = 32
 )

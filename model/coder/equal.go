@@ -41,11 +41,30 @@ func compileEqual(t reflect.Type, enclosing []reflect.Type) equalFunc {
 	if !ok {
 		return nil
 	}
+	if len(steps) == 1 && steps[0].equal == nil && steps[0].offset == 0 && steps[0].size%8 == 0 && t.Align() == 8 && t.Size() <= maxComparedWords*8 {
+		return equalWords(int(steps[0].size / 8))
+	}
 	return func(p, q unsafe.Pointer) bool {
 		for i := range steps {
 			s := &steps[i]
 			a, b := unsafe.Add(p, s.offset), unsafe.Add(q, s.offset)
 			if s.equal != nil && !s.equal(a, b) || s.equal == nil && unsafe.String((*byte)(a), s.size) != unsafe.String((*byte)(b), s.size) {
+				return false
+			}
+		}
+		return true
+	}
+}
+
+// maxComparedWords is the size up to which comparing words is faster than a call that compares memory.
+const maxComparedWords = 8
+
+// equalWords returns the equalFunc of a type that consists of n aligned words.
+func equalWords(n int) equalFunc {
+	return func(p, q unsafe.Pointer) bool {
+		b := unsafe.Slice((*uint64)(q), n)
+		for i, word := range unsafe.Slice((*uint64)(p), n) {
+			if word != b[i] {
 				return false
 			}
 		}

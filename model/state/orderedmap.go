@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/binary"
+	"unsafe"
 
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
@@ -25,6 +26,13 @@ type entry[K comparable, V any] struct {
 
 // maxEntriesWithoutIndex is the largest number of entries that an orderedMap searches without an index.
 const maxEntriesWithoutIndex = 8
+
+// needsIndex reports whether a map with n entries needs an index. Keys of one word are compared so quickly that a longer
+// search still costs less than the cache misses of an index.
+func needsIndex(n int, keyBytes uintptr) bool {
+	const maxWordsWithoutIndex = 48
+	return n > maxWordsWithoutIndex || n > maxEntriesWithoutIndex && keyBytes > 8
+}
 
 // Empty implements [binding.CellState].
 func (t *orderedMap[K, V]) Empty() bool { return len(t.entries) == t.removed }
@@ -79,7 +87,7 @@ func (t *orderedMap[K, V]) put(k K, now model.Timestamp, log *binding.ChangeLog)
 	switch {
 	case t.index != nil:
 		t.index[k] = last
-	case len(t.entries) > maxEntriesWithoutIndex:
+	case needsIndex(len(t.entries), unsafe.Sizeof(k)):
 		t.reindex()
 	}
 	return &t.entries[last], true
@@ -111,7 +119,7 @@ func (t *orderedMap[K, V]) compact() {
 	}
 	clear(t.entries[len(kept):])
 	t.entries, t.removed, t.first, t.index = kept, 0, 0, nil
-	if len(kept) > maxEntriesWithoutIndex {
+	if needsIndex(len(kept), unsafe.Sizeof(*new(K))) {
 		t.reindex()
 	}
 }

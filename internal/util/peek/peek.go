@@ -46,8 +46,8 @@ func (f *Field) Copy(dst []uint64, slice reflect.Value, from int) []uint64 {
 	return dst
 }
 
-// Prefetch loads the slice elements with the given indexes into the CPU cache. It reads the first and last byte of each
-// element and, for a string, the start of its data. It skips indexes that are out of range. The result is meaningless,
+// Prefetch loads the slice elements with the given indexes into the CPU cache. It reads the first, middle and last byte of
+// each element and, for a string, the start of its data. It skips indexes that are out of range. The result is meaningless,
 // but the caller must keep it, or the compiler eliminates the reads.
 func Prefetch[I ~uint32](slice reflect.Value, indexes []I) (seen int) {
 	elem, first, n := slice.Type().Elem(), slice.UnsafePointer(), uintptr(slice.Len())
@@ -58,7 +58,7 @@ func Prefetch[I ~uint32](slice reflect.Value, indexes []I) (seen int) {
 	for _, i := range indexes {
 		if uintptr(i) < n {
 			p := unsafe.Add(first, uintptr(i)*size)
-			seen += int(*(*byte)(p)) + int(*(*byte)(unsafe.Add(p, size-1)))
+			seen += int(*(*byte)(p)) + int(*(*byte)(unsafe.Add(p, size/2))) + int(*(*byte)(unsafe.Add(p, size-1)))
 		}
 	}
 	if elem.Kind() != reflect.String {

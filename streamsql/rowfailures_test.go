@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +22,11 @@ func TestAFailingRowThatIsRetractedDoesNotEndTheJob(t *testing.T) {
 		{"scalar subquery", "SELECT (cents / (SELECT count(*) FROM t u WHERE u.cents > 0 AND u.id = t.id))::text FROM t", "10; 20"},
 		{"subquery with two rows", "SELECT (SELECT u.cents FROM t u WHERE u.shop = t.shop)::text FROM t", "10; 20"},
 		{"join condition", "SELECT t.shop || u.shop FROM t JOIN t u ON t.id <> u.id AND t.cents / u.cents = 2", "ba"},
+		{"left join condition", "SELECT t.shop || coalesce(u.shop, '-') FROM t LEFT JOIN t u ON t.cents / u.cents = 2", "a-; ba"},
+		{"full join condition", "SELECT coalesce(t.shop, '-') || coalesce(u.shop, '-') FROM t FULL JOIN t u ON t.id / 9 = u.id / 9 AND t.cents / u.cents = 2", "-b; a-; ba"},
+		{"condition that fails on NULL", "SELECT t.shop || coalesce(u.shop, '-') FROM t LEFT JOIN t u ON t.cents / coalesce(u.cents, 0) = 2", "a-; ba"},
+		{"semi join condition", "SELECT shop FROM t WHERE EXISTS (SELECT 1 FROM t u WHERE t.cents / u.cents = 2)", "b"},
+		{"anti join condition", "SELECT shop FROM t WHERE NOT EXISTS (SELECT 1 FROM t u WHERE t.cents / u.cents = 2)", "a"},
 	} {
 		for _, checkpoints := range []string{"often", "at the stop", "never"} {
 			t.Run(c.name+", checkpoints "+checkpoints, func(t *testing.T) {
@@ -130,4 +136,42 @@ func TestARebuildWithholdsFailingRowsToo(t *testing.T) {
 		t.Errorf("the result is %q, and the error is %v", j.result(), err)
 	}
 	j.want("10; 5", "INSERT INTO out SELECT (cents / (SELECT count(*) FROM t u WHERE u.shop = t.shop))::text FROM t")
+}
+
+func TestAFailingPairOfAJoinThatStaysIsAnError(t *testing.T) {
+	for query, want := range map[string]string{
+		"SELECT t.shop || coalesce(u.shop, '-') FROM t LEFT JOIN t u ON t.cents / u.cents = 2": "a-; ba; c-",
+		"SELECT shop FROM t WHERE EXISTS (SELECT 1 FROM t u WHERE t.cents / u.cents = 2)":      "b",
+		"SELECT shop FROM t WHERE NOT EXISTS (SELECT 1 FROM t u WHERE t.cents / u.cents = 2)":  "a; c",
+	} {
+		t.Run(query, func(t *testing.T) {
+			j := newScriptJob(t)
+			j.add("t", Order{ID: 1, Shop: "a", Cents: 10, At: 1}, Order{ID: 2, Shop: "b", Cents: 20, At: 1}, Order{ID: 3, Shop: "c", Cents: 70, At: 1})
+			j.want(want, "INSERT INTO out "+query)
+
+			committed := maps.Clone(j.rows)
+			j.add("t", Order{ID: 3, Shop: "c", Cents: 0, At: 2})
+			err := j.run(anyResult, "INSERT INTO out "+query)
+			if err == nil || !strings.Contains(err.Error(), "division by zero") || !strings.Contains(err.Error(), "cents=0") {
+				t.Errorf("the error is %v", err)
+			}
+
+			j.rows = committed // the test's sink does not wait for checkpoints
+			j.add("t", Order{ID: 3, Shop: "c", Cents: 90, At: 3})
+			j.want(want, "INSERT INTO out "+query)
+		})
+	}
+}
+
+// A left row with a failing pair is not known to be unmatched, and a semi join keeps it only for another match.
+func TestSkippingTheFailingPairsOfAJoin(t *testing.T) {
+	for query, want := range map[string]string{
+		"SELECT t.shop || coalesce(u.shop, '-') FROM t LEFT JOIN t u ON t.cents / u.cents = 2": "ba",
+		"SELECT shop FROM t WHERE EXISTS (SELECT 1 FROM t u WHERE t.cents / u.cents = 2)":      "b",
+	} {
+		j := newScriptJob(t)
+		j.add("t", Order{ID: 1, Shop: "a", Cents: 10, At: 1}, Order{ID: 3, Shop: "c", Cents: 0, At: 1})
+		j.add("t", Order{ID: 2, Shop: "b", Cents: 20, At: 2})
+		j.want(want, "SET on_error = 'skip'; INSERT INTO out "+query)
+	}
 }

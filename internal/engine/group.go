@@ -378,12 +378,14 @@ func newCoGroupReceiver[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O], o
 	}
 	next := Tee[O](outs[0])
 	var join *joiner
+	var joinSpec *JoinSpec[K, A, B, O]
 	if s.Join != nil {
-		join = newJoiner(s.Join, next)
+		joinSpec = withFailedPairs(s.Join, op.Node)
+		join = newJoiner(joinSpec, next)
 	}
 	out := multiResultEmitter(op, next, func(k K, acc *Both[A, B], emit func(O)) {
 		if join != nil {
-			fireJoin(s.Join, join.JoinKind, k, acc.A, acc.B, emit)
+			fireJoin(joinSpec, join.JoinKind, k, acc.A, acc.B, emit)
 		} else {
 			s.Fire(k, acc.A, acc.B, emit)
 		}

@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/util/usercode"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -40,6 +42,46 @@ type JoinSpec[K comparable, A, B, O any] struct {
 	Match func(k K, a A, b B) bool
 	// Result returns the result of a pair or, if a or b is nil, of the other value alone.
 	Result func(k K, a *A, b *B) O
+	// failed is the function of [plan.FailedPairs], or nil.
+	failed func(a A, b B) O
+}
+
+// A pairVerdict is the outcome of a join's predicate for two values.
+type pairVerdict uint8
+
+const (
+	pairDiffers pairVerdict = iota
+	pairMatches
+	// A pair that fails has a result of its own. Neither value is unmatched, but a semi join needs another match.
+	pairFails
+)
+
+// judgePair applies the predicate of j.
+func judgePair[K comparable, A, B, O any](j *JoinSpec[K, A, B, O], k K, a A, b B) (verdict pairVerdict) {
+	if j.failed != nil {
+		defer recoverPairFailure(&verdict)
+	}
+	if j.Match(k, a, b) {
+		return pairMatches
+	}
+	return pairDiffers
+}
+
+func recoverPairFailure(verdict *pairVerdict) {
+	switch recovered := recover().(type) {
+	case nil:
+	case usercode.Failure:
+		*verdict = pairFails
+	default:
+		panic(recovered)
+	}
+}
+
+// withFailedPairs returns j with the function of the node's [plan.FailedPairs], if it has one.
+func withFailedPairs[K comparable, A, B, O any](j *JoinSpec[K, A, B, O], n *model.Node) *JoinSpec[K, A, B, O] {
+	annotated := *j
+	annotated.failed, _ = plan.FailedPairsOf(n).(func(A, B) O)
+	return &annotated
 }
 
 // fireJoin emits the results of a key that the given kind selects. It is a function, because a generic method would be
@@ -51,14 +93,21 @@ func fireJoin[K comparable, A, B, O any](j *JoinSpec[K, A, B, O], kind JoinKind,
 	}
 	for i := range as {
 		matched := j.Match == nil && len(bs) > 0
-		for n := 0; n < len(bs) && (kind.Pairs || !matched); n++ {
-			if j.Match != nil && !j.Match(k, as[i], bs[n]) {
+		for n := 0; n < len(bs) && (kind.Pairs || !matched || j.failed != nil); n++ {
+			verdict := pairMatches
+			if j.Match != nil {
+				verdict = judgePair(j, k, as[i], bs[n])
+			}
+			if verdict == pairDiffers {
 				continue
 			}
-			if matched = true; matchedRight != nil {
+			matched = matched || verdict == pairMatches || !kind.Matched
+			if matchedRight != nil {
 				matchedRight[n] = true
 			}
-			if kind.Pairs {
+			if verdict == pairFails {
+				emit(j.failed(as[i], bs[n]))
+			} else if kind.Pairs {
 				emit(j.Result(k, &as[i], &bs[n]))
 			}
 		}
@@ -93,7 +142,10 @@ func newJoiner[K comparable, A, B, O any](j *JoinSpec[K, A, B, O], next Emit[O])
 		},
 	}
 	if j.Match != nil {
-		x.match = func(k any, values [2]any) bool { return j.Match(*k.(*K), *values[0].(*A), *values[1].(*B)) }
+		x.match = func(k any, values [2]any) pairVerdict { return judgePair(j, *k.(*K), *values[0].(*A), *values[1].(*B)) }
+	}
+	if j.failed != nil {
+		x.computeFailed = func(result any, values [2]any) { *result.(*O) = j.failed(*values[0].(*A), *values[1].(*B)) }
 	}
 	return x
 }
@@ -105,9 +157,11 @@ type joiner struct {
 	sides   [2]listType
 	results listType
 	lists   func(acc any) [2]any
-	match   func(k any, values [2]any) bool // nil if all pairs match
+	match   func(k any, values [2]any) pairVerdict // nil if all pairs match
 	compute func(result, k any, values [2]any)
 	emit    probe
+
+	computeFailed func(result any, values [2]any) // nil if an error of match fails the task
 
 	// The scratch space of joinIndex.
 	stale, fresh []int32 // the cells to retract and to emit
@@ -155,7 +209,7 @@ func (g *triggerOp) hasUnmatchedJoinValues(k backend.Entry, o *openWindow) bool 
 				if pair[other] = j.sides[other].at(lists[other], n); pair[other] == nil {
 					return true
 				}
-				if j.match == nil || j.match(key, pair) {
+				if j.match == nil || j.match(key, pair) != pairDiffers {
 					break
 				}
 			}

@@ -149,7 +149,7 @@ func (x *joinIndex) remove(side int, v any) {
 func (x *joinIndex) uncountMatches(v any) {
 	key, left := x.g.keys.Keys.Key(x.key), x.rowLists()[0]
 	for i, r := range x.rows[0] {
-		if r != nil && !r.isNew && x.match(key, [2]any{x.sides[0].at(left, i), v}) {
+		if r != nil && !r.isNew && x.match(key, [2]any{x.sides[0].at(left, i), v}) == pairMatches {
 			if r.matches--; r.matches == 0 {
 				x.touched = append(x.touched, r)
 			}
@@ -362,13 +362,18 @@ func (x *joinIndex) addPairs(r *joinRow, key any, lists [2]any) {
 		if partner == nil || partner.isNew {
 			continue
 		}
-		if values[other] = x.sides[other].at(lists[other], i); x.match != nil && !x.match(key, values) {
+		values[other] = x.sides[other].at(lists[other], i)
+		verdict := pairMatches
+		if x.match != nil {
+			verdict = x.match(key, values)
+		}
+		if verdict == pairDiffers {
 			continue
 		}
-		if partner.first == 0 && partner.matches == 0 {
+		if !x.isMatched(partner) {
 			x.touched = append(x.touched, partner)
 		}
-		if x.countsMatches() {
+		if x.countsMatches() && verdict == pairMatches {
 			r.matches++
 			partner.matches++
 			continue
@@ -376,10 +381,17 @@ func (x *joinIndex) addPairs(r *joinRow, key any, lists [2]any) {
 		c := x.newCell()
 		x.link(c, r)
 		x.link(c, partner)
-		x.compute(x.result(c), key, values)
+		if verdict == pairFails {
+			x.computeFailed(x.result(c), values)
+		} else {
+			x.compute(x.result(c), key, values)
+		}
 		x.fresh = append(x.fresh, c)
 	}
 }
+
+// isMatched reports whether r has a partner, in a join that tracksPairs. A semi join has cells only for pairs that fail.
+func (x *joinIndex) isMatched(r *joinRow) bool { return r.matches > 0 || r.first != 0 && !x.Matched }
 
 // link appends cell c to the list of r.
 func (x *joinIndex) link(c int32, r *joinRow) {
@@ -394,7 +406,7 @@ func (x *joinIndex) link(c int32, r *joinRow) {
 
 // updateAlone adds or retracts the result that r has without a partner.
 func (x *joinIndex) updateAlone(r *joinRow, key any, lists [2]any) {
-	matched := r.first != 0 || r.matches > 0 || !x.tracksPairs() && x.values[1-r.side].len() > 0
+	matched := x.isMatched(r) || !x.tracksPairs() && x.values[1-r.side].len() > 0
 	switch wanted := x.emitsAlone(int(r.side), matched); {
 	case wanted && r.alone == 0:
 		var values [2]any

@@ -54,6 +54,23 @@ func (WithholdsFailures) isAnnotation() {}
 // HasWithholdsFailures reports whether n is marked with [WithholdsFailures].
 func HasWithholdsFailures(n *model.Node) bool { return len(annotationsOf[WithholdsFailures](n)) > 0 }
 
+// FailedPairs marks a join whose predicate may fail for a pair that is retracted later. The join then emits a result that
+// stands for the failure, which a transform with [WithholdsFailures] must consume.
+type FailedPairs struct {
+	// Result is a func(left A, right B) O that returns that result.
+	Result any
+}
+
+func (FailedPairs) isAnnotation() {}
+
+// FailedPairsOf returns the Result of the [FailedPairs] of n, or nil.
+func FailedPairsOf(n *model.Node) any {
+	if all := annotationsOf[FailedPairs](n); all != nil {
+		return all[0].Result
+	}
+	return nil
+}
+
 // KeysInOrder marks an UpsertTable whose input has the changes of each key in order, as a topic does. A value that
 // follows a tombstone is then newer than the tombstone, so it is never dropped.
 type KeysInOrder struct{}

@@ -47,12 +47,16 @@ func (b *builder) join(n *physical.Node, op *physical.Join) *relation {
 	case physical.IntervalJoin:
 		return j.result(j.interval())
 	}
-	if op.Kind == logical.InnerJoin && n.Updating && slices.ContainsFunc(op.Residual, mayFail) {
+	if n.Updating && slices.ContainsFunc(op.Residual, mayFail) {
 		return j.withWithheldFailures()
 	}
-	r := j.result(j.regular(j.matcher()))
-	if !op.Kind.HasRightColumns() { // the results are the keyed rows of the left side
-		r.bind(nil, logical.ColumnsOf(op.Left.Stored))
+	return j.regularResult(j.regular(j.matcher()))
+}
+
+func (j *joinBuilder) regularResult(pairs model.PCollection[Pair]) *relation {
+	r := j.result(pairs)
+	if !j.Kind.HasRightColumns() { // the results are the keyed rows of the left side
+		r.bind(nil, logical.ColumnsOf(j.Left.Stored))
 	}
 	return r
 }
@@ -128,29 +132,6 @@ func (j *joinBuilder) fullPair(_, left, right value.Row, hasLeft, hasRight bool)
 		right = j.absentRight
 	}
 	return Pair{Key: left, Value: right}
-}
-
-// withWithheldFailures builds an inner join of updating inputs whose residual conditions may fail. Only a selection can
-// withhold a failing row, so the join emits such a pair, and the next selection evaluates the conditions again.
-func (j *joinBuilder) withWithheldFailures() *relation {
-	match := j.matcher()
-	r := j.result(j.regular(func(key, left, right value.Row) (matches bool) {
-		err := value.Try(func() { matches = match(key, left, right) })
-		return matches || err != nil
-	}))
-	r.require(r.eval(expr.Logic("and", j.Residual...)))
-	return r
-}
-
-// infallibleOperations lists common operations that accept all values.
-var infallibleOperations = []string{"=", "<>", "<", "<=", ">", ">=", "and", "or", "not"}
-
-// mayFail reports whether the evaluation of e may fail for some row.
-func mayFail(e *expr.Expr) bool {
-	if e.Op != "" && !slices.Contains(infallibleOperations, e.Op) {
-		return true
-	}
-	return slices.ContainsFunc(e.Args, mayFail)
 }
 
 // regular builds a join that stores both inputs. The function for the residual conditions may be nil.

@@ -25,6 +25,8 @@ type Report struct {
 	Windowless []WindowlessReport `json:"windowless,omitempty"`
 	// Unmatched lists the transforms that have received retractions that equal none of their elements.
 	Unmatched []UnmatchedReport `json:"unmatched,omitempty"`
+	// Failing lists the transforms that withhold rows of an updating input, because an SQL expression fails on them.
+	Failing []FailingReport `json:"failing,omitempty"`
 	// Skipped counts the elements that user functions discarded with transforms.ErrSkip, such as blank log lines.
 	Skipped int64 `json:"skipped,omitempty"`
 	// Checkpoints is zero if the job keeps its state in memory only.
@@ -228,6 +230,12 @@ type WindowlessReport struct {
 	// Elements and Restored are like Dropped and DroppedRestored of a [GroupingReport].
 	Elements int64 `json:"elements"`
 	Restored int64 `json:"restored,omitempty"`
+}
+
+// A FailingReport counts the rows that the results currently lack, because a transform fails on them.
+type FailingReport struct {
+	Name string `json:"name"`
+	Rows int64  `json:"rows"`
 }
 
 // An UnmatchedReport counts the retractions that a transform could not match with an element in this attempt. The usual

@@ -82,6 +82,8 @@ type Counts struct {
 	Rows int64
 	// Withheld counts the results that were not emitted because their windows are incomplete.
 	Withheld int64
+	// Failing is the number of failing rows that the task has withheld, minus the number of their retractions.
+	Failing int64
 }
 
 // Add adds o to c.
@@ -101,6 +103,7 @@ func (c *Counts) Add(o Counts) {
 	c.Waiting += o.Waiting
 	c.Rows += o.Rows
 	c.Withheld += o.Withheld
+	c.Failing += o.Failing
 }
 
 // countDropped counts the element with metadata m as dropped.

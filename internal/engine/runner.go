@@ -109,8 +109,11 @@ type Config struct {
 	// retractions cannot be quarantined.
 	Ledger QuarantineLedger
 	// OnRowFailure, if set, lets transforms withhold a failing row of an updating input, and is called for each such row or
-	// retraction. The runner must not commit output while the counts in Snapshot.RowFailures do not cancel out.
+	// retraction. The runner must not commit output while the counts in Snapshot.RowFailures do not cancel out, unless it
+	// saves those counts with the output.
 	OnRowFailure func(RowFailure)
+	// MayWithhold, if set, selects the transforms that withhold such rows. By default all do, unless quarantine is enabled.
+	MayWithhold func(*model.Node) bool
 	// Taps lists the inputs whose rows are recorded in each [Snapshot]. MaxTappedBytes is the memory that the recorded rows
 	// may use before [Task.TapsAreFull] reports true.
 	Taps           []*Tap

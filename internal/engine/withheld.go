@@ -13,7 +13,8 @@ import (
 // query divides by a count of 0, and retracts that row a moment later. A transform with [plan.WithholdsFailures]
 // therefore does not fail on such a row. It emits nothing for the row or for its retraction, and counts both.
 //
-// Invariant: a runner makes a checkpoint durable only if those counts cancel out. They are thus not part of the state.
+// Invariant: those counts are not part of the task's state. A runner either makes a checkpoint durable only if they cancel
+// out, or saves them itself.
 
 // A RowFailure is the error of a withheld row.
 type RowFailure struct {
@@ -119,7 +120,14 @@ func (r *RowFailures) all() (failures []RowFailure) {
 
 // WithholdsFailures reports whether the operator must defer [Op.WithholdFailure] around each call of its function.
 func (o *Op) WithholdsFailures() bool {
-	return o.task.cfg.OnRowFailure != nil && !o.QuarantineEnabled() && plan.HasWithholdsFailures(o.Node)
+	cfg := &o.task.cfg
+	switch {
+	case cfg.OnRowFailure == nil || !plan.HasWithholdsFailures(o.Node):
+		return false
+	case cfg.MayWithhold != nil:
+		return cfg.MayWithhold(o.Node)
+	}
+	return !o.QuarantineEnabled()
 }
 
 // WithholdFailure recovers from an error of the current element, and counts it. A panic of any other kind continues.
@@ -141,6 +149,7 @@ func (o *Op) WithholdFailure() {
 	if m.Pane.Retraction {
 		f.Count = -1
 	}
+	o.Counts.Failing += f.Count
 	t.rowFailures.Add(f)
 	t.cfg.OnRowFailure(f)
 }

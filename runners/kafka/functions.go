@@ -139,6 +139,7 @@ func (a *application) newKeyGroupPlan(all []*versions.Version) *keygroup.Plan {
 	return &keygroup.Plan{
 		Job: a.blocks, Fingerprint: all[len(all)-1].Fingerprint, Versions: all, Tables: versions.TappedTables(a.blocks),
 		CommitEvery: a.CommitEvery, AllowLost: a.AllowDropped, Spills: a.memory != nil, Log: a.Logger,
+		FailingRowGrace: minFailingRowGrace + a.SessionTimeout,
 		Accept: func(findings []versions.Finding) error {
 			diff := runners.PlanDiff{App: a.App, Checkpoint: uint64(len(all) - 1)}
 			diff.Changes = versions.AddFindings(nil, a.blocks.Plan.Pipeline, findings, a.upgradeOptions().AllowPartial)

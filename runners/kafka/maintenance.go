@@ -102,7 +102,7 @@ func (s *session) writeSavepoint() error {
 	}
 	err := savepoints.Write(s.SaveTo, s.job.pipeline, time.Now(), func(to keygroup.ExportTarget) (err error) {
 		for _, u := range s.ownedGroupWorkers() {
-			if !u.runOnGroupGoroutine(s.ctx, func() { err = engine.CallWithRecover(func() error { return u.group.Export(to) }) }) {
+			if !u.runOnGroupGoroutine(s.ctx, func() { err = engine.CallWithRecover(func() error { return s.exportKeyGroup(u, to) }) }) {
 				return errors.New("the worker stopped, or lost its key groups, before the savepoint was complete; start the worker again to retry the savepoint")
 			}
 			if err != nil {
@@ -237,6 +237,7 @@ func (s *session) importCheckpoint(from *savepoints.LocatedCheckpoint) error {
 	scratch := filepath.Join(cmp.Or(s.LocalDir, os.TempDir()), s.namePrefix()+"restore") // a retry removes the leftovers of a killed process
 	imported := make([]keyGroupPosition, s.KeyGroups)
 	err = from.Import(s.ctx, s.blocks, scratch, func(group int, snapshot *keygroup.Snapshot) (err error) {
+		s.upgrade.restoreFailingRows(group, snapshot)
 		for part := range slices.Chunk(changelog.SnapshotRecords(snapshot.Step, snapshot.Values), maxSnapshotRecordsPerTransaction) {
 			var records []*kgo.Record
 			for _, r := range part {

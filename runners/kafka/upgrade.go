@@ -2,13 +2,13 @@ package kafka
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/runner/program"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/model"
@@ -56,7 +56,7 @@ func (r Runner) CompleteUpgrade(ctx context.Context, p *model.Pipeline, dir stri
 	switch done := u.progress.Done; {
 	case done < stepRelease:
 		return fmt.Errorf("the old program has not prepared an upgrade in %s; run millrace upgrade with both programs", u.dir)
-	case done >= stepRebuild && u.progress.Program != versions.ProgramOf(p, program.Identity(ctx)):
+	case done >= stepRebuild && u.progress.Program != u.program(ctx):
 		return fmt.Errorf("the state in %s was rebuilt for another program; finish that upgrade with that program, and then upgrade again with a new directory", u.dir)
 	}
 	return u.runSteps(ctx,
@@ -94,6 +94,7 @@ func (u *upgrade) runSavingWorker(ctx context.Context) error {
 	if err := os.RemoveAll(u.savepointDir()); err != nil {
 		return err
 	}
+	u.progress.Failing = savedFailingRows{Program: u.program(ctx), ByKeyGroup: map[int]json.RawMessage{}}
 	r := u.runner
 	r.SaveTo = u.savepointDir()
 	r.Restart = restart.None{}
@@ -135,7 +136,7 @@ func (u *upgrade) record(ctx context.Context, run OfflineRun) error {
 	if err := savepoints.CopyOnce(u.savepointDir(), u.stateDir()); err != nil {
 		return err
 	}
-	ctx = compat.WithApplication(ctx, compat.Application{Name: u.runner.App, IsOldProgram: true})
+	ctx = compat.WithApplication(u.withFailingRows(ctx), compat.Application{Name: u.runner.App, IsOldProgram: true})
 	return run(ctx, u.stateDir())
 }
 
@@ -148,7 +149,7 @@ func (u *upgrade) rebuild(ctx context.Context, run OfflineRun) error {
 	if err := u.checkStillLocked(ctx); err != nil {
 		return err
 	}
-	ctx = compat.WithApplication(ctx, compat.Application{Name: u.runner.App})
+	ctx = compat.WithApplication(u.withFailingRows(ctx), compat.Application{Name: u.runner.App})
 	if err := run(ctx, u.stateDir()); err != nil {
 		return fmt.Errorf("%w\nto return to the old program, run the command again with that program as the new one", err)
 	}
@@ -157,7 +158,7 @@ func (u *upgrade) rebuild(ctx context.Context, run OfflineRun) error {
 	if err != nil {
 		return err
 	}
-	u.progress.Program = versions.ProgramOf(u.pipeline, program.Identity(ctx))
+	u.progress.Program = u.program(ctx)
 	return errors.Join(from.Diff.Err(u.runner.AllowDropped), from.Check(u.progress.KeyGroups), from.Close(), u.checkStillLocked(ctx))
 }
 

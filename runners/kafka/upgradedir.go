@@ -41,6 +41,8 @@ type upgradeProgress struct {
 	Done int `json:"done"`
 	// Skipping names the transforms whose failing rows the saving worker has quarantined.
 	Skipping []string `json:"skipping,omitempty"`
+	// Failing has the rows that the old program withholds.
+	Failing savedFailingRows `json:"failing,omitzero"`
 	// Program identifies the program for which the state is rebuilt.
 	Program string `json:"program,omitempty"`
 }

@@ -83,6 +83,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		s.add(windowlessElements, float64(x.Elements-x.Restored), x.Name)
 		s.add(droppedElementsTotal, float64(x.Elements), x.Name, "windowless")
 	}
+	for _, x := range r.Failing {
+		s.add(failingRows, float64(x.Rows), x.Name)
+	}
 	for _, x := range r.Unmatched {
 		s.add(unmatchedRetractions, float64(x.Retractions), x.Name)
 	}

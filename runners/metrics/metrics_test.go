@@ -97,6 +97,7 @@ func fullyPopulatedReport() runners.Report {
 		},
 		Groupings:  []runners.GroupingReport{{Name: "count", OnTime: 5, Late: 2, Dropped: 1, Panes: 4, Waiting: 3, Watermark: noon}},
 		Unmatched:  []runners.UnmatchedReport{{Name: "count", Retractions: 2}},
+		Failing:    []runners.FailingReport{{Name: "select", Rows: 1}},
 		Windowless: []runners.WindowlessReport{{Name: "count", Elements: 6}},
 		Sinks:      []runners.SinkReport{{Name: "totals", Elements: 4}},
 		Stages: []runners.StageReport{{

@@ -46,6 +46,7 @@ var (
 	aggregationWatermark       = defineGauge("grouping_watermark_timestamp_seconds", "The watermark: windows that end before it have fired.", "grouping")
 
 	unmatchedRetractions = defineCounter("unmatched_retractions", "Retractions that equal no element in the state of the transform.", "transform")
+	failingRows          = defineGauge("failing_rows", "Rows of an updating input that the results lack, because an SQL expression fails on them.", "transform")
 	windowlessElements   = defineCounter("windowless_elements", "Elements dropped because they have no window.", "transform")
 	droppedElementsTotal = defineGauge("dropped_elements", "Elements dropped since the first start of the job. The total is saved with the state.", "transform", "reason")
 	sinkElements         = defineCounter("sink_elements", "Elements written to the sink.", "sink")

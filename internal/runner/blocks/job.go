@@ -35,6 +35,9 @@ type Job struct {
 	NewPoisonFilter func() engine.PoisonFilter
 	// Ledger, if set, records quarantined elements. All tasks that the job opens share it.
 	Ledger engine.QuarantineLedger
+	// OnRowFailure and MayWithhold are as in [engine.Config]. A runner that sets them must save the failing rows.
+	OnRowFailure func(engine.RowFailure)
+	MayWithhold  func(*model.Node) bool
 	// Taps holds the taps that the tasks run, by stage; see [BundleResult.Taps].
 	Taps map[int][]*engine.Tap
 
@@ -171,6 +174,8 @@ func (j *Job) taskConfig(ctx context.Context, s *plan.Stage, group int, store *b
 	return engine.Config{
 		PoisonFilter:      screen,
 		Ledger:            j.Ledger,
+		OnRowFailure:      j.OnRowFailure,
+		MayWithhold:       j.MayWithhold,
 		Taps:              j.Taps[s.ID],
 		Context:           ctx,
 		Stage:             s,

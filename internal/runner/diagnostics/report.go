@@ -21,6 +21,9 @@ func AddCounts(rep *runners.Report, p *model.Pipeline, counts func(*model.Node) 
 	for _, n := range p.Nodes() {
 		c := counts(n)
 		rep.Skipped += c.Skipped
+		if c.Failing > 0 {
+			rep.Failing = append(rep.Failing, runners.FailingReport{Name: n.Name, Rows: c.Failing})
+		}
 		if c.Windowless > 0 || c.WindowlessRestored > 0 {
 			rep.Windowless = append(rep.Windowless, runners.WindowlessReport{Name: n.Name, Elements: c.Windowless + c.WindowlessRestored, Restored: c.WindowlessRestored})
 		}

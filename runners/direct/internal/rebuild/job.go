@@ -61,10 +61,15 @@ func (j *job) remainingFailures() []engine.RowFailure {
 const batchSize = 1024
 
 func newJob(from Source) *job {
-	return &job{
+	j := &job{
 		Source: from, quarantined: poison.NewReplayLedger(from.Totals),
 		graph: engine.Subgraph{Edges: map[model.Consumer]bool{}, Rebuilt: map[*model.Node]bool{}, Bypassed: map[*model.Node]bool{}},
 	}
+	if poison.HasWithheldRows(from.Context) {
+		j.failures = new(engine.RowFailures)
+		j.keepsFailures = true
+	}
+	return j
 }
 
 func (j *job) addEdges(edges []model.Consumer) {

@@ -75,6 +75,9 @@ func (g *Group) TakeCommitBatch(c CommitBatchOptions) (p *CommitBatch, err error
 	if err := engine.CallWithRecover(func() error { return g.finishBundles(p, c.Last) }); err != nil {
 		return nil, err
 	}
+	if err := g.saveFailingRows(); err != nil {
+		return nil, err
+	}
 	g.resetTransactionDeferral()
 	if g.needsAck {
 		p.broadcasts = append(p.broadcasts, frame{kind: ackFrame, number: g.index, body: binary.BigEndian.AppendUint64(nil, uint64(g.next.Offset))})

@@ -65,7 +65,7 @@ func (d *tableDigests) applyRenames(p *model.Pipeline) {
 func CheckFunctions(ctx context.Context, p *Plan, index int, saved changelog.RecoveredState) (findings []versions.Finding, err error) {
 	g := &Group{plan: p, host: Host{Context: ctx}, index: index, changelog: newChangelogState(saved)}
 	err = engine.CallWithRecover(func() (err error) {
-		if err := errors.Join(g.renameSavedStages(), g.restoreTotals()); err != nil {
+		if err := errors.Join(g.renameSavedStages(), g.restoreTotals(), g.restoreFailingRows()); err != nil {
 			return err
 		}
 		findings, err = g.restoreDigests()
@@ -177,7 +177,11 @@ func (g *Group) savedTask(t *versions.TappedTable) (*blocks.SavedTask, error) {
 }
 
 func (g *Group) replay(t *versions.TappedTable, saved *blocks.SavedTask) (blocks.Replay, error) {
-	return g.plan.Replay(g.host.Context, saved, t.Edges, t.Taps, poison.NewReplayLedger(g.restoredTotals))
+	// The digests lack the failing rows, which are counted already.
+	job := *g.plan.Job
+	job.OnRowFailure = func(engine.RowFailure) {}
+	job.MayWithhold = g.hasRestoredFailingRows
+	return job.Replay(g.host.Context, saved, t.Edges, t.Taps, poison.NewReplayLedger(g.restoredTotals))
 }
 
 func sumOf(r versions.Reader, digests map[*engine.Tap]engine.Digest) (sum uint64) {

@@ -72,6 +72,9 @@ type Group struct {
 	restoredTotals, copiedTotals totals.ByTransform // counters restored from the changelog, and counters copied from key group 0
 	digests                      map[*versions.TappedTable]*tableDigests
 
+	withholders          []*withholder // see failingrows.go
+	failingRowsCheckedAt model.Timestamp
+
 	// Contents of the next commit batch.
 	outgoingRecords   [][][]byte // records by key group
 	outgoingElements  []int64    // elements in outgoingRecords, by key group
@@ -127,12 +130,18 @@ func (g *Group) open() error {
 	if err := errors.Join(g.changelog.readValue("next", &g.next), g.changelog.readValue("unfinished", &g.partialFrames), g.changelog.readValue("owners", &g.previousOwners), g.renameSavedStages(), g.restoreTotals()); err != nil {
 		return err
 	}
+	g.failingRowsCheckedAt = model.MinTimestamp
+	if err := g.restoreFailingRows(); err != nil {
+		return err
+	}
 	calls, err := g.takeImportedCalls()
 	if err != nil {
 		return err
 	}
 	job := g.plan.WithPendingCalls(calls)
 	job.Ledger = poison.NewLedger(g.restoredTotals)
+	job.OnRowFailure = g.countFailingRow
+	job.MayWithhold = g.mayWithhold
 	if err := g.openDigests(job); err != nil {
 		return err
 	}
@@ -438,13 +447,13 @@ func (g *Group) FireTimers(now model.Timestamp) error {
 			}
 		}
 	}
-	return nil
+	return g.checkFailingRows()
 }
 
 // NextWorkTime returns the time at which FireTimers next has work. If reads is true, it also considers the work of
 // Read. MaxTimestamp means never.
 func (g *Group) NextWorkTime(reads bool) model.Timestamp {
-	due := model.MaxTimestamp
+	due := g.nextFailingRowCheck()
 	for _, s := range g.stages {
 		switch {
 		case s.reader != nil && reads && !g.isSinkBufferFull():

@@ -36,6 +36,8 @@ type Plan struct {
 	Accept func([]versions.Finding) error
 	// CommitEvery is the commit interval of two-phase sinks.
 	CommitEvery time.Duration
+	// FailingRowGrace is how long a row of an updating input may fail after that input has loaded.
+	FailingRowGrace time.Duration
 	// AllowLost lets a key group continue if prepared sink output is missing.
 	AllowLost bool
 	// Spills is set if the worker has a memory budget. The other workers are assumed to have one too.

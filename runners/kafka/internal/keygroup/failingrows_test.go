@@ -1,0 +1,31 @@
+package keygroup
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+// The sample is from a changelog. Every later version must read it, so never change it.
+func TestStoredFailingRowsAreRetracted(t *testing.T) {
+	const stored = `{"named":[{"error":"row (id=1): division by zero","count":2}],"others":{"error":"row (id=3): division by zero","count":2}}`
+	var f failingRows
+	if err := json.Unmarshal([]byte(stored), &f); err != nil {
+		t.Fatal(err)
+	}
+	if written := string(mustEncodeJSON(f)); written != stored {
+		t.Errorf("the rows are now written as %s", written)
+	}
+
+	for _, step := range []struct{ oldest, retracted string }{
+		{"row (id=1)", "1"}, {"row (id=1)", "1"}, {"2 rows fail", "2"}, {"1 rows fail", "3"},
+	} {
+		if got := f.oldest().Error; !strings.HasPrefix(got, step.oldest) {
+			t.Errorf("the oldest row is %q, want %q", got, step.oldest)
+		}
+		f.add("row (id="+step.retracted+"): division by zero", -1)
+	}
+	if left := string(mustEncodeJSON(f)); left != "{}" {
+		t.Errorf("after all retractions, the rows are %s", left)
+	}
+}

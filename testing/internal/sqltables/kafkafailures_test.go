@@ -1,0 +1,80 @@
+package sqltables_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/internal/testutil/sqljob"
+)
+
+const sharesQuery = "SELECT shop, sum(cents / items) FROM t GROUP BY shop"
+
+// withFailingRow returns a stopped application that withholds the row with the ID 2.
+func withFailingRow(t *testing.T) application {
+	a := application{cluster: newCluster(t)}
+	a.produce(`2|{"shop": "a", "cents": 8, "items": 0}`, `1|{"shop": "a", "cents": 100, "items": 2}`)
+	job := a.start(sharesQuery, "-status", "127.0.0.1:0")
+	job.AwaitOutput("a row fails, and the results lack it")
+	job.Await("shop,total\na,50\n", a.totals)
+	sqljob.Contains(t, job.Get("/metrics"), "millrace_failing_rows{")
+	job.Stop()
+	return a
+}
+
+func TestAFailingRowEndsAKafkaJobUntilItIsCorrected(t *testing.T) {
+	t.Parallel()
+	a := withFailingRow(t)
+	a.start(sharesQuery, "-restart", "none").Fails("division by zero", "id=2", "correct the row in its source")
+	a.start(sharesQuery, "-save-to", filepath.Join(t.TempDir(), "state")).Fails("division by zero", "would lack this row")
+
+	a.produce(`2|{"shop": "a", "cents": 8, "items": 1}`)
+	a.runUntil(sharesQuery, "a,58\n")
+	a.succeeds(sharesQuery, "-save-to", filepath.Join(t.TempDir(), "state"))
+}
+
+func TestAnUpgradeToTheSameProgramKeepsItsFailingRows(t *testing.T) {
+	t.Parallel()
+	a := withFailingRow(t)
+	a.upgrade(sharesQuery, sharesQuery)
+	job := a.start(sharesQuery, "-quarantine-after", "1")
+	job.AwaitOutput("a row fails, and the results lack it")
+	a.produce(`2|{"shop": "a", "cents": 8, "items": 1}`)
+	job.Await("shop,total\na,58\n", a.totals)
+	job.AwaitOutput("the failing rows were retracted")
+	job.Stop()
+}
+
+func TestFailingRowsThatAreRetractedDoNotEndAKafkaJob(t *testing.T) {
+	t.Parallel()
+	const rows = 300 // more than the key groups record by name
+	for name, query := range map[string]string{
+		"selection": sharesQuery,
+		"semi join": "SELECT shop, count(*) FROM t WHERE EXISTS (SELECT 1 FROM t u WHERE u.id = t.id AND t.cents / u.items = 1) GROUP BY shop",
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := application{cluster: newCluster(t)}
+			produceAll := func(items int) {
+				for id := range rows {
+					a.produce(fmt.Sprintf(`%d|{"shop": "a", "cents": 1, "items": %d}`, id, items))
+				}
+			}
+			produceAll(0)
+			a.produce(`-1|{"shop": "b", "cents": 1, "items": 1}`)
+			a.runUntil(query, "b,1\n")
+			produceAll(1)
+			a.runUntil(query, fmt.Sprintf("a,%d\nb,1\n", rows))
+			a.succeeds(query, "-save-to", filepath.Join(t.TempDir(), "state"))
+		})
+	}
+}
+
+func TestAFailingRowAtTheEndOfAKafkaJobIsAnError(t *testing.T) {
+	a := application{cluster: newCluster(t)}
+	a.produce(`1|{"shop": "a", "cents": 8, "items": 0}`)
+	script := strings.Replace(a.script(sharesQuery), "'in'", "'in', to_end = true", 1)
+	for range 2 {
+		sqljob.Start(t, script, "-runner", "kafka", "-brokers", a.brokers, "-app", "shops", "-key-groups", "2", "-restart", "none").Fails("division by zero", "id=1", "the input has ended")
+	}
+}

@@ -121,10 +121,17 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 	if !e.Deleted {
 		e.FormerKey, err = d.formerKey(ctx, event, schema, members)
 	}
-	if err != nil || e.FormerKey == "" && r.moves.isEmpty() {
+	if err == nil && e.FormerKey != "" {
+		err = r.reader.prepareMove(ctx, d, transactionOf(event))
+	}
+	if r.reader.err != nil { // the reader fails, and on_error does not apply
+		e.FormerKey = ""
+		return nil
+	}
+	if err != nil || e.FormerKey == "" && r.reader.moves.isEmpty() {
 		return err
 	}
-	return d.trackMove(&r.moves, e, event, members)
+	return d.trackMove(&r.reader.moves, e, event, members)
 }
 
 // formerKey returns the key that a Debezium update has changed, or "". Debezium itself splits an update into a deletion and
@@ -173,7 +180,7 @@ func (d *decoder) trackMove(moves *keyMoves, e *service.Element, event string, m
 	} else {
 		moves.remove(e.FormerKey)
 	}
-	moves.add(key, after)
+	moves.add(key, after, transactionOf(event))
 	return nil
 }
 

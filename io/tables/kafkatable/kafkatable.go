@@ -80,10 +80,10 @@ func (c connector) read(p *model.Pipeline, t *script.Table, name string, _ []boo
 	} else if t.Key == nil {
 		service.RejectOptions(t, "without a PRIMARY KEY", "keep_deletions")
 	}
-	src := kafkaio.Source(kafkaio.ReadOptions{
+	options := kafkaio.ReadOptions{
 		Cluster: clusterOf(t), Topics: service.List(t.Required("topic")), Start: startOf(t), ToEnd: t.Bool("to_end"), Group: t.Text("group_id", ""),
-	})
-	rows := service.Read(p, t, &recordSource{src, e, t.Name}, service.Format[record]{Decode: d.decode, Locate: locate, Input: inputOf}, t.SourceName(name))
+	}
+	rows := service.Read(p, t, &recordSource{kafkaio.Source(options), e, t.Name, options}, service.Format[record]{Decode: d.decode, Locate: locate, Input: inputOf}, t.SourceName(name))
 	input := service.Input(t, rows, t.Key != nil)
 
 	// The last record of a key decides whether it has a row, unless the script asks for tombstones to override older rows.

@@ -10,18 +10,41 @@ import (
 // keyMoves has the rows that have recently moved to another key, by their new key.
 //
 // When two rows exchange their keys, the first update replaces the second row. The second update must then not delete its
-// former key, which the first row holds. The moves are not checkpointed, and belong to one partition.
-type keyMoves struct{ recent, older map[value.Row]string }
+// former key, which the first row holds. Both updates belong to one transaction of the source, whose keys are unique at
+// each commit. The moves are not checkpointed; see history.go.
+type keyMoves struct {
+	recent, older map[value.Row]string
+	// transaction is the result of transactionOf for the latest move.
+	transaction string
+}
 
-// maxKeyMoves is the size of each map, which bounds the memory of a reader.
+// maxKeyMoves is the size of each map, which bounds the memory of a reader. Only the moves of one transaction exceed it.
 const maxKeyMoves = 10_000
+
+// transactionOf returns the ID of an event's transaction in the source, or "".
+func transactionOf(event string) string {
+	origin := value.Member(event, "source")
+	if !strings.HasPrefix(origin, "{") {
+		return ""
+	}
+	for _, name := range []string{"txId", "gtid", "commit_lsn"} { // of PostgreSQL and Oracle, MySQL, and SQL Server
+		if id := value.Member(origin, name); id != "" && id != "null" {
+			return id
+		}
+	}
+	return ""
+}
 
 func (m *keyMoves) isEmpty() bool { return len(m.recent)+len(m.older) == 0 }
 
-func (m *keyMoves) add(key value.Row, row string) {
-	if m.recent == nil || len(m.recent) >= maxKeyMoves {
+func (m *keyMoves) add(key value.Row, row, transaction string) {
+	continuesTransaction := transaction != "" && transaction == m.transaction
+	if m.recent == nil || len(m.recent) >= maxKeyMoves && !continuesTransaction {
 		m.older = m.recent
 		m.recent = map[value.Row]string{}
+	}
+	if !continuesTransaction {
+		m.transaction = strings.Clone(transaction)
 	}
 	m.recent[key] = strings.Clone(row)
 }

@@ -23,7 +23,7 @@ type record struct {
 
 	// The remaining fields belong to the reader, and outlast a record.
 	scratch []byte
-	moves   keyMoves
+	reader  *recordReader
 }
 
 // A recordSource converts the records of a topic. It fetches schemas itself, and does not leave that to the decoder,
@@ -31,30 +31,49 @@ type record struct {
 type recordSource struct {
 	source.Source[kafkaio.Record]
 	encoding
-	table string
+	table   string
+	options kafkaio.ReadOptions
 }
 
 func (s *recordSource) Unwrap() any { return s.Source }
 
 func (s *recordSource) Open(ctx context.Context, split source.Split) (source.Reader[record], error) {
-	r, err := s.Source.Open(ctx, split)
+	r, err := s.open(ctx, s.Source, split)
 	if err != nil {
 		return nil, err
 	}
-	return &recordReader{Reader: r, table: s.table, keys: schemas.Decoder{Registry: s.keys}, values: schemas.Decoder{Registry: s.values}}, nil
+	r.lacksEarlierMoves = r.Progress().Done > 0
+	return r, nil
+}
+
+func (s *recordSource) open(ctx context.Context, from source.Source[kafkaio.Record], split source.Split) (*recordReader, error) {
+	raw, err := from.Open(ctx, split)
+	if err != nil {
+		return nil, err
+	}
+	r := &recordReader{Reader: raw, source: s, keys: schemas.Decoder{Registry: s.keys}, values: schemas.Decoder{Registry: s.values}}
+	r.record.reader = r
+	return r, nil
 }
 
 type recordReader struct {
 	source.Reader[kafkaio.Record]
-	table        string
+	source       *recordSource
 	keys, values schemas.Decoder
 	record       record
 	err          error // ends all reading, because the wrapped reader has passed the record
+
+	// The remaining fields serve Debezium updates of the declared key; see history.go.
+	moves             keyMoves
+	lacksEarlierMoves bool // another reader has read the start of the split
+	isReplay          bool // the reader only recovers the moves of another reader
+	partitions        int  // the number of the table's partitions, or 0 if the current Read has not counted them
 }
 
 func (r *recordReader) Unwrap() any { return r.Reader }
 
 func (r *recordReader) Read(ctx context.Context, limit int, emit func(*record, model.Timestamp)) (source.Status, error) {
+	r.partitions = 0
 	status, err := r.Reader.Read(ctx, limit, func(raw *kafkaio.Record, at model.Timestamp) {
 		if r.err != nil {
 			return
@@ -63,7 +82,7 @@ func (r *recordReader) Read(ctx context.Context, limit int, emit func(*record, m
 		r.record.timestamp = at
 		r.record.invalid = r.convert(ctx)
 		if r.record.invalid != nil && errors.As(r.record.invalid, new(schemas.Unavailable)) {
-			r.err = fmt.Errorf("table %s: %s: %w", r.table, locate(&r.record), r.record.invalid)
+			r.err = fmt.Errorf("table %s: %s: %w", r.source.table, locate(&r.record), r.record.invalid)
 			return
 		}
 		emit(&r.record, at)

@@ -26,7 +26,8 @@ type SinkOptions[T any] struct {
 	// Codec encodes the elements; nil means [message.JSON].
 	Codec message.Codec[T]
 	// MaxPacketBytes is the broker's maximum packet size, which MQTT 3.1.1 does not report. The sink rejects an element
-	// whose packet, with its topic and header, is larger. 0 means the protocol's limit of 256 MiB.
+	// whose packet, with its topic and header, is larger. That includes the messages in a checkpoint, which can then be
+	// quarantined. 0 means the protocol's limit of 256 MiB.
 	MaxPacketBytes int
 }
 
@@ -62,7 +63,7 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 		},
 		Connect: func(ctx context.Context) (broker.Publisher, error) {
 			// Commits may be concurrent, so each needs its own client ID.
-			p := publisher{mqtt.NewClient(opts.Broker.clientOptions(randomClientID())), opts.Retain}
+			p := publisher{mqtt.NewClient(opts.Broker.clientOptions(randomClientID())), opts.Retain, opts.MaxPacketBytes}
 			err := awaitToken(ctx, p.client.Connect())
 			if err != nil {
 				p.Close()
@@ -87,13 +88,22 @@ func checkPacketSize(topic string, bodyBytes, limitBytes int) error {
 }
 
 type publisher struct {
-	client mqtt.Client
-	retain bool
+	client         mqtt.Client
+	retain         bool
+	maxPacketBytes int
 }
 
 func (p publisher) Close() { p.client.Disconnect(disconnectMillis) }
 
 func (p publisher) Publish(ctx context.Context, messages []broker.OutgoingMessage) error {
+	// A broker answers a large packet by closing the connection, which cannot be told from an outage. Only the option
+	// identifies such a message, and it may have been set since the checkpoint.
+	for i, m := range messages {
+		if err := checkPacketSize(m.Route, len(m.Data), p.maxPacketBytes); err != nil {
+			return broker.RejectedError{Index: i, Err: err}
+		}
+	}
+
 	acks := make([]mqtt.Token, len(messages))
 	for i, m := range messages {
 		acks[i] = p.client.Publish(m.Route, 1, p.retain, m.Data)
@@ -102,7 +112,7 @@ func (p publisher) Publish(ctx context.Context, messages []broker.OutgoingMessag
 		if err := awaitToken(ctx, ack); err != nil {
 			largest := slices.MaxFunc(messages[i:], func(a, b broker.OutgoingMessage) int { return len(a.Data) - len(b.Data) })
 			return fmt.Errorf("topic %q: %w; if this repeats, check whether the broker's size limit allows a body of %d bytes: "+
-				"raise that limit, and set MaxPacketBytes to reject larger elements before the checkpoint", messages[i].Route, err, len(largest.Data))
+				"raise that limit, or set MaxPacketBytes to it and restart with -quarantine-after 1, which quarantines larger messages", messages[i].Route, err, len(largest.Data))
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"gocloud.dev/pubsub"
@@ -76,7 +77,7 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 		},
 		Connect: func(ctx context.Context) (broker.Publisher, error) {
 			topic, err := openTopic(ctx, u)
-			p := publisher{u, topic, opts.Customize, make(chan *pubsub.Topic, maxSingleSends)}
+			p := publisher{u, topic, opts.Customize, make(chan *pubsub.Topic, maxSingleSends), new(sync.Map)}
 			for range maxSingleSends {
 				p.idleTopics <- nil
 			}
@@ -99,6 +100,8 @@ type publisher struct {
 	customize func(*pubsub.Message)
 	// idleTopics holds the topics for messages that must be sent alone. A nil topic is opened on first use.
 	idleTopics chan *pubsub.Topic
+	// sent has the IDs of the acknowledged messages of the last Publish, which is repeated after a rejection.
+	sent *sync.Map
 }
 
 func (p publisher) Close() {
@@ -110,8 +113,20 @@ func (p publisher) Close() {
 	}
 }
 
-// Publish sends messages concurrently, because gocloud.dev/pubsub batches only concurrent Send calls.
+// Publish implements [broker.Publisher].
 func (p publisher) Publish(ctx context.Context, messages []broker.OutgoingMessage) error {
+	err := p.sendConcurrently(ctx, p.unsent(messages))
+	if isRejection(err) {
+		err = p.findRejected(ctx, messages)
+	}
+	if err == nil {
+		p.sent.Clear()
+	}
+	return err
+}
+
+// sendConcurrently sends messages concurrently, because gocloud.dev/pubsub batches only concurrent Send calls.
+func (p publisher) sendConcurrently(ctx context.Context, messages []broker.OutgoingMessage) error {
 	sequences := map[[2]string][]broker.OutgoingMessage{}
 	for _, m := range messages {
 		key := [2]string{m.Route}
@@ -120,11 +135,12 @@ func (p publisher) Publish(ctx context.Context, messages []broker.OutgoingMessag
 		}
 		sequences[key] = append(sequences[key], m)
 	}
-	sending, ctx := errgroup.WithContext(ctx)
+
+	// A failure does not cancel the other sequences, because the driver would still send their messages, and could batch
+	// them with those of findRejected.
+	var sending errgroup.Group
 	for _, sequence := range sequences {
-		sending.Go(func() error {
-			return commitbuffer.CallWithRecover("the Customize function", func() error { return p.send(ctx, sequence) })
-		})
+		sending.Go(func() error { return p.send(ctx, sequence) })
 	}
 	return sending.Wait()
 }
@@ -136,12 +152,16 @@ func (p publisher) send(ctx context.Context, sequence []broker.OutgoingMessage) 
 	}
 	for _, o := range sequence {
 		m := newMessage(p.url, o)
-		if p.customize != nil {
-			p.customize(m)
-		}
-		if err := send(ctx, m); err != nil {
+		err := commitbuffer.CallWithRecover("the Customize function", func() error {
+			if p.customize != nil {
+				p.customize(m)
+			}
+			return send(ctx, m)
+		})
+		if err != nil {
 			return err
 		}
+		p.sent.Store(o.ID, true)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 type field struct {
 	name, tag  string
 	index      []int
-	optional   bool // the field is a pointer, which stays nil if its column does not exist
+	optional   bool // the column need not exist: the field is a pointer, which stays nil, or see TextColumns.MayBeDropped
 	incidental bool // the field is neither tagged nor promoted, so the program may not mean it to have a column
 	// isText is set for an entry of [TextColumns], and inKey if it is also declared as part of the primary key.
 	isText, inKey bool
@@ -114,6 +114,9 @@ func newDecoder[T any](fields []field, t *table, columns []string, oids []uint32
 	}
 	for _, f := range fields {
 		switch i := f.columnIndex(columns); {
+		case f.isText && i < 0 && f.optional:
+			d.targets = append(d.targets, scanTarget{field: f.name, index: -1})
+			d.fieldsWithoutColumn = append(d.fieldsWithoutColumn, f.name)
 		case f.isText && i < 0:
 			return nil, f.missingColumnError(columns)
 		case f.isText:

@@ -16,6 +16,9 @@ type TextColumns struct {
 	Names []string
 	// Key has the indexes in Names of the table's primary key.
 	Key []int
+	// MayBeDropped lets the job continue if a column outside the key is dropped or renamed. The table is then read again,
+	// and the column's text is one for which [IsDropped] reports true.
+	MayBeDropped bool
 }
 
 // TextUpserts is like [Upserts] for columns that are known only at run time: -> PCollection[KV[K, *[]sql.NullString]]. A
@@ -31,7 +34,8 @@ func TextUpserts[K comparable](p *model.Pipeline, o Options, columns TextColumns
 func newTextCapture(o Options, columns TextColumns) *capture {
 	c := newCapture[struct{}](o)
 	for i, name := range columns.Names {
-		c.fields = append(c.fields, field{name: name, isText: true, inKey: slices.Contains(columns.Key, i)})
+		inKey := slices.Contains(columns.Key, i)
+		c.fields = append(c.fields, field{name: name, isText: true, inKey: inKey, optional: columns.MayBeDropped && !inKey})
 	}
 	if len(c.fields) == 0 {
 		c.configErr = errors.New("pgio: TextColumns.Names is empty; list the columns that you need")
@@ -46,7 +50,7 @@ func (c *capture) checkTextColumns(t *table) error {
 		switch i := f.columnIndex(t.columns); {
 		case !f.isText:
 			return nil
-		case i < 0:
+		case i < 0 && !f.optional:
 			return f.missingColumnError(t.columns)
 		case f.inKey:
 			declared = append(declared, t.columns[i])
@@ -68,6 +72,12 @@ func (f field) missingColumnError(columns []string) error {
 // omittedText stands for a value that PostgreSQL did not send, until it is restored from state. It differs from NULL.
 var omittedText = sql.NullString{String: "omitted"}
 
+// droppedText stands for the value of a column that no longer exists. It is a stored format.
+var droppedText = sql.NullString{String: "dropped"}
+
+// IsDropped reports whether a text is that of a column that no longer exists; see [TextColumns.MayBeDropped].
+func IsDropped(text sql.NullString) bool { return text == droppedText }
+
 func restoreTexts(row, stored []sql.NullString) []sql.NullString {
 	row = slices.Clone(row)
 	for i := range row {
@@ -82,7 +92,9 @@ func restoreTexts(row, stored []sql.NullString) []sql.NullString {
 func (d *decoder[T]) decodeTexts(values [][]byte, omitted []bool) (texts []sql.NullString, missing []string) {
 	texts = make([]sql.NullString, len(d.targets))
 	for i, t := range d.targets {
-		if omitted != nil && omitted[t.index] {
+		if t.index < 0 {
+			texts[i] = droppedText
+		} else if omitted != nil && omitted[t.index] {
 			texts[i], missing = omittedText, append(missing, t.field)
 		} else {
 			texts[i] = sql.NullString{String: string(values[t.index]), Valid: values[t.index] != nil}

@@ -69,7 +69,7 @@ func (g slotGroups) read(p *model.Pipeline, t *script.Table, name string, _ []bo
 		URL: t.Required("url"), Table: t.Text("table", t.Name), Slot: t.Text("slot", ""), Publication: t.Text("publication", ""),
 		ExcludeChildren: t.Bool("exclude_children"), AcceptMigrations: t.Text("accept_migrations", ""), Reread: t.Text("reread", ""),
 	}
-	columns := pgio.TextColumns{Names: service.Names(t), Key: t.Key}
+	columns := pgio.TextColumns{Names: service.Names(t), Key: t.Key, MayBeDropped: t.Inferred}
 	key := func(texts []sql.NullString) value.Row { return keyOf(t, texts) }
 	upserts := pgio.GroupedTextUpserts(p, g.groupFor(p, o), sharingOf(t), o, columns, key, t.SourceName(name))
 	if service.Skips(t) {
@@ -94,9 +94,23 @@ func decode(upserts model.PCollection[upsert], t *script.Table, name string) mod
 		if err != nil {
 			value.Fail("table %s: %s: %v; to continue without such rows, add on_error = 'skip' to the table", t.Name, service.LocateRow(t, *kv.Value, t.Key), err)
 		}
-		*out = service.Element{Row: row}
+		*out = service.Element{Row: withDroppedAsInvalid(row, *kv.Value)}
 		return true
 	}, model.Name(name+"/decode"))
+}
+
+// withDroppedAsInvalid marks the columns that the server no longer has, so that only the queries that use them fail.
+func withDroppedAsInvalid(row value.Row, texts []sql.NullString) value.Row {
+	if !slices.ContainsFunc(texts, pgio.IsDropped) {
+		return row
+	}
+	marked := []byte(row)
+	for i, text := range texts {
+		if pgio.IsDropped(text) {
+			value.SetInvalid(marked, i)
+		}
+	}
+	return value.Row(marked)
 }
 
 // decodeOrSkip treats an invalid row as a deletion, because the table must not keep the row's former version.
@@ -106,6 +120,9 @@ func decodeOrSkip(upserts model.PCollection[upsert], t *script.Table, name strin
 	return transforms.Do(upserts, func(ctx context.Context, e model.Element[upsert], out transforms.Output[service.Element]) error {
 		key, texts := e.Value.Key, e.Value.Value
 		if texts != nil {
+			if i := slices.IndexFunc(*texts, pgio.IsDropped); i >= 0 { // skipping would empty the table
+				return transforms.NoDeadLetter(transforms.Permanent(fmt.Errorf("table %s: column %s was dropped or renamed; start the job again, so that it takes the current columns from the server", t.Name, t.Columns[i].Name)))
+			}
 			row, invalid := service.RowFromTexts(t, *texts)
 			if invalid == nil {
 				out.Emit(service.Element{Row: row})

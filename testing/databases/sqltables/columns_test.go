@@ -65,3 +65,40 @@ func TestACapturedCharHasNoPaddingAsText(t *testing.T) {
 	d.exec("UPDATE items SET n = 2")
 	job.AwaitRow("v/DE", `{"code":"DE","n":2}`)
 }
+
+func TestDroppingAnInferredColumnFailsOnlyItsQueries(t *testing.T) {
+	const view = "CREATE MATERIALIZED VIEW v AS SELECT id, n FROM items"
+	start := func(t *testing.T, options string) (d *database, job *sqljob.Job, restart func() *sqljob.Job) {
+		d = newPostgres(t)
+		dir := t.TempDir()
+		d.exec("CREATE TABLE items (id int PRIMARY KEY, note text, n int)", "INSERT INTO items VALUES (1, 'a', 1)")
+		restart = func() *sqljob.Job {
+			return sqljob.Serve(t, inferredTable("items", "connector = 'postgres-cdc'"+options)+view, dir, "-allow-dropped-state")
+		}
+		job = restart()
+		job.AwaitRow("v/1", `{"id":1,"n":1}`)
+		d.exec("ALTER TABLE items DROP note", "UPDATE items SET n = 2")
+		return d, job, restart
+	}
+
+	for name, options := range map[string]string{"shared slot": "", "own slot": ", share_slot = false"} {
+		t.Run(name, func(t *testing.T) {
+			d, job, restart := start(t, options)
+			job.AwaitRow("v/1", `{"id":1,"n":2}`)
+			d.exec("UPDATE items SET n = 3")
+			job.AwaitRow("v/1", `{"id":1,"n":3}`)
+			job.Stop()
+
+			d.exec("UPDATE items SET n = 4")
+			job = restart()
+			job.AwaitRow("v/1", `{"id":1,"n":4}`)
+			d.exec("ALTER TABLE items DROP n", "INSERT INTO items VALUES (2)")
+			job.AwaitOutput("if the column was dropped from its source")
+		})
+	}
+	t.Run("skipping invalid rows", func(t *testing.T) {
+		_, job, restart := start(t, ", on_error = 'skip'")
+		job.Fails("column note was dropped or renamed; start the job again")
+		restart().AwaitRow("v/1", `{"id":1,"n":2}`)
+	})
+}

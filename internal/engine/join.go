@@ -3,8 +3,10 @@ package engine
 import (
 	"reflect"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/tables"
+	"github.com/millrace/millrace/internal/util/usercode"
 	"github.com/millrace/millrace/model"
 )
 
@@ -21,6 +23,36 @@ type JoinSpec[K comparable, A, B, O any] struct {
 	Match func(k K, a A, b B) bool
 	// Result returns the result of a pair or, if a or b is nil, of the other value alone.
 	Result func(k K, a *A, b *B) O
+	// failed is the function of [plan.FailedPairs], or nil.
+	failed func(a A, b B) O
+}
+
+// judgePair applies the predicate of j.
+func judgePair[K comparable, A, B, O any](j *JoinSpec[K, A, B, O], k K, a A, b B) (verdict tables.Verdict) {
+	if j.failed != nil {
+		defer recoverPairFailure(&verdict)
+	}
+	if j.Match(k, a, b) {
+		return tables.PairMatches
+	}
+	return tables.PairDiffers
+}
+
+func recoverPairFailure(verdict *tables.Verdict) {
+	switch recovered := recover().(type) {
+	case nil:
+	case usercode.Failure:
+		*verdict = tables.PairFails
+	default:
+		panic(recovered)
+	}
+}
+
+// withFailedPairs returns j with the function of the node's [plan.FailedPairs], if it has one.
+func withFailedPairs[K comparable, A, B, O any](j *JoinSpec[K, A, B, O], n *model.Node) *JoinSpec[K, A, B, O] {
+	annotated := *j
+	annotated.failed, _ = plan.FailedPairsOf(n).(func(A, B) O)
+	return &annotated
 }
 
 // fireJoin emits the results of a key that the given kind selects. It is a function, because a generic method would be
@@ -32,14 +64,21 @@ func fireJoin[K comparable, A, B, O any](j *JoinSpec[K, A, B, O], kind JoinKind,
 	}
 	for i := range as {
 		matched := j.Match == nil && len(bs) > 0
-		for n := 0; n < len(bs) && (kind.Pairs || !matched); n++ {
-			if j.Match != nil && !j.Match(k, as[i], bs[n]) {
+		for n := 0; n < len(bs) && (kind.Pairs || !matched || j.failed != nil); n++ {
+			verdict := tables.PairMatches
+			if j.Match != nil {
+				verdict = judgePair(j, k, as[i], bs[n])
+			}
+			if verdict == tables.PairDiffers {
 				continue
 			}
-			if matched = true; matchedRight != nil {
+			matched = matched || verdict == tables.PairMatches || !kind.Matched
+			if matchedRight != nil {
 				matchedRight[n] = true
 			}
-			if kind.Pairs {
+			if verdict == tables.PairFails {
+				emit(j.failed(as[i], bs[n]))
+			} else if kind.Pairs {
 				emit(j.Result(k, &as[i], &bs[n]))
 			}
 		}
@@ -57,8 +96,7 @@ func fireJoin[K comparable, A, B, O any](j *JoinSpec[K, A, B, O], kind JoinKind,
 // newJoiner returns the type-erased form of a join.
 //
 //go:noinline
-func newJoiner[K comparable, A, B, O any](op *Op, s *CoGroupSpec[K, A, B, O], next Emit[O]) *tables.Joiner {
-	j := s.Join
+func newJoiner[K comparable, A, B, O any](op *Op, s *CoGroupSpec[K, A, B, O], j *JoinSpec[K, A, B, O], next Emit[O]) *tables.Joiner {
 	x := &tables.Joiner{
 		JoinKind:   j.JoinKind,
 		Sides:      [2]tables.ListType{op.listType(s.EncodeA, tables.ElementAt[A]), op.listType(s.EncodeB, tables.ElementAt[B])},
@@ -76,7 +114,12 @@ func newJoiner[K comparable, A, B, O any](op *Op, s *CoGroupSpec[K, A, B, O], ne
 		},
 	}
 	if j.Match != nil {
-		x.Match = func(k any, values [2]any) bool { return j.Match(*k.(*K), *values[0].(*A), *values[1].(*B)) }
+		x.Match = func(k any, values [2]any) tables.Verdict {
+			return judgePair(j, *k.(*K), *values[0].(*A), *values[1].(*B))
+		}
+	}
+	if j.failed != nil {
+		x.ComputeFailed = func(result any, values [2]any) { *result.(*O) = j.failed(*values[0].(*A), *values[1].(*B)) }
 	}
 	return x
 }

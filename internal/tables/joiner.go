@@ -30,6 +30,19 @@ func (k JoinKind) NeedsWholeKeys(hasPredicate bool) bool {
 	return k.Matched || hasPredicate && k.Unmatched != [2]bool{}
 }
 
+// A Verdict is the outcome of a join's predicate for two values.
+type Verdict uint8
+
+const (
+	// PairDiffers means that the values do not match.
+	PairDiffers Verdict = iota
+	// PairMatches means that they match.
+	PairMatches
+	// PairFails means that the predicate failed. Such a pair has a result of its own. Neither value is unmatched, but a semi
+	// join needs another match.
+	PairFails
+)
+
 // A Joiner has the functions of a join. Values, keys and results are pointers, and a nil value is an absent side.
 type Joiner struct {
 	JoinKind
@@ -40,9 +53,11 @@ type Joiner struct {
 	// Lists returns the two lists of an accumulator.
 	Lists func(acc any) [2]any
 	// Match is nil if all pairs match.
-	Match   func(key any, values [2]any) bool
+	Match   func(key any, values [2]any) Verdict
 	Compute func(result, key any, values [2]any)
 	Emit    func(m *model.Meta, result any)
+	// ComputeFailed computes the result for PairFails. It is nil if an error of Match fails the task.
+	ComputeFailed func(result any, values [2]any)
 
 	// The scratch space of JoinIndex: the cells to retract and to emit.
 	stale, fresh []int32
@@ -86,7 +101,7 @@ func (j *Joiner) hasMatch(key any, lists [2]any, side, i int) bool {
 		if pair[other] == nil {
 			return false
 		}
-		if j.Match == nil || j.Match(key, pair) {
+		if j.Match == nil || j.Match(key, pair) != PairDiffers {
 			return true
 		}
 	}

@@ -157,7 +157,7 @@ func (x *JoinIndex) IsOversized() bool {
 func (x *JoinIndex) uncountMatches(g Group, v any) {
 	left := x.Lists(g.Acc)[0]
 	for i, r := range x.rows[0] {
-		if r == nil || r.isNew || !x.Match(g.Key, [2]any{x.Sides[0].At(left, i), v}) {
+		if r == nil || r.isNew || x.Match(g.Key, [2]any{x.Sides[0].At(left, i), v}) != PairMatches {
 			continue
 		}
 		r.matches--

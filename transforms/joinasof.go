@@ -184,6 +184,18 @@ func (j *asOf[A, B]) processRight(s state.Scope, at, watermark model.Timestamp, 
 	return true
 }
 
+// undoLaterDeletion is called before processRight if the join has [plan.KeysInOrder]. A version that arrives after a
+// deletion is then newer than that deletion and the versions that it ended, even if its timestamp is earlier.
+func (j *asOf[A, B]) undoLaterDeletion(s state.Scope, at model.Timestamp, b B) {
+	endsWithDeletion := false
+	for _, version := range j.versions.Range(s, at, model.MaxTimestamp+1) {
+		endsWithDeletion = j.isDeletion(version)
+	}
+	if endsWithDeletion && !j.isDeletion(b) {
+		j.versions.ClearRange(s, at, model.MaxTimestamp+1)
+	}
+}
+
 // isBeforeHistory reports whether the time at is before the kept history of the key.
 func (j *asOf[A, B]) isBeforeHistory(s state.Scope, at, watermark model.Timestamp) bool {
 	if at >= watermark {

@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -24,6 +25,11 @@ type timeJoin[A, B any] interface {
 	onTimer(s state.Scope, timer string, at, watermark model.Timestamp, emit emitJoined[A, B])
 	// onInputEnd is called at the end of the input for each key that still has state.
 	onInputEnd(s state.Scope, at model.Timestamp, emit emitJoined[A, B])
+}
+
+// A deletionUndoer is a timeJoin that supports [plan.KeysInOrder].
+type deletionUndoer[B any] interface {
+	undoLaterDeletion(s state.Scope, at model.Timestamp, b B)
 }
 
 // An emitJoined emits the join result of values a and b, with timestamp at. inA and inB report which values are present.
@@ -140,10 +146,17 @@ func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s
 		out = fn(row.Key, a, b, inA, inB)
 		next(&meta, &out)
 	}
+	var undoer deletionUndoer[B]
+	if plan.HasKeysInOrder(op.Node) {
+		undoer = join.(deletionUndoer[B])
+	}
 	return engine.KeyedCalls[K, leftOrRight[A, B]]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, leftOrRight[A, B]]) error {
 			row.Key = e.Key
 			if e.Value.isRight {
+				if undoer != nil {
+					undoer.undoLaterDeletion(s, m.Timestamp, e.Value.right)
+				}
 				if !join.processRight(s, m.Timestamp, op.FirstInputWatermark(), e.Value.right, emit) {
 					dropRight(m.Timestamp, model.KV[K, B]{Key: e.Key, Value: e.Value.right})
 				}

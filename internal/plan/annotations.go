@@ -80,7 +80,7 @@ func FailedPairsOf(n *model.Node) any {
 	return nil
 }
 
-// KeysInOrder marks an UpsertTable whose input has the changes of each key in order, as a topic does. A value that
+// KeysInOrder marks an UpsertTable or a JoinAsOf whose input has the changes of each key in order, as a topic does. A value that
 // follows a tombstone is then newer than the tombstone, so it is never dropped.
 type KeysInOrder struct{}
 

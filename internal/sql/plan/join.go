@@ -190,7 +190,8 @@ func (j *joinBuilder) interval() model.PCollection[Pair] {
 
 func (j *joinBuilder) temporal() *relation {
 	table := j.Right.Op.(*physical.Versions).Table.(*Table)
-	if j.open(table, j.Right.Node, true).input.HasNoWatermark {
+	input := j.open(table, j.Right.Node, true).input
+	if input.HasNoWatermark {
 		j.AsOf.Fail("the rows of %s have no times, so FOR SYSTEM_TIME AS OF would wait for them forever; "+
 			"declare WATERMARK FOR the column with the time of each change, and set follow_clock so that time passes between changes", table.Name)
 	}
@@ -199,13 +200,17 @@ func (j *joinBuilder) temporal() *relation {
 	columns := j.Right.Logical.Defines
 	j.absentRight = nullRow(len(columns))
 	match := j.matcher()
-	r := j.result(transforms.JoinAsOf(left, versions, func(key, row value.Row, version *value.Row, found bool) Pair {
+	pairs := transforms.JoinAsOf(left, versions, func(key, row value.Row, version *value.Row, found bool) Pair {
 		if !found || version == nil || match != nil && !match(key, row, *version) {
 			return Pair{Key: row, Value: j.absentRight}
 		}
 		return Pair{Key: row, Value: *version}
-	}, j.options()...))
+	}, j.options()...)
+	if input.KeysInOrder {
+		stages.Annotate(checked(pairs).Collection().Producer, stages.KeysInOrder{})
+	}
 
+	r := j.result(pairs)
 	j.bindVersions(r)
 	j.rejectInvalidVersions(r)
 

@@ -122,6 +122,7 @@ func TestATemporalJoinAfterATombstone(t *testing.T) {
 	for name, test := range map[string]struct{ second, want string }{
 		"a later version": {"12", "1 1 - - 2 2"},
 		"an equal time":   {"09", "1 1 2 2 2 2"},
+		"an earlier time": {"05", "1 2 2 2 2 2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/internal/runner/fnapi"
 	"github.com/millrace/millrace/model"
 )
@@ -13,6 +14,7 @@ import (
 // stores for the key group.
 type keyGroupTask struct {
 	*blocks.Task
+	failing    *failingrows.Tracker
 	cacheToken string // the runner's state cache token for which this cached task is valid
 	// stateLogBytes is the length of the group's state log in bytes, and compactedLogBytes its last known length after compaction.
 	stateLogBytes, compactedLogBytes int

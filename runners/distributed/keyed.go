@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/internal/runner/fnapi"
 	"github.com/millrace/millrace/model"
 )
@@ -23,14 +24,15 @@ type keyedStep struct {
 	outs        outputCollections
 
 	mu          sync.Mutex
-	cachedTasks map[int]*keyGroupTask // cached tasks that no bundle is using
+	cachedTasks map[int]*keyGroupTask        // cached tasks that no bundle is using
+	trackers    map[int]*failingrows.Tracker // by key group
 
 	// hasProcessingTimer is set if the stage may ever have set a processing-time timer.
 	hasProcessingTimer atomic.Bool
 }
 
 func newKeyedStep(w *worker, p transformPayload, id string, outs outputCollections) *keyedStep {
-	return &keyedStep{w: w, transformPayload: p, transformID: id, outs: outs, cachedTasks: map[int]*keyGroupTask{}}
+	return &keyedStep{w: w, transformPayload: p, transformID: id, outs: outs, cachedTasks: map[int]*keyGroupTask{}, trackers: map[int]*failingrows.Tracker{}}
 }
 
 func (k *keyedStep) processElement(r *bundleContext, at int64, value []byte) error {
@@ -83,11 +85,16 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 		if len(log) > 0 { // another worker may have set a processing-time timer
 			b.hasProcessingTimer.Store(true)
 		}
-		task, err := b.openKeyGroup(g, log, len(token) > 0)
+		failing := b.trackerOf(g)
+		task, err := b.openKeyGroup(withholdingJob(b.w.job, failing), g, log, len(token) > 0)
 		if err != nil {
 			return nil, err
 		}
+		if err := b.restoreFailingRows(task, failing); err != nil {
+			return nil, errors.Join(err, task.Close())
+		}
 		t = newKeyGroupTask(task, string(token), len(log))
+		t.failing = failing
 	}
 	b.tasksByKeyGroup[g] = t
 	return t, t.AdvanceProcessingTime(b.w.now())
@@ -95,11 +102,11 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 
 // openKeyGroup creates the task of a key group. If cached is true, the task is reused between bundles.
 // Such a task writes no state log if the runner takes no checkpoints.
-func (b *keyedBundle) openKeyGroup(g int, log []byte, cached bool) (*blocks.Task, error) {
+func (b *keyedBundle) openKeyGroup(job *blocks.Job, g int, log []byte, cached bool) (*blocks.Task, error) {
 	if b.Unsaved && cached && len(log) == 0 {
-		return b.w.job.OpenInMemory(b.w.ctx, b.Stage, g)
+		return job.OpenInMemory(b.w.ctx, b.Stage, g)
 	}
-	return b.w.job.Open(b.w.ctx, b.Stage, g, log)
+	return job.Open(b.w.ctx, b.Stage, g, log)
 }
 
 func (b *keyedBundle) processElement(_ int64, value []byte) error {
@@ -195,6 +202,9 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 	if err != nil {
 		return err
 	}
+	if err := b.checkFailingRows(t, &result); err != nil {
+		return err
+	}
 	if err := b.bundle.sendBlocks(b.w.job, b.outs, result.Blocks); err != nil {
 		return err
 	}
@@ -254,6 +264,9 @@ func readStateLog(r *bundleContext, bag fnapi.Bag) (log []byte, err error) {
 func (b *keyedBundle) onBundleEnd(failed error) {
 	var toClose []*keyGroupTask
 	b.mu.Lock()
+	if failed != nil { // the job restarts, and must have time to read a correction
+		clear(b.trackers)
+	}
 	for g, t := range b.tasksByKeyGroup {
 		if failed != nil || t.cacheToken == "" {
 			toClose = append(toClose, t)

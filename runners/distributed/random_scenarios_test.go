@@ -30,6 +30,8 @@ type story struct {
 	// plain makes the job use the unsalted keys of older versions.
 	plain    bool
 	restarts int // the number of bundle failures that the job tolerates; see fnengine.Job
+	// grace is how long a withheld row may fail.
+	grace time.Duration
 }
 
 var stories = []story{

@@ -122,7 +122,7 @@ func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func()
 	}
 	// Each worker behaves like a separate process: it shares no mutable state.
 	job.Start = func(id string) {
-		w := &worker{ctx: ctx, job: plan, unbounded: hasUnboundedSource(plan), watermarkResolution: r.watermarkResolution, maxPendingBytes: 60, unsaltedKeys: s.plain, now: func() model.Timestamp { return timestampFromMillis(job.Now()) }}
+		w := &worker{ctx: ctx, job: plan, unbounded: hasUnboundedSource(plan), watermarkResolution: r.watermarkResolution, maxPendingBytes: 60, failingRowGrace: s.grace, unsaltedKeys: s.plain, now: func() model.Timestamp { return timestampFromMillis(job.Now()) }}
 		running.Go(func() {
 			if err := fnapi.Run(ctx, fnapi.Options{ID: id, Control: fnengine.Address, Handler: w, Dial: engine.Dial}); err != nil {
 				t.Errorf("worker %s: %v", id, err)

@@ -35,6 +35,7 @@ type worker struct {
 	scriptedTime bool
 	// maxPendingBytes limits the total size of a sink's committables whose commit has failed.
 	maxPendingBytes int
+	failingRowGrace time.Duration
 	// encodedKeys holds the encoded key of each key group, computed lazily.
 	encodedKeys     [][]byte
 	encodedKeysOnce sync.Once

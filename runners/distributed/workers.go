@@ -65,7 +65,7 @@ func advertisedAddress(address, engine string) string {
 
 // newWorker returns a worker that executes plan until ctx is done.
 func (r *Runner) newWorker(ctx context.Context, plan *blocks.Job) *worker {
-	w := &worker{ctx: ctx, job: plan, unbounded: hasUnboundedSource(plan), watermarkResolution: r.watermarkResolution, maxPendingBytes: maxPendingBytes, now: func() model.Timestamp { return model.TimestampOf(time.Now()) }}
+	w := &worker{ctx: ctx, job: plan, unbounded: hasUnboundedSource(plan), watermarkResolution: r.watermarkResolution, maxPendingBytes: maxPendingBytes, failingRowGrace: failingRowGrace, now: func() model.Timestamp { return model.TimestampOf(time.Now()) }}
 	if len(scriptedStages(plan)) > 0 { // test scripts control processing time and lateness
 		w.watermarkResolution, w.scriptedTime, w.now = time.Millisecond, true, func() model.Timestamp { return model.MinTimestamp }
 	}

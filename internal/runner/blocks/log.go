@@ -53,11 +53,13 @@ const (
 	opDelete                  // removes a key
 	opPut                     // sets a key
 	opIdentity                // records a logIdentity, which is encoded in the key
+	opRunnerValue             // replaces the value of Task.SaveRunnerValue, which is in the key
 )
 
 // A logState is the result of replaying a log.
 type logState struct {
 	savedIdentity *logIdentity // nil if the log has no identity
+	runnerValue   []byte
 	times         TaskTimes
 	entries       []logKeyValue // sorted by key
 }
@@ -106,6 +108,10 @@ func replayLog(chunks ...[]byte) (*logState, error) {
 				}
 				if s.savedIdentity, err = decodeIdentity(c.key); err != nil {
 					return nil, err
+				}
+			case c.kind == opRunnerValue:
+				if s.runnerValue == nil { // an empty value is not nil
+					s.runnerValue = append([]byte{}, c.key...)
 				}
 			case c.kind == opDeleteRange:
 				dropped.add(c.key, c.value)
@@ -158,7 +164,7 @@ func visitLogEntry(b []byte, visit func(logMutation) error) (at TaskTimes, err e
 			return at, err
 		}
 		switch c.kind {
-		case opDelete, opIdentity:
+		case opDelete, opIdentity, opRunnerValue:
 		case opDeleteRange, opPut:
 			if c.value, b, err = cutLengthPrefixed(b); err != nil {
 				return at, err

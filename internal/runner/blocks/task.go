@@ -36,9 +36,11 @@ type Task struct {
 	spill             *spiller       // nil unless the state may spill
 	isSource          bool           // the task reads a source
 	bundleCount       uint64
-	loggedTimes       TaskTimes // the times last written to the log
-	needsFullSnapshot bool      // the next log entry must be a full snapshot
-	hasProcessingTime bool      // processing time has been set
+	loggedTimes       TaskTimes     // the times last written to the log
+	needsFullSnapshot bool          // the next log entry must be a full snapshot
+	hasProcessingTime bool          // processing time has been set
+	runnerValue       func() []byte // see SaveRunnerValue
+	loggedRunnerValue []byte
 	// Taken is the number of records received.
 	Taken int64
 	// Live is the size in bytes of the live state when the task was opened, without the log's overwritten and deleted values.
@@ -92,6 +94,7 @@ func (j *Job) Open(ctx context.Context, stage, group int, log ...[]byte) (*Task,
 	t, err := j.open(ctx, stage, group, savedState{saved.savedIdentity, saved.times, exists, saved.iterate}, nil)
 	if err == nil {
 		t.Live = saved.size()
+		t.loggedRunnerValue = saved.runnerValue
 	}
 	return t, err
 }
@@ -330,6 +333,14 @@ func (t *Task) TakeOutputBlocks() []Block {
 	return out
 }
 
+// SaveRunnerValue makes each log entry save the result of current, if it has changed. The value is for the runner's own
+// small state, which must be saved together with the task's. SaveRunnerValue returns the value that [Job.Open] has
+// restored. The task must not spill.
+func (t *Task) SaveRunnerValue(current func() []byte) (restored []byte) {
+	t.runnerValue = current
+	return t.loggedRunnerValue
+}
+
 // RequestFullSnapshot makes the Log of the next Finish a full snapshot, which replaces the existing log.
 func (t *Task) RequestFullSnapshot() {
 	t.store.MarkAllDirty()
@@ -398,12 +409,21 @@ func (t *Task) nextLogEntry(now TaskTimes) ([]byte, error) {
 	if t.spill == nil {
 		t.store.NotifyCommitted()
 	}
-	if !t.HasUnloggedEvictions() && c.Len() == 0 && now == t.loggedTimes && !t.needsFullSnapshot {
+	value := t.loggedRunnerValue
+	if t.runnerValue != nil {
+		value = t.runnerValue()
+	}
+	valueHasChanged := !bytes.Equal(value, t.loggedRunnerValue)
+	if !t.HasUnloggedEvictions() && c.Len() == 0 && now == t.loggedTimes && !t.needsFullSnapshot && !valueHasChanged {
 		return nil, nil
 	}
 	header := t.pendingHeader
 	if t.needsFullSnapshot {
 		header = t.snapshotHeader
+	}
+	if valueHasChanged || t.needsFullSnapshot && len(value) > 0 {
+		header = appendLengthPrefixed(append(slices.Clip(header), opRunnerValue), value)
+		t.loggedRunnerValue = value
 	}
 	t.loggedTimes, t.needsFullSnapshot, t.pendingHeader = now, false, nil
 	return newLogEntry(now, header, &c), nil

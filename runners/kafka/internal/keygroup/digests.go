@@ -180,7 +180,7 @@ func (g *Group) replay(t *versions.TappedTable, saved *blocks.SavedTask) (blocks
 	// The digests lack the failing rows, which are counted already.
 	job := *g.plan.Job
 	job.OnRowFailure = func(engine.RowFailure) {}
-	job.MayWithhold = g.hasRestoredFailingRows
+	job.MayWithhold = g.failing.HasRestoredRows
 	return job.Replay(g.host.Context, saved, t.Edges, t.Taps, poison.NewReplayLedger(g.restoredTotals))
 }
 

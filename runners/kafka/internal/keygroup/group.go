@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/internal/runner/totals"
 	"github.com/millrace/millrace/internal/util/quota"
@@ -72,8 +73,7 @@ type Group struct {
 	restoredTotals, copiedTotals totals.ByTransform // counters restored from the changelog, and counters copied from key group 0
 	digests                      map[*versions.TappedTable]*tableDigests
 
-	withholders          []*withholder // see failingrows.go
-	failingRowsCheckedAt model.Timestamp
+	failing *failingrows.Tracker
 
 	// Contents of the next commit batch.
 	outgoingRecords   [][][]byte // records by key group
@@ -130,7 +130,6 @@ func (g *Group) open() error {
 	if err := errors.Join(g.changelog.readValue("next", &g.next), g.changelog.readValue("unfinished", &g.partialFrames), g.changelog.readValue("owners", &g.previousOwners), g.renameSavedStages(), g.restoreTotals()); err != nil {
 		return err
 	}
-	g.failingRowsCheckedAt = model.MinTimestamp
 	if err := g.restoreFailingRows(); err != nil {
 		return err
 	}
@@ -140,8 +139,8 @@ func (g *Group) open() error {
 	}
 	job := g.plan.WithPendingCalls(calls)
 	job.Ledger = poison.NewLedger(g.restoredTotals)
-	job.OnRowFailure = g.countFailingRow
-	job.MayWithhold = g.mayWithhold
+	job.OnRowFailure = g.failing.Add
+	job.MayWithhold = g.failing.MayWithhold
 	if err := g.openDigests(job); err != nil {
 		return err
 	}
@@ -453,7 +452,7 @@ func (g *Group) FireTimers(now model.Timestamp) error {
 // NextWorkTime returns the time at which FireTimers next has work. If reads is true, it also considers the work of
 // Read. MaxTimestamp means never.
 func (g *Group) NextWorkTime(reads bool) model.Timestamp {
-	due := g.nextFailingRowCheck()
+	due := g.failing.NextCheck()
 	for _, s := range g.stages {
 		switch {
 		case s.reader != nil && reads && !g.isSinkBufferFull():

@@ -72,11 +72,11 @@ func (g *Group) Status() []StageStatus {
 			list[0].Counts[n] = c
 		}
 	}
-	for _, w := range g.withholders { // a task counts only since it was opened
-		c := list[w.stage].Counts[w.node]
-		c.Failing = w.count()
-		list[w.stage].Counts[w.node] = c
-	}
+	g.failing.VisitCounts(func(stage int, n *model.Node, rows int64) { // a task counts only since it was opened
+		c := list[stage].Counts[n]
+		c.Failing = rows
+		list[stage].Counts[n] = c
+	})
 	return list
 }
 

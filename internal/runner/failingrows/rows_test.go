@@ -1,4 +1,4 @@
-package keygroup
+package failingrows
 
 import (
 	"encoding/json"
@@ -9,11 +9,11 @@ import (
 // The sample is from a changelog. Every later version must read it, so never change it.
 func TestStoredFailingRowsAreRetracted(t *testing.T) {
 	const stored = `{"named":[{"error":"row (id=1): division by zero","count":2}],"others":{"error":"row (id=3): division by zero","count":2}}`
-	var f failingRows
+	var f Rows
 	if err := json.Unmarshal([]byte(stored), &f); err != nil {
 		t.Fatal(err)
 	}
-	if written := string(mustEncodeJSON(f)); written != stored {
+	if written := encoded(t, f); written != stored {
 		t.Errorf("the rows are now written as %s", written)
 	}
 
@@ -25,7 +25,16 @@ func TestStoredFailingRowsAreRetracted(t *testing.T) {
 		}
 		f.add("row (id="+step.retracted+"): division by zero", -1)
 	}
-	if left := string(mustEncodeJSON(f)); left != "{}" {
+	if left := encoded(t, f); left != "{}" {
 		t.Errorf("after all retractions, the rows are %s", left)
 	}
+}
+
+func encoded(t *testing.T, f Rows) string {
+	t.Helper()
+	b, err := json.Marshal(f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
 }

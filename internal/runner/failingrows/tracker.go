@@ -1,0 +1,219 @@
+// Package failingrows tracks the failing rows of updating inputs that the tasks of a key group withhold; see
+// [engine.RowFailures].
+//
+// On the Kafka runner and on Flink, key groups have no common commit point, and the retraction of such a row may depend on
+// the commits of other key groups. A key group therefore keeps committing, and fails only if a row stays for a while. Each
+// new Tracker starts that time anew, so a restarted job reads on to the correction.
+//
+// Invariant: the runner saves [Tracker.Saved] atomically with the state that has withheld a row, or its retraction.
+package failingrows
+
+import (
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/state/lineage"
+	"github.com/millrace/millrace/model"
+)
+
+const (
+	checkInterval = time.Second
+	// warningDelay keeps the rows that fail for only a few commits out of the log.
+	warningDelay = 2 * time.Second
+)
+
+// A Policy has the settings of a runner.
+type Policy struct {
+	// Grace is how long a row may fail.
+	Grace time.Duration
+	// AfterGrace and AfterInput say what to do if a row still fails after that time, or when the input has ended.
+	AfterGrace, AfterInput string
+}
+
+// Saved has the failing rows of a key group by the names of their transforms. Its JSON encoding is a stored format.
+type Saved map[string]Rows
+
+// A Tracker has the failing rows of one key group.
+type Tracker struct {
+	job         *blocks.Job
+	group       int
+	policy      Policy
+	withholders []*withholder
+	checkedAt   model.Timestamp
+}
+
+// A withholder is a transform that may withhold rows.
+type withholder struct {
+	Rows
+	node          *model.Node
+	stage         int
+	restoredCount int64
+	wasLogged     bool
+}
+
+func (w *withholder) errorWith(text, advice string) error {
+	return &model.UserError{Transform: w.node.Name, Label: w.node.Label, Site: w.node.Site, Err: fmt.Errorf("%s; %s", text, advice)}
+}
+
+// NewTracker returns a Tracker without rows for some stages of a job.
+func NewTracker(job *blocks.Job, group int, policy Policy, stages ...*plan.Stage) *Tracker {
+	t := &Tracker{job: job, group: group, policy: policy, checkedAt: model.MinTimestamp}
+	for _, s := range stages {
+		if !receivesRowsByKey(job, s) {
+			continue
+		}
+		for _, n := range s.Body {
+			if plan.HasWithholdsFailures(n) {
+				t.withholders = append(t.withholders, &withholder{node: n, stage: s.ID})
+			}
+		}
+	}
+	return t
+}
+
+// receivesRowsByKey reports whether a row of the stage is retracted in the key group that has emitted it.
+func receivesRowsByKey(job *blocks.Job, s *plan.Stage) bool {
+	return s.Head.Class == model.Exchange && !engine.IsRedistributionOnly(s.Head) && job.InputWatermarkCount(s.ID) == 1
+}
+
+// Restore replaces the rows. A row that the Tracker has already keeps its age.
+func (t *Tracker) Restore(saved Saved, log *slog.Logger) {
+	renamed := Saved{}
+	for oldName, now := range lineage.CurrentNames(slices.Sorted(maps.Keys(saved)), t.job.Plan.Pipeline) {
+		renamed[now] = saved[oldName]
+	}
+
+	for _, w := range t.withholders {
+		rows := renamed[w.node.Name]
+		rows.keepAges(w.Rows)
+		w.Rows = rows
+		w.restoredCount = w.count()
+		delete(renamed, w.node.Name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(renamed)) {
+		rows := renamed[name]
+		log.Warn("a removed transform had failing rows, which its results lack", "transform", name, "rows", rows.count(), "failure", rows.oldest().Error)
+	}
+}
+
+// Saved returns the rows for Restore. The result is valid until the next call of Add.
+func (t *Tracker) Saved() Saved {
+	var all Saved
+	for _, w := range t.withholders {
+		if w.count() <= 0 {
+			continue
+		}
+		if all == nil {
+			all = Saved{}
+		}
+		all[w.node.Name] = w.Rows
+	}
+	return all
+}
+
+func (t *Tracker) withholderOf(n *model.Node) *withholder {
+	for _, w := range t.withholders {
+		if w.node == n {
+			return w
+		}
+	}
+	return nil
+}
+
+// HasRestoredRows reports whether n withheld rows at the time of Restore.
+func (t *Tracker) HasRestoredRows(n *model.Node) bool {
+	w := t.withholderOf(n)
+	return w != nil && w.restoredCount > 0
+}
+
+// MayWithhold implements engine.Config.MayWithhold. Quarantine takes precedence, except that it has no record of the rows
+// that are withheld already, and would fail on their retractions.
+func (t *Tracker) MayWithhold(n *model.Node) bool {
+	if t.job.NewPoisonFilter != nil {
+		return t.HasRestoredRows(n)
+	}
+	return t.withholderOf(n) != nil
+}
+
+// Add implements engine.Config.OnRowFailure.
+func (t *Tracker) Add(f engine.RowFailure) { t.withholderOf(f.Node).add(f.Err.Err.Error(), f.Count) }
+
+// VisitCounts calls visit with the number of failing rows of each transform that may withhold rows.
+func (t *Tracker) VisitCounts(visit func(stage int, n *model.Node, rows int64)) {
+	for _, w := range t.withholders {
+		visit(w.stage, w.node, w.count())
+	}
+}
+
+// NextCheck returns the time at which Check has work, or MaxTimestamp.
+func (t *Tracker) NextCheck() model.Timestamp {
+	if !slices.ContainsFunc(t.withholders, func(w *withholder) bool { return w.wasLogged || w.count() > 0 }) {
+		return model.MaxTimestamp
+	}
+	return t.checkedAt.Add(checkInterval)
+}
+
+// Check logs the rows that keep failing, and returns the error of one whose time is up. That time passes only after the
+// input of the row's stage has loaded.
+func (t *Tracker) Check(now model.Timestamp, hasLoaded func(stage int) bool, log *slog.Logger) error {
+	if now < t.NextCheck() {
+		return nil
+	}
+	t.checkedAt = now
+	for _, w := range t.withholders {
+		if w.wasLogged && w.count() == 0 {
+			w.wasLogged = false
+			log.Info("the failing rows were retracted", "transform", w.node.Name, "group", t.group)
+		}
+		if w.count() <= 0 || !hasLoaded(w.stage) {
+			continue
+		}
+
+		for i := range w.Named {
+			w.Named[i].checks++
+		}
+		if w.Others.Count > 0 {
+			w.Others.checks++
+		}
+		oldest := w.oldest()
+		age := time.Duration(oldest.checks-1) * checkInterval
+		if age >= t.policy.Grace {
+			return w.errorWith(oldest.Error, fmt.Sprintf("the results have lacked this row for %v; %s", age, t.policy.AfterGrace))
+		}
+		if age >= warningDelay && !w.wasLogged {
+			w.wasLogged = true
+			log.Warn("a row fails, and the results lack it until it changes", "transform", w.node.Name, "group", t.group, "rows", w.count(), "failure", oldest.Error,
+				"to do", fmt.Sprintf("correct the row in its source; the job fails if the row stays for %v", t.policy.Grace))
+		}
+	}
+	return nil
+}
+
+// CheckCommit returns an error if no retraction can correct the results.
+func (t *Tracker) CheckCommit(hasEnded func(stage int) bool) error {
+	for _, w := range t.withholders {
+		switch count := w.count(); {
+		case count < 0:
+			return w.errorWith(w.Others.Error, "the query fails on the retraction of a row that it has accepted before an edit; undo the edit, or make the query handle the row")
+		case count > 0 && hasEnded(w.stage):
+			return w.errorWith(w.oldest().Error, "the input has ended, and the results lack this row; "+t.policy.AfterInput)
+		}
+	}
+	return nil
+}
+
+// CheckExport returns an error if results that are saved without the Tracker would lack a row for good.
+func (t *Tracker) CheckExport(isRecomputed func(*model.Node) bool) error {
+	for _, w := range t.withholders {
+		if w.count() > 0 && !isRecomputed(w.node) {
+			return w.errorWith(w.oldest().Error, "the saved results would lack this row; correct the row in its source, and run the workers until they have read the correction")
+		}
+	}
+	return nil
+}

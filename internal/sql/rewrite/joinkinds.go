@@ -29,7 +29,7 @@ func makeLeftJoinInner(r *Rewriter, n *logical.Node, conditions []*expr.Expr) *l
 	}
 	left := n.Inputs[0]
 	right := n.Inputs[1]
-	if !slices.ContainsFunc(conditions, func(c *expr.Expr) bool { return rejectsNulls(c, right) }) {
+	if !slices.ContainsFunc(conditions, func(c *expr.Expr) bool { return c.Uses(right.Has) && rejectsNulls(c, right) }) {
 		return nil
 	}
 
@@ -67,8 +67,12 @@ func propagatesNulls(e *expr.Expr, n *logical.Node) bool {
 	switch {
 	case e.Column != nil:
 		return n.Has(e.Column)
+	case e.IsConst():
+		return e.Value.Null
 	case e.Op == "in" || e.IsCast():
 		return propagatesNulls(e.Args[0], n)
+	case e.Op == "case" && len(e.Args) == 3: // the value of a correlated aggregate
+		return propagatesNulls(e.Args[1], n) && propagatesNulls(e.Args[2], n)
 	}
 	return slices.Contains(strictOperations, e.Op) && slices.ContainsFunc(e.Args, func(arg *expr.Expr) bool { return propagatesNulls(arg, n) })
 }

@@ -173,20 +173,37 @@ func (o *joinOrderer) build(root *logical.Node, t *joinTree) *logical.Node {
 	on := lists.Map(own, func(c joinCondition) *expr.Expr { return c.Expr })
 
 	for _, class := range o.classes {
-		isMember := func(e *expr.Expr) bool {
-			return slices.ContainsFunc(class, func(m classMember) bool { return m.Equal(e) })
-		}
-		isKey := func(c *expr.Expr) bool {
-			l, r, ok := logical.Equality(c, left, right)
-			return ok && isMember(l) && isMember(r)
-		}
 		l := memberIn(class, t.left.tables)
 		r := memberIn(class, t.right.tables)
-		if l != nil && r != nil && !slices.ContainsFunc(on, isKey) {
-			on = append(on, call("=", l, r))
+		if l == nil || r == nil {
+			continue
 		}
+
+		// Each join equates a member of both sides, so those within a side are already equal.
+		isImplied := func(c *expr.Expr) bool {
+			return c.Op == "=" && isMember(class, c.Args[0]) && isMember(class, c.Args[1])
+		}
+		if hasOneMemberPerTable(class) {
+			on = slices.DeleteFunc(on, isImplied)
+		}
+		on = appendNew(on, []*expr.Expr{call("=", l, r)})
 	}
 	return logical.Joined(root.Pos, &logical.Join{Kind: logical.InnerJoin, On: on}, left, right)
+}
+
+func isMember(class []classMember, e *expr.Expr) bool {
+	return slices.ContainsFunc(class, func(m classMember) bool { return m.Equal(e) })
+}
+
+func hasOneMemberPerTable(class []classMember) bool {
+	var seen logical.InputSet
+	for _, m := range class {
+		if m.tables.Len() != 1 || seen.Contains(m.tables) {
+			return false
+		}
+		seen |= m.tables
+	}
+	return true
 }
 
 // call returns an operation that does not depend on the settings of a script.

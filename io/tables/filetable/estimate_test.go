@@ -69,5 +69,5 @@ func TestOnlyTheUsedColumnsOfADeclaredTableAreRead(t *testing.T) {
 // Comparing all pairs would take minutes.
 func TestNotInWithSeveralColumnsAndManyNulls(t *testing.T) {
 	expect(t, `WITH t AS (SELECT n, CASE WHEN n % 2 = 1 THEN n END AS odd FROM generate_series(1, 40000) s(n))
-		SELECT count(*) FROM t WHERE (odd, n) NOT IN (SELECT nullif(n % 3, 0) * 100000, n FROM t)`, "count / 13334")
+		SELECT count(*) FROM t WHERE (odd, n) NOT IN (SELECT nullif(n % 3, 0) * 100000, n FROM t)`, "count / 13333")
 }

@@ -56,6 +56,25 @@ func TestClausesEqualPostgreSQL(t *testing.T) {
 				break
 			}
 		}
+		checkTransientAnswers(t, ours, versions, digest)
+	}
+}
+
+func checkTransientAnswers(t *testing.T, sql string, versions [][]*table, digest string) {
+	t.Helper()
+	var answers string
+	for _, tables := range versions {
+		s := sessionWith(tables, [3]form{asFile, asFile, asFile})
+		s.Transient = true
+		answer, err := answerIn(s, sql, 1)
+		if err != nil {
+			t.Errorf("transient plan: %v\n%s", err, sql)
+			return
+		}
+		answers += answer + "\n"
+	}
+	if digestOf(answers) != digest {
+		t.Errorf("transient plan of\n%s\ngot:\n%s", sql, answers)
 	}
 }
 

@@ -26,6 +26,7 @@ import (
 
 var (
 	sqllogictest = flag.String("sqllogictest", "", "a `directory` of sqllogictest files, such as its test/random; MILLRACE_POSTGRES decides where SQLite's results differ")
+	transient    = flag.Bool("transient", false, "plan the queries of those files like a script that stores no state")
 	risingwave   = flag.String("risingwave", "", "a `directory` of RisingWave's scripts, such as its e2e_test/streaming")
 )
 
@@ -93,6 +94,7 @@ var (
 func (d *database) session() *script.Session {
 	s := script.New()
 	s.AllowUnboundedState = true
+	s.Transient = *transient
 	for _, t := range d.tables {
 		planned := t.planned(d.form)
 		if t.hasRowNumber() {

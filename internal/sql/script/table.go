@@ -197,6 +197,9 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 		}
 		t.InOrder = use.InOrder
 		t.CollectsRejected = use.CollectsRejected
+		t.AcceptsBatches = use.AcceptsBatches
+		t.Ranges = use.Ranges
+		t.Gate = use.Gate
 		input, err := t.connector.Read(p, t.Table, use.Name, t.neededStored(use.Needed))
 		if err != nil {
 			return input, err

@@ -96,6 +96,8 @@ type Files struct {
 	// DelayOption is then its name for the out-of-orderness.
 	Reword      func(error) error
 	DelayOption string
+	// MayRead, if set, delays the readers of bounded files while it reports false.
+	MayRead func() bool
 	// Err is the connector's own option validation error, or nil.
 	Err error
 

@@ -107,7 +107,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/sql/expr"}, Only: []string{"internal/sql/value"}},
 	{Packages: []string{"internal/sql/aggregate"}, Only: []string{"internal/util/lists", "model", "model/coder", "sketches", "internal/sql/value", "internal/sql/expr"}},
 	{Packages: []string{"internal/sql/logical"}, Only: []string{"internal/util/lists", "model", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate"}},
-	{Packages: []string{"internal/sql/rewrite"}, Only: []string{"internal/util/lists", "internal/sql/expr", "internal/sql/logical"}},
+	{Packages: []string{"internal/sql/rewrite"}, Only: []string{"internal/util/lists", "internal/sql/value", "internal/sql/expr", "internal/sql/logical"}},
 	{Packages: []string{"internal/sql/physical"}, Only: []string{"internal/util/lists", "model", "windowing", "triggers", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical"}}, // plans without transforms
 	{Packages: []string{"internal/sql/naming"}, Only: []string{"internal/util/lists", "model", "internal/plan", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/physical"}},
 	{Packages: []string{"internal/sql/bind"}, Only: []string{"internal/util/lists", "model", "windowing", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/naming"}},

@@ -2,6 +2,7 @@ package parquetio
 
 import (
 	"slices"
+	"sync"
 	"unsafe"
 
 	"github.com/millrace/millrace/io/internal/filesource"
@@ -18,6 +19,40 @@ type vectorReader struct {
 	// counted, if set, is a column that is read only to verify the row count.
 	counted *columnReader
 	cell    records.Cell // scratch space
+	// storedPage is the shared buffer for compressed pages, and hasBuffers is set once the pool has been asked for buffers.
+	storedPage []byte
+	hasBuffers bool
+}
+
+// pageBuffers are the large buffers of a vectorReader. A split would otherwise allocate megabytes for each column.
+type pageBuffers struct {
+	stored   []byte
+	contents [][]byte // by flat column
+}
+
+// takeBuffers reuses the buffers of an earlier split. Only its first call has an effect.
+func (r *vectorReader) takeBuffers(pool *sync.Pool) {
+	if r.hasBuffers {
+		return
+	}
+	r.hasBuffers = true
+	if b, ok := pool.Get().(*pageBuffers); ok {
+		r.storedPage = b.stored
+		for i := range min(len(r.flat), len(b.contents)) {
+			r.flat[i].content = b.contents[i]
+		}
+	}
+}
+
+// releaseBuffers passes the buffers on to a later split. No vector refers to them.
+func (r *vectorReader) releaseBuffers(pool *sync.Pool) {
+	b := &pageBuffers{stored: r.storedPage}
+	r.storedPage = nil
+	for _, c := range r.flat {
+		b.contents = append(b.contents, c.content)
+		c.content = nil
+	}
+	pool.Put(b)
 }
 
 // A rowWiseColumn is a column that is read through a [records.Cell].
@@ -38,6 +73,7 @@ func (r *vectorReader) add(n *schemaNode) error {
 		c := r.binder.columns[len(r.binder.columns)-1]
 		c.stringCache = nil
 		c.flat = &flatColumn{column: c, shape: f.typeShape, kind: kind, vector: len(r.vectors)}
+		c.flat.flatPages = flatPages{schemaNode: n, stored: &r.storedPage}
 		r.flat = append(r.flat, c.flat)
 	} else {
 		r.rowWise = append(r.rowWise, rowWiseColumn{f, len(r.vectors), kind >= records.BigDecimal})
@@ -139,7 +175,7 @@ func (r *vectorReader) checkRowSizes(n int, rowBytes []int64) (int, error) {
 		}
 		for _, c := range r.flat {
 			if texts := r.vectors[c.vector].Texts; texts != nil {
-				if err := r.binder.addRowBytes(c.column.schemaNode, len(texts[row])); err != nil {
+				if err := r.binder.addRowBytes(c.schemaNode, len(texts[row])); err != nil {
 					return row, err
 				}
 			}

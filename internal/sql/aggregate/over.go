@@ -237,41 +237,32 @@ type cursor struct {
 	*Partition
 	at, peersFrom, peersTo, end int64
 	sharesOrder                 bool
+	// later returns the rows that follow those of Partition.Rows.
+	later func(index int64) value.Row
 }
 
 func (c *cursor) row(position int64) value.Row {
 	if position == 0 {
 		return c.First
 	}
-	return c.Rows[position-c.Base]
+	index := position - c.Base
+	if index >= int64(len(c.Rows)) {
+		return c.later(index - int64(len(c.Rows)))
+	}
+	return c.Rows[index]
 }
 
 // Append adds sorted rows to a partition, and emits each with its results. They must follow all earlier rows, and
 // unless they are the whole partition, no function may look ahead.
 func (e *Evaluator) Append(p *Partition, rows []value.Row, emit func(row, results value.Row)) {
 	c := cursor{Partition: p, at: p.Base + int64(len(p.Rows)), sharesOrder: e.SharesOrder}
-	if p.Rows = append(p.Rows, rows...); c.at == 0 && len(rows) > 0 {
-		p.First, p.Frames = rows[0], make([]FrameState, len(e.calls))
-		for i, call := range e.calls {
-			if call.combiner != nil {
-				p.Frames[i].Accumulator = call.combiner.New()
-			}
-		}
+	p.Rows = append(p.Rows, rows...)
+	c.end = c.at + int64(len(rows))
+	if c.at == 0 && len(rows) > 0 {
+		e.start(p, rows[0])
 	}
-	var scratch [256]byte
-	for c.end, c.peersTo = c.at+int64(len(rows)), c.at; c.at < c.end; c.at++ {
-		if c.at == c.peersTo {
-			p.PeerGroups++
-			for c.peersFrom = c.at; c.peersTo < c.end && e.Peers(c.row(c.at), c.row(c.peersTo)) == 0; {
-				c.peersTo++
-			}
-		}
-		b := value.StartRow(scratch[:0], len(e.calls))
-		for i := range e.calls {
-			b = value.Set(b, 0, i, e.calls[i].Type.Kind, e.calls[i].evaluate(&c, &p.Frames[i]))
-		}
-		emit(c.row(c.at), value.Row(b))
-	}
+	e.emitAll(&c, emit)
+
 	needed := c.end
 	for i, call := range e.calls {
 		switch {
@@ -286,6 +277,50 @@ func (e *Evaluator) Append(p *Partition, rows []value.Row, emit func(row, result
 	if unused := needed - p.Base; unused > 0 {
 		clear(p.Rows[:unused])
 		p.Rows, p.Base = p.Rows[unused:], needed
+	}
+}
+
+// Finish is like Append, for the last rows of a partition, which need not be in memory. It calls the function with their
+// indexes, at up to [Evaluator.Positions] places that move forward.
+func (e *Evaluator) Finish(p *Partition, count int64, row func(index int64) value.Row, emit func(row, results value.Row)) {
+	c := cursor{Partition: p, at: p.Base + int64(len(p.Rows)), sharesOrder: e.SharesOrder, later: row}
+	c.end = c.at + count
+	if c.at == 0 && count > 0 {
+		e.start(p, row(0))
+	}
+	e.emitAll(&c, emit)
+}
+
+// Positions returns how many places of a partition are read for each row: its peers, and the ends and result of each frame.
+func (e *Evaluator) Positions() int { return 2 + 3*len(e.calls) }
+
+func (e *Evaluator) start(p *Partition, first value.Row) {
+	p.First = first
+	p.Frames = make([]FrameState, len(e.calls))
+	for i, call := range e.calls {
+		if call.combiner != nil {
+			p.Frames[i].Accumulator = call.combiner.New()
+		}
+	}
+}
+
+// emitAll moves a cursor to its end, and emits each row with its results.
+func (e *Evaluator) emitAll(c *cursor, emit func(row, results value.Row)) {
+	var scratch [256]byte
+	for c.peersTo = c.at; c.at < c.end; c.at++ {
+		current := c.row(c.at)
+		if c.at == c.peersTo {
+			c.PeerGroups++
+			c.peersFrom = c.at
+			for c.peersTo < c.end && e.Peers(current, c.row(c.peersTo)) == 0 {
+				c.peersTo++
+			}
+		}
+		b := value.StartRow(scratch[:0], len(e.calls))
+		for i := range e.calls {
+			b = value.Set(b, 0, i, e.calls[i].Type.Kind, e.calls[i].evaluate(c, &c.Frames[i]))
+		}
+		emit(current, value.Row(b))
 	}
 }
 

@@ -20,6 +20,8 @@ type JoinSpec struct {
 	// Residual has further conditions on the columns of the output, and Columns describes those.
 	Residual []*expr.Expr
 	Columns  Columns
+	// Describe adds the pair for which Residual fails to its error.
+	Describe func(err error, pair *vector.Cursor) error
 	// Range, if not nil, follows from Residual.
 	Range *Range
 	// EmitsPairs is set if the output has the pairs that match.

@@ -2,6 +2,7 @@ package columnar
 
 import (
 	"github.com/millrace/millrace/internal/sql/aggregate"
+	"github.com/millrace/millrace/internal/sql/spill"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/sql/vector"
 )
@@ -21,7 +22,10 @@ type overReader struct {
 	partition aggregate.Partition
 	// rows has the rows of the partition that the evaluator has not received, and retained is memory for those that it has.
 	rows, retained []value.Row
-	out            pairBuffer
+	// If rows has too many bytes, overflow replaces it for the rest of the partition.
+	bytes    int64
+	overflow *spill.Rows
+	out      pairBuffer
 }
 
 func (r *overReader) read(shard int) {
@@ -44,22 +48,51 @@ func (r *overReader) read(shard int) {
 		if !needsAll && len(r.rows) >= vector.BatchLen && r.evaluator.Peers(r.rows[len(r.rows)-1], row) != 0 {
 			r.evaluate()
 		}
-		r.rows = append(r.rows, row)
+		r.add(row)
 	}
 	r.endPartition()
 	r.out.flush()
 }
 
+func (r *overReader) add(row value.Row) {
+	if r.overflow != nil {
+		r.overflow.Add(string(row))
+		return
+	}
+	r.rows = append(r.rows, row)
+	r.bytes += int64(len(row))
+	if len(r.rows) <= vector.BatchLen || r.bytes <= r.memory.WorkingBytes() {
+		return
+	}
+	r.overflow = spill.NewRows(r.memory, r.evaluator.Positions())
+	for _, row := range r.rows {
+		r.overflow.Add(string(row))
+	}
+	r.clearRows()
+}
+
+func (r *overReader) clearRows() {
+	r.rows = r.rows[:0]
+	r.bytes = 0
+}
+
 func (r *overReader) evaluate() {
 	r.evaluator.Append(&r.partition, r.rows, r.out.add)
-	r.rows = r.rows[:0]
+	r.clearRows()
 }
 
 func (r *overReader) endPartition() {
-	if len(r.rows) == 0 {
+	switch {
+	case r.overflow != nil:
+		rowAt := func(index int64) value.Row { return value.Row(r.overflow.At(index)) }
+		r.evaluator.Finish(&r.partition, r.overflow.Len(), rowAt, r.out.add)
+		r.overflow.Release()
+		r.overflow = nil
+	case len(r.rows) > 0:
+		r.evaluate()
+	default:
 		return
 	}
-	r.evaluate()
 	if r.retained == nil {
 		r.retained = make([]value.Row, 0, vector.BatchLen)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/sql/vector"
 	"github.com/millrace/millrace/internal/util/flat"
+	"github.com/millrace/millrace/internal/util/usercode"
 )
 
 // A prober looks up the batches of one task in the tables of a join. It collects pairs with equal keys as candidates, and
@@ -177,7 +178,7 @@ func (p *prober) testCandidates() {
 	}
 	p.CheckInterrupt()
 	pairs := p.pairs()
-	matches := p.residual.apply(pairs)
+	matches := p.applyResidual(pairs)
 	for _, i := range matches {
 		p.isMatched[p.probeRows[i]] = true
 		if p.Build.Alone != NoRows && !p.flags[i].Load() {
@@ -193,6 +194,15 @@ func (p *prober) testCandidates() {
 		pairs.Len = len(matches)
 		p.next(pairs)
 	}
+}
+
+func (p *prober) applyResidual(pairs *vector.Batch) (matches []int32) {
+	err := value.Try(func() { matches = p.residual.apply(pairs) })
+	if err != nil {
+		selection := Selection{Columns: p.Columns, Where: p.Residual, Describe: p.Describe}
+		panic(usercode.Failure{Err: selection.firstFailure(pairs, err)})
+	}
+	return matches
 }
 
 func (p *prober) emitProbeRowsAlone() {

@@ -21,6 +21,7 @@ type SortSpec struct {
 // A Sort orders rows by their sort keys.
 type Sort struct {
 	SortSpec
+	memory *spill.Memory
 	shards int
 	sorter *spill.Sorter
 }
@@ -34,7 +35,7 @@ func NewSort(m *spill.Memory, spec SortSpec) *Sort {
 	if len(spec.Group) > 0 {
 		shards = groupShards
 	}
-	return &Sort{SortSpec: spec, shards: shards, sorter: spill.NewSorter(m, shards, spec.Limit)}
+	return &Sort{SortSpec: spec, memory: m, shards: shards, sorter: spill.NewSorter(m, shards, spec.Limit)}
 }
 
 // A sortWriter receives the input of one task.

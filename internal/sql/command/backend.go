@@ -48,9 +48,18 @@ func (b backend) withAbort(ctx context.Context) context.Context {
 	return ctx
 }
 
+// runnerOptions returns the options for the runner, which would warn that -state-memory has no effect.
+func (b backend) runnerOptions() cli.Options {
+	options := b.Options
+	if b.execution.spills {
+		options.StateMemory = new(int64)
+	}
+	return options
+}
+
 // Start implements [cli.Backend].
 func (b backend) Start(ctx context.Context, p *model.Pipeline) (runners.Job, error) {
-	return b.Options.Start(b.withAbort(ctx), p)
+	return b.runnerOptions().Start(b.withAbort(ctx), p)
 }
 
 // Run implements [cli.Backend].
@@ -63,7 +72,7 @@ func (b backend) Run(ctx context.Context, p *model.Pipeline) (runners.Report, er
 	if kind == finiteQuery {
 		*b.Logger = slog.New(withoutSlowSteps{(*b.Logger).Handler()})
 	}
-	report, err := b.Options.Run(ctx, p)
+	report, err := b.runnerOptions().Run(ctx, p)
 	if kind == finiteQuery || kind == finiteJob {
 		err = inTermsOfSQL(ctx, err)
 	}

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/spill"
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/util/cgroup"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
@@ -38,8 +40,9 @@ type execution struct {
 	options cli.Options
 	memory  *spill.Memory
 
-	// kind is set when the script has been built.
-	kind scriptKind
+	// kind is set when the script has been built, and so is spills if -state-memory limits its queries.
+	kind   scriptKind
+	spills bool
 	// stop closes stopped, which requests a graceful stop.
 	stop    func()
 	stopped chan struct{}
@@ -58,7 +61,10 @@ func (c Command) newExecution(line *commandLine, stdout, stderr io.Writer) *exec
 	e.aborted, e.cancel = context.WithCancel(context.Background())
 	e.out = console.New(e.screen.stdout)
 	e.out.Size = e.screen.stdout.size
-	e.out.Enough = e.stop
+	e.out.Enough = func() {
+		e.stop()
+		e.interrupt.SkipRest()
+	}
 	e.out.FullHint = "-full"
 	return e
 }
@@ -174,8 +180,9 @@ func (e *execution) build(p *model.Pipeline, statements []syntax.Statement) (err
 	isDurable := e.line.values["state-dir"] != ""
 	if !isDurable && !e.line.needsOtherRunner {
 		s.Interrupt = &e.interrupt
-		s.Transient = e.line.values["restore"] == ""
-		s.Memory = spill.NewMemory(*e.options.StateMemory)
+		s.Progress = &e.screen.progress
+		s.Transient = e.line.values["restore"] == "" && !e.inspectsRows()
+		s.Memory = spill.NewMemory(memoryBudget(*e.options.StateMemory, cgroup.MemoryLimit(os.DirFS("/"))))
 		e.memory = s.Memory
 
 		// A restart or another worker would build the job with another time.
@@ -197,8 +204,26 @@ func (e *execution) build(p *model.Pipeline, statements []syntax.Statement) (err
 	}
 
 	e.kind = kindOf(p, statements, isDurable)
+	e.spills = s.Transient && !s.SkipsFailingRows && (e.kind == finiteQuery || e.kind == finiteJob)
 	if e.kind == endlessQuery || e.kind == lastingJob {
 		e.screen.hideProgress()
 	}
 	return nil
+}
+
+// inspectsRows reports whether the job is sampled or traced. That needs rows as elements, and keys in the runner's state.
+func (e *execution) inspectsRows() bool {
+	debug := e.options.Debug
+	return debug.Sample || debug.Trace || debug.TraceKey != ""
+}
+
+// minBudget keeps a value without a unit, such as 256, from making each row a run of a sort.
+const minBudget = 1 << 20
+
+// memoryBudget returns the budget of queries for the value of -state-memory, and the memory limit of the process.
+func memoryBudget(requested, limit int64) int64 {
+	if requested == 0 {
+		return min(spill.DefaultBudget, limit/2)
+	}
+	return max(requested, minBudget)
 }

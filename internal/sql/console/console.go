@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/naming"
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/spill"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/model"
@@ -43,7 +44,8 @@ type Console struct {
 	mu      sync.Mutex
 	out     *bufio.Writer
 	results []*result
-	writes  bool // the script has a statement that writes
+	memory  *spill.Memory // nil if rows cannot spill
+	writes  bool          // the script has a statement that writes
 }
 
 // Formats lists the formats of results. A spreadsheet is CSV in which formulas are escaped.
@@ -62,8 +64,9 @@ type result struct {
 	changeOrder func(a, b value.Row) int
 	rows        []value.Row
 	counts      map[value.Row]int
-	// sorted replaces rows if the job sorts the result.
+	// sorted replaces rows if the job sorts the result, and stored if it has no order and can spill.
 	sorted iter.Seq[value.Row]
+	stored *spill.Rows
 	// live is set if rows are printed as they arrive, and redraws if the current rows replace the screen.
 	isQuery, unbounded, live, redraws, dirty bool
 	limit                                    int64 // the rows that remain to be accepted, or -1
@@ -91,6 +94,7 @@ func (c *Console) Run(s *script.Session, p *model.Pipeline, statements []syntax.
 			queries++
 		}
 	}
+	c.memory = s.Memory
 	c.writes = slices.ContainsFunc(statements, writes)
 	for _, statement := range statements {
 		before := len(p.Nodes())
@@ -158,6 +162,9 @@ func (c *Console) query(s *script.Session, p *model.Pipeline, query *syntax.Quer
 		r.sorted = built.SortedRows(order)
 		return
 	}
+	if order == nil && !r.live && !r.unbounded && c.memory != nil {
+		r.stored = spill.NewRows(c.memory, 1)
+	}
 	rows := built.Rows(nil)
 	name += " " + naming.Digest(fmt.Sprint(columns, order)) // a restored job corrects the printed rows, and must be able to read them
 	if r.printer.changes = built.Updating && r.live; built.Updating {
@@ -183,9 +190,15 @@ func (c *Console) add(r *result, row value.Row, only bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.limit != 0 {
-		if r.rows, r.limit = append(r.rows, row), max(r.limit-1, -1); r.live && len(r.rows) >= 1000 {
-			c.printLive(r)
+		r.limit = max(r.limit-1, -1)
+		if r.stored != nil {
+			r.stored.Add(string(row))
+		} else {
+			r.rows = append(r.rows, row)
 		}
+	}
+	if r.live && len(r.rows) >= 1000 {
+		c.printLive(r)
 	}
 	if r.limit == 0 && only && !c.writes {
 		c.Enough()
@@ -241,10 +254,21 @@ func (c *Console) printLive(r *result) {
 	r.rows, r.printer.deleted = r.rows[:0], r.printer.deleted[:0]
 }
 
-func (r *result) current() []value.Row {
-	if r.sorted != nil {
-		return slices.Collect(r.sorted)
+// final returns the rows of a complete result. They may be read only once.
+func (r *result) final() iter.Seq[value.Row] {
+	switch {
+	case r.sorted != nil:
+		return r.sorted
+	case r.stored != nil:
+		return func(yield func(value.Row) bool) {
+			r.stored.Drain(func(row string) bool { return yield(value.Row(row)) })
+		}
 	}
+	return slices.Values(r.current())
+}
+
+// current returns the rows of a result that is held in memory.
+func (r *result) current() []value.Row {
 	rows := slices.Clip(r.rows)
 	for _, row := range slices.Collect(maps.Keys(r.counts)) {
 		rows = append(rows, slices.Repeat([]value.Row{row}, max(r.counts[row], 0))...)
@@ -266,10 +290,10 @@ func (c *Console) printFinal(r *result) {
 		c.out.WriteString(Escape(r.text))
 	case r.printer == nil:
 		c.out.WriteString(r.text)
-	case r.sorted != nil && c.Format != "table": // a table needs all rows for the widths of its columns
-		r.printer.printAll(c.out, r.sorted)
 	case r.printer.fits() && !r.live && !r.redraws:
-		r.printer.printFitted(c.out, r.current(), c.FullHint)
+		r.printer.printFitted(c.out, r.final(), c.FullHint)
+	case r.sorted != nil, r.stored != nil:
+		r.printer.printAll(c.out, r.final(), c.memory)
 	case r.redraws: // as the status line has promised
 		r.printer.size = nil
 		fallthrough

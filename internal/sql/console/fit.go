@@ -3,6 +3,7 @@ package console
 import (
 	"fmt"
 	"io"
+	"iter"
 	"slices"
 	"strings"
 	"unicode"
@@ -24,7 +25,7 @@ const (
 
 // printFitted prints a complete table within the size of the terminal, and a footer with its size. Of a long table, it
 // prints the first and last rows. The hint names the means to print everything.
-func (p *printer) printFitted(w io.StringWriter, rows []value.Row, hint string) {
+func (p *printer) printFitted(w io.StringWriter, all iter.Seq[value.Row], hint string) {
 	width, height := p.size()
 	lines := [][]string{p.header()}
 	add := func(rows []value.Row) {
@@ -33,8 +34,10 @@ func (p *printer) printFitted(w io.StringWriter, rows []value.Row, hint string) 
 		}
 	}
 
-	shown := len(rows)
-	if room := max(height-reservedLines, minRows); shown <= room {
+	room := max(height-reservedLines, minRows)
+	rows, total := firstAndLast(all, room)
+	shown := total
+	if shown <= room {
 		add(rows)
 	} else {
 		shown = room - 1
@@ -60,20 +63,32 @@ func (p *printer) printFitted(w io.StringWriter, rows []value.Row, hint string) 
 		}
 	}
 
-	footer := fmt.Sprint(len(rows), " rows")
-	if len(rows) == 1 {
+	footer := fmt.Sprint(total, " rows")
+	if total == 1 {
 		footer = "1 row"
 	}
-	if shown < len(rows) {
+	if shown < total {
 		footer += fmt.Sprintf(", %d shown", shown)
 	}
 	if len(widths) < len(natural) {
 		footer += fmt.Sprintf("; %d columns, %d shown", len(natural), len(widths))
 	}
-	if shown < len(rows) || !slices.Equal(widths, natural) {
+	if shown < total || !slices.Equal(widths, natural) {
 		footer += "; " + hint + " prints everything"
 	}
 	w.WriteString("(" + footer + ")\n")
+}
+
+// firstAndLast returns a list that starts with the first n rows and ends with the last n, and the number of all rows.
+func firstAndLast(all iter.Seq[value.Row], n int) (rows []value.Row, total int) {
+	for row := range all {
+		if len(rows) == 3*n {
+			rows = slices.Delete(rows, n, 2*n)
+		}
+		rows = append(rows, row)
+		total++
+	}
+	return rows, total
 }
 
 // fitWidths returns the widths of the first columns that fit the given total. It narrows the widest columns of text and

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/text/width"
 
 	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/spill"
 	"github.com/millrace/millrace/internal/sql/value"
 )
 
@@ -93,7 +94,11 @@ func (p *printer) print(w io.StringWriter, rows []value.Row) {
 }
 
 // printAll prints rows that need not fit in memory.
-func (p *printer) printAll(w io.StringWriter, rows iter.Seq[value.Row]) {
+func (p *printer) printAll(w io.StringWriter, rows iter.Seq[value.Row], m *spill.Memory) {
+	if p.format == "table" {
+		p.printLongTable(w, rows, m)
+		return
+	}
 	const batchLen = 1000
 	batch := make([]value.Row, 0, batchLen)
 	for row := range rows {
@@ -104,6 +109,34 @@ func (p *printer) printAll(w io.StringWriter, rows iter.Seq[value.Row]) {
 		}
 	}
 	p.print(w, batch)
+}
+
+// printLongTable stores the cells of all rows until the widths of the columns are known.
+func (p *printer) printLongTable(w io.StringWriter, rows iter.Seq[value.Row], m *spill.Memory) {
+	const cellEnd = "\n" // a cell has no control characters
+	header := p.header()
+	p.widths = make([]int, len(header))
+	lines := spill.NewRows(m, 1)
+	for row := range rows {
+		line := p.line("", row.Get, false)
+		p.widen(line)
+		lines.Add(strings.Join(line, cellEnd))
+	}
+
+	p.printTable(w, [][]string{header}, true)
+	for line := range lines.Drain {
+		_, err := w.WriteString(p.aligned(strings.Split(line, cellEnd), p.widths) + "\n")
+		if err != nil { // the console reports it
+			return
+		}
+	}
+}
+
+// widen makes the columns wide enough for a line.
+func (p *printer) widen(line []string) {
+	for i, cell := range line {
+		p.widths[i] = max(p.widths[i], min(displayWidth(cell), maxPadding))
+	}
 }
 
 func (p *printer) header() []string {
@@ -135,9 +168,7 @@ func (p *printer) line(change string, get func(column int) value.Value, isHeader
 // printTable aligns the lines. In a later batch, columns can only become wider.
 func (p *printer) printTable(w io.StringWriter, lines [][]string, hasHeader bool) {
 	for _, line := range lines {
-		for i, cell := range line {
-			p.widths[i] = max(p.widths[i], min(displayWidth(cell), maxPadding))
-		}
+		p.widen(line)
 	}
 
 	// The rows of a stream arrive after the header, so they can only be cut at the edge of the terminal.

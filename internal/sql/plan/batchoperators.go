@@ -56,9 +56,10 @@ func (j *joinBuilder) hashJoin() *relation {
 		Build:          j.batchSide(sides.Build),
 		Strict:         j.Strict,
 		Columns:        r.batchColumns(),
+		Describe:       r.failureDescriber(),
 		Range:          compileRange(sides),
 		EmitsPairs:     j.Kind.HasRightColumns(),
-		CheckInterrupt: j.Interrupt.check,
+		CheckInterrupt: j.Interrupt.checkStep,
 	}
 	if j.Kind == logical.InnerJoin { // a selection also describes a failing row
 		r.where = j.Residual
@@ -145,7 +146,14 @@ func (r *Result) SortsInProcess() bool {
 func (r *Result) SortedRows(order []value.Order) iter.Seq[value.Row] {
 	sort, received := r.sort(order)
 	transforms.ForEach(received, func(Pair) {}, r.builder.names.Named("sorted"))
-	return sort.Rows()
+	return func(yield func(value.Row) bool) {
+		for row := range sort.Rows() {
+			r.builder.Interrupt.check()
+			if !yield(row) {
+				return
+			}
+		}
+	}
 }
 
 func (r *Result) sort(order []value.Order) (*columnar.Sort, completion) {

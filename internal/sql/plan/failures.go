@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/usercode"
 )
@@ -37,7 +38,7 @@ type shownColumn struct {
 func (r *relation) rowDescriber() func(unsafe.Pointer) string {
 	var columns []shownColumn
 	for c, compiled := range r.columns {
-		if c.Name != "" && compiled.pending == nil && compiled.eval != nil {
+		if c.Name != "" && !logical.IsPosition(c) && compiled.pending == nil && compiled.eval != nil {
 			columns = append(columns, shownColumn{c, compiled})
 		}
 	}

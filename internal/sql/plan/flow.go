@@ -111,6 +111,13 @@ func flatten(collections []model.PCollection[Pair]) model.PCollection[Pair] {
 }
 
 func (b *builder) runBranch(br branch, name string, newSink func(emit func(Pair)) columnar.Sink) model.PCollection[Pair] {
+	// Several branches may read one source, whose rows must be counted once.
+	counted := b.sharedIn(b.pipeline).counted
+	if source := br.batches.Collection(); source != nil && b.Progress != nil && !counted[source] {
+		counted[source] = true
+		br.stages = slices.Concat([]columnar.Stage{b.Progress.count}, br.stages)
+	}
+
 	interrupt := b.Interrupt
 	chain := func(emit func(Pair)) columnar.Sink {
 		sink := newSink(emit)
@@ -118,7 +125,7 @@ func (b *builder) runBranch(br branch, name string, newSink func(emit func(Pair)
 			sink = stage(sink)
 		}
 		return func(batch *vector.Batch) {
-			interrupt.check()
+			interrupt.checkStep()
 			sink(batch)
 		}
 	}
@@ -129,16 +136,16 @@ func (b *builder) runBranch(br branch, name string, newSink func(emit func(Pair)
 			read := br.source.NewReader(chain(emit))
 			return func(partition Pair) { read(int(partition.Key.Word(0).N)) }
 		}
-		return transforms.ParDo(b.partitions(br.source.Partitions, br.after), &branchTask[Pair]{start: start}, b.names.Named(name))
+		return transforms.ParDo(b.partitions(br.source.Partitions, br.after), &branchTask[Pair]{start: start, interrupt: interrupt}, b.names.Named(name))
 	case br.collector != nil:
 		start := func(emit func(Pair)) func(Pair) {
 			write := br.collector.NewWriter(chain(emit))
 			return func(row Pair) { write(row.Value) }
 		}
-		return transforms.ParDo(br.rows, &branchTask[Pair]{start: start}, b.names.Named(name))
+		return transforms.ParDo(br.rows, &branchTask[Pair]{start: start, interrupt: interrupt}, b.names.Named(name))
 	}
 	start := func(emit func(Pair)) func(*vector.Batch) { return chain(emit) }
-	return transforms.ParDo(br.batches, &branchTask[*vector.Batch]{start: start}, b.names.Named(name))
+	return transforms.ParDo(br.batches, &branchTask[*vector.Batch]{start: start, interrupt: interrupt}, b.names.Named(name))
 }
 
 // partitions returns the numbers below n as keys, spread over all tasks, once the given transforms have completed.
@@ -159,15 +166,18 @@ func (b *builder) partitions(n int, after []completion) model.PCollection[Pair] 
 
 // A branchTask runs a branch in one task.
 type branchTask[T any] struct {
-	start   func(emit func(Pair)) func(T)
-	consume func(T) // nil until the first element, because many tasks receive none
-	out     transforms.Output[Pair]
+	start     func(emit func(Pair)) func(T)
+	interrupt *Interrupt
+	consume   func(T) // nil until the first element, because many tasks receive none
+	out       transforms.Output[Pair]
 	// isEmitting is set while the transforms downstream run.
 	isEmitting bool
 }
 
 // Instance implements [transforms.Instancer].
-func (t *branchTask[T]) Instance() transforms.DoFn[T, Pair] { return &branchTask[T]{start: t.start} }
+func (t *branchTask[T]) Instance() transforms.DoFn[T, Pair] {
+	return &branchTask[T]{start: t.start, interrupt: t.interrupt}
+}
 
 // Process implements [transforms.DoFn].
 func (t *branchTask[T]) Process(_ context.Context, e model.Element[T], out transforms.Output[Pair]) error {
@@ -175,6 +185,7 @@ func (t *branchTask[T]) Process(_ context.Context, e model.Element[T], out trans
 		t.consume = t.start(t.emit)
 	}
 	t.out = out
+	defer t.interrupt.endSkippedStep()
 	err := value.Try(func() { t.consume(e.Value) })
 	if err == nil {
 		return nil

@@ -7,15 +7,17 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/millrace/millrace/internal/sql/columnar"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/sql/vector"
 	"github.com/millrace/millrace/internal/util/usercode"
 )
 
-// This file serves a person who waits for a query: it ends the query promptly, and locates a failing row.
+// This file serves a person who waits for a query: it ends the query promptly, counts its rows, and locates a failing row.
 
 // An Interrupt makes running queries fail at their next row. A runner checks for cancellation only between elements, and
 // one element of generate_series or of a join can yield billions of rows. A nil Interrupt is never raised.
-type Interrupt struct{ raised atomic.Bool }
+type Interrupt struct{ raised, hasEnough atomic.Bool }
 
 // ErrInterrupted is the failure of a query whose [Interrupt] was raised.
 var ErrInterrupted = errors.New("the query was interrupted")
@@ -29,10 +31,52 @@ func (i *Interrupt) check() {
 	}
 }
 
+// SkipRest makes joins and generators end without an error, because no further row of any query is needed. It may be
+// called from any goroutine.
+func (i *Interrupt) SkipRest() { i.hasEnough.Store(true) }
+
+// errSkipped unwinds a transform after [Interrupt.SkipRest].
+var errSkipped = errors.New("the remaining rows were skipped")
+
+// checkStep is like check, but also ends the step of a transform after SkipRest. That transform must defer endSkippedStep.
+func (i *Interrupt) checkStep() {
+	i.check()
+	if i != nil && i.hasEnough.Load() {
+		panic(errSkipped)
+	}
+}
+
+// endSkippedStep recovers from the panic with which checkStep skips the rest of a step.
+func (i *Interrupt) endSkippedStep() {
+	if i == nil || !i.hasEnough.Load() { // other panics keep their stack
+		return
+	}
+	if recovered := recover(); recovered != nil && recovered != errSkipped {
+		panic(recovered)
+	}
+}
+
 // failInterrupted is separate from check, so that check is inlined.
 //
 //go:noinline
 func failInterrupted() { panic(usercode.Failure{Err: ErrInterrupted}) }
+
+// Progress counts the rows of the sources whose elements are batches. It is safe for concurrent use.
+type Progress struct{ batches, rows atomic.Int64 }
+
+// Rows returns about how many rows have been read, given the number of elements of all sources.
+func (p *Progress) Rows(elements int64) int64 {
+	return max(elements-p.batches.Load(), 0) + p.rows.Load()
+}
+
+// count is the [columnar.Stage] that follows a source.
+func (p *Progress) count(next columnar.Sink) columnar.Sink {
+	return func(b *vector.Batch) {
+		p.batches.Add(1)
+		p.rows.Add(int64(b.Len))
+		next(b)
+	}
+}
 
 // A RowFailure is the failure of an expression on a row that comes directly from a file, or that is part of a batch.
 type RowFailure struct {

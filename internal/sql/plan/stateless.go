@@ -196,8 +196,9 @@ func (b *builder) unnest(n *physical.Node, u *physical.Unnest) *relation {
 func (b *builder) expand(r *relation, stored, args []*expr.Expr, generate func(args value.Row, emit func(value.Row))) model.PCollection[Pair] {
 	return transforms.Do(b.rows(r, layout{exprs: stored}, layout{exprs: args}), func(ctx context.Context, e model.Element[Pair], out transforms.Output[Pair]) error {
 		count := 0
+		defer b.Interrupt.endSkippedStep()
 		generate(e.Value.Value, func(row value.Row) {
-			b.Interrupt.check()
+			b.Interrupt.checkStep()
 
 			// A series has no limit, and a runner notices cancellation only between elements.
 			count++

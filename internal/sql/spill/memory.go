@@ -1,9 +1,8 @@
 // Package spill holds the rows that an operator needs again when its bounded input has ended. They stay in memory up to a
-// budget, and the rest is written to a temporary file. [Partitions] groups rows by the hash of a key, and a [Sorter] sorts
-// them.
+// budget, and the rest is written to a temporary file. [Partitions] groups rows by the hash of a key, a [Sorter] sorts
+// them, and [Rows] keeps their order.
 //
-// Invariant: rows are read only once, and only after all writers have finished. Their bytes never change, so a reader may
-// retain them.
+// Invariant: rows are read only after all writers have finished. Their bytes never change, so a reader may retain them.
 package spill
 
 import (
@@ -17,8 +16,8 @@ import (
 	"github.com/millrace/millrace/internal/util/usercode"
 )
 
-// defaultBudget is the default of the flag -state-memory.
-const defaultBudget = 1 << 30
+// DefaultBudget is the default of the flag -state-memory.
+const DefaultBudget = 1 << 30
 
 // A Memory is the budget and the temporary file that the queries of a script share. It is safe for concurrent use.
 //
@@ -36,7 +35,7 @@ type Memory struct {
 }
 
 // NewMemory returns a Memory with the given budget in bytes. 0 means 1 GiB.
-func NewMemory(budget int64) *Memory { return &Memory{budget: cmp.Or(budget, defaultBudget)} }
+func NewMemory(budget int64) *Memory { return &Memory{budget: cmp.Or(budget, DefaultBudget)} }
 
 // Reserve takes bytes for a table from the budget, and reports whether they were available.
 func (m *Memory) Reserve(bytes int64) bool { return m.take(&m.tables, bytes) }
@@ -114,18 +113,21 @@ func (m *Memory) allocate(size int) (file *os.File, offset int64) {
 	return m.file, offset
 }
 
-// get returns the bytes of a chunk, and releases it.
-func (m *Memory) get(c *chunk) string {
-	data := c.data
-	if data != "" {
-		c.data = ""
-		m.waiting.Add(-int64(c.size))
-		return data
+// read returns the bytes of a chunk.
+func (m *Memory) read(c *chunk) string {
+	if c.data != "" {
+		return c.data
 	}
 	b := make([]byte, c.size)
 	_, err := m.file.ReadAt(b, c.offset)
 	check(err)
 	return unsafe.String(&b[0], len(b))
+}
+
+// release returns the memory of a chunk to the budget. Space in the file is not reused.
+func (m *Memory) release(c *chunk) {
+	m.waiting.Add(-int64(len(c.data)))
+	c.data = ""
 }
 
 // check fails the query if the temporary file cannot be used.

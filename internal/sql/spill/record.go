@@ -68,6 +68,8 @@ type listReader struct {
 	memory *Memory
 	chunks []chunk
 	rest   string // of the current chunk
+	// keepsChunks is set if the list will be read again.
+	keepsChunks bool
 	// Record is the result of next.
 	Record
 }
@@ -78,7 +80,10 @@ func (r *listReader) next() bool {
 		if len(r.chunks) == 0 {
 			return false
 		}
-		r.rest = r.memory.get(&r.chunks[0])
+		r.rest = r.memory.read(&r.chunks[0])
+		if !r.keepsChunks {
+			r.memory.release(&r.chunks[0])
+		}
 		r.chunks = r.chunks[1:]
 	}
 	groupLen, rest := cutLength(r.rest)

@@ -170,29 +170,50 @@ func (s *Sorter) collect() {
 	}
 }
 
+// minMergeWidth is the number of runs that are merged at once however small the budget is.
+const minMergeWidth = 16
+
 // Sorted returns the records of a shard in order. The writers must have finished.
 func (s *Sorter) Sorted(shard int) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		s.finish.Do(s.collect)
-		var heap runHeap
-		for _, run := range s.runs[shard] {
-			r := &listReader{memory: s.memory, chunks: run.chunks}
-			if r.next() {
-				heap = append(heap, r)
-			}
-		}
+		runs := s.runs[shard]
 		s.runs[shard] = nil
-		for i := range slices.Backward(heap) {
-			heap.siftDown(i)
-		}
 
-		for len(heap) > 0 && yield(heap[0].Record) {
-			if !heap[0].next() {
-				heap[0] = heap[len(heap)-1]
-				heap = heap[:len(heap)-1]
-			}
-			heap.siftDown(0)
+		// A merge holds a chunk of each run, so too many runs are first merged into longer ones.
+		width := int(max(s.memory.budget/16/chunkBytes, minMergeWidth))
+		for len(runs) > width {
+			var longer listWriter
+			count := min(width, len(runs)-width+1)
+			s.merge(runs[:count], func(r Record) bool {
+				longer.add(s.memory, r.Group(), r.Key(), r.Row())
+				return true
+			})
+			longer.flush(s.memory)
+			runs = append(runs[count:], longer.list)
 		}
+		s.merge(runs, yield)
+	}
+}
+
+func (s *Sorter) merge(runs []list, yield func(Record) bool) {
+	var heap runHeap
+	for _, run := range runs {
+		r := &listReader{memory: s.memory, chunks: run.chunks}
+		if r.next() {
+			heap = append(heap, r)
+		}
+	}
+	for i := range slices.Backward(heap) {
+		heap.siftDown(i)
+	}
+
+	for len(heap) > 0 && yield(heap[0].Record) {
+		if !heap[0].next() {
+			heap[0] = heap[len(heap)-1]
+			heap = heap[:len(heap)-1]
+		}
+		heap.siftDown(0)
 	}
 }
 

@@ -130,3 +130,27 @@ func TestAMissingDirectoryIsAnErrorWithARemedy(t *testing.T) {
 		t.Errorf("with another directory: %v", err)
 	}
 }
+
+func TestRowsCanBeReadAtSeveralPositions(t *testing.T) {
+	const last = 20*pageLen + 6
+	for _, budget := range []int64{0, 1 << 10, 64 << 10} {
+		m := NewMemory(budget)
+		defer m.Close()
+		rows := NewRows(m, 2)
+		for i := range last + 1 {
+			rows.Add(strings.Repeat("x", i%100))
+		}
+		for i := range rows.Len() {
+			if int64(len(rows.At(i))) != i%100 || int64(len(rows.At(last-i))) != (last-i)%100 {
+				t.Fatalf("with a budget of %d bytes, row %d or %d is wrong", budget, i, last-i)
+			}
+		}
+		if len(rows.loaded) > 4 {
+			t.Errorf("%d pages are loaded", len(rows.loaded))
+		}
+		rows.Release()
+		if left := m.waiting.Load(); left != 0 {
+			t.Errorf("%d bytes were not released", left)
+		}
+	}
+}

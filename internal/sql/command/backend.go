@@ -48,13 +48,29 @@ func (b backend) withAbort(ctx context.Context) context.Context {
 	return ctx
 }
 
-// runnerOptions returns the options for the runner, which would warn that -state-memory has no effect.
+// runnerOptions returns the options for the runner, which is unaware of batches and of the memory of their operators.
 func (b backend) runnerOptions() cli.Options {
 	options := b.Options
-	if b.execution.spills {
+	if b.execution.spills { // the runner would warn that the flag has no effect
 		options.StateMemory = new(int64)
 	}
+	if show := *options.Progress; show != nil {
+		options.Progress = new(func(r runners.Report) { show(inRows(r, b.execution.progress)) })
+	}
 	return options
+}
+
+// inRows returns a report with only the sources of the script, whose elements are rows.
+func inRows(r runners.Report, progress *plan.Progress) runners.Report {
+	var sources []runners.SourceReport
+	for _, source := range r.Sources {
+		if !progress.IsInternal(source.Name) {
+			source.Elements = progress.Rows(source.Name, source.Elements)
+			sources = append(sources, source)
+		}
+	}
+	r.Sources = sources
+	return r
 }
 
 // Start implements [cli.Backend].

@@ -77,7 +77,7 @@ func TestProgressText(t *testing.T) {
 		"[#####               ] 25%, 1.2s, 7 rows read": reading,
 		"[      <=>           ] 1.2s":                   nil,
 	} {
-		if got := new(screen).progressText(r, 1200*time.Millisecond); got != want {
+		if got := progressText(r, 1200*time.Millisecond); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

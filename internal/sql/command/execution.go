@@ -40,9 +40,10 @@ type execution struct {
 	options cli.Options
 	memory  *spill.Memory
 
-	// kind is set when the script has been built, and so is spills if -state-memory limits its queries.
-	kind   scriptKind
-	spills bool
+	// These are set when the script has been built. spills means that -state-memory limits its queries.
+	kind     scriptKind
+	spills   bool
+	progress *plan.Progress
 	// stop closes stopped, which requests a graceful stop.
 	stop    func()
 	stopped chan struct{}
@@ -180,7 +181,6 @@ func (e *execution) build(p *model.Pipeline, statements []syntax.Statement) (err
 	isDurable := e.line.values["state-dir"] != ""
 	if !isDurable && !e.line.needsOtherRunner {
 		s.Interrupt = &e.interrupt
-		s.Progress = &e.screen.progress
 		s.Transient = e.line.values["restore"] == "" && !e.inspectsRows()
 		s.Memory = spill.NewMemory(memoryBudget(*e.options.StateMemory, cgroup.MemoryLimit(os.DirFS("/"))))
 		e.memory = s.Memory
@@ -203,6 +203,7 @@ func (e *execution) build(p *model.Pipeline, statements []syntax.Statement) (err
 		transforms.ForEach(transforms.Impulse(p), func(struct{}) {})
 	}
 
+	e.progress = s.Progress(p)
 	e.kind = kindOf(p, statements, isDurable)
 	e.spills = s.Transient && !s.SkipsFailingRows && (e.kind == finiteQuery || e.kind == finiteJob)
 	if e.kind == endlessQuery || e.kind == lastingJob {

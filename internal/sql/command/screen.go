@@ -13,7 +13,6 @@ import (
 	"golang.org/x/term"
 
 	"github.com/millrace/millrace/internal/sql/console"
-	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/runners"
 )
 
@@ -28,7 +27,6 @@ const (
 type screen struct {
 	stdout, stderr *stream
 	report         atomic.Pointer[runners.Report]
-	progress       plan.Progress
 	// closed discards further output, which may come from a job that was aborted.
 	closed atomic.Bool
 
@@ -131,7 +129,7 @@ func (s *screen) showProgress(ctx context.Context, start time.Time) {
 		case <-time.After(wait):
 		}
 		columns, _ := s.stderr.size()
-		text := s.progressText(s.report.Load(), time.Since(start))
+		text := progressText(s.report.Load(), time.Since(start))
 
 		s.mu.Lock()
 		if !s.barDisabled && !s.inLine {
@@ -145,20 +143,20 @@ func (s *screen) showProgress(ctx context.Context, start time.Time) {
 
 // progressText returns the bar, in ASCII. It shows the share of the input that has been read. If that share is unknown or
 // complete, a marker moves instead. The report may be nil.
-func (s *screen) progressText(r *runners.Report, elapsed time.Duration) string {
-	var done, total, elements int64
+func progressText(r *runners.Report, elapsed time.Duration) string {
+	var done, total, rows int64
 	isKnown := r != nil
 	if r != nil {
 		for _, source := range r.Sources {
 			done += source.Done
 			total += source.Total
-			elements += source.Elements
+			rows += source.Elements
 			isKnown = isKnown && source.Total > 0
 		}
 	}
 
 	status := fmt.Sprintf("%.1fs", elapsed.Seconds())
-	if rows := s.progress.Rows(elements); rows > 1 { // generate_series reads one row
+	if rows > 1 { // generate_series reads one row
 		status += fmt.Sprintf(", %d rows read", rows)
 	}
 	if isKnown && done < total {

@@ -111,11 +111,8 @@ func flatten(collections []model.PCollection[Pair]) model.PCollection[Pair] {
 }
 
 func (b *builder) runBranch(br branch, name string, newSink func(emit func(Pair)) columnar.Sink) model.PCollection[Pair] {
-	// Several branches may read one source, whose rows must be counted once.
-	counted := b.sharedIn(b.pipeline).counted
-	if source := br.batches.Collection(); source != nil && b.Progress != nil && !counted[source] {
-		counted[source] = true
-		br.stages = slices.Concat([]columnar.Stage{b.Progress.count}, br.stages)
+	if source := br.batches.Collection(); source != nil {
+		br.stages = slices.Concat(b.progress().countRows(source.Producer.Name), br.stages)
 	}
 
 	interrupt := b.Interrupt
@@ -155,7 +152,9 @@ func (b *builder) partitions(n int, after []completion) model.PCollection[Pair] 
 		numbers[i].Key = value.RowOf([]value.Kind{value.Int}, value.Value{N: int64(i)})
 	}
 	list := transforms.CreateList(b.pipeline, numbers, b.names.Named(strconv.Itoa(n)+" partitions"))
-	b.operatorOf(checked(list).Collection().Producer).Constant = true
+	source := checked(list).Collection().Producer
+	b.operatorOf(source).Constant = true
+	b.progress().isInternal[source.Name] = true
 
 	groups := transforms.GroupByKey(flatten(append(slices.Clip(after), list)), b.names.Named("end of input"))
 	return transforms.Do(groups, func(_ context.Context, e model.Element[model.KV[value.Row, iter.Seq[value.Row]]], out transforms.Output[Pair]) error {

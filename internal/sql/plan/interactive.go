@@ -7,13 +7,11 @@ import (
 	"sync/atomic"
 	"unsafe"
 
-	"github.com/millrace/millrace/internal/sql/columnar"
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/sql/vector"
 	"github.com/millrace/millrace/internal/util/usercode"
 )
 
-// This file serves a person who waits for a query: it ends the query promptly, counts its rows, and locates a failing row.
+// This file serves a person who waits for a query: it ends the query promptly, and locates a failing row.
 
 // An Interrupt makes running queries fail at their next row. A runner checks for cancellation only between elements, and
 // one element of generate_series or of a join can yield billions of rows. A nil Interrupt is never raised.
@@ -60,23 +58,6 @@ func (i *Interrupt) endSkippedStep() {
 //
 //go:noinline
 func failInterrupted() { panic(usercode.Failure{Err: ErrInterrupted}) }
-
-// Progress counts the rows of the sources whose elements are batches. It is safe for concurrent use.
-type Progress struct{ batches, rows atomic.Int64 }
-
-// Rows returns about how many rows have been read, given the number of elements of all sources.
-func (p *Progress) Rows(elements int64) int64 {
-	return max(elements-p.batches.Load(), 0) + p.rows.Load()
-}
-
-// count is the [columnar.Stage] that follows a source.
-func (p *Progress) count(next columnar.Sink) columnar.Sink {
-	return func(b *vector.Batch) {
-		p.batches.Add(1)
-		p.rows.Add(int64(b.Len))
-		next(b)
-	}
-}
 
 // A RowFailure is the failure of an expression on a row that comes directly from a file, or that is part of a batch.
 type RowFailure struct {

@@ -31,8 +31,6 @@ type Catalog struct {
 	rewrite.Rewriter
 	// Interrupt is set if a person waits for the queries. Their errors can then also be of type [RowFailure].
 	Interrupt *Interrupt
-	// Progress, if set, counts the rows that are read.
-	Progress *Progress
 
 	// Transient is set if the script runs in one process and stores no state, so that no later run depends on its plans.
 	// Its pipeline may run only once, because operators keep their rows outside the state of the runner.
@@ -54,7 +52,7 @@ type Catalog struct {
 type sharedResults struct {
 	plans    map[physical.Sharing]*physical.Shared
 	built    map[*physical.Shared]Input
-	counted  map[*model.Collection]bool // the sources that Catalog.Progress counts
+	progress Progress
 	rejected rejectedRows
 	memory   *spill.Memory // nil until it is needed
 	// shownViews is the number of Catalog.ViewSources that earlier statements have recorded.
@@ -81,11 +79,7 @@ func (c *Catalog) Bind(q *syntax.Query, targets ...*expr.Column) *Query {
 
 func (c *Catalog) sharedIn(p *model.Pipeline) *sharedResults {
 	if c.pipelines[p] == nil {
-		c.pipelines[p] = &sharedResults{
-			plans:   map[physical.Sharing]*physical.Shared{},
-			built:   map[*physical.Shared]Input{},
-			counted: map[*model.Collection]bool{},
-		}
+		c.pipelines[p] = &sharedResults{plans: map[physical.Sharing]*physical.Shared{}, built: map[*physical.Shared]Input{}}
 	}
 	return c.pipelines[p]
 }

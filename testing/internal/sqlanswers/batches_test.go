@@ -47,6 +47,9 @@ func TestOperatorsOnBatchesEqualStoredPlans(t *testing.T) {
 		"top per group":   "SELECT DISTINCT ON (small, f) small, f, i FROM big ORDER BY small, f, s DESC",
 		"partitions":      "SELECT i, lag(s) OVER w, sum(price) OVER w, lead(i) OVER w FROM big WINDOW w AS (PARTITION BY k ORDER BY span)",
 		"one partition":   "SELECT i, rank() OVER w, sum(i) OVER w, sum(i) OVER (w ROWS 3 PRECEDING), lag(i, 2) OVER w FROM big WINDOW w AS (ORDER BY mixed DESC, small)",
+		"looking ahead":   "SELECT i, lead(s, 1500) OVER w, ntile(7) OVER w, cume_dist() OVER w, sum(i) OVER (w ROWS BETWEEN 900 PRECEDING AND 700 FOLLOWING), nth_value(i, 600) OVER w, sum(price) OVER () FROM big WINDOW w AS (ORDER BY mixed, i)",
+		"many peers":      "SELECT i, rank() OVER w, sum(i) OVER w, lag(s, 600) OVER w, max(k) OVER (w ROWS 40 PRECEDING) FROM big WINDOW w AS (ORDER BY least(i, 2300))",
+		"long partitions": "SELECT i, count(*) OVER w, lead(i) OVER w FROM big WINDOW w AS (PARTITION BY i % 2 = 0 AND i > 10, i < 20)",
 		"union":           "SELECT k, count(*) FROM (SELECT k FROM big UNION ALL SELECT few.k FROM few JOIN big USING (s)) GROUP BY 1",
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -56,7 +56,14 @@ func (j *Join) tableBytes(bytes, records int64) int64 {
 func (j *Join) newTable(rows *spill.Partition) *joinTable {
 	t := &joinTable{isNumbered: j.Build.Alone != NoRows}
 	bytes, records := rows.Size()
-	t.entries.Reserve(int(min(records, maxReservedKeys)), int(min(bytes+records*2*flat.EntryBytes, maxTableBytes)))
+	reserved := min(bytes+records*2*flat.EntryBytes, maxTableBytes)
+
+	// A plain IN or EXISTS only tests for a key, however many rows have it.
+	needsRows := j.EmitsPairs || j.Residual != nil || t.isNumbered
+	if !needsRows {
+		reserved = min(reserved, j.memory.WorkingBytes())
+	}
+	t.entries.Reserve(int(min(records, maxReservedKeys)), int(reserved))
 	t.filter = make([]uint64, 1<<bits.Len64(uint64(records/keysPerFilterWord)))
 
 	var numbered []byte
@@ -71,9 +78,12 @@ func (j *Join) newTable(rows *spill.Partition) *joinTable {
 		word, mask := t.filterBits(hash)
 		*word |= mask
 		key, _ := t.entries.Insert(r.Key(), hash, 0)
+		checkSize(&t.entries)
+		if !needsRows {
+			continue
+		}
 		row := t.entries.Append(data, t.entries.Value(key))
 		t.entries.SetValue(key, uint32(row))
-		checkSize(&t.entries)
 		if t.isNumbered {
 			t.rows = append(t.rows, row)
 		}

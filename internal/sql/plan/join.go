@@ -4,6 +4,7 @@ import (
 	"slices"
 	"unsafe"
 
+	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/physical"
@@ -50,12 +51,16 @@ func (b *builder) join(n *physical.Node, op *physical.Join) *relation {
 	if b.runsOnBatches(op.Mode) {
 		return j.hashJoin()
 	}
-	if op.Kind == logical.InnerJoin && n.Updating && slices.ContainsFunc(op.Residual, mayFail) {
+	if n.Updating && slices.ContainsFunc(op.Residual, mayFail) {
 		return j.withWithheldFailures()
 	}
-	r := j.result(j.regular(j.matcher()))
-	if !op.Kind.HasRightColumns() { // the results are the keyed rows of the left side
-		r.bind(nil, logical.ColumnsOf(op.Left.Stored))
+	return j.regularResult(j.regular(j.matcher()))
+}
+
+func (j *joinBuilder) regularResult(pairs model.PCollection[Pair]) *relation {
+	r := j.result(pairs)
+	if !j.Kind.HasRightColumns() { // the results are the keyed rows of the left side
+		r.bind(nil, logical.ColumnsOf(j.Left.Stored))
 	}
 	return r
 }
@@ -133,29 +138,6 @@ func (j *joinBuilder) fullPair(_, left, right value.Row, hasLeft, hasRight bool)
 	return Pair{Key: left, Value: right}
 }
 
-// withWithheldFailures builds an inner join of updating inputs whose residual conditions may fail. Only a selection can
-// withhold a failing row, so the join emits such a pair, and the next selection evaluates the conditions again.
-func (j *joinBuilder) withWithheldFailures() *relation {
-	match := j.matcher()
-	r := j.result(j.regular(func(key, left, right value.Row) (matches bool) {
-		err := value.Try(func() { matches = match(key, left, right) })
-		return matches || err != nil
-	}))
-	r.require(r.eval(expr.Logic("and", j.Residual...)))
-	return r
-}
-
-// infallibleOperations lists common operations that accept all values.
-var infallibleOperations = []string{"=", "<>", "<", "<=", ">", ">=", "and", "or", "not"}
-
-// mayFail reports whether the evaluation of e may fail for some row.
-func mayFail(e *expr.Expr) bool {
-	if e.Op != "" && !slices.Contains(infallibleOperations, e.Op) {
-		return true
-	}
-	return slices.ContainsFunc(e.Args, mayFail)
-}
-
 // regular builds a join that stores both inputs. The function for the residual conditions may be nil.
 func (j *joinBuilder) regular(match func(key, left, right value.Row) bool) model.PCollection[Pair] {
 	left := j.leftRows(j.Strategy)
@@ -166,7 +148,11 @@ func (j *joinBuilder) regular(match func(key, left, right value.Row) bool) model
 	}
 	switch j.Kind {
 	case logical.InnerJoin:
-		return transforms.Join(left, right, innerPair, opts...)
+		pairs := checked(transforms.Join(left, right, innerPair, opts...))
+		if !slices.ContainsFunc(j.Residual, mayFail) { // such conditions call no function that an upgrade could change
+			stages.Annotate(pairs.Collection().Producer, stages.RepeatableResults{})
+		}
+		return pairs
 	case logical.LeftJoin:
 		return transforms.LeftJoin(left, right, j.leftPair, opts...)
 	case logical.FullJoin:
@@ -204,7 +190,8 @@ func (j *joinBuilder) interval() model.PCollection[Pair] {
 
 func (j *joinBuilder) temporal() *relation {
 	table := j.Right.Op.(*physical.Versions).Table.(*Table)
-	if j.open(table, j.Right.Node, true).input.HasNoWatermark {
+	input := j.open(table, j.Right.Node, true).input
+	if input.HasNoWatermark {
 		j.AsOf.Fail("the rows of %s have no times, so FOR SYSTEM_TIME AS OF would wait for them forever; "+
 			"declare WATERMARK FOR the column with the time of each change, and set follow_clock so that time passes between changes", table.Name)
 	}
@@ -213,13 +200,17 @@ func (j *joinBuilder) temporal() *relation {
 	columns := j.Right.Logical.Defines
 	j.absentRight = nullRow(len(columns))
 	match := j.matcher()
-	r := j.result(transforms.JoinAsOf(left, versions, func(key, row value.Row, version *value.Row, found bool) Pair {
+	pairs := transforms.JoinAsOf(left, versions, func(key, row value.Row, version *value.Row, found bool) Pair {
 		if !found || version == nil || match != nil && !match(key, row, *version) {
 			return Pair{Key: row, Value: j.absentRight}
 		}
 		return Pair{Key: row, Value: *version}
-	}, j.options()...))
+	}, j.options()...)
+	if input.KeysInOrder {
+		stages.Annotate(checked(pairs).Collection().Producer, stages.KeysInOrder{})
+	}
 
+	r := j.result(pairs)
 	j.bindVersions(r)
 	j.rejectInvalidVersions(r)
 

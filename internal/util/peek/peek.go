@@ -1,7 +1,8 @@
 // Package peek reads slices and calls functions whose types are known only at run time, without per-element reflection.
 //
 // Package engine uses this package to prefetch and hash batches of elements. It avoids generics, because generic code
-// would be compiled again for each user type. Invariant: this package never writes to a slice or reads out of bounds.
+// would be compiled again for each user type. Invariant: this package never reads out of bounds, and writes only to its own
+// arrays.
 package peek
 
 import (
@@ -45,8 +46,8 @@ func (f *Field) Copy(dst []uint64, slice reflect.Value, from int) []uint64 {
 	return dst
 }
 
-// Prefetch loads the slice elements with the given indexes into the CPU cache. It reads the first and last byte of each
-// element and, for a string, the start of its data. It skips indexes that are out of range. The result is meaningless,
+// Prefetch loads the slice elements with the given indexes into the CPU cache. It reads the first, middle and last byte of
+// each element and, for a string, the start of its data. It skips indexes that are out of range. The result is meaningless,
 // but the caller must keep it, or the compiler eliminates the reads.
 func Prefetch[I ~uint32](slice reflect.Value, indexes []I) (seen int) {
 	elem, first, n := slice.Type().Elem(), slice.UnsafePointer(), uintptr(slice.Len())
@@ -57,7 +58,7 @@ func Prefetch[I ~uint32](slice reflect.Value, indexes []I) (seen int) {
 	for _, i := range indexes {
 		if uintptr(i) < n {
 			p := unsafe.Add(first, uintptr(i)*size)
-			seen += int(*(*byte)(p)) + int(*(*byte)(unsafe.Add(p, size-1)))
+			seen += int(*(*byte)(p)) + int(*(*byte)(unsafe.Add(p, size/2))) + int(*(*byte)(unsafe.Add(p, size-1)))
 		}
 	}
 	if elem.Kind() != reflect.String {
@@ -71,6 +72,3 @@ func Prefetch[I ~uint32](slice reflect.Value, indexes []I) (seen int) {
 	}
 	return seen
 }
-
-// FirstByte returns the first byte of the value that p points to, which must not have the size 0.
-func FirstByte(p any) int { return int(*(*byte)(reflect.ValueOf(p).UnsafePointer())) }

@@ -37,7 +37,7 @@ func TestOperatorsOnBatchesEqualStoredPlans(t *testing.T) {
 		"numeric keys":    "SELECT i, j FROM big JOIN few ON big.mixed = few.price",
 		"null keys":       "SELECT i, j FROM big JOIN few ON big.k IS NOT DISTINCT FROM few.k",
 		"semi joins":      "SELECT j FROM few WHERE k IN (SELECT k FROM big) AND EXISTS (SELECT 1 FROM big WHERE big.s = few.s AND i > 7 * j)",
-		"anti joins":      "SELECT i FROM big WHERE NOT EXISTS (SELECT 1 FROM few WHERE few.k = big.k) OR NOT EXISTS (SELECT 1 FROM few WHERE few.s = big.s AND j > small * 100)",
+		"anti joins":      "SELECT i FROM big WHERE NOT EXISTS (SELECT 1 FROM few WHERE few.k = big.k) AND NOT EXISTS (SELECT 1 FROM few WHERE few.s = big.s AND j > small * 100)",
 		"range join":      "SELECT a.j, b.j FROM few a LEFT JOIN few b ON b.k BETWEEN a.k AND a.k + 2",
 		"keyed range":     "SELECT small, count(*), sum(j) FROM big JOIN few ON small = j % 7 AND few.price < big.price GROUP BY 1",
 		"guarded range":   "SELECT a.j, b.j FROM few a LEFT JOIN few b ON a.k % 50 > 0 AND b.j BETWEEN 100 / (a.k % 50) AND 100 / (a.k % 50) + 1",

@@ -111,6 +111,10 @@ func flatten(collections []model.PCollection[Pair]) model.PCollection[Pair] {
 }
 
 func (b *builder) runBranch(br branch, name string, newSink func(emit func(Pair)) columnar.Sink) model.PCollection[Pair] {
+	if source := br.batches.Collection(); source != nil {
+		br.stages = slices.Concat(b.progress().countRows(source.Producer.Name), br.stages)
+	}
+
 	interrupt := b.Interrupt
 	chain := func(emit func(Pair)) columnar.Sink {
 		sink := newSink(emit)
@@ -118,7 +122,7 @@ func (b *builder) runBranch(br branch, name string, newSink func(emit func(Pair)
 			sink = stage(sink)
 		}
 		return func(batch *vector.Batch) {
-			interrupt.check()
+			interrupt.checkStep()
 			sink(batch)
 		}
 	}
@@ -129,16 +133,16 @@ func (b *builder) runBranch(br branch, name string, newSink func(emit func(Pair)
 			read := br.source.NewReader(chain(emit))
 			return func(partition Pair) { read(int(partition.Key.Word(0).N)) }
 		}
-		return transforms.ParDo(b.partitions(br.source.Partitions, br.after), &branchTask[Pair]{start: start}, b.names.Named(name))
+		return transforms.ParDo(b.partitions(br.source.Partitions, br.after), &branchTask[Pair]{start: start, interrupt: interrupt}, b.names.Named(name))
 	case br.collector != nil:
 		start := func(emit func(Pair)) func(Pair) {
 			write := br.collector.NewWriter(chain(emit))
 			return func(row Pair) { write(row.Value) }
 		}
-		return transforms.ParDo(br.rows, &branchTask[Pair]{start: start}, b.names.Named(name))
+		return transforms.ParDo(br.rows, &branchTask[Pair]{start: start, interrupt: interrupt}, b.names.Named(name))
 	}
 	start := func(emit func(Pair)) func(*vector.Batch) { return chain(emit) }
-	return transforms.ParDo(br.batches, &branchTask[*vector.Batch]{start: start}, b.names.Named(name))
+	return transforms.ParDo(br.batches, &branchTask[*vector.Batch]{start: start, interrupt: interrupt}, b.names.Named(name))
 }
 
 // partitions returns the numbers below n as keys, spread over all tasks, once the given transforms have completed.
@@ -148,7 +152,9 @@ func (b *builder) partitions(n int, after []completion) model.PCollection[Pair] 
 		numbers[i].Key = value.RowOf([]value.Kind{value.Int}, value.Value{N: int64(i)})
 	}
 	list := transforms.CreateList(b.pipeline, numbers, b.names.Named(strconv.Itoa(n)+" partitions"))
-	b.operatorOf(checked(list).Collection().Producer).Constant = true
+	source := checked(list).Collection().Producer
+	b.operatorOf(source).Constant = true
+	b.progress().isInternal[source.Name] = true
 
 	groups := transforms.GroupByKey(flatten(append(slices.Clip(after), list)), b.names.Named("end of input"))
 	return transforms.Do(groups, func(_ context.Context, e model.Element[model.KV[value.Row, iter.Seq[value.Row]]], out transforms.Output[Pair]) error {
@@ -159,15 +165,18 @@ func (b *builder) partitions(n int, after []completion) model.PCollection[Pair] 
 
 // A branchTask runs a branch in one task.
 type branchTask[T any] struct {
-	start   func(emit func(Pair)) func(T)
-	consume func(T) // nil until the first element, because many tasks receive none
-	out     transforms.Output[Pair]
+	start     func(emit func(Pair)) func(T)
+	interrupt *Interrupt
+	consume   func(T) // nil until the first element, because many tasks receive none
+	out       transforms.Output[Pair]
 	// isEmitting is set while the transforms downstream run.
 	isEmitting bool
 }
 
 // Instance implements [transforms.Instancer].
-func (t *branchTask[T]) Instance() transforms.DoFn[T, Pair] { return &branchTask[T]{start: t.start} }
+func (t *branchTask[T]) Instance() transforms.DoFn[T, Pair] {
+	return &branchTask[T]{start: t.start, interrupt: t.interrupt}
+}
 
 // Process implements [transforms.DoFn].
 func (t *branchTask[T]) Process(_ context.Context, e model.Element[T], out transforms.Output[Pair]) error {
@@ -175,6 +184,7 @@ func (t *branchTask[T]) Process(_ context.Context, e model.Element[T], out trans
 		t.consume = t.start(t.emit)
 	}
 	t.out = out
+	defer t.interrupt.endSkippedStep()
 	err := value.Try(func() { t.consume(e.Value) })
 	if err == nil {
 		return nil

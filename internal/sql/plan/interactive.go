@@ -15,7 +15,7 @@ import (
 
 // An Interrupt makes running queries fail at their next row. A runner checks for cancellation only between elements, and
 // one element of generate_series or of a join can yield billions of rows. A nil Interrupt is never raised.
-type Interrupt struct{ raised atomic.Bool }
+type Interrupt struct{ raised, hasEnough atomic.Bool }
 
 // ErrInterrupted is the failure of a query whose [Interrupt] was raised.
 var ErrInterrupted = errors.New("the query was interrupted")
@@ -26,6 +26,31 @@ func (i *Interrupt) Raise() { i.raised.Store(true) }
 func (i *Interrupt) check() {
 	if i != nil && i.raised.Load() {
 		failInterrupted()
+	}
+}
+
+// SkipRest makes joins and generators end without an error, because no further row of any query is needed. It may be
+// called from any goroutine.
+func (i *Interrupt) SkipRest() { i.hasEnough.Store(true) }
+
+// errSkipped unwinds a transform after [Interrupt.SkipRest].
+var errSkipped = errors.New("the remaining rows were skipped")
+
+// checkStep is like check, but also ends the step of a transform after SkipRest. That transform must defer endSkippedStep.
+func (i *Interrupt) checkStep() {
+	i.check()
+	if i != nil && i.hasEnough.Load() {
+		panic(errSkipped)
+	}
+}
+
+// endSkippedStep recovers from the panic with which checkStep skips the rest of a step.
+func (i *Interrupt) endSkippedStep() {
+	if i == nil || !i.hasEnough.Load() { // other panics keep their stack
+		return
+	}
+	if recovered := recover(); recovered != nil && recovered != errSkipped {
+		panic(recovered)
 	}
 }
 

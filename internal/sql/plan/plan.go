@@ -52,6 +52,7 @@ type Catalog struct {
 type sharedResults struct {
 	plans    map[physical.Sharing]*physical.Shared
 	built    map[*physical.Shared]Input
+	progress Progress
 	rejected rejectedRows
 	memory   *spill.Memory // nil until it is needed
 	// shownViews is the number of Catalog.ViewSources that earlier statements have recorded.

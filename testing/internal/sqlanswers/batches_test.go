@@ -37,7 +37,7 @@ func TestOperatorsOnBatchesEqualStoredPlans(t *testing.T) {
 		"numeric keys":    "SELECT i, j FROM big JOIN few ON big.mixed = few.price",
 		"null keys":       "SELECT i, j FROM big JOIN few ON big.k IS NOT DISTINCT FROM few.k",
 		"semi joins":      "SELECT j FROM few WHERE k IN (SELECT k FROM big) AND EXISTS (SELECT 1 FROM big WHERE big.s = few.s AND i > 7 * j)",
-		"anti joins":      "SELECT i FROM big WHERE NOT EXISTS (SELECT 1 FROM few WHERE few.k = big.k) OR NOT EXISTS (SELECT 1 FROM few WHERE few.s = big.s AND j > small * 100)",
+		"anti joins":      "SELECT i FROM big WHERE NOT EXISTS (SELECT 1 FROM few WHERE few.k = big.k) AND NOT EXISTS (SELECT 1 FROM few WHERE few.s = big.s AND j > small * 100)",
 		"range join":      "SELECT a.j, b.j FROM few a LEFT JOIN few b ON b.k BETWEEN a.k AND a.k + 2",
 		"keyed range":     "SELECT small, count(*), sum(j) FROM big JOIN few ON small = j % 7 AND few.price < big.price GROUP BY 1",
 		"guarded range":   "SELECT a.j, b.j FROM few a LEFT JOIN few b ON a.k % 50 > 0 AND b.j BETWEEN 100 / (a.k % 50) AND 100 / (a.k % 50) + 1",
@@ -47,6 +47,9 @@ func TestOperatorsOnBatchesEqualStoredPlans(t *testing.T) {
 		"top per group":   "SELECT DISTINCT ON (small, f) small, f, i FROM big ORDER BY small, f, s DESC",
 		"partitions":      "SELECT i, lag(s) OVER w, sum(price) OVER w, lead(i) OVER w FROM big WINDOW w AS (PARTITION BY k ORDER BY span)",
 		"one partition":   "SELECT i, rank() OVER w, sum(i) OVER w, sum(i) OVER (w ROWS 3 PRECEDING), lag(i, 2) OVER w FROM big WINDOW w AS (ORDER BY mixed DESC, small)",
+		"looking ahead":   "SELECT i, lead(s, 1500) OVER w, ntile(7) OVER w, cume_dist() OVER w, sum(i) OVER (w ROWS BETWEEN 900 PRECEDING AND 700 FOLLOWING), nth_value(i, 600) OVER w, sum(price) OVER () FROM big WINDOW w AS (ORDER BY mixed, i)",
+		"many peers":      "SELECT i, rank() OVER w, sum(i) OVER w, lag(s, 600) OVER w, max(k) OVER (w ROWS 40 PRECEDING) FROM big WINDOW w AS (ORDER BY least(i, 2300))",
+		"long partitions": "SELECT i, count(*) OVER w, lead(i) OVER w FROM big WINDOW w AS (PARTITION BY i % 2 = 0 AND i > 10, i < 20)",
 		"union":           "SELECT k, count(*) FROM (SELECT k FROM big UNION ALL SELECT few.k FROM few JOIN big USING (s)) GROUP BY 1",
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -22,7 +22,10 @@ func CountDistinct[T comparable]() model.Combiner[T, Registers, int64] {
 }
 
 // Registers is the accumulator of [CountDistinct]. The zero Registers is empty.
-type Registers struct{ s *hyperloglog.Sketch }
+type Registers struct {
+	s     *hyperloglog.Sketch
+	tally *registerTally // replaces s in the accumulator that NewTally returns
+}
 
 type distinct[T comparable] struct {
 	hash func(*T) uint64
@@ -54,7 +57,7 @@ func (distinct[T]) Merge(a, b Registers) Registers {
 	case b.s == nil:
 		return a
 	case a.s == nil:
-		return Registers{b.s.Clone()}
+		return Registers{s: b.s.Clone()}
 	}
 	if err := a.s.Merge(b.s); err != nil {
 		panic(err) // unreachable: both sketches have the same precision
@@ -63,10 +66,19 @@ func (distinct[T]) Merge(a, b Registers) Registers {
 }
 
 func (distinct[T]) Result(r Registers) int64 {
+	if r.tally != nil {
+		return r.tally.estimate()
+	}
 	if r.s == nil {
 		return 0
 	}
 	return int64(r.s.Clone().Estimate()) // Estimate modifies the sketch
+}
+
+// NewTally returns an accumulator from which values can be removed, for a large group of a table.
+func (d distinct[T]) NewTally() (acc any, change func(v any, n int)) {
+	t := newRegisterTally()
+	return &Registers{tally: t}, func(v any, n int) { t.change(finalizeHash(d.hash(v.(*T))), n) }
 }
 
 // AppendBinary implements encoding.BinaryAppender.

@@ -3,6 +3,7 @@ package transforms
 import (
 	"errors"
 
+	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 )
 
@@ -40,6 +41,23 @@ func (o field[T, V, A, O]) New() A         { return o.combiner.New() }
 func (o field[T, V, A, O]) Add(a A, v T) A { return o.combiner.Add(a, o.value(v)) }
 func (o field[T, V, A, O]) Merge(a, b A) A { return o.combiner.Merge(a, b) }
 func (o field[T, V, A, O]) Result(a A) O   { return o.combiner.Result(a) }
+
+// NewTally implements [tables.Tallier].
+func (o field[T, V, A, O]) NewTally() (acc any, change func(v any, n int)) {
+	tallier, ok := o.combiner.(tables.Tallier)
+	if !ok {
+		return nil, nil
+	}
+	acc, changeValue := tallier.NewTally()
+	if acc == nil {
+		return nil, nil
+	}
+	var value V
+	return acc, func(v any, n int) {
+		value = o.value(*v.(*T))
+		changeValue(&value, n)
+	}
+}
 
 type invertibleField[T, V, A, O any] struct {
 	field[T, V, A, O]

@@ -14,8 +14,8 @@ func (t *combineOverTask[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, 
 	t.op.Enter(&t.meta, &t.element)
 	rewound := t.rewindFrame(k, at, first)
 	lateIndex := k.insert(at, &e.Value)
-	if b, ok := t.op.CellIndex().(*overBlocks[A]); ok {
-		b.truncate(lateIndex + b.offset)
+	if x, ok := t.op.CellIndex().(*overIndex[V, A]); ok {
+		x.blocks.truncate(lateIndex + x.blocks.offset)
 	}
 	k.Results = slices.Insert(k.Results, lateIndex, overResult[O]{})
 	k.Passed++

@@ -33,9 +33,38 @@ func (t *combineOverTask[K, V, A, O]) retainsElements() bool {
 
 // bufferElement buffers an element until the watermark passes it.
 func (t *combineOverTask[K, V, A, O]) bufferElement(k *overKey[V, A, O], at model.Timestamp, v *V) {
-	if k.insert(at, v) == k.Passed {
+	x, _ := t.op.CellIndex().(*overIndex[V, A])
+	enqueue := func(at model.Timestamp, v *V, isFirst bool) {
+		if slot := x.queue.push(at, isFirst); slot < len(x.values) {
+			x.values[slot] = *v
+		} else {
+			x.values = append(x.values, *v)
+		}
+	}
+	if x != nil && len(x.queue.heap) > 0 && at >= k.Elements[len(k.Elements)-1].At {
+		enqueue(at, v, false)
+		return
+	}
+
+	i := k.insert(at, v)
+	if i == k.Passed {
 		t.setTimer(at)
 	}
+	if len(k.Elements)-i <= maxMovedElements {
+		return
+	}
+
+	// Queue all waiting elements but the first, so that the next insertions move none.
+	if x == nil {
+		x = new(overIndex[V, A])
+		t.op.SetCellIndex(x)
+	}
+	x.elements = &k.Elements
+	for last := len(k.Elements) - 1; last > k.Passed; last-- {
+		enqueue(k.Elements[last].At, &k.Elements[last].Value, true)
+	}
+	clear(k.Elements[k.Passed+1:])
+	k.Elements = k.Elements[:k.Passed+1]
 }
 
 // setTimer sets t.timer to fire when the watermark passes the given timestamp of the earliest waiting element, and holds
@@ -66,6 +95,9 @@ func (t *combineOverTask[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool
 	first := k.Elements[k.Passed].At
 	if readyBefore = max(readyBefore, first+1); ended {
 		readyBefore = model.MaxTimestamp + 1
+	}
+	if x, ok := t.op.CellIndex().(*overIndex[V, A]); ok {
+		x.release(readyBefore)
 	}
 	t.op.Enter(&t.meta, &t.element)
 	t.aggregator.end = k.Passed
@@ -154,8 +186,8 @@ func (t *combineOverTask[K, V, A, O]) discardBefore(k *overKey[V, A, O], before 
 		n++
 	}
 	k.removeFirst(n)
-	if b, ok := t.op.CellIndex().(*overBlocks[A]); ok {
-		b.offset += n
+	if x, ok := t.op.CellIndex().(*overIndex[V, A]); ok {
+		x.blocks.offset += n
 	}
 }
 

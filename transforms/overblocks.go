@@ -3,13 +3,15 @@ package transforms
 import "github.com/millrace/millrace/internal/engine"
 
 // overBlocks caches accumulators of blocks of the elements that the watermark has passed, so that [CombineOver] does
-// not add a whole frame again. It is the key's engine.CellIndex, and is filled on demand.
+// not add a whole frame again. It is filled on demand.
+//
+// It is not a tables.Tree, which aggregates one whole list with holes. A frame is any range of a list that loses elements at
+// its front and gains late ones in its middle.
 //
 // If the frame is defined by Time, levels[l][i] aggregates each position p with p>>overBlockShift(l) == i. If it
 // is defined by Window, position 0 starts a window, and levels[0][i] aggregates blocks 0 to i. The elements are then
 // always added in order, so that rounding does not depend on which of them were late.
 type overBlocks[A any] struct {
-	readOnlyIndex
 	offset int // position of overKey.Elements[0]
 	levels [overLevels][]A
 }
@@ -36,15 +38,15 @@ func (b *overBlocks[A]) truncate(position int) {
 // addUntil extends the aggregated range to the given index. The range must have no newer part.
 func (f *slidingAggregator[V, A, O]) addUntil(op *engine.Op, k *overKey[V, A, O], end int) {
 	if end-f.end >= 2<<overLeafShift && f.retractor.Put == nil {
-		b, ok := op.CellIndex().(*overBlocks[A])
+		x, ok := op.CellIndex().(*overIndex[V, A])
 		if !ok {
-			b = new(overBlocks[A])
-			op.SetCellIndex(b)
+			x = new(overIndex[V, A])
+			op.SetCellIndex(x)
 		}
 		if f.mode == accumulateWindow {
-			f.addPrefix(k, b, end)
+			f.addPrefix(k, &x.blocks, end)
 		} else {
-			f.addBlocks(k, b, end)
+			f.addBlocks(k, &x.blocks, end)
 		}
 	}
 	for f.end < end {

@@ -143,6 +143,7 @@ func newRecomputingReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O
 	c := s.Combiner
 	fold, add, remove := listAccumulatorOps[V](), appendToListAccumulator[V], valueRemover[V](op, s.Encode, false)
 	trees := &tables.TreeCombiner{ListType: op.listType(s.Encode, tables.ElementAt[V]), Partials: partials}
+	trees.Tallier, _ = c.(tables.Tallier)
 	trees.AddRange = func(into, list any, index *tables.ValueIndex, from, to int) {
 		acc, values := *into.(*A), *list.(*[]V)
 		for i := from; i < to; i++ {

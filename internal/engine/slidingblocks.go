@@ -12,6 +12,8 @@ import (
 // merged accumulators of aligned blocks of 8, 64, 512 and more slices, so a window consists of a logarithmic number of
 // blocks and slices. This works for any combiner, and preserves the order of keys and values.
 //
+// Unlike the nodes of a tables.Tree, which belong to one key, a block is a table of all keys.
+//
 // The blocks are derived state: they are never checkpointed and may be discarded at any time. The operator must discard
 // the blocks of a slice that changes after a window with that slice has fired.
 type slidingBlocks struct {

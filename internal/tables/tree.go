@@ -19,6 +19,7 @@ type Tree struct {
 	values    ValueIndex
 	leafShift int         // a leaf covers 1<<leafShift positions
 	levels    []treeLevel // from the leaves to the root; empty until the first pane
+	tally     tally       // replaces the levels for a Tallier
 }
 
 type treeLevel struct {
@@ -33,6 +34,8 @@ type TreeCombiner struct {
 	Partials backend.AccumulatorSlab
 	// AddRange adds the values in [from, to) of a list to the accumulator *acc, except its holes.
 	AddRange func(acc, list any, values *ValueIndex, from, to int)
+	// Tallier is the combiner, if it implements that interface.
+	Tallier Tallier
 	// Firing is set while the result of a group with a tree is computed.
 	Firing *Tree
 }
@@ -56,6 +59,12 @@ func (c *TreeCombiner) FiringAccumulator(list any) any {
 	t := c.Firing
 	if t == nil {
 		return nil
+	}
+	if len(t.levels) == 0 && t.tally.acc == nil {
+		t.buildTally(list)
+	}
+	if t.tally.acc != nil {
+		return t.tally.acc
 	}
 	if len(t.levels) == 0 {
 		t.grow()
@@ -102,6 +111,10 @@ func (t *Tree) grow() {
 func (t *Tree) Add(g Group, _ int) {
 	i := t.values.End()
 	t.values.Add()
+	if t.tally.acc != nil {
+		t.tally.change(t.At(g.Acc, i), 1)
+		t.updateBytes()
+	}
 	if len(t.levels) == 0 {
 		return
 	}
@@ -119,6 +132,9 @@ func (t *Tree) Add(g Group, _ int) {
 // Remove implements [GroupIndex].
 func (t *Tree) Remove(g Group, _ int, v any) bool {
 	i := t.values.RemoveLast(&t.ListType, g.Acc, v)
+	if i != None && t.tally.acc != nil {
+		t.tally.change(t.At(g.Acc, i), -1)
+	}
 	t.updateBytes()
 	switch {
 	case i == None:
@@ -136,7 +152,11 @@ func (t *Tree) Remove(g Group, _ int, v any) bool {
 // updateBytes assumes that a partial accumulator is about as large as a short list.
 func (t *Tree) updateBytes() {
 	const leafBytes = 128
-	t.setBytes(t.values.index.bytes() + int64(t.values.End()>>t.leafShift)*leafBytes)
+	partials := int64(t.values.End()>>t.leafShift) * leafBytes
+	if t.tally.acc != nil {
+		partials = int64(t.values.Len()) * tallyBytesPerValue
+	}
+	t.setBytes(t.values.index.bytes() + partials)
 }
 
 // IsWorthKeeping implements [GroupIndex].

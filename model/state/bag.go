@@ -41,7 +41,7 @@ func (b Bag[T]) All(s Scope) iter.Seq[T] {
 	}
 }
 
-// Len returns the number of values. With an expiry, it takes linear time.
+// Len returns the number of values.
 func (b Bag[T]) Len(s Scope) int {
 	d := binding.DeclarationOfHandle(b.handle)
 	if f, slot := binding.StateForRead[bag[T]](d, s); slot != nil {
@@ -57,6 +57,7 @@ func (b Bag[T]) Clear(s Scope) { binding.DeclarationOfHandle(b.handle).Clear(s) 
 type bag[T any] struct {
 	values  []T
 	expires []model.Timestamp // by index in values; nil without an expiry
+	index   *expiryIndex      // of the first expires; nil until a count needs it
 }
 
 // Empty implements [binding.CellState].
@@ -64,6 +65,7 @@ func (b *bag[T]) Empty() bool { return len(b.values) == 0 }
 
 // EachExpiry implements [binding.ExpiringCellState].
 func (b *bag[T]) EachExpiry(visit func(*model.Timestamp)) {
+	b.index = nil
 	for i := range b.expires {
 		visit(&b.expires[i])
 	}
@@ -91,6 +93,10 @@ func (b *bag[T]) forEachUnexpired(now model.Timestamp, yield func(T) bool) bool 
 
 func (b *bag[T]) countUnexpired(now model.Timestamp) int {
 	n := len(b.values)
+	if len(b.expires) >= minIndexedExpiries {
+		b.index = b.index.extendTo(b.expires)
+		return n - b.index.countExpired(now)
+	}
 	for _, t := range b.expires {
 		if t <= now {
 			n--
@@ -105,6 +111,7 @@ func (b *bag[T]) removeExpired(now model.Timestamp) (next model.Timestamp) {
 	if b.expires == nil {
 		return next
 	}
+	b.index = nil
 	kept := 0
 	for i, t := range b.expires {
 		if t <= now {

@@ -1,6 +1,9 @@
 package state_test
 
 import (
+	"maps"
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -66,6 +69,41 @@ func TestALongerExpiryKeepsFreshValues(t *testing.T) {
 		now.sweep()
 		if n := list.Len(now); n != want.left {
 			t.Errorf("at %d, there are %d values, want %d", want.at, n, want.left)
+		}
+	}
+}
+
+// Len of a large cell uses an index, which must agree with an iteration at any event time.
+func TestLenOfLargeCellsWithAnExpiry(t *testing.T) {
+	ttl := state.ExpireAfterEventTime(400 * time.Microsecond)
+	entries := state.NewMap[int, int]("map", ttl)
+	set := state.NewSet[int]("set", ttl)
+	bag := state.NewBag[int]("bag", ttl)
+	h := newFakeStateHost(t, entries, set, bag)
+	r := rand.New(rand.NewPCG(1, 2))
+	for i := range 6000 {
+		h.clocks[binding.EventTime] = model.Timestamp(i / 2)
+		switch r.IntN(1000) {
+		case 0, 1:
+			h.sweep()
+		case 2:
+			h.evict(t)
+		}
+
+		h.clocks[binding.EventTime] += model.Timestamp(r.IntN(300))
+		k := r.IntN(500)
+		if r.IntN(5) == 0 {
+			entries.Remove(h, k)
+			set.Remove(h, k)
+		} else {
+			entries.Put(h, k, i)
+			set.Add(h, k)
+			bag.Add(h, k)
+		}
+		got := [...]int{entries.Len(h), set.Len(h), bag.Len(h)}
+		want := [...]int{len(maps.Collect(entries.All(h))), len(slices.Collect(set.All(h))), len(slices.Collect(bag.All(h)))}
+		if got != want {
+			t.Fatalf("step %d: the lengths are %v, want %v", i, got, want)
 		}
 	}
 }

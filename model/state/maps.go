@@ -47,7 +47,10 @@ func (m Map[M, V]) Put(s Scope, k M, v V) {
 	d := binding.DeclarationOfHandle(m.handle)
 	if f, slot := binding.StateForUpdate[orderedMap[M, V]](d, s); f != nil {
 		e, _ := slot.put(k, d.TTLTime(f), d.CurrentChangeLog(f))
-		e.value, e.expires = v, d.ExpiryForWrite(f)
+		expires := d.ExpiryForWrite(f)
+		slot.expiries = slot.expiries.replace(e.expires, expires)
+		e.value = v
+		e.expires = expires
 	}
 }
 
@@ -65,7 +68,7 @@ func (m Map[M, V]) All(s Scope) iter.Seq2[M, V] {
 	}
 }
 
-// Len returns the number of entries. With an expiry, it takes linear time.
+// Len returns the number of entries.
 func (m Map[M, V]) Len(s Scope) int { return countKeys[M, V](binding.DeclarationOfHandle(m.handle), s) }
 
 // Clear empties the cell.
@@ -153,7 +156,9 @@ func (v Set[T]) Add(s Scope, t T) (isNew bool) {
 	if isNew {
 		e.expires = alreadyExpired
 	}
-	e.expires = max(e.expires, d.ExpiryForWrite(f)) // elements may come out of order
+	expires := max(e.expires, d.ExpiryForWrite(f)) // elements may come out of order
+	slot.expiries = slot.expiries.replace(e.expires, expires)
+	e.expires = expires
 	return isNew
 }
 
@@ -180,7 +185,7 @@ func (v Set[T]) All(s Scope) iter.Seq[T] {
 	}
 }
 
-// Len returns the number of values. With an expiry, it takes linear time.
+// Len returns the number of values.
 func (v Set[T]) Len(s Scope) int {
 	return countKeys[T, struct{}](binding.DeclarationOfHandle(v.handle), s)
 }
@@ -206,6 +211,7 @@ func (c *setCell[T]) DecodeState(src []byte, s binding.CellState, isChunk bool) 
 
 func (c *setCell[T]) MergeStates(into, from binding.CellState) {
 	a, b := into.(*orderedMap[T, struct{}]), from.(*orderedMap[T, struct{}])
+	a.expiries = nil
 	b.forEachUnexpired(alreadyExpired, nil, func(e *entry[T, struct{}]) bool {
 		to, isNew := a.put(e.key, alreadyExpired, nil)
 		if isNew {

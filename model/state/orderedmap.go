@@ -12,10 +12,11 @@ import (
 // modified during an iteration, which skips removed entries and omits new ones.
 type orderedMap[K comparable, V any] struct {
 	entries   []entry[K, V]
-	index     map[K]int // index into entries; nil for small maps
-	removed   int       // number of tombstones in entries
-	first     int       // all entries before this one were removed
-	iterators int       // iterations in progress
+	index     map[K]int    // index into entries; nil for small maps
+	removed   int          // number of tombstones in entries
+	first     int          // all entries before this one were removed
+	iterators int          // iterations in progress
+	expiries  *expiryIndex // nil until Len needs it
 }
 
 type entry[K comparable, V any] struct {
@@ -39,6 +40,7 @@ func (t *orderedMap[K, V]) Empty() bool { return len(t.entries) == t.removed }
 
 // EachExpiry implements [binding.ExpiringCellState].
 func (t *orderedMap[K, V]) EachExpiry(visit func(*model.Timestamp)) {
+	t.expiries = nil
 	for i := range t.entries {
 		visit(&t.entries[i].expires)
 	}
@@ -99,6 +101,7 @@ func (t *orderedMap[K, V]) remove(i int, log *binding.ChangeLog) {
 	if t.index != nil {
 		delete(t.index, e.key)
 	}
+	t.expiries = t.expiries.replace(e.expires, alreadyExpired)
 	*e = entry[K, V]{expires: alreadyExpired}
 	t.removed++
 	for t.first < len(t.entries) && t.entries[t.first].expires == alreadyExpired {
@@ -107,7 +110,7 @@ func (t *orderedMap[K, V]) remove(i int, log *binding.ChangeLog) {
 }
 
 // reset empties t, which also ends any iterations in progress.
-func (t *orderedMap[K, V]) reset() { t.entries, t.index, t.removed, t.first = nil, nil, 0, 0 }
+func (t *orderedMap[K, V]) reset() { *t = orderedMap[K, V]{iterators: t.iterators} }
 
 // compact drops the tombstones. No iteration may be in progress.
 func (t *orderedMap[K, V]) compact() {
@@ -149,17 +152,35 @@ func (t *orderedMap[K, V]) forEachUnexpired(now model.Timestamp, log *binding.Ch
 }
 
 func (t *orderedMap[K, V]) countUnexpired(now model.Timestamp) int {
+	n := len(t.entries) - t.removed
 	if now == alreadyExpired {
-		return len(t.entries) - t.removed
+		return n
 	}
-	n := 0
-	t.forEachUnexpired(now, nil, func(*entry[K, V]) bool { n++; return true })
+	if t.expiries == nil && n >= minIndexedExpiries {
+		times := make([]model.Timestamp, 0, n)
+		for i := range t.entries {
+			if at := t.entries[i].expires; canExpire(at) {
+				times = append(times, at)
+			}
+		}
+		t.expiries = newExpiryIndex(times)
+	}
+	if t.expiries != nil {
+		return n - t.expiries.countExpired(now)
+	}
+
+	for i := t.first; i < len(t.entries); i++ {
+		if at := t.entries[i].expires; at != alreadyExpired && at <= now {
+			n--
+		}
+	}
 	return n
 }
 
 // removeExpired removes the entries that have expired at now, and returns the next expiry time.
 func (t *orderedMap[K, V]) removeExpired(now model.Timestamp) (next model.Timestamp) {
 	next = neverExpires
+	t.expiries = nil
 	for i := range t.entries {
 		switch e := &t.entries[i]; {
 		case e.expires == alreadyExpired:
@@ -224,6 +245,7 @@ func appendPresenceFlag(dst []byte, p *binding.ChunkRequest, present bool) []byt
 // empty.
 func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec[K], src []byte, isChunk bool, value func([]byte, *V) ([]byte, error)) (rest []byte, err error) {
 	i, n, src, err := decodeChunkBounds(src, isChunk, len(t.entries))
+	t.expiries = nil
 	t.iterators++ // prevent put from compacting
 	for ; n > 0 && err == nil; n, i = n-1, i+1 {
 		present, known := uint64(1), isChunk && i < len(t.entries)

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/sketches"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
 	"github.com/millrace/millrace/windowing"
@@ -72,6 +73,8 @@ func BenchmarkGrowth(b *testing.B) {
 		{"Top", func(t rows, keys int64) {
 			discard(transforms.CombinePerKey(keyedBy(t, keys), transforms.Top(10, cmp.Compare[int64])))
 		}},
+		{"CountDistinct", func(t rows, keys int64) { discard(transforms.CombinePerKey(keyedBy(t, keys), sketches.CountDistinct)) }},
+		{"GroupByKey", func(t rows, keys int64) { discard(transforms.GroupByKey(keyedBy(t, keys))) }},
 		{"Table", func(t rows, keys int64) { discard(transforms.Table(keyedBy(t, keys))) }},
 		{"LatestRow", func(t rows, keys int64) { discard(transforms.LatestRow(keyedBy(t, keys))) }},
 		{"Join", func(t rows, keys int64) {

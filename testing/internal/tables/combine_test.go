@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"sync/atomic"
 	"testing"
 
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/sketches"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
 )
@@ -78,6 +80,34 @@ func TestAggregatesOfLargeGroupsAgreeWithAFold(t *testing.T) {
 			wantAfterEachStep(t, lowest.Elements(), wantMin)
 			wantAfterEachStep(t, top.Elements(), wantTop)
 		})
+	}
+}
+
+// A large group keeps a tally of its sketch, also through Field. A combiner that hides the tally gets a tree.
+func TestCountDistinctOfLargeGroupsAgreesWithATree(t *testing.T) {
+	var p model.Pipeline
+	s := shape{400, 2, 900}
+	r := rand.New(rand.NewPCG(1, 5))
+	in := streamtest.NewStream[upsert](&p)
+	for step := range int(7 * s.ids) {
+		in.Add(model.Timestamp(step), s.draw(r, step))
+	}
+	values := byGroup(in.End())
+
+	type combiner = model.Combiner[int64, sketches.Registers, int64]
+	var results []*streamtest.Captured[row]
+	for _, newCombiner := range []func() combiner{
+		func() combiner { return struct{ combiner }{sketches.CountDistinct[int64]()} },
+		sketches.CountDistinct[int64],
+		transforms.Field(func(v int64) int64 { return v }, sketches.CountDistinct[int64]),
+	} {
+		results = append(results, streamtest.Capture(transforms.CombinePerKey(values, newCombiner)))
+	}
+	streamtest.Run(t, &p, streamtest.Parallelism(1))
+	for i, result := range results[1:] {
+		if !reflect.DeepEqual(result.Elements(), results[0].Elements()) {
+			t.Errorf("combiner %d has other results than the tree", i+1)
+		}
 	}
 }
 

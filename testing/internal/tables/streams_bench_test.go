@@ -67,6 +67,17 @@ func (r reminders) Process(_ context.Context, e *tr.Keyed[int64, int64], _ tr.Ou
 
 func (reminders) OnTimer(context.Context, *tr.Firing[int64], tr.Output[int64]) error { return nil }
 
+// recentValues emits the size of a map with an expiry after each element.
+type recentValues struct{ seen state.Map[int64, bool] }
+
+func (r recentValues) Cells() []state.Cell { return []state.Cell{r.seen} }
+
+func (r recentValues) Process(_ context.Context, e *tr.Keyed[int64, int64], out tr.Output[int64]) error {
+	r.seen.Put(e, e.Value, true)
+	out.Emit(int64(r.seen.Len(e)))
+	return nil
+}
+
 // BenchmarkStreamGrowth compares the CPU time of an element of an append-only stream at ten times -size with that at
 // -size. Each case holds the elements of a duration d, which has that many elements per key.
 func BenchmarkStreamGrowth(b *testing.B) {
@@ -132,6 +143,9 @@ func BenchmarkStreamGrowth(b *testing.B) {
 		{"ExpiringTable", func(d span) { discard(tr.ExpiringTable(tr.Swap(ordered()), d)) }},
 		{"LimitRate", func(d span) { discard(tr.LimitRate(ordered(), 1e6*int(d.Seconds()), time.Second)) }},
 		{"Wait", func(d span) { discard(tr.Wait(fixed(d), fixed(d))) }},
+		{"MapLen", func(d span) {
+			discard(tr.ParDoKeyed(ordered(), recentValues{state.NewMap[int64, bool]("seen", state.ExpireAfterEventTime(d))}))
+		}},
 		{"Timers", func(d span) { discard(tr.ParDoKeyed(ordered(), reminders{state.NewEventTimerFamily("due"), d})) }},
 	} {
 		b.Run(c.name, func(b *testing.B) {

@@ -77,6 +77,47 @@ func TestCombineOverLargeFrames(t *testing.T) {
 	}
 }
 
+// Elements that arrive far out of order wait in a queue. They leave it by timestamp, and then in their order of arrival.
+func TestCombineOverWithShuffledInput(t *testing.T) {
+	for seed := range uint64(6) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		var p model.Pipeline
+		script := streamtest.NewStream[row](&p)
+		var timed []row
+		for i := range int64(3000) {
+			at := i/4 + r.Int64N(300)
+			if seed%3 == 0 { // descending runs
+				at = i/1000*250 + 500 - i%1000/3
+			}
+			script.Add(model.Timestamp(at), model.KVOf(int64(0), i))
+			if r.IntN(20) == 0 {
+				script.Watermark(model.Timestamp(i / 4))
+			}
+			timed = append(timed, model.KVOf(at, i))
+		}
+		result := sums(tr.CombineOver(script.End(), tr.Preceding{Time: 50 * time.Microsecond}, tr.Max))
+		streamtest.Run(t, &p)
+
+		slices.SortStableFunc(timed, func(a, b row) int { return cmp.Compare(a.Key, b.Key) })
+		var got, want []row
+		for _, e := range timed {
+			var largest int64
+			for _, o := range timed {
+				if o.Key <= e.Key && o.Key >= e.Key-50 {
+					largest = max(largest, o.Value)
+				}
+			}
+			want = append(want, model.KVOf(e.Value, largest))
+		}
+		for _, e := range result.Elements() {
+			got = append(got, e.Value)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("seed %d: wrong results, or a wrong order", seed)
+		}
+	}
+}
+
 func sums[N tr.Number](c model.PCollection[model.KV[int64, tr.Pair[N, N]]]) *streamtest.Captured[row] {
 	return streamtest.Capture(tr.Map(c, func(r model.KV[int64, tr.Pair[N, N]]) row { return model.KVOf(int64(r.Value.A), int64(r.Value.B)) }))
 }

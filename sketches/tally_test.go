@@ -1,0 +1,28 @@
+package sketches
+
+import "testing"
+
+func TestATallyEstimatesLikeASketchOfItsValues(t *testing.T) {
+	c := CountDistinct[int]().(distinct[int])
+	acc, change := c.NewTally()
+	from, to := 0, 0 // the tally has each value in this range twice
+	for _, size := range []int{0, 1, 70, 7400, 7900, 20_000, 100_000, 30_000, 9000, 5000, 3, 0} {
+		for range 2 {
+			for v := to; v < to+size; v++ {
+				change(&v, 1)
+			}
+			for v := from; v < to; v++ {
+				change(&v, -1)
+			}
+		}
+		from, to = to, to+size
+
+		sketch := c.New()
+		for v := from; v < to; v++ {
+			sketch = c.Add(sketch, v)
+		}
+		if got, want := c.Result(*acc.(*Registers)), c.Result(sketch); got != want {
+			t.Errorf("%d values: got %d, want %d", size, got, want)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/model/state"
@@ -101,7 +102,7 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 		Class:  model.Exchange,
 		Detail: layout.String(),
 		Spec: engine.NewKeyedExchange(&engine.KeyedSpec[string, rowChange]{Hash: hash, Layout: layout, Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[string, rowChange] {
-			return impl.callbacks(op, s, outs)
+			return impl.Callbacks(op, s, outs)
 		}}),
 		Inputs:    inputList(all),
 		Windowing: preservedWindowing(cs[0]),
@@ -127,7 +128,7 @@ type expiryAligner struct {
 
 func (l expiryAligner) Cells() []state.Cell { return []state.Cell{l.delayedChanges, l.releaseTimer} }
 
-func (l expiryAligner) callbacks(op *engine.Op, s state.Scope, outs [][]any) engine.KeyedCalls[string, rowChange] {
+func (l expiryAligner) Callbacks(op *engine.Op, s state.Scope, outs [][]any) engine.KeyedCalls[string, rowChange] {
 	out := &alignedJoinOutput{op: op}
 	for i := range outs {
 		out.next = append(out.next, engine.Tee[writtenRow](outs[i]))
@@ -138,7 +139,7 @@ func (l expiryAligner) callbacks(op *engine.Op, s state.Scope, outs [][]any) eng
 			c := &e.Value
 			waiting := l.delayedChanges.Get(s)
 			sideHasDelayed := slices.ContainsFunc(waiting, func(w rowChange) bool { return w.Side == c.Side })
-			if early := c.At > op.FirstInputWatermark() && !inputEnded(s); !sideHasDelayed && (len(c.New) > 0 || !early) {
+			if early := c.At > op.FirstInputWatermark() && !stateful.InputEnded(s); !sideHasDelayed && (len(c.New) > 0 || !early) {
 				return out.emit(c)
 			}
 			i := len(waiting)
@@ -152,7 +153,7 @@ func (l expiryAligner) callbacks(op *engine.Op, s state.Scope, outs [][]any) eng
 		},
 		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
 			waiting := l.delayedChanges.Get(s)
-			for len(waiting) > 0 && (waiting[0].At <= f.At || inputEnded(s)) {
+			for len(waiting) > 0 && (waiting[0].At <= f.At || stateful.InputEnded(s)) {
 				if err := out.emit(&waiting[0]); err != nil {
 					return err
 				}

@@ -5,11 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/util/plural"
+	"github.com/millrace/millrace/internal/transforms/async"
 	"github.com/millrace/millrace/model"
 )
 
@@ -72,7 +71,7 @@ func (c Calls) validate() error {
 // results, all are queued at once. Pending elements stay in memory and do not count toward
 // millrace.Options.StateMemory. Every checkpoint writes all of them, and the task pauses while it does.
 func Async[T, U any](c model.PCollection[T], calls Calls, fn func(context.Context, T) (U, error), opts ...model.Option) model.PCollection[U] {
-	return addAsync(c, "Async", calls, 1, fn == nil, singleElementFunc(fn), opts)
+	return addAsync(c, "Async", calls, 1, fn == nil, async.SingleElementFunc(fn), opts)
 }
 
 // AsyncBatches is like [Async], but passes up to n elements to each call: PCollection[T] -> PCollection[U].
@@ -94,33 +93,7 @@ func Async[T, U any](c model.PCollection[T], calls Calls, fn func(context.Contex
 //
 // State: as for [Async], with up to n elements per call.
 func AsyncBatches[T, U any](c model.PCollection[T], calls Calls, n int, fn func(context.Context, []T) ([]U, error), opts ...model.Option) model.PCollection[U] {
-	return addAsync(c, "AsyncBatches", calls, n, fn == nil, requireOneResultEach(fn), opts)
-}
-
-// singleElementFunc adapts fn to batches of one element.
-func singleElementFunc[T, U any](fn func(context.Context, T) (U, error)) func(context.Context, []T) ([]U, error) {
-	return func(ctx context.Context, in []T) ([]U, error) {
-		u, err := fn(ctx, in[0])
-		return []U{u}, err
-	}
-}
-
-// requireOneResultEach wraps fn to fail unless it returns exactly one result per element.
-func requireOneResultEach[T, U any](fn func(context.Context, []T) ([]U, error)) func(context.Context, []T) ([]U, error) {
-	return func(ctx context.Context, in []T) ([]U, error) {
-		out, err := fn(ctx, slices.Clone(in)) // fn may reorder the slice
-		if err == nil && len(out) != len(in) {
-			err = resultCountError{results: len(out), elements: len(in)}
-		}
-		return out, err
-	}
-}
-
-// A resultCountError reports that a batch function did not return one result per element.
-type resultCountError struct{ results, elements int }
-
-func (m resultCountError) Error() string {
-	return fmt.Sprintf("the function returned %s for %s; it must return exactly one result per element, in the same order", plural.Format(m.results, "result"), plural.Format(m.elements, "element"))
+	return addAsync(c, "AsyncBatches", calls, n, fn == nil, async.RequireOneResultEach(fn), opts)
 }
 
 func addAsync[T, U any](c model.PCollection[T], kind string, calls Calls, n int, missing bool, fn func(context.Context, []T) ([]U, error), opts []model.Option) model.PCollection[U] {
@@ -168,9 +141,9 @@ type asyncSpec[T, U any] struct {
 
 // Fuse creates a task's async operator and returns its input function. It implements engine.FusedSpec.
 func (a asyncSpec[T, U]) Fuse(op *engine.Op, outs [][]any) any {
-	impl := asyncFunction[T, U]{op: op, fn: a.fn, next: engine.Tee[U](outs[0])}
+	impl := async.Function[T, U, DeadLetter[T]]{Op: op, Call: a.fn, Next: engine.Tee[U](outs[0])}
 	if len(outs) > 1 {
-		impl.deadLetterOutput = engine.Tee[DeadLetter[T]](outs[1])
+		impl.DeadLetters = engine.Tee[DeadLetter[T]](outs[1])
 	}
-	return newAsync(op, a.Calls, a.batchSize, impl)
+	return async.New(op, async.Config(a.Calls), a.batchSize, impl)
 }

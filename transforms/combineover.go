@@ -4,9 +4,9 @@ import (
 	"errors"
 	"reflect"
 
-	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/transforms/over"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/state"
 )
 
 // CombineOver computes a running aggregate for each element, over the preceding elements of its key and the element
@@ -51,13 +51,7 @@ func CombineOver[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]],
 	if err != nil {
 		return model.Add1[model.KV[K, Pair[V, O]]](c.Pipeline(), model.Definition{Kind: "CombineOver", Inputs: inputList(c), Err: err, Options: opts})
 	}
-	impl := &combineOver[K, V, A, O]{
-		frame:          frame,
-		resultComparer: newEncodingComparer(encode),
-		combiner:       combiner,
-		keyState:       state.NewValue[*overKey[V, A, O]]("elements"),
-		timer:          state.NewEventTimer("due"),
-	}
+	impl := &over.Operator[K, V, A, O, Pair[V, O]]{Frame: over.Frame(frame), ResultComparer: stateful.NewComparer(encode), Combiner: combiner}
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "CombineOver", opts, func() {
 		d := model.Definition{Kind: "Results", Windowing: preservedWindowing(c), Traits: model.Traits{KeepsAll: true, KeepsKeys: true, AwaitsTime: true}, Options: late}
@@ -68,54 +62,4 @@ func CombineOver[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]],
 		out = addKeyed(c, impl, d)
 	})
 	return out
-}
-
-// combineOver is the keyedTransform of CombineOver.
-type combineOver[K comparable, V, A, O any] struct {
-	frame          Preceding
-	resultComparer *encodingComparer
-	combiner       model.Combiner[V, A, O]
-	// keyState stores a pointer to each key's state, so that a callback needs one lookup and no copy. A pointer also reduces
-	// code size, because Go shares one instantiation of state.Value among all pointer types.
-	keyState state.Value[*overKey[V, A, O]]
-	timer    state.EventTimer // fires when the watermark passes the earliest waiting element, or when the state can be released
-}
-
-func (o *combineOver[K, V, A, O]) Cells() []state.Cell { return []state.Cell{o.keyState, o.timer} }
-
-func (o *combineOver[K, V, A, O]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Pair[V, O]]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
-	t := &combineOverTask[K, V, A, O]{frame: o.frame, resultComparer: o.resultComparer, timer: o.timer, op: op, quarantineGate: op.QuarantineGate(), s: s, next: next}
-	t.meta = model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
-	t.aggregator = newSlidingAggregator(o.combiner, o.frame, &t.element.Value)
-	return engine.KeyedCalls[K, V]{
-		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
-			at, watermark := m.Timestamp, op.FirstInputWatermark()
-			k, known := o.keyState.Lookup(s)
-			if !known {
-				k = new(overKey[V, A, O])
-			}
-			switch {
-			case at >= watermark:
-				t.bufferElement(k, at, &e.Value)
-			case at.Add(o.frame.Lateness) >= watermark:
-				t.applyLateElement(k, at, watermark, e)
-			default:
-				drop(at, model.KV[K, V]{Key: e.Key, Value: e.Value})
-				known = true // skip storing state for a dropped element
-			}
-			if !known {
-				o.keyState.Set(s, k)
-			}
-			return requireEventTime(at, "a running aggregate")
-		},
-		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
-			k := o.keyState.Get(s)
-			t.out.Key = engine.FiringKey[K](f)
-			t.element.Key = t.out.Key
-			if k.Passed == len(k.Elements) || !t.emitReadyResults(k) {
-				o.keyState.Clear(s)
-			}
-			return nil
-		},
-	}
 }

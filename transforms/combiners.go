@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/transforms/exact"
 	"github.com/millrace/millrace/model"
 )
 
@@ -108,6 +110,48 @@ func (smallMean[N]) Subtract(a MeanAccumulator, v N) MeanAccumulator {
 }
 
 func (mean[N]) Result(a MeanAccumulator) float64 { return a.Sum / float64(a.Count) }
+
+// floatSum is the combiner of Sum for floats. It implements engine.Retractor instead of [model.Inverter].
+type floatSum[N Number] struct{}
+
+func (floatSum[N]) New() N         { return 0 }
+func (floatSum[N]) Add(a, v N) N   { return a + v }
+func (floatSum[N]) Merge(a, b N) N { return a + b }
+func (floatSum[N]) Result(a N) N   { return a }
+
+// Retracting implements engine.Retractor.
+func (floatSum[N]) Retracting() engine.Retracting[N, N] {
+	return engine.Retracting[N, N]{Put: exact.Add[N], Take: exact.Retract[N], Join: exact.Merge[N], Read: exact.Sum[N]}
+}
+
+// floatMean is the combiner of Mean for floats. Like floatSum, it is an engine.Retractor.
+type floatMean[N Number] struct{ mean[N] }
+
+// Retracting implements engine.Retractor.
+func (floatMean[N]) Retracting() engine.Retracting[N, float64] {
+	return engine.Retracting[N, float64]{Put: exact.Add[N], Take: exact.Retract[N], Join: exact.Merge[N], Read: exact.Mean[N]}
+}
+
+// wideMean is the combiner of Mean for 64-bit integers. With retractions, its accumulator holds the count and the
+// low and high halves of a 128-bit sum.
+type wideMean[N Number] struct{ mean[N] }
+
+// Retracting implements engine.Retractor.
+func (wideMean[N]) Retracting() engine.Retracting[N, float64] {
+	return engine.Retracting[N, float64]{Put: exact.AddInt[N], Take: exact.RetractInt[N], Join: exact.MergeInts[N], Read: exact.MeanOfInts[N]}
+}
+
+// isFloat reports whether N is a floating-point type.
+func isFloat[N Number]() bool {
+	one := N(1)
+	return one/2 != 0
+}
+
+// exceedsFloat64Precision reports whether N has integers that a float64 cannot hold.
+func exceedsFloat64Precision[N Number]() bool {
+	large := uint64(1)<<53 + 1
+	return !isFloat[N]() && uint64(N(large)) == large
+}
 
 // Min is the [model.Combiner] of the smallest value. NaN counts as smaller than any other float,
 // as in [cmp.Compare].

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/transforms/failure"
 	"github.com/millrace/millrace/model"
 )
 
@@ -163,7 +164,7 @@ func NoDeadLetter(err error) error {
 	if err == nil {
 		return nil
 	}
-	return noDeadLetterError{err}
+	return failure.NoDeadLetter(err)
 }
 
 // Permanent marks an error as not retryable, such as one for a nonexistent address. [Async], [AsyncBatches] and
@@ -173,22 +174,8 @@ func Permanent(err error) error {
 	if err == nil {
 		return nil
 	}
-	return permanentError{err}
+	return failure.Permanent(err)
 }
-
-type permanentError struct{ error }
-
-func (e permanentError) Unwrap() error { return e.error }
-
-// Permanent implements [model.PermanentError].
-func (permanentError) Permanent() bool { return true }
-
-type noDeadLetterError struct{ error }
-
-func (e noDeadLetterError) Unwrap() error { return e.error }
-
-// NoDeadLetter is a marker method by which connectors recognize an error that must not produce a dead letter.
-func (noDeadLetterError) NoDeadLetter() {}
 
 // deadLetterSpec is the FusedSpec of a TryMap with dead letters.
 type deadLetterSpec[T, U any] struct {
@@ -208,7 +195,7 @@ func (d deadLetterSpec[T, U]) Fuse(op *engine.Op, outs [][]any) any {
 		op.Enter(m, v)
 		var err error
 		attempts := 0
-		for attempts < d.attempts && (err == nil || !errors.As(err, new(permanentError))) {
+		for attempts < d.attempts && (err == nil || !errors.As(err, new(failure.PermanentError))) {
 			attempts++
 			if u, err = d.invokeWithRecover(op.Context(), *v); err == nil {
 				next(m, &u)
@@ -223,7 +210,7 @@ func (d deadLetterSpec[T, U]) Fuse(op *engine.Op, outs [][]any) any {
 				return
 			}
 		}
-		if errors.As(err, new(noDeadLetterError)) {
+		if errors.As(err, new(failure.NoDeadLetterError)) {
 			op.Fail(m, *v, err)
 			return
 		}

@@ -2,6 +2,7 @@ package transforms
 
 import (
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -32,9 +33,9 @@ func (h *deletionDelayer[K, V]) cells(others ...state.Cell) []state.Cell {
 	return append(others, h.queue, h.releaseTimer)
 }
 
-// callbacks returns operator callbacks that pass each change to the process function, either immediately or when the
+// Callbacks returns operator callbacks that pass each change to the process function, either immediately or when the
 // change's delay ends.
-func (h *deletionDelayer[K, V]) callbacks(s state.Scope, process func(*model.Meta, *engine.KeyedElement[K, V])) engine.KeyedCalls[K, V] {
+func (h *deletionDelayer[K, V]) Callbacks(s state.Scope, process func(*model.Meta, *engine.KeyedElement[K, V])) engine.KeyedCalls[K, V] {
 	calls := engine.KeyedCalls[K, V]{Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 		if h == nil || !h.delayIfNeeded(s, m.Timestamp, &e.Value) {
 			process(m, e)
@@ -47,7 +48,7 @@ func (h *deletionDelayer[K, V]) callbacks(s state.Scope, process func(*model.Met
 	var e engine.KeyedElement[K, V]
 	calls.OnTimer = func(_ *model.Meta, f *engine.KeyedFiring) error {
 		before := f.At + 1
-		if inputEnded(s) {
+		if stateful.InputEnded(s) {
 			before = model.MaxTimestamp
 		}
 		e.Key = engine.FiringKey[K](f)
@@ -65,7 +66,7 @@ func (h *deletionDelayer[K, V]) callbacks(s state.Scope, process func(*model.Met
 // delayIfNeeded queues a deletion, or a change that must follow a queued change of the same row. It reports whether it
 // queued the change.
 func (h *deletionDelayer[K, V]) delayIfNeeded(s state.Scope, at model.Timestamp, change *V) bool {
-	delayed := h.isDeletion(s, change) && !inputEnded(s)
+	delayed := h.isDeletion(s, change) && !stateful.InputEnded(s)
 	if h.isOrderIndependent == nil || !h.isOrderIndependent(change) {
 		for due, queued := range h.queue.All(s) {
 			if h.sameRow(&queued, change) {

@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/rowcheck"
 	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -36,7 +37,7 @@ func ExpiringTable[K comparable, V any](c model.PCollection[model.KV[K, V]], aft
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "ExpiringTable", opts, func() {
 		rows := Window(c, tableWindowing)
-		out = addKeyed(rows, expiringTable[K, V]{after, newEncodingComparer(encode), state.NewValue[tableRow[V]]("row"), state.NewEventTimer("expires"), rowCheckFor[V](c)},
+		out = addKeyed(rows, expiringTable[K, V]{after, stateful.NewComparer(encode), state.NewValue[tableRow[V]]("row"), state.NewEventTimer("expires"), rowCheckFor[V](c)},
 			model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: model.Traits{KeepsKeys: true, OneRow: true, Expires: true, Replays: true}, Options: late})
 	})
 	return out
@@ -45,7 +46,7 @@ func ExpiringTable[K comparable, V any](c model.PCollection[model.KV[K, V]], aft
 // expiringTable is the keyedTransform of ExpiringTable.
 type expiringTable[K comparable, V any] struct {
 	ttl           time.Duration
-	valueComparer *encodingComparer
+	valueComparer *stateful.Comparer
 	row           state.Value[tableRow[V]]
 	expiryTimer   state.EventTimer
 	check         rowcheck.Func // nil if every row may be stored
@@ -53,7 +54,7 @@ type expiringTable[K comparable, V any] struct {
 
 func (t expiringTable[K, V]) Cells() []state.Cell { return []state.Cell{t.row, t.expiryTimer} }
 
-func (t expiringTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (t expiringTable[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
 	replace, emit := newRowReplacer(op, next)
 	return engine.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
@@ -77,8 +78,8 @@ func (t expiringTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine
 				replace(e.Key, old, tableRow[V]{Said: old.At.Add(t.ttl), Pane: noRow})
 				old, exists = tableRow[V]{Pane: noRow}, false
 			}
-			setOrClearTimer(t.expiryTimer, s, expires)
-			if exists && t.valueComparer.equal(&old.Value, &now.Value) {
+			stateful.SetOrClearTimer(t.expiryTimer, s, expires)
+			if exists && t.valueComparer.Equal(&old.Value, &now.Value) {
 				old.At = now.At // same value: only extend the lifetime
 				t.row.Set(s, old)
 				return nil
@@ -89,12 +90,12 @@ func (t expiringTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine
 			return nil
 		},
 		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
-			if inputEnded(s) {
+			if stateful.InputEnded(s) {
 				return nil
 			}
 			old := t.row.Get(s)
 			if expires := old.At.Add(t.ttl); expires > f.At { // the timer was set before an upgrade raised the lifetime
-				setOrClearTimer(t.expiryTimer, s, expires)
+				stateful.SetOrClearTimer(t.expiryTimer, s, expires)
 				return nil
 			}
 			t.row.Clear(s)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -101,7 +102,7 @@ func (g *fillGaps[K, V]) Cells() []state.Cell {
 	return []state.Cell{g.previousValue, g.pendingValues.values, g.pendingValues.releaseTimer, g.gridPointTimer}
 }
 
-func (g *fillGaps[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (g *fillGaps[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, V]
 	emit := func(at model.Timestamp, v V) {
@@ -116,7 +117,7 @@ func (g *fillGaps[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.Emi
 			}
 			g.pendingValues.add(s, m.Timestamp, e.Value)
 			g.pendingValues.thin(s, g.gridInterval, m.Timestamp) // a point needs only the nearest value on each side
-			return requireEventTime(m.Timestamp, "a time grid")
+			return stateful.RequireEventTime(m.Timestamp, "a time grid")
 		},
 		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
 			out.Key = engine.FiringKey[K](f)
@@ -183,7 +184,7 @@ func (g *fillGaps[K, V]) emitPoint(s state.Scope, at model.Timestamp, emit func(
 		return
 	}
 	emit(at, last.Value)
-	if !inputEnded(s) {
+	if !stateful.InputEnded(s) {
 		g.scheduleNextPoint(s, last.At, at)
 		return
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -34,7 +35,7 @@ func FilterByTime[K comparable, V any](c model.PCollection[model.KV[K, V]], inte
 	}
 	ofTable := c.Collection().Windowing.TakenBack != nil
 	filter := timeFilter[K, V]{
-		interval: interval, ofTable: ofTable, comparer: newEncodingComparer(encode),
+		interval: interval, ofTable: ofTable, comparer: stateful.NewComparer(encode),
 		rows: state.NewValue[[]timedRow[V]]("rows"), next: state.NewProcessingTimer("next"),
 	}
 	traits := model.Traits{KeepsKeys: true, OneRow: hasOneRowPerKey(c), KeepsTable: ofTable, Replays: true}
@@ -73,14 +74,14 @@ type timedRow[V any] struct {
 type timeFilter[K comparable, V any] struct {
 	interval func(model.KV[K, V]) (from, until model.Timestamp)
 	ofTable  bool
-	comparer *encodingComparer
+	comparer *stateful.Comparer
 	rows     state.Value[[]timedRow[V]]
 	next     state.ProcessingTimer // the next start or end of an interval
 }
 
 func (t timeFilter[K, V]) Cells() []state.Cell { return []state.Cell{t.rows, t.next} }
 
-func (t timeFilter[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], _ func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (t timeFilter[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], _ func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
 	task := &timeFilterTask[K, V]{timeFilter: t, op: op, scope: s, output: next}
 	return engine.KeyedCalls[K, V]{Process: task.process, OnTimer: task.onTimer, Replay: task.replay}
 }
@@ -99,7 +100,7 @@ func (t *timeFilterTask[K, V]) process(m *model.Meta, e *engine.KeyedElement[K, 
 	from, until := t.interval(model.KV[K, V]{Key: e.Key, Value: e.Value})
 	isOver := until <= max(from, binding.CurrentProcessingTime(t.scope))
 	rows := slices.Clone(t.rows.Get(t.scope)) // a checkpoint may still be reading the stored slice
-	i := slices.IndexFunc(rows, func(row timedRow[V]) bool { return t.comparer.equal(&row.Value, &e.Value) })
+	i := slices.IndexFunc(rows, func(row timedRow[V]) bool { return t.comparer.Equal(&row.Value, &e.Value) })
 	switch {
 	case i >= 0:
 		t.countCopy(e.Key, &rows[i], m.Pane.Retraction)
@@ -128,7 +129,7 @@ func (t *timeFilterTask[K, V]) countCopy(key K, row *timedRow[V], retraction boo
 }
 
 func (t *timeFilterTask[K, V]) onTimer(_ *model.Meta, f *engine.KeyedFiring) error {
-	if !inputEnded(t.scope) {
+	if !stateful.InputEnded(t.scope) {
 		t.advance(engine.FiringKey[K](f), slices.Clone(t.rows.Get(t.scope)))
 	}
 	return nil

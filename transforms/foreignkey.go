@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -92,22 +93,22 @@ func joinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model
 		lefts, rights := Window(changelog(references, nil), tableWindowing), Window(changelog(right, nil), tableWindowing)
 		bothExpire := hasRowTTL(left) && hasRowTTL(right)
 
-		referred := foreignKeyRightOperator[K, F, A, B]{newEncodingComparer(encodeB), state.NewValue[[]B]("rows"), state.NewMap[K, int]("referrers"), nil}
+		referred := foreignKeyRightOperator[K, F, A, B]{stateful.NewComparer(encodeB), state.NewValue[[]B]("rows"), state.NewMap[K, int]("referrers"), nil}
 		if bothExpire {
 			referred.deletionDelayer = referred.newDeletionDelayer()
 		}
 		rightMatches := addTwoInputExchange[model.KV[K, rightRows[F, B]]](inputList(lefts, rights), "Referred", model.Traits{AwaitsTime: bothExpire, KeepsTable: true}, preservedWindowing(rights), referred, referred.deletionDelayer.cells(referred.rows, referred.subscriberCounts), engine.KeyedSpec[F, referral[K, B]]{
 			Hash:  hashF,
-			Calls: referred.callbacks,
+			Calls: referred.Callbacks,
 		}, referred.inputAdapters())
 
-		referring := foreignKeyLeftOperator[K, F, A, B, R]{newEncodingComparer(encodeA), newEncodingComparer(encodeR), hashF, join, state.NewValue[referrer[F, A, B, R]]("row"), nil}
+		referring := foreignKeyLeftOperator[K, F, A, B, R]{stateful.NewComparer(encodeA), stateful.NewComparer(encodeR), hashF, join, state.NewValue[referrer[F, A, B, R]]("row"), nil}
 		if bothExpire {
 			referring.deletionDelayer = referring.newDeletionDelayer()
 		}
 		out = addTwoInputExchange[model.KV[K, R]](inputList(lefts, rightMatches), "Rows", model.Traits{KeepsTable: true, Replays: true, KeepsKeys: true, OneRow: hasOneRowPerKey(left) && hasOneRowPerKey(right), Expires: hasRowTTL(left) || hasRowTTL(right)}, windowingAfterGrouping(lefts), referring, referring.deletionDelayer.cells(referring.row), engine.KeyedSpec[K, leftNews[F, A, B]]{
 			Hash:  hashK,
-			Calls: referring.callbacks,
+			Calls: referring.Callbacks,
 		}, referring.inputAdapters())
 	})
 	return out

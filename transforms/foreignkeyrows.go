@@ -6,6 +6,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/tables"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/model/state"
@@ -43,7 +44,7 @@ type leftNews[F comparable, A, B any] struct {
 // foreignKeyRightOperator is the foreign-key join's operator that is partitioned by right key. It stores the right rows, and sends
 // them to the left keys that subscribe to them.
 type foreignKeyRightOperator[K, F comparable, A, B any] struct {
-	comparer         *encodingComparer
+	comparer         *stateful.Comparer
 	rows             state.Value[[]B]
 	subscriberCounts state.Map[K, int]                   // number of referencing rows per left key
 	deletionDelayer  *deletionDelayer[F, referral[K, B]] // nil unless both inputs expire
@@ -91,11 +92,11 @@ func (r foreignKeyRightOperator[K, F, A, B]) inputAdapters() [2]func(next engine
 	}
 }
 
-func (r foreignKeyRightOperator[K, F, A, B]) callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[F, referral[K, B]] {
+func (r foreignKeyRightOperator[K, F, A, B]) Callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[F, referral[K, B]] {
 	next := engine.Tee[model.KV[K, rightRows[F, B]]](outs[0])
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, rightRows[F, B]]
-	return r.deletionDelayer.callbacks(s, func(m *model.Meta, e *engine.KeyedElement[F, referral[K, B]]) {
+	return r.deletionDelayer.Callbacks(s, func(m *model.Meta, e *engine.KeyedElement[F, referral[K, B]]) {
 		if meta.Timestamp = m.Timestamp; r.deletionDelayer == nil { // a downstream deletionDelayer orders the responses by their original times
 			meta.Timestamp = binding.CurrentEventTime(s)
 		}
@@ -149,7 +150,7 @@ type referringRow[F comparable, A, R any] struct {
 // foreignKeyLeftOperator is the foreign-key join's operator that is partitioned by left key. It joins the left rows with the
 // right rows that it receives.
 type foreignKeyLeftOperator[K, F comparable, A, B, R any] struct {
-	rowComparer, resultComparer *encodingComparer
+	rowComparer, resultComparer *stateful.Comparer
 	hashForeignKey              func(*F) uint64
 	join                        func(to []R, k K, a A, bs []B) []R
 	row                         state.Value[referrer[F, A, B, R]]
@@ -201,9 +202,9 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) inputAdapters() [2]func(next engi
 	}
 }
 
-// callbacks returns the operator's callbacks. A change recomputes only the affected rows, because many rows may share a
+// Callbacks returns the operator's callbacks. A change recomputes only the affected rows, because many rows may share a
 // key.
-func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftNews[F, A, B]] {
+func (r foreignKeyLeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftNews[F, A, B]] {
 	packed := new(packedReferrers[F, A, B, R])
 	packed.cell = r.row
 	packed.scope = s
@@ -249,7 +250,7 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][
 			keyState.Panes++
 		}
 	}
-	calls := r.deletionDelayer.callbacks(s, func(m *model.Meta, e *engine.KeyedElement[K, leftNews[F, A, B]]) {
+	calls := r.deletionDelayer.Callbacks(s, func(m *model.Meta, e *engine.KeyedElement[K, leftNews[F, A, B]]) {
 		var exists bool
 		k, at := op.PackedKey()
 		if r.deletionDelayer == nil {
@@ -270,7 +271,7 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) callbacks(op *engine.Op, outs [][
 			n := len(keyState.Rows)
 			at := n
 			if c.Kind != Insert {
-				for at = index.rows.First(&c.Old); at < n && !r.rowComparer.equal(&keyState.Rows[at].Now, &c.Old); {
+				for at = index.rows.First(&c.Old); at < n && !r.rowComparer.Equal(&keyState.Rows[at].Now, &c.Old); {
 					at = index.rows.Next(at)
 				}
 				if at >= n {
@@ -351,7 +352,7 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) newRecomputer(op *engine.Op, keyS
 		results = r.join(results[:0], k, user.Value, keyState.Right[right].Rows)
 		changed := len(results) != len(row.Said.Rows)
 		for i := 0; i < len(results) && !changed; i++ {
-			changed = !r.resultComparer.equal(&results[i], &row.Said.Rows[i])
+			changed = !r.resultComparer.Equal(&results[i], &row.Said.Rows[i])
 		}
 		return results, changed
 	}
@@ -385,7 +386,7 @@ func findCachedRightRows[F comparable, B any](known []rightRows[F, B], index *ta
 
 // A referrerIndex is the engine.CellIndex of a left key that many rows share. The zero value searches linearly.
 type referrerIndex struct {
-	readOnlyIndex
+	stateful.ReadOnlyIndex
 	rows, foreignKeys *tables.Positions // of referrer.Rows
 	cached            *tables.Positions // of referrer.Right
 }
@@ -441,10 +442,10 @@ func splitKeyAndChange[K comparable, V any](c *Change[model.KV[K, V]]) (K, Chang
 
 // applyChange returns the rows of a key after a change. A key may briefly have several rows, because an insert from
 // one task can overtake the delete from another.
-func applyChange[T any](op *engine.Op, rows []T, c *Change[T], comparer *encodingComparer) []T {
+func applyChange[T any](op *engine.Op, rows []T, c *Change[T], comparer *stateful.Comparer) []T {
 	at := -1
 	for i := 0; i < len(rows) && at < 0 && c.Kind != Insert; i++ {
-		if comparer.equal(&rows[i], &c.Old) {
+		if comparer.Equal(&rows[i], &c.Old) {
 			at = i
 		}
 	}

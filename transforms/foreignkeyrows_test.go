@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -38,14 +39,14 @@ func newSlowJoin(t testing.TB) *slowJoin {
 	encodeInt, _ := coderForType(reflect.TypeFor[int](), "number")
 	encodeText, _ := coderForType(reflect.TypeFor[string](), "text")
 
-	lefts := foreignKeyLeftOperator[string, string, int, int, string]{newEncodingComparer(encodeRow), newEncodingComparer(encodeText), nil, func(to []string, _ string, a int, bs []int) []string {
+	lefts := foreignKeyLeftOperator[string, string, int, int, string]{stateful.NewComparer(encodeRow), stateful.NewComparer(encodeText), nil, func(to []string, _ string, a int, bs []int) []string {
 		for _, b := range bs {
 			to = append(to, fmt.Sprint(a, " with ", b))
 		}
 		return to
 	}, state.NewValue[referrer[string, int, int, string]]("row"), nil}
 	ofLeft := state.NewLocal(lefts.row)
-	toLeft := lefts.callbacks(engine.StandaloneOp(), [][]any{{engine.Emit[model.KV[string, string]](j.say)}}, ofLeft)
+	toLeft := lefts.Callbacks(engine.StandaloneOp(), [][]any{{engine.Emit[model.KV[string, string]](j.say)}}, ofLeft)
 	takeLeft := func(from string) engine.Emit[model.KV[string, slowNews]] {
 		return func(m *model.Meta, kv *model.KV[string, slowNews]) {
 			send(j, from+" to k", kv.Key, kv.Value, func(k string, v slowNews) error {
@@ -60,10 +61,10 @@ func newSlowJoin(t testing.TB) *slowJoin {
 	toRight := map[string]func(string, slowReferral) error{}
 	empty := []func() bool{func() bool { _, some := lefts.row.Lookup(ofLeft); return !some }}
 	for _, key := range []string{"x", "y"} {
-		rights := foreignKeyRightOperator[string, string, int, int]{newEncodingComparer(encodeInt), state.NewValue[[]int]("rows"), state.NewMap[string, int]("referrers"), nil}
+		rights := foreignKeyRightOperator[string, string, int, int]{stateful.NewComparer(encodeInt), state.NewValue[[]int]("rows"), state.NewMap[string, int]("referrers"), nil}
 		ofRight := state.NewLocal(rights.rows, rights.subscriberCounts)
 		answer := lefts.inputAdapters()[1](takeLeft(key)).(engine.Emit[model.KV[string, rightRows[string, int]]])
-		calls := rights.callbacks(engine.StandaloneOp(), [][]any{{answer}}, ofRight)
+		calls := rights.Callbacks(engine.StandaloneOp(), [][]any{{answer}}, ofRight)
 		toRight[key] = func(k string, v slowReferral) error {
 			return calls.Process(&model.Meta{}, &engine.KeyedElement[string, slowReferral]{Key: k, Value: v})
 		}

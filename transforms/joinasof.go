@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -242,7 +243,7 @@ func (j *asOf[A, B]) scheduleVersionCleanup(s state.Scope) {
 		}
 		validUntil = j.versionExpiry(at, b)
 	}
-	setOrClearTimer(j.versionCleanupTimer, s, validUntil.Add(j.historyRetention))
+	stateful.SetOrClearTimer(j.versionCleanupTimer, s, validUntil.Add(j.historyRetention))
 }
 
 // removeExpiredVersions removes the versions that are no longer valid at now.

@@ -16,9 +16,9 @@ import (
 // late, and emit at any timestamp at which one of its timers holds the watermark. All tasks share one instance.
 type keyedTransform[K comparable, V, U any] interface {
 	Cells() []state.Cell
-	// callbacks returns the callbacks of one task. The callbacks emit their results by calling the next function, and discard
+	// Callbacks returns the callbacks of one task. The callbacks emit their results by calling the next function, and discard
 	// late elements by calling the drop function.
-	callbacks(op *engine.Op, s state.Scope, next engine.Emit[U], drop func(at model.Timestamp, kv model.KV[K, V])) engine.KeyedCalls[K, V]
+	Callbacks(op *engine.Op, s state.Scope, next engine.Emit[U], drop func(at model.Timestamp, kv model.KV[K, V])) engine.KeyedCalls[K, V]
 }
 
 // addKeyed adds a keyedTransform. The definition d supplies its kind, options, output windowing and any construction
@@ -36,24 +36,10 @@ func addKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], impl 
 		Hash:   hash,
 		Layout: layout,
 		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, V] {
-			return impl.callbacks(op, s, engine.Tee[U](outs[0]), lateElementDropper[K, V](op, outs))
+			return impl.Callbacks(op, s, engine.Tee[U](outs[0]), lateElementDropper[K, V](op, outs))
 		},
 	})
 	return model.Add1[U](c.Pipeline(), d)
-}
-
-// readOnlyIndex is embedded in an engine.CellIndex whose state cells are always current.
-type readOnlyIndex struct{}
-
-// Flush does nothing. It implements engine.CellIndex.
-func (readOnlyIndex) Flush() {}
-
-// dropCellIndex flushes and removes the index of the current key, if it has one.
-func dropCellIndex(op *engine.Op) {
-	if x := op.CellIndex(); x != nil {
-		x.Flush()
-		op.SetCellIndex(nil)
-	}
 }
 
 // requireAppendOnly returns an error if c has retractions or repeated panes.
@@ -82,9 +68,6 @@ func requireUnwindowed(c model.Input, subject string) error {
 	}
 	return err
 }
-
-// inputEnded reports whether the input has ended. The current callback must be in the global window.
-func inputEnded(s state.Scope) bool { return state.Expiry(s) < model.EndOfGlobalWindow }
 
 // checkDuration returns an error if d is less than the resolution of a timestamp. The name argument identifies the
 // parameter.

@@ -6,7 +6,6 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/rowcheck"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/coder"
 )
 
 // LatestPerKey keeps the value with the latest timestamp for each key and window: PCollection[KV[K, V]] ->
@@ -80,18 +79,4 @@ func (latest[V]) Merge(a, b stamped[V]) stamped[V] {
 		return b
 	}
 	return a
-}
-
-// encodingComparer compares values of a type by their encodings.
-type encodingComparer coder.Untyped
-
-func newEncodingComparer(encode *coder.Untyped) *encodingComparer { return (*encodingComparer)(encode) }
-
-// equal reports whether *a and *b have the same encoding.
-func (e *encodingComparer) equal(a, b any) bool {
-	equal, err := (*coder.Untyped)(e).Equal(a, b)
-	if err != nil {
-		panic(err)
-	}
-	return equal
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/transforms/async"
 	"github.com/millrace/millrace/internal/util/quota"
 	"github.com/millrace/millrace/model"
 )
@@ -42,9 +43,9 @@ func LimitRate[T any](c model.PCollection[T], n int, per time.Duration, opts ...
 	}
 	d.Detail = fmt.Sprintf("%d per %v", n, per)
 	limiter := &rateLimiter{interval: max(1, per/time.Duration(n))}
-	calls := Calls{AtOnce: int(max(1, min(time.Second/10/limiter.interval, 1000)))}
+	calls := async.Config{AtOnce: int(max(1, min(time.Second/10/limiter.interval, 1000)))}
 	d.Spec = singleOutputFusedSpec[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
-		return newAsync(op, calls, 1, asyncFunction[T, T]{op: op, rateLimited: true, fn: func(ctx context.Context, in []T) ([]T, error) { return in, limiter.wait(ctx) }, next: next})
+		return async.New(op, calls, 1, async.Function[T, T, DeadLetter[T]]{Op: op, RateLimited: true, Call: func(ctx context.Context, in []T) ([]T, error) { return in, limiter.wait(ctx) }, Next: next})
 	})
 	return model.Add1[T](c.Pipeline(), d)
 }

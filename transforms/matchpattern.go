@@ -7,8 +7,8 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/millrace/millrace/internal/transforms/patterns"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/state"
 )
 
 // A Pattern describes the sequences of values that [MatchPattern] detects.
@@ -54,18 +54,18 @@ const Unlimited = math.MaxInt
 type Match[V any] struct {
 	// Timestamp is the timestamp of the value passed to Where, or of the result.
 	Timestamp model.Timestamp
-	values    *patternValues[V]
-	path      *patternPath
+	values    *patterns.Values[V]
+	path      *patterns.Path
 }
 
 // All iterates in order over the timestamps and values that a step matched.
 func (m Match[V]) All(step string) iter.Seq2[model.Timestamp, V] {
-	m.values.matchRead = true
-	i := m.values.steps.indexOfStep(step)
+	m.values.MatchRead = true
+	i := m.values.Steps.IndexOf(step)
 	return func(yield func(model.Timestamp, V) bool) {
 		for _, r := range m.path.Taken {
 			for n := r.From; r.Step == i && n < r.To; n++ {
-				if !yield(m.values.state.timestampOfValue(n), m.values.valueAt(n)) {
+				if !yield(m.values.State.TimestampOfValue(n), m.values.At(n)) {
 					return
 				}
 			}
@@ -75,33 +75,33 @@ func (m Match[V]) All(step string) iter.Seq2[model.Timestamp, V] {
 
 // Last returns the last value that a step matched, or the zero V if there is none.
 func (m Match[V]) Last(step string) (v V) {
-	m.values.matchRead = true
-	if n, ok := m.path.lastValueOfStep(m.values.steps.indexOfStep(step)); ok {
-		return m.values.valueAt(n)
+	m.values.MatchRead = true
+	if n, ok := m.path.LastValueOfStep(m.values.Steps.IndexOf(step)); ok {
+		return m.values.At(n)
 	}
 	return v
 }
 
 // Len returns the number of values that a step matched.
 func (m Match[V]) Len(step string) int {
-	m.values.matchRead = true
-	return m.path.valueCountOfStep(m.values.steps.indexOfStep(step))
+	m.values.MatchRead = true
+	return m.path.ValueCountOfStep(m.values.Steps.IndexOf(step))
 }
 
 // Start returns the timestamp of the first value. If there is none yet, it returns m.Timestamp.
 func (m Match[V]) Start() model.Timestamp {
-	m.values.matchRead = true
+	m.values.MatchRead = true
 	if taken := m.path.Taken; len(taken) > 0 {
-		return m.values.state.timestampOfValue(taken[0].From)
+		return m.values.State.TimestampOfValue(taken[0].From)
 	}
 	return m.Timestamp
 }
 
 // End returns the timestamp of the last value. If there is none yet, it returns m.Timestamp.
 func (m Match[V]) End() model.Timestamp {
-	m.values.matchRead = true
+	m.values.MatchRead = true
 	if taken := m.path.Taken; len(taken) > 0 {
-		return m.values.state.timestampOfValue(taken[len(taken)-1].To - 1)
+		return m.values.State.TimestampOfValue(taken[len(taken)-1].To - 1)
 	}
 	return m.Timestamp
 }
@@ -140,25 +140,20 @@ func (m Match[V]) End() model.Timestamp {
 // memory.
 func MatchPattern[K comparable, V, R any](c model.PCollection[model.KV[K, V]], pattern Pattern[V], fn func(K, Match[V]) R, opts ...model.Option) model.PCollection[R] {
 	_, err := coderForType(reflect.TypeFor[V](), "value")
-	steps := &patternSteps{within: pattern.Within, overlapping: pattern.Overlapping}
-	impl := &matchPattern[K, V, R]{
-		steps:          steps,
-		fn:             fn,
-		compare:        pattern.Ties,
-		pendingValues:  state.NewOrderedList[V]("waiting"),
-		retainedValues: state.NewOrderedList[V]("kept"),
-		matcherState:   state.NewValue[patternState]("progress"),
-		timer:          state.NewEventTimer("due"),
+	steps := patterns.NewSteps(pattern.Within, pattern.Overlapping)
+	impl := &patterns.Operator[K, V, R, Match[V]]{Steps: steps, Result: fn, Ties: pattern.Ties}
+	impl.NewMatch = func(at model.Timestamp, values *patterns.Values[V], path *patterns.Path) Match[V] {
+		return Match[V]{at, values, path}
 	}
 	for _, s := range pattern.Steps {
-		steps.add(s.Name, s.Min, s.Max, s.Next, s.Not)
-		impl.predicates = append(impl.predicates, s.Where)
+		steps.Add(s.Name, s.Min, s.Max, s.Next, s.Not)
+		impl.Predicates = append(impl.Predicates, s.Where)
 	}
 	return addKeyed(c, impl, model.Definition{
 		Kind:      "MatchPattern",
 		Windowing: preservedWindowing(c),
 		Traits:    model.Traits{AwaitsTime: true},
-		Err:       errors.Join(checkFunctionNotNil(fn == nil), steps.check(), err, requireUnwindowed(c, "a match")),
+		Err:       errors.Join(checkFunctionNotNil(fn == nil), checkDuration("Within", pattern.Within), steps.Check(), err, requireUnwindowed(c, "a match")),
 		Options:   opts,
 	})
 }

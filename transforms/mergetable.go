@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/rowcheck"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -36,7 +37,7 @@ func MergeTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], laten
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "UpsertTable", opts, func() {
 		rows := Window(c, tableWindowing)
-		table := upsertTable[K, V]{lateness, newEncodingComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets"), check, merge}
+		table := upsertTable[K, V]{lateness, stateful.NewComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets"), check, merge}
 		out = addKeyed(rows, table, model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: rowTraits, Options: late})
 	})
 	return out

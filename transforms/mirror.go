@@ -257,7 +257,7 @@ func (r remainingRowEmitter) Cells() []state.Cell {
 	return append(r.latestRowSelector.Cells(), r.overflowRows)
 }
 
-func (r remainingRowEmitter) callbacks(op *engine.Op, s state.Scope, next engine.Emit[loggedChange], _ func(model.Timestamp, model.KV[string, loggedChange])) engine.KeyedCalls[string, loggedChange] {
+func (r remainingRowEmitter) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[loggedChange], _ func(model.Timestamp, model.KV[string, loggedChange])) engine.KeyedCalls[string, loggedChange] {
 	expire := r.expiryCallback(s)
 	reverted := r.trackKeys(op, mirror.NewRevertedKeys)
 	var replaced model.Meta

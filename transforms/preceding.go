@@ -41,19 +41,3 @@ func (p Preceding) validate() error {
 	}
 	return err
 }
-
-// frameStart returns the start of the frame of an element with timestamp at. It is monotonic in at.
-func (p Preceding) frameStart(at model.Timestamp) model.Timestamp {
-	if p.Window != nil {
-		return min(at, p.Window.Slice(at).Start)
-	}
-	return at.Add(-p.Time)
-}
-
-// lastFrameContaining returns the latest timestamp whose frame includes an element with timestamp at.
-func (p Preceding) lastFrameContaining(at model.Timestamp) model.Timestamp {
-	if p.Window != nil {
-		return max(at, p.Window.Slice(at).End-1)
-	}
-	return at.Add(p.Time)
-}

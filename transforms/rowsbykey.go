@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/mirror"
 	"github.com/millrace/millrace/internal/tables"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
@@ -222,7 +223,7 @@ func newLatestRowSelector(table *model.Windowing, encode *coder.Untyped) latestR
 
 func (p latestRowSelector) Cells() []state.Cell { return []state.Cell{p.rows, p.cleanupTimer} }
 
-func (p latestRowSelector) callbacks(op *engine.Op, s state.Scope, next engine.Emit[writtenRow], _ func(model.Timestamp, model.KV[string, rowChange])) engine.KeyedCalls[string, rowChange] {
+func (p latestRowSelector) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[writtenRow], _ func(model.Timestamp, model.KV[string, rowChange])) engine.KeyedCalls[string, rowChange] {
 	var before, now writtenRow // declared here, because they escape
 	expire := p.expiryCallback(s)
 	shared := p.trackKeys(op, mirror.NewSharedKeys)
@@ -239,11 +240,11 @@ func (p latestRowSelector) callbacks(op *engine.Op, s state.Scope, next engine.E
 			return nil
 		},
 		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
-			dropCellIndex(op)
+			stateful.DropCellIndex(op)
 			return expire(m, f)
 		},
 		Replay: func(*model.Meta, *engine.KeyedFiring) bool {
-			dropCellIndex(op)
+			stateful.DropCellIndex(op)
 			if rows := p.rows.Get(s); len(rows) > 0 {
 				m := rows[len(rows)-1].meta()
 				next(&m, &rows[len(rows)-1])
@@ -280,11 +281,11 @@ func (p latestRowSelector) apply(op *engine.Op, s state.Scope, c *rowChange) (be
 		op.SetCellIndex(h)
 	}
 	if before, now = h.apply(op, c); h.Len() < tables.MaxUnindexedValues/2 {
-		dropCellIndex(op)
+		stateful.DropCellIndex(op)
 		p.saveRows(s, p.rows.Get(s))
 	} else {
 		p.rows.Set(s, nil)
-		setOrClearTimer(p.cleanupTimer, s, h.firstExpiry)
+		stateful.SetOrClearTimer(p.cleanupTimer, s, h.firstExpiry)
 	}
 	return before, now
 }
@@ -327,7 +328,7 @@ func (p latestRowSelector) resetTimer(s state.Scope, rows []writtenRow) {
 			first = min(first, p.strategy.Expiry(rows[i].Window))
 		}
 	}
-	setOrClearTimer(p.cleanupTimer, s, first)
+	stateful.SetOrClearTimer(p.cleanupTimer, s, first)
 }
 
 // applyRowChange returns the rows of a key after a change, and the row that was the latest, and thus visible

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -78,7 +79,7 @@ func (g *sessions[K, V]) Cells() []state.Cell {
 	return []state.Cell{g.values, g.earliestSessionEnd, g.sessionEndTimer, g.lastClosedAt}
 }
 
-func (g *sessions[K, V]) callbacks(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Session[V]]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (g *sessions[K, V]) Callbacks(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Session[V]]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, Session[V]]
 	// emit emits the earliest pending session. Its arguments are the output timestamp and the timestamp of the session's
@@ -121,7 +122,7 @@ func (g *sessions[K, V]) callbacks(_ *engine.Op, s state.Scope, next engine.Emit
 			default:
 				g.recordValue(s, eventTime, start, at, closes)
 			}
-			return requireEventTime(at, "a session")
+			return stateful.RequireEventTime(at, "a session")
 		},
 		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
 			first := g.earliestSessionEnd.Get(s)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -109,7 +110,7 @@ func (d *silenceCells) Cells() []state.Cell {
 	return []state.Cell{d.last, d.pending.values, d.pending.releaseTimer, d.deadline}
 }
 
-func (d *silenceDetector[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Silence]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (d *silenceDetector[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Silence]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, Silence]
 	d.unreported.reset()
@@ -119,7 +120,7 @@ func (d *silenceDetector[K, V]) callbacks(op *engine.Op, s state.Scope, next eng
 			case at >= eventTime:
 				d.pending.add(s, at, true)
 				d.pending.thin(s, model.Timestamp(d.limit/time.Microsecond), at) // no silence fits between the values that remain
-				return requireEventTime(at, "detecting silence")
+				return stateful.RequireEventTime(at, "detecting silence")
 			case at.Add(d.limit) < eventTime:
 				drop(at, model.KV[K, V]{Key: e.Key, Value: e.Value})
 			default:
@@ -147,7 +148,7 @@ func (d *silenceCells) fire(op *engine.Op, s state.Scope, timer string, at model
 		return d.recordActivity(s, at)
 	}
 	since := d.last.Get(s).At
-	if _, resumes := d.pending.values.Earliest(s); !resumes && inputEnded(s) {
+	if _, resumes := d.pending.values.Earliest(s); !resumes && stateful.InputEnded(s) {
 		d.unreported.add(op.Context(), op.Node, since, d.limit)
 		return Silence{}, false
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/triggers"
 	"github.com/millrace/millrace/windowing"
 )
@@ -66,14 +65,4 @@ func newRowReplacer[K comparable, V any](op *engine.Op, next engine.Emit[model.K
 		emit(key, now, false)
 		op.EndUpdate()
 	}, emit
-}
-
-// setOrClearTimer sets timer t to the given time, or clears the timer if that time is at or after the end of the global
-// window.
-func setOrClearTimer(t state.EventTimer, s state.Scope, at model.Timestamp) {
-	if at < model.EndOfGlobalWindow {
-		t.Set(s, at)
-	} else {
-		t.Clear(s)
-	}
 }

@@ -1,8 +1,6 @@
 package transforms
 
 import (
-	"fmt"
-
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -60,13 +58,4 @@ func (a *timeOrderedBuffer[V]) popEarliest(s state.Scope) (at model.Timestamp, v
 		a.setTimer(s, next)
 	}
 	return at, v
-}
-
-// requireEventTime returns an error if the given timestamp shows that the element has no event time. The string names
-// the operation that needs an event time, for the error message.
-func requireEventTime(at model.Timestamp, feature string) error {
-	if at > model.MinTimestamp {
-		return nil
-	}
-	return fmt.Errorf("element has no event time, which %s requires; set the source's EventTime option, or add transforms.WithTimestamps upstream", feature)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -71,7 +72,7 @@ func (w *timeWeighted[K, N]) Cells() []state.Cell {
 	return []state.Cell{w.pendingValues.values, w.sum, w.pendingValues.releaseTimer, w.intervalEndTimer}
 }
 
-func (w *timeWeighted[K, N]) callbacks(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, float64]], drop func(model.Timestamp, model.KV[K, N])) engine.KeyedCalls[K, N] {
+func (w *timeWeighted[K, N]) Callbacks(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, float64]], drop func(model.Timestamp, model.KV[K, N])) engine.KeyedCalls[K, N] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, float64]
 	emit := func(at model.Timestamp, mean float64) {
@@ -85,7 +86,7 @@ func (w *timeWeighted[K, N]) callbacks(_ *engine.Op, s state.Scope, next engine.
 				return nil
 			}
 			w.pendingValues.add(s, m.Timestamp, e.Value)
-			return requireEventTime(m.Timestamp, "a time grid")
+			return stateful.RequireEventTime(m.Timestamp, "a time grid")
 		},
 		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
 			if f.Timer == w.intervalEndTimer.Name() {
@@ -119,7 +120,7 @@ func (w *timeWeighted[K, N]) scheduleIntervalEnd(s state.Scope, end model.Timest
 func (w *timeWeighted[K, N]) finishInterval(s state.Scope, end model.Timestamp, emit func(model.Timestamp, float64)) {
 	sum := w.sum.Get(s)
 	_, hasPending := w.pendingValues.values.Earliest(s)
-	for last := !hasPending && inputEnded(s); ; end += w.gridInterval {
+	for last := !hasPending && stateful.InputEnded(s); ; end += w.gridInterval {
 		sum.integrateUntil(end)
 		if sum.Time > 0 {
 			emit(end-1, sum.Sum/sum.Time)

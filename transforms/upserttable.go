@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/rowcheck"
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/internal/util/peek"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -45,7 +46,7 @@ func UpsertTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], late
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "UpsertTable", opts, func() {
 		rows := Window(c, tableWindowing)
-		out = addKeyed(rows, upsertTable[K, V]{lateness, newEncodingComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets"), rowCheckFor[V](c), nil},
+		out = addKeyed(rows, upsertTable[K, V]{lateness, stateful.NewComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets"), rowCheckFor[V](c), nil},
 			model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: rowTraits, Options: late})
 	})
 	offerVersions(out, c, rowsAsUpserts[K, V]())
@@ -58,7 +59,7 @@ func UpsertTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], late
 // discarded only when any older value would be dropped as late.
 type upsertTable[K comparable, V any] struct {
 	lateness              time.Duration
-	valueComparer         *encodingComparer
+	valueComparer         *stateful.Comparer
 	row                   state.Value[tableRow[*V]] // a tombstone if Pane is noRow
 	tombstoneCleanupTimer state.EventTimer          // set only for a tombstone
 	check                 rowcheck.Func             // nil if every row may be stored
@@ -72,7 +73,7 @@ func rowCheckFor[V any](c model.Input) rowcheck.Func {
 
 func (t upsertTable[K, V]) Cells() []state.Cell { return []state.Cell{t.row, t.tombstoneCleanupTimer} }
 
-func (t upsertTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, *V])) engine.KeyedCalls[K, *V] {
+func (t upsertTable[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, *V])) engine.KeyedCalls[K, *V] {
 	replace, emit := newRowReplacer(op, next)
 	packed := &packedRows[V]{cell: t.row, scope: s, lateness: t.lateness}
 	inOrder := plan.HasKeysInOrder(op.Node)
@@ -93,7 +94,7 @@ func (t upsertTable[K, V]) callbacks(op *engine.Op, s state.Scope, next engine.E
 				if t.merge != nil {
 					value = t.merged(row, value)
 				}
-				if row.Pane != noRow && t.valueComparer.equal(&row.Value, value) {
+				if row.Pane != noRow && t.valueComparer.Equal(&row.Value, value) {
 					row.At = now.At
 					return nil
 				}

@@ -49,6 +49,9 @@ var Table = []Layer{
 	{Packages: []string{"internal/engine"}},
 	{Packages: []string{"internal/runner/totals"}, Only: []string{"internal/engine"}},
 	{Packages: []string{"internal/runner/blocks"}}, // uses tasks, but not transforms
+	{Packages: []string{"internal/transforms/exact", "internal/transforms/failure"}, Only: []string{}},
+	{Packages: []string{"internal/transforms/stateful"}},
+	{Packages: []string{"internal/transforms/async", "internal/transforms/over", "internal/transforms/patterns"}},
 	{Packages: []string{"transforms"}},
 	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}},                                            // a separate package, because most programs need no sketches
 	{Packages: []string{"internal/state/checkpoint"}, Only: []string{"internal/util/durable", "model", "model/source", "model/sink"}}, // independent of the engine
@@ -133,7 +136,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/cli"}, Only: []string{"model", "internal/rehearsal", "internal/rehearsal/protocol", "internal/runner/program", "internal/util/httplimit", "runners", "runners/direct", "runners/metrics", "runners/restart", "runners/status"}},
 	{Packages: []string{"local"}, Only: []string{"model", "internal/cli", "runners", "runners/direct", "runners/restart", "runners/status"}},
 	{Packages: []string{"."}, Except: []string{"streamsql", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind", "internal/sql/plan", "internal/sql/script", "io/tables/..."}}, // package millrace, which links no SQL
-	{Packages: []string{"internal/sql/command"}, Except: []string{".", "runners/kafka", "io/tables/..."}},                                                                                                                                                                                                           // links only the direct runner
+	{Packages: []string{"internal/sql/command"}, Except: []string{".", "runners/kafka", "io/tables/..."}},                                                                                                                                                                                                                                                                                 // links only the direct runner
 	{Packages: []string{"streamsql/sqlcommand"}},
 	{Packages: []string{"testing/internal/sqlanswers", "testing/internal/sqltables", "testing/queues/sqltables", "testing/internal/lifecycle", "testing/internal/upgrades", "testing/internal/tables", "testing/internal/kafkacluster", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend"}}, // these packages run programs the way a user would
 	{Packages: []string{"cmd/...", "examples/...", "testing/databases/...", "testing/promises/..."}, Together: true},

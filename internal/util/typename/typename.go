@@ -11,7 +11,13 @@ import (
 
 // Of returns the name of t as a user would write it: model.KV[string, main.Order]. It has only
 // the last element of import paths, and "struct{…}" for a struct type without a name.
+//
+// The packages below internal/transforms implement package transforms, and their types have its name. Such a type can
+// therefore move between them without a change to stored names.
 func Of(t reflect.Type) string {
+	if t.Name() != "" && strings.HasPrefix(t.PkgPath(), transformsInternals) {
+		return "transforms." + normalizeName(t.Name())
+	}
 	if t.Name() != "" {
 		return normalizeName(t.String())
 	}
@@ -38,10 +44,14 @@ func Of(t reflect.Type) string {
 // normalizeName normalizes a name from reflect: it shortens import paths in type arguments, removes the numeric
 // suffixes of local types, and spaces the name like gofmt.
 func normalizeName(s string) string {
+	s = transformsQualifier.ReplaceAllString(s, "transforms.")
 	return gofmtSpacing.Replace(localTypeSuffixPattern.ReplaceAllString(importPathPrefix.ReplaceAllString(s, ""), ""))
 }
 
+const transformsInternals = "github.com/millrace/millrace/internal/transforms/"
+
 var (
+	transformsQualifier    = regexp.MustCompile(regexp.QuoteMeta(transformsInternals) + `[\w/]+\.`)
 	importPathPrefix       = regexp.MustCompile(`[^][,*() {};]*/`)
 	localTypeSuffixPattern = regexp.MustCompile(`·\d+`)
 	gofmtSpacing           = strings.NewReplacer(", ", ", ", ",", ", ", "struct {}", "struct{}", "interface {}", "any", "struct { ", "struct{ ")

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/transforms/failure"
 	"github.com/millrace/millrace/internal/util/typename"
 	"github.com/millrace/millrace/model"
 )
@@ -39,6 +40,8 @@ func TestNamesReadAsAUserWritesThem(t *testing.T) {
 		{reflect.TypeFor[pair[local, *local]](), "typename_test.pair[typename_test.local, *typename_test.local]"},
 		{reflect.TypeFor[model.KV[struct{}, model.KV[string, iter.Seq[time.Time]]]](), "model.KV[struct{}, model.KV[string, iter.Seq[time.Time]]]"},
 		{reflect.TypeFor[pair[model.Pane, []model.Timestamp]](), "typename_test.pair[model.Pane, []model.Timestamp]"},
+		{reflect.TypeFor[[]*failure.PermanentError](), "[]*transforms.PermanentError"},
+		{reflect.TypeFor[model.KV[int, pair[failure.PermanentError, bool]]](), "model.KV[int, typename_test.pair[transforms.PermanentError, bool]]"},
 	} {
 		if got := typename.Of(tt.typ); got != tt.want {
 			t.Errorf("%v reads %s, want %s", tt.typ, got, tt.want)

@@ -1,4 +1,4 @@
-package transforms
+package patterns
 
 import (
 	"slices"
@@ -7,15 +7,15 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A patternMatcher finds the matches of a pattern for one task. It refers to values by sequence number, so it is not
+// A matcher finds the matches of a pattern for one task. It refers to values by sequence number, so it is not
 // generic.
 //
 // Each partial match (patternRun) starts at a value that satisfies the first step, and yields at most one match. Unless
 // the pattern is Overlapping, only one partial match is active at a time. When it ends, matching restarts after its
 // last value if it succeeded, or after its first value if it failed. The matcher therefore retains the values that it
 // may have to process again.
-type patternMatcher struct {
-	*patternSteps
+type matcher struct {
+	*Steps
 	op *engine.Op
 	// matchesStep calls the user's predicate for a step on the value with sequence number n; p is the partial match so far.
 	// If pathRead is false, the result holds for every path.
@@ -39,7 +39,7 @@ var emptyPath = patternPath{Step: -1}
 
 // processValues processes n new values with timestamp at, and reports the matches that are final once the watermark
 // passes at.
-func (m *patternMatcher) processValues(s *patternState, n int, at model.Timestamp) {
+func (m *matcher) processValues(s *patternState, n int, at model.Timestamp) {
 	if m.stateAliasesTimes = len(s.Runs) == 0; m.stateAliasesTimes {
 		s.Times = m.times[:0]
 	}
@@ -57,7 +57,7 @@ func (m *patternMatcher) processValues(s *patternState, n int, at model.Timestam
 	for {
 		until, more := at, s.Fed < s.nextSequenceNumber()
 		if more {
-			until = s.timestampOfValue(s.Fed) - 1
+			until = s.TimestampOfValue(s.Fed) - 1
 		}
 		switch {
 		case m.finishDecidedMatches(s, until, at):
@@ -81,7 +81,7 @@ func (s *patternState) discardUnneededValues() {
 }
 
 // feedNextValue offers the next value to each partial match, and may start a new one with it.
-func (m *patternMatcher) feedNextValue(s *patternState) {
+func (m *matcher) feedNextValue(s *patternState) {
 	n := s.Fed
 	if s.Fed = m.skipRejectedValues(s); s.Fed > n {
 		return
@@ -105,7 +105,7 @@ func (m *patternMatcher) feedNextValue(s *patternState) {
 // extendPaths offers the value with sequence number n to each path of a partial match. A path is one possible
 // assignment of values to steps. Paths are in order of preference, so once a path is complete, the paths after it are
 // discarded.
-func (m *patternMatcher) extendPaths(paths []patternPath, n int64) []patternPath {
+func (m *matcher) extendPaths(paths []patternPath, n int64) []patternPath {
 	m.paths = m.paths[:0]
 	for i := range paths {
 		m.appendSuccessors(&paths[i], n)
@@ -119,7 +119,7 @@ func (m *patternMatcher) extendPaths(paths []patternPath, n int64) []patternPath
 
 // appendSuccessors appends to m.paths the paths that result from offering value number n to path p. The path forks if
 // the value satisfies several steps.
-func (m *patternMatcher) appendSuccessors(p *patternPath, n int64) {
+func (m *matcher) appendSuccessors(p *patternPath, n int64) {
 	if p.Whole {
 		m.paths = append(m.paths, *p)
 		return
@@ -146,7 +146,7 @@ func (m *patternMatcher) appendSuccessors(p *patternPath, n int64) {
 }
 
 // skipValue adds to m.paths the successor of path p that skips value number n, if that path can still complete.
-func (m *patternMatcher) skipValue(p *patternPath, n int64) {
+func (m *matcher) skipValue(p *patternPath, n int64) {
 	if p.Step < 0 {
 		return
 	}
@@ -162,7 +162,7 @@ func (m *patternMatcher) skipValue(p *patternPath, n int64) {
 }
 
 // keepPathIfViable adds path p to m.paths, unless p can never become a complete match.
-func (m *patternMatcher) keepPathIfViable(p patternPath) {
+func (m *matcher) keepPathIfViable(p patternPath) {
 	complete := m.findCandidateSteps(&p)
 	if len(m.candidateSteps) == 0 {
 		if !complete {
@@ -175,7 +175,7 @@ func (m *patternMatcher) keepPathIfViable(p patternPath) {
 
 // findCandidateSteps sets m.candidateSteps to the steps that may match the next value of p, and m.negatedSteps to the
 // Not steps that a skipped value must not satisfy. It reports whether p is already a valid match.
-func (m *patternMatcher) findCandidateSteps(p *patternPath) (complete bool) {
+func (m *matcher) findCandidateSteps(p *patternPath) (complete bool) {
 	m.candidateSteps, m.negatedSteps = m.candidateSteps[:0], m.negatedSteps[:0]
 	if p.Step >= 0 {
 		s := &m.steps[p.Step]
@@ -207,7 +207,7 @@ func (m *patternMatcher) findCandidateSteps(p *patternPath) (complete bool) {
 
 // finishDecidedMatches ends the partial matches whose outcome is final. The until argument is the timestamp up to which
 // the matcher has received all values. The result reports whether the matcher must process some values again.
-func (m *patternMatcher) finishDecidedMatches(s *patternState, until, now model.Timestamp) (reprocess bool) {
+func (m *matcher) finishDecidedMatches(s *patternState, until, now model.Timestamp) (reprocess bool) {
 	expired := 0
 	for expired < len(s.Runs) && m.lastMatchTime(s, &s.Runs[expired]) <= until {
 		expired++
@@ -248,7 +248,7 @@ func (m *patternMatcher) finishDecidedMatches(s *patternState, until, now model.
 
 // preferredMatch returns the preferred match among the given paths, or nil, and reports whether that outcome is final.
 // The expired argument reports that the partial match's deadline has passed, in which case the outcome is always final.
-func (m *patternMatcher) preferredMatch(paths []patternPath, expired bool) (match *patternPath, decided bool) {
+func (m *matcher) preferredMatch(paths []patternPath, expired bool) (match *patternPath, decided bool) {
 	for i := range paths {
 		p := &paths[i]
 		switch {
@@ -262,18 +262,18 @@ func (m *patternMatcher) preferredMatch(paths []patternPath, expired bool) (matc
 }
 
 // lastMatchTime returns the latest timestamp of a value that partial match r can still accept.
-func (p *patternSteps) lastMatchTime(s *patternState, r *patternRun) model.Timestamp {
-	return min(s.timestampOfValue(r.Start).Add(p.within), model.GlobalWindow.MaxTimestamp())
+func (p *Steps) lastMatchTime(s *patternState, r *patternRun) model.Timestamp {
+	return min(s.TimestampOfValue(r.Start).Add(p.within), model.GlobalWindow.MaxTimestamp())
 }
 
 // deadline returns the deadline of the oldest partial match, which must exist.
-func (p *patternSteps) deadline(s *patternState) model.Timestamp {
+func (p *Steps) deadline(s *patternState) model.Timestamp {
 	return p.lastMatchTime(s, &s.Runs[0])
 }
 
 // nextWakeup returns the event time at which the key next needs processing: the timestamp of the first waiting value or
 // the deadline of the oldest partial match, whichever is earlier.
-func (p *patternSteps) nextWakeup(s *patternState, first model.Timestamp, hasPending bool) (at model.Timestamp, ok bool) {
+func (p *Steps) nextWakeup(s *patternState, first model.Timestamp, hasPending bool) (at model.Timestamp, ok bool) {
 	if len(s.Runs) == 0 {
 		return first, hasPending
 	}

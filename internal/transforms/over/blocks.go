@@ -1,8 +1,8 @@
-package transforms
+package over
 
 import "github.com/millrace/millrace/internal/engine"
 
-// overBlocks caches accumulators of blocks of the elements that the watermark has passed, so that [CombineOver] does
+// overBlocks caches accumulators of blocks of the elements that the watermark has passed, so that CombineOver does
 // not add a whole frame again. It is filled on demand.
 //
 // It is not a tables.Tree, which aggregates one whole list with holes. A frame is any range of a list that loses elements at

@@ -1,4 +1,4 @@
-package transforms
+package async
 
 import (
 	"context"
@@ -11,18 +11,19 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/transforms/failure"
 	"github.com/millrace/millrace/internal/util/quota"
 	"github.com/millrace/millrace/model"
 )
 
-// asyncCalls is the operator of [Async] and related transforms. It tracks calls independently of their element
+// asyncCalls is the operator of one task. It tracks calls independently of their element
 // types. Only runAttempt and invokeWithRecover run outside the task's goroutine.
 //
 // The operator queues elements while the maximum number of calls is in progress. It blocks the task only when the
 // runner asks it to wait for the pending calls.
 type asyncCalls struct {
 	op             *engine.Op
-	config         Calls
+	config         Config
 	hasDeadLetters bool // failures produce dead letters instead of failing the job
 	rateLimited    bool // the calls only wait for a rate limiter (LimitRate)
 	ctx            context.Context
@@ -82,25 +83,25 @@ type asyncElements interface {
 	singleElementBatch(i int) asyncElements
 }
 
-// newAsync returns the input function of a task's async operator, with batch size n.
-func newAsync[T, U any](op *engine.Op, calls Calls, n int, impl asyncFunction[T, U]) engine.Emit[T] {
-	a := newAsyncCalls(op, calls, n, impl.deadLetterOutput != nil, reflect.TypeFor[[]asyncElement[T]]())
-	a.rateLimited = impl.rateLimited
+// New returns the input function of a task's async operator, with batch size n.
+func New[T, U any, D DeadLetter[T]](op *engine.Op, calls Config, n int, impl Function[T, U, D]) engine.Emit[T] {
+	a := newAsyncCalls(op, calls, n, impl.DeadLetters != nil, reflect.TypeFor[[]asyncElement[T]]())
+	a.rateLimited = impl.RateLimited
 	enqueue := func(m *model.Meta, v *T) {
 		if op.Failed() {
 			return
 		}
 		q := a.callForNextElement()
 		if q.elements == nil {
-			q.elements = &asyncBatch[T, U]{impl: &impl}
+			q.elements = &asyncBatch[T, U, D]{impl: &impl}
 		}
-		elements := q.elements.(*asyncBatch[T, U])
+		elements := q.elements.(*asyncBatch[T, U, D])
 		elements.in = append(elements.in, *v)
 		a.recordElementMeta(q, m)
 	}
 	a.snapshotElement = func(elements asyncElements, i int, m *model.Meta, into any) {
 		list := into.(*[]asyncElement[T])
-		*list = append(*list, asyncElement[T]{*m, elements.(*asyncBatch[T, U]).in[i]})
+		*list = append(*list, asyncElement[T]{*m, elements.(*asyncBatch[T, U, D]).in[i]})
 	}
 	resume := op.WithPoisonFilter(engine.Emit[T](enqueue)).(engine.Emit[T]) // filter poison elements here, because restored elements bypass the input's filter
 	a.restoreElements = func(from any) {
@@ -112,7 +113,7 @@ func newAsync[T, U any](op *engine.Op, calls Calls, n int, impl asyncFunction[T,
 	return enqueue
 }
 
-func newAsyncCalls(op *engine.Op, calls Calls, n int, hasDeadLetters bool, saved reflect.Type) *asyncCalls {
+func newAsyncCalls(op *engine.Op, calls Config, n int, hasDeadLetters bool, saved reflect.Type) *asyncCalls {
 	_, numTasks := op.TaskIndexAndCount()
 	if calls.Pause == 0 {
 		calls.Pause = 100 * time.Millisecond
@@ -340,7 +341,7 @@ func (a *asyncCalls) handleAttemptResult(q *asyncCall) {
 	q.ownAttempts++
 	q.totalAttempts++
 	if q.err != nil && a.ctx.Err() == nil && !errors.As(q.err, new(resultCountError)) {
-		if q.ownAttempts < a.config.Attempts && !errors.As(q.err, new(permanentError)) {
+		if q.ownAttempts < a.config.Attempts && !errors.As(q.err, new(failure.PermanentError)) {
 			a.scheduleAttempt(q, a.retryBackoff(q.ownAttempts))
 			return
 		}
@@ -377,10 +378,10 @@ func (a *asyncCalls) retryBackoff(n int) time.Duration {
 
 // isFatal reports whether err fails the job even if the transform has a dead-letter output.
 func (a *asyncCalls) isFatal(err error) bool {
-	return a.ctx.Err() != nil || errors.As(err, new(noDeadLetterError)) || errors.As(err, new(resultCountError))
+	return a.ctx.Err() != nil || errors.As(err, new(failure.NoDeadLetterError)) || errors.As(err, new(resultCountError))
 }
 
-// emitFinished emits the results of finished calls. Unless Calls.Unordered is set, it stops at the first
+// emitFinished emits the results of finished calls. Unless Config.Unordered is set, it stops at the first
 // unfinished call.
 func (a *asyncCalls) emitFinished() {
 	left := a.unemitted[:0]
@@ -439,18 +440,18 @@ func (a *asyncCalls) invokeWithRecover(q *asyncCall) (err error) {
 	return q.elements.invoke(ctx)
 }
 
-// An asyncFunction holds the function and outputs shared by all calls of an operator.
-type asyncFunction[T, U any] struct {
-	rateLimited      bool // calls only wait for a rate limiter
-	op               *engine.Op
-	fn               func(context.Context, []T) ([]U, error) // returns one result for each element
-	next             engine.Emit[U]
-	deadLetterOutput engine.Emit[DeadLetter[T]] // nil if a failure fails the job
+// A Function holds the function and outputs shared by all calls of an operator.
+type Function[T, U any, D DeadLetter[T]] struct {
+	RateLimited bool // calls only wait for a rate limiter
+	Op          *engine.Op
+	Call        func(context.Context, []T) ([]U, error) // returns one result for each element
+	Next        engine.Emit[U]
+	DeadLetters engine.Emit[D] // nil if a failure fails the job
 }
 
-// asyncBatch implements asyncElements for an asyncFunction.
-type asyncBatch[T, U any] struct {
-	impl *asyncFunction[T, U]
+// asyncBatch implements asyncElements for a Function.
+type asyncBatch[T, U any, D DeadLetter[T]] struct {
+	impl *Function[T, U, D]
 	in   []T
 	out  []U
 }
@@ -461,32 +462,32 @@ type asyncElement[T any] struct {
 	Value T
 }
 
-func (a *asyncBatch[T, U]) invoke(ctx context.Context) (err error) {
-	a.out, err = a.impl.fn(ctx, a.in)
+func (a *asyncBatch[T, U, D]) invoke(ctx context.Context) (err error) {
+	a.out, err = a.impl.Call(ctx, a.in)
 	return err
 }
 
-func (a *asyncBatch[T, U]) emit(metas []model.Meta, origins []int) {
-	op := a.impl.op
+func (a *asyncBatch[T, U, D]) emit(metas []model.Meta, origins []int) {
+	op := a.impl.Op
 	before := op.SetOriginKeyGroup(origins[0])
 	defer op.RestoreOriginKeyGroup(before)
 	for i := range metas {
-		if a.impl.op.Failed() {
+		if a.impl.Op.Failed() {
 			return
 		}
 		op.SetOriginKeyGroup(origins[i])
-		a.impl.op.Enter(&metas[i], &a.in[i])
-		a.impl.next(&metas[i], &a.out[i])
+		a.impl.Op.Enter(&metas[i], &a.in[i])
+		a.impl.Next(&metas[i], &a.out[i])
 	}
 }
 
-func (a *asyncBatch[T, U]) emitDeadLetter(m *model.Meta, cause string, attempts int) {
-	a.impl.op.Enter(m, &a.in[0])
-	a.impl.deadLetterOutput(m, &DeadLetter[T]{a.in[0], cause, attempts})
+func (a *asyncBatch[T, U, D]) emitDeadLetter(m *model.Meta, cause string, attempts int) {
+	a.impl.Op.Enter(m, &a.in[0])
+	a.impl.DeadLetters(m, &D{a.in[0], cause, attempts})
 }
 
-func (a *asyncBatch[T, U]) firstElement() any { return a.in[0] }
+func (a *asyncBatch[T, U, D]) firstElement() any { return a.in[0] }
 
-func (a *asyncBatch[T, U]) singleElementBatch(i int) asyncElements {
-	return &asyncBatch[T, U]{impl: a.impl, in: a.in[i : i+1]}
+func (a *asyncBatch[T, U, D]) singleElementBatch(i int) asyncElements {
+	return &asyncBatch[T, U, D]{impl: a.impl, in: a.in[i : i+1]}
 }

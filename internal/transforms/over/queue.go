@@ -1,4 +1,4 @@
-package transforms
+package over
 
 import "github.com/millrace/millrace/model"
 

@@ -1,38 +1,39 @@
-package transforms
+package over
 
 import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
 
-// A combineOverTask is the per-task working memory of a [CombineOver]. Only keyed state persists between calls.
+// A task is the per-task working memory of a CombineOver. Only keyed state persists between calls.
 //
 // Invariant: an element that is waiting for the watermark is not late and has no result yet.
-type combineOverTask[K comparable, V, A, O any] struct {
-	frame             Preceding
-	resultComparer    *encodingComparer
+type task[K comparable, V, A, O any, P Result[V, O]] struct {
+	frame             Frame
+	resultComparer    *stateful.Comparer
 	timer             state.EventTimer
 	op                *engine.Op
 	quarantineGate    *engine.QuarantineGate
 	s                 state.Scope
-	next              engine.Emit[model.KV[K, Pair[V, O]]]
+	next              engine.Emit[model.KV[K, P]]
 	aggregator        slidingAggregator[V, A, O]
 	meta              model.Meta
-	out               model.KV[K, Pair[V, O]]
+	out               model.KV[K, P]
 	element           model.KV[K, V] // input of the combiner, for error messages
 	recomputedResults []O            // scratch buffer for recomputed results
 }
 
 // retainsElements reports whether elements are kept after their result is emitted.
-func (t *combineOverTask[K, V, A, O]) retainsElements() bool {
+func (t *task[K, V, A, O, P]) retainsElements() bool {
 	return t.frame.Window == nil || t.frame.Lateness > 0
 }
 
 // bufferElement buffers an element until the watermark passes it.
-func (t *combineOverTask[K, V, A, O]) bufferElement(k *overKey[V, A, O], at model.Timestamp, v *V) {
+func (t *task[K, V, A, O, P]) bufferElement(k *overKey[V, A, O], at model.Timestamp, v *V) {
 	x, _ := t.op.CellIndex().(*overIndex[V, A])
 	enqueue := func(at model.Timestamp, v *V, isFirst bool) {
 		if slot := x.queue.push(at, isFirst); slot < len(x.values) {
@@ -70,13 +71,13 @@ func (t *combineOverTask[K, V, A, O]) bufferElement(k *overKey[V, A, O], at mode
 // setTimer sets t.timer to fire when the watermark passes the given timestamp of the earliest waiting element, and holds
 // the output watermark at that timestamp. The firing time is capped at the end of the global window, after which no
 // element can arrive.
-func (t *combineOverTask[K, V, A, O]) setTimer(first model.Timestamp) {
+func (t *task[K, V, A, O, P]) setTimer(first model.Timestamp) {
 	t.timer.SetWithOutput(t.s, min(first+1, model.GlobalWindow.MaxTimestamp()), first)
 }
 
 // initFrame initializes the aggregator with the elements of k.Elements[:end] that are in the OVER frame of an element
 // with timestamp at. The frame will slide as far as that of the timestamp last.
-func (t *combineOverTask[K, V, A, O]) initFrame(k *overKey[V, A, O], at, last model.Timestamp, end int) {
+func (t *task[K, V, A, O, P]) initFrame(k *overKey[V, A, O], at, last model.Timestamp, end int) {
 	frameStart := t.frame.frameStart(at)
 	first := min(k.indexAtOrAfter(frameStart), end)
 	t.aggregator.resetRange(&k.Fold, frameStart, first)
@@ -90,8 +91,8 @@ func (t *combineOverTask[K, V, A, O]) initFrame(k *overKey[V, A, O], at, last mo
 
 // emitReadyResults emits the results of all elements that the watermark has passed. It returns false if the key's state
 // can be released.
-func (t *combineOverTask[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool {
-	readyBefore, ended := t.op.FirstInputWatermark(), inputEnded(t.s)
+func (t *task[K, V, A, O, P]) emitReadyResults(k *overKey[V, A, O]) bool {
+	readyBefore, ended := t.op.FirstInputWatermark(), stateful.InputEnded(t.s)
 	first := k.Elements[k.Passed].At
 	if readyBefore = max(readyBefore, first+1); ended {
 		readyBefore = model.MaxTimestamp + 1
@@ -126,7 +127,7 @@ func (t *combineOverTask[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool
 // removePoisonElements removes any poison elements among the waiting elements that have the earliest timestamp, and
 // reports whether it found any. Filtering the input is not enough, because state restored from a checkpoint may already
 // contain poison elements.
-func (t *combineOverTask[K, V, A, O]) removePoisonElements(k *overKey[V, A, O]) (removed bool) {
+func (t *task[K, V, A, O, P]) removePoisonElements(k *overKey[V, A, O]) (removed bool) {
 	at := k.Elements[k.Passed].At
 	for i := k.Passed; i < len(k.Elements) && k.Elements[i].At == at; {
 		if t.element.Value = k.Elements[i].Value; t.quarantineGate.QuarantineIfMatched(at, &t.element) {
@@ -139,7 +140,7 @@ func (t *combineOverTask[K, V, A, O]) removePoisonElements(k *overKey[V, A, O]) 
 }
 
 // emitEarliestResults emits the results of the earliest waiting elements, which share a timestamp.
-func (t *combineOverTask[K, V, A, O]) emitEarliestResults(k *overKey[V, A, O]) {
+func (t *task[K, V, A, O, P]) emitEarliestResults(k *overKey[V, A, O]) {
 	first, at := k.Passed, k.Elements[k.Passed].At
 	t.meta.Timestamp = at
 	t.op.Enter(&t.meta, &t.element)
@@ -164,17 +165,17 @@ func (t *combineOverTask[K, V, A, O]) emitEarliestResults(k *overKey[V, A, O]) {
 }
 
 // emit emits a result or its retraction.
-func (t *combineOverTask[K, V, A, O]) emit(e *overElement[V], r *overResult[O], retraction bool) {
+func (t *task[K, V, A, O, P]) emit(e *overElement[V], r *overResult[O], retraction bool) {
 	t.meta.Timestamp = e.At
 	if r.Said > 0 {
 		t.meta.Pane = model.Pane{Index: r.Said - 1, NonSpeculativeIndex: -1, Timing: model.Early, First: r.Said == 1, Retraction: retraction}
 	}
-	t.out.Value = Pair[V, O]{e.Value, r.Result}
+	t.out.Value = P{e.Value, r.Result}
 	t.next(&t.meta, &t.out)
 }
 
 // discardBefore discards the elements earlier than the given time, which no future frame includes.
-func (t *combineOverTask[K, V, A, O]) discardBefore(k *overKey[V, A, O], before model.Timestamp) {
+func (t *task[K, V, A, O, P]) discardBefore(k *overKey[V, A, O], before model.Timestamp) {
 	if t.aggregator.mode == accumulateNone {
 		k.Fold = foldedKey[V, A]{}
 	} else {
@@ -193,6 +194,6 @@ func (t *combineOverTask[K, V, A, O]) discardBefore(k *overKey[V, A, O], before 
 
 // scheduleCleanup sets the timer t.timer to fire once an element with the given timestamp can no longer be in the OVER
 // frame of any future element.
-func (t *combineOverTask[K, V, A, O]) scheduleCleanup(last model.Timestamp) {
-	setOrClearTimer(t.timer, t.s, t.frame.lastFrameContaining(last).Add(t.frame.Lateness)+1)
+func (t *task[K, V, A, O, P]) scheduleCleanup(last model.Timestamp) {
+	stateful.SetOrClearTimer(t.timer, t.s, t.frame.lastFrameContaining(last).Add(t.frame.Lateness)+1)
 }

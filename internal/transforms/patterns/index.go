@@ -1,11 +1,13 @@
-package transforms
+package patterns
 
 import (
 	"slices"
 	"sort"
+
+	"github.com/millrace/millrace/internal/transforms/stateful"
 )
 
-// A stepIndex lets a patternMatcher avoid offering a value to partial matches that would ignore it. It exists only in
+// A stepIndex lets a matcher avoid offering a value to partial matches that would ignore it. It exists only in
 // memory, for one step and key. The zero value is valid for any state.
 //
 // A step rejects a value if its predicate returns false without reading the partial match. A path that has already
@@ -24,14 +26,14 @@ const minIndexedValues = 16
 // A patternIndex is the engine.CellIndex of a key. Its last stepIndex belongs to no step: that oldestRun applies to the
 // partial matches for which justMatched is true.
 type patternIndex struct {
-	readOnlyIndex
+	stateful.ReadOnlyIndex
 	steps []stepIndex
 }
 
 // stepIndexes returns the indexes of the current key, or nil if its state s is too small to need them.
-func (m *patternMatcher) stepIndexes(s *patternState) []stepIndex {
+func (m *matcher) stepIndexes(s *patternState) []stepIndex {
 	if len(s.Times) < minIndexedValues || s.Pattern != m.fingerprint {
-		dropCellIndex(m.op)
+		stateful.DropCellIndex(m.op)
 		return nil
 	}
 	x, ok := m.op.CellIndex().(*patternIndex)
@@ -43,7 +45,7 @@ func (m *patternMatcher) stepIndexes(s *patternState) []stepIndex {
 }
 
 // testStep calls matchesStep, and records a rejection.
-func (m *patternMatcher) testStep(step int, n int64, p *patternPath) (ok, rejected bool) {
+func (m *matcher) testStep(step int, n int64, p *patternPath) (ok, rejected bool) {
 	ok, pathRead := m.matchesStep(step, n, p)
 	if rejected = !ok && !pathRead; rejected && m.index != nil {
 		if x := &m.index[step]; n > x.rejectedTo {
@@ -56,7 +58,7 @@ func (m *patternMatcher) testStep(step int, n int64, p *patternPath) (ok, reject
 }
 
 // pathTesting returns a path of r that tests its next value against the given step, or nil.
-func (m *patternMatcher) pathTesting(r *patternRun, step int) *patternPath {
+func (m *matcher) pathTesting(r *patternRun, step int) *patternPath {
 	for i := range r.Paths {
 		if p := &r.Paths[i]; !p.Whole {
 			if m.findCandidateSteps(p); slices.Contains(m.candidateSteps, step) || slices.Contains(m.negatedSteps, step) {
@@ -74,7 +76,7 @@ func (r *patternRun) justMatched() bool {
 
 // skipRejectedValues returns the sequence number of the next value that may change the single partial match of a pattern
 // that is not Overlapping. An earlier partial match has tested the values before it, so they are within the deadline.
-func (m *patternMatcher) skipRejectedValues(s *patternState) int64 {
+func (m *matcher) skipRejectedValues(s *patternState) int64 {
 	if m.index == nil || m.overlapping || len(s.Runs) == 0 || s.Runs[0].justMatched() {
 		return s.Fed
 	}
@@ -95,7 +97,7 @@ func (m *patternMatcher) skipRejectedValues(s *patternState) int64 {
 
 // firstAffectedRun returns the index of the first partial match that value n may change. Older partial matches tend to
 // be at later steps, so a value for an early step affects only the newest ones.
-func (m *patternMatcher) firstAffectedRun(s *patternState, n int64) int {
+func (m *matcher) firstAffectedRun(s *patternState, n int64) int {
 	if m.index == nil || !m.overlapping {
 		return 0
 	}

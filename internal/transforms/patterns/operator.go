@@ -1,4 +1,4 @@
-package transforms
+package patterns
 
 import (
 	"slices"
@@ -6,17 +6,20 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
 
-// matchPattern is the keyedTransform of MatchPattern. It feeds the values of a key to a patternMatcher in timestamp
+// An Operator is the keyed transform of MatchPattern, and M is transforms.Match[V]. It feeds the values of a key to a matcher in timestamp
 // order as the watermark passes them. The matcher sees only their sequence numbers.
-type matchPattern[K comparable, V, R any] struct {
-	steps          *patternSteps
-	predicates     []func(V, Match[V]) bool
-	fn             func(K, Match[V]) R
-	compare        func(a, b V) int
+type Operator[K comparable, V, R, M any] struct {
+	Steps      *Steps
+	Predicates []func(V, M) bool
+	Result     func(K, M) R
+	Ties       func(a, b V) int
+	NewMatch   func(at model.Timestamp, values *Values[V], path *Path) M
+
 	pendingValues  state.OrderedList[V] // values ahead of the watermark
 	retainedValues state.OrderedList[V] // values the watermark has passed, indexed by sequence number
 	matcherState   state.Value[patternState]
@@ -25,24 +28,30 @@ type matchPattern[K comparable, V, R any] struct {
 	timer state.EventTimer
 }
 
-func (v *matchPattern[K, V, R]) Cells() []state.Cell {
+// Cells declares the state cells. It must be called once, before Callbacks.
+func (v *Operator[K, V, R, M]) Cells() []state.Cell {
+	v.pendingValues = state.NewOrderedList[V]("waiting")
+	v.retainedValues = state.NewOrderedList[V]("kept")
+	v.matcherState = state.NewValue[patternState]("progress")
+	v.timer = state.NewEventTimer("due")
 	return []state.Cell{v.pendingValues, v.retainedValues, v.matcherState, v.timer}
 }
 
-// patternValues resolves sequence numbers to values during a call.
-type patternValues[V any] struct {
-	steps          *patternSteps
+// Values resolves sequence numbers to values during a call.
+type Values[V any] struct {
+	Steps          *Steps
 	scope          state.Scope
 	retainedValues state.OrderedList[V]
-	state          patternState
+	State          patternState
 	// readyValues holds the values that the watermark has just passed, and firstReadySequenceNumber is the sequence
 	// number of readyValues[0].
 	readyValues              []V
 	firstReadySequenceNumber int64
-	matchRead                bool // a method of Match was called
+	MatchRead                bool // a method of Match was called
 }
 
-func (p *patternValues[V]) valueAt(n int64) (v V) {
+// At returns the value with sequence number n.
+func (p *Values[V]) At(n int64) (v V) {
 	if n >= p.firstReadySequenceNumber {
 		return p.readyValues[n-p.firstReadySequenceNumber]
 	}
@@ -52,27 +61,28 @@ func (p *patternValues[V]) valueAt(n int64) (v V) {
 	return v
 }
 
-func (v *matchPattern[K, V, R]) callbacks(op *engine.Op, s state.Scope, next engine.Emit[R], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
-	values := &patternValues[V]{steps: v.steps, scope: s, retainedValues: v.retainedValues}
+// Callbacks returns the callbacks of one task.
+func (v *Operator[K, V, R, M]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[R], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+	values := &Values[V]{Steps: v.Steps, scope: s, retainedValues: v.retainedValues}
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var row model.KV[K, V] // input of the user function, for error messages
 	var out R
-	matcher := &patternMatcher{patternSteps: v.steps, op: op}
+	matcher := &matcher{Steps: v.Steps, op: op}
 	matcher.matchesStep = func(step int, n int64, p *patternPath) (ok, pathRead bool) {
-		predicate := v.predicates[step]
+		predicate := v.Predicates[step]
 		if predicate == nil {
 			return true, false
 		}
-		meta.Timestamp, row.Value = values.state.timestampOfValue(n), values.valueAt(n)
+		meta.Timestamp, row.Value = values.State.TimestampOfValue(n), values.At(n)
 		op.Enter(&meta, &row)
-		values.matchRead = false
-		ok = predicate(row.Value, Match[V]{meta.Timestamp, values, p})
-		return ok, values.matchRead
+		values.MatchRead = false
+		ok = predicate(row.Value, v.NewMatch(meta.Timestamp, values, p))
+		return ok, values.MatchRead
 	}
 	matcher.onMatch = func(at model.Timestamp, p *patternPath) {
-		meta.Timestamp, row.Value = at, values.valueAt(p.endSequenceNumber()-1)
+		meta.Timestamp, row.Value = at, values.At(p.endSequenceNumber()-1)
 		op.Enter(&meta, &row)
-		out = v.fn(row.Key, Match[V]{at, values, p})
+		out = v.Result(row.Key, v.NewMatch(at, values, p))
 		next(&meta, &out)
 	}
 	return engine.KeyedCalls[K, V]{
@@ -84,18 +94,18 @@ func (v *matchPattern[K, V, R]) callbacks(op *engine.Op, s state.Scope, next eng
 			first, hasPending := v.pendingValues.Earliest(s)
 			v.pendingValues.Add(s, m.Timestamp, e.Value)
 			if !hasPending || m.Timestamp < first {
-				v.steps.setTimer(s, v.matcherState, v.timer, m.Timestamp)
+				v.Steps.setTimer(s, v.matcherState, v.timer, m.Timestamp)
 			}
-			return requireEventTime(m.Timestamp, "a pattern")
+			return stateful.RequireEventTime(m.Timestamp, "a pattern")
 		},
 		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
 			row.Key = engine.FiringKey[K](f)
 			for at, more := m.Timestamp, true; more; {
 				v.feedReadyValues(values, at, matcher)
 				first, hasPending := v.pendingValues.Earliest(s)
-				at, more = v.steps.nextWakeup(&values.state, first, hasPending)
-				if more && !inputEnded(s) {
-					setTimerWithHold(s, v.timer, at)
+				at, more = v.Steps.nextWakeup(&values.State, first, hasPending)
+				if more && !stateful.InputEnded(s) {
+					stateful.SetTimerWithHold(s, v.timer, at)
 					break
 				}
 			}
@@ -105,42 +115,36 @@ func (v *matchPattern[K, V, R]) callbacks(op *engine.Op, s state.Scope, next eng
 }
 
 // feedReadyValues feeds the values with timestamp at, which the watermark has passed, to the matcher.
-func (v *matchPattern[K, V, R]) feedReadyValues(values *patternValues[V], at model.Timestamp, matcher *patternMatcher) {
+func (v *Operator[K, V, R, M]) feedReadyValues(values *Values[V], at model.Timestamp, matcher *matcher) {
 	s := values.scope
 	values.readyValues = values.readyValues[:0]
 	for _, value := range v.pendingValues.Range(s, at, at+1) {
 		values.readyValues = append(values.readyValues, value)
 	}
 	v.pendingValues.ClearRange(s, at, at+1)
-	if v.compare != nil && len(values.readyValues) > 1 {
-		v.sortTies(values.readyValues)
+	if ready := values.readyValues; v.Ties != nil && len(ready) > 1 { // ties are rare, and package sort is not generic
+		sort.SliceStable(ready, func(i, j int) bool { return v.Ties(ready[i], ready[j]) < 0 })
 	}
 
 	// The matcher modifies this state in place. That is safe because any checkpoint in progress has already taken its
 	// snapshot of the state.
-	values.state = v.matcherState.Get(s)
-	before := values.state.First
-	values.firstReadySequenceNumber = values.state.nextSequenceNumber()
-	matcher.processValues(&values.state, len(values.readyValues), at)
-	after := values.state.First
+	values.State = v.matcherState.Get(s)
+	before := values.State.First
+	values.firstReadySequenceNumber = values.State.nextSequenceNumber()
+	matcher.processValues(&values.State, len(values.readyValues), at)
+	after := values.State.First
 	if after > before {
 		v.retainedValues.ClearRange(s, model.Timestamp(before), model.Timestamp(after))
 	}
-	for n := max(after, values.firstReadySequenceNumber); n < values.state.nextSequenceNumber(); n++ {
-		v.retainedValues.Add(s, model.Timestamp(n), values.valueAt(n))
+	for n := max(after, values.firstReadySequenceNumber); n < values.State.nextSequenceNumber(); n++ {
+		v.retainedValues.Add(s, model.Timestamp(n), values.At(n))
 	}
 	clear(values.readyValues)
-	matcher.saveState(s, v.matcherState, &values.state)
-}
-
-// sortTies orders values with equal timestamps by Ties. Ties are rare, so it uses package sort to avoid generic
-// instantiation.
-func (v *matchPattern[K, V, R]) sortTies(values []V) {
-	sort.SliceStable(values, func(i, j int) bool { return v.compare(values[i], values[j]) < 0 })
+	matcher.saveState(s, v.matcherState, &values.State)
 }
 
 // saveState stores the state of a key, or clears it if there are no partial matches.
-func (m *patternMatcher) saveState(s state.Scope, progress state.Value[patternState], st *patternState) {
+func (m *matcher) saveState(s state.Scope, progress state.Value[patternState], st *patternState) {
 	if len(st.Runs) == 0 {
 		progress.Clear(s)
 		*st = patternState{}
@@ -155,7 +159,7 @@ func (m *patternMatcher) saveState(s state.Scope, progress state.Value[patternSt
 // setTimer sets the given timer for a waiting value's timestamp, unless the timer is already set for an earlier time.
 // If the key's state was written for a different pattern, the timer's current time is unknown, so setTimer sets the
 // timer unconditionally.
-func (p *patternSteps) setTimer(s state.Scope, progress state.Value[patternState], due state.EventTimer, at model.Timestamp) {
+func (p *Steps) setTimer(s state.Scope, progress state.Value[patternState], due state.EventTimer, at model.Timestamp) {
 	if st, ok := progress.Lookup(s); ok {
 		if st.Pattern == p.fingerprint && p.deadline(&st) <= at {
 			return
@@ -165,11 +169,5 @@ func (p *patternSteps) setTimer(s state.Scope, progress state.Value[patternState
 			progress.Set(s, st)
 		}
 	}
-	setTimerWithHold(s, due, at)
-}
-
-// setTimerWithHold sets t to fire when the watermark passes at, and holds the watermark there. The timer is capped at
-// the end of the global window, after which no value can arrive.
-func setTimerWithHold(s state.Scope, t state.EventTimer, at model.Timestamp) {
-	t.SetWithOutput(s, min(at+1, model.GlobalWindow.MaxTimestamp()), at)
+	stateful.SetTimerWithHold(s, due, at)
 }

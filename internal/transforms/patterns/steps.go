@@ -1,4 +1,4 @@
-package transforms
+package patterns
 
 import (
 	"errors"
@@ -10,15 +10,15 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// patternSteps is the non-generic part of a [Pattern]: its steps without their predicates. All tasks share it.
-type patternSteps struct {
+// Steps is the non-generic part of a transforms.Pattern: its steps without their predicates. All tasks share it.
+type Steps struct {
 	steps       []patternStep
 	within      time.Duration
 	overlapping bool
 	fingerprint uint64
 }
 
-// A patternStep is a [Step] in which unset Min and Max fields have been replaced by their defaults.
+// A patternStep is a transforms.Step in which unset Min and Max fields have been replaced by their defaults.
 type patternStep struct {
 	name                      string
 	min, max                  int
@@ -26,8 +26,13 @@ type patternStep struct {
 	err                       error
 }
 
-// add validates a step and appends it to the pattern.
-func (p *patternSteps) add(name string, minCount, maxCount int, next, negated bool) {
+// NewSteps returns a pattern without steps.
+func NewSteps(within time.Duration, overlapping bool) *Steps {
+	return &Steps{within: within, overlapping: overlapping}
+}
+
+// Add validates a step and appends it to the pattern.
+func (p *Steps) Add(name string, minCount, maxCount int, next, negated bool) {
 	s := patternStep{name: name, min: minCount, max: maxCount, strictContiguity: next, negated: negated}
 	switch {
 	case minCount < 0 || maxCount < 0 || maxCount > 0 && maxCount < minCount:
@@ -50,11 +55,11 @@ func (p *patternSteps) add(name string, minCount, maxCount int, next, negated bo
 	p.steps = append(p.steps, s)
 }
 
-// check validates the pattern and computes its fingerprint.
-func (p *patternSteps) check() error {
+// Check validates the steps and computes their fingerprint.
+func (p *Steps) Check() error {
 	h := fnv.New64a()
 	fmt.Fprint(h, p.within, p.overlapping)
-	errs := []error{checkDuration("Within", p.within)}
+	var errs []error
 	if len(p.steps) == 0 {
 		errs = append(errs, errors.New("the pattern has no Steps; add at least one"))
 	}
@@ -66,8 +71,8 @@ func (p *patternSteps) check() error {
 	return errors.Join(errs...)
 }
 
-// indexOfStep returns the index of the named step. It panics if there is no such step.
-func (p *patternSteps) indexOfStep(name string) int {
+// IndexOf returns the index of the named step. It panics if there is no such step.
+func (p *Steps) IndexOf(name string) int {
 	for i := range p.steps {
 		if p.steps[i].name == name {
 			return i
@@ -80,7 +85,7 @@ func (p *patternSteps) indexOfStep(name string) int {
 	panic(fmt.Sprintf("the pattern has no step %q; its steps are %s", name, strings.Join(names, ", ")))
 }
 
-// A patternState is the per-key state of a patternMatcher. Values are numbered in timestamp order.
+// A patternState is the per-key state of a matcher. Values are numbered in timestamp order.
 type patternState struct {
 	// Pattern is the id of the pattern for which the partial matches in Runs were computed.
 	Pattern uint64
@@ -94,7 +99,7 @@ type patternState struct {
 }
 
 func (s *patternState) nextSequenceNumber() int64                { return s.First + int64(len(s.Times)) }
-func (s *patternState) timestampOfValue(n int64) model.Timestamp { return s.Times[n-s.First] }
+func (s *patternState) TimestampOfValue(n int64) model.Timestamp { return s.Times[n-s.First] }
 
 // A patternRun is a partial match that begins at the value with sequence number Start. Paths holds its alternatives, in
 // order of preference.
@@ -115,6 +120,9 @@ type patternPath struct {
 	Barred  int
 	Whole   bool
 }
+
+// Path is the exported name of a stored type.
+type Path = patternPath
 
 // A patternRange is the range [From, To) of sequence numbers of the values that a step matched.
 type patternRange struct {
@@ -140,8 +148,8 @@ func (p *patternPath) assignValue(step int, n int64) {
 // endSequenceNumber returns the sequence number that follows the path's last value.
 func (p *patternPath) endSequenceNumber() int64 { return p.Taken[len(p.Taken)-1].To }
 
-// lastValueOfStep returns the sequence number of the last value that a step matched.
-func (p *patternPath) lastValueOfStep(step int) (n int64, ok bool) {
+// LastValueOfStep returns the sequence number of the last value that a step matched.
+func (p *patternPath) LastValueOfStep(step int) (n int64, ok bool) {
 	for i := len(p.Taken) - 1; i >= 0; i-- {
 		if p.Taken[i].Step == step {
 			return p.Taken[i].To - 1, true
@@ -150,8 +158,8 @@ func (p *patternPath) lastValueOfStep(step int) (n int64, ok bool) {
 	return 0, false
 }
 
-// valueCountOfStep returns the number of values that a step matched.
-func (p *patternPath) valueCountOfStep(step int) (n int) {
+// ValueCountOfStep returns the number of values that a step matched.
+func (p *patternPath) ValueCountOfStep(step int) (n int) {
 	for _, r := range p.Taken {
 		if r.Step == step {
 			n += int(r.To - r.From)

@@ -1,4 +1,4 @@
-package transforms
+package over
 
 import (
 	"slices"
@@ -6,7 +6,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// An overKey is the per-key state of [CombineOver].
+// An overKey is the per-key state of CombineOver.
 type overKey[V, A, O any] struct {
 	// Elements is in timestamp order, and ends with the elements still waiting for the watermark. Earlier elements are kept
 	// while they may contribute to another result or be corrected.

@@ -1,4 +1,4 @@
-package transforms
+package over
 
 import (
 	"slices"
@@ -8,7 +8,7 @@ import (
 )
 
 // applyLateElement emits the result of a late element, and updates the results of the later elements whose frames include it.
-func (t *combineOverTask[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, watermark model.Timestamp, e *engine.KeyedElement[K, V]) {
+func (t *task[K, V, A, O, P]) applyLateElement(k *overKey[V, A, O], at, watermark model.Timestamp, e *engine.KeyedElement[K, V]) {
 	t.out.Key, t.element.Key = e.Key, e.Key
 	first, end := k.indexAtOrAfter(at), min(k.indexAtOrAfter(t.frame.lastFrameContaining(at)+1), k.Passed)
 	t.op.Enter(&t.meta, &t.element)
@@ -26,7 +26,7 @@ func (t *combineOverTask[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, 
 	t.op.BeginUpdate(watermark)
 	for i := range t.recomputedResults {
 		r, now := &k.Results[first+i], &t.recomputedResults[i]
-		if first+i != lateIndex && !t.resultComparer.equal(&r.Result, now) {
+		if first+i != lateIndex && !t.resultComparer.Equal(&r.Result, now) {
 			t.emit(&k.Elements[first+i], r, true)
 			*r = overResult[O]{r.Said + 1, *now}
 			t.emit(&k.Elements[first+i], r, false)
@@ -43,7 +43,7 @@ func (t *combineOverTask[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, 
 
 // rewindFrame is an alternative to initFrame for an engine.Retractor, which has no overBlocks. It moves the stored
 // accumulator back to the frame of a late element, up to the given index, and reports whether that was possible.
-func (t *combineOverTask[K, V, A, O]) rewindFrame(k *overKey[V, A, O], at model.Timestamp, end int) bool {
+func (t *task[K, V, A, O, P]) rewindFrame(k *overKey[V, A, O], at model.Timestamp, end int) bool {
 	f, fold, start := &t.aggregator, &k.Fold, t.frame.frameStart(at)
 	if f.retractor.Put == nil || fold.Mode != f.mode || end < fold.First || f.mode == accumulateWindow && fold.Since != start {
 		return false
@@ -61,7 +61,7 @@ func (t *combineOverTask[K, V, A, O]) rewindFrame(k *overKey[V, A, O], at model.
 // recomputeResults computes the results of k.Elements[first:end], and stores them in t.recomputedResults. The aggregated
 // range must end at first. If the combiner fails, only the newly arrived element, k.Elements[lateIndex], can be
 // quarantined.
-func (t *combineOverTask[K, V, A, O]) recomputeResults(k *overKey[V, A, O], first, end, lateIndex int) {
+func (t *task[K, V, A, O, P]) recomputeResults(k *overKey[V, A, O], first, end, lateIndex int) {
 	t.recomputedResults = t.recomputedResults[:0]
 	for from := first; from < end; from = t.aggregator.end {
 		at := k.Elements[from].At

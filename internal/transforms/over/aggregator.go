@@ -1,4 +1,4 @@
-package transforms
+package over
 
 import (
 	"github.com/millrace/millrace/internal/engine"
@@ -44,7 +44,7 @@ const (
 	accumulateWindow                    // a window, whose elements all leave at once
 )
 
-func newSlidingAggregator[V, A, O any](combiner model.Combiner[V, A, O], frame Preceding, now *V) slidingAggregator[V, A, O] {
+func newSlidingAggregator[V, A, O any](combiner model.Combiner[V, A, O], frame Frame, now *V) slidingAggregator[V, A, O] {
 	f := slidingAggregator[V, A, O]{combiner: combiner, currentInput: now}
 	f.inverse, _ = combiner.(model.Inverter[V, A])
 	if r, ok := combiner.(engine.Retractor[V, O]); ok {

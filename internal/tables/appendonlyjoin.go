@@ -42,7 +42,7 @@ func (t *Aggregate) emitNewPairs(c *change, r *row) {
 	pair := func(left, right int) {
 		values := [2]any{j.Sides[0].At(lists[0], left), j.Sides[1].At(lists[1], right)}
 		t.enter(c.key, at)
-		if j.Match != nil && !j.Match(g.Key, values) {
+		if j.Match != nil && j.Match(g.Key, values) != PairMatches {
 			return
 		}
 		if !hasBegun {

@@ -31,7 +31,9 @@ func (x *JoinIndex) removePairs(r *joinRow) {
 }
 
 func (x *JoinIndex) addPairs(r *joinRow, key any, lists [2]any) {
-	if r.isNew, x.touched = false, append(x.touched, r); !x.tracksPairs() {
+	r.isNew = false
+	x.touched = append(x.touched, r)
+	if !x.tracksPairs() {
 		return
 	}
 	side, other := r.side, 1-r.side
@@ -41,13 +43,18 @@ func (x *JoinIndex) addPairs(r *joinRow, key any, lists [2]any) {
 		if partner == nil || partner.isNew {
 			continue
 		}
-		if values[other] = x.Sides[other].At(lists[other], i); x.Match != nil && !x.Match(key, values) {
+		values[other] = x.Sides[other].At(lists[other], i)
+		verdict := PairMatches
+		if x.Match != nil {
+			verdict = x.Match(key, values)
+		}
+		if verdict == PairDiffers {
 			continue
 		}
-		if partner.first == 0 && partner.matches == 0 {
+		if !x.isMatched(partner) {
 			x.touched = append(x.touched, partner)
 		}
-		if x.countsMatches() {
+		if x.countsMatches() && verdict == PairMatches {
 			r.matches++
 			partner.matches++
 			continue
@@ -55,10 +62,17 @@ func (x *JoinIndex) addPairs(r *joinRow, key any, lists [2]any) {
 		c := x.newCell()
 		x.link(c, r)
 		x.link(c, partner)
-		x.Compute(x.result(c), key, values)
+		if verdict == PairFails {
+			x.ComputeFailed(x.result(c), values)
+		} else {
+			x.Compute(x.result(c), key, values)
+		}
 		x.fresh = append(x.fresh, c)
 	}
 }
+
+// isMatched reports whether r has a partner, in a join that tracksPairs. A semi join has cells only for pairs that fail.
+func (x *JoinIndex) isMatched(r *joinRow) bool { return r.matches > 0 || r.first != 0 && !x.Matched }
 
 // link appends cell c to the list of r.
 func (x *JoinIndex) link(c int32, r *joinRow) {
@@ -73,11 +87,12 @@ func (x *JoinIndex) link(c int32, r *joinRow) {
 
 // updateAlone adds or retracts the result that r has without a partner.
 func (x *JoinIndex) updateAlone(r *joinRow, key any, lists [2]any) {
-	matched := r.first != 0 || r.matches > 0 || !x.tracksPairs() && x.values[1-r.side].Len() > 0
+	matched := x.isMatched(r) || !x.tracksPairs() && x.values[1-r.side].Len() > 0
 	switch wanted := x.EmitsAlone(int(r.side), matched); {
 	case wanted && r.alone == 0:
 		var values [2]any
-		values[r.side], r.alone = x.Sides[r.side].At(lists[r.side], int(r.position)), x.newCell()
+		values[r.side] = x.Sides[r.side].At(lists[r.side], int(r.position))
+		r.alone = x.newCell()
 		x.Compute(x.result(r.alone), key, values)
 		x.fresh = append(x.fresh, r.alone)
 	case !wanted && r.alone != 0:

@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/stateful"
+	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/model/state"
@@ -83,35 +84,35 @@ func alignAllExpiry[T any](cs []model.PCollection[T]) []model.PCollection[T] {
 func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Node) {
 	p := cs[0].Pipeline()
 	encode := make([]*coder.Untyped, len(cs))
-	changes := make([]model.PCollection[model.KV[string, rowChange]], len(cs))
+	changes := make([]model.PCollection[model.KV[string, tablerows.EncodedChange]], len(cs))
 	var err error
 	for i, c := range cs {
 		var e error
 		if encode[i], e = coder.ForType(edges[i].typ); err == nil {
 			err = e
 		}
-		changes[i] = changesByKey(c, edges[i], encode[i], keyAppenderFor(edges[i].typ), i)
+		changes[i] = changesByKey(c, edges[i], encode[i], tablerows.KeyAppenderFor(edges[i].typ), i)
 	}
 	all := Flatten(changes...)
-	impl := expiryAligner{state.NewValue[[]rowChange]("waiting"), state.NewEventTimer("due")}
-	declareEncodedRows(impl.delayedChanges, encode...)
+	impl := expiryAligner{state.NewValue[[]tablerows.EncodedChange]("waiting"), state.NewEventTimer("due")}
+	tablerows.DeclareEncodedRows(impl.delayedChanges, encode...)
 	layout, errCells := binding.Bind(reflect.TypeOf(impl), impl.Cells())
 	hash, errKey := hashOf[string]()
 	n := p.Add(model.Definition{
 		Kind:   "Rows",
 		Class:  model.Exchange,
 		Detail: layout.String(),
-		Spec: engine.NewKeyedExchange(&engine.KeyedSpec[string, rowChange]{Hash: hash, Layout: layout, Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[string, rowChange] {
+		Spec: engine.NewKeyedExchange(&engine.KeyedSpec[string, tablerows.EncodedChange]{Hash: hash, Layout: layout, Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[string, tablerows.EncodedChange] {
 			return impl.Callbacks(op, s, outs)
 		}}),
 		Inputs:    inputList(all),
 		Windowing: preservedWindowing(cs[0]),
 		Traits:    model.Traits{AwaitsTime: true, KeepsTable: true},
-		Outputs:   slices.Repeat([]reflect.Type{reflect.TypeFor[writtenRow]()}, len(cs)),
+		Outputs:   slices.Repeat([]reflect.Type{reflect.TypeFor[tablerows.EncodedRow]()}, len(cs)),
 		Err:       errors.Join(err, errCells, errKey),
 	})
 	for i, c := range cs {
-		rows = append(rows, addRowDecoder(model.OutputOf[writtenRow](p, n, i), edges[i], encode[i], model.Traits{KeepsAll: true, OneRow: hasOneRowPerKey(c), Expires: true}))
+		rows = append(rows, addRowDecoder(model.OutputOf[tablerows.EncodedRow](p, n, i), edges[i], encode[i], model.Traits{KeepsAll: true, OneRow: hasOneRowPerKey(c), Expires: true}))
 	}
 	return rows
 }
@@ -122,23 +123,23 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 //
 // Invariant: the queue of a key is in time order, and the timer is set for the first queued change.
 type expiryAligner struct {
-	delayedChanges state.Value[[]rowChange]
+	delayedChanges state.Value[[]tablerows.EncodedChange]
 	releaseTimer   state.EventTimer
 }
 
 func (l expiryAligner) Cells() []state.Cell { return []state.Cell{l.delayedChanges, l.releaseTimer} }
 
-func (l expiryAligner) Callbacks(op *engine.Op, s state.Scope, outs [][]any) engine.KeyedCalls[string, rowChange] {
+func (l expiryAligner) Callbacks(op *engine.Op, s state.Scope, outs [][]any) engine.KeyedCalls[string, tablerows.EncodedChange] {
 	out := &alignedJoinOutput{op: op}
 	for i := range outs {
-		out.next = append(out.next, engine.Tee[writtenRow](outs[i]))
+		out.next = append(out.next, engine.Tee[tablerows.EncodedRow](outs[i]))
 	}
 	out.mayHaveBufferedInserts = make([]bool, len(outs))
-	return engine.KeyedCalls[string, rowChange]{
-		Process: func(_ *model.Meta, e *engine.KeyedElement[string, rowChange]) error {
+	return engine.KeyedCalls[string, tablerows.EncodedChange]{
+		Process: func(_ *model.Meta, e *engine.KeyedElement[string, tablerows.EncodedChange]) error {
 			c := &e.Value
 			waiting := l.delayedChanges.Get(s)
-			sideHasDelayed := slices.ContainsFunc(waiting, func(w rowChange) bool { return w.Side == c.Side })
+			sideHasDelayed := slices.ContainsFunc(waiting, func(w tablerows.EncodedChange) bool { return w.Side == c.Side })
 			if early := c.At > op.FirstInputWatermark() && !stateful.InputEnded(s); !sideHasDelayed && (len(c.New) > 0 || !early) {
 				return out.emit(c)
 			}
@@ -176,11 +177,11 @@ func (l expiryAligner) Callbacks(op *engine.Op, s state.Scope, outs [][]any) eng
 // because the two rows may join.
 type alignedJoinOutput struct {
 	op                     *engine.Op
-	next                   []engine.Emit[writtenRow]
+	next                   []engine.Emit[tablerows.EncodedRow]
 	mayHaveBufferedInserts []bool // per input, whether inserts may still be buffered
 }
 
-func (o *alignedJoinOutput) emit(c *rowChange) error {
+func (o *alignedJoinOutput) emit(c *tablerows.EncodedChange) error {
 	if c.Side >= len(o.next) { // possible after an upgrade from state without row schemas
 		return fmt.Errorf("restored state has a change for input %d, but there are now %d inputs; restore with all inputs, or rename the transform to start it with empty state (-allow-dropped-state)", c.Side+1, len(o.next))
 	}
@@ -194,12 +195,12 @@ func (o *alignedJoinOutput) emit(c *rowChange) error {
 	next := o.next[c.Side]
 	o.op.BeginUpdate(c.At)
 	for i := range c.Old {
-		m := c.Old[i].meta()
+		m := c.Old[i].Meta()
 		m.Pane.Retraction = true
 		next(&m, &c.Old[i])
 	}
 	for i := range c.New {
-		m := c.New[i].meta()
+		m := c.New[i].Meta()
 		next(&m, &c.New[i])
 	}
 	o.op.EndUpdate()

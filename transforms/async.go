@@ -141,9 +141,12 @@ type asyncSpec[T, U any] struct {
 
 // Fuse creates a task's async operator and returns its input function. It implements engine.FusedSpec.
 func (a asyncSpec[T, U]) Fuse(op *engine.Op, outs [][]any) any {
-	impl := async.Function[T, U, DeadLetter[T]]{Op: op, Call: a.fn, Next: engine.Tee[U](outs[0])}
+	impl := async.Function[T, U]{Op: op, Call: a.fn, Next: engine.Tee[U](outs[0])}
 	if len(outs) > 1 {
-		impl.DeadLetters = engine.Tee[DeadLetter[T]](outs[1])
+		emit := engine.Tee[DeadLetter[T]](outs[1])
+		impl.DeadLetters = func(m *model.Meta, element *T, cause string, attempts int) {
+			emit(m, &DeadLetter[T]{*element, cause, attempts})
+		}
 	}
 	return async.New(op, async.Config(a.Calls), a.batchSize, impl)
 }

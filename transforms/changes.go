@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -31,17 +32,7 @@ const (
 	Delete
 )
 
-func (k ChangeKind) String() string {
-	switch k {
-	case Insert:
-		return "insert"
-	case Update:
-		return "update"
-	case Delete:
-		return "delete"
-	}
-	return fmt.Sprintf("ChangeKind(%d)", uint8(k))
-}
+func (k ChangeKind) String() string { return tablerows.ChangeKind(k).String() }
 
 // MarshalText implements [encoding.TextMarshaler]. The text is that of String.
 func (k ChangeKind) MarshalText() ([]byte, error) {
@@ -88,7 +79,7 @@ func (k *ChangeKind) UnmarshalText(text []byte) error {
 // State: none, unless the elements are of a [model.KV] type and may have been rekeyed, in which case the current rows
 // of each key are stored. To avoid this state, pass [KeepsKeys] to an upstream Map that maps keys one-to-one.
 func Changes[T any](c model.PCollection[T], opts ...model.Option) model.PCollection[Change[T]] {
-	if unique, _ := hasUniqueKeys(c); unique || c.Collection().Windowing.TakenBack == nil || keyAppenderFor(reflect.TypeFor[T]()) == nil {
+	if unique, _ := hasUniqueKeys(c); unique || c.Collection().Windowing.TakenBack == nil || tablerows.KeyAppenderFor(reflect.TypeFor[T]()) == nil {
 		return changelog(c, opts)
 	}
 	p := c.Pipeline()

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"reflect"
 
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/transforms/over"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/state"
 )
 
 // CombineOver computes a running aggregate for each element, over the preceding elements of its key and the element
@@ -51,7 +53,13 @@ func CombineOver[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]],
 	if err != nil {
 		return model.Add1[model.KV[K, Pair[V, O]]](c.Pipeline(), model.Definition{Kind: "CombineOver", Inputs: inputList(c), Err: err, Options: opts})
 	}
-	impl := &over.Operator[K, V, A, O, Pair[V, O]]{Frame: over.Frame(frame), ResultComparer: stateful.NewComparer(encode), Combiner: combiner}
+	impl := &combineOver[K, V, A, O]{
+		Frame:          over.Frame(frame),
+		ResultComparer: stateful.NewComparer(encode),
+		Combiner:       combiner,
+		State:          state.NewValue[*over.Key[V, A, O]]("elements"),
+		Timer:          state.NewEventTimer("due"),
+	}
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "CombineOver", opts, func() {
 		d := model.Definition{Kind: "Results", Windowing: preservedWindowing(c), Traits: model.Traits{KeepsAll: true, KeepsKeys: true, AwaitsTime: true}, Options: late}
@@ -62,4 +70,18 @@ func CombineOver[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]],
 		out = addKeyed(c, impl, d)
 	})
 	return out
+}
+
+// combineOver is the keyedTransform of CombineOver.
+type combineOver[K comparable, V, A, O any] over.Operator[V, A, O]
+
+func (o *combineOver[K, V, A, O]) Cells() []state.Cell { return []state.Cell{o.State, o.Timer} }
+
+func (o *combineOver[K, V, A, O]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Pair[V, O]]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+	var out model.KV[K, Pair[V, O]]
+	return over.Callbacks((*over.Operator[V, A, O])(o), op, s, func(m *model.Meta, k *K, element *V, result *O) {
+		out.Key = *k
+		out.Value = Pair[V, O]{*element, *result}
+		next(m, &out)
+	}, drop)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/rowcheck"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/stateful"
+	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -37,7 +38,7 @@ func ExpiringTable[K comparable, V any](c model.PCollection[model.KV[K, V]], aft
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "ExpiringTable", opts, func() {
 		rows := Window(c, tableWindowing)
-		out = addKeyed(rows, expiringTable[K, V]{after, stateful.NewComparer(encode), state.NewValue[tableRow[V]]("row"), state.NewEventTimer("expires"), rowCheckFor[V](c)},
+		out = addKeyed(rows, expiringTable[K, V]{after, stateful.NewComparer(encode), state.NewValue[tablerows.Row[V]]("row"), state.NewEventTimer("expires"), rowCheckFor[V](c)},
 			model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: model.Traits{KeepsKeys: true, OneRow: true, Expires: true, Replays: true}, Options: late})
 	})
 	return out
@@ -47,7 +48,7 @@ func ExpiringTable[K comparable, V any](c model.PCollection[model.KV[K, V]], aft
 type expiringTable[K comparable, V any] struct {
 	ttl           time.Duration
 	valueComparer *stateful.Comparer
-	row           state.Value[tableRow[V]]
+	row           state.Value[tablerows.Row[V]]
 	expiryTimer   state.EventTimer
 	check         rowcheck.Func // nil if every row may be stored
 }
@@ -55,10 +56,10 @@ type expiringTable[K comparable, V any] struct {
 func (t expiringTable[K, V]) Cells() []state.Cell { return []state.Cell{t.row, t.expiryTimer} }
 
 func (t expiringTable[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
-	replace, emit := newRowReplacer(op, next)
+	replace, emit := tablerows.NewRowReplacer(op, next)
 	return engine.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
-			now := tableRow[V]{At: m.Timestamp, Said: binding.CurrentEventTime(s), Value: e.Value}
+			now := tablerows.Row[V]{At: m.Timestamp, Said: binding.CurrentEventTime(s), Value: e.Value}
 			expires := now.At.Add(t.ttl)
 			old, exists := t.row.Lookup(s)
 			if t.check != nil && expires > now.Said && (!exists || now.At >= old.At) {
@@ -71,12 +72,12 @@ func (t expiringTable[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine
 				drop(now.At, model.KV[K, V]{Key: e.Key, Value: e.Value})
 				return nil
 			case !exists:
-				old.Pane = noRow
+				old.Pane = tablerows.NoRow
 			case now.At < old.At:
 				return nil
 			case now.At >= old.At.Add(t.ttl): // the old row expired before the new value's timestamp, though the watermark lags
-				replace(e.Key, old, tableRow[V]{Said: old.At.Add(t.ttl), Pane: noRow})
-				old, exists = tableRow[V]{Pane: noRow}, false
+				replace(e.Key, old, tablerows.Row[V]{Said: old.At.Add(t.ttl), Pane: tablerows.NoRow})
+				old, exists = tablerows.Row[V]{Pane: tablerows.NoRow}, false
 			}
 			stateful.SetOrClearTimer(t.expiryTimer, s, expires)
 			if exists && t.valueComparer.Equal(&old.Value, &now.Value) {
@@ -99,7 +100,7 @@ func (t expiringTable[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine
 				return nil
 			}
 			t.row.Clear(s)
-			replace(engine.FiringKey[K](f), old, tableRow[V]{Said: f.At, Pane: noRow})
+			replace(engine.FiringKey[K](f), old, tablerows.Row[V]{Said: f.At, Pane: tablerows.NoRow})
 			return nil
 		},
 		Replay: func(_ *model.Meta, f *engine.KeyedFiring) bool {

@@ -7,7 +7,9 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/internal/transforms/foreignkey"
 	"github.com/millrace/millrace/internal/transforms/stateful"
+	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -77,7 +79,7 @@ func LeftJoinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[m
 func joinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model.KV[K, A]], right model.PCollection[model.KV[F, B]], kind string, err error, foreignKey func(K, A) F, join func(to []R, k K, a A, bs []B) []R, opts []model.Option) (out model.PCollection[model.KV[K, R]]) {
 	hashK, errK := hashOf[K]()
 	hashF, errF := hashOf[F]()
-	encodeA, errA := coderForType(reflect.TypeFor[reference[F, A]](), "left value")
+	encodeA, errA := coderForType(reflect.TypeFor[foreignkey.Reference[F, A]](), "left value")
 	encodeB, errB := coderForType(reflect.TypeFor[B](), "right value")
 	encodeR, errR := coderForType(reflect.TypeFor[R](), "result")
 	if foreignKey == nil {
@@ -87,29 +89,39 @@ func joinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model
 		return model.Add1[model.KV[K, R]](left.Pipeline(), model.Definition{Kind: kind, Inputs: inputList(left, right), Err: err, Options: opts})
 	}
 	inCompositeScope(left, kind, opts, func() {
-		references := Map(left, func(kv model.KV[K, A]) model.KV[K, reference[F, A]] {
-			return model.KV[K, reference[F, A]]{Key: kv.Key, Value: reference[F, A]{foreignKey(kv.Key, kv.Value), kv.Value}}
+		references := Map(left, func(kv model.KV[K, A]) model.KV[K, foreignkey.Reference[F, A]] {
+			return model.KV[K, foreignkey.Reference[F, A]]{Key: kv.Key, Value: foreignkey.Reference[F, A]{To: foreignKey(kv.Key, kv.Value), Row: kv.Value}}
 		})
 		lefts, rights := Window(changelog(references, nil), tableWindowing), Window(changelog(right, nil), tableWindowing)
 		bothExpire := hasRowTTL(left) && hasRowTTL(right)
 
-		referred := foreignKeyRightOperator[K, F, A, B]{stateful.NewComparer(encodeB), state.NewValue[[]B]("rows"), state.NewMap[K, int]("referrers"), nil}
-		if bothExpire {
-			referred.deletionDelayer = referred.newDeletionDelayer()
+		referred := foreignkey.RightOperator[K, F, B]{
+			Comparer:         stateful.NewComparer(encodeB),
+			Rows:             state.NewValue[[]B]("rows"),
+			SubscriberCounts: state.NewMap[K, int]("referrers"),
 		}
-		rightMatches := addTwoInputExchange[model.KV[K, rightRows[F, B]]](inputList(lefts, rights), "Referred", model.Traits{AwaitsTime: bothExpire, KeepsTable: true}, preservedWindowing(rights), referred, referred.deletionDelayer.cells(referred.rows, referred.subscriberCounts), engine.KeyedSpec[F, referral[K, B]]{
+		if bothExpire {
+			referred.DeletionDelayer = referred.NewDeletionDelayer()
+		}
+		rightMatches := addTwoInputExchange[model.KV[K, foreignkey.RightRows[F, B]]](inputList(lefts, rights), "Referred", model.Traits{AwaitsTime: bothExpire, KeepsTable: true}, preservedWindowing(rights), referred, referred.DeletionDelayer.Cells(referred.Rows, referred.SubscriberCounts), engine.KeyedSpec[F, foreignkey.Referral[K, B]]{
 			Hash:  hashF,
 			Calls: referred.Callbacks,
-		}, referred.inputAdapters())
+		}, rightOperatorInputs[K, F, A, B]())
 
-		referring := foreignKeyLeftOperator[K, F, A, B, R]{stateful.NewComparer(encodeA), stateful.NewComparer(encodeR), hashF, join, state.NewValue[referrer[F, A, B, R]]("row"), nil}
-		if bothExpire {
-			referring.deletionDelayer = referring.newDeletionDelayer()
+		referring := foreignkey.LeftOperator[K, F, A, B, R]{
+			RowComparer:    stateful.NewComparer(encodeA),
+			ResultComparer: stateful.NewComparer(encodeR),
+			HashForeignKey: hashF,
+			Join:           join,
+			Row:            state.NewValue[foreignkey.Referrer[F, A, B, R]]("row"),
 		}
-		out = addTwoInputExchange[model.KV[K, R]](inputList(lefts, rightMatches), "Rows", model.Traits{KeepsTable: true, Replays: true, KeepsKeys: true, OneRow: hasOneRowPerKey(left) && hasOneRowPerKey(right), Expires: hasRowTTL(left) || hasRowTTL(right)}, windowingAfterGrouping(lefts), referring, referring.deletionDelayer.cells(referring.row), engine.KeyedSpec[K, leftNews[F, A, B]]{
+		if bothExpire {
+			referring.DeletionDelayer = referring.NewDeletionDelayer()
+		}
+		out = addTwoInputExchange[model.KV[K, R]](inputList(lefts, rightMatches), "Rows", model.Traits{KeepsTable: true, Replays: true, KeepsKeys: true, OneRow: hasOneRowPerKey(left) && hasOneRowPerKey(right), Expires: hasRowTTL(left) || hasRowTTL(right)}, windowingAfterGrouping(lefts), referring, referring.DeletionDelayer.Cells(referring.Row), engine.KeyedSpec[K, foreignkey.LeftNews[F, A, B]]{
 			Hash:  hashK,
 			Calls: referring.Callbacks,
-		}, referring.inputAdapters())
+		}, leftOperatorInputs[K, F, A, B]())
 	})
 	return out
 }
@@ -155,4 +167,67 @@ func addTwoInputExchange[U any, K comparable, V any](inputs []model.Input, kind 
 		Traits:    traits,
 		Err:       err,
 	})
+}
+
+// rightOperatorInputs returns the input adapters for the left and right changelogs.
+//
+//go:noinline
+func rightOperatorInputs[K, F comparable, A, B any]() [2]func(next engine.Emit[model.KV[F, foreignkey.Referral[K, B]]]) any {
+	return [2]func(next engine.Emit[model.KV[F, foreignkey.Referral[K, B]]]) any{
+		func(next engine.Emit[model.KV[F, foreignkey.Referral[K, B]]]) any {
+			var out model.KV[F, foreignkey.Referral[K, B]]
+			return engine.Emit[Change[model.KV[K, foreignkey.Reference[F, A]]]](func(m *model.Meta, c *Change[model.KV[K, foreignkey.Reference[F, A]]]) {
+				old, now := &c.Old, &c.New
+				if c.Kind == Update && old.Value.To == now.Value.To {
+					return
+				}
+				if c.Kind != Insert {
+					out.Key, out.Value.From, out.Value.Refer = old.Value.To, old.Key, -1
+					next(m, &out)
+				}
+				if c.Kind != Delete {
+					out.Key, out.Value.From, out.Value.Refer = now.Value.To, now.Key, 1
+					next(m, &out)
+				}
+			})
+		},
+		func(next engine.Emit[model.KV[F, foreignkey.Referral[K, B]]]) any {
+			var out model.KV[F, foreignkey.Referral[K, B]]
+			return engine.Emit[Change[model.KV[F, B]]](func(m *model.Meta, c *Change[model.KV[F, B]]) {
+				out.Key, out.Value.Right = splitKeyAndChange(c)
+				next(m, &out)
+			})
+		},
+	}
+}
+
+// leftOperatorInputs returns the input adapters for the left changelog and the right-row responses.
+//
+//go:noinline
+func leftOperatorInputs[K, F comparable, A, B any]() [2]func(next engine.Emit[model.KV[K, foreignkey.LeftNews[F, A, B]]]) any {
+	return [2]func(next engine.Emit[model.KV[K, foreignkey.LeftNews[F, A, B]]]) any{
+		func(next engine.Emit[model.KV[K, foreignkey.LeftNews[F, A, B]]]) any {
+			var out model.KV[K, foreignkey.LeftNews[F, A, B]]
+			return engine.Emit[Change[model.KV[K, foreignkey.Reference[F, A]]]](func(m *model.Meta, c *Change[model.KV[K, foreignkey.Reference[F, A]]]) {
+				out.Key, out.Value.Left = splitKeyAndChange(c)
+				next(m, &out)
+			})
+		},
+		func(next engine.Emit[model.KV[K, foreignkey.LeftNews[F, A, B]]]) any {
+			var out model.KV[K, foreignkey.LeftNews[F, A, B]]
+			return engine.Emit[model.KV[K, foreignkey.RightRows[F, B]]](func(m *model.Meta, kv *model.KV[K, foreignkey.RightRows[F, B]]) {
+				out.Key, out.Value.Right = kv.Key, kv.Value
+				next(m, &out)
+			})
+		},
+	}
+}
+
+// splitKeyAndChange splits a change of a key-value pair into the key and a change of the value alone.
+func splitKeyAndChange[K comparable, V any](c *Change[model.KV[K, V]]) (K, tablerows.Change[V]) {
+	k := c.New.Key
+	if c.Kind == Delete {
+		k = c.Old.Key
+	}
+	return k, tablerows.Change[V]{Kind: tablerows.ChangeKind(c.Kind), Old: c.Old.Value, New: c.New.Value}
 }

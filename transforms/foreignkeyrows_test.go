@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/transforms/foreignkey"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -21,7 +22,7 @@ type slowJoin struct {
 	t        testing.TB
 	sent     map[string][]func() // by sender and receiver
 	routes   []string            // the keys of sent
-	left     engine.Emit[Change[model.KV[string, reference[string, int]]]]
+	left     engine.Emit[Change[model.KV[string, foreignkey.Reference[string, int]]]]
 	right    engine.Emit[Change[model.KV[string, int]]]
 	said     []string
 	toldGone bool // the result was temporarily missing after it first appeared
@@ -29,23 +30,28 @@ type slowJoin struct {
 }
 
 type (
-	slowReferral = referral[string, int]
-	slowNews     = leftNews[string, int, int]
+	slowReferral = foreignkey.Referral[string, int]
+	slowNews     = foreignkey.LeftNews[string, int, int]
 )
 
 func newSlowJoin(t testing.TB) *slowJoin {
 	j := &slowJoin{t: t, sent: map[string][]func(){}}
-	encodeRow, _ := coderForType(reflect.TypeFor[reference[string, int]](), "row")
+	encodeRow, _ := coderForType(reflect.TypeFor[foreignkey.Reference[string, int]](), "row")
 	encodeInt, _ := coderForType(reflect.TypeFor[int](), "number")
 	encodeText, _ := coderForType(reflect.TypeFor[string](), "text")
 
-	lefts := foreignKeyLeftOperator[string, string, int, int, string]{stateful.NewComparer(encodeRow), stateful.NewComparer(encodeText), nil, func(to []string, _ string, a int, bs []int) []string {
-		for _, b := range bs {
-			to = append(to, fmt.Sprint(a, " with ", b))
-		}
-		return to
-	}, state.NewValue[referrer[string, int, int, string]]("row"), nil}
-	ofLeft := state.NewLocal(lefts.row)
+	lefts := foreignkey.LeftOperator[string, string, int, int, string]{
+		RowComparer:    stateful.NewComparer(encodeRow),
+		ResultComparer: stateful.NewComparer(encodeText),
+		Join: func(to []string, _ string, a int, bs []int) []string {
+			for _, b := range bs {
+				to = append(to, fmt.Sprint(a, " with ", b))
+			}
+			return to
+		},
+		Row: state.NewValue[foreignkey.Referrer[string, int, int, string]]("row"),
+	}
+	ofLeft := state.NewLocal(lefts.Row)
 	toLeft := lefts.Callbacks(engine.StandaloneOp(), [][]any{{engine.Emit[model.KV[string, string]](j.say)}}, ofLeft)
 	takeLeft := func(from string) engine.Emit[model.KV[string, slowNews]] {
 		return func(m *model.Meta, kv *model.KV[string, slowNews]) {
@@ -59,26 +65,30 @@ func newSlowJoin(t testing.TB) *slowJoin {
 	}
 
 	toRight := map[string]func(string, slowReferral) error{}
-	empty := []func() bool{func() bool { _, some := lefts.row.Lookup(ofLeft); return !some }}
+	empty := []func() bool{func() bool { _, some := lefts.Row.Lookup(ofLeft); return !some }}
 	for _, key := range []string{"x", "y"} {
-		rights := foreignKeyRightOperator[string, string, int, int]{stateful.NewComparer(encodeInt), state.NewValue[[]int]("rows"), state.NewMap[string, int]("referrers"), nil}
-		ofRight := state.NewLocal(rights.rows, rights.subscriberCounts)
-		answer := lefts.inputAdapters()[1](takeLeft(key)).(engine.Emit[model.KV[string, rightRows[string, int]]])
+		rights := foreignkey.RightOperator[string, string, int]{
+			Comparer:         stateful.NewComparer(encodeInt),
+			Rows:             state.NewValue[[]int]("rows"),
+			SubscriberCounts: state.NewMap[string, int]("referrers"),
+		}
+		ofRight := state.NewLocal(rights.Rows, rights.SubscriberCounts)
+		answer := leftOperatorInputs[string, string, int, int]()[1](takeLeft(key)).(engine.Emit[model.KV[string, foreignkey.RightRows[string, int]]])
 		calls := rights.Callbacks(engine.StandaloneOp(), [][]any{{answer}}, ofRight)
 		toRight[key] = func(k string, v slowReferral) error {
 			return calls.Process(&model.Meta{}, &engine.KeyedElement[string, slowReferral]{Key: k, Value: v})
 		}
-		empty = append(empty, func() bool { return len(rights.rows.Get(ofRight))+rights.subscriberCounts.Len(ofRight) == 0 })
+		empty = append(empty, func() bool { return len(rights.Rows.Get(ofRight))+rights.SubscriberCounts.Len(ofRight) == 0 })
 	}
 	takeRight := func(from string) engine.Emit[model.KV[string, slowReferral]] {
 		return func(m *model.Meta, kv *model.KV[string, slowReferral]) {
 			send(j, from+" to "+kv.Key, kv.Key, kv.Value, toRight[kv.Key])
 		}
 	}
-	sides := foreignKeyRightOperator[string, string, int, int]{}.inputAdapters()
-	refer := sides[0](takeRight("left")).(engine.Emit[Change[model.KV[string, reference[string, int]]]])
-	direct := lefts.inputAdapters()[0](takeLeft("left")).(engine.Emit[Change[model.KV[string, reference[string, int]]]])
-	j.left = func(m *model.Meta, c *Change[model.KV[string, reference[string, int]]]) {
+	sides := rightOperatorInputs[string, string, int, int]()
+	refer := sides[0](takeRight("left")).(engine.Emit[Change[model.KV[string, foreignkey.Reference[string, int]]]])
+	direct := leftOperatorInputs[string, string, int, int]()[0](takeLeft("left")).(engine.Emit[Change[model.KV[string, foreignkey.Reference[string, int]]]])
+	j.left = func(m *model.Meta, c *Change[model.KV[string, foreignkey.Reference[string, int]]]) {
 		refer(m, c)
 		direct(m, c)
 	}
@@ -146,11 +156,11 @@ func changeOf[V any](key string, old, now *V) *Change[model.KV[string, V]] {
 func TestAForeignKeyJoinWithSlowMessages(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		j := newSlowJoin(t)
-		var left *reference[string, int]
+		var left *foreignkey.Reference[string, int]
 		right := map[string]*int{}
 		deletes := rapid.Bool().Draw(rt, "deletes")
 		pick := func(n int) int { return rapid.IntRange(0, n-1).Draw(rt, "route") }
-		change := func(now *reference[string, int]) {
+		change := func(now *foreignkey.Reference[string, int]) {
 			if left != nil || now != nil {
 				j.left(&model.Meta{}, changeOf("k", left, now))
 			}
@@ -171,7 +181,7 @@ func TestAForeignKeyJoinWithSlowMessages(t *testing.T) {
 			gone := deletes && rapid.IntRange(0, 3).Draw(rt, "gone") == 0
 			switch rapid.IntRange(0, 4).Draw(rt, "step") {
 			case 0:
-				change(&reference[string, int]{key, i})
+				change(&foreignkey.Reference[string, int]{To: key, Row: i})
 				if gone {
 					change(nil)
 				}

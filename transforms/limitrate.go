@@ -45,7 +45,7 @@ func LimitRate[T any](c model.PCollection[T], n int, per time.Duration, opts ...
 	limiter := &rateLimiter{interval: max(1, per/time.Duration(n))}
 	calls := async.Config{AtOnce: int(max(1, min(time.Second/10/limiter.interval, 1000)))}
 	d.Spec = singleOutputFusedSpec[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
-		return async.New(op, calls, 1, async.Function[T, T, DeadLetter[T]]{Op: op, RateLimited: true, Call: func(ctx context.Context, in []T) ([]T, error) { return in, limiter.wait(ctx) }, Next: next})
+		return async.New(op, calls, 1, async.Function[T, T]{Op: op, RateLimited: true, Call: func(ctx context.Context, in []T) ([]T, error) { return in, limiter.wait(ctx) }, Next: next})
 	})
 	return model.Add1[T](c.Pipeline(), d)
 }

@@ -141,13 +141,17 @@ func (m Match[V]) End() model.Timestamp {
 func MatchPattern[K comparable, V, R any](c model.PCollection[model.KV[K, V]], pattern Pattern[V], fn func(K, Match[V]) R, opts ...model.Option) model.PCollection[R] {
 	_, err := coderForType(reflect.TypeFor[V](), "value")
 	steps := patterns.NewSteps(pattern.Within, pattern.Overlapping)
-	impl := &patterns.Operator[K, V, R, Match[V]]{Steps: steps, Result: fn, Ties: pattern.Ties}
-	impl.NewMatch = func(at model.Timestamp, values *patterns.Values[V], path *patterns.Path) Match[V] {
-		return Match[V]{at, values, path}
+	var predicates []func(V, Match[V]) bool
+	impl := &patterns.Operator[K, V, R]{Steps: steps, Ties: pattern.Ties}
+	impl.Satisfies = func(step int, v *V, at model.Timestamp, values *patterns.Values[V], path *patterns.Path) bool {
+		return predicates[step] == nil || predicates[step](*v, Match[V]{at, values, path})
+	}
+	impl.Result = func(k *K, at model.Timestamp, values *patterns.Values[V], path *patterns.Path) R {
+		return fn(*k, Match[V]{at, values, path})
 	}
 	for _, s := range pattern.Steps {
 		steps.Add(s.Name, s.Min, s.Max, s.Next, s.Not)
-		impl.Predicates = append(impl.Predicates, s.Where)
+		predicates = append(predicates, s.Where)
 	}
 	return addKeyed(c, impl, model.Definition{
 		Kind:      "MatchPattern",

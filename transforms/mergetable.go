@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/rowcheck"
 	"github.com/millrace/millrace/internal/transforms/stateful"
+	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -37,7 +38,14 @@ func MergeTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], laten
 	late, opts := model.PartLate(opts)
 	inCompositeScope(c, "UpsertTable", opts, func() {
 		rows := Window(c, tableWindowing)
-		table := upsertTable[K, V]{lateness, stateful.NewComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets"), check, merge}
+		table := tablerows.Upserts[K, V]{
+			Lateness:              lateness,
+			ValueComparer:         stateful.NewComparer(encode),
+			Row:                   state.NewValue[tablerows.Row[*V]]("row"),
+			TombstoneCleanupTimer: state.NewEventTimer("forgets"),
+			Check:                 check,
+			Merge:                 merge,
+		}
 		out = addKeyed(rows, table, model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: rowTraits, Options: late})
 	})
 	return out

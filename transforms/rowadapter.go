@@ -5,7 +5,6 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/windowing"
 )
 
@@ -29,21 +28,6 @@ func rowAdapterFor[T any]() rowAdapter {
 			return func(m *model.Meta, v any) { emit(m, v.(*T)) }
 		},
 	}
-}
-
-// An appendKeyFunc appends the key of a row to dst. The argument v points to the row.
-type appendKeyFunc func(dst []byte, v any) ([]byte, error)
-
-// keyAppenderFor returns the appendKeyFunc for rows of type t, or nil if t is not a [model.KV] with an encodable key.
-func keyAppenderFor(t reflect.Type) appendKeyFunc {
-	if _, ok := reflect.Zero(t).Interface().(interface{ AnyKey() any }); !ok {
-		return nil
-	}
-	key, err := coder.ForFirstField(t)
-	if err != nil {
-		return nil
-	}
-	return key.Append
 }
 
 // A rowFusedSpec is the FusedSpec of a transform that accesses its rows through a rowAdapter.

@@ -1,6 +1,13 @@
 package transforms
 
-import "github.com/millrace/millrace/model"
+import (
+	"fmt"
+	"reflect"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/triggers"
+	"github.com/millrace/millrace/windowing"
+)
 
 // Table keeps the latest value of each key and emits every change: PCollection[KV[K, V]] -> PCollection[KV[K, V]].
 //
@@ -24,4 +31,27 @@ func Table[K comparable, V any](c model.PCollection[model.KV[K, V]], opts ...mod
 	})
 	offerVersions(out, c, nil)
 	return out
+}
+
+// tableWindowing is the windowing strategy of tables: each new row is emitted immediately and retracts the previous
+// one.
+var tableWindowing = model.WindowingStrategy{
+	Windows:    windowing.Global{},
+	Trigger:    triggers.Always{},
+	Panes:      model.Retracting,
+	Timestamps: model.Latest,
+}
+
+// rowTraits are the traits of a transform that stores the rows of a table.
+var rowTraits = model.Traits{KeepsKeys: true, OneRow: true, Replays: true}
+
+// isTable reports whether s is the windowing strategy of a table.
+func isTable(s model.WindowingStrategy) bool {
+	return reflect.DeepEqual(normalizeStrategy(s), normalizeStrategy(tableWindowing))
+}
+
+// tableInputError returns the error for a transform that does not accept a table. The remedy is optional, and is
+// appended to the standard advice.
+func tableInputError(table *model.Windowing, reason, remedy string) error {
+	return fmt.Errorf("input is a table (created at %v), whose updates retract old rows, and %s; pass the table's input stream, or its changelog from transforms.Changes%s", table.Site, reason, remedy)
 }

@@ -52,7 +52,8 @@ var Table = []Layer{
 	{Packages: []string{"internal/runner/failingrows"}, Only: []string{"model", "internal/plan", "internal/engine", "internal/state/lineage", "internal/runner/blocks"}},
 	{Packages: []string{"internal/transforms/exact", "internal/transforms/failure"}, Only: []string{}},
 	{Packages: []string{"internal/transforms/stateful"}},
-	{Packages: []string{"internal/transforms/async", "internal/transforms/over", "internal/transforms/patterns"}},
+	{Packages: []string{"internal/transforms/async", "internal/transforms/over", "internal/transforms/patterns", "internal/transforms/tablerows"}},
+	{Packages: []string{"internal/transforms/foreignkey"}},
 	{Packages: []string{"transforms"}},
 	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}},                                            // a separate package, because most programs need no sketches
 	{Packages: []string{"internal/state/checkpoint"}, Only: []string{"internal/util/durable", "model", "model/source", "model/sink"}}, // independent of the engine

@@ -144,7 +144,7 @@ var commonMutations = []mutant.Mutation{
 
 	// Bugs in the ordering of table rows and of inputs.
 	bug("deleting an old row also deletes the key's current row", "transforms/rowsbykey.go", "\tedge := rowAdapterFor[model.KV[K, V]]()\n", "\tif edge := rowAdapterFor[model.KV[K, V]](); edge.typ != nil {\n\t\treturn table\n\t}\n\tedge := rowAdapterFor[model.KV[K, V]]()\n"),
-	bug("stored rows are not migrated to the new encoding", "transforms/rowupgrade.go", "		recode(*v, 0)\n", ""),
+	bug("stored rows are not migrated to the new encoding", "internal/transforms/tablerows/upgrade.go", "		recode(*v, 0)\n", ""),
 	bug("Latest keeps the first of two elements with equal timestamps", "transforms/latest.go", "b.At >= a.At", "b.At > a.At"),
 	bug("a row expires before the other join input's watermark reaches its expiry", "transforms/alignexpiry.go", "\tif !hasRowTTL(a) || !hasRowTTL(b) {\n", "	if true {\n"),
 

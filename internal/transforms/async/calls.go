@@ -84,7 +84,7 @@ type asyncElements interface {
 }
 
 // New returns the input function of a task's async operator, with batch size n.
-func New[T, U any, D DeadLetter[T]](op *engine.Op, calls Config, n int, impl Function[T, U, D]) engine.Emit[T] {
+func New[T, U any](op *engine.Op, calls Config, n int, impl Function[T, U]) engine.Emit[T] {
 	a := newAsyncCalls(op, calls, n, impl.DeadLetters != nil, reflect.TypeFor[[]asyncElement[T]]())
 	a.rateLimited = impl.RateLimited
 	enqueue := func(m *model.Meta, v *T) {
@@ -93,15 +93,15 @@ func New[T, U any, D DeadLetter[T]](op *engine.Op, calls Config, n int, impl Fun
 		}
 		q := a.callForNextElement()
 		if q.elements == nil {
-			q.elements = &asyncBatch[T, U, D]{impl: &impl}
+			q.elements = &asyncBatch[T, U]{impl: &impl}
 		}
-		elements := q.elements.(*asyncBatch[T, U, D])
+		elements := q.elements.(*asyncBatch[T, U])
 		elements.in = append(elements.in, *v)
 		a.recordElementMeta(q, m)
 	}
 	a.snapshotElement = func(elements asyncElements, i int, m *model.Meta, into any) {
 		list := into.(*[]asyncElement[T])
-		*list = append(*list, asyncElement[T]{*m, elements.(*asyncBatch[T, U, D]).in[i]})
+		*list = append(*list, asyncElement[T]{*m, elements.(*asyncBatch[T, U]).in[i]})
 	}
 	resume := op.WithPoisonFilter(engine.Emit[T](enqueue)).(engine.Emit[T]) // filter poison elements here, because restored elements bypass the input's filter
 	a.restoreElements = func(from any) {
@@ -441,17 +441,17 @@ func (a *asyncCalls) invokeWithRecover(q *asyncCall) (err error) {
 }
 
 // A Function holds the function and outputs shared by all calls of an operator.
-type Function[T, U any, D DeadLetter[T]] struct {
+type Function[T, U any] struct {
 	RateLimited bool // calls only wait for a rate limiter
 	Op          *engine.Op
 	Call        func(context.Context, []T) ([]U, error) // returns one result for each element
 	Next        engine.Emit[U]
-	DeadLetters engine.Emit[D] // nil if a failure fails the job
+	DeadLetters func(m *model.Meta, element *T, cause string, attempts int) // nil if a failure fails the job
 }
 
 // asyncBatch implements asyncElements for a Function.
-type asyncBatch[T, U any, D DeadLetter[T]] struct {
-	impl *Function[T, U, D]
+type asyncBatch[T, U any] struct {
+	impl *Function[T, U]
 	in   []T
 	out  []U
 }
@@ -462,12 +462,12 @@ type asyncElement[T any] struct {
 	Value T
 }
 
-func (a *asyncBatch[T, U, D]) invoke(ctx context.Context) (err error) {
+func (a *asyncBatch[T, U]) invoke(ctx context.Context) (err error) {
 	a.out, err = a.impl.Call(ctx, a.in)
 	return err
 }
 
-func (a *asyncBatch[T, U, D]) emit(metas []model.Meta, origins []int) {
+func (a *asyncBatch[T, U]) emit(metas []model.Meta, origins []int) {
 	op := a.impl.Op
 	before := op.SetOriginKeyGroup(origins[0])
 	defer op.RestoreOriginKeyGroup(before)
@@ -481,13 +481,13 @@ func (a *asyncBatch[T, U, D]) emit(metas []model.Meta, origins []int) {
 	}
 }
 
-func (a *asyncBatch[T, U, D]) emitDeadLetter(m *model.Meta, cause string, attempts int) {
+func (a *asyncBatch[T, U]) emitDeadLetter(m *model.Meta, cause string, attempts int) {
 	a.impl.Op.Enter(m, &a.in[0])
-	a.impl.DeadLetters(m, &D{a.in[0], cause, attempts})
+	a.impl.DeadLetters(m, &a.in[0], cause, attempts)
 }
 
-func (a *asyncBatch[T, U, D]) firstElement() any { return a.in[0] }
+func (a *asyncBatch[T, U]) firstElement() any { return a.in[0] }
 
-func (a *asyncBatch[T, U, D]) singleElementBatch(i int) asyncElements {
-	return &asyncBatch[T, U, D]{impl: a.impl, in: a.in[i : i+1]}
+func (a *asyncBatch[T, U]) singleElementBatch(i int) asyncElements {
+	return &asyncBatch[T, U]{impl: a.impl, in: a.in[i : i+1]}
 }

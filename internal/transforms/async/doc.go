@@ -15,12 +15,3 @@ type Config struct {
 	Pause     time.Duration
 	Unordered bool
 }
-
-// A DeadLetter is transforms.DeadLetter[T].
-type DeadLetter[T any] interface {
-	~struct {
-		Element  T
-		Cause    string
-		Attempts int
-	}
-}

@@ -18,6 +18,9 @@ type overKey[V, A, O any] struct {
 	Fold    foldedKey[V, A]
 }
 
+// Key is the exported name of a stored type.
+type Key[V, A, O any] = overKey[V, A, O]
+
 type overElement[V any] struct {
 	At    model.Timestamp
 	Value V

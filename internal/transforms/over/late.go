@@ -8,8 +8,8 @@ import (
 )
 
 // applyLateElement emits the result of a late element, and updates the results of the later elements whose frames include it.
-func (t *task[K, V, A, O, P]) applyLateElement(k *overKey[V, A, O], at, watermark model.Timestamp, e *engine.KeyedElement[K, V]) {
-	t.out.Key, t.element.Key = e.Key, e.Key
+func (t *task[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, watermark model.Timestamp, e *engine.KeyedElement[K, V]) {
+	t.element.Key = e.Key
 	first, end := k.indexAtOrAfter(at), min(k.indexAtOrAfter(t.frame.lastFrameContaining(at)+1), k.Passed)
 	t.op.Enter(&t.meta, &t.element)
 	rewound := t.rewindFrame(k, at, first)
@@ -37,13 +37,13 @@ func (t *task[K, V, A, O, P]) applyLateElement(k *overKey[V, A, O], at, watermar
 	t.op.EndUpdate()
 	clear(t.recomputedResults)
 	if lateIndex == len(k.Elements)-1 {
-		t.scheduleCleanup(at)
+		t.timer.setForCleanup(at)
 	}
 }
 
 // rewindFrame is an alternative to initFrame for an engine.Retractor, which has no overBlocks. It moves the stored
 // accumulator back to the frame of a late element, up to the given index, and reports whether that was possible.
-func (t *task[K, V, A, O, P]) rewindFrame(k *overKey[V, A, O], at model.Timestamp, end int) bool {
+func (t *task[K, V, A, O]) rewindFrame(k *overKey[V, A, O], at model.Timestamp, end int) bool {
 	f, fold, start := &t.aggregator, &k.Fold, t.frame.frameStart(at)
 	if f.retractor.Put == nil || fold.Mode != f.mode || end < fold.First || f.mode == accumulateWindow && fold.Since != start {
 		return false
@@ -61,7 +61,7 @@ func (t *task[K, V, A, O, P]) rewindFrame(k *overKey[V, A, O], at model.Timestam
 // recomputeResults computes the results of k.Elements[first:end], and stores them in t.recomputedResults. The aggregated
 // range must end at first. If the combiner fails, only the newly arrived element, k.Elements[lateIndex], can be
 // quarantined.
-func (t *task[K, V, A, O, P]) recomputeResults(k *overKey[V, A, O], first, end, lateIndex int) {
+func (t *task[K, V, A, O]) recomputeResults(k *overKey[V, A, O], first, end, lateIndex int) {
 	t.recomputedResults = t.recomputedResults[:0]
 	for from := first; from < end; from = t.aggregator.end {
 		at := k.Elements[from].At

@@ -7,42 +7,28 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// A Result is transforms.Pair[V, O]: an element and its aggregate.
-type Result[V, O any] interface {
-	~struct {
-		A V
-		B O
-	}
-}
-
-// An Operator is the keyed transform of CombineOver.
-type Operator[K comparable, V, A, O any, P Result[V, O]] struct {
+// An Operator describes a CombineOver. All tasks share it.
+type Operator[V, A, O any] struct {
 	Frame          Frame
 	ResultComparer *stateful.Comparer
 	Combiner       model.Combiner[V, A, O]
-
-	// keyState stores a pointer to each key's state, so that a callback needs one lookup and no copy. A pointer also reduces
+	// State stores a pointer to each key's state, so that a callback needs one lookup and no copy. A pointer also reduces
 	// code size, because Go shares one instantiation of state.Value among all pointer types.
-	keyState state.Value[*overKey[V, A, O]]
-	timer    state.EventTimer // fires when the watermark passes the earliest waiting element, or when the state can be released
+	State state.Value[*Key[V, A, O]]
+	// Timer fires when the watermark passes the earliest waiting element, or when the state can be released.
+	Timer state.EventTimer
 }
 
-// Cells declares the state cells. It must be called once, before Callbacks.
-func (o *Operator[K, V, A, O, P]) Cells() []state.Cell {
-	o.keyState = state.NewValue[*overKey[V, A, O]]("elements")
-	o.timer = state.NewEventTimer("due")
-	return []state.Cell{o.keyState, o.timer}
-}
-
-// Callbacks returns the callbacks of one task.
-func (o *Operator[K, V, A, O, P]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, P]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
-	t := &task[K, V, A, O, P]{frame: o.Frame, resultComparer: o.ResultComparer, timer: o.timer, op: op, quarantineGate: op.QuarantineGate(), s: s, next: next}
+// Callbacks returns the callbacks of one task. They pass each element with its result to next, and late elements to drop.
+func Callbacks[K comparable, V, A, O any](o *Operator[V, A, O], op *engine.Op, s state.Scope, next func(*model.Meta, *K, *V, *O), drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+	t := &task[K, V, A, O]{frame: o.Frame, resultComparer: o.ResultComparer, op: op, quarantineGate: op.QuarantineGate(), next: next}
+	t.timer = keyTimer{o.Timer, s, o.Frame}
 	t.meta = model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	t.aggregator = newSlidingAggregator(o.Combiner, o.Frame, &t.element.Value)
 	return engine.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			at, watermark := m.Timestamp, op.FirstInputWatermark()
-			k, known := o.keyState.Lookup(s)
+			k, known := o.State.Lookup(s)
 			if !known {
 				k = new(overKey[V, A, O])
 			}
@@ -56,16 +42,15 @@ func (o *Operator[K, V, A, O, P]) Callbacks(op *engine.Op, s state.Scope, next e
 				known = true // skip storing state for a dropped element
 			}
 			if !known {
-				o.keyState.Set(s, k)
+				o.State.Set(s, k)
 			}
 			return stateful.RequireEventTime(at, "a running aggregate")
 		},
 		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
-			k := o.keyState.Get(s)
-			t.out.Key = engine.FiringKey[K](f)
-			t.element.Key = t.out.Key
+			k := o.State.Get(s)
+			t.element.Key = engine.FiringKey[K](f)
 			if k.Passed == len(k.Elements) || !t.emitReadyResults(k) {
-				o.keyState.Clear(s)
+				o.State.Clear(s)
 			}
 			return nil
 		},

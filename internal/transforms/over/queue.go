@@ -35,6 +35,15 @@ func (x *overIndex[V, A]) release(before model.Timestamp) {
 	}
 }
 
+// setSlot stores a value in an existing slot, or in the next new one.
+func setSlot[V any](values []V, slot int, v *V) []V {
+	if slot == len(values) {
+		return append(values, *v)
+	}
+	values[slot] = *v
+	return values
+}
+
 // A timeQueue is a binary heap of timestamps. It assigns each a slot, in which the caller keeps a value.
 type timeQueue struct {
 	heap        []queuedTime

@@ -11,14 +11,14 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// An Operator is the keyed transform of MatchPattern, and M is transforms.Match[V]. It feeds the values of a key to a matcher in timestamp
+// An Operator is the keyed transform of MatchPattern. It feeds the values of a key to a matcher in timestamp
 // order as the watermark passes them. The matcher sees only their sequence numbers.
-type Operator[K comparable, V, R, M any] struct {
-	Steps      *Steps
-	Predicates []func(V, M) bool
-	Result     func(K, M) R
-	Ties       func(a, b V) int
-	NewMatch   func(at model.Timestamp, values *Values[V], path *Path) M
+type Operator[K comparable, V, R any] struct {
+	Steps *Steps
+	// Satisfies calls the predicate of a step, and Result the function of a match. The last three arguments are the match.
+	Satisfies func(step int, v *V, at model.Timestamp, values *Values[V], path *Path) bool
+	Result    func(k *K, at model.Timestamp, values *Values[V], path *Path) R
+	Ties      func(a, b V) int
 
 	pendingValues  state.OrderedList[V] // values ahead of the watermark
 	retainedValues state.OrderedList[V] // values the watermark has passed, indexed by sequence number
@@ -29,7 +29,7 @@ type Operator[K comparable, V, R, M any] struct {
 }
 
 // Cells declares the state cells. It must be called once, before Callbacks.
-func (v *Operator[K, V, R, M]) Cells() []state.Cell {
+func (v *Operator[K, V, R]) Cells() []state.Cell {
 	v.pendingValues = state.NewOrderedList[V]("waiting")
 	v.retainedValues = state.NewOrderedList[V]("kept")
 	v.matcherState = state.NewValue[patternState]("progress")
@@ -62,27 +62,23 @@ func (p *Values[V]) At(n int64) (v V) {
 }
 
 // Callbacks returns the callbacks of one task.
-func (v *Operator[K, V, R, M]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[R], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (v *Operator[K, V, R]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[R], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
 	values := &Values[V]{Steps: v.Steps, scope: s, retainedValues: v.retainedValues}
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var row model.KV[K, V] // input of the user function, for error messages
 	var out R
 	matcher := &matcher{Steps: v.Steps, op: op}
 	matcher.matchesStep = func(step int, n int64, p *patternPath) (ok, pathRead bool) {
-		predicate := v.Predicates[step]
-		if predicate == nil {
-			return true, false
-		}
 		meta.Timestamp, row.Value = values.State.TimestampOfValue(n), values.At(n)
 		op.Enter(&meta, &row)
 		values.MatchRead = false
-		ok = predicate(row.Value, v.NewMatch(meta.Timestamp, values, p))
+		ok = v.Satisfies(step, &row.Value, meta.Timestamp, values, p)
 		return ok, values.MatchRead
 	}
 	matcher.onMatch = func(at model.Timestamp, p *patternPath) {
 		meta.Timestamp, row.Value = at, values.At(p.endSequenceNumber()-1)
 		op.Enter(&meta, &row)
-		out = v.Result(row.Key, v.NewMatch(at, values, p))
+		out = v.Result(&row.Key, at, values, p)
 		next(&meta, &out)
 	}
 	return engine.KeyedCalls[K, V]{
@@ -115,7 +111,7 @@ func (v *Operator[K, V, R, M]) Callbacks(op *engine.Op, s state.Scope, next engi
 }
 
 // feedReadyValues feeds the values with timestamp at, which the watermark has passed, to the matcher.
-func (v *Operator[K, V, R, M]) feedReadyValues(values *Values[V], at model.Timestamp, matcher *matcher) {
+func (v *Operator[K, V, R]) feedReadyValues(values *Values[V], at model.Timestamp, matcher *matcher) {
 	s := values.scope
 	values.readyValues = values.readyValues[:0]
 	for _, value := range v.pendingValues.Range(s, at, at+1) {

@@ -153,7 +153,7 @@ var nonConstructionErrors = map[string]string{
 	"model/coder":                                          "what it refuses is in its own testdata/refusals; the rest is about values",
 	"internal/state/binding.Recoder.Recode":                "of saved state",
 	"io/internal/filesource.rawFileReader.Read":            "of a file that is being read",
-	"transforms.recodeRows":                                "of saved state",
+	"internal/transforms/tablerows.recodeRows":             "of saved state",
 	"internal/state/binding.Frame.requireActiveCall":       "of a running job",
 	"internal/state/binding.Frame.fail":                    "of a running job",
 	"internal/engine.listType.fail":                        "of a running job",

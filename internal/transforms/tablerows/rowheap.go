@@ -1,4 +1,4 @@
-package transforms
+package tablerows
 
 import (
 	"cmp"
@@ -13,10 +13,10 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// A rowHeap is the engine.CellIndex of a latestRowSelector's key with many rows. It holds the rows in place of the state
+// A rowHeap is the engine.CellIndex of a LatestRowSelector's key with many rows. It holds the rows in place of the state
 // cell, with the latest at the root.
 type rowHeap struct {
-	selector    latestRowSelector
+	selector    LatestRowSelector
 	scope       state.Scope
 	rows        []writtenRow
 	arrivals    []int // orders rows with equal timestamps
@@ -25,7 +25,7 @@ type rowHeap struct {
 	firstExpiry model.Timestamp // no row's window expires earlier
 }
 
-func newRowHeap(p latestRowSelector, s state.Scope, rows []writtenRow) *rowHeap {
+func newRowHeap(p LatestRowSelector, s state.Scope, rows []writtenRow) *rowHeap {
 	h := &rowHeap{selector: p, scope: s, firstExpiry: model.EndOfGlobalWindow, byValue: tables.NewPositions(func(v any) uint64 {
 		r := v.(*writtenRow)
 		return flat.Hash(peek.String(r.Row)) + uint64(r.At) + 31*uint64(r.Window.End)

@@ -1,4 +1,4 @@
-package transforms
+package foreignkey
 
 import (
 	"github.com/millrace/millrace/internal/engine"
@@ -24,8 +24,8 @@ type deletionDelayer[K comparable, V any] struct {
 	releaseTimer state.EventTimer
 }
 
-// cells returns the given state cells of the operator, followed by the delayer's own state cells.
-func (h *deletionDelayer[K, V]) cells(others ...state.Cell) []state.Cell {
+// Cells returns the given state cells of the operator, followed by the delayer's own state cells.
+func (h *deletionDelayer[K, V]) Cells(others ...state.Cell) []state.Cell {
 	if h == nil {
 		return others
 	}

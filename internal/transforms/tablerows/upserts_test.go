@@ -1,4 +1,4 @@
-package transforms
+package tablerows
 
 import (
 	"testing"
@@ -17,7 +17,7 @@ func TestUpsertTableForgetsDeletions(t *testing.T) {
 	p.New(1)
 	for row, expiry := range map[tableRow[int]]model.Timestamp{
 		{At: 10, Said: 12, Pane: 3, Value: 7}: model.MaxTimestamp,
-		{At: 1005, Said: 1005, Pane: noRow}:   1025,
+		{At: 1005, Said: 1005, Pane: NoRow}:   1025,
 	} {
 		p.rows[0] = row
 		p.Unpack(0)

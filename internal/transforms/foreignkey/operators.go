@@ -1,4 +1,4 @@
-package transforms
+package foreignkey
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/internal/transforms/stateful"
+	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/model/state"
@@ -18,10 +19,10 @@ type reference[F comparable, A any] struct {
 	Row A
 }
 
-// A referral is an input element of foreignKeyRightOperator. It is a change to the right table or, if Right.Kind is
+// A referral is an input element of RightOperator. It is a change to the right table or, if Right.Kind is
 // zero, a request from a left key to subscribe to or unsubscribe from a right key.
 type referral[K comparable, B any] struct {
-	Right Change[B]
+	Right tablerows.Change[B]
 	From  K
 	Refer int // +1 if a row of the left key From subscribes, -1 if it unsubscribes
 }
@@ -34,97 +35,77 @@ type rightRows[F comparable, B any] struct {
 	Rows   []B
 }
 
-// leftNews is an input element of foreignKeyLeftOperator. It is a change to the left table or, if Left.Kind is zero, a
+// leftNews is an input element of LeftOperator. It is a change to the left table or, if Left.Kind is zero, a
 // response that carries the rows of a referenced right key.
 type leftNews[F comparable, A, B any] struct {
-	Left  Change[reference[F, A]]
+	Left  tablerows.Change[reference[F, A]]
 	Right rightRows[F, B]
 }
 
-// foreignKeyRightOperator is the foreign-key join's operator that is partitioned by right key. It stores the right rows, and sends
+// The exported names of stored types.
+type (
+	Reference[F comparable, A any]      = reference[F, A]
+	Referral[K comparable, B any]       = referral[K, B]
+	RightRows[F comparable, B any]      = rightRows[F, B]
+	LeftNews[F comparable, A, B any]    = leftNews[F, A, B]
+	Referrer[F comparable, A, B, R any] = referrer[F, A, B, R]
+)
+
+// RightOperator is the foreign-key join's operator that is partitioned by right key. It stores the right rows, and sends
 // them to the left keys that subscribe to them.
-type foreignKeyRightOperator[K, F comparable, A, B any] struct {
-	comparer         *stateful.Comparer
-	rows             state.Value[[]B]
-	subscriberCounts state.Map[K, int]                   // number of referencing rows per left key
-	deletionDelayer  *deletionDelayer[F, referral[K, B]] // nil unless both inputs expire
+type RightOperator[K, F comparable, B any] struct {
+	Comparer         *stateful.Comparer
+	Rows             state.Value[[]B]
+	SubscriberCounts state.Map[K, int]                   // number of referencing rows per left key
+	DeletionDelayer  *deletionDelayer[F, referral[K, B]] // nil unless both inputs expire
 }
 
-// newDeletionDelayer returns a delayer for deletions of right rows and for requests to unsubscribe. Subscriptions are
+// NewDeletionDelayer returns a delayer for deletions of right rows and for requests to unsubscribe. Subscriptions are
 // only counted, so requests to subscribe and unsubscribe need not stay in order.
-func (foreignKeyRightOperator[K, F, A, B]) newDeletionDelayer() *deletionDelayer[F, referral[K, B]] {
+func (RightOperator[K, F, B]) NewDeletionDelayer() *deletionDelayer[F, referral[K, B]] {
 	return &deletionDelayer[F, referral[K, B]]{
 		isDeletion: func(_ state.Scope, c *referral[K, B]) bool {
-			return c.Right.Kind == Delete || c.Right.Kind == 0 && c.Refer < 0
+			return c.Right.Kind == tablerows.Delete || c.Right.Kind == 0 && c.Refer < 0
 		},
 		sameRow:            func(a, b *referral[K, B]) bool { return a.Right.Kind != 0 && b.Right.Kind != 0 },
 		isOrderIndependent: func(c *referral[K, B]) bool { return c.Right.Kind == 0 },
 	}
 }
 
-// inputAdapters returns the input adapters for the left and right changelogs.
-func (r foreignKeyRightOperator[K, F, A, B]) inputAdapters() [2]func(next engine.Emit[model.KV[F, referral[K, B]]]) any {
-	return [2]func(next engine.Emit[model.KV[F, referral[K, B]]]) any{
-		func(next engine.Emit[model.KV[F, referral[K, B]]]) any {
-			var out model.KV[F, referral[K, B]]
-			return engine.Emit[Change[model.KV[K, reference[F, A]]]](func(m *model.Meta, c *Change[model.KV[K, reference[F, A]]]) {
-				old, now := &c.Old, &c.New
-				if c.Kind == Update && old.Value.To == now.Value.To {
-					return
-				}
-				if c.Kind != Insert {
-					out.Key, out.Value.From, out.Value.Refer = old.Value.To, old.Key, -1
-					next(m, &out)
-				}
-				if c.Kind != Delete {
-					out.Key, out.Value.From, out.Value.Refer = now.Value.To, now.Key, 1
-					next(m, &out)
-				}
-			})
-		},
-		func(next engine.Emit[model.KV[F, referral[K, B]]]) any {
-			var out model.KV[F, referral[K, B]]
-			return engine.Emit[Change[model.KV[F, B]]](func(m *model.Meta, c *Change[model.KV[F, B]]) {
-				out.Key, out.Value.Right = splitKeyAndChange(c)
-				next(m, &out)
-			})
-		},
-	}
-}
-
-func (r foreignKeyRightOperator[K, F, A, B]) Callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[F, referral[K, B]] {
+// Callbacks returns the callbacks of one task.
+func (r RightOperator[K, F, B]) Callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[F, referral[K, B]] {
 	next := engine.Tee[model.KV[K, rightRows[F, B]]](outs[0])
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, rightRows[F, B]]
-	return r.deletionDelayer.Callbacks(s, func(m *model.Meta, e *engine.KeyedElement[F, referral[K, B]]) {
-		if meta.Timestamp = m.Timestamp; r.deletionDelayer == nil { // a downstream deletionDelayer orders the responses by their original times
+	return r.DeletionDelayer.Callbacks(s, func(m *model.Meta, e *engine.KeyedElement[F, referral[K, B]]) {
+		if meta.Timestamp = m.Timestamp; r.DeletionDelayer == nil { // a downstream deletionDelayer orders the responses by their original times
 			meta.Timestamp = binding.CurrentEventTime(s)
 		}
-		rows := r.rows.Get(s)
+		rows := r.Rows.Get(s)
 		if e.Value.Right.Kind != 0 {
-			rows = applyChange(op, rows, &e.Value.Right, r.comparer)
+			rows = applyChange(op, rows, &e.Value.Right, r.Comparer)
 			if len(rows) > 0 {
-				r.rows.Set(s, rows)
+				r.Rows.Set(s, rows)
 			} else {
-				r.rows.Clear(s)
+				r.Rows.Clear(s)
 			}
 			out.Value = rightRows[F, B]{e.Key, true, rows}
-			for from := range r.subscriberCounts.All(s) {
+			for from := range r.SubscriberCounts.All(s) {
 				out.Key = from
 				next(&meta, &out)
 			}
 			return
 		}
 		out.Key, out.Value = e.Value.From, rightRows[F, B]{Key: e.Key}
-		before := r.subscriberCounts.Get(s, out.Key)
+		before := r.SubscriberCounts.Get(s, out.Key)
 		if n := before + e.Value.Refer; n > 0 {
-			r.subscriberCounts.Put(s, out.Key, n)
+			r.SubscriberCounts.Put(s, out.Key, n)
 			if before > 0 {
 				return // already subscribed
 			}
 			out.Value.Refers, out.Value.Rows = true, rows
 		} else {
-			r.subscriberCounts.Remove(s, out.Key)
+			r.SubscriberCounts.Remove(s, out.Key)
 		}
 		next(&meta, &out)
 	})
@@ -147,26 +128,26 @@ type referringRow[F comparable, A, R any] struct {
 	Said resultPane[R]
 }
 
-// foreignKeyLeftOperator is the foreign-key join's operator that is partitioned by left key. It joins the left rows with the
+// LeftOperator is the foreign-key join's operator that is partitioned by left key. It joins the left rows with the
 // right rows that it receives.
-type foreignKeyLeftOperator[K, F comparable, A, B, R any] struct {
-	rowComparer, resultComparer *stateful.Comparer
-	hashForeignKey              func(*F) uint64
-	join                        func(to []R, k K, a A, bs []B) []R
-	row                         state.Value[referrer[F, A, B, R]]
-	deletionDelayer             *deletionDelayer[K, leftNews[F, A, B]] // nil unless both inputs expire
+type LeftOperator[K, F comparable, A, B, R any] struct {
+	RowComparer, ResultComparer *stateful.Comparer
+	HashForeignKey              func(*F) uint64
+	Join                        func(to []R, k K, a A, bs []B) []R
+	Row                         state.Value[referrer[F, A, B, R]]
+	DeletionDelayer             *deletionDelayer[K, leftNews[F, A, B]] // nil unless both inputs expire
 }
 
-// newDeletionDelayer returns a delayer for deletions of left rows and for responses that remove right rows. Left rows
+// NewDeletionDelayer returns a delayer for deletions of left rows and for responses that remove right rows. Left rows
 // and responses arrive on different inputs, so without the delay a deletion on one input could overtake a matching row
 // that is still in transit on the other.
-func (r foreignKeyLeftOperator[K, F, A, B, R]) newDeletionDelayer() *deletionDelayer[K, leftNews[F, A, B]] {
+func (r LeftOperator[K, F, A, B, R]) NewDeletionDelayer() *deletionDelayer[K, leftNews[F, A, B]] {
 	return &deletionDelayer[K, leftNews[F, A, B]]{
 		isDeletion: func(s state.Scope, c *leftNews[F, A, B]) bool {
 			if c.Left.Kind != 0 {
-				return c.Left.Kind == Delete
+				return c.Left.Kind == tablerows.Delete
 			}
-			for _, known := range r.row.Get(s).Right {
+			for _, known := range r.Row.Get(s).Right {
 				if known.Key == c.Right.Key {
 					return !c.Right.Refers || len(c.Right.Rows) < len(known.Rows)
 				}
@@ -182,31 +163,11 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) newDeletionDelayer() *deletionDel
 	}
 }
 
-// inputAdapters returns the input adapters for the left changelog and the right-row responses.
-func (r foreignKeyLeftOperator[K, F, A, B, R]) inputAdapters() [2]func(next engine.Emit[model.KV[K, leftNews[F, A, B]]]) any {
-	return [2]func(next engine.Emit[model.KV[K, leftNews[F, A, B]]]) any{
-		func(next engine.Emit[model.KV[K, leftNews[F, A, B]]]) any {
-			var out model.KV[K, leftNews[F, A, B]]
-			return engine.Emit[Change[model.KV[K, reference[F, A]]]](func(m *model.Meta, c *Change[model.KV[K, reference[F, A]]]) {
-				out.Key, out.Value.Left = splitKeyAndChange(c)
-				next(m, &out)
-			})
-		},
-		func(next engine.Emit[model.KV[K, leftNews[F, A, B]]]) any {
-			var out model.KV[K, leftNews[F, A, B]]
-			return engine.Emit[model.KV[K, rightRows[F, B]]](func(m *model.Meta, kv *model.KV[K, rightRows[F, B]]) {
-				out.Key, out.Value.Right = kv.Key, kv.Value
-				next(m, &out)
-			})
-		},
-	}
-}
-
 // Callbacks returns the operator's callbacks. A change recomputes only the affected rows, because many rows may share a
 // key.
-func (r foreignKeyLeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftNews[F, A, B]] {
+func (r LeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftNews[F, A, B]] {
 	packed := new(packedReferrers[F, A, B, R])
-	packed.cell = r.row
+	packed.cell = r.Row
 	packed.scope = s
 	keyState := &packed.current // state of the current key
 	var now resultPane[R]       // the new results of a row; declared here, because it escapes
@@ -231,7 +192,7 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][
 		return nil
 	}
 	loadFromCell := func() (exists bool) {
-		*keyState, exists = r.row.Lookup(s)
+		*keyState, exists = r.Row.Lookup(s)
 		if x := prepareIndex(op.CellIndex()); x != nil {
 			op.SetCellIndex(x)
 		}
@@ -250,10 +211,10 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][
 			keyState.Panes++
 		}
 	}
-	calls := r.deletionDelayer.Callbacks(s, func(m *model.Meta, e *engine.KeyedElement[K, leftNews[F, A, B]]) {
+	calls := r.DeletionDelayer.Callbacks(s, func(m *model.Meta, e *engine.KeyedElement[K, leftNews[F, A, B]]) {
 		var exists bool
 		k, at := op.PackedKey()
-		if r.deletionDelayer == nil {
+		if r.DeletionDelayer == nil {
 			at = max(at, m.Timestamp)
 			exists = packed.load(k)
 			if x := prepareIndex(packed.index); x != nil {
@@ -270,8 +231,8 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][
 		if c := &e.Value.Left; c.Kind != 0 {
 			n := len(keyState.Rows)
 			at := n
-			if c.Kind != Insert {
-				for at = index.rows.First(&c.Old); at < n && !r.rowComparer.Equal(&keyState.Rows[at].Now, &c.Old); {
+			if c.Kind != tablerows.Insert {
+				for at = index.rows.First(&c.Old); at < n && !r.RowComparer.Equal(&keyState.Rows[at].Now, &c.Old); {
 					at = index.rows.Next(at)
 				}
 				if at >= n {
@@ -279,7 +240,7 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][
 				}
 			}
 			switch {
-			case c.Kind != Delete:
+			case c.Kind != tablerows.Delete:
 				if at >= n {
 					at, keyState.Rows = n, append(keyState.Rows, referringRow[F, A, R]{})
 				}
@@ -306,15 +267,15 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][
 		}
 
 		switch {
-		case r.deletionDelayer == nil:
+		case r.DeletionDelayer == nil:
 			packed.store(k)
 		case len(keyState.Rows)+len(keyState.Right) > 0:
-			r.row.Set(s, *keyState)
+			r.Row.Set(s, *keyState)
 		default:
-			r.row.Clear(s)
+			r.Row.Clear(s)
 		}
 	})
-	if r.deletionDelayer == nil { // its queue and timer need a window
+	if r.DeletionDelayer == nil { // its queue and timer need a window
 		calls.Packed = packed
 	}
 	calls.Replay = func(m *model.Meta, f *engine.KeyedFiring) (outdated bool) {
@@ -339,7 +300,7 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][
 // newRecomputer returns a function that computes the results of a left row, and reports whether they differ from the
 // emitted ones. The function reports no change until the given key state has cached the right rows that the row
 // references. The results are valid until the next call.
-func (r foreignKeyLeftOperator[K, F, A, B, R]) newRecomputer(op *engine.Op, keyState *referrer[F, A, B, R], index *referrerIndex) func(m *model.Meta, k K, row *referringRow[F, A, R]) (results []R, changed bool) {
+func (r LeftOperator[K, F, A, B, R]) newRecomputer(op *engine.Op, keyState *referrer[F, A, B, R], index *referrerIndex) func(m *model.Meta, k K, row *referringRow[F, A, R]) (results []R, changed bool) {
 	var user model.KV[K, A] // input of the user function, for error messages
 	var results []R
 	return func(m *model.Meta, k K, row *referringRow[F, A, R]) ([]R, bool) {
@@ -349,10 +310,10 @@ func (r foreignKeyLeftOperator[K, F, A, B, R]) newRecomputer(op *engine.Op, keyS
 		}
 		user.Key, user.Value = k, row.Now.Row
 		op.Enter(m, &user)
-		results = r.join(results[:0], k, user.Value, keyState.Right[right].Rows)
+		results = r.Join(results[:0], k, user.Value, keyState.Right[right].Rows)
 		changed := len(results) != len(row.Said.Rows)
 		for i := 0; i < len(results) && !changed; i++ {
-			changed = !r.resultComparer.Equal(&results[i], &row.Said.Rows[i])
+			changed = !r.ResultComparer.Equal(&results[i], &row.Said.Rows[i])
 		}
 		return results, changed
 	}
@@ -391,9 +352,9 @@ type referrerIndex struct {
 	cached            *tables.Positions // of referrer.Right
 }
 
-func (r foreignKeyLeftOperator[K, F, A, B, R]) newIndex(of *referrer[F, A, B, R]) referrerIndex {
-	hash := func(key any) uint64 { return r.hashForeignKey(key.(*F)) }
-	rows := &tables.ListType{Coder: (*coder.Untyped)(r.rowComparer), Fail: panicWithError}
+func (r LeftOperator[K, F, A, B, R]) newIndex(of *referrer[F, A, B, R]) referrerIndex {
+	hash := func(key any) uint64 { return r.HashForeignKey(key.(*F)) }
+	rows := &tables.ListType{Coder: (*coder.Untyped)(r.RowComparer), Fail: panicWithError}
 	x := referrerIndex{rows: tables.NewPositions(rows.Hash), foreignKeys: tables.NewPositions(hash), cached: tables.NewPositions(hash)}
 	for i := range of.Rows {
 		x.rows.Set(i, &of.Rows[i].Now)
@@ -431,29 +392,20 @@ func newResultEmitter[K comparable, R any](outs [][]any) func(k K, p *resultPane
 	}
 }
 
-// splitKeyAndChange splits a change of a key-value pair into the key and a change of the value alone.
-func splitKeyAndChange[K comparable, V any](c *Change[model.KV[K, V]]) (K, Change[V]) {
-	k := c.New.Key
-	if c.Kind == Delete {
-		k = c.Old.Key
-	}
-	return k, Change[V]{c.Kind, c.Old.Value, c.New.Value}
-}
-
 // applyChange returns the rows of a key after a change. A key may briefly have several rows, because an insert from
 // one task can overtake the delete from another.
-func applyChange[T any](op *engine.Op, rows []T, c *Change[T], comparer *stateful.Comparer) []T {
+func applyChange[T any](op *engine.Op, rows []T, c *tablerows.Change[T], comparer *stateful.Comparer) []T {
 	at := -1
-	for i := 0; i < len(rows) && at < 0 && c.Kind != Insert; i++ {
+	for i := 0; i < len(rows) && at < 0 && c.Kind != tablerows.Insert; i++ {
 		if comparer.Equal(&rows[i], &c.Old) {
 			at = i
 		}
 	}
-	if at < 0 && c.Kind != Insert {
+	if at < 0 && c.Kind != tablerows.Insert {
 		op.CountUnmatchedRetraction()
 	}
 	switch {
-	case c.Kind != Delete:
+	case c.Kind != tablerows.Delete:
 		return replaceOrAppendRow(rows, at, c.New)
 	case at >= 0:
 		return slices.Delete(slices.Clone(rows), at, at+1)

@@ -1,4 +1,4 @@
-package transforms
+package tablerows
 
 import (
 	"reflect"
@@ -16,7 +16,7 @@ func TestRowsInElementsFollowTheirType(t *testing.T) {
 			t.Fatal(err)
 		}
 		cell := state.NewValue[[]rowChange]("waiting")
-		declareEncodedRows(cell, by, by)
+		DeclareEncodedRows(cell, by, by)
 		return binding.DeclarationOf(cell)
 	}
 	recode, err := cellFor(struct{ B, A uint8 }{}).EmbeddedValueMigrator(cellFor(struct{ A, B uint8 }{}).Types)

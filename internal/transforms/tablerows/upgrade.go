@@ -1,4 +1,4 @@
-package transforms
+package tablerows
 
 import (
 	"fmt"
@@ -10,16 +10,16 @@ import (
 
 // This file migrates encoded rows ([writtenRow]) when an upgrade changes their type.
 
-// declareEncodedRows declares that cell contains encoded rows, with one type per input. It does nothing if a type has no
+// DeclareEncodedRows declares that cell contains encoded rows, with one type per input. It does nothing if a type has no
 // coder, which is already a construction error.
-func declareEncodedRows(cell state.Cell, rows ...*coder.Untyped) {
+func DeclareEncodedRows(cell state.Cell, rows ...*coder.Untyped) {
 	var types []binding.EmbeddedType
 	for i, rowCoder := range rows {
 		if rowCoder == nil {
 			return
 		}
 		row := binding.EmbeddedType{Role: fmt.Sprint("row", i), Coder: rowCoder}
-		if keyAppenderFor(rowCoder.Type()) != nil {
+		if KeyAppenderFor(rowCoder.Type()) != nil {
 			row.Key = "Key"
 		}
 		types = append(types, row)
@@ -55,7 +55,7 @@ func recodeRows(v any, recoders []*binding.Recoder) (err error) {
 				err = recoders[0].Recode(&row.Row)
 			}
 		}
-	case *string: // a key of remainingRowEmitter.overflowRows
+	case *string: // a key of RemainingRowEmitter.overflowRows
 		if recoders[0].MayCollide() {
 			return fmt.Errorf("more than %d rows have this key, so their state cannot be migrated after a field was removed from the row type; keep the field, and restore a savepoint from before the field was removed", maxOrderedRows)
 		}

@@ -1,0 +1,303 @@
+package tablerows
+
+import (
+	"log/slog"
+	"slices"
+	"sort"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/mirror"
+	"github.com/millrace/millrace/internal/tables"
+	"github.com/millrace/millrace/internal/transforms/stateful"
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
+	"github.com/millrace/millrace/model/state"
+)
+
+// A writtenRow is an encoded row with its metadata. The Some field is false if there is no row. The At field is the
+// row's own timestamp. The Said field is the timestamp with which the row was emitted, which is later if the row was
+// re-emitted after a newer row of its key was deleted.
+type writtenRow struct {
+	Some   bool
+	At     model.Timestamp
+	Said   model.Timestamp
+	Window model.Window
+	Pane   model.Pane
+	Row    []byte
+}
+
+func (r *writtenRow) Meta() model.Meta {
+	return model.Meta{Timestamp: r.Said, Window: r.Window, Pane: r.Pane}
+}
+
+// A rowChange is the effect of an update on the rows of one key. At is the event time of the update.
+type rowChange struct {
+	Side     int // index of the join input
+	Old, New []writtenRow
+	At       model.Timestamp
+}
+
+// EncodedRow is the exported name of a stored type.
+type EncodedRow = writtenRow
+
+// EncodedChange is the exported name of a stored type.
+type EncodedChange = rowChange
+
+// LatestRowSelector is the keyed transform that stores the rows of a key in timestamp order and emits only the latest.
+//
+// Invariant: the last row is the only one emitted and not retracted.
+type LatestRowSelector struct {
+	strategy     model.WindowingStrategy // windowing of the table
+	rows         state.Value[[]writtenRow]
+	cleanupTimer state.EventTimer    // set if a row is in a non-global window
+	destination  *mirror.Destination // nil unless shared keys are reported
+}
+
+// NewLatestRowSelector returns the operator of a table. Unless to is nil, it reports keys that several rows share.
+func NewLatestRowSelector(table *model.Windowing, encode *coder.Untyped, to *mirror.Destination) LatestRowSelector {
+	p := LatestRowSelector{table.Strategy, state.NewValue[[]writtenRow]("rows"), state.NewEventTimer("forgets"), to}
+	DeclareEncodedRows(p.rows, encode)
+	return p
+}
+
+// Cells returns the state cells.
+func (p LatestRowSelector) Cells() []state.Cell { return []state.Cell{p.rows, p.cleanupTimer} }
+
+// Callbacks returns the callbacks of one task.
+func (p LatestRowSelector) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[writtenRow], _ func(model.Timestamp, model.KV[string, rowChange])) engine.KeyedCalls[string, rowChange] {
+	var before, now writtenRow // declared here, because they escape
+	expire := p.expiryCallback(s)
+	shared := p.trackKeys(op, mirror.NewSharedKeys)
+	return engine.KeyedCalls[string, rowChange]{
+		Process: func(_ *model.Meta, e *engine.KeyedElement[string, rowChange]) error {
+			c := &e.Value
+			if before, now = p.apply(op, s, c); !sameRow(&before, &now) {
+				emitReplacement(op, next, c.At, &before, &now)
+			}
+			if shared != nil {
+				_, hasIndex := op.CellIndex().(*rowHeap) // only a key with many rows has one
+				shared.Observe(e.Key, hasIndex || len(p.rows.Get(s)) > 1)
+			}
+			return nil
+		},
+		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
+			stateful.DropCellIndex(op)
+			return expire(m, f)
+		},
+		Replay: func(*model.Meta, *engine.KeyedFiring) bool {
+			stateful.DropCellIndex(op)
+			if rows := p.rows.Get(s); len(rows) > 0 {
+				m := rows[len(rows)-1].Meta()
+				next(&m, &rows[len(rows)-1])
+			}
+			return false
+		},
+	}
+}
+
+// trackKeys returns a tracker of a task's shared keys, or nil if they are not reported.
+func (p LatestRowSelector) trackKeys(op *engine.Op, newTracker func(*slog.Logger, *mirror.Destination) *mirror.SharedKeys) *mirror.SharedKeys {
+	if p.destination == nil {
+		return nil
+	}
+	shared := newTracker(ctxlog.FromContext(op.Context()), p.destination)
+	op.OnClose(func() error {
+		shared.Close(!op.Failed())
+		return nil
+	})
+	return shared
+}
+
+// apply applies a change to the rows of the current key, and returns the latest row before and after it.
+func (p LatestRowSelector) apply(op *engine.Op, s state.Scope, c *rowChange) (before, now writtenRow) {
+	h, _ := op.CellIndex().(*rowHeap)
+	if rows := p.rows.Get(s); h == nil && len(rows) <= tables.MaxUnindexedValues {
+		rows, before = applyRowChange(op, rows, c)
+		if p.saveRows(s, rows); len(rows) > 0 {
+			now = rows[len(rows)-1]
+		}
+		return before, now
+	} else if h == nil {
+		h = newRowHeap(p, s, rows)
+		op.SetCellIndex(h)
+	}
+	if before, now = h.apply(op, c); h.Len() < tables.MaxUnindexedValues/2 {
+		stateful.DropCellIndex(op)
+		p.saveRows(s, p.rows.Get(s))
+	} else {
+		p.rows.Set(s, nil)
+		stateful.SetOrClearTimer(p.cleanupTimer, s, h.firstExpiry)
+	}
+	return before, now
+}
+
+// saveRows saves the rows of a key.
+func (p LatestRowSelector) saveRows(s state.Scope, rows []writtenRow) {
+	if len(rows) == 0 {
+		p.rows.Clear(s)
+		p.cleanupTimer.Clear(s)
+		return
+	}
+	p.rows.Set(s, rows)
+	p.resetTimer(s, rows)
+}
+
+// expiryCallback returns the timer callback that releases the rows of expired windows.
+func (p LatestRowSelector) expiryCallback(s state.Scope) func(*model.Meta, *engine.KeyedFiring) error {
+	return func(_ *model.Meta, f *engine.KeyedFiring) error {
+		rows := p.rows.Get(s)
+		var left []writtenRow
+		for i := range rows {
+			if isLast := i == len(rows)-1; p.strategy.Expiry(rows[i].Window) > f.At || isLast && len(left) > 0 {
+				left = append(left, rows[i])
+			}
+		}
+		p.saveRows(s, left)
+		return nil
+	}
+}
+
+// resetTimer sets the timer for the earliest expiry among the windows of the rows. The latest row, which is the one
+// emitted downstream, is not released while the key has other rows.
+func (p LatestRowSelector) resetTimer(s state.Scope, rows []writtenRow) {
+	if len(rows) > 1 {
+		rows = rows[:len(rows)-1]
+	}
+	first := model.EndOfGlobalWindow
+	for i := range rows {
+		if rows[i].Window != model.GlobalWindow {
+			first = min(first, p.strategy.Expiry(rows[i].Window))
+		}
+	}
+	stateful.SetOrClearTimer(p.cleanupTimer, s, first)
+}
+
+// applyRowChange returns the rows of a key after a change, and the row that was the latest, and thus visible
+// downstream, before the change. It modifies the rows argument.
+//
+// If no rows are stored, an upgrade may have just added this transform to the pipeline. The retracted row is then
+// assumed to have been visible downstream.
+func applyRowChange(op *engine.Op, rows []writtenRow, c *rowChange) (after []writtenRow, before writtenRow) {
+	if after = rows; len(rows) > 0 {
+		before = rows[len(rows)-1]
+	} else if len(c.Old) > 0 {
+		before = c.Old[len(c.Old)-1]
+	}
+	for _, old := range c.Old {
+		i := findRetractedRow(after, &old)
+		countIfUnmatched(op, after, i, &old)
+		if i >= 0 {
+			after = deleteFromNearerEnd(after, i)
+		}
+	}
+	for _, now := range c.New {
+		after = slices.Insert(after, indexAfter(after, now.At), now)
+	}
+	if len(after) > 0 {
+		c.markIfRevealed(&after[len(after)-1], &before)
+	}
+	return after, before
+}
+
+// countIfUnmatched counts a retraction unless it equals rows[i], which is the closest row. The index is -1 if there is
+// none. Only the global window is checked, because the rows of other windows are released.
+func countIfUnmatched(op *engine.Op, rows []writtenRow, i int, old *writtenRow) {
+	if old.Window == model.GlobalWindow && (i < 0 || string(rows[i].Row) != string(old.Row)) {
+		op.CountUnmatchedRetraction()
+	}
+}
+
+// markIfRevealed gives the latest row the time of the change if the change has made it visible again.
+func (c *rowChange) markIfRevealed(latest, before *writtenRow) {
+	if !sameRow(latest, before) && !slices.ContainsFunc(c.New, func(r writtenRow) bool { return sameRow(&r, latest) }) {
+		latest.Said = max(latest.At, c.At)
+	}
+}
+
+// indexAfter returns the index of the first row whose timestamp is later than at.
+func indexAfter(rows []writtenRow, at model.Timestamp) int {
+	return sort.Search(len(rows), func(i int) bool { return rows[i].At > at })
+}
+
+func deleteFromNearerEnd(rows []writtenRow, i int) []writtenRow {
+	if i >= len(rows)/2 {
+		return slices.Delete(rows, i, i+1)
+	}
+	copy(rows[1:], rows[:i])
+	rows[0] = writtenRow{}
+	return rows[1:]
+}
+
+// findRetractedRow returns the index of the row to which the given retraction refers, or -1.
+func findRetractedRow(rows []writtenRow, old *writtenRow) int {
+	first := sort.Search(len(rows), func(i int) bool { return rows[i].At >= old.At })
+	if i := findEqualRow(rows[first:indexAfter(rows, old.At)], old); i >= 0 {
+		return first + i
+	}
+	return findChangedRow(rows, old)
+}
+
+// findChangedRow is findRetractedRow for a retraction that equals no row. After an upgrade of an upstream function, its
+// value may differ from the row's, but its window, timestamp and pane still match. The rows may be in any order.
+func findChangedRow(rows []writtenRow, old *writtenRow) int {
+	equal := findEqualRow(rows, old)
+	if equal < 0 || rows[equal].At != old.At {
+		if i := findMostSimilarRow(rows, old, samePane); i >= 0 {
+			return i
+		}
+	}
+	return equal
+}
+
+func samePane(row, old *writtenRow) bool { return row.At == old.At && row.Pane.Index == old.Pane.Index }
+
+// findMostSimilarRow returns the index of the row whose encoding is most similar to that of the given retraction, or
+// -1. It considers only rows that are in the retraction's window and satisfy the predicate.
+func findMostSimilarRow(rows []writtenRow, old *writtenRow, candidate func(row, old *writtenRow) bool) int {
+	best, bestScore := -1, -1
+	for i := range rows {
+		if r := &rows[i]; r.Window == old.Window && candidate(r, old) {
+			if n := engine.CommonPrefixSuffixLen(r.Row, old.Row); n > bestScore {
+				best, bestScore = i, n
+			}
+		}
+	}
+	return best
+}
+
+// findEqualRow returns the index of a row that has the same value and window as the given retraction, or -1 if there is
+// none. It prefers a row that also has the same timestamp.
+func findEqualRow(rows []writtenRow, old *writtenRow) int {
+	found := -1
+	for i := range rows {
+		if r := &rows[i]; r.Window == old.Window && string(r.Row) == string(old.Row) {
+			if r.At == old.At {
+				return i
+			}
+			if found < 0 {
+				found = i
+			}
+		}
+	}
+	return found
+}
+
+func sameRow(a, b *writtenRow) bool {
+	return a.Some == b.Some && a.At == b.At && a.Window == b.Window && string(a.Row) == string(b.Row)
+}
+
+// emitReplacement replaces the visible row in one atomic update. Either row may be absent.
+func emitReplacement(op *engine.Op, next engine.Emit[writtenRow], at model.Timestamp, before, now *writtenRow) {
+	op.BeginUpdate(at)
+	if before.Some {
+		m := before.Meta()
+		m.Pane.Retraction = true
+		next(&m, before)
+	}
+	if now.Some {
+		m := now.Meta()
+		next(&m, now)
+	}
+	op.EndUpdate()
+}

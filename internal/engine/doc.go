@@ -40,12 +40,28 @@
 // elements through an [Emit] or element batches as [Elements]. Each Receiver's files share its name as a prefix:
 //
 //   - alignedWindowOp aggregates aligned windows under the default trigger.
-//   - triggerOp aggregates with merging windows, other triggers or retractions. A window with many retained values has
-//     an index (valueindex.go): a combineTree or a joinIndex.
+//   - triggerOp aggregates with merging windows, other triggers or retractions.
+//   - tableOp aggregates and joins tables. It connects a task to an Aggregate of package tables, which also has the
+//     indexes that triggerOp uses for windows with many retained values.
 //   - keyedOp runs a DoFn with state and timers, or a table with [PackedRows].
-//   - sideInputOp buffers elements until their side inputs are ready.
-//   - intervalJoin (intervaljoin.go) joins elements that are close in event time.
-//   - [QueryableTable] serves interactive queries.
+//   - sideInputOp (side*.go) buffers elements until their side inputs are ready.
+//   - intervalJoin joins elements that are close in event time.
+//   - [QueryableTable] serves interactive queries, with published.go and sortedentries.go.
+//
+// The other files, without their extension, are:
+//
+//   - The task: task, runner, specs, op, element, elements, collect, counters, origin, standalone, callwithrecover.
+//   - Time: watermark, inputs, queue*, lifetime, laterule, dropped, eventtimeuse, clockrewind, frozenclock.
+//   - Bounded steps: pause, catchup, partialadvance, partialreceive.
+//   - Sources: source, sources, splits, backlog, initialload.
+//   - Shuffles: exchange, assign, lift, unliftedsender, reshuffle, batch*, localhash, hotkey.
+//   - Aggregations: group, join, aggregation, typed, openwindows, merge, premergewindows, sliding*, prefetch.
+//   - Retractions: updates, retracting, unmatched, withheld, similarity.
+//   - Sinks and services: write, capabilities, upserts, netchanges, async.
+//   - Checkpoints: barrier, saved*, largekeys*.
+//   - Upgrades: replay, tap, rowcounts, latestrows, upgradekeyed, partialwindows.
+//   - Poison elements: poison*, quarantinegate.
+//   - Diagnostics: taskstatus, inspect, trace, isolate.
 //
 // The aggregation operators refer to keys and accumulators by table index ([backend.Entry]), and their generic code is
 // confined to typed.go. triggerOp and keyedOp both use windowAllocator and windowLists for per-key windows. All state

@@ -36,7 +36,7 @@ func (b *overBlocks[A]) truncate(position int) {
 }
 
 // addUntil extends the aggregated range to the given index. The range must have no newer part.
-func (f *slidingAggregator[V, A, O]) addUntil(op *engine.Op, k *overKey[V, A, O], end int) {
+func addUntil[V, A, O any](f *slidingAggregator[V, A, O], op *engine.Op, k *overKey[V, A, O], end int) {
 	if end-f.end >= 2<<overLeafShift && f.retractor.Put == nil {
 		x, ok := op.CellIndex().(*overIndex[V, A])
 		if !ok {
@@ -44,9 +44,9 @@ func (f *slidingAggregator[V, A, O]) addUntil(op *engine.Op, k *overKey[V, A, O]
 			op.SetCellIndex(x)
 		}
 		if f.mode == accumulateWindow {
-			f.addPrefix(k, &x.blocks, end)
+			addPrefix(f, k, &x.blocks, end)
 		} else {
-			f.addBlocks(k, &x.blocks, end)
+			addBlocks(f, k, &x.blocks, end)
 		}
 	}
 	for f.end < end {
@@ -55,7 +55,7 @@ func (f *slidingAggregator[V, A, O]) addUntil(op *engine.Op, k *overKey[V, A, O]
 }
 
 // addPrefix extends an empty range at the start of a window by the whole blocks before end.
-func (f *slidingAggregator[V, A, O]) addPrefix(k *overKey[V, A, O], b *overBlocks[A], end int) {
+func addPrefix[V, A, O any](f *slidingAggregator[V, A, O], k *overKey[V, A, O], b *overBlocks[A], end int) {
 	if b.offset != -f.end {
 		b.truncate(0)
 		b.offset = -f.end
@@ -75,7 +75,7 @@ func (f *slidingAggregator[V, A, O]) addPrefix(k *overKey[V, A, O], b *overBlock
 }
 
 // addBlocks extends the range to end, each time by the largest block that fits.
-func (f *slidingAggregator[V, A, O]) addBlocks(k *overKey[V, A, O], b *overBlocks[A], end int) {
+func addBlocks[V, A, O any](f *slidingAggregator[V, A, O], k *overKey[V, A, O], b *overBlocks[A], end int) {
 	if b.offset > len(k.Elements) { // most blocks cover discarded elements
 		b.truncate(0)
 		b.offset = 0
@@ -89,13 +89,13 @@ func (f *slidingAggregator[V, A, O]) addBlocks(k *overKey[V, A, O], b *overBlock
 			f.add(&k.Fold, k.Elements[f.end].Value)
 			continue
 		}
-		k.Fold.Sum = f.combiner.Merge(k.Fold.Sum, f.block(k, b, level, position>>overBlockShift(level)))
+		k.Fold.Sum = f.combiner.Merge(k.Fold.Sum, block(f, k, b, level, position>>overBlockShift(level)))
 		f.end += 1 << overBlockShift(level)
 	}
 }
 
 // block returns the accumulator of block i of a level. It first computes the missing blocks up to i.
-func (f *slidingAggregator[V, A, O]) block(k *overKey[V, A, O], b *overBlocks[A], level, i int) A {
+func block[V, A, O any](f *slidingAggregator[V, A, O], k *overKey[V, A, O], b *overBlocks[A], level, i int) A {
 	for n := len(b.levels[level]); n <= i; n++ {
 		sum := f.combiner.New()
 		switch first := n<<overBlockShift(level) - b.offset; {
@@ -107,7 +107,7 @@ func (f *slidingAggregator[V, A, O]) block(k *overKey[V, A, O], b *overBlocks[A]
 			}
 		default:
 			for child := range 1 << overFanShift {
-				sum = f.combiner.Merge(sum, f.block(k, b, level-1, n<<overFanShift+child))
+				sum = f.combiner.Merge(sum, block(f, k, b, level-1, n<<overFanShift+child))
 			}
 		}
 		b.levels[level] = append(b.levels[level], sum)

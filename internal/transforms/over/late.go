@@ -8,11 +8,11 @@ import (
 )
 
 // applyLateElement emits the result of a late element, and updates the results of the later elements whose frames include it.
-func (t *task[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, watermark model.Timestamp, e *engine.KeyedElement[K, V]) {
+func applyLateElement[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey[V, A, O], at, watermark model.Timestamp, e *engine.KeyedElement[K, V]) {
 	t.element.Key = e.Key
 	first, end := k.indexAtOrAfter(at), min(k.indexAtOrAfter(t.frame.lastFrameContaining(at)+1), k.Passed)
 	t.op.Enter(&t.meta, &t.element)
-	rewound := t.rewindFrame(k, at, first)
+	rewound := rewindFrame(t, k, at, first)
 	lateIndex := k.insert(at, &e.Value)
 	if x, ok := t.op.CellIndex().(*overIndex[V, A]); ok {
 		x.blocks.truncate(lateIndex + x.blocks.offset)
@@ -22,7 +22,7 @@ func (t *task[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, watermark m
 	if !rewound {
 		t.initFrame(k, at, k.Elements[end].At, first)
 	}
-	t.recomputeResults(k, first, end+1, lateIndex)
+	recomputeResults(t, k, first, end+1, lateIndex)
 	t.op.BeginUpdate(watermark)
 	for i := range t.recomputedResults {
 		r, now := &k.Results[first+i], &t.recomputedResults[i]
@@ -43,7 +43,7 @@ func (t *task[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, watermark m
 
 // rewindFrame is an alternative to initFrame for an engine.Retractor, which has no overBlocks. It moves the stored
 // accumulator back to the frame of a late element, up to the given index, and reports whether that was possible.
-func (t *task[K, V, A, O]) rewindFrame(k *overKey[V, A, O], at model.Timestamp, end int) bool {
+func rewindFrame[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey[V, A, O], at model.Timestamp, end int) bool {
 	f, fold, start := &t.aggregator, &k.Fold, t.frame.frameStart(at)
 	if f.retractor.Put == nil || fold.Mode != f.mode || end < fold.First || f.mode == accumulateWindow && fold.Since != start {
 		return false
@@ -61,7 +61,7 @@ func (t *task[K, V, A, O]) rewindFrame(k *overKey[V, A, O], at model.Timestamp, 
 // recomputeResults computes the results of k.Elements[first:end], and stores them in t.recomputedResults. The aggregated
 // range must end at first. If the combiner fails, only the newly arrived element, k.Elements[lateIndex], can be
 // quarantined.
-func (t *task[K, V, A, O]) recomputeResults(k *overKey[V, A, O], first, end, lateIndex int) {
+func recomputeResults[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey[V, A, O], first, end, lateIndex int) {
 	t.recomputedResults = t.recomputedResults[:0]
 	for from := first; from < end; from = t.aggregator.end {
 		at := k.Elements[from].At

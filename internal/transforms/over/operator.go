@@ -34,9 +34,9 @@ func Callbacks[K comparable, V, A, O any](o *Operator[V, A, O], op *engine.Op, s
 			}
 			switch {
 			case at >= watermark:
-				t.bufferElement(k, at, &e.Value)
+				bufferElement(t, k, at, &e.Value)
 			case at.Add(o.Frame.Lateness) >= watermark:
-				t.applyLateElement(k, at, watermark, e)
+				applyLateElement(t, k, at, watermark, e)
 			default:
 				drop(at, model.KV[K, V]{Key: e.Key, Value: e.Value})
 				known = true // skip storing state for a dropped element
@@ -49,7 +49,7 @@ func Callbacks[K comparable, V, A, O any](o *Operator[V, A, O], op *engine.Op, s
 		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
 			k := o.State.Get(s)
 			t.element.Key = engine.FiringKey[K](f)
-			if k.Passed == len(k.Elements) || !t.emitReadyResults(k) {
+			if k.Passed == len(k.Elements) || !emitReadyResults(t, k) {
 				o.State.Clear(s)
 			}
 			return nil

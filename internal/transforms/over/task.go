@@ -10,6 +10,8 @@ import (
 
 // A task is the per-task working memory of a CombineOver. Only keyed state persists between calls.
 //
+// Most of its steps are functions, because Go compiles a method of a generic type twice.
+//
 // Invariant: an element that is waiting for the watermark is not late and has no result yet.
 type task[K comparable, V, A, O any] struct {
 	frame             Frame
@@ -26,7 +28,7 @@ type task[K comparable, V, A, O any] struct {
 }
 
 // bufferElement buffers an element until the watermark passes it.
-func (t *task[K, V, A, O]) bufferElement(k *overKey[V, A, O], at model.Timestamp, v *V) {
+func bufferElement[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey[V, A, O], at model.Timestamp, v *V) {
 	x, _ := t.op.CellIndex().(*overIndex[V, A])
 	if x != nil && len(x.queue.heap) > 0 && at >= k.Elements[len(k.Elements)-1].At {
 		x.values = setSlot(x.values, x.queue.push(at, false), v)
@@ -66,12 +68,12 @@ func (t *task[K, V, A, O]) initFrame(k *overKey[V, A, O], at, last model.Timesta
 		f.newerPartStart = f.end
 		f.rebuildSuffixAggregates(k.Elements[first:f.end])
 	}
-	t.aggregator.addUntil(t.op, k, end)
+	addUntil(&t.aggregator, t.op, k, end)
 }
 
 // emitReadyResults emits the results of all elements that the watermark has passed. It returns false if the key's state
 // can be released.
-func (t *task[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool {
+func emitReadyResults[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey[V, A, O]) bool {
 	readyBefore, ended := t.op.FirstInputWatermark(), stateful.InputEnded(t.timer.scope)
 	first := k.Elements[k.Passed].At
 	if readyBefore = max(readyBefore, first+1); ended {
@@ -88,11 +90,11 @@ func (t *task[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool {
 	last := first
 	for k.Passed < len(k.Elements) && k.Elements[k.Passed].At < readyBefore {
 		last = k.Elements[k.Passed].At
-		if !t.quarantineGate.Armed() || !t.removePoisonElements(k) {
-			t.emitEarliestResults(k)
+		if !t.quarantineGate.Armed() || !removePoisonElements(t, k) {
+			emitEarliestResults(t, k)
 		}
 	}
-	t.discardBefore(k, t.frame.frameStart(min(readyBefore, model.MaxTimestamp).Add(-t.frame.Lateness)))
+	discardBefore(t, k, t.frame.frameStart(min(readyBefore, model.MaxTimestamp).Add(-t.frame.Lateness)))
 	switch {
 	case k.Passed < len(k.Elements):
 		t.timer.setForElement(k.Elements[k.Passed].At)
@@ -107,7 +109,7 @@ func (t *task[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool {
 // removePoisonElements removes any poison elements among the waiting elements that have the earliest timestamp, and
 // reports whether it found any. Filtering the input is not enough, because state restored from a checkpoint may already
 // contain poison elements.
-func (t *task[K, V, A, O]) removePoisonElements(k *overKey[V, A, O]) (removed bool) {
+func removePoisonElements[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey[V, A, O]) (removed bool) {
 	at := k.Elements[k.Passed].At
 	for i := k.Passed; i < len(k.Elements) && k.Elements[i].At == at; {
 		if t.element.Value = k.Elements[i].Value; t.quarantineGate.QuarantineIfMatched(at, &t.element) {
@@ -120,7 +122,7 @@ func (t *task[K, V, A, O]) removePoisonElements(k *overKey[V, A, O]) (removed bo
 }
 
 // emitEarliestResults emits the results of the earliest waiting elements, which share a timestamp.
-func (t *task[K, V, A, O]) emitEarliestResults(k *overKey[V, A, O]) {
+func emitEarliestResults[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey[V, A, O]) {
 	first, at := k.Passed, k.Elements[k.Passed].At
 	t.meta.Timestamp = at
 	t.op.Enter(&t.meta, &t.element)
@@ -155,7 +157,7 @@ func (t *task[K, V, A, O]) emit(e *overElement[V], r *overResult[O], retraction 
 }
 
 // discardBefore discards the elements earlier than the given time, which no future frame includes.
-func (t *task[K, V, A, O]) discardBefore(k *overKey[V, A, O], before model.Timestamp) {
+func discardBefore[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey[V, A, O], before model.Timestamp) {
 	if t.aggregator.mode == accumulateNone {
 		k.Fold = foldedKey[V, A]{}
 	} else {

@@ -52,7 +52,8 @@ func newSlowJoin(t testing.TB) *slowJoin {
 		Row: state.NewValue[foreignkey.Referrer[string, int, int, string]]("row"),
 	}
 	ofLeft := state.NewLocal(lefts.Row)
-	toLeft := lefts.Callbacks(engine.StandaloneOp(), [][]any{{engine.Emit[model.KV[string, string]](j.say)}}, ofLeft)
+	toLeft := lefts.Callbacks(engine.StandaloneKeyedOp(), [][]any{{engine.Emit[model.KV[string, string]](j.say)}}, ofLeft)
+	toLeft.Packed.New(0)
 	takeLeft := func(from string) engine.Emit[model.KV[string, slowNews]] {
 		return func(m *model.Meta, kv *model.KV[string, slowNews]) {
 			send(j, from+" to k", kv.Key, kv.Value, func(k string, v slowNews) error {
@@ -65,7 +66,7 @@ func newSlowJoin(t testing.TB) *slowJoin {
 	}
 
 	toRight := map[string]func(string, slowReferral) error{}
-	empty := []func() bool{func() bool { _, some := lefts.Row.Lookup(ofLeft); return !some }}
+	empty := []func() bool{func() bool { return toLeft.Packed.Expiry(0) == model.MinTimestamp }}
 	for _, key := range []string{"x", "y"} {
 		rights := foreignkey.RightOperator[string, string, int]{
 			Comparer:         stateful.NewComparer(encodeInt),

@@ -166,7 +166,7 @@ func (t *Aggregate) Prefetch(keys []backend.Entry) (checksum int) {
 			checksum += int(t.rows[k].change)
 		}
 	}
-	return checksum + backend.PrefetchSlab(t.Accs, keys) + peek.Prefetch(t.panes.Slice(), keys)
+	return checksum + backend.PrefetchSlab(t.Accs, keys) + peek.PrefetchArray(t.panes, keys)
 }
 
 func (t *Aggregate) group(k backend.Entry) Group {

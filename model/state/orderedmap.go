@@ -2,7 +2,7 @@ package state
 
 import (
 	"encoding/binary"
-	"unsafe"
+	"reflect"
 
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
@@ -89,7 +89,7 @@ func (t *orderedMap[K, V]) put(k K, now model.Timestamp, log *binding.ChangeLog)
 	switch {
 	case t.index != nil:
 		t.index[k] = last
-	case needsIndex(len(t.entries), unsafe.Sizeof(k)):
+	case needsIndex(len(t.entries), reflect.TypeFor[K]().Size()):
 		t.reindex()
 	}
 	return &t.entries[last], true
@@ -122,7 +122,7 @@ func (t *orderedMap[K, V]) compact() {
 	}
 	clear(t.entries[len(kept):])
 	t.entries, t.removed, t.first, t.index = kept, 0, 0, nil
-	if needsIndex(len(kept), unsafe.Sizeof(*new(K))) {
+	if needsIndex(len(kept), reflect.TypeFor[K]().Size()) {
 		t.reindex()
 	}
 }

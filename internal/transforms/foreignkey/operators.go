@@ -1,6 +1,7 @@
 package foreignkey
 
 import (
+	"reflect"
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
@@ -8,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/internal/transforms/tablerows"
+	"github.com/millrace/millrace/internal/util/peek"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/model/state"
@@ -166,7 +168,7 @@ func (r LeftOperator[K, F, A, B, R]) NewDeletionDelayer() *deletionDelayer[K, le
 // Callbacks returns the operator's callbacks. A change recomputes only the affected rows, because many rows may share a
 // key.
 func (r LeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftNews[F, A, B]] {
-	packed := new(packedReferrers[F, A, B, R])
+	packed := &packedReferrers[F, A, B, R]{keys: peek.NewArray(reflect.TypeFor[packedReferrer[F, A, B, R]]())}
 	packed.cell = r.Row
 	packed.scope = s
 	keyState := &packed.current // state of the current key

@@ -1,7 +1,6 @@
 package foreignkey
 
 import (
-	"reflect"
 	"slices"
 
 	"github.com/millrace/millrace/internal/state/backend"
@@ -15,7 +14,7 @@ import (
 // Almost every key has at most one row, one result and one cached right key. Its element then holds those directly, so that
 // a change follows no pointer. The operator works on current, which load and store convert from and to an element.
 type packedReferrers[F comparable, A, B, R any] struct {
-	keys  []packedReferrer[F, A, B, R]
+	keys  *peek.Array // of packedReferrer
 	cell  state.Value[referrer[F, A, B, R]]
 	scope state.Scope
 
@@ -47,7 +46,7 @@ type largeReferrer[F comparable, A, B, R any] struct {
 
 // load sets current to a key, and reports whether that has state.
 func (p *packedReferrers[F, A, B, R]) load(k backend.Entry) (exists bool) {
-	key := &p.keys[k]
+	key := p.keys.At(int(k)).(*packedReferrer[F, A, B, R])
 	if key.large != nil {
 		p.current = key.large.state
 		p.index = key.large.index
@@ -74,7 +73,7 @@ func (p *packedReferrers[F, A, B, R]) load(k backend.Entry) (exists bool) {
 
 // store is the inverse of load.
 func (p *packedReferrers[F, A, B, R]) store(k backend.Entry) {
-	key := &p.keys[k]
+	key := p.keys.At(int(k)).(*packedReferrer[F, A, B, R])
 	s := &p.current
 	fits := len(s.Rows) <= 1 && len(s.Right) <= 1
 	if fits && len(s.Rows) == 1 {
@@ -112,16 +111,14 @@ func (p *packedReferrers[F, A, B, R]) store(k backend.Entry) {
 }
 
 func (p *packedReferrers[F, A, B, R]) New(k backend.Entry) {
-	if int(k) == len(p.keys) {
-		p.keys = append(p.keys, packedReferrer[F, A, B, R]{})
-	}
-	p.keys[k] = packedReferrer[F, A, B, R]{}
+	p.keys.Grow(int(k))
+	*p.keys.At(int(k)).(*packedReferrer[F, A, B, R]) = packedReferrer[F, A, B, R]{}
 }
 
-func (p *packedReferrers[F, A, B, R]) Clear() { p.keys = nil }
+func (p *packedReferrers[F, A, B, R]) Clear() { p.keys.Clear() }
 
 func (p *packedReferrers[F, A, B, R]) Expiry(k backend.Entry) model.Timestamp {
-	if key := &p.keys[k]; key.hasRow || key.hasRight || key.large != nil {
+	if key := p.keys.At(int(k)).(*packedReferrer[F, A, B, R]); key.hasRow || key.hasRight || key.large != nil {
 		return model.MaxTimestamp
 	}
 	return model.MinTimestamp
@@ -140,5 +137,5 @@ func (p *packedReferrers[F, A, B, R]) Unpack(k backend.Entry) model.Timestamp {
 }
 
 func (p *packedReferrers[F, A, B, R]) Prefetch(keys []backend.Entry) int {
-	return peek.Prefetch(reflect.ValueOf(&p.keys).Elem(), keys)
+	return peek.PrefetchArray(p.keys, keys)
 }

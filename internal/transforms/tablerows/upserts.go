@@ -33,12 +33,13 @@ func (t Upserts[K, V]) Cells() []state.Cell { return []state.Cell{t.Row, t.Tombs
 // Callbacks returns the callbacks of one task.
 func (t Upserts[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, *V])) engine.KeyedCalls[K, *V] {
 	replace, emit := NewRowReplacer(op, next)
-	packed := &packedRows[V]{cell: t.Row, scope: s, lateness: t.Lateness}
+	packed := &packedRows[V]{rows: peek.NewArray(reflect.TypeFor[tableRow[V]]()), cell: t.Row, scope: s, lateness: t.Lateness}
 	inOrder := plan.HasKeysInOrder(op.Node)
 	return engine.KeyedCalls[K, *V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, *V]) error {
 			k, watermark := op.PackedKey()
-			row, value := &packed.rows[k], e.Value
+			row := packed.rows.At(int(k)).(*tableRow[V])
+			value := e.Value
 			switch forgotten := row.Pane == NoRow && row.At.Add(t.Lateness) <= watermark; {
 			case inOrder && row.Pane == NoRow: // no tombstone overrides a later value
 			case forgotten && value != nil && m.Timestamp.Add(t.Lateness) < watermark:
@@ -91,23 +92,21 @@ func (t Upserts[K, V]) merged(row *tableRow[V], update *V) *V {
 
 // packedRows implements [engine.PackedRows]. A key without state has a tombstone at the beginning of time.
 type packedRows[V any] struct {
-	rows     []tableRow[V]
+	rows     *peek.Array // of tableRow[V]
 	cell     state.Value[tableRow[*V]]
 	scope    state.Scope
 	lateness time.Duration
 }
 
 func (p *packedRows[V]) New(k backend.Entry) {
-	if int(k) == len(p.rows) {
-		p.rows = append(p.rows, tableRow[V]{})
-	}
-	p.rows[k] = tableRow[V]{At: model.MinTimestamp, Pane: NoRow}
+	p.rows.Grow(int(k))
+	*p.rows.At(int(k)).(*tableRow[V]) = tableRow[V]{At: model.MinTimestamp, Pane: NoRow}
 }
 
-func (p *packedRows[V]) Clear() { p.rows = nil }
+func (p *packedRows[V]) Clear() { p.rows.Clear() }
 
 func (p *packedRows[V]) Expiry(k backend.Entry) model.Timestamp {
-	if row := &p.rows[k]; row.Pane == NoRow {
+	if row := p.rows.At(int(k)).(*tableRow[V]); row.Pane == NoRow {
 		return row.At.Add(p.lateness)
 	}
 	return model.MaxTimestamp
@@ -115,12 +114,12 @@ func (p *packedRows[V]) Expiry(k backend.Entry) model.Timestamp {
 
 func (p *packedRows[V]) Pack(k backend.Entry) {
 	if row, ok := p.cell.Lookup(p.scope); ok {
-		p.rows[k] = dereferenceRow(row)
+		*p.rows.At(int(k)).(*tableRow[V]) = dereferenceRow(row)
 	}
 }
 
 func (p *packedRows[V]) Unpack(k backend.Entry) model.Timestamp {
-	row := &p.rows[k]
+	row := p.rows.At(int(k)).(*tableRow[V])
 	stored := tableRow[*V]{At: row.At, Said: row.Said, Pane: row.Pane}
 	if row.Pane != NoRow {
 		stored.Value = &row.Value
@@ -130,7 +129,7 @@ func (p *packedRows[V]) Unpack(k backend.Entry) model.Timestamp {
 }
 
 func (p *packedRows[V]) Prefetch(keys []backend.Entry) int {
-	return peek.Prefetch(reflect.ValueOf(&p.rows).Elem(), keys)
+	return peek.PrefetchArray(p.rows, keys)
 }
 
 // dereferenceRow converts a row of *V to a row of V. A deletion has the zero value, which is never encoded.

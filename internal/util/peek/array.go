@@ -6,23 +6,28 @@ import (
 )
 
 // An Array is a growable array whose element type is known only at run time. Elements are passed as pointers in interfaces.
+//
+// It consists of pages, so that growing a large array copies nothing and leaves no garbage. The first page grows like a
+// slice, because most arrays are small.
 type Array struct {
-	slice   reflect.Value // settable
-	first   unsafe.Pointer
-	len     int
-	size    uintptr
-	pointer any // a nil pointer to an element
+	pages     []unsafe.Pointer
+	len       int
+	firstPage reflect.Value // a slice
+	size      uintptr
+	pointer   any // a nil pointer to an element
 	// isPlain is set if the elements have no pointers, so that they can be copied without the garbage collector's knowledge.
 	isPlain bool
 }
 
+const pageLen = 2048
+
 // NewArray returns an empty array.
 func NewArray(element reflect.Type) *Array {
 	return &Array{
-		slice:   reflect.New(reflect.SliceOf(element)).Elem(),
-		size:    element.Size(),
-		pointer: reflect.Zero(reflect.PointerTo(element)).Interface(),
-		isPlain: hasNoPointers(element),
+		firstPage: reflect.Zero(reflect.SliceOf(element)),
+		size:      element.Size(),
+		pointer:   reflect.Zero(reflect.PointerTo(element)).Interface(),
+		isPlain:   hasNoPointers(element),
 	}
 }
 
@@ -43,19 +48,28 @@ func hasNoPointers(t reflect.Type) bool {
 
 // Grow makes sure that the array has more than i elements. New elements are zero.
 func (a *Array) Grow(i int) {
-	if i < a.len {
-		return
+	for i >= a.len {
+		if a.len < pageLen {
+			a.growFirstPage()
+			continue
+		}
+		a.pages = append(a.pages, reflect.MakeSlice(a.firstPage.Type(), pageLen, pageLen).UnsafePointer())
+		a.len += pageLen
 	}
-	a.slice.Grow(i + 1 - a.len)
-	a.len = a.slice.Cap()
-	a.slice.SetLen(a.len)
-	a.first = a.slice.UnsafePointer()
+}
+
+func (a *Array) growFirstPage() {
+	a.len = max(1, 2*a.len)
+	page := reflect.MakeSlice(a.firstPage.Type(), a.len, a.len)
+	reflect.Copy(page, a.firstPage)
+	a.firstPage = page
+	a.pages = append(a.pages[:0], page.UnsafePointer())
 }
 
 // Clear removes all elements, and releases their memory.
 func (a *Array) Clear() {
-	a.slice.SetZero()
-	a.first = nil
+	a.firstPage = reflect.Zero(a.firstPage.Type())
+	a.pages = nil
 	a.len = 0
 }
 
@@ -66,7 +80,7 @@ func (a *Array) address(i int) unsafe.Pointer {
 	if uint(i) >= uint(a.len) {
 		panic("peek: index out of range")
 	}
-	return unsafe.Add(a.first, uintptr(i)*a.size)
+	return unsafe.Add(a.pages[uint(i)/pageLen], uintptr(i)%pageLen*a.size)
 }
 
 // At returns a pointer to element i. It is valid until the array grows.
@@ -80,7 +94,7 @@ func (a *Array) At(i int) any {
 func (a *Array) Set(i int, from any) {
 	words := (*interfaceWords)(unsafe.Pointer(&from))
 	if !a.isPlain || words.typ != (*interfaceWords)(unsafe.Pointer(&a.pointer)).typ {
-		a.slice.Index(i).Set(reflect.ValueOf(from).Elem())
+		reflect.ValueOf(a.At(i)).Elem().Set(reflect.ValueOf(from).Elem())
 		return
 	}
 	copy(unsafe.Slice((*byte)(a.address(i)), a.size), unsafe.Slice((*byte)(words.data), a.size))
@@ -89,9 +103,20 @@ func (a *Array) Set(i int, from any) {
 // Release clears element i if it may refer to other memory.
 func (a *Array) Release(i int) {
 	if !a.isPlain {
-		a.slice.Index(i).SetZero()
+		reflect.ValueOf(a.At(i)).Elem().SetZero()
 	}
 }
 
-// Slice returns all elements, for [Prefetch].
-func (a *Array) Slice() reflect.Value { return a.slice }
+// PrefetchArray is [Prefetch] for an Array.
+func PrefetchArray[I ~uint32](a *Array, indexes []I) (seen int) {
+	if a.size == 0 {
+		return 0
+	}
+	for _, i := range indexes {
+		if int(i) < a.len {
+			p := a.address(int(i))
+			seen += int(*(*byte)(p)) + int(*(*byte)(unsafe.Add(p, a.size/2))) + int(*(*byte)(unsafe.Add(p, a.size-1)))
+		}
+	}
+	return seen
+}

@@ -47,9 +47,9 @@ func TestOutOfBoundsAccessPanics(t *testing.T) {
 	}
 }
 
-func TestTouchReadsBothEndsOfElementsAndNothingBeyondTheSlice(t *testing.T) {
+func TestPrefetchReadsThreeBytesOfElementsAndNothingBeyondTheSlice(t *testing.T) {
 	list := [][3]byte{{1, 9, 2}, {4, 9, 8}, {16, 9, 32}}[:2]
-	if seen := peek.Prefetch(reflect.ValueOf(list), []uint32{1, 2, 1 << 31, 0}); seen != 1+2+4+8 {
+	if seen := peek.Prefetch(reflect.ValueOf(list), []uint32{1, 2, 1 << 31, 0}); seen != 1+9+2+4+9+8 {
 		t.Errorf("saw %d", seen)
 	}
 	for _, empty := range []any{[]int(nil), []string(nil), []string{""}, make([]struct{}, 3)} {

@@ -74,7 +74,6 @@ func BenchmarkGrowth(b *testing.B) {
 			discard(transforms.CombinePerKey(keyedBy(t, keys), transforms.Top(10, cmp.Compare[int64])))
 		}},
 		{"CountDistinct", func(t rows, keys int64) { discard(transforms.CombinePerKey(keyedBy(t, keys), sketches.CountDistinct)) }},
-		{"GroupByKey", func(t rows, keys int64) { discard(transforms.GroupByKey(keyedBy(t, keys))) }},
 		{"Table", func(t rows, keys int64) { discard(transforms.Table(keyedBy(t, keys))) }},
 		{"LatestRow", func(t rows, keys int64) { discard(transforms.LatestRow(keyedBy(t, keys))) }},
 		{"Join", func(t rows, keys int64) {

@@ -87,7 +87,7 @@ func TestCombineOverWithShuffledInput(t *testing.T) {
 		for i := range int64(3000) {
 			at := i/4 + r.Int64N(300)
 			if seed%3 == 0 { // descending runs
-				at = i/1000*250 + 500 - i%1000/3
+				at = i/1000*250 + 600 - i%1000/3
 			}
 			script.Add(model.Timestamp(at), model.KVOf(int64(0), i))
 			if r.IntN(20) == 0 {

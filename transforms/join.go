@@ -26,7 +26,7 @@ func CoGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b m
 func coGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], kind string, err error, spec *engine.CoGroupSpec[K, A, B, R], traits model.Traits, opts []model.Option) model.PCollection[R] {
 	var outer [2]bool
 	if spec.Join != nil {
-		outer = spec.Join.Unmatched
+		outer = spec.Join.JoinKind.Unmatched
 	}
 	var errK, errA, errB error
 	spec.Hash, errK = hashOf[K]()

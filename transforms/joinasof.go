@@ -172,7 +172,18 @@ func (j *asOf[A, B]) processLeft(s state.Scope, at, watermark model.Timestamp, a
 	return true
 }
 
-func (j *asOf[A, B]) processRight(s state.Scope, at, watermark model.Timestamp, b B, _ emitJoined[A, B]) bool {
+func (j *asOf[A, B]) processRight(s state.Scope, at, watermark model.Timestamp, b B, inOrder bool, _ emitJoined[A, B]) bool {
+	// A version that follows a deletion is then newer than it and the versions that it ended, even if its timestamp is earlier.
+	if inOrder && !j.isDeletion(b) {
+		endsWithDeletion := false
+		for _, later := range j.versions.Range(s, at, model.MaxTimestamp+1) {
+			endsWithDeletion = j.isDeletion(later)
+		}
+		if endsWithDeletion {
+			j.versions.ClearRange(s, at, model.MaxTimestamp+1)
+		}
+	}
+
 	if j.isBeforeHistory(s, at, watermark) || j.versionExpiry(at, b) <= watermark.Add(-j.historyRetention) && !j.isDeletion(b) {
 		return false
 	}
@@ -183,18 +194,6 @@ func (j *asOf[A, B]) processRight(s state.Scope, at, watermark model.Timestamp, 
 	j.versions.Add(s, at, b)
 	j.scheduleVersionCleanup(s)
 	return true
-}
-
-// undoLaterDeletion is called before processRight if the join has [plan.KeysInOrder]. A version that arrives after a
-// deletion is then newer than that deletion and the versions that it ended, even if its timestamp is earlier.
-func (j *asOf[A, B]) undoLaterDeletion(s state.Scope, at model.Timestamp, b B) {
-	endsWithDeletion := false
-	for _, version := range j.versions.Range(s, at, model.MaxTimestamp+1) {
-		endsWithDeletion = j.isDeletion(version)
-	}
-	if endsWithDeletion && !j.isDeletion(b) {
-		j.versions.ClearRange(s, at, model.MaxTimestamp+1)
-	}
 }
 
 // isBeforeHistory reports whether the time at is before the kept history of the key.

@@ -18,18 +18,13 @@ import (
 type timeJoin[A, B any] interface {
 	Cells() []state.Cell
 	// processLeft and processRight process an element with timestamp at. They return false if it is too late to join and must be
-	// dropped.
+	// dropped. inOrder is set if the join has [plan.KeysInOrder].
 	processLeft(s state.Scope, at, watermark model.Timestamp, a A, emit emitJoined[A, B]) bool
-	processRight(s state.Scope, at, watermark model.Timestamp, b B, emit emitJoined[A, B]) bool
+	processRight(s state.Scope, at, watermark model.Timestamp, b B, inOrder bool, emit emitJoined[A, B]) bool
 	// onTimer handles a timer that was set for the given time. The input watermark may be later.
 	onTimer(s state.Scope, timer string, at, watermark model.Timestamp, emit emitJoined[A, B])
 	// onInputEnd is called at the end of the input for each key that still has state.
 	onInputEnd(s state.Scope, at model.Timestamp, emit emitJoined[A, B])
-}
-
-// A deletionUndoer is a timeJoin that supports [plan.KeysInOrder].
-type deletionUndoer[B any] interface {
-	undoLaterDeletion(s state.Scope, at model.Timestamp, b B)
 }
 
 // An emitJoined emits the join result of values a and b, with timestamp at. inA and inB report which values are present.
@@ -146,18 +141,12 @@ func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s
 		out = fn(row.Key, a, b, inA, inB)
 		next(&meta, &out)
 	}
-	var undoer deletionUndoer[B]
-	if plan.HasKeysInOrder(op.Node) {
-		undoer = join.(deletionUndoer[B])
-	}
+	inOrder := plan.HasKeysInOrder(op.Node)
 	return engine.KeyedCalls[K, leftOrRight[A, B]]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, leftOrRight[A, B]]) error {
 			row.Key = e.Key
 			if e.Value.isRight {
-				if undoer != nil {
-					undoer.undoLaterDeletion(s, m.Timestamp, e.Value.right)
-				}
-				if !join.processRight(s, m.Timestamp, op.FirstInputWatermark(), e.Value.right, emit) {
+				if !join.processRight(s, m.Timestamp, op.FirstInputWatermark(), e.Value.right, inOrder, emit) {
 					dropRight(m.Timestamp, model.KV[K, B]{Key: e.Key, Value: e.Value.right})
 				}
 			} else if !join.processLeft(s, m.Timestamp, op.FirstInputWatermark(), e.Value.left, emit) {

@@ -43,7 +43,7 @@ func TestJoinAsOfKeepsTheVersionsThatMayBeNeeded(t *testing.T) {
 	by := newAsOf[string, string](0, 0)
 	k := newJoinedKey(by)
 	for at := model.Timestamp(10); at <= 50; at += 10 {
-		by.processRight(k, at, 0, "v", k.emit)
+		by.processRight(k, at, 0, "v", false, k.emit)
 	}
 	by.processLeft(k, 25, 0, "a", k.emit)
 	by.processLeft(k, 45, 0, "b", k.emit)
@@ -65,8 +65,8 @@ func TestJoinAsOfKeepsTheVersionsThatMayBeNeeded(t *testing.T) {
 func TestJoinAsOfForgetsKeys(t *testing.T) {
 	ends := newAsOf[string, string](30*time.Microsecond, 0)
 	k := newJoinedKey(ends)
-	ends.processRight(k, 10, 0, "v", k.emit)
-	ends.processRight(k, 20, 0, "w", k.emit)
+	ends.processRight(k, 10, 0, "v", false, k.emit)
+	ends.processRight(k, 20, 0, "w", false, k.emit)
 	for _, step := range []struct {
 		watermark model.Timestamp
 		versions  int
@@ -81,10 +81,10 @@ func TestJoinAsOfForgetsKeys(t *testing.T) {
 
 	deletes := newAsOf[string, *string](0, 0)
 	d := newJoinedKey(deletes)
-	deletes.processRight(d, 10, 0, new("v"), d.emit)
-	deletes.processRight(d, 20, 0, nil, d.emit)
-	deletes.processRight(d, 30, 0, new("w"), d.emit)
-	deletes.processRight(d, 40, 0, nil, d.emit)
+	deletes.processRight(d, 10, 0, new("v"), false, d.emit)
+	deletes.processRight(d, 20, 0, nil, false, d.emit)
+	deletes.processRight(d, 30, 0, new("w"), false, d.emit)
+	deletes.processRight(d, 40, 0, nil, false, d.emit)
 	for _, step := range []struct {
 		watermark model.Timestamp
 		versions  int
@@ -104,8 +104,8 @@ func TestLeftJoinWithinReleasesWhatCannotMatch(t *testing.T) {
 		k := newJoinedKey(by)
 		by.processLeft(k, 10, 0, "a", k.emit)
 		by.processLeft(k, 20, 0, "b", k.emit)
-		by.processRight(k, 10, 0, "c", k.emit)
-		by.processRight(k, 40, 0, "d", k.emit)
+		by.processRight(k, 10, 0, "c", false, k.emit)
+		by.processRight(k, 40, 0, "d", false, k.emit)
 		for _, step := range []struct {
 			watermark     model.Timestamp
 			lefts, rights int

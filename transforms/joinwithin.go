@@ -102,7 +102,7 @@ func (j *joinWithin[A, B]) processLeft(s state.Scope, at, watermark model.Timest
 	return true
 }
 
-func (j *joinWithin[A, B]) processRight(s state.Scope, at, watermark model.Timestamp, b B, emit emitJoined[A, B]) bool {
+func (j *joinWithin[A, B]) processRight(s state.Scope, at, watermark model.Timestamp, b B, _ bool, emit emitJoined[A, B]) bool {
 	if at < watermark {
 		return false
 	}

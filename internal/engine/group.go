@@ -338,7 +338,7 @@ const maxReusedJoinValues = 4
 // NewCoGroup returns the exchange that s describes.
 func NewCoGroup[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O]) *Exchange {
 	x := newTwoInputExchange[K, A, B](s.Hash, func(op *Op, outs [][]any) Receiver { return newCoGroupReceiver(s, op, outs) })
-	x.aggregates, x.needsWholeKeys = true, s.Join != nil && s.Join.NeedsWholeKeys(s.Join.Match != nil)
+	x.aggregates, x.needsWholeKeys = true, s.Join != nil && s.Join.JoinKind.NeedsWholeKeys(s.Join.Match != nil)
 	return x
 }
 

@@ -18,7 +18,8 @@ func CanSpreadKeys(n *model.Node) bool { return n.Traits.Pairs && !exchangeOf(n)
 
 // A JoinSpec describes a join of the values that have the same key and window.
 type JoinSpec[K comparable, A, B, O any] struct {
-	JoinKind
+	// JoinKind is not embedded, because its methods would be compiled for each join.
+	JoinKind JoinKind
 	// Match reports whether two values form a pair. If it is nil, all do.
 	Match func(k K, a A, b B) bool
 	// Result returns the result of a pair or, if a or b is nil, of the other value alone.

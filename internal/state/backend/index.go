@@ -40,7 +40,7 @@ const maxKeysWithoutTable = 8
 func (x *Index[K]) Find(hash uint64, k *K) (i Entry, found bool) {
 	hash = nonzeroHash(hash)
 	if x.hashTable.table == nil {
-		return x.findByLinearScan(hash, k)
+		return findByLinearScan(x, hash, k)
 	}
 	table, keys := x.hashTable.table, x.keys
 	mask := uint64(len(table) - 1)
@@ -58,10 +58,10 @@ func (x *Index[K]) FindOrInsert(hash uint64, k *K) (i Entry, isNew bool) {
 	hash = nonzeroHash(hash)
 	table, keys := x.hashTable.table, x.keys
 	if table == nil {
-		if i, found := x.findByLinearScan(hash, k); found {
+		if i, found := findByLinearScan(x, hash, k); found {
 			return i, false
 		}
-		return x.add(hash, 0, k), true
+		return addKey(x, hash, 0, k), true
 	}
 	mask := uint64(len(table) - 1)
 	at, tag := hash&mask, uint32(hash&^mask)
@@ -70,11 +70,12 @@ func (x *Index[K]) FindOrInsert(hash uint64, k *K) (i Entry, isNew bool) {
 			return Entry(e), false
 		}
 	}
-	return x.add(hash, at, k), true
+	return addKey(x, hash, at, k), true
 }
 
-// findByLinearScan is Find for an index without a table.
-func (x *Index[K]) findByLinearScan(hash uint64, k *K) (i Entry, found bool) {
+// findByLinearScan is Find for an index without a table. Like addKey, it is a function, because a generic method would be
+// compiled twice.
+func findByLinearScan[K comparable](x *Index[K], hash uint64, k *K) (i Entry, found bool) {
 	for i, h := range x.hashTable.hashes {
 		if h == hash && x.keys[i] == *k {
 			return Entry(i), true
@@ -83,8 +84,8 @@ func (x *Index[K]) findByLinearScan(hash uint64, k *K) (i Entry, found bool) {
 	return 0, false
 }
 
-// add creates an entry for a key, and stores the entry in the given slot of the hash table.
-func (x *Index[K]) add(hash, at uint64, k *K) Entry {
+// addKey creates an entry for a key, and stores the entry in the given slot of the hash table.
+func addKey[K comparable](x *Index[K], hash, at uint64, k *K) Entry {
 	i := x.hashTable.allocateEntry(hash, at)
 	if int(i) == len(x.keys) {
 		x.keys = append(x.keys, *k)

@@ -27,7 +27,7 @@ func (r *reader[T]) Read(ctx context.Context, max int, emit func(*T, model.Times
 	if r.done {
 		return source.Status{Done: true}, nil
 	}
-	if r.mustWait() {
+	if mustWait(&r.splitReaderCore) {
 		return source.Status{ResumeAfter: mayReadInterval}, nil
 	}
 	return readStatus(&r.splitReaderCore, r.decode(max, emit))
@@ -38,7 +38,7 @@ func (r *reader[T]) Fill(ctx context.Context, vs []T, times []model.Timestamp) (
 	if err := ctx.Err(); err != nil || r.done {
 		return 0, source.Status{Done: err == nil}, err
 	}
-	if r.mustWait() {
+	if mustWait(&r.splitReaderCore) {
 		return 0, source.Status{ResumeAfter: mayReadInterval}, nil
 	}
 	n, err := r.decodeBatch(vs)
@@ -60,7 +60,7 @@ type splitReaderCore struct {
 // mayReadInterval is how often a waiting reader calls [Files.MayRead].
 const mayReadInterval = 5 * time.Millisecond
 
-func (r *splitReaderCore) mustWait() bool { return r.files.MayRead != nil && !r.files.MayRead() }
+func mustWait(r *splitReaderCore) bool { return r.files.MayRead != nil && !r.files.MayRead() }
 
 // readStatus converts a decoder's error to the result of Read. It is not a method, because a method would
 // be compiled for each reader type.

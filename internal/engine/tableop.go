@@ -16,7 +16,8 @@ type tableOp struct {
 	ports    []portHandler
 	keys     *backend.Table
 	rows     *tables.Aggregate
-	expiry   model.Timestamp // the watermark from which elements are dropped
+	accs     backend.AccumulatorSlab // those of rows, which the codec needs before rows exists
+	expiry   model.Timestamp         // the watermark from which elements are dropped
 	journals largeKeyJournals
 
 	paneCoder *coder.Untyped // nil if panes cannot be compared
@@ -49,13 +50,14 @@ func newTableOp(op *Op, w *model.Windowing, acc aggregator, ports []portHandler)
 	t := &tableOp{op: op, acc: acc, ports: ports, expiry: lifetime.Expiry(model.GlobalWindow), isRebuilding: op.isRebuilt()}
 	t.paneCoder, _ = coder.ForType(acc.paneCodec.typ) // the state store reports the error
 	t.repeatsResults = acc.join != nil && acc.join.JoinKind == JoinKind{Pairs: true} && plan.HasRepeatableResults(op.Node)
+	t.accs = acc.accs.Like()
 	t.keys = backend.OpenSpillable(op.store(), op.declareState("windows", t.newCodec), acc.keys.Like(), t, t, tableOpEntrySize)
 	t.currentFiringKey.keys = t.keys.Keys
 
 	config := tables.AggregateConfig{
 		Output:     (*tableOutput)(t),
 		Keys:       t.keys,
-		Accs:       acc.accs.Like(),
+		Accs:       t.accs,
 		PaneType:   acc.out.paneType,
 		BuildPane:  acc.out.buildPane,
 		EmitPane:   acc.out.emitPane,

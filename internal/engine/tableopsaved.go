@@ -231,7 +231,7 @@ func (f *tableCodec) JournalDecoderFor(history []*schema.Schema) (backend.Journa
 	if err != nil {
 		return nil, err
 	}
-	decodeChunk := listChunkDecoder(f.t.rows.Accs, r.value)
+	decodeChunk := listChunkDecoder(f.t.accs, r.value)
 	d := windowDecoder{
 		decodeChunk:       func(src []byte, n backend.Entry, c int) ([]byte, error) { return decodeChunk(src, keyOfWindow(n), c) },
 		collectionMapping: sameCollections(f.collectionsPerWindow),

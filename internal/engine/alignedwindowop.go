@@ -143,7 +143,8 @@ func newAlignedWindowOp(op *Op, w *model.Windowing, acc aggregator, ports ...por
 	g.unfiredSlices.BeforeMerge = g.setCurrentWindow // otherwise a panic would be attributed to the last element, which might be quarantined
 	keys, values := accs()
 	g.mergeScratch = backend.OpenTable(nil, backend.Declaration{}, keys, values)
-	g.runningTotal, g.blocks = newSlidingTotal(&g.acc), newSlidingBlocks(g)
+	g.runningTotal = newSlidingTotal(&g.acc, w.Strategy.Lateness > 0)
+	g.blocks = newSlidingBlocks(g)
 	return g
 }
 

@@ -10,6 +10,15 @@ import (
 // slidingTotalOverhead is the fixed per-window overhead of a slidingTotal, in units of accumulator merges.
 const slidingTotalOverhead = 32
 
+// A CheckedUnmerger is a [model.Unmerger] that cannot always subtract. Its Result must neither modify nor retain the
+// accumulator.
+type CheckedUnmerger[A any] interface {
+	// Unmerges reports whether Unmerge may be called at all.
+	Unmerges() bool
+	// CanUnmerge reports whether an accumulator can be subtracted. One from an earlier version of the job may not be.
+	CanUnmerge(*A) bool
+}
+
 // A slidingTotal aggregates sliding windows incrementally for an alignedWindowOp whose combiner is a [model.Unmerger].
 // It holds the merged accumulators of a set of slices, and moves to the next window by merging and unmerging the slices
 // that differ.
@@ -18,8 +27,11 @@ const slidingTotalOverhead = 32
 // every change to those slices. The total is derived state: it is never checkpointed and may be reset at any time.
 type slidingTotal struct {
 	acc *aggregator
-	// paneAccumulatorCopies holds the accumulator copies passed to panes. It is nil if the accumulator type contains no references.
+	// paneAccumulatorCopies holds the accumulator copies passed to panes. It is nil unless copiesForPanes is set.
 	paneAccumulatorCopies backend.AccumulatorSlab
+	copiesForPanes        bool
+	// isInexact is set if an accumulator could not be subtracted, so that the total must be built again.
+	isInexact bool
 
 	table            *backend.Table
 	refCounts        []uint32 // per table entry: number of slices that contain the key
@@ -41,11 +53,12 @@ type sliceInRunningTotal struct {
 }
 
 // newSlidingTotal returns an empty slidingTotal, or nil if the combiner cannot unmerge.
-func newSlidingTotal(acc *aggregator) *slidingTotal {
+func newSlidingTotal(acc *aggregator, hasLatePanes bool) *slidingTotal {
 	if acc.tables.unmerge == nil {
 		return nil
 	}
-	t := &slidingTotal{acc: acc}
+	panesOnlyRead := acc.tables.canUnmerge != nil && !hasLatePanes
+	t := &slidingTotal{acc: acc, copiesForPanes: !panesOnlyRead && !isReferenceFree(acc.value)}
 	t.reset()
 	return t
 }
@@ -53,11 +66,12 @@ func newSlidingTotal(acc *aggregator) *slidingTotal {
 // reset empties the total and releases its memory.
 func (t *slidingTotal) reset() {
 	*t = slidingTotal{
-		acc:    t.acc,
-		table:  backend.OpenTable(nil, backend.Declaration{}, t.acc.keys.Like(), t.acc.accs.Like()),
-		slices: map[model.Window]*sliceInRunningTotal{},
+		acc:            t.acc,
+		copiesForPanes: t.copiesForPanes,
+		table:          backend.OpenTable(nil, backend.Declaration{}, t.acc.keys.Like(), t.acc.accs.Like()),
+		slices:         map[model.Window]*sliceInRunningTotal{},
 	}
-	if !isReferenceFree(t.acc.value) {
+	if t.copiesForPanes {
 		t.paneAccumulatorCopies = t.acc.accs.Like()
 	}
 }
@@ -96,6 +110,10 @@ func (t *slidingTotal) slideTo(parts []model.Window, pending *backend.Windows) (
 	}
 	clear(previous)
 	t.previousWindowSlices = previous
+	if t.isInexact {
+		t.reset()
+		return t.slideTo(parts, pending)
+	}
 	return load
 }
 
@@ -120,10 +138,15 @@ func (t *slidingTotal) incrementSliceCount(j backend.Entry) {
 
 func (t *slidingTotal) removeSlice(s *sliceInRunningTotal) {
 	accs, from := t.table.Values.(backend.AccumulatorSlab), s.table.Values.(backend.AccumulatorSlab)
+	canUnmerge := t.acc.tables.canUnmerge
 	for i, j := range s.entries {
-		if t.refCounts[j]--; t.refCounts[j] == 0 {
+		t.refCounts[j]--
+		switch {
+		case t.refCounts[j] == 0:
 			t.table.Remove(j)
-		} else {
+		case canUnmerge != nil && !canUnmerge(from, backend.Entry(i)):
+			t.isInexact = true
+		case !t.isInexact:
 			t.acc.tables.unmerge(accs, j, from, backend.Entry(i))
 		}
 	}
@@ -156,7 +179,7 @@ func (t *slidingTotal) afterWindowFired(ending []model.Window) {
 		}
 	}
 	// Tables do not shrink, so if most keys were removed, let the next window build a smaller one.
-	if capacity := len(t.refCounts); capacity > 64 && t.table.Len() < capacity/8 {
+	if capacity := len(t.refCounts); t.isInexact || capacity > 64 && t.table.Len() < capacity/8 {
 		t.reset()
 	}
 }

@@ -50,6 +50,7 @@ type triggerOp struct {
 	windowsShareAtomicUpdate bool // output of all windows belongs to one atomic update
 	triggerResets            bool // the trigger resets after each pane; see isReclaimable
 	usesSessionWindows       bool // the windows are windowing.Sessions and never split
+	waitsForDelay            bool // the windows do not merge, and the trigger satisfies firesOnlyOnTime
 	rebuilding               bool // evaluateRebuiltWindow replaces the trigger
 	hasFinishedWindows       bool // a restored window's trigger has finished
 	prefetcher               prefetcher
@@ -94,6 +95,7 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	g.usesSessionWindows = g.usesSessionWindows && g.windows.preMergeAccs == nil
 	g.windows.needsFiringState = g.mayHoldWatermark || w.Strategy.Panes == model.Retracting
 	g.usesDefaultTrigger = !g.windows.needsFiringState
+	g.waitsForDelay = !isDefault && g.windows.mergingFn == nil && firesOnlyOnTime(trigger)
 	if !g.needsCompaction() {
 		g.eventTimeQueue.heapLimit, g.holds.heapLimit = maxHeapLen, maxHeapLen
 	}
@@ -190,6 +192,32 @@ func (g *triggerOp) admitToSession(w model.Window, k backend.Entry, n int64) *op
 		return nil
 	}
 	o.window, o.hasOnTimeElement, o.nextWakeup = o.window.Span(w), true, wakeAtWindowEnd
+	o.newElements += n
+	g.op.Counts.OnTime += n
+	return o
+}
+
+// admitToDelayedPane does the work of admitElement and afterElement if w is the key's only window, and its next pane
+// already waits for a processing time. The trigger then need not see the element. In all other cases, admitToDelayedPane
+// changes nothing and returns nil.
+func (g *triggerOp) admitToDelayedPane(w model.Window, k backend.Entry, n int64, at model.Timestamp) *openWindow {
+	number := g.windows.singleWindow(k)
+	if !g.waitsForDelay || number == 0 || n < 0 || g.indexer != nil || g.rebuilding || g.hasFinishedWindows {
+		return nil
+	}
+	o := g.windows.at(number)
+	if o.window != w || w.End <= g.watermark || o.newElements == 0 || !o.hasAccumulator || !o.hasOnTimeElement {
+		return nil
+	}
+	if o.processingWakeup <= g.now || o.processingWakeup >= never {
+		return nil
+	}
+
+	if g.windows.journals.isTracking() {
+		g.trackElementInJournal(k, number, false)
+	}
+	g.updateFiringState(o, n, at)
+	g.updateHold(k, o)
 	o.newElements += n
 	g.op.Counts.OnTime += n
 	return o

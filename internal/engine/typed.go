@@ -145,6 +145,8 @@ type tableOps struct {
 	// unmerge subtracts accumulator from[i] from accumulator into[j]. It is nil if the combiner does not support
 	// this.
 	unmerge func(into backend.AccumulatorSlab, j backend.Entry, from backend.AccumulatorSlab, i backend.Entry)
+	// canUnmerge is nil unless the combiner is a [CheckedUnmerger].
+	canUnmerge func(from backend.AccumulatorSlab, i backend.Entry) bool
 	// copyAccumulator copies the accumulator at index i of the source table into accs. It returns the index of the
 	// accumulator's key in the destination table. The copy has the same index in accs.
 	copyAccumulator func(to *backend.Table, accs backend.AccumulatorSlab, from *backend.Table, i backend.Entry) backend.Entry
@@ -293,7 +295,11 @@ func newPortHandler[K comparable, A, P any](add, remove func(into *A, part *P), 
 			k, isNew := keys.FindOrInsert(r.Hash, &r.Key)
 			known := g.keys.PrepareForUpdate(k, isNew)
 			if !update {
-				if o := g.admitToSession(r.Window, k, r.N); o != nil {
+				o := g.admitToSession(r.Window, k, r.N)
+				if o == nil {
+					o = g.admitToDelayedPane(r.Window, k, r.N, r.At)
+				}
+				if o != nil {
 					add(accs.At(o.acc), &r.Part)
 					g.evictExcess()
 					continue

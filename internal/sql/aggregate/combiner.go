@@ -84,6 +84,8 @@ type boundCall struct {
 	counted, folded, indexed bool
 	// keepsForms is set if the slot counts values that are not normalized; see Call.normalize.
 	keepsForms bool
+	// wordKernel is the kernel of the call if [boundCall.addWord] can use it, and otherwise noKernel.
+	wordKernel kernel
 }
 
 // newCombiner returns the combiner of the given calls. Its Args start with the given columns. If subtracts is set, it
@@ -115,6 +117,9 @@ func (c *Combiner) add(call *Call, subtracts, often bool) {
 	b.keepsForms = call.normalize != nil && !(often && call.arg.Type.Kind == value.Numeric)
 	b.folded = call.fold != nil && (!subtracts || call.invertible) && !b.keepsForms
 	b.indexed = often && !b.folded && (call.ofRanks != nil || call.sumsFloats)
+	if !b.counted && !call.followsOrder && call.arg != nil && call.arg.Type.Kind.IsWord() && !call.arg.Type.Kind.IsFloat() {
+		b.wordKernel = call.kernel
+	}
 	c.calls = append(c.calls, b)
 	if call.followsOrder {
 		c.ordered = append(c.ordered, b)
@@ -202,14 +207,24 @@ func (c *Combiner) migrate(old Accumulator) Accumulator {
 }
 
 // Add implements [model.Combiner].
-func (c *Combiner) Add(a Accumulator, r value.Row) Accumulator { return c.apply(a, r, 1) }
+func (c *Combiner) Add(a Accumulator, r value.Row) Accumulator {
+	c.apply(&a, r, 1)
+	return a
+}
 
-func (c *Combiner) apply(a Accumulator, r value.Row, times int64) Accumulator {
+// InPlace returns forms of Add and Merge that the engine prefers, because they do not store the accumulator again.
+func (c *Combiner) InPlace() (add func(*Accumulator, *value.Row), merge func(into, from *Accumulator)) {
+	add = func(a *Accumulator, r *value.Row) { c.apply(a, *r, 1) }
+	merge = func(into, from *Accumulator) { c.merge(into, *from) }
+	return add, merge
+}
+
+func (c *Combiner) apply(a *Accumulator, r value.Row, times int64) {
 	if a.Layout != c.initial.Layout {
-		a = c.migrate(a)
+		*a = c.migrate(*a)
 	}
 	if len(r) == len(Seed) {
-		return a
+		return
 	}
 	columns := len(c.Args)
 	if c.Optional != nil {
@@ -221,14 +236,41 @@ func (c *Combiner) apply(a Accumulator, r value.Row, times int64) Accumulator {
 	}
 	for i, call := range c.calls {
 		s := &a.Slots[i]
-		if call.column >= columns {
+		switch {
+		case s.Partial:
+		case call.column >= columns:
 			s.Partial = true
-		}
-		if !s.Partial {
+		case call.column < 0:
+			s.Count += times
+		case call.wordKernel != noKernel && times == 1:
+			if v := r.Word(call.column); !v.Null {
+				call.addWord(s, v.N)
+			}
+		default:
 			call.apply(s, r, tie, times)
 		}
 	}
-	return a
+}
+
+// addWord is applyValue for one occurrence of a word, without the calls of fold and compare.
+func (c *boundCall) addWord(s *Slot, n int64) {
+	switch c.wordKernel {
+	case minKernel:
+		if s.Count == 0 || n < s.Value.N {
+			s.Value.N = n
+		}
+	case maxKernel:
+		if s.Count == 0 || n > s.Value.N {
+			s.Value.N = n
+		}
+	case sumKernel:
+		if sum, fits := value.AddInts(s.Value.N, n); fits {
+			s.Value.N = sum
+		} else {
+			c.fold(s, value.Value{N: n}, 1)
+		}
+	}
+	s.Count++
 }
 
 // apply adds a row with a tie-breaker, which may be "", the given number of times.
@@ -379,8 +421,13 @@ func (c *boundCall) results(s *Slot) []occurrence {
 
 // Merge implements [model.Combiner].
 func (c *Combiner) Merge(a, b Accumulator) Accumulator {
+	c.merge(&a, b)
+	return a
+}
+
+func (c *Combiner) merge(a *Accumulator, b Accumulator) {
 	if a.Layout != c.initial.Layout {
-		a = c.migrate(a)
+		*a = c.migrate(*a)
 	}
 	if b.Layout != c.initial.Layout {
 		b = c.migrate(b)
@@ -398,7 +445,6 @@ func (c *Combiner) Merge(a, b Accumulator) Accumulator {
 			s.Count += from.Count
 		}
 	}
-	return a
 }
 
 // Result implements [model.Combiner]. The row has a column for each call.
@@ -440,4 +486,7 @@ func (c *boundCall) resultOf(s *Slot) value.Value {
 type Inverter struct{ *Combiner }
 
 // Subtract implements [model.Inverter].
-func (c Inverter) Subtract(a Accumulator, r value.Row) Accumulator { return c.apply(a, r, -1) }
+func (c Inverter) Subtract(a Accumulator, r value.Row) Accumulator {
+	c.apply(&a, r, -1)
+	return a
+}

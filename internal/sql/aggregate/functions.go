@@ -62,6 +62,8 @@ type Call struct {
 	fold   func(s *Slot, v value.Value, times int64)
 	merge  func(s, from *Slot)
 	result func(s *Slot) value.Value
+	// unmerge undoes merge. It is nil if the result could then differ from that of the remaining values.
+	unmerge func(s, from *Slot)
 	// invertible is set if fold accepts negative times.
 	invertible, isSketch, sumsFloats bool
 	// kernel is equivalent to fold, for a vector of words.
@@ -168,6 +170,7 @@ func (c *Call) foldWith(fold func(s *Slot, v value.Value, times int64)) {
 func (c *Call) defineCount() {
 	c.foldWith(func(*Slot, value.Value, int64) {})
 	c.kernel = countKernel
+	c.unmerge = c.unmergeByFolding
 	c.Type, c.invertible, c.result = value.BigInt.Type(), true, func(s *Slot) value.Value { return value.Value{N: s.Count} }
 }
 
@@ -195,6 +198,7 @@ func (c *Call) define(ch *expr.Checker, r Request) {
 	case "bool_and", "every", "bool_or":
 		c.arg, c.Type, c.invertible = ch.Coerce(r.Args[0], value.Bool, "the argument of "+r.Name), value.Bool.Type(), true
 		c.foldWith(func(s *Slot, v value.Value, times int64) { s.Value.N += v.N * times })
+		c.unmerge = c.unmergeByFolding
 		c.result = func(s *Slot) value.Value {
 			return value.OfBool(s.Value.N == s.Count || r.Name == "bool_or" && s.Value.N > 0)
 		}
@@ -256,6 +260,7 @@ func (c *Call) defineSum(k value.Kind, average bool) {
 		c.foldWith(func(s *Slot, v value.Value, times int64) {
 			s.Value = value.AddIntervals(s.Value, value.OfInterval(v.Months()*times, int64(v.Aux)*times, v.N*times))
 		})
+		c.unmerge = c.unmergeByFolding
 		if c.Type, c.invertible = k.Type(), true; average {
 			c.result = func(s *Slot) value.Value { return value.ScaleInterval(s.Value, 1, float64(s.Count)) }
 		}
@@ -263,6 +268,9 @@ func (c *Call) defineSum(k value.Kind, average bool) {
 		c.foldWith(func(s *Slot, v value.Value, times int64) { addNumeric(&s.Value, v, times) })
 		c.result = func(s *Slot) value.Value { return settled(s.Value) }
 		c.kernel = sumKernel
+		if hasFixedScale(c.arg.Type) {
+			c.unmerge = unmergeNumeric
+		}
 		if c.Type, c.invertible = value.Numeric.Type(), true; average {
 			c.result = func(s *Slot) value.Value { return value.DivNumeric(settled(s.Value), value.Value{N: s.Count}) }
 		} else if k < value.BigInt {

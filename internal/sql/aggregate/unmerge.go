@@ -1,0 +1,50 @@
+package aggregate
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/sql/value"
+)
+
+// This file subtracts accumulators, so that a sliding window need not merge all its slices. The methods belong to every
+// Combiner, because checkpoints record the type of a combiner.
+
+// Unmerges reports whether subtraction leaves exactly the result of the remaining rows, for all calls.
+func (c *Combiner) Unmerges() bool {
+	return !slices.ContainsFunc(c.calls, func(call *boundCall) bool { return call.unmerge == nil || call.keepsForms })
+}
+
+// CanUnmerge reports whether a has the values of all its rows. After an edit of the query, a new aggregate lacks them.
+func (c *Combiner) CanUnmerge(a *Accumulator) bool {
+	return a.Layout == c.initial.Layout && !slices.ContainsFunc(a.Slots, func(s Slot) bool { return s.Partial })
+}
+
+// Unmerge implements [model.Unmerger].
+func (c *Combiner) Unmerge(a, b Accumulator) Accumulator {
+	for i, call := range c.calls {
+		s, from := &a.Slots[i], &b.Slots[i]
+		switch {
+		case from.Count == 0:
+		case call.counted:
+			for _, o := range call.values(from) {
+				call.count(s, o.Value, -o.times)
+			}
+		default:
+			call.unmerge(s, from)
+			s.Count -= from.Count
+		}
+	}
+	return a
+}
+
+// unmergeByFolding is the unmerge function of a call whose running result is a sum in the form of its arguments.
+func (c *Call) unmergeByFolding(s, from *Slot) { c.fold(s, from.Value, -1) }
+
+// unmergeNumeric is the unmerge function of an exact sum.
+func unmergeNumeric(s, from *Slot) { addNumeric(&s.Value, value.NegateNumeric(settled(from.Value)), 1) }
+
+// hasFixedScale reports whether all numbers of a type have the same scale. Otherwise a sum keeps the largest scale of the
+// values that were subtracted.
+func hasFixedScale(t value.Type) bool {
+	return t.Kind.IsInteger() || t.Kind == value.Numeric && t.Precision > 0
+}

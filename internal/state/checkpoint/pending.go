@@ -36,7 +36,8 @@ type pendingChanges struct {
 	entries        []pendingEntry
 	rangeDeletions []rangeDeletion
 	sequenceNumber uint32
-	size           int // approximate memory use
+	size           int  // approximate memory use
+	prefetched     byte // keeps the compiler from removing the loads of prefetch
 }
 
 type pendingEntry struct {
@@ -90,7 +91,18 @@ func (p *pendingChanges) deleteRange(start, end []byte) {
 	}
 }
 
+// reserve makes room for n further changes, as far as they can fit in one table.
+func (p *pendingChanges) reserve(n int) {
+	n = min(n, max(maxPendingBytes-p.size, 0)/pendingEntryOverheadBytes)
+	if cap(p.entries)-len(p.entries) < n {
+		p.entries = slices.Grow(p.entries, max(n, len(p.entries)))
+	}
+}
+
 func (p *pendingChanges) addChange(key, value []byte, deleted bool) {
+	if len(p.entries) == cap(p.entries) { // append would grow a large slice by a quarter, and copy each entry five times
+		p.entries = slices.Grow(p.entries, len(p.entries))
+	}
 	p.entries = append(p.entries, pendingEntry{p.copyToArena(key), p.copyToArena(value), p.nextSequenceNumber(), deleted})
 	p.size += pendingEntryOverheadBytes
 }
@@ -146,9 +158,12 @@ func (p *pendingChanges) writeTable(fs vfs.FS, path string, o sstable.WriterOpti
 			err = w.DeleteRange(d.start, d.end)
 		}
 	}
-	for _, e := range p.entries {
+	for i, e := range p.entries {
 		if err != nil {
 			break
+		}
+		if i%prefetchedEntries == 0 {
+			p.prefetch(p.entries[i:min(i+prefetchedEntries, len(p.entries))])
 		}
 		if e.deleted {
 			err = w.Delete(e.key)
@@ -160,6 +175,25 @@ func (p *pendingChanges) writeTable(fs vfs.FS, path string, o sstable.WriterOpti
 		err = closing
 	}
 	return err
+}
+
+// prefetchedEntries is the number of entries that writeTable loads at once.
+const prefetchedEntries = 32
+
+// prefetch loads entries into the processor's cache. Sorted entries are scattered over the arena, and only a short loop
+// lets the processor overlap their cache misses.
+func (p *pendingChanges) prefetch(entries []pendingEntry) {
+	var sum byte
+	for i := range entries {
+		e := &entries[i]
+		if len(e.key) > 0 {
+			sum += e.key[0] + e.key[len(e.key)-1]
+		}
+		if len(e.value) > 0 {
+			sum += e.value[len(e.value)/2] + e.value[len(e.value)-1]
+		}
+	}
+	p.prefetched = sum
 }
 
 // A DroppedState is the [Changes] that delete all entries of the state cell or ledger with this ID.

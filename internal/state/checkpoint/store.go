@@ -279,6 +279,9 @@ func (s *Store) apply(c Changes) error {
 		s.pending.addChange(key, value, deleted)
 		staging()
 	}
+	if counted, ok := c.(interface{ Len() int }); ok {
+		s.pending.reserve(counted.Len())
+	}
 	for start, end := range c.Drops() {
 		s.pending.deleteRange(start, end)
 	}

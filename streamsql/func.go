@@ -2,6 +2,7 @@ package streamsql
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"unsafe"
 
@@ -21,6 +22,15 @@ func Func[A, R any](name string, fn func(A) R) Option {
 	return func(s *script.Session) {
 		a, r := parameterOf[A](name), parameterOf[R](name)
 		define(s, name, fn == nil, r.typ, []value.Type{a.typ}, func(args []expr.Eval) expr.Eval {
+			if arePlain(a.codec, r.codec) {
+				first := args[0]
+				return func(p unsafe.Pointer) value.Value {
+					if x := first(p); !x.Null {
+						return plainToSQL(fn(plainFromSQL[A](x)))
+					}
+					return value.Null
+				}
+			}
 			return func(p unsafe.Pointer) value.Value {
 				if x := args[0](p); a.accepts(x) {
 					return r.toSQL(fn(a.fromSQL(x)))
@@ -36,6 +46,15 @@ func Func2[A, B, R any](name string, fn func(A, B) R) Option {
 	return func(s *script.Session) {
 		a, b, r := parameterOf[A](name), parameterOf[B](name), parameterOf[R](name)
 		define(s, name, fn == nil, r.typ, []value.Type{a.typ, b.typ}, func(args []expr.Eval) expr.Eval {
+			if arePlain(a.codec, b.codec, r.codec) {
+				first, second := args[0], args[1]
+				return func(p unsafe.Pointer) value.Value {
+					if x, y := first(p), second(p); !x.Null && !y.Null {
+						return plainToSQL(fn(plainFromSQL[A](x), plainFromSQL[B](y)))
+					}
+					return value.Null
+				}
+			}
 			return func(p unsafe.Pointer) value.Value {
 				if x, y := args[0](p), args[1](p); a.accepts(x) && b.accepts(y) {
 					return r.toSQL(fn(a.fromSQL(x), b.fromSQL(y)))
@@ -51,6 +70,15 @@ func Func3[A, B, C, R any](name string, fn func(A, B, C) R) Option {
 	return func(s *script.Session) {
 		a, b, c, r := parameterOf[A](name), parameterOf[B](name), parameterOf[C](name), parameterOf[R](name)
 		define(s, name, fn == nil, r.typ, []value.Type{a.typ, b.typ, c.typ}, func(args []expr.Eval) expr.Eval {
+			if arePlain(a.codec, b.codec, c.codec, r.codec) {
+				first, second, third := args[0], args[1], args[2]
+				return func(p unsafe.Pointer) value.Value {
+					if x, y, z := first(p), second(p), third(p); !x.Null && !y.Null && !z.Null {
+						return plainToSQL(fn(plainFromSQL[A](x), plainFromSQL[B](y), plainFromSQL[C](z)))
+					}
+					return value.Null
+				}
+			}
 			return func(p unsafe.Pointer) value.Value {
 				if x, y, z := args[0](p), args[1](p), args[2](p); a.accepts(x) && b.accepts(y) && c.accepts(z) {
 					return r.toSQL(fn(a.fromSQL(x), b.fromSQL(y), c.fromSQL(z)))
@@ -101,6 +129,32 @@ type parameter[T any] struct {
 }
 
 func (c *codec) accepts(v value.Value) bool { return !v.Null || c.nullable }
+
+// arePlain reports whether plainFromSQL and plainToSQL can convert all the types. Unlike the functions of a parameter,
+// they are inlined.
+func arePlain(codecs ...*codec) bool {
+	const sizesDiffer = unsafe.Sizeof("") != unsafe.Sizeof(int64(0))
+	return sizesDiffer && !slices.ContainsFunc(codecs, func(c *codec) bool { return c.form == converted })
+}
+
+// plainFromSQL converts to a type with the form asWord or asText. The size of T tells them apart at compile time.
+func plainFromSQL[T any](v value.Value) T {
+	var t T
+	if unsafe.Sizeof(t) == unsafe.Sizeof(v.N) {
+		*(*int64)(unsafe.Pointer(&t)) = v.N
+	} else if unsafe.Sizeof(t) == unsafe.Sizeof(v.S) {
+		*(*string)(unsafe.Pointer(&t)) = v.S
+	}
+	return t
+}
+
+// plainToSQL is the inverse of plainFromSQL.
+func plainToSQL[T any](t T) value.Value {
+	if unsafe.Sizeof(t) == unsafe.Sizeof(int64(0)) {
+		return value.Value{N: *(*int64)(unsafe.Pointer(&t))}
+	}
+	return value.Value{S: *(*string)(unsafe.Pointer(&t))}
+}
 
 func parameterOf[T any](function string) parameter[T] {
 	c := codecOf(reflect.TypeFor[T](), "a parameter of "+function, nil)

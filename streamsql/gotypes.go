@@ -27,6 +27,21 @@ type codec struct {
 	nullable bool // write accepts NULL
 	read     func(unsafe.Pointer) value.Value
 	write    func(unsafe.Pointer, value.Value) // the Go value must be zero
+	form     form
+}
+
+// A form is how a Go value is held by a [value.Value]. The common types need no call of read or write.
+type form uint8
+
+const (
+	converted form = iota
+	asWord         // the Go value has the bits of N
+	asText         // the Go value is S
+)
+
+func (c *codec) in(f form) *codec {
+	c.form = f
+	return c
 }
 
 // A field is a column of a Go type.
@@ -43,19 +58,13 @@ func (f field) matches(column string) bool {
 
 func (f field) eval() expr.Eval {
 	read, offset := f.read, f.offset
-	switch f.goType.Kind() { // the most common types are read without a second call
-	case reflect.String:
-		if f.typ.Kind == value.Text && !hasTextMethods(f.goType) {
-			return func(p unsafe.Pointer) value.Value { return value.Value{S: *(*string)(unsafe.Add(p, offset))} }
-		}
-	case reflect.Int64, reflect.Int:
-		if f.typ.Kind == value.BigInt && f.goType.Size() == 8 {
-			return func(p unsafe.Pointer) value.Value { return value.Value{N: *(*int64)(unsafe.Add(p, offset))} }
-		}
-	case reflect.Uint8:
-		if f.typ.Kind == value.SmallInt {
-			return func(p unsafe.Pointer) value.Value { return value.Value{N: int64(*(*uint8)(unsafe.Add(p, offset)))} }
-		}
+	switch { // the most common types are read without a second call
+	case f.form == asText:
+		return func(p unsafe.Pointer) value.Value { return value.Value{S: *(*string)(unsafe.Add(p, offset))} }
+	case f.form == asWord:
+		return func(p unsafe.Pointer) value.Value { return value.Value{N: *(*int64)(unsafe.Add(p, offset))} }
+	case f.goType.Kind() == reflect.Uint8 && f.typ.Kind == value.SmallInt:
+		return func(p unsafe.Pointer) value.Value { return value.Value{N: int64(*(*uint8)(unsafe.Add(p, offset)))} }
 	}
 	return func(p unsafe.Pointer) value.Value { return read(unsafe.Add(p, offset)) }
 }
@@ -65,6 +74,20 @@ func (f *field) set(p unsafe.Pointer, v value.Value) {
 		value.Fail("a result is NULL, which %s cannot hold; make it a pointer, or use coalesce", f.path)
 	}
 	f.write(unsafe.Add(p, f.offset), v)
+}
+
+// setFields sets the fields of the struct at p to the columns of a row.
+func setFields(p unsafe.Pointer, fields []field, row value.Row) {
+	for i := range fields {
+		f := &fields[i]
+		if f.form == asWord {
+			if v := row.Word(i); !v.Null {
+				*(*int64)(unsafe.Add(p, f.offset)) = v.N
+				continue
+			}
+		}
+		f.set(p, row.Get(i))
+	}
 }
 
 var (
@@ -219,7 +242,10 @@ func scalarCodec(k reflect.Kind, path string) *codec {
 	case reflect.Bool:
 		return codecFor(value.Bool, value.OfBool, value.Value.IsTrue)
 	case reflect.Int:
-		return integerCodec[int](value.BigInt, path)
+		if strconv.IntSize < 64 {
+			return integerCodec[int](value.BigInt, path)
+		}
+		return integerCodec[int](value.BigInt, path).in(asWord)
 	case reflect.Int8:
 		return integerCodec[int8](value.SmallInt, path)
 	case reflect.Int16:
@@ -227,7 +253,7 @@ func scalarCodec(k reflect.Kind, path string) *codec {
 	case reflect.Int32:
 		return integerCodec[int32](value.Int, path)
 	case reflect.Int64:
-		return integerCodec[int64](value.BigInt, path)
+		return integerCodec[int64](value.BigInt, path).in(asWord)
 	case reflect.Uint8:
 		return integerCodec[uint8](value.SmallInt, path)
 	case reflect.Uint16:
@@ -241,9 +267,9 @@ func scalarCodec(k reflect.Kind, path string) *codec {
 	case reflect.Float32:
 		return codecFor(value.Real, func(f float32) value.Value { return value.OfFloat(float64(f)) }, func(v value.Value) float32 { return float32(v.Float()) })
 	case reflect.Float64:
-		return codecFor(value.Double, value.OfFloat, value.Value.Float)
+		return codecFor(value.Double, value.OfFloat, value.Value.Float).in(asWord)
 	case reflect.String:
-		return codecFor(value.Text, func(s string) value.Value { return value.Value{S: s} }, func(v value.Value) string { return v.S })
+		return codecFor(value.Text, func(s string) value.Value { return value.Value{S: s} }, func(v value.Value) string { return v.S }).in(asText)
 	}
 	return nil
 }

@@ -95,11 +95,7 @@ func query(p *model.Pipeline, name, sql string, t reflect.Type, opts []Option) (
 		fields := fieldsOf(t)
 		exprs := resultColumns(s, q, t, fields)
 		rows = q.Build(p, name, exprs, false).Rows(nil)
-		fill = func(row *plan.Pair, out unsafe.Pointer) {
-			for i := range fields {
-				fields[i].set(out, row.Value.Get(i))
-			}
-		}
+		fill = func(row *plan.Pair, out unsafe.Pointer) { setFields(out, fields, row.Value) }
 	}))
 	return rows, fill
 }

@@ -261,6 +261,27 @@ func binary(f func(a, b value.Value) value.Value) compiler {
 	}
 }
 
+func ternary(f func(a, b, c value.Value) value.Value) compiler {
+	return func(_ *Expr, args []Eval) Eval {
+		x, y, z := args[0], args[1], args[2]
+		return func(p unsafe.Pointer) value.Value {
+			a := x(p)
+			if a.Null {
+				return value.Null
+			}
+			b := y(p)
+			if b.Null {
+				return value.Null
+			}
+			c := z(p)
+			if c.Null {
+				return value.Null
+			}
+			return f(a, b, c)
+		}
+	}
+}
+
 // operands holds the arguments of a call by value, so that they are not allocated. Omitted arguments are NULL.
 type operands [6]value.Value
 
@@ -268,12 +289,15 @@ func nary(f func(a operands) value.Value) compiler {
 	return func(_ *Expr, args []Eval) Eval {
 		return func(p unsafe.Pointer) value.Value {
 			var a operands
-			for i := range a {
-				if a[i].Null = true; i < len(args) {
-					if a[i] = args[i](p); a[i].Null {
-						return value.Null
-					}
+			for i := len(args); i < len(a); i++ {
+				a[i].Null = true
+			}
+			for i, arg := range args {
+				v := arg(p)
+				if v.Null {
+					return value.Null
 				}
+				a[i] = v
 			}
 			return f(a)
 		}

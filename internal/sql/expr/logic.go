@@ -192,6 +192,14 @@ func comparison(pos syntax.Pos, op string, args []*Expr) *Expr {
 			}
 		})
 	}
+	if t.Kind == value.Text && less == greater { // texts of different lengths need no comparison of their bytes
+		return New(pos, op, boolean, args, binary(func(a, b value.Value) value.Value {
+			if a.S == b.S {
+				return integer(equal)
+			}
+			return integer(less)
+		}))
+	}
 	return New(pos, op, boolean, args, binary(func(a, b value.Value) value.Value {
 		if compare != nil {
 			a.N, b.N = int64(compare(a, b)), 0

@@ -42,31 +42,12 @@ func (l library) addNumbers() {
 
 func (l library) addIntegers(name string) {
 	k, same := typeNames[name], strings.NewReplacer("T", name).Replace
-	checked := func(n int64, ok bool) value.Value {
-		if !ok {
-			value.FailRange(k)
-		}
-		return value.CheckInt(k, n)
-	}
-	l.add(same("+(T T) T"), binary(func(a, b value.Value) value.Value { return checked(value.AddInts(a.N, b.N)) }))
-	l.add(same("-(T T) T"), binary(func(a, b value.Value) value.Value { return checked(a.N-b.N, (a.N-b.N < a.N) == (b.N > 0)) }))
-	l.add(same("*(T T) T"), binary(func(a, b value.Value) value.Value { return checked(value.MulInts(a.N, b.N)) }))
-	l.add(same("/(T T) T"), binary(func(a, b value.Value) value.Value {
-		if b.N == 0 {
-			value.FailDivision()
-		} else if (a.N|b.N)>>32 == 0 { // many processors divide 32 bits several times faster
-			return integer(int64(uint32(a.N) / uint32(b.N)))
-		}
-		return checked(a.N/b.N, a.N != math.MinInt64 || b.N != -1)
-	}))
-	l.add(same("% mod(T T) T"), binary(func(a, b value.Value) value.Value {
-		if b.N == 0 {
-			value.FailDivision()
-		} else if (a.N|b.N)>>32 == 0 {
-			return integer(int64(uint32(a.N) % uint32(b.N)))
-		}
-		return integer(a.N % b.N)
-	}))
+	checked := rangeOf(k).checked
+	l.add(same("+(T T) T"), integerSum(k))
+	l.add(same("-(T T) T"), integerDifference(k))
+	l.add(same("*(T T) T"), integerProduct(k))
+	l.add(same("/(T T) T"), integerQuotient(k))
+	l.add(same("% mod(T T) T"), integerRemainder)
 	l.add(same("+(T) T"), unary(func(a value.Value) value.Value { return a }))
 	l.add(same("-(T) T"), unary(func(a value.Value) value.Value { return checked(value.MulInts(a.N, -1)) }))
 	l.add(same("abs(T) T"), unary(func(a value.Value) value.Value { return checked(max(a.N, -a.N), a.N != math.MinInt64) }))

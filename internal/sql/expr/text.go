@@ -52,11 +52,11 @@ func (l library) addText() {
 		return integer(0)
 	}))
 	l.add("repeat(text bigint) text", binary(func(a, n value.Value) value.Value { return text(repeat(a.S, n.N)) }))
-	l.add("replace(text text text) text", nary(func(a operands) value.Value {
-		if a[1].S == "" {
-			return a[0]
+	l.add("replace(text text text) text", ternary(func(s, from, to value.Value) value.Value {
+		if from.S == "" {
+			return s
 		}
-		return text(strings.ReplaceAll(a[0].S, a[1].S, a[2].S))
+		return text(strings.ReplaceAll(s.S, from.S, to.S))
 	}))
 	l.add("left(text bigint) text", binary(func(a, n value.Value) value.Value {
 		if n.N < 0 {
@@ -77,7 +77,7 @@ func (l library) addText() {
 		l.add("lpad(text bigint"+optional+") text", nary(func(a operands) value.Value { s, pad := padding(a); return text(pad + s) }))
 		l.add("rpad(text bigint"+optional+") text", nary(func(a operands) value.Value { s, pad := padding(a); return text(s + pad) }))
 	}
-	l.add("split_part(text text bigint) text", nary(splitPart))
+	l.add("split_part(text text bigint) text", ternary(splitPart))
 	for _, params := range prefixes("text text", "text") {
 		l.add("string_to_array("+params+") text[]", splitText)
 	}
@@ -105,17 +105,20 @@ func padding(a operands) (s, pad string) {
 	return s, pad[:value.RuneOffset(pad, missing)]
 }
 
-func splitPart(a operands) value.Value {
-	s, separator, n := a[0].S, a[1].S, a[2].N
+func splitPart(whole, delimiter, position value.Value) value.Value {
+	s, separator, n := whole.S, delimiter.S, position.N
 	switch {
 	case n == 0:
 		value.Fail("the position of split_part is 0; positions start at 1")
 	case separator == "" && (n == 1 || n == -1):
-		return a[0]
+		return whole
 	case separator == "":
 		return text("")
 	case n < 0:
 		n += int64(strings.Count(s, separator)) + 2
+	}
+	if len(separator) == 1 && n > 0 {
+		return text(partBetween(s, separator[0], n))
 	}
 	for found := true; found && n > 0; n-- {
 		var part string
@@ -124,6 +127,25 @@ func splitPart(a operands) value.Value {
 		}
 	}
 	return text("")
+}
+
+// partBetween returns part n of s, counting from 1. Parts are usually short, so one loop is faster than a search for each.
+func partBetween(s string, separator byte, n int64) string {
+	start := 0
+	for i := range len(s) {
+		if s[i] != separator {
+			continue
+		}
+		if n == 1 {
+			return s[start:i]
+		}
+		n--
+		start = i + 1
+	}
+	if n > 1 {
+		return ""
+	}
+	return s[start:]
 }
 
 func textArray(parts []string) value.Value {
@@ -196,7 +218,7 @@ func (l library) addPatterns() {
 		})
 	}
 	l.add("substring(text text) text", withRegexp(2, func(re *pattern, a operands) value.Value {
-		return append(matchGroups(re, a[0].S), value.Null)[0]
+		return firstGroup(re, a[0].S)
 	}))
 }
 
@@ -206,6 +228,17 @@ func withRegexp(flags int, f func(re *pattern, a operands) value.Value) compiler
 		re := prepared(e, 1, flags, compileRegexp)
 		return nary(func(a operands) value.Value { return f(re(a[1], a[flags]), a) })(e, args)
 	}
+}
+
+// firstGroup returns the first result of matchGroups, or NULL.
+func firstGroup(re *pattern, s string) value.Value {
+	for m := range re.matches(s, true) {
+		if group := m[2*min(re.groups, 1):]; group[0] >= 0 {
+			return text(s[group[0]:group[1]])
+		}
+		break
+	}
+	return value.Null
 }
 
 // matchGroups returns the groups of the first match, or the whole match if re has no groups.

@@ -32,13 +32,14 @@ type columnWriter struct {
 	typ                     value.Type
 	word, normalize, strict bool
 	keepsInvalid            bool
+	tag                     byte // of a word
 }
 
 func (l layout) writers(evals []expr.Eval) []columnWriter {
 	writers := make([]columnWriter, len(l.exprs))
 	for i, e := range l.exprs {
 		normalize := l.isKey && !e.Type.Kind.IsNormal()
-		writers[i] = columnWriter{evals[i], e.Type, e.Type.Kind.IsWord() && !normalize, normalize, l.strict != nil && l.strict[i], l.keepsInvalid}
+		writers[i] = columnWriter{evals[i], e.Type, e.Type.Kind.IsWord() && !normalize, normalize, l.strict != nil && l.strict[i], l.keepsInvalid, value.WordTag(e.Type.Kind, 0)}
 	}
 	return writers
 }
@@ -66,6 +67,23 @@ func appendRow(b []byte, writers []columnWriter, p unsafe.Pointer) (_ []byte, ha
 	return b, hasNull
 }
 
+// setWords is like appendRow for columns that are all words. The row must be zero.
+func setWords(row []byte, writers []columnWriter, p unsafe.Pointer) (hasNull bool) {
+	for i := range writers {
+		w := &writers[i]
+		v := w.eval(p)
+		if !v.Null {
+			value.SetTagged(row[value.SlotBytes(i):], w.tag, v.N)
+			continue
+		}
+		hasNull = hasNull || w.strict
+		if w.keepsInvalid && v.IsInvalid() {
+			value.SetInvalid(row, i)
+		}
+	}
+	return hasNull
+}
+
 // A selector is the pending filters and projections of a relation, compiled together.
 type selector struct {
 	*expr.Batch
@@ -74,6 +92,8 @@ type selector struct {
 	// unmatched is that of the key's layout.
 	unmatched string
 	interrupt *Interrupt
+	// hasFixedSize is set if all pairs have the same size.
+	hasFixedSize bool
 }
 
 func (r *relation) selector(key, row layout, interrupt *Interrupt) *selector {
@@ -85,7 +105,9 @@ func (r *relation) selector(key, row layout, interrupt *Interrupt) *selector {
 		return r.columns[ref.Column].pending, r.columns[ref.Column].eval
 	})
 	columns := b.Evals[len(r.where):]
-	return &selector{b, b.Evals[:len(r.where)], key.writers(columns), row.writers(columns[len(key.exprs):]), key.unmatched, interrupt}
+	s := &selector{Batch: b, where: b.Evals[:len(r.where)], key: key.writers(columns), row: row.writers(columns[len(key.exprs):]), unmatched: key.unmatched, interrupt: interrupt}
+	s.hasFixedSize = s.unmatched == "" && !slices.ContainsFunc(slices.Concat(s.key, s.row), func(w columnWriter) bool { return !w.word })
+	return s
 }
 
 // apply sets out to the pair of an element, which takes one allocation, and reports whether there is one.
@@ -98,9 +120,27 @@ func (s *selector) apply(element unsafe.Pointer, out *Pair) bool {
 			return false
 		}
 	}
-	keep := s.encode(p, out)
+	var keep bool
+	if s.hasFixedSize {
+		keep = s.encodeWords(p, out)
+	} else {
+		keep = s.encode(p, out)
+	}
 	s.Leave(p)
 	return keep
+}
+
+// encodeWords is encode for pairs of a fixed size, which can be written in their final place.
+func (s *selector) encodeWords(p unsafe.Pointer, out *Pair) bool {
+	keyBytes := value.SlotBytes(len(s.key))
+	buf := make([]byte, keyBytes+value.SlotBytes(len(s.row)))
+	if keyBytes > 0 && setWords(buf, s.key, p) {
+		return false
+	}
+	setWords(buf[keyBytes:], s.row, p)
+	both := value.Row(value.View(buf))
+	out.Key, out.Value = both[:keyBytes], both[keyBytes:]
+	return true
 }
 
 func (s *selector) encode(p unsafe.Pointer, out *Pair) bool {

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/millrace/millrace/internal/util/peek"
 	"github.com/millrace/millrace/model"
@@ -60,8 +61,11 @@ func (r *RowCounts) Add(record []byte, c RowCount) {
 }
 
 func (r *RowCounts) add(record []byte, hash uint32, c RowCount) {
-	if 2*r.len >= len(r.slots) || 2*r.garbage > len(r.records)+len(r.slots) {
-		r.rebuild()
+	if 2*r.len >= len(r.slots) {
+		r.doubleSlots()
+	}
+	if 2*r.garbage > len(r.records)+len(r.slots) {
+		r.discardRemovedRecords()
 	}
 	mask := uint32(len(r.slots) - 1)
 	for i := hash & mask; c.N != 0; i = (i + 1) & mask {
@@ -147,22 +151,26 @@ func (r *RowCounts) remove(i uint32) {
 	r.slots[i].N = 0
 }
 
-// rebuild discards the removed records, and doubles the slots if half of them are in use.
-func (r *RowCounts) rebuild() {
-	if 2*r.len >= len(r.slots) {
-		old := r.slots
-		r.slots = make([]rowSlot, max(4, 2*len(old)))
-		mask := uint32(len(r.slots) - 1)
-		for _, s := range old {
-			i := s.hash & mask
-			for s.N != 0 && r.slots[i].N != 0 {
-				i = (i + 1) & mask
-			}
-			if s.N != 0 {
-				r.slots[i] = s
-			}
+func (r *RowCounts) doubleSlots() {
+	old := r.slots
+	r.slots = make([]rowSlot, max(4, 2*len(old)))
+	mask := uint32(len(r.slots) - 1)
+	for _, s := range old {
+		if s.N == 0 {
+			continue
 		}
+		i := s.hash & mask
+		for r.slots[i].N != 0 {
+			i = (i + 1) & mask
+		}
+		r.slots[i] = s
 	}
+
+	// Append would grow a large slice by a quarter at a time.
+	r.records = slices.Grow(r.records, len(r.records)-r.garbage)
+}
+
+func (r *RowCounts) discardRemovedRecords() {
 	kept := make([]byte, 0, 2*(len(r.records)-r.garbage)+len(r.slots))
 	for i := range r.slots {
 		if s := &r.slots[i]; s.N != 0 {

@@ -13,17 +13,22 @@ type sortKey struct {
 	entryIndex uint32
 }
 
-// sortEntries sorts entries by key, and entries with equal keys newest first. It radix-sorts eight key bytes at a
-// time in a contiguous array, which is ten times faster than comparing the keys in place.
+// sortEntries sorts entries by key, and entries with equal keys newest first.
 func sortEntries(entries []pendingEntry) []pendingEntry {
-	keys := make([]sortKey, len(entries))
+	return SortedByKey(entries, func(i uint32) []byte { return entries[i].key })
+}
+
+// SortedByKey returns a copy of list in the order of the keys. Of elements with equal keys, the last comes first. It
+// radix-sorts eight key bytes at a time in a contiguous array, which is ten times faster than comparing the keys in place.
+func SortedByKey[T any](list []T, keyOf func(i uint32) []byte) []T {
+	keys := make([]sortKey, len(list))
 	for i := range keys {
 		keys[i].entryIndex = uint32(i)
 	}
-	sortKeysFromDepth(entries, keys, make([]sortKey, len(keys)), 0)
-	out := make([]pendingEntry, len(entries))
+	sortKeysFromDepth(keyOf, keys, make([]sortKey, len(keys)), 0)
+	out := make([]T, len(list))
 	for i, k := range keys {
-		out[i] = entries[k.entryIndex]
+		out[i] = list[k.entryIndex]
 	}
 	return out
 }
@@ -32,17 +37,16 @@ func sortEntries(entries []pendingEntry) []pendingEntry {
 const maxComparisonSortKeys = 16
 
 // sortKeysFromDepth sorts keys whose first depth bytes are equal. The scratch slice must be at least as long as keys.
-func sortKeysFromDepth(entries []pendingEntry, keys, scratch []sortKey, depth int) {
+func sortKeysFromDepth(keyOf func(i uint32) []byte, keys, scratch []sortKey, depth int) {
 	compareFullKeys := func(a, b sortKey) int {
-		x, y := &entries[a.entryIndex], &entries[b.entryIndex]
-		if c := bytes.Compare(x.key, y.key); c != 0 {
+		if c := bytes.Compare(keyOf(a.entryIndex), keyOf(b.entryIndex)); c != 0 {
 			return c
 		}
-		return cmp.Compare(y.sequenceNumber, x.sequenceNumber)
+		return cmp.Compare(b.entryIndex, a.entryIndex)
 	}
 	longer := false // some key is longer than depth
 	for i := range keys {
-		key := entries[keys[i].entryIndex].key
+		key := keyOf(keys[i].entryIndex)
 		longer = longer || len(key) > depth
 		keys[i].keyWord = keyWordAt(key, depth)
 	}
@@ -57,7 +61,7 @@ func sortKeysFromDepth(entries []pendingEntry, keys, scratch []sortKey, depth in
 			end++
 		}
 		if end-start > 1 {
-			sortKeysFromDepth(entries, keys[start:end], scratch, depth+8)
+			sortKeysFromDepth(keyOf, keys[start:end], scratch, depth+8)
 		}
 		start = end
 	}

@@ -18,8 +18,7 @@ func sortedRecords(records iter.Seq2[[]byte, engine.RowCount], n int) []countedR
 	for record, count := range records {
 		list = append(list, countedRecord{record, count})
 	}
-	slices.SortFunc(list, compareRecords)
-	return list
+	return checkpoint.SortedByKey(list, func(i uint32) []byte { return list[i].record })
 }
 
 func compareRecords(a, b countedRecord) int { return bytes.Compare(a.record, b.record) }

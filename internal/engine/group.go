@@ -123,10 +123,8 @@ func newCombineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], o
 			*a = u.Unmerge(*a, *from.(*backend.Slab[A]).At(i))
 		}
 	}
-	if u, ok := c.(CheckedUnmerger[A]); ok {
-		acc.tables.canUnmerge = func(from backend.AccumulatorSlab, i backend.Entry) bool {
-			return u.CanUnmerge(from.(*backend.Slab[A]).At(i))
-		}
+	if u, ok := c.(CheckedUnmerger); ok {
+		acc.tables.checkedUnmerger = u
 		if !u.Unmerges() {
 			acc.tables.unmerge = nil
 		}

@@ -12,11 +12,12 @@ const slidingTotalOverhead = 32
 
 // A CheckedUnmerger is a [model.Unmerger] that cannot always subtract. Its Result must neither modify nor retain the
 // accumulator.
-type CheckedUnmerger[A any] interface {
+type CheckedUnmerger interface {
 	// Unmerges reports whether Unmerge may be called at all.
 	Unmerges() bool
 	// CanUnmerge reports whether an accumulator can be subtracted. One from an earlier version of the job may not be.
-	CanUnmerge(*A) bool
+	// The argument points to the accumulator. A type parameter would compile these methods for every combiner.
+	CanUnmerge(acc any) bool
 }
 
 // A slidingTotal aggregates sliding windows incrementally for an alignedWindowOp whose combiner is a [model.Unmerger].
@@ -57,7 +58,7 @@ func newSlidingTotal(acc *aggregator, hasLatePanes bool) *slidingTotal {
 	if acc.tables.unmerge == nil {
 		return nil
 	}
-	panesOnlyRead := acc.tables.canUnmerge != nil && !hasLatePanes
+	panesOnlyRead := acc.tables.checkedUnmerger != nil && !hasLatePanes
 	t := &slidingTotal{acc: acc, copiesForPanes: !panesOnlyRead && !isReferenceFree(acc.value)}
 	t.reset()
 	return t
@@ -138,13 +139,13 @@ func (t *slidingTotal) incrementSliceCount(j backend.Entry) {
 
 func (t *slidingTotal) removeSlice(s *sliceInRunningTotal) {
 	accs, from := t.table.Values.(backend.AccumulatorSlab), s.table.Values.(backend.AccumulatorSlab)
-	canUnmerge := t.acc.tables.canUnmerge
+	checked := t.acc.tables.checkedUnmerger
 	for i, j := range s.entries {
 		t.refCounts[j]--
 		switch {
 		case t.refCounts[j] == 0:
 			t.table.Remove(j)
-		case canUnmerge != nil && !canUnmerge(from, backend.Entry(i)):
+		case checked != nil && !checked.CanUnmerge(from.Value(backend.Entry(i))):
 			t.isInexact = true
 		case !t.isInexact:
 			t.acc.tables.unmerge(accs, j, from, backend.Entry(i))

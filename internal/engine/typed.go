@@ -145,8 +145,8 @@ type tableOps struct {
 	// unmerge subtracts accumulator from[i] from accumulator into[j]. It is nil if the combiner does not support
 	// this.
 	unmerge func(into backend.AccumulatorSlab, j backend.Entry, from backend.AccumulatorSlab, i backend.Entry)
-	// canUnmerge is nil unless the combiner is a [CheckedUnmerger].
-	canUnmerge func(from backend.AccumulatorSlab, i backend.Entry) bool
+	// checkedUnmerger is the combiner, if it implements that interface.
+	checkedUnmerger CheckedUnmerger
 	// copyAccumulator copies the accumulator at index i of the source table into accs. It returns the index of the
 	// accumulator's key in the destination table. The copy has the same index in accs.
 	copyAccumulator func(to *backend.Table, accs backend.AccumulatorSlab, from *backend.Table, i backend.Entry) backend.Entry

@@ -14,8 +14,10 @@ func (c *Combiner) Unmerges() bool {
 	return !slices.ContainsFunc(c.calls, func(call *boundCall) bool { return call.unmerge == nil || call.keepsForms })
 }
 
-// CanUnmerge reports whether a has the values of all its rows. After an edit of the query, a new aggregate lacks them.
-func (c *Combiner) CanUnmerge(a *Accumulator) bool {
+// CanUnmerge reports whether an *Accumulator has the values of all its rows. After an edit of the query, a new aggregate lacks
+// them.
+func (c *Combiner) CanUnmerge(acc any) bool {
+	a := acc.(*Accumulator)
 	return a.Layout == c.initial.Layout && !slices.ContainsFunc(a.Slots, func(s Slot) bool { return s.Partial })
 }
 

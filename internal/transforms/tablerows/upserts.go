@@ -92,6 +92,7 @@ func (t Upserts[K, V]) merged(row *tableRow[V], update *V) *V {
 
 // packedRows implements [engine.PackedRows]. A key without state has a tombstone at the beginning of time.
 type packedRows[V any] struct {
+	_        [0]func()   // keeps Go from compiling == for each V
 	rows     *peek.Array // of tableRow[V]
 	cell     state.Value[tableRow[*V]]
 	scope    state.Scope

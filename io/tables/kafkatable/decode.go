@@ -22,11 +22,17 @@ type decoder struct {
 	types *debeziumTypes
 	// keyColumns has the columns of the primary key that are not METADATA.
 	keyColumns []int
+	// formerKeys is the option former_keys.
+	formerKeys string
 }
 
 func newDecoder(t *script.Table, e encoding) *decoder {
 	d := &decoder{Decoder: service.NewDecoder(t), table: t, debezium: e.debezium}
 	d.keyColumns = slices.DeleteFunc(slices.Clone(t.Key), t.IsMetadata)
+	d.formerKeys = t.Choice("former_keys", "check", "delete", "keep")
+	if !d.debezium {
+		service.RejectOptions(t, "unless the format is 'debezium' or 'debezium-avro'", "former_keys")
+	}
 	if strings.EqualFold(t.Text("format", ""), "debezium") {
 		d.types = newDebeziumTypes(t)
 	} else {
@@ -104,8 +110,9 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 	if err == nil {
 		err = d.setMetadata(members, r)
 	}
+	keyObject := "{}"
 	if err == nil && r.Key != nil && len(d.keyColumns) > 0 {
-		err = d.mergeKey(ctx, members, r.Key)
+		keyObject, err = d.mergeKey(ctx, members, r.Key)
 	}
 	switch {
 	case err != nil:
@@ -114,89 +121,43 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 	default:
 		e.Row, err = d.Row(ctx, members, object)
 	}
-	if err != nil || !d.debezium {
+	if !d.debezium || d.formerKeys == "keep" {
 		return err
 	}
 
-	if !e.Deleted {
-		e.FormerKey, err = d.formerKey(ctx, event, schema, members)
+	c := change{event: event, schema: schema, members: members}
+	if countMembers(keyObject) > len(d.keyColumns) {
+		c.sourceKey = keyObject
 	}
-	if err == nil && e.FormerKey != "" {
-		err = r.reader.prepareMove(ctx, d, transactionOf(event))
-	}
-	if r.reader.err != nil { // the reader fails, and on_error does not apply
-		e.FormerKey = ""
-		return nil
-	}
-	if err != nil || e.FormerKey == "" && r.reader.moves.isEmpty() {
-		return err
-	}
-	return d.trackMove(&r.reader.moves, e, event, members)
-}
-
-// formerKey returns the key that a Debezium update has changed, or "". Debezium itself splits an update into a deletion and
-// an insert only for the primary key of the source table, which may differ from the declared one.
-func (d *decoder) formerKey(ctx context.Context, event, schema string, after []string) (value.Row, error) {
-	row := value.Member(event, "before")
-	if !strings.HasPrefix(row, "{") {
-		return "", nil
-	}
-	var scratch [32]string
-	before, err := d.members(ctx, scratch[:0], row, schema, formerRow)
 	if err != nil {
-		return "", fmt.Errorf("the row before the change: %w", err)
-	}
-	for _, m := range d.table.Metadata {
-		before[m.Column] = after[m.Column]
-	}
-
-	hasChanged := false
-	for _, i := range d.keyColumns {
-		if before[i] == "" || before[i] == "null" { // the source does not report the former value
-			return "", nil
-		}
-		hasChanged = hasChanged || before[i] != after[i] && !d.equal(d.table.Columns[i].Type, before[i], after[i])
-	}
-	if !hasChanged {
-		return "", nil
-	}
-	return d.keyRow(before)
-}
-
-// trackMove updates the moves with an event, and cancels the deletion of a former key that another row has taken.
-func (d *decoder) trackMove(moves *keyMoves, e *service.Element, event string, members []string) error {
-	key, err := d.keyRow(members)
-	if err != nil {
+		d.forgetRow(ctx, r, c)
 		return err
 	}
-	if e.FormerKey == "" {
-		moves.remove(key)
-		return nil
-	}
-
-	after := value.Member(event, "after")
-	if moves.isTaken(e.FormerKey, value.Member(event, "before"), after) {
-		e.FormerKey = ""
-	} else {
-		moves.remove(e.FormerKey)
-	}
-	moves.add(key, after, transactionOf(event))
-	return nil
+	return d.trackKeys(ctx, r, c, e)
 }
 
-// mergeKey adds the columns of a record's key to those of its value.
-func (d *decoder) mergeKey(ctx context.Context, members []string, key []byte) error {
+func countMembers(object string) (n int) {
+	for range value.Members(object) {
+		n++
+	}
+	return n
+}
+
+// mergeKey adds the columns of a record's key to those of its value. It returns the key's object, which is empty for plain text.
+func (d *decoder) mergeKey(ctx context.Context, members []string, key []byte) (keyObject string, _ error) {
 	t := d.table
+	keyObject = "{}"
 	var scratch [32]string
 	var inKey []string
 	if len(key) > 0 && key[0] == '{' {
 		object, err := service.Object(key)
 		if err == nil {
-			row, schema := cutSchema(object)
-			inKey, err = d.members(ctx, scratch[:0], row, schema, recordKey)
+			var schema string
+			keyObject, schema = cutSchema(object)
+			inKey, err = d.members(ctx, scratch[:0], keyObject, schema, recordKey)
 		}
 		if err != nil {
-			return fmt.Errorf("key: %w", err)
+			return "", fmt.Errorf("key: %w", err)
 		}
 	} else {
 		member := value.View(key)
@@ -211,10 +172,10 @@ func (d *decoder) mergeKey(ctx context.Context, members []string, key []byte) er
 			members[i] = inKey[i]
 		}
 		if inKey[i] == "" || inKey[i] != members[i] && !d.equal(t.Columns[i].Type, inKey[i], members[i]) {
-			return fmt.Errorf("the record's key %.80q does not have the value of column %s; declare the columns of the key as the PRIMARY KEY, or remove the PRIMARY KEY", key, t.Columns[i].Name)
+			return "", fmt.Errorf("the record's key %.80q does not have the value of column %s; declare the columns of the key as the PRIMARY KEY, or remove the PRIMARY KEY", key, t.Columns[i].Name)
 		}
 	}
-	return nil
+	return keyObject, nil
 }
 
 func (d *decoder) equal(t value.Type, a, b string) bool {

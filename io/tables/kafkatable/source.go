@@ -42,7 +42,8 @@ func (s *recordSource) Open(ctx context.Context, split source.Split) (source.Rea
 	if err != nil {
 		return nil, err
 	}
-	r.lacksEarlierMoves = r.Progress().Done > 0
+	r.skipped = r.Progress().Done
+	r.lacksHolders = r.skipped > 0
 	return r, nil
 }
 
@@ -51,7 +52,7 @@ func (s *recordSource) open(ctx context.Context, from source.Source[kafkaio.Reco
 	if err != nil {
 		return nil, err
 	}
-	r := &recordReader{Reader: raw, source: s, keys: schemas.Decoder{Registry: s.keys}, values: schemas.Decoder{Registry: s.values}}
+	r := &recordReader{Reader: raw, source: s, start: -1, keys: schemas.Decoder{Registry: s.keys}, values: schemas.Decoder{Registry: s.values}}
 	r.record.reader = r
 	return r, nil
 }
@@ -63,20 +64,28 @@ type recordReader struct {
 	record       record
 	err          error // ends all reading, because the wrapped reader has passed the record
 
-	// The remaining fields serve Debezium updates of the declared key; see history.go.
-	moves             keyMoves
-	lacksEarlierMoves bool // another reader has read the start of the split
-	isReplay          bool // the reader only recovers the moves of another reader
-	partitions        int  // the number of the table's partitions, or 0 if the current Read has not counted them
+	// The remaining fields serve Debezium tables whose declared key is not that of the records; see history.go.
+	holders      keyHolders
+	lacksHolders bool // earlier records were read by another reader, or were not tracked
+	hasSeenMove  bool // an update has changed the declared key
+	isReplay     bool // the reader only recovers the holders of another reader
+	hasWarned    bool
+	partitions   int  // the number of partitions that may have a key, or 0 before they are counted
+	hasCounted   bool // the current Read has counted the partitions
+	// skipped is the number of offsets that other readers have read, and start the first of them, or -1 before any record.
+	skipped, start int64
 }
 
 func (r *recordReader) Unwrap() any { return r.Reader }
 
 func (r *recordReader) Read(ctx context.Context, limit int, emit func(*record, model.Timestamp)) (source.Status, error) {
-	r.partitions = 0
+	r.hasCounted = false
 	status, err := r.Reader.Read(ctx, limit, func(raw *kafkaio.Record, at model.Timestamp) {
 		if r.err != nil {
 			return
+		}
+		if r.start < 0 {
+			r.start = max(0, raw.Offset-r.skipped)
 		}
 		r.record.Record = *raw
 		r.record.timestamp = at

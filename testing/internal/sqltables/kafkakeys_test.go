@@ -113,7 +113,7 @@ func TestAnUpdateOfTheDeclaredKeyIsAnErrorWithSeveralPartitions(t *testing.T) {
 	script := func(columns string) string {
 		return c.table("t", columns, ", format = 'debezium', to_end = true") + "SELECT id, seat FROM t ORDER BY id"
 	}
-	sqljob.Start(t, script("id int, seat text PRIMARY KEY")).Fails("offset 2", "has 2 partitions", "declare the primary key of the source table")
+	sqljob.Start(t, script("id int, seat text PRIMARY KEY")).Fails("offset 2", "has 2 partitions", "declare the primary key of the source table", "discards the table's stored rows")
 	sqljob.Equal(t, sqljob.Run(t, script("id int PRIMARY KEY, seat text")), "id,seat\n1,b\n2,a\n")
 }
 

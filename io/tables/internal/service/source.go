@@ -37,6 +37,8 @@ type Element struct {
 	EventTime model.Timestamp
 	// FormerKey, if not empty, is a row with the primary key that Row had before. [Read] emits its deletion first.
 	FormerKey value.Row
+	// Successor, if not empty, is another row with the key that this element deletes or leaves. [Read] emits it last.
+	Successor value.Row
 	// Rejected is set for a message that was skipped. Row is then a [plan.RejectedRow].
 	Rejected bool
 }
@@ -118,7 +120,7 @@ func Read[M any](p *model.Pipeline, t *script.Table, src source.Source[M], f For
 	}
 	reject := Rejecter(p, t)
 	collects := t.CollectsRejected
-	var rows source.Source[Element] = &decodingSource[M]{src, func(ctx context.Context, m *M, e *Element) (bool, error) {
+	var rows source.Source[Element] = &decodingSource[M]{src, eventTime, func(ctx context.Context, m *M, e *Element) (bool, error) {
 		invalid := decode(ctx, m, e)
 		if invalid == nil {
 			return true, nil
@@ -207,7 +209,8 @@ func describe(src any) string {
 // A decodingSource converts the messages of another source, whose splits and positions it keeps.
 type decodingSource[M any] struct {
 	source.Source[M]
-	decode func(context.Context, *M, *Element) (keep bool, err error)
+	eventTime expr.Eval // nil if the table has none
+	decode    func(context.Context, *M, *Element) (keep bool, err error)
 }
 
 func (s *decodingSource[M]) Unwrap() any    { return s.Source }
@@ -223,9 +226,9 @@ func (s *decodingSource[M]) Open(ctx context.Context, split source.Split) (sourc
 
 type decodingReader[M any] struct {
 	source.Reader[M]
-	source            *decodingSource[M]
-	element, deletion Element
-	err               error // ends all reading, because the wrapped reader has passed the message
+	source         *decodingSource[M]
+	element, extra Element
+	err            error // ends all reading, because the wrapped reader has passed the message
 }
 
 func (r *decodingReader[M]) Unwrap() any { return r.Reader }
@@ -237,17 +240,31 @@ func (r *decodingReader[M]) Read(ctx context.Context, limit int, emit func(*Elem
 			keep, r.err = r.source.decode(ctx, m, &r.element)
 		}
 		if keep && r.element.FormerKey != "" {
-			r.deletion = Element{Row: r.element.FormerKey, Deleted: true, EventTime: model.NoTimestamp}
-			emit(&r.deletion, at)
+			r.extra = Element{Row: r.element.FormerKey, Deleted: true, EventTime: model.NoTimestamp}
+			emit(&r.extra, at)
 		}
-		if keep {
-			emit(&r.element, at)
+		if !keep {
+			return
+		}
+		successor := r.element.Successor
+		emit(&r.element, at)
+		if successor != "" && r.setExtraRow(successor) {
+			emit(&r.extra, at)
 		}
 	})
 	if r.err != nil {
 		return source.Status{}, r.err
 	}
 	return status, err
+}
+
+// setExtraRow sets r.extra to a row of an earlier message. It returns false if that message was skipped for its event time.
+func (r *decodingReader[M]) setExtraRow(row value.Row) bool {
+	r.extra = Element{Row: row, EventTime: model.NoTimestamp}
+	if r.source.eventTime == nil {
+		return true
+	}
+	return value.Try(func() { r.extra.EventTime = model.Timestamp(r.source.eventTime(unsafe.Pointer(&r.extra)).N) }) == nil
 }
 
 // An orderingSource gives each element without an event time the latest timestamp of its split.

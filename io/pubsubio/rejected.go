@@ -18,9 +18,14 @@ import (
 // returns those of batch entries only as text.
 var amazonRejection = regexp.MustCompile(`\b(InvalidMessageContents|InvalidParameter|InvalidParameterValue|ParameterValueInvalid|BatchRequestTooLong)\b`)
 
-// isRejection reports whether err is caused by a message of the request, and not by an outage or missing permissions.
+// wrongDestination matches the invalid arguments that concern the topic or queue, such as an SNS topic in another region.
+// They would reject every message.
+var wrongDestination = regexp.MustCompile(`(?i)\b(TopicArn|TargetArn|QueueUrl|UnsupportedOperation|invalid resource name|not valid for this queue type)\b`)
+
+// isRejection reports whether err is caused by a message of the request, and not by an outage, a wrong URL or missing
+// permissions.
 func isRejection(err error) bool {
-	if err == nil {
+	if err == nil || wrongDestination.MatchString(err.Error()) {
 		return false
 	}
 	return gcerrors.Code(err) == gcerrors.InvalidArgument || errors.Is(err, batcher.ErrMessageTooLarge) || amazonRejection.MatchString(err.Error())

@@ -49,6 +49,9 @@ func TestOnlyARejectedMessageIsReportedAsSuch(t *testing.T) {
 	}{
 		{"the attribute is too long", gcerrors.InvalidArgument, true},
 		{"sqs.SendMessageBatch failed for 1 message(s): InvalidParameterValue, too long", gcerrors.Unknown, true},
+		{"InvalidParameter: Invalid parameter: TopicArn", gcerrors.InvalidArgument, false},
+		{"UnsupportedOperation: not supported", gcerrors.InvalidArgument, false},
+		{"Invalid resource name given (name=projects/p/topics/1)", gcerrors.InvalidArgument, false},
 		{"InvalidClientTokenId", gcerrors.Unknown, false},
 		{"unavailable", gcerrors.Internal, false},
 	} {

@@ -19,12 +19,20 @@ import (
 
 // AppendBinary implements [schemas.Codec].
 func (c codec) AppendBinary(b []byte, object string) ([]byte, error) {
-	if c.root.kind < arrayKind { // a primitive schema, as keys often have, holds the only column
+	if c.root.isPrimitive() { // a primitive schema, as keys often have, holds the only column
 		if members := value.SortedMembers(object); len(members) == 1 {
 			return c.root.encode(b, members[0][1])
 		}
 	}
 	return c.root.encode(b, object)
+}
+
+// isPrimitive reports whether n is a scalar type, or a union of such types.
+func (n *node) isPrimitive() bool {
+	if n.kind == unionKind {
+		return !slices.ContainsFunc(n.children, func(branch *node) bool { return !branch.isPrimitive() })
+	}
+	return n.kind < arrayKind
 }
 
 // encode appends the encoding of a JSON value.

@@ -235,6 +235,16 @@ func TestAvroUpsertsOnTheKafkaRunner(t *testing.T) {
 	sqljob.Equal(t, string(c.firstOutput().Key[:5]), string(key(1)[:5]))
 }
 
+// Kafka Connect registers such a schema for an optional key.
+func TestAnAvroKeyIsANullablePrimitive(t *testing.T) {
+	c, r := newCluster(t), newRegistry(t)
+	key := r.avro("out-key", `["null", "long"]`)(int64(5))
+	c.send(key, r.avro("out-value", avroRecord("Row", `{"name": "id", "type": "long"}`))(fields{"id": 5}))
+	tables := c.table("t", "id bigint PRIMARY KEY", r.options("avro")+", to_end = true") + c.table("o", "id bigint PRIMARY KEY", r.options("avro"))
+	sqljob.Run(t, tables+"INSERT INTO o SELECT * FROM t")
+	sqljob.Equal(t, fmt.Sprintf("%x", c.firstOutput().Key), fmt.Sprintf("%x", key))
+}
+
 func TestRowsThatDoNotMatchTheSubject(t *testing.T) {
 	c, r := newCluster(t), newRegistry(t)
 	r.avro("out-value", avroRecord("R", `{"name": "n", "type": {"type": "bytes", "logicalType": "decimal", "precision": 3, "scale": 1}}`))

@@ -4,17 +4,23 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	mqtt "github.com/eclipse/paho.mqtt.golang"
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/mqttio"
 	"github.com/millrace/millrace/io/natsio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/restart"
+	"github.com/millrace/millrace/transforms"
 )
 
 func wantRemedy(t *testing.T, err any, remedy string) {
@@ -139,4 +145,31 @@ func TestMQTTSinkWritesOnceBothSizeLimitsAreRaised(t *testing.T) {
 	startMosquitto(t, "allow_anonymous true\nmax_packet_size 4000")
 	wantRemedy(t, writeWithLimit(2000), "raise that option and the broker's limit")
 	must(t, writeWithLimit(4000))
+}
+
+func TestMQTTSinkQuarantinesAStoredMessageOnceItsLimitIsSet(t *testing.T) {
+	startMosquitto(t, "allow_anonymous true\nmax_packet_size 2000")
+	var hasLast atomic.Bool
+	reader := subscribe(t, "reader", "s/a", func(_ mqtt.Client, m mqtt.Message) {
+		if string(m.Payload()) == "last" {
+			hasLast.Store(true)
+		}
+	})
+	defer reader.Disconnect(0)
+
+	opts := jobOptions(t.TempDir())
+	opts.Restart = restart.None{}
+	run := func(limit int) error {
+		var p model.Pipeline
+		options := mqttio.SinkOptions[string]{Broker: mqttBroker, Topic: func(string) string { return "s/a" }, Codec: message.Text(), MaxPacketBytes: limit}
+		transforms.Write(transforms.Create(&p, "first", strings.Repeat("x", 3000), "last"), mqttio.Sink(options))
+		_, err := millrace.Run(t.Context(), &p, opts)
+		return err
+	}
+	wantRemedy(t, run(0), "set MaxPacketBytes to it and restart with -quarantine-after 1")
+	wantRemedy(t, run(2000), "-quarantine-after")
+
+	opts.QuarantineAfter = 1
+	must(t, run(2000))
+	eventually(t, "the last message", hasLast.Load)
 }

@@ -78,3 +78,32 @@ func TestAFailingRowAtTheEndOfAKafkaJobIsAnError(t *testing.T) {
 		sqljob.Start(t, script, "-runner", "kafka", "-brokers", a.brokers, "-app", "shops", "-key-groups", "2", "-restart", "none").Fails("division by zero", "id=1", "the input has ended")
 	}
 }
+
+func TestFailingRowsMoveWithTheirKeyGroups(t *testing.T) {
+	t.Parallel()
+	const rows = 20 // enough for each key group to have one
+	a := application{cluster: newCluster(t)}
+	produceAll := func(items int) {
+		for id := range rows {
+			a.produce(fmt.Sprintf(`%d|{"shop": "a", "cents": 1, "items": %d}`, id, items))
+		}
+	}
+	const warning = "a row fails, and the results lack it"
+	produceAll(0)
+	first := a.start(sharesQuery)
+	first.AwaitOutput(warning)
+	second := a.start(sharesQuery)
+	second.AwaitOutput(warning)
+
+	produceAll(1)
+	second.Await(fmt.Sprintf("shop,total\na,%d\n", rows), a.totals)
+	first.AwaitOutput("the failing rows were retracted")
+	second.AwaitOutput("the failing rows were retracted")
+
+	// The first worker must not return to the rows that it had before the rebalance.
+	second.Stop()
+	a.produce(`0|{"shop": "a", "cents": 2, "items": 1}`)
+	first.Await(fmt.Sprintf("shop,total\na,%d\n", rows+1), a.totals)
+	first.Stop()
+	a.succeeds(sharesQuery, "-save-to", filepath.Join(t.TempDir(), "state"))
+}

@@ -156,7 +156,6 @@ var nonConstructionErrors = map[string]string{
 	"internal/transforms/tablerows.recodeRows":             "of saved state",
 	"internal/state/binding.Frame.requireActiveCall":       "of a running job",
 	"internal/state/binding.Frame.fail":                    "of a running job",
-	"internal/engine.listType.fail":                        "of a running job",
 	"internal/state/backend":                               "of a running job: a view may read its key from the disk",
 	"io/clickhouseio.pendingInsert.findViolations":         "of a commit",
 	"io/clickhouseio.pendingInsert.parse":                  "of a commit",

@@ -333,10 +333,16 @@ type exactlyOnce struct{ sink.Sink[string] }
 
 func TestNATSSinkIsExactlyOnceWithinTheDuplicateWindow(t *testing.T) {
 	s := startNATS(t, jetstream.StreamConfig{})
+	places := 0
 	sinktest.Check(t, events(0, 30), func(testing.TB) sinktest.Place[string] {
-		s.recreate()
+		// Each place has its own stream and subject, so that no message of an earlier place can appear in it.
+		places++
+		name := fmt.Sprint("place", places)
+		stream, err := s.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: name, Subjects: []string{name}})
+		must(t, err)
+		s.Stream = stream
 		return sinktest.Place[string]{
-			Sink: func() sink.Sink[string] { return exactlyOnce{natsSink("s.a")} },
+			Sink: func() sink.Sink[string] { return exactlyOnce{natsSink(name)} },
 			Read: func() (bodies []string, _ error) {
 				for _, m := range s.messages() {
 					bodies = append(bodies, string(m.Data))

@@ -1,8 +1,11 @@
 package sketches
 
 import (
+	"encoding/binary"
+	"maps"
 	"math"
 	"math/bits"
+	"slices"
 )
 
 // A registerTally is a HyperLogLog sketch from which hashes can be removed. A change and an estimate take constant time.
@@ -10,13 +13,15 @@ import (
 // The first bits of a hash select a register, and its rank is the position of the first set bit after those. The value of a
 // register is its highest rank. The tally counts the hashes of each rank, so it finds the next highest after a removal.
 //
-// Its estimates equal those of [Registers], except within about 1 % of maxSparseCodes. There, one may still use the estimator
-// for small counts while the other does not.
+// Its estimates equal those of [Registers], because an upgrade compares them. A sketch counts its sparse codes until their
+// list needs more bytes than the registers, at about 7,650 values, so the tally also tracks the size of that list.
 type registerTally struct {
-	hashes  map[uint32]int32     // by code: the first sparseBits bits of a hash, and its rank
+	hashes  map[uint32]int32     // by sparse code
 	codes   map[uint32]int32     // by register and rank
 	ranks   map[uint32]uint64    // by register: a bit for each rank that occurs
 	byValue [1 << rankBits]int32 // the number of registers with each value
+	// sparse has the keys of hashes. It is nil until their number alone does not determine the estimator.
+	sparse *sparseList
 }
 
 const (
@@ -24,8 +29,6 @@ const (
 	registers    = 1 << registerBits
 	sparseBits   = 25
 	rankBits     = 6
-	// maxSparseCodes is the average number of codes at which the sparse form of a sketch outgrows its registers.
-	maxSparseCodes = 7650
 )
 
 func newRegisterTally() *registerTally {
@@ -38,8 +41,17 @@ func newRegisterTally() *registerTally {
 func (t *registerTally) change(hash uint64, n int) {
 	register := uint32(hash >> (64 - registerBits))
 	rank := uint32(min(bits.LeadingZeros64(hash<<registerBits), 64-registerBits) + 1)
-	code := uint32(hash>>(64-sparseBits))<<rankBits | rank
-	if !changeCount(t.hashes, code, n) || !changeCount(t.codes, register<<rankBits|rank, n) {
+	code := sparseCode(hash, rank)
+	if !changeCount(t.hashes, code, n) {
+		return
+	}
+	if len(t.hashes) > 2*registers { // far enough from the limit that the list is rarely built again
+		t.sparse = nil
+	}
+	if t.sparse != nil {
+		t.sparse.toggle(code)
+	}
+	if !changeCount(t.codes, register<<rankBits|rank, n) {
 		return
 	}
 
@@ -62,10 +74,23 @@ func changeCount(counts map[uint32]int32, key uint32, n int) bool {
 	return before == 0
 }
 
+// isSparse reports whether a sketch of the same hashes would still have its list of codes.
+func (t *registerTally) isSparse() bool {
+	switch n := len(t.hashes); {
+	case n*binary.MaxVarintLen32 <= registers:
+		return true
+	case n > registers:
+		return false
+	case t.sparse == nil:
+		t.sparse = newSparseList(slices.Sorted(maps.Keys(t.hashes)))
+	}
+	return t.sparse.bytes <= registers
+}
+
 func (t *registerTally) estimate() int64 {
-	if n := len(t.hashes); n <= maxSparseCodes { // linear counting
+	if t.isSparse() { // linear counting
 		const slots = 1 << sparseBits
-		return int64(slots * math.Log(slots/float64(slots-n)))
+		return int64(slots * math.Log(slots/float64(slots-len(t.hashes))))
 	}
 
 	sum := 0.0

@@ -26,3 +26,32 @@ func TestATallyEstimatesLikeASketchOfItsValues(t *testing.T) {
 		}
 	}
 }
+
+// A sketch changes its estimator at about 7,650 values. The exact point depends on the values.
+func TestATallyChangesItsEstimatorWhenASketchDoes(t *testing.T) {
+	c := CountDistinct[int]().(distinct[int])
+	for _, first := range []int{0, 100_000, 200_000} {
+		acc, change := c.NewTally()
+		sketch := c.New()
+		want := map[int]int64{} // by the last value
+		check := func(last int) {
+			if got := c.Result(*acc.(*Registers)); got != want[last] {
+				t.Fatalf("values %d to %d: got %d, want %d", first, last, got, want[last])
+			}
+		}
+
+		from, to := first+7550, first+7750
+		for v := first; v < to; v++ {
+			change(&v, 1)
+			sketch = c.Add(sketch, v)
+			if v >= from {
+				want[v] = c.Result(sketch)
+				check(v)
+			}
+		}
+		for v := to - 1; v >= from; v-- {
+			check(v)
+			change(&v, -1)
+		}
+	}
+}

@@ -69,7 +69,7 @@ func KeepsRowsAtEnd(n *model.Node, retainsRows bool) bool {
 	if !exchangeOf(n).aggregates {
 		return retainsRows
 	}
-	return isTableStrategy(n.Inputs[0].Windowing.Strategy)
+	return firesOnlyOnChanges(n.Inputs[0].Windowing.Strategy)
 }
 
 // IsRebuildable reports whether the state that a transform keeps for one input depends only on the current rows of that

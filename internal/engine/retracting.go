@@ -6,6 +6,7 @@ import (
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/triggers"
 )
 
 // This file implements retracting mode for triggerOp. A pane and the retractions that precede it form one atomic update. A
@@ -95,12 +96,28 @@ func (g *triggerOp) retractPanes(o *openWindow) {
 	o.panesToRetract = o.panesToRetract[:0]
 }
 
+// isTableRow reports whether o is a global window of a custom WindowFn that must behave like a key of tableOp. Such a window
+// omits an unchanged result whatever its timestamp, is removed with its last value, and never expires.
+func (g *triggerOp) isTableRow(o *openWindow) bool {
+	return g.replacesOnEachChange && o.window == model.GlobalWindow
+}
+
+// firesOnlyOnChanges reports whether each change causes a pane, and nothing else does.
+func firesOnlyOnChanges(s model.WindowingStrategy) bool {
+	_, firesAlways := s.Trigger.(triggers.Always)
+	lifetime := windowLifetime{WindowingStrategy: s}
+	return firesAlways && !lifetime.emitsUnchangedPanes()
+}
+
 // isReclaimable reports whether o is a global window that can be removed because it is equivalent to a newly created
 // window. That is the case if the window is empty, has no panes to retract, and has a trigger that resets after firing.
 // A window whose elements were all retracted counts as empty, unless the trigger is still scheduled to fire for those
 // elements. The caller must have just evaluated the trigger.
 func (g *triggerOp) isReclaimable(o *openWindow) bool {
-	return o.window == model.GlobalWindow && o.netCount == 0 && len(g.emittedPanes(o)) == 0 && g.triggerResets && (o.newElements == 0 || !g.hasWakeupBeforeEnd(o))
+	if o.window != model.GlobalWindow || o.netCount != 0 || len(g.emittedPanes(o)) > 0 {
+		return false
+	}
+	return g.isTableRow(o) || g.triggerResets && (o.newElements == 0 || !g.hasWakeupBeforeEnd(o))
 }
 
 // hasWakeupBeforeEnd reports whether the last trigger evaluation requested a wakeup before the end of o.
@@ -121,7 +138,7 @@ func (g *triggerOp) equalsLastPane(o *openWindow, what any) bool {
 		return false
 	}
 	s := &o.panesToRetract[0]
-	if s.Meta.Window != o.window || s.Meta.Timestamp != g.meta.Timestamp {
+	if s.Meta.Window != o.window || s.Meta.Timestamp != g.meta.Timestamp && !g.isTableRow(o) {
 		return false
 	}
 	return g.acc.paneCodec.equal(g.paneCoder, what, s.Contents)

@@ -292,7 +292,10 @@ func (f *triggerOpCodec) decodeWindow(src []byte, r accumulatorWithHeaderDecoder
 func (f triggerOpCodec) restoreWindow(w *savedWindow, o *openWindow, read paneDecoder) error {
 	o.hasAccumulator, o.newElements, o.hasOnTimeElement = w.Live, w.Fresh, w.OnTime
 	expiry := f.g.lifetime.Expiry(w.Window) // earlier than the saved wakeup if the allowed lateness was reduced
-	o.eventWakeup = min(w.Wake, expiry)
+	o.eventWakeup = w.Wake
+	if !f.g.isTableRow(o) {
+		o.eventWakeup = min(w.Wake, expiry)
+	}
 	f.g.setNextEvaluationTime(o, min(w.Next, expiry))
 	if w.Panes > 0 {
 		f.g.windows.ensureMutableFiringState(o)

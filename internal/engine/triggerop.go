@@ -48,6 +48,7 @@ type triggerOp struct {
 	meta                     model.Meta          // metadata of the pane being fired
 	currentFiringKey         firingKey
 	windowsShareAtomicUpdate bool // output of all windows belongs to one atomic update
+	replacesOnEachChange     bool // see isTableRow
 	triggerResets            bool // the trigger resets after each pane; see isReclaimable
 	usesSessionWindows       bool // the windows are windowing.Sessions and never split
 	rebuilding               bool // evaluateRebuiltWindow replaces the trigger
@@ -86,6 +87,7 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	g.keys = backend.OpenSpillable(op.store(), op.declareState("windows", g.newCodec), acc.keys.Like(), g, g, triggerOpEntrySize)
 	_, repeats := trigger.(triggers.Repeatedly)
 	g.triggerResets = repeats && w.Strategy.Panes == model.Retracting && !g.lifetime.emitsUnchangedPanes()
+	g.replacesOnEachChange = w.Strategy.Panes == model.Retracting && firesOnlyOnChanges(w.Strategy)
 	_, isDefault := trigger.(triggers.Default)
 	g.rebuilding = op.isRebuilt() && !isDefault
 	g.mayHoldWatermark = !isDefault || w.Strategy.Timestamps != model.EndOfWindow || g.windows.mergingFn != nil && w.Strategy.Panes == model.Retracting
@@ -291,7 +293,7 @@ func (g *triggerOp) reevaluateTrigger(k backend.Entry, i int) {
 // evaluateTrigger fires o, which is k's i'th window, if its trigger is ready. The trigger context must be set to o.
 // It then removes the window if it has expired, or schedules its next wakeup.
 func (g *triggerOp) evaluateTrigger(k backend.Entry, i int, o *openWindow) {
-	expired := g.lifetime.Expiry(o.window) <= g.watermark
+	expired := g.lifetime.Expiry(o.window) <= g.watermark && !g.isTableRow(o)
 	if g.rebuilding && !expired {
 		g.evaluateRebuiltWindow(k, i, o)
 		return
@@ -323,6 +325,9 @@ func (g *triggerOp) evaluateTrigger(k backend.Entry, i int, o *openWindow) {
 
 // scheduleWakeups schedules o's wakeups for the times requested by its trigger and for its expiry.
 func (g *triggerOp) scheduleWakeups(k backend.Entry, o *openWindow) {
+	if g.isTableRow(o) {
+		return
+	}
 	if w := &g.wakeups; w.HasEvent && w.EventTime <= g.watermark || w.HasProcessing && w.ProcessingTime <= g.now {
 		g.windows.ensureMutableFiringState(o)
 		if o.overdueWakeupRequests++; o.overdueWakeupRequests > maxOverdueWakeupRequests {

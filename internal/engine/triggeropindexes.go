@@ -106,7 +106,7 @@ func (g *triggerOp) emitJoinChanges(k backend.Entry, o *openWindow, x *tables.Jo
 		at = max(at, x.Latest)
 	}
 	g.enterWindow(k, o, at)
-	hasChanges := x.Join(g.groupOf(k, o), func(emittedAt model.Timestamp) bool { return emittedAt != at })
+	hasChanges := x.Join(g.groupOf(k, o), func(emittedAt model.Timestamp) bool { return emittedAt != at && !g.isTableRow(o) })
 
 	if hasChanges || len(o.panesToRetract) > 0 {
 		pane := g.nextPane(o, false)

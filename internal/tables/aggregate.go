@@ -51,11 +51,14 @@ type AggregateConfig struct {
 //	Accs:   30                          5
 //	panes:  ("north", 30)               ("south", 5)
 //
-// Changes arrive in atomic updates. Suppose that a customer with an order of 20 moves from north to south. A foreign-key
-// join upstream sends one update, which retracts ("north", 20) and adds ("south", 20). For each of the two, the caller calls
-// Admit and changes the accumulator. Admit lists the key in changed. Flush then visits that list. For north, it retracts
-// ("north", 30) with the timestamp 10 and the pane index 6, as it was emitted, and emits ("north", 10) with the index 7. Then
-// it does the same for south. A key that an update changes many times still emits only once.
+// Changes arrive in atomic updates. Suppose that a customer with an order of 20 moves from north to south at the time 12. A
+// foreign-key join upstream sends one update for each of the customer's orders. This one retracts ("north", 20) and adds
+// ("south", 20). For each of the two, the caller calls Admit and changes the accumulator. Admit lists the key in changed.
+//
+// Flush then visits that list. For north, it retracts ("north", 30) with the timestamp 10 and the pane index 6, as it was
+// emitted, and emits ("north", 10) with the timestamp 12 and the index 7. Then it does the same for south. A key that an
+// update changes many times still emits only once. Each key emits an update of its own, and the two keys may belong to
+// different tasks, so a consumer can see the order in neither region, or in both.
 //
 // The emitted result is kept, and not computed again for its retraction, because a combiner need not be deterministic, and
 // an upgrade must retract what the old code emitted.

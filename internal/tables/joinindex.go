@@ -20,8 +20,9 @@ import (
 //	             |         |
 //	left 1     cell 2 -- cell 4
 //
-// If right 1 is replaced, Join lists the cells 3 and 4 as stale, and computes two fresh cells for the new row. Retract and
-// EmitFresh then emit those, and the cells 1 and 2 are not visited.
+// If right 1 is replaced, Join lists the cells 3 and 4 as stale, and computes two fresh cells for the new row. RetractStale
+// and EmitFresh then emit those, and the cells 1 and 2 are not visited. A row without a match in an outer join, or with one
+// in a semi join, has a cell of its own that is in no list.
 //
 // The results are kept although they could be computed again, because a join's function need not be deterministic, and an
 // upgrade must retract what the old function emitted. They are saved as ordinary panes, and are matched with their rows

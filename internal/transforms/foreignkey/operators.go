@@ -54,7 +54,8 @@ type (
 )
 
 // RightOperator is the foreign-key join's operator that is partitioned by right key. It stores the right rows, and sends
-// them to the left keys that subscribe to them.
+// them to the left keys that subscribe to them. A key gets all current rows when it subscribes and after each change, and
+// never a retraction.
 type RightOperator[K, F comparable, B any] struct {
 	Comparer         *stateful.Comparer
 	Rows             state.Value[[]B]
@@ -131,7 +132,10 @@ type referringRow[F comparable, A, R any] struct {
 }
 
 // LeftOperator is the foreign-key join's operator that is partitioned by left key. It joins the left rows with the
-// right rows that it receives.
+// right rows that it receives. It stores the results of each left row, and replaces them in one atomic update if they change.
+//
+// When a customer moves to another region, each of the customer's orders receives the new row, and emits an update of its
+// own. The retraction has the timestamp of the old result, and the new result has the time of the order's latest input.
 type LeftOperator[K, F comparable, A, B, R any] struct {
 	RowComparer, ResultComparer *stateful.Comparer
 	HashForeignKey              func(*F) uint64

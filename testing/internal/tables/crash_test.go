@@ -3,6 +3,7 @@ package tables
 import (
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/simulate"
@@ -12,12 +13,16 @@ import (
 )
 
 func randomTable(p *model.Pipeline, s shape, changes int, seed uint64) rows {
+	return byGroup(randomChanges(p, s, changes, seed))
+}
+
+func randomChanges(p *model.Pipeline, s shape, changes int, seed uint64) model.PCollection[upsert] {
 	r := rand.New(rand.NewPCG(seed, 5))
 	var events []simulate.Timed[upsert]
 	for step := range changes {
 		events = append(events, simulate.At(model.Timestamp(step), s.draw(r, step)))
 	}
-	return byGroup(transforms.Read(p, simulate.Stream[upsert]{Events: events}))
+	return transforms.Read(p, simulate.Stream[upsert]{Events: events})
 }
 
 func TestJoinsSurviveCrashesAndSpilling(t *testing.T) {
@@ -47,4 +52,17 @@ func TestAJoinWithPendingChangesSurvivesCrashesAndSpilling(t *testing.T) {
 			}, simulate.Seeds(8))
 		}
 	}
+}
+
+// Each left key has one row, so that the join packs it, and each change of a customer moves its orders to another region.
+func TestASumOfAForeignKeyJoinSurvivesCrashesAndSpilling(t *testing.T) {
+	simulate.Run(t, func(p *model.Pipeline) {
+		orders := transforms.UpsertTable(randomChanges(p, shape{30, 1, 8}, 140, 6), time.Hour)
+		customers := transforms.UpsertTable(randomChanges(p, shape{8, 1, 3}, 60, 7), time.Hour)
+		customerOf := func(_, customer int64) int64 { return customer }
+		joined := transforms.JoinByForeignKey(orders, customers, customerOf, func(_, _, region int64) int64 { return region })
+		byRegion := transforms.Map(joined, func(r row) row { return model.KVOf(r.Value, r.Key) })
+		simulate.Output(transforms.CombinePerKey(byRegion, transforms.Sum), simulate.Rows)
+		simulate.Output(byValue(orders, customers), simulate.Rows)
+	}, simulate.Seeds(10))
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // The reference model groups the values of both sides, which differ in parity, and nested loops join each of its panes.
-// Outer joins are left out, because they defer unmatched values.
+// Outer joins are checked only in the global window, because other windows defer unmatched values.
 func TestWindowJoinsAgreeWithTheReferenceModel(t *testing.T) {
 	const unit = time.Microsecond
 	for i, s := range []model.WindowingStrategy{
@@ -24,10 +24,11 @@ func TestWindowJoinsAgreeWithTheReferenceModel(t *testing.T) {
 		{Windows: windowing.Sliding{Size: 40 * unit, Every: 20 * unit}, Trigger: triggers.AfterWatermark{Early: triggers.AfterCount{N: 3}, Late: triggers.AfterCount{N: 2}}},
 		{Windows: windowing.Sessions{Gap: 5 * unit}, Trigger: triggers.Always{}},
 		{Windows: windowing.Global{}, Trigger: triggers.Repeatedly{Trigger: triggers.AfterCount{N: 4}}},
+		{Windows: windowing.Global{}, Trigger: triggers.Always{}},
 	} {
 		s.Panes, s.Lateness = model.Retracting, 15*unit
 		for _, j := range joins() {
-			if j.left {
+			if j.left && s.Windows != (windowing.Global{}) {
 				continue
 			}
 			t.Run(fmt.Sprint(j.name, " ", s), func(t *testing.T) {

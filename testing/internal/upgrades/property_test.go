@@ -41,7 +41,8 @@ var (
 	// An edit may replace an operation by another of its group.
 	opGroups = [][]string{
 		{"add", "filter", "shift keys", "merge keys", "duplicate", "flatten"},
-		{"sum", "max"}, {"join", "left join"}, {"foreign key", "left foreign key"}, {"suppress"}, {"latest row"},
+		{"sum", "max"}, {"join", "left join", "full join"}, {"semi join", "anti join"},
+		{"foreign key", "left foreign key"}, {"suppress"}, {"latest row"},
 	}
 	sinkOps = []string{"mirror", "upsert", "count", "publish", "owned table"}
 )
@@ -101,7 +102,7 @@ func (p pipeline) hasUniqueKeys(i int) bool {
 		return false
 	case "upsert table", "table", "expiring table", "running sum", "sum", "max", "latest row", "windows":
 		return true
-	case "join", "left join", "foreign key", "left foreign key":
+	case "join", "left join", "full join", "foreign key", "left foreign key":
 		return p.hasUniqueKeys(n.In[0]) && p.hasUniqueKeys(n.In[1])
 	default:
 		return p.hasUniqueKeys(n.In[0])
@@ -174,6 +175,7 @@ func (n node) build(w *world, name string, a, b rows) (out rows) {
 	mapped := func(fn func(row) row) rows { return mapRows(a, func(r row) row { w.step(); return fn(r) }) }
 	join := func(_, x, y int64, _ bool) int64 { w.step(); return (x*n.Coef + y) % 101 }
 	foreignKey := func(_, x int64) int64 { return (x + keys + n.Coef/2) % keys }
+	on := transforms.On(func(_, x, y int64) bool { w.step(); return (x+y)%(n.Coef+1) != 0 })
 	switch n.Op {
 	case "add":
 		return mapped(func(r row) row { return model.KVOf(r.Key, r.Value+n.Coef) })
@@ -195,6 +197,12 @@ func (n node) build(w *world, name string, a, b rows) (out rows) {
 		return transforms.Join(a, b, func(k, x, y int64) row { return model.KVOf(k, join(k, x, y, true)) }, named)
 	case "left join":
 		return transforms.LeftJoin(a, b, func(k, x, y int64, found bool) row { return model.KVOf(k, join(k, x, y, found)) }, named)
+	case "full join":
+		return transforms.FullJoin(a, b, func(k, x, y int64, _, found bool) row { return model.KVOf(k, join(k, x, y, found)) }, named)
+	case "semi join":
+		return transforms.SemiJoin(a, b, on, named)
+	case "anti join":
+		return transforms.AntiJoin(a, b, on, named)
 	case "foreign key":
 		return transforms.JoinByForeignKey(a, b, foreignKey, func(k, x, y int64) int64 { return join(k, x, y, true) }, named)
 	case "left foreign key":

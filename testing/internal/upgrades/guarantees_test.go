@@ -49,7 +49,7 @@ func (p pipeline) upstream(i int) []int {
 		return all
 	}
 	all = append(all, p.upstream(p[i].In[0])...)
-	if slices.Contains([]string{"flatten", "join", "left join", "foreign key", "left foreign key"}, p[i].Op) {
+	if slices.Contains([]string{"flatten", "join", "left join", "full join", "semi join", "anti join", "foreign key", "left foreign key"}, p[i].Op) {
 		all = append(all, p.upstream(p[i].In[1])...)
 	}
 	return all

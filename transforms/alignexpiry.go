@@ -2,17 +2,14 @@ package transforms
 
 import (
 	"errors"
-	"fmt"
 	"reflect"
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/binding"
-	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
-	"github.com/millrace/millrace/model/state"
 )
 
 // This file keeps the rows of an [ExpiringTable] alive for a join until the watermarks of all the join's inputs
@@ -94,8 +91,7 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 		changes[i] = changesByKey(c, edges[i], encode[i], tablerows.KeyAppenderFor(edges[i].typ), i)
 	}
 	all := Flatten(changes...)
-	impl := expiryAligner{state.NewValue[[]tablerows.EncodedChange]("waiting"), state.NewEventTimer("due")}
-	tablerows.DeclareEncodedRows(impl.delayedChanges, encode...)
+	impl := tablerows.NewExpiryAligner(encode)
 	layout, errCells := binding.Bind(reflect.TypeOf(impl), impl.Cells())
 	hash, errKey := hashOf[string]()
 	n := p.Add(model.Definition{
@@ -115,95 +111,4 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 		rows = append(rows, addRowDecoder(model.OutputOf[tablerows.EncodedRow](p, n, i), edges[i], encode[i], model.Traits{KeepsAll: true, OneRow: hasOneRowPerKey(c), Expires: true}))
 	}
 	return rows
-}
-
-// expiryAligner delays each deletion until the watermark reaches its timestamp. Later changes to the same row are
-// queued behind the deletion, so that a new row is not joined with the rows that matched the deleted row. Other inserts
-// are not delayed.
-//
-// Invariant: the queue of a key is in time order, and the timer is set for the first queued change.
-type expiryAligner struct {
-	delayedChanges state.Value[[]tablerows.EncodedChange]
-	releaseTimer   state.EventTimer
-}
-
-func (l expiryAligner) Cells() []state.Cell { return []state.Cell{l.delayedChanges, l.releaseTimer} }
-
-func (l expiryAligner) Callbacks(op *engine.Op, s state.Scope, outs [][]any) engine.KeyedCalls[string, tablerows.EncodedChange] {
-	out := &alignedJoinOutput{op: op}
-	for i := range outs {
-		out.next = append(out.next, engine.Tee[tablerows.EncodedRow](outs[i]))
-	}
-	out.mayHaveBufferedInserts = make([]bool, len(outs))
-	return engine.KeyedCalls[string, tablerows.EncodedChange]{
-		Process: func(_ *model.Meta, e *engine.KeyedElement[string, tablerows.EncodedChange]) error {
-			c := &e.Value
-			waiting := l.delayedChanges.Get(s)
-			sideHasDelayed := slices.ContainsFunc(waiting, func(w tablerows.EncodedChange) bool { return w.Side == c.Side })
-			if early := c.At > op.FirstInputWatermark() && !stateful.InputEnded(s); !sideHasDelayed && (len(c.New) > 0 || !early) {
-				return out.emit(c)
-			}
-			i := len(waiting)
-			for i > 0 && waiting[i-1].At > c.At && waiting[i-1].Side != c.Side {
-				i--
-			}
-			waiting = slices.Insert(slices.Clone(waiting), i, *c)
-			l.delayedChanges.Set(s, waiting)
-			l.releaseTimer.Set(s, waiting[0].At)
-			return nil
-		},
-		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
-			waiting := l.delayedChanges.Get(s)
-			for len(waiting) > 0 && (waiting[0].At <= f.At || stateful.InputEnded(s)) {
-				if err := out.emit(&waiting[0]); err != nil {
-					return err
-				}
-				waiting = waiting[1:]
-			}
-			if len(waiting) == 0 {
-				l.delayedChanges.Clear(s)
-				return nil
-			}
-			l.delayedChanges.Set(s, waiting)
-			l.releaseTimer.Set(s, waiting[0].At)
-			return nil
-		},
-	}
-}
-
-// An alignedJoinOutput emits each row change to the join input that the change belongs to.
-//
-// Each input is buffered in its own channel. A deletion must not overtake an insert buffered in another channel,
-// because the two rows may join.
-type alignedJoinOutput struct {
-	op                     *engine.Op
-	next                   []engine.Emit[tablerows.EncodedRow]
-	mayHaveBufferedInserts []bool // per input, whether inserts may still be buffered
-}
-
-func (o *alignedJoinOutput) emit(c *tablerows.EncodedChange) error {
-	if c.Side >= len(o.next) { // possible after an upgrade from state without row schemas
-		return fmt.Errorf("restored state has a change for input %d, but there are now %d inputs; restore with all inputs, or rename the transform to start it with empty state (-allow-dropped-state)", c.Side+1, len(o.next))
-	}
-	for side, mayHaveInserts := range o.mayHaveBufferedInserts {
-		if mayHaveInserts && side != c.Side && len(c.Old) > 0 {
-			o.op.FlushBatches()
-			clear(o.mayHaveBufferedInserts)
-			break
-		}
-	}
-	next := o.next[c.Side]
-	o.op.BeginUpdate(c.At)
-	for i := range c.Old {
-		m := c.Old[i].Meta()
-		m.Pane.Retraction = true
-		next(&m, &c.Old[i])
-	}
-	for i := range c.New {
-		m := c.New[i].Meta()
-		next(&m, &c.New[i])
-	}
-	o.op.EndUpdate()
-	o.mayHaveBufferedInserts[c.Side] = o.mayHaveBufferedInserts[c.Side] || len(c.New) > 0
-	return nil
 }

@@ -36,7 +36,7 @@ func isTableStrategy(s model.WindowingStrategy) bool {
 // newIndexer returns the indexer for the keys of an aggregation, or nil if they need no indexes. The coder of its panes may
 // be nil.
 func (a *aggregator) newIndexer(op *Op, keys *backend.Table, panes *coder.Untyped) *tables.Indexer {
-	x := &tables.Indexer{Bytes: &keys.IndexBytes}
+	x := &tables.Indexer{Bytes: keys.IndexBytes()}
 	switch {
 	case a.trees != nil:
 		x.Trees = a.trees

@@ -22,7 +22,8 @@
 //     according to [Task.AsyncCapacity]. Otherwise every step blocks until the asynchronous results arrive.
 //  5. After each step, the runner drains [Task.Outbox] and delivers each [Message], preserving the order between
 //     each pair of tasks. Ownership of a batch passes to the runner and then to the receiving task. A [BatchCoder]
-//     encodes batches for other processes.
+//     encodes batches for other processes. A runner that sets Config.Outbox either sets Config.Drain too, or calls
+//     [Task.Resume] while the task is [Task.Paused].
 //  6. For a checkpoint, a barrier arrives in messages or through [Task.InjectBarrier]. The runner then takes the
 //     [Task.Snapshot], calls the store's Save until it completes, and persists the store's Changes. Sink
 //     transactions are committed once the snapshot and the changes are durable.
@@ -52,7 +53,7 @@
 //
 //   - The task: task, runner, specs, op, element, elements, collect, counters, origin, standalone, callwithrecover.
 //   - Time: watermark, inputs, queue*, lifetime, laterule, dropped, eventtimeuse, clockrewind, frozenclock.
-//   - Bounded steps: pause, catchup, partialadvance, partialreceive.
+//   - Bounded steps: pause, catchup, partialadvance, largeoutput.
 //   - Sources: source, sources, splits, backlog, initialload.
 //   - Shuffles: exchange, assign, lift, unliftedsender, reshuffle, batch*, localhash, hotkey.
 //   - Aggregations: group, join, aggregation, typed, openwindows, merge, premergewindows, sliding*, prefetch.

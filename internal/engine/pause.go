@@ -17,7 +17,7 @@ type pauseState struct {
 	keysAtLastTimeCheck int  // value of keysProcessed at the last call of Config.StepTooLong
 
 	paused   bool
-	port     int       // port whose watermark advanced, or processingTimePort
+	port     int       // port whose watermark advanced, processingTimePort or outputPort
 	messages []Message // messages not yet fully processed
 }
 
@@ -63,7 +63,8 @@ func (t *Task) PausedInTimers() bool { return t.pause.paused && t.pause.port == 
 // Resume continues a paused task, unless the task is still over its memory budget. The task may pause again, or suspend
 // firing to process a barrier (see [Task.RequestInterruptForBarrier]).
 func (t *Task) Resume() error {
-	if t.err == nil && t.pause.paused && !t.mustPause() {
+	// A task that has paused in a batch must finish it before any checkpoint can free its memory.
+	if t.err == nil && t.pause.paused && (t.pause.port == outputPort || !t.mustPause()) {
 		t.resume()
 	}
 	return t.err
@@ -71,6 +72,10 @@ func (t *Task) Resume() error {
 
 func (t *Task) resume() {
 	defer t.recover()
+	if t.pause.port == outputPort {
+		t.resumeOutput()
+		return
+	}
 	if t.tryInterruptForBarrier() {
 		return
 	}

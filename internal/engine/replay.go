@@ -113,6 +113,10 @@ func (t *Task) Replay(first, end int, deliver func(rows int64) error) (r Replaye
 			t.err = deliver(t.replayedRows)
 		}
 	}
+	t.flushReplay = func() {
+		flush()
+		t.beginUpdate(model.MinTimestamp)
+	}
 	func() {
 		defer t.recover()
 		keys := 0
@@ -123,8 +127,7 @@ func (t *Task) Replay(first, end int, deliver func(rows int64) error) (r Replaye
 		err = op.keyTable().ScanStored(first, end, func(k backend.Entry) bool {
 			r.Outdated = op.replayKey(k) || r.Outdated
 			if keys++; keys%replayBatchKeys == 0 && t.err == nil {
-				flush()
-				t.beginUpdate(model.MinTimestamp)
+				t.flushReplay()
 			}
 			return t.err == nil
 		})

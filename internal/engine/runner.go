@@ -85,8 +85,11 @@ type Config struct {
 	// Store keeps the task's state; nil keeps it in memory only.
 	Store *backend.Store
 	// Outbox is the number of messages that a watermark or processing-time advance may send before the task pauses
-	// ([Task.AllowPauses]). It also limits [Task.ReceivePart]. 0 means no limit.
+	// ([Task.AllowPauses]). A task also pauses once a batch has caused that many full batches. 0 means no limit.
 	Outbox int
+	// Drain, if set, is called instead of pausing in a batch. It must take the messages from [Task.Outbox], and call no other
+	// method that changes the task.
+	Drain func() error
 	// BatchesInMemory is set if the runner never encodes batches, so that their records need not have a stored format.
 	BatchesInMemory bool
 	// StepTooLong reports whether the current step has taken so long that the task should pause. It may be nil.

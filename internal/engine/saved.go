@@ -138,7 +138,7 @@ type savedPart struct {
 	At     model.Timestamp
 }
 
-// savedPane is the stored form of a [tables.Pane].
+// savedPane is the stored form of a [tables.Pane]. If Meta is that of a retraction, What holds [tables.RowPanes].
 type savedPane struct {
 	Meta model.Meta
 	What []byte

@@ -21,8 +21,6 @@ type tableOp struct {
 	journals largeKeyJournals
 
 	paneCoder *coder.Untyped // nil if panes cannot be compared
-	// repeatsResults is set for a join that gives the same results in every version of the program.
-	repeatsResults bool
 	// During a rebuild, all output of a batch shares one atomic update, so that downstream results are computed once per batch.
 	isRebuilding, sharesUpdate bool
 
@@ -49,7 +47,6 @@ func newTableOp(op *Op, w *model.Windowing, acc aggregator, ports []portHandler)
 	lifetime := windowLifetimeOf(op, w)
 	t := &tableOp{op: op, acc: acc, ports: ports, expiry: lifetime.Expiry(model.GlobalWindow), isRebuilding: op.isRebuilt()}
 	t.paneCoder, _ = coder.ForType(acc.paneCodec.typ) // the state store reports the error
-	t.repeatsResults = acc.join != nil && acc.join.JoinKind == JoinKind{Pairs: true} && plan.HasRepeatableResults(op.Node)
 	t.accs = acc.accs.Like()
 	t.keys = backend.OpenSpillable(op.store(), op.declareState("windows", t.newCodec), acc.keys.Like(), t, t, tableOpEntrySize)
 	t.currentFiringKey.keys = t.keys.Keys
@@ -63,14 +60,19 @@ func newTableOp(op *Op, w *model.Windowing, acc aggregator, ports []portHandler)
 		EmitPane:   acc.out.emitPane,
 		Timestamps: w.Strategy.Timestamps,
 		PaneCount:  &op.Counts.Panes,
+		PartSize:   MaxPartSize,
 	}
 	if t.paneCoder != nil {
 		config.EqualPanes = func(a, b any) bool { return t.acc.paneCodec.equal(t.paneCoder, a, b) }
 	}
-	if t.repeatsResults && !w.Retractions {
+	repeatsResults := acc.join != nil && plan.HasRepeatableResults(op.Node)
+	if repeatsResults && !w.Retractions && acc.join.JoinKind == (JoinKind{Pairs: true}) {
 		config.AppendOnlyJoin = acc.join
 	} else {
 		config.Indexer = t.acc.newIndexer(op, t.keys, t.paneCoder)
+	}
+	if config.Indexer != nil {
+		config.Indexer.OmitsResults = repeatsResults
 	}
 	t.rows = tables.NewAggregate(config)
 	return t
@@ -127,10 +129,31 @@ func (t *tableOp) beginNextUpdate(i int) {
 	t.updates = t.updates[1:]
 }
 
-// endUpdate emits the results of the current update. Keys may be evicted only between updates.
+// endUpdate emits the results of the current update.
 func (t *tableOp) endUpdate() {
-	t.rows.Flush()
+	if !t.emitPart() {
+		t.emitFurtherParts()
+	}
+}
+
+func (t *tableOp) emitPart() (isLast bool) {
+	isLast = t.rows.Flush()
 	t.evictExcess()
+	return isLast
+}
+
+func (t *tableOp) emitFurtherParts() {
+	if !t.sharesUpdate {
+		t.op.EmitParts(t.emitPart)
+		return
+	}
+
+	// No output can be sent during an atomic update.
+	t.sharesUpdate = false
+	t.op.task.endUpdate()
+	t.op.EmitParts(t.emitPart)
+	t.op.task.beginUpdate(model.MinTimestamp)
+	t.sharesUpdate = true
 }
 
 // A tableAction is what the generic code must do with the value of a record.
@@ -203,9 +226,9 @@ func (t *tableOp) dropRecord(record any, n int64, drop droppedElementEmitter, re
 	}
 }
 
-// evictExcess evicts keys that exceed the memory budget.
+// evictExcess evicts keys that exceed the memory budget. That is possible only between updates.
 func (t *tableOp) evictExcess() {
-	if t.keys.IsSpillable() {
+	if t.keys.IsSpillable() && !t.rows.IsChanging() {
 		t.op.evictExcess(t.keys)
 	}
 }
@@ -219,12 +242,13 @@ func (t *tableOp) keyTable() *backend.Table { return t.keys }
 func (t *tableOp) replayKey(k backend.Entry) (outdated bool) {
 	meta := &model.Meta{Window: model.GlobalWindow}
 	(*tableOutput)(t).Enter(k, meta)
+	if t.acc.join != nil && t.replayOmittedResults(k) {
+		return false
+	}
+
 	state := t.rows.State(k, nil)
 	isPending := t.inherited[k] != nil && t.inherited[k].Count > 0
-	switch {
-	case t.rows.AppendOnlyJoin != nil:
-		t.addOmittedResults(k, state.Emitted)
-	case state.Values > 0 && !isPending:
+	if state.Values > 0 && !isPending {
 		stored := storedResults{keys: t.keys.Keys, k: k, accs: t.rows.Accs, a: k, emitted: state.Emitted}
 		outdated = t.acc.isOutdated(t.op, t.paneCoder, stored)
 	}
@@ -235,11 +259,19 @@ func (t *tableOp) replayKey(k backend.Entry) (outdated bool) {
 	return outdated
 }
 
-// addOmittedResults computes the results of a key that an append-only join has saved without them.
-func (t *tableOp) addOmittedResults(k backend.Entry, emitted []tables.Pane) {
-	if tables.OmitsResults(emitted) {
-		emitted[0].Contents = t.acc.out.buildPane(t.keys.Keys, k, t.rows.Accs, k, nil)
-	}
+// replayOmittedResults reports false unless a join has saved the key without its results.
+func (t *tableOp) replayOmittedResults(k backend.Entry) bool {
+	task := t.op.task
+	return t.rows.ReplayOmittedResults(k, func(m *model.Meta, result any) {
+		if t.op.Failed() {
+			return
+		}
+		(*tableOutput)(t).Enter(k, m)
+		t.acc.join.Emit(m, result)
+		if task.replayedRows%MaxPartSize == 0 && !t.op.Failed() {
+			task.flushReplay()
+		}
+	})
 }
 
 // tableOutput implements [tables.Output].

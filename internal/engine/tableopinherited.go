@@ -89,6 +89,7 @@ func (t *tableOp) wakeInherited(clock int, now model.Timestamp) bool {
 			t.resumeInherited(due.payload)
 		}
 		t.endUpdate()
+		t.op.FinishParts()
 		if t.op.shouldPause() {
 			return false
 		}

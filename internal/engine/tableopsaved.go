@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/binding"
@@ -184,6 +185,10 @@ func (f *tableCodec) decodeWindow(src []byte, k backend.Entry, r accumulatorWith
 
 	state := tables.KeyState{Values: w.Net, PaneCount: w.Panes, NonEarlyPanes: w.Settled, IsClosed: w.Closed, Emitted: f.emitted[:0]}
 	for _, p := range w.Said {
+		if p.Meta.Pane.Retraction {
+			state.Emitted = append(state.Emitted, tables.Pane{Meta: p.Meta, Contents: tables.RowPanes(slices.Clone(p.What))})
+			continue
+		}
 		contents, err := decodePane(p.What)
 		if err != nil {
 			return src, err
@@ -203,12 +208,9 @@ func (f *tableCodec) decodeWindow(src []byte, k backend.Entry, r accumulatorWith
 // restoreOmittedResults gives a join the results that it must be able to retract, now that an input has retractions.
 func (f *tableCodec) restoreOmittedResults(k backend.Entry) {
 	t := f.t
-	if !t.repeatsResults || t.rows.AppendOnlyJoin != nil || t.inherited[k] != nil {
-		return
+	if x := t.rows.Indexer; x != nil && x.OmitsResults && t.inherited[k] == nil {
+		t.rows.ExpectResults(k)
 	}
-	state := t.rows.State(k, nil)
-	t.addOmittedResults(k, state.Emitted)
-	t.rows.ReplacePanes(k, state.Emitted)
 }
 
 // boundsOf implements [chunkedStateOwner].

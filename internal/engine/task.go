@@ -57,7 +57,7 @@ type Task struct {
 	awaitingAsync             bool // the input has ended, but asynchronous results are outstanding
 	aligner                   barrierAligner
 	pause                     pauseState
-	partial                   partialReceive
+	output                    largeOutput
 
 	interruptedAdvance interruptedWatermarkAdvance
 
@@ -80,6 +80,7 @@ type Task struct {
 
 	taps             []*tapProbe
 	replayedRows     int64           // rows emitted by the current Replay
+	flushReplay      func()          // delivers those rows, and starts the next atomic update
 	resultsVary      bool            // see Replayed.Varies
 	rowFailures      RowFailures     // see Op.WithholdFailure
 	replayedOffsets  bool            // see Replayed.HasOffsets
@@ -229,7 +230,8 @@ func (t *Task) processMessage(m Message) {
 		t.traceElements(m.Traced)
 	}
 	if m.Batch != nil {
-		if !midway && !t.receiveBatch(m) {
+		if !midway && t.receiveBatch(m) {
+			t.pause.deferIfPaused(m)
 			return
 		}
 		m.Batch.(interface{ Reset() }).Reset()
@@ -240,7 +242,7 @@ func (t *Task) processMessage(m Message) {
 	if m.Traced != nil {
 		m.Traced, t.trace.receiving = nil, false
 	}
-	if m.Watermark != model.MinTimestamp && t.err == nil {
+	if m.Watermark != model.MinTimestamp && t.err == nil && !t.pause.paused {
 		t.advancePortWatermark(t.in.advance(m.Channel, m.Watermark))
 	}
 	if t.pause.deferIfPaused(m) {

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"math"
+
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
@@ -112,6 +114,7 @@ func (g *triggerOp) emitJoinChanges(k backend.Entry, o *openWindow, x *tables.Jo
 		pane := g.nextPane(o, false)
 		g.beginUpdate(at)
 		g.retractPanes(o)
+		x.NextPart(math.MaxInt) // the panes of a window are always atomic
 		x.RetractStale(&g.meta)
 		g.beginPane(o, pane)
 		g.meta.Timestamp = at

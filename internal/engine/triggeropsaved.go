@@ -37,7 +37,11 @@ func (f *savedWindowCodec) appendHeader(dst []byte, w *savedWindow, panes []tabl
 	for i := range panes {
 		dst = appendMeta(dst, &panes[i].Meta)
 		at := len(dst)
-		dst, err = f.paneValueCodec.Append(append(dst, 0), f.panes.storedForm(panes[i].Contents))
+		if rows, omitsResults := panes[i].Contents.(tables.RowPanes); omitsResults {
+			dst = append(append(dst, 0), rows...)
+		} else {
+			dst, err = f.paneValueCodec.Append(append(dst, 0), f.panes.storedForm(panes[i].Contents))
+		}
 		if err != nil {
 			return dst, err
 		}

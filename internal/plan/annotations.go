@@ -54,8 +54,8 @@ func (WithholdsFailures) isAnnotation() {}
 // HasWithholdsFailures reports whether n is marked with [WithholdsFailures].
 func HasWithholdsFailures(n *model.Node) bool { return len(annotationsOf[WithholdsFailures](n)) > 0 }
 
-// RepeatableResults marks an inner Join whose functions give the same results in every version of the program that keeps its
-// state. If its inputs have no retractions, it need not store its results.
+// RepeatableResults marks a join whose functions give the same results in every version of the program that keeps its state.
+// A join of tables then need not store its results.
 type RepeatableResults struct{}
 
 func (RepeatableResults) isAnnotation() {}

@@ -39,6 +39,8 @@ type AggregateConfig struct {
 	Indexer *Indexer
 	// AppendOnlyJoin replaces Indexer for a join that never retracts a result; see appendonlyjoin.go.
 	AppendOnlyJoin *Joiner
+	// PartSize is about the most results and retractions that one call of Flush emits for a join.
+	PartSize int
 }
 
 // An Aggregate is a table with an accumulator for each key. After each change, it retracts the result of the key and emits
@@ -63,7 +65,7 @@ type AggregateConfig struct {
 // The emitted result is kept, and not computed again for its retraction, because a combiner need not be deterministic, and
 // an upgrade must retract what the old code emitted.
 //
-// Invariants: between two updates, changed is empty. Unless a key has a rareState or a [JoinIndex], it has at most one
+// Invariants: once Flush is done, changed is empty. Unless a key has a rareState or the index of a join, it has at most one
 // emitted pane, which is its latest.
 type Aggregate struct {
 	AggregateConfig
@@ -76,9 +78,12 @@ type Aggregate struct {
 	rare    map[backend.Entry]*rareState
 
 	changed []change
-	spare   any        // memory for the next pane
-	result  any        // memory for a result of AppendOnlyJoin
-	meta    model.Meta // of the output
+	flushed int      // the number of changed keys whose results have been emitted
+	room    int      // the results that the current call of Flush may still emit
+	join    joinPane // of the next changed key
+
+	spare any        // memory for the next pane
+	meta  model.Meta // of the output
 }
 
 // A row is the state of a key besides its accumulator and its result.
@@ -230,7 +235,7 @@ func (t *Aggregate) PrepareIndex(k backend.Entry, port int, isRetraction bool) b
 	r := &t.rows[k]
 	g := t.group(k)
 	arrival := Arrival{Port: port, IsRetraction: isRetraction, Earlier: t.changed[r.change-1].Count - 1, HasFired: r.panes > 0}
-	if !t.Indexer.Wants(g, arrival) {
+	if !t.Indexer.Wants(g, arrival) && !omitsResults(t.rareEmitted(k, r)) {
 		return false
 	}
 
@@ -267,8 +272,11 @@ func (t *Aggregate) Compact(k backend.Entry) {
 func (t *Aggregate) dropIndex(k backend.Entry) {
 	x := t.indexes[k]
 	x.Compact(t.group(k))
-	if _, holdsResults := x.(*JoinIndex); holdsResults {
+	switch x := x.(type) {
+	case *JoinIndex:
 		t.ReplacePanes(k, t.Panes(k))
+	case *ComputedJoin:
+		t.ReplacePanes(k, t.computedPanes(k, x))
 	}
 	x.Discard()
 	t.indexes[k] = nil

@@ -41,6 +41,7 @@ func newTotals() *totals {
 		EqualPanes: func(a, b any) bool { return *a.(*total) == *b.(*total) },
 		Timestamps: model.Latest,
 		PaneCount:  new(int64),
+		PartSize:   100,
 	})
 	x.Keys = backend.OpenTable(nil, backend.Declaration{}, x.keys, x.Aggregate)
 	return x

@@ -7,34 +7,60 @@ import (
 
 // This file emits the results of an [Aggregate].
 
-// Flush emits the changes of all keys that have received elements, and removes those that have become empty.
-func (t *Aggregate) Flush() {
-	for i := range t.changed {
-		c := &t.changed[i]
+// Flush emits the changes of all keys that have received elements, and removes those that have become empty. It stops after
+// about PartSize results, so that the caller can send them. The table must not change until a later call reports that it is done.
+func (t *Aggregate) Flush() (isDone bool) {
+	t.room = t.PartSize
+	for ; t.flushed < len(t.changed); t.flushed++ {
+		c := &t.changed[t.flushed]
 		r := &t.rows[c.key]
 		r.change = 0
 		if t.Output.Failed() {
 			continue
 		}
-		if c.Count > 0 {
-			t.fire(c, r)
+		if t.room <= 0 || c.Count > 0 && !t.fire(c, r) {
+			return false
 		}
 		if r.values == 0 && !t.hasPanes(c.key) {
 			t.Keys.Remove(c.key)
 		}
 	}
 	t.changed = t.changed[:0]
+	t.flushed = 0
+	return true
 }
 
-func (t *Aggregate) fire(c *change, r *row) {
+// IsChanging reports whether some key has received elements whose results have not all been emitted.
+func (t *Aggregate) IsChanging() bool { return len(t.changed) > 0 }
+
+// fire emits the next pane of a key. For a join, it may emit only a part.
+func (t *Aggregate) fire(c *change, r *row) (isDone bool) {
+	t.room--
 	if t.AppendOnlyJoin != nil {
-		t.emitNewPairs(c, r)
-		return
-	}
-	if t.Indexer != nil && t.fireIndex(c, r) {
-		return
+		return t.emitNewPairs(c, r)
 	}
 
+	switch x := t.IndexOf(c.key).(type) {
+	case *ComputedJoin:
+		return t.emitComputedChanges(c, r, x)
+	case *JoinIndex:
+		// A consumer may select the on-time pane, so that must hold all results.
+		if t.join.isOpen || r.values > 0 && t.timing(c, r) != model.OnTime {
+			return t.emitStoredChanges(c, r, x)
+		}
+		t.dropIndex(c.key)
+	case *ListIndex:
+		t.dropIndex(c.key)
+	}
+	if t.Indexer != nil && t.Indexer.Trees != nil {
+		t.Indexer.Trees.Firing, _ = t.indexes[c.key].(*Tree)
+	}
+	t.replacePane(c, r)
+	return true
+}
+
+// replacePane retracts the results of a key, and emits all its current ones.
+func (t *Aggregate) replacePane(c *change, r *row) {
 	k := c.key
 	at := t.paneTimestamp(c)
 	if last, ok := t.lastTimestamp(k, r); ok && t.Timestamps == model.Latest { // a changelog must not move backward in time
@@ -59,52 +85,6 @@ func (t *Aggregate) fire(c *change, r *row) {
 		t.EmitPane(&t.meta, pane)
 	}
 	t.Output.EndUpdate() // not deferred: after a panic, the update is incomplete
-}
-
-// fireIndex prepares the index of a key for its next pane. It reports whether it has emitted that pane itself.
-func (t *Aggregate) fireIndex(c *change, r *row) bool {
-	if t.Indexer.Trees != nil {
-		t.Indexer.Trees.Firing, _ = t.indexes[c.key].(*Tree)
-		return false
-	}
-	if t.indexes[c.key] == nil {
-		return false
-	}
-
-	// A consumer may select the on-time pane, so that must hold all results.
-	x, isJoin := t.indexes[c.key].(*JoinIndex)
-	if !isJoin || r.values <= 0 || t.timing(c, r) == model.OnTime {
-		t.dropIndex(c.key)
-		return false
-	}
-	t.emitJoinChanges(c, r, x)
-	if x.IsOversized() {
-		t.dropIndex(c.key)
-	}
-	return true
-}
-
-// emitJoinChanges emits the next pane of a join as its difference from the earlier panes.
-func (t *Aggregate) emitJoinChanges(c *change, r *row, x *JoinIndex) {
-	k := c.key
-	at := t.paneTimestamp(c)
-	if t.Timestamps == model.Latest {
-		at = max(at, x.Latest)
-	}
-	t.enter(k, at)
-	_, hasOtherPanes := t.lastTimestamp(k, r)
-	if !x.Join(t.group(k), nil) && !hasOtherPanes {
-		return
-	}
-
-	t.Output.BeginUpdate(at)
-	t.retractPanes(k, r)
-	x.RetractStale(&t.meta)
-	t.beginPane(c, r, at)
-	if x.EmitFresh(&t.meta) {
-		*t.PaneCount++
-	}
-	t.Output.EndUpdate()
 }
 
 func (t *Aggregate) enter(k backend.Entry, at model.Timestamp) {

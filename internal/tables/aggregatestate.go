@@ -71,6 +71,9 @@ func (t *Aggregate) Panes(k backend.Entry) []Pane { return t.appendPanes(nil, k)
 
 func (t *Aggregate) appendPanes(panes []Pane, k backend.Entry) []Pane {
 	panes = t.appendOwnPanes(panes, k)
+	if x, isComputed := t.IndexOf(k).(*ComputedJoin); isComputed {
+		return append(panes, x.saved(t.rows[k].panes))
+	}
 	x, isJoin := t.IndexOf(k).(*JoinIndex)
 	switch {
 	case !isJoin:

@@ -1,8 +1,6 @@
 package tables
 
 import (
-	"reflect"
-
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/model"
 )
@@ -16,65 +14,73 @@ func (t *Aggregate) listLengths(k backend.Entry) [2]int {
 	return [2]int{lenOf(lists[0]), lenOf(lists[1])}
 }
 
-// emitNewPairs emits the pairs that have a row beyond the earlier end of its list. The panes are those of any other join,
-// whose first is emitted even if it is empty.
-func (t *Aggregate) emitNewPairs(c *change, r *row) {
-	at := t.paneTimestamp(c)
-	if r.hasPane && t.Timestamps == model.Latest {
-		at = max(at, r.at)
-	}
-	hasBegun := false
-	begin := func() {
-		t.Output.BeginUpdate(at)
-		t.beginPane(c, r, at)
-		*t.PaneCount++
-		r.at = at
-		r.hasPane = true
-		hasBegun = true
-	}
-	if !r.hasPane {
-		begin()
-	}
-
+// emitNewPairs emits the next part of the pairs that have a row beyond the earlier end of its list. The panes are those of
+// any other join, whose first is emitted even if it is empty.
+func (t *Aggregate) emitNewPairs(c *change, r *row) (isDone bool) {
 	j := t.AppendOnlyJoin
 	g := t.group(c.key)
 	lists := j.Lists(g.Acc)
-	pair := func(left, right int) {
-		values := [2]any{j.Sides[0].At(lists[0], left), j.Sides[1].At(lists[1], right)}
-		t.enter(c.key, at)
-		if j.Match != nil && j.Match(g.Key, values) != PairMatches {
-			return
-		}
-		if !hasBegun {
-			begin()
-		}
-		j.Compute(t.pairResult(), g.Key, values)
-		j.Emit(&t.meta, t.pairResult())
-	}
-
 	old := c.lengths
 	now := [2]int{lenOf(lists[0]), lenOf(lists[1])}
-	for left := old[0]; left < now[0]; left++ {
-		for right := range old[1] {
-			pair(left, right)
+
+	p := &t.join
+	if !p.isOpen {
+		latest := model.MinTimestamp
+		if r.hasPane {
+			latest = r.at
+		}
+		t.openJoinPane(c, latest)
+		p.right = 0
+		p.left = 0
+		if now[1] == old[1] { // the old left rows have no new partners
+			p.left = old[0]
 		}
 	}
-	for right := old[1]; right < now[1]; right++ {
-		for left := range now[0] {
-			pair(left, right)
+
+	at := p.meta.Timestamp
+	size := 0
+	isInUpdate := false
+	beginUpdate := func() {
+		if !p.hasBegun {
+			*t.PaneCount++
 		}
+		t.Output.BeginUpdate(at)
+		t.enterJoinPane(c, r)
+		r.at = at
+		r.hasPane = true
+		isInUpdate = true
 	}
-	if hasBegun {
+	if !r.hasPane {
+		beginUpdate()
+	}
+
+	for p.left < now[0] && size < t.PartSize {
+		if p.left < old[0] {
+			p.right = max(p.right, old[1])
+		}
+		if p.right == now[1] {
+			p.left++
+			p.right = 0
+			continue
+		}
+		values := [2]any{j.Sides[0].At(lists[0], p.left), j.Sides[1].At(lists[1], p.right)}
+		p.right++
+		t.enter(c.key, at)
+		if j.Match != nil && j.Match(g.Key, values) != PairMatches {
+			continue
+		}
+		if !isInUpdate {
+			beginUpdate()
+		}
+		j.Emit(&t.meta, j.compute(g.Key, values))
+		size++
+	}
+	if isInUpdate {
 		t.Output.EndUpdate()
 	}
-}
-
-// pairResult returns the memory for one result.
-func (t *Aggregate) pairResult() any {
-	if t.result == nil {
-		t.result = reflect.New(t.PaneType.Elem()).Interface()
-	}
-	return t.result
+	t.room -= size
+	p.isOpen = p.left < now[0]
+	return !p.isOpen
 }
 
 // restoreAppendOnly keeps only the time of the panes, whose results an earlier release has stored.
@@ -87,6 +93,3 @@ func (t *Aggregate) restoreAppendOnly(k backend.Entry, emitted []Pane) {
 		r.hasPane = true
 	}
 }
-
-// OmitsResults reports whether the panes may be those of an append-only join, so that their results must be computed again.
-func OmitsResults(emitted []Pane) bool { return len(emitted) == 1 && lenOf(emitted[0].Contents) == 0 }

@@ -1,6 +1,11 @@
 package tables
 
-import "github.com/millrace/millrace/model"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/millrace/millrace/model"
+)
 
 // An aggregation that cannot subtract a value keeps its values in lists, which are also their stored form. The indexes of
 // this file let a change avoid visiting the other values.
@@ -14,8 +19,21 @@ type Pane struct {
 	Contents any
 }
 
-// A GroupIndex speeds up the changes of one group. It is a *[Tree], a *[JoinIndex] or a *[ListIndex]. The port is the input
-// that a value belongs to.
+func sortPanes(panes []Pane) {
+	slices.SortStableFunc(panes, func(a, b Pane) int { return cmp.Compare(a.Meta.Pane.Index, b.Meta.Pane.Index) })
+}
+
+// latestOf returns the highest timestamp of the panes.
+func latestOf(panes []Pane) model.Timestamp {
+	latest := model.MinTimestamp
+	for _, p := range panes {
+		latest = max(latest, p.Meta.Timestamp)
+	}
+	return latest
+}
+
+// A GroupIndex speeds up the changes of one group. It is a *[Tree], a *[JoinIndex], a *[ComputedJoin] or a *[ListIndex]. The
+// port is the input that a value belongs to.
 type GroupIndex interface {
 	// Add records that a value was appended to the accumulator's list.
 	Add(g Group, port int)
@@ -36,7 +54,9 @@ type Indexer struct {
 	Trees *TreeCombiner
 	Join  *Joiner
 	Lists *ListType
-	// Bytes is the memory of all indexes, which counts toward the budget for state.
+	// OmitsResults is set if the results of Join can be computed again. The groups must then be the keys of an Aggregate.
+	OmitsResults bool
+	// Bytes is the memory of all indexes, which counts toward the budget for state. It may be nil.
 	Bytes *int64
 }
 
@@ -74,16 +94,31 @@ func (x *Indexer) New(g Group, a Arrival, emitted []Pane) (index GroupIndex, rem
 		return &ListIndex{lists: x.Lists, values: NewValueIndex(g.Acc), account: memory}, emitted
 	}
 
+	if omitsResults(emitted) {
+		return x.Join.restoreComputed(g, emitted[0]).chargedTo(memory), nil
+	}
 	var join *JoinIndex
 	if a.Earlier == 0 { // the emitted results belong to the current rows
 		join = x.Join.adopt(g, emitted)
 	}
-	if join == nil { // its first pane retracts all emitted ones
+	switch {
+	case join == nil && x.OmitsResults: // its first pane retracts all emitted ones
+		return x.Join.unjoinedComputed(g, a.Port, emitted).chargedTo(memory), emitted
+	case join == nil:
 		join = x.Join.unjoinedIndex(g, emitted)
 		remaining = emitted
+	case x.OmitsResults:
+		if computed := join.withoutResults(g); computed != nil {
+			return computed.chargedTo(memory), nil
+		}
 	}
 	join.account = memory
 	return join, remaining
+}
+
+func (x *ComputedJoin) chargedTo(memory account) *ComputedJoin {
+	x.account = memory
+	return x
 }
 
 // An account is the share of one index in a total of bytes. The total is nil for an index that is used only briefly.

@@ -59,18 +59,29 @@ type Joiner struct {
 	// ComputeFailed computes the result for PairFails. It is nil if an error of Match fails the task.
 	ComputeFailed func(result any, values [2]any)
 
-	// The scratch space of JoinIndex: the cells to retract and to emit.
-	stale, fresh []int32
+	// The scratch space of JoinIndex: the cells to retract and to emit, and those of the current part.
+	stale, fresh         []int32
+	stalePart, freshPart span
+	// The scratch space of ComputedJoin: the results of the current part, and the memory for one result.
+	staleRows, freshRows []resultRows
+	scratch              any
 }
+
+// A span is the range [from, to) of a list.
+type span struct{ from, to int }
 
 // wantsIndex reports false while a whole pane costs no more than its changes.
 func (j *Joiner) wantsIndex(g Group, a Arrival) bool {
 	if !a.HasFired && !a.IsRetraction {
 		return false
 	}
+	return j.hasSeveral(g) || !a.IsRetraction && j.Sides[a.Port].isLongerThan(j.Lists(g.Acc)[a.Port], 0)
+}
+
+// hasSeveral reports whether a side of a group has more than one row.
+func (j *Joiner) hasSeveral(g Group) bool {
 	lists := j.Lists(g.Acc)
-	hasSeveral := j.Sides[0].isLongerThan(lists[0], 1) || j.Sides[1].isLongerThan(lists[1], 1)
-	return hasSeveral || !a.IsRetraction && j.Sides[a.Port].isLongerThan(lists[a.Port], 0)
+	return j.Sides[0].isLongerThan(lists[0], 1) || j.Sides[1].isLongerThan(lists[1], 1)
 }
 
 // HasResults reports whether the panes hold the results of a group's rows, in any order.
@@ -113,3 +124,13 @@ func (j *Joiner) tracksPairs() bool { return j.Pairs || j.Match != nil }
 
 // countsMatches reports whether left rows count their partners, instead of having a cell for each.
 func (j *Joiner) countsMatches() bool { return !j.Pairs && j.Match != nil }
+
+// mayBeAlone reports whether a row of the given side can have a result of its own.
+func (j *Joiner) mayBeAlone(side int) bool {
+	return j.EmitsAlone(side, true) || j.EmitsAlone(side, false)
+}
+
+// needsMatchCounts reports whether a ComputedJoin must know how many partners each row has.
+func (j *Joiner) needsMatchCounts() bool {
+	return j.Match != nil && (j.mayBeAlone(0) || j.mayBeAlone(1))
+}

@@ -2,6 +2,7 @@ package tables
 
 import (
 	"cmp"
+	"math"
 	"reflect"
 	"slices"
 	"unsafe"
@@ -37,6 +38,7 @@ type JoinIndex struct {
 	added, removed []*joinRow
 	touched        []*joinRow // rows that may have gained their first match or lost their last
 	wasEmpty       [2]bool
+	changedSide    int // that of the last change
 
 	cells     []joinCell // cell 0 is unused
 	output    any        // points to the slice of results, indexed by cell
@@ -54,7 +56,7 @@ type joinRow struct {
 	isNew       bool // not yet joined with the other side
 }
 
-// A joinCell is a pair of matching rows, or one row alone. It is in the list of each row of a pair.
+// A joinCell is a pair of matching rows, or one row alone. Only a pair is in the lists of its rows.
 type joinCell struct {
 	rows       [2]*joinRow
 	prev, next [2]int32
@@ -66,15 +68,12 @@ const maxReusedLen = 1024
 
 // unjoinedIndex returns an index in which all rows of a group are new.
 func (j *Joiner) unjoinedIndex(g Group, emitted []Pane) *JoinIndex {
-	x := &JoinIndex{Joiner: j, cells: make([]joinCell, 1), output: reflect.New(j.ResultList).Interface(), Latest: model.MinTimestamp}
+	x := &JoinIndex{Joiner: j, cells: make([]joinCell, 1), output: reflect.New(j.ResultList).Interface(), Latest: latestOf(emitted)}
 	for side, list := range j.Lists(g.Acc) {
 		x.values[side] = NewValueIndex(list)
 		for range x.values[side].End() {
 			x.appendRow(side)
 		}
-	}
-	for _, p := range emitted {
-		x.Latest = max(x.Latest, p.Meta.Timestamp)
 	}
 	return x
 }
@@ -120,6 +119,7 @@ func (x *JoinIndex) appendRow(side int) {
 
 // Add implements [GroupIndex].
 func (x *JoinIndex) Add(_ Group, side int) {
+	x.changedSide = side
 	x.values[side].Add()
 	x.appendRow(side)
 }
@@ -130,6 +130,7 @@ func (x *JoinIndex) Remove(g Group, side int, v any) bool {
 	if i == None {
 		return false
 	}
+	x.changedSide = side
 	r := x.rows[side][i]
 	r.position = None
 	x.rows[side][i] = nil
@@ -207,18 +208,22 @@ func (x *JoinIndex) WithPanes(others []Pane) []Pane {
 		list.SetLen(n + 1)
 		list.Index(n).Set(results.Index(c))
 	}
-	slices.SortStableFunc(panes, func(a, b Pane) int { return cmp.Compare(a.Meta.Pane.Index, b.Meta.Pane.Index) })
+	sortPanes(panes)
 	return panes
 }
 
 // WithLatest adds an empty pane to the result of WithPanes if the latest one only had retractions. In the global window, the
 // next pane must not be older than that.
 func (x *JoinIndex) WithLatest(panes []Pane, paneCount int64) []Pane {
-	if n := len(panes); n > 0 && panes[n-1].Meta.Timestamp >= x.Latest {
+	return x.withLatest(panes, x.Latest, paneCount)
+}
+
+func (j *Joiner) withLatest(panes []Pane, latest model.Timestamp, paneCount int64) []Pane {
+	if n := len(panes); n > 0 && panes[n-1].Meta.Timestamp >= latest {
 		return panes
 	}
-	meta := model.Meta{Timestamp: x.Latest, Window: model.GlobalWindow, Pane: model.Pane{Index: max(0, paneCount-1)}}
-	return append(panes, Pane{meta, reflect.New(x.ResultList).Interface()})
+	meta := model.Meta{Timestamp: latest, Window: model.GlobalWindow, Pane: model.Pane{Index: max(0, paneCount-1)}}
+	return append(panes, Pane{meta, reflect.New(j.ResultList).Interface()})
 }
 
 // Join computes the changes of the results since the last pane, and reports whether there are any. It omits a result that is
@@ -226,6 +231,8 @@ func (x *JoinIndex) WithLatest(panes []Pane, paneCount int64) []Pane {
 func (x *JoinIndex) Join(g Group, hasChanged func(model.Timestamp) bool) bool {
 	x.updateCells(g)
 	x.skipUnchanged(hasChanged)
+	x.stalePart = span{}
+	x.freshPart = span{}
 
 	const rowBytes = int64(unsafe.Sizeof(joinRow{}) + unsafe.Sizeof(&joinRow{}))
 	cells := int64(cap(x.cells)) * int64(unsafe.Sizeof(joinCell{}))
@@ -233,9 +240,57 @@ func (x *JoinIndex) Join(g Group, hasChanged func(model.Timestamp) bool) bool {
 	return len(x.stale)+len(x.fresh) > 0
 }
 
-// RetractStale emits the retractions that Join has found. It sets *m to the metadata of each.
+// NextPart selects the next changes that Join has found, and returns their number. If there are more than limit, it selects
+// about as many, with all changes for the same partners.
+func (x *JoinIndex) NextPart(limit int) (size int, isLast bool) {
+	stale := span{x.stalePart.to, len(x.stale)}
+	fresh := span{x.freshPart.to, len(x.fresh)}
+	if stale.to-stale.from+fresh.to-fresh.from > limit {
+		stale.to, fresh.to = x.endOfPart(stale.from, fresh.from, limit)
+	}
+	x.stalePart = stale
+	x.freshPart = fresh
+	return stale.to - stale.from + fresh.to - fresh.from, stale.to == len(x.stale) && fresh.to == len(x.fresh)
+}
+
+// endOfPart returns the ends of the part that starts at the given indexes of stale and fresh.
+func (x *JoinIndex) endOfPart(stale, fresh, limit int) (staleEnd, freshEnd int) {
+	if stale+fresh == 0 {
+		byPartner := func(a, b int32) int { return cmp.Compare(x.partnerOf(a), x.partnerOf(b)) }
+		slices.SortStableFunc(x.stale, byPartner)
+		slices.SortStableFunc(x.fresh, byPartner)
+	}
+	partnerAt := func(cells []int32, i int) int {
+		if i == len(cells) {
+			return math.MaxInt
+		}
+		return x.partnerOf(cells[i])
+	}
+
+	// More than limit cells remain, so the loop ends before both lists do.
+	for end := stale + fresh + limit; stale+fresh < end; {
+		partner := min(partnerAt(x.stale, stale), partnerAt(x.fresh, fresh))
+		for partnerAt(x.stale, stale) == partner {
+			stale++
+		}
+		for partnerAt(x.fresh, fresh) == partner {
+			fresh++
+		}
+	}
+	return stale, fresh
+}
+
+// partnerOf returns the position of a cell's row on the unchanged side, or None.
+func (x *JoinIndex) partnerOf(c int32) int {
+	if r := x.cells[c].rows[1-x.changedSide]; r != nil {
+		return int(r.position)
+	}
+	return None
+}
+
+// RetractStale emits the retractions of the current part. It sets *m to the metadata of each.
 func (x *JoinIndex) RetractStale(m *model.Meta) {
-	for _, c := range x.stale {
+	for _, c := range x.stale[x.stalePart.from:x.stalePart.to] {
 		*m = *x.cells[c].pane
 		m.Pane.Retraction = true
 		x.Emit(m, x.result(c))
@@ -243,14 +298,15 @@ func (x *JoinIndex) RetractStale(m *model.Meta) {
 	}
 }
 
-// EmitFresh emits the new results that Join has found, and reports whether there were any.
+// EmitFresh emits the new results of the current part, and reports whether there were any.
 func (x *JoinIndex) EmitFresh(m *model.Meta) bool {
 	x.Latest = m.Timestamp
-	if len(x.fresh) == 0 {
+	fresh := x.fresh[x.freshPart.from:x.freshPart.to]
+	if len(fresh) == 0 {
 		return false
 	}
 	meta := new(*m)
-	for _, c := range x.fresh {
+	for _, c := range fresh {
 		x.cells[c].pane = meta
 		x.Emit(m, x.result(c))
 	}

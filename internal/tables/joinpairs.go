@@ -93,6 +93,7 @@ func (x *JoinIndex) updateAlone(r *joinRow, key any, lists [2]any) {
 		var values [2]any
 		values[r.side] = x.Sides[r.side].At(lists[r.side], int(r.position))
 		r.alone = x.newCell()
+		x.cells[r.alone].rows[r.side] = r
 		x.Compute(x.result(r.alone), key, values)
 		x.fresh = append(x.fresh, r.alone)
 	case !wanted && r.alone != 0:

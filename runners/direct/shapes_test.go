@@ -167,7 +167,7 @@ func TestAMillionTinyWindows(t *testing.T) {
 		perEach  float64 // bytes for each window
 		rest     float64 // MB
 	}{
-		{"all open at once", false, 740, 16},
+		{"all open at once", false, 700, 16},
 		{"one after another", true, 0, 16},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -96,6 +96,7 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 		t = newKeyGroupTask(task, string(token), len(log))
 		t.failing = failing
 	}
+	t.SendEarly = func(list []blocks.Block) error { return b.bundle.sendBlocks(b.w.job, b.outs, list) }
 	b.tasksByKeyGroup[g] = t
 	return t, t.AdvanceProcessingTime(b.w.now())
 }

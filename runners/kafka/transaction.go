@@ -271,6 +271,15 @@ func (t *transaction) produceRecords(ctx context.Context) {
 		}
 		return r
 	}
+	putBlocks := func(records [][][]byte, elements []int64) {
+		for to, values := range records {
+			keys := elementCountKeys(values, elements[to])
+			for i, v := range values {
+				t.lastBlock[to] = put(blocks, to, keys[i], v)
+				t.blockBytes[to] += len(v)
+			}
+		}
+	}
 	var parts []*keygroup.CommitBatch
 	for _, p := range t.commitBatches {
 		parts = append(parts, p.CommitBatch)
@@ -278,12 +287,14 @@ func (t *transaction) produceRecords(ctx context.Context) {
 			t.changelogWrites = append(t.changelogWrites, changelogWrite{put(state, p.worker.index, r.Key, r.Value), p.worker})
 		}
 		timestamp = p.firstBlockAt // include the wait for the transaction in lag metrics
-		for to, values := range p.Sent {
-			keys := elementCountKeys(values, p.SentElements[to])
-			for i, v := range values {
-				t.lastBlock[to], t.blockBytes[to] = put(blocks, to, keys[i], v), t.blockBytes[to]+len(v)
-			}
+		err := p.Overflow.Consume(func(records [][][]byte, elements []int64) {
+			putBlocks(records, elements)
+			_ = t.producer.Flush(ctx) // as above
+		})
+		if err != nil {
+			t.fail(err)
 		}
+		putBlocks(p.Sent, p.SentElements)
 		timestamp = time.Time{}
 		topic := ""
 		for _, r := range p.records {
@@ -345,6 +356,11 @@ func (t *transaction) onProduced(r *kgo.Record, err error) {
 	case isAnyError(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.MessageTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.InvalidTopicException):
 		err = pipelineError{error: route.Explain(fmt.Errorf("writing the record with the key %.40q, with the runner's credentials: %w", r.Key, err))}
 	}
+	t.fail(err)
+}
+
+// fail prevents the commit. It may be called from any goroutine.
+func (t *transaction) fail(err error) {
 	t.failureMu.Lock()
 	defer t.failureMu.Unlock()
 	if t.firstErr == nil {

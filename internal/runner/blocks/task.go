@@ -43,6 +43,8 @@ type Task struct {
 	loggedRunnerValue []byte
 	// Taken is the number of records received.
 	Taken int64
+	// SendEarly, if set, takes the output while a block is still being processed, once there is much of it.
+	SendEarly func([]Block) error
 	// Live is the size in bytes of the live state when the task was opened, without the log's overwritten and deleted values.
 	Live int
 	// snapshotHeader is the encoded logIdentity with which a full snapshot starts. pendingHeader is an encoded
@@ -190,12 +192,25 @@ func (j *Job) ResumeSourceTask(ctx context.Context, stage, index int, watermark 
 
 func (t *Task) buildEngineTask(c engine.Config) (err error) {
 	t.keyGroup = c.Index
+	c.Outbox = outboxBatches
+	c.Drain = t.drain
 	if t.job.pendingCalls != nil {
 		t.task, err = t.job.pendingCalls.newTask(c)
 		return err
 	}
 	t.task, err = engine.NewTask(c)
 	return err
+}
+
+// outboxBatches is the number of full batches that a task holds before it encodes them.
+const outboxBatches = 16
+
+// drain implements [engine.Config.Drain].
+func (t *Task) drain() error {
+	if err := t.encodeOutputBlocks(t.task.Watermark()); err != nil || t.SendEarly == nil {
+		return err
+	}
+	return t.SendEarly(t.TakeOutputBlocks())
 }
 
 // loadState loads the saved state and times, and starts the task.

@@ -146,21 +146,23 @@ func (j *joinBuilder) regular(match func(key, left, right value.Row) bool) model
 	if match != nil {
 		opts = append(opts, transforms.On(match))
 	}
+	var pairs model.PCollection[Pair]
 	switch j.Kind {
 	case logical.InnerJoin:
-		pairs := checked(transforms.Join(left, right, innerPair, opts...))
-		if !slices.ContainsFunc(j.Residual, mayFail) { // such conditions call no function that an upgrade could change
-			stages.Annotate(pairs.Collection().Producer, stages.RepeatableResults{})
-		}
-		return pairs
+		pairs = transforms.Join(left, right, innerPair, opts...)
 	case logical.LeftJoin:
-		return transforms.LeftJoin(left, right, j.leftPair, opts...)
+		pairs = transforms.LeftJoin(left, right, j.leftPair, opts...)
 	case logical.FullJoin:
-		return transforms.FullJoin(left, right, j.fullPair, opts...)
+		pairs = transforms.FullJoin(left, right, j.fullPair, opts...)
 	case logical.SemiJoin:
-		return transforms.SemiJoin(left, right, opts...)
+		pairs = transforms.SemiJoin(left, right, opts...)
+	default:
+		pairs = transforms.AntiJoin(left, right, opts...)
 	}
-	return transforms.AntiJoin(left, right, opts...)
+	if !slices.ContainsFunc(j.Residual, mayFail) { // such conditions call no function that an upgrade could change
+		stages.Annotate(checked(pairs).Collection().Producer, stages.RepeatableResults{})
+	}
+	return pairs
 }
 
 // interval leaves the residual conditions to a filter above the join.

@@ -85,7 +85,7 @@ func (p *spillableTable) bytes() int64 {
 
 // uncompressedBytes estimates the size of the uncompressed entries. uncompressedBudget is their limit.
 func (p *spillableTable) uncompressedBytes() int64 {
-	return int64(p.Len())*p.entryBytes() + gcOverheadFactor*(decodedSizeFactor*p.totalValueBytes+p.IndexBytes)
+	return int64(p.Len())*p.entryBytes() + gcOverheadFactor*(decodedSizeFactor*p.totalValueBytes+p.indexBytes)
 }
 
 func (p *spillableTable) uncompressedBudget() int64 { return p.state.spillConfig.Bytes - p.pages.bytes }

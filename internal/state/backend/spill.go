@@ -127,6 +127,7 @@ type spillableTable struct {
 	listener        SpillListener
 	referenceCounts []uint8 // CLOCK reference count per entry: incremented on use, up to maxReferenceCount
 	indexedDueTimes indexedTimes
+	indexBytes      int64 // see Table.IndexBytes
 	clockHand       int
 	prefetchSum     int  // accumulates prefetched bytes, so that the compiler keeps the loads
 	mayHaveSpilled  bool // some entries may be spilled

@@ -14,8 +14,6 @@ type Table struct {
 	Values Values
 	// BeforeSave, if set, receives the next entries to be saved, for prefetching. Some may have been removed.
 	BeforeSave func(next []Entry)
-	// IndexBytes is the memory of the operator's indexes of the entries, which it releases when an entry is freed.
-	IndexBytes int64
 
 	window              model.Window
 	state               *declaredState  // nil if the state is not checkpointed
@@ -43,6 +41,15 @@ func OpenTable(d *Store, decl Declaration, keys Keys, values Values) *Table {
 		d.states = append(d.states, t)
 	}
 	return t
+}
+
+// IndexBytes returns the counter for the memory of the operator's indexes of the entries, which it must release when an
+// entry is freed. It returns nil if the table has no memory budget.
+func (t *Table) IndexBytes() *int64 {
+	if t.spill == nil {
+		return nil
+	}
+	return &t.spill.indexBytes
 }
 
 // Len is the number of entries in memory.

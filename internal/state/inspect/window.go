@@ -84,8 +84,12 @@ type (
 		Window model.Window
 		Live   bool
 		Panes  int64
-		Said   []struct{ What []byte }
+		Said   []paneFrame
 		Parts  []struct{ Window model.Window }
+	}
+	paneFrame struct {
+		Meta model.Meta
+		What []byte
 	}
 	closedFrame struct {
 		Live  bool
@@ -134,6 +138,9 @@ func (s *State) newDecoder(version int) (windowDecoder, error) {
 				w.Parts = append(w.Parts, PreMergeWindow{p.Window, r.readEncodedValue(stored.Value, version)})
 			}
 			for _, p := range f.Said {
+				if p.Meta.Pane.Retraction { // a join has stored no results
+					continue
+				}
 				r.readNested(p.What, func(r *reader) { w.Emitted = append(w.Emitted, r.readEncodedValue(stored.EmittedPanes, version)) })
 			}
 		}, err

@@ -80,7 +80,9 @@ func (r RightOperator[K, F, B]) Callbacks(op *engine.Op, outs [][]any, s binding
 	next := engine.Tee[model.KV[K, rightRows[F, B]]](outs[0])
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, rightRows[F, B]]
+	subscribers := newFanOut(op, next, &meta, &out)
 	return r.DeletionDelayer.Callbacks(s, func(m *model.Meta, e *engine.KeyedElement[F, referral[K, B]]) {
+		op.FinishParts() // a timer may release several changes
 		if meta.Timestamp = m.Timestamp; r.DeletionDelayer == nil { // a downstream deletionDelayer orders the responses by their original times
 			meta.Timestamp = binding.CurrentEventTime(s)
 		}
@@ -95,8 +97,9 @@ func (r RightOperator[K, F, B]) Callbacks(op *engine.Op, outs [][]any, s binding
 			out.Value = rightRows[F, B]{e.Key, true, rows}
 			for from := range r.SubscriberCounts.All(s) {
 				out.Key = from
-				next(&meta, &out)
+				subscribers.add()
 			}
+			subscribers.finish()
 			return
 		}
 		out.Key, out.Value = e.Value.From, rightRows[F, B]{Key: e.Key}

@@ -30,7 +30,7 @@ func ruleMutation(name, file string, texts ...string) mutant.Mutation {
 // ruleMutations are mutations that violate the rules listed in the package documentation of runners/kafka.
 var ruleMutations = []mutant.Mutation{
 	ruleMutation("1: watermarks are written before the blocks", "transaction.go",
-		"		for to, values := range p.Sent {\n", "		for _, v := range t.plan.BroadcastRecords(nil, parts, false) {\n			for to := range t.KeyGroups {\n				put(blocks, to, nil, v)\n			}\n		}\n		for to, values := range p.Sent {\n"),
+		"		putBlocks(p.Sent, p.SentElements)\n", "		for _, v := range t.plan.BroadcastRecords(nil, parts, false) {\n			for to := range t.KeyGroups {\n				put(blocks, to, nil, v)\n			}\n		}\n		putBlocks(p.Sent, p.SentElements)\n"),
 	ruleMutation("2: offsets are committed without the consumer group generation", "membership.go", "	member, generation = s.groupClient.GroupMetadata()\n", "	if true {\n		return \"\", -1, nil\n	}\n"),
 	ruleMutation("2: a transaction commits no offsets", "transaction.go", "if err := t.commitOffsets(ctx); err != nil {", "if err := ctx.Err(); err != nil {"),
 	ruleMutation("3: offsets are committed before the changelog is flushed", "transaction.go",

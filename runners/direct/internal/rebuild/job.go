@@ -41,7 +41,7 @@ type job struct {
 	tables []*model.Node
 	// quarantined filters the input of each transform. If it is nil, the tasks use the job's own ledger.
 	quarantined engine.QuarantineLedger
-	// afterStep, if set, is called for each task whenever no elements are in flight.
+	// afterStep, if set, is called for each task once it has processed all elements that were sent to it.
 	afterStep func(*engine.Task) error
 	// failures, if set, lets the tasks withhold failing rows until the snapshot. A join that is filled from one table after
 	// the other passes through states that never existed.
@@ -57,8 +57,11 @@ func (j *job) remainingFailures() []engine.RowFailure {
 	return j.failures.Remaining()
 }
 
-// batchSize is the number of records that a task sends at a time.
-const batchSize = 1024
+// batchSize is the number of records that a task sends at a time, and outboxBatches the number of batches that it may hold.
+const (
+	batchSize     = 1024
+	outboxBatches = 64
+)
 
 func newJob(from Source) *job {
 	j := &job{
@@ -104,7 +107,8 @@ func (j *job) build(newTask func(engine.Config) (*engine.Task, error)) (err erro
 	for _, s := range j.Plan.Stages {
 		cfg := engine.Config{
 			Context: j.Context, Stage: s, Of: 1, KeyGroups: backend.DefaultKeyGroups, BatchSize: batchSize, Subgraph: &j.graph, Taps: j.taps,
-			Ledger: j.quarantined,
+			Ledger: j.quarantined, Outbox: outboxBatches,
+			Drain: func() error { return j.drain(s.ID) },
 			Pool: func(n *model.Node, port int) engine.Pool {
 				edge := model.Consumer{Node: n, Port: port}
 				if pools[edge] == nil {
@@ -166,23 +170,46 @@ func (j *job) close() (err error) {
 }
 
 // deliver passes all elements that are in flight through the subgraph. It discards watermarks and barriers.
-func (j *job) deliver() error {
-	return j.each(func(t *engine.Task) error {
+func (j *job) deliver() error { return j.deliverFrom(0) }
+
+// deliverFrom is like deliver, for the stages from first on.
+func (j *job) deliverFrom(first int) error {
+	for _, t := range j.tasks[first:] {
+		if t == nil {
+			continue
+		}
 		if j.afterStep != nil {
 			if err := j.afterStep(t); err != nil {
 				return err
 			}
 		}
 		t.Flush()
-		for _, e := range t.Outbox() {
-			if m := e.Message; m.Batch != nil {
-				if err := j.tasks[e.Stage].Receive(engine.Message{Channel: m.Channel, Port: m.Port, Batch: m.Batch, Rows: m.Rows, Watermark: model.MinTimestamp}); err != nil {
-					return err
-				}
-			}
+		if err := j.sendOutbox(t); err != nil {
+			return err
 		}
-		return nil
-	})
+	}
+	return nil
+}
+
+// drain delivers the output of a stage that is in the middle of a batch.
+func (j *job) drain(stage int) error {
+	if err := j.sendOutbox(j.tasks[stage]); err != nil {
+		return err
+	}
+	return j.deliverFrom(stage + 1)
+}
+
+func (j *job) sendOutbox(t *engine.Task) error {
+	for _, e := range t.Outbox() {
+		m := e.Message
+		if m.Batch == nil {
+			continue
+		}
+		if err := j.tasks[e.Stage].Receive(engine.Message{Channel: m.Channel, Port: m.Port, Batch: m.Batch, Rows: m.Rows, Watermark: model.MinTimestamp}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // replay emits the rows of a table that are in the key groups [first, end). The report describes the work.

@@ -33,7 +33,7 @@ type taskLoad struct {
 	blockedTime            time.Duration // saturated time not yet added to the stage's cost per element
 	overMemoryBudget       bool
 	needsCheckpoint        bool
-	watermarkAdvancePaused bool // the task has paused while advancing its watermark or firing timers
+	watermarkAdvancePaused bool // the task has paused while advancing its watermark, firing timers or emitting large output
 	farOverMemoryBudget    bool // the task exceeds its memory budget by half
 	// reservedBytes is the part of the memory budget that is reserved for the task's state, and residentBytes is the
 	// memory that the state currently uses.

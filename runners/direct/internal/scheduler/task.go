@@ -98,7 +98,7 @@ type stepResult struct {
 	alignmentBufferLen     int  // messages buffered for barrier alignment
 	overMemoryBudget       bool // the task's state exceeds the memory budget
 	needsCheckpoint        bool // the task's memory is full of modified state that can be evicted only after a checkpoint
-	watermarkAdvancePaused bool // the task has paused while advancing its watermark or firing timers
+	watermarkAdvancePaused bool // the task has paused while advancing its watermark, firing timers or emitting large output
 
 	barrierProcessed bool          // the task processed the barrier in this step
 	snapshot         *TaskSnapshot // set once all the task's state is saved
@@ -231,7 +231,7 @@ func (t *task) processMessages(o stepInput) error {
 	if !o.saveStateOnly { // a backpressured task must not fire timers, because they would emit elements
 		// Alternate between timers and messages. Otherwise timers that are always due would starve messages and barriers.
 		messagesFirst := t.PausedInTimers() && len(o.messages) > 0
-		err := t.Resume()
+		err := t.resume()
 		if err == nil && !t.Paused() && !messagesFirst {
 			err = t.AdvanceProcessingTime(o.now)
 		}
@@ -249,6 +249,20 @@ func (t *task) processMessages(o stepInput) error {
 	return t.EmitCompletedAsyncResults()
 }
 
+// resume continues a paused task. The rest of a batch is measured like the batch itself.
+func (t *task) resume() error {
+	before, isInBatch := t.PausedForOutput()
+	if !isInBatch {
+		return t.Resume()
+	}
+	start := time.Now()
+	err := t.Resume()
+	left, _ := t.PausedForOutput()
+	t.measurements.elementCount += int64(max(0, before-left))
+	t.measurements.elapsed = time.Since(start) - t.measurements.checkpointPause
+	return err
+}
+
 // flush sends the batches that are not full yet.
 func (t *task) flush() []engine.Envelope {
 	t.Flush()
@@ -260,22 +274,18 @@ func (t *task) receiveMessages(messages []engine.Message, sample bool) error {
 	if len(messages) == 0 {
 		return nil
 	}
-	start := time.Now()
+	start := time.Now().Add(-t.measurements.elapsed)
 	for i, m := range messages {
 		if sample && m.Batch != nil && t.keySampler.Add(m.Batch) {
 			key, part := t.keySampler.MostFrequent()
 			t.measurements.topKey, t.keySampler, sample = &mostFrequentKey{key, part}, engine.HotKeySampler{}, false
 		}
-		left, err := t.ReceivePart(m)
-		if err != nil {
+		if err := t.Receive(m); err != nil {
 			return err
 		}
-		t.measurements.elementCount += int64(m.Rows - left)
+		left, _ := t.PausedForOutput()
+		t.measurements.elementCount += int64(max(0, m.Rows-left))
 		t.measurements.elapsed = time.Since(start) - t.measurements.checkpointPause
-		if left > 0 {
-			messages[i].Rows, t.measurements.unprocessedMessages = left, len(messages)-i
-			break
-		}
 		if t.stepsTimeLimited && t.measurements.elapsed >= targetStepTime || t.AsyncCapacity() == 0 || t.Paused() {
 			t.measurements.unprocessedMessages = len(messages) - 1 - i
 			break

@@ -33,6 +33,8 @@ type CommitBatch struct {
 	Sent [][][]byte
 	// SentElements is the number of elements in Sent, by destination key group.
 	SentElements []int64
+	// Overflow holds the records to send before those in Sent.
+	Overflow *Overflow
 
 	broadcasts []frame
 }
@@ -93,6 +95,7 @@ func (g *Group) TakeCommitBatch(c CommitBatchOptions) (p *CommitBatch, err error
 	}
 	p.Sent, g.outgoingRecords = g.outgoingRecords, make([][][]byte, len(g.outgoingRecords))
 	p.SentElements, g.outgoingElements = g.outgoingElements, make([]int64, len(g.outgoingElements))
+	p.Overflow, g.overflow = g.overflow, nil
 	p.Log, p.Quarantined, g.quarantined = g.changelog.finishEntry(), g.quarantined, nil
 	p.Step = g.changelog.transactionNumber
 	if c.MaySnapshot && g.changelog.bytesSinceSnapshot > g.changelog.snapshotBytes+minGrowthBetweenSnapshots {

@@ -79,6 +79,7 @@ type Group struct {
 	outgoingRecords   [][][]byte // records by key group
 	outgoingElements  []int64    // elements in outgoingRecords, by key group
 	outgoingBytes     int
+	overflow          *Overflow // nil unless earlier records have been moved there
 	quarantined       []engine.QuarantinedElement
 	needsAck          bool // the key group has processed a non-broadcast record, and must acknowledge it
 	dirty             bool
@@ -184,8 +185,14 @@ func (g *Group) openStage(job *blocks.Job, s *stage) (err error) {
 	if sink, local := bufferedSinkOf(s.Stage); sink != nil {
 		return g.openSinkBuffer(s, sink, local)
 	}
-	s.task, err = g.openTask(job, s)
-	return err
+	if s.task, err = g.openTask(job, s); err != nil {
+		return err
+	}
+	s.task.SendEarly = func(list []blocks.Block) error {
+		g.sendBlocks(s, list)
+		return g.limitResidentOutput()
+	}
+	return nil
 }
 
 func (s *stage) valueName(kind string) string { return kind + " " + s.Head.Name }
@@ -484,6 +491,7 @@ func (s *stage) hasEnded() bool {
 
 // Close releases the resources of user code.
 func (g *Group) Close() (err error) {
+	g.overflow.release()
 	for _, s := range g.stages {
 		if s.task != nil {
 			err = errors.Join(err, s.task.Close())

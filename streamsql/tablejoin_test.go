@@ -1,0 +1,58 @@
+package streamsql_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// A join of tables stores a pane for each row, and no results. Shop x has several rows on each side.
+const tableJoin = `INSERT INTO out SELECT l.id || '-' || coalesce(r.id, 0)
+	FROM (SELECT * FROM t WHERE id < 10) l LEFT JOIN (SELECT * FROM t WHERE id >= 10) r ON l.shop = r.shop AND l.cents <= r.cents`
+
+const tableJoinRows = "1-10; 1-11; 2-11; 3-0"
+
+func newTableJoinJob(t *testing.T) *scriptJob {
+	j := newScriptJob(t)
+	j.add("t", Order{1, "x", 1, at(1)}, Order{10, "x", 1, at(2)}, Order{2, "x", 2, at(3)}, Order{11, "x", 2, at(4)}, Order{3, "x", 3, at(5)})
+	return j
+}
+
+// continueTableJoin changes each side of a job that has emitted tableJoinRows, with a restart after each change.
+func (j *scriptJob) continueTableJoin(sql string) {
+	j.Helper()
+	j.add("t", Order{10, "x", 3, at(6)})
+	j.want("1-10; 1-11; 2-10; 2-11; 3-10", sql)
+	j.add("t", Order{1, "x", -1, at(7)}, Order{10, "x", -1, at(8)})
+	j.want("2-11; 3-0", sql)
+	j.add("t", Order{11, "y", 2, at(9)}, Order{3, "y", 1, at(10)})
+	j.want("2-0; 3-11", sql)
+}
+
+func TestAJoinOfTablesContinuesAfterARestart(t *testing.T) {
+	j := newTableJoinJob(t)
+	j.want(tableJoinRows, tableJoin)
+	j.continueTableJoin(tableJoin)
+}
+
+// testdata/joins has checkpoints of tableJoin: "pairs" has its results, as earlier releases stored them, and "rowpanes"
+// has a pane for each row instead. Every later version must continue from both, so never write them again.
+func TestStoredJoinsOfTablesOpen(t *testing.T) {
+	for _, form := range []string{"pairs", "rowpanes"} {
+		open := func(t *testing.T) *scriptJob {
+			j := newTableJoinJob(t)
+			j.rows = map[Line]int{"1-10": 1, "1-11": 1, "2-11": 1, "3-0": 1}
+			if err := os.CopyFS(j.checkpoints.Dir, os.DirFS("testdata/joins/"+form)); err != nil {
+				t.Fatal(err)
+			}
+			return j
+		}
+		t.Run(form, func(t *testing.T) { open(t).continueTableJoin(tableJoin) })
+		t.Run(form+" after an edit", func(t *testing.T) {
+			j := open(t)
+			j.want("1+10; 1+11; 2+11; 3+0", strings.Replace(tableJoin, "'-'", "'+'", 1))
+			j.want(tableJoinRows, tableJoin)
+			j.continueTableJoin(tableJoin)
+		})
+	}
+}

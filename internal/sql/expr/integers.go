@@ -76,8 +76,10 @@ func integerQuotient(k value.Kind) compiler {
 			value.FailDivision()
 		} else if (a.N|b.N)>>32 == 0 { // many processors divide 32 bits several times faster
 			return integer(int64(uint32(a.N) / uint32(b.N)))
+		} else if b.N == -1 { // no other quotient can overflow
+			return r.checked(-a.N, a.N != math.MinInt64)
 		}
-		return r.checked(a.N/b.N, a.N != math.MinInt64 || b.N != -1)
+		return integer(a.N / b.N)
 	})
 	return func(e *Expr, args []Eval) Eval {
 		d, isConstant := constantDivisor(e.Args[1])

@@ -71,6 +71,17 @@ func (j *Join) describe() string {
 	if len(j.On) > 0 {
 		text += " on " + Conjunction(j.On)
 	}
+	return text + DescribeImplied(j.Implied[0], j.Implied[1])
+}
+
+// DescribeImplied returns the text for the implied conditions of the inputs of a join, or "".
+func DescribeImplied(left, right []*expr.Expr) (text string) {
+	if len(left) > 0 {
+		text += ", implying " + Conjunction(left) + " on the left"
+	}
+	if len(right) > 0 {
+		text += ", implying " + Conjunction(right) + " on the right"
+	}
 	return text
 }
 

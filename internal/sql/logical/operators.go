@@ -117,6 +117,8 @@ type Join struct {
 	Kind JoinKind
 	On   []*expr.Expr
 	AsOf *expr.Expr // the time of FOR SYSTEM_TIME AS OF, or nil
+	// Implied has conditions for each input. They cannot fail, and a row for which one is not true has no match.
+	Implied [2][]*expr.Expr
 }
 
 // A Group aggregates. Its node defines a column for each key, and then for each call.

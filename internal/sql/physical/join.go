@@ -46,6 +46,8 @@ type JoinSide struct {
 	Keys []*expr.Expr
 	// Stored has the columns that are needed above the join or by its residual conditions.
 	Stored []*expr.Expr
+	// Implied has conditions without which a row has no match, and need not be stored. They are not part of names and digests.
+	Implied []*expr.Expr
 }
 
 // A joinPlanner holds a join while its algorithm is chosen.
@@ -76,6 +78,7 @@ func (p *Planner) join(n *logical.Node, op *logical.Join, needed logical.ColumnS
 	}
 	j.Right.Node = p.input(n, 1, needed)
 	j.inputs = []*Node{j.Left.Node, j.Right.Node}
+	j.useImpliedConditions()
 
 	// The other algorithms discard or do not store rows, so they cannot apply retractions.
 	if !j.Left.Updating && !j.Right.Updating {
@@ -86,6 +89,20 @@ func (p *Planner) join(n *logical.Node, op *logical.Join, needed logical.ColumnS
 		}
 	}
 	return j.regular()
+}
+
+// useImpliedConditions makes a join of two append-only streams drop the rows that cannot match. An edit may loosen the filter
+// that implies a condition. The join then lacks the earlier rows of the new keys on the filtered side anyway, and the
+// upgrade reports it as partial.
+//
+// Other inputs keep their rows. An edit over a table or a bounded input must give the result of a run from scratch, and
+// a retraction must reach a row that an earlier release has stored.
+func (j *joinPlanner) useImpliedConditions() {
+	isStream := func(side JoinSide) bool { return side.Unbounded && !side.Updating }
+	if isStream(j.Left) && isStream(j.Right) {
+		j.Left.Implied = j.Implied[0]
+		j.Right.Implied = j.Implied[1]
+	}
 }
 
 // findKeys divides the conditions into equalities of the two inputs, and others.
@@ -186,6 +203,7 @@ func (j *Join) explain(*Node) string {
 	if len(j.On) > 0 {
 		text += " on " + logical.Conjunction(j.On)
 	}
+	text += logical.DescribeImplied(j.Left.Implied, j.Right.Implied)
 	switch j.Algorithm {
 	case LookupJoin:
 		return "lookup " + text + "; state: bounded by the second input"

@@ -41,6 +41,8 @@ func (b *builder) join(n *physical.Node, op *physical.Join) *relation {
 	}
 	j.left = built[op.Left.Node]
 	j.right = built[op.Right.Node]
+	j.left.implied = op.Left.Implied
+	j.right.implied = op.Right.Implied
 
 	switch op.Algorithm {
 	case physical.LookupJoin:

@@ -16,6 +16,8 @@ type relation struct {
 	input   Input
 	columns map[*expr.Column]compiledColumn
 	where   []*expr.Expr
+	// implied has further conditions, which do not change the result and are not recorded; see [physical.JoinSide].
+	implied []*expr.Expr
 	// constants is the digest of the rows of VALUES, or "".
 	constants string
 	// table is the table whose rows input has, or nil. Generated has the definitions of its generated columns that are used.

@@ -97,15 +97,16 @@ type selector struct {
 }
 
 func (r *relation) selector(key, row layout, interrupt *Interrupt) *selector {
-	exprs := slices.Concat(r.where, key.exprs, row.exprs)
-	for _, e := range exprs[len(r.where):] {
+	where := slices.Concat(r.where, r.implied)
+	exprs := slices.Concat(where, key.exprs, row.exprs)
+	for _, e := range exprs[len(where):] {
 		r.eval(e) // reports mistakes
 	}
 	b := expr.NewBatch(exprs, func(ref *expr.Expr) (*expr.Expr, expr.Eval) {
 		return r.columns[ref.Column].pending, r.columns[ref.Column].eval
 	})
-	columns := b.Evals[len(r.where):]
-	s := &selector{Batch: b, where: b.Evals[:len(r.where)], key: key.writers(columns), row: row.writers(columns[len(key.exprs):]), unmatched: key.unmatched, interrupt: interrupt}
+	columns := b.Evals[len(where):]
+	s := &selector{Batch: b, where: b.Evals[:len(where)], key: key.writers(columns), row: row.writers(columns[len(key.exprs):]), unmatched: key.unmatched, interrupt: interrupt}
 	s.hasFixedSize = s.unmatched == "" && !slices.ContainsFunc(slices.Concat(s.key, s.row), func(w columnWriter) bool { return !w.word })
 	return s
 }

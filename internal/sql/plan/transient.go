@@ -6,6 +6,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/bind"
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/physical"
+	"github.com/millrace/millrace/internal/sql/rewrite"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/model"
 )
@@ -14,9 +15,13 @@ import (
 
 // rewritten returns the plan of q after the rules that apply to it.
 func (c *Catalog) rewritten(q bind.Query) *logical.Node {
-	// Moving a condition would change which failing rows are skipped and reported.
+	// Moving or copying a condition would change which failing and late rows are skipped and reported.
 	if !c.Transient || c.SkipsFailingRows || !isStatic(q.Node, map[*logical.Shared]bool{}) {
-		return c.Rewrite(q.Node)
+		rewriter := c.Rewriter
+		if c.SkipsFailingRows || c.RejectedTable != "" {
+			rewriter.Disabled = append(slices.Clip(rewriter.Disabled), rewrite.ImplyKeyFilters)
+		}
+		return rewriter.Rewrite(q.Node)
 	}
 	results := slices.Clone(q.Exprs)
 	for _, key := range q.Order {

@@ -28,6 +28,9 @@ func isTotal(e *expr.Expr) bool {
 		return isWidening(e.Args[0].Type, e.Type)
 	case e.Op == "like" || e.Op == "ilike": // a constant pattern is checked before the job runs
 		return !slices.ContainsFunc(e.Args[1:], func(arg *expr.Expr) bool { return !arg.IsConst() })
+	case e.Op == "/" || e.Op == "%": // the smallest integer divided by -1 overflows
+		divisor := e.Args[1]
+		return e.Type.Kind.IsInteger() && divisor.IsConst() && divisor.Value.N != 0 && divisor.Value.N != -1
 	}
 	return e.Op == "" || slices.Contains(totalOperations, e.Op)
 }

@@ -95,14 +95,19 @@ func (r *Rewriter) transferred(tables []*logical.Node, equalities, conditions []
 // classesOf returns the classes of expressions that the conditions make identical, and that cannot fail.
 func classesOf(conditions []*expr.Expr) [][]*expr.Expr {
 	equalities, _ := lists.Partition(conditions, func(c *expr.Expr) bool {
-		if c.Op != "=" || mayFail(c) || slices.ContainsFunc(c.Args, (*expr.Expr).IsConst) {
-			return false
-		}
-		left := c.Args[0].Type
-		right := c.Args[1].Type
-		return left.Kind.IsInteger() && right.Kind.IsInteger() || left.Kind.IsNormal() && left.Equal(right)
+		return makesIdentical(c) && !mayFail(c) && !slices.ContainsFunc(c.Args, (*expr.Expr).IsConst)
 	})
 	return logical.EqualityClasses(equalities)
+}
+
+// makesIdentical reports whether c is an equality that holds only for values which no condition can tell apart.
+func makesIdentical(c *expr.Expr) bool {
+	if c.Op != "=" {
+		return false
+	}
+	left := c.Args[0].Type
+	right := c.Args[1].Type
+	return left.Kind.IsInteger() && right.Kind.IsInteger() || left.Kind.IsNormal() && left.Equal(right)
 }
 
 // withImplied returns the conditions of an inner join, followed by those that they imply for single tables.

@@ -99,6 +99,9 @@ func orderInnerJoins(r *Rewriter, root *logical.Node, above []*expr.Expr) *logic
 		j := &logical.Join{Kind: logical.InnerJoin}
 		n = logical.Joined(root.Pos, j, n, rest[next])
 		j.On, conditions = lists.Partition(conditions, n.Covers)
+		if !r.isTransient && r.isEnabled(ImplyKeyFilters) {
+			implyKeyFilters(n, j)
+		}
 		ordered = append(ordered, rest[next])
 		applied = append(applied, j.On...)
 		rest = slices.Delete(rest, next, next+1)

@@ -48,7 +48,7 @@ func rules() []rule {
 
 // Rules returns the names of the rules that apply to all plans.
 func Rules() []Rule {
-	return appendNames([]Rule{ExtractCommonEqualities}, false) // a step of OrderInnerJoins
+	return appendNames([]Rule{ExtractCommonEqualities, ImplyKeyFilters}, false) // steps of OrderInnerJoins
 }
 
 // TransientRules returns the names of the rules that only [Rewriter.RewriteTransient] applies.

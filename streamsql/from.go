@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/transforms"
@@ -91,6 +92,11 @@ func tableOf(name string, t reflect.Type, c model.Input, opts []TableOption, ope
 		}
 		table.EventTime = names[at]
 	}
+	openFields := func(name string, at *field) plan.Input {
+		input := open(name, columns, at)
+		input.Fields = lists.Map(fields, field.plain)
+		return input
+	}
 	var timed *plan.Input // assigns the timestamps once for all uses
 	table.Open = func(p *model.Pipeline, use plan.Use) (plan.Input, error) {
 		switch collection := c.Collection(); {
@@ -102,11 +108,11 @@ func tableOf(name string, t reflect.Type, c model.Input, opts []TableOption, ope
 			return standIn(p, collection, columns), nil
 		case at >= 0 && use.Needed[at] && collection.Windowing.TakenBack == nil:
 			if timed == nil {
-				timed = new(open(use.Name, columns, &fields[at]))
+				timed = new(openFields(use.Name, &fields[at]))
 			}
 			return *timed, nil
 		}
-		return open(use.Name, columns, nil), nil
+		return openFields(use.Name, nil), nil
 	}
 	return table
 }

@@ -14,6 +14,7 @@ import (
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/model"
 )
@@ -67,6 +68,19 @@ func (f field) eval() expr.Eval {
 		return func(p unsafe.Pointer) value.Value { return value.Value{N: int64(*(*uint8)(unsafe.Add(p, offset)))} }
 	}
 	return func(p unsafe.Pointer) value.Value { return read(unsafe.Add(p, offset)) }
+}
+
+// plain returns the location of f if it needs no conversion, and otherwise the zero Field.
+func (f field) plain() plan.Field {
+	switch {
+	case f.form == asWord:
+		return plan.Field{Offset: f.offset, Size: 8}
+	case f.goType.Kind() == reflect.Int32 && f.typ.Kind == value.Int:
+		return plan.Field{Offset: f.offset, Size: 4}
+	case f.goType.Kind() == reflect.Uint8 && f.typ.Kind == value.SmallInt:
+		return plan.Field{Offset: f.offset, Size: 1}
+	}
+	return plan.Field{}
 }
 
 func (f *field) set(p unsafe.Pointer, v value.Value) {

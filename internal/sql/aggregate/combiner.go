@@ -86,6 +86,8 @@ type boundCall struct {
 	keepsForms bool
 	// wordKernel is the kernel of the call if [boundCall.addWord] can use it, and otherwise noKernel.
 	wordKernel kernel
+	// countsWords is set for count(DISTINCT x) of words that need no normalization.
+	countsWords bool
 }
 
 // newCombiner returns the combiner of the given calls. Its Args start with the given columns. If subtracts is set, it
@@ -120,6 +122,7 @@ func (c *Combiner) add(call *Call, subtracts, often bool) {
 	if !b.counted && !call.followsOrder && call.arg != nil && call.arg.Type.Kind.IsWord() && !call.arg.Type.Kind.IsFloat() {
 		b.wordKernel = call.kernel
 	}
+	b.countsWords = call.distinct && call.kernel == countKernel && call.arg.Type.Kind.IsWord() && call.arg.Type.Kind.IsNormal()
 	c.calls = append(c.calls, b)
 	if call.followsOrder {
 		c.ordered = append(c.ordered, b)
@@ -182,7 +185,11 @@ func (g Groups) Combiner() (combiner model.Combiner[value.Row, Accumulator, valu
 
 // New implements [model.Combiner].
 func (c *Combiner) New() Accumulator {
-	return Accumulator{c.initial.Layout, slices.Clone(c.initial.Slots)}
+	slots := make([]Slot, len(c.initial.Slots))
+	for i := range slots {
+		slots[i].ID = c.initial.Slots[i].ID
+	}
+	return Accumulator{c.initial.Layout, slots}
 }
 
 // migrate returns an accumulator of another version of the query in the current layout. It shares memory with the old one.
@@ -245,6 +252,10 @@ func (c *Combiner) apply(a *Accumulator, r value.Row, times int64) {
 		case call.wordKernel != noKernel && times == 1:
 			if v := r.Word(call.column); !v.Null {
 				call.addWord(s, v.N)
+			}
+		case call.countsWords:
+			if v := r.Word(call.column); !v.Null {
+				s.Count += increase(&s.more().Words, v.N, times)
 			}
 		default:
 			call.apply(s, r, tie, times)

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/syntax"
@@ -279,6 +280,32 @@ func (e *Evaluator) Append(p *Partition, rows []value.Row, emit func(row, result
 		p.Rows, p.Base = p.Rows[unused:], needed
 	}
 }
+
+// Evaluate is like Append, for all rows of a partition.
+func (e *Evaluator) Evaluate(rows []value.Row, emit func(row, results value.Row)) {
+	// Most partitions of a top-N have a few rows, which then need no allocation.
+	if len(e.calls) == 1 && e.calls[0].Name == "row_number" && len(rows) <= len(firstRowNumbers()) {
+		numbers := firstRowNumbers()
+		for i, row := range rows {
+			emit(row, numbers[i])
+		}
+		return
+	}
+	if len(rows) > 0 {
+		p := &Partition{Rows: rows}
+		e.start(p, rows[0])
+		e.emitAll(&cursor{Partition: p, end: int64(len(rows)), sharesOrder: e.SharesOrder}, emit)
+	}
+}
+
+// firstRowNumbers returns the results of row_number for the first rows of a partition.
+var firstRowNumbers = sync.OnceValue(func() []value.Row {
+	numbers := make([]value.Row, 128)
+	for i := range numbers {
+		numbers[i] = value.RowOf([]value.Kind{value.BigInt}, value.Value{N: int64(i + 1)})
+	}
+	return numbers
+})
 
 // Finish is like Append, for the last rows of a partition, which need not be in memory. It calls the function with their
 // indexes, at up to [Evaluator.Positions] places that move forward.

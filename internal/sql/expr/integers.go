@@ -27,10 +27,21 @@ func (r integerRange) checked(n int64, fits bool) value.Value {
 	return value.Value{N: n}
 }
 
+// constantWord returns the value of e, if e is a constant other than NULL.
+func constantWord(e *Expr) (int64, bool) { return e.Value.N, e.IsConst() && !e.Value.Null }
+
 func integerSum(k value.Kind) compiler {
 	r := rangeOf(k)
-	return func(_ *Expr, args []Eval) Eval {
+	return func(e *Expr, args []Eval) Eval {
 		x, y := args[0], args[1]
+		if n, ok := constantWord(e.Args[1]); ok {
+			return func(p unsafe.Pointer) value.Value {
+				if a := x(p); !a.Null {
+					return r.checked(value.AddInts(a.N, n))
+				}
+				return value.Null
+			}
+		}
 		return func(p unsafe.Pointer) value.Value {
 			a, b := x(p), y(p)
 			if a.Null || b.Null {
@@ -57,8 +68,16 @@ func integerDifference(k value.Kind) compiler {
 
 func integerProduct(k value.Kind) compiler {
 	r := rangeOf(k)
-	return func(_ *Expr, args []Eval) Eval {
+	return func(e *Expr, args []Eval) Eval {
 		x, y := args[0], args[1]
+		if n, ok := constantWord(e.Args[1]); ok {
+			return func(p unsafe.Pointer) value.Value {
+				if a := x(p); !a.Null {
+					return r.checked(value.MulInts(a.N, n))
+				}
+				return value.Null
+			}
+		}
 		return func(p unsafe.Pointer) value.Value {
 			a, b := x(p), y(p)
 			if a.Null || b.Null {
@@ -129,8 +148,8 @@ type divisor struct {
 
 // constantDivisor returns the divisor of e, if e is a constant greater than 1.
 func constantDivisor(e *Expr) (divisor, bool) {
-	n := e.Value.N
-	if !e.IsConst() || e.Value.Null || n < 2 {
+	n, ok := constantWord(e)
+	if !ok || n < 2 {
 		return divisor{}, false
 	}
 	shift := bits.Len64(uint64(n-1)) - 1

@@ -192,6 +192,21 @@ func comparison(pos syntax.Pos, op string, args []*Expr) *Expr {
 			}
 		})
 	}
+	if t.Kind == value.Text && less == greater && args[1].IsConst() && !args[1].Value.Null {
+		s := args[1].Value.S
+		return New(pos, op, boolean, args, func(_ *Expr, args []Eval) Eval {
+			x := args[0]
+			return func(p unsafe.Pointer) value.Value {
+				a := x(p)
+				if a.Null {
+					return value.Null
+				} else if a.S == s {
+					return integer(equal)
+				}
+				return integer(less)
+			}
+		})
+	}
 	if t.Kind == value.Text && less == greater { // texts of different lengths need no comparison of their bytes
 		return New(pos, op, boolean, args, binary(func(a, b value.Value) value.Value {
 			if a.S == b.S {
@@ -260,7 +275,10 @@ func (c *Checker) caseOf(pos syntax.Pos, args []*Expr) *Expr {
 		args[2*i+1] = r
 	}
 	args[last] = results[0]
-	return New(pos, "case", args[last].Type, args, func(_ *Expr, args []Eval) Eval {
+	return New(pos, "case", args[last].Type, args, func(e *Expr, args []Eval) Eval {
+		if last == 2 && e.Args[2].IsConst() {
+			return choiceWithConstant(e, args)
+		}
 		return func(p unsafe.Pointer) value.Value {
 			for i := 0; i < last; i += 2 {
 				if args[i](p).IsTrue() {
@@ -270,6 +288,27 @@ func (c *Checker) caseOf(pos syntax.Pos, args []*Expr) *Expr {
 			return args[last](p)
 		}
 	})
+}
+
+// choiceWithConstant compiles a CASE with one condition and a constant ELSE, such as the FILTER of an aggregate.
+func choiceWithConstant(e *Expr, args []Eval) Eval {
+	condition, result := args[0], args[1]
+	otherwise := e.Args[2].Value
+	if e.Args[1].IsConst() {
+		constant := e.Args[1].Value
+		return func(p unsafe.Pointer) value.Value {
+			if condition(p).IsTrue() {
+				return constant
+			}
+			return otherwise
+		}
+	}
+	return func(p unsafe.Pointer) value.Value {
+		if condition(p).IsTrue() {
+			return result(p)
+		}
+		return otherwise
+	}
 }
 
 // concat returns a concatenation. For text, the functions skip NULL, and the operator does not.

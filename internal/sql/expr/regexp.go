@@ -24,6 +24,8 @@ import (
 // in the preferred direction, and package regexp tries that way first.
 type pattern struct {
 	first *regexp.Regexp
+	// sequence, if not nil, is tried before package regexp.
+	sequence *sequence
 	// parsed delays the work that a test for a match does not need, because a pattern may differ in each row.
 	parsed sync.Once
 	search *regexp.Regexp
@@ -108,6 +110,13 @@ func compileRegexp(source, flags value.Value) *pattern {
 	return p
 }
 
+// compileConstantRegexp is like compileRegexp, for a pattern that is used for many rows.
+func compileConstantRegexp(source, flags value.Value) *pattern {
+	p := compileRegexp(source, flags)
+	p.sequence = compileSequence(p.first.String())
+	return p
+}
+
 // compileRE2 compiles the translation of a pattern.
 func compileRE2(translated, source string) *regexp.Regexp {
 	re, err := regexp.Compile(translated)
@@ -180,7 +189,8 @@ func (p *pattern) matchesFrom(s string, start int, withGroups bool) iter.Seq[[]i
 			p.simulate(s, start, withGroups, yield)
 			return
 		}
-		for from := start; from <= len(s); {
+		start, more := p.sequence.yieldMatches(s, start, yield)
+		for from := start; more && from <= len(s); {
 			re := p.search
 			if _, size := utf8.DecodeLastRuneInString(s[:from]); size > 0 && p.later != nil {
 				re, from = p.later(), from-size

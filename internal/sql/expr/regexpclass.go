@@ -105,15 +105,6 @@ func withUnicodeClasses(token string) string {
 	})
 }
 
-func isASCII(s string) bool {
-	for i := range len(s) {
-		if s[i] >= utf8.RuneSelf {
-			return false
-		}
-	}
-	return true
-}
-
 // assertionHolds reports whether an assertion such as ^ or a word boundary holds at an offset.
 func assertionHolds(inst *syntax.Inst, s string, at int) bool {
 	before := asASCII(utf8.DecodeLastRuneInString(s[:at]))
@@ -139,6 +130,9 @@ func (p *pattern) needsSimulation(s string) bool { return p.hasBoundary && !isAS
 
 // test reports whether p matches a part of s.
 func (p *pattern) test(s string) bool {
+	if result := p.sequence.find(s, 0, new(offsets)); result != undecided {
+		return result == matched
+	}
 	if !p.needsSimulation(s) {
 		return p.first.MatchString(s)
 	}

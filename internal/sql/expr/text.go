@@ -22,11 +22,9 @@ func repeat(s string, n int64) string {
 	return strings.Repeat(s, int(max(n, 0)))
 }
 
-func runes(s string) int64 { return int64(utf8.RuneCountInString(s)) }
-
 func (l library) addText() {
 	for name, f := range map[string]func(string) string{
-		"lower": strings.ToLower, "upper": strings.ToUpper,
+		"lower": lower, "upper": strings.ToUpper,
 		"md5":     func(s string) string { sum := md5.Sum([]byte(s)); return hex.EncodeToString(sum[:]) },
 		"reverse": func(s string) string { r := []rune(s); slices.Reverse(r); return string(r) },
 	} {
@@ -129,25 +127,6 @@ func splitPart(whole, delimiter, position value.Value) value.Value {
 	return text("")
 }
 
-// partBetween returns part n of s, counting from 1. Parts are usually short, so one loop is faster than a search for each.
-func partBetween(s string, separator byte, n int64) string {
-	start := 0
-	for i := range len(s) {
-		if s[i] != separator {
-			continue
-		}
-		if n == 1 {
-			return s[start:i]
-		}
-		n--
-		start = i + 1
-	}
-	if n > 1 {
-		return ""
-	}
-	return s[start:]
-}
-
 func textArray(parts []string) value.Value {
 	elements := make([]value.Value, len(parts))
 	for i, s := range parts {
@@ -192,7 +171,7 @@ func compileLike(pattern, escape value.Value) func(string) bool {
 
 func (l library) addPatterns() {
 	for _, optional := range []string{"", " text"} {
-		for name, fold := range map[string]func(string) string{"like": func(s string) string { return s }, "ilike": strings.ToLower} {
+		for name, fold := range map[string]func(string) string{"like": func(s string) string { return s }, "ilike": lower} {
 			l.add(name+"(text text"+optional+") boolean", func(e *Expr, args []Eval) Eval {
 				match := prepared(e, 1, 2, func(pattern, escape value.Value) func(string) bool { return compileLike(text(fold(pattern.S)), escape) })
 				return nary(func(a operands) value.Value { return value.OfBool(match(a[1], a[2])(fold(a[0].S))) })(e, args)
@@ -210,28 +189,46 @@ func (l library) addPatterns() {
 	for _, op := range []string{"~", "~*", "!~", "!~*"} {
 		l.add(op+"(text text) boolean", func(e *Expr, args []Eval) Eval {
 			re := prepared(e, 1, 2, func(source, _ value.Value) *pattern {
-				return compileRegexp(source, text(strings.Repeat("i", strings.Count(op, "*"))))
+				return regexpCompilerOf(e)(source, text(strings.Repeat("i", strings.Count(op, "*"))))
 			})
 			return binary(func(a, b value.Value) value.Value {
 				return value.OfBool(re(b, value.Null).test(a.S) != (op[0] == '!'))
 			})(e, args)
 		})
 	}
-	l.add("substring(text text) text", withRegexp(2, func(re *pattern, a operands) value.Value {
-		return firstGroup(re, a[0].S)
-	}))
+	l.add("substring(text text) text", func(e *Expr, args []Eval) Eval {
+		re := prepared(e, 1, 2, regexpCompilerOf(e))
+		return binary(func(a, b value.Value) value.Value { return firstGroup(re(b, value.Null), a.S) })(e, args)
+	})
+}
+
+// regexpCompilerOf returns the function that compiles the second argument of e. Only a constant is worth optimizing.
+func regexpCompilerOf(e *Expr) func(source, flags value.Value) *pattern {
+	if e.Args[1].IsConst() {
+		return compileConstantRegexp
+	}
+	return compileRegexp
 }
 
 // withRegexp compiles a function whose second argument is a regular expression, given the index of its flags.
 func withRegexp(flags int, f func(re *pattern, a operands) value.Value) compiler {
 	return func(e *Expr, args []Eval) Eval {
-		re := prepared(e, 1, flags, compileRegexp)
+		re := prepared(e, 1, flags, regexpCompilerOf(e))
 		return nary(func(a operands) value.Value { return f(re(a[1], a[flags]), a) })(e, args)
 	}
 }
 
 // firstGroup returns the first result of matchGroups, or NULL.
 func firstGroup(re *pattern, s string) value.Value {
+	var found offsets
+	switch re.sequence.find(s, 0, &found) {
+	case matched:
+		group := found[2*min(re.sequence.groups, 1):]
+		return text(s[group[0]:group[1]])
+	case unmatched:
+		return value.Null
+	}
+
 	for m := range re.matches(s, true) {
 		if group := m[2*min(re.groups, 1):]; group[0] >= 0 {
 			return text(s[group[0]:group[1]])

@@ -32,6 +32,7 @@ func (r *relation) checkAmbiguities(t *Table, columns []*expr.Column, isStored b
 			return v
 		}
 		column.isVector = false
+		column.field = Field{}
 		r.columns[columns[a.Column]] = column
 	}
 }

@@ -45,6 +45,9 @@ func BatchInput(c model.PCollection[*vector.Batch], indexes []int, provide func(
 // column returns column i of the input's table.
 func (in Input) column(i int) compiledColumn {
 	c := compiledColumn{eval: in.Columns[i]}
+	if i < len(in.Fields) {
+		c.field = in.Fields[i]
+	}
 	if in.vectorOf != nil {
 		c.vectorIndex = in.vectorOf(i)
 		c.isVector = c.vectorIndex >= 0

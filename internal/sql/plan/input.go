@@ -26,6 +26,8 @@ type Upserts = model.PCollection[model.KV[value.Row, *value.Row]]
 type Input struct {
 	// Columns evaluates each column of the table on an element. Columns that are not needed may be nil.
 	Columns []expr.Eval
+	// Fields, if set, has the field of each column, or the zero Field. It is equivalent to the column's function.
+	Fields []Field
 	// Deleted, if set, reports whether an element deletes the row of its primary key. Such an element needs only the key
 	// columns. Lateness is then how long a deletion is retained; see [transforms.UpsertTable].
 	Deleted  expr.Eval

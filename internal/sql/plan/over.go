@@ -57,7 +57,7 @@ func (b *builder) overPartitions(n *physical.Node, o *physical.Over, rows model.
 		sorted = sortGroups(b, transforms.GroupByKey(rows, opts...), e)
 	}
 	return transforms.Do(sorted, func(_ context.Context, group model.Element[model.KV[value.Row, []value.Row]], out transforms.Output[Pair]) error {
-		e.Append(new(aggregate.Partition), group.Value.Value, func(row, results value.Row) { out.Emit(Pair{Key: row, Value: results}) })
+		e.Evaluate(group.Value.Value, func(row, results value.Row) { out.Emit(Pair{Key: row, Value: results}) })
 		return nil
 	}, b.names.Named("over"))
 }

@@ -38,6 +38,8 @@ type compiledColumn struct {
 	position string
 	// isOfUnion is set for a column that has the values of the branches of a union.
 	isOfUnion bool
+	// field, if not zero, is equivalent to eval.
+	field Field
 	// isVector is set if eval only reads the vector of a batch with the given index.
 	isVector    bool
 	vectorIndex int

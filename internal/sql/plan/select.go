@@ -33,23 +33,41 @@ type columnWriter struct {
 	word, normalize, strict bool
 	keepsInvalid            bool
 	tag                     byte // of a word
+	// field, if not zero, has the word, and replaces eval.
+	field Field
 }
 
-func (l layout) writers(evals []expr.Eval) []columnWriter {
+func (l layout) writers(r *relation, evals []expr.Eval) []columnWriter {
 	writers := make([]columnWriter, len(l.exprs))
 	for i, e := range l.exprs {
 		normalize := l.isKey && !e.Type.Kind.IsNormal()
-		writers[i] = columnWriter{evals[i], e.Type, e.Type.Kind.IsWord() && !normalize, normalize, l.strict != nil && l.strict[i], l.keepsInvalid, value.WordTag(e.Type.Kind, 0)}
+		writers[i] = columnWriter{
+			eval:         evals[i],
+			typ:          e.Type,
+			word:         e.Type.Kind.IsWord() && !normalize,
+			normalize:    normalize,
+			strict:       l.strict != nil && l.strict[i],
+			keepsInvalid: l.keepsInvalid,
+			tag:          value.WordTag(e.Type.Kind, 0),
+		}
+		if writers[i].word {
+			writers[i].field = r.fieldOf(e)
+		}
 	}
 	return writers
 }
 
-// appendRow appends a row to b, and reports whether a strict column is NULL.
-func appendRow(b []byte, writers []columnWriter, p unsafe.Pointer) (_ []byte, hasNull bool) {
+// appendRow appends a row to b, and reports whether a strict column is NULL. The argument p is the result of
+// [expr.Batch.Enter] for the element.
+func appendRow(b []byte, writers []columnWriter, element, p unsafe.Pointer) (_ []byte, hasNull bool) {
 	start := len(b)
 	b = value.StartRow(b, len(writers))
 	for i := range writers {
 		w := &writers[i]
+		if w.field.Size != 0 {
+			value.SetTagged(b[start+value.SlotBytes(i):], w.tag, w.field.load(element))
+			continue
+		}
 		switch v := w.eval(p); {
 		case v.Null:
 			hasNull = hasNull || w.strict
@@ -57,7 +75,7 @@ func appendRow(b []byte, writers []columnWriter, p unsafe.Pointer) (_ []byte, ha
 				value.SetInvalid(b[start:], i)
 			}
 		case w.word:
-			value.SetWord(b[start:], i, w.typ.Kind, v.N)
+			value.SetTagged(b[start+value.SlotBytes(i):], w.tag, v.N)
 		case w.normalize:
 			b = value.Set(b, start, i, w.typ.Kind, value.Normalize(w.typ, v))
 		default:
@@ -68,9 +86,13 @@ func appendRow(b []byte, writers []columnWriter, p unsafe.Pointer) (_ []byte, ha
 }
 
 // setWords is like appendRow for columns that are all words. The row must be zero.
-func setWords(row []byte, writers []columnWriter, p unsafe.Pointer) (hasNull bool) {
+func setWords(row []byte, writers []columnWriter, element, p unsafe.Pointer) (hasNull bool) {
 	for i := range writers {
 		w := &writers[i]
+		if w.field.Size != 0 {
+			value.SetTagged(row[value.SlotBytes(i):], w.tag, w.field.load(element))
+			continue
+		}
 		v := w.eval(p)
 		if !v.Null {
 			value.SetTagged(row[value.SlotBytes(i):], w.tag, v.N)
@@ -87,6 +109,7 @@ func setWords(row []byte, writers []columnWriter, p unsafe.Pointer) (hasNull boo
 // A selector is the pending filters and projections of a relation, compiled together.
 type selector struct {
 	*expr.Batch
+	tests    []fieldTest // the conditions before those of where
 	where    []expr.Eval
 	key, row []columnWriter
 	// unmatched is that of the key's layout.
@@ -97,7 +120,7 @@ type selector struct {
 }
 
 func (r *relation) selector(key, row layout, interrupt *Interrupt) *selector {
-	where := slices.Concat(r.where, r.implied)
+	tests, where := r.cutFieldTests(slices.Concat(r.where, r.implied))
 	exprs := slices.Concat(where, key.exprs, row.exprs)
 	for _, e := range exprs[len(where):] {
 		r.eval(e) // reports mistakes
@@ -106,7 +129,15 @@ func (r *relation) selector(key, row layout, interrupt *Interrupt) *selector {
 		return r.columns[ref.Column].pending, r.columns[ref.Column].eval
 	})
 	columns := b.Evals[len(where):]
-	s := &selector{Batch: b, where: b.Evals[:len(where)], key: key.writers(columns), row: row.writers(columns[len(key.exprs):]), unmatched: key.unmatched, interrupt: interrupt}
+	s := &selector{
+		Batch:     b,
+		tests:     tests,
+		where:     b.Evals[:len(where)],
+		key:       key.writers(r, columns),
+		row:       row.writers(r, columns[len(key.exprs):]),
+		unmatched: key.unmatched,
+		interrupt: interrupt,
+	}
 	s.hasFixedSize = s.unmatched == "" && !slices.ContainsFunc(slices.Concat(s.key, s.row), func(w columnWriter) bool { return !w.word })
 	return s
 }
@@ -114,6 +145,12 @@ func (r *relation) selector(key, row layout, interrupt *Interrupt) *selector {
 // apply sets out to the pair of an element, which takes one allocation, and reports whether there is one.
 func (s *selector) apply(element unsafe.Pointer, out *Pair) bool {
 	s.interrupt.check()
+	for i := range s.tests {
+		if !s.tests[i].accepts(element) {
+			return false
+		}
+	}
+
 	p := s.Enter(element)
 	for _, condition := range s.where {
 		if !condition(p).IsTrue() {
@@ -123,32 +160,32 @@ func (s *selector) apply(element unsafe.Pointer, out *Pair) bool {
 	}
 	var keep bool
 	if s.hasFixedSize {
-		keep = s.encodeWords(p, out)
+		keep = s.encodeWords(element, p, out)
 	} else {
-		keep = s.encode(p, out)
+		keep = s.encode(element, p, out)
 	}
 	s.Leave(p)
 	return keep
 }
 
 // encodeWords is encode for pairs of a fixed size, which can be written in their final place.
-func (s *selector) encodeWords(p unsafe.Pointer, out *Pair) bool {
+func (s *selector) encodeWords(element, p unsafe.Pointer, out *Pair) bool {
 	keyBytes := value.SlotBytes(len(s.key))
 	buf := make([]byte, keyBytes+value.SlotBytes(len(s.row)))
-	if keyBytes > 0 && setWords(buf, s.key, p) {
+	if keyBytes > 0 && setWords(buf, s.key, element, p) {
 		return false
 	}
-	setWords(buf[keyBytes:], s.row, p)
+	setWords(buf[keyBytes:], s.row, element, p)
 	both := value.Row(value.View(buf))
 	out.Key, out.Value = both[:keyBytes], both[keyBytes:]
 	return true
 }
 
-func (s *selector) encode(p unsafe.Pointer, out *Pair) bool {
+func (s *selector) encode(element, p unsafe.Pointer, out *Pair) bool {
 	var scratch [256]byte
 	buf, hasNull := scratch[:0], false
 	if len(s.key) > 0 {
-		buf, hasNull = appendRow(buf, s.key, p)
+		buf, hasNull = appendRow(buf, s.key, element, p)
 	}
 	if hasNull && s.unmatched == "" {
 		return false
@@ -157,7 +194,7 @@ func (s *selector) encode(p unsafe.Pointer, out *Pair) bool {
 	}
 	n := len(buf)
 	if len(s.row) > 0 {
-		buf, _ = appendRow(buf, s.row, p)
+		buf, _ = appendRow(buf, s.row, element, p)
 	}
 	both := value.Row(buf)
 	out.Key, out.Value = both[:n], both[n:]

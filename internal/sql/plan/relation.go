@@ -16,6 +16,8 @@ type relation struct {
 	input   Input
 	columns map[*expr.Column]compiledColumn
 	where   []*expr.Expr
+	// implied has further conditions, which do not change the result and are not recorded; see [physical.JoinSide].
+	implied []*expr.Expr
 	// constants is the digest of the rows of VALUES, or "".
 	constants string
 	// table is the table whose rows input has, or nil. Generated has the definitions of its generated columns that are used.
@@ -36,6 +38,8 @@ type compiledColumn struct {
 	position string
 	// isOfUnion is set for a column that has the values of the branches of a union.
 	isOfUnion bool
+	// field, if not zero, is equivalent to eval.
+	field Field
 	// isVector is set if eval only reads the vector of a batch with the given index.
 	isVector    bool
 	vectorIndex int

@@ -51,6 +51,9 @@ func (q *windowHeap[T]) add(at model.Timestamp, w model.Window, payload T) uint3
 }
 
 func (q *windowHeap[T]) push(e queueEntry[T]) {
+	if n := len(q.items); n == cap(q.items) { // append would grow a large slice by a quarter at a time
+		q.items = append(make([]queueEntry[T], 0, 2*n+1), q.items...)
+	}
 	q.items = append(q.items, e)
 	h := q.items
 	for i := len(h) - 1; i > 0; {

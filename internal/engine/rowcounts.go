@@ -24,6 +24,11 @@ type RowCounts struct {
 	garbage int    // the bytes of removed records
 	// The last removed record usually leaves enough room for its replacement.
 	freedOffset, freedSize int
+
+	// unindexed has new records that are in no slot yet, and may repeat others; see observe.
+	unindexed []rowSlot
+	// hasCombined is set once a change has found an equal record, or was a retraction.
+	hasCombined bool
 }
 
 type rowSlot struct {
@@ -33,19 +38,24 @@ type rowSlot struct {
 }
 
 // Len returns the number of records.
-func (r *RowCounts) Len() int { return r.len }
+func (r *RowCounts) Len() int { return r.len + len(r.unindexed) }
 
 // Bytes returns the approximate memory that the records need.
 func (r *RowCounts) Bytes() int {
 	const entryBytes = 96 // three slots
-	return len(r.records) + r.len*entryBytes
+	return len(r.records) + r.Len()*entryBytes
 }
 
-// All returns the records and their counts. A record is valid until r changes.
+// All returns the records and their counts. A record is valid until r changes. In the rows of a tap, it may occur several times.
 func (r *RowCounts) All() iter.Seq2[[]byte, RowCount] {
 	return func(yield func([]byte, RowCount) bool) {
 		for i := range r.slots {
 			if s := &r.slots[i]; s.N != 0 && !yield(r.record(s), s.RowCount) {
+				return
+			}
+		}
+		for i := range r.unindexed {
+			if s := &r.unindexed[i]; !yield(r.record(s), s.RowCount) {
 				return
 			}
 		}
@@ -60,7 +70,39 @@ func (r *RowCounts) Add(record []byte, c RowCount) {
 	r.add(record, uint32(hashRecord(&text)), c)
 }
 
+// minUnindexedLen is the number of distinct new rows from which further ones are presumed to be new too.
+const minUnindexedLen = 4096
+
+// observe is like add, but only appends the record while the table seems to have nothing but inserts. A large hash table
+// would cost a cache miss for each.
+func (r *RowCounts) observe(record []byte, hash uint32, c RowCount) {
+	r.hasCombined = r.hasCombined || c.N < 0
+	if r.hasCombined || r.len < minUnindexedLen {
+		r.add(record, hash, c)
+		return
+	}
+	if len(r.unindexed) == cap(r.unindexed) { // append would grow a large slice by a quarter at a time
+		r.unindexed = slices.Grow(r.unindexed, r.Len())
+		r.records = slices.Grow(r.records, len(r.records))
+	}
+	r.unindexed = append(r.unindexed, rowSlot{c, r.store(record), uint32(len(record)), hash})
+}
+
+// indexAll moves the unindexed records to slots.
+func (r *RowCounts) indexAll() {
+	appended := *r
+	r.unindexed = nil
+	r.discardRemovedRecords() // keeps only the records of the slots
+	for i := range appended.unindexed {
+		s := &appended.unindexed[i]
+		r.add(appended.record(s), s.hash, s.RowCount)
+	}
+}
+
 func (r *RowCounts) add(record []byte, hash uint32, c RowCount) {
+	if len(r.unindexed) > 0 {
+		r.indexAll()
+	}
 	if 2*r.len >= len(r.slots) {
 		r.doubleSlots()
 	}
@@ -74,6 +116,7 @@ func (r *RowCounts) add(record []byte, hash uint32, c RowCount) {
 			*s, r.len = rowSlot{c, r.store(record), uint32(len(record)), hash}, r.len+1
 			return
 		case s.hash == hash && string(r.record(s)) == string(record):
+			r.hasCombined = true
 			if s.N, s.At = s.N+c.N, max(s.At, c.At); s.N == 0 {
 				r.remove(i)
 			}
@@ -122,7 +165,7 @@ func (b *rowBatch) add(r *RowCounts, record []byte, hash uint64, c RowCount) {
 }
 
 func (b *rowBatch) applyTo(r *RowCounts) {
-	if mask := uint32(len(r.slots) - 1); r.len > 0 {
+	if mask := uint32(len(r.slots) - 1); r.len > 0 && len(r.unindexed) == 0 {
 		for _, c := range b.changes {
 			b.checksum += r.slots[c.hash&mask].offset
 		}
@@ -133,7 +176,7 @@ func (b *rowBatch) applyTo(r *RowCounts) {
 		}
 	}
 	for _, c := range b.changes {
-		r.add(b.records[c.offset:][:c.size], c.hash, c.RowCount)
+		r.observe(b.records[c.offset:][:c.size], c.hash, c.RowCount)
 	}
 	b.changes, b.records = b.changes[:0], b.records[:0]
 }

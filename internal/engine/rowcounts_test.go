@@ -36,3 +36,40 @@ func TestRowCountsAgreeWithAMap(t *testing.T) {
 		}
 	}
 }
+
+func TestATapCountsInsertsThatItHasNotIndexed(t *testing.T) {
+	const rows = 3 * minUnindexedLen
+	var counts RowCounts
+	var batch rowBatch
+	var hasher RecordHasher
+	want := map[string]int64{}
+	observe := func(row int, n int64) {
+		record := strconv.AppendInt(nil, int64(row), 10)
+		batch.add(&counts, record, hasher.hashBytes(record), RowCount{N: n})
+		want[string(record)] += n
+	}
+	check := func(wantLen int) {
+		t.Helper()
+		batch.applyTo(&counts)
+		got := map[string]int64{}
+		for record, c := range counts.All() {
+			got[string(record)] += c.N
+		}
+		maps.DeleteFunc(want, func(_ string, n int64) bool { return n == 0 })
+		if !maps.Equal(got, want) || counts.Len() != wantLen {
+			t.Fatalf("got %d distinct records of %d, want %d of %d, with the same counts", len(got), counts.Len(), len(want), wantLen)
+		}
+	}
+
+	for row := range rows {
+		observe(row, 1)
+	}
+	observe(0, 1)
+	observe(rows-1, 1)
+	check(rows + 2)
+
+	for row := range rows {
+		observe(row, -1)
+	}
+	check(2)
+}

@@ -18,8 +18,8 @@ type database interface {
 
 	// iterate opens an iterator over the keys in [start, end). A nil bound means no limit.
 	iterate(start, end []byte) (iterator, error)
-	// sublevels returns the number of L0 sublevels.
-	sublevels() int
+	// levels describes the tables.
+	levels() levelSizes
 	// reserveCacheMemory reduces the block cache by the given number of bytes, to leave memory for the index of spilled state.
 	reserveCacheMemory(bytes int)
 }
@@ -60,6 +60,19 @@ func (p *pebbleDB) iterate(start, end []byte) (iterator, error) {
 	return it, nil
 }
 
-func (p *pebbleDB) sublevels() int { return int(p.Metrics().Levels[0].Sublevels) }
+// levelSizes compares the tables in L0, which overlap, with those that have been compacted.
+type levelSizes struct {
+	sublevels                int
+	newBytes, compactedBytes int64
+}
+
+func (p *pebbleDB) levels() levelSizes {
+	m := p.Metrics()
+	sizes := levelSizes{sublevels: int(m.Levels[0].Sublevels), newBytes: m.Levels[0].TablesSize}
+	for _, l := range m.Levels[1:] {
+		sizes.compactedBytes += l.TablesSize
+	}
+	return sizes
+}
 
 func (p *pebbleDB) reserveCacheMemory(bytes int) { p.cache.Reserve(bytes) }

@@ -15,8 +15,8 @@ import (
 // Changes is a task's state delta since the last checkpoint. The range deletions in Drops, each [start, end), apply
 // first, then the deletions in DeletedKeys, then Puts. The slices are valid only during iteration.
 //
-// If the implementation also has a Format method, the next checkpoint and all later ones use at least the manifest
-// format version that the method returns.
+// The implementation may have a Len method, which returns the number of changes. If it has a Format method, the next
+// checkpoint and all later ones use at least the manifest format version that the method returns.
 type Changes interface {
 	Drops() iter.Seq2[[]byte, []byte]
 	DeletedKeys() iter.Seq[[]byte]
@@ -59,6 +59,17 @@ const (
 )
 
 func (p *pendingChanges) isEmpty() bool { return len(p.entries) == 0 && len(p.rangeDeletions) == 0 }
+
+// deletesMuch reports whether a compaction would free more space than the size of the changes suggests.
+func (p *pendingChanges) deletesMuch() bool {
+	deletions := 0
+	for i := range p.entries {
+		if p.entries[i].deleted {
+			deletions++
+		}
+	}
+	return len(p.rangeDeletions) > 0 || 4*deletions > 3*len(p.entries)
+}
 
 func (p *pendingChanges) reset() {
 	clear(p.entries)
@@ -109,8 +120,13 @@ func (p *pendingChanges) addChange(key, value []byte, deleted bool) {
 
 // normalize sorts the entries, keeps only the last change of each key and merges overlapping range deletions.
 func (p *pendingChanges) normalize() {
-	p.entries = sortEntries(p.entries)
-	p.entries = slices.CompactFunc(p.entries, func(a, b pendingEntry) bool { return bytes.Equal(a.key, b.key) })
+	if !isAscending(p.entries) { // the changes of a ledger often are
+		var hasEqual bool
+		p.entries, hasEqual = sortEntries(p.entries)
+		if hasEqual {
+			p.entries = slices.CompactFunc(p.entries, func(a, b pendingEntry) bool { return bytes.Equal(a.key, b.key) })
+		}
+	}
 
 	dropped := false
 	for _, d := range p.rangeDeletions {
@@ -137,6 +153,16 @@ func (p *pendingChanges) normalize() {
 		union = append(union, d)
 	}
 	p.rangeDeletions = union
+}
+
+// isAscending reports whether each key is greater than the one before.
+func isAscending(entries []pendingEntry) bool {
+	for i := 1; i < len(entries); i++ {
+		if bytes.Compare(entries[i-1].key, entries[i].key) >= 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // isRangeDeleted reports whether a key is covered by a range deletion. p must be normalized.

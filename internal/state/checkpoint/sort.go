@@ -13,55 +13,69 @@ type sortKey struct {
 	entryIndex uint32
 }
 
-// sortEntries sorts entries by key, and entries with equal keys newest first.
-func sortEntries(entries []pendingEntry) []pendingEntry {
+// sortEntries sorts entries by key, and entries with equal keys newest first. It reports whether there are any of those.
+func sortEntries(entries []pendingEntry) (sorted []pendingEntry, hasEqual bool) {
 	return SortedByKey(entries, func(i uint32) []byte { return entries[i].key })
 }
 
-// SortedByKey returns a copy of list in the order of the keys. Of elements with equal keys, the last comes first. It
-// radix-sorts eight key bytes at a time in a contiguous array, which is ten times faster than comparing the keys in place.
-func SortedByKey[T any](list []T, keyOf func(i uint32) []byte) []T {
+// SortedByKey returns a copy of list in the order of the keys, and reports whether some keys are equal. Of such elements, the
+// last comes first. It radix-sorts eight key bytes at a time in a contiguous array, which is ten times faster than comparing
+// the keys in place.
+func SortedByKey[T any](list []T, keyOf func(i uint32) []byte) (sorted []T, hasEqual bool) {
 	keys := make([]sortKey, len(list))
 	for i := range keys {
 		keys[i].entryIndex = uint32(i)
 	}
-	sortKeysFromDepth(keyOf, keys, make([]sortKey, len(keys)), 0)
-	out := make([]T, len(list))
+	s := keySorter{keyOf: keyOf, scratch: make([]sortKey, len(keys))}
+	s.sortFromDepth(keys, 0)
+	sorted = make([]T, len(list))
 	for i, k := range keys {
-		out[i] = list[k.entryIndex]
+		sorted[i] = list[k.entryIndex]
 	}
-	return out
+	return sorted, s.hasEqual
+}
+
+type keySorter struct {
+	keyOf    func(i uint32) []byte
+	scratch  []sortKey
+	hasEqual bool
 }
 
 // maxComparisonSortKeys is the largest group that is sorted by comparing whole keys.
 const maxComparisonSortKeys = 16
 
-// sortKeysFromDepth sorts keys whose first depth bytes are equal. The scratch slice must be at least as long as keys.
-func sortKeysFromDepth(keyOf func(i uint32) []byte, keys, scratch []sortKey, depth int) {
-	compareFullKeys := func(a, b sortKey) int {
-		if c := bytes.Compare(keyOf(a.entryIndex), keyOf(b.entryIndex)); c != 0 {
-			return c
-		}
-		return cmp.Compare(b.entryIndex, a.entryIndex)
+// compareFullKeys notices all equal keys, because a sort must compare the keys that end up adjacent.
+func (s *keySorter) compareFullKeys(a, b sortKey) int {
+	if a.keyWord != b.keyWord {
+		return cmp.Compare(a.keyWord, b.keyWord)
 	}
+	if c := bytes.Compare(s.keyOf(a.entryIndex), s.keyOf(b.entryIndex)); c != 0 {
+		return c
+	}
+	s.hasEqual = true
+	return cmp.Compare(b.entryIndex, a.entryIndex)
+}
+
+// sortFromDepth sorts keys whose first depth bytes are equal.
+func (s *keySorter) sortFromDepth(keys []sortKey, depth int) {
 	longer := false // some key is longer than depth
 	for i := range keys {
-		key := keyOf(keys[i].entryIndex)
+		key := s.keyOf(keys[i].entryIndex)
 		longer = longer || len(key) > depth
 		keys[i].keyWord = keyWordAt(key, depth)
 	}
 	if len(keys) <= maxComparisonSortKeys || !longer {
-		slices.SortFunc(keys, compareFullKeys)
+		slices.SortFunc(keys, s.compareFullKeys)
 		return
 	}
-	radixSortByWord(keys, scratch[:len(keys)])
+	radixSortByWord(keys, s.scratch[:len(keys)])
 	for start := 0; start < len(keys); {
 		end := start + 1
 		for end < len(keys) && keys[end].keyWord == keys[start].keyWord {
 			end++
 		}
 		if end-start > 1 {
-			sortKeysFromDepth(keyOf, keys[start:end], scratch, depth+8)
+			s.sortFromDepth(keys[start:end], depth+8)
 		}
 		start = end
 	}

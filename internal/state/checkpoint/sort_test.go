@@ -34,12 +34,16 @@ func TestEntriesAreSortedByKeyAndTheLatestComesFirst(t *testing.T) {
 				}
 				entries[i] = pendingEntry{key: key, sequenceNumber: uint32(i + 1)}
 			}
-			got := sortEntries(entries)
+			got, hasEqual := sortEntries(entries)
 			slices.SortFunc(entries, func(a, b pendingEntry) int {
 				return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(b.sequenceNumber, a.sequenceNumber))
 			})
 			if !slices.EqualFunc(got, entries, func(a, b pendingEntry) bool { return a.sequenceNumber == b.sequenceNumber }) {
 				t.Errorf("%d keys with a common prefix of %d bytes are out of order", n, alike)
+			}
+			distinct := slices.CompactFunc(entries, func(a, b pendingEntry) bool { return bytes.Equal(a.key, b.key) })
+			if hasEqual != (len(distinct) < n) {
+				t.Errorf("%d of %d keys are distinct, and hasEqual is %v", len(distinct), n, hasEqual)
 			}
 		}
 	}

@@ -67,6 +67,7 @@ type Store struct {
 	flushThreshold     int      // size at which the pending changes are flushed
 	stagedTablePaths   []string // paths of the tables written since the last checkpoint, oldest first
 	ingestedTableCount int      // number of staged tables ingested into the working database
+	hasStagedDrops     bool     // a table that has not been ingested deletes much state
 	tableNameCounter   int      // number of tables staged so far, used to name them
 	lastID             uint64   // highest checkpoint ID that may ever have been used
 	lastIDFile         string   // name of the file that records lastID, or ""
@@ -309,6 +310,7 @@ func (s *Store) stagePendingChanges() error {
 	}
 	s.tableNameCounter++
 	s.stagedTablePaths = append(s.stagedTablePaths, path)
+	s.hasStagedDrops = s.hasStagedDrops || s.pending.deletesMuch()
 	s.refreshSpillLogs(&s.pending)
 	s.pending = pendingChanges{}
 	return nil
@@ -385,8 +387,14 @@ func (s *Store) ingest() error {
 }
 
 func (s *Store) ingestStaged() error {
-	if s.spill.freeIndex != nil && s.ingestedTableCount < len(s.stagedTablePaths) {
-		defer s.workingDB.deferCompactions()()
+	if l := s.workingDB; s.ingestedTableCount < len(s.stagedTablePaths) {
+		l.compactions.setDeferred(true)
+		defer func() {
+			spills := s.spill.freeIndex != nil
+			freesSpace := s.hasStagedDrops && !spills
+			s.hasStagedDrops = false
+			l.compactions.setDeferred(!freesSpace && !l.needsCompaction(spills))
+		}()
 	}
 	for s.ingestedTableCount < len(s.stagedTablePaths) {
 		if err := s.workingDB.ingest(s.fs, s.stagedTablePaths[s.ingestedTableCount]); err != nil {

@@ -141,15 +141,20 @@ func (l *workingDB) ingest(fs vfs.FS, path string) error {
 	return l.db.Ingest(context.Background(), []string{link})
 }
 
-// sublevelsBeforeCompaction is the number of L0 sublevels at which a spilling store starts compacting.
-const sublevelsBeforeCompaction = 6
+const (
+	// sublevelsBeforeCompaction is the number of L0 sublevels at which a store starts compacting.
+	sublevelsBeforeCompaction = 6
+	// minBytesBeforeCompaction is the size up to which new tables may exceed the compacted ones.
+	minBytesBeforeCompaction = 32 << 20
+)
 
-// deferCompactions defers compactions during ingestion, and afterwards until enough tables accumulate. Spilling
-// produces many overlapping tables, and Pebble would otherwise rewrite the state after every second table. The delay
-// costs little, because most reads are served by the spill logs.
-func (l *workingDB) deferCompactions() (ingested func()) {
-	l.compactions.setDeferred(true)
-	return func() { l.compactions.setDeferred(l.db.sublevels() < sublevelsBeforeCompaction) }
+// needsCompaction reports whether enough tables have accumulated. Pebble would rewrite the state after every second table.
+//
+// A store that spills produces many overlapping tables, and the spill logs serve most of its reads. Any other store also
+// compacts when the new tables take as much space as the rest, which limits its size and the time to restore it.
+func (l *workingDB) needsCompaction(spills bool) bool {
+	sizes := l.db.levels()
+	return sizes.sublevels >= sublevelsBeforeCompaction || !spills && sizes.newBytes >= max(sizes.compactedBytes, minBytesBeforeCompaction)
 }
 
 // wrapCorruptionError adds the name of the corrupt file and the remedy to a corruption error.

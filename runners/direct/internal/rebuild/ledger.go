@@ -81,6 +81,9 @@ type countedRecord struct {
 	engine.RowCount
 }
 
+// Len lets the store allocate its buffer once.
+func (c *ledgerChanges) Len() int { return len(c.rows) }
+
 func (*ledgerChanges) Drops() iter.Seq2[[]byte, []byte] { return func(func(_, _ []byte) bool) {} }
 
 func (c *ledgerChanges) DeletedKeys() iter.Seq[[]byte] {

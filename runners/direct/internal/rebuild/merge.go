@@ -12,13 +12,57 @@ import (
 
 // This file merges the rows that a tap has observed into its ledger. Each function follows one [engine.DestinationKind].
 
-// sortedRecords returns the records in the order of a ledger.
-func sortedRecords(records iter.Seq2[[]byte, engine.RowCount], n int) []countedRecord {
-	list := make([]countedRecord, 0, n)
+func appendRecords(list []countedRecord, records iter.Seq2[[]byte, engine.RowCount]) []countedRecord {
 	for record, count := range records {
 		list = append(list, countedRecord{record, count})
 	}
-	return checkpoint.SortedByKey(list, func(i uint32) []byte { return list[i].record })
+	return list
+}
+
+// sortedRecords returns the records in the order of a ledger. It reports whether some are equal.
+func sortedRecords(list []countedRecord) (sorted []countedRecord, hasEqual bool) {
+	sorted, hasEqual = checkpoint.SortedByKey(list, func(i uint32) []byte { return list[i].record })
+
+	// The CPU overlaps the cache misses of this short loop, and the later passes then read memory in order.
+	size := 0
+	for i := range sorted {
+		size += len(sorted[i].record)
+	}
+	adjacent := make([]byte, 0, size)
+	for i := range sorted {
+		start := len(adjacent)
+		adjacent = append(adjacent, sorted[i].record...)
+		sorted[i].record = adjacent[start:len(adjacent):len(adjacent)]
+	}
+	return sorted, hasEqual
+}
+
+// sumOf returns the sorted records of several tables, with their total counts other than zero.
+func sumOf(tables []engine.RowCounts) []countedRecord {
+	n := 0
+	for i := range tables {
+		n += tables[i].Len()
+	}
+	list := make([]countedRecord, 0, n)
+	for i := range tables {
+		list = appendRecords(list, tables[i].All())
+	}
+	list, hasEqual := sortedRecords(list)
+	if !hasEqual {
+		return list
+	}
+
+	sums := list[:1]
+	for _, r := range list[1:] {
+		last := &sums[len(sums)-1]
+		if !bytes.Equal(last.record, r.record) {
+			sums = append(sums, r)
+			continue
+		}
+		last.N += r.N
+		last.At = max(last.At, r.At)
+	}
+	return slices.DeleteFunc(sums, func(r countedRecord) bool { return r.N == 0 })
 }
 
 func compareRecords(a, b countedRecord) int { return bytes.Compare(a.record, b.record) }
@@ -30,8 +74,8 @@ func keyPrefix(record []byte) []byte {
 }
 
 // addCounts returns the changes to the database that add rows to l. A count is negative if a retraction has no row.
-func (l ledger) addCounts(store *checkpoint.Store, rows *engine.RowCounts) (*ledgerChanges, error) {
-	changes := &ledgerChanges{ledger: l, rows: sortedRecords(rows.All(), rows.Len())}
+func (l ledger) addCounts(store *checkpoint.Store, rows []engine.RowCounts) (*ledgerChanges, error) {
+	changes := &ledgerChanges{ledger: l, rows: sumOf(rows)}
 	c := l.open(store)
 	for i := range changes.rows {
 		r := &changes.rows[i]
@@ -114,7 +158,8 @@ func removeClosestRows(rows []countedRecord) {
 func (l ledger) replaceKeys(store *checkpoint.Store, latest *engine.LatestRows) (*ledgerChanges, error) {
 	changes := &ledgerChanges{ledger: l}
 	stored := l.open(store)
-	for _, r := range sortedRecords(latest.All(), latest.Len()) {
+	sorted, _ := sortedRecords(appendRecords(make([]countedRecord, 0, latest.Len()), latest.All()))
+	for _, r := range sorted {
 		first := len(changes.rows)
 		prefix := keyPrefix(r.record)
 		for stored.advanceTo(prefix); bytes.HasPrefix(stored.record, prefix); stored.next() {

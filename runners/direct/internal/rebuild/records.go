@@ -39,6 +39,8 @@ type record struct {
 	// rows and latest hold the changes that are not in the ledger yet; see [engine.TapChange].
 	rows   engine.RowCounts
 	latest engine.LatestRows
+	// moreRows holds large tables of changes, which cost less to combine once they are sorted.
+	moreRows []engine.RowCounts
 	// saved is the record in the restored checkpoint. Its schema is "" if there is none.
 	saved checkpoint.Tap
 	// isUnreliable is set once the ledger was discarded because of an unmatched retraction.
@@ -143,13 +145,7 @@ func (r *Records) Add(changes []engine.TapChange) {
 		rec := r.byTap[c.Tap]
 		rec.digest.Add(c.Digest)
 
-		// Counts can be added in any order, so the smaller table is copied into the larger one.
-		if rec.rows.Len() < c.Rows.Len() {
-			rec.rows, c.Rows = c.Rows, rec.rows
-		}
-		for record, count := range c.Rows.All() {
-			rec.rows.Add(record, count)
-		}
+		rec.addRows(c.Rows)
 
 		if rec.latest.Len() == 0 {
 			rec.latest = c.Latest
@@ -158,6 +154,26 @@ func (r *Records) Add(changes []engine.TapChange) {
 		for record, count := range c.Latest.All() {
 			rec.latest.Set(record, count)
 		}
+	}
+}
+
+const (
+	maxCopiedRows = 1024
+	// maxMoreRows bounds the memory for changes that cancel out, if checkpoints are postponed or fail.
+	maxMoreRows = 16
+)
+
+func (rec *record) addRows(rows engine.RowCounts) {
+	// Counts can be added in any order, so the smaller table is copied into the larger one.
+	if rec.rows.Len() < rows.Len() {
+		rec.rows, rows = rows, rec.rows
+	}
+	if rows.Len() > maxCopiedRows && len(rec.moreRows) < maxMoreRows {
+		rec.moreRows = append(rec.moreRows, rows)
+		return
+	}
+	for record, count := range rows.All() {
+		rec.rows.Add(record, count)
 	}
 }
 
@@ -180,7 +196,7 @@ func (r *Records) Flush() error {
 }
 
 func (r *Records) flush(tap *engine.Tap, rec *record) error {
-	if rec.rows.Len() > 0 {
+	if rec.rows.Len() > 0 || len(rec.moreRows) > 0 {
 		if err := r.flushCounts(tap, rec); err != nil {
 			return err
 		}
@@ -197,7 +213,7 @@ func (r *Records) flush(tap *engine.Tap, rec *record) error {
 }
 
 func (r *Records) flushCounts(tap *engine.Tap, rec *record) error {
-	changes, err := rec.ledger.addCounts(r.store, &rec.rows)
+	changes, err := rec.ledger.addCounts(r.store, append(rec.moreRows, rec.rows))
 	if err != nil {
 		return err
 	}
@@ -208,6 +224,7 @@ func (r *Records) flushCounts(tap *engine.Tap, rec *record) error {
 		}
 	}
 	rec.rows = engine.RowCounts{} // Apply keeps the changes even if it fails
+	rec.moreRows = nil
 	if unmatched && tap.Destination == engine.CountsRows {
 		return r.discardLedger(tap, rec)
 	}

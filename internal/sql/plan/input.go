@@ -30,6 +30,9 @@ type Input struct {
 	// columns. Lateness is then how long a deletion is retained; see [transforms.UpsertTable].
 	Deleted  expr.Eval
 	Lateness time.Duration
+	// Expected, if set, returns the row that the table must have for a deletion to apply, or "" if there is no condition. That
+	// row has the first columns of the table. Those that are [value.Value.IsInvalid] match any value.
+	Expected func(unsafe.Pointer) value.Row
 	// KeysInOrder is set if a row that arrives after a deletion of its key is newer, whatever its timestamp.
 	KeysInOrder bool
 	// MayHaveInvalid is set if a column outside the key can be [value.Value.IsInvalid]. The table stores such a value, and

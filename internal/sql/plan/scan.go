@@ -22,6 +22,8 @@ type openTable struct {
 	input   Input
 	upserts Upserts
 	current *Input
+	// changes has the upserts together with the conditional deletions, if the input has those.
+	changes Upserts
 }
 
 // offerVersions lets an upgrade fill a new temporal join from the current rows, once the pipeline has both.
@@ -118,17 +120,25 @@ func (b *builder) currentRows(t *Table, n *physical.Node, o *openTable) Input {
 	}
 	name := naming.TableRows(t.Schema(), t.Signature)
 	var rows model.PCollection[Pair]
-	if o.input.Deleted != nil {
+	columns := n.Logical.Defines
+	conditional := conditionalRows{flag: len(columns)}
+	switch {
+	case o.input.Expected != nil:
+		versions := b.versions(t, n)
+		rows = conditional.table(o.changes, versions, o.input.Lateness, name)
+	case o.input.Deleted != nil:
 		rows = transforms.UpsertTable(b.versions(t, n), o.input.Lateness, name)
-		if o.input.KeysInOrder {
-			stages.Annotate(checked(rows).Collection().Producer, stages.KeysInOrder{})
-		}
-	} else { // UpsertTable would drop the first row of a key if it is late
+	default: // UpsertTable would drop the first row of a key if it is late
 		rows = transforms.Table(b.keyedRows(t, n, o.input), name)
 	}
+	if o.input.Deleted != nil && o.input.KeysInOrder {
+		stages.Annotate(checked(rows).Collection().Producer, stages.KeysInOrder{})
+	}
 
-	columns := n.Logical.Defines
 	stored := relationOf(rows, nil, columns)
+	if o.input.Expected != nil {
+		stored.input = conditional.withoutVacantRows(stored.input)
+	}
 	stored.bindImplicit(t, columns)
 	o.current = &stored.input
 	o.current.Columns = lists.Map(columns, func(c *expr.Column) expr.Eval { return stored.columns[c].eval })
@@ -142,6 +152,9 @@ func (b *builder) currentRows(t *Table, n *physical.Node, o *openTable) Input {
 // keyedRows returns the rows of an input by primary key, with all columns. If the input has deletions, a last column marks
 // them.
 func (b *builder) keyedRows(t *Table, n *physical.Node, input Input) model.PCollection[Pair] {
+	if input.Expected != nil {
+		input = withExpectedRows(input)
+	}
 	r := tableRelation(t, n, input)
 
 	// Storing an ambiguous column is not a use of it, unless it is in the key.
@@ -198,6 +211,10 @@ func (b *builder) versions(t *Table, n *physical.Node) Upserts {
 			}
 			return model.KVOf(c.New.Key, new(c.New.Value))
 		}, name)
+	} else if o.input.Expected != nil {
+		conditional := conditionalRows{flag: len(n.Logical.Defines)}
+		o.changes = transforms.Map(rows, conditional.upsert, name)
+		o.upserts = conditional.versions(o.changes, model.Name(t.Name+"/unconditional versions"))
 	} else {
 		flag := len(n.Logical.Defines) // see keyedRows
 		o.upserts = transforms.Map(rows, func(kv Pair) model.KV[value.Row, *value.Row] {

@@ -1,6 +1,7 @@
 package kafkatable
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -22,16 +23,16 @@ type decoder struct {
 	types *debeziumTypes
 	// keyColumns has the columns of the primary key that are not METADATA.
 	keyColumns []int
-	// formerKeys is the option former_keys.
-	formerKeys string
+	// hasUniqueRecordKeys is the option unique_record_keys.
+	hasUniqueRecordKeys bool
 }
 
 func newDecoder(t *script.Table, e encoding) *decoder {
 	d := &decoder{Decoder: service.NewDecoder(t), table: t, debezium: e.debezium}
 	d.keyColumns = slices.DeleteFunc(slices.Clone(t.Key), t.IsMetadata)
-	d.formerKeys = t.Choice("former_keys", "check", "delete", "keep")
+	d.hasUniqueRecordKeys = t.Bool("unique_record_keys")
 	if !d.debezium {
-		service.RejectOptions(t, "unless the format is 'debezium' or 'debezium-avro'", "former_keys")
+		service.RejectOptions(t, "unless the format is 'debezium' or 'debezium-avro'", "unique_record_keys")
 	}
 	if strings.EqualFold(t.Text("format", ""), "debezium") {
 		d.types = newDebeziumTypes(t)
@@ -89,12 +90,12 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 	}
 
 	object := "{}"
-	var event, schema string
+	var event envelope
 	if !e.Deleted {
 		object, err = service.Object(r.Value)
 		if err == nil && d.debezium {
-			event, schema = cutSchema(object)
-			object, e.Deleted, err = changedRow(event)
+			event = envelopeOf(object)
+			object, e.Deleted, err = event.changedRow()
 		}
 		if err != nil {
 			return err
@@ -106,7 +107,7 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 		part = formerRow
 	}
 	var scratch [32]string
-	members, err := d.members(ctx, scratch[:0], object, schema, part)
+	members, err := d.members(ctx, scratch[:0], object, event.schema, part)
 	if err == nil {
 		err = d.setMetadata(members, r)
 	}
@@ -121,19 +122,10 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 	default:
 		e.Row, err = d.Row(ctx, members, object)
 	}
-	if !d.debezium || d.formerKeys == "keep" {
+	if err != nil || !d.debezium {
 		return err
 	}
-
-	c := change{event: event, schema: schema, members: members}
-	if countMembers(keyObject) > len(d.keyColumns) {
-		c.sourceKey = keyObject
-	}
-	if err != nil {
-		d.forgetRow(ctx, r, c)
-		return err
-	}
-	return d.trackKeys(ctx, r, c, e)
+	return d.describe(ctx, r, &event, keyObject, members, e)
 }
 
 func countMembers(object string) (n int) {
@@ -221,17 +213,14 @@ func cutSchema(object string) (payload, schema string) {
 	return payload, schema
 }
 
-// changedRow returns the new or deleted row of a Debezium change event without a schema.
-func changedRow(event string) (row string, deleted bool, err error) {
-	switch op := value.Member(event, "op"); op {
+// changedRow returns the new or deleted row of an event.
+func (v *envelope) changedRow() (row string, deleted bool, err error) {
+	switch op := v.op; op {
 	case `"d"`:
-		if row = value.Member(event, "before"); !strings.HasPrefix(row, "{") {
-			row = "{}" // the record's key identifies the row
-		}
-		return row, true, nil
+		return cmp.Or(v.before, "{}"), true, nil // without a row, the record's key identifies it
 	case `"c"`, `"u"`, `"r"`:
-		if row = value.Member(event, "after"); strings.HasPrefix(row, "{") {
-			return row, false, nil
+		if v.after != "" {
+			return v.after, false, nil
 		}
 		return "", false, fmt.Errorf("the event has op %s, but no row after the change", op)
 	case "":
@@ -244,6 +233,9 @@ func changedRow(event string) (row string, deleted bool, err error) {
 // isPlaceholder reports whether a JSON value is Debezium's default for an unavailable value: as text, in Base64 or
 // hexadecimal, or as an array of numbers or UUIDs.
 func isPlaceholder(member string) bool {
+	if len(member) < len(placeholders[0]) { // the shortest
+		return false
+	}
 	if strings.HasPrefix(member, "[") {
 		member = strings.ReplaceAll(member, " ", "")
 	}

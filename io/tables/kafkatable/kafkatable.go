@@ -29,7 +29,7 @@ func Connector() streamsql.Option { return ConnectorWith() }
 func ConnectorWith(formats ...Format) streamsql.Option {
 	c := connector{formats}
 	options := service.Options("brokers", "topic", "format", "start", "to_end", "group_id", "keep_deletions", "at_least_once",
-		"tls_ca", "tls_cert", "sasl_file", "time_unit", "decimal_handling", "former_keys", "registry_url")
+		"tls_ca", "tls_cert", "sasl_file", "time_unit", "decimal_handling", "unique_record_keys", "registry_url")
 	return func(s *script.Session) {
 		s.Connectors["kafka"] = &script.Connector{
 			Name: "kafka", Read: c.read, Write: c.write,
@@ -83,11 +83,18 @@ func (c connector) read(p *model.Pipeline, t *script.Table, name string, _ []boo
 	options := kafkaio.ReadOptions{
 		Cluster: clusterOf(t), Topics: service.List(t.Required("topic")), Start: startOf(t), ToEnd: t.Bool("to_end"), Group: t.Text("group_id", ""),
 	}
-	rows := service.Read(p, t, &recordSource{kafkaio.Source(options), e, t.Name, options}, service.Format[record]{Decode: d.decode, Locate: locate, Input: inputOf}, t.SourceName(name))
-	input := service.Input(t, rows, t.Key != nil)
+	format := service.Format[record]{Decode: d.decode, Skipped: d.describeSkipped, Locate: locate, Input: inputOf}
+	rows := service.Read(p, t, &recordSource{kafkaio.Source(options), e, t.Name}, format, t.SourceName(name))
+	var input plan.Input
+	if d.debezium {
+		input = service.SharedKeyInput(t, rows, name)
+	} else {
+		input = service.Input(t, rows, t.Key != nil)
+	}
 
 	// The last record of a key decides whether it has a row, unless the script asks for tombstones to override older rows.
-	input.KeysInOrder = !t.Has("keep_deletions")
+	// Without event times, an older row of Debezium is one from a partition that is read later.
+	input.KeysInOrder = !t.Has("keep_deletions") || d.debezium && t.EventTime == nil
 	if t.EventTime != nil || t.Has("idle_timeout") || t.Has("follow_clock") {
 		input.Lateness = cmp.Or(t.Duration("keep_deletions"), forever)
 	}

@@ -73,50 +73,6 @@ func TestATemporalJoinWithALocalTime(t *testing.T) {
 	sqljob.Equal(t, sqljob.Run(t, script("at")), "rate\n7\n")
 }
 
-func seatChange(id int, from, to string) string {
-	return fmt.Sprintf(`{"op":"u","source":{"txId":7},"before":{"id":%d,"seat":%q},"after":{"id":%[1]d,"seat":%[3]q}}`, id, from, to)
-}
-
-func TestRowsExchangeTheirDeclaredKeysAcrossARestart(t *testing.T) {
-	// The larger transaction has more moves than a reader otherwise keeps, or first reads again.
-	for _, movesBetween := range []int{0, 21_000} {
-		c, dir := newCluster(t), t.TempDir()
-		script := c.table("t", "seat text PRIMARY KEY, id int", ", format = 'debezium'") + "CREATE MATERIALIZED VIEW v AS SELECT * FROM t WHERE id < 3"
-		c.produce(`{"op":"c","after":{"id":1,"seat":"a"}}`, `{"op":"c","after":{"id":2,"seat":"b"}}`, seatChange(1, "a", "b"))
-		job := sqljob.Serve(t, script, dir)
-		job.AwaitRow("v/b", `{"seat":"b","id":1}`)
-		job.Stop()
-
-		var records []*kgo.Record
-		for i := range movesBetween {
-			records = append(records, &kgo.Record{Topic: "in", Value: []byte(seatChange(3+i, fmt.Sprint("x", i), fmt.Sprint("y", i)))})
-		}
-		sqljob.Must(t, c.client.ProduceSync(context.Background(), records...).FirstErr())
-		c.produce(`{"op":"c","after":{"id":0,"seat":"z"}}`)
-		job = sqljob.Serve(t, script, dir)
-		job.AwaitRow("v/z", `{"seat":"z","id":0}`)
-		job.Stop()
-
-		c.produce(seatChange(2, "b", "a"))
-		job = sqljob.Serve(t, script, dir)
-		job.AwaitRow("v/a", `{"seat":"a","id":2}`)
-		job.Stop()
-		sqljob.Serve(t, script, dir).AwaitRow("v/b", `{"seat":"b","id":1}`)
-	}
-}
-
-func TestAnUpdateOfTheDeclaredKeyIsAnErrorWithSeveralPartitions(t *testing.T) {
-	c := newCluster(t)
-	c.produce(`{"op":"c","after":{"id":1,"seat":"a"}}`, `{"op":"c","after":{"id":2,"seat":"b"}}`, seatChange(1, "a", "b"), seatChange(2, "b", "a"))
-	_, err := kadm.NewClient(c.client).UpdatePartitions(context.Background(), 2, "in")
-	sqljob.Must(t, err)
-	script := func(columns string) string {
-		return c.table("t", columns, ", format = 'debezium', to_end = true") + "SELECT id, seat FROM t ORDER BY id"
-	}
-	sqljob.Start(t, script("id int, seat text PRIMARY KEY")).Fails("offset 2", "has 2 partitions", "declare the primary key of the source table", "discards the table's stored rows")
-	sqljob.Equal(t, sqljob.Run(t, script("id int PRIMARY KEY, seat text")), "id,seat\n1,b\n2,a\n")
-}
-
 // The tombstone has the time of the record before it, which is 9 s.
 func TestATemporalJoinAfterATombstone(t *testing.T) {
 	for name, test := range map[string]struct{ second, want string }{

@@ -3,11 +3,12 @@ package sqltables_test
 import (
 	"context"
 	"fmt"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
 )
@@ -35,6 +36,18 @@ func seatEvents(source string, changes ...string) (events []string) {
 	return events
 }
 
+// keyedBySeat is like seatEvents for inserts and deletions whose record key is the seat. A tombstone follows each deletion.
+func keyedBySeat(source string, changes ...string) (records []string) {
+	for _, change := range changes {
+		key := fmt.Sprintf(`{"seat":%q}|`, strings.Trim(change[2:], ">"))
+		records = append(records, key+seatEvents(source, change)[0])
+		if strings.HasSuffix(change, ">") {
+			records = append(records, key)
+		}
+	}
+	return records
+}
+
 func inTransaction(id int) string { return fmt.Sprintf(`"source":{"txId":%d},`, id) }
 
 func (c *cluster) seats(options string) string {
@@ -42,9 +55,13 @@ func (c *cluster) seats(options string) string {
 }
 
 const (
-	allSeats = "SELECT coalesce(string_agg(seat || id, ' ' ORDER BY seat), '-') AS seats FROM t"
-	seatView = "CREATE MATERIALIZED VIEW v AS SELECT * FROM t"
+	allSeats  = "SELECT coalesce(string_agg(seat || id, ' ' ORDER BY seat), '-') AS seats FROM t"
+	seatsView = "CREATE MATERIALIZED VIEW v AS SELECT id / 100 AS k, string_agg(seat || id, '_' ORDER BY seat) AS seats FROM t GROUP BY 1"
 )
+
+func awaitSeats(job *sqljob.Job, want string) {
+	job.AwaitRow("v/0", fmt.Sprintf(`"seats":%q`, strings.ReplaceAll(want, " ", "_")))
+}
 
 func TestRowsShareADeclaredKeyWithinATransaction(t *testing.T) {
 	for changes, want := range map[string]string{
@@ -55,6 +72,9 @@ func TestRowsShareADeclaredKeyWithinATransaction(t *testing.T) {
 		"1:a>c 2:b>c 2:c>a":       "a2 c1",
 		"3:>c 3:c>d 3:d>":         "a1 b2",
 		"1:a>b 2:b> 1:b>":         "-",
+		"1:a>b 1:b>c":             "b2 c1",
+		"0:>b 0:b>":               "a1 b2",
+		"3:>b 3:b>b 3:b>c":        "a1 b2 c3",
 		"1:a>b 2:b>a 1:a>b 2:b>a": "a2 b1", // Debezium repeats events after a failure
 	} {
 		t.Run(changes, func(t *testing.T) {
@@ -62,10 +82,10 @@ func TestRowsShareADeclaredKeyWithinATransaction(t *testing.T) {
 				c := newCluster(t)
 				c.produce(seatEvents(sources[0], "1:>a", "2:>b")...)
 				c.produce(seatEvents(sources[1], strings.Fields(changes)...)...)
-				sqljob.Equal(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "seats\n"+want+"\n")
+				sqljob.Contains(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "seats\n"+want+"\n")
 
 				timed := c.table("t", "seat text PRIMARY KEY, id int, at timestamp, WATERMARK FOR at AS at", ", format = 'debezium', to_end = true")
-				sqljob.Equal(t, sqljob.Run(t, timed+allSeats), "seats\n"+want+"\n")
+				sqljob.Contains(t, sqljob.Run(t, timed+allSeats), "seats\n"+want+"\n")
 			}
 		})
 	}
@@ -89,7 +109,14 @@ func TestADeletionThatDiffersFromTheStoredRowDeletesIt(t *testing.T) {
 		"a default in a partial row": {`{"seat":"a"}|` + insert, `{"seat":"a"}|` + seatEvents(inTransaction(1), "9:a>")[0]},
 		"a partial row":              {insert, `{"op":"d","source":{"txId":1},"before":{"seat":"a","id":0,"at":null}}`},
 		"an omitted update":          {insert, seatEvents(inTransaction(2), "9:a>")[0]},
-		"an omitted TRUNCATE":        seatEvents("", "1:>a", "2:>a", "2:a>"),
+		"an omitted TRUNCATE":        slices.Concat([]string{insert}, seatEvents(inTransaction(2), "2:>a"), seatEvents(inTransaction(3), "2:a>")),
+		"a TRUNCATE without transaction IDs": slices.Concat(
+			keyedBySeat(`"source":{"ts_ms":1},`, "1:>a"), keyedBySeat(`"source":{"ts_ms":2},`, "2:>a"), keyedBySeat(`"source":{"ts_ms":3},`, "2:a>")),
+		"a row that is loaded again": slices.Concat(keyedBySeat(`"source":{"pos":1},`, "1:>a"), keyedBySeat(`"source":{"pos":2},`, "1:>a", "1:a>")),
+		"an added column":            {insert, `{"op":"d","before":{"id":1,"seat":"a","price":5}}`},
+		"a placeholder": {
+			`{"op":"c","after":{"id":1,"seat":"a","note":"__debezium_unavailable_value"}}`, `{"op":"d","before":{"id":1,"seat":"a","note":"long"}}`,
+		},
 		"a skipped update": {
 			insert, `{"op":"u","source":{"txId":1},"before":{"seat":"a","id":1},"after":{"seat":"a","id":"x"}}`,
 			`{"op":"d","source":{"txId":1},"before":{"seat":"a","id":"x"}}`,
@@ -103,16 +130,123 @@ func TestADeletionThatDiffersFromTheStoredRowDeletesIt(t *testing.T) {
 	}
 }
 
-// stoppedAfterMove returns the state of a job that has read the first update of transaction 2.
-func stoppedAfterMove(t *testing.T) (c *cluster, dir string) {
-	c = newCluster(t)
-	dir = t.TempDir()
-	c.produce(seatEvents(inTransaction(1), "1:>a", "2:>b", "5:>e")...)
-	c.produce(seatEvents(inTransaction(2), "1:a>b")...)
-	job := sqljob.Serve(t, c.seats("")+seatView, dir)
-	job.AwaitRow("v/b", `{"seat":"b","id":1}`)
+func TestRowsShareTheRecordsKey(t *testing.T) {
+	c := newCluster(t)
+	c.produce(keyedBySeat("", "1:>a", "2:>b", "3:>c", "1:a>", "1:>b", "2:b>", "2:>a", "4:>c", "4:c>")...)
+	sqljob.Equal(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "seats\na2 b1 c3\n")
+}
+
+func TestEqualRowsShiftTheirKeys(t *testing.T) {
+	c := newCluster(t)
+	c.produce(seatEvents("", "1:>a", "1:>b", "1:a>b", "1:b>c")...)
+	sqljob.Equal(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "seats\nb1 c1\n")
+}
+
+func TestUndecidableEventsAreLoggedAndASnapshotCorrectsThem(t *testing.T) {
+	const snapshot = `{"op":"r","after":{"id":1,"seat":"a"}}`
+	for warning, records := range map[string][]string{
+		"a row is discarded": slices.Concat(
+			keyedBySeat(`"source":{"ts_ms":1},`, "1:>a"), keyedBySeat(`"source":{"ts_ms":2},`, "2:>a"), keyedBySeat(`"source":{"ts_ms":3},`, "2:a>")),
+		"a row is replaced or deleted": keyedBySeat(inTransaction(1), "1:>a", "2:a>"),
+		"a row is kept":                seatEvents("", "3:>a", "2:a>"),
+	} {
+		t.Run(warning, func(t *testing.T) {
+			c := newCluster(t)
+			c.produce(append(records, snapshot)...)
+			sqljob.Contains(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), warning, "table t: seat = a", "take a new snapshot", "seats\na1\n")
+		})
+	}
+}
+
+func TestUniqueRecordKeysCanBeDeclaredForAStoredJob(t *testing.T) {
+	c := newCluster(t)
+	dir := t.TempDir()
+	run := func(options, want string, changes ...string) {
+		c.produce(keyedBySeat(inTransaction(1), changes...)...)
+		job := sqljob.Serve(t, c.seats(options)+seatsView, dir)
+		awaitSeats(job, want)
+		job.Stop()
+		sqljob.Lacks(t, job.Output(), "another row")
+	}
+	run("", "a1 b2", "1:>a", "2:>b")
+	run(", unique_record_keys = true", "b2 c3 d4", "9:a>", "3:>c", "4:>d")
+	run("", "d4 e5", "2:b>", "3:c>", "5:>e")
+}
+
+func TestATemporalJoinFindsTheRemainingRow(t *testing.T) {
+	c := newCluster(t)
+	c.produce(seatEvents("", "1:>a", "3:>a", "5:>z", "3:a>c")...)
+	for _, second := range []int{2, 4, 6} {
+		c.produceInPartition("out", 0, fmt.Sprintf(`{"seat": "a", "at": "2026-01-01 00:00:0%d"}`, second))
+	}
+	const watermark = ", at timestamp, WATERMARK FOR at AS at - INTERVAL '1' MINUTE"
+	script := c.table("t", "seat text PRIMARY KEY, id int"+watermark, ", format = 'debezium', to_end = true") + c.table("e", "seat text"+watermark, ", to_end = true") +
+		"SELECT string_agg(t.id::text, ' ' ORDER BY e.at) AS ids FROM e JOIN t FOR SYSTEM_TIME AS OF e.at ON t.seat = e.seat"
+	sqljob.Equal(t, sqljob.Run(t, script), "ids\n1 3 1\n")
+}
+
+func TestANewTemporalJoinIsFilledWithoutVacantRows(t *testing.T) {
+	c := newCluster(t)
+	dir := t.TempDir()
+	const watermark = ", at timestamp, WATERMARK FOR at AS at"
+	script := c.table("t", "seat text PRIMARY KEY, id int"+watermark, ", format = 'debezium'") + seatsView
+	c.produce(seatEvents("", "1:>a", "2:x>b")...)
+	job := sqljob.Serve(t, script, dir)
+	awaitSeats(job, "a1 b2")
 	job.Stop()
-	return c, dir
+
+	c.produce(seatEvents("", "9:>z")...)
+	for i, seat := range []string{"a", "x", "b", "z"} {
+		c.produceInPartition("out", 0, fmt.Sprintf(`{"seat": %q, "at": "2026-01-01 00:00:0%d"}`, seat, 3+i))
+	}
+	script += ";" + c.table("e", "seat text"+watermark, "") + "CREATE MATERIALIZED VIEW w AS SELECT length(e.seat) AS k, count(t.id) AS found, count(*) AS n " +
+		"FROM e LEFT JOIN t FOR SYSTEM_TIME AS OF e.at ON t.seat = e.seat GROUP BY 1"
+	sqljob.Serve(t, script, dir).AwaitRow("w/1", `"found":2,"n":3`)
+}
+
+// Kafka spreads records without keys over the partitions.
+func TestTheEventsOfARowAreInSeveralPartitions(t *testing.T) {
+	for first := range 2 {
+		c := newCluster(t)
+		c.setPartitions(2)
+		for i, event := range seatEvents("", "1:>a", "1:a>b", "2:>c", "2:c>", "1:b>d") {
+			c.produceInPartition("in", (first+i)%2, event)
+		}
+		sqljob.Equal(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "seats\nd1\n")
+	}
+}
+
+// testdata/debezium has checkpoints of seatsView after these changes. Every later version must continue from both, so never
+// write them again.
+var storedChanges = map[string][]string{
+	// Release eaefd6e8 stored no holders. Row 1 has taken the seat of row 2.
+	"rows": {"1:>a", "2:>b", "3:>c", "4:>d", "1:a>b"},
+	// Rows 1 and 2 hold seat b, seat e has equal rows, and an unknown row has left seat x.
+	"holders": {"1:>a", "2:>b", "3:>c", "4:>d", "1:a>b", "9:x>y", "5:>e", "5:>f", "5:f>e"},
+}
+
+func TestStoredDebeziumTablesOpen(t *testing.T) {
+	for form, test := range map[string]struct{ changes, want, later, wantLater string }{
+		"rows":    {"2:b>a 3:c>e 4:d>", "a2 b1 e3", "5:>c 1:b>f", "a2 c5 e3 f1"},
+		"holders": {"1:b>a 5:e>f", "a1 b2 c3 d4 e5 f5 y9", "3:c>x 4:d>", "a1 b2 e5 f5 x3 y9"},
+	} {
+		t.Run(form, func(t *testing.T) {
+			c := newCluster(t)
+			dir := t.TempDir()
+			sqljob.Must(t, os.CopyFS(dir, os.DirFS("testdata/debezium/"+form)))
+			c.produce(seatEvents("", storedChanges[form]...)...)
+			c.deleteRecordsBefore(int64(len(storedChanges[form])))
+
+			// The broker has another port than when the checkpoint was written.
+			c.produce(seatEvents("", strings.Fields(test.changes)...)...)
+			job := sqljob.Serve(t, c.seats("")+seatsView, dir, "-allow-changed-io")
+			awaitSeats(job, test.want)
+			job.Stop()
+
+			c.produce(seatEvents("", strings.Fields(test.later)...)...)
+			awaitSeats(sqljob.Serve(t, c.seats("")+seatsView, dir), test.wantLater)
+		})
+	}
 }
 
 func (c *cluster) deleteRecordsBefore(offset int64) {
@@ -123,39 +257,6 @@ func (c *cluster) deleteRecordsBefore(offset int64) {
 	sqljob.Must(c.t, deleted.Error())
 }
 
-func TestADeletionAfterARestartKeepsTheRowThatHasTakenItsKey(t *testing.T) {
-	c, dir := stoppedAfterMove(t)
-	c.deleteRecordsBefore(2)
-	c.produce(seatEvents(inTransaction(2), "2:b>", "3:>c")...)
-	job := sqljob.Serve(t, c.seats("")+seatView, dir)
-	job.AwaitRow("v/c", `{"seat":"c","id":3}`)
-	job.Stop()
-	sqljob.Serve(t, c.seats("")+seatView, dir).AwaitRow("v/b", `{"seat":"b","id":1}`)
-}
-
-func TestTheStartOfATransactionHasBeenDeleted(t *testing.T) {
-	c, dir := stoppedAfterMove(t)
-	c.deleteRecordsBefore(4)
-	c.produce(seatEvents(inTransaction(3), "5:e>", "1:b>c")...)
-	sqljob.Serve(t, c.seats("")+seatView, dir).Fails("the start of the transaction is not available", "offset 5", "has been deleted from the topic", "former_keys = 'delete'")
-
-	sqljob.Serve(t, c.seats(", former_keys = 'delete'")+seatView, dir).AwaitRow("v/c", `{"seat":"c","id":1}`)
-}
-
-func TestAnExchangeOfKeysInSeveralPartitionsContinuesWithItsState(t *testing.T) {
-	c, dir := stoppedAfterMove(t)
-	c.deleteRecordsBefore(4)
-	c.produce(seatEvents(inTransaction(2), "2:b>a")...)
-	_, err := kadm.NewClient(c.client).UpdatePartitions(context.Background(), 2, "in")
-	sqljob.Must(t, err)
-	sqljob.Serve(t, c.seats("")+seatView, dir).Fails("has 2 partitions", "former_keys = 'keep'")
-
-	job := sqljob.Serve(t, c.seats(", former_keys = 'keep'")+seatView, dir)
-	job.AwaitRow("v/a", `{"seat":"a","id":2}`)
-	job.AwaitRow("v/b", `{"seat":"b","id":1}`)
-	job.AwaitRow("v/e", `{"seat":"e","id":5}`)
-}
-
 func TestTopicsWithSeparateKeysHaveSeparateMoves(t *testing.T) {
 	c := newCluster(t)
 	c.produce(seatEvents("", "1:>a", "1:a>b")...)
@@ -163,37 +264,17 @@ func TestTopicsWithSeparateKeysHaveSeparateMoves(t *testing.T) {
 	sqljob.Equal(t, sqljob.Run(t, strings.Replace(table, "'in'", "'in,out'", 1)+allSeats), "seats\nb1\n")
 }
 
-func TestDistantUpdatesWithoutATransactionID(t *testing.T) {
-	for source, want := range map[string]string{
-		`"source":{"gtid":null},"transaction":{"id":"file=bin.1,pos=4"},`: "seats\na2 b1\n",
-		`"source":{"gtid":null,"ts_ms":1000},`:                            "seats\na2 b1\n",
-		"":                                                                "the events have no transaction ID",
-	} {
-		changes := []string{"1:>a", "2:>b", "1:a>b"}
-		for i := range 21_000 {
-			changes = append(changes, fmt.Sprintf("3:>x%d", i))
-		}
-		var records []*kgo.Record
-		for _, event := range seatEvents(source, append(changes, "2:b>a")...) {
-			records = append(records, &kgo.Record{Topic: "in", Value: []byte(event)})
-		}
-		c := newCluster(t)
-		sqljob.Must(t, c.client.ProduceSync(context.Background(), records...).FirstErr())
-		sqljob.Contains(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats+" WHERE id < 3"), want)
-	}
-}
-
-func TestTheOptionForFormerKeysKeepsTheStateOfAKafkaJob(t *testing.T) {
+func TestAKafkaJobKeepsTheHoldersOfAKey(t *testing.T) {
 	a := application{cluster: newCluster(t)}
-	run := func(options, want string) {
-		script := a.seats(options) + a.table("o", totalColumns, "") + "INSERT INTO o SELECT 'all', sum(id) FROM t"
+	run := func(want string) {
+		script := a.seats("") + a.table("o", totalColumns, "") + "INSERT INTO o SELECT 'all', sum(id) FROM t"
 		job := sqljob.Start(t, script, "-runner", "kafka", "-brokers", a.brokers, "-app", "shops", "-key-groups", "2")
 		job.Await("shop,total\nall,"+want+"\n", a.totals)
 		job.Stop()
 	}
-	a.produce(seatEvents(inTransaction(1), "1:>a", "2:>b", "4:>d", "1:a>b", "2:b>")...)
-	run("", "5")
-	a.deleteRecordsBefore(5)
-	a.produce(seatEvents(inTransaction(2), "1:b>c", "3:>e")...)
-	run(", former_keys = 'delete'", "8")
+	a.produce(seatEvents("", "1:>a", "2:>b", "4:>d", "1:a>b")...)
+	run("5")
+	a.deleteRecordsBefore(4)
+	a.produce(seatEvents("", "1:b>c", "3:>e")...)
+	run("10")
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/io/tables/internal/keyholders"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/metric"
 	"github.com/millrace/millrace/model/source"
@@ -35,41 +36,51 @@ type Element struct {
 	Deleted bool
 	// EventTime is the value of the table's event-time column, or NoTimestamp.
 	EventTime model.Timestamp
-	// FormerKey, if not empty, is a row with the primary key that Row had before. [Read] emits its deletion first.
-	FormerKey value.Row
-	// Successor, if not empty, is another row with the key that this element deletes or leaves. [Read] emits it last.
-	Successor value.Row
+	// Event is set for [SharedKeyInput].
+	Event keyholders.Event
+	// FormerRow, if not empty, is the row that an update has removed from its primary key. [Read] emits its deletion first,
+	// even if the message is skipped.
+	FormerRow value.Row
 	// Rejected is set for a message that was skipped. Row is then a [plan.RejectedRow].
 	Rejected bool
 }
 
-func columnsOf(t *script.Table) []expr.Eval {
+func columnsOf(t *script.Table) []expr.Eval { return columnsAt(t, unsafe.Offsetof(Element{}.Row)) }
+
+// columnsAt returns the columns of the row at the given offset in an element.
+func columnsAt(t *script.Table, offset uintptr) []expr.Eval {
 	evals := make([]expr.Eval, len(t.Columns))
 	for i, c := range t.Columns {
-		evals[i] = plan.RowColumn(unsafe.Offsetof(Element{}.Row), i, c.Type.Kind)
+		evals[i] = plan.RowColumn(offset, i, c.Type.Kind)
 	}
 	return evals
 }
 
 // Input returns the elements of a table as an input of queries.
 func Input(t *script.Table, c model.PCollection[Element], hasDeletions bool) plan.Input {
-	var rejected model.PCollection[plan.Pair]
-	if t.CollectsRejected && Skips(t) {
-		rejected = transforms.FilterMap(c, func(e *Element, out *plan.Pair) bool {
-			*out = plan.Pair{Value: e.Row}
-			return e.Rejected
-		}, model.Name(t.Name+"/invalid rows"))
-		c = transforms.FilterMap(c, func(e, out *Element) bool {
-			*out = *e
-			return !e.Rejected
-		}, model.Name(t.Name+"/valid rows"))
-	}
+	c, rejected := splitRejected(t, c)
 	input := plan.InputOf(c, columnsOf(t))
 	input.Rejected = rejected
 	if hasDeletions {
 		input.Deleted = func(p unsafe.Pointer) value.Value { return value.OfBool((*Element)(p).Deleted) }
 	}
 	return input
+}
+
+// splitRejected separates the skipped messages, if the script collects them.
+func splitRejected(t *script.Table, c model.PCollection[Element]) (valid model.PCollection[Element], rejected model.PCollection[plan.Pair]) {
+	if !t.CollectsRejected || !Skips(t) {
+		return c, rejected
+	}
+	rejected = transforms.FilterMap(c, func(e *Element, out *plan.Pair) bool {
+		*out = plan.Pair{Value: e.Row}
+		return e.Rejected
+	}, model.Name(t.Name+"/invalid rows"))
+	valid = transforms.FilterMap(c, func(e, out *Element) bool {
+		*out = *e
+		return !e.Rejected
+	}, model.Name(t.Name+"/valid rows"))
+	return valid, rejected
 }
 
 // KeyNames returns the names of the columns of the primary key.
@@ -92,6 +103,8 @@ func Names(t *script.Table) (names []string) {
 type Format[M any] struct {
 	// Decode sets the Row and Deleted fields of an element. It is called concurrently.
 	Decode func(context.Context, *M, *Element) error
+	// Skipped, if not nil, sets the Event and FormerRow fields for an invalid message.
+	Skipped func(context.Context, *M, *Element)
 	// Locate describes a message in an error.
 	Locate func(*M) string
 	// Input returns the content of a message, for the table of rejected rows. It may be nil.
@@ -120,10 +133,13 @@ func Read[M any](p *model.Pipeline, t *script.Table, src source.Source[M], f For
 	}
 	reject := Rejecter(p, t)
 	collects := t.CollectsRejected
-	var rows source.Source[Element] = &decodingSource[M]{src, eventTime, func(ctx context.Context, m *M, e *Element) (bool, error) {
+	var rows source.Source[Element] = &decodingSource[M]{src, func(ctx context.Context, m *M, e *Element) (bool, error) {
 		invalid := decode(ctx, m, e)
 		if invalid == nil {
 			return true, nil
+		}
+		if f.Skipped != nil {
+			f.Skipped(ctx, m, e)
 		}
 		if err := reject(ctx, fmt.Errorf("table %s: %s: %w", t.Name, f.Locate(m), invalid)); err != nil || !collects {
 			return false, err
@@ -132,7 +148,10 @@ func Read[M any](p *model.Pipeline, t *script.Table, src source.Source[M], f For
 		if f.Input != nil {
 			input = f.Input(m)
 		}
-		*e = RejectedElement(t, f.Locate(m), input, invalid)
+		rejected := RejectedElement(t, f.Locate(m), input, invalid)
+		rejected.Event = e.Event
+		rejected.FormerRow = e.FormerRow
+		*e = rejected
 		return true, nil
 	}}
 	w := source.BoundedOutOfOrderness(t.Delay).IdleAfter(t.Duration("idle_timeout")).FollowClock(t.Duration("follow_clock")).MaxAhead(t.Duration("max_ahead"))
@@ -209,8 +228,7 @@ func describe(src any) string {
 // A decodingSource converts the messages of another source, whose splits and positions it keeps.
 type decodingSource[M any] struct {
 	source.Source[M]
-	eventTime expr.Eval // nil if the table has none
-	decode    func(context.Context, *M, *Element) (keep bool, err error)
+	decode func(context.Context, *M, *Element) (keep bool, err error)
 }
 
 func (s *decodingSource[M]) Unwrap() any    { return s.Source }
@@ -235,36 +253,23 @@ func (r *decodingReader[M]) Unwrap() any { return r.Reader }
 
 func (r *decodingReader[M]) Read(ctx context.Context, limit int, emit func(*Element, model.Timestamp)) (source.Status, error) {
 	status, err := r.Reader.Read(ctx, limit, func(m *M, at model.Timestamp) {
-		keep := false
-		if r.err == nil {
-			keep, r.err = r.source.decode(ctx, m, &r.element)
-		}
-		if keep && r.element.FormerKey != "" {
-			r.extra = Element{Row: r.element.FormerKey, Deleted: true, EventTime: model.NoTimestamp}
-			emit(&r.extra, at)
-		}
-		if !keep {
+		if r.err != nil {
 			return
 		}
-		successor := r.element.Successor
-		emit(&r.element, at)
-		if successor != "" && r.setExtraRow(successor) {
+		var keep bool
+		keep, r.err = r.source.decode(ctx, m, &r.element)
+		if r.err == nil && r.element.FormerRow != "" {
+			r.extra = Element{Row: r.element.FormerRow, Deleted: true, EventTime: model.NoTimestamp, Event: r.element.Event}
 			emit(&r.extra, at)
+		}
+		if keep {
+			emit(&r.element, at)
 		}
 	})
 	if r.err != nil {
 		return source.Status{}, r.err
 	}
 	return status, err
-}
-
-// setExtraRow sets r.extra to a row of an earlier message. It returns false if that message was skipped for its event time.
-func (r *decodingReader[M]) setExtraRow(row value.Row) bool {
-	r.extra = Element{Row: row, EventTime: model.NoTimestamp}
-	if r.source.eventTime == nil {
-		return true
-	}
-	return value.Try(func() { r.extra.EventTime = model.Timestamp(r.source.eventTime(unsafe.Pointer(&r.extra)).N) }) == nil
 }
 
 // An orderingSource gives each element without an event time the latest timestamp of its split.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -174,4 +175,26 @@ func TestSkippingTheFailingPairsOfAJoin(t *testing.T) {
 		j.add("t", Order{ID: 2, Shop: "b", Cents: 20, At: 2})
 		j.want(want, "SET on_error = 'skip'; INSERT INTO out "+query)
 	}
+}
+
+// testdata/joins/failures has a checkpoint of this script, in which the join stores the results of failing pairs. Every later
+// version must continue from it, so never write it again.
+const failingPairsScript = `CREATE TABLE rejected WITH (connector = 'rejected-rows');
+SET on_error = 'skip';
+INSERT INTO out SELECT t.shop || coalesce(u.shop, '-') FROM t LEFT JOIN t u ON t.cents / u.cents = 2;
+INSERT INTO other SELECT 'failure' FROM rejected`
+
+func TestCorrectingARowRetractsTheStoredFailuresOfAJoin(t *testing.T) {
+	j := newScriptJob(t)
+	j.add("t", Order{ID: 1, Shop: "a", Cents: 10, At: 1}, Order{ID: 2, Shop: "b", Cents: 20, At: 1}, Order{ID: 3, Shop: "c", Cents: 0, At: 1})
+	if err := os.CopyFS(j.checkpoints.Dir, os.DirFS("testdata/joins/failures")); err != nil {
+		t.Fatal(err)
+	}
+
+	// Each row has a failing pair with row 3.
+	j.rows = map[Line]int{"ba": 1, "other: failure": 3}
+	j.want(j.result(), failingPairsScript)
+
+	j.add("t", Order{ID: 3, Shop: "c", Cents: 40, At: 2})
+	j.want("a-; ba; cb", failingPairsScript)
 }

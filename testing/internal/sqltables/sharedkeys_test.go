@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
 )
@@ -225,13 +228,24 @@ var storedChanges = map[string][]string{
 	"holders": {"1:>a", "2:>b", "3:>c", "4:>d", "1:a>b", "9:x>y", "5:>e", "5:>f", "5:f>e"},
 }
 
+// newClusterWithoutTopicIDs returns a cluster whose topics a stored job takes for those that it has read.
+func newClusterWithoutTopicIDs(t *testing.T) *cluster {
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "in"), kfake.MaxVersions(kversion.V2_7_0()))
+	sqljob.Must(t, err)
+	t.Cleanup(fake.Close)
+	client, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
+	sqljob.Must(t, err)
+	t.Cleanup(client.Close)
+	return &cluster{t, fake.ListenAddrs()[0], client}
+}
+
 func TestStoredDebeziumTablesOpen(t *testing.T) {
 	for form, test := range map[string]struct{ changes, want, later, wantLater string }{
 		"rows":    {"2:b>a 3:c>e 4:d>", "a2 b1 e3", "5:>c 1:b>f", "a2 c5 e3 f1"},
 		"holders": {"1:b>a 5:e>f", "a1 b2 c3 d4 e5 f5 y9", "3:c>x 4:d>", "a1 b2 e5 f5 x3 y9"},
 	} {
 		t.Run(form, func(t *testing.T) {
-			c := newCluster(t)
+			c := newClusterWithoutTopicIDs(t)
 			dir := t.TempDir()
 			sqljob.Must(t, os.CopyFS(dir, os.DirFS("testdata/debezium/"+form)))
 			c.produce(seatEvents("", storedChanges[form]...)...)

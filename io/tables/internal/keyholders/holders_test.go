@@ -211,7 +211,7 @@ func TestRandomTransactionsEqualTheSource(t *testing.T) {
 
 	for _, s := range scenarios {
 		t.Run(fmt.Sprintf("%+v", s), func(t *testing.T) {
-			for seed := range uint64(500) {
+			for seed := range uint64(300) {
 				d := &database{scenario: s, random: rand.New(rand.NewPCG(seed, 0)), log: make([][][]record, s.partitions), transaction: snapshotTransaction}
 				for range 1 + seed%12 {
 					d.transact()

@@ -69,8 +69,8 @@ type preAggregator struct {
 
 	// limit is the size from which groups takes no new keys, and reserved the part of it that counts toward the budget.
 	limit, reserved int64
-	// written counts the bytes that have gone to partitions.
-	written int64
+	// written counts the bytes that have gone to partitions, and absorbed the rows that have not.
+	written, absorbed int64
 
 	numbers []int32
 	// found has the rows of a batch whose groups are in the table, and missed the others.
@@ -85,6 +85,10 @@ const initialGroupBytes = 1 << 20
 // growthFactor is how many times its own size a table passes on before it doubles. The partitions therefore grow with the
 // number of groups and not of rows, as long as the budget lasts.
 const growthFactor = 16
+
+// minRowsPerGroup is the reduction from which a full table doubles at once. Its keys then probably arrive in clusters, as
+// times do, so that only its recent groups need to be in the caches.
+const minRowsPerGroup = 8
 
 // NewSink returns the sink of one task.
 func (a *Aggregation) NewSink() Sink {
@@ -113,6 +117,7 @@ func (p *preAggregator) add(b *vector.Batch) {
 	keys := p.keyEncoder.Encode(b.Columns[:len(p.keys)], b.Len)
 	p.lookUp(keys)
 	p.groups.add(p.numbers, p.selected.columns(args, p.found, b.Len))
+	p.absorbed += int64(len(p.found))
 	if len(p.missed) == 0 {
 		return
 	}
@@ -122,7 +127,8 @@ func (p *preAggregator) add(b *vector.Batch) {
 		p.writer.Add(p.hashes[i], string(keys[row]), string(rows[i]))
 		p.written += int64(len(keys[row]) + len(rows[i]))
 	}
-	if p.limit > 0 && p.limit < maxTableBytes/4 && p.written > growthFactor*p.limit && p.memory.Reserve(p.limit) {
+	shouldGrow := p.written > growthFactor*p.limit || p.absorbed > minRowsPerGroup*int64(len(p.groups.refs))
+	if p.limit > 0 && p.limit < maxTableBytes/4 && shouldGrow && p.memory.Reserve(p.limit) {
 		p.reserved += p.limit
 		p.limit *= 2
 	}

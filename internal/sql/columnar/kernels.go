@@ -25,7 +25,7 @@ func keepsRepresentation(e *expr.Expr) bool {
 	case to == value.Numeric:
 		return isExact(from) && e.Type.Precision == 0
 	}
-	return from == value.Date && e.Type.Kind == value.Timestamp
+	return from.IsTime() && e.Type.Kind.IsTime() && e.Type.Kind != value.Date && !e.DependsOnZone()
 }
 
 func isExact(k value.Kind) bool { return k.IsInteger() || k == value.Numeric }
@@ -48,7 +48,24 @@ func kernelOf(e *expr.Expr) kernel {
 			return floatKernel(e.Op)
 		}
 	}
+	if unit := e.TruncationUnit(); unit > 0 {
+		return truncationKernel(unit)
+	}
 	return nil
+}
+
+func truncationKernel(unit int64) kernel {
+	return func(out *vector.Builder, _, times *vector.Vector) bool {
+		words := out.StartWords(len(times.Words), 0)
+		var start int64 // of the latest time, because neighboring rows often share it
+		for i, t := range times.Words {
+			if uint64(t-start) >= uint64(unit) {
+				start = value.FloorTo(t, unit)
+			}
+			words[i] = start
+		}
+		return true
+	}
 }
 
 func bit(b bool) int64 {

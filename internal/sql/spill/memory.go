@@ -78,9 +78,10 @@ func (m *Memory) Close() error {
 
 // A chunk is a list of records, in memory or in the file.
 type chunk struct {
-	data   string
-	offset int64 // in the file, if data is empty
-	size   int
+	data    string
+	offset  int64 // in the file, if data is empty
+	size    int
+	records int
 }
 
 // put stores a copy of the bytes, which must not be empty.

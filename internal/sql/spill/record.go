@@ -17,8 +17,12 @@ func (r Record) Key() string { return r.Data[r.groupEnd:r.keyEnd] }
 // Row returns the row.
 func (r Record) Row() string { return r.Data[r.keyEnd:] }
 
-// chunkBytes is the size at which a chunk is complete. Each task has an incomplete one for each partition.
+// chunkBytes is the size of a complete chunk, unless one record is larger. Each task has an incomplete one for each
+// partition. It is a size class of the allocator, so a slightly larger chunk would waste an eighth of its memory.
 const chunkBytes = 16 << 10
+
+// maxHeaderBytes is the size of the three lengths of a record that fits in a chunk.
+const maxHeaderBytes = 3 * binary.MaxVarintLen16
 
 // A list is a sequence of records. Each is stored as the lengths of its three parts, followed by their bytes.
 type list struct {
@@ -35,21 +39,31 @@ func (l *list) append(other *list) {
 	*other = list{}
 }
 
+func (l *list) addChunk(c chunk) {
+	l.chunks = append(l.chunks, c)
+	l.bytes += int64(c.size)
+	l.records += int64(c.records)
+}
+
 // A listWriter appends records to a list.
 type listWriter struct {
 	list
-	buffer []byte
+	buffer   []byte
+	buffered int // the number of its records
 }
 
 func (w *listWriter) add(m *Memory, group, key, row string) {
+	if len(w.buffer)+maxHeaderBytes+len(group)+len(key)+len(row) > chunkBytes {
+		w.flush(m)
+	}
 	b := binary.AppendUvarint(w.buffer, uint64(len(group)))
 	b = binary.AppendUvarint(b, uint64(len(key)))
 	b = binary.AppendUvarint(b, uint64(len(row)))
 	b = append(b, group...)
 	b = append(b, key...)
 	w.buffer = append(b, row...)
-	w.records++
-	if len(w.buffer) >= chunkBytes {
+	w.buffered++
+	if len(w.buffer) > chunkBytes {
 		w.flush(m)
 	}
 }
@@ -58,9 +72,11 @@ func (w *listWriter) flush(m *Memory) {
 	if len(w.buffer) == 0 {
 		return
 	}
-	w.chunks = append(w.chunks, m.put(w.buffer))
-	w.bytes += int64(len(w.buffer))
+	c := m.put(w.buffer)
+	c.records = w.buffered
+	w.addChunk(c)
 	w.buffer = w.buffer[:0]
+	w.buffered = 0
 }
 
 // A listReader reads a list, and releases its chunks.

@@ -3,7 +3,6 @@ package filetable
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -124,22 +123,6 @@ type jsonDecoder struct {
 // A span locates a value in its row. It is zero if the row lacks the value.
 type span struct{ start, end int }
 
-type member struct {
-	prefix []byte // from the end of the previous value through the colon
-	slot   int
-	folded bool // the key differs from the column's name in case
-	// words has the first 16 bytes of the prefix, and masks marks those that exist.
-	words, masks [2]uint64
-}
-
-// starts reports whether b starts with the prefix of m.
-func (m *member) starts(b []byte) bool {
-	if n := len(m.prefix); n <= 16 && len(b) >= 16 {
-		return (binary.LittleEndian.Uint64(b)^m.words[0])&m.masks[0]|(binary.LittleEndian.Uint64(b[8:])^m.words[1])&m.masks[1] == 0
-	}
-	return bytes.HasPrefix(b, m.prefix)
-}
-
 // learn parses the key at b[i], which follows the brace or a value, into d.members[n].
 func (d *jsonDecoder) learn(b []byte, i, n int) (field string, err error) {
 	start, ok := jsondecode.SkipSpace(b, i), true
@@ -194,20 +177,23 @@ func (d *jsonDecoder) consume(b []byte) (field string, err error) {
 		return "", errNotObject
 	}
 	for i, n := 1, 0; ; n++ {
-		if n >= len(d.members) || !d.members[n].starts(b[i:]) {
-			if jsondecode.SkipSpace(b, i) == len(b)-1 && b[len(b)-1] == '}' {
-				break
-			} else if field, err := d.learn(b, i, n); err != nil {
+		i, n = d.skipKnown(b, i, n)
+		if jsondecode.SkipSpace(b, i) == len(b)-1 && b[len(b)-1] == '}' {
+			break
+		}
+		if n >= len(d.members) || !bytes.HasPrefix(b[i:], d.members[n].prefix) {
+			if field, err := d.learn(b, i, n); err != nil {
 				return field, err
 			}
 		}
 		m := &d.members[n]
-		start, ok := jsondecode.SkipSpace(b, i+len(m.prefix)), false
-		if i, ok = jsondecode.Skip(b, start); !ok {
+		start := jsondecode.SkipSpace(b, i+len(m.prefix))
+		end, ok := jsondecode.Skip(b, start)
+		if !ok {
 			return "", errNotObject
-		} else if m.slot >= 0 && (!m.folded || d.values[m.slot].end == 0) {
-			d.values[m.slot], d.seen[m.slot] = span{start, i}, true
 		}
+		d.record(m, span{start, end})
+		i = end
 	}
 	d.begin()
 	for i, at := range d.values {

@@ -75,7 +75,7 @@ type preAggregator struct {
 	numbers []int32
 	// found has the rows of a batch whose groups are in the table, and missed the others.
 	found, missed []int32
-	hashes        []uint64 // of missed
+	hashes        []uint64 // of all rows
 	selected      gatherer
 }
 
@@ -124,7 +124,7 @@ func (p *preAggregator) add(b *vector.Batch) {
 
 	rows := p.groups.encoder.Encode(p.selected.columns(args, p.missed, b.Len), len(p.missed))
 	for i, row := range p.missed {
-		p.writer.Add(p.hashes[i], string(keys[row]), string(rows[i]))
+		p.writer.Add(p.hashes[row], string(keys[row]), string(rows[i]))
 		p.written += int64(len(keys[row]) + len(rows[i]))
 	}
 	shouldGrow := p.written > growthFactor*p.limit || p.absorbed > minRowsPerGroup*int64(len(p.groups.refs))
@@ -139,11 +139,16 @@ func (p *preAggregator) lookUp(keys []value.Row) {
 	p.numbers = p.numbers[:0]
 	p.found = p.found[:0]
 	p.missed = p.missed[:0]
-	p.hashes = p.hashes[:0]
+	p.hashes = vector.Resize(p.hashes, len(keys))
+	for row, key := range keys {
+		p.hashes[row] = flat.Hash(string(key))
+	}
+	p.groups.prefetch(p.hashes)
+
 	table := &p.groups.keys
 	hasRoom := p.groups.bytes() < p.limit
 	for row, key := range keys {
-		hash := flat.Hash(string(key))
+		hash := p.hashes[row]
 		ref := table.Find(string(key), hash)
 		switch {
 		case ref != 0:
@@ -153,7 +158,6 @@ func (p *preAggregator) lookUp(keys []value.Row) {
 			hasRoom = p.groups.bytes() < p.limit
 		default:
 			p.missed = append(p.missed, int32(row))
-			p.hashes = append(p.hashes, hash)
 			continue
 		}
 		p.found = append(p.found, int32(row))

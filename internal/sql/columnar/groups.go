@@ -17,6 +17,8 @@ type groupTable struct {
 	refs     []flat.Ref // by number
 	slots    []aggregate.Slot
 	encoder  vector.Encoder // of the arguments
+	// prefetched only keeps the compiler from removing the loads of prefetch.
+	prefetched uint64
 }
 
 func newGroupTable(c *aggregate.BatchCombiner) *groupTable {
@@ -31,6 +33,21 @@ func (t *groupTable) reset() {
 	t.keys.Reset()
 	t.refs = t.refs[:0]
 	t.slots = t.slots[:0]
+}
+
+// cachedKeys is the number of keys up to which a table needs no prefetching.
+const cachedKeys = 1 << 10
+
+// prefetch loads the entries of the given hashes in one loop, so that their cache misses overlap.
+func (t *groupTable) prefetch(hashes []uint64) {
+	if t.keys.Len() <= cachedKeys {
+		return
+	}
+	var sum uint64
+	for _, hash := range hashes {
+		sum += t.keys.PrefetchEntry(t.keys.Prefetch(hash))
+	}
+	t.prefetched = sum
 }
 
 // numberOf returns the number of a key's group, which it adds if necessary.

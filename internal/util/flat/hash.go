@@ -22,13 +22,14 @@ func Hash(key string) uint64 {
 		return maphash.String(seed, key)
 	}
 	b := unsafe.Slice(unsafe.StringData(key), n)
-	word := binary.LittleEndian.Uint64
 	h := mix(word(b)^secrets[0], word(b[n-8:])^secrets[1])
 	if n > 16 {
 		h ^= mix(word(b[8:])^secrets[2], word(b[n-16:])^secrets[3])
 	}
 	return mix(h^uint64(n), goldenRatio)
 }
+
+func word(b []byte) uint64 { return binary.LittleEndian.Uint64(b) }
 
 // goldenRatio is 2^64 divided by the golden ratio, whose multiples are evenly spread.
 const goldenRatio = 0x9e3779b97f4a7c15

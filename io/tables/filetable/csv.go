@@ -213,13 +213,14 @@ func (d *csvDecoder) decode(max int, emit func(*value.Row, model.Timestamp)) err
 		}
 		d.begin()
 		for i, column := range d.columns {
+			if column >= 0 && cells[column] != nil && d.setPlain(i, value.View(cells[column])) {
+				continue
+			}
 			v, t := d.absent[i], &d.slots[i].Type
 			if column >= 0 {
 				switch cell := value.View(cells[column]); {
 				case t.Kind == value.Text && t.Precision == 0:
 					v = value.Value{S: cell, Null: cells[column] == nil}
-				case d.setPlain(i, cell):
-					continue
 				case cell == "" && (t.Kind != value.Text || cells[column] == nil):
 				case d.Inferred && (t.Kind == value.Bool && kindOfText(cell) != value.Bool || t.Kind.IsNumber() && isCode(cell) && cell[0] == '0'):
 					err = value.Error(fmt.Sprintf("%.80q is text, and not a %v", cell, t))

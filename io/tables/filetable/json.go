@@ -114,6 +114,7 @@ type jsonDecoder struct {
 	slotsByKey map[string]int // -1 for a column that is not needed
 	// members has the keys of the previous row. Most files repeat their order, so a key rarely needs parsing.
 	members []member
+	padded  []byte // the current row; see [paddingBytes]
 	values  []span // of the current row, by slot
 	seen    []bool
 	// warnedOfKey is set after the first warning of a key that was not sampled.
@@ -121,7 +122,11 @@ type jsonDecoder struct {
 }
 
 // A span locates a value in its row. It is zero if the row lacks the value.
-type span struct{ start, end int }
+type span struct {
+	start, end int
+	// isPlainString is set for a string that is known to have no escapes.
+	isPlainString bool
+}
 
 // learn parses the key at b[i], which follows the brace or a value, into d.members[n].
 func (d *jsonDecoder) learn(b []byte, i, n int) (field string, err error) {
@@ -176,8 +181,9 @@ func (d *jsonDecoder) consume(b []byte) (field string, err error) {
 	if clear(d.values); b[0] != '{' {
 		return "", errNotObject
 	}
+	d.pad(b)
 	for i, n := 1, 0; ; n++ {
-		i, n = d.skipKnown(b, i, n)
+		i, n = d.skipKnown(i, n)
 		if jsondecode.SkipSpace(b, i) == len(b)-1 && b[len(b)-1] == '}' {
 			break
 		}
@@ -192,16 +198,24 @@ func (d *jsonDecoder) consume(b []byte) (field string, err error) {
 		if !ok {
 			return "", errNotObject
 		}
-		d.record(m, span{start, end})
+		d.record(m, span{start: start, end: end})
 		i = end
 	}
 	d.begin()
 	for i, at := range d.values {
-		s, v, t := value.View(b[at.start:at.end]), d.absent[i], &d.slots[i].Type
+		s := value.View(b[at.start:at.end])
+		t := &d.slots[i].Type
+		if at.isPlainString {
+			if t.Kind != value.BigInt && d.setPlain(i, s[1:len(s)-1]) {
+				continue
+			}
+		} else if t.Kind == value.BigInt && d.setPlain(i, s) {
+			continue
+		}
+
+		v := d.absent[i]
 		switch {
 		case s == "":
-		case t.Kind == value.BigInt && d.setPlain(i, s), t.Kind == value.TimestampTZ && s[0] == '"' && d.setPlain(i, s[1:len(s)-1]):
-			continue
 		case s[0] != '"' || t.Kind.IsJSON():
 			v, err = value.FromJSON(*t, s, d.Zone)
 			if err == nil {

@@ -3,6 +3,8 @@ package filetable
 import (
 	"encoding/binary"
 	"math/bits"
+	"slices"
+	"unsafe"
 )
 
 // This file scans the members of a JSON row that are like those of the previous row. It only accepts valid JSON, and leaves
@@ -22,14 +24,19 @@ const (
 	highBits = 0x80 * eachByte
 )
 
-// wordAt returns the eight bytes at b[i], with zeros beyond the end. The slice must have at least eight bytes, and i must
-// not exceed its length.
+// paddingBytes is the number of zeros after the copy of a row. No prefix or value has a zero, so they end each scan.
+const paddingBytes = 16
+
+// pad copies a row to d.padded.
+func (d *jsonDecoder) pad(row []byte) {
+	d.padded = slices.Grow(d.padded[:0], len(row)+paddingBytes)[:len(row)+paddingBytes]
+	copy(d.padded, row)
+	*(*[paddingBytes]byte)(d.padded[len(row):]) = [paddingBytes]byte{}
+}
+
+// wordAt returns the eight bytes at b[i], without a bounds check. They must be within the row or its padding.
 func wordAt(b []byte, i int) uint64 {
-	last := len(b) - 8
-	if i <= last {
-		return binary.LittleEndian.Uint64(b[i : i+8 : i+8])
-	}
-	return binary.LittleEndian.Uint64(b[last:]) >> (uint(i-last) * 8)
+	return binary.LittleEndian.Uint64((*[8]byte)(unsafe.Add(unsafe.Pointer(unsafe.SliceData(b)), i))[:])
 }
 
 // firstMarked returns the index of the first byte of a word whose high bit is set, or 8.
@@ -47,31 +54,24 @@ func endsOfDigits(w uint64) uint64 {
 	return (w + (0x80-10)*eachByte | w) & highBits
 }
 
-// skipKnown passes the members from b[i] on that have the keys of d.members[n:], and whose values are strings without
+// skipKnown passes the members from d.padded[i] on that have the keys of d.members[n:], and whose values are strings without
 // escapes, decimals, true, false or null. It records their spans, and returns i and n for the next member.
 //
 // It calls no function, so its variables stay in registers.
-func (d *jsonDecoder) skipKnown(b []byte, i, n int) (int, int) {
-	if len(b) < 8 {
-		return i, n
-	}
+func (d *jsonDecoder) skipKnown(i, n int) (int, int) {
+	b := d.padded
 	for members := d.members; n < len(members); n++ {
 		m := &members[n]
-		start := i + len(m.prefix)
-		if start+1 >= len(b) || (wordAt(b, i)^m.words[0])&m.masks[0] != 0 {
+		if (wordAt(b, i)^m.words[0])&m.masks[0]|(wordAt(b, i+8)^m.words[1])&m.masks[1] != 0 {
 			break
 		}
-		if len(m.prefix) > 8 {
-			if (wordAt(b, i+8)^m.words[1])&m.masks[1] != 0 {
-				break
-			}
-			for at := 16; at < len(m.prefix); at += 8 {
-				from := min(at, len(m.prefix)-8)
-				if wordAt(b, i+from) != wordAt(m.prefix, from) {
-					return i, n
-				}
+		for at := 16; at < len(m.prefix); at += 8 {
+			from := min(at, len(m.prefix)-8)
+			if wordAt(b, i+from) != wordAt(m.prefix, from) {
+				return i, n
 			}
 		}
+		start := i + len(m.prefix)
 		if b[start] == ' ' {
 			start++
 		}
@@ -85,7 +85,7 @@ func (d *jsonDecoder) skipKnown(b []byte, i, n int) (int, int) {
 				ends = endsOfString(wordAt(b, end))
 			}
 			end += firstMarked(ends) + 1
-			if end > len(b) || b[end-1] != '"' {
+			if b[end-1] != '"' {
 				return i, n
 			}
 		case first-'0' <= 9:
@@ -95,14 +95,14 @@ func (d *jsonDecoder) skipKnown(b []byte, i, n int) (int, int) {
 				if digits == 8 {
 					continue
 				}
-				if hasPoint || end+1 >= len(b) || b[end] != '.' || b[end+1]-'0' > 9 {
+				if b[end] != '.' || hasPoint || b[end+1]-'0' > 9 {
 					break
 				}
 				hasPoint = true
 				end++
 			}
 			hasLeadingZero := first == '0' && end > start+1 && b[start+1] != '.'
-			if hasLeadingZero || end == len(b) || b[end] != ',' && b[end] != '}' {
+			if hasLeadingZero || b[end] != ',' && b[end] != '}' {
 				return i, n
 			}
 		default:
@@ -115,7 +115,7 @@ func (d *jsonDecoder) skipKnown(b []byte, i, n int) (int, int) {
 				return i, n
 			}
 		}
-		d.record(m, span{start, end})
+		d.record(m, span{start, end, b[start] == '"'})
 		i = end
 	}
 	return i, n

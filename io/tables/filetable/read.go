@@ -224,11 +224,14 @@ func (b *rowBuilder) warnOfExtraColumn(names []string, columns []int) {
 func (r *reading) selectsAll() bool { return r.Inferred && len(r.slots) == len(r.Columns) }
 
 func (b *rowBuilder) begin() {
-	if len(b.chunk) > chunkBytes-chunkSlack || b.chunk == nil {
-		b.chunk = make([]byte, 0, chunkBytes)
+	size := value.SlotBytes(b.firstOrigin() + len(b.origins))
+	if cap(b.chunk)-len(b.chunk) < size+chunkSlack {
+		b.chunk = make([]byte, 0, max(chunkBytes, 2*size))
 	}
+
+	// The rest of a chunk is zero, which is a row of NULLs.
 	b.start = len(b.chunk)
-	b.chunk = value.StartRow(b.chunk, b.firstOrigin()+len(b.origins))
+	b.chunk = b.chunk[:b.start+size]
 }
 
 // set sets slot i, and reports whether its column permits the value.
@@ -241,18 +244,27 @@ func (b *rowBuilder) set(i int, v value.Value) bool {
 	return !v.Null || !s.notNull
 }
 
-// setPlain sets slot i if the text is a number or a timestamp in its most common form, and reports whether it was.
+// setPlain sets slot i if it has any text, or if the text is a number or a timestamp in its most common form. It reports
+// whether it has done so.
 func (b *rowBuilder) setPlain(i int, text string) (ok bool) {
 	var n int64
-	k := b.slots[i].Type.Kind
-	switch k {
+	t := &b.slots[i].Type
+	switch t.Kind {
+	case value.Text:
+		end := len(b.chunk)
+		if t.Precision != 0 || t.Subtype != value.PlainText || len(text) > min(cap(b.chunk)-end, chunkBytes) {
+			return false
+		}
+		b.chunk = b.chunk[:end+len(text)]
+		value.SetText(b.chunk[b.start:], i, end-b.start, text)
+		return true
 	case value.BigInt:
 		n, ok = plainInteger(text)
 	case value.TimestampTZ:
 		n, ok = b.times.Parse(text)
 	}
 	if ok {
-		value.SetWord(b.chunk[b.start:], i, k, n)
+		value.SetWord(b.chunk[b.start:], i, t.Kind, n)
 	}
 	return ok
 }

@@ -470,7 +470,7 @@ func (c *boundCall) resultOf(s *Slot) value.Value {
 		return c.ofRanks(&valueIndex{blocks: []block{{c.results(s), s.Count}}}, s.Count)
 	case s.More.Index.sum != nil && s.More.Index.nonFinite == 0:
 		sum, _ := s.More.Index.sum.Float64()
-		return c.result(&Slot{Count: s.Count, Value: value.OfFloat(sum)})
+		return c.result(&Slot{Count: s.Count, Value: value.OfFloat(checkOverflow(value.Double, sum))})
 	case c.fold == nil:
 		return c.ofSorted(c.results(s))
 	}

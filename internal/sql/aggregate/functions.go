@@ -3,6 +3,7 @@ package aggregate
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/internal/sql/expr"
@@ -74,6 +75,8 @@ type Call struct {
 	ofSorted func(values []occurrence) value.Value
 	ofRanks  func(values *valueIndex, count int64) value.Value
 	compare  func(a, b value.Value) int
+	// ranking is set for a percentile or the mode; see [Reducer].
+	ranking *ranking
 
 	// followsOrder is set if the arguments may have tie-breakers. Packed is set if each is a row of several parts, and
 	// valueKind is the kind of the first.
@@ -244,17 +247,31 @@ func settled(sum value.Value) value.Value {
 	return value.AddNumeric(value.Value{S: sum.S, Aux: sum.Aux}, value.Value{N: sum.N, Aux: sum.Aux})
 }
 
+// checkOverflow returns a floating-point result of kind k. Like arithmetic, it fails if only the operands are finite.
+func checkOverflow(k value.Kind, result float64, operands ...float64) float64 {
+	if isNotFinite(result) && !slices.ContainsFunc(operands, isNotFinite) {
+		value.FailRange(k)
+	}
+	return result
+}
+
+func isNotFinite(f float64) bool { return math.IsNaN(f - f) }
+
 func (c *Call) defineSum(k value.Kind, average bool) {
 	switch {
 	case k.IsFloat(): // subtraction would leave rounding errors in the sum
 		c.foldWith(func(s *Slot, v value.Value, times int64) {
-			s.Value = value.OfFloat(s.Value.Float() + v.Float()*float64(times))
+			sum := s.Value.Float()
+			s.Value = value.OfFloat(checkOverflow(value.Double, sum+v.Float()*float64(times), sum, v.Float()))
 		})
 		c.kernel = floatSumKernel
 		if c.Type, c.sumsFloats = value.Double.Type(), true; average {
 			c.result = func(s *Slot) value.Value { return value.OfFloat(s.Value.Float() / float64(s.Count)) }
 		} else if k == value.Real {
-			c.Type, c.result = k.Type(), func(s *Slot) value.Value { return value.OfFloat(float64(float32(s.Value.Float()))) }
+			c.Type = k.Type()
+			c.result = func(s *Slot) value.Value {
+				return value.OfFloat(checkOverflow(k, float64(float32(s.Value.Float())), s.Value.Float()))
+			}
 		}
 	case k == value.Interval:
 		c.foldWith(func(s *Slot, v value.Value, times int64) {
@@ -290,7 +307,12 @@ func (c *Call) defineSum(k value.Kind, average bool) {
 func (c *Call) defineVariance(float, population, root bool) {
 	add := func(s *Slot, mean, squares float64, n int64) {
 		delta, share := mean-s.Value.Float(), float64(n)/float64(s.Count+n)
-		s.more().Squares = value.OfFloat(s.more().Squares.Float() + squares + delta*delta*share*float64(s.Count))
+		spread := delta * delta * share * float64(s.Count)
+		if s.Count == 0 && !isNotFinite(delta) { // the square of the first value may overflow
+			spread = 0
+		}
+		before := s.more().Squares.Float()
+		s.More.Squares = value.OfFloat(checkOverflow(value.Double, before+squares+spread, before, squares, mean, s.Value.Float()))
 		s.Value = value.OfFloat(s.Value.Float() + delta*share)
 	}
 	c.Type = value.Double.Type()
@@ -376,30 +398,26 @@ func (c *Call) defineRanked(ch *expr.Checker, r Request) {
 		key.Expr = ch.Coerce(key.Expr, value.Double, "the input of "+r.Name)
 	}
 	c.name, c.arg, c.Type, c.compare = fmt.Sprint(r.Name, " ", fraction, key.Direction()), key.Expr, key.Expr.Type, key.Order(0).Comparer()
+	c.ranking = &ranking{order: key.Order(0)}
 	switch r.Name {
 	case "mode":
 		c.ofSorted = func(values []occurrence) value.Value {
-			var best, run occurrence
-			for i, o := range values {
-				if i == 0 || c.compare(o.Value, run.Value) != 0 {
-					run = occurrence{Value: o.Value}
-				}
-				if run.times += o.times; run.times > best.times {
-					best = run
-				}
+			var mode modeFinder
+			for _, o := range values {
+				mode.add(o, c.compare)
 			}
-			return best.Value
+			return mode.best.Value
 		}
 	case "percentile_disc", "approx_percentile":
-		c.ofRanks = func(values *valueIndex, n int64) value.Value {
-			return values.nth(max(int64(math.Ceil(fraction*float64(n)))-1, 0))
-		}
+		c.ranking.firstNeeded = func(n int64) int64 { return max(int64(math.Ceil(fraction*float64(n)))-1, 0) }
+		c.ofRanks = func(values *valueIndex, n int64) value.Value { return values.nth(c.ranking.firstNeeded(n)) }
 		if r.Name == "approx_percentile" && key.Desc {
 			c.definePercentileEstimate(1 - fraction)
 		} else if r.Name == "approx_percentile" {
 			c.definePercentileEstimate(fraction)
 		}
 	default:
+		c.ranking.firstNeeded = func(n int64) int64 { return int64(fraction * float64(n-1)) }
 		c.ofRanks = func(values *valueIndex, n int64) value.Value {
 			rank := fraction * float64(n-1)
 			low, high := values.nth(int64(rank)).Float(), values.nth(int64(math.Ceil(rank))).Float()

@@ -35,6 +35,7 @@ func addMoments(s *Slot, from moments, n int64) {
 	m := momentsOf(s)
 	s.More.Custom = customState{live: m}
 
+	before := *m
 	dx := from.MeanX - m.MeanX
 	dy := from.MeanY - m.MeanY
 	share := float64(n) / float64(s.Count+n)
@@ -44,6 +45,9 @@ func addMoments(s *Slot, from moments, n int64) {
 	m.XY += from.XY + dx*weight*dy
 	m.MeanX += dx * share
 	m.MeanY += dy * share
+
+	checkOverflow(value.Double, m.XX, before.XX, before.MeanX, from.XX, from.MeanX)
+	checkOverflow(value.Double, m.YY, before.YY, before.MeanY, from.YY, from.MeanY)
 }
 
 // regressions has each function. Its result is NULL unless it is defined.

@@ -199,7 +199,12 @@ func (f *folder) sumFloats(v *vector.Vector) {
 			continue
 		}
 		s := f.slot(row)
-		s.Value.N = value.OfFloat(s.Value.Float() + value.Value{N: n}.Float()).N
+		term := value.Value{N: n}
+		if sum := s.Value.Float() + term.Float(); isNotFinite(sum) {
+			f.call.fold(s, term, 1) // it reports an overflow
+		} else {
+			s.Value.N = value.OfFloat(sum).N
+		}
 		s.Count++
 	}
 }

@@ -107,10 +107,7 @@ func (a *Aggregation) NewSink() Sink {
 func (p *preAggregator) add(b *vector.Batch) {
 	args := b.Columns[len(p.keys):]
 	if len(p.keys) == 0 {
-		p.groups.numberOf("", flat.Hash(""))
-		p.numbers = vector.Resize(p.numbers, b.Len)
-		clear(p.numbers)
-		p.groups.add(p.numbers, args)
+		p.addToOnlyGroup(args, b.Len)
 		return
 	}
 
@@ -132,6 +129,21 @@ func (p *preAggregator) add(b *vector.Batch) {
 		p.reserved += p.limit
 		p.limit *= 2
 	}
+}
+
+// addToOnlyGroup is add for an aggregation without keys.
+func (p *preAggregator) addToOnlyGroup(args []vector.Vector, length int) {
+	hash := flat.Hash("")
+	slots := p.groups.slotsOf(p.groups.numberOf("", hash))
+	if int64(p.combiner.Drainable(slots))*countedValueBytes > p.memory.WorkingBytes() {
+		for _, row := range p.groups.encoder.Encode(args, length) {
+			p.writer.Add(hash, "", string(row))
+		}
+		return
+	}
+	p.numbers = vector.Resize(p.numbers, length)
+	clear(p.numbers)
+	p.groups.add(p.numbers, args)
 }
 
 // lookUp divides the rows of a batch into found and missed, and sets the numbers of the groups that were found.
@@ -201,7 +213,7 @@ func (a *Aggregation) collectPartials() {
 // Results produces the groups.
 func (a *Aggregation) Results() Source {
 	return Source{Partitions: spill.PartitionCount, NewReader: func(next Sink) func(int) {
-		f := &finalAggregator{groups: newGroupTable(a.combiner), args: newRowBuffer(TypesOf(a.combiner.Inputs)), out: pairBuffer{next: next}}
+		f := &finalAggregator{Aggregation: a, groups: newGroupTable(a.combiner), args: newRowBuffer(TypesOf(a.combiner.Inputs)), out: pairBuffer{next: next}}
 		return func(i int) {
 			a.collect.Do(a.collectPartials)
 			partials := a.partials[i]
@@ -214,6 +226,7 @@ func (a *Aggregation) Results() Source {
 
 // A finalAggregator computes the results of one partition after another.
 type finalAggregator struct {
+	*Aggregation
 	groups  *groupTable
 	args    *rowBuffer
 	numbers []int32 // of the rows in args
@@ -227,7 +240,7 @@ type finalAggregator struct {
 const arenaBytes = 32 << 10
 
 func (f *finalAggregator) aggregate(rows *spill.Partition, partials []partial) {
-	if rows.NeedsSplit() {
+	if rows.NeedsSplit() && len(f.keys) > 0 {
 		var divided [spill.PartitionCount][]partial
 		for _, p := range partials {
 			i := rows.PartOf(p.hash)
@@ -244,18 +257,38 @@ func (f *finalAggregator) aggregate(rows *spill.Partition, partials []partial) {
 	for _, p := range partials {
 		t.combiner.MergeSlots(t.slotsOf(t.numberOf(p.key, p.hash)), p.slots)
 	}
+	f.addRows(rows)
+	for number, ref := range t.refs {
+		f.emit(t.keys.Key(ref), t.slotsOf(int32(number)))
+	}
+}
+
+// addRows adds a partition to f.groups. If it is still too large, the values of percentiles are sorted externally.
+func (f *finalAggregator) addRows(rows *spill.Partition) {
+	t := f.groups
 	add := func(b *vector.Batch) {
 		t.add(f.numbers, b.Columns)
 		f.numbers = f.numbers[:0]
 	}
+	var values *valueSorter
+	if bytes, _ := rows.Size(); bytes > f.memory.WorkingBytes() && t.combiner.CanDrain() {
+		values = newValueSorter(f.memory, t)
+	}
+
+	var undrained int64
 	for r := range rows.Records {
 		f.numbers = append(f.numbers, t.numberOf(r.Key(), flat.Hash(r.Key())))
 		f.args.add(value.Row(r.Row()), add)
+		undrained += int64(len(r.Data))
+		if values != nil && undrained > f.memory.WorkingBytes() {
+			f.args.flush(add)
+			values.drain()
+			undrained = 0
+		}
 	}
 	f.args.flush(add)
-
-	for number, ref := range t.refs {
-		f.emit(t.keys.Key(ref), t.slotsOf(int32(number)))
+	if values != nil {
+		values.finish()
 	}
 }
 

@@ -69,7 +69,7 @@ const maxTableBytes = flat.MaxBytes / 2
 // checkSize fails before the entries of a table can no longer be addressed.
 func checkSize(t *flat.Table) {
 	if t.Bytes() > maxTableBytes {
-		value.Fail("more than 2 GiB of rows have the same key, or no key; add an equality to the condition of the join, or select fewer columns")
+		value.Fail("the keys or rows of one hash table exceed 2 GiB; select fewer or shorter values")
 	}
 }
 

@@ -1,6 +1,7 @@
 package columnar
 
 import (
+	"iter"
 	"sync"
 	"sync/atomic"
 
@@ -56,6 +57,7 @@ func (r Rows) include(isMatched bool) bool { return r != NoRows && isMatched == 
 //  3. [Join.Lookup] looks up each batch of the probe side. If the tables do not fit, or are not loaded yet, it divides the
 //     rows into the same partitions instead.
 //  4. [Join.Remainder] joins those rows one partition at a time, and emits the rows of the build side that are alone.
+//     It splits a partition that is too large, and joins one that cannot be split in blocks.
 //
 // Step 3 may overlap the first two, but the probe side is not stored at all if it waits until [Join.IsReady].
 type Join struct {
@@ -119,7 +121,7 @@ func (j *Join) Load() Source {
 	load := func(i int) {
 		j.decide.Do(func() {
 			j.reserved = j.tableBytes(j.build.Size())
-			j.fits = j.memory.Reserve(j.reserved)
+			j.fits = j.isAddressable() && j.memory.Reserve(j.reserved)
 		})
 		if j.fits {
 			j.tables[i] = j.newTable(j.build.Take(i))
@@ -127,6 +129,16 @@ func (j *Join) Load() Source {
 		j.loaded.Add(1)
 	}
 	return Source{Partitions: spill.PartitionCount, NewReader: func(Sink) func(int) { return load }}
+}
+
+// isAddressable reports whether no partition exceeds the largest table.
+func (j *Join) isAddressable() bool {
+	for i := range spill.PartitionCount {
+		if j.tableBytes(j.build.SizeOf(i)) > maxTableBytes {
+			return false
+		}
+	}
+	return true
 }
 
 // IsReady reports whether Load has finished. It may be called from any goroutine.
@@ -175,7 +187,7 @@ func (r *remainderReader) read(i int) {
 		r.joinPartitions(j.build.Take(i), j.waiting.Take(i))
 		return
 	}
-	r.joinTable(j.tables[i], j.waiting.Take(i))
+	r.joinTable(j.tables[i], j.waiting.Take(i).Records)
 	j.tables[i] = nil
 	if j.finished.Add(1) == spill.PartitionCount {
 		j.memory.Release(j.reserved)
@@ -183,8 +195,8 @@ func (r *remainderReader) read(i int) {
 }
 
 func (r *remainderReader) joinPartitions(build, probe *spill.Partition) {
-	if !build.NeedsSplit() {
-		r.joinTable(r.newTable(build), probe)
+	if !build.NeedsSplit() || len(r.Strict) == 0 {
+		r.joinInBlocks(build, probe)
 		return
 	}
 	probeParts := probe.Split()
@@ -193,7 +205,7 @@ func (r *remainderReader) joinPartitions(build, probe *spill.Partition) {
 	}
 }
 
-func (r *remainderReader) joinTable(t *joinTable, probe *spill.Partition) {
+func (r *remainderReader) joinTable(t *joinTable, probe iter.Seq[spill.Record]) {
 	for i := range r.lookIn {
 		r.lookIn[i] = t
 	}
@@ -203,7 +215,7 @@ func (r *remainderReader) joinTable(t *joinTable, probe *spill.Partition) {
 		r.keyRows = r.keyRows[:0]
 		r.probe(&r.batch)
 	}
-	for record := range probe.Records {
+	for record := range probe {
 		r.keyRows = append(r.keyRows, value.Row(record.Key()))
 		r.rows.add(value.Row(record.Row()), restore)
 	}

@@ -53,13 +53,15 @@ func (j *Join) tableBytes(bytes, records int64) int64 {
 	return bytes + records*perRow
 }
 
+// needsRows is false for a plain IN or EXISTS, which only tests for a key, however many rows have it.
+func (j *Join) needsRows() bool { return j.EmitsPairs || j.Residual != nil || j.Build.Alone != NoRows }
+
 func (j *Join) newTable(rows *spill.Partition) *joinTable {
 	t := &joinTable{isNumbered: j.Build.Alone != NoRows}
 	bytes, records := rows.Size()
 	reserved := min(bytes+records*2*flat.EntryBytes, maxTableBytes)
 
-	// A plain IN or EXISTS only tests for a key, however many rows have it.
-	needsRows := j.EmitsPairs || j.Residual != nil || t.isNumbered
+	needsRows := j.needsRows()
 	if !needsRows {
 		reserved = min(reserved, j.memory.WorkingBytes())
 	}

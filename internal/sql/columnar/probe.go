@@ -22,6 +22,8 @@ type prober struct {
 	// input is the current batch, and isMatched has an entry for each of its rows.
 	input     vector.Cursor
 	isMatched []bool
+	// history is set while the build side is joined in blocks, if the output has rows of the probe side alone.
+	history *matchHistory
 	// found has the rows whose keys may be in a table, and the other slices have an entry for each of those.
 	found         []int32
 	hashes, slots []uint64
@@ -54,12 +56,15 @@ func (p *prober) probe(b *vector.Batch) {
 	p.input.Batch = b
 	p.isMatched = vector.Resize(p.isMatched, b.Len)
 	clear(p.isMatched)
+	if p.history != nil {
+		p.history.load(p.isMatched)
+	}
 	p.findKeys(b)
 
 	for i, row := range p.found {
 		t := p.lookIn[spill.PartitionOf(p.hashes[i])]
 		switch key := p.keys[i]; {
-		case key == 0:
+		case key == 0, p.isMatched[row] && !p.EmitsPairs && !t.isNumbered:
 		case p.Range != nil:
 			p.addRange(int(row), t, key)
 		default:
@@ -67,7 +72,12 @@ func (p *prober) probe(b *vector.Batch) {
 		}
 	}
 	p.testCandidates()
-	p.emitProbeRowsAlone()
+	if p.history != nil {
+		p.history.store(p.isMatched)
+	}
+	if p.history == nil || p.history.isLastPass {
+		p.emitProbeRowsAlone()
+	}
 }
 
 // findKeys looks up all rows before any is paired. Each step is a loop of its own, so that its cache misses overlap.

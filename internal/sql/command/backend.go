@@ -88,6 +88,9 @@ func (b backend) Run(ctx context.Context, p *model.Pipeline) (runners.Report, er
 	if kind == finiteQuery {
 		*b.Logger = slog.New(withoutSlowSteps{(*b.Logger).Handler()})
 	}
+	if b.execution.spills {
+		defer tuneCollectorForBatches()()
+	}
 	report, err := b.runnerOptions().Run(ctx, p)
 	if kind == finiteQuery || kind == finiteJob {
 		err = inTermsOfSQL(ctx, err)

@@ -11,7 +11,6 @@ import (
 	"io"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"slices"
 
 	"golang.org/x/term"
@@ -84,15 +83,7 @@ func (c Command) Run(args []string, stdout, stderr io.Writer) int {
 		return cli.ExitUsage
 	}
 
-	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
-		// A query allocates for each row, and often keeps little. This block, which is never touched, stops the garbage
-		// collector from running after every few megabytes.
-		defer runtime.KeepAlive(make([]byte, 32<<20))
-		if !line.has("state-dir") && !line.needsOtherRunner {
-			// The rows of such a query have no pointers, so a collection is cheap, and more of them save much memory.
-			defer debug.SetGCPercent(debug.SetGCPercent(50))
-		}
-	}
+	defer tuneCollector(line)()
 
 	hasScript := len(line.positional) > 0 || line.has("f") || line.has("help-all") || line.needsOtherRunner
 	if !hasScript && term.IsTerminal(int(os.Stdin.Fd())) {

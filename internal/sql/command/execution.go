@@ -205,7 +205,7 @@ func (e *execution) build(p *model.Pipeline, statements []syntax.Statement) (err
 
 	e.progress = s.Progress(p)
 	e.kind = kindOf(p, statements, isDurable)
-	e.spills = s.Transient && !s.SkipsFailingRows && (e.kind == finiteQuery || e.kind == finiteJob)
+	e.spills = s.Transient && (e.kind == finiteQuery || e.kind == finiteJob)
 	if e.kind == endlessQuery || e.kind == lastingJob {
 		e.screen.hideProgress()
 	}

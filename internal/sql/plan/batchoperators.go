@@ -37,7 +37,7 @@ func (b *builder) aggregateBatches(n *physical.Node, a *physical.Aggregate) *rel
 	r := newRelation(Input{})
 	r.bind(a.KeyColumns, a.CallColumns)
 	r.restoreKeys(a)
-	r.readFrom(flowFrom(groups.Results(), completions...))
+	b.results(r, flowFrom(groups.Results(), completions...))
 	return r
 }
 
@@ -61,9 +61,7 @@ func (j *joinBuilder) hashJoin() *relation {
 		EmitsPairs:     j.Kind.HasRightColumns(),
 		CheckInterrupt: j.Interrupt.checkStep,
 	}
-	if j.Kind == logical.InnerJoin { // a selection also describes a failing row
-		r.where = j.Residual
-	} else {
+	if j.Kind != logical.InnerJoin {
 		spec.Residual = j.Residual
 	}
 	join := columnar.NewJoin(j.memory(), spec)
@@ -74,6 +72,12 @@ func (j *joinBuilder) hashJoin() *relation {
 
 	probe := j.vectors(inputs[sides.Probe], slices.Concat(sides.Probe.Keys, sides.Probe.Stored))
 	r.input.flow = probe.delayed(loaded, join.IsReady).then(join.Lookup).finally(join.Remainder(), loaded)
+	if j.skipsFailingRows() { // see [builder.results]
+		r = relationOf(j.rowsOfFlow(r, layout{}, layout{exprs: logical.References(columns)}), nil, columns)
+	}
+	if j.Kind == logical.InnerJoin { // a selection also describes a failing row
+		r.where = j.Residual
+	}
 	return r
 }
 
@@ -132,7 +136,7 @@ func (b *builder) overBatches(n *physical.Node, o *physical.Over, input *relatio
 	received := b.consume(b.vectors(input, slices.Concat(e.Columns, o.Partition)), "sort", sort.NewSink)
 	r := newRelation(Input{})
 	r.bind(stored, n.Logical.Defines)
-	r.readFrom(flowFrom(sort.Over(e), received))
+	b.results(r, flowFrom(sort.Over(e), received))
 	return r
 }
 
@@ -172,11 +176,5 @@ func (r *Result) sort(order []value.Order) (*columnar.Sort, completion) {
 // sortedPairs is [Result.FinalRows] for a result that SortsInProcess.
 func (r *Result) sortedPairs(order []value.Order) model.PCollection[Pair] {
 	sort, received := r.sort(order)
-	return r.builder.run(flowFrom(sort.Results(), received), "order", func(emit func(Pair)) columnar.Sink {
-		return func(batch *vector.Batch) {
-			for _, pair := range batch.Pairs {
-				emit(pair)
-			}
-		}
-	})
+	return r.builder.pairsOf(flowFrom(sort.Results(), received), "order")
 }

@@ -18,7 +18,7 @@ import (
 
 // runsOnBatches reports whether a stateful operator can be one of package columnar.
 func (b *builder) runsOnBatches(m physical.Mode) bool {
-	return b.Transient && m.Timing == physical.AtEnd && !b.skipsFailingRows()
+	return b.Transient && m.Timing == physical.AtEnd
 }
 
 // memory returns the budget that all operators on batches share.
@@ -40,6 +40,27 @@ func relationOfVectors(f flow, columns []*expr.Column) *relation {
 		r.columns[c] = compiledColumn{eval: vector.Column(i), isVector: true, vectorIndex: i}
 	}
 	return r
+}
+
+// results makes a relation whose columns are evaluated on a [Pair] read the pairs that an operator produces. Only a
+// selection of rows can skip those that fail, so with on_error = 'skip', batches end after each operator.
+func (b *builder) results(r *relation, f flow) {
+	if b.skipsFailingRows() {
+		r.input = InputOf(b.pairsOf(f, "results"), nil)
+	} else {
+		r.readFrom(f)
+	}
+}
+
+// pairsOf returns the pairs in the batches of a flow.
+func (b *builder) pairsOf(f flow, name string) model.PCollection[Pair] {
+	return b.run(f, name, func(emit func(Pair)) columnar.Sink {
+		return func(batch *vector.Batch) {
+			for _, pair := range batch.Pairs {
+				emit(pair)
+			}
+		}
+	})
 }
 
 // readFrom makes a relation whose columns are evaluated on a [Pair] read the pairs of a flow.
@@ -66,12 +87,16 @@ func (r *relation) batchColumns() columnar.Columns {
 
 // vectors applies the pending filters of r, and returns batches with a vector for each expression.
 func (b *builder) vectors(r *relation, exprs []*expr.Expr) flow {
-	if r.input.flow == nil {
+	if r.input.flow == nil || b.skipsFailingRows() {
 		collector := columnar.NewCollector(columnar.TypesOf(exprs))
 		rows := unwindowed(b, b.rows(r, layout{}, layout{exprs: exprs}))
 		return flow{{rows: rows, collector: collector, gate: r.input.gate}}.finally(collector.Remainder())
 	}
+	return r.selectVectors(exprs)
+}
 
+// selectVectors is [builder.vectors] for a relation with a flow.
+func (r *relation) selectVectors(exprs []*expr.Expr) flow {
 	for _, e := range exprs {
 		r.eval(e) // reports mistakes
 	}
@@ -96,7 +121,7 @@ func (r *relation) failureDescriber() func(error, *vector.Cursor) error {
 func (b *builder) rowsOfFlow(r *relation, key, row layout) model.PCollection[Pair] {
 	keyTypes := columnar.TypesOf(key.exprs)
 	rowTypes := columnar.TypesOf(row.exprs)
-	f := b.vectors(r, slices.Concat(key.exprs, row.exprs))
+	f := r.selectVectors(slices.Concat(key.exprs, row.exprs))
 	return b.run(f, "select", func(emit func(Pair)) columnar.Sink {
 		keyEncoder := vector.Encoder{Types: keyTypes, IsKey: key.isKey}
 		rowEncoder := vector.Encoder{Types: rowTypes, IsKey: row.isKey}

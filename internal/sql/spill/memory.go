@@ -40,6 +40,17 @@ func NewMemory(budget int64) *Memory { return &Memory{budget: cmp.Or(budget, Def
 // Reserve takes bytes for a table from the budget, and reports whether they were available.
 func (m *Memory) Reserve(bytes int64) bool { return m.take(&m.tables, bytes) }
 
+// ReserveBlock takes as much as it can, up to half of the budget for tables, so that another task can do the same. The
+// result may be 0.
+func (m *Memory) ReserveBlock() (bytes int64) {
+	for bytes = m.budget / 8; bytes > m.WorkingBytes(); bytes /= 2 {
+		if m.Reserve(bytes) {
+			return bytes
+		}
+	}
+	return 0
+}
+
 // Release returns the bytes that Reserve has taken.
 func (m *Memory) Release(bytes int64) { m.tables.Add(-bytes) }
 

@@ -77,6 +77,12 @@ func (p *Partitions) Size() (bytes, records int64) {
 	return p.bytes, p.records
 }
 
+// SizeOf is like Size, for partition i before it is taken.
+func (p *Partitions) SizeOf(i int) (bytes, records int64) {
+	p.finish.Do(p.collect)
+	return p.lists[i].bytes, p.lists[i].records
+}
+
 // Take returns partition i. The writers must have finished.
 func (p *Partitions) Take(i int) *Partition {
 	p.finish.Do(p.collect)
@@ -121,9 +127,31 @@ func (p *Partition) Split() []*Partition {
 	return parts
 }
 
-// Records calls f with each row.
-func (p *Partition) Records(f func(Record) bool) {
-	r := listReader{memory: p.memory, chunks: p.chunks}
+// Cut moves the first rows to a new partition: as many as the function accepts, but at least one chunk if there is any.
+func (p *Partition) Cut(fits func(bytes, records int64) bool) *Partition {
+	first := &Partition{memory: p.memory, depth: p.depth}
+	for len(p.chunks) > 0 {
+		c := p.chunks[0]
+		if first.records > 0 && !fits(first.bytes+int64(c.size), first.records+int64(c.records)) {
+			break
+		}
+		first.addChunk(c)
+		p.chunks[0] = chunk{}
+		p.chunks = p.chunks[1:]
+	}
+	p.bytes -= first.bytes
+	p.records -= first.records
+	return first
+}
+
+// Records calls f with each row, and releases it.
+func (p *Partition) Records(f func(Record) bool) { p.read(false, f) }
+
+// Scan is like Records, but the rows can be read again, in the same order.
+func (p *Partition) Scan(f func(Record) bool) { p.read(true, f) }
+
+func (p *Partition) read(keepsChunks bool, f func(Record) bool) {
+	r := listReader{memory: p.memory, chunks: p.chunks, keepsChunks: keepsChunks}
 	for r.next() {
 		if !f(r.Record) {
 			return

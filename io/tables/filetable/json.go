@@ -202,7 +202,8 @@ func (d *jsonDecoder) consume(b []byte) (field string, err error) {
 		i = end
 	}
 	d.begin()
-	for i, at := range d.values {
+	for i := range d.values {
+		at := &d.values[i]
 		s := value.View(b[at.start:at.end])
 		t := &d.slots[i].Type
 		if at.isPlainString {

@@ -29,6 +29,8 @@ func TestOperatorsOnBatchesEqualStoredPlans(t *testing.T) {
 		"only distinct":   "SELECT k, count(DISTINCT s) FROM big GROUP BY 1",
 		"collections":     "SELECT k % 200, string_agg(s, ','), array_agg(small ORDER BY f), median(f), count(DISTINCT s) FROM big GROUP BY 1",
 		"kernels":         "SELECT i, price * price - i, price + mixed, f * f - f, price < mixed, price >= small, s = 't7', f <= 0, huge - i, huge::numeric * price FROM (SELECT DISTINCT * FROM big)",
+		"truncation":      "SELECT t, date_trunc('minute', t), date_trunc('DAYS', t::timestamptz), date_trunc('week', t), date_trunc('month', t), date_trunc('hour', t::date) FROM (SELECT DISTINCT TIMESTAMP '1969-12-31' + k * INTERVAL '97 seconds' AS t FROM big)",
+		"time zones":      "SET TIME ZONE 'Asia/Kolkata'; SELECT t::timestamptz, date_trunc('hour', t::timestamptz)::timestamp, t::date::timestamptz FROM (SELECT DISTINCT TIMESTAMP '2024-01-01' + span AS t FROM big)",
 		"guarded":         "SELECT i, CASE WHEN small = 0 THEN -1 WHEN s < 't3' THEN NULL ELSE 100 / small END, small <> 0 AND k / small > 9 OR price > 0, coalesce(k, 1 / (k - 4)) FROM (SELECT DISTINCT * FROM big) WHERE k <> 4 OR k IS NULL",
 		"inner join":      "SELECT i, j FROM big JOIN few USING (k) WHERE big.price < few.price",
 		"left join":       "SELECT i, j, few.s FROM big LEFT JOIN few ON big.k = few.k AND (i + j) % 3 = 0",
@@ -50,6 +52,15 @@ func TestOperatorsOnBatchesEqualStoredPlans(t *testing.T) {
 		"looking ahead":   "SELECT i, lead(s, 1500) OVER w, ntile(7) OVER w, cume_dist() OVER w, sum(i) OVER (w ROWS BETWEEN 900 PRECEDING AND 700 FOLLOWING), nth_value(i, 600) OVER w, sum(price) OVER () FROM big WINDOW w AS (ORDER BY mixed, i)",
 		"many peers":      "SELECT i, rank() OVER w, sum(i) OVER w, lag(s, 600) OVER w, max(k) OVER (w ROWS 40 PRECEDING) FROM big WINDOW w AS (ORDER BY least(i, 2300))",
 		"long partitions": "SELECT i, count(*) OVER w, lead(i) OVER w FROM big WINDOW w AS (PARTITION BY i % 2 = 0 AND i > 10, i < 20)",
+		"percentiles":     "SELECT median(i), percentile_cont(0.37) WITHIN GROUP (ORDER BY price DESC), percentile_disc(1) WITHIN GROUP (ORDER BY s), percentile_disc(0) WITHIN GROUP (ORDER BY span), mode() WITHIN GROUP (ORDER BY k), median(DISTINCT k), count(*) FROM big",
+		"large groups":    "SELECT i % 3, median(f), percentile_disc(0.6) WITHIN GROUP (ORDER BY mixed)::text, mode() WITHIN GROUP (ORDER BY mixed DESC)::text, median(i) FILTER (WHERE i % 3 = 1), count(DISTINCT s), any_value(s) FROM big GROUP BY 1",
+		"one key":         "SELECT i, j FROM big FULL JOIN few ON least(small, 1) = least(j % 9, 1) AND i * 3 = j * j - small",
+		"few keys":        "SELECT a.j, b.j FROM few a FULL JOIN (SELECT * FROM few WHERE j > 50) b ON a.j % 2 = b.j % 2 AND a.k + b.k = 700",
+		"no key, semi":    "SELECT j FROM few a WHERE EXISTS (SELECT 1 FROM few b WHERE b.k > a.k + 300) AND NOT EXISTS (SELECT 1 FROM few b WHERE b.k + a.k = 777)",
+		"no key, large":   "SELECT i FROM big WHERE NOT EXISTS (SELECT 1 FROM few WHERE j * 7 BETWEEN i AND i + 3)",
+		"skipped groups":  "SET on_error = 'skip'; SELECT k, sum(100 / small), 10 / (count(*) - 3), count(DISTINCT 6 / (small - 1)) FROM big GROUP BY 1",
+		"skipped joins":   "SET on_error = 'skip'; SELECT i, j, 5 / (j % 5) FROM (SELECT i, k / small AS k FROM big) b LEFT JOIN few USING (k) ORDER BY 7 / (i % 9), i, j",
+		"skipped windows": "SET on_error = 'skip'; SELECT i, 9 / lag(small) OVER (PARTITION BY k ORDER BY 50 / (i % 11), i) FROM big",
 		"union":           "SELECT k, count(*) FROM (SELECT k FROM big UNION ALL SELECT few.k FROM few JOIN big USING (s)) GROUP BY 1",
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -68,6 +79,9 @@ func TestOperatorsOnBatchesEqualStoredPlans(t *testing.T) {
 				if budget == 0 && s.Memory.Spilled() > 0 {
 					t.Errorf("%d bytes were spilled with the default budget", s.Memory.Spilled())
 				}
+				if budget == tinyBudget && strings.HasPrefix(name, "skipped") && s.Memory.Spilled() == 0 {
+					t.Error("nothing was spilled")
+				}
 				if err := s.Memory.Close(); err != nil {
 					t.Error(err)
 				}
@@ -85,6 +99,32 @@ func TestOverflowsInBatchesAreErrors(t *testing.T) {
 		_, err := answerIn(s, sql, 1)
 		if err == nil || !strings.Contains(err.Error(), "out of range") {
 			t.Errorf("%s: got the error %v, want one about the range", e, err)
+		}
+	}
+}
+
+// As in PostgreSQL, only an infinite argument makes an aggregate infinite.
+func TestFloatingPointAggregatesDoNotOverflow(t *testing.T) {
+	const large = " FROM (VALUES (1e308::float8, 3e38::real), (1.5e308, 3e38)) v (f, r)"
+	for _, isTransient := range []bool{false, true} {
+		answer := func(sql string) (string, error) {
+			s := script.New()
+			s.Transient = isTransient
+			return answerIn(s, sql, 2)
+		}
+		for _, e := range []string{"sum(f)", "avg(f)", "sum(-f)", "sum(DISTINCT f)", "sum(r)", "sum(f) OVER (ORDER BY f)", "var_pop(f)", "corr(f, f)"} {
+			got, err := answer("SELECT " + e + large)
+			if err == nil || !strings.Contains(err.Error(), "out of range") {
+				t.Errorf("%s: got %s and the error %v, want an error about the range", e, got, err)
+			}
+		}
+		for _, condition := range []string{
+			"sum(f * 'Infinity'::float8) = 'Infinity'", "sum(f::numeric) > 2e308", "sum(r::float8) > 5e38", "var_pop(least(f, 1e300::float8)) = 0",
+		} {
+			got, err := answer("SELECT CASE WHEN " + condition + " THEN 'correct' END" + large)
+			if err != nil || !strings.Contains(got, "correct") {
+				t.Errorf("%s: got %s and the error %v", condition, got, err)
+			}
 		}
 	}
 }

@@ -69,7 +69,12 @@ func try(eval expr.Eval, p unsafe.Pointer) (v value.Value, ok bool) {
 func (r *Range) within(rows []sortedRow, probe *vector.Cursor) []sortedRow {
 	least, hasLeast := try(r.Least, unsafe.Pointer(probe))
 	most, hasMost := try(r.Most, unsafe.Pointer(probe))
-	if least.Null || most.Null {
+	if least.Null || most.Null || len(rows) == 0 {
+		return nil
+	}
+
+	// Most ranges are outside a block of a sorted input.
+	if hasLeast && r.Compare(rows[len(rows)-1].Value, least) < 0 || hasMost && r.Compare(rows[0].Value, most) > 0 {
 		return nil
 	}
 	if hasLeast {

@@ -227,9 +227,12 @@ func (a *Aggregation) Results() Source {
 // A finalAggregator computes the results of one partition after another.
 type finalAggregator struct {
 	*Aggregation
-	groups  *groupTable
-	args    *rowBuffer
-	numbers []int32 // of the rows in args
+	groups *groupTable
+	args   *rowBuffer
+	// pending has the keys of the rows in args, and the next two their hashes and the numbers of their groups.
+	pending []string
+	hashes  []uint64
+	numbers []int32
 	scratch []byte
 	// arena has copies of recent results. It is never overwritten.
 	arena []byte
@@ -240,7 +243,13 @@ type finalAggregator struct {
 const arenaBytes = 32 << 10
 
 func (f *finalAggregator) aggregate(rows *spill.Partition, partials []partial) {
-	if rows.NeedsSplit() && len(f.keys) > 0 {
+	needsSplit := rows.NeedsSplit() && len(f.keys) > 0
+	if bytes := f.groups.bytesFor(rows.Size()); needsSplit && f.reserveTable(bytes) {
+		defer f.memory.Release(bytes)
+		needsSplit = false
+	}
+	if needsSplit {
+		f.groups = newGroupTable(f.combiner) // resetting a large table for each small part would be slow
 		var divided [spill.PartitionCount][]partial
 		for _, p := range partials {
 			i := rows.PartOf(p.hash)
@@ -263,12 +272,26 @@ func (f *finalAggregator) aggregate(rows *spill.Partition, partials []partial) {
 	}
 }
 
+// maxUnsplitBytes is the size up to which the cache misses of one table cost less than a split of its partition.
+const maxUnsplitBytes = 32 << 20
+
+// reserveTable takes the memory for a table of a partition that is not split, and reports whether it could.
+func (f *finalAggregator) reserveTable(bytes int64) bool {
+	return bytes <= maxUnsplitBytes && !f.combiner.KeepsValues() && f.memory.Reserve(bytes)
+}
+
 // addRows adds a partition to f.groups. If it is still too large, the values of percentiles are sorted externally.
 func (f *finalAggregator) addRows(rows *spill.Partition) {
 	t := f.groups
 	add := func(b *vector.Batch) {
+		t.prefetch(f.hashes)
+		f.numbers = vector.Resize(f.numbers, b.Len)
+		for i, key := range f.pending {
+			f.numbers[i] = t.numberOf(key, f.hashes[i])
+		}
 		t.add(f.numbers, b.Columns)
-		f.numbers = f.numbers[:0]
+		f.pending = f.pending[:0]
+		f.hashes = f.hashes[:0]
 	}
 	var values *valueSorter
 	if bytes, _ := rows.Size(); bytes > f.memory.WorkingBytes() && t.combiner.CanDrain() {
@@ -277,7 +300,8 @@ func (f *finalAggregator) addRows(rows *spill.Partition) {
 
 	var undrained int64
 	for r := range rows.Records {
-		f.numbers = append(f.numbers, t.numberOf(r.Key(), flat.Hash(r.Key())))
+		f.pending = append(f.pending, r.Key())
+		f.hashes = append(f.hashes, flat.Hash(r.Key()))
 		f.args.add(value.Row(r.Row()), add)
 		undrained += int64(len(r.Data))
 		if values != nil && undrained > f.memory.WorkingBytes() {

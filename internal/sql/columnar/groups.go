@@ -29,6 +29,13 @@ func (t *groupTable) bytes() int64 {
 	return t.keys.Bytes() + int64(len(t.slots))*int64(unsafe.Sizeof(aggregate.Slot{}))
 }
 
+// bytesFor estimates the size of the table for rows with the given total size, if each is a group of its own.
+func (t *groupTable) bytesFor(bytes, records int64) int64 {
+	const indexBytes = 24
+	slotBytes := int64(t.combiner.Width()) * int64(unsafe.Sizeof(aggregate.Slot{}))
+	return bytes + records*(flat.EntryBytes+indexBytes+slotBytes)
+}
+
 func (t *groupTable) reset() {
 	t.keys.Reset()
 	t.refs = t.refs[:0]
@@ -45,7 +52,11 @@ func (t *groupTable) prefetch(hashes []uint64) {
 	}
 	var sum uint64
 	for _, hash := range hashes {
-		sum += t.keys.PrefetchEntry(t.keys.Prefetch(hash))
+		slot := t.keys.Prefetch(hash)
+		if uint32(slot>>32) != uint32(hash) { // the entry has another key
+			slot = 0
+		}
+		sum += t.keys.PrefetchEntry(slot)
 	}
 	t.prefetched = sum
 }

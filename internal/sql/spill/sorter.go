@@ -62,7 +62,9 @@ func (w *SortWriter) Add(key []byte, groupLen int, row string) {
 	size := len(key) + len(row)
 	w.entries = append(w.entries, entry{start: uint32(len(w.arena)), size: uint32(size)})
 	if needed := size + trailerBytes; needed > cap(w.arena)-len(w.arena) { // append would grow it in many small steps
-		w.arena = slices.Grow(w.arena, needed+len(w.arena))
+		untilFull := max(int(w.sorter.memory.WorkingBytes())-len(w.arena), 0)
+		capacity := len(w.arena) + needed + min(len(w.arena), untilFull)
+		w.arena = append(make([]byte, 0, capacity+capacity/16), w.arena...)
 	}
 	b := append(w.arena, key...)
 	b = append(b, row...)

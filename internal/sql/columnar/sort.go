@@ -14,6 +14,8 @@ type SortSpec struct {
 	Row []value.Type
 	// Group has the columns whose values must only be adjacent, and Order sorts each group.
 	Group, Order []value.Order
+	// Position, if set, follows Order. It is ascending, and its texts have runs of the digit 0.
+	Position *value.Order
 	// Limit, if positive, is the number of first rows of each group that are needed.
 	Limit int
 }
@@ -41,11 +43,11 @@ func NewSort(m *spill.Memory, spec SortSpec) *Sort {
 // A sortWriter receives the input of one task.
 type sortWriter struct {
 	*Sort
-	writer     *spill.SortWriter
-	encoder    vector.Encoder
-	key        []byte
-	candidates []int32
-	selected   gatherer
+	writer        *spill.SortWriter
+	encoder       vector.Encoder
+	key, position []byte
+	candidates    []int32
+	selected      gatherer
 }
 
 // NewSink returns the sink of one task.
@@ -64,6 +66,12 @@ func (w *sortWriter) add(b *vector.Batch) {
 		key := appendKeys(w.key[:0], w.Group, columns, i)
 		groupLen := len(key)
 		w.key = appendKeys(key, w.Order, columns, i)
+		if w.Position != nil {
+			position := columns[w.Position.Column].At(i)
+			w.position = appendShortened(w.position[:0], position.S)
+			position.S = value.View(w.position)
+			w.key = w.Position.AppendKey(w.key, position)
+		}
 		w.writer.Add(w.key, groupLen, string(row))
 	}
 }
@@ -74,6 +82,29 @@ func appendKeys(key []byte, order []value.Order, columns []vector.Vector, row in
 		key = o.AppendKey(key, columns[o.Column].At(row))
 	}
 	return key
+}
+
+// appendShortened appends a text in which each run of the digit 0 has two bytes. The results sort like the texts.
+func appendShortened(b []byte, s string) []byte {
+	const maxRun = 127
+	for i := 0; i < len(s); {
+		b = append(b, s[i])
+		if s[i] != '0' {
+			i++
+			continue
+		}
+		run := 0
+		for ; i < len(s) && s[i] == '0' && run < maxRun; i++ {
+			run++
+		}
+
+		// A shorter run sorts last if a larger byte follows it, and otherwise first.
+		if i < len(s) && s[i] >= '0' {
+			run = 2*maxRun + 1 - run
+		}
+		b = append(b, byte(run))
+	}
+	return b
 }
 
 // withinBound drops the rows whose first key already puts them beyond the limit, so that they need not be encoded.

@@ -37,6 +37,6 @@ func tuneCollectorForBatches() (restore func()) {
 	if isCollectorConfigured() {
 		return func() {}
 	}
-	former := debug.SetGCPercent(20)
+	former := debug.SetGCPercent(16)
 	return func() { debug.SetGCPercent(former) }
 }

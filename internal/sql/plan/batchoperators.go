@@ -123,7 +123,7 @@ func (b *builder) overBatches(n *physical.Node, o *physical.Over, input *relatio
 	spec := columnar.SortSpec{Row: columnar.TypesOf(e.Columns), Order: e.Order, Limit: int(o.Top)}
 	if o.Position != nil {
 		last := len(e.Columns) - 1
-		spec.Order = append(slices.Clip(e.Order), value.Order{Column: last, Type: o.Position.Type, NullsFirst: true})
+		spec.Position = &value.Order{Column: last, Type: o.Position.Type, NullsFirst: true}
 		if !n.Needed[o.Position.Column] { // the sort key has it
 			spec.Row = spec.Row[:last]
 		}

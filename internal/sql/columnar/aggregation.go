@@ -69,13 +69,13 @@ type preAggregator struct {
 
 	// limit is the size from which groups takes no new keys, and reserved the part of it that counts toward the budget.
 	limit, reserved int64
-	// written counts the bytes that have gone to partitions.
-	written int64
+	// written counts the bytes that have gone to partitions, and absorbed the rows that have not.
+	written, absorbed int64
 
 	numbers []int32
 	// found has the rows of a batch whose groups are in the table, and missed the others.
 	found, missed []int32
-	hashes        []uint64 // of missed
+	hashes        []uint64 // of all rows
 	selected      gatherer
 }
 
@@ -85,6 +85,10 @@ const initialGroupBytes = 1 << 20
 // growthFactor is how many times its own size a table passes on before it doubles. The partitions therefore grow with the
 // number of groups and not of rows, as long as the budget lasts.
 const growthFactor = 16
+
+// minRowsPerGroup is the reduction from which a full table doubles at once. Its keys then probably arrive in clusters, as
+// times do, so that only its recent groups need to be in the caches.
+const minRowsPerGroup = 8
 
 // NewSink returns the sink of one task.
 func (a *Aggregation) NewSink() Sink {
@@ -103,29 +107,43 @@ func (a *Aggregation) NewSink() Sink {
 func (p *preAggregator) add(b *vector.Batch) {
 	args := b.Columns[len(p.keys):]
 	if len(p.keys) == 0 {
-		p.groups.numberOf("", flat.Hash(""))
-		p.numbers = vector.Resize(p.numbers, b.Len)
-		clear(p.numbers)
-		p.groups.add(p.numbers, args)
+		p.addToOnlyGroup(args, b.Len)
 		return
 	}
 
 	keys := p.keyEncoder.Encode(b.Columns[:len(p.keys)], b.Len)
 	p.lookUp(keys)
 	p.groups.add(p.numbers, p.selected.columns(args, p.found, b.Len))
+	p.absorbed += int64(len(p.found))
 	if len(p.missed) == 0 {
 		return
 	}
 
 	rows := p.groups.encoder.Encode(p.selected.columns(args, p.missed, b.Len), len(p.missed))
 	for i, row := range p.missed {
-		p.writer.Add(p.hashes[i], string(keys[row]), string(rows[i]))
+		p.writer.Add(p.hashes[row], string(keys[row]), string(rows[i]))
 		p.written += int64(len(keys[row]) + len(rows[i]))
 	}
-	if p.limit > 0 && p.limit < maxTableBytes/4 && p.written > growthFactor*p.limit && p.memory.Reserve(p.limit) {
+	shouldGrow := p.written > growthFactor*p.limit || p.absorbed > minRowsPerGroup*int64(len(p.groups.refs))
+	if p.limit > 0 && p.limit < maxTableBytes/4 && shouldGrow && p.memory.Reserve(p.limit) {
 		p.reserved += p.limit
 		p.limit *= 2
 	}
+}
+
+// addToOnlyGroup is add for an aggregation without keys.
+func (p *preAggregator) addToOnlyGroup(args []vector.Vector, length int) {
+	hash := flat.Hash("")
+	slots := p.groups.slotsOf(p.groups.numberOf("", hash))
+	if int64(p.combiner.Drainable(slots))*countedValueBytes > p.memory.WorkingBytes() {
+		for _, row := range p.groups.encoder.Encode(args, length) {
+			p.writer.Add(hash, "", string(row))
+		}
+		return
+	}
+	p.numbers = vector.Resize(p.numbers, length)
+	clear(p.numbers)
+	p.groups.add(p.numbers, args)
 }
 
 // lookUp divides the rows of a batch into found and missed, and sets the numbers of the groups that were found.
@@ -133,11 +151,16 @@ func (p *preAggregator) lookUp(keys []value.Row) {
 	p.numbers = p.numbers[:0]
 	p.found = p.found[:0]
 	p.missed = p.missed[:0]
-	p.hashes = p.hashes[:0]
+	p.hashes = vector.Resize(p.hashes, len(keys))
+	for row, key := range keys {
+		p.hashes[row] = flat.Hash(string(key))
+	}
+	p.groups.prefetch(p.hashes)
+
 	table := &p.groups.keys
 	hasRoom := p.groups.bytes() < p.limit
 	for row, key := range keys {
-		hash := flat.Hash(string(key))
+		hash := p.hashes[row]
 		ref := table.Find(string(key), hash)
 		switch {
 		case ref != 0:
@@ -147,7 +170,6 @@ func (p *preAggregator) lookUp(keys []value.Row) {
 			hasRoom = p.groups.bytes() < p.limit
 		default:
 			p.missed = append(p.missed, int32(row))
-			p.hashes = append(p.hashes, hash)
 			continue
 		}
 		p.found = append(p.found, int32(row))
@@ -191,7 +213,7 @@ func (a *Aggregation) collectPartials() {
 // Results produces the groups.
 func (a *Aggregation) Results() Source {
 	return Source{Partitions: spill.PartitionCount, NewReader: func(next Sink) func(int) {
-		f := &finalAggregator{groups: newGroupTable(a.combiner), args: newRowBuffer(TypesOf(a.combiner.Inputs)), out: pairBuffer{next: next}}
+		f := &finalAggregator{Aggregation: a, groups: newGroupTable(a.combiner), args: newRowBuffer(TypesOf(a.combiner.Inputs)), out: pairBuffer{next: next}}
 		return func(i int) {
 			a.collect.Do(a.collectPartials)
 			partials := a.partials[i]
@@ -204,9 +226,13 @@ func (a *Aggregation) Results() Source {
 
 // A finalAggregator computes the results of one partition after another.
 type finalAggregator struct {
-	groups  *groupTable
-	args    *rowBuffer
-	numbers []int32 // of the rows in args
+	*Aggregation
+	groups *groupTable
+	args   *rowBuffer
+	// pending has the keys of the rows in args, and the next two their hashes and the numbers of their groups.
+	pending []string
+	hashes  []uint64
+	numbers []int32
 	scratch []byte
 	// arena has copies of recent results. It is never overwritten.
 	arena []byte
@@ -217,7 +243,13 @@ type finalAggregator struct {
 const arenaBytes = 32 << 10
 
 func (f *finalAggregator) aggregate(rows *spill.Partition, partials []partial) {
-	if rows.NeedsSplit() {
+	needsSplit := rows.NeedsSplit() && len(f.keys) > 0
+	if bytes := f.groups.bytesFor(rows.Size()); needsSplit && f.reserveTable(bytes) {
+		defer f.memory.Release(bytes)
+		needsSplit = false
+	}
+	if needsSplit {
+		f.groups = newGroupTable(f.combiner) // resetting a large table for each small part would be slow
 		var divided [spill.PartitionCount][]partial
 		for _, p := range partials {
 			i := rows.PartOf(p.hash)
@@ -234,18 +266,53 @@ func (f *finalAggregator) aggregate(rows *spill.Partition, partials []partial) {
 	for _, p := range partials {
 		t.combiner.MergeSlots(t.slotsOf(t.numberOf(p.key, p.hash)), p.slots)
 	}
-	add := func(b *vector.Batch) {
-		t.add(f.numbers, b.Columns)
-		f.numbers = f.numbers[:0]
-	}
-	for r := range rows.Records {
-		f.numbers = append(f.numbers, t.numberOf(r.Key(), flat.Hash(r.Key())))
-		f.args.add(value.Row(r.Row()), add)
-	}
-	f.args.flush(add)
-
+	f.addRows(rows)
 	for number, ref := range t.refs {
 		f.emit(t.keys.Key(ref), t.slotsOf(int32(number)))
+	}
+}
+
+// maxUnsplitBytes is the size up to which the cache misses of one table cost less than a split of its partition.
+const maxUnsplitBytes = 32 << 20
+
+// reserveTable takes the memory for a table of a partition that is not split, and reports whether it could.
+func (f *finalAggregator) reserveTable(bytes int64) bool {
+	return bytes <= maxUnsplitBytes && !f.combiner.KeepsValues() && f.memory.Reserve(bytes)
+}
+
+// addRows adds a partition to f.groups. If it is still too large, the values of percentiles are sorted externally.
+func (f *finalAggregator) addRows(rows *spill.Partition) {
+	t := f.groups
+	add := func(b *vector.Batch) {
+		t.prefetch(f.hashes)
+		f.numbers = vector.Resize(f.numbers, b.Len)
+		for i, key := range f.pending {
+			f.numbers[i] = t.numberOf(key, f.hashes[i])
+		}
+		t.add(f.numbers, b.Columns)
+		f.pending = f.pending[:0]
+		f.hashes = f.hashes[:0]
+	}
+	var values *valueSorter
+	if bytes, _ := rows.Size(); bytes > f.memory.WorkingBytes() && t.combiner.CanDrain() {
+		values = newValueSorter(f.memory, t)
+	}
+
+	var undrained int64
+	for r := range rows.Records {
+		f.pending = append(f.pending, r.Key())
+		f.hashes = append(f.hashes, flat.Hash(r.Key()))
+		f.args.add(value.Row(r.Row()), add)
+		undrained += int64(len(r.Data))
+		if values != nil && undrained > f.memory.WorkingBytes() {
+			f.args.flush(add)
+			values.drain()
+			undrained = 0
+		}
+	}
+	f.args.flush(add)
+	if values != nil {
+		values.finish()
 	}
 }
 

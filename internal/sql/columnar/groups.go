@@ -17,6 +17,8 @@ type groupTable struct {
 	refs     []flat.Ref // by number
 	slots    []aggregate.Slot
 	encoder  vector.Encoder // of the arguments
+	// prefetched only keeps the compiler from removing the loads of prefetch.
+	prefetched uint64
 }
 
 func newGroupTable(c *aggregate.BatchCombiner) *groupTable {
@@ -27,10 +29,36 @@ func (t *groupTable) bytes() int64 {
 	return t.keys.Bytes() + int64(len(t.slots))*int64(unsafe.Sizeof(aggregate.Slot{}))
 }
 
+// bytesFor estimates the size of the table for rows with the given total size, if each is a group of its own.
+func (t *groupTable) bytesFor(bytes, records int64) int64 {
+	const indexBytes = 24
+	slotBytes := int64(t.combiner.Width()) * int64(unsafe.Sizeof(aggregate.Slot{}))
+	return bytes + records*(flat.EntryBytes+indexBytes+slotBytes)
+}
+
 func (t *groupTable) reset() {
 	t.keys.Reset()
 	t.refs = t.refs[:0]
 	t.slots = t.slots[:0]
+}
+
+// cachedKeys is the number of keys up to which a table needs no prefetching.
+const cachedKeys = 1 << 10
+
+// prefetch loads the entries of the given hashes in one loop, so that their cache misses overlap.
+func (t *groupTable) prefetch(hashes []uint64) {
+	if t.keys.Len() <= cachedKeys {
+		return
+	}
+	var sum uint64
+	for _, hash := range hashes {
+		slot := t.keys.Prefetch(hash)
+		if uint32(slot>>32) != uint32(hash) { // the entry has another key
+			slot = 0
+		}
+		sum += t.keys.PrefetchEntry(slot)
+	}
+	t.prefetched = sum
 }
 
 // numberOf returns the number of a key's group, which it adds if necessary.
@@ -52,7 +80,7 @@ const maxTableBytes = flat.MaxBytes / 2
 // checkSize fails before the entries of a table can no longer be addressed.
 func checkSize(t *flat.Table) {
 	if t.Bytes() > maxTableBytes {
-		value.Fail("more than 2 GiB of rows have the same key, or no key; add an equality to the condition of the join, or select fewer columns")
+		value.Fail("the keys or rows of one hash table exceed 2 GiB; select fewer or shorter values")
 	}
 }
 

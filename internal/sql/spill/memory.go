@@ -40,6 +40,17 @@ func NewMemory(budget int64) *Memory { return &Memory{budget: cmp.Or(budget, Def
 // Reserve takes bytes for a table from the budget, and reports whether they were available.
 func (m *Memory) Reserve(bytes int64) bool { return m.take(&m.tables, bytes) }
 
+// ReserveBlock takes as much as it can, up to half of the budget for tables, so that another task can do the same. The
+// result may be 0.
+func (m *Memory) ReserveBlock() (bytes int64) {
+	for bytes = m.budget / 8; bytes > m.WorkingBytes(); bytes /= 2 {
+		if m.Reserve(bytes) {
+			return bytes
+		}
+	}
+	return 0
+}
+
 // Release returns the bytes that Reserve has taken.
 func (m *Memory) Release(bytes int64) { m.tables.Add(-bytes) }
 
@@ -78,9 +89,10 @@ func (m *Memory) Close() error {
 
 // A chunk is a list of records, in memory or in the file.
 type chunk struct {
-	data   string
-	offset int64 // in the file, if data is empty
-	size   int
+	data    string
+	offset  int64 // in the file, if data is empty
+	size    int
+	records int
 }
 
 // put stores a copy of the bytes, which must not be empty.

@@ -3,7 +3,6 @@ package filetable
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -115,6 +114,7 @@ type jsonDecoder struct {
 	slotsByKey map[string]int // -1 for a column that is not needed
 	// members has the keys of the previous row. Most files repeat their order, so a key rarely needs parsing.
 	members []member
+	padded  []byte // the current row; see [paddingBytes]
 	values  []span // of the current row, by slot
 	seen    []bool
 	// warnedOfKey is set after the first warning of a key that was not sampled.
@@ -122,22 +122,10 @@ type jsonDecoder struct {
 }
 
 // A span locates a value in its row. It is zero if the row lacks the value.
-type span struct{ start, end int }
-
-type member struct {
-	prefix []byte // from the end of the previous value through the colon
-	slot   int
-	folded bool // the key differs from the column's name in case
-	// words has the first 16 bytes of the prefix, and masks marks those that exist.
-	words, masks [2]uint64
-}
-
-// starts reports whether b starts with the prefix of m.
-func (m *member) starts(b []byte) bool {
-	if n := len(m.prefix); n <= 16 && len(b) >= 16 {
-		return (binary.LittleEndian.Uint64(b)^m.words[0])&m.masks[0]|(binary.LittleEndian.Uint64(b[8:])^m.words[1])&m.masks[1] == 0
-	}
-	return bytes.HasPrefix(b, m.prefix)
+type span struct {
+	start, end int
+	// isPlainString is set for a string that is known to have no escapes.
+	isPlainString bool
 }
 
 // learn parses the key at b[i], which follows the brace or a value, into d.members[n].
@@ -193,29 +181,42 @@ func (d *jsonDecoder) consume(b []byte) (field string, err error) {
 	if clear(d.values); b[0] != '{' {
 		return "", errNotObject
 	}
+	d.pad(b)
 	for i, n := 1, 0; ; n++ {
-		if n >= len(d.members) || !d.members[n].starts(b[i:]) {
-			if jsondecode.SkipSpace(b, i) == len(b)-1 && b[len(b)-1] == '}' {
-				break
-			} else if field, err := d.learn(b, i, n); err != nil {
+		i, n = d.skipKnown(i, n)
+		if jsondecode.SkipSpace(b, i) == len(b)-1 && b[len(b)-1] == '}' {
+			break
+		}
+		if n >= len(d.members) || !bytes.HasPrefix(b[i:], d.members[n].prefix) {
+			if field, err := d.learn(b, i, n); err != nil {
 				return field, err
 			}
 		}
 		m := &d.members[n]
-		start, ok := jsondecode.SkipSpace(b, i+len(m.prefix)), false
-		if i, ok = jsondecode.Skip(b, start); !ok {
+		start := jsondecode.SkipSpace(b, i+len(m.prefix))
+		end, ok := jsondecode.Skip(b, start)
+		if !ok {
 			return "", errNotObject
-		} else if m.slot >= 0 && (!m.folded || d.values[m.slot].end == 0) {
-			d.values[m.slot], d.seen[m.slot] = span{start, i}, true
 		}
+		d.record(m, span{start: start, end: end})
+		i = end
 	}
 	d.begin()
-	for i, at := range d.values {
-		s, v, t := value.View(b[at.start:at.end]), d.absent[i], &d.slots[i].Type
+	for i := range d.values {
+		at := &d.values[i]
+		s := value.View(b[at.start:at.end])
+		t := &d.slots[i].Type
+		if at.isPlainString {
+			if t.Kind != value.BigInt && d.setPlain(i, s[1:len(s)-1]) {
+				continue
+			}
+		} else if t.Kind == value.BigInt && d.setPlain(i, s) {
+			continue
+		}
+
+		v := d.absent[i]
 		switch {
 		case s == "":
-		case t.Kind == value.BigInt && d.setPlain(i, s), t.Kind == value.TimestampTZ && s[0] == '"' && d.setPlain(i, s[1:len(s)-1]):
-			continue
 		case s[0] != '"' || t.Kind.IsJSON():
 			v, err = value.FromJSON(*t, s, d.Zone)
 			if err == nil {

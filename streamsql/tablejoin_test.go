@@ -2,8 +2,11 @@ package streamsql_test
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/plan"
 )
 
 // A join of tables stores a pane for each row, and no results. Shop x has several rows on each side.
@@ -54,5 +57,38 @@ func TestStoredJoinsOfTablesOpen(t *testing.T) {
 			j.want(tableJoinRows, tableJoin)
 			j.continueTableJoin(tableJoin)
 		})
+	}
+}
+
+// Each condition is equivalent to that of tableJoin.
+func TestAJoinOfTablesStoresResultsOnlyIfAConditionMayFailOrChange(t *testing.T) {
+	for condition, storesResults := range map[string]bool{
+		"(l.cents <= r.cents OR r.cents IS NULL)":                     false,
+		"(l.cents < r.cents OR l.cents IS NOT DISTINCT FROM r.cents)": false,
+		"(l.cents < r.cents OR l.cents IN (r.cents, 100))":            false,
+		"l.cents <= coalesce(r.cents, 0)":                             false,
+		"l.cents <= CASE WHEN r.id > 0 THEN r.cents ELSE 0.5 END":     false,
+		"l.cents < r.cents + 1":                                       true,
+		"l.cents <= r.cents::smallint":                                true,
+		"(l.cents <= r.cents OR lower(l.shop) < r.shop)":              true,
+	} {
+		t.Run(condition, func(t *testing.T) {
+			sql := strings.Replace(tableJoin, "l.cents <= r.cents", condition, 1)
+			j := newTableJoinJob(t)
+			if slices.ContainsFunc(j.pipeline(sql).Nodes(), plan.HasRepeatableResults) == storesResults {
+				t.Errorf("the join stores its results: %t, want %t", !storesResults, storesResults)
+			}
+			j.want(tableJoinRows, sql)
+			j.continueTableJoin(sql)
+		})
+	}
+}
+
+// The manual recommends this form. The join must store the computed column, and not compute it for each pair.
+func TestAJoinOnAComputedColumnStoresNoResults(t *testing.T) {
+	const sql = `CREATE VIEW r AS SELECT id, shop, cents + 1 AS above FROM t WHERE id >= 10;
+		INSERT INTO out SELECT l.id || '-' || r.id FROM t l JOIN r ON l.shop = r.shop AND l.cents < r.above`
+	if !slices.ContainsFunc(newScriptJob(t).pipeline(sql).Nodes(), plan.HasRepeatableResults) {
+		t.Error("the join stores its results")
 	}
 }

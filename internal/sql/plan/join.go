@@ -161,7 +161,7 @@ func (j *joinBuilder) regular(match func(key, left, right value.Row) bool) model
 	default:
 		pairs = transforms.AntiJoin(left, right, opts...)
 	}
-	if !slices.ContainsFunc(j.Residual, mayFail) { // such conditions call no function that an upgrade could change
+	if !slices.ContainsFunc(j.Residual, mayFailOrChange) {
 		stages.Annotate(checked(pairs).Collection().Producer, stages.RepeatableResults{})
 	}
 	return pairs

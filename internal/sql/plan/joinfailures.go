@@ -7,6 +7,7 @@ import (
 	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/logical"
+	"github.com/millrace/millrace/internal/sql/rewrite"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/model"
@@ -78,7 +79,8 @@ func (j *joinBuilder) withoutFailedPairs(pairs model.PCollection[Pair]) model.PC
 	return rows
 }
 
-// infallibleOperations lists common operations that accept all values.
+// infallibleOperations lists common operations that accept all values. The list decides which transforms a stored job has,
+// so it must not change.
 var infallibleOperations = []string{"=", "<>", "<", "<=", ">", ">=", "and", "or", "not"}
 
 // mayFail reports whether the evaluation of e may fail for some row.
@@ -87,4 +89,18 @@ func mayFail(e *expr.Expr) bool {
 		return true
 	}
 	return slices.ContainsFunc(e.Args, mayFail)
+}
+
+// fixedOperations lists further operations that accept all values, and have the same results in every release. Functions
+// such as lower do not, because they depend on the version of Unicode.
+var fixedOperations = []string{"is null", "is not distinct from", "in", "coalesce", "case"}
+
+// mayFailOrChange reports whether e may fail for some row, or may have another result after an upgrade. A join with such a
+// condition must store its results, because it could not compute their retractions.
+func mayFailOrChange(e *expr.Expr) bool {
+	isFixed := e.Op == "" || slices.Contains(infallibleOperations, e.Op) || slices.Contains(fixedOperations, e.Op)
+	if e.IsCast() {
+		isFixed = rewrite.IsWidening(e.Args[0].Type, e.Type)
+	}
+	return !isFixed || slices.ContainsFunc(e.Args, mayFailOrChange)
 }

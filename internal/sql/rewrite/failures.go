@@ -25,7 +25,7 @@ func mayFail(e *expr.Expr) bool {
 func isTotal(e *expr.Expr) bool {
 	switch {
 	case e.IsCast():
-		return isWidening(e.Args[0].Type, e.Type)
+		return IsWidening(e.Args[0].Type, e.Type)
 	case e.Op == "like" || e.Op == "ilike": // a constant pattern is checked before the job runs
 		return !slices.ContainsFunc(e.Args[1:], func(arg *expr.Expr) bool { return !arg.IsConst() })
 	case e.Op == "/" || e.Op == "%": // the smallest integer divided by -1 overflows
@@ -35,8 +35,8 @@ func isTotal(e *expr.Expr) bool {
 	return e.Op == "" || slices.Contains(totalOperations, e.Op)
 }
 
-// isWidening reports whether each value of one type is also one of another.
-func isWidening(from, to value.Type) bool {
+// IsWidening reports whether each value of one type is also one of another.
+func IsWidening(from, to value.Type) bool {
 	switch {
 	case !to.Equal(to.Kind.Type()): // it has a length, a scale or a subtype
 		return false

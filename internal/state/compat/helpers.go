@@ -3,6 +3,7 @@ package compat
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
 )
 
@@ -33,4 +34,17 @@ func feedsMirrorKey(n *model.Node) bool {
 	return slices.ContainsFunc(n.Outputs[0].Consumers, func(c model.Consumer) bool {
 		return mirrorKeyOf(c.Node) != nil || !isConsumer(c.Node) && feedsMirrorKey(c.Node)
 	})
+}
+
+// An OptionalState is the function of a keyed transform that forwards a stream, and whose output is valid even if its state
+// starts empty. Such a transform is part of the paths to its consumers, so adding it leaves them with the same origins.
+type OptionalState interface{ StateIsOptional() }
+
+func hasOptionalState(n *model.Node) bool {
+	for _, fn := range plan.FunctionsOf(n) {
+		if _, ok := fn.(OptionalState); ok {
+			return true
+		}
+	}
+	return false
 }

@@ -61,7 +61,7 @@ func holdsTableRows(c *model.Collection) bool {
 func inputsOf(p *model.Pipeline) (all []*Input) {
 	for _, n := range p.Nodes() {
 		for port := range n.Inputs {
-			if !isConsumer(n) || isUnusedHelper(n) {
+			if !isConsumer(n) || isUnusedHelper(n) || hasOptionalState(n) {
 				continue
 			}
 			in := &Input{Consumer: model.Consumer{Node: n, Port: port}}
@@ -101,7 +101,7 @@ func (in *Input) addPath(edge model.Consumer, downstream observation) {
 	observed := in.observe(edge, downstream)
 
 	c := inputOf(edge)
-	if n := c.Producer; isStateless(n) || n.Traits.ForwardsChanges && in.Mirror && derivesFromRetractions(n) {
+	if n := c.Producer; isStateless(n) || hasOptionalState(n) || n.Traits.ForwardsChanges && in.Mirror && derivesFromRetractions(n) {
 		if observed == unobserved && runsUserCode(n) {
 			in.unchecked = append(in.unchecked, n)
 		}

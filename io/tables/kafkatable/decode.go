@@ -23,14 +23,15 @@ type decoder struct {
 	types *debeziumTypes
 	// keyColumns has the columns of the primary key that are not METADATA.
 	keyColumns []int
-	// hasUniqueRecordKeys is the option unique_record_keys.
-	hasUniqueRecordKeys bool
+	// hasUniqueRecordKeys is the option unique_record_keys. Without that option, infersUniqueKeys is set.
+	hasUniqueRecordKeys, infersUniqueKeys bool
 }
 
 func newDecoder(t *script.Table, e encoding) *decoder {
 	d := &decoder{Decoder: service.NewDecoder(t), table: t, debezium: e.debezium}
 	d.keyColumns = slices.DeleteFunc(slices.Clone(t.Key), t.IsMetadata)
 	d.hasUniqueRecordKeys = t.Bool("unique_record_keys")
+	d.infersUniqueKeys = !t.Has("unique_record_keys")
 	if !d.debezium {
 		service.RejectOptions(t, "unless the format is 'debezium' or 'debezium-avro'", "unique_record_keys")
 	}

@@ -90,7 +90,7 @@ func (d *decoder) eventOf(r *record, v *envelope, keyObject string) keyholders.E
 	hasWiderKey := countMembers(keyObject) > len(d.keyColumns)
 
 	// A source omits the former row of an update only if it has a unique index on the record's key.
-	isUnique := d.hasUniqueRecordKeys || e.Kind == keyholders.Update && v.before == ""
+	isUnique := d.hasUniqueRecordKeys || e.Kind == keyholders.Update && v.before == "" || d.infersUniqueKeys && v.checksKeysAtOnce()
 	if e.HasKey && !hasWiderKey && isUnique && len(d.keyColumns) > 0 {
 		return keyholders.Event{Kind: e.Kind, IsUnique: true}
 	}
@@ -111,6 +111,15 @@ func (d *decoder) eventOf(r *record, v *envelope, keyObject string) keyholders.E
 	e.Sent = r.timestamp
 	setOrigin(&e, r, v)
 	return e
+}
+
+// checksKeysAtOnce reports whether the source never lets two rows share a primary key, even within a statement.
+func (v *envelope) checksKeysAtOnce() bool {
+	if v.source == "" {
+		return false
+	}
+	connector := value.Member(v.source, "connector")
+	return connector == `"mysql"` || connector == `"mariadb"`
 }
 
 // setOrigin sets the fields of an event that locate it in the source's log.

@@ -136,7 +136,7 @@ func TestADeletionThatDiffersFromTheStoredRowDeletesIt(t *testing.T) {
 func TestRowsShareTheRecordsKey(t *testing.T) {
 	c := newCluster(t)
 	c.produce(keyedBySeat("", "1:>a", "2:>b", "3:>c", "1:a>", "1:>b", "2:b>", "2:>a", "4:>c", "4:c>")...)
-	sqljob.Equal(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "seats\na2 b1 c3\n")
+	sqljob.Contains(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "seats\na2 b1 c3\n")
 }
 
 func TestEqualRowsShiftTheirKeys(t *testing.T) {

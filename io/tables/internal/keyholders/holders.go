@@ -79,6 +79,7 @@ const (
 	assumedTruncated
 	assumedSameRow
 	assumedOtherRow
+	assumedShared
 	doubts
 )
 
@@ -149,6 +150,10 @@ func (s *keyState) arrive(c *Change, at model.Timestamp) outcome {
 
 	r := release{removed: noVersion}
 	switch e.Kind {
+	case Insert:
+		if e.HasKey {
+			s.forgetTruncated(e)
+		}
 	case Update:
 		r = s.release(e, at)
 	case Snapshot:
@@ -211,7 +216,13 @@ func (s *keyState) absorbEqualRow(arrived *holder, e *Event) version {
 		}
 		arrived.Events = h.Events
 		arrived.Twins = h.Twins
-		if !slices.Contains(h.Events, e.ID) {
+		switch {
+		case slices.Contains(h.Events, e.ID):
+		case e.HasKey && h.wasCommittedBefore(e):
+			// The holder was one row at its commit, however often it had been loaded.
+			arrived.Events = nil
+			arrived.Twins = 1
+		default:
 			arrived.Twins++
 		}
 		return true

@@ -226,3 +226,73 @@ func TestRandomTransactionsEqualTheSource(t *testing.T) {
 		})
 	}
 }
+
+func TestReloadsAfterATruncateKeepFewHolders(t *testing.T) {
+	for _, changesRows := range []bool{false, true} {
+		for _, updatesRows := range []bool{false, true} {
+			d := &database{scenario: scenario{partitions: 1, recordKey: "declared", hasTransactions: true}, log: make([][][]record, 1), transaction: snapshotTransaction}
+			var row sourceRow
+			for load := range 50 {
+				d.transaction++
+				row = sourceRow{}
+				if changesRows {
+					row.id = load
+				}
+				d.emit(Insert, row, row)
+				if updatesRows {
+					d.emit(Update, row, sourceRow{id: row.id, version: 1})
+					row.version = 1
+				}
+			}
+			d.transaction++
+			d.emit(Delete, row, row)
+
+			var s keyState
+			for _, r := range slices.Concat(d.log[0]...) {
+				s.apply(&r.change, r.change.Event.Sent)
+				if len(s.Holders) > 3 || slices.ContainsFunc(s.Holders, func(h holder) bool { return len(h.Events) > 3 }) {
+					t.Fatalf("the state has grown to %+v", s)
+				}
+			}
+			if !s.isEmpty() {
+				t.Errorf("the deleted key has the state %+v", s)
+			}
+		}
+	}
+}
+
+func TestADeletedPrimaryKeyLeavesNoState(t *testing.T) {
+	for seed := range uint64(4000) {
+		d := &database{random: rand.New(rand.NewPCG(seed, 0)), log: make([][][]record, 1), transaction: snapshotTransaction + 1}
+		d.scenario = scenario{partitions: 1, recordKey: "declared", hasTransactions: true}
+		for range 12 {
+			row := sourceRow{version: d.random.IntN(3)}
+			switch choice := d.random.IntN(6); {
+			case d.rows == nil:
+				d.emit(Insert, row, row)
+				d.rows = []sourceRow{row}
+			case choice == 0:
+				d.emitDeletion(d.rows[0])
+				d.rows = nil
+			case choice == 1:
+				d.repeat()
+			case choice == 2:
+				d.transaction++
+			default:
+				d.update(0, row)
+			}
+		}
+		for _, row := range d.rows {
+			d.emitDeletion(row)
+		}
+
+		var s keyState
+		for _, r := range slices.Concat(d.log[0]...) {
+			s.apply(&r.change, r.change.Event.Sent)
+		}
+		s.Early = nil // a timer removes these
+		if !s.isEmpty() {
+			t.Fatalf("seed %d: the deleted key has the state %+v", seed, s)
+		}
+	}
+}

@@ -34,6 +34,7 @@ func (s *keyState) release(e *Event, at model.Timestamp) release {
 		s.SharesRecordKey = true
 	}
 
+	isLatest := i == len(s.Holders)-1
 	departure := ^e.ID // an update is an arrival too
 	switch {
 	case slices.Contains(own.Events, departure):
@@ -49,11 +50,16 @@ func (s *keyState) release(e *Event, at model.Timestamp) release {
 		isCommitted := own.wasCommittedBefore(e)
 		before := len(s.Holders)
 		r.removed = s.remove(func(j int, h *holder) bool {
-			return j == i || j < i && isCommitted && h.Partition == e.Partition && !h.HasOutlasted
+			return j == i || j < i && isCommitted && h.Partition == e.Partition
 		})
 		if e.IsStatement && len(s.Holders) < before-1 {
 			r.doubt = assumedTruncated
 		}
+	}
+
+	// A TRUNCATE before this transaction would have the same events.
+	if e.Kind == Delete && e.HasKey && e.RecordKey == 0 && isLatest && len(s.Holders) > 0 && r.doubt == noDoubt {
+		r.doubt = assumedShared
 	}
 
 	for j := range s.Holders {
@@ -92,10 +98,13 @@ func (s *keyState) releaseUnmatched(e *Event) (r release) {
 	// Partitions may have been added, so a key's records are not always in one.
 	inPartition := slices.ContainsFunc(s.Holders, func(h holder) bool { return h.Partition == e.Partition && h.hasRecordKeyOf(e) })
 
+	// If the latest holder is the one that leaves, no row before it may return.
+	leavesNone := e.HasKey && !s.SharesRecordKey && len(s.Holders) > 0 && !s.Holders[len(s.Holders)-1].HasOutlasted
+
 	r.removed = s.remove(func(_ int, h *holder) bool {
 		isEarlier := h.Partition == e.Partition || !inPartition && h.Sent <= e.Sent
 		switch {
-		case !isEarlier || h.HasOutlasted || !h.hasRecordKeyOf(e):
+		case !isEarlier || h.HasOutlasted && !leavesNone || !h.hasRecordKeyOf(e):
 			return false
 		case s.SharesRecordKey:
 			return h.wasCommittedBefore(e) && e.Kind != Tombstone
@@ -111,4 +120,24 @@ func (s *keyState) releaseUnmatched(e *Event) (r release) {
 		return false
 	})
 	return r
+}
+
+// forgetTruncated removes the holders that an insert shows to have left without an event. A table that is truncated and
+// loaded again would otherwise gain a holder for each load.
+//
+// The key was unique at each commit, so a holder has left if one of a later transaction was committed. That transaction may
+// still be open if the insert is a repetition. The holder has then outlasted the inserted row, and needs a second one.
+func (s *keyState) forgetTruncated(e *Event) {
+	var later uint64
+	transactions := 0
+	for i := len(s.Holders) - 1; i >= 0; i-- {
+		switch h := &s.Holders[i]; {
+		case !h.wasCommittedBefore(e) || !h.hasRecordKeyOf(e):
+		case transactions > 1 || transactions == 1 && !h.HasOutlasted && h.Transaction != later:
+			s.Holders = slices.Delete(s.Holders, i, i+1)
+		case h.Transaction != later:
+			later = h.Transaction
+			transactions++
+		}
+	}
 }

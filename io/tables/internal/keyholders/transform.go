@@ -30,6 +30,9 @@ type resolver struct {
 
 func (r *resolver) Cells() []state.Cell { return []state.Cell{r.state, r.expiry} }
 
+// StateIsOptional implements compat.OptionalState, because the events of a row without a holder still reach the table.
+func (r *resolver) StateIsOptional() {}
+
 func (r *resolver) Process(ctx context.Context, e *transforms.Keyed[value.Row, Change], out transforms.Output[Upsert]) error {
 	s := r.state.Get(e)
 	early := len(s.Early)
@@ -90,5 +93,9 @@ var warnings = [doubts]struct{ message, remedy string }{
 	assumedOtherRow: {
 		"a row is kept, because the event describes another row with its key; this is correct unless the row has changed without an event",
 		"after ALTER TABLE has changed values, take a new snapshot with Debezium, or set its provide.transaction.metadata=true",
+	},
+	assumedShared: {
+		"an older row remains after a deletion with its record key; this is correct unless a TRUNCATE has removed that row",
+		"if rows never share record keys, set unique_record_keys = true, and read the topic again",
 	},
 }

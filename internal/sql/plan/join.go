@@ -31,7 +31,7 @@ func (b *builder) join(n *physical.Node, op *physical.Join) *relation {
 
 	if op.Algorithm == physical.ReloadingJoin {
 		j.left = b.build(op.Left.Node)
-		return j.result(j.reloading())
+		return j.lookupResult(j.reloading())
 	}
 
 	// The inputs are built in their own order, even if the algorithm has exchanged the sides.
@@ -46,14 +46,16 @@ func (b *builder) join(n *physical.Node, op *physical.Join) *relation {
 
 	switch op.Algorithm {
 	case physical.LookupJoin:
-		return j.result(j.lookup())
+		return j.lookupResult(j.lookup())
 	case physical.IntervalJoin:
 		return j.result(j.interval())
 	}
-	if b.runsOnBatches(op.Mode) {
+
+	// A hash join cannot skip a failing pair, but it leaves the conditions of an inner join to a selection, which can.
+	if b.runsOnBatches(op.Mode) && (!j.skipsFailingPairs() || op.Kind == logical.InnerJoin) {
 		return j.hashJoin()
 	}
-	if n.Updating && slices.ContainsFunc(op.Residual, mayFail) {
+	if j.skipsFailingPairs() || n.Updating && slices.ContainsFunc(op.Residual, mayFail) {
 		return j.withWithheldFailures()
 	}
 	return j.regularResult(j.regular(j.matcher()))

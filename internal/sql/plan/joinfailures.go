@@ -16,7 +16,7 @@ import (
 // a join evaluates its conditions more than once for a pair. The join therefore emits such a pair, and retracts it with
 // either of its rows. The next transform evaluates the conditions again, and fails.
 
-// withWithheldFailures builds a join of updating inputs whose residual conditions may fail.
+// withWithheldFailures builds a join whose residual conditions may fail, for updating inputs or if failing rows are skipped.
 func (j *joinBuilder) withWithheldFailures() *relation {
 	match := j.matcher()
 	if j.Kind != logical.InnerJoin {
@@ -32,6 +32,10 @@ func (j *joinBuilder) withWithheldFailures() *relation {
 	}))
 	r.require(r.eval(expr.Logic("and", j.Residual...)))
 	return r
+}
+
+func (j *joinBuilder) skipsFailingPairs() bool {
+	return j.skipsFailingRows() && slices.ContainsFunc(j.Residual, mayFail)
 }
 
 // failedPairKey is the Key of a result that stands for a failing pair. No row has that length. It is a stored format,

@@ -61,17 +61,38 @@ func (j *joinBuilder) reloading() model.PCollection[Pair] {
 	}, j.options()...)
 }
 
+// lookupResult returns the relation for the output of matchEmitter.
+func (j *joinBuilder) lookupResult(pairs model.PCollection[Pair]) *relation {
+	if j.skipsFailingPairs() {
+		pairs = j.withoutFailedPairs(checked(pairs))
+	}
+	return j.result(pairs)
+}
+
 // matchEmitter returns the function that emits the results of a left row, given the right rows with its key.
 func (j *joinBuilder) matchEmitter() func(left value.Row, candidates []value.Row, out transforms.Output[Pair]) {
 	match := j.matcher()
 	emitsPairs := j.Kind.HasRightColumns()
 	emitsIfMatched := j.Kind == logical.SemiJoin
 	emitsIfUnmatched := j.Kind == logical.LeftJoin || j.Kind == logical.AntiJoin
+	skipsFailures := j.skipsFailingPairs()
 
 	return func(left value.Row, candidates []value.Row, out transforms.Output[Pair]) {
 		found := false
+		hasFailed := false
 		for _, row := range candidates {
-			if match != nil && !match("", left, row) {
+			matches := true
+			var err error
+			if skipsFailures {
+				err = value.Try(func() { matches = match("", left, row) })
+			} else if match != nil {
+				matches = match("", left, row)
+			}
+			if err != nil {
+				hasFailed = true
+				out.Emit(packFailedPair(left, row))
+			}
+			if err != nil || !matches {
 				continue
 			}
 			found = true
@@ -80,7 +101,7 @@ func (j *joinBuilder) matchEmitter() func(left value.Row, candidates []value.Row
 			}
 			out.Emit(Pair{Key: left, Value: row})
 		}
-		if found && emitsIfMatched || !found && emitsIfUnmatched {
+		if found && emitsIfMatched || !found && !hasFailed && emitsIfUnmatched {
 			out.Emit(Pair{Key: left, Value: j.absentRight})
 		}
 	}

@@ -13,7 +13,9 @@ import (
 // This file tests Debezium tables whose declared key is the primary key of the source and the key of the records.
 
 // primaryKeyEvents returns the records of one key for a history such as "1:>a 2:a>b 2:b> tombstone". The number is the
-// transaction. A row is a value of v, with an optional further column after "+". The former row "r" marks a snapshot,
+// transaction, and primes after it tell a change from an equal one.
+//
+// A row is a value of v, with an optional further column after "+". The former row "r" marks a snapshot,
 // "?" is an omitted row, and "0" has only the key.
 func primaryKeyEvents(connector string, id int, history string) (records []string) {
 	image := func(row string) string {
@@ -38,6 +40,7 @@ func primaryKeyEvents(connector string, id int, history string) (records []strin
 			continue
 		}
 		transaction, rows, _ := strings.Cut(change, ":")
+		transaction = strings.TrimRight(transaction, "'")
 		before, after, _ := strings.Cut(rows, ">")
 		op := "u"
 		switch {
@@ -48,9 +51,10 @@ func primaryKeyEvents(connector string, id int, history string) (records []strin
 		case after == "":
 			op = "d"
 		}
-		source := fmt.Sprintf(`{"connector":%q,"ts_ms":%s000,"gtid":null,"pos":%[2]s}`, connector, transaction)
+		position := strings.Index(history, change) // an equal change is a repetition
+		source := fmt.Sprintf(`{"connector":%q,"ts_ms":%s000,"gtid":null,"pos":%d}`, connector, transaction, position)
 		if connector == "postgresql" {
-			source = fmt.Sprintf(`{"connector":%q,"ts_ms":%s000,"txId":%[2]s,"lsn":%[2]s}`, connector, transaction)
+			source = fmt.Sprintf(`{"connector":%q,"ts_ms":%s000,"txId":%[2]s,"lsn":%d}`, connector, transaction, position)
 		}
 		records = append(records, fmt.Sprintf(`%s{"before":%s,"after":%s,"source":%s,"op":%q}`, key, image(before), image(after), source, op))
 	}
@@ -60,7 +64,7 @@ func primaryKeyEvents(connector string, id int, history string) (records []strin
 // primaryKeyHistories end with the row "z", or with a deletion.
 var primaryKeyHistories = []string{
 	// An update of the primary key, with and without tombstones.
-	"1:>a 2:a> tombstone 2:>z", "1:>a 2:a> 2:>z", "1:>a 1:a> 1:>a 2:a>",
+	"1:>a 2:a> tombstone 2:>z", "1:>a 2:a> 2:>z", "1:>a 1:a> 1':>a 2:a>",
 	// Snapshots that are repeated, or overlap the log.
 	"1:r>a 2:r>b 3:r>z", "1:r>a 2:r>a 3:a>", "3:r>b 1:>a 2:a>b 4:b>", "1:>a 2:r>b 2:a>b 3:b>z", "2:r>a 1:>a 3:a>", "1:>a 2:a> 2:r>a 2:a>",
 	// REPLICA IDENTITY DEFAULT and NOTHING.
@@ -179,4 +183,12 @@ func TestUniqueRecordKeysAreSwitchedOnTheKafkaRunner(t *testing.T) {
 	run("", "0,a 1,b 2,c", "1:>a", "1:>b", "1:>c")
 	run(", unique_record_keys = true", "1,d 2,c", "2:a>", "2:b>d")
 	run("", "0,e", "3:>f 3:f> 3:>e", "3:d>", "3:c>")
+}
+
+func TestARepeatedInsertDoesNotTakeTheVersionOfADeletedRow(t *testing.T) {
+	c := newCluster(t)
+	const history = "5:>2026-01-04 5:2026-01-04>2026-01-01 5:2026-01-01>2026-01-03 5:2026-01-03> 5:>2026-01-01 "
+	c.produce(primaryKeyEvents("postgresql", 1, history+history)...)
+	table := c.table("t", "id int PRIMARY KEY, v timestamp, WATERMARK FOR v AS v - INTERVAL '7' DAY", ", format = 'debezium', to_end = true")
+	sqljob.Contains(t, sqljob.Run(t, table+"SELECT * FROM t"), "id,v\n1,2026-01-01 00:00:00\n")
 }

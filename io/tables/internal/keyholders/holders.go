@@ -170,19 +170,30 @@ func (s *keyState) arrive(c *Change, at model.Timestamp) outcome {
 	}
 
 	// As in the table, a version does not replace one with a later timestamp.
-	for _, former := range []version{r.removed, s.absorbEqualRow(&arrived, e)} {
-		if former.at > arrived.At {
-			arrived.Row = former.row
-			arrived.At = former.at
-		}
+	arrived.keepLater(r.removed)
+	equal := s.absorbEqualRow(&arrived, e)
+	if !e.HasKey {
+		arrived.keepLater(equal)
 	}
 	s.Holders = append(s.Holders, arrived)
+
+	// Repeated events may have given the equal holder a version of a row that has been deleted since.
+	if equal.at > arrived.At {
+		return s.replace(shown, c.Row, at, r.doubt)
+	}
 
 	// The table ignores an older version, but a temporal join needs it.
 	if s.latest().at == at {
 		at = s.atLeastFloor(at)
 	}
 	return outcome{Upsert{Row: c.Row}, at, r.doubt}
+}
+
+func (h *holder) keepLater(v version) {
+	if v.at > h.At {
+		h.Row = v.row
+		h.At = v.at
+	}
 }
 
 func (h *holder) isArrivalOf(e *Event) bool { return h.Identity == e.After && h.hasRecordKeyOf(e) }

@@ -169,18 +169,19 @@ func (s *keyState) arrive(c *Change, at model.Timestamp) outcome {
 		return s.replace(shown, c.Row, at, r.doubt)
 	}
 
+	// Repeated events may have given an equal holder the version of a row that was deleted before this insert.
+	equal := s.absorbEqualRow(&arrived, e)
+	if e.Kind == Insert && e.HasKey {
+		if equal.at > at {
+			s.Floor = new(s.atLeastFloor(equal.at))
+		}
+		equal = noVersion
+	}
+
 	// As in the table, a version does not replace one with a later timestamp.
 	arrived.keepLater(r.removed)
-	equal := s.absorbEqualRow(&arrived, e)
-	if !e.HasKey {
-		arrived.keepLater(equal)
-	}
+	arrived.keepLater(equal)
 	s.Holders = append(s.Holders, arrived)
-
-	// Repeated events may have given the equal holder a version of a row that has been deleted since.
-	if equal.at > arrived.At {
-		return s.replace(shown, c.Row, at, r.doubt)
-	}
 
 	// The table ignores an older version, but a temporal join needs it.
 	if s.latest().at == at {

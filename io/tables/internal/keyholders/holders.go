@@ -79,6 +79,7 @@ const (
 	assumedTruncated
 	assumedSameRow
 	assumedOtherRow
+	assumedShared
 	doubts
 )
 
@@ -149,6 +150,10 @@ func (s *keyState) arrive(c *Change, at model.Timestamp) outcome {
 
 	r := release{removed: noVersion}
 	switch e.Kind {
+	case Insert:
+		if e.HasKey {
+			s.forgetTruncated(e)
+		}
 	case Update:
 		r = s.release(e, at)
 	case Snapshot:
@@ -164,13 +169,18 @@ func (s *keyState) arrive(c *Change, at model.Timestamp) outcome {
 		return s.replace(shown, c.Row, at, r.doubt)
 	}
 
-	// As in the table, a version does not replace one with a later timestamp.
-	for _, former := range []version{r.removed, s.absorbEqualRow(&arrived, e)} {
-		if former.at > arrived.At {
-			arrived.Row = former.row
-			arrived.At = former.at
+	// Repeated events may have given an equal holder the version of a row that was deleted before this insert.
+	equal := s.absorbEqualRow(&arrived, e)
+	if e.Kind == Insert && e.HasKey {
+		if equal.at > at {
+			s.Floor = new(s.atLeastFloor(equal.at))
 		}
+		equal = noVersion
 	}
+
+	// As in the table, a version does not replace one with a later timestamp.
+	arrived.keepLater(r.removed)
+	arrived.keepLater(equal)
 	s.Holders = append(s.Holders, arrived)
 
 	// The table ignores an older version, but a temporal join needs it.
@@ -178,6 +188,13 @@ func (s *keyState) arrive(c *Change, at model.Timestamp) outcome {
 		at = s.atLeastFloor(at)
 	}
 	return outcome{Upsert{Row: c.Row}, at, r.doubt}
+}
+
+func (h *holder) keepLater(v version) {
+	if v.at > h.At {
+		h.Row = v.row
+		h.At = v.at
+	}
 }
 
 func (h *holder) isArrivalOf(e *Event) bool { return h.Identity == e.After && h.hasRecordKeyOf(e) }
@@ -211,7 +228,13 @@ func (s *keyState) absorbEqualRow(arrived *holder, e *Event) version {
 		}
 		arrived.Events = h.Events
 		arrived.Twins = h.Twins
-		if !slices.Contains(h.Events, e.ID) {
+		switch {
+		case slices.Contains(h.Events, e.ID):
+		case e.HasKey && h.wasCommittedBefore(e):
+			// The holder was one row at its commit, however often it had been loaded.
+			arrived.Events = nil
+			arrived.Twins = 1
+		default:
 			arrived.Twins++
 		}
 		return true

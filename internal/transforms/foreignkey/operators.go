@@ -82,7 +82,7 @@ func (r RightOperator[K, F, B]) Callbacks(op *engine.Op, outs [][]any, s binding
 	var out model.KV[K, rightRows[F, B]]
 	subscribers := newFanOut(op, next, &meta, &out)
 	return r.DeletionDelayer.Callbacks(s, func(m *model.Meta, e *engine.KeyedElement[F, referral[K, B]]) {
-		op.FinishParts() // a timer may release several changes
+		op.FinishParts()                                            // a timer may release several changes
 		if meta.Timestamp = m.Timestamp; r.DeletionDelayer == nil { // a downstream deletionDelayer orders the responses by their original times
 			meta.Timestamp = binding.CurrentEventTime(s)
 		}

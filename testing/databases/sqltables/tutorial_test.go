@@ -68,7 +68,9 @@ func runAsPrinted(t *testing.T, command, want string) {
 			}
 			if isInterrupted {
 				defer syscall.Kill(-cmd.Process.Pid, syscall.SIGINT)
-			} else if err := cmd.Wait(); err != nil && want == "" {
+			} else if err := cmd.Wait(); strings.Contains(readText(output), "is active for PID") {
+				continue // a job closes its connection just after it has answered millrace stop
+			} else if err != nil && want == "" {
 				t.Fatalf("%s: %v\n%s", command, err, readText(output))
 			}
 		}

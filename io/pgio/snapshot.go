@@ -121,16 +121,18 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position, exported stri
 	p.Ranges, p.Until, p.File = append(slices.Clip(p.Ranges), current), parseLSN(until[0]), r[2]
 	p.Key = s.table.keyOrder
 
+	// An error in the planner ends its snapshot. A worker that had yet to import it would then hide that error with its own.
+	for _, db := range workers {
+		if err := db.exec(ctx, fmt.Sprintf(beginSnapshot, s.table.name)+"; SET TRANSACTION SNAPSHOT "+quoteLiteral(r[0])); err != nil {
+			return p, err
+		}
+	}
+
 	g, running := errgroup.WithContext(ctx)
 	ordered, work := make(chan snapshotChunk[T], len(workers)), make(chan snapshotChunk[T])
 	g.Go(func() error { return s.planSnapshotChunks(running, planner, p.Last, ordered, work) })
 	for _, db := range workers {
-		g.Go(func() error {
-			if err := db.exec(running, fmt.Sprintf(beginSnapshot, s.table.name)+"; SET TRANSACTION SNAPSHOT "+quoteLiteral(r[0])); err != nil {
-				return err
-			}
-			return s.readSnapshotChunks(running, db, p, work)
-		})
+		g.Go(func() error { return s.readSnapshotChunks(running, db, p, work) })
 	}
 	g.Go(func() error {
 		return receiveEach(running, ordered, func(c snapshotChunk[T]) error {

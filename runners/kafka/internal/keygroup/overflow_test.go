@@ -15,6 +15,9 @@ import (
 
 // One right row has 100 MB of pairs, which the key group sends in one transaction.
 func TestTheOutputOfALargeChangeWaitsInAFile(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes a minute under the race detector; enable by omitting -short")
+	}
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

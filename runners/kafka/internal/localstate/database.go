@@ -128,8 +128,8 @@ func (db *database) fail(err error) {
 	first := !db.rejectsNewRefs
 	if db.failed, db.rejectsNewRefs = true, true; first {
 		db.refCount++
-		close(db.failedCh)
 		db.options.OnFailure(err)
+		close(db.failedCh)
 		go db.release()
 	}
 }
@@ -141,6 +141,30 @@ func (db *database) failOnError(err error) error {
 	}
 	db.fail(err)
 	return fmt.Errorf("%w: %v", ErrUnavailable, err)
+}
+
+// commit applies a batch and closes it. The caller must have a reference.
+//
+// Pebble stalls a write until its flush succeeds, which on a full disk may be never. If the database fails meanwhile, commit
+// therefore returns, and leaves the batch and a reference to a goroutine.
+func (db *database) commit(b *pebble.Batch) error {
+	db.mu.Lock()
+	db.refCount++
+	db.mu.Unlock()
+
+	done := make(chan error, 1)
+	go func() {
+		err := b.Commit(pebble.NoSync)
+		b.Close()
+		db.release()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return db.failOnError(err)
+	case <-db.failedCh:
+		return ErrUnavailable
+	}
 }
 
 // close flushes the database and stops it from accepting new references. It calls done once the database is closed.

@@ -110,16 +110,17 @@ func (c *KeyGroupStore) write(f func(b *pebble.Batch) error) error {
 		c.db.writeSlots <- struct{}{}
 		defer func() { <-c.db.writeSlots }()
 		b := c.db.NewBatch()
-		defer b.Close()
 		if err := f(b); err != nil {
+			b.Close()
 			return err
 		}
 		c.lease.mu.Lock()
 		defer c.lease.mu.Unlock()
 		if c.revoked.Load() {
+			b.Close()
 			return ErrUnavailable
 		}
-		return c.db.failOnError(b.Commit(pebble.NoSync))
+		return c.db.commit(b)
 	})
 }
 
@@ -131,7 +132,12 @@ func (c *KeyGroupStore) Clear() {
 
 // clear removes all values. The caller holds the lock of the keyGroupLease.
 func (c *KeyGroupStore) clear() error {
-	return c.db.failOnError(c.db.DeleteRange(databaseKey(c.group, positionKind, ""), databaseKey(c.group, kindUpperBound, ""), pebble.NoSync))
+	b := c.db.NewBatch()
+	if err := b.DeleteRange(databaseKey(c.group, positionKind, ""), databaseKey(c.group, kindUpperBound, ""), nil); err != nil {
+		b.Close()
+		return err
+	}
+	return c.db.commit(b)
 }
 
 func (c *KeyGroupStore) deleteAll(b *pebble.Batch) error {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -229,14 +230,17 @@ func TestUnneededCopyExpires(t *testing.T) {
 func TestFullDiskEndsTheLeaseInsteadOfBlocking(t *testing.T) {
 	var full atomic.Bool
 	var failures atomic.Int32
+	letWritesStall := sync.OnceFunc(func() { time.Sleep(100 * time.Millisecond) })
 	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if full.Load() && op.Kind == errorfs.OpFileWrite && (strings.HasSuffix(op.Path, ".sst") || strings.HasSuffix(op.Path, ".blob")) {
+			letWritesStall()
 			return errors.New("no space left on device")
 		}
 		return nil
 	}))
 	_, c := openCopy(t, Options{FS: fs, OnFailure: func(error) { failures.Add(1) }})
 	full.Store(true)
+	defer full.Store(false) // ends the stalled write
 	var err error
 	for step := uint64(1); err == nil && step < 10_000; step++ {
 		err = put(c, step, string(binary.BigEndian.AppendUint64(nil, step)), strings.Repeat("x", 100_000))

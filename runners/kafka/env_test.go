@@ -286,6 +286,12 @@ func (m *member) about() runners.MemberReport {
 func (m *member) has(n int) {
 	m.w.t.Helper()
 	m.w.until(fmt.Sprint("a member has ", n, " key groups"), func() bool {
+		select {
+		case <-m.Done():
+			_, err := m.Wait()
+			m.w.t.Fatalf("a worker ended before it had %d key groups: %v", n, err)
+		default:
+		}
 		list := m.about().KeyGroups
 		return len(list) == n && !slices.ContainsFunc(list, func(g runners.KeyGroupReport) bool { return g.Restoring })
 	})

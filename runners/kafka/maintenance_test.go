@@ -96,8 +96,15 @@ func (w *kafkaTestEnv) aloneWith(checkpoints direct.Checkpoints, n int64, tasks 
 			return r.State == runners.Failed || len(r.Sources) > 0 && len(r.Sources[0].Splits) == splits-1 &&
 				!slices.ContainsFunc(r.Sources[0].Splits, func(s runners.SplitReport) bool { return s.Done < n })
 		})
+
+		// On a slow machine, a stop interrupts the firing of windows, and the Kafka runner cannot restore such a
+		// checkpoint. A savepoint waits for them, and so leaves none for the stop.
+		_, err := job.Checkpoint(w.t.Context(), fmt.Sprint("fired-", n))
+		w.must(err)
+		taken := job.Report().Checkpoints.Taken
+
 		job.Stop()
-		w.until("it has a checkpoint", func() bool { r := job.Report(); return r.State == runners.Failed || r.Checkpoints.Taken > 0 })
+		w.until("it has a checkpoint", func() bool { r := job.Report(); return r.State == runners.Failed || r.Checkpoints.Taken > taken })
 		w.feed.slow.Store(false)
 	}
 	if r, err := job.Wait(); err != nil && err != runners.ErrStopped || r.Dropped() > 0 {

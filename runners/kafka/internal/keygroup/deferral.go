@@ -110,7 +110,7 @@ func (g *Group) canSkipTransaction(c CommitBatchOptions) (bool, error) {
 // changelog.
 func (g *Group) sinkHasWork(s *stage) bool {
 	sp := s.sinkBuf
-	return !sp.saved.Written || sp.saved.Prepared != nil || g.index == 0 && !s.outputWatermark.sinkHasCommitted ||
+	return !sp.saved.Written || sp.saved.Prepared != nil || sp.overflow != nil || g.index == 0 && !s.outputWatermark.sinkHasCommitted ||
 		sp.blocks.size > 0 && (sp.nextFlushAt == model.MaxTimestamp || sp.nextFlushAt <= g.now) ||
 		g.sinkInputWatermark(s) == model.MaxTimestamp && !s.outputWatermark.hasEnded()
 }

@@ -493,6 +493,11 @@ func (s *stage) hasEnded() bool {
 func (g *Group) Close() (err error) {
 	g.overflow.release()
 	for _, s := range g.stages {
+		if s.sinkBuf != nil {
+			s.sinkBuf.overflow.release()
+		}
+	}
+	for _, s := range g.stages {
 		if s.task != nil {
 			err = errors.Join(err, s.task.Close())
 		}

@@ -95,7 +95,7 @@ func (g *Group) takeImportedCalls() (calls *blocks.PendingCalls, err error) {
 // AreSinksCommitted reports whether the sinks have committed all elements that they have received.
 func (g *Group) AreSinksCommitted() bool {
 	return !slices.ContainsFunc(g.stages, func(s *stage) bool {
-		return s.sinkBuf != nil && (s.sinkBuf.blocks.size > 0 || s.sinkBuf.saved.Prepared != nil || !s.sinkBuf.saved.Written)
+		return s.sinkBuf != nil && (s.sinkBuf.hasAtLeast(1) || s.sinkBuf.saved.Prepared != nil || !s.sinkBuf.saved.Written)
 	})
 }
 

@@ -1,6 +1,8 @@
 package keygroup
 
 import (
+	"context"
+	"fmt"
 	"iter"
 	"log/slog"
 	"strings"
@@ -8,12 +10,28 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 	"github.com/millrace/millrace/runners/kafka/internal/versions"
 	"github.com/millrace/millrace/transforms"
 )
 
-// One right row has 100 MB of pairs, which the key group sends in one transaction.
+const pairs, width = 200_000, 500
+
+// widePairs is a join in which one right row has 100 MB of pairs, keyed by their number.
+func widePairs(p *model.Pipeline) model.PCollection[model.KV[int, []byte]] {
+	left := transforms.CreateList(p, make([]model.KV[int, []byte], 1))
+	orders := transforms.FlatMap(transforms.Table(left), func(model.KV[int, []byte]) iter.Seq[model.KV[int, int]] {
+		return func(yield func(model.KV[int, int]) bool) {
+			for order := 0; order < pairs && yield(model.KVOf(0, order)); order++ {
+			}
+		}
+	})
+	customer := transforms.Table(transforms.Reshuffle(transforms.CreateList(p, []model.KV[int, []byte]{{Value: []byte(strings.Repeat("x", width))}})))
+	joined := transforms.Join(orders, customer, func(_, order int, _ []byte) int { return order })
+	return transforms.Map(joined, func(order int) model.KV[int, []byte] { return model.KVOf(order, make([]byte, width)) })
+}
+
 func TestTheOutputOfALargeChangeWaitsInAFile(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes a minute under the race detector; enable by omitting -short")
@@ -24,20 +42,9 @@ func TestTheOutputOfALargeChangeWaitsInAFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const pairs, width = 200_000, 500
 	var p model.Pipeline
-	left := transforms.CreateList(&p, make([]model.KV[int, []byte], 1))
-	orders := transforms.FlatMap(transforms.Table(left), func(model.KV[int, []byte]) iter.Seq[model.KV[int, int]] {
-		return func(yield func(model.KV[int, int]) bool) {
-			for order := 0; order < pairs && yield(model.KVOf(0, order)); order++ {
-			}
-		}
-	})
-	customer := transforms.Table(transforms.Reshuffle(transforms.CreateList(&p, []model.KV[int, []byte]{{Value: []byte(strings.Repeat("x", width))}})))
-	joined := transforms.Join(orders, customer, func(_, order int, _ []byte) int { return order })
-	wide := transforms.Map(joined, func(order int) model.KV[int, []byte] { return model.KVOf(order, make([]byte, width)) })
 	next := 0
-	transforms.Map(transforms.Reshuffle(wide), func(kv model.KV[int, []byte]) int {
+	transforms.Map(transforms.Reshuffle(widePairs(&p)), func(kv model.KV[int, []byte]) int {
 		if kv.Key == next {
 			next++
 		}
@@ -78,5 +85,103 @@ func TestTheOutputOfALargeChangeWaitsInAFile(t *testing.T) {
 	}
 	if next != pairs || mostResident > pairs*width/2 {
 		t.Errorf("%d pairs have arrived in order, and %d bytes were in memory", next, mostResident)
+	}
+}
+
+// orderCounter is a sink that counts the orders that it commits, as long as they are in order.
+type orderCounter struct{ written, committed int }
+
+func (c *orderCounter) Open(context.Context, sink.Shard) (sink.Writer[model.KV[int, []byte]], error) {
+	return c, nil
+}
+
+func (c *orderCounter) Write(_ context.Context, kv *model.KV[int, []byte], _ *model.Meta) error {
+	if kv.Key != c.written {
+		return fmt.Errorf("order %d follows %d others", kv.Key, c.written)
+	}
+	c.written++
+	return nil
+}
+
+func (c *orderCounter) Prepare(context.Context) ([]byte, error) { return []byte{1}, nil }
+func (c *orderCounter) Close() error                            { return nil }
+
+func (c *orderCounter) Commit(context.Context, []sink.Committable) error {
+	c.committed = c.written
+	return nil
+}
+
+func (c *orderCounter) Abort(context.Context, []sink.Committable) error { return nil }
+
+func TestTheOutputOfALargeChangeForASinkWaitsInAFile(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes a minute under the race detector; enable by omitting -short")
+	}
+	for name, changesOwner := range map[string]bool{"one owner": false, "a new owner, which cannot write yet": true} {
+		t.Run(name, func(t *testing.T) {
+			must := func(err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			var p model.Pipeline
+			var g *Group
+			mostResident := 0
+			observed := transforms.Map(widePairs(&p), func(kv model.KV[int, []byte]) model.KV[int, []byte] {
+				mostResident = max(mostResident, g.stages[len(g.stages)-1].sinkBuf.blocks.size)
+				return kv
+			})
+			orders := new(orderCounter)
+			transforms.Write(observed, orders, model.WithRetractions())
+
+			job, err := NewJob(&p, 1, func(*model.Node) bool { return false })
+			must(err)
+			plan := &Plan{Job: job, Versions: []*versions.Version{{}}, Log: slog.New(slog.DiscardHandler)}
+			var log []changelog.Record
+			open := func() {
+				var r changelog.Reader
+				for i, record := range log {
+					must(r.ReplayRecord(int64(i), record))
+				}
+				saved, err := r.TakeRecoveredState(nil)
+				must(err)
+				g, err = Open(plan, Host{Context: t.Context(), Enter: func(int) {}, Taken: func(int, int64) {}, Clock: func() time.Time { return time.Time{} }}, 0, saved)
+				must(err)
+			}
+			open()
+			defer func() { g.Close() }()
+
+			var partition [][]byte
+			commit := func() {
+				must(g.Read(0))
+				b, err := g.TakeCommitBatch(CommitBatchOptions{})
+				must(err)
+				if b != nil {
+					must(b.Overflow.Consume(func(records [][][]byte, _ []int64) { partition = append(partition, records[0]...) }))
+					partition = append(partition, b.Sent[0]...)
+					log = append(log, b.Log...)
+					must(g.NotifyCommitted(false))
+				}
+			}
+			reopens := 0
+			for commit(); g.Next() < int64(len(partition)); commit() {
+				// The last new owner restores the results from the changelog.
+				if changesOwner && reopens < 1 {
+					if mostResident > 0 {
+						reopens++
+					}
+					must(g.Close())
+					open()
+				}
+				for g.Next() < int64(len(partition)) {
+					must(g.ProcessRecordAt(g.Next(), partition[g.Next()], 0))
+				}
+			}
+			commit()
+			if orders.committed != pairs || mostResident > pairs*width/2 {
+				t.Errorf("%d pairs were committed in order, and %d bytes were in memory", orders.committed, mostResident)
+			}
+		})
 	}
 }

@@ -28,6 +28,7 @@ type sinkBuffer struct {
 	sink                 *model.Node
 	bypassesShuffle      bool
 	blocks               blockBuffer
+	overflow             *Overflow // nil unless a large change has moved earlier blocks there
 	saved                savedSinkState
 	nextFlushAt          model.Timestamp // the time of the next flush; MaxTimestamp until the next commit batch sets it
 	lossErr              error           // reports lost sink output; returned only once the changelog has recorded the loss
@@ -73,8 +74,13 @@ func (g *Group) openSinkBuffer(s *stage, n *model.Node, local bool) error {
 	return t.Close()
 }
 
+// hasAtLeast reports whether the buffer has the given number of bytes, which must not exceed maxSinkBufferBytes.
+func (sp *sinkBuffer) hasAtLeast(bytes int) bool {
+	return sp.overflow != nil || sp.blocks.size >= bytes
+}
+
 func (g *Group) isSinkBufferFull() bool {
-	return slices.ContainsFunc(g.stages, func(s *stage) bool { return s.sinkBuf != nil && s.sinkBuf.blocks.size >= maxSinkBufferBytes })
+	return slices.ContainsFunc(g.stages, func(s *stage) bool { return s.sinkBuf != nil && s.sinkBuf.hasAtLeast(maxSinkBufferBytes) })
 }
 
 // sinkInputWatermark returns the input watermark of a sink's buffer.
@@ -95,17 +101,23 @@ func (g *Group) sinkInputWatermark(s *stage) model.Timestamp {
 
 func (g *Group) flushSinkBuffer(s *stage, last bool) error {
 	sp, inputEnded := s.sinkBuf, g.sinkInputWatermark(s) == model.MaxTimestamp
-	needsFlush := sp.blocks.size > 0 || !sp.saved.Written
+	needsFlush := sp.hasAtLeast(1) || !sp.saved.Written
 	if needsFlush && sp.nextFlushAt == model.MaxTimestamp {
 		sp.nextFlushAt = g.now.Add(g.plan.CommitEvery)
 	}
 	canFlush := g.ownershipConfirmed && sp.saved.Prepared == nil && (g.index == 0 || s.watermarksByKeyGroup[0].sinkHasCommitted)
-	if needsFlush && canFlush && (inputEnded || last || g.now >= sp.nextFlushAt || sp.blocks.size >= sinkBufferFlushBytes) {
+	if needsFlush && canFlush && (inputEnded || last || g.now >= sp.nextFlushAt || sp.hasAtLeast(sinkBufferFlushBytes)) {
 		if err := g.writeToSink(s); err != nil {
 			return err
 		}
 		g.changelog.entry.Set(s.valueName("spool"), nil)
 		sp.blocks, sp.nextFlushAt = blockBuffer{}, model.MaxTimestamp
+	}
+	if sp.overflow != nil { // the sink cannot be written yet, so the changelog must have the blocks
+		if err := sp.reloadOverflow(); err != nil {
+			return err
+		}
+		g.changelog.entry.Set(s.valueName("spool"), nil)
 	}
 	g.changelog.entry.Append(s.valueName("spool"), sp.blocks.takeUnloggedBytes()...)
 	g.changelog.writeValue(s.valueName("sink"), sp.saved)
@@ -129,8 +141,12 @@ func (g *Group) writeToSink(s *stage) (err error) {
 		return err
 	}
 	defer func() { g.failedElement, err = t.EngineTask().FailedElement(), errors.Join(err, t.Close()) }()
+	write := func(chunk []byte) error { return g.writeBufferChunkToSink(sp, t, chunk) }
+	if err := sp.consumeOverflow(write); err != nil {
+		return err
+	}
 	for _, chunk := range sp.blocks.chunks {
-		if err := g.writeBufferChunkToSink(sp, t, chunk); err != nil {
+		if err := write(chunk); err != nil {
 			return err
 		}
 	}

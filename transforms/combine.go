@@ -27,7 +27,9 @@ import (
 //
 // State: one accumulator per key and window, until the window expires. Sliding windows are divided into non-overlapping
 // time slices, and share one accumulator per slice. With the default trigger and non-merging windows, each task
-// pre-aggregates before the shuffle (combiner lifting), so a hot key costs little more than any other key.
+// pre-aggregates before the shuffle (combiner lifting), so a hot key costs little more than any other key. The direct
+// runner also pre-aggregates repeated keys under a trigger that fires by time, if the accumulator is small and has only
+// integers and strings.
 //
 // When a sliding window fires, the accumulators of its time slices are merged. Long windows share merged blocks of
 // slices, so that their cost grows with the logarithm of Size/Every. A combiner that is a [model.Unmerger], such as

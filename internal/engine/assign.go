@@ -39,6 +39,9 @@ func newWindowAssigner(w *model.Windowing) *windowAssigner {
 	}
 	if !a.preassigned {
 		a.slicing = slicingWindowFnOf(w)
+		if a.slicing == nil {
+			a.slicing = disjointWindowFn(a.fn) // its slices are its windows, so every operator can take them
+		}
 		if _, ok := a.fn.(windowing.Sessions); ok && !canUseAlignedWindowOp(w) { // combiner lifting only works if consecutive elements share a window
 			a.sessionGap = a.fn.AssignWindows(nil, 0)[0].End
 		}
@@ -56,6 +59,17 @@ func slicingWindowFnOf(w *model.Windowing) model.SlicingWindowFn {
 	}
 	s, _ := w.Strategy.Windows.(model.SlicingWindowFn)
 	return s
+}
+
+// disjointWindowFn returns fn if it is known to assign exactly one window to each timestamp, and otherwise nil.
+func disjointWindowFn(fn model.WindowFn) model.SlicingWindowFn {
+	switch fn.(type) {
+	case nil:
+		return windowing.Global{}
+	case windowing.Global, windowing.Fixed, windowing.Days, windowing.Weeks, windowing.Months:
+		return fn.(model.SlicingWindowFn)
+	}
+	return nil
 }
 
 // UsesSlices reports whether windows of w share slices.

@@ -20,10 +20,10 @@
 //     [Task.AdvanceProcessingTime], no later than [Task.NextProcessingTime]. If Config.Ready is set, the runner calls
 //     [Task.EmitCompletedAsyncResults] in every step, schedules a step when an [AsyncOperator] calls Ready, and applies backpressure
 //     according to [Task.AsyncCapacity]. Otherwise every step blocks until the asynchronous results arrive.
-//  5. After each step, the runner drains [Task.Outbox] and delivers each [Message], preserving the order between
-//     each pair of tasks. Ownership of a batch passes to the runner and then to the receiving task. A [BatchCoder]
-//     encodes batches for other processes. A runner that sets Config.Outbox either sets Config.Drain too, or calls
-//     [Task.Resume] while the task is [Task.Paused].
+//  5. After each step, the runner calls [Task.EndStep] if it has set Config.BatchesInMemory. It then drains
+//     [Task.Outbox] and delivers each [Message], preserving the order between each pair of tasks. Ownership of a batch
+//     passes to the runner and then to the receiving task. A [BatchCoder] encodes batches for other processes. A runner
+//     that sets Config.Outbox either sets Config.Drain too, or calls [Task.Resume] while the task is [Task.Paused].
 //  6. For a checkpoint, a barrier arrives in messages or through [Task.InjectBarrier]. The runner then takes the
 //     [Task.Snapshot], calls the store's Save until it completes, and persists the store's Changes. Sink
 //     transactions are committed once the snapshot and the changes are durable.
@@ -55,7 +55,7 @@
 //   - Time: watermark, inputs, queue*, lifetime, laterule, dropped, eventtimeuse, clockrewind, frozenclock.
 //   - Bounded steps: pause, catchup, partialadvance, largeoutput.
 //   - Sources: source, sources, splits, backlog, initialload.
-//   - Shuffles: exchange, assign, lift, unliftedsender, reshuffle, batch*, localhash, hotkey.
+//   - Shuffles: exchange, assign, lift, preaggregate, unliftedsender, reshuffle, batch*, localhash, hotkey.
 //   - Aggregations: group, join, aggregation, typed, openwindows, merge, premergewindows, sliding*, prefetch.
 //   - Retractions: updates, retracting, unmatched, withheld, similarity.
 //   - Sinks and services: write, capabilities, upserts, netchanges, async.

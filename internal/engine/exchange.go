@@ -15,7 +15,7 @@ type Record[K comparable, P any] struct {
 	Key    K
 	Window model.Window    // a window, or a slice that several windows share
 	N      int64           // number of elements in Part; -1 for a retraction
-	At     model.Timestamp // element timestamp; valid if N is 1 or -1
+	At     model.Timestamp // element timestamp, or the latest in a preAggregator's accumulator; unset after combiner lifting
 	Part   P
 }
 
@@ -25,7 +25,15 @@ type incomparable [0]func()
 //go:noinline
 func (r *Record[K, P]) keyAndValue() (key, part any) { return r.Key, r.Part }
 
-func (r *Record[K, P]) timestamps() (at, end model.Timestamp) { return r.At, r.Window.End }
+func (r *Record[K, P]) header() (w model.Window, n int64, at model.Timestamp) {
+	return r.Window, r.N, r.At
+}
+
+// A shuffledRecord is a pointer to a Record.
+type shuffledRecord interface {
+	keyedElement
+	header() (w model.Window, n int64, at model.Timestamp)
+}
 
 // A keyedElement exposes its key and value for error messages.
 type keyedElement interface{ keyAndValue() (key, part any) }
@@ -174,7 +182,9 @@ type exchangeWriter struct {
 	initialCapacity     int   // initial capacity of a new batch
 	maxBatchRecords     int
 	pool                Pool
-	hasTracedRecords    bool // a batch has records of traced elements; see senderTrace
+	hasTracedRecords    bool  // a batch has records of traced elements; see senderTrace
+	sendsAccumulators   bool  // see Message.HasAccumulators
+	sentRecords         int64 // since a preAggregator last reset it
 	// beforeWatermark, if set, is called before a watermark is sent.
 	beforeWatermark func(watermark model.Timestamp)
 }
@@ -235,6 +245,8 @@ func (l *exchangeWriter) batchLimit() int {
 
 func (l *exchangeWriter) sendMessage(task int, m Message) {
 	m.Channel, m.Port, m.Idle, m.Loaded = l.channel, l.port, l.task.idle, l.task.initialLoadReported
+	m.HasAccumulators = l.sendsAccumulators
+	l.sentRecords += int64(m.Rows)
 	l.task.outboxRows += m.Rows
 	l.task.outbox = append(l.task.outbox, Envelope{Stage: l.stage, Task: task, Message: m})
 }
@@ -267,15 +279,19 @@ func (l *exchangeWriter) broadcastStatus() {
 // flushIfIdle flushes the output buffered by the upstream operator, such as a liftedCombiner, if the task is idle. An
 // idle task does not hold back downstream watermarks, so its buffered output could otherwise become late.
 func (l *exchangeWriter) flushIfIdle() {
-	if l.beforeWatermark != nil && l.task.idle {
+	if l.task.idle {
+		l.flushAccumulators()
+	}
+}
+
+func (l *exchangeWriter) flushAccumulators() {
+	if l.beforeWatermark != nil {
 		l.beforeWatermark(model.MaxTimestamp)
 	}
 }
 
 func (l *exchangeWriter) sendBarrier(id uint64) {
-	if l.beforeWatermark != nil {
-		l.beforeWatermark(model.MaxTimestamp)
-	}
+	l.flushAccumulators()
 	for task := range l.downstreamTaskCount {
 		batch, rows := l.takeBatch(task)
 		l.sendMessage(task, Message{Batch: batch, Rows: rows, Watermark: model.MinTimestamp, Barrier: id})
@@ -283,9 +299,7 @@ func (l *exchangeWriter) sendBarrier(id uint64) {
 }
 
 func (l *exchangeWriter) sendEndOfInput() {
-	if l.beforeWatermark != nil {
-		l.beforeWatermark(model.MaxTimestamp)
-	}
+	l.flushAccumulators()
 	for task := range l.downstreamTaskCount {
 		l.send(task, model.MinTimestamp, true)
 	}

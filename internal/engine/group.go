@@ -135,10 +135,22 @@ func newCombineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], o
 	remove := func(into *A, part *V) { *into = inverse.Subtract(*into, *part) }
 	drop := newDroppedEmitter[K, V](op, outs)
 	r := newAggregationReceiver(op, acc, newPortHandler[K](add, remove, drop, alignedWindowBatchHandler[K](add, drop)))
-	attachSliceCombiner(r, func(keys backend.Keys, record any) (backend.Entry, bool) {
-		r := record.(*Record[K, V])
-		return keys.(*backend.Index[K]).FindOrInsert(r.Hash, &r.Key)
-	}, func(acc, record any) { add(acc.(*A), &record.(*Record[K, V]).Part) }, drop)
+	attachRecordCombiner(r, recordCombiner{
+		findOrInsert: func(keys backend.Keys, record any) (backend.Entry, bool) {
+			if r, ok := record.(*Record[K, V]); ok {
+				return keys.(*backend.Index[K]).FindOrInsert(r.Hash, &r.Key)
+			}
+			r := record.(*Record[K, A])
+			return keys.(*backend.Index[K]).FindOrInsert(r.Hash, &r.Key)
+		},
+		add: func(acc, record any, isAccumulator bool) {
+			if isAccumulator {
+				fold.Merge(acc.(*A), &record.(*Record[K, A]).Part)
+			} else {
+				add(acc.(*A), &record.(*Record[K, V]).Part)
+			}
+		},
+	}, drop)
 	return r
 }
 

@@ -75,6 +75,8 @@ type layout struct {
 	pulled bool
 	// stopped means that the sources are unbounded and the harness stops them.
 	stopped bool
+	// batchesInMemory is that of engine.Config. The test must then call EndStep.
+	batchesInMemory bool
 	// store, if set, creates each task's state store in place of the default in-memory store.
 	store func(s *plan.Stage, task, of int) *backend.Store
 }
@@ -98,7 +100,7 @@ func newHarness(p *model.Pipeline, l layout, rng *rand.Rand) (*harness, error) {
 		for i := range l.parallelism {
 			t, err := engine.NewTask(engine.Config{
 				Context: context.Background(), Stage: s, Index: i, Of: l.parallelism, KeyGroups: l.groups,
-				BatchSize: l.batch, Store: l.storeOf(s, i), Pool: h.pool,
+				BatchSize: l.batch, Store: l.storeOf(s, i), Pool: h.pool, BatchesInMemory: l.batchesInMemory,
 			})
 			if err != nil {
 				return nil, err

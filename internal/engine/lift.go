@@ -2,6 +2,7 @@ package engine
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/util/peek"
@@ -39,6 +40,8 @@ type liftedCombiner[K comparable, V, A any] struct {
 	accumulatorFromCount func(n int64) A
 	integerKeyField      *peek.Field // accessor for a batch's keys, if hashIntegers supports them
 	hasSingleKey         bool        // all keys are equal, as in a global combine
+
+	underTrigger *preAggregator // nil with combiner lifting
 }
 
 // A valueAdder is the subset of [model.Combiner] that a liftedCombiner needs.
@@ -63,6 +66,7 @@ type liftedWindow[K comparable, A any] struct {
 	window       model.Window
 	keys         backend.Index[K]
 	accumulators []liftedAccumulator[A] // indexed like keys
+	latest       []model.Timestamp      // of each accumulator's elements; only under a trigger
 }
 
 type liftedAccumulator[A any] struct {
@@ -77,10 +81,17 @@ const maxLiftedAccumulators = 1 << 16
 // newCombineSender returns the Emit for the upstream side of a combine's shuffle. The operations on a liftedCombiner are
 // functions instead of methods, to reduce generic instantiations; see [Exchange].
 func newCombineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, port int) any {
+	var sendElement Emit[model.KV[K, V]]
 	if !usesCombinerLifting(op.Node) {
-		return newUnliftedSender[K, V](op, port, s.Hash)
+		sendElement = newUnliftedSender[K, V](op, port, s.Hash)
+		if !preAggregatesUnderTrigger(op, s.Combiner) {
+			return sendElement
+		}
 	}
 	l := &liftedCombiner[K, V, A]{op: op, out: newExchangeOutput[Record[K, A]](op, port), hash: s.Hash, adder: s.Combiner}
+	if sendElement != nil {
+		l.underTrigger = newPreAggregator(op)
+	}
 	l.out.writer.beforeWatermark = func(watermark model.Timestamp) { flushLiftedWindows(l, watermark) }
 	if _, ok := s.Combiner.(Counter); ok {
 		l.accumulatorFromCount, _ = any(identity).(func(int64) A)
@@ -100,9 +111,19 @@ func newCombineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op 
 	l.hasSingleKey = reflect.TypeFor[K]().Size() == 0
 	assign := newWindowAssigner(windowingOf(op.Node))
 	emit := func(m *model.Meta, kv *model.KV[K, V]) {
+		p := l.underTrigger
+		if p != nil && p.isBypassed {
+			sendElement(m, kv)
+			return
+		}
 		op.Enter(m, kv)
-		if w, ok := assign.singleWindow(m); ok {
-			preAggregateElement(l, w, kv)
+		w, ok := assign.singleWindow(m)
+		if p != nil && (!ok || w.End <= op.task.lateThreshold) { // a late element may fire the trigger
+			sendElement(m, kv)
+			return
+		}
+		if ok {
+			preAggregateElement(l, w, kv, m.Timestamp)
 			return
 		}
 		ws, err := assign.assignWindows(op, m)
@@ -111,12 +132,16 @@ func newCombineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op 
 			return
 		}
 		for _, w := range ws {
-			preAggregateElement(l, w, kv)
+			preAggregateElement(l, w, kv, m.Timestamp)
 		}
 	}
 	var hashes [MaxBatchLen]uint64
 	var entries [MaxBatchLen]backend.Entry
 	op.OnBatch(func(in *Elements) {
+		if p := l.underTrigger; p != nil && p.isBypassed {
+			p.sendElements(in)
+			return
+		}
 		kvs := in.Values.([]model.KV[K, V])[:len(in.Times)]
 		for i := 0; i < len(kvs); {
 			w, end := assign.windowSpan(op, in, i)
@@ -134,6 +159,9 @@ func newCombineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op 
 				}
 				c.accumulators[0].acc = acc
 				c.accumulators[0].n += int64(end - i)
+				if l.underTrigger != nil {
+					c.latest[0] = max(c.latest[0], slices.Max(in.Times[i:end]))
+				}
 			} else {
 				preAggregateBatch(l, w, in, kvs[i:end], hashes[:end-i], entries[:end-i])
 			}
@@ -178,6 +206,9 @@ func preAggregateBatch[K comparable, V, A any](l *liftedCombiner[K, V, A], w mod
 			}
 		}
 	}
+	if l.underTrigger != nil {
+		c.latest = withLatestTimes(c.latest, entries, in.Times[first:])
+	}
 	switch accumulators := c.accumulators; {
 	case l.accumulatorFromCount != nil:
 		for _, j := range entries {
@@ -208,7 +239,7 @@ func addInt64s[K comparable](accumulators []liftedAccumulator[int64], entries []
 	}
 }
 
-func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.Window, kv *model.KV[K, V]) {
+func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.Window, kv *model.KV[K, V], at model.Timestamp) {
 	if w.End <= l.op.task.lateThreshold {
 		hash := l.hash(&kv.Key)
 		r := appendRecordForTask(l.out, l.out.writer.taskOf(hash))
@@ -223,6 +254,9 @@ func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w m
 	if isNew {
 		l.accumulatorCount++
 		c.accumulators = append(c.accumulators, liftedAccumulator[A]{acc: l.adder.New()})
+	}
+	if l.underTrigger != nil {
+		c.latest = withLatestTime(c.latest, i, at)
 	}
 	v := &c.accumulators[i]
 	if v.n++; l.addInPlace != nil {
@@ -294,7 +328,12 @@ func flushLiftedWindows[K comparable, V, A any](l *liftedCombiner[K, V, A], wate
 			}
 			r := appendRecordForTask(l.out, l.out.writer.taskOf(hash))
 			r.Hash, r.Key, r.Window, r.N, r.Part = hash, *o.keys.At(backend.Entry(i)), o.window, v.n, v.acc
+			if l.underTrigger != nil {
+				r.At = o.latest[i]
+				l.underTrigger.combined += v.n
+			}
 		}
+		o.latest = o.latest[:0]
 		l.accumulatorCount -= len(o.accumulators)
 		clear(o.accumulators)
 		o.accumulators = o.accumulators[:0]

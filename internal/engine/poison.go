@@ -169,7 +169,7 @@ func (o *Op) inputElement(v any, at *model.Timestamp) (none reflect.Value) {
 
 // receivesAccumulators reports whether the records that o receives are accumulators.
 func (o *Op) receivesAccumulators() bool {
-	return exchangeOf(o.Node).liftedBatch != nil && usesCombinerLifting(o.Node)
+	return o.task.receivesAccumulators || exchangeOf(o.Node).liftedBatch != nil && usesCombinerLifting(o.Node)
 }
 
 // reconstructKV reconstructs the KV that a [Record] or [KeyedElement] was built from and returns a pointer to it. It

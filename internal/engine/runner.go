@@ -19,6 +19,8 @@ type Message struct {
 	Port    int
 	Batch   any
 	Rows    int // number of records in Batch
+	// HasAccumulators is set if Batch was pre-aggregated under a trigger, which requires Config.BatchesInMemory.
+	HasAccumulators bool
 	// Watermark is MinTimestamp if the message carries no watermark.
 	Watermark model.Timestamp
 	// Idle marks the channel idle until its next message. An idle channel does not hold back the watermark.

@@ -46,6 +46,8 @@ type Task struct {
 	initialLoadReported       bool            // the end of the initial load has been reported downstream; see Message.Loaded
 	initialLoadPresumed       bool            // see LoadStatus.WasPresumed
 	senders                   []sender
+	preAggregators            []*preAggregator // among the senders
+	receivesAccumulators      bool             // see Message.HasAccumulators
 	outbox                    []Envelope
 	outboxRows                int // records in outbox
 	now                       model.Timestamp
@@ -97,6 +99,8 @@ type sender interface {
 	flush(watermark model.Timestamp)
 	// flushWithoutWatermark sends the partially filled batches. It is used when the task has nothing else to do.
 	flushWithoutWatermark()
+	// flushAccumulators moves all pre-aggregated output to batches, so that the next message to each task completes it.
+	flushAccumulators()
 	// broadcastStatus sends the task's idleness downstream. An idle task first flushes all buffered output, because
 	// downstream watermarks do not wait for it.
 	broadcastStatus()
@@ -219,6 +223,7 @@ func (t *Task) processMessage(m Message) {
 	if !m.Idle && !m.End && !t.pause.paused {
 		t.advancePortWatermark(t.in.setIdle(m.Channel, false))
 	}
+	t.receivesAccumulators = m.HasAccumulators
 	midway := t.interruptedAdvance.awaitingBarrier
 	if midway {
 		t.processBatchAheadOfBarrier(m)
@@ -361,7 +366,15 @@ func (t *Task) forwardWatermark() {
 		return
 	}
 	wasIdle, load := t.idle, t.cfg.TracksInitialLoad && !t.initialLoadReported && t.hasFinishedInitialLoad()
-	t.idle, t.initialLoadReported = t.isIdle(), t.initialLoadReported || load
+	isIdle := t.isIdle()
+	if isIdle && !wasIdle || load {
+		// The first message with the new status lets the receiver advance, so no buffered output may follow it.
+		for _, s := range t.senders {
+			s.flushAccumulators()
+		}
+	}
+	t.idle = isIdle
+	t.initialLoadReported = t.initialLoadReported || load
 	w := t.watermark()
 	if t.checkStoreFailure() {
 		return

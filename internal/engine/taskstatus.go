@@ -173,14 +173,11 @@ func (o *Op) reportDroppedRecord(row any, watermark model.Timestamp) {
 	if !o.NeedsDroppedSample() {
 		return
 	}
-	r := row.(interface {
-		keyedElement
-		timestamps() (at, end model.Timestamp)
-	})
+	r := row.(shuffledRecord)
 	key, value := r.keyAndValue()
-	at, end := r.timestamps()
+	w, _, at := r.header()
 	if o.receivesAccumulators() {
-		value, at = nil, end
+		value, at = nil, w.End
 	}
 	o.RecordDroppedSample(key, value, at, watermark)
 }

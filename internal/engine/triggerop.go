@@ -59,10 +59,11 @@ type triggerOp struct {
 	paneCoder *coder.Untyped // nil unless panes are retracting and can be compared
 	sparePane any            // a retracted pane, whose memory can be reused
 
-	indexer *tables.Indexer // nil if the operator's windows never have an index
-	port    int             // the input of the current batch
-	join    *tables.Joiner  // nil unless the operator is a join
-	slices  *sliceCombiner  // nil unless records may have slices
+	indexer  *tables.Indexer // nil if the operator's windows never have an index
+	port     int             // the input of the current batch
+	join     *tables.Joiner  // nil unless the operator is a join
+	slices   *sliceCombiner  // nil unless records may have slices
+	combiner recordCombiner  // zero unless the operator is a combine that keeps accumulators
 }
 
 func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggregator, ports ...portHandler) *triggerOp {
@@ -114,6 +115,10 @@ func (g *triggerOp) Receive(port int, batch any) {
 	if g.port = port; g.justRestored {
 		g.justRestored = false
 		g.Advance(0, g.watermark)
+	}
+	if g.op.task.receivesAccumulators {
+		g.receiveAccumulators(batch)
+		return
 	}
 	if g.rebuilding && g.windows.mergingFn == nil { // emit one update, so that downstream results are computed once per batch
 		g.op.task.beginUpdate(model.MinTimestamp)

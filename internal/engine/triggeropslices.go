@@ -70,8 +70,6 @@ type sliceCombiner struct {
 	g        *triggerOp
 	fn       windowing.Sliding
 	combines bool // records may be combined before the trigger sees them
-	findKey  func(record any) (k backend.Entry, known bool)
-	add      func(acc, record any)
 	drop     droppedElementEmitter
 
 	records []slicedRecord          // of the current batch
@@ -92,19 +90,28 @@ type slicePart struct {
 	before int64 // the number of elements in earlier parts
 }
 
+// A recordCombiner lets untyped code add the records of a combine, which are passed as pointers.
+type recordCombiner struct {
+	findOrInsert func(keys backend.Keys, record any) (k backend.Entry, isNew bool)
+	add          func(acc, record any, isAccumulator bool)
+}
+
 //go:noinline
-func attachSliceCombiner(r Receiver, findKey func(backend.Keys, any) (backend.Entry, bool), add func(acc, record any), drop droppedElementEmitter) {
+func attachRecordCombiner(r Receiver, c recordCombiner, drop droppedElementEmitter) {
 	g, ok := r.(*triggerOp)
 	if !ok {
 		return
 	}
+	g.combiner = c
 	if fn, ok := earlySlicing(g.op); ok {
-		g.slices = &sliceCombiner{g: g, fn: fn, combines: firesOnlyOnTime(g.lifetime.Trigger), add: add, drop: drop, accs: g.accs.Like()}
-		g.slices.findKey = func(record any) (backend.Entry, bool) {
-			k, isNew := findKey(g.keys.Keys, record)
-			return k, g.keys.PrepareForUpdate(k, isNew)
-		}
+		g.slices = &sliceCombiner{g: g, fn: fn, combines: firesOnlyOnTime(g.lifetime.Trigger), drop: drop, accs: g.accs.Like()}
 	}
+}
+
+// findKey returns the key of a combine's record, and whether that key already has state.
+func (g *triggerOp) findKey(record any) (k backend.Entry, known bool) {
+	k, isNew := g.combiner.findOrInsert(g.keys.Keys, record)
+	return k, g.keys.PrepareForUpdate(k, isNew)
 }
 
 // take takes over a record if it has a slice. It may keep the record until flush is called.
@@ -127,9 +134,9 @@ func (c *sliceCombiner) addToEachWindow(r *slicedRecord) {
 	c.windows = c.fn.SliceWindows(c.windows[:0], r.slice)
 	for i := 0; i < len(c.windows) && !g.op.Failed(); i++ {
 		g.op.setCurrentRecord(c.windows[i], r.record)
-		k, known := c.findKey(r.record) // dropping an element may have removed the key
+		k, known := g.findKey(r.record) // dropping an element may have removed the key
 		if o, reason := g.admitElement(c.windows[i], k, known, 1, r.at); o != nil {
-			c.add(g.accs.Value(o.acc), r.record)
+			g.combiner.add(g.accs.Value(o.acc), r.record, false)
 			g.afterElement(k)
 		} else if g.op.reportDroppedRecord(r.record, g.watermark); c.drop != nil {
 			c.drop(r.record, g.lastWindow, g.watermark, reason)
@@ -145,7 +152,7 @@ func (c *sliceCombiner) flush() {
 		return cmp.Or(cmp.Compare(a.hash, b.hash), cmp.Compare(a.slice.Start, b.slice.Start))
 	})
 	for rest := c.records; len(rest) > 0 && !g.op.Failed(); g.evictExcess() {
-		k, _ := c.findKey(rest[0].record)
+		k, _ := g.findKey(rest[0].record)
 		if g.hasFinishedWindows { // loading the key may have set it
 			c.addToEachWindow(&rest[0])
 			rest = rest[1:]
@@ -154,7 +161,7 @@ func (c *sliceCombiner) flush() {
 		n := 0
 		for c.parts = c.parts[:0]; n < len(rest) && rest[n].hash == rest[0].hash; n++ {
 			r := &rest[n]
-			if other, known := c.findKey(r.record); other != k {
+			if other, known := g.findKey(r.record); other != k {
 				if !known {
 					g.keys.Remove(other)
 				}
@@ -163,7 +170,7 @@ func (c *sliceCombiner) flush() {
 			if g.op.setCurrentRecord(r.slice, r.record); n == 0 || r.slice != rest[n-1].slice {
 				c.appendPart(slicePart{r.slice, int64(n)})
 			}
-			c.add(c.accs.Value(backend.Entry(len(c.parts)-1)), r.record)
+			g.combiner.add(c.accs.Value(backend.Entry(len(c.parts)-1)), r.record, false)
 		}
 		c.appendPart(slicePart{before: int64(n)})
 		c.addToWindows(k)

@@ -14,6 +14,8 @@ import (
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/triggers"
+	"github.com/millrace/millrace/windowing"
 )
 
 // roundRobinSource is a source of the numbers below n, where number i has the timestamp i*step. The numbers are assigned to splits
@@ -141,6 +143,44 @@ func BenchmarkHotKey(b *testing.B) {
 			}
 			b.ReportMetric(float64(b.N)*float64(transform.n)/evenly.Seconds()/1e6, "M/s_evenly")
 			b.ReportMetric(float64(evenly)/float64(skewed), "x_with_a_hot_key")
+		})
+	}
+}
+
+// sumOfElements is an integer sum that is not pre-aggregated under a trigger.
+type sumOfElements struct {
+	model.Combiner[int64, int64, int64]
+}
+
+func (sumOfElements) MergesCheaply() bool { return false }
+
+// BenchmarkEarlyPanes sums in windows with a pane every second. It reports the ratio of the throughput with
+// pre-aggregation to that without.
+func BenchmarkEarlyPanes(b *testing.B) {
+	strategy := model.WindowingStrategy{
+		Windows: windowing.Fixed{Size: 10 * time.Second},
+		Trigger: triggers.AfterWatermark{Early: triggers.AfterProcessingTime{Delay: time.Second}},
+		Panes:   model.Accumulating,
+	}
+	for _, keys := range []uint64{1, 100, 100_000} {
+		b.Run(fmt.Sprint("keys=", keys), func(b *testing.B) {
+			run := func(newCombiner func() model.Combiner[int64, int64, int64]) time.Duration {
+				var p model.Pipeline
+				numbers := transforms.Read(&p, source.Source[int64](roundRobinSource{20_000_000, 1}))
+				keyed := transforms.KeyBy(numbers, func(i int64) int64 { return int64(uint64(i) * 0x9E3779B97F4A7C15 >> 32 % keys) })
+				discard(transforms.CombinePerKey(transforms.Window(keyed, strategy), newCombiner))
+				begun := time.Now()
+				if _, err := (direct.Runner{Parallelism: 2, Logger: quietLogger}).Run(context.Background(), &p); err != nil {
+					b.Fatal(err)
+				}
+				return time.Since(begun)
+			}
+			var with, without time.Duration
+			for b.Loop() {
+				with += run(transforms.Sum[int64])
+				without += run(func() model.Combiner[int64, int64, int64] { return sumOfElements{transforms.Sum[int64]()} })
+			}
+			b.ReportMetric(float64(without)/float64(with), "ratio")
 		})
 	}
 }

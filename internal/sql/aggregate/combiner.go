@@ -226,6 +226,16 @@ func (c *Combiner) InPlace() (add func(*Accumulator, *value.Row), merge func(int
 	return add, merge
 }
 
+// MergesCheaply reports whether all slots are counts, or exact running results of words. The engine then pre-aggregates
+// under a trigger.
+func (c *Combiner) MergesCheaply() bool {
+	isExpensive := func(call *boundCall) bool {
+		isCount := call.kernel == countKernel && !call.counted
+		return !isCount && call.wordKernel == noKernel
+	}
+	return !slices.ContainsFunc(c.calls, isExpensive)
+}
+
 func (c *Combiner) apply(a *Accumulator, r value.Row, times int64) {
 	if a.Layout != c.initial.Layout {
 		*a = c.migrate(*a)

@@ -142,6 +142,9 @@ func (t *task) statusAfterRestore() initialTaskStatus {
 func (t *task) step(o stepInput) (r stepResult) {
 	t.measurements = stepMeasurements{}
 	saved, err := t.execute(o, &r)
+	if err == nil {
+		err = t.EndStep()
+	}
 	t.measurements.droppedSamples = t.TakeDroppedSamples()
 	r.err, r.outbox, r.measurements, r.stats = err, t.Outbox(), t.measurements, o.stats
 	t.fillStats(o.stats, err == nil)

@@ -94,7 +94,7 @@ func query(p *model.Pipeline, name, sql string, t reflect.Type, opts []Option) (
 		q := s.Bind(statement)
 		fields := fieldsOf(t)
 		exprs := resultColumns(s, q, t, fields)
-		rows = q.Build(p, name, exprs, false).Rows(nil)
+		rows = q.Build(p, name, exprs, false).RowsToConvert()
 		fill = func(row *plan.Pair, out unsafe.Pointer) { setFields(out, fields, row.Value) }
 	}))
 	return rows, fill

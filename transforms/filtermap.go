@@ -2,6 +2,7 @@ package transforms
 
 import (
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
 )
 
@@ -27,6 +28,7 @@ func FilterMap[T, U any](c model.PCollection[T], fn func(v *T, out *U) (keep boo
 		var results []U
 		var from [engine.MaxBatchLen]uint8 // the index of the element that each result comes from
 		var batch engine.Elements
+		mapper := plan.NewBatchMapper(op.Node)
 		op.OnBatch(func(in *engine.Elements) {
 			if results == nil {
 				results = make([]U, engine.MaxBatchLen)
@@ -35,6 +37,11 @@ func FilterMap[T, U any](c model.PCollection[T], fn func(v *T, out *U) (keep boo
 			vs, n := in.Values.([]T)[:len(in.Times)], 0 // use few variables: Go reloads each after a call to fn
 			batch.Times = batch.Times[:engine.MaxBatchLen]
 			op.EnterBatch(in)
+			if mapper != nil {
+				if kept, done := mapBatch(mapper, in, &batch, from[:]); done {
+					vs, n = nil, kept
+				}
+			}
 			for i := range vs {
 				if in.At = i; fn(&vs[i], &results[n]) {
 					batch.Times[n], from[n] = in.Times[i], uint8(i)
@@ -55,4 +62,15 @@ func FilterMap[T, U any](c model.PCollection[T], fn func(v *T, out *U) (keep boo
 			}
 		}
 	}, withRecordedFunction(fn, opts))
+}
+
+// mapBatch applies a mapper to a batch, and gives each result in out the timestamp of its element.
+//
+//go:noinline
+func mapBatch(mapper plan.BatchMapper, in, out *engine.Elements, from []uint8) (kept int, done bool) {
+	kept, done = mapper(in.Values, len(in.Times), out.Values, from)
+	for i := range kept {
+		out.Times[i] = in.Times[from[i]]
+	}
+	return kept, done
 }

@@ -45,6 +45,27 @@ func LogicOf(n *model.Node) string {
 	return ""
 }
 
+// MapsBatches marks a FilterMap whose function has a faster form for a batch of elements.
+type MapsBatches struct {
+	// NewMapper returns that form for one task.
+	NewMapper func() BatchMapper
+}
+
+func (MapsBatches) isAnnotation() {}
+
+// A BatchMapper applies the function of a FilterMap to the first n elements of the slice values. It sets the first
+// elements of the slice results, and the index in from of the element that each comes from. If it is not done, it had no
+// effect, and the caller applies the function to each element.
+type BatchMapper func(values any, n int, results any, from []uint8) (kept int, done bool)
+
+// NewBatchMapper returns a mapper for one task of n, or nil if n is not marked with [MapsBatches].
+func NewBatchMapper(n *model.Node) BatchMapper {
+	for _, a := range annotationsOf[MapsBatches](n) {
+		return a.NewMapper()
+	}
+	return nil
+}
+
 // WithholdsFailures marks a FilterMap whose function is deterministic, and whose input has retractions. An error of a row
 // then matters only if the row is not retracted before the next commit.
 type WithholdsFailures struct{}

@@ -126,6 +126,20 @@ func (s *scope) compile(e *expr.Expr) func() *vector.Vector {
 	}
 }
 
+// hasKernels reports whether compile needs no closure of package expr for e, unless a kernel meets an overflow.
+func (s *scope) hasKernels(e *expr.Expr, known map[*expr.Expr]bool) bool {
+	e = s.resolve(e)
+	if e.IsConst() || e.Column != nil || known[e] {
+		return true
+	}
+	isControl := e.Op == "and" || e.Op == "or" || e.Op == "case"
+	if !isControl && !keepsRepresentation(e) && kernelOf(e) == nil {
+		return false
+	}
+	known[e] = !slices.ContainsFunc(e.Args, func(a *expr.Expr) bool { return !s.hasKernels(a, known) })
+	return known[e]
+}
+
 func (s *scope) constant(e *expr.Expr) func() *vector.Vector {
 	var copies vector.Builder
 	out := new(vector.Vector)
@@ -138,6 +152,12 @@ func (s *scope) constant(e *expr.Expr) func() *vector.Vector {
 func (s *scope) column(e *expr.Expr) func() *vector.Vector {
 	c := s.columns[e.Column]
 	out := new(vector.Builder)
+	if c.LoadWords != nil {
+		return func() *vector.Vector {
+			c.LoadWords(out.StartWords(len(s.rows), 0), s.batch, s.rows)
+			return &out.Vector
+		}
+	}
 	if !c.IsVector {
 		cursor := new(vector.Cursor)
 		return func() *vector.Vector {

@@ -47,6 +47,10 @@ func kernelOf(e *expr.Expr) kernel {
 		if left == value.Double && right == value.Double {
 			return floatKernel(e.Op)
 		}
+	case "/", "%":
+		if left.IsInteger() && right.IsInteger() && e.Type.Kind.IsInteger() {
+			return divisionKernel(e.Op)
+		}
 	}
 	if unit := e.TruncationUnit(); unit > 0 {
 		return truncationKernel(unit)
@@ -202,6 +206,26 @@ func multiplyWords(products, x, y []int64) (fit bool) {
 		products[i] = product
 	}
 	return true
+}
+
+// divisionKernel returns the kernel of / or % on integers. It takes only positive divisors, which cannot fail.
+func divisionKernel(op string) kernel {
+	isRemainder := op == "%"
+	return func(out *vector.Builder, a, b *vector.Vector) bool {
+		words := out.StartWords(len(a.Words), 0)
+		x := a.Words[:len(words)]
+		for i, divisor := range b.Words[:len(words)] {
+			switch {
+			case divisor <= 0:
+				return false
+			case isRemainder:
+				words[i] = x[i] % divisor
+			default:
+				words[i] = x[i] / divisor
+			}
+		}
+		return true
+	}
 }
 
 // fitIn reports whether all words are in the range of kind k.

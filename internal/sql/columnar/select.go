@@ -1,6 +1,7 @@
 package columnar
 
 import (
+	"slices"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/sql/expr"
@@ -18,6 +19,8 @@ type Column struct {
 	// IsVector is set if Eval only reads the vector with the given Index.
 	IsVector bool
 	Index    int
+	// LoadWords, if set, is equivalent to Eval for the given rows, whose values are words and never NULL.
+	LoadWords func(words []int64, b *vector.Batch, rows []int32)
 }
 
 // VectorColumn returns the column that is vector i of a batch.
@@ -41,28 +44,52 @@ type Selection struct {
 	Describe func(err error, row *vector.Cursor) error
 }
 
+// HasKernels reports whether all operations of s work on whole vectors.
+func (s *Selection) HasKernels() bool {
+	scope := newScope(s.Columns)
+	known := map[*expr.Expr]bool{}
+	lacksKernel := func(e *expr.Expr) bool { return !scope.hasKernels(e, known) }
+	return !slices.ContainsFunc(slices.Concat(s.Where, s.Exprs), lacksKernel)
+}
+
+// An Evaluator applies a [Selection] to the batches of one task.
+type Evaluator struct {
+	conditions *filter
+	outputs    *scope
+	nodes      []*node
+	out        vector.Batch
+}
+
+// NewEvaluator returns an evaluator of s.
+func (s *Selection) NewEvaluator() *Evaluator {
+	e := &Evaluator{conditions: newFilter(s.Columns, s.Where), outputs: newScope(s.Columns)}
+	for _, x := range s.Exprs {
+		e.nodes = append(e.nodes, e.outputs.nodeOf(x))
+	}
+	e.out.Columns = make([]vector.Vector, len(e.nodes))
+	return e
+}
+
+// Evaluate returns the selected rows of a batch, which may be none, and their results. Both are valid until the next call.
+// It fails like [value.Fail], but not necessarily for the first failing row.
+func (e *Evaluator) Evaluate(in *vector.Batch) (selected []int32, out *vector.Batch) {
+	selected = e.conditions.apply(in)
+	e.out.Len = len(selected)
+	if len(selected) > 0 {
+		e.outputs.begin(in, selected)
+		for i, n := range e.nodes {
+			e.out.Columns[i] = *n.vector()
+		}
+	}
+	return selected, &e.out
+}
+
 // Stage is the [Stage] of the selection.
 func (s *Selection) Stage(next Sink) Sink {
-	conditions := newFilter(s.Columns, s.Where)
-	outputs := newScope(s.Columns)
-	var nodes []*node
-	for _, e := range s.Exprs {
-		nodes = append(nodes, outputs.nodeOf(e))
-	}
-
-	out := &vector.Batch{Columns: make([]vector.Vector, len(nodes))}
+	evaluator := s.NewEvaluator()
 	return func(in *vector.Batch) {
-		err := value.Try(func() {
-			rows := conditions.apply(in)
-			out.Len = len(rows)
-			if out.Len == 0 {
-				return
-			}
-			outputs.begin(in, rows)
-			for i, n := range nodes {
-				out.Columns[i] = *n.vector()
-			}
-		})
+		var out *vector.Batch
+		err := value.Try(func() { _, out = evaluator.Evaluate(in) })
 		if err != nil {
 			panic(usercode.Failure{Err: s.firstFailure(in, err)})
 		}

@@ -21,7 +21,8 @@ func (b *builder) aggregate(n *physical.Node, a *physical.Aggregate) *relation {
 	}
 	input := n.Inputs[0]
 	combiner, args, optional := a.Combined.Combiner()
-	rows := b.rows(b.build(input), layout{exprs: a.Keys, isKey: true}, layout{exprs: args, optional: optional})
+	arguments := layout{exprs: args, optional: optional, isNotRetained: !input.Updating && areWords(slices.Concat(args, optional)...)}
+	rows := b.rows(b.build(input), layout{exprs: a.Keys, isKey: true}, arguments)
 	rows = inWindows(b, rows, a.Strategy)
 	if a.Group.Always {
 		rows = transforms.Flatten(rows, inWindows(b, b.seed(input), a.Strategy))

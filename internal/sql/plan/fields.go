@@ -5,6 +5,7 @@ import (
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/vector"
 )
 
 // This file lets a selector read the fields of Go structs without calling the function of a column.
@@ -25,6 +26,14 @@ func (f Field) load(element unsafe.Pointer) int64 {
 		return int64(*(*int32)(p))
 	}
 	return int64(*(*uint8)(p))
+}
+
+// loadAll sets words to the field of the given rows of a batch of elements.
+func (f Field) loadAll(words []int64, b *vector.Batch, rows []int32) {
+	first, size := b.Elements, b.ElementSize
+	for i, row := range rows[:len(words)] {
+		words[i] = f.load(unsafe.Add(first, uintptr(row)*size))
+	}
 }
 
 // fieldOf returns the field that has the values of e, or the zero Field.

@@ -187,6 +187,13 @@ func (r *Result) Rows(key []int) model.PCollection[Pair] {
 	return rows
 }
 
+// RowsToConvert is like Rows without a key, for a consumer that copies each word and keeps only parts of other values.
+func (r *Result) RowsToConvert() model.PCollection[Pair] {
+	rows := r.builder.rows(r.relation, layout{isKey: true}, layout{exprs: r.exprs, isNotRetained: areWords(r.exprs...)})
+	r.recordStatement(rows.Collection().Producer)
+	return rows
+}
+
 // Keep rejects a result that a consumer would store forever. The consumer and the remedy are for the error.
 func (r *Result) Keep(consumer, remedy string) {
 	r.planner.CheckStorable(r.query.Pos, r.root, consumer, remedy)

@@ -25,6 +25,8 @@ type layout struct {
 	unmatched string
 	// keepsInvalid is set for the rows of a table, which store invalid values; see [Input.MayHaveInvalid].
 	keepsInvalid bool
+	// isNotRetained is set if the consumer keeps no part of a row, so that the rows of a batch can share an allocation.
+	isNotRetained bool
 }
 
 type columnWriter struct {
@@ -248,6 +250,8 @@ func (b *builder) selected(r *relation, key, row layout, label string) model.PCo
 	rows := checked(r.input.filterMap(apply, opts...))
 	if isUpdating {
 		stages.Annotate(rows.Collection().Producer, stages.WithholdsFailures{})
+	} else if s := r.batchSelection(key.complete(), row.complete(), b.Interrupt); s != nil {
+		stages.Annotate(rows.Collection().Producer, stages.MapsBatches{NewMapper: s.newMapper})
 	}
 	b.recordSelection(rows.Collection().Producer, r, label, naming.Digest(naming.Signature(key.exprs, row.exprs)...))
 	return WithLogic(rows, logic...)

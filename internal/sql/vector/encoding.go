@@ -36,6 +36,9 @@ func (e *Encoder) Encode(columns []Vector, n int) []value.Row {
 	return e.rows
 }
 
+// CloneAll returns a copy of the rows of the last call of Encode, one after the other.
+func (e *Encoder) CloneAll() value.Row { return value.Row(e.bytes) }
+
 // measure sets the start of each row, and reports whether it could do so without encoding the values.
 func (e *Encoder) measure(columns []Vector, n int) bool {
 	e.filled = Resize(e.filled, n)

@@ -61,8 +61,16 @@ type Batch struct {
 	Columns []Vector
 	// Pairs replaces Columns in the output of an operator that computes whole rows.
 	Pairs []Pair
+	// Elements replaces Columns in a batch of a stream. It points to an array of Go values of ElementSize bytes each.
+	Elements    unsafe.Pointer
+	ElementSize uintptr
 	// Locate, if set, returns the place of a row in its input, such as "orders.parquet: row 12".
 	Locate func(row int) string
+}
+
+// Element returns a pointer to a row of a batch that has Elements.
+func (b *Batch) Element(row int) unsafe.Pointer {
+	return unsafe.Add(b.Elements, uintptr(row)*b.ElementSize)
 }
 
 // A Cursor is a row of a batch. It is the element on which an expression is evaluated row by row.

@@ -2,6 +2,8 @@ package coder
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 	"reflect"
 	"slices"
 	"sync"
@@ -67,7 +69,11 @@ type encodedMapEntries struct {
 	spans []byteSpan
 }
 
-type byteSpan struct{ from, to int }
+type byteSpan struct {
+	from, to int
+	// prefix has the first eight bytes, padded with zeros. It decides most comparisons without reading the buffer.
+	prefix uint64
+}
 
 func (e *encodedMapEntries) add(m *mapCodec, k, v unsafe.Pointer, depth int) error {
 	buf, err := m.key.enc(e.buf, k, depth)
@@ -77,7 +83,9 @@ func (e *encodedMapEntries) add(m *mapCodec, k, v unsafe.Pointer, depth int) err
 	if buf, err = m.value.enc(buf, v, depth); err != nil {
 		return wrapWithField("[value]", err)
 	}
-	e.spans = append(e.spans, byteSpan{len(e.buf), len(buf)})
+	var prefix [8]byte
+	copy(prefix[:], buf[len(e.buf):])
+	e.spans = append(e.spans, byteSpan{len(e.buf), len(buf), binary.BigEndian.Uint64(prefix[:])})
 	e.buf = buf
 	return nil
 }
@@ -86,6 +94,9 @@ func (e *encodedMapEntries) add(m *mapCodec, k, v unsafe.Pointer, depth int) err
 // another, so ordering whole entries orders them by key.
 func (e *encodedMapEntries) appendSorted(dst []byte) []byte {
 	slices.SortFunc(e.spans, func(a, b byteSpan) int {
+		if a.prefix != b.prefix {
+			return cmp.Compare(a.prefix, b.prefix)
+		}
 		return bytes.Compare(e.buf[a.from:a.to], e.buf[b.from:b.to])
 	})
 	dst = slices.Grow(dst, len(e.buf))

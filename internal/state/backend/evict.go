@@ -59,7 +59,7 @@ func (p *spillableTable) sampleEntrySize() {
 	var err error
 	if p.value, err = p.state.codec.Append(p.value[:0], p.Values, i); err == nil {
 		p.recordEncodedSize(i, len(p.value))
-		p.callsUntilSample = max(minSizeSampleInterval, len(p.value)/8)
+		p.callsUntilSample = p.sampleInterval(len(p.value))
 		if p.sampleCount++; p.sampleCount <= initialSamples && int64(p.valueSizes[i]) > 2*p.medianSize { // the initial estimate may be far too low
 			p.medianSize, p.callsUntilSample = (p.medianSize+int64(p.valueSizes[i]))/2, 1
 		}
@@ -67,6 +67,14 @@ func (p *spillableTable) sampleEntrySize() {
 	if cap(p.value) > batchBytes {
 		p.value = nil
 	}
+}
+
+// sampleInterval returns the number of EvictExcess calls until the next sample, after one of the given encoded size.
+// Encoding a large entry costs more than the changes between two samples, so they are rarer while much memory is free.
+func (p *spillableTable) sampleInterval(size int) int {
+	const assumedGrowthPerCall = gcOverheadFactor * decodedSizeFactor * 1024
+	callsUntilFull := (p.state.spillConfig.Bytes - p.bytes()) / assumedGrowthPerCall
+	return max(minSizeSampleInterval, size/8, int(min(callsUntilFull, 2*int64(size))))
 }
 
 // minSizeSampleInterval is the minimum number of EvictExcess calls between two samples of the entry size. It does not apply to

@@ -80,7 +80,7 @@ func (s *batchSelection) newMapper() stages.BatchMapper {
 	return selector.apply
 }
 
-// apply is a [stages.BatchMapper].
+// apply is the function that newMapper returns.
 func (s *batchSelector) apply(values any, n int, results any, from []uint8) (kept int, done bool) {
 	if n < minRowsForVectors {
 		return 0, false

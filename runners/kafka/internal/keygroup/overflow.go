@@ -22,6 +22,7 @@ type Overflow struct {
 	encoder      *gob.Encoder
 	parts        int
 	bytes        int // the output that has been moved here
+	loggedBytes  int // the first bytes of a sink's blocks, which the changelog already has
 }
 
 // An overflowPart has the fields Sent and SentElements of a [CommitBatch], or the chunks of a blockBuffer as Records[0].
@@ -91,6 +92,7 @@ func (sp *sinkBuffer) limitResidentBlocks() error {
 	}
 
 	err := sp.overflow.add(overflowPart{Records: [][][]byte{sp.blocks.chunks}})
+	sp.overflow.loggedBytes += sp.blocks.loggedBytes
 	sp.blocks = blockBuffer{}
 	return err
 }
@@ -111,9 +113,9 @@ func (sp *sinkBuffer) consumeOverflow(take func(chunk []byte) error) error {
 	return cmp.Or(failure, err)
 }
 
-// reloadOverflow moves the blocks in the file of sp back to memory, and marks all blocks as missing from the changelog.
+// reloadOverflow moves the blocks in the file of sp back to memory.
 func (sp *sinkBuffer) reloadOverflow() error {
-	var all blockBuffer
+	all := blockBuffer{loggedBytes: sp.overflow.loggedBytes}
 	err := sp.consumeOverflow(func(chunk []byte) error {
 		all.chunks = append(all.chunks, chunk)
 		all.size += len(chunk)

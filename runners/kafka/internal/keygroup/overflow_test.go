@@ -1,10 +1,12 @@
 package keygroup
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"iter"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -164,24 +166,55 @@ func TestTheOutputOfALargeChangeForASinkWaitsInAFile(t *testing.T) {
 					must(g.NotifyCommitted(false))
 				}
 			}
-			reopens := 0
+			reopen := func() {
+				must(g.Close())
+				open()
+			}
 			for commit(); g.Next() < int64(len(partition)); commit() {
-				// The last new owner restores the results from the changelog.
-				if changesOwner && reopens < 1 {
-					if mostResident > 0 {
-						reopens++
-					}
-					must(g.Close())
-					open()
+				if changesOwner {
+					reopen()
 				}
 				for g.Next() < int64(len(partition)) {
 					must(g.ProcessRecordAt(g.Next(), partition[g.Next()], 0))
 				}
+			}
+			if changesOwner {
+				if orders.written > 0 {
+					t.Fatalf("a new owner has written %d pairs in its first transaction", orders.written)
+				}
+				reopen() // only the changelog has the pairs now
+				commit()
 			}
 			commit()
 			if orders.committed != pairs || mostResident > pairs*width/2 {
 				t.Errorf("%d pairs were committed in order, and %d bytes were in memory", orders.committed, mostResident)
 			}
 		})
+	}
+}
+
+// A buffer that cannot be written may move to its file in many transactions. Each must log only its new blocks.
+func TestBlocksThatReturnFromTheFileAreNotLoggedAgain(t *testing.T) {
+	var sp sinkBuffer
+	var logged []byte
+	for transaction, size := range []int{10, maxSinkBufferBytes, 10} {
+		sp.blocks.add(1, frame{body: bytes.Repeat([]byte{byte(transaction)}, size)})
+		if err := sp.limitResidentBlocks(); err != nil {
+			t.Fatal(err)
+		}
+		sp.blocks.add(1, frame{body: []byte("after the move")})
+
+		if hasMoved := sp.overflow != nil; hasMoved != (transaction > 0) {
+			t.Fatalf("transaction %d: the buffer has a file: %v", transaction, hasMoved)
+		}
+		if sp.overflow != nil {
+			if err := sp.reloadOverflow(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		logged = append(logged, slices.Concat(sp.blocks.takeUnloggedBytes()...)...)
+		if !bytes.Equal(logged, slices.Concat(sp.blocks.chunks...)) {
+			t.Fatalf("transaction %d: the changelog has %d bytes, which differ from the %d in the buffer", transaction, len(logged), sp.blocks.size)
+		}
 	}
 }

@@ -117,7 +117,6 @@ func (g *Group) flushSinkBuffer(s *stage, last bool) error {
 		if err := sp.reloadOverflow(); err != nil {
 			return err
 		}
-		g.changelog.entry.Set(s.valueName("spool"), nil)
 	}
 	g.changelog.entry.Append(s.valueName("spool"), sp.blocks.takeUnloggedBytes()...)
 	g.changelog.writeValue(s.valueName("sink"), sp.saved)

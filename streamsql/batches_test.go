@@ -9,11 +9,18 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unsafe"
 
+	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/plan"
+	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/streamsql"
+	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
 )
 
@@ -156,4 +163,44 @@ func TestBatchesAndSingleRowsHaveTheSameResults(t *testing.T) {
 			t.Errorf("%s gives %v for batches, and %v for single rows", query, results[0], results[1])
 		}
 	}
+}
+
+// A connector's deletions may depend on the stored row. Those in a batch must keep their condition.
+func TestDeletionsInABatchKeepTheirCondition(t *testing.T) {
+	const rows, matching = 100, 30
+	var changes []sample
+	for id := range int64(rows) {
+		changes = append(changes, sample{ID: id, Large: 1})
+	}
+	for id := range int64(rows) {
+		deletion := sample{ID: id, Large: 2, Name: "deletion"}
+		if id < matching {
+			deletion.Large = 1
+		}
+		changes = append(changes, deletion)
+	}
+
+	id := func(p unsafe.Pointer) value.Value { return value.Value{N: (*sample)(p).ID} }
+	large := func(p unsafe.Pointer) value.Value { return value.Value{N: (*sample)(p).Large} }
+	isDeletion := func(p unsafe.Pointer) value.Value { return value.OfBool((*sample)(p).Name == "deletion") }
+	table := &plan.Table{
+		Name:    "t",
+		Columns: []value.Field{{Name: "id", Type: value.BigInt.Type()}, {Name: "large", Type: value.BigInt.Type()}},
+		Key:     []int{0},
+	}
+	table.Open = func(p *model.Pipeline, _ plan.Use) (plan.Input, error) {
+		input := plan.InputOf(transforms.Read[sample](p, sampleBatches{changes}), []expr.Eval{id, large})
+		input.Deleted = isDeletion
+		input.Expected = func(p unsafe.Pointer) value.Row {
+			if !isDeletion(p).IsTrue() {
+				return ""
+			}
+			return value.RowOf([]value.Kind{value.BigInt, value.BigInt}, id(p), large(p))
+		}
+		return input, nil
+	}
+
+	var p model.Pipeline
+	count := streamsql.Query[int64](&p, "q", "SELECT count(*) FROM t", func(s *script.Session) { s.AddTable(syntax.Pos{}, table) })
+	streamtest.Collect(t, count).Want(t, rows-matching)
 }

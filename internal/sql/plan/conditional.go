@@ -24,6 +24,7 @@ type conditionalRows struct {
 
 // withExpectedRows returns an input whose selection appends the expected row to each conditional deletion.
 func withExpectedRows(in Input) Input {
+	in.wrapsSelections = true
 	filterMap := in.filterMap
 	in.filterMap = func(fn func(unsafe.Pointer, *Pair) bool, opts ...model.Option) model.PCollection[Pair] {
 		return filterMap(func(p unsafe.Pointer, out *Pair) bool {
@@ -97,6 +98,7 @@ func (c conditionalRows) table(changes, versions Upserts, lateness time.Duration
 // withoutVacantRows returns the input of a table's rows whose selections skip the vacant ones. A further transform would
 // make the queries of stored jobs look edited.
 func (c conditionalRows) withoutVacantRows(in Input) Input {
+	in.wrapsSelections = true
 	filterMap := in.filterMap
 	in.filterMap = func(fn func(unsafe.Pointer, *Pair) bool, opts ...model.Option) model.PCollection[Pair] {
 		return filterMap(func(p unsafe.Pointer, out *Pair) bool { return !c.isDeletion((*Pair)(p).Value) && fn(p, out) }, opts...)

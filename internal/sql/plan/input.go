@@ -62,6 +62,8 @@ type Input struct {
 
 	collection *model.Collection
 	filterMap  func(fn func(unsafe.Pointer, *Pair) bool, opts ...model.Option) model.PCollection[Pair]
+	// wrapsSelections is set if filterMap does more than call its function, which a [batchSelector] then cannot replace.
+	wrapsSelections bool
 }
 
 func (in Input) kind() physical.InputKind {

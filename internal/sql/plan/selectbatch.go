@@ -33,6 +33,10 @@ func (r *relation) batchSelection(key, row layout, interrupt *Interrupt) *batchS
 	if row.keepsInvalid { // vectors do not distinguish an invalid value from NULL
 		return nil
 	}
+	if r.input.wrapsSelections {
+		return nil
+	}
+
 	columns := columnar.Columns{}
 	for c, column := range r.columns {
 		columns[c] = column.ofElements()
@@ -80,7 +84,7 @@ func (s *batchSelection) newMapper() stages.BatchMapper {
 	return selector.apply
 }
 
-// apply is a [stages.BatchMapper].
+// apply is the BatchMapper of one task.
 func (s *batchSelector) apply(values any, n int, results any, from []uint8) (kept int, done bool) {
 	if n < minRowsForVectors {
 		return 0, false

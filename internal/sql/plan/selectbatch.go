@@ -33,6 +33,10 @@ func (r *relation) batchSelection(key, row layout, interrupt *Interrupt) *batchS
 	if row.keepsInvalid { // vectors do not distinguish an invalid value from NULL
 		return nil
 	}
+	if r.input.wrapsSelections {
+		return nil
+	}
+
 	columns := columnar.Columns{}
 	for c, column := range r.columns {
 		columns[c] = column.ofElements()

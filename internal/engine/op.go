@@ -250,6 +250,9 @@ func (o *Op) userError(m *model.Meta, v any, err error) *model.UserError {
 		var key any
 		key, v = kv.keyAndValue()
 		e.Key = formatTruncated(key)
+		if !o.isSender && o.receivesAccumulators() { // an accumulator would be mistaken for an element
+			v = nil
+		}
 	}
 	if v != nil {
 		e.Element = formatTruncated(v)

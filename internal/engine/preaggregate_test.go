@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
@@ -33,10 +34,12 @@ func (digestCombiner) Merge(a, b digest) digest {
 // A stepSource has one split, whose elements the test supplies before each step.
 type stepSource struct {
 	manualSplit
-	values []number
+	values    []number
+	idleAfter time.Duration
 }
 
-func (*stepSource) Bounded() bool { return false }
+func (*stepSource) Bounded() bool              { return false }
+func (s *stepSource) IdleAfter() time.Duration { return s.idleAfter }
 
 func (s *stepSource) Splits(context.Context, int) ([]source.Split, error) {
 	return []source.Split{s.Position()}, nil
@@ -47,6 +50,9 @@ func (s *stepSource) Open(context.Context, source.Split) (source.Reader[number],
 }
 
 func (s *stepSource) Fill(_ context.Context, values []number, times []model.Timestamp) (int, source.Status, error) {
+	if len(s.values) == 0 {
+		return 0, source.Status{ResumeAfter: time.Microsecond}, nil
+	}
 	n := copy(values, s.values)
 	copy(times, s.waiting)
 	s.values = s.values[n:]
@@ -174,5 +180,54 @@ func TestPreAggregationPausesWhileKeysDiffer(t *testing.T) {
 	}
 	if got.elements > want.elements*2/3 {
 		t.Errorf("pre-aggregation did not resume for hot keys: %d of %d elements were sent", got.elements, want.elements)
+	}
+}
+
+// A sender that was idle does not know that its elements are late, so they arrive in one accumulator.
+func TestALateTriggerCountsTheElementsOfAnAccumulator(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	var p model.Pipeline
+	quiet := &stepSource{manualSplit: manualSplit{name: "quiet", watermark: 1}, idleAfter: us(5)}
+	ahead := &stepSource{manualSplit: manualSplit{name: "ahead", watermark: 12}}
+	windowed := transforms.Window(transforms.Flatten(transforms.Read[number](&p, quiet), transforms.Read[number](&p, ahead)), model.WindowingStrategy{
+		Windows:  windowing.Fixed{Size: us(10)},
+		Lateness: us(100),
+		Panes:    model.Discarding,
+		Trigger:  triggers.AfterWatermark{Late: triggers.AfterCount{N: 3}},
+	})
+	var timings []model.Timing
+	transforms.ForEachElement(transforms.CombinePerKey(windowed, digests), func(_ context.Context, e model.Element[number]) error {
+		timings = append(timings, e.Pane.Timing)
+		return nil
+	})
+	h, err := newHarness(&p, layout{parallelism: 1, batch: 8, groups: 8, batchesInMemory: true}, rand.New(rand.NewPCG(1, 1)))
+	must(err)
+	accumulators := 0
+	h.delivered = func(_ *lane, m engine.Message) {
+		if m.HasAccumulators {
+			accumulators += m.Rows
+		}
+	}
+	step := func(now model.Timestamp) {
+		for _, f := range h.feeds {
+			must(f.tasks[0].AdvanceProcessingTime(now))
+			must(f.read(0, 10))
+			must(f.tasks[0].EndStep())
+		}
+		must(h.drain())
+	}
+
+	step(0)
+	step(10)
+	quiet.values = make([]number, 3)
+	quiet.waiting = []model.Timestamp{2, 3, 4}
+	step(11)
+	if accumulators != 1 || !slices.Equal(timings, []model.Timing{model.Late}) {
+		t.Errorf("%d accumulators have caused the panes %v, want one late pane", accumulators, timings)
 	}
 }

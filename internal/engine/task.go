@@ -367,10 +367,14 @@ func (t *Task) forwardWatermark() {
 	}
 	wasIdle, load := t.idle, t.cfg.TracksInitialLoad && !t.initialLoadReported && t.hasFinishedInitialLoad()
 	isIdle := t.isIdle()
-	if isIdle && !wasIdle || load {
-		// The first message with the new status lets the receiver advance, so no buffered output may follow it.
+	if isIdle && !wasIdle { // the first idle message lets the receiver's watermark pass any accumulator that follows it
 		for _, s := range t.senders {
 			s.flushAccumulators()
+		}
+	}
+	if load { // the message that ends the initial load must be the last, and these senders have two writers
+		for _, p := range t.preAggregators {
+			p.flushAccumulators()
 		}
 	}
 	t.idle = isIdle

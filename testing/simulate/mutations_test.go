@@ -109,7 +109,7 @@ var commonMutations = []mutant.Mutation{
 	bug("barrier alignment does not buffer input from blocked channels", barrier,
 		"	a.buffered = append(a.buffered, m)\n	return true\n", "	return false\n"),
 	bug("lifted combiners are not flushed before a barrier", exchange,
-		"sendBarrier(id uint64) {\n\tif l.beforeWatermark != nil {", "sendBarrier(id uint64) {\n\tif false {"),
+		"sendBarrier(id uint64) {\n\tl.flushAccumulators()", "sendBarrier(id uint64) {"),
 	bug("buffered operator output is not flushed before a checkpoint", barrier, "	if t.flushOps(); t.err != nil {\n		return\n	}\n	for _, s := range t.senders {\n		s.sendBarrier", "	for _, s := range t.senders {\n		s.sendBarrier"),
 	bug("a restored watermark is not resent downstream", barrier, "	if out > model.MinTimestamp {\n", "	if false {\n"),
 

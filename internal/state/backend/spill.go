@@ -44,6 +44,8 @@ type SpillConfig struct {
 
 	// Compressed, Evicted and Loaded count entries. Resident is the estimated memory use in bytes.
 	Compressed, Evicted, Loaded, Resident int64
+	// HasThrashed is set once the budget has been too small for the large entries that are in use; see thrashingGuard.
+	HasThrashed bool
 }
 
 // EnableSpilling enables spilling for all state opened afterwards.
@@ -150,6 +152,8 @@ type spillableTable struct {
 	// raisedEvictionThreshold is the memory use, in bytes, that triggers the next eviction if the last eviction could not free
 	// enough memory.
 	raisedEvictionThreshold int64
+
+	countedIndexBytes int64 // the value of indexBytes at the last countRebuiltIndexes or eviction
 
 	sortIndex    *sortIndexState    // nil unless the table is ordered
 	journalCodec JournalCodec       // nil unless the codec supports journals

@@ -92,6 +92,9 @@ type Config struct {
 	// Drain, if set, is called instead of pausing in a batch. It must take the messages from [Task.Outbox], and call no other
 	// method that changes the task.
 	Drain func() error
+	// Overflow, if set, is like Drain, but is called wherever the outbox has become very large, even within a user's function.
+	// It defaults to Drain.
+	Overflow func() error
 	// BatchesInMemory is set if the runner never encodes batches, so that their records need not have a stored format.
 	BatchesInMemory bool
 	// StepTooLong reports whether the current step has taken so long that the task should pause. It may be nil.

@@ -185,7 +185,7 @@ func (in *SideInput) newReplica(op *Op, port int) *sideInputReplica {
 		lateness:         main.Strategy.Lateness,
 		panesReplace:     w.Grouped && !w.Retractions,
 		completeAtEnd:    !w.Grouped || firesAtEnd(w.Strategy.Trigger),
-		unbounded:        side.Unbounded && IsGlobalWindowFn(w.Strategy.Windows),
+		unbounded:        (side.Unbounded || op.task.Stage().IsKeptOpen(side)) && IsGlobalWindowFn(w.Strategy.Windows),
 		initialLoadDone:  !op.task.cfg.TracksInitialLoad || !IsGlobalWindowFn(w.Strategy.Windows) || sharesSource(op.Node.Inputs[0].Producer, side.Producer),
 		watermark:        model.MinTimestamp,
 		mainWatermark:    model.MinTimestamp,

@@ -92,6 +92,10 @@ func (s *splitReaderCache) readWithinBudget(r *bundleContext, splits []byte, new
 }
 
 func (s *splitReaderCache) pollWithinBudget(r *bundleContext, t *multiSplitReader, timeBudget time.Duration, sent int64) (status source.Status, err error) {
+	// The reader outlives the bundle, whose outputs are valid only during this call.
+	t.SendEarly = func(list []blocks.Block) error { return r.sendBlocks(s.w.job, s.outs, list) }
+	defer func() { t.SendEarly = nil }()
+
 	for start := time.Now(); ; {
 		if err := t.AdvanceProcessingTime(s.w.now()); err != nil {
 			return status, err

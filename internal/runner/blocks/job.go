@@ -107,6 +107,12 @@ func NewJob(p *model.Pipeline, groups int) (*Job, error) {
 			j.ports[portKey{n, i}] = &exchangePort{coder: c}
 		}
 	}
+	for _, s := range pl.Stages {
+		if s.OutlivesInput {
+			errs = append(errs, fmt.Errorf("%v: %s: its input is bounded, so on this runner its rows would stop expiring while the job runs on; "+
+				"read the input with an unbounded source, such as a followed file or a topic, or use the direct runner", s.Head.Site, s.Head.Name))
+		}
+	}
 	if len(errs) == 0 {
 		errs = j.checkStateEncodable()
 	}

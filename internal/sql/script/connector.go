@@ -38,6 +38,8 @@ type Connector struct {
 	Measure func(t *Table) *plan.Statistics
 	// Write adds a sink. It returns an error if the output is updating and the table cannot accept that.
 	Write func(t *Table, out Output) error
+	// OmitsColumns is set if the destination has its own values for the columns that INSERT INTO does not list.
+	OmitsColumns bool
 }
 
 // FileConnector is the name of the connector that reads quoted paths and the functions read_csv, read_json and
@@ -94,6 +96,8 @@ type Output struct {
 	Updating bool
 	// Name is the name for the sink, and the prefix for other transforms.
 	Name string
+	// Omitted has the columns that the connector must not write; see Connector.OmitsColumns. They are NULL in Rows.
+	Omitted []string
 }
 
 // Has reports whether the table has an option.

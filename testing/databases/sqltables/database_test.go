@@ -164,6 +164,15 @@ func TestAColumnWithoutAnOffsetHasTheTimeZoneOfTheScript(t *testing.T) {
 	})
 }
 
+func TestInsertWritesOnlyTheListedColumns(t *testing.T) {
+	onEachDatabase(t, func(t *testing.T, d *database) {
+		d.exec("CREATE TABLE s (shop int PRIMARY KEY, note varchar(9) NOT NULL DEFAULT 'new', cents int)", "INSERT INTO s VALUES (1, 'kept', 5), (2, 'too', 5)")
+		table := d.table("s", "shop int PRIMARY KEY, note text NOT NULL, cents int", "")
+		sqljob.Run(t, table+"INSERT INTO s (CENTS, shop) VALUES (10, 1), (NULL, 2), (30, 3)")
+		sqljob.Equal(t, sqljob.Run(t, table+"SELECT * FROM s ORDER BY shop"), "shop,note,cents\n1,kept,10\n2,too,\n3,new,30\n")
+	})
+}
+
 func TestAnIdleTableDoesNotHoldTheWatermark(t *testing.T) {
 	onEachDatabase(t, func(t *testing.T, d *database) {
 		d.exec("CREATE TABLE busy (id int PRIMARY KEY, at timestamp)", "CREATE TABLE idle (id int PRIMARY KEY, at timestamp)", "CREATE TABLE counts (n int)",

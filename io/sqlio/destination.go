@@ -74,12 +74,7 @@ func (t mirroredTable) isEmpty(ctx context.Context) (bool, error) {
 }
 
 func (t mirroredTable) open(ctx context.Context) (mirror.Reader, error) {
-	tx, err := t.db.BeginTx(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer tx.Rollback()
-	plan, err := t.upserter.buildPlan(ctx, tx)
+	plan, err := t.upserter.loadPlan(ctx, t.db)
 	if err != nil {
 		return nil, err
 	}

@@ -105,6 +105,9 @@ func (t *Table) EvictExcess() {
 		return
 	}
 	d := p.state.Store
+	if p.isRestoring {
+		p.continueRestoreScan()
+	}
 	if p.callsUntilSample--; p.callsUntilSample <= 0 {
 		p.sampleEntrySize()
 	}
@@ -375,6 +378,7 @@ func (t *Table) DeleteSpilled() {
 		p.dueIndexes[timeKind].markExhausted()
 	}
 	p.mayHaveSpilled, p.loadCursor = false, nil
+	p.isRestoring = false
 }
 
 // readAheadLimit returns the number of entries that may be loaded ahead of their use.

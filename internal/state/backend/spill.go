@@ -153,6 +153,10 @@ type spillableTable struct {
 	// enough memory.
 	raisedEvictionThreshold int64
 
+	// isRestoring is set from a restore until all keys are loaded, or one is evicted; see restorescan.go.
+	isRestoring    bool
+	readsSinceScan int
+
 	countedIndexBytes int64 // the value of indexBytes at the last countRebuiltIndexes or eviction
 
 	sortIndex    *sortIndexState    // nil unless the table is ordered
@@ -188,11 +192,20 @@ func OpenSpillable(d *Store, decl Declaration, keys Keys, values Values, listene
 // IsSpillable reports whether the table is spillable.
 func (t *Table) IsSpillable() bool { return t.spill != nil }
 
+// FreeBytes returns the part of the memory budget that is unused.
+func (t *Table) FreeBytes() int64 {
+	if t.spill == nil {
+		return math.MaxInt64
+	}
+	return t.state.spillConfig.Bytes - t.spill.bytes()
+}
+
 func (p *spillableTable) beginRestore(open func(start, end []byte) Entries, checkCanceled func() error) error {
 	if p.sortIndex != nil {
 		return p.loadOrdered(open, checkCanceled)
 	}
 	p.mayHaveSpilled = true
+	p.isRestoring = true
 	p.rewindIndex()
 	if !p.indexOutdated {
 		return nil
@@ -280,7 +293,7 @@ func (p *spillableTable) loadValue(i Entry) (found bool) {
 	if at, r := p.pages.find(p.hash(i), p.key[head:]); err == nil && r != nil {
 		return p.decompress(i, at, r)
 	}
-	if p.mayHaveSpilled && err == nil && !p.isDeleted(p.hash(i), p.key[head:]) {
+	if err == nil && p.needsPointRead(p.key) && !p.isDeleted(p.hash(i), p.key[head:]) {
 		p.value, found, err = p.state.get(p.key, p.value[:0], true)
 	}
 	if err != nil {

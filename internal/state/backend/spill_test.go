@@ -289,3 +289,32 @@ func TestALargeValueStaysWhileItIsUsed(t *testing.T) {
 		t.Errorf("%d entries were read back", s.Paging.Loaded)
 	}
 }
+
+func TestPointReadsEndSoonAfterARestart(t *testing.T) {
+	const keys = 20_000
+	s := backendtest.New()
+	c := newDueTimeTable(t, s.Open(1<<30))
+	for k := range keys {
+		p, _ := c.Upsert(k)
+		*p = k
+	}
+	commit(t, s)
+
+	c = newDueTimeTable(t, s.Open(1<<30))
+	if err := c.d.Load(nil, backendtest.NeverCanceled); err != nil {
+		t.Fatal(err)
+	}
+	c.Delete(7)
+	for k := range keys {
+		c.Upsert(keys + k)
+		c.EvictExcess()
+	}
+	for k := range keys {
+		if p := c.Get(k); (p == nil) != (k == 7) || p != nil && *p != k {
+			t.Fatalf("key %d has the value %v", k, p)
+		}
+	}
+	if s.Reads > keys/10 {
+		t.Errorf("%d new and %d stored keys needed %d point reads", keys, keys, s.Reads)
+	}
+}

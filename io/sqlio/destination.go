@@ -35,6 +35,9 @@ func (o Ownership) validate() error {
 // MirrorDestination implements [mirror.Sink].
 func (d *database[T]) MirrorDestination() *mirror.Destination { return d.destination }
 
+// WritesNetChanges lets upstream aggregates emit once per checkpoint. A mirror promises only the last row of each key.
+func (d *database[T]) WritesNetChanges() bool { return d.destination != nil }
+
 // WrittenTable implements [mirror.TableWriter]. The table of a user's own [Apply] function is unknown.
 func (d *database[T]) WrittenTable() string {
 	if u := nettingOf(context.Background(), d.apply).upserter; u != nil {

@@ -92,6 +92,8 @@ type Output struct {
 	Rows model.PCollection[plan.Pair]
 	// Updating is set if Rows has retractions. Convert the rows to the sink's type before [transforms.Changes].
 	Updating bool
+	// IsCopy is set for COPY, whose rows end, and whose columns have the types of a query instead of declared ones.
+	IsCopy bool
 	// Name is the name for the sink, and the prefix for other transforms.
 	Name string
 }

@@ -64,7 +64,7 @@ func (s *Session) Execute(p *model.Pipeline, statement syntax.Statement) {
 		}
 		t.written = true
 		s.hasQueries = true
-		st.Table.Check(t.connector.Write(t.Table, Output{result.Rows(t.Key), result.Updating, t.Name + "/write"}))
+		st.Table.Check(t.connector.Write(t.Table, Output{Rows: result.Rows(t.Key), Updating: result.Updating, Name: t.Name + "/write"}))
 		writeNetChanges(p)
 		result.DescribeOutput("table "+t.Name, keyWarning(t, result))
 	case *syntax.Copy:

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -16,11 +17,14 @@ const (
 	newlyAccepted   verdict = "newly accepted"
 	refusedByBoth   verdict = "refused by both"
 	differentAnswer verdict = "DIFFERENT ANSWER"
+	wrongAnswer     verdict = "WRONG ANSWER"
 	newRefusal      verdict = "NEW REFUSAL"
 	slower          verdict = "SLOWER"
 )
 
-func (v verdict) isFailure() bool { return v == differentAnswer || v == newRefusal || v == slower }
+func (v verdict) isFailure() bool {
+	return v == differentAnswer || v == wrongAnswer || v == newRefusal || v == slower
+}
 
 // noiseSeconds is the least increase of CPU time that counts.
 const noiseSeconds = 0.25
@@ -57,8 +61,8 @@ func (c comparison) judge(t testCase, before, after outcome) (verdict, string) {
 		return slower, "stopped at its time limit"
 	}
 	v, detail := compareAnswers(before, after)
-	if v != same && after.failure == "" && t.want != "" && after.answer != t.want {
-		return differentAnswer, firstDifference(t.want, after.answer)
+	if v != newRefusal && t.want != "" && after.answer != t.want {
+		return wrongAnswer, cmp.Or(after.failure, firstDifference(t.want, after.answer))
 	}
 	for _, correction := range c.corrections {
 		if correction.verdict == v && regexp.MustCompile("^("+correction.cases+")").MatchString(t.name) {

@@ -19,10 +19,10 @@ func TestVerdicts(t *testing.T) {
 		{testCase{}, one, refused, newRefusal},
 		{testCase{}, refused, one, newlyAccepted},
 		{testCase{}, refused, refused, refusedByBoth},
-		{testCase{want: "2"}, refused, one, differentAnswer},
+		{testCase{want: "2"}, refused, refused, wrongAnswer},
 		{testCase{name: "unlisted"}, one, two, differentAnswer},
 		{testCase{name: "listed"}, one, two, corrected},
-		{testCase{name: "listed", want: "3"}, one, two, differentAnswer},
+		{testCase{name: "listed", want: "3"}, one, two, wrongAnswer},
 		{testCase{name: "listed"}, one, refused, newRefusal},
 		{testCase{name: "listed"}, one, outcome{answer: "2", seconds: 3}, slower},
 	} {

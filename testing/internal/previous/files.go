@@ -53,9 +53,13 @@ func (g *generator) addCSVFiles() {
 			}
 
 			name := path.Join("csv", kind.name, dialect.name)
-			from := fmt.Sprintf(" FROM read_csv('%s'%s)", file, dialect.options)
-			g.addSQL(name+"/count", "SELECT count(*) AS n"+from, fmt.Sprintf("n\n%d\n", rows))
-			g.addSQL(name+"/sums", "SELECT sum(length(note)) AS a, sum(amount) AS b"+from, fmt.Sprintf("a,b\n%d,%d\n", letters, total))
+			function := fmt.Sprintf("read_csv('%s'%s)", file, dialect.options)
+			table := fmt.Sprintf("CREATE TABLE t (id int, note text, amount int) WITH (connector = 'file', path = '%s'%s); ",
+				file, strings.ReplaceAll(dialect.options, "=>", "="))
+			const query = "SELECT count(*) AS a, sum(length(note)) AS b, sum(amount) AS c FROM "
+			want := fmt.Sprintf("a,b,c\n%d,%d,%d\n", rows, letters, total)
+			g.addSQL(name+"/inferred", query+function, want)
+			g.addSQL(name+"/declared", table+query+"t", want)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 type testCase struct {
 	name string
 	args []string
-	// want is the right answer, if the generator knows it. A changed answer must then equal it, even if it is listed.
+	// want is the right answer, if the generator knows it. The new version must give it, whatever the old one does.
 	want string
 }
 

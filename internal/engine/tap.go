@@ -30,7 +30,8 @@ type Tap struct {
 	// UnhashedKeys is set if the key of a record is not part of its hash; see [Tap.UseSinkKey].
 	UnhashedKeys bool
 
-	appendKey func(dst []byte, row any) []byte // nil if the rows have no key
+	appendKey   func(dst []byte, row any) []byte // nil if the rows have no key
+	omitsValues bool                             // see NewKeyTap
 	// accumulator, if set, encodes a row's contribution to an aggregation, which then counts as part of the row. Such an
 	// aggregation does not store its rows, so only the digest can show that its combiner has changed.
 	accumulator *coder.Untyped
@@ -111,6 +112,9 @@ func (t *Tap) AppendRecord(dst []byte, row any) ([]byte, error) {
 	if dst = append(dst, 0, 0, 0, 0); t.appendKey != nil {
 		dst = t.appendKey(dst, row)
 		binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-keyLengthBytes))
+	}
+	if t.omitsValues {
+		return dst, nil
 	}
 	if t.Coder == nil {
 		return contents.Append(dst, reflect.ValueOf(row).Elem()), nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
@@ -51,7 +52,7 @@ func TestWorkersOfAReleaseWithALowerLevelTakeTurns(t *testing.T) {
 
 	canary := a.startWorker(os.Args[0])
 	canary.AwaitOutput("cannot read the state that this release writes")
-	sqljob.Lacks(t, canary.Get("/readyz"), "notok")
+	canary.Await("true", func() string { return fmt.Sprint(strings.HasPrefix(canary.Get("/readyz"), "ok")) })
 	a.processesOrders(old)
 	old.Stop()
 	old = a.startWorker(release)

@@ -101,6 +101,9 @@ func NewTap(edge model.Consumer, timed, keepsRows bool) *Tap {
 	return t
 }
 
+// HasIntervals reports whether the tap comes from [NewIntervalTap].
+func (t *Tap) HasIntervals() bool { return t.interval != nil }
+
 // HasKey reports whether the tap's records have keys.
 func (t *Tap) HasKey() bool { return t.appendKey != nil }
 

@@ -1,6 +1,7 @@
 package versions
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"slices"
@@ -96,7 +97,7 @@ func IsRowFunction(n *model.Node) bool {
 func (t *TappedTable) addTaps(c *model.Collection) {
 	for _, edge := range c.Consumers {
 		if !IsRowFunction(edge.Node) {
-			if tap := engine.NewTap(edge, !isGlobal(c), false); tap != nil {
+			if tap := cmp.Or(engine.NewIntervalTap(edge), engine.NewTap(edge, !isGlobal(c), false)); tap != nil {
 				t.Taps = append(t.Taps, tap)
 			}
 			continue
@@ -139,6 +140,9 @@ func (t *TappedTable) addReader(job *blocks.Job, in *compat.Input, rowTaps, keyT
 		r.Taps = append(r.Taps, tap)
 		r.KeyTaps = append(r.KeyTaps, keyTaps[i])
 		fmt.Fprint(schemas, compat.SchemaText(tap))
+		if tap.HasIntervals() { // older versions stored a digest of the rows alone
+			fmt.Fprint(schemas, "intervals")
+		}
 
 		// The digest of an aggregation's input also covers the accumulators.
 		for _, s := range job.Plan.Stages {

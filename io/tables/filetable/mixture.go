@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/value"
@@ -72,6 +73,10 @@ var formattedNumber = regexp.MustCompile(`^-?[$€£]? ?(\d+|\d{1,3}([,.\x{a0}\x
 // isFormattedNumber reports whether a text is a number with separators or a unit. Digits and points alone may be a code
 // or an address.
 func isFormattedNumber(text string) bool {
+	// Most texts have a letter, and the other tests are slower.
+	if strings.ContainsFunc(text, unicode.IsLetter) {
+		return false
+	}
 	return strings.ContainsAny(text, ",$€£%\u00a0\u202f") && formattedNumber.MatchString(text)
 }
 

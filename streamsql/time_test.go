@@ -75,7 +75,7 @@ func TestATimeFilterFollowsHoursThatRepeat(t *testing.T) {
 				add(orders, Order{1, "a", 3, model.TimestampOf(tt.at)})
 				orders.Elapse(now.Sub(time.Unix(0, 0)))
 				literal := strings.ReplaceAll(tt.condition, "now()", "timestamptz '"+now.Format(time.RFC3339)+"'")
-				query := "SELECT (SELECT count(*) FROM orders WHERE " + tt.condition + ") - count(*) FROM orders WHERE " + literal
+				query := "SELECT coalesce((SELECT count(*) FROM orders WHERE " + tt.condition + "), -9) - count(*) FROM orders WHERE " + literal
 				difference := streamsql.Query[Line](&p, "q", query, stream("orders", orders.End(), streamsql.PrimaryKey("id")))
 				streamtest.Collect(t, difference).WantFinal(t, model.GlobalWindow, "0")
 				streamtest.Run(t, &p)

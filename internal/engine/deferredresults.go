@@ -18,8 +18,11 @@ const (
 	deferredElementBytes = 2 << 10
 )
 
-// A NetChangesSink is a sink of a changelog that may discard all but the last change of each key in a commit.
-type NetChangesSink interface{ WritesNetChanges() bool }
+// netsChangelog reports whether the sink may discard all but the last change of each key in a commit.
+func (s *WriteSpec) netsChangelog() bool {
+	net, ok := s.sink.(interface{ WritesNetChanges() bool })
+	return ok && net.WritesNetChanges()
+}
 
 // mayDeferResults reports whether no consumer of op can observe the results between two checkpoints.
 func mayDeferResults(op *Op) bool {
@@ -69,11 +72,11 @@ func (s *observerSearch) findsObserver(from *model.Node, isChangelog bool) bool 
 // that is not known to depend only on the current rows.
 func observesVersions(n *model.Node, isChangelog bool) bool {
 	traits := n.Traits
-	if write, isSink := n.Spec.(*WriteSpec); isSink {
-		if net, ok := write.sink.(NetChangesSink); ok && isChangelog {
-			return !net.WritesNetChanges()
+	if write, isSink := n.Spec.(interface{ netsChangelog() bool }); isSink {
+		if isChangelog {
+			return !write.netsChangelog()
 		}
-		return isChangelog || plan.NetChangesOf(n) == nil || n.Inputs[0].Windowing.TakenBack == nil
+		return plan.NetChangesOf(n) == nil || n.Inputs[0].Windowing.TakenBack == nil
 	}
 	switch {
 	case len(n.Outputs) == 0, traits.ExposesMeta, traits.CallsService, traits.AwaitsTime, traits.Expires:

@@ -113,7 +113,6 @@ func (t *Table) EvictExcess() {
 	}
 	d.spillConfig.Resident = p.bytes()
 	p.raisedEvictionThreshold = min(p.raisedEvictionThreshold, d.spillConfig.Resident+d.spillConfig.Bytes/8) // lower the threshold if memory use fell, as when a large entry is removed
-	p.countRebuiltIndexes()
 
 	overBudget := d.spillConfig.Resident > max(d.spillConfig.Bytes, p.raisedEvictionThreshold)
 	if overBudget && !d.commitPending && !d.shouldEvict(d.spillConfig.Resident, d.keyedStateLimit()) {
@@ -125,15 +124,6 @@ func (t *Table) EvictExcess() {
 	case !d.commitPending && (overBudget || p.pages.bytes > 0 && (len(d.pendingChanges.fullBatches) > 0 || p.pages.isSparse())):
 		p.evictColdEntries()
 	}
-}
-
-// countRebuiltIndexes adds the operator's new indexes to the cost of loading entries. An index may be built several elements
-// after its entry was loaded, so all growth counts. New rows add far less than the threshold for thrashing.
-func (p *spillableTable) countRebuiltIndexes() {
-	if p.state.spillConfig.Loaded > 0 {
-		p.state.thrashing.loadedBytes += indexCostFactor * max(0, p.indexBytes-p.countedIndexBytes)
-	}
-	p.countedIndexBytes = p.indexBytes
 }
 
 // evictColdEntries compresses or evicts cold entries, and writes the pending deletions.
@@ -206,7 +196,6 @@ func (p *spillableTable) notifyEvicted() {
 	config := p.state.spillConfig
 	p.listener.PagedOut()
 	config.Resident = p.bytes()
-	p.countedIndexBytes = p.indexBytes
 	p.raisedEvictionThreshold = 0
 	if config.Resident > config.Bytes { // the most recently used entry, or a checkpoint in progress, prevented further eviction
 		p.raisedEvictionThreshold = config.Resident + config.Bytes/8

@@ -157,7 +157,7 @@ type spillableTable struct {
 	isRestoring    bool
 	readsSinceScan int
 
-	countedIndexBytes int64 // the value of indexBytes at the last countRebuiltIndexes or eviction
+	hasIndexedGroups bool // indexBytes has been positive
 
 	sortIndex    *sortIndexState    // nil unless the table is ordered
 	journalCodec JournalCodec       // nil unless the codec supports journals

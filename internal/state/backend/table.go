@@ -108,7 +108,7 @@ func (t *Table) prepareEntry(i Entry, isNew bool) (known bool) {
 		p.referenceCounts[i] = 0
 	}
 	if p != nil && known {
-		t.state.thrashing.loadedBytes += int64(p.valueSizes[i])
+		p.countLoadedEntry(i)
 	}
 	return known
 }

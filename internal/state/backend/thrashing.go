@@ -14,12 +14,22 @@ type thrashingGuard struct {
 const (
 	// thrashingBytesPerElement is the mean of loaded bytes above which a task is thrashing.
 	thrashingBytesPerElement = 32 << 10
-	// indexCostFactor converts the size of a rebuilt index to loaded bytes. A row of a few encoded bytes takes much longer
-	// to hash, insert and aggregate than to read.
-	indexCostFactor = 32
+	// indexCostFactor is the weight of the bytes of a group that its operator indexes. A row of a few encoded bytes takes much
+	// longer to hash, insert and aggregate again than to read.
+	indexCostFactor = 128
 	// minExcessBytes is the least memory beyond its budget that the guard may grant to keyed state.
 	minExcessBytes = 256 << 20
 )
+
+// countLoadedEntry records that an element has loaded entry i. Entries that fit a compressed page are always cheap.
+func (p *spillableTable) countLoadedEntry(i Entry) {
+	p.hasIndexedGroups = p.hasIndexedGroups || p.indexBytes > 0
+	cost := int64(p.valueSizes[i])
+	if p.hasIndexedGroups && cost >= maxRecordBytes {
+		cost *= indexCostFactor
+	}
+	p.state.thrashing.loadedBytes += cost
+}
 
 // keyedStateLimit returns the most memory that the guard grants to keyed tables and side inputs. Unlike windows, they need
 // not expire, so without a limit a slow job would become one that runs out of memory.

@@ -43,6 +43,6 @@ func (g *generator) addTables() {
 		g.addPipeline("table", operator, "large-groups", 100_000, 50, stateDir, "-state-memory=16MiB")
 	}
 	for _, operator := range []string{"max", "join-by-group", "join-by-foreign-key"} {
-		g.addPipeline("table", operator, "medium-groups", 8000, 100, stateDir, "-state-memory=1MiB")
+		g.addPipeline("table", operator, "medium-groups", 10_000, 40, stateDir, "-state-memory=1MiB")
 	}
 }

@@ -120,7 +120,7 @@ type Config struct {
 	// retraction. The runner must not commit output while the counts in Snapshot.RowFailures do not cancel out, unless it
 	// saves those counts with the output.
 	OnRowFailure func(RowFailure)
-	// MayWithhold, if set, selects the transforms that withhold such rows. By default all do, unless quarantine is enabled.
+	// MayWithhold, if set, selects the transforms that withhold such rows. By default all do.
 	MayWithhold func(*model.Node) bool
 	// Taps lists the inputs whose rows are recorded in each [Snapshot]. MaxTappedBytes is the memory that the recorded rows
 	// may use before [Task.TapsAreFull] reports true.

@@ -190,7 +190,9 @@ func TestAMirrorNeedsFewStatementsAndScans(t *testing.T) {
 
 	var statements, scanned int
 	check(t, db.QueryRow("SELECT count(*), max(scanned) FROM statements").Scan(&statements, &scanned))
-	if statements > rows/100 || scanned > 20*rows {
+
+	// A scan is the best plan while the table is small. Keeping that plan would read each row 80 times.
+	if statements > rows/100 || scanned > 40*rows {
 		t.Errorf("%d rows needed %d statements, which scanned %d rows", rows, statements, scanned)
 	}
 }

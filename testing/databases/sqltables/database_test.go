@@ -18,12 +18,13 @@ import (
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
 	"github.com/millrace/millrace/io/tables/dbtable"
+	"github.com/millrace/millrace/io/tables/filetable"
 	"github.com/millrace/millrace/io/tables/pgtable"
 	"github.com/millrace/millrace/streamsql/sqlcommand"
 )
 
 func TestMain(m *testing.M) {
-	sqljob.Main(m, func() { sqlcommand.Main(dbtable.Connector(), pgtable.Connector()) })
+	sqljob.Main(m, func() { sqlcommand.Main(dbtable.Connector(), pgtable.Connector(), filetable.Connector()) })
 }
 
 // A database is private to one test. Its URL is in the variable DB.

@@ -44,6 +44,7 @@ type Job struct {
 	pendingCalls      *PendingCalls                // see [Job.WithPendingCalls]
 	queryParts        QueryParts                   // nil unless edited queries are rejected
 	queryLogic        map[string]map[string]string // logIdentity.Logic by stage name; see [Job.RejectEditedQueries]
+	tableReaders      map[string][]string          // logIdentity.Readers by stage name
 	siblingSignatures map[*plan.Stage]siblingSignature
 	ports             map[portKey]*exchangePort
 	// inputWatermarkCounts is the number of input watermarks of each stage; 0 for a source.

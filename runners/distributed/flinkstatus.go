@@ -109,7 +109,9 @@ func (f *flinkClient) checkpoints(ctx context.Context, job string) (c flinkCheck
 // finalCheckpoints waits until the job has ended on Flink, and returns its checkpoints. An earlier response could name a
 // checkpoint that a later one has replaced.
 func (f *flinkClient) finalCheckpoints(ctx context.Context) (c flinkCheckpoints, err error) {
-	job, ended, err := f.findJob(ctx)
+	lookup, cancel := context.WithTimeout(ctx, requestTimeout/2) // the job may never have reached Flink
+	defer cancel()
+	job, ended, err := f.findJob(lookup)
 	for err == nil && !ended {
 		ctxtime.Sleep(ctx, pollInterval)
 		job, ended, err = f.findJob(ctx)

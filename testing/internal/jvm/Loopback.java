@@ -14,7 +14,8 @@ public class Loopback {
     }
 
     Object rest = Arrays.copyOfRange(args, 1, args.length);
-    Class.forName(args[0]).getMethod("main", String[].class).invoke(null, rest);
+    Class<?> program = ClassLoader.getSystemClassLoader().loadClass(args[0]);
+    program.getMethod("main", String[].class).invoke(null, rest);
   }
 
   private static Field field(Class<?> owner, String name) throws NoSuchFieldException {

@@ -1,9 +1,6 @@
 package jvm
 
-import (
-	_ "embed"
-	"path/filepath"
-)
+import _ "embed"
 
 //go:embed Loopback.java
 var loopbackSource []byte
@@ -16,6 +13,7 @@ func OnLoopback(classPath string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	classPath += string(filepath.ListSeparator) + launcher
-	return []string{"--add-opens=java.base/java.net=ALL-UNNAMED", "-cp", classPath, "Loopback"}, nil
+
+	// Beam uploads the class path with each job, and fails if it contains a directory.
+	return []string{"--add-opens=java.base/java.net=ALL-UNNAMED", "-Xbootclasspath/a:" + launcher, "-cp", classPath, "Loopback"}, nil
 }

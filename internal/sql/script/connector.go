@@ -62,7 +62,7 @@ type Table struct {
 	InOrder bool
 	// CollectsRejected is set during Read if the script wants the rows that the source skips; see [plan.Input.Rejected].
 	CollectsRejected bool
-	// Used marks the key, and the columns that some query evaluates. It is complete only once the job runs.
+	// Used marks the key, the event time, and the columns that some query evaluates. It is complete only once the job runs.
 	Used []bool
 	// AcceptsBatches, Ranges and Gate are set during Read; see [plan.Use]. A range may be that of a generated or implicit column.
 	AcceptsBatches bool

@@ -193,6 +193,9 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 	}
 	t.Used = make([]bool, len(t.Columns))
 	table.OnUse = func(needed []bool) {
+		if t.eventTime >= 0 { // the source itself evaluates it
+			needed[t.eventTime] = true
+		}
 		for i, isNeeded := range t.neededStored(needed) {
 			t.Used[i] = t.Used[i] || isNeeded || slices.Contains(t.Key, i)
 		}

@@ -2,6 +2,7 @@ package parquetio
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/parquet-go/parquet-go/format"
@@ -48,9 +49,20 @@ func (f *file) trustsStatistics(group int, n *schemaNode) bool {
 	}
 
 	g := &m.RowGroups[group]
-	stored := &g.Columns[n.leafIndex].MetaData.Statistics
+	chunk := &g.Columns[n.leafIndex].MetaData
+
+	// Fastparquet uses a dictionary for a categorical column, whose bounds follow the order of its categories (seen in 2026.11).
+	if strings.HasPrefix(m.CreatedBy, "fastparquet") && slices.ContainsFunc(chunk.Encoding, usesDictionary) {
+		return false
+	}
+
+	stored := &chunk.Statistics
 	hasBounds := len(stored.MinValue)+len(stored.MaxValue)+len(stored.Min)+len(stored.Max) > 0
 	return isPossibleNullCount(n, stored.NullCount, g.NumRows, hasBounds)
+}
+
+func usesDictionary(e format.Encoding) bool {
+	return e == format.RLEDictionary || e == format.PlainDictionary
 }
 
 // isPossibleNullCount reports whether a chunk or a page of column n can have the given number of nulls.

@@ -247,6 +247,7 @@ func TestWrongStatisticsAreIgnored(t *testing.T) {
 		{"parquet-cpp-arrow version 4.0.1", func(s *format.Statistics) { s.NullCount = 0 }, "s IS NULL", 1},
 		{"parquet-cpp version 1.5.1-SNAPSHOT", onlyTheFirstValue, last, 1},
 		{"parquet-cpp-arrow version 10.0.1", onlyTheFirstValue, last, 1},
+		{"fastparquet-python version 2026.11.0 (build 0)", onlyTheFirstValue, "k = 3", 1},
 		{"Arrow2 - Native Rust implementation of Arrow", onlyTheFirstValue, "k = 3", 1},
 
 		// Other columns and later versions are trusted.

@@ -18,9 +18,10 @@ import (
 // If the result type differs from the value type, as for an average, use [CombinePerKey], which also documents when
 // results are emitted.
 //
-// Fn may return either argument, or modify and return the first. It must not modify the second, or store the second's slices,
-// maps or pointers inside a slice or map of the first and modify them later. Reduce copies a value that has references when
-// it keeps or emits the value.
+// Fn may return either argument, or modify and return the first. It must not modify the second. It may assign a field or a map
+// entry of the second to the same place in the first. Any other slice or pointer that it takes from the second, such as an
+// element of a list or a field behind a pointer, must not be modified later. Reduce copies a value that has references when it
+// keeps or emits the value.
 //
 // State: one value per key and window, until the window expires.
 func Reduce[K comparable, V any](c model.PCollection[model.KV[K, V]], fn func(V, V) V, opts ...model.Option) model.PCollection[model.KV[K, V]] {
@@ -28,6 +29,12 @@ func Reduce[K comparable, V any](c model.PCollection[model.KV[K, V]], fn func(V,
 		return model.Add1[model.KV[K, V]](c.Pipeline(), model.Definition{Kind: "Reduce", Inputs: inputList(c), Err: err, Options: opts})
 	}
 	r := &reducer[V]{fn, deepcopy.For(reflect.TypeFor[V]())}
+	if nested := r.copier.NestedMaps(); nested != nil {
+		r.fn = func(a, b V) V {
+			nested.Detach(unsafe.Pointer(&b))
+			return fn(a, b)
+		}
+	}
 	return combine(c, "Reduce", func() model.Combiner[V, reduced[V], V] { return r }, withRecordedFunction(fn, opts))
 }
 

@@ -41,3 +41,34 @@ func TestTheFunctionOfReduceMayModifyItsFirstArgument(t *testing.T) {
 	streamtest.Collect(t, sum(transforms.Table(rows))).WantFinal(t, model.GlobalWindow, 7)
 	streamtest.Run(t, &p)
 }
+
+func TestTheFunctionOfReduceMayAdoptTheEntriesOfAMap(t *testing.T) {
+	type totals = map[string]*int
+	type row = model.KV[string, totals]
+	merge := func(a, b totals) totals {
+		for name, n := range b {
+			if a[name] == nil {
+				a[name] = n
+			} else {
+				*a[name] += *n
+			}
+		}
+		return a
+	}
+
+	var p model.Pipeline
+	stream := streamtest.NewStream[row](&p)
+	for i, v := range []totals{{}, {"x": new(1)}, {"x": new(2)}, {"x": new(4)}} {
+		stream.Add(streamtest.At(time.Duration(i)*time.Second), model.KVOf("all", v))
+	}
+	const size = 4 * time.Second
+	windowed := transforms.Window(stream.End(), model.WindowingStrategy{Windows: windowing.Sliding{Size: size, Every: time.Second}})
+	sums := transforms.Map(transforms.Reduce(windowed, merge), func(r row) (sum int) {
+		for _, n := range r.Value {
+			sum += *n
+		}
+		return sum
+	})
+	streamtest.Collect(t, sums).WantFinal(t, model.Window{Start: 0, End: streamtest.At(size)}, 7)
+	streamtest.Run(t, &p)
+}

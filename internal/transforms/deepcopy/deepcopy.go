@@ -25,10 +25,23 @@ type part struct {
 	references []uintptr
 	// detach replaces the part at p with a copy.
 	detach func(p unsafe.Pointer)
+	// hasMap is set if the part is or contains a map. isNested is set if that map has references, or is behind one.
+	hasMap, isNested bool
 }
 
 // For returns the Copier of an encodable type.
 func For(t reflect.Type) Copier { return appendParts(nil, t, 0, nil) }
+
+// NestedMaps returns the Copier of the parts such as map[string]*Total. A function that merges two of them usually adopts the
+// entries that only the second has, which DetachFrom does not notice.
+func (c Copier) NestedMaps() (nested Copier) {
+	for _, x := range c {
+		if x.isNested {
+			nested = append(nested, x)
+		}
+	}
+	return nested
+}
 
 // Detach replaces the value at p with a copy that shares no mutable memory with any other value.
 func (c Copier) Detach(p unsafe.Pointer) {
@@ -73,7 +86,7 @@ func appendParts(c Copier, t reflect.Type, offset uintptr, enclosing []reflect.T
 		return c
 	}
 	if isOpaque(t) || slices.Contains(enclosing, t) {
-		return append(c, part{offset, references, byEncoding(t)})
+		return append(c, part{offset: offset, references: references, detach: byEncoding(t)})
 	}
 
 	enclosing = append(enclosing, t)
@@ -88,7 +101,15 @@ func appendParts(c Copier, t reflect.Type, offset uintptr, enclosing []reflect.T
 		}
 	default:
 		elements := appendParts(nil, t.Elem(), 0, enclosing)
-		c = append(c, part{offset, references, byReflection(t, elements)})
+		isMap := t.Kind() == reflect.Map
+		containsMap := slices.ContainsFunc(elements, func(x part) bool { return x.hasMap })
+		c = append(c, part{
+			offset:     offset,
+			references: references,
+			detach:     byReflection(t, elements),
+			hasMap:     isMap || containsMap,
+			isNested:   isMap && elements != nil || containsMap,
+		})
 	}
 	return c
 }

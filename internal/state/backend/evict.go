@@ -326,6 +326,9 @@ func (p *spillableTable) loadNextSpilledBatch() bool {
 	}
 	seq, failed := d.spillConfig.Store.Scan(start, p.state.appendGroupPrefix(nil, model.Window{}, d.hi))
 	n, limit := 0, p.readAheadLimit()
+
+	// The stored entries may be much larger than those in memory, from which the limit is estimated.
+	maxBytes := p.bytes() + d.spillConfig.Bytes/8
 	for key, value := range seq {
 		p.loadCursor = append(append(p.loadCursor[:0], key...), 0)
 		if isJournalChunk(value) {
@@ -340,7 +343,8 @@ func (p *spillableTable) loadNextSpilledBatch() bool {
 			continue
 		}
 		p.decodeIntoEntry(p.insertScratch(hash), value)
-		if n++; n >= limit {
+		n++
+		if n >= limit || p.bytes() > maxBytes {
 			break
 		}
 	}

@@ -81,6 +81,9 @@ func observesVersions(n *model.Node, isChangelog bool) bool {
 	switch {
 	case len(n.Outputs) == 0, traits.ExposesMeta, traits.CallsService, traits.AwaitsTime, traits.Expires:
 		return true
+	case plan.HasComparesTimestamps(n):
+		// A deferred result has the timestamp of its last element, even if that element has not changed it.
+		return true
 	case IsRedistributionOnly(n):
 		return false
 	case n.Class == model.Fused:

@@ -47,6 +47,9 @@ func TestAnAggregateEmitsOncePerCheckpointUnlessEachVersionIsObserved(t *testing
 		"a function of panes": {func(c model.PCollection[int64]) {
 			transforms.MapElement(c, func(e model.Element[int64]) int64 { return e.Pane.Index })
 		}, everyVersion},
+		"the latest row": {func(c model.PCollection[int64]) {
+			transforms.LatestRow(transforms.KeyBy(c, func(int64) int64 { return 0 }))
+		}, everyVersion},
 		"a changelog": {func(c model.PCollection[int64]) {
 			transforms.ForEach(transforms.Changes(c), func(transforms.Change[int64]) {})
 		}, everyVersion},

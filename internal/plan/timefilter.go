@@ -41,6 +41,9 @@ func (pl *Plan) markOutlivingStages() {
 	}
 }
 
+// EndsWithJob reports whether the stage, or one upstream of it, outlives its input.
+func (s *Stage) EndsWithJob() bool { return s.isKeptOpen }
+
 // IsKeptOpen reports whether an input of the stage comes from a stage that outlives its input.
 func (s *Stage) IsKeptOpen(input *model.Collection) bool {
 	return slices.ContainsFunc(s.Feeds, func(f StageInput) bool { return s.Head.Inputs[f.Port] == input && f.From.isKeptOpen })
@@ -50,16 +53,21 @@ func hasUnboundedOutput(n *model.Node) bool {
 	return slices.ContainsFunc(n.Outputs, func(c *model.Collection) bool { return c.Unbounded })
 }
 
-// findAwaitsEnd returns a bounded transform downstream of n that emits nothing until the watermark advances, or nil.
+// findAwaitsEnd returns a transform downstream of n that withholds results until the watermark of n advances, or nil.
 func findAwaitsEnd(n *model.Node) *model.Node {
 	for _, c := range n.Outputs {
 		for _, consumer := range c.Consumers {
 			next := consumer.Node
+
+			// A side input without panes becomes ready only at the end of its window.
+			if next.Traits.LooksUp && consumer.Port > 0 && !c.Windowing.Grouped {
+				return next
+			}
 			if hasUnboundedOutput(next) {
 				continue
 			}
 			strategy := c.Windowing.Strategy
-			updatesEarly := strategy.Trigger != nil && strategy.Panes == model.Retracting
+			updatesEarly := strategy.Panes == model.Retracting && firesWithoutWatermark(strategy.Trigger)
 			if next.Traits.AwaitsTime || next.Traits.AwaitsWindows && !updatesEarly {
 				return next
 			}
@@ -69,4 +77,18 @@ func findAwaitsEnd(n *model.Node) *model.Node {
 		}
 	}
 	return nil
+}
+
+// firesWithoutWatermark reports whether processing time alone makes a trigger fire for a single element.
+func firesWithoutWatermark(trigger model.Trigger) bool {
+	if trigger == nil {
+		return false
+	}
+	var wake model.Wakeups
+	tree := model.NewTriggerTree(trigger)
+	cells := make([]model.TriggerCell, tree.Size())
+	c := tree.Root(model.GlobalWindow, model.MinTimestamp, 0, cells, &wake)
+	trigger.OnElement(c)
+	c.Set(model.GlobalWindow, model.MinTimestamp, model.EndOfGlobalWindow, cells, &wake)
+	return trigger.ShouldFire(c)
 }

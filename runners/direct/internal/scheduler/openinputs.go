@@ -49,6 +49,11 @@ func (s *Scheduler) deliverWithoutEnd(to *taskState, m engine.Message) {
 	}
 	if m.Watermark == model.MaxTimestamp {
 		c.isExhausted = true
+	}
+
+	// A sender that holds a result of the global window stops just short of the final watermark. An idle stream that is
+	// joined with the filter would advance to that time, and all its later elements would be late.
+	if m.Watermark >= model.GlobalWindow.MaxTimestamp() {
 		m.Watermark = model.MinTimestamp
 	}
 

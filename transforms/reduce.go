@@ -28,13 +28,8 @@ func Reduce[K comparable, V any](c model.PCollection[model.KV[K, V]], fn func(V,
 	if err := errors.Join(checkFunctionNotNil(fn == nil), checkEncodable(reflect.TypeFor[V](), "value")); err != nil {
 		return model.Add1[model.KV[K, V]](c.Pipeline(), model.Definition{Kind: "Reduce", Inputs: inputList(c), Err: err, Options: opts})
 	}
-	r := &reducer[V]{fn, deepcopy.For(reflect.TypeFor[V]())}
-	if nested := r.copier.NestedMaps(); nested != nil {
-		r.fn = func(a, b V) V {
-			nested.Detach(unsafe.Pointer(&b))
-			return fn(a, b)
-		}
-	}
+	copier := deepcopy.For(reflect.TypeFor[V]())
+	r := &reducer[V]{fn, copier, copier.NestedMaps()}
 	return combine(c, "Reduce", func() model.Combiner[V, reduced[V], V] { return r }, withRecordedFunction(fn, opts))
 }
 
@@ -48,11 +43,19 @@ type reduced[V any] struct {
 type reducer[V any] struct {
 	fn     func(V, V) V
 	copier deepcopy.Copier
+	// nestedMaps copies the parts of the second argument whose entries fn may adopt.
+	nestedMaps deepcopy.Copier
 }
 
 func (r *reducer[V]) New() reduced[V] { return reduced[V]{} }
 
 func (r *reducer[V]) Add(a reduced[V], v V) reduced[V] {
+	if a.Some && r.nestedMaps != nil {
+		detached := v
+		r.nestedMaps.Detach(unsafe.Pointer(&detached))
+		v = detached
+	}
+
 	result := v
 	if a.Some {
 		result = r.fn(a.Value, v)
@@ -75,6 +78,10 @@ func (r *reducer[V]) Merge(a, b reduced[V]) reduced[V] {
 // InPlace implements engine.InPlaceCombiner.
 func (r *reducer[V]) InPlace() (add func(*reduced[V], *V), merge func(into, from *reduced[V])) {
 	add = func(into *reduced[V], v *V) {
+		if r.nestedMaps != nil {
+			*into = r.Add(*into, *v)
+			return
+		}
 		if into.Some {
 			into.Value = r.fn(into.Value, *v)
 		} else {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 
 	"github.com/millrace/millrace/io/internal/commitbuffer"
@@ -198,16 +197,11 @@ func (w *rowWriter[T]) tryMerge(first, next *postponedChange[T]) bool {
 	return true
 }
 
-// errExchange fails a commit whose rows are all right, so that none is quarantined.
-var errExchange = errors.New("rows exchange unique values, which no order of updates permits")
-
 // rejectPostponed rejects changes that fail in every order.
 func (w *rowWriter[T]) rejectPostponed(ctx context.Context) error {
 	all := w.postponed
-	if c := findExchange(w.keys, all.changes); c != nil {
-		return fmt.Errorf("%w; one is %s: %v; "+
-			"drop that unique index or, in PostgreSQL, replace it with a constraint that is UNIQUE (...) DEFERRABLE INITIALLY DEFERRED; the rows are then written",
-			errExchange, w.keys.jsonOf(c.now, func(int) bool { return true }), c.conflict)
+	if err := w.checkExchanges(ctx); err != nil {
+		return err
 	}
 
 	// The final change of a key may only be waiting for a change that is queued behind a conflict.
@@ -281,40 +275,4 @@ func releasesFirst[T any](b *upsertBatch, changes []*postponedChange[T]) (ordere
 	}
 	visit(changes)
 	return ordered
-}
-
-var uniqueViolation = regexp.MustCompile(`(?i)unique|23505|Error 1062`)
-
-// findExchange returns a change that is part of a cycle, or leads to one, in which each row takes a value of the next. It returns
-// nil if there is none. Only changes that violate a unique index count.
-func findExchange[T any](b *upsertBatch, changes []*postponedChange[T]) *postponedChange[T] {
-	successors := map[cellValue][]cellValue{}
-	for _, c := range changes {
-		if c.conflict == nil || !uniqueViolation.MatchString(c.conflict.Error()) {
-			continue
-		}
-		released, taken := movedValues(b, c.old, c.now)
-		for _, v := range released {
-			if i := slices.IndexFunc(taken, func(t cellValue) bool { return t.field == v.field }); i >= 0 {
-				successors[v] = append(successors[v], taken[i])
-			}
-		}
-	}
-
-	isOnPath := map[cellValue]bool{}
-	var reachesCycle func(v cellValue) bool
-	reachesCycle = func(v cellValue) bool {
-		if onPath, visited := isOnPath[v]; visited {
-			return onPath
-		}
-		isOnPath[v] = true
-		isOnPath[v] = slices.ContainsFunc(successors[v], reachesCycle)
-		return isOnPath[v]
-	}
-	for _, c := range changes {
-		if _, taken := movedValues(b, c.old, c.now); c.conflict != nil && slices.ContainsFunc(taken, reachesCycle) {
-			return c
-		}
-	}
-	return nil
 }

@@ -57,12 +57,8 @@ func (b *upsertBatch) whereKeyIn(p *statementArgs, rows []any) string {
 }
 
 // referencesItself reports whether the table has a foreign key to itself.
-func (r *relation) referencesItself(ctx context.Context, tx *sql.Tx, table string) (found bool, err error) {
-	var schema any
-	if before, after, isQualified := strings.Cut(table, "."); isQualified {
-		schema = before
-		table = after
-	}
+func (r *relation) referencesItself(ctx context.Context, tx *sql.Tx, qualified string) (found bool, err error) {
+	schema, table := splitTableName(qualified)
 	var row *sql.Row
 	switch r.dialect {
 	case postgres:

@@ -139,11 +139,8 @@ func (o *keyOwners) release(ctx context.Context, b *upsertBatch, row, element an
 	}
 	if owner := cmp.Or(o.recent[key], o.older[key]); identifiable && owner != (keyOwner{}) && owner.element != identify(element) {
 		// An earlier transaction may have failed, or another worker may have written the key since.
-		p := statementArgs{dialect: b.dialect}
-		where := b.whereKeyIn(&p, []any{row})
-		stored, query := reflect.New(reflect.TypeOf(row).Elem()).Interface(), "SELECT "+strings.Join(b.quotedFieldColumns, ", ")+where
-		if owner.tx == weak.Make(b.tx) || b.tx.QueryRowContext(ctx, query, p.args...).Scan(b.scanDestinations(stored)...) != nil || !reflect.DeepEqual(stored, row) {
-			return nil // a row may not be scannable; the sink detects a failed transaction
+		if owner.tx == weak.Make(b.tx) || !reflect.DeepEqual(b.storedRow(ctx, row), row) {
+			return nil
 		}
 	}
 	b.delete(row)

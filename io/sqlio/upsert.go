@@ -233,10 +233,8 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 // checkKeyIsUnique verifies that MySQL has a unique index on exactly the key columns. Otherwise it would silently insert
 // duplicates.
 func checkKeyIsUnique(ctx context.Context, tx *sql.Tx, table string, key []string) error {
-	args := []any{nil, table, len(key), len(key)}
-	if schema, name, qualified := strings.Cut(table, "."); qualified {
-		args[0], args[1] = schema, name
-	}
+	schema, name := splitTableName(table)
+	args := []any{schema, name, len(key), len(key)}
 	for _, column := range key {
 		args = append(args, strings.ReplaceAll(column[1:len(column)-1], "``", "`"))
 	}

@@ -112,6 +112,22 @@ func TestRowsThatExchangeUniqueValuesAreNotQuarantined(t *testing.T) {
 	})
 }
 
+func TestUpsertTellsAnExchangeFromDuplicates(t *testing.T) {
+	type user struct{ ID, Code, Status int }
+	everyDialect(t, func(t *testing.T, db testDatabase) {
+		db.exec(t, "CREATE TABLE codes (id int PRIMARY KEY, code int UNIQUE, status int)", "INSERT INTO codes VALUES (1, 1, 1), (2, 2, 2), (3, 3, 3)")
+		s := sqlio.Sink(db.DB, "codes", sqlio.Upsert[user]("codes", "id"), sqlio.WriteOptions{})
+		store := new(rowstore.Store)
+		ctx := store.Context(t, rejection.AllRows)
+		wantError(t, s.Commit(ctx, prepareRows(t, s, user{1, 2, 1}, user{2, 1, 2})), "rows exchange unique values")
+		store.Want(t)
+
+		// These rows exchange only a value that need not be unique.
+		check(t, s.Commit(ctx, prepareRows(t, s, user{1, 3, 2}, user{2, 3, 1})))
+		store.Want(t, `{"ID":1,"Code":3,"Status":2}`, `{"ID":2,"Code":3,"Status":1}`)
+	})
+}
+
 func TestADeletionDoesNotCascadeToARowThatHasMoved(t *testing.T) {
 	everyDialect(t, func(t *testing.T, db testDatabase) {
 		db.SetMaxOpenConns(1)

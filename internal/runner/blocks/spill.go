@@ -180,6 +180,7 @@ func (s *spiller) updateMemoryBudget() {
 		s.thrashingReported = true
 		s.pool.OnThrashing(s.task.headNode().Name)
 	}
+	s.config.TaskCount = s.pool.taskCount.Load()
 	otherBytes := s.pool.residentBytes.Add(s.config.Resident-s.residentBytesShare) - s.config.Resident
 	s.residentBytesShare, s.config.Bytes = s.config.Resident, max(1, s.pool.Bytes/s.pool.taskCount.Load(), s.pool.Bytes-otherBytes)
 }

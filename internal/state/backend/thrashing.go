@@ -34,7 +34,8 @@ func (p *spillableTable) countLoadedEntry(i Entry) {
 // keyedStateLimit returns the most memory that the guard grants to keyed tables and side inputs. Unlike windows, they need
 // not expire, so without a limit a slow job would become one that runs out of memory.
 func (d *Store) keyedStateLimit() int64 {
-	return d.spillConfig.Bytes + max(d.spillConfig.Bytes, minExcessBytes)
+	c := d.spillConfig
+	return c.Bytes + max(c.Bytes, minExcessBytes/max(1, c.TaskCount))
 }
 
 // shouldEvict reports whether state that exceeds its budget must be evicted now, given its size. It always must above limit.

@@ -62,6 +62,7 @@ func (f *file) trustsStatistics(group int, n *schemaNode) bool {
 }
 
 func usesDictionary(e format.Encoding) bool {
+	//lint:ignore SA1019 files of older writers still use this encoding
 	return e == format.RLEDictionary || e == format.PlainDictionary
 }
 

@@ -4,14 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/stateful"
-	"github.com/millrace/millrace/internal/transforms/timefilter"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/model/state"
 )
 
@@ -26,10 +24,8 @@ import (
 // dropped. The function must be deterministic.
 //
 // The input is a table or a stream in the global window. Rows do not replace each other: the key only distributes them,
-// and should identify a row, because a checkpoint saves all rows of a changed key. The result has retractions, like a table.
-//
-// If the input is bounded and the job has an unbounded source, the result follows the clock until the job ends. That needs
-// the direct runner; on the others, read the input with an unbounded source.
+// and should identify a row, because a change takes time in proportion to the distinct rows of its key. The result has retractions,
+// like a table. It no longer changes once the input has ended.
 //
 // State: each row, until its interval has passed.
 func FilterByTime[K comparable, V any](c model.PCollection[model.KV[K, V]], interval func(model.KV[K, V]) (from, until model.Timestamp), opts ...model.Option) (out model.PCollection[model.KV[K, V]]) {
@@ -39,14 +35,13 @@ func FilterByTime[K comparable, V any](c model.PCollection[model.KV[K, V]], inte
 	}
 	ofTable := c.Collection().Windowing.TakenBack != nil
 	filter := timeFilter[K, V]{
-		interval: interval, ofTable: ofTable, values: encode,
+		interval: interval, ofTable: ofTable, comparer: stateful.NewComparer(encode),
 		rows: state.NewValue[[]timedRow[V]]("rows"), next: state.NewProcessingTimer("next"),
 	}
 	traits := model.Traits{KeepsKeys: true, OneRow: hasOneRowPerKey(c), KeepsTable: ofTable, Replays: true}
-	annotation := &plan.TimeFilter{Interval: func(row any) (from, until model.Timestamp) { return interval(*row.(*model.KV[K, V])) }}
 	inCompositeScope(c, "FilterByTime", opts, func() {
 		rows := Window(c, tableWindowing)
-		out = addKeyed(rows, filter, model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: traits, Functions: []any{interval, annotation}})
+		out = addKeyed(rows, filter, model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: traits, Functions: []any{interval}})
 	})
 	return out
 }
@@ -75,19 +70,11 @@ type timedRow[V any] struct {
 	Timestamp model.Timestamp
 }
 
-// due returns the time of the row's next change.
-func (r *timedRow[V]) due() model.Timestamp {
-	if r.Emitted {
-		return r.Until
-	}
-	return r.From
-}
-
 // timeFilter is the keyedTransform of FilterByTime.
 type timeFilter[K comparable, V any] struct {
 	interval func(model.KV[K, V]) (from, until model.Timestamp)
 	ofTable  bool
-	values   *coder.Untyped
+	comparer *stateful.Comparer
 	rows     state.Value[[]timedRow[V]]
 	next     state.ProcessingTimer // the next start or end of an interval
 }
@@ -95,7 +82,7 @@ type timeFilter[K comparable, V any] struct {
 func (t timeFilter[K, V]) Cells() []state.Cell { return []state.Cell{t.rows, t.next} }
 
 func (t timeFilter[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], _ func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
-	task := &timeFilterTask[K, V]{timeFilter: t, op: op, scope: s, output: next, recurring: plan.TimeFilterOf(op.Node).IntervalAfter}
+	task := &timeFilterTask[K, V]{timeFilter: t, op: op, scope: s, output: next}
 	return engine.KeyedCalls[K, V]{Process: task.process, OnTimer: task.onTimer, Replay: task.replay}
 }
 
@@ -107,96 +94,26 @@ type timeFilterTask[K comparable, V any] struct {
 	output engine.Emit[model.KV[K, V]]
 	meta   model.Meta
 	out    model.KV[K, V]
-
-	recurring func(row any, after model.Timestamp) (from, until model.Timestamp) // see plan.TimeFilter
-
-	// list has the rows of the current key, between load and advance. Their index is nil if there are few.
-	list  []timedRow[V]
-	index *timefilter.Index
 }
 
 func (t *timeFilterTask[K, V]) process(m *model.Meta, e *engine.KeyedElement[K, V]) error {
-	now := binding.CurrentProcessingTime(t.scope)
-	from, until := t.intervalAfter(e.Key, &e.Value, now)
-	t.load()
-	switch i := t.find(&e.Value); {
+	from, until := t.interval(model.KV[K, V]{Key: e.Key, Value: e.Value})
+	isOver := until <= max(from, binding.CurrentProcessingTime(t.scope))
+	rows := slices.Clone(t.rows.Get(t.scope)) // a checkpoint may still be reading the stored slice
+	i := slices.IndexFunc(rows, func(row timedRow[V]) bool { return t.comparer.Equal(&row.Value, &e.Value) })
+	switch {
 	case i >= 0:
-		t.countCopy(e.Key, &t.list[i], m.Pane.Retraction)
-		if t.list[i].Copies == 0 {
-			t.remove(i)
-		}
-	case until <= max(from, now):
+		t.countCopy(e.Key, &rows[i], m.Pane.Retraction)
+	case isOver:
 		return nil
 	case m.Pane.Retraction:
 		t.op.CountUnmatchedRetraction()
 		return nil
 	default:
-		t.list = append(t.list, timedRow[V]{Value: e.Value, From: from, Until: until, Copies: 1})
-		if t.index != nil {
-			t.index.Append(&e.Value, from)
-		}
+		rows = append(rows, timedRow[V]{Value: e.Value, From: from, Until: until, Copies: 1})
 	}
-	t.advance(e.Key)
+	t.advance(e.Key, rows)
 	return nil
-}
-
-// intervalAfter returns the interval of a row. If the row has several, it is the first that ends after the given time.
-func (t *timeFilterTask[K, V]) intervalAfter(key K, value *V, after model.Timestamp) (from, until model.Timestamp) {
-	t.out = model.KV[K, V]{Key: key, Value: *value}
-	if t.recurring != nil {
-		return t.recurring(&t.out, after)
-	}
-	return t.interval(t.out)
-}
-
-// load reads the rows of the current key. They may be changed in place, because a checkpoint saves a key before its callback.
-func (t *timeFilterTask[K, V]) load() {
-	t.list = t.rows.Get(t.scope)
-	t.index, _ = t.op.CellIndex().(*timefilter.Index)
-	if t.index != nil || len(t.list) < timefilter.MinRows {
-		return
-	}
-	t.index = timefilter.NewIndex(t.values)
-	for i := range t.list {
-		t.index.Append(&t.list[i].Value, t.list[i].due())
-	}
-	t.op.SetCellIndex(t.index)
-}
-
-// find returns the position of a value, or -1.
-func (t *timeFilterTask[K, V]) find(value *V) int {
-	if t.index != nil {
-		return t.index.Find(value)
-	}
-	for i := range t.list {
-		if stateful.NewComparer(t.values).Equal(&t.list[i].Value, value) {
-			return i
-		}
-	}
-	return -1
-}
-
-// earliest returns the position of the row that is due first.
-func (t *timeFilterTask[K, V]) earliest() (first int) {
-	if t.index != nil {
-		return t.index.Earliest()
-	}
-	for i := range t.list {
-		if t.list[i].due() < t.list[first].due() {
-			first = i
-		}
-	}
-	return first
-}
-
-func (t *timeFilterTask[K, V]) remove(i int) {
-	last := len(t.list) - 1
-	t.list[i] = t.list[last]
-	clear(t.list[last:])
-	t.list = t.list[:last]
-	if t.index != nil {
-		t.index.Remove(i)
-	}
 }
 
 // countCopy adds or removes one copy of a stored row.
@@ -213,14 +130,13 @@ func (t *timeFilterTask[K, V]) countCopy(key K, row *timedRow[V], retraction boo
 
 func (t *timeFilterTask[K, V]) onTimer(_ *model.Meta, f *engine.KeyedFiring) error {
 	if !stateful.InputEnded(t.scope) {
-		t.load()
-		t.advance(engine.FiringKey[K](f))
+		t.advance(engine.FiringKey[K](f), slices.Clone(t.rows.Get(t.scope)))
 	}
 	return nil
 }
 
 // advance emits and retracts the rows of a key whose intervals have begun or ended, and stores those that remain.
-func (t *timeFilterTask[K, V]) advance(key K) {
+func (t *timeFilterTask[K, V]) advance(key K, rows []timedRow[V]) {
 	now := binding.CurrentProcessingTime(t.scope)
 	eventTime := binding.CurrentEventTime(t.scope)
 
@@ -229,33 +145,33 @@ func (t *timeFilterTask[K, V]) advance(key K) {
 	if startsUpdate {
 		t.op.BeginUpdate(eventTime)
 	}
-	next := model.MaxTimestamp
-	for len(t.list) > 0 {
-		i := t.earliest()
-		row := &t.list[i]
-		if row.due() > now {
-			next = row.due()
-			break
+	remaining := rows[:0]
+	for _, row := range rows {
+		if row.Until > now && row.Copies > 0 {
+			remaining = append(remaining, row)
+		} else if row.Emitted {
+			t.emit(key, &row, true, row.Copies)
 		}
-
-		if row.Until > now {
+	}
+	next := model.MaxTimestamp
+	for i := range remaining {
+		row := &remaining[i]
+		if !row.Emitted && row.From <= now {
 			row.Emitted = true
 			row.Timestamp = eventTime
 			t.emit(key, row, false, row.Copies)
-		} else if !t.endInterval(key, row, now) {
-			t.remove(i)
-			continue
 		}
-		if t.index != nil {
-			t.index.SetDue(i, row.due())
+		next = min(next, row.Until)
+		if !row.Emitted {
+			next = min(next, row.From)
 		}
 	}
 	if startsUpdate {
 		t.op.EndUpdate()
 	}
 
-	if len(t.list) > 0 {
-		t.rows.Set(t.scope, t.list)
+	if len(remaining) > 0 {
+		t.rows.Set(t.scope, remaining)
 	} else {
 		t.rows.Clear(t.scope)
 	}
@@ -264,19 +180,6 @@ func (t *timeFilterTask[K, V]) advance(key K) {
 	} else {
 		t.next.Clear(t.scope)
 	}
-}
-
-// endInterval retracts a row whose interval has passed, and reports whether the row has a later interval.
-func (t *timeFilterTask[K, V]) endInterval(key K, row *timedRow[V], now model.Timestamp) (returns bool) {
-	if row.Emitted {
-		row.Emitted = false
-		t.emit(key, row, true, row.Copies)
-	}
-	if t.recurring == nil {
-		return false
-	}
-	row.From, row.Until = t.intervalAfter(key, &row.Value, now)
-	return row.Until > max(row.From, now)
 }
 
 func (t *timeFilterTask[K, V]) emit(key K, row *timedRow[V], retraction bool, copies int64) {
@@ -295,7 +198,7 @@ func (t *timeFilterTask[K, V]) replay(_ *model.Meta, f *engine.KeyedFiring) (out
 		if row.Emitted {
 			t.emit(key, &row, false, row.Copies)
 		}
-		from, until := t.intervalAfter(key, &row.Value, row.Until-1)
+		from, until := t.interval(model.KV[K, V]{Key: key, Value: row.Value})
 		outdated = outdated || t.ofTable && (from != row.From || until != row.Until)
 	}
 	return outdated

@@ -20,8 +20,6 @@ import (
 type RowFailure struct {
 	Node *model.Node
 	Err  *model.UserError
-	// Element identifies the row for quarantine, in case it is not retracted.
-	Element *FailedElement
 	// Count is the number of withheld rows, minus the number of their retractions.
 	Count int64
 }
@@ -129,7 +127,7 @@ func (o *Op) WithholdsFailures() bool {
 	case cfg.MayWithhold != nil:
 		return cfg.MayWithhold(o.Node)
 	}
-	return true
+	return !o.QuarantineEnabled()
 }
 
 // WithholdFailure recovers from an error of the current element, and counts it. A panic of any other kind continues.
@@ -147,7 +145,6 @@ func (o *Op) WithholdFailure() {
 	m, v := t.cursor.element()
 	failedBefore := t.quarantine.failed
 	f := RowFailure{Node: o.Node, Err: o.userError(m, v, failure.Err), Count: 1}
-	f.Element = t.quarantine.failed
 	t.quarantine.failed = failedBefore // the task has not failed
 	if m.Pane.Retraction {
 		f.Count = -1

@@ -1,7 +1,6 @@
 package fnapi
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"runtime/debug"
@@ -144,16 +143,13 @@ func (w *worker) compile(s *stage, id string) (err error) {
 
 // processBundle processes a bundle and sends the response.
 func (w *worker) processBundle(id string, r *fnpb.ProcessBundleRequest) {
-	s, compileErr := w.compiledStage(r.GetProcessBundleDescriptorId())
-	if s.desc == nil {
-		w.control.respond(id, nil, compileErr)
+	s, err := w.compiledStage(r.GetProcessBundleDescriptorId())
+	if err != nil {
+		w.control.respond(id, nil, err)
 		return
 	}
-
-	// Open the bundle even if its stage was rejected, because a runner sends the input before it reads the response.
 	b := newBundle(w.ctx, w, id, s.desc, r)
-	err := cmp.Or(compileErr, b.open(r.GetElements()))
-	if err == nil {
+	if err = b.open(r.GetElements()); err == nil {
 		w.mu.Lock()
 		w.bundles[id] = b
 		w.mu.Unlock()

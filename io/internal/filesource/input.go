@@ -133,9 +133,8 @@ func (in *Input) currentPosition() position {
 }
 
 // splitOff performs a dynamic split and returns the residual's position. The primary keeps about the given fraction of
-// the unread bytes.
-func (in *Input) splitOff(files *Files, fraction float64) (position, bool) {
-	minBytes := files.minSplitBytes()
+// the unread bytes. minBytes is the minimum size of both the primary and the residual.
+func (in *Input) splitOff(fraction float64, minBytes int64) (position, bool) {
 	p := &in.position
 	left := p.End - in.Offset()
 	if in.File.Format != compression.None || left <= 0 {
@@ -145,12 +144,8 @@ func (in *Input) splitOff(files *Files, fraction float64) (position, bool) {
 	if at = min(at, p.End-minBytes); at < max(in.Offset(), p.Start+minBytes) {
 		return position{}, false
 	}
-	at, found := files.boundaryIn(context.Background(), in.File, at, p.End)
-	if !found {
-		in.Unsplittable = true // an idle task would otherwise repeat the search
-		return position{}, false
-	}
-	residual := in.File.rangePosition(at, p.End)
+	residual := in.File.wholeFilePosition()
+	residual.Start, residual.Offset, residual.End, residual.Line = at, at, p.End, unknownLine
 	p.End, in.splitEnd = at, at
 	return residual, true
 }

@@ -156,9 +156,10 @@ func (c *csvFormat) sample(ctx context.Context, f filesource.File, rows int, s *
 		}
 		if g != nil && i < len(columns) {
 			g.add(columns[i].kind)
-			g.mixture.merge(&columns[i].mixture)
+			g.markers.merge(columns[i].markers)
 		}
 	}
+	s.nulls = c.options.Null
 	return err
 }
 

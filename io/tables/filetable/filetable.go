@@ -100,12 +100,10 @@ func formatName(t *script.Table) string {
 	implied := formatsOfNames[strings.ToLower(extension)]
 	if !t.Has("format") {
 		return implied
+	} else if name := t.Choice("format", "csv", "tsv", "json", "parquet"); name != "csv" || implied != "tsv" {
+		return name
 	}
-	name := formatsOfNames["."+t.Choice("format", "csv", "tsv", "json", "jsonl", "ndjson", "parquet")]
-	if name == "csv" && implied == "tsv" {
-		return implied
-	}
-	return name
+	return implied
 }
 
 // splitName splits a path such as out/a.csv.gz into out/a, .csv and .gz.

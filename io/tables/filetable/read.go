@@ -88,9 +88,7 @@ func (r *reading) configure(all *filesource.Files) error {
 	all.Name = script.FileConnector
 	all.Reword = reword
 	all.DelayOption = "the interval of WATERMARK FOR"
-	if !r.split { // otherwise the format decides
-		all.Options.Unsplittable = true
-	}
+	all.Options.Unsplittable = !r.split
 	if r.Gate != nil && r.EventTime == nil { // a split that waits could become idle
 		all.MayRead = r.Gate.IsOpen
 	}

@@ -80,8 +80,6 @@ const (
 	assumedSameRow
 	assumedOtherRow
 	assumedShared
-	assumedPresent
-	assumedUnheld
 	doubts
 )
 
@@ -260,7 +258,7 @@ func (s *keyState) depart(c *Change, at model.Timestamp) outcome {
 		// The table gives its row this timestamp, whether or not the deletion applies.
 		at = s.atLeastFloor(at)
 		s.Floor = new(at)
-		return outcome{Upsert: Upsert{Row: c.Row, Deleted: true, IsConditional: true}, at: at, doubt: assumedUnheld}
+		return outcome{Upsert: Upsert{Row: c.Row, Deleted: true, IsConditional: true}, at: at}
 	case remaining != noVersion && remaining == shown && (r.isKnown || e.Kind == Tombstone):
 		return outcome{doubt: r.doubt}
 	}

@@ -40,3 +40,12 @@ type Unmerger[A any] interface {
 	// retain b.
 	Unmerge(a, b A) A
 }
+
+// A CheapMerger is a [Combiner] that may be pre-aggregated under a trigger that fires by time. Each task then adds the values
+// of a repeated key to a new accumulator before the shuffle, and the key's task merges the accumulators. Counts, integer
+// sums, minima and maxima are pre-aggregated in this way.
+type CheapMerger interface {
+	// MergesCheaply reports whether Merge costs about as much as Add, and gives exactly the result of adding the values one by
+	// one. The accumulator of New must not change a result that it is merged into.
+	MergesCheaply() bool
+}

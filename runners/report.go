@@ -41,7 +41,7 @@ type Report struct {
 	// SQL is nil unless the pipeline has SQL statements.
 	SQL *SQLReport `json:"sql,omitempty"`
 
-	// Portable runners do not report the remaining fields, so the distributed runner leaves them zero.
+	// Of the remaining fields, the distributed runner sets only Unverified and Failures.
 
 	// Now is when the report was made.
 	Now time.Time `json:"now,omitzero"`

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -197,4 +198,33 @@ func TestCorrectingARowRetractsTheStoredFailuresOfAJoin(t *testing.T) {
 
 	j.add("t", Order{ID: 3, Shop: "c", Cents: 40, At: 2})
 	j.want("a-; ba; cb", failingPairsScript)
+}
+
+func TestOnlyRowsThatKeepFailingAreQuarantined(t *testing.T) {
+	j := newScriptJob(t)
+	j.bounded = true
+	for id := range 50 {
+		j.add("t", Order{ID: id, Cents: 0, At: 1})
+		if id >= 3 {
+			j.add("t", Order{ID: id, Cents: 100, At: 2})
+		}
+	}
+
+	p := j.pipeline(sharesQuery)
+	report, err := direct.Runner{Checkpoints: j.checkpoints, QuarantineAfter: 1, Logger: slog.New(slog.DiscardHandler)}.Run(t.Context(), p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files, _ := filepath.Glob(filepath.Join(j.checkpoints.Dir, "set-aside", "*.jsonl"))
+	quarantined := 0
+	for _, file := range files {
+		lines, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		quarantined += strings.Count(string(lines), "\n")
+	}
+	if quarantined != 3 || report.Restart.Restarts != 1 {
+		t.Errorf("%d rows were quarantined after %d restarts, want 3 after 1", quarantined, report.Restart.Restarts)
+	}
 }

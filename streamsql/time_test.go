@@ -52,6 +52,38 @@ func TestATimeFilterKeepsARowWhileItsConditionHolds(t *testing.T) {
 	}
 }
 
+// The reference is the same condition with a literal in place of now().
+func TestATimeFilterFollowsHoursThatRepeat(t *testing.T) {
+	const monthAgo = "now() - INTERVAL '1 month'"
+	endOfFebruary := time.Date(1970, 2, 28, 12, 0, 0, 0, time.UTC)
+	endOfSummer := time.Date(1970, 10, 25, 5, 30, 0, 0, time.UTC)
+	for _, tt := range []struct {
+		condition string
+		at, first time.Time
+		step      time.Duration
+	}{
+		{"at > " + monthAgo, endOfFebruary, endOfFebruary.AddDate(0, 1, -1), 6 * time.Hour},
+		{"at BETWEEN " + monthAgo + " AND " + monthAgo + " + INTERVAL '7 hours'", endOfFebruary, endOfFebruary.AddDate(0, 1, -1), 6 * time.Hour},
+		{"at >= now() - INTERVAL '5 hours' + INTERVAL '1 month'", endOfFebruary, endOfFebruary.AddDate(0, -1, -1), 7 * time.Hour},
+		{"at AT TIME ZONE 'America/New_York' > now() AT TIME ZONE 'America/New_York'", endOfSummer, endOfSummer.Add(-time.Hour), 10 * time.Minute},
+	} {
+		for i := range 22 {
+			now := tt.first.Add(time.Duration(i) * tt.step)
+			t.Run(fmt.Sprint(tt.condition, " at ", now), func(t *testing.T) {
+				var p model.Pipeline
+				orders := streamtest.NewStream[Order](&p)
+				add(orders, Order{1, "a", 3, model.TimestampOf(tt.at)})
+				orders.Elapse(now.Sub(time.Unix(0, 0)))
+				literal := strings.ReplaceAll(tt.condition, "now()", "timestamptz '"+now.Format(time.RFC3339)+"'")
+				query := "SELECT coalesce((SELECT count(*) FROM orders WHERE " + tt.condition + "), -9) - count(*) FROM orders WHERE " + literal
+				difference := streamsql.Query[Line](&p, "q", query, stream("orders", orders.End(), streamsql.PrimaryKey("id")))
+				streamtest.Collect(t, difference).WantFinal(t, model.GlobalWindow, "0")
+				streamtest.Run(t, &p)
+			})
+		}
+	}
+}
+
 func TestRowsLeaveAJoinOfStreamsWhenTheirTimePasses(t *testing.T) {
 	var p model.Pipeline
 	orders := streamtest.NewStream[Order](&p)

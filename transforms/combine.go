@@ -28,8 +28,7 @@ import (
 // State: one accumulator per key and window, until the window expires. Sliding windows are divided into non-overlapping
 // time slices, and share one accumulator per slice. With the default trigger and non-merging windows, each task
 // pre-aggregates before the shuffle (combiner lifting), so a hot key costs little more than any other key. The direct
-// runner also pre-aggregates repeated keys under a trigger that fires by time, if the accumulator is small and has only
-// integers and strings.
+// runner also pre-aggregates repeated keys under a trigger that fires by time, if the combiner is a [model.CheapMerger].
 //
 // When a sliding window fires, the accumulators of its time slices are merged. Long windows share merged blocks of
 // slices, so that their cost grows with the logarithm of Size/Every. A combiner that is a [model.Unmerger], such as
@@ -172,64 +171,6 @@ func inCompositeScope(c model.Input, kind string, opts []model.Option, build fun
 	p.InScope(p.ScopeName(kind, opts), build)
 }
 
-// Reduce aggregates the values of each key and window with a binary function: PCollection[KV[K, V]] ->
-// PCollection[KV[K, V]].
-//
-//	highest := transforms.Reduce(bids, func(a, b int) int { return max(a, b) })
-//
-// Fn must be associative and commutative, because values arrive in any order and partial results are reduced again.
-// If the result type differs from the value type, as for an average, use [CombinePerKey], which also documents when
-// results are emitted.
-//
-// State: one value per key and window, until the window expires.
-func Reduce[K comparable, V any](c model.PCollection[model.KV[K, V]], fn func(V, V) V, opts ...model.Option) model.PCollection[model.KV[K, V]] {
-	if err := errors.Join(checkFunctionNotNil(fn == nil), checkEncodable(reflect.TypeFor[V](), "value")); err != nil {
-		return model.Add1[model.KV[K, V]](c.Pipeline(), model.Definition{Kind: "Reduce", Inputs: inputList(c), Err: err, Options: opts})
-	}
-	return combine(c, "Reduce", func() model.Combiner[V, reduced[V], V] { return &reducer[V]{fn} }, withRecordedFunction(fn, opts))
-}
-
-type reduced[V any] struct {
-	Some  bool
-	Value V
-}
-
-type reducer[V any] struct{ fn func(V, V) V }
-
-func (r *reducer[V]) New() reduced[V] { return reduced[V]{} }
-
-func (r *reducer[V]) Add(a reduced[V], v V) reduced[V] {
-	if !a.Some {
-		return reduced[V]{true, v}
-	}
-	return reduced[V]{true, r.fn(a.Value, v)}
-}
-
-func (r *reducer[V]) Merge(a, b reduced[V]) reduced[V] {
-	if !b.Some {
-		return a
-	}
-	return r.Add(a, b.Value)
-}
-
-// InPlace implements [engine.InPlaceCombiner].
-func (r *reducer[V]) InPlace() (add func(*reduced[V], *V), merge func(into, from *reduced[V])) {
-	add = func(into *reduced[V], v *V) {
-		if into.Some {
-			into.Value = r.fn(into.Value, *v)
-		} else {
-			into.Some, into.Value = true, *v
-		}
-	}
-	return add, func(into, from *reduced[V]) {
-		if from.Some {
-			add(into, &from.Value)
-		}
-	}
-}
-
-func (r *reducer[V]) Result(a reduced[V]) V { return a.Value }
-
 // Count counts the occurrences of each element per window: PCollection[T] -> PCollection[KV[T, int64]].
 //
 // To count by a field, extract it with [Map] first. To count all elements, use CombineGlobally(c,
@@ -312,3 +253,6 @@ func (anything) Add(a occurrences, _ struct{}) occurrences      { return occurre
 func (anything) Subtract(a occurrences, _ struct{}) occurrences { return occurrences{a.N - 1} }
 func (anything) Merge(a, b occurrences) occurrences             { return occurrences{a.N + b.N} }
 func (anything) Result(occurrences) struct{}                    { return struct{}{} }
+
+// MergesCheaply implements [model.CheapMerger].
+func (anything) MergesCheaply() bool { return true }

@@ -3,6 +3,7 @@ package transforms
 import (
 	"errors"
 
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 )
@@ -41,6 +42,9 @@ func (o field[T, V, A, O]) New() A         { return o.combiner.New() }
 func (o field[T, V, A, O]) Add(a A, v T) A { return o.combiner.Add(a, o.value(v)) }
 func (o field[T, V, A, O]) Merge(a, b A) A { return o.combiner.Merge(a, b) }
 func (o field[T, V, A, O]) Result(a A) O   { return o.combiner.Result(a) }
+
+// MergesCheaply implements [model.CheapMerger].
+func (o field[T, V, A, O]) MergesCheaply() bool { return engine.MergesCheaply(o.combiner) }
 
 // NewTally implements [tables.Tallier].
 func (o field[T, V, A, O]) NewTally() (acc any, change func(v any, n int)) {
@@ -115,6 +119,11 @@ func (c combine2[V, A1, O1, A2, O2, R]) Merge(a, b Pair[A1, A2]) Pair[A1, A2] {
 
 func (c combine2[V, A1, O1, A2, O2, R]) Result(a Pair[A1, A2]) R {
 	return c.result(c.first.Result(a.A), c.second.Result(a.B))
+}
+
+// MergesCheaply implements [model.CheapMerger].
+func (c combine2[V, A1, O1, A2, O2, R]) MergesCheaply() bool {
+	return engine.MergesCheaply(c.first) && engine.MergesCheaply(c.second)
 }
 
 type invertible2[V, A1, O1, A2, O2, R any] struct {

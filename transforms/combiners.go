@@ -186,6 +186,9 @@ func (e extreme[T]) Merge(a, b Extreme[T]) Extreme[T] {
 
 func (extreme[T]) Result(a Extreme[T]) T { return a.Value }
 
+// MergesCheaply implements [model.CheapMerger]. Comparisons do not round, so this also holds for floats.
+func (extreme[T]) MergesCheaply() bool { return true }
+
 // Top returns a constructor for a [model.Combiner] that keeps the n largest values, in descending order: Top(3,
 // cmp.Compare[int]) of 5, 9, 1 and 7 is 9, 7, 5. The compare function is as for [slices.SortFunc]. Among equal
 // values, the earliest arrivals are kept, in arrival order.

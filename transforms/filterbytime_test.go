@@ -3,6 +3,8 @@ package transforms_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
+	"testing"
 	"time"
 
 	"github.com/millrace/millrace/model"
@@ -32,4 +34,40 @@ func ExampleFilterByTime() {
 	// insert tea
 	// insert salt
 	// delete tea
+}
+
+// All rows of a changing table share one key, and many are equal.
+func TestFilterByTimeWithALargeKey(t *testing.T) {
+	type row = model.KV[string, int]
+	const validFor = 20
+	for seed := range uint64(10) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		var p model.Pipeline
+		changes := streamtest.NewStream[row](&p)
+		starts := map[string]int{}
+		now := 0
+		for i := range 400 {
+			id := fmt.Sprint(rng.IntN(100))
+			starts[id] = now - 25 + rng.IntN(60)
+			changes.Add(model.Timestamp(i), model.KVOf(id, starts[id]))
+			if rng.IntN(8) == 0 {
+				changes.Elapse(time.Second)
+				now++
+			}
+		}
+		var want []row
+		for _, start := range starts {
+			if start <= now && now < start+validFor {
+				want = append(want, model.KVOf("all", start))
+			}
+		}
+
+		rows := transforms.Map(transforms.Table(changes.End()), func(r row) row { return model.KVOf("all", r.Value) })
+		valid := transforms.FilterByTime(rows, func(r row) (from, until model.Timestamp) {
+			from = streamtest.At(time.Duration(r.Value) * time.Second)
+			return from, from.Add(validFor * time.Second)
+		})
+		streamtest.Collect(t, valid).WantFinal(t, model.GlobalWindow, want...)
+		streamtest.Run(t, &p)
+	}
 }

@@ -122,13 +122,14 @@ func addRemainingRowEmitter(c model.Input, edge rowAdapter, encode *coder.Untype
 type singleTaskRouter struct {
 	hash        func(*string) uint64
 	prefixedKey []byte
+	text        string // aliases prefixedKey; a field, so that hashing it does not allocate
 }
 
 func (g *singleTaskRouter) key(key []byte) string {
 	for n := uint64(0); ; n++ {
 		g.prefixedKey = append(binary.AppendUvarint(g.prefixedKey[:0], n), key...)
-		k := unsafe.String(&g.prefixedKey[0], len(g.prefixedKey)) // avoid a copy, because the loop tries about a hundred prefixes per key
-		if backend.KeyGroup(g.hash(&k), backend.DefaultKeyGroups) == 0 {
+		g.text = unsafe.String(&g.prefixedKey[0], len(g.prefixedKey)) // avoid a copy, because the loop tries about a hundred prefixes per key
+		if backend.KeyGroup(g.hash(&g.text), backend.DefaultKeyGroups) == 0 {
 			return string(g.prefixedKey)
 		}
 	}

@@ -16,6 +16,8 @@ import (
 // The changes are written when a checkpoint is taken, with all deletions first. A sink that takes upserts receives one
 // element for each key that has changed. Each shard adds up its own changes, in 16 MiB of memory and a temporary file.
 //
+// With checkpoints, an aggregate of a table whose results reach only such sinks emits once per checkpoint.
+//
 // The option has no effect on an append-only input, such as the output of [Changes], or on an unbounded input of a job
 // without checkpoints.
 func NetChanges() model.Option {

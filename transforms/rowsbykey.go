@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/mirror"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
@@ -76,7 +77,11 @@ func LatestRow[K comparable, V any](table model.PCollection[model.KV[K, V]], opt
 		return model.Add1[model.KV[K, V]](table.Pipeline(), model.Definition{Kind: "LatestRow", Inputs: inputList(table), Err: err, Options: opts})
 	}
 	edge := rowAdapterFor[model.KV[K, V]]()
-	return model.OutputOf[model.KV[K, V]](table.Pipeline(), addLatestRowByKey(table, edge, "LatestRow", opts, tablerows.KeyAppenderFor(edge.typ), nil), 0)
+	last := addLatestRowByKey(table, edge, "LatestRow", opts, tablerows.KeyAppenderFor(edge.typ), nil)
+	if last != nil {
+		plan.Annotate(last, plan.ComparesTimestamps{})
+	}
+	return model.OutputOf[model.KV[K, V]](table.Pipeline(), last, 0)
 }
 
 // addLatestRowByKey adds the transforms that emit the latest row of each key in c, and returns the last one. If the

@@ -16,10 +16,18 @@ jobs:
   gate:
     runs-on: ubuntu-latest
     timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        steps:
+          - tests flights nexmark
+          - formatting modules vet platforms staticcheck
+          - race
+          - prism databases queues iceberg promises
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
           go-version: "1.26.x"
           cache-dependency-path: "**/go.sum"
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.steps }}

@@ -116,6 +116,7 @@ func (l *exchangeWriter) growOrSend(task int, rows any, n int, updates *Updates)
 	}
 	if n >= limit {
 		l.send(task, model.MinTimestamp, false)
+		l.task.handleOverflow()
 		return false
 	}
 	l.initialCapacity = min(2*n, limit)

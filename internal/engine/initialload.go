@@ -117,11 +117,18 @@ type LoadStatus struct {
 	WasPresumed, IsPresumed bool
 	// HasWaitingElements is set if elements wait for an asynchronous call or a side input.
 	HasWaitingElements bool
+	// MayLackRows is set if a split has caught up without some of its rows; see incompleteReader.
+	MayLackRows bool
 }
+
+// An incompleteReader may catch up although it has not delivered all existing rows, such as those after an invalid line of a
+// file. Watermarks and side inputs do not wait for those rows, but nothing may be deleted because they are absent.
+type incompleteReader interface{ MayLackRows() bool }
 
 // LoadStatus returns the task's current LoadStatus.
 func (t *Task) LoadStatus() LoadStatus {
 	s := LoadStatus{WasPresumed: t.initialLoadPresumed, IsPresumed: slices.ContainsFunc(t.readers, (*openSplit).isLoadPresumed)}
+	s.MayLackRows = slices.ContainsFunc(t.readers, func(r *openSplit) bool { return r.incomplete != nil && r.incomplete.MayLackRows() })
 	side, hasSideInputs := t.receiver.(*sideInputOp)
 	s.HasWaitingElements = hasSideInputs && len(side.blockedWindows) > 0 || t.hasAsync && t.pendingCallSummary().Of != nil
 	return s

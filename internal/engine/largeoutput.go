@@ -95,6 +95,22 @@ func (t *Task) emitParts(next func() (isLast bool)) {
 
 func (t *Task) isOutboxFull() bool { return t.outboxRows > t.cfg.Outbox*t.cfg.BatchSize }
 
+// maxOutboxRecords is the size at which an outbox overflows. It leaves room for the operators that can pause instead.
+const maxOutboxRecords = 4 * MaxPartSize
+
+// handleOverflow lets the runner take the messages of a task that cannot pause, as in a Do with a million outputs.
+func (t *Task) handleOverflow() {
+	if t.outboxRows < maxOutboxRecords || t.atomicUpdateSeq != 0 || t.err != nil {
+		return
+	}
+	switch {
+	case t.cfg.Overflow != nil:
+		t.err = t.cfg.Overflow()
+	case t.cfg.Drain != nil:
+		t.err = t.cfg.Drain()
+	}
+}
+
 // drainOrPause lets the runner take the messages of a full outbox, and reports whether the task must pause for that.
 func (t *Task) drainOrPause() (mustPause bool) {
 	if t.atomicUpdateSeq != 0 {

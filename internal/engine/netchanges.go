@@ -25,7 +25,7 @@ type netWriter struct {
 func newNetWriter(w *shardWriter, spec *WriteSpec, element reflect.Type) *netWriter {
 	newBuffer := plan.NetChangesOf(w.op.Node)
 	input := w.op.Node.Inputs[0]
-	neverCommits := w.shard.Owner == "" && input.Unbounded
+	neverCommits := w.shard.Owner == "" && (input.Unbounded || w.op.task.Stage().EndsWithJob())
 	if newBuffer == nil || input.Windowing.TakenBack == nil || neverCommits {
 		return nil
 	}

@@ -23,16 +23,18 @@ const (
 	trialElements = 2048
 	// bypassedElements is the number of elements that are sent individually after a failed trial.
 	bypassedElements = 64 * trialElements
-	// maxPreAggregatedBytes limits the size of an accumulator, and thereby the cost of a merge.
-	maxPreAggregatedBytes = 128
 )
 
-// A CheapMerger is a [model.Combiner] whose accumulator type does not show whether it should be pre-aggregated under a
-// trigger.
-type CheapMerger interface {
-	// MergesCheaply reports whether a merge costs about as much as adding a value, and gives exactly the result of adding
-	// the values one by one.
-	MergesCheaply() bool
+// MergesCheaply reports whether a combiner has declared that it may be pre-aggregated under a trigger. Its types are no
+// evidence: a program may never have needed its Merge before.
+func MergesCheaply(combiner any) bool {
+	switch c := combiner.(type) {
+	case model.CheapMerger:
+		return c.MergesCheaply()
+	case Counter, Summer:
+		return true
+	}
+	return false
 }
 
 // preAggregatesUnderTrigger reports whether the senders of the combine op may send accumulators to its triggerOp.
@@ -60,30 +62,7 @@ func preAggregatesUnderTrigger(op *Op, combiner any) bool {
 		return false
 	}
 
-	if c, ok := combiner.(CheapMerger); ok {
-		return c.MergesCheaply()
-	}
-	accumulator := reflect.TypeOf(exchangeOf(op.Node).accumulator).Elem()
-	return accumulator.Size() <= maxPreAggregatedBytes && isExactValue(accumulator)
-}
-
-// isExactValue reports whether t has neither references nor floats. The rounding of floats would depend on where the steps
-// end, and so differ between runs.
-func isExactValue(t reflect.Type) bool {
-	switch t.Kind() {
-	case reflect.Array:
-		return isExactValue(t.Elem())
-	case reflect.Struct:
-		for f := range t.Fields() {
-			if !isExactValue(f.Type) {
-				return false
-			}
-		}
-		return true
-	case reflect.Float32, reflect.Float64, reflect.Complex64, reflect.Complex128:
-		return false
-	}
-	return isReferenceFree(t)
+	return MergesCheaply(combiner)
 }
 
 // A preAggregator is the sender of a combine that is pre-aggregated under a trigger. It has two writers for one channel.

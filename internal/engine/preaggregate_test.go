@@ -25,6 +25,7 @@ func digests() model.Combiner[int, digest, int] { return digestCombiner{} }
 
 func (digestCombiner) New() digest                  { return digest{Power: 1} }
 func (c digestCombiner) Add(a digest, v int) digest { return c.Merge(a, digest{v + 1, 31}) }
+func (digestCombiner) MergesCheaply() bool          { return true }
 func (digestCombiner) Result(a digest) int          { return a.Hash }
 
 func (digestCombiner) Merge(a, b digest) digest {

@@ -92,6 +92,9 @@ type Config struct {
 	// Drain, if set, is called instead of pausing in a batch. It must take the messages from [Task.Outbox], and call no other
 	// method that changes the task.
 	Drain func() error
+	// Overflow, if set, is like Drain, but is called wherever the outbox has become very large, even within a user's function.
+	// It defaults to Drain.
+	Overflow func() error
 	// BatchesInMemory is set if the runner never encodes batches, so that their records need not have a stored format.
 	BatchesInMemory bool
 	// StepTooLong reports whether the current step has taken so long that the task should pause. It may be nil.
@@ -117,7 +120,7 @@ type Config struct {
 	// retraction. The runner must not commit output while the counts in Snapshot.RowFailures do not cancel out, unless it
 	// saves those counts with the output.
 	OnRowFailure func(RowFailure)
-	// MayWithhold, if set, selects the transforms that withhold such rows. By default all do, unless quarantine is enabled.
+	// MayWithhold, if set, selects the transforms that withhold such rows. By default all do.
 	MayWithhold func(*model.Node) bool
 	// Taps lists the inputs whose rows are recorded in each [Snapshot]. MaxTappedBytes is the memory that the recorded rows
 	// may use before [Task.TapsAreFull] reports true.

@@ -141,6 +141,8 @@ type sideInputReplica struct {
 	unbounded bool
 	// initialLoadDone is set once the side input has finished its initial load.
 	initialLoadDone bool
+	// mayBeEmpty is set if the side input needs no element to become ready.
+	mayBeEmpty bool
 	// readyIfEmpty is set once the initial load of a possibly empty table has finished.
 	readyIfEmpty bool
 
@@ -176,6 +178,9 @@ type sideWindowState struct {
 func (in *SideInput) newReplica(op *Op, port int) *sideInputReplica {
 	main, side := op.Node.Inputs[0].Windowing, op.Node.Inputs[port]
 	w := side.Windowing
+
+	// A bounded input has been read completely at the end of its initial load, even if a time filter keeps it open.
+	isKeptOpen := !side.Unbounded && op.task.Stage().IsKeptOpen(side)
 	t := &sideInputReplica{
 		op:               op,
 		sideInput:        in,
@@ -185,7 +190,8 @@ func (in *SideInput) newReplica(op *Op, port int) *sideInputReplica {
 		lateness:         main.Strategy.Lateness,
 		panesReplace:     w.Grouped && !w.Retractions,
 		completeAtEnd:    !w.Grouped || firesAtEnd(w.Strategy.Trigger),
-		unbounded:        side.Unbounded && IsGlobalWindowFn(w.Strategy.Windows),
+		unbounded:        (side.Unbounded || isKeptOpen) && IsGlobalWindowFn(w.Strategy.Windows),
+		mayBeEmpty:       in.Empty || isKeptOpen && isTableStrategy(w.Strategy),
 		initialLoadDone:  !op.task.cfg.TracksInitialLoad || !IsGlobalWindowFn(w.Strategy.Windows) || sharesSource(op.Node.Inputs[0].Producer, side.Producer),
 		watermark:        model.MinTimestamp,
 		mainWatermark:    model.MinTimestamp,
@@ -345,7 +351,7 @@ func (t *sideInputReplica) isReady(w model.Window) bool {
 
 // markLoaded records that the initial load has finished.
 func (t *sideInputReplica) markLoaded() {
-	t.initialLoadDone, t.readyIfEmpty, t.readinessChanged = true, t.sideInput.Empty && t.unbounded, true
+	t.initialLoadDone, t.readyIfEmpty, t.readinessChanged = true, t.mayBeEmpty && t.unbounded, true
 }
 
 // sharesSource reports whether nodes a and b have a common upstream source. If a main input and a side input share a

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/triggers"
@@ -26,7 +27,7 @@ const tick = 10 // the size of a rig's windows, in microseconds
 func newSideInputFixture(lateness time.Duration, side model.WindowingStrategy) *sideInputFixture {
 	main := model.WindowingStrategy{Windows: windowing.Fixed{Size: tick * time.Microsecond}, Lateness: lateness}
 	n := &model.Node{Class: model.Exchange, Inputs: []*model.Collection{{Windowing: &model.Windowing{Strategy: main}}, {Windowing: &model.Windowing{Strategy: side}}}}
-	op := &Op{Node: n, task: &Task{cfg: Config{Context: context.Background(), Of: 1, KeyGroups: backend.DefaultKeyGroups, Store: nil}}}
+	op := &Op{Node: n, task: &Task{cfg: Config{Context: context.Background(), Stage: &plan.Stage{Head: n}, Of: 1, KeyGroups: backend.DefaultKeyGroups, Store: nil}}}
 	r := &sideInputFixture{}
 	spec := &SideSpec[int, []int]{
 		View: NewSideView[int](reflect.TypeFor[int](), NewSideList[int], func(l *SideList[int]) ([]int, error) { return l.Values(), nil }),

@@ -166,6 +166,7 @@ func (t *Task) addSplit(s Split, reassigned bool) {
 	rd.timekeeper, _ = source.As[source.Timekeeper](r.untypedReader)
 	rd.clocked, _ = source.As[source.Clocked](r.untypedReader)
 	rd.caughtUp, _ = source.As[source.CaughtUp](r.untypedReader)
+	rd.incomplete, _ = source.As[incompleteReader](r.untypedReader)
 	rd.splitter, _ = source.As[source.Splitter](r.untypedReader)
 	if w, ok := source.As[source.Waking](r.untypedReader); ok && t.cfg.Wake != nil {
 		w.WakeBy(t.cfg.Wake)

@@ -24,12 +24,13 @@ type openSplit struct {
 	// MaxTimestamp if the reader is not waiting.
 	resumeAt        model.Timestamp
 	idle            bool
-	caughtUp        source.CaughtUp // optional interface, or nil
-	initialLoadDone bool            // the initial contents have been read
-	totalAtStart    int64           // Progress().Total at the start, or 0 if unknown
-	noDataAvailable bool            // the last read returned a ResumeAfter delay
-	elementsRead    int64           // number of elements read
-	doneAtOpen      int64           // Progress().Done when the split was opened
+	caughtUp        source.CaughtUp  // optional interface, or nil
+	incomplete      incompleteReader // optional interface, or nil
+	initialLoadDone bool             // the initial contents have been read
+	totalAtStart    int64            // Progress().Total at the start, or 0 if unknown
+	noDataAvailable bool             // the last read returned a ResumeAfter delay
+	elementsRead    int64            // number of elements read
+	doneAtOpen      int64            // Progress().Done when the split was opened
 	backlog         drainBacklog
 	alreadyCounted  int64 // portion of doneAtOpen already included in other tasks' progress
 

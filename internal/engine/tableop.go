@@ -24,6 +24,10 @@ type tableOp struct {
 	// During a rebuild, all output of a batch shares one atomic update, so that downstream results are computed once per batch.
 	isRebuilding, sharesUpdate bool
 
+	// See deferredresults.go. pendingElements counts the elements since results were last emitted.
+	defersResults   bool
+	pendingElements int64
+
 	batchCursor
 	inheritedKeys
 	prefetcher       prefetcher
@@ -75,6 +79,12 @@ func newTableOp(op *Op, w *model.Windowing, acc aggregator, ports []portHandler)
 		config.Indexer.OmitsResults = repeatsResults
 	}
 	t.rows = tables.NewAggregate(config)
+
+	// A join seldom replaces a result twice, and one of its keys may have any amount of output.
+	t.defersResults = acc.join == nil && mayDeferResults(op)
+	if t.defersResults {
+		op.OnFlush(t.emitDeferred)
+	}
 	return t
 }
 
@@ -129,14 +139,15 @@ func (t *tableOp) beginNextUpdate(i int) {
 	t.updates = t.updates[1:]
 }
 
-// endUpdate emits the results of the current update.
+// endUpdate emits the results of the current update, unless they can wait.
 func (t *tableOp) endUpdate() {
-	if !t.emitPart() {
+	if !t.canDeferUpdate() && !t.emitPart() {
 		t.emitFurtherParts()
 	}
 }
 
 func (t *tableOp) emitPart() (isLast bool) {
+	t.pendingElements = 0
 	isLast = t.rows.Flush()
 	t.evictExcess()
 	return isLast
@@ -198,6 +209,7 @@ func (t *tableOp) admit(k backend.Entry, isNew bool, record any, n int64, at mod
 	if n < 0 && t.rows.Timestamps == model.Latest {
 		at = max(at, t.updateTime) // a retraction has the timestamp of its element, but happens later
 	}
+	t.pendingElements++
 	values := t.rows.Admit(k, n, at)
 	if n < 0 && values < 0 {
 		t.acc.checkNetCount(op, values)

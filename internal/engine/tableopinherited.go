@@ -64,6 +64,9 @@ func (t *tableOp) resumeInherited(k backend.Entry) bool {
 
 // Advance implements [Receiver].
 func (t *tableOp) Advance(_ int, watermark model.Timestamp) {
+	if watermark >= model.GlobalWindow.End {
+		t.emitDeferred()
+	}
 	if t.wakeInherited(backend.EventTime, watermark) {
 		t.rows.Watermark = watermark
 	}
@@ -90,6 +93,7 @@ func (t *tableOp) wakeInherited(clock int, now model.Timestamp) bool {
 		}
 		t.endUpdate()
 		t.op.FinishParts()
+		t.emitDeferred()
 		if t.op.shouldPause() {
 			return false
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"reflect"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/util/contents"
 	"github.com/millrace/millrace/internal/util/peek"
 	"github.com/millrace/millrace/model"
@@ -30,10 +31,13 @@ type Tap struct {
 	// UnhashedKeys is set if the key of a record is not part of its hash; see [Tap.UseSinkKey].
 	UnhashedKeys bool
 
-	appendKey func(dst []byte, row any) []byte // nil if the rows have no key
+	appendKey   func(dst []byte, row any) []byte // nil if the rows have no key
+	omitsValues bool                             // see NewKeyTap
 	// accumulator, if set, encodes a row's contribution to an aggregation, which then counts as part of the row. Such an
 	// aggregation does not store its rows, so only the digest can show that its combiner has changed.
 	accumulator *coder.Untyped
+	// interval, if set, returns a row's interval in a time filter, which then counts as part of the row.
+	interval func(row any) (from, until model.Timestamp)
 }
 
 // A DestinationKind is the way in which a consumer applies rows and retractions. The kinds differ only if a retraction
@@ -53,6 +57,18 @@ const (
 func NewDigestTap(edge model.Consumer, timed bool) *Tap {
 	rowCoder, _ := coder.ForType(edge.Node.Inputs[edge.Port].Type) // without a coder, AppendRecord uses reflection
 	return &Tap{Edge: edge, Coder: rowCoder, Timed: timed}
+}
+
+// NewIntervalTap is like NewDigestTap for the input of a time filter. It returns nil if the input needs no such tap; see
+// [plan.TimeFilter].
+func NewIntervalTap(edge model.Consumer) *Tap {
+	filter := plan.TimeFilterOf(edge.Node)
+	if filter == nil || filter.Interval == nil {
+		return nil
+	}
+	t := NewDigestTap(edge, false)
+	t.interval = filter.Interval
+	return t
 }
 
 // NewTap returns a tap for an input, or nil if the input's elements cannot be encoded.
@@ -85,6 +101,9 @@ func NewTap(edge model.Consumer, timed, keepsRows bool) *Tap {
 	return t
 }
 
+// HasIntervals reports whether the tap comes from [NewIntervalTap].
+func (t *Tap) HasIntervals() bool { return t.interval != nil }
+
 // HasKey reports whether the tap's records have keys.
 func (t *Tap) HasKey() bool { return t.appendKey != nil }
 
@@ -111,6 +130,9 @@ func (t *Tap) AppendRecord(dst []byte, row any) ([]byte, error) {
 	if dst = append(dst, 0, 0, 0, 0); t.appendKey != nil {
 		dst = t.appendKey(dst, row)
 		binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-keyLengthBytes))
+	}
+	if t.omitsValues {
+		return dst, nil
 	}
 	if t.Coder == nil {
 		return contents.Append(dst, reflect.ValueOf(row).Elem()), nil
@@ -221,6 +243,9 @@ func (p *tapProbe) observe(m *model.Meta, row any) {
 	if p.accumulator != nil {
 		p.appendAccumulator(row)
 	}
+	if p.Tap.interval != nil {
+		p.appendInterval(row)
+	}
 	hash := p.hasher.Hash(p.scratch, p.Tap.UnhashedKeys)
 	if p.Tap.KeepsRows { // such a tap is not timed and has no accumulator
 		p.keepRow(hash, count)
@@ -250,6 +275,13 @@ func (p *tapProbe) appendAccumulator(row any) {
 	if encoded, err := p.Tap.accumulator.Append(p.scratch, p.accumulator); err == nil {
 		p.scratch = encoded
 	}
+}
+
+func (p *tapProbe) appendInterval(row any) {
+	defer func() { _ = recover() }() // the filter fails on the same row, and reports the failure as its own
+	from, until := p.Tap.interval(row)
+	p.scratch = binary.AppendVarint(p.scratch, int64(from))
+	p.scratch = binary.AppendVarint(p.scratch, int64(until))
 }
 
 // TakeTapChanges returns what the task's taps have observed since the previous call or snapshot.

@@ -20,6 +20,8 @@ import (
 type RowFailure struct {
 	Node *model.Node
 	Err  *model.UserError
+	// Element identifies the row for quarantine, in case it is not retracted.
+	Element *FailedElement
 	// Count is the number of withheld rows, minus the number of their retractions.
 	Count int64
 }
@@ -127,7 +129,7 @@ func (o *Op) WithholdsFailures() bool {
 	case cfg.MayWithhold != nil:
 		return cfg.MayWithhold(o.Node)
 	}
-	return !o.QuarantineEnabled()
+	return true
 }
 
 // WithholdFailure recovers from an error of the current element, and counts it. A panic of any other kind continues.
@@ -145,6 +147,7 @@ func (o *Op) WithholdFailure() {
 	m, v := t.cursor.element()
 	failedBefore := t.quarantine.failed
 	f := RowFailure{Node: o.Node, Err: o.userError(m, v, failure.Err), Count: 1}
+	f.Element = t.quarantine.failed
 	t.quarantine.failed = failedBefore // the task has not failed
 	if m.Pane.Retraction {
 		f.Count = -1

@@ -51,8 +51,8 @@ var Table = []Layer{
 	{Packages: []string{"internal/runner/blocks"}}, // uses tasks, but not transforms
 	{Packages: []string{"internal/runner/failingrows"}, Only: []string{"model", "internal/plan", "internal/engine", "internal/state/lineage", "internal/runner/blocks"}},
 	{Packages: []string{"internal/transforms/exact", "internal/transforms/failure"}, Only: []string{}},
-	{Packages: []string{"internal/transforms/stateful"}},
-	{Packages: []string{"internal/transforms/async", "internal/transforms/over", "internal/transforms/patterns", "internal/transforms/tablerows"}},
+	{Packages: []string{"internal/transforms/deepcopy", "internal/transforms/stateful"}},
+	{Packages: []string{"internal/transforms/async", "internal/transforms/over", "internal/transforms/patterns", "internal/transforms/tablerows", "internal/transforms/timefilter"}},
 	{Packages: []string{"internal/transforms/foreignkey"}},
 	{Packages: []string{"transforms"}},
 	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}},                                            // a separate package, because most programs need no sketches
@@ -71,7 +71,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/runner/trace"}, Only: []string{"model", "internal/util/oneline"}},                                                             // plain data, independent of the engine
 	{Packages: []string{"internal/runner/inspect"}, Only: []string{"model", "model/coder", "internal/util/typename", "internal/util/valuetext", "internal/plan", "internal/engine", "internal/runner/query", "internal/runner/trace"}},
 	{Packages: []string{"queries"}, Only: []string{"model", "model/coder", "internal/engine", "internal/runner/query", "runners", "windowing"}},
-	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}}, // a test pipeline that uses only the public API
+	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}},                                                                                                                                                                       // a test pipeline that uses only the public API
 	{Packages: []string{"internal/runner/diagnostics"}, Only: []string{"model", "model/source", "internal/util/timestats", "internal/util/plural", "internal/util/stalls", "internal/util/typename", "triggers", "internal/plan", "internal/state/lineage", "internal/engine", "runners"}}, // independent of any specific runner
 	{Packages: []string{"internal/state/compat"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/env", "internal/runner/control", "internal/state/remote", "objectstore"}},                                                                                      // independent of any specific runner
 	{Packages: []string{"internal/runner/commit"}, Only: []string{"model/sink"}},
@@ -140,7 +140,7 @@ var Table = []Layer{
 	{Packages: []string{"."}, Except: []string{"streamsql", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind", "internal/sql/plan", "internal/sql/script", "io/tables/..."}}, // package millrace, which links no SQL
 	{Packages: []string{"internal/sql/command"}, Except: []string{".", "runners/kafka", "io/tables/..."}},                                                                                                                                                                                                                                                                                 // links only the direct runner
 	{Packages: []string{"streamsql/sqlcommand"}},
-	{Packages: []string{"testing/internal/sqlanswers", "testing/internal/sqltables", "testing/queues/sqltables", "testing/internal/lifecycle", "testing/internal/upgrades", "testing/internal/tables", "testing/internal/kafkacluster", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend"}}, // these packages run programs the way a user would
+	{Packages: []string{"testing/internal/sqlanswers", "testing/internal/sqltables", "testing/queues/sqltables", "testing/internal/lifecycle", "testing/internal/upgrades", "testing/internal/previous/...", "testing/internal/tables", "testing/internal/kafkacluster", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend"}}, // these packages run programs the way a user would
 	{Packages: []string{"cmd/...", "examples/...", "testing/databases/...", "testing/promises/..."}, Together: true},
 	{Packages: []string{"internal/testutil/browser"}, Only: []string{}}, // for web page tests
 	{Packages: []string{"internal/lint"}, Only: []string{}},

@@ -75,6 +75,14 @@ func (WithholdsFailures) isAnnotation() {}
 // HasWithholdsFailures reports whether n is marked with [WithholdsFailures].
 func HasWithholdsFailures(n *model.Node) bool { return len(annotationsOf[WithholdsFailures](n)) > 0 }
 
+// ComparesTimestamps marks a transform of a table whose result depends on the timestamps of the current rows.
+type ComparesTimestamps struct{}
+
+func (ComparesTimestamps) isAnnotation() {}
+
+// HasComparesTimestamps reports whether n is marked with [ComparesTimestamps].
+func HasComparesTimestamps(n *model.Node) bool { return len(annotationsOf[ComparesTimestamps](n)) > 0 }
+
 // RepeatableResults marks a join whose functions give the same results in every version of the program that keeps its state.
 // A join of tables then need not store its results.
 type RepeatableResults struct{}

@@ -30,6 +30,12 @@ type Stage struct {
 	Copies map[*model.Node]TransformCopy
 	// Feeds are the upstream stages' outputs to this stage, if its head is an exchange.
 	Feeds []StageInput
+
+	// OutlivesInput is set if Head is a [TimeFilter] of a bounded input, in a job with an unbounded source. The stage must run
+	// until the job ends. If a downstream transform prevents that, because it waits for the end, EndAwaitedBy is set instead.
+	OutlivesInput bool
+	EndAwaitedBy  *model.Node
+	isKeptOpen    bool // this stage or one upstream outlives its input
 }
 
 // A TransformCopy is a stage's index among the stages that contain the same fused transform.
@@ -66,6 +72,7 @@ func New(p *model.Pipeline) (*Plan, error) {
 		s.collectFusedNodes(byHead)
 	}
 	pl.countTransformCopies()
+	pl.markOutlivingStages()
 	return pl, nil
 }
 

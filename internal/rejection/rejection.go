@@ -150,6 +150,29 @@ func (q Quarantine) Remedy() string {
 	return "the row conflicts with other rows, so it is quarantined only after the other sinks have committed"
 }
 
+// CheckMutualConflict returns an error if sinks may be waiting for each other, given the results of their commits. A parent
+// row cannot be deleted until its children have moved, and they cannot move until the same commit adds their new parent. All
+// these rows are right, so none may be quarantined.
+func CheckMutualConflict(commits []error) error {
+	var deletion, write *Row
+	for _, err := range commits {
+		e, isRejected := errors.AsType[*Error](err)
+		switch {
+		case !isRejected:
+		case e.Row.Effect == NotDeleted:
+			deletion = &e.Row
+		default:
+			write = &e.Row
+		}
+	}
+	if deletion == nil || write == nil {
+		return nil
+	}
+	return fmt.Errorf("one sink cannot delete the row %s (%w), and another cannot write the row %s (%w); each sink has its own transaction, "+
+		"so a foreign key between their tables can block both; drop the foreign key, and the rows are written",
+		deletion.Summary(), deletion.Reason, write.Summary(), write.Reason)
+}
+
 type markedError struct{ error }
 
 func (e markedError) Unwrap() error { return e.error }

@@ -33,6 +33,9 @@ func (t *Aggregate) Flush() (isDone bool) {
 // IsChanging reports whether some key has received elements whose results have not all been emitted.
 func (t *Aggregate) IsChanging() bool { return len(t.changed) > 0 }
 
+// ChangedKeys returns the number of keys that the next Flush visits.
+func (t *Aggregate) ChangedKeys() int { return len(t.changed) }
+
 // fire emits the next pane of a key. For a join, it may emit only a part.
 func (t *Aggregate) fire(c *change, r *row) (isDone bool) {
 	t.room--

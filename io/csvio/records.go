@@ -18,6 +18,7 @@ func Records(pattern string, opts Options[struct{}]) records.Input[records.CSV] 
 	o := untypedOptions(&opts)
 	d, err := dialectOf(o)
 	files := &filesource.Files{Name: "csvio", Pattern: pattern, Options: fileSourceOptions(o, d.textOptions), Format: d.String(), Err: err}
+	d.allowSplitting(files)
 	return records.Input[records.CSV]{Files: files, Open: func(ctx context.Context, in *filesource.Input) (records.CSV, error) {
 		r := &recordReader{decoder: decoder{parser: parser{dialect: d, in: in}}}
 		var err error

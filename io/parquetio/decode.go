@@ -110,7 +110,7 @@ func (t *boundFile) isOutsideTimeRange(group int) (outside bool, err error) {
 	}
 	defer t.fileReader.recoverCorruption(&err)
 	minValue, maxValue, ok := t.RowGroups()[group].ColumnChunks()[n.leafIndex].(*parquet.FileColumnChunk).Bounds()
-	if !ok {
+	if !ok || !t.trustsStatistics(group, n) {
 		return false, nil
 	}
 	clock := timeDecoderOf(n, t.plan.timeFieldShape.unit)

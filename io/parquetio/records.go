@@ -16,8 +16,6 @@ import (
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
 
-	"github.com/millrace/millrace/io/compression"
-	"github.com/millrace/millrace/io/internal/filesink"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/records"
 )
@@ -347,51 +345,4 @@ func appendJSONString(dst []byte, s string) []byte {
 		}
 	}
 	return append(dst, '"')
-}
-
-// WriteRecords makes out write Parquet files with the given flat columns, for the file connector of SQL. It returns the
-// function that encodes a cell; a row is the cells of all columns. Programs use [Sink].
-//
-// Not for users.
-func WriteRecords(out *filesink.Files, columns []records.Column, opts WriteOptions) func(dst []byte, column int, c records.Cell) []byte {
-	l, root := new(outputLayout), orderedGroup{Group: parquet.Group{}}
-	if opts.ChangeColumn != "" {
-		root.add(opts.ChangeColumn, stringColumnNode())
-		l.leaves = append(l.leaves, leafColumn{kind: parquet.ByteArray})
-		out.Inserted, out.Deleted = encodeChangeKind("insert"), encodeChangeKind("delete")
-	}
-	first := len(l.leaves)
-	for _, c := range columns {
-		n := map[records.Kind]parquet.Node{
-			records.Bool: parquet.Leaf(parquet.BooleanType), records.Int32: parquet.Int(32), records.Int64: parquet.Int(64),
-			records.Float: parquet.Leaf(parquet.FloatType), records.Double: parquet.Leaf(parquet.DoubleType), records.Date: parquet.Date(),
-			records.Timestamp: parquet.TimestampAdjusted(parquet.Microsecond, false), records.TimestampTZ: parquet.Timestamp(parquet.Microsecond),
-			records.Text: stringColumnNode(), records.JSONText: parquet.JSON(),
-		}[c.Kind]
-		if c.Kind == records.Decimal && c.Precision <= 9 {
-			n = parquet.Decimal(c.Scale, c.Precision, parquet.Int32Type)
-		} else if c.Kind == records.Decimal {
-			n = parquet.Decimal(c.Scale, c.Precision, parquet.Int64Type)
-		}
-		root.add(c.Name, parquet.Optional(n))
-		l.leaves = append(l.leaves, leafColumn{n.Type().Kind(), 1})
-	}
-	l.schema, out.Options.Compression = parquet.NewSchema("schema", root), compression.None
-	out.Begin = func(to io.Writer) (filesink.Body, error) {
-		return newFileWriter(to, l, codecs[opts.Compression], defaultRowGroupBytes), nil
-	}
-	return func(dst []byte, column int, c records.Cell) []byte {
-		if c.Null {
-			return appendValueHeader(dst, first+column, 0, 0)
-		}
-		switch dst = appendValueHeader(dst, first+column, 0, 1); columns[column].Kind {
-		case records.Text, records.JSONText:
-			return appendByteString(dst, c.S)
-		case records.Float:
-			c.N = int64(math.Float32bits(float32(math.Float64frombits(uint64(c.N)))))
-		case records.Date:
-			c.N /= secondsPerDay * 1e6
-		}
-		return appendNumber(dst, c.N)
-	}
 }

@@ -3,7 +3,6 @@ package parquetio
 import (
 	"encoding/binary"
 	"math"
-	"regexp"
 	"slices"
 
 	"github.com/parquet-go/parquet-go/encoding/thrift"
@@ -25,16 +24,21 @@ type restriction struct {
 // group, and is empty if to <= from.
 func (t *boundFile) wantedRows(group int) (from, to int64) {
 	g := &t.Metadata().RowGroups[group]
+	var trusted []restriction
 	for _, r := range t.restrictions {
 		if r.column.leafIndex >= len(g.Columns) {
 			return 0, g.NumRows
 		}
+		if !t.trustsStatistics(group, r.column) {
+			continue
+		}
+		trusted = append(trusted, r)
 		if !r.mayMatch(t.chunkStatistics(group, r.column)) {
 			return 0, 0
 		}
 	}
 	to = g.NumRows
-	for _, r := range t.restrictions {
+	for _, r := range trusted {
 		first, end := t.wantedPages(group, r)
 		from = max(from, first)
 		to = min(to, end)
@@ -51,7 +55,7 @@ func (f *file) chunkStatistics(group int, n *schemaNode) records.Statistics {
 	}
 	s := f.boundsOf(n, low, high)
 	s.HasNoNulls = !n.optional || f.nullCounts().isZero(group, n.leafIndex)
-	s.HasOnlyNulls = n.optional && stored.NullCount == g.NumRows
+	s.HasOnlyNulls = n.optional && stored.NullCount == g.NumRows && !f.overcountsNulls()
 	return s
 }
 
@@ -79,8 +83,12 @@ func (t *boundFile) wantedPages(group int, r restriction) (from, to int64) {
 
 		// Some writers mark a page without statistics as a null page, so only the count is trusted.
 		if len(index.NullCounts) == len(pages) {
+			hasBounds := !index.NullPages[i]
+			if !isPossibleNullCount(r.column, index.NullCounts[i], end-page.FirstRowIndex, hasBounds) {
+				return 0, g.NumRows
+			}
 			s.HasNoNulls = index.NullCounts[i] == 0 && !index.NullPages[i]
-			s.HasOnlyNulls = index.NullCounts[i] == end-page.FirstRowIndex && index.NullPages[i]
+			s.HasOnlyNulls = index.NullCounts[i] == end-page.FirstRowIndex && index.NullPages[i] && !t.overcountsNulls()
 		}
 		if r.mayMatch(s) {
 			from = min(from, page.FirstRowIndex)
@@ -185,17 +193,11 @@ func (n *schemaNode) hasSignedOrder() bool {
 	return !n.unsigned && n.physical != format.ByteArray && n.physical != format.FixedLenByteArray
 }
 
-// signedDecimalBytesPattern matches the writers that compared all bytes of a decimal as signed (PARQUET-1655).
-var signedDecimalBytesPattern = regexp.MustCompile(`^parquet-cpp(-arrow)? version [0-3]\.`)
-
 // hasKnownOrder reports whether the bounds of n follow the order of its type.
 func (f *file) hasKnownOrder(n *schemaNode) bool {
 	m := f.Metadata()
 	if n.leafIndex >= len(m.ColumnOrders) {
 		return n.hasSignedOrder()
-	}
-	if n.logical == logicalDecimal && !n.hasSignedOrder() && signedDecimalBytesPattern.MatchString(m.CreatedBy) {
-		return false
 	}
 	_, isOrderOfType := m.ColumnOrders[n.leafIndex].Value.(*format.TypeDefinedOrder)
 	return isOrderOfType

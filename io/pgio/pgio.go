@@ -28,7 +28,8 @@ import (
 type Options struct {
 	// URL is a connection URL or keyword/value string, as for libpq. Required.
 	URL string
-	// Table is the table's name as in SQL, optionally with a schema. Required, except by [ShareSlot].
+	// Table is the table's name as in SQL, optionally with a schema. If that finds no table, the name keeps its case.
+	// Required, except by [ShareSlot].
 	Table string
 	// Slot names the replication slot, which is created if it is missing. Each source needs its own. The default is
 	// "millrace_" followed by the table's name.

@@ -211,7 +211,7 @@ func (c *capture) checkLocation(ctx context.Context, db conn, old position) erro
 }
 
 // errSlotInUse is transient, because the server releases the slot of a lost connection only after wal_sender_timeout.
-var errSlotInUse = errors.New("another connection is reading the slot; stop the other job, which needs its own Options.Slot")
+var errSlotInUse = errors.New("another connection is reading the slot; stop the other job, or give each job its own Options.Slot (in SQL, the option slot)")
 
 // checkSlotIsUsable rejects a slot that would cause another doubt after each reread. A missing slot is accepted.
 func (c *capture) checkSlotIsUsable(ctx context.Context, db conn) error {

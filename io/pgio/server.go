@@ -180,7 +180,7 @@ func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 	r, err := db.queryRow(ctx, `SELECT c.oid, c.oid::regclass, relkind = 'r' AND relpersistence = 'p',
 		relreplident IN ('d', 'f') OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indisreplident),
 		current_setting('wal_level'), (pg_control_system()).system_identifier, `+hasChildren+`, relpersistence,
-		quote_ident(current_database()) || '.' || relnamespace::regnamespace FROM pg_class c WHERE c.oid = to_regclass($1)`, c.Table)
+		quote_ident(current_database()) || '.' || relnamespace::regnamespace FROM pg_class c WHERE c.oid = coalesce(to_regclass($1), to_regclass(quote_ident($1)))`, c.Table)
 	switch {
 	case err != nil:
 		return nil, err

@@ -62,7 +62,7 @@ func (r *sharedReader) Read(ctx context.Context, limit int, emit func(*tableChan
 				r.scheduleRereads(ctx, streamLost("a reread was interrupted"), true)
 			}
 			continue
-		case !open && !atBoundary && r.pos.RereadAt != 0:
+		case !open && !atBoundary && (r.pos.RereadAt != 0 || n > 0 && errors.Is(r.session.err, errSlotInUse)):
 			return source.Status{}, r.wrapError(r.session.err)
 		case !open && !atBoundary && n > 0: // reconnecting would repeat the emitted part
 			return source.Status{}, r.wrapError(fmt.Errorf("reading stopped within the snapshot or a large transaction, so the job must restart from its last checkpoint: %w", r.session.err))

@@ -3,6 +3,7 @@ package pgio
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -83,6 +84,9 @@ func streamChanges[T any](ctx context.Context, sessions []*session[T], positions
 	defer st.replicationConn.close()
 	args := []string{"proto_version '1'", "publication_names " + quoteLiteral(quoteIdentifier(s.Publication))}
 	if err := pglogrepl.StartReplication(ctx, st.replicationConn.PgConn, quoteIdentifier(s.Slot), start, pglogrepl.StartReplicationOptions{PluginArgs: args}); err != nil {
+		if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "55006" { // object_in_use
+			return fmt.Errorf("%w: %w", errSlotInUse, err)
+		}
 		return err
 	}
 	status, err := s.checkSlot(ctx, st.db, p) // check again, now that no other client can advance the slot

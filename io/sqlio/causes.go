@@ -20,6 +20,7 @@ const (
 	invalidValue                // a value that the table does not admit
 	nullValue                   // NULL in a NOT NULL column
 	conflictingRow              // a violation of a unique index or a foreign key
+	collidingKeys               // a statement affects one row twice
 )
 
 // A causedError has a cause that its text does not show.
@@ -67,6 +68,12 @@ func postgresCause(state, text string) cause {
 		return notARow
 	case state == "23514" && strings.Contains(text, "no partition of relation"): // like a missing table
 		return notARow
+	case state == "21000":
+		return collidingKeys
+	case state == "44000": // the CHECK OPTION of a view
+		return invalidValue
+	case (state == "42601" || state == "42622") && inputSyntaxError.MatchString(text):
+		return invalidValue
 	case state == "23502":
 		return nullValue
 	case state == "23514", strings.HasPrefix(state, "22"), state == "54000" && strings.Contains(text, "index row"):
@@ -76,6 +83,9 @@ func postgresCause(state, text string) cause {
 	}
 	return notARow
 }
+
+// inputSyntaxError matches the types that report an invalid value with the codes of an invalid statement.
+var inputSyntaxError = regexp.MustCompile(`\b(ltree|lquery|ltxtquery) syntax error|syntax error in (tsvector|tsquery|hstore)|label string is too long|of jsonpath input`)
 
 var mysqlErrorNumber = regexp.MustCompile(`\bError (\d{4})(?: \(\w{5}\))?: `)
 

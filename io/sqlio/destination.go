@@ -35,6 +35,9 @@ func (o Ownership) validate() error {
 // MirrorDestination implements [mirror.Sink].
 func (d *database[T]) MirrorDestination() *mirror.Destination { return d.destination }
 
+// WritesNetChanges lets upstream aggregates emit once per checkpoint. A mirror promises only the last row of each key.
+func (d *database[T]) WritesNetChanges() bool { return d.destination != nil }
+
 // WrittenTable implements [mirror.TableWriter]. The table of a user's own [Apply] function is unknown.
 func (d *database[T]) WrittenTable() string {
 	if u := nettingOf(context.Background(), d.apply).upserter; u != nil {
@@ -74,22 +77,31 @@ func (t mirroredTable) isEmpty(ctx context.Context) (bool, error) {
 }
 
 func (t mirroredTable) open(ctx context.Context) (mirror.Reader, error) {
-	tx, err := t.db.BeginTx(ctx, nil)
+	plan, err := t.upserter.loadPlan(ctx, t.db)
 	if err != nil {
 		return nil, err
 	}
-	defer tx.Rollback()
-	plan, err := t.upserter.buildPlan(ctx, tx)
+	ownRows, err := t.ownRowsClause(ctx, plan)
 	if err != nil {
 		return nil, err
 	}
-	r := &keyReader{mirroredTable: t, batch: &upsertBatch{upsertPlan: plan}, ended: t.beginCommit()}
+	r := &keyReader{mirroredTable: t, fromClause: ownRows, batch: &upsertBatch{upsertPlan: plan}, ended: t.beginCommit()}
 	for _, i := range plan.keyFieldIndexes {
 		column := plan.quotedFieldColumns[i]
 		r.columns = append(r.columns, column)
 		r.storedForms = append(r.storedForms, plan.dialect.storedForm(column))
 	}
 	return r, nil
+}
+
+// ownRowsClause returns the table without its inheritance children, whose rows the sink has not written. It includes partitions.
+func (t mirroredTable) ownRowsClause(ctx context.Context, plan *upsertPlan) (string, error) {
+	if plan.dialect != postgres {
+		return plan.fromClause, nil
+	}
+	var only string
+	err := t.db.QueryRowContext(ctx, "SELECT CASE relkind WHEN 'r' THEN 'ONLY ' ELSE '' END FROM pg_class WHERE oid = $1::text::regclass", plan.fromClause).Scan(&only)
+	return only + plan.fromClause, err
 }
 
 // storedForm returns an expression for a column whose value no driver converts. The value of the expression selects
@@ -109,6 +121,7 @@ type keyReader struct {
 	mirroredTable
 	batch                *upsertBatch // only builds conditions
 	columns, storedForms []string     // of the key
+	fromClause           string
 	ended                func()
 }
 
@@ -145,7 +158,7 @@ func (r *keyReader) Scan(ctx context.Context, visit func(mirror.Key)) error {
 }
 
 func (r *keyReader) selectKeys() string {
-	return "SELECT " + strings.Join(r.storedForms, ", ") + " FROM " + r.batch.fromClause
+	return "SELECT " + strings.Join(r.storedForms, ", ") + " FROM " + r.fromClause
 }
 
 // queryKeys runs a query whose columns are the stored forms of the key.
@@ -192,7 +205,7 @@ func (r *keyReader) Delete(ctx context.Context, keys []mirror.Key) (deleted int6
 		for _, key := range chunk {
 			conditions = append(conditions, r.storedKeyCondition(&params, key))
 		}
-		result, err := r.db.ExecContext(ctx, "DELETE FROM "+r.batch.fromClause+" WHERE "+strings.Join(conditions, " OR "), params.args...)
+		result, err := r.db.ExecContext(ctx, "DELETE FROM "+r.fromClause+" WHERE "+strings.Join(conditions, " OR "), params.args...)
 		if err != nil {
 			return deleted, fmt.Errorf("deleting the rows that the result lacks: %w", err)
 		}

@@ -59,6 +59,14 @@ func (d dialect) quoteTable(name string) string {
 	return strings.Join(parts, ".")
 }
 
+// splitTableName returns the schema of a table name, which is NULL if it has none, and the rest.
+func splitTableName(name string) (schema sql.NullString, table string) {
+	if before, after, isQualified := strings.Cut(name, "."); isQualified {
+		return sql.NullString{String: before, Valid: true}, after
+	}
+	return schema, name
+}
+
 // statementArgs collects the arguments of one statement.
 type statementArgs struct {
 	dialect dialect

@@ -13,14 +13,26 @@ import (
 // then never reach the database, whose constraints and triggers would see them.
 
 // A folder returns the net changes of encoded changes, and for each the index of the last change that it includes.
-type folder func(encoded [][]byte) (net [][]byte, lastIndexes []int, err error)
+type folder func(encoded [][]byte, order foldOrder) (net [][]byte, lastIndexes []int, err error)
+
+// A foldOrder places the deletions among the net changes. Together, they need few statements.
+type foldOrder uint8
+
+const (
+	deletionsInPlace foldOrder = iota
+	// deletionsFirst releases unique values before other rows take them.
+	deletionsFirst
+	deletionsLast
+)
 
 // newFolder returns the folder for the changelog of [model.KV] rows, or nil for other rows.
 func newFolder[T any](codec commitbuffer.Codec[transforms.Change[T]]) folder {
 	if _, isKV := any(new(T)).(keyed); !isKV {
 		return nil
 	}
-	return func(encoded [][]byte) ([][]byte, []int, error) { return foldChanges(codec, encoded) }
+	return func(encoded [][]byte, order foldOrder) ([][]byte, []int, error) {
+		return foldChanges(codec, encoded, order)
+	}
 }
 
 // A foldedChange is the net effect of the changes of one key.
@@ -31,8 +43,8 @@ type foldedChange[T any] struct {
 	isShared bool
 }
 
-// foldChanges puts the net change of each key in the place of that key's last change.
-func foldChanges[T any](codec commitbuffer.Codec[transforms.Change[T]], encoded [][]byte) (net [][]byte, lastIndexes []int, err error) {
+// foldChanges puts the net change of each key in the place of that key's last change, unless it is a deletion.
+func foldChanges[T any](codec commitbuffer.Codec[transforms.Change[T]], encoded [][]byte, order foldOrder) (net [][]byte, lastIndexes []int, err error) {
 	byKey := map[any]*foldedChange[T]{}
 	byIndex := make([]*foldedChange[T], len(encoded))
 	for i, e := range encoded {
@@ -57,17 +69,26 @@ func foldChanges[T any](codec commitbuffer.Codec[transforms.Change[T]], encoded 
 		byIndex[i] = f
 	}
 
+	var early, late []*foldedChange[T]
 	for i, f := range byIndex {
-		if f.lastIndex != i {
-			continue
+		isDeletion := f.last.Kind == transforms.Delete
+		switch {
+		case f.lastIndex != i:
+		case order == deletionsFirst && !isDeletion, order == deletionsLast && isDeletion:
+			late = append(late, f)
+		default:
+			early = append(early, f)
 		}
-		e, err := f.encode(codec, encoded[i])
+	}
+
+	for _, f := range append(early, late...) {
+		e, err := f.encode(codec, encoded[f.lastIndex])
 		if err != nil {
 			return nil, nil, err
 		}
 		if e != nil {
 			net = append(net, e)
-			lastIndexes = append(lastIndexes, i)
+			lastIndexes = append(lastIndexes, f.lastIndex)
 		}
 	}
 	return net, lastIndexes, nil
@@ -103,7 +124,7 @@ func (w *writer[T]) foldIfLarge() error {
 	if w.sink.fold == nil || len(w.Elements()) < max(w.nextFold, maxTransactionRows) {
 		return nil
 	}
-	net, _, err := w.sink.fold(w.Elements())
+	net, _, err := w.sink.fold(w.Elements(), deletionsInPlace)
 	if err != nil {
 		return err
 	}
@@ -119,7 +140,7 @@ func (w *writer[T]) foldIfLarge() error {
 //
 // A commit has several batches after postponed checkpoints, whose results the source never had. If the net changes of all
 // chunks fit in one transaction, the last chunk therefore gets them all.
-func (d *database[T]) foldChunks(ctx context.Context, parts []batchChunk, maxRows int) []batchChunk {
+func (d *database[T]) foldChunks(ctx context.Context, parts []batchChunk, maxRows int, order foldOrder) []batchChunk {
 	committed := d.countCommitted(ctx, parts[:len(parts)-1])
 	net := slices.Clone(parts)
 	var all [][]byte
@@ -127,12 +148,12 @@ func (d *database[T]) foldChunks(ctx context.Context, parts []batchChunk, maxRow
 		all = append(all, net[i].rows...)
 		net[i].rows = nil
 	}
-	rows, lastIndexes, err := d.fold(all)
+	rows, lastIndexes, err := d.fold(all, order)
 	switch {
-	case err != nil, len(rows) == len(all):
+	case err != nil, len(rows) == len(all) && slices.IsSorted(lastIndexes):
 		return nil
 	case len(rows) > maxRows:
-		return d.foldEachChunk(parts)
+		return d.foldEachChunk(parts, order)
 	}
 	for i := range committed {
 		net[i].rows = nil
@@ -163,9 +184,9 @@ func (d *database[T]) countCommitted(ctx context.Context, parts []batchChunk) in
 	return len(parts)
 }
 
-func (d *database[T]) foldEachChunk(parts []batchChunk) (net []batchChunk) {
+func (d *database[T]) foldEachChunk(parts []batchChunk, order foldOrder) (net []batchChunk) {
 	for _, p := range parts {
-		rows, lastIndexes, err := d.fold(p.rows)
+		rows, lastIndexes, err := d.fold(p.rows, order)
 		if err != nil {
 			return nil
 		}
@@ -176,16 +197,16 @@ func (d *database[T]) foldEachChunk(parts []batchChunk) (net []batchChunk) {
 	return net
 }
 
-// idsAt returns the IDs of the rows at ascending indexes in the concatenation of the chunks.
+// idsAt returns the IDs of the rows at the given indexes in the concatenation of the chunks.
 func idsAt(parts []batchChunk, indexes []int) []rowID {
 	ids := make([]rowID, len(indexes))
-	start := 0
 	for i, index := range indexes {
-		for index >= start+len(parts[0].rows) {
-			start += len(parts[0].rows)
-			parts = parts[1:]
+		part := 0
+		for index >= len(parts[part].rows) {
+			index -= len(parts[part].rows)
+			part++
 		}
-		ids[i] = parts[0].idOf(index - start)
+		ids[i] = parts[part].idOf(index)
 	}
 	return ids
 }

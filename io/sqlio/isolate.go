@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/millrace/millrace/internal/rejection"
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 )
@@ -63,6 +64,9 @@ func (d *database[T]) writeAroundRejected(ctx context.Context, c *commitRun, net
 	if !isRowError(err) {
 		return err
 	}
+
+	// The change that resolves a conflict may be in any chunk, so they share a transaction.
+	c.maxRows = unlimitedRows
 	return d.writeChunks(ctx, c, parts, isolateAll)
 }
 
@@ -81,19 +85,32 @@ type rowWriter[T any] struct {
 	rejected []rejection.Row
 	// conflict is the first error that isolateInvalid has passed over.
 	conflict error
+
+	// keys reads the rows of a built-in Apply while the writer isolates rows, and is otherwise nil.
+	keys              *upsertBatch
+	postponed         changeQueue[T]
+	warnedOfCollision bool
 }
 
 func (d *database[T]) newRowWriter(ctx context.Context, tx *sql.Tx, mode isolation) *rowWriter[T] {
-	return &rowWriter[T]{
+	w := &rowWriter[T]{
 		database: d, tx: tx, isolation: mode, quarantine: rejection.QuarantineOf(ctx), netting: nettingOf(ctx, d.apply),
 		attempt: &applyAttempt{isIsolating: mode != isolateNothing}, span: maxTransactionRows,
 	}
+	if mode != isolateNothing && w.netting.upserter != nil {
+		w.keys = w.netting.upserter.keyReader()
+	}
+	return w
 }
 
 // writeRows writes the rows of p in the range [from, to), except those in quarantine.
 func (w *rowWriter[T]) writeRows(ctx context.Context, p batchChunk, from, to int) error {
 	for from < to {
-		end := min(from+w.span, to)
+		start, end, err := w.skipBlocked(p, from, min(from+w.span, to))
+		if err != nil {
+			return err
+		}
+		from = start
 		rows, err := w.decode(p, from, end)
 		if err != nil {
 			return err
@@ -107,9 +124,10 @@ func (w *rowWriter[T]) writeRows(ctx context.Context, p batchChunk, from, to int
 		case !isCausedByRow || w.isolation == isolateNothing:
 			return err
 		case end-from > 1:
+			w.warnIfKeysCollide(ctx, failure)
 			w.span = (end - from) / 2
 		default:
-			if err := w.reject(ctx, p.idOf(from), &rows[0], failure); err != nil {
+			if err := w.postponeOrReject(ctx, p.idOf(from), &rows[0], failure); err != nil {
 				return err
 			}
 			w.span = 1
@@ -117,6 +135,15 @@ func (w *rowWriter[T]) writeRows(ctx context.Context, p batchChunk, from, to int
 		}
 	}
 	return nil
+}
+
+// warnIfKeysCollide reports rows that fail only in one statement. Written separately, the later one replaces the other.
+func (w *rowWriter[T]) warnIfKeysCollide(ctx context.Context, failure rowError) {
+	if failure.cause == collidingKeys && !w.warnedOfCollision {
+		w.warnedOfCollision = true
+		ctxlog.FromContext(ctx).Warn("sqlio: rows with different keys may have the same key in the database, which keeps only the last; "+
+			"round or lowercase the key as its column does", "sink", w.name, "error", failure.error)
+	}
 }
 
 // decode returns the rows of p in the range [from, to). It replaces a quarantined row with its remainder, if any.
@@ -245,7 +272,10 @@ type quarantineError struct{ error }
 func (e quarantineError) Unwrap() error { return e.error }
 
 // finish returns nil if the transaction may commit.
-func (w *rowWriter[T]) finish() error {
+func (w *rowWriter[T]) finish(ctx context.Context) error {
+	if err := w.writePostponed(ctx); err != nil {
+		return err
+	}
 	if err := w.quarantineRejected(); err != nil {
 		return err
 	}
@@ -254,10 +284,7 @@ func (w *rowWriter[T]) finish() error {
 
 // describe sets the element, key and effect of a rejected row. It shows the columns, unless the Apply is a user's own.
 func (w *rowWriter[T]) describe(r *rejection.Row, element *T) {
-	var keys *upsertBatch
-	if w.netting.upserter != nil {
-		keys = w.netting.upserter.keyReader()
-	}
+	keys := w.keys
 	if keys == nil {
 		r.SetElement(*element)
 		r.Effect = rejection.NotApplied

@@ -18,6 +18,8 @@ type netting[T any] struct {
 	rows func(change *T) (old, now any)
 	// remainder returns the change that replaces a rejected one, or the zero value and false. It is set together with rows.
 	remainder func(change *T) (T, bool)
+	// merge returns the net effect of two consecutive changes of a row. It is set together with rows.
+	merge func(first, next *T) T
 	// row returns a pointer to the table row of an element that is not a change.
 	row func(element *T) any
 }
@@ -50,25 +52,25 @@ func nettingOf[T any](ctx context.Context, apply Apply[T]) (n netting[T]) {
 // netChunks returns the chunks without the updates that the next change of the same key overwrites, or nil if there are
 // none. Each chunk keeps its effect, and therefore its commit token. Writing the original chunks reports any error.
 func (d *database[T]) netChunks(ctx context.Context, parts []batchChunk, maxRows int) (net []batchChunk) {
-	if d.fold != nil && len(parts) > 0 {
-		return d.foldChunks(ctx, parts, maxRows)
-	}
-	n, omitted := nettingOf(ctx, d.apply), false
-	if n.rows == nil {
+	n := nettingOf(ctx, d.apply)
+	if n.rows == nil || len(parts) == 0 {
 		return nil
 	}
-	plan := n.upserter.plan.Load()
-	err := commitbuffer.CallWithRecover("the function that writes rows", func() error {
-		if plan == nil {
-			tx, err := d.db.BeginTx(ctx, nil)
-			if err != nil {
-				return err
-			}
-			defer tx.Rollback()
-			if plan, err = n.upserter.buildPlan(ctx, tx); err != nil {
-				return err
-			}
+	plan, err := n.upserter.loadPlan(ctx, d.db)
+	if err != nil {
+		return nil
+	}
+	if d.fold != nil {
+		// A deletion may cascade to the rows that refer to it, so those must have their new references by then.
+		order := deletionsFirst
+		if plan.isSelfReferencing {
+			order = deletionsLast
 		}
+		return d.foldChunks(ctx, parts, maxRows, order)
+	}
+
+	omitted := false
+	err = commitbuffer.CallWithRecover("the function that writes rows", func() error {
 		b := &upsertBatch{upsertPlan: plan}
 		for _, p := range parts {
 			var kept [][]byte

@@ -63,10 +63,13 @@ func (o *keyOwners) apply(ctx context.Context, b *upsertBatch, oldRow, newRow, o
 	if err != nil {
 		return err
 	}
+	if arrives {
+		b.arrivals.Add(1)
+	}
 	owner := identify(newElement)
 	o.setOwner(ctx, b, key, owner)
 	if err = b.upsert(ctx, newRow); err == nil && hasTokenTable(ctx) {
-		b.writes = append(b.writes, keyWrite{b.takeoverToken(key, newElement), owner, newRow, newElement, arrives})
+		b.writes = append(b.writes, keyWrite{key, owner, newRow, newElement, arrives})
 	}
 	return err
 }
@@ -120,11 +123,9 @@ func (o *keyOwners) release(ctx context.Context, b *upsertBatch, row, element an
 	if key == newKey {
 		return nil
 	}
-	if err := b.flush(ctx); err != nil {
+	if err := b.flushUpserts(ctx); err != nil {
 		return err
 	}
-	p := statementArgs{dialect: b.dialect}
-	where := " FROM " + b.fromClause + " WHERE " + b.keyCondition(&p, row)
 	_, identifiable := element.(keyed) // the old row of a CDC source may have only its key
 	for i, f := range b.fields {
 		if !slices.Contains(b.keyFieldIndexes, i) && !f.of(row).IsZero() {
@@ -138,29 +139,34 @@ func (o *keyOwners) release(ctx context.Context, b *upsertBatch, row, element an
 	}
 	if owner := cmp.Or(o.recent[key], o.older[key]); identifiable && owner != (keyOwner{}) && owner.element != identify(element) {
 		// An earlier transaction may have failed, or another worker may have written the key since.
-		stored, query := reflect.New(reflect.TypeOf(row).Elem()).Interface(), "SELECT "+strings.Join(b.quotedFieldColumns, ", ")+where
-		if owner.tx == weak.Make(b.tx) || b.tx.QueryRowContext(ctx, query, p.args...).Scan(b.scanDestinations(stored)...) != nil || !reflect.DeepEqual(stored, row) {
-			return nil // a row may not be scannable; the sink detects a failed transaction
+		if owner.tx == weak.Make(b.tx) || !reflect.DeepEqual(b.storedRow(ctx, row), row) {
+			return nil
 		}
 	}
-	_, err = b.tx.ExecContext(ctx, "DELETE"+where, p.args...)
-	return err
+	b.delete(row)
+	return nil
 }
 
 // keyCondition returns an SQL condition that selects the key of a row.
 func (b *upsertBatch) keyCondition(p *statementArgs, row any) string {
 	var terms []string
 	for _, i := range b.keyFieldIndexes {
-		column, value := b.quotedFieldColumns[i], p.bind(b.fieldValue(row, i))
-		if sqlType := b.roundingTypes[column]; sqlType != "" {
-			if b.dialect == mysql && strings.HasPrefix(sqlType, "TIME(") {
-				value = "CONCAT(" + value + ")" // MySQL 9.6 casts the bare parameter '03:04:05.6' to 06:00:00
-			}
-			value = "CAST(" + value + " AS " + sqlType + ")"
-		}
-		terms = append(terms, column+" = "+value)
+		terms = append(terms, b.quotedFieldColumns[i]+" = "+b.bindKey(p, row, i))
 	}
 	return strings.Join(terms, " AND ")
+}
+
+// bindKey returns an expression for a key field of a row, rounded as the column would round it.
+func (b *upsertBatch) bindKey(p *statementArgs, row any, field int) string {
+	value := p.bind(b.fieldValue(row, field))
+	sqlType := b.roundingTypes[b.quotedFieldColumns[field]]
+	if sqlType == "" {
+		return value
+	}
+	if b.dialect == mysql && strings.HasPrefix(sqlType, "TIME(") {
+		value = "CONCAT(" + value + ")" // MySQL 9.6 casts the bare parameter '03:04:05.6' to 06:00:00
+	}
+	return "CAST(" + value + " AS " + sqlType + ")"
 }
 
 // findRoundingTypes returns the SQL type of each column that may round a number or time, by quoted name. The database

@@ -132,6 +132,8 @@ type pollReader[T any] struct {
 	expectedDone int64        // progress.Done at the end of the current range, according to the polls
 	keepsRows    bool         // a range has had fewer rows than its polls counted
 	seen         []seenRow[T] // in cursor order
+	// lastIncompletePoll is the last poll that may have missed a row which existed when the reader was opened.
+	lastIncompletePoll int
 }
 
 // AdvanceProcessingTime implements [source.Clocked].
@@ -245,6 +247,9 @@ func (r *pollReader[T]) Read(ctx context.Context, limit int, emit func(*T, model
 	if err := r.emitRows(ctx, limit, emit); err != nil || !r.isExhausted() {
 		return source.Status{}, err
 	}
+	if r.progress.Done < r.expectedDone && r.MayLackRows() { // the row has moved to the range of a later poll
+		r.lastIncompletePoll = r.pollCount
+	}
 	r.keepsRows, r.expectedDone = r.keepsRows || r.delay > 0 && r.progress.Done < r.expectedDone, r.progress.Done
 	if r.lastExhaustedBound = r.currentBound; r.highestCursor.equal(r.Through) {
 		r.progress.Total = r.progress.Done // counted rows may have been updated or deleted since
@@ -265,6 +270,11 @@ func (r *pollReader[T]) CaughtUp() (time.Duration, bool) {
 		return 0, false
 	}
 	return r.now.Sub(r.lastExhaustedBound.polledAt), true
+}
+
+// MayLackRows reports whether an initial row may be unread, because it keeps changing. A mirror then deletes nothing.
+func (r *pollReader[T]) MayLackRows() bool {
+	return r.lastExhaustedBound.pollNumber <= r.lastIncompletePoll
 }
 
 // MarkBacklog implements [source.Backlogged]. It marks the current last row, up to which a drain reads.

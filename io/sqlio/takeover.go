@@ -33,7 +33,7 @@ func hasTokenTable(ctx context.Context) bool { return attemptOf(ctx) != nil }
 
 // A keyWrite is a buffered row of UpsertChanges.
 type keyWrite struct {
-	token        string
+	key          string
 	owner        uint64
 	row, element any
 	arrives      bool // the element is new, or had another key
@@ -52,12 +52,20 @@ func (b *upsertBatch) takeoverToken(key string, element any) string {
 
 // recordTakeovers is called before the buffered rows are written.
 func (b *upsertBatch) recordTakeovers(ctx context.Context) error {
+	if len(b.writes) == 0 {
+		return nil
+	}
+	arrivals, err := b.arrivalsThatMayDisplace(ctx)
+	if err != nil {
+		return fmt.Errorf("looking up the keys of new rows: %w", err)
+	}
+	if exists, err := b.anyTakeoverExists(ctx); err != nil || !exists && arrivals == nil {
+		return err
+	}
+
 	var tokens []string
-	var arrivals []keyWrite
 	for _, w := range b.writes {
-		if tokens = append(tokens, w.token); w.arrives {
-			arrivals = append(arrivals, w)
-		}
+		tokens = append(tokens, b.takeoverToken(w.key, w.element))
 	}
 	takeovers, err := b.loadTakeovers(ctx, tokens)
 	if err != nil {
@@ -68,27 +76,65 @@ func (b *upsertBatch) recordTakeovers(ctx context.Context) error {
 			return fmt.Errorf("looking up the keys of new rows: %w", err)
 		}
 	}
-	for _, w := range b.writes {
-		if t, ok := takeovers[w.token]; ok {
-			takeovers[w.token] = takeover{w.owner, t.displaced}
+	for i, w := range b.writes {
+		if t, ok := takeovers[tokens[i]]; ok {
+			takeovers[tokens[i]] = takeover{w.owner, t.displaced}
 		}
 	}
 	return b.storeTakeovers(ctx, takeovers)
+}
+
+// arrivalsThatMayDisplace returns the buffered rows with new keys, except those that one cheap query shows to be absent from
+// the table. Usually all are.
+func (b *upsertBatch) arrivalsThatMayDisplace(ctx context.Context) (found []keyWrite, err error) {
+	arrivals := slices.DeleteFunc(slices.Clone(b.writes), func(w keyWrite) bool { return !w.arrives })
+	for chunk := range slices.Chunk(arrivals, b.keysPerCondition()) {
+		p := statementArgs{dialect: b.dialect}
+		where := b.whereKeyIn(&p, rowsOf(chunk))
+		var stored int
+		if err := b.tx.QueryRowContext(ctx, "SELECT COUNT(*)"+where, p.args...).Scan(&stored); err != nil {
+			return nil, err
+		}
+		if stored > 0 {
+			found = append(found, chunk...)
+		}
+	}
+	return found, nil
+}
+
+func rowsOf(writes []keyWrite) []any {
+	rows := make([]any, len(writes))
+	for i, w := range writes {
+		rows[i] = w.row
+	}
+	return rows
+}
+
+// anyTakeoverExists reports whether the token table has a takeover. Most have none, which saves a lookup for each key.
+func (b *upsertBatch) anyTakeoverExists(ctx context.Context) (bool, error) {
+	if b.checkedTakeovers {
+		return b.hasTakeovers, nil
+	}
+
+	// The range lets the database use the index. It has only letters, because collations differ on punctuation.
+	const query = "SELECT MIN(token) IS NOT NULL FROM millrace_commits WHERE token > 'key' AND token < 'kf' AND token LIKE 'key:%'"
+	if err := b.tx.QueryRowContext(ctx, query).Scan(&b.hasTakeovers); err != nil {
+		return false, fmt.Errorf("looking for overwritten keys in the table millrace_commits: %w", err)
+	}
+	b.checkedTakeovers = true
+	return b.hasTakeovers, nil
 }
 
 // countDisplaced adds the stored rows that the arrivals will overwrite to takeovers. The database matches the keys,
 // because it may round or fold them.
 func (b *upsertBatch) countDisplaced(ctx context.Context, arrivals []keyWrite, takeovers map[string]takeover) error {
 	p := statementArgs{dialect: b.dialect}
-	var cases, conditions []string
+	var cases []string
 	for i, w := range arrivals {
 		cases = append(cases, fmt.Sprintf("WHEN %s THEN %d", b.keyCondition(&p, w.row), i))
 	}
-	for _, w := range arrivals {
-		conditions = append(conditions, b.keyCondition(&p, w.row))
-	}
-	rows, err := b.tx.QueryContext(ctx, "SELECT CASE "+strings.Join(cases, " ")+" END, "+strings.Join(b.quotedFieldColumns, ", ")+
-		" FROM "+b.fromClause+" WHERE "+strings.Join(conditions, " OR "), p.args...)
+	where := b.whereKeyIn(&p, rowsOf(arrivals))
+	rows, err := b.tx.QueryContext(ctx, "SELECT CASE "+strings.Join(cases, " ")+" END, "+strings.Join(b.quotedFieldColumns, ", ")+where, p.args...)
 	if err != nil {
 		return err
 	}
@@ -97,7 +143,8 @@ func (b *upsertBatch) countDisplaced(ctx context.Context, arrivals []keyWrite, t
 		i, stored := 0, reflect.New(reflect.TypeOf(arrivals[0].row).Elem()).Interface()
 		err := rows.Scan(append([]any{&i}, b.scanDestinations(stored)...)...) // sets i even if a field is not scannable
 		if w := arrivals[i]; err != nil || !b.repeats(w, stored) {
-			takeovers[w.token] = takeover{displaced: takeovers[w.token].displaced + 1}
+			token := b.takeoverToken(w.key, w.element)
+			takeovers[token] = takeover{displaced: takeovers[token].displaced + 1}
 		}
 	}
 	return rows.Err()
@@ -121,6 +168,9 @@ func (b *upsertBatch) repeats(w keyWrite, stored any) bool {
 
 // leaveTakeover records that an element has left a key, and reports whether the key's row belongs to another element.
 func (b *upsertBatch) leaveTakeover(ctx context.Context, key string, element any, identifiable bool) (displaced bool, err error) {
+	if exists, err := b.anyTakeoverExists(ctx); !exists {
+		return false, err
+	}
 	token := b.takeoverToken(key, element)
 	takeovers, err := b.loadTakeovers(ctx, []string{token})
 	t, ok := takeovers[token]
@@ -168,6 +218,7 @@ func (b *upsertBatch) storeTakeovers(ctx context.Context, takeovers map[string]t
 	if len(takeovers) == 0 {
 		return nil
 	}
+	b.hasTakeovers = true
 	var tuples []string
 	for token, t := range takeovers {
 		if t.displaced > 0 {

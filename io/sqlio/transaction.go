@@ -22,6 +22,9 @@ const maxAttempts = 3
 // the chunks depend on this value, so it must not change.
 const maxTransactionRows = 100_000
 
+// unlimitedRows replaces that limit where all rows need one transaction. It leaves room for additions.
+const unlimitedRows = math.MaxInt / 2
+
 // A batchChunk is the portion of a batch that one transaction writes. It has its own commit token.
 type batchChunk struct {
 	token          string
@@ -65,7 +68,7 @@ func splitBatch(b commitbuffer.Batch, maxRows int) (parts []batchChunk) {
 func (d *database[T]) writeBatches(ctx context.Context, batches []commitbuffer.Batch) error {
 	maxRows := maxTransactionRows
 	if d.useSingleTransaction.Load() {
-		maxRows = math.MaxInt / 2
+		maxRows = unlimitedRows
 	}
 	var parts []batchChunk
 	for _, b := range batches {
@@ -79,7 +82,7 @@ func (d *database[T]) writeBatches(ctx context.Context, batches []commitbuffer.B
 	}
 
 	isolated := d.writeAroundRejected(ctx, c, net, parts)
-	if isolated == nil || errors.As(isolated, new(*rejection.Error)) {
+	if isolated == nil || errors.As(isolated, new(*rejection.Error)) || errors.Is(isolated, errExchange) {
 		return isolated
 	}
 	return fmt.Errorf("%w; then, while looking for the rejected row: %w", err, isolated)
@@ -124,7 +127,7 @@ func (d *database[T]) writeChunks(ctx context.Context, c *commitRun, parts []bat
 }
 
 func isWorthRetrying(err error) bool {
-	isOfRow := isRowError(err) || errors.As(err, new(*rejection.Error))
+	isOfRow := isRowError(err) || errors.As(err, new(*rejection.Error)) || errors.Is(err, errExchange)
 	return !isOfRow && !errors.As(err, new(misuseError)) && !errors.As(err, new(quarantineError))
 }
 
@@ -166,7 +169,7 @@ func (d *database[T]) tryTransaction(ctx context.Context, c *commitRun, parts []
 	if written == 0 {
 		return nil
 	}
-	if err := w.finish(); err != nil {
+	if err := w.finish(ctx); err != nil {
 		return err
 	}
 

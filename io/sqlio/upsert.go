@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -53,7 +54,7 @@ const rejectedUpdate transforms.ChangeKind = 100
 
 func upsertChanges[T, R any](u *upserter, row func(T) R) Apply[transforms.Change[T]] {
 	n := netting[transforms.Change[T]]{upserter: u, rows: func(c *transforms.Change[T]) (old, now any) {
-		if c.Kind == transforms.Update || c.Kind == transforms.Delete {
+		if c.Kind == transforms.Update || c.Kind == transforms.Delete || c.Kind == rejectedUpdate {
 			old = new(row(c.Old))
 		}
 		if c.Kind == transforms.Update || c.Kind == transforms.Insert {
@@ -66,6 +67,17 @@ func upsertChanges[T, R any](u *upserter, row func(T) R) Apply[transforms.Change
 			return transforms.Change[T]{}, false
 		}
 		return transforms.Change[T]{Kind: rejectedUpdate, Old: c.Old, New: c.New}, true
+	}
+	n.merge = func(first, next *transforms.Change[T]) transforms.Change[T] {
+		switch {
+		case first.Kind == transforms.Insert && next.Kind == transforms.Delete:
+			return *next
+		case first.Kind == transforms.Insert:
+			return transforms.Change[T]{Kind: transforms.Insert, New: next.New}
+		case next.Kind == transforms.Delete:
+			return transforms.Change[T]{Kind: transforms.Delete, Old: first.Old}
+		}
+		return transforms.Change[T]{Kind: transforms.Update, Old: first.Old, New: next.New}
 	}
 	return n.wrap(func(ctx context.Context, tx *sql.Tx, changes []transforms.Change[T]) error {
 		return u.apply(ctx, tx, func(b *upsertBatch) (err error) {
@@ -97,6 +109,7 @@ type upserter struct {
 	row        rowLayout
 	inserts    bool // the table has no key
 	owners     keyOwners
+	arrivals   atomic.Uint64              // the number of rows that were written with a new key
 	plan       atomic.Pointer[upsertPlan] // cleared after an error, because the table may have changed
 
 	createStatement string // see [Target.CreateStatement]
@@ -106,10 +119,11 @@ type upserter struct {
 // An upsertPlan holds the SQL fragments of the upsert statements for one table.
 type upsertPlan struct {
 	*relation
-	keyFieldIndexes []int  // indexes in fields
-	overriding      string // lets PostgreSQL write an identity key
-	onConflict      string
-	roundingTypes   map[string]string // see findRoundingTypes
+	keyFieldIndexes   []int  // indexes in fields
+	overriding        string // lets PostgreSQL write an identity key
+	onConflict        string
+	roundingTypes     map[string]string // see findRoundingTypes
+	isSelfReferencing bool
 }
 
 func (p *upsertPlan) insertStatement(tuples string) string {
@@ -122,7 +136,7 @@ func (u *upserter) apply(ctx context.Context, tx *sql.Tx, add func(*upsertBatch)
 		plan, err = u.buildPlan(ctx, tx)
 	}
 	if err == nil {
-		b := &upsertBatch{upsertPlan: plan, tx: tx, params: statementArgs{dialect: plan.dialect}, bufferedKeys: map[string]bool{}}
+		b := &upsertBatch{upsertPlan: plan, tx: tx, arrivals: &u.arrivals, params: statementArgs{dialect: plan.dialect}, bufferedKeys: map[string]bool{}}
 		if err = add(b); err == nil {
 			err = b.flush(ctx)
 		}
@@ -146,6 +160,19 @@ func (u *upserter) apply(ctx context.Context, tx *sql.Tx, add func(*upsertBatch)
 	return fmt.Errorf("%s into %s: %w", map[bool]string{false: "upserting", true: "inserting"}[u.inserts], u.table, err)
 }
 
+// loadPlan returns the plan outside a transaction of the sink.
+func (u *upserter) loadPlan(ctx context.Context, db *sql.DB) (*upsertPlan, error) {
+	if plan := u.plan.Load(); plan != nil {
+		return plan, nil
+	}
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer tx.Rollback()
+	return u.buildPlan(ctx, tx)
+}
+
 func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, error) {
 	if u.table == "" || len(u.keyColumns) == 0 && !u.inserts {
 		return nil, misuseError{errors.New("the table or key is missing; pass the table's name and the columns of its primary key")}
@@ -160,6 +187,9 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 	}
 	if p.roundingTypes, err = r.findRoundingTypes(ctx, tx); err != nil {
 		return nil, fmt.Errorf("listing the types of the columns: %w", err)
+	}
+	if p.isSelfReferencing, err = r.referencesItself(ctx, tx, u.table); err != nil {
+		return nil, fmt.Errorf("listing the foreign keys: %w", err)
 	}
 	var key, updates []string
 	for _, name := range u.keyColumns {
@@ -203,10 +233,8 @@ func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, erro
 // checkKeyIsUnique verifies that MySQL has a unique index on exactly the key columns. Otherwise it would silently insert
 // duplicates.
 func checkKeyIsUnique(ctx context.Context, tx *sql.Tx, table string, key []string) error {
-	args := []any{nil, table, len(key), len(key)}
-	if schema, name, qualified := strings.Cut(table, "."); qualified {
-		args[0], args[1] = schema, name
-	}
+	schema, name := splitTableName(table)
+	args := []any{schema, name, len(key), len(key)}
 	for _, column := range key {
 		args = append(args, strings.ReplaceAll(column[1:len(column)-1], "``", "`"))
 	}
@@ -222,7 +250,7 @@ func checkKeyIsUnique(ctx context.Context, tx *sql.Tx, table string, key []strin
 // limits of PostgreSQL, MySQL and SQLite, because binding parameters takes quadratic time in some SQLite drivers.
 const maxParameters = 1000
 
-// An upsertBatch combines consecutive upserts into multi-row statements. Rows are passed as pointers to structs.
+// An upsertBatch combines consecutive upserts, and consecutive deletions, into multi-row statements. Rows are passed as pointers to structs.
 type upsertBatch struct {
 	*upsertPlan
 	tx           *sql.Tx
@@ -230,6 +258,10 @@ type upsertBatch struct {
 	tuples       []string
 	bufferedKeys map[string]bool // keys of the buffered rows
 	writes       []keyWrite      // the buffered rows of UpsertChanges
+	deletions    []any           // precede the buffered rows
+	arrivals     *atomic.Uint64  // that of the upserter
+	// hasTakeovers caches whether the token table has any takeover, if checkedTakeovers is set.
+	hasTakeovers, checkedTakeovers bool
 }
 
 func (b *upsertBatch) fieldValue(row any, field int) any {
@@ -279,7 +311,15 @@ func (b *upsertBatch) keyOf(row any) (string, error) {
 		if v == nil {
 			return "", causedError{fmt.Errorf("the key field %s is NULL, which matches no row; filter such rows upstream of the sink", b.fields[i].name), invalidValue}
 		}
-		text = fmt.Appendf(text, "%#v,", v)
+		switch v := v.(type) { // the common cases of %#v, on which stored takeovers depend
+		case int64:
+			text = strconv.AppendInt(text, v, 10)
+		case string:
+			text = strconv.AppendQuote(text, v)
+		default:
+			text = fmt.Appendf(text, "%#v", v)
+		}
+		text = append(text, ',')
 	}
 	return string(text), nil
 }
@@ -302,8 +342,19 @@ func (b *upsertBatch) upsert(ctx context.Context, row any) error {
 }
 
 func (b *upsertBatch) flush(ctx context.Context) error {
+	if err := b.flushUpserts(ctx); err != nil {
+		return err
+	}
+	return b.flushDeletions(ctx)
+}
+
+// flushUpserts writes the buffered rows, if there are any, after the deletions that precede them.
+func (b *upsertBatch) flushUpserts(ctx context.Context) error {
 	if len(b.tuples) == 0 {
 		return nil
+	}
+	if err := b.flushDeletions(ctx); err != nil {
+		return err
 	}
 	if err := b.recordTakeovers(ctx); err != nil {
 		return err

@@ -25,7 +25,7 @@ type Acknowledging interface {
 	// the process is stopping. The elements are then durable in the runner's topics and are not read again, but
 	// their results may still be in flight.
 	//
-	// Portable runners such as Flink never call Acknowledge. The job logs a warning when it starts.
+	// On Flink, calls are concurrent too, and follow two checkpoints. Bounded sources are not acknowledged there.
 	Acknowledge(ctx context.Context, left []Split) error
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/direct/internal/checkpointer"
 )
 
 // This file decides whether a failure on an element counts toward the restart strategy's limits. Package checkpointer
@@ -83,7 +84,12 @@ const maxCountedFailures = 10_000
 func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, reason string, _ error) {
 	p, now := &j.poisonElements, j.jobState.Host.Now()
 	uptime := now.Sub(a.start)
-	failed := p.RecordFailure(err, a.sched.FailedElement, j.jobState.Rules, j.cfg.QuarantineAfter, j.cfg.Parallelism)
+	rows := checkpointer.FailingRows(err)
+	find := a.sched.FailedElement
+	if len(rows) > 0 && rows[0].Digest != "" {
+		find = func(*model.UserError) *engine.FailedElement { return rows[0] }
+	}
+	failed := p.RecordFailure(err, find, j.jobState.Rules, j.cfg.QuarantineAfter, j.cfg.Parallelism)
 	c, exemption := failed.Element, failed.Exempt
 	if j.jobState.Rules == nil {
 		if exemption == "" && p.hasFailedBefore(c.Err) {
@@ -100,6 +106,7 @@ func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, reason 
 	case failed.Armed:
 		j.failures.recordFailure(err)
 		j.discountQuarantinedFailures(id)
+		j.quarantineFailingRows(rows)
 		return 0, "", fmt.Errorf("%w\nthe next attempt quarantines this element", err)
 	case failed.Tied:
 		j.failures.recordFailure(err)
@@ -111,6 +118,16 @@ func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, reason 
 		err = fmt.Errorf("%w\n-quarantine-after does not apply: %s", err, exemption)
 	}
 	return p.lastRestartDelay, reason, err
+}
+
+// quarantineFailingRows activates a rule for each row, because each further attempt would wait for a retraction again. The
+// timestamp of a result may differ between attempts, and does not affect its failure.
+func (j *job) quarantineFailingRows(rows []*engine.FailedElement) {
+	for _, row := range rows {
+		if row.Digest != "" {
+			j.jobState.Rules.Activate(&poison.Rule{FailedElement: *row, AnyTime: true, Failures: 1})
+		}
+	}
 }
 
 // discountQuarantinedFailures rebuilds the strategy's state without the failures of a quarantined element.

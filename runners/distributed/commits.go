@@ -32,6 +32,7 @@ import (
 type sinkCommitter struct {
 	w           *worker
 	isFlink     bool
+	hasNotes    bool
 	node        *model.Node // the sink
 	transformID string      // transform ID
 
@@ -85,7 +86,7 @@ func (b *committerBundle) processElement(_ int64, value []byte) error {
 	if err != nil {
 		return err
 	}
-	if len(data) == 0 {
+	if len(data) == 0 || bytes.Equal(data, resumeBlock) {
 		b.isFirstBundle = true
 		return nil
 	}
@@ -118,6 +119,11 @@ const (
 )
 
 func (b *committerBundle) finish() error {
+	if b.isFirstBundle && b.hasNotes && b.w.unbounded {
+		if err := b.checkOwner(); err != nil {
+			return err
+		}
+	}
 	if err := b.recordNewCommittables(); err != nil {
 		return err
 	}

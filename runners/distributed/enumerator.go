@@ -87,6 +87,15 @@ type splitEnumeratorStep struct {
 	transformID                string // transform ID
 	outs                       outputCollections
 	warnedAboutSplitAssignment atomic.Bool
+	sendsLoadMarks             bool        // the source's readers send load marks
+	mustResume                 atomic.Bool // the job is restored, and this is the step's first listing
+}
+
+func newSplitEnumeratorStep(w *worker, p transformPayload, id string, outs outputCollections) *splitEnumeratorStep {
+	loads, _ := p.loadPlan(w.job)
+	s := &splitEnumeratorStep{w: w, stage: p.Stage, identity: w.sourceIdentityOf(p), transformID: id, outs: outs, sendsLoadMarks: loads.sendsMarks(p.Stage)}
+	s.mustResume.Store(p.Restored)
+	return s
 }
 
 func (s *splitEnumeratorStep) processElement(r *bundleContext, at int64, value []byte) error {
@@ -146,6 +155,8 @@ func (b *splitEnumeratorBundle) finish() error {
 	var list []source.Split
 	startedAt, complete := b.w.now(), true
 	switch {
+	case b.isFirstBundle && len(state.knownSplitIDs) > 0:
+		return errNotRestored
 	case b.isFirstBundle:
 		if list, err = b.w.listSplits(b.bundle, b.stage); err != nil {
 			return err
@@ -166,6 +177,12 @@ func (b *splitEnumeratorBundle) finish() error {
 	}
 	if err := b.assignSplits(bag, list, state); err != nil {
 		return err
+	}
+	if b.sendsLoadMarks && (b.isFirstBundle || b.mustResume.Swap(false)) {
+		// Groups without splits have no timer, but must send their load marks too.
+		if err := b.bundle.broadcast(b.outs.soleCollection(), nil); err != nil {
+			return err
+		}
 	}
 	if b.isFirstBundle || len(list) > 0 && len(state.knownSplitIDs) == 0 {
 		hold := int64(beforeEndOfInput) // once there are splits, their readers hold back the watermark instead

@@ -1,8 +1,11 @@
 package distributed
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"sync"
+	"time"
 )
 
 // bundleFailures holds the errors of the most recent failed bundles in this process. One failure makes the portable runner
@@ -21,6 +24,23 @@ func (f *bundleFailures) add(err error) {
 		f.list = append(f.list[:0], f.list[1:]...)
 	}
 	f.list = append(f.list, err)
+}
+
+// recordFailure records the error of a bundle. If ctx is done, the error only results from stopping the worker.
+func (w *worker) recordFailure(ctx context.Context, err error) {
+	w.failures.add(err)
+	if w.onFailure != nil && ctx.Err() == nil {
+		w.onFailure(err)
+	}
+}
+
+// onWorkerFailure handles a failed bundle of the job's own workers.
+func (j *job) onWorkerFailure(err error) {
+	if errors.Is(err, errNotRestored) { // a restart would not help
+		j.cancel(err)
+	} else if j.runner.Flink == "" && hasUnboundedSource(j.plan) { // otherwise Flink or the job service reports the root cause
+		j.health.addFailure(time.Now(), err.Error())
+	}
 }
 
 // findReportedFailure returns the bundle error whose first line appears in the runner's error message, or nil if there

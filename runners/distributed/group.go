@@ -20,6 +20,10 @@ type keyGroupTask struct {
 	stateLogBytes, compactedLogBytes int
 	reportedCounts                   map[*model.Node]engine.Counts // counts already reported
 
+	load       taskLoad
+	isNew      bool // the task was opened without saved state
+	hasResumed bool // the task has received a resume block
+
 	isFirstBundle bool     // this is the key group's first bundle
 	firedTags     []string // tags of the timers that have fired in this bundle
 	watermark     int64    // the highest watermark implied by a fired timer
@@ -31,7 +35,7 @@ type keyGroupTask struct {
 const unknownTime = math.MinInt64
 
 func newKeyGroupTask(task *blocks.Task, token string, size int) *keyGroupTask {
-	t := &keyGroupTask{Task: task, cacheToken: token, stateLogBytes: size, compactedLogBytes: task.Live, reportedCounts: map[*model.Node]engine.Counts{}, watermark: fnapi.MinTime, nextEventTimer: unknownTime, nextProcessingTimer: unknownTime, watermarkHold: unknownTime}
+	t := &keyGroupTask{Task: task, isNew: size == 0, cacheToken: token, stateLogBytes: size, compactedLogBytes: task.Live, reportedCounts: map[*model.Node]engine.Counts{}, watermark: fnapi.MinTime, nextEventTimer: unknownTime, nextProcessingTimer: unknownTime, watermarkHold: unknownTime}
 	task.VisitCounts(func(n *model.Node, c engine.Counts) { t.reportedCounts[n] = c })
 	return t
 }

@@ -38,6 +38,8 @@ type job struct {
 	pipeline         *pipepb.Pipeline // as submitted
 	// guarantees lists the sinks' delivery guarantees.
 	guarantees []runners.Guarantee
+	unverified []runners.UnverifiedReport
+	health     jobHealth
 	startedAt  time.Time
 	ctx        context.Context
 	cancel     context.CancelCauseFunc
@@ -94,7 +96,18 @@ func (j *job) start() error {
 	if j.isFlink && j.isRestorable() {
 		diagnostics.WarnUnnamedTransforms(j.plan.Plan.Pipeline, j.runner.Logger)
 	}
-	j.pipeline = translate(j.plan, env, j.runner.CheckpointEvery, steps, transformPayload{Flink: j.isFlink, Unsaved: j.isFlink && !j.isRestorable()})
+	if j.isFlink && j.flinkREST == nil && j.workers == nil && hasUnboundedSource(j.plan) {
+		j.runner.Logger.Warn("without -flink, this process cannot report the job's failures and restarts; they appear in the logs of Flink and the workers")
+	}
+
+	common := transformPayload{Flink: j.isFlink, Unsaved: j.isFlink && !j.isRestorable(), Restored: j.runner.Savepoint != ""}
+	if common.Restored {
+		j.warnAboutUnverifiedResults()
+	}
+	if mode, _ := j.runner.launchMode(); mode == "" && j.workers == nil { // other workers have the arguments of this process
+		common.Settings = settingsOf(j.plan.Plan.Pipeline)
+	}
+	j.pipeline = translate(j.plan, env, j.runner.CheckpointEvery, steps, common)
 	return j.submit()
 }
 
@@ -132,6 +145,7 @@ func (j *job) jobID() string {
 func (j *job) monitor() {
 	defer close(j.done)
 	stop := context.AfterFunc(j.ctx, j.cancelJob)
+	stopWatching := j.watchFlink()
 	err := j.readMessageStream()
 	if j.prepareResubmit() {
 		if err = j.submit(); err == nil {
@@ -141,6 +155,10 @@ func (j *job) monitor() {
 	}
 	stop() // do not cancel the job, which may keep running after its job service has exited
 	j.awaitStopWithSavepoint()
+	stopWatching()
+	if j.flinkREST != nil && hasUnboundedSource(j.plan) && j.wasAborted() {
+		j.logRetainedCheckpoint()
+	}
 	if cause := context.Cause(j.ctx); cause != nil {
 		err = cause
 	}
@@ -157,7 +175,17 @@ func (j *job) monitor() {
 	// indefinitely, even after its workers have exited.
 	if j.isFlink && !j.cancelled && (j.workers == nil || hasUnboundedSource(j.plan)) && j.state == jobpb.JobState_CANCELLED {
 		j.runner.Logger.Warn("the job may still be running on Flink; end it with: flink cancel, or next time set -flink", "job", j.name)
+		if hasUnboundedSource(j.plan) {
+			j.runner.Logger.Info("after that, " + retainedCheckpointAdvice)
+		}
 	}
+}
+
+// wasAborted reports whether the job has failed or has been cancelled.
+func (j *job) wasAborted() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.cancelled || j.state == jobpb.JobState_FAILED || j.state == jobpb.JobState_CANCELLED
 }
 
 // awaitStopWithSavepoint waits until Stop has logged the savepoint path, because the process may exit afterwards.
@@ -284,7 +312,7 @@ func (j *job) finalError() error {
 	case j.state == jobpb.JobState_FAILED && failure != nil:
 		return fmt.Errorf("distributed: the job failed: %w", failure)
 	case j.state == jobpb.JobState_FAILED && strings.Contains(j.lastErrorMessage, unmappedStateMessage):
-		return fmt.Errorf("distributed: the savepoint %s has state that matches no transform of the program: the transforms must be unchanged; a job started by an older version without -parallelism must be restored without it; Flink reports: %s", j.runner.Savepoint, j.lastErrorMessage)
+		return fmt.Errorf("distributed: the savepoint %s has state that matches no transform of the program: keep the existing transforms, and add new ones after them; a job started by an older version without -parallelism must be restored without it; Flink reports: %s", j.runner.Savepoint, j.lastErrorMessage)
 	case j.state == jobpb.JobState_FAILED:
 		return fmt.Errorf("distributed: the job failed: %s", j.lastErrorMessage)
 	}
@@ -323,7 +351,7 @@ func (j *job) close() error {
 
 // report builds a report from the job's metrics.
 func (j *job) report(err error) runners.Report {
-	rep := runners.Report{State: runners.Running, Elapsed: time.Since(j.startedAt), Guarantees: j.guarantees}
+	rep := runners.Report{State: runners.Running, Elapsed: time.Since(j.startedAt), Guarantees: j.guarantees, Unverified: j.unverified}
 	j.mu.Lock()
 	if isTerminal(j.state) {
 		rep.State = runners.Finished
@@ -335,6 +363,7 @@ func (j *job) report(err error) runners.Report {
 	if errors.Is(err, runners.ErrStopped) {
 		rep.State = runners.Stopped
 	}
+	j.health.addTo(&rep, time.Now())
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(j.ctx), 10*time.Second)
 	defer cancel()
 	m, e := j.client.GetJobMetrics(ctx, &jobpb.GetJobMetricsRequest{JobId: j.jobID()})
@@ -443,7 +472,7 @@ func (j *job) stopWithRetries(ctx context.Context) {
 		if ctx.Err() != nil || j.hasTerminated() {
 			return
 		}
-		j.runner.Logger.Warn("savepoint failed; the job keeps running until one succeeds; another signal ends the job without a savepoint", "error", err)
+		j.runner.Logger.Warn("savepoint failed; the job keeps running until one succeeds; another signal ends the job and keeps its last checkpoint", "error", err)
 		if !ctxtime.Sleep(ctx, savepointRetryInterval) {
 			return
 		}

@@ -22,6 +22,8 @@ type keyedStep struct {
 	transformPayload
 	transformID string // transform ID
 	outs        outputCollections
+	loads       *loadPlan
+	job         *blocks.Job // opens the tasks
 
 	mu          sync.Mutex
 	cachedTasks map[int]*keyGroupTask        // cached tasks that no bundle is using
@@ -32,7 +34,8 @@ type keyedStep struct {
 }
 
 func newKeyedStep(w *worker, p transformPayload, id string, outs outputCollections) *keyedStep {
-	return &keyedStep{w: w, transformPayload: p, transformID: id, outs: outs, cachedTasks: map[int]*keyGroupTask{}, trackers: map[int]*failingrows.Tracker{}}
+	loads, job := p.loadPlan(w.job)
+	return &keyedStep{w: w, loads: loads, job: job, transformPayload: p, transformID: id, outs: outs, cachedTasks: map[int]*keyGroupTask{}, trackers: map[int]*failingrows.Tracker{}}
 }
 
 func (k *keyedStep) processElement(r *bundleContext, at int64, value []byte) error {
@@ -77,7 +80,8 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 		}
 		t = nil
 	}
-	if t == nil {
+	isCached := t != nil
+	if !isCached {
 		log, err := readStateLog(b.bundle, b.stateBag(g))
 		if err != nil {
 			return nil, err
@@ -86,7 +90,7 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 			b.hasProcessingTimer.Store(true)
 		}
 		failing := b.trackerOf(g)
-		task, err := b.openKeyGroup(withholdingJob(b.w.job, failing), g, log, len(token) > 0)
+		task, err := b.openKeyGroup(withholdingJob(b.job, failing), g, log, len(token) > 0)
 		if err != nil {
 			return nil, err
 		}
@@ -98,7 +102,10 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 	}
 	t.SendEarly = func(list []blocks.Block) error { return b.bundle.sendBlocks(b.w.job, b.outs, list) }
 	b.tasksByKeyGroup[g] = t
-	return t, t.AdvanceProcessingTime(b.w.now())
+	if err := t.AdvanceProcessingTime(b.w.now()); err != nil || isCached {
+		return t, err
+	}
+	return t, b.restoreLoad(g, t)
 }
 
 // openKeyGroup creates the task of a key group. If cached is true, the task is reused between bundles.
@@ -122,6 +129,10 @@ func (b *keyedBundle) processElement(_ int64, value []byte) error {
 	case len(data) == 0:
 		t.isFirstBundle = true
 		return nil
+	case data[0] == resumeMarker:
+		return b.resume(g, t)
+	case data[0] == loadMarker:
+		return b.receiveLoadMark(g, t, data)
 	case data[0] == watermarkMarker:
 		port, watermark, err := decodeWatermark(data)
 		if err != nil {
@@ -210,6 +221,9 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 		return err
 	}
 	if err := b.saveState(g, t, result.Log, fullSnapshot); err != nil {
+		return err
+	}
+	if err := b.reportLoad(g, t); err != nil {
 		return err
 	}
 	t.setTimers(b, g, &result)

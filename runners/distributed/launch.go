@@ -70,7 +70,7 @@ func (j *job) workerEnvironment() (env *pipepb.Environment, err error) {
 		env.Urn, payload = "beam:env:docker:v1", &pipepb.DockerPayload{ContainerImage: target}
 	default:
 		if address == "" {
-			if j.workers, err = j.runner.startWorkers(j.ctx, j.plan); err != nil {
+			if j.workers, err = j.runner.startWorkers(j.ctx, j.plan, j.onWorkerFailure); err != nil {
 				return nil, err
 			}
 			address = advertisedAddress(j.workers.address, j.runner.Endpoint)

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -86,7 +87,28 @@ func (r *Runner) jobName() string {
 // isRestorable reports whether the job's state may be restored, from a Flink checkpoint or a savepoint.
 func (j *job) isRestorable() bool {
 	every, _ := strconv.ParseFloat(fmt.Sprint(j.runner.Options["checkpointing_interval"]), 64)
-	return hasUnboundedSource(j.plan) || j.runner.Flink != "" || every > 0
+	return hasUnboundedSource(j.plan) || j.runner.Flink != "" || j.runner.Savepoint != "" || every > 0
+}
+
+// addRestorableOptions adds the options that every job with checkpoints or savepoints needs.
+func (j *job) addRestorableOptions(all map[string]any) {
+	all[optionChaining] = j.operatorChainingEnabled
+
+	// Without this option, Flink may lose a bundle's output when it recovers, or let the watermark overtake that output.
+	all["finish_bundle_before_checkpointing"] = true
+
+	if hasUnboundedSource(j.plan) {
+		// A failing job cannot take a savepoint, so its last checkpoint is the only copy of its state.
+		all["externalized_checkpoints_enabled"] = true
+		all["retain_externalized_checkpoints_on_cancellation"] = true
+		return
+	}
+
+	// With checkpoints, Beam keeps finished sources running by default, and the job would never end.
+	all["shutdown_sources_after_idle_ms"] = 0
+
+	// A source then reads to its end without pausing for a checkpoint, whose timeout must not fail the job.
+	all["tolerable_checkpoint_failure_number"] = math.MaxInt32
 }
 
 // pipelineOptions returns the pipeline options to submit.
@@ -97,17 +119,17 @@ func (j *job) pipelineOptions() (*structpb.Struct, error) {
 	all["streaming"], all["max_bundle_time_mills"], all["max_bundle_size"] = true, 1000, 10_000
 	if hasUnboundedSource(j.plan) {
 		all["max_bundle_time_mills"], all["max_bundle_size"] = 100, 1000
-		// Without this option, Flink may lose a bundle's output when it recovers, or let the watermark overtake that
-		// output.
-		all["finish_bundle_before_checkpointing"] = true
 		all["checkpointing_interval"] = r.CheckpointEvery.Milliseconds()
 		all[optionRetries], all["execution_retry_delay"] = math.MaxInt32, 1000
+	} else if slices.ContainsFunc(j.plan.Plan.Stages, isSinkStage) {
+		// No checkpoint follows the commits at the end of the input, so a restart would repeat them with new output.
+		all[optionRetries] = 0
 	}
 	if r.Savepoint != "" {
 		all["savepoint_path"] = r.Savepoint
 	}
 	if j.isRestorable() {
-		all[optionChaining] = j.operatorChainingEnabled
+		j.addRestorableOptions(all)
 	}
 	if mode, _ := r.launchMode(); mode != "" {
 		args := []any{}

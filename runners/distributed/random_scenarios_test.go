@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/testing/fnengine"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
 	"github.com/millrace/millrace/windowing"
@@ -32,6 +33,10 @@ type story struct {
 	restarts int // the number of bundle failures that the job tolerates; see fnengine.Job
 	// grace is how long a withheld row may fail.
 	grace time.Duration
+	// steady emulates Flink between failures. savepoint is the job to restore, and restored is set if one was requested.
+	steady, restored bool
+	savepoint        *fnengine.Job
+	settings         *jobSettings // those of the submitting process
 }
 
 var stories = []story{

@@ -118,7 +118,7 @@ func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func()
 	flink := luck.IntN(2) == 0
 	job := &fnengine.Job{
 		Engine: engine, Luck: luck, Workers: 1 + luck.IntN(3), Flink: flink, Until: until,
-		Pipeline: translate(plan, &pipepb.Environment{}, r.CheckpointEvery, 0, transformPayload{Flink: flink, Unsaved: s.unsaved}),
+		Pipeline: translate(plan, &pipepb.Environment{}, r.CheckpointEvery, 0, transformPayload{Flink: flink, Unsaved: s.unsaved, Restored: s.restored, Settings: s.settings}),
 	}
 	// Each worker behaves like a separate process: it shares no mutable state.
 	job.Start = func(id string) {
@@ -136,7 +136,8 @@ func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func()
 	if s.calm {
 		job.Calm = 100
 	}
-	job.Steady = s.unsaved
+	job.Steady = s.unsaved || s.steady
+	job.Savepoint = s.savepoint
 	return job, job.Run()
 }
 

@@ -15,6 +15,8 @@ import (
 // portable runner. The reader stays open and is reused if this worker is asked to resume those splits.
 type splitReaderCache struct {
 	w           *worker
+	loads       *loadPlan
+	job         *blocks.Job // opens the readers
 	stage       int
 	identity    sourceIdentity
 	transformID string // transform ID
@@ -25,7 +27,8 @@ type splitReaderCache struct {
 }
 
 func newSplitReaderCache(w *worker, p transformPayload, id string, outs outputCollections) *splitReaderCache {
-	return &splitReaderCache{w: w, stage: p.Stage, identity: w.sourceIdentityOf(p), transformID: id, outs: outs, idleReaders: map[string]*multiSplitReader{}}
+	loads, job := p.loadPlan(w.job)
+	return &splitReaderCache{w: w, loads: loads, job: job, stage: p.Stage, identity: w.sourceIdentityOf(p), transformID: id, outs: outs, idleReaders: map[string]*multiSplitReader{}}
 }
 
 // A multiSplitReader reads several splits, interleaved.
@@ -52,6 +55,8 @@ type residual struct {
 	splits      []byte // the concatenated encodings of the splits; empty if all splits have ended
 	resumeDelay time.Duration
 	watermark   model.Timestamp // lower bound for the remaining elements
+	isLoaded    bool            // the initial contents of the splits have been emitted
+	ended       []source.Split  // as in [blocks.BundleResult]
 }
 
 // readWithinBudget reads from the given encoded splits and from the newly assigned splits. The sent argument is the
@@ -76,7 +81,7 @@ func (s *splitReaderCache) readWithinBudget(r *bundleContext, splits []byte, new
 		addCountMetrics(r, s.transformID, n, t.reportedCounts[n], c)
 		t.reportedCounts[n] = c
 	})
-	left := residual{resumeDelay: status.ResumeAfter, watermark: result.Watermark}
+	left := residual{resumeDelay: status.ResumeAfter, watermark: result.Watermark, isLoaded: t.OutputWatermarkStatus().Loaded, ended: result.Ended}
 	if status.Done || len(result.Splits) == 0 {
 		return left, t.Close()
 	}
@@ -92,6 +97,10 @@ func (s *splitReaderCache) readWithinBudget(r *bundleContext, splits []byte, new
 }
 
 func (s *splitReaderCache) pollWithinBudget(r *bundleContext, t *multiSplitReader, timeBudget time.Duration, sent int64) (status source.Status, err error) {
+	// The reader outlives the bundle, whose outputs are valid only during this call.
+	t.SendEarly = func(list []blocks.Block) error { return r.sendBlocks(s.w.job, s.outs, list) }
+	defer func() { t.SendEarly = nil }()
+
 	for start := time.Now(); ; {
 		if err := t.AdvanceProcessingTime(s.w.now()); err != nil {
 			return status, err
@@ -127,7 +136,7 @@ func (s *splitReaderCache) readerFor(encoded []byte, newSplits []source.Split) (
 		if err != nil {
 			return nil, err
 		}
-		task, err := s.w.job.Read(s.w.ctx, s.stage, index)
+		task, err := s.job.Read(s.w.ctx, s.stage, index)
 		if err != nil {
 			return nil, err
 		}

@@ -33,9 +33,9 @@ type Runner struct {
 	Options map[string]any
 	// CheckpointEvery is the checkpoint interval for unbounded pipelines; 0 means 10 s.
 	CheckpointEvery time.Duration
-	// Savepoint is the path, on Flink's machines, of a savepoint to restore. The pipeline and KeyGroups must be
-	// unchanged; the parallelism may differ. "" starts the job from scratch. Only a Flink cluster supports
-	// savepoints.
+	// Savepoint is the path, on Flink's machines, of a savepoint or retained checkpoint to restore. KeyGroups must be
+	// unchanged, and new transforms must follow the existing ones; the parallelism may differ. "" starts the job from
+	// scratch. Only a Flink cluster supports savepoints.
 	Savepoint string
 	// AllowDropped lets a job restore a savepoint with state that the pipeline no longer uses, and continue if
 	// prepared output is missing at commit time. Otherwise the job fails. It must be set on all workers.
@@ -119,8 +119,8 @@ func (r Runner) Start(ctx context.Context, p *model.Pipeline) (runners.Job, erro
 		return nil, err
 	}
 	for _, n := range p.Nodes() {
-		if spec, ok := n.Spec.(engine.SourceSpec); ok && engine.AcknowledgingSourceOf(spec) != nil {
-			r.Logger.Warn("a portable runner never acknowledges positions to a source", "source", n.Name,
+		if spec, ok := n.Spec.(engine.SourceSpec); ok && spec.Bounded() && engine.AcknowledgingSourceOf(spec) != nil {
+			r.Logger.Warn("a portable runner never acknowledges positions to a bounded source", "source", n.Name,
 				"to do", "nothing if acknowledgements only show progress; if the source retains its input until then, use the direct runner or the Kafka runner")
 		}
 	}
@@ -129,6 +129,7 @@ func (r Runner) Start(ctx context.Context, p *model.Pipeline) (runners.Job, erro
 		return nil, err
 	}
 	j := &job{runner: r, name: r.jobName(), plan: plan, conn: conn, client: jobpb.NewJobServiceClient(conn), done: make(chan struct{})}
+	j.health.logger = r.Logger
 	if j.guarantees, err = r.Guarantees(p); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}

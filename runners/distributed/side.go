@@ -68,6 +68,16 @@ func (b *sideInputBundle) processElement(_ int64, value []byte) error {
 		b.newKeyGroups = append(b.newKeyGroups, g)
 		return nil
 	}
+	if data[0] == resumeMarker {
+		notes, err := b.bundle.readNotes(b.transformID, g)
+		if err != nil {
+			return err
+		}
+		if len(notes) == 0 { // the step may be new; setting its timers again only delays the watermark
+			b.bundle.addNote(b.transformID, g, "started")
+			b.newKeyGroups = append(b.newKeyGroups, g)
+		}
+	}
 	return b.bundle.send(b.outs.soleCollection(), g, data)
 }
 

@@ -91,6 +91,11 @@ func (b *sinkWriterBundle) processElement(_ int64, value []byte) error {
 	switch {
 	case len(data) == 0:
 		w.isFirstBundle = true
+	case data[0] == resumeMarker:
+		w.processingTimerFired = true // a new sink has no timer yet
+		if g == 0 {
+			return b.bundle.send(b.outs.soleCollection(), 0, resumeBlock)
+		}
 	case data[0] != processingTimeMarker:
 		w.blocks = fnapi.AppendBytes(w.blocks, data)
 	}

@@ -31,6 +31,8 @@ type worker struct {
 	// The numbers of blocks sent and of end-of-input timers set.
 	sentBlockCount, endTimerCount atomic.Int64
 	failures                      bundleFailures
+	// onFailure, if set, receives the errors of failed bundles.
+	onFailure func(error)
 	// scriptedTime is set if processing time comes from scripted sources instead of the clock.
 	scriptedTime bool
 	// maxPendingBytes limits the total size of a sink's committables whose commit has failed.
@@ -130,6 +132,7 @@ func (w *worker) Compile(d *fnapi.Descriptor) (fnapi.Processor, error) {
 		}
 		compiled, err := w.newStep(d, id, t)
 		if err != nil {
+			w.recordFailure(w.ctx, err)
 			return nil, err
 		}
 		for _, c := range t.GetInputs() {
@@ -174,16 +177,19 @@ func (w *worker) newStep(d *fnapi.Descriptor, id string, t *pipepb.PTransform) (
 	if p.Plan != planFingerprint(w.job) {
 		return nil, errors.New("distributed: the job was submitted by a different program than this worker: run the same binary for both, with the same arguments and the same number of key groups")
 	}
+	if err := p.Settings.checkWorker(w.job.Plan.Pipeline); err != nil {
+		return nil, err
+	}
 	outs := outputCollections(t.GetOutputs())
 	switch doFnURN := f.GetDoFn().GetUrn(); doFnURN {
 	case urnKeyGroupInit:
-		return &keyGroupInitStep{w, outs}, nil
+		return &keyGroupInitStep{w, outs, p.Restored}, nil
 	case urnSource:
 		return newBoundedReadStep(w, p, id, t)
 	case urnKeepAlive:
 		return newKeepAliveStep(w, id, t), nil
 	case urnSplitEnumerator:
-		return &splitEnumeratorStep{w: w, stage: p.Stage, identity: w.sourceIdentityOf(p), transformID: id, outs: outs}, nil
+		return newSplitEnumeratorStep(w, p, id, outs), nil
 	case urnUnboundedRead:
 		return newUnboundedReadStep(w, p, id, outs), nil
 	case urnStage:
@@ -197,7 +203,9 @@ func (w *worker) newStep(d *fnapi.Descriptor, id string, t *pipepb.PTransform) (
 	case urnWrite:
 		return &sinkWriterStep{w, p, id, outs}, nil
 	case urnCommit:
-		return &sinkCommitter{w: w, isFlink: p.Flink, node: w.job.Plan.Stages[p.Stage].Body[0], transformID: id, commitNotAttempted: map[string]bool{}, outputMissing: map[string]bool{}}, nil
+		return &sinkCommitter{w: w, isFlink: p.Flink, hasNotes: p.Submission != "", node: w.job.Plan.Stages[p.Stage].Body[0], transformID: id, commitNotAttempted: map[string]bool{}, outputMissing: map[string]bool{}}, nil
+	case urnLoadRelay:
+		return newLoadRelayStep(w, p, id, outs), nil
 	case urnSideInput:
 		return &sideInputStep{w, p, id, outs}, nil
 	default:
@@ -248,7 +256,7 @@ type bundleContext struct {
 func (s *stage) Process(b *fnapi.Bundle) error {
 	err := s.process(b)
 	if err != nil {
-		s.w.failures.add(err)
+		s.w.recordFailure(b.Context(), err)
 	}
 	return err
 }
@@ -314,6 +322,16 @@ func (r *bundleContext) emit(collection string, at int64, value []byte) error {
 func (r *bundleContext) send(collection string, group int, data []byte) error {
 	r.buf = fnapi.AppendBytes(append(r.buf[:0], r.encodedKey(group)...), data)
 	return r.emit(collection, fnapi.MinTime+r.w.sentBlockCount.Add(1)%earliestTimerOffset, r.buf)
+}
+
+// broadcast sends data to all key groups.
+func (r *bundleContext) broadcast(collection string, data []byte) error {
+	for group := range r.w.job.Groups {
+		if err := r.send(collection, group, data); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // sendBlocks sends each block of encoded elements to its destination stage and key group.

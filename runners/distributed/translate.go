@@ -1,6 +1,7 @@
 package distributed
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/model"
 )
@@ -26,6 +28,7 @@ const (
 	urnUnboundedRead   = "millrace:follow:v1" // reads the splits of an unbounded source
 	urnStage           = "millrace:stage:v1"  // runs the key groups of a stage
 	urnSideInput       = "millrace:side:v1"   // forwards a side input and its watermark
+	urnLoadRelay       = "millrace:relay:v1"  // forwards bounded input, and marks its end
 	urnWrite           = "millrace:write:v1"  // buffers a sink's elements, then writes and pre-commits them
 	urnCommit          = "millrace:commit:v1" // commits what a sink has prepared
 )
@@ -45,6 +48,13 @@ type transformPayload struct {
 	// Unsaved is set if the runner takes no checkpoints and restarts a failed job from scratch. Stage state can then
 	// stay in the workers' memory.
 	Unsaved bool `json:"unsaved,omitempty"`
+	// Restored is set if the job was submitted with a savepoint.
+	Restored bool `json:"restored,omitempty"`
+	// Submission is a random ID. It is "" if an earlier release has submitted the job, which then has no notes, load marks
+	// or acknowledgements.
+	Submission string `json:"submission,omitempty"`
+	// Settings is nil unless the workers were started separately.
+	Settings *jobSettings `json:"settings,omitempty"`
 	// These fields are set only for sinks. Owner identifies the job to the sink, and Every is the interval between
 	// writes.
 	Owner string        `json:"owner,omitempty"`
@@ -57,6 +67,17 @@ func (p transformPayload) encode() []byte {
 		panic(err) // unreachable: all fields are encodable
 	}
 	return b
+}
+
+// loadPlan returns the submitted job's loadPlan, which may be nil, and a copy of job whose tasks follow it.
+func (p transformPayload) loadPlan(job *blocks.Job) (*loadPlan, *blocks.Job) {
+	if p.Submission == "" {
+		return nil, job
+	}
+	loads := newLoadPlan(job)
+	tracking := *job
+	tracking.Loads = loads != nil
+	return loads, &tracking
 }
 
 func decodeTransformPayload(b []byte) (p transformPayload, err error) {
@@ -78,6 +99,7 @@ func stageOutputName(job *blocks.Job, stage, port int) string {
 // A translator builds the Beam pipeline proto for a plan.
 type translator struct {
 	job               *blocks.Job
+	loads             *loadPlan
 	unbounded         bool
 	sinkWriteInterval time.Duration    // how often sinks write
 	testStreamTicks   int              // number of TestStream ticks that drive the scripted test sources
@@ -94,7 +116,8 @@ const environmentID = "go"
 // share.
 func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ticks int, common transformPayload) *pipepb.Pipeline {
 	common.Plan = planFingerprint(job)
-	t := &translator{job: job, unbounded: hasUnboundedSource(job), sinkWriteInterval: every, testStreamTicks: ticks, commonPayload: common, collectionsByStageInput: map[string][]string{}, pipeline: &pipepb.Pipeline{
+	common.Submission = rand.Text()
+	t := &translator{job: job, loads: newLoadPlan(job), unbounded: hasUnboundedSource(job), sinkWriteInterval: every, testStreamTicks: ticks, commonPayload: common, collectionsByStageInput: map[string][]string{}, pipeline: &pipepb.Pipeline{
 		Components:   commonComponents(env),
 		Requirements: []string{"beam:requirement:pardo:stateful:v1"},
 	}}
@@ -181,6 +204,9 @@ func (t *translator) addCollection(id, coder string, bounded bool) string {
 
 func (t *translator) addParDo(id, urn string, p transformPayload, in string, outs map[string]string, change func(*pipepb.ParDoPayload)) {
 	p.Plan, p.Flink, p.Unsaved = t.commonPayload.Plan, t.commonPayload.Flink, t.commonPayload.Unsaved
+	p.Restored = t.commonPayload.Restored
+	p.Submission = t.commonPayload.Submission
+	p.Settings = t.commonPayload.Settings
 	payload := &pipepb.ParDoPayload{DoFn: &pipepb.FunctionSpec{Urn: urn, Payload: p.encode()}}
 	if change != nil {
 		change(payload)
@@ -210,7 +236,9 @@ func (t *translator) addOutputCollections(stage int) map[string]string {
 		name := stageOutputName(t.job, tail.To.ID, tail.Port)
 		if outs[name] == "" {
 			outs[name] = t.addCollection(fmt.Sprintf("stage%d.%s", stage, name), "block", !t.unbounded)
-			t.collectionsByStageInput[name] = append(t.collectionsByStageInput[name], outs[name])
+			feed := plan.StageInput{From: t.job.Plan.Stages[stage], Port: tail.Port}
+			input := cmp.Or(t.loads.relayOf(tail.To, feed), name)
+			t.collectionsByStageInput[input] = append(t.collectionsByStageInput[input], outs[name])
 		}
 	}
 	return outs
@@ -221,15 +249,14 @@ func (t *translator) addOutputCollections(stage int) map[string]string {
 func (t *translator) addKeyGroupInit() {
 	outs := map[string]string{}
 	for _, s := range t.job.Plan.Stages {
+		inputs := sortedKeys(t.loads.relaysOf(s))
 		for port := range t.job.InputWatermarkCount(s.ID) {
-			name := stageOutputName(t.job, s.ID, port)
-			outs[name] = t.addCollection("begin."+name, "block", !t.unbounded)
-			t.collectionsByStageInput[name] = append(t.collectionsByStageInput[name], outs[name])
+			inputs = append(inputs, stageOutputName(t.job, s.ID, port))
 		}
-	}
-	for _, s := range t.job.Plan.Stages {
 		if isSinkStage(s) {
-			name := committerOutputName(s.ID)
+			inputs = append(inputs, committerOutputName(s.ID))
+		}
+		for _, name := range inputs {
 			outs[name] = t.addCollection("begin."+name, "block", !t.unbounded)
 			t.collectionsByStageInput[name] = append(t.collectionsByStageInput[name], outs[name])
 		}
@@ -261,7 +288,12 @@ func (t *translator) addUnboundedSource(stage int) {
 	t.addSplittableDoFn(id, urnKeepAlive, p, anchor)
 	id, list := add("list")
 	t.addParDo(id, urnSplitEnumerator, p, anchor["out"], list, makeStateful)
-	t.addParDo(fmt.Sprint("source", stage), urnUnboundedRead, p, list["out"], t.addOutputCollections(stage), makeStateful)
+	t.addParDo(fmt.Sprint("source", stage), urnUnboundedRead, p, list["out"], t.addOutputCollections(stage), func(f *pipepb.ParDoPayload) {
+		makeStateful(f)
+		if engine.AcknowledgingSourceOf(t.job.Plan.Stages[stage].Head.Spec.(engine.SourceSpec)) != nil {
+			t.requestFinalization(f)
+		}
+	})
 }
 
 // addSplittableDoFn adds a splittable DoFn with a single input element.
@@ -274,6 +306,14 @@ func (t *translator) addSplittableDoFn(id, urn string, p transformPayload, outs 
 
 // addStage adds a stage that consumes blocks from other stages.
 func (t *translator) addStage(stage int) {
+	relays := t.loads.relaysOf(t.job.Plan.Stages[stage])
+	for _, id := range sortedKeys(relays) {
+		out := t.addCollection(id+".marked", "block", !t.unbounded)
+		t.addParDo(id, urnLoadRelay, transformPayload{Stage: stage, Port: relays[id]}, t.flattenInputs(id), map[string]string{"out": out}, makeStateful)
+		name := stageOutputName(t.job, stage, relays[id])
+		t.collectionsByStageInput[name] = append(t.collectionsByStageInput[name], out)
+	}
+
 	main := stageOutputName(t.job, stage, 0)
 	for port := 1; port < t.job.InputWatermarkCount(stage); port++ {
 		name := stageOutputName(t.job, stage, port)
@@ -297,9 +337,15 @@ func (t *translator) addSink(stage int) {
 	t.addParDo(fmt.Sprint("write", stage), urnWrite, p, t.flattenInputs(stageOutputName(t.job, stage, 0)), map[string]string{"out": prepared}, makeStateful)
 	t.addParDo(committerOutputName(stage), urnCommit, p, t.flattenInputs(committerOutputName(stage)), nil, func(f *pipepb.ParDoPayload) {
 		makeStateful(f)
-		f.RequestsFinalization = t.unbounded
+		if t.unbounded {
+			t.requestFinalization(f)
+		}
 	})
-	if t.unbounded && !slices.Contains(t.pipeline.Requirements, finalizationRequirement) {
+}
+
+func (t *translator) requestFinalization(f *pipepb.ParDoPayload) {
+	f.RequestsFinalization = true
+	if !slices.Contains(t.pipeline.Requirements, finalizationRequirement) {
 		t.pipeline.Requirements = append(t.pipeline.Requirements, finalizationRequirement)
 	}
 }
@@ -315,10 +361,11 @@ const (
 
 // makeStateful declares a transform's per-key-group state and timers.
 func makeStateful(f *pipepb.ParDoPayload) {
-	f.StateSpecs = map[string]*pipepb.StateSpec{logStateID: {
+	bag := &pipepb.StateSpec{
 		Spec:     &pipepb.StateSpec_BagSpec{BagSpec: &pipepb.BagStateSpec{ElementCoderId: "bytes"}},
 		Protocol: functionSpec("beam:user_state:bag:v1"),
-	}}
+	}
+	f.StateSpecs = map[string]*pipepb.StateSpec{logStateID: bag, notesStateID: bag}
 	f.TimerFamilySpecs = map[string]*pipepb.TimerFamilySpec{
 		eventTimeFamily:      {TimeDomain: pipepb.TimeDomain_EVENT_TIME, TimerFamilyCoderId: "timer"},
 		processingTimeFamily: {TimeDomain: pipepb.TimeDomain_PROCESSING_TIME, TimerFamilyCoderId: "timer"},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
@@ -19,7 +20,12 @@ import (
 // an event-time timer carries the watermark hold.
 type unboundedReadStep struct {
 	*splitReaderCache
-	mu sync.Mutex
+	submission    string               // see transformPayload
+	mustResume    atomic.Bool          // the job is restored, and the step has not sent its resume blocks
+	acknowledging source.Acknowledging // nil if the source needs no acknowledgements
+
+	mu            sync.Mutex
+	acknowledgers map[int]*acknowledger // by split group
 	// backlogBySplitGroup records, for each split group that this worker has read, whether input remained after the last read.
 	backlogBySplitGroup       map[int]bool
 	unconfirmedBySplitGroup   map[int]*unconfirmedWatermarks // by split group; used only if the source is source.Partitioned
@@ -27,7 +33,14 @@ type unboundedReadStep struct {
 }
 
 func newUnboundedReadStep(w *worker, p transformPayload, id string, outs outputCollections) *unboundedReadStep {
-	return &unboundedReadStep{splitReaderCache: newSplitReaderCache(w, p, id, outs), backlogBySplitGroup: map[int]bool{}, unconfirmedBySplitGroup: map[int]*unconfirmedWatermarks{}}
+	s := &unboundedReadStep{splitReaderCache: newSplitReaderCache(w, p, id, outs), backlogBySplitGroup: map[int]bool{}, unconfirmedBySplitGroup: map[int]*unconfirmedWatermarks{}}
+	s.submission = p.Submission
+	s.mustResume.Store(p.Restored)
+	if p.Submission != "" {
+		s.acknowledging = engine.AcknowledgingSourceOf(s.identity.sourceNode.Spec.(engine.SourceSpec))
+		s.acknowledgers = map[int]*acknowledger{}
+	}
+	return s
 }
 
 func (s *unboundedReadStep) processElement(r *bundleContext, at int64, value []byte) error {
@@ -35,7 +48,7 @@ func (s *unboundedReadStep) processElement(r *bundleContext, at int64, value []b
 }
 
 func (s *unboundedReadStep) begin(r *bundleContext) stepBundle {
-	return &unboundedReadBundle{s, r, map[int][]source.Split{}, 0}
+	return &unboundedReadBundle{unboundedReadStep: s, bundle: r, splitGroupsToRead: map[int][]source.Split{}}
 }
 
 func (s *unboundedReadStep) hadBacklog(g int) (busy, known bool) {
@@ -69,6 +82,7 @@ type unboundedReadBundle struct {
 	bundle            *bundleContext
 	splitGroupsToRead map[int][]source.Split // the split groups to read, with their new splits
 	maxTimerDelay     time.Duration          // the largest timer delay
+	onFinalize        []func()
 }
 
 func (b *unboundedReadBundle) processElement(_ int64, value []byte) error {
@@ -118,6 +132,9 @@ const (
 // and byte budgets. Groups that had no backlog after their last read go first, so that the budget they do not use is
 // available to the busy groups.
 func (b *unboundedReadBundle) finish() error {
+	if err := b.sendResumeBlocks(); err != nil {
+		return err
+	}
 	var order, busy []int
 	late := b.maxTimerDelay
 	for _, g := range sortedKeys(b.splitGroupsToRead) {
@@ -180,7 +197,7 @@ func (b *unboundedReadBundle) readSplitGroup(g int, timeBudget time.Duration, se
 		return 0, false, err
 	}
 	if len(splits)+len(newSplits) == 0 {
-		return 0, true, nil
+		return b.reportProgress(g, residual{})
 	}
 	left, err := b.readWithinBudget(b.bundle, splits, newSplits, timeBudget, sent)
 	if err != nil {
@@ -202,7 +219,23 @@ func (b *unboundedReadBundle) readSplitGroup(g int, timeBudget time.Duration, se
 		b.bundle.AppendToBag(bag, now)
 	}
 	b.bundle.Set(b.transformID, eventTimeFamily, b.w.endOfInputTimer(key, floorMillis(watermark)))
-	return left.resumeDelay, ended, nil
+	return b.reportProgress(g, left)
+}
+
+// reportProgress sends a split group's load marks and schedules its acknowledgements. Its results are those of
+// readSplitGroup.
+func (b *unboundedReadBundle) reportProgress(g int, left residual) (after time.Duration, ended bool, err error) {
+	ended = len(left.splits) == 0
+	if ended || left.isLoaded {
+		if err := b.reportLoad(g); err != nil {
+			return 0, false, err
+		}
+	}
+	isAcknowledging, err := b.acknowledgeWhenDurable(g, left)
+	if ended && isAcknowledging {
+		return commitCheckInterval, false, err
+	}
+	return left.resumeDelay, ended, err
 }
 
 // appendReadState encodes the state of a split group: its watermark and its unread splits.

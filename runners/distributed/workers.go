@@ -25,7 +25,7 @@ type workerPool struct {
 }
 
 // startWorkers starts a worker pool, which runs until ctx is done.
-func (r *Runner) startWorkers(ctx context.Context, plan *blocks.Job) (*workerPool, error) {
+func (r *Runner) startWorkers(ctx context.Context, plan *blocks.Job, onFailure func(error)) (*workerPool, error) {
 	options, err := r.Security.ServerOptions()
 	if err != nil {
 		return nil, err
@@ -35,6 +35,7 @@ func (r *Runner) startWorkers(ctx context.Context, plan *blocks.Job) (*workerPoo
 		return nil, fmt.Errorf("distributed: listening for the portable runner: %w", err)
 	}
 	w := r.newWorker(ctx, plan)
+	w.onFailure = onFailure
 	ws := &workerPool{
 		worker: w, address: listener.Addr().String(), server: grpc.NewServer(options...),
 		pool: fnapi.NewPool(ctx, fnapi.Options{Handler: w, Security: r.Security, Log: r.Logger.Handler()}),
@@ -79,7 +80,8 @@ func (w *workerPool) close() {
 }
 
 // Work serves as a worker for jobs that other processes submit with [Runner.Workers] set. It listens at r.Listen
-// until ctx is done. The pipeline p and KeyGroups must match those of the submitted job.
+// until ctx is done. The pipeline p and KeyGroups must match those of the submitted job, including the locations of
+// its sources and sinks. Otherwise the job's bundles fail.
 //
 // If r.Launch is set, Work runs as the launched worker and returns when the portable runner stops it.
 func (r Runner) Work(ctx context.Context, p *model.Pipeline) error {
@@ -98,7 +100,8 @@ func (r Runner) Work(ctx context.Context, p *model.Pipeline) error {
 	if mode, _ := r.launchMode(); mode != "" {
 		return fmt.Errorf("distributed: with -workers %q, the portable runner starts the workers itself; do not use -work", r.Workers)
 	}
-	w, err := r.startWorkers(ctx, plan)
+	health := jobHealth{logger: r.Logger}
+	w, err := r.startWorkers(ctx, plan, func(err error) { health.addFailure(time.Now(), err.Error()) })
 	if err != nil {
 		return err
 	}
@@ -109,7 +112,7 @@ func (r Runner) Work(ctx context.Context, p *model.Pipeline) error {
 }
 
 // planFingerprint hashes the structure of a plan: its key groups, transform names and element types. File names and
-// similar settings are not included.
+// similar settings are in [jobSettings].
 func planFingerprint(job *blocks.Job) string {
 	h := fnv.New64a()
 	fmt.Fprint(h, job.Groups)

@@ -20,6 +20,7 @@ import (
 	"github.com/millrace/millrace/internal/kafkautil"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/program"
+	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/objectstore"
@@ -88,6 +89,7 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 16 * 5, Allocate: checkpoint.Allocate, NewCache: func(indexBytes int) blocks.KeyCache {
 			return checkpoint.NewKeyCache(a.localStateDir.NewCachePath(), indexBytes)
 		}}
+		a.memory.OnThrashing = func(transform string) { a.Logger.Warn(backend.ThrashingWarning, "transform", transform) }
 		a.blocks.BatchSize = int(min(max(a.StateMemory/int64(a.KeyGroups*a.KeyGroups)>>12, 32), int64(a.blocks.BatchSize))) // each pair of sending and receiving key groups buffers one batch
 	}
 	return a.openBucket(ctx)

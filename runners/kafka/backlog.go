@@ -6,7 +6,6 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
-	"github.com/millrace/millrace/runners/kafka/internal/versions"
 )
 
 // readBacklog runs before a drain. It runs the application on this worker alone, until the sources have read all input
@@ -23,7 +22,7 @@ func (j *job) readBacklog(ctx context.Context, a *application) error {
 		return nil
 	}
 	j.Logger.Info("reading the backlog before the drain", "to do", "nothing; to end the input without reading it, add -skip-backlog")
-	return j.runSessions(ctx, a, pipelineVersion{current.Fingerprint, versions.CompatibilityKey(all)}, &maintenanceOp{activity: "drains the application", completedVerb: "drained", run: (*session).awaitBacklog})
+	return j.runSessions(ctx, a, newPipelineVersion(all), &maintenanceOp{activity: "drains the application", completedVerb: "drained", run: (*session).awaitBacklog})
 }
 
 // awaitBacklog returns when all key groups have read their backlog. They commit their progress when the session ends.

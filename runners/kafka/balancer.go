@@ -25,7 +25,7 @@ func (b keyGroupBalancer) ProtocolName() string {
 	if b.s.maintenance != nil { // a maintenance operation runs alone
 		return b.s.name
 	}
-	return "millrace-" + b.s.compatKey
+	return b.s.protocol()
 }
 
 // userDataSeparator separates the sticky balancer's user data from the data that Millrace appends, which the sticky

@@ -1,11 +1,15 @@
 package kafka_test
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/millrace/millrace/internal/runner/program"
+	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka"
 	"github.com/millrace/millrace/transforms"
@@ -44,7 +48,9 @@ func plus(n func() int64) func(pairs) pairs {
 }
 
 func TestChangedFunctionsAreRefused(t *testing.T) {
-	mapped := func(c pairs, n int64) pairs { return plus(func() int64 { return n })(c) }
+	rekeyed := func(c pairs, n int64) pairs {
+		return transforms.Map(c, func(kv pair) pair { return model.KVOf(kv.Key+n, kv.Value) })
+	}
 	spills := func(r *kafka.Runner) {
 		r.LocalDir = t.TempDir()
 		r.StateMemory = 64 << 20
@@ -54,8 +60,14 @@ func TestChangedFunctionsAreRefused(t *testing.T) {
 		consumer string
 		runner   func(*kafka.Runner)
 	}{
-		"map":               {mapped, sinkHelper, nil},
-		"map with spilling": {mapped, sinkHelper, spills},
+		"keys":               {rekeyed, sinkHelper, nil},
+		"keys with spilling": {rekeyed, sinkHelper, spills},
+		"filter before a sink": {consumer: "rows", compute: func(c pairs, n int64) pairs {
+			return transforms.Filter(c, func(kv pair) bool { return kv.Key != n })
+		}},
+		"values before a sum": {consumer: "sum", compute: func(c pairs, n int64) pairs {
+			return transforms.CombinePerKey(plus(func() int64 { return n })(c), transforms.Sum, model.Name("sum"))
+		}},
 		"filter before a sum": {consumer: "sum", compute: func(c pairs, n int64) pairs {
 			return transforms.CombinePerKey(transforms.Filter(c, func(kv pair) bool { return kv.Key != n }), transforms.Sum, model.Name("sum"))
 		}},
@@ -93,17 +105,81 @@ func TestChangedFunctionsAreRefused(t *testing.T) {
 func TestAFunctionThatReadsTheClockDoesNotPreventARestart(t *testing.T) {
 	w, to := newKafkaTestEnv(t), mirror{new(ledger)}
 	var day atomic.Int64
-	w.deploy("first", to, plus(day.Load))
+	keyedByDay := func(c pairs) pairs {
+		return transforms.Map(c, func(kv pair) pair { return model.KVOf(kv.Key+100*day.Load(), kv.Value) })
+	}
+	w.deploy("first", to, keyedByDay)
 	w.updatesRows(20, to, nil)
 	day.Add(1)
 	w.updatesRows(40, to, nil)
 
 	// In another program, the function cannot be told from a changed one. The permission is needed only once.
-	w.deploy("second", to, plus(day.Load))
+	w.deploy("second", to, keyedByDay)
 	w.start(nil).fails(`-allow-partial "` + sinkHelper)
-	w.updatesRows(60, to, func(r *kafka.Runner) { r.AllowPartial = sinkHelper })
-	w.deploy("third", to, plus(day.Load))
+	w.updatesRows(60, to, func(r *kafka.Runner) { r.AllowPartial = sinkHelper + ",rows" })
+	w.deploy("third", to, keyedByDay)
 	w.updatesRows(80, to, nil)
+}
+
+func TestOtherValuesOfASinkOnlyCauseAWarning(t *testing.T) {
+	type stamped struct{ Key, At int64 }
+	writeLog := func(w *kafkaTestEnv, c model.PCollection[string]) { transforms.Write(c, w.ledger, model.Name("other")) }
+	writeTopic := func(opts ...model.Option) func(*kafkaTestEnv, pairs, func() int64) {
+		return func(w *kafkaTestEnv, c pairs, now func() int64) {
+			records := transforms.Map(c, func(kv pair) kafkaio.Record {
+				return kafkaio.Record{Key: fmt.Append(nil, kv.Key), Value: fmt.Append(nil, kv.Value, now())}
+			}, opts...)
+			kafkaio.Write(records, kafkaio.WriteOptions{Cluster: kafkaio.Cluster{Brokers: w.brokers}, Topic: "results", Upserts: true}, model.Name("other"))
+		}
+	}
+	for name, write := range map[string]func(w *kafkaTestEnv, table pairs, now func() int64){
+		"topic":                writeTopic(),
+		"topic with kept keys": writeTopic(transforms.KeepsKeys()),
+		"changelog": func(w *kafkaTestEnv, c pairs, now func() int64) {
+			writeLog(w, transforms.Map(transforms.Changes(plus(now)(c)), func(c transforms.Change[pair]) string { return fmt.Sprint(c) }))
+		},
+		"changelog without keys": func(w *kafkaTestEnv, c pairs, now func() int64) {
+			rows := transforms.Map(c, func(kv pair) stamped { return stamped{kv.Key, now()} })
+			writeLog(w, transforms.Map(transforms.Changes(rows), func(c transforms.Change[stamped]) string { return fmt.Sprint(c) }))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, to := newKafkaTestEnv(t), mirror{new(ledger)}
+			var clock atomic.Int64
+			for i := range int64(3) {
+				w.deploy(fmt.Sprint("build ", i), to, func(table pairs) pairs {
+					write(w, table, clock.Load)
+					return table
+				})
+				log := w.updatesRows(20*(i+1), to, nil)
+				if warns := strings.Contains(log, "now give other values"); warns != (i > 0) {
+					t.Errorf("build %d has a warning: %v\n%s", i, warns, log)
+				}
+				clock.Add(1)
+			}
+		})
+	}
+}
+
+func TestAnUpgradeCorrectsEditedValuesAfterTheWarning(t *testing.T) {
+	const added = 1 << 40
+	w, to, dir := newKafkaTestEnv(t), mirror{new(ledger)}, t.TempDir()
+	deploy := func(n int64) { w.deploy(fmt.Sprint(n), to, plus(func() int64 { return n })) }
+	deploy(0)
+	w.updatesRows(20, to, nil)
+	deploy(added)
+	if log := w.updatesRows(21, to, nil); !strings.Contains(log, "to correct all rows") {
+		t.Errorf("the edit has no warning:\n%s", log)
+	}
+
+	deploy(0)
+	w.upgradeHalf(kafka.Runner.PrepareUpgrade, dir)
+	deploy(added)
+	w.upgradeHalf(kafka.Runner.CompleteUpgrade, dir)
+	values := slices.Collect(maps.Values(to.rows()))
+	if len(values) != 20 || slices.Min(values) < added {
+		t.Errorf("the sink has the rows %v, want 20 edited ones", to.rows())
+	}
 }
 
 func TestConsumersThatCannotBeCheckedAreListed(t *testing.T) {

@@ -18,7 +18,6 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
-	"github.com/millrace/millrace/runners/kafka/internal/versions"
 	"github.com/millrace/millrace/runners/restart"
 )
 
@@ -128,7 +127,7 @@ func (j *job) openAndRun(ctx context.Context) error {
 		mirror.WarnOfEarlierRows(ctx, j.Logger, j.pipeline, "the application is new, and the Kafka runner does not read destinations")
 	}
 	e := j.requestedMaintenance()
-	err = j.runSessions(ctx, a, pipelineVersion{all[len(all)-1].Fingerprint, versions.CompatibilityKey(all)}, e)
+	err = j.runSessions(ctx, a, newPipelineVersion(all), e)
 	if restart.IsPermanent(err) && a.wasReplaced(ctx) { // the error's remedy would delete the new application
 		return keygroup.MarkPermanent(fmt.Errorf("%s was reset and started again while this worker was paused or disconnected; the new application needs no repair: restart this worker to join it", a.App))
 	}
@@ -188,7 +187,10 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 			return nil
 		case errors.Is(err, kerr.InconsistentGroupProtocol):
 			delay = 2 * j.heartbeatInterval()
-			j.setJoinBlockedReason(j.joinBlockedReason(e))
+			j.setJoinBlockedReason(j.joinBlockedReason(v, e))
+			if v.raisesLevel && e == nil {
+				j.awaitEarlierRelease(ctx, a, v)
+			}
 		case exempt:
 			delay = 0
 			j.recordRestart(err, delay)
@@ -240,7 +242,7 @@ func (j *job) setSession(s *session) {
 }
 
 // joinBlockedReason returns the reason why a worker cannot join, and the remedy.
-func (j *job) joinBlockedReason(e *maintenanceOp) (reason, do string) {
+func (j *job) joinBlockedReason(v pipelineVersion, e *maintenanceOp) (reason, do string) {
 	if e != nil {
 		do = "stop them, unless they do the same"
 		if j.SaveTo != "" {
@@ -248,7 +250,14 @@ func (j *job) joinBlockedReason(e *maintenanceOp) (reason, do string) {
 		}
 		return fmt.Sprintf("other workers own the key groups of %s; this one %s when they have all left", j.App, e.activity), do
 	}
-	return fmt.Sprintf("workers with another pipeline own the key groups of %s, or one that restores, saves or drains it; this one takes over when they have all left", j.App),
+
+	// The status server reports a worker as ready if its reason starts with these words, so that a deployment proceeds.
+	owners := "workers with another pipeline or release of Millrace own the key groups of " + j.App
+	if v.raisesLevel {
+		return fmt.Sprintf("%s, and cannot read the state that this release writes; this one takes over %v after they have all left", owners, j.takeoverDelay()),
+			"to upgrade, take a savepoint and stop them; their release cannot run the application afterwards; to keep their release, stop this worker, which has changed nothing"
+	}
+	return owners + ", or one that restores, saves or drains it; this one takes over when they have all left",
 		"stop them if this is an upgrade; nothing, if one of them restores, saves or drains the application; if it is another program, give it another -app"
 }
 

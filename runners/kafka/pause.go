@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/millrace/millrace/internal/kafkautil"
-	"github.com/millrace/millrace/runners/kafka/internal/versions"
 )
 
 // This file takes a savepoint of a running application. The workers commit and leave the consumer group, so that the
@@ -103,7 +102,7 @@ func (c *controlClient) pauseWorkersForSavepoint(ctx context.Context, dir string
 			return fmt.Errorf("the program that takes the savepoint could not join the consumer group within %v, so the workers keep running; check the logs of the program and the workers", pauseTimeout)
 		case joined || len(group.Members) == 0 || group.Protocol == "" && waitStart.IsZero(): // brokers omit the protocol during a rebalance
 		case group.Protocol != "" && group.Protocol != saver.Protocol:
-			return errors.New("the program's pipeline differs from that of the running workers; use the same program and flags")
+			return errors.New("the program's pipeline differs from that of the running workers; use the same program and flags, and the same release of Millrace")
 		default:
 			if waitStart.IsZero() {
 				if err := c.checkAllWorkersRespond(ctx, memberNames(group)); err != nil {
@@ -159,7 +158,7 @@ func (a *application) announceSavepointWorker(ctx context.Context) error {
 	defer cancel()
 	exists, err := a.hasQueryTopic(ctx)
 	if exists {
-		value, _ := json.Marshal(savepointWorkerAnnouncement{a.SaveTo, "millrace-" + versions.CompatibilityKey(all)}) // cannot fail
+		value, _ := json.Marshal(savepointWorkerAnnouncement{a.SaveTo, newPipelineVersion(all).protocol()}) // cannot fail
 		err = a.client.ProduceSync(ctx, a.queryRecord(queryRecordKey{Op: opAnnounceSavepointWorker}, value)).FirstErr()
 	}
 	if err != nil {

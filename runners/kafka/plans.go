@@ -143,6 +143,10 @@ func (a *application) recordCurrentVersion(ctx context.Context) (*keygroup.Plan,
 			return nil, fmt.Errorf("writing to topic %s: %w", a.plansTopic(), a.addRequiredACLToError(err, "WRITE"))
 		}
 		a.advanceVersionsTopicEnd(written.Offset + 1)
+		if versions.RaisesLevel(all) {
+			a.Logger.Warn("the application now has stored forms that earlier releases of Millrace cannot read", "format level", current.Level,
+				"to do", "nothing; to roll back, restore a savepoint of the earlier release")
+		}
 		for _, c := range diff.Changes {
 			if c.Verdict != runners.Kept || c.Partial != "" {
 				a.Logger.Info("the pipeline has changed", "change", c.String())

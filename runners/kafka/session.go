@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/util/quota"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+	"github.com/millrace/millrace/runners/kafka/internal/versions"
 )
 
 // A session is one period of a worker's membership in the consumer group. It lasts from joining until the first error,
@@ -72,7 +73,21 @@ type session struct {
 type pipelineVersion struct {
 	fingerprint uint64
 	compatKey   string
+	// raisesLevel is set if the application had a lower format level when the worker started.
+	raisesLevel bool
 }
+
+// newPipelineVersion describes the last of an application's versions.
+func newPipelineVersion(all []*versions.Version) pipelineVersion {
+	return pipelineVersion{
+		fingerprint: all[len(all)-1].Fingerprint,
+		compatKey:   versions.CompatibilityKey(all),
+		raisesLevel: versions.RaisesLevel(all),
+	}
+}
+
+// protocol returns the consumer group protocol of the version's ordinary workers.
+func (v pipelineVersion) protocol() string { return "millrace-" + v.compatKey }
 
 // A wakeSignal wakes a goroutine. Multiple sends coalesce.
 type wakeSignal chan struct{}

@@ -155,3 +155,22 @@ func TestPollEmitsARowThatChangesMoreOftenThanTheDelay(t *testing.T) {
 		}
 	})
 }
+
+func TestPollIsIncompleteUntilARowThatKeepsChangingIsRead(t *testing.T) {
+	db := newDatabase(t, "sqlite")
+	db.exec(t, "CREATE TABLE events (id INT PRIMARY KEY, version INT)", "INSERT INTO events VALUES (1, 1), (2, 2)")
+	p := newPoller(t, db, sqlio.PollOptions{Table: "events", Column: "version", Key: []string{"id"}})
+	read := map[int64]bool{}
+	for i := 0; p.Reader.(interface{ MayLackRows() bool }).MayLackRows(); i++ {
+		if i == 30 {
+			t.Fatal("the reader stays incomplete")
+		}
+		p.Reader.(source.Clocked).AdvanceProcessingTime(p.now.Add(time.Duration(i) * time.Second))
+		_, err := p.Read(t.Context(), 100, func(v *item, _ model.Timestamp) { read[v.ID] = true })
+		check(t, err)
+		db.exec(t, "UPDATE events SET version = version + 1 WHERE id = 2")
+	}
+	if len(read) != 2 {
+		t.Errorf("the reader is complete after the rows %v", read)
+	}
+}

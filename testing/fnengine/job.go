@@ -47,6 +47,8 @@ type Job struct {
 	Restarts int
 	// Until, if set, stops the job when it returns true. Use it with unbounded input.
 	Until func() bool
+	// Savepoint, if set, is a stopped job whose state, timers and pending elements this job restores by transform ID.
+	Savepoint *Job
 
 	stages                []*executableStage
 	stagesByPriority      []*executableStage // if set, stages in priority order; a stage runs only when all earlier ones are blocked
@@ -69,6 +71,9 @@ const maxBundles = 20_000
 func (j *Job) Run() (err error) {
 	if j.stages, err = planStages(j.Pipeline, j.Luck); err != nil {
 		return err
+	}
+	if j.Savepoint != nil {
+		j.restore(j.Savepoint)
 	}
 	j.bundlesWithStateFault = map[string]bool{}
 	j.Engine.State.Page = 50 + j.Luck.IntN(300) // smaller pages make long jobs take minutes
@@ -109,6 +114,31 @@ func (j *Job) Run() (err error) {
 		}
 	}
 	return fmt.Errorf("fnengine: the job does not terminate:\n%s", j)
+}
+
+// restore copies the progress of another job. As on Flink, an impulse that has been processed is not repeated.
+func (j *Job) restore(from *Job) {
+	j.now.Store(from.Now())
+	j.Engine.State.bags = maps.Clone(from.Engine.State.bags)
+	byID := map[string]*executableStage{}
+	for _, e := range j.stages {
+		byID[e.id] = e
+	}
+	for _, saved := range from.stages {
+		e := byID[saved.id]
+		if e == nil {
+			continue
+		}
+		e.timers = maps.Clone(saved.timers)
+		e.pending = nil
+		for _, x := range saved.pending {
+			restored := *x
+			if x.producer != nil {
+				restored.producer = byID[x.producer.id]
+			}
+			e.pending = append(e.pending, &restored)
+		}
+	}
 }
 
 func pickRandom[T any](rng *rand.Rand, list []T) T { return list[rng.IntN(len(list))] }

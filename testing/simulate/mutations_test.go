@@ -193,7 +193,7 @@ var windowMutations = []mutant.Mutation{
 	bug("a checkpoint omits compressed entries of window slices", "internal/state/backend/store.go", "d.budget.frozenWriter.freeze(d, &d.budget.pages)", "_ = d"),
 	bug("a dirty compressed entry of a window slice is evicted without being written", sharedPagesFile, "\tif rec.epoch()&^entrySavedBit != 0 {", "	if false {"),
 	bug("entries are evicted from a table that is being merged", budgetFile, "if !t.beingMerged && t.Len() > 0 {", "if t.Len() > 0 {"),
-	bug("windows are evicted while a checkpoint is in progress", budgetFile, "r.raisedEvictionThreshold) || d.commitPending:", "r.raisedEvictionThreshold):"),
+	bug("windows are evicted while a checkpoint is in progress", budgetFile, "r.raisedEvictionThreshold) && !d.commitPending &&", "r.raisedEvictionThreshold) &&"),
 	bug("values are spilled as chunks while a checkpoint is in progress", budgetFile, "if !d.commitPending && !r.mergeInProgress {", "if !r.mergeInProgress {"),
 	bug("reading a spilled window stops after the first read-ahead batch", warms,
 		"			r.resumeKey = append(bytes.Clone(key), 0)\n", "			_ = bytes.Clone(key)\n"),

@@ -55,6 +55,10 @@ func CaptureDropped[T any](late model.PCollection[model.LateElement[T]], opts ..
 		l := v.(model.LateElement[T])
 		return fmt.Sprintf("%s of %s: %v %s, watermark %s", formatValue(l.Value), formatTime(l.Timestamp), l.Reason, formatWindow(l.Window), formatTime(l.Watermark))
 	}
+	k.recording.droppedRow = func(v any) diagramRow {
+		l := v.(model.LateElement[T])
+		return diagramRow{kind: droppedRow, at: l.Timestamp, label: formatValue(l.Value) + " (dropped)"}
+	}
 	return k
 }
 

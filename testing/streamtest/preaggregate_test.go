@@ -83,3 +83,26 @@ func TestPreAggregationChangesNoPaneOfAScript(t *testing.T) {
 		}
 	}
 }
+
+// unmergedSum has a Merge that was never needed, and an initial value that is not neutral.
+type unmergedSum struct{}
+
+func (unmergedSum) New() int           { return 100 }
+func (unmergedSum) Add(a, v int) int   { return a + v }
+func (unmergedSum) Merge(a, _ int) int { return a }
+func (unmergedSum) Result(a int) int   { return a }
+
+func TestACombinerThatDoesNotOptInIsNotMergedUnderATrigger(t *testing.T) {
+	var p model.Pipeline
+	ones := streamtest.NewStream[int](&p).Add(0, 1, 1).Elapse(time.Second).Add(0, 1, 1).End()
+	early := transforms.Window(ones, model.WindowingStrategy{
+		Windows: windowing.Global{},
+		Trigger: triggers.AfterWatermark{Early: triggers.AfterProcessingTime{Delay: time.Minute}},
+		Panes:   model.Accumulating,
+	})
+	sum := func() model.Combiner[int, int, int] { return unmergedSum{} }
+	wrapped := transforms.Field(func(n int) int { return n }, sum)
+	streamtest.Collect(t, transforms.CombineGlobally(early, sum)).WantFinal(t, model.GlobalWindow, 104)
+	streamtest.Collect(t, transforms.CombineGlobally(early, wrapped)).WantFinal(t, model.GlobalWindow, 104)
+	streamtest.Run(t, &p)
+}

@@ -19,6 +19,8 @@ type recording struct {
 	node          *model.Node      // the Capture node; nil after a construction error
 	formatValue   func(any) string // formats a value in failure messages
 	valueComparer                  // compares elements
+	// droppedRow describes an element for Draw. It is nil unless the elements are dropped ones.
+	droppedRow func(any) diagramRow
 
 	mu      sync.Mutex
 	emitted []Fired[any]

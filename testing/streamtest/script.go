@@ -51,6 +51,7 @@ type event struct {
 	at                  model.Timestamp // the elements' timestamp, or the new watermark
 	valuesIndex         int             // index into the stream's values field
 	count               int             // the number of values
+	valuesText          string
 	processingTimeDelta time.Duration
 	step                *step
 }

@@ -64,9 +64,9 @@ func (s *Stream[T]) Add(at model.Timestamp, values ...T) *Stream[T] {
 	case !model.GlobalWindow.Contains(at):
 		s.fail("Add(%d) is out of range: timestamps must be in [%d, %d)", at, model.GlobalWindow.Start, model.GlobalWindow.End)
 	default:
-		e := event{kind: addElementsEvent, at: at, valuesIndex: len(s.values), count: len(values)}
+		e := event{kind: addElementsEvent, at: at, valuesIndex: len(s.values), count: len(values), valuesText: formatList(values)}
 		s.values = append(s.values, values)
-		s.script.addStep(s.input, "add "+formatTime(at)+" "+formatList(values), e, s.input)
+		s.script.addStep(s.input, "add "+formatTime(at)+" "+e.valuesText, e, s.input)
 	}
 	return s
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -37,6 +38,10 @@ func runUpgrade(args []string, stdout, stderr io.Writer) error {
 		}
 	}
 
+	if err := checkNewProgram(newProgram.Args, stderr); err != nil {
+		return err
+	}
+
 	for _, program := range programs {
 		program.Stdout = stderr
 		program.Stderr = stderr
@@ -53,6 +58,21 @@ func runUpgrade(args []string, stdout, stderr io.Writer) error {
 	}
 	_, err = fmt.Fprintf(stdout, "the application is upgraded; start the new workers, and then delete %s\n", *dir)
 	return err
+}
+
+// checkNewProgram lets the new program parse its flags and build its pipeline, before the old one locks the application.
+func checkNewProgram(words []string, stderr io.Writer) error {
+	check := commandWithFlag(words, "-explain")
+
+	// If the check succeeds, the real run repeats its warnings.
+	var log bytes.Buffer
+	check.Stderr = &log
+	err := check.Run()
+	if err == nil {
+		return nil
+	}
+	_, _ = log.WriteTo(stderr)
+	return fmt.Errorf("the new program %s cannot build its pipeline (%v), so this run has changed nothing; check its flags and its script, and run the command again", words[0], err)
 }
 
 // commandWithFlag returns a command with an additional first flag. The flags of millrace sql follow its subcommand.

@@ -121,6 +121,11 @@ func TestUpgradeContinuesAfterEachKill(t *testing.T) {
 
 	upgrade := []string{"upgrade", "-dir", t.TempDir()}
 	expect(exitUsage, "the command line of a new worker", slices.Concat(upgrade, worker("0"))...)
+
+	// A mistake in the new program does not lock the application.
+	expect(exitFailed, "this run has changed nothing", slices.Concat(upgrade, worker("0"), []string{"--"}, worker("15O"))...)
+	process("0", map[string]string{"b1": "60"}, map[string]string{"a": "300", "b": "60"})
+
 	upgrade = slices.Concat(upgrade, worker("0"), []string{"--"}, worker("150"))
 	for _, line := range []string{
 		"assigned key groups", "2 of 6", "3 of 6", "4 of 6", "the upgrade is complete", "5 of 6", "6 of 6",

@@ -36,6 +36,8 @@ type logIdentity struct {
 	Logic map[string]string `json:"logic,omitempty"`
 	// Parts describes a stateful transform of an SQL statement and its siblings; see [Job.RejectEditedQueries].
 	Parts QueryParts `json:"parts,omitempty"`
+	// Readers lists the consumers of the stage's retractions. It is nil, as opposed to empty, if they were not recorded.
+	Readers []string `json:"readers,omitzero"`
 
 	signature lineage.Signature // signature of the transform; not saved
 }
@@ -45,6 +47,9 @@ func (j *Job) newStateIdentity(s *plan.Stage, store *backend.Store, names map[ui
 	identity := &logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Windows: describeWindowing(s.Head), Cells: map[string][]string{}, Alike: j.siblingSignatures[s].featuresByName, signature: j.siblingSignatures[s].headSignature}
 	identity.Logic = j.queryLogic[s.Head.Name]
 	identity.Parts = j.queryParts.Siblings(s.Head.Name)
+	if j.tableReaders != nil {
+		identity.Readers = append([]string{}, j.tableReaders[s.Head.Name]...)
+	}
 	store.Schemas(func(id uint32, schemas []string) { identity.Cells[names[id]] = schemas })
 	return identity
 }
@@ -107,6 +112,9 @@ func (id *logIdentity) checkCompatible(current *logIdentity, upgrades []schema.U
 		return err
 	}
 	if err := id.checkQueriesUnchanged(current); err != nil {
+		return err
+	}
+	if err := id.checkNoReaderAdded(current); err != nil {
 		return err
 	}
 	var dropped []string

@@ -44,6 +44,7 @@ type Job struct {
 	pendingCalls      *PendingCalls                // see [Job.WithPendingCalls]
 	queryParts        QueryParts                   // nil unless edited queries are rejected
 	queryLogic        map[string]map[string]string // logIdentity.Logic by stage name; see [Job.RejectEditedQueries]
+	tableReaders      map[string][]string          // logIdentity.Readers by stage name
 	siblingSignatures map[*plan.Stage]siblingSignature
 	ports             map[portKey]*exchangePort
 	// inputWatermarkCounts is the number of input watermarks of each stage; 0 for a source.
@@ -105,6 +106,12 @@ func NewJob(p *model.Pipeline, groups int) (*Job, error) {
 				continue
 			}
 			j.ports[portKey{n, i}] = &exchangePort{coder: c}
+		}
+	}
+	for _, s := range pl.Stages {
+		if s.OutlivesInput {
+			errs = append(errs, fmt.Errorf("%v: %s: its input is bounded, so on this runner its rows would stop expiring while the job runs on; "+
+				"read the input with an unbounded source, such as a followed file or a topic, or use the direct runner", s.Head.Site, s.Head.Name))
 		}
 	}
 	if len(errs) == 0 {

@@ -73,10 +73,11 @@ func isStateless(n *model.Node) bool {
 }
 
 // RejectEditedQueries makes j's tasks record the SQL between tables and their consumers with their state, and reject
-// state that was saved with other SQL, or by another part of its statement. It is for a runner that does not compare whole
-// pipelines before it starts.
+// state that was saved with other SQL, by another part of its statement, or before a table had one of its consumers. It is
+// for a runner that does not compare whole pipelines before it starts.
 func (j *Job) RejectEditedQueries() {
 	j.queryParts = QueryPartsOf(j.Plan.Pipeline)
+	j.tableReaders = readersByTable(j.Plan.Pipeline)
 	j.queryLogic = map[string]map[string]string{}
 	for _, n := range j.Plan.Pipeline.Nodes() {
 		if isStateless(n) {

@@ -43,6 +43,9 @@ type MemoryPool struct {
 	// memory, in addition to the budget.
 	NewCache func(indexBytes int) KeyCache
 
+	// OnThrashing, if set, is called once for each task whose large keys do not fit its share.
+	OnThrashing func(transform string)
+
 	taskCount, residentBytes atomic.Int64
 	uncommittedBytes         atomic.Int64 // bytes in the tasks' uncommitted log entries, from evictions and finished bundles
 }
@@ -70,6 +73,7 @@ type spiller struct {
 	// finishedBundleLogEntry is the log entry of the last finished bundle, until that bundle is committed.
 	finishedBundleLogEntry []byte
 	awaitsCommit           bool
+	thrashingReported      bool
 	uncommittedBytes       int // bytes in uncommitted log entries
 }
 
@@ -172,6 +176,11 @@ func (s *spiller) updateMemoryBudget() {
 		s.isPoolMember = true
 		s.pool.taskCount.Add(1)
 	}
+	if s.config.HasThrashed && !s.thrashingReported && s.pool.OnThrashing != nil {
+		s.thrashingReported = true
+		s.pool.OnThrashing(s.task.headNode().Name)
+	}
+	s.config.TaskCount = s.pool.taskCount.Load()
 	otherBytes := s.pool.residentBytes.Add(s.config.Resident-s.residentBytesShare) - s.config.Resident
 	s.residentBytesShare, s.config.Bytes = s.config.Resident, max(1, s.pool.Bytes/s.pool.taskCount.Load(), s.pool.Bytes-otherBytes)
 }

@@ -1,6 +1,7 @@
 package fnapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"runtime/debug"
@@ -143,13 +144,16 @@ func (w *worker) compile(s *stage, id string) (err error) {
 
 // processBundle processes a bundle and sends the response.
 func (w *worker) processBundle(id string, r *fnpb.ProcessBundleRequest) {
-	s, err := w.compiledStage(r.GetProcessBundleDescriptorId())
-	if err != nil {
-		w.control.respond(id, nil, err)
+	s, compileErr := w.compiledStage(r.GetProcessBundleDescriptorId())
+	if s.desc == nil {
+		w.control.respond(id, nil, compileErr)
 		return
 	}
+
+	// Open the bundle even if its stage was rejected, because a runner sends the input before it reads the response.
 	b := newBundle(w.ctx, w, id, s.desc, r)
-	if err = b.open(r.GetElements()); err == nil {
+	err := cmp.Or(compileErr, b.open(r.GetElements()))
+	if err == nil {
 		w.mu.Lock()
 		w.bundles[id] = b
 		w.mu.Unlock()

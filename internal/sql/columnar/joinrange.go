@@ -65,23 +65,24 @@ func try(eval expr.Eval, p unsafe.Pointer) (v value.Value, ok bool) {
 	return v, err == nil
 }
 
-// within returns the rows between the bounds of a row of the probe side.
-func (r *Range) within(rows []sortedRow, probe *vector.Cursor) []sortedRow {
+// within returns the indexes of the rows between the bounds of a row of the probe side.
+func (r *Range) within(rows []sortedRow, probe *vector.Cursor) (from, to int) {
 	least, hasLeast := try(r.Least, unsafe.Pointer(probe))
 	most, hasMost := try(r.Most, unsafe.Pointer(probe))
 	if least.Null || most.Null || len(rows) == 0 {
-		return nil
+		return 0, 0
 	}
 
 	// Most ranges are outside a block of a sorted input.
 	if hasLeast && r.Compare(rows[len(rows)-1].Value, least) < 0 || hasMost && r.Compare(rows[0].Value, most) > 0 {
-		return nil
+		return 0, 0
 	}
+	to = len(rows)
 	if hasLeast {
-		rows = rows[sort.Search(len(rows), func(i int) bool { return r.Compare(rows[i].Value, least) >= 0 }):]
+		from = sort.Search(len(rows), func(i int) bool { return r.Compare(rows[i].Value, least) >= 0 })
 	}
 	if hasMost {
-		rows = rows[:sort.Search(len(rows), func(i int) bool { return r.Compare(rows[i].Value, most) > 0 })]
+		to = sort.Search(len(rows), func(i int) bool { return r.Compare(rows[i].Value, most) > 0 })
 	}
-	return rows
+	return from, to
 }

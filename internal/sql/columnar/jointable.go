@@ -29,6 +29,8 @@ type joinTable struct {
 	isNumbered bool
 	rows       []flat.Ref
 	matched    []atomic.Bool
+	// links, which has the same index, is set if lookups skip matched rows; see [unmatchedRows].
+	links []atomic.Uint32
 }
 
 const (
@@ -95,6 +97,9 @@ func (j *Join) newTable(rows *spill.Partition) *joinTable {
 	if j.Range != nil {
 		t.sortRows(j.Range)
 	}
+	if t.isNumbered && !j.EmitsPairs && j.Residual != nil {
+		t.linkRows()
+	}
 	return t
 }
 
@@ -110,7 +115,8 @@ func (t *joinTable) row(ref flat.Ref) value.Row {
 }
 
 // isMatched returns the flag of a numbered row.
-func (t *joinTable) isMatched(ref flat.Ref) *atomic.Bool {
-	number := t.entries.Key(ref)[:numberBytes]
-	return &t.matched[binary.LittleEndian.Uint32([]byte(number))]
+func (t *joinTable) isMatched(ref flat.Ref) *atomic.Bool { return &t.matched[t.number(ref)] }
+
+func (t *joinTable) number(ref flat.Ref) uint32 {
+	return binary.LittleEndian.Uint32([]byte(t.entries.Key(ref)[:numberBytes]))
 }

@@ -10,6 +10,10 @@ import (
 	"github.com/millrace/millrace/internal/util/usercode"
 )
 
+// earlyTestFactor spaces the tests of a row that needs only one match: they follow its 8th, 64th and 512th candidate, and so
+// on. Otherwise each row of a large key would fill a whole batch.
+const earlyTestFactor = 8
+
 // A prober looks up the batches of one task in the tables of a join. It collects pairs with equal keys as candidates, and
 // tests the residual conditions on a batch of them.
 type prober struct {
@@ -33,6 +37,8 @@ type prober struct {
 	probeRows []int32
 	buildRows []value.Row
 	flags     []*atomic.Bool
+	// tried counts the candidates of the current row, which are tested when it reaches nextTest.
+	tried, nextTest int
 
 	probeColumns, matches gatherer
 	buildColumns          vector.Decoder
@@ -63,6 +69,8 @@ func (p *prober) probe(b *vector.Batch) {
 
 	for i, row := range p.found {
 		t := p.lookIn[spill.PartitionOf(p.hashes[i])]
+		p.tried = 0
+		p.nextTest = earlyTestFactor
 		switch key := p.keys[i]; {
 		case key == 0, p.isMatched[row] && !p.EmitsPairs && !t.isNumbered:
 		case p.Range != nil:
@@ -125,6 +133,15 @@ func (p *prober) applyFilters(keys []value.Row) {
 // addChain pairs a row with all rows of its key.
 func (p *prober) addChain(row int, t *joinTable, key flat.Ref) {
 	first := t.next(key)
+	if t.links != nil {
+		unmatched := unmatchedRows{table: t}
+		for place := unmatched.from(uint32(first)); place != 0; {
+			ref := flat.Ref(place)
+			p.addCandidate(row, t, ref)
+			place = unmatched.from(uint32(t.next(ref)))
+		}
+		return
+	}
 	if p.EmitsPairs || p.Residual != nil {
 		for ref := first; ref != 0 && p.addCandidate(row, t, ref); {
 			ref = t.next(ref)
@@ -146,8 +163,10 @@ func (p *prober) addChain(row int, t *joinTable, key flat.Ref) {
 func (p *prober) addRange(row int, t *joinTable, key flat.Ref) {
 	sorted := &t.sorted[t.entries.Value(key)]
 	p.input.Row = row
-	for _, candidate := range p.Range.within(sorted.rows, &p.input) {
-		if !p.addCandidate(row, t, candidate.ref) {
+	from, to := p.Range.within(sorted.rows, &p.input)
+	unmatched := unmatchedRows{t, sorted.rows}
+	for i := unmatched.from(uint32(from)); i < uint32(to); i = unmatched.from(i + 1) {
+		if !p.addCandidate(row, t, sorted.rows[i].ref) {
 			return
 		}
 	}
@@ -170,7 +189,16 @@ func (p *prober) addCandidate(row int, t *joinTable, ref flat.Ref) bool {
 	if len(p.probeRows) == vector.BatchLen {
 		p.testCandidates()
 	}
-	return p.EmitsPairs || t.isNumbered || !p.isMatched[row]
+	if p.EmitsPairs || t.isNumbered {
+		return true
+	}
+
+	p.tried++
+	if p.tried == p.nextTest {
+		p.nextTest *= earlyTestFactor
+		p.testCandidates()
+	}
+	return !p.isMatched[row]
 }
 
 // pairs returns the batch of probeRows and buildRows.

@@ -129,7 +129,13 @@ func firstRows(s *script.Session, query *syntax.Query) (_ *syntax.Query, limit i
 	unlimited.Limit = nil
 	q, _ := s.Select(&unlimited)
 	_, order := q.SortedColumns(new(model.Pipeline))
-	if n.Null || order != nil || q.Build(new(model.Pipeline), "query", q.Exprs, true).Updating {
+	if n.Null || order != nil {
+		return query, -1
+	}
+
+	// A union of aggregations reads all its input anyway, so it can return the rows of its first branches.
+	built := q.Build(new(model.Pipeline), "query", q.Exprs, true)
+	if built.Updating || q.IsOrderedByBranch() && built.Shuffled && !built.Unbounded {
 		return query, -1
 	}
 	return &unlimited, n.N
@@ -139,7 +145,7 @@ func (c *Console) query(s *script.Session, p *model.Pipeline, query *syntax.Quer
 	r := &result{isQuery: true}
 	query, r.limit = firstRows(s, query)
 	q, columns := s.Select(query)
-	exprs, order := q.SortedColumns(p)
+	exprs, order := q.PrintedColumns(p)
 	name := fmt.Sprint("query ", len(c.results)+1)
 	built := q.Build(p, name, exprs, false)
 	r.printer, r.unbounded = c.newPrinter(columns, s.Zone), built.Unbounded
@@ -153,6 +159,8 @@ func (c *Console) query(s *script.Session, p *model.Pipeline, query *syntax.Quer
 	case order == nil && (built.Updating || built.Shuffled): // the arrival order would vary from run to run
 		order = byAllColumns(columns)
 		r.live = false
+	case built.Shuffled && q.IsOrderedByBranch(): // the groups of a branch share one position
+		order = append(order, byAllColumns(columns)...)
 	}
 	if order != nil {
 		r.compare = value.TotalOrder(order)

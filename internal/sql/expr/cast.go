@@ -155,20 +155,25 @@ func (c *Checker) Assign(e *Expr, t value.Type, column string) *Expr {
 }
 
 // Cast converts e to type t.
-func (c *Checker) Cast(e *Expr, t value.Type) *Expr {
+func (c *Checker) Cast(e *Expr, t value.Type) *Expr { return c.castWith(value.Parse, e, t) }
+
+// A textParser is [value.Parse] or a stricter variant.
+type textParser func(value.Type, string, *time.Location) (value.Value, error)
+
+func (c *Checker) castWith(parse textParser, e *Expr, t value.Type) *Expr {
 	switch {
 	case e.Type.Equal(t):
 		return e
 	case e.Type.Kind == value.Unknown && e.Value.Null:
 		return Const(t, value.Null).At(e.Pos)
 	case e.Type.Kind == value.Unknown:
-		v, err := value.Parse(t, e.Value.S, c.Zone)
+		v, err := parse(t, e.Value.S, c.Zone)
 		e.Check(err)
 		return Const(t, value.Project(t, v)).At(e.Pos)
 	case e.decimal && t.Kind.IsInteger():
 		return decimalToInteger(e.Pos, e, t)
 	}
-	convert, ok := c.converter(e.Type, t)
+	convert, ok := c.converter(parse, e.Type, t)
 	if !ok {
 		e.Fail("cannot cast type %v to %v", e.Type, t)
 	}
@@ -178,10 +183,11 @@ func (c *Checker) Cast(e *Expr, t value.Type) *Expr {
 	return c.newZoned(e.Pos, castPrefix+t.String(), t, []*Expr{e}, unary(convert))
 }
 
-// TryCast is like [Checker.Cast], but gives NULL for a value that cannot be converted.
+// TryCast is like [Checker.Cast], but gives NULL for a value that cannot be converted, or for an ambiguous date. A
+// cast of dates that have the day first fails on the 13th, but try_cast would hide that error.
 func (c *Checker) TryCast(e *Expr, t value.Type) *Expr {
 	e = c.Typed(e)
-	cast := c.Cast(Of(&Column{Type: e.Type}).At(e.Pos), t).Compile(func(*Expr) Eval {
+	cast := c.castWith(value.ParseUnambiguous, Of(&Column{Type: e.Type}).At(e.Pos), t).Compile(func(*Expr) Eval {
 		return func(p unsafe.Pointer) value.Value { return *(*value.Value)(p) }
 	})
 	return c.newZoned(e.Pos, "try_cast "+t.String(), t, []*Expr{e}, unary(func(v value.Value) (out value.Value) {
@@ -202,7 +208,7 @@ func orFail(v value.Value, err error) value.Value {
 type conversion = func(value.Value) value.Value
 
 // converter returns the function that converts values that are not NULL. It is nil if they need no change.
-func (c *Checker) converter(from, to value.Type) (convert conversion, ok bool) {
+func (c *Checker) converter(parse textParser, from, to value.Type) (convert conversion, ok bool) {
 	zone := c.Zone
 	switch f, t := from.Kind, to.Kind; {
 	case to.Subtype == value.TimeOfDay && (f == value.Timestamp || f == value.TimestampTZ):
@@ -224,7 +230,7 @@ func (c *Checker) converter(from, to value.Type) (convert conversion, ok bool) {
 		return func(v value.Value) value.Value { return value.FitText(to, value.Format(from, v, zone)) }, true
 	case f == value.Text:
 		return func(v value.Value) value.Value {
-			v, err := value.Parse(to, v.S, zone)
+			v, err := parse(to, v.S, zone)
 			if err != nil {
 				value.Fail("%v; to get NULL instead, use try_cast", err)
 			}
@@ -248,7 +254,7 @@ func (c *Checker) converter(from, to value.Type) (convert conversion, ok bool) {
 		}
 		return func(v value.Value) value.Value { return value.Value{N: value.FloorTo(value.ToLocal(v.N, zone), unit)} }, true
 	case f == value.Array && t == value.Array:
-		element, ok := c.converter(from.Elem(), to.Elem())
+		element, ok := c.converter(parse, from.Elem(), to.Elem())
 		return func(v value.Value) value.Value {
 			elements := value.Elements(from, v)
 			for i, e := range elements {

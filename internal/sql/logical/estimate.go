@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/value"
 )
 
 // This file estimates the number of rows of a plan. Estimates affect only speed, and may read files, so only a plan that
@@ -20,6 +21,10 @@ type MeasuredTable interface {
 type Statistics struct {
 	Rows    float64
 	Columns map[string]ColumnStatistics // by name
+	// Sample, if set, reads stretches of consecutive rows that have only the named columns. It returns nil if it cannot.
+	Sample func(columns []string) [][]value.Row
+
+	sampled map[string]float64 // the results of sampledDistinct
 }
 
 // ColumnStatistics describe the values of a column. The zero value means that nothing is known.
@@ -50,7 +55,14 @@ func (c ColumnStatistics) width() float64 { return c.Greatest - c.Least + c.Step
 func EstimateRows(n *Node) (rows float64, known bool) { return new(Estimator).Rows(n) }
 
 // An Estimator remembers its estimates, so a node must not change once it has been estimated. The zero value is ready.
-type Estimator struct{ estimates map[*Node]*estimate }
+type Estimator struct {
+	// IgnoresFilters assumes that all conditions other than join keys are true.
+	IgnoresFilters bool
+	// IgnoresGuessedKeys assumes that a join key has one value, unless its values have been counted.
+	IgnoresGuessedKeys bool
+
+	estimates map[*Node]*estimate
+}
 
 // Rows is like [EstimateRows].
 func (e *Estimator) Rows(n *Node) (rows float64, known bool) {
@@ -82,6 +94,9 @@ type columnEstimate struct {
 	ColumnStatistics
 	// isBound is set if Distinct is only the number of rows of the column's table.
 	isBound bool
+	// isCounted is set if Distinct comes from a sample, or from the statistics of a table that offers none.
+	isCounted bool
+	stored    storedColumn
 }
 
 func (s *estimate) clone() *estimate {
@@ -96,10 +111,17 @@ func (s *estimate) values(e *expr.Expr) columnEstimate {
 		return c
 	}
 	if e.Column != nil {
-		return columnEstimate{ColumnStatistics{Distinct: s.unfiltered}, true}
+		return columnEstimate{ColumnStatistics: ColumnStatistics{Distinct: s.unfiltered}, isBound: true}
 	}
 	if e.IsCast() && e.Type.Kind.IsNumber() == e.Args[0].Type.Kind.IsNumber() {
-		return s.values(e.Args[0])
+		c := s.values(e.Args[0])
+
+		// Other casts may merge values, as that of a timestamp to a date does.
+		if from := e.Args[0].Type.Kind; !from.IsInteger() && from != value.Date {
+			c.isCounted = false
+			c.stored = storedColumn{}
+		}
+		return c
 	}
 
 	// A function has at most one result for each combination of arguments.
@@ -107,7 +129,7 @@ func (s *estimate) values(e *expr.Expr) columnEstimate {
 	for _, arg := range e.Args {
 		distinct = min(distinct*s.values(arg).Distinct, s.unfiltered)
 	}
-	return columnEstimate{ColumnStatistics{Distinct: distinct}, !e.IsConst()}
+	return columnEstimate{ColumnStatistics: ColumnStatistics{Distinct: distinct}, isBound: !e.IsConst()}
 }
 
 // combinations returns the number of distinct values of a list of expressions.
@@ -149,7 +171,9 @@ func (e *Estimator) derive(n *Node) *estimate {
 	s := input.clone()
 	switch op := n.Op.(type) {
 	case *Filter:
-		s.filter(op.Conditions)
+		if !e.IgnoresFilters {
+			s.filter(op.Conditions)
+		}
 	case *Project:
 		return input.defining(n.Defines, op.Exprs)
 	case *Union:
@@ -160,7 +184,7 @@ func (e *Estimator) derive(n *Node) *estimate {
 		for i, c := range n.Defines {
 			left := input.values(op.Exprs[0][i])
 			right := second.values(op.Exprs[1][i])
-			s.columns[c] = columnEstimate{left.Merge(right.ColumnStatistics), left.isBound || right.isBound}
+			s.columns[c] = columnEstimate{ColumnStatistics: left.Merge(right.ColumnStatistics), isBound: left.isBound || right.isBound}
 		}
 	case *Group:
 		s = input.defining(n.Defines, op.Keys)
@@ -228,6 +252,18 @@ func estimateScan(n *Node, t Table) *estimate {
 		case c.Distinct == 0:
 			c.Distinct = s.rows
 			c.isBound = true
+		}
+
+		// A range is only an upper bound, and neither it nor a declared count shows skew.
+		if statistics.Sample == nil {
+			c.isCounted = !c.isBound
+		} else {
+			c.stored = storedColumn{statistics, field.Name}
+		}
+		if sampled := statistics.sampled[field.Name]; sampled > 0 {
+			c.Distinct = min(c.Distinct, sampled)
+			c.isBound = false
+			c.isCounted = true
 		}
 		s.columns[n.Defines[i]] = c
 	}

@@ -31,6 +31,9 @@ func (s InputSet) Contains(other InputSet) bool { return s&other == other }
 // Len returns the number of inputs.
 func (s InputSet) Len() int { return bits.OnesCount64(uint64(s)) }
 
+// First returns the index of the first input.
+func (s InputSet) First() int { return bits.TrailingZeros64(uint64(s)) }
+
 // EqualityClasses groups the expressions that the given equalities make equal, directly or through others.
 func EqualityClasses(equalities []*expr.Expr) (classes [][]*expr.Expr) {
 	classOf := func(e *expr.Expr) int {
@@ -59,12 +62,15 @@ type JoinSizes struct {
 	all    *estimate
 	keys   []joinKey
 	others []joinFilter
+	// correlations has the results of correlation, by pair of inputs.
+	correlations map[InputSet]float64
 }
 
 // A joinKey is a class of equal expressions, which some inputs have.
 type joinKey struct {
 	inputs InputSet
-	values float64
+	// members has an estimate for each of those inputs, by its index.
+	members []columnEstimate
 }
 
 // A joinFilter is a condition that keeps a share of the rows once its inputs are joined.
@@ -75,7 +81,7 @@ type joinFilter struct {
 
 // JoinSizes returns the estimates for joining at most [MaxInputs] inputs on the given conditions.
 func (e *Estimator) JoinSizes(inputs []*Node, conditions []*expr.Expr) *JoinSizes {
-	j := &JoinSizes{all: &estimate{columns: map[*expr.Column]columnEstimate{}}}
+	j := &JoinSizes{all: &estimate{columns: map[*expr.Column]columnEstimate{}}, correlations: map[InputSet]float64{}}
 	for _, input := range inputs {
 		s := e.of(input)
 		j.inputs = append(j.inputs, s)
@@ -88,10 +94,9 @@ func (e *Estimator) JoinSizes(inputs []*Node, conditions []*expr.Expr) *JoinSize
 
 	var equalities []*expr.Expr
 	for _, c := range conditions {
-		isEquality := c.Op == "=" || c.Op == "is not distinct from"
-		if isEquality && InputsOf(c.Args[0], inputs).Len() == 1 && InputsOf(c.Args[1], inputs).Len() == 1 {
+		if isJoinKey(c, inputs) {
 			equalities = append(equalities, c)
-		} else {
+		} else if !e.IgnoresFilters {
 			j.others = append(j.others, joinFilter{InputsOf(c, inputs), j.all.selectivity(c)})
 		}
 	}
@@ -99,7 +104,7 @@ func (e *Estimator) JoinSizes(inputs []*Node, conditions []*expr.Expr) *JoinSize
 	// After the join, each column of a class has only the values of its smallest member.
 	joined := map[*expr.Column]columnEstimate{}
 	for _, class := range EqualityClasses(equalities) {
-		key, smallest := j.keyOf(class, inputs)
+		key, smallest := j.keyOf(class, inputs, e.IgnoresGuessedKeys)
 		j.keys = append(j.keys, key)
 		for _, member := range class {
 			if member.Column != nil {
@@ -111,22 +116,55 @@ func (e *Estimator) JoinSizes(inputs []*Node, conditions []*expr.Expr) *JoinSize
 	return j
 }
 
-// keyOf assumes that the member with the fewest values is a primary key, to which the others refer. A range has more values
-// than its column if keys are sparse, so a member has more values than that key only as far as its range is wider.
-func (j *JoinSizes) keyOf(class []*expr.Expr, inputs []*Node) (key joinKey, smallest columnEstimate) {
+// isJoinKey reports whether c is an equality whose operands each use one input.
+func isJoinKey(c *expr.Expr, inputs []*Node) bool {
+	isEquality := c.Op == "=" || c.Op == "is not distinct from"
+	return isEquality && InputsOf(c.Args[0], inputs).Len() == 1 && InputsOf(c.Args[1], inputs).Len() == 1
+}
+
+// keyOf returns the key of a class, and its member with the fewest values.
+func (j *JoinSizes) keyOf(class []*expr.Expr, inputs []*Node, ignoresGuesses bool) (key joinKey, smallest columnEstimate) {
 	var members []columnEstimate
 	for _, e := range class {
 		key.inputs |= InputsOf(e, inputs)
 		members = append(members, j.all.values(e))
 	}
 	smallest = slices.MinFunc(members, func(a, b columnEstimate) int { return cmp.Compare(a.Distinct, b.Distinct) })
-	key.values = smallest.Distinct
-	for _, m := range members {
-		if m.Step > 0 && smallest.Step > 0 {
-			key.values = max(key.values, min(m.Distinct, smallest.Distinct*m.width()/smallest.width()))
+
+	guess := 1.0
+	if !ignoresGuesses {
+		guess = guessKeyValues(members, smallest)
+	}
+	key.members = make([]columnEstimate, len(inputs))
+	for i, m := range members {
+		if !m.isCounted {
+			m = columnEstimate{ColumnStatistics: ColumnStatistics{Distinct: guess}}
 		}
+		key.members[InputsOf(class[i], inputs).First()] = m
 	}
 	return key, smallest
+}
+
+// guessKeyValues assumes that the smallest member is a primary key, to which the others refer. A range has more values
+// than its column if keys are sparse, so a member has more values than that key only as far as its range is wider.
+func guessKeyValues(members []columnEstimate, smallest columnEstimate) float64 {
+	values := smallest.Distinct
+	for _, m := range members {
+		if m.Step > 0 && smallest.Step > 0 {
+			values = max(values, min(m.Distinct, smallest.Distinct*m.width()/smallest.width()))
+		}
+	}
+	return values
+}
+
+// values returns the number of values by which the key joins an input with a set of others. The side with more values is
+// assumed to have all those of the other side.
+func (k joinKey) values(joined InputSet, input int) float64 {
+	fewest := float64(maxRows)
+	for rest := joined & k.inputs; rest != 0; rest &= rest - 1 {
+		fewest = min(fewest, k.members[rest.First()].Distinct)
+	}
+	return max(fewest, k.members[input].Distinct)
 }
 
 // Rows returns the estimated rows of the join of a set of inputs.
@@ -152,25 +190,46 @@ func (j *JoinSizes) keyValues(joined InputSet, input int) float64 {
 	values := 1.0
 	for _, key := range j.keys {
 		if key.inputs.Contains(1<<input) && key.inputs&joined != 0 {
-			values = min(values*key.values, maxRows)
+			values = min(values*key.values(joined, input), maxRows)
 		}
 	}
 
-	// The columns of a composite key are not independent: it has no more values than the smaller table has rows.
 	excess := 1.0
 	for other := range j.inputs {
-		if !joined.Contains(1 << other) {
-			continue
+		if joined.Contains(1 << other) {
+			excess = max(excess, j.correlation(input, other))
 		}
-		product := 1.0
-		limit := min(j.inputs[input].unfiltered, j.inputs[other].unfiltered)
-		for _, key := range j.keys {
-			if key.inputs.Contains(1<<input | 1<<other) {
-				product = min(product*key.values, maxRows)
-				limit = max(limit, key.values)
-			}
-		}
-		excess = max(excess, product/limit)
 	}
-	return values / excess
+	return max(values/excess, 1)
+}
+
+// correlation returns the factor by which a composite key of two inputs has fewer values than if its columns were
+// independent.
+func (j *JoinSizes) correlation(a, b int) float64 {
+	pair := InputSet(1<<a | 1<<b)
+	if factor, ok := j.correlations[pair]; ok {
+		return factor
+	}
+	product := 1.0
+	largest := 1.0
+	var ofA, ofB []storedColumn
+	for _, key := range j.keys {
+		if key.inputs.Contains(pair) {
+			values := key.values(1<<a, b)
+			product = min(product*values, maxRows)
+			largest = max(largest, values)
+			ofA = append(ofA, key.members[a].stored)
+			ofB = append(ofB, key.members[b].stored)
+		}
+	}
+
+	factor := 1.0
+	if len(ofA) > 1 {
+		// Without a sample, the key is assumed to be unique in the smaller table.
+		sampled := max(sampledDistinct(ofA...), sampledDistinct(ofB...))
+		combinations := cmp.Or(sampled, min(j.inputs[a].unfiltered, j.inputs[b].unfiltered))
+		factor = product / max(combinations, largest)
+	}
+	j.correlations[pair] = factor
+	return factor
 }

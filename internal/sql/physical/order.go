@@ -67,18 +67,31 @@ func (o *orderer) addPositions() {
 	}
 }
 
-// ResultPosition returns the position by which the result of a query is sorted last, or nil. Without ORDER BY, it has one
-// only if a window function or LIMIT would otherwise lose the order of the input.
-func (p *Planner) ResultPosition(root *logical.Node, hasOrderBy bool) *expr.Column {
+// ResultPosition returns the position by which the result of a query is sorted last, or nil. Unless it is sorted anyway,
+// it has one only if a window function or LIMIT would otherwise lose the order of the input.
+func (p *Planner) ResultPosition(root *logical.Node, isSorted bool) *expr.Column {
 	o := p.newOrderer(root)
 	hasOver := slices.ContainsFunc(o.nodes, func(n *logical.Node) bool {
 		_, isOver := n.Op.(*logical.Over)
 		return isOver
 	})
-	if !hasOrderBy && !hasOver || !o.isStatic(root) {
+	if !isSorted && !hasOver || !o.isStatic(root) {
 		return nil
 	}
 	return o.position(root)
+}
+
+// EndsInUnion reports whether the rows of n are those of a UNION ALL, in their order.
+func EndsInUnion(n *logical.Node) bool {
+	switch op := n.Op.(type) {
+	case *logical.Union:
+		return true
+	case *logical.Reference:
+		return op.Query.View == "" && EndsInUnion(op.Query.Node)
+	case *logical.Filter, *logical.Project, *logical.Unnest:
+		return EndsInUnion(n.Inputs[0])
+	}
+	return false
 }
 
 // position gives n a position if its rows have an order, and returns it.

@@ -10,13 +10,60 @@ import (
 )
 
 // A TimeFilter applies conditions on the current time to an input that never ends. As time passes, each condition changes
-// its value for a row at most once, so all of them hold during one interval.
+// its value for a row at most once, so all of them hold during one interval. Shifts are the exception.
 type TimeFilter struct {
 	// Now is the column that replaces now() in the comparisons.
 	Now         *expr.Column
 	Comparisons []TimeComparison
 	// Conditions has the comparisons as the query has written them.
 	Conditions []*expr.Expr
+	Shifts     []CalendarShift
+}
+
+// A CalendarShift is an operation whose Result may step back while its Time rises. A month before March 29 and a month before
+// March 30 are both February 28, so that day's hours repeat. A local time repeats when daylight saving time ends. The
+// difference between Result and Time is constant between two such steps.
+type CalendarShift struct{ Result, Time *expr.Expr }
+
+// addShifts finds the calendar shifts of the current time in e.
+func (f *TimeFilter) addShifts(e *expr.Expr) {
+	for _, arg := range e.Args {
+		if !arg.ReadsClock() {
+			continue
+		}
+		f.addShifts(arg)
+		if hasTimeOfDay(e) && hasTimeOfDay(arg) && shiftsByCalendar(e) {
+			f.Shifts = append(f.Shifts, CalendarShift{Result: f.withNow(e), Time: f.withNow(arg)})
+		}
+	}
+}
+
+func hasTimeOfDay(e *expr.Expr) bool {
+	return e.Type.Kind == value.Timestamp || e.Type.Kind == value.TimestampTZ
+}
+
+func shiftsByCalendar(e *expr.Expr) bool {
+	op := e.Operation()
+	if op != "+" && op != "-" {
+		return e.IsCast() || op == "timezone"
+	}
+	return slices.ContainsFunc(e.Args, func(arg *expr.Expr) bool {
+		if arg.Type.Kind != value.Interval || arg.ReadsClock() {
+			return false
+		}
+		// Days vary in length only in a time zone.
+		return !arg.IsConst() || arg.Value.Months() != 0 || arg.Value.Aux != 0 && e.DependsOnZone()
+	})
+}
+
+// withNow replaces the current time in e with the column Now.
+func (f *TimeFilter) withNow(e *expr.Expr) *expr.Expr {
+	return e.Replace(func(e *expr.Expr) *expr.Expr {
+		if e.IsClock() {
+			return expr.Of(f.Now)
+		}
+		return nil
+	})
 }
 
 // A TimeComparison states that Rising minus Falling reaches zero as time passes, or exceeds zero if Strict is set. That
@@ -61,12 +108,8 @@ func (f *TimeFilter) add(condition *expr.Expr) {
 			"combine such comparisons only with AND, and apply only +, -, date_trunc, casts and AT TIME ZONE to the time")
 	}
 
-	condition = condition.Replace(func(e *expr.Expr) *expr.Expr {
-		if e.IsClock() {
-			return expr.Of(f.Now)
-		}
-		return nil
-	})
+	f.addShifts(condition)
+	condition = f.withNow(condition)
 	f.Conditions = append(f.Conditions, condition)
 	up := condition.Args[0]
 	down := condition.Args[1]

@@ -85,6 +85,18 @@ func remainingRows(changes iter.Seq[value.Row]) iter.Seq[value.Row] {
 // SortedColumns returns the columns of q followed by the keys of its ORDER BY, and the order of such rows, or nil. Ties
 // keep the order of the input. The pipeline receives the construction errors of the tables.
 func (q *Query) SortedColumns(p *model.Pipeline) (exprs []*expr.Expr, order []value.Order) {
+	return q.sortedColumns(p, len(q.Order) > 0)
+}
+
+// PrintedColumns is like [Query.SortedColumns], but also keeps the branches of a bounded UNION ALL in their written order.
+func (q *Query) PrintedColumns(p *model.Pipeline) (exprs []*expr.Expr, order []value.Order) {
+	return q.sortedColumns(p, len(q.Order) > 0 || q.IsOrderedByBranch())
+}
+
+// IsOrderedByBranch reports whether q is a UNION ALL without ORDER BY.
+func (q *Query) IsOrderedByBranch() bool { return len(q.Order) == 0 && physical.EndsInUnion(q.Node) }
+
+func (q *Query) sortedColumns(p *model.Pipeline, isSorted bool) (exprs []*expr.Expr, order []value.Order) {
 	exprs = slices.Clip(q.Exprs)
 	for _, k := range q.Order {
 		order = append(order, k.Order(len(exprs)))
@@ -96,7 +108,7 @@ func (q *Query) SortedColumns(p *model.Pipeline) (exprs []*expr.Expr, order []va
 		}
 		return t.(*Table).inputKind(pos, p)
 	}}
-	position := planner.ResultPosition(q.Node, order != nil)
+	position := planner.ResultPosition(q.Node, isSorted)
 	if position != nil {
 		order = append(order, value.Order{Column: len(exprs), Type: position.Type})
 		exprs = append(exprs, expr.Of(position))

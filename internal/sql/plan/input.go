@@ -136,6 +136,9 @@ type Table struct {
 	// ReadsRejected is set for the table of rejected rows, which has no Open function.
 	ReadsRejected bool
 
+	// OnUse, if set, is called with the columns that each scan evaluates, even if it shares its source.
+	OnUse func(needed []bool)
+
 	opened map[*model.Pipeline]*openTable
 	kind   *physical.InputKind // nil until a query needs it
 }

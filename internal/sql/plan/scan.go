@@ -41,6 +41,9 @@ func (o *openTable) offerVersions() {
 
 // open adds the source of a table, unless the pipeline has it already and can share it. The node n is a scan of the table.
 func (b *builder) open(t *Table, n *physical.Node, inOrder bool) *openTable {
+	if t.OnUse != nil {
+		t.OnUse(lists.Map(n.Logical.Defines, func(c *expr.Column) bool { return n.Needed[c] }))
+	}
 	if o := t.opened[b.pipeline]; o != nil {
 		return o
 	}

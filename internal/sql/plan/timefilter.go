@@ -5,6 +5,7 @@ import (
 	"time"
 	"unsafe"
 
+	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/naming"
@@ -32,6 +33,14 @@ func (b *builder) timeFilter(n *physical.Node, f *physical.TimeFilter) *relation
 
 	b.shuffles = true
 	filtered := checked(transforms.FilterByTime(rows, timed.intervalOf(f), b.names.TimeFilter(f, key, row, input)...))
+
+	// The digests below show every edit, so an upgrade need not compute the intervals.
+	annotation := stages.TimeFilterOf(filtered.Collection().Producer)
+	annotation.Interval = nil
+	if f.Shifts != nil {
+		annotation.IntervalAfter = timed.calendarFilter(f).intervalAfter
+	}
+
 	o := b.operatorOf(filtered.Collection().Producer)
 	conditions := naming.Digest(naming.Signature(f.Conditions)...)
 	o.Filters = naming.Digest(o.Filters, conditions)
@@ -54,7 +63,7 @@ var (
 // intervalOf returns the function that computes when a row of r passes a time filter.
 //
 // It finds the moment at which each comparison changes by binary search. That needs no inverse of the functions that are
-// applied to the time, and gives exactly the result of the condition, also across changes of daylight saving time.
+// applied to the time. The result is exact unless the filter has calendar shifts; see calendarFilter.
 func (r *relation) intervalOf(f *physical.TimeFilter) func(Pair) (from, until model.Timestamp) {
 	tests := lists.Map(f.Comparisons, r.timeTest)
 	return func(kv Pair) (from, until model.Timestamp) {
@@ -100,18 +109,27 @@ func firstMoment(row *timedPair, test timeTest) (moment model.Timestamp, isNull 
 	if isReached, isNull := test(row); isReached || isNull {
 		return model.MinTimestamp, isNull
 	}
-	before := earliestTime
-	after := latestTime
+	moment = searchTime(row, earliestTime, latestTime, test.holds)
+	if moment == latestTime {
+		return model.MaxTimestamp, false
+	}
+	return moment, false
+}
+
+func (test timeTest) holds(row *timedPair) bool {
+	isReached, _ := test(row)
+	return isReached
+}
+
+// searchTime returns the first time in (before, after) at which a condition has become true for a row, or else after.
+func searchTime(row *timedPair, before, after model.Timestamp, condition func(*timedPair) bool) model.Timestamp {
 	for after-before > 1 {
 		row.now = before + (after-before)/2
-		if isReached, _ := test(row); isReached {
+		if condition(row) {
 			after = row.now
 		} else {
 			before = row.now
 		}
 	}
-	if after == latestTime {
-		return model.MaxTimestamp, false
-	}
-	return after, false
+	return after
 }

@@ -11,7 +11,8 @@ import (
 )
 
 // OrderJoinsBySize replaces the order of [OrderInnerJoins] in a transient plan. It repeatedly joins the two inputs that
-// have an equality and the smallest estimated result. That equality may follow from others.
+// have an equality and the smallest estimated result. That equality may follow from others. A written order without cross
+// products changes only on evidence; see joinevidence.go.
 //
 //	join on b.k = c.k              join on a.k = b.k
 //	  join on a.k = b.k              scan a
@@ -53,6 +54,10 @@ type joinTree struct {
 	left, right *joinTree
 }
 
+func joinTrees(left, right *joinTree) *joinTree {
+	return &joinTree{left.tables | right.tables, left, right}
+}
+
 // orderBySize joins the tables, which must have all columns of the conditions.
 func orderBySize(root *logical.Node, tables []*logical.Node, conditions []*expr.Expr) *logical.Node {
 	o := &joinOrderer{tables: tables}
@@ -63,7 +68,7 @@ func orderBySize(root *logical.Node, tables []*logical.Node, conditions []*expr.
 		o.classes = append(o.classes, lists.Map(class, func(e *expr.Expr) classMember { return classMember{e, logical.InputsOf(e, tables)} }))
 	}
 
-	tree := o.choose(new(logical.Estimator).JoinSizes(tables, conditions))
+	tree := o.choose(conditions)
 	if slices.IsSorted(tree.leaves()) {
 		return o.build(root, tree)
 	}
@@ -92,8 +97,8 @@ func (o *joinOrderer) addCondition(e *expr.Expr) {
 	o.conditions = append(o.conditions, c)
 }
 
-// choose returns the tree of all tables. A cross product is the last resort.
-func (o *joinOrderer) choose(sizes *logical.JoinSizes) *joinTree {
+// greedyTree returns a tree of all tables, or nil if the allowed joins do not complete it. A cross product is the last resort.
+func (o *joinOrderer) greedyTree(sizes *logical.JoinSizes, allows func(a, b logical.InputSet) bool) *joinTree {
 	var trees []*joinTree
 	for i := range o.tables {
 		trees = append(trees, &joinTree{tables: 1 << i})
@@ -101,21 +106,25 @@ func (o *joinOrderer) choose(sizes *logical.JoinSizes) *joinTree {
 	for len(trees) > 1 {
 		left, right := 0, 1
 		if trees[0].tables.Len() >= o.fixed {
-			left, right = o.bestPair(trees, sizes)
+			left, right = o.bestPair(trees, sizes, allows)
 		}
-		trees[left] = &joinTree{trees[left].tables | trees[right].tables, trees[left], trees[right]}
+		if right == 0 {
+			return nil
+		}
+		trees[left] = joinTrees(trees[left], trees[right])
 		trees = slices.Delete(trees, right, right+1)
 	}
 	return trees[0]
 }
 
-func (o *joinOrderer) bestPair(trees []*joinTree, sizes *logical.JoinSizes) (left, right int) {
+// bestPair returns the indexes of the trees to join next, or zeros if no pair is allowed.
+func (o *joinOrderer) bestPair(trees []*joinTree, sizes *logical.JoinSizes, allows func(a, b logical.InputSet) bool) (left, right int) {
 	fewest := math.Inf(1)
 	foundKey := false
 	for second, b := range trees {
 		for first, a := range trees[:second] {
 			hasKey := o.hasKey(a.tables, b.tables)
-			if foundKey && !hasKey {
+			if foundKey && !hasKey || !allows(a.tables, b.tables) {
 				continue
 			}
 			rows := sizes.Rows(a.tables | b.tables)
@@ -163,7 +172,7 @@ func (t *joinTree) leaves() []logical.InputSet {
 
 func (o *joinOrderer) build(root *logical.Node, t *joinTree) *logical.Node {
 	if t.left == nil {
-		return o.tables[bits.TrailingZeros64(uint64(t.tables))]
+		return o.tables[t.tables.First()]
 	}
 	left := o.build(root, t.left)
 	right := o.build(root, t.right)

@@ -38,6 +38,8 @@ type Connector struct {
 	Measure func(t *Table) *plan.Statistics
 	// Write adds a sink. It returns an error if the output is updating and the table cannot accept that.
 	Write func(t *Table, out Output) error
+	// OmitsColumns is set if the destination has its own values for the columns that INSERT INTO does not list.
+	OmitsColumns bool
 }
 
 // FileConnector is the name of the connector that reads quoted paths and the functions read_csv, read_json and
@@ -60,6 +62,8 @@ type Table struct {
 	InOrder bool
 	// CollectsRejected is set during Read if the script wants the rows that the source skips; see [plan.Input.Rejected].
 	CollectsRejected bool
+	// Used marks the key, the event time, and the columns that some query evaluates. It is complete only once the job runs.
+	Used []bool
 	// AcceptsBatches, Ranges and Gate are set during Read; see [plan.Use]. A range may be that of a generated or implicit column.
 	AcceptsBatches bool
 	Ranges         []plan.Range
@@ -92,8 +96,12 @@ type Output struct {
 	Rows model.PCollection[plan.Pair]
 	// Updating is set if Rows has retractions. Convert the rows to the sink's type before [transforms.Changes].
 	Updating bool
+	// IsCopy is set for COPY, whose rows end, and whose columns have the types of a query instead of declared ones.
+	IsCopy bool
 	// Name is the name for the sink, and the prefix for other transforms.
 	Name string
+	// Omitted has the columns that the connector must not write; see Connector.OmitsColumns. They are NULL in Rows.
+	Omitted []string
 }
 
 // Has reports whether the table has an option.

@@ -33,6 +33,6 @@ func (s *Session) copyTo(p *model.Pipeline, st *syntax.Copy) {
 	if result.Unbounded {
 		st.Fail("COPY needs a query that ends; to write a stream, use CREATE TABLE and INSERT INTO")
 	}
-	st.Path.Check(t.connector.Write(t.Table, Output{Rows: result.FinalRows(order), Name: t.Name + "/write"}))
+	st.Path.Check(t.connector.Write(t.Table, Output{Rows: result.FinalRows(order), IsCopy: true, Name: t.Name + "/write"}))
 	result.DescribeOutput("file "+t.Name, "")
 }

@@ -64,7 +64,7 @@ func (s *Session) Execute(p *model.Pipeline, statement syntax.Statement) {
 		}
 		t.written = true
 		s.hasQueries = true
-		st.Table.Check(t.connector.Write(t.Table, Output{result.Rows(t.Key), result.Updating, t.Name + "/write"}))
+		st.Table.Check(t.connector.Write(t.Table, Output{Rows: result.Rows(t.Key), Updating: result.Updating, Name: t.Name + "/write", Omitted: t.omittedColumns(st)}))
 		writeNetChanges(p)
 		result.DescribeOutput("table "+t.Name, keyWarning(t, result))
 	case *syntax.Copy:
@@ -121,14 +121,30 @@ func (s *Session) insertion(p *model.Pipeline, st *syntax.Insert, explain bool) 
 		st.Table.Fail("connector %s cannot write", t.connector.Name)
 	}
 	q, row := s.Insertion(st, t.writableColumns(st))
+	omitted := t.omittedColumns(st)
 	for i, c := range t.Columns {
 		if t.isVirtual(i) {
 			row = slices.Insert(row, i, expr.Const(c.Type, value.Null))
-		} else if t.NotNull[i] {
+		} else if t.NotNull[i] && !slices.Contains(omitted, c.Name) {
 			row[i] = notNull(row[i], c.Name+" of "+t.Name)
 		}
 	}
 	return t, q.BuildStatement(p, plan.InsertStatement(t.Name), row, explain)
+}
+
+// omittedColumns returns the columns that a statement leaves to the destination. The key is always written.
+func (t *declaredTable) omittedColumns(st *syntax.Insert) (omitted []string) {
+	if st.Columns == nil || !t.connector.OmitsColumns {
+		return nil
+	}
+	columns := t.writableColumns(st)
+	for i, c := range t.Columns {
+		isListed := slices.ContainsFunc(st.Columns, func(name syntax.Name) bool { return columns[indexOf(columns, name)].Name == c.Name })
+		if !isListed && !slices.Contains(t.Key, i) {
+			omitted = append(omitted, c.Name)
+		}
+	}
+	return omitted
 }
 
 // keyWarning returns a warning if different rows of a result can have the same primary key in its table, or "".

@@ -191,6 +191,15 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 	if t.eventTime >= 0 {
 		table.EventTime = t.columns[t.eventTime].Name
 	}
+	t.Used = make([]bool, len(t.Columns))
+	table.OnUse = func(needed []bool) {
+		if t.eventTime >= 0 { // the source itself evaluates it
+			needed[t.eventTime] = true
+		}
+		for i, isNeeded := range t.neededStored(needed) {
+			t.Used[i] = t.Used[i] || isNeeded || slices.Contains(t.Key, i)
+		}
+	}
 	table.Open = func(p *model.Pipeline, use plan.Use) (plan.Input, error) {
 		if t.connector.Read == nil {
 			return plan.Input{}, fmt.Errorf("connector %s cannot read; use %s only in INSERT INTO", t.connector.Name, t.Name)

@@ -12,13 +12,33 @@ import (
 
 // Parse converts text to a value of type t, as a cast does. A timestamptz without an offset is in the given zone. The
 // value may share memory with s.
-func Parse(t Type, s string, zone *time.Location) (Value, error) { return parse(t, s, zone, false) }
+func Parse(t Type, s string, zone *time.Location) (Value, error) {
+	return parse(t, s, zone, anySpelling)
+}
+
+// ParseUnambiguous is [Parse] for try_cast. It rejects a date such as 1/8/1999, whose form does not show which number is
+// the month. It rejects 1/13/1999 too, because a column of such dates would otherwise lose only some days of each month.
+func ParseUnambiguous(t Type, s string, zone *time.Location) (Value, error) {
+	return parse(t, s, zone, unambiguousSpelling)
+}
 
 // ParseInput is [Parse] for external data. It does not discard part of a value, as a cast does with the offset of a
 // timestamp, the time of a date or the end of a long text. It does not guess the meaning of a date such as 1/8/1999.
-func ParseInput(t Type, s string, zone *time.Location) (Value, error) { return parse(t, s, zone, true) }
+func ParseInput(t Type, s string, zone *time.Location) (Value, error) {
+	return parse(t, s, zone, exactSpelling)
+}
 
-func parse(t Type, s string, zone *time.Location, exact bool) (v Value, err error) {
+// A strictness selects the rules of Parse, ParseUnambiguous or ParseInput.
+type strictness uint8
+
+const (
+	anySpelling strictness = iota
+	unambiguousSpelling
+	exactSpelling
+)
+
+func parse(t Type, s string, zone *time.Location, rules strictness) (v Value, err error) {
+	exact := rules == exactSpelling
 	if t.Kind == Text || t.Kind == Unknown {
 		return parseText(t, s, exact)
 	}
@@ -37,7 +57,7 @@ func parse(t Type, s string, zone *time.Location, exact bool) (v Value, err erro
 	case Date, Timestamp, TimestampTZ:
 		local, offset, form := ParseTime(s)
 		if form == Unknown && !exact {
-			local, offset, form = parseSpelledTime(s)
+			local, offset, form = parseSpelledTime(s, rules)
 		}
 		switch ok = form != Unknown && (!exact || form <= k); {
 		case k == Date:
@@ -50,7 +70,7 @@ func parse(t Type, s string, zone *time.Location, exact bool) (v Value, err erro
 			v.N = FromLocal(local, zone)
 		}
 	default:
-		return parseCompound(t, s, zone)
+		return parseCompound(t, s, zone, rules)
 	}
 	if !ok {
 		return v, invalidText(t, s)
@@ -59,7 +79,7 @@ func parse(t Type, s string, zone *time.Location, exact bool) (v Value, err erro
 }
 
 // parseCompound is the part of parse that can call [Fail].
-func parseCompound(t Type, s string, zone *time.Location) (v Value, err error) {
+func parseCompound(t Type, s string, zone *time.Location, rules strictness) (v Value, err error) {
 	defer Catch(&err)
 	ok := false
 	switch t.Kind {
@@ -71,7 +91,7 @@ func parseCompound(t Type, s string, zone *time.Location) (v Value, err error) {
 		v, ok = parseInterval(s)
 	default:
 		if t.Kind == Array && strings.HasPrefix(s, "{") {
-			return parseArray(t, s, zone)
+			return parseArray(t, s, zone, rules)
 		}
 		if ok = json.Valid([]byte(s)); ok && t.Kind != JSON {
 			return FromJSON(t, s, zone)
@@ -121,7 +141,7 @@ func RuneOffset(s string, n int64) (i int) {
 }
 
 // parseArray parses a one-dimensional array in PostgreSQL's form, such as {1,NULL,"a b"}.
-func parseArray(t Type, s string, zone *time.Location) (Value, error) {
+func parseArray(t Type, s string, zone *time.Location, rules strictness) (Value, error) {
 	rest, ok := strings.CutSuffix(s[1:], "}")
 	var elements []Value
 	for rest = strings.TrimSpace(rest); ok && rest != ""; {
@@ -144,7 +164,7 @@ func parseArray(t Type, s string, zone *time.Location) (Value, error) {
 		}
 		if wasQuoted || !strings.EqualFold(element, "null") {
 			var err error
-			if v, err = Parse(t.Elem(), element, zone); err != nil {
+			if v, err = parse(t.Elem(), element, zone, min(rules, unambiguousSpelling)); err != nil {
 				return v, err
 			}
 		}

@@ -26,7 +26,7 @@ var timeField = regexp.MustCompile(`^[\s,]*(?:t?(\d{1,2}:\d{1,2}(?::\d{1,2}(?:\.
 	`|([a-z]+(?:/[\w/+-]+|[+-]?\d[\w:]*)?)\.?)`)
 
 // parseSpelledTime is [ParseTime] for the other spellings of PostgreSQL. As there by default, 1/8/1999 is in January.
-func parseSpelledTime(s string) (local, offset int64, kind Kind) {
+func parseSpelledTime(s string, rules strictness) (local, offset int64, kind Kind) {
 	s = strings.ToLower(s)
 	if s == "epoch" {
 		return 0, 0, TimestampTZ
@@ -47,7 +47,7 @@ func parseSpelledTime(s string) (local, offset int64, kind Kind) {
 	}
 	local = date + t.clock
 	switch {
-	case !exists:
+	case !exists, rules != anySpelling && t.isAmbiguous():
 		return 0, 0, Unknown
 	case t.zone != nil:
 		return local, local - FromLocal(local, t.zone), TimestampTZ
@@ -179,6 +179,9 @@ func (t *spelledTime) date() (int64, bool) {
 	}
 	return MakeDate(year, month, wholeNumber(others[len(others)-1]))
 }
+
+// isAmbiguous reports whether the order of the fields of a valid date depends on the country.
+func (t *spelledTime) isAmbiguous() bool { return t.month == 0 && len(t.numbers[0]) <= 2 }
 
 // DateInYear returns midnight of a day that counts from 1 in its year, and whether the date exists.
 func DateInYear(year, day int64) (int64, bool) {

@@ -2,6 +2,7 @@ package backend
 
 import (
 	"fmt"
+	"math"
 	"slices"
 )
 
@@ -20,15 +21,7 @@ type memoryBudget struct {
 	hasEvicted                          bool // an eviction has occurred
 	// raisedEvictionThreshold is the eviction threshold in bytes, if it was raised above the budget.
 	raisedEvictionThreshold int64
-	// elementsSinceEviction counts the input elements since the last eviction. fetchedBytes counts the bytes read from
-	// the spill store for those elements.
-	elementsSinceEviction, fetchedBytes int64
 }
-
-// thrashingBytesPerElement is the threshold for detecting thrashing. If more bytes than this are read from the spill store per
-// element on average, the memory budget is raised. Otherwise a large value that is read in full would be spilled and
-// reloaded for every element, which is a thousand times slower than keeping it in memory.
-const thrashingBytesPerElement = 32 << 10
 
 func (r *memoryBudget) bytes() (n int64) {
 	for _, p := range r.windowedStates {
@@ -101,11 +94,7 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 	}
 	n, budget := r.bytes(), d.spillConfig.Bytes
 	r.raisedEvictionThreshold = min(r.raisedEvictionThreshold, n+max(n/4, budget/8)) // lower the threshold if memory use fell, as when windows are dropped
-	switch {
-	case n <= max(budget, r.raisedEvictionThreshold) || d.commitPending:
-	case r.fetchedBytes > thrashingBytesPerElement*r.elementsSinceEviction:
-		r.raisedEvictionThreshold, r.elementsSinceEviction, r.fetchedBytes = n+n/4, 0, 0
-	default:
+	if n > max(budget, r.raisedEvictionThreshold) && !d.commitPending && d.shouldEvict(n, math.MaxInt64) {
 		limit := budget - budget/8
 		if r.windowedStates[0].kind.Merges { // a few large segments are cheaper than many small ones
 			limit = budget / 8 * 5
@@ -115,7 +104,7 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 		filters := r.bloomFilterBytes
 		d.evictWindows(limit)
 		n, lost = r.bytes(), true
-		r.raisedEvictionThreshold, r.elementsSinceEviction, r.fetchedBytes = 0, 0, 0
+		r.raisedEvictionThreshold = 0
 		if n-(r.bloomFilterBytes-filters) > budget-budget/8 && r.pages.bytes == 0 { // too little was freed, because tables that a WindowMerger is reading cannot be evicted
 			r.raisedEvictionThreshold = n + budget/8
 		}

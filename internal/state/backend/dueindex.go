@@ -153,6 +153,7 @@ func (p *spillableTable) updateIndexedDueTimes(c *Changes, group int, key []byte
 // recordEvicted records that a key was evicted, so that its due times must now be read from the index.
 func (p *spillableTable) recordEvicted(group int, at DueTimes) {
 	p.state.spillConfig.Evicted++
+	p.isRestoring = false
 	p.mayHaveSpilled, p.loadCursor = true, nil // restart LoadNextSpilledBatch, which may have passed the key
 	for timeKind, t := range at {
 		x := &p.dueIndexes[timeKind]

@@ -105,12 +105,20 @@ func (t *Table) EvictExcess() {
 		return
 	}
 	d := p.state.Store
+	if p.isRestoring {
+		p.continueRestoreScan()
+	}
 	if p.callsUntilSample--; p.callsUntilSample <= 0 {
 		p.sampleEntrySize()
 	}
 	d.spillConfig.Resident = p.bytes()
 	p.raisedEvictionThreshold = min(p.raisedEvictionThreshold, d.spillConfig.Resident+d.spillConfig.Bytes/8) // lower the threshold if memory use fell, as when a large entry is removed
-	switch overBudget := d.spillConfig.Resident > max(d.spillConfig.Bytes, p.raisedEvictionThreshold); {
+
+	overBudget := d.spillConfig.Resident > max(d.spillConfig.Bytes, p.raisedEvictionThreshold)
+	if overBudget && !d.commitPending && !d.shouldEvict(d.spillConfig.Resident, d.keyedStateLimit()) {
+		return
+	}
+	switch {
 	case d.commitPending && overBudget && p.pages.bytes > 0 && p.sortIndex == nil: // not for ordered tables: queries need the sort index, which is not readable yet
 		p.compressColdEntries()
 	case !d.commitPending && (overBudget || p.pages.bytes > 0 && (len(d.pendingChanges.fullBatches) > 0 || p.pages.isSparse())):
@@ -318,6 +326,9 @@ func (p *spillableTable) loadNextSpilledBatch() bool {
 	}
 	seq, failed := d.spillConfig.Store.Scan(start, p.state.appendGroupPrefix(nil, model.Window{}, d.hi))
 	n, limit := 0, p.readAheadLimit()
+
+	// The stored entries may be much larger than those in memory, from which the limit is estimated.
+	maxBytes := p.bytes() + d.spillConfig.Bytes/8
 	for key, value := range seq {
 		p.loadCursor = append(append(p.loadCursor[:0], key...), 0)
 		if isJournalChunk(value) {
@@ -332,7 +343,8 @@ func (p *spillableTable) loadNextSpilledBatch() bool {
 			continue
 		}
 		p.decodeIntoEntry(p.insertScratch(hash), value)
-		if n++; n >= limit {
+		n++
+		if n >= limit || p.bytes() > maxBytes {
 			break
 		}
 	}
@@ -359,6 +371,7 @@ func (t *Table) DeleteSpilled() {
 		p.dueIndexes[timeKind].markExhausted()
 	}
 	p.mayHaveSpilled, p.loadCursor = false, nil
+	p.isRestoring = false
 }
 
 // readAheadLimit returns the number of entries that may be loaded ahead of their use.

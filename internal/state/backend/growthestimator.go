@@ -56,7 +56,7 @@ func (t *Table) MeasureAfterAdd(i Entry) {
 		m.elementsUntilSample -= m.elementsPerMeasurement
 	}
 	t.accountBytes(int64(math.Round(grown)))
-	p.state.budget.elementsSinceEviction += m.elementsPerMeasurement
+	p.state.thrashing.elements += m.elementsPerMeasurement
 	m.elementsPerMeasurement = min(maxSampleInterval, p.state.spillConfig.Bytes/32/p.estimateBytes(1, max(0, int64(m.meanBytesPerElement))))
 	if !m.fixedSize {
 		m.elementsPerMeasurement = min(m.elementsPerMeasurement-m.sampleCount%7, m.elementsUntilSample) // vary the interval, in case the input is periodic

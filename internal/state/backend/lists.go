@@ -117,13 +117,13 @@ func (t *Table) readValueChunksIntoCache(i Entry, c *valueChunkCache, parts uint
 		}
 		n := int64(len(p.value))
 		t.accountCacheBytes(c, n)
-		cell.budget.fetchedBytes += n
+		cell.thrashing.loadedBytes += n
 		cell.spillConfig.Loaded++
 	}
 	if err != nil {
 		return fmt.Errorf("reading %s of key %s: %w", cell.name, t.keyText(i), err)
 	}
-	cell.budget.elementsSinceEviction++ // count the element here, because it may never be added to the state
+	cell.thrashing.elements++ // count the element here, because it may never be added to the state
 	c.scratch = nil
 	return nil
 }

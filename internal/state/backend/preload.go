@@ -68,7 +68,7 @@ func (d *Store) PreloadSpilled() {
 	limit := d.spillConfig.Bytes / 4 * 3
 	if r.hasEvicted { // entries loaded now may be evicted again
 		limit = d.spillConfig.Bytes / 2
-		if r.elementsSinceEviction*r.windowedStates[0].entryBytes < limit { // too few elements since the last eviction to assume that memory stays free
+		if d.thrashing.elements*r.windowedStates[0].entryBytes < limit { // too few elements since the last eviction to assume that memory stays free
 			limit = 0
 		}
 	}

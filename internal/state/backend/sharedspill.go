@@ -116,7 +116,7 @@ func (d *Store) EvictExcessShared() {
 	}
 	n, budget := d.sharedStateBytes(), d.spillConfig.Bytes
 	r.raisedEvictionThreshold = min(r.raisedEvictionThreshold, n+max(n, budget)/8) // lower the threshold if memory use fell, as when windows are dropped
-	if n > max(budget, r.raisedEvictionThreshold) {
+	if n > max(budget, r.raisedEvictionThreshold) && d.shouldEvict(n, d.keyedStateLimit()) {
 		d.evictSharedState(n, budget-budget/8)
 		n = d.sharedStateBytes()
 		r.raisedEvictionThreshold = n + max(n, budget)/8
@@ -354,6 +354,10 @@ func (c *BroadcastStateTracker) read(encoded []byte) (packed any, size int) {
 	if c.recordIfError(err) || !found {
 		return nil, 0
 	}
+
+	// Lookups in memory are concurrent and not counted, so the guard sees only the mean size of the loaded keys.
+	d.thrashing.elements++
+	d.thrashing.loadedBytes += int64(len(value))
 	return c.decode(value), len(value)
 }
 

@@ -34,6 +34,9 @@ type SpillConfig struct {
 	Store SpillStore
 	// Bytes is the approximate memory budget, including garbage collector overhead.
 	Bytes int64
+	// TaskCount, if not 0, is the number of tasks that share the memory which is granted against thrashing. A runner with a task
+	// for each key group sets it.
+	TaskCount int64
 	// MaxRewriteBytes, if not 0, lowers the size limit for append-only values that each checkpoint rewrites in full.
 	// Larger values are saved incrementally, in chunks. A low limit is useful when checkpoints are frequent.
 	MaxRewriteBytes int
@@ -44,6 +47,8 @@ type SpillConfig struct {
 
 	// Compressed, Evicted and Loaded count entries. Resident is the estimated memory use in bytes.
 	Compressed, Evicted, Loaded, Resident int64
+	// HasThrashed is set once the budget has been too small for the large entries that are in use; see thrashingGuard.
+	HasThrashed bool
 }
 
 // EnableSpilling enables spilling for all state opened afterwards.
@@ -151,6 +156,12 @@ type spillableTable struct {
 	// enough memory.
 	raisedEvictionThreshold int64
 
+	// isRestoring is set from a restore until all keys are loaded, or one is evicted; see restorescan.go.
+	isRestoring    bool
+	readsSinceScan int
+
+	hasIndexedGroups bool // indexBytes has been positive
+
 	sortIndex    *sortIndexState    // nil unless the table is ordered
 	journalCodec JournalCodec       // nil unless the codec supports journals
 	journals     map[Entry]*journal // journals of in-memory entries
@@ -184,11 +195,20 @@ func OpenSpillable(d *Store, decl Declaration, keys Keys, values Values, listene
 // IsSpillable reports whether the table is spillable.
 func (t *Table) IsSpillable() bool { return t.spill != nil }
 
+// FreeBytes returns the part of the memory budget that is unused.
+func (t *Table) FreeBytes() int64 {
+	if t.spill == nil {
+		return math.MaxInt64
+	}
+	return t.state.spillConfig.Bytes - t.spill.bytes()
+}
+
 func (p *spillableTable) beginRestore(open func(start, end []byte) Entries, checkCanceled func() error) error {
 	if p.sortIndex != nil {
 		return p.loadOrdered(open, checkCanceled)
 	}
 	p.mayHaveSpilled = true
+	p.isRestoring = true
 	p.rewindIndex()
 	if !p.indexOutdated {
 		return nil
@@ -276,7 +296,7 @@ func (p *spillableTable) loadValue(i Entry) (found bool) {
 	if at, r := p.pages.find(p.hash(i), p.key[head:]); err == nil && r != nil {
 		return p.decompress(i, at, r)
 	}
-	if p.mayHaveSpilled && err == nil && !p.isDeleted(p.hash(i), p.key[head:]) {
+	if err == nil && p.needsPointRead(p.key) && !p.isDeleted(p.hash(i), p.key[head:]) {
 		p.value, found, err = p.state.get(p.key, p.value[:0], true)
 	}
 	if err != nil {

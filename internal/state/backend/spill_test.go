@@ -289,3 +289,67 @@ func TestALargeValueStaysWhileItIsUsed(t *testing.T) {
 		t.Errorf("%d entries were read back", s.Paging.Loaded)
 	}
 }
+
+func TestPointReadsEndSoonAfterARestart(t *testing.T) {
+	const keys = 20_000
+	s := backendtest.New()
+	c := newDueTimeTable(t, s.Open(1<<30))
+	for k := range keys {
+		p, _ := c.Upsert(k)
+		*p = k
+	}
+	commit(t, s)
+
+	c = newDueTimeTable(t, s.Open(1<<30))
+	if err := c.d.Load(nil, backendtest.NeverCanceled); err != nil {
+		t.Fatal(err)
+	}
+	c.Delete(7)
+	for k := range keys {
+		c.Upsert(keys + k)
+		c.EvictExcess()
+	}
+	for k := range keys {
+		if p := c.Get(k); (p == nil) != (k == 7) || p != nil && *p != k {
+			t.Fatalf("key %d has the value %v", k, p)
+		}
+	}
+	if s.Reads > keys/10 {
+		t.Errorf("%d new and %d stored keys needed %d point reads", keys, keys, s.Reads)
+	}
+}
+
+func TestTheScanAfterARestartStaysWithinTheBudget(t *testing.T) {
+	const budget, largeKeys = 4 << 20, 500
+	s := backendtest.New()
+	open := func(d *backend.Store) (set func(k int, v string)) {
+		keys := new(backend.Index[int])
+		texts := backend.NewSlab[string](nil)
+		declaration := backend.Declaration{Name: "texts", Codec: backend.PlainCodec(reflect.TypeFor[string]())}
+		c := backend.OpenSpillable(d, declaration, keys, texts, neverDueListener{}, backend.EntrySize{})
+		return func(k int, v string) {
+			i, fresh := keys.FindOrInsert(hashOf(k), &k)
+			c.PrepareForUpdate(i, fresh)
+			*texts.At(i) = v
+			c.EvictExcess()
+		}
+	}
+	large := strings.Repeat("y", 32<<10)
+	set := open(s.Open(1 << 30))
+	for k := range largeKeys {
+		set(k, large)
+	}
+	commit(t, s)
+
+	d := s.Open(budget)
+	set = open(d)
+	if err := d.Load(nil, backendtest.NeverCanceled); err != nil {
+		t.Fatal(err)
+	}
+	for k := range 1000 {
+		set(largeKeys+k, "x")
+	}
+	if loaded := s.Paging.Loaded * int64(len(large)); loaded == 0 || loaded > budget {
+		t.Errorf("the scan has loaded %d bytes with a budget of %d", loaded, budget)
+	}
+}

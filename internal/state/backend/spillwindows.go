@@ -244,7 +244,7 @@ func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
 		return nil, 0, false
 	}
 	t.grewSinceEviction = true
-	t.state.budget.elementsSinceEviction++ // count the element here, because it may never be added to the state
+	t.state.thrashing.elements++ // count the element here, because it may never be added to the state
 	if _, err := t.state.decodeKey(t.owner.key[t.state.windowPrefixLen()+keyGroupBytes:], t.Keys); err != nil {
 		t.state.fail(err)
 		return nil, 0, false
@@ -280,7 +280,7 @@ func (t *Table) readStoredValue(hash uint64, key any, changes bool) (found bool)
 	}
 	if found {
 		c.spillConfig.Loaded++
-		c.budget.fetchedBytes += int64(len(p.value))
+		c.thrashing.loadedBytes += int64(len(p.value))
 	}
 	return found
 }

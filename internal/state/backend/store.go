@@ -42,6 +42,7 @@ type Store struct {
 	spillErr      error            // first spill store error
 	indexStateIDs []uint32         // state IDs of indexes
 	budget        memoryBudget     // memory accounting for spillable windows
+	thrashing     thrashingGuard
 }
 
 // A checkpointEpoch is the number of the checkpoint interval in which a value last changed, or 0 if the value is clean.

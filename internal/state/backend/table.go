@@ -101,10 +101,14 @@ func (t *Table) prepareEntry(i Entry, isNew bool) (known bool) {
 	if known = p != nil && p.loadValue(i) || t.owner != nil && t.accountAndLoadNewEntry(i); known {
 		t.MarkDirty(i)
 	} else if t.addDirty(i); p != nil {
+		t.state.thrashing.elements++
 		p.addKeyCount(t.hash(i), 1)
 	}
 	if p != nil {
 		p.referenceCounts[i] = 0
+	}
+	if p != nil && known {
+		p.countLoadedEntry(i)
 	}
 	return known
 }
@@ -143,6 +147,7 @@ func (t *Table) MarkDirty(i Entry) {
 		t.addDirty(i)
 	}
 	if p := t.spill; p != nil {
+		t.state.thrashing.elements++
 		p.referenceCounts[i], p.lastUsedEntry = min(p.referenceCounts[i]+1, maxReferenceCount), i
 	}
 }

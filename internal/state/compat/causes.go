@@ -3,6 +3,7 @@ package compat
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -79,6 +80,7 @@ var causeRules = []causeRule{
 
 	// The code has changed.
 	{"the functions that feed it now give other rows", subject.hasOtherDigests, subject.urgencyOfOtherRows},
+	{"its rows now have other intervals or timestamps", subject.hasOtherIntervals, subject.urgencyOfOtherRows},
 	{"the functions that feed it now give other rows or timestamps", subject.hasOtherChecks, subject.urgencyOfOtherRows},
 	{"the transforms that feed it have changed", subject.hasOtherTransforms, always(optional)},
 	{"its combiner has changed", subject.hasOtherCombinerType, always(optional)},
@@ -226,6 +228,11 @@ func (s subject) hasOtherChecks() bool {
 		return false
 	}
 	return !ChecksMatch(s.in, s.saved, s.replay.Digests, false)
+}
+
+// hasOtherIntervals is hasOtherChecks for a time filter, such as one that now keeps 30 days instead of 7.
+func (s subject) hasOtherIntervals() bool {
+	return plan.TimeFilterOf(s.in.Node) != nil && s.hasOtherChecks()
 }
 
 // urgencyOfOtherRows returns the urgency of a difference between a replay and the saved digests.

@@ -69,6 +69,7 @@ func inputsOf(p *model.Pipeline) (all []*Input) {
 			in.addPath(in.Consumer, unobserved)
 			in.describeDestination()
 			in.addTimestampChecks()
+			in.addIntervalChecks()
 			all = append(all, in)
 		}
 	}
@@ -146,6 +147,15 @@ func (in *Input) addTimestampChecks() {
 	for _, tap := range in.Taps {
 		if !tap.Timed && slices.ContainsFunc(upstreamOf(tap).Edges[1:], mayAssignTimestamps) {
 			in.Checks = append(in.Checks, engine.NewDigestTap(tap.Edge, true))
+		}
+	}
+}
+
+// addIntervalChecks adds a check to a time filter, whose state lacks the rows that a longer interval would keep.
+func (in *Input) addIntervalChecks() {
+	for _, tap := range in.Taps {
+		if check := engine.NewIntervalTap(tap.Edge); check != nil {
+			in.Checks = append(in.Checks, check)
 		}
 	}
 }

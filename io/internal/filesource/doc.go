@@ -10,7 +10,8 @@
 // first line ending at or after offset start-1. Every reader reads its last line to completion, even beyond the end of
 // its range.
 //
-// A file that cannot be split may still be decoded on several cores (parallel.go).
+// If records may span lines, a file is split only at verified record boundaries (boundaries.go), or not at all. A file
+// that is not split may still be decoded on several cores (parallel.go).
 //
 // Offsets count bytes in the file's own encoding, and lines are converted to UTF-8 as they are read, so splitting
 // and resuming work alike for every encoding and line ending (text.go).

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
@@ -266,6 +267,10 @@ func (f *fileFollower) CaughtUp() (time.Duration, bool) {
 		ago += f.lastScanWallTime.Sub(f.earliestUnclassifiedProgress.wallTime)
 	}
 	return ago, known && !f.awaitingData && len(f.queue) == 0 && f.readSession.tracked == nil
+}
+
+func (f *fileFollower) hasUnreadableFile() bool {
+	return slices.ContainsFunc(f.Files, func(e *trackedFile) bool { return e.Aside })
 }
 
 func (f *fileFollower) Watermark() model.Timestamp { return f.ledger.Watermark }

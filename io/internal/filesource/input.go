@@ -133,8 +133,9 @@ func (in *Input) currentPosition() position {
 }
 
 // splitOff performs a dynamic split and returns the residual's position. The primary keeps about the given fraction of
-// the unread bytes. minBytes is the minimum size of both the primary and the residual.
-func (in *Input) splitOff(fraction float64, minBytes int64) (position, bool) {
+// the unread bytes.
+func (in *Input) splitOff(files *Files, fraction float64) (position, bool) {
+	minBytes := files.minSplitBytes()
 	p := &in.position
 	left := p.End - in.Offset()
 	if in.File.Format != compression.None || left <= 0 {
@@ -144,8 +145,12 @@ func (in *Input) splitOff(fraction float64, minBytes int64) (position, bool) {
 	if at = min(at, p.End-minBytes); at < max(in.Offset(), p.Start+minBytes) {
 		return position{}, false
 	}
-	residual := in.File.wholeFilePosition()
-	residual.Start, residual.Offset, residual.End, residual.Line = at, at, p.End, unknownLine
+	at, found := files.boundaryIn(context.Background(), in.File, at, p.End)
+	if !found {
+		in.Unsplittable = true // an idle task would otherwise repeat the search
+		return position{}, false
+	}
+	residual := in.File.rangePosition(at, p.End)
 	p.End, in.splitEnd = at, at
 	return residual, true
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A file cannot be split if its records may span lines, because a line may then start inside a record. This file
-// decodes such a file on several cores behind one reader, by speculation.
+// This file decodes a file that is not split on several cores behind one reader. It uses speculation, because a line
+// may start inside a record.
 //
 // Goroutines decode chunks of the file ahead of the reader. Each goroutine assumes that its chunk's first line starts a
 // record, and saves the offset after each record. The reader uses a chunk's records only once its own offset equals one

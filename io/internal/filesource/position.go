@@ -44,6 +44,18 @@ func (f File) wholeFilePosition() position {
 	return position{Path: stored.Path(f.Path), Format: f.Format.String(), Size: f.Size, Head: f.Head, Tail: f.Tail, End: f.Size, Modified: f.Modified, live: f.live, from: f.from}
 }
 
+// rangePosition returns the initial position of a split that covers the bytes [from, to) of f.
+func (f File) rangePosition(from, to int64) position {
+	p := f.wholeFilePosition()
+	p.Start = from
+	p.Offset = from
+	p.End = to
+	if from > 0 {
+		p.Line = unknownLine
+	}
+	return p
+}
+
 func (p position) file() (File, error) {
 	format, err := compression.Parse(p.Format)
 	return File{string(p.Path), p.Size, p.Head, p.Tail, p.Modified, format, p.live, p.from}, err

@@ -117,7 +117,7 @@ func (r *splitReaderCore) TrySplit(fraction float64) (source.Split, bool, error)
 	if r.done || r.files.Options.Unsplittable || r.in.Unsplittable {
 		return source.Split{}, false, nil
 	}
-	p, ok := r.in.splitOff(fraction, r.files.minSplitBytes())
+	p, ok := r.in.splitOff(r.files, fraction)
 	if !ok {
 		return source.Split{}, false, nil
 	}

@@ -43,6 +43,8 @@ type Options struct {
 const (
 	DefaultMaxLineBytes  = 16 << 20
 	DefaultMinSplitBytes = 1 << 20
+	// minSearchedRemoteSplitBytes limits the cost of Files.FindBoundary, which may download as much as the longest record.
+	minSearchedRemoteSplitBytes = 8 * DefaultMaxLineBytes
 	// splitBytesFloor keeps the byte order mark and the first content byte in the first split.
 	splitBytesFloor = 16
 )
@@ -98,6 +100,8 @@ type Files struct {
 	// Input.Unsplittable). If so, Splits returns one split per file, and the files that are splittable can still be split
 	// dynamically.
 	AnyUnsplittable func() bool
+	// FindBoundary, if set, chooses where splits start. Otherwise every line must start a record.
+	FindBoundary BoundaryFinder
 	// DatesByFile, if set, infers the missing year of an event time from the followed file's modification time. Check is
 	// not called for followed files.
 	DatesByFile bool
@@ -249,7 +253,7 @@ func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	splitBytes := s.targetSplitBytes(total, hint)
 	var splits []source.Split
 	for _, f := range files {
-		splits = append(splits, s.splitFile(f, splitBytes)...)
+		splits = append(splits, s.splitFile(ctx, f, splitBytes)...)
 	}
 	return splits, nil
 }
@@ -309,23 +313,16 @@ func (s *Files) listFiles(ctx context.Context) ([]File, error) {
 }
 
 // splitFile divides f into splits of roughly equal size. splitBytes is the minimum size of a split.
-func (s *Files) splitFile(f File, splitBytes int64) []source.Split {
+func (s *Files) splitFile(ctx context.Context, f File, splitBytes int64) []source.Split {
 	if f.Size == 0 {
 		return nil
 	}
-	n := int64(1)
-	if f.Format == compression.None && !s.Options.Unsplittable {
-		n = max(f.Size/splitBytes, 1)
-	}
+	offsets := s.splitOffsets(ctx, f, splitBytes)
+	n := len(offsets) - 1
 	splits := make([]source.Split, n)
 	for i := range n {
-		// Avoid multiplying the size, which could overflow.
-		from, to := f.Size/n*i+f.Size%n*i/n, f.Size/n*(i+1)+f.Size%n*(i+1)/n
-		p := f.wholeFilePosition()
-		p.Start, p.End, p.Offset = from, to, from
-		if from > 0 {
-			p.Line = unknownLine
-		}
+		from, to := offsets[i], offsets[i+1]
+		p := f.rangePosition(from, to)
 		splits[i] = source.Split{ID: f.Path, Position: p.encode(), Size: to - from}
 		if n > 1 {
 			splits[i].ID = rangeID(p.Path, from, to)
@@ -341,10 +338,13 @@ func rangeID(path stored.Path, from, to int64) string {
 }
 
 func (s *Files) minSplitBytes() int64 {
-	if s.Options.MinSplitBytes == 0 {
-		return DefaultMinSplitBytes
+	switch {
+	case s.Options.MinSplitBytes != 0:
+		return max(s.Options.MinSplitBytes, splitBytesFloor)
+	case s.FindBoundary != nil && s.store().isRemote():
+		return minSearchedRemoteSplitBytes
 	}
-	return max(s.Options.MinSplitBytes, splitBytesFloor)
+	return DefaultMinSplitBytes
 }
 
 func (s *Files) maxLineBytes() int {

@@ -27,6 +27,8 @@ type Client struct {
 	// field is the start of that period.
 	unknownIDs           map[int]bool
 	unknownIDPeriodStart time.Time
+	// versions has the versions that OtherVersions has fetched.
+	versions map[sr.SubjectVersion]Version
 }
 
 // A Schema is the text of a schema, with the name by which another schema refers to it.

@@ -1,7 +1,7 @@
 // Package avroformat adds the formats 'avro' and 'debezium-avro' to the SQL connector 'kafka'. It is a separate package,
 // so that other programs do not link the Avro library. See docs/reference/sql-kafka.md.
 //
-// Invariant: the result of a record depends only on its own schema, and not on the later versions of its subject.
+// Invariant: the JSON of a record depends only on its own schema. Package schemas resolves it against the table.
 package avroformat
 
 import (
@@ -69,8 +69,15 @@ type node struct {
 	time    logical.Time
 	// children has the type of each field or branch, or that of the elements.
 	children []*node
-	// keys has the JSON keys of each field, with their colons.
-	keys [][]string
+	// keys has the JSON key of each field, with its colon.
+	keys []string
+	// fullName is that of a named type, and connectName that of Kafka Connect's schema.
+	fullName, connectName string
+	// label is the JSON of the record's [schemas.BranchField], or "" if it has none.
+	label string
+	// field is the name of the field that declares the type, for warnings.
+	field string
+	warn  schemas.Warn
 	// defaults returns the schema that encodes the default of each field.
 	defaults []func() (*avro.Schema, error)
 }
@@ -98,25 +105,32 @@ func compile(texts []schemaregistry.Schema, opts schemas.Options) (schemas.Codec
 		}
 	}
 
-	c := compiler{named: map[string]*node{}, debezium: opts.Debezium}
-	root, err := c.node(schema.Root(), "")
+	c := compiler{named: map[string]*node{}, debezium: opts.Debezium, warn: opts.Warn}
+	root, err := c.node(schema.Root(), "", "")
 	if err != nil {
 		return nil, err
 	}
-	return codec{root.withAliases()}, nil
+
+	// A branch may be a record that encloses its union, and is complete only now.
+	for _, union := range c.unions {
+		union.labelBranches()
+	}
+	return codec{root, shapes{}.of(root)}, nil
 }
 
 type compiler struct {
 	named    map[string]*node // by full name
+	unions   []*node
 	debezium bool
+	warn     schemas.Warn
 }
 
-func (c *compiler) node(s *avro.SchemaNode, namespace string) (*node, error) {
+func (c *compiler) node(s *avro.SchemaNode, namespace, field string) (*node, error) {
 	i := slices.Index(kindNames, s.Type)
 	if i < 0 {
 		return c.reference(s.Type, namespace)
 	}
-	n := &node{SchemaNode: s, kind: kind(i)}
+	n := &node{SchemaNode: s, kind: kind(i), field: field, warn: c.warn}
 	if n.kind == recordKind || n.kind == enumKind || n.kind == fixedKind {
 		namespace = s.Namespace
 		name := s.Name
@@ -124,7 +138,8 @@ func (c *compiler) node(s *avro.SchemaNode, namespace string) (*node, error) {
 			namespace = name[:dot]
 			name = name[dot+1:]
 		}
-		c.named[strings.TrimPrefix(namespace+"."+name, ".")] = n
+		n.fullName = strings.TrimPrefix(namespace+"."+name, ".")
+		c.named[n.fullName] = n
 	}
 
 	var children []*avro.SchemaNode
@@ -134,18 +149,22 @@ func (c *compiler) node(s *avro.SchemaNode, namespace string) (*node, error) {
 	case mapKind:
 		children = append(children, s.Values)
 	case unionKind:
+		c.unions = append(c.unions, n)
 		for i := range s.Branches {
 			children = append(children, &s.Branches[i])
 		}
 	case recordKind:
 		for i, f := range s.Fields {
 			children = append(children, &s.Fields[i].Type)
-			n.keys = append(n.keys, []string{keyOf(f.Name)})
+			n.keys = append(n.keys, keyOf(f.Name))
 			n.defaults = append(n.defaults, sync.OnceValues(func() (*avro.Schema, error) { return f.Type.Schema() }))
 		}
 	}
-	for _, child := range children {
-		compiled, err := c.node(child, namespace)
+	for i, child := range children {
+		if n.kind == recordKind {
+			field = s.Fields[i].Name
+		}
+		compiled, err := c.node(child, namespace, field)
 		if err != nil {
 			return nil, err
 		}
@@ -166,6 +185,7 @@ func (c *compiler) reference(name, namespace string) (*node, error) {
 
 func (c *compiler) setMeaning(n *node) {
 	connectName, _ := n.Props["connect.name"].(string)
+	n.connectName = connectName
 	logicalType := ""
 	if n.OkLogicalType() {
 		logicalType = n.LogicalType
@@ -193,24 +213,9 @@ func (c *compiler) setMeaning(n *node) {
 	}
 }
 
-// withAliases returns a record whose fields also appear under their former names, so that a table keeps its column when a
-// producer renames the field.
-func (n *node) withAliases() *node {
-	if n.kind != recordKind {
-		return n
-	}
-	root := *n
-	root.keys = slices.Clone(n.keys)
-	for i, f := range n.Fields {
-		for _, alias := range f.Aliases {
-			if !slices.ContainsFunc(n.Fields, func(other avro.SchemaField) bool { return other.Name == alias }) {
-				root.keys[i] = append(slices.Clip(root.keys[i]), keyOf(alias))
-			}
-		}
-	}
-	return &root
-}
-
 func keyOf(name string) string { return string(value.AppendQuoted(nil, name)) + ":" }
 
-type codec struct{ root *node }
+type codec struct {
+	root  *node
+	shape *schemas.Shape
+}

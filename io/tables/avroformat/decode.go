@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/tables/internal/logical"
+	"github.com/millrace/millrace/io/tables/internal/schemas"
 )
 
 const (
@@ -20,14 +21,14 @@ const (
 )
 
 // AppendJSON implements [schemas.Codec].
-func (c codec) AppendJSON(b, data []byte) (_ []byte, err error) {
+func (c codec) AppendJSON(b, data []byte) (_ []byte, _ *schemas.Shape, err error) {
 	defer value.Catch(&err)
 	r := reader{rest: data, elementsLeft: int64(len(data)) + maxEmptyElements}
 	b = r.value(b, c.root, 0)
 	if len(r.rest) > 0 {
-		return nil, fmt.Errorf("%d bytes are left after the value", len(r.rest))
+		return nil, nil, fmt.Errorf("%d bytes are left after the value", len(r.rest))
 	}
-	return b, nil
+	return b, c.shape, nil
 }
 
 // A reader consumes Avro's binary encoding. It calls [value.Fail] for invalid data.
@@ -75,7 +76,11 @@ func (r *reader) value(b []byte, n *node, depth int) []byte {
 		return strconv.AppendBool(b, r.take(1)[0] == 1)
 	case intKind, longKind:
 		if n.time.Unit != 0 {
-			return n.time.Append(b, r.long())
+			units := r.long()
+			if logical.LosesMonths(n.connectName, units) {
+				n.warn(n.field, logical.MonthsWarning, logical.MonthsRemedy)
+			}
+			return n.time.Append(b, units)
 		}
 		return strconv.AppendInt(b, r.long(), 10)
 	case floatKind:
@@ -85,7 +90,11 @@ func (r *reader) value(b []byte, n *node, depth int) []byte {
 	case stringKind:
 		text := r.bytes()
 		if n.meaning == embeddedJSON && json.Valid(text) { // Debezium's placeholder is not valid, and stays a string
-			return append(b, strings.TrimSpace(value.View(text))...)
+			document := strings.TrimSpace(value.View(text))
+			if document == "null" {
+				n.warn(n.field, logical.JSONNullWarning, logical.JSONNullRemedy)
+			}
+			return append(b, document...)
 		}
 		return value.AppendQuoted(b, value.View(text))
 	case bytesKind:
@@ -112,14 +121,12 @@ func (r *reader) record(b []byte, n *node, depth int) []byte {
 
 	b = append(b, '{')
 	for i, field := range n.children {
-		b = append(logical.Separate(b), n.keys[i][0]...)
-		start := len(b)
+		b = append(logical.Separate(b), n.keys[i]...)
 		b = r.value(b, field, depth+1)
-		member := b[start:]
-		for _, alias := range n.keys[i][1:] {
-			b = append(append(b, ','), alias...)
-			b = append(b, member...)
-		}
+	}
+	if n.label != "" {
+		b = append(logical.Separate(b), `"`+schemas.BranchField+`":`...)
+		b = append(b, n.label...)
 	}
 	return append(b, '}')
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/tables/internal/logical"
+	"github.com/millrace/millrace/io/tables/internal/schemas"
 	"github.com/millrace/millrace/io/tables/internal/service"
 )
 
@@ -72,6 +73,9 @@ func (n *node) encodeScalar(b []byte, member string) ([]byte, error) {
 			if err != nil {
 				return nil, err
 			}
+			if n.time.Rounds(text) {
+				n.warn(n.field, "a time is rounded down to the milliseconds of its field", "register a version with microseconds, or apply date_trunc('milliseconds', ...)")
+			}
 		}
 		if err == nil && (n.kind == longKind || i == int64(int32(i))) {
 			return binary.AppendVarint(b, i), nil
@@ -120,40 +124,6 @@ func appendString(b []byte, s string) []byte {
 	return append(binary.AppendVarint(b, int64(len(s))), s...)
 }
 
-// encodeUnion uses the first branch that accepts the value. It prefers a branch of the value's own type, because a string
-// accepts every value, and a float accepts every number.
-func (n *node) encodeUnion(b []byte, member string) ([]byte, error) {
-	var err error
-	for _, converts := range []bool{false, true} {
-		for i, branch := range n.children {
-			if branch.converts(member) != converts || (branch.kind == nullKind) != (member == "null") {
-				continue
-			}
-			var encoded []byte
-			encoded, err = branch.encode(binary.AppendVarint(b, int64(i)), member)
-			if err == nil {
-				return encoded, nil
-			}
-		}
-	}
-	if err == nil {
-		err = n.mismatch(member)
-	}
-	return nil, err
-}
-
-// converts reports whether encoding a JSON value as n would change its type or may round it.
-func (n *node) converts(member string) bool {
-	isString := member[0] == '"'
-	switch n.kind {
-	case stringKind:
-		return !isString
-	case doubleKind:
-		return isString || !strings.ContainsAny(member, ".eE")
-	}
-	return n.kind == floatKind || n.meaning == decimal && isString
-}
-
 func (n *node) encodeElements(b []byte, collection string) (_ []byte, err error) {
 	count := 0
 	for range value.Members(collection) {
@@ -177,9 +147,18 @@ func (n *node) encodeElements(b []byte, collection string) (_ []byte, err error)
 func (n *node) encodeRecord(b []byte, object string) (_ []byte, err error) {
 	members := make([]string, len(n.Fields))
 	for key, member := range value.Members(object) {
+		if key == schemas.BranchField {
+			if n.label != "" && !n.hasLabel(member) {
+				return nil, fmt.Errorf("the union has no record %.80s that accepts the value", member)
+			}
+			continue
+		}
 		i := slices.IndexFunc(n.Fields, func(f avro.SchemaField) bool { return f.Name == key })
 		if i < 0 {
 			i = slices.IndexFunc(n.Fields, func(f avro.SchemaField) bool { return service.Fold(f.Name) == service.Fold(key) })
+		}
+		if i < 0 {
+			i = slices.IndexFunc(n.Fields, func(f avro.SchemaField) bool { return slices.Contains(f.Aliases, key) })
 		}
 		if i < 0 || members[i] != "" {
 			return nil, fmt.Errorf("record %s has no field %s; register a version with that field, or remove the column", n.Name, key)

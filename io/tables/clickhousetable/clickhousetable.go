@@ -22,7 +22,8 @@ import (
 func Connector() streamsql.Option {
 	return func(s *script.Session) {
 		s.Connectors["clickhouse"] = &script.Connector{
-			Name: "clickhouse", Write: write, Options: []string{"url", "table", "user", "max_rows", "max_bytes"}, Secrets: []string{"password"},
+			Name: "clickhouse", Write: write, OmitsColumns: true,
+			Options: []string{"url", "table", "user", "max_rows", "max_bytes"}, Secrets: []string{"password"},
 		}
 	}
 }
@@ -42,7 +43,7 @@ func write(t *script.Table, out script.Output) error {
 	for _, i := range t.Key {
 		o.Key = append(o.Key, t.Columns[i].Name)
 	}
-	encode := encoder(t)
+	encode := encoder(t, out.Omitted)
 	records := transforms.Map(out.Rows, func(kv plan.Pair) script.Record { return encode(kv.Value) }, model.Name(out.Name+"/records"))
 	to := clickhouseio.Sink[script.Record](o)
 	to.(interface{ SetJSONPaths([][]string) }).SetJSONPaths(jsonPaths(nil, t.Columns))
@@ -63,8 +64,17 @@ func jsonPaths(prefix []string, fields []value.Field) (paths [][]string) {
 }
 
 // encoder returns a function that encodes a row, with each column of type json as a string with its text.
-func encoder(t *script.Table) func(value.Row) script.Record {
-	columns := slices.Clone(t.Columns)
+// The server applies its defaults to the omitted columns.
+func encoder(t *script.Table, omitted []string) func(value.Row) script.Record {
+	var columns []value.Field
+	var positions []int
+	for i, c := range t.Columns {
+		if !slices.Contains(omitted, c.Name) {
+			columns = append(columns, c)
+			positions = append(positions, i)
+		}
+	}
+
 	var documents []int
 	var kinds []value.Kind
 	for i, c := range columns {
@@ -75,18 +85,18 @@ func encoder(t *script.Table) func(value.Row) script.Record {
 		kinds = append(kinds, columns[i].Type.Kind)
 	}
 	encode := script.Encoder(columns, t.Zone)
-	if len(documents) == 0 {
+	if len(documents) == 0 && len(omitted) == 0 {
 		return encode
 	}
 	return func(r value.Row) script.Record {
 		values := make([]value.Value, len(columns))
 		for i := range values {
-			values[i] = r.Get(i)
+			values[i] = r.Get(positions[i])
 		}
 		for _, i := range documents {
 			if !values[i].Null {
 				// Marshal gives the document the same spacing as a nested one. It cannot fail for valid JSON.
-				text, _ := json.Marshal(json.RawMessage(value.AppendJSON(nil, t.Columns[i].Type, values[i], t.Zone)))
+				text, _ := json.Marshal(json.RawMessage(value.AppendJSON(nil, value.JSON.Type(), values[i], t.Zone)))
 				values[i].S = string(text)
 			}
 		}

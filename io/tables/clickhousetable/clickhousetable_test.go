@@ -55,6 +55,18 @@ func TestMirror(t *testing.T) {
 	}
 }
 
+func TestUnlistedColumnsHaveTheirDefaults(t *testing.T) {
+	const columns = "status String DEFAULT 'new', id Int64, note Nullable(String) DEFAULT 'none', doc String"
+	for key, definition := range map[string]string{"": ch.Appended(t, columns, "ORDER BY id"), "PRIMARY KEY": ch.Mirrored(t, columns, "ORDER BY id")} {
+		table := ch.Create(t, definition)
+		err := run(t, `CREATE TABLE copy (status text NOT NULL, id bigint `+key+`, note text, doc jsonb)`+with(table)+`
+			INSERT INTO copy (doc, id) SELECT '[1]'::jsonb, id FROM orders WHERE id = 1`)
+		if got := ch.Must(t, "SELECT status, id, note, doc FROM "+table); err != nil || got != "new\t1\tnone\t[1]" {
+			t.Errorf("%q: got %q, %v", key, got, err)
+		}
+	}
+}
+
 func TestJSONKeepsItsTextInAString(t *testing.T) {
 	table := ch.Create(t, ch.Mirrored(t, "doc String, copy Nullable(String), n Int64", "ORDER BY doc"))
 	err := run(t, `CREATE TABLE docs (doc jsonb PRIMARY KEY, copy jsonb, n jsonb)`+with(table)+`

@@ -31,7 +31,7 @@ import (
 func Connector() streamsql.Option {
 	return func(s *script.Session) {
 		s.Connectors["database"] = &script.Connector{
-			Name: "database", Infer: infer, Read: read, Reload: reload, Write: write, Secrets: []string{"url"},
+			Name: "database", Infer: infer, Read: read, Reload: reload, Write: write, OmitsColumns: true, Secrets: []string{"url"},
 			Options: service.Options("driver", "table", "key", "poll_column", "poll_every", "poll_delay", "lookup_every", "lookup_max_rows", "ownership"),
 		}
 	}
@@ -113,11 +113,21 @@ func write(t *script.Table, out script.Output) error {
 		return model.KVOf(kv.Key, cells)
 	}, model.Name(out.Name+"/records"))
 	driverName := t.Required("driver")
-	target := sqlio.Target[row]{Table: t.Text("table", t.Name), Columns: service.Names(t), Key: service.KeyNames(t), Values: func(r row) []driver.Value {
-		values := make([]driver.Value, len(t.Columns))
+	var names []string
+	var types []value.Type
+	positions := map[string]int{}
+	for _, c := range t.Columns {
+		if !slices.Contains(out.Omitted, c.Name) {
+			positions[c.Name] = len(names)
+			names = append(names, c.Name)
+			types = append(types, c.Type)
+		}
+	}
+	target := sqlio.Target[row]{Table: t.Text("table", t.Name), Columns: names, Key: service.KeyNames(t), Values: func(r row) []driver.Value {
+		values := make([]driver.Value, len(names))
 		for _, c := range r.Value {
-			if i := slices.IndexFunc(t.Columns, func(f value.Field) bool { return f.Name == c.Column }); i >= 0 {
-				values[i] = parameter(t.Columns[i].Type, c.Text, driverName, t.Zone)
+			if i, isWritten := positions[c.Column]; isWritten {
+				values[i] = parameter(types[i], c.Text, driverName, t.Zone)
 			}
 		}
 		return values

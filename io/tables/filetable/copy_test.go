@@ -52,7 +52,6 @@ func TestCopy(t *testing.T) {
 	expectError(t, "COPY 'in.csv' TO 'x.csv' (shards 2)", "no option shards")
 	expectError(t, "COPY 'in.csv' TO STDOUT", "-format csv")
 	expectError(t, "COPY t FROM 'in.csv'", "COPY FROM is not supported")
-	expectError(t, "COPY (SELECT 1.5 AS n) TO 'x.parquet'", "cast n as numeric(18,2)")
 	expect(t, "COPY (SELECT 1.5::numeric(18,2) AS n) TO 'x.parquet'", "")
 	expectError(t, "CREATE TABLE s WITH (connector = 'file', path = 'in.csv', follow = true); COPY s TO 'x.csv'", "COPY needs a query that ends")
 }
@@ -82,4 +81,37 @@ func TestAFailedExpressionNamesItsFileAndLine(t *testing.T) {
 	expect(t, "COPY 'a2.csv' TO 'a.parquet'", "")
 	expectError(t, "SELECT v::int FROM 'a.parquet'", "a.parquet: row 2: ")
 	expectError(t, "SELECT max(v)::int FROM 'a2.csv'", "SQL:1: ", "row: ")
+}
+
+func TestCopyFitsDecimalsToTheirValues(t *testing.T) {
+	inDirectory(t, files{
+		"orders.csv": "item,price\ntea,2.50\njam,\nnut,-0.5\nbox,30\n",
+		"late.csv":   "n\n" + strings.Repeat("2.50\n", 30_000) + "0.001\n",
+		"wide.csv":   "n\n-18446744073709551616\n0\n99999999999999999999999999999999999.999\n-0.25000\n",
+	})
+	for _, c := range []struct{ from, query, want string }{
+		{"'orders.csv'", "* FROM t", "item,price / tea,2.50 / jam, / nut,-0.50 / box,30.00"},
+		{"'late.csv'", "sum(n) FROM t", "sum / 75000.001"},
+		{"'wide.csv'", "* FROM t", "n / -18446744073709551616.000 / 0.000 / 99999999999999999999999999999999999.999 / -0.250"},
+		{"(SELECT avg(price) FROM 'orders.csv')", "* FROM t", "avg / 10.6666666666666667"},
+		{"(SELECT price::numeric(30,3) FROM 'orders.csv')", "* FROM t WHERE price < 0", "price / -0.500"},
+		{"(SELECT price FROM 'orders.csv' WHERE false)", "count(price) FROM t", "count / 0"},
+		{"(SELECT round(n) AS n FROM (VALUES (1e30), (1e-10)) v(n))", "min(n) FROM t", "min / 0"},
+	} {
+		expect(t, "COPY "+c.from+" TO 'a.parquet' (overwrite)", "")
+		expect(t, "WITH t AS (SELECT * FROM 'a.parquet') SELECT "+c.query, c.want)
+	}
+	expectError(t, "COPY (SELECT n FROM (VALUES (1e30), (1e-10)) v(n)) TO 'b.parquet'", "column n needs 31 digits before the point and 10 after it", "round it")
+
+	const insert = "CREATE TABLE t (n %s) WITH (connector = 'file', path = 'b.parquet'); INSERT INTO t SELECT 1.5"
+	expectError(t, fmt.Sprintf(insert, "numeric"), "declare n as numeric(18,2)")
+	expect(t, fmt.Sprintf(insert, "numeric(18,2)"), "")
+}
+
+func TestEachExtensionIsAFormat(t *testing.T) {
+	inDirectory(t, nil)
+	for _, format := range []string{"csv", "tsv", "json", "jsonl", "ndjson", "parquet"} {
+		expect(t, fmt.Sprintf("COPY (SELECT 1 AS n) TO '%s' (format = '%[1]s')", format), "")
+		expect(t, fmt.Sprintf("CREATE TABLE t WITH (connector = 'file', path = '%s', format = '%[1]s'); SELECT n FROM t", format), "n / 1")
+	}
 }

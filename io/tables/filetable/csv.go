@@ -156,10 +156,9 @@ func (c *csvFormat) sample(ctx context.Context, f filesource.File, rows int, s *
 		}
 		if g != nil && i < len(columns) {
 			g.add(columns[i].kind)
-			g.markers.merge(columns[i].markers)
+			g.mixture.merge(&columns[i].mixture)
 		}
 	}
-	s.nulls = c.options.Null
 	return err
 }
 

@@ -338,3 +338,7 @@ func (c *csvFormat) fitsWithoutQuotes(ctx context.Context, f filesource.File, ro
 	})
 	return fits && malformed == 0 && err == nil && slices.Equal(names, header)
 }
+
+// usualMarkers has the words that programs and people write for a missing value, in lower case. They are not
+// evidence of a header.
+var usualMarkers = []string{"", "na", "n/a", "n.a.", "#n/a", "<na>", "nan", "nat", "null", "(null)", "none", "nil", `\n`, "-", "--", "–", "—", ".", "..", "?", "missing", "unknown"}

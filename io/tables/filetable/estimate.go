@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/internal/filesource"
 )
@@ -44,6 +45,7 @@ func measure(ctx context.Context, t *script.Table, f format) *plan.Statistics {
 
 	s := &plan.Statistics{Columns: map[string]plan.ColumnStatistics{}}
 	var measuredBytes, totalBytes float64
+	var measured []filesource.File
 	count := min(len(found), measuredFiles)
 	for i := range count {
 		file := found[i*(len(found)-1)/max(count-1, 1)]
@@ -55,12 +57,14 @@ func measure(ctx context.Context, t *script.Table, f format) *plan.Statistics {
 		if err != nil {
 			return nil
 		}
+		measured = append(measured, file)
 		measuredBytes += float64(file.Size)
 	}
 	for _, file := range found {
 		totalBytes += float64(file.Size)
 	}
 	s.Rows *= totalBytes / max(measuredBytes, 1)
+	s.Sample = func(columns []string) [][]value.Row { return sampleKeys(ctx, t, f, measured, columns) }
 	return s
 }
 

@@ -71,3 +71,15 @@ func TestNotInWithSeveralColumnsAndManyNulls(t *testing.T) {
 	expect(t, `WITH t AS (SELECT n, CASE WHEN n % 2 = 1 THEN n END AS odd FROM generate_series(1, 40000) s(n))
 		SELECT count(*) FROM t WHERE (odd, n) NOT IN (SELECT nullif(n % 3, 0) * 100000, n FROM t)`, "count / 13333")
 }
+
+// Visiting all pairs would take minutes. The smaller side is loaded, so the sizes cover both algorithms.
+func TestExistsWithAnInequalityOnLargeGroups(t *testing.T) {
+	const query = `SELECT count(*) FROM generate_series(1, %d) a(k)
+		WHERE %s (SELECT 1 FROM generate_series(1, 150000) b(k) WHERE b.k %% 2 = a.k %% 2 AND b.k %s a.k)`
+	for _, rows := range []int{149_999, 150_001} {
+		for operator, matches := range map[string]int{"<>": rows, "<": rows - 2, ">": 149_998} {
+			expect(t, fmt.Sprintf(query, rows, "EXISTS", operator), fmt.Sprint("count / ", matches))
+			expect(t, fmt.Sprintf(query, rows, "NOT EXISTS", operator), fmt.Sprint("count / ", rows-matches))
+		}
+	}
+}

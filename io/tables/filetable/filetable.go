@@ -100,10 +100,12 @@ func formatName(t *script.Table) string {
 	implied := formatsOfNames[strings.ToLower(extension)]
 	if !t.Has("format") {
 		return implied
-	} else if name := t.Choice("format", "csv", "tsv", "json", "parquet"); name != "csv" || implied != "tsv" {
-		return name
 	}
-	return implied
+	name := formatsOfNames["."+t.Choice("format", "csv", "tsv", "json", "jsonl", "ndjson", "parquet")]
+	if name == "csv" && implied == "tsv" {
+		return implied
+	}
+	return name
 }
 
 // splitName splits a path such as out/a.csv.gz into out/a, .csv and .gz.

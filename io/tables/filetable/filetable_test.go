@@ -257,3 +257,37 @@ func TestNestedParquet(t *testing.T) {
 	expect(t, "SELECT count(*) FROM 'a.parquet'", "count / 2")
 	expectError(t, "CREATE TABLE t (id bigint) WITH (connector = 'file', path = 'a.parquet'); SELECT * FROM t", `a.parquet: row 1: column "id"`)
 }
+
+func TestLargeFilesAreNotSplitInsideCells(t *testing.T) {
+	for _, c := range []struct{ record, options string }{
+		{"1,\"first line\n2,second\n3,third\"\n", "header => true"},
+		{"1,\"first line\n2,second\n3,third\"\n", "lazy_quotes => true"},
+		{"1,first line\\\nsecond\\\nand a third\n", `escape => '\'`},
+	} {
+		inDirectory(t, files{"a.csv": "n,s\n" + strings.Repeat(c.record, 100_000)})
+		expect(t, "SELECT count(*), sum(n) FROM read_csv('a.csv', "+c.options+")", "count,sum / 100000,100000")
+	}
+
+	// A cell that is longer than a split has only lines that resemble records.
+	inDirectory(t, files{"a.csv": "n,s\n1,\"" + strings.Repeat("2,x\n", 1<<20) + "\"\n1,y\n"})
+	expect(t, "SELECT count(*), sum(n) FROM 'a.csv'", "count,sum / 2,2")
+}
+
+func TestTryCastDoesNotGuessTheOrderOfDayAndMonth(t *testing.T) {
+	inDirectory(t, files{"a.csv": "i,d\n1,01.02.2024\n2,13.02.2024\n3,2024-02-14\n"})
+	expect(t, "SELECT coalesce(try_cast(d AS date), to_date(d, 'DD.MM.YYYY')) AS d FROM 'a.csv'", "d / 2024-02-01 / 2024-02-13 / 2024-02-14")
+
+	for _, typ := range []string{"date", "timestamp", "timestamptz"} {
+		query := func(text string) string {
+			return fmt.Sprintf(`SELECT try_cast(s AS %s)::date AS a, (try_cast('{"' || s || '"}' AS %[1]s[]))[1]::date AS b,
+				(try_cast(ARRAY[s] AS %[1]s[]))[1]::date AS c FROM (VALUES ('%s')) v(s)`, typ, text)
+		}
+		for _, text := range []string{"1/2/2024", "1/13/2024", "01-02-24", "01.02.2024 10:30", "10:30 1 2 2024", "010224"} {
+			expect(t, query(text), "a,b,c / ,,")
+		}
+		for _, text := range []string{"2024/02/01", "20240201", "1 Feb 2024", "Feb 1, 2024 4:05 PM", "01-Feb-24"} {
+			expect(t, query(text), "a,b,c / 2024-02-01,2024-02-01,2024-02-01")
+		}
+	}
+	expect(t, "SELECT '1/2/2024'::date AS d", "d / 2024-01-02")
+}

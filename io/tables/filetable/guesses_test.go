@@ -41,8 +41,6 @@ func TestUncertainGuessesNameAnOptionThatWorks(t *testing.T) {
 		{"text file", "a.txt", "one line\nanother line\n", "one line / another line", "set header to false", "header => false", "column0 / one line / another line"},
 		{"text rows", "a.csv", "ann,Rome\nbob,Rome\n", "ann,Rome / bob,Rome", "set header to false", "header => false", "column0,column1 / ann,Rome / bob,Rome"},
 		{"marker in the first row", "a.csv", "NA,x\n1,y\n", "NA,x / 1,y", "set header to false", "header => false, null_values => 'NA'", "column0,column1 / ,x / 1,y"},
-		{"padded title", "a.csv", "Sales,,\n\n,,\nk,n,m\nx,1,2\n", "Sales,column1,column2 / ,, / k,n,m / x,1,2", "set skip_lines to 3", "skip_lines => 3", "k,n,m / x,1,2"},
-		{"full title", "a.csv", "Sales,May\nk,n\nx,1\ny,2\n", "Sales,May / k,n / x,1 / y,2", "set skip_lines to 1", "skip_lines => 1", "k,n / x,1 / y,2"},
 		{"markers", "a.csv", "i,n\n1,9\n2,NA\n3,-\n", "i,n / 1,9 / 2,NA / 3,-", "set null_values to 'NA,-'", "null_values => 'NA,-'", "i,n / 1,9 / 2, / 3,"},
 		{"blank marker", "a.csv", "n,i\n9,1\n ,2\n", "n,i / 9,1 /  ,2", "set trim_space", "trim_space => true", "n,i / 9,1 / ,2"},
 	} {
@@ -51,6 +49,22 @@ func TestUncertainGuessesNameAnOptionThatWorks(t *testing.T) {
 			expectWarning(t, "SELECT * FROM '"+c.file+"'", c.guessed, c.remedy, c.file)
 			expectQuiet(t, fmt.Sprintf("SELECT * FROM read_csv('%s', %s)", c.file, c.option), c.want)
 		})
+	}
+}
+
+// The second line may also be a row of units, so the columns that it makes text have their own warnings.
+func TestATitleIsReported(t *testing.T) {
+	for _, c := range []struct{ content, guessed, skip, want string }{
+		{"Sales,,\n\n,,\nk,n,m\nx,1,2\n", "Sales,column1,column2 / ,, / k,n,m / x,1,2", "3", "k,n,m / x,1,2"},
+		{"Sales,May\nk,n\nx,1\ny,2\n", "Sales,May / k,n / x,1 / y,2", "1", "k,n / x,1 / y,2"},
+	} {
+		inDirectory(t, files{"a.csv": c.content})
+		expect(t, "SELECT * FROM 'a.csv'", c.guessed)
+		_, log, _ := run("SELECT * FROM 'a.csv'")
+		if !strings.Contains(log, "set skip_lines to "+c.skip) || !strings.Contains(log, "is read as text because of 'n'") {
+			t.Errorf("%q: want warnings of the title and of a column, got %s", c.content, log)
+		}
+		expectQuiet(t, "SELECT * FROM read_csv('a.csv', skip_lines => "+c.skip+")", c.want)
 	}
 }
 
@@ -76,6 +90,44 @@ func TestMarkersMatterOnlyInColumnsThatAreUsed(t *testing.T) {
 	expectQuiet(t, "SELECT min(n) FROM read_csv('*.csv', null_values => 'NA')", "min / 9")
 	expectQuiet(t, "SELECT min(n) FROM read_csv('*.csv', all_text => true)", "min / 10")
 	expectWarning(t, "SELECT sum(nullif(n, 'NA')::bigint) FROM read_csv('quoted', null_values => 'NA')", "sum / 9", "nullif(n, 'NA')::bigint")
+}
+
+func TestMostlyNumericColumnsAreReported(t *testing.T) {
+	const cast = "try_cast(n AS numeric)"
+	for _, c := range []struct{ cells, cause, remedy string }{
+		{"9.25 #DIV/0! 30.00", "'#DIV/0!'", "set null_values to '#DIV/0!'"},
+		{"9.25 2024-03-01 30.00", "'2024-03-01'", "set null_values"},
+		{"9.25 k.A. k.A. k.A. k.A. 30.00", "'k.A.'", "set null_values"},
+		{"9.25 1 2 3 4 <1 <2 <3 <4 <5 30.00", "'<4', and others", cast},
+		{"9.25 the_sensor_did_not_answer 30.00", "'the_sensor", cast},
+		{"9.25 05 30.00", "'05'", cast},
+		{"m3/h 9.25 30.00", "'m3/h'", "set null_values"},
+	} {
+		inDirectory(t, files{"a.csv": "n\n" + strings.ReplaceAll(c.cells, " ", "\n")})
+		expectWarning(t, "SELECT min(n) > '' AS x FROM read_csv('a.csv', header => true, skip_lines => 0)", "x / true", "column n is read as text", c.cause, c.remedy)
+		expectQuiet(t, "SELECT max("+cast+") FROM read_csv('a.csv', header => true, skip_lines => 0, all_text => true)", "max / 30.00")
+	}
+
+	for _, c := range []struct{ values, column, cause string }{
+		{`9.25 "#DIV/0!" 30.00`, "n", "jsonb because of '#DIV/0!'"},
+		{`"9.25" "" "30.00"`, "n", "text because of ''"},
+		{`"9.25" "30.00"`, "n", "text because of the quotes around 9.25"},
+		{`19.25 "30.00"`, "n", "jsonb because of the quotes around 30.00"},
+		{`{"a":9.25} {"a":false} {"a":30.00}`, "(n).a", "jsonb because of 'false'"},
+	} {
+		inDirectory(t, files{"a.jsonl": `{"n":` + strings.ReplaceAll(c.values, " ", "}\n{\"n\":") + "}"})
+		cast := "try_cast(" + c.column + " AS numeric)"
+		expectWarning(t, "SELECT max("+cast+") FROM 'a.jsonl'", "max / 30.00", c.cause, cast)
+	}
+}
+
+func TestTextWithSomeNumbersIsQuiet(t *testing.T) {
+	inDirectory(t, files{
+		"a.csv":   "i,title,zip\n1,Emma,10115\n2,1984,01067\n3,Dune,80331\n4,Ulysses,20095\n",
+		"a.jsonl": `{"id":"1001"}` + "\n" + `{"id":"1002"}`,
+	})
+	expectQuiet(t, "SELECT max(title), min(zip) FROM 'a.csv'", "max,min / Ulysses,01067")
+	expectQuiet(t, "SELECT max(id) FROM 'a.jsonl'", "max / 1002")
 }
 
 func TestFormattedNumbersAreReported(t *testing.T) {

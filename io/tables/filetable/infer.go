@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/internal/filesource"
@@ -34,7 +35,6 @@ type sample struct {
 	// files is the number of files with data. file and row count the files, and the rows or headers, sampled so far.
 	files, file, row int
 	spellings        map[string]*spellings // by name in lower case
-	nulls            []string              // the option null_values
 	doubts           []doubt
 	// warned has the keys of the logged warnings, so that all readers of the table log each warning once.
 	warned sync.Map
@@ -97,12 +97,15 @@ func infer(ctx context.Context, t *script.Table, pattern string) (row *sample, c
 			}
 		}
 	}
+	csv, _ := f.(*csvFormat)
 	allText := t.Bool("all_text")
 	for _, g := range row.fields {
 		if allText {
 			g.kind = value.Text
-		} else if d, ok := g.markers.doubtOf(g.name, row.nulls); ok {
-			row.doubts = append(row.doubts, d)
+		} else {
+			for _, message := range g.mixtureWarnings(syntax.Quote(g.name), csv) {
+				row.doubts = append(row.doubts, doubt{column: g.name, message: message})
+			}
 		}
 		columns = append(columns, value.Field{Name: g.name, Type: g.result()})
 	}
@@ -153,7 +156,7 @@ type guess struct {
 	fields           []*guess // of a struct or row, or the element of an array
 	byName           map[string]*guess
 	spellings        *spellings // of a column
-	markers          markers    // of a CSV column
+	mixture          mixture
 }
 
 func (g *guess) field(name string) *guess {
@@ -187,16 +190,14 @@ func (g *guess) add(k value.Kind) {
 
 // addCell adds a CSV cell.
 func (g *guess) addCell(cell string) {
-	if g.markers.rest == value.Text { // no further cell can change the result
-		return
-	}
 	k := kindOfText(cell)
 	g.add(k)
-	g.markers.add(cell, k)
+	g.mixture.add(cell, k)
 }
 
 // addJSON adds a valid JSON value.
 func (g *guess) addJSON(s string, depth int) {
+	g.mixture.addJSON(s)
 	switch c := s[0]; {
 	case c == 'n', g.kind == value.JSON:
 	case c == '"':

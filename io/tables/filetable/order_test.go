@@ -120,3 +120,23 @@ func TestAFollowedFileWarnsThatItHasNoOrder(t *testing.T) {
 		t.Errorf("no warning in:\n%s%s", out, log)
 	}
 }
+
+func TestThePrintedOrderOfUnionsAndJoins(t *testing.T) {
+	inDirectory(t, files{"a.csv": "k\n300\n-1\n2\n", "b.csv": "k\n2\n300\n0\n"})
+	const funnel = "SELECT 'visit' AS k FROM 'a.csv' HAVING count(*) > 0 UNION ALL SELECT 'buy' FROM 'b.csv' HAVING count(*) > 0"
+	for _, c := range [][2]string{
+		{funnel, "visit / buy"},
+		{funnel + " UNION ALL SELECT 'all'", "visit / buy / all"},
+		{funnel + " LIMIT 1", "visit"},
+		{funnel + " ORDER BY 1", "buy / visit"},
+		{"WITH f AS (" + funnel + ") SELECT upper(k) AS k FROM f WHERE k > 'a'", "VISIT / BUY"},
+		{"SELECT k FROM 'b.csv' UNION ALL SELECT k FROM 'a.csv'", "2 / 300 / 0 / 300 / -1 / 2"},
+		{"SELECT k FROM 'b.csv' UNION ALL SELECT k FROM 'a.csv' LIMIT 9", "2 / 300 / 0 / 300 / -1 / 2"},
+		{"SELECT k FROM 'a.csv' GROUP BY k UNION ALL SELECT 1", "-1 / 2 / 300 / 1"},
+		{"SELECT k FROM 'a.csv' UNION SELECT 1", "-1 / 1 / 2 / 300"},
+		{"SELECT k FROM 'a.csv' JOIN 'b.csv' USING (k)", "2 / 300"},
+		{"SELECT k FROM 'a.csv' JOIN 'b.csv' USING (k) ORDER BY k > 0", "300 / 2"},
+	} {
+		expect(t, c[0], "k / "+c[1])
+	}
+}

@@ -109,7 +109,11 @@ func (p *parquetFormat) output(w *writing) encoder {
 		case k.IsJSON():
 			columns[i].Kind = records.JSONText
 		case k == value.Numeric && (c.Type.Precision == 0 || c.Type.Precision > maxDecimalDigits || c.Type.Scale < 0 || c.Type.Scale > c.Type.Precision):
-			w.Fail("path", "a decimal in Parquet needs a precision of at most %d digits; declare or cast %s as numeric(%[1]d,2), for example, or as double precision or text", maxDecimalDigits, c.Name)
+			// The files of a table need one schema, so their values cannot determine it.
+			if !w.isCopy {
+				w.Fail("path", "a decimal in Parquet needs a precision of at most %d digits; declare %s as numeric(%[1]d,2), for example, or as double precision or text", maxDecimalDigits, c.Name)
+			}
+			columns[i].Kind = records.BigDecimal
 		}
 	}
 	codecs := []string{"snappy", "zstd", "gzip", "none"} // in the order of the constants
@@ -124,7 +128,7 @@ func (p *parquetFormat) output(w *writing) encoder {
 			case v.Null:
 			case t.Kind.IsJSON():
 				v.S = string(value.AppendJSON(nil, *t, v, w.Zone))
-			case t.Kind == value.Interval:
+			case t.Kind == value.Interval, columns[i].Kind == records.BigDecimal:
 				v.S = value.Format(*t, v, w.Zone)
 			case t.Kind == value.Numeric:
 				v = value.FitNumeric(*t, v)

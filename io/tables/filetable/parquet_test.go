@@ -230,6 +230,44 @@ func writeOldStatistics(_ []byte, m *format.FileMetaData) {
 	}
 }
 
+func TestWrongStatisticsAreIgnored(t *testing.T) {
+	const rows = 4
+	onlyTheFirstValue := func(s *format.Statistics) { s.MaxValue = s.MinValue }
+	last := "s >= '\u0503'"
+	for _, c := range []struct {
+		writer    string
+		edit      func(*format.Statistics)
+		condition string
+		want      int
+	}{
+		{"any", func(s *format.Statistics) { s.NullCount = rows }, "k > 0", 3},
+		{"any", func(s *format.Statistics) { s.NullCount = rows + 1; onlyTheFirstValue(s) }, "k = 3", 1},
+		{"Polars", func(s *format.Statistics) { *s = format.Statistics{NullCount: rows} }, "s IS NOT NULL", 3},
+		{"Polars", func(s *format.Statistics) { s.MinValue = s.MaxValue }, "f64 < 2", 1},
+		{"parquet-cpp-arrow version 4.0.1", func(s *format.Statistics) { s.NullCount = 0 }, "s IS NULL", 1},
+		{"parquet-cpp version 1.5.1-SNAPSHOT", onlyTheFirstValue, last, 1},
+		{"parquet-cpp-arrow version 10.0.1", onlyTheFirstValue, last, 1},
+		{"fastparquet-python version 2026.11.0 (build 0)", onlyTheFirstValue, "k = 3", 1},
+		{"Arrow2 - Native Rust implementation of Arrow", onlyTheFirstValue, "k = 3", 1},
+
+		// Other columns and later versions are trusted.
+		{"parquet-cpp-arrow version 10.0.1", onlyTheFirstValue, "k = 3", 0},
+		{"parquet-cpp-arrow version 12.0.0", onlyTheFirstValue, last, 0},
+	} {
+		t.Run(c.writer, func(t *testing.T) {
+			inDirectory(t, nil)
+			writeColumns(t, []int{1, 2, nullKey, 3}, true)
+			editParquet(t, func(_ []byte, m *format.FileMetaData) {
+				m.CreatedBy = c.writer
+				for i := range m.RowGroups[0].Columns {
+					c.edit(&m.RowGroups[0].Columns[i].MetaData.Statistics)
+				}
+			})
+			expect(t, "SELECT count(*) FROM 'a.parquet' WHERE "+c.condition, fmt.Sprint("count / ", c.want))
+		})
+	}
+}
+
 func TestExcludedPagesAreNotRead(t *testing.T) {
 	inDirectory(t, nil)
 	var keys []int

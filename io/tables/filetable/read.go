@@ -88,7 +88,9 @@ func (r *reading) configure(all *filesource.Files) error {
 	all.Name = script.FileConnector
 	all.Reword = reword
 	all.DelayOption = "the interval of WATERMARK FOR"
-	all.Options.Unsplittable = !r.split
+	if !r.split { // otherwise the format decides
+		all.Options.Unsplittable = true
+	}
 	if r.Gate != nil && r.EventTime == nil { // a split that waits could become idle
 		all.MayRead = r.Gate.IsOpen
 	}

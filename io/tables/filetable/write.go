@@ -20,6 +20,7 @@ type writing struct {
 	*script.Table
 	files        *filesink.Files
 	changeColumn string
+	isCopy       bool
 }
 
 // An encoder appends a row to a file. It is stateless, and may call [value.Fail].
@@ -29,7 +30,7 @@ func write(t *script.Table, f format, out script.Output) error {
 	base, extension, compressed := splitName(t.Required("path"))
 	w := &writing{t, &filesink.Files{Name: script.FileConnector, Path: base, Options: filesink.Options{
 		Suffix: extension + compressed, Shards: t.Int("shards", 1), Overwrite: t.Bool("overwrite"), MaxFileBytes: int64(t.Int("max_file_bytes", 0)),
-	}}, t.Text("change_column", "")}
+	}}, t.Text("change_column", ""), out.IsCopy}
 	switch {
 	case base == "-" || base == "/dev/stdout" || strings.ContainsAny(base, "*"):
 		t.Fail("path", "writing needs the name of a file, such as 'out/totals.csv'; to print rows, use SELECT")

@@ -30,6 +30,7 @@ type debeziumTypes struct {
 	units []time.Duration
 	// decimals is the option decimal_handling, or "".
 	decimals string
+	warnings *service.Warnings
 
 	schemas     sync.Map // the text of a schema -> []*connectSchema, by column
 	schemaCount atomic.Int64
@@ -60,8 +61,8 @@ func (s *connectSchema) field(name string) *connectSchema {
 
 var timeUnits = map[string]time.Duration{"milliseconds": time.Millisecond, "microseconds": time.Microsecond, "nanoseconds": time.Nanosecond}
 
-func newDebeziumTypes(t *script.Table) *debeziumTypes {
-	d := &debeziumTypes{table: t, units: make([]time.Duration, len(t.Columns))}
+func newDebeziumTypes(t *script.Table, warnings *service.Warnings) *debeziumTypes {
+	d := &debeziumTypes{table: t, warnings: warnings, units: make([]time.Duration, len(t.Columns))}
 	if t.Has("decimal_handling") {
 		d.decimals = t.Choice("decimal_handling", "precise", "string")
 	}
@@ -137,12 +138,28 @@ func (d *debeziumTypes) convert(ctx context.Context, members []string, schema st
 		if columns != nil {
 			s = columns[i]
 		}
+		d.warnOfLoss(ctx, &c, members[i], s)
 		members[i], err = d.member(ctx, members[i], c.Type, s, d.units[i])
 		if err != nil {
 			return fmt.Errorf("column %s: %w", c.Name, err)
 		}
 	}
 	return nil
+}
+
+// warnOfLoss logs a member whose column will differ from that of the source.
+func (d *debeziumTypes) warnOfLoss(ctx context.Context, c *value.Field, member string, s *connectSchema) {
+	switch k := c.Type.Kind; {
+	case member == "" || member == "null":
+	case k == value.JSON && s.Name == logical.DebeziumJSON && member == `"null"`:
+		d.warnings.Warn(ctx, c.Name, logical.JSONNullWarning, logical.JSONNullRemedy)
+	case k == value.JSON && s.Type == "" && (strings.HasPrefix(member, `"{`) || strings.HasPrefix(member, `"[`)):
+		d.warnings.Warn(ctx, c.Name, "an event without a schema has a JSON document as a string, which is not parsed", "declare the column as text, and cast it to jsonb")
+	case k == value.Interval && member[0] != '"':
+		if n, err := strconv.ParseInt(member, 10, 64); err == nil && logical.LosesMonths(cmp.Or(s.Name, logical.MicroDuration), n) {
+			d.warnings.Warn(ctx, c.Name, logical.MonthsWarning, logical.MonthsRemedy)
+		}
+	}
 }
 
 func (d *debeziumTypes) member(ctx context.Context, member string, t value.Type, s *connectSchema, unit time.Duration) (string, error) {
@@ -153,6 +170,11 @@ func (d *debeziumTypes) member(ctx context.Context, member string, t value.Type,
 	switch k := t.Kind; {
 	case (k.IsTime() || k == value.Interval || t.Subtype == value.TimeOfDay) && !isString:
 		return timeMember(member, t, s, unit)
+	case k == value.Bool && member[0] <= '9' && !isString:
+		// MySQL's boolean is a small integer, and every value but 0 is true.
+		if n, err := strconv.Atoi(member); err == nil {
+			return strconv.FormatBool(n != 0), nil
+		}
 	case k.IsNumber() && member[0] == '{':
 		return decimalMember(value.Member(member, "value"), value.Member(member, "scale"))
 	case k.IsNumber() && isString:

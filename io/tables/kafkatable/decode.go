@@ -25,18 +25,19 @@ type decoder struct {
 	keyColumns []int
 	// hasUniqueRecordKeys is the option unique_record_keys. Without that option, infersUniqueKeys is set.
 	hasUniqueRecordKeys, infersUniqueKeys bool
+	// keepsHolders is set if the elements pass through package keyholders.
+	keepsHolders bool
+	warnings     *service.Warnings
 }
 
 func newDecoder(t *script.Table, e encoding) *decoder {
-	d := &decoder{Decoder: service.NewDecoder(t), table: t, debezium: e.debezium}
+	d := &decoder{Decoder: service.NewDecoder(t), table: t, debezium: e.debezium, warnings: e.warnings}
 	d.keyColumns = slices.DeleteFunc(slices.Clone(t.Key), t.IsMetadata)
 	d.hasUniqueRecordKeys = t.Bool("unique_record_keys")
 	d.infersUniqueKeys = !t.Has("unique_record_keys")
-	if !d.debezium {
-		service.RejectOptions(t, "unless the format is 'debezium' or 'debezium-avro'", "unique_record_keys")
-	}
+	d.keepsHolders = d.debezium || !d.infersUniqueKeys && !d.hasUniqueRecordKeys
 	if strings.EqualFold(t.Text("format", ""), "debezium") {
-		d.types = newDebeziumTypes(t)
+		d.types = newDebeziumTypes(t, e.warnings)
 	} else {
 		service.RejectOptions(t, "unless the format is 'debezium'", "time_unit", "decimal_handling")
 	}
@@ -95,8 +96,10 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 	if !e.Deleted {
 		object, err = service.Object(r.Value)
 		if err == nil && d.debezium {
-			event = envelopeOf(object)
+			event = envelopeOf(object, r.resolvedValue)
 			object, e.Deleted, err = event.changedRow()
+		} else if r.resolvedValue != nil {
+			object = value.View(r.resolvedValue)
 		}
 		if err != nil {
 			return err
@@ -110,11 +113,11 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 	var scratch [32]string
 	members, err := d.members(ctx, scratch[:0], object, event.schema, part)
 	if err == nil {
-		err = d.setMetadata(members, r)
+		err = d.setMetadata(ctx, members, r)
 	}
 	keyObject := "{}"
 	if err == nil && r.Key != nil && len(d.keyColumns) > 0 {
-		keyObject, err = d.mergeKey(ctx, members, r.Key)
+		keyObject, err = d.mergeKey(ctx, members, r)
 	}
 	switch {
 	case err != nil:
@@ -123,8 +126,12 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 	default:
 		e.Row, err = d.Row(ctx, members, object)
 	}
-	if err != nil || !d.debezium {
+	if err != nil {
 		return err
+	}
+	if !d.debezium {
+		d.describeUpsert(ctx, keyObject, e)
+		return nil
 	}
 	return d.describe(ctx, r, &event, keyObject, members, e)
 }
@@ -137,7 +144,11 @@ func countMembers(object string) (n int) {
 }
 
 // mergeKey adds the columns of a record's key to those of its value. It returns the key's object, which is empty for plain text.
-func (d *decoder) mergeKey(ctx context.Context, members []string, key []byte) (keyObject string, _ error) {
+func (d *decoder) mergeKey(ctx context.Context, members []string, r *record) (keyObject string, _ error) {
+	key := r.Key
+	if r.resolvedKey != nil {
+		key = r.resolvedKey
+	}
 	t := d.table
 	keyObject = "{}"
 	var scratch [32]string
@@ -151,6 +162,9 @@ func (d *decoder) mergeKey(ctx context.Context, members []string, key []byte) (k
 		}
 		if err != nil {
 			return "", fmt.Errorf("key: %w", err)
+		}
+		if r.resolvedKey != nil {
+			keyObject = value.View(r.Key) // with the fields that the table does not declare
 		}
 	} else {
 		member := value.View(key)
@@ -218,10 +232,10 @@ func cutSchema(object string) (payload, schema string) {
 func (v *envelope) changedRow() (row string, deleted bool, err error) {
 	switch op := v.op; op {
 	case `"d"`:
-		return cmp.Or(v.before, "{}"), true, nil // without a row, the record's key identifies it
+		return cmp.Or(v.formerRow, "{}"), true, nil // without a row, the record's key identifies it
 	case `"c"`, `"u"`, `"r"`:
-		if v.after != "" {
-			return v.after, false, nil
+		if v.newRow != "" {
+			return v.newRow, false, nil
 		}
 		return "", false, fmt.Errorf("the event has op %s, but no row after the change", op)
 	case "":

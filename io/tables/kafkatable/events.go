@@ -1,6 +1,7 @@
 package kafkatable
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -17,11 +18,14 @@ import (
 // An envelope has the members of a Debezium event. The objects are "" if they are null. A tombstone has no members.
 type envelope struct {
 	op, before, after, source, transaction string
+	// formerRow and newRow are before and after, resolved against the table. The stored identities of rows do not use them,
+	// because those cover undeclared columns too.
+	formerRow, newRow string
 	// schema is that of Kafka Connect, or "".
 	schema string
 }
 
-func envelopeOf(object string) (v envelope) {
+func envelopeOf(object string, resolved []byte) (v envelope) {
 	event, schema := cutSchema(object)
 	v.schema = schema
 	for name, member := range value.Members(event) {
@@ -39,6 +43,14 @@ func envelopeOf(object string) (v envelope) {
 			v.transaction = member
 		}
 	}
+
+	v.formerRow = v.before
+	v.newRow = v.after
+	if resolved != nil {
+		rows := envelopeOf(value.View(resolved), nil)
+		v.formerRow = cmp.Or(rows.before, v.before)
+		v.newRow = cmp.Or(rows.after, v.after)
+	}
 	return v
 }
 
@@ -48,6 +60,10 @@ var eventKinds = map[string]keyholders.Kind{
 
 // describe completes the element of a valid event. The members are those of its new or deleted row.
 func (d *decoder) describe(ctx context.Context, r *record, v *envelope, keyObject string, members []string, e *service.Element) (err error) {
+	if r.Key == nil && r.Partition > 0 {
+		d.warnings.Warn(ctx, "", "events without record keys are in several partitions, so only their timestamps order the changes of a row",
+			"set Debezium's message.key.columns, or use a topic with one partition")
+	}
 	e.Event = d.eventOf(r, v, keyObject)
 	if e.Deleted {
 		return nil
@@ -69,13 +85,13 @@ func (d *decoder) describeSkipped(ctx context.Context, r *record, e *service.Ele
 	if err != nil {
 		return
 	}
-	v := new(envelopeOf(object))
+	v := new(envelopeOf(object, r.resolvedValue))
 	if v.op != `"u"` || v.before == "" {
 		return
 	}
 
-	before, err := d.members(ctx, nil, v.before, v.schema, formerRow)
-	if err != nil || d.setMetadata(before, r) != nil {
+	before, err := d.members(ctx, nil, v.formerRow, v.schema, formerRow)
+	if err != nil || d.setMetadata(ctx, before, r) != nil {
 		return
 	}
 	if key, err := d.keyRow(before); err == nil {
@@ -195,7 +211,7 @@ func (d *decoder) movedRow(ctx context.Context, v *envelope, after []string, isP
 		return "", nil
 	}
 	var scratch [32]string
-	before, err := d.members(ctx, scratch[:0], v.before, v.schema, formerRow)
+	before, err := d.members(ctx, scratch[:0], v.formerRow, v.schema, formerRow)
 	if err != nil {
 		return "", fmt.Errorf("the row before the change: %w", err)
 	}
@@ -221,7 +237,7 @@ func (d *decoder) movedRow(ctx context.Context, v *envelope, after []string, isP
 	// A row that cannot be converted is treated like a partial one.
 	var whole []string
 	if !isPartial {
-		whole, _ = d.members(ctx, scratch[:0], v.before, v.schema, newRow)
+		whole, _ = d.members(ctx, scratch[:0], v.formerRow, v.schema, newRow)
 	}
 	return d.withKnownColumns(key, whole), nil
 }

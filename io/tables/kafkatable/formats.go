@@ -32,9 +32,11 @@ type encoding struct {
 	debezium bool
 	// keys and values are nil for JSON without a registry.
 	keys, values *schemas.Registry
+	warnings     *service.Warnings
 }
 
 func (c connector) encodingOf(t *script.Table) (e encoding) {
+	e.warnings = &service.Warnings{Table: t.Name}
 	format := t.Choice("format", "json", "avro", "protobuf", "debezium", "debezium-avro")
 	e.debezium = format == "debezium" || format == "debezium-avro"
 	switch format {
@@ -50,14 +52,14 @@ func (c connector) encodingOf(t *script.Table) (e encoding) {
 
 	api := registryClient(t)
 	values := c.format(t, "format", format)
-	e.values = schemas.NewRegistry(api, values, schemas.Options{Debezium: e.debezium, Message: t.Text("message", "")})
+	e.values = schemas.NewRegistry(api, values, schemas.Options{Debezium: e.debezium, Message: t.Text("message", "")}, e.warnings)
 	keyFormat := format
 	if t.Has("key_format") {
 		keyFormat = t.Choice("key_format", "plain", "json", "avro", "protobuf")
 	}
 	if keyFormat != "plain" {
 		keys := c.format(t, "key_format", keyFormat)
-		e.keys = schemas.NewRegistry(api, keys, schemas.Options{Debezium: e.debezium, Message: t.Text("key_message", "")})
+		e.keys = schemas.NewRegistry(api, keys, schemas.Options{Debezium: e.debezium, Message: t.Text("key_message", "")}, e.warnings)
 	}
 	return e
 }

@@ -78,15 +78,19 @@ func (c connector) read(p *model.Pipeline, t *script.Table, name string, _ []boo
 	if d.debezium && t.Key == nil {
 		t.Fail("format", "format '%s' updates and deletes rows; declare the PRIMARY KEY of %s", t.Text("format", ""), t.Name)
 	} else if t.Key == nil {
-		service.RejectOptions(t, "without a PRIMARY KEY", "keep_deletions")
+		service.RejectOptions(t, "without a PRIMARY KEY", "keep_deletions", "unique_record_keys")
 	}
 	options := kafkaio.ReadOptions{
 		Cluster: clusterOf(t), Topics: service.List(t.Required("topic")), Start: startOf(t), ToEnd: t.Bool("to_end"), Group: t.Text("group_id", ""),
 	}
 	format := service.Format[record]{Decode: d.decode, Skipped: d.describeSkipped, Locate: locate, Input: inputOf}
-	rows := service.Read(p, t, &recordSource{kafkaio.Source(options), e, t.Name}, format, t.SourceName(name))
+	records := &recordSource{
+		Source: kafkaio.Source(options), encoding: e, table: t.Name, readers: readersOf(t, e.debezium),
+		hasIntegerKey: d.hasIntegerKey(), hasKeyFormat: t.Has("key_format"),
+	}
+	rows := service.Read(p, t, records, format, t.SourceName(name))
 	var input plan.Input
-	if d.debezium {
+	if d.keepsHolders {
 		input = service.SharedKeyInput(t, rows, name)
 	} else {
 		input = service.Input(t, rows, t.Key != nil)

@@ -1,6 +1,7 @@
 package kafkatable
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/tables/internal/logical"
+	"github.com/millrace/millrace/io/tables/internal/service"
 	"github.com/millrace/millrace/model"
 )
 
@@ -33,11 +35,12 @@ func hasMetadata(t *script.Table, name string) bool {
 var instant = logical.Time{Kind: value.TimestampTZ, Unit: time.Microsecond}
 
 // setMetadata sets the members of the METADATA columns. They are valid until the next record.
-func (d *decoder) setMetadata(members []string, r *record) error {
+func (d *decoder) setMetadata(ctx context.Context, members []string, r *record) (err error) {
 	b := r.scratch[:0]
 	for _, m := range d.table.Metadata {
 		start := len(b)
-		switch column := d.table.Columns[m.Column]; {
+		column := d.table.Columns[m.Column]
+		switch {
 		case m.Name == "topic":
 			b = value.AppendQuoted(b, r.Topic)
 		case m.Name == "partition":
@@ -45,6 +48,7 @@ func (d *decoder) setMetadata(members []string, r *record) error {
 		case m.Name == "offset":
 			b = strconv.AppendInt(b, r.Offset, 10)
 		case m.Name == "headers":
+			d.warnOfHeaders(ctx, column.Name, r.Headers)
 			b = appendHeaders(b, r.Headers)
 		case m.Name == "timestamp" && r.timestamp != model.NoTimestamp:
 			b = instant.Append(b, int64(r.timestamp))
@@ -52,18 +56,39 @@ func (d *decoder) setMetadata(members []string, r *record) error {
 			b = append(b, "null"...)
 		case column.Type.Subtype == value.Bytea && !r.keyHasSchema:
 			b = logical.AppendBytes(b, r.Key)
+		case column.Type.Kind.IsInteger() && !r.keyHasSchema && r.resolvedKey != nil:
+			b = append(b, r.resolvedKey...)
 		case r.keyHasSchema || column.Type.Kind.IsJSON():
 			if !json.Valid(r.Key) || !utf8.Valid(r.Key) {
 				return fmt.Errorf("the record's key %.80q is not JSON; declare column %s as text", r.Key, column.Name)
 			}
 			b = append(b, strings.TrimSpace(value.View(r.Key))...)
 		default:
+			if isBinary(r.Key) {
+				d.warnings.Warn(ctx, column.Name, "a binary key is read in hexadecimal, and would be written as that text", "declare the column as bytea")
+			}
 			b = appendText(b, r.Key)
 		}
-		members[m.Column] = value.View(b[start:])
+		members[m.Column], err = service.MatchFields(column.Type, value.View(b[start:]))
+		if err != nil {
+			return fmt.Errorf("column %s: %w", column.Name, err)
+		}
 	}
 	r.scratch = b
 	return nil
+}
+
+// warnOfHeaders logs the headers that a JSON object does not keep as they are.
+func (d *decoder) warnOfHeaders(ctx context.Context, column string, headers []kafkaio.Header) {
+	const remedy = "to copy such headers, use package kafkaio"
+	for i, h := range headers {
+		if isBinary(h.Value) {
+			d.warnings.Warn(ctx, column, "a binary header is read in hexadecimal, and would be written as that text", remedy)
+		}
+		if slices.ContainsFunc(headers[:i], func(o kafkaio.Header) bool { return o.Key == h.Key }) {
+			d.warnings.Warn(ctx, column, "a record has several headers with one name, and only the last is read", remedy)
+		}
+	}
 }
 
 func isBinary(data []byte) bool { return !utf8.Valid(data) || slices.Contains(data, 0) }

@@ -2,8 +2,10 @@ package kafkatable
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/tables/internal/schemas"
@@ -18,6 +20,9 @@ type record struct {
 	timestamp model.Timestamp
 	// keyHasSchema is set if Key was converted.
 	keyHasSchema bool
+	// resolvedKey and resolvedValue have the table's columns. They are nil if Key and Value need no change. A Debezium event
+	// has only its rows in resolvedValue.
+	resolvedKey, resolvedValue []byte
 	// invalid is the reason why the record could not be converted.
 	invalid error
 
@@ -30,7 +35,10 @@ type record struct {
 type recordSource struct {
 	source.Source[kafkaio.Record]
 	encoding
-	table string
+	table   string
+	readers readers
+	// hasKeyFormat is set if the table has the option key_format.
+	hasIntegerKey, hasKeyFormat bool
 }
 
 func (s *recordSource) Unwrap() any { return s.Source }
@@ -48,6 +56,8 @@ type recordReader struct {
 	source       *recordSource
 	keys, values schemas.Decoder
 	record       record
+	digits       [20]byte // of a binary key
+	hasReadLong  bool
 	err          error // ends all reading, because the wrapped reader has passed the record
 }
 
@@ -74,23 +84,69 @@ func (r *recordReader) Read(ctx context.Context, limit int, emit func(*record, m
 }
 
 func (r *recordReader) convert(ctx context.Context) error {
-	rec := &r.record
-	if r.values.Registry != nil && rec.Value != nil {
-		converted, err := r.values.JSON(ctx, rec.Value)
-		if err != nil {
-			return err
-		}
-		rec.Value = converted
+	if err := r.convertValue(ctx); err != nil {
+		return err
 	}
-
-	// Producers often combine values that have a schema with keys of plain text.
-	rec.keyHasSchema = r.keys.Registry != nil && schemas.HasID(rec.Key)
-	if rec.keyHasSchema {
-		converted, err := r.keys.JSON(ctx, rec.Key)
-		if err != nil {
-			return fmt.Errorf("key: %w", err)
-		}
-		rec.Key = converted
+	if err := r.convertKey(ctx); err != nil {
+		return fmt.Errorf("key: %w", err)
 	}
 	return nil
+}
+
+func (r *recordReader) convertValue(ctx context.Context) error {
+	rec := &r.record
+	rec.resolvedValue = nil
+	if r.values.Registry == nil || rec.Value == nil {
+		return nil
+	}
+	converted, err := r.values.JSON(ctx, rec.Value)
+	if err != nil {
+		return err
+	}
+	rec.Value = converted
+
+	reader := r.source.readers.valueWithKey
+	if rec.Key == nil {
+		reader = r.source.readers.valueAlone
+	}
+	rec.resolvedValue, err = r.values.Resolve(ctx, reader)
+	return err
+}
+
+func (r *recordReader) convertKey(ctx context.Context) error {
+	rec := &r.record
+	rec.resolvedKey = nil
+
+	// Producers often combine values that have a schema with plain keys. A small long starts like the ID 0, which no schema has.
+	isSmallLong := len(rec.Key) == longBytes && binary.BigEndian.Uint64(rec.Key) < 1<<24
+	rec.keyHasSchema = r.keys.Registry != nil && schemas.HasID(rec.Key) && !(isSmallLong && !r.source.hasKeyFormat)
+	if !rec.keyHasSchema {
+		if !r.source.hasIntegerKey {
+			return nil
+		}
+		if n, ok := binaryInteger(rec.Key); ok {
+			rec.resolvedKey = strconv.AppendInt(r.digits[:0], n, 10)
+			r.hasReadLong = r.hasReadLong || len(rec.Key) == longBytes
+		}
+		return nil
+	}
+
+	// A larger long can be valid data of an unrelated schema, or have an unknown ID, for which its record must not be skipped.
+	mayBeLong := r.source.hasIntegerKey && !r.source.hasKeyFormat && len(rec.Key) == longBytes
+	if mayBeLong && r.hasReadLong {
+		return ambiguousKey(rec.Key)
+	}
+	converted, err := r.keys.JSON(ctx, rec.Key)
+	if err != nil && mayBeLong && !errors.As(err, new(schemas.Unavailable)) {
+		return ambiguousKey(rec.Key)
+	} else if err != nil {
+		return err
+	}
+	rec.Key = converted
+	rec.resolvedKey, err = r.keys.Resolve(ctx, r.source.readers.key)
+	return err
+}
+
+func ambiguousKey(key []byte) error {
+	return schemas.Unusable(fmt.Errorf(`\x%x may be a binary integer or start with a schema ID; set key_format = 'plain' for Java's LongSerializer, or else to the format of the keys`, key))
 }

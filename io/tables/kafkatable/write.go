@@ -69,6 +69,9 @@ func newWriter(t *script.Table) (*writer, error) {
 		}
 	}
 	w.encodeKey = script.Encoder(keyColumns, time.UTC)
+	if hasPlainKeys(t) && len(keyColumns) == 1 && !keyColumns[0].Type.Kind.IsJSON() {
+		w.encodeKey = plainKeyEncoder(keyColumns[0])
+	}
 	w.encodeValue = script.Encoder(valueColumns, t.Zone)
 	return w, nil
 }
@@ -98,7 +101,10 @@ func (w *writer) withoutMetadata(row value.Row) value.Row {
 // schemaEncoder returns the function that converts a record from JSON to the registered schemas. The key of a METADATA
 // column stays plain.
 func schemaEncoder(t *script.Table, e encoding, topic string) func(context.Context, kafkaio.Record) (kafkaio.Record, error) {
-	values := &schemas.Encoder{Registry: e.values, Subject: t.Text("subject", topic+"-value")}
+	values := &schemas.Encoder{
+		Registry: e.values, Subject: t.Text("subject", topic+"-value"),
+		KeyColumns: service.KeyNames(t), HasOnlyKeyColumns: len(t.Key)+len(t.Metadata) == len(t.Columns),
+	}
 	keys := &schemas.Encoder{Registry: e.keys, Subject: t.Text("key_subject", topic+"-key"), Oldest: true}
 	return func(ctx context.Context, r kafkaio.Record) (_ kafkaio.Record, err error) {
 		r.Value, err = values.Encode(ctx, value.View(r.Value))

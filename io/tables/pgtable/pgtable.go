@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/usercode"
 	"github.com/millrace/millrace/io/pgio"
 	"github.com/millrace/millrace/io/tables/internal/service"
 	"github.com/millrace/millrace/model"
@@ -90,6 +91,9 @@ func decode(upserts model.PCollection[upsert], t *script.Table, name string) mod
 			*out = service.Element{Row: kv.Key, Deleted: true}
 			return true
 		}
+		if err := checkSchema(t, *kv.Value); err != nil {
+			panic(usercode.Failure{Err: err})
+		}
 		row, err := service.RowWithInvalid(t, *kv.Value)
 		if err != nil {
 			value.Fail("table %s: %s: %v; to continue without such rows, add on_error = 'skip' to the table", t.Name, service.LocateRow(t, *kv.Value, t.Key), err)
@@ -122,6 +126,9 @@ func decodeOrSkip(upserts model.PCollection[upsert], t *script.Table, name strin
 		if texts != nil {
 			if i := slices.IndexFunc(*texts, pgio.IsDropped); i >= 0 { // skipping would empty the table
 				return transforms.NoDeadLetter(transforms.Permanent(fmt.Errorf("table %s: column %s was dropped or renamed; start the job again, so that it takes the current columns from the server", t.Name, t.Columns[i].Name)))
+			}
+			if err := checkSchema(t, *texts); err != nil {
+				return err
 			}
 			row, invalid := service.RowFromTexts(t, *texts)
 			if invalid == nil {

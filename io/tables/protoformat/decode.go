@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/tables/internal/logical"
+	"github.com/millrace/millrace/io/tables/internal/schemas"
 )
 
 // maxDepth limits the nesting of messages.
@@ -26,26 +27,29 @@ var (
 )
 
 // AppendJSON implements [schemas.Codec].
-func (c *codec) AppendJSON(b, data []byte) ([]byte, error) {
+func (c *codec) AppendJSON(b, data []byte) ([]byte, *schemas.Shape, error) {
 	indexes, data, err := new(sr.ConfluentHeader).DecodeIndex(data, maxDepth)
 	if err != nil || len(indexes) == 0 {
-		return nil, errors.New("invalid Protobuf message index")
+		return nil, nil, errors.New("invalid Protobuf message index")
 	}
 	var descriptor protoreflect.MessageDescriptor
 	messages := c.file.Messages()
 	for _, i := range indexes {
 		if i < 0 || i >= messages.Len() {
-			return nil, fmt.Errorf("the schema has no message at the index %v", indexes)
+			return nil, nil, fmt.Errorf("the schema has no message at the index %v", indexes)
 		}
 		descriptor = messages.Get(i)
 		messages = descriptor.Messages()
 	}
+	if c.readsOnlyWritten && descriptor != c.written {
+		return nil, nil, fmt.Errorf("%w: %s instead of %s", schemas.ErrOtherMessage, descriptor.FullName(), c.written.FullName())
+	}
 
 	m := dynamicpb.NewMessage(descriptor)
 	if err := (proto.UnmarshalOptions{RecursionLimit: maxDepth}).Unmarshal(data, m); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return appendMessage(b, m), nil
+	return appendMessage(b, m), c.shapes[descriptor.FullName()], nil
 }
 
 func appendMessage(b []byte, m protoreflect.Message) []byte {

@@ -22,7 +22,7 @@ import (
 func (c *codec) AppendBinary(b []byte, object string) (_ []byte, err error) {
 	defer value.Catch(&err)
 	m := dynamicpb.NewMessage(c.written)
-	if err := protojson.Unmarshal(respellMessage(nil, c.written, object), m); err != nil {
+	if err := protojson.Unmarshal(c.respellMessage(nil, c.written, object), m); err != nil {
 		return nil, err
 	}
 
@@ -45,7 +45,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func respellMessage(b []byte, m protoreflect.MessageDescriptor, member string) []byte {
+func (c *codec) respellMessage(b []byte, m protoreflect.MessageDescriptor, member string) []byte {
 	text := logical.Text(member)
 	switch name := m.FullName(); {
 	case name == timestampName:
@@ -63,7 +63,7 @@ func respellMessage(b []byte, m protoreflect.MessageDescriptor, member string) [
 		unscaled := must(logical.Unscaled(text, len(text), len(fraction), 0))
 		return fmt.Appendf(b, `{"value":%q,"scale":%d}`, base64.StdEncoding.EncodeToString(unscaled), len(fraction))
 	case isWrapper(m):
-		return respellValue(b, m.Fields().Get(0), member)
+		return c.respellValue(b, m.Fields().Get(0), member)
 	case isJSON(m), member[0] != '{':
 		return append(b, member...)
 	}
@@ -73,7 +73,9 @@ func respellMessage(b []byte, m protoreflect.MessageDescriptor, member string) [
 		f := fieldOf(m, key)
 		if member != "null" {
 			b = append(value.AppendQuoted(logical.Separate(b), f.JSONName()), ':')
-			b = respellField(b, f, member)
+			b = c.respellField(b, f, member)
+		} else if !f.HasPresence() || f.HasDefault() {
+			c.warn(string(f.Name()), "NULL is written to a field that readers see as its default, such as 0", "make the field optional and without a default, or use coalesce")
 		}
 	}
 	return append(b, '}')
@@ -93,30 +95,30 @@ func fieldOf(m protoreflect.MessageDescriptor, column string) protoreflect.Field
 	return nil
 }
 
-func respellField(b []byte, f protoreflect.FieldDescriptor, member string) []byte {
+func (c *codec) respellField(b []byte, f protoreflect.FieldDescriptor, member string) []byte {
 	switch {
 	case f.IsMap() && member[0] == '{':
 		b = append(b, '{')
 		for key, element := range value.Members(member) {
 			b = append(value.AppendQuoted(logical.Separate(b), key), ':')
-			b = respellValue(b, f.MapValue(), element)
+			b = c.respellValue(b, f.MapValue(), element)
 		}
 		return append(b, '}')
 	case f.IsList() && member[0] == '[':
 		b = append(b, '[')
 		for _, element := range value.Members(member) {
-			b = respellValue(logical.Separate(b), f, element)
+			b = c.respellValue(logical.Separate(b), f, element)
 		}
 		return append(b, ']')
 	}
-	return respellValue(b, f, member)
+	return c.respellValue(b, f, member)
 }
 
-func respellValue(b []byte, f protoreflect.FieldDescriptor, member string) []byte {
+func (c *codec) respellValue(b []byte, f protoreflect.FieldDescriptor, member string) []byte {
 	switch {
 	case member == "null":
 	case f.Message() != nil:
-		return respellMessage(b, f.Message(), member)
+		return c.respellMessage(b, f.Message(), member)
 	case f.Kind() == protoreflect.StringKind:
 		return value.AppendQuoted(b, logical.Text(member))
 	case f.Kind() == protoreflect.BytesKind:

@@ -40,11 +40,17 @@ type codec struct {
 	// written is the message that AppendBinary encodes, and indexes is its position in the file.
 	written protoreflect.MessageDescriptor
 	indexes []int
+	// readsOnlyWritten is set if the table names its message.
+	readsOnlyWritten bool
+
+	shapes shapes
+	roots  []*schemas.Shape
+	warn   schemas.Warn
 }
 
 func compile(texts []schemaregistry.Schema, opts schemas.Options) (schemas.Codec, error) {
 	var files protoregistry.Files
-	c := new(codec)
+	c := &codec{readsOnlyWritten: opts.Message != "", shapes: shapes{}, warn: opts.Warn}
 	for _, s := range texts {
 		descriptor := new(descriptorpb.FileDescriptorProto)
 		data, err := base64.StdEncoding.DecodeString(s.Text)
@@ -70,6 +76,7 @@ func compile(texts []schemaregistry.Schema, opts schemas.Options) (schemas.Codec
 		c.indexes = append(c.indexes, d.Index())
 	}
 	slices.Reverse(c.indexes)
+	c.roots = c.shapes.appendAll([]*schemas.Shape{c.shapes.ofMessage(c.written)}, c.file.Messages())
 	return c, nil
 }
 
@@ -113,17 +120,17 @@ func builtIn(path string) *descriptorpb.FileDescriptorProto {
 	}
 
 	file := &descriptorpb.FileDescriptorProto{Name: &path, Syntax: new("proto3")}
-	m, ok := builtInMessages[path]
-	if !ok {
+	if path != "confluent/type/decimal.proto" {
 		return file
 	}
-	message := &descriptorpb.DescriptorProto{Name: new(string(m.name.Name()))}
-	for i, f := range m.fields {
+	name := protoreflect.FullName(decimalName)
+	message := &descriptorpb.DescriptorProto{Name: new(string(name.Name()))}
+	for i, f := range decimalFields {
 		message.Field = append(message.Field, &descriptorpb.FieldDescriptorProto{
 			Name: &f.name, Number: new(int32(i + 1)), Type: new(descriptorpb.FieldDescriptorProto_Type(f.kind)),
 		})
 	}
-	file.Package = new(string(m.name.Parent()))
+	file.Package = new(string(name.Parent()))
 	file.MessageType = append(file.MessageType, message)
 	return file
 }
@@ -137,21 +144,10 @@ const (
 	decimalName   = "confluent.type.Decimal"
 )
 
-type builtInField struct {
+var decimalFields = []struct {
 	name string
 	kind protoreflect.Kind
-}
-
-const int32Kind = protoreflect.Int32Kind
-
-var builtInMessages = map[string]struct {
-	name   protoreflect.FullName
-	fields []builtInField
-}{
-	"google/type/date.proto":       {dateName, []builtInField{{"year", int32Kind}, {"month", int32Kind}, {"day", int32Kind}}},
-	"google/type/timeofday.proto":  {timeOfDayName, []builtInField{{"hours", int32Kind}, {"minutes", int32Kind}, {"seconds", int32Kind}, {"nanos", int32Kind}}},
-	"confluent/type/decimal.proto": {decimalName, []builtInField{{"value", protoreflect.BytesKind}, {"precision", protoreflect.Uint32Kind}, {"scale", int32Kind}}},
-}
+}{{"value", protoreflect.BytesKind}, {"precision", protoreflect.Uint32Kind}, {"scale", protoreflect.Int32Kind}}
 
 // isWrapper reports whether a message is a nullable scalar, such as google.protobuf.Int32Value.
 func isWrapper(m protoreflect.MessageDescriptor) bool {

@@ -99,3 +99,21 @@ func TestMistakesInACapturedTable(t *testing.T) {
 		}
 	}
 }
+
+func TestASecondJobIsToldToUseItsOwnSlot(t *testing.T) {
+	d := newPostgres(t)
+	d.exec("CREATE TABLE items (id int PRIMARY KEY)", "INSERT INTO items VALUES (1)")
+	start := func(options string) *sqljob.Job {
+		script := inferredTable("items", "connector = 'postgres-cdc'"+options) + "CREATE MATERIALIZED VIEW v AS SELECT * FROM items"
+		return sqljob.Serve(t, script, t.TempDir())
+	}
+	first := start("")
+	first.Await("1", d.text("SELECT count(*) FROM pg_replication_slots WHERE active AND database = current_database()"))
+	first.AwaitRow("v/1", `{"id":1}`)
+
+	second := start("")
+	second.AwaitOutput("the option slot")
+	second.Kill()
+	sqljob.Lacks(t, second.Output(), "reading stopped within")
+	start(", slot = 'second'").AwaitRow("v/1", `{"id":1}`)
+}

@@ -93,7 +93,7 @@ func TestDroppingAnInferredColumnFailsOnlyItsQueries(t *testing.T) {
 			job = restart()
 			job.AwaitRow("v/1", `{"id":1,"n":4}`)
 			d.exec("ALTER TABLE items DROP n", "INSERT INTO items VALUES (2)")
-			job.AwaitOutput("if the column was dropped from its source")
+			job.Fails("column n was dropped or renamed")
 		})
 	}
 	t.Run("skipping invalid rows", func(t *testing.T) {
@@ -101,4 +101,26 @@ func TestDroppingAnInferredColumnFailsOnlyItsQueries(t *testing.T) {
 		job.Fails("column note was dropped or renamed; start the job again")
 		restart().AwaitRow("v/1", `{"id":1,"n":2}`)
 	})
+}
+
+func TestAMigrationIsNeitherRoundedNorSkipped(t *testing.T) {
+	d, dir := newPostgres(t), t.TempDir()
+	d.exec(`CREATE TABLE "Order" (id int PRIMARY KEY, price numeric(10,2), unused numeric(10,2))`, `INSERT INTO "Order" VALUES (1, 1, 1)`,
+		"CREATE TABLE prices (id int PRIMARY KEY, price numeric(12,4))")
+	script := "SET on_error = 'skip';" + inferredTable(`"Order"`, "connector = 'postgres-cdc'") +
+		d.table("prices", "id int PRIMARY KEY, price numeric", "") + `INSERT INTO prices SELECT id, price FROM "Order"`
+	prices := d.text("SELECT price FROM prices")
+	job := sqljob.Serve(t, script, dir, "-quarantine-after", "1")
+	job.Await("1.0000", prices)
+	d.exec(`ALTER TABLE "Order" ALTER unused TYPE numeric(12,4)`, `UPDATE "Order" SET price = 2, unused = 0.0049`)
+	job.Await("2.0000", prices)
+
+	d.exec(`ALTER TABLE "Order" ALTER price TYPE numeric(12,4)`, `UPDATE "Order" SET price = 0.0049`)
+	job.Fails("column price has the value 0.0049", "start the job again")
+	job = sqljob.Serve(t, script, dir)
+	job.Await("0.0049", prices)
+
+	d.exec(`ALTER TABLE "Order" RENAME price TO cost`, `UPDATE "Order" SET cost = 3`)
+	job.Fails("column price was dropped or renamed")
+	sqljob.Equal(t, prices(), "0.0049")
 }

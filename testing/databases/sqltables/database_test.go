@@ -18,12 +18,13 @@ import (
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
 	"github.com/millrace/millrace/io/tables/dbtable"
+	"github.com/millrace/millrace/io/tables/filetable"
 	"github.com/millrace/millrace/io/tables/pgtable"
 	"github.com/millrace/millrace/streamsql/sqlcommand"
 )
 
 func TestMain(m *testing.M) {
-	sqljob.Main(m, func() { sqlcommand.Main(dbtable.Connector(), pgtable.Connector()) })
+	sqljob.Main(m, func() { sqlcommand.Main(dbtable.Connector(), pgtable.Connector(), filetable.Connector()) })
 }
 
 // A database is private to one test. Its URL is in the variable DB.
@@ -161,6 +162,15 @@ func TestAColumnWithoutAnOffsetHasTheTimeZoneOfTheScript(t *testing.T) {
 		table := "SET timezone = 'Europe/Berlin';" + d.table("t", "id int PRIMARY KEY, at timestamptz", "")
 		sqljob.Run(t, table+"INSERT INTO t VALUES (1, '2026-07-02 10:00:00Z'::timestamptz)")
 		sqljob.Equal(t, sqljob.Run(t, table+"SELECT at FROM t"), "at\n2026-07-02 12:00:00+02\n")
+	})
+}
+
+func TestInsertWritesOnlyTheListedColumns(t *testing.T) {
+	onEachDatabase(t, func(t *testing.T, d *database) {
+		d.exec("CREATE TABLE s (shop int PRIMARY KEY, note varchar(9) NOT NULL DEFAULT 'new', cents int)", "INSERT INTO s VALUES (1, 'kept', 5), (2, 'too', 5)")
+		table := d.table("s", "shop int PRIMARY KEY, note text NOT NULL, cents int", "")
+		sqljob.Run(t, table+"INSERT INTO s (CENTS, shop) VALUES (10, 1), (NULL, 2), (30, 3)")
+		sqljob.Equal(t, sqljob.Run(t, table+"SELECT * FROM s ORDER BY shop"), "shop,note,cents\n1,kept,10\n2,too,\n3,new,30\n")
 	})
 }
 

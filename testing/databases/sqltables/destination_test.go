@@ -1,6 +1,9 @@
 package sqltables_test
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -222,4 +225,30 @@ func TestANewSnapshotDeletesOnlyTheRowsThatTheSourceHasLost(t *testing.T) {
 	script := d.cdc("id int PRIMARY KEY") + d.table("copy", "id int PRIMARY KEY", exclusive) + "INSERT INTO copy SELECT id FROM items"
 	sqljob.Contains(t, runUntilLogged(t, script, t.TempDir(), sameKeys, "-source-batch=1"), "deleted the rows", "rows=2 ")
 	sqljob.Equal(t, d.text("SELECT count(*) FROM copy")(), "30000")
+}
+
+func TestExclusiveKeepsTheRowsOfInheritanceChildren(t *testing.T) {
+	d := newPostgres(t)
+	orders := d.createOrders()
+	d.exec("CREATE TABLE archive () INHERITS (totals)", "INSERT INTO archive VALUES ('x', 1), ('y', 2)", "INSERT INTO totals VALUES ('y', 9)")
+	runUntilLogged(t, orders+d.totals(exclusive)+sumsByShop, t.TempDir(), sameKeys)
+	sqljob.Equal(t, d.rowsOf("totals")(), "a21 b3 x1 y2")
+}
+
+func TestExclusiveWaitsForAFileWithAnInvalidLine(t *testing.T) {
+	d, dir := newSQLite(t), t.TempDir()
+	d.createOrders()
+	d.exec("INSERT INTO totals VALUES ('b', 3), ('z', 9)")
+	write := func(name, text string) { sqljob.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o666)) }
+	write("first.csv", "shop,n\na,1\na,?\nb,3\n")
+	orders := "SET allow_unbounded_state = true; CREATE TABLE orders (shop text, n int) WITH (connector = 'file', follow = true, path = '" + filepath.Join(dir, "*.csv") + "');"
+	job := sqljob.Serve(t, orders+d.totals(exclusive)+sumsByShop, t.TempDir())
+
+	// Each sum needs another checkpoint, and a comparison would follow the second.
+	for i := 1; i <= 3; i++ {
+		job.Await(fmt.Sprintf("a%d b3 z9", i), d.rowsOf("totals"))
+		write(fmt.Sprint(i, ".csv"), "shop,n\na,1\n"+strings.Repeat("a,0\n", i))
+	}
+	write("first.csv", "shop,n\na,1\na,10\nb,3\n")
+	job.Await("a14 b3", d.rowsOf("totals"))
 }

@@ -71,7 +71,7 @@ func (c Cluster) Up() error {
 		}
 	}
 	conf := "--configDir=" + c.Dir
-	if err := c.start(jobManager, "-Xmx768m", "-cp", flink, "org.apache.flink.runtime.entrypoint.StandaloneSessionClusterEntrypoint", conf); err != nil {
+	if err := c.start(jobManager, "-Xmx768m", flink, "org.apache.flink.runtime.entrypoint.StandaloneSessionClusterEntrypoint", conf); err != nil {
 		return err
 	}
 	errs := make([]error, c.TaskManagers+1)
@@ -79,12 +79,12 @@ func (c Cluster) Up() error {
 	for i := range c.TaskManagers {
 		starting.Go(func() {
 			name := fmt.Sprint(taskManager, i+1)
-			errs[i] = c.start(name, "-Xmx1g", "-cp", flink, "org.apache.flink.runtime.taskexecutor.TaskManagerRunner", conf, "-Dtaskmanager.host="+c.address(name), "-Dtaskmanager.bind-host="+c.address(name))
+			errs[i] = c.start(name, "-Xmx1g", flink, "org.apache.flink.runtime.taskexecutor.TaskManagerRunner", conf, "-Dtaskmanager.host="+c.address(name), "-Dtaskmanager.bind-host="+c.address(name))
 		})
 	}
 	starting.Go(func() {
-		args := append([]string{"-Xmx1g", "-cp", jars + "/*"}, jobServerArgs(c.Port, fmt.Sprint("localhost:", c.Port+1))...)
-		errs[c.TaskManagers] = c.start(jobService, append(args, "--artifacts-dir="+filepath.Join(c.Dir, jobService, "artifacts"))...)
+		args := jobServerArgs(c.Port, fmt.Sprint("localhost:", c.Port+1))
+		errs[c.TaskManagers] = c.start(jobService, "-Xmx1g", jars+"/*", append(args, "--artifacts-dir="+filepath.Join(c.Dir, jobService, "artifacts"))...)
 	})
 	starting.Wait()
 	return errors.Join(errs...)
@@ -92,7 +92,15 @@ func (c Cluster) Up() error {
 
 // start starts a component unless it is running. It first removes leftover temporary files, because a killed task
 // manager leaves copies of every job's jars.
-func (c Cluster) start(name string, args ...string) error {
+func (c Cluster) start(name, heapOption, classPath string, args ...string) error {
+	launcher, err := jvm.OnLoopback(classPath)
+	if err != nil {
+		return err
+	}
+	if c.Hosts && name != jobService { // Flink's processes must be reachable from the other host
+		launcher = []string{"-cp", classPath}
+	}
+
 	s := c.component(name)
 	temporary := filepath.Join(s.Dir, "tmp")
 	if _, ok := s.Running(); !ok {
@@ -100,7 +108,7 @@ func (c Cluster) start(name string, args ...string) error {
 			return err
 		}
 	}
-	return s.Up(slices.Concat(JVMOptions(), []string{s.Mark, "-Djava.io.tmpdir=" + temporary}, args)...)
+	return s.Up(slices.Concat(JVMOptions(), []string{s.Mark, "-Djava.io.tmpdir=" + temporary, heapOption}, launcher, args)...)
 }
 
 // classPathWithoutBeam returns a class path with Flink and its dependencies. As on a real cluster, task managers receive Beam

@@ -10,6 +10,8 @@ import (
 	_ "embed"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,10 +64,23 @@ func (l Local) Up() error {
 	if err != nil {
 		return err
 	}
+	launcher, err := jvm.OnLoopback(jars + "/*")
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(l.Dir, "config.yaml"), []byte(embeddedConfig), 0o644); err != nil {
+		return err
+	}
 	s := l.service()
-	args := append(JVMOptions(), "-Xmx2g", "-cp", jars+"/*")
-	return s.Up(append(append(args, jobServerArgs(l.Port, "[local]")...), s.Mark)...)
+	args := slices.Concat(JVMOptions(), []string{"-Xmx2g"}, launcher, jobServerArgs(l.Port, "[local]"))
+	return s.Up(append(args, "--flink-conf-dir="+l.Dir, s.Mark)...)
 }
+
+// embeddedConfig configures the cluster that the job service starts for each job.
+const embeddedConfig = `rest.bind-address: localhost
+jobmanager.bind-host: localhost
+taskmanager.bind-host: localhost
+`
 
 // Down stops Flink.
 func (l Local) Down() error { return l.service().Down() }
@@ -73,7 +88,7 @@ func (l Local) Down() error { return l.service().Down() }
 // jobServerArgs returns the job service's main class and arguments, except for the artifacts directory.
 func jobServerArgs(port int, flink string) []string {
 	return []string{"org.apache.beam.runners.flink.FlinkJobServerDriver", "--job-host=localhost", fmt.Sprint("--job-port=", port),
-		"--artifact-port=0", "--expansion-port=0", "--flink-master=" + flink}
+		"--artifact-port=0", "--expansion-port=-1", "--flink-master=" + flink}
 }
 
 // JVMOptions returns the JVM options that every Flink process needs.

@@ -62,8 +62,11 @@ func transientSession(g *generator, tables []*table, disabled []sqlrewrite.Rule)
 	s.Transient = true
 	s.Disabled = disabled
 	for _, t := range tables {
-		statistics := &plan.Statistics{Rows: math.Pow10(g.IntN(6))}
+		statistics := &plan.Statistics{Rows: math.Pow10(g.IntN(6)), Columns: map[string]plan.ColumnStatistics{}}
 		planned := t.planned(asFile)
+		for _, c := range planned.Columns { // joins are reordered only on counted keys
+			statistics.Columns[c.Name] = plan.ColumnStatistics{Distinct: statistics.Rows}
+		}
 		planned.Measure = func() *plan.Statistics { return statistics }
 		s.AddTable(syntax.Pos{}, planned)
 	}

@@ -21,6 +21,8 @@ func TestDebeziumTypesWithASchema(t *testing.T) {
 		{named("MicroTime"), "interval", "-3600000001", "-01:00:00.000001"},
 		{named("Time"), "time", "3600001", "01:00:00.001"},
 		{named("MicroTime"), "time", "86400000000", "24:00:00"},
+		{`"type": "int16"`, "boolean", "1", "true"},
+		{`"type": "int16"`, "boolean", "0", "false"},
 		{`"type": "bytes"`, "bytea", `"AP8="`, `\x00ff`},
 		{named("MicroDuration"), "interval", "90000000000", "25:00:00"},
 		{named("Interval"), "interval", `"P1Y2M3DT4H5M6.78S"`, "1 year 2 mons 3 days 04:05:06.78"},

@@ -2,6 +2,7 @@ package sqltables_test
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"testing"
 	"time"
@@ -96,4 +97,50 @@ func TestATemporalJoinAfterATombstone(t *testing.T) {
 			sqljob.Equal(t, sqljob.Run(t, script), "n\n"+test.want+"\n")
 		})
 	}
+}
+
+func TestAPlainKeyIsTextAndNeedsNoFieldInTheValue(t *testing.T) {
+	for id, want := range map[string]string{"a": "a", "{a": `{"id":"{a"}`, `"a"`: `{"id":"\"a\""}`, "": `{"id":""}`} {
+		c, r := newCluster(t), newRegistry(t)
+		r.avro("out-value", avroRecord("Sale", centsField))
+		table := c.table("o", "id text PRIMARY KEY, cents int", r.options("avro")+", key_format = 'plain', to_end = true")
+		sqljob.Run(t, table+"INSERT INTO o VALUES ('"+id+"', 7)")
+		sqljob.Equal(t, string(c.firstOutput().Key), want)
+		sqljob.Equal(t, sqljob.Run(t, table+"SELECT cents FROM o WHERE id = '"+id+"'"), "cents\n7\n")
+	}
+}
+
+func TestKeysOfJavasIntegerSerializers(t *testing.T) {
+	c, r := newCluster(t), newRegistry(t)
+	long := func(n int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }
+	sale := r.avro("in-value", avroRecord("Sale", centsField))(fields{"cents": 1})
+	for _, key := range [][]byte{long(1), long(2), long(-3), long(-4)[4:], []byte("12345678")} {
+		c.send(key, sale)
+	}
+	c.send(long(2), nil)
+	script := func(column, options string) string {
+		return c.table("t", column+" PRIMARY KEY, cents int", r.options("avro")+skipsToEnd+options) + "SELECT id FROM t ORDER BY 1"
+	}
+	const want = "id\n-4\n-3\n1\n12345678\n"
+	sqljob.Equal(t, sqljob.Run(t, script("id bigint", "")), want)
+	sqljob.Equal(t, sqljob.Run(t, script("id bigint METADATA FROM 'key'", "")), want)
+
+	c.send(long(1<<24), sale)
+	sqljob.Start(t, script("id bigint", "")).Fails("key_format = 'plain'")
+	sqljob.Equal(t, sqljob.Run(t, script("id bigint", ", key_format = 'plain'")), want+"16777216\n")
+}
+
+func TestATombstoneWithAWiderKey(t *testing.T) {
+	c, dir := newCluster(t), t.TempDir()
+	table := func(options string) string { return c.table("t", "seat text PRIMARY KEY, id int", options) }
+	c.produce(`{"seat":"z","n":9}|{"id":9}`, `{"seat":"y","n":8}|{"id":8}`)
+	job := sqljob.Serve(t, table("")+seatsView, dir)
+	awaitSeats(job, "y8 z9")
+	job.Stop()
+
+	c.produce(`{"seat":"a","n":1}|{"id":1}`, `{"seat":"a","n":2}|{"id":2}`, `{"n":1,"seat":"a"}|`, `{"seat":"a","n":7}|`,
+		`{"seat":"b","n":3}|{"id":3}`, `{"seat":"b","n":4}|{"id":4}`, `{"seat":"b","n":4}|{"id":5}`, `{"seat":"b","n":4}|`, `{"seat":"y","n":8}|`)
+	sqljob.Contains(t, sqljob.Run(t, table(", to_end = true")+allSeats), "may delete the row of another record key", "unique_record_keys = false")
+	sqljob.Equal(t, sqljob.Run(t, table(", to_end = true, unique_record_keys = false")+allSeats), "seats\na2 b3 z9\n")
+	awaitSeats(sqljob.Serve(t, table(", unique_record_keys = false")+seatsView, dir), "a2 b3 z9")
 }

@@ -17,9 +17,10 @@ func TestMetadataIsRead(t *testing.T) {
 	c.sendRecord(&kgo.Record{Value: []byte(`{"metadata": 2}`), Timestamp: time.UnixMilli(61_000)})
 	table := c.table("t", `metadata int, topic text METADATA, p int METADATA FROM 'partition' VIRTUAL, o bigint METADATA FROM 'offset',
 		k text METADATA FROM 'key', headers jsonb METADATA, at timestamptz METADATA FROM 'timestamp', WATERMARK FOR at AS at`, ", to_end = true")
-	sqljob.Equal(t, sqljob.Run(t, table+"SELECT metadata, topic, p, o, k, headers->>'a' AS a, headers->>'b' AS b, headers->>'c' AS c, at FROM t ORDER BY o"),
+	sqljob.Contains(t, sqljob.Run(t, table+"SELECT headers FROM t"), "several headers with one name", "a binary header")
+	sqljob.Equal(t, rowsOf(t, table+"SELECT metadata, topic, p, o, k, headers->>'a' AS a, headers->>'b' AS b, headers->>'c' AS c, at FROM t ORDER BY o"),
 		"metadata,topic,p,o,k,a,b,c,at\n1,in,0,0,k,2,,\\xff,1970-01-01 00:00:01.5+00\n2,in,0,1,,,,,1970-01-01 00:01:01+00\n")
-	sqljob.Equal(t, sqljob.Run(t, table+"SELECT window_start, count(*) FROM TUMBLE(t, at, INTERVAL '1' MINUTE) GROUP BY 1 ORDER BY 1"),
+	sqljob.Equal(t, rowsOf(t, table+"SELECT window_start, count(*) FROM TUMBLE(t, at, INTERVAL '1' MINUTE) GROUP BY 1 ORDER BY 1"),
 		"window_start,count\n1970-01-01 00:00:00+00,1\n1970-01-01 00:01:00+00,1\n")
 }
 

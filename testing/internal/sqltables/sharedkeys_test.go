@@ -185,7 +185,7 @@ func TestATemporalJoinFindsTheRemainingRow(t *testing.T) {
 	const watermark = ", at timestamp, WATERMARK FOR at AS at - INTERVAL '1' MINUTE"
 	script := c.table("t", "seat text PRIMARY KEY, id int"+watermark, ", format = 'debezium', to_end = true") + c.table("e", "seat text"+watermark, ", to_end = true") +
 		"SELECT string_agg(t.id::text, ' ' ORDER BY e.at) AS ids FROM e JOIN t FOR SYSTEM_TIME AS OF e.at ON t.seat = e.seat"
-	sqljob.Equal(t, sqljob.Run(t, script), "ids\n1 3 1\n")
+	sqljob.Equal(t, rowsOf(t, script), "ids\n1 3 1\n")
 }
 
 func TestANewTemporalJoinIsFilledWithoutVacantRows(t *testing.T) {
@@ -215,7 +215,7 @@ func TestTheEventsOfARowAreInSeveralPartitions(t *testing.T) {
 		for i, event := range seatEvents("", "1:>a", "1:a>b", "2:>c", "2:c>", "1:b>d") {
 			c.produceInPartition("in", (first+i)%2, event)
 		}
-		sqljob.Equal(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "seats\nd1\n")
+		sqljob.Contains(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "in several partitions", "seats\nd1\n")
 	}
 }
 

@@ -20,6 +20,9 @@ func TestUpgradeRules(t *testing.T) {
 			sum(transforms.Join(orders, orders, func(k, a, b int64) row { return model.KVOf(k, factor*a*b) }, model.Name("join")), "result")
 		}
 	}
+	expiring := func(limit int64) version {
+		return func(orders, _ rows) { sum(expiredBelow(orders, limit), "result") }
+	}
 	hourly := func(c rows, name string) rows { return sum(transforms.Window(c, hourlyRetracting), name) }
 
 	for reason, c := range map[string]struct {
@@ -61,8 +64,9 @@ func TestUpgradeRules(t *testing.T) {
 				transforms.CombinePerKey(orders, func() model.Combiner[int64, int64, int64] { return weighted{1} }, model.Name("result"))
 			},
 		},
-		"its function now gives other results":      {before: joined(1), after: joined(2)},
-		"the checkpoint has no digest of its input": {before: summed, after: summed, prepare: (*world).forgetDigests},
+		"its rows now have other intervals or timestamps": {before: expiring(15), after: expiring(5)},
+		"its function now gives other results":            {before: joined(1), after: joined(2)},
+		"the checkpoint has no digest of its input":       {before: summed, after: summed, prepare: (*world).forgetDigests},
 	} {
 		t.Run(reason, func(t *testing.T) {
 			w := newWorld(t)
@@ -100,4 +104,27 @@ func TestInterruptedCorrectionsAreResumed(t *testing.T) {
 	wantText(t, w.diff(version(2, reachable)).String(), "an earlier upgrade did not finish correcting it")
 	w.mustRun(version(2, reachable))
 	w.db("rows").want(1, 20)
+}
+
+// expiredBelow drops the rows whose value is below a limit, and keeps the others forever.
+func expiredBelow(c rows, limit int64) rows {
+	return transforms.FilterByTime(c, func(r row) (from, until model.Timestamp) {
+		if r.Value < limit {
+			return model.MinTimestamp, 0
+		}
+		return model.MinTimestamp, model.MaxTimestamp
+	}, model.Name("recent"))
+}
+
+func TestAWiderTimeFilterRestoresDroppedRows(t *testing.T) {
+	w := newWorld(t)
+	version := func(limit int64) func(*model.Pipeline) {
+		return func(p *model.Pipeline) { w.upsert(expiredBelow(w.table(p, "orders"), limit), "rows") }
+	}
+	w.add("orders", 1, 10, 2, 20)
+	w.mustRun(version(15))
+	w.db("rows").want(2, 20)
+	w.redeploy()
+	w.mustRun(version(5))
+	w.db("rows").want(1, 10, 2, 20)
 }

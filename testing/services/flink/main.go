@@ -82,9 +82,9 @@ func run(args []string) error {
 		if err != nil {
 			return err
 		}
-		fmt.Printf("export MILLRACE_TEST_ENGINE=localhost:%d\n", *port)
+		fmt.Printf("export MILLRACE_TEST_ENGINE=localhost:%d\nexport MILLRACE_TEST_FLINK_DIR=%s\n", *port, absDir)
 		if *separate {
-			fmt.Printf("export MILLRACE_TEST_FLINK=localhost:%d\nexport MILLRACE_TEST_FLINK_DIR=%s\nexport MILLRACE_TEST_FLINK_VERSION=%s\n", *port+1, absDir, *version)
+			fmt.Printf("export MILLRACE_TEST_FLINK=localhost:%d\nexport MILLRACE_TEST_FLINK_VERSION=%s\n", *port+1, *version)
 		}
 		if *hosts {
 			fmt.Printf("export MILLRACE_TEST_FLINK_HOST=%s\n", flink.SecondHostNamespace)

@@ -80,6 +80,8 @@ const (
 	assumedSameRow
 	assumedOtherRow
 	assumedShared
+	assumedPresent
+	assumedUnheld
 	doubts
 )
 
@@ -258,7 +260,7 @@ func (s *keyState) depart(c *Change, at model.Timestamp) outcome {
 		// The table gives its row this timestamp, whether or not the deletion applies.
 		at = s.atLeastFloor(at)
 		s.Floor = new(at)
-		return outcome{Upsert: Upsert{Row: c.Row, Deleted: true, IsConditional: true}, at: at}
+		return outcome{Upsert: Upsert{Row: c.Row, Deleted: true, IsConditional: true}, at: at, doubt: assumedUnheld}
 	case remaining != noVersion && remaining == shown && (r.isKnown || e.Kind == Tombstone):
 		return outcome{doubt: r.doubt}
 	}

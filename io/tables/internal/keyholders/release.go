@@ -61,6 +61,9 @@ func (s *keyState) release(e *Event, at model.Timestamp) release {
 	if e.Kind == Delete && e.HasKey && e.RecordKey == 0 && isLatest && len(s.Holders) > 0 && r.doubt == noDoubt {
 		r.doubt = assumedShared
 	}
+	if !e.HasKey && e.Transaction == 0 && (e.Kind == Delete || e.Kind == Move) && isLatest && r.removed != noVersion && len(s.Holders) > 0 {
+		r.doubt = assumedPresent
+	}
 
 	for j := range s.Holders {
 		if h := &s.Holders[j]; h.Partition == e.Partition {

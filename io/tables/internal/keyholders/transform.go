@@ -94,6 +94,14 @@ var warnings = [doubts]struct{ message, remedy string }{
 		"a row is kept, because the event describes another row with its key; this is correct unless the row has changed without an event",
 		"after ALTER TABLE has changed values, take a new snapshot with Debezium, or set its provide.transaction.metadata=true",
 	},
+	assumedPresent: {
+		"an older row returns, because a later row has left its key; this is correct unless a TRUNCATE has removed the older row",
+		"set provide.transaction.metadata=true in Debezium",
+	},
+	assumedUnheld: {
+		"a row without a stored holder has changed its key; FOR SYSTEM_TIME AS OF may find it under the former key, and such rows are lost if another row takes their key and leaves it",
+		"unless the event is repeated or out of order, take a new snapshot with Debezium",
+	},
 	assumedShared: {
 		"an older row remains after a deletion with its record key; this is correct unless a TRUNCATE has removed that row",
 		"if rows never share record keys, set unique_record_keys = true, and read the topic again",

@@ -37,7 +37,7 @@ var ConnectTimes = map[string]Time{
 	"io.debezium.time.Timestamp":              {value.Timestamp, time.Millisecond},
 	"io.debezium.time.MicroTimestamp":         {value.Timestamp, time.Microsecond},
 	"io.debezium.time.NanoTimestamp":          {value.Timestamp, time.Nanosecond},
-	"io.debezium.time.MicroDuration":          {value.Interval, time.Microsecond},
+	MicroDuration:                             {value.Interval, time.Microsecond},
 	"io.debezium.time.NanoDuration":           {value.Interval, time.Nanosecond},
 	"org.apache.kafka.connect.data.Date":      Days,
 	"org.apache.kafka.connect.data.Time":      {value.Interval, time.Millisecond},
@@ -48,7 +48,23 @@ var ConnectTimes = map[string]Time{
 const (
 	ConnectDecimal       = "org.apache.kafka.connect.data.Decimal"
 	VariableScaleDecimal = "io.debezium.data.VariableScaleDecimal"
+	MicroDuration        = "io.debezium.time.MicroDuration"
 	DebeziumJSON         = "io.debezium.data.Json"
+)
+
+// LosesMonths reports whether a number with the named schema may stand for an interval with months, which Debezium counts
+// as 30.4375 days each.
+func LosesMonths(name string, n int64) bool {
+	const month = 2_629_800 * value.Second
+	return name == MicroDuration && (n >= month || n <= -month)
+}
+
+// The warnings for values of Debezium that a column does not keep.
+const (
+	MonthsWarning   = "an interval arrives as microseconds, so each of its months has become 30.4375 days"
+	MonthsRemedy    = "set Debezium's interval.handling.mode=string"
+	JSONNullWarning = "a JSON column of the source holds null, which is read as NULL"
+	JSONNullRemedy  = "do not rely on IS NULL to tell them apart"
 )
 
 // Append appends n units as a JSON string. Nanoseconds are rounded down to microseconds.
@@ -93,6 +109,15 @@ func (t Time) Parse(text string) (int64, error) {
 		return 0, fmt.Errorf("%s is out of range for nanoseconds", text)
 	}
 	return nanos, nil
+}
+
+// Rounds reports whether [Time.Parse] drops digits of a text.
+func (t Time) Rounds(text string) bool {
+	if t.Unit != time.Millisecond {
+		return false
+	}
+	micros, err := t.parseMicros(text)
+	return err == nil && micros%1000 != 0
 }
 
 func (t Time) parseMicros(text string) (int64, error) {

@@ -1,8 +1,8 @@
 // Package schemas converts between JSON and the keys and values that start with the ID of a schema in a registry. A
 // [Format] does the conversion for one type of schema, so this package links no library of Avro or Protobuf.
 //
-// Invariant: data is decoded with the schema that it was written with. An error that the data did not cause is an
-// [Unavailable].
+// Invariant: data is decoded with the schema that it was written with, and then resolved against the table's columns. An
+// error that the data did not cause is an [Unavailable].
 package schemas
 
 import (
@@ -10,6 +10,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -17,6 +18,8 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/internal/schemaregistry"
+	"github.com/millrace/millrace/io/tables/internal/logical"
+	"github.com/millrace/millrace/io/tables/internal/service"
 	"github.com/millrace/millrace/transforms"
 )
 
@@ -33,14 +36,24 @@ type Format struct {
 type Options struct {
 	// Debezium is set for change events.
 	Debezium bool
-	// Message is the Protobuf message to write. The default is the first one.
+	// Message is the Protobuf message to read and write. By default, any message is read, and the first one is written.
 	Message string
+	// Warn is set by the [Registry].
+	Warn Warn
 }
+
+// A Warn function logs a message once for each column. The column may be "".
+type Warn func(column, message, remedy string)
+
+// ErrOtherMessage marks valid data whose message is not that of [Options].
+var ErrOtherMessage = errors.New("the record has another message")
 
 // A Codec converts the data of one schema, without its ID. It is safe for concurrent use, and may call [value.Fail].
 type Codec interface {
-	// AppendJSON appends the JSON of data to b.
-	AppendJSON(b, data []byte) ([]byte, error)
+	// AppendJSON appends the JSON of data to b. It also returns the shape of the data, or nil if the format has none.
+	AppendJSON(b, data []byte) ([]byte, *Shape, error)
+	// Shapes returns the shapes that data can have, starting with the one that AppendBinary writes.
+	Shapes() []*Shape
 	// AppendBinary appends the encoding of a JSON object to b.
 	AppendBinary(b []byte, object string) ([]byte, error)
 }
@@ -50,13 +63,21 @@ var JSON = Format{"json", sr.TypeJSON, func([]schemaregistry.Schema, Options) (C
 
 type jsonCodec struct{}
 
-func (jsonCodec) AppendJSON(b, data []byte) ([]byte, error) { return append(b, data...), nil }
+func (jsonCodec) Shapes() []*Shape { return nil }
+
+func (jsonCodec) AppendJSON(b, data []byte) ([]byte, *Shape, error) {
+	return append(b, data...), nil, nil
+}
+
 func (jsonCodec) AppendBinary(b []byte, object string) ([]byte, error) {
 	return append(b, object...), nil
 }
 
 // An Unavailable error means that a schema could not be fetched or used. The record may be valid, and must not be skipped.
 type Unavailable struct{ error }
+
+// Unusable returns the [Unavailable] for an error that a retry would repeat.
+func Unusable(err error) error { return Unavailable{transforms.Permanent(err)} }
 
 func (e Unavailable) Unwrap() error { return e.error }
 
@@ -68,23 +89,40 @@ func HasID(data []byte) bool { return len(data) >= headerBytes && data[0] == 0 }
 
 // A Registry caches the codecs of one format. It sends no request before its first use, and is safe for concurrent use.
 type Registry struct {
-	format  Format
-	options Options
+	format   Format
+	options  Options
+	warnings *service.Warnings
 
 	mu     sync.Mutex // serializes requests
 	client schemaregistry.Client
-	codecs sync.Map // schema ID -> *compiled
+	codecs sync.Map         // schema ID -> *compiled
+	shapes map[int][]*Shape // of the versions in a history, by schema ID
 }
 
 type compiled struct {
 	Codec
 	id       uint32
 	mismatch error // set if the schema has another type than the format
+	// omitted has the key columns that an Encoder does not write.
+	omitted []string
 }
 
 // NewRegistry returns the registry of a format.
-func NewRegistry(api *sr.Client, f Format, opts Options) *Registry {
-	return &Registry{format: f, options: opts, client: schemaregistry.Client{API: api, Type: f.Type, Imports: f.Type == sr.TypeProtobuf}}
+func NewRegistry(api *sr.Client, f Format, opts Options, warnings *service.Warnings) *Registry {
+	client := schemaregistry.Client{API: api, Type: f.Type, Imports: f.Type == sr.TypeProtobuf}
+	return &Registry{format: f, options: opts, warnings: warnings, client: client, shapes: map[int][]*Shape{}}
+}
+
+func (r *Registry) compile(ctx context.Context, schemas []schemaregistry.Schema) (_ Codec, err error) {
+	defer value.Catch(&err)
+	opts := r.options
+	opts.Warn = r.warner(ctx)
+	return r.format.Compile(schemas, opts)
+}
+
+// warner returns a function that uses only the logger of the context, and may outlive it.
+func (r *Registry) warner(ctx context.Context) Warn {
+	return func(column, message, remedy string) { r.warnings.Warn(ctx, column, message, remedy) }
 }
 
 // request returns the context for requests. Protobuf schemas are requested as descriptors, which need no parser.
@@ -99,7 +137,12 @@ func (r *Registry) request(ctx context.Context) context.Context {
 type Decoder struct {
 	Registry *Registry
 	last     *compiled
-	buffer   []byte
+	// buffer and shape describe the last data.
+	buffer []byte
+	shape  *Shape
+
+	cached   cachedConversion
+	resolved []byte
 }
 
 // JSON converts data that starts with the ID of its schema. The result is valid until the next call.
@@ -119,8 +162,10 @@ func (d *Decoder) JSON(ctx context.Context, data []byte) (_ []byte, err error) {
 		return nil, d.last.mismatch
 	}
 
-	d.buffer, err = d.last.AppendJSON(d.buffer[:0], data[headerBytes:])
-	if err != nil {
+	d.buffer, d.shape, err = d.last.AppendJSON(d.buffer[:0], data[headerBytes:])
+	if errors.Is(err, ErrOtherMessage) {
+		return nil, err
+	} else if err != nil {
 		return nil, fmt.Errorf("the data does not match schema %d: %w", id, err)
 	}
 	return d.buffer, nil
@@ -139,7 +184,7 @@ func (r *Registry) byID(ctx context.Context, id uint32) (*compiled, error) {
 	c := &compiled{id: id}
 	var unusable error
 	mismatch, err := r.client.BindByID(r.request(ctx), int(id), func(schemas []schemaregistry.Schema) error {
-		c.Codec, unusable = r.format.Compile(schemas, r.options)
+		c.Codec, unusable = r.compile(ctx, schemas)
 		return unusable
 	})
 	switch {
@@ -148,7 +193,7 @@ func (r *Registry) byID(ctx context.Context, id uint32) (*compiled, error) {
 	case err != nil: // an unknown ID, as in data that starts with a zero byte by chance
 		return nil, err
 	case unusable != nil:
-		return nil, Unavailable{transforms.Permanent(mismatch)}
+		return nil, Unusable(mismatch)
 	case mismatch != nil:
 		c.mismatch = fmt.Errorf("%w; check the options format and key_format", mismatch)
 	}
@@ -163,6 +208,9 @@ type Encoder struct {
 	// Oldest selects the first version of the subject instead of the latest one. Keys need that, because the ID of a new
 	// version would change their bytes, and with them their partition.
 	Oldest bool
+	// KeyColumns has the columns that are also in the record's key, and therefore need no field.
+	KeyColumns        []string
+	HasOnlyKeyColumns bool
 
 	codec atomic.Pointer[compiled]
 }
@@ -178,7 +226,7 @@ func (e *Encoder) Encode(ctx context.Context, object string) (_ []byte, err erro
 
 	c := e.codec.Load()
 	header := binary.BigEndian.AppendUint32(make([]byte, 1, headerBytes+len(object)), c.id)
-	data, err := c.AppendBinary(header, object)
+	data, err := c.AppendBinary(header, without(object, c.omitted))
 	if err != nil {
 		return nil, transforms.Permanent(fmt.Errorf("the row %.200s does not match schema %d of subject %s: %w", object, c.id, e.Subject, err))
 	}
@@ -199,11 +247,40 @@ func (e *Encoder) fetch(ctx context.Context) error {
 	}
 	var codec Codec
 	id, err := bind(r.request(ctx), e.Subject, func(schemas []schemaregistry.Schema) (err error) {
-		codec, err = r.format.Compile(schemas, r.options)
+		codec, err = r.compile(ctx, schemas)
 		return err
 	})
 	if err == nil {
-		e.codec.Store(&compiled{Codec: codec, id: uint32(id)})
+		e.codec.Store(&compiled{Codec: codec, id: uint32(id), omitted: e.omittedColumns(codec)})
 	}
 	return err
+}
+
+// omittedColumns returns the key columns that the schema has no place for.
+func (e *Encoder) omittedColumns(codec Codec) []string {
+	shapes := codec.Shapes()
+	if shapes == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(e.KeyColumns), func(column string) bool {
+		return slices.ContainsFunc(shapes[0].alternatives(), func(s *Shape) bool {
+			if s.Kind == Record {
+				return s.fieldFor(column) != nil
+			}
+			return s.Kind == Map || e.HasOnlyKeyColumns // a primitive schema holds the only column
+		})
+	})
+}
+
+func without(object string, keys []string) string {
+	if len(keys) == 0 {
+		return object
+	}
+	b := append(make([]byte, 0, len(object)), '{')
+	for key, member := range value.Members(object) {
+		if !slices.Contains(keys, key) {
+			b = append(appendKey(logical.Separate(b), key), member...)
+		}
+	}
+	return value.View(append(b, '}'))
 }

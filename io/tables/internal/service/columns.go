@@ -24,7 +24,7 @@ const PostgresColumnsQuery = `SELECT attname::text,
 			SELECT CASE WHEN t.typtype = 'e' THEN 'enum' WHEN element.typtype = 'e' THEN 'enum[]' ELSE format_type(id, modifier) END
 			FROM base JOIN pg_type t ON t.oid = id LEFT JOIN pg_type element ON element.oid = t.typelem WHERE t.typtype <> 'd'),
 		EXISTS (SELECT FROM pg_constraint WHERE conrelid = attrelid AND contype = 'p' AND attnum = ANY (conkey)), attgenerated <> ''
-	FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped ORDER BY attnum`
+	FROM pg_attribute WHERE attrelid = coalesce(to_regclass($1), to_regclass(quote_ident($1))) AND attnum > 0 AND NOT attisdropped ORDER BY attnum`
 
 // InferColumns returns the columns of a table that declares none, and sets its key. The function converts a type's name.
 func InferColumns(t *script.Table, columns []ServerColumn, typeOf func(string) value.Type) ([]value.Field, error) {

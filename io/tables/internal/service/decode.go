@@ -27,12 +27,17 @@ type Decoder struct {
 	exact, similar map[string]int
 	// settled marks the columns that a message has had, or whose absence has been logged.
 	settled []atomic.Bool
+	// structs has the columns that contain a struct.
+	structs []int
 }
 
 // NewDecoder returns the decoder of a table.
 func NewDecoder(t *script.Table) *Decoder {
-	d := &Decoder{t, map[string]int{}, map[string]int{}, make([]atomic.Bool, len(t.Columns))}
+	d := &Decoder{table: t, exact: map[string]int{}, similar: map[string]int{}, settled: make([]atomic.Bool, len(t.Columns))}
 	for i, c := range t.Columns {
+		if c.Type.Contains(value.Struct) {
+			d.structs = append(d.structs, i)
+		}
 		if !t.IsMetadata(i) {
 			d.exact[c.Name] = i
 			d.similar[Fold(c.Name)] = i
@@ -63,6 +68,21 @@ func Object(b []byte) (string, error) {
 // Members appends the JSON value of each column in an object to the empty slice, or "" for a column that it lacks. A key
 // with the exact name is preferred to one that differs in case or underscores.
 func (d *Decoder) Members(members []string, object string) ([]string, error) {
+	members, err := d.matchColumns(members, object)
+	if err != nil {
+		return nil, err
+	}
+	for _, i := range d.structs {
+		c := &d.table.Columns[i]
+		members[i], err = MatchFields(c.Type, members[i])
+		if err != nil {
+			return nil, fmt.Errorf("column %s: %w", c.Name, err)
+		}
+	}
+	return members, nil
+}
+
+func (d *Decoder) matchColumns(members []string, object string) ([]string, error) {
 	members = append(members, make([]string, len(d.table.Columns))...)
 	hasOthers := false
 	for key, member := range value.Members(object) {

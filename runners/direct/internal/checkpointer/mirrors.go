@@ -146,7 +146,7 @@ func (d *directorySaver) hasLoaded(x *scheduler.PendingCheckpoint, m *mirrorStat
 		mustFinish := compat.HasBoundedInput(s.Head) && (s.Head.Class == model.Source || compat.MayDelayOutput(s.Head))
 		signalMayBeEarly = signalMayBeEarly || mustFinish
 		for _, t := range x.Stages[s.ID].Tasks {
-			if !t.Done && (mustFinish || !t.Loaded || t.Load.IsPresumed) {
+			if !t.Done && (mustFinish || !t.Loaded || t.Load.IsPresumed || t.Load.MayLackRows) {
 				return false
 			}
 			signalMayBeEarly = signalMayBeEarly || t.Load.WasPresumed
@@ -172,7 +172,7 @@ func (d *directorySaver) compareMirrors(isFinal bool) {
 			m.overdueAt = d.Host.Now().Add(loadWarningInterval)
 			d.Log.Warn("a mirror's destination is not compared with the result yet, because the input has not loaded",
 				"sink", m.input.Node.Name, "destination", m.destination.Location,
-				"to do", "nothing, if the job is catching up; a source that never waits must report Progress.Total or implement source.CaughtUp")
+				"to do", "nothing, if the job is catching up; correct any file that cannot be read; a source that never waits must report Progress.Total or implement source.CaughtUp")
 		}
 	}
 }

@@ -254,19 +254,26 @@ func (d *directorySaver) commitAll(m *checkpoint.Manifest, commit func(i int, sc
 		errs[i] = commit(i, scope)
 	}
 
-	for scope != rejection.NoRows && areAllConflicts(errs) {
+	for areAllConflicts(errs) {
 		failed := failedIndexes(errs)
 		if len(errs) > 1 { // another sink may have committed the missing rows since
 			for _, i := range failed {
 				errs[i] = commit(i, scope)
 			}
 		}
-		if areAllConflicts(errs) && len(failedIndexes(errs)) == len(failed) {
-			first := failed[0]
-			errs[first] = commit(first, rejection.AllRows)
-			if errs[first] != nil {
-				break
-			}
+		if !areAllConflicts(errs) || len(failedIndexes(errs)) < len(failed) {
+			continue
+		}
+		if err := rejection.CheckMutualConflict(errs); err != nil {
+			return err
+		}
+		if scope == rejection.NoRows {
+			break
+		}
+		first := failed[0]
+		errs[first] = commit(first, rejection.AllRows)
+		if errs[first] != nil {
+			break
 		}
 	}
 	return errors.Join(errs...)

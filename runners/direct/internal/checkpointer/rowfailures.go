@@ -28,8 +28,8 @@ var errPostponed = errors.New("the checkpoint is postponed")
 // A postponement describes the time since the first of several postponed checkpoints.
 type postponement struct {
 	since time.Time
-	// suspect is a row that has failed since suspectSince, although its input had loaded. Its Err is nil if there is none.
-	suspect      engine.RowFailure
+	// suspects are the rows that failed at suspectSince. The first has failed ever since, although its input had loaded.
+	suspects     []engine.RowFailure
 	suspectSince time.Time
 	wasLogged    bool
 }
@@ -51,15 +51,30 @@ func (d *directorySaver) remainingFailures(x *scheduler.PendingCheckpoint) []eng
 }
 
 // A rowError is the error of a row that stays. A later checkpoint would have it too, so it ends the attempt.
-type rowError struct{ error }
+type rowError struct {
+	error
+	elements []*engine.FailedElement
+}
 
 func (e rowError) Unwrap() error { return e.error }
 
-// rowFailureError returns the error that ends a job because of a row.
-func rowFailureError(f engine.RowFailure) error {
-	err := *f.Err
+// rowFailureError returns the error that ends a job because of rows. It shows the first.
+func rowFailureError(failures ...engine.RowFailure) error {
+	err := *failures[0].Err
 	err.Err = fmt.Errorf("%w; no checkpoint lacks this row; to continue, correct the row in its source or edit the query, and restart", err.Err)
-	return rowError{&err}
+	e := rowError{error: &err}
+	for _, f := range failures {
+		if f.Element != nil {
+			e.elements = append(e.elements, f.Element)
+		}
+	}
+	return e
+}
+
+// FailingRows returns the rows that have ended an attempt with err, because they were not retracted.
+func FailingRows(err error) []*engine.FailedElement {
+	e, _ := errors.AsType[rowError](err)
+	return e.elements
 }
 
 // checkRowFailures returns nil if checkpoint x may become durable, errPostponed if it must wait, or the job's error.
@@ -81,9 +96,10 @@ func (d *directorySaver) checkRowFailures(x *scheduler.PendingCheckpoint, purpos
 	d.updateSuspect(x, failures)
 	switch {
 	case purpose.final || purpose.stop:
-		return rowFailureError(failures[0])
-	case p.suspect.Err != nil && now.Sub(p.suspectSince) >= rowFailureGrace:
-		return rowFailureError(p.suspect)
+		return rowFailureError(failures...)
+	case p.suspects != nil && now.Sub(p.suspectSince) >= rowFailureGrace:
+		hasEnded := func(f engine.RowFailure) bool { return !slices.ContainsFunc(failures, f.IsOfSameRow) }
+		return rowFailureError(slices.DeleteFunc(p.suspects, hasEnded)...)
 	case now.Sub(p.since) >= d.Timeout: // the prepared transactions of sinks could expire
 		return fmt.Errorf("a row has failed at every checkpoint for %v; if its correction is further on in the input, raise -checkpoint-timeout: %w",
 			d.Timeout, rowFailureError(failures[0]))
@@ -112,12 +128,12 @@ func (d *directorySaver) postpone(id uint64) error {
 // updateSuspect replaces a suspect that has been retracted.
 func (d *directorySaver) updateSuspect(x *scheduler.PendingCheckpoint, failures []engine.RowFailure) {
 	p := &d.postponed
-	if p.suspect.Err != nil && slices.ContainsFunc(failures, p.suspect.IsOfSameRow) {
+	if p.suspects != nil && slices.ContainsFunc(failures, p.suspects[0].IsOfSameRow) {
 		return
 	}
-	p.suspect = engine.RowFailure{}
+	p.suspects = nil
 	if d.hasLoadedInputOf(x, failures[0].Node) {
-		p.suspect = failures[0]
+		p.suspects = failures
 		p.suspectSince = d.Host.Now()
 	}
 }

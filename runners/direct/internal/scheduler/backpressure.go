@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/state/backend"
 )
 
 // This file implements backpressure. Four resources are bounded:
@@ -157,6 +158,10 @@ func (s *Scheduler) updateAsyncCallSaturation(t *taskState, saturated bool) {
 func (s *Scheduler) updateMemoryUsage(t *taskState, r *stepResult) {
 	m := r.stats.spill
 	s.memory.recordUsage(&t.load, m.residentBytes)
+	if m.hasThrashed && !t.stage.thrashingLogged {
+		t.stage.thrashingLogged = true
+		s.cfg.Log.Warn(backend.ThrashingWarning, "transform", t.stage.Head.Name, "takes", m.residentBytes, "may take", m.budgetBytes)
+	}
 	tooBig := m.residentBytes > m.budgetBytes+m.budgetBytes/2
 	if tooBig && !t.load.farOverMemoryBudget {
 		t.stats.overBudgetCount++

@@ -42,6 +42,7 @@ type StageSnapshot struct {
 type barrierState struct {
 	idToInject       uint64 // ID of a barrier that the scheduler must inject, because no message will deliver it
 	processed        bool
+	sentInStep       bool   // the running step has already delivered the barrier (overflow.go)
 	savingState      bool   // the task has processed the barrier, and still has state to save
 	halted           bool   // the task has processed the job's last barrier (halt.go)
 	inputEnded       bool   // the task's input has ended, so messages deliver no more barriers
@@ -115,6 +116,7 @@ func (s *Scheduler) injectBarrier(t *taskState) {
 // step.
 func (s *Scheduler) updateCheckpointProgress(t *taskState, r *stepResult) {
 	c, p := s.pendingCheckpoint, &t.barrier
+	p.sentInStep = false
 	p.inputEnded = r.inputEnded || r.done
 	if r.barrierProcessed {
 		p.idToInject, p.processed, p.savingState, p.awaitedDurableID = 0, true, r.snapshot == nil, c.ID
@@ -138,6 +140,9 @@ func (s *Scheduler) completeCheckpointIfDone() {
 		s.pendingCheckpoint = nil
 		for _, t := range s.tasks {
 			t.barrier.processed = false
+			for i := range t.openChannels {
+				t.openChannels[i].hasDeliveredBarrier = false
+			}
 		}
 		s.recomputePriorities()
 		s.enqueueRunnableTasks(s.stages...)

@@ -57,6 +57,7 @@ type InitialStateProvider interface {
 func New(cfg Config) *Scheduler {
 	s := &Scheduler{cfg: cfg, now: model.MinTimestamp, scriptTargetTime: model.MinTimestamp, timerAt: model.MaxTimestamp}
 	s.cond.L, s.checkpointNeeded = &s.mu, make(chan struct{}, 1)
+	s.stepEnded.L = &s.mu
 	for _, planned := range cfg.Plan.Stages {
 		st := &stage{Stage: planned, priority: planned.ID, pprofLabels: diagnostics.ProfileLabels(planned), elementsSentByStage: make([]int64, len(cfg.Plan.Stages))}
 		if spec, ok := planned.Head.Spec.(engine.SourceSpec); ok {
@@ -114,6 +115,7 @@ func (s *Scheduler) taskConfig(t *taskState) engine.Config {
 		KeyGroups:         backend.DefaultKeyGroups,
 		BatchSize:         s.cfg.Host.Limits.Batch,
 		Outbox:            s.cfg.Host.Limits.Mailbox * s.cfg.Parallelism,
+		Overflow:          func() error { return s.deliverOverflow(t) },
 		BatchesInMemory:   true,
 		Observe:           t.task.recordEngineEvent,
 		Inspector:         s.cfg.Inspector,

@@ -13,7 +13,8 @@
 // which copies the scheduler's statistics. Queries read a task between two steps, through [Scheduler.WithTaskLocked].
 //
 // Each task has a bounded mailbox. A full mailbox blocks the upstream tasks, which propagates backpressure to the
-// sources (backpressure.go). Steps and batches are bounded by time, so that slow user code does not delay
+// sources (backpressure.go). A step with very much output delivers it early, and blocks (overflow.go).
+// Steps and batches are bounded by time, so that slow user code does not delay
 // checkpoints (pace.go). Only the scheduler reads the clock; it passes the time to each step (time.go).
 // A stop halts each task at the final barrier (halt.go).
 //

@@ -23,6 +23,7 @@ func (s *Scheduler) BeginHalt() <-chan struct{} {
 	returned := make(chan struct{})
 	s.halt = haltState{begun: true, callsReturned: returned}
 	s.suspendCalls(true)
+	s.stepEnded.Broadcast()
 	s.signalIfCallsReturned()
 	return returned
 }

@@ -28,8 +28,15 @@ type Scheduler struct {
 	mu   sync.Mutex // guards the fields below, and all stages and task states
 	cond sync.Cond
 
+	workers sync.WaitGroup
+	// stepEnded wakes the workers that are blocked within a step. surplusWorkers counts their replacements that are no longer
+	// needed (overflow.go).
+	stepEnded      sync.Cond
+	surplusWorkers int
+
 	stages              []*stage
 	tasks               []*taskState // the tasks of all stages
+	outlivingTasks      []*taskState // see openinputs.go
 	ready               readyQueue
 	scriptedSourceTasks []*taskState // tasks of scripted test sources, which run only when no other task is runnable
 	enqueueSeq          uint64
@@ -88,6 +95,7 @@ type stage struct {
 	droppedElements     []runners.DroppedElement
 	hotKey              *runners.HotKeyReport
 	hotKeyLogged        bool
+	thrashingLogged     bool
 }
 
 // A taskState is the scheduler's record of a task.
@@ -98,6 +106,7 @@ type taskState struct {
 	state         schedulingState
 	finished      bool
 	mailbox       mailbox
+	openChannels  []openChannel    // nil unless the task outlives its input
 	messageBuffer []engine.Message // reused buffer for the messages of a scheduling step
 
 	// Wake-up conditions (time.go).
@@ -135,6 +144,7 @@ func (s *Scheduler) markAllRunnable() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.linkStages()
+	s.prepareOpenInputs()
 	if s.scriptedTime {
 		s.now = 0 // test scripts begin at the Unix epoch
 	}
@@ -171,11 +181,11 @@ func (s *Scheduler) runWorkers() {
 		s.runWorker()
 		return
 	}
-	var workers sync.WaitGroup
 	for range s.cfg.Parallelism {
-		workers.Go(s.runWorker)
+		s.workers.Go(s.runWorker)
 	}
-	workers.Wait()
+	s.workers.Wait()
+	s.surplusWorkers = 0
 }
 
 // StopTimersAndGetError stops the tasks' timers and returns the job's error. It returns [runners.ErrStopped] if a source
@@ -211,12 +221,16 @@ func (s *Scheduler) runWorker() {
 	}
 }
 
-// awaitRunnableTask waits for a runnable task. It returns nil when the job has ended.
+// awaitRunnableTask waits for a runnable task. It returns nil when the job has ended, or has too many workers.
 func (s *Scheduler) awaitRunnableTask() *taskState {
 	for {
 		switch {
 		case s.hasEnded():
 			s.cond.Broadcast()
+			return nil
+		case s.surplusWorkers > 0:
+			s.surplusWorkers--
+			s.cond.Signal() // this worker may have been woken for a task
 			return nil
 		case len(s.ready) > 0:
 			return heap.Remove(&s.ready, s.nextReadyIndex()).(readyTask).taskState
@@ -284,6 +298,7 @@ func (s *Scheduler) runStep(t *taskState) {
 	s.applyStepResult(t, &r)
 	s.signalIfBacklogRead()
 	s.signalIfCallsReturned()
+	s.stepEnded.Broadcast()
 }
 
 // stepInput returns the input for t's next scheduling step.
@@ -348,6 +363,7 @@ func (s *Scheduler) applyStepResult(t *taskState, r *stepResult) {
 	s.updateMemoryUsage(t, r)
 	s.updateCheckpointProgress(t, r)
 	s.injectBarrier(t)
+	s.updateOpenInputs()
 	s.updateAlignmentBufferCount(t, r.alignmentBufferLen)
 	s.updateAsyncCallSaturation(t, r.asyncCallsAtCapacity)
 	s.updateWaitingElementCount(t)
@@ -364,13 +380,21 @@ func (s *Scheduler) deliverOutbox(t *taskState, outbox []engine.Envelope) (cause
 		to := s.stages[e.Stage].tasks[e.Task]
 		t.stage.elementsSentByStage[e.Stage] += int64(e.Message.Rows)
 		caused += float64(e.Message.Rows) * to.stage.elementCost.nanosPerElement
-		to.mailbox.put(e.Message)
-		if to.mailbox.len() == s.cfg.Host.Limits.Mailbox {
-			to.stage.fullMailboxes++
+		if to.openChannels != nil {
+			s.deliverWithoutEnd(to, e.Message)
+		} else {
+			s.deliver(to, e.Message)
 		}
-		s.enqueueIfRunnable(to)
 	}
 	return caused
+}
+
+func (s *Scheduler) deliver(to *taskState, m engine.Message) {
+	to.mailbox.put(m)
+	if to.mailbox.len() == s.cfg.Host.Limits.Mailbox {
+		to.stage.fullMailboxes++
+	}
+	s.enqueueIfRunnable(to)
 }
 
 // enqueueIfRunnable makes t runnable if it has work and is not backpressured. Backpressure does not block saving state, or a
@@ -456,6 +480,7 @@ func (s *Scheduler) fail(err error) {
 		s.err = cmp.Or(context.Cause(s.cfg.Context), err) // prefer the cause of a cancellation to the errors that result from it
 		s.cfg.Cancel(s.err)
 	}
+	s.stepEnded.Broadcast()
 	s.cond.Broadcast()
 }
 

@@ -36,7 +36,10 @@ type readProgress struct {
 }
 
 // spillStats holds a task's spilling statistics, which are zero if it cannot spill.
-type spillStats struct{ compressed, evicted, loaded, residentBytes, budgetBytes int64 }
+type spillStats struct {
+	compressed, evicted, loaded, residentBytes, budgetBytes int64
+	hasThrashed                                             bool
+}
 
 // taskStats holds the statistics that the scheduler keeps per task, for reports.
 type taskStats struct {
@@ -45,6 +48,9 @@ type taskStats struct {
 	elementCount          int64
 	busyTime              time.Duration
 	stepStartedAt         time.Time // start of the current or last scheduling step
+	// A step that waits for downstream tasks is not stuck in its own code (overflow.go).
+	isBlockedInStep bool
+	unblockedAt     time.Time
 	// The longest checkpoint pause in one step, and the longest barrier alignment.
 	maxCheckpointPause, maxAlignmentTime time.Duration
 	overBudgetCount                      int64 // times that the task exceeded its memory budget
@@ -221,8 +227,8 @@ func (s *Scheduler) taskStatuses(st *stage, now time.Time) []diagnostics.TaskSna
 			x.TaskStatus, x.Out = a.status, a.watermark
 			x.Idle = x.Idle || a.awaitsSplits
 		}
-		if t.state == running && s.stepsTimeLimited {
-			x.InStep = now.Sub(t.stats.stepStartedAt)
+		if t.state == running && s.stepsTimeLimited && !t.stats.isBlockedInStep {
+			x.InStep = min(now.Sub(t.stats.stepStartedAt), now.Sub(t.stats.unblockedAt))
 		}
 		tasks[i] = x
 	}

@@ -397,7 +397,7 @@ func (t *task) fillStats(a *stepStats, healthy bool) {
 		a.readProgress = readProgress{t.progress, t.AppendSplits(a.readProgress.splits[:0])}
 	}
 	if t.canSpill() {
-		a.spill = spillStats{t.spillConfig.Compressed, t.spillConfig.Evicted, t.spillConfig.Loaded, t.spillConfig.Resident, t.spillConfig.Bytes}
+		a.spill = spillStats{t.spillConfig.Compressed, t.spillConfig.Evicted, t.spillConfig.Loaded, t.spillConfig.Resident, t.spillConfig.Bytes, t.spillConfig.HasThrashed}
 	}
 }
 

@@ -35,6 +35,8 @@ type readerDigest struct {
 	Port   int    `json:"port,omitempty"`
 	Schema uint32 `json:"schema"`
 	Sum    uint64 `json:"sum,string"`
+	// KeySum is like Sum for the keys of the rows. Only the input of a sink has it, and earlier releases discard it.
+	KeySum *uint64 `json:"keySum,string,omitempty"`
 }
 
 func digestsValueName(t *versions.TappedTable) string { return "digests " + t.Stage.Head.Name }
@@ -135,7 +137,10 @@ func (g *Group) replaceDigests(t *versions.TappedTable, digests *tableDigests) (
 
 	var repeated *blocks.Replay
 	for _, r := range t.Readers {
-		now := readerDigest{r.Node.Name, r.Port, r.Schema, sumOf(r, replay.Digests)}
+		now := readerDigest{Name: r.Node.Name, Port: r.Port, Schema: r.Schema, Sum: sumOf(r.Taps, replay.Digests)}
+		if r.KeyTaps != nil {
+			now.KeySum = new(sumOf(r.KeyTaps, replay.Digests))
+		}
 		digests.Readers = append(digests.Readers, now)
 		before := previous.of(r)
 		switch {
@@ -157,13 +162,31 @@ func (g *Group) replaceDigests(t *versions.TappedTable, digests *tableDigests) (
 			}
 			repeated = &again
 		}
-		if sumOf(r, repeated.Digests) != now.Sum {
+		if sumOf(r.Taps, repeated.Digests) != now.Sum {
 			report(r, false, "a function between "+table.Name+" and it is not deterministic")
 		} else {
-			report(r, true, "the functions that feed it now give other rows for "+table.Name)
+			findings = append(findings, describeDifference(r.Node, table, *before, now))
 		}
 	}
 	return findings, nil
+}
+
+// describeDifference returns the finding for a consumer whose digest of a table has changed.
+func describeDifference(consumer, table *model.Node, before, now readerDigest) versions.Finding {
+	f := versions.Finding{Node: consumer, Reason: "the functions that feed it now give other rows for " + table.Name}
+	switch {
+	case now.KeySum == nil:
+		f.Changed = true
+	case before.KeySum == nil:
+		f.OtherValues = true
+		f.Reason += ", and the previous version has not recorded their keys"
+	case *before.KeySum == *now.KeySum:
+		f.OtherValues = true
+		f.Reason = "the functions that feed it now give other values for the rows of " + table.Name
+	default:
+		f.Changed = true
+	}
+	return f
 }
 
 // savedTask returns the restored state of a table, and leaves that state for the table's task.
@@ -184,8 +207,8 @@ func (g *Group) replay(t *versions.TappedTable, saved *blocks.SavedTask) (blocks
 	return job.Replay(g.host.Context, saved, t.Edges, t.Taps, poison.NewReplayLedger(g.restoredTotals))
 }
 
-func sumOf(r versions.Reader, digests map[*engine.Tap]engine.Digest) (sum uint64) {
-	for _, tap := range r.Taps {
+func sumOf(taps []*engine.Tap, digests map[*engine.Tap]engine.Digest) (sum uint64) {
+	for _, tap := range taps {
 		sum += digests[tap].Sum
 	}
 	return sum
@@ -220,8 +243,12 @@ func (g *Group) saveDigests(s *stage, changes []engine.TapChange) {
 		for _, r := range t.Readers {
 			digest := digests.of(r)
 			for _, change := range changes {
-				if digest != nil && slices.Contains(r.Taps, change.Tap) {
+				switch {
+				case digest == nil:
+				case slices.Contains(r.Taps, change.Tap):
 					digest.Sum += change.Digest.Sum
+				case digest.KeySum != nil && slices.Contains(r.KeyTaps, change.Tap):
+					*digest.KeySum += change.Digest.Sum
 				}
 			}
 		}

@@ -179,13 +179,15 @@ func (g *Group) open() error {
 
 func (g *Group) openStage(job *blocks.Job, s *stage) (err error) {
 	g.host.Enter(s.ID)
-	if spec, reads := s.Head.Spec.(engine.SourceSpec); reads {
-		return g.openReader(job, s, spec)
-	}
 	if sink, local := bufferedSinkOf(s.Stage); sink != nil {
 		return g.openSinkBuffer(s, sink, local)
 	}
-	if s.task, err = g.openTask(job, s); err != nil {
+	if spec, reads := s.Head.Spec.(engine.SourceSpec); reads {
+		err = g.openReader(job, s, spec)
+	} else {
+		s.task, err = g.openTask(job, s)
+	}
+	if err != nil {
 		return err
 	}
 	s.task.SendEarly = func(list []blocks.Block) error {

@@ -1,6 +1,7 @@
 package versions
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"slices"
@@ -55,6 +56,8 @@ type TappedTable struct {
 type Reader struct {
 	model.Consumer
 	Taps []*engine.Tap
+	// KeyTaps observe the keys of the same rows. The list is nil unless only sinks receive those rows.
+	KeyTaps []*engine.Tap
 	// Schema identifies the encodings from which the digests are computed. Digests with different schemas cannot be
 	// compared.
 	Schema uint32
@@ -69,8 +72,10 @@ func TappedTables(job *blocks.Job) (tables []*TappedTable) {
 		}
 		t := &TappedTable{Stage: s, Edges: map[model.Consumer]bool{}}
 		t.addTaps(s.Head.Outputs[0])
+		rowTaps := t.Taps
+		keyTaps := t.addKeyTaps()
 		for _, in := range inputs {
-			t.addReader(job, in)
+			t.addReader(job, in, rowTaps, keyTaps)
 			t.IsDerived = t.IsDerived || in.Node == s.Head && !in.Mirror && in.IsFromTable()
 		}
 		tables = append(tables, t)
@@ -92,7 +97,7 @@ func IsRowFunction(n *model.Node) bool {
 func (t *TappedTable) addTaps(c *model.Collection) {
 	for _, edge := range c.Consumers {
 		if !IsRowFunction(edge.Node) {
-			if tap := engine.NewTap(edge, !isGlobal(c), false); tap != nil {
+			if tap := cmp.Or(engine.NewIntervalTap(edge), engine.NewTap(edge, !isGlobal(c), false)); tap != nil {
 				t.Taps = append(t.Taps, tap)
 			}
 			continue
@@ -112,16 +117,32 @@ func (t *TappedTable) addTaps(c *model.Collection) {
 	}
 }
 
+// addKeyTaps adds the taps for the keys of sinks. It returns that of each earlier tap, or nil in its place.
+func (t *TappedTable) addKeyTaps() (keyTaps []*engine.Tap) {
+	for _, rows := range t.Taps {
+		keys := newKeyTap(rows)
+		keyTaps = append(keyTaps, keys)
+		if keys != nil {
+			t.Taps = append(t.Taps, keys)
+		}
+	}
+	return keyTaps
+}
+
 // addReader adds an input to t.Readers if a tap is on its paths.
-func (t *TappedTable) addReader(job *blocks.Job, in *compat.Input) {
+func (t *TappedTable) addReader(job *blocks.Job, in *compat.Input, rowTaps, keyTaps []*engine.Tap) {
 	r := Reader{Consumer: in.Consumer}
 	schemas := fnv.New32a()
-	for _, tap := range t.Taps {
+	for i, tap := range rowTaps {
 		if !slices.Contains(in.Edges, tap.Edge) {
 			continue
 		}
 		r.Taps = append(r.Taps, tap)
+		r.KeyTaps = append(r.KeyTaps, keyTaps[i])
 		fmt.Fprint(schemas, compat.SchemaText(tap))
+		if tap.HasIntervals() { // older versions stored a digest of the rows alone
+			fmt.Fprint(schemas, "intervals")
+		}
 
 		// The digest of an aggregation's input also covers the accumulators.
 		for _, s := range job.Plan.Stages {
@@ -130,6 +151,9 @@ func (t *TappedTable) addReader(job *blocks.Job, in *compat.Input) {
 				schemas.Write(text)
 			}
 		}
+	}
+	if slices.Contains(r.KeyTaps, nil) {
+		r.KeyTaps = nil
 	}
 	if r.Taps != nil {
 		r.Schema = schemas.Sum32()
@@ -142,7 +166,9 @@ type Finding struct {
 	Node *model.Node
 	// Changed is set if the functions have changed. Otherwise they could not be checked.
 	Changed bool
-	Reason  string
+	// OtherValues is set if a sink receives other rows, which may differ only in values such as the current time.
+	OtherValues bool
+	Reason      string
 }
 
 // UntappedConsumers returns a Finding for each consumer of job that digests do not cover. The previous version may
@@ -189,6 +215,8 @@ func whyUntapped(in *compat.Input, tables []*TappedTable) string {
 
 const unverifiedRemedy = `if a function that feeds it has changed, do not start the workers, but run millrace upgrade`
 
+const otherValuesRemedy = `that is harmless if they add a value such as the current time; if you have edited them, the written rows keep their former values until they change: to correct all rows, ` + upgradeAdvice
+
 // AddFindings returns the changes, updated for the findings. A changed function is refused, unless allowPartial names
 // its consumer.
 func AddFindings(changes []runners.PlanChange, p *model.Pipeline, findings []Finding, allowPartial []string) []runners.PlanChange {
@@ -198,6 +226,8 @@ func AddFindings(changes []runners.PlanChange, p *model.Pipeline, findings []Fin
 		changes, c = changeOf(changes, n)
 		switch {
 		case c.Verdict == runners.Refused || c.Partial != "":
+		case f.OtherValues:
+			c.Unverified = f.Reason + "; " + otherValuesRemedy
 		case !f.Changed:
 			c.Unverified = f.Reason + "; " + unverifiedRemedy
 		case IsNamedBy(p, n, allowPartial):

@@ -1,7 +1,7 @@
 // Package versions describes the pipeline versions of an application, and checks whether the next one is compatible.
 //
-// Invariant: two versions with the same fingerprint can run side by side. They have the same stages, and the same
-// encodings for blocks and state.
+// Invariant: two versions with the same fingerprint and format level can run side by side. They have the same stages, and
+// the same encodings for blocks and state.
 package versions
 
 import (
@@ -23,8 +23,8 @@ import (
 )
 
 // A Version that sets Renamed or Drained is written in format 2, so that older programs reject it instead of ignoring
-// those fields.
-const baseFormat, extendedFormat = 1, 2
+// those fields. Likewise, one that sets Level is written in format 3.
+const baseFormat, extendedFormat, levelFormat = 1, 2, 3
 
 // A Version is a record in the plans topic.
 type Version struct {
@@ -58,6 +58,10 @@ type Version struct {
 	Upgrade string `json:"upgrade,omitempty"`
 	// From identifies the checkpoint that the application was restored from. Only the first version has it.
 	From string `json:"from,omitempty"`
+	// Level is the format level that a release must know to run the application; see levels.go.
+	Level int `json:"level,omitempty"`
+
+	neededLevel int // the level that this version's own pipeline needs; not stored
 }
 
 // A Stage holds the properties that the next version must be compatible with.
@@ -73,8 +77,13 @@ type Stage struct {
 
 // Encode returns the value of v's record.
 func (v Version) Encode() []byte {
-	if v.Format = baseFormat; v.Renamed != nil || v.Drained {
+	switch {
+	case v.Level > 0:
+		v.Format = levelFormat
+	case v.Renamed != nil || v.Drained:
 		v.Format = extendedFormat
+	default:
+		v.Format = baseFormat
 	}
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -87,7 +96,7 @@ func (v Version) Encode() []byte {
 func Decode(b []byte) (*Version, error) {
 	var v Version
 	switch err := json.Unmarshal(b, &v); {
-	case v.Format > extendedFormat:
+	case v.Format > levelFormat || v.Level > len(formatLevels):
 		return nil, errors.New("a newer version of Millrace has written the record; use that version")
 	case err != nil || v.Format < baseFormat:
 		return nil, errors.New("something other than Millrace has written the record; choose another application name")
@@ -115,6 +124,8 @@ func FromJob(job *blocks.Job) (*Version, error) {
 	h := fnv.New64a()
 	h.Write(v.Encode())
 	v.Fingerprint, v.Places, v.NamesSinks = h.Sum64(), map[string]string{}, true
+	v.neededLevel = levelOf(job.Plan.Pipeline)
+	v.Level = v.neededLevel
 	v.Consumers = consumersOf(job)
 	v.Destinations = destinationsOf(job.Plan.Pipeline)
 	v.Queries = blocks.QueryPartsOf(job.Plan.Pipeline)
@@ -127,11 +138,14 @@ func FromJob(job *blocks.Job) (*Version, error) {
 }
 
 // CompatibilityKey returns a key shared by all pipeline versions that can run alongside the latest version. The key
-// includes the fingerprint and the locations of relocated sources and sinks, because a worker must not commit output
-// that another worker has prepared in a different location.
+// includes the fingerprint and the format level. It also includes the locations of relocated sources and sinks, because a
+// worker must not commit output that another worker has prepared in a different location.
 func CompatibilityKey(all []*Version) string {
 	last := all[len(all)-1]
 	key := fmt.Sprintf("%016x", last.Fingerprint)
+	if level := protocolLevel(all); level > 0 {
+		key += fmt.Sprint("-level", level)
+	}
 	h, moved := fnv.New64a(), false
 	for _, name := range slices.Sorted(maps.Keys(last.Places)) {
 		first := all[slices.IndexFunc(all, func(v *Version) bool { return v.Places[name] != "" })]
@@ -193,6 +207,7 @@ func NewSuccessor(job *blocks.Job, last *Version, o compat.Options) (*Version, [
 	if last == nil {
 		return v, nil, nil
 	}
+	v.inheritLevel(last)
 	if last, v.Renamed, err = last.withCurrentNames(job); err != nil {
 		return nil, nil, err
 	}

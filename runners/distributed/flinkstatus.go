@@ -1,0 +1,178 @@
+package distributed
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/internal/util/ctxtime"
+	"github.com/millrace/millrace/runners"
+)
+
+// A flinkStatus is a snapshot of a job from Flink's REST API.
+type flinkStatus struct {
+	state       string
+	exceptions  []flinkException // newest first
+	checkpoints flinkCheckpoints
+}
+
+func (s flinkStatus) lastFailureMillis() int64 {
+	if len(s.exceptions) == 0 {
+		return 0
+	}
+	return s.exceptions[0].Timestamp
+}
+
+type flinkException struct {
+	Stacktrace string
+	Timestamp  int64
+}
+
+var workerErrorPrefix = regexp.MustCompile(`Error received from SDK harness for instruction \S+ `)
+
+// cause returns the worker's error in a Java stack trace, or else the innermost exception.
+func (e flinkException) cause() string {
+	text := e.Stacktrace
+	const causedBy = "\nCaused by: "
+	if match := workerErrorPrefix.FindStringIndex(text); match != nil {
+		text = text[match[1]:]
+	} else if i := strings.LastIndex(text, causedBy); i >= 0 {
+		text = text[i+len(causedBy):]
+	}
+	text, _, _ = strings.Cut(text, "\n\tat ")
+	return strings.TrimSpace(text)
+}
+
+type flinkCheckpoints struct {
+	Counts struct{ Completed, Failed int64 }
+	Latest struct {
+		Completed struct {
+			ID             uint64
+			Path           string `json:"external_path"`
+			Bytes          int64  `json:"state_size"`
+			AtMillis       int64  `json:"latest_ack_timestamp"`
+			DurationMillis int64  `json:"end_to_end_duration"`
+			Discarded      bool
+		}
+		Failed struct {
+			Message string `json:"failure_message"`
+		}
+	}
+}
+
+func (c flinkCheckpoints) report() runners.CheckpointReport {
+	rep := runners.CheckpointReport{Taken: c.Counts.Completed, Failed: c.Counts.Failed, LastFailure: c.Latest.Failed.Message}
+	if last := c.Latest.Completed; last.ID > 0 {
+		rep.Newest = last.ID
+		rep.At = time.UnixMilli(last.AtMillis)
+		rep.Last = time.Duration(last.DurationMillis) * time.Millisecond
+		rep.Bytes = last.Bytes
+	}
+	return rep
+}
+
+// status fetches the job's status.
+func (f *flinkClient) status(ctx context.Context) (s flinkStatus, err error) {
+	job, _, err := f.findJob(ctx)
+	if err != nil {
+		return s, err
+	}
+	var state struct{ Status string }
+	if err := f.request(ctx, http.MethodGet, job+"/status", nil, &state); err != nil {
+		return s, err
+	}
+	var failures struct {
+		ExceptionHistory struct{ Entries []flinkException }
+	}
+	if err := f.request(ctx, http.MethodGet, job+"/exceptions", nil, &failures); err != nil {
+		return s, err
+	}
+	s.state = state.Status
+	s.exceptions = failures.ExceptionHistory.Entries
+	s.checkpoints, err = f.checkpoints(ctx, job)
+	return s, err
+}
+
+func (f *flinkClient) checkpoints(ctx context.Context, job string) (c flinkCheckpoints, err error) {
+	err = f.request(ctx, http.MethodGet, job+"/checkpoints", nil, &c)
+	var statusErr *httpStatusError
+	if errors.As(err, &statusErr) && statusErr.status == http.StatusNotFound { // the job takes no checkpoints
+		return c, nil
+	}
+	return c, err
+}
+
+// finalCheckpoints waits until the job has ended on Flink, and returns its checkpoints. An earlier response could name a
+// checkpoint that a later one has replaced.
+func (f *flinkClient) finalCheckpoints(ctx context.Context) (c flinkCheckpoints, err error) {
+	lookup, cancel := context.WithTimeout(ctx, requestTimeout/2) // the job may never have reached Flink
+	defer cancel()
+	job, ended, err := f.findJob(lookup)
+	for err == nil && !ended {
+		ctxtime.Sleep(ctx, pollInterval)
+		job, ended, err = f.findJob(ctx)
+	}
+	if err != nil {
+		return c, err
+	}
+
+	// Flink caches its responses for this interval.
+	var config struct {
+		Millis int64 `json:"refresh-interval"`
+	}
+	if err := f.request(ctx, http.MethodGet, "/config", nil, &config); err != nil {
+		return c, err
+	}
+	ctxtime.Sleep(ctx, time.Duration(config.Millis)*time.Millisecond)
+	return f.checkpoints(ctx, job)
+}
+
+// statusInterval is the interval between requests for the job's status.
+const statusInterval = time.Second
+
+// watchFlink updates j.health until the returned function is called.
+func (j *job) watchFlink() (stop func()) {
+	if j.flinkREST == nil {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(j.ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for ctxtime.Sleep(ctx, statusInterval) {
+			s, err := j.flinkREST.status(ctx)
+			if err != nil {
+				j.runner.Logger.Debug("failed to fetch the job's status from Flink", "error", err)
+				continue
+			}
+			j.health.update(time.Now(), s)
+		}
+	}()
+	return func() {
+		cancel()
+		<-done
+	}
+}
+
+const retainedCheckpointAdvice = "resume with -restore and the newest directory JOB_ID/chk-N in Flink's checkpoint directory"
+
+// logRetainedCheckpoint logs how to resume an unbounded job that has ended without a savepoint.
+func (j *job) logRetainedCheckpoint() {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(j.ctx), 3*requestTimeout)
+	defer cancel()
+	c, err := j.flinkREST.finalCheckpoints(ctx)
+	last := c.Latest.Completed
+	path := cmp.Or(last.Path, j.runner.Savepoint)
+	switch {
+	case err != nil:
+		j.runner.Logger.Warn("failed to look up the job's last checkpoint; "+retainedCheckpointAdvice, "error", err)
+	case path == "", last.Discarded, strings.HasPrefix(path, "<"): // Flink has a placeholder for a checkpoint in memory
+		j.runner.Logger.Warn("the job ended without a savepoint, and Flink has retained no checkpoint")
+	default:
+		j.runner.Logger.Warn("the job ended without a savepoint; resume from its last checkpoint with -restore", "checkpoint", path)
+	}
+}

@@ -1,0 +1,121 @@
+package distributed
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+)
+
+// A restored job does not repeat its keyGroupInitStep, so a transform that was added since the savepoint would never set
+// its timers. Each unbounded source of such a job therefore sends a resume block before its first elements, and each step
+// forwards it. New steps start when it arrives. The others open their state, so an incompatible change fails the job
+// before any checkpoint contains new input.
+
+// resumeMarker is the only byte of a resume block.
+const resumeMarker = 0xfb
+
+var resumeBlock = []byte{resumeMarker}
+
+// errNotRestored reports that a restored job has received an impulse that the savepoint's job had already processed.
+var errNotRestored = errors.New("distributed: Flink has not restored the savepoint (-restore), and would read input again. " +
+	"If Flink is embedded in the job service, submit the job to a Flink cluster. If the program has a new source, remove it, or start a new job")
+
+// sendResumeBlocks sends resume blocks in the step's first bundle. Flink creates new steps whenever it restarts a job.
+func (b *unboundedReadBundle) sendResumeBlocks() error {
+	if !b.mustResume.Swap(false) {
+		return nil
+	}
+	for _, name := range sortedKeys(b.outs) {
+		if err := b.bundle.broadcast(b.outs[name], resumeBlock); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resume handles a resume block for a key group of a stage.
+func (b *keyedBundle) resume(g int, t *keyGroupTask) error {
+	if t.hasResumed {
+		return nil
+	}
+	t.hasResumed = true
+	if t.isNew {
+		t.isFirstBundle = true
+		if err := checkAddedStage(b.w.job.Plan.Stages[b.Stage]); err != nil {
+			return err
+		}
+	}
+	for _, name := range sortedKeys(b.outs) {
+		if err := b.bundle.send(b.outs[name], g, resumeBlock); err != nil {
+			return err
+		}
+	}
+
+	// A new consumer has missed the marks of a finished load.
+	if b.loads.sendsMarks(b.Stage) {
+		t.load.isPending = true
+	}
+	return nil
+}
+
+// checkAddedStage returns an error if a stage cannot join a job that has already run.
+func checkAddedStage(s *plan.Stage) error {
+	isUnbounded := func(n *model.Node) bool { return !n.Spec.(engine.SourceSpec).Bounded() }
+	for _, f := range s.Feeds {
+		if !slices.ContainsFunc(engine.SourcesOf(f.From.Head), isUnbounded) {
+			return fmt.Errorf("%v: %s is not in the savepoint, and would miss the bounded input from %s; remove it, or start a new job", s.Head.Site, s.Head.Name, f.From.Head.Name)
+		}
+	}
+	return nil
+}
+
+// checkOwner records which sink owns the committer's state. It returns an error if that is now another sink of the
+// program, because Flink assigns state by position.
+func (b *committerBundle) checkOwner() error {
+	notes, err := b.bundle.readNotes(b.transformID, 0)
+	if err != nil {
+		return err
+	}
+	if len(notes) == 2 {
+		for _, s := range b.w.job.Plan.Stages {
+			if isSinkStage(s) && sinkSimilarity(s.Body[0], notes[0], notes[1]) > sinkSimilarity(b.node, notes[0], notes[1]) {
+				return fmt.Errorf("%v: the savepoint has the output of the sink %s, and the program has %s in its place; add new transforms after the existing ones", b.node.Site, s.Body[0].Name, b.node.Name)
+			}
+		}
+	}
+	b.bundle.replaceNotes(b.transformID, 0, b.node.Name, engine.Describe(b.node))
+	return nil
+}
+
+// sinkSimilarity rates how well n matches a saved sink. The destination counts more, because default names depend on the
+// order of the sinks.
+func sinkSimilarity(n *model.Node, name, destination string) (score int) {
+	if destination != "" && engine.Describe(n) == destination {
+		score += 2
+	}
+	if n.Name == name {
+		score++
+	}
+	return score
+}
+
+// warnAboutUnverifiedResults lists the results of a restored job that an edited Go function would make wrong.
+func (j *job) warnAboutUnverifiedResults() {
+	p := j.plan.Plan.Pipeline
+	for _, n := range p.Nodes() {
+		tables := blocks.TablesReadBy(n)
+		if len(tables) == 0 {
+			continue
+		}
+		text := fmt.Sprintf("its results are computed from %s, and this runner does not detect changed Go functions; "+
+			"if its function or one between them has changed, the results are wrong: start a new job and read the input again", tables[0])
+		j.unverified = append(j.unverified, runners.UnverifiedReport{Name: n.Name, Text: text})
+		j.runner.Logger.Warn("restored results are not verified", "transform", n.Name, "at", n.Site.String(), "reason", text)
+	}
+}

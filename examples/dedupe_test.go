@@ -30,7 +30,7 @@ func TestDuplicatesAreDroppedUntilExpiry(t *testing.T) {
 		Watermark(70*second). // a minute after the first
 		Add(71*second, later).
 		End()
-	streamtest.Collect(t, dedupe.Orders(orders, time.Minute)).WantPanes(t,
+	collect(t, dedupe.Orders(orders, time.Minute)).WantPanes(t,
 		streamtest.Unfired(model.GlobalWindow, order, others).AtStep(1),
 		streamtest.Unfired(model.GlobalWindow, later).AtStep(6))
 }
@@ -49,7 +49,7 @@ func TestRepeatsOfALateOrderAreDropped(t *testing.T) {
 		Watermark(260*second). // a minute after the watermark at the late order's arrival
 		Add(261*second, later).
 		End()
-	streamtest.Collect(t, dedupe.Orders(orders, time.Minute)).Want(t, order, later)
+	collect(t, dedupe.Orders(orders, time.Minute)).Want(t, order, later)
 }
 
 // Duplicates of a late order are also dropped in windows with allowed lateness.
@@ -61,7 +61,7 @@ func TestRepeatsOfALateOrderAreDroppedInItsWindow(t *testing.T) {
 		Add(10*second, again).
 		End()
 	minutes := transforms.Window(orders, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}, Lateness: time.Hour, Panes: model.Discarding})
-	streamtest.Collect(t, dedupe.Orders(minutes, 20*time.Second)).Want(t, order)
+	collect(t, dedupe.Orders(minutes, 20*time.Second)).Want(t, order)
 }
 
 func TestDeduplicationIsPerWindow(t *testing.T) {
@@ -72,5 +72,5 @@ func TestDeduplicationIsPerWindow(t *testing.T) {
 		Add(60*second, later).
 		End()
 	minutes := transforms.Window(orders, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}})
-	streamtest.Collect(t, dedupe.Orders(minutes, time.Hour)).Want(t, order, later)
+	collect(t, dedupe.Orders(minutes, time.Hour)).Want(t, order, later)
 }

@@ -15,6 +15,35 @@ const minute, hour = time.Minute, time.Hour
 
 var at = streamtest.At
 
+// collect is like streamtest.Collect, but also checks the model's contracts.
+func collect[T any](t *testing.T, c model.PCollection[T]) *streamtest.Captured[T] {
+	t.Helper()
+	captured := streamtest.Capture(c)
+	streamtest.Run(t, c.Pipeline(), streamtest.CheckContracts())
+	return captured
+}
+
+func TestFraud(t *testing.T) {
+	kv := model.KVOf[string, int]
+	var p model.Pipeline
+	s := streamtest.NewScript(&p)
+	payments := streamtest.Input[model.KV[string, int]](s, "payments")
+	rules := streamtest.Input[model.KV[string, int]](s, "rules")
+	rules.Add(at(0), kv(recipes.MaxPayment, 500), kv(recipes.MaxHourly, 1000))
+	payments.Add(at(minute), kv("visa", 400), kv("amex", 900), kv("amex", 100))
+	s.Watermark(at(30 * minute))
+	payments.Add(at(2*minute), kv("visa", 400))          // late, but within the hour
+	rules.Add(at(40*minute), kv(recipes.MaxHourly, 700)) // applies to the pending reviews
+	s.Watermark(at(2 * hour))
+	s.End()
+
+	reported, declined := recipes.Fraud(payments.Collection(), rules.Collection())
+	gotReported, gotDeclined := streamtest.Capture(reported), streamtest.Capture(declined)
+	streamtest.Run(t, &p, streamtest.CheckContracts())
+	gotReported.Want(t, kv("visa", 800))
+	gotDeclined.Want(t, kv("amex", 900))
+}
+
 func TestVisits(t *testing.T) {
 	var p model.Pipeline
 	clicks := streamtest.NewStream[recipes.Click](&p).
@@ -22,7 +51,7 @@ func TestVisits(t *testing.T) {
 		Add(at(20*minute), recipes.Click{User: "ann", Page: "/shoes"}, recipes.Click{User: "bob", Page: "/"}).
 		Add(at(90*minute), recipes.Click{User: "ann", Page: "/"}).
 		End()
-	streamtest.Collect(t, recipes.Visits(clicks)).Want(t,
+	collect(t, recipes.Visits(clicks)).Want(t,
 		recipes.Visit{User: "ann", Pages: 2, Took: 20 * minute},
 		recipes.Visit{User: "bob", Pages: 1},
 		recipes.Visit{User: "ann", Pages: 1})
@@ -45,7 +74,7 @@ func TestVisitsUntilLogOut(t *testing.T) {
 	click(50, "ann", recipes.LogOut)
 	click(51, "ann", "/")
 	click(100, "ann", "/") // after a pause
-	streamtest.Collect(t, recipes.VisitsUntilLogOut(clicks.End())).Want(t,
+	collect(t, recipes.VisitsUntilLogOut(clicks.End())).Want(t,
 		recipes.Visit{User: "ann", Pages: 2, Took: 10 * minute},
 		recipes.Visit{User: "ann", Pages: 4, Took: 35 * minute},
 		recipes.Visit{User: "ann", Pages: 1},
@@ -72,7 +101,7 @@ func TestBreakIns(t *testing.T) {
 	logins.Watermark(at(hour))
 	try("joe", false, 22) // late
 	try("joe", false, 19) // makes it four, which is no news
-	streamtest.Collect(t, recipes.BreakIns(logins.End())).Want(t, "ann", "joe")
+	collect(t, recipes.BreakIns(logins.End())).Want(t, "ann", "joe")
 }
 
 func TestUnpaidRecipe(t *testing.T) {
@@ -88,7 +117,7 @@ func TestUnpaidRecipe(t *testing.T) {
 	payments.Add(at(90*minute), "paid at the last moment")
 	payments.Add(at(91*minute), "paid after more than an hour")
 	s.End()
-	streamtest.Collect(t, recipes.Unpaid(orders.Collection(), payments.Collection())).Want(t,
+	collect(t, recipes.Unpaid(orders.Collection(), payments.Collection())).Want(t,
 		order("paid before"), order("paid after more than an hour"), order("not paid"))
 }
 
@@ -104,7 +133,7 @@ func TestTurnover(t *testing.T) {
 	sales.Add(at(50*minute), recipes.Sale{Product: "tea", Pieces: 100})
 	sales.Add(at(50*minute), recipes.Sale{Product: "coffee", Pieces: 1}) // nobody knows its price
 	s.End()
-	streamtest.Collect(t, recipes.Turnover(sales.Collection(), prices.Collection())).Want(t,
+	collect(t, recipes.Turnover(sales.Collection(), prices.Collection())).Want(t,
 		recipes.Income{Cents: 3, Priced: true}, recipes.Income{Cents: 40, Priced: true}, recipes.Income{Cents: 400, Priced: true}, recipes.Income{})
 }
 
@@ -119,7 +148,7 @@ func TestTopTen(t *testing.T) {
 		Elapse(time.Second).
 		End()
 	top := streamtest.Capture(recipes.TopTen(words))
-	streamtest.Run(t, &p)
+	streamtest.Run(t, &p, streamtest.CheckContracts())
 	first := streamtest.Between(0, hour)
 	top.WantOnTime(t, first, []model.KV[string, int64]{count("be", 2), count("or", 1), count("to", 1)})
 	top.WantLate(t, first, []model.KV[string, int64]{count("be", 2), count("to", 2), count("or", 1)})
@@ -133,7 +162,7 @@ func TestBalances(t *testing.T) {
 		Add(at(0), booking("ann", -30)).
 		Add(at(0), booking("bob", 5)).
 		End()
-	streamtest.Collect(t, recipes.Balances(bookings)).Want(t, booking("ann", 100), booking("ann", 70), booking("bob", 5))
+	collect(t, recipes.Balances(bookings)).Want(t, booking("ann", 100), booking("ann", 70), booking("bob", 5))
 }
 
 func TestPerMinute(t *testing.T) {
@@ -142,7 +171,7 @@ func TestPerMinute(t *testing.T) {
 	for i := range 200 {
 		took.Add(at(0), model.KVOf("/", time.Duration(200-i)*time.Millisecond))
 	}
-	streamtest.Collect(t, recipes.PerMinute(took.End())).Want(t,
+	collect(t, recipes.PerMinute(took.End())).Want(t,
 		recipes.Latencies{Route: "/", P50: 100 * time.Millisecond, P99: 198 * time.Millisecond})
 }
 
@@ -160,7 +189,7 @@ func TestSpending(t *testing.T) {
 		Add(at(65*minute), payment("ann", 4000)). // late
 		End()
 	changes := transforms.Changes(recipes.Spending(payments))
-	streamtest.Collect(t, transforms.Map(changes, func(c transforms.Change[model.KV[string, transforms.Pair[int, int]]]) model.KV[string, transforms.Pair[int, int]] {
+	collect(t, transforms.Map(changes, func(c transforms.Change[model.KV[string, transforms.Pair[int, int]]]) model.KV[string, transforms.Pair[int, int]] {
 		return c.New
 	})).Want(t, spent(1, 1), spent(20, 21), spent(300, 320), spent(4000, 4020), spent(300, 4320))
 }
@@ -182,7 +211,7 @@ func TestToday(t *testing.T) {
 	sell(9, 7, 1)
 	sell(10, 6, 300)
 	sell(11, 5, 4000)
-	streamtest.Collect(t, recipes.Today(sales.End(), zone)).Want(t, sold(1, 1), sold(20, 21), sold(300, 300), sold(4000, 4300))
+	collect(t, recipes.Today(sales.End(), zone)).Want(t, sold(1, 1), sold(20, 21), sold(300, 300), sold(4000, 4300))
 }
 
 func TestDaily(t *testing.T) {
@@ -201,7 +230,7 @@ func TestDaily(t *testing.T) {
 		Watermark(local(11, 0)).
 		Add(local(9, 12), 4000). // late
 		End()
-	streamtest.Collect(t, recipes.Daily(cents, zone)).Want(t, 1, 320, 4001)
+	collect(t, recipes.Daily(cents, zone)).Want(t, 1, 320, 4001)
 }
 
 func TestLeaderBoard(t *testing.T) {
@@ -215,7 +244,7 @@ func TestLeaderBoard(t *testing.T) {
 		End()
 	teams, users := recipes.LeaderBoard(scores)
 	team, user := streamtest.Capture(teams), streamtest.Capture(users)
-	streamtest.Run(t, &p)
+	streamtest.Run(t, &p, streamtest.CheckContracts())
 	first := model.Window{Start: at(0), End: at(hour)}
 	team.WantEarly(t, first, model.KVOf("red", 5))
 	team.WantOnTime(t, first, model.KVOf("red", 5)) // without OnTime: FireAlways, this pane would be omitted

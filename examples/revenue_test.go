@@ -21,7 +21,7 @@ func TestRevenue(t *testing.T) {
 		Watermark(at(1000*hour)).
 		Add(at(1000*hour), purchase("a", 100, at(minute)), model.KVOf("c", (*recipes.Purchase)(nil))).
 		End()
-	streamtest.Collect(t, recipes.Revenue(transforms.UpsertTable(purchases, 0))).WantFinal(t, model.GlobalWindow,
+	collect(t, recipes.Revenue(transforms.UpsertTable(purchases, 0))).WantFinal(t, model.GlobalWindow,
 		model.KVOf(recipes.Bucket{Category: "food", Start: at(0)}, 400),
 		model.KVOf(recipes.Bucket{Category: "food", Start: at(5 * minute)}, 50))
 }

@@ -28,7 +28,7 @@ func TestWordCount(t *testing.T) {
 		End()
 
 	counts := streamtest.Capture(wordcount.WordCount(lines))
-	streamtest.Run(t, &p)
+	streamtest.Run(t, &p, streamtest.CheckContracts())
 	counts.WantPanes(t,
 		streamtest.Early(firstMinute, word("to", 1), word("be", 1)),
 		streamtest.OnTime(firstMinute, word("to", 2), word("be", 2), word("or", 1), word("not", 1)),
@@ -48,7 +48,7 @@ func TestRunningCountEvery10Seconds(t *testing.T) {
 		Add(12*second, "be", "be"). // step 6
 		Elapse(10 * time.Second).   // step 7
 		End()                       // step 8: no words since the last pane
-	streamtest.Collect(t, wordcount.WordCount(lines)).WantPanes(t,
+	collect(t, wordcount.WordCount(lines)).WantPanes(t,
 		streamtest.Early(firstMinute, word("be", 2)).AtStep(4),
 		streamtest.Early(firstMinute, word("be", 4)).AtStep(7))
 }
@@ -59,7 +59,7 @@ func TestEachMinuteIsCountedByItself(t *testing.T) {
 		Add(59*second, "the mill").
 		Add(60*second, "the race").
 		End()
-	streamtest.Collect(t, wordcount.WordCount(lines)).WantPanes(t,
+	collect(t, wordcount.WordCount(lines)).WantPanes(t,
 		streamtest.OnTime(firstMinute, word("the", 1), word("mill", 1)),
 		streamtest.OnTime(nextMinute, word("the", 1), word("race", 1)))
 }
@@ -67,5 +67,5 @@ func TestEachMinuteIsCountedByItself(t *testing.T) {
 func TestLineWithoutWordsCountsNothing(t *testing.T) {
 	var p model.Pipeline
 	lines := streamtest.NewStream[string](&p).Add(0, "", " \t").End()
-	streamtest.Collect(t, wordcount.WordCount(lines)).WantEmpty(t)
+	collect(t, wordcount.WordCount(lines)).WantEmpty(t)
 }

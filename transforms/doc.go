@@ -7,7 +7,8 @@
 // and downstream transforms are omitted.
 //
 // Tasks call user functions concurrently, so shared variables need a lock. A function must not modify its input
-// elements, which other transforms may also receive. A panic fails the job.
+// elements, which other transforms may also receive, or a value that it has emitted. streamtest.CheckContracts
+// reports both. A panic fails the job.
 //
 // # Reading and writing
 //
@@ -68,11 +69,11 @@
 // # Side inputs
 //
 //   - create one: [AsSingleton], [AsSingletonOr], [AsIterable], [AsMap], [AsMultimap], and [Both] for two
-//   - read one: [MapWith], [FilterWith], [DoWith]
+//   - read one: [MapWith], [FilterWith], [DoWith]; in a function with state, [WithSide] and [SideValue]
 //
 // # Custom transforms, parallelism and tests
 //
-//   - keep state per key: [DoKeyed], or [ParDoKeyed] with timers
+//   - keep state per key: [DoKeyed], or [ParDoKeyed] with timers; [SideOutput] for several outputs
 //   - name a group of transforms: [Composite]
 //   - balance the load: [Reshuffle], [SpreadHotKeys]
 //   - call a user function in a unit test: [OutputTo], [MapViewOf], [MultimapViewOf]

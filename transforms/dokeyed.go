@@ -89,7 +89,7 @@ type expiryDoFn[K comparable, U any] interface {
 // Do not keep state in captured variables, which are shared by all keys and tasks and are not checkpointed.
 //
 // For timers or window expiration callbacks, use [ParDoKeyed], whose documentation also applies to DoKeyed. See
-// docs/guide/state.md for both, and for the kinds of state.
+// docs/guide/state.md for both, and for the kinds of state. [WithSide] adds a side input, and a [SideOutput] another output.
 //
 // State: the contents of the cells, until the window expires. The global window expires only at the end of the
 // input, so on an unbounded input, clear the state or set an expiry on it.
@@ -147,10 +147,11 @@ func parDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], kin
 		Traits:    traits,
 		Options:   opts,
 	}
+	sides := &keyedSides{}
 	layout, err := checkKeyed(c, fn)
 	if err != nil {
 		d.Err = err
-		return model.Add1[U](c.Pipeline(), d)
+		return model.OutputOf[U](c.Pipeline(), sides.addTransform(c, d, reflect.TypeFor[U]()), 0)
 	}
 	hash, _ := hashOf[K]() // checkKeyed has validated K
 	d.Detail = layout.String()
@@ -158,14 +159,14 @@ func parDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], kin
 		Hash:   hash,
 		Layout: layout,
 		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, V] {
-			return keyedDoFnCallbacks(op, outs, s, layout, fn)
+			return keyedDoFnCallbacks(op, outs, s, layout, sides, fn)
 		},
 	})
-	return model.Add1[U](c.Pipeline(), d)
+	return model.OutputOf[U](c.Pipeline(), sides.addTransform(c, d, reflect.TypeFor[U]()), 0)
 }
 
 // keyedDoFnCallbacks returns the functions through which a task calls fn.
-func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s binding.Scope, layout *binding.Layout, fn KeyedDoFn[K, V, U]) (calls engine.KeyedCalls[K, V]) {
+func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s binding.Scope, layout *binding.Layout, sides *keyedSides, fn KeyedDoFn[K, V, U]) (calls engine.KeyedCalls[K, V]) {
 	var instanceErr error
 	if i, ok := fn.(KeyedInstancer[K, V, U]); ok {
 		instance := i.Instance()
@@ -175,6 +176,7 @@ func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s b
 	in := &currentElement{}
 	registerLifecycleMethods(op, fn, in)
 	out := newOutput[U](op, in, outs[0])
+	sides.attach(op, outs, s, in)
 	e := &Keyed[K, V]{Scope: s}
 	calls.Process = func(m *model.Meta, from *engine.KeyedElement[K, V]) error {
 		if instanceErr != nil {

@@ -34,7 +34,7 @@ func TestClicks(t *testing.T) {
 		Add(at(41*minute), Click{"web", "ada", "tea"}).
 		End()
 	visits, top, alerts := streamtest.Capture(sessions(clicks)), streamtest.Capture(topTen(clicks)), streamtest.Capture(silences(clicks))
-	streamtest.Run(t, &p)
+	streamtest.Run(t, &p, streamtest.CheckContracts())
 
 	visits.Want(t, Count{Key: "ada", Value: 2}, Count{Key: "bob", Value: 2}, Count{Key: "ada", Value: 1})
 	tea, ham, jam := Count{Key: "tea", Value: 2}, Count{Key: "ham", Value: 1}, Count{Key: "jam", Value: 1}

@@ -157,6 +157,9 @@ func (t *Task) takeSnapshot(id uint64) {
 	if t.in != nil {
 		s.Watermark = t.in.checkpointWatermark()
 	}
+	if o, ok := t.receiver.(*keyedSidesOp); ok {
+		s.Watermark = o.keyed.watermark
+	}
 	for _, r := range t.readers {
 		s.Splits = append(s.Splits, r.Position())
 	}

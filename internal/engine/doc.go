@@ -46,6 +46,7 @@
 //     indexes that triggerOp uses for windows with many retained values.
 //   - keyedOp runs a DoFn with state and timers, or a table with [PackedRows].
 //   - sideInputOp (side*.go) buffers elements until their side inputs are ready.
+//   - keyedSidesOp combines those two, for a DoFn with state and side inputs.
 //   - intervalJoin joins elements that are close in event time.
 //   - [QueryableTable] serves interactive queries, with published.go and sortedentries.go.
 //
@@ -62,7 +63,7 @@
 //   - Checkpoints: barrier, saved*, largekeys*.
 //   - Upgrades: replay, tap, rowcounts, latestrows, upgradekeyed, partialwindows.
 //   - Poison elements: poison*, quarantinegate.
-//   - Diagnostics: taskstatus, inspect, trace, isolate.
+//   - Diagnostics: taskstatus, inspect, trace, isolate, intercept.
 //
 // The aggregation operators refer to keys and accumulators by table index ([backend.Entry]), and their generic code is
 // confined to typed.go. triggerOp and keyedOp both use windowAllocator and windowLists for per-key windows. All state

@@ -44,7 +44,7 @@ func newDroppedEmitter[K comparable, V any](op *Op, outs [][]any) droppedElement
 //go:noinline
 func droppedPort(op *Op, t reflect.Type) int {
 	for port := 1; port < len(op.Node.Outputs); port++ {
-		if op.Node.Outputs[port].Type == t {
+		if c := op.Node.Outputs[port]; c.Late && c.Type == t {
 			return port
 		}
 	}

@@ -41,7 +41,7 @@ func (t *Task) hasFinishedInitialLoad() bool {
 	if !t.in.allLoaded() {
 		return false
 	}
-	if s, ok := t.receiver.(*sideInputOp); ok && !s.initialWindowsProcessed() {
+	if s := t.sideInputs(); s != nil && !s.initialWindowsProcessed() {
 		return false
 	}
 	return t.hasEmittedInitialAsyncResults()
@@ -129,8 +129,8 @@ type incompleteReader interface{ MayLackRows() bool }
 func (t *Task) LoadStatus() LoadStatus {
 	s := LoadStatus{WasPresumed: t.initialLoadPresumed, IsPresumed: slices.ContainsFunc(t.readers, (*openSplit).isLoadPresumed)}
 	s.MayLackRows = slices.ContainsFunc(t.readers, func(r *openSplit) bool { return r.incomplete != nil && r.incomplete.MayLackRows() })
-	side, hasSideInputs := t.receiver.(*sideInputOp)
-	s.HasWaitingElements = hasSideInputs && len(side.blockedWindows) > 0 || t.hasAsync && t.pendingCallSummary().Of != nil
+	side := t.sideInputs()
+	s.HasWaitingElements = side != nil && len(side.blockedWindows) > 0 || t.hasAsync && t.pendingCallSummary().Of != nil
 	return s
 }
 

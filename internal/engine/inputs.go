@@ -110,9 +110,5 @@ func (in *inputChannels) checkpointWatermark() model.Timestamp {
 	return in.mainWatermarks().min
 }
 
-// restore sets all channels to a watermark returned by checkpointWatermark.
-func (in *inputChannels) restore(t model.Timestamp) {
-	for _, w := range in.ports {
-		w.restore(t)
-	}
-}
+// restore sets the channels of the main input to the watermark of a checkpoint.
+func (in *inputChannels) restore(t model.Timestamp) { in.mainWatermarks().restore(t) }

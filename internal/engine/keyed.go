@@ -138,6 +138,9 @@ func processKeyedRecords[K comparable, V any](g *keyedOp, batch any, process fun
 			g.prefetch(g.prefetcher.prefetchKeys(g.keys))
 		}
 		r := &rows[i]
+		if g.sides != nil && g.sides.bufferIfNotReady(&r.Meta, r.Hash, r) {
+			continue
+		}
 		g.call.meta = r.Meta
 		g.op.Enter(&g.call.meta, r)
 		k, isNew := keys.FindOrInsert(r.Hash, &r.Key)

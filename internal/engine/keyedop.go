@@ -25,6 +25,7 @@ type keyedOp struct {
 	onReplay     func(*model.Meta, *KeyedFiring) bool
 	frame        *binding.Frame
 	processBatch func(batch any) // calls processKeyedRecords
+	sides        *keyedSidesOp   // nil unless the DoFn has side inputs
 
 	watermark, now          model.Timestamp
 	inputEnded              bool          // the watermark has passed the expiry of the global window
@@ -176,6 +177,9 @@ func (g *keyedOp) Receive(_ int, batch any) {
 // beginElement starts the callback for an element of the current key and returns the element's window. If that window
 // has expired, it returns nil and the element is dropped.
 func (g *keyedOp) beginElement(m *model.Meta) *keyedWindow {
+	if g.sides != nil && g.sides.disposition(m.Window) == dispositionDrop {
+		return nil
+	}
 	c := &g.call
 	w := g.findOrCreateWindow(m.Window)
 	if w == nil || g.op.Failed() {

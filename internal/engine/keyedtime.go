@@ -16,6 +16,9 @@ func (g *keyedOp) Advance(_ int, watermark model.Timestamp) {
 		if n%(prefetchKeys/2) == 0 && g.shouldPrefetch() {
 			g.prefetchDueKeys(&g.wakeupQueues[binding.EventTime], watermark)
 		}
+		if g.sides != nil && g.sides.blocksNextTimer(backend.EventTime, watermark) {
+			return
+		}
 		due, ok := g.wakeupQueues[binding.EventTime].popDue(watermark)
 		if !ok {
 			break
@@ -39,6 +42,9 @@ func (g *keyedOp) Advance(_ int, watermark model.Timestamp) {
 func (g *keyedOp) AdvanceProcessingTime(now model.Timestamp) {
 	for !g.op.Failed() && !g.op.task.frozenClock.keepsTimers() {
 		loadDueKeys(&g.wakeupQueues[binding.ProcessingTime], g.keys, backend.ProcessingTime, now)
+		if g.sides != nil && g.sides.blocksNextTimer(backend.ProcessingTime, now) {
+			break
+		}
 		due, ok := g.wakeupQueues[binding.ProcessingTime].popDue(now)
 		if !ok {
 			break

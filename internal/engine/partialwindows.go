@@ -17,19 +17,27 @@ func (t *Task) withholdPartialWindows(op *Op, outs [][]any) [][]any {
 	if until == model.MinTimestamp {
 		return outs
 	}
+	op.consumers = nil // batches would bypass the filter
+	for port, c := range op.Node.Outputs {
+		if !c.Late {
+			outs[port] = []any{op.withholdUntil(until, outs[port])}
+		}
+	}
+	return outs
+}
+
+func (o *Op) withholdUntil(until model.Timestamp, emits []any) probe {
 	var consumers []probe
-	for _, emit := range outs[0] {
+	for _, emit := range emits {
 		consumers = append(consumers, untypedEmit(emit))
 	}
-	op.consumers = nil // batches would bypass the filter
-	outs[0] = []any{probe(func(m *model.Meta, v any) {
+	return func(m *model.Meta, v any) {
 		if m.Window.Start > until {
 			for _, next := range consumers {
 				next(m, v)
 			}
 		} else if !m.Pane.Retraction {
-			op.Counts.Withheld++
+			o.Counts.Withheld++
 		}
-	})}
-	return outs
+	}
 }

@@ -150,7 +150,7 @@ func (o *Op) inputElement(v any, at *model.Timestamp) (none reflect.Value) {
 		return none
 	}
 	typ, value := o.Node.Inputs[0].Type, reflect.ValueOf(v)
-	if o.Node.Class == model.Exchange && !o.isSender && !o.perPortWatermarks {
+	if o.Node.Class == model.Exchange && !o.isSender && (!o.perPortWatermarks || o.keyed != nil) {
 		if _, row := v.(keyedElement); !row || o.receivesAccumulators() {
 			return none
 		}

@@ -110,16 +110,20 @@ func (s *sideInputOp) Receive(port int, batch any) {
 
 // admitElement counts an element, which has exactly one window, and returns its disposition.
 func (s *sideInputOp) admitElement(m *model.Meta) elementDisposition {
-	if !s.dispositionCached || m.Window != s.cachedWindow {
-		s.classifyWindow(m.Window)
-	}
 	switch c := &s.op.Counts; {
-	case s.disposition == dispositionDrop:
+	case s.dispositionOf(m.Window) == dispositionDrop:
 		c.countDropped(m)
 	case m.Window.End <= s.watermark:
 		c.Late++
 	default:
 		c.OnTime++
+	}
+	return s.disposition
+}
+
+func (s *sideInputOp) dispositionOf(w model.Window) elementDisposition {
+	if !s.dispositionCached || w != s.cachedWindow {
+		s.classifyWindow(w)
 	}
 	return s.disposition
 }

@@ -19,7 +19,12 @@ type SideSpec[T, S any] struct {
 }
 
 // IsSideInputLookupOnly reports whether n is an exchange that reads side inputs, and does nothing else. Its elements keep their order.
-func IsSideInputLookupOnly(n *model.Node) bool { return exchangeOf(n).sideInputs != nil }
+func IsSideInputLookupOnly(n *model.Node) bool {
+	return HasSideInputs(n) && exchangeOf(n).layout == nil
+}
+
+// HasSideInputs reports whether all inputs of n but the first are side inputs.
+func HasSideInputs(n *model.Node) bool { return exchangeOf(n).sideInputs != nil }
 
 // A SideView is a transform's view of one or more side inputs.
 type SideView[S any] struct {
@@ -132,6 +137,8 @@ func newSideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Rec
 			process(m, v, &side)
 		}
 	}
+	// An element from a checkpoint or a topic does not pass the sender's filter again.
+	processElement = op.WithPoisonFilter(Emit[T](processElement)).(Emit[T])
 	g.processBuffered = func(waiting any, from, to int) {
 		elements := waiting.(*waitingCell[T]).Elements[from:to]
 		for i := range elements {

@@ -131,7 +131,7 @@ func (t *Task) build() error {
 		op := t.op(n)
 		outs := t.outputConsumers(op, built)
 		t.cursor.op = op
-		built[n] = fusedOp{op, op.WithPoisonFilter(spec.Fuse(op, outs))}
+		built[n] = fusedOp{op, op.WithPoisonFilter(op.interceptInput(0, spec.Fuse(op, outs)))}
 	}
 	t.cursor.op = nil // with a nil op, panics are attributed to the stage's first operator
 	switch spec := s.Head.Spec.(type) {
@@ -185,6 +185,7 @@ func (t *Task) outputConsumers(from *Op, built map[*model.Node]fusedOp) [][]any 
 				to.op = t.op(consumer.Node)
 				to.op.isSender = true
 				to.emit = to.op.withPoisonFilterForPort(consumer.Port, consumer.Node.Spec.(ExchangeSpec).Sender(to.op, consumer.Port))
+				to.emit = to.op.interceptInput(consumer.Port, to.emit)
 			}
 			if outs[port] = t.appendTapProbes(from, consumer, to.emit, outs[port]); t.cfg.Inspector == nil {
 				outs[port] = append(outs[port], to.emit)
@@ -195,7 +196,7 @@ func (t *Task) outputConsumers(from *Op, built map[*model.Node]fusedOp) [][]any 
 				from.consumers = append(from.consumers, to.op)
 			}
 		}
-		outs[port] = t.addWatchProbes(from, c, outs[port])
+		outs[port] = from.interceptOutput(port, t.addWatchProbes(from, c, outs[port]))
 	}
 	return outs
 }

@@ -121,7 +121,11 @@ func (t *Task) HoldCause() (h HoldCause) {
 		h.Key, h.Window = formatTruncated(backend.KeyOf(keys.Keys, k)), w
 		h.KeyGroup = backend.KeyGroup(backend.HashOf(keys.Keys, k), t.cfg.KeyGroups)
 	}
-	switch g := t.receiver.(type) {
+	holder := t.receiver
+	if o, ok := holder.(*keyedSidesOp); ok {
+		holder = o.holder()
+	}
+	switch g := holder.(type) {
 	case *sideInputOp:
 		h.Kind = HoldBySideInput
 	case *triggerOp:

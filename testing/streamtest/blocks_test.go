@@ -12,5 +12,5 @@ func init() { blockengine.Adopt() }
 
 func TestAllFiguresOnTheBlockEngine(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "runs all tests again")
-	blockengine.Again(t, "nothing")
+	blockengine.Again(t, "TestCheckContracts") // the checks need the direct runner
 }

@@ -17,7 +17,8 @@
 //
 // [Collect] runs the pipeline, and the methods of [Captured] check the output of one collection. To check several
 // collections of one job, call [Capture] on each and then [Run]. [WantError] runs a pipeline that is expected to
-// fail. Tests never sleep, because the script controls the clock.
+// fail. Tests never sleep, because the script controls the clock. Pass [CheckContracts] to Run to find code that is
+// right in one process and wrong on a cluster.
 //
 // # Several inputs
 //

@@ -24,6 +24,7 @@ type options struct {
 	run              func(context.Context, *model.Pipeline) (runners.Report, error)
 	useSynctestClock bool
 	stopAfter        time.Duration
+	checksContracts  bool
 }
 
 // Parallelism runs the pipeline with n tasks per stage, instead of one per core. The
@@ -82,7 +83,9 @@ func runPipeline(t testing.TB, p *model.Pipeline, opts []Option) (*jobResult, er
 	for _, m := range p.Metrics() {
 		m.Reset()
 	}
-	err := o.execute(t, p, out)
+	ctx, reportViolations := o.watchContracts(t, p)
+	err := o.execute(ctx, t, p, out)
+	reportViolations()
 	if err != nil && p.Err() != nil {
 		t.Fatalf("the pipeline has construction errors:\n%v", err)
 	}
@@ -90,7 +93,7 @@ func runPipeline(t testing.TB, p *model.Pipeline, opts []Option) (*jobResult, er
 }
 
 // execute runs p and stores the runner's report in out.
-func (o *options) execute(t testing.TB, p *model.Pipeline, out *jobResult) (err error) {
+func (o *options) execute(ctx context.Context, t testing.TB, p *model.Pipeline, out *jobResult) (err error) {
 	t.Helper()
 	stopped := make(chan struct{})
 	stop := sync.OnceFunc(func() { close(stopped) })
@@ -109,13 +112,13 @@ func (o *options) execute(t testing.TB, p *model.Pipeline, out *jobResult) (err 
 	case o.run != nil && o.stopAfter > 0:
 		t.Fatal("StopAfter has no effect on RunBy; stop the job in the function passed to RunBy")
 	case o.run != nil:
-		out.report, err = o.run(t.Context(), p)
+		out.report, err = o.run(ctx, p)
 		return err
 	case o.stopAfter > 0:
 		defer time.AfterFunc(o.stopAfter, stop).Stop()
 	}
 	r := direct.Runner{Parallelism: o.parallelism, SourceBatch: o.sourceBatchSize, Stop: stopped, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))}
-	out.report, err = r.Run(t.Context(), p)
+	out.report, err = r.Run(ctx, p)
 	if err == runners.ErrStopped { // only this function stops the job
 		return nil
 	}

@@ -69,7 +69,7 @@ type BundleResult struct {
 	// arrives. Hold is the task's watermark hold: a lower bound on the event times of the output of that work. Each is
 	// MaxTimestamp if there is no such work.
 	Next, NextNow, Hold model.Timestamp
-	// Reached is the watermark of the task's input. With side inputs, it is MinTimestamp.
+	// Reached is the watermark of the task's input. With side inputs, it may be lower.
 	Reached model.Timestamp
 	// Splits are the unread remainders of a source's splits, and Watermark is a lower bound on the event times of their
 	// elements.

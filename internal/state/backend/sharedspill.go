@@ -124,6 +124,9 @@ func (d *Store) EvictExcessShared() {
 	d.spillConfig.Resident = n
 }
 
+// AddSharedToResident completes the memory use that [Table.EvictExcess] has just reported, for a task that also has shared state.
+func (d *Store) AddSharedToResident() { d.spillConfig.Resident += d.sharedStateBytes() }
+
 func (d *Store) forEachBroadcastTracker(visit func(c *BroadcastStateTracker)) {
 	for _, t := range d.spillableShared {
 		for c := t.oldest; c != nil; c = c.newer {

@@ -51,6 +51,8 @@ type Frame struct {
 	err        error
 	changeLogs []ChangeLog // nil unless the operator saves the current cell states incrementally
 	taskLocals []any       // by cell index; see TaskLocal
+
+	attachments []attachment
 }
 
 // NewFrame returns a Frame for a DoFn with layout l, whose cells access the host through a.

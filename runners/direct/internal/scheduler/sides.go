@@ -31,7 +31,7 @@ func (s *Scheduler) linkSideInputs() {
 	if s.scriptedTime { // the test script determines the order of the inputs
 		return
 	}
-	lookups := slices.DeleteFunc(slices.Clone(s.stages), func(st *stage) bool { return !engine.IsSideInputLookupOnly(st.Head) })
+	lookups := slices.DeleteFunc(slices.Clone(s.stages), func(st *stage) bool { return !engine.HasSideInputs(st.Head) })
 	for _, st := range s.stages {
 		isSideInput := func(f plan.StageInput) bool {
 			return f.Port > 0 && (f.From == st.Stage || slices.Contains(st.descendants, s.stages[f.From.ID]))

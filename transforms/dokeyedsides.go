@@ -1,0 +1,212 @@
+package transforms
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/internal/util/usercode"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/state"
+)
+
+// WithSide returns the option that lets the function of [DoKeyed] or [ParDoKeyed] read a side input, with [SideValue]. Pass it
+// once for each side input. Their state is stored by position, so add a new one after the others.
+//
+// Elements and timers wait until the side inputs of their window are ready (see [Side]). No event-time timer fires before a
+// waiting element with an earlier timestamp has been processed. A change of the side input does not call the function; the
+// next element or timer sees it. With merging windows, the side input must be in the global window.
+func WithSide[S any](side Side[S]) model.Option {
+	return model.Requesting(sideInputRequest{side.collections, side.view.Inputs})
+}
+
+// SideValue returns the current contents of a side input that was passed to [WithSide]. The scope is the [Keyed] or [Firing]
+// of the call, and selects the window. Do not modify the result, or retain it after the call.
+func SideValue[S any](s state.Scope, side Side[S]) S {
+	bound := side.collections.boundIn(s)
+	v, err := engine.ReadSideView(bound.op, side.view, bound.firstInput)
+	if err != nil {
+		panic(usercode.Failure{Err: err})
+	}
+	return v
+}
+
+// A SideOutput is an additional output of [DoKeyed] or [ParDoKeyed]. Pass its To as an option, and then read its Collection:
+//
+//	var audit transforms.SideOutput[string]
+//	alerts := transforms.DoKeyed(payments, cells, func(_ context.Context, e *transforms.Keyed[string, int], out transforms.Output[Alert]) error {
+//		audit.Emit(e, "checked "+e.Key)
+//		return nil
+//	}, audit.To())
+//	transforms.Write(audit.Collection(), log)
+//
+// It has the windows of the main output. A SideOutput belongs to one transform. Copies made after To refer to the same output.
+type SideOutput[T any] struct{ port *sideOutputPort }
+
+// A sideOutputPort is the output that a SideOutput is bound to.
+type sideOutputPort struct {
+	element   reflect.Type
+	newOutput func(op *engine.Op, in *currentElement, consumers []any) any
+
+	pipeline *model.Pipeline
+	node     *model.Node
+	index    int
+}
+
+// To returns the option that adds the output to a transform.
+func (o *SideOutput[T]) To() model.Option {
+	if o.port == nil {
+		o.port = &sideOutputPort{element: reflect.TypeFor[T]()}
+		o.port.newOutput = func(op *engine.Op, in *currentElement, consumers []any) any { return newOutput[T](op, in, consumers) }
+	}
+	return model.Requesting(o.port)
+}
+
+// Emit is like [Output.Emit]. The scope is the [Keyed] or [Firing] of the call.
+func (o *SideOutput[T]) Emit(s state.Scope, v T) { o.port.boundIn(s).(Output[T]).Emit(v) }
+
+// EmitAt is like [Output.EmitAt].
+func (o *SideOutput[T]) EmitAt(s state.Scope, t model.Timestamp, v T) {
+	o.port.boundIn(s).(Output[T]).EmitAt(t, v)
+}
+
+// Collection returns the emitted elements. Call it after the transform has been built.
+func (o *SideOutput[T]) Collection() model.PCollection[T] {
+	if o.port == nil || o.port.pipeline == nil {
+		panic("millrace: the SideOutput is not attached to a transform; pass its To() as an option before calling Collection")
+	}
+	return model.OutputOf[T](o.port.pipeline, o.port.node, o.port.index)
+}
+
+// Refuse implements model.Request.
+func (o *sideOutputPort) Refuse(p *model.Pipeline) error {
+	o.pipeline = p
+	return errors.New("only DoKeyed and ParDoKeyed accept a SideOutput; for a function without state, use transforms.Do2 or Do3")
+}
+
+func (o *sideOutputPort) boundIn(s state.Scope) any {
+	out := binding.Attached(s, o)
+	if out == nil {
+		panic(usercode.Failure{Err: fmt.Errorf("the SideOutput used at %v is not an output of this call; pass its To() as an option of the transform, and pass a DoFn that contains it as a pointer", model.UserSite())})
+	}
+	return out
+}
+
+// A sideInputRequest is the option of WithSide.
+type sideInputRequest struct {
+	collections sideCollections
+	inputs      []*engine.SideInput
+}
+
+// Refuse implements model.Request.
+func (sideInputRequest) Refuse(*model.Pipeline) error {
+	return errors.New("only DoKeyed and ParDoKeyed accept WithSide; for a function without state, use transforms.DoWith or MapWith")
+}
+
+// A boundSide locates a Side in a task.
+type boundSide struct {
+	op         *engine.Op
+	firstInput int
+}
+
+// identity is the same for all copies of a Side.
+func (s sideCollections) identity() *sideCollection {
+	if len(s) == 0 {
+		return nil
+	}
+	return &s[0]
+}
+
+func (s sideCollections) boundIn(scope state.Scope) *boundSide {
+	bound, ok := binding.Attached(scope, s.identity()).(*boundSide)
+	if !ok {
+		panic(usercode.Failure{Err: fmt.Errorf("the Side read at %v is not an input of this call; pass transforms.WithSide with the same Side as an option of the transform", model.UserSite())})
+	}
+	return bound
+}
+
+// keyedSides holds the side inputs and side outputs of a stateful DoFn.
+type keyedSides struct {
+	inputs  []sideInputRequest
+	outputs []*sideOutputPort
+}
+
+// addTransform adds the transform d, with the side inputs and outputs that its options request. Built-in transforms have no
+// function that could use them, and so leave those options to be refused.
+//
+//go:noinline
+func (k *keyedSides) addTransform(c model.Input, d model.Definition, out reflect.Type) *model.Node {
+	p := c.Pipeline()
+	if isUserFunction := d.Traits == (model.Traits{}); isUserFunction {
+		k.inputs, d.Options = model.PartRequests[sideInputRequest](d.Options)
+		k.outputs, d.Options = model.PartRequests[*sideOutputPort](d.Options)
+	}
+	k.defineInputs(c, &d)
+
+	d.Outputs = []reflect.Type{out}
+	for _, o := range k.outputs {
+		if o.pipeline != nil {
+			d.Err = errors.Join(d.Err, errors.New("the SideOutput is already in use; declare one for each output of each transform"))
+		}
+		o.pipeline, o.index = p, len(d.Outputs)
+		d.Outputs = append(d.Outputs, o.element)
+	}
+	n := p.Add(d)
+	for _, o := range k.outputs {
+		o.node = n
+	}
+	return n
+}
+
+func (k *keyedSides) defineInputs(c model.Input, d *model.Definition) {
+	var collections sideCollections
+	var inputs []*engine.SideInput
+	for _, side := range k.inputs {
+		d.Err = errors.Join(d.Err, side.collections.checkMainInput(c, len(side.inputs) == 0), side.collections.checkMergingMainInput(c))
+		collections = append(collections, side.collections...)
+		inputs = append(inputs, side.inputs...)
+	}
+	if len(inputs) == 0 || d.Err != nil {
+		return
+	}
+	d.Spec.(*engine.Exchange).AddSideInputs(inputs)
+	d.Sides = collections.inputs()
+	d.Traits.LooksUp = true
+	if d.Detail != "" {
+		d.Detail += "; "
+	}
+	d.Detail += collections.describeViews()
+}
+
+// checkMergingMainInput returns an error if merging could move state to a window whose side input is not ready.
+func (s sideCollections) checkMergingMainInput(c model.Input) error {
+	main := windowingOf(c)
+	if main == nil || main.Grouped {
+		return nil
+	}
+	if _, isMerging := main.Strategy.Windows.(model.MergingWindowFn); !isMerging {
+		return nil
+	}
+	for _, side := range s {
+		if w := windowingOf(side.in); w != nil && !engine.IsGlobalWindowFn(w.Strategy.Windows) {
+			return fmt.Errorf("the main input has merging windows (%v, set at %v), but the side input %s is windowed; put the side input into windowing.Global", main.Strategy.Windows, main.Site, side.description)
+		}
+	}
+	return nil
+}
+
+// attach makes the side inputs and outputs available to the calls of one task.
+//
+//go:noinline
+func (k *keyedSides) attach(op *engine.Op, outs [][]any, s binding.Scope, in *currentElement) {
+	first := 0
+	for _, side := range k.inputs {
+		binding.Attach(s, side.collections.identity(), &boundSide{op, first})
+		first += len(side.inputs)
+	}
+	for _, o := range k.outputs {
+		binding.Attach(s, o, o.newOutput(op, in, outs[o.index]))
+	}
+}

@@ -12,8 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -96,8 +94,8 @@ func (t topic) table(p *model.Pipeline) model.PCollection[pair] {
 // A job keeps its state directory between runs, and has another task in each.
 type job struct{ direct.Runner }
 
-func newJob() *job {
-	return &job{direct.Runner{Logger: slog.New(slog.DiscardHandler), Checkpoints: direct.Checkpoints{Dir: "state", Every: 5 * time.Second}.On(vfs.NewMem())}}
+func newJob(t *testing.T) *job {
+	return &job{direct.Runner{Logger: slog.New(slog.DiscardHandler), Checkpoints: direct.Checkpoints{Dir: t.TempDir(), Every: 5 * time.Second}}}
 }
 
 // run runs a pipeline for a minute, and checks the distinct results.
@@ -137,7 +135,7 @@ func TestTimersWaitForASideInputThatAnUpgradeAdds(t *testing.T) {
 					return sums
 				}
 			}
-			j, amounts := newJob(), topic{rows: []pair{kv("a", 1), kv("b", 2)}}
+			j, amounts := newJob(t), topic{rows: []pair{kv("a", 1), kv("b", 2)}}
 			j.run(t, amounts, version(nil))
 
 			time.Sleep(2 * time.Hour)
@@ -161,7 +159,7 @@ func TestRebuildingASideInputKeepsTheState(t *testing.T) {
 				return sums
 			}
 		}
-		j, amounts := newJob(), topic{rows: []pair{kv("a", 1)}}
+		j, amounts := newJob(t), topic{rows: []pair{kv("a", 1)}}
 		j.run(t, amounts, version(1))
 		amounts.watermark = second(100)
 		j.run(t, amounts, version(3), "timer a 1/30")
@@ -171,7 +169,7 @@ func TestRebuildingASideInputKeepsTheState(t *testing.T) {
 func TestAnElementThatHasWaitedCanBeQuarantined(t *testing.T) {
 	for _, isStateful := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			j := newJob()
+			j := newJob(t)
 			j.QuarantineAfter, j.Restart = 1, restart.Default()
 			j.run(t, topic{rows: []pair{kv("a", -1), kv("a", 1)}}, func(amounts model.PCollection[pair]) model.PCollection[string] {
 				f := limitedBy(topic{rows: []pair{kv("a", 10)}, delay: 12 * time.Second}.table(amounts.Pipeline()))

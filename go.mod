@@ -2,12 +2,25 @@ module github.com/millrace/millrace
 
 go 1.26.0
 
-// These packages import cloud SDKs or a server, which are slow to compile, so they are excluded from ./...
-// and .ci/run lists them explicitly. go run, go install and go test work on them as usual.
+// These directories import cloud SDKs or a server, or have large suites for features that smaller tests also cover. They are
+// slow to compile or run, so they are excluded from ./..., and .ci/run tests them. go run, go install and go test work on
+// each package as usual.
 ignore (
 	./cmd/millrace
+	./examples/kafkaflights
+	./examples/metering
 	./examples/sensors
+	./examples/shop
+	./testing/internal/kafkacluster
+	./testing/internal/kafkaproxy
+	./testing/internal/kafkasecurity
+	./testing/internal/lifecycle
+	./testing/internal/mistakes
+	./testing/internal/previous
 	./testing/internal/s3
+	./testing/internal/sqlanswers
+	./testing/internal/tables
+	./testing/internal/upgrades
 )
 
 // Without this, go mod tidy would drop what the ignored packages need.

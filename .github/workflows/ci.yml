@@ -20,7 +20,8 @@ jobs:
       fail-fast: false
       matrix:
         steps:
-          - tests flights nexmark
+          - tests
+          - suites flights nexmark
           - formatting modules vet platforms staticcheck
           - race
           - prism databases queues iceberg promises

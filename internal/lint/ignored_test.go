@@ -7,24 +7,30 @@ import (
 	"testing"
 )
 
-// A package that ./... excludes is vetted and tested only if the CI scripts list it explicitly.
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := fs.ReadFile(module, name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// A package that ./... excludes is vetted and tested only if .ci/packages finds it in go.mod.
 func TestTheScriptsNameWhatGoModIgnores(t *testing.T) {
-	read := func(name string) string {
-		text, err := fs.ReadFile(module, name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
+	if regexp.MustCompile(`(?m)^ignore [^(]`).MatchString(readFile(t, "go.mod")) {
+		t.Error("go.mod must list the ignored directories in a block")
 	}
-	ignored := regexp.MustCompile(`(?m)^(?:ignore)?\s+(\./\S+)`).FindAllStringSubmatch(read("go.mod"), -1)
-	all := []string{"./..."}
-	for _, m := range ignored {
-		all = append(all, m[1])
-	}
-	want := `ALL="` + strings.Join(all, " ") + `"`
 	for _, script := range []string{".ci/run", ".ci/soak"} {
-		if !strings.Contains(read(script), want) {
-			t.Errorf("%s must have the line %s", script, want)
+		if !strings.Contains(readFile(t, script), "\n. .ci/packages\n") {
+			t.Errorf("%s must source .ci/packages", script)
 		}
+	}
+}
+
+func TestTheGateRunsTheTestCommandOfTheReadme(t *testing.T) {
+	command := regexp.MustCompile(`go test .* \./\.\.\.`).FindString(readFile(t, "README.md"))
+	if command == "" || !strings.Contains(readFile(t, ".ci/run"), "\t"+command+"\n") {
+		t.Errorf(".ci/run must run %q", command)
 	}
 }

@@ -28,10 +28,11 @@ func TestNATSReadsMessagesThatResembleStatusReports(t *testing.T) {
 	must(t, err)
 	defer r.Close()
 	var got []string
-	for start := time.Now(); len(got) < len(want) && time.Since(start) < 5*time.Second; time.Sleep(time.Millisecond) {
+	eventually(t, "the messages", func() bool {
 		_, err := r.Read(t.Context(), 10, func(m *message.Message, _ model.Timestamp) { got = append(got, m.Attributes["Status"]) })
 		must(t, err)
-	}
+		return len(got) >= len(want)
+	})
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
@@ -42,10 +43,16 @@ func TestNATSReadsManyPullRequestsWithoutStalling(t *testing.T) {
 	for i := range 60 {
 		s.publish("s.a", strings.Repeat("x", 1_000_000>>(i%5)))
 	}
-	start := time.Now()
+	// The source recovers from a stall by creating another consumer.
+	creations, err := s.js.Conn().SubscribeSync("$JS.API.CONSUMER.CREATE.S.>")
+	must(t, err)
+	must(t, s.js.Conn().Flush())
+
 	got, _, err := readBacklog(t, natsSource(), firstSplit(t, natsSource()), 100)
-	if len(got) != 60 || time.Since(start) > 9*time.Second {
-		t.Errorf("got %d messages and %v after %v", len(got), err, time.Since(start))
+	must(t, err)
+	must(t, s.js.Conn().Flush())
+	if consumers, _, _ := creations.Pending(); len(got) != 60 || consumers != 1 {
+		t.Errorf("got %d messages through %d consumers, want 60 through one", len(got), consumers)
 	}
 }
 

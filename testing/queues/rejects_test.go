@@ -9,9 +9,11 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/logger"
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -151,13 +153,27 @@ func TestNATSSinkNeedsNoPermissionToListStreams(t *testing.T) {
 	deny := &server.Permissions{Publish: &server.SubjectPermission{Deny: []string{"$JS.API.>"}}}
 	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: -1, NoSigs: true, Users: []*server.User{{Username: "u", Password: "p", Permissions: deny}}})
 	must(t, err)
+	denials := &denialCounter{Logger: logger.NewFileLogger(filepath.Join(t.TempDir(), "log"), false, false, false, false)}
+	s.SetLogger(denials, false, false)
 	s.Start()
 	defer s.Shutdown()
 	eventually(t, "the server", func() bool { return s.ReadyForConnections(time.Second) })
 	out := natsio.Sink(natsio.SinkOptions[string]{Server: natsio.Server{URL: "nats://u:p@" + s.Addr().String()}, Subject: func(string) string { return "s.a" }})
 	must(t, writeWithoutCommit(t, out, strings.Repeat("x", 2000)))
-	start := time.Now()
-	if err := writeWithoutCommit(t, out, strings.Repeat("x", 2<<20)); err == nil || time.Since(start) >= 2*time.Second {
-		t.Errorf("got %v after %v", err, time.Since(start))
+	// The server does not answer a denied request, so the sink must not repeat it.
+	if err := writeWithoutCommit(t, out, strings.Repeat("x", 2<<20)); err == nil || denials.count.Load() != 1 {
+		t.Errorf("got %v after %d denied requests", err, denials.count.Load())
+	}
+}
+
+// A denialCounter counts the requests that a NATS server logs as denied.
+type denialCounter struct {
+	server.Logger
+	count atomic.Int64
+}
+
+func (d *denialCounter) Errorf(format string, args ...any) {
+	if strings.Contains(fmt.Sprintf(format, args...), "Publish Violation") {
+		d.count.Add(1)
 	}
 }

@@ -1,0 +1,147 @@
+// These are the golden tests of upgrades: what each edit does on each runner. They run no job. They are in this directory
+// because only the Kafka runner's packages can import its record of a version.
+package edits_test
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/streamsql"
+)
+
+var rewrite = flag.Bool("rewrite", false, "rewrite testdata/verdicts and the table in the manual")
+
+// An edit is a pair of programs. The second always has another executable.
+type edit struct {
+	name          string
+	before, after program
+	allowPartial  []string
+}
+
+const (
+	countA   = "SELECT count(*) FROM a"
+	countB   = "SELECT count(*) FROM b"
+	sumOfT   = "SELECT sum(cents) FROM t GROUP BY shop"
+	inHours  = " FROM TUMBLE(a, at, INTERVAL '1' HOUR) GROUP BY window_start"
+	temporal = "; INSERT INTO other SELECT t.cents FROM a JOIN t FOR SYSTEM_TIME AS OF a.at ON t.id = a.id"
+)
+
+// documentedEdits are the rows of the table in the manual.
+var documentedEdits = []edit{
+	{name: "stream: add an aggregation", before: stream(), after: stream(hourly, sum)},
+	{name: "stream: change a function", before: stream(apply(double), hourly, sum), after: stream(apply(triple), hourly, sum)},
+	{name: "stream: change the windows", before: stream(hourly, sum), after: stream(windows(time.Minute, time.Minute, model.Accumulating), sum)},
+	{name: "stream: change the lateness", before: stream(hourly, sum), after: stream(windows(time.Hour, time.Hour, model.Accumulating), sum)},
+	{name: "stream: swap unnamed aggregations",
+		before: stream(hourly, branch(apply(double), sumAs()), apply(triple), sumAs()),
+		after:  stream(hourly, branch(apply(triple), sumAs()), apply(double), sumAs())},
+	{name: "table: add an aggregation", before: table(), after: table(sum)},
+	{name: "table: add a sink", before: table(), after: table(write("orders", ""))},
+	{name: "table: change a function", before: table(apply(double), sum), after: table(apply(triple), sum)},
+	{name: "table: change a combiner", before: table(sum), after: table(count)},
+	{name: "table: change a `Revision`", before: table(apply(double), sum), after: table(apply(double, model.Revision("2")), sum)},
+	{name: "table: move a mirror", before: table(write("old", "id")), after: table(write("new", "id"))},
+	{name: "table: change a mirror's key", before: table(write("orders", "id")), after: table(write("orders", "code"))},
+	{name: "SQL on a stream: change a filter", before: insert(countA), after: insert(countA + " WHERE cents > 0")},
+	{name: "SQL on a stream: change an aggregate of windows", before: insert("SELECT sum(cents)" + inHours), after: insert("SELECT max(cents)" + inHours)},
+	{name: "SQL on a stream: swap the branches of a union", before: insert(countA + " UNION ALL " + countB), after: insert(countB + " UNION ALL " + countA)},
+	{name: "SQL on a table: change a filter", before: insert(sumOfT), after: insert("SELECT sum(cents) FROM t WHERE id > 0 GROUP BY shop")},
+	{name: "SQL on a table: add a statement", before: insert(sumOfT), after: insert(sumOfT + "; INSERT INTO other SELECT id FROM t")},
+}
+
+var otherEdits = []edit{
+	{name: "unchanged table", before: table(sum, write("totals", "")), after: table(sum, write("totals", ""))},
+	{name: "unchanged retracting windows", before: stream(retracting, sum, write("totals", "")), after: stream(retracting, sum, write("totals", ""))},
+	{name: "unchanged SQL", before: insert(countA), after: insert(countA)},
+	{name: "unchanged SQL with a Go function", before: withFunction, after: withFunction},
+	{name: "remove an aggregation", before: stream(hourly, sum), after: stream()},
+	{name: "rename an aggregation", before: table(sum), after: table(sumAs(model.Name("revenue"), model.FormerName("total")))},
+	{name: "add an unnamed aggregation", before: stream(hourly, sumAs()), after: stream(hourly, branch(sumAs()), sumAs())},
+	{name: "move a sink", before: stream(write("old", "")), after: stream(write("new", ""))},
+	{name: "exempt a changed combiner", before: table(sum), after: table(count), allowPartial: []string{"total"}},
+	{name: "exempt an unknown transform", before: table(sum), after: table(sum), allowPartial: []string{"typo"}},
+	{name: "exempt edited SQL", before: insert(sumOfT), after: insert("SELECT sum(cents) FROM t WHERE id > 0 GROUP BY shop"), allowPartial: []string{"out"}},
+	{name: "count another stream", before: insert(countA), after: insert(countB)},
+	{name: "edit two similar branches",
+		before: insert(countA + " WHERE id > 1 UNION ALL " + countA + " WHERE id < 1"),
+		after:  insert(countA + " WHERE id > 2 UNION ALL " + countA + " WHERE id < 2")},
+	{name: "add a target of a stream", before: insert(countA), after: insert(countA + "; INSERT INTO other SELECT id FROM a")},
+	{name: "add a temporal join", before: insert(sumOfT), after: insert(sumOfT + temporal)},
+	{name: "join a new table", before: insert("SELECT cents FROM t"), after: insert("SELECT cents FROM t JOIN u USING (id)")},
+	{name: "edit VALUES that join a table", before: joinsValues("t", "1"), after: joinsValues("t", "2")},
+	{name: "edit VALUES that join a stream", before: joinsValues("a", "1"), after: joinsValues("a", "2")},
+	{name: "add a column to a captured table", before: keyed("capture", ""), after: keyed("capture", ", note text")},
+	{name: "add a column to the table of a topic", before: keyed("topic", ""), after: keyed("topic", ", note text")},
+}
+
+var withFunction = insert("SELECT sum(fee(cents)) FROM a", streamsql.Func("fee", func(cents int64) int64 { return cents }))
+
+func joinsValues(table, id string) program {
+	return insert("SELECT cents FROM " + table + " JOIN (VALUES (" + id + ")) v(id) USING (id)")
+}
+
+func keyed(connector, columns string) program {
+	return sql("CREATE TABLE k (id bigint PRIMARY KEY" + columns + ") WITH (connector = '" + connector + "'); INSERT INTO out SELECT id FROM k")
+}
+
+func TestVerdicts(t *testing.T) {
+	var b strings.Builder
+	for _, e := range append(documentedEdits, otherEdits...) {
+		fmt.Fprintf(&b, "# %s\n", e.name)
+		for _, r := range allRunners {
+			fmt.Fprintf(&b, "%s:\n%s", r.name, format(r.decide(t, e)))
+		}
+		b.WriteString("\n")
+	}
+	compareFile(t, "testdata/verdicts", b.String())
+}
+
+// format lists the changes other than state that is simply kept.
+func format(diff *runners.PlanDiff) string {
+	var b strings.Builder
+	for _, c := range diff.Changes {
+		if c.Verdict == runners.Kept && !c.Corrected && c.Partial+c.Unverified == "" {
+			continue
+		}
+		c.Site = ""
+		fmt.Fprintf(&b, "    %v\n", c)
+		if c.Derived {
+			b.WriteString("        needs no permission\n")
+		}
+		if c.Remedy != "" {
+			fmt.Fprintf(&b, "        remedy: %s\n", c.Remedy)
+		}
+	}
+	if diff.FromStreams != nil {
+		fmt.Fprintf(&b, "    from streams: %s\n", strings.Join(diff.FromStreams, ", "))
+	}
+	return sitePattern.ReplaceAllString(b.String(), "SITE")
+}
+
+var sitePattern = regexp.MustCompile(`[\w/]+_test\.go:\d+`)
+
+func compareFile(t *testing.T, path, want string) {
+	t.Helper()
+	if *rewrite {
+		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := must(os.ReadFile(path)); string(got) != want {
+		t.Errorf("%s is out of date; run this test with -rewrite, and review the diff", path)
+	}
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}

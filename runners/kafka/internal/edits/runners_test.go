@@ -1,0 +1,179 @@
+package edits_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/mirror"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/state/lineage"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+	"github.com/millrace/millrace/runners/kafka/internal/versions"
+)
+
+// This file writes each runner's record of the old program, and lets the runner compare the new program with it.
+
+var allRunners = []struct {
+	name   string
+	decide func(*testing.T, edit) *runners.PlanDiff
+}{
+	{"direct runner", onDirect},
+	{"Kafka workers", onKafka},
+	{"Flink", onFlink},
+}
+
+func (build program) pipeline() *model.Pipeline {
+	p := new(model.Pipeline)
+	build(p)
+	return p
+}
+
+// digestOf stands for a replay of the tables: other tables, or other code on the way to an input, give other rows.
+func digestOf(in *compat.Input) engine.Digest {
+	h := fnv.New64a()
+	for _, tap := range in.Taps {
+		fmt.Fprint(h, compat.TableNames(tap))
+	}
+	for _, edge := range in.EdgesToTaps() {
+		fmt.Fprint(h, plan.LogicOf(edge.Node), lineage.FunctionMarks(edge.Node))
+	}
+	return engine.Digest{Rows: 1, Sum: h.Sum64()}
+}
+
+// manifestOf returns the manifest of a checkpoint of p.
+func manifestOf(p *model.Pipeline) *checkpoint.Manifest {
+	job := must(blocks.NewJob(p, 1))
+	m := &checkpoint.Manifest{ID: 1, Program: "old", Transforms: compat.NewFreshPlan(job.Plan).Transforms}
+	for _, s := range job.Plan.Stages {
+		if s.Head.Class == model.Source {
+			m.Sources = append(m.Sources, checkpoint.Source{Name: s.Head.Name})
+		}
+		var identity struct{ Cells map[string][]string }
+		if err := json.Unmarshal(must(job.CheckCompatibility(s.ID, nil)).Identity, &identity); err != nil {
+			panic(err)
+		}
+		for _, name := range slices.Sorted(maps.Keys(identity.Cells)) {
+			m.Cells = append(m.Cells, checkpoint.Cell{Name: name, Schemas: identity.Cells[name]})
+		}
+	}
+
+	u := compat.NoUpgrade(job.Plan)
+	for _, in := range u.Inputs {
+		if in.IsFromTable() {
+			addInput(&m.Transforms[in.Node.ID], in, u.Describe(in))
+		}
+	}
+	return m
+}
+
+func addInput(t *checkpoint.Transform, in *compat.Input, record checkpoint.TableInput) {
+	digest := digestOf(in)
+	for _, tap := range in.Taps {
+		saved := checkpoint.Tap{Rows: digest.Rows, Sum: digest.Sum, From: compat.TableNames(tap), Schema: compat.SchemaText(tap)}
+		if tap.KeepsRows {
+			saved.Ledger = checkpoint.FirstLedgerID
+		}
+		record.Taps = append(record.Taps, saved)
+	}
+	for range in.Checks {
+		record.Checks = append(record.Checks, checkpoint.Tap{Rows: digest.Rows, Sum: digest.Sum})
+	}
+	t.Tables = append(t.Tables, record)
+	if d := mirror.Of(in.Node); d != nil {
+		t.Destination = new(compat.DescribeDestination(d))
+	}
+}
+
+func compareWithCheckpoint(e edit, o compat.Options) *compat.Upgrade {
+	o.Program = "new"
+	o.AllowPartial = e.allowPartial
+	from := checkpoint.Inspection{Manifest: manifestOf(e.before.pipeline()), SinksCommitted: true}
+	return must(compat.Compare(must(plan.New(e.after.pipeline())), from, o))
+}
+
+func onDirect(_ *testing.T, e edit) *runners.PlanDiff {
+	u := compareWithCheckpoint(e, compat.Options{})
+	replay := &compat.Replay{Digests: map[*engine.Tap]engine.Digest{}}
+	inputs, _, _ := u.Verifiable()
+	for _, in := range inputs {
+		for _, tap := range in.TapsAndChecks() {
+			replay.Digests[tap] = digestOf(in)
+		}
+	}
+	u.Classify(replay)
+	return u.Diff
+}
+
+func onKafka(_ *testing.T, e edit) *runners.PlanDiff {
+	newJob := func(build program, executable string) (*blocks.Job, compat.Options) {
+		p := build.pipeline()
+		job := must(keygroup.NewJob(p, 1, func(*model.Node) bool { return false }))
+		return job, compat.Options{Program: versions.ProgramOf(p, executable), AllowPartial: e.allowPartial}
+	}
+	before, o := newJob(e.before, "old")
+	last := must(versions.FromJob(before))
+	last.Program = o.Program
+	last = must(versions.Decode(last.Encode()))
+
+	after, o := newJob(e.after, "new")
+	next, changes, err := versions.NewSuccessor(after, last, o)
+	diff := &runners.PlanDiff{Changes: must(changes, err), FromStreams: versions.EditedStreamConsumers(after, last, next)}
+	findings := versions.UntappedConsumers(after, last)
+	if diff.Err(true) == nil {
+		findings = append(findings, changedDigests(before, after)...)
+	}
+	diff.Changes = versions.AddFindings(diff.Changes, after.Plan.Pipeline, findings, e.allowPartial)
+	versions.Reword(diff, after.Plan.Pipeline, last)
+	return diff
+}
+
+// changedDigests returns what the key groups find when they replay their tables.
+func changedDigests(before, after *blocks.Job) (findings []versions.Finding) {
+	for _, old := range compat.NoUpgrade(before.Plan).Inputs {
+		for _, in := range compat.NoUpgrade(after.Plan).Inputs {
+			if in.Node.Name == old.Node.Name && in.Port == old.Port && digestOf(in) != digestOf(old) {
+				findings = append(findings, versions.Finding{Node: in.Node, Changed: true, Reason: "the functions that feed it now give other rows for " + in.Origins[0].Producer.Name})
+			}
+		}
+	}
+	return findings
+}
+
+// onFlink restores each stage that has kept its name. Flink itself decides about the stages that were added or removed.
+func onFlink(t *testing.T, e edit) *runners.PlanDiff {
+	diff := new(runners.PlanDiff)
+	logs := map[string][]byte{}
+	for _, build := range []program{e.before, e.after} {
+		job := must(blocks.NewJob(build.pipeline(), 1))
+		job.RejectEditedQueries()
+		for _, s := range job.Plan.Stages {
+			if s.Head.Class == model.Source {
+				continue
+			}
+			task, err := job.Open(t.Context(), s.ID, 0, logs[s.Head.Name])
+			if err != nil {
+				_, reason, isRefusal := strings.Cut(err.Error(), "reading its state: ")
+				if !isRefusal {
+					t.Fatal(err)
+				}
+				diff.Changes = append(diff.Changes, runners.PlanChange{Verdict: runners.Refused, What: "state", Name: s.Head.Name, Details: []string{reason}})
+				continue
+			}
+			task.RequestFullSnapshot()
+			logs[s.Head.Name] = must(task.FinishBundle()).Log
+			task.Close()
+		}
+	}
+	return diff
+}

@@ -13,12 +13,12 @@ import (
 )
 
 // PurePackages lists the packages that must be deterministic and free of I/O.
-var PurePackages = []string{"internal/engine", "internal/state/backend", "internal/state/binding", "internal/state/compat", "internal/state/schema", "model/state", "windowing", "triggers"}
+var PurePackages = []string{"internal/engine", "internal/state/backend", "internal/state/binding", "internal/state/compat", "internal/state/schema", "internal/upgrade", "internal/upgrade/describe", "internal/upgrade/explain", "model/state", "windowing", "triggers"}
 
 // pureImports lists the standard library packages that pure packages may import. Package maps is excluded because it
 // iterates over maps.
 var pureImports = []string{
-	"bytes", "cmp", "context", "encoding/binary", "errors", "fmt", "hash/fnv", "hash/maphash", "iter", "math", "math/bits",
+	"bytes", "cmp", "context", "crypto/sha256", "encoding/binary", "errors", "fmt", "hash/fnv", "hash/maphash", "iter", "math", "math/bits",
 	"reflect", "regexp", "runtime/debug", "slices", "sort", "strconv", "strings", "time", "unicode", "unicode/utf8",
 }
 

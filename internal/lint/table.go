@@ -48,6 +48,12 @@ var Table = []Layer{
 	{Packages: []string{"internal/tables"}, Only: []string{"model", "model/coder", "internal/state/backend", "internal/util/flat", "internal/util/peek"}}, // independent of tasks
 	{Packages: []string{"internal/engine"}},
 	{Packages: []string{"internal/runner/totals"}, Only: []string{"internal/engine"}},
+	{ // decides on plain data: independent of the engine, checkpoints and runners
+		Packages: []string{"internal/upgrade"},
+		Only:     []string{"model", "internal/util/lists", "internal/plan", "internal/state/lineage"},
+	},
+	{Packages: []string{"internal/upgrade/explain"}, Only: []string{"internal/util/plural", "internal/mirror", "internal/upgrade"}},
+	{Packages: []string{"internal/upgrade/describe"}, Except: []string{"internal/state/backend", "internal/upgrade/explain"}},
 	{Packages: []string{"internal/runner/blocks"}}, // uses tasks, but not transforms
 	{Packages: []string{"internal/runner/failingrows"}, Only: []string{"model", "internal/plan", "internal/engine", "internal/state/lineage", "internal/runner/blocks"}},
 	{Packages: []string{"internal/transforms/exact", "internal/transforms/failure"}, Only: []string{}},
@@ -71,7 +77,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/runner/trace"}, Only: []string{"model", "internal/util/oneline"}},                                                             // plain data, independent of the engine
 	{Packages: []string{"internal/runner/inspect"}, Only: []string{"model", "model/coder", "internal/util/typename", "internal/util/valuetext", "internal/plan", "internal/engine", "internal/runner/query", "internal/runner/trace"}},
 	{Packages: []string{"queries"}, Only: []string{"model", "model/coder", "internal/engine", "internal/runner/query", "runners", "windowing"}},
-	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}},                                                                                                                                                                       // a test pipeline that uses only the public API
+	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}}, // a test pipeline that uses only the public API
 	{Packages: []string{"internal/runner/diagnostics"}, Only: []string{"model", "model/source", "internal/util/timestats", "internal/util/plural", "internal/util/stalls", "internal/util/typename", "triggers", "internal/plan", "internal/state/lineage", "internal/engine", "runners"}}, // independent of any specific runner
 	{Packages: []string{"internal/state/compat"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/env", "internal/runner/control", "internal/state/remote", "objectstore"}},                                                                                      // independent of any specific runner
 	{Packages: []string{"internal/runner/commit"}, Only: []string{"model/sink"}},
@@ -84,18 +90,18 @@ var Table = []Layer{
 		Packages: []string{"runners/direct/internal/scheduler"},
 		Only:     []string{"model", "model/source", "internal/util/plural", "internal/plan", "internal/state/backend", "internal/engine", "internal/runner/env", "runners", "internal/runner/diagnostics", "internal/runner/poison", "internal/sourcegroup", "runners/direct/internal/splits"},
 	},
-	{Packages: []string{"runners/direct/internal/rebuild"}, Only: []string{"model", "internal/mirror", "internal/plan", "internal/state/backend", "internal/engine", "internal/state/checkpoint", "internal/state/compat", "internal/runner/poison", "internal/runner/totals", "runners"}}, // independent of scheduling and sinks
-	{Packages: []string{"runners/direct/internal/checkpointer"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/fnapi", "internal/runner/diagnostics"}},                                                                                                         // independent of scheduling
+	{Packages: []string{"runners/direct/internal/rebuild"}, Only: []string{"model", "internal/mirror", "internal/plan", "internal/state/backend", "internal/engine", "internal/state/checkpoint", "internal/state/compat", "internal/upgrade", "internal/upgrade/describe", "internal/runner/poison", "internal/runner/totals", "runners"}}, // independent of scheduling and sinks
+	{Packages: []string{"runners/direct/internal/checkpointer"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/fnapi", "internal/runner/diagnostics"}},                                                                                                                                                          // independent of scheduling
 	{Packages: []string{"runners/direct", "runners/distributed"}},
 	{Packages: []string{"savepoint"}},
 	{Packages: []string{"internal/kafkautil"}, Only: []string{"internal/util/stalls"}}, // independent of pipelines
 	{Packages: []string{"runners/kafka/internal/changelog"}, Only: []string{}},         // independent of log contents
-	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"model", "model/coder", "internal/plan", "internal/engine", "internal/mirror", "internal/state/lineage", "internal/state/compat", "internal/runner/blocks", "runners"}},
+	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"model", "model/coder", "internal/plan", "internal/engine", "internal/mirror", "internal/state/lineage", "internal/state/compat", "internal/upgrade", "internal/upgrade/describe", "internal/util/lists", "internal/runner/blocks", "runners"}},
 	{Packages: []string{"runners/kafka/internal/assign"}, Only: []string{}},
 	{Packages: []string{"runners/kafka/internal/localstate"}, Only: []string{"internal/state/backend", "internal/runner/blocks", "runners/kafka/internal/changelog"}},
 	{ // independent of the Kafka client
 		Packages: []string{"runners/kafka/internal/keygroup"},
-		Only:     []string{"model", "model/source", "internal/util/quota", "internal/plan", "internal/state/lineage", "internal/engine", "internal/runner/totals", "internal/runner/poison", "internal/runner/blocks", "internal/runner/failingrows", "internal/runner/commit", "runners/kafka/internal/changelog", "runners/kafka/internal/versions"},
+		Only:     []string{"model", "model/source", "internal/util/quota", "internal/plan", "internal/state/lineage", "internal/engine", "internal/runner/totals", "internal/runner/poison", "internal/runner/blocks", "internal/runner/failingrows", "internal/runner/commit", "internal/upgrade", "runners/kafka/internal/changelog", "runners/kafka/internal/versions"},
 	},
 	{Packages: []string{"runners/kafka/internal/savepoints"}, Except: []string{"transforms", "runners/direct", "internal/kafkautil"}}, // independent of the Kafka client
 	{Packages: []string{"runners/kafka"}, Except: []string{"transforms", "runners/direct"}},

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/internal/state/compat"
+	planner "github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
@@ -66,7 +68,7 @@ func (a *application) checkFunctions(ctx context.Context, all []*versions.Versio
 		return nil
 	}
 	last := all[len(all)-2]
-	findings := versions.UntappedConsumers(a.blocks, last)
+	var findings []planner.Finding
 
 	// Without digests there is nothing to compare, and the tables of a refused version may be unreadable.
 	if plan := a.newKeyGroupPlan(all); last.Program != "" && plan.Tables != nil && diff.Err(true) == nil {
@@ -82,15 +84,13 @@ func (a *application) checkFunctions(ctx context.Context, all []*versions.Versio
 			findings = append(findings, found...)
 		}
 	}
-	diff.Changes = versions.AddFindings(diff.Changes, a.blocks.Plan.Pipeline, findings, a.upgradeOptions().AllowPartial)
-	versions.Reword(diff, a.blocks.Plan.Pipeline, last)
-	return nil
+	return versions.AddFindings(diff, a.blocks, last, a.versionOptions(), findings)
 }
 
 // changelogReadAttempts limits the reads of a changelog whose owner may replace its snapshot meanwhile.
 const changelogReadAttempts = 3
 
-func (a *application) checkKeyGroupFunctions(ctx context.Context, plan *keygroup.Plan, group int32) (_ []versions.Finding, err error) {
+func (a *application) checkKeyGroupFunctions(ctx context.Context, plan *keygroup.Plan, group int32) (_ []planner.Finding, err error) {
 	var state changelog.RecoveredState
 	for range changelogReadAttempts {
 		state, err = a.readStableState(ctx, group)
@@ -140,10 +140,9 @@ func (a *application) newKeyGroupPlan(all []*versions.Version) *keygroup.Plan {
 		Job: a.blocks, Fingerprint: all[len(all)-1].Fingerprint, Versions: all, Tables: versions.TappedTables(a.blocks),
 		CommitEvery: a.CommitEvery, AllowLost: a.AllowDropped, Spills: a.memory != nil, Log: a.Logger,
 		FailingRowGrace: minFailingRowGrace + a.SessionTimeout,
-		Accept: func(findings []versions.Finding) error {
+		Accept: func(findings []planner.Finding) error {
 			diff := runners.PlanDiff{App: a.App, Checkpoint: uint64(len(all) - 1)}
-			diff.Changes = versions.AddFindings(nil, a.blocks.Plan.Pipeline, findings, a.upgradeOptions().AllowPartial)
-			versions.Reword(&diff, a.blocks.Plan.Pipeline, nil)
+			compat.SetChanges(&diff, all[len(all)-1].DecideFindings(a.blocks, a.upgradeOptions(), findings))
 			return diff.Err(a.AllowDropped)
 		},
 	}

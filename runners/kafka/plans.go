@@ -60,17 +60,16 @@ func (a *application) compareVersions(ctx context.Context) (all []*versions.Vers
 	if last != nil && last.Topics != a.id {
 		return nil, nil, keygroup.MarkPermanent(fmt.Errorf("topic %s or %s was deleted and recreated, so the application's state is lost; to start from scratch, %s", a.blocksTopic(), a.stateTopic(), a.resetAdvice()))
 	}
-	diff = &runners.PlanDiff{App: a.App, Checkpoint: uint64(len(all))}
 	var next *versions.Version
 	if err := engine.CallWithRecover(func() (err error) {
-		next, diff.Changes, err = versions.NewSuccessor(a.blocks, last, a.versionOptions())
+		next, diff, err = versions.NewSuccessor(a.blocks, last, a.versionOptions())
 		return err
 	}); err != nil {
 		return nil, nil, keygroup.MarkPermanent(err)
 	}
 	next.Topics, next.Drained = a.id, next.Drained || a.Drain
-	diff.FromStreams = versions.EditedStreamConsumers(a.blocks, last, next)
-	versions.Reword(diff, a.blocks.Plan.Pipeline, last)
+	diff.App = a.App
+	diff.Checkpoint = uint64(len(all))
 	return append(all, next), diff, nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka/internal/savepoints"
 	"github.com/millrace/millrace/runners/kafka/internal/versions"
@@ -114,7 +115,7 @@ func holdsTableRows(c *model.Collection) bool {
 	if n := c.Producer; n.Class == model.Exchange && engine.IsRedistributionOnly(n) {
 		return holdsTableRows(n.Inputs[0])
 	}
-	return versions.IsTable(c) || isComputedFromTables(c.Producer)
+	return describe.IsTable(c) || isComputedFromTables(c.Producer)
 }
 
 // allowSkipping reports whether the saving worker may quarantine an element. It first records the transform, so that its

@@ -2,10 +2,12 @@ package blocks
 
 import (
 	"context"
-	"fmt"
+	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/state/schema"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/upgrade"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 )
 
@@ -16,14 +18,10 @@ type Compatibility struct {
 	// Identity is the encoded logIdentity (transform, windowing and schemas) that describes the state after this pipeline
 	// has restored it.
 	Identity []byte
-	// Rejected is the reason why the state cannot be restored, or "". Individual Upgrades may also be rejected.
-	Rejected string
-	Upgrades []schema.Upgrade
-	// Dropped lists the saved state cells that the pipeline no longer declares.
-	Dropped []string
+	Fit      upgrade.StageFit
 }
 
-// CheckCompatibility checks whether a stage can restore its saved state. savedIdentity is the Identity that this
+// CheckCompatibility compares the types of a stage with those of its saved state. savedIdentity is the Identity that this
 // method returned for the earlier pipeline version, or nil.
 func (j *Job) CheckCompatibility(stage int, savedIdentity []byte) (f Compatibility, err error) {
 	var previous *logIdentity
@@ -36,17 +34,10 @@ func (j *Job) CheckCompatibility(stage int, savedIdentity []byte) (f Compatibili
 	if err != nil {
 		return f, err
 	}
-	f.Identity, f.Upgrades = now.encode(), t.store.Upgrades()
-	switch {
-	case previous == nil:
-	case previous.Kind != now.Kind:
-		f.Rejected = fmt.Sprintf("it was a %s, and is now a %s", previous.Kind, now.Kind)
-	case previous.Windows != now.Windows:
-		f.Rejected = fmt.Sprintf("its windows were %s, and are now %s", previous.Windows, now.Windows)
-	case previous.checkStateNotSwapped(now) != nil:
-		f.Rejected = "it has no name, and the saved state may be that of another transform of its kind"
-	default:
-		f.Dropped = previous.cellsMissingFrom(now)
+	f.Identity = now.encode()
+	f.Fit.States = describe.States(t.store.Upgrades())
+	if previous != nil {
+		f.Fit.Undeclared = previous.cellsMissingFrom(now)
 	}
 	return f, t.Close()
 }
@@ -59,4 +50,41 @@ func (j *Job) InputCoders(stage int) (list []engine.BatchCoder) {
 		}
 	}
 	return list
+}
+
+// ReadIdentity returns the description of a stage's first transform, given its [Compatibility.Identity].
+func ReadIdentity(savedIdentity []byte) (upgrade.Transform, error) {
+	identity, err := decodeIdentity(savedIdentity)
+	if err != nil {
+		return upgrade.Transform{}, err
+	}
+	return identity.transforms()[0], nil
+}
+
+// Describe returns the description of the job, with the features by which logs tell unnamed transforms apart.
+func (j *Job) Describe() *upgrade.Job {
+	job, _ := describe.Pipeline(j.Plan.Pipeline)
+	for s, siblings := range j.siblingSignatures {
+		head := job.Nodes[s.Head.ID]
+		head.Alike = siblings.featuresByName
+		head.Signature = siblings.headSignature
+	}
+	for _, in := range job.Inputs {
+		if in.HoldsVersions {
+			in.VersionTable = j.tableOfVersions(job, in)
+		}
+	}
+	return job
+}
+
+// tableOfVersions returns the table that stores the latest versions for an input of a temporal join, or nil.
+func (j *Job) tableOfVersions(job *upgrade.Job, in *upgrade.Input) *upgrade.Node {
+	// The annotation of such a table refers to a collection of the declared pipeline.
+	declared := j.Declared.Nodes()
+	join := declared[slices.IndexFunc(declared, func(n *model.Node) bool { return n.Name == in.Node.Name })]
+	table, _ := plan.TableOfVersions(j.Declared, join.Inputs[in.Port])
+	if table == nil {
+		return nil
+	}
+	return job.Nodes[slices.IndexFunc(job.Nodes, func(n *upgrade.Node) bool { return n.Name == table.Name })]
 }

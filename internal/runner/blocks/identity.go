@@ -6,13 +6,15 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/lineage"
 	"github.com/millrace/millrace/internal/state/schema"
+	"github.com/millrace/millrace/internal/upgrade"
+	"github.com/millrace/millrace/internal/upgrade/describe"
+	"github.com/millrace/millrace/internal/upgrade/explain"
 	"github.com/millrace/millrace/internal/util/plural"
 	"github.com/millrace/millrace/model"
 )
@@ -93,44 +95,48 @@ func (id *logIdentity) cellsMissingFrom(current *logIdentity) (removedCells []st
 
 // checkCompatible returns an error if a task of the current pipeline cannot restore the saved state that this identity
 // describes. The upgrades argument lists the schema changes of the state cells. If allowDropped is set, state that the
-// pipeline no longer declares is not an error. The whole windowing strategy must be unchanged, including allowed
-// lateness and trigger, because the task cannot determine which windows had expired.
+// pipeline no longer declares is not an error.
 func (id *logIdentity) checkCompatible(current *logIdentity, upgrades []schema.Upgrade, allowDropped bool) error {
 	switch {
 	case id.Unsaved:
 		return errStateNotPersisted
 	case id.Groups != current.Groups:
 		return fmt.Errorf("the savepoint was taken with %s, and the program has %d; the number cannot change for existing state: set it to %d (-key-groups, or distributed.Runner.KeyGroups)", plural.Format(id.Groups, "key group"), current.Groups, id.Groups)
-	case id.Stage != current.Stage:
-		return fmt.Errorf("the savepoint has the state of %s in this place; transforms must keep their names and their order, so put %[1]s back, or start without the savepoint", id.Stage)
-	case id.Kind != current.Kind:
-		return fmt.Errorf("the savepoint has the state of a %s, and the transform is now a %s; make it a %[1]s again, or start without the savepoint", id.Kind, current.Kind)
-	case id.Windows != current.Windows:
-		return fmt.Errorf("the transform's windows changed: the savepoint used %s, and they are now %s; use the savepoint's windows again, or start without the savepoint", id.Windows, current.Windows)
 	}
-	if err := id.checkStateNotSwapped(current); err != nil {
-		return err
+
+	old := &upgrade.Stored{Exists: true, Transforms: id.transforms(), Unknown: upgrade.Unknown{Logic: id.Logic == nil, Readers: id.Readers == nil}}
+	job := new(upgrade.Job)
+	for i, t := range current.transforms() {
+		job.Nodes = append(job.Nodes, &upgrade.Node{Transform: t, ID: i})
 	}
-	if err := id.checkQueriesUnchanged(current); err != nil {
-		return err
+	head := job.Nodes[0]
+	head.Signature = current.signature
+
+	// A missing index is not lost state: only a task that spills has indexes.
+	undeclared := slices.DeleteFunc(id.cellsMissingFrom(current), func(cell string) bool {
+		_, isIndex := backend.IndexedStateName(cell, id.Cells[cell])
+		return isIndex
+	})
+	evidence := upgrade.Evidence{Stages: map[*upgrade.Node]upgrade.StageFit{head: {States: describe.States(upgrades), Undeclared: undeclared}}}
+
+	c := upgrade.Decide(old, job, evidence, upgrade.Capabilities{}).Changes[0]
+	if c.Verdict == upgrade.Refused || c.Verdict == upgrade.Dropped && !allowDropped {
+		return errors.New(explain.Note(c.Details[0]))
 	}
-	if err := id.checkNoReaderAdded(current); err != nil {
-		return err
-	}
-	var dropped []string
-	for _, u := range upgrades {
-		if u.Incompatible != nil {
-			return fmt.Errorf("the state %s in the savepoint cannot be read: %w", u.Cell, u.Incompatible)
+	return nil
+}
+
+// transforms describes the stage's first transform, followed by the similar parts of its SQL statement.
+func (id *logIdentity) transforms() []upgrade.Transform {
+	all := []upgrade.Transform{{Name: id.Stage, Kind: id.Kind, Windows: id.Windows, Alike: id.Alike, Paths: id.Logic, Readers: id.Readers}}
+	for _, name := range slices.Sorted(maps.Keys(id.Parts)) {
+		if name == id.Stage {
+			id.Parts[name].AddTo(&all[0])
+			continue
 		}
-		dropped = append(dropped, u.Dropped...)
+		sibling := upgrade.Transform{Name: name}
+		id.Parts[name].AddTo(&sibling)
+		all = append(all, sibling)
 	}
-	for _, cell := range id.cellsMissingFrom(current) {
-		if _, isIndex := backend.IndexedStateName(cell, id.Cells[cell]); !isIndex { // a missing index is not lost state: only a task that spills has indexes
-			dropped = append(dropped, cell)
-		}
-	}
-	if len(dropped) == 0 || allowDropped {
-		return nil
-	}
-	return errors.New("the savepoint has state that the program no longer has: " + strings.Join(dropped, ", ") + "; put it back, or allow it to be lost (-allow-dropped-state, or distributed.Runner.AllowDropped)")
+	return all
 }

@@ -1,13 +1,12 @@
 package blocks
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/model"
 )
 
@@ -47,24 +46,9 @@ func (cache pathLogic) of(c *model.Collection) map[string]string {
 		}
 	}
 	for table, upstream := range paths {
-		digests[table] = extendLogic(upstream, plan.LogicOf(n))
+		digests[table] = upgrade.ExtendLogic(upstream, plan.LogicOf(n))
 	}
 	return digests
-}
-
-// extendLogic returns the digest of a transform with the given logic, which a table reaches on the given paths.
-func extendLogic(paths []string, logic string) string {
-	slices.Sort(paths) // the branches of a union have no order
-	last := paths[len(paths)-1]
-	if logic == "" && (len(paths) == 1 || last == "") {
-		return last
-	}
-	return digestOf(append(paths, logic))
-}
-
-func digestOf(parts []string) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q", parts))
-	return fmt.Sprintf("%x", sum[:8])
 }
 
 // isStateless reports whether n's output is a function of its input elements.
@@ -87,7 +71,7 @@ func (j *Job) RejectEditedQueries() {
 		for port, in := range n.Inputs {
 			for table, logic := range LogicByTable(in) {
 				path := fmt.Sprintf("%s and input %d of %s", table, port+1, n.Name)
-				digest := digestOf(append([]string{logic}, revisions...))
+				digest := upgrade.DigestOf(append([]string{logic}, revisions...))
 
 				// Both ends record the path, because a sink has no state, and either end may be restored first.
 				j.addQueryLogic(table, path, digest)
@@ -102,20 +86,4 @@ func (j *Job) addQueryLogic(stage, path, digest string) {
 		j.queryLogic[stage] = map[string]string{}
 	}
 	j.queryLogic[stage][path] = digest
-}
-
-// checkQueriesUnchanged returns an error if the SQL that reads or feeds a stage has been edited.
-func (id *logIdentity) checkQueriesUnchanged(current *logIdentity) error {
-	if reason := id.Parts.WhyMisplaced(id.Stage, current.Parts); reason != "" {
-		return fmt.Errorf("%s cannot be restored: %s; undo the edit, or start without the savepoint and read the input again", current.Parts[id.Stage].Title, reason)
-	}
-	if id.Logic == nil { // the state has no SQL, or an earlier release has saved it
-		return nil
-	}
-	for _, path := range slices.Sorted(maps.Keys(current.Logic)) {
-		if id.Logic[path] != current.Logic[path] {
-			return fmt.Errorf("the SQL between %s has been edited, and this runner cannot rebuild its results from the table; undo the edit, or start without the savepoint and read the input again", path)
-		}
-	}
-	return nil
 }

@@ -1,7 +1,6 @@
 package blocks
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -9,8 +8,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file detects consumers that were added to a table. Such a consumer would lack the table's rows, and yet receive
-// their retractions.
+// This file records the consumers of each table, so that a restore detects a new one.
 
 // TablesReadBy returns the sorted names of the tables whose retractions reach n, if n is a sink or has state.
 func TablesReadBy(n *model.Node) []string {
@@ -36,17 +34,4 @@ func readersByTable(p *model.Pipeline) map[string][]string {
 		}
 	}
 	return readers
-}
-
-// checkNoReaderAdded returns an error if a table has a consumer that has not received its saved rows.
-func (id *logIdentity) checkNoReaderAdded(current *logIdentity) error {
-	if id.Readers == nil { // an earlier release has saved the state
-		return nil
-	}
-	for _, name := range current.Readers {
-		if !slices.Contains(id.Readers, name) {
-			return fmt.Errorf("%s is a new consumer of this table, and this runner cannot send it the saved rows; remove it, or start without the savepoint and read the input again", name)
-		}
-	}
-	return nil
 }

@@ -1,8 +1,6 @@
 package blocks
 
 import (
-	"fmt"
-
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/lineage"
@@ -46,22 +44,4 @@ func siblingsByStage(pl *plan.Plan) map[*plan.Stage]siblingSignature {
 		out[s] = a
 	}
 	return out
-}
-
-// checkStateNotSwapped returns an error if the state saved under this transform's name probably belongs to another
-// transform.
-func (id *logIdentity) checkStateNotSwapped(current *logIdentity) error {
-	if id.Alike == nil || current.Alike == nil { // the transform has an explicit name, or an older version saved the state
-		return nil
-	}
-	if oldCount, newCount := len(id.Alike), len(current.Alike); oldCount < newCount {
-		return fmt.Errorf("there are %d unnamed transforms of this kind, and there were %d in the savepoint, so the state may belong to another one; name the new ones with model.Name", newCount, oldCount)
-	}
-	previous := lineage.SignatureOf(id.Alike[id.Stage])
-	for name, features := range id.Alike {
-		if name != id.Stage && lineage.MatchesOtherTransform(current.signature, previous, lineage.SignatureOf(features)) {
-			return fmt.Errorf("the savepoint probably has the state of another transform without a name: this transform's input used to feed %s; restore the previous order of the transforms, or start without the savepoint and name them with model.Name", name)
-		}
-	}
-	return nil
 }

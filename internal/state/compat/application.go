@@ -23,11 +23,3 @@ func ApplicationOf(ctx context.Context) Application {
 	a, _ := ctx.Value(applicationKey{}).(Application)
 	return a
 }
-
-// rereadAdvice is the last resort for SQL. It names the flag that gives the job new state on its runner.
-func (u *Upgrade) rereadAdvice() string {
-	if u.options.Application.Name != "" {
-		return "read all input again, with a new -app and empty target tables"
-	}
-	return "read all input again, with a new -state-dir and empty target tables"
-}

@@ -1,178 +1,131 @@
-// Package compat checks whether a checkpoint is compatible with a pipeline, and determines where each stage resumes.
+// Package compat connects checkpoints to package upgrade. It reads a manifest into a description, gathers the evidence
+// that needs no state, and determines where each stage resumes.
 //
-// It compares a plan with a checkpoint's manifest and modifies neither. Runners call it before changing any state.
+// It modifies neither the plan nor the manifest. Runners call it before changing any state.
 // Invariant: the same pipeline and manifest give the same result on every machine and runner.
 package compat
 
 import (
-	"slices"
-
-	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
-	"github.com/millrace/millrace/internal/state/lineage"
+	"github.com/millrace/millrace/internal/upgrade"
+	"github.com/millrace/millrace/internal/upgrade/describe"
+	"github.com/millrace/millrace/internal/upgrade/explain"
+	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )
 
 // Options lists the changes that the user allows.
 type Options struct {
-	// AllowChangedIO lets sources and sinks resume at a different location than in the checkpoint.
-	AllowChangedIO bool
-	// Rebuild names the transforms to rebuild although no change is detected. AllowPartial names those to exempt from
-	// rebuilds and corrections.
-	Rebuild, AllowPartial []string
-	// NoRebuild, if set, rejects an upgrade that needs a rebuild. It is the remedy to suggest.
-	NoRebuild string
-	// NoPrecautions omits the rebuilds for which no edit is certain. Their consumers are listed as unverified.
-	NoPrecautions bool
-	// WithholdPartial makes a new aggregation withhold the results of its incomplete windows.
-	WithholdPartial bool
+	// These are the fields of [upgrade.Capabilities].
+	AllowChangedIO, ForbidRebuild, NoPrecautions, WithholdPartial bool
+	Rebuild, AllowPartial                                         []string
+
+	// NoReplay is set if Kafka workers restore the checkpoint, and so its tables are not replayed.
+	NoReplay bool
 	// Program identifies the executable and its arguments, like the field of the manifest.
 	Program string
 	// Application is set during millrace upgrade, whose advice must suit the Kafka runner.
 	Application Application
 }
 
+func (o Options) capabilities() upgrade.Capabilities {
+	return upgrade.Capabilities{
+		ComparesJobs: true, MovesState: true, Rebuilds: !o.NoReplay, ForApplication: o.Application.Name != "",
+		AllowChangedIO: o.AllowChangedIO, Rebuild: o.Rebuild, AllowPartial: o.AllowPartial,
+		ForbidRebuild: o.ForbidRebuild, NoPrecautions: o.NoPrecautions, WithholdPartial: o.WithholdPartial,
+	}
+}
+
+// An Upgrade describes how a pipeline resumes from a checkpoint that another version of it may have taken.
+type Upgrade struct {
+	// Decision is the latest decision. Diff and Unverified are its wording.
+	Decision   upgrade.Decision
+	Diff       *runners.PlanDiff
+	Unverified []runners.UnverifiedReport
+	// Inputs holds the inputs of all consumers, in topological order.
+	Inputs []*describe.Input
+	// These are the inputs that the fields of Decision with the same names describe.
+	Rebuilt, Corrected, Adopted, Seeded, Suspects []*describe.Input
+
+	plan     *plan.Plan
+	manifest *checkpoint.Manifest
+
+	// These are the arguments of [upgrade.Decide].
+	old      *upgrade.Stored
+	job      *upgrade.Job
+	evidence upgrade.Evidence
+	can      upgrade.Capabilities
+}
+
 // Compare reports which state of the inspected checkpoint pl would keep, migrate, rebuild, drop or reject. It reads no
 // state, so it does not detect changed functions until the caller passes a replay to [Upgrade.Classify].
 func Compare(pl *plan.Plan, in checkpoint.Inspection, o Options) (*Upgrade, error) {
-	u := NoUpgrade(pl)
-	u.options, u.inspection.SinksCommitted = o, in.SinksCommitted
-	u.Diff.App = o.Application.Name
+	u := newUpgrade(pl, o)
 	if from := in.Manifest; from != nil {
-		renamed := applyRenames(from, pl.Pipeline, u.Inputs, o)
-		from, u.inspection.Manifest, u.formerNames = renamed.Manifest, renamed.Manifest, renamed.formerNames
-		u.Diff.Checkpoint, u.Diff.Savepoint, u.Diff.Created = from.ID, from.Savepoint, from.Created
-		u.Diff.Finished = from.Finished
-		u.sql = renamed.sql
-		for _, t := range from.Transforms {
-			u.savedTransforms[t.Name] = t
-		}
-		u.sameExecutable = from.Program != "" && from.Program == o.Program
-		u.unchanged = u.sameExecutable && hasSameGraph(pl.Pipeline, from)
+		u.evidence.Matching = upgrade.Match(readManifest(from, in.SinksCommitted), u.job, u.can)
+		u.manifest = withCurrentNames(from, u.evidence.Matching.Names)
+		u.old = readManifest(u.manifest, in.SinksCommitted)
+		u.Diff = &runners.PlanDiff{Checkpoint: from.ID, Savepoint: from.Savepoint, Created: from.Created, Finished: from.Finished}
 	}
-	if err := u.compare(); err != nil {
+	u.Diff.App = o.Application.Name
+	if err := u.gatherEvidence(); err != nil {
 		return nil, err
 	}
-	u.baseChanges = u.Diff.Changes
-	u.Classify(nil)
+	u.decide()
 	return u, nil
 }
 
 // NoUpgrade returns the Upgrade for starting pl without a checkpoint.
 func NoUpgrade(pl *plan.Plan) *Upgrade {
-	u := &Upgrade{Inputs: inputsOf(pl.Pipeline), Diff: &runners.PlanDiff{}}
-	u.planComparison = planComparison{plan: pl, inspection: checkpoint.Inspection{Manifest: &checkpoint.Manifest{}}, savedTransforms: map[string]checkpoint.Transform{}, diff: u.Diff}
+	u := newUpgrade(pl, Options{})
+	u.decide()
 	return u
 }
 
-// A RestorePlan describes how a pipeline resumes from a checkpoint, or starts without one. It is immutable. A nil
-// RestorePlan represents a job without checkpoints.
-type RestorePlan struct {
-	// From is the checkpoint's manifest, with transforms renamed to their current names. It is nil if there is no
-	// checkpoint.
-	From *checkpoint.Manifest
-	// Cells lists the checkpointed states that the pipeline restores.
-	Cells []checkpoint.Cell
-	// Transforms describes the current transforms, for new checkpoints.
-	Transforms []checkpoint.Transform
-
-	stageProgress map[*plan.Stage]StageProgress
+func newUpgrade(pl *plan.Plan, o Options) *Upgrade {
+	u := &Upgrade{Diff: new(runners.PlanDiff), plan: pl, manifest: new(checkpoint.Manifest), old: new(upgrade.Stored), can: o.capabilities()}
+	u.job, u.Inputs = describe.Pipeline(pl.Pipeline)
+	u.job.Program = o.Program
+	u.evidence.IsOldProgram = o.Application.IsOldProgram
+	return u
 }
 
-// NewFreshPlan returns the RestorePlan for starting pl without a checkpoint.
-func NewFreshPlan(pl *plan.Plan) *RestorePlan {
-	return &RestorePlan{Transforms: transformsOf(pl.Pipeline)}
-}
+// decide replaces the decision with that for the current evidence.
+func (u *Upgrade) decide() {
+	d := upgrade.Decide(u.old, u.job, u.evidence, u.can)
+	u.Decision = d
+	u.Rebuilt = u.inputs(d.Rebuilt)
+	u.Corrected = u.inputs(d.Corrected)
+	u.Adopted = u.inputs(d.Adopted)
+	u.Seeded = u.inputs(d.Seeded)
+	u.Suspects = u.inputs(d.Suspects)
 
-// newRestorePlan returns the RestorePlan for resuming pl from a checkpoint whose transforms have their current names.
-func newRestorePlan(pl *plan.Plan, from *checkpoint.Manifest, diff *runners.PlanDiff, now model.Timestamp) *RestorePlan {
-	f := NewFreshPlan(pl)
-	f.From = from
-	f.stageProgress = progressByStage(pl, f.From, now)
-	f.recordExpiredWindows(pl)
-	for _, cell := range f.From.Cells {
-		if isRestored(cell, diff) {
-			f.Cells = append(f.Cells, cell)
-		}
+	SetChanges(u.Diff, d)
+	u.Unverified = nil
+	for _, w := range d.Unverified {
+		u.Unverified = append(u.Unverified, runners.UnverifiedReport{Name: explain.Ref(w.Consumer), Text: explain.Note(w.Note)})
 	}
-	return f
 }
 
-// isRestored reports whether the pipeline restores the given state.
-func isRestored(cell checkpoint.Cell, diff *runners.PlanDiff) bool {
-	name := cell.Name
-	if indexed, ok := backend.IndexedStateName(cell.Name, cell.Schemas); ok { // an index is restored if the state that it indexes is
-		name = indexed
-	}
-	return slices.ContainsFunc(diff.Changes, func(x runners.PlanChange) bool {
-		return x.What == "state" && x.Name == name &&
-			(x.Verdict == runners.Kept || x.Verdict == runners.Migrated || x.Verdict == runners.Dropped && len(x.Details) > 0)
-	})
+func (u *Upgrade) inputs(described []*upgrade.Input) []*describe.Input {
+	return lists.Map(described, func(in *upgrade.Input) *describe.Input { return u.Inputs[in.ID] })
 }
 
-// Schemas returns the schema history of a state, or nil if the state is new.
-func (f *RestorePlan) Schemas(cell string) []string {
-	i := slices.IndexFunc(f.Cells, func(c checkpoint.Cell) bool { return c.Name == cell })
-	if i < 0 {
-		return nil
-	}
-	return f.Cells[i].Schemas
+// Nodes returns the transforms that the nodes of a decision describe.
+func (u *Upgrade) Nodes(described []*upgrade.Node) []*model.Node {
+	return lists.Map(described, func(n *upgrade.Node) *model.Node { return u.plan.Pipeline.Nodes()[n.ID] })
 }
 
-// HasTransform reports whether the checkpoint includes n. A sink that it does not include has not written any output yet.
-func (f *RestorePlan) HasTransform(n *model.Node) bool {
-	saved := f.transform(n.Name)
-	return saved != nil && saved.Kind == n.Kind && !saved.Unopened
+// Work returns the decision about an input.
+func (u *Upgrade) Work(in *describe.Input) upgrade.Work { return u.Decision.Work[in.ID] }
+
+// Verifiable returns the inputs whose digests a replay of the checkpoint can compute, and the tables to replay. It also
+// reports whether the upgrade needs those digests whatever the code does, because the graph has changed.
+func (u *Upgrade) Verifiable() (inputs []*describe.Input, tables []*model.Node, required bool) {
+	return u.inputs(u.Decision.Verifiable), u.Nodes(u.Decision.TablesToReplay), u.Decision.NeedsReplay
 }
 
-// Source returns the checkpointed splits of the source that stage s starts with, and whether the checkpoint includes that
-// source.
-func (f *RestorePlan) Source(s *plan.Stage) (left checkpoint.Source, known bool) {
-	if f == nil || f.From == nil {
-		return left, false
-	}
-	i := slices.IndexFunc(f.From.Sources, func(src checkpoint.Source) bool { return src.Name == s.Head.Name })
-	if i < 0 {
-		return left, false
-	}
-	return f.From.Sources[i], true
-}
-
-// transform returns the checkpoint's description of a transform, or nil.
-func (f *RestorePlan) transform(name string) *checkpoint.Transform {
-	if f == nil || f.From == nil {
-		return nil
-	}
-	return findTransform(f.From.Transforms, name)
-}
-
-func findTransform(list []checkpoint.Transform, name string) *checkpoint.Transform {
-	i := slices.IndexFunc(list, func(t checkpoint.Transform) bool { return t.Name == name })
-	if i < 0 {
-		return nil
-	}
-	return &list[i]
-}
-
-// transformsOf returns the checkpoint descriptions of a pipeline's transforms.
-func transformsOf(p *model.Pipeline) (list []checkpoint.Transform) {
-	steps := lineage.TransformNodesOf(p, engine.Describe)
-	for i, n := range p.Nodes() {
-		t := checkpoint.Transform{
-			Name: n.Name, Kind: n.Kind, Windows: describeWindows(n), ExpiredUntil: model.MinTimestamp, Site: n.Site.String(),
-			Description: engine.Describe(n), Target: exclusiveDestinationOf(n), Marks: steps[i].Marks, Inputs: steps[i].Inputs,
-		}
-		_, t.Revisions = p.Owners(n)
-		t.Logic = plan.LogicOf(n)
-		t.Columns = plan.StoredColumnsOf(n)
-		if s := windowingStrategyOf(n); s != nil {
-			t.Trigger, t.Lateness = describeTrigger(s), s.Lateness
-		}
-		list = append(list, t)
-	}
-	recordOperators(p, list)
-	return list
-}
+// Manifest returns the checkpoint's manifest, with the pipeline's current names.
+func (u *Upgrade) Manifest() *checkpoint.Manifest { return u.manifest }

@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/totals"
 	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 )
 
@@ -14,26 +15,17 @@ import (
 
 // RestorePlan returns the plan for resuming after the upgrade's decisions, given the current processing time.
 func (u *Upgrade) RestorePlan(now model.Timestamp) *RestorePlan {
-	f := newRestorePlan(u.plan, u.Manifest(), u.Diff, now)
-	for i, n := range u.plan.Pipeline.Nodes() {
-		t := &f.Transforms[i]
-		if t.Partial = u.partial[n.Name]; t.Partial == nil && !u.isNew(n) && !u.stale.isRebuilt(n) {
-			t.Partial = u.savedTransforms[n.Name].Partial
-		}
+	f := u.newRestorePlan(now)
+	for i, outcome := range u.Decision.Outcomes {
+		f.Transforms[i].Partial = (*checkpoint.Partial)(outcome.Partial)
 	}
 	for s, at := range f.stageProgress {
-		if u.stale.isRebuilt(s.Head) && at.HighestWatermark() >= model.EndOfGlobalWindow { // the rows would be dropped as late
+		if u.Decision.Outcomes[s.Head.ID].IsRebuilt && at.HighestWatermark() >= model.EndOfGlobalWindow { // the rows would be dropped as late
 			at.Stage = checkpoint.Stage{Name: at.Name, Watermark: model.MinTimestamp, Out: model.MinTimestamp, Now: at.Now}
 			f.stageProgress[s] = at
 		}
 	}
 	return f
-}
-
-// Describe returns the record of an input for a new checkpoint, without its taps.
-func (u *Upgrade) Describe(in *Input) checkpoint.TableInput {
-	s := u.subjectOf(in)
-	return checkpoint.TableInput{Port: in.Port, Revisions: in.revisions(u.plan.Pipeline), Stale: s.staleReason(), Unverified: s.lastingDoubt()}
 }
 
 // IntermediateManifest returns the transforms, stages and sources of a checkpoint in which only some transforms have run
@@ -47,7 +39,7 @@ func (u *Upgrade) IntermediateManifest(f *RestorePlan, all totals.ByTransform, s
 			m.Sources = append(m.Sources, source)
 		}
 		switch {
-		case ran(n) || isStateless(n):
+		case ran(n) || describe.IsStateless(n):
 		case saved == nil || saved.Unopened || saved.Kind != n.Kind:
 			t.Unopened = true
 		default:

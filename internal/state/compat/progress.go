@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/model"
 )
 
@@ -90,7 +91,7 @@ func progressByStage(pl *plan.Plan, from *checkpoint.Manifest, now model.Timesta
 	holds := map[string]model.Timestamp{} // by transform name: lowest output watermark held back by in-flight elements
 	for _, p := range from.Stages {
 		for _, cell := range p.Waiting {
-			name := transformOf(cell)
+			name := upgrade.TransformOf(cell)
 			if at, ok := holds[name]; !ok || p.Out < at {
 				holds[name] = p.Out
 			}

@@ -8,46 +8,15 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/state/checkpoint"
-	"github.com/millrace/millrace/internal/state/lineage"
-	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/internal/upgrade"
 )
 
 // This file applies a pipeline's renamings (model.FormerName), and the new numbers of unnamed sinks and SQL transforms, to a
 // checkpoint before the two are compared, so that no other code needs to handle former names.
 
-// renamedManifest is a manifest that uses the pipeline's current names.
-type renamedManifest struct {
-	*checkpoint.Manifest
-	formerNames map[string]string // maps current names to former names
-	sql         *sqlMatch         // nil for a pipeline without SQL
-}
-
-// applyRenames returns m with the pipeline's current names. It does not modify m.
-func applyRenames(m *checkpoint.Manifest, p *model.Pipeline, inputs []*Input, o Options) renamedManifest {
-	var names []string
-	for _, t := range m.Transforms {
-		names = append(names, t.Name)
-	}
-	now := lineage.CurrentNames(names, p)
-	matchUnnamedSinks(now, m, p, inputs)
-	sql := matchSQL(now, m, p, inputs, o)
-	out := renamedManifest{&checkpoint.Manifest{}, map[string]string{}, sql}
-	*out.Manifest = *m
-	for oldName, name := range now {
-		if oldName != name {
-			out.formerNames[name] = oldName
-		}
-	}
-	if len(out.formerNames) > 0 {
-		out.replaceNames(now)
-	}
-	return out
-}
-
-// replaceNames replaces every transform and state name in the manifest. The argument maps old transform names to
-// current ones.
-func (r renamedManifest) replaceNames(now map[string]string) {
-	m := r.Manifest
+// withCurrentNames returns a copy of a manifest in which every transform and state has its current name.
+func withCurrentNames(from *checkpoint.Manifest, now map[string]string) *checkpoint.Manifest {
+	m := new(*from)
 	m.Transforms, m.Cells = slices.Clone(m.Transforms), slices.Clone(m.Cells)
 	m.Stages, m.Sources, m.Sinks = slices.Clone(m.Stages), slices.Clone(m.Sources), slices.Clone(m.Sinks)
 	for i := range m.Transforms {
@@ -74,6 +43,7 @@ func (r renamedManifest) replaceNames(now map[string]string) {
 	for i := range m.Cells {
 		m.Cells[i].Name = currentName(now, m.Cells[i].Name)
 	}
+	return m
 }
 
 // renamedTaps returns taps with the current names of their tables, by which they are aligned.
@@ -86,7 +56,7 @@ func renamedTaps(now map[string]string, taps []checkpoint.Tap) []checkpoint.Tap 
 			names = append(names, currentName(now, name))
 		}
 		if names != nil {
-			taps[i].From = fmt.Sprintf("%q", sortedSet(names))
+			taps[i].From = fmt.Sprintf("%q", upgrade.SortedSet(names))
 		}
 	}
 	return taps

@@ -27,3 +27,12 @@ func (f *RestorePlan) TransformsWithTotals(all totals.ByTransform) []checkpoint.
 	}
 	return list
 }
+
+// SavedTotals returns the element counts in the checkpoint.
+func (u *Upgrade) SavedTotals() totals.ByTransform {
+	all := totals.ByTransform{}
+	for _, saved := range u.manifest.Transforms {
+		all.Add(saved.Name, totals.Total(saved.Totals))
+	}
+	return all
+}

@@ -2,7 +2,7 @@
 //
 // State is saved by transform name. Unnamed transforms are numbered, so reordering two of the same kind swaps their
 // names. This package records identifying features for each transform (its kind, user-given names, types, sources and
-// functions), which package compat compares after an upgrade.
+// functions), which package upgrade compares after an upgrade.
 //
 // Invariant: an unchanged program is never reported as changed. If a feature can vary between builds, as a machine code
 // hash can, its absence is never taken as evidence of a change. Line numbers and the numbers of function literals are

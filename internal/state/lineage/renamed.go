@@ -9,11 +9,16 @@ import (
 
 // CurrentNames maps each saved transform name to its current name in p; see model.FormerName.
 func CurrentNames(names []string, p *model.Pipeline) map[string]string {
+	return ApplyRenamings(names, p.Renamings())
+}
+
+// ApplyRenamings is like [CurrentNames], given the pipeline's renamings.
+func ApplyRenamings(names []string, renamings []model.Renaming) map[string]string {
 	now := map[string]string{}
 	for _, name := range names {
 		now[name] = name
 	}
-	for _, r := range p.Renamings() {
+	for _, r := range renamings {
 		applyRenaming(now, r)
 	}
 	return now

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// Each case is an example of one rule in internal/state/compat/causes.go: an edit, and the reason that the plan gives. The
+// Each case is an example of one rule in internal/upgrade/causes.go: an edit, and the reason that the plan gives. The
 // rules about functions that are not deterministic have their examples in determinism_test.go and unverified_test.go.
 func TestUpgradeRules(t *testing.T) {
 	type version func(orders, stream rows)

@@ -30,7 +30,7 @@ type resolver struct {
 
 func (r *resolver) Cells() []state.Cell { return []state.Cell{r.state, r.expiry} }
 
-// StateIsOptional implements compat.OptionalState, because the events of a row without a holder still reach the table.
+// StateIsOptional implements describe.OptionalState, because the events of a row without a holder still reach the table.
 func (r *resolver) StateIsOptional() {}
 
 func (r *resolver) Process(ctx context.Context, e *transforms.Keyed[value.Row, Change], out transforms.Output[Upsert]) error {

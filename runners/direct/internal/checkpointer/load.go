@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
-	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -122,7 +122,7 @@ func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.Spil
 // configure adds to cfg the settings that derive from the restored checkpoint.
 func (d *directorySaver) configure(cfg *engine.Config) {
 	cfg.Resumed, cfg.ExpiredUntil, cfg.WithheldUntil = d.restorePlan.HasTransform, d.restorePlan.ExpiredUntil, d.restorePlan.WithheldUntil
-	cfg.FirstPrepare, cfg.Owner, cfg.RetainsRows = d.peekNextCheckpointID(), d.store.ID(), compat.RetainsRows(d.Plan.Pipeline)
+	cfg.FirstPrepare, cfg.Owner, cfg.RetainsRows = d.peekNextCheckpointID(), d.store.ID(), describe.RetainsRows(d.Plan.Pipeline)
 	if cfg.Ledger == nil {
 		cfg.Ledger = d.quarantineLedger
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/mirror"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/upgrade/describe"
+	"github.com/millrace/millrace/internal/upgrade/explain"
 	"github.com/millrace/millrace/internal/util/plural"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -25,7 +27,7 @@ import (
 
 // A mirrorState tracks the destination of one mirror during an attempt.
 type mirrorState struct {
-	input       *compat.Input
+	input       *describe.Input
 	destination *mirror.Destination
 	// record is stored in each checkpoint.
 	record checkpoint.Destination
@@ -71,18 +73,19 @@ func (d *directorySaver) planComparisons() {
 
 // shouldCompare reports whether a mirror needs a comparison. It warns if the comparison is needed but impossible.
 func (d *directorySaver) shouldCompare(m *mirrorState) bool {
+	comparison := d.upgrade.Work(m.input).Comparison
 	isRestored := d.jobState.restoreUnrecorded
-	if m.destination.Ownership == mirror.Shared || !isRestored && !d.upgrade.NeedsComparison(m.input) {
+	if m.destination.Ownership == mirror.Shared || !isRestored && !comparison.IsNeeded {
 		return false
 	}
-	isNew := d.upgrade.HasNewDestination(m.input)
+	isNew := comparison.IsNew
 	reason := d.whyNotComparable(m)
 	switch {
 	case isNew && !m.destination.MayHaveRows(d.Context):
 		return false
 	case reason == "":
 		return true
-	case isNew || m.record.Exclusive, isRestored && d.upgrade.SavedDestination(m.input) != nil:
+	case isNew || m.record.Exclusive, isRestored && comparison.Saved != nil:
 		mirror.WarnNotCompared(d.Log, m.input.Node, reason)
 	}
 	return false
@@ -91,9 +94,10 @@ func (d *directorySaver) shouldCompare(m *mirrorState) bool {
 // mayPredateDestination reports whether a mirror's state comes from a restore, so that its destination may have right
 // rows that were written after the restored checkpoint. The sources may deliver those rows later or never, so only an
 // explicit -rebuild permits their deletion.
-func (d *directorySaver) mayPredateDestination(in *compat.Input) bool {
-	saved := d.upgrade.SavedDestination(in)
-	return (d.jobState.restoreUnrecorded || saved != nil && saved.Restored) && !d.upgrade.WasRequested(in)
+func (d *directorySaver) mayPredateDestination(in *describe.Input) bool {
+	comparison := d.upgrade.Work(in).Comparison
+	saved := comparison.Saved
+	return (d.jobState.restoreUnrecorded || saved != nil && saved.Restored) && !comparison.WasRequested
 }
 
 // whyNotComparable returns the reason why a mirror cannot be compared with its destination, or "".
@@ -104,7 +108,7 @@ func (d *directorySaver) whyNotComparable(m *mirrorState) string {
 	if slices.ContainsFunc(m.input.Taps, func(tap *engine.Tap) bool { return tap.Coder.Type() != m.destination.Row }) {
 		return "the rows are converted after they leave their table"
 	}
-	return d.upgrade.WhyLedgerIsIncomplete(m.input)
+	return explain.Note(d.upgrade.Work(m.input).Comparison.Obstacle)
 }
 
 // describeMirrors adds the destinations to a manifest, whose transforms must be those of the pipeline.
@@ -124,7 +128,7 @@ func (d *directorySaver) markLoadedMirrors(x *scheduler.PendingCheckpoint, purpo
 			m.loaded = true
 		case purpose.stop || purpose.savepoint != "": // a comparison would delay the response
 			m.loaded = false
-		case compat.RetainsRows(d.Plan.Pipeline): // otherwise all sources are bounded, and the final checkpoint follows
+		case describe.RetainsRows(d.Plan.Pipeline): // otherwise all sources are bounded, and the final checkpoint follows
 			hasLoaded := d.hasLoaded(x, m)
 			m.loaded = m.sawInitialLoad && hasLoaded
 			m.sawInitialLoad = hasLoaded
@@ -134,7 +138,7 @@ func (d *directorySaver) markLoadedMirrors(x *scheduler.PendingCheckpoint, purpo
 
 // hasLoaded reports whether the initial contents of a mirror's sources had reached its sink at checkpoint x.
 func (d *directorySaver) hasLoaded(x *scheduler.PendingCheckpoint, m *mirrorState) bool {
-	upstream := compat.UpstreamNodes(m.input.Node)
+	upstream := describe.UpstreamNodes(m.input.Node)
 	signalMayBeEarly := false
 	hasWaitingElements := false
 	for _, s := range d.Plan.Stages {
@@ -143,7 +147,7 @@ func (d *directorySaver) hasLoaded(x *scheduler.PendingCheckpoint, m *mirrorStat
 		}
 
 		// The size of a bounded source may be an estimate, and only the end of the input is certain to fire all timers.
-		mustFinish := compat.HasBoundedInput(s.Head) && (s.Head.Class == model.Source || compat.MayDelayOutput(s.Head))
+		mustFinish := describe.HasBoundedInput(s.Head) && (s.Head.Class == model.Source || describe.MayDelayOutput(s.Head))
 		signalMayBeEarly = signalMayBeEarly || mustFinish
 		for _, t := range x.Stages[s.ID].Tasks {
 			if !t.Done && (mustFinish || !t.Loaded || t.Load.IsPresumed || t.Load.MayLackRows) {

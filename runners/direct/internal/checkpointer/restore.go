@@ -54,15 +54,13 @@ func (h *JobState) compare(in checkpoint.Inspection) (*compat.Upgrade, error) {
 	if h.upgraded {                           // a restart after a failure must not repeat the requested rebuilds
 		o.Rebuild = nil
 	}
-	if h.ForbidRebuild {
-		o.NoRebuild = "rebuilds are forbidden; start without -forbid-rebuild (millrace.Options.ForbidRebuild), or undo the change"
-	}
+	o.ForbidRebuild = h.ForbidRebuild
 	return compat.Compare(h.Plan, in, o)
 }
 
 // diffWithReplay returns the diff of u after replaying the tables of its checkpoint, which is at path.
 func (h *JobState) diffWithReplay(ctx context.Context, u *compat.Upgrade, path string) (_ *runners.PlanDiff, err error) {
-	if inputs, _, _ := u.Verifiable(); len(inputs) == 0 && len(u.Suspects()) == 0 {
+	if inputs, _, _ := u.Verifiable(); len(inputs) == 0 && len(u.Suspects) == 0 {
 		return u.Diff, nil
 	}
 	r, err := checkpoint.OpenReader(h.FS, path, backend.DefaultKeyGroups)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
@@ -140,7 +140,7 @@ func (d *directorySaver) updateSuspect(x *scheduler.PendingCheckpoint, failures 
 
 // hasLoadedInputOf reports whether all that the sources of n had when the attempt started has reached n.
 func (d *directorySaver) hasLoadedInputOf(x *scheduler.PendingCheckpoint, n *model.Node) bool {
-	upstream := compat.UpstreamNodes(n)
+	upstream := describe.UpstreamNodes(n)
 	isLoading := func(t *scheduler.TaskSnapshot) bool { return !t.Done && (!t.Loaded || t.Load.IsPresumed) }
 	for _, s := range d.Plan.Stages {
 		if slices.Contains(upstream, s.Head) && slices.ContainsFunc(x.Stages[s.ID].Tasks, isLoading) {

@@ -95,7 +95,7 @@ func (d *directorySaver) upgradeTables() error {
 	err := d.records.Upgrade(upgradeSaver{d})
 	d.unloadedTasks = nil
 	d.reportRebuild(nil)
-	if rebuild.IsUserError(err) && d.upgrade.IsPrecautionary() {
+	if rebuild.IsUserError(err) && d.upgrade.Decision.IsPrecautionary {
 		d.jobState.failedPrecautions++
 		err = fmt.Errorf("%w: %w", ErrPrecautionFailed, err)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/mirror"
-	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 )
 
 // This file compares the keys of a mirror's destination with the rows in the mirror's ledger.
@@ -55,7 +55,7 @@ type comparer struct {
 
 // Compare compares a mirror with its destination, and optionally deletes the surplus rows. The output of the latest
 // checkpoint must be committed, and the ledger must have no later changes.
-func (r *Records) Compare(ctx context.Context, in *compat.Input, to mirror.Reader, deletes bool) (Comparison, error) {
+func (r *Records) Compare(ctx context.Context, in *describe.Input, to mirror.Reader, deletes bool) (Comparison, error) {
 	c := &comparer{to: to, deletes: deletes, maxBytes: r.maxBytes}
 	c.eachBatch = func(visit func([]any) error) error {
 		for _, tap := range in.Taps {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/backend"
-	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )
@@ -24,7 +24,7 @@ type corrector struct {
 	*Records
 	to    Saver
 	job   *job
-	input *compat.Input
+	input *describe.Input
 	// earliest is the lowest timestamp that is not late for the mirror.
 	earliest model.Timestamp
 
@@ -34,7 +34,7 @@ type corrector struct {
 
 // correct corrects a mirror, given the records of the rows that it should have. Everything downstream of the mirror runs
 // too, as it would in the job.
-func (r *Records) correct(to Saver, in *compat.Input, wanted map[*engine.Tap]*record) error {
+func (r *Records) correct(to Saver, in *describe.Input, wanted map[*engine.Tap]*record) error {
 	j := newJob(to.Source())
 	c := &corrector{Records: r, to: to, job: j, input: in, earliest: model.MinTimestamp}
 	j.quarantined = nil // corrections are new input
@@ -56,7 +56,7 @@ func (r *Records) correct(to Saver, in *compat.Input, wanted map[*engine.Tap]*re
 		}
 	}
 	return r.run(j, to, func() error {
-		for _, n := range r.upgrade.UntappedTables(in) {
+		for _, n := range r.upgrade.Nodes(r.upgrade.Work(in).UntappedTables) {
 			if _, err := j.replay(n, 0, backend.DefaultKeyGroups, runners.RebuildReport{Phase: "rebuilding"}); err != nil {
 				return err
 			}

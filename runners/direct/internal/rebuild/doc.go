@@ -1,4 +1,4 @@
-// Package rebuild keeps the results that are computed from tables correct across an upgrade. Package compat decides what
+// Package rebuild keeps the results that are computed from tables correct across an upgrade. Package upgrade decides what
 // is stale; this package reads and writes the state.
 //
 // While a job runs, [Records] keeps a digest of the rows that each consumer of a table has received. For a mirror, a

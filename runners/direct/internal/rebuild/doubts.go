@@ -6,32 +6,33 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/upgrade"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 )
 
-// This file gathers the evidence for [compat.Doubt], before an upgrade acts on a difference.
+// This file gathers the evidence for [upgrade.Doubt], before an upgrade acts on a difference.
 
 // examineSuspects classifies u again if there are doubts about the inputs that it would act on. The replay may be nil.
 func examineSuspects(from Source, u *compat.Upgrade, replay *compat.Replay) error {
-	suspects := u.Suspects()
+	suspects := u.Suspects
 	doubts, err := examineFunctions(from, suspects, replay)
 	if IsUserError(err) { // the failure may be transient
 		doubts, err = examineFunctions(from, suspects, replay)
 	}
-	if IsUserError(err) && u.IsUnchanged() {
+	if IsUserError(err) && u.Decision.IsUnchanged {
 		// The function has just accepted the same row. An unchanged program must start nevertheless.
-		doubts = map[*compat.Input]compat.Doubt{}
+		doubts = map[*describe.Input]upgrade.Doubt{}
 		for _, in := range suspects {
-			doubts[in] = compat.Doubt{Varies: true}
+			doubts[in] = upgrade.Doubt{Varies: true}
 		}
 	} else if err != nil {
 		return err
 	}
 
 	for _, in := range suspects {
-		exact, err := hasExactLedgers(from, in, u.Saved(in))
+		exact, err := hasExactLedgers(from, in, u.Work(in).Saved)
 		if err != nil {
 			return err
 		}
@@ -49,12 +50,12 @@ func examineSuspects(from Source, u *compat.Upgrade, replay *compat.Replay) erro
 }
 
 // examineFunctions finds the suspects whose functions do not compute the same for a row and for its retraction.
-func examineFunctions(from Source, suspects []*compat.Input, replay *compat.Replay) (map[*compat.Input]compat.Doubt, error) {
-	doubts := map[*compat.Input]compat.Doubt{}
+func examineFunctions(from Source, suspects []*describe.Input, replay *compat.Replay) (map[*describe.Input]upgrade.Doubt, error) {
+	doubts := map[*describe.Input]upgrade.Doubt{}
 	if replay == nil {
 		return doubts, nil
 	}
-	replayed := slices.DeleteFunc(slices.Clone(suspects), func(in *compat.Input) bool {
+	replayed := slices.DeleteFunc(slices.Clone(suspects), func(in *describe.Input) bool {
 		return !slices.ContainsFunc(in.Taps, func(tap *engine.Tap) bool {
 			_, ok := replay.Digests[tap]
 			return ok
@@ -70,14 +71,14 @@ func examineFunctions(from Source, suspects []*compat.Input, replay *compat.Repl
 	varying, err := findDifferences(from, unmatched, replay, allRows)
 	for _, in := range unmatched {
 		varies := slices.Contains(varying, in)
-		doubts[in] = compat.Doubt{Varies: varies, ReadsRetractions: !varies}
+		doubts[in] = upgrade.Doubt{Varies: varies, ReadsRetractions: !varies}
 	}
 	return doubts, err
 }
 
 // findDifferences replays the tables of some inputs again, and returns the inputs that receive other rows than in the
 // first replay.
-func findDifferences(from Source, inputs []*compat.Input, first *compat.Replay, scope replayScope) ([]*compat.Input, error) {
+func findDifferences(from Source, inputs []*describe.Input, first *compat.Replay, scope replayScope) ([]*describe.Input, error) {
 	var tables []*model.Node
 	for _, in := range inputs {
 		for _, c := range in.Origins {
@@ -95,7 +96,7 @@ func findDifferences(from Source, inputs []*compat.Input, first *compat.Replay, 
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(inputs), func(in *compat.Input) bool {
+	return slices.DeleteFunc(slices.Clone(inputs), func(in *describe.Input) bool {
 		return !slices.ContainsFunc(in.TapsAndChecks(), func(tap *engine.Tap) bool {
 			sum := again.Digests[tap].Sum
 			if scope.retracts {
@@ -107,7 +108,7 @@ func findDifferences(from Source, inputs []*compat.Input, first *compat.Replay, 
 }
 
 // hasExactLedgers reports whether every retraction that an input has received was equal to its row.
-func hasExactLedgers(from Source, in *compat.Input, saved *checkpoint.TableInput) (bool, error) {
+func hasExactLedgers(from Source, in *describe.Input, saved *upgrade.TableInput) (bool, error) {
 	if saved == nil || !in.Mirror {
 		return true, nil
 	}

@@ -19,7 +19,7 @@ func (r *Records) migrateLedgers() error {
 		}
 
 		// If the digests match, the stored rows have the same encoding in the current type, even after a field was renamed.
-		differs := slices.Contains(u.Corrected, in) || u.KeepsRecord(in)
+		differs := slices.Contains(u.Corrected, in) || u.Work(in).KeepsRecord
 		for _, tap := range in.Taps {
 			if err := r.migrate(tap, differs); err != nil {
 				return err
@@ -33,12 +33,12 @@ func (r *Records) migrateLedgers() error {
 func (r *Records) migrate(tap *engine.Tap, convertsType bool) error {
 	old := r.byTap[tap]
 	decode := tap.Coder.Decode
-	migration, err := compat.RowMigration(tap, old.saved)
+	migration, err := compat.RowMigration(tap, old.saved.Schema)
 	switch {
 	case old.saved.Ledger == 0:
 		return nil
 	case convertsType && err != nil:
-		// Package compat rejects corrections from such a ledger, so the consumer is one that is left as it is.
+		// Package upgrade rejects corrections from such a ledger, so the consumer is one that is left as it is.
 		return old.ledger.drop(r.store)
 	case convertsType && migration != nil:
 		decode = migration.Decode

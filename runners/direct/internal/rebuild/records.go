@@ -8,6 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/upgrade"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 )
 
@@ -21,11 +23,10 @@ type Records struct {
 	program  string
 	log      *slog.Logger
 
-	inputs     map[*compat.Input]*checkpoint.TableInput // without their taps
+	inputs     map[*describe.Input]*checkpoint.TableInput // without their taps
 	taps       []*engine.Tap
 	byTap      map[*engine.Tap]*record
 	nextLedger ledger
-	retaining  []*model.Node // the tables that keep their rows after their input has ended
 	// zonedTables holds the tables that have stored a time without its zone in this attempt.
 	zonedTables map[*model.Node]bool
 
@@ -42,7 +43,7 @@ type record struct {
 	// moreRows holds large tables of changes, which cost less to combine once they are sorted.
 	moreRows []engine.RowCounts
 	// saved is the record in the restored checkpoint. Its schema is "" if there is none.
-	saved checkpoint.Tap
+	saved upgrade.SavedTap
 	// isUnreliable is set once the ledger was discarded because of an unmatched retraction.
 	isUnreliable bool
 }
@@ -60,8 +61,8 @@ type Options struct {
 // replay is the result of [Verify].
 func Open(store *checkpoint.Store, u *compat.Upgrade, replay *compat.Replay, o Options) (*Records, error) {
 	r := &Records{
-		store: store, upgrade: u, replay: replay, maxBytes: o.MaxBytes, program: o.Program, log: o.Log, nextLedger: checkpoint.FirstLedgerID, retaining: u.Retaining(),
-		inputs: map[*compat.Input]*checkpoint.TableInput{}, byTap: map[*engine.Tap]*record{}, zonedTables: map[*model.Node]bool{},
+		store: store, upgrade: u, replay: replay, maxBytes: o.MaxBytes, program: o.Program, log: o.Log, nextLedger: checkpoint.FirstLedgerID,
+		inputs: map[*describe.Input]*checkpoint.TableInput{}, byTap: map[*engine.Tap]*record{}, zonedTables: map[*model.Node]bool{},
 	}
 	for _, in := range u.Inputs {
 		if in.IsFromTable() {
@@ -91,7 +92,7 @@ func Open(store *checkpoint.Store, u *compat.Upgrade, replay *compat.Replay, o O
 }
 
 // restore creates the records of an input from the checkpoint and the replay.
-func (r *Records) restore(in *compat.Input) {
+func (r *Records) restore(in *describe.Input) {
 	r.inputs[in] = new(r.upgrade.Describe(in))
 	taps := in.TapsAndChecks()
 	r.taps = append(r.taps, taps...)
@@ -100,12 +101,12 @@ func (r *Records) restore(in *compat.Input) {
 	}
 
 	restored := map[*engine.Tap]bool{}
-	load := func(tap *engine.Tap, saved checkpoint.Tap) {
+	load := func(tap *engine.Tap, saved upgrade.SavedTap) {
 		restored[tap] = true
 		r.byTap[tap] = &record{saved: saved, ledger: ledger(saved.Ledger), digest: engine.Digest{Rows: saved.Rows, Sum: saved.Sum, Sample: saved.Sample}}
 		r.nextLedger = max(r.nextLedger, ledger(saved.Ledger)+1)
 	}
-	if saved := r.upgrade.Saved(in); saved != nil {
+	if saved := r.upgrade.Work(in).Saved; saved != nil {
 		for i, tap := range in.Taps {
 			if hadLedger := saved.Taps[i].Ledger != 0; hadLedger == tap.KeepsRows {
 				load(tap, saved.Taps[i])
@@ -121,7 +122,7 @@ func (r *Records) restore(in *compat.Input) {
 	}
 	for _, tap := range taps {
 		digest, replayed := r.replay.Digests[tap]
-		if replayed && !(restored[tap] && r.upgrade.KeepsRecord(in)) {
+		if replayed && !(restored[tap] && r.upgrade.Work(in).KeepsRecord) {
 			r.byTap[tap].digest = digest
 		}
 	}
@@ -246,8 +247,8 @@ func (r *Records) discardLedger(tap *engine.Tap, rec *record) error {
 // Describe adds the records to m, whose transforms must be those of the pipeline.
 func (r *Records) Describe(m *checkpoint.Manifest) {
 	m.Program = r.program
-	for _, n := range r.retaining {
-		m.Transforms[n.ID].Retains = true
+	for i, outcome := range r.upgrade.Decision.Outcomes {
+		m.Transforms[i].Retains = outcome.RetainsRows
 	}
 	for _, in := range r.upgrade.Inputs {
 		if r.inputs[in] == nil {
@@ -255,14 +256,14 @@ func (r *Records) Describe(m *checkpoint.Manifest) {
 		}
 		for _, c := range in.Origins {
 			table := c.Producer
-			m.Transforms[table.ID].ZonedTimes = r.zonedTables[table] || r.upgrade.HasZonedTimes(table)
-			m.Transforms[table.ID].ZonesChecked = compat.StoresTimes(table)
+			m.Transforms[table.ID].ZonedTimes = r.zonedTables[table] || r.upgrade.Decision.Outcomes[table.ID].HasZonedTimes
+			m.Transforms[table.ID].ZonesChecked = describe.StoresTimes(table)
 		}
 		described := *r.inputs[in]
 		for _, tap := range in.Taps {
 			saved := r.describeDigest(tap)
-			saved.From = compat.TableNames(tap)
-			saved.Schema = compat.SchemaText(tap)
+			saved.From = describe.TableNames(tap)
+			saved.Schema = describe.SchemaText(tap)
 			saved.Ledger = uint32(r.byTap[tap].ledger)
 			saved.UnhashedKeys = tap.UnhashedKeys
 			described.Taps = append(described.Taps, saved)

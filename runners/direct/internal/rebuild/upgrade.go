@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/backend"
-	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )
@@ -50,7 +50,7 @@ func (r *Records) Seed(from Source) error {
 }
 
 // observe makes j compute new records for the taps of an input.
-func (r *Records) observe(j *job, in *compat.Input) {
+func (r *Records) observe(j *job, in *describe.Input) {
 	j.addEdges(in.EdgesToTaps())
 	for _, tap := range in.TapsAndChecks() {
 		j.taps = append(j.taps, tap)
@@ -74,7 +74,7 @@ func (r *Records) Upgrade(to Saver) error {
 	}
 	for _, in := range u.Corrected {
 		r.inputs[in].Pending = true
-		r.inputs[in].Rewrite = u.MustRewrite(in)
+		r.inputs[in].Rewrite = u.Work(in).Rewrites
 		for _, tap := range in.Taps {
 			other[tap] = r.byTap[tap]
 		}
@@ -88,7 +88,7 @@ func (r *Records) Upgrade(to Saver) error {
 			}
 		}
 		r.observe(j, in)
-		j.addTables(u.TablesOf(in))
+		j.addTables(u.Nodes(u.Work(in).Tables))
 	}
 	for _, in := range u.Rebuilt {
 		j.addEdges(in.Edges)
@@ -233,7 +233,7 @@ func (r *Records) finishUncommitted(j *job) error {
 }
 
 // settle marks a mirror as correct. The wanted records hold the rows that it now has.
-func (r *Records) settle(in *compat.Input, wanted map[*engine.Tap]*record) (err error) {
+func (r *Records) settle(in *describe.Input, wanted map[*engine.Tap]*record) (err error) {
 	r.inputs[in].Pending = false
 	r.inputs[in].Rewrite = false
 	for _, tap := range in.Taps {

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )
@@ -48,7 +49,7 @@ func Verify(from Source, u *compat.Upgrade, depth Depth, log *slog.Logger) (*com
 // replayIfNeeded returns the digests of all verifiable inputs, or nil if the saved ones can be trusted.
 func replayIfNeeded(from Source, u *compat.Upgrade, depth Depth, log *slog.Logger) (*compat.Replay, error) {
 	inputs, _, required := u.Verifiable()
-	unchanged := !required && u.IsUnchanged()
+	unchanged := !required && u.Decision.IsUnchanged
 	if len(inputs) == 0 || unchanged && depth == Trusted {
 		return nil, nil
 	}
@@ -75,9 +76,9 @@ func compareDigests(from Source, u *compat.Upgrade, unchanged bool, depth Depth)
 	return replayDigests(from, inputs, tables, allRows)
 }
 
-func savedRows(u *compat.Upgrade, inputs []*compat.Input) (rows int64) {
+func savedRows(u *compat.Upgrade, inputs []*describe.Input) (rows int64) {
 	for _, in := range inputs {
-		for _, tap := range u.Saved(in).Taps {
+		for _, tap := range u.Work(in).Saved.Taps {
 			rows = max(rows, tap.Rows)
 		}
 	}
@@ -85,8 +86,8 @@ func savedRows(u *compat.Upgrade, inputs []*compat.Input) (rows int64) {
 }
 
 // sampleShowsChange reports whether a replay of the sampled key group differs from the checkpoint's records.
-func sampleShowsChange(u *compat.Upgrade, inputs []*compat.Input, sample *compat.Replay) bool {
-	return slices.ContainsFunc(inputs, func(in *compat.Input) bool {
+func sampleShowsChange(u *compat.Upgrade, inputs []*describe.Input, sample *compat.Replay) bool {
+	return slices.ContainsFunc(inputs, func(in *describe.Input) bool {
 		if !in.Mirror && sample.Tables[in.Node].Outdated {
 			return true
 		}
@@ -95,8 +96,7 @@ func sampleShowsChange(u *compat.Upgrade, inputs []*compat.Input, sample *compat
 		if slices.ContainsFunc(in.EdgesToTaps(), func(e model.Consumer) bool { return e.Node.Class == model.Exchange }) {
 			return false
 		}
-		saved := u.Saved(in)
-		return !compat.DigestsMatch(in, saved, sample.Digests, true) || !compat.ChecksMatch(in, saved, sample.Digests, true)
+		return !u.SamplesMatch(in, sample)
 	})
 }
 
@@ -113,7 +113,7 @@ var (
 )
 
 // replayDigests computes the digests of the inputs.
-func replayDigests(from Source, inputs []*compat.Input, tables []*model.Node, scope replayScope) (_ *compat.Replay, err error) {
+func replayDigests(from Source, inputs []*describe.Input, tables []*model.Node, scope replayScope) (_ *compat.Replay, err error) {
 	j := newJob(from)
 	if scope.retracts {
 		j.graph.Retracts = true

@@ -5,34 +5,37 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/model"
 )
 
 // fillVersions fills each new temporal join from the table that stores its versions. Until the join's own checkpoint, the
 // join counts as new, so an interrupted upgrade fills it again.
 func (r *Records) fillVersions(to Saver) error {
-	for _, fill := range r.upgrade.VersionFills() {
+	for _, in := range r.upgrade.Inputs {
+		if !r.upgrade.Work(in).FillsVersions {
+			continue
+		}
 		to.Advance()
-		if err := r.fillJoin(to, fill); err != nil {
-			return fmt.Errorf("filling %s: %w", fill.To.Node.Name, err)
+		if err := r.fillJoin(to, in.Consumer); err != nil {
+			return fmt.Errorf("filling %s: %w", in.Node.Name, err)
 		}
 		to.Advance()
 	}
 	return nil
 }
 
-func (r *Records) fillJoin(to Saver, fill compat.VersionFill) error {
+func (r *Records) fillJoin(to Saver, join model.Consumer) error {
 	// The table and the join read the same stream side by side, so the pipeline has no path between them.
 	from := to.Source()
-	detour, table := from.Plan.Detour(fill.Table, fill.Convert, fill.To)
+	rows, stored := plan.TableOfVersions(from.Plan.Pipeline, join.Node.Inputs[join.Port])
+	detour, table := from.Plan.Detour(rows, stored.Convert, join)
 	from.Plan = detour
 
 	j := newJob(from)
 	j.addTables([]*model.Node{table.Head})
-	j.addEdges([]model.Consumer{table.Head.Outputs[0].Consumers[0], fill.To})
+	j.addEdges([]model.Consumer{table.Head.Outputs[0].Consumers[0], join})
 	return r.fill(j, detourSaver{to, table}, "rebuilding", func(j *job) error {
-		return to.Commit(func(n *model.Node) bool { return n == fill.To.Node }, func(id uint64) ([]Snapshot, error) {
+		return to.Commit(func(n *model.Node) bool { return n == join.Node }, func(id uint64) ([]Snapshot, error) {
 			snapshots, err := r.snapshot(j, id)
 			for _, s := range snapshots {
 				s.Tallies = nil // a replay is not input

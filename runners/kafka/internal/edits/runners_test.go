@@ -16,6 +16,8 @@ import (
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/state/lineage"
+	"github.com/millrace/millrace/internal/upgrade"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
@@ -40,10 +42,10 @@ func (build program) pipeline() *model.Pipeline {
 }
 
 // digestOf stands for a replay of the tables: other tables, or other code on the way to an input, give other rows.
-func digestOf(in *compat.Input) engine.Digest {
+func digestOf(in *describe.Input) engine.Digest {
 	h := fnv.New64a()
 	for _, tap := range in.Taps {
-		fmt.Fprint(h, compat.TableNames(tap))
+		fmt.Fprint(h, describe.TableNames(tap))
 	}
 	for _, edge := range in.EdgesToTaps() {
 		fmt.Fprint(h, plan.LogicOf(edge.Node), lineage.FunctionMarks(edge.Node))
@@ -77,10 +79,10 @@ func manifestOf(p *model.Pipeline) *checkpoint.Manifest {
 	return m
 }
 
-func addInput(t *checkpoint.Transform, in *compat.Input, record checkpoint.TableInput) {
+func addInput(t *checkpoint.Transform, in *describe.Input, record checkpoint.TableInput) {
 	digest := digestOf(in)
 	for _, tap := range in.Taps {
-		saved := checkpoint.Tap{Rows: digest.Rows, Sum: digest.Sum, From: compat.TableNames(tap), Schema: compat.SchemaText(tap)}
+		saved := checkpoint.Tap{Rows: digest.Rows, Sum: digest.Sum, From: describe.TableNames(tap), Schema: describe.SchemaText(tap)}
 		if tap.KeepsRows {
 			saved.Ledger = checkpoint.FirstLedgerID
 		}
@@ -115,7 +117,7 @@ func onDirect(_ *testing.T, e edit) *runners.PlanDiff {
 	return u.Diff
 }
 
-func onKafka(_ *testing.T, e edit) *runners.PlanDiff {
+func onKafka(t *testing.T, e edit) *runners.PlanDiff {
 	newJob := func(build program, executable string) (*blocks.Job, compat.Options) {
 		p := build.pipeline()
 		job := must(keygroup.NewJob(p, 1, func(*model.Node) bool { return false }))
@@ -127,23 +129,23 @@ func onKafka(_ *testing.T, e edit) *runners.PlanDiff {
 	last = must(versions.Decode(last.Encode()))
 
 	after, o := newJob(e.after, "new")
-	next, changes, err := versions.NewSuccessor(after, last, o)
-	diff := &runners.PlanDiff{Changes: must(changes, err), FromStreams: versions.EditedStreamConsumers(after, last, next)}
-	findings := versions.UntappedConsumers(after, last)
-	if diff.Err(true) == nil {
-		findings = append(findings, changedDigests(before, after)...)
+	_, diff, err := versions.NewSuccessor(after, last, o)
+	var findings []upgrade.Finding
+	if must(diff, err).Err(true) == nil {
+		findings = changedDigests(before, after)
 	}
-	diff.Changes = versions.AddFindings(diff.Changes, after.Plan.Pipeline, findings, e.allowPartial)
-	versions.Reword(diff, after.Plan.Pipeline, last)
+	if err := versions.AddFindings(diff, after, last, o, findings); err != nil {
+		t.Fatal(err)
+	}
 	return diff
 }
 
 // changedDigests returns what the key groups find when they replay their tables.
-func changedDigests(before, after *blocks.Job) (findings []versions.Finding) {
-	for _, old := range compat.NoUpgrade(before.Plan).Inputs {
-		for _, in := range compat.NoUpgrade(after.Plan).Inputs {
+func changedDigests(before, after *blocks.Job) (findings []upgrade.Finding) {
+	for _, old := range describe.Inputs(before.Plan.Pipeline) {
+		for _, in := range describe.Inputs(after.Plan.Pipeline) {
 			if in.Node.Name == old.Node.Name && in.Port == old.Port && digestOf(in) != digestOf(old) {
-				findings = append(findings, versions.Finding{Node: in.Node, Changed: true, Reason: "the functions that feed it now give other rows for " + in.Origins[0].Producer.Name})
+				findings = append(findings, upgrade.Finding{Consumer: in.Node.Name, Reason: upgrade.OtherRowsOf, Origin: in.Origins[0].Producer.Name})
 			}
 		}
 	}

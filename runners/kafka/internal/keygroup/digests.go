@@ -3,13 +3,13 @@ package keygroup
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/internal/state/lineage"
+	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 	"github.com/millrace/millrace/runners/kafka/internal/versions"
@@ -64,7 +64,7 @@ func (d *tableDigests) applyRenames(p *model.Pipeline) {
 
 // CheckFunctions compares the functions of p with those that have produced a key group's saved state. It takes ownership
 // of that state's values, and has no effect on the application.
-func CheckFunctions(ctx context.Context, p *Plan, index int, saved changelog.RecoveredState) (findings []versions.Finding, err error) {
+func CheckFunctions(ctx context.Context, p *Plan, index int, saved changelog.RecoveredState) (findings []upgrade.Finding, err error) {
 	g := &Group{plan: p, host: Host{Context: ctx}, index: index, changelog: newChangelogState(saved)}
 	err = engine.CallWithRecover(func() (err error) {
 		if err := errors.Join(g.renameSavedStages(), g.restoreTotals(), g.restoreFailingRows()); err != nil {
@@ -77,7 +77,7 @@ func CheckFunctions(ctx context.Context, p *Plan, index int, saved changelog.Rec
 }
 
 // restoreDigests sets g.digests for the current program. It must be called before the tasks take their state.
-func (g *Group) restoreDigests() (findings []versions.Finding, err error) {
+func (g *Group) restoreDigests() (findings []upgrade.Finding, err error) {
 	g.digests = map[*versions.TappedTable]*tableDigests{}
 	for _, t := range g.plan.Tables {
 		digests := new(tableDigests)
@@ -101,12 +101,12 @@ func (g *Group) restoreDigests() (findings []versions.Finding, err error) {
 }
 
 // replaceDigests replays a table, and replaces the digests of another program with the results. It returns the differences.
-func (g *Group) replaceDigests(t *versions.TappedTable, digests *tableDigests) (findings []versions.Finding, err error) {
+func (g *Group) replaceDigests(t *versions.TappedTable, digests *tableDigests) (findings []upgrade.Finding, err error) {
 	table := t.Stage.Head
 	previous := *digests
 	digests.Readers = nil
-	report := func(r versions.Reader, changed bool, reason string) {
-		findings = append(findings, versions.Finding{Node: r.Node, Changed: changed, Reason: reason})
+	report := func(r versions.Reader, reason upgrade.Reason) {
+		findings = append(findings, upgrade.Finding{Consumer: r.Node.Name, Reason: reason, Origin: table.Name})
 	}
 
 	saved, err := g.savedTask(t)
@@ -115,7 +115,7 @@ func (g *Group) replaceDigests(t *versions.TappedTable, digests *tableDigests) (
 	}
 	if saved.HasReleasedRows() {
 		for _, r := range t.Readers {
-			report(r, false, table.Name+" released its rows when its input ended")
+			report(r, upgrade.ReleasedRows)
 		}
 		return findings, nil
 	}
@@ -124,7 +124,9 @@ func (g *Group) replaceDigests(t *versions.TappedTable, digests *tableDigests) (
 	if errors.As(err, new(*model.UserError)) && g.host.Context.Err() == nil {
 		// The failure proves a change only if the previous program is known to have processed the row.
 		for _, r := range t.Readers {
-			report(r, previous.of(r) != nil, fmt.Sprintf("a function fails on a stored row of %s: %v", table.Name, err))
+			findings = append(findings, upgrade.Finding{
+				Consumer: r.Node.Name, Reason: upgrade.FailsOnStoredRow, Origin: table.Name, Failure: err.Error(), WasProcessed: previous.of(r) != nil,
+			})
 		}
 		return findings, nil
 	}
@@ -132,7 +134,7 @@ func (g *Group) replaceDigests(t *versions.TappedTable, digests *tableDigests) (
 		return nil, err
 	}
 	if replay.Outdated && t.IsDerived && previous.Program != "" {
-		findings = append(findings, versions.Finding{Node: table, Changed: true, Reason: "its function now gives other results"})
+		findings = append(findings, upgrade.Finding{Consumer: table.Name, Reason: upgrade.OtherResults})
 	}
 
 	var repeated *blocks.Replay
@@ -147,10 +149,10 @@ func (g *Group) replaceDigests(t *versions.TappedTable, digests *tableDigests) (
 		case before == nil && replay.Rows == 0, before != nil && before.Sum == now.Sum:
 			continue
 		case before == nil:
-			report(r, false, "there is no record of the rows that it has received from "+table.Name)
+			report(r, upgrade.NoRecordOfOrigin)
 			continue
 		case before.Schema != now.Schema:
-			report(r, false, "the type of the rows that it receives from "+table.Name+" has changed")
+			report(r, upgrade.OtherRowType)
 			continue
 		}
 
@@ -163,30 +165,25 @@ func (g *Group) replaceDigests(t *versions.TappedTable, digests *tableDigests) (
 			repeated = &again
 		}
 		if sumOf(r.Taps, repeated.Digests) != now.Sum {
-			report(r, false, "a function between "+table.Name+" and it is not deterministic")
+			report(r, upgrade.VaryingRows)
 		} else {
-			findings = append(findings, describeDifference(r.Node, table, *before, now))
+			report(r, differenceOf(*before, now))
 		}
 	}
 	return findings, nil
 }
 
-// describeDifference returns the finding for a consumer whose digest of a table has changed.
-func describeDifference(consumer, table *model.Node, before, now readerDigest) versions.Finding {
-	f := versions.Finding{Node: consumer, Reason: "the functions that feed it now give other rows for " + table.Name}
+// differenceOf returns what has changed between two digests with different sums.
+func differenceOf(before, now readerDigest) upgrade.Reason {
 	switch {
 	case now.KeySum == nil:
-		f.Changed = true
+		return upgrade.OtherRowsOf
 	case before.KeySum == nil:
-		f.OtherValues = true
-		f.Reason += ", and the previous version has not recorded their keys"
+		return upgrade.OtherRowsWithUnknownKeys
 	case *before.KeySum == *now.KeySum:
-		f.OtherValues = true
-		f.Reason = "the functions that feed it now give other values for the rows of " + table.Name
-	default:
-		f.Changed = true
+		return upgrade.OtherValuesOf
 	}
-	return f
+	return upgrade.OtherRowsOf
 }
 
 // savedTask returns the restored state of a table, and leaves that state for the table's task.

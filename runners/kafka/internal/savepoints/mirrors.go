@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 )
 
@@ -18,7 +19,7 @@ import (
 
 // describeMirrors adds the destinations to the manifest of a savepoint, so that its next program detects a moved mirror.
 func describeMirrors(m *checkpoint.Manifest, pl *plan.Plan) {
-	for _, in := range compat.NoUpgrade(pl).Inputs {
+	for _, in := range describe.Inputs(pl.Pipeline) {
 		d := mirror.Of(in.Node)
 		if d == nil || !in.IsFromTable() {
 			continue

@@ -50,7 +50,7 @@ type LocatedCheckpoint struct {
 // LocateCheckpoint has no side effects.
 func LocateCheckpoint(ctx context.Context, location string, p *model.Pipeline, o compat.Options, log *slog.Logger) (_ *LocatedCheckpoint, err error) {
 	f := new(LocatedCheckpoint)
-	o.NoRebuild = "workers do not rebuild state; " + upgradeFirstAdvice
+	o.NoReplay = true
 	o.Program = program.Identity(ctx)
 	if f.plan, err = plan.New(p); err != nil {
 		return nil, err
@@ -62,7 +62,6 @@ func LocateCheckpoint(ctx context.Context, location string, p *model.Pipeline, o
 		return nil, errors.Join(err, f.Close())
 	}
 	f.Diff = f.upgrade.Diff
-	f.checkEdits(o)
 	return f, nil
 }
 

@@ -10,12 +10,12 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/blocks"
-	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/upgrade"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/runners"
 )
 
-// This file decides where the rows of tables are observed in order to detect changed functions, and reports the results.
+// This file decides where the rows of tables are observed in order to detect changed functions.
 // Package keygroup keeps and compares the digests.
 //
 // The rows are observed where they leave the table's stage. A key group's digests then depend only on its own part of the
@@ -65,9 +65,9 @@ type Reader struct {
 
 // TappedTables returns the tables of job, with new taps.
 func TappedTables(job *blocks.Job) (tables []*TappedTable) {
-	inputs := compat.NoUpgrade(job.Plan).Inputs
+	inputs := describe.Inputs(job.Plan.Pipeline)
 	for _, s := range job.Plan.Stages {
-		if len(s.Head.Outputs) == 0 || !IsTable(s.Head.Outputs[0]) {
+		if len(s.Head.Outputs) == 0 || !describe.IsTable(s.Head.Outputs[0]) {
 			continue
 		}
 		t := &TappedTable{Stage: s, Edges: map[model.Consumer]bool{}}
@@ -83,11 +83,6 @@ func TappedTables(job *blocks.Job) (tables []*TappedTable) {
 	return tables
 }
 
-// IsTable reports whether the state of c's producer holds all rows of c.
-func IsTable(c *model.Collection) bool { return engine.CanReplay(c) && isGlobal(c) }
-
-func isGlobal(c *model.Collection) bool { return engine.IsGlobalWindowFn(c.Windowing.Strategy.Windows) }
-
 // IsRowFunction reports whether n is a stateless transform without external effects that forwards retractions.
 func IsRowFunction(n *model.Node) bool {
 	return n.Class == model.Fused && !n.Traits.CallsService && len(n.Outputs) > 0 && retracts(n.Outputs[0])
@@ -97,7 +92,7 @@ func IsRowFunction(n *model.Node) bool {
 func (t *TappedTable) addTaps(c *model.Collection) {
 	for _, edge := range c.Consumers {
 		if !IsRowFunction(edge.Node) {
-			if tap := cmp.Or(engine.NewIntervalTap(edge), engine.NewTap(edge, !isGlobal(c), false)); tap != nil {
+			if tap := cmp.Or(engine.NewIntervalTap(edge), engine.NewTap(edge, !describe.IsGlobal(c), false)); tap != nil {
 				t.Taps = append(t.Taps, tap)
 			}
 			continue
@@ -130,7 +125,7 @@ func (t *TappedTable) addKeyTaps() (keyTaps []*engine.Tap) {
 }
 
 // addReader adds an input to t.Readers if a tap is on its paths.
-func (t *TappedTable) addReader(job *blocks.Job, in *compat.Input, rowTaps, keyTaps []*engine.Tap) {
+func (t *TappedTable) addReader(job *blocks.Job, in *describe.Input, rowTaps, keyTaps []*engine.Tap) {
 	r := Reader{Consumer: in.Consumer}
 	schemas := fnv.New32a()
 	for i, tap := range rowTaps {
@@ -139,7 +134,7 @@ func (t *TappedTable) addReader(job *blocks.Job, in *compat.Input, rowTaps, keyT
 		}
 		r.Taps = append(r.Taps, tap)
 		r.KeyTaps = append(r.KeyTaps, keyTaps[i])
-		fmt.Fprint(schemas, compat.SchemaText(tap))
+		fmt.Fprint(schemas, describe.SchemaText(tap))
 		if tap.HasIntervals() { // older versions stored a digest of the rows alone
 			fmt.Fprint(schemas, "intervals")
 		}
@@ -161,87 +156,37 @@ func (t *TappedTable) addReader(job *blocks.Job, in *compat.Input, rowTaps, keyT
 	}
 }
 
-// A Finding is the result of checking the functions that feed a consumer, unless they are known to be unchanged.
-type Finding struct {
-	Node *model.Node
-	// Changed is set if the functions have changed. Otherwise they could not be checked.
-	Changed bool
-	// OtherValues is set if a sink receives other rows, which may differ only in values such as the current time.
-	OtherValues bool
-	Reason      string
-}
-
-// UntappedConsumers returns a Finding for each consumer of job that digests do not cover. The previous version may
-// predate digests.
-func UntappedConsumers(job *blocks.Job, last *Version) (findings []Finding) {
+// untappedConsumers returns a finding for each consumer of retractions that digests do not cover.
+func untappedConsumers(job *blocks.Job) (findings []upgrade.Finding) {
 	tables := TappedTables(job)
-	for _, in := range compat.NoUpgrade(job.Plan).Inputs {
-		if !slices.ContainsFunc(in.Origins, retracts) || !last.has(in.Node) {
-			continue
-		}
-		reason := whyUntapped(in, tables)
-		if last.Program == "" {
-			reason = "the previous version has not recorded the rows that it has received"
-		}
-		if reason != "" {
-			findings = append(findings, Finding{Node: in.Node, Reason: reason})
+	for _, in := range describe.Inputs(job.Plan.Pipeline) {
+		if reason, at := whyUntapped(in, tables); at != nil && slices.ContainsFunc(in.Origins, retracts) {
+			findings = append(findings, upgrade.Finding{Consumer: in.Node.Name, Reason: reason, Origin: at.Name})
 		}
 	}
 	return findings
 }
 
-// whyUntapped returns the reason why some function between a table and an input is not observed, or "".
-func whyUntapped(in *compat.Input, tables []*TappedTable) string {
+// whyUntapped returns the reason why some function between a table and an input is not observed, and the transform
+// that causes it. The transform is nil if all are observed.
+func whyUntapped(in *describe.Input, tables []*TappedTable) (upgrade.Reason, *model.Node) {
 	for _, c := range in.Origins {
 		if !retracts(c) {
 			continue
 		}
 		i := slices.IndexFunc(tables, func(t *TappedTable) bool { return t.Stage.Head == c.Producer })
-		if i < 0 || !IsTable(c) {
-			return c.Producer.Name + " does not store all rows that it has emitted"
+		if i < 0 || !describe.IsTable(c) {
+			return upgrade.OriginStoresSomeRows, c.Producer
 		}
 		if !slices.ContainsFunc(tables[i].Readers, func(r Reader) bool { return r.Consumer == in.Consumer }) {
-			return "the rows that it receives from " + c.Producer.Name + " cannot be encoded"
+			return upgrade.UnencodableOrigin, c.Producer
 		}
 	}
 	for _, edge := range in.Edges {
 		from := edge.Node.Inputs[edge.Port].Producer
 		if IsRowFunction(edge.Node) && from.Class == model.Exchange && engine.IsRedistributionOnly(from) {
-			return edge.Node.Name + " is downstream of a reshuffle"
+			return upgrade.AfterReshuffle, edge.Node
 		}
 	}
-	return ""
-}
-
-const unverifiedRemedy = `if a function that feeds it has changed, do not start the workers, but run millrace upgrade`
-
-const otherValuesRemedy = `that is harmless if they add a value such as the current time; if you have edited them, the written rows keep their former values until they change: to correct all rows, ` + upgradeAdvice
-
-// AddFindings returns the changes, updated for the findings. A changed function is refused, unless allowPartial names
-// its consumer.
-func AddFindings(changes []runners.PlanChange, p *model.Pipeline, findings []Finding, allowPartial []string) []runners.PlanChange {
-	for _, f := range findings {
-		n := f.Node
-		var c *runners.PlanChange
-		changes, c = changeOf(changes, n)
-		switch {
-		case c.Verdict == runners.Refused || c.Partial != "":
-		case f.OtherValues:
-			c.Unverified = f.Reason + "; " + otherValuesRemedy
-		case !f.Changed:
-			c.Unverified = f.Reason + "; " + unverifiedRemedy
-		case IsNamedBy(p, n, allowPartial):
-			c.Partial = f.Reason + notRebuiltSuffix
-		default:
-			refuseUntilUpgrade(c, n, f.Reason)
-		}
-	}
-	return changes
-}
-
-// IsNamedBy reports whether one of the names refers to n.
-func IsNamedBy(p *model.Pipeline, n *model.Node, names []string) bool {
-	owners, _ := p.Owners(n)
-	owners = append(owners, flagNameOf(n))
-	return slices.ContainsFunc(owners, func(name string) bool { return slices.Contains(names, name) })
+	return 0, nil
 }

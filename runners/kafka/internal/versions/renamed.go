@@ -7,7 +7,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/runner/blocks"
-	"github.com/millrace/millrace/internal/state/lineage"
+	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/upgrade"
 )
 
 // This file applies the renames declared with model.FormerName, and the new numbers of unnamed sinks.
@@ -16,15 +17,13 @@ import (
 const SinkStageSuffix = "/Reshuffle"
 
 // withCurrentNames returns v with the current names in job, and the map of renamed stages, which is nil if there are none.
-func (v Version) withCurrentNames(job *blocks.Job) (_ *Version, stages map[string]string, err error) {
-	names := slices.AppendSeq(slices.Collect(maps.Keys(v.Places)), maps.Keys(v.Consumers))
-	for _, s := range v.Stages {
-		names = append(names, s.Name, strings.TrimSuffix(s.Name, SinkStageSuffix))
+func (v Version) withCurrentNames(job *blocks.Job, described *upgrade.Job) (_ *Version, stages map[string]string, err error) {
+	old, err := v.read()
+	if err != nil {
+		return nil, nil, err
 	}
-	now := lineage.CurrentNames(names, job.Plan.Pipeline)
-	if v.NamesSinks || len(job.OriginalNames) == 0 { // otherwise a sink's stage cannot follow the sink
-		v.matchUnnamedSinks(now, job.Plan.Pipeline)
-	}
+	old.Unknown.SinkStages = !v.NamesSinks && len(job.OriginalNames) > 0
+	now := upgrade.Match(old, described, capabilities(compat.Options{})).Names
 	for name, number := range job.OriginalNames {
 		if !v.NamesSinks && v.StageIndex(number) >= 0 {
 			now[number] = name
@@ -79,7 +78,7 @@ func (v *Version) renameConsumers(now map[string]string) {
 			for _, origin := range in.Origins {
 				origins = append(origins, now[origin])
 			}
-			in.Origins = sortedSet(origins)
+			in.Origins = upgrade.SortedSet(origins)
 			logic := map[string]string{}
 			for table, digest := range in.Logic {
 				logic[now[table]] = digest

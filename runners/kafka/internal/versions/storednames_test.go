@@ -114,9 +114,9 @@ func TestStoredNamesDoNotChange(t *testing.T) {
 		older := *v
 		older.Consumers = nil
 		for _, last := range []*versions.Version{v, &older} { // an unchanged program restarts, also after an earlier release
-			_, changes, err := versions.NewSuccessor(job, last, compat.Options{})
-			if err != nil || slices.ContainsFunc(changes, func(c runners.PlanChange) bool { return c.Verdict != runners.Kept || c.Partial != "" }) {
-				t.Errorf("%s: an unchanged program has the changes %v: %v", name, changes, err)
+			_, diff, err := versions.NewSuccessor(job, last, compat.Options{})
+			if err != nil || slices.ContainsFunc(diff.Changes, func(c runners.PlanChange) bool { return c.Verdict != runners.Kept || c.Partial != "" }) {
+				t.Errorf("%s: an unchanged program has the changes %v: %v", name, diff.Changes, err)
 			}
 		}
 		fmt.Fprintf(&b, "%s: fingerprint %016x\n", name, v.Fingerprint)

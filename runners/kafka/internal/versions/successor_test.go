@@ -58,14 +58,14 @@ func successor(t *testing.T, build program, last *versions.Version, o compat.Opt
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, changes, err := versions.NewSuccessor(job, last, o)
+	v, diff, err := versions.NewSuccessor(job, last, o)
 	if err == nil {
 		v, err = versions.Decode(v.Encode())
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	return v, &runners.PlanDiff{App: "app", Checkpoint: 1, Changes: changes}
+	return v, &runners.PlanDiff{App: "app", Checkpoint: 1, Changes: diff.Changes}
 }
 
 func TestUpgradesOfTablePipelines(t *testing.T) {

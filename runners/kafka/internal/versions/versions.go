@@ -1,11 +1,10 @@
-// Package versions describes the pipeline versions of an application, and checks whether the next one is compatible.
+// Package versions records the pipeline versions of an application, and presents them to package upgrade.
 //
 // Invariant: two versions with the same fingerprint and format level can run side by side. They have the same stages, and
 // the same encodings for blocks and state.
 package versions
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,12 +13,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/blocks"
-	"github.com/millrace/millrace/internal/state/compat"
-	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
-	"github.com/millrace/millrace/runners"
 )
 
 // A Version that sets Renamed or Drained is written in format 2, so that older programs reject it instead of ignoring
@@ -194,116 +189,4 @@ func CodersForEarlierVersion(job *blocks.Job, stage int, oldStage Stage) ([]engi
 		}
 	}
 	return list, nil
-}
-
-// NewSuccessor returns the Version of job, given the previous version, which may be nil. It also returns how the
-// upgrade affects the saved state. Of the options, it uses AllowChangedIO, AllowPartial and Program.
-func NewSuccessor(job *blocks.Job, last *Version, o compat.Options) (*Version, []runners.PlanChange, error) {
-	v, err := FromJob(job)
-	if err != nil {
-		return nil, nil, err
-	}
-	v.Program = o.Program
-	if last == nil {
-		return v, nil, nil
-	}
-	v.inheritLevel(last)
-	if last, v.Renamed, err = last.withCurrentNames(job); err != nil {
-		return nil, nil, err
-	}
-	v.Drained = last.Drained
-	v.Upgrade = last.Upgrade
-	var changes []runners.PlanChange
-	for _, s := range job.Plan.Stages {
-		c := runners.PlanChange{Verdict: runners.New, What: "state", Name: s.Head.Name, Site: s.Head.Site.String()}
-		if i := last.StageIndex(c.Name); i >= 0 {
-			compatibility, err := job.CheckCompatibility(s.ID, last.Stages[i].Identity)
-			if err != nil {
-				return nil, nil, err
-			}
-			v.Stages[s.ID].Identity = compatibility.Identity
-			_, unreadable := CodersForEarlierVersion(job, s.ID, last.Stages[i])
-			setStateCompatibility(&c, compatibility, unreadable)
-		}
-		if s.Head.Class == model.Source {
-			c.What = "source"
-			recordRelocation(&c, last.Places[c.Name], v.Places[c.Name], o.AllowChangedIO)
-		}
-		for oldName, now := range v.Renamed {
-			if now == c.Name {
-				c.Details = append(c.Details, "renamed from "+oldName)
-			}
-		}
-		changes = append(changes, c)
-	}
-	for _, n := range job.Plan.Pipeline.Nodes() {
-		c := runners.PlanChange{Verdict: runners.Kept, What: "sink", Name: n.Name, Site: n.Site.String()}
-		switch {
-		case !isSink(n):
-		case last.isOtherSink(n.Name, n):
-			c.Verdict = runners.Refused
-			c.Details = []string{fmt.Sprintf("it was %s, and is now another sink", cmp.Or(last.Places[n.Name], "a sink with a name of its own"))}
-			if plan.OperatorOf(n) == nil { // a script gets its advice from Reword
-				c.Details = append(c.Details, "the former sink may have pending output; give this transform a new name (model.Name), and discard that output (-allow-dropped-state)")
-			}
-			changes = append(changes, c)
-		case last.Places[n.Name] != "":
-			recordRelocation(&c, last.Places[c.Name], v.Places[c.Name], o.AllowChangedIO)
-			changes = append(changes, c)
-		}
-	}
-	changes = checkDestinations(changes, job, last, v, o)
-	changes = checkConsumers(changes, job, last, v, o.AllowPartial)
-	changes = checkTemporalJoins(changes, job, last, o.AllowPartial)
-	changes = checkQueryParts(changes, job, last, v)
-	changes = append(changes, checkRenumberedSinks(job, last, v)...)
-	for _, s := range last.Stages {
-		if v.StageIndex(s.Name) < 0 {
-			changes = append(changes, runners.PlanChange{Verdict: runners.Dropped, What: "state", Name: s.Name})
-		}
-	}
-	return v, changes, nil
-}
-
-// setStateCompatibility records in c whether a stage's saved state is compatible with the new pipeline version. The
-// unreadable argument is the reason why in-flight elements from the old version cannot be decoded, or nil.
-func setStateCompatibility(c *runners.PlanChange, compatibility blocks.Compatibility, unreadable error) {
-	var rejected, changed []string
-	dropped := compatibility.Dropped
-	for _, u := range compatibility.Upgrades {
-		if u.Incompatible != nil {
-			rejected = append(rejected, u.Incompatible.Error())
-		}
-		dropped, changed = append(dropped, u.Dropped...), append(changed, u.Changes...)
-		for _, l := range u.Lost {
-			c.Lost = append(c.Lost, runners.Loss{
-				StartsAtZero: l.Kind == coder.FieldAdded, In: l.In, Field: l.Path, Type: cmp.Or(l.Current, l.Stored), Hint: l.Hint,
-			})
-		}
-	}
-	switch {
-	case compatibility.Rejected != "":
-		c.Verdict, c.Details = runners.Refused, []string{compatibility.Rejected}
-	case rejected != nil:
-		c.Verdict, c.Details = runners.Refused, rejected
-	case unreadable != nil:
-		c.Verdict, c.Details = runners.Refused, []string{"it may have in-flight elements that cannot be read: " + unreadable.Error()}
-	case dropped != nil:
-		c.Verdict, c.Details = runners.Dropped, dropped
-	case changed != nil:
-		c.Verdict, c.Details = runners.Migrated, changed
-	default:
-		c.Verdict = runners.Kept
-	}
-}
-
-// recordRelocation records in c that the location of a source or sink has changed.
-func recordRelocation(c *runners.PlanChange, previous, now string, allowed bool) {
-	if previous == "" || now == "" || previous == now || c.Verdict != runners.Kept {
-		return
-	}
-	c.Verdict, c.Details = runners.Migrated, []string{fmt.Sprintf("it was %s, and is now %s", previous, now)}
-	if !allowed {
-		c.Verdict, c.Details = runners.Refused, append(c.Details, "if it has only moved, allow that (-allow-changed-io)")
-	}
 }

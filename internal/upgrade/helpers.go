@@ -1,0 +1,20 @@
+package upgrade
+
+import "slices"
+
+// This file recognizes the helper transforms that the library adds to a pipeline. A checkpoint of an earlier release may
+// lack them although the user has changed nothing.
+
+// isHelperOfEarlierRelease reports whether n is a helper transform that may be missing from the checkpoint only because
+// an earlier release of Millrace did not add it.
+func (u *planner) isHelperOfEarlierRelease(n *Node) bool {
+	return (!u.hasDigests() || n.MayStartEmpty) && u.isNew(n) && n.Traits.KeepsTable && slices.ContainsFunc(n.Owners, func(name string) bool {
+		_, known := u.savedTransforms[name]
+		return known
+	})
+}
+
+// isFedByNewHelper reports whether one of the origins of an input is such a helper.
+func (u *planner) isFedByNewHelper(in *Input) bool {
+	return slices.ContainsFunc(in.Origins, func(c *Collection) bool { return u.isHelperOfEarlierRelease(c.Producer) })
+}

@@ -1,0 +1,65 @@
+package upgrade
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/state/lineage"
+	"github.com/millrace/millrace/internal/util/lists"
+)
+
+// A Matching pairs the transforms of a stored job with those of the new one.
+type Matching struct {
+	// Names maps stored names to current names.
+	Names map[string]string
+	// Unmatched explains why stored transforms of SQL have no counterpart, by their index.
+	Unmatched map[int]*Note
+	// ByPosition holds the transforms that the record of an earlier release cannot tell apart.
+	ByPosition map[*Node]bool
+}
+
+// Match applies [model.FormerName], and follows the unnamed sinks and the parts of SQL statements that an edit has
+// renumbered. It precedes [Decide], because a runner needs the names to gather evidence about the state.
+func Match(old *Stored, job *Job, can Capabilities) Matching {
+	names := lists.Map(old.Transforms, func(t Transform) string { return t.Name })
+	m := Matching{Names: lineage.ApplyRenamings(names, job.Renamings)}
+	if !can.MovesState {
+		if !old.Unknown.SinkStages { // otherwise a sink's stage cannot follow the sink
+			matchSinksByFeeds(m.Names, old, job)
+		}
+		return m
+	}
+
+	matchSinksByGraph(m.Names, old, job)
+	if slices.ContainsFunc(job.Nodes, isSQL) {
+		sql := matchSQL(m.Names, old, job, can)
+		m.Unmatched = sql.reasons
+		m.ByPosition = sql.byPosition
+	}
+	return m
+}
+
+// formerNames maps the current names of the renamed transforms to their stored names.
+func (m Matching) formerNames() map[string]string {
+	former := map[string]string{}
+	for _, before := range sortedKeys(m.Names) {
+		if now := m.Names[before]; now != before {
+			former[now] = before
+		}
+	}
+	return former
+}
+
+// withNames returns the transforms of s under other names, for the next step of matching.
+func (s *Stored) withNames(now map[string]string) *Stored {
+	rename := func(name string) string { return now[name] }
+	renamed := &Stored{Transforms: slices.Clone(s.Transforms)}
+	for i := range renamed.Transforms {
+		t := &renamed.Transforms[i]
+		t.Name = rename(t.Name)
+		t.Feeds = slices.Clone(t.Feeds)
+		for port, feed := range t.Feeds {
+			t.Feeds[port].Origins = SortedSet(lists.Map(feed.Origins, rename))
+		}
+	}
+	return renamed
+}

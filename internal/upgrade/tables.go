@@ -1,0 +1,112 @@
+package upgrade
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/model"
+)
+
+// This file decides which consumers of tables an upgrade must rebuild or correct. [planner.decideTables] takes these steps:
+//
+//  1. causes.go finds the inputs that are stale for a reason of their own.
+//  2. actions.go adds the inputs that depend on those, and assigns each input its work.
+//  3. obstacles.go finds the stale inputs that cannot be rebuilt or corrected.
+//  4. changes.go describes the outcome in the plan diff.
+//  5. unverified.go adds the consumers that were not checked, or for which a replay is misleading.
+//
+// Invariant: after a restore, every consumer of a table holds what the current code computes from the table's rows, or
+// the upgrade is rejected, or the plan diff marks the consumer as partial or unverified.
+
+// staleInputs maps each input whose consumer does not reflect the current rows to the reason.
+type staleInputs map[*Input]*Note
+
+// savedInput returns the checkpoint's record of an input, or nil. Its taps are in the order of the input's.
+func (u *planner) savedInput(in *Input) *TableInput {
+	list := u.savedTransforms[in.Node.Name].Tables
+	if i := slices.IndexFunc(list, func(t TableInput) bool { return t.Port == in.Port }); i >= 0 && !u.isNew(in.Node) {
+		saved := list[i]
+		saved.Taps = alignTaps(in.Taps, saved.Taps)
+		return &saved
+	}
+	return nil
+}
+
+// isNew reports whether n has not run before.
+func (u *planner) isNew(n *Node) bool {
+	saved, known := u.savedTransforms[n.Name]
+	return !known || saved.Unopened || saved.Kind != n.Kind && n.Class != model.Exchange || isOtherDestination(saved, n) ||
+		hasMoved(saved, n) || isRekeyed(saved, n)
+}
+
+// hasDigests reports whether the version that took the checkpoint recorded what its consumers received.
+func (u *planner) hasDigests() bool { return !u.old.Unknown.Digests }
+
+// hasVerdict reports whether a state of n has one of the verdicts, without regard to tables.
+func (u *planner) hasVerdict(n *Node, verdicts ...Verdict) bool {
+	return slices.ContainsFunc(u.baseChanges, func(c Change) bool {
+		return c.What == State && TransformOf(c.Name) == n.Name && slices.Contains(verdicts, c.Verdict)
+	})
+}
+
+// decideTables updates the changes for the consumers of tables.
+func (u *planner) decideTables() {
+	u.baseChanges = slices.Clone(u.Changes)
+	if !u.old.resumes() {
+		return
+	}
+
+	for _, in := range u.job.Inputs {
+		u.causes[in] = u.causeOf(in)
+	}
+
+	// Required causes come first, so that an optional one is judged only by the obstacles that it adds.
+	for _, in := range u.job.Inputs {
+		if c := u.causes[in]; c.urgency == required {
+			u.markStale(u.stale, in, c.reason)
+		}
+	}
+	for _, in := range u.job.Inputs {
+		c := u.causes[in]
+		takesPrecautions := u.can.mayRebuild() && !u.can.NoPrecautions
+		if c.urgency == optional || c.urgency == precautionary && takesPrecautions {
+			u.markStaleIfPossible(in, c)
+		}
+	}
+
+	for _, in := range u.job.Inputs {
+		u.assignAction(in)
+	}
+	u.markPartialConsumers()
+	u.report()
+	u.reportVersions()
+	u.reportEditedStreams()
+	u.reportUnverified()
+	u.attributeToStatements()
+}
+
+// markStaleIfPossible marks an input as stale, unless the upgrade would be rejected because of it, or a precaution would
+// overwrite results that may be right.
+func (u *planner) markStaleIfPossible(in *Input, c cause) {
+	with := staleInputs{}
+	for _, other := range u.job.Inputs {
+		if why := u.stale[other]; why != nil {
+			with[other] = why
+		}
+	}
+	u.markStale(with, in, c.reason)
+	if len(u.obstacles(with)) > len(u.obstacles(u.stale)) {
+		return
+	}
+	for other := range with {
+		if c.urgency == precautionary && u.stale[other] == nil && u.subjectOf(other).isUnsafeToRecompute() {
+			return
+		}
+	}
+	u.stale = with
+}
+
+// isPrecautionary reports whether u rebuilds or corrects something, but only as a precaution.
+func (u *planner) isPrecautionary() bool {
+	isCertain := func(in *Input) bool { return u.stale[in] != nil && u.causes[in].urgency > precautionary }
+	return len(u.Rebuilt)+len(u.Corrected) > 0 && !slices.ContainsFunc(u.job.Inputs, isCertain)
+}

@@ -1,0 +1,178 @@
+package versions
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/upgrade"
+	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/runners"
+)
+
+// This file compares a job with the previous version. Package upgrade decides.
+
+// capabilities returns those of workers.
+func capabilities(o compat.Options) upgrade.Capabilities {
+	return upgrade.Capabilities{ComparesJobs: true, AllowChangedIO: o.AllowChangedIO, AllowPartial: o.AllowPartial}
+}
+
+// NewSuccessor returns the Version of job, given the previous version, which may be nil. It also returns how the
+// upgrade affects the saved state. Of the options, it uses AllowChangedIO, AllowPartial and Program.
+func NewSuccessor(job *blocks.Job, last *Version, o compat.Options) (*Version, *runners.PlanDiff, error) {
+	v, decision, err := compare(job, last, o, nil)
+	diff := new(runners.PlanDiff)
+	compat.SetChanges(diff, decision)
+	return v, diff, err
+}
+
+// AddFindings updates a diff of [NewSuccessor] after the key groups have checked the functions of job.
+func AddFindings(diff *runners.PlanDiff, job *blocks.Job, last *Version, o compat.Options, findings []upgrade.Finding) error {
+	_, decision, err := compare(job, last, o, &upgrade.FunctionCheck{Untapped: untappedConsumers(job), Replayed: findings})
+	if err != nil {
+		return err
+	}
+	compat.SetChanges(diff, decision)
+	return nil
+}
+
+// DecideFindings returns the decision about the findings of one key group. The receiver is the version of job.
+func (v *Version) DecideFindings(job *blocks.Job, o compat.Options, findings []upgrade.Finding) upgrade.Decision {
+	if len(findings) == 0 {
+		return upgrade.Decision{}
+	}
+	return upgrade.DecideFindings(v.describe(job), findings, capabilities(o))
+}
+
+func compare(job *blocks.Job, last *Version, o compat.Options, functions *upgrade.FunctionCheck) (v *Version, d upgrade.Decision, err error) {
+	v, err = FromJob(job)
+	if err != nil {
+		return nil, d, err
+	}
+	v.Program = o.Program
+	if last == nil {
+		return v, d, nil
+	}
+	v.inheritLevel(last)
+	v.Drained = last.Drained
+	v.Upgrade = last.Upgrade
+
+	described := v.describe(job)
+	last, v.Renamed, err = last.withCurrentNames(job, described)
+	if err != nil {
+		return nil, d, err
+	}
+	old, err := last.read()
+	if err != nil {
+		return nil, d, err
+	}
+
+	evidence := upgrade.Evidence{Matching: upgrade.Matching{Names: v.Renamed}, Stages: map[*upgrade.Node]upgrade.StageFit{}, Functions: functions}
+	for _, s := range job.Plan.Stages {
+		fit, err := v.continueStage(job, s, last)
+		if err != nil {
+			return nil, d, err
+		}
+		fit.IsMisrouted = isMisrouted(job, s, last, v)
+		evidence.Stages[described.Nodes[s.Head.ID]] = fit
+	}
+	return v, upgrade.Decide(old, described, evidence, capabilities(o)), nil
+}
+
+// continueStage adds the schemas of a stage's saved state to v, and returns how that state fits the stage.
+func (v *Version) continueStage(job *blocks.Job, s *plan.Stage, last *Version) (upgrade.StageFit, error) {
+	i := last.StageIndex(s.Head.Name)
+	if i < 0 {
+		return upgrade.StageFit{}, nil
+	}
+	c, err := job.CheckCompatibility(s.ID, last.Stages[i].Identity)
+	if err != nil {
+		return upgrade.StageFit{}, err
+	}
+	v.Stages[s.ID].Identity = c.Identity
+	if _, err := CodersForEarlierVersion(job, s.ID, last.Stages[i]); err != nil {
+		c.Fit.InFlightFailure = err.Error()
+	}
+	return c.Fit, nil
+}
+
+// describe returns the description of job, whose version is v.
+func (v *Version) describe(job *blocks.Job) *upgrade.Job {
+	described := job.Describe()
+	described.Program = v.Program
+	described.Executable = identityOf(v.Program)
+	for _, n := range described.Nodes {
+		v.addSummaries(&n.Transform)
+	}
+	return described
+}
+
+// addSummaries adds what v records about a transform's place in the graph.
+func (v *Version) addSummaries(t *upgrade.Transform) {
+	t.Feeds = lists.Map(v.Consumers[t.Name], func(in Input) upgrade.Feed { return upgrade.Feed(in) })
+	t.Family = v.Queries[t.Name].Role
+	if sink, ok := strings.CutSuffix(t.Name, SinkStageSuffix); ok {
+		t.SinkOfStage = sink
+	}
+}
+
+// read returns the description of the job that has recorded v.
+func (v *Version) read() (*upgrade.Stored, error) {
+	old := &upgrade.Stored{Exists: true, Program: v.Program, Executable: identityOf(v.Program)}
+	old.Unknown = upgrade.Unknown{
+		Digests:      v.Program == "",
+		Logic:        v.Program == "",
+		Operators:    len(v.Queries) == 0,
+		Feeds:        v.Consumers == nil,
+		Descriptions: len(v.Places) == 0,
+	}
+	for _, name := range v.transformNames() {
+		t, err := v.readTransform(name)
+		if err != nil {
+			return nil, err
+		}
+		old.Transforms = append(old.Transforms, t)
+	}
+	return old, nil
+}
+
+// transformNames returns the names of the stages in their order, followed by those of the other recorded transforms.
+func (v *Version) transformNames() (names []string) {
+	others := slices.AppendSeq(slices.Collect(maps.Keys(v.Places)), maps.Keys(v.Consumers))
+	for _, s := range v.Stages {
+		names = append(names, s.Name)
+		others = append(others, strings.TrimSuffix(s.Name, SinkStageSuffix))
+	}
+	others = slices.DeleteFunc(others, func(name string) bool { return v.StageIndex(name) >= 0 })
+	return append(names, upgrade.SortedSet(others)...)
+}
+
+func (v *Version) readTransform(name string) (t upgrade.Transform, err error) {
+	if i := v.StageIndex(name); i >= 0 {
+		t, err = blocks.ReadIdentity(v.Stages[i].Identity)
+		if err != nil {
+			return t, err
+		}
+		t.HasState = true
+	}
+	t.Name = name
+	t.Description = v.Places[name]
+	v.addSummaries(&t)
+
+	if i := max(v.StageIndex(name), v.StageIndex(name+SinkStageSuffix)); i >= 0 {
+		t.StageOrigins = map[int][]string{}
+		for port := range v.Stages[i].Inputs {
+			t.StageOrigins[port] = v.originsOfStage(i, port)
+		}
+	}
+	if d, ok := v.Destinations[name]; ok {
+		t.Destination = &upgrade.Destination{Location: d.Location, Server: d.Server, Key: d.Key}
+	}
+	if part, ok := v.Queries[name]; ok {
+		part.AddTo(&t)
+	}
+	return t, nil
+}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -101,6 +102,42 @@ func TestVerdicts(t *testing.T) {
 		b.WriteString("\n")
 	}
 	compareFile(t, "testdata/verdicts", b.String())
+}
+
+func TestTableInTheManual(t *testing.T) {
+	const path = "../../../../docs/operations/upgrades.md"
+	const start = "| edit |"
+
+	table := start
+	for _, r := range allRunners {
+		table += " " + r.name + " |"
+	}
+	table += "\n|" + strings.Repeat("---|", len(allRunners)+1)
+	for _, e := range documentedEdits {
+		table += "\n| " + e.name + " |"
+		for _, r := range allRunners {
+			table += " " + summarize(r.decide(t, e)) + " |"
+		}
+	}
+
+	before, rest, _ := strings.Cut(string(must(os.ReadFile(path))), start)
+	_, after, _ := strings.Cut(rest, "\n\n")
+	compareFile(t, path, before+table+"\n\n"+after)
+}
+
+// summarize returns the most important effect in a diff.
+func summarize(diff *runners.PlanDiff) string {
+	switch {
+	case diff.Err(false) != nil:
+		return "refused"
+	case slices.ContainsFunc(diff.Changes, func(c runners.PlanChange) bool { return c.Partial != "" }):
+		return "partial"
+	case slices.ContainsFunc(diff.Changes, func(c runners.PlanChange) bool { return c.Verdict == runners.Rebuilt || c.Corrected }):
+		return "rebuilt"
+	case slices.ContainsFunc(diff.Changes, func(c runners.PlanChange) bool { return c.Unverified != "" }):
+		return "unverified"
+	}
+	return "continues"
 }
 
 // format lists the changes other than state that is simply kept.

@@ -32,6 +32,7 @@ var allRunners = []struct {
 }{
 	{"direct runner", onDirect},
 	{"Kafka workers", onKafka},
+	{"`-restore` on Kafka", onKafkaRestore},
 	{"Flink", onFlink},
 }
 
@@ -115,6 +116,10 @@ func onDirect(_ *testing.T, e edit) *runners.PlanDiff {
 	}
 	u.Classify(replay)
 	return u.Diff
+}
+
+func onKafkaRestore(_ *testing.T, e edit) *runners.PlanDiff {
+	return compareWithCheckpoint(e, compat.Options{NoReplay: true}).Diff
 }
 
 func onKafka(t *testing.T, e edit) *runners.PlanDiff {

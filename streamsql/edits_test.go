@@ -50,6 +50,21 @@ func TestBranchesThatDifferInTheirFiltersKeepTheirState(t *testing.T) {
 	j.want("big 2; small 3", edited)
 }
 
+func TestSwappedSidesOfAJoinKeepTheirState(t *testing.T) {
+	const all = "(SELECT shop, count(*) AS n FROM a GROUP BY shop) x"
+	const big = "(SELECT shop, count(*) AS n FROM a WHERE cents >= 20 GROUP BY shop) y"
+	join := func(left, right string) string {
+		return insert("SELECT x.n || ' ' || y.n FROM " + left + " JOIN " + right + " USING (shop)")
+	}
+	j := newCountingJob(t)
+	j.add("a", Order{3, "x", 30, at(3)})
+	j.want("3 2", join(all, big))
+	j.add("a", Order{4, "x", 1, at(4)})
+	j.want("4 2", join(big, all))
+	j.add("a", Order{5, "x", 40, at(5)})
+	j.want("5 3", join(all, big))
+}
+
 func TestANewBranchDoesNotTakeTheStateOfAnother(t *testing.T) {
 	j := newCountingJob(t)
 	j.want("a 2", insert(countA))

@@ -66,6 +66,8 @@ type Change struct {
 	Lost                        []Loss
 	Derived, Corrected          bool
 	Partial, Unverified, Remedy *Note
+	// IsReminder is set if an earlier start of the same program has warned about Unverified.
+	IsReminder bool
 }
 
 // A Warning states why the results of a consumer may be wrong.

@@ -14,6 +14,8 @@ type Doubt struct {
 	ReadsRetractions bool
 	// InexactLedger is set if the ledger differs from the digest, because some retractions did not equal their rows.
 	InexactLedger bool
+	// OtherKeys is set if the sink now gives a row in its ledger another key than the one it was written with.
+	OtherKeys bool
 }
 
 // suspects returns the existing inputs that the upgrade would rebuild, correct or reject.

@@ -79,6 +79,8 @@ func (u *planner) applyFinding(f Finding) {
 		c.Unverified = note(KeepsFormerValues, reason)
 	case f.Reason == OtherRowsOf, f.Reason == OtherResults, f.Reason == FailsOnStoredRow && f.WasProcessed:
 		u.refuseUnlessExempt(c, n, reason, upgradeAdvice(n))
+	case dependsOnlyOnSQL(n) && u.isUnchangedPart(n):
+	// There is no function to check.
 	default:
 		c.Unverified = note(UncheckedByWorkers, reason)
 	}

@@ -43,6 +43,8 @@ type Node struct {
 	Signature     lineage.Signature
 	// Query is set for every transform that SQL has added, even a stateless one.
 	Query *plan.Operator
+	// IsOnlySQL is set for a transform of a script without Go functions.
+	IsOnlySQL bool
 
 	// IsStateless is set for a transform that is a function of its input, and so can run again.
 	IsStateless bool

@@ -122,6 +122,7 @@ const (
 	IgnoredDifference
 	DifferenceWithoutEdit
 	OmittedPrecaution
+	FormerKeys
 	UnencodableRows
 	UncheckedReleasedRows
 	UncheckedUnstoredRows

@@ -9,8 +9,9 @@ func (u *planner) reportUnreplayedTables() {
 		if _, existed := u.savedTransforms[in.Node.Name]; !existed || !in.isFromTable() {
 			continue
 		}
-		isEdited := len(u.originsWithEditedSQL(in)) > 0
-		if !isEdited && u.old.Program == u.job.Program {
+		isEdited := len(u.originsWithEditedSQL(in)) > 0 || u.isRewiredByScript(in)
+		isSameScript := dependsOnlyOnSQL(in.Node) && !u.hasOtherLogic(in)
+		if !isEdited && (u.old.Program == u.job.Program || isSameScript) {
 			continue
 		}
 
@@ -26,6 +27,12 @@ func (u *planner) reportUnreplayedTables() {
 			c.Unverified = note(UncheckedByRestore, note(OtherProgram))
 		}
 	}
+}
+
+// isRewiredByScript reports whether an edited script feeds an input from other transforms, as after the sides of a join are
+// swapped. Only a replay could show that the rows are the same.
+func (u *planner) isRewiredByScript(in *Input) bool {
+	return dependsOnlyOnSQL(in.Node) && u.savedInput(in) != nil && u.isRewired(in) && !u.isFedByNewHelper(in)
 }
 
 // firstChangeOf returns the first change that concerns a consumer. It adds one if there is none.

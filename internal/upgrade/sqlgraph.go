@@ -112,3 +112,8 @@ func sortedKeys[V any](m map[string]V) (keys []string) {
 	}
 	return SortedSet(keys)
 }
+
+// dependsOnlyOnSQL reports whether a script alone determines the results of n, so that a new executable is not an edit.
+func dependsOnlyOnSQL(n *Node) bool {
+	return !slices.ContainsFunc(upstreamNodes(n), func(up *Node) bool { return !up.IsOnlySQL && up.SinkOfStage == "" })
+}

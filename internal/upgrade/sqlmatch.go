@@ -44,6 +44,7 @@ func matchSQL(now map[string]string, from *Stored, p *Job, can Capabilities) *sq
 	for _, group := range m.groups() {
 		m.matchGroup(group)
 	}
+	m.followExchangedSides()
 	m.replaceSharedConstants()
 	m.matchConstants()
 	for i, t := range from.Transforms {
@@ -219,6 +220,21 @@ func (m *sqlMatch) matchWithoutRecords(g *matchGroup) {
 		isGone := func(source string) bool { return findTransform(m.current, source) == nil }
 		if len(t.From) == 0 || slices.ContainsFunc(slices.Concat(sourcesByInput(all, t, scope)...), isGone) {
 			m.pair(g, n, g.saved[i])
+		}
+	}
+}
+
+// followExchangedSides exchanges the counterparts of the aggregations that have changed places in a join.
+func (m *sqlMatch) followExchangedSides() {
+	counterpart := func(n *Node) *Operator {
+		if i, ok := m.saved[n]; ok {
+			return m.old.Transforms[i].SQL
+		}
+		return nil
+	}
+	for _, n := range m.Nodes {
+		if other := m.exchangedSide(n, counterpart); other != nil {
+			m.saved[n], m.saved[other] = m.saved[other], m.saved[n]
 		}
 	}
 }

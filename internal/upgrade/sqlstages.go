@@ -63,14 +63,18 @@ func (u *planner) listEditedStreams() {
 	}
 	for _, in := range u.job.Inputs {
 		n := in.Node
-
-		// The expressions of SQL are known, whereas any change to the executable may affect its Go functions.
-		before := u.savedTransforms[n.Name].SQL
-		isUnchanged := n.SQL != nil && before != nil && u.old.Executable == u.job.Executable && before.Rows == n.SQL.Rows
-		if in.hasStreamOrigin() && u.hasRun(n) && !isUnchanged && !slices.Contains(u.FromStreams, n.ref()) {
+		if in.hasStreamOrigin() && u.hasRun(n) && !u.isUnchangedPart(n) && !slices.Contains(u.FromStreams, n.ref()) {
 			u.FromStreams = append(u.FromStreams, n.ref())
 		}
 	}
+}
+
+// isUnchangedPart reports whether n is known to compute what it did before. The expressions of SQL are known, whereas any
+// change to the executable may affect its Go functions.
+func (u *planner) isUnchangedPart(n *Node) bool {
+	before := u.savedTransforms[n.Name].SQL
+	hasSameSQL := n.SQL != nil && before != nil && before.Rows == n.SQL.Rows
+	return hasSameSQL && (u.old.Executable == u.job.Executable || dependsOnlyOnSQL(n))
 }
 
 // attributeStages gives the changes their subjects in the script, and remedies that a script can follow.

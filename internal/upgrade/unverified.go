@@ -23,6 +23,7 @@ var unverifiedRules = []unverifiedRule{
 // editRules apply if the program has changed in a way that might be invisible. No later start can find that out, so
 // checkpoints keep the result.
 var editRules = []unverifiedRule{
+	subject.formerKeys,
 	subject.unencodableRows,
 	afterEdit(subject.releasedRows),
 	afterEdit(subject.unstoredRows),
@@ -43,6 +44,7 @@ func (u *planner) reportUnverified() {
 		}
 		if c := u.changesOf(in)[0]; c.Verdict != Refused && c.Partial == nil {
 			c.Unverified = why
+			c.IsReminder = u.IsUnchanged && (why.Reason == EarlierEdit || why.Reason == EarlierExemption)
 			u.listUnverified(in, why)
 		}
 	}
@@ -116,7 +118,8 @@ func (s subject) mayBeEdited() bool {
 		return false
 	}
 	isQuery := !slices.ContainsFunc(s.in.Edges, func(e Consumer) bool { return !isSQL(e.Node) })
-	return !s.sameExecutable || !isQuery || s.hasOtherLogic(s.in)
+	hasSameFunctions := s.sameExecutable && isQuery || dependsOnlyOnSQL(s.in.Node)
+	return !hasSameFunctions || s.hasOtherLogic(s.in)
 }
 
 // afterEdit limits a rule to the consumers that may be edited, other than those that are computed again.
@@ -229,6 +232,15 @@ func (s subject) misleadingRebuild() *Note {
 	return nil
 }
 
+// formerKeys applies to a sink whose AppendKey has changed. A correction passes the sink rows and not keys, so the sink
+// would delete each row under its new key. The edit is not refused, because only the encoding of the key may have changed.
+func (s subject) formerKeys() *Note {
+	if !s.evidence.Doubts[s.in].OtherKeys {
+		return nil
+	}
+	return note(FormerKeys, s.startOverAdvice())
+}
+
 // unencodableRows applies to a mirror that is corrected without a ledger.
 func (s subject) unencodableRows() *Note {
 	if s.stale[s.in] == nil || !s.in.Mirror || !s.hasOtherChecks() {
@@ -252,11 +264,17 @@ func (s subject) releasedRows() *Note {
 func (s subject) unstoredRows() *Note {
 	for _, c := range s.in.Untapped {
 		isStored := isTable(c) || c.Global && c.Producer.Traits.KeepsTable
-		if c.Retracts && !isStored && !s.isNew(c.Producer) {
+		if c.Retracts && !isStored && !s.isNew(c.Producer) && !s.writesResultsOf(c) {
 			return note(UncheckedUnstoredRows, c.Producer.ref(), s.startOverAdvice())
 		}
 	}
 	return nil
+}
+
+// writesResultsOf reports whether the consumer is a sink of an aggregation, with no function between the two before or after
+// the upgrade. The aggregation retracts the results that it has stored, so no edit can make a retraction differ from its row.
+func (s subject) writesResultsOf(c *Collection) bool {
+	return s.in.Node.IsSink && c.Replayable && !s.runsFunctions() && s.saved != nil && !s.hasOtherPath(s.in)
 }
 
 // missingLedger applies to a sink in a checkpoint of an old release, or in a savepoint of the Kafka runner.

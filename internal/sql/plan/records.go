@@ -58,9 +58,18 @@ func (b *builder) record() {
 		b.splitName(o, n.Name)
 		inherit(o, n)
 		stages.Annotate(n, o)
+		if len(b.Functions)+len(b.Aggregates) > 0 {
+			stages.Annotate(n, goFunctions{})
+		}
 	}
 	b.recorded = len(nodes)
 }
+
+// goFunctions annotates the transforms of a script that can call functions of the Go program.
+type goFunctions struct{ stages.Annotation }
+
+// MayCallGo implements describe.GoCaller.
+func (goFunctions) MayCallGo() {}
 
 // splitName sets the parts of a transform's name, if the name is in the statement's scope.
 func (b *builder) splitName(o *stages.Operator, name string) {

@@ -20,3 +20,10 @@ func KeyedTableOf(name string) string {
 	}
 	return ""
 }
+
+// RoleOnEitherSide returns the role of an SQL operator, such as "aggregate by orders.shop′ 87682ab0d5", without the parts
+// that depend on its side of a self-join: the primes on its columns, and the digest.
+func RoleOnEitherSide(role string) string {
+	end := max(strings.LastIndexByte(role, ' '), 0)
+	return strings.ReplaceAll(role[:end], "′", "")
+}

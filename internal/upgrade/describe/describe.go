@@ -127,6 +127,7 @@ func addSink(out *upgrade.Node, n *model.Node) {
 func addSQL(out *upgrade.Node, n *model.Node) {
 	o := plan.OperatorOf(n)
 	out.Query = o
+	out.IsOnlySQL = o != nil && o.InScript && !mayCallGo(n)
 	if o == nil || out.IsStateless {
 		return
 	}

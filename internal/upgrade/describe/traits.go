@@ -92,3 +92,15 @@ func exclusiveDestinationOf(n *model.Node) string {
 	}
 	return ""
 }
+
+// A GoCaller annotates a transform of SQL that can call functions of the Go program.
+type GoCaller interface{ MayCallGo() }
+
+func mayCallGo(n *model.Node) bool {
+	for _, annotation := range n.Functions {
+		if _, ok := annotation.(GoCaller); ok {
+			return true
+		}
+	}
+	return false
+}

@@ -155,6 +155,8 @@ var texts = [...]string{
 	upgrade.DifferenceWithoutEdit: "%s, although the program is unchanged, and it was left as it is; if they read the clock, " + deterministicAdvice + "; " +
 		"if their configuration has changed, %s",
 	upgrade.OmittedPrecaution: "%s, and it was left as it is; if you have edited it or the functions that feed it, %s",
+	upgrade.FormerKeys: "the sink now gives its rows other keys, and cannot delete the rows under the former keys; " +
+		"to remove those rows, empty the destination, and %s",
 	upgrade.UnencodableRows: "its rows cannot be encoded, so a row whose key has changed, or that is no longer produced, stays in the destination; " +
 		"to remove such rows, empty the destination, and %s",
 	upgrade.UncheckedReleasedRows: "changes to the functions that feed it are not detected, because a table has released its rows; if you have edited them, %s",

@@ -125,7 +125,7 @@ func TestARestoreRefusesEditedSQL(t *testing.T) {
 			save(a, dir)
 
 			wantScriptTerms(t, a.start(after, "-restore", dir).Fails("has been edited", "millrace upgrade").Output())
-			sqljob.Contains(t, a.succeeds("SELECT x.shop, sum(x.cents) FROM t x GROUP BY 1", "-restore", dir, "-plan-diff"), "unverified: ", "does not compare functions")
+			sqljob.Lacks(t, a.succeeds("SELECT x.shop, sum(x.cents) FROM t x GROUP BY 1", "-restore", dir, "-plan-diff"), "does not compare functions")
 
 			job := a.start(before, "-restore", dir)
 			job.AwaitOutput("was restored from a checkpoint")

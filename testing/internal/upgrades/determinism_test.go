@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	_ "time/tzdata" // for machines without a zone database
@@ -40,18 +41,25 @@ func withoutRetractions(c rows) rows {
 	}, model.WithRetractions(), transforms.KeepsKeys())
 }
 
-// wantUnverified checks that the plan, the log and the report of a start all name a consumer, with the given texts.
+// wantUnverified checks that the plan and the report of a start name a consumer, with the given texts. The log must warn
+// unless an earlier start has done so.
 func (w *world) wantUnverified(build func(*model.Pipeline), name string, parts ...string) {
 	w.t.Helper()
 	t := w.t.(*testing.T)
 	wantText(t, w.diff(build).String(), append(parts, "        unverified: ")...)
 	report := w.mustRun(build)
-	wantText(t, w.log.String(), "a result may differ from that of a run from scratch")
 	i := slices.IndexFunc(report.Unverified, func(r runners.UnverifiedReport) bool { return r.Name == name })
 	if i < 0 {
 		t.Fatalf("the report lists %v, but not %s", report.Unverified, name)
 	}
-	wantText(t, report.Unverified[i].Text, parts...)
+	text := report.Unverified[i].Text
+	wantText(t, text, parts...)
+
+	isReminder := strings.HasPrefix(text, "after an earlier change") || strings.HasPrefix(text, "an earlier start exempted")
+	hasWarned := strings.Contains(w.log.String(), "a result may differ from that of a run from scratch")
+	if hasWarned == isReminder {
+		t.Errorf("the report has %q, and the log:\n%s", text, w.log.String())
+	}
 }
 
 // wantVerified checks that a start names no consumer.

@@ -269,3 +269,40 @@ func TestASinkWithoutARecordOfItsRowsIsEmptiedAndRebuilt(t *testing.T) {
 		w.db("rows").want(2, 20)
 	}
 }
+
+// A shiftedSink adds an offset to the keys of its rows.
+type shiftedSink struct {
+	rowSink
+	offset int64
+}
+
+func (s shiftedSink) AppendKey(dst []byte, r *row) []byte {
+	return strconv.AppendInt(dst, r.Key+s.offset, 10)
+}
+
+func (s shiftedSink) Open(context.Context, sink.Shard) (sink.Writer[row], error) {
+	return &writer[row]{db: s.database, convert: func(r *row, m *model.Meta) write {
+		return write{model.KVOf(r.Key+s.offset, r.Value), m.Pane.Retraction}
+	}}, nil
+}
+
+func TestRowsUnderTheFormerKeysOfASinkAreNamed(t *testing.T) {
+	w := newWorld(t)
+	version := func(offset int64) func(*model.Pipeline) {
+		return func(p *model.Pipeline) {
+			to := shiftedSink{rowSink{w.db("rows"), sink.Upserts}, offset}
+			transforms.Write(w.table(p, "orders"), sink.Sink[row](to), model.Name("out"))
+		}
+	}
+	w.add("orders", 1, 10)
+	w.mustRun(version(0))
+	w.redeploy()
+	for range 2 {
+		w.wantUnverified(version(100), "out", "under the former keys", `empty the destination, and start once with -rebuild "out"`)
+	}
+
+	clear(w.db("rows").counts)
+	w.runner.Checkpoints.Rebuild = "out"
+	w.wantVerified(version(100))
+	w.db("rows").want(101, 10)
+}

@@ -57,7 +57,7 @@ func (c Config) maxTappedBytes() int { return int(min(max(c.Memory/8, 4<<20), 1<
 
 // logUpgrade logs how the pipeline differs from the restored checkpoint.
 func (d *directorySaver) logUpgrade() {
-	for _, change := range d.upgrade.Diff.Changes {
+	for i, change := range d.upgrade.Diff.Changes {
 		change.Name = cmp.Or(change.Subject, change.Name)
 		if verdict := change.Verdict.String(); change.Verdict != runners.Kept || change.Corrected {
 			if change.Corrected && change.Verdict != runners.New {
@@ -69,7 +69,7 @@ func (d *directorySaver) logUpgrade() {
 		if change.Partial != "" {
 			d.Log.Warn("a transform starts without its earlier input", "name", change.Name, "partial", change.Partial)
 		}
-		if change.Unverified != "" {
+		if change.Unverified != "" && !d.upgrade.Decision.Changes[i].IsReminder {
 			d.Log.Warn("a result may differ from that of a run from scratch", "name", change.Name, "unverified", change.Unverified)
 		}
 		for _, loss := range change.Lost {

@@ -3,9 +3,11 @@ package rebuild
 import (
 	"bytes"
 	"errors"
+	"reflect"
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/internal/upgrade/describe"
@@ -36,9 +38,14 @@ func examineSuspects(from Source, u *compat.Upgrade, replay *compat.Replay) erro
 		if err != nil {
 			return err
 		}
-		if !exact {
+		otherKeys, err := hasOtherKeys(from, in, u.Work(in).Saved)
+		if err != nil {
+			return err
+		}
+		if !exact || otherKeys {
 			doubt := doubts[in]
-			doubt.InexactLedger = true
+			doubt.InexactLedger = !exact
+			doubt.OtherKeys = otherKeys
 			doubts[in] = doubt
 		}
 	}
@@ -132,6 +139,53 @@ func hasExactLedgers(from Source, in *describe.Input, saved *upgrade.TableInput)
 		}
 	}
 	return true, nil
+}
+
+// hasOtherKeys reports whether a sink of upserts now gives a row in its ledger another key. SQL is exempt: its rows have
+// one type for all columns, and its sinks declare their keys.
+func hasOtherKeys(from Source, in *describe.Input, saved *upgrade.TableInput) (bool, error) {
+	if saved == nil || len(in.Taps) != 1 || plan.OperatorOf(in.Node) != nil {
+		return false, nil
+	}
+	tap := in.Taps[0]
+	l := ledger(saved.Taps[0].Ledger)
+	migration, err := compat.RowMigration(tap, saved.Taps[0].Schema)
+	if err != nil || l == 0 || tap.Edge != in.Consumer || tap.Destination != engine.UniqueKeys { // the decision reports the error
+		return false, nil
+	}
+	decode := tap.Coder.Decode
+	if migration != nil {
+		decode = migration.Decode
+	}
+
+	differs := false
+	entries, failed := from.State.Scan(l.prefix(), (l + 1).prefix())
+	for key, value := range entries {
+		record, _, err := parseLedgerEntry(key, value)
+		if err != nil {
+			return false, errors.Join(err, failed())
+		}
+		differs = !keepsKey(tap, record, decode)
+		if differs {
+			break
+		}
+	}
+	return differs, failed()
+}
+
+// keepsKey reports whether a tap gives the row of a record the key in that record. A failure counts as another key.
+func keepsKey(tap *engine.Tap, record []byte, decode func(src []byte, row any) ([]byte, error)) bool {
+	key, encoded := engine.SplitRecord(record)
+	row := reflect.New(tap.Coder.Type()).Interface()
+	if _, err := decode(encoded, row); err != nil {
+		return false
+	}
+	var now []byte
+	err := engine.CallWithRecover(func() (err error) {
+		now, err = tap.AppendRecord(nil, row)
+		return err
+	})
+	return err == nil && bytes.Equal(key, keyOf(now))
 }
 
 // A ledgerSummary describes the rows of a ledger.

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/streamsql"
+	"github.com/millrace/millrace/transforms"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite testdata/verdicts and the table in the manual")
@@ -32,6 +33,9 @@ const (
 	sumOfT   = "SELECT sum(cents) FROM t GROUP BY shop"
 	inHours  = " FROM TUMBLE(a, at, INTERVAL '1' HOUR) GROUP BY window_start"
 	temporal = "; INSERT INTO other SELECT t.cents FROM a JOIN t FOR SYSTEM_TIME AS OF a.at ON t.id = a.id"
+
+	largeOrders = "(SELECT shop, count(*) AS n FROM a WHERE cents > 9 GROUP BY shop) x"
+	allOrders   = "(SELECT shop, count(*) AS n FROM a GROUP BY shop) y"
 )
 
 // documentedEdits are the rows of the table in the manual.
@@ -60,6 +64,9 @@ var documentedEdits = []edit{
 var otherEdits = []edit{
 	{name: "unchanged table", before: table(sum, write("totals", "")), after: table(sum, write("totals", ""))},
 	{name: "unchanged retracting windows", before: stream(retracting, sum, write("totals", "")), after: stream(retracting, sum, write("totals", ""))},
+	{name: "remove a function after retracting windows",
+		before: stream(retracting, sum, apply(double, transforms.KeepsKeys()), write("totals", "")),
+		after:  stream(retracting, sum, write("totals", ""))},
 	{name: "unchanged SQL", before: insert(countA), after: insert(countA)},
 	{name: "unchanged SQL with a Go function", before: withFunction, after: withFunction},
 	{name: "remove an aggregation", before: stream(hourly, sum), after: stream()},
@@ -69,6 +76,15 @@ var otherEdits = []edit{
 	{name: "exempt a changed combiner", before: table(sum), after: table(count), allowPartial: []string{"total"}},
 	{name: "exempt an unknown transform", before: table(sum), after: table(sum), allowPartial: []string{"typo"}},
 	{name: "exempt edited SQL", before: insert(sumOfT), after: insert("SELECT sum(cents) FROM t WHERE id > 0 GROUP BY shop"), allowPartial: []string{"out"}},
+	{name: "swap the sides of a join of aggregations",
+		before: insert("SELECT x.n - y.n FROM " + largeOrders + " JOIN " + allOrders + " USING (shop)"),
+		after:  insert("SELECT x.n - y.n FROM " + allOrders + " JOIN " + largeOrders + " USING (shop)")},
+	{name: "select another column in a temporal join",
+		before: insert(sumOfT + temporal),
+		after:  insert(sumOfT + strings.Replace(temporal, "t.cents", "a.cents + t.cents", 1))},
+	{name: "select another column in the only reader of a table's versions",
+		before: insert(countB + temporal),
+		after:  insert(countB + strings.Replace(temporal, "t.cents", "a.cents + t.cents", 1))},
 	{name: "count another stream", before: insert(countA), after: insert(countB)},
 	{name: "edit two similar branches",
 		before: insert(countA + " WHERE id > 1 UNION ALL " + countA + " WHERE id < 1"),

@@ -42,7 +42,7 @@ func (build program) pipeline() *model.Pipeline {
 	return p
 }
 
-// digestOf stands for a replay of the tables: other tables, or other code on the way to an input, give other rows.
+// digestOf stands for a replay. It assumes other rows if the names of the tables or the code on the way to an input differ.
 func digestOf(in *describe.Input) engine.Digest {
 	h := fnv.New64a()
 	for _, tap := range in.Taps {

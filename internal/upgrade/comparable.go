@@ -30,7 +30,7 @@ func (u *planner) whyLedgerIsIncomplete(in *Input) *Note {
 	return nil
 }
 
-func hasSideInputs(c *Collection) bool { return c.Producer.HasSideInputs }
+func hasSideInputs(c *Collection) bool { return c.Producer.IsLookup }
 
 // hasReleasedRows reports whether c is a table that can neither replay its rows nor compute them again.
 func (u *planner) hasReleasedRows(c *Collection) bool {

@@ -49,8 +49,9 @@ type Node struct {
 	// IsStateless is set for a transform that is a function of its input, and so can run again.
 	IsStateless bool
 	// RunsUserCode is set if the transform calls a function of the program, or evaluates expressions of a query.
-	RunsUserCode                bool
-	HasSideInputs, IsTimeFilter bool
+	RunsUserCode bool
+	// IsLookup is set for a transform that has side inputs, and no other state.
+	IsLookup, IsTimeFilter bool
 	// LiftsByDefault is set for an aggregation whose state is stored by window if it has the default trigger.
 	LiftsByDefault bool
 	// DelaysOutput is set if the transform may hold back the effect of unbounded input until time advances.

@@ -50,7 +50,7 @@ func (u *planner) missedUntil(in *Input, origin *Collection) (until model.Timest
 
 // dependsOnEarlierChanges reports whether an input is a changelog whose consumer may need more than its current rows.
 func (in *Input) dependsOnEarlierChanges() bool {
-	keepsLatest := in.Node.Traits.Replays || in.Node.HasSideInputs
+	keepsLatest := in.Node.Traits.Replays || in.Node.IsLookup || in.isSideInput()
 	return in.isFromTable() && !in.ReceivesRetractions && !(keepsLatest && in.collection().Global)
 }
 

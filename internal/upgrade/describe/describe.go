@@ -68,7 +68,7 @@ func (d describer) describeNode(n *model.Node, step lineage.TransformNode) *upgr
 		FunctionMarks:  lineage.FunctionMarks(n),
 		IsStateless:    IsStateless(n),
 		RunsUserCode:   runsUserCode(n),
-		HasSideInputs:  engine.IsSideInputLookupOnly(n),
+		IsLookup:       engine.IsSideInputLookupOnly(n),
 		IsTimeFilter:   plan.TimeFilterOf(n) != nil,
 		DelaysOutput:   MayDelayOutput(n) && !HasBoundedInput(n),
 		KeepsRowsAtEnd: len(n.Outputs) > 0 && IsTable(n.Outputs[0]) && engine.KeepsRowsAtEnd(n, d.job.RetainsRows),
@@ -161,7 +161,7 @@ func (d describer) describeInput(in *Input) *upgrade.Input {
 		Checks:              lists.Map(in.Checks, describeTap),
 		Unchecked:           lists.Map(in.unchecked, d.node),
 	}
-	if in.Port > 0 && out.Node.HasSideInputs {
+	if in.Port > 0 && engine.HasSideInputs(in.Node) {
 		out.SideState = engine.SideInputStateName(in.Node, in.Port)
 	}
 	if in.Port == 1 && engine.LateRuleOf(in.Node) == engine.DropsAfterHistory { // only a temporal join keeps a history

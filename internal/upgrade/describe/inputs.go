@@ -134,7 +134,7 @@ func (in *Input) observe(edge model.Consumer, downstream observation) observatio
 		return downstream
 	}
 	if tap := engine.NewTap(edge, windowed, in.Mirror); tap != nil {
-		tap.KeepsOrigin = in.Mirror && engine.IsSideInputLookupOnly(in.Node)
+		tap.KeepsOrigin = in.Mirror && engine.HasSideInputs(in.Node)
 		in.Taps = append(in.Taps, tap)
 		return tapped
 	}

@@ -41,7 +41,7 @@ func MayDelayOutput(n *model.Node) bool {
 		return !isImmediate
 	case n.Traits.Replays || n.Traits.KeepsTable: // the timers of a table only remove rows
 		return false
-	case engine.IsSideInputLookupOnly(n): // a windowed side input is ready only at its watermark
+	case engine.HasSideInputs(n) && !engine.HasTimers(n): // a windowed side input is ready only at its watermark
 		return slices.ContainsFunc(n.Inputs[1:], func(side *model.Collection) bool { return !IsGlobal(side) })
 	}
 	return engine.HasTimers(n)

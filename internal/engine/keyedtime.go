@@ -30,7 +30,7 @@ func (g *keyedOp) Advance(_ int, watermark model.Timestamp) {
 		return
 	}
 	g.watermark = watermark
-	if g.inputEnded && !(g.op.task.cfg.RetainsRows && g.op.Node.Traits.Replays) {
+	if g.inputEnded && !g.outlivesInput && !(g.op.task.cfg.RetainsRows && g.op.Node.Traits.Replays) {
 		g.expireUnboundedWindows()
 	}
 }

@@ -77,8 +77,9 @@ func (s *ReshuffleSpec) Sender(op *Op, port int) any {
 	}
 	w := op.Node.Inputs[port].Windowing
 	_, merging := w.Strategy.Windows.(model.MergingWindowFn) // a merged window retracts elements of other windows
+	forSink := feedsOrderedSink(op.Node)
 	return s.sender(op, port, &partitioner{
-		op: op, taskCount: taskCount, byOrigin: w.Retractions, byWindow: !merging && !s.Ordered,
+		op: op, taskCount: taskCount, byOrigin: w.Retractions || forSink, byWindow: !merging && !s.Ordered && !forSink,
 		next: first % taskCount, recordsPerTask: cmp.Or(s.Turn, defaultRecordsPerTask),
 	})
 }

@@ -77,6 +77,8 @@ type Config struct {
 	Resumes *backend.Store
 	// RetainsRows makes tables keep their rows after their input has ended, so that an upgrade can replay them.
 	RetainsRows bool
+	// EndsByWatermark is set if the runner fires processing-time timers until the task's output watermark is final.
+	EndsByWatermark bool
 	// After and Random replace time.AfterFunc and rand.Int64N in each [AsyncOperator]. After returns the equivalent
 	// of [time.Timer.Stop]. Only simulations set them.
 	After  func(d time.Duration, f func()) (stop func() bool)

@@ -5,12 +5,11 @@ import (
 	"github.com/millrace/millrace/io/internal/filesink"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
-	"github.com/millrace/millrace/transforms"
 )
 
 // WriteBy writes rows to one directory per day, customer or other key; see [SinkBy].
 func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts WriteOptions, transformOpts ...model.Option) {
-	transforms.Write(c, SinkBy(path, by, opts), transformOpts...)
+	filesink.WriteBy(c, SinkBy(path, by, opts), transformOpts)
 }
 
 // SinkBy returns a sink that partitions rows into directories, as specified by a [folders.By]. The directories are

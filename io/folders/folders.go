@@ -35,4 +35,9 @@ type Level[T any] struct {
 	// KeepCase leaves upper-case letters in a Key unescaped: "DE" instead of "%44%45". It is an error on a
 	// case-insensitive file system, as on macOS and Windows.
 	KeepCase bool
+	// Marker, such as "_SUCCESS", names an empty file that WriteBy creates in each directory of this level, once its period
+	// and windows have expired and all its files are committed. Later rows for the directory are dropped as late; pass
+	// WriteBy a model.LateData to collect them. The levels up to this one must identify a period, such as a day. Only one
+	// level can have a Marker.
+	Marker string
 }

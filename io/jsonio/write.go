@@ -45,7 +45,7 @@ func Sink[T any](path string, opts WriteOptions) sink.Sink[T] {
 
 // WriteBy writes rows to one directory per day, customer or other key; see [SinkBy].
 func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts WriteOptions, transformOpts ...model.Option) {
-	transforms.Write(c, SinkBy(path, by, opts), transformOpts...)
+	filesink.WriteBy(c, SinkBy(path, by, opts), transformOpts)
 }
 
 // SinkBy returns a sink that writes each row to the directory that the by argument selects. The directories are inserted before

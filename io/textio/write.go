@@ -70,7 +70,7 @@ func Sink(path string, opts WriteOptions) sink.Sink[string] {
 // WriteBy writes one line per element, partitioned into directories by day, customer or another key, as [SinkBy]
 // describes.
 func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], line func(T) string, opts WriteOptions, transformOpts ...model.Option) {
-	transforms.Write(c, SinkBy(path, by, line, opts), transformOpts...)
+	filesink.WriteBy(c, SinkBy(path, by, line, opts), transformOpts)
 }
 
 // SinkBy returns a sink that writes each element's line to the directory chosen by the by argument. The directories

@@ -246,6 +246,7 @@ func (u *groupWorker) doBoundedWork() (due model.Timestamp, err error) {
 	if u.readerHasInput.Swap(false) {
 		g.WakeReaders()
 	}
+	g.Throttle(!u.s.flow.canRead() || u.s.isFinishingInFlightOnly())
 	r := u.unfinishedRecord
 	if r == nil {
 		var becameNonFull bool

@@ -29,6 +29,8 @@ type Job struct {
 	// Loads is set if the runner notifies downstream tasks once a task has emitted all input that existed at startup; see
 	// [OutputWatermarkStatus.Loaded].
 	Loads bool
+	// EndsByWatermark is [engine.Config.EndsByWatermark].
+	EndsByWatermark bool
 	// OriginalNames maps the runner-assigned names of some stages to their original names in the pipeline.
 	OriginalNames map[string]string
 	// NewPoisonFilter, if set, returns the poison element filter for a new task.
@@ -180,6 +182,7 @@ func (j *Job) taskConfig(ctx context.Context, s *plan.Stage, group int, store *b
 	}
 	return engine.Config{
 		PoisonFilter:      screen,
+		EndsByWatermark:   j.EndsByWatermark,
 		Ledger:            j.Ledger,
 		OnRowFailure:      j.OnRowFailure,
 		MayWithhold:       j.MayWithhold,

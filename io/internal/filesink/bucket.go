@@ -102,6 +102,10 @@ func (b *bucketDestination) create(name string) (pendingFile, error) {
 	return &stagedUpload{scratchFile: file, dest: b, name: name}, err
 }
 
+func (b *bucketDestination) touch(ctx context.Context, name string) error {
+	return b.store.Put(ctx, b.dir+name, strings.NewReader(""))
+}
+
 // A stagedUpload is an output file that is written to the local disk and uploaded to the bucket when complete.
 // Streaming each open file to the bucket instead would take megabytes of memory per file, and the connections would
 // time out.

@@ -29,13 +29,9 @@ func (w *keyPartitionedWriter[T]) Write(ctx context.Context, v *T, m *model.Meta
 	if k.err != nil {
 		return k.err
 	}
-	k.currentDir = k.currentDir[:0]
-	for i, key := range w.keys {
-		if key != nil {
-			k.currentDir = appendDirName(k.currentDir, &k.dirNamers[i], key(*v))
-		} else if k.currentDir, err = k.dirNamers[i].appendTime(k.currentDir, m); err != nil {
-			return k.fail(encodingError{err})
-		}
+	k.currentDir, err = appendDir(k.currentDir[:0], k.dirNamers, w.keys, v, m)
+	if err != nil {
+		return k.fail(encodingError{err})
 	}
 	if k.row, err = w.encoder(append(k.row[:0], k.template.sink.changePrefix(m.Pane.Retraction)...), v); err != nil {
 		return k.fail(encodingError{err})

@@ -71,6 +71,11 @@ func (s *Files) commit(ctx context.Context, prepared []sink.Committable) error {
 		missing.Lost = true
 		return filesElsewhereError{missing, wrongDirectoryMessage(missing, b.naming.path(""))}
 	}
+	if !missing.Lost {
+		if err := b.markPartitions(ctx, missing.Things); err != nil {
+			return err
+		}
+	}
 	if len(missing.Things) > 0 {
 		return missing // keep the list files until cleanup, so that a repeated Commit returns the same error
 	}
@@ -92,7 +97,20 @@ func (b *commitBatch) removeReplacedFiles(ctx context.Context, files []preparedF
 		final[f.Final] = true
 	}
 	old = slices.DeleteFunc(old, func(r replacedFile) bool { return final[r.Name] })
-	return forEachParallel(len(old), ioConcurrency, func(i int) error { return old[i].remove(ctx, b.naming) })
+
+	// A partition must not look complete while its files are removed.
+	for _, markers := range []bool{true, false} {
+		err := forEachParallel(len(old), ioConcurrency, func(i int) error {
+			if b.naming.isMarker(string(old[i].Name)) != markers {
+				return nil
+			}
+			return old[i].remove(ctx, b.naming)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // publish renames the prepared files to their final names. Its first result lists the missing files, which exist under

@@ -27,6 +27,8 @@ type committable struct {
 	// List, if not nil, refers to a file that holds the entries of Files and Replaced that are omitted here to keep the
 	// checkpoint small.
 	List *listFileRef `json:"list,omitempty"`
+	// LaneEnds are committed after the files. Only a sink with a marker has them.
+	LaneEnds []laneEnd `json:"ends,omitempty"`
 }
 
 // A preparedFile is a temporary file and the final name that Commit gives it.
@@ -60,6 +62,9 @@ func (c committable) matchesNaming(n *fileNaming) bool {
 		}
 	}
 	for _, r := range c.Replaced {
+		if n.isMarker(string(r.Name)) || n.isReceipt(string(r.Name)) {
+			continue
+		}
 		if o, ok := n.parse(string(r.Name)); !ok || o.isTemporary {
 			return false
 		}
@@ -109,7 +114,7 @@ func (c committable) syncAndEncode(ctx context.Context, n *fileNaming, name stri
 		file.discard()
 		return nil, errors.Join(err, n.dest.remove(ctx, name))
 	}
-	return committable{Files: c.Files[last:], Folder: c.Folder, List: &listFileRef{stored.Path(name), last, crc32.Checksum(content, castagnoli)}}.encode(), nil
+	return committable{Files: c.Files[last:], Folder: c.Folder, LaneEnds: c.LaneEnds, List: &listFileRef{stored.Path(name), last, crc32.Checksum(content, castagnoli)}}.encode(), nil
 }
 
 // read returns the list's contents, or false if the list file is missing.

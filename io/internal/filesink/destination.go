@@ -21,6 +21,8 @@ type destination interface {
 	list(ctx context.Context, labels []string, prefix string, found func(name string)) error
 	// create creates a new file.
 	create(name string) (pendingFile, error)
+	// touch creates an empty file and its directories. The file may exist.
+	touch(ctx context.Context, name string) error
 	// stat and open return fs.ErrNotExist for a missing file. modified is in Unix nanoseconds.
 	stat(ctx context.Context, name string) (size, modified int64, err error)
 	open(ctx context.Context, name string) (io.ReadCloser, error)

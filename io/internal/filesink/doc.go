@@ -5,7 +5,7 @@
 // Commit renames it to its final name. Each further Prepare produces another part file.
 //
 // A connector configures a [Sink]. [Sink.By] adds a directory per key. A format with a footer sets Files.Begin and
-// receives each file's encoded rows in a [Body].
+// receives each file's encoded rows in a [Body]. [WriteBy] can mark complete partitions (marked.go).
 //
 // Invariant: a file under a final name is complete and immutable. A prepared file has exactly one name, temporary or
 // final, which makes Commit idempotent. In a bucket it briefly has both; see [bucketDestination].

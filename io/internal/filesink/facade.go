@@ -2,6 +2,7 @@ package filesink
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/millrace/millrace/model"
@@ -12,7 +13,13 @@ import (
 // embedded Files directly, Go would compile each method of Files four times per element type.
 type facade struct{ Files *Files }
 
-func (f *facade) Validate() error                     { return f.Files.Validate() }
+func (f *facade) Validate() error {
+	if f.Files.marking.name != "" {
+		return fmt.Errorf("%s: a Marker needs transforms before the sink; use %[1]s.WriteBy instead of SinkBy", f.Files.Name)
+	}
+	return f.Files.Validate()
+}
+
 func (f *facade) String() string                      { return f.Files.String() }
 func (f *facade) Target() string                      { return f.Files.Target() }
 func (f *facade) Replaces() []string                  { return f.Files.Replaces() }

@@ -25,6 +25,7 @@ const (
 // A directoryLevel is a type-erased [folders.Level].
 type directoryLevel struct {
 	name, windowLayout, timeLayout string
+	marker                         string
 	zone                           *time.Location
 	byKey, keepCase                bool
 }
@@ -33,7 +34,7 @@ type directoryLevel struct {
 func (s *Sink[T]) By(by folders.By[T]) *Sink[T] {
 	for _, l := range by {
 		s.keys = append(s.keys, l.Key)
-		s.Files.addDirectoryLevel(directoryLevel{l.Name, l.Window, l.Time, l.Zone, l.Key != nil, l.KeepCase})
+		s.Files.addDirectoryLevel(directoryLevel{l.Name, l.Window, l.Time, l.Marker, l.Zone, l.Key != nil, l.KeepCase})
 	}
 	s.Files.validateDirectoryLevels()
 	return s
@@ -46,7 +47,11 @@ func (s *Sink[T]) By(by folders.By[T]) *Sink[T] {
 func (s *Files) addDirectoryLevel(l directoryLevel) { s.levels = append(s.levels, l) }
 
 //go:noinline
-func (s *Files) validateDirectoryLevels() { s.Err = errors.Join(s.Err, checkDirectoryLevels(s.levels)) }
+func (s *Files) validateDirectoryLevels() {
+	var err error
+	s.marking, err = markingOf(s.levels)
+	s.Err = errors.Join(s.Err, checkDirectoryLevels(s.levels), err)
+}
 
 var levelNamePattern = regexp.MustCompile(`^([A-Za-z]\w{0,31})?$`)
 
@@ -130,6 +135,21 @@ func newDirNamers(levels []directoryLevel, windowZone *time.Location) []dirNamer
 		list[i] = dirNamer{directoryLevel: l, prefix: l.namePrefix(), maxBytes: min(maxValueBytes, maxPartitionPathBytes/len(levels)-len(l.namePrefix())-1)}
 	}
 	return list
+}
+
+// appendDir appends the directories of an element. keys has the key function of each level, or nil for a time.
+func appendDir[T any](dst []byte, namers []dirNamer, keys []func(T) string, v *T, m *model.Meta) (_ []byte, err error) {
+	for i, key := range keys {
+		if key != nil {
+			dst = appendDirName(dst, &namers[i], key(*v))
+			continue
+		}
+		dst, err = namers[i].appendTime(dst, m)
+		if err != nil {
+			break
+		}
+	}
+	return dst, err
 }
 
 // appendTime appends the directory name for an element's window or event time.

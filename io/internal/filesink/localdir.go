@@ -76,6 +76,13 @@ func (d localDir) create(name string) (pendingFile, error) {
 	return pendingLocalFile{f}, err
 }
 
+func (d localDir) touch(_ context.Context, name string) error {
+	if err := os.MkdirAll(filepath.Dir(d.path(name)), 0o777); err != nil {
+		return err
+	}
+	return os.WriteFile(d.path(name), nil, 0o666)
+}
+
 // createScratch creates the file on the output's disk, because the system's temporary directory may be in memory.
 func (d localDir) createScratch(name string) (*scratchFile, error) {
 	return newScratchFile(sharedfile.CreateNew(d.path(name), os.O_RDWR))

@@ -27,13 +27,14 @@ type fileNaming struct {
 	levelPrefixes    []string // the name prefix of each directory level, such as "day="
 	baseName, suffix string
 	singleFile       bool
+	marking          marking
 	pattern          *regexp.Regexp
 }
 
 func (s *Files) newFileNaming() *fileNaming { return s.newFileNamingFor(s.Options.Shards == 1) }
 
 func (s *Files) newFileNamingFor(single bool) *fileNaming {
-	n := &fileNaming{suffix: s.Options.Suffix, singleFile: single}
+	n := &fileNaming{suffix: s.Options.Suffix, singleFile: single, marking: s.marking}
 	n.dest, n.baseName = s.destinationAndBase()
 	for _, l := range s.levels {
 		n.levelPrefixes = append(n.levelPrefixes, l.namePrefix())
@@ -85,16 +86,16 @@ type parsedFileName struct {
 func (n *fileNaming) parse(name string) (o parsedFileName, ok bool) {
 	in, file := path.Split(name)
 	m := n.pattern.FindStringSubmatch(file)
-	if m == nil || (m[1] == "") != (m[6] == "") || m[1] != "" && in != "" || m[1] == "" && !n.isKeyDir(in) {
+	if m == nil || (m[1] == "") != (m[6] == "") || m[1] != "" && in != "" || m[1] == "" && !hasLevels(in, n.levelPrefixes) {
 		return parsedFileName{}, false
 	}
 	part, _ := strconv.Atoi(m[4]) // "" means part 0
 	return parsedFileName{name, m[1] != "", m[5], m[2] + "-of-" + m[3], part}, true
 }
 
-// isKeyDir reports whether the argument, a relative path, has exactly one directory for each partition level.
-func (n *fileNaming) isKeyDir(in string) bool {
-	for _, label := range n.levelPrefixes {
+// hasLevels reports whether a relative path has exactly one directory for each of the name prefixes.
+func hasLevels(in string, prefixes []string) bool {
+	for _, label := range prefixes {
 		name, rest, _ := strings.Cut(in, "/")
 		if in = rest; !isPartitionDir(name, label) {
 			return false

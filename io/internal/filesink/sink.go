@@ -64,7 +64,8 @@ type Files struct {
 	// Err is the connector's own option validation error, or nil.
 	Err error
 
-	levels []directoryLevel // see [Sink.By]
+	levels  []directoryLevel // see [Sink.By]
+	marking marking
 	// windowZone is the default zone for time-based directory names; nil means UTC. Describe omits it, so that jobs can
 	// still resume from checkpoints taken before this field existed.
 	windowZone *time.Location
@@ -283,6 +284,9 @@ func (s *Files) openShards(ctx context.Context, shard sink.Shard) (w shardSet, e
 // existingOutput lists an earlier job's output, which is to be replaced. Without Overwrite, such output is an error.
 func (s *Files) existingOutput(ctx context.Context, names *fileNaming) (list []replacedFile, err error) {
 	if err := names.list(ctx, false, func(o parsedFileName) { list = append(list, replacedFile{Name: stored.Path(o.name)}) }); err != nil {
+		return nil, err
+	}
+	if err := names.listMarkersAndReceipts(ctx, func(name string) { list = append(list, replacedFile{Name: stored.Path(name)}) }); err != nil {
 		return nil, err
 	}
 	if names.singleFile {

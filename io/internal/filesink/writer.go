@@ -38,7 +38,8 @@ type shardSet struct {
 	nextShardIndex int // shard for the next row
 	// replacedFiles are the files to remove at the first Commit.
 	replacedFiles []replacedFile
-	err           error // sticky error
+	laneEnds      []laneEnd // since the last Prepare
+	err           error     // sticky error
 }
 
 // nextShard returns the shard for the next row and its index, after writing the row's change prefix.
@@ -93,7 +94,7 @@ func (w *shardSet) Prepare(ctx context.Context) ([]byte, error) {
 
 // makeCommittable returns the committable for the finished files and increments the part file number of their shards.
 func (w *shardSet) makeCommittable(ctx context.Context, files []*shardWriter) (data []byte, err error) {
-	c := committable{Replaced: w.replacedFiles, Folder: w.naming.dest.id()}
+	c := committable{Replaced: w.replacedFiles, Folder: w.naming.dest.id(), LaneEnds: w.laneEnds}
 	for _, f := range files {
 		if len(f.finishedFiles) > 0 {
 			c.Files, f.finishedFiles = append(c.Files, f.finishedFiles...), nil
@@ -101,7 +102,7 @@ func (w *shardSet) makeCommittable(ctx context.Context, files []*shardWriter) (d
 			f.partNumber++
 		}
 	}
-	if w.err == nil && len(c.Files)+len(c.Replaced) == 0 {
+	if w.err == nil && len(c.Files)+len(c.Replaced)+len(c.LaneEnds) == 0 {
 		return nil, nil
 	}
 	if w.err == nil {
@@ -113,6 +114,7 @@ func (w *shardSet) makeCommittable(ctx context.Context, files []*shardWriter) (d
 		return nil, errors.Join(w.err, c.removeTemporaryFiles(ctx, w.naming))
 	}
 	w.replacedFiles = nil
+	w.laneEnds = nil
 	return data, nil
 }
 

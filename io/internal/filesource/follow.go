@@ -50,11 +50,11 @@ func validateFollow(f *files.Follow) error {
 // outOfOrderness bounds the disorder within each file. If it is 0 and the files are not followed, elements may be in
 // any order.
 func WithEventTimes[T any](src *Source[T], at func(T) model.Timestamp, outOfOrderness time.Duration) source.Source[T] {
-	if w := src.Files.enableEventTime(outOfOrderness); src.Bounded() {
-		return source.WithEventTime(src, at, w)
-	}
 	if src.eventTime = at; src.ZeroTimeIsMissing() {
 		src.eventTime = func(v T) model.Timestamp { return stamping.TimestampOrNone(at(v)) }
+	}
+	if w := src.Files.enableEventTime(outOfOrderness); src.Bounded() {
+		return source.WithEventTime(src, at, w)
 	}
 	return src
 }

@@ -54,7 +54,7 @@ type Source[T any] struct {
 	facade
 	// decoders returns the decoders of a split. Either may be nil, and is then derived from the other.
 	decoders  func(context.Context, *Input) (Decoder[T], BatchDecoder[T], error)
-	eventTime func(T) model.Timestamp // for followed files; see WithEventTimes
+	eventTime func(T) model.Timestamp // for followed and named files; see WithEventTimes
 }
 
 // New returns a file source that calls decoder for each split it opens.

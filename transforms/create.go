@@ -66,6 +66,9 @@ func addRead(p *model.Pipeline, kind string, spec *engine.ReadSpec, t reflect.Ty
 	}
 	if d.Err == nil {
 		d.Spec, d.Unbounded = spec, !spec.Bounded()
+		if s, ok := source.As[interface{ DeclareMetrics(*model.Pipeline) }](src); ok && p != nil {
+			s.DeclareMetrics(p)
+		}
 		if s, ok := src.(fmt.Stringer); ok {
 			d.Detail = s.String()
 		}

@@ -57,7 +57,7 @@ type Task struct {
 	rowMeta                   model.Meta // cursor metadata while an aggregation processes a record
 	done                      bool
 	awaitingAsync             bool // the input has ended, but asynchronous results are outstanding
-	throttled            bool // see SetThrottled
+	throttled                 bool // see SetThrottled
 	aligner                   barrierAligner
 	pause                     pauseState
 	output                    largeOutput

@@ -128,6 +128,7 @@ var Table = []Layer{
 	{Packages: []string{"io/icebergio/icebergtable"}, Except: []string{"internal/engine", "runners/direct"}},
 	{Packages: []string{"io/kafkaio/awsiam"}, Only: []string{"internal/kafkautil"}}, // a separate package, because it links the AWS SDK
 	// The test oracles share no code with the packages whose results they check.
+	{Packages: []string{"internal/testutil/archivejob"}},
 	{Packages: []string{"testing/nexmark"}, Only: []string{}},
 	{Packages: []string{"testing/nexmark/loop", "testing/nexmark/oracle"}, Only: []string{"testing/nexmark"}},
 	{Packages: []string{"examples/auctions"}, Except: []string{"testing/nexmark/oracle"}}, // the benchmark runs these pipelines

@@ -116,7 +116,7 @@ func (d *decoder) decodeRecord() error {
 // adjustFieldCount pads a short record or accepts a long one, if the options allow it.
 func (d *decoder) adjustFieldCount() error {
 	p := &d.parser
-	n, at, advice := len(p.fields), len(p.record), "if trailing cells may be omitted, set AllowShortRows"
+	n, at, advice := len(p.fields), len(p.record), "if trailing cells may be omitted, set "+p.language.Pick("AllowShortRows", "allow_short_rows")
 	switch {
 	case n > p.expectedFieldCount && p.allowLongRows:
 		return nil
@@ -126,15 +126,15 @@ func (d *decoder) adjustFieldCount() error {
 		}
 		return nil
 	case n > p.expectedFieldCount:
-		at, advice = p.fieldOffsets[p.expectedFieldCount], "quote cells that contain a comma, or set AllowLongRows to drop the extra fields"
+		at, advice = p.fieldOffsets[p.expectedFieldCount], "quote cells that contain a comma, or set "+p.language.Pick("AllowLongRows to drop the extra fields", "allow_long_rows to drop the extra fields; for lines before the header, set skip_lines or comment")
 	}
 	switch other := p.separatorAdvice(p.record, p.expectedFieldCount); {
 	case other != "" && n < p.expectedFieldCount:
 		advice = other
 	case n > p.expectedFieldCount && bytes.IndexByte(p.record, '\r') >= 0 && bytes.IndexByte(p.record, p.quote) < 0:
-		advice = `if "\r" ends lines in this file, set LineEnd to charset.CR`
+		advice = `if "\r" ends lines in this file, set ` + p.language.Pick("LineEnd to charset.CR", "line_end to 'cr'")
 	case n > p.expectedFieldCount && p.escape == 0 && bytes.Contains(p.record, []byte{'\\', p.comma}):
-		advice = `if backslashes escape commas in this file, set Escape to '\\'`
+		advice = p.escapeAdvice("commas")
 	default:
 		advice = strings.TrimPrefix(p.quoteAdvice(advice), "; ")
 	}
@@ -146,7 +146,7 @@ func (d *decoder) checkUTF8() error {
 	for i := range d.columnBindings {
 		c := &d.columnBindings[i]
 		if field := d.parser.fields[c.column]; !utf8.Valid(field) {
-			return d.parser.rowError(d.parser.fieldOffsets[c.column], c.name, errors.New(quoteCell(field)+" "+notUTF8Message))
+			return d.parser.rowError(d.parser.fieldOffsets[c.column], c.name, errors.New(quoteCell(field)+" "+d.parser.notUTF8Message()))
 		}
 	}
 	return nil

@@ -24,9 +24,9 @@ func (d dialect) inspectFileStart(head []byte) (cr bool, err error) {
 		return false, errors.New("is an Excel or other Office file (.xls), not CSV; save the sheet as CSV")
 	case d.textOptions.Encoding != charset.Auto || len(text) < 8:
 	case hasAlternatingNULs(text, 1):
-		return false, errors.New("looks like UTF-16 without a byte order mark; set Encoding to charset.UTF16LE, or to charset.Bytes if the zero bytes are text")
+		return false, errors.New("looks like UTF-16 without a byte order mark; set " + d.language.Pick("Encoding to charset.UTF16LE, or to charset.Bytes", "encoding to 'utf-16le', or to 'bytes'") + " if the zero bytes are text")
 	case hasAlternatingNULs(text, 0):
-		return false, errors.New("looks like UTF-16 without a byte order mark; set Encoding to charset.UTF16BE, or to charset.Bytes if the zero bytes are text")
+		return false, errors.New("looks like UTF-16 without a byte order mark; set " + d.language.Pick("Encoding to charset.UTF16BE, or to charset.Bytes", "encoding to 'utf-16be', or to 'bytes'") + " if the zero bytes are text")
 	}
 	return d.usesCRLineEnds(head), nil
 }
@@ -100,14 +100,17 @@ func (d dialect) explainHeaderMismatch(ctx context.Context, s *schema, f filesou
 	case causes != nil:
 		return fmt.Errorf("%s: %s; set %s", f.Path, strings.Join(causes, ", and "), strings.Join(options, " and "))
 	case header < len(lines) && !utf8.ValidString(lines[header]) && d.textOptions.Encoding == charset.Auto:
-		return fmt.Errorf("%s: its header, %s, %s", f.Path, quoteCell([]byte(lines[header])), notUTF8Message)
+		return fmt.Errorf("%s: its header, %s, %s", f.Path, quoteCell([]byte(lines[header])), d.notUTF8Message())
 	case g.matchedFields == 0 && header < len(lines) && strings.ContainsAny(lines[header], "0123456789"):
 		return fmt.Errorf("%w\nif the file has no header, name its columns in Options.Columns", err)
 	}
 	return err
 }
 
-const notUTF8Message = "is not UTF-8; set Encoding to the file's encoding (charset.Windows1252 for Excel in Western Europe and America), or to charset.Bytes to keep the raw bytes; convert other encodings to UTF-8"
+func (d *dialect) notUTF8Message() string {
+	return fmt.Sprintf("is not UTF-8; set %s to the file's encoding (%s for Excel in Western Europe and America), or to %s to keep the raw bytes; convert other encodings to UTF-8",
+		d.language.Pick("Encoding", "encoding"), d.language.Pick("charset.Windows1252", "'windows-1252'"), d.language.Pick("charset.Bytes", "'bytes'"))
+}
 
 // A dialectGuess is a candidate header line and dialect, with the number of fields it matches.
 type dialectGuess struct {
@@ -200,11 +203,11 @@ func detectNonCSVFormat(line []byte) string {
 // separatorAdvice returns advice if another separator would give record the right number of fields, or "".
 func (d *dialect) separatorAdvice(record []byte, width int) string {
 	if bytes.HasPrefix(record, []byte("sep=")) {
-		return "this is Excel's separator line; set SkipLines to 1, and Comma to that separator"
+		return "this is Excel's separator line; set " + d.language.Pick("SkipLines to 1, and Comma", "skip_lines to 1, and delimiter") + " to that separator"
 	}
 	for _, comma := range []byte(strings.TrimRight(separators, ":~^ ")) {
 		if comma != d.comma && width > 1 && bytes.Count(record, []byte{comma}) == width-1 {
-			return fmt.Sprintf("if the separator is %q, set Comma to it", comma)
+			return fmt.Sprintf("if the separator is %q, set %s to it", comma, d.language.Pick("Comma", "delimiter"))
 		}
 	}
 	return ""

@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/io/internal/wording"
 )
 
 // A dialect holds the options that define the CSV grammar.
 type dialect struct {
+	language          wording.Language
 	comma             byte
 	quote             byte
 	noQuotes          bool // quotes are ordinary text
@@ -38,17 +40,18 @@ type dialect struct {
 
 const defaultMaxColumns = 100_000
 
-func dialectOf(o Options[any]) (dialect, error) {
-	comma, err := separatorByte(o.Comma)
+func dialectOf(o Options[any], language wording.Language) (dialect, error) {
+	comma, err := separatorByte(o.Comma, language)
 	d := dialect{
-		comma: comma, quote: byte(cmp.Or(o.Quote, '"')), noQuotes: o.NoQuotes, escape: byte(o.Escape),
+		language: language,
+		comma:    comma, quote: byte(cmp.Or(o.Quote, '"')), noQuotes: o.NoQuotes, escape: byte(o.Escape),
 		comment: byte(o.Comment), inlineComments: o.InlineComments, singleLineRecords: o.SingleLineRecords, columns: o.Columns,
 		maxRecordBytes: cmp.Or(o.MaxRecordBytes, filesource.DefaultMaxLineBytes), allowEmptyInput: o.AllowNoFiles,
 		maxColumns: cmp.Or(o.MaxColumns, max(defaultMaxColumns, len(o.Columns))),
 		skipLines:  o.SkipLines, nullMarkers: o.Null, lazyQuotes: o.LazyQuotes, trimsWhitespace: o.TrimSpace,
 		allowShortRows: o.AllowShortRows, allowLongRows: o.AllowLongRows, keepEmptyRows: o.KeepEmptyRows,
 		numberFormat: numberFormat{o.Decimal, o.Thousands}, timeDefaults: timeDefaults{zone: o.Zone, yearReferenceDate: o.LastDay},
-		textOptions: filesource.Text{Encoding: o.Encoding, LineEnd: o.LineEnd, CheckUTF8: true},
+		textOptions: filesource.Text{Encoding: o.Encoding, LineEnd: o.LineEnd, CheckUTF8: true, Language: language},
 	}
 	d.textOptions.Sniff = func(head []byte) (bool, error) { return d.inspectFileStart(head) }
 	errs := []error{err, d.numberFormat.validate()}
@@ -58,23 +61,23 @@ func dialectOf(o Options[any]) (dialect, error) {
 		}
 	}
 	rejectIf(o.Comment != 0 && (!isValidSeparator(o.Comment) || o.Comment == rune(comma)),
-		"Comment is %q; it must be an ASCII character other than a letter, digit, quote or Comma", o.Comment)
+		"Comment is %q; it must be an ASCII character other than a letter, digit, quote or %s", o.Comment, language.Pick("Comma", "delimiter"))
 	free := func(c rune) bool {
 		return isValidSeparator(c) && c != ' ' && c != '\t' && c != rune(comma) && c != o.Comment
 	}
 	rejectIf(o.Quote != 0 && o.Quote != '"' && !free(o.Quote),
-		"Quote is %q; it must be an ASCII character other than a letter, digit, whitespace, numeric sign or point, Comma or Comment", o.Quote)
+		"Quote is %q; it must be an ASCII character other than a letter, digit, whitespace, numeric sign or point, %s", o.Quote, language.Pick("Comma or Comment", "delimiter or comment"))
 	rejectIf(o.Escape != 0 && (!free(o.Escape) || o.Escape == rune(d.quote)),
-		"Escape is %q; it must be an ASCII character other than a letter, digit, whitespace, quote, Comma or Comment (doubled quotes need no Escape)", o.Escape)
-	rejectIf(o.NoQuotes && (o.Quote != 0 || o.LazyQuotes), "NoQuotes cannot be combined with Quote or LazyQuotes; set only one")
+		"Escape is %q; it must be an ASCII character other than a letter, digit, whitespace, quote, %s (doubled quotes need no Escape)", o.Escape, language.Pick("Comma or Comment", "delimiter or comment"))
+	rejectIf(o.NoQuotes && (o.Quote != 0 || o.LazyQuotes), "%s; set only one", language.Pick("NoQuotes cannot be combined with Quote or LazyQuotes", "an empty quote cannot be combined with lazy_quotes"))
 	rejectIf(o.InlineComments && o.Comment == 0, "InlineComments is set and Comment is not; set Comment, too")
 	rejectIf(o.EventTime == nil && o.OutOfOrderness != 0, "OutOfOrderness is set and EventTime is not; set EventTime, too")
 	rejectIf(o.MaxColumns < 0, "MaxColumns is %d; it must be positive, or 0 for the default", o.MaxColumns)
-	rejectIf(o.SkipLines < 0, "SkipLines is %d; it must not be negative", o.SkipLines)
+	rejectIf(o.SkipLines < 0, "%s is %d; it must not be negative", language.Pick("SkipLines", "skip_lines"), o.SkipLines)
 	for _, word := range o.Null {
 		rejectIf(strings.ContainsAny(word, "\r\n"+string(rune(comma))) || !d.noQuotes && strings.IndexByte(word, d.quote) >= 0 ||
 			word == "" || o.TrimSpace && len(d.trimSpace([]byte(word))) < len(word),
-			"Null contains %q, which can never match a cell; correct or remove it (empty cells need no entry)", word)
+			"%s contains %q, which can never match a cell; correct or remove it (empty cells need no entry)", language.Pick("Null", "null_values"), word)
 	}
 	return d, errors.Join(errs...)
 }
@@ -133,12 +136,12 @@ func (d *dialect) hasOnlySeparators(line []byte) bool {
 	return true
 }
 
-func separatorByte(comma rune) (byte, error) {
+func separatorByte(comma rune, language wording.Language) (byte, error) {
 	if comma == 0 {
 		return ',', nil
 	}
 	if !isValidSeparator(comma) {
-		return 0, fmt.Errorf("Comma is %q; it must be an ASCII character other than a letter, digit, quote, or numeric sign or point", comma)
+		return 0, fmt.Errorf("%s is %q; it must be an ASCII character other than a letter, digit, quote, or numeric sign or point", language.Pick("Comma", "delimiter"), comma)
 	}
 	return byte(comma), nil
 }

@@ -107,7 +107,7 @@ func (d dialect) matchColumns(ctx context.Context, s *schema, f filesource.File,
 	invalidIndex := slices.IndexFunc(names, func(name string) bool { return !utf8.ValidString(name) })
 	for i, field := range s.fields {
 		if invalidIndex >= 0 && columns[i] < 0 && d.textOptions.Encoding == charset.Auto && utf8.RuneCountInString(field.name) < len(field.name) {
-			return nil, fmt.Errorf("%s: the name %q in its header %s", f.Path, names[invalidIndex], notUTF8Message)
+			return nil, fmt.Errorf("%s: the name %q in its header %s", f.Path, names[invalidIndex], d.notUTF8Message())
 		}
 	}
 	return columns, nil

@@ -84,7 +84,7 @@ func (p *parser) next() error {
 }
 
 func (p *parser) tooManyFieldsMessage() string {
-	return fmt.Sprintf("the record has more than %d fields; raise MaxColumns if that is intended", p.maxColumns)
+	return fmt.Sprintf("the record has more than %d fields%s", p.maxColumns, p.language.Pick("; raise MaxColumns if that is intended", ""))
 }
 
 // skipTo skips the lines that begin before offset.
@@ -116,7 +116,7 @@ func (p *parser) inputError(err error) error {
 		return err
 	}
 	p.record = p.in.Raw()
-	err = p.rowError(0, "", fmt.Errorf("the line is longer than the limit of %d bytes; raise MaxRecordBytes if this is expected", long.Limit))
+	err = p.rowError(0, "", fmt.Errorf("the line is longer than the limit of %d bytes; raise %s if this is expected", long.Limit, p.language.Pick("MaxRecordBytes", "max_record_bytes")))
 	if e := p.in.Discard(); e != nil {
 		return e
 	}
@@ -232,7 +232,7 @@ func (p *parser) parseUnquotedField(at int) (int, error) {
 	if i := bytes.IndexByte(field, p.quote); i >= 0 && !p.lazyQuotes {
 		return 0, p.strayQuoteError(at + i)
 	} else if i >= 0 && field[len(field)-1] == p.quote && bytes.Count(field, field[i:i+1]) == 1 && bytes.Contains(p.record[:at], []byte{'\\', p.quote, p.comma}) {
-		return 0, p.rejectRecord(at+i, `the quote seems to close a field that has \" and a comma in it; `+escapeAdvice)
+		return 0, p.rejectRecord(at+i, `the quote seems to close a field that has \" and a comma in it; `+p.escapeAdvice("quotes"))
 	}
 	p.spans = append(p.spans, fieldSpan{from: at, to: at + len(field)})
 	return at + len(field), nil
@@ -291,10 +291,10 @@ func (p *parser) skipSpace(at int) int {
 // have been meant to close the field.
 func (p *parser) extendRecord(at int, oddStrayQuotes bool) error {
 	if oddStrayQuotes && p.expectedFieldCount > 1 && !bytes.ContainsAny(p.record, "\r\n") && bytes.Count(p.record, []byte{p.comma}) == p.expectedFieldCount-1 {
-		return p.rejectRecord(at, "the quote would join this line with the next, although the line already has all fields; if quotes are text in this file, set NoQuotes instead of LazyQuotes")
+		return p.rejectRecord(at, "the quote would join this line with the next, although the line already has all fields; if quotes are text in this file, set "+p.language.Pick("NoQuotes instead of LazyQuotes", "quote to '' instead of lazy_quotes"))
 	}
 	if p.singleLineRecords {
-		return p.rejectRecord(at, "the quote is not closed on its line, as SingleLineRecords requires")
+		return p.rejectRecord(at, "the quote is not closed on its line, as "+p.language.Pick("SingleLineRecords", "the option split")+" requires")
 	}
 	err := p.in.ExtendRecord()
 	p.record = p.in.Raw() // the buffer may have moved, even on error
@@ -330,12 +330,14 @@ func (p *parser) strayQuoteError(at int) error {
 // misplaced only because of adjacent whitespace.
 func (p *parser) strayQuoteAdvice(blanks bool) string {
 	if blanks {
-		return ", or set TrimSpace to trim whitespace around quotes"
+		return ", or set " + p.language.Pick("TrimSpace", "trim_space") + " to trim whitespace around quotes"
 	}
-	return ", or set LazyQuotes, or NoQuotes if quotes are text in this file"
+	return ", or set " + p.language.Pick("LazyQuotes, or NoQuotes", "lazy_quotes, or quote to ''") + " if quotes are text in this file"
 }
 
-const escapeAdvice = `if backslashes escape quotes in this file, set Escape to '\\'`
+func (p *parser) escapeAdvice(escaped string) string {
+	return "if backslashes escape " + escaped + " in this file, set " + p.language.Pick(`Escape to '\\'`, `escape to '\'`)
+}
 
 // quoteAdvice returns a specific remedy for a record with unbalanced quotes if the cause is apparent. Otherwise it
 // returns the default advice that the caller passes.
@@ -345,7 +347,7 @@ func (p *parser) quoteAdvice(defaultAdvice string) string {
 	}
 	line := p.record[:min(len(p.record), maxRawBytes)]
 	if p.escape == 0 && bytes.Contains(line, []byte{'\\', p.quote}) {
-		return "; " + escapeAdvice
+		return "; " + p.escapeAdvice("quotes")
 	}
 	if advice := p.separatorAdvice(line, p.expectedFieldCount); advice != "" && bytes.Count(line, []byte{p.comma}) < p.expectedFieldCount-1 {
 		return "; " + advice

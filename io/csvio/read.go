@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/io/internal/wording"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/transforms"
@@ -161,7 +162,7 @@ func newReadPlan(row reflect.Type, pattern string, opts Options[any]) *readPlan 
 	if err == nil {
 		err = errors.Join(s.checkReadable(), s.checkTimeDefaults())
 	}
-	d, dialectErr := dialectOf(opts)
+	d, dialectErr := dialectOf(opts, wording.Go)
 	if err == nil && d.columns != nil {
 		_, err = s.matchColumns(d.columns, s.possiblePartitions(pattern))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/records"
+	"github.com/millrace/millrace/io/internal/wording"
 )
 
 // Records reads files without a row type, for the file connector of SQL. Programs use [Source].
@@ -16,7 +17,7 @@ import (
 // Not for users.
 func Records(pattern string, opts Options[struct{}]) records.Input[records.CSV] {
 	o := untypedOptions(&opts)
-	d, err := dialectOf(o)
+	d, err := dialectOf(o, wording.SQL)
 	files := &filesource.Files{Name: "csvio", Pattern: pattern, Options: fileSourceOptions(o, d.textOptions), Format: d.String(), Err: err}
 	d.allowSplitting(files)
 	return records.Input[records.CSV]{Files: files, Open: func(ctx context.Context, in *filesource.Input) (records.CSV, error) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/io/internal/filesink"
+	"github.com/millrace/millrace/io/internal/wording"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/transforms"
@@ -60,7 +61,7 @@ func planOutput(row reflect.Type, path string, opts WriteOptions) (out *filesink
 	if err == nil {
 		err = s.checkColumnUnused(opts.ChangeColumn)
 	}
-	comma, commaErr := separatorByte(opts.Comma)
+	comma, commaErr := separatorByte(opts.Comma, wording.Go)
 	out = &filesink.Files{
 		Name: "csvio", Path: path, Format: dialect{comma: comma, quote: '"', timeDefaults: timeDefaults{zone: opts.Zone}}.String(), Err: errors.Join(err, commaErr),
 		Options: filesink.Options{Suffix: opts.Suffix, Shards: opts.Shards, Compression: opts.Compression, Overwrite: opts.Overwrite, MaxFileBytes: opts.MaxFileBytes, MaxOpenFiles: opts.MaxOpenFiles},

@@ -41,7 +41,7 @@ func (p *readPlan) newDecoder(ctx context.Context, in *filesource.Input, pointer
 		d.rowMemory = unsafe.Slice((*byte)(d.rowAddress), d.rowValue.Type().Size())
 	}
 	if layout != Lines {
-		d.values = newValueReader(in, layout, encoding, p.maxRecordBytes)
+		d.values = newValueReader(in, layout, encoding, p.maxRecordBytes, p.language)
 		in.Unsplittable = true // only the Lines layout can be split
 	}
 	return d, nil
@@ -97,7 +97,7 @@ func (d *decoder) inputError(err error) error {
 	if _, long := errors.AsType[*filesource.TooLongError](err); !long {
 		return err
 	}
-	bad := d.rowError(d.in.Raw(), fieldErrorf("", "line is longer than %d bytes; raise MaxRecordBytes if this is expected", d.maxRecordBytes))
+	bad := d.rowError(d.in.Raw(), fieldErrorf("", "line is longer than %d bytes; raise %s if this is expected", d.maxRecordBytes, d.language.Pick("MaxRecordBytes", "max_record_bytes")))
 	if err := d.in.Discard(); err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (d *decoder) rowError(row []byte, f *fieldError) error {
 // set if b may be invalid.
 func (d *decoder) decode(b []byte, checkUTF8 bool) *fieldError {
 	if checkUTF8 && !utf8.Valid(b) {
-		return fieldErrorf("", "row is not UTF-8; set Encoding, for example to charset.Windows1252")
+		return fieldErrorf("", "row is not UTF-8; set %s", d.language.Pick("Encoding, for example to charset.Windows1252", "encoding, for example to 'windows-1252'"))
 	}
 	if d.consume != nil {
 		return d.consumeRow(b)
@@ -159,7 +159,7 @@ func (d *decoder) toFieldError(b []byte, err error) *fieldError {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && !json.Valid(b) {
 		hint := ""
 		if d.values == nil && len(b) > 0 && (b[len(b)-1] == '{' || b[len(b)-1] == '[') {
-			hint = "; if rows span several lines, set Layout to jsonio.Sequence or jsonio.Array"
+			hint = "; if rows span several lines, set " + d.language.Pick("Layout to jsonio.Sequence or jsonio.Array", "layout to 'sequence' or 'array'")
 		}
 		return fieldErrorf("", "invalid JSON: %w, after %d bytes%s", err, syntax.Offset, hint)
 	}

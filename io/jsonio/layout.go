@@ -46,7 +46,7 @@ func (p *readPlan) detectLayout(ctx context.Context, f filesource.File) (Layout,
 		case readErr != nil:
 			return 0, 0, readErr
 		default:
-			return 0, 0, fmt.Errorf("%s begins with an array, which could be one %v or a list of them; set Layout to jsonio.Lines or jsonio.Array", f.Path, p.shape.Type)
+			return 0, 0, fmt.Errorf("%s begins with an array, which could be one %v or a list of them; set %s", f.Path, p.shape.Type, p.language.Pick("Layout to jsonio.Lines or jsonio.Array", "layout to 'lines' or 'array'"))
 		}
 	}
 }
@@ -96,13 +96,13 @@ func (p *readPlan) rejectNonJSON(head []byte) (cr bool, err error) {
 	first, _, _ := bytes.Cut(jsondecode.TrimLeft(head), []byte("\n"))
 	switch {
 	case bytes.HasPrefix(head, []byte("PAR1")):
-		return false, errors.New("is a Parquet file, not JSON; read it with parquetio")
+		return false, errors.New("is a Parquet file, not JSON; read it with " + p.language.Pick("parquetio", "read_parquet"))
 	case len(head) >= 4 && (head[0] == 0) != (head[1] == 0) && (head[0] == 0) == (head[2] == 0) && (head[1] == 0) == (head[3] == 0):
-		return false, errors.New("seems to be UTF-16 without a byte order mark; set Encoding to charset.UTF16LE or charset.UTF16BE")
+		return false, errors.New("seems to be UTF-16 without a byte order mark; set " + p.language.Pick("Encoding to charset.UTF16LE or charset.UTF16BE", "encoding to 'utf-16le' or 'utf-16be'"))
 	case p.layout != Auto, !bytes.ContainsAny(first, ",;\t"), first[0] == '{', first[0] == '[', bytes.Contains(head, []byte("\n{")), json.Valid(first), isCRI(first):
 		return false, nil
 	case first[0] == '"' && !p.shape.IsObject(): // a string longer than head
 		return false, nil
 	}
-	return false, fmt.Errorf("looks like CSV, not JSON: it begins with %.60q; read it with csvio, or set Layout if it is JSON", jsondecode.Trim(first))
+	return false, fmt.Errorf("looks like CSV, not JSON: it begins with %.60q; read it with %s if it is JSON", jsondecode.Trim(first), p.language.Pick("csvio, or set Layout", "read_csv, or set layout"))
 }

@@ -12,10 +12,12 @@ import (
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/jsondecode"
+	"github.com/millrace/millrace/io/internal/wording"
 )
 
 // A readPlan describes the input files and their conversion to rows.
 type readPlan struct {
+	language         wording.Language
 	files            *filesource.Files
 	shape            *jsondecode.Shape
 	jsonDecoder      *jsondecode.Decoder

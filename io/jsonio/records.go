@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/records"
+	"github.com/millrace/millrace/io/internal/wording"
 )
 
 // Records reads files of objects without a row type, for the file connector of SQL. Programs use [Source].
@@ -17,6 +18,8 @@ func Records(pattern string, opts Options[struct{}]) records.Input[records.JSON]
 	p := newReadPlan(reflect.TypeFor[object](), pattern, false, Options[any]{
 		Layout: opts.Layout, Encoding: opts.Encoding, AllowNoFiles: opts.AllowNoFiles, MaxRecordBytes: opts.MaxRecordBytes, Follow: opts.Follow,
 	})
+	p.language = wording.SQL
+	p.files.Options.Text.Language = wording.SQL
 	return records.Input[records.JSON]{Files: p.files, Open: func(ctx context.Context, in *filesource.Input) (records.JSON, error) {
 		d, err := p.newDecoder(ctx, in, new(object))
 		return func(consume records.JSONConsumer) error {

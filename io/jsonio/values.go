@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/jsondecode"
+	"github.com/millrace/millrace/io/internal/wording"
 )
 
 // A valueBoundaryScanner finds the end of a JSON value by matching brackets and quotes. It is incremental: it resumes when more
@@ -98,6 +99,7 @@ var isDelimiter = [256]bool{'"': true, '\\': true, ',': true, '{': true, '}': tr
 // In an array, the read position rests only before a "[", a comma or a "]", or at the end of a complete file. A
 // checkpoint therefore needs only the byte offset to resume reading.
 type valueReader struct {
+	language       wording.Language
 	in             *filesource.Input
 	encoding       charset.Encoding
 	maxRecordBytes int
@@ -111,8 +113,8 @@ type valueReader struct {
 	text               []byte
 }
 
-func newValueReader(in *filesource.Input, layout Layout, encoding charset.Encoding, limit int) *valueReader {
-	v := &valueReader{in: in, encoding: encoding, maxRecordBytes: limit, initialScanner: valueBoundaryScanner{codeUnitBytes: 1, inArray: layout == Array}}
+func newValueReader(in *filesource.Input, layout Layout, encoding charset.Encoding, limit int, language wording.Language) *valueReader {
+	v := &valueReader{language: language, in: in, encoding: encoding, maxRecordBytes: limit, initialScanner: valueBoundaryScanner{codeUnitBytes: 1, inArray: layout == Array}}
 	switch encoding {
 	case charset.UTF16LE:
 		v.initialScanner.codeUnitBytes = 2
@@ -136,7 +138,7 @@ func (v *valueReader) next() ([]byte, error) {
 			return nil, err
 		}
 		if c != '[' && (closed || c != ',' && c != ']' || v.in.AtFileStart) {
-			return nil, v.corruptError("expected an array or the end of the file; correct the file, or set another Layout")
+			return nil, v.corruptError("expected an array or the end of the file; correct the file, or set another " + v.language.Pick("Layout", "layout"))
 		}
 		v.advance(v.initialScanner.codeUnitBytes, 0)
 		if v.in.AtFileStart, closed = false, c == ']'; closed {
@@ -197,7 +199,7 @@ func (v *valueReader) readRow() (_ []byte, err error) {
 			v.text = v.encoding.AppendUTF8(v.text[:0], v.buffered[:end])
 			return jsondecode.Trim(v.text), nil
 		case ok, s.scanOffset > v.maxRecordBytes:
-			return nil, v.corruptError(fmt.Sprintf("row is longer than %d bytes or unterminated; raise MaxRecordBytes if this size is expected", v.maxRecordBytes))
+			return nil, v.corruptError(fmt.Sprintf("row is longer than %d bytes or unterminated; raise %s if this size is expected", v.maxRecordBytes, v.language.Pick("MaxRecordBytes", "max_record_bytes")))
 		case v.atEOF:
 			return nil, v.truncatedError()
 		}

@@ -149,7 +149,7 @@ func (b *columnBinder) bindNonNull(s *typeShape, n *schemaNode, element bool) (f
 				return err
 			}
 			if size > maxDecimalBytes && n.logical == logicalDecimal {
-				return limitErrorf("column %q has a decimal of %d bytes, which exceeds the limit of %d; remove the field from the struct", n.path, size, maxDecimalBytes)
+				return limitErrorf("column %q has a decimal of %d bytes, which exceeds the limit of %d; %s", n.path, size, maxDecimalBytes, b.limits.language.Pick("remove the field from the struct", "do not select the column"))
 			}
 		}
 		if err := set(v, p); err != nil {

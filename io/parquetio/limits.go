@@ -9,6 +9,7 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/millrace/millrace/internal/util/plural"
+	"github.com/millrace/millrace/io/internal/wording"
 )
 
 // The parquet-go library allocates whatever sizes a footer or a page header declares, and recurses as deeply as they
@@ -30,7 +31,10 @@ const (
 )
 
 // readLimits holds the configurable limits.
-type readLimits struct{ maxRowBytes, maxPageBytes int64 }
+type readLimits struct {
+	maxRowBytes, maxPageBytes int64
+	language                  wording.Language
+}
 
 // An unsupportedError reports a file that exceeds a limit or needs a missing feature. It may well be valid.
 type unsupportedError struct{ error }
@@ -40,11 +44,11 @@ func limitErrorf(format string, args ...any) error {
 }
 
 func (l readLimits) rowTooLargeError(column string) error {
-	return limitErrorf("row exceeds the limit of %d bytes at column %q; raise MaxRowBytes, or remove the field from the struct", l.maxRowBytes, column)
+	return limitErrorf("row exceeds the limit of %d bytes at column %q; raise %s", l.maxRowBytes, column, l.language.Pick("MaxRowBytes, or remove the field from the struct", "max_record_bytes, or do not select the column"))
 }
 
 func (l readLimits) pageTooLargeError(values, size int64) error {
-	return limitErrorf("a page of %s needs %d bytes of memory, and the limit is %d; raise MaxPageBytes, or write the file again with smaller pages", plural.Format(values, "value"), size, l.maxPageBytes)
+	return limitErrorf("a page of %s needs %d bytes of memory, and the limit is %d; raise %s, or write the file again with smaller pages", plural.Format(values, "value"), size, l.maxPageBytes, l.language.Pick("MaxPageBytes", "max_record_bytes"))
 }
 
 const footerLimitRemedy = "write the file again with fewer columns or larger row groups, or split it"

@@ -139,7 +139,7 @@ func readPlanOf(row reflect.Type, pattern string, timed bool, o Options[any]) (*
 	if _, remote := buckets.Parse(pattern); remote {
 		p.readBytes = remoteReadBytes
 	}
-	p.limits = readLimits{cmp.Or(o.MaxRowBytes, defaultMaxRowBytes), cmp.Or(o.MaxPageBytes, defaultMaxPageBytes)}
+	p.limits = readLimits{maxRowBytes: cmp.Or(o.MaxRowBytes, defaultMaxRowBytes), maxPageBytes: cmp.Or(o.MaxPageBytes, defaultMaxPageBytes)}
 	var err error
 	if p.rowShape, err = shapeOfRow(row); err == nil && o.TimeColumn != "" {
 		err = p.findTimeColumn(o.TimeColumn)

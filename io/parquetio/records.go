@@ -18,6 +18,7 @@ import (
 
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/records"
+	"github.com/millrace/millrace/io/internal/wording"
 )
 
 // Records reads files without a row type, for the file connector of SQL. Programs use [Source].
@@ -28,6 +29,8 @@ func Records(pattern string, opts Options[struct{}]) records.Input[records.Parqu
 		Follow: opts.Follow, AllowNoFiles: opts.AllowNoFiles, MaxRowBytes: opts.MaxRowBytes, MaxPageBytes: opts.MaxPageBytes, IgnoreTableLog: opts.IgnoreTableLog,
 	})
 	files.Check = nil
+	files.Options.Text.Language = wording.SQL
+	p.limits.language = wording.SQL
 	return records.Input[records.Parquet]{Files: files, Open: func(_ context.Context, in *filesource.Input) (_ records.Parquet, err error) {
 		r := &recordReader{splitDecoder: splitDecoder{in: in}}
 		if p.isAuxiliaryFile(in.File.Path) {

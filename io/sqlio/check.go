@@ -11,7 +11,7 @@ import (
 // checkTable checks the table of a [Target] that has a CreateStatement, until it has succeeded once. It reports only what
 // would fail the first commit.
 func (d *database[T]) checkTable(ctx context.Context) error {
-	u := nettingOf(ctx, d.apply).upserter
+	u := nettingOf(d.apply).upserter
 	if u == nil || u.createStatement == "" || u.isChecked.Load() {
 		return nil
 	}

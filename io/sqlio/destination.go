@@ -40,7 +40,7 @@ func (d *database[T]) WritesNetChanges() bool { return d.destination != nil }
 
 // WrittenTable implements [mirror.TableWriter]. The table of a user's own [Apply] function is unknown.
 func (d *database[T]) WrittenTable() string {
-	if u := nettingOf(context.Background(), d.apply).upserter; u != nil {
+	if u := nettingOf(d.apply).upserter; u != nil {
 		return u.table
 	}
 	return ""

@@ -100,7 +100,7 @@ func (t Target[T]) row(v T) []driver.Value {
 func (t Target[T]) Apply() Apply[T] {
 	u := t.upserter()
 	u.inserts = len(t.Key) == 0
-	return netting[T]{upserter: u, row: func(v *T) any { return new(t.row(*v)) }}.wrap(func(ctx context.Context, tx *sql.Tx, rows []T) error {
+	return netting[T]{upserter: u, row: func(v *T) any { return new(t.row(*v)) }}.attachTo(func(ctx context.Context, tx *sql.Tx, rows []T) error {
 		return u.apply(ctx, tx, func(b *upsertBatch) (err error) {
 			for i := 0; i < len(rows) && err == nil; i++ {
 				err = b.upsert(ctx, new(t.row(rows[i])))

@@ -94,7 +94,7 @@ type rowWriter[T any] struct {
 
 func (d *database[T]) newRowWriter(ctx context.Context, tx *sql.Tx, mode isolation) *rowWriter[T] {
 	w := &rowWriter[T]{
-		database: d, tx: tx, isolation: mode, quarantine: rejection.QuarantineOf(ctx), netting: nettingOf(ctx, d.apply),
+		database: d, tx: tx, isolation: mode, quarantine: rejection.QuarantineOf(ctx), netting: nettingOf(d.apply),
 		attempt: &applyAttempt{isIsolating: mode != isolateNothing}, span: maxTransactionRows,
 	}
 	if mode != isolateNothing && w.netting.upserter != nil {

@@ -2,10 +2,11 @@ package sqlio
 
 import (
 	"context"
-	"database/sql"
-	"reflect"
 	"runtime"
 	"slices"
+	"sync"
+	"unsafe"
+	"weak"
 
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 )
@@ -24,35 +25,36 @@ type netting[T any] struct {
 	row func(element *T) any
 }
 
-type nettingKey struct{}
+// nettings has the netting of each live Apply that this package has built. Apply is a public function type, so its values
+// cannot have fields.
+var nettings sync.Map // applyID -> netting[T]
 
-// wrap returns an Apply from which nettingOf recovers n. It is not inlined, so that all its results have one name.
-//
-//go:noinline
-func (n netting[T]) wrap(apply Apply[T]) Apply[T] {
-	return func(ctx context.Context, tx *sql.Tx, rows []T) error {
-		if out, ok := ctx.Value(nettingKey{}).(*netting[T]); ok {
-			*out = n
-			return nil
-		}
-		return apply(ctx, tx, rows)
-	}
+// An applyID identifies one function value, and its copies, without keeping it alive.
+type applyID = weak.Pointer[byte]
+
+// closureOf returns the closure to which a function value points.
+func closureOf[T any](apply Apply[T]) *byte { return *(**byte)(unsafe.Pointer(&apply)) }
+
+// attachTo makes n the netting of apply, which must be a new closure, and returns apply.
+func (n netting[T]) attachTo(apply Apply[T]) Apply[T] {
+	id := weak.Make(closureOf(apply))
+	nettings.Store(id, n)
+	runtime.AddCleanup(closureOf(apply), func(id applyID) { nettings.Delete(id) }, id)
+	return apply
 }
 
-// nettingOf returns the zero value unless apply is a result of wrap, like that of UpsertChanges. A user's function that
-// calls such a result must receive every change.
-func nettingOf[T any](ctx context.Context, apply Apply[T]) (n netting[T]) {
-	name := func(f Apply[T]) string { return runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name() }
-	if name(apply) == name(n.wrap(nil)) {
-		_ = apply(context.WithValue(ctx, nettingKey{}, &n), nil, nil) // only sets n
-	}
+// nettingOf returns the zero value for a user's function. That function must receive every change, even if it only calls
+// the result of UpsertChanges.
+func nettingOf[T any](apply Apply[T]) netting[T] {
+	found, _ := nettings.Load(weak.Make(closureOf(apply)))
+	n, _ := found.(netting[T])
 	return n
 }
 
 // netChunks returns the chunks without the updates that the next change of the same key overwrites, or nil if there are
 // none. Each chunk keeps its effect, and therefore its commit token. Writing the original chunks reports any error.
 func (d *database[T]) netChunks(ctx context.Context, parts []batchChunk, maxRows int) (net []batchChunk) {
-	n := nettingOf(ctx, d.apply)
+	n := nettingOf(d.apply)
 	if n.rows == nil || len(parts) == 0 {
 		return nil
 	}

@@ -23,7 +23,7 @@ import (
 // A conflict with the row of another key in a second unique index is an error.
 func Upsert[T any](table string, key ...string) Apply[T] {
 	u := &upserter{table: table, keyColumns: slices.Clone(key), row: layoutOf[T]()}
-	return netting[T]{upserter: u, row: func(row *T) any { return row }}.wrap(func(ctx context.Context, tx *sql.Tx, rows []T) error {
+	return netting[T]{upserter: u, row: func(row *T) any { return row }}.attachTo(func(ctx context.Context, tx *sql.Tx, rows []T) error {
 		return u.apply(ctx, tx, func(b *upsertBatch) error {
 			for i := range rows {
 				if err := b.upsert(ctx, &rows[i]); err != nil {
@@ -79,7 +79,7 @@ func upsertChanges[T, R any](u *upserter, row func(T) R) Apply[transforms.Change
 		}
 		return transforms.Change[T]{Kind: transforms.Update, Old: first.Old, New: next.New}
 	}
-	return n.wrap(func(ctx context.Context, tx *sql.Tx, changes []transforms.Change[T]) error {
+	return n.attachTo(func(ctx context.Context, tx *sql.Tx, changes []transforms.Change[T]) error {
 		return u.apply(ctx, tx, func(b *upsertBatch) (err error) {
 			for i := range changes {
 				switch c := &changes[i]; c.Kind {

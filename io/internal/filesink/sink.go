@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/internal/buckets"
 	"github.com/millrace/millrace/io/internal/stored"
+	"github.com/millrace/millrace/io/internal/wording"
 	"github.com/millrace/millrace/model/sink"
 )
 
@@ -61,6 +62,8 @@ type Files struct {
 	Begin func(file io.Writer) (Body, error)
 	// Inserted and Deleted are the row prefixes in changelog output. If they are empty, the sink is append-only.
 	Inserted, Deleted string
+	// Language selects the names of options in errors.
+	Language wording.Language
 	// Err is the connector's own option validation error, or nil.
 	Err error
 
@@ -116,10 +119,10 @@ func (s *Files) Validate() error {
 		errs = append(errs, fmt.Errorf("the suffix %q cannot be part of a file name", o.Suffix))
 	}
 	if o.Shards < 0 || o.Shards > maxShards {
-		errs = append(errs, fmt.Errorf("Shards is %d; it must be from 1 to %d, or 0 to leave the number to the runner", o.Shards, maxShards))
+		errs = append(errs, fmt.Errorf("%s is %d; it must be from 1 to %d, or 0 to leave the number to the runner", s.Language.Pick("Shards", "shards"), o.Shards, maxShards))
 	}
 	if o.MaxFileBytes < 0 {
-		errs = append(errs, fmt.Errorf("MaxFileBytes is %d; it must be positive, or 0 for files of any size", o.MaxFileBytes))
+		errs = append(errs, fmt.Errorf("%s is %d; it must be positive, or 0 for files of any size", s.Language.Pick("MaxFileBytes", "max_file_bytes"), o.MaxFileBytes))
 	}
 	if o.MaxOpenFiles < 0 {
 		errs = append(errs, fmt.Errorf("MaxOpenFiles is %d; it must be positive, or 0 for %d", o.MaxOpenFiles, defaultOpenFiles))
@@ -128,7 +131,7 @@ func (s *Files) Validate() error {
 		errs = append(errs, fmt.Errorf("Compression is %v; use a constant from package compression, such as compression.Gzip", o.Compression))
 	}
 	if name := compression.ForeignName(s.String()); name != "" && o.Compression == compression.Auto {
-		errs = append(errs, fmt.Errorf("the name %s implies the %s format, which cannot be written; use .gz or .zst, or set Compression", s, name))
+		errs = append(errs, fmt.Errorf("the name %s implies the %s format, which cannot be written; use .gz or .zst%s", s, name, s.Language.Pick(", or set Compression", "")))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%s: %w", s.Name, err)

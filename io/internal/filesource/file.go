@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/internal/wording"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -81,7 +82,11 @@ func (s *Files) readFileIdentities(ctx context.Context, found []Info) ([]File, e
 		}
 	}
 	_ = group.Wait() // report the first error in file order, so that every attempt names the same file
-	return files, cmp.Or(cmp.Or(errs...), ctx.Err())
+	err := cmp.Or(errs...)
+	if e, ok := err.(notPlainError); ok && s.language() == wording.SQL { // SQL has no option for the compression
+		err = e.cause
+	}
+	return files, cmp.Or(err, ctx.Err())
 }
 
 func identityOfHandle(f Handle, as compression.Format) (File, error) {
@@ -131,9 +136,16 @@ func detectCompression(path string, head []byte, as compression.Format) (compres
 	case as == compression.Auto && stored == compression.None && fromName != compression.None && len(head) == 0:
 		return as, fmt.Errorf("%s is empty, which is not valid %v data: the file is truncated; write it again", path, fromName)
 	case as == compression.Auto && stored == compression.None && fromName != compression.None:
-		return as, fmt.Errorf("%s is named like %v data but does not begin like it; if it is plain text, set compression.None", path, fromName)
+		return as, notPlainError{fmt.Errorf("%s is named like %v data but does not begin like it", path, fromName)}
 	}
 	return stored, nil
+}
+
+// A notPlainError reports a file that only seems to be compressed or archived.
+type notPlainError struct{ cause error }
+
+func (e notPlainError) Error() string {
+	return e.cause.Error() + "; if it is plain text, set compression.None"
 }
 
 // checkSupported returns an error for an archive or an unsupported compression format. The name is used if the first
@@ -144,7 +156,7 @@ func checkSupported(path string, head []byte, stored compression.Format) error {
 		return err
 	}
 	if name := compression.ForeignHead(head); name != "" && stored == compression.None {
-		return fmt.Errorf("%s contains %s data; %s: unpack or recompress it; if it is plain text, set compression.None", path, name, readable)
+		return notPlainError{fmt.Errorf("%s contains %s data; %s: unpack or recompress it", path, name, readable)}
 	}
 	name := compression.ForeignName(path)
 	if name == "" || stored != compression.None && name != "tar" {

@@ -116,6 +116,8 @@ type fileFollower struct {
 	awaitingData  bool            // some file is awaiting data
 	readSession   fileReadSession
 
+	reportedSuspended int64 // see reportSuspended
+
 	backlog        backlogState
 	eventTimeStats timestats.Range // out-of-orderness is measured per file
 	delays         timestats.DelayHistogram
@@ -197,6 +199,7 @@ func (f *fileFollower) hasStoppedChanging(s *unchangedPeriod, modified int64) bo
 
 // rebuildQueue queues the files with unread data after a scan.
 func (f *fileFollower) rebuildQueue() {
+	f.reportSuspended(f.countSuspended())
 	f.queue, f.watermarkHold, f.awaitingData = f.queue[:0], model.MaxTimestamp, false
 	for i, e := range f.Files {
 		e.order = i
@@ -297,6 +300,9 @@ func (f *fileFollower) Progress() source.Progress {
 	return source.Progress{Done: f.ledger.Read, Total: f.ledger.Read + f.unreadBytes()}
 }
 
-func (f *fileFollower) Close() error { return f.readSession.close() }
+func (f *fileFollower) Close() error {
+	f.reportSuspended(0)
+	return f.readSession.close()
+}
 
 func unixNanos(t model.Timestamp) int64 { return int64(t) * 1e3 }

@@ -36,13 +36,6 @@ func OpenWhole(ctx context.Context, s *Files, f File) (*Input, error) {
 	return s.openInputAt(ctx, f.wholeFilePosition())
 }
 
-func (s *Files) reworded(err error) error {
-	if s.Reword == nil {
-		return err
-	}
-	return s.Reword(err)
-}
-
 var sampledStdin atomic.Pointer[stdinSample]
 
 // A stdinSample holds the bytes that were read ahead from standard input. As an [io.Reader], it returns them first.

@@ -13,10 +13,12 @@ import (
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/timestats"
+	"github.com/millrace/millrace/internal/util/usermetric"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/buckets"
 	"github.com/millrace/millrace/io/internal/stored"
+	"github.com/millrace/millrace/io/internal/wording"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -107,9 +109,7 @@ type Files struct {
 	DatesByFile bool
 	// ZeroTimeIsMissing, if set, makes the zero time.Time mean that an element has no event time.
 	ZeroTimeIsMissing bool
-	// Reword, if set, converts the errors of listing and opening files, for a connector whose options have other names.
-	// DelayOption is then its name for the out-of-orderness.
-	Reword      func(error) error
+	// DelayOption, if set, is the connector's name for the out-of-orderness.
 	DelayOption string
 	// MayRead, if set, delays the readers of bounded files while it reports false.
 	MayRead func() bool
@@ -121,6 +121,7 @@ type Files struct {
 	stats          timestats.Source // for followed files
 	storeOnce      sync.Once
 	cachedStore    store
+	suspended      atomic.Pointer[usermetric.Metric] // nil unless a pipeline follows the files
 	counts         lineCounts
 	warnedMu       sync.Mutex
 	warned         map[string]bool                // warnings already logged, because a split may be reopened
@@ -147,10 +148,12 @@ func (s *Files) Validate() error {
 	}
 	errs = append(errs, validateFollow(s.Options.Follow), s.validateStdin())
 	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("%s: %w", s.Name, err)
+		return fmt.Errorf("%s%w", s.language().Pick(s.Name+": ", ""), err)
 	}
 	return nil
 }
+
+func (s *Files) language() wording.Language { return s.Options.Text.Language }
 
 func (s *Files) String() string { return s.pattern() }
 
@@ -241,7 +244,7 @@ func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 		err = s.Check(ctx, files)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", s.Name, s.reworded(err))
+		return nil, fmt.Errorf("%s: %w", s.Name, err)
 	}
 	if s.AnyUnsplittable != nil && s.AnyUnsplittable() {
 		hint = 1
@@ -306,7 +309,7 @@ func (s *Files) listFiles(ctx context.Context) ([]File, error) {
 			}
 			return nil, fmt.Errorf("no file matches %q, but a file has this literal name; %s", s.Pattern, advice)
 		}
-		return nil, fmt.Errorf("no file matches %q; correct the pattern, or set AllowNoFiles if this is expected", s.pattern())
+		return nil, fmt.Errorf("no file matches %q; correct the pattern, or set %s if this is expected", s.pattern(), s.language().Pick("AllowNoFiles", "allow_no_files"))
 	}
 	s.listed.Store(summarizeListing(found))
 	return s.readFileIdentities(ctx, found)
@@ -387,7 +390,7 @@ func (s *Files) open(ctx context.Context, split *source.Split, o *splitReaderCor
 	}
 	in, err := s.openInputAt(ctx, p)
 	if err != nil {
-		return fmt.Errorf("%s: %w", s.Name, s.reworded(err))
+		return fmt.Errorf("%s: %w", s.Name, err)
 	}
 	if p.Offset == 0 {
 		in.warnAboutHeuristics(s.Options.Text, func(message string, args ...any) {

@@ -54,7 +54,7 @@ func (s *Files) validateStdin() error {
 	case s.Options.Rows:
 		return errors.New(`the pattern "-" is standard input, but this format needs random access; write the input to a file`)
 	case s.Options.Follow != nil:
-		return errors.New(`the pattern "-" is standard input, which is always read as it arrives; remove Follow`)
+		return errors.New(`the pattern "-" is standard input, which is always read as it arrives; remove ` + s.language().Pick("Follow", "follow"))
 	}
 	return nil
 }

@@ -33,12 +33,15 @@ var tableFormats = []tableFormat{
 
 // RejectLakehouseTables makes it an error to list a file of a Delta Lake, Iceberg or Hudi table. A connector calls it before it
 // hands out the source.
-func RejectLakehouseTables(s *Files) { s.cachedStore = &tableRejectingStore{store: s.store()} }
+func RejectLakehouseTables(s *Files) {
+	s.cachedStore = &tableRejectingStore{store: s.store(), files: s}
+}
 
 // tableRejectingStore is a store whose list method fails if a file belongs to a Delta Lake, Iceberg or Hudi table.
 type tableRejectingStore struct {
 	store
-	mu sync.Mutex
+	files *Files
+	mu    sync.Mutex
 	// checkedFiles holds the files of the last listing, so that a poll without new files makes no further requests.
 	checkedFiles map[string]bool
 	warnOnce     sync.Once
@@ -104,8 +107,8 @@ func (g *tableRejectingStore) checkNotTableRoot(ctx context.Context, dir string)
 		marker, err := g.findFirst(ctx, dir+format.logDir+separatorOf(dir), func(path string) bool { return format.logFilePattern.MatchString(filepath.Base(path)) })
 		if marker != "" {
 			return fmt.Errorf("%s is %s table (it has %s), and its data files include rows that were deleted, updated or never committed; "+
-				"export the current snapshot to Parquet files outside the table with %s, or set IgnoreTableLog to read every data file as it is",
-				dir, format.name, strings.TrimPrefix(marker, dir), format.exportAdvice)
+				"export the current snapshot to Parquet files outside the table with %s, or set %s to read every data file as it is",
+				dir, format.name, strings.TrimPrefix(marker, dir), format.exportAdvice, g.files.language().Pick("IgnoreTableLog", "ignore_table_log"))
 		}
 		if err != nil && ctx.Err() == nil { // the credentials may be limited to the directory of the pattern
 			g.warnOnce.Do(func() {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/internal/wording"
 )
 
 // Text configures how file content is decoded into UTF-8 lines. The zero value passes bytes through, unless a file
@@ -28,6 +29,8 @@ type Text struct {
 	DetectCR bool
 	// CheckUTF8 enables [Cursor.MaybeInvalidUTF8].
 	CheckUTF8 bool
+	// Language selects the names of options in all messages of the source.
+	Language wording.Language
 }
 
 func (t Text) validate() error {
@@ -120,7 +123,7 @@ func (t Text) detectFormat(s *contentStream) (f lineFormat, bomLength int, err e
 		head = s.peekHead(sniffBytes)
 	}
 	if t.Encoding != charset.Bytes && (bytes.HasPrefix(head, []byte{0xff, 0xfe, 0, 0}) || bytes.HasPrefix(head, []byte{0, 0, 0xfe, 0xff})) {
-		return f, 0, fmt.Errorf("%s has a UTF-32 byte order mark; convert it to UTF-8, or set Encoding to charset.Bytes if it is not text", s.file.Path)
+		return f, 0, fmt.Errorf("%s has a UTF-32 byte order mark; convert it to UTF-8, or set %s if it is not text", s.file.Path, t.Language.Pick("Encoding to charset.Bytes", "encoding to 'bytes'"))
 	}
 	f, bomLength = t.detectEncoding(head)
 	if t.Sniff != nil {

@@ -133,10 +133,15 @@ func (q *queues) onTimer(_ *model.Meta, f *engine.KeyedFiring) error {
 		return nil
 	}
 
+	wasOpen := q.readers[queue] != nil
 	if err := q.readChunk(queue); err != nil {
 		return err
 	}
-	q.schedule(queue, time.Microsecond)
+	delay := time.Microsecond
+	if wasOpen && q.readers[queue] == nil { // the waiting queues go first
+		delay = retryDelay
+	}
+	q.schedule(queue, delay)
 	q.op.EndStep()
 	return nil
 }

@@ -168,7 +168,7 @@ func (c *csvFormat) source(r *reading) *filesource.Source[value.Row] {
 	open := r.numbering(input.Files, func(ctx context.Context, in *filesource.Input, rowsBefore int64) (filesource.Decoder[value.Row], error) {
 		reader, err := input.Open(ctx, in)
 		if err != nil {
-			return nil, reword(err)
+			return nil, err
 		} else if reader.Header() == nil {
 			return func(int, func(*value.Row, model.Timestamp)) error { return io.EOF }, nil
 		}
@@ -179,7 +179,7 @@ func (c *csvFormat) source(r *reading) *filesource.Source[value.Row] {
 		reader.Select(slices.DeleteFunc(slices.Clone(d.columns), func(c int) bool { return c < 0 }))
 		d.rowNumber = rowsBefore
 		d.cursor = in
-		return d.decode, nil
+		return d.skipping(d.decode), nil
 	})
 	input.Check = checkFiles(input.Files, open)
 	return filesource.NewParallel(input.Files, true, open)
@@ -205,7 +205,7 @@ func (d *csvDecoder) decode(max int, emit func(*value.Row, model.Timestamp)) err
 	for range max {
 		cells, err := d.reader.Next()
 		if err != nil {
-			return reword(err)
+			return err
 		}
 		if d.checksQuotes && joinsRows(d.in.Raw(), len(cells)) {
 			d.warnOfJoinedRows()
@@ -268,7 +268,7 @@ func (c *csvFormat) output(w *writing) encoder {
 			return appendCell(dst, string(spreadsheet.EscapeFormula(append(scratch[:0], s...), 0, true)))
 		}
 	}
-	w.files.Format, w.files.Err = fmt.Sprintf("csv, delimiter %q, null %q, header %v", delimiter, null, c.header), reword(c.files().Err)
+	w.files.Format, w.files.Err = fmt.Sprintf("csv, delimiter %q, null %q, header %v", delimiter, null, c.header), c.files().Err
 	if w.changeColumn != "" {
 		w.files.Header, w.files.Inserted, w.files.Deleted = append(appendText(nil, w.changeColumn), delimiter), "insert"+string(delimiter), "delete"+string(delimiter)
 	}

@@ -11,9 +11,7 @@ package filetable
 import (
 	"context"
 	"errors"
-	"io"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -49,7 +47,7 @@ func Connector() streamsql.Option {
 					return nil, err
 				}
 				samples[t], columns, err = infer(context.Background(), t, pipes.patternOf(t))
-				return columns, pipe.rename(reword(err))
+				return columns, pipe.rename(err)
 			},
 			Read: func(p *model.Pipeline, t *script.Table, name string, needed []bool) (plan.Input, error) {
 				if samples[t] == nil {
@@ -71,7 +69,7 @@ func Connector() streamsql.Option {
 
 var (
 	commonOptions = []string{
-		"path", "format", "sample_rows", "all_text", "union_by_name", "encoding", "max_record_bytes", "allow_no_files", "split",
+		"path", "format", "sample_rows", "all_text", "union_by_name", "encoding", "max_record_bytes", "allow_no_files", "split", "on_error",
 		"follow", "follow_delay", "ignore_clock", "change_column", "overwrite", "shards", "max_file_bytes",
 	}
 	csvOptions = []string{
@@ -152,45 +150,6 @@ func follow(t *script.Table) *files.Follow {
 func encoding(t *script.Table) charset.Encoding {
 	names := []string{"utf-8", "bytes", "latin-1", "windows-1252", "utf-16le", "utf-16be"} // in the order of the constants
 	return charset.Encoding(slices.Index(names, t.Choice("encoding", names...)))
-}
-
-// The formats word their remedies for Go programs. These replace their names, except in quoted data.
-var (
-	quotedOrNot = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|(?:\\"|'"'|[^"])+`)
-	sqlWording  = strings.NewReplacer(
-		"set AllowShortRows", "set allow_short_rows", "set AllowLongRows to drop the extra fields", "set allow_long_rows to drop the extra fields; for lines before the header, set skip_lines or comment",
-		"set AllowNoFiles", "set allow_no_files", "set Comma", "set delimiter", "and Comma", "and delimiter", "Comma is", "delimiter is", " or Comma", " or delimiter",
-		"set SkipLines", "set skip_lines", "SkipLines is", "skip_lines is", "set TrimSpace", "set trim_space", "set Escape to '\\\\'", `set escape to '\'`,
-		"set LazyQuotes, or NoQuotes", "set lazy_quotes, or quote to ''", "set NoQuotes instead of LazyQuotes", "set quote to '' instead of lazy_quotes",
-		"NoQuotes cannot be combined with Quote or LazyQuotes", "an empty quote cannot be combined with lazy_quotes", "Null contains", "null_values contains",
-		"as SingleLineRecords requires", "as the option split requires", "set LineEnd", "set line_end", "charset.CR", "'cr'", "set Encoding", "set encoding",
-		"charset.Windows1252", "'windows-1252'", "charset.UTF16LE", "'utf-16le'", "charset.UTF16BE", "'utf-16be'", "charset.Bytes", "'bytes'",
-		"raise MaxRecordBytes", "raise max_record_bytes", "raise MaxRowBytes", "raise max_record_bytes", "raise MaxPageBytes", "raise max_record_bytes",
-		"; raise MaxColumns if that is intended", "", "; if it is plain text, set compression.None", "", "remove the field from the struct", "do not select the column",
-		"set Layout", "set layout", "jsonio.Sequence", "'sequence'", "jsonio.Array", "'array'", "jsonio.Lines", "'lines'", "with csvio", "with read_csv", "with parquetio", "with read_parquet",
-		"set IgnoreTableLog", "set ignore_table_log", "remove Follow", "remove follow", "csvio: ", "", "jsonio: ", "", "parquetio: ", "",
-	)
-)
-
-// reword returns an error of a format with the names of SQL options.
-func reword(err error) error {
-	if err == nil || err == io.EOF {
-		return err
-	}
-	return rewordedError{err}
-}
-
-type rewordedError struct{ error }
-
-func (e rewordedError) Unwrap() error { return e.error }
-
-func (e rewordedError) Error() string {
-	return quotedOrNot.ReplaceAllStringFunc(e.error.Error(), func(part string) string {
-		if part[0] == '"' {
-			return part
-		}
-		return sqlWording.Replace(part)
-	})
 }
 
 // withFile calls use with all of a file.

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 	"github.com/millrace/millrace/io/jsonio"
+	"github.com/millrace/millrace/io/tables/internal/service"
 	"github.com/millrace/millrace/model"
 )
 
@@ -24,6 +25,7 @@ var errNotObject = errors.New("the row is not a JSON object; write each row as o
 type jsonFormat struct {
 	path    string
 	options jsonio.Options[struct{}]
+	skips   bool
 }
 
 func newJSON(t *script.Table, pattern string) *jsonFormat {
@@ -31,7 +33,7 @@ func newJSON(t *script.Table, pattern string) *jsonFormat {
 	return &jsonFormat{pattern, jsonio.Options[struct{}]{
 		Layout:   jsonio.Layout(slices.Index(layouts, t.Choice("layout", layouts...))),
 		Encoding: encoding(t), MaxRecordBytes: t.Int("max_record_bytes", 0), AllowNoFiles: t.Bool("allow_no_files"), Follow: follow(t),
-	}}
+	}, service.Skips(t)}
 }
 
 func (j *jsonFormat) files() *filesource.Files { return jsonio.Records(j.path, j.options).Files }
@@ -59,6 +61,9 @@ func (j *jsonFormat) sample(ctx context.Context, f filesource.File, rows int, ro
 				}
 				return "", nil
 			})
+			if _, invalid := err.(*jsonio.RowError); invalid && j.skips {
+				err = nil
+			}
 			if len(row.fields) > maxColumns {
 				return fmt.Errorf("%s has more than %d keys; declare the columns that you need in CREATE TABLE", f.Path, maxColumns)
 			}
@@ -90,7 +95,7 @@ func (j *jsonFormat) source(r *reading) *filesource.Source[value.Row] {
 		}
 		// Other readers see only a part of a file, so they cannot tell that a key never occurs.
 		consume, seesAll := d.consume, !r.Inferred && input.Bounded() && in.AtFileStart && in.File.Size <= filesource.SequentialBytes
-		return func(max int, emit func(*value.Row, model.Timestamp)) error {
+		return d.skipping(func(max int, emit func(*value.Row, model.Timestamp)) error {
 			for range max {
 				if err := next(consume); err != nil {
 					for i, seen := range d.seen {
@@ -100,12 +105,12 @@ func (j *jsonFormat) source(r *reading) *filesource.Source[value.Row] {
 							})
 						}
 					}
-					return reword(err)
+					return err
 				}
 				emit(&d.row, model.NoTimestamp)
 			}
 			return nil
-		}, reword(err)
+		}), err
 	}))
 }
 

@@ -81,6 +81,7 @@ func (b *rowBuilder) setOrigins() {
 	for i, column := range b.origins {
 		i += b.firstOrigin()
 		switch column {
+		case rejectionColumn:
 		case fileNameColumn:
 			b.chunk = value.Set(b.chunk, b.start, i, value.Text, value.Value{S: b.path})
 		case rowNumberColumn:

@@ -85,7 +85,7 @@ func parquetSource[T any](p *parquetFormat, r *reading, decode func(*parquetDeco
 	open := func(ctx context.Context, in *filesource.Input) (filesource.BatchDecoder[T], error) {
 		reader, err := input.Open(ctx, in)
 		if err != nil {
-			return nil, reword(err)
+			return nil, err
 		}
 		d := &parquetDecoder{rowBuilder: r.newBuilder(ctx, in.File.Path), in: in, reader: reader}
 		return func(elements []T) (int, error) { return decode(d, elements) }, d.selectColumns()

@@ -1,6 +1,7 @@
 package filetable
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -69,7 +70,7 @@ func (d *parquetDecoder) selectColumns() error {
 		d.restrict(i, index)
 	}
 	d.constants = make([]vector.Vector, len(d.columns))
-	return reword(d.reader.Select(selected))
+	return d.reader.Select(selected)
 }
 
 func newParquetColumn(vector int, stored records.Column, to value.Type) parquetColumn {
@@ -117,7 +118,12 @@ func (d *parquetDecoder) decodeBatch(batches []*vector.Batch) (int, error) {
 	if len(d.slots)+len(d.origins) == 0 {
 		limit = vector.MaxBatchLen
 	}
-	columns, n, err := d.readVectors(limit)
+	stored, n, err := d.readStored(limit)
+	if n == 0 {
+		return 0, err
+	}
+	columns, n, invalid := d.convertVectors(stored, n)
+	err = cmp.Or(invalid, err)
 	if n == 0 {
 		return 0, err
 	}
@@ -148,7 +154,23 @@ func (d *parquetDecoder) originVector(column string, n int) vector.Vector {
 }
 
 func (d *parquetDecoder) decodeRows(rows []value.Row) (int, error) {
-	columns, n, err := d.readVectors(len(rows))
+	stored, n, err := d.readStored(len(rows))
+	before := d.rowNumber
+	for done := 0; done < n; done++ {
+		valid, invalid := d.buildRows(rows[done:n], stored)
+		done += valid
+		if !d.skip(invalid, before+int64(done)+1) {
+			return done, cmp.Or(invalid, err)
+		}
+		rows[done] = d.row
+		dropRows(stored, valid+1)
+	}
+	return n, err
+}
+
+// buildRows converts stored vectors to rows. It returns the number of rows before an invalid one.
+func (d *parquetDecoder) buildRows(rows []value.Row, stored []records.Vector) (int, error) {
+	columns, n, err := d.convertVectors(stored, len(rows))
 	for row := range n {
 		d.begin()
 		for i := range columns {
@@ -164,22 +186,25 @@ func (d *parquetDecoder) decodeRows(rows []value.Row) (int, error) {
 	return n, err
 }
 
-// readVectors returns a vector for each slot, and their number of rows. It sets d.rowNumber to the number of the row
+// readStored returns the stored vectors, and their number of rows. It sets d.rowNumber to the number of the row
 // before them. An error refers to the row after them.
-func (d *parquetDecoder) readVectors(limit int) (columns []vector.Vector, n int, err error) {
+func (d *parquetDecoder) readStored(limit int) ([]records.Vector, int, error) {
 	if d.isExcluded {
 		d.in.ClaimUpTo(d.in.Stop())
 		return nil, 0, io.EOF
 	}
 	stored, n, err := d.reader.Read(limit)
-	err = reword(err)
 	if n == 0 {
 		return nil, 0, err
 	}
 	next, _ := d.in.NextRowIndex()
 	d.rowNumber = next - int64(n)
+	return stored, n, err
+}
 
-	read := n
+// convertVectors returns a vector for each slot, with the rows before an invalid one.
+func (d *parquetDecoder) convertVectors(stored []records.Vector, read int) (columns []vector.Vector, n int, err error) {
+	n = read
 	columns = make([]vector.Vector, len(d.slots), len(d.slots)+len(d.origins))
 	for i := range columns {
 		valid, cause := d.fill(&columns[i], i, stored, read)

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/hive"
+	"github.com/millrace/millrace/io/tables/internal/service"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/transforms"
@@ -28,6 +29,8 @@ type reading struct {
 	split, unionByName bool
 	sample             *sample
 	pattern            string
+	// skips is set by on_error; see skip.go.
+	skips bool
 	// doubts has the uncertain guesses that affect this use.
 	doubts []doubt
 	// aliases maps each spelling of a joined name to the column that reads it; see [reading.joinSpellings].
@@ -65,7 +68,11 @@ func read(p *model.Pipeline, t *script.Table, f format, s *sample, pipe *pipe, n
 		r.eventTime = t.EventTime(columns)
 	}
 	r.ranges = t.Ranges
-	if t.AcceptsBatches && pipe == nil && f.files().Repeats() { // a row of a stream must not wait for others
+	r.skips = service.Skips(t)
+	if r.skips {
+		r.origins = []string{rejectionColumn}
+	}
+	if t.AcceptsBatches && !r.skips && pipe == nil && f.files().Repeats() { // a row of a stream must not wait for others
 		return r.readBatches(p, f, name)
 	}
 
@@ -74,7 +81,9 @@ func read(p *model.Pipeline, t *script.Table, f format, s *sample, pipe *pipe, n
 	if err := r.configure(all); err != nil {
 		return plan.Input{}, err
 	}
-	input := plan.InputOf(transforms.Read(p, r.withEventTimes(src), t.SourceName(name)), columns)
+	rows, rejected := r.splitPlaceholders(transforms.Read(p, r.withEventTimes(src), t.SourceName(name)), name)
+	input := plan.InputOf(rows, columns)
+	input.Rejected = rejected
 	input.Provide = func(column string) expr.Eval { return r.provide(all, column) }
 	if all.Repeats() {
 		input.Locate = func(ctx context.Context, row value.Row) string { return r.locate(ctx, f, row) }
@@ -86,7 +95,6 @@ func read(p *model.Pipeline, t *script.Table, f format, s *sample, pipe *pipe, n
 func (r *reading) configure(all *filesource.Files) error {
 	r.pattern = r.pipe.named(all.String())
 	all.Name = script.FileConnector
-	all.Reword = reword
 	all.DelayOption = "the interval of WATERMARK FOR"
 	if !r.split { // otherwise the format decides
 		all.Options.Unsplittable = true
@@ -94,7 +102,7 @@ func (r *reading) configure(all *filesource.Files) error {
 	if r.Gate != nil && r.EventTime == nil { // a split that waits could become idle
 		all.MayRead = r.Gate.IsOpen
 	}
-	return reword(all.Validate())
+	return all.Validate()
 }
 
 // withEventTimes returns the source of the table, with the timestamps and the watermark that it declares.
@@ -108,7 +116,12 @@ func (r *reading) withEventTimes(src *filesource.Source[value.Row]) source.Sourc
 	}
 
 	last := len(r.slots)
-	at := func(row value.Row) model.Timestamp { return model.Timestamp(row.Word(last).N) }
+	at := func(row value.Row) model.Timestamp {
+		if r.isPlaceholder(row) {
+			return model.NoTimestamp
+		}
+		return model.Timestamp(row.Word(last).N)
+	}
 	if r.pipe != nil {
 		return source.WithEventTime(rows, at, source.BoundedOutOfOrderness(r.Delay))
 	}

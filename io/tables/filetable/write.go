@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/internal/filesink"
+	"github.com/millrace/millrace/io/internal/wording"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 )
@@ -28,7 +29,7 @@ type encoder func(dst []byte, row value.Row) []byte
 
 func write(t *script.Table, f format, out script.Output) error {
 	base, extension, compressed := splitName(t.Required("path"))
-	w := &writing{t, &filesink.Files{Name: script.FileConnector, Path: base, Options: filesink.Options{
+	w := &writing{t, &filesink.Files{Name: script.FileConnector, Path: base, Language: wording.SQL, Options: filesink.Options{
 		Suffix: extension + compressed, Shards: t.Int("shards", 1), Overwrite: t.Bool("overwrite"), MaxFileBytes: int64(t.Int("max_file_bytes", 0)),
 	}}, t.Text("change_column", ""), out.IsCopy}
 	switch {
@@ -44,7 +45,7 @@ func write(t *script.Table, f format, out script.Output) error {
 	encode := f.output(w)
 	w.files.Format += fmt.Sprintf(", columns %v, changes in %q", value.Type{Kind: value.Struct, Fields: t.Columns}, w.changeColumn)
 	if err := w.files.Validate(); err != nil {
-		return errors.New(strings.NewReplacer("MaxFileBytes", "max_file_bytes", "Shards", "shards", ", or set Compression", "").Replace(err.Error()))
+		return err
 	}
 	transforms.Write(out.Rows, filesink.New(w.files, func() filesink.Encoder[plan.Pair] {
 		return func(dst []byte, row *plan.Pair) (_ []byte, err error) {

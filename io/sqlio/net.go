@@ -27,28 +27,36 @@ type netting[T any] struct {
 
 // nettings has the netting of each live Apply that this package has built. Apply is a public function type, so its values
 // cannot have fields.
-var nettings sync.Map // applyID -> netting[T]
+var nettings sync.Map // address of the closure -> *attachedNetting[T]
 
-// An applyID identifies one function value, and its copies, without keeping it alive.
-type applyID = weak.Pointer[byte]
+type attachedNetting[T any] struct {
+	netting netting[T]
+	// closure becomes nil before another function can reuse its address.
+	closure weak.Pointer[byte]
+}
 
 // closureOf returns the closure to which a function value points.
 func closureOf[T any](apply Apply[T]) *byte { return *(**byte)(unsafe.Pointer(&apply)) }
 
 // attachTo makes n the netting of apply, which must be a new closure, and returns apply.
 func (n netting[T]) attachTo(apply Apply[T]) Apply[T] {
-	id := weak.Make(closureOf(apply))
-	nettings.Store(id, n)
-	runtime.AddCleanup(closureOf(apply), func(id applyID) { nettings.Delete(id) }, id)
+	closure := closureOf(apply)
+	address := uintptr(unsafe.Pointer(closure))
+	entry := &attachedNetting[T]{n, weak.Make(closure)}
+	nettings.Store(address, entry)
+	runtime.AddCleanup(closure, func(address uintptr) { nettings.CompareAndDelete(address, entry) }, address)
 	return apply
 }
 
 // nettingOf returns the zero value for a user's function. That function must receive every change, even if it only calls
 // the result of UpsertChanges.
 func nettingOf[T any](apply Apply[T]) netting[T] {
-	found, _ := nettings.Load(weak.Make(closureOf(apply)))
-	n, _ := found.(netting[T])
-	return n
+	closure := closureOf(apply)
+	found, _ := nettings.Load(uintptr(unsafe.Pointer(closure)))
+	if entry, ok := found.(*attachedNetting[T]); ok && entry.closure.Value() == closure {
+		return entry.netting
+	}
+	return netting[T]{}
 }
 
 // netChunks returns the chunks without the updates that the next change of the same key overwrites, or nil if there are

@@ -58,11 +58,11 @@ func TestAllFormatsOnDiskAndInBuckets(t *testing.T) {
 			return transforms.Flatten(
 				csvio.ReadAll(transforms.Create(p, dir+"[c]", dir+"_csv"), csvio.Options[row]{}),
 				jsonio.ReadAll(transforms.Create(p, dir+"j", dir+"_json"), jsonio.Options[row]{}),
-				parquetio.ReadAll(transforms.Create(p, dir+"p", dir+"_parquet"), parquetio.Options[row]{}))
+				parquetio.ReadAll(transforms.Create(p, dir+"p.parquet", dir+"_parquet"), parquetio.Options[row]{}))
 		}
 		var want []model.KV[string, row]
 		for _, r := range rows {
-			want = append(want, model.KVOf(dir+"[c]", r), model.KVOf(dir+"j", r), model.KVOf(dir+"p", r))
+			want = append(want, model.KVOf(dir+"[c]", r), model.KVOf(dir+"j", r), model.KVOf(dir+"p.parquet", r))
 		}
 		streamtest.Collect(t, read(new(model.Pipeline))).Want(t, want...)
 		simulate.Run(t, func(p *model.Pipeline) { simulate.Output(read(p)) }, simulate.Seeds(20))

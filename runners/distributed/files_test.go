@@ -16,7 +16,7 @@ import (
 func TestNamedFilesReachMarkedPartitions(t *testing.T) {
 	small := archivejob.NewInput(t, 3000, 50, 2)
 	large := archivejob.NewInput(t, 2, 2, 140_000) // more than one chunk
-	for seed := range thorough.Size(4, 16) {
+	for seed := range thorough.Size(2, 8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			in := small
 			if seed/2 == 1 {

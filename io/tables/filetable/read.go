@@ -53,8 +53,10 @@ type slot struct {
 
 func read(p *model.Pipeline, t *script.Table, f format, s *sample, pipe *pipe, name string, needed []bool) (plan.Input, error) {
 	r, columns := &reading{Table: t, sample: s, pipe: pipe, split: t.Bool("split") || !t.Has("split") && !t.InOrder, unionByName: t.Bool("union_by_name")}, make([]expr.Eval, len(t.Columns))
+	r.skips = service.Skips(t)
 	for i, c := range t.Columns {
-		if needed[i] || t.NotNull[i] || t.EventTime != nil { // the event time may use any column
+		// The event time may use any column, and every query must skip the same rows.
+		if needed[i] || t.NotNull[i] || t.EventTime != nil || r.skips {
 			columns[i], r.slots = plan.RowColumn(0, len(r.slots), c.Type.Kind), append(r.slots, slot{Field: c, column: i, notNull: t.NotNull[i]})
 		}
 	}
@@ -68,7 +70,6 @@ func read(p *model.Pipeline, t *script.Table, f format, s *sample, pipe *pipe, n
 		r.eventTime = t.EventTime(columns)
 	}
 	r.ranges = t.Ranges
-	r.skips = service.Skips(t)
 	if r.skips {
 		r.origins = []string{rejectionColumn}
 	}

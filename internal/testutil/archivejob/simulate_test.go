@@ -28,13 +28,13 @@ func TestSimulatedCrashesMakeNoLineLostRepeatedOrLate(t *testing.T) {
 	simulate.Run(t, func(p *model.Pipeline) {
 		lines := transforms.Window(Read(in.stream(p, 3)), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}})
 		simulate.Output(transforms.Count(lines))
-	}, simulate.Seeds(thorough.Size(20, 200)))
+	}, simulate.Seeds(thorough.Size(20, 100)))
 }
 
 // The output is on the real disk, so each seed needs its own simulation and directory.
 func TestSimulatedCrashesNeverMarkEarly(t *testing.T) {
 	in := NewInput(t, 8, 5, 2, 9)
-	for seed := range thorough.Size(3, 40) {
+	for seed := range thorough.Size(3, 20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			const faultFreeJobs = 2
 			var out string

@@ -14,7 +14,7 @@ import (
 // This file lets package readall use a source whose pattern is the literal name of one file.
 
 // ValidateForNames checks the options of a source for named files.
-func (s *Files) ValidateForNames() error {
+func ValidateForNames(s *Files) error {
 	switch {
 	case !s.Bounded():
 		return errors.New("ReadAll reads each file once; remove Follow")
@@ -25,7 +25,7 @@ func (s *Files) ValidateForNames() error {
 }
 
 // ShareBucket makes the source take its client from clients, so that each file does not open new connections.
-func (s *Files) ShareBucket(clients map[buckets.URL]*buckets.Bucket) {
+func ShareBucket(s *Files, clients map[buckets.URL]*buckets.Bucket) {
 	from := s.store()
 	if checking, ok := from.(*tableRejectingStore); ok {
 		from = checking.store
@@ -44,7 +44,7 @@ func (s *Files) ShareBucket(clients map[buckets.URL]*buckets.Bucket) {
 }
 
 // NamedFilePosition checks the named file, and returns the position of its start, or nil if it is empty.
-func (s *Files) NamedFilePosition(ctx context.Context) ([]byte, error) {
+func NamedFilePosition(ctx context.Context, s *Files) ([]byte, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}

@@ -60,7 +60,7 @@ func ReadWithBadRows[E, T, B any](names model.PCollection[string], format Format
 func read[T any](names model.PCollection[string], format Format[T], allowMissing bool) model.PCollection[model.KV[string, T]] {
 	sample, eventTime := filesource.WithoutEventTimes(format("**")) // any directory may supply a column
 	d := readDefinition(names, allowMissing, func(op *engine.Op, consumers []any) opener { return newOpener(op, format, consumers) })
-	d.Err = errors.Join(d.Err, sample.Files.ValidateForNames())
+	d.Err = errors.Join(d.Err, filesource.ValidateForNames(sample.Files))
 	d.Detail = sample.Files.Name
 	d.Traits.Retimes = eventTime != nil
 	return model.Add1[model.KV[string, T]](names.Pipeline(), d)

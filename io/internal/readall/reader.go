@@ -30,9 +30,9 @@ func newOpener[T any](op *engine.Op, format Format[T], consumers []any) opener {
 	ctx := op.Context()
 	return func(f namedFile) (_ *fileReader, err error) {
 		src, eventTime := filesource.WithoutEventTimes(format(f.path()))
-		src.Files.ShareBucket(clients)
+		filesource.ShareBucket(src.Files, clients)
 		if len(f.Position) == 0 {
-			f.Position, err = src.Files.NamedFilePosition(ctx)
+			f.Position, err = filesource.NamedFilePosition(ctx, src.Files)
 			if f.Position == nil {
 				return nil, err
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/internal/buckets"
 	"github.com/millrace/millrace/io/internal/stored"
+	"github.com/millrace/millrace/io/internal/wording"
 	"github.com/millrace/millrace/model/sink"
 )
 
@@ -61,10 +62,13 @@ type Files struct {
 	Begin func(file io.Writer) (Body, error)
 	// Inserted and Deleted are the row prefixes in changelog output. If they are empty, the sink is append-only.
 	Inserted, Deleted string
+	// Language selects the names of options in errors.
+	Language wording.Language
 	// Err is the connector's own option validation error, or nil.
 	Err error
 
-	levels []directoryLevel // see [Sink.By]
+	levels  []directoryLevel // see [Sink.By]
+	marking marking
 	// windowZone is the default zone for time-based directory names; nil means UTC. Describe omits it, so that jobs can
 	// still resume from checkpoints taken before this field existed.
 	windowZone *time.Location
@@ -115,10 +119,10 @@ func (s *Files) Validate() error {
 		errs = append(errs, fmt.Errorf("the suffix %q cannot be part of a file name", o.Suffix))
 	}
 	if o.Shards < 0 || o.Shards > maxShards {
-		errs = append(errs, fmt.Errorf("Shards is %d; it must be from 1 to %d, or 0 to leave the number to the runner", o.Shards, maxShards))
+		errs = append(errs, fmt.Errorf("%s is %d; it must be from 1 to %d, or 0 to leave the number to the runner", s.Language.Pick("Shards", "shards"), o.Shards, maxShards))
 	}
 	if o.MaxFileBytes < 0 {
-		errs = append(errs, fmt.Errorf("MaxFileBytes is %d; it must be positive, or 0 for files of any size", o.MaxFileBytes))
+		errs = append(errs, fmt.Errorf("%s is %d; it must be positive, or 0 for files of any size", s.Language.Pick("MaxFileBytes", "max_file_bytes"), o.MaxFileBytes))
 	}
 	if o.MaxOpenFiles < 0 {
 		errs = append(errs, fmt.Errorf("MaxOpenFiles is %d; it must be positive, or 0 for %d", o.MaxOpenFiles, defaultOpenFiles))
@@ -127,7 +131,7 @@ func (s *Files) Validate() error {
 		errs = append(errs, fmt.Errorf("Compression is %v; use a constant from package compression, such as compression.Gzip", o.Compression))
 	}
 	if name := compression.ForeignName(s.String()); name != "" && o.Compression == compression.Auto {
-		errs = append(errs, fmt.Errorf("the name %s implies the %s format, which cannot be written; use .gz or .zst, or set Compression", s, name))
+		errs = append(errs, fmt.Errorf("the name %s implies the %s format, which cannot be written; use .gz or .zst%s", s, name, s.Language.Pick(", or set Compression", "")))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%s: %w", s.Name, err)
@@ -283,6 +287,9 @@ func (s *Files) openShards(ctx context.Context, shard sink.Shard) (w shardSet, e
 // existingOutput lists an earlier job's output, which is to be replaced. Without Overwrite, such output is an error.
 func (s *Files) existingOutput(ctx context.Context, names *fileNaming) (list []replacedFile, err error) {
 	if err := names.list(ctx, false, func(o parsedFileName) { list = append(list, replacedFile{Name: stored.Path(o.name)}) }); err != nil {
+		return nil, err
+	}
+	if err := names.listMarkersAndReceipts(ctx, func(name string) { list = append(list, replacedFile{Name: stored.Path(name)}) }); err != nil {
 		return nil, err
 	}
 	if names.singleFile {

@@ -50,11 +50,11 @@ func validateFollow(f *files.Follow) error {
 // outOfOrderness bounds the disorder within each file. If it is 0 and the files are not followed, elements may be in
 // any order.
 func WithEventTimes[T any](src *Source[T], at func(T) model.Timestamp, outOfOrderness time.Duration) source.Source[T] {
-	if w := src.Files.enableEventTime(outOfOrderness); src.Bounded() {
-		return source.WithEventTime(src, at, w)
-	}
 	if src.eventTime = at; src.ZeroTimeIsMissing() {
 		src.eventTime = func(v T) model.Timestamp { return stamping.TimestampOrNone(at(v)) }
+	}
+	if w := src.Files.enableEventTime(outOfOrderness); src.Bounded() {
+		return source.WithEventTime(src, at, w)
 	}
 	return src
 }
@@ -115,6 +115,8 @@ type fileFollower struct {
 	watermarkHold model.Timestamp // minimum event time of the files awaiting data
 	awaitingData  bool            // some file is awaiting data
 	readSession   fileReadSession
+
+	reportedSuspended int64 // see reportSuspended
 
 	backlog        backlogState
 	eventTimeStats timestats.Range // out-of-orderness is measured per file
@@ -197,6 +199,7 @@ func (f *fileFollower) hasStoppedChanging(s *unchangedPeriod, modified int64) bo
 
 // rebuildQueue queues the files with unread data after a scan.
 func (f *fileFollower) rebuildQueue() {
+	f.reportSuspended(f.countSuspended())
 	f.queue, f.watermarkHold, f.awaitingData = f.queue[:0], model.MaxTimestamp, false
 	for i, e := range f.Files {
 		e.order = i
@@ -297,6 +300,9 @@ func (f *fileFollower) Progress() source.Progress {
 	return source.Progress{Done: f.ledger.Read, Total: f.ledger.Read + f.unreadBytes()}
 }
 
-func (f *fileFollower) Close() error { return f.readSession.close() }
+func (f *fileFollower) Close() error {
+	f.reportSuspended(0)
+	return f.readSession.close()
+}
 
 func unixNanos(t model.Timestamp) int64 { return int64(t) * 1e3 }

@@ -5,6 +5,8 @@ import (
 	"io"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/cli"
 )
 
 func TestDeprecatedFlagsAndFieldsStillApply(t *testing.T) {
@@ -17,13 +19,14 @@ func TestDeprecatedFlagsAndFieldsStillApply(t *testing.T) {
 		"deprecated flags": {o: Options{CheckpointStorage: "default", QuarantineAfter: 9},
 			args: []string{"-checkpoint-ship=u", "-commit-shipped", "-set-aside=2", "-set-aside-dir=d", "-step-every=1s"}},
 	} {
-		p := Program{Options: tc.o}.cliProgram(nil)
+		b := &tc.o
+		p := cli.Program{Options: b.commonOptions(), Backend: b.backend()}
 		fs, yielding := p.DefineFlags()
 		yielding.VisitAll(func(f *flag.Flag) { fs.Var(f.Value, f.Name, f.Usage) })
 		fs.SetOutput(io.Discard)
-		err, b := fs.Parse(tc.args), p.Backend.(backend)
+		err := fs.Parse(tc.args)
 		if o := b.commonOptions(); err != nil || *o.CheckpointStorage != "u" || !*o.CommitAfterUpload || *o.QuarantineAfter != 2 || *o.QuarantineDir != "d" || b.Kafka.TransactionEvery != time.Second {
-			t.Errorf("%s: got %+v, %v", name, *b.Options, err)
+			t.Errorf("%s: got %+v, %v", name, *b, err)
 		}
 	}
 }

@@ -25,6 +25,7 @@ func TestProgramStartedByPortableRunner(t *testing.T) {
 		code             int
 	}{
 		{"as a worker", "-count=3 -runner=distributed -endpoint=localhost:1 -workers=docker:numbers", "with an invalid plan payload", ExitOK},
+		{"submitted by a registered runner", "-count=3 -runner=batch -batch-app=weekly", "with an invalid plan payload", ExitOK},
 		{"worker version lacks a flag", "-many=3", "not defined: -many", ExitUsage},
 		{"pipeline construction fails", "-count=0", "need -count", ExitUsage},
 	} {

@@ -1,4 +1,4 @@
-// Package millrace runs pipelines on any of the three runners: direct, Kafka, or a portable runner such as Flink. [Main]
+// Package millrace runs pipelines on any registered runner: direct, Kafka, Flink, or one from another package. [Main]
 // adds flags, signal handling, logging and exit codes. Pipelines are built with the packages model, transforms and
 // windowing, and the connectors under io.
 //
@@ -10,11 +10,14 @@
 package millrace
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"log/slog"
 	"time"
 
+	"github.com/millrace/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/cli/drivers"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
@@ -35,6 +38,8 @@ type Options struct {
 	//   - "distributed" submits the job to the portable runner that Engine names, which manages the state. It supports
 	//     Work, Parallelism, Progress, ProgressEvery, Logger, Stop, Status, StatusAccess, CheckpointEvery, CheckpointPause,
 	//     CheckpointTimeout, AllowDroppedState, and Restore with the path of a Flink savepoint.
+	//   - Any other name selects a runner that was added with [runners.Register]. It supports Progress, ProgressEvery, Stop,
+	//     Status and StatusAccess, and receives the options in [runners.Settings].
 	Runner string
 	Engine distributed.Runner
 	Kafka  kafka.Runner
@@ -90,27 +95,27 @@ type ConstructionError = runners.ConstructionError
 // Run runs p until its sources end, ctx is done, or the job fails. After a graceful stop, it returns
 // [runners.ErrStopped].
 func Run(ctx context.Context, p *model.Pipeline, o Options) (runners.Report, error) {
-	return backend{&o}.Run(ctx, p)
+	return o.backend().Run(ctx, p)
 }
 
 // Start starts p and returns its job, through which the caller can read reports, take checkpoints and stop it. Start
 // returns an error only if the job was not started, for example because p is invalid or o.Status cannot be bound. The
 // job's Wait returns all other errors.
 func Start(ctx context.Context, p *model.Pipeline, o Options) (runners.Job, error) {
-	return backend{&o}.start(ctx, p, false)
+	return o.backend().Submit(ctx, p)
 }
 
 // Explain describes the stages of p, and the delivery guarantee of each sink (exactly, at least or at most once) with
 // its reason.
 func Explain(p *model.Pipeline) (string, error) { return Options{}.Explain(p) }
 
-// Explain is like [Explain], for a job with these options.
-func (o Options) Explain(p *model.Pipeline) (string, error) { return backend{&o}.Explain(p) }
+// Explain is like [Explain], for a job with these options. It also lists what p needs and the runner lacks.
+func (o Options) Explain(p *model.Pipeline) (string, error) { return o.backend().Explain(p) }
 
 // Diff reports which state in o.StateDir, o.Restore or o.Kafka.App would be kept, migrated, dropped or rejected if p
 // were run with o. It runs nothing and changes nothing.
 func Diff(ctx context.Context, p *model.Pipeline, o Options) (*runners.PlanDiff, error) {
-	return backend{&o}.Diff(ctx, p)
+	return o.backend().Diff(ctx, p)
 }
 
 // AddFlags defines the flags that set o, with the current values of o as defaults. Like package flag, it panics if fs
@@ -121,5 +126,35 @@ func (o *Options) AddFlags(fs *flag.FlagSet) {
 	yielding := flag.NewFlagSet("", flag.ContinueOnError)
 	o.commonOptions().AddFixedFlags(fs)
 	o.commonOptions().AddOverridableFlags(yielding)
-	backend{o}.AddFlags(fs, yielding)
+	o.backend().AddFlags(fs, yielding)
+}
+
+// AddKafkaConnectionFlags defines -brokers and the TLS and SASL flags of a Kafka worker, for tools that manage
+// applications. After fs is parsed, the returned function returns a runner with those settings.
+func AddKafkaConnectionFlags(fs *flag.FlagSet) func() kafka.Runner {
+	return drivers.AddKafkaConnectionFlags(fs)
+}
+
+func (o *Options) backend() drivers.Backend {
+	return drivers.NewBackend(drivers.Options{Options: o.commonOptions(), Name: &o.Runner, Engine: &o.Engine, Kafka: &o.Kafka, Work: &o.Work})
+}
+
+// commonOptions returns the options that packages millrace and local share. If an option has both a current and a
+// deprecated field, commonOptions moves the value to the deprecated field and binds the flag there, because existing
+// programs read that field after flag parsing (see [Options.AddFlags]).
+func (o *Options) commonOptions() cli.Options {
+	o.CheckpointShip, o.CheckpointStorage = cmp.Or(o.CheckpointStorage, o.CheckpointShip), ""
+	o.CommitShipped, o.CommitAfterUpload = o.CommitAfterUpload || o.CommitShipped, false
+	o.SetAside, o.QuarantineAfter = cmp.Or(o.QuarantineAfter, o.SetAside), 0
+	o.SetAsideDir, o.QuarantineDir = cmp.Or(o.QuarantineDir, o.SetAsideDir), ""
+	return cli.Options{
+		Parallelism: &o.Parallelism, SourceBatch: &o.SourceBatch, Progress: &o.Progress, ProgressEvery: &o.ProgressEvery,
+		Logger: &o.Logger, Stop: &o.Stop, StopTimeout: &o.StopTimeout, Status: &o.Status, StatusAccess: &o.StatusAccess,
+		StateDir: &o.StateDir, StateMemory: &o.StateMemory, Restore: &o.Restore, Restart: &o.Restart,
+		CheckpointEvery: &o.CheckpointEvery, CheckpointPause: &o.CheckpointPause, CheckpointTimeout: &o.CheckpointTimeout,
+		CheckpointFailures: &o.CheckpointFailures, CheckpointRetain: &o.CheckpointRetain,
+		CheckpointStorage: &o.CheckpointShip, CommitAfterUpload: &o.CommitShipped, QuarantineAfter: &o.SetAside, QuarantineDir: &o.SetAsideDir,
+		AllowDroppedState: &o.AllowDroppedState, AllowChangedIO: &o.AllowChangedIO, Debug: &o.Debug,
+		Rebuild: &o.Rebuild, AllowPartial: &o.AllowPartial, ForbidRebuild: &o.ForbidRebuild, WithholdPartial: &o.WithholdPartial,
+	}
 }

@@ -1,11 +1,15 @@
 package millrace
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
+	"strings"
+	"sync"
 
 	"github.com/millrace/millrace/internal/cli"
 	"github.com/millrace/millrace/model"
@@ -70,5 +74,43 @@ func (p Program) run(args []string, notify cli.SignalNotifier, stdout, stderr io
 
 func (p Program) cliProgram(notify cli.SignalNotifier) *cli.Program {
 	o := &p.Options
-	return &cli.Program{Build: p.Build, Then: p.Then, Flags: p.Flags, Options: o.commonOptions(), Backend: backend{o}, Notify: notify, Launched: o.Engine.Launch != nil}
+	return &cli.Program{Build: p.Build, Then: p.Then, Flags: p.Flags, Options: o.commonOptions(), Backend: o.backend(), Notify: notify, Launched: o.Engine.Launch != nil}
+}
+
+// runLaunchedWorker runs the program in a worker process that a portable runner has started. It gets the arguments of
+// the process that submitted the job, and builds the same pipeline from them.
+func (p Program) runLaunchedWorker(l *distributed.Launch, stdout, stderr io.Writer) int {
+	p.Options.Runner, p.Options.Work, p.Options.Engine.Launch = cli.Distributed, true, l
+	var output prefixBuffer
+	stderr = io.MultiWriter(stderr, &output)
+	fs := cmp.Or(p.Flags, flag.CommandLine)
+	fs.Init(fs.Name(), flag.ContinueOnError) // so that invalid arguments are reported to the portable runner
+	fs.SetOutput(stderr)
+	fs.Usage = func() {}
+	code := p.run(l.Arguments, cli.NotifyShutdownSignals, stdout, stderr)
+	if code != ExitOK {
+		if err := l.Refuse(context.Background(), errors.New(output.String())); err != nil {
+			fmt.Fprintln(stderr, err)
+		}
+	}
+	return code
+}
+
+// A prefixBuffer keeps the first 4 KiB that are written to it.
+type prefixBuffer struct {
+	mu   sync.Mutex
+	text []byte
+}
+
+func (b *prefixBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.text = append(b.text, p[:min(len(p), 4<<10-len(b.text))]...)
+	return len(p), nil
+}
+
+func (b *prefixBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return strings.TrimSpace(string(b.text))
 }

@@ -36,6 +36,8 @@ type Report struct {
 	Restart RestartReport `json:"restart"`
 	// Guarantees has the delivery guarantee of each sink and ForEach.
 	Guarantees []Guarantee `json:"guarantees,omitempty"`
+	// Unmet lists what the pipeline needs and the runner lacks.
+	Unmet UnmetNeeds `json:"unmet,omitempty"`
 	// Metrics are the user metrics, in the order of their declaration. They span all attempts.
 	Metrics []MetricReport `json:"metrics,omitempty"`
 	// SQL is nil unless the pipeline has SQL statements.

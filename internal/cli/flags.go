@@ -127,7 +127,7 @@ func DefineFlagAlias(fs, from *flag.FlagSet, old string) {
 // Before parsing, parseFlags adds to fs only the Millrace flags that appear in args. The usage message of fs therefore
 // lists just the program's flags, and printUsage lists Millrace's flags by topic. Overridable flags that do not appear
 // in args are never added, because the program's Build function may define flags with the same names.
-func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, runner string) (setFlags map[string]bool, yields func(name string) bool, err error) {
+func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, backend Backend) (setFlags map[string]bool, yields func(name string) bool, err error) {
 	inArgs := func(name string) bool {
 		return slices.ContainsFunc(args, func(arg string) bool { return flagName(arg) == name })
 	}
@@ -150,7 +150,7 @@ func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, runner string)
 	}
 	fs.Usage = func() {
 		usage()
-		printUsage(fs, libraryFlags, runnerFromArgs(args, runner))
+		printUsage(fs, libraryFlags, sectionsOf(backend), runnerFromArgs(args, backend.Role().Runner))
 	}
 	if err := fs.Parse(args); err != nil {
 		return nil, nil, err

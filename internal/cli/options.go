@@ -1,5 +1,5 @@
 // Package cli implements the code that packages millrace and local share: flags, signals, logging, exit codes, and
-// running a job on the direct runner with its status server. Package millrace adds the other runners as a [Backend].
+// running a job on the direct runner with its status server. Package drivers adds all registered runners as a [Backend].
 //
 // The invariant: it imports no runner but the direct one, so a program that uses package local links no gRPC or Kafka
 // client.
@@ -37,7 +37,7 @@ type Backend interface {
 	Diff(context.Context, *model.Pipeline) (*runners.PlanDiff, error)
 }
 
-// The values of -runner.
+// The names of Millrace's own runners.
 const (
 	Direct      = "direct"
 	Kafka       = "kafka"
@@ -52,6 +52,8 @@ type Role struct {
 	// NoResults is set if this process does not produce the pipeline's results. The Program.Then callback is not called
 	// in such a process.
 	NoResults bool
+	// InApplication is set if the process is one of several that share a job, whose state is not in a state directory.
+	InApplication bool
 }
 
 // Options holds pointers to the fields that millrace.Options and local.Options have in common, so that flags can set
@@ -72,6 +74,20 @@ type Options struct {
 	Restart      *restart.Strategy
 	StateMemory  *int64
 	Debug        *direct.Debug
+}
+
+// NewOptions returns the default options of the direct runner.
+func NewOptions() Options {
+	return Options{
+		Parallelism: new(int), SourceBatch: new(int), CheckpointFailures: new(int), CheckpointRetain: new(int), QuarantineAfter: new(int),
+		ProgressEvery: new(10 * time.Second), StopTimeout: new(time.Duration),
+		CheckpointEvery: new(time.Duration), CheckpointPause: new(time.Duration), CheckpointTimeout: new(time.Duration),
+		Status: new(string), StateDir: new(string), Restore: new(string), CheckpointStorage: new(string), QuarantineDir: new(string),
+		CommitAfterUpload: new(bool), AllowDroppedState: new(bool), AllowChangedIO: new(bool), ForbidRebuild: new(bool), WithholdPartial: new(bool),
+		Rebuild: new(string), AllowPartial: new(string),
+		Progress: new(func(runners.Report)), Logger: new(*slog.Logger), Stop: new(<-chan struct{}), StatusAccess: new(status.Access),
+		Restart: new(restart.Strategy), StateMemory: new(int64), Debug: new(direct.Debug),
+	}
 }
 
 func (o Options) logger() *slog.Logger { return cmp.Or(*o.Logger, slog.Default()) }
@@ -112,7 +128,7 @@ func (o Options) Run(ctx context.Context, p *model.Pipeline) (runners.Report, er
 	if err := Validate(p); err != nil {
 		return WaitForJob(nil, err)
 	}
-	o.warnOfUnusedOptions()
+	o.WarnOfUnusedOptions()
 	return o.Runner().Run(ctx, p)
 }
 
@@ -122,7 +138,7 @@ func (o Options) Start(ctx context.Context, p *model.Pipeline) (runners.Job, err
 		return nil, err
 	}
 	return o.StartWithStatusServer(func() (runners.Job, error) {
-		o.warnOfUnusedOptions()
+		o.WarnOfUnusedOptions()
 		return o.Runner().Start(ctx, p), nil
 	})
 }
@@ -234,8 +250,8 @@ func (o Options) unusedOptions() []Setting {
 	}
 }
 
-// warnOfUnusedOptions logs a warning for ignored options. They are not errors, because released versions accept them.
-func (o Options) warnOfUnusedOptions() {
+// WarnOfUnusedOptions logs a warning for ignored options. They are not errors, because released versions accept them.
+func (o Options) WarnOfUnusedOptions() {
 	for _, s := range o.unusedOptions() {
 		if s.IsSet {
 			o.logger().Warn("-"+s.Flag+" has no effect without -state-dir: all state stays in memory, and no checkpoint is taken",

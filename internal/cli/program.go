@@ -81,7 +81,7 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 		return ExitUsage
 	}
 	ownFlags := flagNames(fs)
-	setFlags, yields, err := parseFlags(fs, fixed, yielding, args, p.Backend.Role().Runner)
+	setFlags, yields, err := parseFlags(fs, fixed, yielding, args, p.Backend)
 	if errors.Is(err, flag.ErrHelp) { // with ExitOnError, the flag package would already have exited
 		return ExitOK
 	} else if err != nil {
@@ -175,7 +175,7 @@ func (p *Program) buildPipeline(pipeline *model.Pipeline, fixed *flag.FlagSet) (
 // printDiff implements -plan-diff. It fails if a job would not start, or with -strict if values would be lost.
 func (p *Program) printDiff(ctx context.Context, pipeline *model.Pipeline, stdout io.Writer) (int, error) {
 	o := p.Options
-	if *o.StateDir == "" && *o.Restore == "" && p.Backend.Role().Runner != Kafka {
+	if *o.StateDir == "" && *o.Restore == "" && !p.Backend.Role().InApplication {
 		return ExitUsage, errors.New("-plan-diff compares the pipeline with a checkpoint; name the state directory with -state-dir, or a savepoint with -restore")
 	}
 	diff, err := p.Backend.Diff(ctx, pipeline)
@@ -236,7 +236,7 @@ func (p *Program) reportProgress(role Role, logger *slog.Logger) {
 		*o.Progress = nil
 	case *o.Progress == nil:
 		*o.Progress = func(r runners.Report) {
-			if role.Runner != Kafka || r.Member != nil { // a Kafka worker has nothing to report until it joins the consumer group
+			if !role.InApplication || r.Member != nil { // a Kafka worker has nothing to report until it joins the consumer group
 				logger.Info("progress", "report", r.String())
 			}
 		}

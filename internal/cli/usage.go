@@ -8,21 +8,30 @@ import (
 	"strings"
 )
 
-// usageSections groups the flags for -h. A section for specific runners is shown only if one of them is selected.
-var usageSections = []struct {
-	title   string
-	runners []string
-	flags   string
-}{
+// A UsageSection is a group of flags in the output of -h.
+type UsageSection struct {
+	Title string
+	// Runners, if not nil, limits the flags' descriptions to these runners.
+	Runners []string
+	// Flags has the names, separated by spaces.
+	Flags string
+}
+
+// sectionsOf returns the common sections, followed by those of the backend's runners.
+func sectionsOf(b Backend) []UsageSection {
+	if more, ok := b.(interface{ UsageSections() []UsageSection }); ok {
+		return slices.Concat(commonSections, more.UsageSections())
+	}
+	return commonSections
+}
+
+var commonSections = []UsageSection{
 	{"Execution", nil, "runner parallelism source-batch stop-timeout explain"},
 	{"State and checkpoints", nil, "state-dir state-memory checkpoint-every checkpoint-pause checkpoint-timeout checkpoint-failures checkpoint-retain checkpoint-storage commit-after-upload"},
 	{"Upgrades", nil, "restore plan-diff strict rehearse allow-dropped-state allow-changed-io rebuild forbid-rebuild allow-partial withhold-partial"},
 	{"Failures", nil, "restart quarantine-after quarantine-dir"},
 	{"Monitoring", nil, "status status-token-file status-cert status-client-ca metrics progress log-level log-json"},
 	{"Debugging", nil, "sample trace trace-key trace-file"},
-	{"Kafka runner", []string{Kafka}, "brokers app transaction-every session-timeout startup-timeout local-dir standby save-to prepare-upgrade complete-upgrade drain skip-backlog sasl-file"},
-	{"Flink and other portable runners", []string{Distributed}, "endpoint flink listen workers worker-binary work engine-option token-file"},
-	{"Kafka and portable runners", []string{Kafka, Distributed}, "key-groups tls-ca tls-cert"},
 }
 
 // DeprecatedFlagAliases maps deprecated flag names to their current ones.
@@ -37,13 +46,13 @@ var DeprecatedFlagAliases = map[string]string{
 // printUsage prints Millrace's flags by topic. The flags map is keyed by the original flag names, without ConflictingFlagPrefix.
 // For deprecated flags and the flags of other runners, it prints only the names, so that users can avoid those names in
 // their own programs.
-func printUsage(fs *flag.FlagSet, flags map[string]flag.Flag, runner string) {
+func printUsage(fs *flag.FlagSet, flags map[string]flag.Flag, sections []UsageSection, runner string) {
 	w := fs.Output()
-	for _, topic := range usageSections {
+	for _, topic := range sections {
 		section := flag.NewFlagSet("", flag.ContinueOnError)
 		section.SetOutput(w)
 		var names []string
-		for name := range strings.FieldsSeq(topic.flags) {
+		for name := range strings.FieldsSeq(topic.Flags) {
 			if f, ok := flags[name]; ok && fs.Lookup(f.Name) == nil { // skip flags defined in fs, which the program's usage message already lists
 				section.Var(f.Value, f.Name, f.Usage)
 				section.Lookup(f.Name).DefValue, names = f.DefValue, append(names, f.Name)
@@ -51,11 +60,11 @@ func printUsage(fs *flag.FlagSet, flags map[string]flag.Flag, runner string) {
 		}
 		switch {
 		case names == nil:
-		case topic.runners == nil || slices.Contains(topic.runners, runner):
-			fmt.Fprintf(w, "\n%s:\n", topic.title)
+		case topic.Runners == nil || slices.Contains(topic.Runners, runner):
+			fmt.Fprintf(w, "\n%s:\n", topic.Title)
 			section.PrintDefaults()
 		default:
-			fmt.Fprintf(w, "\n%s (described by -runner=%s -h):\n  -%s\n", topic.title, topic.runners[0], strings.Join(names, "\n  -"))
+			fmt.Fprintf(w, "\n%s (described by -runner=%s -h):\n  -%s\n", topic.Title, topic.Runners[0], strings.Join(names, "\n  -"))
 		}
 	}
 	title := "\nDeprecated:\n"

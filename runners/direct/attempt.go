@@ -177,6 +177,7 @@ func (a *attempt) report() (runners.Report, [][]diagnostics.TaskSnapshot) {
 		Checkpoints: view.Checkpoints, Restart: a.job.failures.restartReport(),
 		// A sink may determine its guarantee only once it has connected.
 		Guarantees: diagnostics.Guarantees(jobState.Plan.Pipeline, a.job.cfg.deliveryGuarantee),
+		Unmet:      a.job.unmet,
 		Failures:   a.job.failures.recentFailures(), LastDropped: view.Dropped,
 	}
 	if a.saver != nil {

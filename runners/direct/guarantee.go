@@ -76,5 +76,5 @@ func (r Runner) Explain(p *model.Pipeline) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return diagnostics.ExplainPlan(pl, diagnostics.Guarantees(p, r.deliveryGuarantee)), nil
+	return r.unmetNeeds(p).Explain(diagnostics.ExplainPlan(pl, diagnostics.Guarantees(p, r.deliveryGuarantee)))
 }

@@ -47,6 +47,7 @@ type job struct {
 	cfg            Runner
 	jobState       *checkpointer.JobState
 	failures       failureHistory
+	unmet          runners.UnmetNeeds
 	controlServer  *control.Server // nil if the control socket is not open
 	poisonElements poisonElementTracker
 
@@ -171,6 +172,8 @@ func (j *job) openSharedState(ctx context.Context, p *model.Pipeline) (err error
 	j.jobState.QuarantineTally = &j.poisonElements.Tally
 	j.failures = failureHistory{host: host, restartDecider: j.cfg.newRestartDecider(), countsByMessage: map[string]int{}}
 	j.cfg.logGuarantees(pl.Pipeline, diagnostics.Guarantees(pl.Pipeline, j.cfg.deliveryGuarantee))
+	j.unmet = j.cfg.unmetNeeds(p)
+	j.unmet.Warn(j.cfg.Logger)
 	diagnostics.WarnWindowedTables(p, j.cfg.Logger)
 	diagnostics.WarnSQL(p, j.cfg.Logger)
 	if j.cfg.Checkpoints.Dir != "" {

@@ -6,9 +6,9 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/diagnostics"
-	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/needs"
 )
 
 // Guarantees returns the delivery guarantee of each sink and ForEach of p on r, in pipeline order. It does not run
@@ -18,10 +18,8 @@ func (r Runner) Guarantees(p *model.Pipeline) ([]runners.Guarantee, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, n := range p.Nodes() {
-		if msglog.SourceOf(n) != nil {
-			return nil, fmt.Errorf("%v: %s: a portable runner has no durable storage for an inbox; use the direct runner or the Kafka runner, or send the messages to Kafka first", n.Site, n.Name)
-		}
+	if err := needs.Unmet(p, r.Capabilities()).Err(); err != nil {
+		return nil, err
 	}
 	return diagnostics.Guarantees(pl.Pipeline, r.deliveryGuarantee), nil
 }
@@ -38,7 +36,7 @@ func (r Runner) deliveryGuarantee(o diagnostics.Output) (runners.Level, string) 
 	return diagnostics.GuaranteeWithRestore(o, repeatReason, "prepared output is kept in the portable runner's state until it is committed")
 }
 
-// Explain describes the stages of p on r, and its guarantees.
+// Explain describes the stages of p on r, its guarantees and its unmet needs.
 func (r Runner) Explain(p *model.Pipeline) (string, error) {
 	pl, err := plan.New(isolateSinks(p))
 	if err != nil {
@@ -48,5 +46,5 @@ func (r Runner) Explain(p *model.Pipeline) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return diagnostics.ExplainPlan(pl, guarantees), nil
+	return needs.Unmet(p, r.Capabilities()).Explain(diagnostics.ExplainPlan(pl, guarantees))
 }

@@ -38,6 +38,7 @@ type job struct {
 	pipeline         *pipepb.Pipeline // as submitted
 	// guarantees lists the sinks' delivery guarantees.
 	guarantees []runners.Guarantee
+	unmet      runners.UnmetNeeds
 	unverified []runners.UnverifiedReport
 	health     jobHealth
 	startedAt  time.Time
@@ -64,7 +65,7 @@ type job struct {
 }
 
 // start submits the pipeline.
-func (j *job) start() error {
+func (j *job) start(p *model.Pipeline) error {
 	j.startedAt = time.Now()
 	var err error
 	if j.workerBinaryPath, err = j.runner.workerBinary(runtime.GOOS + "/" + runtime.GOARCH); err != nil {
@@ -79,6 +80,9 @@ func (j *job) start() error {
 		return err
 	}
 	j.fetchRunnerOptions()
+	if err := j.checkNeeds(p); err != nil {
+		return err
+	}
 	switch {
 	case !j.isFlink && j.runner.Savepoint != "":
 		return fmt.Errorf("distributed: the portable runner at %s is not Flink, so it cannot restore the savepoint %s", j.runner.Endpoint, j.runner.Savepoint)
@@ -108,7 +112,11 @@ func (j *job) start() error {
 		common.Settings = settingsOf(j.plan.Plan.Pipeline)
 	}
 	j.pipeline = translate(j.plan, env, j.runner.CheckpointEvery, steps, common)
-	return j.submit()
+	if err := j.submit(); err != nil {
+		return err // the engine of an unreachable job service is unknown, so warnings about it would mislead
+	}
+	j.unmet.Warn(j.runner.Logger)
+	return nil
 }
 
 // submit submits the pipeline to the job service.
@@ -351,7 +359,7 @@ func (j *job) close() error {
 
 // report builds a report from the job's metrics.
 func (j *job) report(err error) runners.Report {
-	rep := runners.Report{State: runners.Running, Elapsed: time.Since(j.startedAt), Guarantees: j.guarantees, Unverified: j.unverified}
+	rep := runners.Report{State: runners.Running, Elapsed: time.Since(j.startedAt), Guarantees: j.guarantees, Unmet: j.unmet, Unverified: j.unverified}
 	j.mu.Lock()
 	if isTerminal(j.state) {
 		rep.State = runners.Finished

@@ -11,7 +11,6 @@ import (
 
 	jobpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/jobmanagement_v1"
 
-	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/rehearsal/protocol"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/fnapi"
@@ -23,6 +22,9 @@ import (
 type Runner struct {
 	// Endpoint is the address of the Beam job service, such as "localhost:8099".
 	Endpoint string
+	// Declared has the capabilities of the engine behind Endpoint, such as [SparkCapabilities]. If it is not set, Start
+	// detects Flink and Spark, and treats any other engine like Prism. Methods that do no I/O then assume Flink.
+	Declared runners.Capabilities
 	// Name is the job name; "" means "millrace".
 	Name string
 	// KeyGroups is the number of key groups; 0 means 32. It limits the parallelism of a stage across the cluster. More
@@ -114,15 +116,13 @@ func (r Runner) Start(ctx context.Context, p *model.Pipeline) (runners.Job, erro
 	if err := errors.Join(checkNotWorker(), r.checkWorkers()); err != nil {
 		return nil, err
 	}
-	r, plan, err := r.buildPlan(p)
+	guarantees, err := r.Guarantees(p)
 	if err != nil {
 		return nil, err
 	}
-	for _, n := range p.Nodes() {
-		if spec, ok := n.Spec.(engine.SourceSpec); ok && spec.Bounded() && engine.AcknowledgingSourceOf(spec) != nil {
-			r.Logger.Warn("a portable runner never acknowledges positions to a bounded source", "source", n.Name,
-				"to do", "nothing if acknowledgements only show progress; if the source retains its input until then, use the direct runner or the Kafka runner")
-		}
+	r, plan, err := r.buildPlan(p)
+	if err != nil {
+		return nil, err
 	}
 	conn, err := r.Security.Dial(r.Endpoint, nil)
 	if err != nil {
@@ -130,11 +130,9 @@ func (r Runner) Start(ctx context.Context, p *model.Pipeline) (runners.Job, erro
 	}
 	j := &job{runner: r, name: r.jobName(), plan: plan, conn: conn, client: jobpb.NewJobServiceClient(conn), done: make(chan struct{})}
 	j.health.logger = r.Logger
-	if j.guarantees, err = r.Guarantees(p); err != nil {
-		return nil, errors.Join(err, conn.Close())
-	}
+	j.guarantees = guarantees
 	j.ctx, j.cancel = context.WithCancelCause(ctx)
-	if err := j.start(); err != nil {
+	if err := j.start(p); err != nil {
 		j.cancel(err)
 		return nil, errors.Join(err, j.close())
 	}

@@ -26,6 +26,7 @@ import (
 type job struct {
 	Runner
 	pipeline         *model.Pipeline
+	unmet            runners.UnmetNeeds
 	stop             func()
 	stopping         chan struct{}
 	done             chan struct{}
@@ -50,6 +51,7 @@ type job struct {
 
 func newJob(r Runner, p *model.Pipeline) *job {
 	j := &job{Runner: r, pipeline: p, knownBlocksTopicGaps: map[blocksTopicGap]bool{}, stopping: make(chan struct{}), done: make(chan struct{}), sessionChanged: make(chan struct{}), lastReport: runners.Report{State: runners.Starting}}
+	j.unmet = r.unmetNeeds(p)
 	j.stop = sync.OnceFunc(func() { close(j.stopping) })
 	return j
 }
@@ -81,6 +83,9 @@ func (j *job) openAndRun(ctx context.Context) error {
 	if err := protocol.CheckJob(ctx); err != nil {
 		return err
 	}
+	if err := j.unmet.Err(); err != nil {
+		return err
+	}
 	from, err := j.compatibleRestoreCheckpoint(ctx)
 	if err != nil {
 		return err
@@ -96,6 +101,7 @@ func (j *job) openAndRun(ctx context.Context) error {
 		return j.addRemedyToError(err)
 	}
 	j.warnings = diagnostics.NewWarningLogger(j.pipeline, j.Logger)
+	j.unmet.Warn(j.Logger)
 	diagnostics.WarnWindowedTables(j.pipeline, j.Logger)
 	diagnostics.WarnUnnamedTransforms(j.pipeline, j.Logger)
 	diagnostics.WarnSQL(j.pipeline, j.Logger)

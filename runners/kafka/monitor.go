@@ -89,6 +89,7 @@ func (j *job) Report() runners.Report {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.analysis.Add(&obs.Report, obs.Tasks != nil)
+	obs.Report.Unmet = j.unmet
 	obs.Report.Unverified = slices.Clone(j.unverified)
 	return obs.Report
 }

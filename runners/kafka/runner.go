@@ -192,13 +192,13 @@ func (r Runner) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff,
 	return diff, a.checkFunctions(ctx, all, diff)
 }
 
-// Explain describes the stages of p and the guarantees, without contacting a broker.
+// Explain describes the stages of p, the guarantees and the unmet needs, without contacting a broker.
 func (r Runner) Explain(p *model.Pipeline) (string, error) {
 	pl, err := plan.New(p)
 	if err != nil {
 		return "", err
 	}
-	return diagnostics.ExplainPlan(pl, deliveryGuarantees(p)), nil
+	return r.unmetNeeds(p).Explain(diagnostics.ExplainPlan(pl, deliveryGuarantees(p)))
 }
 
 func deliveryGuarantees(p *model.Pipeline) []runners.Guarantee {

@@ -174,6 +174,7 @@ func portableRunnerReport(now time.Time) runners.Report {
 	r := busyJobReport(now)
 	return runners.Report{
 		State: r.State, Elapsed: r.Elapsed, Sinks: r.Sinks, Guarantees: r.Guarantees,
+		Unmet:     runners.UnmetNeeds{{Transform: "Publish(top)", Line: "main.go:57", Text: "Flink does not answer queries", Remedy: "write it to a sink"}},
 		Sources:   []runners.SourceReport{{Name: "Orders", Elements: r.Sources[0].Elements}},
 		Groupings: []runners.GroupingReport{{Name: "Revenue", OnTime: r.Sources[0].Elements}},
 	}

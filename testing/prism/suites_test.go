@@ -25,7 +25,7 @@ func TestRandomPipelines(t *testing.T) {
 func TestSuites(t *testing.T) {
 	suites := []suite{{"./runners/distributed", "-"}, {"./testing/internal/dataflowpaper", "-"}}
 	if *all {
-		suites = append(suites, suite{"./testing/internal/scenarios", "-"}, suite{"./testing/streamtest",
+		suites = append(suites, suite{"./testing/streamtest",
 			// These tests have thousands of steps, which take minutes on Prism. TestRandomPipelines runs a subset.
 			"TestLargeDiffsAreTruncated|TestPanesWithRandomScripts|TestPanesAreTheSameInEachRunOfAReplay|" +
 				// In this test, a timer in one stage sets a timer in the next stage. On Prism, the stages process an Elapse

@@ -31,7 +31,7 @@ func defineFlags(fs *flag.FlagSet, out *console.Console) (file *string) {
 
 // directFlags returns a function that looks up the flags of the command and of the direct runner.
 func directFlags() func(name string) *flag.Flag {
-	options := newOptions()
+	options := cli.NewOptions()
 	fixed, yielding := (&cli.Program{Options: options, Backend: options}).DefineFlags()
 	defineFlags(fixed, new(console.Console))
 	for _, name := range []string{"h", "help", "help-all", "version"} {

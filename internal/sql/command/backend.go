@@ -6,31 +6,13 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
-	"time"
 
 	"github.com/millrace/millrace/internal/cli"
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
-	"github.com/millrace/millrace/runners/direct"
-	"github.com/millrace/millrace/runners/restart"
-	"github.com/millrace/millrace/runners/status"
 )
-
-// newOptions returns the default options of the direct runner.
-func newOptions() cli.Options {
-	return cli.Options{
-		Parallelism: new(int), SourceBatch: new(int), CheckpointFailures: new(int), CheckpointRetain: new(int), QuarantineAfter: new(int),
-		ProgressEvery: new(10 * time.Second), StopTimeout: new(time.Duration),
-		CheckpointEvery: new(time.Duration), CheckpointPause: new(time.Duration), CheckpointTimeout: new(time.Duration),
-		Status: new(string), StateDir: new(string), Restore: new(string), CheckpointStorage: new(string), QuarantineDir: new(string),
-		CommitAfterUpload: new(bool), AllowDroppedState: new(bool), AllowChangedIO: new(bool), ForbidRebuild: new(bool), WithholdPartial: new(bool),
-		Rebuild: new(string), AllowPartial: new(string),
-		Progress: new(func(runners.Report)), Logger: new(*slog.Logger), Stop: new(<-chan struct{}), StatusAccess: new(status.Access),
-		Restart: new(restart.Strategy), StateMemory: new(int64), Debug: new(direct.Debug),
-	}
-}
 
 // A backend is the direct runner for one execution.
 type backend struct {

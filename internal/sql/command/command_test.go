@@ -8,11 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/cli"
 	"github.com/millrace/millrace/runners"
 )
 
 func TestAllOptionsHaveAVariable(t *testing.T) {
-	for field, v := range reflect.ValueOf(newOptions()).Fields() {
+	for field, v := range reflect.ValueOf(cli.NewOptions()).Fields() {
 		if v.IsNil() {
 			t.Errorf("newOptions does not set %s", field.Name)
 		}

@@ -57,7 +57,7 @@ type execution struct {
 
 func (c Command) newExecution(line *commandLine, stdout, stderr io.Writer) *execution {
 	e := &execution{Command: c, line: line, screen: newScreen(stdout, stderr), stopped: make(chan struct{}), finishing: make(chan struct{})}
-	e.options = newOptions()
+	e.options = cli.NewOptions()
 	e.stop = sync.OnceFunc(func() { close(e.stopped) })
 	e.aborted, e.cancel = context.WithCancel(context.Background())
 	e.out = console.New(e.screen.stdout)

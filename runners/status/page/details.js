@@ -2,11 +2,11 @@
 
 import {bytes, count, counted, fullName, marks, nanos, nanosAtLeast, none, percent, rate, roughly, short, shortName, sum, timeOf} from "./format.js";
 import {lastCommit} from "./graph.js";
-import {html, section, table} from "./html.js";
+import {html, section, table, withCode} from "./html.js";
 import {keyGroups, standbys} from "./member.js";
 
 export function details(run) {
-  const parts = [sources, sinks, late, metrics, failures, ...run.member ? [keyGroups, standbys] : []];
+  const parts = [sources, sinks, unmet, late, metrics, failures, ...run.member ? [keyGroups, standbys] : []];
   return html`<div class="columns">${parts.map(part => part(run) || html`<section hidden></section>`)}</div>`;
 }
 
@@ -73,6 +73,13 @@ function sinks(run) {
   <details ${!run.guarantees.length && html`hidden`}><summary>Basis of the guarantees</summary>
     ${run.guarantees.map(({sink, why}) => html`<p class="after"><b>${sink}:</b> ${why}</p>`)}</details>
   ${!plain && checkpoints(run)}`);
+}
+
+function unmet(run) {
+  if (!run.unmet.length) return;
+  return section("unmet", "Weaker on this runner", "", run.unmet.map(({transform, line, text, remedy}) => html`
+    <p class="after"><b>${transform}</b> at <code>${line}</code>: ${text}.</p>
+    <p class="soft">To do: ${withCode(remedy)}.</p>`));
 }
 
 function checkpoints(run) {

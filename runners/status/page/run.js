@@ -4,7 +4,7 @@
 import {clock, duration, marks, none, roughly, timeOf} from "./format.js";
 
 const lists = ["stages", "edges", "sources", "groupings", "sinks", "windowless", "guarantees", "findings", "holds",
-  "commits", "lastDropped", "failures", "tables", "partial", "unverified"];
+  "commits", "lastDropped", "failures", "tables", "partial", "unverified", "unmet"];
 const series = ["age", "behind", "computedBehind", "progress", "keyGroups", "mostBehind", "commitAge", "checkpoint", "read", "dropped", "restarts"];
 
 export class Run {

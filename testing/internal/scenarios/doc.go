@@ -1,7 +1,8 @@
 // Package scenarios specifies windows, triggers and watermarks through executable scenarios. A scenario lists
 // element arrivals, watermark and processing-time advances, and the resulting panes. The tests run the scenarios in
 // testdata/scenarios, one file per topic, and those in docs/guide/triggers.md. Each runs on the direct runner, with
-// one task and with several, and with and without combiner lifting.
+// one task and with several, and with and without combiner lifting. Package runnertest runs those of
+// testdata/scenarios on any runner.
 //
 // Scenarios use the format of cockroachdb/datadriven:
 //

@@ -1,4 +1,4 @@
-package scenarios_test
+package scenarios
 
 import (
 	"fmt"
@@ -7,15 +7,10 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
-
-	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 // TestScenarios runs the scenarios in testdata/scenarios.
 func TestScenarios(t *testing.T) {
-	if !thorough.Enabled() {
-		t.Logf("one scenario in %d also runs on the Kafka runner; to run all, use -run TestScenarios or MILLRACE_THOROUGH=1", quickOnKafka)
-	}
 	titles := map[string]string{} // the file of each title
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		file, err := os.ReadFile(path)
@@ -38,6 +33,9 @@ func TestScenarios(t *testing.T) {
 			return play(t, d.Input)
 		})
 	})
+	if n := len(All(t)); n != len(titles) {
+		t.Errorf("All returns %d of %d scenarios", n, len(titles))
+	}
 	const atLeast = 150
 	if n := len(titles); n < atLeast {
 		t.Errorf("got %d scenarios, want at least %d", n, atLeast)

@@ -1,19 +1,19 @@
-package millrace
+package drivers
 
 import (
 	"context"
 	"errors"
 	"log/slog"
 
-	"github.com/millrace/millrace/internal/cli"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/runners/kafka"
 )
 
-// This file runs a program's half of the command millrace upgrade. It implements [cli.Upgrader].
+// This file runs a program's half of the command millrace upgrade.
 
-func (b backend) PrepareUpgrade(ctx context.Context, p *model.Pipeline, dir string) error {
+// PrepareUpgrade runs the half of the old program.
+func (b Backend) PrepareUpgrade(ctx context.Context, p *model.Pipeline, dir string) error {
 	if err := b.checkUpgrade(p); err != nil {
 		return err
 	}
@@ -21,28 +21,30 @@ func (b backend) PrepareUpgrade(ctx context.Context, p *model.Pipeline, dir stri
 	// The old program only records its rows. Its log must not suggest that the results are upgraded.
 	offline := b.offlineRunner()
 	offline.Logger = slog.New(warningsOnly{offline.Logger.Handler()})
-	return b.kafkaRunner().PrepareUpgrade(ctx, p, dir, offlineRun(offline, p))
+	return b.options.kafkaRunner().PrepareUpgrade(ctx, p, dir, offlineRun(offline, p))
 }
 
-func (b backend) CompleteUpgrade(ctx context.Context, p *model.Pipeline, dir string) error {
+// CompleteUpgrade runs the half of the new program.
+func (b Backend) CompleteUpgrade(ctx context.Context, p *model.Pipeline, dir string) error {
 	if err := b.checkUpgrade(p); err != nil {
 		return err
 	}
 	offline := b.offlineRunner()
-	offline.Checkpoints.AllowPartial = b.kafkaRunner().AllowPartial
-	return b.kafkaRunner().CompleteUpgrade(ctx, p, dir, offlineRun(offline, p))
+	offline.Checkpoints.AllowPartial = b.options.kafkaRunner().AllowPartial
+	return b.options.kafkaRunner().CompleteUpgrade(ctx, p, dir, offlineRun(offline, p))
 }
 
-func (b backend) checkUpgrade(p *model.Pipeline) error {
-	if b.Runner != cli.Kafka {
+func (b Backend) checkUpgrade(p *model.Pipeline) error {
+	if _, ok := b.drivers[b.name()].(*kafkaDriver); !ok {
 		return errors.New("millrace upgrade is for the Kafka runner, because the direct runner rebuilds when it starts; give each program the flags of its workers, including -runner=kafka")
 	}
-	return b.check(p)
+	_, err := b.open(p)
+	return err
 }
 
 // offlineRunner returns the direct runner that works on the saved state of an application.
-func (b backend) offlineRunner() direct.Runner {
-	worker := b.kafkaRunner()
+func (b Backend) offlineRunner() direct.Runner {
+	worker := b.options.kafkaRunner()
 	return direct.Runner{
 		Parallelism: 1, // key groups can be restored only from tasks that have the same watermark
 		Logger:      worker.Logger,

@@ -1,4 +1,4 @@
-package millrace
+package drivers
 
 import (
 	"cmp"
@@ -12,13 +12,26 @@ import (
 
 	"github.com/millrace/millrace/internal/cli"
 	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka"
 )
 
-// This file configures the Kafka runner.
+func init() {
+	runners.Register(cli.Kafka, func() runners.Driver { return &kafkaDriver{newOptions()} })
+}
 
-func (o *Options) addKafkaFlags(fs *flag.FlagSet) {
-	k := &o.Kafka
+var kafkaUsage = cli.UsageSection{
+	Title:   "Kafka runner",
+	Runners: []string{cli.Kafka},
+	Flags:   "brokers app transaction-every session-timeout startup-timeout local-dir standby save-to prepare-upgrade complete-upgrade drain skip-backlog sasl-file",
+}
+
+// A kafkaDriver configures the Kafka runner.
+type kafkaDriver struct{ Options }
+
+func (d *kafkaDriver) AddFlags(fs *flag.FlagSet) {
+	k := d.Kafka
 	fs.Func("brokers", "comma-separated `addresses` of the bootstrap brokers, such as localhost:9092", func(s string) error {
 		k.Brokers = strings.Split(strings.ReplaceAll(s, " ", ""), ",")
 		return nil
@@ -32,15 +45,47 @@ func (o *Options) addKafkaFlags(fs *flag.FlagSet) {
 	fs.StringVar(&k.SaveTo, "save-to", k.SaveTo, "once all other workers have stopped, write a savepoint to this new state `directory`, and exit")
 	fs.BoolVar(&k.Drain, "drain", k.Drain, "once all other workers have stopped, read the input that exists, then end it permanently, so that all windows fire")
 	fs.BoolVar(&k.SkipBacklog, "skip-backlog", k.SkipBacklog, "with -drain: end the input at once, and never read the rest")
-	cli.FileFlag(fs, o.Engine.Launch != nil, "sasl-file", kafkautil.SASLFileUsage, func(path string) error {
+	cli.FileFlag(fs, d.isLaunched(), "sasl-file", kafkautil.SASLFileUsage, func(path string) error {
 		mechanism, err := kafkautil.ReadSASLFile(path)
 		k.SASL = []sasl.Mechanism{mechanism}
 		return err
 	})
 }
 
-// rejectKafkaFlags returns an error if the command line sets a Kafka runner flag. It is called for the other runners.
-func rejectKafkaFlags(setFlags map[string]bool) error {
+// AddKafkaConnectionFlags implements the function of that name in package millrace.
+func AddKafkaConnectionFlags(fs *flag.FlagSet) func() kafka.Runner {
+	o := newOptions()
+	all := flag.NewFlagSet("", flag.ContinueOnError)
+	(&distributedDriver{o}).AddFlags(all)
+	(&kafkaDriver{o}).AddFlags(all)
+	all.VisitAll(func(f *flag.Flag) {
+		if f.Name == "brokers" || strings.HasPrefix(f.Name, "tls-") || strings.HasPrefix(f.Name, "sasl-") {
+			fs.Var(f.Value, f.Name, f.Usage)
+		}
+	})
+	return o.kafkaRunner
+}
+
+func (d *kafkaDriver) Open(s runners.Settings) (runners.Runner, error) {
+	o := d.with(s)
+	if err := cmp.Or(o.rejectDebugOptions(), o.checkKafka()); err != nil {
+		return nil, err
+	}
+	return o.kafkaRunner(), nil
+}
+
+func (d *kafkaDriver) traits() traits {
+	return traits{usage: kafkaUsage, inApplication: true, noResults: d.Kafka.SaveTo != ""}
+}
+
+func (d *kafkaDriver) configure(setFlags map[string]bool) error {
+	cli.ClearDefaults(slices.Concat(d.DebugSettings(), d.unsupportedKafkaOptions()), setFlags)
+	return nil
+}
+
+func (d *kafkaDriver) explain(p *model.Pipeline) (string, error) { return d.kafkaRunner().Explain(p) }
+
+func (*kafkaDriver) rejectFlags(setFlags map[string]bool) error {
 	for _, name := range []string{"app", "brokers"} {
 		if setFlags[name] {
 			return fmt.Errorf("-%s requires -runner=kafka; with another runner, each process would do all the work instead of sharing it", name)
@@ -56,13 +101,10 @@ func rejectKafkaFlags(setFlags map[string]bool) error {
 
 // unsupportedKafkaOptions returns the options that do not apply to the Kafka runner. If the command line selects that
 // runner, the program's default values for these options are cleared.
-func (o *Options) unsupportedKafkaOptions() []cli.Setting {
-	return append(withoutSettings(o.unsupportedDistributedOptions(), "restart", "allow-changed-io", "allow-partial"),
-		cli.SettingOf("restore", &o.Restore),
-		cli.SettingOf("parallelism", &o.Parallelism),
-		cli.SettingOf("checkpoint-pause", &o.CheckpointPause),
-		cli.SettingOf("checkpoint-timeout", &o.CheckpointTimeout),
-		cli.SettingOf("work", &o.Work),
+func (o Options) unsupportedKafkaOptions() []cli.Setting {
+	return append(withoutSettings(o.unsharedSettings(), "restart", "allow-changed-io", "allow-partial"),
+		cli.SettingOf("restore", o.Restore),
+		cli.SettingOf("parallelism", o.Parallelism),
 	)
 }
 
@@ -70,26 +112,32 @@ func withoutSettings(settings []cli.Setting, flags ...string) []cli.Setting {
 	return slices.DeleteFunc(settings, func(s cli.Setting) bool { return slices.Contains(flags, s.Flag) })
 }
 
-func (o *Options) checkKafka() error {
+func (o Options) checkKafka() error {
 	set := describeSetFlags(withoutSettings(o.unsupportedKafkaOptions(), "restore", "checkpoint-storage", "quarantine-after", "state-memory"))
 	if set == "" {
 		return o.kafkaRunner().Check()
 	}
 	err := fmt.Errorf("-runner=kafka does not support %s; omit it, or use the direct runner. State is kept in topics, each transaction is durable, and each key group has a goroutine", set)
-	if o.StateDir != "" {
-		err = fmt.Errorf("%w. To start from that directory, use -restore %s", err, o.StateDir)
+	if *o.StateDir != "" {
+		err = fmt.Errorf("%w. To start from that directory, use -restore %s", err, *o.StateDir)
 	}
 	return err
 }
 
 // kafkaRunner returns the Kafka runner with these options.
-func (o *Options) kafkaRunner() kafka.Runner {
-	r, c := o.Kafka, o.commonOptions()
-	r.Logger, r.Restart = cmp.Or(o.Logger, r.Logger), cmp.Or(o.Restart, r.Restart)
-	r.KeyGroups, r.TLS = cmp.Or(o.Engine.KeyGroups, r.KeyGroups), cmp.Or(o.Engine.Security.TLS, r.TLS)
-	r.Restore, r.CommitEvery = cmp.Or(o.Restore, r.Restore), cmp.Or(o.CheckpointEvery, r.CommitEvery)
-	r.CheckpointStorage, r.QuarantineAfter = cmp.Or(*c.CheckpointStorage, r.CheckpointStorage), cmp.Or(*c.QuarantineAfter, r.QuarantineAfter)
-	r.StateMemory, r.AllowPartial = cmp.Or(o.StateMemory, r.StateMemory), cmp.Or(o.AllowPartial, r.AllowPartial)
-	r.AllowDropped, r.AllowChangedIO = r.AllowDropped || o.AllowDroppedState, r.AllowChangedIO || o.AllowChangedIO
+func (o Options) kafkaRunner() kafka.Runner {
+	r := *o.Kafka
+	r.Logger = cmp.Or(*o.Logger, r.Logger)
+	r.Restart = cmp.Or(*o.Restart, r.Restart)
+	r.KeyGroups = cmp.Or(o.Engine.KeyGroups, r.KeyGroups)
+	r.TLS = cmp.Or(o.Engine.Security.TLS, r.TLS)
+	r.Restore = cmp.Or(*o.Restore, r.Restore)
+	r.CommitEvery = cmp.Or(*o.CheckpointEvery, r.CommitEvery)
+	r.CheckpointStorage = cmp.Or(*o.CheckpointStorage, r.CheckpointStorage)
+	r.QuarantineAfter = cmp.Or(*o.QuarantineAfter, r.QuarantineAfter)
+	r.StateMemory = cmp.Or(*o.StateMemory, r.StateMemory)
+	r.AllowPartial = cmp.Or(*o.AllowPartial, r.AllowPartial)
+	r.AllowDropped = r.AllowDropped || *o.AllowDroppedState
+	r.AllowChangedIO = r.AllowChangedIO || *o.AllowChangedIO
 	return r
 }

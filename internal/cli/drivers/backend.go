@@ -1,0 +1,174 @@
+package drivers
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/cli"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+)
+
+// A Backend runs pipelines on the runner that its options select. It implements [cli.Backend] and [cli.Upgrader].
+type Backend struct {
+	options Options
+	names   []string // the sorted keys of drivers
+	drivers map[string]driver
+}
+
+// NewBackend returns a backend with a driver of each registered runner.
+func NewBackend(o Options) Backend {
+	b := Backend{options: o, names: runners.Registered(), drivers: map[string]driver{}}
+	for _, name := range b.names {
+		registered, _ := runners.NewDriver(name)
+		d, ok := registered.(driver)
+		if !ok {
+			d = newExternalDriver(name, registered)
+		}
+		d.bind(o)
+		b.drivers[name] = d
+	}
+	return b
+}
+
+func (b Backend) name() string { return cmp.Or(*b.options.Name, cli.Direct) }
+
+func (b Backend) lookup(name string) (driver, error) {
+	d, ok := b.drivers[cmp.Or(name, cli.Direct)]
+	if !ok {
+		return nil, fmt.Errorf("unknown runner %q, allowed: %s; for another runner, the program must import its package", name, strings.Join(b.names, ", "))
+	}
+	return d, nil
+}
+
+// traits returns those of the selected runner, or none if it is unknown.
+func (b Backend) traits() traits {
+	if d, ok := b.drivers[b.name()]; ok {
+		return d.traits()
+	}
+	return traits{}
+}
+
+// Role implements [cli.Backend].
+func (b Backend) Role() cli.Role {
+	t := b.traits()
+	isWorker := *b.options.Work
+	return cli.Role{Runner: b.name(), Worker: isWorker, NoResults: isWorker || t.noResults, InApplication: t.inApplication}
+}
+
+// AddFlags implements [cli.Backend]. It defines -runner, and the flags of all runners.
+func (b Backend) AddFlags(fixed, yielding *flag.FlagSet) {
+	*b.options.Name = b.name()
+	usage := "the `runner`, one of " + strings.Join(b.names, ", ") + ": direct is this process, kafka all processes with the same -app, and distributed Flink or another portable runner (default direct)"
+	fixed.Func("runner", usage, b.selectRunner)
+	for _, name := range b.names {
+		d := b.drivers[name]
+		own := flag.NewFlagSet(name, flag.ContinueOnError)
+		d.AddFlags(own)
+		fixedNames := strings.Fields(d.traits().fixedFlags)
+		own.VisitAll(func(f *flag.Flag) {
+			if slices.Contains(fixedNames, f.Name) {
+				fixed.Var(f.Value, f.Name, f.Usage)
+			} else {
+				yielding.Var(f.Value, f.Name, f.Usage)
+			}
+		})
+	}
+	cli.DefineFlagAlias(fixed, yielding, "checkpoint-ship")
+	cli.DefineFlagAlias(fixed, yielding, "commit-shipped")
+	cli.DefineFlagAlias(yielding, yielding, "set-aside")
+	cli.DefineFlagAlias(yielding, yielding, "set-aside-dir")
+	cli.DefineFlagAlias(yielding, yielding, "step-every")
+}
+
+func (b Backend) selectRunner(name string) error {
+	if b.options.isLaunched() { // the flag names the runner that has submitted the job
+		return nil
+	}
+	if _, err := b.lookup(name); err != nil {
+		return err
+	}
+	*b.options.Name = name
+	return nil
+}
+
+// UsageSections returns the sections of -h for the flags of the runners.
+func (b Backend) UsageSections() (sections []cli.UsageSection) {
+	for _, name := range b.names {
+		sections = append(sections, b.drivers[name].traits().usage)
+	}
+	return append(sections, clusterUsage)
+}
+
+// Configure clears the options that the program set as defaults but that the selected runner does not support. It
+// returns an error if such an option was set on the command line.
+func (b Backend) Configure(setFlags map[string]bool, args []string) error {
+	b.options.Engine.Arguments = args
+	selected, err := b.lookup(b.name())
+	if err != nil {
+		return err
+	}
+	if err := selected.configure(setFlags); err != nil {
+		return err
+	}
+	if _, err := selected.Open(b.options.settings()); err != nil {
+		return err
+	}
+	for _, name := range b.names {
+		if name == b.name() {
+			continue
+		}
+		if err := b.drivers[name].rejectFlags(setFlags); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// driverFor returns the selected driver if p is valid.
+func (b Backend) driverFor(p *model.Pipeline) (driver, error) {
+	d, err := b.lookup(b.name())
+	if err != nil {
+		return nil, err
+	}
+	return d, cli.Validate(p)
+}
+
+// open returns the selected runner if p and the options are valid.
+func (b Backend) open(p *model.Pipeline) (runners.Runner, error) {
+	d, err := b.driverFor(p)
+	if err != nil {
+		return nil, err
+	}
+	return d.Open(b.options.settings())
+}
+
+// Explain implements [cli.Backend].
+func (b Backend) Explain(p *model.Pipeline) (string, error) {
+	d, err := b.driverFor(p)
+	if err != nil {
+		return "", err
+	}
+	return d.explain(p)
+}
+
+// A differ is a runner that can compare a pipeline with the state that it stores.
+type differ interface {
+	Diff(context.Context, *model.Pipeline) (*runners.PlanDiff, error)
+}
+
+// Diff implements [cli.Backend]. Unless the runner is a [differ], it reads the state directory or the savepoint.
+func (b Backend) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff, error) {
+	r, err := b.open(p)
+	if err != nil {
+		return nil, err
+	}
+	if d, ok := r.(differ); ok {
+		return d.Diff(ctx, p)
+	}
+	return b.options.Diff(ctx, p)
+}

@@ -1,0 +1,182 @@
+package drivers
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"flag"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millrace/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/distributed"
+)
+
+func init() {
+	runners.Register(cli.Distributed, func() runners.Driver { return &distributedDriver{newOptions()} })
+}
+
+var (
+	distributedUsage = cli.UsageSection{
+		Title:   "Flink and other portable runners",
+		Runners: []string{cli.Distributed},
+		Flags:   "endpoint engine flink listen workers worker-binary work engine-option token-file",
+	}
+	clusterUsage = cli.UsageSection{
+		Title:   "Kafka and portable runners",
+		Runners: []string{cli.Kafka, cli.Distributed},
+		Flags:   "key-groups tls-ca tls-cert",
+	}
+)
+
+// engines has the values of -engine.
+var engines = map[string]func() runners.Capabilities{
+	"flink": distributed.FlinkCapabilities,
+	"prism": distributed.PrismCapabilities,
+	"spark": distributed.SparkCapabilities,
+}
+
+// A distributedDriver submits a pipeline to a portable runner such as Flink, or serves one as a worker.
+type distributedDriver struct{ Options }
+
+func (d *distributedDriver) AddFlags(fs *flag.FlagSet) {
+	e, launched := d.Engine, d.isLaunched()
+	fs.Func("engine", "`name` of the engine behind -endpoint, whose capabilities apply: flink, prism or spark (default detected at launch, and flink for -explain)", func(s string) error {
+		declare, ok := engines[s]
+		if !ok {
+			return errors.New("the engine must be flink, prism or spark")
+		}
+		e.Declared = declare()
+		return nil
+	})
+	fs.StringVar(&e.Endpoint, "endpoint", e.Endpoint, "`address` of the portable runner's job service, such as localhost:8099")
+	fs.StringVar(&e.Flink, "flink", e.Flink, "`address` of the Flink REST API, such as localhost:8081; with it, a stop also ends the Flink job, with a savepoint if the input is unbounded")
+	fs.StringVar(&e.Listen, "listen", e.Listen, "`address` at which the portable runner reaches this process (default a free port on localhost)")
+	fs.StringVar(&e.Workers, "workers", e.Workers, "the worker `processes`: HOST:PORT of one started with -work; or process:PATH or docker:IMAGE, which the portable runner starts (default this process)")
+	fs.StringVar(&e.WorkerBinary, "worker-binary", e.WorkerBinary, "with -workers=process:PATH or docker:IMAGE: the executable `file` to stage for the workers, or none if they have it (default this program)")
+	fs.BoolVar(d.Work, "work", *d.Work, "serve at -listen as a worker for jobs submitted with -workers=HOST:PORT")
+	cli.CountFlag(fs, &e.KeyGroups, "key-groups", "`number` of key groups, which is the maximum parallelism of a stage (default 32)", 1)
+	fs.Func("engine-option", "an option of the portable runner, as `name=value`, such as parallelism=4; may be repeated", func(s string) error {
+		name, value, ok := strings.Cut(s, "=")
+		if !ok || name == "" {
+			return errors.New("the option must have the form name=value, such as parallelism=4")
+		}
+		if e.Options == nil {
+			e.Options = map[string]any{}
+		}
+		e.Options[name] = parseOptionValue(value)
+		return nil
+	})
+	encrypted := func() *tls.Config {
+		if e.Security.TLS == nil {
+			e.Security.TLS = new(tls.Config)
+		}
+		return e.Security.TLS
+	}
+	cli.FileFlag(fs, launched, "tls-ca", "use TLS, and trust the CAs in this PEM `file`; system selects those of this machine", func(path string) (err error) {
+		if config := encrypted(); path != "system" {
+			config.RootCAs, err = cli.ReadCACertificates(path)
+		}
+		return err
+	})
+	cli.FileFlag(fs, launched, "tls-cert", "use TLS, with this process's certificate and key in this PEM `file`", func(path string) error {
+		return kafkautil.UseCertificateFile(encrypted(), path)
+	})
+	cli.FileFlag(fs, launched, "token-file", "`file` with a token that is sent with each call, and required from the portable runner; needs -tls-ca or -tls-cert", func(path string) (err error) {
+		e.Security.Token, err = cli.ReadToken(path)
+		return err
+	})
+}
+
+// parseOptionValue parses the value of -engine-option as a number, a boolean or text. A number that would not
+// round-trip, such as 2.10, stays text, because it may be a name.
+func parseOptionValue(s string) any {
+	if n, err := strconv.ParseFloat(s, 64); err == nil && !math.IsNaN(n) && !math.IsInf(n, 0) && strconv.FormatFloat(n, 'f', -1, 64) == s {
+		return n
+	}
+	if b, err := strconv.ParseBool(s); err == nil {
+		return b
+	}
+	return s
+}
+
+func (d *distributedDriver) Open(s runners.Settings) (runners.Runner, error) {
+	o := d.with(s)
+	if err := o.rejectDebugOptions(); err != nil {
+		return nil, err
+	}
+	if set := describeSetFlags(o.directOnlySettings()); set != "" {
+		return nil, fmt.Errorf("-runner=distributed does not support %s: the portable runner manages state, checkpoints and restarts, with its own settings; omit the option, or see -engine-option", set)
+	}
+
+	r := *o.Engine
+	r.Logger = s.Logger
+	r.CheckpointEvery = s.CheckpointEvery
+	r.Savepoint = cmp.Or(s.Restore, r.Savepoint)
+	r.AllowDropped = r.AllowDropped || s.AllowDroppedState
+	if s.Parallelism > 0 {
+		r = r.WithOption("parallelism", s.Parallelism)
+	}
+	if *o.CheckpointPause > 0 {
+		r = r.WithOption("min_pause_between_checkpoints", o.CheckpointPause.Milliseconds())
+	}
+	if *o.CheckpointTimeout > 0 {
+		r = r.WithOption("checkpoint_timeout_millis", o.CheckpointTimeout.Milliseconds())
+	}
+	return r, nil
+}
+
+func (d *distributedDriver) traits() traits {
+	t := traits{
+		usage:      distributedUsage,
+		fixedFlags: "endpoint flink listen workers worker-binary work engine-option token-file key-groups tls-ca tls-cert",
+	}
+	if *d.Work {
+		t.run = d.runWorker
+	}
+	return t
+}
+
+func (d *distributedDriver) configure(setFlags map[string]bool) error {
+	cli.ClearDefaults(slices.Concat(d.DebugSettings(), d.directOnlySettings()), setFlags)
+	return nil
+}
+
+// rejectFlags accepts the flags other than -engine, because released versions ignore them on the other runners.
+func (*distributedDriver) rejectFlags(setFlags map[string]bool) error {
+	if setFlags["engine"] {
+		return errors.New("-engine requires -runner=distributed")
+	}
+	return nil
+}
+
+func (d *distributedDriver) explain(p *model.Pipeline) (string, error) { return d.Engine.Explain(p) }
+
+// runWorker serves as a worker until Stop is closed.
+func (d *distributedDriver) runWorker(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended := make(chan struct{})
+	defer close(ended)
+	go func() {
+		select {
+		case <-*d.Stop:
+			cancel()
+		case <-ended:
+		}
+	}()
+	r := *d.Engine
+	r.Logger = *d.Logger
+	r.AllowDropped = r.AllowDropped || *d.AllowDroppedState
+	if err := r.Work(ctx, p); err != nil {
+		return runners.Report{State: runners.Failed}, err
+	}
+	return runners.Report{State: runners.Stopped}, nil
+}

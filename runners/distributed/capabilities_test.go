@@ -1,0 +1,31 @@
+package distributed
+
+import (
+	"strings"
+	"testing"
+
+	jobpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/jobmanagement_v1"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/transforms"
+)
+
+func TestSparkIsDetectedAndRunsOnlyBoundedInput(t *testing.T) {
+	service := startJobService(t)
+	service.described = []*jobpb.PipelineOptionDescriptor{{Name: "spark_master"}}
+	r := Runner{Endpoint: service.address}
+
+	var unbounded model.Pipeline
+	transforms.Read(&unbounded, source.Sequence{Unbounded: true})
+	_, err := r.Run(t.Context(), &unbounded)
+	if err == nil || !strings.Contains(err.Error(), "Read: Spark runs only bounded pipelines") || service.submitted != nil {
+		t.Errorf("got the error %v and the submission %v", err, service.submitted)
+	}
+
+	var bounded model.Pipeline
+	transforms.Read(&bounded, source.Sequence{To: 3})
+	if _, err := r.Run(t.Context(), &bounded); err != nil {
+		t.Error(err)
+	}
+}

@@ -185,12 +185,13 @@ func (t transform) sharesTransactionLog() bool {
 // isUnboundedTableOfGo reports whether t turns a stream into a table that has consumers. Derived tables would only
 // repeat the warning, and every runner detects edits of SQL.
 func (t transform) isUnboundedTableOfGo() bool {
-	if !t.Traits.Replays || !t.isUnbounded() || plan.OperatorOf(t.Node) != nil {
+	if !t.isUnbounded() || plan.OperatorOf(t.Node) != nil {
 		return false
 	}
 	hasRetractions := func(c *model.Collection) bool { return c.Windowing.TakenBack != nil }
 	rows := t.Outputs[0]
-	return hasRetractions(rows) && len(rows.Consumers) > 0 && !slices.ContainsFunc(t.Inputs, hasRetractions)
+	isTable := hasRetractions(rows) && engine.IsGlobalWindowFn(rows.Windowing.Strategy.Windows)
+	return isTable && len(rows.Consumers) > 0 && !slices.ContainsFunc(t.Inputs, hasRetractions)
 }
 
 func (t transform) isExclusiveMirror() bool {

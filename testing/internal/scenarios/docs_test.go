@@ -47,7 +47,7 @@ func TestDocumentedScenarios(t *testing.T) {
 // TestDocumentedCode checks that each Go code block occurs in a tested source file.
 func TestDocumentedCode(t *testing.T) {
 	var tested []string
-	for _, file := range []string{"quiet_test.go", "choices_test.go", "strategies_test.go", "../../../examples/recipes/spending.go"} {
+	for _, file := range []string{"quiet.go", "choices_test.go", "strategies_test.go", "../../../examples/recipes/spending.go"} {
 		src, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

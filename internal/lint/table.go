@@ -80,6 +80,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}}, // a test pipeline that uses only the public API
 	{Packages: []string{"internal/runner/diagnostics"}, Only: []string{"model", "model/source", "internal/util/timestats", "internal/util/plural", "internal/util/stalls", "internal/util/typename", "triggers", "internal/plan", "internal/state/lineage", "internal/engine", "runners"}}, // independent of any specific runner
 	{Packages: []string{"internal/state/compat"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/env", "internal/runner/control", "internal/state/remote", "objectstore"}},                                                                                      // independent of any specific runner
+	{Packages: []string{"runners/needs"}, Only: []string{"model", "model/source", "internal/mirror", "internal/sourcegroup", "internal/plan", "internal/engine", "internal/state/msglog", "runners"}},
 	{Packages: []string{"internal/runner/commit"}, Only: []string{"model/sink"}},
 	{Packages: []string{"runners/restart"}, Only: []string{"model", "model/source"}},
 	{Packages: []string{"runners/metrics"}, Only: []string{"model", "internal/util/buildinfo", "runners"}},                                                                       // depends on reports, not on specific runners
@@ -143,6 +144,7 @@ var Table = []Layer{
 	{Packages: []string{"testing/..."}, Together: true},
 	{Packages: []string{"internal/rehearsal"}, Only: []string{"model", "model/source", "internal/engine", "internal/state/msglog", "runners/direct", "internal/rehearsal/protocol"}},
 	{Packages: []string{"internal/cli"}, Only: []string{"model", "internal/rehearsal", "internal/rehearsal/protocol", "internal/runner/program", "internal/util/httplimit", "runners", "runners/direct", "runners/metrics", "runners/restart", "runners/status"}},
+	{Packages: []string{"internal/cli/drivers"}, Only: []string{"model", "internal/cli", "internal/kafkautil", "runners", "runners/needs", "runners/direct", "runners/kafka"}},
 	{Packages: []string{"local"}, Only: []string{"model", "internal/cli", "runners", "runners/direct", "runners/restart", "runners/status"}},
 	{Packages: []string{"."}, Except: []string{"streamsql", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind", "internal/sql/plan", "internal/sql/script", "io/tables/..."}}, // package millrace, which links no SQL
 	{Packages: []string{"internal/sql/command"}, Except: []string{".", "runners/kafka", "io/tables/..."}},                                                                                                                                                                                                                                                                                 // links only the direct runner

@@ -52,7 +52,7 @@ type Runner struct {
 	// QuarantineAfter is the number of times that user code may fail on one element before the job skips the element; 0
 	// means never. It requires checkpoints, and a Restart that allows QuarantineAfter-1 restarts. Each quarantined
 	// element is written once, as a line of JSON, to a file in QuarantineDir. An empty QuarantineDir means the
-	// subdirectory "set-aside" of the state directory. See docs/operations/failures.md.
+	// subdirectory "set-aside" of the state directory. See docs/operations/bad-rows.md.
 	QuarantineAfter int
 	QuarantineDir   string
 	// Debug enables sampling and the tracing of a key.

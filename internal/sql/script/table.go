@@ -180,6 +180,9 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 		table.Columns = append(table.Columns, value.Field{Name: c.Name, Type: c.Type})
 	}
 	table.Repeats = t.connector.Name == FileConnector && !isStandardInput(t.Text("path", ""))
+	if table.Repeats && strings.EqualFold(t.Text("on_error", ""), "skip") { // each read would count and collect the same rows
+		table.Repeats = false
+	}
 	t.addImplicitColumns(table)
 	table.Generated = map[string]string{}
 	for i, e := range t.generated {

@@ -26,7 +26,7 @@ func TestOnErrorSkipsInvalidRows(t *testing.T) {
 		expectError(t, table(path)+"SELECT 1 / (n - 4) FROM t", "division by zero", path)
 		expect(t, table(path)+`CREATE TABLE rejected WITH (connector = 'rejected-rows');
 			CREATE TABLE o (n int) WITH (connector = 'file', path = 'o.csv', overwrite = true);
-			INSERT INTO o SELECT n FROM t;
+			INSERT INTO o SELECT n FROM t UNION ALL SELECT n + 1 FROM t;
 			SELECT origin FROM rejected ORDER BY 1`, "origin / "+origins)
 	}
 	expect(t, table("large.csv")+"SELECT count(*) AS n FROM t", "n / 499500")

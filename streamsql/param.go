@@ -22,7 +22,7 @@ var parameterName = regexp.MustCompile(`^[\pL\d_]+$`)
 // The parameter is a constant whose SQL type follows from T, and a nil pointer is NULL. The value never becomes part of
 // the SQL text, so it needs no quoting.
 //
-// For stored state, a new value is like an edited literal; see docs/reference/sql.md. All workers of a job must pass the
+// For stored state, a new value is like an edited literal; see docs/operations/editing-sql.md. All workers of a job must pass the
 // same value.
 func Param[T any](name string, v T) Option {
 	return func(s *script.Session) { defineParameter(s, name, reflect.TypeFor[T](), unsafe.Pointer(&v)) }

@@ -7,7 +7,7 @@
 //		GROUP BY shop, window_start`,
 //		streamsql.From("orders", orders, streamsql.EventTime("at")))
 //
-// The dialect is that of PostgreSQL, with windows and temporal joins; see docs/reference/sql.md. Package sqlcommand runs
+// The dialect is that of PostgreSQL, with windows and temporal joins; see docs/sql/queries.md. Package sqlcommand runs
 // scripts from the command line.
 //
 // Invariant: names and types are checked at construction, and a clause that is not supported is an error there.
@@ -70,7 +70,7 @@ func AllowUnboundedState() Option { return func(s *script.Session) { s.AllowUnbo
 // reports which.
 //
 // The name prefixes the names of the query's transforms. Their state survives an edit of the query as far as
-// docs/reference/sql.md describes.
+// docs/sql/queries.md describes.
 func Query[T any](p *model.Pipeline, name, sql string, opts ...Option) (out model.PCollection[T]) {
 	rows, fill := query(p, name, sql, reflect.TypeFor[T](), opts)
 	if fill == nil {

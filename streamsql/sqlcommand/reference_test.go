@@ -18,11 +18,15 @@ var sqlExample = regexp.MustCompile("```sql\n([^`]*)```\n(?:\n```text\n([^`]*)``
 // exampleFile matches the name and the content of a file that the examples read.
 var exampleFile = regexp.MustCompile("`([\\w.]+)`:\n\n```csv\n([^`]*)```")
 
-// An example that shows its output runs after the views and the tables of example files that the page has defined before it.
+// An example that shows its output runs after the views and the tables of example files that the pages have defined before it.
 func TestTheExamplesOfTheReference(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/sql.md")
-	if err != nil {
-		t.Fatal(err)
+	var page []byte
+	for _, name := range []string{"queries", "windows", "joins", "window-functions", "functions"} {
+		text, err := os.ReadFile("../../docs/sql/" + name + ".md")
+		if err != nil {
+			t.Fatal(err)
+		}
+		page = append(page, text...)
 	}
 	t.Chdir(t.TempDir())
 	var paths []string

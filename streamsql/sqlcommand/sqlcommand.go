@@ -6,7 +6,7 @@
 //	}
 //
 // The program takes the SQL as its argument, from the file of -f or from standard input. In a terminal, without SQL, it is
-// a shell. It has all flags of [millrace.Program]; see docs/reference/sql-command.md.
+// a shell. It has all flags of [millrace.Program]; see docs/sql/command.md.
 package sqlcommand
 
 import (

@@ -71,6 +71,8 @@ var allScenarios = []scenario{
 	{"", "counts and user metrics", finalReportHasCounts, nil},
 	{runners.UnboundedInput, "windows and late rows", windowsFireWhileTheJobRuns, nil},
 	{runners.UnboundedInput, "side input", streamWaitsForASideInput, nil},
+	{runners.UnboundedInput, "stateful side input and output", timersReadASideInput, nil},
+	{runners.UnboundedInput, "named files and partition markers", namedFilesCompleteAPartition, nil},
 	{runners.UnboundedInput, "acknowledgements", streamIsAcknowledged, nil},
 	{runners.Inboxes, "duplicates are removed", inboxDeliversOnce, unbounded},
 	{runners.BoundedTimeFilters, "rows follow the clock", boundedRowsFollowTheClock, unbounded},

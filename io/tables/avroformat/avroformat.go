@@ -1,5 +1,5 @@
 // Package avroformat adds the formats 'avro' and 'debezium-avro' to the SQL connector 'kafka'. It is a separate package,
-// so that other programs do not link the Avro library. See docs/reference/sql-kafka.md.
+// so that other programs do not link the Avro library. See docs/connectors/kafka.md.
 //
 // Invariant: the JSON of a record depends only on its own schema. Package schemas resolves it against the table.
 package avroformat

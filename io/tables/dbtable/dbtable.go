@@ -3,7 +3,7 @@
 //
 //	import _ "github.com/jackc/pgx/v5/stdlib"
 //
-// See docs/reference/sql-connectors.md.
+// See docs/connectors/databases.md.
 //
 // Invariant: names are quoted, values are parameters, and errors contain no password from the URL.
 package dbtable

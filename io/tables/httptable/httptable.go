@@ -1,5 +1,5 @@
 // Package httptable is the SQL connector 'http', which receives and posts JSON objects through package httpio. See
-// docs/reference/sql-connectors.md.
+// docs/connectors/http.md.
 package httptable
 
 import (

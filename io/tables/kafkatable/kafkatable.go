@@ -1,5 +1,5 @@
 // Package kafkatable is the SQL connector 'kafka', which reads and writes topics through package kafkaio. Records
-// in other formats are converted to and from JSON. See docs/reference/sql-kafka.md.
+// in other formats are converted to and from JSON. See docs/connectors/kafka.md.
 //
 // Invariant: in a table with a primary key, a record's key and the key columns of its value agree, so that a tombstone
 // deletes the row that its key has written.

@@ -1,5 +1,5 @@
 // Package natstable is the SQL connector 'nats', which reads and writes JSON messages in NATS JetStream through package
-// natsio. See docs/reference/sql-connectors.md.
+// natsio. See docs/connectors/nats.md.
 package natstable
 
 import (

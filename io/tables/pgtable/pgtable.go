@@ -1,5 +1,5 @@
 // Package pgtable is the SQL connector 'postgres-cdc', which reads a PostgreSQL table by change data capture through
-// package pgio. See docs/reference/sql-connectors.md.
+// package pgio. See docs/connectors/postgresql.md.
 //
 // Invariant: the table has the rows that [pgio.Table] would have, and each version has its commit time.
 package pgtable

@@ -1,5 +1,5 @@
 // Package protoformat adds the format 'protobuf' to the SQL connector 'kafka'. It is a separate package, so that other
-// programs do not link the Protobuf library. See docs/reference/sql-kafka.md.
+// programs do not link the Protobuf library. See docs/connectors/kafka.md.
 //
 // Invariant: a field is NULL only if Protobuf tracks its presence and it is not set.
 package protoformat

@@ -38,7 +38,7 @@ func (t *Task) hasFinishedInitialLoad() bool {
 		}
 		return t.hasEmittedInitialAsyncResults()
 	}
-	if !t.in.allLoaded() {
+	if !t.in.allLoaded() || t.isLoadingByTimers() {
 		return false
 	}
 	if s := t.sideInputs(); s != nil && !s.initialWindowsProcessed() {
@@ -130,7 +130,7 @@ func (t *Task) LoadStatus() LoadStatus {
 	s := LoadStatus{WasPresumed: t.initialLoadPresumed, IsPresumed: slices.ContainsFunc(t.readers, (*openSplit).isLoadPresumed)}
 	s.MayLackRows = slices.ContainsFunc(t.readers, func(r *openSplit) bool { return r.incomplete != nil && r.incomplete.MayLackRows() })
 	side := t.sideInputs()
-	s.HasWaitingElements = side != nil && len(side.blockedWindows) > 0 || t.hasAsync && t.pendingCallSummary().Of != nil
+	s.HasWaitingElements = side != nil && len(side.blockedWindows) > 0 || t.hasAsync && t.pendingCallSummary().Of != nil || t.isLoadingByTimers()
 	return s
 }
 

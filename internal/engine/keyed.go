@@ -157,10 +157,10 @@ func processKeyedRecords[K comparable, V any](g *keyedOp, batch any, process fun
 			g.op.Counts.countDropped(&r.Meta)
 			g.op.task.traceDropped(r)
 			if g.op.NeedsDroppedSample() {
-				g.op.RecordDroppedSample(r.Key, r.Value, r.Meta.Timestamp, g.watermark)
+				g.op.RecordDroppedSample(r.Key, r.Value, r.Meta.Timestamp, g.lateWatermark())
 			}
 			if drop != nil {
-				drop(&Record[K, V]{Key: r.Key, At: r.Meta.Timestamp, Part: r.Value}, r.Meta.Window, g.watermark, model.WindowExpired)
+				drop(&Record[K, V]{Key: r.Key, At: r.Meta.Timestamp, Part: r.Value}, r.Meta.Window, g.lateWatermark(), model.WindowExpired)
 			}
 			g.removeIfEmpty(k)
 		} else {

@@ -30,6 +30,7 @@ type keyedOp struct {
 	watermark, now          model.Timestamp
 	inputEnded              bool          // the watermark has passed the expiry of the global window
 	outlivesInput           bool          // see Op.OutliveInput
+	loadsByTimers           bool          // see Op.LoadsByTimers
 	justRestored            bool          // no batch has arrived since the restore
 	expiryCursor            backend.Entry // index of the key at which expireUnboundedWindows resumes
 	keys                    *backend.Table

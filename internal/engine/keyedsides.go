@@ -17,7 +17,8 @@ type keyedSidesOp struct {
 	keyed *keyedOp
 	sides *sideInputOp
 
-	// inputWatermark decides which elements are late, so that this does not depend on the speed of a side input.
+	// inputWatermark decides which elements are late, so that this does not depend on the speed of a side input. For
+	// merging windows, the keyedOp decides, and so may accept more elements.
 	inputWatermark model.Timestamp
 	// pendingWatermark stores inputWatermark while isBehind, because some runners report each watermark only once.
 	pendingWatermark *backend.TaskCells
@@ -56,6 +57,7 @@ func newKeyedSidesOp(keyed *keyedOp, inputs []*SideInput, batchType reflect.Type
 	o.pendingWatermark = openTaskCells(op, "pending watermark", backend.PlainCodec(reflect.TypeFor[sideProgress]()), backend.TaskKind{
 		New: func() any { return new(sideProgress) }, Replicated: true, Merge: mergeSideInputWatermarks,
 	})
+	o.sides.releasesOnRequest = true
 	o.sides.loadView = func([]model.Window) {}
 	var isQuarantined func(*model.Meta, reflect.Value) bool
 	if op.QuarantineEnabled() { // an element in a checkpoint does not pass the sender's filter again
@@ -137,6 +139,14 @@ func (o *keyedSidesOp) disposition(w model.Window) elementDisposition {
 	return o.sides.dispositionOf(w)
 }
 
+// lateWatermark returns the watermark by which elements are dropped.
+func (g *keyedOp) lateWatermark() model.Timestamp {
+	if g.sides != nil {
+		return g.sides.inputWatermark
+	}
+	return g.watermark
+}
+
 // bufferIfNotReady reports whether the KeyedElement that record points to must wait, and buffers it if so.
 func (o *keyedSidesOp) bufferIfNotReady(m *model.Meta, hash uint64, record any) bool {
 	if o.disposition(m.Window) != dispositionBuffer {
@@ -175,19 +185,23 @@ func (o *keyedSidesOp) catchUp() {
 	k := o.keyed
 	if k.justRestored {
 		k.justRestored, o.isBehind = false, true
-		o.sides.releaseReadyElements()
 	}
-	if o.isBehind {
-		o.advanceEventTime()
-	}
-	if o.hasBlockedTimer[backend.ProcessingTime] && !k.op.task.Paused() {
+	if o.hasBlockedTimer[backend.ProcessingTime] { // a waiting element or the end of the input would cancel overdue timers
 		k.AdvanceProcessingTime(k.op.task.now)
 		if k.op.task.Paused() {
 			o.hasBlockedTimer[backend.ProcessingTime] = true
+			return
 		}
+	}
+	o.sides.processIfReady()
+	if o.isBehind {
+		o.advanceEventTime()
 	}
 	o.evictExcess()
 }
+
+// catchUpWithPauses has the task call Advance, in which it may pause.
+func (o *keyedSidesOp) catchUpWithPauses() { o.keyed.op.task.advanceReceiverTime(0) }
 
 func (o *keyedSidesOp) advanceEventTime() {
 	k := o.keyed
@@ -215,7 +229,7 @@ func (o *keyedSidesOp) advanceEventTime() {
 func (o *keyedSidesOp) Receive(port int, batch any) {
 	if port > 0 {
 		o.sides.Receive(port, batch)
-		o.catchUp()
+		o.catchUpWithPauses()
 		return
 	}
 	if o.keyed.justRestored {
@@ -228,7 +242,7 @@ func (o *keyedSidesOp) Receive(port int, batch any) {
 // Loaded implements [initialLoadListener].
 func (o *keyedSidesOp) Loaded(port int) {
 	o.sides.Loaded(port)
-	o.catchUp()
+	o.catchUpWithPauses()
 }
 
 // Advance implements [Receiver].

@@ -42,6 +42,8 @@ func (t *Task) receiveBatch(m Message) (hasRowsLeft bool) {
 			t.output.mayPause = r.slices == nil // a sliceCombiner points into the batch
 		case *keyedOp, *tableOp:
 			t.output.mayPause = true
+		case *keyedSidesOp:
+			t.output.mayPause = m.Port == 0 && !r.keyed.justRestored // otherwise it may process elements of other batches
 		}
 	}
 	t.receiver.Receive(m.Port, m.Batch)

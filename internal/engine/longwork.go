@@ -22,3 +22,11 @@ func (t *Task) SetThrottled(throttled bool) { t.throttled = throttled }
 
 // IsThrottled returns the last argument of [Task.SetThrottled].
 func (o *Op) IsThrottled() bool { return o.task.throttled }
+
+// LoadsByTimers makes the task's initial load last until no timer of o holds the watermark.
+func (o *Op) LoadsByTimers() { o.keyed.loadsByTimers = true }
+
+func (t *Task) isLoadingByTimers() bool {
+	g, isKeyed := t.receiver.(*keyedOp)
+	return isKeyed && g.loadsByTimers && g.Hold() < model.MaxTimestamp
+}

@@ -107,7 +107,8 @@ func (t *Task) pauseAgainAfterBarrier() {
 // that had finished firing, At must be their watermark and Fired must equal End. The task starts paused, and advances
 // to the given watermark when the runner resumes it.
 func (t *Task) RestoreMidWatermarkAdvance(groups []PartialWatermarkAdvance, watermark, out, now model.Timestamp) {
-	if _, yields := t.receiver.(interruptibleReceiver); !yields { // after an upgrade, the saved name belongs to a different kind of transform
+	_, hasGainedSideInputs := t.receiver.(*keyedSidesOp)
+	if _, yields := t.receiver.(interruptibleReceiver); !yields && !hasGainedSideInputs { // after an upgrade, the saved name belongs to a different kind of transform
 		t.Restore(watermark, out, now)
 		return
 	}

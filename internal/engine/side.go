@@ -23,6 +23,8 @@ type sideInputOp struct {
 	processMainBatch func(batch any)
 	loadView         func(windows []model.Window)
 	processBuffered  func(waiting any, from, to int)
+	// releasesOnRequest leaves the calls of processIfReady to a keyedSidesOp.
+	releasesOnRequest bool
 
 	watermark              model.Timestamp // main input watermark
 	bufferOps              bufferedElementsOps
@@ -184,6 +186,12 @@ func (s *sideInputOp) blockedWindowOf(w model.Window, side func(t *sideInputRepl
 // releaseReadyElements processes the buffered elements whose side inputs are ready. It is called after a side input changes.
 func (s *sideInputOp) releaseReadyElements() {
 	s.dispositionCached = false
+	if !s.releasesOnRequest {
+		s.processIfReady()
+	}
+}
+
+func (s *sideInputOp) processIfReady() {
 	if !s.op.isRebuilt() && s.readinessChanged() { // a side input that is being rebuilt is incomplete
 		s.processReadyWindows()
 	}

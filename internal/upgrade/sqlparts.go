@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/state/lineage"
+	"github.com/millrace/millrace/model"
 )
 
 // This file pairs the similar parts of an SQL statement before and after an edit, for all runners. The two counts of this
@@ -140,7 +141,11 @@ func (p *partGroup) successors() map[string]string {
 // then looks as if its filters had been edited.
 func (j *Job) exchangedSide(n *Node, saved func(*Node) *Operator) *Node {
 	isCandidate := func(n *Node) bool {
-		return isScoped(n) && n.SQL.Aggregates != nil && !j.isRebuildable(n) && saved(n) != nil
+		if !isScoped(n) || n.SQL.Aggregates == nil || j.isRebuildable(n) || saved(n) == nil {
+			return false
+		}
+		// After a self-join, the same column of its two sides gives different keys.
+		return !slices.ContainsFunc(upstreamNodes(n)[1:], func(up *Node) bool { return up.Class == model.Exchange })
 	}
 	hadRowsOf := func(a, b *Node) bool {
 		before := saved(a)

@@ -88,6 +88,10 @@ func TestCheckContracts(t *testing.T) {
 		{"the year in a row", "not deterministic", ofTable(func() []int { return []int{time.Now().Year()} })},
 		{"map order in a row", "not deterministic", ofTable(func() []int { return slices.Collect(maps.Keys(set)) })},
 		{"sorted keys in a row", "", ofTable(func() []int { return slices.Sorted(maps.Keys(set)) })},
+		{"the zone of a time in a row", "", func(c baskets) baskets {
+			times := transforms.Map(transforms.Table(c), func(basket) time.Time { return time.Unix(0, 0).In(time.FixedZone("CET", 3600)) })
+			return transforms.Map(times, func(at time.Time) basket { return basket{Key: at.Format("MST")} })
+		}},
 		{"the year in a stream", "", mapping(func(b basket) basket { return model.KVOf(b.Key, []int{time.Now().Year()}) })},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -85,6 +85,7 @@ func readDefinition(names model.PCollection[string], allowMissing bool, newOpene
 			isScripted:    slices.ContainsFunc(p.Nodes(), isScriptedSource),
 			outlivesInput: op.OutliveInput(),
 		}
+		op.LoadsByTimers()
 		op.OnClose(q.close)
 		return engine.KeyedCalls[int, namedFile]{Process: q.add, OnTimer: q.onTimer, OnExpiry: q.onExpiry}
 	}

@@ -27,7 +27,7 @@ type Checker struct {
 	// hasFoundMutation suppresses further mutations, because one changes the elements of all transforms that share the memory.
 	hasFoundMutation bool
 	watched          []watchedValue
-	combined         map[*model.Node][]snapshot
+	combined         map[*model.Node][]windowedPair
 	calls            map[*model.Node][]*call
 	currentCalls     map[*engine.Op]*call
 }
@@ -37,14 +37,14 @@ func NewChecker(p *model.Pipeline) *Checker {
 	return &Checker{
 		pipeline:     p,
 		violations:   map[*model.Node]string{},
-		combined:     map[*model.Node][]snapshot{},
+		combined:     map[*model.Node][]windowedPair{},
 		calls:        map[*model.Node][]*call{},
 		currentCalls: map[*engine.Op]*call{},
 	}
 }
 
 // WrapInput implements [engine.Interceptor].
-func (c *Checker) WrapInput(op *engine.Op, port int, emit any) any {
+func (c *Checker) WrapInput(op *engine.Op, _ int, emit any) any {
 	next := reflect.ValueOf(emit)
 	isTyped := next.Type().In(1).Kind() == reflect.Pointer
 	if !isTyped || op.Node.Class == model.Fused && !hasUserFunction(op.Node) && !op.Node.Traits.ExposesMeta {
@@ -62,9 +62,9 @@ func (c *Checker) WrapInput(op *engine.Op, port int, emit any) any {
 		case !isEncodable:
 			next.Call(args)
 		case op.Node.Class == model.Exchange:
-			next.Call([]reflect.Value{args[0], c.shuffle(op.Node, port, before, element)})
+			next.Call([]reflect.Value{args[0], c.shuffle(op.Node, meta, before, element)})
 		default:
-			c.beginCall(op, meta, before)
+			c.beginCall(op, meta, before, element)
 			next.Call(args)
 			c.endCall(op)
 			c.checkUnchanged(watchedValue{op.Node, modifiedInput, before, element})
@@ -75,7 +75,7 @@ func (c *Checker) WrapInput(op *engine.Op, port int, emit any) any {
 
 // shuffle returns the copy of an element that a worker would receive. The copy also separates the sender's memory from the
 // receiver's, so that a mutation is attributed to the right one.
-func (c *Checker) shuffle(n *model.Node, port int, sent snapshot, element reflect.Value) reflect.Value {
+func (c *Checker) shuffle(n *model.Node, meta *model.Meta, sent snapshot, element reflect.Value) reflect.Value {
 	received, err := sent.decode()
 	if err != nil {
 		c.report(n, "the element %s cannot be decoded after it was encoded: %v; make UnmarshalBinary read what MarshalBinary writes", format(element), err)
@@ -87,10 +87,10 @@ func (c *Checker) shuffle(n *model.Node, port int, sent snapshot, element reflec
 	if hasUserFunction(n) || n.Traits.LooksUp || n.Traits.AwaitsWindows {
 		c.watch(n, modifiedShuffled, received)
 	}
-	if port == 0 && userCombinerOf(n) != nil {
+	if !meta.Pane.Retraction && userCombinerOf(n) != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.combined[n] = append(c.combined[n], sent)
+		c.combined[n] = append(c.combined[n], windowedPair{sent, windowOf(n, meta)})
 	}
 	return received
 }

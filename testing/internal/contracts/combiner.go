@@ -39,7 +39,7 @@ func (c *Checker) checkCombiner(n *model.Node) {
 			c.report(n, "the combiner panicked when its accumulators were merged: %v; implement Merge, because runners merge accumulators in all kinds of windows", r)
 		}
 	}()
-	for _, pairs := range groupByKey(c.combined[n]) {
+	for _, pairs := range groupByKeyAndWindow(c.combined[n]) {
 		for split := range len(pairs) + 1 {
 			// Splits with an empty part come last, because they make poor examples.
 			if problem := userCombinerOf(n).check(pairs, (split+1)%(len(pairs)+1)); problem != "" {
@@ -50,17 +50,36 @@ func (c *Checker) checkCombiner(n *model.Node) {
 	}
 }
 
-func groupByKey(pairs []snapshot) (groups [][]snapshot) {
-	indexes := map[any]int{}
+type windowedPair struct {
+	snapshot
+	window model.Window
+}
+
+// windowOf returns one window of an input element of n. All sessions count as one, because they may merge.
+func windowOf(n *model.Node, meta *model.Meta) model.Window {
+	w := n.Inputs[0].Windowing
+	if _, isMerging := w.Strategy.Windows.(model.MergingWindowFn); isMerging || w.Strategy.Windows == nil {
+		return model.GlobalWindow
+	}
+	if !w.Assigned {
+		if windows := w.Strategy.Windows.AssignWindows(nil, meta.Timestamp); len(windows) > 0 {
+			return windows[0]
+		}
+	}
+	return meta.Window
+}
+
+func groupByKeyAndWindow(pairs []windowedPair) (groups [][]snapshot) {
+	indexes := map[[2]any]int{}
 	for _, pair := range pairs {
-		key := fieldOf(pair, "Key").Interface()
+		key := [2]any{fieldOf(pair.snapshot, "Key").Interface(), pair.window}
 		i, isKnown := indexes[key]
 		if !isKnown {
 			i, indexes[key] = len(groups), len(groups)
 			groups = append(groups, nil)
 		}
 		if len(groups[i]) < maxCombinedValues {
-			groups[i] = append(groups[i], pair)
+			groups[i] = append(groups[i], pair.snapshot)
 		}
 	}
 	return groups
@@ -76,10 +95,15 @@ var roundingErrors = cmp.Options{cmpopts.EquateApprox(1e-5, 1e-9)}
 func (c *combiner) check(pairs []snapshot, split int) (problem string) {
 	whole := c.accumulate(pairs)
 	want := pointerToCopy(invoke(c.result, whole))
+	for i := 0; split == 1 && i < minRepeatedCalls; i++ {
+		if again := pointerToCopy(invoke(c.result, whole)); !areEqual(want, again, roundingErrors) {
+			return fmt.Sprintf("Result gives %s and then %s for one accumulator; it must not modify the accumulator, and must sort what it takes from a map", format(want), format(again))
+		}
+	}
 	if stored, isEncodable := snapshotOf(pointerToCopy(whole)); isEncodable {
 		restored, err := stored.decode()
 		if err != nil || !areEqual(want, pointerToCopy(invoke(c.result, restored.Elem())), roundingErrors) {
-			return fmt.Sprintf("the result for %s differs once the accumulator has been encoded and decoded; make MarshalBinary and UnmarshalBinary keep every field, and Result deterministic", describeValues(pairs))
+			return fmt.Sprintf("the result for %s differs once the accumulator has been encoded and decoded; make MarshalBinary and UnmarshalBinary keep every field", describeValues(pairs))
 		}
 	}
 

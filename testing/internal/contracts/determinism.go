@@ -20,6 +20,8 @@ type call struct {
 	meta    model.Meta
 	input   snapshot
 	outputs []output
+	// element is the input itself, because its encoding lacks the locations of times.
+	element reflect.Value
 }
 
 type output struct {
@@ -49,11 +51,11 @@ func mustBeDeterministic(n *model.Node) bool {
 	return passesRetractions && hasUserFunction(n) && !n.Traits.CallsService && !n.Traits.Retimes && !isBuffering
 }
 
-func (c *Checker) beginCall(op *engine.Op, meta *model.Meta, input snapshot) {
+func (c *Checker) beginCall(op *engine.Op, meta *model.Meta, input snapshot, element reflect.Value) {
 	if mustBeDeterministic(op.Node) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.currentCalls[op] = &call{meta: *meta, input: input}
+		c.currentCalls[op] = &call{meta: *meta, input: input, element: pointerToCopy(element.Elem())}
 	}
 }
 
@@ -99,12 +101,11 @@ func (c *Checker) repeatCalls(ctx context.Context, n *model.Node) {
 	feed := func(emit func(*model.Meta, any)) {
 		for i := range max(len(calls), minRepeatedCalls) {
 			first := calls[i%len(calls)]
-			input, err := first.input.decode()
-			if err != nil {
+			if !first.input.matches(first.element) {
 				continue
 			}
 			again = call{meta: first.meta}
-			emit(&again.meta, input.Interface())
+			emit(&again.meta, first.element.Interface())
 			if !slices.Equal(first.sortedOutputs(), again.sortedOutputs()) {
 				c.report(n, "the function is not deterministic: for %s it gave %s, and then %s; %s", first.input, first.outputs, again.outputs, determinismRemedy)
 				return

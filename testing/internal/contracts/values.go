@@ -63,6 +63,13 @@ var equality = cmp.Options{
 	cmpopts.EquateEmpty(),
 	cmpopts.EquateNaNs(),
 	cmp.FilterPath(isCacheField, cmp.Ignore()),
+	// An Equal method may not expect nil.
+	cmp.FilterValues(func(a, b any) bool { return isNil(a) || isNil(b) }, cmp.Comparer(func(a, b any) bool { return isNil(a) == isNil(b) })),
+}
+
+func isNil(v any) bool {
+	pointer := reflect.ValueOf(v)
+	return pointer.Kind() == reflect.Pointer && pointer.IsNil()
 }
 
 // isCacheField reports whether a path ends in a private field of a type whose encoding is known to be complete without it.

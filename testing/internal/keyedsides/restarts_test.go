@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -143,6 +146,9 @@ func TestTimersWaitForASideInputThatAnUpgradeAdds(t *testing.T) {
 			limits := topic{rows: []pair{kv("a", 10), kv("b", 20)}, delay: time.Hour}
 			j.run(t, amounts, version(&limits))
 
+			if byClock { // this element waits, and must not postpone the overdue timer
+				amounts.rows = append(amounts.rows, kv("a", 4))
+			}
 			limits.delay = 20 * time.Second
 			j.run(t, amounts, version(&limits), timer+" a 1/10", timer+" b 2/20")
 		})
@@ -183,4 +189,20 @@ func TestAnElementThatHasWaitedCanBeQuarantined(t *testing.T) {
 			}, "a 1/10")
 		})
 	}
+}
+
+func TestASideInputWaitsForTheFilesThatItNames(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "limits")
+	if err := os.WriteFile(path, []byte("a\n"), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		newJob(t).run(t, topic{rows: []pair{kv("a", 1)}}, func(amounts model.PCollection[pair]) model.PCollection[string] {
+			p := amounts.Pipeline()
+			lines := transforms.Values(textio.ReadAll(transforms.Keys(transforms.Read(p, topic{rows: []pair{kv(path, 0)}})), textio.Options{}))
+			limits := transforms.Flatten(transforms.Map(lines, func(key string) pair { return kv(key, 10) }), transforms.Read(p, topic{rows: []pair{kv("b", 0)}}))
+			_, log := limitedBy(transforms.Table(limits)).apply(amounts)
+			return log
+		}, "a 1/10")
+	})
 }

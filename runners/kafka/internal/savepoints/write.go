@@ -111,6 +111,8 @@ func (f *exportTarget) addStage(m *checkpoint.Manifest, s *plan.Stage) error {
 	switch {
 	case times == nil || slices.Max(at.Tasks) == at.Watermark || engine.IsRedistributionOnly(s.Head):
 		at.Tasks = nil
+	case engine.HasSideInputs(s.Head): // waiting elements cause the difference, and the state has the input watermark
+		at.Tasks = nil
 	case backend.DefaultKeyGroups%len(times) != 0:
 		return fmt.Errorf("the key groups of %s are at different watermarks, because some splits were idle; let the application run until all have sent elements, and try again", at.Name)
 	}

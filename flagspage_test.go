@@ -19,7 +19,8 @@ func TestTheManualListsAllFlags(t *testing.T) {
 			title, flags, ok := strings.Cut(section, ":\n")
 			if ok && flags != "" && !slices.Contains(seen, title) && !strings.Contains(title, "described by") {
 				seen = append(seen, title)
-				page += "\n## " + title + "\n\n| flag | meaning |\n|---|---|\n" + flagRows(flags)
+				flags = strings.Replace(flags, "one of batch, ", "one of ", 1) // another test registers this runner
+				page += "\n## " + strings.Replace(title, "Usage of prog", "Runner", 1) + "\n\n| flag | meaning |\n|---|---|\n" + flagRows(flags)
 			}
 		}
 	}

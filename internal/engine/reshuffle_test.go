@@ -16,7 +16,7 @@ type reshuffleFixture struct {
 }
 
 func newReshuffleFixture(w model.Windowing) *reshuffleFixture {
-	n := &model.Node{Class: model.Exchange, Inputs: []*model.Collection{{Windowing: &w}}}
+	n := &model.Node{Class: model.Exchange, Inputs: []*model.Collection{{Windowing: &w}}, Outputs: []*model.Collection{{Windowing: &w}}}
 	from, to := &plan.Stage{}, &plan.Stage{ID: 1}
 	from.Tails = []plan.StageOutput{{Node: n, To: to}}
 	to.Feeds = []plan.StageInput{{From: from}}

@@ -22,6 +22,7 @@ import (
 	"github.com/millrace/millrace/runners/restart"
 	"github.com/millrace/millrace/testing/simulate"
 	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
 )
 
 func TestCrashesAndRescalingChangeNoResult(t *testing.T) {
@@ -33,7 +34,7 @@ func TestCrashesAndRescalingChangeNoResult(t *testing.T) {
 		return list
 	}
 	amounts, limits := events(70), events(90)
-	for name, windows := range map[string]model.WindowFn{"fixed": tenSeconds, "global": nil} {
+	for name, windows := range map[string]model.WindowFn{"fixed": tenSeconds, "global": windowing.Global{}} {
 		t.Run(name, func(t *testing.T) {
 			simulate.Run(t, func(p *model.Pipeline) {
 				side := inWindows(transforms.Read(p, simulate.Stream[pair]{Events: limits, Ends: true, Partitions: 1}), windows)
@@ -98,7 +99,11 @@ func (t topic) table(p *model.Pipeline) model.PCollection[pair] {
 type job struct{ direct.Runner }
 
 func newJob(t *testing.T) *job {
-	return &job{direct.Runner{Logger: slog.New(slog.DiscardHandler), Checkpoints: direct.Checkpoints{Dir: t.TempDir(), Every: 5 * time.Second}}}
+	// A listening control socket would stop the simulated clock. Without a temporary directory, the job runs without one.
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", filepath.Join(dir, "missing"))
+	t.Setenv("TMP", filepath.Join(dir, "missing"))
+	return &job{direct.Runner{Logger: slog.New(slog.DiscardHandler), Checkpoints: direct.Checkpoints{Dir: dir, Every: 5 * time.Second}}}
 }
 
 // run runs a pipeline for a minute, and checks the distinct results.

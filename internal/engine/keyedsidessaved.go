@@ -15,6 +15,7 @@ func (o *keyedSidesOp) rebuildAfterRestore(watermark, now model.Timestamp) {
 	o.keyed.rebuildAfterRestore(watermark, now)
 	o.sides.rebuildAfterRestore(watermark, now)
 	o.inputWatermark = watermark
+	o.hasBlockedTimer[backend.ProcessingTime] = o.keyed.NextProcessingTime() <= now
 	if cell := o.pendingWatermark.Lookup(model.GlobalWindow); cell != nil {
 		o.inputWatermark = max(watermark, cell.V.(*sideProgress).Main)
 		o.isBehind = true

@@ -156,6 +156,11 @@ func run(p *model.Pipeline, sql string, opts []Option, last func(*script.Session
 		}
 		o(s)
 	}
+	s.ResolveSchemas(p, statements, func(trial *script.Session) {
+		for _, o := range opts {
+			o(trial)
+		}
+	})
 	for _, statement := range statements[:len(statements)-1] {
 		s.Execute(p, statement)
 	}

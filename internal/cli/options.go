@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
@@ -30,6 +31,8 @@ type Backend interface {
 	Configure(given map[string]bool, args []string) error
 	// Role returns the selected runner, and the part that this process plays.
 	Role() Role
+	// StoredSchemas returns the inferred schemas of the job that a pipeline would continue.
+	StoredSchemas(context.Context) ([]resolved.Schema, error)
 
 	Run(context.Context, *model.Pipeline) (runners.Report, error)
 	Start(context.Context, *model.Pipeline) (runners.Job, error)

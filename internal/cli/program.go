@@ -117,9 +117,10 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 		logger.Warn(err.Error())
 	}
 	ctx := program.WithArguments(context.Background(), ownArguments(fs, ownFlags, args))
+	*p.Options.Logger = logger
 	var pipeline model.Pipeline
-	if err := p.buildPipeline(&pipeline, fixed); err != nil {
-		return fail(ExitUsage, err)
+	if code, err := p.buildOnStoredJob(ctx, &pipeline, fixed); err != nil {
+		return fail(code, err)
 	}
 	if p.explain {
 		text, err := p.Backend.Explain(&pipeline)
@@ -129,7 +130,6 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprint(stdout, text)
 		return ExitOK
 	}
-	*p.Options.Logger = logger
 	var code int
 	switch {
 	case p.rehearse != "":

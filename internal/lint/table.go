@@ -42,6 +42,7 @@ var Table = []Layer{
 	{Packages: []string{"windowing", "triggers"}, Only: []string{"model", "internal/util/plural"}},
 	{Packages: []string{"internal/plan"}, Only: []string{"model", "internal/util/typename"}}, // independent of execution
 	{Packages: []string{"internal/state/lineage"}, Only: []string{"model", "internal/plan", "internal/util/typename"}},
+	{Packages: []string{"internal/resolved"}, Only: []string{"model", "internal/plan"}},
 	{Packages: []string{"internal/state/schema"}, Only: []string{"model/coder", "internal/state/binding"}},
 	{Packages: []string{"internal/state/backend"}, Except: []string{"internal/plan"}}, // independent of operators
 	{Packages: []string{"internal/state/backend/backendtest"}, Only: []string{"internal/state/backend"}},
@@ -50,7 +51,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/runner/totals"}, Only: []string{"internal/engine"}},
 	{ // decides on plain data: independent of the engine, checkpoints and runners
 		Packages: []string{"internal/upgrade"},
-		Only:     []string{"model", "internal/util/lists", "internal/plan", "internal/state/lineage"},
+		Only:     []string{"model", "internal/util/lists", "internal/plan", "internal/resolved", "internal/state/lineage"},
 	},
 	{Packages: []string{"internal/upgrade/explain"}, Only: []string{"internal/util/plural", "internal/mirror", "internal/upgrade"}},
 	{Packages: []string{"internal/upgrade/describe"}, Except: []string{"internal/state/backend", "internal/upgrade/explain"}},
@@ -61,15 +62,16 @@ var Table = []Layer{
 	{Packages: []string{"internal/transforms/async", "internal/transforms/over", "internal/transforms/patterns", "internal/transforms/tablerows", "internal/transforms/timefilter"}},
 	{Packages: []string{"internal/transforms/foreignkey"}},
 	{Packages: []string{"transforms"}},
-	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}},                                            // a separate package, because most programs need no sketches
-	{Packages: []string{"internal/state/checkpoint"}, Only: []string{"internal/util/durable", "model", "model/source", "model/sink"}}, // independent of the engine
+	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}},                                                                 // a separate package, because most programs need no sketches
+	{Packages: []string{"internal/state/checkpoint"}, Only: []string{"internal/resolved", "internal/util/durable", "model", "model/source", "model/sink"}}, // independent of the engine
 	{Packages: []string{"internal/state/inspect"}, Only: []string{"model", "model/coder", "internal/state/binding", "internal/state/schema", "internal/state/backend", "internal/state/checkpoint"}},
 	{Packages: []string{"internal/state/msglog"}, Only: []string{"model", "model/source"}},
 	{Packages: []string{"internal/state/msglog/locallog"}, Only: []string{"model/source", "internal/state/checkpoint", "internal/state/msglog"}},
 	{Packages: []string{"objectstore"}, Only: []string{"internal/util/durable"}},                              // independent of object contents
 	{Packages: []string{"objectstore/blobs"}, Only: []string{"internal/util/ctxtime", "objectstore"}},         // a separate package, because most programs do not need it
 	{Packages: []string{"internal/state/remote"}, Only: []string{"internal/state/checkpoint", "objectstore"}}, // independent of file contents
-	{Packages: []string{"internal/runner/env"}, Only: []string{"model"}},                                      // independent of the runners
+	{Packages: []string{"internal/state/locate"}, Only: []string{"internal/resolved", "internal/state/backend", "internal/state/checkpoint", "internal/state/remote", "objectstore"}},
+	{Packages: []string{"internal/runner/env"}, Only: []string{"model"}}, // independent of the runners
 	{Packages: []string{"internal/runner/control", "internal/runner/program", "internal/util/httpauth", "internal/util/httplimit"}, Only: []string{}},
 	{Packages: []string{"internal/runner/fnapi"}, Only: []string{}},                                                                                             // independent of the protocol's payloads
 	{Packages: []string{"runners"}, Only: []string{"model", "internal/util/plural"}},                                                                            // independent of any specific runner
@@ -77,7 +79,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/runner/trace"}, Only: []string{"model", "internal/util/oneline"}},                                                             // plain data, independent of the engine
 	{Packages: []string{"internal/runner/inspect"}, Only: []string{"model", "model/coder", "internal/util/typename", "internal/util/valuetext", "internal/plan", "internal/engine", "internal/runner/query", "internal/runner/trace"}},
 	{Packages: []string{"queries"}, Only: []string{"model", "model/coder", "internal/engine", "internal/runner/query", "runners", "windowing"}},
-	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}}, // a test pipeline that uses only the public API
+	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}},                                                                                                                                                                       // a test pipeline that uses only the public API
 	{Packages: []string{"internal/runner/diagnostics"}, Only: []string{"model", "model/source", "internal/util/timestats", "internal/util/plural", "internal/util/stalls", "internal/util/typename", "triggers", "internal/plan", "internal/state/lineage", "internal/engine", "runners"}}, // independent of any specific runner
 	{Packages: []string{"internal/state/compat"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/env", "internal/runner/control", "internal/state/remote", "objectstore"}},                                                                                      // independent of any specific runner
 	{Packages: []string{"runners/needs"}, Only: []string{"model", "model/source", "internal/mirror", "internal/sourcegroup", "internal/plan", "internal/engine", "internal/state/msglog", "runners"}},
@@ -97,7 +99,7 @@ var Table = []Layer{
 	{Packages: []string{"savepoint"}},
 	{Packages: []string{"internal/kafkautil"}, Only: []string{"internal/util/stalls"}}, // independent of pipelines
 	{Packages: []string{"runners/kafka/internal/changelog"}, Only: []string{}},         // independent of log contents
-	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"model", "model/coder", "internal/plan", "internal/engine", "internal/mirror", "internal/state/lineage", "internal/state/compat", "internal/upgrade", "internal/upgrade/describe", "internal/util/lists", "internal/runner/blocks", "runners"}},
+	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"internal/resolved", "model", "model/coder", "internal/plan", "internal/engine", "internal/mirror", "internal/state/lineage", "internal/state/compat", "internal/upgrade", "internal/upgrade/describe", "internal/util/lists", "internal/runner/blocks", "runners"}},
 	{Packages: []string{"runners/kafka/internal/assign"}, Only: []string{}},
 	{Packages: []string{"runners/kafka/internal/localstate"}, Only: []string{"internal/state/backend", "internal/runner/blocks", "runners/kafka/internal/changelog"}},
 	{ // independent of the Kafka client
@@ -143,8 +145,8 @@ var Table = []Layer{
 	{Packages: []string{"testing/reference"}, Only: []string{"model", "windowing"}},
 	{Packages: []string{"testing/..."}, Together: true},
 	{Packages: []string{"internal/rehearsal"}, Only: []string{"model", "model/source", "internal/engine", "internal/state/msglog", "runners/direct", "internal/rehearsal/protocol"}},
-	{Packages: []string{"internal/cli"}, Only: []string{"model", "internal/rehearsal", "internal/rehearsal/protocol", "internal/runner/program", "internal/util/httplimit", "runners", "runners/direct", "runners/metrics", "runners/restart", "runners/status"}},
-	{Packages: []string{"internal/cli/drivers"}, Only: []string{"model", "internal/cli", "internal/kafkautil", "runners", "runners/needs", "runners/direct", "runners/kafka"}},
+	{Packages: []string{"internal/cli"}, Only: []string{"internal/resolved", "internal/state/locate", "model", "internal/rehearsal", "internal/rehearsal/protocol", "internal/runner/program", "internal/util/httplimit", "runners", "runners/direct", "runners/metrics", "runners/restart", "runners/status"}},
+	{Packages: []string{"internal/cli/drivers"}, Only: []string{"internal/resolved", "model", "internal/cli", "internal/kafkautil", "runners", "runners/needs", "runners/direct", "runners/kafka"}},
 	{Packages: []string{"local"}, Only: []string{"model", "internal/cli", "runners", "runners/direct", "runners/restart", "runners/status"}},
 	{Packages: []string{"."}, Except: []string{"streamsql", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind", "internal/sql/plan", "internal/sql/script", "io/tables/..."}}, // package millrace, which links no SQL
 	{Packages: []string{"internal/sql/command"}, Except: []string{".", "runners/kafka", "io/tables/..."}},                                                                                                                                                                                                                                                                                 // links only the direct runner

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/model"
 )
 
@@ -61,6 +62,8 @@ type Transform struct {
 	SQL *Operator
 	// KeyedTable is the SQL table with a primary key that the transform reads or stores, or "".
 	KeyedTable string
+	// Inferred is set if the transform reads or writes an SQL table whose columns come from a database.
+	Inferred *resolved.Schema
 
 	// A checkpoint has the whole graph.
 

@@ -232,10 +232,10 @@ func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 }
 
 // checkFields verifies that each field has a column. Once the table has been read, an optional field may lack its
-// column, as it may in the stream.
+// column, as it may in the stream. An optional text column always may, because its name can come from a stored schema.
 func (c *capture) checkFields(t *table, wasRead bool) error {
 	for _, f := range c.fields {
-		if f.incidental || wasRead && f.optional {
+		if f.incidental || f.optional && (wasRead || f.isText) {
 			continue
 		}
 		if f.columnIndex(t.columns) < 0 {

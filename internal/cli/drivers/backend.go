@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )
@@ -171,4 +172,12 @@ func (b Backend) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff
 		return d.Diff(ctx, p)
 	}
 	return b.options.Diff(ctx, p)
+}
+
+// StoredSchemas implements [cli.Backend].
+func (b Backend) StoredSchemas(ctx context.Context) ([]resolved.Schema, error) {
+	if read := b.traits().storedSchemas; read != nil {
+		return read(ctx)
+	}
+	return nil, nil
 }

@@ -23,7 +23,9 @@ func (d *directDriver) Open(s runners.Settings) (runners.Runner, error) {
 	return directRunner{o.Runner(), o.Options}, nil
 }
 
-func (d *directDriver) traits() traits { return traits{monitorsItself: true, run: d.Run} }
+func (d *directDriver) traits() traits {
+	return traits{monitorsItself: true, storedSchemas: d.StoredSchemas, run: d.Run}
+}
 
 func (d *directDriver) configure(setFlags map[string]bool) error { return d.Configure(setFlags, nil) }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/cli"
+	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/distributed"
@@ -77,6 +78,8 @@ type traits struct {
 	inApplication, noResults bool
 	// monitorsItself is set if the runner applies the options Progress and Stop.
 	monitorsItself bool
+	// storedSchemas is nil unless the runner stores inferred schemas.
+	storedSchemas func(context.Context) ([]resolved.Schema, error)
 	// run, if not nil, replaces Submit and Wait when nothing needs the job's handle.
 	run func(context.Context, *model.Pipeline) (runners.Report, error)
 }

@@ -75,7 +75,7 @@ func (d *kafkaDriver) Open(s runners.Settings) (runners.Runner, error) {
 }
 
 func (d *kafkaDriver) traits() traits {
-	return traits{usage: kafkaUsage, inApplication: true, noResults: d.Kafka.SaveTo != ""}
+	return traits{usage: kafkaUsage, inApplication: true, noResults: d.Kafka.SaveTo != "", storedSchemas: d.kafkaRunner().StoredSchemas}
 }
 
 func (d *kafkaDriver) configure(setFlags map[string]bool) error {

@@ -188,9 +188,13 @@ func (e *execution) build(p *model.Pipeline, statements []syntax.Statement) (err
 		// A restart or another worker would build the job with another time.
 		s.Now = time.Now()
 	}
-	for _, o := range e.Options {
-		o(s)
+	configure := func(s *script.Session) {
+		for _, o := range e.Options {
+			o(s)
+		}
 	}
+	configure(s)
+	s.ResolveSchemas(p, statements, configure)
 	e.out.Run(s, p, statements)
 
 	runner := e.line.values["runner"]

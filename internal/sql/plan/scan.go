@@ -39,11 +39,16 @@ func (o *openTable) offerVersions() {
 	stages.Annotate(o.current.collection.Producer, stages.StoredVersions{Stream: o.upserts.Collection(), Convert: convert.Collection().Producer})
 }
 
-// open adds the source of a table, unless the pipeline has it already and can share it. The node n is a scan of the table.
-func (b *builder) open(t *Table, n *physical.Node, inOrder bool) *openTable {
+// recordUse passes the columns that the scan n evaluates to OnUse.
+func (t *Table) recordUse(n *physical.Node) {
 	if t.OnUse != nil {
 		t.OnUse(lists.Map(n.Logical.Defines, func(c *expr.Column) bool { return n.Needed[c] }))
 	}
+}
+
+// open adds the source of a table, unless the pipeline has it already and can share it. The node n is a scan of the table.
+func (b *builder) open(t *Table, n *physical.Node, inOrder bool) *openTable {
+	t.recordUse(n)
 	if o := t.opened[b.pipeline]; o != nil {
 		return o
 	}

@@ -25,6 +25,10 @@ type Connector struct {
 	Metadata map[string][]value.Kind
 	// Infer, if set, returns the columns of a table that declares none. It may also set the table's Key.
 	Infer func(t *Table) ([]value.Field, error)
+	// StoresSchema is set if Infer has no other effect, so that a job can keep the columns of its previous start.
+	StoresSchema bool
+	// IgnoresUnused, if set, reports whether Read tolerates an unused column that is missing or has another type.
+	IgnoresUnused func(t *Table) bool
 	// Read adds a source with the given transform name. Needed marks the columns that the queries use. If the table has an
 	// event time, it must be the timestamp of each element, and the watermark must trail it by the table's Delay.
 	Read func(p *model.Pipeline, t *Table, name string, needed []bool) (plan.Input, error)
@@ -58,6 +62,8 @@ type Table struct {
 	Key []int
 	// Inferred is set if the connector has inferred Columns.
 	Inferred bool
+	// FormerColumns is set during Infer to the names of the columns that the job has stored, if any.
+	FormerColumns []string
 	// InOrder is set during Read if the rows may be printed in the order of the input.
 	InOrder bool
 	// CollectsRejected is set during Read if the script wants the rows that the source skips; see [plan.Input.Rejected].
@@ -173,9 +179,13 @@ func (s *Session) optionText(o syntax.Option, secret bool) string {
 		}
 		return text
 	case e.Kind == syntax.Call && len(e.Args) == 1 && e.Args[0].Kind == syntax.String && e.Text == "file":
-		text, err := os.ReadFile(e.Args[0].Text)
-		e.Check(err)
-		return strings.TrimRight(string(text), "\r\n")
+		path := e.Args[0].Text
+		if _, wasRead := s.optionFiles[path]; !wasRead {
+			text, err := os.ReadFile(path)
+			e.Check(err)
+			s.optionFiles[path] = strings.TrimRight(string(text), "\r\n")
+		}
+		return s.optionFiles[path]
 	case secret: // without a position, which would show the secret
 		syntax.Pos{}.Fail("option %s is a secret, which must not be in the script; write %[1]s = env('NAME') or %[1]s = file('path')", o.Name.Text)
 	case e.Kind == syntax.Column && len(e.Path) == 1:

@@ -30,6 +30,10 @@ type Session struct {
 
 	tables map[string]*declaredTable
 	files  map[string]*plan.Table
+	// schemas has the result of ResolveSchemas.
+	schemas schemaChoice
+	// optionFiles has the content of each file that an option names. A pipe can be read only once.
+	optionFiles map[string]string
 	// hasQueries is set once a statement has added a query to the pipeline.
 	hasQueries bool
 }
@@ -37,6 +41,7 @@ type Session struct {
 // New returns a session without tables or connectors.
 func New() *Session {
 	s := &Session{Connectors: map[string]*Connector{}, tables: map[string]*declaredTable{}, files: map[string]*plan.Table{}}
+	s.optionFiles = map[string]string{}
 	s.Checker = expr.Checker{Zone: time.UTC, Functions: map[string]expr.Function{}}
 	s.Aggregates, s.Files = map[string]*aggregate.Function{}, s.file
 	s.UnboundedStateOption, s.EventTimeOption = "SET allow_unbounded_state = true", "declare the event time with WATERMARK FOR in CREATE TABLE"
@@ -58,13 +63,9 @@ func (s *Session) Execute(p *model.Pipeline, statement syntax.Statement) {
 			s.ViewSources = append(slices.Clip(s.ViewSources), st.Query.Source)
 		}
 	case *syntax.Insert:
-		t, result := s.insertion(p, st, false)
-		if t.written {
-			st.Fail("an earlier statement inserts into %s; combine the queries with UNION ALL", t.Name)
-		}
-		t.written = true
-		s.hasQueries = true
-		st.Table.Check(t.connector.Write(t.Table, Output{Rows: result.Rows(t.Key), Updating: result.Updating, Name: t.Name + "/write", Omitted: t.omittedColumns(st)}))
+		t, result := s.addInsertion(p, st)
+		st.Table.Check(t.connector.Write(t.Table, Output{Rows: result.Rows(t.Key), Updating: result.Updating, Name: t.Name + "/write", Omitted: t.omitted}))
+		t.attachSchema(p)
 		writeNetChanges(p)
 		result.DescribeOutput("table "+t.Name, keyWarning(t, result))
 	case *syntax.Copy:
@@ -108,6 +109,18 @@ func RejectOrder(q *syntax.Query) {
 	if q.OrderBy != nil && q.Limit == nil && q.Offset == nil && (q.Select == nil || q.Select.DistinctOn == nil) {
 		q.OrderBy[0].Expr.Fail("ORDER BY needs LIMIT here, because the destination does not keep the order of rows; remove it, or add a column with row_number()")
 	}
+}
+
+// addInsertion adds the query of INSERT INTO, without its sink.
+func (s *Session) addInsertion(p *model.Pipeline, st *syntax.Insert) (*declaredTable, *plan.Result) {
+	t, result := s.insertion(p, st, false)
+	if t.written {
+		st.Fail("an earlier statement inserts into %s; combine the queries with UNION ALL", t.Name)
+	}
+	t.written = true
+	t.omitted = t.omittedColumns(st)
+	s.hasQueries = true
+	return t, result
 }
 
 func (s *Session) insertion(p *model.Pipeline, st *syntax.Insert, explain bool) (*declaredTable, *plan.Result) {

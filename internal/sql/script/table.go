@@ -28,6 +28,10 @@ type declaredTable struct {
 	generated []*expr.Expr
 	eventTime int // the index in columns, or -1
 	written   bool
+	omitted   []string // see [Output]
+	isRead    bool
+	// schema has the inferred columns if the job stores them, and is otherwise nil.
+	schema schema
 }
 
 func (s *Session) newTable(pos syntax.Pos, name, connector string, options []syntax.Option) *declaredTable {
@@ -56,6 +60,9 @@ func (t *declaredTable) infer(pos syntax.Pos) {
 	columns, err := t.connector.Infer(t.Table)
 	pos.Check(err)
 	t.Columns, t.NotNull, t.Inferred = columns, make([]bool, len(columns)), true
+	if t.connector.StoresSchema {
+		t.schema = schemaOf(t.Table)
+	}
 }
 
 func (t *declaredTable) defineColumns() {
@@ -79,13 +86,18 @@ func indexOf(columns []*expr.Column, name syntax.Name) int {
 	return i
 }
 
-func (s *Session) createTable(c *syntax.CreateTable) {
-	connector, pos := "", c.Name.Pos
+// connectorOf returns the option connector, or "".
+func (s *Session) connectorOf(c *syntax.CreateTable) (connector string, pos syntax.Pos) {
 	for _, o := range c.Options {
 		if strings.EqualFold(o.Name.Text, "connector") {
 			connector, pos = s.optionText(o, false), o.Name.Pos
 		}
 	}
+	return connector, pos
+}
+
+func (s *Session) createTable(c *syntax.CreateTable) {
+	connector, pos := s.connectorOf(c)
 	if connector == "" {
 		c.Name.Fail("the table needs a connector, as in WITH (connector = 'file', path = 'orders.csv')")
 	}
@@ -103,7 +115,9 @@ func (s *Session) createTable(c *syntax.CreateTable) {
 			def.Name.Fail("NOT NULL is not supported for a generated column")
 		}
 	}
-	if t.Columns == nil {
+	if chosen := s.schemas[t.Name]; t.Columns == nil && chosen != nil {
+		t.setSchema(chosen)
+	} else if t.Columns == nil {
 		t.infer(c.Name.Pos)
 	}
 	t.defineColumns()
@@ -196,6 +210,7 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 	}
 	t.Used = make([]bool, len(t.Columns))
 	table.OnUse = func(needed []bool) {
+		t.isRead = true
 		if t.eventTime >= 0 { // the source itself evaluates it
 			needed[t.eventTime] = true
 		}
@@ -216,6 +231,7 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 		if err != nil {
 			return input, err
 		}
+		t.attachSchema(p)
 
 		// The table stores an invalid value as it is, but a generated column must not take it for NULL.
 		arguments := input.Columns
@@ -271,7 +287,9 @@ func (t *declaredTable) reload(p *model.Pipeline, name string) (model.PCollectio
 	for i, c := range t.Columns {
 		stored[i] = plan.RowColumn(0, i, c.Type.Kind)
 	}
-	return t.connector.Reload(p, t.Table, name), t.evals(stored)
+	loads := t.connector.Reload(p, t.Table, name)
+	t.attachSchema(p)
+	return loads, t.evals(stored)
 }
 
 // file resolves a quoted path, or a function such as read_csv.

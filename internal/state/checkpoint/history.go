@@ -1,5 +1,7 @@
 package checkpoint
 
+import "github.com/millrace/millrace/internal/resolved"
+
 // A History records what a transform has received, so that a later version of the pipeline can tell whether the
 // transform's state is still correct. It is optional: older versions neither save nor read it.
 type History struct {
@@ -23,6 +25,8 @@ type History struct {
 	SQL *Operator `json:"sql,omitempty"`
 	// Destination is set for a sink that mirrors a table.
 	Destination *Destination `json:"destination,omitempty"`
+	// Inferred is set for a transform that reads or writes an SQL table whose columns come from a database.
+	Inferred *resolved.Schema `json:"inferred,omitempty"`
 }
 
 // A Destination identifies the external table of a mirror. See package mirror.

@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/mirror"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/sourcegroup"
 	"github.com/millrace/millrace/internal/state/lineage"
 	"github.com/millrace/millrace/internal/state/schema"
@@ -59,7 +60,7 @@ func (d describer) describeNode(n *model.Node, step lineage.TransformNode) *upgr
 	out := &upgrade.Node{
 		Transform: upgrade.Transform{
 			Name: n.Name, Kind: n.Kind, Site: n.Site.String(), Description: engine.Describe(n), Marks: step.Marks, From: step.Inputs,
-			Logic: plan.LogicOf(n), Columns: plan.StoredColumnsOf(n),
+			Logic: plan.LogicOf(n), Columns: plan.StoredColumnsOf(n), Inferred: resolved.SchemaOf(n),
 		},
 		ID:             n.ID,
 		Class:          n.Class,

@@ -28,6 +28,7 @@ func Connector() streamsql.Option {
 		groups := slotGroups{}
 		s.Connectors["postgres-cdc"] = &script.Connector{
 			Name: "postgres-cdc", Infer: infer, Read: groups.read, Secrets: []string{"url"},
+			StoresSchema: true, IgnoresUnused: func(t *script.Table) bool { return !service.Skips(t) },
 			Options: []string{"table", "slot", "publication", "exclude_children", "accept_migrations", "reread", "share_slot", "on_error"},
 		}
 	}

@@ -3,6 +3,7 @@ package service
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -32,13 +33,16 @@ func InferColumns(t *script.Table, columns []ServerColumn, typeOf func(string) v
 		return nil, fmt.Errorf("the database has no table %q; correct the option table, or the database in url", t.Text("table", t.Name))
 	}
 	var fields []value.Field
-	for i, c := range columns {
+	for _, c := range columns {
 		if strings.HasSuffix(strings.TrimSuffix(c.Type, "[]"), "citext") { // its groups would differ from the database's
+			if isAdded := t.FormerColumns != nil && !slices.Contains(t.FormerColumns, c.Name); isAdded && !c.InKey {
+				continue
+			}
 			return nil, fmt.Errorf("column %s ignores case, which no type of this dialect does; declare the columns of %s, with %[1]s as text, and use lower(%[1]s) in queries", c.Name, t.Name)
 		}
 		fields = append(fields, value.Field{Name: c.Name, Type: typeOf(c.Type)})
 		if c.InKey {
-			t.Key = append(t.Key, i)
+			t.Key = append(t.Key, len(fields)-1)
 		}
 	}
 	return fields, nil

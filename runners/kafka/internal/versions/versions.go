@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -40,6 +41,9 @@ type Version struct {
 	// fingerprint, and older programs do not write them.
 	Destinations map[string]Destination `json:"destinations,omitempty"`
 	Queries      blocks.QueryParts      `json:"queries,omitempty"`
+	// Inferred has the schemas that SQL tables have taken from databases. It is not part of the fingerprint, and older
+	// programs do not write it.
+	Inferred []resolved.Schema `json:"inferred,omitempty"`
 	// Renamed maps stage names in the previous version to their new names.
 	Renamed map[string]string `json:"renamed,omitempty"`
 	// Drained reports that the input is treated as ended.
@@ -127,6 +131,9 @@ func FromJob(job *blocks.Job) (*Version, error) {
 	for _, n := range job.Plan.Pipeline.Nodes() {
 		if description := engine.Describe(n); description != "" {
 			v.Places[n.Name] = description
+		}
+		if schema := resolved.SchemaOf(n); schema != nil {
+			v.Inferred = append(v.Inferred, *schema)
 		}
 	}
 	return v, nil

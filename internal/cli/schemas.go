@@ -1,0 +1,37 @@
+package cli
+
+import (
+	"context"
+	"flag"
+	"sync"
+
+	"github.com/millrace/millrace/internal/resolved"
+	"github.com/millrace/millrace/internal/state/locate"
+	"github.com/millrace/millrace/model"
+)
+
+// StoredSchemas implements [Backend].
+func (o Options) StoredSchemas(ctx context.Context) ([]resolved.Schema, error) {
+	return locate.Schemas(ctx, *o.Restore, *o.StateDir)
+}
+
+// buildOnStoredJob builds the pipeline with access to the stored schemas. The exit code applies only if there is an error.
+func (p *Program) buildOnStoredJob(ctx context.Context, pipeline *model.Pipeline, fixed *flag.FlagSet) (int, error) {
+	if p.explain { // it reads no state, and contacts no broker
+		return ExitUsage, p.buildPipeline(pipeline, fixed)
+	}
+
+	var readErr error
+	read := sync.OnceValues(func() (all []resolved.Schema, _ error) {
+		all, readErr = p.Backend.StoredSchemas(ctx)
+		return all, readErr
+	})
+	withdraw := resolved.Offer(pipeline, resolved.StoredJob{Schemas: read, IsFrozen: p.prepareUpgrade != "", Log: p.Options.logger()})
+	defer withdraw()
+
+	err := p.buildPipeline(pipeline, fixed)
+	if readErr != nil { // it is not a mistake in the program
+		return ExitFailed, readErr
+	}
+	return ExitUsage, err
+}

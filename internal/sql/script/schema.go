@@ -1,0 +1,106 @@
+package script
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/resolved"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/model"
+)
+
+// This file converts between tables and their stored schemas.
+
+// A schema has the columns of a table that declares none.
+type schema []resolved.Column
+
+func schemaOf(t *Table) (s schema) {
+	for i, c := range t.Columns {
+		s = append(s, resolved.Column{Name: c.Name, Type: c.Type.String(), InKey: slices.Contains(t.Key, i)})
+	}
+	return s
+}
+
+func (s schema) names() []string {
+	return lists.Map(s, func(c resolved.Column) string { return c.Name })
+}
+
+// limitedTo returns the key of s, and its columns whose names the other schema has, in the other's order.
+func (s schema) limitedTo(other schema) schema {
+	names := other.names()
+	kept := slices.DeleteFunc(slices.Clone(s), func(c resolved.Column) bool { return !c.InKey && !slices.Contains(names, c.Name) })
+	slices.SortStableFunc(kept, func(a, b resolved.Column) int { return slices.Index(names, a.Name) - slices.Index(names, b.Name) })
+	return kept
+}
+
+// without returns the columns that the other schema lacks, or has with another type.
+func (s schema) without(other schema) schema {
+	return slices.DeleteFunc(slices.Clone(s), func(c resolved.Column) bool { return slices.Contains(other, c) })
+}
+
+func (s schema) String() string {
+	return strings.Join(lists.Map(s, func(c resolved.Column) string { return c.Name + " " + c.Type }), ", ")
+}
+
+// setSchema takes the place of infer.
+func (t *declaredTable) setSchema(s schema) {
+	for i, c := range s {
+		typ, ok := parseInferredType(c.Type)
+		if !ok {
+			t.Fail("connector", "column %s has the type %s, which a job cannot store; declare the columns of %s", c.Name, c.Type, t.Name)
+		}
+		t.Columns = append(t.Columns, value.Field{Name: c.Name, Type: typ})
+		if c.InKey {
+			t.Key = append(t.Key, i)
+		}
+	}
+	t.NotNull = make([]bool, len(s))
+	t.Inferred = true
+	t.schema = s
+}
+
+// attachSchema stores the schema with the transform that the connector has just added.
+func (t *declaredTable) attachSchema(p *model.Pipeline) {
+	if nodes := p.Nodes(); t.schema != nil && len(nodes) > 0 {
+		resolved.Attach(nodes[len(nodes)-1], resolved.Schema{Table: t.Name, Columns: t.schema})
+	}
+}
+
+// usedSchema returns the columns that the statements so far evaluate or write.
+func (t *declaredTable) usedSchema() (used schema) {
+	for i, c := range t.schema {
+		if t.Used[i] || t.written && !slices.Contains(t.omitted, c.Name) {
+			used = append(used, c)
+		}
+	}
+	return used
+}
+
+// needsAllColumns reports whether the source converts even the columns that no query uses.
+func (t *declaredTable) needsAllColumns() bool {
+	ignoresUnused := t.connector.IgnoresUnused != nil && t.connector.IgnoresUnused(t.Table)
+	return t.isRead && (!ignoresUnused || t.generated != nil)
+}
+
+// parseInferredType inverts [value.Type.String]. The parser of SQL lacks types that only a database has, such as enum.
+func parseInferredType(name string) (value.Type, bool) {
+	if element, isArray := strings.CutSuffix(name, "[]"); isArray {
+		t, ok := parseInferredType(element)
+		return value.ArrayOf(t), ok
+	}
+	for k := value.Bool; k <= value.JSON; k++ {
+		if k.String() == name {
+			return k.Type(), true
+		}
+	}
+	for s := value.PlainText; s <= value.Opaque; s++ {
+		if s.String() == name {
+			return s.Type(), true
+		}
+	}
+	t := value.Numeric.Type()
+	_, err := fmt.Sscanf(name, "numeric(%d,%d)", &t.Precision, &t.Scale)
+	return t, err == nil
+}

@@ -1,0 +1,111 @@
+package sqltables_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/millrace/millrace/internal/testutil/sqljob"
+)
+
+const (
+	viaCDC      = "connector = 'postgres-cdc'"
+	viaDatabase = "connector = 'database', driver = 'pgx'"
+	polledByN   = ", poll_column = 'n', poll_every = '20 ms', poll_delay = '0'"
+)
+
+// newSales returns a database with one item, which was sold once, and the rows of its table result.
+func newSales(t *testing.T) (d *database, result func() string) {
+	d = newPostgres(t)
+	d.exec(`CREATE TABLE items (id int PRIMARY KEY, note text, price numeric(10,2), n int DEFAULT 1);
+		CREATE TABLE sales (n serial PRIMARY KEY, item int DEFAULT 1, at timestamptz DEFAULT clock_timestamp());
+		CREATE TABLE result (k int PRIMARY KEY, v numeric);
+		INSERT INTO items VALUES (1, 'tea', 10);
+		INSERT INTO sales DEFAULT VALUES`)
+	return d, d.text("SELECT concat(k, ':', trim_scale(v)) FROM result ORDER BY k")
+}
+
+func TestTheScriptRestartsAfterAnUnusedColumnIsAdded(t *testing.T) {
+	const (
+		count  = "INSERT INTO result SELECT id, sum(price) FROM items GROUP BY id;"
+		joined = "INSERT INTO result SELECT item, sum(price) FROM sales JOIN items ON id = item GROUP BY item;"
+	)
+	for _, c := range []struct{ name, items, statements, want string }{
+		{"temporal join", viaCDC, "INSERT INTO result SELECT s.n, price FROM sales s JOIN items FOR SYSTEM_TIME AS OF s.at ON id = item", "1:10 3:10"},
+		{"join with a stream", viaCDC, joined, "1:20"},
+		{"lookup", viaDatabase, "INSERT INTO result SELECT s.n, price FROM sales s JOIN items FOR SYSTEM_TIME AS OF now() ON id = item", "1:10 3:10"},
+		{"own slot", viaCDC + ", share_slot = false", count, "1:10 2:5"},
+		{"polled", viaDatabase + polledByN, count, "1:10 2:5"},
+		{"listed columns", viaCDC, strings.Replace(joined, "result", "result (k, v)", 1), "1:20"},
+		{"late rows", viaCDC + ", on_error = 'skip'", "CREATE TABLE bad WITH (connector = 'rejected-rows');" + count +
+			`CREATE MATERIALIZED VIEW hours AS SELECT window_start, count(*) FROM TUMBLE(sales, at, INTERVAL '1' HOUR) GROUP BY window_start;
+			CREATE MATERIALIZED VIEW kinds AS SELECT kind, count(*) FROM bad GROUP BY kind`, "1:10 2:5"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			d, result := newSales(t)
+			dir := t.TempDir()
+
+			// The later sale advances the watermark of the stream, and matches no item.
+			const sell = "INSERT INTO sales (n, item) SELECT max(n) + 1, 0 FROM sales"
+			d.exec(sell)
+			script := "SET allow_unbounded_state = true;" + inferredTable("items", c.items) + inferredTable("result", viaDatabase) +
+				d.table("sales", "n int, item int, at timestamptz, WATERMARK FOR at AS at", polledByN) + c.statements
+			runUntil(t, script, dir, "1:10", result)
+
+			// The new column of items also makes the name item ambiguous.
+			d.exec("ALTER TABLE items ADD item int", "ALTER TABLE result ADD owner text DEFAULT 'us'",
+				"INSERT INTO items VALUES (2, 'milk', 5, 2)", "INSERT INTO sales VALUES (3)", sell)
+			runUntil(t, script, dir, c.want, result)
+			sqljob.Equal(t, d.text("SELECT DISTINCT owner FROM result")(), "us")
+		})
+	}
+}
+
+func TestStoredColumnsLastUntilAQueryNeedsOthers(t *testing.T) {
+	d, result := newSales(t)
+	saved := t.TempDir()
+	dir := t.TempDir()
+	script := inferredTable("items", viaCDC) + inferredTable("result", viaDatabase) + "INSERT INTO result SELECT id, price FROM items"
+	runUntil(t, script, saved, "1:10", result)
+
+	d.exec("CREATE EXTENSION citext", "ALTER TABLE items DROP note, ALTER n TYPE text USING 'x', ADD tax int DEFAULT 2, ADD email citext",
+		"ALTER TABLE result ADD owner text", "UPDATE items SET price = 11")
+	runUntil(t, script, dir, "1:11", result, "-restore", saved, "-forbid-rebuild")
+
+	script = strings.Replace(script, "id, price", "id, price + tax", 1)
+	runUntil(t, script, dir, "1:13", result)
+
+	d.exec("ALTER TABLE items DROP tax")
+	sqljob.Serve(t, script, dir).Fails("tax integer")
+	sqljob.Equal(t, result(), "1:13")
+}
+
+func TestKafkaWorkersKeepTheirColumns(t *testing.T) {
+	d, result := newSales(t)
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
+	sqljob.Must(t, err)
+	t.Cleanup(cluster.Close)
+	flags := []string{"-runner=kafka", "-app=shop", "-key-groups=2", "-transaction-every=20ms", "-checkpoint-every=50ms", "-brokers", cluster.ListenAddrs()[0]}
+	script := inferredTable("items", viaCDC) + inferredTable("result", viaDatabase) + "INSERT INTO result SELECT 0, sum(price) FROM items"
+	work := func(want string) {
+		t.Helper()
+		worker := sqljob.Start(t, script, flags...)
+		worker.Await(want, d.text("SELECT trim_scale(coalesce(v, 0)) FROM result"))
+		worker.Stop()
+	}
+	work("10")
+	d.exec("ALTER TABLE items ADD tax int", "ALTER TABLE result ADD owner text", "INSERT INTO items VALUES (2, 'milk', 5)")
+	work("15")
+
+	// A used column needs millrace upgrade, with the same script as the old and the new program.
+	d.exec("ALTER TABLE items ALTER price TYPE numeric(12,4)", "INSERT INTO items VALUES (3, 'salt', 0.0049)")
+	sqljob.Start(t, script, flags...).Fails("price numeric(12,4)", "millrace upgrade")
+	sqljob.Equal(t, result(), "0:15")
+	dir := t.TempDir()
+	for _, half := range []string{"-prepare-upgrade", "-complete-upgrade"} {
+		sqljob.Run(t, script, slices.Concat(flags, []string{half, dir})...)
+	}
+	work("15.0049")
+}

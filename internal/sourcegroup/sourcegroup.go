@@ -10,7 +10,11 @@
 // Invariant: a checkpoint becomes durable only if Hold has reported a position between two transactions.
 package sourcegroup
 
-import "github.com/millrace/millrace/model/source"
+import (
+	"context"
+
+	"github.com/millrace/millrace/model/source"
+)
 
 // A Member is a source that can share a transaction log with others. On a runner that does not call BeginAttempt, it reads
 // by itself.
@@ -30,4 +34,12 @@ type Member interface {
 type Snapshotting interface {
 	// NeedsSnapshot reports whether the source starts with such a read, given its saved splits, which may be nil.
 	NeedsSnapshot(saved []source.Split) bool
+}
+
+// A Successor is a member that takes over from the sources that an upgrade drops. A table with other columns has a new
+// source, which must use the database and the log of the former one.
+type Successor interface {
+	// Succeed is called in each attempt, before the job changes its state or its sinks. Replaced has the splits of the source
+	// that this one replaces, or is nil. Dropped has those of all dropped sources, of any connector.
+	Succeed(ctx context.Context, replaced, dropped []source.Split) error
 }

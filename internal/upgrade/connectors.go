@@ -54,3 +54,9 @@ func isOtherDestination(saved Transform, n *Node) bool {
 func (u *planner) hasPendingOutput(n *Node) bool {
 	return slices.Contains(u.old.PendingSinks, n.Name)
 }
+
+// ReadsTableOf reports whether the named source reads the same SQL table as n, from the same input.
+func (s *Stored) ReadsTableOf(source string, n *Node) bool {
+	saved := findTransform(s.Transforms, source)
+	return saved != nil && n.KeyedTable != "" && saved.KeyedTable == n.KeyedTable && saved.Description == n.Description
+}

@@ -23,6 +23,10 @@ type memberSource struct {
 	index            int // in group.members
 	sharing          Sharing
 	namesPublication bool // Options.Publication was set
+
+	// predecessor is the position of the source that this one replaces, or nil. Dropped has those of all dropped sources.
+	predecessor *memberPosition
+	dropped     []memberPosition
 }
 
 // A memberPosition is the stored form of a member's progress. With a slot of its own, that is a plain position.

@@ -65,8 +65,8 @@ func (s *groupStream) run(ctx context.Context) error {
 func (s *groupStream) chooseSlot() (*capture, error) {
 	first := slices.MinFunc(s.tables, func(a, b *groupTable) int { return cmp.Compare(a.Slot, b.Slot) })
 	o := first.Options
-	if t := s.firstOnSharedSlot(); t != nil && !s.isTakenOutside(t.state.position.SharedSlot) {
-		o.Slot = t.state.position.SharedSlot
+	if former := s.formerSharedSlot(); former != "" && !s.isTakenOutside(former) {
+		o.Slot = former
 	}
 	if !first.namesPublication {
 		o.Publication = o.Slot
@@ -114,6 +114,8 @@ func (s *groupStream) openReader(ctx context.Context, slot *capture) error {
 	if err != nil {
 		return err
 	}
+	s.warnOfFormerSlots(ctx, slot.Slot)
+	s.unpublishRemovedTables(ctx, src)
 	s.reader = src.newReader(positions, false)
 	s.reader.WakeBy(s.attempt.wake)
 	return nil
@@ -167,7 +169,11 @@ func (s *groupStream) logJoining(ctx context.Context, t *groupTable, shared stri
 		log.Info("reading a table that is new to the shared slot", "table", t.Table, "slot", shared)
 		return
 	}
-	log.Warn("the table moves to the shared slot, and is read again", "table", t.Table, "slot", shared,
+	t.warnOfMove(ctx, former, shared)
+}
+
+func (t *groupTable) warnOfMove(ctx context.Context, former, shared string) {
+	ctxlog.FromContext(ctx).Warn("the table moves to the shared slot, and is read again", "table", t.Table, "slot", shared,
 		"to do", fmt.Sprintf("after the next checkpoint, run SELECT pg_drop_replication_slot('%s'), because the former slot retains WAL", former))
 }
 

@@ -116,7 +116,7 @@ func (d *directorySaver) checkCompatibility(in checkpoint.Inspection) (err error
 	if err := d.upgrade.Diff.Err(d.AllowDropped); err != nil {
 		return permanentError{err}
 	}
-	return nil
+	return d.upgrade.HandOverSources(d.Context)
 }
 
 // warnOfClockRewind logs a warning if the restored processing time is ahead of the clock.

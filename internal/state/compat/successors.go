@@ -1,0 +1,41 @@
+package compat
+
+import (
+	"context"
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/sourcegroup"
+	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/internal/upgrade"
+	"github.com/millrace/millrace/model/source"
+)
+
+// HandOverSources gives the positions of the dropped sources to each [sourcegroup.Successor], which may reject the upgrade.
+func (u *Upgrade) HandOverSources(ctx context.Context) error {
+	dropped := slices.DeleteFunc(slices.Clone(u.manifest.Sources), func(s checkpoint.Source) bool {
+		return slices.ContainsFunc(u.job.Nodes, func(n *upgrade.Node) bool { return n.Name == s.Name })
+	})
+	for _, n := range u.plan.Pipeline.Nodes() {
+		spec, isSource := n.Spec.(engine.SourceSpec)
+		if !isSource {
+			continue
+		}
+		successor, ok := source.As[sourcegroup.Successor](spec.Reads())
+		if !ok {
+			continue
+		}
+
+		var replaced, all []source.Split
+		for _, s := range dropped {
+			all = append(all, s.Splits...)
+			if u.old.ReadsTableOf(s.Name, u.job.Nodes[n.ID]) {
+				replaced = s.Splits
+			}
+		}
+		if err := successor.Succeed(ctx, replaced, all); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -66,10 +66,12 @@ func read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input
 	if shown == nil {
 		shown = []int{0}
 	}
+	hasServerTypes := t.Inferred && !strings.Contains(t.Required("driver"), "sqlite") // SQLite does not enforce types
 	rows := service.Read(p, t, src, service.Format[[]sql.NullString]{
-		Untimed: true,
-		Locate:  func(texts *[]sql.NullString) string { return service.LocateRow(t, *texts, shown) },
-		Input:   func(texts *[]sql.NullString) string { return service.TextsAsJSON(t, withHexBytes(t, *texts)) },
+		Untimed:     true,
+		CheckSchema: func(texts *[]sql.NullString) error { return service.CheckNumbers(t, *texts, hasServerTypes) },
+		Locate:      func(texts *[]sql.NullString) string { return service.LocateRow(t, *texts, shown) },
+		Input:       func(texts *[]sql.NullString) string { return service.TextsAsJSON(t, withHexBytes(t, *texts)) },
 		Decode: func(_ context.Context, texts *[]sql.NullString, e *service.Element) (err error) {
 			e.Row, err = service.RowFromTexts(t, withHexBytes(t, *texts))
 			return err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/usercode"
 	"github.com/millrace/millrace/io/sqlio"
 	"github.com/millrace/millrace/io/tables/internal/service"
 	"github.com/millrace/millrace/model"
@@ -22,6 +23,9 @@ func reload(p *model.Pipeline, t *script.Table, name string) model.PCollection[[
 	return transforms.Map(loads, func(texts map[int][]sql.NullString) []value.Row {
 		rows := make([]value.Row, len(texts))
 		for i := range rows {
+			if err := service.CheckNumbers(t, texts[i], false); err != nil {
+				panic(usercode.Failure{Err: err})
+			}
 			row, err := service.RowFromTexts(t, withHexBytes(t, texts[i]))
 			if err != nil {
 				value.Fail("table %s: %s: %v", t.Name, service.LocateRow(t, texts[i], shown), err)

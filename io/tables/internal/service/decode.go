@@ -218,6 +218,8 @@ func RowWithInvalid(t *script.Table, texts []sql.NullString) (value.Row, error) 
 	for i, c := range t.Columns {
 		v, err := FromText(t, i, texts[i])
 		switch {
+		case !t.Used[i] && wouldRound(c.Type, texts[i].String): // an edit may use the stored value
+			value.SetInvalid(b, i)
 		case err == nil:
 			b = value.Set(b, 0, i, c.Type.Kind, v)
 		case slices.Contains(t.Key, i):

@@ -103,6 +103,8 @@ func Names(t *script.Table) (names []string) {
 type Format[M any] struct {
 	// Decode sets the Row and Deleted fields of an element. It is called concurrently.
 	Decode func(context.Context, *M, *Element) error
+	// CheckSchema, if not nil, is called before Decode. Its error ends the job, whatever the option on_error.
+	CheckSchema func(*M) error
 	// Skipped, if not nil, sets the Event and FormerRow fields for an invalid message.
 	Skipped func(context.Context, *M, *Element)
 	// Locate describes a message in an error.
@@ -134,6 +136,11 @@ func Read[M any](p *model.Pipeline, t *script.Table, src source.Source[M], f For
 	reject := Rejecter(p, t)
 	collects := t.CollectsRejected
 	var rows source.Source[Element] = &decodingSource[M]{src, func(ctx context.Context, m *M, e *Element) (bool, error) {
+		if f.CheckSchema != nil {
+			if err := f.CheckSchema(m); err != nil {
+				return false, err
+			}
+		}
 		invalid := decode(ctx, m, e)
 		if invalid == nil {
 			return true, nil

@@ -1,0 +1,90 @@
+package service
+
+import (
+	"database/sql"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/transforms"
+)
+
+// This file detects numbers that show a wider type in the database than in the script. That is not a fault of one row, so
+// it is never skipped or quarantined.
+
+// CheckNumbers returns an error if a column that a query uses would be rounded. If the table has the types that the server
+// enforced at the job's start, a number that is out of range is such an error too.
+func CheckNumbers(t *script.Table, texts []sql.NullString, hasServerTypes bool) error {
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		if !t.Used[i] || !texts[i].Valid {
+			continue
+		}
+		if text := texts[i].String; wouldRound(c.Type, text) || hasServerTypes && exceedsType(c.Type, text) {
+			return transforms.NoDeadLetter(transforms.Permanent(widenedError(t, c, text)))
+		}
+	}
+	return nil
+}
+
+func widenedError(t *script.Table, c *value.Field, text string) error {
+	if t.Inferred {
+		return fmt.Errorf("table %s: column %s has the value %.50s, so its type is no longer %v; start the job again, so that it takes the current types from the server",
+			t.Name, c.Name, text, c.Type)
+	}
+	return fmt.Errorf("table %s: column %s has the value %.50s, which %v would round; declare the column with its type in the database, and use round() in queries that need fewer digits",
+		t.Name, c.Name, text, c.Type)
+}
+
+// wouldRound reports whether a number, or one in an array, has more decimal places than a numeric type.
+func wouldRound(t value.Type, text string) bool {
+	for t.Kind == value.Array {
+		t = t.Elem()
+	}
+	if t.Kind != value.Numeric || t.Precision == 0 {
+		return false
+	}
+	for number := range strings.SplitSeq(text, ",") {
+		if exceedsScale(strings.Trim(number, "{}[] "), t.Scale) {
+			return true
+		}
+	}
+	return false
+}
+
+func exceedsScale(number string, scale int) bool {
+	if strings.ContainsAny(number, "eE") {
+		if f, err := strconv.ParseFloat(number, 64); err == nil {
+			number = strconv.FormatFloat(f, 'f', -1, 64)
+		}
+	}
+	_, fraction, _ := strings.Cut(number, ".")
+	fraction = strings.TrimRight(fraction, "0")
+	if len(fraction) <= scale || strings.Trim(number, "+-.0123456789") != "" { // the conversion reports a text that is not a number
+		return false
+	}
+
+	// SQLite stores decimals as doubles, so 0.30000000000000004 stands for 0.30.
+	const digitsOfDouble = 15
+	excess := fraction[scale:]
+	isBinaryError := len(number) > digitsOfDouble && (strings.HasPrefix(excess, "00000") || strings.HasPrefix(excess, "99999"))
+	return !isBinaryError
+}
+
+// exceedsType reports whether a database's text of a value does not fit an exact numeric type.
+func exceedsType(t value.Type, text string) bool {
+	if !t.Kind.IsInteger() && (t.Kind != value.Numeric || t.Precision == 0 || text == "NaN") {
+		return false
+	}
+	whole, fraction, _ := strings.Cut(text, ".")
+	if len(strings.TrimRight(fraction, "0")) > t.Scale {
+		return true
+	}
+	if t.Kind == value.Numeric {
+		return len(strings.TrimLeft(whole, "-0")) > t.Precision-t.Scale
+	}
+	_, err := value.ParseInput(t, whole, nil)
+	return err != nil
+}

@@ -43,11 +43,17 @@ func (j *job) onWorkerFailure(err error) {
 	}
 }
 
-// findReportedFailure returns the bundle error whose first line appears in the runner's error message, or nil if there
+// prismStalledMessage is Prism's error for a job that cannot progress. After a failed bundle, it may replace the bundle's error.
+const prismStalledMessage = "nothing in progress and no refreshes"
+
+// findReportedFailure returns the bundle error that has caused the runner's error message, or nil if there
 // is none.
 func (f *bundleFailures) findReportedFailure(problem string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if len(f.list) > 0 && strings.Contains(problem, prismStalledMessage) { // Prism retries no bundle, so the first failure is the cause
+		return f.list[0]
+	}
 	for i := len(f.list) - 1; i >= 0; i-- {
 		first, _, _ := strings.Cut(f.list[i].Error(), "\n")
 		if strings.Contains(problem, first) {

@@ -21,6 +21,9 @@ func TestErrorComesFromThePortableRunner(t *testing.T) {
 	if err := f.findReportedFailure("out of memory"); err != nil {
 		t.Errorf("for an error that no bundle reported: got %v", err)
 	}
+	if err := f.findReportedFailure("nothing in progress and no refreshes with non zero pending elements: 68"); err != cause {
+		t.Errorf("for a job that has stalled on Prism: got %v, want %v", err, cause)
+	}
 	for i := range 2 * maxKeptFailures {
 		f.add(fmt.Errorf("failure %d", i))
 	}

@@ -46,6 +46,12 @@ func (t *keyGroupTask) reportCounts(r *bundleContext, transform string, n *model
 	t.reportedCounts[n] = now
 }
 
+// hasInputEnded reports whether the key group's input has ended, in this bundle or an earlier one. A task with side inputs
+// does not save its input watermark, so after it is reopened only its output watermark shows the end.
+func (t *keyGroupTask) hasInputEnded(result *blocks.BundleResult) bool {
+	return t.watermark >= fnapi.EndOfGlobalWindow || max(result.Reached, result.Watermark) >= model.EndOfGlobalWindow
+}
+
 // setTimers updates the timers that have changed. The end-of-input timer also carries the watermark hold for output
 // that the task has yet to emit.
 func (t *keyGroupTask) setTimers(b *keyedBundle, g int, result *blocks.BundleResult) {
@@ -70,7 +76,7 @@ func (t *keyGroupTask) setTimers(b *keyedBundle, g int, result *blocks.BundleRes
 		b.hasProcessingTimer.Store(true)
 		setClock(clock)
 	}
-	if result.Reached >= model.EndOfGlobalWindow || t.watermark >= fnapi.EndOfGlobalWindow {
+	if t.hasInputEnded(result) {
 		// Runners wait for pending timers even after the input ends. If the stage has never set a processing-time timer, it
 		// must not set one now, because Flink would never fire the timer and the job would hang.
 		switch {

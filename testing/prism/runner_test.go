@@ -17,9 +17,6 @@ import (
 )
 
 func open(t *testing.T, s runnertest.Setup) runners.Runner {
-	if strings.HasSuffix(t.Name(), "/model/side_input") {
-		t.Skip(`known failure: the stage's last timers do not fire, and Prism ends the job with "nothing in progress"`)
-	}
 	driver, _ := runners.NewDriver("prism")
 	driver.AddFlags(flag.NewFlagSet("", flag.PanicOnError)) // sets the defaults
 	s.CheckpointEvery = 100 * time.Millisecond

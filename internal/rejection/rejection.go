@@ -23,7 +23,8 @@ type Row struct {
 	ID     string
 	Reason error
 	// Conflicts is set if the row was rejected because of other rows, as by a foreign key. It may be accepted once other
-	// sinks have committed.
+	// sinks have committed. A runner may sweep uncommitted output before it repeats such a commit, so the committable must
+	// contain the rows.
 	Conflicts bool
 	// Element is the row as JSON. If JSON cannot represent the row, Element is nil and Text describes it.
 	Element json.RawMessage
@@ -142,7 +143,7 @@ func (e *Error) Error() string {
 func (q Quarantine) Remedy() string {
 	switch {
 	case q.Store == nil:
-		return "change the destination so that it accepts the row; only the direct runner with a state directory can quarantine a row at its commit"
+		return "change the destination so that it accepts the row; only the direct runner with a state directory and the Kafka runner can quarantine a row at its commit"
 	case q.Scope == NoRows:
 		return "the row is in a checkpoint, so correcting the input or the program does not remove it: change the destination so that it accepts the row, " +
 			"or restart with -quarantine-after 1 (millrace.Options.QuarantineAfter), which writes such rows to a file and commits the others"

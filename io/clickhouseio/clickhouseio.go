@@ -61,7 +61,7 @@ const maxRowsPerBlock = 1_000_000
 // is exactly once for queries with FINAL, and fails if the table cannot represent it.
 //
 // If the server cannot parse a row, or the row violates a constraint, the commit's error names it. With
-// -quarantine-after, the direct runner quarantines the row instead, and the sink inserts the others.
+// -quarantine-after, the direct and Kafka runners quarantine the row instead, and the sink inserts the others.
 //
 // Cost: the rows between two checkpoints are held in memory and stored in the checkpoint's manifest. Each task makes at
 // least one insert per checkpoint in which it has rows.

@@ -30,7 +30,7 @@ import (
 // is called concurrently.
 //
 // If the receiver will never accept the element, wrap the error in transforms.Permanent. With -quarantine-after, the
-// direct runner then quarantines the element, and delivery continues.
+// direct runner or the Kafka runner then quarantines the element, and delivery continues.
 type Deliver[T any] func(ctx context.Context, key string, v T) error
 
 // Sink returns a sink that delivers each shard's elements in the order in which they were written. Keys start with

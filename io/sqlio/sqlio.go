@@ -68,7 +68,7 @@ func Write[T any](c model.PCollection[T], db *sql.DB, name string, apply Apply[T
 // checkpoint or after a restore.
 //
 // If the database rejects a row, as for a value that is too long or a violated constraint, the error names that row.
-// With -quarantine-after, the direct runner quarantines the row instead, and the sink commits the others. The sink
+// With -quarantine-after, the direct and Kafka runners quarantine the row instead, and the sink commits the others. The sink
 // finds the row by calling apply with fewer rows under a savepoint. To reject a row itself, apply wraps its error in
 // [transforms.Permanent].
 //

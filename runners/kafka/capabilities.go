@@ -14,7 +14,7 @@ func (Runner) Capabilities() runners.Capabilities {
 		Runner: "the Kafka runner",
 		Supported: []runners.Capability{
 			runners.UnboundedInput, runners.Inboxes, runners.Recovery, runners.EditDetection, runners.Queries,
-			runners.BoundedAcknowledgements, runners.Quarantine, runners.LiveReports, runners.ScriptedInput,
+			runners.BoundedAcknowledgements, runners.SinkQuarantine, runners.Quarantine, runners.LiveReports, runners.ScriptedInput,
 		},
 		Remedies: map[runners.Capability]string{
 			runners.Savepoints: "use `millrace savepoint` or `-save-to`",

@@ -81,6 +81,8 @@ type keyGroupCommitBatch struct {
 	// claimed decides a race between the transaction that tries to commit these writes and the groupWorker that abandons
 	// them. Only the first to set it proceeds.
 	claimed *atomic.Bool
+	// committed is set for a batch of rejected rows. The transaction closes it, and does not notify the key group.
+	committed chan struct{}
 }
 
 func newGroupWorker(s *session, index int) *groupWorker {
@@ -154,6 +156,9 @@ func (u *groupWorker) openKeyGroup(saved changelog.RecoveredState) (err error) {
 	host := keygroup.Host{Context: kafkautil.WithRecordCollector(u.ctx, &u.sinkRecords), Owner: randomHex(8), Taken: s.onAcknowledged, Enter: u.timeMeter.enterStage, Shares: s.rateLimitShares, Wake: func() { u.readerHasInput.Store(true); u.wake.send() }}
 	if s.script == nil || s.isFinishingInFlightOnly() { // scripted sources must be deterministic
 		host.Clock = time.Now
+	}
+	if s.quarantinesRejectedRows() {
+		host.CommitRejected = u.commitRejected
 	}
 	if u.localStore != nil {
 		host.Table, host.Memory = u.localStore.Table, s.memory

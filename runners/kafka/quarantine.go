@@ -65,20 +65,24 @@ func (p *quarantineState) recordElementFailure(a *application, err error) (exemp
 	return p.exemptedFailures < a.QuarantineAfter*a.KeyGroups, err // each key group may have a poison element, and any may fail first
 }
 
-// quarantineRecords returns the Kafka records for quarantined elements, truncated if too large.
+// quarantineRecords returns the Kafka records for quarantined elements.
 func (s *session) quarantineRecords(list []engine.QuarantinedElement) (records []*kgo.Record) {
 	for _, a := range list {
-		r := poison.RecordOf(a, time.Now())
-		value := encodeQuarantined(r)
-		if len(value) > changelog.MaxRecordBytes {
-			const maxTextLen = 16 << 10
-			r.Text = fmt.Sprintf("%.*s... (cut: the record had %d bytes)", maxTextLen, string(r.Element)+r.Text, len(value))
-			r.Element, r.Key, r.Error, r.Next = nil, nil, fmt.Sprintf("%.*s", maxTextLen, r.Error), fmt.Sprintf("%.*s", maxTextLen, r.Next)
-			value = encodeQuarantined(r)
-		}
-		records = append(records, &kgo.Record{Topic: s.quarantineTopic(), Key: []byte(r.Transform), Value: value})
+		records = append(records, s.quarantineRecord(poison.RecordOf(a, time.Now())))
 	}
 	return records
+}
+
+// quarantineRecord returns the Kafka record for r, truncated if too large.
+func (s *session) quarantineRecord(r poison.Record) *kgo.Record {
+	value := encodeQuarantined(r)
+	if len(value) > changelog.MaxRecordBytes {
+		const maxTextLen = 16 << 10
+		r.Text = fmt.Sprintf("%.*s... (cut: the record had %d bytes)", maxTextLen, string(r.Element)+r.Text, len(value))
+		r.Element, r.Key, r.Error, r.Next = nil, nil, fmt.Sprintf("%.*s", maxTextLen, r.Error), fmt.Sprintf("%.*s", maxTextLen, r.Next)
+		value = encodeQuarantined(r)
+	}
+	return &kgo.Record{Topic: s.quarantineTopic(), Key: []byte(r.Transform), Value: value}
 }
 
 func encodeQuarantined(r poison.Record) []byte {
@@ -97,8 +101,8 @@ func (s *session) logQuarantined(list []engine.QuarantinedElement) {
 }
 
 // logQuarantineInDoubt logs the quarantined elements of a transaction whose commit failed but may have taken effect.
-func (s *session) logQuarantineInDoubt(list []engine.QuarantinedElement) {
-	if len(list) > 0 {
-		s.Logger.Warn("elements may have been quarantined, but the cluster has not confirmed it; check the quarantine topic for them", "elements", len(list), "topic", s.quarantineTopic())
+func (s *session) logQuarantineInDoubt(elements int) {
+	if elements > 0 {
+		s.Logger.Warn("elements may have been quarantined, but the cluster has not confirmed it; check the quarantine topic for them", "elements", elements, "topic", s.quarantineTopic())
 	}
 }

@@ -112,6 +112,7 @@ func (s *session) commit() error {
 	}
 	for _, p := range t.commitBatches {
 		s.logQuarantined(p.Quarantined)
+		s.logRejected(p.Rejected)
 	}
 	s.flow.recordSent(t.lastBlock, t.blockBytes, time.Now())
 	s.mu.Lock()
@@ -131,6 +132,10 @@ func (s *session) commit() error {
 		}
 	}
 	for _, p := range t.commitBatches {
+		if p.committed != nil {
+			close(p.committed)
+			continue
+		}
 		p.worker.batchCommitted.Store(true)
 		p.worker.wake.send()
 	}
@@ -247,7 +252,7 @@ func (t *transaction) requestCommit() error {
 	})()
 	if err := t.producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		for _, p := range t.commitBatches {
-			t.logQuarantineInDoubt(p.Quarantined)
+			t.logQuarantineInDoubt(len(p.Quarantined) + len(p.Rejected.Rows))
 		}
 		return fmt.Errorf("committing a transaction: %w", err)
 	}

@@ -77,7 +77,10 @@ func TestAFalseDeclarationFails(t *testing.T) {
 	const variable = "MILLRACE_TEST_MISDECLARED"
 	if os.Getenv(variable) != "" {
 		open := kafkaRunners(t)
-		runnertest.Check(t, runnertest.Config{Open: func(t *testing.T, s runnertest.Setup) runners.Runner { return misdeclared{open(t, s)} }})
+		runnertest.Check(t, runnertest.Config{Open: func(t *testing.T, s runnertest.Setup) runners.Runner {
+			s.QuarantineAfter = 0
+			return misdeclared{open(t, s)}
+		}})
 		return
 	}
 	for subtest, want := range map[string]string{

@@ -29,6 +29,8 @@ type CommitBatch struct {
 	Snapshot *Snapshot
 	// Quarantined holds the quarantined elements.
 	Quarantined []engine.QuarantinedElement
+	// Rejected is set only in a batch for [Host.CommitRejected].
+	Rejected RejectedRows
 	// Sent holds the record values to send, by destination key group.
 	Sent [][][]byte
 	// SentElements is the number of elements in Sent, by destination key group.
@@ -90,7 +92,7 @@ func (g *Group) TakeCommitBatch(c CommitBatchOptions) (p *CommitBatch, err error
 	g.changelog.writeValue("owners", append(slices.Clip(g.previousOwners), g.host.Owner))
 	isEmpty := len(g.changelog.entry) == 0 && len(p.broadcasts) == 0 && g.outgoingBytes == 0 && g.quarantined == nil
 	g.needsAck, g.dirty, g.commitImmediately, g.outgoingBytes = false, false, false, 0
-	if isEmpty { // everything is already committed
+	if isEmpty && !slices.ContainsFunc(g.stages, g.hasCommitToRetry) { // everything is already committed
 		return nil, engine.CallWithRecover(func() error { g.acknowledgeSources(c.Last); return g.notifyTasksCommitted() })
 	}
 	p.Sent, g.outgoingRecords = g.outgoingRecords, make([][][]byte, len(g.outgoingRecords))

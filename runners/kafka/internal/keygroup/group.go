@@ -30,7 +30,7 @@ type Host struct {
 	Owner string
 	// Wake signals that a split has new elements. Any goroutine may call it.
 	Wake func()
-	// Clock measures the duration of steps (step.go). If it is nil, a step processes a whole record.
+	// Clock measures the duration of steps (step.go) and of postponed commits. If it is nil, a step processes a whole record.
 	Clock func() time.Time
 	// Taken is called when a key group acknowledges that it has processed its records before offset.
 	Taken func(group int, offset int64)
@@ -45,6 +45,9 @@ type Host struct {
 	// Memory, if set, makes the tasks spill to their tables. The worker must apply each committed batch to the local store
 	// before it calls [Group.NotifyCommitted].
 	Memory *blocks.MemoryPool
+	// CommitRejected commits a batch of rejected rows, which consumes no input, and waits for its transaction. It is called
+	// during [Group.NotifyCommitted]. If it is nil, a rejected row is an error.
+	CommitRejected func(*CommitBatch) error
 }
 
 // A Group is an open key group. It is not safe for concurrent use. After an error, it may only be inspected and

@@ -34,6 +34,8 @@ type sinkBuffer struct {
 	lossErr              error           // reports lost sink output; returned only once the changelog has recorded the loss
 	hasUncommittedWrites bool            // the sink has written since the last committed batch
 	counts               map[*model.Node]engine.Counts
+	quarantine           *sinkQuarantine
+	postponed            *postponedCommit // nil unless a row of the prepared output conflicts with other rows
 }
 
 // A savedSinkState is a sink's state in the changelog, apart from its blocks.
@@ -60,7 +62,11 @@ type savedCommittable struct {
 const sinkBufferFlushBytes, maxSinkBufferBytes = 16 << 20, 32 << 20
 
 func (g *Group) openSinkBuffer(s *stage, n *model.Node, local bool) error {
-	sp := &sinkBuffer{sink: n, bypassesShuffle: local, blocks: restoreBlockBuffer(g.changelog.takeRestoredValue(s.valueName("spool"))), nextFlushAt: model.MaxTimestamp, counts: map[*model.Node]engine.Counts{}}
+	quarantine, err := g.openSinkQuarantine(s, n)
+	if err != nil {
+		return err
+	}
+	sp := &sinkBuffer{sink: n, quarantine: quarantine, bypassesShuffle: local, blocks: restoreBlockBuffer(g.changelog.takeRestoredValue(s.valueName("spool"))), nextFlushAt: model.MaxTimestamp, counts: map[*model.Node]engine.Counts{}}
 	if s.sinkBuf = sp; sp.blocks.size > 0 { // flush restored elements now, or a key group that moves often would never write them
 		sp.nextFlushAt = model.MinTimestamp
 	}
@@ -188,6 +194,9 @@ func (g *Group) commitSink(s *stage) error {
 	if sp.lossErr != nil {
 		return sp.lossErr
 	}
+	if sp.postponed != nil && !g.hasCommitToRetry(s) {
+		return nil
+	}
 	if sp.saved.Prepared != nil || !g.ownershipConfirmed {
 		g.dirty, g.commitImmediately = true, g.commitImmediately || !g.ownershipConfirmed || g.index == 0 && !s.outputWatermark.sinkHasCommitted || g.sinkInputWatermark(s) == model.MaxTimestamp
 	}
@@ -196,11 +205,12 @@ func (g *Group) commitSink(s *stage) error {
 		list = append(list, sink.Committable{Shard: sink.Shard{Index: p.Index, Of: p.Of, Resumed: p.Resumed, FirstPrepare: p.FirstPrepare, Owner: p.Owner}, Data: p.Data})
 	}
 	if list != nil {
-		err := g.handleCommitError(sp, sp.sink.Spec.(engine.SinkSpec).Commit(g.host.Context, list))
-		if err != nil || sp.lossErr != nil {
+		err := g.handleCommitError(sp, g.commitOrPostpone(sp, list))
+		if err != nil || sp.lossErr != nil || sp.postponed != nil {
 			return err
 		}
 		sp.saved.Prepared, sp.saved.Lost = nil, false
+		sp.quarantine.clear()
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -101,7 +102,7 @@ func (j *job) openAndRun(ctx context.Context) error {
 		return j.addRemedyToError(err)
 	}
 	j.warnings = diagnostics.NewWarningLogger(j.pipeline, j.Logger)
-	j.unmet.Warn(j.Logger)
+	j.warnOfUnmetNeeds()
 	diagnostics.WarnWindowedTables(j.pipeline, j.Logger)
 	diagnostics.WarnUnnamedTransforms(j.pipeline, j.Logger)
 	diagnostics.WarnSQL(j.pipeline, j.Logger)
@@ -141,6 +142,12 @@ func (j *job) openAndRun(ctx context.Context) error {
 		j.logExitWithoutElements(err, len(all) == 1)
 	}
 	return err
+}
+
+// warnOfUnmetNeeds omits the cleanup of mirrors, because a mirror has its own warning if its destination may have other rows.
+func (j *job) warnOfUnmetNeeds() {
+	isMirrorCleanup := func(u runners.UnmetNeed) bool { return u.Capability == runners.MirrorCleanup }
+	slices.DeleteFunc(slices.Clone(j.unmet), isMirrorCleanup).Warn(j.Logger)
 }
 
 // logExitWithoutElements logs advice when a worker exits without having processed an element.

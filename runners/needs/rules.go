@@ -78,11 +78,11 @@ var rules = []rule{{
 	remedy:      "if readers must never see such a result, use the direct runner with -state-dir",
 }, {
 	capability:          runners.CompleteCommits,
-	isNeededBy:          func(t transform) bool { return plan.HasWithholdsFailures(t.Node) && t.isUnbounded() && t.feedsSink() },
-	neededBy:            "SQL on an unbounded input that is updated",
+	isNeededBy:          func(t transform) bool { return t.hasFallibleExpression() && t.isUnbounded() && t.feedsSink() },
+	neededBy:            "an SQL expression that can fail, on an unbounded input that is updated",
 	lack:                "keeps committing if an expression fails on a row",
 	consequence:         "committed results would lack a failing row until it is corrected",
-	remedy:              "nothing if no expression can fail; otherwise guard it, as with try_cast or nullif, or use the direct runner",
+	remedy:              "use the direct runner with -state-dir, replace a cast with try_cast, or accept the omission with SET on_error = 'skip'",
 	concernsStoredState: true,
 	ofStatement:         true,
 }, {
@@ -192,6 +192,16 @@ func (t transform) isUnboundedTableOfGo() bool {
 	rows := t.Outputs[0]
 	isTable := hasRetractions(rows) && engine.IsGlobalWindowFn(rows.Windowing.Strategy.Windows)
 	return isTable && len(rows.Consumers) > 0 && !slices.ContainsFunc(t.Inputs, hasRetractions)
+}
+
+// hasFallibleExpression reports whether t withholds failing rows, unless the SQL compiler has annotated it as infallible.
+func (t transform) hasFallibleExpression() bool {
+	for _, annotation := range t.Functions {
+		if _, ok := annotation.(interface{ HasNoFailingExpression() }); ok {
+			return false
+		}
+	}
+	return plan.HasWithholdsFailures(t.Node)
 }
 
 func (t transform) isExclusiveMirror() bool {

@@ -32,7 +32,9 @@ var examples = map[runners.Capability]example{
 		write(sum(transforms.Table(t.read(new(feed)), name)))
 	}, recoverable},
 	runners.MirrorCleanup: {func(t *trial, name model.Option) {
-		writeTo(transforms.Table(t.read(boundedFeed("a=1"))), exclusiveMirror{newStore()}, name)
+		out := newStore()
+		out.counts[model.KVOf("surplus", 1)] = 1
+		writeTo(transforms.Table(t.read(boundedFeed("a=1"))), exclusiveMirror{out}, name)
 	}, nil},
 	runners.Queries: {func(t *trial, name model.Option) {
 		queries.Publish(sum(t.read(boundedFeed("a=1"))), "sums", name)
@@ -96,11 +98,9 @@ func checkLack(t *trial, capability runners.Capability) {
 	if got := t.job.Report().Unmet; !slices.Contains(got, need) {
 		t.Errorf("the report has the unmet needs %v, want %q", got, need)
 	}
-	warnings := 0
-	for line := range strings.Lines(t.log.String()) {
-		if strings.Contains(line, "level=WARN") && strings.Contains(line, need.Text) && strings.Contains(line, need.Line) {
-			warnings++
-		}
+	warnings := t.countWarnings(need.Text, need.Line)
+	if warnings == 0 && capability == runners.MirrorCleanup { // a runner may instead warn when it finds rows in the destination
+		warnings = t.countWarnings("is not compared with the result", need.Line)
 	}
 	if warnings != 1 {
 		t.Errorf("the log has %d warnings for %q, want 1", warnings, need)
@@ -109,6 +109,16 @@ func checkLack(t *trial, capability runners.Capability) {
 	if capability == runners.Savepoints || capability == runners.Draining {
 		checkRequestFails(t, capability == runners.Draining)
 	}
+}
+
+// countWarnings returns the number of logged warnings with the given text and source location.
+func (t *trial) countWarnings(text, location string) (count int) {
+	for line := range strings.Lines(t.log.String()) {
+		if strings.Contains(line, "level=WARN") && strings.Contains(line, text) && strings.Contains(line, location) {
+			count++
+		}
+	}
+	return count
 }
 
 // checkRequestFails checks that a running job rejects a request for a savepoint, and continues.

@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners/kafka"
 	"github.com/millrace/millrace/runners/needs"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
@@ -62,4 +65,16 @@ func TestTheDirectRunnerWarnsWithoutAStateDirectory(t *testing.T) {
 	inMemory := Config{Open: func(_ *testing.T, s Setup) runners.Runner { return direct.Runner{Logger: s.Logger} }}
 	checkLack(newTrial(t, inMemory), runners.WholeTransactions)
 	checkLack(newTrial(t, inMemory), runners.MirrorCleanup)
+}
+
+func TestTheKafkaRunnerWarnsOnceOfAnExclusiveMirror(t *testing.T) {
+	cluster := kfake.MustCluster(kfake.NumBrokers(1))
+	t.Cleanup(cluster.Close)
+	trial := newTrial(t, Config{Open: func(_ *testing.T, s Setup) runners.Runner {
+		return kafka.Runner{Brokers: cluster.ListenAddrs(), App: "app", KeyGroups: 1, Logger: s.Logger}
+	}})
+	checkLack(trial, runners.MirrorCleanup)
+	if n := trial.countWarnings("a mirror", "main.go:42"); n != 1 {
+		t.Errorf("the log has %d warnings for the mirror, want 1", n)
+	}
 }

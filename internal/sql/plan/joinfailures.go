@@ -32,6 +32,7 @@ func (j *joinBuilder) withWithheldFailures() *relation {
 		return matches || err != nil
 	}))
 	r.require(r.eval(expr.Logic("and", j.Residual...)))
+	r.hasFallibleJoinCondition = slices.ContainsFunc(j.Residual, r.isFallible)
 	return r
 }
 
@@ -79,7 +80,7 @@ func (j *joinBuilder) withoutFailedPairs(pairs model.PCollection[Pair]) model.PC
 	}
 
 	rows := checked(failed.input.filterMap(raise, j.names.Named("join conditions")))
-	stages.Annotate(rows.Collection().Producer, stages.WithholdsFailures{})
+	j.withholdFailures(rows.Collection().Producer, slices.ContainsFunc(j.Residual, failed.isFallible))
 	return rows
 }
 

@@ -27,6 +27,8 @@ type relation struct {
 	mixed bool
 	// cannotFail is set if the selection of r has no error for any row.
 	cannotFail bool
+	// hasFallibleJoinCondition is set if where has the compiled condition of a join, and that condition may fail.
+	hasFallibleJoinCondition bool
 }
 
 type compiledColumn struct {

@@ -249,7 +249,7 @@ func (b *builder) selected(r *relation, key, row layout, label string) model.PCo
 	}
 	rows := checked(r.input.filterMap(apply, opts...))
 	if isUpdating {
-		stages.Annotate(rows.Collection().Producer, stages.WithholdsFailures{})
+		b.withholdFailures(rows.Collection().Producer, r.isSelectionFallible(key, row))
 	} else if s := r.batchSelection(key.complete(), row.complete(), b.Interrupt); s != nil {
 		stages.Annotate(rows.Collection().Producer, stages.MapsBatches{NewMapper: s.newMapper})
 	}

@@ -19,10 +19,11 @@ var totalOperations = []string{
 
 // mayFail reports whether an operation of e may fail for some row.
 func mayFail(e *expr.Expr) bool {
-	return !isTotal(e) || slices.ContainsFunc(e.Args, mayFail)
+	return !IsTotal(e) || slices.ContainsFunc(e.Args, mayFail)
 }
 
-func isTotal(e *expr.Expr) bool {
+// IsTotal reports whether the operation of e accepts all values of its arguments.
+func IsTotal(e *expr.Expr) bool {
 	switch {
 	case e.IsCast():
 		return IsWidening(e.Args[0].Type, e.Type)

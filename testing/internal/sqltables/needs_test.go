@@ -42,3 +42,45 @@ CREATE MATERIALIZED VIEW shops AS SELECT shop, count(*) FROM orders GROUP BY sho
 	sqljob.Contains(t, explain(true, onKafka...), "the Kafka runner does not keep the transactions of a database whole")
 	sqljob.Lacks(t, explain(false, onKafka...), "transactions")
 }
+
+func TestExplainWarnsOnlyOfExpressionsThatCanFail(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("SHOP_URL", "postgres:///shop?host="+dir)
+	warns := func(settings, query string) bool {
+		path := filepath.Join(dir, "job.sql")
+		sqljob.Must(t, os.WriteFile(path, fmt.Appendf(nil, `%s
+CREATE TABLE t (id bigint PRIMARY KEY, s text) WITH (connector = 'postgres-cdc', url = env('SHOP_URL'));
+CREATE TABLE o (id bigint, s text) WITH (connector = 'file', path = '%s/o.csv', change_column = 'change');
+INSERT INTO o %s;`, settings, dir, query), 0o600))
+		var out strings.Builder
+		if code := sqlcommand.Run([]string{"-runner=distributed", "-explain", "-f", path}, &out, &out, pgtable.Connector(), filetable.Connector()); code != 0 {
+			t.Fatalf("exit code %d: %s", code, &out)
+		}
+		return strings.Contains(out.String(), "keeps committing")
+	}
+
+	for _, c := range []struct {
+		query   string
+		canFail bool
+	}{
+		{"SELECT * FROM t", false},
+		{"SELECT id / 2, lower(s) FROM t WHERE id > 3 AND s IS NOT NULL", false},
+		{"SELECT count(*), s FROM t GROUP BY s", false},
+		{"SELECT try_cast(s AS bigint), nullif(s, '') FROM t", false},
+		{"SELECT a.id, b.s FROM t a JOIN t b ON a.s = b.s AND coalesce(a.id, b.id) > 1", false},
+		{"SELECT a.id, b.s FROM t a LEFT JOIN t b ON a.s = b.s AND coalesce(a.id, b.id) > 1", false},
+		{"SELECT s::bigint, s FROM t", true},
+		{"SELECT * FROM t WHERE 1 / id > 0", true},
+		{"SELECT max(n), s FROM (SELECT id + 1 AS n, s FROM t) x GROUP BY s", true},
+		{"SELECT (SELECT b.id FROM t b WHERE b.s = a.s), s FROM t a", true},
+		{"SELECT a.id, b.s FROM t a JOIN t b ON a.s = b.s AND a.id / b.id > 1", true},
+		{"SELECT a.id, b.s FROM t a LEFT JOIN t b ON a.s = b.s AND a.id / b.id > 1", true},
+	} {
+		if got := warns("", c.query); got != c.canFail {
+			t.Errorf("%s: warns is %v, want %v", c.query, got, c.canFail)
+		}
+		if warns("SET on_error = 'skip';", c.query) {
+			t.Errorf("%s: the remedy does not remove the warning", c.query)
+		}
+	}
+}

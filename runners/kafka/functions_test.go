@@ -108,15 +108,34 @@ func TestAFunctionThatReadsTheClockDoesNotPreventARestart(t *testing.T) {
 	keyedByDay := func(c pairs) pairs {
 		return transforms.Map(c, func(kv pair) pair { return model.KVOf(kv.Key+100*day.Load(), kv.Value) })
 	}
+	// An unmatched retraction that is still in flight would change the digests again after the permission.
+	updatesAllRows := func(n int64, change func(*kafka.Runner)) {
+		w.feed.release(n)
+		m := w.start(change)
+		w.until("all rows are written", func() bool {
+			rows := to.rows()
+			for key := range int64(20) {
+				got, want := rows[key+100*day.Load()], n*splits-20+key
+				if key%splits == splits-1 { // this split ends on the first day
+					got, want = rows[key], 20+key
+				}
+				if got != want {
+					return false
+				}
+			}
+			return true
+		})
+		m.stop()
+	}
 	w.deploy("first", to, keyedByDay)
-	w.updatesRows(20, to, nil)
+	updatesAllRows(20, nil)
 	day.Add(1)
-	w.updatesRows(40, to, nil)
+	updatesAllRows(40, nil)
 
 	// In another program, the function cannot be told from a changed one. The permission is needed only once.
 	w.deploy("second", to, keyedByDay)
 	w.start(nil).fails(`-allow-partial "` + sinkHelper)
-	w.updatesRows(60, to, func(r *kafka.Runner) { r.AllowPartial = sinkHelper + ",rows" })
+	updatesAllRows(60, func(r *kafka.Runner) { r.AllowPartial = sinkHelper + ",rows" })
 	w.deploy("third", to, keyedByDay)
 	w.updatesRows(80, to, nil)
 }

@@ -23,7 +23,8 @@ var goTerms = regexp.MustCompile(`model\.|kafka\.Runner|-state-dir|/insert|/writ
 
 func wantScriptTerms(t *testing.T, text string) {
 	t.Helper()
-	if term := goTerms.FindString(text); term != "" {
+	// Workers have no state directory, but a warning may suggest another runner.
+	if term := goTerms.FindString(strings.ReplaceAll(text, "the direct runner with -state-dir", "")); term != "" {
 		t.Errorf("the script has no %q:\n%s", term, text)
 	}
 }

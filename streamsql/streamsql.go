@@ -62,6 +62,13 @@ type Option func(*script.Session)
 // Otherwise such a query is a construction error. The statement SET allow_unbounded_state = true has the same effect.
 func AllowUnboundedState() Option { return func(s *script.Session) { s.AllowUnboundedState = true } }
 
+// PlanVersion selects the version of the planner, like the statement SET plan_version. Under millrace.Main, a new job gets
+// the latest version, and a stored job keeps its own. Other programs build their pipeline before they know the job, and
+// get version 1 without this option. See docs/sql/plans.md.
+func PlanVersion(version int) Option {
+	return func(s *script.Session) { syntax.Pos{}.Check(s.SetPlanVersion(version)) }
+}
+
 // Query adds a query to p, and returns its result: tables... -> PCollection[T]. Each column of the result needs a field of
 // T with its name, ignoring case and underscores, and each field needs a column. Other statements, such as CREATE VIEW and
 // SET, may precede the query.

@@ -32,7 +32,7 @@ type Backend interface {
 	// Role returns the selected runner, and the part that this process plays.
 	Role() Role
 	// StoredSchemas returns the inferred schemas of the job that a pipeline would continue.
-	StoredSchemas(context.Context) ([]resolved.Schema, error)
+	StoredSchemas(context.Context) (resolved.Record, error)
 
 	Run(context.Context, *model.Pipeline) (runners.Report, error)
 	Start(context.Context, *model.Pipeline) (runners.Job, error)

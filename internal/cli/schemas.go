@@ -11,22 +11,21 @@ import (
 )
 
 // StoredSchemas implements [Backend].
-func (o Options) StoredSchemas(ctx context.Context) ([]resolved.Schema, error) {
+func (o Options) StoredSchemas(ctx context.Context) (resolved.Record, error) {
 	return locate.Schemas(ctx, *o.Restore, *o.StateDir)
 }
 
 // buildOnStoredJob builds the pipeline with access to the stored schemas. The exit code applies only if there is an error.
 func (p *Program) buildOnStoredJob(ctx context.Context, pipeline *model.Pipeline, fixed *flag.FlagSet) (int, error) {
-	if p.explain { // it reads no state, and contacts no broker
-		return ExitUsage, p.buildPipeline(pipeline, fixed)
-	}
-
 	var readErr error
-	read := sync.OnceValues(func() (all []resolved.Schema, _ error) {
-		all, readErr = p.Backend.StoredSchemas(ctx)
-		return all, readErr
+	read := sync.OnceValues(func() (record resolved.Record, _ error) {
+		if p.explain { // it reads no state, and contacts no broker
+			return resolved.Record{IsNew: true}, nil
+		}
+		record, readErr = p.Backend.StoredSchemas(ctx)
+		return record, readErr
 	})
-	withdraw := resolved.Offer(pipeline, resolved.StoredJob{Schemas: read, IsFrozen: p.prepareUpgrade != "", Log: p.Options.logger()})
+	withdraw := resolved.Offer(pipeline, resolved.StoredJob{Read: read, IsFrozen: p.prepareUpgrade != "", Log: p.Options.logger()})
 	defer withdraw()
 
 	err := p.buildPipeline(pipeline, fixed)

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"reflect"
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/binding"
@@ -12,6 +13,8 @@ import (
 type KeyedSpec[K comparable, V any] struct {
 	Hash   func(*K) uint64
 	Layout *binding.Layout
+	// IsSweep, if set, selects the elements that go to all tasks, whatever their key, and there to KeyedCalls.Sweep.
+	IsSweep func(*V) bool
 	// Calls returns the functions that invoke the user's code in one task. The outs argument lists the consumers of each
 	// output, and s gives the user's code access to its state cells.
 	Calls func(op *Op, outs [][]any, s binding.Scope) KeyedCalls[K, V]
@@ -30,6 +33,10 @@ type KeyedCalls[K comparable, V any] struct {
 	Replay func(m *model.Meta, f *KeyedFiring) (outdated bool)
 	// Packed is nil unless the transform keeps its rows outside its state cell.
 	Packed PackedRows
+	// PackedType, if not nil, is the type that Packed has for each key.
+	PackedType reflect.Type
+	// Sweep returns the effect of an element on all packed rows, or nil if it concerns only its key. It is set with IsSweep.
+	Sweep func(e *KeyedElement[K, V]) *Sweep
 }
 
 // A KeyedElement is an element and its key, as delivered to the task that owns the key.
@@ -78,7 +85,7 @@ func (f KeyedFiring) String() string {
 //go:noinline
 func NewKeyedExchange[K comparable, V any](s *KeyedSpec[K, V]) *Exchange {
 	return &Exchange{
-		sender:   func(op *Op, port int) any { return newKeyedSender[K, V](op, port, s.Hash) },
+		sender:   func(op *Op, port int) any { return newKeyedSender[K, V](op, port, s.Hash, s.IsSweep) },
 		receiver: func(op *Op, outs [][]any) Receiver { return newKeyedReceiver(s, op, outs) },
 		batches:  [2]any{(*Records[KeyedElement[K, V]])(nil)},
 		layout:   s.Layout,
@@ -89,10 +96,17 @@ func NewKeyedExchange[K comparable, V any](s *KeyedSpec[K, V]) *Exchange {
 // newKeyedSender sends an element once for each of its windows, since state is kept by window.
 //
 //go:noinline
-func newKeyedSender[K comparable, V any](op *Op, port int, hash func(*K) uint64) any {
+func newKeyedSender[K comparable, V any](op *Op, port int, hash func(*K) uint64, isSweep func(*V) bool) any {
 	out := newExchangeOutput[KeyedElement[K, V]](op, port)
 	return ExplodeWindows(op, op.Node.Inputs[port].Windowing, Emit[model.KV[K, V]](func(m *model.Meta, kv *model.KV[K, V]) {
 		h := hash(&kv.Key)
+		if isSweep != nil && isSweep(&kv.Value) {
+			for task := range out.batches {
+				r := appendRecordForTask(out, task)
+				r.Hash, r.Key, r.Meta, r.Value = h, kv.Key, *m, kv.Value
+			}
+			return
+		}
 		r := appendRecordForTask(out, out.writer.taskOf(h))
 		r.Hash, r.Key, r.Meta, r.Value = h, kv.Key, *m, kv.Value
 	}))
@@ -101,8 +115,11 @@ func newKeyedSender[K comparable, V any](op *Op, port int, hash func(*K) uint64)
 func newKeyedReceiver[K comparable, V any](s *KeyedSpec[K, V], op *Op, outs [][]any) Receiver {
 	g, drop := newKeyedOp(op, s.Layout, new(backend.Index[K])), newDroppedEmitter[K, V](op, outs)
 	calls := s.Calls(op, outs, g.frame)
-	g.processBatch = func(batch any) { processKeyedRecords(g, batch, calls.Process, drop) }
+	g.processBatch = func(batch any) { processKeyedRecords(g, batch, calls.Process, calls.Sweep, drop) }
 	g.onReplay, g.packed = calls.Replay, calls.Packed
+	if g.packed != nil {
+		g.configurePackedRows(calls.PackedType)
+	}
 	g.setCallbacks(calls.OnTimer, calls.OnExpiry)
 	return g
 }
@@ -126,7 +143,7 @@ func (g *keyedOp) setCallbacks(onTimer, onExpiry func(m *model.Meta, f *KeyedFir
 }
 
 // processKeyedRecords processes the records of a batch. It is the generic part of keyedOp.
-func processKeyedRecords[K comparable, V any](g *keyedOp, batch any, process func(m *model.Meta, e *KeyedElement[K, V]) error, drop droppedElementEmitter) {
+func processKeyedRecords[K comparable, V any](g *keyedOp, batch any, process func(m *model.Meta, e *KeyedElement[K, V]) error, sweepOf func(*KeyedElement[K, V]) *Sweep, drop droppedElementEmitter) {
 	keys := g.keys.Keys.(*backend.Index[K])
 	rows := batch.(*Records[KeyedElement[K, V]]).Rows
 	for i := range rows {
@@ -143,6 +160,9 @@ func processKeyedRecords[K comparable, V any](g *keyedOp, batch any, process fun
 		}
 		g.call.meta = r.Meta
 		g.op.Enter(&g.call.meta, r)
+		if sweepOf != nil && g.trySweep(sweepOf(r)) {
+			continue
+		}
 		k, isNew := keys.FindOrInsert(r.Hash, &r.Key)
 		g.call.k = k
 		g.keys.PrepareForUpdate(k, isNew)

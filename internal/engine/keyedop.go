@@ -48,7 +48,8 @@ type keyedOp struct {
 	freeTimersAndTTLs []*timersAndTTLs      // free list
 
 	packed           PackedRows // nil unless the transform packs its rows
-	queuedPackedKeys entrySet   // the keys that have a queue entry
+	writesShortRows  bool
+	queuedPackedKeys entrySet // the keys that have a queue entry
 
 	prefetchBuf []backend.Entry // keys to prefetch
 	prefetcher  prefetcher

@@ -9,7 +9,7 @@ import (
 // This file is keyedOp's path for the rows of a table. A key has one state cell in the global window, and at most one
 // timer, which removes the key. Its state is therefore packed into one array element, without a window or timers.
 //
-// Invariant: a key has a window only while it is decoded, encoded or replayed. The stored form is that of any keyedOp.
+// Invariant: a key has a window only while it is decoded, encoded or replayed. Any keyedOp can read the stored form.
 
 // PackedRows holds the rows of a transform's keys, by key number. The transform's Process callback gets that number from
 // [Op.PackedKey], and must not use its state cells.

@@ -35,7 +35,7 @@ func QueryableTableInfoOf(n *model.Node) *QueryableTableInfo {
 //go:noinline
 func NewQueryableTableExchange[K comparable, V any](p *QueryableTableInfo, hash func(*K) uint64) *Exchange {
 	return &Exchange{
-		sender:    func(op *Op, port int) any { return newKeyedSender[K, V](op, port, hash) },
+		sender:    func(op *Op, port int) any { return newKeyedSender[K, V](op, port, hash, nil) },
 		receiver:  func(op *Op, _ [][]any) Receiver { return newQueryableTableReceiver[K, V](op, p, hash) },
 		batches:   [2]any{(*Records[KeyedElement[K, V]])(nil)},
 		tableInfo: p,

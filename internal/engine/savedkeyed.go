@@ -41,10 +41,7 @@ func (g *keyedOp) newCodec() (backend.ValueCodec, error) {
 // appendKey appends the windows of key k, as a []savedKeyedWindow.
 func (g *keyedOp) appendKey(dst []byte, k backend.Entry) (_ []byte, err error) {
 	if g.isPacked(k) {
-		w := g.unpack(k)
-		dst, err = g.appendOpenWindow(appendLen(dst, 1), w.number, true)
-		g.freeWindow(w)
-		return dst, err
+		return g.appendPackedKey(dst, k)
 	}
 	open := g.windows.openWindows(k)
 	dst = appendLen(dst, len(open))

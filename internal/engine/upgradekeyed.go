@@ -27,6 +27,9 @@ func (e keyedCodec) Append(dst []byte, _ backend.Values, k backend.Entry) ([]byt
 
 // Decode implements [backend.ValueCodec].
 func (e keyedCodec) Decode(src []byte, _ backend.Values, k backend.Entry) ([]byte, error) {
+	if isShortRow(src) {
+		return e.decodeShortRow(src, k, e.currentMapping)
+	}
 	r := fieldReader{src: src}
 	for n := r.readLen(); n > 0 && r.err == nil; n-- {
 		if e.window.read(&r); r.err == nil {
@@ -39,6 +42,9 @@ func (e keyedCodec) Decode(src []byte, _ backend.Values, k backend.Entry) ([]byt
 
 // decodeOlderSchema is Decode for data saved with an earlier schema.
 func (e keyedCodec) decodeOlderSchema(src []byte, k backend.Entry, read backend.ValueDecoder, mapping *cellMapping) ([]byte, error) {
+	if isShortRow(src) {
+		return e.decodeShortRow(src, k, mapping)
+	}
 	var saved []savedKeyedWindow
 	rest, err := read(src, &saved)
 	for i := 0; i < len(saved) && err == nil; i++ {

@@ -1,7 +1,8 @@
-// Package resolved carries the schemas that a job has taken from databases to its next start. SQL attaches each schema to
-// a transform, the runner stores it, and the program offers the stored schemas while it builds the next pipeline.
+// Package resolved carries what SQL has decided for a job to its next start: the schemas that it has taken from databases,
+// and the version of its plans. SQL attaches them to transforms, the runner stores them, and the program offers them while
+// it builds the next pipeline.
 //
-// Invariant: stored state is read only if a script asks for the schemas.
+// Invariant: stored state is read only if a script asks for it.
 package resolved
 
 import (
@@ -17,6 +18,8 @@ type Schema struct {
 	// Table is the name in the script.
 	Table   string   `json:"table"`
 	Columns []Column `json:"columns"`
+	// Stored names the columns that the table's state has. It is nil if the state has all of them.
+	Stored []string `json:"stored,omitempty"`
 }
 
 // A Column has the name of its type in SQL.
@@ -44,10 +47,54 @@ func SchemaOf(n *model.Node) *Schema {
 	return nil
 }
 
+type planVersion struct {
+	plan.Annotation
+	number int
+}
+
+// AttachPlanVersion makes runners store the version of the SQL plan that has added the transform n.
+func AttachPlanVersion(n *model.Node, version int) { plan.Annotate(n, planVersion{number: version}) }
+
+// PlanVersionOf returns the version that is attached to n, or 0.
+func PlanVersionOf(n *model.Node) int {
+	for _, object := range n.Functions {
+		if v, ok := object.(planVersion); ok {
+			return v.number
+		}
+	}
+	return 0
+}
+
+// A Record is what a job has stored. The zero value stands for a job that may have run without storing anything.
+type Record struct {
+	// IsNew is set if the job has no state yet.
+	IsNew   bool
+	Schemas []Schema
+	// PlanVersion is the lowest version of any transform that has one, or 0.
+	PlanVersion int
+}
+
+// Add includes the values of one transform, which may be nil and 0.
+func (r *Record) Add(schema *Schema, planVersion int) {
+	if schema != nil {
+		r.Schemas = append(r.Schemas, *schema)
+	}
+	if planVersion != 0 && (r.PlanVersion == 0 || planVersion < r.PlanVersion) {
+		r.PlanVersion = planVersion
+	}
+}
+
+// RecordOf returns the record that a job with the pipeline p stores.
+func RecordOf(p *model.Pipeline) (r Record) {
+	for _, n := range p.Nodes() {
+		r.Add(SchemaOf(n), PlanVersionOf(n))
+	}
+	return r
+}
+
 // A StoredJob is the job that a pipeline will continue.
 type StoredJob struct {
-	// Schemas returns nil if the job has not run, or has not stored any.
-	Schemas func() ([]Schema, error)
+	Read func() (Record, error)
 	// IsFrozen is set if the pipeline must be the one that has stored the state, even if the databases have changed.
 	IsFrozen bool
 	Log      *slog.Logger

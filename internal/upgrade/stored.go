@@ -64,6 +64,8 @@ type Transform struct {
 	KeyedTable string
 	// Inferred is set if the transform reads or writes an SQL table whose columns come from a database.
 	Inferred *resolved.Schema
+	// PlanVersion is the version of the SQL plan that has added the transform, or 0.
+	PlanVersion int
 
 	// A checkpoint has the whole graph.
 

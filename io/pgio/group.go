@@ -39,11 +39,13 @@ const (
 //
 // State: as for TextUpserts.
 func GroupedTextUpserts[K comparable](p *model.Pipeline, g *SlotGroup, sharing Sharing, o Options, columns TextColumns, key func([]sql.NullString) K, opts ...model.Option) (out model.PCollection[model.KV[K, *[]sql.NullString]]) {
-	m := &memberSource{
-		cdcSource: newUpsertSource(newTextCapture(o, columns), key),
-		group:     g, index: len(g.members), sharing: sharing, namesPublication: o.Publication != "",
-	}
-	g.members = append(g.members, m)
+	m := g.addMember(sharing, o, newUpsertSource(newTextCapture(o, columns), key))
 	p.InScope(p.ScopeName("pgio.TextUpserts", opts), func() { out = upserts(m.read(p), o.Table, key) })
 	return out
+}
+
+func (g *SlotGroup) addMember(sharing Sharing, o Options, src *cdcSource[[]sql.NullString]) *memberSource {
+	m := &memberSource{cdcSource: src, group: g, index: len(g.members), sharing: sharing, namesPublication: o.Publication != ""}
+	g.members = append(g.members, m)
+	return m
 }

@@ -233,7 +233,7 @@ func (s *groupStream) addChange(c *tableChange, at model.Timestamp) {
 	}
 	if !typed.Op.appliesToAllRows() {
 		typed.Row = c.change.Row.([]sql.NullString)
-		if stored := t.state.position; stored.HashesGoKeys || stored.Unread {
+		if stored := t.state.position; t.hashGoKey != nil && (stored.HashesGoKeys || stored.Unread) {
 			typed.KeyHash = t.hashGoKey(typed.Row)
 		}
 	}

@@ -250,9 +250,13 @@ func (c *capture) checkSlotIsWithinWAL(status slotStatus) error {
 // because a key can move to another shard unless p.HashesGoKeys is set. Its deletion from the old shard must not win.
 func (p position) rereadRowTime() model.Timestamp { return p.Time.Add(time.Microsecond) }
 
+// rereadID identifies a reread by its rereadRowTime, which is later than that of any other. Its rows and markers carry the ID
+// in place of an LSN, because a group may change their times. The rows of the initial snapshot have 0.
+func rereadID(rowTime model.Timestamp) uint64 { return uint64(rowTime) }
+
 // sendMarker sends beginReread or endReread, which the position follows.
 func (s *session[T]) sendMarker(ctx context.Context, op Op, at model.Timestamp, after position) error {
-	marker := changeWithPosition[T]{Change: Change[T]{Op: op}, table: s.index, timestamp: at}
+	marker := changeWithPosition[T]{Change: Change[T]{Op: op, LSN: rereadID(at.Add(time.Microsecond))}, table: s.index, timestamp: at}
 	return s.sendBatch(ctx, &batch[T]{base: after, items: []changeWithPosition[T]{marker}})
 }
 

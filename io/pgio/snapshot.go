@@ -242,7 +242,7 @@ func (s *session[T]) readSnapshotChunks(ctx context.Context, db conn, base posit
 				return err
 			}
 			b.keys = d.appendKey(b.keys, values)
-			b.items = append(b.items, changeWithPosition[T]{Change: Change[T]{Op: op, Row: row, KeyHash: hashKey(b.keys[from:])}, table: s.index, timestamp: at, keyStart: from, keyEnd: len(b.keys)})
+			b.items = append(b.items, changeWithPosition[T]{Change: Change[T]{Op: op, Row: row, LSN: rereadID(at), KeyHash: hashKey(b.keys[from:])}, table: s.index, timestamp: at, keyStart: from, keyEnd: len(b.keys)})
 			for _, v := range values {
 				size += len(v)
 			}

@@ -15,11 +15,11 @@ import (
 // StoredSchemas returns the inferred schemas of the application, or else those of the checkpoint to restore.
 //
 // Not for users.
-func (r Runner) StoredSchemas(ctx context.Context) ([]resolved.Schema, error) {
+func (r Runner) StoredSchemas(ctx context.Context) (resolved.Record, error) {
 	r = r.withDefaults()
 	client, err := r.newClient()
 	if err != nil {
-		return nil, err
+		return resolved.Record{}, err
 	}
 	defer client.Close()
 	a := &application{Runner: r}
@@ -32,12 +32,13 @@ func (r Runner) StoredSchemas(ctx context.Context) ([]resolved.Schema, error) {
 		return r.addRemedyToError(err)
 	})
 	if err != nil {
-		return nil, err
+		return resolved.Record{}, err
 	}
 	if len(all) == 0 {
 		return locate.Schemas(ctx, r.Restore, "")
 	}
-	return all[len(all)-1].Inferred, nil
+	last := all[len(all)-1]
+	return resolved.Record{Schemas: last.Inferred, PlanVersion: last.PlanVersion}, nil
 }
 
 // readPlansIfPresent needs only the plans topic, because an interrupted upgrade may have deleted the others.

@@ -175,9 +175,9 @@ func (b Backend) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff
 }
 
 // StoredSchemas implements [cli.Backend].
-func (b Backend) StoredSchemas(ctx context.Context) ([]resolved.Schema, error) {
+func (b Backend) StoredSchemas(ctx context.Context) (resolved.Record, error) {
 	if read := b.traits().storedSchemas; read != nil {
 		return read(ctx)
 	}
-	return nil, nil
+	return resolved.Record{}, nil
 }

@@ -79,7 +79,7 @@ type traits struct {
 	// monitorsItself is set if the runner applies the options Progress and Stop.
 	monitorsItself bool
 	// storedSchemas is nil unless the runner stores inferred schemas.
-	storedSchemas func(context.Context) ([]resolved.Schema, error)
+	storedSchemas func(context.Context) (resolved.Record, error)
 	// run, if not nil, replaces Submit and Wait when nothing needs the job's handle.
 	run func(context.Context, *model.Pipeline) (runners.Report, error)
 }

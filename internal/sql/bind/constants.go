@@ -43,6 +43,9 @@ type ClockUse struct {
 // ConstantClock returns the first use of the time of the script in a query that has been built, or nil.
 func (q *Query) ConstantClock() *ClockUse { return firstConstant(q.clockUses) }
 
+// ReadsClock reports whether the query uses the current time.
+func (q *Query) ReadsClock() bool { return len(q.clockUses) > 0 }
+
 func firstConstant(uses []*ClockUse) *ClockUse {
 	for _, use := range uses {
 		if use.isConstant {

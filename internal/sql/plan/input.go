@@ -40,6 +40,8 @@ type Input struct {
 	// MayHaveInvalid is set if a column outside the key can be [value.Value.IsInvalid]. The table stores such a value, and
 	// only a query that uses it fails. That error is withheld like any other, so correcting the row in the source is enough.
 	MayHaveInvalid bool
+	// IsStored is set if the connector stores the table. The elements are then its current rows and their retractions.
+	IsStored bool
 	// HasValidKeys is set if the source guarantees that no column of the primary key is NULL.
 	HasValidKeys bool
 	// Rejected, if set, has a [RejectedRow] for each row that the source has skipped.
@@ -136,6 +138,8 @@ type Table struct {
 	// ReadsRejected is set for the table of rejected rows, which has no Open function.
 	ReadsRejected bool
 
+	// NeedsHistory is set once a query reads the table whose state could not be computed again from current rows.
+	NeedsHistory bool
 	// OnUse, if set, is called with the columns that each scan evaluates, even if it shares its source.
 	OnUse func(needed []bool)
 
@@ -167,6 +171,9 @@ func (t *Table) inputKind(pos syntax.Pos, p *model.Pipeline) physical.InputKind 
 		pos.Check(cmp.Or(err, ErrReported))
 	}
 	t.kind = new(input.kind())
+	if input.IsStored { // the plan does not depend on who stores the rows
+		t.kind.Updating = false
+	}
 	return *t.kind
 }
 

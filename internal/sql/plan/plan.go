@@ -37,6 +37,8 @@ type Catalog struct {
 	Transient bool
 	// Memory is the budget of those operators. Nil means the default.
 	Memory *spill.Memory
+	// Version selects among the plans that are not transient.
+	Version *Version
 
 	// SkipsFailingRows is set by SET on_error = 'skip'.
 	SkipsFailingRows bool
@@ -184,6 +186,7 @@ func (r *Result) Rows(key []int) model.PCollection[Pair] {
 	}
 	rows := r.builder.rows(r.relation, layout{exprs: keys, isKey: true}, layout{exprs: r.exprs})
 	r.recordStatement(rows.Collection().Producer)
+	r.builder.Version.record(rows.Collection().Producer)
 	return rows
 }
 
@@ -191,6 +194,7 @@ func (r *Result) Rows(key []int) model.PCollection[Pair] {
 func (r *Result) RowsToConvert() model.PCollection[Pair] {
 	rows := r.builder.rows(r.relation, layout{isKey: true}, layout{exprs: r.exprs, isNotRetained: areWords(r.exprs...)})
 	r.recordStatement(rows.Collection().Producer)
+	r.builder.Version.record(rows.Collection().Producer)
 	return rows
 }
 

@@ -112,7 +112,7 @@ func (b *builder) scan(n *physical.Node, s *physical.Scan) *relation {
 	t := s.Table.(*Table)
 	o := b.open(t, n, s.InOrder)
 	input := o.input
-	if s.StoresRows {
+	if s.StoresRows && !input.IsStored {
 		input = b.currentRows(t, n, o)
 	}
 	r := tableRelation(t, n, input)

@@ -15,19 +15,30 @@ import (
 
 // rewritten returns the plan of q after the rules that apply to it.
 func (c *Catalog) rewritten(q bind.Query) *logical.Node {
-	// Moving or copying a condition would change which failing and late rows are skipped and reported.
-	if !c.Transient || c.SkipsFailingRows || !isStatic(q.Node, map[*logical.Shared]bool{}) {
-		rewriter := c.Rewriter
-		if c.SkipsFailingRows || c.RejectedTable != "" {
-			rewriter.Disabled = append(slices.Clip(rewriter.Disabled), rewrite.ImplyKeyFilters)
-		}
-		return rewriter.Rewrite(q.Node)
-	}
+	inputs := reachOf(q.Node)
+	inputs.markTables()
 	results := slices.Clone(q.Exprs)
 	for _, key := range q.Order {
 		results = append(results, key.Expr)
 	}
-	return c.RewriteTransient(q.Node, results)
+
+	// Moving or copying a condition would change which failing and late rows are skipped and reported.
+	reportsRows := c.SkipsFailingRows || c.RejectedTable != ""
+	hasStaticInput := func() bool { return isStatic(q.Node, map[*logical.Shared]bool{}) }
+
+	// Below an operator that stores a stream, a condition would discard rows that a later edit needs.
+	isOverTables := !inputs.dependsOnHistory && !inputs.limitsRules && !q.ReadsClock()
+
+	rewriter := c.Rewriter
+	switch {
+	case c.Transient && !c.SkipsFailingRows && hasStaticInput():
+		return rewriter.RewriteTransient(q.Node, results)
+	case reportsRows:
+		rewriter.Disabled = append(slices.Clip(rewriter.Disabled), rewrite.ImplyKeyFilters)
+	case inputs.tables != nil && (isOverTables || hasStaticInput()) && c.Version.AtLeast(TablesVersion):
+		return rewriter.RewriteWithoutStatistics(q.Node, results)
+	}
+	return rewriter.Rewrite(q.Node)
 }
 
 // isStatic reports whether the result of n depends only on the rows of bounded tables, and not on how they arrive. The map

@@ -3,8 +3,9 @@
 // rule matches, the conditions stay above the node.
 //
 // Invariant: a rule does not change the rows of a query. The names of stored state depend on the rewritten plan, so a new
-// rule must not change the plan of a job that has a state directory; see package naming. New rules therefore apply only
-// to transient plans, whose tables are bounded and whose state no later run reads.
+// rule must not change the plan of a job that has a state directory; see package naming. A new or changed rule therefore
+// needs a new plan version, unless it applies only to transient plans, whose state no later run reads. RewriteWithoutStatistics
+// must disable it until then.
 package rewrite
 
 import (
@@ -88,6 +89,13 @@ func (r *Rewriter) RewriteTransient(root *logical.Node, results []*expr.Expr) *l
 		pruneSharedColumns(root, results)
 	}
 	return root
+}
+
+// RewriteWithoutStatistics is like RewriteTransient, but its result depends only on the query, so a job can store its
+// state. The tables may change, if they have primary keys.
+func (r *Rewriter) RewriteWithoutStatistics(root *logical.Node, results []*expr.Expr) *logical.Node {
+	stable := Rewriter{Disabled: append(slices.Clip(r.Disabled), OrderJoinsBySize, PushSemiJoinDown)}
+	return stable.RewriteTransient(root, results)
 }
 
 func (r *Rewriter) isEnabled(name Rule) bool { return !slices.Contains(r.Disabled, name) }

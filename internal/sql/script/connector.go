@@ -32,6 +32,10 @@ type Connector struct {
 	// Read adds a source with the given transform name. Needed marks the columns that the queries use. If the table has an
 	// event time, it must be the timestamp of each element, and the watermark must trail it by the table's Delay.
 	Read func(p *model.Pipeline, t *Table, name string, needed []bool) (plan.Input, error)
+	// ReadTable, if set, can replace Read for a table with a primary key, if IgnoresUnused holds. It returns the current rows,
+	// whose values may be invalid as in [plan.Input.MayHaveInvalid]. The options are for the transform that stores them. The
+	// source must be able to read the whole table again, because an edit may need other columns.
+	ReadTable func(p *model.Pipeline, t *Table, name string, opts ...model.Option) (model.PCollection[plan.Pair], error)
 	// Implicit, if set, returns the columns that a query reads only if it names them, and whether the rows have positions.
 	// The input then provides both; see [plan.Input.Provide]. It is not called for a table with a primary key.
 	Implicit func(t *Table) (columns []value.Field, ordered bool)

@@ -33,19 +33,33 @@ type resolver struct {
 	configure  func(*Session)
 
 	stored, server schemaChoice
+	// storedColumns has [resolved.Schema.Stored] of each table.
+	storedColumns map[string][]string
 	// migrated names the tables whose two schemas differ, in the order of the script.
 	migrated []string
 }
 
-// ResolveSchemas compares the tables of a script with those of the job that p continues. Call it before executing the
-// statements. The function must give a new session the connectors, functions and settings of s.
+// ResolveSchemas compares the tables of a script with those of the job that p continues, and chooses their columns and their
+// storage. Call it before executing the statements. The function must give a new session the connectors, functions and
+// settings of s.
 func (s *Session) ResolveSchemas(p *model.Pipeline, statements []syntax.Statement, configure func(*Session)) {
-	job, isKnown := resolved.JobOf(p)
-	if !isKnown {
-		return
-	}
-	r := &resolver{session: s, statements: statements, configure: configure, stored: schemaChoice{}, server: schemaChoice{}}
 	for _, statement := range statements {
+		if set, ok := statement.(*syntax.Set); ok && set.Name.Text == planVersionSetting {
+			s.set(set)
+		}
+	}
+	r := &resolver{session: s, statements: statements, configure: configure, stored: schemaChoice{}, server: schemaChoice{}, storedColumns: map[string][]string{}}
+	s.schemas = schemaChoice{}
+	if job, isKnown := resolved.JobOf(p); isKnown {
+		s.Version.Stored = job.Read
+		r.chooseSchemas(job)
+	}
+	r.chooseStorages()
+}
+
+func (r *resolver) chooseSchemas(job resolved.StoredJob) {
+	s := r.session
+	for _, statement := range r.statements {
 		if c, ok := statement.(*syntax.CreateTable); ok {
 			r.addTable(c, job)
 		}
@@ -70,13 +84,15 @@ func (r *resolver) addTable(c *syntax.CreateTable, job resolved.StoredJob) {
 	}
 
 	name := c.Name.Text
-	all, err := job.Schemas()
+	record, err := job.Read()
 	c.Name.Check(err)
+	all := record.Schemas
 	i := slices.IndexFunc(all, func(s resolved.Schema) bool { return s.Table == name })
 	if i < 0 {
 		return
 	}
 	r.stored[name] = all[i].Columns
+	r.storedColumns[name] = all[i].Stored
 	if job.IsFrozen {
 		return
 	}
@@ -151,6 +167,8 @@ func (r *resolver) plan(choice schemaChoice) (s *Session, err error) {
 	s = New()
 	r.configure(s)
 	s.schemas = choice
+	s.Version = r.session.Version
+	s.Now = r.session.Now
 	s.optionFiles = r.session.optionFiles
 	if files := r.session.Connectors[FileConnector]; files != nil { // it retains what it has sampled from a pipe
 		s.Connectors[FileConnector] = files

@@ -64,7 +64,7 @@ func (t *declaredTable) setSchema(s schema) {
 // attachSchema stores the schema with the transform that the connector has just added.
 func (t *declaredTable) attachSchema(p *model.Pipeline) {
 	if nodes := p.Nodes(); t.schema != nil && len(nodes) > 0 {
-		resolved.Attach(nodes[len(nodes)-1], resolved.Schema{Table: t.Name, Columns: t.schema})
+		resolved.Attach(nodes[len(nodes)-1], resolved.Schema{Table: t.Name, Columns: t.schema, Stored: t.storedNames()})
 	}
 }
 

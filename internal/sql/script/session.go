@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unsafe"
@@ -30,8 +31,9 @@ type Session struct {
 
 	tables map[string]*declaredTable
 	files  map[string]*plan.Table
-	// schemas has the result of ResolveSchemas.
-	schemas schemaChoice
+	// schemas and storages have the results of ResolveSchemas, by table.
+	schemas  schemaChoice
+	storages map[string]*storage
 	// optionFiles has the content of each file that an option names. A pipe can be read only once.
 	optionFiles map[string]string
 	// hasQueries is set once a statement has added a query to the pipeline.
@@ -41,6 +43,7 @@ type Session struct {
 // New returns a session without tables or connectors.
 func New() *Session {
 	s := &Session{Connectors: map[string]*Connector{}, tables: map[string]*declaredTable{}, files: map[string]*plan.Table{}}
+	s.Version = new(plan.Version)
 	s.optionFiles = map[string]string{}
 	s.Checker = expr.Checker{Zone: time.UTC, Functions: map[string]expr.Function{}}
 	s.Aggregates, s.Files = map[string]*aggregate.Function{}, s.file
@@ -89,9 +92,26 @@ func (s *Session) set(st *syntax.Set) {
 			st.Value.Fail("on_error must be 'fail' or 'skip'")
 		}
 		s.SkipsFailingRows = text == "skip"
+	case planVersionSetting:
+		number, _ := strconv.Atoi(text)
+		st.Value.Check(s.SetPlanVersion(number))
 	default:
-		st.Name.Fail("setting %s does not exist%s", st.Name.Text, syntax.Suggest(st.Name.Text, []string{"timezone", "allow_unbounded_state", "on_error"}))
+		st.Name.Fail("setting %s does not exist%s", st.Name.Text, syntax.Suggest(st.Name.Text, []string{"timezone", "allow_unbounded_state", "on_error", planVersionSetting}))
 	}
+}
+
+const planVersionSetting = "plan_version"
+
+// SetPlanVersion selects the version of all plans, whichever the job has stored.
+func (s *Session) SetPlanVersion(number int) error {
+	if number < plan.FirstVersion || number > plan.LatestVersion {
+		return fmt.Errorf("the plan version must be a number from %d to %d", plan.FirstVersion, plan.LatestVersion)
+	}
+	if s.Version.Number != 0 && s.Version.Number != number {
+		return fmt.Errorf("the plan version is already %d; set it only once, because it applies to the whole script", s.Version.Number)
+	}
+	s.Version.Number = number
+	return nil
 }
 
 // Select binds a query, and returns it with the columns of its result.

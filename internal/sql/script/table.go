@@ -32,6 +32,9 @@ type declaredTable struct {
 	isRead    bool
 	// schema has the inferred columns if the job stores them, and is otherwise nil.
 	schema schema
+	// storage is nil unless the connector stores the rows.
+	storage *storage
+	queried *plan.Table
 }
 
 func (s *Session) newTable(pos syntax.Pos, name, connector string, options []syntax.Option) *declaredTable {
@@ -142,13 +145,17 @@ func (s *Session) createTable(c *syntax.CreateTable) {
 		for _, m := range t.Metadata {
 			signature = append(signature, fmt.Sprint("metadata ", m.Column, m.Name))
 		}
+		if t.storage = s.storages[t.Name]; t.storage != nil {
+			signature = append(signature, fmt.Sprint("stored once ", t.storage.columns))
+		}
 		t.signature = naming.Digest(signature...)
 	}
 	if c.Watermark != nil {
 		s.defineWatermark(t, c)
 	}
 	s.tables[t.Name] = t
-	s.AddTable(c.Name.Pos, t.planned(true))
+	t.queried = t.planned(true)
+	s.AddTable(c.Name.Pos, t.queried)
 }
 
 func (s *Session) defineWatermark(t *declaredTable, c *syntax.CreateTable) {
@@ -217,10 +224,14 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 		for i, isNeeded := range t.neededStored(needed) {
 			t.Used[i] = t.Used[i] || isNeeded || slices.Contains(t.Key, i)
 		}
+		t.checkStorage()
 	}
 	table.Open = func(p *model.Pipeline, use plan.Use) (plan.Input, error) {
 		if t.connector.Read == nil {
 			return plan.Input{}, fmt.Errorf("connector %s cannot read; use %s only in INSERT INTO", t.connector.Name, t.Name)
+		}
+		if t.storage != nil {
+			return t.readStored(p, use.Name)
 		}
 		t.InOrder = use.InOrder
 		t.CollectsRejected = use.CollectsRejected

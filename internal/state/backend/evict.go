@@ -81,11 +81,6 @@ func (p *spillableTable) sampleInterval(size int) int {
 // the first initialSamples samples.
 const minSizeSampleInterval, initialSamples = 512, 8
 
-// entryBytes estimates the in-memory size of an entry, excluding user values.
-func (p *spillableTable) entryBytes() int64 {
-	return gcOverheadFactor * int64(p.keySize+p.entrySize.Memory+entryOverheadBytes+timerQueueEntryBytes)
-}
-
 // bytes estimates the table's total memory use.
 func (p *spillableTable) bytes() int64 {
 	return p.pages.bytes + int64(p.tombstones[0].hashTable.len()+p.tombstones[1].hashTable.len())*keyTombstoneBytes + p.uncompressedBytes()
@@ -93,7 +88,7 @@ func (p *spillableTable) bytes() int64 {
 
 // uncompressedBytes estimates the size of the uncompressed entries. uncompressedBudget is their limit.
 func (p *spillableTable) uncompressedBytes() int64 {
-	return int64(p.Len())*p.entryBytes() + gcOverheadFactor*(decodedSizeFactor*p.totalValueBytes+p.indexBytes)
+	return int64(p.Len())*p.entryBytes() + p.valueBytes(p.totalValueBytes) + gcOverheadFactor*p.indexBytes
 }
 
 func (p *spillableTable) uncompressedBudget() int64 { return p.state.spillConfig.Bytes - p.pages.bytes }
@@ -376,6 +371,6 @@ func (t *Table) DeleteSpilled() {
 
 // readAheadLimit returns the number of entries that may be loaded ahead of their use.
 func (p *spillableTable) readAheadLimit() int {
-	bytesPerEntry := p.entryBytes() + gcOverheadFactor*decodedSizeFactor*max(p.medianSize, p.totalValueBytes/int64(p.Len()+1))
+	bytesPerEntry := p.entryBytes() + p.valueBytes(max(p.medianSize, p.totalValueBytes/int64(p.Len()+1)))
 	return max(1, min(4096, int(p.uncompressedBudget()/8/bytesPerEntry)))
 }

@@ -172,9 +172,6 @@ type spillableTable struct {
 	key, value, record, dueTimesBuf []byte // scratch
 }
 
-// EntrySize is the typical per-entry size of the operator's own fields, in memory and encoded.
-type EntrySize struct{ Memory, Encoded int }
-
 // OpenSpillable opens keyed state that can spill.
 func OpenSpillable(d *Store, decl Declaration, keys Keys, values Values, listener SpillListener, entrySize EntrySize) *Table {
 	t := OpenTable(d, decl, keys, values)

@@ -27,6 +27,8 @@ type History struct {
 	Destination *Destination `json:"destination,omitempty"`
 	// Inferred is set for a transform that reads or writes an SQL table whose columns come from a database.
 	Inferred *resolved.Schema `json:"inferred,omitempty"`
+	// PlanVersion is the version of the SQL plan that has added the transform, or 0.
+	PlanVersion int `json:"planVersion,omitempty"`
 }
 
 // A Destination identifies the external table of a mirror. See package mirror.

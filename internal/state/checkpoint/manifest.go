@@ -32,13 +32,15 @@ const (
 	// chunkedListsFormat is like stateCellsFormat, but for chunked lists, which releases that support only formats up to 5 would
 	// skip.
 	chunkedListsFormat = 6
+	// shortRowsFormat is like stateCellsFormat, for the short form of the rows of tables.
+	shortRowsFormat = 7
 )
 
 // requiredFormat returns the minimum format version that the next checkpoint requires.
 func (s *Store) requiredFormat(m *Manifest) int {
 	format := max(Format, s.minFormatVersion)
 	if s.baseCheckpoint != nil && s.baseCheckpoint.manifest.Format >= chunkedListsFormat {
-		format = max(format, chunkedListsFormat)
+		format = max(format, s.baseCheckpoint.manifest.Format)
 	} else if s.baseCheckpoint != nil && s.baseCheckpoint.manifest.Format >= stateCellsFormat {
 		format = max(format, stateCellsFormat)
 	}
@@ -392,8 +394,8 @@ func decodeManifest(b []byte) (*Manifest, error) {
 	if head.Format < Format {
 		return nil, fmt.Errorf("%w: the checkpoint has format %d, but this version reads format %d", ErrUnsupportedOldVersion, head.Format, Format)
 	}
-	if head.Format > chunkedListsFormat {
-		return nil, fmt.Errorf("%w: the checkpoint has format %d, but this version reads formats up to %d", ErrNewerVersion, head.Format, chunkedListsFormat)
+	if head.Format > shortRowsFormat {
+		return nil, fmt.Errorf("%w: the checkpoint has format %d, but this version reads formats up to %d", ErrNewerVersion, head.Format, shortRowsFormat)
 	}
 	var e encodedManifest
 	if err := json.Unmarshal(b, &e); err != nil {

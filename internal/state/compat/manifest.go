@@ -29,7 +29,7 @@ func readManifest(m *checkpoint.Manifest, sinksCommitted bool) *upgrade.Stored {
 			Name: t.Name, Kind: t.Kind, Site: t.Site, Windows: t.Windows, Trigger: t.Trigger, Lateness: t.Lateness,
 			Description: t.Description, Target: t.Target, Destination: (*upgrade.Destination)(t.Destination),
 			Marks: t.Marks, From: t.Inputs, Revisions: t.Revisions, Logic: t.Logic, Columns: t.Columns, SQL: (*upgrade.Operator)(t.SQL),
-			Inferred: t.Inferred, History: readHistory(m, t),
+			Inferred: t.Inferred, PlanVersion: t.PlanVersion, History: readHistory(m, t),
 		}
 		if old.Unknown.Operators || t.SQL != nil && t.SQL.Scope == "" {
 			out.KeyedTable = lineage.KeyedTableOf(t.Name)
@@ -78,7 +78,7 @@ func recordsOf(job *upgrade.Job) []checkpoint.Transform {
 		return checkpoint.Transform{
 			Name: n.Name, Kind: n.Kind, Site: n.Site, Windows: n.Windows, Trigger: n.Trigger, Lateness: n.Lateness, ExpiredUntil: model.MinTimestamp,
 			Description: n.Description, Target: n.Target, Marks: n.Marks, Inputs: n.From, Columns: n.Columns,
-			History: checkpoint.History{Revisions: n.Revisions, Logic: n.Logic, SQL: (*checkpoint.Operator)(n.SQL), Inferred: n.Inferred},
+			History: checkpoint.History{Revisions: n.Revisions, Logic: n.Logic, SQL: (*checkpoint.Operator)(n.SQL), Inferred: n.Inferred, PlanVersion: n.PlanVersion},
 		}
 	})
 }

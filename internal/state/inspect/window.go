@@ -235,8 +235,11 @@ func (s *State) decodeWindowList(values [][]byte) (windows []Window, err error) 
 	}
 	r := reader{src: values[0]}
 	version, n := s.readVersion(&r), r.uint()
+	if s.Name == CellsState && n == 0 {
+		return s.decodeShortRow(&r, version)
+	}
 	if s.Name == CellsState { // this state is encoded as a slice, whose prefix is its length plus one
-		n = max(n, 1) - 1
+		n--
 	}
 	for ; n > 0 && r.err == nil; n-- {
 		var w Window
@@ -245,6 +248,17 @@ func (s *State) decodeWindowList(values [][]byte) (windows []Window, err error) 
 		windows = append(windows, w)
 	}
 	return windows, r.expectEOF()
+}
+
+// decodeShortRow reads the row of a table that is stored without its window.
+func (s *State) decodeShortRow(r *reader, version int) ([]Window, error) {
+	r.uint() // the latest timestamp
+	if size := r.uint() - 1; size != uint64(len(r.src)) {
+		r.fail(errTruncated)
+	}
+	w := Window{Bounds: model.GlobalWindow, cellStates: [][]byte{r.src}}
+	r.fail(s.addCellsOrAccumulators(&w, version, nil))
+	return []Window{w}, r.err
 }
 
 // addCellsOrAccumulators adds the state cells or accumulator values to a window, including those saved in chunks.

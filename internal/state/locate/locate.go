@@ -19,19 +19,19 @@ import (
 )
 
 // Schemas returns the schemas for the values of -restore and -state-dir, either of which may be "".
-func Schemas(ctx context.Context, restore, stateDir string) ([]resolved.Schema, error) {
+func Schemas(ctx context.Context, restore, stateDir string) (resolved.Record, error) {
 	switch {
 	case restore != "":
 		m, err := manifestToRestore(ctx, restore)
 		if err != nil {
-			return nil, fmt.Errorf("restoring %s: %w", restore, err)
+			return resolved.Record{}, fmt.Errorf("restoring %s: %w", restore, err)
 		}
-		return schemasOf(m), nil
+		return recordOf(m), nil
 	case stateDir != "":
 		in, err := checkpoint.Inspect(vfs.Default, stateDir, backend.DefaultKeyGroups)
-		return schemasOf(in.Manifest), err
+		return recordOf(in.Manifest), err
 	}
-	return nil, nil
+	return recordOf(nil), nil
 }
 
 func manifestToRestore(ctx context.Context, location string) (_ *checkpoint.Manifest, err error) {
@@ -58,14 +58,12 @@ func manifestToRestore(ctx context.Context, location string) (_ *checkpoint.Mani
 	return found.Manifest, nil
 }
 
-func schemasOf(m *checkpoint.Manifest) (all []resolved.Schema) {
+func recordOf(m *checkpoint.Manifest) (r resolved.Record) {
 	if m == nil {
-		return nil
+		return resolved.Record{IsNew: true}
 	}
 	for _, t := range m.Transforms {
-		if t.Inferred != nil {
-			all = append(all, *t.Inferred)
-		}
+		r.Add(t.Inferred, t.PlanVersion)
 	}
-	return all
+	return r
 }

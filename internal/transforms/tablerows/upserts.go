@@ -75,7 +75,8 @@ func (t Upserts[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[
 			}
 			return false
 		},
-		Packed: packed,
+		Packed:     packed,
+		PackedType: reflect.TypeFor[tableRow[V]](),
 	}
 }
 

@@ -60,7 +60,7 @@ func (d describer) describeNode(n *model.Node, step lineage.TransformNode) *upgr
 	out := &upgrade.Node{
 		Transform: upgrade.Transform{
 			Name: n.Name, Kind: n.Kind, Site: n.Site.String(), Description: engine.Describe(n), Marks: step.Marks, From: step.Inputs,
-			Logic: plan.LogicOf(n), Columns: plan.StoredColumnsOf(n), Inferred: resolved.SchemaOf(n),
+			Logic: plan.LogicOf(n), Columns: plan.StoredColumnsOf(n), Inferred: resolved.SchemaOf(n), PlanVersion: resolved.PlanVersionOf(n),
 		},
 		ID:             n.ID,
 		Class:          n.Class,

@@ -27,7 +27,7 @@ func Connector() streamsql.Option {
 	return func(s *script.Session) {
 		groups := slotGroups{}
 		s.Connectors["postgres-cdc"] = &script.Connector{
-			Name: "postgres-cdc", Infer: infer, Read: groups.read, Secrets: []string{"url"},
+			Name: "postgres-cdc", Infer: infer, Read: groups.read, ReadTable: groups.readTable, Secrets: []string{"url"},
 			StoresSchema: true, IgnoresUnused: func(t *script.Table) bool { return !service.Skips(t) },
 			Options: []string{"table", "slot", "publication", "exclude_children", "accept_migrations", "reread", "share_slot", "on_error"},
 		}
@@ -61,19 +61,29 @@ func sharingOf(t *script.Table) pgio.Sharing {
 	return pgio.ShareNever
 }
 
-func (g slotGroups) read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input, error) {
+func optionsOf(t *script.Table) (pgio.Options, error) {
 	if t.Key == nil {
-		return plan.Input{}, fmt.Errorf("change data capture updates and deletes rows; declare the PRIMARY KEY that %s has in PostgreSQL, or add one there if it has none", t.Name)
+		return pgio.Options{}, fmt.Errorf("change data capture updates and deletes rows; declare the PRIMARY KEY that %s has in PostgreSQL, or add one there if it has none", t.Name)
 	} else if t.EventTime != nil { // ordering the versions by a column would lose each update that lowers it
-		return plan.Input{}, errors.New("the event time of a 'postgres-cdc' table is the commit time of each change; remove its WATERMARK")
+		return pgio.Options{}, errors.New("the event time of a 'postgres-cdc' table is the commit time of each change; remove its WATERMARK")
 	}
-	o := pgio.Options{
+	return pgio.Options{
 		URL: t.Required("url"), Table: t.Text("table", t.Name), Slot: t.Text("slot", ""), Publication: t.Text("publication", ""),
 		ExcludeChildren: t.Bool("exclude_children"), AcceptMigrations: t.Text("accept_migrations", ""), Reread: t.Text("reread", ""),
+	}, nil
+}
+
+func columnsOf(t *script.Table) pgio.TextColumns {
+	return pgio.TextColumns{Names: service.Names(t), Key: t.Key, MayBeDropped: t.Inferred}
+}
+
+func (g slotGroups) read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input, error) {
+	o, err := optionsOf(t)
+	if err != nil {
+		return plan.Input{}, err
 	}
-	columns := pgio.TextColumns{Names: service.Names(t), Key: t.Key, MayBeDropped: t.Inferred}
 	key := func(texts []sql.NullString) value.Row { return keyOf(t, texts) }
-	upserts := pgio.GroupedTextUpserts(p, g.groupFor(p, o), sharingOf(t), o, columns, key, t.SourceName(name))
+	upserts := pgio.GroupedTextUpserts(p, g.groupFor(p, o), sharingOf(t), o, columnsOf(t), key, t.SourceName(name))
 	if service.Skips(t) {
 		return service.Input(t, decodeOrSkip(upserts, t, name), true), nil
 	}
@@ -92,16 +102,25 @@ func decode(upserts model.PCollection[upsert], t *script.Table, name string) mod
 			*out = service.Element{Row: kv.Key, Deleted: true}
 			return true
 		}
-		if err := checkSchema(t, *kv.Value); err != nil {
-			panic(usercode.Failure{Err: err})
-		}
-		row, err := service.RowWithInvalid(t, *kv.Value)
-		if err != nil {
-			value.Fail("table %s: %s: %v; to continue without such rows, add on_error = 'skip' to the table", t.Name, service.LocateRow(t, *kv.Value, t.Key), err)
-		}
-		*out = service.Element{Row: withDroppedAsInvalid(row, *kv.Value)}
+		*out = service.Element{Row: rowOf(t, *kv.Value)}
 		return true
 	}, model.Name(name+"/decode"))
+}
+
+// rowOf converts a row, whose values outside the key may be invalid.
+func rowOf(t *script.Table, texts []sql.NullString) value.Row {
+	if err := checkSchema(t, texts); err != nil {
+		panic(usercode.Failure{Err: err})
+	}
+	row, err := service.RowWithInvalid(t, texts)
+	if err != nil {
+		failOnKey(t, texts, err)
+	}
+	return withDroppedAsInvalid(row, texts)
+}
+
+func failOnKey(t *script.Table, texts []sql.NullString, err error) {
+	value.Fail("table %s: %s: %v; to continue without such rows, add on_error = 'skip' to the table", t.Name, service.LocateRow(t, texts, t.Key), err)
 }
 
 // withDroppedAsInvalid marks the columns that the server no longer has, so that only the queries that use them fail.

@@ -101,6 +101,7 @@ func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.Spil
 	store.SetDueTimesChanged(d.restorePlan.DueTimesChanged)
 	spillConfig := &backend.SpillConfig{Store: &d.spill, Bytes: d.Memory, Allocate: checkpoint.Allocate}
 	store.EnableSpilling(spillConfig)
+	store.AllowShortRows()
 	cfg.Store = store
 	d.configure(&cfg)
 	t, err := engine.NewTask(cfg)

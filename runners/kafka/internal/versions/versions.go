@@ -44,6 +44,8 @@ type Version struct {
 	// Inferred has the schemas that SQL tables have taken from databases. It is not part of the fingerprint, and older
 	// programs do not write it.
 	Inferred []resolved.Schema `json:"inferred,omitempty"`
+	// PlanVersion is that of [resolved.Record]. It is not part of the fingerprint either.
+	PlanVersion int `json:"planVersion,omitempty"`
 	// Renamed maps stage names in the previous version to their new names.
 	Renamed map[string]string `json:"renamed,omitempty"`
 	// Drained reports that the input is treated as ended.
@@ -132,10 +134,10 @@ func FromJob(job *blocks.Job) (*Version, error) {
 		if description := engine.Describe(n); description != "" {
 			v.Places[n.Name] = description
 		}
-		if schema := resolved.SchemaOf(n); schema != nil {
-			v.Inferred = append(v.Inferred, *schema)
-		}
 	}
+	record := resolved.RecordOf(job.Plan.Pipeline)
+	v.Inferred = record.Schemas
+	v.PlanVersion = record.PlanVersion
 	return v, nil
 }
 

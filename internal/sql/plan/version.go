@@ -1,0 +1,104 @@
+package plan
+
+import (
+	"github.com/millrace/millrace/internal/resolved"
+	"github.com/millrace/millrace/internal/sql/logical"
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/model"
+)
+
+// The names of stored state depend on the plan, so a job keeps the version of the planner with which it has started.
+const (
+	// FirstVersion is the version of a job that has not stored one.
+	FirstVersion = 1
+	// TablesVersion stores a table of change data capture once, and has the rewrite rules that need no statistics.
+	TablesVersion = 2
+	// LatestVersion is the version of a new job.
+	LatestVersion = TablesVersion
+)
+
+// A Version is the plan version of one script. Finding it may take a connection to Kafka, so that waits until a plan
+// depends on it.
+type Version struct {
+	// Number is 0 until the version has been set or found.
+	Number int
+	// Stored reads the record of the job. It is nil if the pipeline is built without access to the job's state.
+	Stored func() (resolved.Record, error)
+}
+
+// AtLeast reports whether the script has the features of the given version. A nil Version is the first one.
+func (v *Version) AtLeast(number int) bool {
+	if v == nil {
+		return false
+	}
+	if v.Number == 0 && v.Stored != nil {
+		v.Number = v.ofStoredJob()
+	}
+	return v.Number >= number
+}
+
+func (v *Version) ofStoredJob() int {
+	record, err := v.Stored()
+	syntax.Pos{}.Check(err)
+	if record.IsNew {
+		return LatestVersion
+	}
+	if record.PlanVersion > LatestVersion {
+		syntax.Pos{}.Fail("the job has plan version %d, and this release knows only up to %d; use the release that has run the job", record.PlanVersion, LatestVersion)
+	}
+	return max(record.PlanVersion, FirstVersion)
+}
+
+// record stores the version with a transform, if any plan has depended on it.
+func (v *Version) record(n *model.Node) {
+	if v != nil && v.Number != 0 {
+		resolved.AttachPlanVersion(n, v.Number)
+	}
+}
+
+// A reach summarizes the inputs of a query.
+type reach struct {
+	tables []*Table
+	// dependsOnHistory is set if the result cannot be computed again from the current rows of tables with primary keys.
+	dependsOnHistory bool
+	// limitsRules is set if the query has a materialized view or an EMIT clause.
+	limitsRules bool
+	visited     map[*logical.Shared]bool
+}
+
+func reachOf(n *logical.Node) *reach {
+	r := &reach{visited: map[*logical.Shared]bool{}}
+	r.visit(n)
+	return r
+}
+
+func (r *reach) visit(n *logical.Node) {
+	switch op := n.Op.(type) {
+	case *logical.Scan:
+		t := op.Table.(*Table)
+		r.tables = append(r.tables, t)
+		r.dependsOnHistory = r.dependsOnHistory || t.Key == nil || t.EventTime != "" || t.ReadsRejected
+	case *logical.Reference:
+		r.limitsRules = r.limitsRules || op.Query.View != ""
+		if !r.visited[op.Query] {
+			r.visited[op.Query] = true
+			r.visit(op.Query.Node)
+		}
+	case *logical.Join:
+		r.dependsOnHistory = r.dependsOnHistory || op.AsOf != nil
+	case *logical.Window:
+		r.dependsOnHistory = r.dependsOnHistory || op.IsSession()
+	case *logical.Emit:
+		r.limitsRules = true
+	}
+	for _, input := range n.Inputs {
+		r.visit(input)
+	}
+}
+
+// markTables sets [Table.NeedsHistory].
+func (r *reach) markTables() {
+	for _, t := range r.tables {
+		t.NeedsHistory = t.NeedsHistory || r.dependsOnHistory
+	}
+}

@@ -1,0 +1,83 @@
+package pgtable
+
+import (
+	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/sql/plan"
+	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/transforms/replica"
+	"github.com/millrace/millrace/io/pgio"
+	"github.com/millrace/millrace/io/tables/internal/service"
+	"github.com/millrace/millrace/model"
+)
+
+// readTable stores each row once, in its converted form.
+func (g slotGroups) readTable(p *model.Pipeline, t *script.Table, name string, opts ...model.Option) (rows model.PCollection[plan.Pair], _ error) {
+	o, err := optionsOf(t)
+	if err != nil {
+		return rows, err
+	}
+	format := rowFormat{t}
+	edits := pgio.GroupedTextEdits(p, g.groupFor(p, o), sharingOf(t), o, columnsOf(t), format.convert, t.SourceName(name))
+	return replica.Table(edits, format, opts...), nil
+}
+
+// A rowFormat implements [replica.Format].
+type rowFormat struct{ *script.Table }
+
+func (f rowFormat) convert(texts []sql.NullString, isDeletion bool) (key, row value.Row) {
+	if !isDeletion {
+		row = rowOf(f.Table, texts)
+		return f.key(row.Get), row
+	}
+	return f.key(func(i int) value.Value {
+		v, err := service.FromText(f.Table, i, texts[i])
+		if err != nil {
+			failOnKey(f.Table, texts, err)
+		}
+		return v
+	}), ""
+}
+
+// key normalizes the columns of the primary key, so that 1.0 and 1.00 are one key.
+func (f rowFormat) key(column func(i int) value.Value) value.Row {
+	var scratch [64]byte
+	b := value.StartRow(scratch[:0], len(f.Key))
+	for position, i := range f.Key {
+		t := f.Columns[i].Type
+		b = value.Set(b, 0, position, t.Kind, value.Normalize(t, column(i)))
+	}
+	return value.Row(b)
+}
+
+func (f rowFormat) Complete(row, stored value.Row, omitted []int) value.Row {
+	b := value.StartRow(nil, len(f.Columns))
+	for i, c := range f.Columns {
+		v := row.Get(i)
+		if slices.Contains(omitted, i) {
+			v = stored.Get(i)
+		}
+		if v.IsInvalid() {
+			value.SetInvalid(b, i)
+		}
+		b = value.Set(b, 0, i, c.Type.Kind, v)
+	}
+	return value.Row(b)
+}
+
+func (f rowFormat) Mismatch(key value.Row, isStored bool) error {
+	var terms []string
+	for position, i := range f.Key {
+		terms = append(terms, f.Columns[i].Name+" = "+value.Literal(f.Columns[i].Type, key.Get(position)))
+	}
+	problem := "a change refers to an unknown row with"
+	if isStored {
+		problem = "two rows have"
+	}
+	return fmt.Errorf("table %s: %s %s; declare the primary key with its types in the database; if it has them, set the option reread to a new value, and restart the job to read the table again",
+		f.Name, problem, strings.Join(terms, " and "))
+}

@@ -213,6 +213,7 @@ func (p *Program) runWithSignalHandling(ctx context.Context, pipeline *model.Pip
 	defer signals.stopWatching()
 	defer signals.restoreAfterSecondSignal(restore)() // user code may ignore the cancelled context, so a third signal must terminate
 	*p.Options.Stop = eitherClosed(signals.ctx, signals.stop, *p.Options.Stop)
+	defer p.Options.limitGarbage()()
 	report, err := p.runWithMetrics(signals.ctx, pipeline, l, logger)
 	switch {
 	case err == nil, err == runners.ErrStopped && (hasUnboundedSource(pipeline) || signals.firstSignal() == nil): // the job finished, or stopped on request

@@ -83,6 +83,7 @@ func restoreTexts(row, stored []sql.NullString) []sql.NullString {
 	for i := range row {
 		if row[i] == omittedText {
 			row[i] = stored[i]
+			row[i].String = strings.Clone(row[i].String) // it would retain all texts of the former row
 		}
 	}
 	return row
@@ -91,17 +92,32 @@ func restoreTexts(row, stored []sql.NullString) []sql.NullString {
 // decodeTexts is decode for the rows of [TextUpserts].
 func (d *decoder[T]) decodeTexts(values [][]byte, omitted []bool) (texts []sql.NullString, missing []string) {
 	texts = make([]sql.NullString, len(d.targets))
+	joined := d.joinValues(values, omitted)
 	for i, t := range d.targets {
 		if t.index < 0 {
 			texts[i] = droppedText
 		} else if omitted != nil && omitted[t.index] {
 			texts[i], missing = omittedText, append(missing, t.field)
 		} else {
-			texts[i] = sql.NullString{String: string(values[t.index]), Valid: values[t.index] != nil}
+			size := len(values[t.index])
+			texts[i] = sql.NullString{String: joined[:size], Valid: values[t.index] != nil}
+			joined = joined[size:]
 		}
 		if t.isPadded {
 			texts[i].String = strings.TrimRight(texts[i].String, " ")
 		}
 	}
 	return texts, missing
+}
+
+// joinValues copies the values that have targets, with one allocation.
+func (d *decoder[T]) joinValues(values [][]byte, omitted []bool) string {
+	var scratch [512]byte
+	joined := scratch[:0]
+	for i := range d.targets {
+		if column := d.targets[i].index; column >= 0 && (omitted == nil || !omitted[column]) {
+			joined = append(joined, values[column]...)
+		}
+	}
+	return string(joined)
 }

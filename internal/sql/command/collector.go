@@ -1,21 +1,20 @@
 package command
 
 import (
-	"os"
 	"runtime"
 	"runtime/debug"
+
+	"github.com/millrace/millrace/internal/util/heapgoal"
 )
 
 // This file sets how much garbage a script may accumulate, unless the environment does.
-
-func isCollectorConfigured() bool { return os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" }
 
 // tuneCollector returns the function that undoes its changes.
 //
 // A query allocates for each row, and often keeps little. A ballast, which is a block that is never touched, stops the
 // collector from running after every few megabytes. It is allocated first, because memory that is reused would be cleared.
 func tuneCollector(line *commandLine) (restore func()) {
-	if isCollectorConfigured() {
+	if heapgoal.IsConfigured() {
 		return func() {}
 	}
 	if line.has("state-dir") || line.needsOtherRunner {
@@ -34,7 +33,7 @@ func tuneCollector(line *commandLine) (restore func()) {
 
 // tuneCollectorForBatches collects still more often, because the rows of operators on batches wait in large blocks.
 func tuneCollectorForBatches() (restore func()) {
-	if isCollectorConfigured() {
+	if heapgoal.IsConfigured() {
 		return func() {}
 	}
 	former := debug.SetGCPercent(16)

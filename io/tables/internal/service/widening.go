@@ -19,7 +19,7 @@ import (
 func CheckNumbers(t *script.Table, texts []sql.NullString, hasServerTypes bool) error {
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		if !t.Used[i] || !texts[i].Valid {
+		if !t.Used[i] || !texts[i].Valid || clearlyFits(&c.Type, texts[i].String) {
 			continue
 		}
 		if text := texts[i].String; wouldRound(c.Type, text) || hasServerTypes && exceedsType(c.Type, text) {
@@ -87,4 +87,32 @@ func exceedsType(t value.Type, text string) bool {
 	}
 	_, err := value.ParseInput(t, whole, nil)
 	return err != nil
+}
+
+// clearlyFits recognizes the usual texts in one pass. The other checks would take as long as the conversion.
+func clearlyFits(t *value.Type, text string) bool {
+	var wholeDigits int
+	switch t.Kind {
+	case value.SmallInt:
+		wholeDigits = 4
+	case value.Int:
+		wholeDigits = 9
+	case value.BigInt:
+		wholeDigits = 18
+	case value.Numeric:
+		wholeDigits = t.Precision - t.Scale
+	default:
+		return t.Kind != value.Array
+	}
+
+	text = strings.TrimPrefix(text, "-")
+	point := len(text)
+	for i := range len(text) {
+		if text[i] == '.' && point == len(text) {
+			point = i
+		} else if text[i] < '0' || text[i] > '9' {
+			return false
+		}
+	}
+	return point > 0 && point <= wholeDigits && len(text)-point-1 <= t.Scale
 }

@@ -1,0 +1,20 @@
+package cli
+
+import (
+	"cmp"
+
+	"github.com/millrace/millrace/internal/util/heapgoal"
+	"github.com/millrace/millrace/runners/direct"
+)
+
+// heapBesidesState is the allowance for batches, connections and the program's own data.
+const heapBesidesState = 96 << 20
+
+// limitGarbage keeps the heap of a job with a state directory near its budget. Only a program that owns its process may
+// call it.
+func (o Options) limitGarbage() (stop func()) {
+	if *o.StateDir == "" {
+		return func() {}
+	}
+	return heapgoal.Keep(cmp.Or(*o.StateMemory, direct.DefaultMemory) + heapBesidesState)
+}

@@ -1,0 +1,64 @@
+// Package heapgoal keeps garbage from taking a process beyond its memory budget. Go lets the heap grow to twice its live size.
+// A fixed memory limit would prevent that, but makes a program collect constantly if its live data is larger.
+//
+// Invariant: the heap may always grow by a quarter between two collections.
+package heapgoal
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+)
+
+const minPercent, defaultPercent = 25, 100
+
+// IsConfigured reports whether the environment has settings for the collector, which take precedence.
+func IsConfigured() bool { return os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" }
+
+// Keep adjusts the collector after each collection, so that the heap stays within the given bytes if it can.
+func Keep(limit int64) (stop func()) {
+	percent := []metrics.Sample{{Name: "/gc/gogc:percent"}}
+	metrics.Read(percent)
+	if IsConfigured() || percent[0].Value.Uint64() != defaultPercent {
+		return func() {}
+	}
+	k := &keeper{limit: limit}
+	k.adjust()
+	return k.stop
+}
+
+type keeper struct {
+	limit     int64
+	mu        sync.Mutex
+	isStopped bool
+}
+
+func (k *keeper) adjust() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.isStopped {
+		return
+	}
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(live)
+	debug.SetGCPercent(percentFor(int64(live[0].Value.Uint64()), k.limit))
+
+	// The next collection frees this object. It has a pointer, so that it shares no allocation with others.
+	runtime.AddCleanup(new(*byte), (*keeper).adjust, k)
+}
+
+func (k *keeper) stop() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.isStopped = true
+	debug.SetGCPercent(defaultPercent)
+}
+
+func percentFor(live, limit int64) int {
+	if live <= limit/2 {
+		return defaultPercent
+	}
+	return int(max(minPercent, (limit-live)*100/live))
+}

@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/queryable"
 	"github.com/millrace/millrace/internal/runner/query"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
@@ -39,7 +40,7 @@ func Publish[K comparable, V any](c model.PCollection[model.KV[K, V]], name stri
 		var table engine.QueryableTableInfo
 		table, d.Err = newPublication(c, name, reflect.TypeFor[K](), reflect.TypeFor[V]())
 		d.Err = errors.Join(d.Err, setExpiry(&table, c.Collection(), expiry))
-		d.Spec = engine.NewQueryableTableExchange[K, V](&table, hash)
+		d.Spec = queryable.NewQueryableTableExchange[K, V](&table, hash)
 	}
 	c.Pipeline().Add(d)
 	return Table[K, V]{name}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
@@ -98,7 +99,7 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 		Kind:   "Rows",
 		Class:  model.Exchange,
 		Detail: layout.String(),
-		Spec: engine.NewKeyedExchange(&engine.KeyedSpec[string, tablerows.EncodedChange]{Hash: hash, Layout: layout, Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[string, tablerows.EncodedChange] {
+		Spec: dofn.NewKeyedExchange(&dofn.KeyedSpec[string, tablerows.EncodedChange]{Hash: hash, Layout: layout, Calls: func(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[string, tablerows.EncodedChange] {
 			return impl.Callbacks(op, s, outs)
 		}}),
 		Inputs:    inputList(all),

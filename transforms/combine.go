@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/aggregation"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -40,12 +41,12 @@ func CombinePerKey[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]
 //go:noinline
 func combine[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], kind string, newCombiner func() model.Combiner[V, A, O], opts []model.Option) model.PCollection[model.KV[K, O]] {
 	hash, err := hashOf[K]()
-	spec := &engine.CombineSpec[K, V, A, O]{Hash: hash, CodersHash: true}
+	spec := &aggregation.CombineSpec[K, V, A, O]{Hash: hash, CodersHash: true}
 	if newCombiner != nil {
 		spec.Combiner = newCombiner()
 	}
 	p, n := addCombine(c, kind, opts, combineConfig{
-		spec: engine.NewCombine(spec), valueCoder: &spec.Encode, combiner: spec.Combiner, combinerIsNil: newCombiner == nil, keyErr: err,
+		spec: aggregation.NewCombine(spec), valueCoder: &spec.Encode, combiner: spec.Combiner, combinerIsNil: newCombiner == nil, keyErr: err,
 		value: reflect.TypeFor[V](), accumulator: reflect.TypeFor[A](), out: reflect.TypeFor[model.KV[K, O]](),
 	})
 	return model.OutputOf[model.KV[K, O]](p, n, 0)

@@ -3,7 +3,7 @@ package transforms
 import (
 	"errors"
 
-	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/aggregation"
 	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
 )
@@ -44,7 +44,7 @@ func (o field[T, V, A, O]) Merge(a, b A) A { return o.combiner.Merge(a, b) }
 func (o field[T, V, A, O]) Result(a A) O   { return o.combiner.Result(a) }
 
 // MergesCheaply implements [model.CheapMerger].
-func (o field[T, V, A, O]) MergesCheaply() bool { return engine.MergesCheaply(o.combiner) }
+func (o field[T, V, A, O]) MergesCheaply() bool { return aggregation.MergesCheaply(o.combiner) }
 
 // NewTally implements [tables.Tallier].
 func (o field[T, V, A, O]) NewTally() (acc any, change func(v any, n int)) {
@@ -123,7 +123,7 @@ func (c combine2[V, A1, O1, A2, O2, R]) Result(a Pair[A1, A2]) R {
 
 // MergesCheaply implements [model.CheapMerger].
 func (c combine2[V, A1, O1, A2, O2, R]) MergesCheaply() bool {
-	return engine.MergesCheaply(c.first) && engine.MergesCheaply(c.second)
+	return aggregation.MergesCheaply(c.first) && aggregation.MergesCheaply(c.second)
 }
 
 type invertible2[V, A1, O1, A2, O2, R any] struct {

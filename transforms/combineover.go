@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/transforms/over"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
@@ -77,7 +78,7 @@ type combineOver[K comparable, V, A, O any] over.Operator[V, A, O]
 
 func (o *combineOver[K, V, A, O]) Cells() []state.Cell { return []state.Cell{o.State, o.Timer} }
 
-func (o *combineOver[K, V, A, O]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Pair[V, O]]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (o *combineOver[K, V, A, O]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Pair[V, O]]], drop func(model.Timestamp, model.KV[K, V])) dofn.KeyedCalls[K, V] {
 	var out model.KV[K, Pair[V, O]]
 	return over.Callbacks((*over.Operator[V, A, O])(o), op, s, func(m *model.Meta, k *K, element *V, result *O) {
 		out.Key = *k

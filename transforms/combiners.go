@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/aggregation"
 	"github.com/millrace/millrace/internal/transforms/exact"
 	"github.com/millrace/millrace/model"
 )
@@ -28,7 +28,7 @@ func (counting[V]) Add(a int64, _ V) int64 { return a + 1 }
 func (counting[V]) Merge(a, b int64) int64 { return a + b }
 func (counting[V]) Result(a int64) int64   { return a }
 
-// OnlyCounts marks the accumulator as a plain count, which speeds up combiner lifting. It implements [engine.Counter].
+// OnlyCounts marks the accumulator as a plain count, which speeds up combiner lifting. It implements [aggregation.Counter].
 func (counting[V]) OnlyCounts() {}
 
 // Subtract implements [model.Inverter].
@@ -59,7 +59,7 @@ func (sum[N]) Add(a, v N) N   { return a + v }
 func (sum[N]) Merge(a, b N) N { return a + b }
 func (sum[N]) Result(a N) N   { return a }
 
-// OnlySums implements [engine.Summer].
+// OnlySums implements [aggregation.Summer].
 func (sum[N]) OnlySums() {}
 
 // Subtract implements [model.Inverter].
@@ -111,7 +111,7 @@ func (smallMean[N]) Subtract(a MeanAccumulator, v N) MeanAccumulator {
 
 func (mean[N]) Result(a MeanAccumulator) float64 { return a.Sum / float64(a.Count) }
 
-// floatSum is the combiner of Sum for floats. It implements engine.Retractor instead of [model.Inverter].
+// floatSum is the combiner of Sum for floats. It implements aggregation.Retractor instead of [model.Inverter].
 type floatSum[N Number] struct{}
 
 func (floatSum[N]) New() N         { return 0 }
@@ -119,26 +119,26 @@ func (floatSum[N]) Add(a, v N) N   { return a + v }
 func (floatSum[N]) Merge(a, b N) N { return a + b }
 func (floatSum[N]) Result(a N) N   { return a }
 
-// Retracting implements engine.Retractor.
-func (floatSum[N]) Retracting() engine.Retracting[N, N] {
-	return engine.Retracting[N, N]{Put: exact.Add[N], Take: exact.Retract[N], Join: exact.Merge[N], Read: exact.Sum[N]}
+// Retracting implements aggregation.Retractor.
+func (floatSum[N]) Retracting() aggregation.Retracting[N, N] {
+	return aggregation.Retracting[N, N]{Put: exact.Add[N], Take: exact.Retract[N], Join: exact.Merge[N], Read: exact.Sum[N]}
 }
 
-// floatMean is the combiner of Mean for floats. Like floatSum, it is an engine.Retractor.
+// floatMean is the combiner of Mean for floats. Like floatSum, it is an aggregation.Retractor.
 type floatMean[N Number] struct{ mean[N] }
 
-// Retracting implements engine.Retractor.
-func (floatMean[N]) Retracting() engine.Retracting[N, float64] {
-	return engine.Retracting[N, float64]{Put: exact.Add[N], Take: exact.Retract[N], Join: exact.Merge[N], Read: exact.Mean[N]}
+// Retracting implements aggregation.Retractor.
+func (floatMean[N]) Retracting() aggregation.Retracting[N, float64] {
+	return aggregation.Retracting[N, float64]{Put: exact.Add[N], Take: exact.Retract[N], Join: exact.Merge[N], Read: exact.Mean[N]}
 }
 
 // wideMean is the combiner of Mean for 64-bit integers. With retractions, its accumulator holds the count and the
 // low and high halves of a 128-bit sum.
 type wideMean[N Number] struct{ mean[N] }
 
-// Retracting implements engine.Retractor.
-func (wideMean[N]) Retracting() engine.Retracting[N, float64] {
-	return engine.Retracting[N, float64]{Put: exact.AddInt[N], Take: exact.RetractInt[N], Join: exact.MergeInts[N], Read: exact.MeanOfInts[N]}
+// Retracting implements aggregation.Retractor.
+func (wideMean[N]) Retracting() aggregation.Retracting[N, float64] {
+	return aggregation.Retracting[N, float64]{Put: exact.AddInt[N], Take: exact.RetractInt[N], Join: exact.MergeInts[N], Read: exact.MeanOfInts[N]}
 }
 
 // isFloat reports whether N is a floating-point type.

@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -155,10 +156,10 @@ func parDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], kin
 	}
 	hash, _ := hashOf[K]() // checkKeyed has validated K
 	d.Detail = layout.String()
-	d.Spec = engine.NewKeyedExchange(&engine.KeyedSpec[K, V]{
+	d.Spec = dofn.NewKeyedExchange(&dofn.KeyedSpec[K, V]{
 		Hash:   hash,
 		Layout: layout,
-		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, V] {
+		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[K, V] {
 			return keyedDoFnCallbacks(op, outs, s, layout, sides, fn)
 		},
 	})
@@ -166,7 +167,7 @@ func parDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], kin
 }
 
 // keyedDoFnCallbacks returns the functions through which a task calls fn.
-func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s binding.Scope, layout *binding.Layout, sides *keyedSides, fn KeyedDoFn[K, V, U]) (calls engine.KeyedCalls[K, V]) {
+func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s binding.Scope, layout *binding.Layout, sides *keyedSides, fn KeyedDoFn[K, V, U]) (calls dofn.KeyedCalls[K, V]) {
 	var instanceErr error
 	if i, ok := fn.(KeyedInstancer[K, V, U]); ok {
 		instance := i.Instance()
@@ -187,10 +188,10 @@ func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s b
 		return firstError(fn.Process(op.Context(), e, out), in)
 	}
 	f := &Firing[K]{Scope: s}
-	firing := func(call func(context.Context, *Firing[K], Output[U]) error) func(*model.Meta, *engine.KeyedFiring) error {
-		return func(m *model.Meta, from *engine.KeyedFiring) error {
+	firing := func(call func(context.Context, *Firing[K], Output[U]) error) func(*model.Meta, *dofn.KeyedFiring) error {
+		return func(m *model.Meta, from *dofn.KeyedFiring) error {
 			in.set(m, from)
-			f.Key, f.Timer, f.Tag, f.At, f.Meta = engine.FiringKey[K](from), from.Timer, from.Tag, from.At, *m
+			f.Key, f.Timer, f.Tag, f.At, f.Meta = dofn.FiringKey[K](from), from.Timer, from.Tag, from.At, *m
 			return firstError(call(op.Context(), f, out), in)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
+	"github.com/millrace/millrace/internal/engine/sideinput"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/util/usercode"
 	"github.com/millrace/millrace/model"
@@ -26,7 +28,7 @@ func WithSide[S any](side Side[S]) model.Option {
 // of the call, and selects the window. Do not modify the result, or retain it after the call.
 func SideValue[S any](s state.Scope, side Side[S]) S {
 	bound := side.collections.boundIn(s)
-	v, err := engine.ReadSideView(bound.op, side.view, bound.firstInput)
+	v, err := dofn.ReadSideView(bound.op, side.view, bound.firstInput)
 	if err != nil {
 		panic(usercode.Failure{Err: err})
 	}
@@ -97,7 +99,7 @@ func (o *sideOutputPort) boundIn(s state.Scope) any {
 // A sideInputRequest is the option of WithSide.
 type sideInputRequest struct {
 	collections sideCollections
-	inputs      []*engine.SideInput
+	inputs      []*sideinput.SideInput
 }
 
 // Refuse implements model.Request.
@@ -162,7 +164,7 @@ func (k *keyedSides) addTransform(c model.Input, d model.Definition, out reflect
 
 func (k *keyedSides) defineInputs(c model.Input, d *model.Definition) {
 	var collections sideCollections
-	var inputs []*engine.SideInput
+	var inputs []*sideinput.SideInput
 	for _, side := range k.inputs {
 		d.Err = errors.Join(d.Err, side.collections.checkMainInput(c, len(side.inputs) == 0), side.collections.checkMergingMainInput(c))
 		collections = append(collections, side.collections...)
@@ -171,7 +173,7 @@ func (k *keyedSides) defineInputs(c model.Input, d *model.Definition) {
 	if len(inputs) == 0 || d.Err != nil {
 		return
 	}
-	d.Spec.(*engine.Exchange).AddSideInputs(inputs)
+	dofn.AddSideInputs(d.Spec.(*engine.Exchange), inputs)
 	d.Sides = collections.inputs()
 	d.Traits.LooksUp = true
 	if d.Detail != "" {

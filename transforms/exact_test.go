@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/aggregation"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -43,13 +43,13 @@ func TestRetractedValuesLeaveASum(t *testing.T) {
 }
 
 // retracting returns the functions that c uses for an input with retractions.
-func retracting[V, A, O any](c model.Combiner[V, A, O]) engine.Retracting[V, O] {
-	return c.(engine.Retractor[V, O]).Retracting()
+func retracting[V, A, O any](c model.Combiner[V, A, O]) aggregation.Retracting[V, O] {
+	return c.(aggregation.Retractor[V, O]).Retracting()
 }
 
 // addAndRetractRandomly adds values and retracts some of them, in random order and across partial accumulators that it then merges.
 // It returns the result and the remaining values.
-func addAndRetractRandomly[V, O any](t *rapid.T, r engine.Retracting[V, O], value *rapid.Generator[V]) (O, []V) {
+func addAndRetractRandomly[V, O any](t *rapid.T, r aggregation.Retracting[V, O], value *rapid.Generator[V]) (O, []V) {
 	type change struct {
 		v    V
 		take bool

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/rowcheck"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/stateful"
@@ -55,9 +56,9 @@ type expiringTable[K comparable, V any] struct {
 
 func (t expiringTable[K, V]) Cells() []state.Cell { return []state.Cell{t.row, t.expiryTimer} }
 
-func (t expiringTable[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (t expiringTable[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) dofn.KeyedCalls[K, V] {
 	replace, emit := tablerows.NewRowReplacer(op, next)
-	return engine.KeyedCalls[K, V]{
+	return dofn.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			now := tablerows.Row[V]{At: m.Timestamp, Said: binding.CurrentEventTime(s), Value: e.Value}
 			expires := now.At.Add(t.ttl)
@@ -90,7 +91,7 @@ func (t expiringTable[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine
 			replace(e.Key, old, now)
 			return nil
 		},
-		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
+		OnTimer: func(_ *model.Meta, f *dofn.KeyedFiring) error {
 			if stateful.InputEnded(s) {
 				return nil
 			}
@@ -100,12 +101,12 @@ func (t expiringTable[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine
 				return nil
 			}
 			t.row.Clear(s)
-			replace(engine.FiringKey[K](f), old, tablerows.Row[V]{Said: f.At, Pane: tablerows.NoRow})
+			replace(dofn.FiringKey[K](f), old, tablerows.Row[V]{Said: f.At, Pane: tablerows.NoRow})
 			return nil
 		},
-		Replay: func(_ *model.Meta, f *engine.KeyedFiring) bool {
+		Replay: func(_ *model.Meta, f *dofn.KeyedFiring) bool {
 			if row, ok := t.row.Lookup(s); ok {
-				emit(engine.FiringKey[K](f), row, false)
+				emit(dofn.FiringKey[K](f), row, false)
 			}
 			return false
 		},

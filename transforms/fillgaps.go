@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
@@ -102,14 +103,14 @@ func (g *fillGaps[K, V]) Cells() []state.Cell {
 	return []state.Cell{g.previousValue, g.pendingValues.values, g.pendingValues.releaseTimer, g.gridPointTimer}
 }
 
-func (g *fillGaps[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (g *fillGaps[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, V])) dofn.KeyedCalls[K, V] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, V]
 	emit := func(at model.Timestamp, v V) {
 		meta.Timestamp, out.Value = at, v
 		next(&meta, &out)
 	}
-	return engine.KeyedCalls[K, V]{
+	return dofn.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			if m.Timestamp < binding.CurrentEventTime(s) {
 				drop(m.Timestamp, model.KV[K, V]{Key: e.Key, Value: e.Value})
@@ -119,8 +120,8 @@ func (g *fillGaps[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emi
 			g.pendingValues.thin(s, g.gridInterval, m.Timestamp) // a point needs only the nearest value on each side
 			return stateful.RequireEventTime(m.Timestamp, "a time grid")
 		},
-		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
-			out.Key = engine.FiringKey[K](f)
+		OnTimer: func(m *model.Meta, f *dofn.KeyedFiring) error {
+			out.Key = dofn.FiringKey[K](f)
 			if f.Timer == g.gridPointTimer.Name() {
 				g.emitPoint(s, m.Timestamp, emit)
 				return nil

@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/stateful"
@@ -94,9 +95,9 @@ type timeFilter[K comparable, V any] struct {
 
 func (t timeFilter[K, V]) Cells() []state.Cell { return []state.Cell{t.rows, t.next} }
 
-func (t timeFilter[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], _ func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (t timeFilter[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], _ func(model.Timestamp, model.KV[K, V])) dofn.KeyedCalls[K, V] {
 	task := &timeFilterTask[K, V]{timeFilter: t, op: op, scope: s, output: next, recurring: plan.TimeFilterOf(op.Node).IntervalAfter}
-	return engine.KeyedCalls[K, V]{Process: task.process, OnTimer: task.onTimer, Replay: task.replay}
+	return dofn.KeyedCalls[K, V]{Process: task.process, OnTimer: task.onTimer, Replay: task.replay}
 }
 
 // A timeFilterTask is a timeFilter in one task.
@@ -152,7 +153,7 @@ func (t *timeFilterTask[K, V]) intervalAfter(key K, value *V, after model.Timest
 // load reads the rows of the current key. They may be changed in place, because a checkpoint saves a key before its callback.
 func (t *timeFilterTask[K, V]) load() {
 	t.list = t.rows.Get(t.scope)
-	t.index, _ = t.op.CellIndex().(*timefilter.Index)
+	t.index, _ = dofn.CellIndexOf(t.op).(*timefilter.Index)
 	if t.index != nil || len(t.list) < timefilter.MinRows {
 		return
 	}
@@ -160,7 +161,7 @@ func (t *timeFilterTask[K, V]) load() {
 	for i := range t.list {
 		t.index.Append(&t.list[i].Value, t.list[i].due())
 	}
-	t.op.SetCellIndex(t.index)
+	dofn.SetCellIndex(t.op, t.index)
 }
 
 // find returns the position of a value, or -1.
@@ -211,10 +212,10 @@ func (t *timeFilterTask[K, V]) countCopy(key K, row *timedRow[V], retraction boo
 	}
 }
 
-func (t *timeFilterTask[K, V]) onTimer(_ *model.Meta, f *engine.KeyedFiring) error {
+func (t *timeFilterTask[K, V]) onTimer(_ *model.Meta, f *dofn.KeyedFiring) error {
 	if !stateful.InputEnded(t.scope) {
 		t.load()
-		t.advance(engine.FiringKey[K](f))
+		t.advance(dofn.FiringKey[K](f))
 	}
 	return nil
 }
@@ -289,8 +290,8 @@ func (t *timeFilterTask[K, V]) emit(key K, row *timedRow[V], retraction bool, co
 }
 
 // replay reports an edited function only for a table, because the rows of a stream cannot be filtered again.
-func (t *timeFilterTask[K, V]) replay(_ *model.Meta, f *engine.KeyedFiring) (outdated bool) {
-	key := engine.FiringKey[K](f)
+func (t *timeFilterTask[K, V]) replay(_ *model.Meta, f *dofn.KeyedFiring) (outdated bool) {
+	key := dofn.FiringKey[K](f)
 	for _, row := range t.rows.Get(t.scope) {
 		if row.Emitted {
 			t.emit(key, &row, false, row.Copies)

@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/foreignkey"
 	"github.com/millrace/millrace/internal/transforms/stateful"
@@ -103,7 +104,7 @@ func joinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model
 		if bothExpire {
 			referred.DeletionDelayer = referred.NewDeletionDelayer()
 		}
-		rightMatches := addTwoInputExchange[model.KV[K, foreignkey.RightRows[F, B]]](inputList(lefts, rights), "Referred", model.Traits{AwaitsTime: bothExpire, KeepsTable: true}, preservedWindowing(rights), referred, referred.DeletionDelayer.Cells(referred.Rows, referred.SubscriberCounts), engine.KeyedSpec[F, foreignkey.Referral[K, B]]{
+		rightMatches := addTwoInputExchange[model.KV[K, foreignkey.RightRows[F, B]]](inputList(lefts, rights), "Referred", model.Traits{AwaitsTime: bothExpire, KeepsTable: true}, preservedWindowing(rights), referred, referred.DeletionDelayer.Cells(referred.Rows, referred.SubscriberCounts), dofn.KeyedSpec[F, foreignkey.Referral[K, B]]{
 			Hash:  hashF,
 			Calls: referred.Callbacks,
 		}, rightOperatorInputs[K, F, A, B]())
@@ -118,7 +119,7 @@ func joinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model
 		if bothExpire {
 			referring.DeletionDelayer = referring.NewDeletionDelayer()
 		}
-		out = addTwoInputExchange[model.KV[K, R]](inputList(lefts, rightMatches), "Rows", model.Traits{KeepsTable: true, Replays: true, KeepsKeys: true, OneRow: hasOneRowPerKey(left) && hasOneRowPerKey(right), Expires: hasRowTTL(left) || hasRowTTL(right)}, windowingAfterGrouping(lefts), referring, referring.DeletionDelayer.Cells(referring.Row), engine.KeyedSpec[K, foreignkey.LeftNews[F, A, B]]{
+		out = addTwoInputExchange[model.KV[K, R]](inputList(lefts, rightMatches), "Rows", model.Traits{KeepsTable: true, Replays: true, KeepsKeys: true, OneRow: hasOneRowPerKey(left) && hasOneRowPerKey(right), Expires: hasRowTTL(left) || hasRowTTL(right)}, windowingAfterGrouping(lefts), referring, referring.DeletionDelayer.Cells(referring.Row), dofn.KeyedSpec[K, foreignkey.LeftNews[F, A, B]]{
 			Hash:  hashK,
 			Calls: referring.Callbacks,
 		}, leftOperatorInputs[K, F, A, B]())
@@ -143,8 +144,8 @@ type twoInputSpec struct {
 
 // newTwoInputSpec returns a twoInputSpec. The sides argument has one adapter per input. Each adapter converts its
 // input's elements to the common type, and forwards them to the given emit function.
-func newTwoInputSpec[K comparable, V any](spec *engine.KeyedSpec[K, V], sides [2]func(next engine.Emit[model.KV[K, V]]) any) *twoInputSpec {
-	return &twoInputSpec{engine.NewKeyedExchange(spec), func(port int, next any) any { return sides[port](next.(engine.Emit[model.KV[K, V]])) }}
+func newTwoInputSpec[K comparable, V any](spec *dofn.KeyedSpec[K, V], sides [2]func(next engine.Emit[model.KV[K, V]]) any) *twoInputSpec {
+	return &twoInputSpec{dofn.NewKeyedExchange(spec), func(port int, next any) any { return sides[port](next.(engine.Emit[model.KV[K, V]])) }}
 }
 
 // Sender returns the function that converts and shuffles the elements of one input. It implements engine.ExchangeSpec.
@@ -154,7 +155,7 @@ func (s *twoInputSpec) Sender(op *engine.Op, port int) any {
 
 // addTwoInputExchange adds a shuffle with two inputs. The owner argument is used only for its type name, which appears
 // in errors about the state cells.
-func addTwoInputExchange[U any, K comparable, V any](inputs []model.Input, kind string, traits model.Traits, w *model.Windowing, owner any, cells []state.Cell, spec engine.KeyedSpec[K, V], sides [2]func(engine.Emit[model.KV[K, V]]) any) model.PCollection[U] {
+func addTwoInputExchange[U any, K comparable, V any](inputs []model.Input, kind string, traits model.Traits, w *model.Windowing, owner any, cells []state.Cell, spec dofn.KeyedSpec[K, V], sides [2]func(engine.Emit[model.KV[K, V]]) any) model.PCollection[U] {
 	layout, err := binding.Bind(reflect.TypeOf(owner), cells)
 	spec.Layout = layout
 	return model.Add1[U](inputs[0].Pipeline(), model.Definition{

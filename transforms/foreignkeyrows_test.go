@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/transforms/foreignkey"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
@@ -52,7 +53,7 @@ func newSlowJoin(t testing.TB) *slowJoin {
 		Row: state.NewValue[foreignkey.Referrer[string, int, int, string]]("row"),
 	}
 	ofLeft := state.NewLocal(lefts.Row)
-	toLeft := lefts.Callbacks(engine.StandaloneKeyedOp(), [][]any{{engine.Emit[model.KV[string, string]](j.say)}}, ofLeft)
+	toLeft := lefts.Callbacks(dofn.StandaloneKeyedOp(), [][]any{{engine.Emit[model.KV[string, string]](j.say)}}, ofLeft)
 	toLeft.Packed.New(0)
 	takeLeft := func(from string) engine.Emit[model.KV[string, slowNews]] {
 		return func(m *model.Meta, kv *model.KV[string, slowNews]) {

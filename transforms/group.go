@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/aggregation"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -27,8 +28,8 @@ import (
 // State: every value, until its window expires.
 func GroupByKey[K comparable, V any](c model.PCollection[model.KV[K, V]], opts ...model.Option) model.PCollection[model.KV[K, iter.Seq[V]]] {
 	hash, err := hashOf[K]()
-	spec := &engine.GroupSpec[K, V]{Hash: hash}
-	p, n := addGroup(c, engine.NewGroupByKey(spec), &spec.Encode, err, reflect.TypeFor[V](), reflect.TypeFor[model.KV[K, iter.Seq[V]]](), opts)
+	spec := &aggregation.GroupSpec[K, V]{Hash: hash}
+	p, n := addGroup(c, aggregation.NewGroupByKey(spec), &spec.Encode, err, reflect.TypeFor[V](), reflect.TypeFor[model.KV[K, iter.Seq[V]]](), opts)
 	return model.OutputOf[model.KV[K, iter.Seq[V]]](p, n, 0)
 }
 

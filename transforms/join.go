@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/aggregation"
 	"github.com/millrace/millrace/model"
 )
 
@@ -19,11 +19,11 @@ import (
 //
 // State: every value of both inputs, until the window expires.
 func CoGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], fn func(k K, a []A, b []B, emit func(R)), opts ...model.Option) model.PCollection[R] {
-	return coGroup(a, b, "CoGroup", checkFunctionNotNil(fn == nil), &engine.CoGroupSpec[K, A, B, R]{Fire: fn}, model.Traits{}, opts)
+	return coGroup(a, b, "CoGroup", checkFunctionNotNil(fn == nil), &aggregation.CoGroupSpec[K, A, B, R]{Fire: fn}, model.Traits{}, opts)
 }
 
 // coGroup adds a CoGroup or join. It completes the spec, which must have either Fire or Join.
-func coGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], kind string, err error, spec *engine.CoGroupSpec[K, A, B, R], traits model.Traits, opts []model.Option) model.PCollection[R] {
+func coGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], kind string, err error, spec *aggregation.CoGroupSpec[K, A, B, R], traits model.Traits, opts []model.Option) model.PCollection[R] {
 	var outer [2]bool
 	if spec.Join != nil {
 		outer = spec.Join.JoinKind.Unmatched
@@ -45,7 +45,7 @@ func coGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b m
 		Class:     model.Exchange,
 		TakesLate: true,
 		Detail:    describeAggregation(inputs[0], false),
-		Spec:      engine.NewCoGroup(spec),
+		Spec:      aggregation.NewCoGroup(spec),
 		Inputs:    inputs,
 		Windowing: windowingAfterGrouping(inputs[0]),
 		Traits:    traits,
@@ -55,11 +55,11 @@ func coGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b m
 }
 
 // addJoin adds a join. The result function receives nil for an absent value.
-func addJoin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], name string, kind engine.JoinKind, fnIsNil bool, result func(K, *A, *B) R, opts []model.Option) model.PCollection[R] {
-	join := &engine.JoinSpec[K, A, B, R]{JoinKind: kind, Result: result}
+func addJoin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], name string, kind aggregation.JoinKind, fnIsNil bool, result func(K, *A, *B) R, opts []model.Option) model.PCollection[R] {
+	join := &aggregation.JoinSpec[K, A, B, R]{JoinKind: kind, Result: result}
 	opts, err := takeJoinPredicate(&join.Match, kind, isSaltedKey(*new(K)), opts)
 	traits := model.Traits{Pairs: true, KeepsAll: kind.Pairs && kind.Unmatched[0], KeepsKeys: !kind.Pairs}
-	return coGroup(a, b, name, errors.Join(checkJoin(a, fnIsNil), checkAntiJoinPanes(a, kind), err), &engine.CoGroupSpec[K, A, B, R]{Join: join}, traits, opts)
+	return coGroup(a, b, name, errors.Join(checkJoin(a, fnIsNil), checkAntiJoinPanes(a, kind), err), &aggregation.CoGroupSpec[K, A, B, R]{Join: join}, traits, opts)
 }
 
 // addTableStreamHint adds a suggestion to an error from requireSameWindows if exactly one input is a table.
@@ -89,7 +89,7 @@ func addTableStreamHint(a, b model.Input, err error) error {
 // State: every value of both inputs, until the window expires, and with Retracting panes every result. A retracted
 // value is released, so a join of two tables stores only their current rows and results.
 func Join[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], fn func(K, A, B) R, opts ...model.Option) model.PCollection[R] {
-	return addJoin(a, b, "Join", engine.JoinKind{Pairs: true}, fn == nil, func(k K, a *A, b *B) R { return fn(k, *a, *b) }, opts)
+	return addJoin(a, b, "Join", aggregation.JoinKind{Pairs: true}, fn == nil, func(k K, a *A, b *B) R { return fn(k, *a, *b) }, opts)
 }
 
 // checkJoin returns an error if a join would lose pairs or its function is nil.
@@ -115,7 +115,7 @@ func rejectFinishingTrigger(c model.Input) error {
 //
 // State: every value of both inputs, until the window expires.
 func LeftJoin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], fn func(k K, a A, b B, found bool) R, opts ...model.Option) model.PCollection[R] {
-	return addJoin(a, b, "LeftJoin", engine.JoinKind{Pairs: true, Unmatched: [2]bool{true, false}}, fn == nil, func(k K, a *A, b *B) R {
+	return addJoin(a, b, "LeftJoin", aggregation.JoinKind{Pairs: true, Unmatched: [2]bool{true, false}}, fn == nil, func(k K, a *A, b *B) R {
 		if b == nil {
 			return fn(k, *a, *new(B), false)
 		}

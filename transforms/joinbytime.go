@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
@@ -41,10 +42,10 @@ func joinByTime[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], 
 	layout, err := binding.Bind(reflect.TypeOf(join), join.Cells())
 	d.Err = err
 	d.Detail = layout.String()
-	spec := newTwoInputSpec(&engine.KeyedSpec[K, leftOrRight[A, B]]{
+	spec := newTwoInputSpec(&dofn.KeyedSpec[K, leftOrRight[A, B]]{
 		Hash:   hash,
 		Layout: layout,
-		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftOrRight[A, B]] {
+		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[K, leftOrRight[A, B]] {
 			return timeJoinCallbacks(op, outs, s, join, fn)
 		},
 	}, joinInputAdapters[K, A, B]())
@@ -128,7 +129,7 @@ func joinInputAdapters[K comparable, A, B any]() [2]func(next engine.Emit[model.
 }
 
 // timeJoinCallbacks returns a task's element, timer and end-of-input callbacks for an event-time join.
-func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s state.Scope, join timeJoin[A, B], fn func(K, A, B, bool, bool) R) engine.KeyedCalls[K, leftOrRight[A, B]] {
+func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s state.Scope, join timeJoin[A, B], fn func(K, A, B, bool, bool) R) dofn.KeyedCalls[K, leftOrRight[A, B]] {
 	next := engine.Tee[R](outs[0])
 	dropLeft, dropRight := lateElementDropper[K, A](op, outs), lateElementDropper[K, B](op, outs)
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
@@ -142,7 +143,7 @@ func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s
 		next(&meta, &out)
 	}
 	inOrder := plan.HasKeysInOrder(op.Node)
-	return engine.KeyedCalls[K, leftOrRight[A, B]]{
+	return dofn.KeyedCalls[K, leftOrRight[A, B]]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, leftOrRight[A, B]]) error {
 			row.Key = e.Key
 			if e.Value.isRight {
@@ -154,13 +155,13 @@ func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s
 			}
 			return nil
 		},
-		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
-			row.Key = engine.FiringKey[K](f)
+		OnTimer: func(_ *model.Meta, f *dofn.KeyedFiring) error {
+			row.Key = dofn.FiringKey[K](f)
 			join.onTimer(s, f.Timer, f.At, op.FirstInputWatermark(), emit)
 			return nil
 		},
-		OnExpiry: func(_ *model.Meta, f *engine.KeyedFiring) error {
-			row.Key = engine.FiringKey[K](f)
+		OnExpiry: func(_ *model.Meta, f *dofn.KeyedFiring) error {
+			row.Key = dofn.FiringKey[K](f)
 			join.onInputEnd(s, f.At, emit)
 			return nil
 		},

@@ -1,7 +1,7 @@
 package transforms
 
 import (
-	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/aggregation"
 	"github.com/millrace/millrace/model"
 )
 
@@ -11,7 +11,7 @@ import (
 //
 // State: every value of both inputs, until the window expires.
 func FullJoin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], fn func(k K, a A, b B, inA, inB bool) R, opts ...model.Option) model.PCollection[R] {
-	return addJoin(a, b, "FullJoin", engine.JoinKind{Pairs: true, Unmatched: [2]bool{true, true}}, fn == nil, func(k K, a *A, b *B) R {
+	return addJoin(a, b, "FullJoin", aggregation.JoinKind{Pairs: true, Unmatched: [2]bool{true, true}}, fn == nil, func(k K, a *A, b *B) R {
 		switch {
 		case a == nil:
 			return fn(k, *new(A), *b, false, true)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/aggregation"
 	"github.com/millrace/millrace/model"
 )
 
@@ -32,7 +32,7 @@ func (joinPredicate) Refuse(*model.Pipeline) error {
 // salted argument reports whether the join's keys come from SpreadHotKeys.
 //
 //go:noinline
-func takeJoinPredicate(match any, kind engine.JoinKind, salted bool, opts []model.Option) ([]model.Option, error) {
+func takeJoinPredicate(match any, kind aggregation.JoinKind, salted bool, opts []model.Option) ([]model.Option, error) {
 	on, opts := model.PartRequests[joinPredicate](opts)
 	switch target := reflect.ValueOf(match).Elem(); {
 	case salted && kind.NeedsWholeKeys(len(on) > 0):

@@ -3,7 +3,7 @@ package transforms
 import (
 	"fmt"
 
-	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/aggregation"
 	"github.com/millrace/millrace/model"
 )
 
@@ -16,7 +16,7 @@ import (
 //
 // State: as for Join.
 func SemiJoin[K comparable, A, B any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], opts ...model.Option) model.PCollection[model.KV[K, A]] {
-	return addJoin(a, b, "SemiJoin", engine.JoinKind{Matched: true}, false, leftElement[K, A, B], opts)
+	return addJoin(a, b, "SemiJoin", aggregation.JoinKind{Matched: true}, false, leftElement[K, A, B], opts)
 }
 
 // AntiJoin keeps the elements of a that have no match in b, like NOT EXISTS in SQL: PCollection[KV[K, A]],
@@ -29,14 +29,14 @@ func SemiJoin[K comparable, A, B any](a model.PCollection[model.KV[K, A]], b mod
 //
 // State: as for [Join].
 func AntiJoin[K comparable, A, B any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], opts ...model.Option) model.PCollection[model.KV[K, A]] {
-	return addJoin(a, b, "AntiJoin", engine.JoinKind{Unmatched: [2]bool{true, false}}, false, leftElement[K, A, B], opts)
+	return addJoin(a, b, "AntiJoin", aggregation.JoinKind{Unmatched: [2]bool{true, false}}, false, leftElement[K, A, B], opts)
 }
 
 func leftElement[K comparable, A, B any](k K, a *A, _ *B) model.KV[K, A] {
 	return model.KV[K, A]{Key: k, Value: *a}
 }
 
-func checkAntiJoinPanes(c model.Input, kind engine.JoinKind) error {
+func checkAntiJoinPanes(c model.Input, kind aggregation.JoinKind) error {
 	w := windowingOf(c)
 	if w == nil || kind.Pairs || !kind.Unmatched[0] || w.Strategy.Panes != model.Accumulating || !mayHaveMultiplePanes(w.Strategy) {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/intervaljoin"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -39,7 +40,7 @@ func (w Within) check() error {
 func JoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], within Within, fn func(K, A, B) R, opts ...model.Option) model.PCollection[R] {
 	hash, err := hashOf[K]()
 	d := timeJoinDefinition[K, A, B](a, b, "JoinWithin", errors.Join(checkFunctionNotNil(fn == nil), within.check(), err), opts)
-	spec := engine.NewIntervalJoin(&engine.IntervalJoinSpec[K, A, B, R]{Hash: hash, Before: within.Before, After: within.After, Pair: fn})
+	spec := intervaljoin.NewIntervalJoin(&intervaljoin.IntervalJoinSpec[K, A, B, R]{Hash: hash, Before: within.Before, After: within.After, Pair: fn})
 	d.Spec, spec.Late = spec, engine.DropsBehindWatermark
 	return model.Add1[R](a.Pipeline(), d)
 }
@@ -72,7 +73,7 @@ func FullJoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A
 }
 
 // joinWithin is the timeJoin of LeftJoinWithin and FullJoinWithin. JoinWithin needs no timers, so it has
-// an operator of its own ([engine.IntervalJoinSpec]).
+// an operator of its own ([intervaljoin.IntervalJoinSpec]).
 type joinWithin[A, B any] struct {
 	Within
 	lefts  intervalJoinSide[A]

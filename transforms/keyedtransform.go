@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -18,7 +19,7 @@ type keyedTransform[K comparable, V, U any] interface {
 	Cells() []state.Cell
 	// Callbacks returns the callbacks of one task. The callbacks emit their results by calling the next function, and discard
 	// late elements by calling the drop function.
-	Callbacks(op *engine.Op, s state.Scope, next engine.Emit[U], drop func(at model.Timestamp, kv model.KV[K, V])) engine.KeyedCalls[K, V]
+	Callbacks(op *engine.Op, s state.Scope, next engine.Emit[U], drop func(at model.Timestamp, kv model.KV[K, V])) dofn.KeyedCalls[K, V]
 }
 
 // addKeyed adds a keyedTransform. The definition d supplies its kind, options, output windowing and any construction
@@ -32,10 +33,10 @@ func addKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], impl 
 	layout, err := binding.Bind(reflect.TypeOf(impl), impl.Cells())
 	d.Err = err
 	d.Detail = layout.String()
-	d.Spec = engine.NewKeyedExchange(&engine.KeyedSpec[K, V]{
+	d.Spec = dofn.NewKeyedExchange(&dofn.KeyedSpec[K, V]{
 		Hash:   hash,
 		Layout: layout,
-		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, V] {
+		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[K, V] {
 			return impl.Callbacks(op, s, engine.Tee[U](outs[0]), lateElementDropper[K, V](op, outs))
 		},
 	})

@@ -4,6 +4,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/sinkwriter"
 )
 
 // An outputTransformMarker marks the spec of a transform that passes elements out of the pipeline. A dry run replaces
@@ -16,7 +17,7 @@ func (o outputTransformMarker) EmitType() reflect.Type { return o.emitType }
 
 // A writeSpec is the spec of [Write].
 type writeSpec struct {
-	*engine.WriteSpec
+	*sinkwriter.WriteSpec
 	outputTransformMarker
 }
 

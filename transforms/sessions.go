@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
@@ -79,7 +80,7 @@ func (g *sessions[K, V]) Cells() []state.Cell {
 	return []state.Cell{g.values, g.earliestSessionEnd, g.sessionEndTimer, g.lastClosedAt}
 }
 
-func (g *sessions[K, V]) Callbacks(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Session[V]]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (g *sessions[K, V]) Callbacks(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Session[V]]], drop func(model.Timestamp, model.KV[K, V])) dofn.KeyedCalls[K, V] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, Session[V]]
 	// emit emits the earliest pending session. Its arguments are the output timestamp and the timestamp of the session's
@@ -102,7 +103,7 @@ func (g *sessions[K, V]) Callbacks(_ *engine.Op, s state.Scope, next engine.Emit
 		meta.Timestamp = at
 		next(&meta, &out)
 	}
-	return engine.KeyedCalls[K, V]{
+	return dofn.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			at, eventTime := m.Timestamp, binding.CurrentEventTime(s)
 			start, hasPending := g.values.Earliest(s)
@@ -124,12 +125,12 @@ func (g *sessions[K, V]) Callbacks(_ *engine.Op, s state.Scope, next engine.Emit
 			}
 			return stateful.RequireEventTime(at, "a session")
 		},
-		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
+		OnTimer: func(m *model.Meta, f *dofn.KeyedFiring) error {
 			first := g.earliestSessionEnd.Get(s)
 			if first.Final {
 				g.lastClosedAt.Set(s, first.At)
 			}
-			out.Key = engine.FiringKey[K](f)
+			out.Key = dofn.FiringKey[K](f)
 			emit(m.Timestamp, first.At)
 			return nil
 		},

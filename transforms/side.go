@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/sideinput"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -82,7 +83,7 @@ import (
 // report includes their number.
 type Side[S any] struct {
 	collections sideCollections
-	view        engine.SideView[S] // has no inputs in the zero Side
+	view        sideinput.SideView[S] // has no inputs in the zero Side
 }
 
 // sideCollections lists the collections of a Side.
@@ -120,7 +121,7 @@ func singleton[T any](c model.PCollection[T], kind string, onEmpty func() (T, er
 	if w := windowingOf(c); w != nil && w.Strategy.Panes == model.Accumulating && normalizeStrategy(w.Strategy).Trigger != nil {
 		tooManyFormat += "; for each pane to replace the previous one, set Panes to model.Discarding"
 	}
-	return newSide[T, T](c, kind, nil, engine.NewSideValue[T], func(s *engine.SideValue[T]) (T, error) {
+	return newSide[T, T](c, kind, nil, sideinput.NewSideValue[T], func(s *sideinput.SideValue[T]) (T, error) {
 		v, n := s.Value()
 		switch {
 		case n == 0:
@@ -141,7 +142,7 @@ func AsIterable[T any](c model.PCollection[T]) Side[[]T] {
 	if w := windowingOf(c); w != nil && w.Grouped && !w.Retractions && (normalizeStrategy(w.Strategy).Trigger != nil || w.Strategy.Lateness > 0) {
 		err = fmt.Errorf("each key may have several panes (%v, set at %v), and an iterable cannot identify the elements that a new pane replaces; use transforms.AsMap or AsMultimap with the same keys, or set Panes to model.Retracting there", w.Strategy, w.Site)
 	}
-	return newSide[T, T](c, "AsIterable", err, engine.NewSideList[T], func(l *engine.SideList[T]) ([]T, error) { return l.Values(), nil })
+	return newSide[T, T](c, "AsIterable", err, sideinput.NewSideList[T], func(l *sideinput.SideList[T]) ([]T, error) { return l.Values(), nil })
 }
 
 // AsMap returns a side input that maps each key in a window of c to its value: PCollection[KV[K, V]] ->
@@ -150,7 +151,7 @@ func AsIterable[T any](c model.PCollection[T]) Side[[]T] {
 // State: every key and value, in each task. Keys may spill to disk; see [Side].
 func AsMap[K comparable, V any](c model.PCollection[model.KV[K, V]]) Side[MapView[K, V]] {
 	_, err := hashOf[K]()
-	return newSide[model.KV[K, V], V](c, "AsMap", err, engine.NewSideMap[K, V], func(m *engine.SideMap[K, V]) (MapView[K, V], error) {
+	return newSide[model.KV[K, V], V](c, "AsMap", err, sideinput.NewSideMap[K, V], func(m *sideinput.SideMap[K, V]) (MapView[K, V], error) {
 		if k, n := m.FindDuplicateKey(); n > 0 {
 			return MapView[K, V]{}, fmt.Errorf("the window has %d values for the key %v, but a map must have one; apply transforms.LatestPerKey (for a table, transforms.LatestRow) or transforms.CombinePerKey upstream, or use transforms.AsMultimap", n, k)
 		}
@@ -164,7 +165,7 @@ func AsMap[K comparable, V any](c model.PCollection[model.KV[K, V]]) Side[MapVie
 // State: every key and value, in each task. Keys may spill to disk; see [Side].
 func AsMultimap[K comparable, V any](c model.PCollection[model.KV[K, V]]) Side[MultimapView[K, V]] {
 	_, err := hashOf[K]()
-	return newSide[model.KV[K, V], V](c, "AsMultimap", err, engine.NewSideMultimap[K, V], func(m *engine.SideMultimap[K, V]) (MultimapView[K, V], error) {
+	return newSide[model.KV[K, V], V](c, "AsMultimap", err, sideinput.NewSideMultimap[K, V], func(m *sideinput.SideMultimap[K, V]) (MultimapView[K, V], error) {
 		return MultimapView[K, V]{m}, nil
 	})
 }
@@ -180,7 +181,7 @@ type Pair[A, B any] struct {
 func Both[A, B any](a Side[A], b Side[B]) Side[Pair[A, B]] {
 	both := Side[Pair[A, B]]{collections: slices.Concat(a.collections, b.collections)}
 	if len(a.view.Inputs) > 0 && len(b.view.Inputs) > 0 {
-		both.view = engine.CombineViews(a.view, b.view, func(a A, b B) Pair[A, B] { return Pair[A, B]{a, b} })
+		both.view = sideinput.CombineViews(a.view, b.view, func(a A, b B) Pair[A, B] { return Pair[A, B]{a, b} })
 	}
 	return both
 }
@@ -188,8 +189,8 @@ func Both[A, B any](a Side[A], b Side[B]) Side[Pair[A, B]] {
 // newSide returns the Side for c. The err argument is any construction error that the caller found. The empty function
 // creates the initial contents of a side-input window, given an equality function for values of type Q. The toView
 // function converts those contents to the view of type S.
-func newSide[E, Q any, C engine.SideContents, S any](c model.PCollection[E], kind string, err error, empty func(engine.EqualFunc) C, toView func(C) (S, error)) Side[S] {
-	view := engine.NewSideView[E](reflect.TypeFor[Q](), empty, toView)
+func newSide[E, Q any, C sideinput.SideContents, S any](c model.PCollection[E], kind string, err error, empty func(sideinput.EqualFunc) C, toView func(C) (S, error)) Side[S] {
+	view := sideinput.NewSideView[E](reflect.TypeFor[Q](), empty, toView)
 	leaf := newSideCollection(c, kind, err, reflect.TypeFor[E](), view.Inputs[0], model.OutputOf[E](c.Pipeline(), nil, 0))
 	if view.Inputs[0].Whole {
 		leaf.in = collectPanes(c, kind)
@@ -197,11 +198,11 @@ func newSide[E, Q any, C engine.SideContents, S any](c model.PCollection[E], kin
 	return Side[S]{sideCollections{leaf}, view}
 }
 
-// newSideCollection validates c as a side input, and records how it is stored in the given engine.SideInput. After a
+// newSideCollection validates c as a side input, and records how it is stored in the given sideinput.SideInput. After a
 // construction error, the result refers to the placeholder collection instead of c.
 //
 //go:noinline
-func newSideCollection(c model.Input, kind string, err error, element reflect.Type, in *engine.SideInput, placeholder model.Input) sideCollection {
+func newSideCollection(c model.Input, kind string, err error, element reflect.Type, in *sideinput.SideInput, placeholder model.Input) sideCollection {
 	site := model.UserSite()
 	in.What = fmt.Sprintf("%s at %v", kind, site)
 	leaf := sideCollection{in: c, description: in.What, kind: kind}
@@ -226,7 +227,7 @@ func newSideCollection(c model.Input, kind string, err error, element reflect.Ty
 		in.Whole = true
 	} else if w.Retractions {
 		in.Encode, in.Empty = encode, kind != "AsSingleton" && emitsImmediately(c.Collection()) // a singleton cannot be empty: reading it would fail
-		in.NewLock = func() engine.Locker { return new(sync.Mutex) }
+		in.NewLock = func() sideinput.Locker { return new(sync.Mutex) }
 	}
 	in.Keyed, in.Single, in.Appends = kind == "AsMap" || kind == "AsMultimap", kind == "AsMap", kind == "AsIterable"
 	in.Log = isChangelog(w)

@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/sideinput"
 	"github.com/millrace/millrace/model"
 )
 
@@ -76,7 +77,7 @@ func FilterWith[T, S any](c model.PCollection[T], side Side[S], keep func(T, S) 
 
 // addSideInputDo adds a transform that has a side input.
 func addSideInputDo[T, S, U any](c model.PCollection[T], side Side[S], kind string, traits model.Traits, missing bool, opts []model.Option, process func(op *engine.Op, outs [][]any) func(*model.Meta, *T, *S)) model.PCollection[U] {
-	spec := engine.NewSideInputExchange(&engine.SideSpec[T, S]{View: side.view, Process: process})
+	spec := sideinput.NewSideInputExchange(&sideinput.SideSpec[T, S]{View: side.view, Process: process})
 	err := errors.Join(checkFunctionNotNil(missing), checkEncodable(reflect.TypeFor[T](), "element, which may have to wait for the side input,"), side.collections.checkMainInput(c, len(side.view.Inputs) == 0))
 	p, n := addSideInputTransform(c, side.collections, kind, traits, spec, err, reflect.TypeFor[U](), opts)
 	return model.OutputOf[U](p, n, 0)

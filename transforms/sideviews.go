@@ -3,16 +3,16 @@ package transforms
 import (
 	"iter"
 
-	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/sideinput"
 )
 
 // A MapView is one window of an [AsMap] side input: a value for each key. It is valid during
 // the call only. The zero MapView is empty.
-type MapView[K comparable, V any] struct{ m *engine.SideMap[K, V] }
+type MapView[K comparable, V any] struct{ m *sideinput.SideMap[K, V] }
 
 // MapViewOf makes a view of m, for tests of functions that take one.
 func MapViewOf[K comparable, V any](m map[K]V) MapView[K, V] {
-	v := MapView[K, V]{&engine.SideMap[K, V]{}}
+	v := MapView[K, V]{&sideinput.SideMap[K, V]{}}
 	for k, x := range m {
 		v.m.Set(k, x)
 	}
@@ -45,11 +45,11 @@ func (v MapView[K, V]) All() iter.Seq2[K, V] {
 
 // A MultimapView is one window of an [AsMultimap] side input: the values of each key. It is
 // valid during the call only. The zero MultimapView is empty.
-type MultimapView[K comparable, V any] struct{ m *engine.SideMultimap[K, V] }
+type MultimapView[K comparable, V any] struct{ m *sideinput.SideMultimap[K, V] }
 
 // MultimapViewOf makes a view of m, for tests of functions that take one.
 func MultimapViewOf[K comparable, V any](m map[K][]V) MultimapView[K, V] {
-	v := MultimapView[K, V]{&engine.SideMultimap[K, V]{}}
+	v := MultimapView[K, V]{&sideinput.SideMultimap[K, V]{}}
 	for k, values := range m {
 		for _, x := range values {
 			v.m.Add(k, x)

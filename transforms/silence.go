@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/internal/util/ctxlog"
@@ -110,11 +111,11 @@ func (d *silenceCells) Cells() []state.Cell {
 	return []state.Cell{d.last, d.pending.values, d.pending.releaseTimer, d.deadline}
 }
 
-func (d *silenceDetector[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Silence]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (d *silenceDetector[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Silence]], drop func(model.Timestamp, model.KV[K, V])) dofn.KeyedCalls[K, V] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, Silence]
 	d.unreported.reset()
-	return engine.KeyedCalls[K, V]{
+	return dofn.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			switch at, eventTime := m.Timestamp, binding.CurrentEventTime(s); {
 			case at >= eventTime:
@@ -131,9 +132,9 @@ func (d *silenceDetector[K, V]) Callbacks(op *engine.Op, s state.Scope, next eng
 			}
 			return nil
 		},
-		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
+		OnTimer: func(m *model.Meta, f *dofn.KeyedFiring) error {
 			if silence, ok := d.fire(op, s, f.Timer, m.Timestamp); ok {
-				meta.Timestamp, out.Key, out.Value = m.Timestamp, engine.FiringKey[K](f), silence
+				meta.Timestamp, out.Key, out.Value = m.Timestamp, dofn.FiringKey[K](f), silence
 				next(&meta, &out)
 			}
 			return nil

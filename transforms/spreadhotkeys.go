@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/aggregation"
 	"github.com/millrace/millrace/model"
 )
 
@@ -67,7 +68,7 @@ func SpreadHotKeys[K comparable, A, B any](a model.PCollection[model.KV[K, A]], 
 			Err:     err,
 		})
 		as = model.OutputOf[model.KV[KeyPart[K], A]](p, n, 0)
-		bs = coGroup(b, model.OutputOf[model.KV[K, partNumber]](p, n, 1), "Copy", nil, &engine.CoGroupSpec[K, B, partNumber, model.KV[KeyPart[K], B]]{Fire: replicateForSalts[K, B]}, model.Traits{}, late)
+		bs = coGroup(b, model.OutputOf[model.KV[K, partNumber]](p, n, 1), "Copy", nil, &aggregation.CoGroupSpec[K, B, partNumber, model.KV[KeyPart[K], B]]{Fire: replicateForSalts[K, B]}, model.Traits{}, late)
 	})
 	return as, bs
 }

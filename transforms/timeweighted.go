@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
@@ -72,14 +73,14 @@ func (w *timeWeighted[K, N]) Cells() []state.Cell {
 	return []state.Cell{w.pendingValues.values, w.sum, w.pendingValues.releaseTimer, w.intervalEndTimer}
 }
 
-func (w *timeWeighted[K, N]) Callbacks(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, float64]], drop func(model.Timestamp, model.KV[K, N])) engine.KeyedCalls[K, N] {
+func (w *timeWeighted[K, N]) Callbacks(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, float64]], drop func(model.Timestamp, model.KV[K, N])) dofn.KeyedCalls[K, N] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, float64]
 	emit := func(at model.Timestamp, mean float64) {
 		meta.Timestamp, out.Value = at, mean
 		next(&meta, &out)
 	}
-	return engine.KeyedCalls[K, N]{
+	return dofn.KeyedCalls[K, N]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, N]) error {
 			if m.Timestamp < binding.CurrentEventTime(s) {
 				drop(m.Timestamp, model.KV[K, N]{Key: e.Key, Value: e.Value})
@@ -88,9 +89,9 @@ func (w *timeWeighted[K, N]) Callbacks(_ *engine.Op, s state.Scope, next engine.
 			w.pendingValues.add(s, m.Timestamp, e.Value)
 			return stateful.RequireEventTime(m.Timestamp, "a time grid")
 		},
-		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
+		OnTimer: func(_ *model.Meta, f *dofn.KeyedFiring) error {
 			if f.Timer == w.intervalEndTimer.Name() {
-				out.Key = engine.FiringKey[K](f)
+				out.Key = dofn.FiringKey[K](f)
 				w.finishInterval(s, f.At, emit)
 				return nil
 			}

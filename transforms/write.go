@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/sinkwriter"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
@@ -37,7 +38,7 @@ func Write[T any](c model.PCollection[T], s sink.Sink[T], opts ...model.Option) 
 		if c = resolveRekeyedRows(c, s, opts); shards > 0 {
 			c = reshuffle(c, shards, nil)
 		}
-		spec := engine.NewWriteSpec(s)
+		spec := sinkwriter.NewWriteSpec(s)
 		d.Spec, spec.Shards = writeSpec{spec, outputTransformMarker{reflect.TypeOf(engine.Emit[T](nil))}}, shards
 	}
 	d.Inputs = inputList(c)

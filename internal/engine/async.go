@@ -51,11 +51,11 @@ func (o *Op) RegisterAsync(p AsyncOperator, elements reflect.Type) (ready func()
 		reflect.ValueOf(into).Elem().Set(reflect.AppendSlice(reflect.ValueOf(into).Elem(), reflect.ValueOf(from).Elem()))
 	}}
 	if ready = o.task.cfg.Ready; ready != nil {
-		o.inFlight = openTaskCells(o, inFlightStateName, backend.PlainCodec(elements), kind)
+		o.inFlight = OpenTaskCells(o, inFlightStateName, backend.PlainCodec(elements), kind)
 		return ready
 	}
 	if d := o.task.cfg.Resumes; d != nil {
-		o.inFlight = backend.OpenTaskCells(d, o.declareState(inFlightStateName, backend.PlainCodec(elements)), kind)
+		o.inFlight = backend.OpenTaskCells(d, o.DeclareState(inFlightStateName, backend.PlainCodec(elements)), kind)
 	}
 	o.OnFlush(func() { p.Settle(true) })
 	return func() {}
@@ -116,7 +116,7 @@ func (t *Task) EmitCompletedAsyncResults() error {
 
 func (t *Task) emitAsyncResults() {
 	defer t.recover()
-	if t.readSinceWatermark > 0 && !t.awaitingAsync { // do not emit a watermark until the rest of the source batch has been read
+	if t.source.isInBatch() && !t.awaitingAsync { // do not emit a watermark until the rest of the source batch has been read
 		t.emitPendingResults()
 		return
 	}

@@ -17,28 +17,28 @@ type drainBacklog struct {
 // HasReadBacklog reports whether the task has read its backlog. The backlog of a split is the data that the split
 // contained at the first call of this method after it was opened. A bounded split must be read to its end, unless its
 // reader reports that no data is currently available.
-func (t *Task) HasReadBacklog() (all bool, err error) {
-	bounded := t.cfg.Stage.Head.Spec.(SourceSpec).Bounded()
+func (src *Source) HasReadBacklog() (all bool, err error) {
+	bounded := src.task.cfg.Stage.Head.Spec.(SourceSpec).Bounded()
 	all = true
-	for _, r := range t.readers {
-		if err := t.callWithRecover(nil, func() error {
-			read, err := t.isBacklogRead(r, bounded)
+	for _, r := range src.readers {
+		if err := src.task.callWithRecover(nil, func() error {
+			read, err := src.isBacklogRead(r, bounded)
 			all = all && read
 			return err
 		}); err != nil {
-			return false, t.sourceError(r.id, fmt.Errorf("finding the end of the backlog: %w", err))
+			return false, src.sourceError(r.id, fmt.Errorf("finding the end of the backlog: %w", err))
 		}
 	}
 	return all, nil
 }
 
-func (t *Task) isBacklogRead(r *openSplit, bounded bool) (bool, error) {
+func (src *Source) isBacklogRead(r *openSplit, bounded bool) (bool, error) {
 	b := &r.backlog
 	if !b.endRecorded {
 		b.endRecorded, b.totalAtDrainStart, r.noDataAvailable = true, r.Progress().Total, false
 		if b.reader, _ = source.As[source.Backlogged](r.untypedReader); b.reader != nil {
-			t.syncReaderClock(r)
-			if err := b.reader.MarkBacklog(t.cfg.Context); err != nil {
+			src.syncReaderClock(r)
+			if err := b.reader.MarkBacklog(src.task.cfg.Context); err != nil {
 				return false, err
 			}
 		}

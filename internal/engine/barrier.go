@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"fmt"
-
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/model"
 )
@@ -152,18 +150,15 @@ func (t *Task) takeSnapshot(id uint64) {
 	s := &Snapshot{Barrier: id, Watermark: model.MinTimestamp, Out: t.sentWatermark, Now: t.now, Done: t.done, Tallies: t.CheckpointedCounters()}
 	s.Taps = t.TakeTapChanges()
 	s.RowFailures = t.rowFailures.all()
-	s.StoresZonedTimes = t.storesZonedTimes
+	s.StoresZonedTimes = t.replayer.storesZonedTimes
 	s.Highest = t.highest
 	if t.in != nil {
 		s.Watermark = t.in.checkpointWatermark()
 	}
-	if o, ok := t.receiver.(*keyedSidesOp); ok {
-		s.Watermark = o.keyed.watermark
+	if t.hooks.CheckpointWatermark != nil {
+		s.Watermark = t.hooks.CheckpointWatermark()
 	}
-	for _, r := range t.readers {
-		s.Splits = append(s.Splits, r.Position())
-	}
-	s.Ended, t.finishedSplits = t.finishedSplits, nil
+	t.source.addToSnapshot(s)
 	s.Quarantined, t.quarantine.quarantined = t.quarantine.quarantined, nil
 	var err error
 	if s.Prepared, err = t.Prepare(); err != nil {
@@ -185,23 +180,6 @@ func (t *Task) Snapshot() *Snapshot {
 // Store returns the task's state store, or nil.
 func (t *Task) Store() *backend.Store { return t.cfg.Store }
 
-// checkStoreFailure reports whether a state read or write has failed, and fails the task if so.
-func (t *Task) checkStoreFailure() bool {
-	d := t.Store()
-	if d == nil || d.Failure() == nil {
-		return false
-	}
-	if t.err == nil {
-		t.err = fmt.Errorf("%v: %s: %w", t.cfg.Stage.Head.Site, t.cfg.Stage.Head.Name, d.Failure())
-	}
-	return true
-}
-
-// A restorableReceiver is a Receiver that rebuilds its in-memory queues after its state has been loaded.
-type restorableReceiver interface {
-	rebuildAfterRestore(watermark, now model.Timestamp)
-}
-
 // Restore resumes the task from a checkpoint, given the times in its [Snapshot]. It must be called after the state
 // is loaded and before the first step.
 //
@@ -215,8 +193,8 @@ func (t *Task) Restore(watermark, out, now model.Timestamp) {
 		t.in.restore(watermark)
 		t.traceRestore()
 	}
-	if r, ok := t.receiver.(restorableReceiver); ok {
-		r.rebuildAfterRestore(watermark, now)
+	if t.hooks.Restore != nil {
+		t.hooks.Restore(watermark, now)
 	}
 	t.resubmitInFlight(out)
 	if out > model.MinTimestamp {
@@ -233,11 +211,8 @@ func (t *Task) Restore(watermark, out, now model.Timestamp) {
 // it inherited. The callback returns the checkpointed watermark of a key group. RaiseWatermarkAfterRescale must be called after
 // Restore, at a point where the task is allowed to emit elements.
 func (t *Task) RaiseWatermarkAfterRescale(watermark model.Timestamp, groupWatermark func(group int) model.Timestamp) error {
-	if g, ok := t.receiver.(*alignedWindowOp); ok && g.anyWindowSharesSlices() { // only shared slices outlive a fired window and could make it fire again
-		g.keyGroupWatermarks = make([]model.Timestamp, t.cfg.KeyGroups)
-		for group := range g.keyGroupWatermarks {
-			g.keyGroupWatermarks[group] = groupWatermark(group)
-		}
+	if t.hooks.Rescale != nil {
+		t.hooks.Rescale(groupWatermark)
 	}
 	return t.Advance(0, watermark)
 }

@@ -22,10 +22,11 @@ type BatchCoder interface {
 	From(stored *coder.Schema) (BatchCoder, error)
 }
 
-// A decoder is the Decode method of a coder or of a schema migration.
-type decoder func(src []byte, v any) (rest []byte, err error)
+// A ValueDecoder is the Decode method of a coder or of a schema migration.
+type ValueDecoder func(src []byte, v any) (rest []byte, err error)
 
-func migratingDecoder(valueCoder *coder.Untyped, stored *coder.Schema) (decoder, error) {
+// MigratingDecoder returns the decoder for values that were encoded with the stored schema.
+func MigratingDecoder(valueCoder *coder.Untyped, stored *coder.Schema) (ValueDecoder, error) {
 	m, err := valueCoder.From(stored)
 	if err != nil {
 		return nil, err
@@ -35,16 +36,16 @@ func migratingDecoder(valueCoder *coder.Untyped, stored *coder.Schema) (decoder,
 
 // SendsAccumulators reports whether the batches of exchange n carry accumulators instead of elements.
 func SendsAccumulators(n *model.Node) bool {
-	combines := exchangeOf(n).liftedBatch != nil
-	return combines && usesCombinerLifting(n)
+	combines := ExchangeOf(n).LiftedBatch != nil
+	return combines && IsLifted(n)
 }
 
 // NewBatchCoder returns the coder for the batches of one port of exchange n. The error identifies the part of the
 // record type that cannot be encoded.
 func NewBatchCoder(n *model.Node, port int) (BatchCoder, error) {
 	batch := n.Spec.(ExchangeSpec).Batch(n, port)
-	if s, ok := batch.(sideInputBatchType); ok {
-		return newSideInputBatchCoder(s.element)
+	if s, ok := batch.(SidePort); ok {
+		return s.NewCoder()
 	}
 	// Use reflection on the row type to avoid instantiating generic code for each type.
 	records := reflect.TypeOf(batch).Elem()
@@ -59,13 +60,13 @@ func NewBatchCoder(n *model.Node, port int) (BatchCoder, error) {
 type recordBatchCoder struct {
 	recordsType reflect.Type
 	rowsCoder   *coder.Untyped // coder for the Rows slice
-	decode      decoder
+	decode      ValueDecoder
 }
 
 func (c *recordBatchCoder) Schema() *coder.Schema { return c.rowsCoder.Schema() }
 
 func (c *recordBatchCoder) From(stored *coder.Schema) (BatchCoder, error) {
-	decode, err := migratingDecoder(c.rowsCoder, stored)
+	decode, err := MigratingDecoder(c.rowsCoder, stored)
 	return &recordBatchCoder{c.recordsType, c.rowsCoder, decode}, err
 }
 
@@ -92,103 +93,4 @@ func (c *recordBatchCoder) Decode(src []byte, spare any) (batch any, rows int, e
 		return nil, 0, err
 	}
 	return v.Interface(), list.Len(), nil
-}
-
-// A sideInputBatchType describes the batches of a side input. Their records hold pointers to the side input's elements.
-// [ExchangeSpec.Batch] returns a sideInputBatchType for each input port that is a side input.
-type sideInputBatchType struct{ element reflect.Type }
-
-// A sideInputBatchCoder encodes the Records of a side input.
-type sideInputBatchCoder struct {
-	headerCoder *coder.Untyped // coder for sideHead
-	valueCoder  *coder.Untyped
-	decode      decoder // decodes one value
-}
-
-func (c *sideInputBatchCoder) Schema() *coder.Schema { return c.valueCoder.Schema() }
-
-func (c *sideInputBatchCoder) From(stored *coder.Schema) (BatchCoder, error) {
-	decode, err := migratingDecoder(c.valueCoder, stored)
-	return &sideInputBatchCoder{c.headerCoder, c.valueCoder, decode}, err
-}
-
-// A sideHead is the header that precedes each side input value on the wire.
-type sideHead struct {
-	Has  bool // the record has an element in addition to its retractions
-	Back int  // number of retractions that precede the element
-	Meta model.Meta
-}
-
-func newSideInputBatchCoder(element reflect.Type) (BatchCoder, error) {
-	head, err := coder.ForType(reflect.TypeFor[sideHead]())
-	if err != nil {
-		return nil, err
-	}
-	value, err := coder.ForType(element)
-	if err != nil {
-		return nil, err
-	}
-	return &sideInputBatchCoder{head, value, value.Decode}, nil
-}
-
-func (c *sideInputBatchCoder) Append(dst []byte, batch any) (_ []byte, err error) {
-	rows := batch.(*Records[sideInputRecord]).Rows
-	for i := range rows {
-		r := &rows[i]
-		if dst, err = c.headerCoder.Append(dst, &sideHead{r.hasElement, len(r.retractions), r.meta}); err != nil {
-			return dst, err
-		}
-		for j := range r.retractions {
-			if dst, err = c.headerCoder.Append(dst, &sideHead{Has: true, Meta: r.retractions[j].meta}); err != nil {
-				return dst, err
-			}
-			if dst, err = c.valueCoder.Append(dst, r.retractions[j].v); err != nil {
-				return dst, err
-			}
-		}
-		if r.hasElement {
-			if dst, err = c.valueCoder.Append(dst, r.v); err != nil {
-				return dst, err
-			}
-		}
-	}
-	return dst, nil
-}
-
-func (c *sideInputBatchCoder) Decode(src []byte, spare any) (batch any, n int, err error) {
-	rows, ok := spare.(*Records[sideInputRecord])
-	if !ok {
-		rows = new(Records[sideInputRecord])
-	}
-	for len(src) > 0 {
-		var h sideHead
-		if src, err = c.headerCoder.Decode(src, &h); err != nil {
-			return nil, 0, err
-		}
-		r := sideInputRecord{hasElement: h.Has, sideInputElement: sideInputElement{meta: h.Meta}}
-		for range h.Back {
-			var b sideHead
-			if src, err = c.headerCoder.Decode(src, &b); err != nil {
-				return nil, 0, err
-			}
-			e := sideInputElement{meta: b.Meta}
-			if e.v, src, err = c.decodeValue(src); err != nil {
-				return nil, 0, err
-			}
-			r.retractions = append(r.retractions, e)
-		}
-		if h.Has {
-			if r.v, src, err = c.decodeValue(src); err != nil {
-				return nil, 0, err
-			}
-		}
-		rows.Rows = append(rows.Rows, r)
-	}
-	return rows, len(rows.Rows), nil
-}
-
-func (c *sideInputBatchCoder) decodeValue(src []byte) (v any, rest []byte, err error) {
-	v = reflect.New(c.valueCoder.Type()).Interface()
-	rest, err = c.decode(src, v)
-	return v, rest, err
 }

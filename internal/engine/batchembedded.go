@@ -16,7 +16,7 @@ import (
 // batches that an earlier pipeline version sent to exchange n. The callback returns the schemas that the named state
 // had up to that version, oldest first.
 func NewMigratingCoder(n *model.Node, c BatchCoder, stored func(cell string) []string) (BatchCoder, error) {
-	layout, schemas := exchangeOf(n).layout, stored(n.Name+"/cells")
+	layout, schemas := ExchangeOf(n).Layout, stored(n.Name+"/cells")
 	if layout == nil || len(schemas) == 0 {
 		return c, nil
 	}

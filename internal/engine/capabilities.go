@@ -8,17 +8,6 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// Repeats returns the reason why the sink's commits are not idempotent, or "" if they are.
-func (s *WriteSpec) Repeats() string {
-	if r, ok := s.sink.(sink.Repeating); ok {
-		return r.Repeats()
-	}
-	return ""
-}
-
-// Writes returns the underlying sink, for checking optional interfaces.
-func (s *WriteSpec) Writes() any { return s.sink }
-
 // Reads returns the underlying source, for checking optional interfaces.
 func (s *ReadSpec) Reads() any { return s.source }
 
@@ -92,12 +81,6 @@ func MovableSourceOf(n *model.Node) source.Movable {
 		return m
 	}
 	return nil
-}
-
-// Immediate reports whether the sink writes without waiting for a commit when the job has no state directory.
-func (s *WriteSpec) Immediate() bool {
-	i, ok := s.sink.(sink.Immediate)
-	return ok && i.Immediate()
 }
 
 // Describe returns the description that the source or sink n gives of its location, or "" if it gives none.

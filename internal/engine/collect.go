@@ -110,7 +110,7 @@ func (c *outputBatcher) flush() {
 		return
 	}
 	cursor := c.op.task.cursor
-	c.op.emitBatch(&c.out)
+	c.op.EmitAcceptedBatch(&c.out)
 	c.op.task.cursor, c.out.Times = cursor, c.out.Times[:0]
 	reflect.ValueOf(c.out.Values).Clear() // release the memory that the elements refer to
 }

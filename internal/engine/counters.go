@@ -1,6 +1,10 @@
 package engine
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/millrace/millrace/model"
+)
 
 // An OperatorCounters holds the counters of one operator that runners checkpoint; see package totals.
 type OperatorCounters struct {
@@ -31,4 +35,22 @@ func (t *Task) CheckpointedCounters() (all []OperatorCounters) {
 // The change is checkpointed in the operator's [OperatorCounters].
 func (o *Op) CountPendingRetractions(key string, delta int64) {
 	o.quarantineCountDeltas = append(o.quarantineCountDeltas, WithheldDelta{key, delta})
+}
+
+// Counts calls visit with the current counters of sources, aggregations and sinks, and of any node that received
+// elements without a window. For a shuffle, the sending operator counts the elements without a window, and the
+// receiving operator keeps all other counters.
+func (t *Task) Counts(visit func(*model.Node, Counts)) {
+	for _, op := range t.ops {
+		if op.Counts.Windowless > 0 {
+			visit(op.Node, op.Counts)
+			continue
+		}
+		if op.isSender {
+			continue
+		}
+		if op.Node.Class != model.Fused || op.onPrepare != nil {
+			visit(op.Node, op.Counts)
+		}
+	}
 }

@@ -16,7 +16,7 @@
 //  3. [Task.Begin].
 //  4. Any number of scheduling steps. A task downstream of a shuffle gets batches through [Task.Receive], and
 //     watermarks either in the received messages or through [Task.Advance]. A source task gets splits through
-//     [Task.AddSplit] and reads them in [Task.Poll]. Both kinds of task get the processing time through
+//     [Source.AddSplit] and reads them in [Source.Poll]. Both kinds of task get the processing time through
 //     [Task.AdvanceProcessingTime], no later than [Task.NextProcessingTime]. If Config.Ready is set, the runner calls
 //     [Task.EmitCompletedAsyncResults] in every step, schedules a step when an [AsyncOperator] calls Ready, and applies backpressure
 //     according to [Task.AsyncCapacity]. Otherwise every step blocks until the asynchronous results arrive.
@@ -32,41 +32,30 @@
 // A runner that tracks watermarks itself must not let the output watermark pass [Task.Hold], and need not advance
 // the task before [Task.NextWatermark].
 //
-// During an upgrade, a runner may also build tasks for a [Subgraph], and call [Task.Replay] and [Task.Correct].
+// During an upgrade, a runner may also build tasks for a [Subgraph], and call [Replayer.Replay] and [Replayer.Correct].
 //
 // # Structure
 //
-// Start with [Task], one parallel instance of a stage. A stage begins with a source or a [Receiver] and ends with
-// senders (newUnliftedSender, or liftedCombiner for combiner lifting). In between, fused transforms pass single
-// elements through an [Emit] or element batches as [Elements]. Each Receiver's files share its name as a prefix:
+// Start with [Task], one parallel instance of a stage. A stage begins with a [Source] or a [Receiver], and ends with the
+// senders of exchanges. In between, fused transforms pass single elements through an [Emit] or element batches as
+// [Elements].
 //
-//   - alignedWindowOp aggregates aligned windows under the default trigger.
-//   - triggerOp aggregates with merging windows, other triggers or retractions.
-//   - tableOp aggregates and joins tables. It connects a task to an Aggregate of package tables, which also has the
-//     indexes that triggerOp uses for windows with many retained values.
-//   - keyedOp runs a DoFn with state and timers, or a table with [PackedRows].
-//   - sideInputOp (side*.go) buffers elements until their side inputs are ready.
-//   - keyedSidesOp combines those two, for a DoFn with state and side inputs.
-//   - intervalJoin joins elements that are close in event time.
-//   - [QueryableTable] serves interactive queries, with published.go and sortedentries.go.
+// This package is the core. Each family of operators has a package below it, which the core does not import:
+// aggregation, dofn, sideinput, intervaljoin, queryable and sinkwriter. A task calls its first operator only through
+// [Receiver], and an operator calls its task only through [Op]. All state lives in package backend.
 //
-// The other files, without their extension, are:
+// The files, without their extension, are:
 //
-//   - The task: task, runner, specs, op, element, elements, collect, counters, origin, standalone, callwithrecover.
-//   - Time: watermark, inputs, queue*, lifetime, laterule, dropped, eventtimeuse, clockrewind, frozenclock.
-//   - Bounded steps: pause, catchup, partialadvance, largeoutput.
-//   - Sources: source, sources, splits, backlog, initialload.
-//   - Shuffles: exchange, assign, lift, preaggregate, unliftedsender, reshuffle, batch*, localhash, hotkey.
-//   - Aggregations: group, join, aggregation, typed, openwindows, merge, premergewindows, sliding*, prefetch.
-//   - Retractions: updates, retracting, unmatched, withheld, similarity.
-//   - Sinks and services: write, capabilities, upserts, netchanges, async.
-//   - Checkpoints: barrier, saved*, largekeys*.
-//   - Upgrades: replay, tap, rowcounts, latestrows, upgradekeyed, partialwindows.
+//   - The task: task, runner, counters, callwithrecover, standalone.
+//   - The interface of operators: receiver, op, specs, state.
+//   - Elements: element, elements, collect, origin.
+//   - Time: watermark, inputs, strategy, lifetime, laterule, dropped, eventtimeuse, clockrewind, frozenclock.
+//   - Bounded steps: pause, partialadvance, largeoutput, longwork.
+//   - Sources: source, read, sources, splits, backlog, initialload, capabilities.
+//   - Exchanges: exchange, assign, unliftedsender, keyedsender, preaggregator, forward, reshuffle, batch*, hotkey.
+//   - Retractions: updates, unmatched, withheld, similarity.
+//   - Checkpoints, sinks and services: barrier, sinks, orderedsink, async.
+//   - Upgrades: replay, tap, keytap, rowcounts, latestrows, partialwindows.
 //   - Poison elements: poison*, quarantinegate.
 //   - Diagnostics: taskstatus, inspect, trace, isolate, intercept.
-//
-// The aggregation operators refer to keys and accumulators by table index ([backend.Entry]), and their generic code is
-// confined to typed.go. triggerOp and keyedOp both use windowAllocator and windowLists for per-key windows. All state
-// lives in package backend. The operators share one package because they depend on task internals that should not be
-// exported, such as userCodeCursor and exchangeOutput.
 package engine

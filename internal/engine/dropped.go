@@ -6,16 +6,16 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A droppedElementEmitter emits a dropped element to the late-data output. The row argument is the *Record that arrived
+// A DroppedElementEmitter emits a dropped element to the late-data output. The row argument is the *Record that arrived
 // too late for window w. The output timestamp is at least the watermark, so that the element is not dropped again
 // downstream.
-type droppedElementEmitter func(row any, w model.Window, watermark model.Timestamp, reason model.DropReason)
+type DroppedElementEmitter func(row any, w model.Window, watermark model.Timestamp, reason model.DropReason)
 
-// newDroppedEmitter returns the emitter for the KV[K, V] elements that op drops, or nil if the pipeline does not
+// NewDroppedEmitter returns the emitter for the KV[K, V] elements that op drops, or nil if the pipeline does not
 // consume them.
 //
 //go:noinline
-func newDroppedEmitter[K comparable, V any](op *Op, outs [][]any) droppedElementEmitter {
+func NewDroppedEmitter[K comparable, V any](op *Op, outs [][]any) DroppedElementEmitter {
 	port := droppedPort(op, reflect.TypeFor[model.LateElement[model.KV[K, V]]]())
 	if port == 0 {
 		return nil

@@ -28,7 +28,7 @@ func Tee[T any](outs []any) Emit[T] {
 			if emit, ok := next.(Emit[T]); ok {
 				emit(m, v)
 			} else {
-				next.(probe)(m, v)
+				next.(Probe)(m, v)
 			}
 		}
 	}
@@ -42,49 +42,49 @@ func ExplodeWindows[T any](op *Op, w *model.Windowing, next Emit[T]) Emit[T] {
 	if w.Assigned {
 		return next
 	}
-	x := &windowExploder{op: op, w: w}
+	x := &WindowExploder{Op: op, Windowing: w}
 	if IsGlobalWindowFn(w.Strategy.Windows) {
 		return func(m *model.Meta, v *T) {
-			x.elementMeta = *m
-			x.elementMeta.Window = model.GlobalWindow
-			next(&x.elementMeta, v)
+			x.ElementMeta = *m
+			x.ElementMeta.Window = model.GlobalWindow
+			next(&x.ElementMeta, v)
 		}
 	}
 	return func(m *model.Meta, v *T) {
-		for _, x.elementMeta.Window = range x.windows(m, v) {
-			next(&x.elementMeta, v)
+		for _, x.ElementMeta.Window = range x.Windows(m, v) {
+			next(&x.ElementMeta, v)
 		}
 	}
 }
 
-// A windowExploder assigns elements to their windows. It is the non-generic part of ExplodeWindows.
-type windowExploder struct {
-	op          *Op
-	w           *model.Windowing
-	elementMeta model.Meta // the element's metadata in the current window
+// A WindowExploder assigns elements to their windows. It is the non-generic part of ExplodeWindows.
+type WindowExploder struct {
+	Op          *Op
+	Windowing   *model.Windowing
+	ElementMeta model.Meta // the element's metadata in the current window
 	scratch     []model.Window
 }
 
-// windows returns the windows of an element, and copies its Meta to x.elementMeta.
-func (x *windowExploder) windows(m *model.Meta, v any) []model.Window {
-	x.op.Enter(m, v)
-	if IsGlobalWindowFn(x.w.Strategy.Windows) {
-		x.elementMeta, x.scratch = *m, append(x.scratch[:0], model.GlobalWindow)
+// Windows returns the windows of an element, and copies its Meta to x.ElementMeta.
+func (x *WindowExploder) Windows(m *model.Meta, v any) []model.Window {
+	x.Op.Enter(m, v)
+	if IsGlobalWindowFn(x.Windowing.Strategy.Windows) {
+		x.ElementMeta, x.scratch = *m, append(x.scratch[:0], model.GlobalWindow)
 		return x.scratch
 	}
-	return x.validateWindows(m, v, x.w.Strategy.Windows.AssignWindows(x.scratch[:0], m.Timestamp))
+	return x.validateWindows(m, v, x.Windowing.Strategy.Windows.AssignWindows(x.scratch[:0], m.Timestamp))
 }
 
 // validateWindows validates and returns the windows assigned to an element, failing the task if one is invalid. It
-// copies the element's Meta to x.elementMeta.
-func (x *windowExploder) validateWindows(m *model.Meta, v any, windows []model.Window) []model.Window {
-	x.elementMeta, x.scratch = *m, windows
-	if err := validateAssignment(x.w, x.scratch, m.Timestamp); err != nil {
-		x.op.Fail(m, dereference(v), err)
+// copies the element's Meta to x.ElementMeta.
+func (x *WindowExploder) validateWindows(m *model.Meta, v any, windows []model.Window) []model.Window {
+	x.ElementMeta, x.scratch = *m, windows
+	if err := validateAssignment(x.Windowing, x.scratch, m.Timestamp); err != nil {
+		x.Op.Fail(m, Dereference(v), err)
 		return nil
 	}
 	if len(x.scratch) == 0 {
-		x.op.Counts.Windowless++
+		x.Op.Counts.Windowless++
 	}
 	return x.scratch
 }
@@ -96,15 +96,15 @@ func ExplodeWindowsByValue[T any](op *Op, fn model.ElementWindowFn[T], next Emit
 	x := newWindowExploder(op, fn)
 	return func(m *model.Meta, v *T) {
 		op.Enter(m, v)
-		for _, x.elementMeta.Window = range x.validateWindows(m, v, fn.AssignElementWindows(x.scratch[:0], *v, m.Timestamp)) {
-			next(&x.elementMeta, v)
+		for _, x.ElementMeta.Window = range x.validateWindows(m, v, fn.AssignElementWindows(x.scratch[:0], *v, m.Timestamp)) {
+			next(&x.ElementMeta, v)
 		}
 	}
 }
 
 //go:noinline
-func newWindowExploder(op *Op, fn model.WindowFn) *windowExploder {
-	return &windowExploder{op: op, w: &model.Windowing{Strategy: model.WindowingStrategy{Windows: fn}, Site: op.Node.Site}}
+func newWindowExploder(op *Op, fn model.WindowFn) *WindowExploder {
+	return &WindowExploder{Op: op, Windowing: &model.Windowing{Strategy: model.WindowingStrategy{Windows: fn}, Site: op.Node.Site}}
 }
 
 // IsGlobalWindowFn reports whether fn is the global window. A strategy without a WindowFn means the

@@ -67,14 +67,15 @@ func (o *Op) EmitBatch(e *Elements) bool {
 	if !o.emitsBatches() {
 		return false
 	}
-	o.emitBatch(e)
+	o.EmitAcceptedBatch(e)
 	return true
 }
 
-func (o *Op) emitBatch(e *Elements) {
+// EmitAcceptedBatch is EmitBatch for a caller that has already checked that all consumers accept batches.
+func (o *Op) EmitAcceptedBatch(e *Elements) {
 	for _, next := range o.consumers {
 		if next.forwardsBatches {
-			next.emitBatch(e)
+			next.EmitAcceptedBatch(e)
 		} else {
 			next.processBatch(e)
 		}
@@ -92,10 +93,10 @@ func (o *Op) emitsBatches() bool {
 	return len(o.consumers) > 0 && !(o.QuarantineEnabled() && o.task.cfg.PoisonFilter.Armed())
 }
 
-// isBatchedToEndOfStage reports whether o's output remains batched to the end of the stage.
-func (o *Op) isBatchedToEndOfStage() bool {
+// IsBatchedToEndOfStage reports whether o's output remains batched to the end of the stage.
+func (o *Op) IsBatchedToEndOfStage() bool {
 	for _, next := range o.consumers {
-		if next.unpacksBatches || len(next.consumers) > 0 && !next.isBatchedToEndOfStage() {
+		if next.unpacksBatches || len(next.consumers) > 0 && !next.IsBatchedToEndOfStage() {
 			return false
 		}
 	}
@@ -104,15 +105,15 @@ func (o *Op) isBatchedToEndOfStage() bool {
 
 // element returns the element most recently passed to user code. The value is nil if the code received a batch and
 // did not record which element it was processing.
-func (c *userCodeCursor) element() (*model.Meta, any) {
+func (c *UserCodeCursor) element() (*model.Meta, any) {
 	e, ok := c.v.(*Elements)
 	switch {
 	case !ok:
-		return c.meta, dereference(c.v)
+		return c.meta, Dereference(c.v)
 	case e.At < 0 || e.At >= len(e.Times):
 		return c.meta, nil
 	}
-	return e.MetaOf(e.At), dereference(reflect.ValueOf(e.Values).Index(e.At).Addr().Interface())
+	return e.MetaOf(e.At), Dereference(reflect.ValueOf(e.Values).Index(e.At).Addr().Interface())
 }
 
 // A pollFunc is the Poll of a [SplitReader].
@@ -151,7 +152,7 @@ func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFu
 				if e.Times = e.Times[:n]; o.task.cfg.Store != nil {
 					o.ObserveTimestamp(slices.Max(e.Times))
 				}
-				o.emitBatch(e)
+				o.EmitAcceptedBatch(e)
 				o.task.cursor.op = nil // attribute later panics to the source reader
 			}
 			if left -= n; left == 0 || n == 0 || n < capacity && !bounded || st != (source.Status{}) || err != nil || o.Failed() {
@@ -161,11 +162,11 @@ func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFu
 	}
 }
 
-// enableBatchWrites makes a sink operator accept batches. The write function calls [sink.AllWriter]'s WriteAll on a
+// EnableBatchWrites makes a sink operator accept batches. The write function calls [sink.AllWriter]'s WriteAll on a
 // batch's Values.
 //
 //go:noinline
-func (o *Op) enableBatchWrites(write func(values any, m *sink.Metas) error) {
+func (o *Op) EnableBatchWrites(write func(values any, m *sink.Metas) error) {
 	w := o.Node.Inputs[0].Windowing
 	if !w.Assigned && !IsGlobalWindowFn(w.Strategy.Windows) { // each element needs its own window assignment
 		return
@@ -191,7 +192,7 @@ func (o *Op) enableBatchWrites(write func(values any, m *sink.Metas) error) {
 		o.EnterBatch(&batch)
 		if err := write(batch.Values, &m); err != nil {
 			batch.At = m.At
-			o.failCurrentElement(err)
+			o.FailCurrentElement(err)
 			return
 		}
 		m.At = n

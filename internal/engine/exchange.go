@@ -10,29 +10,30 @@ import (
 
 // A Record carries an element or an accumulator to the task that owns its key.
 type Record[K comparable, P any] struct {
-	_      incomparable
+	_      Incomparable
 	Hash   uint64
 	Key    K
 	Window model.Window    // a window, or a slice that several windows share
 	N      int64           // number of elements in Part; -1 for a retraction
-	At     model.Timestamp // element timestamp, or the latest in a preAggregator's accumulator; unset after combiner lifting
+	At     model.Timestamp // element timestamp, or the latest in a PreAggregator's accumulator; unset after combiner lifting
 	Part   P
 }
 
-// A field of type incomparable stops Go from generating an equality function for each instantiation of a struct.
-type incomparable [0]func()
+// An Incomparable field stops Go from generating an equality function for each instantiation of a struct.
+type Incomparable [0]func()
 
 //go:noinline
 func (r *Record[K, P]) keyAndValue() (key, part any) { return r.Key, r.Part }
 
-func (r *Record[K, P]) header() (w model.Window, n int64, at model.Timestamp) {
+// Header implements [ShuffledRecord].
+func (r *Record[K, P]) Header() (w model.Window, n int64, at model.Timestamp) {
 	return r.Window, r.N, r.At
 }
 
-// A shuffledRecord is a pointer to a Record.
-type shuffledRecord interface {
+// A ShuffledRecord is a pointer to a Record.
+type ShuffledRecord interface {
 	keyedElement
-	header() (w model.Window, n int64, at model.Timestamp)
+	Header() (w model.Window, n int64, at model.Timestamp)
 }
 
 // A keyedElement exposes its key and value for error messages.
@@ -54,34 +55,34 @@ func (b *Records[R]) Reset() {
 	b.Updates.reset()
 }
 
-// An exchangeOutput is the upstream side of an exchange. It fills a batch for each downstream task.
-// Its exchangeWriter sends the batches.
-type exchangeOutput[R any] struct {
-	writer  *exchangeWriter // not embedded: each of its methods would be compiled for each R
-	batches []*Records[R]   // indexed by downstream task
+// An ExchangeOutput is the upstream side of an exchange. It fills a batch for each downstream task.
+// Its ExchangeWriter sends the batches.
+type ExchangeOutput[R any] struct {
+	Writer  *ExchangeWriter // not embedded: each of its methods would be compiled for each R
+	Batches []*Records[R]   // indexed by downstream task
 }
 
-// newExchangeOutput creates and registers the exchangeOutput for one input port of op's node.
+// NewExchangeOutput creates and registers the ExchangeOutput for one input port of op's node.
 //
 //go:noinline
-func newExchangeOutput[R any](op *Op, port int) *exchangeOutput[R] {
-	o := &exchangeOutput[R]{writer: newExchangeWriter(op, port)}
-	o.batches = make([]*Records[R], o.writer.downstreamTaskCount)
-	o.writer.takeBatch = func(task int) (any, int) {
-		b := o.batches[task]
+func NewExchangeOutput[R any](op *Op, port int) *ExchangeOutput[R] {
+	o := &ExchangeOutput[R]{Writer: newExchangeWriter(op, port)}
+	o.Batches = make([]*Records[R], o.Writer.DownstreamTaskCount)
+	o.Writer.takeBatch = func(task int) (any, int) {
+		b := o.Batches[task]
 		if b == nil || len(b.Rows) == 0 {
 			return nil, 0
 		}
-		o.batches[task] = nil
+		o.Batches[task] = nil
 		return b, len(b.Rows)
 	}
 	return o
 }
 
-// appendRecordForTask appends a record to the batch for a downstream task and returns a pointer to it. The caller must
+// AppendRecordForTask appends a record to the batch for a downstream task and returns a pointer to it. The caller must
 // set the record's fields before the next call.
-func appendRecordForTask[R any](o *exchangeOutput[R], task int) *R {
-	b := o.batches[task]
+func AppendRecordForTask[R any](o *ExchangeOutput[R], task int) *R {
+	b := o.Batches[task]
 	if b == nil || len(b.Rows) == cap(b.Rows) {
 		b = batchWithCapacity(o, task, b)
 	}
@@ -91,22 +92,22 @@ func appendRecordForTask[R any](o *exchangeOutput[R], task int) *R {
 
 // batchWithCapacity returns a batch for task with capacity for one more record. b is the task's current batch, which is
 // full or nil.
-func batchWithCapacity[R any](o *exchangeOutput[R], task int, b *Records[R]) *Records[R] {
-	if b != nil && o.writer.growOrSend(task, &b.Rows, len(b.Rows), &b.Updates) {
+func batchWithCapacity[R any](o *ExchangeOutput[R], task int, b *Records[R]) *Records[R] {
+	if b != nil && o.Writer.growOrSend(task, &b.Rows, len(b.Rows), &b.Updates) {
 		return b
 	}
-	b, ok := o.writer.pool.Get().(*Records[R])
+	b, ok := o.Writer.pool.Get().(*Records[R])
 	if !ok {
 		b = new(Records[R])
 	}
-	o.writer.resizeBatch(&b.Rows, cap(b.Rows))
-	o.batches[task] = b
+	o.Writer.resizeBatch(&b.Rows, cap(b.Rows))
+	o.Batches[task] = b
 	return b
 }
 
 // growOrSend makes room in the full batch for a downstream task. It either grows the batch and returns true, or sends
 // the batch and returns false. The rows argument points to the batch's slice of n records.
-func (l *exchangeWriter) growOrSend(task int, rows any, n int, updates *Updates) bool {
+func (l *ExchangeWriter) growOrSend(task int, rows any, n int, updates *Updates) bool {
 	limit := l.batchLimit()
 	if l.task.atomicUpdateSeq != 0 && updates.last == l.task.atomicUpdateSeq || l.hasTracedRecords {
 		if n >= 2*limit && !l.hasTracedRecords { // it would only be sent if an update happened to end at its capacity
@@ -126,13 +127,13 @@ func (l *exchangeWriter) growOrSend(task int, rows any, n int, updates *Updates)
 
 // A pendingBatch identifies the batch that is being filled for a downstream task.
 type pendingBatch struct {
-	writer *exchangeWriter
+	writer *ExchangeWriter
 	task   int
 }
 
 // sendBeforeFull sends a large, nearly full batch at the end of the current atomic update. It would have to be reallocated
 // if it became full during a later one.
-func (l *exchangeWriter) sendBeforeFull(task, capacity int) {
+func (l *ExchangeWriter) sendBeforeFull(task, capacity int) {
 	if capacity >= max(l.batchLimit(), 4*initialBatchCapacity) && !l.hasTracedRecords {
 		l.task.fullBatches = append(l.task.fullBatches, pendingBatch{l, task})
 	}
@@ -150,7 +151,7 @@ func (t *Task) sendFullBatches() {
 
 // resizeBatch adjusts the capacity of an empty batch to the current size limit. Its arguments are a pointer to the
 // batch's slice of records and the current capacity of that slice.
-func (l *exchangeWriter) resizeBatch(rows any, capacity int) {
+func (l *ExchangeWriter) resizeBatch(rows any, capacity int) {
 	switch limit := l.batchLimit(); {
 	case capacity == 0:
 		reallocate(rows, min(l.initialCapacity, limit))
@@ -169,32 +170,32 @@ func reallocate(rows any, n int) {
 	old.Set(moved)
 }
 
-// An exchangeWriter is the non-generic part of an exchangeOutput. It implements the sender interface. If the upstream
-// operator buffers output, as a liftedCombiner does, the beforeWatermark hook flushes that operator.
-type exchangeWriter struct {
+// An ExchangeWriter is the non-generic part of an ExchangeOutput. It implements the sender interface. If the upstream
+// operator buffers output, as a liftedCombiner does, the BeforeWatermark hook flushes that operator.
+type ExchangeWriter struct {
 	task *Task
 	// takeBatch removes and returns the batch for a task and its record count. The batch is nil if it is empty.
 	takeBatch           func(task int) (batch any, rows int)
 	stage               int
 	channel             int
 	port                int
-	downstreamTaskCount int   // parallelism of the downstream stage
+	DownstreamTaskCount int   // parallelism of the downstream stage
 	keyGroupOwners      []int // owning task of each key group
 	initialCapacity     int   // initial capacity of a new batch
 	maxBatchRecords     int
 	pool                Pool
 	hasTracedRecords    bool  // a batch has records of traced elements; see senderTrace
 	sendsAccumulators   bool  // see Message.HasAccumulators
-	sentRecords         int64 // since a preAggregator last reset it
-	// beforeWatermark, if set, is called before a watermark is sent.
-	beforeWatermark func(watermark model.Timestamp)
+	sentRecords         int64 // since a PreAggregator last reset it
+	// BeforeWatermark, if set, is called before a watermark is sent.
+	BeforeWatermark func(watermark model.Timestamp)
 }
 
-// initialBatchCapacity is the capacity of an exchangeOutput's first batches. It is small because high parallelism creates many
+// initialBatchCapacity is the capacity of an ExchangeOutput's first batches. It is small because high parallelism creates many
 // outputs, most of which send few records at a time.
 const initialBatchCapacity = 16
 
-func newExchangeWriter(op *Op, port int) *exchangeWriter {
+func newExchangeWriter(op *Op, port int) *ExchangeWriter {
 	t := op.task
 	var to *plan.Stage
 	for _, tail := range t.cfg.Stage.Tails {
@@ -208,12 +209,12 @@ func newExchangeWriter(op *Op, port int) *exchangeWriter {
 			inputIndex = i
 		}
 	}
-	l := &exchangeWriter{
+	l := &ExchangeWriter{
 		task:                t,
 		stage:               to.ID,
 		channel:             inputIndex*t.cfg.Of + t.cfg.Index,
 		port:                port,
-		downstreamTaskCount: t.cfg.Of,
+		DownstreamTaskCount: t.cfg.Of,
 		keyGroupOwners:      make([]int, t.cfg.KeyGroups),
 		initialCapacity:     min(initialBatchCapacity, t.cfg.BatchSize),
 		maxBatchRecords:     t.cfg.BatchSize,
@@ -226,25 +227,25 @@ func newExchangeWriter(op *Op, port int) *exchangeWriter {
 	return l
 }
 
-// taskOf returns the task that owns hash.
-func (l *exchangeWriter) taskOf(hash uint64) int {
+// TaskOf returns the task that owns hash.
+func (l *ExchangeWriter) TaskOf(hash uint64) int {
 	return l.keyGroupOwners[backend.KeyGroup(hash, len(l.keyGroupOwners))]
 }
 
-func (l *exchangeWriter) send(task int, watermark model.Timestamp, end bool) {
+func (l *ExchangeWriter) send(task int, watermark model.Timestamp, end bool) {
 	batch, rows := l.takeBatch(task)
 	l.sendMessage(task, Message{Batch: batch, Rows: rows, Watermark: watermark, End: end})
 }
 
 // batchLimit returns the current maximum number of records in a batch.
-func (l *exchangeWriter) batchLimit() int {
+func (l *ExchangeWriter) batchLimit() int {
 	if l.task.cfg.BatchLimit == nil {
 		return l.maxBatchRecords
 	}
 	return max(1, min(l.maxBatchRecords, l.task.cfg.BatchLimit(l.stage)))
 }
 
-func (l *exchangeWriter) sendMessage(task int, m Message) {
+func (l *ExchangeWriter) sendMessage(task int, m Message) {
 	m.Channel, m.Port, m.Idle, m.Loaded = l.channel, l.port, l.task.idle, l.task.initialLoadReported
 	m.HasAccumulators = l.sendsAccumulators
 	l.sentRecords += int64(m.Rows)
@@ -252,56 +253,56 @@ func (l *exchangeWriter) sendMessage(task int, m Message) {
 	l.task.outbox = append(l.task.outbox, Envelope{Stage: l.stage, Task: task, Message: m})
 }
 
-func (l *exchangeWriter) flush(watermark model.Timestamp) {
-	if l.beforeWatermark != nil {
-		l.beforeWatermark(watermark)
+func (l *ExchangeWriter) flush(watermark model.Timestamp) {
+	if l.BeforeWatermark != nil {
+		l.BeforeWatermark(watermark)
 	}
-	for task := range l.downstreamTaskCount {
+	for task := range l.DownstreamTaskCount {
 		l.send(task, watermark, false)
 	}
 }
 
-func (l *exchangeWriter) flushWithoutWatermark() {
+func (l *ExchangeWriter) flushWithoutWatermark() {
 	l.flushIfIdle()
-	for task := range l.downstreamTaskCount {
+	for task := range l.DownstreamTaskCount {
 		if b, rows := l.takeBatch(task); b != nil {
 			l.sendMessage(task, Message{Batch: b, Rows: rows, Watermark: model.MinTimestamp})
 		}
 	}
 }
 
-func (l *exchangeWriter) broadcastStatus() {
+func (l *ExchangeWriter) broadcastStatus() {
 	l.flushIfIdle()
-	for task := range l.downstreamTaskCount {
+	for task := range l.DownstreamTaskCount {
 		l.send(task, model.MinTimestamp, false)
 	}
 }
 
 // flushIfIdle flushes the output buffered by the upstream operator, such as a liftedCombiner, if the task is idle. An
 // idle task does not hold back downstream watermarks, so its buffered output could otherwise become late.
-func (l *exchangeWriter) flushIfIdle() {
+func (l *ExchangeWriter) flushIfIdle() {
 	if l.task.idle {
 		l.flushAccumulators()
 	}
 }
 
-func (l *exchangeWriter) flushAccumulators() {
-	if l.beforeWatermark != nil {
-		l.beforeWatermark(model.MaxTimestamp)
+func (l *ExchangeWriter) flushAccumulators() {
+	if l.BeforeWatermark != nil {
+		l.BeforeWatermark(model.MaxTimestamp)
 	}
 }
 
-func (l *exchangeWriter) sendBarrier(id uint64) {
+func (l *ExchangeWriter) sendBarrier(id uint64) {
 	l.flushAccumulators()
-	for task := range l.downstreamTaskCount {
+	for task := range l.DownstreamTaskCount {
 		batch, rows := l.takeBatch(task)
 		l.sendMessage(task, Message{Batch: batch, Rows: rows, Watermark: model.MinTimestamp, Barrier: id})
 	}
 }
 
-func (l *exchangeWriter) sendEndOfInput() {
+func (l *ExchangeWriter) sendEndOfInput() {
 	l.flushAccumulators()
-	for task := range l.downstreamTaskCount {
+	for task := range l.DownstreamTaskCount {
 		l.send(task, model.MinTimestamp, true)
 	}
 }

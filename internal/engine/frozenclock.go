@@ -30,5 +30,8 @@ func frozenClockOf(ctx context.Context) (c *FrozenClock) {
 	return c
 }
 
-// keepsTimers reports whether processing-time timers must not fire. A nil clock is the real one.
-func (c *FrozenClock) keepsTimers() bool { return c != nil && c.KeepsTimers }
+// SuspendsTimers reports whether processing-time timers must not fire. A nil clock is the real one.
+func (c *FrozenClock) SuspendsTimers() bool { return c != nil && c.KeepsTimers }
+
+// FrozenClock returns the job's frozen clock, or nil if the job uses the real one.
+func (o *Op) FrozenClock() *FrozenClock { return o.task.frozenClock }

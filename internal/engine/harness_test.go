@@ -154,17 +154,17 @@ func (h *harness) feed(spec engine.SourceSpec, tasks []*engine.Task, l layout) e
 func (f *harnessSplitAssigner) read(i, limit int) error {
 	t := f.tasks[i]
 	floor := model.MaxTimestamp
-	if t.OpenSplitCount() == 0 {
+	if t.Source().OpenSplitCount() == 0 {
 		list := f.dealt[i]
 		f.dealt[i] = nil
 		if len(f.waiting) > 0 {
 			list, f.waiting = f.waiting[:1], f.waiting[1:]
 		}
 		if len(list) == 0 {
-			return t.EndSource(false)
+			return t.Source().EndSource(false)
 		}
 		for _, s := range list {
-			if err := t.AddSplit(s, false); err != nil {
+			if err := t.Source().AddSplit(s, false); err != nil {
 				return err
 			}
 		}
@@ -172,10 +172,10 @@ func (f *harnessSplitAssigner) read(i, limit int) error {
 	if len(f.waiting) > 0 {
 		floor = model.MinTimestamp
 	}
-	t.SetUnassignedSplitsWatermark(floor)
-	status, err := t.Poll(limit, max(limit, f.batch))
+	t.Source().SetUnassignedSplitsWatermark(floor)
+	status, err := t.Source().Poll(limit, max(limit, f.batch))
 	if err == nil && status.ResumeAfter > 0 && f.stopped && len(f.waiting) == 0 {
-		return t.EndSource(true)
+		return t.Source().EndSource(true)
 	}
 	return err
 }

@@ -247,7 +247,7 @@ func (b *idlenessFixture) state() string {
 	var splits []engine.SplitProgress
 	for _, f := range b.h.feeds {
 		for _, task := range f.tasks {
-			splits = task.AppendSplits(splits)
+			splits = task.Source().AppendSplits(splits)
 		}
 	}
 	for _, x := range splits {

@@ -14,47 +14,26 @@ import (
 //
 // After a restart, the initial load also includes the data that arrived in the meantime.
 
-// An initialLoadListener is a Receiver that is notified when a port finishes its initial load.
-type initialLoadListener interface{ Loaded(port int) }
-
 // markChannelLoaded records that a channel has finished its initial load.
 func (t *Task) markChannelLoaded(channel int) {
 	port, loaded := t.in.markLoaded(channel)
-	if l, ok := t.receiver.(initialLoadListener); ok && loaded && t.err == nil {
-		l.Loaded(port)
+	if t.hooks.Loaded != nil && loaded && t.err == nil {
+		t.hooks.Loaded(port)
 	}
 }
 
 // hasFinishedInitialLoad reports whether the task has emitted all output derived from the sources' initial contents.
 func (t *Task) hasFinishedInitialLoad() bool {
 	if t.receiver == nil {
-		for _, r := range t.readers {
-			if !r.initialLoadDone {
-				return false
-			}
-		}
-		if t.unassignedSplitsWatermark < model.MaxTimestamp || len(t.readers) == 0 && !t.expectsMoreSplits {
-			return false // either more splits may follow, or the end-of-input message will report that the load is finished
-		}
-		return t.hasEmittedInitialAsyncResults()
+		return t.source.hasReadInitialLoad() && t.hasEmittedInitialAsyncResults()
 	}
-	if !t.in.allLoaded() || t.isLoadingByTimers() {
+	if !t.in.allLoaded() {
 		return false
 	}
-	if s := t.sideInputs(); s != nil && !s.initialWindowsProcessed() {
+	if t.hooks.IsLoading != nil && t.hooks.IsLoading() {
 		return false
 	}
 	return t.hasEmittedInitialAsyncResults()
-}
-
-// initialWindowsProcessed reports whether all windows that were waiting for side inputs when this method was first called
-// have been processed. Later
-// windows are ignored, because with unbounded inputs some window may always be waiting.
-func (s *sideInputOp) initialWindowsProcessed() bool {
-	if !s.initialWindowsRecorded {
-		s.initialWindowsRecorded, s.lastInitialLoadWindow = true, s.blockedWindowsCreated
-	}
-	return len(s.blockedWindows) == 0 || s.blockedWindows[0].creationSeq > s.lastInitialLoadWindow
 }
 
 // hasEmittedInitialAsyncResults reports whether the asynchronous operators have emitted the results of all calls that were
@@ -127,15 +106,35 @@ type incompleteReader interface{ MayLackRows() bool }
 
 // LoadStatus returns the task's current LoadStatus.
 func (t *Task) LoadStatus() LoadStatus {
-	s := LoadStatus{WasPresumed: t.initialLoadPresumed, IsPresumed: slices.ContainsFunc(t.readers, (*openSplit).isLoadPresumed)}
-	s.MayLackRows = slices.ContainsFunc(t.readers, func(r *openSplit) bool { return r.incomplete != nil && r.incomplete.MayLackRows() })
-	side := t.sideInputs()
-	s.HasWaitingElements = side != nil && len(side.blockedWindows) > 0 || t.hasAsync && t.pendingCallSummary().Of != nil || t.isLoadingByTimers()
+	s := t.source.loadStatus()
+	hasPendingCalls := t.hasAsync && t.pendingCallSummary().Of != nil
+	s.HasWaitingElements = hasPendingCalls || t.hooks.HasWaitingElements != nil && t.hooks.HasWaitingElements()
 	return s
+}
+
+func (src *Source) loadStatus() LoadStatus {
+	return LoadStatus{
+		WasPresumed: src.initialLoadPresumed,
+		IsPresumed:  slices.ContainsFunc(src.readers, (*openSplit).isLoadPresumed),
+		MayLackRows: slices.ContainsFunc(src.readers, func(r *openSplit) bool { return r.incomplete != nil && r.incomplete.MayLackRows() }),
+	}
+}
+
+// hasReadInitialLoad reports whether the task has read the initial contents of all splits that it will get.
+func (src *Source) hasReadInitialLoad() bool {
+	for _, r := range src.readers {
+		if !r.initialLoadDone {
+			return false
+		}
+	}
+	if src.unassignedSplitsWatermark < model.MaxTimestamp { // more splits may follow
+		return false
+	}
+	return len(src.readers) > 0 || src.expectsMoreSplits // otherwise the end-of-input message reports the end of the load
 }
 
 // HasTimers reports whether n is a keyed transform that declares timers.
 func HasTimers(n *model.Node) bool {
-	layout := exchangeOf(n).layout
+	layout := ExchangeOf(n).Layout
 	return layout != nil && len(layout.Timers) > 0
 }

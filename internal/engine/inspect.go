@@ -75,8 +75,8 @@ func (k *SelectedKey) nextMatchIndex(e *Elements, from int) int {
 	return -1
 }
 
-// A probe is an Emit for elements of any type; v points to the element. [Tee] accepts it in place of an Emit.
-type probe func(m *model.Meta, v any)
+// A Probe is an Emit for elements of any type; v points to the element. [Tee] accepts it in place of an Emit.
+type Probe func(m *model.Meta, v any)
 
 // WatchUpstream lets o observe collection c, which must be upstream of o in the same stage. The function receives the
 // metadata of each element of c and a pointer to it before the consumers of c do, and nils after they have returned. Call
@@ -91,7 +91,7 @@ func (t *Task) addWatchProbes(from *Op, c *model.Collection, emits []any) []any 
 		if o.watched == c {
 			from.consumers = append(from.consumers, &Op{task: t, Node: o.Node}) // a consumer that accepts no batches
 			emits = append([]any{o.watch}, emits...)
-			emits = append(emits, probe(func(*model.Meta, any) { o.watch(nil, nil) }))
+			emits = append(emits, Probe(func(*model.Meta, any) { o.watch(nil, nil) }))
 		}
 	}
 	return emits
@@ -127,7 +127,7 @@ func (t *Task) addSampleProbe(from *Op, port int, consumer model.Consumer, emits
 	if port == 0 {
 		from.consumers = append(from.consumers, &Op{task: t, Node: consumer.Node, processBatch: p.sampleBatch})
 	}
-	return append(emits, probe(p.sampleElement))
+	return append(emits, Probe(p.sampleElement))
 }
 
 // refillSampleBudget resets the sample counts if the current sampling interval has ended. It returns the key selected
@@ -171,7 +171,7 @@ func (p *sampleProbe) sampleBatch(e *Elements) {
 func (t *Task) appendEmitWithProbes(from *Op, port int, consumer model.Consumer, to fusedOp, emits []any) []any {
 	emits = t.addSampleProbe(from, port, consumer, emits)
 	if s := t.newSenderTrace(consumer, to); s != nil {
-		return append(emits, probe(s.beforeElement), to.emit, probe(s.afterElement))
+		return append(emits, Probe(s.beforeElement), to.emit, Probe(s.afterElement))
 	}
 	return append(emits, to.emit)
 }

@@ -44,7 +44,7 @@ func (o *Op) interceptOutput(port int, emits []any) []any {
 	}
 	o.consumers = append(o.consumers, &Op{task: o.task, Node: o.Node}) // a consumer that accepts no batches
 	if watch := i.WatchOutput(o, port); watch != nil {
-		return append([]any{probe(watch)}, emits...)
+		return append([]any{Probe(watch)}, emits...)
 	}
 	return emits
 }
@@ -56,11 +56,11 @@ func RunFused(ctx context.Context, n *model.Node, feed func(emit func(*model.Met
 	op := t.op(n)
 	outs := make([][]any, len(n.Outputs))
 	for port := range outs {
-		outs[port] = []any{probe(func(_ *model.Meta, v any) { watch(port, v) })}
+		outs[port] = []any{Probe(func(_ *model.Meta, v any) { watch(port, v) })}
 	}
 	defer t.Close()
 	return t.callWithRecover(op, func() error {
-		emit := untypedEmit(n.Spec.(FusedSpec).Fuse(op, outs))
+		emit := UntypedEmit(n.Spec.(FusedSpec).Fuse(op, outs))
 		if err := t.Begin(); err != nil {
 			return err
 		}

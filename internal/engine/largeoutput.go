@@ -37,14 +37,7 @@ func (t *Task) PausedForOutput() (rowsLeft int, isPaused bool) {
 func (t *Task) receiveBatch(m Message) (hasRowsLeft bool) {
 	t.output.rowsLeft = 0
 	if m.Traced == nil && t.cfg.Outbox > 0 && t.cfg.Drain == nil {
-		switch r := t.receiver.(type) {
-		case *triggerOp:
-			t.output.mayPause = r.slices == nil // a sliceCombiner points into the batch
-		case *keyedOp, *tableOp:
-			t.output.mayPause = true
-		case *keyedSidesOp:
-			t.output.mayPause = m.Port == 0 && !r.keyed.justRestored // otherwise it may process elements of other batches
-		}
+		t.output.mayPause = t.hooks.MayPauseInBatch != nil && t.hooks.MayPauseInBatch(m.Port)
 	}
 	t.receiver.Receive(m.Port, m.Batch)
 	t.output.mayPause = false
@@ -124,11 +117,12 @@ func (t *Task) drainOrPause() (mustPause bool) {
 	return t.output.mayPause
 }
 
-// stopsBefore reports whether the receiver must return instead of processing record i of a batch. That record must not
+// StopsBefore reports whether the receiver must return instead of processing record i of a batch. That record must not
 // continue an atomic update.
-func (t *Task) stopsBefore(batch any, i int) bool { return t.isOutboxFull() && t.tryStop(batch, i) }
+func (o *Op) StopsBefore(batch any, i int) bool { return o.task.isOutboxFull() && o.tryStop(batch, i) }
 
-func (t *Task) tryStop(batch any, i int) bool {
+func (o *Op) tryStop(batch any, i int) bool {
+	t := o.task
 	if i == 0 || !t.drainOrPause() {
 		return false
 	}

@@ -16,4 +16,4 @@ const (
 )
 
 // LateRuleOf returns the rule by which n drops late elements.
-func LateRuleOf(n *model.Node) LateRule { return exchangeOf(n).Late }
+func LateRuleOf(n *model.Node) LateRule { return ExchangeOf(n).Late }

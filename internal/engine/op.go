@@ -21,6 +21,9 @@ type Op struct {
 	Node *model.Node
 	// Counts is updated by the operator's implementation.
 	Counts Counts
+	// Owner lets the package of an operator find that operator, given the Op that it has passed to callbacks. The task does
+	// not use it.
+	Owner any
 	// replacedMeta is the Meta of the element being replaced or deleted. It is set only while the operator emits the
 	// changelog entry for that change.
 	replacedMeta *model.Meta
@@ -44,10 +47,9 @@ type Op struct {
 	forwardsBatches bool            // see ForwardBatches
 	unpacksBatches  bool            // see AcceptBatches
 	collector       *outputBatcher  // see CollectOutput; may be nil
-	keyed           *keyedOp        // nil unless the op is the receiver of a KeyedSpec
 
 	watched *model.Collection // see WatchUpstream; nil outside tests
-	watch   probe
+	watch   Probe
 
 	quarantineGate        *QuarantineGate // nil until Op.QuarantineGate is called
 	quarantineCountDeltas []WithheldDelta // changes in the number of quarantined elements that await a retraction
@@ -106,8 +108,8 @@ func (c *Counts) Add(o Counts) {
 	c.Failing += o.Failing
 }
 
-// countDropped counts the element with metadata m as dropped.
-func (c *Counts) countDropped(m *model.Meta) {
+// CountDropped counts the element with metadata m as dropped.
+func (c *Counts) CountDropped(m *model.Meta) {
 	c.Dropped++
 	if m.Pane.Retraction {
 		c.DroppedRetractions++
@@ -116,6 +118,15 @@ func (c *Counts) countDropped(m *model.Meta) {
 
 // Context is the context that user code is called with.
 func (o *Op) Context() context.Context { return o.task.cfg.Context }
+
+// Config returns the settings of the task, which the caller must not modify.
+func (o *Op) Config() *Config { return &o.task.cfg }
+
+// UsePortWatermarks gives each input port its own watermark. A [Receiver] calls it while it is built.
+func (o *Op) UsePortWatermarks() { o.perPortWatermarks = true }
+
+// SentWatermark returns the last output watermark, a lower bound on the future output of every operator in the task.
+func (o *Op) SentWatermark() model.Timestamp { return o.task.sentWatermark }
 
 // TaskIndexAndCount returns the task's index and the parallelism of its stage.
 func (o *Op) TaskIndexAndCount() (index, count int) { return o.task.cfg.Index, o.task.cfg.Of }
@@ -148,6 +159,17 @@ func (o *Op) OnBegin(f func() error) { o.onBegin = f }
 // OnFlush makes the task call f before it forwards a barrier and at the end of its input. f may emit elements.
 func (o *Op) OnFlush(f func()) { o.onFlush = f }
 
+// AfterFlush is like OnFlush, but keeps the function that is already registered, and calls f after it.
+func (o *Op) AfterFlush(f func()) {
+	first := o.onFlush
+	o.onFlush = func() {
+		if first != nil {
+			first()
+		}
+		f()
+	}
+}
+
 // OnClose makes the task call f when the task is closed, even after a failure.
 func (o *Op) OnClose(f func() error) { o.onClose = f }
 
@@ -162,14 +184,17 @@ func (o *Op) Fail(m *model.Meta, v any, err error) {
 	}
 }
 
-// failCurrentElement is Fail for the element last passed to Enter.
-func (o *Op) failCurrentElement(err error) {
+// FailCurrentElement is Fail for the element last passed to Enter.
+func (o *Op) FailCurrentElement(err error) {
 	m, v := o.task.cursor.element()
 	o.Fail(m, v, err)
 }
 
 // Failed reports whether the task has failed, so that a loop over user code can stop.
 func (o *Op) Failed() bool { return o.task.err != nil }
+
+// Err returns the task's error, or nil.
+func (o *Op) Err() error { return o.task.err }
 
 // Enter records that user code is about to process *v, so that a panic can be attributed to the element. Call it
 // before invoking user code, and again after an Emit if more user code follows; otherwise a panic is attributed to
@@ -179,11 +204,27 @@ func (o *Op) Enter(m *model.Meta, v any) {
 	c.op, c.meta, c.v = o, m, v
 }
 
-// A userCodeCursor identifies the operator whose user code is running or ran last. v points to its element or [Elements].
-type userCodeCursor struct {
+// A UserCodeCursor identifies the operator whose user code is running or ran last. v points to its element or [Elements].
+type UserCodeCursor struct {
 	op   *Op
 	meta *model.Meta
 	v    any
+}
+
+// Cursor returns the arguments of the task's last call of Enter, for RestoreCursor.
+func (o *Op) Cursor() UserCodeCursor { return o.task.cursor }
+
+// RestoreCursor undoes the calls of Enter that downstream operators have made since c was taken.
+func (o *Op) RestoreCursor(c UserCodeCursor) { o.task.cursor = c }
+
+// RecordMeta returns the task's scratch Meta, for passing a [Record], which has none, to Enter or Fail.
+func (o *Op) RecordMeta() *model.Meta { return &o.task.rowMeta }
+
+// SetCurrentRecord notes the record being processed, so that a panic in the combiner can be attributed to it.
+func (o *Op) SetCurrentRecord(w model.Window, r any) {
+	m := &o.task.rowMeta
+	m.Timestamp, m.Window = w.MaxTimestamp(), w
+	o.Enter(m, r)
 }
 
 // recover turns a panic into the task's error.
@@ -205,7 +246,7 @@ func (t *Task) callWithRecover(op *Op, f func() error) (err error) {
 			err = t.panicToError(r)
 		}
 	}()
-	t.cursor = userCodeCursor{op: op, meta: &model.Meta{}}
+	t.cursor = UserCodeCursor{op: op, meta: &model.Meta{}}
 	return f()
 }
 
@@ -263,9 +304,9 @@ func (o *Op) userError(m *model.Meta, v any, err error) *model.UserError {
 	return e
 }
 
-// dereference returns the value that p points to. If p implements AnyKey or keyedElement, it returns p itself, so that
+// Dereference returns the value that p points to. If p implements AnyKey or keyedElement, it returns p itself, so that
 // error messages can still obtain the key.
-func dereference(p any) any {
+func Dereference(p any) any {
 	switch p.(type) {
 	case interface{ AnyKey() any }, keyedElement:
 		return p

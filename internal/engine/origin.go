@@ -9,31 +9,14 @@ import "github.com/millrace/millrace/internal/state/backend"
 // produced them. After rescaling, the task that restores such an element is therefore the same task that receives later
 // elements from that key group. Otherwise a retraction could overtake the element that it retracts.
 
-// A perKeyEmitter is a Receiver that emits output for one key at a time.
-type perKeyEmitter interface {
-	// currentOutputKey returns the key for which output is being emitted, as a key table and an index into it. The table
-	// is nil before the first output.
-	currentOutputKey() (keys backend.Keys, k backend.Entry)
-}
-
-func (g *alignedWindowOp) currentOutputKey() (backend.Keys, backend.Entry) {
-	return g.currentFiringKey.keys, g.currentFiringKey.k
-}
-
-func (g *triggerOp) currentOutputKey() (backend.Keys, backend.Entry) {
-	return g.currentFiringKey.keys, g.currentFiringKey.k
-}
-
-func (g *keyedOp) currentOutputKey() (backend.Keys, backend.Entry) { return g.keys.Keys, g.call.k }
-
 // originKeyGroup returns the origin key group of the element that the task emits. If no key is known, it is the first key group
 // of the task.
 func (t *Task) originKeyGroup() int {
 	if t.originOverride != 0 {
 		return t.originOverride - 1
 	}
-	if t.emitter != nil {
-		if keys, k := t.emitter.currentOutputKey(); keys != nil {
+	if t.hooks.OutputKey != nil {
+		if keys, k := t.hooks.OutputKey(); keys != nil {
 			if hash := backend.HashOf(keys, k); hash != 0 {
 				return backend.KeyGroup(hash, t.cfg.KeyGroups)
 			}
@@ -67,3 +50,9 @@ func (o *Op) SetOriginKeyGroup(origin int) (before int) {
 
 // RestoreOriginKeyGroup undoes SetOriginKeyGroup.
 func (o *Op) RestoreOriginKeyGroup(before int) { o.task.originOverride = before }
+
+// ClearOriginKeyGroup undoes all calls of SetOriginKeyGroup.
+func (o *Op) ClearOriginKeyGroup() { o.task.clearOriginKeyGroup() }
+
+// FirstKeyGroup returns the key group under which the task stores state without a key.
+func (o *Op) FirstKeyGroup() int { return o.task.firstKeyGroup }

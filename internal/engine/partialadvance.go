@@ -10,37 +10,24 @@ import (
 // barrier, and then resumes firing. The code calls this yielding to the barrier.
 //
 // Invariant: an element is never processed for a key that has fired only some of its due windows and timers. Receivers
-// with per-key queues first finish firing the keys that occur in the batch (catchup.go). alignedWindowOp stops between
-// two key groups, and processes elements as if the new watermark had not yet arrived (alignedwindowoppartial.go).
+// with per-key queues first finish firing the keys that occur in the batch (keywindows/catchup.go). alignedWindowOp stops between
+// two key groups, and processes elements as if the new watermark had not yet arrived (aggregation/alignedpartial.go).
 
 // A PartialWatermarkAdvance records a task's progress in firing the windows and timers for a new watermark. The key
 // groups in [First, End) have fired everything scheduled before the time At. The key groups in [First, Fired) have also
 // fired everything scheduled exactly at that time. Individual keys may already have caught up with the new watermark
-// (catchup.go).
+// (keywindows/catchup.go).
 type PartialWatermarkAdvance struct {
 	First, Fired, End int
 	At                model.Timestamp
 }
 
-// keyGroupWatermark returns the watermark up to which a key group has completed all work.
-func (m PartialWatermarkAdvance) keyGroupWatermark(group int) model.Timestamp {
+// KeyGroupWatermark returns the watermark up to which a key group has completed all work.
+func (m PartialWatermarkAdvance) KeyGroupWatermark(group int) model.Timestamp {
 	if group < m.Fired {
 		return m.At
 	}
 	return max(m.At-1, model.MinTimestamp)
-}
-
-// An interruptibleReceiver is a Receiver that can process elements before it has finished firing the windows and timers
-// for a new watermark or processing time.
-type interruptibleReceiver interface {
-	// watermarkAdvanceProgress returns the progress of the watermark advance, and whether the receiver can accept elements at this
-	// point.
-	watermarkAdvanceProgress() (m PartialWatermarkAdvance, ok bool)
-	// suspendForBarrier suspends firing so that the receiver can accept elements. m is the latest result of watermarkAdvanceProgress.
-	suspendForBarrier(m PartialWatermarkAdvance)
-	// receiveAheadOfBarrier is called instead of Receive while firing is suspended for a barrier. It returns false,
-	// without having processed the batch, if the task must pause first.
-	receiveAheadOfBarrier(port int, batch any) (taken bool)
 }
 
 // interruptedWatermarkAdvance is the state of a task that interrupts a watermark or processing-time advance to process a barrier.
@@ -64,8 +51,8 @@ func (t *Task) canInterruptForBarrier() (m PartialWatermarkAdvance, ok bool) {
 	if !t.interruptedAdvance.requested || t.interruptedAdvance.mustFinishWatermarkAdvance || t.hasAsync || t.isTracing() {
 		return m, false
 	}
-	if y, yields := t.receiver.(interruptibleReceiver); yields {
-		m, ok = y.watermarkAdvanceProgress()
+	if t.hooks.Interrupt != nil {
+		m, ok = t.hooks.Interrupt.Progress()
 	}
 	return m, ok
 }
@@ -76,7 +63,7 @@ func (t *Task) tryInterruptForBarrier() bool {
 	if !ok {
 		return false
 	}
-	t.receiver.(interruptibleReceiver).suspendForBarrier(m)
+	t.hooks.Interrupt.Suspend(m)
 	t.pause.paused, t.interruptedAdvance.awaitingBarrier, t.interruptedAdvance.progress, t.interruptedAdvance.timersDue = false, true, m, true
 	t.replayDeferred()
 	return true
@@ -85,9 +72,9 @@ func (t *Task) tryInterruptForBarrier() bool {
 // processBatchAheadOfBarrier processes m's batch while a watermark advance is interrupted for a barrier. If that is not yet
 // possible, the task pauses.
 func (t *Task) processBatchAheadOfBarrier(m Message) {
-	g, isKeyed := t.receiver.(*keyedOp)
-	t.interruptedAdvance.mustFinishWatermarkAdvance = isKeyed && !g.canRaiseTargetWatermark(t.in.mainWatermarks().min, t.in.watermarkAfter(m))
-	if t.interruptedAdvance.mustFinishWatermarkAdvance || m.Batch != nil && !t.receiver.(interruptibleReceiver).receiveAheadOfBarrier(m.Port, m.Batch) {
+	canRaise := t.hooks.Interrupt.CanRaiseWatermark
+	t.interruptedAdvance.mustFinishWatermarkAdvance = canRaise != nil && !canRaise(t.in.mainWatermarks().min, t.in.watermarkAfter(m))
+	if t.interruptedAdvance.mustFinishWatermarkAdvance || m.Batch != nil && !t.hooks.Interrupt.Receive(m.Port, m.Batch) {
 		t.interruptedAdvance.awaitingBarrier, t.pause.paused, t.pause.port = false, true, 0
 	}
 }
@@ -107,26 +94,28 @@ func (t *Task) pauseAgainAfterBarrier() {
 // that had finished firing, At must be their watermark and Fired must equal End. The task starts paused, and advances
 // to the given watermark when the runner resumes it.
 func (t *Task) RestoreMidWatermarkAdvance(groups []PartialWatermarkAdvance, watermark, out, now model.Timestamp) {
-	_, hasGainedSideInputs := t.receiver.(*keyedSidesOp)
-	if _, yields := t.receiver.(interruptibleReceiver); !yields && !hasGainedSideInputs { // after an upgrade, the saved name belongs to a different kind of transform
+	if !t.hooks.RestoresMidAdvance { // after an upgrade, the saved name belongs to a different kind of transform
 		t.Restore(watermark, out, now)
 		return
 	}
 	lowest := watermark
 	t.interruptedAdvance.timersDue, t.pause.paused, t.pause.port = true, true, 0
 	for _, m := range groups {
-		lowest = min(lowest, m.keyGroupWatermark(m.End-1))
+		lowest = min(lowest, m.KeyGroupWatermark(m.End-1))
 	}
 	t.Restore(lowest, out, now)
 	t.in.restore(watermark)
-	if g, ok := t.receiver.(*alignedWindowOp); ok {
-		g.setKeyGroupWatermarks(groups...)
+	if t.hooks.RestoreProgress != nil {
+		t.hooks.RestoreProgress(groups...)
 	}
 }
 
-// uniformWatermarkProgress returns a PartialWatermarkAdvance in which all of the task's key groups have completed the work due before at.
-func (o *Op) uniformWatermarkProgress(at model.Timestamp) PartialWatermarkAdvance {
+// UniformWatermarkProgress returns a PartialWatermarkAdvance in which all of the task's key groups have completed the work due before at.
+func (o *Op) UniformWatermarkProgress(at model.Timestamp) PartialWatermarkAdvance {
 	c := &o.task.cfg
 	first, end := backend.OwnedGroups(c.KeyGroups, c.Index, c.Of)
 	return PartialWatermarkAdvance{First: first, Fired: first, End: end, At: at}
 }
+
+// IsInterrupted reports whether the task has suspended the firing of windows and timers until a barrier arrives.
+func (o *Op) IsInterrupted() bool { return o.task.interruptedAdvance.awaitingBarrier }

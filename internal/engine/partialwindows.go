@@ -26,10 +26,10 @@ func (t *Task) withholdPartialWindows(op *Op, outs [][]any) [][]any {
 	return outs
 }
 
-func (o *Op) withholdUntil(until model.Timestamp, emits []any) probe {
-	var consumers []probe
+func (o *Op) withholdUntil(until model.Timestamp, emits []any) Probe {
+	var consumers []Probe
 	for _, emit := range emits {
-		consumers = append(consumers, untypedEmit(emit))
+		consumers = append(consumers, UntypedEmit(emit))
 	}
 	return func(m *model.Meta, v any) {
 		if m.Window.Start > until {

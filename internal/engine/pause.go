@@ -41,8 +41,8 @@ func (t *Task) AllowPauses(barrierPending bool) {
 
 // EvictExcess evicts state that exceeds the memory budget. The runner calls it after reducing the task's budget.
 func (t *Task) EvictExcess() error {
-	if r, ok := t.receiver.(interface{ evictExcess() }); ok && t.err == nil {
-		t.evictExcess(r.evictExcess)
+	if t.hooks.EvictExcess != nil && t.err == nil {
+		t.evictExcess(t.hooks.EvictExcess)
 	}
 	return t.err
 }
@@ -133,25 +133,26 @@ func (t *Task) mustPause() bool {
 	return t.Store() != nil && t.Store().OverBudget() && (!t.pause.barrierPending || hasSnapshot)
 }
 
-// shouldPause reports whether the receiver must return before finishing the work that is due. The task repeats the
+// ShouldPause reports whether the receiver must return before finishing the work that is due. The task repeats the
 // call later.
-func (o *Op) shouldPause() bool {
+func (o *Op) ShouldPause() bool {
 	t := o.task
 	t.pause.keysProcessed++
-	t.pause.paused = t.pause.inResumableCall && (t.mustPause() || t.workLimitReached())
+	t.pause.paused = t.pause.inResumableCall && (t.mustPause() || o.WorkLimitReached())
 	if t.interruptedAdvance.requested && t.pause.inResumableCall && !t.pause.paused {
 		_, t.pause.paused = t.canInterruptForBarrier()
 	}
 	return t.pause.paused
 }
 
-// addToStepWork counts n more fired keys toward the work limit of the current scheduling step, in addition to the keys
-// that shouldPause counts.
-func (o *Op) addToStepWork(n int) { o.task.pause.keysProcessed += n }
+// AddToStepWork counts n more fired keys toward the work limit of the current scheduling step, in addition to the keys
+// that ShouldPause counts.
+func (o *Op) AddToStepWork(n int) { o.task.pause.keysProcessed += n }
 
-// workLimitReached reports whether the step has hit a work, output or time limit. It is always false once the input
+// WorkLimitReached reports whether the step has hit a work, output or time limit. It is always false once the input
 // has ended, because the runner may then inject a barrier at any time.
-func (t *Task) workLimitReached() bool {
+func (o *Op) WorkLimitReached() bool {
+	t := o.task
 	return !t.awaitingAsync && (t.pause.keysProcessed >= maxStepWork || t.cfg.Outbox > 0 && len(t.outbox) >= t.cfg.Outbox || t.isOverTimeLimit())
 }
 
@@ -161,4 +162,16 @@ func (t *Task) isOverTimeLimit() bool {
 	}
 	t.pause.keysAtLastTimeCheck = t.pause.keysProcessed
 	return t.cfg.StepTooLong()
+}
+
+// Paused is [Task.Paused].
+func (o *Op) Paused() bool { return o.task.pause.paused }
+
+// AdvanceWithPauses has the task call [Receiver.Advance] for the first port, in which the receiver may pause.
+func (o *Op) AdvanceWithPauses() { o.task.advanceReceiverTime(0) }
+
+// PostponeTimeCheck exempts the next n keys from the time limit of the scheduling step.
+func (o *Op) PostponeTimeCheck(n int) {
+	p := &o.task.pause
+	p.keysAtLastTimeCheck = max(p.keysAtLastTimeCheck, p.keysProcessed+n)
 }

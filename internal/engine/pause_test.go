@@ -26,7 +26,7 @@ func (d *callRecordingReceiver) Receive(_ int, batch any) {
 }
 
 func (d *callRecordingReceiver) Advance(_ int, watermark model.Timestamp) {
-	d.calls = append(d.calls, fmt.Sprintf("%d:%t", int64(watermark), d.op.shouldPause()))
+	d.calls = append(d.calls, fmt.Sprintf("%d:%t", int64(watermark), d.op.ShouldPause()))
 }
 
 func TestTaskPausedAtABarrierProcessesEachBufferedMessageOnce(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/source"
 )
 
 // This file implements the task's part in quarantining poison elements, which are elements that make user code fail.
@@ -150,11 +149,11 @@ func (o *Op) inputElement(v any, at *model.Timestamp) (none reflect.Value) {
 		return none
 	}
 	typ, value := o.Node.Inputs[0].Type, reflect.ValueOf(v)
-	if o.Node.Class == model.Exchange && !o.isSender && (!o.perPortWatermarks || o.keyed != nil) {
+	if o.Node.Class == model.Exchange && !o.isSender && (!o.perPortWatermarks || ExchangeOf(o.Node).Layout != nil) {
 		if _, row := v.(keyedElement); !row || o.receivesAccumulators() {
 			return none
 		}
-		return reconstructKV(value.Elem(), typ, at)
+		return ReconstructKV(value.Elem(), typ, at)
 	}
 	switch {
 	case value.Type() == reflect.PointerTo(typ):
@@ -169,12 +168,12 @@ func (o *Op) inputElement(v any, at *model.Timestamp) (none reflect.Value) {
 
 // receivesAccumulators reports whether the records that o receives are accumulators.
 func (o *Op) receivesAccumulators() bool {
-	return o.task.receivesAccumulators || exchangeOf(o.Node).liftedBatch != nil && usesCombinerLifting(o.Node)
+	return o.task.receivesAccumulators || ExchangeOf(o.Node).LiftedBatch != nil && IsLifted(o.Node)
 }
 
-// reconstructKV reconstructs the KV that a [Record] or [KeyedElement] was built from and returns a pointer to it. It
+// ReconstructKV reconstructs the KV that a [Record] or [KeyedElement] was built from and returns a pointer to it. It
 // returns the zero Value if the KV is not of type typ.
-func reconstructKV(row reflect.Value, typ reflect.Type, at *model.Timestamp) (none reflect.Value) {
+func ReconstructKV(row reflect.Value, typ reflect.Type, at *model.Timestamp) (none reflect.Value) {
 	key, value := row.FieldByName("Key"), row.FieldByName("Value")
 	if !value.IsValid() {
 		value, *at = row.FieldByName("Part"), row.FieldByName("At").Interface().(model.Timestamp)
@@ -187,40 +186,4 @@ func reconstructKV(row reflect.Value, typ reflect.Type, at *model.Timestamp) (no
 	kv.Elem().Field(0).Set(key)
 	kv.Elem().Field(1).Set(value)
 	return kv
-}
-
-// readFromSplit reads up to limit elements. While a poison filter is active, it reads one at a time to determine each
-// element's position. No watermark is emitted in between, so lateness is unaffected.
-func (t *Task) readFromSplit(r *openSplit, limit int) (st source.Status, err error) {
-	if t.cfg.PoisonFilter == nil || !t.cfg.PoisonFilter.Armed() {
-		return r.Poll(t.cfg.Context, limit)
-	}
-	observe, bounded := t.cfg.Observe, t.cfg.Stage.Head.Spec.(SourceSpec).Bounded()
-	defer func() { t.cfg.Observe = observe }()
-	for end, calls := t.sourceOp.Counts.Read+int64(limit), 0; calls < limit && t.sourceOp.Counts.Read < end; calls++ {
-		read, known, position := t.sourceOp.Counts.Read, len(t.quarantine.quarantined), r.Progress().Done
-		if st, err = r.Poll(t.cfg.Context, 1); err != nil || t.err != nil {
-			break
-		}
-		t.recordSourcePosition(t.quarantine.quarantined[known:], r, position)
-		readAny := t.sourceOp.Counts.Read > read
-		if readAny {
-			t.cfg.Observe = nil // report no more timing events, because the runner times the batch as a whole
-		}
-		if st.Done || st.ResumeAfter > 0 || !readAny && !bounded {
-			break
-		}
-	}
-	return st, err
-}
-
-// recordSourcePosition records r and position as the source location of the quarantined elements.
-func (t *Task) recordSourcePosition(elements []QuarantinedElement, r *openSplit, position int64) {
-	for i := range elements {
-		a := &elements[i]
-		a.Source, a.Split, a.Next = t.cfg.Stage.Head.Name, r.id, r.Position().Position
-		if r.Progress().Done > position { // if Done did not advance, the reader does not report positions
-			a.Position = position
-		}
-	}
 }

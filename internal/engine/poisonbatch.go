@@ -16,7 +16,7 @@ func (t *Task) FilterPoison(port int, batch any) {
 	}
 	head := t.ops[slices.IndexFunc(t.ops, func(o *Op) bool { return o.Node == t.cfg.Stage.Head })]
 	quarantines := t.cfg.PoisonFilter.Sieve(head)
-	if quarantines == nil || IsSideInputLookupOnly(head.Node) { // a sideInputOp applies the filter itself
+	if quarantines == nil || IsSideInputLookupOnly(head.Node) { // a sideinput.Operator applies the filter itself
 		return
 	}
 	records := reflect.ValueOf(batch).Elem()

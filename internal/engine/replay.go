@@ -6,10 +6,8 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/backend"
-	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/internal/util/contents"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/coder"
 )
 
 // This file lets a runner run parts of a pipeline during an upgrade, before the job reads input. An operator that emits
@@ -23,7 +21,7 @@ type Subgraph struct {
 	Rebuilt map[*model.Node]bool
 	// Bypassed holds the transforms that must forward their input without changing their state. See [Op.IsBypassed].
 	Bypassed map[*model.Node]bool
-	// Retracts makes [Task.Replay] emit each row as a retraction.
+	// Retracts makes [Replayer.Replay] emit each row as a retraction.
 	Retracts bool
 }
 
@@ -47,7 +45,8 @@ func (g *Subgraph) bodyOf(s *plan.Stage) []*model.Node {
 	return reached[1:]
 }
 
-func (o *Op) isRebuilt() bool {
+// IsRebuilt reports whether an upgrade is filling o's state from tables.
+func (o *Op) IsRebuilt() bool {
 	g := o.task.cfg.Subgraph
 	return g != nil && g.Rebuilt[o.Node]
 }
@@ -60,38 +59,40 @@ func (o *Op) IsBypassed() bool {
 
 // CanReplay reports whether the state of c's producer holds every row of c that may yet be retracted.
 func CanReplay(c *model.Collection) bool {
-	return c.Port == 0 && c.Windowing.TakenBack != nil && (c.Producer.Traits.Replays || exchangeOf(c.Producer).aggregates)
+	return c.Port == 0 && c.Windowing.TakenBack != nil && (c.Producer.Traits.Replays || ExchangeOf(c.Producer).Aggregates)
 }
 
 // KeepsRowsAtEnd reports whether n, for whose output [CanReplay] holds, still has its rows after its input has ended,
 // given the value of Config.RetainsRows.
 func KeepsRowsAtEnd(n *model.Node, retainsRows bool) bool {
-	if !exchangeOf(n).aggregates {
+	if !ExchangeOf(n).Aggregates {
 		return retainsRows
 	}
-	return firesOnlyOnChanges(n.Inputs[0].Windowing.Strategy)
+	return FiresOnlyOnChanges(n.Inputs[0].Windowing.Strategy)
 }
 
 // IsRebuildable reports whether the state that a transform keeps for one input depends only on the current rows of that
 // input, and not on the history of their changes.
 func IsRebuildable(edge model.Consumer) bool {
-	x, retracts := exchangeOf(edge.Node), edge.Node.Inputs[edge.Port].Windowing.TakenBack != nil
-	return edge.Node.Traits.KeepsTable || retracts && (x.aggregates || x.tableInfo != nil || x.sideInputs != nil && edge.Port > 0)
+	x, retracts := ExchangeOf(edge.Node), edge.Node.Inputs[edge.Port].Windowing.TakenBack != nil
+	return edge.Node.Traits.KeepsTable || retracts && (x.Aggregates || x.TableInfo != nil || x.SideInputs != nil && edge.Port > 0)
 }
 
-// A replayer is a Receiver that can emit its retained rows again.
-type replayer interface {
-	keyTable() *backend.Table
-	// replayKey emits the rows of a key. It reports whether they differ from those that the current code computes from the
-	// key's state. If that code is not deterministic, it calls [Op.NoteVaryingResults] instead.
-	replayKey(k backend.Entry) (outdated bool)
+// A Replayer passes stored rows, calls and corrections through one task during an upgrade.
+type Replayer struct {
+	task             *Task
+	rows             int64  // rows emitted by the current Replay
+	flushRows        func() // delivers those rows, and starts the next atomic update
+	resultsVary      bool   // see Replayed.Varies
+	hasOffsets       bool   // see Replayed.HasOffsets
+	storesZonedTimes bool   // see Snapshot.StoresZonedTimes
 }
 
 // replayBatchKeys is the number of keys whose rows are replayed as one atomic update. A downstream aggregation computes
 // its results once per update.
 const replayBatchKeys = 1024
 
-// A Replayed describes the rows that [Task.Replay] has emitted.
+// A Replayed describes the rows that [Replayer.Replay] has emitted.
 type Replayed struct {
 	Rows int64
 	// Outdated is set if the transform's function now gives other results than those that the transform retains.
@@ -105,189 +106,99 @@ type Replayed struct {
 // Replay emits the retained rows of the stage's first operator, for the key groups in [first, end). It reads the state
 // from the spill store, so the task must not be loaded, and it changes no state. It regularly calls deliver with the
 // number of rows so far, and deliver must drain the outbox.
-func (t *Task) Replay(first, end int, deliver func(rows int64) error) (r Replayed, err error) {
-	op := t.receiver.(replayer)
+func (rp *Replayer) Replay(first, end int, deliver func(rows int64) error) (r Replayed, err error) {
+	hooks := &rp.task.hooks
 	flush := func() {
-		t.endUpdate()
-		if t.Flush(); t.err == nil {
-			t.err = deliver(t.replayedRows)
+		rp.task.endUpdate()
+		if rp.task.Flush(); rp.task.err == nil {
+			rp.task.err = deliver(rp.rows)
 		}
 	}
-	t.flushReplay = func() {
+	rp.flushRows = func() {
 		flush()
-		t.beginUpdate(model.MinTimestamp)
+		rp.task.beginUpdate(model.MinTimestamp)
 	}
 	func() {
-		defer t.recover()
+		defer rp.task.recover()
 		keys := 0
-		t.replayedRows = 0
-		t.resultsVary = false
-		t.replayedOffsets = false
-		t.beginUpdate(model.MinTimestamp)
-		err = op.keyTable().ScanStored(first, end, func(k backend.Entry) bool {
-			r.Outdated = op.replayKey(k) || r.Outdated
-			if keys++; keys%replayBatchKeys == 0 && t.err == nil {
-				t.flushReplay()
+		rp.rows = 0
+		rp.resultsVary = false
+		rp.hasOffsets = false
+		rp.task.beginUpdate(model.MinTimestamp)
+		err = hooks.ReplayTable.ScanStored(first, end, func(k backend.Entry) bool {
+			r.Outdated = hooks.ReplayKey(k) || r.Outdated
+			if keys++; keys%replayBatchKeys == 0 && rp.task.err == nil {
+				rp.flushRows()
 			}
-			return t.err == nil
+			return rp.task.err == nil
 		})
 		flush()
 	}()
-	r.Rows = t.replayedRows
-	r.Varies = t.resultsVary
-	r.HasOffsets = t.replayedOffsets
-	if t.err != nil {
-		err = t.err
+	r.Rows = rp.rows
+	r.Varies = rp.resultsVary
+	r.HasOffsets = rp.hasOffsets
+	if rp.task.err != nil {
+		err = rp.task.err
 	}
 	return r, err
 }
 
 // NoteVaryingResults records during a replay that the operator's function gave two results for the same input.
-func (o *Op) NoteVaryingResults() { o.task.resultsVary = true }
+func (o *Op) NoteVaryingResults() { o.task.replayer.resultsVary = true }
+
+// FlushReplayIfFull delivers the replayed rows if they fill a part. An operator whose key may have any number of rows
+// calls it after each one.
+func (o *Op) FlushReplayIfFull() {
+	if rp := &o.task.replayer; rp.rows%MaxPartSize == 0 && !o.Failed() {
+		rp.flushRows()
+	}
+}
 
 // addReplayProbes adds the probes that a replay needs to the consumers of a stage's first operator.
-func (t *Task) addReplayProbes(outs [][]any) [][]any {
-	if t.cfg.Subgraph == nil || len(outs) == 0 {
+func (rp *Replayer) addReplayProbes(outs [][]any) [][]any {
+	if rp.task.cfg.Subgraph == nil || len(outs) == 0 {
 		return outs
 	}
-	if t.cfg.Subgraph.Retracts { // all consumers share the metadata, so this probe must come first
-		retract := probe(func(m *model.Meta, _ any) { m.Pane.Retraction = true })
+	if rp.task.cfg.Subgraph.Retracts { // all consumers share the metadata, so this probe must come first
+		retract := Probe(func(m *model.Meta, _ any) { m.Pane.Retraction = true })
 		outs[0] = slices.Insert(outs[0], 0, any(retract))
 	}
-	outs[0] = append(outs[0], probe(func(*model.Meta, any) { t.replayedRows++ }))
+	outs[0] = append(outs[0], Probe(func(*model.Meta, any) { rp.rows++ }))
 	return outs
 }
 
 // addZoneProbe adds a probe to the consumers of a table whose rows have times. It sets Snapshot.StoresZonedTimes, and
 // during an upgrade also Replayed.HasOffsets.
-func (t *Task) addZoneProbe(table *model.Node, outs [][]any) [][]any {
-	if len(t.cfg.Taps) == 0 || len(outs) == 0 || !CanReplay(table.Outputs[0]) {
+func (rp *Replayer) addZoneProbe(table *model.Node, outs [][]any) [][]any {
+	if len(rp.task.cfg.Taps) == 0 || len(outs) == 0 || !CanReplay(table.Outputs[0]) {
 		return outs
 	}
 	hasZonedTime := contents.NewZoneCheck(table.Outputs[0].Type)
 	if hasZonedTime == nil {
 		return outs
 	}
-	outs[0] = append(outs[0], probe(func(_ *model.Meta, row any) {
-		t.storesZonedTimes = t.storesZonedTimes || hasZonedTime(reflect.ValueOf(row).UnsafePointer())
+	outs[0] = append(outs[0], Probe(func(_ *model.Meta, row any) {
+		rp.storesZonedTimes = rp.storesZonedTimes || hasZonedTime(reflect.ValueOf(row).UnsafePointer())
 	}))
-	if t.cfg.Subgraph == nil {
+	if rp.task.cfg.Subgraph == nil {
 		return outs
 	}
 
 	hasOffset := contents.NewOffsetCheck(table.Outputs[0].Type)
-	outs[0] = append(outs[0], probe(func(_ *model.Meta, row any) {
-		t.replayedOffsets = t.replayedOffsets || hasOffset(reflect.ValueOf(row).UnsafePointer())
+	outs[0] = append(outs[0], Probe(func(_ *model.Meta, row any) {
+		rp.hasOffsets = rp.hasOffsets || hasOffset(reflect.ValueOf(row).UnsafePointer())
 	}))
 	return outs
 }
 
-func (g *keyedOp) keyTable() *backend.Table { return g.keys }
-
-func (g *keyedOp) replayKey(k backend.Entry) (outdated bool) {
-	open := g.windows.openWindows(k)
-	if g.isPacked(k) {
-		w := g.unpack(k)
-		defer g.freeWindow(w)
-		open = []backend.Entry{w.number}
-	}
-	for _, n := range open {
-		w := g.windows.at(n)
-		g.call.k, g.call.w, g.call.cellStates = k, w, g.windows.cellStatesOf(w.number)
-		g.call.meta = model.Meta{Timestamp: w.latestTimestamp, Window: w.window}
-		g.currentFiring = KeyedFiring{keys: g.keys.Keys, k: k, replay: true}
-		g.op.Enter(&g.call.meta, &g.currentFiring)
-		g.frame.Begin()
-		outdated = g.onReplay(&g.call.meta, &g.currentFiring) || outdated
-		if err := g.frame.End(); err != nil {
-			g.op.Fail(&g.call.meta, g.currentFiring, err)
-		}
-	}
-	return outdated
-}
-
-func (g *triggerOp) keyTable() *backend.Table { return g.keys }
-
-func (g *triggerOp) replayKey(k backend.Entry) (outdated bool) {
-	g.currentFiringKey = firingKey{g.keys.Keys, k}
-	for _, n := range g.windows.openWindows(k) {
-		o := g.windows.at(n)
-		g.meta = model.Meta{Window: o.window}
-		g.op.Enter(&g.meta, &g.currentFiringKey)
-		if o.window == model.GlobalWindow && o.netCount > 0 && o.newElements == 0 && !outdated {
-			stored := storedResults{keys: g.keys.Keys, k: k, accs: g.accs, a: o.acc, emitted: o.panesToRetract}
-			outdated = g.acc.isOutdated(g.op, g.paneCoder, stored)
-		}
-		for _, s := range o.panesToRetract {
-			g.meta = s.Meta
-			g.acc.out.emitPane(&g.meta, s.Contents)
-		}
-	}
-	return outdated
-}
-
-// storedResults identifies a key and its accumulator, with the panes that were emitted for it.
-type storedResults struct {
-	keys    backend.Keys
-	k       backend.Entry
-	accs    backend.AccumulatorSlab
-	a       backend.Entry
-	emitted []tables.Pane
-}
-
-// isOutdated reports whether the current code computes other results than the emitted ones. The coder of panes may be nil.
-func (acc *aggregator) isOutdated(op *Op, panes *coder.Untyped, s storedResults) bool {
-	if panes == nil || len(s.emitted) == 0 && acc.join == nil {
-		return false
-	}
-	if acc.trees != nil {
-		acc.trees.Firing = nil
-	}
-	build := func() any { return acc.out.buildPane(s.keys, s.k, s.accs, s.a, nil) }
-	group := tables.Group{Key: s.keys.Key(s.k), Acc: s.accs.Value(s.a)}
-	pane := build()
-	hasOnePane := len(s.emitted) == 1
-	switch {
-	case hasOnePane && acc.paneCodec.equal(panes, pane, s.emitted[0].Contents):
-		return false
-	case acc.join != nil && acc.join.Results.Coder != nil && acc.join.HasResults(group, s.emitted):
-		return false
-	case hasOnePane && acc.trees != nil && acc.trees.ExplainsDifference(group.Acc, s.emitted[0].Contents, pane, build):
-		return false
-	case !acc.paneCodec.equal(panes, pane, build()):
-		op.NoteVaryingResults()
-		return false
-	}
-	return true
-}
-
-// evaluateRebuiltWindow replaces evaluateTrigger while the state is being rebuilt. A table fires at once, whatever its
-// trigger, so that its consumers are rebuilt from complete results. Any other window must not fire, because its output
-// would be discarded. The job evaluates the window's trigger when it starts.
-func (g *triggerOp) evaluateRebuiltWindow(k backend.Entry, i int, o *openWindow) {
-	isTable := o.window == model.GlobalWindow && g.lifetime.Panes == model.Retracting
-	if isTable {
-		clear(g.windows.triggerState(o))
-		g.fireIfNeeded(k, o, false)
-	}
-	if g.wakeups = (model.Wakeups{}); isTable && g.isReclaimable(o) {
-		g.removeWindowAndEmptyKey(k, i)
-		return
-	}
-	g.scheduleWakeups(k, o)
-	if g.updateHold(k, o); !isTable {
-		o.processingWakeup = model.MinTimestamp
-	}
-}
-
 // RepeatCalls resubmits the asynchronous calls in Config.Resumes, which must be loaded, and emits their results.
-func (t *Task) RepeatCalls() error {
+func (rp *Replayer) RepeatCalls() error {
 	func() {
-		defer t.recover()
-		t.resubmitInFlight(t.sentWatermark)
-		t.emitPendingResults()
+		defer rp.task.recover()
+		rp.task.resubmitInFlight(rp.task.sentWatermark)
+		rp.task.emitPendingResults()
 	}()
-	return t.err
+	return rp.task.err
 }
 
 // A Correction is a row to add to a consumer, or to retract from it. Row points to the element.
@@ -299,21 +210,21 @@ type Correction struct {
 
 // Correct passes corrections to a tapped input as one atomic update with the given event time. The tap does not observe
 // them. Correct returns false if the task does not feed that input.
-func (t *Task) Correct(tap *Tap, at model.Timestamp, rows []Correction) (fed bool, err error) {
-	i := slices.IndexFunc(t.taps, func(p *tapProbe) bool { return p.Tap == tap && p.next != nil })
+func (rp *Replayer) Correct(tap *Tap, at model.Timestamp, rows []Correction) (fed bool, err error) {
+	i := slices.IndexFunc(rp.task.taps, func(p *tapProbe) bool { return p.Tap == tap && p.next != nil })
 	if i < 0 {
 		return false, nil
 	}
 	func() {
-		defer t.recover()
-		next := untypedEmit(t.taps[i].next)
-		t.beginUpdate(at)
-		for j := 0; j < len(rows) && t.err == nil; j++ {
-			t.setOriginKeyGroup(rows[j].Origin)
+		defer rp.task.recover()
+		next := UntypedEmit(rp.task.taps[i].next)
+		rp.task.beginUpdate(at)
+		for j := 0; j < len(rows) && rp.task.err == nil; j++ {
+			rp.task.setOriginKeyGroup(rows[j].Origin)
 			next(&rows[j].Meta, rows[j].Row)
 		}
-		t.clearOriginKeyGroup()
-		t.endUpdate()
+		rp.task.clearOriginKeyGroup()
+		rp.task.endUpdate()
 	}()
-	return true, t.err
+	return true, rp.task.err
 }

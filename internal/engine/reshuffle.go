@@ -33,13 +33,13 @@ func NewReshuffleSpec[T any]() *ReshuffleSpec {
 	return &ReshuffleSpec{
 		batch: (*Records[shuffled[T]])(nil),
 		sender: func(op *Op, port int, d *partitioner) any {
-			out := newExchangeOutput[shuffled[T]](op, port)
+			out := NewExchangeOutput[shuffled[T]](op, port)
 			return Emit[T](func(m *model.Meta, v *T) {
-				task := d.taskOf(m, out.batches[d.next] == nil)
-				r := appendRecordForTask(out, task)
+				task := d.taskOf(m, out.Batches[d.next] == nil)
+				r := AppendRecordForTask(out, task)
 				r.meta, r.v = *m, *v
 				if d.byOrigin {
-					b := out.batches[task]
+					b := out.Batches[task]
 					d.noteKeyGroupAndAtomicUpdate(&b.Updates, len(b.Rows))
 				}
 			})
@@ -64,7 +64,7 @@ func IsRedistributionOnly(n *model.Node) bool {
 func (s *ReshuffleSpec) redistributesOnly() {}
 
 type shuffled[T any] struct {
-	_    incomparable
+	_    Incomparable
 	meta model.Meta
 	v    T
 }
@@ -124,7 +124,7 @@ func (d *partitioner) taskOf(m *model.Meta, sent bool) int {
 //go:noinline
 func (d *partitioner) noteKeyGroupAndAtomicUpdate(updates *Updates, rows int) {
 	if updates.noteOriginKeyGroup(rows, d.origin); d.op.InUpdate() {
-		updates.add(rows, d.op)
+		updates.Add(rows, d.op)
 	}
 }
 
@@ -155,3 +155,4 @@ func (p *passThroughReceiver) AdvanceProcessingTime(model.Timestamp) {}
 func (p *passThroughReceiver) NextProcessingTime() model.Timestamp   { return model.MaxTimestamp }
 func (p *passThroughReceiver) NextWatermark() model.Timestamp        { return model.MaxTimestamp }
 func (p *passThroughReceiver) Hold() model.Timestamp                 { return model.MaxTimestamp }
+func (p *passThroughReceiver) Hooks() Hooks                          { return Hooks{} }

@@ -149,6 +149,9 @@ func (r *RowCounts) store(record []byte) (offset int) {
 	return r.freedOffset
 }
 
+// rowBatchLen is the number of changes whose cache misses can overlap.
+const rowBatchLen = 32
+
 // A rowBatch holds changes to RowCounts. Applying them together lets the CPU overlap their cache misses.
 type rowBatch struct {
 	changes  []rowSlot // the offsets refer to records
@@ -159,7 +162,7 @@ type rowBatch struct {
 // add appends a change, and applies the batch to r if it is full.
 func (b *rowBatch) add(r *RowCounts, record []byte, hash uint64, c RowCount) {
 	b.changes = append(b.changes, rowSlot{c, len(b.records), uint32(len(record)), uint32(hash)})
-	if b.records = append(b.records, record...); len(b.changes) == prefetchKeys {
+	if b.records = append(b.records, record...); len(b.changes) == rowBatchLen {
 		b.applyTo(r)
 	}
 }

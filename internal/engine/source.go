@@ -1,165 +1,80 @@
 package engine
 
 import (
-	"context"
-	"errors"
 	"fmt"
+	"time"
 
-	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
 
-// A Split is a [source.Split]. The engine does not interpret it.
-type Split = source.Split
+// A Source reads the splits that a runner has assigned to one task, and derives the task's watermark from them. A call
+// of one of its methods is a step of that task.
+type Source struct {
+	task                 *Task
+	open                 SplitOpener
+	op                   *Op // set only for a source
+	readers              []*openSplit
+	readSinceWatermark   int             // elements read from the current split since the last watermark emission
+	idleTimeout          time.Duration   // idle timeout of splits; 0 means never
+	expectsMoreSplits    bool            // the task may be assigned more splits after finishing its current ones
+	maxDrift             time.Duration   // maximum event-time skew between splits; 0 means no limit
+	slowestPeerWatermark model.Timestamp // lowest split watermark among the other tasks
+	needsAcks            bool            // the source requires acknowledgments
+	finishedSplits       []Split         // splits finished since the last checkpoint, if the source requires acknowledgments
+	finishedProgress     source.Progress // total progress of finished splits
 
-// A SplitOpener is the first operator of a source stage. It opens the splits assigned to a task.
-type SplitOpener func(ctx context.Context, s Split) (*SplitReader, error)
-
-// A SplitReader is a [source.Reader] whose elements go to the outputs of its SplitOpener.
-type SplitReader struct {
-	untypedReader
-	Poll func(ctx context.Context, max int) (source.Status, error)
+	unassignedSplitsWatermark model.Timestamp // lower bound on the timestamps in unassigned splits
+	watermarkCap              model.Timestamp // upper limit on the watermark; see SetWatermarkCap
+	uncappedWatermark         model.Timestamp // the watermark before SetWatermarkCap is applied
+	initialLoadPresumed       bool            // see LoadStatus.WasPresumed
 }
 
-// An untypedReader is the part of a [source.Reader] that does not depend on the type of elements.
-type untypedReader interface {
-	Watermark() model.Timestamp
-	Position() Split
-	Progress() source.Progress
-	Close() error
-}
-
-// ReadSpec is the SourceSpec of a [source.Source].
-type ReadSpec struct {
-	source         untypedSource
-	newSplitOpener func(op *Op, outs [][]any) SplitOpener
-}
-
-// An untypedSource is the part of a [source.Source] that does not depend on the type of elements.
-type untypedSource interface {
-	Bounded() bool
-	Splits(ctx context.Context, hint int) ([]Split, error)
-}
-
-// NewReadSpec returns the spec of src.
-//
-//go:noinline
-func NewReadSpec[T any](src source.Source[T]) *ReadSpec {
-	return &ReadSpec{src, func(op *Op, outs [][]any) SplitOpener { return newSplitOpener(src, op, outs) }}
-}
-
-// Bounded implements [SourceSpec].
-func (s *ReadSpec) Bounded() bool { return s.source.Bounded() }
-
-// Lockstep implements [SourceSpec]. It reports whether the source is read only while the rest of the
-// pipeline is idle; see [source.Lockstep].
-func (s *ReadSpec) Lockstep() bool {
-	_, ok := source.As[source.Lockstep](s.source)
-	return ok
-}
-
-// Splits implements [SourceSpec].
-func (s *ReadSpec) Splits(ctx context.Context, hint int) ([]Split, error) {
-	return s.source.Splits(ctx, hint)
-}
-
-// Head implements [SourceSpec]. It returns the operator that opens the splits of one task.
-func (s *ReadSpec) Head(op *Op, outs [][]any) SplitOpener { return s.newSplitOpener(op, outs) }
-
-// checkOpenedReader validates the result of a source's Open method. If the timed argument is true, it also notifies the
-// reader that the pipeline needs event times.
-func checkOpenedReader(r untypedReader, err error, timed bool) error {
-	if err != nil {
-		return err
-	}
-	if r == nil {
-		return errors.New("the source returned neither a reader nor an error")
-	}
-	if n, ok := source.As[interface{ NeedTimes() }](r); ok && timed {
-		n.NeedTimes()
-	}
-	return nil
-}
-
-//go:noinline
-func newSplitOpener[T any](src source.Source[T], op *Op, outs [][]any) SplitOpener {
-	next, timed := Tee[T](outs[0]), needsEventTimes(op.Node)
-	var vs []T // values of the batch, shared by the task's readers
-	var batch Elements
-	return func(ctx context.Context, split Split) (*SplitReader, error) {
-		typed, err := src.Open(op.contextWithQuarantineGate(ctx), split)
-		var r untypedReader = typed
-		if err := checkOpenedReader(r, err, timed); err != nil {
-			return nil, err
-		}
-		m := &model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
-		first := int64(-1) // value of Counts.Read at the start of the current Poll
-		emit := func(v *T, ts model.Timestamp) {
-			if op.Counts.Read == first {
-				op.task.notifyObserver(Emitting)
-			}
-			op.Counts.Read++
-			op.ObserveTimestamp(ts)
-			m.Timestamp = ts
-			next(m, v)
-			op.task.cursor.op = nil // attribute later panics to the source reader
-		}
-		read := func(ctx context.Context, max int) (source.Status, error) {
-			first = op.Counts.Read
-			return typed.Read(ctx, max, emit)
-		}
-		filler, isFiller := r.(source.Filler[T]) // not source.As, which would bypass a wrapping reader that must see each element
-		wrapper, isWrapper := r.(conditionalBatchReader[T])
-		if !isFiller && !isWrapper {
-			return &SplitReader{r, read}, nil
-		}
-		return &SplitReader{r, op.batchPollFunc(r, &batch, func(ctx context.Context, times []model.Timestamp) (int, source.Status, error) {
-			if vs == nil {
-				vs = make([]T, MaxBatchLen)
-				batch.Values = vs
-			}
-			n := len(times)
-			if isWrapper {
-				return wrapper.FillWrapped(ctx, vs[:n:n], times[:n:n])
-			}
-			return filler.Fill(ctx, vs[:n:n], times[:n:n])
-		}, read)}, nil
+func newSource(t *Task) Source {
+	return Source{
+		task:                      t,
+		slowestPeerWatermark:      model.MaxTimestamp,
+		unassignedSplitsWatermark: model.MinTimestamp,
+		watermarkCap:              model.MaxTimestamp,
+		uncappedWatermark:         model.MinTimestamp,
 	}
 }
 
-// contextWithQuarantineGate adds the source's [QuarantineGate] to ctx, if elements may be quarantined.
-func (o *Op) contextWithQuarantineGate(ctx context.Context) context.Context {
-	if !o.QuarantineEnabled() {
-		return ctx
+func (src *Source) build(spec SourceSpec, op *Op, outs [][]any) {
+	src.op = op
+	src.open = spec.Head(op, outs)
+	src.idleTimeout = IdleTimeout(spec)
+	src.expectsMoreSplits = GrowingSourceOf(spec) != nil
+	src.maxDrift = MaxWatermarkDrift(spec)
+	src.needsAcks = AcknowledgingSourceOf(spec) != nil
+}
+
+// addToSnapshot records the positions of the open splits, and hands over the finished ones.
+func (src *Source) addToSnapshot(s *Snapshot) {
+	for _, r := range src.readers {
+		s.Splits = append(s.Splits, r.Position())
 	}
-	return stamping.WithGate(ctx, readerQuarantineGate{o.QuarantineGate()})
+	s.Ended, src.finishedSplits = src.finishedSplits, nil
 }
 
-// conditionalBatchReader is implemented by the readers of [source.WithEventTime]. Such a reader can read whole batches,
-// like a [source.Filler], but only while its Fills method returns true.
-type conditionalBatchReader[T any] interface {
-	batchReadReporter
-	FillWrapped(ctx context.Context, vs []T, times []model.Timestamp) (int, source.Status, error)
-}
-
-type batchReadReporter interface{ Fills() bool }
+// isInBatch reports whether elements have been read since the last watermark.
+func (src *Source) isInBatch() bool { return src.readSinceWatermark > 0 }
 
 // AddSplit assigns a split to the task. The reassigned argument is true if a task of this job has already read part of
-// the split and then released it with [Task.ReleaseSplitIfAhead]. That part is not counted as progress a second time.
-func (t *Task) AddSplit(s Split, reassigned bool) error {
-	if t.err == nil {
-		t.addSplit(s, reassigned)
+// the split and then released it with [Source.ReleaseSplitIfAhead]. That part is not counted as progress a second time.
+func (src *Source) AddSplit(s Split, reassigned bool) error {
+	if src.task.err == nil {
+		src.addSplit(s, reassigned)
 	}
-	return t.err
+	return src.task.err
 }
 
-func (t *Task) addSplit(s Split, reassigned bool) {
-	defer t.recover()
-	t.cursor.op = nil
-	r, err := t.source(t.cfg.Context, s)
+func (src *Source) addSplit(s Split, reassigned bool) {
+	defer src.task.recover()
+	src.task.cursor.op = nil
+	r, err := src.open(src.task.cfg.Context, s)
 	if err != nil {
-		t.err = t.sourceError(s.ID, fmt.Errorf("opening: %w", err))
+		src.task.err = src.sourceError(s.ID, fmt.Errorf("opening: %w", err))
 		return
 	}
 	rd := &openSplit{SplitReader: r, id: s.ID, watermark: model.MinTimestamp, emptySince: model.MaxTimestamp, resumeAt: model.MaxTimestamp}
@@ -168,37 +83,37 @@ func (t *Task) addSplit(s Split, reassigned bool) {
 	rd.caughtUp, _ = source.As[source.CaughtUp](r.untypedReader)
 	rd.incomplete, _ = source.As[incompleteReader](r.untypedReader)
 	rd.splitter, _ = source.As[source.Splitter](r.untypedReader)
-	if w, ok := source.As[source.Waking](r.untypedReader); ok && t.cfg.Wake != nil {
-		w.WakeBy(t.cfg.Wake)
+	if w, ok := source.As[source.Waking](r.untypedReader); ok && src.task.cfg.Wake != nil {
+		w.WakeBy(src.task.cfg.Wake)
 	}
-	t.readers = append(t.readers, rd) // register first, so that Close closes it even after a panic
+	src.readers = append(src.readers, rd) // register first, so that Close closes it even after a panic
 	if rd.doneAtOpen = r.Progress().Done; reassigned {
 		rd.alreadyCounted = rd.doneAtOpen
 	}
-	t.syncReaderClock(rd)
+	src.syncReaderClock(rd)
 }
 
 // OpenSplitCount is how many splits the task is reading.
-func (t *Task) OpenSplitCount() int { return len(t.readers) }
+func (src *Source) OpenSplitCount() int { return len(src.readers) }
 
 // SetUnassignedSplitsWatermark sets an upper limit on the task's watermark. The limit should be the lowest watermark of
 // the splits that the task may be assigned later, including residuals of other tasks' splits, so that the elements of
 // those splits are not late. MaxTimestamp removes the limit. A limit below the current watermark stalls the watermark.
-func (t *Task) SetUnassignedSplitsWatermark(floor model.Timestamp) {
-	t.unassignedSplitsWatermark = floor
+func (src *Source) SetUnassignedSplitsWatermark(floor model.Timestamp) {
+	src.unassignedSplitsWatermark = floor
 }
 
 // SetWatermarkCap limits the watermark of a source's task until the input ends. Unlike
-// [Task.SetUnassignedSplitsWatermark], it does not keep the task from becoming idle.
-func (t *Task) SetWatermarkCap(ceiling model.Timestamp) { t.watermarkCap = ceiling }
+// [Source.SetUnassignedSplitsWatermark], it does not keep the task from becoming idle.
+func (src *Source) SetWatermarkCap(ceiling model.Timestamp) { src.watermarkCap = ceiling }
 
-// UncappedWatermark returns the watermark that a source's task would have last emitted without [Task.SetWatermarkCap].
-func (t *Task) UncappedWatermark() model.Timestamp { return t.uncappedWatermark }
+// UncappedWatermark returns the watermark that a source's task would have last emitted without [Source.SetWatermarkCap].
+func (src *Source) UncappedWatermark() model.Timestamp { return src.uncappedWatermark }
 
 // MinActiveSplitWatermark returns the minimum watermark of the task's non-idle splits, as of the last watermark emission.
-func (t *Task) MinActiveSplitWatermark() model.Timestamp {
+func (src *Source) MinActiveSplitWatermark() model.Timestamp {
 	w := model.MaxTimestamp
-	for _, r := range t.readers {
+	for _, r := range src.readers {
 		if !r.idle {
 			w = min(w, r.watermark)
 		}
@@ -212,57 +127,57 @@ func (t *Task) MinActiveSplitWatermark() model.Timestamp {
 // The second argument is the number of elements to read from a split between two watermarks. The watermark is also
 // emitted when the split has no more data available. Until the watermark is emitted, each call continues with the same
 // split. Which elements are late therefore depends on that argument and not on the number of calls, unless
-// [Task.SendWatermark] is called in between.
-func (t *Task) Poll(limit, batch int) (source.Status, error) {
-	if t.err != nil {
-		return source.Status{}, t.err
+// [Source.SendWatermark] is called in between.
+func (src *Source) Poll(limit, batch int) (source.Status, error) {
+	if src.task.err != nil {
+		return source.Status{}, src.task.err
 	}
-	status := t.poll(limit, batch)
-	return status, t.err
+	status := src.poll(limit, batch)
+	return status, src.task.err
 }
 
-func (t *Task) poll(limit, batch int) (status source.Status) {
-	defer t.recover()
-	t.cursor.op = nil
-	limit = min(limit, batch-t.readSinceWatermark)
-	maxWatermark := t.alignmentLimit()
-	for i := 0; i < len(t.readers); {
-		r := t.readers[0]
-		if r.watermark > maxWatermark && !r.noDataAvailable && t.readSinceWatermark == 0 {
-			t.readers = append(t.readers[1:], r)
+func (src *Source) poll(limit, batch int) (status source.Status) {
+	defer src.task.recover()
+	src.task.cursor.op = nil
+	limit = min(limit, batch-src.readSinceWatermark)
+	maxWatermark := src.alignmentLimit()
+	for i := 0; i < len(src.readers); {
+		r := src.readers[0]
+		if r.watermark > maxWatermark && !r.noDataAvailable && src.readSinceWatermark == 0 {
+			src.readers = append(src.readers[1:], r)
 			if status.ResumeAfter == 0 || alignmentPollInterval < status.ResumeAfter {
 				status.ResumeAfter = alignmentPollInterval
 			}
 			i++
 			continue
 		}
-		before := t.sourceOp.Counts.Read
-		st, err := t.pollSplit(r, limit)
-		if err != nil && t.err == nil {
-			t.err = t.sourceError(r.id, err)
+		before := src.op.Counts.Read
+		st, err := src.pollSplit(r, limit)
+		if err != nil && src.task.err == nil {
+			src.task.err = src.sourceError(r.id, err)
 		}
-		if t.err != nil {
+		if src.task.err != nil {
 			return status
 		}
 		if st.Done {
 			p := r.Progress()
-			t.recordFinishedSplit(r)
-			t.readers = append(t.readers[:0], t.readers[1:]...)
-			t.finishedProgress.Done += max(p.Done, p.Total) - r.alreadyCounted
-			t.finishedProgress.Total += max(p.Done, p.Total) - r.alreadyCounted
+			src.recordFinishedSplit(r)
+			src.readers = append(src.readers[:0], src.readers[1:]...)
+			src.finishedProgress.Done += max(p.Done, p.Total) - r.alreadyCounted
+			src.finishedProgress.Total += max(p.Done, p.Total) - r.alreadyCounted
 			if err := r.Close(); err != nil {
-				t.err = t.sourceError(r.id, fmt.Errorf("closing: %w", err))
+				src.task.err = src.sourceError(r.id, fmt.Errorf("closing: %w", err))
 				return status
 			}
 			status.ResumeAfter = 0 // do not wait, because the task's other splits have not been polled yet
 			break
 		}
-		if n := int(t.sourceOp.Counts.Read - before); n == limit && st.ResumeAfter <= 0 && t.readSinceWatermark+n < batch {
-			t.readSinceWatermark += n
+		if n := int(src.op.Counts.Read - before); n == limit && st.ResumeAfter <= 0 && src.readSinceWatermark+n < batch {
+			src.readSinceWatermark += n
 			return source.Status{}
 		}
-		copy(t.readers, t.readers[1:]) // round robin
-		t.readers[len(t.readers)-1] = r
+		copy(src.readers, src.readers[1:]) // round robin
+		src.readers[len(src.readers)-1] = r
 		if st.ResumeAfter <= 0 {
 			status.ResumeAfter = 0
 			break
@@ -272,72 +187,72 @@ func (t *Task) poll(limit, batch int) (status source.Status) {
 		}
 		i++
 	}
-	t.readSinceWatermark = 0
-	t.forwardWatermark()
-	status.Done = len(t.readers) == 0
+	src.readSinceWatermark = 0
+	src.task.forwardWatermark()
+	status.Done = len(src.readers) == 0
 	return status
 }
 
 // SendWatermark emits the watermark immediately, without waiting for a complete batch.
-func (t *Task) SendWatermark() error {
-	if t.err == nil {
-		t.sendWatermark()
+func (src *Source) SendWatermark() error {
+	if src.task.err == nil {
+		src.sendWatermark()
 	}
-	return t.err
+	return src.task.err
 }
 
-func (t *Task) sendWatermark() {
-	defer t.recover()
-	if t.readSinceWatermark > 0 && len(t.readers) > 1 { // rotate, so that the other splits are not starved
-		t.readers = append(t.readers[1:], t.readers[0])
+func (src *Source) sendWatermark() {
+	defer src.task.recover()
+	if src.readSinceWatermark > 0 && len(src.readers) > 1 { // rotate, so that the other splits are not starved
+		src.readers = append(src.readers[1:], src.readers[0])
 	}
-	t.readSinceWatermark = 0
-	t.forwardWatermark()
+	src.readSinceWatermark = 0
+	src.task.forwardWatermark()
 }
 
 // EndSource ends a source task. If stopped is set, the splits were not read to their end, and the watermark does not
 // advance.
-func (t *Task) EndSource(stopped bool) error {
-	if t.err == nil && !t.done {
-		t.endSource(stopped)
+func (src *Source) EndSource(stopped bool) error {
+	if src.task.err == nil && !src.task.done {
+		src.endSource(stopped)
 	}
-	return t.err
+	return src.task.err
 }
 
 // Drain ends the task as if its splits ended at the point up to which they were read.
-func (t *Task) Drain() error {
-	for len(t.readers) > 0 && t.err == nil {
-		r := t.readers[0]
-		t.readers = t.readers[1:]
-		if err := t.callWithRecover(nil, func() error { t.recordFinishedSplit(r); return r.Close() }); err != nil {
-			t.err = t.sourceError(r.id, fmt.Errorf("closing: %w", err))
+func (src *Source) Drain() error {
+	for len(src.readers) > 0 && src.task.err == nil {
+		r := src.readers[0]
+		src.readers = src.readers[1:]
+		if err := src.task.callWithRecover(nil, func() error { src.recordFinishedSplit(r); return r.Close() }); err != nil {
+			src.task.err = src.sourceError(r.id, fmt.Errorf("closing: %w", err))
 		}
 	}
-	return t.EndSource(false)
+	return src.EndSource(false)
 }
 
-func (t *Task) endSource(stopped bool) {
-	defer t.recover()
+func (src *Source) endSource(stopped bool) {
+	defer src.task.recover()
 	if !stopped {
-		t.unassignedSplitsWatermark, t.watermarkCap, t.expectsMoreSplits = model.MaxTimestamp, model.MaxTimestamp, false
-		t.forwardWatermark()
+		src.unassignedSplitsWatermark, src.watermarkCap, src.expectsMoreSplits = model.MaxTimestamp, model.MaxTimestamp, false
+		src.task.forwardWatermark()
 	}
-	if t.err == nil {
-		t.finish()
+	if src.task.err == nil {
+		src.task.finish()
 	}
 }
 
 // StopExpectingSplits declares that the task will be assigned no more splits, even if its source discovers some.
-func (t *Task) StopExpectingSplits() { t.expectsMoreSplits = false }
+func (src *Source) StopExpectingSplits() { src.expectsMoreSplits = false }
 
 // ReadCount is how many elements the task has read.
-func (t *Task) ReadCount() int64 { return t.sourceOp.Counts.Read }
+func (src *Source) ReadCount() int64 { return src.op.Counts.Read }
 
 // Now returns the processing time set by the task's readers that implement [source.Timekeeper], as test sources do. The
 // second result is false if the task has no such reader.
-func (t *Task) Now() (now model.Timestamp, scripted bool) {
+func (src *Source) Now() (now model.Timestamp, scripted bool) {
 	now = model.MinTimestamp
-	for _, r := range t.readers {
+	for _, r := range src.readers {
 		if r.timekeeper != nil {
 			now, scripted = max(now, r.timekeeper.Now()), true
 		}
@@ -346,18 +261,18 @@ func (t *Task) Now() (now model.Timestamp, scripted bool) {
 }
 
 // Progress adds up the progress of the splits that the task has read and is reading.
-func (t *Task) Progress() (p source.Progress, err error) {
-	if t.err == nil {
-		p = t.progress()
+func (src *Source) Progress() (p source.Progress, err error) {
+	if src.task.err == nil {
+		p = src.progress()
 	}
-	return p, t.err
+	return p, src.task.err
 }
 
-func (t *Task) progress() source.Progress {
-	defer t.recover()
-	t.cursor.op = nil
-	p := t.finishedProgress
-	for _, r := range t.readers {
+func (src *Source) progress() source.Progress {
+	defer src.task.recover()
+	src.task.cursor.op = nil
+	p := src.finishedProgress
+	for _, r := range src.readers {
 		r.progress = r.Progress()
 		p.Done += r.progress.Done - r.alreadyCounted
 		p.Total += r.progress.Total - r.alreadyCounted
@@ -378,13 +293,42 @@ type SplitProgress struct {
 
 // AppendSplits appends the splits that the task reads to dst. Their progress is as of the
 // last call of Progress.
-func (t *Task) AppendSplits(dst []SplitProgress) []SplitProgress {
-	for _, r := range t.readers {
+func (src *Source) AppendSplits(dst []SplitProgress) []SplitProgress {
+	for _, r := range src.readers {
 		dst = append(dst, SplitProgress{r.id, r.progress, r.watermark, r.idle, r.elementsRead})
 	}
 	return dst
 }
 
-func (t *Task) sourceError(split string, err error) error {
-	return &model.SourceError{Transform: t.cfg.Stage.Head.Name, Site: t.cfg.Stage.Head.Site, Split: split, Err: err}
+func (src *Source) sourceError(split string, err error) error {
+	return &model.SourceError{Transform: src.task.cfg.Stage.Head.Name, Site: src.task.cfg.Stage.Head.Site, Split: split, Err: err}
+}
+
+// watermark returns the minimum watermark of the splits, within the limits that the runner has set.
+func (src *Source) watermark() model.Timestamp {
+	w, highest := src.unassignedSplitsWatermark, model.MinTimestamp
+	for _, r := range src.readers {
+		r.watermark = r.Watermark()
+		highest = max(highest, r.watermark)
+		if !r.idle {
+			w = min(w, r.watermark)
+		}
+	}
+	if src.hasOnlyIdleSplits() { // the same rule as for idle channels, see watermarkTracker
+		w = highest
+	}
+	src.uncappedWatermark = w
+	return min(w, src.watermarkCap)
+}
+
+// close closes all readers, and returns the first error.
+func (src *Source) close() error {
+	var first error
+	for _, r := range src.readers {
+		if err := src.task.callWithRecover(nil, r.Close); err != nil && first == nil {
+			first = src.sourceError(r.id, fmt.Errorf("closing: %w", err))
+		}
+	}
+	src.readers = nil
+	return first
 }

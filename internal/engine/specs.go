@@ -2,9 +2,12 @@ package engine
 
 import (
 	"context"
+	"time"
 
+	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
 )
 
 // This file defines the interfaces between a task and the transforms of its stage.
@@ -38,57 +41,64 @@ type ExchangeSpec interface {
 // type with methods, Go would instantiate the methods and their callees twice for transforms whose type arguments are
 // derived from other type parameters.
 type Exchange struct {
-	sender   func(op *Op, port int) any
-	receiver func(op *Op, outs [][]any) Receiver
-	batches  [2]any // batch type per port; the second is nil if all ports use the first
+	NewSender   func(op *Op, port int) any
+	NewReceiver func(op *Op, outs [][]any) Receiver
+	Batches     [2]any // batch type per port; the second is nil if all ports use the first
 
-	liftedBatch    any             // batch type for a lifted combine's accumulators
-	sideInputs     []*SideInput    // side inputs, starting at port 1
-	layout         *binding.Layout // state layout of a DoFn
-	tableInfo      *QueryableTableInfo
-	hash           any  // the func(*K) uint64 that partitions the keys; nil if the exchange cannot be traced
-	aggregates     bool // the exchange is a combine, a GroupByKey or a CoGroup
-	isGroupByKey   bool // the exchange is a GroupByKey
-	needsWholeKeys bool // see JoinKind.NeedsWholeKeys
+	LiftedBatch    any             // batch type for a lifted combine's accumulators
+	SideInputs     []SidePort      // side inputs, starting at port 1
+	Layout         *binding.Layout // state layout of a DoFn
+	TableInfo      *QueryableTableInfo
+	Hash           any  // the func(*K) uint64 that partitions the keys; nil if the exchange cannot be traced
+	Aggregates     bool // the exchange is a combine, a GroupByKey or a CoGroup
+	IsGroupByKey   bool // the exchange is a GroupByKey
+	NeedsWholeKeys bool // see JoinKind.NeedsWholeKeys
 
-	// accumulateRow sets *acc, which has the type of accumulator, to the accumulator of the single row *row. It is nil
+	// AccumulateRow sets *acc, which has the type of Accumulator, to the accumulator of the single row *row. It is nil
 	// unless the exchange is a combine that subtracts retracted rows.
-	accumulateRow func(acc, row any)
-	accumulator   any
+	AccumulateRow func(acc, row any)
+	Accumulator   any
 
 	// Late is the rule by which the exchange drops late elements. It is used only in diagnostics.
 	Late LateRule
 }
 
+// A SidePort is an input port whose elements are broadcast, in batches with their own encoding. [ExchangeSpec.Batch]
+// returns it in place of a nil batch.
+type SidePort struct {
+	NewSender func(op *Op, port int) any
+	NewCoder  func() (BatchCoder, error)
+}
+
 // Sender implements [ExchangeSpec].
 func (x *Exchange) Sender(op *Op, port int) any {
-	if x.sideInputs != nil && port > 0 {
-		return x.sideInputs[port-1].newSender(op, port)
+	if x.SideInputs != nil && port > 0 {
+		return x.SideInputs[port-1].NewSender(op, port)
 	}
-	return x.sender(op, port)
+	return x.NewSender(op, port)
 }
 
 // Receiver implements [ExchangeSpec].
-func (x *Exchange) Receiver(op *Op, outs [][]any) Receiver { return x.receiver(op, outs) }
+func (x *Exchange) Receiver(op *Op, outs [][]any) Receiver { return x.NewReceiver(op, outs) }
 
 // Batch implements [ExchangeSpec].
 func (x *Exchange) Batch(n *model.Node, port int) any {
 	switch {
-	case x.liftedBatch != nil && usesCombinerLifting(n):
-		return x.liftedBatch
-	case x.sideInputs != nil && port > 0:
-		return sideInputBatchType{x.sideInputs[port-1].sentType()}
-	case x.batches[1] != nil && port > 0:
-		return x.batches[1]
+	case x.LiftedBatch != nil && IsLifted(n):
+		return x.LiftedBatch
+	case x.SideInputs != nil && port > 0:
+		return x.SideInputs[port-1]
+	case x.Batches[1] != nil && port > 0:
+		return x.Batches[1]
 	}
-	return x.batches[0]
+	return x.Batches[0]
 }
 
 func (x *Exchange) exchange() *Exchange { return x }
 
-// exchangeOf returns n's spec if the spec is an Exchange, or the Exchange embedded in the spec. Otherwise it returns an
+// ExchangeOf returns n's spec if the spec is an Exchange, or the Exchange embedded in the spec. Otherwise it returns an
 // empty Exchange.
-func exchangeOf(n *model.Node) *Exchange {
+func ExchangeOf(n *model.Node) *Exchange {
 	if s, ok := n.Spec.(interface{ exchange() *Exchange }); ok {
 		return s.exchange()
 	}
@@ -106,24 +116,29 @@ type SourceSpec interface {
 	Head(op *Op, outs [][]any) SplitOpener
 }
 
-// A Receiver is the first operator of a stage whose input comes from an exchange.
-//
-// Its durable data must live in the state store or, for a [restorableReceiver], be rebuilt from it; anything else is
-// lost on restart. It must call [backend.Table.MarkDirty] before modifying a key's state.
-type Receiver interface {
-	// Receive processes a batch that a sender of the same spec made for port. The
-	// batch may be reused afterwards.
-	Receive(port int, batch any)
-	// Advance raises the watermark of a port. If all ports share one, that is port 0.
-	Advance(port int, watermark model.Timestamp)
-	// AdvanceProcessingTime raises the processing time to now.
-	AdvanceProcessingTime(now model.Timestamp)
-	// NextProcessingTime returns the receiver's next processing-time wakeup, or MaxTimestamp if there is none.
-	NextProcessingTime() model.Timestamp
-	// NextWatermark returns the lowest watermark at which the receiver has work due, assuming no further input, or
-	// MaxTimestamp if there is none before the end of time.
-	NextWatermark() model.Timestamp
-	// Hold returns a lower bound on the timestamps of future output for the input received so far, or MaxTimestamp
-	// if there is none.
-	Hold() model.Timestamp
+// IsSideInputLookupOnly reports whether n is an exchange that reads side inputs, and does nothing else. Its elements keep their order.
+func IsSideInputLookupOnly(n *model.Node) bool {
+	return HasSideInputs(n) && ExchangeOf(n).Layout == nil
+}
+
+// HasSideInputs reports whether all inputs of n but the first are side inputs.
+func HasSideInputs(n *model.Node) bool { return ExchangeOf(n).SideInputs != nil }
+
+// CanSpreadKeys reports whether n is a join whose hot keys can be divided among tasks.
+func CanSpreadKeys(n *model.Node) bool { return n.Traits.Pairs && !ExchangeOf(n).NeedsWholeKeys }
+
+// A QueryableTableInfo is the type-erased description of a queryable table. Keys are passed as pointers.
+type QueryableTableInfo struct {
+	Table        string
+	Keys, Values *coder.Untyped
+	Compare      func(a, b any) int
+	Rank         backend.SortKeyEncoder // byte encoding that sorts like Compare
+	// If Expires is set, readers do not see a row once the watermark is ExpiresAfter past the end of its window.
+	Expires      bool
+	ExpiresAfter time.Duration
+}
+
+// QueryableTableInfoOf returns the table that n publishes, or nil.
+func QueryableTableInfoOf(n *model.Node) *QueryableTableInfo {
+	return ExchangeOf(n).TableInfo
 }

@@ -38,36 +38,36 @@ type openSplit struct {
 }
 
 // syncReaderClock passes the processing time, if known, to a reader that implements source.Clocked.
-func (t *Task) syncReaderClock(r *openSplit) {
-	if r.clocked != nil && t.now > model.MinTimestamp {
+func (src *Source) syncReaderClock(r *openSplit) {
+	if r.clocked != nil && src.task.now > model.MinTimestamp {
 		if c, ok := source.As[source.Corrected](r.clocked); ok {
-			c.SetAhead(t.clockSkew)
+			c.SetAhead(src.task.clockSkew)
 		}
-		r.clocked.AdvanceProcessingTime(t.now)
+		r.clocked.AdvanceProcessingTime(src.task.now)
 	}
 }
 
 // pollSplit reads from r and updates its idleness.
-func (t *Task) pollSplit(r *openSplit, limit int) (source.Status, error) {
-	t.syncReaderClock(r)
-	before := t.sourceOp.Counts.Read
-	st, err := t.readFromSplit(r, limit)
-	r.elementsRead += t.sourceOp.Counts.Read - before
+func (src *Source) pollSplit(r *openSplit, limit int) (source.Status, error) {
+	src.syncReaderClock(r)
+	before := src.op.Counts.Read
+	st, err := src.readFromSplit(r, limit)
+	r.elementsRead += src.op.Counts.Read - before
 	r.resumeAt, r.noDataAvailable = model.MaxTimestamp, st.ResumeAfter > 0
 	if r.clocked != nil && st.ResumeAfter > 0 {
-		r.resumeAt = t.now.Add(max(st.ResumeAfter, time.Microsecond))
+		r.resumeAt = src.task.now.Add(max(st.ResumeAfter, time.Microsecond))
 	}
 	switch {
-	case t.sourceOp.Counts.Read > before || st.ResumeAfter <= 0:
+	case src.op.Counts.Read > before || st.ResumeAfter <= 0:
 		r.emptySince, r.idle = model.MaxTimestamp, false
-	case t.now > model.MinTimestamp:
-		r.emptySince = min(r.emptySince, t.now)
-		r.idle = t.idleTimeout > 0 && t.now >= r.emptySince.Add(t.idleTimeout)
+	case src.task.now > model.MinTimestamp:
+		r.emptySince = min(r.emptySince, src.task.now)
+		r.idle = src.idleTimeout > 0 && src.task.now >= r.emptySince.Add(src.idleTimeout)
 	}
 	if err == nil {
-		r.updateLoaded(t.sourceOp.Counts.Read-before, st.ResumeAfter > 0, st.Done)
-		t.initialLoadPresumed = t.initialLoadPresumed || r.isLoadPresumed()
-		if !r.initialLoadDone && r.caughtUp != nil && t.cfg.TracksInitialLoad && st.ResumeAfter > 0 {
+		r.updateLoaded(src.op.Counts.Read-before, st.ResumeAfter > 0, st.Done)
+		src.initialLoadPresumed = src.initialLoadPresumed || r.isLoadPresumed()
+		if !r.initialLoadDone && r.caughtUp != nil && src.task.cfg.TracksInitialLoad && st.ResumeAfter > 0 {
 			st.ResumeAfter = min(st.ResumeAfter, loadPollInterval)
 		}
 	}
@@ -76,22 +76,22 @@ func (t *Task) pollSplit(r *openSplit, limit int) (source.Status, error) {
 
 // hasOnlyIdleSplits reports whether all of the task's splits are idle and no splits are waiting to be assigned. A task
 // without splits counts as idle only if its source may discover more splits; otherwise the task finishes instead.
-func (t *Task) hasOnlyIdleSplits() bool {
-	for _, r := range t.readers {
+func (src *Source) hasOnlyIdleSplits() bool {
+	for _, r := range src.readers {
 		if !r.idle {
 			return false
 		}
 	}
-	return (len(t.readers) > 0 || t.expectsMoreSplits) && t.unassignedSplitsWatermark == model.MaxTimestamp
+	return (len(src.readers) > 0 || src.expectsMoreSplits) && src.unassignedSplitsWatermark == model.MaxTimestamp
 }
 
 // nextReaderWakeup is the next processing time at which a reader has elements or a split becomes idle.
-func (t *Task) nextReaderWakeup() model.Timestamp {
+func (src *Source) nextReaderWakeup() model.Timestamp {
 	next := model.MaxTimestamp
-	for _, r := range t.readers {
+	for _, r := range src.readers {
 		next = min(next, r.resumeAt)
-		if t.idleTimeout > 0 && !r.idle && r.emptySince < model.MaxTimestamp {
-			next = min(next, r.emptySince.Add(t.idleTimeout))
+		if src.idleTimeout > 0 && !r.idle && r.emptySince < model.MaxTimestamp {
+			next = min(next, r.emptySince.Add(src.idleTimeout))
 		}
 	}
 	return next
@@ -105,7 +105,7 @@ type SplitResult struct {
 	// More reports whether a later call might split off more.
 	More bool
 	// Short is set if the part that the task retains has, by estimate, no more elements than the per-part limit passed to
-	// [Task.SplitOffResiduals].
+	// [Source.SplitOffResiduals].
 	Short bool
 }
 
@@ -114,39 +114,39 @@ type SplitResult struct {
 //
 // The partSize argument is an approximate limit on the number of elements per part, or 0 for no limit. The limit
 // applies only if the elements have event times. The data beyond the limited parts becomes one additional residual.
-func (t *Task) SplitOffResiduals(n, partSize int) (SplitResult, error) {
+func (src *Source) SplitOffResiduals(n, partSize int) (SplitResult, error) {
 	s := SplitResult{Watermark: model.MinTimestamp}
-	if t.err == nil {
-		t.splitIntoResiduals(&s, n, partSize)
+	if src.task.err == nil {
+		src.splitIntoResiduals(&s, n, partSize)
 	}
-	return s, t.err
+	return s, src.task.err
 }
 
-func (t *Task) splitIntoResiduals(s *SplitResult, n, partSize int) {
-	defer t.recover()
-	t.cursor.op = nil
-	if len(t.readers) != 1 || t.readers[0].splitter == nil {
+func (src *Source) splitIntoResiduals(s *SplitResult, n, partSize int) {
+	defer src.task.recover()
+	src.task.cursor.op = nil
+	if len(src.readers) != 1 || src.readers[0].splitter == nil {
 		return
 	}
-	r := t.readers[0]
+	r := src.readers[0]
 	s.Watermark, s.More = r.Watermark(), true
 	if partSize > 0 && s.Watermark > model.MinTimestamp {
 		var fraction float64
 		if fraction, s.Short = r.estimateFraction((n + 1) * partSize); s.Short && fraction < 1 {
-			t.splitAtFraction(s, fraction)
+			src.splitAtFraction(s, fraction)
 		}
 	}
 	for ; n > 0 && s.More; n-- {
-		t.splitAtFraction(s, float64(n)/float64(n+1))
+		src.splitAtFraction(s, float64(n)/float64(n+1))
 	}
 }
 
 // splitAtFraction retains the given fraction of the split's unread part and adds the rest to s as a residual.
-func (t *Task) splitAtFraction(s *SplitResult, fraction float64) {
-	r := t.readers[0]
+func (src *Source) splitAtFraction(s *SplitResult, fraction float64) {
+	r := src.readers[0]
 	residual, ok, err := r.splitter.TrySplit(fraction)
 	if err != nil {
-		t.err = t.sourceError(r.id, fmt.Errorf("splitting: %w", err))
+		src.task.err = src.sourceError(r.id, fmt.Errorf("splitting: %w", err))
 	}
 	if s.More = ok && err == nil; s.More {
 		s.Residuals = append(s.Residuals, residual)
@@ -169,40 +169,40 @@ func (r *openSplit) estimateFraction(elements int) (fraction float64, known bool
 
 // EventTimesKnown reports whether the task has read enough to determine whether its split has event times: either the split
 // has a watermark, or at least minElements elements have been read.
-func (t *Task) EventTimesKnown(minElements int64) (known bool) {
-	defer t.recover()
-	if t.err != nil || len(t.readers) != 1 {
+func (src *Source) EventTimesKnown(minElements int64) (known bool) {
+	defer src.task.recover()
+	if src.task.err != nil || len(src.readers) != 1 {
 		return true
 	}
-	r := t.readers[0]
+	r := src.readers[0]
 	return r.elementsRead >= minElements || r.Watermark() > model.MinTimestamp
 }
 
 // ReleaseSplitIfAhead releases the task's split if the split's watermark exceeds the given timestamp. It returns the
 // unread part of the split and the split's watermark.
-func (t *Task) ReleaseSplitIfAhead(limit model.Timestamp) (s Split, watermark model.Timestamp, ok bool, err error) {
-	if t.err == nil {
-		s, watermark, ok = t.releaseSplitIfAhead(limit)
+func (src *Source) ReleaseSplitIfAhead(limit model.Timestamp) (s Split, watermark model.Timestamp, ok bool, err error) {
+	if src.task.err == nil {
+		s, watermark, ok = src.releaseSplitIfAhead(limit)
 	}
-	return s, watermark, ok && t.err == nil, t.err
+	return s, watermark, ok && src.task.err == nil, src.task.err
 }
 
-func (t *Task) releaseSplitIfAhead(limit model.Timestamp) (s Split, watermark model.Timestamp, ok bool) {
-	defer t.recover()
-	t.cursor.op = nil
-	if len(t.readers) != 1 {
+func (src *Source) releaseSplitIfAhead(limit model.Timestamp) (s Split, watermark model.Timestamp, ok bool) {
+	defer src.task.recover()
+	src.task.cursor.op = nil
+	if len(src.readers) != 1 {
 		return s, watermark, false
 	}
-	r := t.readers[0]
+	r := src.readers[0]
 	if watermark = r.Watermark(); watermark <= limit {
 		return s, watermark, false
 	}
 	s = r.Position()
 	done := r.Progress().Done - r.alreadyCounted
-	t.finishedProgress.Done, t.finishedProgress.Total = t.finishedProgress.Done+done, t.finishedProgress.Total+done
-	t.readers, t.readSinceWatermark = t.readers[:0], 0
+	src.finishedProgress.Done, src.finishedProgress.Total = src.finishedProgress.Done+done, src.finishedProgress.Total+done
+	src.readers, src.readSinceWatermark = src.readers[:0], 0
 	if err := r.Close(); err != nil {
-		t.err = t.sourceError(r.id, fmt.Errorf("closing: %w", err))
+		src.task.err = src.sourceError(r.id, fmt.Errorf("closing: %w", err))
 	}
 	return s, watermark, true
 }
@@ -212,18 +212,18 @@ const alignmentPollInterval = 10 * time.Millisecond
 
 // alignmentLimit returns the watermark beyond which a split must wait for lagging splits, or MaxTimestamp if
 // alignment is off.
-func (t *Task) alignmentLimit() model.Timestamp {
-	if t.maxDrift <= 0 {
+func (src *Source) alignmentLimit() model.Timestamp {
+	if src.maxDrift <= 0 {
 		return model.MaxTimestamp
 	}
-	return min(t.slowestPeerWatermark, t.SlowestWatermark()).Add(t.maxDrift)
+	return min(src.slowestPeerWatermark, src.SlowestWatermark()).Add(src.maxDrift)
 }
 
 // SlowestWatermark returns the lowest watermark of the task's splits, or MaxTimestamp if there is none. It ignores splits with
 // no available data and splits that return elements but no watermark.
-func (t *Task) SlowestWatermark() model.Timestamp {
+func (src *Source) SlowestWatermark() model.Timestamp {
 	w := model.MaxTimestamp
-	for _, r := range t.readers {
+	for _, r := range src.readers {
 		if !r.noDataAvailable && (r.watermark > model.MinTimestamp || r.elementsRead == 0) {
 			w = min(w, r.watermark)
 		}
@@ -231,28 +231,66 @@ func (t *Task) SlowestWatermark() model.Timestamp {
 	return w
 }
 
-// SetSlowestWatermark sets the lowest value of [Task.SlowestWatermark] among the other tasks, for watermark alignment.
-func (t *Task) SetSlowestWatermark(watermark model.Timestamp) { t.slowestPeerWatermark = watermark }
+// SetSlowestWatermark sets the lowest value of [Source.SlowestWatermark] among the other tasks, for watermark alignment.
+func (src *Source) SetSlowestWatermark(watermark model.Timestamp) {
+	src.slowestPeerWatermark = watermark
+}
 
 // IsAlignmentEnabled reports whether watermark alignment is enabled.
-func (t *Task) IsAlignmentEnabled() bool { return t.maxDrift > 0 }
+func (src *Source) IsAlignmentEnabled() bool { return src.maxDrift > 0 }
 
 // recordFinishedSplit records a finished split if its source requires acknowledgments.
-func (t *Task) recordFinishedSplit(r *openSplit) {
-	if t.sourceNeedsAcks {
-		t.finishedSplits = append(t.finishedSplits, r.Position())
+func (src *Source) recordFinishedSplit(r *openSplit) {
+	if src.needsAcks {
+		src.finishedSplits = append(src.finishedSplits, r.Position())
 	}
 }
 
 // ProcessedSplits returns the current positions of the task's splits, and the splits finished since the last snapshot. It
 // is used to acknowledge a [source.Acknowledging] source in a job without checkpoints.
-func (t *Task) ProcessedSplits() (splits []Split, err error) {
-	err = t.callWithRecover(nil, func() error {
-		splits = t.finishedSplits
-		for _, r := range t.readers {
+func (src *Source) ProcessedSplits() (splits []Split, err error) {
+	err = src.task.callWithRecover(nil, func() error {
+		splits = src.finishedSplits
+		for _, r := range src.readers {
 			splits = append(splits, r.Position())
 		}
 		return nil
 	})
 	return splits, err
+}
+
+// readFromSplit reads up to limit elements. While a poison filter is active, it reads one at a time to determine each
+// element's position. No watermark is emitted in between, so lateness is unaffected.
+func (src *Source) readFromSplit(r *openSplit, limit int) (st source.Status, err error) {
+	if src.task.cfg.PoisonFilter == nil || !src.task.cfg.PoisonFilter.Armed() {
+		return r.Poll(src.task.cfg.Context, limit)
+	}
+	observe, bounded := src.task.cfg.Observe, src.task.cfg.Stage.Head.Spec.(SourceSpec).Bounded()
+	defer func() { src.task.cfg.Observe = observe }()
+	for end, calls := src.op.Counts.Read+int64(limit), 0; calls < limit && src.op.Counts.Read < end; calls++ {
+		read, known, position := src.op.Counts.Read, len(src.task.quarantine.quarantined), r.Progress().Done
+		if st, err = r.Poll(src.task.cfg.Context, 1); err != nil || src.task.err != nil {
+			break
+		}
+		src.recordSourcePosition(src.task.quarantine.quarantined[known:], r, position)
+		readAny := src.op.Counts.Read > read
+		if readAny {
+			src.task.cfg.Observe = nil // report no more timing events, because the runner times the batch as a whole
+		}
+		if st.Done || st.ResumeAfter > 0 || !readAny && !bounded {
+			break
+		}
+	}
+	return st, err
+}
+
+// recordSourcePosition records r and position as the source location of the quarantined elements.
+func (src *Source) recordSourcePosition(elements []QuarantinedElement, r *openSplit, position int64) {
+	for i := range elements {
+		a := &elements[i]
+		a.Source, a.Split, a.Next = src.task.cfg.Stage.Head.Name, r.id, r.Position().Position
+		if r.Progress().Done > position { // if Done did not advance, the reader does not report positions
+			a.Position = position
+		}
+	}
 }

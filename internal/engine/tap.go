@@ -80,8 +80,8 @@ func NewTap(edge model.Consumer, timed, keepsRows bool) *Tap {
 	}
 	t := &Tap{Edge: edge, Coder: rowCoder, Timed: timed, KeepsRows: keepsRows}
 	if !keepsRows {
-		if x := exchangeOf(edge.Node); x.accumulateRow != nil {
-			t.accumulator, _ = coder.ForType(reflect.TypeOf(x.accumulator).Elem()) // the state store reports the error
+		if x := ExchangeOf(edge.Node); x.AccumulateRow != nil {
+			t.accumulator, _ = coder.ForType(reflect.TypeOf(x.Accumulator).Elem()) // the state store reports the error
 		}
 		return t
 	}
@@ -216,9 +216,9 @@ func (t *Task) appendTapProbes(from *Op, edge model.Consumer, next any, emits []
 		}
 		p := &tapProbe{TapChange: TapChange{Tap: tap}, task: t, next: next}
 		if tap.accumulator != nil {
-			p.accumulator, p.accumulateRow = reflect.New(tap.accumulator.Type()).Interface(), exchangeOf(edge.Node).accumulateRow
+			p.accumulator, p.accumulateRow = reflect.New(tap.accumulator.Type()).Interface(), ExchangeOf(edge.Node).AccumulateRow
 		}
-		t.taps, emits = append(t.taps, p), append(emits, probe(p.observe))
+		t.taps, emits = append(t.taps, p), append(emits, Probe(p.observe))
 		from.consumers = append(from.consumers, &Op{task: t, Node: edge.Node}) // accepts no batches, which would bypass the probe
 	}
 	return emits
@@ -303,9 +303,9 @@ func (t *Task) TapsAreFull() bool {
 	return bytes > t.cfg.MaxTappedBytes
 }
 
-// untypedEmit converts an Emit or a probe to a probe.
-func untypedEmit(emit any) probe {
-	if p, ok := emit.(probe); ok {
+// UntypedEmit converts an Emit or a probe to a probe.
+func UntypedEmit(emit any) Probe {
+	if p, ok := emit.(Probe); ok {
 		return p
 	}
 	return peek.Untyped[model.Meta](emit)

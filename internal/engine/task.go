@@ -7,7 +7,6 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/source"
 )
 
 func (t *Task) notifyObserver(e Event) {
@@ -20,47 +19,34 @@ func (t *Task) notifyObserver(e Event) {
 // steps the task from one goroutine at a time and drains the outbox after each step. A task that has returned an
 // error must not be stepped again.
 type Task struct {
-	cfg                  Config
-	ops                  []*Op
-	receiver             Receiver
-	source               SplitOpener
-	sourceOp             *Op // set only for a source
-	readers              []*openSplit
-	readSinceWatermark   int             // elements read from the current split since the last watermark emission
-	idleTimeout          time.Duration   // idle timeout of splits; 0 means never
-	expectsMoreSplits    bool            // the task may be assigned more splits after finishing its current ones
-	maxDrift             time.Duration   // maximum event-time skew between splits; 0 means no limit
-	slowestPeerWatermark model.Timestamp // lowest split watermark among the other tasks
-	sourceNeedsAcks      bool            // the source requires acknowledgments
-	finishedSplits       []Split         // splits finished since the last checkpoint, if the source requires acknowledgments
-	finishedProgress     source.Progress // total progress of finished splits
-	pools                []Pool          // batch pool of each input port
+	cfg      Config
+	ops      []*Op
+	receiver Receiver // nil for a source
+	hooks    Hooks    // of the receiver
+	source   Source
+	pools    []Pool // batch pool of each input port
 
-	in                        *inputChannels  // nil for a source
-	unassignedSplitsWatermark model.Timestamp // lower bound on the timestamps in unassigned splits
-	watermarkCap              model.Timestamp // upper limit on the watermark; see SetWatermarkCap
-	uncappedWatermark         model.Timestamp // the watermark before SetWatermarkCap is applied
-	sentWatermark             model.Timestamp // last output watermark
-	lateThreshold             model.Timestamp // elements before this time are late in some downstream task; never less than sentWatermark
-	idle                      bool            // the idle status last reported downstream
-	initialLoadReported       bool            // the end of the initial load has been reported downstream; see Message.Loaded
-	initialLoadPresumed       bool            // see LoadStatus.WasPresumed
-	senders                   []sender
-	preAggregators            []*preAggregator // among the senders
-	receivesAccumulators      bool             // see Message.HasAccumulators
-	outbox                    []Envelope
-	outboxRows                int // records in outbox
-	now                       model.Timestamp
-	clockSkew                 time.Duration // how far now is ahead of the wall clock
-	err                       error
-	cursor                    userCodeCursor
-	rowMeta                   model.Meta // cursor metadata while an aggregation processes a record
-	done                      bool
-	awaitingAsync             bool // the input has ended, but asynchronous results are outstanding
-	throttled                 bool // see SetThrottled
-	aligner                   barrierAligner
-	pause                     pauseState
-	output                    largeOutput
+	in                   *inputChannels  // nil for a source
+	sentWatermark        model.Timestamp // last output watermark
+	lateThreshold        model.Timestamp // elements before this time are late in some downstream task; never less than sentWatermark
+	idle                 bool            // the idle status last reported downstream
+	initialLoadReported  bool            // the end of the initial load has been reported downstream; see Message.Loaded
+	senders              []sender
+	preAggregators       []*PreAggregator // among the senders
+	receivesAccumulators bool             // see Message.HasAccumulators
+	outbox               []Envelope
+	outboxRows           int // records in outbox
+	now                  model.Timestamp
+	clockSkew            time.Duration // how far now is ahead of the wall clock
+	err                  error
+	cursor               UserCodeCursor
+	rowMeta              model.Meta // cursor metadata while an aggregation processes a record
+	done                 bool
+	awaitingAsync        bool // the input has ended, but asynchronous results are outstanding
+	throttled            bool // see SetThrottled
+	aligner              barrierAligner
+	pause                pauseState
+	output               largeOutput
 
 	interruptedAdvance interruptedWatermarkAdvance
 
@@ -69,7 +55,6 @@ type Task struct {
 	atomicUpdateCount   uint64          // number of atomic updates started
 	fullBatches         []pendingBatch  // to send at the end of the atomic update
 	updateCallbacks     []func()        // callbacks for the end of each atomic update
-	emitter             perKeyEmitter   // the stage's first operator, or nil if it is not keyed
 	originOverride      int             // 1 + the key group passed to setOriginKeyGroup, or 0
 	firstKeyGroup       int             // the first key group that the task owns
 	hasAsync            bool            // the task has an AsyncOperator
@@ -81,14 +66,10 @@ type Task struct {
 	quarantine     quarantineState
 	trace          *receiverTrace // nil unless the stage's first operator can be traced
 
-	taps             []*tapProbe
-	replayedRows     int64           // rows emitted by the current Replay
-	flushReplay      func()          // delivers those rows, and starts the next atomic update
-	resultsVary      bool            // see Replayed.Varies
-	rowFailures      RowFailures     // see Op.WithholdFailure
-	replayedOffsets  bool            // see Replayed.HasOffsets
-	storesZonedTimes bool            // see Snapshot.StoresZonedTimes
-	highest          model.Timestamp // see Snapshot.Highest
+	replayer    Replayer
+	taps        []*tapProbe
+	rowFailures RowFailures     // see Op.WithholdFailure
+	highest     model.Timestamp // see Snapshot.Highest
 
 	frozenClock *FrozenClock // nil except in offline jobs
 }
@@ -113,7 +94,17 @@ type sender interface {
 
 // NewTask builds a task, converting a panic in user code into an error. After an error, there is nothing to close.
 func NewTask(cfg Config) (*Task, error) {
-	t := &Task{cfg: cfg, highest: model.MinTimestamp, sentWatermark: model.MinTimestamp, lateThreshold: model.MinTimestamp, inputWatermark: model.MinTimestamp, unassignedSplitsWatermark: model.MinTimestamp, watermarkCap: model.MaxTimestamp, uncappedWatermark: model.MinTimestamp, now: model.MinTimestamp, slowestPeerWatermark: model.MaxTimestamp, firstKeyGroup: cfg.firstKeyGroup()}
+	t := &Task{
+		cfg:            cfg,
+		highest:        model.MinTimestamp,
+		sentWatermark:  model.MinTimestamp,
+		lateThreshold:  model.MinTimestamp,
+		inputWatermark: model.MinTimestamp,
+		now:            model.MinTimestamp,
+		firstKeyGroup:  cfg.firstKeyGroup(),
+	}
+	t.source = newSource(t)
+	t.replayer.task = t
 	t.frozenClock = frozenClockOf(cfg.Context)
 	if err := t.callWithRecover(nil, t.build); err != nil {
 		return nil, err
@@ -137,18 +128,14 @@ func (t *Task) build() error {
 	t.cursor.op = nil // with a nil op, panics are attributed to the stage's first operator
 	switch spec := s.Head.Spec.(type) {
 	case SourceSpec:
-		t.sourceOp = t.op(s.Head)
-		t.source = spec.Head(t.sourceOp, t.outputConsumers(t.sourceOp, built))
-		t.idleTimeout = IdleTimeout(spec)
-		t.expectsMoreSplits = GrowingSourceOf(spec) != nil
-		t.maxDrift = MaxWatermarkDrift(spec)
-		t.sourceNeedsAcks = AcknowledgingSourceOf(spec) != nil
+		op := t.op(s.Head)
+		t.source.build(spec, op, t.outputConsumers(op, built))
 	case ExchangeSpec:
 		op := t.op(s.Head)
 		outs := t.withholdPartialWindows(op, t.outputConsumers(op, built))
-		outs = t.addReplayProbes(t.addZoneProbe(s.Head, outs))
+		outs = t.replayer.addReplayProbes(t.replayer.addZoneProbe(s.Head, outs))
 		t.receiver = spec.Receiver(op, t.traceReceiver(op, outs))
-		t.emitter, _ = t.receiver.(perKeyEmitter)
+		t.hooks = t.receiver.Hooks()
 		t.in = newInputChannels(s, cfg.Of, op.perPortWatermarks)
 		for port := range s.Head.Inputs {
 			t.pools = append(t.pools, cfg.Pool(s.Head, port))
@@ -351,7 +338,7 @@ func (t *Task) NextProcessingTime() model.Timestamp {
 	case t.done || t.interruptedAdvance.awaitingBarrier:
 		return model.MaxTimestamp
 	case t.receiver == nil:
-		return t.nextReaderWakeup()
+		return t.source.nextReaderWakeup()
 	case t.frozenClock != nil && t.now >= t.frozenClock.Now:
 		return model.MaxTimestamp
 	}
@@ -417,19 +404,7 @@ func (t *Task) firstOperatorWatermark() model.Timestamp {
 	if t.receiver != nil {
 		return min(t.in.mainWatermarks().min, t.receiver.Hold())
 	}
-	w, highest := t.unassignedSplitsWatermark, model.MinTimestamp
-	for _, r := range t.readers {
-		r.watermark = r.Watermark()
-		highest = max(highest, r.watermark)
-		if !r.idle {
-			w = min(w, r.watermark)
-		}
-	}
-	if t.hasOnlyIdleSplits() { // the same rule as for idle channels, see watermarkTracker
-		w = highest
-	}
-	t.uncappedWatermark = w
-	return min(w, t.watermarkCap)
+	return t.source.watermark()
 }
 
 // isIdle reports whether the task will emit nothing until an idle split, in this task or upstream, becomes active. The
@@ -439,7 +414,7 @@ func (t *Task) isIdle() bool {
 		return false
 	}
 	if t.receiver == nil {
-		return t.hasOnlyIdleSplits()
+		return t.source.hasOnlyIdleSplits()
 	}
 	in := t.in.mainWatermarks()
 	return in.idleCount > 0 && in.isIdle() && t.receiver.Hold() >= in.min
@@ -494,6 +469,15 @@ func (t *Task) Outbox() []Envelope {
 // Stage is the stage that the task is an instance of.
 func (t *Task) Stage() *plan.Stage { return t.cfg.Stage }
 
+// Source returns the part of the task that reads splits. It has no splits unless the stage begins with a source.
+func (t *Task) Source() *Source { return &t.source }
+
+// Replayer returns the part of the task that an upgrade uses.
+func (t *Task) Replayer() *Replayer { return &t.replayer }
+
+// Receiver returns the first operator of the stage, or nil for a source.
+func (t *Task) Receiver() Receiver { return t.receiver }
+
 // Done reports whether the task has sent its last message.
 func (t *Task) Done() bool { return t.done }
 
@@ -502,13 +486,7 @@ func (t *Task) Watermark() model.Timestamp { return t.sentWatermark }
 
 // Close closes the task's readers and operators. It is called once, even after a failure.
 func (t *Task) Close() error {
-	var first error
-	for _, r := range t.readers {
-		if err := t.callWithRecover(nil, r.Close); err != nil && first == nil {
-			first = t.sourceError(r.id, fmt.Errorf("closing: %w", err))
-		}
-	}
-	t.readers = nil
+	first := t.source.close()
 	for i := len(t.ops) - 1; i >= 0; i-- {
 		if c := t.ops[i].onClose; c != nil {
 			if err := t.callWithRecover(t.ops[i], c); err != nil && first == nil {
@@ -517,4 +495,18 @@ func (t *Task) Close() error {
 		}
 	}
 	return first
+}
+
+// Begin runs the callbacks registered with [Op.OnBegin]. The runner calls it before the task processes any input.
+func (t *Task) Begin() error {
+	for _, op := range t.ops {
+		if op.onBegin == nil {
+			continue
+		}
+		if err := t.callWithRecover(op, op.onBegin); err != nil {
+			t.err = err
+			return err
+		}
+	}
+	return nil
 }

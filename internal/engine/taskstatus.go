@@ -53,15 +53,8 @@ func (t *Task) Status() TaskStatus {
 	if t.receiver != nil && !t.done {
 		s.In, s.Held, s.Due = t.in.mainWatermarks().min, t.receiver.Hold(), t.receiver.NextWatermark()
 	}
-	switch g := t.receiver.(type) {
-	case *alignedWindowOp:
-		if s.Due = g.firingQueue.earliestTime(); len(g.firingQueue.items) > 0 { // ignore expirations, which produce no output
-			s.Window = g.firingQueue.items[0].window
-		}
-	case *triggerOp:
-		if len(g.eventTimeQueue.items) > 0 && g.eventTimeQueue.items[0].at == s.Due {
-			s.Window = g.eventTimeQueue.items[0].window
-		}
+	if t.hooks.DescribeDue != nil {
+		s = t.hooks.DescribeDue(s)
 	}
 	if t.hasAsync {
 		s.Calls = t.pendingCallSummary()
@@ -113,38 +106,21 @@ type HoldCause struct {
 
 // HoldCause returns the cause of the hold reported in TaskStatus.Held. It formats a key, so it is too expensive to call
 // in every step. After an error, it returns the zero HoldCause.
-func (t *Task) HoldCause() (h HoldCause) {
-	if t.err != nil {
-		return h
+func (t *Task) HoldCause() HoldCause {
+	if t.err != nil || t.hooks.HoldCause == nil {
+		return HoldCause{}
 	}
-	name := func(keys *backend.Table, k backend.Entry, w model.Window) {
-		h.Key, h.Window = formatTruncated(backend.KeyOf(keys.Keys, k)), w
-		h.KeyGroup = backend.KeyGroup(backend.HashOf(keys.Keys, k), t.cfg.KeyGroups)
+	return t.hooks.HoldCause()
+}
+
+// HoldByKey returns the cause of a hold by window w of key k.
+func (o *Op) HoldByKey(kind HoldCauseKind, keys backend.Keys, k backend.Entry, w model.Window) HoldCause {
+	return HoldCause{
+		Kind:     kind,
+		Key:      formatTruncated(backend.KeyOf(keys, k)),
+		KeyGroup: backend.KeyGroup(backend.HashOf(keys, k), o.task.cfg.KeyGroups),
+		Window:   w,
 	}
-	holder := t.receiver
-	if o, ok := holder.(*keyedSidesOp); ok {
-		holder = o.holder()
-	}
-	switch g := holder.(type) {
-	case *sideInputOp:
-		h.Kind = HoldBySideInput
-	case *triggerOp:
-		if h.Kind = HoldByPane; g.Hold() == g.holds.earliestTime() && len(g.holds.items) > 0 {
-			name(g.keys, g.holds.items[0].payload, g.holds.items[0].window)
-		}
-	case *keyedOp:
-		if h.Kind = HoldByTimer; g.Hold() != g.holds.earliestTime() || len(g.holds.items) == 0 {
-			break
-		}
-		first := &g.holds.items[0]
-		name(g.keys, first.payload.k, first.window)
-		h.Timer, h.ByClock = g.layout.Timers[first.payload.declarationIndex].Name, first.payload.clock == backend.ProcessingTime
-		if w := g.windows.find(first.payload.k, first.window); w != nil {
-			timers := &w.readTimersAndTTLs().timers[first.payload.clock]
-			h.Due = timers.items[timers.find(first.payload.declarationIndex, first.payload.tag)].at
-		}
-	}
-	return h
 }
 
 // A DroppedSample describes an element that was dropped as late.
@@ -171,15 +147,15 @@ func (o *Op) RecordDroppedSample(key, value any, at, watermark model.Timestamp) 
 	o.task.droppedSamples = append(o.task.droppedSamples, d)
 }
 
-// reportDroppedRecord is RecordDroppedSample for a *Record.
-func (o *Op) reportDroppedRecord(row any, watermark model.Timestamp) {
-	o.task.traceDropped(row)
+// ReportDroppedRecord is RecordDroppedSample for a *Record.
+func (o *Op) ReportDroppedRecord(row any, watermark model.Timestamp) {
+	o.TraceDroppedRecord(row)
 	if !o.NeedsDroppedSample() {
 		return
 	}
-	r := row.(shuffledRecord)
+	r := row.(ShuffledRecord)
 	key, value := r.keyAndValue()
-	w, _, at := r.header()
+	w, _, at := r.Header()
 	if o.receivesAccumulators() {
 		value, at = nil, w.End
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 
@@ -77,13 +78,13 @@ type KeyedTransform struct {
 
 // KeyedTransformOf describes n if it is an aggregation, a join or a stateful DoFn.
 func KeyedTransformOf(n *model.Node) (k KeyedTransform, ok bool) {
-	x := exchangeOf(n)
-	if x.hash == nil || slices.ContainsFunc(n.Inputs, func(c *model.Collection) bool {
-		return KeyTypeOf(c.Type) != reflect.TypeOf(x.hash).In(0).Elem()
+	x := ExchangeOf(n)
+	if x.Hash == nil || slices.ContainsFunc(n.Inputs, func(c *model.Collection) bool {
+		return KeyTypeOf(c.Type) != reflect.TypeOf(x.Hash).In(0).Elem()
 	}) {
 		return k, false
 	}
-	return KeyedTransform{UsesClock: x.layout != nil || windowingOf(n).Strategy.Trigger != nil, Groups: x.isGroupByKey}, true
+	return KeyedTransform{UsesClock: x.Layout != nil || WindowingOf(n).Strategy.Trigger != nil, Groups: x.IsGroupByKey}, true
 }
 
 func (t *Task) tracerOf(n *model.Node) Tracer {
@@ -95,13 +96,13 @@ func (t *Task) tracerOf(n *model.Node) Tracer {
 
 // partitionHash returns the hash by which n partitions the key.
 func (k *SelectedKey) partitionHash(n *model.Node) uint64 {
-	return reflect.ValueOf(exchangeOf(n).hash).Call([]reflect.Value{k.key.Addr()})[0].Uint()
+	return reflect.ValueOf(ExchangeOf(n).Hash).Call([]reflect.Value{k.key.Addr()})[0].Uint()
 }
 
 // A senderTrace wraps the sender of a traced transform, to separate the traced key's elements from the others.
 type senderTrace struct {
 	op     *Op
-	out    *exchangeWriter
+	out    *ExchangeWriter
 	tracer Tracer
 
 	pendingElements *TracedElements // traced elements in the unsent batch for the task that owns the key; nil if there are none
@@ -117,7 +118,7 @@ func (t *Task) newSenderTrace(consumer model.Consumer, to fusedOp) *senderTrace 
 	if tracer == nil {
 		return nil
 	}
-	s := &senderTrace{op: to.op, out: t.senders[len(t.senders)-1].(*exchangeWriter), tracer: tracer}
+	s := &senderTrace{op: to.op, out: t.senders[len(t.senders)-1].(*ExchangeWriter), tracer: tracer}
 	to.op.OnUpdateEnd(s.send)
 	if process := to.op.processBatch; process != nil {
 		var part Elements
@@ -162,7 +163,7 @@ func (s *senderTrace) beforeElement(m *model.Meta, v any) {
 	}
 	t := s.op.task
 	if s.pendingElements == nil {
-		s.pendingElements, s.keyOwnerTask = &TracedElements{key: key}, s.out.taskOf(key.partitionHash(s.op.Node))
+		s.pendingElements, s.keyOwnerTask = &TracedElements{key: key}, s.out.TaskOf(key.partitionHash(s.op.Node))
 		if !s.op.InUpdate() { // flush, so that the element is sent alone and interval join output can be attributed to it
 			if b, rows := s.out.takeBatch(s.keyOwnerTask); b != nil {
 				s.out.sendMessage(s.keyOwnerTask, Message{Batch: b, Rows: rows, Watermark: model.MinTimestamp})
@@ -222,7 +223,7 @@ func (t *Task) traceReceiver(head *Op, outs [][]any) [][]any {
 	t.trace = r
 	for port, c := range head.Node.Outputs {
 		if !c.Late {
-			outs[port] = slices.Insert(outs[port], 0, any(probe(func(m *model.Meta, v any) {
+			outs[port] = slices.Insert(outs[port], 0, any(Probe(func(m *model.Meta, v any) {
 				if r.isEmittingKey() {
 					r.recordPane(port, m, reflect.ValueOf(v).Elem())
 				}
@@ -301,10 +302,10 @@ func (t *Task) traceElements(elements *TracedElements) {
 
 // isEmittingKey reports whether the receiver's current output or callback belongs to the traced key.
 func (r *receiverTrace) isEmittingKey() bool {
-	if !r.ownsKey || r.task.emitter == nil {
+	if !r.ownsKey || r.task.hooks.OutputKey == nil {
 		return r.ownsKey && r.receiving
 	}
-	keys, k := r.task.emitter.currentOutputKey()
+	keys, k := r.task.hooks.OutputKey()
 	return keys != nil && backend.HashOf(keys, k) == max(r.hash, 1) && reflect.ValueOf(keys.Key(k)).Elem().Equal(r.key.key)
 }
 
@@ -312,12 +313,15 @@ func (r *receiverTrace) recordPane(port int, m *model.Meta, v reflect.Value) {
 	r.record(TraceEvent{Kind: TracePane, Meta: *m, Port: port, Value: r.tracer.Output(r.key, v)})
 }
 
-// traceTimer records a timer firing or window expiration of the current key.
-func (r *receiverTrace) traceTimer(w model.Window, f *KeyedFiring) {
-	if r.isEmittingKey() {
-		r.record(TraceEvent{Kind: TraceTimer, Meta: model.Meta{Timestamp: f.At, Window: w}, Value: TracedValue{Text: f.String()}})
+// TraceTimer records a timer firing or window expiration of the current key. It requires [Op.IsTracing].
+func (o *Op) TraceTimer(w model.Window, at model.Timestamp, firing fmt.Stringer) {
+	if r := o.task.trace; r.isEmittingKey() {
+		r.record(TraceEvent{Kind: TraceTimer, Meta: model.Meta{Timestamp: at, Window: w}, Value: TracedValue{Text: firing.String()}})
 	}
 }
+
+// IsTracing reports whether the task owns a key that is being traced.
+func (o *Op) IsTracing() bool { return o.task.isTracing() }
 
 // TraceDropped records that the function of a keyed operator drops its current element.
 func (o *Op) TraceDropped() {
@@ -326,8 +330,9 @@ func (o *Op) TraceDropped() {
 	}
 }
 
-// traceDropped records that the receiver drops row, a *Record or *KeyedElement.
-func (t *Task) traceDropped(row any) {
+// TraceDroppedRecord records that the receiver drops row, a *Record or *KeyedElement.
+func (o *Op) TraceDroppedRecord(row any) {
+	t := o.task
 	if !t.isTracing() || !t.trace.receiving {
 		return
 	}

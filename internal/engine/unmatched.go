@@ -1,6 +1,11 @@
 package engine
 
-import "github.com/millrace/millrace/model"
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/internal/tables"
+	"github.com/millrace/millrace/model/coder"
+)
 
 // This file counts the retractions that equal no stored element. A retraction passes through the same functions as its
 // element, so the two differ if one of these functions is not deterministic or has changed.
@@ -8,18 +13,11 @@ import "github.com/millrace/millrace/model"
 // CountUnmatchedRetraction records that the operator's state has no element that equals a retraction.
 func (o *Op) CountUnmatchedRetraction() { o.Counts.UnmatchedRetractions++ }
 
-// countUnmatchedValue is CountUnmatchedRetraction for an aggregation. With Discarding panes, a retraction is expected to
-// find its value gone.
-func (o *Op) countUnmatchedValue() {
-	if o.Node.Inputs[0].Windowing.Strategy.Panes != model.Discarding {
-		o.CountUnmatchedRetraction()
-	}
-}
-
-// checkNetCount detects an unmatched retraction in an aggregation that subtracts values. Such an aggregation does not
-// store its values, so it can see only that a window has had more retractions than elements.
-func (a *aggregator) checkNetCount(op *Op, netCount int64) {
-	if netCount < 0 && !a.retainsAllValues && a.trees == nil {
-		op.countUnmatchedValue()
-	}
+// ListType describes lists whose values o compares to match retractions.
+//
+//go:noinline
+func (o *Op) ListType(values *coder.Untyped, at func(list any, i int) any) tables.ListType {
+	return tables.ListType{Coder: values, At: at, Fail: func(v any, err error) {
+		o.Fail(&o.task.rowMeta, Dereference(v), fmt.Errorf("encoding the value to match a retraction: %w", err))
+	}}
 }

@@ -36,9 +36,9 @@ type UpdateRange struct {
 	At       model.Timestamp
 }
 
-// add marks the record that was just appended to the batch as part of the task's current atomic update. The rows
+// Add marks the record that was just appended to the batch as part of the task's current atomic update. The rows
 // argument is the new length of the batch.
-func (u *Updates) add(rows int, op *Op) {
+func (u *Updates) Add(rows int, op *Op) {
 	if n := len(u.Runs); n > 0 && u.last == op.task.atomicUpdateSeq {
 		u.Runs[n-1].To = rows
 		return
@@ -56,11 +56,11 @@ func (u *Updates) noteOriginKeyGroup(rows, origin int) {
 
 func (u *Updates) reset() { u.Runs, u.last, u.Origins = u.Runs[:0], 0, u.Origins[:0] }
 
-// nextUpdateOrPlainRange returns the end of the range of records that starts at the given index of a batch. The range
+// NextUpdateOrPlainRange returns the end of the range of records that starts at the given index of a batch. The range
 // is either one atomic update, whose event time is also returned, or consecutive records that belong to no update.
 //
 // The runs are the updates that have not been returned yet.
-func nextUpdateOrPlainRange(runs *[]UpdateRange, from, rows int) (to int, at model.Timestamp, update bool) {
+func NextUpdateOrPlainRange(runs *[]UpdateRange, from, rows int) (to int, at model.Timestamp, update bool) {
 	if len(*runs) == 0 {
 		return rows, model.MinTimestamp, false
 	}
@@ -150,7 +150,7 @@ func (o *Op) forEachRecord(u *Updates, rows int, process func(i int)) {
 	for from, to := 0, 0; from < rows; from = to {
 		var at model.Timestamp
 		var update bool
-		if to, at, update = nextUpdateOrPlainRange(&updates, from, rows); update {
+		if to, at, update = NextUpdateOrPlainRange(&updates, from, rows); update {
 			o.task.beginUpdate(at)
 		}
 		for i := from; i < to; i++ {

@@ -45,7 +45,7 @@ func TestWatermarkIsTheMinimumOverTheChannels(t *testing.T) {
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"advance": func(t *rapid.T) {
-				i, to := channel.Draw(t, "channel"), drawTime(t, "to")
+				i, to := channel.Draw(t, "channel"), drawChannelTime(t, "to")
 				channels[i] = max(channels[i], to) // a regressing watermark is ignored
 				if rose, should := w.advance(i, to), expect(); rose != should {
 					t.Fatalf("advance(%d, %v) returned rose=%t; the minimum is %v", i, to, rose, want)
@@ -65,4 +65,9 @@ func TestWatermarkIsTheMinimumOverTheChannels(t *testing.T) {
 			},
 		})
 	})
+}
+
+// drawChannelTime returns one of a few times, so that the watermarks of channels often coincide.
+func drawChannelTime(t *rapid.T, label string) model.Timestamp {
+	return rapid.SampledFrom([]model.Timestamp{model.MinTimestamp, model.MaxTimestamp, 0, 1, 2, 3, 4, 5, 6, 7, 8}).Draw(t, label)
 }

@@ -21,7 +21,7 @@ func TestCoreIsPure(t *testing.T) {
 }
 
 func TestCoreDoesNotIterateMaps(t *testing.T) {
-	problems, err := MapRangeLoops(module, []string{"internal/engine", "internal/state/backend", "internal/state/binding", "model/state"})
+	problems, err := MapRangeLoops(module, append(enginePackages(), "internal/state/backend", "internal/state/binding", "model/state"))
 	wantNone(t, problems, err)
 }
 
@@ -69,6 +69,10 @@ func TestForbiddenImportsAreDetected(t *testing.T) {
 		{"model/coder/a.go", m + "/model", "model/coder/a.go:2:8: model/coder may not import model"},
 		{"windowing/a.go", m + "/triggers", "windowing/a.go:2:8: windowing may not import triggers"},
 		{"internal/plan/a.go", m + "/internal/engine", "internal/plan/a.go:2:8: internal/plan may not import internal/engine"},
+		{"internal/engine/a.go", m + "/internal/engine/dofn", "internal/engine/a.go:2:8: internal/engine may not import internal/engine/dofn"},
+		{"internal/engine/queryable/a.go", m + "/internal/engine/aggregation", "internal/engine/queryable/a.go:2:8: internal/engine/queryable may not import internal/engine/aggregation"},
+		{"internal/engine/aggregation/a.go", m + "/internal/engine/dofn", "internal/engine/aggregation/a.go:2:8: internal/engine/aggregation may not import internal/engine/dofn"},
+		{"streamsql/a.go", m + "/internal/engine/dofn", "streamsql/a.go:2:8: streamsql may not import internal/engine/dofn"},
 		{"internal/engine/a.go", m + "/transforms", "internal/engine/a.go:2:8: internal/engine may not import transforms"},
 		{"internal/upgrade/a.go", m + "/internal/engine", "internal/upgrade/a.go:2:8: internal/upgrade may not import internal/engine"},
 		{"internal/upgrade/a.go", m + "/internal/state/checkpoint", "internal/upgrade/a.go:2:8: internal/upgrade may not import internal/state/checkpoint"},

@@ -13,7 +13,20 @@ import (
 )
 
 // PurePackages lists the packages that must be deterministic and free of I/O.
-var PurePackages = []string{"internal/engine", "internal/state/backend", "internal/state/binding", "internal/state/compat", "internal/state/schema", "internal/upgrade", "internal/upgrade/describe", "internal/upgrade/explain", "model/state", "windowing", "triggers"}
+var PurePackages = append(enginePackages(), "internal/state/backend", "internal/state/binding", "internal/state/compat", "internal/state/schema", "internal/upgrade", "internal/upgrade/describe", "internal/upgrade/explain", "model/state", "windowing", "triggers")
+
+// enginePackages returns the engine and the packages below it, except for test helpers. It reads [Table], so that a new
+// family of operators cannot escape the checks.
+func enginePackages() (dirs []string) {
+	for _, layer := range Table {
+		for _, dir := range layer.Packages {
+			if strings.HasPrefix(dir+"/", "internal/engine/") && path.Base(dir) != "operatortest" {
+				dirs = append(dirs, dir)
+			}
+		}
+	}
+	return dirs
+}
 
 // pureImports lists the standard library packages that pure packages may import. Package maps is excluded because it
 // iterates over maps.

@@ -12,7 +12,7 @@ type Layer struct {
 	Packages []string
 	// Only, if not nil, lists the lower layers that may be imported. Each layer is identified by one of its packages.
 	Only []string
-	// Except lists the lower layers that may not be imported.
+	// Except lists the lower layers that may not be imported. An entry also excludes the layers in its subdirectories.
 	Except []string
 	// Together lets the packages of this layer import each other.
 	Together bool
@@ -47,7 +47,17 @@ var Table = []Layer{
 	{Packages: []string{"internal/state/backend"}, Except: []string{"internal/plan"}}, // independent of operators
 	{Packages: []string{"internal/state/backend/backendtest"}, Only: []string{"internal/state/backend"}},
 	{Packages: []string{"internal/tables"}, Only: []string{"model", "model/coder", "internal/state/backend", "internal/util/flat", "internal/util/peek"}}, // independent of tasks
-	{Packages: []string{"internal/engine"}},
+	{Packages: []string{"internal/engine/internal/fields", "internal/engine/internal/prefetch"}},
+	{Packages: []string{"internal/engine/internal/timequeue"}},
+	{Packages: []string{"internal/engine"}, Except: []string{"internal/engine/internal/fields", "internal/engine/internal/timequeue"}},
+	{Packages: []string{"internal/engine/internal/keywindows"}},
+	{Packages: []string{"internal/engine/sideinput"}},
+	{Packages: []string{"internal/engine/dofn"}},
+	{ // the families of operators that import no other
+		Packages: []string{"internal/engine/aggregation", "internal/engine/intervaljoin", "internal/engine/queryable", "internal/engine/sinkwriter"},
+		Except:   []string{"internal/engine/sideinput", "internal/engine/dofn"},
+	},
+	{Packages: []string{"internal/engine/internal/operatortest"}},
 	{Packages: []string{"internal/runner/totals"}, Only: []string{"internal/engine"}},
 	{ // decides on plain data: independent of the engine, checkpoints and runners
 		Packages: []string{"internal/upgrade"},
@@ -78,7 +88,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/runner/query"}, Except: []string{"transforms", "internal/runner/blocks", "internal/state/checkpoint", "internal/runner/env"}}, // independent of the query transport
 	{Packages: []string{"internal/runner/trace"}, Only: []string{"model", "internal/util/oneline"}},                                                             // plain data, independent of the engine
 	{Packages: []string{"internal/runner/inspect"}, Only: []string{"model", "model/coder", "internal/util/typename", "internal/util/valuetext", "internal/plan", "internal/engine", "internal/runner/query", "internal/runner/trace"}},
-	{Packages: []string{"queries"}, Only: []string{"model", "model/coder", "internal/engine", "internal/runner/query", "runners", "windowing"}},
+	{Packages: []string{"queries"}, Only: []string{"model", "model/coder", "internal/engine", "internal/engine/queryable", "internal/runner/query", "runners", "windowing"}},
 	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}},                                                                                                                                                                       // a test pipeline that uses only the public API
 	{Packages: []string{"internal/runner/diagnostics"}, Only: []string{"model", "model/source", "internal/util/timestats", "internal/util/plural", "internal/util/stalls", "internal/util/typename", "triggers", "internal/plan", "internal/state/lineage", "internal/engine", "runners"}}, // independent of any specific runner
 	{Packages: []string{"internal/state/compat"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/env", "internal/runner/control", "internal/state/remote", "objectstore"}},                                                                                      // independent of any specific runner
@@ -197,6 +207,11 @@ func mayImport(table []Layer, from, to int) bool {
 		return false
 	case r.Only != nil:
 		return listed(r.Only)
+	}
+	for _, p := range r.Except {
+		if strings.HasPrefix(table[to].Packages[0], p+"/") {
+			return false
+		}
 	}
 	return !listed(r.Except)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/queryable"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/control"
 	"github.com/millrace/millrace/internal/runner/query"
@@ -95,8 +96,8 @@ func (j *job) Query(ctx context.Context, q runners.Query) (answer runners.Answer
 			return answer, err
 		}
 		err = a.saver.Query(func() (err error) {
-			answer, err = l.Answer(j.jobState.Parallelism, func(task int, f func(*engine.QueryableTable)) error {
-				return a.sched.WithTaskLocked(ctx, l.Stage.ID, task, func(t *engine.Task) { f(t.QueryableTable()) })
+			answer, err = l.Answer(j.jobState.Parallelism, func(task int, f func(*queryable.QueryableTable)) error {
+				return a.sched.WithTaskLocked(ctx, l.Stage.ID, task, func(t *engine.Task) { f(queryable.TableOf(t)) })
 			})
 			return err
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/queryable"
 	"github.com/millrace/millrace/internal/kafkautil"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/query"
@@ -244,7 +245,7 @@ func readRows(ctx context.Context, l *query.Lookup, units []*groupWorker, found 
 	for _, u := range units {
 		var partial query.PartialResult
 		if !u.runOnGroupGoroutine(ctx, func() {
-			partial, err = l.Read(u.group.EngineTask(l.Stage.ID).QueryableTable())
+			partial, err = l.Read(queryable.TableOf(u.group.EngineTask(l.Stage.ID)))
 		}) {
 			continue
 		}

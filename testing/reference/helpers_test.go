@@ -166,12 +166,12 @@ func (r *rig) build(at []engine.Snapshot) error {
 
 // open assigns the script's split to the first task of stage 0, and ends the input of that stage's other tasks.
 func (r *rig) open(s source.Split) error {
-	if err := r.tasks[0][0].AddSplit(s, false); err != nil {
+	if err := r.tasks[0][0].Source().AddSplit(s, false); err != nil {
 		return err
 	}
-	r.tasks[0][0].SetUnassignedSplitsWatermark(model.MaxTimestamp)
+	r.tasks[0][0].Source().SetUnassignedSplitsWatermark(model.MaxTimestamp)
 	for _, t := range r.tasks[0][1:] {
-		if err := t.EndSource(false); err != nil {
+		if err := t.Source().EndSource(false); err != nil {
 			return err
 		}
 		r.post(t)
@@ -206,11 +206,11 @@ func (r *rig) play(steps []reference.Step, after func()) error {
 			}
 		}
 		r.step = i
-		if _, err := head.Poll(1, 1); err != nil {
+		if _, err := head.Source().Poll(1, 1); err != nil {
 			return err
 		}
 		if i == len(steps)-1 {
-			if err := head.EndSource(false); err != nil {
+			if err := head.Source().EndSource(false); err != nil {
 				return err
 			}
 		}

@@ -3,21 +3,21 @@ package reference_test
 const (
 	blockLog   = "internal/runner/blocks/log.go"
 	blockTask  = "internal/runner/blocks/task.go"
-	byWindow   = "internal/engine/alignedwindowop.go"
-	winPaged   = "internal/engine/alignedwindowopspill.go"
-	edge       = "internal/engine/typed.go"
+	byWindow   = "internal/engine/aggregation/aligned.go"
+	winPaged   = "internal/engine/aggregation/alignedspill.go"
+	edge       = "internal/engine/aggregation/typed.go"
 	evict      = "internal/state/backend/evict.go"
 	exchange   = "internal/engine/exchange.go"
-	holds      = "internal/engine/triggeropholds.go"
-	lift       = "internal/engine/lift.go"
-	merge      = "internal/engine/merge.go"
-	paned      = "internal/engine/triggerop.go"
-	panedMerge = "internal/engine/triggeropmerge.go"
-	panedTime  = "internal/engine/triggeroptime.go"
-	parts      = "internal/engine/premergewindows.go"
-	retracting = "internal/engine/retracting.go"
+	holds      = "internal/engine/aggregation/holds.go"
+	lift       = "internal/engine/aggregation/lift.go"
+	merge      = "internal/engine/internal/keywindows/merge.go"
+	paned      = "internal/engine/aggregation/trigger.go"
+	panedMerge = "internal/engine/aggregation/merge.go"
+	panedTime  = "internal/engine/aggregation/triggertime.go"
+	parts      = "internal/engine/aggregation/premerge.go"
+	retracting = "internal/engine/aggregation/retracting.go"
 	task       = "internal/engine/task.go"
-	totals     = "internal/engine/slidingtotal.go"
+	totals     = "internal/engine/aggregation/slidingtotal.go"
 	combiners  = "transforms/combiners.go"
 	composite  = "triggers/composite.go"
 	counting   = "triggers/count.go"
@@ -50,7 +50,7 @@ var blockMutations = []mutation{
 	{"a bundle result omits the key group's watermark hold", []change{{blockTask, "t.task.NextWatermark(), t.task.Hold()", "t.task.NextWatermark(), model.MaxTimestamp"}}},
 	{"a reopened task does not restore its input watermark", []change{{blockTask, "t.task.Restore(t.loggedTimes.Watermark,", "t.task.Restore(model.MinTimestamp,"}}},
 	{"a task does not request a watermark update at the end of a window", []change{{byWindow,
-		"return min(g.firingQueue.earliestTime(), g.expiryQueue.earliestTime())", "return g.expiryQueue.earliestTime()"}}},
+		"return min(g.firingQueue.EarliestTime(), g.expiryQueue.EarliestTime())", "return g.expiryQueue.EarliestTime()"}}},
 }
 
 // partMutations are bugs in the splitting of sessions, which TestRetractionsEndAsBatch must detect.
@@ -58,12 +58,12 @@ var partMutations = []mutation{
 	{"a session does not shrink after retractions", []change{{parts, "	p.boundsNeedShrinking = true\n", ""}}},
 	{"a session does not split at a gap left by retractions", []change{{parts, "last >= 0 && w.Start < spans[last].End", "last >= 0"}}},
 	{"a split session does not retract panes outside its new windows", []change{{parts, "\t\t\to.panesToRetract = append(o.panesToRetract, s)\n", ""}}},
-	{"the first window of a split session retracts the other windows' panes", []change{{parts, "\t\t\tif containsWindow(span, s.Meta.Window) {\n", "			if j == 0 && len(spans) > 1 {\n"}}},
+	{"the first window of a split session retracts the other windows' panes", []change{{parts, "\t\t\tif keywindows.ContainsWindow(span, s.Meta.Window) {\n", "			if j == 0 && len(spans) > 1 {\n"}}},
 	{"a split session does not reset its accumulators", []change{{parts, "	g.accs.Start(n.acc)\n", ""}}},
 	{"merging sessions loses their pre-merge windows", []change{{panedMerge, "\tg.windows.movePreMergeWindows(n, o)\n", ""}}},
 	{"an emptied session keeps its old bounds for later elements", []change{{parts,
 		"!p.boundsNeedShrinking || len(p.list) == 0 {\n", "!p.boundsNeedShrinking || len(p.list) == 0 {\n		p.boundsNeedShrinking = false\n"}}},
-	{"a session is saved without its pre-merge windows", []change{{"internal/engine/saved.go", "	if o.preMerge != nil {\n", "	if o.preMerge != nil && o.netCount == 0 {\n"}}},
+	{"a session is saved without its pre-merge windows", []change{{"internal/engine/aggregation/saved.go", "	if o.preMerge != nil {\n", "	if o.preMerge != nil && o.netCount == 0 {\n"}}},
 	{"a shrunken session does not reschedule its timers", []change{{parts, "	o.eventWakeup, o.processingWakeup = never, never\n", ""}}},
 }
 
@@ -75,13 +75,13 @@ var mutations = []mutation{
 		"	if m.Batch != nil {\n		if !midway",
 		"	if m.Watermark > model.MinTimestamp {\n		t.advancePortWatermark(t.in.advance(m.Channel, m.Watermark))\n	}\n	if m.Batch != nil {\n		if !midway"}}},
 	{"a watermark is sent without flushing the partial batch", []change{{exchange,
-		"	for task := range l.downstreamTaskCount {\n		l.send(task, watermark, false)",
-		"	for task := range l.downstreamTaskCount {\n		l.sendMessage(task, Message{Watermark: watermark})"}}},
+		"\tfor task := range l.DownstreamTaskCount {\n\t\tl.send(task, watermark, false)",
+		"\tfor task := range l.DownstreamTaskCount {\n\t\tl.sendMessage(task, Message{Watermark: watermark})"}}},
 	{"the input watermark is the maximum over channels instead of the minimum", []change{{"internal/engine/watermark.go",
 		"lo = min(lo, c)", "lo = max(lo, c)"}}},
 	{"a key is sometimes routed to the wrong task", []change{{exchange,
-		"	b := o.batches[task]\n	if b == nil || len(b.Rows) == cap(b.Rows) {",
-		"	task = (task + len(o.writer.task.outbox)) % o.writer.downstreamTaskCount\n	b := o.batches[task]\n	if b == nil || len(b.Rows) == cap(b.Rows) {"}}},
+		"\tb := o.Batches[task]\n\tif b == nil || len(b.Rows) == cap(b.Rows) {",
+		"\ttask = (task + len(o.Writer.task.outbox)) % o.Writer.DownstreamTaskCount\n\tb := o.Batches[task]\n\tif b == nil || len(b.Rows) == cap(b.Rows) {"}}},
 	{"a full batch is not sent", []change{{exchange,
 		"		l.send(task, model.MinTimestamp, false)\n		l.task.handleOverflow()\n", "		l.task.handleOverflow()\n"}}},
 	{"a trigger fires between a retraction and its replacement", []change{{edge, "if update {\n\t\t\t\tg.afterAtomicUpdateElement(k)", "if false {\n\t\t\t\tg.afterAtomicUpdateElement(k)"}}},
@@ -89,7 +89,7 @@ var mutations = []mutation{
 	{"a retraction is counted as an insertion", []change{{"internal/engine/unliftedsender.go", "n = -1", "n = 1"}}},
 
 	// Bugs in combiner lifting.
-	{"combiner lifting also pre-aggregates late elements", []change{{lift, "if w.End <= l.op.task.lateThreshold {", "if false {"}}},
+	{"combiner lifting also pre-aggregates late elements", []change{{lift, "if w.End <= l.op.Watermark() {", "if false {"}}},
 	{"combiner lifting does not flush a window that ends exactly at the watermark", []change{{lift, "if o.window.End > watermark {", "if o.window.End >= watermark {"}}},
 	{"combiner lifting counts a partial aggregate as one element", []change{{lift, "o.window, v.n, v.acc", "o.window, 1, v.acc"}}},
 
@@ -141,7 +141,7 @@ var mutations = []mutation{
 		"\tg.retractPanes(o)\n", "	o.panesToRetract = o.panesToRetract[:0]\n"}}},
 	{"a retraction is emitted after the replacement pane", []change{
 		{retracting, "\tg.retractPanes(o)\n", "	before := slices.Clone(o.panesToRetract)\n	o.panesToRetract = o.panesToRetract[:0]\n"},
-		{retracting, "\tif !g.windowsShareAtomicUpdate {\n\t\tg.op.task.endUpdate()", "\tnow := slices.Clone(o.panesToRetract)\n\to.panesToRetract = before\n\tg.retractPanes(o)\n\to.panesToRetract = now\n\tif !g.windowsShareAtomicUpdate {\n\t\tg.op.task.endUpdate()"}}},
+		{retracting, "\tif !g.windowsShareAtomicUpdate {\n\t\tg.op.EndUpdate()", "\tnow := slices.Clone(o.panesToRetract)\n\to.panesToRetract = before\n\tg.retractPanes(o)\n\to.panesToRetract = now\n\tif !g.windowsShareAtomicUpdate {\n\t\tg.op.EndUpdate()"}}},
 	{"a pane is suppressed as a duplicate although its window changed", []change{{retracting, "s.Meta.Window != o.window || s.Meta.Timestamp", "s.Meta.Timestamp"}}},
 	{"a pane is emitted although all its elements were retracted", []change{{retracting, "	if o.netCount > 0 {\n", "	{\n"}}},
 	{"a retraction has the pane index of its replacement", []change{{retracting,
@@ -170,13 +170,13 @@ var mutations = []mutation{
 	{"merging windows loses the pane timestamp", []change{{panedMerge,
 		"\tif o.paneTime < never {\n\t\tg.updatePaneTimestamp(n, o.paneTime)\n\t}\n", ""}}},
 	{"triggers see the target watermark instead of the timer's timestamp", []change{{panedTime,
-		"g.watermark = max(g.watermark, min(due.at, watermark))", "g.watermark = watermark"}}},
+		"g.watermark = max(g.watermark, min(due.At, watermark))", "g.watermark = watermark"}}},
 	{"triggers see the target processing time instead of the timer's timestamp", []change{{panedTime,
-		"g.now = max(g.now, due.at)", "g.now = now"}}},
+		"g.now = max(g.now, due.At)", "g.now = now"}}},
 	{"the operator never requests a processing-time wakeup", []change{{panedTime,
-		"return min(g.processingTimeQueue.earliestTime(), g.keys.NextDue(backend.ProcessingTime))", "return model.MaxTimestamp"}}},
+		"return min(g.processingTimeQueue.EarliestTime(), g.keys.NextDue(backend.ProcessingTime))", "return model.MaxTimestamp"}}},
 	{"processing-time timers of spilled keys request no wakeup", []change{{panedTime,
-		"return min(g.processingTimeQueue.earliestTime(), g.keys.NextDue(backend.ProcessingTime))", "return g.processingTimeQueue.earliestTime()"}}},
+		"return min(g.processingTimeQueue.EarliestTime(), g.keys.NextDue(backend.ProcessingTime))", "return g.processingTimeQueue.EarliestTime()"}}},
 	{"spilled keys do not hold the watermark", []change{{holds,
 		"return min(g.queuedHold(), g.keys.NextDue(backend.WatermarkHold))", "return g.queuedHold()"}}},
 	{"a previously saved dirty key is evicted without being written", []change{{evict,
@@ -185,26 +185,26 @@ var mutations = []mutation{
 		"\t\tif was[what] < Never {\n\t\t\ts := p.appendDueIndexKey(c, what, was[what], group, key)\n\t\t\tc.deletes = append(c.deletes, s)\n\t\t}\n", ""}}},
 	{"a deleted key is reloaded from the spill store", []change{{"internal/state/backend/spill.go",
 		"p.needsPointRead(p.key) && !p.isDeleted(p.hash(i), p.key[head:]) {", "p.needsPointRead(p.key) && head > 0 {"}}},
-	{"spilled keys with due timers are not reloaded", []change{{"internal/engine/queue.go",
+	{"spilled keys with due timers are not reloaded", []change{{"internal/engine/internal/timequeue/heap.go",
 		"\tkeys.LoadDueKeys(clock, queued, now)\n", "	_ = queued\n"}}},
 	{"processing-time timers are never queued", []change{{paned,
-		"g.compactQueue(&g.processingTimeQueue, g.processingTimeQueue.add(at, o.window, k), func(o *openWindow) model.Timestamp { return o.processingWakeup })", ""}}},
+		"g.compactQueue(&g.processingTimeQueue, g.processingTimeQueue.Add(at, o.window, k), func(o *openWindow) model.Timestamp { return o.processingWakeup })", ""}}},
 
 	// Bugs in merging windows.
 	{"adjacent sessions merge without overlapping", []change{
 		{"windowing/sessions.go", "windows[j].Start < span.End", "windows[j].Start <= span.End"},
-		{merge, "p.boundsAt(l, lo-1).Overlaps(w)", "p.boundsAt(l, lo-1).End >= w.Start"},
-		{merge, "p.boundsAt(l, hi).Overlaps(w)", "p.boundsAt(l, hi).Start <= w.End"}}},
+		{merge, "p.BoundsAt(l, lo-1).Overlaps(w)", "p.BoundsAt(l, lo-1).End >= w.Start"},
+		{merge, "p.BoundsAt(l, hi).Overlaps(w)", "p.BoundsAt(l, hi).Start <= w.End"}}},
 	{"a session that merges with an earlier neighbor ignores later ones", []change{{merge,
-		"for hi = i; hi < len(l.open) &&", "for hi = i; lo == i && hi < len(l.open) &&"}}},
+		"for hi = i; hi < len(l.Open) &&", "for hi = i; lo == i && hi < len(l.Open) &&"}}},
 	{"window expiry is checked before merging", []change{{paned,
 		"	i, open := g.windowFor(k, w, n)\n",
 		"	if g.lifetime.Expiry(w) <= g.watermark {\n		if !known {\n			g.keys.Remove(k)\n		}\n		g.op.Counts.Dropped += count\n		return nil, model.WindowExpired\n	}\n	i, open := g.windowFor(k, w, n)\n"}}},
 	{"a merged window loses its timers", []change{{panedTime,
-		"if *at != due.at || !containsWindow(o.window, due.window) {", "if *at != due.at || o.window != due.window {"}}},
+		"if *at != due.At || !keywindows.ContainsWindow(o.window, due.Window) {", "if *at != due.At || o.window != due.Window {"}}},
 	{"a merged window loses its watermark hold", []change{
-		{holds, "return o.watermarkHold == t && containsWindow(o.window, w)", "return o.watermarkHold == t && o.window == w"},
-		{holds, "o.queuedHold == h.at && containsWindow(o.window, h.window)", "o.queuedHold == h.at && o.window == h.window"}}},
+		{holds, "return o.watermarkHold == t && keywindows.ContainsWindow(o.window, w)", "return o.watermarkHold == t && o.window == w"},
+		{holds, "o.queuedHold == h.At && keywindows.ContainsWindow(o.window, h.Window)", "o.queuedHold == h.At && o.window == h.Window"}}},
 	{"a watermark hold that has advanced is not requeued", []change{{holds,
 		"\t\tg.requeueHold(h)\n", ""}}},
 	{"an extended window loses its trigger state", []change{{panedMerge,

@@ -167,9 +167,9 @@ var partialAdvanceMutations = []mutant.Mutation{
 	bug("a checkpoint omits a partial watermark advance", checkpointerFile, "		if p.PartialAdvance != nil {\n", "		if false {\n"),
 	bug("a task forwards its watermark while an interrupted advance awaits a barrier", "internal/engine/task.go", "	if t.pause.paused || t.interruptedAdvance.awaitingBarrier {\n", "	if t.pause.paused {\n"),
 	bug("elements are processed before their key's due event-time timers", catchUps, "if known && !c.fireDueWorkForKey(k, backend.EventTime, target) {", "if false {"),
-	bug("elements are processed before their key's due processing-time timers", catchUps, "known && !c.fireDueWorkForKey(k, backend.ProcessingTime, c.op.task.now) {", "false {"),
-	bug("a partially fired window fires again for all key groups after a restore", partialAdvanceFile, "		g.setKeyGroupWatermarks(groups...)\n", "		_ = g\n"),
+	bug("elements are processed before their key's due processing-time timers", catchUps, "known && !c.fireDueWorkForKey(k, backend.ProcessingTime, c.op.ProcessingTime()) {", "false {"),
+	bug("a partially fired window fires again for all key groups after a restore", partialAdvanceFile, "		t.hooks.RestoreProgress(groups...)\n", ""),
 	bug("a partially fired window fires again for all key groups after a barrier", byWindowMidway, "		g.setKeyGroupWatermarks(m)\n", ""),
-	bug("a late pane is emitted before the on-time pane", "internal/engine/alignedwindowop.go", " || g.isUnfiredForKey(w, row):", ":"),
+	bug("a late pane is emitted before the on-time pane", "internal/engine/aggregation/aligned.go", " || g.isUnfiredForKey(w, row):", ":"),
 	bug("window firing yields in the middle of a key group", windowMergerFile, "k.nextKeyGroup(), k.nextKeyGroup() > k.currentKeyGroup", "k.nextKeyGroup(), true"),
 }

@@ -27,10 +27,10 @@ const (
 	loads            = "internal/state/backend/load.go"
 	compresses       = "internal/state/backend/compress.go"
 	evicts           = "internal/state/backend/evict.go"
-	savedKeyed       = "internal/engine/savedkeyed.go"
+	savedKeyed       = "internal/engine/dofn/saved.go"
 	valueCodecFile   = "internal/state/backend/valuecodec.go"
-	saved            = "internal/engine/saved.go"
-	panedPaged       = "internal/engine/triggeropspill.go"
+	saved            = "internal/engine/aggregation/saved.go"
+	panedPaged       = "internal/engine/aggregation/triggerspill.go"
 	pending          = "internal/engine/async.go"
 	byWindows        = "internal/state/backend/spillwindows.go"
 	sharedPagesFile  = "internal/state/backend/sharedpages.go"
@@ -40,8 +40,8 @@ const (
 	budgetFile       = "internal/state/backend/budget.go"
 
 	partialAdvanceFile = "internal/engine/partialadvance.go"
-	catchUps           = "internal/engine/catchup.go"
-	byWindowMidway     = "internal/engine/alignedwindowoppartial.go"
+	catchUps           = "internal/engine/internal/keywindows/catchup.go"
+	byWindowMidway     = "internal/engine/aggregation/alignedpartial.go"
 )
 
 func bug(name, file, old, replaced string) mutant.Mutation {
@@ -72,7 +72,7 @@ var publishedMutations = []mutant.Mutation{
 	bug("rows left on disk by a restore are missing from the sort index", ordered, "		p.putSortIndexEntry(l.sortIndexChanges, hash, p.Keys.scratch())\n", ""),
 	bug("a row is compressed without a sort index entry", compresses, "	if p.sortIndex != nil && p.entryEpochs[i]&entrySavedBit == 0 {", "	if false {"),
 	bug("a retracted row stays in the row count", ordered, "\tif p.addKeyCount(p.hash(i), -1); p.hasSortIndex()", "\tif p.hasSortIndex()"),
-	bug("a range query returns a row from both memory and disk", "internal/engine/queryable.go", "if _, here := s.find(key); !here {", "if _, here := s.find(key); !here || true {"),
+	bug("a range query returns a row from both memory and disk", "internal/engine/queryable/table.go", "if _, here := s.find(key); !here {", "if _, here := s.find(key); !here || true {"),
 }
 
 var commonMutations = []mutant.Mutation{
@@ -131,7 +131,7 @@ var commonMutations = []mutant.Mutation{
 		{File: loads, Old: "maxSkipsBeforeSeek = 8\n", New: "maxSkipsBeforeSeek = 0\n"},
 		{File: loads, Old: "/ d.keyGroupCount)\n", New: "/ d.keyGroupCount) + 40\n"},
 	}},
-	bug("elements buffered for a side input are not restored", "internal/engine/savedside.go", "\t\tg.recordArrival(c, s.bufferOps.len(c.V))\n", "		_ = g\n"),
+	bug("elements buffered for a side input are not restored", "internal/engine/sideinput/saved.go", "\t\tg.recordArrival(c, s.bufferOps.len(c.V))\n", "		_ = g\n"),
 	bug("a checkpoint omits in-flight async calls", pending, "			o.async.Save(func(origin int) any {\n", "			_ = any(func(origin int) any {\n"),
 	bug("pending elements are saved under the task's first key group", "internal/engine/origin.go", "				return backend.KeyGroup(hash, t.cfg.KeyGroups)\n", "				return t.firstKeyGroup\n"),
 	bug("a pipeline upgrade loses the watermark hold of pending elements that change stage", "internal/state/compat/progress.go", "				p.Out = min(p.Out, out)\n", "				_ = out\n"),
@@ -167,7 +167,7 @@ var commonMutations = []mutant.Mutation{
 var sideMutations = []mutant.Mutation{
 	bug("a side input is restored only by the task that saved it", "internal/state/backend/taskcells.go", "	case t.shared != nil && len(tag) > 0:\n", "	case t.shared != nil && len(tag) > 0:\n		if !t.state.savesSharedState() {\n			return nil\n		}\n"),
 	bug("side input windows are dropped while other tasks need them", "internal/state/backend/shared.go", "	return others\n", "	return max(others, model.MaxTimestamp)\n"),
-	bug("a task releases a side input window that it is waiting for", "internal/engine/sideshared.go", "		end = min(end, t.earliestAwaitedEnd-1)\n", ""),
+	bug("a task releases a side input window that it is waiting for", "internal/engine/sideinput/shared.go", "		end = min(end, t.earliestAwaitedEnd-1)\n", ""),
 	bug("a deleted side input key stays in the checkpoint", "internal/state/backend/shared.go", "\t\tto.deletes = append(to.deletes, byteSpan{start, len(to.bytes)})\n", "		_ = start\n"),
 	bug("a side input key is evicted before its checkpoint is durable", "internal/state/backend/sharedspill.go", "\tif e.modifiedEpoch&^epochSavedBit > d.lastCommittedEpoch() || s.Single", "	if e.modifiedEpoch&^epochSavedBit == d.currentEpoch() || s.Single"),
 	bug("a deleted side input key is reloaded from the spill store", "internal/state/backend/sharedspill.go", "	return c.deletedKeys[string(key)]\n", "	return false\n"),
@@ -177,7 +177,7 @@ var sideMutations = []mutant.Mutation{
 
 // Bugs in the journals of large keys.
 var journalMutations = []mutant.Mutation{
-	bug("a changed window of a large key is not saved", "internal/engine/keyedlarge.go", "\t\tg.windows.journals.markWindowModified(g.call.k, w.number)\n", ""),
+	bug("a changed window of a large key is not saved", "internal/engine/dofn/largekeys.go", "\t\tg.windows.Journals.MarkWindowModified(g.call.k, w.number)\n", ""),
 	bug("an overwritten ordered map entry is not saved", "model/state/orderedmap.go", "\t\t\tlog.Record(i)\n", ""),
 }
 
@@ -197,8 +197,8 @@ var windowMutations = []mutant.Mutation{
 	bug("values are spilled as chunks while a checkpoint is in progress", budgetFile, "if !d.commitPending && !r.mergeInProgress {", "if !r.mergeInProgress {"),
 	bug("reading a spilled window stops after the first read-ahead batch", warms,
 		"			r.resumeKey = append(bytes.Clone(key), 0)\n", "			_ = bytes.Clone(key)\n"),
-	bug("JoinWithin ignores spilled keys", "internal/engine/intervaljoin.go", "if !found && t.HasSpilledKeys() {", "if false {"),
-	bug("JoinWithin ignores spilled value chunks", "internal/engine/intervaljoin.go", "earlier != nil {", "earlier != nil && false {"),
+	bug("JoinWithin ignores spilled keys", "internal/engine/intervaljoin/join.go", "if !found && t.HasSpilledKeys() {", "if false {"),
+	bug("JoinWithin ignores spilled value chunks", "internal/engine/intervaljoin/join.go", "earlier != nil {", "earlier != nil && false {"),
 	bug("reading a list skips its inline chunks", lists, "\tif t.inlineChunksOf(i) != nil {\n\t\tt.state.fail", "\tif false {\n\t\tt.state.fail"),
 	bug("a list is not marked dirty after it is spilled as a chunk", parts, "			t.MarkDirty(i)\n", ""),
 	bug("inline chunks spilled as a value chunk also stay in their entry", parts, "\t\t\tt.clearInlineChunks(i)\n", ""),
@@ -212,7 +212,7 @@ var windowMutations = []mutant.Mutation{
 // TestMutationsAreUpToDate checks that the source still contains the text that each mutation replaces.
 func TestMutationsAreUpToDate(t *testing.T) {
 	names := map[string]bool{}
-	for _, m := range slices.Concat(mutations, stateBackendMutations, engineMutations, schedulerMutations) {
+	for _, m := range slices.Concat(mutations, stateBackendMutations, doFnMutations, aggregationMutations, schedulerMutations) {
 		if _, err := m.PatchedFiles(root); err != nil {
 			t.Errorf("%s: %v", m.Name, err)
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/sinkwriter"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/model/sink"
@@ -44,7 +44,7 @@ func Output[T any](c model.PCollection[T], opts ...OutputOption[T]) {
 	}
 	n := c.Pipeline().Add(model.Definition{
 		Kind: "Output", Class: model.Fused, Inputs: []model.Input{c}, Err: err,
-		Spec: &outputSpec{engine.NewWriteSpec[T](s), s},
+		Spec: &outputSpec{sinkwriter.NewWriteSpec[T](s), s},
 	})
 	if n != nil {
 		s.files.name = n.Name
@@ -141,7 +141,7 @@ func (count resultCounts) lines() (lines []string) {
 
 // An outputSpec is the spec of an Output node. The simulation uses it to find the sink.
 type outputSpec struct {
-	*engine.WriteSpec
+	*sinkwriter.WriteSpec
 	sink committedOutput
 }
 

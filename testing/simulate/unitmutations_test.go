@@ -41,11 +41,14 @@ var stateBackendMutations = []mutant.Mutation{
 		"			older.Merge(j, own, i)\n", "			own.Merge(i, older, j)\n			return true\n"),
 }
 
-// engineMutations and schedulerMutations need situations that the simulation's seeds do not reach. The unit tests of the
+// The following mutations need situations that the simulation's seeds do not reach. The unit tests of the
 // mutated packages cover them.
-var engineMutations = []mutant.Mutation{
-	bug("a cleared state cell keeps its incrementally saved contents", "internal/engine/keyedaccess.go", "\t\ta.windows.journals.markCollectionForRewrite(a.call.w.number, i)\n", ""),
-	bug("a watermark advance revisits a key that has already caught up", "internal/engine/keyedaccess.go", "		t = min(a.watermark, never-1) + 1\n", ""),
+var doFnMutations = []mutant.Mutation{
+	bug("a cleared state cell keeps its incrementally saved contents", "internal/engine/dofn/access.go", "\t\ta.windows.Journals.MarkCollectionForRewrite(a.call.w.number, i)\n", ""),
+	bug("a watermark advance revisits a key that has already caught up", "internal/engine/dofn/access.go", "		t = min(a.watermark, never-1) + 1\n", ""),
+}
+
+var aggregationMutations = []mutant.Mutation{
 	bug("window firing yields after another window with the same end has fired", byWindowMidway, " && g.lastFiredEnd < g.watermark\n", "\n"),
 }
 
@@ -63,8 +66,11 @@ func TestUnitTestsNoticeTheirMutations(t *testing.T) {
 	t.Run("cells", func(t *testing.T) {
 		wantMutationsDetected(t, "internal/state/backend", stateBackendMutations, "-rapid.checks=3000")
 	})
-	t.Run("engine", func(t *testing.T) {
-		wantMutationsDetected(t, "internal/engine", engineMutations, "-test.run=Side|Journal|Large|Yield|Expired")
+	t.Run("dofn", func(t *testing.T) {
+		wantMutationsDetected(t, "internal/engine/dofn", doFnMutations, "-test.run=Journal|Large|Expired")
+	})
+	t.Run("aggregation", func(t *testing.T) {
+		wantMutationsDetected(t, "internal/engine/aggregation", aggregationMutations, "-test.run=Yield")
 	})
 	t.Run("steps", func(t *testing.T) { wantMutationsDetected(t, "runners/direct/internal/scheduler", schedulerMutations) })
 }

@@ -75,7 +75,7 @@ func (j *Job) Replay(ctx context.Context, from *SavedTask, edges map[model.Consu
 		return r, err
 	}
 
-	r.Replayed, err = task.Replay(from.group, from.group+1, func(int64) error { return context.Cause(ctx) })
+	r.Replayed, err = task.Replayer().Replay(from.group, from.group+1, func(int64) error { return context.Cause(ctx) })
 	if err != nil {
 		return r, err
 	}

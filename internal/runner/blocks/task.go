@@ -182,7 +182,7 @@ func (j *Job) ResumeSourceTask(ctx context.Context, stage, index int, watermark 
 	if err := t.buildEngineTask(c); err != nil {
 		return nil, err
 	}
-	t.task.SetUnassignedSplitsWatermark(model.MinTimestamp)
+	t.task.Source().SetUnassignedSplitsWatermark(model.MinTimestamp)
 	t.task.Restore(model.MinTimestamp, watermark, model.MinTimestamp)
 	if err := t.task.Begin(); err != nil {
 		return nil, errors.Join(err, t.Close())
@@ -291,12 +291,12 @@ func (t *Task) AdvanceProcessingTime(now model.Timestamp) error {
 func (t *Task) NextProcessingTime() model.Timestamp { return t.task.NextProcessingTime() }
 
 // Add assigns a split to a source task.
-func (t *Task) Add(s source.Split) error { return t.task.AddSplit(s, false) }
+func (t *Task) Add(s source.Split) error { return t.task.Source().AddSplit(s, false) }
 
 // Poll reads up to limit elements.
 func (t *Task) Poll(limit int) (source.Status, error) {
 	out := t.task.Watermark()
-	status, err := t.task.Poll(limit, limit)
+	status, err := t.task.Source().Poll(limit, limit)
 	if err != nil {
 		return status, err
 	}
@@ -304,11 +304,11 @@ func (t *Task) Poll(limit int) (source.Status, error) {
 }
 
 // Progress returns a source task's progress through its splits.
-func (t *Task) Progress() (source.Progress, error) { return t.task.Progress() }
+func (t *Task) Progress() (source.Progress, error) { return t.task.Source().Progress() }
 
 // Idle reports whether all splits of a source task are idle ([source.Idling]).
 func (t *Task) Idle() bool {
-	splits := t.task.AppendSplits(nil)
+	splits := t.task.Source().AppendSplits(nil)
 	return len(splits) > 0 && !slices.ContainsFunc(splits, func(s engine.SplitProgress) bool { return !s.Idle })
 }
 
@@ -317,7 +317,9 @@ func (t *Task) VisitCounts(visit func(*model.Node, engine.Counts)) { t.task.Coun
 
 // ScriptedProcessingTime returns the processing time set by the task's scripted test sources. It returns false if the
 // task has no such source.
-func (t *Task) ScriptedProcessingTime() (now model.Timestamp, scripted bool) { return t.task.Now() }
+func (t *Task) ScriptedProcessingTime() (now model.Timestamp, scripted bool) {
+	return t.task.Source().Now()
+}
 
 // encodeOutputBlocks encodes each of the task's output batches as a [Block]. The given timestamp is a lower bound on
 // the event times of the records.
@@ -376,9 +378,9 @@ func (t *Task) FinishBundle() (r BundleResult, err error) {
 	t.bundleCount++
 	out := t.task.Watermark()
 	if t.isSource {
-		t.task.SetUnassignedSplitsWatermark(t.watermarkCap)
-		defer t.task.SetUnassignedSplitsWatermark(model.MinTimestamp)
-		if err := t.task.SendWatermark(); err != nil {
+		t.task.Source().SetUnassignedSplitsWatermark(t.watermarkCap)
+		defer t.task.Source().SetUnassignedSplitsWatermark(model.MinTimestamp)
+		if err := t.task.Source().SendWatermark(); err != nil {
 			return r, err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/queryable"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/model"
@@ -79,7 +80,7 @@ func (l *Lookup) parseQuery(q runners.Query) (err error) {
 }
 
 // A TaskVisitor pauses the task with the given index, and calls f with that task's queryable table.
-type TaskVisitor func(task int, f func(*engine.QueryableTable)) error
+type TaskVisitor func(task int, f func(*queryable.QueryableTable)) error
 
 // Answer reads the rows from the tasks of the stage, one after another.
 func (l *Lookup) Answer(tasks int, visit TaskVisitor) (runners.Answer, error) {
@@ -87,7 +88,7 @@ func (l *Lookup) Answer(tasks int, visit TaskVisitor) (runners.Answer, error) {
 	for _, task := range l.CandidateTasks(backend.DefaultKeyGroups, tasks) {
 		var partial PartialResult
 		var failed error
-		if err := visit(task, func(s *engine.QueryableTable) { partial, failed = l.Read(s) }); err != nil || failed != nil {
+		if err := visit(task, func(s *queryable.QueryableTable) { partial, failed = l.Read(s) }); err != nil || failed != nil {
 			return runners.Answer{}, cmp.Or(err, failed)
 		}
 		l.Merge(&found, partial)
@@ -109,14 +110,14 @@ func (l *Lookup) CandidateTasks(groups, all int) (list []int) {
 // PartialResult is the partial result of a lookup, from some of the tasks.
 type PartialResult struct {
 	watermark model.Timestamp
-	rows      []engine.Row
+	rows      []queryable.Row
 }
 
 // EmptyResult returns a result without rows, into which others can be merged.
 func EmptyResult() PartialResult { return PartialResult{watermark: model.MaxTimestamp} }
 
 // Read returns the result from one task, which must be paused.
-func (l *Lookup) Read(s *engine.QueryableTable) (PartialResult, error) {
+func (l *Lookup) Read(s *queryable.QueryableTable) (PartialResult, error) {
 	found := PartialResult{watermark: s.Watermark()}
 	if err := engine.CallWithRecover(func() (err error) { // decoding may run user code
 		found.rows, err = l.readMatchingRows(s)
@@ -130,7 +131,7 @@ func (l *Lookup) Read(s *engine.QueryableTable) (PartialResult, error) {
 // Merge merges the second partial result into the first.
 func (l *Lookup) Merge(into *PartialResult, partial PartialResult) {
 	into.watermark, into.rows = min(into.watermark, partial.watermark), append(into.rows, partial.rows...)
-	slices.SortFunc(into.rows, func(x, y engine.Row) int { return l.table.Compare(x.Key, y.Key) })
+	slices.SortFunc(into.rows, func(x, y queryable.Row) int { return l.table.Compare(x.Key, y.Key) })
 	if len(into.rows) > l.limit { // narrow the range, so that later tasks skip rows beyond the limit
 		into.rows, l.to = into.rows[:l.limit+1], into.rows[l.limit].Key
 	}
@@ -146,15 +147,15 @@ func (l *Lookup) Finish(all PartialResult) (runners.Answer, error) {
 }
 
 // readMatchingRows returns one task's matching rows: up to limit+1, so that the extra row gives the key of the next page.
-func (l *Lookup) readMatchingRows(s *engine.QueryableTable) ([]engine.Row, error) {
+func (l *Lookup) readMatchingRows(s *queryable.QueryableTable) ([]queryable.Row, error) {
 	if l.key == nil {
-		return s.Scan(engine.KeyRange{Before: l.isBeforeRange, Within: l.isWithinRange, From: l.startSortKey()}, l.limit+1)
+		return s.Scan(queryable.KeyRange{Before: l.isBeforeRange, Within: l.isWithinRange, From: l.startSortKey()}, l.limit+1)
 	}
 	row, found, err := s.Get(l.key)
 	if !found {
 		return nil, err
 	}
-	return []engine.Row{row}, nil
+	return []queryable.Row{row}, nil
 }
 
 // startSortKey returns the sort key at which the scan starts.
@@ -175,7 +176,7 @@ func (l *Lookup) isWithinRange(key any) bool {
 
 // fillAnswer stores deep copies of the rows in the answer. The tasks need not be paused during the copy, because values
 // are never modified after they have been shuffled.
-func (l *Lookup) fillAnswer(a *runners.Answer, rows []engine.Row) error {
+func (l *Lookup) fillAnswer(a *runners.Answer, rows []queryable.Row) error {
 	if len(rows) > l.limit {
 		next, err := l.formatRangeBound(rows[l.limit].Key)
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/queryable"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
@@ -86,7 +87,7 @@ func (l *Lookup) DecodePartialResult(b []byte) (f PartialResult, err error) {
 	err = decode(b, &sent, func() (err error) {
 		f.watermark = model.Timestamp(sent.Watermark)
 		for _, r := range sent.Rows {
-			row := engine.Row{Timestamp: model.Timestamp(r.Timestamp), Window: model.Window{Start: model.Timestamp(r.Start), End: model.Timestamp(r.End)}}
+			row := queryable.Row{Timestamp: model.Timestamp(r.Timestamp), Window: model.Window{Start: model.Timestamp(r.Start), End: model.Timestamp(r.End)}}
 			if row.Key, err = decodeValue(l.table.Keys, r.Key); err != nil {
 				return err
 			}

@@ -2,6 +2,7 @@ package foreignkey
 
 import (
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -35,8 +36,8 @@ func (h *deletionDelayer[K, V]) Cells(others ...state.Cell) []state.Cell {
 
 // Callbacks returns operator callbacks that pass each change to the process function, either immediately or when the
 // change's delay ends.
-func (h *deletionDelayer[K, V]) Callbacks(s state.Scope, process func(*model.Meta, *engine.KeyedElement[K, V])) engine.KeyedCalls[K, V] {
-	calls := engine.KeyedCalls[K, V]{Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
+func (h *deletionDelayer[K, V]) Callbacks(s state.Scope, process func(*model.Meta, *engine.KeyedElement[K, V])) dofn.KeyedCalls[K, V] {
+	calls := dofn.KeyedCalls[K, V]{Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 		if h == nil || !h.delayIfNeeded(s, m.Timestamp, &e.Value) {
 			process(m, e)
 		}
@@ -46,12 +47,12 @@ func (h *deletionDelayer[K, V]) Callbacks(s state.Scope, process func(*model.Met
 		return calls
 	}
 	var e engine.KeyedElement[K, V]
-	calls.OnTimer = func(_ *model.Meta, f *engine.KeyedFiring) error {
+	calls.OnTimer = func(_ *model.Meta, f *dofn.KeyedFiring) error {
 		before := f.At + 1
 		if stateful.InputEnded(s) {
 			before = model.MaxTimestamp
 		}
-		e.Key = engine.FiringKey[K](f)
+		e.Key = dofn.FiringKey[K](f)
 		for at, change := range h.queue.Range(s, model.MinTimestamp, before) {
 			e.Meta, e.Value = model.Meta{Timestamp: at, Window: model.GlobalWindow, Pane: model.NoPane}, change
 			process(&e.Meta, &e)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/internal/transforms/stateful"
@@ -76,7 +77,7 @@ func (RightOperator[K, F, B]) NewDeletionDelayer() *deletionDelayer[F, referral[
 }
 
 // Callbacks returns the callbacks of one task.
-func (r RightOperator[K, F, B]) Callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[F, referral[K, B]] {
+func (r RightOperator[K, F, B]) Callbacks(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[F, referral[K, B]] {
 	next := engine.Tee[model.KV[K, rightRows[F, B]]](outs[0])
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, rightRows[F, B]]
@@ -174,7 +175,7 @@ func (r LeftOperator[K, F, A, B, R]) NewDeletionDelayer() *deletionDelayer[K, le
 
 // Callbacks returns the operator's callbacks. A change recomputes only the affected rows, because many rows may share a
 // key.
-func (r LeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftNews[F, A, B]] {
+func (r LeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[K, leftNews[F, A, B]] {
 	packed := &packedReferrers[F, A, B, R]{keys: peek.NewArray(reflect.TypeFor[packedReferrer[F, A, B, R]]())}
 	packed.cell = r.Row
 	packed.scope = s
@@ -190,7 +191,7 @@ func (r LeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][]any, s bi
 		}
 	}
 	var index referrerIndex // of the current key
-	prepareIndex := func(stored engine.CellIndex) (created *referrerIndex) {
+	prepareIndex := func(stored dofn.CellIndex) (created *referrerIndex) {
 		index = referrerIndex{}
 		if x, ok := stored.(*referrerIndex); ok && x != nil {
 			index = *x
@@ -202,8 +203,8 @@ func (r LeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][]any, s bi
 	}
 	loadFromCell := func() (exists bool) {
 		*keyState, exists = r.Row.Lookup(s)
-		if x := prepareIndex(op.CellIndex()); x != nil {
-			op.SetCellIndex(x)
+		if x := prepareIndex(dofn.CellIndexOf(op)); x != nil {
+			dofn.SetCellIndex(op, x)
 		}
 		return exists
 	}
@@ -222,7 +223,7 @@ func (r LeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][]any, s bi
 	}
 	calls := r.DeletionDelayer.Callbacks(s, func(m *model.Meta, e *engine.KeyedElement[K, leftNews[F, A, B]]) {
 		var exists bool
-		k, at := op.PackedKey()
+		k, at := dofn.PackedKey(op)
 		if r.DeletionDelayer == nil {
 			at = max(at, m.Timestamp)
 			exists = packed.load(k)
@@ -287,10 +288,10 @@ func (r LeftOperator[K, F, A, B, R]) Callbacks(op *engine.Op, outs [][]any, s bi
 	if r.DeletionDelayer == nil { // its queue and timer need a window
 		calls.Packed = packed
 	}
-	calls.Replay = func(m *model.Meta, f *engine.KeyedFiring) (outdated bool) {
+	calls.Replay = func(m *model.Meta, f *dofn.KeyedFiring) (outdated bool) {
 		loadFromCell()
 		for i := range keyState.Rows {
-			k, row := engine.FiringKey[K](f), keyState.Rows[i]
+			k, row := dofn.FiringKey[K](f), keyState.Rows[i]
 			emit(k, &keyState.Rows[i].Said, false)
 			if results, changed := recompute(m, k, &row); changed && !outdated {
 				row.Said.Rows = slices.Clone(results)
@@ -354,7 +355,7 @@ func findCachedRightRows[F comparable, B any](known []rightRows[F, B], index *ta
 	return len(known)
 }
 
-// A referrerIndex is the engine.CellIndex of a left key that many rows share. The zero value searches linearly.
+// A referrerIndex is the dofn.CellIndex of a left key that many rows share. The zero value searches linearly.
 type referrerIndex struct {
 	stateful.ReadOnlyIndex
 	rows, foreignKeys *tables.Positions // of referrer.Rows

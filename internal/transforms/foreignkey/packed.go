@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// packedReferrers holds the left keys of a foreign-key join in one array. It implements [engine.PackedRows].
+// packedReferrers holds the left keys of a foreign-key join in one array. It implements [dofn.PackedRows].
 //
 // Almost every key has at most one row, one result and one cached right key. Its element then holds those directly, so that
 // a change follows no pointer. The operator works on current, which load and store convert from and to an element.

@@ -1,12 +1,12 @@
 package over
 
 import (
-	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/aggregation"
 	"github.com/millrace/millrace/model"
 )
 
 // A slidingAggregator aggregates a sliding range of elements, for one key at a time. With a [model.Inverter] or
-// engine.Retractor, it subtracts the elements that leave the range and stores the accumulator with the key.
+// aggregation.Retractor, it subtracts the elements that leave the range and stores the accumulator with the key.
 //
 // Other combiners use the two-stack algorithm, which splits the range into an older and a newer part. foldedKey.Sum
 // aggregates the newer part, and suffixAggregates[i] aggregates the last i+1 elements of the older part. When the older
@@ -16,12 +16,12 @@ import (
 // One type handles all combiners, because an interface would make Go instantiate each method several times.
 type slidingAggregator[V, A, O any] struct {
 	combiner         model.Combiner[V, A, O]
-	inverse          model.Inverter[V, A]    // nil unless the combiner is an Inverter
-	retractor        engine.Retracting[V, O] // zero unless the combiner is an engine.Retractor
-	mode             accumulatorMode         // kind of accumulator stored per key, if any
-	currentInput     *V                      // input of the combiner, for error messages
-	end              int                     // index after the last element of the range
-	newerPartStart   int                     // index of the first element in the newer part of the range
+	inverse          model.Inverter[V, A]         // nil unless the combiner is an Inverter
+	retractor        aggregation.Retracting[V, O] // zero unless the combiner is an aggregation.Retractor
+	mode             accumulatorMode              // kind of accumulator stored per key, if any
+	currentInput     *V                           // input of the combiner, for error messages
+	end              int                          // index after the last element of the range
+	newerPartStart   int                          // index of the first element in the newer part of the range
 	suffixAggregates []A
 }
 
@@ -31,7 +31,7 @@ type foldedKey[V, A any] struct {
 	Since model.Timestamp // start time of the aggregated range
 	First int             // the index of the first element of the range
 	Sum   A
-	Exact []V // the accumulator of an engine.Retractor
+	Exact []V // the accumulator of an aggregation.Retractor
 }
 
 // An accumulatorMode is the kind of range that a stored accumulator covers. If an upgrade changes the mode, the stored
@@ -47,7 +47,7 @@ const (
 func newSlidingAggregator[V, A, O any](combiner model.Combiner[V, A, O], frame Frame, now *V) slidingAggregator[V, A, O] {
 	f := slidingAggregator[V, A, O]{combiner: combiner, currentInput: now}
 	f.inverse, _ = combiner.(model.Inverter[V, A])
-	if r, ok := combiner.(engine.Retractor[V, O]); ok {
+	if r, ok := combiner.(aggregation.Retractor[V, O]); ok {
 		f.retractor = r.Retracting()
 	}
 	switch {

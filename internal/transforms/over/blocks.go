@@ -1,6 +1,9 @@
 package over
 
-import "github.com/millrace/millrace/internal/engine"
+import (
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
+)
 
 // overBlocks caches accumulators of blocks of the elements that the watermark has passed, so that CombineOver does
 // not add a whole frame again. It is filled on demand.
@@ -38,10 +41,10 @@ func (b *overBlocks[A]) truncate(position int) {
 // addUntil extends the aggregated range to the given index. The range must have no newer part.
 func addUntil[V, A, O any](f *slidingAggregator[V, A, O], op *engine.Op, k *overKey[V, A, O], end int) {
 	if end-f.end >= 2<<overLeafShift && f.retractor.Put == nil {
-		x, ok := op.CellIndex().(*overIndex[V, A])
+		x, ok := dofn.CellIndexOf(op).(*overIndex[V, A])
 		if !ok {
 			x = new(overIndex[V, A])
-			op.SetCellIndex(x)
+			dofn.SetCellIndex(op, x)
 		}
 		if f.mode == accumulateWindow {
 			addPrefix(f, k, &x.blocks, end)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/model"
 )
 
@@ -14,7 +15,7 @@ func applyLateElement[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey
 	t.op.Enter(&t.meta, &t.element)
 	rewound := rewindFrame(t, k, at, first)
 	lateIndex := k.insert(at, &e.Value)
-	if x, ok := t.op.CellIndex().(*overIndex[V, A]); ok {
+	if x, ok := dofn.CellIndexOf(t.op).(*overIndex[V, A]); ok {
 		x.blocks.truncate(lateIndex + x.blocks.offset)
 	}
 	k.Results = slices.Insert(k.Results, lateIndex, overResult[O]{})
@@ -41,7 +42,7 @@ func applyLateElement[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey
 	}
 }
 
-// rewindFrame is an alternative to initFrame for an engine.Retractor, which has no overBlocks. It moves the stored
+// rewindFrame is an alternative to initFrame for an aggregation.Retractor, which has no overBlocks. It moves the stored
 // accumulator back to the frame of a late element, up to the given index, and reports whether that was possible.
 func rewindFrame[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey[V, A, O], at model.Timestamp, end int) bool {
 	f, fold, start := &t.aggregator, &k.Fold, t.frame.frameStart(at)

@@ -2,6 +2,7 @@ package over
 
 import (
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -20,12 +21,12 @@ type Operator[V, A, O any] struct {
 }
 
 // Callbacks returns the callbacks of one task. They pass each element with its result to next, and late elements to drop.
-func Callbacks[K comparable, V, A, O any](o *Operator[V, A, O], op *engine.Op, s state.Scope, next func(*model.Meta, *K, *V, *O), drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func Callbacks[K comparable, V, A, O any](o *Operator[V, A, O], op *engine.Op, s state.Scope, next func(*model.Meta, *K, *V, *O), drop func(model.Timestamp, model.KV[K, V])) dofn.KeyedCalls[K, V] {
 	t := &task[K, V, A, O]{frame: o.Frame, resultComparer: o.ResultComparer, op: op, quarantineGate: op.QuarantineGate(), next: next}
 	t.timer = keyTimer{o.Timer, s, o.Frame}
 	t.meta = model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	t.aggregator = newSlidingAggregator(o.Combiner, o.Frame, &t.element.Value)
-	return engine.KeyedCalls[K, V]{
+	return dofn.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			at, watermark := m.Timestamp, op.FirstInputWatermark()
 			k, known := o.State.Lookup(s)
@@ -46,9 +47,9 @@ func Callbacks[K comparable, V, A, O any](o *Operator[V, A, O], op *engine.Op, s
 			}
 			return stateful.RequireEventTime(at, "a running aggregate")
 		},
-		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
+		OnTimer: func(_ *model.Meta, f *dofn.KeyedFiring) error {
 			k := o.State.Get(s)
-			t.element.Key = engine.FiringKey[K](f)
+			t.element.Key = dofn.FiringKey[K](f)
 			if k.Passed == len(k.Elements) || !emitReadyResults(t, k) {
 				o.State.Clear(s)
 			}

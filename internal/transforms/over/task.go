@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 )
@@ -29,7 +30,7 @@ type task[K comparable, V, A, O any] struct {
 
 // bufferElement buffers an element until the watermark passes it.
 func bufferElement[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey[V, A, O], at model.Timestamp, v *V) {
-	x, _ := t.op.CellIndex().(*overIndex[V, A])
+	x, _ := dofn.CellIndexOf(t.op).(*overIndex[V, A])
 	if x != nil && len(x.queue.heap) > 0 && at >= k.Elements[len(k.Elements)-1].At {
 		x.values = setSlot(x.values, x.queue.push(at, false), v)
 		return
@@ -46,7 +47,7 @@ func bufferElement[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey[V,
 	// Queue all waiting elements but the first, so that the next insertions move none.
 	if x == nil {
 		x = new(overIndex[V, A])
-		t.op.SetCellIndex(x)
+		dofn.SetCellIndex(t.op, x)
 	}
 	x.elements = &k.Elements
 	for last := len(k.Elements) - 1; last > k.Passed; last-- {
@@ -79,7 +80,7 @@ func emitReadyResults[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey
 	if readyBefore = max(readyBefore, first+1); ended {
 		readyBefore = model.MaxTimestamp + 1
 	}
-	if x, ok := t.op.CellIndex().(*overIndex[V, A]); ok {
+	if x, ok := dofn.CellIndexOf(t.op).(*overIndex[V, A]); ok {
 		x.release(readyBefore)
 	}
 	t.op.Enter(&t.meta, &t.element)
@@ -169,7 +170,7 @@ func discardBefore[K comparable, V, A, O any](t *task[K, V, A, O], k *overKey[V,
 		n++
 	}
 	k.removeFirst(n)
-	if x, ok := t.op.CellIndex().(*overIndex[V, A]); ok {
+	if x, ok := dofn.CellIndexOf(t.op).(*overIndex[V, A]); ok {
 		x.blocks.offset += n
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 )
 
@@ -36,10 +37,10 @@ func (m *matcher) stepIndexes(s *patternState) []stepIndex {
 		stateful.DropCellIndex(m.op)
 		return nil
 	}
-	x, ok := m.op.CellIndex().(*patternIndex)
+	x, ok := dofn.CellIndexOf(m.op).(*patternIndex)
 	if !ok {
 		x = &patternIndex{steps: make([]stepIndex, len(m.steps)+1)}
-		m.op.SetCellIndex(x)
+		dofn.SetCellIndex(m.op, x)
 	}
 	return x.steps
 }

@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
@@ -62,7 +63,7 @@ func (p *Values[V]) At(n int64) (v V) {
 }
 
 // Callbacks returns the callbacks of one task.
-func (v *Operator[K, V, R]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[R], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
+func (v *Operator[K, V, R]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[R], drop func(model.Timestamp, model.KV[K, V])) dofn.KeyedCalls[K, V] {
 	values := &Values[V]{Steps: v.Steps, scope: s, retainedValues: v.retainedValues}
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var row model.KV[K, V] // input of the user function, for error messages
@@ -81,7 +82,7 @@ func (v *Operator[K, V, R]) Callbacks(op *engine.Op, s state.Scope, next engine.
 		out = v.Result(&row.Key, at, values, p)
 		next(&meta, &out)
 	}
-	return engine.KeyedCalls[K, V]{
+	return dofn.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			if m.Timestamp < binding.CurrentEventTime(s) {
 				drop(m.Timestamp, model.KV[K, V]{Key: e.Key, Value: e.Value})
@@ -94,8 +95,8 @@ func (v *Operator[K, V, R]) Callbacks(op *engine.Op, s state.Scope, next engine.
 			}
 			return stateful.RequireEventTime(m.Timestamp, "a pattern")
 		},
-		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
-			row.Key = engine.FiringKey[K](f)
+		OnTimer: func(m *model.Meta, f *dofn.KeyedFiring) error {
+			row.Key = dofn.FiringKey[K](f)
 			for at, more := m.Timestamp, true; more; {
 				v.feedReadyValues(values, at, matcher)
 				first, hasPending := v.pendingValues.Earliest(s)

@@ -8,22 +8,23 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/model/state"
 )
 
-// ReadOnlyIndex is embedded in an engine.CellIndex whose state cells are always current.
+// ReadOnlyIndex is embedded in an dofn.CellIndex whose state cells are always current.
 type ReadOnlyIndex struct{}
 
-// Flush does nothing. It implements engine.CellIndex.
+// Flush does nothing. It implements dofn.CellIndex.
 func (ReadOnlyIndex) Flush() {}
 
 // DropCellIndex flushes and removes the index of the current key, if it has one.
 func DropCellIndex(op *engine.Op) {
-	if x := op.CellIndex(); x != nil {
+	if x := dofn.CellIndexOf(op); x != nil {
 		x.Flush()
-		op.SetCellIndex(nil)
+		dofn.SetCellIndex(op, nil)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
@@ -32,13 +33,13 @@ func NewExpiryAligner(rows []*coder.Untyped) ExpiryAligner {
 func (l ExpiryAligner) Cells() []state.Cell { return []state.Cell{l.delayedChanges, l.releaseTimer} }
 
 // Callbacks returns the callbacks of one task. The operator has an output for each input of the join.
-func (l ExpiryAligner) Callbacks(op *engine.Op, s state.Scope, outs [][]any) engine.KeyedCalls[string, EncodedChange] {
+func (l ExpiryAligner) Callbacks(op *engine.Op, s state.Scope, outs [][]any) dofn.KeyedCalls[string, EncodedChange] {
 	out := &alignedJoinOutput{op: op}
 	for i := range outs {
 		out.next = append(out.next, engine.Tee[EncodedRow](outs[i]))
 	}
 	out.mayHaveBufferedInserts = make([]bool, len(outs))
-	return engine.KeyedCalls[string, EncodedChange]{
+	return dofn.KeyedCalls[string, EncodedChange]{
 		Process: func(_ *model.Meta, e *engine.KeyedElement[string, EncodedChange]) error {
 			c := &e.Value
 			waiting := l.delayedChanges.Get(s)
@@ -55,7 +56,7 @@ func (l ExpiryAligner) Callbacks(op *engine.Op, s state.Scope, outs [][]any) eng
 			l.releaseTimer.Set(s, waiting[0].At)
 			return nil
 		},
-		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
+		OnTimer: func(_ *model.Meta, f *dofn.KeyedFiring) error {
 			waiting := l.delayedChanges.Get(s)
 			for len(waiting) > 0 && (waiting[0].At <= f.At || stateful.InputEnded(s)) {
 				if err := out.emit(&waiting[0]); err != nil {

@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/mirror"
 	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/internal/transforms/stateful"
@@ -65,27 +66,27 @@ func NewLatestRowSelector(table *model.Windowing, encode *coder.Untyped, to *mir
 func (p LatestRowSelector) Cells() []state.Cell { return []state.Cell{p.rows, p.cleanupTimer} }
 
 // Callbacks returns the callbacks of one task.
-func (p LatestRowSelector) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[writtenRow], _ func(model.Timestamp, model.KV[string, rowChange])) engine.KeyedCalls[string, rowChange] {
+func (p LatestRowSelector) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[writtenRow], _ func(model.Timestamp, model.KV[string, rowChange])) dofn.KeyedCalls[string, rowChange] {
 	var before, now writtenRow // declared here, because they escape
 	expire := p.expiryCallback(s)
 	shared := p.trackKeys(op, mirror.NewSharedKeys)
-	return engine.KeyedCalls[string, rowChange]{
+	return dofn.KeyedCalls[string, rowChange]{
 		Process: func(_ *model.Meta, e *engine.KeyedElement[string, rowChange]) error {
 			c := &e.Value
 			if before, now = p.apply(op, s, c); !sameRow(&before, &now) {
 				emitReplacement(op, next, c.At, &before, &now)
 			}
 			if shared != nil {
-				_, hasIndex := op.CellIndex().(*rowHeap) // only a key with many rows has one
+				_, hasIndex := dofn.CellIndexOf(op).(*rowHeap) // only a key with many rows has one
 				shared.Observe(e.Key, hasIndex || len(p.rows.Get(s)) > 1)
 			}
 			return nil
 		},
-		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
+		OnTimer: func(m *model.Meta, f *dofn.KeyedFiring) error {
 			stateful.DropCellIndex(op)
 			return expire(m, f)
 		},
-		Replay: func(*model.Meta, *engine.KeyedFiring) bool {
+		Replay: func(*model.Meta, *dofn.KeyedFiring) bool {
 			stateful.DropCellIndex(op)
 			if rows := p.rows.Get(s); len(rows) > 0 {
 				m := rows[len(rows)-1].Meta()
@@ -111,7 +112,7 @@ func (p LatestRowSelector) trackKeys(op *engine.Op, newTracker func(*slog.Logger
 
 // apply applies a change to the rows of the current key, and returns the latest row before and after it.
 func (p LatestRowSelector) apply(op *engine.Op, s state.Scope, c *rowChange) (before, now writtenRow) {
-	h, _ := op.CellIndex().(*rowHeap)
+	h, _ := dofn.CellIndexOf(op).(*rowHeap)
 	if rows := p.rows.Get(s); h == nil && len(rows) <= tables.MaxUnindexedValues {
 		rows, before = applyRowChange(op, rows, c)
 		if p.saveRows(s, rows); len(rows) > 0 {
@@ -120,7 +121,7 @@ func (p LatestRowSelector) apply(op *engine.Op, s state.Scope, c *rowChange) (be
 		return before, now
 	} else if h == nil {
 		h = newRowHeap(p, s, rows)
-		op.SetCellIndex(h)
+		dofn.SetCellIndex(op, h)
 	}
 	if before, now = h.apply(op, c); h.Len() < tables.MaxUnindexedValues/2 {
 		stateful.DropCellIndex(op)
@@ -144,8 +145,8 @@ func (p LatestRowSelector) saveRows(s state.Scope, rows []writtenRow) {
 }
 
 // expiryCallback returns the timer callback that releases the rows of expired windows.
-func (p LatestRowSelector) expiryCallback(s state.Scope) func(*model.Meta, *engine.KeyedFiring) error {
-	return func(_ *model.Meta, f *engine.KeyedFiring) error {
+func (p LatestRowSelector) expiryCallback(s state.Scope) func(*model.Meta, *dofn.KeyedFiring) error {
+	return func(_ *model.Meta, f *dofn.KeyedFiring) error {
 		rows := p.rows.Get(s)
 		var left []writtenRow
 		for i := range rows {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/mirror"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
@@ -59,11 +60,11 @@ func (r RemainingRowEmitter) Cells() []state.Cell {
 }
 
 // Callbacks returns the callbacks of one task.
-func (r RemainingRowEmitter) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[loggedChange], _ func(model.Timestamp, model.KV[string, loggedChange])) engine.KeyedCalls[string, loggedChange] {
+func (r RemainingRowEmitter) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[loggedChange], _ func(model.Timestamp, model.KV[string, loggedChange])) dofn.KeyedCalls[string, loggedChange] {
 	expire := r.expiryCallback(s)
 	reverted := r.trackKeys(op, mirror.NewRevertedKeys)
 	var replaced model.Meta
-	return engine.KeyedCalls[string, loggedChange]{
+	return dofn.KeyedCalls[string, loggedChange]{
 		Process: func(_ *model.Meta, e *engine.KeyedElement[string, loggedChange]) error {
 			c := &e.Value
 			m := c.New.Meta()
@@ -99,7 +100,7 @@ func (r RemainingRowEmitter) Callbacks(op *engine.Op, s state.Scope, next engine
 			}
 			return nil
 		},
-		OnTimer: func(m *model.Meta, f *engine.KeyedFiring) error {
+		OnTimer: func(m *model.Meta, f *dofn.KeyedFiring) error {
 			err := expire(m, f)
 			if r.PerWindow && len(r.rows.Get(s)) == 0 {
 				r.overflowRows.Clear(s)

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// A rowHeap is the engine.CellIndex of a LatestRowSelector's key with many rows. It holds the rows in place of the state
+// A rowHeap is the dofn.CellIndex of a LatestRowSelector's key with many rows. It holds the rows in place of the state
 // cell, with the latest at the root.
 type rowHeap struct {
 	selector    LatestRowSelector
@@ -79,7 +79,7 @@ func (h *rowHeap) find(old *writtenRow) int {
 	return findChangedRow(h.rows, old)
 }
 
-// Flush writes the rows to the state cell, from the earliest to the latest. It implements engine.CellIndex.
+// Flush writes the rows to the state cell, from the earliest to the latest. It implements dofn.CellIndex.
 func (h *rowHeap) Flush() {
 	order := make([]int, len(h.rows))
 	for i := range order {

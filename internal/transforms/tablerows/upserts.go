@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/rowcheck"
 	"github.com/millrace/millrace/internal/state/backend"
@@ -31,13 +32,13 @@ type Upserts[K comparable, V any] struct {
 func (t Upserts[K, V]) Cells() []state.Cell { return []state.Cell{t.Row, t.TombstoneCleanupTimer} }
 
 // Callbacks returns the callbacks of one task.
-func (t Upserts[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, *V])) engine.KeyedCalls[K, *V] {
+func (t Upserts[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, V]], drop func(model.Timestamp, model.KV[K, *V])) dofn.KeyedCalls[K, *V] {
 	replace, emit := NewRowReplacer(op, next)
 	packed := &packedRows[V]{rows: peek.NewArray(reflect.TypeFor[tableRow[V]]()), cell: t.Row, scope: s, lateness: t.Lateness}
 	inOrder := plan.HasKeysInOrder(op.Node)
-	return engine.KeyedCalls[K, *V]{
+	return dofn.KeyedCalls[K, *V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, *V]) error {
-			k, watermark := op.PackedKey()
+			k, watermark := dofn.PackedKey(op)
 			row := packed.rows.At(int(k)).(*tableRow[V])
 			value := e.Value
 			switch forgotten := row.Pane == NoRow && row.At.Add(t.Lateness) <= watermark; {
@@ -69,9 +70,9 @@ func (t Upserts[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[
 			replace(e.Key, old, now)
 			return nil
 		},
-		Replay: func(_ *model.Meta, f *engine.KeyedFiring) bool {
+		Replay: func(_ *model.Meta, f *dofn.KeyedFiring) bool {
 			if row, ok := t.Row.Lookup(s); ok {
-				emit(engine.FiringKey[K](f), dereferenceRow(row), false)
+				emit(dofn.FiringKey[K](f), dereferenceRow(row), false)
 			}
 			return false
 		},
@@ -90,7 +91,7 @@ func (t Upserts[K, V]) merged(row *tableRow[V], update *V) *V {
 	return update
 }
 
-// packedRows implements [engine.PackedRows]. A key without state has a tombstone at the beginning of time.
+// packedRows implements [dofn.PackedRows]. A key without state has a tombstone at the beginning of time.
 type packedRows[V any] struct {
 	_        [0]func()   // keeps Go from compiling == for each V
 	rows     *peek.Array // of tableRow[V]

@@ -13,10 +13,13 @@ import (
 // the last element of import paths, and "struct{…}" for a struct type without a name.
 //
 // The packages below internal/transforms implement package transforms, and their types have its name. Such a type can
-// therefore move between them without a change to stored names.
+// therefore move between them without a change to stored names. The same holds for internal/engine and the packages below it.
 func Of(t reflect.Type) string {
 	if t.Name() != "" && strings.HasPrefix(t.PkgPath(), transformsInternals) {
 		return "transforms." + normalizeName(t.Name())
+	}
+	if t.Name() != "" && strings.HasPrefix(t.PkgPath(), engineParts) {
+		return "engine." + normalizeName(t.Name())
 	}
 	if t.Name() != "" {
 		return normalizeName(t.String())
@@ -45,13 +48,18 @@ func Of(t reflect.Type) string {
 // suffixes of local types, and spaces the name like gofmt.
 func normalizeName(s string) string {
 	s = transformsQualifier.ReplaceAllString(s, "transforms.")
+	s = engineQualifier.ReplaceAllString(s, "engine.")
 	return gofmtSpacing.Replace(localTypeSuffixPattern.ReplaceAllString(importPathPrefix.ReplaceAllString(s, ""), ""))
 }
 
-const transformsInternals = "github.com/millrace/millrace/internal/transforms/"
+const (
+	transformsInternals = "github.com/millrace/millrace/internal/transforms/"
+	engineParts         = "github.com/millrace/millrace/internal/engine/"
+)
 
 var (
 	transformsQualifier    = regexp.MustCompile(regexp.QuoteMeta(transformsInternals) + `[\w/]+\.`)
+	engineQualifier        = regexp.MustCompile(regexp.QuoteMeta(engineParts) + `[\w/]+\.`)
 	importPathPrefix       = regexp.MustCompile(`[^][,*() {};]*/`)
 	localTypeSuffixPattern = regexp.MustCompile(`·\d+`)
 	gofmtSpacing           = strings.NewReplacer(", ", ", ", ",", ", ", "struct {}", "struct{}", "interface {}", "any", "struct { ", "struct{ ")

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine/aggregation"
 	"github.com/millrace/millrace/internal/transforms/failure"
 	"github.com/millrace/millrace/internal/util/typename"
 	"github.com/millrace/millrace/model"
@@ -42,6 +43,8 @@ func TestNamesReadAsAUserWritesThem(t *testing.T) {
 		{reflect.TypeFor[pair[model.Pane, []model.Timestamp]](), "typename_test.pair[model.Pane, []model.Timestamp]"},
 		{reflect.TypeFor[[]*failure.PermanentError](), "[]*transforms.PermanentError"},
 		{reflect.TypeFor[model.KV[int, pair[failure.PermanentError, bool]]](), "model.KV[int, typename_test.pair[transforms.PermanentError, bool]]"},
+		{reflect.TypeFor[[]aggregation.Both[int, bool]](), "[]engine.Both[int, bool]"},
+		{reflect.TypeFor[pair[int, aggregation.Both[int, bool]]](), "typename_test.pair[int, engine.Both[int, bool]]"},
 	} {
 		if got := typename.Of(tt.typ); got != tt.want {
 			t.Errorf("%v reads %s, want %s", tt.typ, got, tt.want)

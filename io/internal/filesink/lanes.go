@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
@@ -71,7 +72,7 @@ func (l *laneCells) admit(s state.Scope, r *route, watermark model.Timestamp) bo
 }
 
 // expire returns the end of a timer's partition, or false if an upgrade has postponed it.
-func (l *laneCells) expire(s state.Scope, f *engine.KeyedFiring) (route, bool) {
+func (l *laneCells) expire(s state.Scope, f *dofn.KeyedFiring) (route, bool) {
 	partition := l.open.Get(s, f.Tag)
 	if expiry := expiryOfPeriod(partition.PeriodEnd, l.windowing); expiry > f.At {
 		l.expiries.Set(s, f.Tag, expiry)
@@ -81,7 +82,7 @@ func (l *laneCells) expire(s state.Scope, f *engine.KeyedFiring) (route, bool) {
 	if !l.hasEnded(s, partition.PeriodEnd) {
 		l.endedUntil.Set(s, partition.PeriodEnd)
 	}
-	return route{Partition: f.Tag, Lane: engine.FiringKey[int](f), HasRows: partition.HasRows}, true
+	return route{Partition: f.Tag, Lane: dofn.FiringKey[int](f), HasRows: partition.HasRows}, true
 }
 
 // addLanes adds the transforms before a markedSink. The options may request the dropped rows.
@@ -99,14 +100,14 @@ func addLanes[T any](c model.PCollection[T], s *Sink[T], late []model.Option) mo
 
 	layout, layoutErr := binding.Bind(nil, []state.Cell{cells.open, cells.expiries, cells.endedUntil})
 	hash, hashErr := coder.HashOf[int]()
-	calls := func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[int, laneElement[T]] {
+	calls := func(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[int, laneElement[T]] {
 		return laneCalls[T](op, outs, s, cells)
 	}
 	n := p.Add(model.Definition{
 		Kind: "CompletePartitions", Class: model.Exchange, Inputs: []model.Input{routed}, Err: errors.Join(layoutErr, hashErr),
 		Outputs: []reflect.Type{reflect.TypeFor[laneElement[T]](), reflect.TypeFor[model.LateElement[T]]()},
 		Traits:  model.Traits{AwaitsTime: true},
-		Spec:    engine.NewKeyedExchange(&engine.KeyedSpec[int, laneElement[T]]{Hash: hash, Layout: layout, Calls: calls}),
+		Spec:    dofn.NewKeyedExchange(&dofn.KeyedSpec[int, laneElement[T]]{Hash: hash, Layout: layout, Calls: calls}),
 	})
 	model.GiveLate(p, late, func() model.PCollection[model.LateElement[T]] {
 		if n != nil {
@@ -117,7 +118,7 @@ func addLanes[T any](c model.PCollection[T], s *Sink[T], late []model.Option) mo
 	return model.OutputOf[laneElement[T]](p, n, 0)
 }
 
-func laneCalls[T any](op *engine.Op, outs [][]any, s state.Scope, cells *laneCells) (calls engine.KeyedCalls[int, laneElement[T]]) {
+func laneCalls[T any](op *engine.Op, outs [][]any, s state.Scope, cells *laneCells) (calls dofn.KeyedCalls[int, laneElement[T]]) {
 	next := engine.Tee[laneElement[T]](outs[0])
 	dropped := engine.Tee[model.LateElement[T]](outs[1])
 
@@ -143,7 +144,7 @@ func laneCalls[T any](op *engine.Op, outs [][]any, s state.Scope, cells *laneCel
 			&model.LateElement[T]{Value: e.Value.Row, Timestamp: m.Timestamp, Window: r.Window, Watermark: watermark, Reason: model.TooLate})
 		return nil
 	}
-	calls.OnTimer = func(m *model.Meta, f *engine.KeyedFiring) error {
+	calls.OnTimer = func(m *model.Meta, f *dofn.KeyedFiring) error {
 		if end, ok := cells.expire(s, f); ok {
 			next(m, &laneElement[T]{Route: end})
 		}

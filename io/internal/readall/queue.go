@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/internal/buckets"
 	"github.com/millrace/millrace/model"
@@ -122,8 +123,8 @@ func (q *queues) add(m *model.Meta, e *engine.KeyedElement[int, namedFile]) erro
 	return nil
 }
 
-func (q *queues) onTimer(_ *model.Meta, f *engine.KeyedFiring) error {
-	queue := engine.FiringKey[int](f)
+func (q *queues) onTimer(_ *model.Meta, f *dofn.KeyedFiring) error {
+	queue := dofn.FiringKey[int](f)
 	if f.Timer == afterInputName {
 		bounds := q.bounds.Get(q.scope)
 		bounds.FinalChunks++
@@ -147,8 +148,8 @@ func (q *queues) onTimer(_ *model.Meta, f *engine.KeyedFiring) error {
 }
 
 // onExpiry finds files only if the state comes from a runner that did not set afterInput.
-func (q *queues) onExpiry(_ *model.Meta, f *engine.KeyedFiring) error {
-	return q.readToEnd(engine.FiringKey[int](f))
+func (q *queues) onExpiry(_ *model.Meta, f *dofn.KeyedFiring) error {
+	return q.readToEnd(dofn.FiringKey[int](f))
 }
 
 // schedule sets the timers for the next chunk, or clears them if the queue is empty.

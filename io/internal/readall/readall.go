@@ -14,6 +14,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/model"
@@ -78,20 +79,20 @@ func readDefinition(names model.PCollection[string], allowMissing bool, newOpene
 	cells := newQueueCells()
 	layout, layoutErr := binding.Bind(nil, cells.list())
 	hash, hashErr := coder.HashOf[int]()
-	calls := func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[int, namedFile] {
+	calls := func(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[int, namedFile] {
 		q := &queues{
 			queueCells: cells, op: op, scope: s, open: newOpener(op, outs[0]), allowMissing: allowMissing,
 			readers:       map[int]*fileReader{},
 			isScripted:    slices.ContainsFunc(p.Nodes(), isScriptedSource),
-			outlivesInput: op.OutliveInput(),
+			outlivesInput: dofn.OutliveInput(op),
 		}
-		op.LoadsByTimers()
+		dofn.LoadsByTimers(op)
 		op.OnClose(q.close)
-		return engine.KeyedCalls[int, namedFile]{Process: q.add, OnTimer: q.onTimer, OnExpiry: q.onExpiry}
+		return dofn.KeyedCalls[int, namedFile]{Process: q.add, OnTimer: q.onTimer, OnExpiry: q.onExpiry}
 	}
 	return model.Definition{
 		Kind: "ReadFiles", Class: model.Exchange, Inputs: []model.Input{requests}, Err: errors.Join(layoutErr, hashErr),
-		Spec: engine.NewKeyedExchange(&engine.KeyedSpec[int, namedFile]{Hash: hash, Layout: layout, Calls: calls}),
+		Spec: dofn.NewKeyedExchange(&dofn.KeyedSpec[int, namedFile]{Hash: hash, Layout: layout, Calls: calls}),
 	}
 }
 

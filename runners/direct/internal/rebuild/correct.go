@@ -245,7 +245,7 @@ func (c *corrector) send(tap *engine.Tap, update []difference) error {
 	fed := false
 	err := c.job.each(func(t *engine.Task) (err error) {
 		if !fed {
-			fed, err = t.Correct(tap, at, rows)
+			fed, err = t.Replayer().Correct(tap, at, rows)
 		}
 		return err
 	})

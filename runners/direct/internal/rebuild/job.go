@@ -216,7 +216,7 @@ func (j *job) sendOutbox(t *engine.Task) error {
 func (j *job) replay(table *model.Node, first, end int, report runners.RebuildReport) (engine.Replayed, error) {
 	t := j.tasks[slices.IndexFunc(j.Plan.Stages, func(s *plan.Stage) bool { return s.Head == table })]
 	report.Name = table.Name
-	replayed, err := t.Replay(first, end, func(rows int64) error {
+	replayed, err := t.Replayer().Replay(first, end, func(rows int64) error {
 		report.Rows = rows
 		if err := j.Progress(report); err != nil {
 			return err

@@ -202,7 +202,7 @@ func (r *Records) run(j *job, to Saver, work func() error) error {
 			if err := calls[t.Stage()].Load(to.Entries, func() error { return nil }); err != nil {
 				return err
 			}
-			return t.RepeatCalls()
+			return t.Replayer().RepeatCalls()
 		})
 	}
 	if err == nil {

@@ -13,26 +13,26 @@ import (
 // before the readers may have more input.
 func (t *task) readSplits(o stepInput) (resumeAfter time.Duration, err error) {
 	if o.draining {
-		if err := t.Drain(); err != nil {
+		if err := t.Source().Drain(); err != nil {
 			return 0, fmt.Errorf("ending the input: %w", err)
 		}
 		return 0, nil
 	}
 	d := t.splits
-	if t.IsAlignmentEnabled() {
-		t.SetSlowestWatermark(d.MinWatermarkOfOtherTasks(t.index))
-		defer func() { d.RecordTaskWatermark(t.index, t.SlowestWatermark()) }()
+	if t.Source().IsAlignmentEnabled() {
+		t.Source().SetSlowestWatermark(d.MinWatermarkOfOtherTasks(t.index))
+		defer func() { d.RecordTaskWatermark(t.index, t.Source().SlowestWatermark()) }()
 	}
 	switch {
 	case o.stopping:
-		t.stoppedEarly = t.OpenSplitCount() > 0 || d.HasMoreSplits(t.index) || d.GrowingSource() != nil
-		return 0, t.EndSource(t.stoppedEarly)
-	case t.OpenSplitCount() == 0 || d.HasNewSplits(t.index):
+		t.stoppedEarly = t.Source().OpenSplitCount() > 0 || d.HasMoreSplits(t.index) || d.GrowingSource() != nil
+		return 0, t.Source().EndSource(t.stoppedEarly)
+	case t.Source().OpenSplitCount() == 0 || d.HasNewSplits(t.index):
 		if assigned, err := t.requestSplits(); !assigned || err != nil {
 			return 0, err
 		}
 	default:
-		t.SetUnassignedSplitsWatermark(d.MinPendingWatermark(t.index))
+		t.Source().SetUnassignedSplitsWatermark(d.MinPendingWatermark(t.index))
 	}
 	limit := o.maxElements
 	if t.probingSplitWatermark {
@@ -71,12 +71,12 @@ func (t *task) requestSplits() (assigned bool, err error) {
 	t.needsSplits, t.probingSplitWatermark = assignment.Wait, assignment.Probe
 	switch {
 	case assignment.Wait && t.splits.GrowingSource() != nil:
-		t.SetUnassignedSplitsWatermark(assignment.Floor)
-		return false, t.SendWatermark() // marks the task as idle
+		t.Source().SetUnassignedSplitsWatermark(assignment.Floor)
+		return false, t.Source().SendWatermark() // marks the task as idle
 	case assignment.Wait:
 		return false, nil
 	case len(assignment.Splits) == 0:
-		return false, t.EndSource(false)
+		return false, t.Source().EndSource(false)
 	}
 	shouldPad := t.readersPadded && t.paddedAssignments < maxPaddedAssignments
 	if shouldPad {
@@ -84,7 +84,7 @@ func (t *task) requestSplits() (assigned bool, err error) {
 		t.readerPadding[0] = newCacheLinePadding()
 	}
 	for _, s := range assignment.Splits {
-		if err := t.AddSplit(s, assignment.Again); err != nil {
+		if err := t.Source().AddSplit(s, assignment.Again); err != nil {
 			return false, err
 		}
 	}
@@ -92,20 +92,20 @@ func (t *task) requestSplits() (assigned bool, err error) {
 	if shouldPad {
 		t.readerPadding[1] = newCacheLinePadding()
 	}
-	t.SetUnassignedSplitsWatermark(assignment.Floor)
+	t.Source().SetUnassignedSplitsWatermark(assignment.Floor)
 	return true, nil
 }
 
 // pollSource reads up to limit elements. It measures time from the first element, because a reader's initial I/O latency
 // does not depend on the number of elements.
 func (t *task) pollSource(limit int) (source.Status, error) {
-	before := t.ReadCount()
+	before := t.Source().ReadCount()
 	batch := t.maxElementsPerStep
 	if !t.bounded { // keep the watermark as fresh as possible
 		batch = limit
 	}
 	status, err := t.pollWithinAsyncCapacity(limit, batch)
-	if n := t.ReadCount() - before; n > 0 {
+	if n := t.Source().ReadCount() - before; n > 0 {
 		t.measurements.elementCount += n
 		t.measurements.elapsed += time.Since(t.measurements.firstEmitAt)
 	}
@@ -114,7 +114,7 @@ func (t *task) pollSource(limit int) (source.Status, error) {
 		t.watermarkSentAt = now
 	case err == nil && t.stepsTimeLimited && now.Sub(t.watermarkSentAt) >= maxWatermarkDelay:
 		t.watermarkSentAt = now
-		err = t.SendWatermark()
+		err = t.Source().SendWatermark()
 	}
 	return status, err
 }
@@ -123,16 +123,16 @@ func (t *task) pollSource(limit int) (source.Status, error) {
 func (t *task) pollWithinAsyncCapacity(limit, batch int) (status source.Status, err error) {
 	for {
 		n := min(limit, max(t.AsyncCapacity(), 1))
-		before := t.ReadCount()
-		if status, err = t.Poll(n, batch); err != nil || n == limit || status.Done || status.ResumeAfter > 0 {
+		before := t.Source().ReadCount()
+		if status, err = t.Source().Poll(n, batch); err != nil || n == limit || status.Done || status.ResumeAfter > 0 {
 			return status, err
 		}
-		read := int(t.ReadCount() - before)
+		read := int(t.Source().ReadCount() - before)
 		switch limit -= read; {
 		case read == 0 || limit <= 0:
 			return status, nil
 		case t.AsyncCapacity() == 0:
-			return status, t.SendWatermark()
+			return status, t.Source().SendWatermark()
 		}
 	}
 }
@@ -142,7 +142,7 @@ func (t *task) pollWithinAsyncCapacity(limit, batch int) (status source.Status, 
 func (t *task) statelessSnapshot() *TaskSnapshot {
 	part := &TaskSnapshot{Snapshot: &engine.Snapshot{}}
 	if spec, ok := t.Stage().Head.Spec.(engine.SourceSpec); ok && engine.AcknowledgingSourceOf(spec) != nil {
-		part.Splits, part.Unknown = t.ProcessedSplits()
+		part.Splits, part.Unknown = t.Source().ProcessedSplits()
 	}
 	return part
 }

@@ -11,7 +11,7 @@ import (
 // members do the same, so the barrier or the end of the input follows the same transaction in all of them.
 func (t *task) readHeldInput(o stepInput) error {
 	endsInput := o.stopping || o.draining
-	if t.groupMember == nil || t.OpenSplitCount() == 0 || o.barrierToInject == 0 && !(endsInput && o.readSource) {
+	if t.groupMember == nil || t.Source().OpenSplitCount() == 0 || o.barrierToInject == 0 && !(endsInput && o.readSource) {
 		return nil
 	}
 
@@ -19,7 +19,7 @@ func (t *task) readHeldInput(o stepInput) error {
 	if endsInput {
 		t.groupMember.Hold()
 	}
-	if _, err := t.Poll(math.MaxInt32, math.MaxInt32); err != nil || endsInput {
+	if _, err := t.Source().Poll(math.MaxInt32, math.MaxInt32); err != nil || endsInput {
 		return err
 	}
 	if !t.groupMember.Release() {

@@ -156,8 +156,8 @@ func (t *task) step(o stepInput) (r stepResult) {
 		r.snapshot.Idle = o.stats.status.Idle || o.stats.awaitsSplits
 	}
 	r.done, r.stoppedEarly, r.inputEnded = t.Done(), t.stoppedEarly, t.IsAwaitingFinalResults()
-	r.wakeAt, r.needsSplits, r.uncappedWatermark = t.NextProcessingTime(), t.needsSplits, t.UncappedWatermark()
-	r.scriptTargetTime, _ = t.Now()
+	r.wakeAt, r.needsSplits, r.uncappedWatermark = t.NextProcessingTime(), t.needsSplits, t.Source().UncappedWatermark()
+	r.scriptTargetTime, _ = t.Source().Now()
 	r.skippedRead = t.splits != nil && !o.readSource && o.barrierToInject == 0
 	r.outOfWork = t.splits == nil || r.resumeAfter > 0 || r.needsSplits || r.skippedRead
 	r.asyncCallsAtCapacity, r.alignmentBufferLen, r.overMemoryBudget = t.AsyncCapacity() == 0, t.AlignmentBufferLen(), t.canSpill() && t.Store().OverBudget()
@@ -179,7 +179,7 @@ func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
 		t.Store().NotifyCommitted()
 	}
 	t.SetAhead(o.clockOffset)
-	t.SetWatermarkCap(o.watermarkCap)
+	t.Source().SetWatermarkCap(o.watermarkCap)
 	if err := t.processMessages(o); err != nil {
 		return false, err
 	}
@@ -196,11 +196,11 @@ func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
 		if r.resumeAfter, err = t.readSplits(o); err != nil {
 			return false, err
 		}
-		if t.progress, err = t.Progress(); err != nil {
+		if t.progress, err = t.Source().Progress(); err != nil {
 			return false, err
 		}
 		if o.reportBacklogRead {
-			if r.backlogRead, err = t.HasReadBacklog(); err != nil {
+			if r.backlogRead, err = t.Source().HasReadBacklog(); err != nil {
 				return false, err
 			}
 			// If a bounded reader asks to wait, it releases its elements by the wall clock, so its later splits have no
@@ -394,7 +394,7 @@ func (t *task) fillStats(a *stepStats, healthy bool) {
 		a.status = t.Status()
 	}
 	if t.splits != nil && healthy {
-		a.readProgress = readProgress{t.progress, t.AppendSplits(a.readProgress.splits[:0])}
+		a.readProgress = readProgress{t.progress, t.Source().AppendSplits(a.readProgress.splits[:0])}
 	}
 	if t.canSpill() {
 		a.spill = spillStats{t.spillConfig.Compressed, t.spillConfig.Evicted, t.spillConfig.Loaded, t.spillConfig.Resident, t.spillConfig.Bytes, t.spillConfig.HasThrashed}

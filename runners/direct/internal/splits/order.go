@@ -107,10 +107,10 @@ func (d *Assigner) KeepOrReturnProbedSplit(t *engine.Task, task int) (ProbeResul
 	d.mu.Lock()
 	lowest, hasUnassigned := d.minUnassignedWatermark(), d.unassignedCount() > 0
 	d.mu.Unlock()
-	if hasUnassigned && !t.EventTimesKnown(WatermarkProbeElements) {
+	if hasUnassigned && !t.Source().EventTimesKnown(WatermarkProbeElements) {
 		return ProbeInconclusive, nil
 	}
-	x, watermark, left, err := t.ReleaseSplitIfAhead(lowest)
+	x, watermark, left, err := t.Source().ReleaseSplitIfAhead(lowest)
 	if !left || err != nil {
 		return ProbeKeepReading, err
 	}

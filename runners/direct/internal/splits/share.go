@@ -63,8 +63,8 @@ func (d *Assigner) RebalanceSplit(t *engine.Task, task, batch int) error {
 	if !d.assignsOnDemand {
 		return nil
 	}
-	read := t.ReadCount()
-	residuals, turnOver := d.recordProgressAndRequestResiduals(task, read, t.MinActiveSplitWatermark())
+	read := t.Source().ReadCount()
+	residuals, turnOver := d.recordProgressAndRequestResiduals(task, read, t.Source().MinActiveSplitWatermark())
 	keepLimit := 0 // how many more elements the task may keep of its split; 0 means all
 	if turnOver {
 		keepLimit = batchesPerSplitTurn * batch
@@ -72,7 +72,7 @@ func (d *Assigner) RebalanceSplit(t *engine.Task, task, batch int) error {
 	if residuals == 0 && keepLimit == 0 {
 		return nil
 	}
-	result, err := t.SplitOffResiduals(residuals, keepLimit)
+	result, err := t.Source().SplitOffResiduals(residuals, keepLimit)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.requestedResiduals -= residuals

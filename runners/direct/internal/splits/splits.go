@@ -49,7 +49,7 @@ type Assigner struct {
 	nextTask       int              // the task that gets the next split
 	// knownSplitIDs has the IDs of all splits that an unbounded source ever had. It is nil for a bounded source.
 	knownSplitIDs map[string]bool
-	// taskWatermarks holds each task's last engine.Task.SlowestWatermark. MinTimestamp means unknown.
+	// taskWatermarks holds each task's last engine.Source.SlowestWatermark. MinTimestamp means unknown.
 	taskWatermarks []model.Timestamp
 }
 

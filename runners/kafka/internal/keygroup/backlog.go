@@ -21,7 +21,7 @@ func (g *Group) BacklogProgress() (Backlog, error) {
 			continue
 		}
 		g.host.Enter(s.ID)
-		read, err := s.task.EngineTask().HasReadBacklog()
+		read, err := s.task.EngineTask().Source().HasReadBacklog()
 		if err != nil {
 			return Backlog{}, err
 		}

@@ -70,7 +70,7 @@ func (g *Group) sourceWatermarkWithHold(s *stage, local blocks.Mark) blocks.Mark
 	r := s.reader
 	// The task's watermark never decreases, so a new split may lag behind it. Count the split as opened only once the
 	// split has caught up with that watermark.
-	if s.task.EngineTask().MinActiveSplitWatermark() >= local.Watermark {
+	if s.task.EngineTask().Source().MinActiveSplitWatermark() >= local.Watermark {
 		r.openedSplitCount = r.saved.Begun
 	}
 	if r.localWatermark = local; !g.holdsSourceWatermark(s) {

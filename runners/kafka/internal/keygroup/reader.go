@@ -102,7 +102,7 @@ func (g *Group) openReader(job *blocks.Job, s *stage, spec engine.SourceSpec) (e
 	if err == nil && g.plan.isDrained() {
 		r.growingSource, r.saved.Left, r.saved.Begun, r.saved.Dealt, r.saved.Listed = nil, nil, len(r.splits), true, true
 		r.discoveryInterval = 0
-		s.task.EngineTask().StopExpectingSplits()
+		s.task.EngineTask().Source().StopExpectingSplits()
 	}
 	for _, x := range fromStoredSplits(r.saved.Left) {
 		if err == nil {
@@ -224,12 +224,12 @@ func (g *Group) pollSource(s *stage) error {
 			}
 			r.saved.Begun++
 		}
-		before := t.EngineTask().ReadCount()
+		before := t.EngineTask().Source().ReadCount()
 		status, err := t.Poll(g.readSize.elementsToRead(g.batchSizeForRateLimits(s)))
-		polled := t.EngineTask().ReadCount() - before
+		polled := t.EngineTask().Source().ReadCount() - before
 		r.saved.Elements, g.readSize.lastReadCount = r.saved.Elements+polled, max(g.readSize.lastReadCount, int(polled))
 		g.deferral.elements += int(polled)
-		if r.activeSplitCount, r.resumeAt = t.EngineTask().OpenSplitCount(), model.MinTimestamp; status.ResumeAfter > 0 {
+		if r.activeSplitCount, r.resumeAt = t.EngineTask().Source().OpenSplitCount(), model.MinTimestamp; status.ResumeAfter > 0 {
 			r.resumeAt = max(g.now.Add(time.Microsecond), min(g.now.Add(status.ResumeAfter), t.NextProcessingTime()))
 		}
 		g.commitImmediately = g.commitImmediately || r.isDone()

@@ -58,7 +58,7 @@ func (g *Group) Status() []StageStatus {
 		l.Elements = s.task.Taken + l.Counts[s.Head].Read
 		if r := s.reader; r != nil {
 			p, _ := s.task.Progress() // the next Read returns the same error
-			l.Splits, l.Waiting, l.Done, l.Total = s.task.EngineTask().AppendSplits(nil), len(r.unopenedSplits()), p.Done, p.Total
+			l.Splits, l.Waiting, l.Done, l.Total = s.task.EngineTask().Source().AppendSplits(nil), len(r.unopenedSplits()), p.Done, p.Total
 			l.LagUnknown = !r.spec.Bounded() && (!r.saved.Dealt || len(l.Splits) == 0 && !r.isDone())
 			for _, x := range r.unopenedSplits() {
 				l.Total += x.Size

@@ -75,7 +75,7 @@ func (r *reducer[V]) Merge(a, b reduced[V]) reduced[V] {
 	return r.Add(a, b.Value)
 }
 
-// InPlace implements engine.InPlaceCombiner.
+// InPlace implements aggregation.InPlaceCombiner.
 func (r *reducer[V]) InPlace() (add func(*reduced[V], *V), merge func(into, from *reduced[V])) {
 	add = func(into *reduced[V], v *V) {
 		if r.nestedMaps != nil {

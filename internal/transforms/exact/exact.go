@@ -1,6 +1,6 @@
 // Package exact sums the values of an input with retractions, for transforms.Sum and transforms.Mean. [Add] and its related
 // functions sum floats, and [AddInt] sums 64-bit integers. An accumulator is a slice of the value type, which is nil at
-// first, as engine.Retractor requires. Its layout is stored in checkpoints.
+// first, as aggregation.Retractor requires. Its layout is stored in checkpoints.
 //
 // Invariant: a retracted value leaves no rounding error, infinity or NaN. A result is rounded once.
 package exact

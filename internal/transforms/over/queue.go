@@ -2,7 +2,7 @@ package over
 
 import "github.com/millrace/millrace/model"
 
-// An overIndex is the engine.CellIndex of a key with many elements.
+// An overIndex is the dofn.CellIndex of a key with many elements.
 type overIndex[V, A any] struct {
 	blocks overBlocks[A]
 
@@ -18,7 +18,7 @@ type overIndex[V, A any] struct {
 // maxMovedElements is the number of waiting elements up to which moving them is cheaper than queueing them.
 const maxMovedElements = 128
 
-// Flush moves all queued elements to the key's state. It implements engine.CellIndex.
+// Flush moves all queued elements to the key's state. It implements dofn.CellIndex.
 func (x *overIndex[V, A]) Flush() { x.release(model.MaxTimestamp + 1) }
 
 // release moves the queued elements before the given time to the key's state, and one more.

@@ -24,7 +24,7 @@ type stepIndex struct {
 // minIndexedValues is the number of retained values from which a key has a stepIndex for each step.
 const minIndexedValues = 16
 
-// A patternIndex is the engine.CellIndex of a key. Its last stepIndex belongs to no step: that oldestRun applies to the
+// A patternIndex is the dofn.CellIndex of a key. Its last stepIndex belongs to no step: that oldestRun applies to the
 // partial matches for which justMatched is true.
 type patternIndex struct {
 	stateful.ReadOnlyIndex

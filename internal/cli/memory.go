@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 
+	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/util/heapgoal"
 	"github.com/millrace/millrace/runners/direct"
 )
@@ -16,5 +17,6 @@ func (o Options) limitGarbage() (stop func()) {
 	if *o.StateDir == "" {
 		return func() {}
 	}
-	return heapgoal.Keep(cmp.Or(*o.StateMemory, direct.DefaultMemory) + heapBesidesState)
+	budget := cmp.Or(*o.StateMemory, direct.DefaultMemory)
+	return heapgoal.Keep(func() int64 { return budget + heapBesidesState - checkpoint.MappedBytes() })
 }

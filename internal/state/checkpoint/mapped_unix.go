@@ -14,6 +14,7 @@ func Allocate(n int) (b []byte, free func()) {
 	if n >= 64<<10 {
 		if b, err := syscall.Mmap(-1, 0, n, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE); err == nil {
 			adviseHugePages(b)
+			mappedBytes.Add(int64(n))
 			m := &memoryMapping{bytes: b}
 			m.cleanup = runtime.AddCleanup(m, unmap, b)
 			return b, m.free
@@ -33,4 +34,7 @@ func (m *memoryMapping) free() {
 	runtime.KeepAlive(m) // keep m reachable, or the GC could queue the cleanup before Stop cancels it
 }
 
-func unmap(b []byte) { _ = syscall.Munmap(b) } // fails only for unmapped memory
+func unmap(b []byte) {
+	mappedBytes.Add(-int64(len(b)))
+	_ = syscall.Munmap(b) // fails only for unmapped memory
+}

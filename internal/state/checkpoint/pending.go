@@ -58,6 +58,11 @@ const (
 	maxPendingBytes = 64 << 20
 )
 
+// pendingBytesFor lowers maxPendingBytes for a small memory budget.
+func pendingBytesFor(cacheBytes int64) int {
+	return int(min(max(cacheBytes/2, maxPendingBytes/4), maxPendingBytes))
+}
+
 func (p *pendingChanges) isEmpty() bool { return len(p.entries) == 0 && len(p.rangeDeletions) == 0 }
 
 // deletesMuch reports whether a compaction would free more space than the size of the changes suggests.

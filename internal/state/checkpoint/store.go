@@ -104,7 +104,7 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 		o.Logger = slog.Default()
 	}
 	log := o.Logger.With("state", dir)
-	s := &Store{directory: directory{newLinkingFS(fs, log), dir}, opts: o, log: log, flushThreshold: maxPendingBytes}
+	s := &Store{directory: directory{newLinkingFS(fs, log), dir}, opts: o, log: log, flushThreshold: pendingBytesFor(o.CacheBytes)}
 	s.spill.setLimits(o.CacheBytes)
 	err := s.open()
 	if err == nil {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 )
 
@@ -23,7 +24,7 @@ type stepIndex struct {
 // minIndexedValues is the number of retained values from which a key has a stepIndex for each step.
 const minIndexedValues = 16
 
-// A patternIndex is the engine.CellIndex of a key. Its last stepIndex belongs to no step: that oldestRun applies to the
+// A patternIndex is the dofn.CellIndex of a key. Its last stepIndex belongs to no step: that oldestRun applies to the
 // partial matches for which justMatched is true.
 type patternIndex struct {
 	stateful.ReadOnlyIndex
@@ -36,10 +37,10 @@ func (m *matcher) stepIndexes(s *patternState) []stepIndex {
 		stateful.DropCellIndex(m.op)
 		return nil
 	}
-	x, ok := m.op.CellIndex().(*patternIndex)
+	x, ok := dofn.CellIndexOf(m.op).(*patternIndex)
 	if !ok {
 		x = &patternIndex{steps: make([]stepIndex, len(m.steps)+1)}
-		m.op.SetCellIndex(x)
+		dofn.SetCellIndex(m.op, x)
 	}
 	return x.steps
 }

@@ -2,13 +2,14 @@ package replica
 
 import (
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
 
-// An operator has the rows of one task, and implements [engine.PackedRows]. A row needs no time of its own, so its field At
+// An operator has the rows of one task, and implements [dofn.PackedRows]. A row needs no time of its own, so its field At
 // has the generation of the edit that has written it.
 type operator[R ~string] struct {
 	op     *engine.Op
@@ -22,7 +23,7 @@ type operator[R ~string] struct {
 }
 
 func (o *operator[R]) process(m *model.Meta, e *engine.KeyedElement[R, Edit[R]]) error {
-	k, watermark := o.op.PackedKey()
+	k, watermark := dofn.PackedKey(o.op)
 	edit := &e.Value
 	old := o.rows[k]
 	isStored := old.Pane != tablerows.NoRow
@@ -61,22 +62,22 @@ func (e *Edit[R]) contradicts(isStored bool, storedGeneration int64) bool {
 	return false
 }
 
-func (o *operator[R]) sweep(e *engine.KeyedElement[R, Edit[R]]) *engine.Sweep {
+func (o *operator[R]) sweep(e *engine.KeyedElement[R, Edit[R]]) *dofn.Sweep {
 	if !e.Value.appliesToAllRows() {
 		return nil
 	}
 	edit := e.Value // the sweep may outlast the batch
-	_, watermark := o.op.PackedKey()
+	_, watermark := dofn.PackedKey(o.op)
 	deleted := tablerows.Row[R]{Said: max(e.Meta.Timestamp, watermark), Pane: tablerows.NoRow}
-	return &engine.Sweep{
+	return &dofn.Sweep{
 		Matches:  func(k backend.Entry) bool { return edit.Kind == Truncate || int64(o.rows[k].At) != edit.Generation },
 		OnRemove: func(k backend.Entry, key any) { o.replace(*key.(*R), o.rows[k], deleted) },
 	}
 }
 
-func (o *operator[R]) replay(_ *model.Meta, f *engine.KeyedFiring) (outdated bool) {
+func (o *operator[R]) replay(_ *model.Meta, f *dofn.KeyedFiring) (outdated bool) {
 	if row, ok := o.cell.Lookup(o.scope); ok {
-		o.emit(engine.FiringKey[R](f), row, false)
+		o.emit(dofn.FiringKey[R](f), row, false)
 	}
 	return false
 }

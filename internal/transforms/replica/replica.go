@@ -9,6 +9,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
@@ -93,13 +94,17 @@ func definition[R ~string](edits model.PCollection[model.KV[R, Edit[R]]], format
 	hash, hashErr := coder.HashOf[R]()
 	d.Err = errors.Join(bindErr, hashErr)
 	d.Detail = layout.String()
-	d.Spec = engine.NewKeyedExchange(&engine.KeyedSpec[R, Edit[R]]{
-		Hash: hash, Layout: layout, IsSweep: (*Edit[R]).appliesToAllRows,
-		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[R, Edit[R]] {
+	exchange := dofn.NewKeyedExchange(&dofn.KeyedSpec[R, Edit[R]]{
+		Hash: hash, Layout: layout,
+		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[R, Edit[R]] {
 			o := &operator[R]{op: op, format: format, cell: cell, scope: s}
 			o.replace, o.emit = tablerows.NewRowReplacer(op, engine.Tee[model.KV[R, R]](outs[0]))
-			return engine.KeyedCalls[R, Edit[R]]{Process: o.process, Sweep: o.sweep, Replay: o.replay, Packed: o, PackedType: reflect.TypeOf(o.rows).Elem()}
+			return dofn.KeyedCalls[R, Edit[R]]{Process: o.process, Sweep: o.sweep, Replay: o.replay, Packed: o, PackedType: reflect.TypeOf(o.rows).Elem()}
 		},
 	})
+	exchange.NewSender = func(op *engine.Op, port int) any {
+		return engine.NewBroadcastingSender(op, port, hash, (*Edit[R]).appliesToAllRows)
+	}
+	d.Spec = exchange
 	return d
 }

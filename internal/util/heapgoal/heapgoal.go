@@ -18,7 +18,7 @@ const minPercent, defaultPercent = 25, 100
 func IsConfigured() bool { return os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" }
 
 // Keep adjusts the collector after each collection, so that the heap stays within the given bytes if it can.
-func Keep(limit int64) (stop func()) {
+func Keep(limit func() int64) (stop func()) {
 	percent := []metrics.Sample{{Name: "/gc/gogc:percent"}}
 	metrics.Read(percent)
 	if IsConfigured() || percent[0].Value.Uint64() != defaultPercent {
@@ -30,7 +30,7 @@ func Keep(limit int64) (stop func()) {
 }
 
 type keeper struct {
-	limit     int64
+	limit     func() int64
 	mu        sync.Mutex
 	isStopped bool
 }
@@ -43,7 +43,7 @@ func (k *keeper) adjust() {
 	}
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(live)
-	debug.SetGCPercent(percentFor(int64(live[0].Value.Uint64()), k.limit))
+	debug.SetGCPercent(percentFor(int64(live[0].Value.Uint64()), k.limit()))
 
 	// The next collection frees this object. It has a pointer, so that it shares no allocation with others.
 	runtime.AddCleanup(new(*byte), (*keeper).adjust, k)

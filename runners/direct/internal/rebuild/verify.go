@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
@@ -67,13 +68,28 @@ func replayIfNeeded(from Source, u *compat.Upgrade, depth Depth, log *slog.Logge
 // compareDigests replays the tables. The result is nil if a sample shows that an unchanged program gives the same rows.
 func compareDigests(from Source, u *compat.Upgrade, unchanged bool, depth Depth) (*compat.Replay, error) {
 	inputs, tables, _ := u.Verifiable()
-	if unchanged && depth == Sampled && savedRows(u, inputs) > maxRowsAlwaysVerified {
+	isLarge := savedRows(u, inputs) > maxRowsAlwaysVerified
+
+	// A selective filter leaves few saved rows, however large its table is. Only a Go function justifies a scan of that table.
+	isSQL := !slices.ContainsFunc(tables, func(n *model.Node) bool { return plan.OperatorOf(n) == nil })
+	if unchanged && depth == Sampled && (isLarge || isSQL) {
 		sample, err := replayDigests(from, inputs, tables, sampledRows)
-		if err != nil || !sampleShowsChange(u, inputs, sample) {
+		if err != nil {
 			return nil, err
+		}
+		if (isLarge || estimatedRows(sample) > maxRowsAlwaysVerified) && !sampleShowsChange(u, inputs, sample) {
+			return nil, nil
 		}
 	}
 	return replayDigests(from, inputs, tables, allRows)
+}
+
+// estimatedRows returns the rows of all tables, given those of one key group.
+func estimatedRows(sample *compat.Replay) (rows int64) {
+	for _, table := range sample.Tables {
+		rows += table.Rows * backend.DefaultKeyGroups
+	}
+	return rows
 }
 
 func savedRows(u *compat.Upgrade, inputs []*describe.Input) (rows int64) {

@@ -21,7 +21,7 @@ type Layer struct {
 // Table lists the module's packages, lowest layer first. The transforms are above the engine because they instantiate
 // the engine's generic operators, and Go can instantiate generic code only where the element types are known.
 var Table = []Layer{
-	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/contents", "internal/util/flat", "internal/util/lists", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/clickhousetest", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/ctxtime", "internal/util/durable", "internal/util/peek", "internal/util/quota", "internal/util/spreadsheet", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
+	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/contents", "internal/util/flat", "internal/util/heapgoal", "internal/util/lists", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/clickhousetest", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/ctxtime", "internal/util/durable", "internal/util/peek", "internal/util/quota", "internal/util/spreadsheet", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
 	{Packages: []string{"internal/testutil/sqljob"}, Only: []string{"internal/testutil/certs"}},
 	{Packages: []string{"model"}},
 	{Packages: []string{"internal/mirror"}, Only: []string{"model"}},    // shared by connectors and runners
@@ -72,7 +72,8 @@ var Table = []Layer{
 	{Packages: []string{"internal/transforms/async", "internal/transforms/over", "internal/transforms/patterns", "internal/transforms/tablerows", "internal/transforms/timefilter"}},
 	{Packages: []string{"internal/transforms/foreignkey"}},
 	{Packages: []string{"transforms"}},
-	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}},                                                                 // a separate package, because most programs need no sketches
+	{Packages: []string{"internal/transforms/replica"}},
+	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}}, // a separate package, because most programs need no sketches
 	{Packages: []string{"internal/state/checkpoint"}, Only: []string{"internal/resolved", "internal/util/durable", "model", "model/source", "model/sink"}}, // independent of the engine
 	{Packages: []string{"internal/state/inspect"}, Only: []string{"model", "model/coder", "internal/state/binding", "internal/state/schema", "internal/state/backend", "internal/state/checkpoint"}},
 	{Packages: []string{"internal/state/msglog"}, Only: []string{"model", "model/source"}},
@@ -138,7 +139,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/sql/physical"}, Only: []string{"internal/util/lists", "model", "windowing", "triggers", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical"}}, // plans without transforms
 	{Packages: []string{"internal/sql/naming"}, Only: []string{"internal/util/lists", "model", "internal/plan", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/physical"}},
 	{Packages: []string{"internal/sql/bind"}, Only: []string{"internal/util/lists", "model", "windowing", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/naming"}},
-	{Packages: []string{"internal/sql/plan"}, Only: []string{"internal/util/lists", "model", "model/metric", "model/state", "windowing", "internal/plan", "transforms", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind"}}, // compiles to the public transforms
+	{Packages: []string{"internal/sql/plan"}, Only: []string{"internal/resolved", "internal/util/lists", "model", "model/metric", "model/state", "windowing", "internal/plan", "transforms", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind"}}, // compiles to the public transforms
 	{Packages: []string{"internal/sql/script"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
 	{Packages: []string{"internal/sql/console", "streamsql"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
 	{Packages: []string{"io/tables/internal/..."}, Except: []string{"internal/engine", "runners/direct"}, Together: true},
@@ -155,7 +156,7 @@ var Table = []Layer{
 	{Packages: []string{"testing/reference"}, Only: []string{"model", "windowing"}},
 	{Packages: []string{"testing/..."}, Together: true},
 	{Packages: []string{"internal/rehearsal"}, Only: []string{"model", "model/source", "internal/engine", "internal/state/msglog", "runners/direct", "internal/rehearsal/protocol"}},
-	{Packages: []string{"internal/cli"}, Only: []string{"internal/resolved", "internal/state/locate", "model", "internal/rehearsal", "internal/rehearsal/protocol", "internal/runner/program", "internal/util/httplimit", "runners", "runners/direct", "runners/metrics", "runners/restart", "runners/status"}},
+	{Packages: []string{"internal/cli"}, Only: []string{"internal/util/heapgoal", "internal/state/checkpoint", "internal/resolved", "internal/state/locate", "model", "internal/rehearsal", "internal/rehearsal/protocol", "internal/runner/program", "internal/util/httplimit", "runners", "runners/direct", "runners/metrics", "runners/restart", "runners/status"}},
 	{Packages: []string{"internal/cli/drivers"}, Only: []string{"internal/resolved", "model", "internal/cli", "internal/kafkautil", "runners", "runners/needs", "runners/direct", "runners/kafka"}},
 	{Packages: []string{"local"}, Only: []string{"model", "internal/cli", "runners", "runners/direct", "runners/restart", "runners/status"}},
 	{Packages: []string{"."}, Except: []string{"streamsql", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind", "internal/sql/plan", "internal/sql/script", "io/tables/..."}}, // package millrace, which links no SQL

@@ -144,3 +144,25 @@ func (g *generator) manyJoins() string {
 	return fmt.Sprintf("WITH %s SELECT %s, %s, %s, %s FROM %s WHERE %s AND %s",
 		strings.Join(views, ", "), ordinal, column(count), column(count), column(count), from, condition(), condition())
 }
+
+func TestTheLatestPlansOfFilesAndChangingTablesEqualPostgreSQL(t *testing.T) {
+	stored := readLines(t, "testdata/generated.txt")
+	for seed := *first; seed < min(*first+*queries, uint64(len(stored))); seed++ {
+		if stored[seed] == "rejected" {
+			continue
+		}
+		g := &generator{Rand: rand.New(rand.NewPCG(seed, 1))}
+		tables := []*table{g.table("a"), g.table("b"), g.table("c")}
+		sql, _ := inDialects(g.query(g.types(), 1+g.IntN(2)))
+		for _, f := range []form{asFile, asChangelog} {
+			s := script.New()
+			s.Version.Number = plan.LatestVersion
+			for _, table := range tables {
+				s.AddTable(syntax.Pos{}, table.planned(f))
+			}
+			if got, err := answerIn(s, sql, 2); err != nil || digestOf(got) != stored[seed] {
+				t.Errorf("seed %d as a %s: error %v\n%s\ngot:\n%s", seed, f, err, sql, got)
+			}
+		}
+	}
+}

@@ -13,12 +13,13 @@ import (
 // A builder adds the transforms of one statement.
 type builder struct {
 	*Catalog
-	pipeline  *model.Pipeline
-	statement Statement
-	names     *naming.Scope
-	recorded  int         // the number of the pipeline's transforms that record has visited
-	late      []*lateRows // of the operator that is being built
-	shuffles  bool        // a transform that reorders the rows has been added
+	pipeline    *model.Pipeline
+	statement   Statement
+	names       *naming.Scope
+	recorded    int         // the number of the pipeline's transforms that record has visited
+	late        []*lateRows // of the operator that is being built
+	shuffles    bool        // a transform that reorders the rows has been added
+	usesBatches bool        // an operator runs on column batches
 	// filtered is the input of the latest filter, with that filter's conditions; see [builder.rangesOf].
 	filtered filteredNode
 }
@@ -34,6 +35,7 @@ func (b *builder) build(n *physical.Node) *relation {
 	first := len(b.pipeline.Nodes())
 	r := b.buildOperator(n)
 	r.mixed = n.Mixed
+	b.usesBatches = b.usesBatches || r.input.flow != nil
 	if !n.Auxiliary {
 		b.describeOperator(first, n.Logical)
 	}

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"fmt"
+
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/syntax"
@@ -54,6 +56,22 @@ func (v *Version) record(n *model.Node) {
 	if v != nil && v.Number != 0 {
 		resolved.AttachPlanVersion(n, v.Number)
 	}
+}
+
+// Executor returns the last line of EXPLAIN.
+func (r *Result) Executor() string {
+	b := r.builder
+	engine := "stream engine"
+	if b.Version != nil && b.Version.Number != 0 {
+		engine += fmt.Sprint(", plan version ", b.Version.Number)
+	}
+	switch {
+	case !b.usesBatches:
+		return "executor: " + engine + "\n"
+	case isStatic(r.query.Node, map[*logical.Shared]bool{}):
+		return "executor: column batches\n"
+	}
+	return "executor: column batches and " + engine + "\n"
 }
 
 // A reach summarizes the inputs of a query.

@@ -275,9 +275,9 @@ func (s *Session) Explain(statement syntax.Statement) string {
 	case *syntax.Insert:
 		t, result := s.insertion(&p, st, true)
 		if warning := keyWarning(t, result); warning != "" {
-			return result.Plan + "warning: " + warning + "\n"
+			return result.Plan + "warning: " + warning + "\n" + result.Executor()
 		}
-		return result.Plan
+		return result.Plan + result.Executor()
 	case *syntax.CreateView:
 		query = st.Query
 	case *syntax.Copy:
@@ -287,5 +287,6 @@ func (s *Session) Explain(statement syntax.Statement) string {
 		statement.Fail("EXPLAIN needs a query, INSERT INTO or CREATE VIEW")
 	}
 	q, _ := s.Select(query)
-	return q.Build(&p, "query", q.Exprs, true).Plan
+	result := q.Build(&p, "query", q.Exprs, true)
+	return result.Plan + result.Executor()
 }

@@ -45,6 +45,7 @@ func ExampleExplain() {
 	//   aggregate (max(cents)) by (shop); state: bounded by the input
 	//     filter (id > 0)
 	//       read orders (id, shop, cents)
+	// executor: stream engine
 	// <nil>
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/model"
 )
 
@@ -54,7 +55,7 @@ type field struct {
 }
 
 func (f field) matches(column string) bool {
-	return strings.EqualFold(strings.ReplaceAll(f.name, "_", ""), strings.ReplaceAll(column, "_", ""))
+	return columnname.Similar(f.name, column)
 }
 
 func (f field) eval() expr.Eval {

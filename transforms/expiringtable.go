@@ -7,7 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/dofn"
-	"github.com/millrace/millrace/internal/rowcheck"
+	"github.com/millrace/millrace/internal/sourcecontract/rowcheck"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/internal/transforms/tablerows"

@@ -4,7 +4,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/rowcheck"
+	"github.com/millrace/millrace/internal/sourcecontract/rowcheck"
 	"github.com/millrace/millrace/model"
 )
 

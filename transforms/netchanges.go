@@ -3,8 +3,8 @@ package transforms
 import (
 	"slices"
 
-	"github.com/millrace/millrace/internal/netchanges"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sinkcontract/netchanges"
 	"github.com/millrace/millrace/model"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/mirror"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/millrace/millrace/internal/rowcheck"
+	"github.com/millrace/millrace/internal/sourcecontract/rowcheck"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"

@@ -21,14 +21,14 @@ type Layer struct {
 // Table lists the module's packages, lowest layer first. The transforms are above the engine because they instantiate
 // the engine's generic operators, and Go can instantiate generic code only where the element types are known.
 var Table = []Layer{
-	{Packages: []string{"internal/util/buildinfo", "internal/util/cgroup", "internal/util/contents", "internal/util/flat", "internal/util/heapgoal", "internal/util/lists", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/clickhousetest", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/ctxtime", "internal/util/durable", "internal/util/peek", "internal/util/quota", "internal/util/spreadsheet", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
+	{Packages: []string{"internal/util/backoff", "internal/util/buildinfo", "internal/util/cgroup", "internal/util/columnname", "internal/util/tempfile", "internal/util/contents", "internal/util/flat", "internal/util/heapgoal", "internal/util/lists", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/clickhousetest", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/ctxtime", "internal/util/durable", "internal/util/peek", "internal/util/quota", "internal/util/spreadsheet", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
 	{Packages: []string{"internal/testutil/sqljob"}, Only: []string{"internal/testutil/certs"}},
 	{Packages: []string{"model"}},
-	{Packages: []string{"internal/mirror"}, Only: []string{"model"}},    // shared by connectors and runners
-	{Packages: []string{"internal/rejection"}, Only: []string{"model"}}, // shared by connectors and runners
-	{Packages: []string{"internal/testutil/rowstore"}, Only: []string{"internal/rejection"}},
-	{Packages: []string{"internal/netchanges"}, Only: []string{}},
-	{Packages: []string{"internal/rowcheck"}, Only: []string{"model"}},
+	{Packages: []string{"internal/sinkcontract/mirror"}, Only: []string{"model"}},    // shared by connectors and runners
+	{Packages: []string{"internal/sinkcontract/rejection"}, Only: []string{"model"}}, // shared by connectors and runners
+	{Packages: []string{"internal/testutil/rowstore"}, Only: []string{"internal/sinkcontract/rejection"}},
+	{Packages: []string{"internal/sinkcontract/netchanges"}, Only: []string{}},
+	{Packages: []string{"internal/sourcecontract/rowcheck"}, Only: []string{"model"}},
 	{Packages: []string{"internal/rehearsal/protocol"}, Only: []string{"model"}},
 	{Packages: []string{"internal/util/typename", "internal/util/slicepool", "internal/util/splitmix"}, Only: []string{}},
 	{Packages: []string{"model/coder"}, Only: []string{"internal/util/typename"}}, // independent of the pipeline graph
@@ -38,7 +38,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/util/timestats"}, Only: []string{"model", "internal/util/ctxlog"}},
 	{Packages: []string{"internal/util/stamping"}, Only: []string{"model"}},
 	{Packages: []string{"model/source", "model/sink"}, Only: []string{"model", "internal/util/stamping", "internal/util/timestats"}},
-	{Packages: []string{"internal/sourcegroup"}, Only: []string{"model/source"}}, // shared by connectors and the direct runner
+	{Packages: []string{"internal/sourcecontract/sourcegroup"}, Only: []string{"model/source"}}, // shared by connectors and the direct runner
 	{Packages: []string{"windowing", "triggers"}, Only: []string{"model", "internal/util/plural"}},
 	{Packages: []string{"internal/plan"}, Only: []string{"model", "internal/util/typename"}}, // independent of execution
 	{Packages: []string{"internal/state/lineage"}, Only: []string{"model", "internal/plan", "internal/util/typename"}},
@@ -63,7 +63,7 @@ var Table = []Layer{
 		Packages: []string{"internal/upgrade"},
 		Only:     []string{"model", "internal/util/lists", "internal/plan", "internal/resolved", "internal/state/lineage"},
 	},
-	{Packages: []string{"internal/upgrade/explain"}, Only: []string{"internal/util/plural", "internal/mirror", "internal/upgrade"}},
+	{Packages: []string{"internal/upgrade/explain"}, Only: []string{"internal/util/plural", "internal/sinkcontract/mirror", "internal/upgrade"}},
 	{Packages: []string{"internal/upgrade/describe"}, Except: []string{"internal/state/backend", "internal/upgrade/explain"}},
 	{Packages: []string{"internal/runner/blocks"}}, // uses tasks, but not transforms
 	{Packages: []string{"internal/runner/failingrows"}, Only: []string{"model", "internal/plan", "internal/engine", "internal/state/lineage", "internal/runner/blocks"}},
@@ -93,7 +93,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}},                                                                                                                                                                       // a test pipeline that uses only the public API
 	{Packages: []string{"internal/runner/diagnostics"}, Only: []string{"model", "model/source", "internal/util/timestats", "internal/util/plural", "internal/util/stalls", "internal/util/typename", "triggers", "internal/plan", "internal/state/lineage", "internal/engine", "runners"}}, // independent of any specific runner
 	{Packages: []string{"internal/state/compat"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/env", "internal/runner/control", "internal/state/remote", "objectstore"}},                                                                                      // independent of any specific runner
-	{Packages: []string{"runners/needs"}, Only: []string{"model", "model/source", "internal/mirror", "internal/sourcegroup", "internal/plan", "internal/engine", "internal/state/msglog", "runners"}},
+	{Packages: []string{"runners/needs"}, Only: []string{"model", "model/source", "internal/sinkcontract/mirror", "internal/sourcecontract/sourcegroup", "internal/plan", "internal/engine", "internal/state/msglog", "runners"}},
 	{Packages: []string{"internal/runner/commit"}, Only: []string{"model/sink"}},
 	{Packages: []string{"runners/restart"}, Only: []string{"model", "model/source"}},
 	{Packages: []string{"runners/metrics"}, Only: []string{"model", "internal/util/buildinfo", "runners"}},                                                                       // depends on reports, not on specific runners
@@ -102,20 +102,20 @@ var Table = []Layer{
 	{Packages: []string{"runners/direct/internal/splits"}, Only: []string{"model", "model/source", "internal/engine"}},                                                           // independent of the scheduler
 	{ // independent of storage, commits and requests
 		Packages: []string{"runners/direct/internal/scheduler"},
-		Only:     []string{"model", "model/source", "internal/util/plural", "internal/plan", "internal/state/backend", "internal/engine", "internal/runner/env", "runners", "internal/runner/diagnostics", "internal/runner/poison", "internal/sourcegroup", "runners/direct/internal/splits"},
+		Only:     []string{"model", "model/source", "internal/util/plural", "internal/plan", "internal/state/backend", "internal/engine", "internal/runner/env", "runners", "internal/runner/diagnostics", "internal/runner/poison", "internal/sourcecontract/sourcegroup", "runners/direct/internal/splits"},
 	},
-	{Packages: []string{"runners/direct/internal/rebuild"}, Only: []string{"model", "internal/mirror", "internal/plan", "internal/state/backend", "internal/engine", "internal/state/checkpoint", "internal/state/compat", "internal/upgrade", "internal/upgrade/describe", "internal/runner/poison", "internal/runner/totals", "runners"}}, // independent of scheduling and sinks
-	{Packages: []string{"runners/direct/internal/checkpointer"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/fnapi", "internal/runner/diagnostics"}},                                                                                                                                                          // independent of scheduling
+	{Packages: []string{"runners/direct/internal/rebuild"}, Only: []string{"model", "internal/sinkcontract/mirror", "internal/plan", "internal/state/backend", "internal/engine", "internal/state/checkpoint", "internal/state/compat", "internal/upgrade", "internal/upgrade/describe", "internal/runner/poison", "internal/runner/totals", "runners"}}, // independent of scheduling and sinks
+	{Packages: []string{"runners/direct/internal/checkpointer"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/fnapi", "internal/runner/diagnostics"}},                                                                                                                                                                       // independent of scheduling
 	{Packages: []string{"runners/direct", "runners/distributed"}},
 	{Packages: []string{"savepoint"}},
 	{Packages: []string{"internal/kafkautil"}, Only: []string{"internal/util/stalls"}}, // independent of pipelines
 	{Packages: []string{"runners/kafka/internal/changelog"}, Only: []string{}},         // independent of log contents
-	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"internal/resolved", "model", "model/coder", "internal/plan", "internal/engine", "internal/mirror", "internal/state/lineage", "internal/state/compat", "internal/upgrade", "internal/upgrade/describe", "internal/util/lists", "internal/runner/blocks", "runners"}},
+	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"internal/resolved", "model", "model/coder", "internal/plan", "internal/engine", "internal/sinkcontract/mirror", "internal/state/lineage", "internal/state/compat", "internal/upgrade", "internal/upgrade/describe", "internal/util/lists", "internal/runner/blocks", "runners"}},
 	{Packages: []string{"runners/kafka/internal/assign"}, Only: []string{}},
 	{Packages: []string{"runners/kafka/internal/localstate"}, Only: []string{"internal/state/backend", "internal/runner/blocks", "runners/kafka/internal/changelog"}},
 	{ // independent of the Kafka client
 		Packages: []string{"runners/kafka/internal/keygroup"},
-		Only:     []string{"model", "model/source", "internal/util/quota", "internal/plan", "internal/state/lineage", "internal/engine", "internal/runner/totals", "internal/runner/poison", "internal/runner/blocks", "internal/runner/failingrows", "internal/runner/commit", "internal/rejection", "internal/upgrade", "runners/kafka/internal/changelog", "runners/kafka/internal/versions"},
+		Only:     []string{"model", "model/source", "internal/util/quota", "internal/plan", "internal/state/lineage", "internal/engine", "internal/runner/totals", "internal/runner/poison", "internal/runner/blocks", "internal/runner/failingrows", "internal/runner/commit", "internal/sinkcontract/rejection", "internal/upgrade", "runners/kafka/internal/changelog", "runners/kafka/internal/versions"},
 	},
 	{Packages: []string{"runners/kafka/internal/savepoints"}, Except: []string{"transforms", "runners/direct", "internal/kafkautil"}}, // independent of the Kafka client
 	{Packages: []string{"runners/kafka"}, Except: []string{"transforms", "runners/direct"}},
@@ -124,10 +124,10 @@ var Table = []Layer{
 	{Packages: []string{"io/message"}, Only: []string{"model", "model/source", "model/sink", "transforms", "io/internal/..."}},
 	{Packages: []string{"io/message/avrocodec", "io/message/protocodec"}, Only: []string{"io/message"}},
 	{Packages: []string{"io/inbox", "io/outbox"}, Except: []string{"runners/direct"}},
-	{Packages: []string{"io/mirrorsink"}, Only: []string{"internal/mirror"}},
+	{Packages: []string{"io/mirrorsink"}, Only: []string{"internal/sinkcontract/mirror"}},
 	{Packages: []string{"io/icebergio/internal/tablesink"}, Only: []string{"model", "io/mirrorsink", "model/sink"}},
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},
-	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio", "io/internal/jsondecode", "io/internal/schemaregistry", "io/message", "io/message/avrocodec", "internal/rowcheck", "internal/util/ctxlog"}}, // a separate package, because most programs need none of its formats
+	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio", "io/internal/jsondecode", "io/internal/schemaregistry", "io/message", "io/message/avrocodec", "internal/sourcecontract/rowcheck", "internal/util/ctxlog"}}, // a separate package, because most programs need none of its formats
 	{Packages: []string{"internal/sql/syntax", "internal/sql/value"}, Only: []string{"internal/util/usercode"}},
 	{Packages: []string{"internal/sql/vector"}, Only: []string{"model", "internal/sql/value"}},
 	{Packages: []string{"internal/sql/spill"}, Only: []string{"internal/util/flat", "internal/util/usercode"}},

@@ -19,8 +19,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/internal/mirror"
-	"github.com/millrace/millrace/internal/rejection"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
+	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 	"github.com/millrace/millrace/io/internal/rejects"
@@ -396,6 +396,3 @@ func (w rowWriter[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
 	}
 	return w.Writer.Write(ctx, &r, m)
 }
-
-// fold returns a name in lower case and without underscores.
-func fold(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -18,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxtime"
 )
 
@@ -72,12 +72,13 @@ func (c *client) insert(ctx context.Context, settings url.Values, rows []byte) e
 // post makes a request, with retries. The server can fail after it has sent status 200, so succeeded checks the body.
 func (c *client) post(ctx context.Context, settings url.Values, encoding string, body []byte, succeeded func(response []byte) bool) error {
 	deadline := time.Now().Add(c.retryFor)
-	for backoff := 100 * time.Millisecond; ; backoff = min(2*backoff, 10*time.Second) {
+	delays := backoff.Exponential{First: 100 * time.Millisecond, Max: 10 * time.Second}
+	for attempt := 1; ; attempt++ {
 		err := c.postOnce(ctx, settings, encoding, body, succeeded)
 		if e := (serverError{}); err == nil || errors.As(err, &e) && !e.isTemporary() {
 			return err
 		}
-		delay := backoff/2 + rand.N(backoff/2)
+		delay := delays.Jittered(attempt)
 		if delay > time.Until(deadline) {
 			return fmt.Errorf("still failing after retries for up to %v: %w", c.retryFor, err)
 		}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/millrace/millrace/internal/rejection"
+	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	ch "github.com/millrace/millrace/internal/testutil/clickhousetest"
 	"github.com/millrace/millrace/internal/testutil/rowstore"
 	"github.com/millrace/millrace/io/clickhouseio"

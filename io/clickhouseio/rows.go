@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 )
 
@@ -31,7 +32,7 @@ func indexColumns(list []columnInfo, converterOf func(columnInfo) converter) col
 		if converterOf != nil {
 			exact[c.Name].convert = converterOf(c)
 		}
-		all[fold(c.Name)] = exact[c.Name]
+		all[columnname.Fold(c.Name)] = exact[c.Name]
 	}
 	maps.Copy(all, exact) // an exact name takes precedence
 	return all
@@ -42,7 +43,7 @@ func (columns columnsByName) find(name string) *column {
 	if c := columns[name]; c != nil {
 		return c
 	}
-	return columns[fold(name)]
+	return columns[columnname.Fold(name)]
 }
 
 func marshalObject[T any](v *T) ([]byte, error) {
@@ -61,7 +62,7 @@ func appendKey(dst, object []byte, key []string) (_ []byte, missing string) {
 			if string(name) == column {
 				found = value
 				break
-			} else if fold(string(name)) == fold(column) {
+			} else if columnname.Fold(string(name)) == columnname.Fold(column) {
 				found = value
 			}
 		}

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/millrace/millrace/internal/util/columnname"
 )
 
 // A table is the result of inspecting a ClickHouse table. It is immutable.
@@ -200,7 +202,7 @@ func inspect(ctx context.Context, c *client, name string, key []string, document
 		return columnConverter(c.Type, rules.inside(c.Name))
 	})
 	for i, name := range key {
-		if slices.ContainsFunc(columns, func(c columnInfo) bool { return c.Name != name && fold(c.Name) == fold(name) }) {
+		if slices.ContainsFunc(columns, func(c columnInfo) bool { return c.Name != name && columnname.Fold(c.Name) == columnname.Fold(name) }) {
 			t.ambiguousKeys = append(t.ambiguousKeys, name)
 		}
 		if c := t.columns[name]; c != nil && strings.Contains(c.Type, "Date") && !strings.Contains(c.Type, "DateTime") {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 )
 
@@ -40,7 +41,7 @@ func (r valueRules) inside(name string) valueRules {
 	paths := r.documents
 	r.documents = nil
 	for _, path := range paths {
-		if len(path) > 0 && fold(path[0]) == fold(name) {
+		if len(path) > 0 && columnname.Fold(path[0]) == columnname.Fold(name) {
 			r.documents = append(r.documents, path[1:])
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/millrace/millrace/internal/rejection"
+	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/testutil/rowstore"
 	"github.com/millrace/millrace/io/httpio"
 	"github.com/millrace/millrace/io/outbox"

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"mime"
 	"net/http"
 	"net/url"
@@ -21,7 +20,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	rowrejection "github.com/millrace/millrace/internal/rejection"
+	rowrejection "github.com/millrace/millrace/internal/sinkcontract/rejection"
+	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/io/message"
@@ -244,8 +244,10 @@ type postClient struct {
 func (p *postClient) post(ctx context.Context, key string, body []byte) error {
 	deadline := time.Now().Add(p.retryTimeout)
 	err := errors.New("the server's Retry-After has not elapsed")
-	for backoff := time.Duration(0); ; backoff = min(max(2*backoff, 100*time.Millisecond), 10*time.Second) {
-		delay, requested := backoff/2+rand.N(backoff/2+1), time.Until(time.Unix(0, p.retryAfterUnixNanos.Load()))
+	delays := backoff.Exponential{First: 100 * time.Millisecond, Max: 10 * time.Second}
+	for failures := 0; ; failures++ {
+		delay := delays.Jittered(failures)
+		requested := time.Until(time.Unix(0, p.retryAfterUnixNanos.Load()))
 		if requested > p.retryTimeout {
 			return fmt.Errorf("%w; Retry-After ends in %v, so set SinkOptions.RetryFor to at least that to wait for it", err, requested.Truncate(time.Second)+time.Second)
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/kafkautil"
-	"github.com/millrace/millrace/internal/mirror"
-	"github.com/millrace/millrace/internal/rowcheck"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
+	"github.com/millrace/millrace/internal/sourcecontract/rowcheck"
 	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"

@@ -7,7 +7,7 @@ package mirrorsink
 import (
 	"context"
 
-	"github.com/millrace/millrace/internal/mirror"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 )
 
 // A Declaration marks the sink that embeds it as a mirror. The zero value declares nothing.

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 	"math/bits"
-	"os"
 	"slices"
 
 	"github.com/parquet-go/parquet-go"
 
+	"github.com/millrace/millrace/internal/util/tempfile"
 	"github.com/millrace/millrace/io/internal/filesink"
 	"github.com/millrace/millrace/io/internal/records"
 )
@@ -23,17 +23,16 @@ type decimalFitter struct {
 	opts    WriteOptions
 	leaves  []leafColumn    // of the received rows, which may start with a change column
 	widths  []*decimalWidth // by leaf; nil for other types
-	staged  *os.File
+	staged  *tempfile.File
 	batches []int // the size of each write to the staged file
 	size    int64
 }
 
 func newDecimalFitter(to io.Writer, columns []records.Column, opts WriteOptions) (filesink.Body, error) {
-	staged, err := os.CreateTemp("", "millrace-parquet-")
+	staged, err := tempfile.Create("parquet")
 	if err != nil {
 		return nil, stagingError(err)
 	}
-	_ = os.Remove(staged.Name()) // so that an abandoned file leaves nothing; fails on Windows
 
 	f := &decimalFitter{to: to, columns: slices.Clone(columns), opts: opts, staged: staged}
 	f.leaves = recordLayout(columns, opts.ChangeColumn).leaves
@@ -82,7 +81,6 @@ func (f *decimalFitter) Write(cells []byte) (int, error) {
 func (f *decimalFitter) Size() int64 { return f.size }
 
 func (f *decimalFitter) End() error {
-	defer os.Remove(f.staged.Name())
 	defer f.staged.Close()
 	for _, w := range f.widths {
 		if w != nil {

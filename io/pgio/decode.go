@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/millrace/millrace/internal/util/columnname"
 )
 
 // A field is a struct field of the row type that maps to a column.
@@ -77,7 +79,7 @@ func (f field) columnIndex(columns []string) int {
 		return i
 	}
 	return slices.IndexFunc(columns, func(c string) bool {
-		return strings.EqualFold(strings.ReplaceAll(c, "_", ""), strings.ReplaceAll(name, "_", ""))
+		return columnname.Similar(c, name)
 	})
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/rejection"
+	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 )
 
 // This file decides whether a row has caused an error. It lists the errors that rows cause, so that an unknown error

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/millrace/millrace/internal/rejection"
+	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/io/internal/commitbuffer"

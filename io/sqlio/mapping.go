@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/millrace/millrace/internal/util/columnname"
 )
 
 // A field is a struct field that maps to a column.
@@ -138,7 +140,7 @@ func (r *relation) findColumn(name string) (*sql.ColumnType, error) {
 		if c.Name() == name {
 			return c, nil
 		}
-		if similarNames(c.Name(), name) {
+		if columnname.Similar(c.Name(), name) {
 			similar = append(similar, c)
 		}
 		names = append(names, c.Name())
@@ -154,12 +156,7 @@ func indexOfColumn(fields []field, column string) int {
 	if i := slices.IndexFunc(fields, func(f field) bool { return f.column == column }); i >= 0 {
 		return i
 	}
-	return slices.IndexFunc(fields, func(f field) bool { return similarNames(f.column, column) })
-}
-
-// similarNames reports whether two names are equal, ignoring case and underscores.
-func similarNames(a, b string) bool {
-	return strings.EqualFold(strings.ReplaceAll(a, "_", ""), strings.ReplaceAll(b, "_", ""))
+	return slices.IndexFunc(fields, func(f field) bool { return columnname.Similar(f.column, column) })
 }
 
 // scanDestinations returns pointers to the mapped fields of *row, for [sql.Rows.Scan].

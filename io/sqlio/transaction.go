@@ -8,7 +8,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/millrace/millrace/internal/rejection"
+	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 )
 

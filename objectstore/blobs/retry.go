@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"regexp"
 	"time"
 
+	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxtime"
 )
 
@@ -72,6 +72,5 @@ func backOff(ctx context.Context, attempt int) bool {
 	if attempt >= maxAttempts {
 		return false
 	}
-	half := firstBackoff << (attempt - 1) / 2
-	return ctxtime.Sleep(ctx, half+rand.N(half))
+	return ctxtime.Sleep(ctx, backoff.Exponential{First: firstBackoff, Max: time.Minute}.Jittered(attempt))
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/diagnostics"
 	"github.com/millrace/millrace/internal/runner/totals"
-	"github.com/millrace/millrace/internal/sourcegroup"
+	"github.com/millrace/millrace/internal/sourcecontract/sourcegroup"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/checkpointer"

@@ -11,9 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/internal/mirror"
 	"github.com/millrace/millrace/internal/rehearsal/protocol"
 	"github.com/millrace/millrace/internal/runner/diagnostics"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
+	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/model"
@@ -194,7 +195,7 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 		if faults++; s.transactionCount.Load() > 0 {
 			faults = 1
 		}
-		delay := min(50*time.Millisecond<<min(faults, 10), 5*time.Second)
+		delay := backoff.Exponential{First: 100 * time.Millisecond, Max: 5 * time.Second}.After(faults)
 		switch reason := ""; {
 		case errors.Is(err, kerr.InconsistentGroupProtocol) && e != nil && e.alreadyDone != nil && e.alreadyDone():
 			return nil

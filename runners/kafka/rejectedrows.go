@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/internal/rejection"
 	"github.com/millrace/millrace/internal/runner/poison"
+	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
 

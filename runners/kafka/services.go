@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
@@ -36,7 +37,8 @@ func (r Runner) awaitCluster(ctx context.Context, try func(context.Context) erro
 		}
 	}()
 	var last error
-	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+	delays := backoff.Exponential{First: 100 * time.Millisecond, Max: 2 * time.Second}
+	for attempt := 1; ; attempt++ {
 		err := try(limit)
 		if err == nil || limit.Err() == nil && !isUnavailable(err) {
 			return err
@@ -47,7 +49,7 @@ func (r Runner) awaitCluster(ctx context.Context, try func(context.Context) erro
 		if last == nil || limit.Err() == nil { // the error of an interrupted attempt is less informative
 			last = err
 		}
-		if ctxtime.Sleep(limit, pause) {
+		if ctxtime.Sleep(limit, delays.After(attempt)) {
 			continue
 		}
 		select {

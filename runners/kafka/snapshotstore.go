@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
@@ -61,7 +62,8 @@ func (a *application) snapshotObjectPrefix(group int) string {
 func (u *groupWorker) uploadSnapshot(x *pendingSnapshot, write func(io.Writer) error) error {
 	s := u.s
 	name := fmt.Sprintf("%s%d-%s", s.snapshotObjectPrefix(u.index), x.Step, randomHex(8))
-	for pause := s.TransactionEvery; ; pause = min(2*pause, time.Minute) {
+	for attempt := 1; ; attempt++ {
+		pause := backoff.Exponential{First: s.TransactionEvery, Max: time.Minute}.After(attempt)
 		stored, written := changelog.SnapshotRef{Name: name}, make(chan error, 1)
 		r, w := io.Pipe()
 		go func() {

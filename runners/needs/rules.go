@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/mirror"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/sourcegroup"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
+	"github.com/millrace/millrace/internal/sourcecontract/sourcegroup"
 	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"

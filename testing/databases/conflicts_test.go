@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/rejection"
+	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/testutil/rowstore"
 	"github.com/millrace/millrace/io/sqlio"
 	"github.com/millrace/millrace/model"

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/millrace/millrace/internal/mirror"
-	"github.com/millrace/millrace/internal/rejection"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
+	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/transforms"

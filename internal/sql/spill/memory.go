@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/millrace/millrace/internal/util/tempfile"
 	"github.com/millrace/millrace/internal/util/usercode"
 )
 
@@ -28,10 +29,8 @@ type Memory struct {
 	waiting, tables atomic.Int64
 
 	mu      sync.Mutex
-	file    *os.File // nil until a chunk is written
+	file    *tempfile.File // nil until a chunk is written
 	written int64
-	// leftover is the name of the file, if the system could not remove it while it was open.
-	leftover string
 }
 
 // NewMemory returns a Memory with the given budget in bytes. 0 means 1 GiB.
@@ -80,11 +79,7 @@ func (m *Memory) Close() error {
 	if m.file == nil {
 		return nil
 	}
-	err := m.file.Close()
-	if m.leftover != "" {
-		return os.Remove(m.leftover)
-	}
-	return err
+	return m.file.Close()
 }
 
 // A chunk is a list of records, in memory or in the file.
@@ -107,18 +102,13 @@ func (m *Memory) put(b []byte) chunk {
 }
 
 // allocate returns a part of the file that no other chunk uses.
-func (m *Memory) allocate(size int) (file *os.File, offset int64) {
+func (m *Memory) allocate(size int) (file *tempfile.File, offset int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.file == nil {
-		created, err := os.CreateTemp("", "millrace-spill-*")
+		created, err := tempfile.Create("spill")
 		check(err)
 		m.file = created
-
-		// An open file without a name disappears with the process, however that ends.
-		if os.Remove(created.Name()) != nil {
-			m.leftover = created.Name()
-		}
 	}
 	offset = m.written
 	m.written += int64(size)

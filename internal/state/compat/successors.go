@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/sourcegroup"
+	"github.com/millrace/millrace/internal/sourcecontract/sourcegroup"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/model/source"

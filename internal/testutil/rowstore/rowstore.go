@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/millrace/millrace/internal/rejection"
+	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 )
 
 // A Store implements [rejection.Store]. Its fields may be used between commits.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/transforms/failure"
+	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/quota"
 	"github.com/millrace/millrace/model"
 )
@@ -369,10 +370,7 @@ const maxBackoff = time.Minute
 
 // retryBackoff returns the backoff after the nth attempt, with jitter.
 func (a *asyncCalls) retryBackoff(n int) time.Duration {
-	d := a.config.Pause
-	for ; n > 1 && d < maxBackoff; n-- {
-		d = min(2*d, maxBackoff)
-	}
+	d := backoff.Exponential{First: a.config.Pause, Max: maxBackoff}.After(max(n, 1))
 	return d - time.Duration(a.random(int64(d/2)+1))
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/dofn"
-	"github.com/millrace/millrace/internal/mirror"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/internal/util/ctxlog"

@@ -7,10 +7,10 @@ import (
 	"cmp"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/mirror"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/resolved"
-	"github.com/millrace/millrace/internal/sourcegroup"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
+	"github.com/millrace/millrace/internal/sourcecontract/sourcegroup"
 	"github.com/millrace/millrace/internal/state/lineage"
 	"github.com/millrace/millrace/internal/state/schema"
 	"github.com/millrace/millrace/internal/upgrade"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/mirror"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/internal/util/plural"

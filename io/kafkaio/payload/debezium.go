@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millrace/millrace/internal/rowcheck"
+	"github.com/millrace/millrace/internal/sourcecontract/rowcheck"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 	"github.com/millrace/millrace/io/kafkaio"

@@ -11,7 +11,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/millrace/millrace/internal/rowcheck"
+	"github.com/millrace/millrace/internal/sourcecontract/rowcheck"
 )
 
 // unavailableValuePlaceholder is the default of Debezium's unavailable.value.placeholder.

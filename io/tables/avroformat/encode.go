@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/avro"
 
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/io/tables/internal/logical"
 	"github.com/millrace/millrace/io/tables/internal/schemas"
-	"github.com/millrace/millrace/io/tables/internal/service"
 )
 
 // AppendBinary implements [schemas.Codec].
@@ -155,7 +155,7 @@ func (n *node) encodeRecord(b []byte, object string) (_ []byte, err error) {
 		}
 		i := slices.IndexFunc(n.Fields, func(f avro.SchemaField) bool { return f.Name == key })
 		if i < 0 {
-			i = slices.IndexFunc(n.Fields, func(f avro.SchemaField) bool { return service.Fold(f.Name) == service.Fold(key) })
+			i = slices.IndexFunc(n.Fields, func(f avro.SchemaField) bool { return columnname.Fold(f.Name) == columnname.Fold(key) })
 		}
 		if i < 0 {
 			i = slices.IndexFunc(n.Fields, func(f avro.SchemaField) bool { return slices.Contains(f.Aliases, key) })

@@ -9,17 +9,17 @@ import (
 	"github.com/twmb/avro"
 
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/io/tables/internal/logical"
 	"github.com/millrace/millrace/io/tables/internal/schemas"
-	"github.com/millrace/millrace/io/tables/internal/service"
 )
 
 // labelBranches gives a label to each record of a union that has the same fields as another, because their JSON would not
 // tell them apart. The record is copied, so that it has no label elsewhere in the schema.
 func (n *node) labelBranches() {
 	fieldsOf := func(record *node) []string {
-		names := lists.Map(record.Fields, func(f avro.SchemaField) string { return service.Fold(f.Name) })
+		names := lists.Map(record.Fields, func(f avro.SchemaField) string { return columnname.Fold(f.Name) })
 		slices.Sort(names)
 		return names
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/io/sqlio"
 	"github.com/millrace/millrace/io/tables/internal/service"
 	"github.com/millrace/millrace/model"
@@ -59,7 +60,7 @@ func read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input
 	}
 	var shown []int // the columns that identify a row in an error
 	for i, c := range columns {
-		if slices.ContainsFunc(append(key[:len(key):len(key)], poll), func(k string) bool { return service.Fold(k) == service.Fold(c) }) {
+		if slices.ContainsFunc(append(key[:len(key):len(key)], poll), func(k string) bool { return columnname.Fold(k) == columnname.Fold(c) }) {
 			shown = append(shown, i)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/tables/internal/logical"
 	"github.com/millrace/millrace/io/tables/internal/service"
@@ -51,7 +52,7 @@ var unknownSchema = new(connectSchema)
 func (s *connectSchema) field(name string) *connectSchema {
 	i := slices.IndexFunc(s.Fields, func(f *connectSchema) bool { return f != nil && f.Field == name })
 	if i < 0 {
-		i = slices.IndexFunc(s.Fields, func(f *connectSchema) bool { return f != nil && service.Fold(f.Field) == service.Fold(name) })
+		i = slices.IndexFunc(s.Fields, func(f *connectSchema) bool { return f != nil && columnname.Fold(f.Field) == columnname.Fold(name) })
 	}
 	if i < 0 {
 		return unknownSchema

@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/tables/internal/keyholders"
 	"github.com/millrace/millrace/io/tables/internal/service"
@@ -200,7 +200,7 @@ func (d *decoder) isPartial(v *envelope) bool {
 func (d *decoder) isKeyField(name string) bool {
 	return slices.ContainsFunc(d.keyColumns, func(i int) bool {
 		column := d.table.Columns[i].Name
-		return column == name || strings.EqualFold(strings.ReplaceAll(column, "_", ""), strings.ReplaceAll(name, "_", ""))
+		return column == name || columnname.Similar(column, name)
 	})
 }
 

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/io/tables/internal/logical"
-	"github.com/millrace/millrace/io/tables/internal/service"
 )
 
 // AppendBinary implements [schemas.Codec]. It respells the object as Protobuf's own JSON, which the library checks.
@@ -87,7 +87,7 @@ func fieldOf(m protoreflect.MessageDescriptor, column string) protoreflect.Field
 		return f
 	}
 	for i := range fields.Len() {
-		if service.Fold(string(fields.Get(i).Name())) == service.Fold(column) {
+		if columnname.Fold(string(fields.Get(i).Name())) == columnname.Fold(column) {
 			return fields.Get(i)
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/io/tables/internal/logical"
-	"github.com/millrace/millrace/io/tables/internal/service"
 )
 
 // This file finds the field or default for each column.
@@ -146,7 +146,7 @@ func (r resolver) checkName(path string, c Column, f *Field, m match) error {
 	if !c.IsUsed {
 		return nil
 	}
-	isSimilar := func(o *Field) bool { return service.Fold(o.Name) == service.Fold(c.Name) }
+	isSimilar := func(o *Field) bool { return columnname.Fold(o.Name) == columnname.Fold(c.Name) }
 	if f.Name != c.Name && isSimilar(f) && m.writer.find(func(o *Field) bool { return o != f && isSimilar(o) }) != nil {
 		return fmt.Errorf("several fields match column %s; declare it with the exact name, such as \"%s\"", path+c.Name, f.Name)
 	}

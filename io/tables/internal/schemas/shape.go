@@ -3,7 +3,7 @@ package schemas
 import (
 	"slices"
 
-	"github.com/millrace/millrace/io/tables/internal/service"
+	"github.com/millrace/millrace/internal/util/columnname"
 )
 
 // A Kind is a class of the types of Avro and Protobuf.
@@ -74,7 +74,7 @@ func (s *Shape) named(name string) *Field {
 
 // fieldFor returns the field that matches a column by its name or an alias, or nil. An exact match is preferred.
 func (s *Shape) fieldFor(column string) *Field {
-	isSimilar := func(name string) bool { return service.Fold(name) == service.Fold(column) }
+	isSimilar := func(name string) bool { return columnname.Fold(name) == columnname.Fold(column) }
 	for _, matches := range []func(*Field) bool{
 		func(f *Field) bool { return f.Name == column },
 		func(f *Field) bool { return slices.Contains(f.Aliases, column) },

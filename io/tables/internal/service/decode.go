@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 	"github.com/millrace/millrace/io/message"
@@ -40,14 +41,11 @@ func NewDecoder(t *script.Table) *Decoder {
 		}
 		if !t.IsMetadata(i) {
 			d.exact[c.Name] = i
-			d.similar[Fold(c.Name)] = i
+			d.similar[columnname.Fold(c.Name)] = i
 		}
 	}
 	return d
 }
-
-// Fold returns a name in lower case and without underscores.
-func Fold(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
 
 // Object returns the JSON object in b, with which it shares memory.
 func Object(b []byte) (string, error) {
@@ -99,7 +97,7 @@ func (d *Decoder) matchColumns(members []string, object string) ([]string, error
 		if _, ok := d.exact[key]; ok {
 			continue
 		}
-		i, ok := d.similar[Fold(key)]
+		i, ok := d.similar[columnname.Fold(key)]
 		if ok && members[i] == "" {
 			members[i] = member
 		} else if ok && members[i] != member && value.Member(object, d.table.Columns[i].Name) == "" {
@@ -134,7 +132,7 @@ func (d *Decoder) Row(ctx context.Context, members []string, object string) (val
 func (d *Decoder) suggest(column, object string) string {
 	var others []string
 	for key := range value.Members(object) {
-		if _, ok := d.similar[Fold(key)]; !ok {
+		if _, ok := d.similar[columnname.Fold(key)]; !ok {
 			others = append(others, key)
 		}
 	}

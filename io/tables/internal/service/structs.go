@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/io/tables/internal/logical"
 )
 
@@ -73,10 +74,10 @@ func similarField(t value.Type, object, name string) (string, error) {
 	if found != "" {
 		return found, nil
 	}
-	folded := Fold(name)
+	folded := columnname.Fold(name)
 	for key, member := range value.Members(object) {
 		isDeclared := slices.ContainsFunc(t.Fields, func(f value.Field) bool { return strings.EqualFold(f.Name, key) })
-		if isDeclared || Fold(key) != folded {
+		if isDeclared || columnname.Fold(key) != folded {
 			continue
 		}
 		if found != "" && found != member {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/sourcegroup"
+	"github.com/millrace/millrace/internal/sourcecontract/sourcegroup"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"

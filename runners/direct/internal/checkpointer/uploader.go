@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/remote"
+	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/internal/util/plural"
 	"github.com/millrace/millrace/objectstore"
@@ -200,7 +201,8 @@ func (s *uploader) awaitUpload(ctx context.Context, id uint64, timeout time.Dura
 }
 
 func (s *uploader) runUploadLoop(ctx context.Context, store *checkpoint.Store) {
-	pause := s.minBackoff
+	delays := backoff.Exponential{First: s.minBackoff, Max: maxUploadBackoff}
+	failures := 0
 	for {
 		w, ok := s.awaitNextUpload(ctx)
 		if !ok {
@@ -211,11 +213,11 @@ func (s *uploader) runUploadLoop(ctx context.Context, store *checkpoint.Store) {
 			return
 		}
 		if err == nil {
-			pause = s.minBackoff
+			failures = 0
 			continue
 		}
-		ctxtime.Sleep(ctx, pause)
-		pause = min(2*pause, max(maxUploadBackoff, s.minBackoff))
+		failures++
+		ctxtime.Sleep(ctx, delays.After(failures))
 	}
 }
 

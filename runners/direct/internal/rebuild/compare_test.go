@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/millrace/millrace/internal/mirror"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 )
 
 // A keySet is a destination in memory, whose rows are their keys.

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/runner/diagnostics"
 	"github.com/millrace/millrace/internal/runner/env"
 	"github.com/millrace/millrace/internal/runner/poison"
-	"github.com/millrace/millrace/internal/sourcegroup"
+	"github.com/millrace/millrace/internal/sourcecontract/sourcegroup"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct/internal/splits"

@@ -5,7 +5,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/millrace/millrace/internal/mirror"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/sql/expr"
 	sqlplan "github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/mirror"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/state/lineage"

@@ -6,7 +6,8 @@ import (
 	"encoding/gob"
 	"fmt"
 	"io"
-	"os"
+
+	"github.com/millrace/millrace/internal/util/tempfile"
 )
 
 // A key group's output is sent in the transaction that has its state, and that state is consistent only between two
@@ -17,12 +18,11 @@ const maxResidentOutputBytes = 16 << 20
 
 // An Overflow holds the records that precede those in [CommitBatch.Sent], or the blocks that precede those in a sink's buffer.
 type Overflow struct {
-	file         *os.File
-	needsRemoval bool
-	encoder      *gob.Encoder
-	parts        int
-	bytes        int // the output that has been moved here
-	loggedBytes  int // the first bytes of a sink's blocks, which the changelog already has
+	file        *tempfile.File
+	encoder     *gob.Encoder
+	parts       int
+	bytes       int // the output that has been moved here
+	loggedBytes int // the first bytes of a sink's blocks, which the changelog already has
 }
 
 // An overflowPart has the fields Sent and SentElements of a [CommitBatch], or the chunks of a blockBuffer as Records[0].
@@ -33,11 +33,11 @@ type overflowPart struct {
 
 // newOverflow returns nil if it cannot create a file. A worker need not have a writable directory, if it has enough memory.
 func newOverflow() *Overflow {
-	file, err := os.CreateTemp("", "millrace-output-")
+	file, err := tempfile.Create("output")
 	if err != nil {
 		return nil
 	}
-	return &Overflow{file: file, needsRemoval: os.Remove(file.Name()) != nil, encoder: gob.NewEncoder(file)}
+	return &Overflow{file: file, encoder: gob.NewEncoder(file)}
 }
 
 func (o *Overflow) add(part overflowPart) error {
@@ -157,7 +157,4 @@ func (o *Overflow) release() {
 		return
 	}
 	_ = o.file.Close()
-	if o.needsRemoval {
-		_ = os.Remove(o.file.Name())
-	}
 }

@@ -3,7 +3,7 @@ package versions
 import (
 	"slices"
 
-	"github.com/millrace/millrace/internal/mirror"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/model"
 )

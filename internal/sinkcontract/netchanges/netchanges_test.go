@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/millrace/millrace/internal/netchanges"
+	"github.com/millrace/millrace/internal/sinkcontract/netchanges"
 )
 
 // Each limit is tried: one that spills every change, one that spills some, and one that spills none.

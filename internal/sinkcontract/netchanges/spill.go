@@ -3,19 +3,18 @@ package netchanges
 import (
 	"bufio"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/millrace/millrace/internal/util/tempfile"
 )
 
 // A spillFile is a temporary file of sorted runs. It is never read after a restart, so it is not a stored format.
 type spillFile struct {
-	file *os.File // nil until the first run
-	// needsRemoval is set if the system cannot remove an open file. Otherwise not even a killed process leaves the file.
-	needsRemoval bool
-	ends         []int64 // the offset after each run
-	size         int64
+	file *tempfile.File // nil until the first run
+	ends []int64        // the offset after each run
+	size int64
 }
 
 func spillError(err error) error {
@@ -28,12 +27,11 @@ func appendField(dst, field []byte) []byte {
 
 func (s *spillFile) write(sorted []*Change) error {
 	if s.file == nil {
-		f, err := os.CreateTemp("", "millrace-changes-")
+		f, err := tempfile.Create("changes")
 		if err != nil {
 			return spillError(err)
 		}
 		s.file = f
-		s.needsRemoval = os.Remove(f.Name()) != nil
 	}
 	w := bufio.NewWriter(s.file)
 	var record []byte
@@ -97,9 +95,6 @@ func (s *spillFile) close() error {
 		return nil
 	}
 	err := s.file.Close()
-	if s.needsRemoval {
-		err = errors.Join(err, os.Remove(s.file.Name()))
-	}
 	*s = spillFile{}
 	return err
 }

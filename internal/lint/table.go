@@ -56,7 +56,6 @@ var Table = []Layer{
 	{Packages: []string{"internal/upgrade/explain"}, Only: []string{"internal/util/plural", "internal/mirror", "internal/upgrade"}},
 	{Packages: []string{"internal/upgrade/describe"}, Except: []string{"internal/state/backend", "internal/upgrade/explain"}},
 	{Packages: []string{"internal/runner/blocks"}}, // uses tasks, but not transforms
-	{Packages: []string{"internal/runner/failingrows"}, Only: []string{"model", "internal/plan", "internal/engine", "internal/state/lineage", "internal/runner/blocks"}},
 	{Packages: []string{"internal/transforms/exact", "internal/transforms/failure"}, Only: []string{}},
 	{Packages: []string{"internal/transforms/deepcopy", "internal/transforms/stateful"}},
 	{Packages: []string{"internal/transforms/async", "internal/transforms/over", "internal/transforms/patterns", "internal/transforms/tablerows", "internal/transforms/timefilter"}},
@@ -79,7 +78,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/runner/trace"}, Only: []string{"model", "internal/util/oneline"}},                                                             // plain data, independent of the engine
 	{Packages: []string{"internal/runner/inspect"}, Only: []string{"model", "model/coder", "internal/util/typename", "internal/util/valuetext", "internal/plan", "internal/engine", "internal/runner/query", "internal/runner/trace"}},
 	{Packages: []string{"queries"}, Only: []string{"model", "model/coder", "internal/engine", "internal/runner/query", "runners", "windowing"}},
-	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}},                                                                                                                                                                       // a test pipeline that uses only the public API
+	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}}, // a test pipeline that uses only the public API
 	{Packages: []string{"internal/runner/diagnostics"}, Only: []string{"model", "model/source", "internal/util/timestats", "internal/util/plural", "internal/util/stalls", "internal/util/typename", "triggers", "internal/plan", "internal/state/lineage", "internal/engine", "runners"}}, // independent of any specific runner
 	{Packages: []string{"internal/state/compat"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/env", "internal/runner/control", "internal/state/remote", "objectstore"}},                                                                                      // independent of any specific runner
 	{Packages: []string{"runners/needs"}, Only: []string{"model", "model/source", "internal/mirror", "internal/sourcegroup", "internal/plan", "internal/engine", "internal/state/msglog", "runners"}},
@@ -88,7 +87,8 @@ var Table = []Layer{
 	{Packages: []string{"runners/metrics"}, Only: []string{"model", "internal/util/buildinfo", "runners"}},                                                                       // depends on reports, not on specific runners
 	{Packages: []string{"runners/status"}, Only: []string{"model", "internal/util/buildinfo", "internal/util/httplimit", "runners", "internal/runner/trace", "runners/metrics"}}, // depends on reports and query results, not on specific runners
 	{Packages: []string{"internal/runner/poison"}, Only: []string{"model", "internal/engine", "internal/runner/totals"}},                                                         // independent of quarantine storage
-	{Packages: []string{"runners/direct/internal/splits"}, Only: []string{"model", "model/source", "internal/engine"}},                                                           // independent of the scheduler
+	{Packages: []string{"internal/runner/failingrows"}, Only: []string{"internal/runner/poison", "internal/runner/totals", "model", "internal/plan", "internal/engine", "internal/state/lineage", "internal/runner/blocks"}},
+	{Packages: []string{"runners/direct/internal/splits"}, Only: []string{"model", "model/source", "internal/engine"}}, // independent of the scheduler
 	{ // independent of storage, commits and requests
 		Packages: []string{"runners/direct/internal/scheduler"},
 		Only:     []string{"model", "model/source", "internal/util/plural", "internal/plan", "internal/state/backend", "internal/engine", "internal/runner/env", "runners", "internal/runner/diagnostics", "internal/runner/poison", "internal/sourcegroup", "runners/direct/internal/splits"},

@@ -40,6 +40,9 @@ type Snapshotting interface {
 // source, which must use the database and the log of the former one.
 type Successor interface {
 	// Succeed is called in each attempt, before the job changes its state or its sinks. Replaced has the splits of the source
-	// that this one replaces, or is nil. Dropped has those of all dropped sources, of any connector.
+	// that this one replaces, or is nil. Dropped has those of the sources, of any connector, whose input is no longer read.
 	Succeed(ctx context.Context, replaced, dropped []source.Split) error
+	// ReleaseDropped releases what those sources hold on their servers, or logs how to. The Kafka runner calls it once the
+	// former program has stopped for good. After BeginAttempt, a member does so itself when it is opened.
+	ReleaseDropped(ctx context.Context)
 }

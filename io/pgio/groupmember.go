@@ -100,9 +100,20 @@ func (m *memberSource) Splits(ctx context.Context, hint int) ([]source.Split, er
 }
 
 func (m *memberSource) Open(ctx context.Context, split source.Split) (source.Reader[textChange], error) {
+	r, err := m.openUnchecked(ctx, split)
+	if err != nil || m.checkTexts == nil {
+		return r, err
+	}
+	return &checkingReader{Reader: r, check: m.checkTexts}, nil
+}
+
+func (m *memberSource) openUnchecked(ctx context.Context, split source.Split) (source.Reader[textChange], error) {
 	p, err := parseMemberPosition(split)
 	if err != nil {
 		return nil, m.wrapError(err)
+	}
+	if m.group.attempt.Load() != nil {
+		m.ReleaseDropped(ctx)
 	}
 	a := m.sharingAttempt()
 	hasOwnSlot := p.SharedSlot == "" && !p.Unread

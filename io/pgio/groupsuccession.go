@@ -84,8 +84,7 @@ func (s *groupStream) unpublishRemovedTables(ctx context.Context, src *sharedSou
 			continue
 		}
 		if err := src.unpublish(ctx, p.position); err != nil {
-			ctxlog.FromContext(ctx).Warn("a table that the job no longer reads is still published", "publication", src.Publication, "error", err,
-				"to do", "have the publication's owner run ALTER PUBLICATION with DROP TABLE")
+			warnStillPublished(ctx, src.Publication, err)
 		}
 	}
 }
@@ -105,15 +104,56 @@ func (s *sharedSource) unpublish(ctx context.Context, p position) error {
 		}
 	}
 
+	return dropFromPublication(ctx, db, p, s.Publication, s.Slot)
+}
+
+// ReleaseDropped implements sourcegroup.Successor for the removed tables that had slots of their own.
+func (m *memberSource) ReleaseDropped(ctx context.Context) {
+	if m.index > 0 {
+		return
+	}
+	for _, p := range m.dropped {
+		isInUse := slices.ContainsFunc(m.group.members, func(o *memberSource) bool { return o.Slot == p.OwnSlot || o.Publication == p.OwnSlot })
+		if p.SharedSlot != "" || p.OwnSlot == "" || isInUse {
+			continue
+		}
+
+		// Dropping a slot cannot be undone, so it is left to the user.
+		ctxlog.FromContext(ctx).Warn("the slot of a table that the job no longer reads retains WAL", "slot", p.OwnSlot, "location", p.Location,
+			"to do", fmt.Sprintf("run SELECT pg_drop_replication_slot('%s')", p.OwnSlot))
+		if err := m.unpublishFromOwnSlot(ctx, p.position); err != nil {
+			warnStillPublished(ctx, p.OwnSlot, err)
+		}
+	}
+}
+
+// unpublishFromOwnSlot removes the table of a position from the publication that has the name of its slot.
+func (m *memberSource) unpublishFromOwnSlot(ctx context.Context, p position) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	db, err := m.connect(ctx, false)
+	if err != nil {
+		return err
+	}
+	defer db.close()
+	return dropFromPublication(ctx, db, p, p.OwnSlot, p.OwnSlot)
+}
+
+func warnStillPublished(ctx context.Context, publication string, err error) {
+	ctxlog.FromContext(ctx).Warn("a table that the job no longer reads is still published", "publication", publication, "error", err,
+		"to do", "have the publication's owner run ALTER PUBLICATION with DROP TABLE")
+}
+
+func dropFromPublication(ctx context.Context, db conn, p position, publication, slot string) error {
 	// The server and the slot show that this is the database of the position.
 	name, err := db.queryRow(ctx, `SELECT prrelid::regclass FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid
 		WHERE pubname = $1 AND prrelid = $2 AND (pg_control_system()).system_identifier = $3
 		AND EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $4 AND database = current_database())`,
-		s.Publication, fmt.Sprint(p.Table), p.Cluster, s.Slot)
+		publication, fmt.Sprint(p.Table), p.Cluster, slot)
 	if err != nil || name == nil {
 		return err
 	}
-	drop := "ALTER PUBLICATION " + quoteIdentifier(s.Publication) + " DROP TABLE ONLY " + name[0]
+	drop := "ALTER PUBLICATION " + quoteIdentifier(publication) + " DROP TABLE ONLY " + name[0]
 	if err := db.exec(ctx, drop); err != nil {
 		return fmt.Errorf("%s: %w", drop, err)
 	}

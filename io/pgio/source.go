@@ -3,6 +3,7 @@ package pgio
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,6 +28,8 @@ type capture struct {
 	// sharedRowType is the row type of a table of a shared slot, whose rows are decoded into interface values. It is nil
 	// for other captures.
 	sharedRowType reflect.Type
+	// checkTexts is TextColumns.Check.
+	checkTexts func([]sql.NullString) error
 	*slotUse
 }
 
@@ -149,6 +152,8 @@ type position struct {
 
 	// Location is the table's database and schema. Older positions lack it.
 	Location string `json:"location,omitempty"`
+	// OwnSlot is the slot through which the table alone was last read. Older positions lack it.
+	OwnSlot string `json:"own_slot,omitempty"`
 }
 
 // forAnotherTable returns the fields of p that describe its slot.
@@ -216,6 +221,7 @@ func (s *cdcSource[T]) Open(ctx context.Context, split source.Split) (source.Rea
 	if err != nil {
 		return nil, s.wrapError(err)
 	}
+	p.OwnSlot = s.Slot
 	if s.rereadIsRequested(p) {
 		s.rereadNow(ctx, &p, rereadRequested)
 	}

@@ -19,6 +19,9 @@ type TextColumns struct {
 	// MayBeDropped lets the job continue if a column outside the key is dropped or renamed. The table is then read again,
 	// and the column's text is one for which [IsDropped] reports true.
 	MayBeDropped bool
+	// Check, if set, receives each new row of a table of a [SlotGroup] before the source emits it. An error fails the source,
+	// so no runner stores the row. An unchanged large value may be NULL.
+	Check func([]sql.NullString) error
 }
 
 // TextUpserts is like [Upserts] for columns that are known only at run time: -> PCollection[KV[K, *[]sql.NullString]]. A
@@ -33,6 +36,7 @@ func TextUpserts[K comparable](p *model.Pipeline, o Options, columns TextColumns
 
 func newTextCapture(o Options, columns TextColumns) *capture {
 	c := newCapture[struct{}](o)
+	c.checkTexts = columns.Check
 	for i, name := range columns.Names {
 		inKey := slices.Contains(columns.Key, i)
 		c.fields = append(c.fields, field{name: name, isText: true, inKey: inKey, optional: columns.MayBeDropped && !inKey})

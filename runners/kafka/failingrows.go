@@ -28,6 +28,16 @@ type savedFailingRows struct {
 	ByKeyGroup map[int]json.RawMessage `json:"byKeyGroup"`
 }
 
+// quarantineFailingRows commits the quarantine of the rows that still fail when no record is in flight. It reports false if
+// the session has ended.
+func (s *session) quarantineFailingRows() bool {
+	for _, u := range s.ownedGroupWorkers() {
+		u.runOnGroupGoroutine(s.ctx, func() { u.group.QuarantineFailingRows() })
+	}
+	_, ok := s.awaitIdle()
+	return ok
+}
+
 // exportKeyGroup passes the state of a key group to a savepoint.
 func (s *session) exportKeyGroup(u *groupWorker, to keygroup.ExportTarget) error {
 	rows, err := u.group.ExportFailingRows(func(n *model.Node) bool { return s.upgrade != nil && isComputedFromTables(n) })

@@ -90,15 +90,23 @@ func (a *application) checkFunctions(ctx context.Context, all []*versions.Versio
 // changelogReadAttempts limits the reads of a changelog whose owner may replace its snapshot meanwhile.
 const changelogReadAttempts = 3
 
-func (a *application) checkKeyGroupFunctions(ctx context.Context, plan *keygroup.Plan, group int32) (_ []planner.Finding, err error) {
-	var state changelog.RecoveredState
+// readRunningState returns the state of a key group that another worker may own.
+func (a *application) readRunningState(ctx context.Context, group int32) (state changelog.RecoveredState, err error) {
 	for range changelogReadAttempts {
 		state, err = a.readStableState(ctx, group)
 		if err == nil {
-			return keygroup.CheckFunctions(ctx, plan, int(group), state)
+			break
 		}
 	}
-	return nil, err
+	return state, err
+}
+
+func (a *application) checkKeyGroupFunctions(ctx context.Context, plan *keygroup.Plan, group int32) ([]planner.Finding, error) {
+	state, err := a.readRunningState(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	return keygroup.CheckFunctions(ctx, plan, int(group), state)
 }
 
 // readStableState returns a key group's state before any open transaction. It does not wait for such a transaction,

@@ -130,6 +130,9 @@ func (j *job) openAndRun(ctx context.Context) error {
 	if err != nil {
 		return j.addRemedyToError(err)
 	}
+	if err := a.handOverSources(ctx, all); err != nil {
+		return j.addRemedyToError(err)
+	}
 	if len(all) == 1 && from == nil { // the first start, also after a reset
 		mirror.WarnOfEarlierRows(ctx, j.Logger, j.pipeline, "the application is new, and the Kafka runner does not read destinations")
 	}

@@ -97,7 +97,7 @@ func (s *session) runMaintenance() {
 // writeSavepoint writes a savepoint. It first waits until all in-flight records are processed and committed, so that the key
 // groups have a consistent state.
 func (s *session) writeSavepoint() error {
-	if _, ok := s.awaitIdle(); !ok {
+	if _, ok := s.awaitIdle(); !ok || !s.quarantineFailingRows() {
 		return nil
 	}
 	err := savepoints.Write(s.SaveTo, s.job.pipeline, time.Now(), func(to keygroup.ExportTarget) (err error) {

@@ -142,6 +142,7 @@ func (a *application) recordCurrentVersion(ctx context.Context) (*keygroup.Plan,
 			return nil, fmt.Errorf("writing to topic %s: %w", a.plansTopic(), a.addRequiredACLToError(err, "WRITE"))
 		}
 		a.advanceVersionsTopicEnd(written.Offset + 1)
+		a.releaseDroppedSources(ctx, a.blocks.Plan.Pipeline)
 		if versions.RaisesLevel(all) {
 			a.Logger.Warn("the application now has stored forms that earlier releases of Millrace cannot read", "format level", current.Level,
 				"to do", "nothing; to roll back, restore a savepoint of the earlier release")

@@ -206,14 +206,14 @@ func TestRejectedRowsAreQuarantinedOnceAcrossRebalances(t *testing.T) {
 	}
 }
 
-func TestARejectedRowThatConflictsIsRetriedFirst(t *testing.T) {
+func TestARejectedRowThatConflictsIsNeverQuarantined(t *testing.T) {
 	for name, c := range map[string]struct {
 		stored     changelog.Values
 		isResolved bool
 		want       string // the ledger and the number of new records, after 30, 50 and 90 seconds
 	}{
 		"resolved":   {isResolved: true, want: "[] 0, [bad good] 0, [bad good] 0"},
-		"unresolved": {want: "[] 0, [] 0, [good] 1"},
+		"unresolved": {want: "[] 0, [] 0, failed, [] 0"},
 		"stored sample": {
 			stored: changelog.Values{"rejected ledger" + versions.SinkStageSuffix: {[]byte("\"other\"\n\"bad\"\n")}},
 			want:   "[good] 0, [good] 0, [good] 0",
@@ -250,7 +250,12 @@ func TestARejectedRowThatConflictsIsRetriedFirst(t *testing.T) {
 				if batch == nil {
 					continue
 				}
-				must(g.NotifyCommitted(false))
+				err = g.NotifyCommitted(false)
+				if err != nil && strings.Contains(err.Error(), "drop the constraint") {
+					got = append(got, "failed")
+					break
+				}
+				must(err)
 				for _, record := range append(batch.Sent[0], plan.BroadcastRecords(nil, []*keygroup.CommitBatch{batch}, false)...) {
 					must(g.ProcessRecordAt(g.Next(), record, 0))
 				}

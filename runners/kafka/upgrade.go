@@ -160,7 +160,11 @@ func (u *upgrade) rebuild(ctx context.Context, run OfflineRun) error {
 		return err
 	}
 	u.progress.Program = u.program(ctx)
-	return errors.Join(from.Diff.Err(u.runner.AllowDropped), from.Check(u.progress.KeyGroups), from.Close(), u.checkStillLocked(ctx))
+	if err := errors.Join(from.Diff.Err(u.runner.AllowDropped), from.Check(u.progress.KeyGroups), from.Close(), u.checkStillLocked(ctx)); err != nil {
+		return err
+	}
+	u.runner.releaseDroppedSources(ctx, u.pipeline)
+	return nil
 }
 
 // deleteOldState deletes the topics of the application, except for the one that holds the lock.

@@ -8,17 +8,24 @@ import (
 // maxNamedRows bounds the saved size if all rows of a large table fail. Further rows are only counted.
 const maxNamedRows = 100
 
+// maxRowsToQuarantine replaces that bound for rows that may be quarantined, which needs their errors.
+const maxRowsToQuarantine = 1000
+
 // Rows describes the withheld rows of one transform. The JSON keys are a stored format.
 type Rows struct {
 	// Named has an entry for each error, which shows the row. Others counts the remaining rows, and has the error of one
 	// of them, which may have been retracted.
 	Named  []row `json:"named,omitempty"`
 	Others row   `json:"others,omitzero"`
+	// Quarantined has the rows that no longer count as failing. Their retractions still fail, and are withheld.
+	Quarantined []row `json:"quarantined,omitempty"`
 }
 
 type row struct {
 	Error string `json:"error"`
 	Count int64  `json:"count"`
+	// Key is the row's key in a quarantine ledger. It is "" if quarantine was disabled, or if different rows have the error.
+	Key string `json:"key,omitempty"`
 	// checks is the number of checks at which the row has failed, since its input has loaded.
 	checks int
 }
@@ -32,14 +39,16 @@ func (f *Rows) count() int64 {
 }
 
 // add counts a row, or with a count of -1 its retraction.
-func (f *Rows) add(text string, count int64) {
-	i := slices.IndexFunc(f.Named, func(r row) bool { return r.Error == text })
+func (f *Rows) add(text, key string, count int64) {
+	limit := maxNamedRows
+	if key != "" {
+		limit = maxRowsToQuarantine
+	}
 	switch {
-	case i >= 0:
-		f.Named[i].Count += count
-		f.Named = slices.DeleteFunc(f.Named, func(r row) bool { return r.Count == 0 })
-	case count > 0 && len(f.Named) < maxNamedRows:
-		f.Named = append(f.Named, row{Error: text, Count: count})
+	case count < 0 && f.retractQuarantined(text):
+	case addToListed(&f.Named, row{Error: text, Key: key, Count: count}):
+	case count > 0 && len(f.Named) < limit:
+		f.Named = append(f.Named, row{Error: text, Key: key, Count: count})
 	default:
 		f.Others.Count += count
 		f.Others.Error = text
@@ -52,6 +61,27 @@ func (f *Rows) add(text string, count int64) {
 	if f.Others.Count == 0 || f.count() == 0 {
 		f.Others = row{}
 	}
+}
+
+func indexOf(rows []row, text string) int {
+	return slices.IndexFunc(rows, func(r row) bool { return r.Error == text })
+}
+
+// addToListed adds the count of r to the row with its error, and reports whether there is one.
+func addToListed(rows *[]row, r row) bool {
+	i := indexOf(*rows, r.Error)
+	if i < 0 {
+		return false
+	}
+	listed := &(*rows)[i]
+	listed.Count += r.Count
+	if r.Count > 0 && r.Key != listed.Key {
+		listed.Key = ""
+	}
+	if listed.Count == 0 {
+		*rows = slices.Delete(*rows, i, i+1)
+	}
+	return true
 }
 
 // oldest returns the row that has failed for the longest time. The count of f must not be zero.
@@ -67,7 +97,7 @@ func (f *Rows) oldest() row {
 // keepAges copies the number of checks of each row that also is in former.
 func (f *Rows) keepAges(former Rows) {
 	for i, now := range f.Named {
-		at := slices.IndexFunc(former.Named, func(r row) bool { return r.Error == now.Error })
+		at := indexOf(former.Named, now.Error)
 		if at >= 0 {
 			f.Named[i].checks = former.Named[at].checks
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/internal/state/lineage"
 	"github.com/millrace/millrace/model"
 )
@@ -34,6 +35,8 @@ type Policy struct {
 	Grace time.Duration
 	// AfterGrace and AfterInput say what to do if a row still fails after that time, or when the input has ended.
 	AfterGrace, AfterInput string
+	// Quarantine, if set, receives those rows, and the job continues. The runner must commit their records with [Tracker.Saved].
+	Quarantine func(engine.QuarantinedElement)
 }
 
 // Saved has the failing rows of a key group by the names of their transforms. Its JSON encoding is a stored format.
@@ -51,10 +54,10 @@ type Tracker struct {
 // A withholder is a transform that may withhold rows.
 type withholder struct {
 	Rows
-	node          *model.Node
-	stage         int
-	restoredCount int64
-	wasLogged     bool
+	node            *model.Node
+	stage           int
+	hasRestoredRows bool
+	wasLogged       bool
 }
 
 func (w *withholder) errorWith(text, advice string) error {
@@ -93,11 +96,14 @@ func (t *Tracker) Restore(saved Saved, log *slog.Logger) {
 		rows := renamed[w.node.Name]
 		rows.keepAges(w.Rows)
 		w.Rows = rows
-		w.restoredCount = w.count()
+		w.hasRestoredRows = !w.isEmpty()
 		delete(renamed, w.node.Name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(renamed)) {
 		rows := renamed[name]
+		if rows.count() == 0 { // its rows are in quarantine
+			continue
+		}
 		log.Warn("a removed transform had failing rows, which its results lack", "transform", name, "rows", rows.count(), "failure", rows.oldest().Error)
 	}
 }
@@ -106,13 +112,14 @@ func (t *Tracker) Restore(saved Saved, log *slog.Logger) {
 func (t *Tracker) Saved() Saved {
 	var all Saved
 	for _, w := range t.withholders {
-		if w.count() <= 0 {
+		rows := w.outsideLedger()
+		if rows.isEmpty() {
 			continue
 		}
 		if all == nil {
 			all = Saved{}
 		}
-		all[w.node.Name] = w.Rows
+		all[w.node.Name] = rows
 	}
 	return all
 }
@@ -129,20 +136,16 @@ func (t *Tracker) withholderOf(n *model.Node) *withholder {
 // HasRestoredRows reports whether n withheld rows at the time of Restore.
 func (t *Tracker) HasRestoredRows(n *model.Node) bool {
 	w := t.withholderOf(n)
-	return w != nil && w.restoredCount > 0
+	return w != nil && w.hasRestoredRows
 }
 
-// MayWithhold implements engine.Config.MayWithhold. Quarantine takes precedence, except that it has no record of the rows
-// that are withheld already, and would fail on their retractions.
-func (t *Tracker) MayWithhold(n *model.Node) bool {
-	if t.job.NewPoisonFilter != nil {
-		return t.HasRestoredRows(n)
-	}
-	return t.withholderOf(n) != nil
-}
+// MayWithhold implements engine.Config.MayWithhold.
+func (t *Tracker) MayWithhold(n *model.Node) bool { return t.withholderOf(n) != nil }
 
 // Add implements engine.Config.OnRowFailure.
-func (t *Tracker) Add(f engine.RowFailure) { t.withholderOf(f.Node).add(f.Err.Err.Error(), f.Count) }
+func (t *Tracker) Add(f engine.RowFailure) {
+	t.withholderOf(f.Node).add(f.Err.Err.Error(), poison.LedgerKeyOf(f.Element), f.Count)
+}
 
 // VisitCounts calls visit with the number of failing rows of each transform that may withhold rows.
 func (t *Tracker) VisitCounts(visit func(stage int, n *model.Node, rows int64)) {
@@ -181,6 +184,11 @@ func (t *Tracker) Check(now model.Timestamp, hasLoaded func(stage int) bool, log
 		if w.Others.Count > 0 {
 			w.Others.checks++
 		}
+		t.quarantine(w, int(t.policy.Grace/checkInterval)+1)
+		if w.count() <= 0 {
+			continue
+		}
+
 		oldest := w.oldest()
 		age := time.Duration(oldest.checks-1) * checkInterval
 		if age >= t.policy.Grace {
@@ -188,8 +196,12 @@ func (t *Tracker) Check(now model.Timestamp, hasLoaded func(stage int) bool, log
 		}
 		if age >= warningDelay && !w.wasLogged {
 			w.wasLogged = true
+			effect := "the job fails"
+			if t.policy.Quarantine != nil {
+				effect = "it is quarantined"
+			}
 			log.Warn("a row fails, and the results lack it until it changes", "transform", w.node.Name, "group", t.group, "rows", w.count(), "failure", oldest.Error,
-				"to do", fmt.Sprintf("correct the row in its source; the job fails if the row stays for %v", t.policy.Grace))
+				"to do", fmt.Sprintf("correct the row in its source; %s if the row stays for %v", effect, t.policy.Grace))
 		}
 	}
 	return nil
@@ -198,6 +210,9 @@ func (t *Tracker) Check(now model.Timestamp, hasLoaded func(stage int) bool, log
 // CheckCommit returns an error if no retraction can correct the results.
 func (t *Tracker) CheckCommit(hasEnded func(stage int) bool) error {
 	for _, w := range t.withholders {
+		if hasEnded(w.stage) {
+			t.quarantine(w, 0)
+		}
 		switch count := w.count(); {
 		case count < 0:
 			return w.errorWith(w.Others.Error, "the query fails on the retraction of a row that it has accepted before an edit; undo the edit, or make the query handle the row")
@@ -211,8 +226,8 @@ func (t *Tracker) CheckCommit(hasEnded func(stage int) bool) error {
 // CheckExport returns an error if results that are saved without the Tracker would lack a row for good.
 func (t *Tracker) CheckExport(isRecomputed func(*model.Node) bool) error {
 	for _, w := range t.withholders {
-		if w.count() > 0 && !isRecomputed(w.node) {
-			return w.errorWith(w.oldest().Error, "the saved results would lack this row; correct the row in its source, and run the workers until they have read the correction")
+		if rows := w.outsideLedger(); !rows.isEmpty() && !isRecomputed(w.node) {
+			return w.errorWith(rows.example(), "the saved results would lack this row; correct the row in its source, and run the workers until they have read the correction")
 		}
 	}
 	return nil

@@ -59,6 +59,14 @@ func ledgerKey(m *model.Meta, digest string) string {
 	return fmt.Sprintf("%d %d %d %x", int64(m.Timestamp), int64(m.Window.Start), int64(m.Window.End), digest)
 }
 
+// LedgerKeyOf returns the stored key of a failed element, or "" if a ledger cannot recognize its retraction.
+func LedgerKeyOf(e *engine.FailedElement) string {
+	if e == nil || e.Digest == "" {
+		return ""
+	}
+	return ledgerKey(&model.Meta{Timestamp: e.Timestamp, Window: e.Err.Window}, e.Digest)
+}
+
 func (l *Ledger) adjustCount(s timestampBucket, key string, n int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -97,6 +105,9 @@ func (l *Ledger) removeRetractedElement(op *engine.Op, m *model.Meta, element re
 	}
 	sum, _ := elementDigest(element) // on error, the digest matches no entry
 	key := ledgerKey(m, sum)
+	if entries[key] == 0 && m.Window.IsZero() { // LedgerKeyOf has the window even if it is not assigned
+		key = ledgerKey(&model.Meta{Timestamp: m.Timestamp, Window: model.GlobalWindow}, sum)
+	}
 	if entries[key] == 0 {
 		return false
 	}

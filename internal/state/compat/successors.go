@@ -28,7 +28,9 @@ func (u *Upgrade) HandOverSources(ctx context.Context) error {
 
 		var replaced, all []source.Split
 		for _, s := range dropped {
-			all = append(all, s.Splits...)
+			if !u.stillReadsInputOf(s.Name) {
+				all = append(all, s.Splits...)
+			}
 			if u.old.ReadsTableOf(s.Name, u.job.Nodes[n.ID]) {
 				replaced = s.Splits
 			}
@@ -38,4 +40,10 @@ func (u *Upgrade) HandOverSources(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// stillReadsInputOf reports whether another source has the input of a dropped one.
+func (u *Upgrade) stillReadsInputOf(source string) bool {
+	i := slices.IndexFunc(u.old.Transforms, func(t upgrade.Transform) bool { return t.Name == source })
+	return i >= 0 && slices.ContainsFunc(u.job.Nodes, func(n *upgrade.Node) bool { return n.Description == u.old.Transforms[i].Description })
 }

@@ -107,3 +107,26 @@ func TestFailingRowsMoveWithTheirKeyGroups(t *testing.T) {
 	first.Stop()
 	a.succeeds(sharesQuery, "-save-to", filepath.Join(t.TempDir(), "state"))
 }
+
+func TestWorkersQuarantineOnlyTheRowsThatKeepFailing(t *testing.T) {
+	t.Parallel()
+	a := application{cluster: newCluster(t)}
+	a.produce(`1|{"shop": "a", "cents": 100, "items": 0}`, `2|{"shop": "a", "cents": 8, "items": 0}`)
+	job := a.start(sharesQuery, "-quarantine-after", "1")
+	job.AwaitOutput("a row fails, and the results lack it")
+	a.produce(`1|{"shop": "a", "cents": 100, "items": 2}`)
+	job.AwaitOutput("an element is quarantined")
+	job.Stop()
+	sqljob.Lacks(t, job.Output(), "rejoins")
+	sqljob.Equal(t, a.totals(), "shop,total\na,50\n")
+	records := strings.Replace(a.table("t", "error text", ", to_end = true"), "'in'", "'shops-set-aside'", 1)
+	sqljob.Equal(t, sqljob.Run(t, records+"SELECT error LIKE '%id=2%' AS stayed FROM t"), "stayed\ntrue\n")
+
+	// Both the application and its savepoint withhold the row's retraction.
+	dir := filepath.Join(t.TempDir(), "state")
+	a.succeeds(sharesQuery, "-save-to", dir)
+	a.produce(`2|{"shop": "a", "cents": 8, "items": 1}`)
+	a.runUntil(sharesQuery, "a,58\n")
+	a.produce(`3|{"shop": "a", "cents": 1, "items": 1}`)
+	sqljob.Serve(t, a.script(sharesQuery), dir).Await("shop,total\na,59\n", a.totals)
+}

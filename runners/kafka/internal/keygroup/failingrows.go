@@ -3,6 +3,7 @@ package keygroup
 import (
 	"encoding/json"
 
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/model"
 )
@@ -22,6 +23,13 @@ func (g *Group) restoreFailingRows() error {
 		Grace:      g.plan.FailingRowGrace,
 		AfterGrace: "to continue, correct the row in its source and restart, or edit the query and run millrace upgrade",
 		AfterInput: "edit the query and run millrace upgrade, or correct the row in its source and use a new -app",
+	}
+	if g.host.CommitRejected != nil { // the user has requested quarantine
+		policy.Quarantine = func(e engine.QuarantinedElement) {
+			g.quarantined = append(g.quarantined, e)
+			g.dirty = true
+			g.commitImmediately = true
+		}
 	}
 	g.failing = failingrows.NewTracker(g.plan.Job, g.index, policy, g.plan.Plan.Stages...)
 	g.failing.Restore(saved, g.plan.Log)
@@ -45,6 +53,9 @@ func (g *Group) saveFailingRows() error {
 	}
 	return nil
 }
+
+// QuarantineFailingRows quarantines the failing rows in the next commit batch, if quarantine is enabled.
+func (g *Group) QuarantineFailingRows() { g.failing.QuarantineAll() }
 
 // ExportFailingRows returns the failing rows for [Snapshot.SetFailingRows], or nil if there are none. A savepoint cannot
 // hold them, so it returns an error unless an upgrade recomputes the results of their transforms.

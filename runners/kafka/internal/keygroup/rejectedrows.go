@@ -3,15 +3,11 @@ package keygroup
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"sync"
-	"time"
 
-	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/rejection"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
@@ -123,52 +119,4 @@ func (b *changelogState) appendSeparately(name string, data []byte) []changelog.
 	b.transactionNumber++
 	b.bytesSinceSnapshot += len(e)
 	return changelog.TransactionRecords(b.transactionNumber, e)
-}
-
-// A postponedCommit has a row that conflicts with other rows, as by a foreign key. Key groups have no common commit point,
-// so any of them may still hold the row that resolves the conflict. The key group keeps running meanwhile, because that
-// row may also be in its own input.
-type postponedCommit struct{ retryAt, quarantineAt time.Time }
-
-const conflictRetryInterval = time.Second
-
-// hasCommitToRetry reports whether the postponed commit of a stage's sink is due.
-func (g *Group) hasCommitToRetry(s *stage) bool {
-	return s.sinkBuf != nil && s.sinkBuf.postponed != nil && !g.host.Clock().Before(s.sinkBuf.postponed.retryAt)
-}
-
-// commitOrPostpone calls the sink's Commit. If the buffer has a postponed commit afterwards, the output is still prepared.
-func (g *Group) commitOrPostpone(sp *sinkBuffer, prepared []sink.Committable) error {
-	scope := g.quarantineScope(sp)
-	ctx := rejection.WithQuarantine(g.host.Context, rejection.Quarantine{Store: sp.quarantine, Scope: scope})
-	err := sp.sink.Spec.(engine.SinkSpec).Commit(ctx, prepared)
-	conflict, isRejected := errors.AsType[*rejection.Error](err)
-	if !isRejected || scope != rejection.InvalidRows {
-		sp.postponed = nil
-		return err
-	}
-
-	now := g.host.Clock()
-	if sp.postponed == nil {
-		// Another key group may have to move to a new worker, and at first commits only after key group 0.
-		grace := g.plan.FailingRowGrace + 2*g.plan.CommitEvery
-		sp.postponed = &postponedCommit{quarantineAt: now.Add(grace)}
-		g.plan.Log.Warn("a row conflicts with other rows of the destination; the commit is retried before the row is quarantined",
-			"sink", sp.sink.Name, "group", g.index, "row", conflict.Row.Summary(), "failure", conflict.Row.Reason, "for", grace)
-	}
-	sp.postponed.retryAt = now.Add(conflictRetryInterval)
-	return nil
-}
-
-func (g *Group) quarantineScope(sp *sinkBuffer) rejection.Scope {
-	now := g.host.Clock()
-	switch {
-	case g.host.CommitRejected == nil:
-		return rejection.NoRows
-	case now.IsZero(): // a scripted job has no clock, and would wait forever
-		return rejection.AllRows
-	case sp.postponed != nil && !now.Before(sp.postponed.quarantineAt):
-		return rejection.AllRows
-	}
-	return rejection.InvalidRows
 }

@@ -112,7 +112,8 @@ func (g *Group) flushSinkBuffer(s *stage, last bool) error {
 		sp.nextFlushAt = g.now.Add(g.plan.CommitEvery)
 	}
 	canFlush := g.ownershipConfirmed && sp.saved.Prepared == nil && (g.index == 0 || s.watermarksByKeyGroup[0].sinkHasCommitted)
-	if needsFlush && canFlush && (inputEnded || last || g.now >= sp.nextFlushAt || sp.hasAtLeast(sinkBufferFlushBytes)) {
+	isDue := inputEnded || last || g.now >= sp.nextFlushAt || sp.hasAtLeast(sinkBufferFlushBytes)
+	if needsFlush && (canFlush && isDue || g.mayExtendCommit(s)) {
 		if err := g.writeToSink(s); err != nil {
 			return err
 		}
@@ -232,7 +233,7 @@ func (g *Group) removeUncommittedOutput(s *stage) error {
 func (g *Group) DiscardUncommittedOutput(ctx context.Context) error {
 	return engine.CallWithRecover(func() (all error) {
 		for _, s := range g.stages {
-			if s.sinkBuf != nil && s.sinkBuf.hasUncommittedWrites { // implies that the sink has committed all earlier prepared output
+			if s.sinkBuf != nil && s.sinkBuf.hasUncommittedWrites { // earlier prepared output is committed, or survives a sweep; see rejection.Row.Conflicts
 				_, err := s.sinkBuf.sink.Spec.(uncommittedOutputSweeper).Sweep(ctx, g.host.Owner)
 				all = errors.Join(all, err)
 			}

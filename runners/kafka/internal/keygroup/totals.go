@@ -51,6 +51,7 @@ func (g *Group) restoreTotals() (err error) {
 func (g *Group) totals() totals.ByTransform {
 	all := totals.ByTransform{}
 	all.AddAll(g.restoredTotals)
+	g.failing.SaveQuarantined(all)
 	for _, s := range g.stages {
 		if s.task != nil {
 			all.AddOperatorCounters(s.task.EngineTask().CheckpointedCounters())

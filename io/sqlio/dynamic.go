@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/util/usercode"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
@@ -102,12 +103,24 @@ func (t Target[T]) Apply() Apply[T] {
 	u.inserts = len(t.Key) == 0
 	return netting[T]{upserter: u, row: func(v *T) any { return new(t.row(*v)) }}.attachTo(func(ctx context.Context, tx *sql.Tx, rows []T) error {
 		return u.apply(ctx, tx, func(b *upsertBatch) (err error) {
+			defer catchFailure(&err)
 			for i := 0; i < len(rows) && err == nil; i++ {
 				err = b.upsert(ctx, new(t.row(rows[i])))
 			}
 			return err
 		})
 	})
+}
+
+// catchFailure recovers the error with which the SQL connector's Values rejects a row.
+func catchFailure(err *error) {
+	switch recovered := recover().(type) {
+	case nil:
+	case usercode.Failure:
+		*err = misuseError{recovered.Err}
+	default:
+		panic(recovered)
+	}
 }
 
 // ApplyChanges is like [UpsertChanges]. It needs a Key.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/transforms"
@@ -44,7 +45,7 @@ func Poll[T any](p *model.Pipeline, db *sql.DB, opts PollOptions, transformOpts 
 // emitted again if its Column has increased. Once the source notices that rows change within Delay, it keeps the versions
 // that each poll sees in memory, up to 100,000, and emits them after Delay even if they have been overwritten.
 //
-// Polling cannot detect the following, and silently misses them:
+// Polling misses the following. Each start logs that, and counts the rows of the last kind:
 //   - a row that becomes visible more than Delay after a row that sorts above it, because of a long transaction, a
 //     clock that was set back, a future-dated row or a reset sequence;
 //   - deletions, and updates that do not increase Column;
@@ -91,10 +92,27 @@ func (s *pollSource[T]) Open(ctx context.Context, split source.Split) (source.Re
 		return nil, err
 	}
 	pages.paginator.excludesNullKeys = true
+	if err := s.logBlindSpots(ctx, pages.paginator); err != nil {
+		return nil, s.wrapError(err)
+	}
 	return &pollReader[T]{
 		pageReader: pages, pollInterval: cmp.Or(s.opts.Every, time.Second), delay: cmp.Or(s.opts.Delay, 5*time.Second),
 		highestCursor: pages.After, now: model.MinTimestamp, nextPoll: model.MinTimestamp,
 	}, nil
+}
+
+// logBlindSpots logs the changes that polling misses. Of those, only rows without a value to poll by can be found.
+func (s *pollSource[T]) logBlindSpots(ctx context.Context, k *keysetPaginator) error {
+	log := ctxlog.FromContext(ctx).With("input", s.Describe(), "column", s.opts.Column)
+	log.Info("sqlio: polling misses deletions, updates that do not increase the column, and rows that commit later than the delay",
+		"to do", "if the table has such changes, use change data capture")
+
+	var rows int64
+	err := k.db.QueryRowContext(ctx, "SELECT COUNT(*) FROM "+k.fromClause+" t WHERE "+k.orderColumnsSQL[0]+" IS NULL").Scan(&rows)
+	if rows > 0 {
+		log.Warn("sqlio: rows are not read while the polled column is NULL", "rows", rows, "to do", "set the column in those rows")
+	}
+	return err
 }
 
 // A polledUpperBound is the highest cursor that a poll has seen. All rows up to that cursor are assumed to be

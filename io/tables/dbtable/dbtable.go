@@ -73,11 +73,12 @@ func read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input
 		Locate:      func(texts *[]sql.NullString) string { return service.LocateRow(t, *texts, shown) },
 		Input:       func(texts *[]sql.NullString) string { return service.TextsAsJSON(t, withHexBytes(t, *texts)) },
 		Decode: func(_ context.Context, texts *[]sql.NullString, e *service.Element) (err error) {
-			e.Row, err = service.RowFromTexts(t, withHexBytes(t, *texts))
+			e.Row, err = service.RowWithWidened(t, withHexBytes(t, *texts))
 			return err
 		},
 	}, t.SourceName(name))
 	input := service.Input(t, rows, false)
+	input.MayHaveInvalid = t.Key != nil // no other table stores unused columns
 	input.HasNoWatermark = poll != "" && t.EventTime == nil && !t.Has("idle_timeout") && !t.Has("follow_clock")
 	return input, nil
 }
@@ -125,11 +126,14 @@ func write(t *script.Table, out script.Output) error {
 			types = append(types, c.Type)
 		}
 	}
+	onRename := renameHandler(t, out)
 	target := sqlio.Target[row]{Table: t.Text("table", t.Name), Columns: names, Key: service.KeyNames(t), Values: func(r row) []driver.Value {
 		values := make([]driver.Value, len(names))
 		for _, c := range r.Value {
 			if i, isWritten := positions[c.Column]; isWritten {
 				values[i] = parameter(types[i], c.Text, driverName, t.Zone)
+			} else if missing := missingColumn(names, r.Value); missing != "" {
+				onRename(c.Column, missing)
 			}
 		}
 		return values

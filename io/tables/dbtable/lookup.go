@@ -26,7 +26,7 @@ func reload(p *model.Pipeline, t *script.Table, name string) model.PCollection[[
 			if err := service.CheckNumbers(t, texts[i], false); err != nil {
 				panic(usercode.Failure{Err: err})
 			}
-			row, err := service.RowFromTexts(t, withHexBytes(t, texts[i]))
+			row, err := service.RowWithWidened(t, withHexBytes(t, texts[i]))
 			if err != nil {
 				value.Fail("table %s: %s: %v", t.Name, service.LocateRow(t, texts[i], shown), err)
 			}

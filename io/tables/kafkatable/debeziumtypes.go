@@ -138,7 +138,7 @@ func (d *debeziumTypes) convert(ctx context.Context, members []string, schema st
 		if columns != nil {
 			s = columns[i]
 		}
-		d.warnOfLoss(ctx, &c, members[i], s)
+		d.warnOfLoss(ctx, &c, members[i], s, d.units[i])
 		members[i], err = d.member(ctx, members[i], c.Type, s, d.units[i])
 		if err != nil {
 			return fmt.Errorf("column %s: %w", c.Name, err)
@@ -148,18 +148,35 @@ func (d *debeziumTypes) convert(ctx context.Context, members []string, schema st
 }
 
 // warnOfLoss logs a member whose column will differ from that of the source.
-func (d *debeziumTypes) warnOfLoss(ctx context.Context, c *value.Field, member string, s *connectSchema) {
+func (d *debeziumTypes) warnOfLoss(ctx context.Context, c *value.Field, member string, s *connectSchema, unit time.Duration) {
 	switch k := c.Type.Kind; {
 	case member == "" || member == "null":
 	case k == value.JSON && s.Name == logical.DebeziumJSON && member == `"null"`:
 		d.warnings.Warn(ctx, c.Name, logical.JSONNullWarning, logical.JSONNullRemedy)
 	case k == value.JSON && s.Type == "" && (strings.HasPrefix(member, `"{`) || strings.HasPrefix(member, `"[`)):
 		d.warnings.Warn(ctx, c.Name, "an event without a schema has a JSON document as a string, which is not parsed", "declare the column as text, and cast it to jsonb")
+	case s.Type == "" && d.decimals == "precise" && c.Type.Contains(value.Numeric) && (member[0] == '"' || member[0] == '['):
+		d.warnings.Warn(ctx, c.Name, "a decimal has no scale, so it is wrong by a power of ten if the source's scale differs from the declared one, as after a migration",
+			"set Debezium's decimal.handling.mode=string, or Kafka Connect's schemas.enable=true")
+	case s.Name == "" && (k == value.Timestamp || k == value.TimestampTZ) && member[0] != '"' && hasLargerUnit(member, unit):
+		d.warnings.Warn(ctx, c.Name, "a timestamp is early in 1970, and would be a recent one in a larger unit", "correct the column's entry in time_unit")
 	case k == value.Interval && member[0] != '"':
 		if n, err := strconv.ParseInt(member, 10, 64); err == nil && logical.LosesMonths(cmp.Or(s.Name, logical.MicroDuration), n) {
 			d.warnings.Warn(ctx, c.Name, logical.MonthsWarning, logical.MonthsRemedy)
 		}
 	}
+}
+
+// hasLargerUnit reports whether a number is a time in this century, if its unit is a larger one.
+func hasLargerUnit(member string, unit time.Duration) bool {
+	const year2000, year2100 = 946_684_800, 4_102_444_800
+	n, _ := strconv.ParseInt(member, 10, 64) // the conversion reports an error
+	for larger := 1000 * unit; 0 < larger && larger <= time.Millisecond; larger *= 1000 {
+		if seconds := n / int64(time.Second/larger); year2000 <= seconds && seconds < year2100 {
+			return true
+		}
+	}
+	return false
 }
 
 func (d *debeziumTypes) member(ctx context.Context, member string, t value.Type, s *connectSchema, unit time.Duration) (string, error) {

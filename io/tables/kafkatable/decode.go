@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
@@ -28,6 +29,8 @@ type decoder struct {
 	// keepsHolders is set if the elements pass through package keyholders.
 	keepsHolders bool
 	warnings     *service.Warnings
+
+	hasLoggedTruncate atomic.Bool
 }
 
 func newDecoder(t *script.Table, e encoding) *decoder {

@@ -60,11 +60,8 @@ var eventKinds = map[string]keyholders.Kind{
 
 // describe completes the element of a valid event. The members are those of its new or deleted row.
 func (d *decoder) describe(ctx context.Context, r *record, v *envelope, keyObject string, members []string, e *service.Element) (err error) {
-	if r.Key == nil && r.Partition > 0 {
-		d.warnings.Warn(ctx, "", "events without record keys are in several partitions, so only their timestamps order the changes of a row",
-			"set Debezium's message.key.columns, or use a topic with one partition")
-	}
 	e.Event = d.eventOf(r, v, keyObject)
+	d.checkAssumptions(ctx, r, v, members, &e.Event)
 	if e.Deleted {
 		return nil
 	}

@@ -152,6 +152,9 @@ func (w *writer) setProperties(r *kafkaio.Record, row value.Row) {
 			value.Fail("column %s is before 1970, which is not a valid Kafka timestamp; use greatest, or write NULL", column.Name)
 		default:
 			r.Offset = v.N/1000 + 1
+			if v.N%1000 != 0 {
+				w.warn(column.Name, "a time is rounded down to the milliseconds of a Kafka timestamp", "apply date_trunc('milliseconds', ...), and write the exact time to another column")
+			}
 		}
 	}
 }

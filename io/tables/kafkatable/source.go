@@ -26,7 +26,8 @@ type record struct {
 	// invalid is the reason why the record could not be converted.
 	invalid error
 
-	// scratch belongs to the reader, and outlasts a record.
+	// These fields belong to the reader, and outlast a record.
+	inserts recentInserts
 	scratch []byte
 }
 

@@ -29,6 +29,9 @@ func write(t *script.Table, out script.Output, e encoding) error {
 		return err
 	}
 
+	ctx := service.LogContext(out.Rows.Pipeline())
+	w.warn = func(column, message, remedy string) { e.warnings.Warn(ctx, column, message, remedy) }
+
 	topic := strings.TrimSpace(t.Required("topic"))
 	records := transforms.Map(out.Rows, func(kv plan.Pair) kafkaio.Record { return w.record(kv) }, model.Name(out.Name+"/records"))
 	if e.values != nil {
@@ -49,6 +52,7 @@ type writer struct {
 	// content has the columns of a record's value.
 	content                []int
 	encodeKey, encodeValue func(value.Row) script.Record
+	warn                   schemas.Warn
 }
 
 func newWriter(t *script.Table) (*writer, error) {

@@ -50,7 +50,7 @@ func TestDebeziumTypesWithASchema(t *testing.T) {
 	c := newCluster(t)
 	c.produce(key("20000")+event, key("1")+strings.Replace(event, "20000", "1", 1), key("1"))
 	columns, want := columnsOf(cases)
-	sqljob.Equal(t, sqljob.Run(t, c.table("t", columns, ", format = 'debezium', to_end = true")+"SELECT * FROM t"), want)
+	sqljob.Equal(t, rowsOf(t, c.table("t", columns, ", format = 'debezium', to_end = true")+"SELECT * FROM t"), want)
 }
 
 func TestDebeziumTypesWithoutASchema(t *testing.T) {
@@ -70,7 +70,7 @@ func TestDebeziumTypesWithoutASchema(t *testing.T) {
 	sqljob.Equal(t, sqljob.Run(t, query("old timestamp, seen time, at interval", ", time_unit = 'nanoseconds'")), "id,old,seen,at\n1,1967-06-30 22:00:00,00:00:00.000001,00:00:01\n")
 
 	all := query("day date, at timestamp, seen timestamp, tax numeric(4,4), free numeric", ", decimal_handling = 'precise', time_unit = 'microseconds, seen milliseconds'")
-	sqljob.Equal(t, sqljob.Run(t, all), "id,day,at,seen,tax,free\n1,1970-01-02,1970-01-01 00:00:01,1970-01-01 00:00:01,0.1032,1.5\n")
+	sqljob.Equal(t, rowsOf(t, all), "id,day,at,seen,tax,free\n1,1970-01-02,1970-01-01 00:00:01,1970-01-01 00:00:01,0.1032,1.5\n")
 }
 
 func TestDebeziumInAvro(t *testing.T) {

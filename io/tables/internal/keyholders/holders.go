@@ -82,6 +82,8 @@ const (
 	assumedShared
 	assumedPresent
 	assumedUnheld
+	assumedAllRows
+	foundTruncated
 	doubts
 )
 
@@ -153,8 +155,12 @@ func (s *keyState) arrive(c *Change, at model.Timestamp) outcome {
 	r := release{removed: noVersion}
 	switch e.Kind {
 	case Insert:
+		before := len(s.Holders)
 		if e.HasKey {
 			s.forgetTruncated(e)
+		}
+		if len(s.Holders) < before {
+			r.doubt = foundTruncated
 		}
 	case Update:
 		r = s.release(e, at)

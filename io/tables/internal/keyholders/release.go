@@ -21,7 +21,11 @@ type release struct {
 func (s *keyState) release(e *Event, at model.Timestamp) release {
 	i := s.find(e)
 	if i < 0 {
+		before := len(s.Holders)
 		r := s.releaseUnmatched(e)
+		if r.doubt == noDoubt && len(s.Holders) < before-1 {
+			r.doubt = assumedAllRows
+		}
 		if !e.IsPartial && (!e.HasKey || r.removed == noVersion) {
 			s.Early = append(s.Early, earlyDeparture{e.Before, e.Partition, e.Sent, at})
 		}
@@ -54,6 +58,8 @@ func (s *keyState) release(e *Event, at model.Timestamp) release {
 		})
 		if e.IsStatement && len(s.Holders) < before-1 {
 			r.doubt = assumedTruncated
+		} else if len(s.Holders) < before-1 {
+			r.doubt = foundTruncated
 		}
 	}
 

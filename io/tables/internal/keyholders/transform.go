@@ -102,6 +102,14 @@ var warnings = [doubts]struct{ message, remedy string }{
 		"a row without a stored holder has changed its key; FOR SYSTEM_TIME AS OF may find it under the former key, and such rows are lost if another row takes their key and leaves it",
 		"unless the event is repeated or out of order, take a new snapshot with Debezium",
 	},
+	assumedAllRows: {
+		"several rows with one key are removed, because the event does not identify its former row; this is correct after repeated events, or a TRUNCATE, whose other rows remain",
+		"if rows share keys, set REPLICA IDENTITY FULL on the source table, and take a new snapshot",
+	},
+	foundTruncated: {
+		"a row has left the source without an event; unless events were repeated, the table keeps the other rows of that TRUNCATE",
+		"read a new snapshot from an empty topic, and set skipped.operations=none in Debezium",
+	},
 	assumedShared: {
 		"an older row remains after a deletion with its record key; this is correct unless a TRUNCATE has removed that row",
 		"if rows never share record keys, set unique_record_keys = true, and read the topic again",

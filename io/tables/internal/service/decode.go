@@ -28,12 +28,14 @@ type Decoder struct {
 	// settled marks the columns that a message has had, or whose absence has been logged.
 	settled []atomic.Bool
 	// structs has the columns that contain a struct.
-	structs []int
+	structs  []int
+	warnings Warnings
 }
 
 // NewDecoder returns the decoder of a table.
 func NewDecoder(t *script.Table) *Decoder {
 	d := &Decoder{table: t, exact: map[string]int{}, similar: map[string]int{}, settled: make([]atomic.Bool, len(t.Columns))}
+	d.warnings.Table = t.Name
 	for i, c := range t.Columns {
 		if c.Type.Contains(value.Struct) {
 			d.structs = append(d.structs, i)
@@ -125,6 +127,8 @@ func (d *Decoder) Row(ctx context.Context, members []string, object string) (val
 		case !d.settled[i].Load() && !d.settled[i].Swap(true) && members[i] == "":
 			ctxlog.FromContext(ctx).Warn("the first message lacks a column, which is therefore NULL"+d.suggest(c.Name, object),
 				"table", d.table.Name, "column", c.Name, "to do", "unless the column is optional, correct its name")
+		case wouldRound(c.Type, members[i]):
+			d.warnings.Warn(ctx, c.Name, "a number is rounded to the scale of its column", "declare the column with a larger scale, and use round() in queries")
 		}
 		b = value.Set(b, 0, i, c.Type.Kind, value.Project(c.Type, v))
 	}

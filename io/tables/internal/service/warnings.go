@@ -4,7 +4,9 @@ import (
 	"context"
 	"sync"
 
+	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/model"
 )
 
 // Warnings logs each warning about a table once. It is safe for concurrent use.
@@ -44,4 +46,12 @@ func (w *Warnings) isFirst(key [2]string) bool {
 	isLogged = w.logged[key]
 	w.logged[key] = true
 	return !isLogged
+}
+
+// LogContext returns a context with the logger of the program that is building p, for functions that receive no context.
+func LogContext(p *model.Pipeline) context.Context {
+	if job, isKnown := resolved.JobOf(p); isKnown && job.Log != nil {
+		return ctxlog.WithLogger(context.Background(), job.Log)
+	}
+	return context.Background()
 }

@@ -29,6 +29,27 @@ func CheckNumbers(t *script.Table, texts []sql.NullString, hasServerTypes bool) 
 	return nil
 }
 
+// RowWithWidened is like [RowFromTexts], but marks the unused numbers that do not fit their types. They neither stop the job
+// nor are stored rounded, because an edit may use them. The table's input must have MayHaveInvalid.
+func RowWithWidened(t *script.Table, texts []sql.NullString) (value.Row, error) {
+	var scratch [256]byte
+	b := value.StartRow(scratch[:0], len(texts))
+	for i, c := range t.Columns {
+		v, err := FromText(t, i, texts[i])
+		switch text := texts[i].String; {
+		case !t.Used[i] && (wouldRound(c.Type, text) || err != nil && c.Type.Kind.IsNumber() && isDecimal(text)):
+			value.SetInvalid(b, i)
+		case err != nil:
+			return "", err
+		default:
+			b = value.Set(b, 0, i, c.Type.Kind, v)
+		}
+	}
+	return value.Row(b), nil
+}
+
+func isDecimal(text string) bool { return text != "" && strings.Trim(text, "+-.0123456789") == "" }
+
 func widenedError(t *script.Table, c *value.Field, text string) error {
 	if t.Inferred {
 		return fmt.Errorf("table %s: column %s has the value %.50s, so its type is no longer %v; start the job again, so that it takes the current types from the server",
@@ -47,7 +68,7 @@ func wouldRound(t value.Type, text string) bool {
 		return false
 	}
 	for number := range strings.SplitSeq(text, ",") {
-		if exceedsScale(strings.Trim(number, "{}[] "), t.Scale) {
+		if exceedsScale(strings.Trim(number, `{}[]" `), t.Scale) {
 			return true
 		}
 	}
@@ -62,7 +83,7 @@ func exceedsScale(number string, scale int) bool {
 	}
 	_, fraction, _ := strings.Cut(number, ".")
 	fraction = strings.TrimRight(fraction, "0")
-	if len(fraction) <= scale || strings.Trim(number, "+-.0123456789") != "" { // the conversion reports a text that is not a number
+	if len(fraction) <= scale || !isDecimal(number) { // the conversion reports a text that is not a number
 		return false
 	}
 

@@ -101,6 +101,23 @@ func (j *Job) Wait() int {
 	return j.cmd.ProcessState.ExitCode()
 }
 
+// HasEnded reports whether the process has exited.
+func (j *Job) HasEnded() bool {
+	select {
+	case <-j.ended:
+		return true
+	default:
+		return false
+	}
+}
+
+// TryStop is like Stop for a job that may fail, or have failed. It reports whether the job has stopped gracefully.
+func (j *Job) TryStop() bool {
+	j.t.Helper()
+	_ = j.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+	return j.Wait() == 0
+}
+
 // Stop stops the job gracefully.
 func (j *Job) Stop() {
 	j.t.Helper()

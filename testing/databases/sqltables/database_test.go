@@ -2,8 +2,11 @@
 package sqltables_test
 
 import (
+	"crypto/hmac"
 	"crypto/rand"
+	"crypto/sha256"
 	"database/sql"
+	"encoding/base64"
 	"fmt"
 	"net/url"
 	"os"
@@ -68,6 +71,24 @@ func newPostgres(t testing.TB) *database {
 	d.name = name
 	d.secret, _ = u.User.Password()
 	return d
+}
+
+// newQuickUser returns a PostgreSQL superuser whose random password is hashed only once. The default of 4096 iterations
+// takes a quarter of a short job's CPU time.
+func newQuickUser(t testing.TB) *url.Userinfo {
+	sign := func(key []byte, text string) []byte {
+		mac := hmac.New(sha256.New, key)
+		mac.Write([]byte(text))
+		return mac.Sum(nil)
+	}
+	d := newPostgres(t)
+	password := rand.Text()
+	salted := sign([]byte(password), d.name+"\x00\x00\x00\x01")
+	storedKey := sha256.Sum256(sign(salted, "Client Key"))
+	encode := base64.StdEncoding.EncodeToString
+	d.exec(fmt.Sprintf("CREATE USER %s SUPERUSER PASSWORD 'SCRAM-SHA-256$1:%s$%s:%s'", d.name, encode([]byte(d.name)), encode(storedKey[:]), encode(sign(salted, "Server Key"))))
+	t.Cleanup(func() { d.exec("DROP USER " + d.name) })
+	return url.UserPassword(d.name, password)
 }
 
 // newMySQL returns a database of MySQL or MariaDB. The job has the driver's default settings, besides the given ones.

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kfake"
-
 	"github.com/millrace/millrace/internal/testutil/sqljob"
 )
 
@@ -84,10 +82,7 @@ func TestStoredColumnsLastUntilAQueryNeedsOthers(t *testing.T) {
 
 func TestKafkaWorkersKeepTheirColumns(t *testing.T) {
 	d, result := newSales(t)
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
-	sqljob.Must(t, err)
-	t.Cleanup(cluster.Close)
-	flags := []string{"-runner=kafka", "-app=shop", "-key-groups=2", "-transaction-every=20ms", "-checkpoint-every=50ms", "-brokers", cluster.ListenAddrs()[0]}
+	flags := kafkaFlags(t)
 	script := inferredTable("items", viaCDC) + inferredTable("result", viaDatabase) + "INSERT INTO result SELECT 0, sum(price) FROM items"
 	work := func(want string) {
 		t.Helper()
@@ -108,4 +103,20 @@ func TestKafkaWorkersKeepTheirColumns(t *testing.T) {
 		sqljob.Run(t, script, slices.Concat(flags, []string{half, dir})...)
 	}
 	work("15.0049")
+}
+
+func TestAPendingRowDoesNotLoseARenamedColumn(t *testing.T) {
+	d, result := newSales(t)
+	dir := t.TempDir()
+	script := d.table("sales", "n int, item int", polledByN) + inferredTable("result", viaDatabase) + "INSERT INTO result SELECT n, item FROM sales"
+	job := sqljob.Serve(t, script, dir, "-restart=none")
+	job.Await("1:1", result)
+	d.exec("ALTER TABLE result RENAME v TO item", "INSERT INTO sales DEFAULT VALUES")
+	job.Fails()
+	sqljob.Lacks(t, sqljob.Serve(t, script, dir, "-restart=none").Fails("a pending row has column v", "NULL in column item").Output(), "goroutine")
+
+	d.exec("ALTER TABLE result RENAME item TO v")
+	runUntil(t, script, dir, "1:1 2:1", result)
+	d.exec("ALTER TABLE result RENAME v TO item", "INSERT INTO sales DEFAULT VALUES")
+	runUntil(t, script, dir, "3", d.text("SELECT count(item) FROM result"))
 }

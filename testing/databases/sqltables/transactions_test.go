@@ -14,7 +14,7 @@ import (
 
 var (
 	transactions = flag.Int("transactions", 60, "random transactions between two restarts of TestEachCommitIsAnAnswerOfTheDatabase")
-	seed         = flag.Uint64("seed", 1, "seed of those transactions")
+	seed         = flag.Uint64("seed", 1, "seed of those transactions, and of the first history")
 )
 
 // A shopQuery returns the columns k and v. It has another text once the table branches and the column tier are added.

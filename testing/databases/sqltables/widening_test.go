@@ -36,3 +36,18 @@ func TestOnlyTheErrorOfADoubleIsRounded(t *testing.T) {
 	sqljob.Start(t, table+"SELECT tiny FROM t").Fails("column tiny", "would round")
 	sqljob.Start(t, table+"SELECT list FROM t").Fails("column list", "would round")
 }
+
+func TestAnUnusedWidenedNumberIsNotStoredRounded(t *testing.T) {
+	for _, price := range []string{"0.0049", "123456789012"} {
+		d, result := newSales(t)
+		dir := t.TempDir()
+		tables := inferredTable("items (id int PRIMARY KEY, price numeric(10,2))", viaDatabase+polledByN) + inferredTable("result", viaDatabase)
+		d.exec("ALTER TABLE items ALTER price TYPE numeric(16,4)", "UPDATE items SET price = "+price)
+		runUntil(t, tables+"INSERT INTO result SELECT id, 7 FROM items", dir, "1:7", result)
+
+		edited := tables + "INSERT INTO result SELECT id, price FROM items"
+		sqljob.Serve(t, edited, dir, "-restart=none").Fails("column price", "declare the column")
+		sqljob.Equal(t, result(), "1:7")
+		runUntil(t, strings.Replace(edited, "(10,2)", "(16,4)", 1), dir, "1:"+price, result, "-allow-dropped-state")
+	}
+}

@@ -105,7 +105,8 @@ func (s server) start(port int) error {
 	}
 
 	// An option of the command would take precedence over a test's ALTER SYSTEM.
-	if err := os.WriteFile(s.filePath("data/postgresql.auto.conf"), []byte("wal_level = logical\n"), 0o600); err != nil {
+	const settings = "wal_level = logical\nmax_replication_slots = 100\nmax_wal_senders = 100\nmax_connections = 400\n"
+	if err := os.WriteFile(s.filePath("data/postgresql.auto.conf"), []byte(settings), 0o600); err != nil {
 		return err
 	}
 	options := fmt.Sprintf("-p %d -c listen_addresses=127.0.0.1 -c unix_socket_directories=''", port)

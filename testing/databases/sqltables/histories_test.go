@@ -1,0 +1,276 @@
+package sqltables_test
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/millrace/millrace/internal/testutil/sqljob"
+)
+
+var (
+	directHistories = flag.Int("histories", 6, "random histories on the direct runner, starting at -seed")
+	kafkaHistories  = flag.Int("kafka-histories", 2, "random histories on the Kafka runner")
+)
+
+const (
+	stepsPerHistory = 4
+	// parallelHistories exceeds the number of cores, because a history also waits. More would cost CPU time, because each
+	// replication slot decodes the WAL of all databases.
+	parallelHistories = 6
+	maxErrorsPerStep  = 8
+	stepTimeout       = 90 * time.Second
+)
+
+// After each random step, the sinks equal PostgreSQL's answers, or the job has stopped with an error that names the cause.
+// The test then follows the error's advice. To repeat the history direct-17, pass -seed 17 -run Histories/direct-17.
+func TestHistoriesOfMigrationsEditsAndKills(t *testing.T) {
+	// The jobs have little work, and would spend most CPU time on idle threads and small collections.
+	t.Setenv("GOMAXPROCS", "1")
+	t.Setenv("GOGC", "400")
+
+	total := *directHistories + *kafkaHistories
+	var taken atomic.Int64
+	user := newQuickUser(t)
+	var lanes []func()
+	for range min(total, parallelHistories) {
+		d := newPostgres(t)
+		address, err := url.Parse(os.Getenv("DB"))
+		sqljob.Must(t, err)
+		address.User = user
+		urlFile := filepath.Join(t.TempDir(), "url")
+		sqljob.Must(t, os.WriteFile(urlFile, []byte(address.String()), 0o600))
+		lanes = append(lanes, func() {
+			for i := int(taken.Add(1)) - 1; i < total; i = int(taken.Add(1)) - 1 {
+				h := &history{database: *d, urlFile: urlFile, isOnKafka: i < *kafkaHistories}
+				runner := "kafka"
+				if !h.isOnKafka {
+					runner = "direct"
+					i -= *kafkaHistories
+				}
+				number := *seed + uint64(i)
+				h.Rand = rand.New(rand.NewPCG(number, uint64(runner[0])))
+				t.Run(fmt.Sprint(runner, "-", number), h.run)
+			}
+		})
+	}
+	var running sync.WaitGroup
+	for _, lane := range lanes {
+		running.Go(lane)
+	}
+	running.Wait()
+}
+
+// A history is the life of one job, in a database of its own.
+type history struct {
+	database
+	*rand.Rand
+	urlFile   string
+	isOnKafka bool
+
+	tables                   []*changingTable
+	orders, shops            *changingTable
+	queries                  map[string]string // by sink
+	policy                   badRowPolicy
+	columnCount, badRowCount int
+
+	job *sqljob.Job // nil while it is stopped
+	// stateFlags select the runner and the state. advisedFlags last until the step ends.
+	stateFlags, advisedFlags []string
+	// startedScript is that of the last start, and storedScript the last one that the runner has accepted.
+	startedScript, storedScript string
+	// isEdited is set if the runner may refuse the next start. Added columns, bad rows and kills do not set it.
+	isEdited bool
+}
+
+func (h *history) run(t *testing.T) {
+	h.t = t
+	t.Cleanup(h.emptyDatabase)
+	h.createTables()
+	h.useNewState()
+	t.Logf("policy: %s\n%s", h.policy, h.script())
+	h.changeRows()
+	h.settle()
+
+	for range stepsPerHistory {
+		steps := []func(){h.migrate, h.migrate, h.migrate, h.migrateWhileStopped, h.migrateWhileStopped, h.edit, h.edit, h.kill, h.addBadRow}
+		if h.badRowCount > 0 {
+			steps = append(steps, h.correctBadRows)
+		}
+		pick(h.Rand, steps...)()
+		h.changeRows()
+		h.settle()
+	}
+}
+
+func (h *history) emptyDatabase() {
+	h.exec(`DO $$ DECLARE name text; BEGIN
+		WHILE EXISTS (SELECT FROM pg_replication_slots WHERE database = current_database() AND active) LOOP PERFORM pg_sleep(0.01); END LOOP;
+		PERFORM pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = current_database();
+		FOR name IN SELECT pubname FROM pg_publication LOOP EXECUTE 'DROP PUBLICATION ' || name; END LOOP;
+	END $$`, "DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+}
+
+// kafkaFlags returns the flags of a worker of a new application, on the broker in MILLRACE_KAFKA or on one in this process.
+func kafkaFlags(t testing.TB) []string {
+	brokers := os.Getenv("MILLRACE_KAFKA")
+	if brokers == "" {
+		cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
+		sqljob.Must(t, err)
+		t.Cleanup(cluster.Close)
+		brokers = cluster.ListenAddrs()[0]
+	}
+	return []string{"-runner=kafka", fmt.Sprint("-app=shop", rand.Uint64()), "-key-groups=2", "-transaction-every=50ms", "-checkpoint-every=100ms", "-brokers", brokers}
+}
+
+func (h *history) useNewState() {
+	h.stateFlags = []string{"-state-dir", h.t.TempDir(), "-checkpoint-every=200ms", "-parallelism=2"}
+	if h.isOnKafka {
+		h.stateFlags = kafkaFlags(h.t)
+	}
+}
+
+func (h *history) launch(script string, flags ...string) *sqljob.Job {
+	if h.policy == quarantineRows {
+		flags = append(flags, "-quarantine-after=1")
+	}
+	return sqljob.Start(h.t, script, slices.Concat(flags, h.stateFlags, h.advisedFlags, []string{"-restart=none", "-progress=0"})...)
+}
+
+// stop stops the job. If a migration has just failed it, the next start must report that again.
+func (h *history) stop() {
+	h.t.Log("stop; graceful:", h.job.TryStop())
+	h.job = nil
+}
+
+// settle runs the job until its sinks are right.
+func (h *history) settle() {
+	for range maxErrorsPerStep {
+		if h.job == nil {
+			h.startedScript = h.script()
+			h.job = h.launch(h.startedScript)
+		}
+		if h.awaitAnswers() {
+			h.storedScript = h.startedScript
+			h.advisedFlags = nil
+			h.isEdited = slices.ContainsFunc(h.tables, func(t *changingTable) bool { return t.migrated != nil })
+			return
+		}
+		output := h.job.Output()
+		h.job = nil
+		if strings.Contains(output, "the pipeline has changed") {
+			h.storedScript = h.startedScript
+		}
+		h.followAdvice(output)
+	}
+	h.t.Fatalf("the advice does not help:\n%s", h.script())
+}
+
+// awaitAnswers returns false if the job ends first.
+func (h *history) awaitAnswers() bool {
+	difference := h.text(h.differenceQuery())
+	start := time.Now()
+	for !h.job.HasEnded() {
+		rows := difference()
+		if rows == "" {
+			return true
+		}
+		if time.Since(start) > stepTimeout {
+			h.t.Fatalf("%s\n%s\n%s", rows, h.startedScript, h.job.Output())
+		}
+		time.Sleep(100*time.Millisecond + time.Since(start)/10)
+	}
+	return false
+}
+
+var logLines = regexp.MustCompile(`(?m)^time=.*\n`)
+
+// followAdvice does what the error of a job says. The test fails unless that error has a cause in the history.
+func (h *history) followAdvice(output string) {
+	message := logLines.ReplaceAllString(output, "")
+	says := func(text string) bool { return strings.Contains(message, text) }
+	h.t.Logf("the job ends: %.1500s", message)
+
+	named := slices.IndexFunc(h.tables, func(t *changingTable) bool { return slices.ContainsFunc(t.migrated, says) })
+	switch {
+	case says("division by zero") && says("quantity=0") && h.policy == failOnRows:
+		h.correctBadRows()
+	case h.isEdited && says("replaying the stored rows") && says("count(shops_") && says("nullif"):
+		// A rebuild precedes the reading of a table that has new columns.
+		h.queries["totals"] = strings.Replace(h.queries["totals"], "count({shops})", "nullif(count({shops}), 0)", 1)
+	case h.isEdited && pendingRow.MatchString(message):
+		h.writePendingRows(pendingRow.FindStringSubmatch(message))
+	case h.isEdited && says("millrace upgrade") && !says("upgrading shop"):
+		h.upgrade()
+	case h.isEdited && h.losesSales(message):
+		h.startAgain()
+	case h.isEdited && says("-allow-dropped-state") && h.advisedFlags == nil:
+		h.advisedFlags = []string{"-allow-dropped-state"}
+	case named >= 0:
+		h.tables[named].followServer()
+	default:
+		h.t.Fatalf("the error has no cause in the history:\n%s\n%s", h.script(), output)
+	}
+}
+
+var pendingRow = regexp.MustCompile(`a pending row has column (\w+), which table priced no longer writes, and would have NULL in column (\w+)`)
+
+// writePendingRows undoes a rename in the append-only sink until the job has written its rows.
+func (h *history) writePendingRows(match []string) {
+	priced := h.tables[len(h.tables)-1]
+	rename := func(from, to string) {
+		h.logAndExec(fmt.Sprintf("ALTER TABLE priced RENAME %s TO %s", from, to))
+		i := slices.IndexFunc(priced.server.columns, func(c numberColumn) bool { return c.name == from })
+		priced.server.columns[i].name = to
+		priced.server.used = to
+		priced.followServer()
+		h.isEdited = true
+	}
+	rename(match[2], match[1])
+	h.settle()
+	h.stop()
+	rename(match[1], match[2])
+}
+
+// losesSales reports whether an error refuses to drop the rows that a join has stored of the stream.
+func (h *history) losesSales(message string) bool {
+	return strings.Contains(message, "INSERT INTO priced") && strings.Contains(message, "empty target tables") && h.queries["priced"] != lookupJoin
+}
+
+func (h *history) startAgain() {
+	h.logAndExec("TRUNCATE totals, shares, priced")
+	h.useNewState()
+}
+
+// upgrade runs both halves of millrace upgrade.
+func (h *history) upgrade() {
+	dir := h.t.TempDir()
+	state := h.stateFlags
+	for range maxErrorsPerStep {
+		half := h.launch(h.storedScript, "-prepare-upgrade", dir)
+		if half.Wait() == 0 {
+			half = h.launch(h.script(), "-complete-upgrade", dir)
+		}
+		if half.Wait() == 0 {
+			h.storedScript = h.script()
+			return
+		}
+		h.followAdvice(half.Output())
+		if !slices.Equal(state, h.stateFlags) {
+			return
+		}
+	}
+	h.t.Fatal("the advice of the upgrade does not help")
+}

@@ -98,7 +98,7 @@ func (s *lookupSource[K, T]) loadRows(ctx context.Context) (map[K]T, error) {
 		return nil, err
 	}
 	limit := cmp.Or(s.opts.MaxRows, 100_000)
-	rows, err := s.db.QueryContext(ctx, fmt.Sprintf("SELECT %s FROM %s t LIMIT %d", strings.Join(r.quotedFieldColumns, ", "), r.fromClause, min(limit, 1<<30)+1))
+	rows, err := queryAfterMigrations(ctx, s.db, fmt.Sprintf("SELECT %s FROM %s t LIMIT %d", strings.Join(r.quotedFieldColumns, ", "), r.fromClause, min(limit, 1<<30)+1))
 	if err != nil {
 		return nil, err
 	}

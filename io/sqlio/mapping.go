@@ -104,7 +104,7 @@ func inspectRelation(ctx context.Context, q executor, table, query string, row r
 	if r.fromClause = r.dialect.quoteTable(table); table == "" {
 		r.fromClause = "(" + strings.TrimRight(query, "; \t\r\n") + "\n)" // the newline ends a trailing comment
 	}
-	rows, err := q.QueryContext(ctx, "SELECT * FROM "+r.fromClause+" t WHERE 1 = 0")
+	rows, err := queryAfterMigrations(ctx, q, "SELECT * FROM "+r.fromClause+" t WHERE 1 = 0")
 	if err != nil {
 		return nil, fmt.Errorf("listing the columns: %w", err)
 	}

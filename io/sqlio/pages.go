@@ -94,7 +94,7 @@ func (r *pageReader[T]) fetchPage(ctx context.Context) error {
 		separator, prefix = ", +", "+" // drivers convert the text of a plain DATETIME column, and hide whether it has an offset
 	}
 	query, args := k.rangeQuery(prefix+strings.Join(k.quotedFieldColumns, separator)+", "+k.cursorSelectList, r.After, r.Through)
-	rows, err := k.db.QueryContext(ctx, fmt.Sprintf("%s ORDER BY %s LIMIT %d", query, strings.Join(k.orderColumnsSQL, ", "), r.pageRows), args...)
+	rows, err := queryAfterMigrations(ctx, k.db, fmt.Sprintf("%s ORDER BY %s LIMIT %d", query, strings.Join(k.orderColumnsSQL, ", "), r.pageRows), args...)
 	if err != nil {
 		return err
 	}

@@ -259,7 +259,7 @@ func (h *history) upgrade() {
 	dir := h.t.TempDir()
 	state := h.stateFlags
 	for range maxErrorsPerStep {
-		half := h.launch(h.storedScript, "-prepare-upgrade", dir)
+		half := h.prepareUpgrade(dir)
 		if half.Wait() == 0 {
 			half = h.launch(h.script(), "-complete-upgrade", dir)
 		}
@@ -273,4 +273,21 @@ func (h *history) upgrade() {
 		}
 	}
 	h.t.Fatal("the advice of the upgrade does not help")
+}
+
+var missingSinkColumn = regexp.MustCompile(`the name "((totals|shares|priced)_\d+)" matches 0`)
+
+// prepareUpgrade runs the old program, and gives its sinks the columns that it asks for until it has ended.
+func (h *history) prepareUpgrade(dir string) *sqljob.Job {
+	half := h.launch(h.storedScript, "-prepare-upgrade", dir)
+	half.Wait()
+	match := missingSinkColumn.FindStringSubmatch(half.Output())
+	if match == nil {
+		return half
+	}
+	sink := h.tables[slices.IndexFunc(h.tables, func(t *changingTable) bool { return t.name == match[2] })]
+	h.logAndExec(fmt.Sprintf("ALTER TABLE %s ADD %s numeric", sink.name, match[1]))
+	half = h.prepareUpgrade(dir)
+	h.logAndExec(fmt.Sprintf("UPDATE %s SET %s = coalesce(%s, %[2]s); ALTER TABLE %[1]s DROP %[3]s", sink.name, sink.server.used, match[1]))
+	return half
 }

@@ -18,7 +18,7 @@ func TestAWidenedNumberIsNotRounded(t *testing.T) {
 			d, result := newSales(t)
 			dir := t.TempDir()
 			script := inferredTable(c.table, c.options+", on_error = 'skip'") + inferredTable("result", viaDatabase) + "INSERT INTO result SELECT id, price FROM items"
-			job := sqljob.Serve(t, script, dir)
+			job := sqljob.Serve(t, script, dir, "-restart=none")
 			job.Await("1:10", result)
 			d.exec("ALTER TABLE items ALTER price TYPE numeric(12,4)", "UPDATE items SET price = 0.0049, n = 2")
 			job.Fails("column price has the value 0.0049", c.remedy)

@@ -1,0 +1,23 @@
+package sqlio
+
+import (
+	"context"
+	"database/sql"
+	"strings"
+)
+
+// queryAfterMigrations runs a query, also if a column has changed its type. PostgreSQL then rejects the statement that each
+// connection has prepared, and the driver discards that statement.
+func queryAfterMigrations(ctx context.Context, q executor, query string, args ...any) (rows *sql.Rows, err error) {
+	attempts := 1
+	if db, isPool := q.(*sql.DB); isPool { // the error aborts a transaction
+		attempts += db.Stats().OpenConnections
+	}
+	for range attempts {
+		rows, err = q.QueryContext(ctx, query, args...)
+		if err == nil || !strings.Contains(err.Error(), "SQLSTATE 0A000") {
+			break
+		}
+	}
+	return rows, err
+}

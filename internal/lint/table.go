@@ -66,7 +66,6 @@ var Table = []Layer{
 	{Packages: []string{"internal/upgrade/explain"}, Only: []string{"internal/util/plural", "internal/sinkcontract/mirror", "internal/upgrade"}},
 	{Packages: []string{"internal/upgrade/describe"}, Except: []string{"internal/state/backend", "internal/upgrade/explain"}},
 	{Packages: []string{"internal/runner/blocks"}}, // uses tasks, but not transforms
-	{Packages: []string{"internal/runner/failingrows"}, Only: []string{"model", "internal/plan", "internal/engine", "internal/state/lineage", "internal/runner/blocks"}},
 	{Packages: []string{"internal/transforms/exact", "internal/transforms/failure"}, Only: []string{}},
 	{Packages: []string{"internal/transforms/deepcopy", "internal/transforms/stateful"}},
 	{Packages: []string{"internal/transforms/async", "internal/transforms/over", "internal/transforms/patterns", "internal/transforms/tablerows", "internal/transforms/timefilter"}},
@@ -99,7 +98,8 @@ var Table = []Layer{
 	{Packages: []string{"runners/metrics"}, Only: []string{"model", "internal/util/buildinfo", "runners"}},                                                                       // depends on reports, not on specific runners
 	{Packages: []string{"runners/status"}, Only: []string{"model", "internal/util/buildinfo", "internal/util/httplimit", "runners", "internal/runner/trace", "runners/metrics"}}, // depends on reports and query results, not on specific runners
 	{Packages: []string{"internal/runner/poison"}, Only: []string{"model", "internal/engine", "internal/runner/totals"}},                                                         // independent of quarantine storage
-	{Packages: []string{"runners/direct/internal/splits"}, Only: []string{"model", "model/source", "internal/engine"}},                                                           // independent of the scheduler
+	{Packages: []string{"internal/runner/failingrows"}, Only: []string{"internal/runner/poison", "internal/runner/totals", "model", "internal/plan", "internal/engine", "internal/state/lineage", "internal/runner/blocks"}},
+	{Packages: []string{"runners/direct/internal/splits"}, Only: []string{"model", "model/source", "internal/engine"}}, // independent of the scheduler
 	{ // independent of storage, commits and requests
 		Packages: []string{"runners/direct/internal/scheduler"},
 		Only:     []string{"model", "model/source", "internal/util/plural", "internal/plan", "internal/state/backend", "internal/engine", "internal/runner/env", "runners", "internal/runner/diagnostics", "internal/runner/poison", "internal/sourcecontract/sourcegroup", "runners/direct/internal/splits"},

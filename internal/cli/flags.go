@@ -60,7 +60,7 @@ func (o Options) AddOverridableFlags(fs *flag.FlagSet) {
 	fs.BoolVar(o.ForbidRebuild, "forbid-rebuild", *o.ForbidRebuild, "refuse to start if results would have to be computed again from tables")
 	listFlag(fs, o.AllowPartial, "allow-partial", "comma-separated `names` of consumers of tables that start without a rebuild, although their results may be wrong")
 	fs.BoolVar(o.WithholdPartial, "withhold-partial", *o.WithholdPartial, "make an aggregation that is new on an existing stream withhold its incomplete first windows")
-	CountFlag(fs, o.QuarantineAfter, "quarantine-after", "skip an element, and write it to a file or topic, after this `number` of failures; needs -state-dir or -runner=kafka (default never)", 0)
+	CountFlag(fs, o.QuarantineAfter, "quarantine-after", "skip an element, and write it to a file or topic, after this `number` of failures; needs -state-dir or -runner=kafka; Flink needs -quarantine-dir, and skips only rows that a sink rejects (default never)", 0)
 	fs.StringVar(o.QuarantineDir, "quarantine-dir", *o.QuarantineDir, "`directory` for quarantined elements (default set-aside in -state-dir)")
 	fs.StringVar(o.Status, "status", *o.Status, "serve the status page, health checks, metrics and tables at this `address`, such as localhost:8080 (default none)")
 	fs.BoolVar(&o.Debug.Sample, "sample", o.Debug.Sample, "keep recent elements for the status page and millrace tap; direct runner only")

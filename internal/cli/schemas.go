@@ -26,7 +26,7 @@ func (p *Program) buildOnStoredJob(ctx context.Context, pipeline *model.Pipeline
 		all, readErr = p.Backend.StoredSchemas(ctx)
 		return all, readErr
 	})
-	withdraw := resolved.Offer(pipeline, resolved.StoredJob{Schemas: read, IsFrozen: p.prepareUpgrade != "", Log: p.Options.logger()})
+	withdraw := resolved.Offer(pipeline, resolved.StoredJob{Schemas: read, IsFrozen: p.prepareUpgrade != "" || p.Launched, Log: p.Options.logger()})
 	defer withdraw()
 
 	err := p.buildPipeline(pipeline, fixed)

@@ -56,6 +56,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/upgrade/explain"}, Only: []string{"internal/util/plural", "internal/mirror", "internal/upgrade"}},
 	{Packages: []string{"internal/upgrade/describe"}, Except: []string{"internal/state/backend", "internal/upgrade/explain"}},
 	{Packages: []string{"internal/runner/blocks"}}, // uses tasks, but not transforms
+	{Packages: []string{"internal/runner/digests"}, Only: []string{"model", "internal/plan", "internal/engine", "internal/upgrade", "internal/upgrade/describe", "internal/runner/blocks"}},
 	{Packages: []string{"internal/runner/failingrows"}, Only: []string{"model", "internal/plan", "internal/engine", "internal/state/lineage", "internal/runner/blocks"}},
 	{Packages: []string{"internal/transforms/exact", "internal/transforms/failure"}, Only: []string{}},
 	{Packages: []string{"internal/transforms/deepcopy", "internal/transforms/stateful"}},

@@ -62,6 +62,23 @@ func (u *planner) undigestedConsumers() (findings []Finding) {
 
 // applyFinding rejects a consumer whose functions have changed, and lists any other as unverified.
 func (u *planner) applyFinding(f Finding) {
+	reason := u.reasonOf(f)
+	n := u.nodeNamed(f.Consumer)
+	switch c := u.changeOf(n); {
+	case c.Verdict == Refused || c.Partial != nil:
+	case f.Reason == OtherValuesOf, f.Reason == OtherRowsWithUnknownKeys:
+		// With the same keys, later changes still replace the right rows.
+		c.Unverified = note(KeepsFormerValues, reason)
+	case f.provesEdit():
+		u.refuseUnlessExempt(c, n, reason, upgradeAdvice(n))
+	case dependsOnlyOnSQL(n) && u.isUnchangedPart(n):
+	// There is no function to check.
+	default:
+		c.Unverified = note(UncheckedByWorkers, reason)
+	}
+}
+
+func (u *planner) reasonOf(f Finding) *Note {
 	var args []Arg
 	if f.Origin != "" {
 		args = append(args, u.mention(f.Origin))
@@ -69,19 +86,10 @@ func (u *planner) applyFinding(f Finding) {
 	if f.Failure != "" {
 		args = append(args, Text(f.Failure))
 	}
-	reason := note(f.Reason, args...)
+	return note(f.Reason, args...)
+}
 
-	n := u.nodeNamed(f.Consumer)
-	switch c := u.changeOf(n); {
-	case c.Verdict == Refused || c.Partial != nil:
-	case f.Reason == OtherValuesOf, f.Reason == OtherRowsWithUnknownKeys:
-		// With the same keys, later changes still replace the right rows.
-		c.Unverified = note(KeepsFormerValues, reason)
-	case f.Reason == OtherRowsOf, f.Reason == OtherResults, f.Reason == FailsOnStoredRow && f.WasProcessed:
-		u.refuseUnlessExempt(c, n, reason, upgradeAdvice(n))
-	case dependsOnlyOnSQL(n) && u.isUnchangedPart(n):
-	// There is no function to check.
-	default:
-		c.Unverified = note(UncheckedByWorkers, reason)
-	}
+// provesEdit reports whether the consumer is known to hold rows that the current functions do not retract.
+func (f Finding) provesEdit() bool {
+	return f.Reason == OtherRowsOf || f.Reason == OtherResults || f.Reason == FailsOnStoredRow && f.WasProcessed
 }

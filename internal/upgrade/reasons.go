@@ -223,6 +223,10 @@ const (
 	SavepointHasOtherPart
 	SavepointHasOtherSQL
 	SavepointLacksReader
+	SavepointHasOtherRows
+	SavepointIsUnverified
+	SavepointWasUnverified
+	StartWithoutSavepointAdvice
 	SavepointIsUnreadable
 	SavepointHasMoreState
 )

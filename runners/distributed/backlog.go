@@ -9,7 +9,7 @@ func (b *committerBundle) commitOversizedBacklog(bag fnapi.Bag) error {
 	b.mu.Lock()
 	known := string(token) == b.cacheToken
 	b.mu.Unlock()
-	if known || !b.isFlink || !b.w.unbounded {
+	if known || !b.payload.Flink || !b.w.unbounded {
 		return nil
 	}
 	entries, list, err := b.readCommittables(bag)

@@ -13,8 +13,10 @@ import (
 // FlinkCapabilities returns the declaration of Apache Flink.
 func FlinkCapabilities() runners.Capabilities {
 	return runners.Capabilities{
-		Runner:    "Flink",
-		Supported: []runners.Capability{runners.UnboundedInput, runners.Recovery, runners.Savepoints},
+		Runner: "Flink",
+		Supported: []runners.Capability{
+			runners.UnboundedInput, runners.Recovery, runners.EditDetection, runners.SinkQuarantine, runners.Savepoints, runners.LiveReports,
+		},
 	}
 }
 
@@ -30,14 +32,14 @@ func PrismCapabilities() runners.Capabilities {
 func SparkCapabilities() runners.Capabilities { return runners.Capabilities{Runner: "Spark"} }
 
 // Capabilities implements [runners.Runner]. It returns r.Declared, or Flink's declaration if that is not set. Savepoints
-// also need r.Flink.
+// and live reports also need r.Flink.
 func (r Runner) Capabilities() runners.Capabilities {
 	c := r.Declared
 	if !r.isDeclared() {
 		c = FlinkCapabilities()
 	}
 	if r.Flink == "" {
-		c.Supported = slices.DeleteFunc(slices.Clone(c.Supported), func(c runners.Capability) bool { return c == runners.Savepoints })
+		c.Supported = slices.DeleteFunc(slices.Clone(c.Supported), func(c runners.Capability) bool { return c == runners.Savepoints || c == runners.LiveReports })
 	}
 	return c
 }

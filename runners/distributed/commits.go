@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/commit"
 	"github.com/millrace/millrace/internal/runner/fnapi"
 	"github.com/millrace/millrace/model"
@@ -31,8 +30,8 @@ import (
 // committer first reduces the backlog of committables.
 type sinkCommitter struct {
 	w           *worker
-	isFlink     bool
-	hasNotes    bool
+	payload     transformPayload
+	quarantine  *sinkQuarantine
 	node        *model.Node // the sink
 	transformID string      // transform ID
 
@@ -61,6 +60,14 @@ type sinkCommitter struct {
 	pendingErr              error
 	finalizationRequestedAt model.Timestamp // when finalization was last requested
 	finalizationRetryDelay  time.Duration   // how long to wait before requesting finalization again
+}
+
+func newSinkCommitter(w *worker, p transformPayload, id string) *sinkCommitter {
+	n := w.job.Plan.Stages[p.Stage].Body[0]
+	return &sinkCommitter{
+		w: w, payload: p, node: n, transformID: id, commitNotAttempted: map[string]bool{}, outputMissing: map[string]bool{},
+		quarantine: &sinkQuarantine{sink: n, location: p.QuarantineDir, now: w.now, ids: map[string]bool{}, readFiles: map[string]bool{}},
+	}
 }
 
 func (s *sinkCommitter) processElement(r *bundleContext, at int64, value []byte) error {
@@ -119,7 +126,8 @@ const (
 )
 
 func (b *committerBundle) finish() error {
-	if b.isFirstBundle && b.hasNotes && b.w.unbounded {
+	defer b.reportQuarantinedRows()
+	if b.isFirstBundle && b.payload.Submission != "" && b.w.unbounded {
 		if err := b.checkOwner(); err != nil {
 			return err
 		}
@@ -210,7 +218,11 @@ func (b *committerBundle) commitAll(bag fnapi.Bag) error {
 		return err
 	}
 	b.bundle.Clear(bag)
-	return b.commit(list, !b.w.unbounded) // with unbounded input, some committables may already be committed
+	if err := b.commit(list, !b.w.unbounded); err != nil { // with unbounded input, some committables may already be committed
+		return err
+	}
+	b.sweepFailedAttempts()
+	return nil
 }
 
 // commit commits the given committables in shard order. If first is true, this is the first commit attempt for all of
@@ -226,7 +238,7 @@ func (b *committerBundle) commit(list []sink.Committable, first bool) error {
 		defer cancel()
 		ctx = limited
 	}
-	err := b.node.Spec.(engine.SinkSpec).Commit(ctx, list)
+	err := b.quarantine.commit(ctx, list)
 	switch outcome, missing := commit.Classify(err, commit.Attempt{First: first, AllowLoss: b.w.job.AllowDropped}); outcome {
 	case commit.Failed:
 		return commitError(b.node, err)
@@ -392,8 +404,8 @@ func (s *sinkCommitter) recordFirstCommitAttempt(entries [][]byte, untried []int
 	}
 }
 
-// recordCommitResult records the result of commits that started at the given time. If output is lost, commits have
-// failed for too long, or too many bytes are pending, it saves the error for a later bundle to return, because only a
+// recordCommitResult records the result of commits that started at the given time. If output is lost, a row is invalid,
+// commits have failed for too long, or too many bytes are pending, it saves the error for a later bundle to return, because only a
 // bundle can fail the job.
 func (b *committerBundle) recordCommitResult(start model.Timestamp, waiting int, err error) {
 	b.mu.Lock()
@@ -407,7 +419,7 @@ func (b *committerBundle) recordCommitResult(start model.Timestamp, waiting int,
 		b.failingSince = start
 	}
 	var lost lostOutputError
-	if errors.As(err, &lost) && len(b.outputMissing) == 0 || waiting > b.w.maxPendingBytes || b.w.now() >= b.failingSince.Add(maxCommitFailureDuration) {
+	if errors.As(err, &lost) && len(b.outputMissing) == 0 || isInvalidRow(err) || waiting > b.w.maxPendingBytes || b.w.now() >= b.failingSince.Add(maxCommitFailureDuration) {
 		b.pendingErr = err
 	}
 }

@@ -1,22 +1,12 @@
 package distributed
 
 import (
-	"encoding/binary"
-	"fmt"
-	"strconv"
-	"strings"
-
-	jobpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/jobmanagement_v1"
-	pipepb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/pipeline_v1"
-
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
 )
 
 // Element counts are reported as Beam metrics, which the portable runner sums over successful bundles. A metric name
 // consists of a node ID and the name of an engine.Counts field.
-
-const metricNamespace = "millrace"
 
 // countFields are the counts that are reported.
 var countFields = []struct {
@@ -41,39 +31,16 @@ var countFields = []struct {
 func addCountMetrics(r *bundleContext, transform string, n *model.Node, before, now engine.Counts) {
 	for _, f := range countFields {
 		if d := *f.of(&now) - *f.of(&before); d != 0 {
-			r.Counter(transform, metricNamespace, fmt.Sprintf("%d.%s", n.ID, f.name)).Add(d)
+			r.Counter(transform, metricNamespace, nodeMetric(n, f.name)).Add(d)
 		}
 	}
 	addUserMetrics(r, transform)
 }
 
-// countsFromMetrics extracts a job's counts from its metrics, by node ID.
-func countsFromMetrics(m *jobpb.MetricResults) map[int]engine.Counts {
-	counts := map[int]engine.Counts{}
-	for _, info := range reportedMetrics(m) {
-		if info.GetLabels()["NAMESPACE"] != metricNamespace {
-			continue
-		}
-		number, name, _ := strings.Cut(info.GetLabels()["NAME"], ".")
-		id, err := strconv.Atoi(number)
-		v, n := binary.Uvarint(info.GetPayload())
-		if err != nil || n <= 0 {
-			continue
-		}
-		for _, f := range countFields {
-			if f.name == name {
-				c := counts[id]
-				*f.of(&c) += int64(v)
-				counts[id] = c
-			}
-		}
+// countsOf returns the counts of a transform.
+func (m metricValues) countsOf(n *model.Node) (c engine.Counts) {
+	for _, f := range countFields {
+		*f.of(&c) = m.sum(nodeMetric(n, f.name))
 	}
-	return counts
-}
-
-func reportedMetrics(m *jobpb.MetricResults) []*pipepb.MonitoringInfo {
-	if list := m.GetCommitted(); len(list) > 0 {
-		return list
-	}
-	return m.GetAttempted() // some runners report only attempted metrics
+	return c
 }

@@ -1,9 +1,6 @@
 package distributed
 
 import (
-	"fmt"
-	"slices"
-
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/diagnostics"
 	"github.com/millrace/millrace/model"
@@ -26,11 +23,10 @@ func (r Runner) Guarantees(p *model.Pipeline) ([]runners.Guarantee, error) {
 
 func (r Runner) deliveryGuarantee(o diagnostics.Output) (runners.Level, string) {
 	repeatReason := o.Repeats()
-	retries := fmt.Sprint(r.Options[optionRetries]) // with -1, Flink's configuration may restart the job
 	switch {
 	case o.Sink == nil:
 		repeatReason = "side effects of user code are repeated if the portable runner retries a bundle"
-	case repeatReason == "" && !o.HasUnboundedInput() && !slices.Contains([]string{"<nil>", "0"}, retries):
+	case repeatReason == "" && !o.HasUnboundedInput() && r.requestsRetries():
 		repeatReason = "bounded input has no checkpoints, so a job that fails after this sink has committed restarts from scratch (" + optionRetries + ") and writes everything again"
 	}
 	return diagnostics.GuaranteeWithRestore(o, repeatReason, "prepared output is kept in the portable runner's state until it is committed")

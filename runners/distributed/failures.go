@@ -36,7 +36,7 @@ func (w *worker) recordFailure(ctx context.Context, err error) {
 
 // onWorkerFailure handles a failed bundle of the job's own workers.
 func (j *job) onWorkerFailure(err error) {
-	if errors.Is(err, errNotRestored) { // a restart would not help
+	if errors.Is(err, errNotRestored) || errors.Is(err, errRefused) { // a restart would not help
 		j.cancel(err)
 	} else if j.runner.Flink == "" && hasUnboundedSource(j.plan) { // otherwise Flink or the job service reports the root cause
 		j.health.addFailure(time.Now(), err.Error())

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"regexp"
 	"strings"
@@ -59,6 +60,7 @@ type flinkCheckpoints struct {
 			Discarded      bool
 		}
 		Failed struct {
+			ID      uint64
 			Message string `json:"failure_message"`
 		}
 	}
@@ -71,6 +73,9 @@ func (c flinkCheckpoints) report() runners.CheckpointReport {
 		rep.At = time.UnixMilli(last.AtMillis)
 		rep.Last = time.Duration(last.DurationMillis) * time.Millisecond
 		rep.Bytes = last.Bytes
+	}
+	if failed := c.Latest.Failed.ID; failed > rep.Newest {
+		rep.InARow = min(int64(failed-rep.Newest), rep.Failed) // a restored job continues the numbers of its savepoint
 	}
 	return rep
 }
@@ -134,7 +139,10 @@ func (f *flinkClient) finalCheckpoints(ctx context.Context) (c flinkCheckpoints,
 // statusInterval is the interval between requests for the job's status.
 const statusInterval = time.Second
 
-// watchFlink updates j.health until the returned function is called.
+// statusesPerMetrics is the number of those intervals between requests for the metrics, which take more work.
+const statusesPerMetrics = 3
+
+// watchFlink updates j.health and j.progress until the returned function is called.
 func (j *job) watchFlink() (stop func()) {
 	if j.flinkREST == nil {
 		return func() {}
@@ -143,18 +151,38 @@ func (j *job) watchFlink() (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for ctxtime.Sleep(ctx, statusInterval) {
+		for round := 0; ctxtime.Sleep(ctx, statusInterval); round++ {
 			s, err := j.flinkREST.status(ctx)
 			if err != nil {
 				j.runner.Logger.Debug("failed to fetch the job's status from Flink", "error", err)
 				continue
 			}
 			j.health.update(time.Now(), s)
+			j.cancelIfRefused(s)
+			if round%statusesPerMetrics == 0 {
+				values, err := j.flinkREST.metrics(ctx)
+				if err != nil {
+					j.runner.Logger.Debug("failed to fetch the job's metrics from Flink", "error", err)
+				}
+				j.progress.update(time.Now(), values)
+			}
+			if !j.hasTerminated() {
+				j.progress.analyze(time.Now(), j.report(nil))
+			}
 		}
 	}()
 	return func() {
 		cancel()
 		<-done
+	}
+}
+
+// cancelIfRefused ends a restored job whose state a worker has refused, because Flink would restart it forever.
+func (j *job) cancelIfRefused(s flinkStatus) {
+	for _, e := range s.exceptions {
+		if _, reason, ok := strings.Cut(e.cause(), errRefused.Error()); ok && j.runner.Savepoint != "" {
+			j.cancel(fmt.Errorf("%w%s", errRefused, reason))
+		}
 	}
 }
 

@@ -20,6 +20,9 @@ type keyGroupTask struct {
 	stateLogBytes, compactedLogBytes int
 	reportedCounts                   map[*model.Node]engine.Counts // counts already reported
 
+	record      tableRecord
+	savedRecord []byte // the encoding in the portable runner's state
+
 	load       taskLoad
 	isNew      bool // the task was opened without saved state
 	hasResumed bool // the task has received a resume block

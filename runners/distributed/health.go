@@ -22,8 +22,9 @@ type jobHealth struct {
 	unhealthyUntil time.Time
 
 	// The remaining fields are zero without Flink's REST API.
-	flink    flinkStatus
-	restarts int
+	flink      flinkStatus
+	restarts   int
+	isStarting bool // Flink has not run the job yet
 }
 
 type loggedFailure struct {
@@ -73,6 +74,7 @@ func (h *jobHealth) update(now time.Time, s flinkStatus) {
 		}
 	}
 	h.flink = s
+	h.isStarting = h.isStarting && (s.state == "INITIALIZING" || s.state == "CREATED")
 }
 
 // addTo completes a report.
@@ -89,6 +91,9 @@ func (h *jobHealth) addTo(rep *runners.Report, now time.Time) {
 	}
 	if rep.State == runners.Running && (now.Before(h.unhealthyUntil) || h.flink.state == "RESTARTING") {
 		rep.State = runners.Restarting
+	}
+	if rep.State == runners.Running && h.isStarting {
+		rep.State = runners.Starting
 	}
 	if len(h.failures) > 0 && (rep.State == runners.Restarting || rep.Restart.Restarts > 0) {
 		rep.Restart.LastFailure = h.failures[0].Error

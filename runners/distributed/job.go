@@ -15,10 +15,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/diagnostics"
 	"github.com/millrace/millrace/internal/util/ctxtime"
+	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )
@@ -39,7 +40,8 @@ type job struct {
 	// guarantees lists the sinks' delivery guarantees.
 	guarantees []runners.Guarantee
 	unmet      runners.UnmetNeeds
-	unverified []runners.UnverifiedReport
+	inferred   []resolved.Schema
+	progress   *jobProgress
 	health     jobHealth
 	startedAt  time.Time
 	ctx        context.Context
@@ -50,7 +52,6 @@ type job struct {
 	id                      string // the job service's job ID
 	operatorChainingEnabled bool   // the job was resubmitted with Flink's operator chaining; see prepareResubmit
 	state                   jobpb.JobState_Enum
-	metrics                 *jobpb.MetricResults // the latest metrics from the runner
 	stopRequested           bool
 	// cancelStop cancels the goroutine started by Stop, and stopDone is closed when it exits. Both are nil before
 	// Stop.
@@ -74,6 +75,10 @@ func (j *job) start(p *model.Pipeline) error {
 	env, err := j.workerEnvironment()
 	if err != nil {
 		return err
+	}
+	j.progress = newJobProgress(j.runner, j.plan)
+	if j.workers != nil { // one list, so that this process warns once
+		j.progress.unverified = j.workers.unverified
 	}
 	steps, err := scriptTickCount(j.ctx, j.plan)
 	if err != nil {
@@ -105,9 +110,11 @@ func (j *job) start(p *model.Pipeline) error {
 	}
 
 	common := transformPayload{Flink: j.isFlink, Unsaved: j.isFlink && !j.isRestorable(), Restored: j.runner.Savepoint != ""}
-	if common.Restored {
-		j.warnAboutUnverifiedResults()
+	common.Overflow = j.overflowMode()
+	if j.runner.AllowPartial != "" {
+		common.AllowPartial = lists.Map(strings.Split(j.runner.AllowPartial, ","), strings.TrimSpace)
 	}
+	common.QuarantineDir = j.runner.QuarantineDir
 	if mode, _ := j.runner.launchMode(); mode == "" && j.workers == nil { // other workers have the arguments of this process
 		common.Settings = settingsOf(j.plan.Plan.Pipeline)
 	}
@@ -171,7 +178,7 @@ func (j *job) monitor() {
 		err = cause
 	}
 	rep := j.report(err)
-	diagnostics.NewWarningLogger(j.plan.Plan.Pipeline, j.runner.Logger).End(rep)
+	j.progress.end(rep)
 	j.cancel(nil)
 	if closing := j.close(); closing != nil {
 		err = errors.Join(err, closing)
@@ -355,45 +362,6 @@ func (j *job) close() error {
 	}
 	j.flinkREST.close()
 	return j.conn.Close()
-}
-
-// report builds a report from the job's metrics.
-func (j *job) report(err error) runners.Report {
-	rep := runners.Report{State: runners.Running, Elapsed: time.Since(j.startedAt), Guarantees: j.guarantees, Unmet: j.unmet, Unverified: j.unverified}
-	j.mu.Lock()
-	if isTerminal(j.state) {
-		rep.State = runners.Finished
-		if j.state != jobpb.JobState_DONE {
-			rep.State = runners.Failed
-		}
-	}
-	j.mu.Unlock()
-	if errors.Is(err, runners.ErrStopped) {
-		rep.State = runners.Stopped
-	}
-	j.health.addTo(&rep, time.Now())
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(j.ctx), 10*time.Second)
-	defer cancel()
-	m, e := j.client.GetJobMetrics(ctx, &jobpb.GetJobMetricsRequest{JobId: j.jobID()})
-	if e != nil {
-		j.runner.Logger.Warn("failed to fetch the job's metrics from the portable runner", "error", e)
-	}
-	results := j.latestMetrics(m.GetMetrics())
-	counts := countsFromMetrics(results)
-	diagnostics.AddCounts(&rep, j.plan.Plan.Pipeline, func(n *model.Node) engine.Counts { return counts[n.ID] })
-	setUserMetrics(rep.Metrics, results)
-	return rep
-}
-
-// latestMetrics stores and returns the given metrics. Given nil, it returns the previous metrics, because counts that
-// briefly dropped to zero would look like a restart.
-func (j *job) latestMetrics(now *jobpb.MetricResults) *jobpb.MetricResults {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if now != nil {
-		j.metrics = now
-	}
-	return j.metrics
 }
 
 // Report implements [runners.Job]. Its counts come from the portable runner's metrics.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/runner/digests"
 	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/internal/runner/fnapi"
 	"github.com/millrace/millrace/model"
@@ -23,7 +24,8 @@ type keyedStep struct {
 	transformID string // transform ID
 	outs        outputCollections
 	loads       *loadPlan
-	job         *blocks.Job // opens the tasks
+	job         *blocks.Job    // opens the tasks
+	table       *digests.Table // nil unless the step keeps digests
 
 	mu          sync.Mutex
 	cachedTasks map[int]*keyGroupTask        // cached tasks that no bundle is using
@@ -35,7 +37,9 @@ type keyedStep struct {
 
 func newKeyedStep(w *worker, p transformPayload, id string, outs outputCollections) *keyedStep {
 	loads, job := p.loadPlan(w.job)
-	return &keyedStep{w: w, loads: loads, job: job, transformPayload: p, transformID: id, outs: outs, cachedTasks: map[int]*keyGroupTask{}, trackers: map[int]*failingrows.Tracker{}}
+	k := &keyedStep{w: w, loads: loads, job: job, transformPayload: p, transformID: id, outs: outs, cachedTasks: map[int]*keyGroupTask{}, trackers: map[int]*failingrows.Tracker{}}
+	k.tapTable()
+	return k
 }
 
 func (k *keyedStep) processElement(r *bundleContext, at int64, value []byte) error {
@@ -91,6 +95,9 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 		}
 		failing := b.trackerOf(g)
 		task, err := b.openKeyGroup(withholdingJob(b.job, failing), g, log, len(token) > 0)
+		if errors.As(err, new(blocks.RefusedError)) {
+			return nil, fmt.Errorf("%w: %w", errRefused, err)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -99,6 +106,9 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 		}
 		t = newKeyGroupTask(task, string(token), len(log))
 		t.failing = failing
+		if err := b.restoreDigests(g, t, log); err != nil {
+			return nil, errors.Join(err, task.Close())
+		}
 	}
 	t.SendEarly = func(list []blocks.Block) error { return b.bundle.sendBlocks(b.w.job, b.outs, list) }
 	b.tasksByKeyGroup[g] = t
@@ -223,10 +233,14 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 	if err := b.saveState(g, t, result.Log, fullSnapshot); err != nil {
 		return err
 	}
+	b.saveDigests(g, t, result.Taps)
 	if err := b.reportLoad(g, t); err != nil {
 		return err
 	}
 	t.setTimers(b, g, &result)
+	if b.Flink {
+		b.bundle.setGroupGauge(b.transformID, b.w.job.Plan.Stages[b.Stage].Head, watermarkMetric, g, int64(max(result.Reached, result.Watermark)))
+	}
 	t.VisitCounts(func(n *model.Node, c engine.Counts) { t.reportCounts(b.bundle, b.transformID, n, c) })
 	return nil
 }

@@ -1,10 +1,12 @@
 package distributed
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path"
 	"strconv"
@@ -65,7 +67,11 @@ func (j *job) workerEnvironment() (env *pipepb.Environment, err error) {
 		if err != nil {
 			return nil, err
 		}
-		env.Urn, payload = "beam:env:process:v1", &pipepb.ProcessPayload{Command: target, Env: map[string]string{argumentsEnvVar: string(args)}}
+		variables := map[string]string{argumentsEnvVar: string(args)}
+		if schemas := j.encodedSchemas(); schemas != "" {
+			variables[schemasEnvVar] = schemas
+		}
+		env.Urn, payload = "beam:env:process:v1", &pipepb.ProcessPayload{Command: target, Env: variables}
 	case launchDocker:
 		env.Urn, payload = "beam:env:docker:v1", &pipepb.DockerPayload{ContainerImage: target}
 	default:
@@ -87,15 +93,18 @@ type Launch struct {
 	// Arguments are the [Runner.Arguments] of the job.
 	Arguments []string
 
-	worker fnapi.Options
+	worker  fnapi.Options
+	schemas string // see job.encodedSchemas
 }
 
 // The program's arguments are passed in a pipeline option. Process workers also get them in an environment variable,
 // because Beam's boot program writes the options to a file in its working directory, where another job may overwrite
-// them.
+// them. The same applies to the inferred schemas.
 const (
 	optionArguments = "millrace_arguments"
 	argumentsEnvVar = "MILLRACE_ARGUMENTS"
+	optionSchemas   = "millrace_schemas"
+	schemasEnvVar   = "MILLRACE_SCHEMAS"
 )
 
 // Launched returns nil unless args, the arguments of this process, show that a portable runner started it as a
@@ -128,6 +137,7 @@ func parseLaunchArgs(ctx context.Context, args []string, connOptions fnapi.Optio
 	for _, arg := range options.GetFields()["beam:option:"+optionArguments+":v1"].GetListValue().GetValues() {
 		l.Arguments = append(l.Arguments, arg.GetStringValue())
 	}
+	l.schemas = cmp.Or(options.GetFields()["beam:option:"+optionSchemas+":v1"].GetStringValue(), os.Getenv(schemasEnvVar))
 	return l, nil
 }
 
@@ -146,7 +156,15 @@ func checkNotWorker() error {
 // runWorker runs the launched worker until the runner stops it or ctx is done.
 func (l *Launch) runWorker(ctx context.Context, r Runner, plan *blocks.Job) error {
 	o := l.worker
-	o.Handler, o.Log = r.newWorker(ctx, plan), r.Logger.Handler()
+	w := r.newWorker(ctx, plan)
+	o.Handler = w
+	o.Log = r.Logger.Handler()
+	o.OnStart = func(runnerLog slog.Handler) {
+		w.unverified.setLogger(slog.New(runnerLog))
+		if _, _, isWholeProcess := fnapi.ParseLaunchArgs(os.Args[1:]); isWholeProcess {
+			forwardProgramLog(runnerLog)
+		}
+	}
 	return fnapi.Run(ctx, o)
 }
 

@@ -154,10 +154,10 @@ func (b *unboundedReadBundle) reportLoad(g int) error {
 		return nil
 	}
 	notes, err := b.bundle.readNotes(b.transformID, g)
-	if err != nil || slices.Contains(notes, b.submission) {
+	if err != nil || slices.Contains(notes, b.payload.Submission) {
 		return err
 	}
-	b.bundle.replaceNotes(b.transformID, g, b.submission)
+	b.bundle.replaceNotes(b.transformID, g, b.payload.Submission)
 	return b.bundle.sendLoadMarks(b.loads, b.outs, b.stage, g)
 }
 

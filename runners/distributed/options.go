@@ -86,8 +86,18 @@ func (r *Runner) jobName() string {
 
 // isRestorable reports whether the job's state may be restored, from a Flink checkpoint or a savepoint.
 func (j *job) isRestorable() bool {
-	every, _ := strconv.ParseFloat(fmt.Sprint(j.runner.Options["checkpointing_interval"]), 64)
-	return hasUnboundedSource(j.plan) || j.runner.Flink != "" || j.runner.Savepoint != "" || every > 0
+	return hasUnboundedSource(j.plan) || j.runner.Flink != "" || j.runner.Savepoint != "" || j.runner.requestsCheckpoints()
+}
+
+func (r *Runner) requestsCheckpoints() bool {
+	every, _ := strconv.ParseFloat(fmt.Sprint(r.Options["checkpointing_interval"]), 64)
+	return every > 0
+}
+
+// requestsRetries reports whether the user lets Flink restart a bounded job. With -1, Flink's configuration decides.
+func (r *Runner) requestsRetries() bool {
+	retries := r.Options[optionRetries]
+	return retries != nil && fmt.Sprint(retries) != "0"
 }
 
 // addRestorableOptions adds the options that every job with checkpoints or savepoints needs.
@@ -137,6 +147,9 @@ func (j *job) pipelineOptions() (*structpb.Struct, error) {
 			args = append(args, a)
 		}
 		all[optionArguments] = args
+		if schemas := j.encodedSchemas(); schemas != "" {
+			all[optionSchemas] = schemas
+		}
 	}
 	maps.Copy(all, r.Options)
 	if balanced, _ := strconv.ParseBool(fmt.Sprint(all["load_balance_bundles"])); balanced {

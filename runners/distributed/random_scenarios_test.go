@@ -37,6 +37,11 @@ type story struct {
 	steady, restored bool
 	savepoint        *fnengine.Job
 	settings         *jobSettings // those of the submitting process
+	overflow         overflowMode
+	allowPartial     []string
+	quarantineDir    string
+	version          string        // distinguishes programs
+	onWorker         func(*worker) // called before a worker starts
 }
 
 var stories = []story{

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/runner/fnapi"
+	"github.com/millrace/millrace/internal/runner/program"
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
@@ -118,11 +119,22 @@ func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func()
 	flink := luck.IntN(2) == 0
 	job := &fnengine.Job{
 		Engine: engine, Luck: luck, Workers: 1 + luck.IntN(3), Flink: flink, Until: until,
-		Pipeline: translate(plan, &pipepb.Environment{}, r.CheckpointEvery, 0, transformPayload{Flink: flink, Unsaved: s.unsaved, Restored: s.restored, Settings: s.settings}),
+		Pipeline: translate(plan, &pipepb.Environment{}, r.CheckpointEvery, 0, transformPayload{
+			Flink: flink, Unsaved: s.unsaved, Restored: s.restored, Settings: s.settings,
+			Overflow: s.overflow, AllowPartial: s.allowPartial, QuarantineDir: s.quarantineDir,
+		}),
 	}
 	// Each worker behaves like a separate process: it shares no mutable state.
 	job.Start = func(id string) {
-		w := &worker{ctx: ctx, job: plan, unbounded: hasUnboundedSource(plan), watermarkResolution: r.watermarkResolution, maxPendingBytes: 60, failingRowGrace: s.grace, unsaltedKeys: s.plain, now: func() model.Timestamp { return timestampFromMillis(job.Now()) }}
+		w := r.newWorker(program.WithArguments(ctx, []string{s.version}), plan)
+		w.maxPendingBytes = 60
+		w.sinkBufferBytes = 60
+		w.failingRowGrace = s.grace
+		w.unsaltedKeys = s.plain
+		w.now = func() model.Timestamp { return timestampFromMillis(job.Now()) }
+		if s.onWorker != nil {
+			s.onWorker(w)
+		}
 		running.Go(func() {
 			if err := fnapi.Run(ctx, fnapi.Options{ID: id, Control: fnengine.Address, Handler: w, Dial: engine.Dial}); err != nil {
 				t.Errorf("worker %s: %v", id, err)

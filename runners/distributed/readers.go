@@ -57,6 +57,7 @@ type residual struct {
 	watermark   model.Timestamp // lower bound for the remaining elements
 	isLoaded    bool            // the initial contents of the splits have been emitted
 	ended       []source.Split  // as in [blocks.BundleResult]
+	progress    source.Progress
 }
 
 // readWithinBudget reads from the given encoded splits and from the newly assigned splits. The sent argument is the
@@ -82,6 +83,10 @@ func (s *splitReaderCache) readWithinBudget(r *bundleContext, splits []byte, new
 		t.reportedCounts[n] = c
 	})
 	left := residual{resumeDelay: status.ResumeAfter, watermark: result.Watermark, isLoaded: t.OutputWatermarkStatus().Loaded, ended: result.Ended}
+	left.progress, err = t.Progress()
+	if err != nil {
+		return residual{}, errors.Join(err, t.Close())
+	}
 	if status.Done || len(result.Splits) == 0 {
 		return left, t.Close()
 	}

@@ -7,9 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/runners"
 )
 
 // A restored job does not repeat its keyGroupInitStep, so a transform that was added since the savepoint would never set
@@ -103,19 +101,4 @@ func sinkSimilarity(n *model.Node, name, destination string) (score int) {
 		score++
 	}
 	return score
-}
-
-// warnAboutUnverifiedResults lists the results of a restored job that an edited Go function would make wrong.
-func (j *job) warnAboutUnverifiedResults() {
-	p := j.plan.Plan.Pipeline
-	for _, n := range p.Nodes() {
-		tables := blocks.TablesReadBy(n)
-		if len(tables) == 0 {
-			continue
-		}
-		text := fmt.Sprintf("its results are computed from %s, and this runner does not detect changed Go functions; "+
-			"if its function or one between them has changed, the results are wrong: start a new job and read the input again", tables[0])
-		j.unverified = append(j.unverified, runners.UnverifiedReport{Name: n.Name, Text: text})
-		j.runner.Logger.Warn("restored results are not verified", "transform", n.Name, "at", n.Site.String(), "reason", text)
-	}
 }

@@ -1,14 +1,10 @@
 package distributed
 
 import (
-	"bytes"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	jobpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/jobmanagement_v1"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/fnengine"
@@ -94,23 +90,6 @@ func TestAnIgnoredSavepointFailsTheJob(t *testing.T) {
 	var p model.Pipeline
 	writeRows(numbers(&p, rowFeed(0, 4, 0, false)), &ledger{}, "all")
 	wantError(t, restoreFrom(t, nil, &p, nil), "Flink has not restored the savepoint")
-}
-
-func TestRestoredConsumersOfTablesAreUnverified(t *testing.T) {
-	s := startJobService(t)
-	s.described = []*jobpb.PipelineOptionDescriptor{{Name: "flink_master"}}
-	var p model.Pipeline
-	stream := numbers(&p, rowFeed(0, 4, 0, true))
-	writeRows(stream, &ledger{}, "stream")
-	writeRows(transforms.Table(stream), &ledger{}, "mirror")
-	for savepoint, want := range map[string]int{"": 0, "/s": 1} {
-		var log bytes.Buffer
-		r := Runner{Endpoint: s.address, Workers: "localhost:7070", Savepoint: savepoint, Logger: slog.New(slog.NewTextHandler(&log, nil))}
-		rep, err := r.Run(t.Context(), &p)
-		if err != nil || len(rep.Unverified) != want || strings.Count(log.String(), `not verified" transform=mirror`) != want {
-			t.Errorf("savepoint %q: got %v, %v, and the log\n%s", savepoint, rep.Unverified, err, &log)
-		}
-	}
 }
 
 // A locatedFeed is a feed with a description.

@@ -42,8 +42,16 @@ type Runner struct {
 	// AllowDropped lets a job restore a savepoint with state that the pipeline no longer uses, and continue if
 	// prepared output is missing at commit time. Otherwise the job fails. It must be set on all workers.
 	AllowDropped bool
+	// AllowPartial names the consumers of tables that may continue a savepoint although the Go functions that feed them
+	// have changed. Their results may then be wrong. It also removes them from the report's unverified results. Commas
+	// separate the names.
+	AllowPartial string
+	// QuarantineDir, if set, receives the rows that a sink's destination rejects as invalid, so that the other rows are
+	// committed. It is a directory that all workers share, or the URL of an object store.
+	QuarantineDir string
 	// Flink is the REST address of the JobManager of a Flink cluster, such as "localhost:8081". If it is set, ending the
-	// job also ends it on Flink, the [runners.Job] can take savepoints, and the job name gets a random suffix. Otherwise
+	// job also ends it on Flink, the [runners.Job] can take savepoints and reports counts while it runs, and the job
+	// name gets a random suffix. Otherwise
 	// use Flink's own tools to cancel the job and to take savepoints, because Beam's job service can do neither.
 	// Savepoints require a savepoint directory in Flink's configuration.
 	Flink string
@@ -130,6 +138,8 @@ func (r Runner) Start(ctx context.Context, p *model.Pipeline) (runners.Job, erro
 	}
 	j := &job{runner: r, name: r.jobName(), plan: plan, conn: conn, client: jobpb.NewJobServiceClient(conn), done: make(chan struct{})}
 	j.health.logger = r.Logger
+	j.health.isStarting = r.Flink != ""
+	j.inferred = inferredSchemas(p)
 	j.guarantees = guarantees
 	j.ctx, j.cancel = context.WithCancelCause(ctx)
 	if err := j.start(p); err != nil {

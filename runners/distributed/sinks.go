@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
@@ -17,7 +18,8 @@ import (
 // Bundles are small and may be retried, so elements are not written to a sink as they arrive. They are buffered in
 // encoded form in the portable runner's state, by key group. Periodically, and at the end of the input, each key group
 // writes its buffer to the sink and prepares the output. A committer stores the resulting committables in state, and
-// commits them once that state is durable. Each element therefore takes effect exactly once.
+// commits them once that state is durable. Each element therefore takes effect exactly once. For bounded
+// output that exceeds the buffers, see largeoutput.go.
 
 // isolateSinks puts each sink into its own stage.
 func isolateSinks(p *model.Pipeline) *model.Pipeline {
@@ -48,6 +50,9 @@ type sinkWriterStep struct {
 	payload     transformPayload
 	transformID string // transform ID
 	outs        outputCollections
+
+	mu     sync.Mutex
+	shards map[int]*boundedShard // by key group; only those that no bundle is using
 }
 
 func (s *sinkWriterStep) processElement(r *bundleContext, at int64, value []byte) error {
@@ -127,21 +132,21 @@ func (b *sinkWriterBundle) finish() error {
 // first commit.
 func (b *sinkWriterBundle) finishGroup(g int, w *keyGroupSinkInput) error {
 	key := b.bundle.encodedKey(g)
-	bag := fnapi.Bag{Transform: b.transformID, Cell: logStateID, Key: key}
 	if w.isFirstBundle || len(w.blocks) > 0 && !w.inputEnded {
 		b.bundle.Set(b.transformID, eventTimeFamily, b.w.endOfInputTimer(key, beforeEndOfInput))
+	}
+	if b.payload.Overflow != neverOverflow {
+		return b.finishBoundedGroup(g, w)
 	}
 	periodicFlushDue := b.w.unbounded && (w.isFirstBundle || w.processingTimerFired)
 	if periodicFlushDue {
 		b.bundle.Set(b.transformID, processingTimeFamily, b.w.processingTimeTimer(key, b.payload.Every))
 	}
 	if !periodicFlushDue && !w.inputEnded {
-		if len(w.blocks) > 0 {
-			b.bundle.AppendToBag(bag, append(fnapi.AppendBytes(nil, b.encodedIdentity()), w.blocks...))
-		}
+		b.appendToBuffer(g, w.blocks)
 		return nil
 	}
-	buffered, err := b.bundle.Get(bag).Bytes()
+	buffered, err := b.takeBuffer(g)
 	if err != nil {
 		return err
 	}
@@ -149,21 +154,57 @@ func (b *sinkWriterBundle) finishGroup(g int, w *keyGroupSinkInput) error {
 	if len(list) == 0 && !w.isFirstBundle && b.w.unbounded {
 		return nil
 	}
-	if len(buffered) > 0 {
-		b.bundle.Clear(bag)
-	}
-	return b.write(g, list, b.w.unbounded && !w.isFirstBundle)
-}
-
-// write writes blocks to the sink and sends the committables to the committer.
-func (b *sinkWriterBundle) write(g int, list []byte, resumed bool) (err error) {
-	t, err := b.w.job.NewSinkTask(b.w.ctx, b.payload.Stage, g, blocks.Attempt{
-		Resumed: resumed, FirstPrepare: uint64(b.w.now()) / 1000, Owner: b.payload.Owner,
-	})
+	t, err := b.openWriter(g, b.w.unbounded && !w.isFirstBundle, uint64(b.w.now())/1000)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, t.Close()) }()
+	if err := b.writeBlocks(t, list); err != nil {
+		return errors.Join(err, t.Close())
+	}
+	return errors.Join(b.prepare(t), t.Close())
+}
+
+func (b *sinkWriterBundle) buffer(g int) fnapi.Bag {
+	return fnapi.Bag{Transform: b.transformID, Cell: logStateID, Key: b.bundle.encodedKey(g)}
+}
+
+func (b *sinkWriterBundle) appendToBuffer(g int, list []byte) {
+	if len(list) > 0 {
+		b.bundle.AppendToBag(b.buffer(g), append(fnapi.AppendBytes(nil, b.encodedIdentity()), list...))
+	}
+}
+
+// takeBuffer empties the buffer of a key group, and returns its blocks.
+func (b *sinkWriterBundle) takeBuffer(g int) ([]byte, error) {
+	list, err := b.bundle.Get(b.buffer(g)).Bytes()
+	if len(list) > 0 {
+		b.bundle.Clear(b.buffer(g))
+	}
+	return list, err
+}
+
+// A sinkWriter is the task that writes one key group's shard of a sink.
+type sinkWriter struct {
+	*blocks.Task
+	reportedCounts map[*model.Node]engine.Counts
+}
+
+func (s *sinkWriterStep) openWriter(g int, resumed bool, firstPrepare uint64) (*sinkWriter, error) {
+	t, err := s.w.job.NewSinkTask(s.w.ctx, s.payload.Stage, g, blocks.Attempt{Resumed: resumed, FirstPrepare: firstPrepare, Owner: s.payload.Owner})
+	if err != nil {
+		return nil, err
+	}
+	return &sinkWriter{t, map[*model.Node]engine.Counts{}}, nil
+}
+
+func (b *sinkWriterBundle) reportCounts(t *sinkWriter) {
+	t.VisitCounts(func(n *model.Node, c engine.Counts) {
+		addCountMetrics(b.bundle, b.transformID, n, t.reportedCounts[n], c)
+		t.reportedCounts[n] = c
+	})
+}
+
+func (b *sinkWriterBundle) writeBlocks(t *sinkWriter, list []byte) (err error) {
 	for len(list) > 0 {
 		var data []byte
 		if data, list, err = fnapi.CutBytes(list); err != nil {
@@ -179,11 +220,16 @@ func (b *sinkWriterBundle) write(g int, list []byte, resumed bool) (err error) {
 			return err
 		}
 	}
+	return nil
+}
+
+// prepare sends the committables of the written elements to the committer.
+func (b *sinkWriterBundle) prepare(t *sinkWriter) error {
 	result, err := t.FinishBundle()
 	if err != nil {
 		return err
 	}
-	b.w.reportTotalCounts(b.bundle, b.transformID, t)
+	b.reportCounts(t)
 	for _, p := range result.Prepared {
 		if err := b.bundle.send(b.outs.soleCollection(), 0, appendCommittable(nil, p.Committable)); err != nil {
 			return err

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/fnapi"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -85,9 +84,4 @@ func (o sourceIdentity) checkAndStripPrefix(b []byte) (rest []byte, err error) {
 func isRelocatableSource(head *model.Node) bool {
 	m, ok := source.As[source.Movable](head.Spec.(engine.SourceSpec).Reads())
 	return ok && m.Moves()
-}
-
-// reportTotalCounts adds all element counts of a task to the bundle's metrics.
-func (w *worker) reportTotalCounts(r *bundleContext, transform string, t *blocks.Task) {
-	t.VisitCounts(func(n *model.Node, c engine.Counts) { addCountMetrics(r, transform, n, engine.Counts{}, c) })
 }

@@ -37,7 +37,11 @@ type worker struct {
 	scriptedTime bool
 	// maxPendingBytes limits the total size of a sink's committables whose commit has failed.
 	maxPendingBytes int
+	sinkBufferBytes int
 	failingRowGrace time.Duration
+	// program identifies the code of this worker; see [digests.ProgramOf].
+	program    func() string
+	unverified *unverifiedResults
 	// encodedKeys holds the encoded key of each key group, computed lazily.
 	encodedKeys     [][]byte
 	encodedKeysOnce sync.Once
@@ -201,9 +205,9 @@ func (w *worker) newStep(d *fnapi.Descriptor, id string, t *pipepb.PTransform) (
 	case urnScriptEmitter:
 		return &scriptedSourceEmitter{w, id, outs}, nil
 	case urnWrite:
-		return &sinkWriterStep{w, p, id, outs}, nil
+		return &sinkWriterStep{w: w, payload: p, transformID: id, outs: outs, shards: map[int]*boundedShard{}}, nil
 	case urnCommit:
-		return &sinkCommitter{w: w, isFlink: p.Flink, hasNotes: p.Submission != "", node: w.job.Plan.Stages[p.Stage].Body[0], transformID: id, commitNotAttempted: map[string]bool{}, outputMissing: map[string]bool{}}, nil
+		return newSinkCommitter(w, p, id), nil
 	case urnLoadRelay:
 		return newLoadRelayStep(w, p, id, outs), nil
 	case urnSideInput:

@@ -55,6 +55,12 @@ type transformPayload struct {
 	Submission string `json:"submission,omitempty"`
 	// Settings is nil unless the workers were started separately.
 	Settings *jobSettings `json:"settings,omitempty"`
+	// HasRecords is set if tables and unbounded sources keep the records that an upgrade needs.
+	HasRecords bool         `json:"hasRecords,omitempty"`
+	Overflow   overflowMode `json:"overflow,omitempty"`
+	// AllowPartial and QuarantineDir are those of the submitting [Runner].
+	AllowPartial  []string `json:"allowPartial,omitempty"`
+	QuarantineDir string   `json:"quarantineDir,omitempty"`
 	// These fields are set only for sinks. Owner identifies the job to the sink, and Every is the interval between
 	// writes.
 	Owner string        `json:"owner,omitempty"`
@@ -117,6 +123,7 @@ const environmentID = "go"
 func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ticks int, common transformPayload) *pipepb.Pipeline {
 	common.Plan = planFingerprint(job)
 	common.Submission = rand.Text()
+	common.HasRecords = common.Flink && hasUnboundedSource(job)
 	t := &translator{job: job, loads: newLoadPlan(job), unbounded: hasUnboundedSource(job), sinkWriteInterval: every, testStreamTicks: ticks, commonPayload: common, collectionsByStageInput: map[string][]string{}, pipeline: &pipepb.Pipeline{
 		Components:   commonComponents(env),
 		Requirements: []string{"beam:requirement:pardo:stateful:v1"},
@@ -207,6 +214,10 @@ func (t *translator) addParDo(id, urn string, p transformPayload, in string, out
 	p.Restored = t.commonPayload.Restored
 	p.Submission = t.commonPayload.Submission
 	p.Settings = t.commonPayload.Settings
+	p.HasRecords = t.commonPayload.HasRecords
+	p.Overflow = t.commonPayload.Overflow
+	p.AllowPartial = t.commonPayload.AllowPartial
+	p.QuarantineDir = t.commonPayload.QuarantineDir
 	payload := &pipepb.ParDoPayload{DoFn: &pipepb.FunctionSpec{Urn: urn, Payload: p.encode()}}
 	if change != nil {
 		change(payload)
@@ -365,7 +376,7 @@ func makeStateful(f *pipepb.ParDoPayload) {
 		Spec:     &pipepb.StateSpec_BagSpec{BagSpec: &pipepb.BagStateSpec{ElementCoderId: "bytes"}},
 		Protocol: functionSpec("beam:user_state:bag:v1"),
 	}
-	f.StateSpecs = map[string]*pipepb.StateSpec{logStateID: bag, notesStateID: bag}
+	f.StateSpecs = map[string]*pipepb.StateSpec{logStateID: bag, notesStateID: bag, recordStateID: bag}
 	f.TimerFamilySpecs = map[string]*pipepb.TimerFamilySpec{
 		eventTimeFamily:      {TimeDomain: pipepb.TimeDomain_EVENT_TIME, TimerFamilyCoderId: "timer"},
 		processingTimeFamily: {TimeDomain: pipepb.TimeDomain_PROCESSING_TIME, TimerFamilyCoderId: "timer"},

@@ -20,7 +20,7 @@ import (
 // an event-time timer carries the watermark hold.
 type unboundedReadStep struct {
 	*splitReaderCache
-	submission    string               // see transformPayload
+	payload       transformPayload
 	mustResume    atomic.Bool          // the job is restored, and the step has not sent its resume blocks
 	acknowledging source.Acknowledging // nil if the source needs no acknowledgements
 
@@ -34,7 +34,7 @@ type unboundedReadStep struct {
 
 func newUnboundedReadStep(w *worker, p transformPayload, id string, outs outputCollections) *unboundedReadStep {
 	s := &unboundedReadStep{splitReaderCache: newSplitReaderCache(w, p, id, outs), backlogBySplitGroup: map[int]bool{}, unconfirmedBySplitGroup: map[int]*unconfirmedWatermarks{}}
-	s.submission = p.Submission
+	s.payload = p
 	s.mustResume.Store(p.Restored)
 	if p.Submission != "" {
 		s.acknowledging = engine.AcknowledgingSourceOf(s.identity.sourceNode.Spec.(engine.SourceSpec))
@@ -181,6 +181,9 @@ func (b *unboundedReadBundle) finish() error {
 func (b *unboundedReadBundle) readSplitGroup(g int, timeBudget time.Duration, sent int64) (after time.Duration, ended bool, err error) {
 	newSplits, growing := b.splitGroupsToRead[g], engine.GrowingSourceOf(b.identity.sourceNode.Spec.(engine.SourceSpec))
 	if _, known := b.hadBacklog(g); !known {
+		if err := b.updateJobRecord(g); err != nil {
+			return 0, false, err
+		}
 		b.setHasBacklog(g, false)
 		if growing != nil && b.maxTimerDelay > growing.RefreshEvery() && len(newSplits) == 0 {
 			return discoveryWait, false, nil
@@ -219,7 +222,21 @@ func (b *unboundedReadBundle) readSplitGroup(g int, timeBudget time.Duration, se
 		b.bundle.AppendToBag(bag, now)
 	}
 	b.bundle.Set(b.transformID, eventTimeFamily, b.w.endOfInputTimer(key, floorMillis(watermark)))
+	b.reportPosition(g, watermark, left.progress)
 	return b.reportProgress(g, left)
+}
+
+// reportPosition sets the gauges of a split group.
+func (b *unboundedReadBundle) reportPosition(g int, watermark model.Timestamp, progress source.Progress) {
+	if !b.payload.Flink {
+		return
+	}
+	n := b.identity.sourceNode
+	b.bundle.setGroupGauge(b.transformID, n, watermarkMetric, g, int64(watermark))
+	if progress.Total > 0 {
+		b.bundle.setGroupGauge(b.transformID, n, doneMetric, g, progress.Done)
+		b.bundle.setGroupGauge(b.transformID, n, totalMetric, g, progress.Total)
+	}
 }
 
 // reportProgress sends a split group's load marks and schedules its acknowledgements. Its results are those of

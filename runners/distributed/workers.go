@@ -6,13 +6,16 @@ import (
 	"fmt"
 	"hash/fnv"
 	"net"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/millrace/millrace/internal/rehearsal/protocol"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/runner/digests"
 	"github.com/millrace/millrace/internal/runner/fnapi"
+	"github.com/millrace/millrace/internal/runner/program"
 	"github.com/millrace/millrace/model"
 )
 
@@ -67,6 +70,9 @@ func advertisedAddress(address, engine string) string {
 // newWorker returns a worker that executes plan until ctx is done.
 func (r *Runner) newWorker(ctx context.Context, plan *blocks.Job) *worker {
 	w := &worker{ctx: ctx, job: plan, unbounded: hasUnboundedSource(plan), watermarkResolution: r.watermarkResolution, maxPendingBytes: maxPendingBytes, failingRowGrace: failingRowGrace, now: func() model.Timestamp { return model.TimestampOf(time.Now()) }}
+	w.sinkBufferBytes = sinkBufferBytes
+	w.program = sync.OnceValue(func() string { return digests.ProgramOf(plan.Plan.Pipeline, program.Identity(ctx)) })
+	w.unverified = newUnverifiedResults(plan, r.Logger)
 	if len(scriptedStages(plan)) > 0 { // test scripts control processing time and lateness
 		w.watermarkResolution, w.scriptedTime, w.now = time.Millisecond, true, func() model.Timestamp { return model.MinTimestamp }
 	}

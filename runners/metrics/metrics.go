@@ -113,7 +113,16 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		for _, x := range r.Sources {
 			s.exportSplits(x, c.splitLimiter, r.Now)
 		}
+	} else if r.Checkpoints.Every > 0 { // Flink's REST API provides a part of them
+		s.exportDiagnostics(r.Findings, flinkDiagnosticKinds)
+		s.add(quarantinedElements, float64(r.SetAside))
+		s.exportCommits(r)
 	}
+}
+
+// flinkDiagnosticKinds are the diagnostic kinds that are detected for a job on Flink.
+var flinkDiagnosticKinds = []runners.DiagnosticKind{
+	runners.RunFails, runners.CheckpointsFail, runners.ElementsDropped, runners.RetractionsDropped, runners.RetractionsUnmatched, runners.ElementQuarantined,
 }
 
 // sampleWriter sends values to a scrape.

@@ -58,8 +58,12 @@ func TestFlink(t *testing.T) {
 	if endpoint == "" || rest == "" {
 		t.Skip("enable with the variables that this prints: go run ./testing/services/flink up -cluster; .ci/soak flink does it")
 	}
-	runnertest.Check(t, runnertest.Config{Open: func(_ *testing.T, s runnertest.Setup) runners.Runner {
-		return distributed.Runner{Endpoint: endpoint, Flink: rest, KeyGroups: 3, CheckpointEvery: time.Second, Logger: s.Logger, Savepoint: s.Restore}
+	runnertest.Check(t, runnertest.Config{Open: func(t *testing.T, s runnertest.Setup) runners.Runner {
+		r := distributed.Runner{Endpoint: endpoint, Flink: rest, KeyGroups: 3, CheckpointEvery: time.Second, Logger: s.Logger, Savepoint: s.Restore}
+		if s.QuarantineAfter > 0 {
+			r.QuarantineDir = t.TempDir()
+		}
+		return r
 	}})
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/internal/cli"
 	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/distributed"
@@ -112,7 +113,7 @@ func (d *distributedDriver) Open(s runners.Settings) (runners.Runner, error) {
 	if err := o.rejectDebugOptions(); err != nil {
 		return nil, err
 	}
-	if set := describeSetFlags(o.directOnlySettings()); set != "" {
+	if set := describeSetFlags(withoutSettings(o.directOnlySettings(), "allow-partial", "quarantine-after", "quarantine-dir")); set != "" {
 		return nil, fmt.Errorf("-runner=distributed does not support %s: the portable runner manages state, checkpoints and restarts, with its own settings; omit the option, or see -engine-option", set)
 	}
 
@@ -121,6 +122,14 @@ func (d *distributedDriver) Open(s runners.Settings) (runners.Runner, error) {
 	r.CheckpointEvery = s.CheckpointEvery
 	r.Savepoint = cmp.Or(s.Restore, r.Savepoint)
 	r.AllowDropped = r.AllowDropped || s.AllowDroppedState
+	r.AllowPartial = cmp.Or(*o.AllowPartial, r.AllowPartial)
+	r.QuarantineDir = cmp.Or(*o.QuarantineDir, r.QuarantineDir)
+	switch {
+	case *o.QuarantineAfter > 0 && r.QuarantineDir == "":
+		return nil, errors.New("-runner=distributed does not support -quarantine-after without -quarantine-dir; set it to a directory that all workers share")
+	case *o.QuarantineAfter == 0 && *o.QuarantineDir != "":
+		return nil, errors.New("-runner=distributed does not support -quarantine-dir without -quarantine-after; add -quarantine-after 1")
+	}
 	if s.Parallelism > 0 {
 		r = r.WithOption("parallelism", s.Parallelism)
 	}
@@ -135,13 +144,21 @@ func (d *distributedDriver) Open(s runners.Settings) (runners.Runner, error) {
 
 func (d *distributedDriver) traits() traits {
 	t := traits{
-		usage:      distributedUsage,
-		fixedFlags: "endpoint flink listen workers worker-binary work engine-option token-file key-groups tls-ca tls-cert",
+		usage:         distributedUsage,
+		fixedFlags:    "endpoint flink listen workers worker-binary work engine-option token-file key-groups tls-ca tls-cert",
+		storedSchemas: d.storedSchemas,
 	}
 	if *d.Work {
 		t.run = d.runWorker
 	}
 	return t
+}
+
+func (d *distributedDriver) storedSchemas(ctx context.Context) ([]resolved.Schema, error) {
+	r := *d.Engine
+	r.Logger = *d.Logger
+	r.Savepoint = cmp.Or(*d.Restore, r.Savepoint)
+	return r.StoredSchemas(ctx)
 }
 
 func (d *distributedDriver) configure(setFlags map[string]bool) error {

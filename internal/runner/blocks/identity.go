@@ -2,7 +2,6 @@ package blocks
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -93,6 +92,11 @@ func (id *logIdentity) cellsMissingFrom(current *logIdentity) (removedCells []st
 	return removedCells
 }
 
+// A RefusedError is the reason why package upgrade refuses to restore a stage.
+type RefusedError string
+
+func (e RefusedError) Error() string { return string(e) }
+
 // checkCompatible returns an error if a task of the current pipeline cannot restore the saved state that this identity
 // describes. The upgrades argument lists the schema changes of the state cells. If allowDropped is set, state that the
 // pipeline no longer declares is not an error.
@@ -121,7 +125,7 @@ func (id *logIdentity) checkCompatible(current *logIdentity, upgrades []schema.U
 
 	c := upgrade.Decide(old, job, evidence, upgrade.Capabilities{}).Changes[0]
 	if c.Verdict == upgrade.Refused || c.Verdict == upgrade.Dropped && !allowDropped {
-		return errors.New(explain.Note(c.Details[0]))
+		return RefusedError(explain.Note(c.Details[0]))
 	}
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 
 // This file records the consumers of each table, so that a restore detects a new one.
 
-// TablesReadBy returns the sorted names of the tables whose retractions reach n, if n is a sink or has state.
-func TablesReadBy(n *model.Node) []string {
+// tablesReadBy returns the sorted names of the tables whose retractions reach n, if n is a sink or has state.
+func tablesReadBy(n *model.Node) []string {
 	_, isSink := n.Spec.(engine.SinkSpec)
 	if !isSink && (n.Class != model.Exchange || isStateless(n)) {
 		return nil
@@ -29,7 +29,7 @@ func TablesReadBy(n *model.Node) []string {
 func readersByTable(p *model.Pipeline) map[string][]string {
 	readers := map[string][]string{}
 	for _, n := range p.Nodes() {
-		for _, table := range TablesReadBy(n) {
+		for _, table := range tablesReadBy(n) {
 			readers[table] = append(readers[table], n.Name)
 		}
 	}

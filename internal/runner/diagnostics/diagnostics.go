@@ -27,7 +27,11 @@ func (t *analysisPass) diagnostics() []runners.Diagnostic {
 		}
 		list = append(list, t.resultLagDiagnostics(list)...)
 	}
-	list = slices.Concat(t.attributeToStalls(list), t.uploadFailureDiagnostics(), t.quarantineDiagnostics())
+	return t.dateAndSort(slices.Concat(t.attributeToStalls(list), t.uploadFailureDiagnostics(), t.quarantineDiagnostics()))
+}
+
+// dateAndSort gives each diagnostic the time at which it first appeared, and sorts the list by severity.
+func (t *analysisPass) dateAndSort(list []runners.Diagnostic) []runners.Diagnostic {
 	startTimes := map[diagnosticKey]time.Time{}
 	for i := range list {
 		f := &list[i]

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"runtime"
 	"slices"
 	"strconv"
@@ -179,6 +180,11 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 	})
 	if len(data) > 0 {
 		e.CustomData = &structpb.Struct{Fields: data}
+	}
+
+	// Flink prints only the message.
+	for _, key := range slices.Sorted(maps.Keys(data)) {
+		e.Message += fmt.Sprintf(" %s=%q", key, data[key].GetStringValue())
 	}
 	select {
 	case h.forwarder.queue <- e:

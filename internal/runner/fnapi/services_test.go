@@ -36,7 +36,7 @@ func TestLogRecordsNameTransformAndBundle(t *testing.T) {
 	_, err := a.Result()
 	f.do(err)
 	got := f.engine.Logs(1)[0]
-	f.same("message", got.GetMessage(), "late")
+	f.same("message", got.GetMessage(), `late key.name="k1" window="3"`)
 	f.same("severity", got.GetSeverity(), fnpb.LogEntry_Severity_WARN)
 	f.same("bundle", got.GetInstructionId(), a.ID)
 	f.same("transform", got.GetTransformId(), "t")

@@ -45,6 +45,8 @@ type Options struct {
 	Dial Dialer
 	// Log receives the records that cannot be sent to the runner; nil drops them.
 	Log slog.Handler
+	// OnStart, if set, receives a handler that sends records to the runner's log while the worker runs.
+	OnStart func(slog.Handler)
 	// InputLimit limits the bytes of buffered input; 0 means 64 MiB.
 	InputLimit int
 	// Now returns the time; nil uses the machine's clock.
@@ -91,6 +93,9 @@ func Run(ctx context.Context, o Options) error {
 		conns: map[string]*grpc.ClientConn{}, dataStreams: map[string]*dataStream{}, stateStreams: map[string]*stateStream{},
 		stages: map[string]*stage{}, bundles: map[string]*Bundle{}, finalizers: map[string]bundleFinalizer{}}
 	w.logs = newLogForwarder(w)
+	if o.OnStart != nil {
+		o.OnStart(&logHandler{forwarder: w.logs})
+	}
 	err := w.serve()
 	w.fail(io.EOF) // abandon work in progress
 	w.goroutines.Wait()

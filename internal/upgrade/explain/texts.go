@@ -274,6 +274,11 @@ var texts = [...]string{
 		"undo the edit, or start without the savepoint and read the input again",
 	upgrade.SavepointLacksReader: "%s is a new consumer of this table, and this runner cannot send it the saved rows; " +
 		"remove it, or start without the savepoint and read the input again",
+	upgrade.SavepointHasOtherRows:  "%s, and this runner cannot rebuild its results; undo the edit, or %s",
+	upgrade.SavepointIsUnverified:  "%s; if you have edited a function that feeds it, %s",
+	upgrade.SavepointWasUnverified: "an earlier deployment could not be checked for edits",
+	upgrade.StartWithoutSavepointAdvice: "start without the savepoint and read the input again; " +
+		"to accept the results as they are, restore with -allow-partial %q (distributed.Runner.AllowPartial)",
 	upgrade.SavepointIsUnreadable: "the state %s in the savepoint cannot be read: %s",
 	upgrade.SavepointHasMoreState: "the savepoint has state that the program no longer has: %s; " +
 		"put it back, or allow it to be lost (-allow-dropped-state, or distributed.Runner.AllowDropped)",

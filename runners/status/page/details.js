@@ -14,7 +14,8 @@ function sources(run) {
   if (!run.sources.length) return;
   const all = run.sources.map((source, i) => ({...source, splits: source.splits ?? [], counts: run.splitCounts[i]}));
   if (run.countsOnly) {
-    return section("sources", "Sources", "", table(all, ["source", "", s => html`<b>${fullName(s.name)}</b>`], ["read", "number", s => count(s.elements)]));
+    return section("sources", "Sources", "", table(all, ["source", "", s => html`<b>${fullName(s.name)}</b>`], ["read", "number", s => count(s.elements)],
+      ["watermark", "number", s => run.position(s.watermark)]));
   }
   const rest = run.endless ? "left to read" : "done", watermark = run.endless ? "behind" : "watermark";
   const splits = all.flatMap(source => source.splits), hidden = all.reduce((n, s) => n + s.counts.all - s.splits.length, 0);
@@ -141,7 +142,7 @@ function distribution({value, bounds, counts}) {
 }
 
 function failures(run) {
-  if (run.countsOnly) return;
+  if (run.countsOnly && !run.checkpointed) return;
   const {next, restarts, lastFailure} = run.restart;
   const note = next ? `restarting in ${roughly(timeOf(next) - run.now)}` : `${counted(restarts, "restart")} since the program started`;
   if (!run.failures.length) {

@@ -7,7 +7,8 @@ import {keyGroupsFigure, stepFigure} from "./member.js";
 export function figures(run) {
   if (run.state === "starting" && !run.sources.length && !run.restart.restarts) return html`<dl hidden></dl>`;
   const saved = run.member ? [stepFigure, keyGroupsFigure] : [commit, checkpoint];
-  const all = run.countsOnly ? [read, lost] : [run.endless ? behind : progress, read, lost, ...saved, restarts];
+  const portable = run.checkpointed ? [read, lost, checkpoint, restarts] : [read, lost];
+  const all = run.countsOnly ? portable : [run.endless ? behind : progress, read, lost, ...saved, restarts];
   return html`<dl class="figures">${all.map(make => figure(run, make(run)))}</dl>`;
 }
 

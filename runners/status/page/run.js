@@ -26,7 +26,7 @@ export class Run {
     this.gone = gone;
     this.ended = ["finished", "stopped", "failed"].includes(this.state);
     if (this.state !== "running") this.#rest();
-    // A portable runner reports only counts.
+    // A portable runner reports only counts. Flink's REST API adds watermarks, checkpoints and restarts.
     this.countsOnly = !view.report.now && !this.stages.length;
     this.checkpointed = this.checkpoints.everyNanos > 0 || this.checkpoints.taken > 0 || this.commits.length > 0;
     // Default to the last window hold, so that the selection is stable while the job is healthy.
@@ -57,7 +57,7 @@ export class Run {
   position(watermark) {
     const time = timeOf(watermark);
     if (time === Infinity) return "ended";
-    if (time === -Infinity || this.countsOnly) return none;
+    if (time === -Infinity || this.countsOnly && time === 0) return none;
     return this.endless ? duration(this.now - time) : clock(time, this.now);
   }
 

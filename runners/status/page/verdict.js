@@ -58,7 +58,9 @@ function runHeadline(run) {
     return {level: "wrong", word: "Error", what: "The job has failed, and is waiting to restart", why: run.restart.lastFailure};
   }
   if (run.countsOnly) {
-    return {word: "Running", what: "The job runs on a portable runner", why: "A portable runner reports only counts. Its own UI has watermarks, checkpoints and failures."};
+    const why = run.checkpointed ? "Its counts and watermarks are some seconds old. The cluster's own UI shows the load of each task."
+      : "A portable runner reports only counts, and Flink only with -flink. Its own UI has watermarks, checkpoints and failures.";
+    return {word: "Running", what: "The job runs on a portable runner", why};
   }
   const why = "The runner detects no problems. No action is needed.";
   if (!run.endless) return {word: "Healthy", what: "The job is processing its input", why};

@@ -152,6 +152,7 @@ taskmanager.memory.jvm-overhead.min: 256m
 taskmanager.memory.jvm-overhead.max: 256m
 taskmanager.load-balance.mode: SLOTS
 cluster.registration.error-delay: 500
+metrics.fetcher.update-interval: 2000
 heartbeat.interval: 1000
 heartbeat.timeout: 10000
 execution.checkpointing.dir: file://%[4]s/checkpoints

@@ -85,6 +85,9 @@ func (h *jobHealth) addTo(rep *runners.Report, now time.Time) {
 		rep.Failures = append(rep.Failures, f.Failure)
 	}
 	rep.Checkpoints = h.flink.checkpoints.report()
+	if rep.State == runners.Stopped || rep.State == runners.Finished { // the end of a job aborts its pending checkpoint
+		rep.Checkpoints.InARow = 0
+	}
 	rep.Restart.Restarts = h.restarts
 	if rep.State == runners.Failed && h.flink.state == "FAILED" { // no restart has followed the last failure
 		rep.Restart.Restarts = max(0, h.restarts-1)

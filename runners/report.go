@@ -43,7 +43,7 @@ type Report struct {
 	// SQL is nil unless the pipeline has SQL statements.
 	SQL *SQLReport `json:"sql,omitempty"`
 
-	// Of the remaining fields, the distributed runner sets only Unverified and Failures.
+	// Of the remaining fields, the distributed runner sets only Unverified, Findings, Failures and SetAside.
 
 	// Now is when the report was made.
 	Now time.Time `json:"now,omitzero"`
@@ -163,8 +163,8 @@ type SourceReport struct {
 	// Done and Total are in bytes for byte-based sources. Total is 0 if unknown.
 	Done  int64 `json:"done"`
 	Total int64 `json:"total"`
-	// Watermark is the minimum over the source's tasks. It is MaxTimestamp once all input is read, and 0 on portable
-	// runners, which do not report it.
+	// Watermark is the minimum over the source's tasks. It is MaxTimestamp once all input is read, and 0 if a
+	// portable runner does not report it.
 	Watermark model.Timestamp `json:"watermark"`
 	// Splits are the splits being read. Waiting counts the unassigned splits.
 	Splits  []SplitReport `json:"splits,omitempty"`

@@ -327,7 +327,7 @@ func (j *job) finalError() error {
 	case j.state == jobpb.JobState_FAILED && failure != nil:
 		return fmt.Errorf("distributed: the job failed: %w", failure)
 	case j.state == jobpb.JobState_FAILED && strings.Contains(j.lastErrorMessage, unmappedStateMessage):
-		return fmt.Errorf("distributed: the savepoint %s has state that matches no transform of the program: keep the existing transforms, and add new ones after them; a job started by an older version without -parallelism must be restored without it; Flink reports: %s", j.runner.Savepoint, j.lastErrorMessage)
+		return fmt.Errorf("distributed: the savepoint %s has state that matches no transform of the program: keep the existing transforms, and add new ones after them; do not change whether Flink starts the workers (-workers); a job started by an older version without -parallelism must be restored without it; Flink reports: %s", j.runner.Savepoint, j.lastErrorMessage)
 	case j.state == jobpb.JobState_FAILED:
 		return fmt.Errorf("distributed: the job failed: %s", j.lastErrorMessage)
 	}

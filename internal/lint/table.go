@@ -100,12 +100,12 @@ var Table = []Layer{
 	{Packages: []string{"savepoint"}},
 	{Packages: []string{"internal/kafkautil"}, Only: []string{"internal/util/stalls"}}, // independent of pipelines
 	{Packages: []string{"runners/kafka/internal/changelog"}, Only: []string{}},         // independent of log contents
-	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"internal/resolved", "model", "model/coder", "internal/plan", "internal/engine", "internal/mirror", "internal/state/lineage", "internal/state/compat", "internal/upgrade", "internal/upgrade/describe", "internal/util/lists", "internal/runner/blocks", "runners"}},
+	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"internal/resolved", "model", "model/coder", "internal/plan", "internal/engine", "internal/mirror", "internal/state/lineage", "internal/state/compat", "internal/upgrade", "internal/upgrade/describe", "internal/util/lists", "internal/runner/blocks", "internal/runner/digests", "runners"}},
 	{Packages: []string{"runners/kafka/internal/assign"}, Only: []string{}},
 	{Packages: []string{"runners/kafka/internal/localstate"}, Only: []string{"internal/state/backend", "internal/runner/blocks", "runners/kafka/internal/changelog"}},
 	{ // independent of the Kafka client
 		Packages: []string{"runners/kafka/internal/keygroup"},
-		Only:     []string{"model", "model/source", "internal/util/quota", "internal/plan", "internal/state/lineage", "internal/engine", "internal/runner/totals", "internal/runner/poison", "internal/runner/blocks", "internal/runner/failingrows", "internal/runner/commit", "internal/rejection", "internal/upgrade", "runners/kafka/internal/changelog", "runners/kafka/internal/versions"},
+		Only:     []string{"model", "model/source", "internal/util/quota", "internal/plan", "internal/state/lineage", "internal/engine", "internal/runner/totals", "internal/runner/poison", "internal/runner/blocks", "internal/runner/digests", "internal/runner/failingrows", "internal/runner/commit", "internal/rejection", "internal/upgrade", "runners/kafka/internal/changelog", "runners/kafka/internal/versions"},
 	},
 	{Packages: []string{"runners/kafka/internal/savepoints"}, Except: []string{"transforms", "runners/direct", "internal/kafkautil"}}, // independent of the Kafka client
 	{Packages: []string{"runners/kafka"}, Except: []string{"transforms", "runners/direct"}},

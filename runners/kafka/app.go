@@ -19,6 +19,7 @@ import (
 
 	"github.com/millrace/millrace/internal/kafkautil"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/runner/digests"
 	"github.com/millrace/millrace/internal/runner/program"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
@@ -26,7 +27,6 @@ import (
 	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 	"github.com/millrace/millrace/runners/kafka/internal/localstate"
-	"github.com/millrace/millrace/runners/kafka/internal/versions"
 )
 
 // This file looks up an application's topics in the Kafka cluster, and creates them if they do not exist.
@@ -127,7 +127,7 @@ func inspectApplication(ctx context.Context, r Runner, p *model.Pipeline, create
 		return nil, err
 	}
 	a := &application{Runner: r, transactionalSinks: map[kafkautil.Sink]bool{}}
-	a.program = versions.ProgramOf(p, program.Identity(ctx))
+	a.program = digests.ProgramOf(p, program.Identity(ctx))
 	if a.client, err = r.newClient(); err != nil {
 		return nil, err
 	}

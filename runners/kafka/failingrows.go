@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/millrace/millrace/internal/runner/digests"
 	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/internal/runner/program"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
-	"github.com/millrace/millrace/runners/kafka/internal/versions"
 )
 
 // This file keeps the failing rows that key groups withhold from being lost in a savepoint.
@@ -41,7 +41,7 @@ func (s *session) exportKeyGroup(u *groupWorker, to keygroup.ExportTarget) error
 }
 
 func (u *upgrade) program(ctx context.Context) string {
-	return versions.ProgramOf(u.pipeline, program.Identity(ctx))
+	return digests.ProgramOf(u.pipeline, program.Identity(ctx))
 }
 
 // withFailingRows marks the context of an offline run if the saved results lack rows on which this program fails.

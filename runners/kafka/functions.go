@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/internal/runner/digests"
 	"github.com/millrace/millrace/internal/state/compat"
 	planner "github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/runners"
@@ -137,7 +138,7 @@ func (a *application) readKeyGroupState(ctx context.Context, group int32, span o
 // newKeyGroupPlan returns the plan for the key groups. The last of the versions is this program's.
 func (a *application) newKeyGroupPlan(all []*versions.Version) *keygroup.Plan {
 	return &keygroup.Plan{
-		Job: a.blocks, Fingerprint: all[len(all)-1].Fingerprint, Versions: all, Tables: versions.TappedTables(a.blocks),
+		Job: a.blocks, Fingerprint: all[len(all)-1].Fingerprint, Versions: all, Tables: digests.Tables(a.blocks),
 		CommitEvery: a.CommitEvery, AllowLost: a.AllowDropped, Spills: a.memory != nil, Log: a.Logger,
 		FailingRowGrace: minFailingRowGrace + a.SessionTimeout,
 		Accept: func(findings []planner.Finding) error {

@@ -9,12 +9,12 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/runner/digests"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka/internal/savepoints"
-	"github.com/millrace/millrace/runners/kafka/internal/versions"
 	"github.com/millrace/millrace/runners/restart"
 )
 
@@ -108,7 +108,7 @@ func (u *upgrade) runSavingWorker(ctx context.Context) error {
 
 // isComputedFromTables reports whether a rebuild passes all elements through n again.
 func isComputedFromTables(n *model.Node) bool {
-	return versions.IsRowFunction(n) && !slices.ContainsFunc(n.Inputs, func(c *model.Collection) bool { return !holdsTableRows(c) })
+	return digests.IsRowFunction(n) && !slices.ContainsFunc(n.Inputs, func(c *model.Collection) bool { return !holdsTableRows(c) })
 }
 
 func holdsTableRows(c *model.Collection) bool {

@@ -13,11 +13,13 @@ import (
 	"github.com/millrace/millrace/internal/mirror"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/runner/digests"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/state/lineage"
 	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/internal/upgrade/describe"
+	"github.com/millrace/millrace/internal/upgrade/explain"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
@@ -126,7 +128,7 @@ func onKafka(t *testing.T, e edit) *runners.PlanDiff {
 	newJob := func(build program, executable string) (*blocks.Job, compat.Options) {
 		p := build.pipeline()
 		job := must(keygroup.NewJob(p, 1, func(*model.Node) bool { return false }))
-		return job, compat.Options{Program: versions.ProgramOf(p, executable), AllowPartial: e.allowPartial}
+		return job, compat.Options{Program: digests.ProgramOf(p, executable), AllowPartial: e.allowPartial}
 	}
 	before, o := newJob(e.before, "old")
 	last := must(versions.FromJob(before))
@@ -180,6 +182,16 @@ func onFlink(t *testing.T, e edit) *runners.PlanDiff {
 			task.RequestFullSnapshot()
 			logs[s.Head.Name] = must(task.FinishBundle()).Log
 			task.Close()
+		}
+	}
+	if diff.Changes != nil {
+		return diff
+	}
+
+	after := must(blocks.NewJob(e.after.pipeline(), 1))
+	for _, f := range changedDigests(must(blocks.NewJob(e.before.pipeline(), 1)), after) {
+		if c := upgrade.DecideLoneFinding(after.Describe(), f, e.allowPartial); c.Verdict == upgrade.Refused {
+			diff.Changes = append(diff.Changes, runners.PlanChange{Verdict: runners.Refused, What: "state", Name: c.Name, Details: []string{explain.Note(c.Details[0])}})
 		}
 	}
 	return diff

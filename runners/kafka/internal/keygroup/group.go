@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/runner/digests"
 	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/internal/runner/totals"
@@ -74,7 +75,7 @@ type Group struct {
 	failedElement         *engine.FailedElement // the element on which a sink failed
 
 	restoredTotals, copiedTotals totals.ByTransform // counters restored from the changelog, and counters copied from key group 0
-	digests                      map[*versions.TappedTable]*tableDigests
+	digests                      map[*digests.Table]*digests.Record
 
 	failing *failingrows.Tracker
 

@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/runner/digests"
 	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka/internal/versions"
@@ -33,7 +34,7 @@ type Plan struct {
 	Versions    []*versions.Version
 	// Tables lists the tables whose rows the key groups observe. Accept returns an error if a key group must not start
 	// with the given results of comparing its digests.
-	Tables []*versions.TappedTable
+	Tables []*digests.Table
 	Accept func([]upgrade.Finding) error
 	// CommitEvery is the commit interval of two-phase sinks.
 	CommitEvery time.Duration

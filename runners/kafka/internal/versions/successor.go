@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/runner/digests"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/internal/util/lists"
@@ -31,7 +32,7 @@ func NewSuccessor(job *blocks.Job, last *Version, o compat.Options) (*Version, *
 
 // AddFindings updates a diff of [NewSuccessor] after the key groups have checked the functions of job.
 func AddFindings(diff *runners.PlanDiff, job *blocks.Job, last *Version, o compat.Options, findings []upgrade.Finding) error {
-	_, decision, err := compare(job, last, o, &upgrade.FunctionCheck{Untapped: untappedConsumers(job), Replayed: findings})
+	_, decision, err := compare(job, last, o, &upgrade.FunctionCheck{Untapped: digests.Untapped(job), Replayed: findings})
 	if err != nil {
 		return err
 	}

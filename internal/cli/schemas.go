@@ -25,7 +25,7 @@ func (p *Program) buildOnStoredJob(ctx context.Context, pipeline *model.Pipeline
 		record, readErr = p.Backend.StoredSchemas(ctx)
 		return record, readErr
 	})
-	withdraw := resolved.Offer(pipeline, resolved.StoredJob{Read: read, IsFrozen: p.prepareUpgrade != "", Log: p.Options.logger()})
+	withdraw := resolved.Offer(pipeline, resolved.StoredJob{Read: read, IsFrozen: p.prepareUpgrade != "" || p.Launched, Log: p.Options.logger()})
 	defer withdraw()
 
 	err := p.buildPipeline(pipeline, fixed)

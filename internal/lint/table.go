@@ -66,6 +66,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/upgrade/explain"}, Only: []string{"internal/util/plural", "internal/sinkcontract/mirror", "internal/upgrade"}},
 	{Packages: []string{"internal/upgrade/describe"}, Except: []string{"internal/state/backend", "internal/upgrade/explain"}},
 	{Packages: []string{"internal/runner/blocks"}}, // uses tasks, but not transforms
+	{Packages: []string{"internal/runner/digests"}, Only: []string{"model", "internal/plan", "internal/engine", "internal/upgrade", "internal/upgrade/describe", "internal/runner/blocks"}},
 	{Packages: []string{"internal/transforms/exact", "internal/transforms/failure"}, Only: []string{}},
 	{Packages: []string{"internal/transforms/deepcopy", "internal/transforms/stateful"}},
 	{Packages: []string{"internal/transforms/async", "internal/transforms/over", "internal/transforms/patterns", "internal/transforms/tablerows", "internal/transforms/timefilter"}},
@@ -110,12 +111,12 @@ var Table = []Layer{
 	{Packages: []string{"savepoint"}},
 	{Packages: []string{"internal/kafkautil"}, Only: []string{"internal/util/stalls"}}, // independent of pipelines
 	{Packages: []string{"runners/kafka/internal/changelog"}, Only: []string{}},         // independent of log contents
-	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"internal/resolved", "model", "model/coder", "internal/plan", "internal/engine", "internal/sinkcontract/mirror", "internal/state/lineage", "internal/state/compat", "internal/upgrade", "internal/upgrade/describe", "internal/util/lists", "internal/runner/blocks", "runners"}},
+	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"internal/resolved", "model", "model/coder", "internal/plan", "internal/engine", "internal/sinkcontract/mirror", "internal/state/lineage", "internal/state/compat", "internal/upgrade", "internal/upgrade/describe", "internal/util/lists", "internal/runner/blocks", "internal/runner/digests", "runners"}},
 	{Packages: []string{"runners/kafka/internal/assign"}, Only: []string{}},
 	{Packages: []string{"runners/kafka/internal/localstate"}, Only: []string{"internal/state/backend", "internal/runner/blocks", "runners/kafka/internal/changelog"}},
 	{ // independent of the Kafka client
 		Packages: []string{"runners/kafka/internal/keygroup"},
-		Only:     []string{"model", "model/source", "internal/util/quota", "internal/plan", "internal/state/lineage", "internal/engine", "internal/runner/totals", "internal/runner/poison", "internal/runner/blocks", "internal/runner/failingrows", "internal/runner/commit", "internal/sinkcontract/rejection", "internal/upgrade", "runners/kafka/internal/changelog", "runners/kafka/internal/versions"},
+		Only:     []string{"model", "model/source", "internal/util/quota", "internal/plan", "internal/state/lineage", "internal/engine", "internal/runner/totals", "internal/runner/poison", "internal/runner/blocks", "internal/runner/digests", "internal/runner/failingrows", "internal/runner/commit", "internal/sinkcontract/rejection", "internal/upgrade", "runners/kafka/internal/changelog", "runners/kafka/internal/versions"},
 	},
 	{Packages: []string{"runners/kafka/internal/savepoints"}, Except: []string{"transforms", "runners/direct", "internal/kafkautil"}}, // independent of the Kafka client
 	{Packages: []string{"runners/kafka"}, Except: []string{"transforms", "runners/direct"}},

@@ -1,4 +1,4 @@
-package versions
+package digests
 
 import (
 	"reflect"
@@ -28,7 +28,7 @@ func newKeyTap(rows *engine.Tap) *engine.Tap {
 
 // sinksFedBy returns the sinks that receive the input of n. It reports false if another result depends on that input.
 func sinksFedBy(n *model.Node) (sinks []*model.Node, onlySinks bool) {
-	if isSink(n) {
+	if _, isSink := n.Spec.(engine.SinkSpec); isSink {
 		return []*model.Node{n}, true
 	}
 	if !forwardsToSinks(n) {

@@ -143,7 +143,7 @@ func (e *Error) Error() string {
 func (q Quarantine) Remedy() string {
 	switch {
 	case q.Store == nil:
-		return "change the destination so that it accepts the row; only the direct runner with a state directory and the Kafka runner can quarantine a row at its commit"
+		return "change the destination so that it accepts the row; to quarantine a row at its commit, the direct runner needs a state directory, and Flink needs -quarantine-dir"
 	case q.Scope == NoRows:
 		return "the row is in a checkpoint, so correcting the input or the program does not remove it: change the destination so that it accepts the row, " +
 			"or restart with -quarantine-after 1 (millrace.Options.QuarantineAfter), which writes such rows to a file and commits the others"

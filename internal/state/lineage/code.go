@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"runtime"
+	"sort"
 	"unsafe"
 )
 
@@ -19,10 +20,7 @@ const maxCodeBytes = 4096
 
 // machineCodeHash returns a hash of the function that begins at entry.
 func machineCodeHash(entry uintptr) string {
-	size := uintptr(1)
-	for size < maxCodeBytes && isInFunction(entry+size, entry) {
-		size++
-	}
+	size := 1 + sort.Search(maxCodeBytes-1, func(i int) bool { return !isInFunction(entry+1+uintptr(i), entry) })
 	code := unsafe.Slice(*(**byte)(unsafe.Pointer(&entry)), size)
 	if runtime.GOARCH == "amd64" {
 		code = stripAMD64Relocations(code, entry)

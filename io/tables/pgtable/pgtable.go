@@ -82,10 +82,14 @@ func (g slotGroups) read(p *model.Pipeline, t *script.Table, name string, _ []bo
 	if err != nil {
 		return plan.Input{}, err
 	}
+	columns := columnsOf(t)
+	columns.Check = schemaCheck(t)
 	key := func(texts []sql.NullString) value.Row { return keyOf(t, texts) }
-	upserts := pgio.GroupedTextUpserts(p, g.groupFor(p, o), sharingOf(t), o, columnsOf(t), key, t.SourceName(name))
+	upserts := pgio.GroupedTextUpserts(p, g.groupFor(p, o), sharingOf(t), o, columns, key, t.SourceName(name))
 	if service.Skips(t) {
-		return service.Input(t, decodeOrSkip(upserts, t, name), true), nil
+		input := service.Input(t, decodeOrSkip(upserts, t, name), true)
+		input.MayHaveInvalid = true
+		return input, nil
 	}
 	input := service.Input(t, decode(upserts, t, name), true)
 	input.MayHaveInvalid = true
@@ -140,17 +144,15 @@ func withDroppedAsInvalid(row value.Row, texts []sql.NullString) value.Row {
 // decodeOrSkip treats an invalid row as a deletion, because the table must not keep the row's former version.
 func decodeOrSkip(upserts model.PCollection[upsert], t *script.Table, name string) model.PCollection[service.Element] {
 	reject := service.Rejecter(upserts.Pipeline(), t)
+	check := schemaCheck(t)
 	collects := t.CollectsRejected
 	return transforms.Do(upserts, func(ctx context.Context, e model.Element[upsert], out transforms.Output[service.Element]) error {
 		key, texts := e.Value.Key, e.Value.Value
 		if texts != nil {
-			if i := slices.IndexFunc(*texts, pgio.IsDropped); i >= 0 { // skipping would empty the table
-				return transforms.NoDeadLetter(transforms.Permanent(fmt.Errorf("table %s: column %s was dropped or renamed; start the job again, so that it takes the current columns from the server", t.Name, t.Columns[i].Name)))
-			}
-			if err := checkSchema(t, *texts); err != nil {
+			if err := check(*texts); err != nil {
 				return err
 			}
-			row, invalid := service.RowFromTexts(t, *texts)
+			row, invalid := service.RowWithWidened(t, *texts)
 			if invalid == nil {
 				out.Emit(service.Element{Row: row})
 				return nil

@@ -198,21 +198,7 @@ func FromText(t *script.Table, column int, text sql.NullString) (value.Value, er
 	return value.Project(c.Type, v), nil
 }
 
-// RowFromTexts converts a database's texts of all columns.
-func RowFromTexts(t *script.Table, texts []sql.NullString) (value.Row, error) {
-	var scratch [256]byte
-	b := value.StartRow(scratch[:0], len(texts))
-	for i, c := range t.Columns {
-		v, err := FromText(t, i, texts[i])
-		if err != nil {
-			return "", err
-		}
-		b = value.Set(b, 0, i, c.Type.Kind, v)
-	}
-	return value.Row(b), nil
-}
-
-// RowWithInvalid is like RowFromTexts, but marks the values outside the primary key that cannot be converted; see
+// RowWithInvalid converts a database's texts, and marks the values outside the primary key that cannot be converted; see
 // [plan.Input.MayHaveInvalid].
 func RowWithInvalid(t *script.Table, texts []sql.NullString) (value.Row, error) {
 	var scratch [256]byte

@@ -29,7 +29,7 @@ func CheckNumbers(t *script.Table, texts []sql.NullString, hasServerTypes bool) 
 	return nil
 }
 
-// RowWithWidened is like [RowFromTexts], but marks the unused numbers that do not fit their types. They neither stop the job
+// RowWithWidened converts a database's texts, and marks the unused numbers that do not fit their types. They neither stop the job
 // nor are stored rounded, because an edit may use them. The table's input must have MayHaveInvalid.
 func RowWithWidened(t *script.Table, texts []sql.NullString) (value.Row, error) {
 	var scratch [256]byte

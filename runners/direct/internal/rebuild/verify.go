@@ -68,11 +68,14 @@ func replayIfNeeded(from Source, u *compat.Upgrade, depth Depth, log *slog.Logge
 // compareDigests replays the tables. The result is nil if a sample shows that an unchanged program gives the same rows.
 func compareDigests(from Source, u *compat.Upgrade, unchanged bool, depth Depth) (*compat.Replay, error) {
 	inputs, tables, _ := u.Verifiable()
+	if !unchanged || depth != Sampled {
+		return replayDigests(from, inputs, tables, allRows)
+	}
 	isLarge := savedRows(u, inputs) > maxRowsAlwaysVerified
 
 	// A selective filter leaves few saved rows, however large its table is. Only a Go function justifies a scan of that table.
 	isSQL := !slices.ContainsFunc(tables, func(n *model.Node) bool { return plan.OperatorOf(n) == nil })
-	if unchanged && depth == Sampled && (isLarge || isSQL) {
+	if isLarge || isSQL {
 		sample, err := replayDigests(from, inputs, tables, sampledRows)
 		if err != nil {
 			return nil, err

@@ -119,7 +119,9 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 	ctx := program.WithArguments(context.Background(), ownArguments(fs, ownFlags, args))
 	*p.Options.Logger = logger
 	var pipeline model.Pipeline
-	if code, err := p.buildOnStoredJob(ctx, &pipeline, fixed); err != nil {
+	if code, err := p.buildOnStoredJob(ctx, &pipeline, fixed); errors.Is(err, ErrNothingToRun) {
+		return ExitOK
+	} else if err != nil {
 		return fail(code, err)
 	}
 	if p.explain {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"sync"
 
@@ -14,6 +15,9 @@ import (
 func (o Options) StoredSchemas(ctx context.Context) (resolved.Record, error) {
 	return locate.Schemas(ctx, *o.Restore, *o.StateDir)
 }
+
+// ErrNothingToRun is returned by a build function that has done all the work itself. The stored job must then stay unchanged.
+var ErrNothingToRun = errors.New("there is nothing to run")
 
 // buildOnStoredJob builds the pipeline with access to the stored schemas. The exit code applies only if there is an error.
 func (p *Program) buildOnStoredJob(ctx context.Context, pipeline *model.Pipeline, fixed *flag.FlagSet) (int, error) {

@@ -66,6 +66,8 @@ func (u *planner) applyFinding(f Finding) {
 	n := u.nodeNamed(f.Consumer)
 	switch c := u.changeOf(n); {
 	case c.Verdict == Refused || c.Partial != nil:
+	case f.Reason == OtherValuesOf && dependsOnlyOnSQL(n): // SQL is deterministic, so the sink has other columns
+		u.refuseUnlessExempt(c, n, reason, upgradeAdvice(n))
 	case f.Reason == OtherValuesOf, f.Reason == OtherRowsWithUnknownKeys:
 		// With the same keys, later changes still replace the right rows.
 		c.Unverified = note(KeepsFormerValues, reason)

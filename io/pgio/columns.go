@@ -105,6 +105,9 @@ func (c *capture) checkColumns(ctx context.Context, db conn, table string, p *po
 			}
 		}
 	}
+	if err := c.reportTypeChanges(ctx, p.columns(), versions); err != nil {
+		return nil, err
+	}
 	migration := crc32.NewIEEE() // omits the file, so that a VACUUM FULL does not invalidate the ID
 	for _, name := range slices.Sorted(maps.Keys(versions)) {
 		v := versions[name]
@@ -146,6 +149,20 @@ func (c *capture) checkColumns(ctx context.Context, db conn, table string, p *po
 			altered, resnapshotAdvice, id, source.ErrChanged)
 	}
 	return versions, nil
+}
+
+// reportTypeChanges calls TextColumns.CheckTypes. Before a snapshot, old is nil.
+func (c *capture) reportTypeChanges(ctx context.Context, old, now map[string]columnVersion) error {
+	var changed []string
+	for name, v := range now {
+		if former, isKnown := old[name]; isKnown && v.Type != former.Type && (former.Type != "" || former.Number == "") {
+			changed = append(changed, name)
+		}
+	}
+	if c.checkTypes == nil || old != nil && changed == nil {
+		return nil
+	}
+	return c.checkTypes(ctx, changed)
 }
 
 // hasEnumKey reports whether a field reads a key column that contains an enum.

@@ -45,7 +45,7 @@ func (b *batch[T]) positionAfter(i int) position {
 	p, it := b.base, &b.items[i]
 	if it.Op == Snapshot || it.Op == rereadRow {
 		p.Last = string(b.keys[it.keyStart:it.keyEnd])
-	} else if it.LSN != 0 {
+	} else if it.LSN != 0 && it.Op != beginReread && it.Op != endReread { // a marker has a rereadID instead
 		p.LSN, p.Skip, p.Time = pglogrepl.LSN(it.LSN), it.changesToSkip, it.timestamp
 		p.Commit = commit{p.LSN, it.commitTime}
 	}

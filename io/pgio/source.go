@@ -23,6 +23,9 @@ type capture struct {
 	Options
 	fields    []field
 	configErr error
+	// checkTypes and followsServer are CheckTypes and MayBeDropped of [TextColumns].
+	checkTypes    func(context.Context, []string) error
+	followsServer bool
 	// storesRows is set if the changes feed upserts, which can compare a new snapshot with its state; see reread.go.
 	storesRows bool
 	// sharedRowType is the row type of a table of a shared slot, whose rows are decoded into interface values. It is nil

@@ -1,6 +1,7 @@
 package pgio
 
 import (
+	"context"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -8,12 +9,15 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
 )
 
 // TextColumns lists columns that are known only at run time.
 type TextColumns struct {
 	// Names match the table's columns exactly, or else ignoring case and underscores.
 	Names []string
+	// ExactNames prevents the latter, so that a dropped column is not replaced by one with a similar name.
+	ExactNames bool
 	// Key has the indexes in Names of the table's primary key.
 	Key []int
 	// MayBeDropped lets the job continue if a column outside the key is dropped or renamed. The table is then read again,
@@ -22,6 +26,9 @@ type TextColumns struct {
 	// Check, if set, receives each new row of a table of a [SlotGroup] before the source emits it. An error fails the source,
 	// so no runner stores the row. An unchanged large value may be NULL.
 	Check func([]sql.NullString) error
+	// CheckTypes, if set, is called before a snapshot, and with the columns whose types a migration has changed. An error
+	// fails the source before it reads a value of a new type.
+	CheckTypes func(ctx context.Context, changed []string) error
 }
 
 // TextUpserts is like [Upserts] for columns that are known only at run time: -> PCollection[KV[K, *[]sql.NullString]]. A
@@ -37,15 +44,22 @@ func TextUpserts[K comparable](p *model.Pipeline, o Options, columns TextColumns
 func newTextCapture(o Options, columns TextColumns) *capture {
 	c := newCapture[struct{}](o)
 	c.checkTexts = columns.Check
+	c.checkTypes = columns.CheckTypes
+	c.followsServer = columns.MayBeDropped
 	for i, name := range columns.Names {
 		inKey := slices.Contains(columns.Key, i)
 		c.fields = append(c.fields, field{name: name, isText: true, inKey: inKey, optional: columns.MayBeDropped && !inKey})
+		if columns.ExactNames {
+			c.fields[i].tag = name
+		}
 	}
 	if len(c.fields) == 0 {
 		c.configErr = errors.New("pgio: TextColumns.Names is empty; list the columns that you need")
 	}
 	return c
 }
+
+const currentKeyAdvice = "if the program names the former key, declare the current one; a SQL table without columns takes it from the server at its next start"
 
 // checkTextColumns verifies that the table has the columns and the primary key of [TextColumns].
 func (c *capture) checkTextColumns(t *table) error {
@@ -54,6 +68,8 @@ func (c *capture) checkTextColumns(t *table) error {
 		switch i := f.columnIndex(t.columns); {
 		case !f.isText:
 			return nil
+		case i < 0 && !f.optional && c.followsServer:
+			return changesLost("the key column %s was dropped or renamed; %s", f.name, currentKeyAdvice)
 		case i < 0 && !f.optional:
 			return f.missingColumnError(t.columns)
 		case f.inKey:
@@ -64,6 +80,9 @@ func (c *capture) checkTextColumns(t *table) error {
 		actual = append(actual, k.name)
 	}
 	if len(c.fields) > 0 && !slices.Equal(slices.Sorted(slices.Values(declared)), slices.Sorted(slices.Values(actual))) {
+		if c.followsServer {
+			return fmt.Errorf("the table's primary key is %v, and not %v; %s (%w)", actual, declared, currentKeyAdvice, source.ErrChanged)
+		}
 		return fmt.Errorf("the table's primary key is %v, and not %v; declare that key", actual, declared)
 	}
 	return nil

@@ -82,11 +82,13 @@ type Target[T any] struct {
 	// CreateStatement is an optional statement that creates a suitable table. It is never executed. If it is set, a sink
 	// checks the table, its columns and its key when the job starts, and an error includes the statement.
 	CreateStatement string
+	// Check, if set, is called before rows become part of a checkpoint. An error fails the job.
+	Check func(context.Context) error
 }
 
 func (t Target[T]) upserter() *upserter {
 	row := rowLayout{reflect.TypeFor[[]driver.Value](), append([]string{}, t.Columns...)}
-	return &upserter{table: t.Table, keyColumns: slices.Clone(t.Key), row: row, createStatement: t.CreateStatement}
+	return &upserter{table: t.Table, keyColumns: slices.Clone(t.Key), row: row, createStatement: t.CreateStatement, checkPending: t.Check}
 }
 
 func (t Target[T]) row(v T) []driver.Value {

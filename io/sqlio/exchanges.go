@@ -37,7 +37,13 @@ func (w *rowWriter[T]) checkExchanges(ctx context.Context) error {
 			c.old = b.storedRow(ctx, c.now)
 		}
 	}
-	c := findExchange(b, w.postponed.changes, indexes)
+	c, isDecided, err := tryExchange(ctx, b, w.postponed.changes)
+	if err != nil {
+		return err
+	}
+	if !isDecided {
+		c = findExchange(b, w.postponed.changes, indexes)
+	}
 	if c == nil {
 		return nil
 	}

@@ -112,7 +112,8 @@ type upserter struct {
 	arrivals   atomic.Uint64              // the number of rows that were written with a new key
 	plan       atomic.Pointer[upsertPlan] // cleared after an error, because the table may have changed
 
-	createStatement string // see [Target.CreateStatement]
+	createStatement string                      // see [Target.CreateStatement]
+	checkPending    func(context.Context) error // see [Target.Check]
 	isChecked       atomic.Bool
 }
 

@@ -34,6 +34,11 @@ func (w *writer[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
 // Prepare implements [sink.Writer].
 func (w *writer[T]) Prepare(ctx context.Context) ([]byte, error) {
 	w.nextFold = 0
+	if u := nettingOf(w.sink.apply).upserter; u != nil && u.checkPending != nil && len(w.Elements()) > 0 {
+		if err := u.checkPending(ctx); err != nil {
+			return nil, err
+		}
+	}
 	return w.Writer.Prepare(ctx)
 }
 

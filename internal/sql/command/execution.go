@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -203,6 +204,8 @@ func (e *execution) build(p *model.Pipeline, statements []syntax.Statement) (err
 		return fmt.Errorf("with -runner %s, the workers would print the result of SELECT; write it to a table with INSERT INTO", runner)
 	case e.out.HasQuery(false) && isDurable:
 		return errors.New("with -state-dir, a resumed SELECT would lack the rows that it had already collected; remove the flag, or write the result to a table with INSERT INTO")
+	case len(p.Nodes()) == 0 && (isDurable || runner != "" && runner != cli.Direct): // an empty job would replace the stored one
+		return cmp.Or(e.out.Finish(), cli.ErrNothingToRun)
 	case len(p.Nodes()) == 0: // the script only describes or explains
 		transforms.ForEach(transforms.Impulse(p), func(struct{}) {})
 	}

@@ -72,6 +72,9 @@ func (r *relation) indexInTable(name string) int {
 func RejectingInvalid(columns []expr.Eval, fields []value.Field) []expr.Eval {
 	checked := make([]expr.Eval, len(columns))
 	for i, eval := range columns {
+		if eval == nil { // the column is not stored
+			continue
+		}
 		checked[i] = func(p unsafe.Pointer) value.Value {
 			v := eval(p)
 			if v.IsInvalid() {

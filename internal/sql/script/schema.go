@@ -41,7 +41,12 @@ func (s schema) without(other schema) schema {
 }
 
 func (s schema) String() string {
-	return strings.Join(lists.Map(s, func(c resolved.Column) string { return c.Name + " " + c.Type }), ", ")
+	return strings.Join(lists.Map(s, func(c resolved.Column) string {
+		if c.InKey {
+			return c.Name + " " + c.Type + " (key)"
+		}
+		return c.Name + " " + c.Type
+	}), ", ")
 }
 
 // setSchema takes the place of infer.

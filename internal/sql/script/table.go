@@ -196,10 +196,11 @@ func (t *declaredTable) evals(stored []expr.Eval) []expr.Eval {
 
 // planned returns the table as queries read it.
 func (t *declaredTable) planned(shared bool) *plan.Table {
-	table := &plan.Table{Name: t.Name, Key: t.Key, Shared: shared, Signature: t.signature, Decodes: true}
+	table := &plan.Table{Name: t.Name, Key: t.Key, Shared: shared, Signature: t.signature}
 	for _, c := range t.columns {
 		table.Columns = append(table.Columns, value.Field{Name: c.Name, Type: c.Type})
 	}
+	table.Decodes = t.storage == nil || !t.Inferred
 	table.Repeats = t.connector.Name == FileConnector && !isStandardInput(t.Text("path", ""))
 	if table.Repeats && strings.EqualFold(t.Text("on_error", ""), "skip") { // each read would count and collect the same rows
 		table.Repeats = false

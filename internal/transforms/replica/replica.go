@@ -64,24 +64,32 @@ var asTable = model.WindowingStrategy{Windows: windowing.Global{}, Trigger: trig
 func Table[R ~string](edits model.PCollection[model.KV[R, Edit[R]]], format Format[R], opts ...model.Option) (out model.PCollection[model.KV[R, R]]) {
 	p := edits.Pipeline()
 	p.InScope(p.ScopeName("UpsertTable", opts), func() {
-		out = model.Add1[model.KV[R, R]](p, definition(transforms.Window(edits, asTable), format, opts))
+		out = model.Add1[model.KV[R, R]](p, definition(transforms.Window(edits, asTable, columnsOf(opts)), format))
 	})
 	return out
 }
 
-func definition[R ~string](edits model.PCollection[model.KV[R, Edit[R]]], format Format[R], opts []model.Option) model.Definition {
+// columnsOf returns an option with only the names of columns, by which traces and inspection parse keys and show rows.
+func columnsOf(opts []model.Option) model.Option {
+	var described model.Definition
+	for _, o := range opts {
+		o(&described)
+	}
+	return func(d *model.Definition) {
+		d.KeyColumns = described.KeyColumns
+		d.ValueColumns = described.ValueColumns
+	}
+}
+
+func definition[R ~string](edits model.PCollection[model.KV[R, Edit[R]]], format Format[R]) model.Definition {
 	d := model.Definition{Kind: "Rows", Class: model.Exchange, Inputs: []model.Input{edits}, Traits: model.Traits{KeepsKeys: true, OneRow: true, Replays: true}}
 	input := edits.Collection()
 	if input == nil { // the pipeline has its error
 		return d
 	}
 
-	var described model.Definition
-	for _, o := range opts {
-		o(&described)
-	}
-	d.KeyColumns = described.KeyColumns
-	d.ValueColumns = described.ValueColumns
+	d.KeyColumns = input.Producer.KeyColumns
+	d.ValueColumns = input.Producer.ValueColumns
 
 	d.Windowing = new(*input.Windowing)
 	d.Windowing.Assigned = true

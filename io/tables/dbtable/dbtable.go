@@ -67,10 +67,10 @@ func read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input
 	if shown == nil {
 		shown = []int{0}
 	}
-	hasServerTypes := t.Inferred && !strings.Contains(t.Required("driver"), "sqlite") // SQLite does not enforce types
-	rows := service.Read(p, t, src, service.Format[[]sql.NullString]{
+	checksRanges := hasServerTypes(t)
+	rows := service.Read(p, t, checked(src, t, db), service.Format[[]sql.NullString]{
 		Untimed:     true,
-		CheckSchema: func(texts *[]sql.NullString) error { return service.CheckNumbers(t, *texts, hasServerTypes) },
+		CheckSchema: func(texts *[]sql.NullString) error { return service.CheckNumbers(t, *texts, checksRanges) },
 		Locate:      func(texts *[]sql.NullString) string { return service.LocateRow(t, *texts, shown) },
 		Input:       func(texts *[]sql.NullString) string { return service.TextsAsJSON(t, withHexBytes(t, *texts)) },
 		Decode: func(_ context.Context, texts *[]sql.NullString, e *service.Element) (err error) {
@@ -143,6 +143,7 @@ func write(t *script.Table, out script.Output) error {
 	target.Database = identifyDatabase(t.Required("url"))
 	target.CreateStatement = createStatement(driverName, target.Table, t.Columns, target.Key)
 	db := open(t)
+	target.Check = writtenTypeCheck(t, out, db)
 	name := service.StorageName(t)
 	switch {
 	case out.Updating:

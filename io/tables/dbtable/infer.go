@@ -2,6 +2,7 @@ package dbtable
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"strings"
 	"time"
@@ -19,38 +20,46 @@ const (
 )
 
 func infer(t *script.Table) ([]value.Field, error) {
+	db := open(t)
+	defer db.Close()
+	c := catalogOf(t, db)
+	columns, err := c.columns(context.Background())
+	if err != nil {
+		return nil, fmt.Errorf("listing the columns of %s: %w; to plan the script without the database, declare them", t.Name, err)
+	}
+	return service.InferColumns(t, columns, c.typeOf)
+}
+
+// A catalog lists the columns of one table.
+type catalog struct {
+	db     *sql.DB
+	query  string
+	args   []any
+	typeOf func(string) value.Type
+}
+
+func catalogOf(t *script.Table, db *sql.DB) catalog {
 	table := t.Text("table", t.Name)
 	schema, name, hasSchema := strings.Cut(table, ".")
 	if !hasSchema {
 		schema, name = "", table
 	}
-
-	var columns []service.ServerColumn
-	var err error
-	typeOf := service.PostgresType
 	switch driver := t.Required("driver"); {
 	case strings.Contains(driver, "mysql"):
-		typeOf = mysqlType
-		columns, err = serverColumns(t, mysqlColumnsQuery, schema, name)
+		return catalog{db, mysqlColumnsQuery, []any{schema, name}, mysqlType}
 	case strings.Contains(driver, "sqlite"):
-		typeOf = sqliteType
-		columns, err = serverColumns(t, sqliteColumnsQuery, schema, name)
-	default: // the names are quoted, as they are for reading and writing
-		quoted := `"` + strings.NewReplacer(`"`, `""`, ".", `"."`).Replace(table) + `"`
-		columns, err = serverColumns(t, service.PostgresColumnsQuery, quoted)
+		return catalog{db, sqliteColumnsQuery, []any{schema, name}, sqliteType}
 	}
-	if err != nil {
-		return nil, fmt.Errorf("listing the columns of %s: %w; to plan the script without the database, declare them", t.Name, err)
-	}
-	return service.InferColumns(t, columns, typeOf)
+
+	// The names are quoted, as they are for reading and writing.
+	quoted := `"` + strings.NewReplacer(`"`, `""`, ".", `"."`).Replace(table) + `"`
+	return catalog{db, service.PostgresColumnsQuery, []any{quoted}, service.PostgresType}
 }
 
-func serverColumns(t *script.Table, query string, args ...any) (columns []service.ServerColumn, err error) {
-	db := open(t)
-	defer db.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+func (c catalog) columns(ctx context.Context) (columns []service.ServerColumn, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	rows, err := db.QueryContext(ctx, query, args...)
+	rows, err := c.db.QueryContext(ctx, c.query, c.args...)
 	if err != nil {
 		return nil, err
 	}

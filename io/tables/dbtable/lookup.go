@@ -15,7 +15,8 @@ import (
 // reload reads the whole table periodically, for FOR SYSTEM_TIME AS OF now().
 func reload(p *model.Pipeline, t *script.Table, name string) model.PCollection[[]value.Row] {
 	o := sqlio.LookupOptions{Table: t.Text("table", t.Name), Every: t.Duration("lookup_every"), MaxRows: t.Int("lookup_max_rows", 0)}
-	loads := transforms.Read(p, sqlio.TextLookupSource(open(t), o, service.Names(t)), model.Name(name))
+	db := open(t)
+	loads := transforms.Read(p, checked(sqlio.TextLookupSource(db, o, service.Names(t)), t, db), model.Name(name))
 	shown := t.Key
 	if shown == nil {
 		shown = []int{0}

@@ -16,7 +16,7 @@ import (
 
 // infer returns the columns that logical replication sends, which excludes generated ones.
 func infer(t *script.Table) ([]value.Field, error) {
-	columns, err := serverColumns(t.Required("url"), t.Text("table", t.Name))
+	columns, err := serverColumns(context.Background(), t.Required("url"), t.Text("table", t.Name))
 	if err != nil {
 		return nil, fmt.Errorf("listing the columns of %s: %w; to plan the script without the server, declare them", t.Name, err)
 	}
@@ -24,12 +24,12 @@ func infer(t *script.Table) ([]value.Field, error) {
 	return service.InferColumns(t, columns, service.PostgresType)
 }
 
-func serverColumns(url, table string) (columns []service.ServerColumn, err error) {
+func serverColumns(ctx context.Context, url, table string) (columns []service.ServerColumn, err error) {
 	config, err := pgconn.ParseConfig(url)
 	if err != nil { // the parser's error may quote the password
 		return nil, errors.New("the url is invalid or names an unreadable file")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	db, err := pgconn.ConnectConfig(ctx, config)
 	if err != nil {

@@ -1,6 +1,7 @@
 package pgtable
 
 import (
+	"context"
 	"database/sql"
 	"fmt"
 	"slices"
@@ -32,5 +33,23 @@ func schemaCheck(t *script.Table) func([]sql.NullString) error {
 			return transforms.NoDeadLetter(transforms.Permanent(err))
 		}
 		return checkSchema(t, texts)
+	}
+}
+
+// typeCheck returns [pgio.TextColumns.CheckTypes] for t. A declared type may differ from the server's on purpose, so it is
+// checked only when that changes.
+func typeCheck(t *script.Table) func(context.Context, []string) error {
+	url := t.Required("url")
+	table := t.Text("table", t.Name)
+	return func(ctx context.Context, changed []string) error {
+		if !t.Inferred && changed == nil {
+			return nil
+		}
+		columns, err := serverColumns(ctx, url, table)
+		if err != nil {
+			return err
+		}
+		columns = slices.DeleteFunc(columns, func(c service.ServerColumn) bool { return !t.Inferred && !slices.Contains(changed, c.Name) })
+		return service.CheckReadTypes(t, service.ServerFields(columns, service.PostgresType))
 	}
 }

@@ -74,7 +74,7 @@ func optionsOf(t *script.Table) (pgio.Options, error) {
 }
 
 func columnsOf(t *script.Table) pgio.TextColumns {
-	return pgio.TextColumns{Names: service.Names(t), Key: t.Key, MayBeDropped: t.Inferred}
+	return pgio.TextColumns{Names: service.Names(t), Key: t.Key, MayBeDropped: t.Inferred, ExactNames: t.Inferred, CheckTypes: typeCheck(t)}
 }
 
 func (g slotGroups) read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input, error) {

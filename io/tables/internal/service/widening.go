@@ -39,6 +39,8 @@ func RowWithWidened(t *script.Table, texts []sql.NullString) (value.Row, error) 
 		switch text := texts[i].String; {
 		case !t.Used[i] && (wouldRound(c.Type, text) || err != nil && c.Type.Kind.IsNumber() && isDecimal(text)):
 			value.SetInvalid(b, i)
+		case err != nil && !t.Used[i] && t.Inferred && !Skips(t): // the column may have another type by now
+			value.SetInvalid(b, i)
 		case err != nil:
 			return "", err
 		default:

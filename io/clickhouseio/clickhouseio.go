@@ -97,6 +97,11 @@ type tableWriter struct {
 
 	// documents is set by SetJSONPaths.
 	documents [][]string
+	changes   changeLog
+
+	// hasOpened is set once a writer exists. Earlier inserts come from a restored checkpoint.
+	hasOpened   atomic.Bool
+	firstInsert sync.Once
 
 	lastVersion atomic.Uint64
 	// runsOnce is set if the job has no checkpoints, so that no restart repeats its inserts.
@@ -133,7 +138,10 @@ func (w *tableWriter) Validate() error {
 // SetJSONPaths declares the fields that hold JSON documents, which a String column stores as their text. A path has the
 // names of nested fields, and "" for the elements of an array. A document at the top level of a row must be encoded as
 // a string with its text. The SQL connector calls this method before the sink is used.
-func (w *tableWriter) SetJSONPaths(paths [][]string) { w.documents = paths }
+func (w *tableWriter) SetJSONPaths(paths [][]string) {
+	w.documents = paths
+	w.changes.hasSQLNulls = true
+}
 
 func (w *tableWriter) String() string { return w.Table }
 
@@ -244,7 +252,7 @@ func (w *tableWriter) currentTable(ctx context.Context) (*table, error) {
 	if w.table != nil {
 		return w.table, nil
 	}
-	t, err := inspect(ctx, w.client, w.Table, w.Key, w.documents)
+	t, err := inspect(ctx, w.client, w.Table, w.Key, w.documents, &w.changes)
 	if err != nil {
 		return nil, transforms.NoDeadLetter(w.wrap(err))
 	}
@@ -301,6 +309,7 @@ func (w *tableWriter) insert(ctx context.Context, token string, batch []record) 
 		return err
 	}
 	w.checkHazards(ctx, t, batch)
+	w.firstInsert.Do(func() { w.logWindowRisks(ctx, t) })
 	err = w.insertAccepted(ctx, t, token, batch)
 	if errors.As(err, new(serverError)) && !errors.As(err, new(*rejection.Error)) {
 		err = fmt.Errorf("%w; the rows are kept, so correct the server, or alter the table to accept them", err)
@@ -371,6 +380,7 @@ func (s tableSink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T
 	if err := s.readLastVersion(ctx, t, shard.Owner); err != nil {
 		return nil, s.forgetTableAfter(err)
 	}
+	s.hasOpened.Store(true)
 	s.runsOnce.Store(shard.Owner == "" && !shard.Resumed)
 	records, err := s.Sink.Open(ctx, shard)
 	return rowWriter[T]{records, s}, err

@@ -14,7 +14,9 @@ import (
 var errRoundedKey = errors.New("the server would round the key, so different rows could replace each other; use a type with more digits, such as Float64, Int64 or Decimal, or a float32 field for a Float32")
 
 // floatConverter returns the converter of Float32, Float64 or BFloat16.
-func floatConverter(typ string, isKey bool) converter {
+func floatConverter(typ string, rules valueRules) converter {
+	isKey := rules.isKey
+	limits := limitsOfFloats[typ]
 	bits := 32
 	if typ == "Float64" {
 		bits = 64
@@ -27,6 +29,9 @@ func floatConverter(typ string, isKey bool) converter {
 		}
 		if isKey && !identifiesFloat(text, stored, bits) || isKey && typ == "BFloat16" && !identifiesBFloat16(stored) {
 			return nil, errRoundedKey
+		}
+		if !isKey {
+			rules.changes.checkFloat(text, stored, bits, limits)
 		}
 		return append(dst, value...), nil
 	}

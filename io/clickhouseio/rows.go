@@ -81,7 +81,7 @@ func (t *table) truncatedDateKey(key string) int {
 	i := 0
 	for _, value := range jsondecode.Members([]byte("[" + key + "0]")) {
 		if slices.Contains(t.dateKeys, i) {
-			if at, _, _ := parseTime(strings.Trim(string(value), `"`)); at.Hour()+at.Minute()+at.Second()+at.Nanosecond() > 0 {
+			if at, _, _ := parseTime(strings.Trim(string(value), `"`)); hasTimeOfDay(at) {
 				return i
 			}
 		}

@@ -38,6 +38,8 @@ type table struct {
 	hazards []hazard
 	// windows is empty unless the guarantee depends on deduplication.
 	windows []window
+	// lifetimeRemedies has a statement for each table that forgets its tokens within minTokenLifetime.
+	lifetimeRemedies []string
 	// maxPartitions is the URL's limit on the partitions of an insert.
 	maxPartitions int64
 }
@@ -136,7 +138,7 @@ func readSettings(ctx context.Context, c *client, from string) (map[string]strin
 	return settings, err
 }
 
-func inspect(ctx context.Context, c *client, name string, key []string, documents [][]string) (*table, error) {
+func inspect(ctx context.Context, c *client, name string, key []string, documents [][]string, changes *changeLog) (*table, error) {
 	database, name, qualified := strings.Cut(name, ".")
 	if !qualified {
 		database, name = "", database
@@ -199,6 +201,7 @@ func inspect(ctx context.Context, c *client, name string, key []string, document
 	columns = slices.DeleteFunc(columns, func(c columnInfo) bool { return !c.isWritable() || c.Name == t.version || c.Name == t.deleted })
 	t.columns = indexColumns(columns, func(c columnInfo) converter {
 		rules := valueRules{isKey: slices.Contains(key, c.Name), zone: info.ServerZone, ranges: ranges, documents: documents}
+		rules.changes = changes.of(ctx, name, c.Name)
 		return columnConverter(c.Type, rules.inside(c.Name))
 	})
 	for i, name := range key {
@@ -239,15 +242,13 @@ func (t *table) findWeakness(ctx context.Context, c *client, info *tableInfo, ro
 		} else if info.serverIsAtLeast(26, 2) && !info.serverIsAtLeast(26, 7) {
 			weight = 2 // these versions may store two hashes per part; see insert_deduplication_version
 		}
-		defaults, err := readSettings(ctx, c, "system.merge_tree_settings WHERE name = "+quoteText(setting))
+		size, err := readTableSetting(ctx, c, info, setting)
+		if err == nil && setting == "replicated_deduplication_window" {
+			err = t.checkTokenLifetime(ctx, c, info)
+		}
 		if err != nil {
 			return "", err
 		}
-		text := defaults[setting]
-		if m := regexp.MustCompile(`\b` + setting + ` = '?(\d+)`).FindStringSubmatch(info.Definition); m != nil {
-			text = m[1]
-		}
-		size, _ := strconv.ParseInt(text, 10, 64)
 		alter := fmt.Sprintf("ALTER TABLE %s.%s MODIFY SETTING %s = ", quoteName(info.Database), quoteName(info.Name), setting)
 		if size < minWindow {
 			return fmt.Sprintf("%s deduplicates only its last %d blocks, so a restart may repeat rows; run %s10000", name, size, alter), nil

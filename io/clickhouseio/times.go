@@ -87,7 +87,7 @@ func holdsRange(ctx context.Context, c *client, parse string, r timeRange) (bool
 
 var errNotATime = errors.New("the value is not a date or time in ISO 8601; use a time.Time, or NULL for a missing time")
 
-func dateConverter(valid timeRange) converter {
+func dateConverter(valid timeRange, rules valueRules) converter {
 	return func(dst, value []byte) ([]byte, error) {
 		at, _, ok := parseTime(string(textOf(value)))
 		if !ok {
@@ -96,6 +96,9 @@ func dateConverter(valid timeRange) converter {
 		if !valid.contains(wallClock(at, time.UTC)) {
 			return nil, fmt.Errorf("the year or day is not between %s and %s; use a wider type, or NULL for a missing time",
 				valid.first.Format(time.DateOnly), valid.last.Format(time.DateOnly))
+		}
+		if !rules.isKey && hasTimeOfDay(at) { // a key has its own warning
+			rules.changes.report(droppedTimeOfDay)
 		}
 		return strconv.AppendQuote(dst, at.Format(time.DateOnly)), nil
 	}
@@ -140,8 +143,11 @@ func timeConverter(typ string, arguments []string, rules valueRules) converter {
 			return nil, fmt.Errorf("the year or time is not between %s and %s; use a wider type, or NULL for a missing time",
 				valid.first.In(zone).Format(time.RFC3339), valid.last.In(zone).Format(time.RFC3339))
 		}
-		if rules.isKey && at.Nanosecond()%tick != 0 {
-			return nil, errTruncatedKey
+		if at.Nanosecond()%tick != 0 {
+			if rules.isKey {
+				return nil, errTruncatedKey
+			}
+			rules.changes.report(truncatedDigits)
 		}
 
 		// The server applies its own rules for the zone, so that the time reads back unchanged. It cannot parse an offset
@@ -185,3 +191,5 @@ func parseTime(text string) (at time.Time, hasOffset, ok bool) {
 	}
 	return time.Time{}, false, false
 }
+
+func hasTimeOfDay(at time.Time) bool { return at.Hour()+at.Minute()+at.Second()+at.Nanosecond() > 0 }

@@ -29,6 +29,8 @@ var errTruncatedKey = errors.New("the server would truncate the key, so differen
 type valueRules struct {
 	// isKey rejects values that the server would truncate or round.
 	isKey bool
+	// changes receives the changes that are not rejected.
+	changes *columnChanges
 	// zone is the time zone of a column that names none.
 	zone   string
 	ranges map[string]timeRange
@@ -110,9 +112,9 @@ func converterFor(typ string, rules valueRules) converter {
 	case err == nil:
 		convert = integerConverter(name[0] == 'U', bits)
 	case name == "Decimal":
-		convert = decimalConverter(number(0), number(1), rules.isKey)
+		convert = decimalConverter(number(0), number(1), rules)
 	case name == "Float32" || name == "Float64" || name == "BFloat16":
-		convert = floatConverter(name, rules.isKey)
+		convert = floatConverter(name, rules)
 	case name == "Enum8" || name == "Enum16":
 		convert = enumConverter(arguments)
 	case name == "FixedString":
@@ -125,12 +127,14 @@ func converterFor(typ string, rules valueRules) converter {
 			return err == nil && a.Zone() == "" && (a.Is4() || name == "IPv6")
 		})
 	case name == "Date" || name == "Date32":
-		convert = dateConverter(rules.ranges[name])
+		convert = dateConverter(rules.ranges[name], rules)
 	case name == "DateTime" || name == "DateTime64":
 		convert = timeConverter(name, arguments, rules)
 	}
 	if rules.isKey && (name == "String" || name == "FixedString") {
 		convert = validKeyText(convert)
+	} else if name == "String" || name == "FixedString" {
+		convert = rules.changes.reportingReplacedBytes(convert)
 	}
 	if rules.isDocument() && (name == "String" || name == "FixedString") {
 		convert = quoting(convert)
@@ -140,6 +144,9 @@ func converterFor(typ string, rules valueRules) converter {
 			return convert(dst, value)
 		} else if null == "" {
 			return nil, errors.New("the type is not Nullable; make it Nullable, or replace the value")
+		}
+		if null != "null" {
+			rules.changes.report(emptiedNull)
 		}
 		return append(dst, null...), nil
 	}
@@ -309,13 +316,15 @@ func integerConverter(unsigned bool, bits int) converter {
 	}
 }
 
-func decimalConverter(precision, scale int, isKey bool) converter {
+func decimalConverter(precision, scale int, rules valueRules) converter {
 	return func(dst, value []byte) ([]byte, error) {
 		before, after, ok := countDigits(textOf(value))
 		if !ok || before > precision-scale {
 			return nil, errors.New("the value is not a number in its range; use a wider type")
-		} else if isKey && after > scale {
+		} else if rules.isKey && after > scale {
 			return nil, errTruncatedKey
+		} else if after > scale {
+			rules.changes.report(truncatedDigits)
 		}
 		return append(dst, value...), nil
 	}

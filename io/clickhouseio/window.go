@@ -1,13 +1,16 @@
 package clickhouseio
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 )
 
@@ -65,4 +68,44 @@ func (t *table) windowError(l *commitbuffer.Lane, share int64) error {
 	}
 	return fmt.Errorf("the inserts of a task or key group need more than its share (1/%d) of the deduplication window, and a restart could repeat them; the rows are kept, so run %s",
 		l.Shards, strings.Join(statements, "; "))
+}
+
+// readTableSetting returns a numeric setting of a MergeTree table, or 0 if the server lacks it.
+func readTableSetting(ctx context.Context, c *client, info *tableInfo, setting string) (int64, error) {
+	defaults, err := readSettings(ctx, c, "system.merge_tree_settings WHERE name = "+quoteText(setting))
+	text := defaults[setting]
+	if m := regexp.MustCompile(`\b` + setting + ` = '?(\d+)`).FindStringSubmatch(info.Definition); m != nil {
+		text = m[1]
+	}
+	n, _ := strconv.ParseInt(text, 10, 64)
+	return n, err
+}
+
+// minTokenLifetime is the outage, in seconds, that a replicated table should cover.
+const minTokenLifetime = 24 * 60 * 60
+
+func (t *table) checkTokenLifetime(ctx context.Context, c *client, info *tableInfo) error {
+	const setting = "replicated_deduplication_window_seconds"
+	seconds, err := readTableSetting(ctx, c, info, setting)
+	if seconds > 0 && seconds < minTokenLifetime {
+		t.lifetimeRemedies = append(t.lifetimeRemedies,
+			fmt.Sprintf("ALTER TABLE %s.%s MODIFY SETTING %s = %d", quoteName(info.Database), quoteName(info.Name), setting, 7*minTokenLifetime))
+	}
+	return err
+}
+
+// logWindowRisks is called before the first insert. The server does not show whether it still has a token, so the sink
+// can only name the conditions under which it may not.
+func (w *tableWriter) logWindowRisks(ctx context.Context, t *table) {
+	if len(t.windows) == 0 || w.runsOnce.Load() {
+		return
+	}
+	log := ctxlog.FromContext(ctx).With("table", w.Table)
+	if len(t.lifetimeRemedies) > 0 {
+		log.Warn("a ClickHouse table forgets its inserts in less than a day, so a restart after a longer outage repeats rows",
+			"to do", "run "+strings.Join(t.lifetimeRemedies, "; "))
+	}
+	if !w.hasOpened.Load() {
+		log.Info("repeating the inserts of the restored checkpoint; ClickHouse stores them twice if they have left its deduplication window")
+	}
 }

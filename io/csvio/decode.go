@@ -23,6 +23,7 @@ type decoder struct {
 	columnBindings []columnBinding
 	partitions     []partitionFieldBinding
 	row            reflect.Value
+	review         review
 }
 
 // A columnBinding binds a column to a field of the row.
@@ -51,6 +52,7 @@ func newDecoder(ctx context.Context, s *schema, d dialect, in *filesource.Input,
 			continue
 		}
 		dec.parser.neededFields = append(dec.parser.neededFields, columns[i])
+		dec.review.columns = append(dec.review.columns, reviewOfField(f, columns[i], names[columns[i]], row.FieldByIndex(f.index)))
 		set := f.codec.newSetter(row.FieldByIndex(f.index))
 		if f.codec.isNumber {
 			set = d.numberFormat.wrapSetter(set, f.codec.isInteger)
@@ -69,12 +71,18 @@ func newDecoder(ctx context.Context, s *schema, d dialect, in *filesource.Input,
 func (d *decoder) next() error {
 	for {
 		if err := d.parser.next(); err != nil {
+			if err == io.EOF {
+				d.review.conclude()
+			}
 			return err
 		}
 		if len(d.parser.fields) != d.parser.expectedFieldCount && len(bytes.Trim(d.parser.record, " \x1a")) == 0 {
 			continue // a blank line, or the DOS end-of-file marker Ctrl-Z
 		}
 		err := d.decodeRecord()
+		if err == nil && d.review.isDue(d.parser.in) {
+			d.review.examine()
+		}
 		if err == nil || d.parser.keepEmptyRows || !d.parser.hasOnlySeparators(d.parser.record) {
 			return err
 		}
@@ -178,10 +186,14 @@ func (d *decoder) optionAdvice(c *columnBinding, field []byte) string {
 		return ""
 	case !p.trimsWhitespace && len(trimmed) < len(field):
 		return "; set TrimSpace to trim whitespace around cells"
-	case slices.Contains([]string{"NULL", "NA", "N/A", "#N/A", `\N`, "NONE", "NAN", "-", "?"}, strings.ToUpper(string(field))) && !slices.Contains(p.nullMarkers, string(field)):
+	case isUsualNullMarker(field) && !slices.Contains(p.nullMarkers, string(field)):
 		return "; if it stands for an empty cell, add it to Null"
 	case c.isNumber && p.numberFormat == numberFormat{}:
 		return numberAdvice(field, c.isInteger)
 	}
 	return ""
+}
+
+func isUsualNullMarker(cell []byte) bool {
+	return slices.Contains([]string{"NULL", "NA", "N/A", "#N/A", `\N`, "NONE", "NAN", "-", "?"}, strings.ToUpper(string(cell)))
 }

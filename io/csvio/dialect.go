@@ -17,6 +17,7 @@ type dialect struct {
 	comma             byte
 	quote             byte
 	noQuotes          bool // quotes are ordinary text
+	declaresQuoting   bool // Quote or NoQuotes is set
 	escape            byte // 0 if unset
 	comment           byte // 0 if unset
 	inlineComments    bool // a comment may begin anywhere
@@ -43,8 +44,8 @@ const defaultMaxColumns = 100_000
 func dialectOf(o Options[any], language wording.Language) (dialect, error) {
 	comma, err := separatorByte(o.Comma, language)
 	d := dialect{
-		language: language,
-		comma:    comma, quote: byte(cmp.Or(o.Quote, '"')), noQuotes: o.NoQuotes, escape: byte(o.Escape),
+		language: language, declaresQuoting: o.Quote != 0 || o.NoQuotes,
+		comma: comma, quote: byte(cmp.Or(o.Quote, '"')), noQuotes: o.NoQuotes, escape: byte(o.Escape),
 		comment: byte(o.Comment), inlineComments: o.InlineComments, singleLineRecords: o.SingleLineRecords, columns: o.Columns,
 		maxRecordBytes: cmp.Or(o.MaxRecordBytes, filesource.DefaultMaxLineBytes), allowEmptyInput: o.AllowNoFiles,
 		maxColumns: cmp.Or(o.MaxColumns, max(defaultMaxColumns, len(o.Columns))),

@@ -22,6 +22,7 @@ func Records(pattern string, opts Options[struct{}]) records.Input[records.CSV] 
 	d.allowSplitting(files)
 	return records.Input[records.CSV]{Files: files, Open: func(ctx context.Context, in *filesource.Input) (records.CSV, error) {
 		r := &recordReader{decoder: decoder{parser: parser{dialect: d, in: in}}}
+		r.startReview = func() { r.review.start(ctx, files, &r.parser) }
 		var err error
 		if r.names, err = r.parser.skipHeader(ctx); err == io.EOF {
 			return r, r.parser.skipTo(math.MaxInt64)
@@ -36,6 +37,8 @@ func Records(pattern string, opts Options[struct{}]) records.Input[records.CSV] 
 type recordReader struct {
 	decoder
 	names []string
+	// startReview is called by Select, so that sampling, which selects nothing, logs no warnings.
+	startReview func()
 }
 
 func (r *recordReader) Header() []string { return r.names }
@@ -44,7 +47,9 @@ func (r *recordReader) Select(columns []int) {
 	r.parser.neededFields, r.columnBindings = append([]int{}, columns...), slices.Grow(r.columnBindings[:0], len(columns))
 	for _, c := range columns {
 		r.columnBindings = append(r.columnBindings, columnBinding{column: c, name: r.names[c]})
+		r.review.columns = append(r.review.columns, columnReview{index: c, name: r.names[c]})
 	}
+	r.startReview()
 }
 
 func (r *recordReader) Next() (_ [][]byte, err error) {
@@ -57,6 +62,11 @@ func (r *recordReader) Next() (_ [][]byte, err error) {
 		}
 		if err == nil && p.in.MaybeInvalidUTF8() {
 			err = r.checkUTF8()
+		}
+		if err == nil && r.review.isDue(p.in) {
+			r.review.examine()
+		} else if err == io.EOF {
+			r.review.conclude()
 		}
 		return p.fields, err
 	}

@@ -3,10 +3,12 @@ package icebergio
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 	"unsafe"
 
@@ -193,7 +195,7 @@ func primitiveOf(t reflect.Type, path string, tag fieldTag) (iceberg.Type, encod
 			return time.Date(year, month, day, 0, 0, 0, 0, time.UTC).Unix() / 86400
 		}), nil
 	case isTime:
-		return types.TimestampTz, timeEncoder(t, path, time.Time.UnixMicro), nil
+		return types.TimestampTz, timeEncoder(t, path, microsecondsWithWarning(path)), nil
 	case tag.scale >= 0:
 		return iceberg.DecimalTypeOf(18, tag.scale), encodeNumber[int64], nil
 	case k == reflect.String:
@@ -252,5 +254,18 @@ func timeEncoder(typ reflect.Type, path string, count func(time.Time) int64) enc
 			return dst, fmt.Errorf("%s is %v, outside of the years 1 to 9999; use a nil pointer for a missing time", path, t)
 		}
 		return tablesink.AppendNumber(dst, count(t)), nil
+	}
+}
+
+// microsecondsWithWarning returns [time.Time.UnixMicro], with a warning for the first time that it truncates.
+func microsecondsWithWarning(field string) func(time.Time) int64 {
+	warn := sync.OnceFunc(func() {
+		slog.Warn("icebergio: a time is truncated to microseconds", "field", field, "to do", "store the nanoseconds in an int64 field, or apply Truncate(time.Microsecond) to confirm it")
+	})
+	return func(t time.Time) int64 {
+		if t.Nanosecond()%1e3 != 0 {
+			warn()
+		}
+		return t.UnixMicro()
 	}
 }

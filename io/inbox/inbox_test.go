@@ -1,6 +1,7 @@
 package inbox_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,6 +59,8 @@ type service struct {
 	paused bool
 	// sourceName, if set, is the name of the next job's source.
 	sourceName string
+	// logger, if set, receives the log of the next direct job.
+	logger *slog.Logger
 
 	mu        sync.Mutex
 	committed map[string]string // by delivery key
@@ -115,7 +118,7 @@ func (s *service) start(c direct.Checkpoints) job {
 	}
 	p, in := s.pipeline()
 	ctx, cancel := context.WithCancel(s.Context())
-	j := job{s, direct.Runner{Checkpoints: c, Logger: quiet, Restart: restart.None{}}.Start(ctx, p), in, cancel}
+	j := job{s, direct.Runner{Checkpoints: c, Logger: cmp.Or(s.logger, quiet), Restart: restart.None{}}.Start(ctx, p), in, cancel}
 	s.Cleanup(j.crash)
 	return j
 }

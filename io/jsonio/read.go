@@ -134,9 +134,7 @@ func newReadPlan(row reflect.Type, pattern string, hasEventTime bool, o Options[
 	p.jsonDecoder = jsondecode.New(row, jsondecode.Options{
 		Times: times, MaxDecodedBytes: cmp.Or(o.MaxDecodedBytes, max(jsondecode.DefaultMaxDecodedBytes, 4*min(p.maxRecordBytes, math.MaxInt/4))),
 	})
-	if !o.RefuseMissing {
-		p.fieldMonitor = p.jsonDecoder.NewFieldMonitor(pattern, o.Follow == nil)
-	}
+	p.fieldMonitor = p.jsonDecoder.NewFieldMonitor(pattern, o.Follow == nil)
 	if p.strictChecks == (strictFieldChecks{rejectMissing: true}) {
 		p.requiredRanges, _ = requiredFieldRanges(p.shape, 0)
 	}

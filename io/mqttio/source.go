@@ -74,7 +74,7 @@ const (
 	// resubscribeAfter is how long a resumed session may deliver nothing before the source distrusts its stored filters.
 	resubscribeAfter = time.Minute
 	// manyRetained is the number of retained messages that fill a queue of Mosquitto's default size.
-	manyRetained = 1000
+	manyRetained = defaultQueueLength
 )
 
 func (o Options) consumeIntoInbox(ctx context.Context, in *subscriber) error {
@@ -117,7 +117,10 @@ func (o Options) runSession(ctx context.Context, in *subscriber, connected func(
 	if err := awaitToken(ctx, connecting); err != nil {
 		return fmt.Errorf("connecting: %w", err)
 	}
-	if !connecting.(*mqtt.ConnectToken).SessionPresent() {
+	losses := lossWatch{warned: &in.warned, client: o.ClientID}
+	if connecting.(*mqtt.ConnectToken).SessionPresent() {
+		losses.resumedAt = time.Now()
+	} else {
 		in.setFilters(o, nil, nil)
 		ctxlog.FromContext(ctx).Warn("the MQTT broker started a new session; unless this is the job's first start, queued messages were lost", "client", o.ClientID)
 	}
@@ -155,6 +158,7 @@ func (o Options) runSession(ctx context.Context, in *subscriber, connected func(
 				}
 				continue
 			}
+			losses.observe(ctx, m.Topic(), m.Qos())
 			next := message.Message{Topic: m.Topic(), Data: m.Payload()}
 			if o.ID != nil {
 				if next.ID = o.ID(next); next.ID == "" {

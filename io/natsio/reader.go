@@ -128,10 +128,22 @@ func (r *reader) advancePosition(ctx context.Context, d delivery) bool {
 			"to accept the loss, set Options.SkipRemoved", source.ErrChanged, plural.Format(int(lost), "message"), r.pos.lastReadSequence+1, missing)
 		return false
 	}
+	if r.pos.lastReadSequence == 0 {
+		r.warnOfTrimmedBacklog(ctx, missing)
+	}
 	r.pos = at
 	r.pos.streamCreatedNanos = r.fetcher.streamCreatedNanos.Load()
 	r.pos.lastReadSequence, r.pos.lastStoredAtNanos = d.sequence, d.storedAtNanos
 	return d.msg != nil
+}
+
+// warnOfTrimmedBacklog warns if the first read skips messages that existed at the first start. That is not an error,
+// because a job could otherwise never start on a stream that is at its limit.
+func (r *reader) warnOfTrimmedBacklog(ctx context.Context, lastMissing uint64) {
+	if first := r.stream.initialFirstSequence.Load(); first > 0 && lastMissing >= first {
+		ctxlog.FromContext(ctx).Warn("the oldest messages were removed between the start of the job and its first read", "stream", r.stream.Stream,
+			"from", first, "to", lastMissing, "further removals that may go unreported", r.pos.remainingAllowedGaps)
+	}
 }
 
 func (r *reader) warnAboutSkippedMessages(ctx context.Context) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -37,10 +38,14 @@ type Options struct {
 // messages that were already read.
 func Source(opts Options) source.Source[message.Message] {
 	opts.Subjects = slices.Compact(slices.Sorted(slices.Values(opts.Subjects)))
-	return &stream{opts}
+	return &stream{Options: opts}
 }
 
-type stream struct{ Options }
+type stream struct {
+	Options
+	// initialFirstSequence is the oldest message at the first start, or 0 if there was none, or another process saw it.
+	initialFirstSequence atomic.Uint64
+}
 
 func (s *stream) Bounded() bool  { return s.ToEnd }
 func (s *stream) Tails() bool    { return s.Latest }
@@ -173,6 +178,9 @@ func (s *stream) Splits(ctx context.Context, _ int) ([]source.Split, error) {
 		return nil, err
 	}
 	p := position{streamCreatedNanos: info.Created.UnixNano(), initialLastSequence: info.State.LastSeq, remainingAllowedGaps: uint64(max(info.State.NumDeleted, 0))}
+	if info.State.Msgs > 0 {
+		s.initialFirstSequence.Store(info.State.FirstSeq)
+	}
 	if s.Latest {
 		p.lastReadSequence, p.remainingAllowedGaps = p.initialLastSequence, 0
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"log/slog"
 	"math"
 	"reflect"
 	"sync"
@@ -318,6 +319,8 @@ func timeAppender(s *typeShape) (parquet.Node, valueAppender) {
 		n, count = parquet.Timestamp(parquet.Millisecond), time.Time.UnixMilli
 	case unit == time.Nanosecond:
 		n, count = parquet.Timestamp(parquet.Nanosecond), time.Time.UnixNano
+	case s.unit == 0:
+		count = microsecondsWithWarning(s.path)
 	}
 	return n, func(dst []byte, p unsafe.Pointer) ([]byte, error) {
 		var t time.Time
@@ -333,5 +336,18 @@ func timeAppender(s *typeShape) (parquet.Node, valueAppender) {
 			return dst, fmt.Errorf("%s is %v, but nanosecond timestamps cover only 1677 to 2262; use unit=us, or a nil pointer for a missing time", s.path, t)
 		}
 		return appendNumber(dst, count(t)), nil
+	}
+}
+
+// microsecondsWithWarning returns [time.Time.UnixMicro], with a warning for the first time that it truncates.
+func microsecondsWithWarning(field string) func(time.Time) int64 {
+	warn := sync.OnceFunc(func() {
+		slog.Warn("parquetio: a time is truncated to microseconds", "field", field, "to do", "add the tag option unit=ns, or unit=us to confirm it")
+	})
+	return func(t time.Time) int64 {
+		if t.Nanosecond()%1e3 != 0 {
+			warn()
+		}
+		return t.UnixMicro()
 	}
 }

@@ -189,6 +189,7 @@ func (c *flatColumn) read(v *records.Vector, n int) (int, error) {
 	}
 
 	if c.shape.kind == timeShape {
+		c.checkTimes(v.Words)
 		if valid := toMicroseconds(v.Words, c.timeUnit()); valid < n {
 			return valid, conversionError(c.shape, c.schemaNode, errYearOutOfRange)
 		}
@@ -304,7 +305,9 @@ func (c *flatColumn) copyWords(to []int64) bool {
 		}
 	case format.Int96:
 		for i := range to {
-			to[i] = int96Microseconds(c.fixedAt(i, int96Bytes))
+			stored := c.fixedAt(i, int96Bytes)
+			c.checkNanoseconds(int64(binary.LittleEndian.Uint64(stored)))
+			to[i] = int96Microseconds(stored)
 		}
 	default:
 		for i := range to {

@@ -86,11 +86,14 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	if p.timeFieldShape != nil {
 		at = func(row T) model.Timestamp { return p.eventTime(unsafe.Pointer(&row)) }
 	}
-	src := filesource.NewBatched(all, func(_ context.Context, in *filesource.Input) (filesource.BatchDecoder[T], error) {
+	src := filesource.NewBatched(all, func(ctx context.Context, in *filesource.Input) (filesource.BatchDecoder[T], error) {
 		if p.isAuxiliaryFile(in.File.Path) {
 			return func([]T) (int, error) { in.ClaimUpTo(in.Stop()); return 0, io.EOF }, nil
 		}
 		d, err := newDecoder(p, in)
+		if err == nil {
+			p.watch(ctx, all, in.File.Path, d.file)
+		}
 		return func(rows []T) (int, error) {
 			clear(rows)
 			n, err := d.read(stridedRows{unsafe.Pointer(unsafe.SliceData(rows)), p.rowShape.typ.Size(), len(rows)})
@@ -115,11 +118,12 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 
 // A readPlan describes the conversion of files to rows. It is safe for concurrent use.
 type readPlan struct {
-	pattern      string
-	allowNoFiles bool
-	rowShape     *typeShape
-	limits       readLimits
-	readBytes    int // size of each column's read buffer
+	pattern         string
+	allowNoFiles    bool
+	ignoresTableLog bool
+	rowShape        *typeShape
+	limits          readLimits
+	readBytes       int // size of each column's read buffer
 	// timeFieldShape describes the type of timeField, without its pointer if it has one. It is nil if TimeColumn is not
 	// set.
 	timeFieldShape *typeShape
@@ -135,6 +139,7 @@ type readPlan struct {
 // readPlanOf builds the read plan. The timed argument reports whether the user set Options.EventTime.
 func readPlanOf(row reflect.Type, pattern string, timed bool, o Options[any]) (*filesource.Files, *readPlan) {
 	p := &readPlan{pattern: pattern, allowNoFiles: o.AllowNoFiles, from: model.NoTimestamp + 1, until: model.MaxTimestamp + 1}
+	p.ignoresTableLog = o.IgnoreTableLog
 	p.readBytes = localReadBytes
 	if _, remote := buckets.Parse(pattern); remote {
 		p.readBytes = remoteReadBytes

@@ -5,7 +5,6 @@ import (
 	"math"
 	"reflect"
 	"slices"
-	"strconv"
 	"time"
 	"unsafe"
 
@@ -98,9 +97,12 @@ func vectorizedSetterOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) 
 			return len(numbers)
 		}
 	case isDecimal && s.typ.Kind() == reflect.Float64 && n.scale <= maxExactPowerOfTen:
-		return func(numbers []int64, to stridedRows) int { return storeDecimalsAsFloats(numbers, n.scale, to) }
+		return func(numbers []int64, to stridedRows) int { return storeDecimalsAsFloats(numbers, n, to) }
 	case (n.logical == logicalTimestamp || n.logical == logicalDate) && integers && s.kind == timeShape:
 		return func(numbers []int64, to stridedRows) int {
+			if s.typ != timeType {
+				n.checkTimes(numbers)
+			}
 			return storeTimes(numbers, n.timeUnit(), s.typ == timeType, to)
 		}
 	}
@@ -108,12 +110,12 @@ func vectorizedSetterOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) 
 }
 
 // storeDecimalsAsFloats stores the float64 that is nearest to each decimal.
-func storeDecimalsAsFloats(numbers []int64, scale int, to stridedRows) int {
-	power := math.Pow10(scale)
+func storeDecimalsAsFloats(numbers []int64, n *schemaNode, to stridedRows) int {
+	power := math.Pow10(n.scale)
 	for i, v := range numbers {
 		f := float64(v) / power // correctly rounded if both are exact
-		if v < -maxExactFloat64Int || v > maxExactFloat64Int {
-			f, _ = strconv.ParseFloat(fmt.Sprintf("%de-%d", v, scale), 64)
+		if v < -maxShortDecimal || v > maxShortDecimal {
+			f, _ = n.longDecimalAsFloat(n.decimalText(new(parquet.Int64Value(v)))) // 64 bits cannot overflow
 		}
 		*(*float64)(to.at(i)) = f
 	}

@@ -237,6 +237,7 @@ func timeSetter(s *typeShape, n *schemaNode) fieldSetter {
 	}
 	return func(v *parquet.Value, p unsafe.Pointer) error {
 		t, err := clock(v)
+		n.checkNanoseconds(int64(t.Nanosecond()))
 		*(*model.Timestamp)(p) = model.TimestampOf(t)
 		return err
 	}
@@ -309,10 +310,10 @@ func decimalSetter(s *typeShape, n *schemaNode) fieldSetter {
 	case s.typ.Kind() == reflect.Float64:
 		power := math.Pow10(n.scale)
 		return func(v *parquet.Value, p unsafe.Pointer) (err error) {
-			if i, large := n.unscaledDecimal(v); large == nil && -maxExactFloat64Int <= i && i <= maxExactFloat64Int && n.scale <= maxExactPowerOfTen {
+			if i, large := n.unscaledDecimal(v); large == nil && -maxShortDecimal <= i && i <= maxShortDecimal && n.scale <= maxExactPowerOfTen {
 				*(*float64)(p) = float64(i) / power // both are exact, so the quotient is correctly rounded
 			} else {
-				*(*float64)(p), err = strconv.ParseFloat(n.decimalText(v), 64)
+				*(*float64)(p), err = n.longDecimalAsFloat(n.decimalText(v))
 			}
 			return err
 		}

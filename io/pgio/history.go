@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pglogrepl"
+
+	"github.com/millrace/millrace/internal/util/ctxlog"
 )
 
 // An LSN does not identify a point in history: a server that is restored from a copy writes other transactions at the
@@ -70,6 +72,24 @@ func (c *capture) checkSnapshotHistory(ctx context.Context, db conn, p position,
 		}
 	}
 	return historyError(fmt.Sprintf("the start of the snapshot at %s is missing", p.Until))
+}
+
+// logServerRestart logs that the server is not the run that p was read from. A restored server and a physical copy both
+// look like a restart. The line is a warning unless the stream or the slot can confirm the history.
+func logServerRestart(ctx context.Context, table string, p position, slot slotStatus, majorVersion int) {
+	if p.ServerStart == "" || p.ServerStart == slot.serverStart {
+		return
+	}
+	log := ctxlog.FromContext(ctx).With("table", table)
+
+	// A recreated slot would not be exactly at the position.
+	isVerifiable := slot.confirmedFlushLSN == p.LSN || p.Commit.Time != 0 && p.Commit.LSN >= slot.confirmedFlushLSN
+	if isVerifiable && (p.Until == 0 || majorVersion >= 14) {
+		log.Info("the PostgreSQL server has restarted, or the URL now leads to a replica or a copy of it")
+		return
+	}
+	log.Warn("the PostgreSQL server has restarted, and its slot cannot confirm that it still has the rows that were read",
+		"to do", "nothing after an ordinary restart; after a restore from a backup, set the reread option, or take a new snapshot for pgio.Changes")
 }
 
 // A replay is the start of a stream, up to the position at which the reader stopped.

@@ -121,6 +121,7 @@ func (s *session[T]) checkPosition(ctx context.Context, db conn, p *position) (e
 	if err := s.checkSnapshotHistory(ctx, db, *p, status); err != nil {
 		return err
 	}
+	logServerRestart(ctx, s.Table, *p, status, db.majorVersion())
 	p.Location = s.table.location // the table may have been moved, or its database renamed
 	s.backlogEndLSN.Store(uint64(status.walFlushLSN))
 	return nil

@@ -46,7 +46,7 @@ type MirrorOptions struct {
 // with unique keys and Key is the column of their Key field. To avoid the state for other rows whose keys never pass
 // between them, use [Write] with UpsertChanges.
 func Mirror[T any](rows model.PCollection[T], db *sql.DB, opts MirrorOptions, transformOpts ...model.Option) {
-	apply := UpsertChanges(opts.Table, func(row T) T { return row }, opts.Key...)
+	apply := upsertChanges(&upserter{table: opts.Table, keyColumns: slices.Clone(opts.Key), row: layoutOf[T]()}, func(row T) T { return row })
 	s := Sink(db, cmp.Or(opts.Name, opts.Table), apply, WriteOptions{}).(*database[transforms.Change[T]])
 	var err error
 	if s.mirror, err = opts.keysOf(reflect.TypeFor[T]()); err == nil {

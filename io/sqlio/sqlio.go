@@ -100,6 +100,8 @@ type database[T any] struct {
 	useSingleTransaction atomic.Bool
 	// traits describes the database. It is nil until the table of commit tokens is known to exist.
 	traits atomic.Pointer[serverTraits]
+	// lastCommit is nil before the first commit of this process, and after its loss has been reported.
+	lastCommit atomic.Pointer[acknowledgedCommit]
 
 	mu sync.Mutex
 	// lastCleanup is when old tokens were last removed. It is only an optimization.

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/millrace/millrace/internal/util/ctxlog"
 )
 
 // A takeover records that an element overwrote the row of a key, so that the displaced element's departure does not
@@ -145,9 +147,20 @@ func (b *upsertBatch) countDisplaced(ctx context.Context, arrivals []keyWrite, t
 		if w := arrivals[i]; err != nil || !b.repeats(w, stored) {
 			token := b.takeoverToken(w.key, w.element)
 			takeovers[token] = takeover{displaced: takeovers[token].displaced + 1}
+			b.warnOfOverwrite(ctx, w.key)
 		}
 	}
 	return rows.Err()
+}
+
+func (b *upsertBatch) warnOfOverwrite(ctx context.Context, key string) {
+	if b.overwriteWarning == nil {
+		return
+	}
+	b.overwriteWarning.Do(func() {
+		ctxlog.FromContext(ctx).Warn("sqlio.UpsertChanges: a new row overwrites another with its key, which is not restored if the new row leaves",
+			"table", b.fromClause, "key", strings.TrimSuffix(key, ","), "to do", "unless the overwritten row is obsolete, use sqlio.Mirror, or a key that tells the rows apart")
+	})
 }
 
 // repeats reports whether w writes a stored element again, as a new snapshot does for a whole table. An equal row may

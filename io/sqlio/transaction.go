@@ -134,12 +134,21 @@ func isWorthRetrying(err error) bool {
 // tryTransaction writes the chunks in one transaction. On error it has no effect, except that the outcome of a COMMIT
 // may be unknown.
 func (d *database[T]) tryTransaction(ctx context.Context, c *commitRun, parts []batchChunk, mode isolation) error {
+	previous := d.lastCommit.Load() // before the transaction, whose snapshot must include it
 	tx, end, err := d.traits.Load().beginTransaction(ctx, d.db)
 	if err != nil {
 		return fmt.Errorf("beginning a transaction: %w", err)
 	}
 	defer end()
 	defer tx.Rollback() // no-op after Commit
+
+	isLost, err := warnIfLost(ctx, tx, d.name, previous)
+	if err != nil {
+		return err
+	}
+	if isLost {
+		d.lastCommit.CompareAndSwap(previous, nil)
+	}
 
 	w := d.newRowWriter(ctx, tx, mode)
 	mayBeCommitted := false
@@ -184,6 +193,7 @@ func (d *database[T]) tryTransaction(ctx context.Context, c *commitRun, parts []
 	if err := tx.Commit(); err != nil {
 		return fmt.Errorf("committing: %w", err)
 	}
+	d.lastCommit.Store(&acknowledgedCommit{parts[len(parts)-1].token, now})
 	if shouldCleanUp {
 		d.mu.Lock()
 		defer d.mu.Unlock()

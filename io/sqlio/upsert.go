@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -40,13 +41,14 @@ func Upsert[T any](table string, key ...string) Apply[T] {
 // Of a key's consecutive updates within a checkpoint, the sink usually writes only the last.
 //
 // Rows may exchange their keys: a deletion is skipped if another row has since been written to its key, also after a
-// restart. An overwritten row is not restored when its successor leaves. If keys pass between rows in quick succession,
+// restart. An overwritten row is not restored when its successor leaves, and the first one is logged.
+// If keys pass between rows in quick succession,
 // use [Mirror], which keeps all rows of a key in state.
 func UpsertChanges[T, R any](table string, row func(T) R, key ...string) Apply[transforms.Change[T]] {
 	if row == nil {
 		return nil // the sink reports a construction error
 	}
-	return upsertChanges(&upserter{table: table, keyColumns: slices.Clone(key), row: layoutOf[R]()}, row)
+	return upsertChanges(&upserter{table: table, keyColumns: slices.Clone(key), row: layoutOf[R](), overwriteWarning: new(sync.Once)}, row)
 }
 
 // rejectedUpdate is the kind of an update whose new row is in quarantine. It is never stored.
@@ -114,6 +116,8 @@ type upserter struct {
 
 	createStatement string // see [Target.CreateStatement]
 	isChecked       atomic.Bool
+	// overwriteWarning is nil for a mirror, which has its own warning.
+	overwriteWarning *sync.Once
 }
 
 // An upsertPlan holds the SQL fragments of the upsert statements for one table.
@@ -137,6 +141,7 @@ func (u *upserter) apply(ctx context.Context, tx *sql.Tx, add func(*upsertBatch)
 	}
 	if err == nil {
 		b := &upsertBatch{upsertPlan: plan, tx: tx, arrivals: &u.arrivals, params: statementArgs{dialect: plan.dialect}, bufferedKeys: map[string]bool{}}
+		b.overwriteWarning = u.overwriteWarning
 		if err = add(b); err == nil {
 			err = b.flush(ctx)
 		}
@@ -253,13 +258,14 @@ const maxParameters = 1000
 // An upsertBatch combines consecutive upserts, and consecutive deletions, into multi-row statements. Rows are passed as pointers to structs.
 type upsertBatch struct {
 	*upsertPlan
-	tx           *sql.Tx
-	params       statementArgs
-	tuples       []string
-	bufferedKeys map[string]bool // keys of the buffered rows
-	writes       []keyWrite      // the buffered rows of UpsertChanges
-	deletions    []any           // precede the buffered rows
-	arrivals     *atomic.Uint64  // that of the upserter
+	tx               *sql.Tx
+	params           statementArgs
+	tuples           []string
+	bufferedKeys     map[string]bool // keys of the buffered rows
+	writes           []keyWrite      // the buffered rows of UpsertChanges
+	deletions        []any           // precede the buffered rows
+	arrivals         *atomic.Uint64  // that of the upserter
+	overwriteWarning *sync.Once      // that of the upserter
 	// hasTakeovers caches whether the token table has any takeover, if checkedTakeovers is set.
 	hasTakeovers, checkedTakeovers bool
 }

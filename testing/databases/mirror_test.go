@@ -208,3 +208,19 @@ func TestMirrorWarnsAboutRowsThatKeepSharingAKey(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyUpsertChangesWarnsOfAnOverwrittenRow(t *testing.T) {
+	seatDatabases(t, func(t *testing.T, db testDatabase) {
+		for _, c := range []struct {
+			withoutMirror        bool
+			secondSeat, warnings int
+		}{{true, 5, 1}, {true, 6, 0}, {false, 5, 0}} {
+			db.exec(t, "DELETE FROM seats")
+			var p model.Pipeline
+			mirrorSeats(toSeatedRows(transforms.Table(latestMoves(transforms.Create(&p, move{0, 1, 5}, move{1, 2, c.secondSeat})))), db, c.withoutMirror)
+			if log := runLogged(t, &p); strings.Count(log, "overwrites another") != c.warnings {
+				t.Errorf("%+v: the log is:\n%s", c, log)
+			}
+		}
+	})
+}

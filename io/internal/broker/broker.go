@@ -9,6 +9,7 @@ import (
 	"errors"
 	"net/url"
 	"regexp"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
@@ -76,6 +77,10 @@ const BatchSize = 1024
 // during one call form the next batch, so batching adds no latency.
 func StoreInBatches[M any](ctx context.Context, messages <-chan M, store func([]M) error) error {
 	var batch []M
+	warnOfStall := sync.OnceFunc(func() {
+		ctxlog.FromContext(ctx).Warn("the inbox has accepted no message for a minute; a broker can lose messages when its queue is full or its consumer timeout expires",
+			"to do", "find what delays the job or its checkpoints, or raise Inbox.MaxBytes")
+	})
 	for {
 		select {
 		case <-ctx.Done():
@@ -86,7 +91,10 @@ func StoreInBatches[M any](ctx context.Context, messages <-chan M, store func([]
 		for n := min(len(messages), BatchSize-1); n > 0; n-- {
 			batch = append(batch, <-messages)
 		}
-		if err := store(batch); err != nil {
+		stall := time.AfterFunc(time.Minute, warnOfStall)
+		err := store(batch)
+		stall.Stop()
+		if err != nil {
 			return err
 		}
 		clear(batch)

@@ -131,6 +131,7 @@ func (n *fileNaming) list(ctx context.Context, hidden bool, found func(parsedFil
 type partNumberTracker struct {
 	mu          sync.Mutex
 	nextByShard map[string]int // by shard; nil before the first call
+	latest      parsedFileName // the listed file with the highest part number, apart from temporary ones
 }
 
 // nextPartNumber returns the shard's next unused part file number.
@@ -139,14 +140,29 @@ func (p *partNumberTracker) nextPartNumber(ctx context.Context, n *fileNaming, s
 	defer p.mu.Unlock()
 	if p.nextByShard == nil {
 		next := map[string]int{}
+		record := func(o parsedFileName) {
+			next[o.shard] = max(next[o.shard], o.part+1)
+			if !o.isTemporary && o.part >= p.latest.part {
+				p.latest = o
+			}
+		}
 		for _, hidden := range []bool{true, false} { // list hidden files first, so that a file renamed concurrently is not missed
-			if err := n.list(ctx, hidden, func(o parsedFileName) { next[o.shard] = max(next[o.shard], o.part+1) }); err != nil {
+			if err := n.list(ctx, hidden, record); err != nil {
 				return 0, err
 			}
 		}
 		p.nextByShard = next
 	}
 	return p.nextByShard[n.shardComponent(shard, shards)], nil
+}
+
+// takeLatestFile returns the name of the latest file that nextPartNumber has found, or "". Only one call receives it.
+func (p *partNumberTracker) takeLatestFile() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	name := p.latest.name
+	p.latest = parsedFileName{}
+	return name
 }
 
 // recordPartNumber records that the shard has written the part file with the given number.

@@ -276,6 +276,7 @@ func (s *Files) openShards(ctx context.Context, shard sink.Shard) (w shardSet, e
 		w.shardWriters = append(w.shardWriters, f)
 	}
 	if shard.Resumed {
+		s.warnOfChangedHeader(ctx, names)
 		return w, nil
 	}
 	if w.replacedFiles, err = s.existingOutput(ctx, names); shard.Index > 0 {

@@ -133,8 +133,13 @@ func (l *directoryScan) resumeInRotatedCopy(e *trackedFile, s *scannedFile) bool
 		level = slog.LevelWarn
 	}
 	replacedInPlace := s.Path == oldPath && s.Size == e.Size && e.Offset > 0 && !e.Aside
+	original := l.byID[string(e.ID)]
 	if !l.linkIfSameContent(e, s) {
 		return false
+	}
+	if original != nil && original != s && original.Path == oldPath {
+		l.warnOnce("", "a file was rotated by copying and truncating, which loses any line that is written between the two steps",
+			"file", oldPath, "to do", "rotate by renaming")
 	}
 	if replacedInPlace {
 		l.log.Warn("a file was replaced by one with the same content; it is not read again", "file", oldPath)

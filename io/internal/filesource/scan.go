@@ -84,6 +84,7 @@ func (f *fileFollower) scanFiles(ctx context.Context) error {
 	if err := cmp.Or(l.err, ctx.Err()); err != nil {
 		return err
 	}
+	l.warnOfRemovalDuringPause(lost)
 	l.dropMissingFiles(lost)
 	f.Began, f.Looked = cmp.Or(f.Began, unixNanos(f.lastScanWallTime)), unixNanos(f.lastScanWallTime)
 	f.nextScan = f.now.Add(max(f.options.Every, scanIntervalPerFile*time.Duration(len(l.scannedFiles))))
@@ -295,6 +296,7 @@ func (l *directoryScan) linkToTrackedFile(e *trackedFile, s *scannedFile, c file
 		} else if n := int64(len(s.head)); m.Bytes < n {
 			m = fingerprint{n, checksum(s.head), checksum(s.head)}
 		}
+		l.warnOfEditInPlace(e, s)
 		if e.quiet.started {
 			e.quiet = unchangedPeriod{started: true, sawChange: s.ID == string(e.ID), since: l.now}
 		}

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/timestats"
 	"github.com/millrace/millrace/internal/util/usermetric"
 	"github.com/millrace/millrace/io/compression"
@@ -233,6 +232,7 @@ func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
+	s.warnOfEscapedPrefix(ctx)
 	if !s.Bounded() {
 		return []source.Split{{ID: followedSplitID, Position: stored.Encode(newLedger())}}, nil
 	}
@@ -394,9 +394,7 @@ func (s *Files) open(ctx context.Context, split *source.Split, o *splitReaderCor
 	}
 	if p.Offset == 0 {
 		in.warnAboutHeuristics(s.Options.Text, func(message string, args ...any) {
-			if s.isNewWarning(in.File.Path + message) {
-				ctxlog.FromContext(ctx).Warn(message, args...)
-			}
+			WarnOnce(ctx, s, in.File.Path, message, args...)
 		})
 	}
 	in.lineCounts = &s.counts

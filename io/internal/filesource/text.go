@@ -156,6 +156,9 @@ func (in *Input) warnAboutHeuristics(text Text, warn func(message string, args .
 	if in.stream.leadingNULCount > 0 {
 		warn("a file begins with NUL bytes, which are skipped; if it was truncated, let its writer open it for appending", "file", in.File.Path, "bytes", in.stream.leadingNULCount)
 	}
+	if in.misreadsUTF8() {
+		warn("a file looks like UTF-8, so its encoding option garbles the characters beyond ASCII; remove the option", "file", in.File.Path, "encoding", text.Encoding)
+	}
 	if in.format.crEndsLine && text.detectsCR() {
 		warn("a file has only CR line ends, and is split at them; set LineEnd to charset.CR to confirm this, or to charset.LF to keep CR within lines", "file", in.File.Path)
 	}

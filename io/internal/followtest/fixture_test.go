@@ -37,6 +37,9 @@ type followFixture struct {
 	step     func() (source.Status, error)
 	got      []string
 	late     []string
+
+	hasTruncated bool
+	copyWarnings int // see Write
 }
 
 type reader interface {
@@ -62,7 +65,7 @@ func withAndWithoutRestarts(t *testing.T, play func(w *followFixture)) {
 
 func newFollowFixture(t *testing.T) *followFixture {
 	w := &followFixture{T: t, dir: t.TempDir(), now: noon}
-	w.ctx = ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&w.log, &slog.HandlerOptions{Level: slog.LevelWarn})))
+	w.ctx = ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelWarn})))
 	return w
 }
 
@@ -189,7 +192,20 @@ func appendTo(path, text string) error {
 func (w *followFixture) touch(name string, at time.Time) { w.must(os.Chtimes(w.path(name), at, at)) }
 func (w *followFixture) move(from, to string)            { w.must(os.Rename(w.path(from), w.path(to))) }
 func (w *followFixture) remove(name string)              { w.must(os.Remove(w.path(name))) }
-func (w *followFixture) truncate(name string)            { w.must(os.Truncate(w.path(name), 0)) }
+
+func (w *followFixture) truncate(name string) {
+	w.hasTruncated = true
+	w.must(os.Truncate(w.path(name), 0))
+}
+
+// Write receives a line of the log. After a truncation, it only counts the warning about that kind of rotation.
+func (w *followFixture) Write(line []byte) (int, error) {
+	if w.hasTruncated && bytes.Contains(line, []byte("rotated by copying and truncating")) {
+		w.copyWarnings++
+		return len(line), nil
+	}
+	return w.log.Write(line)
+}
 
 func (w *followFixture) content(name string) string {
 	b, err := os.ReadFile(w.path(name))

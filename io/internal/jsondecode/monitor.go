@@ -3,6 +3,7 @@ package jsondecode
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -48,6 +49,9 @@ type FieldMonitor struct {
 	orderedStats        []*structStats // in order of first occurrence
 	unseenStructCount   int            // number of struct types not yet seen in any record
 	absentFieldCount    int            // number of fields not yet seen in any record or reported as absent
+	uncheckedUnitCount  int            // number of fields with a Unix time that have had no value
+	lacksExpectedField  bool           // the last record lacked a field that may have disappeared
+	followUps           int
 	recordCount         int
 	reportAtRecordCount int    // record count at which absent fields are reported
 	cancelTimer         func() // cancels the pending timed report; nil if there is none
@@ -56,7 +60,8 @@ type FieldMonitor struct {
 type structStats struct {
 	*Shape
 	path         string
-	fieldAbsent  []bool // by field
+	fieldAbsent  []bool       // by field
+	watches      []fieldWatch // by field
 	observedKeys []string
 	objectCount  int
 }
@@ -84,7 +89,8 @@ func (m *FieldMonitor) observe(ctx context.Context, b []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	known := len(m.orderedStats)
-	m.visit(m.decoder.shape, "", b, 0)
+	m.lacksExpectedField = false
+	m.visit(ctx, m.decoder.shape, "", b, 0)
 	if len(m.orderedStats) > known {
 		if m.reportAtRecordCount = m.recordCount + unboundedReportThreshold; m.bounded {
 			m.reportAtRecordCount = m.recordCount + boundedReportThreshold
@@ -114,35 +120,39 @@ func (m *FieldMonitor) updateSamplingMode() {
 		m.cancelTimer()
 		m.cancelTimer = nil
 	}
+	hasSeenAll := m.unseenStructCount == 0 && m.uncheckedUnitCount == 0
 	switch {
-	case m.absentFieldCount == 0 && m.unseenStructCount == 0:
+	case m.absentFieldCount > 0 || m.lacksExpectedField:
+		m.samplingMode.Store(observeAll)
+	case hasSeenAll && m.bounded:
 		m.samplingMode.Store(observeNone)
-	case m.absentFieldCount == 0 && m.recordCount >= warmupRecords:
+	case hasSeenAll || m.recordCount >= warmupRecords:
 		m.samplingMode.Store(observeSample)
 	default:
 		m.samplingMode.Store(observeAll)
 	}
 }
 
-func (m *FieldMonitor) visit(s *Shape, path string, b []byte, depth int) {
+func (m *FieldMonitor) visit(ctx context.Context, s *Shape, path string, b []byte, depth int) {
 	switch {
 	case depth > maxObservedDepth:
 	case s.Kind == Struct && b[0] == '{':
-		m.visitStruct(s, path, b, depth)
+		m.visitStruct(ctx, s, path, b, depth)
 	case s.Elem != nil && (s.Elem.Kind == Struct || s.Elem.Elem != nil) && (b[0] == '{' || b[0] == '['):
 		for _, value := range Members(b) {
-			m.visit(s.Elem, path, value, depth+1)
+			m.visit(ctx, s.Elem, path, value, depth+1)
 		}
 	}
 }
 
-func (m *FieldMonitor) visitStruct(s *Shape, path string, b []byte, depth int) {
+func (m *FieldMonitor) visitStruct(ctx context.Context, s *Shape, path string, b []byte, depth int) {
 	stats := m.statsByType[s.Type]
 	if stats == nil {
 		stats = &structStats{Shape: s, path: path, fieldAbsent: make([]bool, len(s.Fields))}
 		m.statsByType[s.Type], m.orderedStats = stats, append(m.orderedStats, stats)
 		m.unseenStructCount--
 		for i, f := range s.Fields {
+			stats.watches = append(stats.watches, m.newWatch(&s.Fields[i]))
 			if !f.Optional {
 				stats.fieldAbsent[i] = true
 				m.absentFieldCount++
@@ -158,14 +168,16 @@ func (m *FieldMonitor) visitStruct(s *Shape, path string, b []byte, depth int) {
 		if i < 0 {
 			continue
 		}
+		m.watchValue(ctx, stats, i, member.Value)
 		if stats.fieldAbsent[i] {
 			stats.fieldAbsent[i] = false
 			m.absentFieldCount--
 		}
 		if f := &s.Fields[i]; f.Kind == Struct || f.Elem != nil {
-			m.visit(f.Shape, path+f.Name+".", member.Value, depth+1)
+			m.visit(ctx, f.Shape, path+f.Name+".", member.Value, depth+1)
 		}
 	}
+	m.watchAbsences(ctx, stats)
 }
 
 // Report warns about the fields that have been absent so far.
@@ -224,11 +236,15 @@ func areSimilarNames(a, b string) bool {
 func (m *FieldMonitor) warnAbsentField(ctx context.Context, s *structStats, field int) {
 	s.fieldAbsent[field] = false
 	m.absentFieldCount--
-	log, f := ctxlog.FromContext(ctx), s.Fields[field]
-	if m.inputName != "" {
-		log = log.With("input", m.inputName)
-	}
-	log.Warn("no JSON record so far contains this field, so it is zero; correct its json tag, or add omitempty to the tag if the field is optional",
+	f := s.Fields[field]
+	m.logger(ctx).Warn("no JSON record so far contains this field, so it is zero; correct its json tag, or add omitempty to the tag if the field is optional",
 		"field", s.path+f.Name, "go_field", fmt.Sprintf("%v.%s", s.Type, s.Type.FieldByIndex(f.Index).Name),
 		"record_keys", strings.Join(s.observedKeys, ", "), "checked", s.objectCount)
+}
+
+func (m *FieldMonitor) logger(ctx context.Context) *slog.Logger {
+	if m.inputName == "" {
+		return ctxlog.FromContext(ctx)
+	}
+	return ctxlog.FromContext(ctx).With("input", m.inputName)
 }

@@ -114,3 +114,22 @@ func parseEpoch(s string, digits int) (time.Time, bool) {
 
 // prefixLen returns the length of the longest prefix of s that consists of chars.
 func prefixLen(s, chars string) int { return len(s) - len(strings.TrimLeft(s, chars)) }
+
+// WrongUnitWarning is the message for a time for which [LikelierLayout] has a result.
+const WrongUnitWarning = "a Unix time is read as January 1970, but would be recent in a larger unit"
+
+// LikelierLayout returns the epoch layout with a larger unit in which a number is a time from 2005 to 2049, or "".
+func LikelierLayout(layout string, number float64) string {
+	const year2005, year2050 = 1104537600, 2524608000
+	digits, isEpoch := epochFractionDigits[layout]
+	if !isEpoch {
+		return ""
+	}
+	for other, otherDigits := range epochFractionDigits {
+		seconds := number / math.Pow10(9-otherDigits)
+		if otherDigits > digits && seconds >= year2005 && seconds < year2050 {
+			return other
+		}
+	}
+	return ""
+}

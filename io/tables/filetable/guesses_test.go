@@ -240,3 +240,23 @@ func TestALaterColumnDoesNotFailAQuery(t *testing.T) {
 	expectWarning(t, "SELECT sum(n) FROM read_json('a.json', sample_rows => 1)", "sum / 1", "key m is not read", "set sample_rows to 0")
 	expectQuiet(t, "SELECT * FROM read_json('a.json', sample_rows => 0)", "n,m / 1, / ,2")
 }
+
+func TestTotalsAndUnconfiguredQuotesAreReported(t *testing.T) {
+	inDirectory(t, files{"a.csv": "k,n\na,1\nb,2\nTotal,3\n", "b.csv": "k,n\n'a',1\n"})
+	expectWarning(t, "SELECT sum(n) FROM 'a.csv'", "sum / 6", "line of totals", "a.csv")
+	expectWarning(t, "SELECT k FROM 'b.csv'", "k / 'a'", "set quote to an apostrophe")
+	expectQuiet(t, "SELECT k FROM read_csv('b.csv', quote => '''')", "k / a")
+}
+
+func TestTruncatedParquetTimesAreReported(t *testing.T) {
+	type row struct {
+		Fine  int64 `parquet:"fine,timestamp(nanosecond)"`
+		Round int64 `parquet:"round,timestamp(nanosecond)"`
+	}
+	inDirectory(t, files{})
+	if err := parquet.WriteFile("a.parquet", []row{{1001, 1000}, {1002, 2000}}); err != nil {
+		t.Fatal(err)
+	}
+	expectWarning(t, "SELECT count(DISTINCT fine) FROM 'a.parquet'", "count / 1", "truncated to microseconds", "fine")
+	expectQuiet(t, "SELECT count(DISTINCT round) FROM 'a.parquet'", "count / 2")
+}

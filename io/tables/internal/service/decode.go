@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -26,8 +25,7 @@ type Decoder struct {
 	table *script.Table
 	// exact and similar have the index of each column by its name and by its folded name.
 	exact, similar map[string]int
-	// settled marks the columns that a message has had, or whose absence has been logged.
-	settled []atomic.Bool
+	presence       []keyPresence // by column
 	// structs has the columns that contain a struct.
 	structs  []int
 	warnings Warnings
@@ -35,7 +33,7 @@ type Decoder struct {
 
 // NewDecoder returns the decoder of a table.
 func NewDecoder(t *script.Table) *Decoder {
-	d := &Decoder{table: t, exact: map[string]int{}, similar: map[string]int{}, settled: make([]atomic.Bool, len(t.Columns))}
+	d := &Decoder{table: t, exact: map[string]int{}, similar: map[string]int{}, presence: make([]keyPresence, len(t.Columns))}
 	d.warnings.Table = t.Name
 	for i, c := range t.Columns {
 		if c.Type.Contains(value.Struct) {
@@ -122,11 +120,12 @@ func (d *Decoder) Row(ctx context.Context, members []string, object string) (val
 			return "", fmt.Errorf("the message lacks column %s, which must not be NULL%s", c.Name, d.suggest(c.Name, object))
 		case v.Null && d.table.NotNull[i]:
 			return "", nullColumn(c)
-		case !d.settled[i].Load() && !d.settled[i].Swap(true) && members[i] == "":
-			ctxlog.FromContext(ctx).Warn("the first message lacks a column, which is therefore NULL"+d.suggest(c.Name, object),
-				"table", d.table.Name, "column", c.Name, "to do", "unless the column is optional, correct its name")
 		case wouldRound(c.Type, members[i]):
 			d.warnings.Warn(ctx, c.Name, "a number is rounded to the scale of its column", "declare the column with a larger scale, and use round() in queries")
+		}
+		if warning := d.presence[i].observe(members[i] != ""); warning != "" {
+			ctxlog.FromContext(ctx).Warn(warning+d.suggest(c.Name, object),
+				"table", d.table.Name, "column", c.Name, "to do", "unless the column is optional, correct its name")
 		}
 		b = value.Set(b, 0, i, c.Type.Kind, value.Project(c.Type, v))
 	}

@@ -1,0 +1,87 @@
+package csvio_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/io/charset"
+	"github.com/millrace/millrace/io/csvio"
+	"github.com/millrace/millrace/io/internal/logtest"
+	"github.com/millrace/millrace/io/internal/readtest"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
+)
+
+type reviewed struct {
+	S string     `csv:"s,optional"`
+	F float64    `csv:"f,optional"`
+	D *time.Time `csv:"d,optional,layout=01/02/2006"`
+	U time.Time  `csv:"u,optional,layout=unixms"`
+}
+
+func TestLikelyMisreadingsAreLogged(t *testing.T) {
+	type options = csvio.Options[reviewed]
+	for name, c := range map[string]struct {
+		content string
+		options options
+		warning string
+	}{
+		"totals":                 {"s,f\na,1\nb,2\nTotal,3\n,\n", options{}, "line of totals"},
+		"totals of a large file": {"s,f\n" + strings.Repeat("a line of thirty-two bytes..,10\n", 100_000) + "Total,3\n", options{}, "line of totals"},
+		"a row named Total":      {"s,f\na,1\nb,2\nTotal,3\nc,4\n", options{}, ""},
+		"units":                  {"s\nkg\n1\n2\n3\n", options{}, "line of units"},
+		"skipped units":          {"s\nkg\n1\n2\n3\n", options{Columns: []string{"s"}, SkipLines: 2}, ""},
+		"seconds":                {"u\n1709294400\n", options{}, "layout=unix "},
+		"milliseconds":           {"u\n0\n1709294400000\n", options{}, ""},
+		"day first":              {"d\n01/03/2024\n02/03/2024\n", options{}, "order of day and month"},
+		"month first":            {"d\n03/01/2024\n03/02/2024\n", options{}, ""},
+		"monthly":                {"d\n01/01/2024\n02/01/2024\n", options{}, ""},
+		"thousands":              {"f\n998\n1.018\n", options{}, "may separate thousands"},
+		"confirmed decimals":     {"f\n998\n1.018\n", options{Decimal: '.'}, ""},
+		"decimals":               {"f\n998\n1.018\n1.5\n", options{}, ""},
+		"apostrophes":            {"s\n'a'\n'b'\n", options{}, "set Quote to an apostrophe"},
+		"confirmed apostrophes":  {"s\n'a'\n", options{Quote: '"'}, ""},
+		"escapes":                {"s\na\\\\b\n", options{}, "set Escape"},
+		"configured escapes":     {"s\na\\\\b\n", options{Escape: '\\'}, ""},
+		"paths":                  {"s\nC:\\a\n\\\\host\\a\n", options{}, ""},
+		"UTF-8":                  {"s\nKöln\n", options{Encoding: charset.Windows1252}, "looks like UTF-8"},
+		"Windows-1252":           {"s\nK\xf6ln\n", options{Encoding: charset.Windows1252}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			log := logtest.Capture(t)
+			readtest.ReadAll(t, csvio.Source(writeInputFile(t, c.content), c.options), 1)
+			log.Want(c.warning)
+		})
+	}
+}
+
+func TestAResumedSinkWarnsOfAnotherHeader(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	log := logtest.Capture(t)
+	for _, suffix := range []string{".csv", ".csv.gz", ".csv.zst"} {
+		path := filepath.Join(t.TempDir(), "out")
+		commit := func(resumed bool, changeColumn string) {
+			s := csvio.Sink[reviewed](path, csvio.WriteOptions{Suffix: suffix, ChangeColumn: changeColumn})
+			shard := sink.Shard{Of: 1, Resumed: resumed, Owner: "0123456789abcdef"}
+			w, err := s.Open(t.Context(), shard)
+			must(err)
+			must(w.Write(t.Context(), &reviewed{}, &model.Meta{}))
+			data, err := w.Prepare(t.Context())
+			must(err)
+			must(w.Close())
+			must(s.Commit(t.Context(), []sink.Committable{{Shard: shard, Data: data}}))
+		}
+		commit(false, "a")
+		commit(true, "b")
+		log.Want("header=b,s,f,d,u")
+		commit(true, "b")
+		log.Want("")
+	}
+}

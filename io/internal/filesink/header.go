@@ -1,0 +1,55 @@
+package filesink
+
+import (
+	"bytes"
+	"context"
+	"io"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/io/compression"
+)
+
+// warnOfChangedHeader compares the header with that of the latest file of a resumed job. Describe omits the columns,
+// because changing them is a valid edit.
+func (s *Files) warnOfChangedHeader(ctx context.Context, names *fileNaming) {
+	latest := s.parts.takeLatestFile()
+	if latest == "" || len(s.Header) == 0 {
+		return
+	}
+
+	// An error is ignored, because consumers may remove the files.
+	start, err := readStart(ctx, names.dest, latest, s.compression(), len(s.Header))
+	if err == nil && !bytes.Equal(start, s.Header) {
+		ctxlog.FromContext(ctx).Warn("the columns of a sink have changed, so its files have different headers", "earlier file", names.path(latest),
+			"header", string(bytes.TrimSpace(s.Header)), "to do", "read the files by column name, or write to another path")
+	}
+}
+
+// readStart returns up to n bytes of a file's decompressed content.
+func readStart(ctx context.Context, from destination, name string, format compression.Format, n int) ([]byte, error) {
+	file, err := from.open(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+
+	content := io.Reader(file)
+	switch format {
+	case compression.Gzip:
+		content, err = gzip.NewReader(file)
+		if err != nil {
+			return nil, err
+		}
+	case compression.Zstd:
+		z, err := zstd.NewReader(file, zstd.WithDecoderConcurrency(1))
+		if err != nil {
+			return nil, err
+		}
+		defer z.Close()
+		content = z
+	}
+	return io.ReadAll(io.LimitReader(content, int64(n)))
+}

@@ -1,0 +1,81 @@
+package filesource
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/io/charset"
+)
+
+// This file warns of conditions under which rows can be lost or misread without an error.
+
+// WarnOnce logs a warning, unless the source has logged it for the same subject, such as a file or a column.
+func WarnOnce(ctx context.Context, s *Files, subject, message string, args ...any) {
+	if s.isNewWarning(subject + message) {
+		ctxlog.FromContext(ctx).Warn(message, args...)
+	}
+}
+
+// Buffered returns the number of buffered bytes after the current record. It is small near the end of a file.
+func (c *Cursor) Buffered() int { return c.end - c.pos }
+
+// misreadsUTF8 reports whether the buffer has UTF-8 beyond ASCII, but is decoded byte by byte. Text in a single-byte
+// encoding is almost never valid UTF-8.
+func (c *Cursor) misreadsUTF8() bool {
+	if c.format.encoding != charset.Windows1252 && c.format.encoding != charset.Latin1 {
+		return false
+	}
+	text := c.buf[c.pos:c.end]
+	for len(text) > 0 && text[len(text)-1] >= utf8.RuneSelf { // the buffer may end inside a character
+		text = text[:len(text)-1]
+	}
+	return utf8.Valid(text) && utf8.RuneCount(text) < len(text)
+}
+
+// hasEscapedPrefix reports whether the Azure driver escapes the prefix by which it lists the objects of a pattern.
+func hasEscapedPrefix(pattern string) bool {
+	prefix := pattern[:strings.IndexAny(pattern+"*", "*?[")]
+	isEscaped := func(c rune) bool { return c < ' ' || strings.ContainsRune("%#\"\\\x7f", c) }
+	return strings.HasPrefix(prefix, "azblob://") && strings.ContainsFunc(prefix, isEscaped)
+}
+
+func (s *Files) warnOfEscapedPrefix(ctx context.Context) {
+	if pattern := s.pattern(); hasEscapedPrefix(pattern) {
+		WarnOnce(ctx, s, "", "the Azure driver escapes a character of the pattern, so objects that other tools wrote are not found",
+			"pattern", pattern, "to do", `unless Millrace wrote the objects, give them names without %, #, ?, " and \`)
+	}
+}
+
+// warnOfRemovalDuringPause warns if the newest file has disappeared during a long pause between scans. Retention removes
+// the oldest files first, so no later data can be gone while that file exists.
+func (l *directoryScan) warnOfRemovalDuringPause(lost []*trackedFile) {
+	pause := time.Duration(unixNanos(l.lastScanWallTime) - l.Looked)
+	if l.Looked == 0 || len(lost) == 0 || pause <= l.options.Settle+2*l.options.Every {
+		return
+	}
+	newest := slices.MaxFunc(l.Files, func(a, b *trackedFile) int { return cmp.Compare(a.Modified, b.Modified) })
+	if !slices.Contains(lost, newest) || l.foundTrackedFile(newest) || newest.missedScans > 0 {
+		return
+	}
+
+	// dropMissingFiles reports unread and replaced files.
+	if path := string(newest.Path); newest.Done && l.byPath[path] == nil {
+		l.warnOnce("", "the newest file was removed while the source was not scanning; any data that was written and removed in that time is lost",
+			"file", path, "pause", pause.Round(time.Second), "to do", "retain files for longer than the job may be down")
+	}
+}
+
+// warnOfEditInPlace warns if a file was written without growing, and its fingerprint omits bytes that were already read.
+func (l *directoryScan) warnOfEditInPlace(e *trackedFile, s *scannedFile) {
+	isRewritten := s.ID == string(e.ID) && s.Size == e.Size && s.Modified > e.Modified
+	hasUncheckedLines := e.Size > 2*checksumSampleBytes && e.Offset > checksumSampleBytes
+	if isRewritten && hasUncheckedLines && e.NULs == 0 && !e.Aside && !e.isCompressed() {
+		l.warnOnce(s.ID, "a file was modified without growing; changes to lines that were already read are ignored",
+			"file", s.Path, "to do", "unless the file was only touched, write corrections to a new file")
+	}
+}

@@ -1,0 +1,50 @@
+package mqttio
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/millrace/millrace/io/internal/broker"
+	"github.com/millrace/millrace/io/internal/logtest"
+)
+
+func TestSignsOfDroppedMessagesAreLoggedOnce(t *testing.T) {
+	log := logtest.Capture(t)
+	synctest.Test(t, func(t *testing.T) {
+		var warned lossWarnings
+		receive := func(resumedAt time.Time, messages int, qos byte) {
+			w := lossWatch{warned: &warned, resumedAt: resumedAt}
+			for range messages {
+				w.observe(t.Context(), "a", qos)
+			}
+		}
+		receive(time.Time{}, defaultQueueLength, 1)
+		receive(time.Now().Add(-time.Minute), defaultQueueLength, 1)
+		receive(time.Now(), defaultQueueLength-1, 1)
+		log.Want("")
+		receive(time.Now(), defaultQueueLength, 1)
+		receive(time.Now(), defaultQueueLength, 1)
+		log.Want("max_queued_messages")
+		receive(time.Now(), 2, 0)
+		log.Want("QoS 0")
+	})
+}
+
+func TestAStalledInboxIsLogged(t *testing.T) {
+	log := logtest.Capture(t)
+	for delay, warning := range map[time.Duration]string{time.Second: "", time.Hour: "for a minute"} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
+			defer cancel()
+			messages := make(chan int, 1)
+			messages <- 1
+			_ = broker.StoreInBatches(ctx, messages, func([]int) error { // ends with the timeout
+				time.Sleep(delay)
+				return nil
+			})
+		})
+		log.Want(warning)
+	}
+}

@@ -27,7 +27,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/sinkcontract/mirror"}, Only: []string{"model"}},    // shared by connectors and runners
 	{Packages: []string{"internal/sinkcontract/rejection"}, Only: []string{"model"}}, // shared by connectors and runners
 	{Packages: []string{"internal/testutil/rowstore"}, Only: []string{"internal/sinkcontract/rejection"}},
-	{Packages: []string{"internal/sinkcontract/netchanges"}, Only: []string{}},
+	{Packages: []string{"internal/sinkcontract/netchanges"}, Only: []string{"internal/util/tempfile"}},
 	{Packages: []string{"internal/sourcecontract/rowcheck"}, Only: []string{"model"}},
 	{Packages: []string{"internal/rehearsal/protocol"}, Only: []string{"model"}},
 	{Packages: []string{"internal/util/typename", "internal/util/slicepool", "internal/util/splitmix"}, Only: []string{}},
@@ -126,7 +126,7 @@ var Table = []Layer{
 	{Packages: []string{"io/message/avrocodec", "io/message/protocodec"}, Only: []string{"io/message"}},
 	{Packages: []string{"io/inbox", "io/outbox"}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/mirrorsink"}, Only: []string{"internal/sinkcontract/mirror"}},
-	{Packages: []string{"io/icebergio/internal/tablesink"}, Only: []string{"model", "io/mirrorsink", "model/sink"}},
+	{Packages: []string{"io/icebergio/internal/tablesink"}, Only: []string{"internal/util/tempfile", "model", "io/mirrorsink", "model/sink"}},
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio", "io/internal/jsondecode", "io/internal/schemaregistry", "io/message", "io/message/avrocodec", "internal/sourcecontract/rowcheck", "internal/util/ctxlog"}}, // a separate package, because most programs need none of its formats
 	{Packages: []string{"internal/sql/syntax", "internal/sql/value"}, Only: []string{"internal/util/usercode"}},

@@ -58,10 +58,10 @@ func TestOnlyTheUsedColumnsOfADeclaredTableAreRead(t *testing.T) {
 	expectError(t, table+"SELECT worse FROM t", "none")
 
 	const explain = table + "EXPLAIN SELECT k FROM t"
-	if out, log, _ := run(explain); !strings.HasSuffix(out, "read t (k)\n") {
+	if out, log, _ := run(explain); !strings.HasSuffix(out, "read t (k)\nexecutor: column batches\n") {
 		t.Errorf("without stored state: %s%s", out, log)
 	}
-	if out, log, _ := run("-state-dir", "state", explain); !strings.HasSuffix(out, "read t (k) and its other columns\n") {
+	if out, log, _ := run("-state-dir", "state", explain); !strings.HasSuffix(out, "read t (k) and its other columns\nexecutor: stream engine, plan version 2\n") {
 		t.Errorf("with stored state: %s%s", out, log)
 	}
 }

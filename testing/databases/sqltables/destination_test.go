@@ -106,7 +106,7 @@ func TestAMovedMirrorReceivesAllRowsAndDeletesNoneOfAnotherWriter(t *testing.T) 
 		d.exec("CREATE TABLE other (shop varchar(9) PRIMARY KEY, n int)", "INSERT INTO other VALUES ('b', 99)")
 		runUntil(t, orders+d.totals("")+sumsByShop, dir, "a21 b3", d.rowsOf("totals"))
 
-		moved := orders + d.totals(", table = 'other'") + sumsByShop + " HAVING sum(n) <> 3"
+		moved := orders + d.totals(", table = 'other'") + sumsByShop + " HAVING shop <> 'b' OR sum(n) < 0"
 		sqljob.Contains(t, runUntilLogged(t, moved, dir, surplusWarning), "its destination has moved", "rows=1")
 		sqljob.Equal(t, d.rowsOf("other")(), "a21 b99")
 

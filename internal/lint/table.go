@@ -99,13 +99,15 @@ var Table = []Layer{
 	{Packages: []string{"runners/metrics"}, Only: []string{"model", "internal/util/buildinfo", "runners"}},                                                                       // depends on reports, not on specific runners
 	{Packages: []string{"runners/status"}, Only: []string{"model", "internal/util/buildinfo", "internal/util/httplimit", "runners", "internal/runner/trace", "runners/metrics"}}, // depends on reports and query results, not on specific runners
 	{Packages: []string{"internal/runner/poison"}, Only: []string{"model", "internal/engine", "internal/runner/totals"}},                                                         // independent of quarantine storage
-	{Packages: []string{"internal/runner/failingrows"}, Only: []string{"internal/runner/poison", "internal/runner/totals", "model", "internal/plan", "internal/engine", "internal/state/lineage", "internal/runner/blocks"}},
+	{Packages: []string{"internal/runner/failingrows"}, Only: []string{"internal/runner/poison", "internal/runner/totals", "model", "internal/plan", "internal/engine", "internal/state/lineage"}},
 	{Packages: []string{"runners/direct/internal/splits"}, Only: []string{"model", "model/source", "internal/engine"}}, // independent of the scheduler
 	{ // independent of storage, commits and requests
 		Packages: []string{"runners/direct/internal/scheduler"},
 		Only:     []string{"model", "model/source", "internal/util/plural", "internal/plan", "internal/state/backend", "internal/engine", "internal/runner/env", "runners", "internal/runner/diagnostics", "internal/runner/poison", "internal/sourcecontract/sourcegroup", "runners/direct/internal/splits"},
 	},
 	{Packages: []string{"runners/direct/internal/rebuild"}, Only: []string{"model", "internal/sinkcontract/mirror", "internal/plan", "internal/state/backend", "internal/engine", "internal/state/checkpoint", "internal/state/compat", "internal/upgrade", "internal/upgrade/describe", "internal/runner/poison", "internal/runner/totals", "runners"}}, // independent of scheduling and sinks
+	{Packages: []string{"runners/direct/internal/quarantine"}, Only: []string{"model", "internal/engine", "internal/runner/env", "internal/runner/poison", "internal/sinkcontract/rejection", "internal/util/durable"}},                                                                                                                                  // independent of checkpoints
+	{Packages: []string{"runners/direct/internal/mirrors"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/fnapi", "internal/runner/diagnostics"}},                                                                                                                                                                            // independent of commits
 	{Packages: []string{"runners/direct/internal/checkpointer"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/fnapi", "internal/runner/diagnostics"}},                                                                                                                                                                       // independent of scheduling
 	{Packages: []string{"runners/direct", "runners/distributed"}},
 	{Packages: []string{"savepoint"}},

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/runners/direct/internal/checkpointer"
 )
 
-// This file decides whether a failure on an element counts toward the restart strategy's limits. Package checkpointer
+// This file decides whether a failure on an element counts toward the restart strategy's limits. Package quarantine
 // writes the quarantined elements.
 
 const quarantineOptionHint = "-quarantine-after N, or millrace.Options.QuarantineAfter"
@@ -84,7 +84,7 @@ const maxCountedFailures = 10_000
 func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, reason string, _ error) {
 	p, now := &j.poisonElements, j.jobState.Host.Now()
 	uptime := now.Sub(a.start)
-	rows := checkpointer.FailingRows(err)
+	rows := failingrows.ElementsOf(err)
 	find := a.sched.FailedElement
 	if len(rows) > 0 && rows[0].Digest != "" {
 		find = func(*model.UserError) *engine.FailedElement { return rows[0] }

@@ -27,7 +27,7 @@ func (k *keyedStep) trackerOf(g int) *failingrows.Tracker {
 			AfterGrace: "to continue, correct the row in its source; each restart of the job reads on for that time",
 			AfterInput: "correct the row in its source, or edit the query, and run the job again",
 		}
-		k.trackers[g] = failingrows.NewTracker(k.w.job, g, policy, k.w.job.Plan.Stages[k.Stage])
+		k.trackers[g] = failingrows.NewTracker(k.w.job.Plan.Pipeline, k.w.job, g, policy, k.w.job.Plan.Stages[k.Stage])
 	}
 	return k.trackers[g]
 }

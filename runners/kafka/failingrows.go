@@ -3,9 +3,9 @@ package kafka
 import (
 	"context"
 	"encoding/json"
-	"time"
 
 	"github.com/millrace/millrace/internal/runner/digests"
+	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/internal/runner/program"
 	"github.com/millrace/millrace/model"
@@ -19,7 +19,7 @@ import (
 
 // minFailingRowGrace is how long a row may fail, as on the direct runner. The session timeout is added, because the
 // retraction may have to come from the key group of a worker that has died.
-const minFailingRowGrace = 10 * time.Second
+const minFailingRowGrace = failingrows.MinGrace
 
 // savedFailingRows holds the failing rows of an application during its upgrade.
 type savedFailingRows struct {

@@ -1,5 +1,5 @@
-// Package failingrows tracks the failing rows of updating inputs that the tasks of a key group withhold; see
-// [engine.RowFailures].
+// Package failingrows tracks the failing rows of updating inputs that tasks withhold, for all runners; see
+// [engine.RowFailures]. The direct runner uses a [Gate], or without checkpoints a [Watch].
 //
 // On the Kafka runner and on Flink, key groups have no common commit point, and the retraction of such a row may depend on
 // the commits of other key groups. A key group therefore keeps committing, and fails only if a row stays for a while. Each
@@ -17,13 +17,16 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/internal/state/lineage"
 	"github.com/millrace/millrace/model"
 )
 
 const (
+	// MinGrace is how long a row may fail after its input has loaded. The change that retracts it may come from another
+	// source, which lags behind.
+	MinGrace = 10 * time.Second
+
 	checkInterval = time.Second
 	// warningDelay keeps the rows that fail for only a few commits out of the log.
 	warningDelay = 2 * time.Second
@@ -44,7 +47,7 @@ type Saved map[string]Rows
 
 // A Tracker has the failing rows of one key group.
 type Tracker struct {
-	job         *blocks.Job
+	pipeline    *model.Pipeline
 	group       int
 	policy      Policy
 	withholders []*withholder
@@ -64,9 +67,12 @@ func (w *withholder) errorWith(text, advice string) error {
 	return &model.UserError{Transform: w.node.Name, Label: w.node.Label, Site: w.node.Site, Err: fmt.Errorf("%s; %s", text, advice)}
 }
 
+// A Job is the part of blocks.Job that a Tracker needs. The direct runner must not depend on that package.
+type Job interface{ InputWatermarkCount(stage int) int }
+
 // NewTracker returns a Tracker without rows for some stages of a job.
-func NewTracker(job *blocks.Job, group int, policy Policy, stages ...*plan.Stage) *Tracker {
-	t := &Tracker{job: job, group: group, policy: policy, checkedAt: model.MinTimestamp}
+func NewTracker(p *model.Pipeline, job Job, group int, policy Policy, stages ...*plan.Stage) *Tracker {
+	t := &Tracker{pipeline: p, group: group, policy: policy, checkedAt: model.MinTimestamp}
 	for _, s := range stages {
 		if !receivesRowsByKey(job, s) {
 			continue
@@ -81,14 +87,14 @@ func NewTracker(job *blocks.Job, group int, policy Policy, stages ...*plan.Stage
 }
 
 // receivesRowsByKey reports whether a row of the stage is retracted in the key group that has emitted it.
-func receivesRowsByKey(job *blocks.Job, s *plan.Stage) bool {
+func receivesRowsByKey(job Job, s *plan.Stage) bool {
 	return s.Head.Class == model.Exchange && !engine.IsRedistributionOnly(s.Head) && job.InputWatermarkCount(s.ID) == 1
 }
 
 // Restore replaces the rows. A row that the Tracker has already keeps its age.
 func (t *Tracker) Restore(saved Saved, log *slog.Logger) {
 	renamed := Saved{}
-	for oldName, now := range lineage.CurrentNames(slices.Sorted(maps.Keys(saved)), t.job.Plan.Pipeline) {
+	for oldName, now := range lineage.CurrentNames(slices.Sorted(maps.Keys(saved)), t.pipeline) {
 		renamed[now] = saved[oldName]
 	}
 

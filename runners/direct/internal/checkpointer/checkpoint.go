@@ -39,7 +39,7 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, purpos
 	if err := d.inboxes.snapshot(d.store); err != nil {
 		return err
 	}
-	if err := d.writeQuarantined(x.ID); err != nil {
+	if err := d.quarantined.Write(x.ID); err != nil {
 		return err
 	}
 	m := d.buildManifest(x, purpose)
@@ -93,12 +93,12 @@ func (d *directorySaver) commitOutput(m *checkpoint.Manifest) error {
 	d.jobState.Commits.recordCommitLatency(d.uncommittedReadTimes)
 	d.uncommittedReadTimes = nil
 	d.acknowledgeSources(ctx, m)
-	d.compareMirrors(m.Finished)
+	d.mirrors.CompareDue(m.Finished)
 	err = d.store.RecordCommitted(m.ID)
 	if err == nil {
-		err = d.publishRejected()
+		err = d.rejected.Publish()
 	}
-	return errors.Join(err, d.publishQuarantined(m.ID))
+	return errors.Join(err, d.quarantined.Publish(m.ID))
 }
 
 func (d *directorySaver) End(err error) error {
@@ -154,6 +154,7 @@ func (d *directorySaver) applyTaskSnapshots(x *scheduler.PendingCheckpoint) (err
 	}
 	for i, parts := range x.Stages {
 		for _, p := range parts.Tasks {
+			d.quarantined.Add(p.Quarantined)
 			d.records.AddSnapshot(d.Plan.Stages[i].Head, p.Snapshot)
 			err = errors.Join(err, d.store.Apply(&p.Changes))
 		}
@@ -189,7 +190,7 @@ func (d *directorySaver) buildManifest(x *scheduler.PendingCheckpoint, purpose c
 	}
 	m.Sinks = d.preparedSinks()
 	d.records.Describe(m)
-	d.describeMirrors(m)
+	d.mirrors.Describe(m)
 	return m
 }
 

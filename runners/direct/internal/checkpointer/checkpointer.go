@@ -35,6 +35,7 @@ import (
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct/internal/quarantine"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
 
@@ -95,12 +96,12 @@ type JobState struct {
 	RebuildProgress atomic.Pointer[runners.RebuildReport]
 	// Commits tracks the commit progress of the sinks.
 	Commits               CommitTracker
-	unpublishedQuarantine map[uint64][]engine.QuarantinedElement // elements of quarantine files not yet published, by file number (quarantine.go)
+	unpublishedQuarantine quarantine.Unpublished
 }
 
 // Open opens the object store, and copies the checkpoint to restore, if any, into the state directory.
 func Open(ctx context.Context, cfg Config) (h *JobState, err error) {
-	h = &JobState{Config: cfg, unpublishedQuarantine: map[uint64][]engine.QuarantinedElement{}}
+	h = &JobState{Config: cfg, unpublishedQuarantine: quarantine.Unpublished{}}
 	h.application = compat.ApplicationOf(ctx)
 	if cfg.Dir != "" { // the identity takes a read of the whole executable
 		h.program = program.Identity(ctx)

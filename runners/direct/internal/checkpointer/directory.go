@@ -10,11 +10,14 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct/internal/mirrors"
+	"github.com/millrace/millrace/runners/direct/internal/quarantine"
 	"github.com/millrace/millrace/runners/direct/internal/rebuild"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
@@ -30,8 +33,8 @@ type directorySaver struct {
 	restorePlan *compat.RestorePlan // maps the restored checkpoint to the plan
 	upgrade     *compat.Upgrade     // compares the plan with the checkpoint that the attempt started from
 	records     *rebuild.Records    // what the consumers of tables have received
-	mirrors     []*mirrorState
-	postponed   postponement
+	mirrors     *mirrors.Comparer
+	failingRows failingrows.Gate
 	// postponesUpgrade is set if the upgrade becomes durable only with the job's first checkpoint; see needsSnapshot.
 	postponesUpgrade bool
 	// upgradeManifest describes the state after the upgrade's last step, or is nil.
@@ -54,7 +57,8 @@ type directorySaver struct {
 	unacknowledged []pendingAcknowledgement // oldest first
 
 	quarantineLedger *poison.Ledger
-	rejected         rejectedRows
+	quarantined      quarantine.Elements
+	rejected         quarantine.RejectedRows
 	partial          []runners.PartialReport
 }
 
@@ -84,6 +88,11 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 		d.reportRebuild(nil)
 		return nil, JoinShutdownError(err, d.store.Close())
 	}
+	d.mirrors = d.newComparer()
+	d.failingRows = failingrows.Gate{Timeout: d.Timeout, Log: d.Log}
+	d.rejected.Directory = d.quarantineDirectory(d.store.ID())
+	d.quarantined = quarantine.Elements{Directory: d.rejected.Directory, Unpublished: d.jobState.unpublishedQuarantine}
+
 	d.warnOfClockRewind()
 	d.jobState.Restored, d.partial = d.restorePlan.Totals(), partialReports(d.Plan, d.restorePlan)
 	d.quarantineLedger = poison.NewLedger(d.jobState.Restored)
@@ -94,6 +103,13 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 		return nil, errors.Join(err, d.store.Close())
 	}
 	return d, nil
+}
+
+func (c Config) quarantineDirectory(owner string) quarantine.Directory {
+	return quarantine.Directory{
+		FS: c.FS, Path: cmp.Or(c.QuarantineDir, c.FS.PathJoin(c.Dir, "set-aside")), StateDir: c.Dir, Owner: owner,
+		Rules: c.Rules, Tally: c.QuarantineTally, Host: c.Host, Log: c.Log,
+	}
 }
 
 // rejectScriptedSources returns an error for each source that replays a test script, because such a source cannot
@@ -165,17 +181,17 @@ func (d *directorySaver) cellID(name string) uint32 {
 
 func (d *directorySaver) Resume() (resumed, ended bool, err error) {
 	from := d.restorePlan.From
-	if err := d.recoverQuarantined(); err != nil {
+	if err := d.quarantined.Recover(d.upgrade.Diff.Checkpoint); err != nil {
 		return from != nil, false, err
 	}
-	if err := d.loadRejected(); err != nil {
+	if err := d.rejected.Load(); err != nil {
 		return from != nil, false, err
 	}
 	if err := d.openInboxes(d.store, from == nil || !from.Draining && !from.Finished); err != nil {
 		return false, false, err
 	}
 	if from == nil {
-		d.planComparisons()
+		d.mirrors.Select()
 		return false, false, d.removeUncommittedOutput()
 	}
 	d.jobState.Commits.recordDurableCheckpoint(from, d.restoredSinkWatermarks())
@@ -183,7 +199,7 @@ func (d *directorySaver) Resume() (resumed, ended bool, err error) {
 		err = d.recommitRestoredCheckpoint(from)
 	}
 	if err == nil {
-		err = d.publishRejected()
+		err = d.rejected.Publish()
 	}
 	if err == nil {
 		d.jobState.Commits.recordRestoreCommitted()
@@ -193,7 +209,7 @@ func (d *directorySaver) Resume() (resumed, ended bool, err error) {
 		d.Log.Info("the pipeline has already finished; remove the state directory to run it again", "dir", d.Dir)
 	}
 	if err == nil && !from.Finished {
-		d.planComparisons()
+		d.mirrors.Select()
 		err = d.upgradeTables()
 	}
 	return true, from.Finished, err
@@ -210,7 +226,7 @@ func (d *directorySaver) recommitRestoredCheckpoint(from *checkpoint.Manifest) e
 	}
 	d.acknowledgeSources(d.Context, from)
 	if from.Finished {
-		d.warnOfInterruptedComparisons(from)
+		d.mirrors.WarnOfInterruption(from)
 	}
 	if err := d.store.RecordCommitted(from.ID); err != nil {
 		return err

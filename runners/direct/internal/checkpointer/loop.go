@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/control"
 	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -82,7 +83,7 @@ func (d *directorySaver) runCheckpointLoop(done <-chan struct{}) error {
 			start := time.Now()
 			err = d.recordCheckpointResult(d.takeCheckpoint(checkpointPurpose{}, done))
 			pauseEnd = time.Now().Add(d.MinPause)
-			due.Reset(max(d.Every-time.Since(start), d.MinPause, d.pauseWhilePostponed()))
+			due.Reset(max(d.Every-time.Since(start), d.MinPause, d.failingRows.Pause(d.Host.Now())))
 		}
 	}
 	if err != nil {
@@ -197,7 +198,7 @@ func (d *directorySaver) awaitTaskSnapshots(x *scheduler.PendingCheckpoint, done
 
 // recordCheckpointResult records a checkpoint's result. It returns an error if the job must fail.
 func (d *directorySaver) recordCheckpointResult(err error) error {
-	if errors.Is(err, errPostponed) {
+	if errors.Is(err, failingrows.ErrPostponed) {
 		return nil
 	}
 	if err == runners.ErrStopped { // while waiting for the end of a transaction
@@ -211,7 +212,7 @@ func (d *directorySaver) recordCheckpointResult(err error) error {
 	case err == nil:
 	case errors.As(err, &p) && p.Permanent():
 		return err
-	case errors.As(err, new(rowError)):
+	case failingrows.IsRowError(err):
 		return err
 	case IsPermanent(err): // the next checkpoint would treat the lost output as committed
 		return err

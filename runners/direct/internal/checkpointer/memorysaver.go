@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/control"
 	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/model"
@@ -24,7 +25,7 @@ import (
 // a complete one.
 type memorySaver struct {
 	pendingOutputs
-	watch               failureWatch
+	watch               failingrows.Watch
 	splitsToAcknowledge map[*model.Node][]source.Split // split positions to acknowledge, for sources that accept acknowledgements
 }
 
@@ -36,7 +37,7 @@ func (u *memorySaver) Splits(s *plan.Stage) (*splits.Assigner, error) {
 }
 
 func (u *memorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.SpillConfig, error) {
-	cfg.OnRowFailure = u.watch.add
+	cfg.OnRowFailure = u.watch.Add
 	t, err := engine.NewTask(cfg)
 	return t, nil, err
 }
@@ -54,7 +55,7 @@ func (u *memorySaver) StartBackground() (wait func() error) {
 	}
 	var watching sync.WaitGroup
 	if slices.ContainsFunc(u.Plan.Pipeline.Nodes(), plan.HasWithholdsFailures) {
-		watching.Go(func() { u.warnOfRowFailures(done) })
+		watching.Go(func() { u.watch.Warn(u.Log, done) })
 	}
 	return func() error {
 		close(done)
@@ -79,8 +80,8 @@ func (u *memorySaver) End(err error) error {
 	if failed != nil {
 		return failed
 	}
-	if failures := u.watch.remaining(); len(failures) > 0 {
-		return rowFailureError(failures[0])
+	if err := u.watch.Err(); err != nil {
+		return err
 	}
 	u.splitsToAcknowledge = map[*model.Node][]source.Split{}
 	for id, parts := range x.Stages {

@@ -3,292 +3,61 @@ package checkpointer
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"time"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/sinkcontract/mirror"
-	"github.com/millrace/millrace/internal/state/checkpoint"
-	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/upgrade/describe"
-	"github.com/millrace/millrace/internal/upgrade/explain"
-	"github.com/millrace/millrace/internal/util/plural"
-	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
-	"github.com/millrace/millrace/runners/direct/internal/rebuild"
+	"github.com/millrace/millrace/runners/direct/internal/mirrors"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
 
-// This file compares mirrors with their destinations. A comparison runs between the commit of one checkpoint and the
-// start of the next, because only then does a ledger hold exactly the rows that its sink has committed.
-//
-// Invariant: checkpoints mark a destination as unverified until a comparison finds no difference.
+// This file connects the saver to package mirrors.
 
-// A mirrorState tracks the destination of one mirror during an attempt.
-type mirrorState struct {
-	input       *describe.Input
-	destination *mirror.Destination
-	// record is stored in each checkpoint.
-	record checkpoint.Destination
-	// pending is set until this attempt has completed the comparison.
-	pending bool
-	// sawInitialLoad is set once a checkpoint has found the input loaded. A task reports that status after the barrier,
-	// so only later checkpoints are certain to contain all rows, and loaded is set for those.
-	sawInitialLoad, loaded bool
-	// retryAt is the earliest time for another comparison after a failure.
-	retryAt time.Time
-	// overdueAt is the time of the next warning that the input has not loaded.
-	overdueAt time.Time
-}
-
-// comparisonRetryDelay is the pause after a failed comparison, during which checkpoints proceed.
-const comparisonRetryDelay = 10 * time.Minute
-
-// loadWarningInterval is the time between warnings that a comparison is still waiting for its input.
-const loadWarningInterval = 10 * time.Minute
-
-// planComparisons decides which mirrors to compare. It must be called after the output of the restored checkpoint
-// is committed, and before the attempt writes to a sink.
-func (d *directorySaver) planComparisons() {
-	for _, in := range d.upgrade.Inputs {
-		destination := mirror.Of(in.Node)
-		if destination == nil {
-			continue
-		}
-		if !in.IsFromTable() {
-			if destination.Ownership == mirror.Exclusive { // the user expects deletions
-				mirror.WarnNotCompared(d.Log, in.Node, "its input is append-only, and the job does not keep those rows")
-			}
-			continue
-		}
-		m := &mirrorState{input: in, destination: destination, record: compat.DescribeDestination(destination)}
-		m.pending = d.shouldCompare(m)
-		m.record.Unverified = m.pending
-		m.record.Restored = m.pending && d.mayPredateDestination(in)
-		m.overdueAt = d.Host.Now().Add(loadWarningInterval)
-		d.mirrors = append(d.mirrors, m)
+func (d *directorySaver) newComparer() *mirrors.Comparer {
+	return &mirrors.Comparer{
+		Context: d.Context, Plan: d.Plan, Sinks: d.sinks(), Upgrade: d.upgrade, Records: d.records,
+		IsRestored: d.jobState.restoreUnrecorded, Host: d.Host, Log: d.Log,
+		Call: d.callUntilStop, IsStopping: d.StopRequested, Report: d.jobState.reportUnverified,
 	}
 }
 
-// shouldCompare reports whether a mirror needs a comparison. It warns if the comparison is needed but impossible.
-func (d *directorySaver) shouldCompare(m *mirrorState) bool {
-	comparison := d.upgrade.Work(m.input).Comparison
-	isRestored := d.jobState.restoreUnrecorded
-	if m.destination.Ownership == mirror.Shared || !isRestored && !comparison.IsNeeded {
-		return false
-	}
-	isNew := comparison.IsNew
-	reason := d.whyNotComparable(m)
-	switch {
-	case isNew && !m.destination.MayHaveRows(d.Context):
-		return false
-	case reason == "":
-		return true
-	case isNew || m.record.Exclusive, isRestored && comparison.Saved != nil:
-		mirror.WarnNotCompared(d.Log, m.input.Node, reason)
-	}
-	return false
-}
-
-// mayPredateDestination reports whether a mirror's state comes from a restore, so that its destination may have right
-// rows that were written after the restored checkpoint. The sources may deliver those rows later or never, so only an
-// explicit -rebuild permits their deletion.
-func (d *directorySaver) mayPredateDestination(in *describe.Input) bool {
-	comparison := d.upgrade.Work(in).Comparison
-	saved := comparison.Saved
-	return (d.jobState.restoreUnrecorded || saved != nil && saved.Restored) && !comparison.WasRequested
-}
-
-// whyNotComparable returns the reason why a mirror cannot be compared with its destination, or "".
-func (d *directorySaver) whyNotComparable(m *mirrorState) string {
-	if m.destination.Open == nil {
-		return "the sink cannot read the keys of its destination"
-	}
-	if slices.ContainsFunc(m.input.Taps, func(tap *engine.Tap) bool { return tap.Coder.Type() != m.destination.Row }) {
-		return "the rows are converted after they leave their table"
-	}
-	return explain.Note(d.upgrade.Work(m.input).Comparison.Obstacle)
-}
-
-// describeMirrors adds the destinations to a manifest, whose transforms must be those of the pipeline.
-func (d *directorySaver) describeMirrors(manifest *checkpoint.Manifest) {
-	for _, m := range d.mirrors {
-		manifest.Transforms[m.input.Node.ID].Destination = new(m.record)
-	}
-}
-
-// markLoadedMirrors records for each mirror whether checkpoint x has all rows that its sources initially contained.
+// markLoadedMirrors determines which mirrors may be compared after checkpoint x.
 func (d *directorySaver) markLoadedMirrors(x *scheduler.PendingCheckpoint, purpose checkpointPurpose) {
-	for _, m := range d.mirrors {
-		switch {
-		case d.draining: // the input may end before it is loaded
-			m.loaded = false
-		case purpose.final:
-			m.loaded = true
-		case purpose.stop || purpose.savepoint != "": // a comparison would delay the response
-			m.loaded = false
-		case describe.RetainsRows(d.Plan.Pipeline): // otherwise all sources are bounded, and the final checkpoint follows
-			hasLoaded := d.hasLoaded(x, m)
-			m.loaded = m.sawInitialLoad && hasLoaded
-			m.sawInitialLoad = hasLoaded
-		}
-	}
-}
-
-// hasLoaded reports whether the initial contents of a mirror's sources had reached its sink at checkpoint x.
-func (d *directorySaver) hasLoaded(x *scheduler.PendingCheckpoint, m *mirrorState) bool {
-	upstream := describe.UpstreamNodes(m.input.Node)
-	signalMayBeEarly := false
-	hasWaitingElements := false
-	for _, s := range d.Plan.Stages {
-		if !slices.Contains(upstream, s.Head) {
-			continue
-		}
-
-		// The size of a bounded source may be an estimate, and only the end of the input is certain to fire all timers.
-		mustFinish := describe.HasBoundedInput(s.Head) && (s.Head.Class == model.Source || describe.MayDelayOutput(s.Head))
-		signalMayBeEarly = signalMayBeEarly || mustFinish
-		for _, t := range x.Stages[s.ID].Tasks {
-			if !t.Done && (mustFinish || !t.Loaded || t.Load.IsPresumed || t.Load.MayLackRows) {
-				return false
-			}
-			signalMayBeEarly = signalMayBeEarly || t.Load.WasPresumed
-			hasWaitingElements = hasWaitingElements || t.Load.HasWaitingElements
-		}
-	}
-
-	// A barrier overtakes waiting elements. The signal of the initial load covers only those that preceded it.
-	return !signalMayBeEarly || !hasWaitingElements
-}
-
-// compareMirrors runs the comparisons that are due. The sinks must have committed the latest checkpoint. A failure does
-// not fail the job, because a user who may write a table need not be allowed to read all of it.
-func (d *directorySaver) compareMirrors(isFinal bool) {
-	for _, m := range d.mirrors {
-		switch {
-		case !m.pending:
-		case isFinal && !m.loaded:
-			mirror.WarnNotCompared(d.Log, m.input.Node, "the job was drained before the comparison")
-		case isFinal || m.loaded && !d.Host.Now().Before(m.retryAt):
-			d.compareMirror(m)
-		case !m.loaded && d.Host.Now().After(m.overdueAt):
-			m.overdueAt = d.Host.Now().Add(loadWarningInterval)
-			d.Log.Warn("a mirror's destination is not compared with the result yet, because the input has not loaded",
-				"sink", m.input.Node.Name, "destination", m.destination.Location,
-				"to do", "nothing, if the job is catching up; correct any file that cannot be read; a source that never waits must report Progress.Total or implement source.CaughtUp")
-		}
-	}
-}
-
-// warnOfInterruptedComparisons reports the comparisons that a finished job may not have completed.
-func (d *directorySaver) warnOfInterruptedComparisons(final *checkpoint.Manifest) {
-	for _, t := range final.Transforms {
-		n := d.sinkNamed(t.Name)
-		if t.Destination != nil && t.Destination.Unverified && n != nil && mirror.Of(n) != nil {
-			mirror.WarnNotCompared(d.Log, n, "the job was interrupted after its final checkpoint")
-		}
-	}
-}
-
-// compareMirror compares one mirror, and logs the result.
-func (d *directorySaver) compareMirror(m *mirrorState) {
-	log := d.Log.With("sink", m.input.Node.Name, "destination", m.destination.Location)
-	otherWriter := d.findOtherWriter(m)
-	result, err := d.readDifferences(m, m.record.Exclusive && !m.record.Restored && otherWriter == "")
-	if result.Deleted > 0 {
-		log.Info("deleted the rows of a mirror's destination that the result lacks", "rows", result.Deleted, "example", result.Example)
-	}
-	if err != nil {
-		m.retryAt = d.Host.Now().Add(comparisonRetryDelay)
-		if !d.StopRequested() && d.Context.Err() == nil {
-			log.Warn("comparing a mirror with its destination failed, so the destination may have rows that the result lacks", "failure", err,
-				"to do", fmt.Sprintf("correct the cause; the job tries again after %v, and at each start", comparisonRetryDelay))
-		}
-		return
-	}
-
-	// Differences keep the record unverified, so that the next start applies a remedy or repeats the warning.
-	m.pending = false
-	m.record.Unverified = result.Surplus > 0 || result.Missing > 0
-	m.record.Restored = m.record.Restored && m.record.Unverified
-	if result.Missing > 0 {
-		log.Warn("a mirror's destination lacks rows of the result", "rows", result.Missing,
-			"to do", fmt.Sprintf("start once with -rebuild %q, which writes all rows again", m.input.Node.Name))
-	}
-	if result.Surplus > 0 {
-		log.Warn("a mirror's destination has rows that the result lacks", "rows", result.Surplus, "example", result.Example,
-			"to do", surplusRemedy(m, result, otherWriter))
-	}
-	if !m.record.Unverified {
-		log.Info("a mirror's destination has the same keys as the result")
-		return
-	}
-	d.reportUnverified(runners.UnverifiedReport{
-		Name: m.input.Node.Name,
-		Text: fmt.Sprintf("%s has %s that the result lacks, and lacks %s of the result; the log has the remedy",
-			m.destination.Location, plural.Format(result.Surplus, "row"), plural.Format(result.Missing, "row")),
-	})
-}
-
-// reportUnverified adds a consumer to the job's report, in place of any earlier entry.
-func (d *directorySaver) reportUnverified(r runners.UnverifiedReport) {
-	var list []runners.UnverifiedReport
-	if before := d.jobState.Unverified.Load(); before != nil {
-		list = slices.Clone(*before) // a report may be reading it
-	}
-	list = slices.DeleteFunc(list, func(other runners.UnverifiedReport) bool { return other.Name == r.Name })
-	d.jobState.Unverified.Store(new(append(list, r)))
-}
-
-// surplusRemedy returns the advice for surplus rows that were not deleted.
-func surplusRemedy(m *mirrorState, result rebuild.Comparison, otherWriter string) string {
-	to := m.destination
 	switch {
-	case otherWriter != "":
-		return fmt.Sprintf("%s also writes to a table of this name, so nothing is deleted; combine the two results in one sink, or set %s", otherWriter, to.DeclareShared)
-	case m.record.Restored && m.record.Exclusive:
-		return fmt.Sprintf("the rows may have been written after the restored checkpoint, so they are kept; to delete them, start once with -rebuild %q", m.input.Node.Name)
-	case !m.record.Exclusive:
-		return fmt.Sprintf("if only this job writes to the table, set %s and restart, which deletes the rows; if other writers own them, set %s", to.DeclareExclusive, to.DeclareShared)
-	case result.Missing > 0:
-		return "restore the missing rows first; nothing is deleted while rows are missing"
+	case d.draining: // the input may end before it is loaded
+		d.mirrors.SetLoaded(false)
+	case purpose.final:
+		d.mirrors.SetLoaded(true)
+	case purpose.stop || purpose.savepoint != "": // a comparison would delay the response
+		d.mirrors.SetLoaded(false)
+	case describe.RetainsRows(d.Plan.Pipeline): // otherwise all sources are bounded, and the final checkpoint follows
+		d.mirrors.ObserveLoad(x)
 	}
-	return "the destination ignored their deletion; check its triggers and row-level permissions, and restart"
 }
 
-// findOtherWriter returns the name of another sink that may have the same destination as m, or "".
-func (d *directorySaver) findOtherWriter(m *mirrorState) string {
-	for _, n := range d.sinks() {
-		if n != m.input.Node && mirror.MayShareTable(n, m.input.Node) {
-			return n.Name
-		}
-	}
-	return ""
-}
-
-// readDifferences runs a comparison. A request to stop the job cancels it.
-func (d *directorySaver) readDifferences(m *mirrorState, deletes bool) (result rebuild.Comparison, err error) {
-	ctx, cancel := context.WithCancelCause(d.Context)
+// callUntilStop calls a sink with the checkpoint timeout. A request to stop the job cancels the call.
+func (o *pendingOutputs) callUntilStop(call func(context.Context) error) error {
+	ctx, cancel := context.WithCancelCause(o.Context)
 	defer cancel(nil)
 	go func() {
 		select {
-		case <-d.Stop:
+		case <-o.Stop:
 			cancel(errors.New("the job is stopping"))
 		case <-ctx.Done():
 		}
 	}()
-	compare := func(ctx context.Context) error {
-		reader, err := m.destination.Open(ctx)
-		if err != nil {
-			return err
-		}
-		defer reader.Close()
-		result, err = d.records.Compare(ctx, m.input, reader, deletes)
-		return err
-	}
-	err = callWithTimeout(ctx, d.Timeout, " (-checkpoint-timeout, or millrace.Options.CheckpointTimeout)", func(ctx context.Context) error {
-		return engine.CallWithRecover(func() error { return compare(ctx) })
+	return callWithTimeout(ctx, o.Timeout, " (-checkpoint-timeout, or millrace.Options.CheckpointTimeout)", func(ctx context.Context) error {
+		return engine.CallWithRecover(func() error { return call(ctx) })
 	})
-	return result, err
+}
+
+// reportUnverified adds a consumer to the job's report, in place of any earlier entry.
+func (h *JobState) reportUnverified(r runners.UnverifiedReport) {
+	var list []runners.UnverifiedReport
+	if before := h.Unverified.Load(); before != nil {
+		list = slices.Clone(*before) // a report may be reading it
+	}
+	list = slices.DeleteFunc(list, func(other runners.UnverifiedReport) bool { return other.Name == r.Name })
+	h.Unverified.Store(new(append(list, r)))
 }

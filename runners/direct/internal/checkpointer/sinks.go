@@ -36,8 +36,7 @@ type pendingOutputs struct {
 	commitFailed  map[*model.Node]bool           // sinks whose pending commit has failed
 	endedSplits   map[*model.Node][]source.Split // finished splits that are not yet acknowledged to their sources
 
-	inboxes             inboxLogs
-	unwrittenQuarantine quarantineBuffer // quarantined elements not yet written to a file
+	inboxes inboxLogs
 }
 
 func newPendingOutputs(h *JobState, a Attempt) pendingOutputs {
@@ -55,7 +54,6 @@ func (o *pendingOutputs) collectPreparedOutput(x *scheduler.PendingCheckpoint) {
 		for _, p := range parts.Tasks {
 			if p != nil {
 				o.addPreparedOutput(p.Prepared)
-				o.unwrittenQuarantine.elements = append(o.unwrittenQuarantine.elements, p.Quarantined...)
 				o.endedSplits[head] = append(o.endedSplits[head], p.Ended...)
 			}
 		}
@@ -131,7 +129,7 @@ func (d *directorySaver) commitSinks(ctx context.Context, m *checkpoint.Manifest
 		if !d.commitFailed[n] && !d.AllowDropped {
 			lost = func() string { return d.deletedOutputMessage(m) }
 		}
-		err := d.commitSink(rejection.WithQuarantine(ctx, d.quarantineOf(m, n, scope)), m, n, s.Prepared, false, lost)
+		err := d.commitSink(rejection.WithQuarantine(ctx, d.rejected.Of(m.ID, n, scope)), m, n, s.Prepared, false, lost)
 		if err == nil {
 			delete(d.pendingCommit, n)
 			delete(d.commitFailed, n)
@@ -212,7 +210,7 @@ func (d *directorySaver) recommitSinks() error {
 		case slices.Contains(d.store.SinksWithLostOutput(), n.Name):
 			lost = func() string { return d.deletedOutputMessage(from) }
 		}
-		ctx := rejection.WithQuarantine(d.Context, d.quarantineOf(from, n, scope))
+		ctx := rejection.WithQuarantine(d.Context, d.rejected.Of(from.ID, n, scope))
 		if err := d.commitSink(ctx, from, n, s.Prepared, relocated, lost); err != nil {
 			return fmt.Errorf("%v: %s: committing the output prepared for checkpoint %d: %w", n.Site, n.Name, from.ID, err)
 		}

@@ -204,7 +204,7 @@ func (d upgradeSaver) Commit(ran func(*model.Node) bool, snapshot func(id uint64
 	m := d.upgrade.IntermediateManifest(d.restorePlan, totals, stages, ran)
 	m.ID, m.Created, m.Cells, m.Sinks = id, d.Host.Now(), slices.Clone(d.cells), d.preparedSinks()
 	d.records.Describe(m)
-	d.describeMirrors(m)
+	d.mirrors.Describe(m)
 	for _, s := range snapshots {
 		err = errors.Join(err, d.dropRepeatedCalls(m, s.Waiting))
 	}

@@ -31,7 +31,7 @@ func (g *Group) restoreFailingRows() error {
 			g.commitImmediately = true
 		}
 	}
-	g.failing = failingrows.NewTracker(g.plan.Job, g.index, policy, g.plan.Plan.Stages...)
+	g.failing = failingrows.NewTracker(g.plan.Plan.Pipeline, g.plan.Job, g.index, policy, g.plan.Plan.Stages...)
 	g.failing.Restore(saved, g.plan.Log)
 	return nil
 }

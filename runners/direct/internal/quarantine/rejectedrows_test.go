@@ -1,4 +1,4 @@
-package checkpointer
+package quarantine
 
 import (
 	"log/slog"
@@ -25,19 +25,17 @@ func TestStoredRejectedRowsAreOmitted(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	d := &directorySaver{store: store}
-	d.FS = vfs.Default
-	d.Dir = dir
+	rejected := &RejectedRows{Directory: Directory{FS: vfs.Default, Path: filepath.Join(dir, "set-aside"), Owner: store.ID()}}
 
-	if err := d.loadRejected(); err != nil {
+	if err := rejected.Load(); err != nil {
 		t.Fatal(err)
 	}
 	for id, want := range map[string]bool{"batch-0": false, "batch-1": true, "batch-2": true} {
-		if d.rejected.Holds(id) != want {
+		if rejected.Holds(id) != want {
 			t.Errorf("Holds(%q) is %v", id, !want)
 		}
 	}
-	groups := d.rejected.files[0].byEffect
+	groups := rejected.files[0].byEffect
 	if len(groups) != 2 || groups[0].example.Effect != string(rejection.Stale) || string(groups[0].example.Element) != `{"shop":"long","n":4}` {
 		t.Errorf("the rows by effect are %+v", groups)
 	}

@@ -9,11 +9,11 @@ import (
 // This file extends staleness to the inputs that depend on a stale one, and assigns each input its work.
 
 // markStale marks an input as stale, together with the inputs that must be rebuilt or corrected with it.
-func (u *planner) markStale(stale staleInputs, in *Input, reason *Note) {
+func (u *planner) markStale(stale staleInputs, in *Input, c cause) {
 	if stale[in] != nil || u.keepsPartial(in) || u.hasUnreliableLedger(in) {
 		return
 	}
-	stale[in] = reason
+	stale[in] = c.reason
 
 	// The corrections of a mirror reach its consumers as ordinary changes.
 	if in.Mirror {
@@ -25,14 +25,17 @@ func (u *planner) markStale(stale staleInputs, in *Input, reason *Note) {
 		switch {
 		case feeds && other.Node.Traits.KeepsTable && !other.Node.Traits.Replays:
 			// Only a rebuild makes such a transform emit its output again.
-			u.markStale(stale, other, note(FeedsRebuilt, in.Node.ref()))
+			u.markStale(stale, other, cause{note(FeedsRebuilt, in.Node.ref()), c.urgency})
 		case in.isSideInput():
 			// The transform's other state and its earlier output stay.
 		case other.Node == in.Node && !other.Mirror:
 			// The inputs of a join share its state.
-			u.markStale(stale, other, reason)
+			u.markStale(stale, other, c)
+		case consumes && c.urgency == required && u.maySpare(stale, other, in.Node):
+			// A rebuild that is not required must not risk a refusal.
+			u.spared[other] = true
 		case consumes && other.isFromTable():
-			u.markStale(stale, other, note(InputIsRebuilt, in.Node.ref()))
+			u.markStale(stale, other, cause{note(InputIsRebuilt, in.Node.ref()), c.urgency})
 		}
 	}
 }

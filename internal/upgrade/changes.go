@@ -22,6 +22,8 @@ func (u *planner) report() {
 			u.refuse(in, note(CannotRebuild, reason, obstacles[in]), u.remedy(in))
 		case reason != nil && u.findTwin(in) != nil:
 			u.refuse(in, note(AmbiguousNewConsumer, Text(u.findTwin(in).Site)), note(NameNewConsumerAdvice))
+		case reason != nil && u.subjectOf(in).wouldKeepFormerKeys():
+			u.refuse(in, note(OtherSinkKeys), note(OtherSinkKeysAdvice, u.subjectOf(in).startOverAdvice()))
 		case reason != nil && !u.can.mayRebuild():
 			u.refuse(in, note(MustRebuild, reason, u.describeTables(in)), u.noRebuildAdvice())
 		case reason != nil:
@@ -131,6 +133,9 @@ func (u *planner) reportRebuild(in *Input, reason *Note) {
 	detail := note(action, u.describeTables(in))
 	if to := in.Node.Description; in.Node.IsSink && to != "" {
 		detail = note(DestinationIs, Text(to), detail)
+	}
+	if u.defersCorrections(in) {
+		detail = note(CorrectedAfterLoad)
 	}
 	for _, c := range list {
 		switch {

@@ -45,6 +45,7 @@ type planner struct {
 	baseChanges []Change // the comparison without regard to tables
 	causes      map[*Input]cause
 	stale       staleInputs
+	spared      map[*Input]bool     // see [planner.maySpare]
 	partial     map[string]*Partial // by transform name; only the transforms that this upgrade makes partial
 }
 
@@ -67,7 +68,7 @@ func newPlanner(old *Stored, job *Job, evidence Evidence, can Capabilities) *pla
 	return &planner{
 		old: old, job: job, evidence: evidence, can: can,
 		current: job.Transforms(), savedTransforms: old.byName(), formerNames: evidence.Matching.formerNames(),
-		causes: map[*Input]cause{}, stale: staleInputs{}, partial: map[string]*Partial{},
+		causes: map[*Input]cause{}, stale: staleInputs{}, spared: map[*Input]bool{}, partial: map[string]*Partial{},
 	}
 }
 
@@ -98,6 +99,9 @@ func (u *planner) workOf(in *Input) Work {
 		Rewrites:       u.mustRewrite(in),
 		KeepsRecord:    u.keepsRecord(in),
 		FillsVersions:  u.fillsVersions(in),
+		AwaitsSources:  u.awaitsSources(in),
+		IsDeferred:     u.defersCorrections(in),
+		MustKeepRows:   u.spared[in] && u.stale[in] == nil,
 		Revisions:      in.revisions(),
 		Stale:          s.staleReason(),
 		Unverified:     s.lastingDoubt(),

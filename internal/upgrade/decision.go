@@ -88,6 +88,12 @@ type Work struct {
 	KeepsRecord bool
 	// FillsVersions is set if the input receives the rows of [Input.VersionTable].
 	FillsVersions bool
+	// AwaitsSources is set if the rebuilt rows are provisional, because a source has not been read. They may fail meanwhile.
+	// IsDeferred is set if the input must then receive nothing, and is corrected once its sources have loaded.
+	AwaitsSources, IsDeferred bool
+	// MustKeepRows is set if the runner must check that the rebuild gives the input the rows that it has. If not, the runner
+	// discards the rebuild, and decides again with [Evidence.ChangedByRebuild].
+	MustKeepRows bool
 	// Comparison is set for a sink with a [Destination].
 	Comparison Comparison
 

@@ -101,3 +101,10 @@ func (u *planner) keepsRecord(in *Input) bool {
 	c := u.causes[in]
 	return u.hasUnreliableLedger(in) || c.reason != nil && c.urgency <= precautionary && u.savedInput(in) != nil
 }
+
+// wouldKeepFormerKeys reports whether an edit of AppendKey would leave each row under two keys, and the user has not asked for
+// the rows to be written again. The Kafka runner has no -rebuild, so a new revision asks for that.
+func (s subject) wouldKeepFormerKeys() bool {
+	isConfirmed := s.wasRequested() || s.can.ForApplication && s.hasNewRevision()
+	return s.evidence.Doubts[s.in].OtherKeys && !s.IsUnchanged && !isConfirmed
+}

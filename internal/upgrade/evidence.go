@@ -16,6 +16,8 @@ type Evidence struct {
 	Replay    *Replay
 	Doubts    map[*Input]Doubt
 	Functions *FunctionCheck
+	// ChangedByRebuild is an input that has failed the check of [Work.MustKeepRows], or nil.
+	ChangedByRebuild *Input
 }
 
 // A StageFit describes how stored state fits the types of a stage.

@@ -45,6 +45,10 @@ type Node struct {
 	Query *plan.Operator
 	// IsOnlySQL is set for a transform of a script without Go functions.
 	IsOnlySQL bool
+	// CollectsRejected is set for the union of a script's rejected rows.
+	CollectsRejected bool
+	// FiltersBySide has the values that SQL.Filters would have on each side of a self-join.
+	FiltersBySide []string
 
 	// IsStateless is set for a transform that is a function of its input, and so can run again.
 	IsStateless bool
@@ -65,7 +69,7 @@ type Node struct {
 
 	// IsMovable is set for a source whose positions stay valid when its input moves.
 	IsMovable bool
-	// StartsWithSnapshot is set for the source of an SQL table that reads all rows before the job commits anything.
+	// StartsWithSnapshot is set for the source of an SQL table that starts by reading all its rows from a database.
 	StartsWithSnapshot bool
 
 	IsSink, TakesUpserts bool

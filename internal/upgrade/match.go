@@ -15,6 +15,9 @@ type Matching struct {
 	Unmatched map[int]*Note
 	// ByPosition holds the transforms that the record of an earlier release cannot tell apart.
 	ByPosition map[*Node]bool
+	// InheritsVersions holds the temporal joins that take only the versions of their counterparts. The runner must discard the
+	// waiting events, which have other columns.
+	InheritsVersions map[*Node]bool
 }
 
 // Match applies [model.FormerName], and follows the unnamed sinks and the parts of SQL statements that an edit has
@@ -34,6 +37,7 @@ func Match(old *Stored, job *Job, can Capabilities) Matching {
 		sql := matchSQL(m.Names, old, job, can)
 		m.Unmatched = sql.reasons
 		m.ByPosition = sql.byPosition
+		m.InheritsVersions = sql.inheritsVersions
 	}
 	return m
 }

@@ -90,8 +90,11 @@ const (
 	TableOfSize
 	Filled
 	CorrectedFrom
+	CorrectedAfterLoad
 	DestinationIs
 	FilledWithVersions
+	DropsWaitingEvents
+	InheritedVersions
 	ConsumersAdvice
 	RecomputeAdvice
 	UndoOrRenameAdvice
@@ -123,6 +126,8 @@ const (
 	DifferenceWithoutEdit
 	OmittedPrecaution
 	FormerKeys
+	OtherSinkKeysAdvice
+	OtherSinkKeys
 	UnencodableRows
 	UncheckedReleasedRows
 	UncheckedUnstoredRows
@@ -150,6 +155,7 @@ const (
 
 	// Edits of SQL.
 	AmbiguousMatch
+	MovedSides
 	EditedGeneratedColumn
 	UnrecordedMatch
 	UndoOrAcceptAdvice

@@ -29,6 +29,8 @@ type sqlMatch struct {
 	reasons map[int]*Note
 	// byPosition holds the transforms that an earlier release's checkpoint cannot tell apart.
 	byPosition map[*Node]bool
+	// inheritsVersions is as in [Matching].
+	inheritsVersions map[*Node]bool
 	// replacesSeeds is the result of [mayReplaceSeeds].
 	replacesSeeds bool
 }
@@ -38,13 +40,14 @@ func matchSQL(now map[string]string, from *Stored, p *Job, can Capabilities) *sq
 	m := &sqlMatch{
 		Job: p, old: from.withNames(now), current: p.Transforms(),
 		saved: map[*Node]int{}, scopes: map[string]string{}, reasons: map[int]*Note{}, byPosition: map[*Node]bool{},
-		replacesSeeds: mayReplaceSeeds(from, p, can),
+		replacesSeeds: mayReplaceSeeds(from, p, can), inheritsVersions: map[*Node]bool{},
 	}
 	m.matchRenamedStatements()
 	for _, group := range m.groups() {
 		m.matchGroup(group)
 	}
-	m.followExchangedSides()
+	m.followMovedSides()
+	m.inheritVersions()
 	m.replaceSharedConstants()
 	m.matchConstants()
 	for i, t := range from.Transforms {
@@ -220,21 +223,6 @@ func (m *sqlMatch) matchWithoutRecords(g *matchGroup) {
 		isGone := func(source string) bool { return findTransform(m.current, source) == nil }
 		if len(t.From) == 0 || slices.ContainsFunc(slices.Concat(sourcesByInput(all, t, scope)...), isGone) {
 			m.pair(g, n, g.saved[i])
-		}
-	}
-}
-
-// followExchangedSides exchanges the counterparts of the aggregations that have changed places in a join.
-func (m *sqlMatch) followExchangedSides() {
-	counterpart := func(n *Node) *Operator {
-		if i, ok := m.saved[n]; ok {
-			return m.old.Transforms[i].SQL
-		}
-		return nil
-	}
-	for _, n := range m.Nodes {
-		if other := m.exchangedSide(n, counterpart); other != nil {
-			m.saved[n], m.saved[other] = m.saved[other], m.saved[n]
 		}
 	}
 }

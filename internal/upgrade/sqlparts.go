@@ -1,12 +1,8 @@
 package upgrade
 
 import (
-	"reflect"
 	"slices"
 	"strings"
-
-	"github.com/millrace/millrace/internal/state/lineage"
-	"github.com/millrace/millrace/model"
 )
 
 // This file pairs the similar parts of an SQL statement before and after an edit, for all runners. The two counts of this
@@ -95,7 +91,7 @@ func (u *planner) whyMisplaced(n *Node) *Note {
 		return nil
 	}
 
-	if u.job.exchangedSide(n, func(n *Node) *Operator { return u.savedTransforms[n.Name].SQL }) != nil {
+	if u.hasChangedSides(n) {
 		return note(StateOfOtherPart, Text(saved.SQL.Title))
 	}
 
@@ -132,40 +128,4 @@ func (p *partGroup) successors() map[string]string {
 		return true
 	})
 	return names
-}
-
-// exchangedSide returns the aggregation with which n has changed places in a join, or nil. The function returns the record
-// whose state a transform would continue, or nil.
-//
-// Two aggregations of one stream by the same key are named after their sides, so they are in different groups. Each alone
-// then looks as if its filters had been edited.
-func (j *Job) exchangedSide(n *Node, saved func(*Node) *Operator) *Node {
-	isCandidate := func(n *Node) bool {
-		if !isScoped(n) || n.SQL.Aggregates == nil || j.isRebuildable(n) || saved(n) == nil {
-			return false
-		}
-		// After a self-join, the same column of its two sides gives different keys.
-		return !slices.ContainsFunc(upstreamNodes(n)[1:], func(up *Node) bool { return up.Class == model.Exchange })
-	}
-	hadRowsOf := func(a, b *Node) bool {
-		before := saved(a)
-		return before.Filters != a.SQL.Filters && before.Filters == b.SQL.Filters && before.Inputs == b.SQL.Inputs
-	}
-	if !isCandidate(n) {
-		return nil
-	}
-	for _, other := range j.Nodes {
-		if isCandidate(other) && differOnlyInSide(n, other) && hadRowsOf(n, other) && hadRowsOf(other, n) {
-			return other
-		}
-	}
-	return nil
-}
-
-// differOnlyInSide reports whether two aggregations of a statement have the same layout, apart from their names. Only the
-// title has the order of the aggregates.
-func differOnlyInSide(a, b *Node) bool {
-	hasSameKeys := a.SQL.Role != b.SQL.Role && lineage.RoleOnEitherSide(a.Query.Base) == lineage.RoleOnEitherSide(b.Query.Base)
-	hasSameAggregates := a.SQL.Title == b.SQL.Title && reflect.DeepEqual(a.SQL.Aggregates, b.SQL.Aggregates)
-	return hasSameKeys && hasSameAggregates && a.SQL.Scope == b.SQL.Scope && a.Kind == b.Kind && a.Windows == b.Windows
 }

@@ -174,7 +174,7 @@ func (u *planner) attributeSaved(c *Change, name string) {
 }
 
 // isReadAgain reports whether a saved transform is the source or the rows of a table whose columns have changed, and whose
-// new source reads all its rows before the job commits anything. Dropping that transform then loses nothing.
+// new source reads all its rows again. Dropping that transform then loses nothing.
 func (u *planner) isReadAgain(saved Transform) bool {
 	return saved.KeyedTable != "" && slices.ContainsFunc(u.job.Nodes, func(n *Node) bool {
 		return n.KeyedTable == saved.KeyedTable && n.StartsWithSnapshot && u.isNew(n)

@@ -159,6 +159,8 @@ type TableInput struct {
 	Pending bool
 	Rewrite bool
 	Taps    []SavedTap
+	// Loading is set while the pending corrections wait for the sources to load.
+	Loading bool
 	// Checks holds the digests of the taps that only detect changes. It is absent from the checkpoints of older versions.
 	Checks []SavedTap
 	// Stale, if not empty, is the reason why the input needed a rebuild or correction that it has not had.

@@ -62,7 +62,7 @@ func (u *planner) decideTables() {
 	// Required causes come first, so that an optional one is judged only by the obstacles that it adds.
 	for _, in := range u.job.Inputs {
 		if c := u.causes[in]; c.urgency == required {
-			u.markStale(u.stale, in, c.reason)
+			u.markStale(u.stale, in, c)
 		}
 	}
 	for _, in := range u.job.Inputs {
@@ -93,7 +93,10 @@ func (u *planner) markStaleIfPossible(in *Input, c cause) {
 			with[other] = why
 		}
 	}
-	u.markStale(with, in, c.reason)
+	if u.subjectOf(in).hasRefusedState() { // the job cannot start without this rebuild
+		c.urgency = required
+	}
+	u.markStale(with, in, c)
 	if len(u.obstacles(with)) > len(u.obstacles(u.stale)) {
 		return
 	}

@@ -12,6 +12,7 @@ func (u *planner) missesVersions(in *Input) bool {
 
 // reportVersions adds the new temporal joins to u.
 func (u *planner) reportVersions() {
+	u.reportInheritedVersions()
 	for _, in := range slices.DeleteFunc(slices.Clone(u.job.Inputs), func(in *Input) bool { return !u.missesVersions(in) }) {
 		changes := u.changesOf(in)
 		if u.fillsVersions(in) {
@@ -43,10 +44,66 @@ func (u *planner) refuseUnfilledJoins() {
 		}
 		switch c := u.changeOf(n); {
 		case c.Verdict == Refused:
-		case in.VersionTable == nil || !u.hasRun(in.VersionTable):
+		case (in.VersionTable == nil || !u.hasRun(in.VersionTable)) && !u.dropsVersionsOf(in):
 			c.Partial = note(MissedVersions).about(n)
 		default:
 			u.refuseUnlessExempt(c, n, note(WouldMissVersions), upgradeAdvice(n))
 		}
 	}
+}
+
+// mayInheritVersions reports whether any temporal join with the input's origins stores the same versions. Versions have all
+// columns of their table, and the name of the table's source covers those.
+func (in *Input) mayInheritVersions() bool {
+	isUnknown := func(c *Collection) bool { return c.Producer.KeyedTable == "" }
+	return in.readsStreamOfVersions() && isInScript(in.Node) && !slices.ContainsFunc(in.Origins, isUnknown)
+}
+
+// inheritVersions pairs each edited temporal join with the join that it replaces. An example is a join that selects another
+// column of its stream.
+func (m *sqlMatch) inheritVersions() {
+	for _, in := range m.Inputs {
+		n := in.Node
+		if !in.mayInheritVersions() || !m.isUnmatched(n) {
+			continue
+		}
+		sources := sourcesKey(m.current, n.Transform, n.SQL.Scope)
+		for i, t := range m.old.Transforms {
+			if t.Kind != n.Kind || t.SQL == nil || t.SQL.Scope != n.SQL.Scope || m.isTaken(i) {
+				continue
+			}
+
+			// The join keeps its watermark, so the events of another source could be late.
+			origins, _ := savedPathOf(m.old, t, in)
+			if slices.Equal(origins, in.originNames()) && sourcesKey(m.old.Transforms, t, t.SQL.Scope) == sources {
+				m.saved[n] = i
+				m.inheritsVersions[n] = true
+				break
+			}
+		}
+	}
+}
+
+func (u *planner) reportInheritedVersions() {
+	for _, in := range u.job.Inputs {
+		if !in.HoldsVersions || !u.evidence.Matching.InheritsVersions[in.Node] {
+			continue
+		}
+		for _, c := range u.changesOf(in) {
+			switch c.Verdict {
+			case Migrated:
+				c.Details = []*Note{note(InheritedVersions)}
+			case Dropped:
+				c.Details = []*Note{note(DropsWaitingEvents)}
+			}
+		}
+	}
+}
+
+// dropsVersionsOf reports whether a stage is dropped whose versions the input could inherit in a checkpoint.
+func (u *planner) dropsVersionsOf(in *Input) bool {
+	n := in.Node
+	return in.mayInheritVersions() && slices.ContainsFunc(u.old.Transforms, func(t Transform) bool {
+		return u.nodeNamed(t.Name) == nil && hasSimilarRole(t.Name, n.Query) && slices.Equal(t.StageOrigins[in.Port], n.Feeds[in.Port].Origins)
+	})
 }

@@ -233,9 +233,9 @@ func (s subject) misleadingRebuild() *Note {
 }
 
 // formerKeys applies to a sink whose AppendKey has changed. A correction passes the sink rows and not keys, so the sink
-// would delete each row under its new key. The edit is not refused, because only the encoding of the key may have changed.
+// would delete each row under its new key. With -rebuild, the user has dealt with the former keys.
 func (s subject) formerKeys() *Note {
-	if !s.evidence.Doubts[s.in].OtherKeys {
+	if !s.evidence.Doubts[s.in].OtherKeys || s.wasRequested() {
 		return nil
 	}
 	return note(FormerKeys, s.startOverAdvice())

@@ -45,7 +45,7 @@ func newAttempt(caller context.Context, j *job) *attempt {
 	a := &attempt{job: j, callerCtx: caller, start: jobState.Host.Now(), warnings: diagnostics.NewWarningLogger(jobState.Plan.Pipeline, jobState.Log)}
 	a.ctx, a.cancel = context.WithCancelCause(caller)
 
-	// A simulation has no goroutine that could wait for a group, and an upgrade reads no input.
+	// A simulation has no goroutine that could wait for a group, and Kafka workers continue an offline upgrade without groups.
 	if jobState.Host.Driver == nil && !j.cfg.stopsBeforeReading {
 		a.groupMembers = checkpointer.GroupMembers(jobState.Plan)
 	}
@@ -62,12 +62,20 @@ func (a *attempt) run() (runners.Report, error) {
 	defer a.cancel(nil)
 	err := a.execute()
 	report, _ := a.report()
+	if a.continuesUpgrade(err) {
+		return report, err
+	}
 	a.job.addCrossAttemptStats(&report)
 	report.State = finalJobState(err)
 	err = checkpointer.JoinShutdownError(err, a.reportProgress(report))
 	report.State = finalJobState(err)
 	a.warnings.End(report)
 	return report, err
+}
+
+// continuesUpgrade reports whether the attempt has ended only so that the next one corrects the sinks.
+func (a *attempt) continuesUpgrade(err error) bool {
+	return err == runners.ErrStopped && a.job.jobState.CorrectsNext
 }
 
 // execute opens a [checkpointer.Saver], runs the tasks unless the pipeline has already finished, and closes the saver.
@@ -89,7 +97,7 @@ func (a *attempt) execute() (err error) {
 	a.job.openControlSocket()
 	var ended bool
 	a.setupSucceeded, ended, err = a.saver.Resume()
-	if err == nil && a.job.cfg.stopsBeforeReading { // the tasks still run, to take the final checkpoint
+	if err == nil && a.job.cfg.stopsBeforeReading && !a.saver.AwaitsSources() { // the tasks still run, to take the final checkpoint
 		a.job.stop()
 	}
 	if a.restoredTotals = a.job.jobState.Restored; err == nil && !ended {
@@ -120,7 +128,7 @@ func (a *attempt) runTasks() error {
 	a.stopped = err == runners.ErrStopped // not errors.Is: user code may return another job's ErrStopped
 	left, closing := a.sched.Close()
 	err = a.saver.Settle(checkpointer.JoinShutdownError(err, closing), left)
-	if loaded && (err == nil || err == runners.ErrStopped) {
+	if loaded && (err == nil || err == runners.ErrStopped) && !a.continuesUpgrade(err) {
 		a.job.retainTablesForQueries(a)
 	}
 	return err

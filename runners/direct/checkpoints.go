@@ -112,7 +112,7 @@ func (r Runner) checkpointerConfig(pl *plan.Plan, host env.Host) checkpointer.Co
 		Tolerate: c.Tolerate, Retain: positiveOrDefault(c.Retain, 2), Memory: c.Memory,
 		Restore: c.Restore, Storage: c.Storage, CommitAfterUpload: c.CommitAfterUpload, AllowDropped: c.AllowDropped, AllowChangedIO: c.AllowChangedIO,
 		Rebuild: splitNames(c.Rebuild), AllowPartial: splitNames(c.AllowPartial), ForbidRebuild: c.ForbidRebuild, WithholdPartial: c.WithholdPartial,
-		FS: c.fs, UploadBackoff: c.uploadBackoff, MustCheckpoint: r.stopsBeforeReading,
+		FS: c.fs, UploadBackoff: c.uploadBackoff, IsOffline: r.stopsBeforeReading,
 		Rules: r.newQuarantineRules(), QuarantineDir: r.QuarantineDir,
 		Plan: pl, Parallelism: r.Parallelism, Stop: r.Stop, CallWait: positiveOrDefault(r.StopTimeout/2, 5*time.Second), Host: host, Log: log,
 		Clock: env.NewClock(host, r.readClock, log), // shared, so that processing time is continuous across attempts

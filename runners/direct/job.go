@@ -196,6 +196,10 @@ func (j *job) runAttempts(ctx context.Context) (runners.Report, error) {
 			continue
 		}
 		started = started || a.setupSucceeded
+		if a.continuesUpgrade(err) {
+			j.cfg.Logger.Info("the new sources have loaded; correcting the sinks")
+			continue
+		}
 		if err == nil || a.stopped || !started || ctx.Err() != nil || j.jobState.StopRequested() || host.Dead() {
 			if err != nil && !a.stopped && ctx.Err() == nil {
 				j.failures.latestFailures = diagnostics.RecordFailure(j.failures.latestFailures, err, host.Now())

@@ -24,7 +24,7 @@ import (
 // Invariant: from the savepoint until the new state is complete, no worker starts. Each step can be repeated until the
 // directory records that it is complete, so an upgrade can be killed at any time.
 
-// An OfflineRun brings a state directory up to date for a pipeline without reading input, as direct.Runner.Upgrade does.
+// An OfflineRun brings a state directory up to date for a pipeline, as direct.Runner.Upgrade does.
 type OfflineRun func(ctx context.Context, stateDir string) error
 
 // PrepareUpgrade is the first half of the command millrace upgrade. The pipeline must be the one that the workers have
@@ -45,7 +45,7 @@ func (r Runner) PrepareUpgrade(ctx context.Context, p *model.Pipeline, dir strin
 }
 
 // CompleteUpgrade is the second half of the command millrace upgrade. It rebuilds the state in dir for the new pipeline p,
-// corrects the sinks, and replaces the application's state with the result. It reads no input. After a failure, call
+// corrects the sinks, and replaces the application's state with the result. After a failure, call
 // CompleteUpgrade again with the same directory.
 func (r Runner) CompleteUpgrade(ctx context.Context, p *model.Pipeline, dir string, run OfflineRun) error {
 	u, err := openUpgrade(ctx, r, p, dir)

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/runners/kafka"
+	"github.com/millrace/millrace/runners/restart"
 )
 
 // This file runs a program's half of the command millrace upgrade.
@@ -30,8 +32,15 @@ func (b Backend) CompleteUpgrade(ctx context.Context, p *model.Pipeline, dir str
 		return err
 	}
 	offline := b.offlineRunner()
-	offline.Checkpoints.AllowPartial = b.options.kafkaRunner().AllowPartial
-	return b.options.kafkaRunner().CompleteUpgrade(ctx, p, dir, offlineRun(offline, p))
+	worker := b.options.kafkaRunner()
+	offline.Checkpoints.AllowPartial = worker.AllowPartial
+
+	// A table that is read again still has the rows that the workers have quarantined.
+	offline.QuarantineAfter = worker.QuarantineAfter
+	if worker.QuarantineAfter > 1 {
+		offline.Restart = restart.FixedDelay{Attempts: worker.QuarantineAfter - 1, Delay: time.Second}
+	}
+	return worker.CompleteUpgrade(ctx, p, dir, offlineRun(offline, p))
 }
 
 func (b Backend) checkUpgrade(p *model.Pipeline) error {

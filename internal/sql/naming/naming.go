@@ -16,6 +16,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"hash"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -142,6 +143,13 @@ func GeneratedColumns(u *logical.Unnest, t value.Type) []*expr.Column {
 
 // otherSide marks the origins that Distinguish has changed.
 const otherSide = "′"
+
+var sideMarks = regexp.MustCompile(otherSide + "+")
+
+// OnSide returns a canonical text with its marked origins on another side of a self-join. The first side is 0.
+func OnSide(canonical string, side int) string {
+	return sideMarks.ReplaceAllString(canonical, strings.Repeat(otherSide, side))
+}
 
 // Distinguish gives the columns of the right side of a self-join origins of their own. An edit that exchanges the sides in
 // an expression would otherwise restore the state of the other side.

@@ -57,6 +57,7 @@ func (b *builder) record() {
 		o := &stages.Operator{Statement: b.statement.name, InScript: b.statement.inScript, Generated: map[string]string{}}
 		b.splitName(o, n.Name)
 		inherit(o, n)
+		stages.Annotate(n, inheritSidedFilters(n))
 		stages.Annotate(n, o)
 		if len(b.Functions)+len(b.Aggregates) > 0 {
 			stages.Annotate(n, goFunctions{})
@@ -114,15 +115,57 @@ func inherit(o *stages.Operator, n *model.Node) {
 
 	// The order of a union's branches does not affect its rows.
 	if n.Class == model.Fused {
-		slices.Sort(filters)
 		slices.Sort(rows)
 	}
 	o.Inputs = naming.Digest(tables...)
 	o.Rows = naming.Digest(append(rows, n.Kind, o.Base, o.Part)...)
-	o.Filters = naming.Digest(filters...)
+	o.Filters = mergeFilters(n, filters)
+}
+
+// mergeFilters returns the Filters of n, given those of its inputs.
+func mergeFilters(n *model.Node, filters []string) string {
 	if len(filters) == 1 {
-		o.Filters = filters[0]
+		return filters[0]
 	}
+	if n.Class == model.Fused {
+		slices.Sort(filters)
+	}
+	return naming.Digest(filters...)
+}
+
+// addConditions returns the Filters after a selection with the given canonical conditions.
+func addConditions(filters string, conditions []string) string {
+	if len(conditions) == 0 {
+		return filters
+	}
+	return naming.Digest(append(slices.Sorted(slices.Values(conditions)), filters)...)
+}
+
+// sidedFilters has the Filters that a transform would have on each of the first sides of a self-join. They differ if a
+// condition uses a column that the side returns.
+type sidedFilters struct {
+	stages.Annotation
+	bySide [4]string
+}
+
+// FiltersBySide implements describe.SidedFilters.
+func (f *sidedFilters) FiltersBySide() []string { return f.bySide[:] }
+
+func sidedFiltersOf(n *model.Node) *sidedFilters {
+	for _, annotation := range n.Functions {
+		if f, ok := annotation.(*sidedFilters); ok {
+			return f
+		}
+	}
+	return new(sidedFilters)
+}
+
+func inheritSidedFilters(n *model.Node) *sidedFilters {
+	f := new(sidedFilters)
+	for side := range f.bySide {
+		f.bySide[side] = mergeFilters(n, lists.Map(n.Inputs, func(c *model.Collection) string { return sidedFiltersOf(c.Producer).bySide[side] }))
+	}
+	return f
 }
 
 // recordSelection completes the operator of the transform n, which applies the pending filters and projections of r. The
@@ -137,11 +180,16 @@ func (b *builder) recordSelection(n *model.Node, r *relation, label, columns str
 		o.Generated = maps.Clone(r.generated)
 	}
 	o.Rows = naming.Digest(o.Rows, label)
-	if len(r.where) > 0 {
-		conditions := lists.Map(r.where, (*expr.Expr).Canonical)
-		slices.Sort(conditions)
-		o.Filters = naming.Digest(append(conditions, o.Filters)...)
+
+	conditions := lists.Map(r.where, (*expr.Expr).Canonical)
+	sided := sidedFiltersOf(n)
+	for side, upstream := range sided.bySide {
+		if r.table != nil {
+			upstream = o.Filters
+		}
+		sided.bySide[side] = addConditions(upstream, lists.Map(conditions, func(c string) string { return naming.OnSide(c, side) }))
 	}
+	o.Filters = addConditions(o.Filters, conditions)
 
 	// A selection has a Use itself, so that the walk of the next selection ends there.
 	o.Use = columns

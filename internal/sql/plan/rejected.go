@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unsafe"
 
+	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/physical"
 	"github.com/millrace/millrace/internal/sql/syntax"
@@ -66,6 +67,11 @@ func (b *builder) addRejected(rows model.PCollection[Pair]) {
 	r.parts = append(r.parts, checked(rows))
 }
 
+// rejectedUnion implements describe.RejectedRows.
+type rejectedUnion struct{ stages.Annotation }
+
+func (rejectedUnion) CollectsRejectedRows() {}
+
 // rejectedInput returns the union of all rejected rows.
 func (b *builder) rejectedInput() Input {
 	r := b.rejected()
@@ -80,6 +86,7 @@ func (b *builder) rejectedInput() Input {
 	all := parts[0]
 	if len(parts) > 1 {
 		all = transforms.Flatten(parts...)
+		stages.Annotate(checked(all).Collection().Producer, rejectedUnion{})
 	}
 
 	var columns []expr.Eval

@@ -53,6 +53,8 @@ type TableInput struct {
 	Pending bool  `json:"pending,omitempty"`
 	Rewrite bool  `json:"rewrite,omitempty"`
 	Taps    []Tap `json:"taps,omitempty"`
+	// Loading is set while the pending corrections wait for the sources to load.
+	Loading bool `json:"loading,omitempty"`
 	// Checks holds the digests of the taps that only detect changes. It is absent from the checkpoints of older versions.
 	Checks []Tap `json:"checks,omitempty"`
 	// Stale, if not empty, is the reason why the input needed a rebuild or correction that it has not had.

@@ -66,6 +66,7 @@ func Compare(pl *plan.Plan, in checkpoint.Inspection, o Options) (*Upgrade, erro
 	if from := in.Manifest; from != nil {
 		u.evidence.Matching = upgrade.Match(readManifest(from, in.SinksCommitted), u.job, u.can)
 		u.manifest = withCurrentNames(from, u.evidence.Matching.Names)
+		discardWaitingEvents(u.manifest, u.evidence.Matching.InheritsVersions)
 		u.old = readManifest(u.manifest, in.SinksCommitted)
 		u.Diff = &runners.PlanDiff{Checkpoint: from.ID, Savepoint: from.Savepoint, Created: from.Created, Finished: from.Finished}
 	}
@@ -111,6 +112,16 @@ func (u *Upgrade) decide() {
 
 func (u *Upgrade) inputs(described []*upgrade.Input) []*describe.Input {
 	return lists.Map(described, func(in *upgrade.Input) *describe.Input { return u.Inputs[in.ID] })
+}
+
+// RefuseChangedRows returns the error for an input whose rows a rebuild has changed; see [upgrade.Work.MustKeepRows].
+func (u *Upgrade) RefuseChangedRows(in *describe.Input) error {
+	evidence := u.evidence
+	evidence.ChangedByRebuild = u.job.Inputs[in.ID]
+	diff := *u.Diff
+	diff.Changes = nil
+	SetChanges(&diff, upgrade.Decide(u.old, u.job, evidence, u.can))
+	return diff.Err(true)
 }
 
 // Nodes returns the transforms that the nodes of a decision describe.

@@ -20,12 +20,20 @@ func (u *Upgrade) RestorePlan(now model.Timestamp) *RestorePlan {
 		f.Transforms[i].Partial = (*checkpoint.Partial)(outcome.Partial)
 	}
 	for s, at := range f.stageProgress {
-		if u.Decision.Outcomes[s.Head.ID].IsRebuilt && at.HighestWatermark() >= model.EndOfGlobalWindow { // the rows would be dropped as late
+		receivesRows := u.Decision.Outcomes[s.Head.ID].IsRebuilt || u.forwardsCorrections(s.Head)
+		if receivesRows && at.HighestWatermark() >= model.EndOfGlobalWindow { // the rows would be dropped as late
 			at.Stage = checkpoint.Stage{Name: at.Name, Watermark: model.MinTimestamp, Out: model.MinTimestamp, Now: at.Now}
 			f.stageProgress[s] = at
 		}
 	}
 	return f
+}
+
+// forwardsCorrections reports whether n is the helper of a corrected mirror.
+func (u *Upgrade) forwardsCorrections(n *model.Node) bool {
+	return n.Traits.ForwardsChanges && slices.ContainsFunc(u.Corrected, func(in *describe.Input) bool {
+		return slices.Contains(in.Edges, model.Consumer{Node: n})
+	})
 }
 
 // IntermediateManifest returns the transforms, stages and sources of a checkpoint in which only some transforms have run

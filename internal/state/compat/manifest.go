@@ -67,7 +67,7 @@ func readHistory(m *checkpoint.Manifest, t checkpoint.Transform) upgrade.History
 func readTableInput(t checkpoint.TableInput) upgrade.TableInput {
 	readTap := func(tap checkpoint.Tap) upgrade.SavedTap { return upgrade.SavedTap(tap) }
 	return upgrade.TableInput{
-		Port: t.Port, Revisions: t.Revisions, Pending: t.Pending, Rewrite: t.Rewrite, Stale: t.Stale, Unverified: t.Unverified,
+		Port: t.Port, Revisions: t.Revisions, Pending: t.Pending, Rewrite: t.Rewrite, Loading: t.Loading, Stale: t.Stale, Unverified: t.Unverified,
 		Taps: lists.Map(t.Taps, readTap), Checks: lists.Map(t.Checks, readTap),
 	}
 }

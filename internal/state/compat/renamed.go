@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/upgrade"
+	"github.com/millrace/millrace/internal/util/lists"
 )
 
 // This file applies a pipeline's renamings (model.FormerName), and the new numbers of unnamed sinks and SQL transforms, to a
@@ -73,4 +74,17 @@ func currentName(now map[string]string, name string) string {
 		}
 	}
 	return name
+}
+
+// discardWaitingEvents renames a cell of transforms.JoinAsOf in the stored schemas of some joins. The state backend then
+// skips its values, like those of any removed cell.
+func discardWaitingEvents(m *checkpoint.Manifest, joins map[*upgrade.Node]bool) {
+	rename := strings.NewReplacer("\ncell \"waiting\" ", "\ncell \"waiting before an edit\" ")
+	for join := range joins {
+		for i, cell := range m.Cells {
+			if upgrade.TransformOf(cell.Name) == join.Name {
+				m.Cells[i].Schemas = lists.Map(cell.Schemas, rename.Replace)
+			}
+		}
+	}
 }

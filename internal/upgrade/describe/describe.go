@@ -128,7 +128,12 @@ func addSink(out *upgrade.Node, n *model.Node) {
 func addSQL(out *upgrade.Node, n *model.Node) {
 	o := plan.OperatorOf(n)
 	out.Query = o
-	out.IsOnlySQL = o != nil && o.InScript && !mayCallGo(n)
+	_, mayCallGo := annotationOf[GoCaller](n)
+	out.IsOnlySQL = o != nil && o.InScript && !mayCallGo
+	_, out.CollectsRejected = annotationOf[RejectedRows](n)
+	if f, ok := annotationOf[SidedFilters](n); ok {
+		out.FiltersBySide = f.FiltersBySide()
+	}
 	if o == nil || out.IsStateless {
 		return
 	}
@@ -141,7 +146,8 @@ func addSQL(out *upgrade.Node, n *model.Node) {
 	}
 	if spec, isSource := n.Spec.(engine.SourceSpec); isSource {
 		s, ok := source.As[sourcegroup.Snapshotting](spec.Reads())
-		out.StartsWithSnapshot = ok && s.NeedsSnapshot(nil)
+		_, takesOverLog := source.As[sourcegroup.Successor](spec.Reads())
+		out.StartsWithSnapshot = takesOverLog || ok && s.NeedsSnapshot(nil)
 	}
 }
 

@@ -96,11 +96,17 @@ func exclusiveDestinationOf(n *model.Node) string {
 // A GoCaller annotates a transform of SQL that can call functions of the Go program.
 type GoCaller interface{ MayCallGo() }
 
-func mayCallGo(n *model.Node) bool {
+// RejectedRows annotates the transform of SQL that unites the rejected rows of a script.
+type RejectedRows interface{ CollectsRejectedRows() }
+
+// SidedFilters annotates a transform of SQL with the value of [upgrade.Node.FiltersBySide].
+type SidedFilters interface{ FiltersBySide() []string }
+
+func annotationOf[A any](n *model.Node) (none A, found bool) {
 	for _, annotation := range n.Functions {
-		if _, ok := annotation.(GoCaller); ok {
-			return true
+		if a, ok := annotation.(A); ok {
+			return a, true
 		}
 	}
-	return false
+	return none, false
 }

@@ -113,8 +113,11 @@ var texts = [...]string{
 	upgrade.FromTables:            "from %s",
 	upgrade.TableOfSize:           "%s (%s)",
 	upgrade.Filled:                "filled %s",
+	upgrade.CorrectedAfterLoad:    "it keeps its rows until the new sources have loaded, and is then corrected",
 	upgrade.CorrectedFrom:         "corrected %s",
 	upgrade.DestinationIs:         "%s is %s",
+	upgrade.InheritedVersions:     "it keeps the versions of its table",
+	upgrade.DropsWaitingEvents:    "only the events that still wait for the watermark",
 	upgrade.FilledWithVersions:    "filled from %s, which has only the latest version of each key",
 	upgrade.ConsumersAdvice:       "the consumers of tables are %s; a table that is read from a stream can be rebuilt only by reading the stream again",
 	upgrade.RecomputeAdvice: "to compute it from the original input, give the sources and the stateful transforms upstream of it new names (model.Name), or use a new state directory; " +
@@ -154,7 +157,9 @@ var texts = [...]string{
 	upgrade.IgnoredDifference: "%s; if you have changed the function or its configuration, %s",
 	upgrade.DifferenceWithoutEdit: "%s, although the program is unchanged, and it was left as it is; if they read the clock, " + deterministicAdvice + "; " +
 		"if their configuration has changed, %s",
-	upgrade.OmittedPrecaution: "%s, and it was left as it is; if you have edited it or the functions that feed it, %s",
+	upgrade.OmittedPrecaution:   "%s, and it was left as it is; if you have edited it or the functions that feed it, %s",
+	upgrade.OtherSinkKeys:       "the sink now gives its rows other keys, and cannot delete the rows under the former keys",
+	upgrade.OtherSinkKeysAdvice: "undo the edit; or empty the destination, and %s; if its rows keep their keys there, you need not empty it",
 	upgrade.FormerKeys: "the sink now gives its rows other keys, and cannot delete the rows under the former keys; " +
 		"to remove those rows, empty the destination, and %s",
 	upgrade.UnencodableRows: "its rows cannot be encoded, so a row whose key has changed, or that is no longer produced, stays in the destination; " +
@@ -185,6 +190,7 @@ var texts = [...]string{
 	upgrade.DelayedUpstream:      "%s may hold back rows until a window or timer fires",
 
 	// Edits of SQL.
+	upgrade.MovedSides: "the sides of a join have changed places, and this state cannot follow; to keep it, restore their order, and add new sides last",
 	upgrade.AmbiguousMatch: "several parts of the edited statement could continue it; " +
 		"to keep it, restart after each step of the edit, and edit one branch at a time",
 	upgrade.EditedGeneratedColumn: "the generated column %s has changed",

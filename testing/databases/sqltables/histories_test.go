@@ -207,9 +207,6 @@ func (h *history) followAdvice(output string) {
 	switch {
 	case says("division by zero") && says("quantity=0") && h.policy == failOnRows:
 		h.correctBadRows()
-	case h.isEdited && says("replaying the stored rows") && says("count(shops_") && says("nullif"):
-		// A rebuild precedes the reading of a table that has new columns.
-		h.queries["totals"] = strings.Replace(h.queries["totals"], "count({shops})", "nullif(count({shops}), 0)", 1)
 	case h.isEdited && pendingRow.MatchString(message):
 		h.writePendingRows(pendingRow.FindStringSubmatch(message))
 	case h.isEdited && says("millrace upgrade") && !says("upgrading shop"):

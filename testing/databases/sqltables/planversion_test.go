@@ -55,6 +55,38 @@ func TestAnEditCanUseAColumnThatWasNotStored(t *testing.T) {
 	}
 }
 
+func TestAnUpgradeOnKafkaReadsAReplacedTableAgain(t *testing.T) {
+	d, result := newSales(t)
+	flags := kafkaFlags(t)
+	script := itemsScript("", "price")
+	work := func(statement, want string) {
+		t.Helper()
+		d.exec(statement)
+		job := sqljob.Start(t, script, flags...)
+		job.Await(want, result)
+		job.Stop()
+	}
+	upgrade := func(edited, want string) {
+		t.Helper()
+		dir := t.TempDir()
+		sqljob.Run(t, script, append([]string{"-prepare-upgrade", dir}, flags...)...)
+		script = edited
+		sqljob.Run(t, script, append([]string{"-complete-upgrade", dir}, flags...)...)
+		sqljob.Equal(t, result(), want)
+	}
+	work("INSERT INTO items VALUES (2, 'milk', 5), (3, 'salt', 1)", "1:10 2:5 3:1")
+	slots := d.text("SELECT slot_name FROM pg_replication_slots WHERE database = current_database()")
+	before := slots()
+
+	// A foreign key shows that the right rows are never deleted.
+	d.exec("CREATE TABLE pins (k int REFERENCES result)", "INSERT INTO pins VALUES (1), (2)", "DELETE FROM items WHERE id = 3")
+	upgrade(itemsScript("", "price + length(note)"), "1:13 2:9")
+	work("UPDATE items SET price = price + 1", "1:14 2:10")
+	upgrade("SET plan_version = 1;"+script, "1:14 2:10")
+	work("UPDATE items SET price = price + 1", "1:15 2:11")
+	sqljob.Equal(t, slots(), before)
+}
+
 func TestTheOnlyCopyOfARowServesLargeValuesRereadsAndTruncations(t *testing.T) {
 	for _, runner := range []string{"direct", "kafka"} {
 		t.Run(runner, func(t *testing.T) {

@@ -202,6 +202,10 @@ type feed struct {
 	ends   bool
 	read   chan<- struct{} // receives a value when all events are read
 	world  *world          // has the clock; may be nil
+	// reported spans the attempts of a job.
+	reported bool
+	// isSlow keeps the source loading after its events.
+	isSlow bool
 }
 
 func (*feed) Bounded() bool { return false }
@@ -217,8 +221,7 @@ func (f *feed) Open(_ context.Context, s source.Split) (source.Reader[row], erro
 
 type feedReader struct {
 	*feed
-	next     int
-	reported bool
+	next int
 }
 
 func seconds(n int) model.Timestamp { return model.Timestamp(n) * 1e6 }
@@ -228,6 +231,9 @@ func (r *feedReader) Read(_ context.Context, limit int, emit func(*row, model.Ti
 		if !r.reported {
 			r.reported = true
 			r.read <- struct{}{}
+		}
+		if r.isSlow {
+			return source.Status{}, nil
 		}
 		return source.Status{Done: r.ends, ResumeAfter: time.Second}, nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -286,7 +287,7 @@ func (s shiftedSink) Open(context.Context, sink.Shard) (sink.Writer[row], error)
 	}}, nil
 }
 
-func TestRowsUnderTheFormerKeysOfASinkAreNamed(t *testing.T) {
+func TestOtherKeysOfASinkNeedAnEmptyDestination(t *testing.T) {
 	w := newWorld(t)
 	version := func(offset int64) func(*model.Pipeline) {
 		return func(p *model.Pipeline) {
@@ -297,9 +298,10 @@ func TestRowsUnderTheFormerKeysOfASinkAreNamed(t *testing.T) {
 	w.add("orders", 1, 10)
 	w.mustRun(version(0))
 	w.redeploy()
-	for range 2 {
-		w.wantUnverified(version(100), "out", "under the former keys", `empty the destination, and start once with -rebuild "out"`)
+	if _, err := w.run(version(100)); err == nil || !strings.Contains(err.Error(), `empty the destination, and start once with -rebuild "out"`) {
+		t.Fatalf("the error is %v", err)
 	}
+	w.db("rows").want(1, 10)
 
 	clear(w.db("rows").counts)
 	w.runner.Checkpoints.Rebuild = "out"

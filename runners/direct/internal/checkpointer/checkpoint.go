@@ -17,6 +17,7 @@ import (
 type checkpointPurpose struct {
 	savepoint string // the savepoint's name, or ""
 	stop      bool   // the job stops after the checkpoint
+	mayWait   bool   // a failing row postpones that stop, and is not an error
 	final     bool   // the pipeline has finished
 }
 
@@ -29,6 +30,10 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, purpos
 	}()
 	if err := d.applyTaskSnapshots(x); err != nil {
 		return err
+	}
+	d.load.observe(x, d.Config)
+	if d.load.isComplete {
+		d.records.MarkLoaded()
 	}
 	if err := d.checkRowFailures(x, purpose); err != nil {
 		return err
@@ -113,6 +118,9 @@ func (d *directorySaver) End(err error) error {
 	}
 	if d.pendingCheckpoint, err = d.Steps.FinalCheckpoint(d.nextCheckpointID()); err != nil {
 		return err
+	}
+	if d.load.endsAttempt {
+		return d.endLoadWithInput()
 	}
 	purpose := checkpointPurpose{final: true}
 	if d.drainRequest != nil {

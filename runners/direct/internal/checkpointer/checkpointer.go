@@ -51,8 +51,8 @@ type Config struct {
 	Rebuild, AllowPartial                           []string
 	ForbidRebuild, WithholdPartial                  bool
 
-	// MustCheckpoint makes a stop wait until the state is loaded, so that the job always takes its final checkpoint.
-	MustCheckpoint bool
+	// IsOffline is set if the job only upgrades its state.
+	IsOffline bool
 
 	FS            vfs.FS
 	UploadBackoff time.Duration // minimum backoff after a failed upload
@@ -82,6 +82,8 @@ type JobState struct {
 	Restored totals.ByTransform
 	// upgraded is set once an attempt has verified and rebuilt the results that are computed from tables.
 	upgraded bool
+	// CorrectsNext is set if an attempt has stopped only so that the next one corrects the sinks; see loading.go.
+	CorrectsNext bool
 	// failedPrecautions counts the attempts in which a precautionary rebuild has failed.
 	failedPrecautions int
 	// restoreUnrecorded is set from a restore until the job has taken a checkpoint of its own.
@@ -170,6 +172,8 @@ type Saver interface {
 	// that output. It then rebuilds the results that an upgrade has made stale. It reports whether a checkpoint was restored, and whether the pipeline had already finished when that
 	// checkpoint was taken.
 	Resume() (resumed, ended bool, err error)
+	// AwaitsSources reports whether the upgrade needs input. The attempt then stops by itself.
+	AwaitsSources() bool
 	scheduler.InitialStateProvider
 	// Load loads the state of the tasks. It calls the given function as soon as the tasks' sinks may be opened.
 	Load(open func() error) error

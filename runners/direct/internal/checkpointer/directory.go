@@ -37,6 +37,9 @@ type directorySaver struct {
 	failingRows failingrows.Gate
 	// postponesUpgrade is set if the upgrade becomes durable only with the job's first checkpoint; see needsSnapshot.
 	postponesUpgrade bool
+	load             sourceLoad
+	// followsLoad is set if the attempt corrects the sinks that the previous one has run without. A stop waits for that.
+	followsLoad bool
 	// upgradeManifest describes the state after the upgrade's last step, or is nil.
 	upgradeManifest *checkpoint.Manifest
 
@@ -67,6 +70,8 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 		pendingOutputs: o, restorePlan: compat.NewFreshPlan(o.Plan), upgrade: compat.NoUpgrade(o.Plan), cellIDs: map[string]uint32{},
 		requests: make(chan controlRequest), requestsClosed: make(chan struct{}),
 	}
+	d.followsLoad = d.jobState.CorrectsNext
+	d.jobState.CorrectsNext = false
 	if err := d.rejectScriptedSources(); err != nil {
 		return nil, permanentError{err}
 	}
@@ -247,6 +252,10 @@ func (d *directorySaver) Settle(err error, left []engine.PreparedOutput) error {
 }
 
 func (d *directorySaver) Shutdown(cause error) {
+	d.reportRebuild(nil)
+	for _, q := range d.load.drains {
+		q.response <- controlResponse{err: ErrAttemptEnded}
+	}
 	if d.drainRequest != nil {
 		d.drainRequest.response <- controlResponse{err: cmp.Or(cause, ErrAttemptEnded)}
 		d.drainRequest = nil

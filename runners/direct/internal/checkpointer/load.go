@@ -130,6 +130,7 @@ func (d *directorySaver) configure(cfg *engine.Config) {
 	if cfg.Subgraph == nil {
 		cfg.OnRowFailure = func(engine.RowFailure) {} // the snapshots have the counts
 		cfg.Taps, cfg.MaxTappedBytes = d.records.Taps(), d.maxTappedBytes()/cfg.Of
+		cfg.Subgraph = d.records.SubgraphOf(cfg.Stage)
 	}
 }
 
@@ -191,7 +192,7 @@ func (d *directorySaver) loadTaskState(t unloadedTask) (err error) {
 		}
 	}()
 	goOn := func() error {
-		if ctx.Err() == nil && d.StopRequested() && !d.MustCheckpoint {
+		if ctx.Err() == nil && d.StopRequested() && !d.IsOffline && !d.followsLoad {
 			return runners.ErrStopped // nothing to save: the checkpoint being loaded is still current
 		}
 		return context.Cause(ctx)

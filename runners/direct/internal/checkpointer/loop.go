@@ -61,8 +61,12 @@ func (d *directorySaver) hasNewTailingSource() bool {
 // runCheckpointLoop completes the checkpoint in progress, if any. It then takes checkpoints until the done channel is
 // closed. When a stop is requested, it takes a final checkpoint and returns ErrStopped.
 func (d *directorySaver) runCheckpointLoop(done <-chan struct{}) error {
-	due := time.NewTimer(d.Every)
+	interval := func() time.Duration { return d.load.checkpointInterval(d.Every, d.Host.Now()) }
+	due := time.NewTimer(interval())
 	defer due.Stop()
+	if d.followsLoad && d.postponesUpgrade { // the corrections wait for this checkpoint
+		due.Reset(0)
+	}
 	err := d.completeCheckpoint(time.Now(), checkpointPurpose{}, done)
 	var pauseEnd time.Time // end of the minimum pause after the last checkpoint
 	// A stop takes priority over a due checkpoint.
@@ -82,17 +86,31 @@ func (d *directorySaver) runCheckpointLoop(done <-chan struct{}) error {
 		case <-due.C:
 			start := time.Now()
 			err = d.recordCheckpointResult(d.takeCheckpoint(checkpointPurpose{}, done))
+			if err == nil && d.load.needsNextAttempt() {
+				err = d.endLoad(done)
+			}
 			pauseEnd = time.Now().Add(d.MinPause)
-			due.Reset(max(d.Every-time.Since(start), d.MinPause, d.failingRows.Pause(d.Host.Now())))
+			due.Reset(max(interval()-time.Since(start), d.MinPause, d.failingRows.Pause(d.Host.Now())))
 		}
 	}
 	if err != nil {
 		return err
 	}
+	return d.stopWithCheckpoint(done)
+}
+
+// stopWithCheckpoint handles a request to stop. It returns nil if the job finishes first.
+func (d *directorySaver) stopWithCheckpoint(done <-chan struct{}) error {
 	before := d.latestManifest
-	if err := d.takeCheckpoint(checkpointPurpose{stop: true}, done); err != nil || d.latestManifest == before { // if no checkpoint was taken, the job finished first
+	err := d.takeCheckpoint(checkpointPurpose{stop: true}, done)
+	if failingrows.IsRowError(err) && d.load.isUnderWay() && !d.jobState.upgraded {
+		d.Log.Warn("stopping without a checkpoint, because a row fails while new sources load; the next start repeats the upgrade")
+		return runners.ErrStopped
+	}
+	if err != nil || d.latestManifest == before {
 		return err
 	}
+	d.jobState.CorrectsNext = d.load.needsNextAttempt()
 	return runners.ErrStopped
 }
 
@@ -305,6 +323,14 @@ func IsStopInProgress(err error) bool { return errors.As(err, new(stopInProgress
 
 // handleControlRequest executes q. It returns an error if the job must end.
 func (d *directorySaver) handleControlRequest(q controlRequest, done <-chan struct{}) error {
+	if q.Drain && d.load.endsAttempt {
+		d.load.drains = append(d.load.drains, q)
+		if !q.SkipBacklog {
+			return nil
+		}
+		d.load.isComplete = true
+		return d.endLoad(done)
+	}
 	if d.backlogReadDone != nil && q.Drain && q.SkipBacklog {
 		d.drainRequest.response <- controlResponse{err: errors.New("a later drain request ended the input before the backlog was fully read")}
 		d.drainRequest = nil

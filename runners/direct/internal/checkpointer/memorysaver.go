@@ -136,6 +136,7 @@ func (u *memorySaver) Resume() (resumed, ended bool, err error) {
 func (*memorySaver) Load(open func() error) error     { return open() }
 func (u *memorySaver) Driven() SimulatedSaver         { return u }
 func (*memorySaver) Phase() env.CheckpointPhase       { return env.NoCheckpoints }
+func (*memorySaver) AwaitsSources() bool              { return false }
 func (*memorySaver) Finish() error                    { return nil }
 func (*memorySaver) Sizes() []int64                   { return nil }
 func (*memorySaver) Query(read func() error) error    { return read() }

@@ -27,6 +27,8 @@ func (d *directorySaver) markLoadedMirrors(x *scheduler.PendingCheckpoint, purpo
 	switch {
 	case d.draining: // the input may end before it is loaded
 		d.mirrors.SetLoaded(false)
+	case d.load.endsAttempt: // the ledgers of deferred sinks are outdated
+		d.mirrors.SetLoaded(false)
 	case purpose.final:
 		d.mirrors.SetLoaded(true)
 	case purpose.stop || purpose.savepoint != "": // a comparison would delay the response

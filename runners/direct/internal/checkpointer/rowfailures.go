@@ -18,7 +18,7 @@ import (
 // checkRowFailures returns nil if checkpoint x may become durable, ErrPostponed if it must wait, or the job's error.
 func (d *directorySaver) checkRowFailures(x *scheduler.PendingCheckpoint, purpose checkpointPurpose) error {
 	hasLoaded := func(n *model.Node) bool { return hasLoadedInputOf(d.Plan, x, n) }
-	isLast := purpose.final || purpose.stop
+	isLast := purpose.final || purpose.stop && !purpose.mayWait
 	err := d.failingRows.Check(remainingFailures(d.records.WithheldRows(), x), d.Host.Now(), isLast, hasLoaded)
 	if errors.Is(err, failingrows.ErrPostponed) {
 		return cmp.Or(d.postpone(x.ID), err)

@@ -121,6 +121,9 @@ func (d *directorySaver) needsSnapshot() bool {
 			return false
 		}
 		saved, _ := d.restorePlan.Source(s)
+		if d.followsLoad { // deferred corrections must not divide the snapshot either
+			saved.Splits = nil
+		}
 		snapshotting, ok := source.As[sourcegroup.Snapshotting](spec.Reads())
 		return ok && snapshotting.NeedsSnapshot(saved.Splits)
 	})

@@ -46,6 +46,7 @@ func (d *directorySaver) verifyTables() error {
 		}
 	}
 	options := rebuild.Options{MaxBytes: d.maxTappedBytes(), Program: d.jobState.program, Log: d.Log}
+	options.CanAwaitSources = d.Host.Driver == nil // a simulation controls the checkpoints and attempts
 	if d.records, err = rebuild.Open(d.store, u, replay, options); err != nil {
 		return err
 	}
@@ -91,7 +92,7 @@ var ErrPrecautionFailed = errors.New("a precautionary rebuild has failed")
 // upgradeTables rebuilds stale state and corrects stale sinks.
 func (d *directorySaver) upgradeTables() error {
 	start := d.Host.Now()
-	d.postponesUpgrade = !d.MustCheckpoint && !d.restorePlan.From.Draining && d.needsSnapshot()
+	d.postponesUpgrade = !d.IsOffline && !d.restorePlan.From.Draining && d.needsSnapshot()
 	err := d.records.Upgrade(upgradeSaver{d})
 	d.unloadedTasks = nil
 	d.reportRebuild(nil)
@@ -99,17 +100,22 @@ func (d *directorySaver) upgradeTables() error {
 		d.jobState.failedPrecautions++
 		err = fmt.Errorf("%w: %w", ErrPrecautionFailed, err)
 	}
+	if errors.As(err, new(rebuild.RefusalError)) {
+		err = permanentError{err}
+	}
 	if err != nil {
 		return d.abort(err, d.sinks())
 	}
-	if d.postponesUpgrade {
+
+	d.beginLoad()
+	d.jobState.upgraded = d.jobState.upgraded || !d.postponesUpgrade
+	if d.load.endsAttempt || d.postponesUpgrade && !d.followsLoad {
 		d.Log.Info("a table or a column is new; the sinks keep their rows until the job has read it")
 		return nil
 	}
 	if u := d.upgrade; len(u.Rebuilt)+len(u.Corrected) > 0 {
 		d.Log.Info("the upgrade is complete", "took", d.Host.Now().Sub(start).Round(time.Millisecond), "checkpoint", d.restorePlan.From.ID)
 	}
-	d.jobState.upgraded = true
 	return nil
 }
 
@@ -123,7 +129,7 @@ func (d *directorySaver) sourceOf(cells []checkpoint.Cell) rebuild.Source {
 			logged = d.Host.Now()
 			d.Log.Info("upgrading", "progress", r.String())
 		}
-		if d.Context.Err() == nil && d.StopRequested() {
+		if d.Context.Err() == nil && d.StopRequested() && !d.followsLoad {
 			return runners.ErrStopped // the last checkpoint is consistent, and the next start continues from it
 		}
 		return context.Cause(d.Context)
@@ -179,6 +185,8 @@ func (d upgradeSaver) Watermark(head *model.Node) model.Timestamp {
 }
 
 func (d upgradeSaver) Postpones() bool { return d.postponesUpgrade }
+
+func (d upgradeSaver) Postpone() { d.postponesUpgrade = true }
 
 func (d upgradeSaver) Advance() {
 	if d.upgradeManifest != nil {

@@ -12,6 +12,8 @@
 //  3. It then sends each stale mirror the differences between its ledger and the replayed rows. Each checkpoint commits
 //     some corrections together with their effect on the ledger, so a crash leaves only the remaining differences.
 //
+// If a source is new, the third step waits for a later attempt (deferred.go).
+//
 // These steps run a part of the pipeline with one task per stage, in the caller's goroutine. Watermarks and processing
 // time do not advance.
 //

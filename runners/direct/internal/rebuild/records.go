@@ -19,9 +19,10 @@ type Records struct {
 	upgrade *compat.Upgrade
 	replay  *compat.Replay // nil if the tables were not verified in full
 	// See Options.
-	maxBytes int
-	program  string
-	log      *slog.Logger
+	maxBytes        int
+	program         string
+	log             *slog.Logger
+	canAwaitSources bool
 
 	inputs     map[*describe.Input]*checkpoint.TableInput // without their taps
 	taps       []*engine.Tap
@@ -55,6 +56,8 @@ type Options struct {
 	// Program identifies the executable and its arguments in new checkpoints.
 	Program string
 	Log     *slog.Logger
+	// CanAwaitSources is set if the job starts another attempt once its sources have loaded; see deferred.go.
+	CanAwaitSources bool
 }
 
 // Open returns the records of the checkpoint that u restores, and deletes the ledgers that no consumer has any more. The
@@ -62,7 +65,8 @@ type Options struct {
 func Open(store *checkpoint.Store, u *compat.Upgrade, replay *compat.Replay, o Options) (*Records, error) {
 	r := &Records{
 		store: store, upgrade: u, replay: replay, maxBytes: o.MaxBytes, program: o.Program, log: o.Log, nextLedger: checkpoint.FirstLedgerID,
-		inputs: map[*describe.Input]*checkpoint.TableInput{}, byTap: map[*engine.Tap]*record{}, zonedTables: map[*model.Node]bool{},
+		canAwaitSources: o.CanAwaitSources,
+		inputs:          map[*describe.Input]*checkpoint.TableInput{}, byTap: map[*engine.Tap]*record{}, zonedTables: map[*model.Node]bool{},
 	}
 	for _, in := range u.Inputs {
 		if in.IsFromTable() {
@@ -136,9 +140,6 @@ func (r *Records) newRecord(tap *engine.Tap) *record {
 	r.nextLedger++
 	return &record{ledger: r.nextLedger - 1}
 }
-
-// Taps returns the taps that the job's tasks must run.
-func (r *Records) Taps() []*engine.Tap { return r.taps }
 
 // Add records what the taps of a task have observed. It may modify the changes.
 func (r *Records) Add(changes []engine.TapChange) {

@@ -30,6 +30,8 @@ type Saver interface {
 	// Postpones reports whether those checkpoints become durable only with the job's next one. Rows may then still fail at
 	// the end of the upgrade; see [Records.WithheldRows].
 	Postpones() bool
+	// Postpone makes Postpones true.
+	Postpone()
 	// Advance makes the last committed checkpoint the one from which new tasks start.
 	Advance()
 }
@@ -62,7 +64,8 @@ func (r *Records) observe(j *job, in *describe.Input) {
 // committed, and the state of the rebuilt transforms deleted.
 func (r *Records) Upgrade(to Saver) error {
 	u, j := r.upgrade, newJob(to.Source())
-	if to.Postpones() {
+	isProvisional := to.Postpones() || r.AwaitingConsumers() != nil
+	if isProvisional {
 		j.keepsFailures = true
 		defer func() { r.withheldRows = j.remainingFailures() }()
 	}
@@ -74,6 +77,7 @@ func (r *Records) Upgrade(to Saver) error {
 	}
 	for _, in := range u.Corrected {
 		r.inputs[in].Pending = true
+		r.inputs[in].Loading = r.isDeferred(in)
 		r.inputs[in].Rewrite = u.Work(in).Rewrites
 		for _, tap := range in.Taps {
 			other[tap] = r.byTap[tap]
@@ -103,6 +107,12 @@ func (r *Records) Upgrade(to Saver) error {
 	err := r.fill(j, to, "rebuilding", func(j *job) error {
 		return to.Commit(func(n *model.Node) bool { return j.graph.Rebuilt[n] }, func(id uint64) ([]Snapshot, error) {
 			snapshots, err := r.snapshot(j, id)
+			if err == nil {
+				err = r.checkKeptRows()
+			}
+			if isProvisional && len(j.remainingFailures()) > 0 {
+				to.Postpone()
+			}
 			for tap, rec := range other {
 				other[tap], r.byTap[tap] = r.byTap[tap], rec
 			}
@@ -120,6 +130,10 @@ func (r *Records) Upgrade(to Saver) error {
 		if err != nil {
 			break
 		}
+		if r.isDeferred(in) {
+			err = r.dropProvisionalRows(in, other)
+			continue
+		}
 		to.Advance()
 		if err = r.correct(to, in, other); err != nil && !errors.Is(err, runners.ErrStopped) {
 			err = fmt.Errorf("correcting %s: %w", in.Node.Name, err)
@@ -129,6 +143,30 @@ func (r *Records) Upgrade(to Saver) error {
 		to.Advance()
 	}
 	return err
+}
+
+// A RefusalError rejects an edit because of the result of its rebuild.
+type RefusalError struct{ error }
+
+// checkKeptRows returns a [RefusalError] if the rebuild has changed the rows of an input that must keep them.
+func (r *Records) checkKeptRows() error {
+	for _, in := range r.upgrade.Adopted {
+		work := r.upgrade.Work(in)
+		if !work.MustKeepRows {
+			continue
+		}
+		var difference uint64
+		for _, tap := range in.Taps {
+			difference += r.byTap[tap].digest.Sum
+		}
+		for _, saved := range work.Saved.Taps {
+			difference -= saved.Sum
+		}
+		if difference != 0 {
+			return RefusalError{r.upgrade.RefuseChangedRows(in)}
+		}
+	}
+	return nil
 }
 
 // WithheldRows returns the rows that have failed in an upgrade whose checkpoints were postponed. The job must see their

@@ -106,7 +106,8 @@ func (s *Scheduler) isBackpressuredWhileSnapshotting(t *taskState) bool {
 // other tasks to process the checkpoint barrier, for capacity for asynchronous calls, or for side inputs (sides.go).
 // It also waits while the job is stopping (halt.go).
 func (s *Scheduler) mustWaitToRead(t *taskState) bool {
-	return t.stage.splits != nil && (t.load.asyncCallsAtCapacity || s.isReadingSuspended()) || t.barrier.processed && t.stage.tasksBeforeBarrier > 0 || s.isPausedForSideInputs(t)
+	return t.stage.splits != nil && (t.load.asyncCallsAtCapacity || s.isReadingSuspended() || s.isExcluded(t.stage)) ||
+		t.barrier.processed && t.stage.tasksBeforeBarrier > 0 || s.isPausedForSideInputs(t)
 }
 
 // updateAlignmentBufferCount records how many messages t has buffered for barrier alignment.

@@ -1,6 +1,10 @@
 package scheduler
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/plan"
+)
 
 // This file halts the tasks for the checkpoint with which a job stops. The next start repeats any work that follows
 // the checkpoint's barrier, so the tasks must do none:
@@ -89,4 +93,12 @@ func (s *Scheduler) isReadingSuspended() bool {
 	default:
 		return s.halt.begun
 	}
+}
+
+// ReadOnlyFrom suspends the sources other than those among the given stages. It must be called before Build.
+func (s *Scheduler) ReadOnlyFrom(stages []*plan.Stage) { s.readStages = stages }
+
+// isExcluded reports whether [Scheduler.ReadOnlyFrom] has suspended a stage.
+func (s *Scheduler) isExcluded(st *stage) bool {
+	return s.readStages != nil && st.splits != nil && !slices.Contains(s.readStages, st.Stage)
 }

@@ -53,6 +53,7 @@ type Scheduler struct {
 	sourceStoppedEarly        bool          // a source was stopped before its end
 	boundedSourceStoppedEarly bool          // a bounded source was stopped before its end
 	halt                      haltState
+	readStages                []*plan.Stage // see ReadOnlyFrom
 
 	now              model.Timestamp
 	scriptTargetTime model.Timestamp // the processing time that a test script has requested; reached one timer at a time

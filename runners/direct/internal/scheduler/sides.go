@@ -69,7 +69,7 @@ func (s *Scheduler) isPausedForSideInputs(t *taskState) bool {
 			continue
 		}
 		for _, st := range to.sideInputs.producerStages {
-			if slices.ContainsFunc(st.tasks, hasPendingInput) {
+			if !s.isExcluded(st) && slices.ContainsFunc(st.tasks, hasPendingInput) {
 				return true
 			}
 		}

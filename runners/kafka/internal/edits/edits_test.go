@@ -85,6 +85,10 @@ var otherEdits = []edit{
 	{name: "select another column in the only reader of a table's versions",
 		before: insert(countB + temporal),
 		after:  insert(countB + strings.Replace(temporal, "t.cents", "a.cents + t.cents", 1))},
+	{name: "swap the sides of a join, and edit one",
+		before: insert("SELECT x.n - y.n FROM " + largeOrders + " JOIN " + allOrders + " USING (shop)"),
+		after:  insert("SELECT x.n - y.n FROM " + allOrders + " JOIN " + strings.Replace(largeOrders, "9", "8", 1) + " USING (shop)")},
+	{name: "edit an aggregation beside rejected rows", before: collectsRejected("sum"), after: collectsRejected("max")},
 	{name: "count another stream", before: insert(countA), after: insert(countB)},
 	{name: "edit two similar branches",
 		before: insert(countA + " WHERE id > 1 UNION ALL " + countA + " WHERE id < 1"),
@@ -99,6 +103,11 @@ var otherEdits = []edit{
 }
 
 var withFunction = insert("SELECT sum(fee(cents)) FROM a", streamsql.Func("fee", func(cents int64) int64 { return cents }))
+
+func collectsRejected(aggregate string) program {
+	return sql("CREATE TABLE rejected WITH (connector = 'rejected-rows'); SET on_error = 'skip';" +
+		"INSERT INTO out SELECT 1 / " + aggregate + "(cents) FROM t GROUP BY shop; INSERT INTO other SELECT length(input) FROM rejected")
+}
 
 func joinsValues(table, id string) program {
 	return insert("SELECT cents FROM " + table + " JOIN (VALUES (" + id + ")) v(id) USING (id)")

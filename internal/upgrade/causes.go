@@ -178,7 +178,7 @@ func (s subject) wasFedByStream() bool {
 // hasOtherOrigins reports whether the input now comes from other transforms, and no digests can show whether the rows
 // are the same. An example is a sink that is moved from one windowed aggregation to another.
 func (s subject) hasOtherOrigins() bool {
-	hasComparableDigests := s.saved != nil && s.isVerifiable(s.in)
+	hasComparableDigests := s.saved != nil && (s.isVerifiable(s.in) || s.isComparedAfterRebuild())
 	return !hasComparableDigests && s.isRewired(s.in)
 }
 

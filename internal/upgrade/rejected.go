@@ -8,8 +8,7 @@ import "slices"
 
 // maySpare reports whether an input stays as it is although one of its origins is rebuilt; see [Work.MustKeepRows].
 func (u *planner) maySpare(stale staleInputs, in *Input, rebuilt *Node) bool {
-	readsRejected := slices.ContainsFunc(in.Edges, func(e Consumer) bool { return e.Node.CollectsRejected })
-	if !readsRejected || u.keepsPartial(in) || u.keepsRecord(in) || u.evidence.ChangedByRebuild == in {
+	if !in.readsRejected() || u.keepsPartial(in) || u.keepsRecord(in) || u.evidence.ChangedByRebuild == in {
 		return false
 	}
 	isUntapped := slices.ContainsFunc(in.Untapped, func(c *Collection) bool { return c.Producer == rebuilt })
@@ -20,4 +19,14 @@ func (u *planner) maySpare(stale staleInputs, in *Input, rebuilt *Node) bool {
 	// A rebuild of another origin may still remove these two obstacles.
 	why := u.obstacle(stale, in)
 	return why != nil && why.Reason != ReleasedRows && why.Reason != OriginStoresNoRows
+}
+
+func (in *Input) readsRejected() bool {
+	return slices.ContainsFunc(in.Edges, func(e Consumer) bool { return e.Node.CollectsRejected })
+}
+
+// isComparedAfterRebuild reports whether a reader of rejected rows has an origin that cannot be replayed, and must be rebuilt.
+func (s subject) isComparedAfterRebuild() bool {
+	mustRebuild := func(c *Collection) bool { return isTable(c) && s.hasVerdict(c.Producer, Refused) }
+	return s.in.readsRejected() && slices.ContainsFunc(s.in.Origins, mustRebuild)
 }

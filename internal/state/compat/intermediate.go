@@ -59,7 +59,7 @@ func (u *Upgrade) IntermediateManifest(f *RestorePlan, all totals.ByTransform, s
 		at := f.Progress(s).Stage
 		if i := slices.IndexFunc(stages, func(now checkpoint.Stage) bool { return now.Name == at.Name }); i >= 0 {
 			at.Watermark, at.Now, at.Tasks, at.Midway = stages[i].Watermark, stages[i].Now, nil, nil
-		} else if !engine.IsRedistributionOnly(s.Head) { // a reshuffle may have had the name of another
+		} else if !engine.IsRedistributionOnly(s.Head) && !u.forwardsCorrections(s.Head) { // the plan may have lowered the watermarks of these
 			continue
 		}
 		m.Stages = append(slices.DeleteFunc(m.Stages, func(old checkpoint.Stage) bool { return old.Name == at.Name }), at)

@@ -20,12 +20,20 @@ func (u *Upgrade) RestorePlan(now model.Timestamp) *RestorePlan {
 		f.Transforms[i].Partial = (*checkpoint.Partial)(outcome.Partial)
 	}
 	for s, at := range f.stageProgress {
-		if u.Decision.Outcomes[s.Head.ID].IsRebuilt && at.HighestWatermark() >= model.EndOfGlobalWindow { // the rows would be dropped as late
+		receivesRows := u.Decision.Outcomes[s.Head.ID].IsRebuilt || u.forwardsCorrections(s.Head)
+		if receivesRows && at.HighestWatermark() >= model.EndOfGlobalWindow { // the rows would be dropped as late
 			at.Stage = checkpoint.Stage{Name: at.Name, Watermark: model.MinTimestamp, Out: model.MinTimestamp, Now: at.Now}
 			f.stageProgress[s] = at
 		}
 	}
 	return f
+}
+
+// forwardsCorrections reports whether n is the helper of a corrected mirror.
+func (u *Upgrade) forwardsCorrections(n *model.Node) bool {
+	return n.Traits.ForwardsChanges && slices.ContainsFunc(u.Corrected, func(in *describe.Input) bool {
+		return slices.Contains(in.Edges, model.Consumer{Node: n})
+	})
 }
 
 // IntermediateManifest returns the transforms, stages and sources of a checkpoint in which only some transforms have run
@@ -51,7 +59,7 @@ func (u *Upgrade) IntermediateManifest(f *RestorePlan, all totals.ByTransform, s
 		at := f.Progress(s).Stage
 		if i := slices.IndexFunc(stages, func(now checkpoint.Stage) bool { return now.Name == at.Name }); i >= 0 {
 			at.Watermark, at.Now, at.Tasks, at.Midway = stages[i].Watermark, stages[i].Now, nil, nil
-		} else if !engine.IsRedistributionOnly(s.Head) { // a reshuffle may have had the name of another
+		} else if !engine.IsRedistributionOnly(s.Head) && !u.forwardsCorrections(s.Head) { // the plan may have lowered the watermarks of these
 			continue
 		}
 		m.Stages = append(slices.DeleteFunc(m.Stages, func(old checkpoint.Stage) bool { return old.Name == at.Name }), at)

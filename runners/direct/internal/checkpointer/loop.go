@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/control"
 	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -60,8 +61,12 @@ func (d *directorySaver) hasNewTailingSource() bool {
 // runCheckpointLoop completes the checkpoint in progress, if any. It then takes checkpoints until the done channel is
 // closed. When a stop is requested, it takes a final checkpoint and returns ErrStopped.
 func (d *directorySaver) runCheckpointLoop(done <-chan struct{}) error {
-	due := time.NewTimer(d.Every)
+	interval := func() time.Duration { return d.load.checkpointInterval(d.Every, d.Host.Now()) }
+	due := time.NewTimer(interval())
 	defer due.Stop()
+	if d.followsLoad && d.postponesUpgrade { // the corrections wait for this checkpoint
+		due.Reset(0)
+	}
 	err := d.completeCheckpoint(time.Now(), checkpointPurpose{}, done)
 	var pauseEnd time.Time // end of the minimum pause after the last checkpoint
 	// A stop takes priority over a due checkpoint.
@@ -81,17 +86,31 @@ func (d *directorySaver) runCheckpointLoop(done <-chan struct{}) error {
 		case <-due.C:
 			start := time.Now()
 			err = d.recordCheckpointResult(d.takeCheckpoint(checkpointPurpose{}, done))
+			if err == nil && d.load.needsNextAttempt() {
+				err = d.endLoad(done)
+			}
 			pauseEnd = time.Now().Add(d.MinPause)
-			due.Reset(max(d.Every-time.Since(start), d.MinPause, d.pauseWhilePostponed()))
+			due.Reset(max(interval()-time.Since(start), d.MinPause, d.failingRows.Pause(d.Host.Now())))
 		}
 	}
 	if err != nil {
 		return err
 	}
+	return d.stopWithCheckpoint(done)
+}
+
+// stopWithCheckpoint handles a request to stop. It returns nil if the job finishes first.
+func (d *directorySaver) stopWithCheckpoint(done <-chan struct{}) error {
 	before := d.latestManifest
-	if err := d.takeCheckpoint(checkpointPurpose{stop: true}, done); err != nil || d.latestManifest == before { // if no checkpoint was taken, the job finished first
+	err := d.takeCheckpoint(checkpointPurpose{stop: true}, done)
+	if failingrows.IsRowError(err) && d.load.isUnderWay() && !d.jobState.upgraded {
+		d.Log.Warn("stopping without a checkpoint, because a row fails while new sources load; the next start repeats the upgrade")
+		return runners.ErrStopped
+	}
+	if err != nil || d.latestManifest == before {
 		return err
 	}
+	d.jobState.CorrectsNext = d.load.needsNextAttempt()
 	return runners.ErrStopped
 }
 
@@ -197,7 +216,7 @@ func (d *directorySaver) awaitTaskSnapshots(x *scheduler.PendingCheckpoint, done
 
 // recordCheckpointResult records a checkpoint's result. It returns an error if the job must fail.
 func (d *directorySaver) recordCheckpointResult(err error) error {
-	if errors.Is(err, errPostponed) {
+	if errors.Is(err, failingrows.ErrPostponed) {
 		return nil
 	}
 	if err == runners.ErrStopped { // while waiting for the end of a transaction
@@ -211,7 +230,7 @@ func (d *directorySaver) recordCheckpointResult(err error) error {
 	case err == nil:
 	case errors.As(err, &p) && p.Permanent():
 		return err
-	case errors.As(err, new(rowError)):
+	case failingrows.IsRowError(err):
 		return err
 	case IsPermanent(err): // the next checkpoint would treat the lost output as committed
 		return err
@@ -304,6 +323,14 @@ func IsStopInProgress(err error) bool { return errors.As(err, new(stopInProgress
 
 // handleControlRequest executes q. It returns an error if the job must end.
 func (d *directorySaver) handleControlRequest(q controlRequest, done <-chan struct{}) error {
+	if q.Drain && d.load.endsAttempt {
+		d.load.drains = append(d.load.drains, q)
+		if !q.SkipBacklog {
+			return nil
+		}
+		d.load.isComplete = true
+		return d.endLoad(done)
+	}
 	if d.backlogReadDone != nil && q.Drain && q.SkipBacklog {
 		d.drainRequest.response <- controlResponse{err: errors.New("a later drain request ended the input before the backlog was fully read")}
 		d.drainRequest = nil

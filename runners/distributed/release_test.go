@@ -1,0 +1,72 @@
+package distributed_test
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/distributed"
+)
+
+// .ci/soak savepoints also compiles this file into the tests of the release, so it may use only their helpers.
+
+func TestASavepointOfAReleaseResumes(t *testing.T) {
+	const storyVariable = "MILLRACE_TEST_RELEASE_STORY"
+	if args := os.Getenv(storyVariable); args != "" {
+		t.Logf("saved to %s", runUntilSavepoint(t, strings.Split(args, "\n"), ""))
+		return
+	}
+	release := os.Getenv("MILLRACE_TEST_RELEASE")
+	if release == "" || os.Getenv("MILLRACE_TEST_FLINK") == "" {
+		t.Skip("enable with a Flink cluster and MILLRACE_TEST_RELEASE, this package's test binary of a release; .ci/soak savepoints does it")
+	}
+
+	onlyThisTest := "-test.run=^" + t.Name() + "$"
+	for name := range stories {
+		t.Run(name, func(t *testing.T) {
+			args := testWorkerArgs(name, t.TempDir(), time.Now().UTC())
+			old := exec.CommandContext(t.Context(), release, "-test.v", onlyThisTest)
+			old.Env = append(os.Environ(), storyVariable+"="+strings.Join(args, "\n"))
+			out, err := old.CombinedOutput()
+			path := regexp.MustCompile(`saved to (\S+)`).FindSubmatch(out)
+			if err != nil || path == nil {
+				t.Fatalf("the release has taken no savepoint: %v\n%s", err, out)
+			}
+			runUntilSavepoint(t, args, string(path[1]))
+		})
+	}
+}
+
+// runUntilSavepoint runs the story of [testWorkerArgs] past the present, checks all its results, and returns a savepoint.
+func runUntilSavepoint(t *testing.T, args []string, restore string) string {
+	folder, name := args[0], args[1]
+	began, err := time.Parse(time.RFC3339, args[2])
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := cluster{rest: os.Getenv("MILLRACE_TEST_FLINK")}
+	r := distributed.Runner{Name: "release-" + name, Endpoint: endpoint(t), Flink: c.rest, KeyGroups: 3, CheckpointEvery: time.Second, Savepoint: restore}
+	c.cancels(t, r.Name)
+	job, err := r.WithOption("parallelism", 2).Start(t.Context(), pipeline(name, folder, began))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	got := newResults(folder)
+	until := int(time.Since(began)/time.Second) + 2
+	waitFor(t, job, "all results until now", func() bool { return len(got.upTo(t, until)) >= 10*until })
+	path, err := job.StopWithSavepoint(t.Context(), "", false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := job.Wait(); !errors.Is(err, runners.ErrStopped) {
+		t.Errorf("the job ended with %v", err)
+	}
+	got.check(t, name, until)
+	return path
+}

@@ -9,6 +9,10 @@
 //   - airlines.go: delays by airline, using a side input;
 //   - routes.go: the ten worst routes, using retractions.
 //
+// To run it on Flink or Spark:
+//
+//	go run -tags cluster ./examples/flights -runner distributed -endpoint HOST:PORT
+//
 // The tests compare the results with an independent implementation in package expect.
 package main
 

@@ -3,7 +3,6 @@ package distributed
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -29,7 +28,9 @@ func PrismCapabilities() runners.Capabilities {
 }
 
 // SparkCapabilities returns the declaration of Apache Spark, which runs only bounded pipelines.
-func SparkCapabilities() runners.Capabilities { return runners.Capabilities{Runner: "Spark"} }
+func SparkCapabilities() runners.Capabilities {
+	return runners.Capabilities{Runner: "Spark", Supported: []runners.Capability{runners.SinkQuarantine}}
+}
 
 // Capabilities implements [runners.Runner]. It returns r.Declared, or Flink's declaration if that is not set. Savepoints
 // and live reports also need r.Flink.
@@ -53,6 +54,12 @@ func (r Runner) Submit(ctx context.Context, p *model.Pipeline) (runners.Job, err
 
 // checkNeeds compares the pipeline with the engine behind the job service, whose options must have been fetched.
 func (j *job) checkNeeds(p *model.Pipeline) error {
+	if j.isSpark {
+		if err := j.checkSpark(p); err != nil {
+			return err
+		}
+	}
+
 	r := j.runner
 	if !r.isDeclared() {
 		r.Declared = j.detectCapabilities()
@@ -66,10 +73,8 @@ func (j *job) detectCapabilities() runners.Capabilities {
 	if j.isFlink {
 		return FlinkCapabilities()
 	}
-	for name := range j.optionTypes {
-		if strings.HasPrefix(name, "spark_") {
-			return SparkCapabilities()
-		}
+	if j.isSpark {
+		return SparkCapabilities()
 	}
 
 	// Prism has no options of its own, so it cannot be distinguished from an unknown engine.

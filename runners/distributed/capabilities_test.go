@@ -18,14 +18,22 @@ func TestSparkIsDetectedAndRunsOnlyBoundedInput(t *testing.T) {
 
 	var unbounded model.Pipeline
 	transforms.Read(&unbounded, source.Sequence{Unbounded: true})
-	_, err := r.Run(t.Context(), &unbounded)
-	if err == nil || !strings.Contains(err.Error(), "Read: Spark runs only bounded pipelines") || service.submitted != nil {
-		t.Errorf("got the error %v and the submission %v", err, service.submitted)
+	for _, r := range []Runner{r, {Endpoint: service.address, Declared: FlinkCapabilities()}} {
+		_, err := r.Run(t.Context(), &unbounded)
+		if err == nil || !strings.Contains(err.Error(), "Read: Spark runs only bounded pipelines") || service.submitted != nil {
+			t.Errorf("got the error %v and the submission %v", err, service.submitted)
+		}
 	}
 
 	var bounded model.Pipeline
 	transforms.Read(&bounded, source.Sequence{To: 3})
 	if _, err := r.Run(t.Context(), &bounded); err != nil {
 		t.Error(err)
+	}
+	if streaming := service.submitted.GetPipelineOptions().AsMap()["beam:option:streaming:v1"]; streaming != false {
+		t.Errorf("the option streaming is %v", streaming)
+	}
+	if _, err := r.WithOption("streaming", true).Run(t.Context(), &bounded); err == nil || !strings.Contains(err.Error(), "only in batch mode") {
+		t.Errorf("with streaming=true, got the error %v", err)
 	}
 }

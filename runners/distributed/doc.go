@@ -1,4 +1,4 @@
-// Package distributed runs pipelines on a Beam portable runner, such as Apache Flink or Prism. The portable runner
+// Package distributed runs pipelines on a Beam portable runner, such as Flink, Spark or Prism. The portable runner
 // stores state, shuffles elements and recovers from failures. The program's own workers process the bundles, through
 // the Beam Fn API.
 //
@@ -17,5 +17,5 @@
 // and scripts.go for scripted test sources. keys.go encodes key groups. Besides elements, steps exchange load marks
 // (loadmarks.go) and resume blocks (restore.go). Runner.Start submits the pipeline, and job.go and health.go monitor it.
 // Workers run in the submitting process, in separately started processes (workers.go), or in processes
-// that the runner launches (launch.go).
+// that the runner launches (launch.go). spark.go introduces the differences on Spark.
 package distributed

@@ -34,6 +34,7 @@ type job struct {
 	workerBinaryPath string      // path of the worker binary to stage, or ""
 	optionTypes      optionTypes
 	isFlink          bool             // the runner is Flink
+	isSpark          bool             // the runner is Spark
 	flinkREST        *flinkClient     // Flink REST client, or nil
 	name             string           // job name on the runner
 	pipeline         *pipepb.Pipeline // as submitted
@@ -110,6 +111,7 @@ func (j *job) start(p *model.Pipeline) error {
 	}
 
 	common := transformPayload{Flink: j.isFlink, Unsaved: j.isFlink && !j.isRestorable(), Restored: j.runner.Savepoint != ""}
+	common.Spark = j.isSpark
 	common.Overflow = j.overflowMode()
 	if j.runner.AllowPartial != "" {
 		common.AllowPartial = lists.Map(strings.Split(j.runner.AllowPartial, ","), strings.TrimSpace)
@@ -123,6 +125,9 @@ func (j *job) start(p *model.Pipeline) error {
 		return err // the engine of an unreachable job service is unknown, so warnings about it would mislead
 	}
 	j.unmet.Warn(j.runner.Logger)
+	if j.isSpark {
+		j.warnOfSparkSettings()
+	}
 	return nil
 }
 

@@ -152,10 +152,10 @@ func (b *sinkWriterBundle) openShard(g int, shard *boundedShard) error {
 	return b.writeBlocks(shard.writer, buffered)
 }
 
-// sweepFailedAttempts removes what the writers of killed workers have left. All other output must be committed.
+// sweepFailedAttempts removes what the writers of killed workers and failed tasks have left. All other output must be committed.
 func (b *committerBundle) sweepFailedAttempts() {
 	sweeper, ok := b.node.Spec.(sink.Sweeper)
-	if !ok || b.payload.Overflow == neverOverflow {
+	if !ok || b.payload.Overflow == neverOverflow && !b.payload.Spark {
 		return
 	}
 	if _, err := sweeper.Sweep(b.bundle.Context(), b.payload.Owner); err != nil {

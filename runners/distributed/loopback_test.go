@@ -9,14 +9,23 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/distributed"
 	"github.com/millrace/millrace/transforms"
 )
 
 // The job service runs any program that is submitted, so other machines must not reach it.
 func TestTheTestClusterListensOnlyOnLoopback(t *testing.T) {
 	dir := os.Getenv("MILLRACE_TEST_FLINK_DIR")
-	if _, err := exec.LookPath("ss"); err != nil || dir == "" || os.Getenv("MILLRACE_TEST_FLINK_HOST") != "" {
-		t.Skip("enable with the ss command, and the variables that this prints: go run ./testing/services/flink up; .ci/soak flink does it")
+	if dir == "" || os.Getenv("MILLRACE_TEST_FLINK_HOST") != "" {
+		t.Skip("enable with the variables that this prints: go run ./testing/services/flink up; .ci/soak flink does it")
+	}
+	checkListensOnlyOnLoopback(t, distributed.Runner{Endpoint: endpoint(t), KeyGroups: 3}, dir)
+}
+
+// checkListensOnlyOnLoopback checks the sockets of the processes whose PID files are in dir.
+func checkListensOnlyOnLoopback(t *testing.T, r distributed.Runner, dir string) {
+	if _, err := exec.LookPath("ss"); err != nil {
+		t.Skip("enable by installing the ss command")
 	}
 
 	// Some servers exist only while a job runs.
@@ -31,7 +40,9 @@ func TestTheTestClusterListensOnlyOnLoopback(t *testing.T) {
 			sockets.add(line)
 		}
 	})
-	run(t, &p)
+	if _, err := r.Run(t.Context(), &p); err != nil {
+		t.Fatal(err)
+	}
 
 	embedded, _ := filepath.Glob(dir + "/pid")
 	components, _ := filepath.Glob(dir + "/*/pid")

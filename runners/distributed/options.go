@@ -26,7 +26,7 @@ const (
 // describes none.
 type optionTypes map[string]jobpb.PipelineOptionType_Enum
 
-// fetchRunnerOptions fetches the runner's pipeline options and detects Flink.
+// fetchRunnerOptions fetches the runner's pipeline options and detects Flink and Spark.
 func (j *job) fetchRunnerOptions() {
 	options, err := j.client.DescribePipelineOptions(j.ctx, &jobpb.DescribePipelineOptionsRequest{})
 	if err != nil { // not all runners implement DescribePipelineOptions
@@ -37,6 +37,8 @@ func (j *job) fetchRunnerOptions() {
 		j.optionTypes[o.GetName()] = o.GetType()
 		j.isFlink = j.isFlink || strings.Contains(o.GetName(), "flink")
 	}
+	_, hasSparkMaster := j.optionTypes["spark_master"]
+	j.isSpark = hasSparkMaster && !j.isFlink
 }
 
 // convertValue converts an option's value to the type that the runner expects. For example, a name such as 2024 is
@@ -134,6 +136,9 @@ func (j *job) pipelineOptions() (*structpb.Struct, error) {
 	} else if slices.ContainsFunc(j.plan.Plan.Stages, isSinkStage) {
 		// No checkpoint follows the commits at the end of the input, so a restart would repeat them with new output.
 		all[optionRetries] = 0
+	}
+	if j.isSpark {
+		addSparkOptions(all)
 	}
 	if r.Savepoint != "" {
 		all["savepoint_path"] = r.Savepoint

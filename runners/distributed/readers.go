@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -24,6 +25,8 @@ type splitReaderCache struct {
 	mu          sync.Mutex
 	idleReaders map[string]*multiSplitReader // idle readers, keyed by the encoding of their remaining splits
 	readerCount int
+	// waitsForInput makes a read wait for a source that pauses, instead of returning a residual.
+	waitsForInput bool
 }
 
 func newSplitReaderCache(w *worker, p transformPayload, id string, outs outputCollections) *splitReaderCache {
@@ -122,7 +125,10 @@ func (s *splitReaderCache) pollWithinBudget(r *bundleContext, t *multiSplitReade
 		if err := r.sendBlocks(s.w.job, s.outs, t.TakeOutputBlocks()); err != nil {
 			return status, err
 		}
-		if status.Done || status.ResumeAfter > 0 || time.Since(start) > timeBudget || r.SentBytes() > sent {
+		if s.waitsForInput && !status.Done && status.ResumeAfter > 0 && ctxtime.Sleep(r.Context(), status.ResumeAfter) {
+			continue
+		}
+		if status.Done || status.ResumeAfter > 0 || time.Since(start) > timeBudget || r.SentBytes() > sent || r.Context().Err() != nil {
 			return status, r.Context().Err()
 		}
 	}

@@ -184,12 +184,27 @@ func (w *worker) newStep(d *fnapi.Descriptor, id string, t *pipepb.PTransform) (
 	if err := p.Settings.checkWorker(w.job.Plan.Pipeline); err != nil {
 		return nil, err
 	}
+
+	s, err := w.newParDoStep(f.GetDoFn().GetUrn(), p, id, t)
+	if err == nil && p.Spark && len(f.GetStateSpecs()) > 0 {
+		s = newSparkInput(w, s, id, t.GetOutputs())
+	}
+	return s, err
+}
+
+func (w *worker) newParDoStep(doFnURN string, p transformPayload, id string, t *pipepb.PTransform) (step, error) {
 	outs := outputCollections(t.GetOutputs())
-	switch doFnURN := f.GetDoFn().GetUrn(); doFnURN {
+	switch doFnURN {
 	case urnKeyGroupInit:
 		return &keyGroupInitStep{w, outs, p.Restored}, nil
 	case urnSource:
 		return newBoundedReadStep(w, p, id, t)
+	case urnAssignSplits:
+		return splitAssignerStep{p.Stage, outs}, nil
+	case urnReadWholeSplit:
+		return newWholeSplitReadStep(w, p, id, outs), nil
+	case urnCheckAttempts: // its sparkInput does the check
+		return flattenStep{}, nil
 	case urnKeepAlive:
 		return newKeepAliveStep(w, id, t), nil
 	case urnSplitEnumerator:

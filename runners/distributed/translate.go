@@ -45,6 +45,8 @@ type transformPayload struct {
 	// Flink waits for processing-time timers but no longer fires them, so they must be cleared. Second, Flink fires an
 	// event-time timer only when the watermark is one millisecond past the timer.
 	Flink bool `json:"flink,omitempty"`
+	// Spark is set if the runner is Spark; see spark.go.
+	Spark bool `json:"spark,omitempty"`
 	// Unsaved is set if the runner takes no checkpoints and restarts a failed job from scratch. Stage state can then
 	// stay in the workers' memory.
 	Unsaved bool `json:"unsaved,omitempty"`
@@ -135,6 +137,8 @@ func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ti
 	for _, s := range job.Plan.Stages {
 		switch {
 		case isScriptedSource(job, s.ID):
+		case s.Head.Class == model.Source && common.Spark:
+			t.addSparkSource(s.ID)
 		case s.Head.Class == model.Source && s.Head.Spec.(engine.SourceSpec).Bounded():
 			t.addBoundedSource(s.ID)
 		case s.Head.Class == model.Source:
@@ -211,6 +215,7 @@ func (t *translator) addCollection(id, coder string, bounded bool) string {
 
 func (t *translator) addParDo(id, urn string, p transformPayload, in string, outs map[string]string, change func(*pipepb.ParDoPayload)) {
 	p.Plan, p.Flink, p.Unsaved = t.commonPayload.Plan, t.commonPayload.Flink, t.commonPayload.Unsaved
+	p.Spark = t.commonPayload.Spark
 	p.Restored = t.commonPayload.Restored
 	p.Submission = t.commonPayload.Submission
 	p.Settings = t.commonPayload.Settings
@@ -251,6 +256,9 @@ func (t *translator) addOutputCollections(stage int) map[string]string {
 			input := cmp.Or(t.loads.relayOf(tail.To, feed), name)
 			t.collectionsByStageInput[input] = append(t.collectionsByStageInput[input], outs[name])
 		}
+	}
+	if len(outs) == 0 && t.commonPayload.Spark {
+		outs["out"] = t.addAttemptCheck(stage)
 	}
 	return outs
 }

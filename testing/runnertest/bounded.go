@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -147,6 +148,19 @@ func failureEndsABoundedJob(t *trial) {
 	out := write(sum(failIf(t.read(boundedFeed("a=1", "b=2")), func(r row) bool { return r.Key == "b" })))
 	t.wantFailure(errInjected.Error())
 	t.wantRows(out, "")
+}
+
+// A runner need not retry a task of a bounded job. If it does, the first attempt must have no effect.
+func failedTaskIsRetriedOrEndsTheJob(t *trial) {
+	var failed atomic.Bool
+	table := transforms.Table(t.read(boundedFeed("a=1 b=2 c=3", "a=4", "b=5")))
+	out := write(sum(failIf(table, func(r row) bool { return r.Value == 5 && !failed.Swap(true) })))
+	switch _, err := t.start().Wait(); {
+	case err == nil:
+		t.wantRows(out, "a=4 b=5 c=3")
+	case !strings.Contains(err.Error(), errInjected.Error()):
+		t.Errorf("the job ended with %v, want success or %q", err, errInjected)
+	}
 }
 
 func filesAreWrittenOnce(t *trial) {

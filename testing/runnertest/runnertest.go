@@ -67,6 +67,7 @@ var allScenarios = []scenario{
 	{"", "corrected row", correctedRowDoesNotFail, nil},
 	{"", "uncorrected row", uncorrectedRowFails, nil},
 	{"", "failed function", failureEndsABoundedJob, nil},
+	{"", "failed task", failedTaskIsRetriedOrEndsTheJob, nil},
 	{"", "files", filesAreWrittenOnce, nil},
 	{"", "counts and user metrics", finalReportHasCounts, nil},
 	{runners.UnboundedInput, "windows and late rows", windowsFireWhileTheJobRuns, nil},

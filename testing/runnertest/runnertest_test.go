@@ -67,6 +67,20 @@ func TestFlink(t *testing.T) {
 	}})
 }
 
+func TestSpark(t *testing.T) {
+	endpoint := os.Getenv("MILLRACE_TEST_SPARK")
+	if endpoint == "" {
+		t.Skip("enable with the variables that this prints: go run ./testing/services/spark up; .ci/soak spark does it")
+	}
+	runnertest.Check(t, runnertest.Config{Open: func(t *testing.T, s runnertest.Setup) runners.Runner {
+		r := distributed.Runner{Endpoint: endpoint, Declared: distributed.SparkCapabilities(), KeyGroups: 3, Logger: s.Logger}
+		if s.QuarantineAfter > 0 {
+			r.QuarantineDir = t.TempDir()
+		}
+		return r
+	}})
+}
+
 // A misdeclared runner is the Kafka runner with a declaration that it does not follow.
 type misdeclared struct{ runners.Runner }
 

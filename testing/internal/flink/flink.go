@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/millrace/millrace/testing/internal/jvm"
 )
@@ -24,9 +23,6 @@ var pom string
 // DefaultVersion is the newest version of Flink for which Beam has a runner.
 const DefaultVersion = "2.1.3"
 
-// beamVersion is the version of the job service.
-const beamVersion = "2.77.0"
-
 // fetchJars returns the directory with the jars of a Flink version and of Beam's runner for it.
 func fetchJars(version string) (string, error) {
 	version = cmp.Or(version, DefaultVersion)
@@ -34,8 +30,8 @@ func fetchJars(version string) (string, error) {
 	if len(parts) != 3 {
 		return "", fmt.Errorf("the Flink version %q must have three parts, as in %s", version, DefaultVersion)
 	}
-	filled := strings.NewReplacer("${flink}", version, "${flink.minor}", parts[0]+"."+parts[1], "${beam}", beamVersion).Replace(pom)
-	return jvm.DownloadJars("flink-"+version+"-beam-"+beamVersion, []byte(filled))
+	filled := strings.NewReplacer("${flink}", version, "${flink.minor}", parts[0]+"."+parts[1], "${beam}", jvm.BeamVersion).Replace(pom)
+	return jvm.DownloadJars("flink-"+version+"-beam-"+jvm.BeamVersion, []byte(filled))
 }
 
 // A Local is a single-process Flink embedded in the job service. Its log is in Dir.
@@ -45,9 +41,7 @@ type Local struct {
 	Version string // Flink version; empty means DefaultVersion
 }
 
-func (l Local) service() jvm.Service {
-	return jvm.Service{Name: "Flink", Dir: l.Dir, Mark: "--artifacts-dir=" + l.Dir, Ready: "JobService started", Limit: time.Minute}
-}
+func (l Local) service() jvm.Service { return jvm.JobService("Flink", l.Dir) }
 
 // FetchDefaultJars downloads the jars that Up needs, unless they are cached.
 func FetchDefaultJars() error {
@@ -87,17 +81,13 @@ func (l Local) Down() error { return l.service().Down() }
 
 // jobServerArgs returns the job service's main class and arguments, except for the artifacts directory.
 func jobServerArgs(port int, flink string) []string {
-	return []string{"org.apache.beam.runners.flink.FlinkJobServerDriver", "--job-host=localhost", fmt.Sprint("--job-port=", port),
-		"--artifact-port=0", "--expansion-port=-1", "--flink-master=" + flink}
+	return append(jvm.JobServiceArgs("org.apache.beam.runners.flink.FlinkJobServerDriver", port), "--flink-master="+flink)
 }
 
 // JVMOptions returns the JVM options that every Flink process needs.
 func JVMOptions() []string {
 	args := []string{"-Dorg.slf4j.simpleLogger.defaultLogLevel=info", "-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"}
-	for open := range strings.FieldsSeq(addOpensPackages) { // Flink uses reflection on these packages
-		args = append(args, "--add-opens=java.base/"+open+"=ALL-UNNAMED")
-	}
-	return args
+	return append(args, jvm.OpenPackages(addOpensPackages)...) // Flink uses reflection on these packages
 }
 
 const addOpensPackages = `java.lang java.util java.util.concurrent java.util.concurrent.atomic java.util.concurrent.locks java.net java.io java.nio

@@ -57,31 +57,59 @@ func TestLikelyMisreadingsAreLogged(t *testing.T) {
 	}
 }
 
-func TestAResumedSinkWarnsOfAnotherHeader(t *testing.T) {
+// commitOneRow writes a row as a new process of a job with state.
+func commitOneRow[T any](t *testing.T, path string, opts csvio.WriteOptions, resumed bool, row T) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+	s := csvio.Sink[T](path, opts)
+	shard := sink.Shard{Of: 1, Resumed: resumed, Owner: "0123456789abcdef"}
+	w, err := s.Open(t.Context(), shard)
+	must(err)
+	must(w.Write(t.Context(), &row, &model.Meta{}))
+	data, err := w.Prepare(t.Context())
+	must(err)
+	must(w.Close())
+	must(s.Commit(t.Context(), []sink.Committable{{Shard: shard, Data: data}}))
+}
+
+func TestAResumedSinkWarnsOfAnotherHeader(t *testing.T) {
 	log := logtest.Capture(t)
 	for _, suffix := range []string{".csv", ".csv.gz", ".csv.zst"} {
 		path := filepath.Join(t.TempDir(), "out")
 		commit := func(resumed bool, changeColumn string) {
-			s := csvio.Sink[reviewed](path, csvio.WriteOptions{Suffix: suffix, ChangeColumn: changeColumn})
-			shard := sink.Shard{Of: 1, Resumed: resumed, Owner: "0123456789abcdef"}
-			w, err := s.Open(t.Context(), shard)
-			must(err)
-			must(w.Write(t.Context(), &reviewed{}, &model.Meta{}))
-			data, err := w.Prepare(t.Context())
-			must(err)
-			must(w.Close())
-			must(s.Commit(t.Context(), []sink.Committable{{Shard: shard, Data: data}}))
+			commitOneRow(t, path, csvio.WriteOptions{Suffix: suffix, ChangeColumn: changeColumn}, resumed, reviewed{})
 		}
 		commit(false, "a")
 		commit(true, "b")
 		log.Want("header=b,s,f,d,u")
 		commit(true, "b")
 		log.Want("")
+	}
+}
+
+func TestAResumedSinkWithoutAHeaderCountsColumns(t *testing.T) {
+	log := logtest.Capture(t)
+	for _, opts := range []csvio.WriteOptions{{}, {Spreadsheet: true}, {Suffix: ".csv.gz", ChangeColumn: "change"}} {
+		opts.NoHeader = true
+		path := filepath.Join(t.TempDir(), "out")
+		row := struct{ A, B string }{A: "a,,\"\n"}
+		commitOneRow(t, path, opts, false, row)
+		commitOneRow(t, path, opts, true, row)
+		log.Want("INFO")
+		commitOneRow(t, path, opts, true, struct{ A, B, C string }{})
+		log.Want("number of columns")
+	}
+}
+
+func TestOverwritingInAJobWithStateIsLogged(t *testing.T) {
+	log := logtest.Capture(t)
+	path := filepath.Join(t.TempDir(), "out")
+	for _, line := range []string{"", "overwrites the existing output"} {
+		commitOneRow(t, path, csvio.WriteOptions{Overwrite: true}, false, reviewed{})
+		log.Want(line)
 	}
 }

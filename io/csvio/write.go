@@ -77,6 +77,10 @@ func planOutput(row reflect.Type, path string, opts WriteOptions) (out *filesink
 	}
 	if opts.NoHeader {
 		out.Format += ", no header"
+		out.HasOtherColumns = func(start []byte) bool {
+			cells, isComplete := countWrittenCells(start, comma)
+			return isComplete && cells != len(names)
+		}
 	} else {
 		out.Header = encodeHeader(names, comma, opts.Spreadsheet)
 	}
@@ -87,6 +91,23 @@ func planOutput(row reflect.Type, path string, opts WriteOptions) (out *filesink
 	return out, func(variable reflect.Value) *recordEncoder {
 		return newRecordEncoder(s, variable, comma, opts.Spreadsheet)
 	}
+}
+
+// countWrittenCells counts the cells of the first record of a sink's file, in which all quotes occur in pairs.
+func countWrittenCells(start []byte, comma byte) (cells int, isComplete bool) {
+	isQuoted := false
+	for _, c := range start {
+		switch {
+		case c == '"':
+			isQuoted = !isQuoted
+		case isQuoted:
+		case c == comma:
+			cells++
+		case c == '\n':
+			return cells + 1, true
+		}
+	}
+	return cells, false
 }
 
 func encodeHeader(names []string, comma byte, spreadsheet bool) []byte {

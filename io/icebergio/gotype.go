@@ -195,7 +195,7 @@ func primitiveOf(t reflect.Type, path string, tag fieldTag) (iceberg.Type, encod
 			return time.Date(year, month, day, 0, 0, 0, 0, time.UTC).Unix() / 86400
 		}), nil
 	case isTime:
-		return types.TimestampTz, timeEncoder(t, path, microsecondsWithWarning(path)), nil
+		return types.TimestampTz, timeEncoder(t, path, loggingUnixMicro(path)), nil
 	case tag.scale >= 0:
 		return iceberg.DecimalTypeOf(18, tag.scale), encodeNumber[int64], nil
 	case k == reflect.String:
@@ -257,14 +257,15 @@ func timeEncoder(typ reflect.Type, path string, count func(time.Time) int64) enc
 	}
 }
 
-// microsecondsWithWarning returns [time.Time.UnixMicro], with a warning for the first time that it truncates.
-func microsecondsWithWarning(field string) func(time.Time) int64 {
-	warn := sync.OnceFunc(func() {
-		slog.Warn("icebergio: a time is truncated to microseconds", "field", field, "to do", "store the nanoseconds in an int64 field, or apply Truncate(time.Microsecond) to confirm it")
+// loggingUnixMicro returns [time.Time.UnixMicro], and logs the first time that it truncates. It does not warn, because
+// ordinary results of [time.Now] have nanoseconds.
+func loggingUnixMicro(field string) func(time.Time) int64 {
+	logOnce := sync.OnceFunc(func() {
+		slog.Info("icebergio: a time is truncated to microseconds", "field", field, "to do", "store the nanoseconds in an int64 field, or apply Truncate(time.Microsecond) to confirm it")
 	})
 	return func(t time.Time) int64 {
 		if t.Nanosecond()%1e3 != 0 {
-			warn()
+			logOnce()
 		}
 		return t.UnixMicro()
 	}

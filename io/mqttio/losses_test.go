@@ -48,3 +48,21 @@ func TestAStalledInboxIsLogged(t *testing.T) {
 		log.Want(warning)
 	}
 }
+
+func TestOtherFiltersOfASessionAreLoggedOnce(t *testing.T) {
+	log := logtest.Capture(t)
+	ctx := t.Context()
+	w := newFilterWatch(Options{Topics: []string{"a/+", "b/#", "new"}}, new(lossWarnings), []string{"new"})
+	if n := testing.AllocsPerRun(100, func() { w.observe(ctx, "a/1") }); n > 0 {
+		t.Errorf("a message takes %v allocations", n)
+	}
+	newFilterWatch(Options{Topics: []string{"$queue/c"}}, w.warned, nil).observe(ctx, "c")
+	log.Want("")
+
+	w.logSilentFilters(ctx)
+	w.logSilentFilters(ctx)
+	log.Want("filters=[b/#]")
+	w.observe(ctx, "a")
+	w.observe(ctx, "c")
+	log.Want("topic=a")
+}

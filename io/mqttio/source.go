@@ -124,6 +124,10 @@ func (o Options) runSession(ctx context.Context, in *subscriber, connected func(
 		in.setFilters(o, nil, nil)
 		ctxlog.FromContext(ctx).Warn("the MQTT broker started a new session; unless this is the job's first start, queued messages were lost", "client", o.ClientID)
 	}
+	filters := newFilterWatch(o, &in.warned, in.missingFilters(o))
+	silence := time.AfterFunc(resubscribeAfter, func() { filters.logSilentFilters(ctx) })
+	defer silence.Stop()
+
 	// Subscribe in the background. Before acknowledging the subscription, the broker may send more queued messages than
 	// the channel holds, so they must be consumed concurrently.
 	subscribed := make(chan bool, 1)
@@ -159,6 +163,7 @@ func (o Options) runSession(ctx context.Context, in *subscriber, connected func(
 				continue
 			}
 			losses.observe(ctx, m.Topic(), m.Qos())
+			filters.observe(ctx, m.Topic())
 			next := message.Message{Topic: m.Topic(), Data: m.Payload()}
 			if o.ID != nil {
 				if next.ID = o.ID(next); next.ID == "" {

@@ -145,23 +145,25 @@ func (l *deliveryLog) doubtfulFilters() []string {
 
 // matchesFilter reports whether a subscription to a filter delivers the messages of a topic.
 func matchesFilter(filter, topic string) bool {
-	levels := strings.Split(filter, "/")
-	if levels[0] == "$share" && len(levels) > 2 {
-		levels = levels[2:]
+	if shared, isShared := strings.CutPrefix(filter, "$share/"); isShared && strings.Contains(shared, "/") {
+		_, filter, _ = strings.Cut(shared, "/")
 	}
-	if strings.HasPrefix(topic, "$") && (levels[0] == "#" || levels[0] == "+") {
+	if strings.HasPrefix(topic, "$") && !strings.HasPrefix(filter, "$") {
 		return false
 	}
-	names := strings.Split(topic, "/")
-	for i, level := range levels {
+	hasLevel := true
+	for level := range strings.SplitSeq(filter, "/") {
 		if level == "#" {
 			return true
 		}
-		if i == len(names) || level != "+" && level != names[i] {
+		name, rest, hasNext := strings.Cut(topic, "/")
+		if !hasLevel || level != "+" && level != name {
 			return false
 		}
+		topic = rest
+		hasLevel = hasNext
 	}
-	return len(levels) == len(names)
+	return !hasLevel
 }
 
 type reader struct {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 )
 
@@ -30,6 +31,7 @@ func (o *outbox[T]) deliverAccepted(ctx context.Context, key string, batch []T) 
 	if q.Scope == rejection.NoRows { // finding the element would deliver the others
 		return fmt.Errorf("the destination rejects a row of a batch of %d: %w; %s", len(batch), err, q.Remedy())
 	}
+	ctxlog.FromContext(ctx).Info("delivering the elements of a rejected batch singly, under new keys; if the job is killed meanwhile, they can be duplicated", "key", key)
 	return o.deliverSingly(ctx, batch, keyOf)
 }
 

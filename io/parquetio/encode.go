@@ -320,7 +320,7 @@ func timeAppender(s *typeShape) (parquet.Node, valueAppender) {
 	case unit == time.Nanosecond:
 		n, count = parquet.Timestamp(parquet.Nanosecond), time.Time.UnixNano
 	case s.unit == 0:
-		count = microsecondsWithWarning(s.path)
+		count = loggingUnixMicro(s.path)
 	}
 	return n, func(dst []byte, p unsafe.Pointer) ([]byte, error) {
 		var t time.Time
@@ -339,14 +339,15 @@ func timeAppender(s *typeShape) (parquet.Node, valueAppender) {
 	}
 }
 
-// microsecondsWithWarning returns [time.Time.UnixMicro], with a warning for the first time that it truncates.
-func microsecondsWithWarning(field string) func(time.Time) int64 {
-	warn := sync.OnceFunc(func() {
-		slog.Warn("parquetio: a time is truncated to microseconds", "field", field, "to do", "add the tag option unit=ns, or unit=us to confirm it")
+// loggingUnixMicro returns [time.Time.UnixMicro], and logs the first time that it truncates. It does not warn, because
+// ordinary results of [time.Now] have nanoseconds.
+func loggingUnixMicro(field string) func(time.Time) int64 {
+	logOnce := sync.OnceFunc(func() {
+		slog.Info("parquetio: a time is truncated to microseconds", "field", field, "to do", "add the tag option unit=ns, or unit=us to confirm it")
 	})
 	return func(t time.Time) int64 {
 		if t.Nanosecond()%1e3 != 0 {
-			warn()
+			logOnce()
 		}
 		return t.UnixMicro()
 	}

@@ -43,7 +43,7 @@ func TestLostDigitsAndIcebergFilesAreLogged(t *testing.T) {
 	}
 }
 
-func TestWritingNanosecondsWarnsUnlessTheUnitIsDeclared(t *testing.T) {
+func TestWritingNanosecondsIsLoggedUnlessTheUnitIsDeclared(t *testing.T) {
 	type row struct {
 		Fine, Round time.Time
 		Declared    time.Time `parquet:"declared,unit=us"`

@@ -84,6 +84,7 @@ func (s *session[T]) run(ctx context.Context, p position) error {
 	if err := s.checkPosition(ctx, db, &p); err != nil {
 		return err
 	}
+	s.warnOfKeyTexts(ctx, s.table.key, p)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.pollSlotStatus(ctx, db) })
 	g.Go(func() (err error) {

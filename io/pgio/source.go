@@ -28,6 +28,8 @@ type capture struct {
 	followsServer bool
 	// storesRows is set if the changes feed upserts, which can compare a new snapshot with its state; see reread.go.
 	storesRows bool
+	// shardsByKeyHash is set if Change.KeyHash selects the state shard of a row.
+	shardsByKeyHash bool
 	// sharedRowType is the row type of a table of a shared slot, whose rows are decoded into interface values. It is nil
 	// for other captures.
 	sharedRowType reflect.Type

@@ -49,6 +49,7 @@ func readForUpserts[K comparable, T any](p *model.Pipeline, c *capture, key func
 func newUpsertSource[K comparable, T any](c *capture, key func(T) K) *cdcSource[T] {
 	c.PartialUpdates = true
 	c.storesRows = true
+	c.shardsByKeyHash = true
 	src := &cdcSource[T]{capture: c, hashGoKey: goKeyHasher(key)}
 	if key == nil {
 		src.configErr = errors.Join(src.configErr, errors.New("pgio: the key function is nil"))

@@ -102,6 +102,8 @@ type database[T any] struct {
 	traits atomic.Pointer[serverTraits]
 	// lastCommit is nil before the first commit of this process, and after its loss has been reported.
 	lastCommit atomic.Pointer[acknowledgedCommit]
+	// firstOpen distinguishes a new process from a restart within one, which keeps lastCommit.
+	firstOpen sync.Once
 
 	mu sync.Mutex
 	// lastCleanup is when old tokens were last removed. It is only an optimization.
@@ -177,6 +179,7 @@ func (d *database[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T
 	if err := d.checkTable(ctx); err != nil {
 		return nil, d.wrap(err)
 	}
+	d.firstOpen.Do(func() { logUncheckedCommits(ctx, d.name, shard) })
 	d.useSingleTransaction.Store(shard.Owner == "")
 	w := &writer[T]{Writer: d.codec.Writer(), sink: d}
 	if d.mirror == nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/io/internal/logtest"
+	"github.com/millrace/millrace/model/sink"
 )
 
 func TestACommitThatTheDatabaseLostIsLogged(t *testing.T) {
@@ -26,4 +27,17 @@ func TestACommitThatTheDatabaseLostIsLogged(t *testing.T) {
 	commit("c")
 	commit("d")
 	log.Want("has lost a commit")
+}
+
+func TestANewProcessLogsThatEarlierCommitsAreNotChecked(t *testing.T) {
+	log := logtest.Capture(t)
+	for startsResumed, line := range map[bool]string{false: "", true: "are not checked"} {
+		s := Sink(open(t, &fakeDatabase{versions: mysqlAnswers}), "lines", func(context.Context, *sql.Tx, []string) error { return nil }, WriteOptions{})
+		for _, resumed := range []bool{startsResumed, true} {
+			if _, err := s.Open(t.Context(), sink.Shard{Of: 1, Resumed: resumed}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		log.Want(line)
+	}
 }

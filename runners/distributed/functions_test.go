@@ -190,3 +190,14 @@ func TestSchemasComeFromTheNewestRecordOfASavepoint(t *testing.T) {
 		t.Errorf("a launched worker got %v, %v", got, err)
 	}
 }
+
+func TestARestoreLogsTheEditsThatAreNotDetected(t *testing.T) {
+	for savepoint, lines := range map[string]int{"": 0, "file:/savepoint": 1} {
+		var log bytes.Buffer
+		r := Runner{Savepoint: savepoint, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+		r.logUndetectedEdits()
+		if strings.Count(log.String(), "may not detect") != lines {
+			t.Errorf("with the savepoint %q, the log has:\n%s", savepoint, &log)
+		}
+	}
+}

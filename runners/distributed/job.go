@@ -123,6 +123,7 @@ func (j *job) start(p *model.Pipeline) error {
 		return err // the engine of an unreachable job service is unknown, so warnings about it would mislead
 	}
 	j.unmet.Warn(j.runner.Logger)
+	j.runner.logUndetectedEdits()
 	return nil
 }
 

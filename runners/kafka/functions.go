@@ -36,6 +36,9 @@ func (j *job) rejectChangedFunctions(ctx context.Context, a *application) error 
 		return keygroup.MarkPermanent(err)
 	}
 	j.reportUnverified(diff)
+	if len(all) > 1 && all[len(all)-2].Program == a.program && len(digests.Tables(a.blocks)) > 0 {
+		j.Logger.Info("the program is unchanged, so its tables are not replayed; if a function reads an environment variable or a file that now differs, declare that with model.Revision")
+	}
 	return nil
 }
 

@@ -140,6 +140,17 @@ func TestAFunctionThatReadsTheClockDoesNotPreventARestart(t *testing.T) {
 	w.updatesRows(80, to, nil)
 }
 
+func TestAnUnchangedProgramLogsThatItIsNotChecked(t *testing.T) {
+	w, to := newKafkaTestEnv(t), mirror{new(ledger)}
+	w.deploy("first", to, plus(func() int64 { return 1 }))
+	for start := range int64(2) {
+		log := w.updatesRows(20*(start+1), to, nil)
+		if strings.Contains(log, "environment variable") != (start > 0) {
+			t.Errorf("start %d has logged:\n%s", start, log)
+		}
+	}
+}
+
 func TestOtherValuesOfASinkOnlyCauseAWarning(t *testing.T) {
 	type stamped struct{ Key, At int64 }
 	writeLog := func(w *kafkaTestEnv, c model.PCollection[string]) { transforms.Write(c, w.ledger, model.Name("other")) }

@@ -12,14 +12,33 @@ import (
 	"github.com/millrace/millrace/io/compression"
 )
 
-// warnOfChangedHeader compares the header with that of the latest file of a resumed job. Describe omits the columns,
+// maxFirstRowBytes limits the data for [Files.HasOtherColumns].
+const maxFirstRowBytes = 1 << 20
+
+// warnOfChangedColumns compares the columns with those of the latest file of a resumed job. Describe omits the columns,
 // because changing them is a valid edit.
-func (s *Files) warnOfChangedHeader(ctx context.Context, names *fileNaming) {
+func (s *Files) warnOfChangedColumns(ctx context.Context, names *fileNaming) {
 	latest := s.parts.takeLatestFile()
-	if latest == "" || len(s.Header) == 0 {
+	switch {
+	case latest == "":
+	case s.HasOtherColumns != nil:
+		s.compareFirstRow(ctx, names, latest)
+	case len(s.Header) > 0:
+		s.compareHeader(ctx, names, latest)
+	}
+}
+
+func (s *Files) compareFirstRow(ctx context.Context, names *fileNaming, latest string) {
+	log := ctxlog.FromContext(ctx).With("earlier file", names.path(latest))
+	start, err := readStart(ctx, names.dest, latest, s.compression(), maxFirstRowBytes)
+	if err == nil && s.HasOtherColumns(start) {
+		log.Warn("the number of columns of a sink has changed, and its files have no header that shows it", "to do", "write to another path")
 		return
 	}
+	log.Info("the files of a sink have no header, so reordered or replaced columns are not detected")
+}
 
+func (s *Files) compareHeader(ctx context.Context, names *fileNaming, latest string) {
 	// An error is ignored, because consumers may remove the files.
 	start, err := readStart(ctx, names.dest, latest, s.compression(), len(s.Header))
 	if err == nil && !bytes.Equal(start, s.Header) {

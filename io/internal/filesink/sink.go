@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/internal/buckets"
 	"github.com/millrace/millrace/io/internal/stored"
@@ -57,6 +58,8 @@ type Files struct {
 	Format string
 	// Header is written at the start of each file.
 	Header []byte
+	// HasOtherColumns, if not nil, reports whether the start of a file without column names has another number of columns.
+	HasOtherColumns func(start []byte) bool
 	// Begin, if not nil, starts each file and returns the Body that writes it; Header must then be nil. It is called
 	// concurrently.
 	Begin func(file io.Writer) (Body, error)
@@ -276,11 +279,16 @@ func (s *Files) openShards(ctx context.Context, shard sink.Shard) (w shardSet, e
 		w.shardWriters = append(w.shardWriters, f)
 	}
 	if shard.Resumed {
-		s.warnOfChangedHeader(ctx, names)
+		s.warnOfChangedColumns(ctx, names)
 		return w, nil
 	}
 	if w.replacedFiles, err = s.existingOutput(ctx, names); shard.Index > 0 {
 		w.replacedFiles = nil // only the first writer removes existing output
+	}
+
+	// In a job with state, the files may be the sink's own, from before it was renamed.
+	if len(w.replacedFiles) > 0 && shard.Owner != "" {
+		ctxlog.FromContext(ctx).Info("a new sink overwrites the existing output at its first commit", "files", len(w.replacedFiles), "example", names.path(string(w.replacedFiles[0].Name)))
 	}
 	return w, err
 }

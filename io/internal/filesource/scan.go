@@ -296,7 +296,7 @@ func (l *directoryScan) linkToTrackedFile(e *trackedFile, s *scannedFile, c file
 		} else if n := int64(len(s.head)); m.Bytes < n {
 			m = fingerprint{n, checksum(s.head), checksum(s.head)}
 		}
-		l.warnOfEditInPlace(e, s)
+		l.logUncheckedWrite(e, s)
 		if e.quiet.started {
 			e.quiet = unchangedPeriod{started: true, sawChange: s.ID == string(e.ID), since: l.now}
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/io/internal/logtest"
 	"github.com/millrace/millrace/io/textio"
 )
 
@@ -55,4 +56,17 @@ func TestRotationByCopyingWarnsOnce(t *testing.T) {
 		t.Errorf("got %d warnings, want 1", w.copyWarnings)
 	}
 	w.warned()
+}
+
+func TestGrowthThatCanHideAnEditIsLoggedOnce(t *testing.T) {
+	log := logtest.Capture(t)
+	w := newFollowFixture(t)
+	w.ctx = t.Context()
+	w.text("app.log", textio.Options{})
+	for _, want := range []string{"", `INFO msg="a file has grown`, ""} {
+		lines, text := numbered("line", 4000)
+		w.add("app.log", text)
+		w.reads(lines...)
+		log.Want(want)
+	}
 }

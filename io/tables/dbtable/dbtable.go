@@ -117,7 +117,11 @@ func write(t *script.Table, out script.Output) error {
 		return model.KVOf(kv.Key, cells)
 	}, model.Name(out.Name+"/records"))
 	driverName := t.Required("driver")
+	db := open(t)
+	ctx := service.LogContext(out.Rows.Pipeline())
+	listColumns := catalogOf(t, db).columns
 	var names []string
+	var clocks []localClock
 	var types []value.Type
 	positions := map[string]int{}
 	for _, c := range t.Columns {
@@ -125,6 +129,7 @@ func write(t *script.Table, out script.Output) error {
 			positions[c.Name] = len(names)
 			names = append(names, c.Name)
 			types = append(types, c.Type)
+			clocks = append(clocks, newLocalClock(ctx, t.Zone, t.Name, c.Name, listColumns))
 		}
 	}
 	onRename := renameHandler(t, out)
@@ -132,7 +137,7 @@ func write(t *script.Table, out script.Output) error {
 		values := make([]driver.Value, len(names))
 		for _, c := range r.Value {
 			if i, isWritten := positions[c.Column]; isWritten {
-				values[i] = parameter(types[i], c.Text, driverName, t.Zone)
+				values[i] = parameter(types[i], c.Text, driverName, clocks[i])
 			} else if missing := missingColumn(names, r.Value); missing != "" {
 				onRename(c.Column, missing)
 			}
@@ -142,7 +147,6 @@ func write(t *script.Table, out script.Output) error {
 	target.Ownership = ownershipOf(t, out)
 	target.Database = identifyDatabase(t.Required("url"))
 	target.CreateStatement = createStatement(driverName, target.Table, t.Columns, target.Key)
-	db := open(t)
 	target.Check = writtenTypeCheck(t, out, db)
 	name := service.StorageName(t)
 	switch {
@@ -179,8 +183,8 @@ func isAggregated(c *model.Collection) bool {
 }
 
 // parameter converts the text of a cell. Databases parse the types that drivers lack, such as decimals, without loss.
-// A column without an offset is read in the given zone, so it must be written in that zone.
-func parameter(t value.Type, text, driverName string, zone *time.Location) driver.Value {
+// A column without an offset is read in the clock's zone, so it must be written in that zone.
+func parameter(t value.Type, text, driverName string, clock localClock) driver.Value {
 	if t.Subtype == value.Bytea {
 		if v, err := value.ParseInput(t, text, time.UTC); err == nil {
 			return v.Bytes()
@@ -199,10 +203,10 @@ func parameter(t value.Type, text, driverName string, zone *time.Location) drive
 	case t.Kind != value.TimestampTZ:
 		return v.N
 	case strings.Contains(driverName, "mysql"): // the driver would convert a time to its own zone
-		return time.UnixMicro(v.N).In(zone).Format("2006-01-02 15:04:05.999999")
+		return clock.timeOf(v.N).Format("2006-01-02 15:04:05.999999")
 	case strings.Contains(driverName, "sqlite"): // the stored text has the offset, and is compared as text
 		return time.UnixMicro(v.N).UTC()
 	default:
-		return time.UnixMicro(v.N).In(zone)
+		return clock.timeOf(v.N)
 	}
 }

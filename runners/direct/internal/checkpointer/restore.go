@@ -94,6 +94,7 @@ func (h *JobState) restore(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("restoring %s: %w", h.Restore, err)
 	}
+	h.Log.Info("the job starts from a copied checkpoint; any output that was committed after it is written again, and is not undone")
 	return nil
 }
 

@@ -62,6 +62,9 @@ func replayIfNeeded(from Source, u *compat.Upgrade, depth Depth, log *slog.Logge
 		log.Warn("a function fails on a stored row, so the results computed from tables were not checked for changes", "failure", err)
 		return nil, nil
 	}
+	if replay == nil && err == nil {
+		log.Info("only a sample of the large tables was checked; if a function reads an environment variable or a file that now differs, declare that with model.Revision")
+	}
 	return replay, err
 }
 

@@ -128,6 +128,7 @@ func (j *job) start(p *model.Pipeline) error {
 	if j.isSpark {
 		j.warnOfSparkSettings()
 	}
+	j.runner.logUndetectedEdits()
 	return nil
 }
 

@@ -78,6 +78,7 @@ func TestSidesWhoseStateCannotFollowAreRefused(t *testing.T) {
 	for name, versions := range map[string][2]string{
 		"a new first side": {joinSides(x, y), joinSides(countWhere("a", "id > 0", "z"), x, y) + " WHERE z.n > 0"},
 		"an edited filter": {joinSides(x, y), joinSides(countWhere("a", "cents > 11", "y"), x)},
+		"generators":       swap(countWhere("a, generate_series(1, 1)", "id > 0", "x"), countWhere("a, generate_series(2, id)", "id > 0", "y")),
 		"filters on keys":  swap(countWhere("a", "shop > 'a'", "x"), countWhere("a", "shop > 'b' AND cents > 10", "y")),
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -49,7 +49,7 @@ var causeRules = []causeRule{
 	{note(OtherDestinationKey), subject.hasOtherDestinationKey, always(required)},
 	{note(NewConsumer), subject.isNewConsumer, optionalIf(subject.isNewHelper)},
 
-	// savedInput state that the pipeline cannot read is replaced if possible.
+	// Saved state that the pipeline cannot read is replaced if possible.
 	{note(IncompatibleState), subject.hasIncompatibleState, always(optional)},
 	{note(AmbiguousState), subject.hasAmbiguousTableState, always(optional)},
 	{nil, subject.hasRefusedState, always(ignored)},

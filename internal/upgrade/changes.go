@@ -24,7 +24,7 @@ func (u *planner) report() {
 			u.refuse(in, note(AmbiguousNewConsumer, Text(u.findTwin(in).Site)), note(NameNewConsumerAdvice))
 		case reason != nil && u.subjectOf(in).wouldKeepFormerKeys():
 			u.refuse(in, note(OtherSinkKeys), note(OtherSinkKeysAdvice, u.subjectOf(in).startOverAdvice()))
-		case reason != nil && !u.can.mayRebuild():
+		case reason != nil && !u.can.mayRebuild() && !u.resumesLoad(in):
 			u.refuse(in, note(MustRebuild, reason, u.describeTables(in)), u.noRebuildAdvice())
 		case reason != nil:
 			u.reportRebuild(in, reason)

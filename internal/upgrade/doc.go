@@ -8,7 +8,8 @@
 //  4. [Decide] returns a [Decision]. The runner carries it out, and package explain words its notes.
 //
 // To add a rule, add a function to one of the lists: [causeRules] or [unverifiedRules] for a checkpoint, [stageRules] or
-// [staleRules] for Kafka workers, and [loneStageRules] for Flink. A new [Reason] needs a text in package explain.
+// [staleRules] for Kafka workers, and [loneStageRules] for Flink. Use [editRules] if later starts must keep the note.
+// A new [Reason] needs a text in package explain.
 //
 // Invariant: a decision depends only on the arguments of Decide, which does not modify them. This package imports no
 // engine, checkpoint or runner.

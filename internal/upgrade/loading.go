@@ -15,9 +15,34 @@ func (u *planner) awaitsSources(in *Input) bool {
 	if saved := u.savedInput(in); saved != nil && saved.Loading {
 		return true
 	}
+
+	// A source that an earlier edit has added for another consumer may still be loading.
+	former := u.savedUpstream(in.Node.Name)
 	return slices.ContainsFunc(upstreamNodes(in.collection().Producer), func(n *Node) bool {
-		return isSource(n) && u.isNew(n) && !hasSeedLabel(n.Revisions)
+		isNewToSink := in.Mirror && len(former) > 0 && !former[n.Name]
+		return isSource(n) && (u.isNew(n) || isNewToSink) && !hasSeedLabel(n.Revisions)
 	})
+}
+
+// savedUpstream returns the names of the transforms that were upstream of the named one.
+func (u *planner) savedUpstream(name string) map[string]bool {
+	upstream := map[string]bool{}
+	pending := slices.Clone(u.savedTransforms[name].From)
+	for len(pending) > 0 {
+		i := pending[0]
+		pending = pending[1:]
+		if i >= 0 && i < len(u.old.Transforms) && !upstream[u.old.Transforms[i].Name] {
+			upstream[u.old.Transforms[i].Name] = true
+			pending = append(pending, u.old.Transforms[i].From...)
+		}
+	}
+	return upstream
+}
+
+// resumesLoad reports whether an unchanged program continues the load that an earlier start has accepted.
+func (u *planner) resumesLoad(in *Input) bool {
+	saved := u.savedInput(in)
+	return u.can.Rebuilds && u.IsUnchanged && saved != nil && saved.Pending
 }
 
 // defersCorrections reports whether a sink receives nothing until its sources have loaded. A later correction can make up for

@@ -40,7 +40,14 @@ func (s sides) moves() map[*Node]int {
 	return moves
 }
 
+// keepsFilters reports whether n selects the rows of the transform whose state it would continue. The filters omit the
+// arguments of a generator such as unnest, so any edit counts downstream of one.
 func (s sides) keepsFilters(n *Node) bool {
+	followsGenerator := slices.ContainsFunc(upstreamNodes(n), func(up *Node) bool { return up.Query != nil && up.Query.Base == "expand" })
+	return s.hasEqualFilters(n) && (!followsGenerator || s.saved[s.counterpart[n]].SQL.Rows == n.SQL.Rows)
+}
+
+func (s sides) hasEqualFilters(n *Node) bool {
 	i, ok := s.counterpart[n]
 	return ok && s.saved[i].SQL != nil && s.saved[i].SQL.Filters == n.SQL.Filters
 }
@@ -105,7 +112,7 @@ func (m *sqlMatch) followMovedSides() {
 
 		// If both names existed before and after the edit, their layouts are unchanged.
 		_, existed := s.counterpart[n]
-		if existed && s.heirOf(from) != nil && canTakeOtherSide(n, s.saved[from]) {
+		if existed && !s.hasEqualFilters(n) && s.heirOf(from) != nil && canTakeOtherSide(n, s.saved[from]) {
 			m.saved[n] = from
 			delete(m.reasons, from)
 		}

@@ -290,6 +290,9 @@ func (s subject) uncheckedFunctions() *Note {
 	if len(s.in.Taps) == 0 || len(s.in.Unchecked) == 0 || s.stale[s.in] != nil && s.mustRewrite(s.in) {
 		return nil
 	}
+	if s.in.readsRejected() && dependsOnlyOnSQL(s.in.Node) { // the rebuild compares those rows
+		return nil
+	}
 	var names List
 	for _, n := range s.in.Unchecked {
 		names = append(names, note(TransformAt, n.ref(), Text(n.Site)))

@@ -86,9 +86,7 @@ func TestKafkaWorkersKeepTheirColumns(t *testing.T) {
 	script := inferredTable("items", viaCDC) + inferredTable("result", viaDatabase) + "INSERT INTO result SELECT 0, sum(price) FROM items"
 	work := func(want string) {
 		t.Helper()
-		worker := sqljob.Start(t, script, flags...)
-		worker.Await(want, d.text("SELECT trim_scale(coalesce(v, 0)) FROM result"))
-		worker.Stop()
+		workUntil(t, script, want, d.text("SELECT trim_scale(coalesce(v, 0)) FROM result"), flags...)
 	}
 	work("10")
 	d.exec("ALTER TABLE items ADD tax int", "ALTER TABLE result ADD owner text", "INSERT INTO items VALUES (2, 'milk', 5)")

@@ -13,6 +13,7 @@ import (
 func workUntil(t *testing.T, script, want string, get func() string, flags ...string) string {
 	t.Helper()
 	worker := sqljob.Start(t, script, flags...)
+	worker.AwaitOutput("assigned key groups") // an upgrade may already have written the result
 	worker.Await(want, get)
 	worker.Stop()
 	return worker.Output()

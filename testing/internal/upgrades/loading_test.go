@@ -60,6 +60,7 @@ func TestTheLoadOfANewTableContinuesAfterAStop(t *testing.T) {
 		w.mustRun(joined(true))
 		w.wantWrites()
 		w.db("unrelated").want(1, 10, 2, 20, 3, 30, 4, 40)
+		w.runner.Checkpoints.ForbidRebuild = true // the program no longer changes
 	}
 
 	w.add("regions", 2, 0)
@@ -110,4 +111,21 @@ func TestAnOfflineUpgradeReadsOnlyTheSourcesThatItNeeds(t *testing.T) {
 	}
 	w.wantWrites(thirdOrderDeleted)
 	w.db("log").want()
+}
+
+func TestASinkWaitsForATableThatAnEarlierEditHasAdded(t *testing.T) {
+	w, joined := newJoinedWorld(t)
+	w.add("regions", 1, 0)
+	w.mustRun(func(p *model.Pipeline) {
+		orders := w.table(p, "orders")
+		w.mirror(orders, "changes", model.Name("changes"))
+		w.upsert(orders, "upserts", model.Name("upserts"))
+		w.count(orders, "counts", model.Name("counts"))
+		w.count(w.table(p, "regions"), "regions", model.Name("region counts"))
+	})
+	w.redeploy()
+	w.add("regions", 2, 0)
+	w.runner.Checkpoints.AllowDropped = true
+	w.mustRun(joined(false))
+	w.wantWrites(thirdOrderDeleted)
 }

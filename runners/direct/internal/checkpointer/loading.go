@@ -1,6 +1,7 @@
 package checkpointer
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -33,6 +34,8 @@ const (
 	minLoadCheckInterval = 10 * time.Millisecond
 	loadWarningInterval  = 10 * time.Minute
 )
+
+var errSkipsLoad = errors.New("sinks wait for a new source to load, and would lose rows if its backlog were skipped; stop without -drain, or drain without -skip-backlog")
 
 func newSourceLoad(pl *plan.Plan, consumers []*model.Node, now time.Time) sourceLoad {
 	l := sourceLoad{start: now, warnAt: now.Add(loadWarningInterval)}
@@ -73,7 +76,7 @@ func (l *sourceLoad) observe(x *scheduler.PendingCheckpoint, c Config) {
 		switch {
 		case isLoading(s, parts):
 			loading = append(loading, s.Head.Name)
-		case slices.ContainsFunc(parts.Tasks, func(t *scheduler.TaskSnapshot) bool { return t.Load.IsPresumed || t.Load.MayLackRows }):
+		case slices.ContainsFunc(parts.Tasks, func(t *scheduler.TaskSnapshot) bool { return t.Load.IsPresumed }):
 			unconfirmed = append(unconfirmed, s.Head.Name)
 		}
 	}
@@ -87,7 +90,8 @@ func (l *sourceLoad) observe(x *scheduler.PendingCheckpoint, c Config) {
 		c.Log.Warn("sources have not confirmed the end of their load; correcting the sinks, which may lack rows until those are read", "sources", unconfirmed)
 	case now.After(l.warnAt):
 		l.warnAt = now.Add(loadWarningInterval)
-		c.Log.Warn("sinks receive no changes until their sources have loaded", "waits for", slices.Concat(loading, unconfirmed), "to do", "nothing, if the job is catching up")
+		c.Log.Warn("sinks receive no changes until their sources have loaded", "waits for", slices.Concat(loading, unconfirmed),
+			"to do", "nothing, if the job is catching up; otherwise correct the input that a source has reported, or undo the edit")
 	}
 }
 
@@ -99,7 +103,7 @@ func isLoading(s *plan.Stage, parts scheduler.StageSnapshot) bool {
 	isBoundedSource := s.Head.Class == model.Source && describe.HasBoundedInput(s.Head)
 	return slices.ContainsFunc(parts.Tasks, func(t *scheduler.TaskSnapshot) bool {
 		hasInput := len(t.Splits) > 0 || t.Load.HasWaitingElements
-		return !t.Done && (isBoundedSource || t.PartialAdvance != nil || hasInput && !t.Loaded)
+		return !t.Done && (isBoundedSource || t.PartialAdvance != nil || t.Load.MayLackRows || hasInput && !t.Loaded)
 	})
 }
 

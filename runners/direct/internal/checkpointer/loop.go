@@ -323,13 +323,14 @@ func IsStopInProgress(err error) bool { return errors.As(err, new(stopInProgress
 
 // handleControlRequest executes q. It returns an error if the job must end.
 func (d *directorySaver) handleControlRequest(q controlRequest, done <-chan struct{}) error {
+	if q.Drain && q.SkipBacklog && d.load.endsAttempt {
+		q.response <- controlResponse{err: errSkipsLoad}
+		return nil
+	}
 	if q.Drain && d.load.endsAttempt {
+		d.Log.Info("the drain waits until the new sources have loaded")
 		d.load.drains = append(d.load.drains, q)
-		if !q.SkipBacklog {
-			return nil
-		}
-		d.load.isComplete = true
-		return d.endLoad(done)
+		return nil
 	}
 	if d.backlogReadDone != nil && q.Drain && q.SkipBacklog {
 		d.drainRequest.response <- controlResponse{err: errors.New("a later drain request ended the input before the backlog was fully read")}

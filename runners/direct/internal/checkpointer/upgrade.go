@@ -41,6 +41,7 @@ func (d *directorySaver) verifyTables() error {
 	if u.Diff.Checkpoint != 0 {
 		d.restorePlan = u.RestorePlan(d.Clock.Now())
 		d.logUpgrade()
+		d.logCautions(d.restorePlan.From)
 		if !d.jobState.upgraded || d.jobState.Unverified.Load() == nil {
 			d.jobState.Unverified.Store(&u.Unverified)
 		}

@@ -105,6 +105,7 @@ func (j *joinPlanner) temporal() *Node {
 	j.Algorithm = TemporalJoin
 	j.lookUpByPrimaryKey(schema.Key)
 	j.Right.Node = &Node{Logical: right, Op: &Versions{scan.Table}, Properties: tableProperties(right, schema, j.KindOf(right.Pos, scan.Table))}
+	j.Right.Needed = j.logical.NeededFromInput(1, j.needed) // a migration of these columns must stop the job
 	j.inputs = []*Node{j.Left.Node, j.Right.Node}
 
 	// Each row of the stream gives at most one result.

@@ -84,3 +84,15 @@ func TestTheDatabaseTellsAnExchangeFromDuplicates(t *testing.T) {
 		job.Await("e", d.text("SELECT name FROM result WHERE id = 5"))
 	})
 }
+
+func TestAColumnOfATemporalJoinCountsAsUsed(t *testing.T) {
+	d, result := newSales(t)
+	d.exec("INSERT INTO sales (item) VALUES (0)") // it advances the watermark
+	script := "SET on_error = 'skip';" + inferredTable("items", viaCDC) + inferredTable("result", viaDatabase) +
+		d.table("sales", "n int, item int, at timestamptz, WATERMARK FOR at AS at", polledByN) +
+		"INSERT INTO result SELECT s.n, price FROM sales s JOIN items FOR SYSTEM_TIME AS OF s.at ON id = item"
+	job := sqljob.Serve(t, script, t.TempDir())
+	job.Await("1:10", result)
+	d.exec("ALTER TABLE items RENAME price TO cost")
+	job.Fails("column price was dropped")
+}

@@ -11,7 +11,7 @@ import (
 var singleTextType = regexp.MustCompile(`^(smallint|integer|bigint|boolean|uuid|bytea|date|timestamp(\(\d\))? with(out)? time zone|numeric\(.*\)|` +
 	`(text|character|character varying)(\(\d+\))? COLLATE "(default|C|POSIX)")$`)
 
-// warnOfKeyTexts warns if two texts of one key can reach different state shards; see [position.HashesGoKeys].
+// warnOfKeyTexts warns if two texts of one key can reach different state shards; see position.HashesGoKeys.
 func (c *capture) warnOfKeyTexts(ctx context.Context, key []keyColumn, p position) {
 	if !c.shardsByKeyHash || p.HashesGoKeys {
 		return

@@ -105,7 +105,7 @@ func (j *joinPlanner) temporal() *Node {
 	j.Algorithm = TemporalJoin
 	j.lookUpByPrimaryKey(schema.Key)
 	j.Right.Node = &Node{Logical: right, Op: &Versions{scan.Table}, Properties: tableProperties(right, schema, j.KindOf(right.Pos, scan.Table))}
-	j.Right.Needed = j.logical.NeededFromInput(1, j.needed) // a migration of these columns must stop the job
+	j.Right.Needed = j.needed.With(j.On...) // a migration of these columns must stop the job
 	j.inputs = []*Node{j.Left.Node, j.Right.Node}
 
 	// Each row of the stream gives at most one result.
@@ -188,6 +188,7 @@ func (j *joinPlanner) reloading() *Node {
 	}
 	j.Algorithm = ReloadingJoin
 	j.Right.Node = &Node{Logical: right, Op: &Loads{scan.Table}, Properties: tableProperties(right, scan.Table.Schema(), InputKind{})}
+	j.Right.Needed = j.needed.With(j.On...)
 	j.inputs = []*Node{j.Left.Node, j.Right.Node}
 	p := j.properties()
 	p.sources = j.Left.sources

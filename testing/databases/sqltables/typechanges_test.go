@@ -96,3 +96,13 @@ func TestAColumnOfATemporalJoinCountsAsUsed(t *testing.T) {
 	d.exec("ALTER TABLE items RENAME price TO cost")
 	job.Fails("column price was dropped")
 }
+
+func TestAColumnOfALookupCountsAsUsed(t *testing.T) {
+	d, result := newSales(t)
+	script := inferredTable("items", viaDatabase+", lookup_every = '1 s'") + inferredTable("result", viaDatabase) + d.table("sales", "n int, item int", polledByN) +
+		"INSERT INTO result SELECT s.n, price FROM sales s JOIN items FOR SYSTEM_TIME AS OF now() ON id = item"
+	job := sqljob.Serve(t, script, t.TempDir())
+	job.Await("1:10", result)
+	d.exec("ALTER TABLE items ALTER price TYPE numeric(12,4)", "UPDATE items SET price = 0.0049")
+	job.Fails("column price has the value 0.0049")
+}

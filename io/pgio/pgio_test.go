@@ -164,7 +164,7 @@ func TestCheckpointOfAnotherHistoryIsNotConfirmed(t *testing.T) {
 }
 
 func TestAStoredPositionNamesItsOwnSlot(t *testing.T) {
-	p, err := parseMemberPosition(source.Split{Position: []byte(`{"cluster":"7","table":16384,"lsn":100,"time":0,"streaming":true,"own_slot":"orders"}`)})
+	p, err := parseMemberPosition(source.Split{Position: []byte(`{"cluster":"7","table":16384,"lsn":100,"time":"2026-01-01T00:00:00Z","streaming":true,"own_slot":"orders"}`)})
 	if err != nil || p.OwnSlot != "orders" {
 		t.Errorf("got the slot %q and the error %v", p.OwnSlot, err)
 	}

@@ -1,7 +1,6 @@
 package distributed_test
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,18 +25,6 @@ func endpoint(t *testing.T) string {
 		t.Skip("enable with: MILLRACE_TEST_ENGINE=localhost:PORT, the job service of Prism or Flink; (cd testing/prism && go test .) does it")
 	}
 	return at
-}
-
-func run(t *testing.T, p *model.Pipeline) {
-	t.Helper()
-	at := endpoint(t)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	rep, err := distributed.Runner{Endpoint: at, KeyGroups: 3}.Run(ctx, p)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Log(rep)
 }
 
 // A list collects elements from concurrent goroutines.

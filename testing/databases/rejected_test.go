@@ -63,7 +63,7 @@ func TestRejectedRowsAreQuarantinedOnRequest(t *testing.T) {
 		s, store := codesSink(db.DB), new(rowstore.Store)
 		batch := prepareRows(t, s, codedAs(1, "a"), codedAs(2, "long"), codedAs(3, "c"), coded{ID: 4}, codedAs(1<<40, "e"), codedAs(6, "f"))
 
-		wantError(t, s.Commit(t.Context(), batch), "only the direct runner")
+		wantError(t, s.Commit(t.Context(), batch), "the direct runner needs a state directory")
 		err := s.Commit(store.Context(t, rejection.NoRows), batch)
 		wantError(t, err, `rejects the row {"ID":2,"Code":"long"}`)
 		wantError(t, err, "-quarantine-after 1")

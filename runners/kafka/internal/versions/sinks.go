@@ -4,18 +4,12 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/model"
 )
 
 // This file keeps the pending output of a sink from reaching another sink.
-
-func isSink(n *model.Node) bool {
-	_, ok := n.Spec.(engine.SinkSpec)
-	return ok
-}
 
 // sinkNameOf returns the name that a sink has of its own, as a sink of sqlio does, or "".
 func sinkNameOf(n *model.Node) string {

@@ -13,7 +13,9 @@ import (
 func workUntil(t *testing.T, script, want string, get func() string, flags ...string) string {
 	t.Helper()
 	worker := sqljob.Start(t, script, flags...)
-	worker.AwaitOutput("assigned key groups") // an upgrade may already have written the result
+	if slices.Contains(flags, "-runner=kafka") {
+		worker.AwaitOutput("assigned key groups") // an upgrade may already have written the result
+	}
 	worker.Await(want, get)
 	worker.Stop()
 	return worker.Output()

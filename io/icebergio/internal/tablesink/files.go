@@ -17,8 +17,6 @@ import (
 	"github.com/apache/iceberg-go/table"
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/compress"
-
-	"github.com/millrace/millrace/internal/util/tempfile"
 )
 
 const (
@@ -104,7 +102,7 @@ type fileSet struct {
 
 	waiting      map[string]*waitingRows
 	waitingBytes int
-	spill        *tempfile.File
+	spill        *os.File
 	spillSize    int64
 
 	done []dataFile
@@ -232,9 +230,10 @@ func (f *fileSet) add(row []byte) error {
 		return nil
 	}
 	if f.spill == nil {
-		if f.spill, err = tempfile.Create("iceberg"); err != nil {
+		if f.spill, err = os.CreateTemp("", "millrace-iceberg-"); err != nil {
 			return fmt.Errorf("spilling the rows of partitions: %w; set TMPDIR to a writable directory", err)
 		}
+		_ = os.Remove(f.spill.Name()) // so that a killed process leaves nothing; fails on Windows
 	}
 	for _, w := range f.waiting {
 		if len(w.rows) > 0 {
@@ -411,7 +410,7 @@ func (f *fileSet) discard() {
 		_ = f.Remove(file.Path)
 	}
 	if f.spill != nil {
-		_ = f.spill.Close()
+		_, _ = f.spill.Close(), os.Remove(f.spill.Name())
 	}
 	clear(f.waiting)
 	f.current, f.out, f.done, f.spill, f.spillSize, f.waitingBytes = "", nil, nil, nil, 0, 0

@@ -12,16 +12,19 @@ import (
 	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/catalog"
 	"github.com/apache/iceberg-go/table"
-
-	"github.com/millrace/millrace/internal/util/columnname"
 )
+
+// sameName compares column names without regard to case and underscores.
+func sameName(a, b string) bool {
+	return strings.EqualFold(strings.ReplaceAll(a, "_", ""), strings.ReplaceAll(b, "_", ""))
+}
 
 // IndexOfField returns the index of the named field, or -1. It prefers an exact match.
 func IndexOfField(fields []iceberg.NestedField, name string) int {
 	if i := slices.IndexFunc(fields, func(f iceberg.NestedField) bool { return f.Name == name }); i >= 0 {
 		return i
 	}
-	return slices.IndexFunc(fields, func(f iceberg.NestedField) bool { return columnname.Similar(f.Name, name) })
+	return slices.IndexFunc(fields, func(f iceberg.NestedField) bool { return sameName(f.Name, name) })
 }
 
 var (
@@ -185,7 +188,7 @@ func (b *binder) find(f iceberg.NestedField, columns []iceberg.NestedField) int 
 	}
 	for _, matches := range []func(string) bool{
 		func(name string) bool { return name == f.Name },
-		func(name string) bool { return columnname.Similar(name, f.Name) },
+		func(name string) bool { return sameName(name, f.Name) },
 	} {
 		if i := slices.IndexFunc(columns, func(c iceberg.NestedField) bool { return slices.ContainsFunc(b.names[c.ID], matches) }); i >= 0 {
 			return i
@@ -194,7 +197,7 @@ func (b *binder) find(f iceberg.NestedField, columns []iceberg.NestedField) int 
 	return slices.IndexFunc(columns, func(c iceberg.NestedField) bool {
 		return slices.ContainsFunc(b.history, func(s *iceberg.Schema) bool {
 			former, ok := s.FindFieldByID(c.ID)
-			return ok && columnname.Similar(former.Name, f.Name)
+			return ok && sameName(former.Name, f.Name)
 		})
 	})
 }

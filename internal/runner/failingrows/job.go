@@ -41,17 +41,12 @@ func (t *Tracker) Observe(failures []engine.RowFailure) {
 		var rows Rows
 		for _, f := range failures {
 			if f.Node == w.node {
-				rows.Named = append(rows.Named, row{Error: textOf(f), Count: f.Count, failure: f})
+				rows.Named = append(rows.Named, row{Error: f.RowText(), Count: f.Count, failure: f})
 			}
 		}
 		rows.keepAges(w.Rows)
 		w.Rows = rows
 	}
-}
-
-// textOf identifies an observed row. The error of a Go function need not show its element.
-func textOf(f engine.RowFailure) string {
-	return f.Err.Err.Error() + "\n" + f.Err.Key + "\n" + f.Err.Element
 }
 
 // failingFor returns the observed rows that have at least the given age.

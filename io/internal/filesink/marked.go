@@ -54,7 +54,14 @@ func WriteBy[T any](c model.PCollection[T], partitioned sink.Sink[T], opts []mod
 	lanesName := p.Beside("Write", " partitions", opts)
 	var elements model.PCollection[laneElement[T]]
 	p.InScope(p.ScopeName("Write", lanesName), func() { elements = addLanes(c, s, late) })
+
+	// The user gives ExpectDrops to the sink, but its lanes drop the rows.
+	opts = append(opts, func(d *model.Definition) { d.TakesLate = true })
 	transforms.Write[laneElement[T]](elements, &markedSink[T]{s.facade, s.encoder}, opts...)
+	if lanes := elements.Collection(); lanes != nil {
+		nodes := p.Nodes()
+		lanes.Producer.ExpectsDrops = nodes[len(nodes)-1].ExpectsDrops
+	}
 }
 
 // checkMarkedInput returns an error if the partitions of c cannot be marked.

@@ -119,6 +119,10 @@ func hotKeyAdvice(n *model.Node) string {
 	if isSQL(n) {
 		return sqlHotKeyAdvice
 	}
+	if n.Kind == "CompletePartitions" {
+		// The key is a lane of a file sink with a Marker, which the user cannot choose.
+		return "nothing, if the job keeps up; otherwise add transforms.Reshuffle before WriteBy or, if a level up to the Marker has a Key, choose a more selective Key"
+	}
 	emitsMultiplePanes := func(c *model.Collection) bool { return !engine.EmitsSinglePane(c.Windowing) }
 	if engine.CanSpreadKeys(n) && !slices.ContainsFunc(n.Inputs, emitsMultiplePanes) {
 		return "transforms.SpreadHotKeys upstream of the join lets all tasks work on the key"

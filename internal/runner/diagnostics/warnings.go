@@ -119,9 +119,8 @@ func hotKeyAdvice(n *model.Node) string {
 	if isSQL(n) {
 		return sqlHotKeyAdvice
 	}
-	if n.Kind == "CompletePartitions" {
-		// The key is a lane of a file sink with a Marker, which the user cannot choose.
-		return "nothing, if the job keeps up; otherwise add transforms.Reshuffle before WriteBy or, if a level up to the Marker has a Key, choose a more selective Key"
+	if advice := hotKeyAdviceOfSink(n); advice != "" {
+		return advice
 	}
 	emitsMultiplePanes := func(c *model.Collection) bool { return !engine.EmitsSinglePane(c.Windowing) }
 	if engine.CanSpreadKeys(n) && !slices.ContainsFunc(n.Inputs, emitsMultiplePanes) {
@@ -129,6 +128,23 @@ func hotKeyAdvice(n *model.Node) string {
 	}
 	return "nothing, if the job keeps up; otherwise drop elements that need no grouping, such as those with an empty key, or choose more selective keys, " +
 		"or use a combine if possible: it pre-aggregates elements before the shuffle"
+}
+
+// hotKeyAdviceOfSink returns a sink's own remedy if n is the shuffle that the sink has added, or else "".
+func hotKeyAdviceOfSink(n *model.Node) string {
+	if len(n.Outputs) == 0 {
+		return ""
+	}
+	for _, consumer := range n.Outputs[0].Consumers {
+		spec, isSink := consumer.Node.Spec.(interface{ Writes() any })
+		if !isSink {
+			continue
+		}
+		if sink, ok := spec.Writes().(interface{ HotKeyAdvice() string }); ok {
+			return sink.HotKeyAdvice()
+		}
+	}
+	return ""
 }
 
 // acceptsDrops reports whether the program receives or expects the elements that n drops.

@@ -111,6 +111,11 @@ func (s *markedSink[T]) NeedsOrder()        {}
 func (s *markedSink[T]) Validate() error    { return s.Files.Validate() }
 func (s *markedSink[T]) markerPath() string { return s.Files.markerPath() }
 
+// HotKeyAdvice replaces the usual remedy for a hot key, because the user does not choose the lanes.
+func (s *markedSink[T]) HotKeyAdvice() string {
+	return "nothing, if the job keeps up; otherwise add transforms.Reshuffle before WriteBy or, if a level up to the Marker has a Key, choose a more selective Key"
+}
+
 // WindowedBy keeps the time zone of the windows before the lanes.
 func (s *markedSink[T]) WindowedBy(model.WindowFn) {}
 

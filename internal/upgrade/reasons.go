@@ -227,6 +227,7 @@ var (
 	WouldMissRows          = newReason("it is new, and would miss the existing rows of %s")
 	WouldMissVersions      = newReason("it is new, and would find no version of a key until the key changes")
 	Rewired                = newReason("its input came from %s, and now comes from %s")
+	OriginEdited           = newReason("its input comes from %s, whose columns or definition have changed")
 	NotRebuilt             = newReason("%s; it is not rebuilt, and its results may be wrong")
 	UpgradeAdvice          = newReason(upgradeOrAccept + "(-allow-partial %q, or kafka.Runner.AllowPartial)").inSQL(upgradeOrAccept + "(-allow-partial %q)")
 	UpgradeMirrorAdvice    = newReason(upgradeCommand + ", adding -allow-changed-io to the latter; " +

@@ -6,6 +6,7 @@ job resumes. A change to the table tick marks the end of each phase.
 import collections
 import json
 import pathlib
+import sys
 
 from . import postgres, report, tpch
 from .programs import measure, measure_job
@@ -24,6 +25,8 @@ COMMIT;
 
 
 def run(version, options):
+    if options.scale < 1:
+        sys.exit("views needs a --scale of at least 1, because smaller TPC-H tables can have duplicate keys")
     millrace = version.build("cmd/millrace")
     with tpch.generate(0.02 * options.scale) as reference, postgres.Server(options.port) as server:
         queries = {name: without_order(query) for name, query in report.selected(tpch.queries(reference), options)}

@@ -11,7 +11,6 @@ ignore (
 	./examples/metering
 	./examples/sensors
 	./examples/shop
-	./testing/benchmarks
 	./testing/internal/kafkacluster
 	./testing/internal/kafkaproxy
 	./testing/internal/kafkasecurity

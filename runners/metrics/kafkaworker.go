@@ -12,9 +12,7 @@ import (
 
 // workerDiagnosticKinds are the diagnostic kinds that a Kafka-runner worker detects.
 var workerDiagnosticKinds = slices.DeleteFunc(runners.DiagnosticKinds(), func(kind runners.DiagnosticKind) bool {
-	return slices.Contains([]runners.DiagnosticKind{
-		runners.CheckpointsFail, runners.UploadFails, runners.CommitHangs, runners.HotKeyFound, runners.CommitsFail, runners.ClusterUnreachable,
-	}, kind)
+	return kind == runners.CheckpointsFail || kind == runners.UploadFails || kind == runners.CommitHangs || kind == runners.HotKeyFound
 })
 
 func (s sampleWriter) exportWorker(r runners.Report, l *splitSeriesLimiter) {

@@ -45,12 +45,8 @@ func (x *dueTimeIndex) markExhausted() { x.readFrom(Never) }
 func (x *dueTimeIndex) readFrom(t model.Timestamp) {
 	x.timeLowerBound = t
 	for g := range x.keyGroupCursors {
-		x.keyGroupCursors[g] = dueIndexCursorAt(t)
+		x.keyGroupCursors[g] = dueIndexCursor{unreadTimeLowerBound: t, earliestPendingChange: Never, spilledTimeUpperBound: Never}
 	}
-}
-
-func dueIndexCursorAt(t model.Timestamp) dueIndexCursor {
-	return dueIndexCursor{unreadTimeLowerBound: t, earliestPendingChange: Never, spilledTimeUpperBound: Never}
 }
 
 // A dueIndexEntry is an index entry: a due time and an encoded key.

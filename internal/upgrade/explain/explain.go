@@ -4,6 +4,7 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,7 +20,11 @@ func Note(n *upgrade.Note) string {
 	if n == nil {
 		return ""
 	}
-	return fmt.Sprintf(n.Template(), lists.Map(n.Args, func(a upgrade.Arg) any { return word(a) })...)
+	format := texts[n.Reason]
+	if n.IsAboutSQL {
+		format = cmp.Or(sqlTexts[n.Reason], format)
+	}
+	return fmt.Sprintf(format, lists.Map(n.Args, func(a upgrade.Arg) any { return word(a) })...)
 }
 
 // Ref returns the name by which the program's author knows a transform.

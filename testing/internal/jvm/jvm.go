@@ -180,12 +180,7 @@ func cacheDir(name string, fill func(dir string) error) (string, error) {
 	if err := fill(part); err != nil {
 		return "", err
 	}
-
-	// Another process may have filled the same directory meanwhile.
-	if err := os.Rename(part, dir); err != nil && !errors.Is(err, os.ErrExist) {
-		return "", err
-	}
-	return dir, nil
+	return dir, os.Rename(part, dir)
 }
 
 // logTail returns the end of a log.

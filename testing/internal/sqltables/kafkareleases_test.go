@@ -45,7 +45,6 @@ func (a *joinApplication) processesOrders(worker *sqljob.Job) {
 }
 
 func TestWorkersOfAReleaseWithALowerLevelTakeTurns(t *testing.T) {
-	t.Parallel()
 	release := releasedWorker(t, "eaefd6e8")
 	a := joinApplication{application: application{cluster: newCluster(t)}}
 	old := a.startWorker(release)
@@ -70,7 +69,6 @@ func TestWorkersOfAReleaseWithALowerLevelTakeTurns(t *testing.T) {
 }
 
 func TestWorkersOfAReleaseWithTheSameLevelRunAlongside(t *testing.T) {
-	t.Parallel()
 	release := releasedWorker(t, "7ced5bcc")
 	a := joinApplication{application: application{cluster: newCluster(t)}}
 	old := a.startWorker(release)

@@ -25,7 +25,7 @@ import (
 // a complete one.
 type memorySaver struct {
 	pendingOutputs
-	failures            liveFailures
+	watch               failingrows.Watch
 	splitsToAcknowledge map[*model.Node][]source.Split // split positions to acknowledge, for sources that accept acknowledgements
 }
 
@@ -37,7 +37,7 @@ func (u *memorySaver) Splits(s *plan.Stage) (*splits.Assigner, error) {
 }
 
 func (u *memorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.SpillConfig, error) {
-	cfg.OnRowFailure = u.failures.add
+	cfg.OnRowFailure = u.watch.Add
 	t, err := engine.NewTask(cfg)
 	return t, nil, err
 }
@@ -55,8 +55,7 @@ func (u *memorySaver) StartBackground() (wait func() error) {
 	}
 	var watching sync.WaitGroup
 	if slices.ContainsFunc(u.Plan.Pipeline.Nodes(), plan.HasWithholdsFailures) {
-		tracker := failingrows.NewJobTracker(failingrows.Policy{})
-		watching.Go(func() { tracker.Warn(u.failures.remaining, u.Log, done) })
+		watching.Go(func() { u.watch.Warn(u.Log, done) })
 	}
 	return func() error {
 		close(done)
@@ -81,7 +80,7 @@ func (u *memorySaver) End(err error) error {
 	if failed != nil {
 		return failed
 	}
-	if err := failingrows.CheckEnd(u.failures.remaining()); err != nil {
+	if err := u.watch.Err(); err != nil {
 		return err
 	}
 	u.splitsToAcknowledge = map[*model.Node][]source.Split{}

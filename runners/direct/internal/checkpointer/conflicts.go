@@ -1,27 +1,28 @@
-package quarantine
+package checkpointer
 
 import (
 	"errors"
 
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
+	"github.com/millrace/millrace/internal/state/checkpoint"
 )
 
 // This file commits sinks whose rows may depend on each other.
 
-// CommitAll calls commit with the index of each sink, and joins the errors. It continues after a failure,
+// commitAll calls commit with the index of each of the sinks of m, and joins the errors. It continues after a failure,
 // because the open transactions of other sinks could expire.
 //
 // A row that violates a foreign key may only lack a row of another sink. It is therefore quarantined only if each of
 // the remaining sinks fails because of such a row.
-func (r *RejectedRows) CommitAll(sinks int, commit func(i int, scope rejection.Scope) error) error {
-	if err := r.Sync(); err != nil {
+func (d *directorySaver) commitAll(m *checkpoint.Manifest, commit func(i int, scope rejection.Scope) error) error {
+	if err := d.rejected.Sync(); err != nil {
 		return err
 	}
 	scope := rejection.NoRows
-	if r.Rules != nil {
+	if d.Rules != nil {
 		scope = rejection.InvalidRows
 	}
-	errs := make([]error, sinks)
+	errs := make([]error, len(m.Sinks))
 	for i := range errs {
 		errs[i] = commit(i, scope)
 	}

@@ -11,6 +11,7 @@ ignore (
 	./examples/metering
 	./examples/sensors
 	./examples/shop
+	./testing/benchmarks
 	./testing/internal/kafkacluster
 	./testing/internal/kafkaproxy
 	./testing/internal/kafkasecurity

@@ -41,6 +41,8 @@ type DiagnosticKind string
 const (
 	RunFails             DiagnosticKind = "run-fails"             // the job is waiting to restart, or failed recently
 	CheckpointsFail      DiagnosticKind = "checkpoints-fail"      // the last checkpoint failed
+	CommitsFail          DiagnosticKind = "commits-fail"          // a sink's last commit failed, and the job retries it without a restart
+	ClusterUnreachable   DiagnosticKind = "cluster-unreachable"   // the cluster does not report on the job
 	UploadFails          DiagnosticKind = "shipping-fails"        // the last checkpoint upload failed
 	CommitHangs          DiagnosticKind = "commit-hangs"          // a sink's Commit does not return
 	StepHangs            DiagnosticKind = "step-hangs"            // user code, a source or a sink's Write does not return
@@ -61,7 +63,7 @@ func DiagnosticKinds() []DiagnosticKind {
 	return []DiagnosticKind{
 		RunFails, CheckpointsFail, UploadFails, CommitHangs, StepHangs, CallHangs,
 		WatermarkStalled, FallsBehind, HotKeyFound, ElementsDropped, ElementQuarantined, ResultsLag, TransactionHangs,
-		RetractionsDropped, RetractionsUnmatched,
+		RetractionsDropped, RetractionsUnmatched, CommitsFail, ClusterUnreachable,
 	}
 }
 

@@ -23,7 +23,9 @@ var ErrNothingToRun = errors.New("there is nothing to run")
 func (p *Program) buildOnStoredJob(ctx context.Context, pipeline *model.Pipeline, fixed *flag.FlagSet) (int, error) {
 	var readErr error
 	read := sync.OnceValues(func() (record resolved.Record, _ error) {
-		if p.explain { // it reads no state, and contacts no broker
+		// -explain reads no state, and contacts no broker, except when millrace upgrade checks its new program. That
+		// program may be valid only with the stored columns.
+		if p.explain && p.completeUpgrade == "" {
 			return resolved.Record{IsNew: true}, nil
 		}
 		record, readErr = p.Backend.StoredSchemas(ctx)

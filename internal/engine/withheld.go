@@ -46,12 +46,12 @@ type failedRow struct {
 // maxFailedRows bounds the memory if all rows of a large table fail.
 const maxFailedRows = 1000
 
-func (f RowFailure) row() failedRow {
-	return failedRow{f.Node.ID, f.Err.Err.Error() + "\n" + f.Err.Key + "\n" + f.Err.Element}
-}
+func (f RowFailure) row() failedRow { return failedRow{f.Node.ID, f.RowText()} }
 
-// IsOfSameRow reports whether two failures are the same error of the same row.
-func (f RowFailure) IsOfSameRow(other RowFailure) bool { return f.row() == other.row() }
+// RowText is equal for two failures of a transform if they are the same error of the same row.
+func (f RowFailure) RowText() string {
+	return f.Err.Err.Error() + "\n" + f.Err.Key + "\n" + f.Err.Element
+}
 
 // Add adds the count of a failure to that of its row.
 func (r *RowFailures) Add(f RowFailure) {

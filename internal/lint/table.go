@@ -21,12 +21,13 @@ type Layer struct {
 // Table lists the module's packages, lowest layer first. The transforms are above the engine because they instantiate
 // the engine's generic operators, and Go can instantiate generic code only where the element types are known.
 var Table = []Layer{
-	{Packages: []string{"internal/util/backoff", "internal/util/buildinfo", "internal/util/cgroup", "internal/util/columnname", "internal/util/tempfile", "internal/util/contents", "internal/util/flat", "internal/util/heapgoal", "internal/util/lists", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/clickhousetest", "internal/testutil/thorough", "internal/util/ctxlog", "internal/util/ctxtime", "internal/util/durable", "internal/util/peek", "internal/util/quota", "internal/util/spreadsheet", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
+	{Packages: []string{"internal/util/backoff", "internal/util/buildinfo", "internal/util/cgroup", "internal/util/columnname", "internal/util/tempfile", "internal/util/contents", "internal/util/flat", "internal/util/heapgoal", "internal/util/lists", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/clickhousetest", "internal/testutil/thorough", "internal/testutil/waiting", "internal/util/ctxlog", "internal/util/ctxtime", "internal/util/durable", "internal/util/peek", "internal/util/quota", "internal/util/spreadsheet", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
 	{Packages: []string{"internal/testutil/sqljob"}, Only: []string{"internal/testutil/certs"}},
 	{Packages: []string{"model"}},
 	{Packages: []string{"internal/sinkcontract/mirror"}, Only: []string{"model"}},    // shared by connectors and runners
 	{Packages: []string{"internal/sinkcontract/rejection"}, Only: []string{"model"}}, // shared by connectors and runners
 	{Packages: []string{"internal/testutil/rowstore"}, Only: []string{"internal/sinkcontract/rejection"}},
+	{Packages: []string{"internal/sinkcontract/onerelease"}, Only: []string{}},
 	{Packages: []string{"internal/sinkcontract/netchanges"}, Only: []string{"internal/util/tempfile"}},
 	{Packages: []string{"internal/sourcecontract/rowcheck"}, Only: []string{"model"}},
 	{Packages: []string{"internal/rehearsal/protocol"}, Only: []string{"model"}},
@@ -165,7 +166,7 @@ var Table = []Layer{
 	{Packages: []string{"."}, Except: []string{"streamsql", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind", "internal/sql/plan", "internal/sql/script", "io/tables/..."}}, // package millrace, which links no SQL
 	{Packages: []string{"internal/sql/command"}, Except: []string{".", "runners/kafka", "io/tables/..."}},                                                                                                                                                                                                                                                                                 // links only the direct runner
 	{Packages: []string{"streamsql/sqlcommand"}},
-	{Packages: []string{"testing/internal/sqlanswers", "testing/internal/sqltables", "testing/queues/sqltables", "testing/internal/lifecycle", "testing/internal/upgrades", "testing/internal/previous/...", "testing/internal/tables", "testing/internal/kafkacluster", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend"}}, // these packages run programs the way a user would
+	{Packages: []string{"testing/internal/sqlanswers", "testing/internal/sqltables", "testing/queues/sqltables", "testing/internal/lifecycle", "testing/internal/upgrades", "testing/internal/previous/...", "testing/internal/tables", "testing/internal/kafkacluster", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend", "testing/benchmarks/..."}}, // these packages run programs the way a user would
 	{Packages: []string{"cmd/...", "examples/...", "testing/databases/...", "testing/promises/..."}, Together: true},
 	{Packages: []string{"internal/testutil/browser"}, Only: []string{}}, // for web page tests
 	{Packages: []string{"internal/lint"}, Only: []string{}},

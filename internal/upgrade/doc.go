@@ -9,7 +9,7 @@
 //
 // To add a rule, add a function to one of the lists: [causeRules] or [unverifiedRules] for a checkpoint, [stageRules] or
 // [staleRules] for Kafka workers, and [loneStageRules] for Flink. Use [editRules] if later starts must keep the note.
-// A new [Reason] needs a text in package explain.
+// Declare a new [Reason] in reasons.go, with its text.
 //
 // Invariant: a decision depends only on the arguments of Decide, which does not modify them. This package imports no
 // engine, checkpoint or runner.

@@ -111,7 +111,19 @@ func (u *planner) rewiredFeed(_ *Node, saved, now Feed) *Note {
 	if saved.Origins == nil || slices.Equal(saved.Origins, existing) || hasNewHelper {
 		return nil
 	}
-	return note(Rewired, List(lists.Map(saved.Origins, u.mention)), List(lists.Map(now.Origins, u.mention)))
+	former := List(lists.Map(saved.Origins, u.mention))
+	current := List(lists.Map(now.Origins, u.mention))
+	if slices.EqualFunc(former, current, haveSameTitle) {
+		return note(OriginEdited, current)
+	}
+	return note(Rewired, former, current)
+}
+
+// haveSameTitle reports whether two transforms stand for the same part of a script, such as a table.
+func haveSameTitle(a, b Arg) bool {
+	former, _ := a.(Ref)
+	current, _ := b.(Ref)
+	return former.Title != "" && former.Title == current.Title
 }
 
 // replacedCombiner applies if the combiner has another type, such as Max in place of Sum.

@@ -14,6 +14,36 @@ type Note struct {
 	IsAboutSQL bool
 }
 
+// A Reason is the type of a [Note]. Rules compare reasons, and never their texts. The number is the same in all processes of
+// one executable, and must not be stored.
+type Reason uint16
+
+// A wording has the format of a reason for each language. The operands are the worded arguments of a note.
+type wording struct{ forGo, forSQL string }
+
+// wordings is indexed by Reason, whose zero value stands for none. It changes only while the package is initialized.
+var wordings = []wording{{}}
+
+// newReason declares a reason together with its format, so that none can lack a text. Call it only in reasons.go.
+func newReason(format string) Reason {
+	wordings = append(wordings, wording{format, format})
+	return Reason(len(wordings) - 1)
+}
+
+// inSQL declares the format for notes about SQL, if the usual one has terms of Go.
+func (r Reason) inSQL(format string) Reason {
+	wordings[r].forSQL = format
+	return r
+}
+
+// Template returns the format that package explain fills with the note's arguments.
+func (n *Note) Template() string {
+	if n.IsAboutSQL {
+		return wordings[n.Reason].forSQL
+	}
+	return wordings[n.Reason].forGo
+}
+
 // An Arg is a value in a note: another note, or one of the types in this file.
 type Arg interface{ isArg() }
 

@@ -41,11 +41,13 @@ type foldedChange[T any] struct {
 	lastIndex   int
 	// isShared is set if several rows have had the key, so that the table may hold a row other than the first one's Old.
 	isShared bool
+	// hasSeveral is set if first and last are different changes.
+	hasSeveral bool
 }
 
 // foldChanges puts the net change of each key in the place of that key's last change, unless it is a deletion.
 func foldChanges[T any](codec commitbuffer.Codec[transforms.Change[T]], encoded [][]byte, order foldOrder) (net [][]byte, lastIndexes []int, err error) {
-	byKey := map[any]*foldedChange[T]{}
+	byKey := make(map[any]*foldedChange[T], len(encoded))
 	byIndex := make([]*foldedChange[T], len(encoded))
 	for i, e := range encoded {
 		var c transforms.Change[T]
@@ -61,8 +63,9 @@ func foldChanges[T any](codec commitbuffer.Codec[transforms.Change[T]], encoded 
 		if f == nil {
 			f = &foldedChange[T]{first: c}
 			byKey[key] = f
-		} else if (c.Kind == transforms.Insert) != (f.last.Kind == transforms.Delete) {
-			f.isShared = true
+		} else {
+			f.hasSeveral = true
+			f.isShared = f.isShared || (c.Kind == transforms.Insert) != (f.last.Kind == transforms.Delete)
 		}
 		f.last = c
 		f.lastIndex = i
@@ -97,6 +100,8 @@ func foldChanges[T any](codec commitbuffer.Codec[transforms.Change[T]], encoded 
 // encode returns the net change, or nil if there is none, given the encoding of the last change.
 func (f *foldedChange[T]) encode(codec commitbuffer.Codec[transforms.Change[T]], last []byte) ([]byte, error) {
 	switch {
+	case !f.hasSeveral:
+		return last, nil
 	case f.last.Kind == transforms.Delete: // also after an insertion, because the table may have had the key before the job
 		return last, nil
 	case f.first.Kind == transforms.Insert:

@@ -26,7 +26,8 @@ type netting[T any] struct {
 }
 
 // nettings has the netting of each live Apply that this package has built. Apply is a public function type, so its values
-// cannot have fields.
+// cannot have fields. It cannot become an interface, because programs pass function literals to Write and call the result
+// of Upsert. Nor can a sink ask an Apply with a special call, which would also reach the functions of users.
 var nettings sync.Map // address of the closure -> *attachedNetting[T]
 
 type attachedNetting[T any] struct {

@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
+	"github.com/millrace/millrace/internal/sinkcontract/onerelease"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -182,6 +183,7 @@ func (d *database[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T
 	d.firstOpen.Do(func() { logUncheckedCommits(ctx, d.name, shard) })
 	d.useSingleTransaction.Store(shard.Owner == "")
 	w := &writer[T]{Writer: d.codec.Writer(), sink: d}
+	w.AllowsBinary = onerelease.IsDeclared(ctx)
 	if d.mirror == nil {
 		return w, nil
 	}

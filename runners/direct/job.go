@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/runner/diagnostics"
 	"github.com/millrace/millrace/internal/runner/env"
 	"github.com/millrace/millrace/internal/runner/inspect"
+	"github.com/millrace/millrace/internal/sinkcontract/onerelease"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/model"
@@ -100,6 +101,7 @@ func (j *job) mergeStopSignals() {
 // run runs p to completion.
 func (j *job) run(ctx context.Context, p *model.Pipeline) {
 	ctx = stalls.WithRegistry(ctxlog.WithLogger(ctx, j.cfg.Logger), &j.stalls)
+	ctx = onerelease.Declare(ctx)
 	report := runners.Report{State: runners.Failed}
 	err := errGoexit
 	defer func() { j.setResult(report, err) }()

@@ -55,6 +55,8 @@ type sinkCommitter struct {
 	// outputMissing holds the committables whose prepared output was missing on the first commit attempt. The next bundle
 	// marks them in the state, so that they do not count as committed after a restart.
 	outputMissing map[string]bool
+	// progressedAt is when the running commit started or last delivered output, or 0 if none is running.
+	progressedAt model.Timestamp
 	// failingSince is when commits began to fail, or 0. pendingErr is the error for the next bundle to return.
 	failingSince            model.Timestamp
 	pendingErr              error
@@ -132,6 +134,7 @@ func (b *committerBundle) finish() error {
 			return err
 		}
 	}
+	b.reportCommitStatus()
 	if err := b.recordNewCommittables(); err != nil {
 		return err
 	}
@@ -238,6 +241,8 @@ func (b *committerBundle) commit(list []sink.Committable, first bool) error {
 		defer cancel()
 		ctx = limited
 	}
+	ctx, endCommit := b.trackCommit(ctx)
+	defer endCommit()
 	err := b.quarantine.commit(ctx, list)
 	switch outcome, missing := commit.Classify(err, commit.Attempt{First: first, AllowLoss: b.w.job.AllowDropped}); outcome {
 	case commit.Failed:
@@ -417,6 +422,9 @@ func (b *committerBundle) recordCommitResult(start model.Timestamp, waiting int,
 	b.bundle.Logger(b.transformID).Error("commit failed; it will be retried", "error", err)
 	if b.failingSince == 0 {
 		b.failingSince = start
+		if b.w.localLogger != nil {
+			b.w.localLogger.Error("commit failed; the portable runner's log has the retries", "error", err)
+		}
 	}
 	var lost lostOutputError
 	if errors.As(err, &lost) && len(b.outputMissing) == 0 || isInvalidRow(err) || waiting > b.w.maxPendingBytes || b.w.now() >= b.failingSince.Add(maxCommitFailureDuration) {

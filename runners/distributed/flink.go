@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 	"time"
 
@@ -50,22 +51,23 @@ func newFlinkClient(ctx context.Context, r *Runner, name string) (*flinkClient, 
 	return f, f.request(ctx, http.MethodGet, "/overview", nil, nil)
 }
 
-// storesCheckpointsInMemory reports whether Flink has no checkpoint directory and therefore stores checkpoints in the
-// JobManager's memory. It returns false if the request fails.
-func (f *flinkClient) storesCheckpointsInMemory(ctx context.Context) bool {
+// warnOfMissingDirectories checks that Flink has directories for checkpoints and savepoints.
+func (j *job) warnOfMissingDirectories() {
 	var settings []struct{ Key, Value string }
-	if err := f.request(ctx, http.MethodGet, "/jobmanager/config", nil, &settings); err != nil {
-		return false
+	if err := j.flinkREST.request(j.ctx, http.MethodGet, "/jobmanager/config", nil, &settings); err != nil {
+		return // a proxy may hide the configuration
 	}
+	isSet := map[string]bool{}
 	for _, s := range settings {
-		switch s.Key {
-		case "state.checkpoints.dir", "execution.checkpointing.dir":
-			if s.Value != "" {
-				return false
-			}
-		}
+		isSet[s.Key] = s.Value != ""
 	}
-	return true
+
+	if !isSet["execution.checkpointing.dir"] && !isSet["state.checkpoints.dir"] && j.runner.Options["state_backend_storage_path"] == nil {
+		j.runner.Logger.Warn("Flink has no checkpoint directory, so the state of a task is limited to 5 MB. Above that, checkpoints fail and Flink restarts the job repeatedly. Set execution.checkpointing.dir (state.checkpoints.dir before Flink 1.20) in Flink's configuration", "flink", j.runner.Flink)
+	}
+	if !isSet["execution.checkpointing.savepoint-dir"] && !isSet["state.savepoints.dir"] {
+		j.runner.Logger.Warn("Flink has no savepoint directory, so a signal cannot stop the job with a savepoint. Set execution.checkpointing.savepoint-dir (state.savepoints.dir before Flink 1.20) in Flink's configuration", "flink", j.runner.Flink)
+	}
 }
 
 func (f *flinkClient) close() {
@@ -119,24 +121,52 @@ type httpStatusError struct {
 
 func (e *httpStatusError) Error() string { return e.text }
 
-// findJob returns the job's REST path and whether the job has ended. It searches by name, because Beam's job service
-// does not expose Flink's job ID. A new job may not be listed yet, so it polls until ctx is done.
+// A flinkJob is an entry in Flink's list of jobs.
+type flinkJob struct {
+	Jid, Name, State string
+	Tasks            struct{ Created, Scheduled, Deploying, Initializing int }
+}
+
+func (j flinkJob) path() string { return "/jobs/" + j.Jid }
+
+func (j flinkJob) hasEnded() bool {
+	return j.State == "CANCELED" || j.State == "FINISHED" || j.State == "FAILED"
+}
+
+// lookUpJob searches for the job by name, because Beam's job service does not expose Flink's job ID.
+func (f *flinkClient) lookUpJob(ctx context.Context) (found flinkJob, err error) {
+	var all struct{ Jobs []flinkJob }
+	if err := f.request(ctx, http.MethodGet, "/jobs/overview", nil, &all); err != nil {
+		return found, err
+	}
+	for _, j := range all.Jobs {
+		// Prefer a running job, because an ended job may have been resubmitted under its name.
+		if j.Name == f.jobName && (found.Jid == "" || found.hasEnded()) {
+			found = j
+		}
+	}
+	if found.Jid == "" {
+		return found, f.missingJobError()
+	}
+	return found, nil
+}
+
+func (f *flinkClient) missingJobError() error {
+	return fmt.Errorf("distributed: Flink at %s has no job %q", f.address, f.jobName)
+}
+
+// findJob returns the job's REST path and whether the job has ended. A new job may not be listed yet, so it polls until
+// ctx is done.
 func (f *flinkClient) findJob(ctx context.Context) (path string, ended bool, err error) {
 	for {
-		var all struct {
-			Jobs []struct{ Jid, Name, State string }
-		}
-		err := f.request(ctx, http.MethodGet, "/jobs/overview", nil, &all)
-		for _, j := range all.Jobs {
-			if j.Name == f.jobName && (path == "" || ended) { // prefer a running job, because an ended job may have been resubmitted under its name
-				path, ended = "/jobs/"+j.Jid, j.State == "CANCELED" || j.State == "FINISHED" || j.State == "FAILED"
-			}
-		}
-		if path != "" {
-			return path, ended, nil
-		}
-		if !ctxtime.Sleep(ctx, pollInterval) {
-			return "", false, errors.Join(fmt.Errorf("distributed: Flink at %s has no job %q", f.address, f.jobName), err)
+		job, err := f.lookUpJob(ctx)
+		switch {
+		case err == nil:
+			return job.path(), job.hasEnded(), nil
+		case ctx.Err() != nil:
+			return "", false, errors.Join(f.missingJobError(), err)
+		case !ctxtime.Sleep(ctx, pollInterval):
+			return "", false, err
 		}
 	}
 }
@@ -177,6 +207,10 @@ type savepointFailedJobRunningError struct{ error }
 
 func (e savepointFailedJobRunningError) Unwrap() error { return e.error }
 
+// savepointOfFailedStop matches Flink's error for a job that has failed after its final savepoint. Flink does not restart
+// that job, and the savepoint is valid.
+var savepointOfFailedStop = regexp.MustCompile(`A savepoint has been created at: (.+?), but the corresponding job`)
+
 // triggerSavepoint requests a savepoint and waits for it to complete.
 func (f *flinkClient) triggerSavepoint(ctx context.Context, endpoint string, body any) (path string, err error) {
 	job, _, err := f.findJob(ctx)
@@ -208,6 +242,9 @@ func (f *flinkClient) triggerSavepoint(ctx context.Context, endpoint string, bod
 		case now.Status.ID == "COMPLETED" && now.Operation.Location != "":
 			return now.Operation.Location, nil
 		case now.Status.ID == "COMPLETED":
+			if match := savepointOfFailedStop.FindStringSubmatch(now.Operation.Failure.Trace); match != nil {
+				return match[1], nil
+			}
 			reason, _, _ := strings.Cut(now.Operation.Failure.Trace, "\n")
 			return "", savepointFailedJobRunningError{fmt.Errorf("distributed: Flink failed to take a savepoint: %s", reason)}
 		case !ctxtime.Sleep(ctx, pollInterval):

@@ -19,6 +19,8 @@ type flinkStatus struct {
 	state       string
 	exceptions  []flinkException // newest first
 	checkpoints flinkCheckpoints
+	// hasWaitingTasks is set while a task lacks a slot or restores its state. Flink calls such a job RUNNING.
+	hasWaitingTasks bool
 }
 
 func (s flinkStatus) lastFailureMillis() int64 {
@@ -63,7 +65,42 @@ type flinkCheckpoints struct {
 			ID      uint64
 			Message string `json:"failure_message"`
 		}
+		Savepoint struct {
+			ID   uint64
+			Path string `json:"external_path"`
+			Type string `json:"checkpoint_type"`
+		}
 	}
+	History []struct { // newest first
+		pendingCheckpoint
+		Status string
+	}
+}
+
+// A pendingCheckpoint is the progress of a checkpoint or savepoint.
+type pendingCheckpoint struct {
+	ID           uint64
+	Tasks        int `json:"num_subtasks"`
+	Acknowledged int `json:"num_acknowledged_subtasks"`
+}
+
+// oldestPending returns the zero value if no checkpoint is in progress.
+func (c flinkCheckpoints) oldestPending() (oldest pendingCheckpoint) {
+	for _, entry := range c.History {
+		if entry.Status == "IN_PROGRESS" && entry.ID > c.Latest.Completed.ID {
+			oldest = entry.pendingCheckpoint
+		}
+	}
+	return oldest
+}
+
+// finalSavepoint returns the path of the savepoint with which the job was stopped, or "". Sinks commit after such a
+// savepoint, so resuming from the last checkpoint could repeat output.
+func (c flinkCheckpoints) finalSavepoint() string {
+	if s := c.Latest.Savepoint; s.Type == "SYNC_SAVEPOINT" && s.ID > c.Latest.Completed.ID {
+		return s.Path
+	}
+	return ""
 }
 
 func (c flinkCheckpoints) report() runners.CheckpointReport {
@@ -82,10 +119,14 @@ func (c flinkCheckpoints) report() runners.CheckpointReport {
 
 // status fetches the job's status.
 func (f *flinkClient) status(ctx context.Context) (s flinkStatus, err error) {
-	job, _, err := f.findJob(ctx)
+	found, err := f.lookUpJob(ctx)
 	if err != nil {
 		return s, err
 	}
+	tasks := found.Tasks
+	s.hasWaitingTasks = tasks.Created+tasks.Scheduled+tasks.Deploying+tasks.Initializing > 0
+
+	job := found.path()
 	var state struct{ Status string }
 	if err := f.request(ctx, http.MethodGet, job+"/status", nil, &state); err != nil {
 		return s, err
@@ -142,7 +183,7 @@ const statusInterval = time.Second
 // statusesPerMetrics is the number of those intervals between requests for the metrics, which take more work.
 const statusesPerMetrics = 3
 
-// watchFlink updates j.health and j.progress until the returned function is called.
+// watchFlink updates j.health, j.stalls and j.progress until the returned function is called.
 func (j *job) watchFlink() (stop func()) {
 	if j.flinkREST == nil {
 		return func() {}
@@ -155,6 +196,7 @@ func (j *job) watchFlink() (stop func()) {
 			s, err := j.flinkREST.status(ctx)
 			if err != nil {
 				j.runner.Logger.Debug("failed to fetch the job's status from Flink", "error", err)
+				j.stalls.recordError(time.Now(), err)
 				continue
 			}
 			j.health.update(time.Now(), s)
@@ -167,6 +209,7 @@ func (j *job) watchFlink() (stop func()) {
 				j.progress.update(time.Now(), values)
 			}
 			if !j.hasTerminated() {
+				j.stalls.update(time.Now(), s, j.progress.commitStatuses())
 				j.progress.analyze(time.Now(), j.report(nil))
 			}
 		}
@@ -180,13 +223,35 @@ func (j *job) watchFlink() (stop func()) {
 // cancelIfRefused ends a restored job whose state a worker has refused, because Flink would restart it forever.
 func (j *job) cancelIfRefused(s flinkStatus) {
 	for _, e := range s.exceptions {
-		if _, reason, ok := strings.Cut(e.cause(), errRefused.Error()); ok && j.runner.Savepoint != "" {
-			j.cancel(fmt.Errorf("%w%s", errRefused, reason))
+		for _, refusal := range []error{errRefused, errNotRestored} {
+			if _, reason, ok := strings.Cut(e.cause(), refusal.Error()); ok && j.runner.Savepoint != "" {
+				j.cancel(fmt.Errorf("%w%s", refusal, reason))
+			}
 		}
 	}
 }
 
-const retainedCheckpointAdvice = "resume with -restore and the newest directory JOB_ID/chk-N in Flink's checkpoint directory"
+const retainedCheckpointAdvice = "resume with -restore and the newest directory JOB_ID/chk-N in Flink's checkpoint directory that has a _metadata file"
+
+func (j *job) logFinalSavepoint(path string) {
+	j.runner.Logger.Info("job stopped with a savepoint; resume from it with -restore", "savepoint", path)
+}
+
+// logExternalStop reports whether another client, such as flink stop, has stopped the job, and logs the savepoint. Beam's
+// job service reports such a job as finished.
+func (j *job) logExternalStop() bool {
+	if !j.health.hasFlinkStatus() || !hasUnboundedSource(j.plan) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(j.ctx, requestTimeout)
+	defer cancel()
+	c, err := j.flinkREST.finalCheckpoints(ctx)
+	if err != nil || c.finalSavepoint() == "" {
+		return false
+	}
+	j.logFinalSavepoint(c.finalSavepoint())
+	return true
+}
 
 // logRetainedCheckpoint logs how to resume an unbounded job that has ended without a savepoint.
 func (j *job) logRetainedCheckpoint() {
@@ -198,6 +263,8 @@ func (j *job) logRetainedCheckpoint() {
 	switch {
 	case err != nil:
 		j.runner.Logger.Warn("failed to look up the job's last checkpoint; "+retainedCheckpointAdvice, "error", err)
+	case c.finalSavepoint() != "":
+		j.logFinalSavepoint(c.finalSavepoint())
 	case path == "", last.Discarded, strings.HasPrefix(path, "<"): // Flink has a placeholder for a checkpoint in memory
 		j.runner.Logger.Warn("the job ended without a savepoint, and Flink has retained no checkpoint")
 	default:

@@ -74,7 +74,14 @@ func (h *jobHealth) update(now time.Time, s flinkStatus) {
 		}
 	}
 	h.flink = s
-	h.isStarting = h.isStarting && (s.state == "INITIALIZING" || s.state == "CREATED")
+	h.isStarting = h.isStarting && (s.state == "INITIALIZING" || s.state == "CREATED" || s.hasWaitingTasks)
+}
+
+// hasFlinkStatus reports whether Flink has ever returned the job's status.
+func (h *jobHealth) hasFlinkStatus() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.flink.state != ""
 }
 
 // addTo completes a report.
@@ -92,7 +99,7 @@ func (h *jobHealth) addTo(rep *runners.Report, now time.Time) {
 	if rep.State == runners.Failed && h.flink.state == "FAILED" { // no restart has followed the last failure
 		rep.Restart.Restarts = max(0, h.restarts-1)
 	}
-	if rep.State == runners.Running && (now.Before(h.unhealthyUntil) || h.flink.state == "RESTARTING") {
+	if rep.State == runners.Running && (now.Before(h.unhealthyUntil) || h.flink.state == "RESTARTING" || h.restarts > 0 && h.flink.hasWaitingTasks) {
 		rep.State = runners.Restarting
 	}
 	if rep.State == runners.Running && h.isStarting {

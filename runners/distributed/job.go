@@ -44,6 +44,7 @@ type job struct {
 	inferred   []resolved.Schema
 	progress   *jobProgress
 	health     jobHealth
+	stalls     stallDetector
 	startedAt  time.Time
 	ctx        context.Context
 	cancel     context.CancelCauseFunc
@@ -98,8 +99,8 @@ func (j *job) start(p *model.Pipeline) error {
 	if j.flinkREST, err = newFlinkClient(j.ctx, &j.runner, j.name); err != nil {
 		return err
 	}
-	if j.flinkREST != nil && hasUnboundedSource(j.plan) && j.runner.Options["state_backend_storage_path"] == nil && j.flinkREST.storesCheckpointsInMemory(j.ctx) {
-		j.runner.Logger.Warn("Flink has no checkpoint directory, so the state of a task is limited to 5 MB. Above that, checkpoints fail and Flink restarts the job repeatedly. Set execution.checkpointing.dir (state.checkpoints.dir before Flink 1.20) in Flink's configuration", "flink", j.runner.Flink)
+	if j.flinkREST != nil && hasUnboundedSource(j.plan) {
+		j.warnOfMissingDirectories()
 	}
 	diagnostics.WarnWindowedTables(j.plan.Plan.Pipeline, j.runner.Logger)
 	diagnostics.WarnSQL(j.plan.Plan.Pipeline, j.runner.Logger)
@@ -179,6 +180,9 @@ func (j *job) monitor() {
 	stopWatching()
 	if j.flinkREST != nil && hasUnboundedSource(j.plan) && j.wasAborted() {
 		j.logRetainedCheckpoint()
+	}
+	if err == nil && j.logExternalStop() {
+		err = runners.ErrStopped
 	}
 	if cause := context.Cause(j.ctx); cause != nil {
 		err = cause
@@ -448,7 +452,7 @@ func (j *job) stopWithRetries(ctx context.Context) {
 	for {
 		path, err := j.StopWithSavepoint(ctx, "", false)
 		if err == nil {
-			j.runner.Logger.Info("job stopped with a savepoint; resume from it with -restore", "savepoint", path)
+			j.logFinalSavepoint(path)
 			return
 		}
 		if ctx.Err() != nil || j.hasTerminated() {

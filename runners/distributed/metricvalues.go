@@ -26,9 +26,11 @@ const metricNamespace = "millrace"
 const (
 	quarantinedMetric = "quarantined"
 	// These gauges have the number of a key group or split group as a suffix.
-	watermarkMetric = "watermark"
-	doneMetric      = "done"
-	totalMetric     = "total"
+	watermarkMetric   = "watermark"
+	doneMetric        = "done"
+	totalMetric       = "total"
+	commitFailsMetric = "commitfails" // 1 or 0; the committer is group 0
+	commitHangsMetric = "commithangs" // seconds
 )
 
 func nodeMetric(n *model.Node, name string) string { return strconv.Itoa(n.ID) + "." + name }
@@ -104,10 +106,11 @@ const metricsPerRequest = 24
 
 // metrics fetches the job's metrics. Flink refreshes them at its metrics.fetcher.update-interval.
 func (f *flinkClient) metrics(ctx context.Context) (metricValues, error) {
-	job, _, err := f.findJob(ctx)
+	found, err := f.lookUpJob(ctx)
 	if err != nil {
 		return nil, err
 	}
+	job := found.path()
 	var graph struct{ Vertices []struct{ ID string } }
 	if err := f.request(ctx, http.MethodGet, job, nil, &graph); err != nil {
 		return nil, err

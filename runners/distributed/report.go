@@ -38,6 +38,7 @@ func (j *job) report(err error) runners.Report {
 		j.fetchMetrics()
 	}
 	j.progress.addTo(&rep)
+	j.stalls.addTo(&rep)
 
 	switch {
 	case j.flinkREST != nil && hasUnboundedSource(j.plan):

@@ -67,7 +67,7 @@ func checkAddedStage(s *plan.Stage) error {
 	isUnbounded := func(n *model.Node) bool { return !n.Spec.(engine.SourceSpec).Bounded() }
 	for _, f := range s.Feeds {
 		if !slices.ContainsFunc(engine.SourcesOf(f.From.Head), isUnbounded) {
-			return fmt.Errorf("%v: %s is not in the savepoint, and would miss the bounded input from %s; remove it, or start a new job", s.Head.Site, s.Head.Name, f.From.Head.Name)
+			return fmt.Errorf("%w: %v: %s is not in the savepoint, and would miss the bounded input from %s; remove it, or start a new job", errRefused, s.Head.Site, s.Head.Name, f.From.Head.Name)
 		}
 	}
 	return nil
@@ -83,7 +83,7 @@ func (b *committerBundle) checkOwner() error {
 	if len(notes) == 2 {
 		for _, s := range b.w.job.Plan.Stages {
 			if isSinkStage(s) && sinkSimilarity(s.Body[0], notes[0], notes[1]) > sinkSimilarity(b.node, notes[0], notes[1]) {
-				return fmt.Errorf("%v: the savepoint has the output of the sink %s, and the program has %s in its place; add new transforms after the existing ones", b.node.Site, s.Body[0].Name, b.node.Name)
+				return fmt.Errorf("%w: %v: the savepoint has the output of the sink %s, and the program has %s in its place; add new transforms after the existing ones", errRefused, b.node.Site, s.Body[0].Name, b.node.Name)
 			}
 		}
 	}

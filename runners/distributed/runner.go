@@ -139,6 +139,7 @@ func (r Runner) Start(ctx context.Context, p *model.Pipeline) (runners.Job, erro
 	}
 	j := &job{runner: r, name: r.jobName(), plan: plan, conn: conn, client: jobpb.NewJobServiceClient(conn), done: make(chan struct{})}
 	j.health.logger = r.Logger
+	j.stalls = stallDetector{logger: r.Logger, isUnbounded: hasUnboundedSource(j.plan)}
 	j.health.isStarting = r.Flink != ""
 	j.inferred = resolved.RecordOf(p).Schemas
 	j.guarantees = guarantees

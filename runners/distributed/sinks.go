@@ -212,7 +212,7 @@ func (b *sinkWriterBundle) writeBlocks(t *sinkWriter, list []byte) (err error) {
 		}
 		if len(data) > 0 && data[0] == sinkNameMarker {
 			if !bytes.Equal(data, b.encodedIdentity()) {
-				return fmt.Errorf("%v: the savepoint has elements for the sink %s, and the program has %s in its place; transforms must keep their names and their order", b.sinkNode().Site, data[1:], b.sinkNode().Name)
+				return fmt.Errorf("%w: %v: the savepoint has elements for the sink %s, and the program has %s in its place; transforms must keep their names and their order", errRefused, b.sinkNode().Site, data[1:], b.sinkNode().Name)
 			}
 			continue
 		}

@@ -73,9 +73,9 @@ func (o sourceIdentity) checkAndStripPrefix(b []byte) (rest []byte, err error) {
 	case err != nil:
 		return nil, fmt.Errorf("distributed: corrupt source state from the portable runner: %w", err)
 	case string(name) != o.sourceNode.Name:
-		return nil, fmt.Errorf("%v: the savepoint has splits of the source %s, and the program has %s in its place; transforms must keep their names and their order", o.sourceNode.Site, name, o.sourceNode.Name)
+		return nil, fmt.Errorf("%w: %v: the savepoint has splits of the source %s, and the program has %s in its place; transforms must keep their names and their order", errRefused, o.sourceNode.Site, name, o.sourceNode.Name)
 	case len(input) > 0 && o.inputDescription != "" && o.inputDescription != string(input) && !isRelocatableSource(o.sourceNode):
-		return nil, fmt.Errorf("%v: the savepoint was taken while %s read %s, but it now reads %s: use the same input again, or start a new job", o.sourceNode.Site, o.sourceNode.Name, input, o.inputDescription)
+		return nil, fmt.Errorf("%w: %v: the savepoint was taken while %s read %s, but it now reads %s: use the same input again, or start a new job", errRefused, o.sourceNode.Site, o.sourceNode.Name, input, o.inputDescription)
 	}
 	return rest, nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -33,6 +34,8 @@ type worker struct {
 	failures                      bundleFailures
 	// onFailure, if set, receives the errors of failed bundles.
 	onFailure func(error)
+	// localLogger, if set, writes to the log of this process. A bundle's logger writes to that of the portable runner.
+	localLogger *slog.Logger
 	// scriptedTime is set if processing time comes from scripted sources instead of the clock.
 	scriptedTime bool
 	// maxPendingBytes limits the total size of a sink's committables whose commit has failed.

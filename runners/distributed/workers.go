@@ -70,6 +70,7 @@ func advertisedAddress(address, engine string) string {
 // newWorker returns a worker that executes plan until ctx is done.
 func (r *Runner) newWorker(ctx context.Context, plan *blocks.Job) *worker {
 	w := &worker{ctx: ctx, job: plan, unbounded: hasUnboundedSource(plan), watermarkResolution: r.watermarkResolution, maxPendingBytes: maxPendingBytes, failingRowGrace: failingRowGrace, now: func() model.Timestamp { return model.TimestampOf(time.Now()) }}
+	w.localLogger = r.Logger
 	w.sinkBufferBytes = sinkBufferBytes
 	w.program = sync.OnceValue(func() string { return digests.ProgramOf(plan.Plan.Pipeline, program.Identity(ctx)) })
 	w.unverified = newUnverifiedResults(plan, r.Logger)

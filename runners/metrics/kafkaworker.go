@@ -12,7 +12,9 @@ import (
 
 // workerDiagnosticKinds are the diagnostic kinds that a Kafka-runner worker detects.
 var workerDiagnosticKinds = slices.DeleteFunc(runners.DiagnosticKinds(), func(kind runners.DiagnosticKind) bool {
-	return kind == runners.CheckpointsFail || kind == runners.UploadFails || kind == runners.CommitHangs || kind == runners.HotKeyFound
+	return slices.Contains([]runners.DiagnosticKind{
+		runners.CheckpointsFail, runners.UploadFails, runners.CommitHangs, runners.HotKeyFound, runners.CommitsFail, runners.ClusterUnreachable,
+	}, kind)
 })
 
 func (s sampleWriter) exportWorker(r runners.Report, l *splitSeriesLimiter) {

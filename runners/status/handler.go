@@ -199,6 +199,8 @@ func unreadyReason(r runners.Report) string {
 		return ""
 	case r.State != runners.Running:
 		return string(r.State)
+	case slices.ContainsFunc(r.Findings, func(f runners.Diagnostic) bool { return f.Kind == runners.ClusterUnreachable }):
+		return "unknown"
 	case slices.ContainsFunc(ownedKeyGroups(r), func(g runners.KeyGroupReport) bool { return g.Restoring }):
 		return "restoring"
 	case r.CatchingUp && r.Member == nil: // a lagging worker may need the workers that the deployment starts next

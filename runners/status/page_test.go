@@ -143,6 +143,10 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 		{"last-watermark", 15, withReportChange(busyJobReport, watermarks(model.EndOfGlobalWindow)), "All results are complete", "years"},
 		{"replay", 15, withReportChange(busyJobReport, watermarks(ago(began, 40*24*time.Hour))), "40 days|complete up to 2026-02-02", "years"},
 		{"engine", 30, portableRunnerReport, "on a portable runner|Orders|Revenue|RevenueFiles|Publish(top) at main.go:57: Flink does not answer queries|write it to a sink", "ehind|no state directory|Healthy"},
+		{"engine-stopped", 1, withReportChange(portableRunnerReport, func(r *runners.Report) {
+			r.State = runners.Stopped
+			r.Checkpoints.Taken = 1
+		}), "-restore", "next start resumes"},
 		{"member", 30, kafkaWorkerReport, "Nothing is wrong here|2 of the 32 key groups of orders|lag at most 1.5 s|4.2 MB|2 s ago|took 25 ms; 60 commits|Orders, then Parse|no split is open here|have reached 02:13:11|" +
 			"990/s|61 %|640 ms|the busiest stage|77.0 kB from the local disk and 900 B over the network|up to date|catching up\t2,500|1 table", "state directory|heckpoint|queued|all is read|▲|■"},
 		{"member-hangs", 30, withReportChange(kafkaWorkerReport, withHungStep(false)), "■ Error since 02:12:44|does not return|■ Revenue hangs", "Healthy"},

@@ -17,6 +17,7 @@ package sourcetest
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -69,6 +70,7 @@ func check(src untypedSource, open untypedOpenFunc, want []any, opts []Option) e
 			return fmt.Errorf("validating: %w", err)
 		}
 	}
+	var checked []source.Split
 	for _, hint := range []int{1, 2, 3, 7} {
 		splits, err := c.listSplits(hint)
 		if err != nil {
@@ -77,6 +79,13 @@ func check(src untypedSource, open untypedOpenFunc, want []any, opts []Option) e
 		if err := c.checkCoverage(splits, want); err != nil {
 			return fmt.Errorf("with hint %d, in %s: %w", hint, plural.Format(len(splits), "split"), err)
 		}
+
+		// Many sources ignore the hint. The checks are deterministic, so they would repeat the same calls.
+		if checked != nil && reflect.DeepEqual(splits, checked) {
+			continue
+		}
+		checked = slices.Clone(splits)
+
 		for _, s := range splits {
 			if err := c.checkSplit(s); err != nil {
 				return fmt.Errorf("split %q of %d: %w", s.ID, len(splits), err)

@@ -49,8 +49,13 @@ func (c *checker) checkSplit(s source.Split) error {
 			return err
 		}
 	}
+
+	fractions := splitFractions
+	if _, canSplit := source.As[source.Splitter](r.untypedReader); !canSplit {
+		fractions = fractions[:1] // the reader never receives the fraction
+	}
 	for _, p := range resumePoints {
-		for _, f := range splitFractions {
+		for _, f := range fractions {
 			if err := c.checkTrySplit(s, p.numRead, f, r.elementsRead); err != nil {
 				return fmt.Errorf("split at fraction %v after %s: %w", f, plural.Format(p.numRead, "element"), err)
 			}

@@ -119,12 +119,32 @@ func hotKeyAdvice(n *model.Node) string {
 	if isSQL(n) {
 		return sqlHotKeyAdvice
 	}
+	if advice := hotKeyAdviceOfSink(n); advice != "" {
+		return advice
+	}
 	emitsMultiplePanes := func(c *model.Collection) bool { return !engine.EmitsSinglePane(c.Windowing) }
 	if engine.CanSpreadKeys(n) && !slices.ContainsFunc(n.Inputs, emitsMultiplePanes) {
 		return "transforms.SpreadHotKeys upstream of the join lets all tasks work on the key"
 	}
 	return "nothing, if the job keeps up; otherwise drop elements that need no grouping, such as those with an empty key, or choose more selective keys, " +
 		"or use a combine if possible: it pre-aggregates elements before the shuffle"
+}
+
+// hotKeyAdviceOfSink returns a sink's own remedy if n is the shuffle that the sink has added, or else "".
+func hotKeyAdviceOfSink(n *model.Node) string {
+	if len(n.Outputs) == 0 {
+		return ""
+	}
+	for _, consumer := range n.Outputs[0].Consumers {
+		spec, isSink := consumer.Node.Spec.(interface{ Writes() any })
+		if !isSink {
+			continue
+		}
+		if sink, ok := spec.Writes().(interface{ HotKeyAdvice() string }); ok {
+			return sink.HotKeyAdvice()
+		}
+	}
+	return ""
 }
 
 // acceptsDrops reports whether the program receives or expects the elements that n drops.

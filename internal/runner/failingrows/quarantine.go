@@ -3,6 +3,7 @@ package failingrows
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/poison"
@@ -12,10 +13,10 @@ import (
 
 // This file quarantines the rows that would end the job. The results lack such a row already, so it only needs a record.
 
-// quarantine quarantines the named rows that have failed at the given number of checks, if the policy permits that.
-func (t *Tracker) quarantine(w *withholder, checks int) {
+// quarantine quarantines the named rows that have failed for at least the given time, if the policy permits that.
+func (t *Tracker) quarantine(w *withholder, minAge time.Duration) {
 	// The oldest rows come first.
-	for t.policy.Quarantine != nil && len(w.Named) > 0 && w.Named[0].checks >= checks {
+	for t.policy.Quarantine != nil && len(w.Named) > 0 && w.Named[0].age >= minAge {
 		r := w.Named[0]
 		w.Named = w.Named[1:]
 		w.wasLogged = false

@@ -3,6 +3,9 @@ package failingrows
 import (
 	"fmt"
 	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine"
 )
 
 // maxNamedRows bounds the saved size if all rows of a large table fail. Further rows are only counted.
@@ -26,8 +29,40 @@ type row struct {
 	Count int64  `json:"count"`
 	// Key is the row's key in a quarantine ledger. It is "" if quarantine was disabled, or if different rows have the error.
 	Key string `json:"key,omitempty"`
-	// checks is the number of checks at which the row has failed, since its input has loaded.
-	checks int
+
+	// failure is set by [Tracker.Observe], whose rows are never stored.
+	failure engine.RowFailure
+	history
+}
+
+// A history is the part of a row that a Tracker keeps when the row is restored or observed again.
+type history struct {
+	// isAging is set by the first check after the row's input has loaded, and age is the time since that check.
+	isAging bool
+	age     time.Duration
+	// isExample is set if [Tracker.Warn] has logged the row.
+	isExample bool
+}
+
+func (h *history) advance(elapsed time.Duration) {
+	if h.isAging {
+		h.age += elapsed
+	}
+	h.isAging = true
+}
+
+func (h history) isOlderThan(other history) bool {
+	return h.age > other.age || h.isAging && !other.isAging
+}
+
+// advance ages the rows by the time since the previous check.
+func (f *Rows) advance(elapsed time.Duration) {
+	for i := range f.Named {
+		f.Named[i].advance(elapsed)
+	}
+	if f.Others.Count > 0 {
+		f.Others.advance(elapsed)
+	}
 }
 
 func (f *Rows) count() int64 {
@@ -86,7 +121,7 @@ func addToListed(rows *[]row, r row) bool {
 
 // oldest returns the row that has failed for the longest time. The count of f must not be zero.
 func (f *Rows) oldest() row {
-	if len(f.Named) > 0 && f.Named[0].checks >= f.Others.checks {
+	if len(f.Named) > 0 && !f.Others.isOlderThan(f.Named[0].history) {
 		return f.Named[0]
 	}
 	others := f.Others
@@ -94,15 +129,15 @@ func (f *Rows) oldest() row {
 	return others
 }
 
-// keepAges copies the number of checks of each row that also is in former.
+// keepAges copies the history of each row that also is in former.
 func (f *Rows) keepAges(former Rows) {
 	for i, now := range f.Named {
 		at := indexOf(former.Named, now.Error)
 		if at >= 0 {
-			f.Named[i].checks = former.Named[at].checks
+			f.Named[i].history = former.Named[at].history
 		}
 	}
 	if f.Others.Count > 0 {
-		f.Others.checks = former.Others.checks
+		f.Others.history = former.Others.history
 	}
 }

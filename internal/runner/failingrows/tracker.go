@@ -1,11 +1,13 @@
 // Package failingrows tracks the failing rows of updating inputs that tasks withhold, for all runners; see
-// [engine.RowFailures]. The direct runner uses a [Gate], or without checkpoints a [Watch].
+// [engine.RowFailures]. A [Tracker] holds the rows and their ages. The runners differ in what they do while a row fails.
+//
+// The direct runner has one Tracker for the job, and postpones its checkpoints, so it never stores such a row (job.go).
 //
 // On the Kafka runner and on Flink, key groups have no common commit point, and the retraction of such a row may depend on
 // the commits of other key groups. A key group therefore keeps committing, and fails only if a row stays for a while. Each
 // new Tracker starts that time anew, so a restarted job reads on to the correction.
 //
-// Invariant: the runner saves [Tracker.Saved] atomically with the state that has withheld a row, or its retraction.
+// Invariant: state that has withheld a row, or its retraction, becomes durable only together with [Tracker.Saved].
 package failingrows
 
 import (
@@ -30,12 +32,16 @@ const (
 	checkInterval = time.Second
 	// warningDelay keeps the rows that fail for only a few commits out of the log.
 	warningDelay = 2 * time.Second
+
+	rowWarning = "a row fails, and the results lack it until it changes"
 )
 
 // A Policy has the settings of a runner.
 type Policy struct {
 	// Grace is how long a row may fail.
 	Grace time.Duration
+	// MaxPostponement limits the wait of a checkpoint, because the prepared transactions of sinks could expire.
+	MaxPostponement time.Duration
 	// AfterGrace and AfterInput say what to do if a row still fails after that time, or when the input has ended.
 	AfterGrace, AfterInput string
 	// Quarantine, if set, receives those rows, and the job continues. The runner must commit their records with [Tracker.Saved].
@@ -45,13 +51,14 @@ type Policy struct {
 // Saved has the failing rows of a key group by the names of their transforms. Its JSON encoding is a stored format.
 type Saved map[string]Rows
 
-// A Tracker has the failing rows of one key group.
+// A Tracker has the failing rows of one key group, or of a whole job. It is not safe for concurrent use.
 type Tracker struct {
 	pipeline    *model.Pipeline
 	group       int
 	policy      Policy
 	withholders []*withholder
 	checkedAt   model.Timestamp
+	postponed   postponement
 }
 
 // A withholder is a transform that may withhold rows.
@@ -184,19 +191,15 @@ func (t *Tracker) Check(now model.Timestamp, hasLoaded func(stage int) bool, log
 			continue
 		}
 
-		for i := range w.Named {
-			w.Named[i].checks++
-		}
-		if w.Others.Count > 0 {
-			w.Others.checks++
-		}
-		t.quarantine(w, int(t.policy.Grace/checkInterval)+1)
+		// A pause between checks does not count, because the key group may have been unable to read the correction.
+		w.advance(checkInterval)
+		t.quarantine(w, t.policy.Grace.Truncate(checkInterval))
 		if w.count() <= 0 {
 			continue
 		}
 
 		oldest := w.oldest()
-		age := time.Duration(oldest.checks-1) * checkInterval
+		age := oldest.age
 		if age >= t.policy.Grace {
 			return w.errorWith(oldest.Error, fmt.Sprintf("the results have lacked this row for %v; %s", age, t.policy.AfterGrace))
 		}
@@ -206,7 +209,7 @@ func (t *Tracker) Check(now model.Timestamp, hasLoaded func(stage int) bool, log
 			if t.policy.Quarantine != nil {
 				effect = "it is quarantined"
 			}
-			log.Warn("a row fails, and the results lack it until it changes", "transform", w.node.Name, "group", t.group, "rows", w.count(), "failure", oldest.Error,
+			log.Warn(rowWarning, "transform", w.node.Name, "group", t.group, "rows", w.count(), "failure", oldest.Error,
 				"to do", fmt.Sprintf("correct the row in its source; %s if the row stays for %v", effect, t.policy.Grace))
 		}
 	}

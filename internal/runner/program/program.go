@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"io"
 	"os"
+	"regexp"
 	"sync"
 )
 
@@ -41,10 +42,36 @@ var executable = sync.OnceValue(func() string {
 	}
 	defer f.Close()
 
-	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
-	size, err := io.Copy(sum, f)
+	info, err := f.Stat()
 	if err != nil {
 		return "unknown"
 	}
-	return fmt.Sprintf("%d-%08x", size, sum.Sum32())
+	sum, err := checksum(f, info.Size())
+	if err != nil {
+		return "unknown"
+	}
+	return fmt.Sprintf("%d-%08x", info.Size(), sum)
 })
+
+// buildID matches the ID that the go command puts near the start of an executable. Its last part is a hash of the file.
+var buildID = regexp.MustCompile(`([\w-]{20}/){3}[\w-]{20}`)
+
+// endBytes is how much of each end is read of an executable with a build ID. The far end has any appended data.
+const endBytes = 8 << 10
+
+// checksum reads all of an executable only if it has no build ID, because that would double the time of a start.
+func checksum(file io.ReaderAt, size int64) (uint32, error) {
+	head := make([]byte, min(size, endBytes))
+	if _, err := file.ReadAt(head, 0); err != nil {
+		return 0, err
+	}
+	next := int64(len(head))
+	if buildID.Match(head) {
+		next = max(next, size-endBytes)
+	}
+
+	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	sum.Write(head)
+	_, err := io.Copy(sum, io.NewSectionReader(file, next, size-next))
+	return sum.Sum32(), err
+}

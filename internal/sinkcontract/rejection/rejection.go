@@ -146,7 +146,7 @@ func (q Quarantine) Remedy() string {
 		return "change the destination so that it accepts the row; to quarantine a row at its commit, the direct runner needs a state directory, and Flink needs -quarantine-dir"
 	case q.Scope == NoRows:
 		return "the row is in a checkpoint, so correcting the input or the program does not remove it: change the destination so that it accepts the row, " +
-			"or restart with -quarantine-after 1 (millrace.Options.QuarantineAfter), which writes such rows to a file and commits the others"
+			"or restart with -quarantine-after 1 (millrace.Options.QuarantineAfter), which writes such rows to a file or topic and commits the others"
 	}
 	return "the row conflicts with other rows, so it is quarantined only after the other sinks have committed"
 }

@@ -32,6 +32,9 @@ func (r *Result) KeyColumnsOutside(columns []int) (names []string) {
 		used[naming.KeyIdentity(c)] = true
 	}
 
+	// The key of a join has the columns of one side, and the query may select their equals from the other.
+	markEqualColumns(used, equalColumns(r.root.Logical))
+
 	for _, c := range r.root.Key {
 		if !used[naming.KeyIdentity(c)] {
 			used[naming.KeyIdentity(c)] = true
@@ -39,6 +42,45 @@ func (r *Result) KeyColumnsOutside(columns []int) (names []string) {
 		}
 	}
 	return names
+}
+
+// equalColumns returns the pairs of columns that inner joins make equal in every row of n. An outer join above such a
+// join sets both to NULL or neither.
+func equalColumns(n *logical.Node) (pairs [][2]*expr.Column) {
+	switch op := n.Op.(type) {
+	case *logical.Filter, *logical.Project, *logical.Over:
+		return equalColumns(n.Inputs[0])
+	case *logical.Join:
+		pairs = equalColumns(n.Inputs[0])
+		if op.Kind.HasRightColumns() {
+			pairs = append(pairs, equalColumns(n.Inputs[1])...)
+		}
+		if op.Kind != logical.InnerJoin {
+			return pairs
+		}
+		for _, condition := range op.On {
+			left, right, ok := logical.Equality(condition, n.Inputs[0], n.Inputs[1])
+			if ok && left.Column != nil && right.Column != nil {
+				pairs = append(pairs, [2]*expr.Column{left.Column, right.Column})
+			}
+		}
+	}
+	return pairs
+}
+
+// markEqualColumns marks each column as used that a chain of pairs connects to a used one.
+func markEqualColumns(used map[string]bool, pairs [][2]*expr.Column) {
+	// Each round follows at least one more link.
+	for range pairs {
+		for _, pair := range pairs {
+			left := naming.KeyIdentity(pair[0])
+			right := naming.KeyIdentity(pair[1])
+			if used[left] || used[right] {
+				used[left] = true
+				used[right] = true
+			}
+		}
+	}
 }
 
 // fixedColumns returns the columns that a filter at or below n equates with a constant. It does not look below a join or a

@@ -45,8 +45,12 @@ func (x *dueTimeIndex) markExhausted() { x.readFrom(Never) }
 func (x *dueTimeIndex) readFrom(t model.Timestamp) {
 	x.timeLowerBound = t
 	for g := range x.keyGroupCursors {
-		x.keyGroupCursors[g] = dueIndexCursor{unreadTimeLowerBound: t, earliestPendingChange: Never, spilledTimeUpperBound: Never}
+		x.keyGroupCursors[g] = dueIndexCursorAt(t)
 	}
+}
+
+func dueIndexCursorAt(t model.Timestamp) dueIndexCursor {
+	return dueIndexCursor{unreadTimeLowerBound: t, earliestPendingChange: Never, spilledTimeUpperBound: Never}
 }
 
 // A dueIndexEntry is an index entry: a due time and an encoded key.

@@ -1,6 +1,9 @@
 package backend
 
-import "bytes"
+import (
+	"bytes"
+	"encoding/binary"
+)
 
 // A restored table starts empty, so that the job starts at once. Until all its keys are back in memory, each unknown key costs a
 // point read, even if it is new. This file loads the table by a scan, which is several times cheaper per key. Point reads
@@ -18,7 +21,15 @@ func (p *spillableTable) continueRestoreScan() {
 		return
 	}
 	p.readsSinceScan = 0
-	if p.bytes() > d.spillConfig.Bytes/4*3 || p.loadNextSpilledBatch() || d.spillErr != nil {
+	if p.bytes() > d.spillConfig.Bytes/4*3 {
+		return
+	}
+	hasLoaded := p.loadNextSpilledBatch()
+	if d.spillErr != nil {
+		return
+	}
+	if hasLoaded {
+		p.skipIndexesOfLoadedGroups()
 		return
 	}
 
@@ -27,6 +38,20 @@ func (p *spillableTable) continueRestoreScan() {
 	p.loadCursor = nil
 	for timeKind := range p.dueIndexes {
 		p.dueIndexes[timeKind].markExhausted()
+	}
+}
+
+// skipIndexesOfLoadedGroups stops reading the due times of the key groups that the scan has passed. As fewer keys remain on
+// disk, the search for the earliest of them would otherwise read the index entries of nearly all others.
+func (p *spillableTable) skipIndexesOfLoadedGroups() {
+	if !p.isRestoring { // an eviction has ended the scan
+		return
+	}
+	current := int(binary.BigEndian.Uint16(p.loadCursor[len(p.state.prefix):]))
+	for timeKind := range p.dueIndexes {
+		for group := range current - p.state.lo {
+			p.dueIndexes[timeKind].keyGroupCursors[group] = dueIndexCursorAt(Never)
+		}
 	}
 }
 

@@ -100,6 +100,9 @@ func (s *Store) writeTempCheckpoint(m *Manifest, dir string) (*Manifest, string,
 	if err := s.snapshot(dir); err != nil {
 		return nil, "", err
 	}
+	if err := s.writePreparedFile(m, dir); err != nil {
+		return nil, "", err
+	}
 	c := *m
 	c.Format, c.KeyGroups = s.requiredFormat(m), s.opts.KeyGroups
 	var err error

@@ -13,7 +13,7 @@
 //	ID                            a unique ID of this directory
 //	COMMITTED                     the checkpoints whose sink output is committed, by checksum
 //	SHIPPING                      the checkpoint storage's ID and this directory's claims (package remote)
-//	checkpoints/000000000007      checkpoint 7: Pebble's files and manifest.json
+//	checkpoints/000000000007      checkpoint 7: Pebble's files, manifest.json and, for large sink output, prepared.bin
 //	checkpoints/000000000009-v2   checkpoint 9, a savepoint named v2
 //	checkpoints/last-000000000009 an empty file named after the highest checkpoint ID so far
 //	inbox/NAME                    received messages (package locallog); checkpoints hold a copy

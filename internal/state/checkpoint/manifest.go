@@ -34,6 +34,8 @@ const (
 	chunkedListsFormat = 6
 	// shortRowsFormat is like stateCellsFormat, for the short form of the rows of tables.
 	shortRowsFormat = 7
+	// preparedFileFormat is required by prepared output outside the manifest, which older releases would not commit.
+	preparedFileFormat = 7
 )
 
 // requiredFormat returns the minimum format version that the next checkpoint requires.
@@ -49,6 +51,9 @@ func (s *Store) requiredFormat(m *Manifest) int {
 	}
 	if m.HasPartialAdvance() {
 		format = max(format, partialAdvanceFormat)
+	}
+	if m.needsPreparedFile() {
+		format = max(format, preparedFileFormat)
 	}
 	return format
 }
@@ -78,6 +83,8 @@ type Manifest struct {
 	// if the checkpoint has no digests.
 	Program string
 	Files   []File
+	// Unread lists the prepared output that has no data in Sinks. Only the result of [Decode] has any.
+	Unread []UnreadCommittable
 }
 
 // A Transform is a checkpoint's description of a transform.
@@ -274,6 +281,8 @@ type encodedPrepared struct {
 	Of      int    `json:"of"`
 	Resumed bool   `json:"resumed,omitempty"`
 	Data    []byte `json:"data"`
+	// FileBytes is the size of data that is not in the manifest; see prepared.go.
+	FileBytes int `json:"fileBytes,omitempty"`
 }
 
 type encodedFile struct {
@@ -345,9 +354,7 @@ func (m *Manifest) encode() ([]byte, error) {
 			return e
 		}),
 		Sinks: mapSlice(m.Sinks, func(s Sink) encodedSink {
-			return encodedSink{binaryString(s.Name), mapSlice(s.Prepared, func(c sink.Committable) encodedPrepared {
-				return encodedPrepared{c.Shard.Index, c.Shard.Of, c.Shard.Resumed, c.Data}
-			})}
+			return encodedSink{binaryString(s.Name), mapSlice(s.Prepared, encodePrepared)}
 		}),
 		Cells: mapSlice(m.Cells, func(c Cell) encodedCell {
 			return encodedCell{c.ID, binaryString(c.Name), mapSlice(c.Schemas, func(s string) binaryString { return binaryString(s) })}
@@ -437,6 +444,7 @@ func decodeManifest(b []byte) (*Manifest, error) {
 		Cells: mapSlice(e.Cells, func(c encodedCell) Cell {
 			return Cell{c.ID, string(c.Name), mapSlice(c.Schemas, func(s binaryString) string { return string(s) })}
 		}),
-		Files: mapSlice(e.Files, func(f encodedFile) File { return File(f) }),
+		Files:  mapSlice(e.Files, func(f encodedFile) File { return File(f) }),
+		Unread: unreadCommittables(e.Sinks),
 	}, nil
 }

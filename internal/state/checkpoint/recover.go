@@ -182,6 +182,9 @@ func (d directory) verifyCheckpoint(s *storedCheckpoint) error {
 			return err
 		}
 	}
+	if err := d.readPreparedFile(m, s.dir); err != nil {
+		return err
+	}
 	s.manifest, s.manifestChecksum = m, storedChecksum(b)
 	return nil
 }

@@ -164,7 +164,7 @@ func (d directory) writeAtomically(name string, content []byte) error {
 }
 
 // Decode parses the manifest in b. Its error wraps [ErrNewerVersion] or [ErrUnsupportedOldVersion] for an unsupported format, and otherwise
-// indicates corruption.
+// indicates corruption. Large prepared output is in another file, and has no data in the result.
 func Decode(b []byte) (*Manifest, error) { return decodeManifest(b) }
 
 // ManifestName is the name of a checkpoint's manifest file.

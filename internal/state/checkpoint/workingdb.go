@@ -107,9 +107,12 @@ func (d directory) openWorkingDB(from *storedCheckpoint, cacheBytes int64, log *
 	return l, nil
 }
 
-// linkOrCopyFiles links or copies the files of a checkpoint into another directory.
+// linkOrCopyFiles links or copies the database files of a checkpoint into another directory.
 func (d directory) linkOrCopyFiles(from *storedCheckpoint, to directory, sync bool) error {
 	for _, f := range from.manifest.Files {
+		if f.Name == preparedFileName {
+			continue
+		}
 		path := d.join(checkpointsDirName, from.dir, f.Name)
 		if isImmutableFile(f.Name) {
 			if err := vfs.LinkOrCopy(d.fs, path, to.join(f.Name)); err != nil {

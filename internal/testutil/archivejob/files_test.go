@@ -2,6 +2,7 @@ package archivejob
 
 import (
 	"crypto/rand"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -158,6 +159,27 @@ func TestMistakes(t *testing.T) {
 		err := run(t, func(p *model.Pipeline) { build(transforms.Create(p, "missing")) })
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}
+
+// The warning about dropped rows recommends ExpectDrops.
+func TestAMarkedSinkCanExpectDrops(t *testing.T) {
+	for _, expected := range []bool{false, true} {
+		opts := []model.Option{model.Name("archive")}
+		if expected {
+			opts = append(opts, model.ExpectDrops())
+		}
+		var p model.Pipeline
+		names := streamtest.NewStream[string](&p).Watermark(Minute(3)).Add(Minute(3), NewInput(t, 1).Names...).End()
+		Write(Read(names), t.TempDir(), textio.WriteOptions{}, opts...)
+
+		var log strings.Builder
+		runner := direct.Runner{Parallelism: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+		report, err := runner.Run(t.Context(), &p)
+		check(t, err)
+		if report.Dropped() != 1 || strings.Contains(log.String(), "dropped as too late") == expected {
+			t.Errorf("with ExpectDrops %t, the job dropped %d rows and logged:\n%s", expected, report.Dropped(), &log)
 		}
 	}
 }

@@ -3,7 +3,7 @@
 // A plain go test runs in quick mode, which skips tests that build programs or rerun a package's tests on another
 // runner, and most tests that kill processes. Some other tests use fewer random cases or smaller inputs. Thorough mode
 // is enabled by MILLRACE_THOROUGH, as in .ci/run and .ci/soak, and also by -run, -bench or a test-specific flag such as
-// -kills.
+// -kills. MILLRACE_THOROUGH=small runs the tests of thorough mode with the sizes of quick mode, for the race detector.
 //
 // The switch is an environment variable because go test ./... rejects a flag that some packages lack, and a build
 // tag would force recompilation.

@@ -4,7 +4,6 @@
 package explain
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,11 +19,7 @@ func Note(n *upgrade.Note) string {
 	if n == nil {
 		return ""
 	}
-	format := texts[n.Reason]
-	if n.IsAboutSQL {
-		format = cmp.Or(sqlTexts[n.Reason], format)
-	}
-	return fmt.Sprintf(format, lists.Map(n.Args, func(a upgrade.Arg) any { return word(a) })...)
+	return fmt.Sprintf(n.Template(), lists.Map(n.Args, func(a upgrade.Arg) any { return word(a) })...)
 }
 
 // Ref returns the name by which the program's author knows a transform.

@@ -30,18 +30,24 @@ func parsePlanner(t *testing.T, pattern string, visit func(ast.Node)) {
 	}
 }
 
-// The compiler checks neither that a reason has a text, nor that a note has the arguments of that text.
+// The compiler does not check that a note has the arguments of its text.
 func TestEveryNoteFitsItsText(t *testing.T) {
 	reasons := map[string]upgrade.Reason{}
 	parsePlanner(t, "reasons.go", func(n ast.Node) {
-		if spec, ok := n.(*ast.ValueSpec); ok {
-			reason := upgrade.Reason(len(reasons) + 1)
-			reasons[spec.Names[0].Name] = reason
-			if int(reason) >= len(texts) || texts[reason] == "" {
-				t.Fatalf("%v has no text", spec.Names[0])
-			}
+		spec, ok := n.(*ast.ValueSpec)
+		if !ok {
+			return
+		}
+
+		// Reasons are numbered in the order of their declarations.
+		if _, isReason := spec.Values[0].(*ast.CallExpr); isReason {
+			reasons[spec.Names[0].Name] = upgrade.Reason(len(reasons) + 1)
 		}
 	})
+
+	if reasons["SavepointHasMoreState"] != upgrade.SavepointHasMoreState {
+		t.Fatal("the reasons are not numbered in the order of reasons.go; declare all of them there")
+	}
 
 	parsePlanner(t, "*.go", func(n ast.Node) {
 		call, ok := n.(*ast.CallExpr)

@@ -26,6 +26,8 @@ type Batch struct {
 	Elements [][]byte `json:"elements"`
 	// Ends has the end index of each group of elements that is delivered together, or is nil if there are no groups.
 	Ends []int `json:"ends,omitempty"`
+	// Count is the number of elements that follow the header of the binary form, and otherwise 0.
+	Count int `json:"count,omitempty"`
 }
 
 // A batch has the second version only if it has Ends, so that older programs can read all other batches.
@@ -49,18 +51,23 @@ func (b Codec[T]) Writer() *Writer[T] { return &Writer[T]{coder: b.coder} }
 // A Writer is a sink.Writer that prepares batches.
 type Writer[T any] struct {
 	// Bytes is the encoded size of the elements written since the last Prepare.
-	Bytes    int
+	Bytes int
+	// AllowsBinary may be set if no worker of an earlier release can take over the prepared batches.
+	AllowsBinary bool
+
 	coder    *coder.Coder[T]
 	elements [][]byte
+	scratch  []byte
 }
 
 // Write implements sink.Writer.
 func (w *Writer[T]) Write(_ context.Context, v *T, _ *model.Meta) error {
-	encoded, err := w.coder.Append(nil, v)
+	encoded, err := w.coder.Append(w.scratch[:0], v)
 	if err != nil {
 		return err
 	}
-	w.elements = append(w.elements, encoded)
+	w.scratch = encoded
+	w.elements = append(w.elements, slices.Clone(encoded))
 	w.Bytes += len(encoded)
 	return nil
 }
@@ -82,7 +89,12 @@ func (w *Writer[T]) Prepare(context.Context) ([]byte, error) {
 	if len(w.elements) == 0 {
 		return nil, nil
 	}
-	data := Codec[T]{w.coder}.Prepare(w.elements, nil)
+	var data []byte
+	if w.AllowsBinary && w.Bytes >= minBinaryBytes {
+		data = encodeBinary(w.coder.Schema().String(), w.elements, w.Bytes)
+	} else {
+		data = Codec[T]{w.coder}.Prepare(w.elements, nil)
+	}
 	w.elements, w.Bytes = nil, 0
 	return data, nil
 }
@@ -93,7 +105,7 @@ func (b Codec[T]) Encode(v *T) ([]byte, error) { return b.coder.Append(nil, v) }
 // Prepare returns the committable of a batch with a new token. The token is random because checkpoint numbers are not
 // unique: a failed checkpoint's number may be reused after a restart.
 func (b Codec[T]) Prepare(elements [][]byte, ends []int) []byte {
-	batch := Batch{batchVersion, rand.Text(), b.coder.Schema().String(), elements, ends}
+	batch := Batch{Version: batchVersion, Token: rand.Text(), Schema: b.coder.Schema().String(), Elements: elements, Ends: ends}
 	if ends != nil {
 		batch.Version = groupedBatchVersion
 	}
@@ -105,7 +117,7 @@ func (w *Writer[T]) Close() error { return nil }
 
 // Open decodes a prepared batch and checks that its schema is compatible.
 func (b Codec[T]) Open(data []byte) (batch Batch, err error) {
-	if err := stored.Decode("batch", data, groupedBatchVersion, &batch); err != nil {
+	if batch, err = decodeBatch(data); err != nil {
 		return batch, err
 	}
 	if n := len(batch.Ends); n > 0 && (batch.Ends[0] < 1 || !slices.IsSorted(batch.Ends) || batch.Ends[n-1] != len(batch.Elements)) {

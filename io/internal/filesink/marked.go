@@ -54,7 +54,14 @@ func WriteBy[T any](c model.PCollection[T], partitioned sink.Sink[T], opts []mod
 	lanesName := p.Beside("Write", " partitions", opts)
 	var elements model.PCollection[laneElement[T]]
 	p.InScope(p.ScopeName("Write", lanesName), func() { elements = addLanes(c, s, late) })
+
+	// The user gives ExpectDrops to the sink, but its lanes drop the rows.
+	opts = append(opts, func(d *model.Definition) { d.TakesLate = true })
 	transforms.Write[laneElement[T]](elements, &markedSink[T]{s.facade, s.encoder}, opts...)
+	if lanes := elements.Collection(); lanes != nil {
+		nodes := p.Nodes()
+		lanes.Producer.ExpectsDrops = nodes[len(nodes)-1].ExpectsDrops
+	}
 }
 
 // checkMarkedInput returns an error if the partitions of c cannot be marked.
@@ -103,6 +110,11 @@ var _ engine.OrderedSink = (*markedSink[string])(nil)
 func (s *markedSink[T]) NeedsOrder()        {}
 func (s *markedSink[T]) Validate() error    { return s.Files.Validate() }
 func (s *markedSink[T]) markerPath() string { return s.Files.markerPath() }
+
+// HotKeyAdvice replaces the usual remedy for a hot key, because the user does not choose the lanes.
+func (s *markedSink[T]) HotKeyAdvice() string {
+	return "nothing, if the job keeps up; otherwise add transforms.Reshuffle before WriteBy or, if a level up to the Marker has a Key, choose a more selective Key"
+}
 
 // WindowedBy keeps the time zone of the windows before the lanes.
 func (s *markedSink[T]) WindowedBy(model.WindowFn) {}

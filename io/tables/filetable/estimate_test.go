@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/tables/filetable"
 )
 
@@ -75,11 +76,12 @@ func TestNotInWithSeveralColumnsAndManyNulls(t *testing.T) {
 // Visiting all pairs would take minutes. The smaller side is loaded, so the sizes cover both algorithms.
 func TestExistsWithAnInequalityOnLargeGroups(t *testing.T) {
 	const query = `SELECT count(*) FROM generate_series(1, %d) a(k)
-		WHERE %s (SELECT 1 FROM generate_series(1, 150000) b(k) WHERE b.k %% 2 = a.k %% 2 AND b.k %s a.k)`
-	for _, rows := range []int{149_999, 150_001} {
-		for operator, matches := range map[string]int{"<>": rows, "<": rows - 2, ">": 149_998} {
-			expect(t, fmt.Sprintf(query, rows, "EXISTS", operator), fmt.Sprint("count / ", matches))
-			expect(t, fmt.Sprintf(query, rows, "NOT EXISTS", operator), fmt.Sprint("count / ", rows-matches))
+		WHERE %s (SELECT 1 FROM generate_series(1, %d) b(k) WHERE b.k %% 2 = a.k %% 2 AND b.k %s a.k)`
+	size := thorough.Size(10_000, 150_000)
+	for _, rows := range []int{size - 1, size + 1} {
+		for operator, matches := range map[string]int{"<>": rows, "<": rows - 2, ">": size - 2} {
+			expect(t, fmt.Sprintf(query, rows, "EXISTS", size, operator), fmt.Sprint("count / ", matches))
+			expect(t, fmt.Sprintf(query, rows, "NOT EXISTS", size, operator), fmt.Sprint("count / ", rows-matches))
 		}
 	}
 }

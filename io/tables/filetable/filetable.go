@@ -1,5 +1,5 @@
 // Package filetable is the SQL connector for CSV, JSON and Parquet files. It reads quoted paths, the functions read_csv,
-// read_json and read_parquet, and tables with connector = 'file'; see docs/sql/files.md.
+// read_json and read_parquet, and tables with connector = 'file'; see docs/connectors/files.md.
 //
 // It converts between SQL rows and the records of packages csvio, jsonio and parquetio, which list, decompress, parse,
 // resume and commit the files.

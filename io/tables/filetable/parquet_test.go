@@ -15,6 +15,8 @@ import (
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 // A testColumn is a Parquet column whose values grow with a number.
@@ -202,7 +204,7 @@ func TestSkippingByStatisticsKeepsTheResult(t *testing.T) {
 		for _, c := range testColumns() {
 			// The first query has no filter, so it reads all rows.
 			var all, filtered []string
-			for i := range 8 {
+			for i := range thorough.Size(2, 8) {
 				condition := randomCondition(random, c, 1)
 				const sum = "sum(file_row_number * coalesce(k, 7))"
 				all = append(all, fmt.Sprintf("%s FILTER (WHERE %s) AS c%d", sum, condition, i))

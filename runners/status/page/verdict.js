@@ -1,11 +1,13 @@
 // The top of the page: the job's state, its cause and the remedy, next to a chart of its progress.
 
 import {eventTime} from "./eventtime.js";
-import {clock, counted, duration, marks, nanos, percent, second, short, sum, timeOf} from "./format.js";
+import {clock, counted, duration, fullName, marks, nanos, percent, second, short, sum, timeOf} from "./format.js";
 import {html, withCode} from "./html.js";
 import {memberHeadline, memberWaits, share} from "./member.js";
 
 const words = {watch: "Warning", wrong: "Error"};
+
+const restoreAdvice = "To resume, pass its last savepoint or checkpoint as `-restore`. Otherwise it starts without state.";
 
 // headline returns the main message in the shape of a diagnostic, with a one-word label.
 export function headline(run) {
@@ -22,7 +24,9 @@ function noAnswer(run) {
     why: `This is its last report, from ${clock(run.now, run.now)} UTC. It has ended, or its machine cannot be reached. This page keeps retrying.`,
     todo: [
       `Check on ${run.program.host || "its machine"} whether it is running, and read the end of its log.`,
-      ...run.checkpointed ? ["If it has ended, start it again with the same `-state-dir`. It resumes from its last checkpoint."] : [],
+      ...run.countsOnly ? ["The job may still be on the cluster. End it there before you submit it again."] : [],
+      ...run.countsOnly && run.checkpointed ? [restoreAdvice] : [],
+      ...!run.countsOnly && run.checkpointed ? ["If it has ended, start it again with the same `-state-dir`. It resumes from its last checkpoint."] : [],
       ...run.member ? ["If it has ended, the other workers take over its key groups. If there are none, start it again with the same `-app`."] : [],
     ],
   };
@@ -30,7 +34,8 @@ function noAnswer(run) {
 
 function end(run) {
   const read = `It has read ${counted(sum(run.sources.map(source => source.elements)), "element")} in ${nanos(run.elapsedNanos)}.`;
-  const next = run.member ? " Other workers, or the next start, resume from its last transaction." : run.checkpointed ? " The next start resumes from its last checkpoint." : "";
+  const resume = run.countsOnly ? restoreAdvice : "The next start resumes from its last checkpoint.";
+  const next = run.member ? " Other workers, or the next start, resume from its last transaction." : run.checkpointed ? ` ${resume}` : "";
   if (run.state === "finished") return {word: "Finished", what: "All input has been processed", why: read};
   if (run.state === "stopped") return {word: "Stopped", what: "The job was stopped on request", why: read + next};
   const error = run.failures[0]?.error ?? run.restart.lastFailure;
@@ -126,7 +131,7 @@ function progress(run) {
     const done = run.state === "finished" || timeOf(source.watermark) === Infinity;
     const share = done ? 1 : source.total > 0 ? Math.min(1, source.done / source.total) : null;
     return html`<li>
-      <p><b class="one-line">${source.name}</b><span>${short(source.elements)} ${source.elements === 1 ? "element" : "elements"}${share !== null && `, ${percent(share)}`}</span></p>
+      <p><b class="one-line">${fullName(source.name)}</b><span>${short(source.elements)} ${source.elements === 1 ? "element" : "elements"}${share !== null && `, ${percent(share)}`}</span></p>
       ${share !== null && html`<div class="meter"><b><i style="width:${100 * share}%"></i></b></div>`}
     </li>`;
   })}</ul>`;

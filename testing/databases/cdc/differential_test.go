@@ -347,6 +347,7 @@ func TestStoredTablesFollowEveryMigration(t *testing.T) {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
 			e := newExperiment(t, uint64(i), s)
 			f := e.snapshot()
 			defer f.stop()
@@ -368,6 +369,7 @@ func TestStoredTablesFollowEveryMigration(t *testing.T) {
 func TestRandomTablesEqualTheirQuery(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+uint64(*randomCases); seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
 			e := newExperiment(t, seed, setups[seed%uint64(len(setups))])
 			f := e.snapshot()
 			defer func() { f.stop() }()

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/waiting"
 	"github.com/millrace/millrace/io/pgio"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
@@ -110,7 +111,11 @@ var counting = killtest.Program{Name: "versions", Outputs: []string{"out*"}, Run
 	}
 }}
 
-func TestMain(m *testing.M) { os.Exit(killtest.Main(m, counting, shop, bank)) }
+func TestMain(m *testing.M) {
+	// Only subtests with short transactions are parallel, because a new slot waits for the transactions of all databases.
+	waiting.Overlap(4)
+	os.Exit(killtest.Main(m, counting, shop, bank))
+}
 
 func TestKilledProgramReadsEachChangeOnce(t *testing.T) {
 	d := newDatabase(t)

@@ -64,6 +64,7 @@ func TestTemporaryGapInPublishingIsNoticed(t *testing.T) {
 	} {
 		for _, when := range []string{"running", "stopped"} {
 			t.Run(name+"/"+when, func(t *testing.T) {
+				t.Parallel()
 				d := newDatabase(t, items, two)
 				d.requireVersion(test.version)
 				d.publish(test.publication)

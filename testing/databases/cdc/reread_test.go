@@ -147,6 +147,7 @@ func TestDoubtsAreResolvedByEmittingTheDifferences(t *testing.T) {
 	} {
 		for _, when := range []string{"running", "stopped"} {
 			t.Run(name+"/"+when, func(t *testing.T) {
+				t.Parallel()
 				forEachSlotKind(t, test.publication, func(t *testing.T, j *itemJob) {
 					if when == "stopped" {
 						j.stop()
@@ -181,6 +182,7 @@ func TestRemediesKeepTheStateDirectory(t *testing.T) {
 		"children": {"", "CREATE TABLE child () INHERITS (items)", "set Options.ExcludeChildren", func(j *itemJob, _ string) { j.ExcludeChildren = true }},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			forEachSlotKind(t, test.publication, func(t *testing.T, j *itemJob) {
 				j.stop()
 				j.exec(strings.ReplaceAll(test.damage, "@", j.Slot), "INSERT INTO items VALUES (3, 3)")

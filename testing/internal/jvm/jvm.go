@@ -180,7 +180,12 @@ func cacheDir(name string, fill func(dir string) error) (string, error) {
 	if err := fill(part); err != nil {
 		return "", err
 	}
-	return dir, os.Rename(part, dir)
+
+	// Another process may have filled the same directory meanwhile.
+	if err := os.Rename(part, dir); err != nil && !errors.Is(err, os.ErrExist) {
+		return "", err
+	}
+	return dir, nil
 }
 
 // logTail returns the end of a log.

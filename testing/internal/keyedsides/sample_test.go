@@ -13,7 +13,28 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-var record = flag.Bool("record", false, "replace the stored sample, which must never be necessary")
+var record = flag.Bool("record", false, "replace the samples of the selected tests, which must never be necessary")
+
+func (j *job) saveSample(t *testing.T, path string) {
+	t.Helper()
+	var data bytes.Buffer
+	w := zip.NewWriter(&data)
+	if err := errors.Join(w.AddFS(os.DirFS(j.Checkpoints.Dir)), w.Close(), os.WriteFile(path, data.Bytes(), 0o666)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (j *job) restoreSample(t *testing.T, path string) {
+	t.Helper()
+	sample, err := zip.OpenReader(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sample.Close()
+	if err := os.CopyFS(j.Checkpoints.Dir, sample); err != nil {
+		t.Fatal(err)
+	}
+}
 
 // The sample has elements that wait for a side input, and a watermark that waits for them.
 func TestAStoredSampleResumes(t *testing.T) {
@@ -28,22 +49,11 @@ func TestAStoredSampleResumes(t *testing.T) {
 		if *record {
 			limits.delay = time.Hour
 			j.run(t, amounts, build)
-			var data bytes.Buffer
-			w := zip.NewWriter(&data)
-			if err := errors.Join(w.AddFS(os.DirFS(j.Checkpoints.Dir)), w.Close(), os.WriteFile(path, data.Bytes(), 0o666)); err != nil {
-				t.Fatal(err)
-			}
+			j.saveSample(t, path)
 			return
 		}
 
-		sample, err := zip.OpenReader(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer sample.Close()
-		if err := os.CopyFS(j.Checkpoints.Dir, sample); err != nil {
-			t.Fatal(err)
-		}
+		j.restoreSample(t, path)
 		time.Sleep(time.Hour)
 		amounts.rows = make([]pair, 2) // the result must come from the state
 		j.run(t, amounts, build, "timer a 3/10")

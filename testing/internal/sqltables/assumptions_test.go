@@ -8,6 +8,7 @@ import (
 )
 
 func TestDoubtfulDebeziumEventsAreLogged(t *testing.T) {
+	t.Parallel()
 	event := func(op string, transaction int, rows string) string {
 		return fmt.Sprintf(`{"id":1}|{"op":%q,%s%s}`, op, inTransaction(transaction), rows)
 	}
@@ -54,6 +55,7 @@ func TestDoubtfulDebeziumEventsAreLogged(t *testing.T) {
 }
 
 func TestDoubtfulRecordsAreLoggedWhenWritten(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	insert := c.table("o", "n int, at timestamptz METADATA FROM 'timestamp'", "") + "INSERT INTO o VALUES "
 	sqljob.Contains(t, sqljob.Run(t, insert+"(1, '2026-01-01 00:00:00.0011')"), "rounded down", "column=at")

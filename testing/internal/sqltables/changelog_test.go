@@ -12,6 +12,7 @@ import (
 
 // Each transfer credits one account and debits another, so the only total that ever exists is 0.
 func TestAChangelogHasOnlyTheNetChangesOfEachCommit(t *testing.T) {
+	t.Parallel()
 	c, dir, out := newCluster(t), t.TempDir(), t.TempDir()
 	script := c.table("t", "payer int, payee int, cents int", "") +
 		"CREATE TABLE totals (total bigint) WITH (connector = 'file', path = '" + filepath.Join(out, "totals.csv") + `', change_column = 'change');

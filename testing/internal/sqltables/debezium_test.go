@@ -10,6 +10,7 @@ import (
 )
 
 func TestDebeziumTypesWithASchema(t *testing.T) {
+	t.Parallel()
 	const decimal = `"type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "4"}`
 	named := func(name string) string { return `"type": "int64", "name": "io.debezium.time.` + name + `"` }
 	cases := []typeCase[string]{
@@ -54,6 +55,7 @@ func TestDebeziumTypesWithASchema(t *testing.T) {
 }
 
 func TestDebeziumTypesWithoutASchema(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(`{"id": 1}|{"op": "c", "after": {"id": 1, "day": 1, "at": 1000000, "seen": 1000, "tax": "BAg=", "digits": "1234", "old": -79063200000000000, "free": {"scale": 1, "value": "Dw=="}}}`)
 	query := func(columns, options string) string {
@@ -74,6 +76,7 @@ func TestDebeziumTypesWithoutASchema(t *testing.T) {
 }
 
 func TestDebeziumInAvro(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	key := r.avro("in-key", avroRecord("db.Key", `{"name": "id", "type": "int"}`))
 	row := avroRecord("Value", `{"name": "id", "type": "int"},
@@ -107,6 +110,7 @@ func TestDebeziumInAvro(t *testing.T) {
 }
 
 func TestRowsExchangeTheirDeclaredKeys(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	move := func(id int, from, to string) string {
 		return fmt.Sprintf(`{"op":"u","before":{"id":%d,"seat":%q},"after":{"id":%[1]d,"seat":%[3]q}}`, id, from, to)

@@ -242,12 +242,14 @@ func plainValue(v any) any {
 }
 
 func TestEvolvedAvroMatchesItsLibrary(t *testing.T) {
+	t.Parallel()
 	checkEvolutions(t, "avro", avroLibrary, map[string][]string{
 		"int": {"long", "float", "double"}, "long": {"float", "double"}, "float": {"double"}, "string": {"bytes"}, "bytes": {"string"},
 	})
 }
 
 func TestEvolvedProtobufMatchesItsLibrary(t *testing.T) {
+	t.Parallel()
 	checkEvolutions(t, "protobuf", protobufLibrary, map[string][]string{
 		"boolean": {"int", "long"}, "int": {"long", "boolean"}, "string": {"bytes"}, "bytes": {"string"},
 	})

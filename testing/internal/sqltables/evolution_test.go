@@ -20,6 +20,7 @@ const (
 )
 
 func TestALaterVersionDoesNotChangeADefault(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	c.send(nil, r.avro("in-value", avroRecord("Sale", centsField))(fields{"cents": 100}))
 	r.avro("in-value", avroRecord("Refund", centsField+`, {"name": "quantity", "type": "int", "default": -1}`))
@@ -45,6 +46,7 @@ func TestALaterVersionDoesNotChangeADefault(t *testing.T) {
 }
 
 func TestASchemaErrorIsNotSkipped(t *testing.T) {
+	t.Parallel()
 	decimal := func(scale int) string {
 		return fmt.Sprintf(`{"name": "x", "type": {"type": "bytes", "logicalType": "decimal", "precision": 12, "scale": %d}}`, scale)
 	}
@@ -82,6 +84,7 @@ func TestASchemaErrorIsNotSkipped(t *testing.T) {
 }
 
 func TestTheEventTimeIsAlwaysUsed(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	r.avro("in-value", avroRecord("Sale", centsField+`, {"name": "at", "type": "string"}`))
 	c.send(nil, r.avro("in-value", avroRecord("Sale", centsField))(fields{"cents": 1}))
@@ -90,6 +93,7 @@ func TestTheEventTimeIsAlwaysUsed(t *testing.T) {
 }
 
 func TestARunningJobSurvivesTheRemovalOfAnUnusedField(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	c.send([]byte("1"), r.avro("in-value", avroRecord("Sale", centsField+`, {"name": "x", "type": "int"}`))(fields{"cents": 1, "x": 1}))
 	table := c.table("t", "id int PRIMARY KEY, cents int, x int", r.options("avro")+", on_error = 'skip'")
@@ -102,6 +106,7 @@ func TestARunningJobSurvivesTheRemovalOfAnUnusedField(t *testing.T) {
 }
 
 func TestDebeziumRowsAndKeysAreResolved(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	envelope := func(row string) func(any) []byte {
 		return r.avro("in-value", avroRecord("Envelope", `{"name": "before", "type": ["null", `+avroRecord("Value", row)+`], "default": null},
@@ -121,6 +126,7 @@ func TestDebeziumRowsAndKeysAreResolved(t *testing.T) {
 }
 
 func TestProtobufNamesChange(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	file := func(symbol, fields string) string {
 		return r.protobuf("in-value", `syntax: "proto3" enum_type {name: "State" value {name: "`+symbol+`" number: 0}}
@@ -136,6 +142,7 @@ func TestProtobufNamesChange(t *testing.T) {
 }
 
 func TestASourceReadsOnlyItsMessage(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	const price = `field {name: "price" number: 1 type_name: ".google.type.Money"}`
 	header := r.protobuf("in-value", `syntax: "proto3" dependency: "google/type/money.proto" message_type {name: "Refund" `+price+`} message_type {name: "Sale" `+price+`}`)
@@ -150,6 +157,7 @@ func TestASourceReadsOnlyItsMessage(t *testing.T) {
 }
 
 func TestFieldsOfStructsMatchLikeColumns(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	c.send(nil, r.avro("in-value", avroRecord("R", `{"name": "shipTo", "type": `+avroRecord("A", `{"name": "zipCode", "type": "string"}`)+`}`))(fields{"shipTo": fields{"zipCode": "z"}}))
 	sqljob.Equal(t, sqljob.Run(t, c.table("t", "ship_to struct(zip_code text)", r.options("avro")+skipsToEnd)+"SELECT ship_to.zip_code FROM t"), "zip_code\nz\n")
@@ -163,6 +171,7 @@ func TestFieldsOfStructsMatchLikeColumns(t *testing.T) {
 }
 
 func TestACopiedUnionKeepsItsBranch(t *testing.T) {
+	t.Parallel()
 	branches := []string{avroRecord("Order", centsField+","+quantityField), avroRecord("shop.Sale", centsField), avroRecord("shop.Refund", centsField)}
 	for _, column := range []string{"event jsonb", `event struct(cents int, "@type" text)`} {
 		c, r := newCluster(t), newRegistry(t)
@@ -183,6 +192,7 @@ func TestACopiedUnionKeepsItsBranch(t *testing.T) {
 }
 
 func TestChangedValuesAreLogged(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	r.avro("out-value", avroRecord("R", `{"name": "at", "type": {"type": "long", "logicalType": "timestamp-millis"}}`))
 	insert := c.table("o", "at timestamptz", r.options("avro")) + "INSERT INTO o VALUES "

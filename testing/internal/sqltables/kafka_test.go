@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
+	"github.com/millrace/millrace/internal/testutil/waiting"
 	"github.com/millrace/millrace/io/tables/avroformat"
 	"github.com/millrace/millrace/io/tables/filetable"
 	"github.com/millrace/millrace/io/tables/httptable"
@@ -24,6 +25,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	waiting.Overlap(4)
 	sqljob.Main(m, func() {
 		sqlcommand.Main(kafkatable.ConnectorWith(avroformat.Format(), protoformat.Format()), httptable.Connector(), filetable.Connector())
 	})
@@ -72,6 +74,7 @@ func (c *cluster) table(name, columns, options string) string {
 }
 
 func TestKeysMatchColumnsIgnoringCase(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(`{"userId": 1, "At": "2026-01-01 09:00:00", "amount": 1.50}`, ` {"USER_ID": 9, "user_id": 2, "at": "2026-01-01T09:00:00Z", "amount": null} `)
 	table := "SET timezone = 'Europe/Berlin';" + c.table("t", "user_id int, at timestamptz, amount numeric", ", to_end = true")
@@ -81,6 +84,7 @@ func TestKeysMatchColumnsIgnoringCase(t *testing.T) {
 }
 
 func TestBadRecordsFailOrAreSkipped(t *testing.T) {
+	t.Parallel()
 	for record, want := range map[string]string{
 		`{"n": "x", "at": "2026-01-01"}`:       `is not a valid integer`,
 		`{"m": 1, "at": "2026-01-01"}`:         "lacks column n",
@@ -103,6 +107,7 @@ func TestBadRecordsFailOrAreSkipped(t *testing.T) {
 }
 
 func TestTheLastRecordOfAKeyWins(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(`1|{"id": 1, "v": "a"}`, `{"id": 2}|{"v": "b"}`, `"3"|{"id": 3.0, "v": "c"}`, `1|{"id": 1, "v": "d"}`, `{"id":2}|`, `3|null`, `3|{"v": "e"}`)
 	script := c.table("t", "id int PRIMARY KEY, v text", ", to_end = true") + "SELECT * FROM t ORDER BY id"
@@ -112,6 +117,7 @@ func TestTheLastRecordOfAKeyWins(t *testing.T) {
 }
 
 func TestATombstoneDeletesARowWithinTheDelay(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(`a|{"at": "2026-01-01 12:00:00"}`, `a|`, `b|{"at": "2020-01-01 12:00:00"}`)
 	table := c.table("t", "id text PRIMARY KEY, at timestamp, WATERMARK FOR at AS at - INTERVAL '1' HOUR", ", to_end = true")
@@ -119,6 +125,7 @@ func TestATombstoneDeletesARowWithinTheDelay(t *testing.T) {
 }
 
 func TestDebezium(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(`{"id":1}|{"op":"r","after":{"id":1,"v":"a"}}`, `{"id":2}|{"op":"c","after":{"id":2,"v":"b"}}`,
 		`{"schema":{},"payload":{"id":1}}|{"schema":{},"payload":{"op":"u","before":null,"after":{"id":1,"v":"c"}}}`,
@@ -130,6 +137,7 @@ func TestDebezium(t *testing.T) {
 }
 
 func TestAnUpdatingResultSurvivesARestart(t *testing.T) {
+	t.Parallel()
 	c, dir, saslFile := newCluster(t, kfake.EnableSASL(), kfake.Superuser("PLAIN", "job", secret)), t.TempDir(), filepath.Join(t.TempDir(), "sasl")
 	sqljob.Must(t, os.WriteFile(saslFile, []byte("PLAIN\njob\n"+secret+"\n"), 0o600))
 	login := fmt.Sprintf(", sasl_file = '%s'", saslFile)
@@ -158,6 +166,7 @@ func TestAnUpdatingResultSurvivesARestart(t *testing.T) {
 }
 
 func TestWindowsOnTheKafkaRunner(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	for _, at := range []string{"00:10", "01:05", "00:50", "01:30"} {
 		c.produce(`{"at": "2026-01-01 12:` + at + `"}`)
@@ -170,6 +179,7 @@ func TestWindowsOnTheKafkaRunner(t *testing.T) {
 }
 
 func TestUpsertsOnTheKafkaRunner(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(`1|{"v": 1}`, `2|{"v": 2}`, `1|`, `2|{"v": 3}`)
 	const columns = "id int PRIMARY KEY, v int"
@@ -179,6 +189,7 @@ func TestUpsertsOnTheKafkaRunner(t *testing.T) {
 }
 
 func TestAnEditThatNeedsABoundedInputAgainOnTheKafkaRunner(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	const columns = "id int, region text"
 	start := func(target, region string, flags ...string) *sqljob.Job {
@@ -212,6 +223,7 @@ func TestKafkaOptions(t *testing.T) {
 }
 
 func TestKafkaWithTLS(t *testing.T) {
+	t.Parallel()
 	config, ca, cert := sqljob.TLS(t)
 	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "out"), kfake.TLS(config))
 	sqljob.Must(t, err)
@@ -238,6 +250,7 @@ func TestAnIdlePartitionDoesNotHoldTheWatermark(t *testing.T) {
 }
 
 func TestADeclaredStructHasOnlyItsFields(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(`{"d": {"os": "a", "id": 1}}`, `{"d": {"OS": "a", "id": 2}}`)
 	sqljob.Equal(t, sqljob.Run(t, c.table("t", "d struct(os text)", ", to_end = true")+"SELECT d, count(*) FROM t GROUP BY d"), "d,count\n"+`"{""os"": ""a""}",2`+"\n")
@@ -246,6 +259,7 @@ func TestADeclaredStructHasOnlyItsFields(t *testing.T) {
 // The second record makes the query fail, and the third removes the cause. That correction suffices, and so does
 // the edit that the error suggests, each on the state of the failed job.
 func TestAnErrorInATransientRowAndItsRemedy(t *testing.T) {
+	t.Parallel()
 	const columns, large = "id int PRIMARY KEY, n int", "(SELECT n FROM t WHERE abs(n) < 3)"
 	for _, tt := range []struct{ columns, failing, message, remedy, before, after string }{
 		{columns, "SELECT 12 / sum(n) AS x FROM t", "nullif(divisor, 0)", "SELECT 12 / nullif(sum(n), 0) AS x FROM t", "6", "2"},

@@ -30,6 +30,7 @@ func wantScriptTerms(t *testing.T, text string) {
 }
 
 func TestRefusalsUseTheTermsOfTheScript(t *testing.T) {
+	t.Parallel()
 	a := application{cluster: newCluster(t)}
 	const sums = "SELECT shop, sum(cents) FROM t GROUP BY shop"
 	const filtered = "SELECT shop, sum(cents) FROM t WHERE cents > 150 GROUP BY shop"
@@ -50,6 +51,7 @@ func TestRefusalsUseTheTermsOfTheScript(t *testing.T) {
 }
 
 func TestSwappedBranchesOverAStreamKeepTheirCounts(t *testing.T) {
+	t.Parallel()
 	a := application{cluster: newCluster(t), columns: "shop text, cents int"}
 
 	// Only the filters tell the branches apart, so the SQL between the counts and the sink stays the same.
@@ -75,6 +77,7 @@ func TestSwappedBranchesOverAStreamKeepTheirCounts(t *testing.T) {
 }
 
 func TestARenamedViewKeepsItsStateAfterAnUpgrade(t *testing.T) {
+	t.Parallel()
 	a := application{cluster: newCluster(t), columns: "shop text, cents int"}
 	withView := func(name string) application {
 		a.views = "CREATE MATERIALIZED VIEW " + name + " AS SELECT shop, count(*) AS n FROM t GROUP BY shop;"
@@ -92,6 +95,7 @@ func TestARenamedViewKeepsItsStateAfterAnUpgrade(t *testing.T) {
 }
 
 func TestAnEditedTimeZoneIsRefused(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	start := func(zone string, flags ...string) *sqljob.Job {
 		script := "SET timezone = '" + zone + "';" + c.table("t", "id int PRIMARY KEY, shop text, at timestamptz", "") + c.table("o", totalColumns, "") +
@@ -105,6 +109,7 @@ func TestAnEditedTimeZoneIsRefused(t *testing.T) {
 }
 
 func TestARestoreRefusesEditedSQL(t *testing.T) {
+	t.Parallel()
 	const before = "SELECT shop, sum(cents) FROM t GROUP BY shop"
 	const after = "SELECT shop, sum(cents) FROM t WHERE cents > 150 GROUP BY shop"
 	for name, save := range map[string]func(a application, dir string){
@@ -141,6 +146,7 @@ func TestARestoreRefusesEditedSQL(t *testing.T) {
 }
 
 func TestAMovedTopicReceivesAllRows(t *testing.T) {
+	t.Parallel()
 	a := application{cluster: newCluster(t)}
 	const query = "SELECT shop, sum(cents) FROM t GROUP BY shop"
 	a.produce(`1|{"shop": "a", "cents": 100}`, `2|{"shop": "b", "cents": 200}`)
@@ -189,6 +195,7 @@ func (q randomQuery) edited(r *rand.Rand, n int) randomQuery {
 
 // Each edit is right, or is refused and then right after an upgrade. An unchanged script always starts.
 func TestRandomEditsOnTheKafkaRunner(t *testing.T) {
+	t.Parallel()
 	for i := range thorough.Size(1, *editCases) {
 		seed := *editSeed + i
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -71,6 +71,7 @@ func TestFailingRowsThatAreRetractedDoNotEndAKafkaJob(t *testing.T) {
 }
 
 func TestAFailingRowAtTheEndOfAKafkaJobIsAnError(t *testing.T) {
+	t.Parallel()
 	a := application{cluster: newCluster(t)}
 	a.produce(`1|{"shop": "a", "cents": 8, "items": 0}`)
 	script := strings.Replace(a.script(sharesQuery), "'in'", "'in', to_end = true", 1)

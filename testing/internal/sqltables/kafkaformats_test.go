@@ -120,6 +120,7 @@ func columnsOf[V any](cases []typeCase[V]) (columns, output string) {
 }
 
 func TestAvroTypesAreReadAndWritten(t *testing.T) {
+	t.Parallel()
 	huge, _ := new(big.Rat).SetString("-123456789012345678901234567890.12")
 	cases := []typeCase[any]{
 		{`"boolean"`, "boolean", true, "true"},
@@ -189,6 +190,7 @@ func TestAvroSchemasEvolveAcrossARestart(t *testing.T) {
 }
 
 func TestARegistryOutageSkipsNothing(t *testing.T) {
+	t.Parallel()
 	c, r, dir := newCluster(t), newRegistry(t), t.TempDir()
 	var status atomic.Int32
 	r.Intercept(func(w http.ResponseWriter, _ *http.Request) bool {
@@ -219,6 +221,7 @@ func TestARegistryOutageSkipsNothing(t *testing.T) {
 }
 
 func TestAvroUpsertsOnTheKafkaRunner(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	encode := r.avro("out-value", avroRecord("R", `{"name": "id", "type": "int"}, {"name": "v", "type": "long"}`))
 	key := r.avro("out-key", `"int"`)
@@ -237,6 +240,7 @@ func TestAvroUpsertsOnTheKafkaRunner(t *testing.T) {
 
 // Kafka Connect registers such a schema for an optional key.
 func TestAnAvroKeyIsANullablePrimitive(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	key := r.avro("out-key", `["null", "long"]`)(int64(5))
 	c.send(key, r.avro("out-value", avroRecord("Row", `{"name": "id", "type": "long"}`))(fields{"id": 5}))
@@ -246,6 +250,7 @@ func TestAnAvroKeyIsANullablePrimitive(t *testing.T) {
 }
 
 func TestRowsThatDoNotMatchTheSubject(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	r.avro("out-value", avroRecord("R", `{"name": "n", "type": {"type": "bytes", "logicalType": "decimal", "precision": 3, "scale": 1}}`))
 	insert := func(columns, options, row string) string {
@@ -260,6 +265,7 @@ func TestRowsThatDoNotMatchTheSubject(t *testing.T) {
 }
 
 func TestProtobufTypesAreReadAndWritten(t *testing.T) {
+	t.Parallel()
 	// Each value is the wire type and the content of a field, or nil for an absent field.
 	varint := func(n uint64) []byte { return protowire.AppendVarint([]byte{0}, n) }
 	bytes := func(s string) []byte { return protowire.AppendString([]byte{2}, s) }
@@ -322,6 +328,7 @@ func TestProtobufTypesAreReadAndWritten(t *testing.T) {
 }
 
 func TestJSONWithASchemaID(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	c.send(nil, []byte(r.add("in-value", sr.Schema{Schema: "{}", Type: sr.TypeJSON})+`{"n": 1}`))
 	sqljob.Equal(t, sqljob.Run(t, c.table("t", "n int", r.options("json")+", to_end = true")+"SELECT * FROM t"), "n\n1\n")
@@ -342,6 +349,7 @@ func TestARegistryWithTLSAndAToken(t *testing.T) {
 }
 
 func TestRegistryOptions(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	for options, want := range map[string]string{
 		", format = 'avro'": "needs the option registry_url",

@@ -14,6 +14,7 @@ import (
 )
 
 func TestARecordAfterATombstoneInsertsItsRow(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(`a|{"at": "2026-01-01 00:00:01"}`, `b|{"at": "2026-01-01 00:00:09"}`, `a|`, `a|{"at": "2026-01-01 00:00:05"}`, `b|{"at": "2026-01-01 00:00:02"}`)
 	const (
@@ -27,6 +28,7 @@ func TestARecordAfterATombstoneInsertsItsRow(t *testing.T) {
 }
 
 func TestARecordInAnAddedPartitionIsNotLate(t *testing.T) {
+	t.Parallel()
 	c, dir := newCluster(t), t.TempDir()
 	script := c.table("t", "id text PRIMARY KEY, n int", "") + "CREATE MATERIALIZED VIEW v AS SELECT * FROM t"
 	c.produce(`a|{"n": 1}`)
@@ -45,6 +47,7 @@ func TestARecordInAnAddedPartitionIsNotLate(t *testing.T) {
 }
 
 func TestADebeziumUpdateOfTheDeclaredKeyDeletesTheFormerRow(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(
 		`{"op":"c","after":{"id":1,"email":"a"}}`,
@@ -59,6 +62,7 @@ func TestADebeziumUpdateOfTheDeclaredKeyDeletesTheFormerRow(t *testing.T) {
 
 // The event is at 10:30 in Berlin, which is before the change at 10:00 UTC.
 func TestATemporalJoinWithALocalTime(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(`{"id": 1, "ts": "2026-01-01 10:30:00"}`)
 	for _, version := range []string{`{"id": 1, "rate": 7, "at": "2026-01-01T08:00:00Z"}`, `{"id": 1, "rate": 8, "at": "2026-01-01T10:00:00Z"}`} {
@@ -76,6 +80,7 @@ func TestATemporalJoinWithALocalTime(t *testing.T) {
 
 // The tombstone has the time of the record before it, which is 9 s.
 func TestATemporalJoinAfterATombstone(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct{ second, want string }{
 		"a later version": {"12", "1 1 - - 2 2"},
 		"an equal time":   {"09", "1 1 2 2 2 2"},
@@ -100,6 +105,7 @@ func TestATemporalJoinAfterATombstone(t *testing.T) {
 }
 
 func TestAPlainKeyIsTextAndNeedsNoFieldInTheValue(t *testing.T) {
+	t.Parallel()
 	for id, want := range map[string]string{"a": "a", "{a": `{"id":"{a"}`, `"a"`: `{"id":"\"a\""}`, "": `{"id":""}`} {
 		c, r := newCluster(t), newRegistry(t)
 		r.avro("out-value", avroRecord("Sale", centsField))
@@ -111,6 +117,7 @@ func TestAPlainKeyIsTextAndNeedsNoFieldInTheValue(t *testing.T) {
 }
 
 func TestKeysOfJavasIntegerSerializers(t *testing.T) {
+	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
 	long := func(n int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }
 	sale := r.avro("in-value", avroRecord("Sale", centsField))(fields{"cents": 1})
@@ -131,6 +138,7 @@ func TestKeysOfJavasIntegerSerializers(t *testing.T) {
 }
 
 func TestATombstoneWithAWiderKey(t *testing.T) {
+	t.Parallel()
 	c, dir := newCluster(t), t.TempDir()
 	table := func(options string) string { return c.table("t", "seat text PRIMARY KEY, id int", options) }
 	c.produce(`{"seat":"z","n":9}|{"id":9}`, `{"seat":"y","n":8}|{"id":8}`)

@@ -11,6 +11,7 @@ import (
 )
 
 func TestMetadataIsRead(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	headers := []kgo.RecordHeader{{Key: "a", Value: []byte("1")}, {Key: "a", Value: []byte("2")}, {Key: "b"}, {Key: "c", Value: []byte{0xff}}}
 	c.sendRecord(&kgo.Record{Key: []byte("k"), Value: []byte(`{"metadata": 1, "topic": "content"}`), Timestamp: time.UnixMilli(1500), Headers: headers})
@@ -25,6 +26,7 @@ func TestMetadataIsRead(t *testing.T) {
 }
 
 func TestMetadataInThePrimaryKey(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(`a|{"n": 1}`, `b|{"n": 2}`, `a|`, `b|{"n": 3}`)
 	for _, key := range []string{"k text METADATA FROM 'key' PRIMARY KEY", "topic text METADATA, k text, PRIMARY KEY (topic, k)"} {
@@ -33,6 +35,7 @@ func TestMetadataInThePrimaryKey(t *testing.T) {
 }
 
 func TestMetadataIsWritten(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	sqljob.Run(t, c.table("o", "o bigint METADATA FROM 'offset' VIRTUAL NOT NULL, k text METADATA FROM 'key', n int, headers jsonb METADATA, at timestamptz METADATA FROM 'timestamp'", "")+
 		`INSERT INTO o VALUES ('k', 1, '{"a": "x", "b": 2}', '2026-01-01 00:00:00.001')`)
@@ -41,6 +44,7 @@ func TestMetadataIsWritten(t *testing.T) {
 }
 
 func TestABinaryKeyIsCopied(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.send([]byte(`\x41`), []byte(`{"n": 1}`))
 	const columns = "k bytea METADATA FROM 'key', n int"
@@ -49,6 +53,7 @@ func TestABinaryKeyIsCopied(t *testing.T) {
 }
 
 func TestInvalidMetadata(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	for columns, want := range map[string]string{
 		"n int, m bigint METADATA":                       "has no metadata m",

@@ -31,6 +31,7 @@ func timedRow(id int, shop string, cents, minute int) string {
 }
 
 func TestAnUpgradeRebuildsAnAggregateWithoutKeys(t *testing.T) {
+	t.Parallel()
 	const sum = "SELECT 'all', sum(cents) FROM t"
 	const largest = "SELECT shop, cents FROM t WHERE cents >= (SELECT max(cents) FROM t"
 	for name, c := range map[string]struct{ before, rowsBefore, after, rowsAfter, rowsOfEmptyTable string }{
@@ -55,6 +56,7 @@ func TestAnUpgradeRebuildsAnAggregateWithoutKeys(t *testing.T) {
 
 // The sink has no record of the results of windows, so it cannot be corrected.
 func TestAnUpgradeRefusesAnEditThatItCannotRebuild(t *testing.T) {
+	t.Parallel()
 	const windows = "SELECT 'w' || shop, sum(cents) FROM TUMBLE(e, at, INTERVAL '10' MINUTE) GROUP BY shop, window_start UNION ALL "
 	for name, end := range map[string]string{"with keys": " GROUP BY shop", "without keys": ""} {
 		t.Run(name, func(t *testing.T) {
@@ -86,6 +88,7 @@ func TestAnUpgradeRefusesAnEditThatItCannotRebuild(t *testing.T) {
 
 // The old program must record its digests although the stop is requested while it loads the open windows.
 func TestAnUpgradeKeepsOpenWindowsBesideARebuiltResult(t *testing.T) {
+	t.Parallel()
 	const before = "SELECT shop, sum(cents) FROM t GROUP BY shop"
 	const after = "SELECT shop, sum(cents) FROM t GROUP BY shop HAVING sum(cents) > 50"
 	a := withEvents(t)
@@ -110,6 +113,7 @@ func TestAnUpgradeKeepsOpenWindowsBesideARebuiltResult(t *testing.T) {
 }
 
 func TestANewTemporalJoinIsRefusedUntilAnUpgradeFillsIt(t *testing.T) {
+	t.Parallel()
 	const before = "SELECT 'e' || id, 0 FROM e"
 	const after = "SELECT 'e' || e.id, coalesce(t.cents, -1) FROM e LEFT JOIN t FOR SYSTEM_TIME AS OF e.at ON e.id = t.id"
 	a := withEvents(t)
@@ -133,6 +137,7 @@ func TestANewTemporalJoinIsRefusedUntilAnUpgradeFillsIt(t *testing.T) {
 }
 
 func TestEditedValuesThatAreJoinedWithATableNeedAnUpgrade(t *testing.T) {
+	t.Parallel()
 	const before = "SELECT r, sum(cents) FROM t JOIN (VALUES ('x', 'north')) v(shop, r) USING (shop) GROUP BY r"
 	after := strings.Replace(before, "north", "south", 1)
 	a := application{cluster: newCluster(t)}
@@ -148,6 +153,7 @@ func TestEditedValuesThatAreJoinedWithATableNeedAnUpgrade(t *testing.T) {
 }
 
 func TestStatelessBranchesOverATableCanBeSwapped(t *testing.T) {
+	t.Parallel()
 	const ids, amounts = "SELECT 'i' || id, id FROM t", "SELECT 'c' || id, cents FROM t"
 	a := application{cluster: newCluster(t)}
 	a.produce(`1|{"cents": 100}`)
@@ -159,6 +165,7 @@ func TestStatelessBranchesOverATableCanBeSwapped(t *testing.T) {
 }
 
 func TestWorkersRefuseOrNameEditsOverAStream(t *testing.T) {
+	t.Parallel()
 	const windows = " FROM TUMBLE(e, at, INTERVAL '10' MINUTE) "
 	const large = "SELECT 'large', count(*)" + windows + "WHERE cents > 20 GROUP BY window_start"
 	const small = "SELECT 'small', count(*)" + windows + "WHERE cents < 20 GROUP BY window_start"

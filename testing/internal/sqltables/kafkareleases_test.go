@@ -45,6 +45,7 @@ func (a *joinApplication) processesOrders(worker *sqljob.Job) {
 }
 
 func TestWorkersOfAReleaseWithALowerLevelTakeTurns(t *testing.T) {
+	t.Parallel()
 	release := releasedWorker(t, "eaefd6e8")
 	a := joinApplication{application: application{cluster: newCluster(t)}}
 	old := a.startWorker(release)
@@ -69,6 +70,7 @@ func TestWorkersOfAReleaseWithALowerLevelTakeTurns(t *testing.T) {
 }
 
 func TestWorkersOfAReleaseWithTheSameLevelRunAlongside(t *testing.T) {
+	t.Parallel()
 	release := releasedWorker(t, "7ced5bcc")
 	a := joinApplication{application: application{cluster: newCluster(t)}}
 	old := a.startWorker(release)

@@ -74,6 +74,7 @@ func (a application) runUntil(query, rows string) {
 }
 
 func TestAnEditedQueryIsRefusedUntilTheApplicationIsUpgraded(t *testing.T) {
+	t.Parallel()
 	a := application{cluster: newCluster(t)}
 	const before = "SELECT shop, sum(cents) FROM t GROUP BY shop"
 	const after = "SELECT shop, sum(cents) FROM t WHERE cents > 150 GROUP BY shop"
@@ -91,6 +92,7 @@ func TestAnEditedQueryIsRefusedUntilTheApplicationIsUpgraded(t *testing.T) {
 }
 
 func TestAnApplicationThatIsStuckOnARowIsUpgraded(t *testing.T) {
+	t.Parallel()
 	a := application{cluster: newCluster(t)}
 	const before = "SELECT shop, sum(cents / items) FROM t GROUP BY shop"
 	const after = "SELECT shop, sum(cents / greatest(items, 1)) FROM t GROUP BY shop"
@@ -109,6 +111,7 @@ func TestAnApplicationThatIsStuckOnARowIsUpgraded(t *testing.T) {
 }
 
 func TestAnApplicationWithThreeKeyGroupsIsMovedBeforeItsUpgrade(t *testing.T) {
+	t.Parallel()
 	a := application{cluster: newCluster(t), keyGroups: "3"}
 	const before = "SELECT shop, sum(cents) FROM t GROUP BY shop"
 	const after = "SELECT shop, sum(cents) FROM t WHERE cents > 150 GROUP BY shop"
@@ -130,6 +133,7 @@ func TestAnApplicationWithThreeKeyGroupsIsMovedBeforeItsUpgrade(t *testing.T) {
 }
 
 func TestAnUpgradeIsAbandoned(t *testing.T) {
+	t.Parallel()
 	a, dir := application{cluster: newCluster(t)}, t.TempDir()
 	const before = "SELECT shop, sum(cents) FROM t GROUP BY shop"
 	a.produce(`1|{"shop": "a", "cents": 100, "items": 0}`)
@@ -143,6 +147,7 @@ func TestAnUpgradeIsAbandoned(t *testing.T) {
 }
 
 func TestEditsOfAQueryOverATableAreRefused(t *testing.T) {
+	t.Parallel()
 	const sums = "SELECT shop, sum(cents) FROM t GROUP BY shop"
 	const joined = "SELECT l.shop, sum(r.cents) FROM t l JOIN t r ON l.id = r.id"
 	const repeated = " generate_series(1, items) g ON true GROUP BY shop"
@@ -170,6 +175,7 @@ func TestEditsOfAQueryOverATableAreRefused(t *testing.T) {
 }
 
 func TestAnEditedGeneratedColumnIsRefused(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	start := func(net string, flags ...string) *sqljob.Job {
 		script := c.table("t", "id int PRIMARY KEY, shop text, cents int, net AS "+net, "") + c.table("o", totalColumns, "") +

@@ -54,6 +54,7 @@ func (c *cluster) createTopic(name string) {
 }
 
 func TestANewJobWarnsOfTheRecordsInItsUpsertTopic(t *testing.T) {
+	t.Parallel()
 	for _, runner := range []string{"direct", "kafka"} {
 		t.Run(runner, func(t *testing.T) {
 			c := newCluster(t)
@@ -81,6 +82,7 @@ func TestANewJobWarnsOfTheRecordsInItsUpsertTopic(t *testing.T) {
 }
 
 func TestAMovedUpsertTopicReceivesAllRows(t *testing.T) {
+	t.Parallel()
 	c, dir := newCluster(t), t.TempDir()
 	const columns = "id int PRIMARY KEY, v int"
 	script := c.table("t", columns, "") + c.table("o", columns, "") + "INSERT INTO o SELECT * FROM t"
@@ -96,6 +98,7 @@ func TestAMovedUpsertTopicReceivesAllRows(t *testing.T) {
 }
 
 func TestACollisionInAnUpsertTopicIsReportedAndAWiderKeyResolvesIt(t *testing.T) {
+	t.Parallel()
 	c, dir := newCluster(t), t.TempDir()
 	const narrow, wide = "shop text PRIMARY KEY, day int, n bigint", "shop text, day int, n bigint, PRIMARY KEY (shop, day)"
 	const insert = "INSERT INTO o SELECT shop, day, sum(n) FROM t GROUP BY shop, day"

@@ -83,6 +83,7 @@ var primaryKeyHistories = []string{
 }
 
 func TestTheLastEventOfAPrimaryKeyWins(t *testing.T) {
+	t.Parallel()
 	for connector, histories := range map[string][]string{
 		"postgresql": primaryKeyHistories,
 		// On PostgreSQL, these may be the events of a deferred key.
@@ -111,6 +112,7 @@ func TestTheLastEventOfAPrimaryKeyWins(t *testing.T) {
 }
 
 func TestRowsOfMySQLMayShareRecordKeysOnRequest(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(primaryKeyEvents("mysql", 1, "1:>a 2:>b 2:b> tombstone")...)
 	table := c.table("t", "id int PRIMARY KEY, v text", ", format = 'debezium', to_end = true, unique_record_keys = false")
@@ -118,6 +120,7 @@ func TestRowsOfMySQLMayShareRecordKeysOnRequest(t *testing.T) {
 }
 
 func TestARowThatRemainsUnderItsRecordKeyIsLogged(t *testing.T) {
+	t.Parallel()
 	for _, history := range []string{"1:>a 2:>b 2:b> tombstone", "1:>a 2:>a 2:a>"} {
 		c := newCluster(t)
 		c.produce(primaryKeyEvents("postgresql", 1, history)...)
@@ -130,6 +133,7 @@ func TestARowThatRemainsUnderItsRecordKeyIsLogged(t *testing.T) {
 }
 
 func TestTheColumnsOfADebeziumTableAreEdited(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	dir := t.TempDir()
 	run := func(columns, options, want string, flags ...string) {
@@ -155,6 +159,7 @@ func TestTheColumnsOfADebeziumTableAreEdited(t *testing.T) {
 }
 
 func TestATableWithoutHoldersIsNotPartial(t *testing.T) {
+	t.Parallel()
 	c := newClusterWithoutTopicIDs(t)
 	dir := t.TempDir()
 	sqljob.Must(t, os.CopyFS(dir, os.DirFS("testdata/debezium/rows")))
@@ -169,6 +174,7 @@ func TestATableWithoutHoldersIsNotPartial(t *testing.T) {
 }
 
 func TestUniqueRecordKeysAreSwitchedOnTheKafkaRunner(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	const columns = "id int PRIMARY KEY, v text"
 	run := func(options, want string, histories ...string) {
@@ -186,6 +192,7 @@ func TestUniqueRecordKeysAreSwitchedOnTheKafkaRunner(t *testing.T) {
 }
 
 func TestARepeatedInsertDoesNotTakeTheVersionOfADeletedRow(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	const history = "5:>2026-01-04 5:2026-01-04>2026-01-01 5:2026-01-01>2026-01-03 5:2026-01-03> 5:>2026-01-01 "
 	c.produce(primaryKeyEvents("postgresql", 1, history+history)...)

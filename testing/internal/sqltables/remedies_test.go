@@ -17,6 +17,7 @@ func (c *cluster) produceTo(topic, key, value string) {
 }
 
 func TestATableWithAnotherTopicIsRestoredOrRenamed(t *testing.T) {
+	t.Parallel()
 	for _, runner := range []string{"direct", "kafka"} {
 		t.Run(runner, func(t *testing.T) {
 			a := application{cluster: newCluster(t)}
@@ -48,6 +49,7 @@ func TestATableWithAnotherTopicIsRestoredOrRenamed(t *testing.T) {
 }
 
 func TestWorkersContinueWithTheCopyOfATopic(t *testing.T) {
+	t.Parallel()
 	a := application{cluster: newCluster(t)}
 	const query = "SELECT shop, sum(cents) FROM t GROUP BY shop"
 	a.produce(`1|{"shop": "a", "cents": 100}`, `2|{"shop": "b", "cents": 200}`)
@@ -65,6 +67,7 @@ func TestWorkersContinueWithTheCopyOfATopic(t *testing.T) {
 }
 
 func TestAnEditThatAnUpgradeCannotRebuildRunsAsANewApplication(t *testing.T) {
+	t.Parallel()
 	const before = "SELECT 'x', sum(cents) FROM (SELECT cents FROM e UNION ALL SELECT cents FROM t WHERE cents > 0) u"
 	after := strings.Replace(before, "cents > 0", "cents > 50", 1)
 	a := withEvents(t)
@@ -82,6 +85,7 @@ func TestAnEditThatAnUpgradeCannotRebuildRunsAsANewApplication(t *testing.T) {
 }
 
 func TestAnUpgradeThatWasNotPreparedIsRunWithBothPrograms(t *testing.T) {
+	t.Parallel()
 	a := application{cluster: newCluster(t)}
 	const before = "SELECT shop, sum(cents) FROM t GROUP BY shop"
 	const after = "SELECT shop, sum(2 * cents) FROM t GROUP BY shop"
@@ -97,6 +101,7 @@ func TestAnUpgradeThatWasNotPreparedIsRunWithBothPrograms(t *testing.T) {
 }
 
 func TestAnExemptedStatementIsRebuiltOnRequest(t *testing.T) {
+	t.Parallel()
 	a := application{cluster: newCluster(t)}
 	const before = "SELECT shop, cents FROM t"
 	const after = "SELECT shop, 2 * cents FROM t"

@@ -79,6 +79,7 @@ func (p *plane) String() string {
 // Each run of the job ends within a transaction, with partitions that are read to different points. Package keyholders has
 // many more histories.
 func TestRandomTransactionsWithRestarts(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(4) {
 		partitions := 1 + 2*int(seed%2)
 		t.Run(fmt.Sprintf("seed %d, %d partitions", seed, partitions), func(t *testing.T) {

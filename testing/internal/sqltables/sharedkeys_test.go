@@ -67,6 +67,7 @@ func awaitSeats(job *sqljob.Job, want string) {
 }
 
 func TestRowsShareADeclaredKeyWithinATransaction(t *testing.T) {
+	t.Parallel()
 	for changes, want := range map[string]string{
 		"1:a>b 2:b>":              "b1",
 		"3:>a 1:a>c":              "a3 b2 c1",
@@ -95,6 +96,7 @@ func TestRowsShareADeclaredKeyWithinATransaction(t *testing.T) {
 }
 
 func TestADeclaredKeyIsPartOfTheRecordsKey(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	for _, change := range []string{"1:>a", "2:>b", "1:a>", "1:>b", "2:b>", "2:>a"} {
 		key := fmt.Sprintf(`{"id":%s,"seat":%q}|`, change[:1], strings.Trim(change[2:], ">"))
@@ -107,6 +109,7 @@ func TestADeclaredKeyIsPartOfTheRecordsKey(t *testing.T) {
 }
 
 func TestADeletionThatDiffersFromTheStoredRowDeletesIt(t *testing.T) {
+	t.Parallel()
 	insert := seatEvents(inTransaction(1), "1:>a")[0]
 	for name, records := range map[string][]string{
 		"a default in a partial row": {`{"seat":"a"}|` + insert, `{"seat":"a"}|` + seatEvents(inTransaction(1), "9:a>")[0]},
@@ -134,18 +137,21 @@ func TestADeletionThatDiffersFromTheStoredRowDeletesIt(t *testing.T) {
 }
 
 func TestRowsShareTheRecordsKey(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(keyedBySeat("", "1:>a", "2:>b", "3:>c", "1:a>", "1:>b", "2:b>", "2:>a", "4:>c", "4:c>")...)
 	sqljob.Contains(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "seats\na2 b1 c3\n")
 }
 
 func TestEqualRowsShiftTheirKeys(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(seatEvents("", "1:>a", "1:>b", "1:a>b", "1:b>c")...)
 	sqljob.Equal(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "seats\nb1 c1\n")
 }
 
 func TestUndecidableEventsAreLoggedAndASnapshotCorrectsThem(t *testing.T) {
+	t.Parallel()
 	const snapshot = `{"op":"r","after":{"id":1,"seat":"a"}}`
 	for warning, records := range map[string][]string{
 		"a row is discarded": slices.Concat(
@@ -162,6 +168,7 @@ func TestUndecidableEventsAreLoggedAndASnapshotCorrectsThem(t *testing.T) {
 }
 
 func TestUniqueRecordKeysCanBeDeclaredForAStoredJob(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	dir := t.TempDir()
 	run := func(options, want string, changes ...string) {
@@ -177,6 +184,7 @@ func TestUniqueRecordKeysCanBeDeclaredForAStoredJob(t *testing.T) {
 }
 
 func TestATemporalJoinFindsTheRemainingRow(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(seatEvents("", "1:>a", "3:>a", "5:>z", "3:a>c")...)
 	for _, second := range []int{2, 4, 6} {
@@ -189,6 +197,7 @@ func TestATemporalJoinFindsTheRemainingRow(t *testing.T) {
 }
 
 func TestANewTemporalJoinIsFilledWithoutVacantRows(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	dir := t.TempDir()
 	const watermark = ", at timestamp, WATERMARK FOR at AS at"
@@ -209,6 +218,7 @@ func TestANewTemporalJoinIsFilledWithoutVacantRows(t *testing.T) {
 
 // Kafka spreads records without keys over the partitions.
 func TestTheEventsOfARowAreInSeveralPartitions(t *testing.T) {
+	t.Parallel()
 	for first := range 2 {
 		c := newCluster(t)
 		c.setPartitions(2)
@@ -240,6 +250,7 @@ func newClusterWithoutTopicIDs(t *testing.T) *cluster {
 }
 
 func TestStoredDebeziumTablesOpen(t *testing.T) {
+	t.Parallel()
 	for form, test := range map[string]struct{ changes, want, later, wantLater string }{
 		"rows":    {"2:b>a 3:c>e 4:d>", "a2 b1 e3", "5:>c 1:b>f", "a2 c5 e3 f1"},
 		"holders": {"1:b>a 5:e>f", "a1 b2 c3 d4 e5 f5 y9", "3:c>x 4:d>", "a1 b2 e5 f5 x3 y9"},
@@ -272,6 +283,7 @@ func (c *cluster) deleteRecordsBefore(offset int64) {
 }
 
 func TestTopicsWithSeparateKeysHaveSeparateMoves(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(seatEvents("", "1:>a", "1:a>b")...)
 	table := c.table("t", "seat text, id int, topic text METADATA, PRIMARY KEY (topic, seat)", ", format = 'debezium', to_end = true")
@@ -279,6 +291,7 @@ func TestTopicsWithSeparateKeysHaveSeparateMoves(t *testing.T) {
 }
 
 func TestAKafkaJobKeepsTheHoldersOfAKey(t *testing.T) {
+	t.Parallel()
 	a := application{cluster: newCluster(t)}
 	run := func(want string) {
 		script := a.seats("") + a.table("o", totalColumns, "") + "INSERT INTO o SELECT 'all', sum(id) FROM t"

@@ -8,6 +8,7 @@ import (
 
 // As on streams, a row with a failing pair is not known to be unmatched.
 func TestBoundedJoinsSkipFailingPairs(t *testing.T) {
+	t.Parallel()
 	const rows = "(VALUES ('a', 1, 10), ('b', 1, 20), ('c', 1, 0), ('d', 2, 5)) v (shop, k, cents)"
 	const condition = " t.k = u.k AND t.cents / u.cents = 2"
 	const pairs = "SELECT coalesce(t.shop, '-') || coalesce(u.shop, '-') AS x FROM t "
@@ -34,6 +35,7 @@ func TestBoundedJoinsSkipFailingPairs(t *testing.T) {
 }
 
 func TestALookupSkipsFailingPairs(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.produce(`{"k": 1, "cents": 10}`, `{"k": 1, "cents": 20}`, `{"k": 2, "cents": 30}`)
 	const columns = "cents int PRIMARY KEY, divisor int"

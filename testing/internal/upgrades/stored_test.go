@@ -75,6 +75,20 @@ func TestStoredDigestsAndLedgersStayValid(t *testing.T) {
 	w.db("sums").wantWritten(write{Row: row{Value: 51}})
 }
 
+// The sample in testdata/intervals has the check digest of a time filter. Both versions send the filter the same rows, so
+// only that digest tells them apart.
+func TestStoredIntervalDigestsStayValid(t *testing.T) {
+	w := newWorld(t)
+	version := func(limit int64) func(*model.Pipeline) {
+		return func(p *model.Pipeline) { w.upsert(expiredBelow(w.table(p, "orders"), limit), "rows") }
+	}
+	w.add("orders", 1, 10, 2, 20)
+	w.restoreSample("intervals", version(15))
+	w.redeploy()
+	wantText(t, w.diff(version(5)).String(), "its rows now have other intervals")
+	w.wantUnchanged(version(15))
+}
+
 // dependingOnTheClock writes tables with unmatched retractions to three kinds of sinks with keys.
 func dependingOnTheClock(w *world, limit int64) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {

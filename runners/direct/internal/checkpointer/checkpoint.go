@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/direct/internal/mirrors"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 	"github.com/millrace/millrace/runners/direct/internal/splits"
 )
@@ -71,7 +72,9 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, purpos
 	if err := d.Between(); err != nil {
 		return err
 	}
-	d.markLoadedMirrors(x, purpose)
+	d.mirrors.MarkLoaded(x, mirrors.Occasion{
+		IsDraining: d.draining, DefersSinks: d.load.endsAttempt, IsFinal: purpose.final, IsAwaited: purpose.stop || purpose.savepoint != "",
+	})
 	return d.commitOutput(m)
 }
 

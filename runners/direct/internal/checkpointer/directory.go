@@ -34,7 +34,7 @@ type directorySaver struct {
 	upgrade     *compat.Upgrade     // compares the plan with the checkpoint that the attempt started from
 	records     *rebuild.Records    // what the consumers of tables have received
 	mirrors     *mirrors.Comparer
-	failingRows failingrows.Gate
+	failingRows *failingrows.Tracker
 	// postponesUpgrade is set if the upgrade becomes durable only with the job's first checkpoint; see needsSnapshot.
 	postponesUpgrade bool
 	load             sourceLoad
@@ -93,8 +93,8 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 		d.reportRebuild(nil)
 		return nil, JoinShutdownError(err, d.store.Close())
 	}
-	d.mirrors = d.newComparer()
-	d.failingRows = failingrows.Gate{Timeout: d.Timeout, Log: d.Log}
+	d.mirrors = d.newComparer(d.upgrade, d.records)
+	d.failingRows = failingrows.NewJobTracker(failingrows.Policy{Grace: failingrows.MinGrace, MaxPostponement: d.Timeout})
 	d.rejected.Directory = d.quarantineDirectory(d.store.ID())
 	d.quarantined = quarantine.Elements{Directory: d.rejected.Directory, Unpublished: d.jobState.unpublishedQuarantine}
 

@@ -25,7 +25,7 @@ import (
 // a complete one.
 type memorySaver struct {
 	pendingOutputs
-	watch               failingrows.Watch
+	failures            liveFailures
 	splitsToAcknowledge map[*model.Node][]source.Split // split positions to acknowledge, for sources that accept acknowledgements
 }
 
@@ -37,7 +37,7 @@ func (u *memorySaver) Splits(s *plan.Stage) (*splits.Assigner, error) {
 }
 
 func (u *memorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.SpillConfig, error) {
-	cfg.OnRowFailure = u.watch.Add
+	cfg.OnRowFailure = u.failures.add
 	t, err := engine.NewTask(cfg)
 	return t, nil, err
 }
@@ -55,7 +55,8 @@ func (u *memorySaver) StartBackground() (wait func() error) {
 	}
 	var watching sync.WaitGroup
 	if slices.ContainsFunc(u.Plan.Pipeline.Nodes(), plan.HasWithholdsFailures) {
-		watching.Go(func() { u.watch.Warn(u.Log, done) })
+		tracker := failingrows.NewJobTracker(failingrows.Policy{})
+		watching.Go(func() { tracker.Warn(u.failures.remaining, u.Log, done) })
 	}
 	return func() error {
 		close(done)
@@ -80,7 +81,7 @@ func (u *memorySaver) End(err error) error {
 	if failed != nil {
 		return failed
 	}
-	if err := u.watch.Err(); err != nil {
+	if err := failingrows.CheckEnd(u.failures.remaining()); err != nil {
 		return err
 	}
 	u.splitsToAcknowledge = map[*model.Node][]source.Split{}

@@ -6,35 +6,19 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/upgrade/describe"
+	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/mirrors"
-	"github.com/millrace/millrace/runners/direct/internal/scheduler"
+	"github.com/millrace/millrace/runners/direct/internal/rebuild"
 )
 
 // This file connects the saver to package mirrors.
 
-func (d *directorySaver) newComparer() *mirrors.Comparer {
+func (o *pendingOutputs) newComparer(upgrade *compat.Upgrade, records *rebuild.Records) *mirrors.Comparer {
 	return &mirrors.Comparer{
-		Context: d.Context, Plan: d.Plan, Sinks: d.sinks(), Upgrade: d.upgrade, Records: d.records,
-		IsRestored: d.jobState.restoreUnrecorded, Host: d.Host, Log: d.Log,
-		Call: d.callUntilStop, IsStopping: d.StopRequested, Report: d.jobState.reportUnverified,
-	}
-}
-
-// markLoadedMirrors determines which mirrors may be compared after checkpoint x.
-func (d *directorySaver) markLoadedMirrors(x *scheduler.PendingCheckpoint, purpose checkpointPurpose) {
-	switch {
-	case d.draining: // the input may end before it is loaded
-		d.mirrors.SetLoaded(false)
-	case d.load.endsAttempt: // the ledgers of deferred sinks are outdated
-		d.mirrors.SetLoaded(false)
-	case purpose.final:
-		d.mirrors.SetLoaded(true)
-	case purpose.stop || purpose.savepoint != "": // a comparison would delay the response
-		d.mirrors.SetLoaded(false)
-	case describe.RetainsRows(d.Plan.Pipeline): // otherwise all sources are bounded, and the final checkpoint follows
-		d.mirrors.ObserveLoad(x)
+		Context: o.Context, Plan: o.Plan, Sinks: o.sinks(), Upgrade: upgrade, Records: records,
+		IsRestored: o.jobState.restoreUnrecorded, Host: o.Host, Log: o.Log,
+		Call: o.callUntilStop, IsStopping: o.StopRequested, Report: o.jobState.reportUnverified,
 	}
 }
 

@@ -73,7 +73,8 @@ func (h *JobState) diffWithReplay(ctx context.Context, u *compat.Upgrade, path s
 	}
 	from := rebuild.Source{
 		Context: ctx, Plan: h.Plan, State: rebuild.StateOf(r), Cells: u.Manifest().Cells, Totals: u.SavedTotals(),
-		Progress: func(runners.RebuildReport) error { return context.Cause(ctx) },
+		Parallelism: h.verifiers(),
+		Progress:    func(runners.RebuildReport) error { return context.Cause(ctx) },
 	}
 	if _, err := rebuild.Verify(from, u, rebuild.Complete, h.Log); err != nil {
 		return nil, err

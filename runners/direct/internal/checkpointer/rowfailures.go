@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
@@ -13,13 +14,14 @@ import (
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
 
-// This file postpones checkpoints as a [failingrows.Gate] decides.
+// This file sums the failing rows of all tasks for a [failingrows.Tracker], and postpones checkpoints as it decides.
 
 // checkRowFailures returns nil if checkpoint x may become durable, ErrPostponed if it must wait, or the job's error.
 func (d *directorySaver) checkRowFailures(x *scheduler.PendingCheckpoint, purpose checkpointPurpose) error {
 	hasLoaded := func(n *model.Node) bool { return hasLoadedInputOf(d.Plan, x, n) }
 	isLast := purpose.final || purpose.stop && !purpose.mayWait
-	err := d.failingRows.Check(remainingFailures(d.records.WithheldRows(), x), d.Host.Now(), isLast, hasLoaded)
+	d.failingRows.Observe(remainingFailures(d.records.WithheldRows(), x))
+	err := d.failingRows.CheckCheckpoint(d.Host.Now(), isLast, hasLoaded, d.Log)
 	if errors.Is(err, failingrows.ErrPostponed) {
 		return cmp.Or(d.postpone(x.ID), err)
 	}
@@ -40,6 +42,24 @@ func remainingFailures(ofUpgrade []engine.RowFailure, x *scheduler.PendingCheckp
 		}
 	}
 	return all.Remaining()
+}
+
+// liveFailures replaces [remainingFailures] in a job without barriers, whose tasks report each failure at once.
+type liveFailures struct {
+	mu  sync.Mutex
+	all engine.RowFailures
+}
+
+func (l *liveFailures) add(f engine.RowFailure) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.all.Add(f)
+}
+
+func (l *liveFailures) remaining() []engine.RowFailure {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.all.Remaining()
 }
 
 // postpone leaves the state and output of a checkpoint to the next checkpoint. The tasks are notified, because one that exceeds its

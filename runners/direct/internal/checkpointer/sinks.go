@@ -122,7 +122,7 @@ func (o *pendingOutputs) abort(err error, sinks []*model.Node) error {
 
 // commitSinks commits the output that the sinks prepared for m.
 func (d *directorySaver) commitSinks(ctx context.Context, m *checkpoint.Manifest) error {
-	return d.commitAll(m, func(i int, scope rejection.Scope) error {
+	return d.rejected.CommitAll(len(m.Sinks), func(i int, scope rejection.Scope) error {
 		s := m.Sinks[i]
 		n := d.sinkNamed(s.Name)
 		var lost func() string
@@ -192,7 +192,7 @@ func (d *directorySaver) rollbackAdvice(m *checkpoint.Manifest, caveat string) s
 // recommitSinks commits the output that the sinks prepared for the restored checkpoint.
 func (d *directorySaver) recommitSinks() error {
 	from := d.restorePlan.From
-	return d.commitAll(from, func(i int, scope rejection.Scope) error {
+	return d.rejected.CommitAll(len(from.Sinks), func(i int, scope rejection.Scope) error {
 		s := from.Sinks[i]
 		n := d.sinkNamed(s.Name)
 		if n == nil { // the pipeline no longer has the sink, and AllowDropped is set

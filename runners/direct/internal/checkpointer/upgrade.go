@@ -31,6 +31,7 @@ func (d *directorySaver) verifyTables() error {
 		depth = rebuild.Trusted
 	}
 	from := d.sourceOf(u.Manifest().Cells)
+	from.Parallelism = d.verifiers()
 	replay, err := rebuild.Verify(from, u, depth, d.Log)
 	if err != nil {
 		return err
@@ -52,6 +53,14 @@ func (d *directorySaver) verifyTables() error {
 		return err
 	}
 	return d.records.Seed(from)
+}
+
+// verifiers returns the number of goroutines that may verify tables.
+func (c Config) verifiers() int {
+	if c.Host.Driver != nil { // a simulation has no goroutines
+		return 1
+	}
+	return c.Parallelism
 }
 
 // maxTappedBytes returns the memory for the rows that mirrors have received since the last checkpoint.

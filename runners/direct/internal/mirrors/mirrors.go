@@ -140,15 +140,40 @@ func (c *Comparer) Describe(manifest *checkpoint.Manifest) {
 	}
 }
 
-// SetLoaded overrides whether the latest checkpoint counts as having all rows of the sources.
-func (c *Comparer) SetLoaded(loaded bool) {
+// An Occasion describes the job at a checkpoint.
+type Occasion struct {
+	IsDraining, IsFinal bool
+	// DefersSinks is set if the next attempt corrects some sinks.
+	DefersSinks bool
+	// IsAwaited is set for a stop or a savepoint.
+	IsAwaited bool
+}
+
+// MarkLoaded determines which mirrors may be compared after checkpoint x.
+func (c *Comparer) MarkLoaded(x *scheduler.PendingCheckpoint, o Occasion) {
+	switch {
+	case o.IsDraining: // the input may end before it is loaded
+		c.setLoaded(false)
+	case o.DefersSinks: // their ledgers are outdated
+		c.setLoaded(false)
+	case o.IsFinal:
+		c.setLoaded(true)
+	case o.IsAwaited: // a comparison would delay the response
+		c.setLoaded(false)
+	case describe.RetainsRows(c.Plan.Pipeline): // otherwise all sources are bounded, and the final checkpoint follows
+		c.observeLoad(x)
+	}
+}
+
+// setLoaded overrides whether the latest checkpoint counts as having all rows of the sources.
+func (c *Comparer) setLoaded(loaded bool) {
 	for _, m := range c.mirrors {
 		m.loaded = loaded
 	}
 }
 
-// ObserveLoad records for each mirror whether checkpoint x has all rows that its sources initially contained.
-func (c *Comparer) ObserveLoad(x *scheduler.PendingCheckpoint) {
+// observeLoad records for each mirror whether checkpoint x has all rows that its sources initially contained.
+func (c *Comparer) observeLoad(x *scheduler.PendingCheckpoint) {
 	for _, m := range c.mirrors {
 		hasLoaded := c.hasLoaded(x, m)
 		m.loaded = m.sawInitialLoad && hasLoaded

@@ -14,8 +14,8 @@
 //
 // If a source is new, the third step waits for a later attempt (deferred.go).
 //
-// These steps run a part of the pipeline with one task per stage, in the caller's goroutine. Watermarks and processing
-// time do not advance.
+// These steps run a part of the pipeline with one task per stage, in the caller's goroutine. Only the first has
+// several goroutines (parallel.go). Watermarks and processing time do not advance.
 //
 // Invariant: in every checkpoint, a mirror's ledger holds exactly the rows that the mirror has received and not had
 // retracted, or else the ledger differs from its digest. In that case, the ledger of a sink with keys still has the keys

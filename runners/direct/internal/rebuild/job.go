@@ -27,6 +27,8 @@ type Source struct {
 	Cells []checkpoint.Cell
 	// Totals identifies the quarantined rows, which a replay must withhold again.
 	Totals totals.ByTransform
+	// Parallelism is the number of goroutines that may verify tables. Below 2, all work is in the caller's goroutine.
+	Parallelism int
 	// Progress is called regularly. An error ends the work.
 	Progress func(runners.RebuildReport) error
 }

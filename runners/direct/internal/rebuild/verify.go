@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/poison"
+	"github.com/millrace/millrace/internal/runner/totals"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
@@ -134,13 +135,18 @@ var (
 	sampledRows    = replayScope{first: engine.SampledKeyGroup, end: engine.SampledKeyGroup + 1}
 )
 
-// replayDigests computes the digests of the inputs.
-func replayDigests(from Source, inputs []*describe.Input, tables []*model.Node, scope replayScope) (_ *compat.Replay, err error) {
-	j := newJob(from)
-	if scope.retracts {
-		j.graph.Retracts = true
-		j.quarantined = poison.NewLedger(from.Totals) // withholds retractions, as in a job
+func (s replayScope) newQuarantineLedger(saved totals.ByTransform) *poison.Ledger {
+	if s.retracts {
+		return poison.NewLedger(saved) // withholds retractions, as in a job
 	}
+	return poison.NewReplayLedger(saved)
+}
+
+// replayKeyGroups is like replayDigests, in the caller's goroutine.
+func replayKeyGroups(from Source, inputs []*describe.Input, tables []*model.Node, scope replayScope, quarantined *poison.Ledger) (_ *compat.Replay, err error) {
+	j := newJob(from)
+	j.graph.Retracts = scope.retracts
+	j.quarantined = quarantined
 	j.addTables(tables)
 	replay := &compat.Replay{Tables: map[*model.Node]engine.Replayed{}, Digests: map[*engine.Tap]engine.Digest{}}
 	original := map[*engine.Tap]*engine.Tap{}

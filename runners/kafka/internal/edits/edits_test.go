@@ -79,6 +79,12 @@ var otherEdits = []edit{
 	{name: "swap the sides of a join of aggregations",
 		before: insert("SELECT x.n - y.n FROM " + largeOrders + " JOIN " + allOrders + " USING (shop)"),
 		after:  insert("SELECT x.n - y.n FROM " + allOrders + " JOIN " + largeOrders + " USING (shop)")},
+	{name: "swap the sides of a join of tables",
+		before: insert("SELECT cents FROM t JOIN u ON t.id = u.id"),
+		after:  insert("SELECT cents FROM u JOIN t ON t.id = u.id")},
+	{name: "select another column of the table in a temporal join",
+		before: insert(countB + temporal),
+		after:  insert(countB + strings.Replace(temporal, "t.cents", "length(t.shop)", 1))},
 	{name: "select another column in a temporal join",
 		before: insert(sumOfT + temporal),
 		after:  insert(sumOfT + strings.Replace(temporal, "t.cents", "a.cents + t.cents", 1))},
@@ -127,6 +133,28 @@ func TestVerdicts(t *testing.T) {
 		b.WriteString("\n")
 	}
 	compareFile(t, "testdata/verdicts", b.String())
+}
+
+// The warning comes from the SQL planner, so it is the same on all runners.
+func TestSwappedSidesOfAnInnerJoinKeepTheKeyOfTheResult(t *testing.T) {
+	const statement = "CREATE TABLE s (id bigint PRIMARY KEY) WITH (connector = 'topic'); INSERT INTO s SELECT t.id FROM "
+	for from, warns := range map[string]bool{
+		"t JOIN u ON t.id = u.id":                         false,
+		"u JOIN t ON t.id = u.id":                         false,
+		"u JOIN t USING (id)":                             false,
+		"u, t WHERE t.id = u.id":                          false,
+		"u v JOIN u ON v.id = u.id JOIN t ON u.id = t.id": false,
+		"u JOIN t ON t.cents = u.id":                      false,
+		"u LEFT JOIN t ON t.id = u.id":                    true,
+		"u JOIN t ON t.shop = u.shop":                     true,
+		"u JOIN t ON t.id = u.id / 2":                     true,
+		"t v JOIN t ON v.cents = t.id":                    true,
+	} {
+		text := must(streamsql.Explain(declarations+statement+from, connectors, streamsql.AllowUnboundedState()))
+		if strings.Contains(text, "can have the same PRIMARY KEY") != warns {
+			t.Errorf("FROM %s has the plan:\n%s", from, text)
+		}
+	}
 }
 
 func TestTableInTheManual(t *testing.T) {

@@ -1,28 +1,27 @@
-package checkpointer
+package quarantine
 
 import (
 	"errors"
 
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
-	"github.com/millrace/millrace/internal/state/checkpoint"
 )
 
 // This file commits sinks whose rows may depend on each other.
 
-// commitAll calls commit with the index of each of the sinks of m, and joins the errors. It continues after a failure,
+// CommitAll calls commit with the index of each sink, and joins the errors. It continues after a failure,
 // because the open transactions of other sinks could expire.
 //
 // A row that violates a foreign key may only lack a row of another sink. It is therefore quarantined only if each of
 // the remaining sinks fails because of such a row.
-func (d *directorySaver) commitAll(m *checkpoint.Manifest, commit func(i int, scope rejection.Scope) error) error {
-	if err := d.rejected.Sync(); err != nil {
+func (r *RejectedRows) CommitAll(sinks int, commit func(i int, scope rejection.Scope) error) error {
+	if err := r.Sync(); err != nil {
 		return err
 	}
 	scope := rejection.NoRows
-	if d.Rules != nil {
+	if r.Rules != nil {
 		scope = rejection.InvalidRows
 	}
-	errs := make([]error, len(m.Sinks))
+	errs := make([]error, sinks)
 	for i := range errs {
 		errs[i] = commit(i, scope)
 	}

@@ -1,0 +1,117 @@
+package checkpoint
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/model/sink"
+)
+
+// This file keeps large prepared output out of the manifest, where it would be encoded as base64 and copied several
+// times. The committables follow each other in one file, in the order of the manifest, which has their sizes.
+
+const (
+	preparedFileName = "prepared.bin"
+	// maxInlineBytes is the size up to which encoding a committable costs less than syncing another file.
+	maxInlineBytes = 64 << 10
+)
+
+func isInline(c *sink.Committable) bool { return len(c.Data) <= maxInlineBytes }
+
+// committables returns the prepared output of all sinks.
+func (m *Manifest) committables() iter.Seq[*sink.Committable] {
+	return func(yield func(*sink.Committable) bool) {
+		for _, s := range m.Sinks {
+			for i := range s.Prepared {
+				if !yield(&s.Prepared[i]) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (m *Manifest) needsPreparedFile() bool {
+	for c := range m.committables() {
+		if !isInline(c) {
+			return true
+		}
+	}
+	return false
+}
+
+func encodePrepared(c sink.Committable) encodedPrepared {
+	e := encodedPrepared{Index: c.Shard.Index, Of: c.Shard.Of, Resumed: c.Shard.Resumed}
+	if isInline(&c) {
+		e.Data = c.Data
+	} else {
+		e.FileBytes = len(c.Data)
+	}
+	return e
+}
+
+// writePreparedFile writes and syncs the file of the checkpoint in dir, if it needs one.
+func (d directory) writePreparedFile(m *Manifest, dir string) error {
+	if !m.needsPreparedFile() {
+		return nil
+	}
+	f, err := d.fs.Create(d.join(checkpointsDirName, dir, preparedFileName), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+
+	// A vfs.File may modify what it writes, and the sinks still need their output.
+	chunk := make([]byte, 4*maxInlineBytes)
+	for c := range m.committables() {
+		if isInline(c) {
+			continue
+		}
+		for rest := c.Data; len(rest) > 0; {
+			n := copy(chunk, rest)
+			rest = rest[n:]
+			if _, err := f.Write(chunk[:n]); err != nil {
+				return errors.Join(err, f.Close())
+			}
+		}
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
+// An UnreadCommittable is a committable of a decoded manifest whose data is still in the file.
+type UnreadCommittable struct {
+	sink, index, bytes int
+}
+
+func unreadCommittables(sinks []encodedSink) (all []UnreadCommittable) {
+	for i, s := range sinks {
+		for j, c := range s.Prepared {
+			if c.FileBytes > 0 {
+				all = append(all, UnreadCommittable{sink: i, index: j, bytes: c.FileBytes})
+			}
+		}
+	}
+	return all
+}
+
+// readPreparedFile completes the decoded manifest of the checkpoint in dir.
+func (d directory) readPreparedFile(m *Manifest, dir string) error {
+	if len(m.Unread) == 0 {
+		return nil
+	}
+	rest, err := readFile(d.fs, d.join(checkpointsDirName, dir, preparedFileName))
+	if err != nil {
+		return err
+	}
+	for _, c := range m.Unread {
+		if c.bytes > len(rest) {
+			return corruptionError{fmt.Errorf("file %s lacks output of sink %s", preparedFileName, m.Sinks[c.sink].Name)}
+		}
+		m.Sinks[c.sink].Prepared[c.index].Data = rest[:c.bytes:c.bytes]
+		rest = rest[c.bytes:]
+	}
+	m.Unread = nil
+	return nil
+}

@@ -1,0 +1,101 @@
+package keyedsides
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/millrace/millrace/io/folders"
+	"github.com/millrace/millrace/io/textio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/transforms"
+)
+
+// This file has the stored samples of the stateful functions in file connectors.
+
+// enterEmptyDirectory lets a sample refer to files by relative paths. It returns the absolute path of the sample.
+func enterEmptyDirectory(t *testing.T, sample string) string {
+	t.Helper()
+	path, err := filepath.Abs(sample)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(t.TempDir())
+	return path
+}
+
+// The sample has a queue with a file that is partly read.
+func TestAStoredQueueOfReadAllResumes(t *testing.T) {
+	const linesRead = 640
+	path := enterEmptyDirectory(t, "testdata/readall.zip")
+	var lines []string
+	for i := range 800 {
+		lines = append(lines, fmt.Sprintf("%03d", i))
+	}
+
+	// A position includes the file's modification time.
+	modified := time.Unix(1e9, 0)
+	if err := errors.Join(os.WriteFile("lines", []byte(strings.Join(lines, "\n")), 0o666), os.Chtimes("lines", modified, modified)); err != nil {
+		t.Fatal(err)
+	}
+	build := func(names model.PCollection[pair]) model.PCollection[string] {
+		return transforms.Map(textio.ReadAll(transforms.Keys(names), textio.Options{}), func(line model.KV[string, string]) string {
+			if *record { // the job must stop within the file
+				time.Sleep(100 * time.Millisecond)
+			}
+			return line.Value
+		})
+	}
+	synctest.Test(t, func(t *testing.T) {
+		j := newJob(t)
+		if *record {
+			j.Checkpoints.Every = time.Hour
+			j.run(t, topic{rows: []pair{kv("lines", 0)}}, build, lines[:linesRead]...)
+			j.saveSample(t, path)
+			return
+		}
+
+		j.restoreSample(t, path)
+		time.Sleep(time.Hour)
+		j.run(t, topic{rows: make([]pair, 1)}, build, lines[linesRead:]...) // the name must come from the state
+	})
+}
+
+// The sample has the lanes of an open partition, whose only row is committed.
+func TestAStoredOpenPartitionGetsItsMarker(t *testing.T) {
+	const marker = "1970-01-01/_SUCCESS"
+	path := enterEmptyDirectory(t, "testdata/markers.zip")
+	build := func(amounts model.PCollection[pair]) model.PCollection[string] {
+		keys := transforms.Keys(amounts)
+		textio.WriteBy(keys, "out", folders.By[string]{{Time: time.DateOnly, Marker: "_SUCCESS"}}, strings.ToUpper, textio.WriteOptions{}, model.Name("out"))
+		return keys
+	}
+	synctest.Test(t, func(t *testing.T) {
+		j := newJob(t)
+		amounts := topic{rows: []pair{kv("a", 1)}}
+		if *record {
+			j.run(t, amounts, build, "a")
+			j.saveSample(t, path)
+			return
+		}
+
+		j.restoreSample(t, path)
+		j.Checkpoints.AllowChangedIO = true // the output was in another temporary directory
+		time.Sleep(time.Hour)
+		j.run(t, amounts, build)
+		if _, err := os.Stat(marker); err == nil {
+			t.Fatal("the partition has a marker before its end")
+		}
+
+		amounts.watermark = second(0).Add(25 * time.Hour)
+		j.run(t, amounts, build)
+		if _, err := os.Stat(marker); err != nil {
+			t.Fatal(err)
+		}
+	})
+}

@@ -23,13 +23,7 @@ func checksumOfRow(row nexmark.Row) rowChecksum { return checksumOfRepeatedRow(1
 // addRowsToTotals adds the count and hash of each result's rows to the totals, and subtracts them for a retraction. All
 // queries share one sink type, so that the generic sink is compiled only once.
 func addRowsToTotals[T any](t *totals, results model.PCollection[T], rowsOf func(T, model.Window) rowChecksum) {
-	changes := transforms.MapElement(results, func(e model.Element[T]) rowChecksum {
-		r := rowsOf(e.Value, e.Window)
-		if e.Pane.Retraction {
-			return rowChecksum{-r.Count, -r.Sum}
-		}
-		return r
-	})
+	changes := transforms.MapElement(results, func(e model.Element[T]) rowChecksum { return rowsOf(e.Value, e.Window) })
 	transforms.Write(changes, totalling[rowChecksum]{t, func(r *nexmark.Result, change *rowChecksum) {
 		r.Count += change.Count
 		r.SumRows += change.Sum

@@ -20,6 +20,7 @@ import (
 // report builds the job's report. The argument is the error with which the job has ended, if any.
 func (j *job) report(err error) runners.Report {
 	rep := runners.Report{State: runners.Running, Elapsed: time.Since(j.startedAt), Guarantees: j.guarantees, Unmet: j.unmet}
+	rep.Endless = hasUnboundedSource(j.plan)
 	j.mu.Lock()
 	hasEnded := isTerminal(j.state)
 	if hasEnded {
@@ -41,7 +42,7 @@ func (j *job) report(err error) runners.Report {
 	j.stalls.addTo(&rep)
 
 	switch {
-	case j.flinkREST != nil && hasUnboundedSource(j.plan):
+	case j.flinkREST != nil && rep.Endless:
 		rep.Checkpoints.Every = j.runner.CheckpointEvery
 	case j.isFlink && j.flinkREST == nil && !hasEnded: // the counts are unknown, and 0 would look like an idle job
 		rep.Sources = nil

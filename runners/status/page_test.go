@@ -143,6 +143,11 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 		{"last-watermark", 15, withReportChange(busyJobReport, watermarks(model.EndOfGlobalWindow)), "All results are complete", "years"},
 		{"replay", 15, withReportChange(busyJobReport, watermarks(ago(began, 40*24*time.Hour))), "40 days|complete up to 2026-02-02", "years"},
 		{"engine", 30, portableRunnerReport, "on a portable runner|Orders|Revenue|RevenueFiles|Publish(top) at main.go:57: Flink does not answer queries|write it to a sink", "ehind|no state directory|Healthy"},
+		{"engine-unbounded", 1, withReportChange(portableRunnerReport, func(r *runners.Report) {
+			r.Endless = true
+			r.Sources[0].Done = 500
+			r.Sources[0].Total = 500
+		}), "Read so far|Orders", "ehind|%"},
 		{"engine-stopped", 1, withReportChange(portableRunnerReport, func(r *runners.Report) {
 			r.State = runners.Stopped
 			r.Checkpoints.Taken = 1

@@ -228,4 +228,7 @@ func reportFollowsTheJob(t *trial) {
 		r := t.job.Report()
 		return r.State == runners.Running && len(r.Sources) == 1 && r.Sources[0].Elements == 3 && r.Sources[0].Watermark >= second(60)
 	})
+	if !t.job.Report().Endless {
+		t.Error("Report.Endless is false although a source is unbounded, so the status page would show the input as almost read")
+	}
 }

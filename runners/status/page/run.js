@@ -28,6 +28,7 @@ export class Run {
     if (this.state !== "running") this.#rest();
     // A portable runner reports only counts. Flink's REST API adds watermarks, checkpoints and restarts.
     this.countsOnly = !view.report.now && !this.stages.length;
+    this.showsLag = this.endless && !this.countsOnly;
     this.checkpointed = this.checkpoints.everyNanos > 0 || this.checkpoints.taken > 0 || this.commits.length > 0;
     // Default to the last window hold, so that the selection is stable while the job is healthy.
     this.hold = this.holds.find(hold => hold.name === picked) ?? this.holds.find(hold => hold.stands)
@@ -53,12 +54,12 @@ export class Run {
     return roughly(this.now - timeOf(time));
   }
 
-  // position formats a watermark: as its lag behind the clock for unbounded input, and otherwise as a time.
+  // position formats a watermark: as its lag behind the clock, or as a time.
   position(watermark) {
     const time = timeOf(watermark);
     if (time === Infinity) return "ended";
     if (time === -Infinity || this.countsOnly && time === 0) return none;
-    return this.endless ? duration(this.now - time) : clock(time, this.now);
+    return this.showsLag ? duration(this.now - time) : clock(time, this.now);
   }
 
   // span describes the period that the history covers.

@@ -103,7 +103,7 @@ export function verdict(run, width) {
     <span><b>${name}</b>${host && ` on ${host}`}${version && `, ${version}`}, started ${run.since(started)} ago${millrace && ` · Millrace ${millrace}`}</span>
     <span>${run.tables.length > 0 && html`<a href="tables">${counted(run.tables.length, "table")}</a> · `}${run.gone && !run.ended ? "no answer" : run.state} · <b>${clock(run.now, run.now)}</b> UTC</span>
   </div>
-  <div class="verdict ${!run.endless && "bounded"}">
+  <div class="verdict ${!run.showsLag && "bounded"}">
     <div class="says">
       <div role="status">
         <p class="state ${head.level}">${marks[head.level]} ${head.word}${timeOf(head.since) > -Infinity && ` since ${run.clock(head.since)}`}</p>
@@ -113,7 +113,7 @@ export function verdict(run, width) {
       ${steps(head)}
       <div>${others.map(also)}</div>
     </div>
-    <figure>${run.endless ? eventTime(run, width) : progress(run)}</figure>
+    <figure>${run.showsLag ? eventTime(run, width) : progress(run)}</figure>
   </div>`;
 }
 
@@ -124,12 +124,12 @@ const also = finding => html`<details class="also">
   <p>${withCode(finding.why)}</p>${steps(finding)}
 </details>`;
 
-// For bounded input, show the fraction read instead of the lag behind the clock.
+// Where the lag behind the clock is unknown or has no meaning, show what was read. Only bounded input has a fraction.
 function progress(run) {
   if (!run.sources.length) return "";
   return html`<b>Read so far</b><ul class="bars">${run.sources.map(source => {
     const done = run.state === "finished" || timeOf(source.watermark) === Infinity;
-    const share = done ? 1 : source.total > 0 ? Math.min(1, source.done / source.total) : null;
+    const share = done ? 1 : !run.endless && source.total > 0 ? Math.min(1, source.done / source.total) : null;
     return html`<li>
       <p><b class="one-line">${fullName(source.name)}</b><span>${short(source.elements)} ${source.elements === 1 ? "element" : "elements"}${share !== null && `, ${percent(share)}`}</span></p>
       ${share !== null && html`<div class="meter"><b><i style="width:${100 * share}%"></i></b></div>`}

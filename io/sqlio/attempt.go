@@ -10,6 +10,7 @@ type applyAttempt struct {
 	isIsolating bool
 	// replacedOwners is the undo log of [keyOwners]. An owner whose row was rolled back would prevent a deletion.
 	replacedOwners []replacedOwner
+	written        map[string]*writtenRows // by table
 }
 
 type replacedOwner struct {

@@ -16,6 +16,13 @@ func (b *upsertBatch) flushDeletions(ctx context.Context) error {
 	rows := b.deletions
 	b.deletions = nil
 	for chunk := range slices.Chunk(rows, b.keysPerCondition()) {
+		chunk, err := b.withoutRewrittenRows(ctx, chunk)
+		if err != nil {
+			return err
+		}
+		if len(chunk) == 0 {
+			continue
+		}
 		p := statementArgs{dialect: b.dialect}
 		where := b.whereKeyIn(&p, chunk)
 		if _, err := b.tx.ExecContext(ctx, "DELETE"+where, p.args...); err != nil {

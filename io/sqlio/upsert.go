@@ -367,6 +367,9 @@ func (b *upsertBatch) flushUpserts(ctx context.Context) error {
 		return err
 	}
 	_, err := b.tx.ExecContext(ctx, b.insertStatement(strings.Join(b.tuples, ", ")), b.params.args...)
+	if err == nil {
+		b.recordWrittenRows(ctx)
+	}
 	b.params.args, b.tuples, b.writes = nil, nil, nil
 	clear(b.bufferedKeys)
 	if err != nil && b.dialect == mysql && strings.Contains(strings.NewReplacer("(", "", ")", "").Replace(err.Error()), "~0 + ") { // the guard in onConflict

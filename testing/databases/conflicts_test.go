@@ -140,6 +140,26 @@ func TestADeletionDoesNotCascadeToARowThatHasMoved(t *testing.T) {
 	})
 }
 
+func TestALateDeletionSparesARowWhoseNewKeyIsEqualInTheDatabase(t *testing.T) {
+	everyDialect(t, func(t *testing.T, db testDatabase) {
+		db.SetMaxOpenConns(1)
+		db.exec(t, db.pick("PRAGMA foreign_keys = ON", "SELECT 1", "SELECT 1"),
+			"CREATE TABLE codes (id decimal(9) PRIMARY KEY, code decimal(9), FOREIGN KEY (code) REFERENCES codes (id) ON DELETE CASCADE)")
+
+		// The keys 20 and 21 are written as 2.0 and 2.00.
+		target := codesTarget("codes")
+		target.Values = func(l locker) []driver.Value {
+			return []driver.Value{fmt.Sprintf("%.*f", 1+l.Key%10, float64(l.Key/10)), int64(l.Value)}
+		}
+		s := target.MirrorSink(db.DB, "codes")
+		check(t, s.Commit(t.Context(), prepareRows(t, s, recode(10, 0, 1), recode(20, 0, 1), recode(30, 0, 2), recode(40, 0, 1))))
+		check(t, s.Commit(t.Context(), prepareRows(t, s, recode(20, 1, 0), recode(21, 0, 1), recode(40, 1, 0))))
+		wantCodes(t, db.DB, "11 21 32")
+		check(t, s.Commit(t.Context(), prepareRows(t, s, recode(50, 0, 1), recode(50, 1, 0), recode(51, 0, 2))))
+		wantCodes(t, db.DB, "11 21 32 52")
+	})
+}
+
 func TestSinksThatBlockEachOtherAreRecognized(t *testing.T) {
 	db := newDatabase(t, "pgx")
 	db.exec(t, "CREATE TABLE parents (id int PRIMARY KEY, code int)", "CREATE TABLE codes (id int PRIMARY KEY, code int CONSTRAINT to_parent REFERENCES parents)",

@@ -16,7 +16,7 @@ type operator[R ~string] struct {
 	format Format[R]
 	cell   state.Value[tablerows.Row[R]]
 	scope  state.Scope
-	rows   []tablerows.Row[R]
+	rows   pagedRows[R]
 
 	replace func(key R, old, now tablerows.Row[R])
 	emit    func(key R, r tablerows.Row[R], retraction bool)
@@ -25,7 +25,7 @@ type operator[R ~string] struct {
 func (o *operator[R]) process(m *model.Meta, e *engine.KeyedElement[R, Edit[R]]) error {
 	k, watermark := dofn.PackedKey(o.op)
 	edit := &e.Value
-	old := o.rows[k]
+	old := *o.rows.at(k)
 	isStored := old.Pane != tablerows.NoRow
 	if edit.contradicts(isStored, int64(old.At)) {
 		return o.format.Mismatch(e.Key, isStored)
@@ -42,10 +42,10 @@ func (o *operator[R]) process(m *model.Meta, e *engine.KeyedElement[R, Edit[R]])
 	}
 
 	if isStored && now.Pane != tablerows.NoRow && now.Value == old.Value {
-		o.rows[k].At = now.At
+		o.rows.at(k).At = now.At
 		return nil
 	}
-	o.rows[k] = now
+	*o.rows.at(k) = now
 	o.replace(e.Key, old, now)
 	return nil
 }
@@ -70,8 +70,8 @@ func (o *operator[R]) sweep(e *engine.KeyedElement[R, Edit[R]]) *dofn.Sweep {
 	_, watermark := dofn.PackedKey(o.op)
 	deleted := tablerows.Row[R]{Said: max(e.Meta.Timestamp, watermark), Pane: tablerows.NoRow}
 	return &dofn.Sweep{
-		Matches:  func(k backend.Entry) bool { return edit.Kind == Truncate || int64(o.rows[k].At) != edit.Generation },
-		OnRemove: func(k backend.Entry, key any) { o.replace(*key.(*R), o.rows[k], deleted) },
+		Matches:  func(k backend.Entry) bool { return edit.Kind == Truncate || int64(o.rows.at(k).At) != edit.Generation },
+		OnRemove: func(k backend.Entry, key any) { o.replace(*key.(*R), *o.rows.at(k), deleted) },
 	}
 }
 
@@ -83,17 +83,15 @@ func (o *operator[R]) replay(_ *model.Meta, f *dofn.KeyedFiring) (outdated bool)
 }
 
 func (o *operator[R]) New(k backend.Entry) {
-	if int(k) == len(o.rows) {
-		o.rows = append(o.rows, tablerows.Row[R]{})
-	}
-	o.rows[k] = tablerows.Row[R]{Pane: tablerows.NoRow}
+	o.rows.grow(k)
+	*o.rows.at(k) = tablerows.Row[R]{Pane: tablerows.NoRow}
 }
 
 func (o *operator[R]) Clear() { o.rows = nil }
 
 // Expiry removes a deleted key at once. Edits arrive in order, so it needs no tombstone.
 func (o *operator[R]) Expiry(k backend.Entry) model.Timestamp {
-	if o.rows[k].Pane == tablerows.NoRow {
+	if o.rows.at(k).Pane == tablerows.NoRow {
 		return model.MinTimestamp
 	}
 	return model.MaxTimestamp
@@ -101,18 +99,18 @@ func (o *operator[R]) Expiry(k backend.Entry) model.Timestamp {
 
 func (o *operator[R]) Pack(k backend.Entry) {
 	if row, ok := o.cell.Lookup(o.scope); ok {
-		o.rows[k] = row
+		*o.rows.at(k) = row
 	}
 }
 
 func (o *operator[R]) Unpack(k backend.Entry) (latest model.Timestamp) {
-	o.cell.Set(o.scope, o.rows[k])
-	return o.rows[k].Said
+	o.cell.Set(o.scope, *o.rows.at(k))
+	return o.rows.at(k).Said
 }
 
 func (o *operator[R]) Prefetch(keys []backend.Entry) (checksum int) {
 	for _, k := range keys {
-		checksum += int(o.rows[k].Pane)
+		checksum += int(o.rows.at(k).Pane)
 	}
 	return checksum
 }

@@ -107,7 +107,7 @@ func definition[R ~string](edits model.PCollection[model.KV[R, Edit[R]]], format
 		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[R, Edit[R]] {
 			o := &operator[R]{op: op, format: format, cell: cell, scope: s}
 			o.replace, o.emit = tablerows.NewRowReplacer(op, engine.Tee[model.KV[R, R]](outs[0]))
-			return dofn.KeyedCalls[R, Edit[R]]{Process: o.process, Sweep: o.sweep, Replay: o.replay, Packed: o, PackedType: reflect.TypeOf(o.rows).Elem()}
+			return dofn.KeyedCalls[R, Edit[R]]{Process: o.process, Sweep: o.sweep, Replay: o.replay, Packed: o, PackedType: reflect.TypeFor[tablerows.Row[R]]()}
 		},
 	})
 	exchange.NewSender = func(op *engine.Op, port int) any {

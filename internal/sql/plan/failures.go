@@ -79,7 +79,8 @@ func RejectingInvalid(columns []expr.Eval, fields []value.Field) []expr.Eval {
 			v := eval(p)
 			if v.IsInvalid() {
 				value.Fail("column %s has a value that is not a valid %v, or is NULL although it is declared NOT NULL; correct the value, or declare the column with another type, such as text; "+
-					"if the column was dropped from its source, remove it from the query",
+					"if the column was dropped from its source, remove it from the query; "+
+					"if it has been added again, first run the former script with a new value of the table's option reread",
 					fields[i].Name, fields[i].Type)
 			}
 			return v

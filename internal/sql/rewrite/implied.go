@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/util/lists"
 )
 
-// This file has the rules that add conditions which others imply. They apply only to transient plans.
+// This file has the rules that add conditions which others imply. Plan version 1 lacks them.
 
 // DeriveFiltersFromOr gives each table of an inner join the condition that an OR implies for it. Conditions that all
 // branches share are extracted separately.

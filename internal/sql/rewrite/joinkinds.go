@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/util/lists"
 )
 
-// This file has the rules for left and semi joins that apply only to transient plans.
+// This file has the rules for left and semi joins that plan version 1 lacks.
 
 // MakeLeftJoinInner turns a left join into an inner join if a condition above removes its unmatched rows. Conditions can
 // then enter the right input, and the join can be reordered.

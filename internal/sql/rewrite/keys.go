@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/util/lists"
 )
 
-// This file has the rules that move conditions through unions, groups and partitions. They apply only to transient plans.
+// This file has the rules that move conditions through unions, groups and partitions. Plan version 1 lacks them.
 
 // PushFilterThroughUnion moves conditions into both inputs of a union.
 //

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/util/lists"
 )
 
-// This file has the rules for views with several references. They apply only to transient plans.
+// This file has the rules for views with several references. Plan version 1 lacks them.
 
 // CopySimpleView gives each reference its own copy of a view that only filters and projects one table. Each copy then
 // reads only its own columns and rows.

@@ -202,7 +202,7 @@ func (r *resolver) report(log *slog.Logger, choice schemaChoice) {
 		stored := r.stored[name]
 		if slices.Equal(choice[name], stored) {
 			log.Info("a table has changed in its database, and the job keeps its former columns", "table", name,
-				"ignored", r.server[name].without(stored).String())
+				"kept", stored.without(r.server[name]).String(), "ignored", r.server[name].without(stored).String())
 			continue
 		}
 		log.Warn("a table takes new columns from its database, which counts as an edit of the script", "table", name,

@@ -34,6 +34,43 @@ func TestAJobKeepsItsPlanVersionUntilTheScriptSetsAnother(t *testing.T) {
 	sqljob.Serve(t, "SET plan_version = 9;"+script, dir).Fails("from 1 to 2")
 }
 
+func TestAConditionMayMoveBelowTheAggregationWhoseResultItGuards(t *testing.T) {
+	tables := inferredTable("items", viaCDC) + inferredTable("result", viaDatabase)
+	const unguarded = "INSERT INTO result SELECT n, sum(price) / n FROM items GROUP BY n"
+	const guarded = unguarded + " HAVING n <> 0"
+	for name, first := range map[string]struct{ script, result string }{
+		"plan version": {"SET plan_version = 1;" + tables + guarded, "1:10 2:3"},
+		"edit":         {tables + "INSERT INTO result SELECT n, sum(price) FROM items GROUP BY n", "0:5 1:10 2:6"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d, result := newSales(t)
+			dir := t.TempDir()
+			d.exec("INSERT INTO items VALUES (2, 'milk', 5, 0), (3, 'salt', 6, 2)")
+			runUntil(t, first.script, dir, first.result, result)
+			sqljob.Serve(t, tables+unguarded, dir).Fails("replaying the stored rows", "division by zero")
+
+			d.exec("UPDATE items SET price = 11 WHERE id = 1")
+			runUntil(t, "SET plan_version = 2;"+tables+guarded, dir, "1:11 2:3", result)
+			d.exec("UPDATE items SET n = 2 WHERE id = 2")
+			runUntil(t, tables+guarded, dir, "1:11 2:5.5", result, "-forbid-rebuild")
+		})
+	}
+}
+
+func TestAColumnThatIsAddedAgainCanBeUsedAfterAReread(t *testing.T) {
+	d, result := newSales(t)
+	dir := t.TempDir()
+	runUntil(t, itemsScript("", "price + n"), dir, "1:11", result)
+	runUntil(t, itemsScript("", "price"), dir, "1:10", result)
+	d.exec("ALTER TABLE items DROP n", "UPDATE items SET price = 20")
+	runUntil(t, itemsScript("", "price"), dir, "1:20", result)
+
+	d.exec("ALTER TABLE items ADD n int DEFAULT 9", "INSERT INTO items VALUES (2, 'milk', 5)")
+	sqljob.Serve(t, itemsScript("", "price + n"), dir).Fails("run the former script", "option reread")
+	runUntil(t, itemsScript(", reread = '1'", "price"), dir, "1:20 2:5", result)
+	runUntil(t, itemsScript(", reread = '1'", "price + n"), dir, "1:29 2:14", result)
+}
+
 func TestAnEditCanUseAColumnThatWasNotStored(t *testing.T) {
 	for name, options := range map[string]string{"shared slot": "", "own slot": ", share_slot = false"} {
 		t.Run(name, func(t *testing.T) {

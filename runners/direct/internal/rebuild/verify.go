@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/upgrade/describe"
+	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )
@@ -39,6 +40,9 @@ func Verify(from Source, u *compat.Upgrade, depth Depth, log *slog.Logger) (*com
 		defer m.Restore(m.Snapshot())
 	}
 	replay, err := replayIfNeeded(from, u, depth, log)
+	if IsUserError(err) && !u.Decision.IsUnchanged {
+		replay, err = replayWithoutRebuiltTables(from, u)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -67,6 +71,38 @@ func replayIfNeeded(from Source, u *compat.Upgrade, depth Depth, log *slog.Logge
 		log.Info("only a sample of the large tables was checked; if a function reads an environment variable or a file that now differs, declare that with model.Revision")
 	}
 	return replay, err
+}
+
+// replayWithoutRebuiltTables omits the tables on whose rows a function fails, provided that the upgrade rebuilds them. The
+// function then never receives those rows. For example, an edit may divide by the key of an aggregation, and also filter out
+// the zeros before that aggregation.
+func replayWithoutRebuiltTables(from Source, u *compat.Upgrade) (*compat.Replay, error) {
+	inputs, tables, _ := u.Verifiable()
+	failures := map[*model.Node]error{}
+	for _, table := range tables {
+		_, err := replayDigests(from, inputs, []*model.Node{table}, allRows)
+		if err != nil && !IsUserError(err) {
+			return nil, err
+		}
+		failures[table] = err
+	}
+
+	failed, accepted := lists.Partition(tables, func(table *model.Node) bool { return failures[table] != nil })
+	inputs = slices.DeleteFunc(inputs, func(in *describe.Input) bool {
+		return slices.ContainsFunc(in.Origins, func(c *model.Collection) bool { return failures[c.Producer] != nil })
+	})
+	replay, err := replayDigests(from, inputs, accepted, allRows)
+	if err != nil {
+		return nil, err
+	}
+
+	u.Classify(replay)
+	for _, table := range failed {
+		if !slices.ContainsFunc(u.Rebuilt, func(in *describe.Input) bool { return in.Node == table }) {
+			return nil, failures[table]
+		}
+	}
+	return replay, nil
 }
 
 // compareDigests replays the tables. The result is nil if a sample shows that an unchanged program gives the same rows.

@@ -19,12 +19,11 @@ import (
 // transactions that are open in its log. A transaction's coordinator lists the partitions in which it has yet to write
 // a marker. A transaction that only the leader lists never ends by itself.
 
-const (
-	// TransactionCheckInterval is the interval between calls of [TransactionWatcher.Check].
-	TransactionCheckInterval = 5 * time.Second
-	// abortDelay is how long a coordinator may take to abort an expired transaction. By default, it checks every 10 s.
-	abortDelay = 30 * time.Second
-)
+// TransactionCheckInterval is the interval between calls of [TransactionWatcher.Check]. Tests shorten it.
+var TransactionCheckInterval = 5 * time.Second
+
+// abortDelay is how long a coordinator may take to abort an expired transaction. By default, it checks every 10 s.
+const abortDelay = 30 * time.Second
 
 // An OpenTransaction is a producer's transaction in one partition.
 type OpenTransaction struct {

@@ -15,6 +15,7 @@ import (
 // While the broker responds, a reader of an empty partition is caught up. When the broker stops responding, the time
 // since the reader was last caught up grows. A reader with an unread record is not caught up.
 func TestAReaderKnowsWhetherItHasCaughtUp(t *testing.T) {
+	t.Parallel()
 	c := inProcess(t)
 	topic := c.topic(t, 1)
 	c.put(t, topic, 0, "a 1")

@@ -7,9 +7,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/kafkautil"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
 )
+
+func init() { kafkautil.TransactionCheckInterval = time.Second }
 
 // Buffered returns the number of bytes that src has fetched but not yet read.
 func Buffered(src source.Source[Record]) (n int64) {

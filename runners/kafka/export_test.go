@@ -4,11 +4,15 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafkautil"
 	"github.com/millrace/millrace/internal/runner/diagnostics"
 	"github.com/millrace/millrace/runners"
 )
 
-func init() { staleOffsetTimeout = 3 * time.Second }
+func init() {
+	staleOffsetTimeout = 3 * time.Second
+	kafkautil.TransactionCheckInterval = time.Second
+}
 
 // ReportAfter returns the report that a running job would produce if nothing changed for the duration d.
 func ReportAfter(of runners.Job, d time.Duration) runners.Report {

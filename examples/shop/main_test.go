@@ -96,6 +96,8 @@ func TestHTTPAndPostgreSQL(t *testing.T) {
 	address.Path = "shop_" + strings.ToLower(rand.Text())
 	exec(admin, "CREATE DATABASE "+address.Path)
 	t.Cleanup(func() {
+		// The server may not have noticed the end of the job yet, and an active slot prevents the drop.
+		exec(admin, "SELECT pg_terminate_backend(active_pid, 60000) FROM pg_replication_slots WHERE database = '"+address.Path+"'")
 		exec(admin, "DROP DATABASE "+address.Path+" WITH (FORCE)") // also drops the replication slot
 		admin.Close()
 	})

@@ -3,6 +3,7 @@ package sqlio
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/millrace/millrace/io/internal/commitbuffer"
@@ -13,7 +14,10 @@ import (
 // then never reach the database, whose constraints and triggers would see them.
 
 // A folder returns the net changes of encoded changes, and for each the index of the last change that it includes.
-type folder func(encoded [][]byte, order foldOrder) (net [][]byte, lastIndexes []int, err error)
+// It returns errTooManyKeys instead of more than maxRows changes.
+type folder func(encoded [][]byte, order foldOrder, maxRows int) (net [][]byte, lastIndexes []int, err error)
+
+var errTooManyKeys = errors.New("too many net changes")
 
 // A foldOrder places the deletions among the net changes. Together, they need few statements.
 type foldOrder uint8
@@ -30,62 +34,76 @@ func newFolder[T any](codec commitbuffer.Codec[transforms.Change[T]]) folder {
 	if _, isKV := any(new(T)).(keyed); !isKV {
 		return nil
 	}
-	return func(encoded [][]byte, order foldOrder) ([][]byte, []int, error) {
-		return foldChanges(codec, encoded, order)
+	return func(encoded [][]byte, order foldOrder, maxRows int) ([][]byte, []int, error) {
+		return foldChanges(codec, encoded, order, maxRows)
 	}
 }
 
-// A foldedChange is the net effect of the changes of one key.
-type foldedChange[T any] struct {
-	first, last transforms.Change[T]
-	lastIndex   int
+// A foldedChange is the net effect of the changes of one key. It has no decoded rows, which are many times larger.
+type foldedChange struct {
+	firstIndex, lastIndex int
+	isNew, isDeleted      bool
 	// isShared is set if several rows have had the key, so that the table may hold a row other than the first one's Old.
 	isShared bool
-	// hasSeveral is set if first and last are different changes.
-	hasSeveral bool
+}
+
+// groupByKey returns the net effect for each key, in the order of their last changes.
+func groupByKey[T any](codec commitbuffer.Codec[transforms.Change[T]], encoded [][]byte, maxNewKeys int) ([]foldedChange, error) {
+	var groups []foldedChange
+	byKey := map[any]int{}
+	newKeys := 0
+	var c transforms.Change[T]
+	for i, e := range encoded {
+		c = transforms.Change[T]{}
+		if err := codec.Decode(e, &c); err != nil {
+			return nil, err
+		}
+		isInsertion, isDeletion := c.Kind == transforms.Insert, c.Kind == transforms.Delete
+		row := &c.New
+		if isDeletion {
+			row = &c.Old
+		}
+
+		key := any(row).(keyed).AnyKey()
+		if at, isKnown := byKey[key]; isKnown {
+			f := &groups[at]
+			f.isShared = f.isShared || isInsertion != f.isDeleted
+			f.isDeleted = isDeletion
+			f.lastIndex = i
+			continue
+		}
+		byKey[key] = len(groups)
+		groups = append(groups, foldedChange{firstIndex: i, lastIndex: i, isNew: isInsertion, isDeleted: isDeletion})
+		if isInsertion {
+			newKeys++
+		}
+		if newKeys > maxNewKeys {
+			return nil, errTooManyKeys
+		}
+	}
+	slices.SortFunc(groups, func(a, b foldedChange) int { return a.lastIndex - b.lastIndex })
+	return groups, nil
 }
 
 // foldChanges puts the net change of each key in the place of that key's last change, unless it is a deletion.
-func foldChanges[T any](codec commitbuffer.Codec[transforms.Change[T]], encoded [][]byte, order foldOrder) (net [][]byte, lastIndexes []int, err error) {
-	byKey := make(map[any]*foldedChange[T], len(encoded))
-	byIndex := make([]*foldedChange[T], len(encoded))
-	for i, e := range encoded {
-		var c transforms.Change[T]
-		if err := codec.Decode(e, &c); err != nil {
-			return nil, nil, err
-		}
-		row := &c.New
-		if c.Kind == transforms.Delete {
-			row = &c.Old
-		}
-		key := any(row).(keyed).AnyKey()
-		f := byKey[key]
-		if f == nil {
-			f = &foldedChange[T]{first: c}
-			byKey[key] = f
-		} else {
-			f.hasSeveral = true
-			f.isShared = f.isShared || (c.Kind == transforms.Insert) != (f.last.Kind == transforms.Delete)
-		}
-		f.last = c
-		f.lastIndex = i
-		byIndex[i] = f
+func foldChanges[T any](codec commitbuffer.Codec[transforms.Change[T]], encoded [][]byte, order foldOrder, maxRows int) (net [][]byte, lastIndexes []int, err error) {
+	// Each new key has a net change, so a large snapshot is refused before it is decoded.
+	groups, err := groupByKey(codec, encoded, maxRows)
+	if err != nil {
+		return nil, nil, err
 	}
 
-	var early, late []*foldedChange[T]
-	for i, f := range byIndex {
-		isDeletion := f.last.Kind == transforms.Delete
-		switch {
-		case f.lastIndex != i:
-		case order == deletionsFirst && !isDeletion, order == deletionsLast && isDeletion:
+	var early, late []foldedChange
+	for _, f := range groups {
+		if order == deletionsFirst && !f.isDeleted || order == deletionsLast && f.isDeleted {
 			late = append(late, f)
-		default:
+		} else {
 			early = append(early, f)
 		}
 	}
 
 	for _, f := range append(early, late...) {
-		e, err := f.encode(codec, encoded[f.lastIndex])
+		e, err := encodeFolded(codec, f, encoded)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -94,27 +112,37 @@ func foldChanges[T any](codec commitbuffer.Codec[transforms.Change[T]], encoded 
 			lastIndexes = append(lastIndexes, f.lastIndex)
 		}
 	}
+	if len(net) > maxRows {
+		return nil, nil, errTooManyKeys
+	}
 	return net, lastIndexes, nil
 }
 
-// encode returns the net change, or nil if there is none, given the encoding of the last change.
-func (f *foldedChange[T]) encode(codec commitbuffer.Codec[transforms.Change[T]], last []byte) ([]byte, error) {
-	switch {
-	case !f.hasSeveral:
-		return last, nil
-	case f.last.Kind == transforms.Delete: // also after an insertion, because the table may have had the key before the job
-		return last, nil
-	case f.first.Kind == transforms.Insert:
-		return codec.Encode(&transforms.Change[T]{Kind: transforms.Insert, New: f.last.New})
+// encodeFolded returns the net change, or nil if there is none.
+func encodeFolded[T any](codec commitbuffer.Codec[transforms.Change[T]], f foldedChange, encoded [][]byte) ([]byte, error) {
+	// A deletion remains also after an insertion, because the table may have had the key before the job.
+	if f.firstIndex == f.lastIndex || f.isDeleted {
+		return encoded[f.lastIndex], nil
 	}
-	update, err := codec.Encode(&transforms.Change[T]{Kind: transforms.Update, Old: f.first.Old, New: f.last.New})
+
+	var first, last transforms.Change[T]
+	if err := codec.Decode(encoded[f.lastIndex], &last); err != nil {
+		return nil, err
+	}
+	if f.isNew {
+		return codec.Encode(&transforms.Change[T]{Kind: transforms.Insert, New: last.New})
+	}
+	if err := codec.Decode(encoded[f.firstIndex], &first); err != nil {
+		return nil, err
+	}
+	update, err := codec.Encode(&transforms.Change[T]{Kind: transforms.Update, Old: first.Old, New: last.New})
 	if err != nil || f.isShared {
 		return update, err
 	}
 
 	// A single update with equal rows is meant to write its row again.
-	unchanged, err := codec.Encode(&transforms.Change[T]{Kind: transforms.Update, Old: f.first.Old, New: f.first.Old})
-	if bytes.Equal(update, unchanged) && !bytes.Equal(update, last) {
+	unchanged, err := codec.Encode(&transforms.Change[T]{Kind: transforms.Update, Old: first.Old, New: first.Old})
+	if bytes.Equal(update, unchanged) && !bytes.Equal(update, encoded[f.lastIndex]) {
 		return nil, err
 	}
 	return update, err
@@ -129,12 +157,11 @@ func (w *writer[T]) foldIfLarge() error {
 	if w.sink.fold == nil || len(w.Elements()) < max(w.nextFold, maxTransactionRows) {
 		return nil
 	}
-	net, _, err := w.sink.fold(w.Elements(), deletionsInPlace)
-	if err != nil {
-		return err
-	}
-	if len(net)*minFoldingFactor <= len(w.Elements()) {
+	net, _, err := w.sink.fold(w.Elements(), deletionsInPlace, len(w.Elements())/minFoldingFactor)
+	if err == nil {
 		w.Replace(net)
+	} else if !errors.Is(err, errTooManyKeys) {
+		return err
 	}
 	w.nextFold = 2 * len(w.Elements())
 	return nil
@@ -153,12 +180,12 @@ func (d *database[T]) foldChunks(ctx context.Context, parts []batchChunk, maxRow
 		all = append(all, net[i].rows...)
 		net[i].rows = nil
 	}
-	rows, lastIndexes, err := d.fold(all, order)
+	rows, lastIndexes, err := d.fold(all, order, maxRows)
 	switch {
+	case errors.Is(err, errTooManyKeys):
+		return d.foldEachChunk(parts, order)
 	case err != nil, len(rows) == len(all) && slices.IsSorted(lastIndexes):
 		return nil
-	case len(rows) > maxRows:
-		return d.foldEachChunk(parts, order)
 	}
 	for i := range committed {
 		net[i].rows = nil
@@ -190,14 +217,19 @@ func (d *database[T]) countCommitted(ctx context.Context, parts []batchChunk) in
 }
 
 func (d *database[T]) foldEachChunk(parts []batchChunk, order foldOrder) (net []batchChunk) {
-	for _, p := range parts {
-		rows, lastIndexes, err := d.fold(p.rows, order)
+	for i, p := range parts {
+		rows, lastIndexes, err := d.fold(p.rows, order, len(p.rows))
 		if err != nil {
 			return nil
 		}
-		p.ids = idsAt([]batchChunk{p}, lastIndexes)
-		p.rows = rows
-		net = append(net, p)
+		if len(rows) == len(p.rows) && slices.IsSorted(lastIndexes) {
+			continue
+		}
+		if net == nil {
+			net = slices.Clone(parts)
+		}
+		net[i].ids = idsAt([]batchChunk{p}, lastIndexes)
+		net[i].rows = rows
 	}
 	return net
 }

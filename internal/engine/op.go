@@ -38,9 +38,10 @@ type Op struct {
 	lastInitialLoadCall  uint64
 	// inFlight holds the elements whose results are outstanding, during checkpoint and restore only. It is nil if
 	// every step waits for all results.
-	inFlight  *backend.TaskCells
-	onPrepare func() ([]byte, error)
-	shard     sink.Shard // the sink shard that onPrepare pre-commits
+	inFlight   *backend.TaskCells
+	onPrepare  func() ([]byte, error)
+	shard      sink.Shard // the sink shard that onPrepare pre-commits
+	sinkBuffer SinkBuffer // nil unless the shard keeps its output in memory
 
 	consumers       []*Op           // consumers of the first output
 	processBatch    func(*Elements) // nil if the op accepts only single elements or forwards batches

@@ -26,6 +26,25 @@ func (o *Op) SinkShard() sink.Shard {
 	return shard
 }
 
+// A SinkBuffer is a sink's writer that keeps its output in memory until it is prepared.
+type SinkBuffer interface {
+	// BufferedBytes returns the encoded size of that output.
+	BufferedBytes() int
+}
+
+// CountSinkBuffer includes b in [Task.BufferedOutputBytes].
+func (o *Op) CountSinkBuffer(b SinkBuffer) { o.sinkBuffer = b }
+
+// BufferedOutputBytes returns the encoded size of the output that the task's sinks keep in memory.
+func (t *Task) BufferedOutputBytes() (total int64) {
+	for _, op := range t.ops {
+		if op.sinkBuffer != nil {
+			total += int64(op.sinkBuffer.BufferedBytes())
+		}
+	}
+	return total
+}
+
 // A PreparedOutput is the pre-committed output of one sink in one task.
 type PreparedOutput struct {
 	Node *model.Node

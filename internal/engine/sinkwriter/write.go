@@ -192,6 +192,9 @@ func (w *shardWriter) begin() error {
 		return fmt.Errorf("%s: %s: opening shard %d of %d: %w", w.op.Node.Site, w.op.Node.Name, w.shard.Index, w.shard.Of, err)
 	}
 	w.writer = to
+	if buffer, ok := to.(engine.SinkBuffer); ok {
+		w.op.CountSinkBuffer(buffer)
+	}
 	return nil
 }
 

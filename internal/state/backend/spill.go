@@ -34,8 +34,7 @@ type SpillConfig struct {
 	Store SpillStore
 	// Bytes is the approximate memory budget, including garbage collector overhead.
 	Bytes int64
-	// TaskCount, if not 0, is the number of tasks that share the memory which is granted against thrashing. A runner with a task
-	// for each key group sets it.
+	// TaskCount, if not 0, is the number of tasks that share the memory which is granted against thrashing.
 	TaskCount int64
 	// MaxRewriteBytes, if not 0, lowers the size limit for append-only values that each checkpoint rewrites in full.
 	// Larger values are saved incrementally, in chunks. A low limit is useful when checkpoints are frequent.

@@ -107,9 +107,9 @@ func (p *pendingChanges) deleteRange(start, end []byte) {
 	}
 }
 
-// reserve makes room for n further changes, as far as they can fit in one table.
-func (p *pendingChanges) reserve(n int) {
-	n = min(n, max(maxPendingBytes-p.size, 0)/pendingEntryOverheadBytes)
+// reserve makes room for n further changes, as far as they can fit in one table of the given size.
+func (p *pendingChanges) reserve(n, tableBytes int) {
+	n = min(n, max(tableBytes-p.size, 0)/pendingEntryOverheadBytes)
 	if cap(p.entries)-len(p.entries) < n {
 		p.entries = slices.Grow(p.entries, max(n, len(p.entries)))
 	}

@@ -281,7 +281,7 @@ func (s *Store) apply(c Changes) error {
 		staging()
 	}
 	if counted, ok := c.(interface{ Len() int }); ok {
-		s.pending.reserve(counted.Len())
+		s.pending.reserve(counted.Len(), s.flushThreshold)
 	}
 	for start, end := range c.Drops() {
 		s.pending.deleteRange(start, end)

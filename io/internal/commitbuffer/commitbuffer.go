@@ -72,6 +72,9 @@ func (w *Writer[T]) Write(_ context.Context, v *T, _ *model.Meta) error {
 	return nil
 }
 
+// BufferedBytes lets a runner count the elements toward its memory budget.
+func (w *Writer[T]) BufferedBytes() int { return w.Bytes }
+
 // Elements returns the encoded elements that were written since the last Prepare.
 func (w *Writer[T]) Elements() [][]byte { return w.elements }
 

@@ -89,6 +89,7 @@ func (d *directorySaver) commitOutput(m *checkpoint.Manifest) error {
 	ctx, cancel := d.commitContext()
 	defer cancel()
 	err := d.commitSinks(ctx, m)
+	d.reportPreparedBytes()
 	// Queue m for upload. If m is already uploaded, this uploads only a marker, which records that the sinks have
 	// committed or have lost output. Without the marker, a job restored from m would recommit transactions that the sink
 	// may no longer have, or would not detect the loss.
@@ -160,6 +161,7 @@ func (d *directorySaver) applyTaskSnapshots(x *scheduler.PendingCheckpoint) (err
 	d.pendingCheckpoint = nil
 	d.releaseGroups()
 	d.collectPreparedOutput(x)
+	d.reportPreparedBytes()
 	for _, a := range x.Arrivals {
 		d.uncommittedReadTimes.Add(a)
 	}

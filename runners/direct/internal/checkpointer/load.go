@@ -248,5 +248,6 @@ func (d *directorySaver) divideMemoryBudget(tasks []unloadedTask) {
 	spillable := slices.DeleteFunc(slices.Clone(tasks), func(t unloadedTask) bool { return !t.Store().IsSpillable() })
 	for _, t := range spillable {
 		t.spillConfig.Bytes = (d.Memory - d.databaseCacheBytes()) / int64(len(spillable))
+		t.spillConfig.TaskCount = int64(d.Parallelism)
 	}
 }

@@ -66,6 +66,17 @@ func (o *pendingOutputs) addPreparedOutput(list []engine.PreparedOutput) {
 	}
 }
 
+// reportPreparedBytes tells the scheduler how much memory the pending output takes.
+func (o *pendingOutputs) reportPreparedBytes() {
+	total := 0
+	for _, n := range o.sinks() {
+		for _, c := range o.committablesFor(n) {
+			total += len(c.Data)
+		}
+	}
+	o.Steps.SetPreparedOutputBytes(int64(total))
+}
+
 // markPendingCommit moves notCheckpointed to pendingCommit.
 func (o *pendingOutputs) markPendingCommit() {
 	for n, prepared := range o.notCheckpointed {

@@ -39,20 +39,7 @@ type taskLoad struct {
 	// reservedBytes is the part of the memory budget that is reserved for the task's state, and residentBytes is the
 	// memory that the state currently uses.
 	reservedBytes, residentBytes int64
-}
-
-// A memoryPool is the memory budget of all tasks that can spill.
-type memoryPool struct{ budgetBytes, residentBytes, peakResidentBytes int64 }
-
-// limitFor returns a task's memory limit: its reserved share or the part of the pool that other tasks leave unused,
-// whichever is larger. The limit shrinks as other tasks use more memory.
-func (p *memoryPool) limitFor(r *taskLoad) int64 {
-	return max(r.reservedBytes, p.budgetBytes-(p.residentBytes-r.residentBytes))
-}
-
-func (p *memoryPool) recordUsage(r *taskLoad, resident int64) {
-	p.residentBytes += resident - r.residentBytes
-	p.peakResidentBytes, r.residentBytes = max(p.peakResidentBytes, p.residentBytes), resident
+	bufferedOutputBytes          int64
 }
 
 func (s *Scheduler) takeMessages(t *taskState) []engine.Message {
@@ -159,6 +146,7 @@ func (s *Scheduler) updateAsyncCallSaturation(t *taskState, saturated bool) {
 func (s *Scheduler) updateMemoryUsage(t *taskState, r *stepResult) {
 	m := r.stats.spill
 	s.memory.recordUsage(&t.load, m.residentBytes)
+	s.memory.recordBufferedOutput(&t.load, r.stats.bufferedOutputBytes)
 	if m.hasThrashed && !t.stage.thrashingLogged {
 		t.stage.thrashingLogged = true
 		s.cfg.Log.Warn(backend.ThrashingWarning, "transform", t.stage.Head.Name, "takes", m.residentBytes, "may take", m.budgetBytes)

@@ -22,6 +22,8 @@ type stepStats struct {
 	status       engine.TaskStatus
 	readProgress readProgress
 	spill        spillStats
+
+	bufferedOutputBytes int64
 }
 
 type nodeCounts struct {

@@ -392,6 +392,7 @@ func (t *task) fillStats(a *stepStats, healthy bool) {
 	a.awaitsSplits = t.needsSplits && t.splits.GrowingSource() != nil
 	if healthy {
 		a.status = t.Status()
+		a.bufferedOutputBytes = t.BufferedOutputBytes()
 	}
 	if t.splits != nil && healthy {
 		a.readProgress = readProgress{t.progress, t.Source().AppendSplits(a.readProgress.splits[:0])}

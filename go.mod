@@ -7,6 +7,7 @@ go 1.26.0
 // each package as usual.
 ignore (
 	./cmd/millrace
+	./cmd/nexmark
 	./examples/kafkaflights
 	./examples/metering
 	./examples/sensors

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/runners/direct"
 )
 
@@ -103,6 +104,7 @@ func TestMoreFailingRowsThanAreListedAreRetracted(t *testing.T) {
 }
 
 func TestAFailingRowThatStaysEndsARunningJob(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it waits until a failing row is final")
 	t.Parallel()
 	j := newScriptJob(t)
 	j.add("t", Order{ID: 1, Cents: 0, At: 1})

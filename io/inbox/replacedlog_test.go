@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/state/msglog"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/runners/kafka"
@@ -130,6 +131,7 @@ func TestAResetListsNoTopicOfAnotherApplication(t *testing.T) {
 }
 
 func TestARunningWorkerDetectsARecreatedInboxTopic(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it waits for the Kafka client's retries")
 	t.Parallel() // the Kafka client retries for several seconds before it reports the unknown topic
 	s := newKafkaService(t)
 	j := s.startWorker(s.runner)

@@ -12,6 +12,9 @@ import (
 
 // With this many keys per task, operators prefetch state for upcoming elements. Some keys are evicted in the meantime.
 func TestManyKeysKeepTheirOwnSums(t *testing.T) {
+	if testing.Short() {
+		t.Skip("prefetching needs a large input; run without -short")
+	}
 	d := randomKeySource{n: 100_000, keys: 50_000}
 	sum, squares := map[int64]int64{}, map[int64]int64{}
 	for k, n := range d.want() {

@@ -71,6 +71,9 @@ func (w *kafkaTestEnv) keepRecords() {
 // The test runs at the default settings and in real time, because the result is a rate.
 func TestANearlyIdleApplicationWritesLittle(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "it measures a whole window of one minute")
+	if testing.Short() {
+		t.Skip("it takes a minute; run without -short")
+	}
 	w := newKafkaTestEnv(t, kfake.SeedTopics(3, "in"))
 	w.keepRecords()
 	w.build = func(p *model.Pipeline) {

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
@@ -127,10 +128,14 @@ func TestUpgradeContinuesAfterEachKill(t *testing.T) {
 	process("0", map[string]string{"b1": "60"}, map[string]string{"a": "300", "b": "60"})
 
 	upgrade = slices.Concat(upgrade, worker("0"), []string{"--"}, worker("150"))
-	for _, line := range []string{
+	killAt := []string{
 		"assigned key groups", "2 of 6", "3 of 6", "4 of 6", "the upgrade is complete", "5 of 6", "6 of 6",
 		"writing the application's initial state", "was restored from a checkpoint",
-	} {
+	}
+	if thorough.Quick() {
+		killAt = []string{"4 of 6", "the upgrade is complete"}
+	}
+	for _, line := range killAt {
 		if line == "the upgrade is complete" { // the application is saved, and not yet replaced
 			expect(exitFailed, "is being upgraded", append([]string{"plan", "diff"}, worker("0")...)...)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/tables/filetable"
 )
 
@@ -48,7 +49,8 @@ func TestJoinsLeaveTheWrittenOrderOnlyOnEvidence(t *testing.T) {
 		{"a unique key", byNumbers + "p.p = w.w", "(prices weather)", true},
 		{"a selective filter", byDay + " WHERE prices.p = 7", "(prices sales)", true},
 	}
-	for _, extension := range []string{"csv", "csv.gz", "jsonl", "parquet"} {
+	extensions := []string{"parquet", "csv", "csv.gz", "jsonl"}
+	for _, extension := range extensions[:thorough.Size(2, len(extensions))] {
 		inDirectory(t, nil)
 		for name, rows := range tables {
 			if _, log, code := run(fmt.Sprintf("COPY (SELECT %s t(n)) TO '%s.%s'", rows, name, extension)); code != 0 {

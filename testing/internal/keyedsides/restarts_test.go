@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -43,7 +44,7 @@ func TestCrashesAndRescalingChangeNoResult(t *testing.T) {
 				sums, log := f.apply(inWindows(transforms.Read(p, simulate.Stream[pair]{Events: amounts}), tenSeconds))
 				simulate.Output(transforms.Keys(transforms.Count(sums)))
 				simulate.Output(log)
-			})
+			}, simulate.Seeds(thorough.Size(20, 200)))
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 const sharesQuery = "SELECT shop, sum(cents / items) FROM t GROUP BY shop"
@@ -24,6 +25,7 @@ func withFailingRow(t *testing.T) application {
 }
 
 func TestAFailingRowEndsAKafkaJobUntilItIsCorrected(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it waits until a failing row is final")
 	t.Parallel()
 	a := withFailingRow(t)
 	a.start(sharesQuery, "-restart", "none").Fails("division by zero", "id=2", "correct the row in its source")
@@ -35,6 +37,7 @@ func TestAFailingRowEndsAKafkaJobUntilItIsCorrected(t *testing.T) {
 }
 
 func TestAnUpgradeToTheSameProgramKeepsItsFailingRows(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts a process for each step of an upgrade")
 	t.Parallel()
 	a := withFailingRow(t)
 	a.upgrade(sharesQuery, sharesQuery)
@@ -81,6 +84,7 @@ func TestAFailingRowAtTheEndOfAKafkaJobIsAnError(t *testing.T) {
 }
 
 func TestFailingRowsMoveWithTheirKeyGroups(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many processes")
 	t.Parallel()
 	const rows = 20 // enough for each key group to have one
 	a := application{cluster: newCluster(t)}
@@ -110,6 +114,7 @@ func TestFailingRowsMoveWithTheirKeyGroups(t *testing.T) {
 }
 
 func TestWorkersQuarantineOnlyTheRowsThatKeepFailing(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it waits until a failing row is final")
 	t.Parallel()
 	a := application{cluster: newCluster(t)}
 	a.produce(`1|{"shop": "a", "cents": 100, "items": 0}`, `2|{"shop": "a", "cents": 8, "items": 0}`)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 // withEvents returns an application that also has the stream e.
@@ -31,6 +32,7 @@ func timedRow(id int, shop string, cents, minute int) string {
 }
 
 func TestAnUpgradeRebuildsAnAggregateWithoutKeys(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts a process for each step of an upgrade")
 	t.Parallel()
 	const sum = "SELECT 'all', sum(cents) FROM t"
 	const largest = "SELECT shop, cents FROM t WHERE cents >= (SELECT max(cents) FROM t"
@@ -56,6 +58,7 @@ func TestAnUpgradeRebuildsAnAggregateWithoutKeys(t *testing.T) {
 
 // The sink has no record of the results of windows, so it cannot be corrected.
 func TestAnUpgradeRefusesAnEditThatItCannotRebuild(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts a process for each step of an upgrade")
 	t.Parallel()
 	const windows = "SELECT 'w' || shop, sum(cents) FROM TUMBLE(e, at, INTERVAL '10' MINUTE) GROUP BY shop, window_start UNION ALL "
 	for name, end := range map[string]string{"with keys": " GROUP BY shop", "without keys": ""} {
@@ -88,6 +91,7 @@ func TestAnUpgradeRefusesAnEditThatItCannotRebuild(t *testing.T) {
 
 // The old program must record its digests although the stop is requested while it loads the open windows.
 func TestAnUpgradeKeepsOpenWindowsBesideARebuiltResult(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts a process for each step of an upgrade")
 	t.Parallel()
 	const before = "SELECT shop, sum(cents) FROM t GROUP BY shop"
 	const after = "SELECT shop, sum(cents) FROM t GROUP BY shop HAVING sum(cents) > 50"
@@ -113,6 +117,7 @@ func TestAnUpgradeKeepsOpenWindowsBesideARebuiltResult(t *testing.T) {
 }
 
 func TestANewTemporalJoinIsRefusedUntilAnUpgradeFillsIt(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts a process for each step of an upgrade")
 	t.Parallel()
 	const before = "SELECT 'e' || id, 0 FROM e"
 	const after = "SELECT 'e' || e.id, coalesce(t.cents, -1) FROM e LEFT JOIN t FOR SYSTEM_TIME AS OF e.at ON e.id = t.id"
@@ -137,6 +142,7 @@ func TestANewTemporalJoinIsRefusedUntilAnUpgradeFillsIt(t *testing.T) {
 }
 
 func TestEditedValuesThatAreJoinedWithATableNeedAnUpgrade(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts a process for each step of an upgrade")
 	t.Parallel()
 	const before = "SELECT r, sum(cents) FROM t JOIN (VALUES ('x', 'north')) v(shop, r) USING (shop) GROUP BY r"
 	after := strings.Replace(before, "north", "south", 1)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 // An application runs queries over a keyed table of orders on the Kafka runner.
@@ -92,6 +93,7 @@ func TestAnEditedQueryIsRefusedUntilTheApplicationIsUpgraded(t *testing.T) {
 }
 
 func TestAnApplicationThatIsStuckOnARowIsUpgraded(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts a process for each step of an upgrade")
 	t.Parallel()
 	a := application{cluster: newCluster(t)}
 	const before = "SELECT shop, sum(cents / items) FROM t GROUP BY shop"
@@ -111,6 +113,7 @@ func TestAnApplicationThatIsStuckOnARowIsUpgraded(t *testing.T) {
 }
 
 func TestAnApplicationWithThreeKeyGroupsIsMovedBeforeItsUpgrade(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts a process for each step of an upgrade")
 	t.Parallel()
 	a := application{cluster: newCluster(t), keyGroups: "3"}
 	const before = "SELECT shop, sum(cents) FROM t GROUP BY shop"
@@ -147,6 +150,7 @@ func TestAnUpgradeIsAbandoned(t *testing.T) {
 }
 
 func TestEditsOfAQueryOverATableAreRefused(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many processes")
 	t.Parallel()
 	const sums = "SELECT shop, sum(cents) FROM t GROUP BY shop"
 	const joined = "SELECT l.shop, sum(r.cents) FROM t l JOIN t r ON l.id = r.id"

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 // Each of these tests causes an error or a warning, follows its remedy, and checks the sink.
@@ -85,6 +86,7 @@ func TestAnEditThatAnUpgradeCannotRebuildRunsAsANewApplication(t *testing.T) {
 }
 
 func TestAnUpgradeThatWasNotPreparedIsRunWithBothPrograms(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts a process for each step of an upgrade")
 	t.Parallel()
 	a := application{cluster: newCluster(t)}
 	const before = "SELECT shop, sum(cents) FROM t GROUP BY shop"

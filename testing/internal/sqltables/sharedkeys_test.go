@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 // seatEvents returns Debezium events for changes such as "1:>a" (an insert), "1:a>b" and "1:b>" (a deletion). A row with a
@@ -67,6 +68,7 @@ func awaitSeats(job *sqljob.Job, want string) {
 }
 
 func TestRowsShareADeclaredKeyWithinATransaction(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many processes")
 	t.Parallel()
 	for changes, want := range map[string]string{
 		"1:a>b 2:b>":              "b1",

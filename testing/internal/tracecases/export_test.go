@@ -121,6 +121,12 @@ func TestExportedTestsReproduceThePanes(t *testing.T) {
 	if t.Failed() {
 		return
 	}
+	t.Logf("%d pipelines, %d exported tests, %d panes, %d dropped elements", pipelines, len(sources), seen["pane"], seen["dropped"])
+	t.Run("compiled", func(t *testing.T) { runExportedTests(t, sources) })
+}
+
+func runExportedTests(t *testing.T, sources [][]byte) {
+	thorough.SkipUnlessEnabled(t, "it builds a test program")
 
 	// Two altered copies show that an exported test can fail: one expects a different value, and the other omits its
 	// expected panes.
@@ -134,7 +140,6 @@ func TestExportedTestsReproduceThePanes(t *testing.T) {
 	if passed != len(sources) || len(failed) != 2 || !strings.HasPrefix(failed[0][1], "Wrong") || !strings.HasPrefix(failed[1][1], "Missing") {
 		t.Fatalf("%d of %d exported tests pass; only the two altered copies should fail:\n%s", passed, len(sources), regexp.MustCompile(`(?m)^(=== RUN|--- PASS).*\n`).ReplaceAllString(out, ""))
 	}
-	t.Logf("%d pipelines, %d exported tests, %d panes, %d dropped elements", pipelines, passed, seen["pane"], seen["dropped"])
 }
 
 // goTest adds the sources to this package with an overlay, and returns the output of their tests.

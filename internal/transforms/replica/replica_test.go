@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/internal/transforms/replica"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
@@ -122,7 +123,7 @@ func (d *database) replicate(checkpoints direct.Checkpoints) (map[string]string,
 }
 
 func TestTheTableEqualsTheDatabaseWhereverItsRowsAre(t *testing.T) {
-	d := newHistory(30_000)
+	d := newHistory(thorough.Size(8_000, 30_000))
 	for name, checkpoints := range map[string]direct.Checkpoints{
 		"without a directory": {},
 		"in memory":           {Dir: t.TempDir(), Every: 20 * time.Millisecond},
@@ -137,7 +138,7 @@ func TestTheTableEqualsTheDatabaseWhereverItsRowsAre(t *testing.T) {
 
 func TestTruncationsAndRereadsSurviveCrashes(t *testing.T) {
 	d := newHistory(30)
-	simulate.Run(t, func(p *model.Pipeline) { simulate.Output(d.table(p), simulate.Rows) }, simulate.Seeds(100))
+	simulate.Run(t, func(p *model.Pipeline) { simulate.Output(d.table(p), simulate.Rows) }, simulate.Seeds(thorough.Size(20, 100)))
 }
 
 func TestAnEditThatContradictsTheRowsFails(t *testing.T) {

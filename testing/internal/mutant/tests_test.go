@@ -84,6 +84,7 @@ func TestMutantsContainTheirBug(t *testing.T) {
 }
 
 func TestABugThatDoesNotCompileIsNamed(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "builds a program")
 	enterModule(t)
 	_, err := mutant.Compile(".", t.TempDir(), []mutant.Mutation{bug("it returns nothing", "return c.n", "return nil")})
 	if err == nil || !strings.Contains(err.Error(), "it returns nothing:") {

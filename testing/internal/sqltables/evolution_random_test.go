@@ -1,6 +1,7 @@
 package sqltables_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -20,10 +21,11 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/internal/util/lists"
 )
 
-var evolutions = flag.Uint64("evolutions", 12, "the number of random histories of schemas for each format")
+var evolutions = flag.Uint64("evolutions", 0, "the number of random histories of schemas for each format; 0 means 12 in a thorough run and 4 otherwise")
 
 // An evolvingField is a field in one version of a schema. Its type has the name that Avro uses.
 type evolvingField struct {
@@ -257,7 +259,7 @@ func TestEvolvedProtobufMatchesItsLibrary(t *testing.T) {
 
 // checkEvolutions declares a table like one version of a schema, and reads records of the earlier and later versions.
 func checkEvolutions(t *testing.T, format string, library formatLibrary, promotions map[string][]string) {
-	for seed := range *evolutions {
+	for seed := range cmp.Or(*evolutions, thorough.Size[uint64](4, 12)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			e := &evolution{Rand: rand.New(rand.NewPCG(seed, 0)), promotions: promotions}
 			versions := [][]evolvingField{{e.newField(0), e.newField(0), e.newField(0), e.newField(0)}}

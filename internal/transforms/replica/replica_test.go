@@ -123,7 +123,7 @@ func (d *database) replicate(checkpoints direct.Checkpoints) (map[string]string,
 }
 
 func TestTheTableEqualsTheDatabaseWhereverItsRowsAre(t *testing.T) {
-	d := newHistory(thorough.Size(8_000, 30_000))
+	d := newHistory(30_000)
 	for name, checkpoints := range map[string]direct.Checkpoints{
 		"without a directory": {},
 		"in memory":           {Dir: t.TempDir(), Every: 20 * time.Millisecond},

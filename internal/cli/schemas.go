@@ -31,7 +31,9 @@ func (p *Program) buildOnStoredJob(ctx context.Context, pipeline *model.Pipeline
 		record, readErr = p.Backend.StoredSchemas(ctx)
 		return record, readErr
 	})
-	withdraw := resolved.Offer(pipeline, resolved.StoredJob{Read: read, IsFrozen: p.prepareUpgrade != "" || p.Launched, Log: p.Options.logger()})
+	job := resolved.StoredJob{Read: read, IsFrozen: p.prepareUpgrade != "" || p.Launched, Log: p.Options.logger()}
+	job.HasBarriers = p.Backend.Role().Runner == Direct && *p.Options.StateDir != ""
+	withdraw := resolved.Offer(pipeline, job)
 	defer withdraw()
 
 	err := p.buildPipeline(pipeline, fixed)

@@ -15,6 +15,8 @@ func (backendWithJob) StoredSchemas(context.Context) (resolved.Record, error) {
 	return resolved.Record{}, nil
 }
 
+func (backendWithJob) Role() Role { return Role{Runner: Kafka} }
+
 func TestExplainReadsStoredSchemasOnlyForAnUpgrade(t *testing.T) {
 	for dir, wantNew := range map[string]bool{"": true, "upgrade": false} {
 		p := Program{Backend: backendWithJob{}, Options: Options{Logger: new(*slog.Logger)}, explain: true, completeUpgrade: dir}

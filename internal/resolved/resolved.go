@@ -97,7 +97,10 @@ type StoredJob struct {
 	Read func() (Record, error)
 	// IsFrozen is set if the pipeline must be the one that has stored the state, even if the databases have changed.
 	IsFrozen bool
-	Log      *slog.Logger
+	// HasBarriers is set if sinks prepare their output only at barriers that pass through all stages, as on the direct runner
+	// with a state directory.
+	HasBarriers bool
+	Log         *slog.Logger
 }
 
 // offers maps each pipeline under construction to its StoredJob. A program's build function passes only the pipeline to SQL.

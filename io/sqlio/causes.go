@@ -16,11 +16,12 @@ import (
 type cause uint8
 
 const (
-	notARow        cause = iota // an outage, a missing table, a lack of privileges, or anything unknown
-	invalidValue                // a value that the table does not admit
-	nullValue                   // NULL in a NOT NULL column
-	conflictingRow              // a violation of a unique index or a foreign key
-	collidingKeys               // a statement affects one row twice
+	notARow         cause = iota // an outage, a missing table, a lack of privileges, or anything unknown
+	invalidValue                 // a value that the table does not admit
+	nullValue                    // NULL in a NOT NULL column
+	duplicateValue               // a violation of a unique index or an exclusion constraint
+	brokenReference              // a violation of a foreign key
+	collidingKeys                // a statement affects one row twice
 )
 
 // A causedError has a cause that its text does not show.
@@ -47,9 +48,8 @@ func causeOf(err error) cause {
 	if strings.Contains(text, "the table millrace_commits") {
 		return notARow
 	}
-	var withState interface{ SQLState() string }
-	if errors.As(err, &withState) {
-		return postgresCause(withState.SQLState(), text)
+	if state := sqlStateOf(err); state != "" {
+		return postgresCause(state, text)
 	}
 	if number := mysqlErrorNumber.FindStringSubmatch(text); number != nil {
 		return mysqlCauses[number[1]]
@@ -60,6 +60,17 @@ func causeOf(err error) cause {
 		}
 	}
 	return notARow
+}
+
+const exclusionViolation = "23P01"
+
+// sqlStateOf returns the code of an error of PostgreSQL, or "".
+func sqlStateOf(err error) string {
+	var withState interface{ SQLState() string }
+	if errors.As(err, &withState) {
+		return withState.SQLState()
+	}
+	return ""
 }
 
 func postgresCause(state, text string) cause {
@@ -78,8 +89,10 @@ func postgresCause(state, text string) cause {
 		return nullValue
 	case state == "23514", strings.HasPrefix(state, "22"), state == "54000" && strings.Contains(text, "index row"):
 		return invalidValue
+	case state == "23505", state == exclusionViolation:
+		return duplicateValue
 	case strings.HasPrefix(state, "23"):
-		return conflictingRow
+		return brokenReference
 	}
 	return notARow
 }
@@ -90,18 +103,18 @@ var inputSyntaxError = regexp.MustCompile(`\b(ltree|lquery|ltxtquery) syntax err
 var mysqlErrorNumber = regexp.MustCompile(`\bError (\d{4})(?: \(\w{5}\))?: `)
 
 var mysqlCauses = map[string]cause{
-	"1048": nullValue,      // ER_BAD_NULL_ERROR
-	"1062": conflictingRow, // ER_DUP_ENTRY
-	"1264": invalidValue,   // ER_WARN_DATA_OUT_OF_RANGE
-	"1265": invalidValue,   // WARN_DATA_TRUNCATED
-	"1292": invalidValue,   // ER_TRUNCATED_WRONG_VALUE
-	"1366": invalidValue,   // ER_TRUNCATED_WRONG_VALUE_FOR_FIELD
-	"1406": invalidValue,   // ER_DATA_TOO_LONG
-	"1451": conflictingRow, // ER_ROW_IS_REFERENCED_2
-	"1452": conflictingRow, // ER_NO_REFERENCED_ROW_2
-	"3140": invalidValue,   // ER_INVALID_JSON_TEXT
-	"3819": invalidValue,   // ER_CHECK_CONSTRAINT_VIOLATED
-	"4025": invalidValue,   // ER_CONSTRAINT_FAILED, in MariaDB
+	"1048": nullValue,       // ER_BAD_NULL_ERROR
+	"1062": duplicateValue,  // ER_DUP_ENTRY
+	"1264": invalidValue,    // ER_WARN_DATA_OUT_OF_RANGE
+	"1265": invalidValue,    // WARN_DATA_TRUNCATED
+	"1292": invalidValue,    // ER_TRUNCATED_WRONG_VALUE
+	"1366": invalidValue,    // ER_TRUNCATED_WRONG_VALUE_FOR_FIELD
+	"1406": invalidValue,    // ER_DATA_TOO_LONG
+	"1451": brokenReference, // ER_ROW_IS_REFERENCED_2
+	"1452": brokenReference, // ER_NO_REFERENCED_ROW_2
+	"3140": invalidValue,    // ER_INVALID_JSON_TEXT
+	"3819": invalidValue,    // ER_CHECK_CONSTRAINT_VIOLATED
+	"4025": invalidValue,    // ER_CONSTRAINT_FAILED, in MariaDB
 }
 
 var messageCauses = []struct {
@@ -110,7 +123,8 @@ var messageCauses = []struct {
 }{
 	// SQLite
 	{regexp.MustCompile(`NOT NULL constraint failed`), nullValue},
-	{regexp.MustCompile(`(UNIQUE|FOREIGN KEY) constraint failed`), conflictingRow},
+	{regexp.MustCompile(`UNIQUE constraint failed`), duplicateValue},
+	{regexp.MustCompile(`FOREIGN KEY constraint failed`), brokenReference},
 	{regexp.MustCompile(`CHECK constraint failed|datatype mismatch|cannot store \w+ value in \w+ column|string or blob too big`), invalidValue},
 	// pgx and database/sql check the range of a number before they send it.
 	{regexp.MustCompile(`failed to encode args.* is (greater than maximum|less than minimum) value|uint64 values with high bit set`), invalidValue},

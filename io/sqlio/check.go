@@ -3,15 +3,14 @@ package sqlio
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"strings"
 )
 
 // checkTable checks the table of a [Target] that has a CreateStatement, until it has succeeded once. It reports only what
 // would fail the first commit.
-func (d *database[T]) checkTable(ctx context.Context) error {
-	u := nettingOf(d.apply).upserter
+func (d *database) checkTable(ctx context.Context) error {
+	u := d.upserter
 	if u == nil || u.createStatement == "" || u.isChecked.Load() {
 		return nil
 	}
@@ -42,9 +41,8 @@ func (p *upsertPlan) lacksUniqueKey(ctx context.Context, tx *sql.Tx) bool {
 	if err == nil {
 		err = rows.Close()
 	}
-	var withState interface{ SQLState() string }
-	if errors.As(err, &withState) {
-		return withState.SQLState() == "42P10" // invalid_column_reference
+	if state := sqlStateOf(err); state != "" {
+		return state == "42P10" // invalid_column_reference
 	}
 	return err != nil && strings.Contains(err.Error(), "ON CONFLICT clause does not match")
 }

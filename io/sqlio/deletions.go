@@ -2,23 +2,27 @@ package sqlio
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"math/bits"
 	"slices"
 	"strings"
 )
 
-// delete buffers the deletion of a row's key. No upsert may be buffered, so that the statements keep the order of the changes.
-func (b *upsertBatch) delete(row any) { b.deletions = append(b.deletions, row) }
+// delete buffers the deletion of a row's key, after the buffered upserts.
+func (b *upsertBatch) delete(ctx context.Context, row any) error {
+	err := b.flushUpserts(ctx)
+	b.deletions = append(b.deletions, row)
+	return err
+}
 
-func (b *upsertBatch) flushDeletions(ctx context.Context) error {
+func (b *upsertBatch) flushDeletions(ctx context.Context) (err error) {
 	rows := b.deletions
 	b.deletions = nil
 	for chunk := range slices.Chunk(rows, b.keysPerCondition()) {
-		chunk, err := b.withoutRewrittenRows(ctx, chunk)
-		if err != nil {
-			return err
+		if b.guard != nil {
+			if chunk, err = b.guard(ctx, b, chunk); err != nil {
+				return err
+			}
 		}
 		if len(chunk) == 0 {
 			continue
@@ -61,21 +65,4 @@ func (b *upsertBatch) whereKeyIn(p *statementArgs, rows []any) string {
 		terms[i] = b.bindKey(p, row, key)
 	}
 	return from + b.quotedFieldColumns[key] + " IN (" + strings.Join(terms, ", ") + ")"
-}
-
-// referencesItself reports whether the table has a foreign key to itself.
-func (r *relation) referencesItself(ctx context.Context, tx *sql.Tx, qualified string) (found bool, err error) {
-	schema, table := splitTableName(qualified)
-	var row *sql.Row
-	switch r.dialect {
-	case postgres:
-		row = tx.QueryRowContext(ctx, "SELECT COUNT(*) > 0 FROM pg_constraint WHERE conrelid = $1::text::regclass AND confrelid = conrelid", r.fromClause)
-	case mysql:
-		row = tx.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM information_schema.key_column_usage
-			WHERE table_schema = COALESCE(?, DATABASE()) AND table_name = ? AND referenced_table_name = table_name`, schema, table)
-	default:
-		row = tx.QueryRowContext(ctx, "SELECT COUNT(*) > 0 FROM pragma_foreign_key_list(?) WHERE `table` = ? COLLATE NOCASE", table, table)
-	}
-	err = row.Scan(&found)
-	return found, err
 }

@@ -33,14 +33,20 @@ func (o Ownership) validate() error {
 }
 
 // MirrorDestination implements [mirror.Sink].
-func (d *database[T]) MirrorDestination() *mirror.Destination { return d.destination }
+func (d *database) MirrorDestination() *mirror.Destination { return d.destination }
 
 // WritesNetChanges lets upstream aggregates emit once per checkpoint. A mirror promises only the last row of each key.
-func (d *database[T]) WritesNetChanges() bool { return d.destination != nil }
+func (d *database) WritesNetChanges() bool { return d.destination != nil }
+
+// AssumeUniqueKeys implements [mirror.UniqueKeySink], for the result of [Target.MirrorSink].
+func (d *database) AssumeUniqueKeys() { d.hasUniqueKeys = true }
+
+// AssumesUniqueKeys implements [mirror.UniqueKeySink].
+func (d *database) AssumesUniqueKeys() bool { return d.hasUniqueKeys }
 
 // WrittenTable implements [mirror.TableWriter]. The table of a user's own [Apply] function is unknown.
-func (d *database[T]) WrittenTable() string {
-	if u := nettingOf(d.apply).upserter; u != nil {
+func (d *database) WrittenTable() string {
+	if u := d.upserter; u != nil {
 		return u.table
 	}
 	return ""
@@ -77,7 +83,7 @@ func (t mirroredTable) isEmpty(ctx context.Context) (bool, error) {
 }
 
 func (t mirroredTable) open(ctx context.Context) (mirror.Reader, error) {
-	plan, err := t.upserter.loadPlan(ctx, t.db)
+	plan, err := t.upserter.readPlan(ctx, t.db)
 	if err != nil {
 		return nil, err
 	}

@@ -103,18 +103,10 @@ func (t Target[T]) row(v T) []driver.Value {
 func (t Target[T]) Apply() Apply[T] {
 	u := t.upserter()
 	u.inserts = len(t.Key) == 0
-	return netting[T]{upserter: u, row: func(v *T) any { return new(t.row(*v)) }}.attachTo(func(ctx context.Context, tx *sql.Tx, rows []T) error {
-		return u.apply(ctx, tx, func(b *upsertBatch) (err error) {
-			defer catchFailure(&err)
-			for i := 0; i < len(rows) && err == nil; i++ {
-				err = b.upsert(ctx, new(t.row(rows[i])))
-			}
-			return err
-		})
-	})
+	return upsertRows(u, func(v *T) any { return new(t.row(*v)) })
 }
 
-// catchFailure recovers the error with which the SQL connector's Values rejects a row.
+// catchFailure recovers the error with which the conversion of a row fails a commit.
 func catchFailure(err *error) {
 	switch recovered := recover().(type) {
 	case nil:
@@ -133,7 +125,7 @@ func (t Target[T]) ApplyChanges() Apply[transforms.Change[T]] {
 // UniqueSink returns a [Sink] for [Target.Apply] whose rows are expected to have distinct keys. Like [Mirror], it logs a
 // warning if a row replaces another. It needs a Key.
 func (t Target[T]) UniqueSink(db *sql.DB, name string) sink.Sink[T] {
-	s := Sink(db, name, t.Apply(), WriteOptions{}).(*database[T])
+	s := newSink(db, name, t.Apply(), WriteOptions{})
 	keys, err := t.keys()
 	s.err = errors.Join(s.err, err)
 	s.mirror = keys
@@ -143,19 +135,18 @@ func (t Target[T]) UniqueSink(db *sql.DB, name string) sink.Sink[T] {
 
 // MirrorSink returns a [Sink] for [Target.ApplyChanges]. As with [Mirror], the job reports rows that share a key, and
 // compares the table with the result. The input must be the [transforms.Changes] of [model.KV] rows whose keys
-// correspond to Key. A commit has only the net change of each key. Messages name the options of the SQL connector.
+// correspond to Key. Messages name the options of the SQL connector.
 func (t Target[T]) MirrorSink(db *sql.DB, name string) sink.Sink[transforms.Change[T]] {
-	s := Sink(db, name, t.ApplyChanges(), WriteOptions{}).(*database[transforms.Change[T]])
+	s := newSink(db, name, t.ApplyChanges(), WriteOptions{})
 	keys, err := t.keys()
 	s.err = errors.Join(s.err, err, t.Ownership.validate())
 	s.mirror = keys
-	s.fold = newFolder(s.codec)
+	if _, isKV := any(new(T)).(keyed); isKV {
+		s.addToIndex = func(x *keyIndex, c *transforms.Change[T]) { x.add(c.Kind, &c.Old, &c.New) }
+		s.lastChanges = func(changes [][]byte) ([][]byte, error) { return lastChanges(s.codec, changes) }
+	}
 	s.watch = func(c *transforms.Change[T]) {
-		v := c.New
-		if c.Kind == transforms.Delete {
-			v = c.Old
-		}
-		row := new(t.row(v))
+		row := new(t.row(*rowWithKey(c)))
 		keys.count(c.Kind, row, row)
 	}
 

@@ -47,7 +47,7 @@ type MirrorOptions struct {
 // between them, use [Write] with UpsertChanges.
 func Mirror[T any](rows model.PCollection[T], db *sql.DB, opts MirrorOptions, transformOpts ...model.Option) {
 	apply := upsertChanges(&upserter{table: opts.Table, keyColumns: slices.Clone(opts.Key), row: layoutOf[T]()}, func(row T) T { return row })
-	s := Sink(db, cmp.Or(opts.Name, opts.Table), apply, WriteOptions{}).(*database[transforms.Change[T]])
+	s := newSink(db, cmp.Or(opts.Name, opts.Table), apply, WriteOptions{})
 	var err error
 	if s.mirror, err = opts.keysOf(reflect.TypeFor[T]()); err == nil {
 		err = errors.Unwrap(s.Validate()) // without the package name

@@ -33,7 +33,7 @@ type mirrorKeys struct {
 
 	mu            sync.Mutex
 	resumable     string               // the Owner of a writer that may continue the counts, or ""
-	recent, older map[string]int       // the number of rows by key; each has at most maxTransactionRows keys
+	recent, older map[string]int       // the number of rows by key; each has at most maxChunkRows keys
 	sharedSince   map[string]time.Time // the keys with several rows that have not been reported
 	found, logged int                  // the number of keys that stayed shared: in total, and at the last warning
 }
@@ -71,7 +71,7 @@ func (k *mirrorKeys) count(kind transforms.ChangeKind, old, now any) {
 	defer k.mu.Unlock()
 	n, ok := k.recent[key]
 	if !ok {
-		if n = k.older[key]; len(k.recent) >= maxTransactionRows {
+		if n = k.older[key]; len(k.recent) >= maxChunkRows {
 			k.recent, k.older = map[string]int{}, k.recent
 		}
 	}
@@ -85,7 +85,7 @@ func (k *mirrorKeys) count(kind transforms.ChangeKind, old, now any) {
 	}
 	if k.recent[key] = n; n < 2 {
 		delete(k.sharedSince, key)
-	} else if kind == transforms.Insert && k.sharedSince[key].IsZero() && len(k.sharedSince) < maxTransactionRows {
+	} else if kind == transforms.Insert && k.sharedSince[key].IsZero() && len(k.sharedSince) < maxChunkRows {
 		k.sharedSince[key] = time.Now()
 	}
 }

@@ -1,125 +1,213 @@
 package sqlio
 
 import (
+	"bytes"
 	"context"
-	"runtime"
+	"encoding/binary"
+	"math"
 	"slices"
-	"sync"
-	"unsafe"
-	"weak"
 
-	"github.com/millrace/millrace/io/internal/commitbuffer"
+	"github.com/millrace/millrace/internal/sinkcontract/netchanges"
+	"github.com/millrace/millrace/internal/util/stalls"
 )
 
-// A netting holds what a sink needs to omit the superseded updates of [UpsertChanges], and to describe rejected rows.
-type netting[T any] struct {
-	upserter *upserter
-	// rows returns pointers to the table rows of a change, or nil for a row that it lacks. The function is nil if the
-	// elements are not changes, which are never netted.
-	rows func(change *T) (old, now any)
-	// remainder returns the change that replaces a rejected one, or the zero value and false. It is set together with rows.
-	remainder func(change *T) (T, bool)
-	// merge returns the net effect of two consecutive changes of a row. It is set together with rows.
-	merge func(first, next *T) T
-	// row returns a pointer to the table row of an element that is not a change.
-	row func(element *T) any
+// This file reduces the changelog of a whole commit to its net difference.
+//
+// Each side of a change is an event: a row leaves its key, or is written to it. Sorting the events by key reveals the last
+// one of each key. The result is a role for each event, so the rows stay in the prepared output and keep their order:
+//
+//	change             old side       new side
+//	delete 1:a         stepDeletion
+//	update 2:b to 3:b  netDeletion    netWrite
+//	insert 1:c                        stepWrite
+//	update 1:c to 1:d                 netWrite
+//
+// Invariant: a key has either one netWrite or only deletions, so a key that stays in the result is not deleted.
+
+// A role is the part that an event has in the net difference. Roles are bits, so that they form sets.
+type role uint8
+
+const (
+	netWrite role = 1 << iota
+	netDeletion
+	// departure deletes the key unless another element has taken it over in an earlier commit; see [keyOwners].
+	departure
+	// The steps are intermediate states. Only rows that exchange unique values need them.
+	stepWrite
+	stepDeletion
+
+	deletions = netDeletion | departure
+	steps     = stepWrite | stepDeletion
+)
+
+// A netDifference has the role of each event, by [eventIndex].
+type netDifference struct {
+	roles []role
+	// gains has, for each netWrite, the change in the number of elements that have its key. It is nil for a mirror.
+	gains []int8
 }
 
-// nettings has the netting of each live Apply that this package has built. Apply is a public function type, so its values
-// cannot have fields. It cannot become an interface, because programs pass function literals to Write and call the result
-// of Upsert. Nor can a sink ask an Apply with a special call, which would also reach the functions of users.
-var nettings sync.Map // address of the closure -> *attachedNetting[T]
+func eventIndex(position int, s side) int { return position*int(sides) + int(s) }
 
-type attachedNetting[T any] struct {
-	netting netting[T]
-	// closure becomes nil before another function can reuse its address.
-	closure weak.Pointer[byte]
+func (n *netDifference) has(roles role) bool {
+	return slices.ContainsFunc(n.roles, func(r role) bool { return r&roles != 0 })
 }
 
-// closureOf returns the closure to which a function value points.
-func closureOf[T any](apply Apply[T]) *byte { return *(**byte)(unsafe.Pointer(&apply)) }
-
-// attachTo makes n the netting of apply, which must be a new closure, and returns apply.
-func (n netting[T]) attachTo(apply Apply[T]) Apply[T] {
-	closure := closureOf(apply)
-	address := uintptr(unsafe.Pointer(closure))
-	entry := &attachedNetting[T]{n, weak.Make(closure)}
-	nettings.Store(address, entry)
-	runtime.AddCleanup(closure, func(address uintptr) { nettings.CompareAndDelete(address, entry) }, address)
-	return apply
+// A keyEvent is an event of a known key.
+type keyEvent struct {
+	index int
+	// gain is 1 if an element arrives at the key, -1 if it leaves, and 0 if it is updated in place.
+	gain int8
+	// identity is the result of identify. It is 0 for a row that deletes its key whichever element has written it.
+	identity uint64
 }
 
-// nettingOf returns the zero value for a user's function. That function must receive every change, even if it only calls
-// the result of UpsertChanges.
-func nettingOf[T any](apply Apply[T]) netting[T] {
-	closure := closureOf(apply)
-	found, _ := nettings.Load(uintptr(unsafe.Pointer(closure)))
-	if entry, ok := found.(*attachedNetting[T]); ok && entry.closure.Value() == closure {
-		return entry.netting
-	}
-	return netting[T]{}
+// appendTo appends a form that sorts by index.
+func (e keyEvent) appendTo(dst []byte) []byte {
+	dst = binary.BigEndian.AppendUint64(dst, uint64(e.index))
+	dst = append(dst, byte(e.gain))
+	return binary.AppendUvarint(dst, e.identity)
 }
 
-// netChunks returns the chunks without the updates that the next change of the same key overwrites, or nil if there are
-// none. Each chunk keeps its effect, and therefore its commit token. Writing the original chunks reports any error.
-func (d *database[T]) netChunks(ctx context.Context, parts []batchChunk, maxRows int) (net []batchChunk) {
-	n := nettingOf(d.apply)
-	if n.rows == nil || len(parts) == 0 {
-		return nil
-	}
-	plan, err := n.upserter.loadPlan(ctx, d.db)
-	if err != nil {
-		return nil
-	}
-	if d.fold != nil {
-		// A deletion may cascade to the rows that refer to it, so those must have their new references by then.
-		order := deletionsFirst
-		if plan.isSelfReferencing {
-			order = deletionsLast
-		}
-		return d.foldChunks(ctx, parts, maxRows, order)
-	}
+func decodeKeyEvent(b []byte) keyEvent {
+	identity, _ := binary.Uvarint(b[9:])
+	return keyEvent{index: int(binary.BigEndian.Uint64(b)), gain: int8(b[8]), identity: identity}
+}
 
-	omitted := false
-	err = commitbuffer.CallWithRecover("the function that writes rows", func() error {
-		b := &upsertBatch{upsertPlan: plan}
-		for _, p := range parts {
-			var kept [][]byte
-			var ids []rowID
-			overwritten := map[string]bool{} // the key's next change is an update in place
-			for i, encoded := range slices.Backward(p.rows) {
-				var change T
-				if err := d.codec.Decode(encoded, &change); err != nil {
-					return err
-				}
-				old, now := n.rows(&change)
-				from, to := b.keyOrEmpty(old), b.keyOrEmpty(now)
-				inPlace := from == to && to != ""
-				if inPlace && overwritten[to] {
-					omitted = true
-					continue
-				}
-				overwritten[from], overwritten[to] = inPlace, inPlace
-				kept = append(kept, encoded)
-				ids = append(ids, p.idOf(i))
+// A netter computes a netDifference.
+type netter struct {
+	netDifference
+	keys *upsertBatch
+	// tracksOwners is set unless a transform upstream resolves the rows that share a key.
+	tracksOwners bool
+	// deletesLate is set if deletions follow the writes, so that a key can have steps before its deletion.
+	deletesLate bool
+	sorter      *netchanges.Buffer
+	scratch     []byte
+}
+
+// computeNet nets the table's chunks.
+func (t *tableCommit) computeNet(ctx context.Context, tempDir string) (*netDifference, error) {
+	n := &netter{keys: t.keys, tracksOwners: t.tracksOwners(), deletesLate: t.deletesLate(), sorter: netchanges.New(netchanges.DefaultMemory)}
+	n.sorter.SetDirectory(tempDir)
+	defer n.sorter.Close()
+
+	err := t.eachElement(t.chunks, everyPosition, func(position int, _ rowID, element any) error {
+		if position%maxChunkRows == maxChunkRows-1 {
+			stalls.ReportProgress(ctx)
+			if ctx.Err() != nil {
+				return ctx.Err()
 			}
-			slices.Reverse(kept)
-			slices.Reverse(ids)
-			p.rows = kept
-			p.ids = ids
-			net = append(net, p)
 		}
-		return nil
+		return n.addChange(t.rowOf(element, oldSide), t.rowOf(element, newSide))
 	})
-	if err != nil || !omitted {
-		return nil
+	if err != nil {
+		return nil, err
 	}
-	return net
+	if err := n.assignRoles(); err != nil {
+		return nil, err
+	}
+	return new(n.netDifference), nil
 }
 
-func (b *upsertBatch) keyOrEmpty(row any) (key string) {
-	if row != nil {
-		key, _ = b.keyOf(row) // a change with an invalid key is kept, and fails later
+// addChange adds the events of the next change.
+func (n *netter) addChange(old, now tableRow) error {
+	leaves := keyEvent{index: len(n.roles), gain: -1}
+	arrives := keyEvent{index: len(n.roles) + 1, gain: 1}
+	n.roles = append(n.roles, 0, 0)
+
+	// No row was written with a NULL key, so an old row with such a key needs no deletion.
+	oldKey := n.keys.keyOrEmpty(old.row)
+	newKey := n.keys.keyOrEmpty(now.row)
+	if oldKey == newKey {
+		arrives.gain = 0
+	} else if oldKey != "" {
+		if n.tracksOwners && n.keys.isIdentifiable(old) {
+			leaves.identity = identify(old.value)
+		}
+		if err := n.addEvent(oldKey, leaves); err != nil {
+			return err
+		}
 	}
-	return key
+
+	switch {
+	case now.row == nil:
+		return nil
+	case newKey == "": // writing the row reports its invalid key
+		n.roles[arrives.index] = netWrite
+		return nil
+	case n.tracksOwners:
+		arrives.identity = identify(now.value)
+	}
+	return n.addEvent(newKey, arrives)
+}
+
+func (n *netter) addEvent(key string, e keyEvent) error {
+	n.scratch = append(n.scratch[:0], key...)
+	n.scratch = e.appendTo(n.scratch)
+	return n.sorter.Add(n.scratch[:len(key)], n.scratch[len(key):], nil, 1)
+}
+
+func (n *netter) assignRoles() error {
+	if n.tracksOwners {
+		n.gains = make([]int8, len(n.roles))
+	}
+	var key []byte
+	var events []keyEvent
+	err := n.sorter.Scan(func(c *netchanges.Change) {
+		if !bytes.Equal(c.Key, key) {
+			n.assignRolesOfKey(events)
+			events = events[:0]
+			key = append(key[:0], c.Key...)
+		}
+		events = append(events, decodeKeyEvent(c.Row))
+	})
+	n.assignRolesOfKey(events)
+	return err
+}
+
+// assignRolesOfKey takes all events of one key, in order.
+func (n *netter) assignRolesOfKey(events []keyEvent) {
+	lastWrite := -1
+	deletion := -1
+	gain := 0
+	for i, e := range events {
+		gain += int(e.gain)
+		switch {
+		case e.gain >= 0:
+			lastWrite = i
+			deletion = -1
+		case e.identity == 0, lastWrite >= 0 && e.identity == events[lastWrite].identity:
+			deletion = i
+		}
+	}
+
+	switch {
+	case deletion >= 0:
+		// The deletion remains also after an insertion, because the table may have had the key before the job.
+		n.roles[events[deletion].index] = netDeletion
+		if n.deletesLate {
+			n.assignSteps(events[:deletion])
+		}
+	case lastWrite >= 0:
+		index := events[lastWrite].index
+		n.roles[index] = netWrite
+		n.assignSteps(events[:lastWrite])
+		if n.tracksOwners {
+			n.gains[index] = int8(min(max(gain, math.MinInt8), math.MaxInt8))
+		}
+	default:
+		for _, e := range events {
+			n.roles[e.index] = departure
+		}
+	}
+}
+
+func (n *netter) assignSteps(events []keyEvent) {
+	for _, e := range events {
+		n.roles[e.index] = stepWrite
+		if e.gain < 0 {
+			n.roles[e.index] = stepDeletion
+		}
+	}
 }

@@ -20,7 +20,8 @@ import (
 // A [takeover] is the durable form, for the keys that need one.
 type keyOwners struct {
 	mu            sync.Mutex
-	recent, older map[string]keyOwner // each has at most as many keys as a transaction has rows
+	recent, older map[string]keyOwner // each has at most maxChunkRows keys
+	generation    int                 // of recent
 }
 
 type keyOwner struct {
@@ -44,65 +45,70 @@ func identify(element any) uint64 {
 	return h.Sum64()
 }
 
-// apply applies a change, given pointers to its old and new rows and elements, which are nil if it has none.
-func (o *keyOwners) apply(ctx context.Context, b *upsertBatch, oldRow, newRow, oldElement, newElement any) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if newRow == nil {
-		return o.release(ctx, b, oldRow, oldElement, "")
+// apply applies a change, whose old or new row may be the zero value.
+func (o *keyOwners) apply(ctx context.Context, b *upsertBatch, old, now tableRow) error {
+	// No row was written with a NULL key. The key column is then newer than the old row, so an error would block the commit forever.
+	oldKey := b.keyOrEmpty(old.row)
+	gain := 1
+	if oldKey == b.keyOrEmpty(now.row) {
+		gain = 0
+	} else if oldKey != "" {
+		if err := o.release(ctx, b, old, b.isIdentifiable(old)); err != nil {
+			return err
+		}
 	}
-	key, err := b.keyOf(newRow)
-	arrives := true
-	if err == nil && oldRow != nil {
-		oldKey, _ := b.keyOf(oldRow) // an invalid key differs from the new one
-		arrives, err = oldKey != key, o.release(ctx, b, oldRow, oldElement, key)
+	if now.row == nil {
+		return nil
 	}
-	if err == nil && arrives && b.bufferedKeys[key] { // recordTakeovers looks for the displaced row in the table
+	return o.write(ctx, b, now, gain)
+}
+
+// write writes a row, given the change in the number of elements that have its key.
+func (o *keyOwners) write(ctx context.Context, b *upsertBatch, r tableRow, gain int) error {
+	key, err := b.keyOf(r.row)
+	if err == nil && gain > 0 && b.bufferedKeys[key] { // recordTakeovers looks for the displaced row in the table
 		err = b.flush(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	if arrives {
-		b.arrivals.Add(1)
-	}
-	owner := identify(newElement)
+	owner := identify(r.value)
 	o.setOwner(ctx, b, key, owner)
-	if err = b.upsert(ctx, newRow); err == nil && hasTokenTable(ctx) {
-		b.writes = append(b.writes, keyWrite{key, owner, newRow, newElement, arrives})
+	if err = b.upsert(ctx, r.row); err == nil && hasTokenTable(ctx) {
+		b.writes = append(b.writes, keyWrite{key, owner, r.row, r.value, gain})
 	}
 	return err
 }
 
 func (o *keyOwners) setOwner(ctx context.Context, b *upsertBatch, key string, owner uint64) {
-	if o.recent == nil || len(o.recent) >= maxTransactionRows {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.recent == nil || len(o.recent) >= maxChunkRows {
 		o.recent, o.older = map[string]keyOwner{}, o.recent
+		o.generation++
 	}
 	if a := attemptOf(ctx); a != nil && o.recent[key].element != owner {
-		a.replacedOwners = append(a.replacedOwners, replacedOwner{o, o.recent, key, o.recent[key]})
+		a.logOwner(replacedOwner{o, o.recent, o.generation, key, o.recent[key]})
 	}
 	o.recent[key] = keyOwner{owner, weak.Make(b.tx)}
 }
 
-// skipUpdate handles an update whose new row the database has rejected. Later changes refer to the new element, so
-// that element becomes the owner of the stale row. If it has another key, the stale row is deleted at once.
-func (o *keyOwners) skipUpdate(ctx context.Context, b *upsertBatch, oldRow, newRow, oldElement, newElement any) error {
+func (o *keyOwners) ownerOf(key string) keyOwner {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	key := b.keyOrEmpty(newRow)
-	if key != b.keyOrEmpty(oldRow) {
-		return o.release(ctx, b, oldRow, oldElement, key)
-	}
-	owner := identify(newElement)
-	if owner == identify(oldElement) {
-		return nil
-	}
+	return cmp.Or(o.recent[key], o.older[key])
+}
 
+// adopt handles an update whose new row the database has rejected. Later changes refer to the new element, so that element
+// becomes the owner of the stale row.
+func (o *keyOwners) adopt(ctx context.Context, b *upsertBatch, r tableRow) error {
 	if err := b.flush(ctx); err != nil {
 		return err
 	}
+	key := b.keyOrEmpty(r.row)
+	owner := identify(r.value)
 	o.setOwner(ctx, b, key, owner)
-	takeovers, err := b.loadTakeovers(ctx, []string{b.takeoverToken(key, newElement)})
+	takeovers, err := b.loadTakeovers(ctx, []string{b.takeoverToken(key, r.value)})
 	if err != nil {
 		return err
 	}
@@ -112,39 +118,37 @@ func (o *keyOwners) skipUpdate(ctx context.Context, b *upsertBatch, oldRow, newR
 	return b.storeTakeovers(ctx, takeovers)
 }
 
-// release deletes an element's old row, unless the element keeps its key or another element now owns that key.
-func (o *keyOwners) release(ctx context.Context, b *upsertBatch, row, element any, newKey string) error {
-	key, err := b.keyOf(row)
-	if err != nil {
-		// No row was written with a NULL key. The key column is newer than the old row, so an error would block the
-		// commit forever.
-		return nil
+// isIdentifiable reports whether an old row shows its element. That of a CDC source may have only its key.
+func (b *upsertBatch) isIdentifiable(old tableRow) bool {
+	if _, isKV := old.value.(keyed); isKV {
+		return true
 	}
-	if key == newKey {
-		return nil
+	for i, f := range b.fields {
+		if !slices.Contains(b.keyFieldIndexes, i) && !f.of(old.row).IsZero() {
+			return true
+		}
 	}
+	return false
+}
+
+// release deletes the key of an element's old row. If sparesOthers is set, it keeps a row that another element now owns.
+func (o *keyOwners) release(ctx context.Context, b *upsertBatch, old tableRow, sparesOthers bool) error {
 	if err := b.flushUpserts(ctx); err != nil {
 		return err
 	}
-	_, identifiable := element.(keyed) // the old row of a CDC source may have only its key
-	for i, f := range b.fields {
-		if !slices.Contains(b.keyFieldIndexes, i) && !f.of(row).IsZero() {
-			identifiable = true
-		}
-	}
+	key := b.keyOrEmpty(old.row)
 	if hasTokenTable(ctx) {
-		if displaced, err := b.leaveTakeover(ctx, key, element, identifiable); displaced || err != nil {
+		if displaced, err := b.leaveTakeover(ctx, key, old.value, sparesOthers); displaced || err != nil {
 			return err
 		}
 	}
-	if owner := cmp.Or(o.recent[key], o.older[key]); identifiable && owner != (keyOwner{}) && owner.element != identify(element) {
+	if owner := o.ownerOf(key); sparesOthers && owner != (keyOwner{}) && owner.element != identify(old.value) {
 		// An earlier transaction may have failed, or another worker may have written the key since.
-		if owner.tx == weak.Make(b.tx) || !reflect.DeepEqual(b.storedRow(ctx, row), row) {
+		if owner.tx == weak.Make(b.tx) || !reflect.DeepEqual(b.storedRow(ctx, old.row), old.row) {
 			return nil
 		}
 	}
-	b.delete(row)
-	return nil
+	return b.delete(ctx, old.row)
 }
 
 // keyCondition returns an SQL condition that selects the key of a row.

@@ -19,6 +19,7 @@
 package sqlio
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -55,7 +56,8 @@ func Write[T any](c model.PCollection[T], db *sql.DB, name string, apply Apply[T
 
 // Sink returns a sink that passes rows to apply in the order in which they were written. The rows between two
 // checkpoints are written in one transaction once the checkpoint is durable, so they appear with a delay of up to
-// one checkpoint interval. More than 100,000 rows are split across several transactions.
+// one checkpoint interval. For a function that does not come from this package, more than 100,000 rows are split across
+// several transactions.
 //
 // Changes to a key stay in order, provided that they are partitioned by that key upstream of the sink and do not pass
 // through [transforms.Reshuffle]. Writing the output of [transforms.Changes] therefore keeps a database table in sync
@@ -73,27 +75,68 @@ func Write[T any](c model.PCollection[T], db *sql.DB, name string, apply Apply[T
 // finds the row by calling apply with fewer rows under a savepoint. To reject a row itself, apply wraps its error in
 // [transforms.Permanent].
 //
-// Cost: the rows between two checkpoints are held encoded in memory and stored in the checkpoint's manifest. While a
+// Cost: the rows between two checkpoints are encoded and stored in the checkpoint. While a
 // transaction is in progress, the sink applies backpressure above 32 MiB of new rows. Without a state directory, all
 // rows are buffered and written at the end of the input.
 func Sink[T any](db *sql.DB, name string, apply Apply[T], opts WriteOptions) sink.Sink[T] {
-	codec, err := commitbuffer.NewCodec[T]()
-	return &database[T]{WriteOptions: opts, db: db, name: name, apply: apply, codec: codec, err: err}
+	return newSink(db, name, apply, opts)
 }
 
-// database implements the sink.
-type database[T any] struct {
-	WriteOptions
-	db    *sql.DB
-	name  string
-	apply Apply[T]
+func newSink[T any](db *sql.DB, name string, apply Apply[T], opts WriteOptions) *typedSink[T] {
+	codec, err := commitbuffer.NewCodec[T]()
+	d := &database{WriteOptions: opts, builtin: builtinOf(apply), db: db, name: name, err: err}
+	d.elements.openBatch = codec.Open
+	d.elements.decode = func(encoded []byte) (any, error) {
+		element := new(T)
+		return element, codec.Decode(encoded, element)
+	}
+	if d.upserter == nil {
+		d.rowOf = func(element any, _ side) tableRow { return tableRow{value: element} }
+	}
+	if apply != nil {
+		d.elements.apply = func(ctx context.Context, tx *sql.Tx, changes []rowChange) error {
+			rows := make([]T, len(changes))
+			for i, c := range changes {
+				rows[i] = *c.value.(*T)
+			}
+			return commitbuffer.CallWithRecover("the function that writes rows", func() error { return apply(ctx, tx, rows) })
+		}
+	}
+	return &typedSink[T]{database: d, codec: codec}
+}
+
+// typedSink implements the sink.
+type typedSink[T any] struct {
+	*database
 	codec commitbuffer.Codec[T]
-	err   error
-	// mirror and watch, which passes it a change, are nil unless the sink reports rows that share a key.
+	// watch passes a change to database.mirror, if that is set.
+	watch func(*T)
+	// addToIndex and lastChanges are nil unless the elements are changes of model.KV rows; see settle.go.
+	addToIndex  func(*keyIndex, *T)
+	lastChanges func(changes [][]byte) ([][]byte, error)
+}
+
+// elementFuncs are the functions of a commit that depend on the type of elements.
+type elementFuncs struct {
+	openBatch func(data []byte) (commitbuffer.Batch, error)
+	// decode returns a pointer to an element.
+	decode func(encoded []byte) (any, error)
+	// apply calls a user's own function.
+	apply func(ctx context.Context, tx *sql.Tx, changes []rowChange) error
+}
+
+// database is the part of the sink that does not depend on the type of elements.
+type database struct {
+	WriteOptions
+	builtin
+	elements elementFuncs
+	db       *sql.DB
+	name     string
+	err      error
+	// mirror is nil unless the sink reports rows that share a key.
 	mirror *mirrorKeys
-	watch  func(*T)
-	// fold is nil unless the sink writes only the net change of each key.
-	fold folder
+	// hasUniqueKeys is set by AssumeUniqueKeys.
+	hasUniqueKeys bool
 	// destination is nil unless the sink mirrors a table.
 	destination *mirror.Destination
 
@@ -106,9 +149,10 @@ type database[T any] struct {
 	// firstOpen distinguishes a new process from a restart within one, which keeps lastCommit.
 	firstOpen sync.Once
 
-	mu sync.Mutex
 	// lastCleanup is when old tokens were last removed. It is only an optimization.
-	lastCleanup time.Time
+	lastCleanup atomic.Pointer[time.Time]
+
+	mu sync.Mutex
 	// commitDone is closed when the Commit in progress ends. It is nil if there is none.
 	commitDone chan struct{}
 }
@@ -117,7 +161,7 @@ type database[T any] struct {
 var safeNamePattern = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,100}$`)
 
 // Validate implements [sink.Validator].
-func (d *database[T]) Validate() error {
+func (d *database) Validate() error {
 	errs := []error{d.err}
 	if d.db == nil {
 		errs = append(errs, errors.New("the database is nil; open it with sql.Open"))
@@ -125,7 +169,7 @@ func (d *database[T]) Validate() error {
 	if !safeNamePattern.MatchString(d.name) {
 		errs = append(errs, fmt.Errorf("the name is %.120q; it must have 1 to 100 letters, digits, dots, dashes and underscores", d.name))
 	}
-	if d.apply == nil {
+	if d.elements.apply == nil {
 		errs = append(errs, errors.New("the function that writes rows is nil"))
 	}
 	if d.MaxRows < 0 {
@@ -137,94 +181,105 @@ func (d *database[T]) Validate() error {
 	return nil
 }
 
-func (d *database[T]) String() string { return d.name }
+func (d *database) String() string { return d.name }
 
 // Describe implements [sink.Described].
-func (d *database[T]) Describe() string { return "sql: " + d.name }
+func (d *database) Describe() string { return "sql: " + d.name }
 
 // SinkName returns the name that identifies the sink across upgrades.
-func (d *database[T]) SinkName() string { return d.name }
+func (d *database) SinkName() string { return d.name }
 
 // Shards implements [sink.Sharded]. It returns 1, which preserves the order of each key's changes on every runner. More
 // shards would not help, because a single transaction writes all rows.
-func (*database[T]) Shards() int { return 1 }
+func (*database) Shards() int { return 1 }
 
 // Mirrors implements [sink.Mirroring]. It marks the sink as one that applies a table's changes by key.
-func (*database[T]) Mirrors() {}
+func (*database) Mirrors() {}
 
 // MirrorKey returns the function by which [transforms.Write] identifies the rows of the sink's changelog, or nil if it
 // should use the keys of model.KV rows.
-func (d *database[T]) MirrorKey() func(dst []byte, row any) ([]byte, error) {
+func (d *database) MirrorKey() func(dst []byte, row any) ([]byte, error) {
 	if d.mirror == nil || d.mirror.isKVKey {
 		return nil
 	}
 	return d.mirror.appendKey
 }
 
-// wrap adds the sink's name to an error.
-func (d *database[T]) wrap(err error) error {
-	if d.mirror != nil {
-		return fmt.Errorf("%s: %s: %w", d.mirror.origin, d.name, err)
+// tracksOwners reports whether the sink itself must tell apart the elements that pass through a key; see [keyOwners].
+func (d *database) tracksOwners() bool { return d.isChangelog && d.destination == nil }
+
+// deletesOwnRows reports whether each row of the table is in the result until the sink deletes it.
+func (d *database) deletesOwnRows() bool {
+	return d.destination != nil && d.destination.Ownership != mirror.Shared
+}
+
+func (d *database) rowsPerCall() int { return cmp.Or(d.MaxRows, d.traits.Load().defaultMaxRows) }
+
+// A sinkError has the name of its sink.
+type sinkError struct{ error }
+
+func (e sinkError) Unwrap() error { return e.error }
+
+// wrap adds the sink's name to an error, unless it is nil or names a sink of the same commit.
+func (d *database) wrap(err error) error {
+	if err == nil || errors.As(err, new(sinkError)) {
+		return err
 	}
-	return fmt.Errorf("sqlio: %s: %w", d.name, err)
+	origin := "sqlio"
+	if d.mirror != nil {
+		origin = d.mirror.origin
+	}
+	return sinkError{fmt.Errorf("%s: %s: %w", origin, d.name, err)}
 }
 
 // Open implements [sink.Sink]. It connects to the database and creates the table of commit tokens if necessary.
-func (d *database[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], error) {
-	if err := d.Validate(); err != nil {
+func (s *typedSink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], error) {
+	if err := s.open(ctx, shard); err != nil {
 		return nil, err
 	}
-	if err := d.ensureTokenTable(ctx); err != nil {
-		return nil, d.wrap(err)
-	}
-	if err := d.checkTable(ctx); err != nil {
-		return nil, d.wrap(err)
-	}
-	d.firstOpen.Do(func() { logUncheckedCommits(ctx, d.name, shard) })
-	d.useSingleTransaction.Store(shard.Owner == "")
-	w := &writer[T]{Writer: d.codec.Writer(), sink: d}
+	w := &writer[T]{Writer: s.codec.Writer(), sink: s}
 	w.AllowsBinary = onerelease.IsDeclared(ctx)
-	if d.mirror == nil {
+	if s.hasUniqueKeys {
+		w.index = newKeyIndex(s.destination.Row)
 		return w, nil
 	}
-	d.mirror.open(shard)
+	if s.lastChanges != nil && shard.Owner == "" {
+		w.compactAt = maxChunkRows
+	}
+	if s.mirror == nil {
+		return w, nil
+	}
+	s.mirror.open(shard)
 	return &mirrorWriter[T]{writer: w, ctx: ctx, shard: shard}, nil
 }
 
-// Abort implements [sink.Sink]. It does nothing, because the rows exist only in the committables.
-func (*database[T]) Abort(context.Context, []sink.Committable) error { return nil }
-
-// Commit implements [sink.Sink]. It writes all batches in one transaction, skipping those that are already
-// committed.
-func (d *database[T]) Commit(ctx context.Context, prepared []sink.Committable) error {
+func (d *database) open(ctx context.Context, shard sink.Shard) error {
 	if err := d.Validate(); err != nil {
 		return err
 	}
-	var batches []commitbuffer.Batch
-	for _, c := range prepared {
-		b, err := d.codec.Open(c.Data)
-		if err == nil && !safeNamePattern.MatchString(b.Token) { // the token is interpolated into SQL
-			err = fmt.Errorf("the checkpoint contains a batch with the invalid commit token %.120q; restore an earlier checkpoint", b.Token)
-		}
-		if err != nil {
-			return d.wrap(err)
-		}
-		batches = append(batches, b)
+	if d.hasUniqueKeys && !onerelease.IsDeclared(ctx) {
+		return d.wrap(misuseError{errors.New("the query was planned for the direct runner; add SET plan_version = 2")})
 	}
-	if len(batches) == 0 {
-		return nil
-	}
-	if d.traits.Load() == nil { // a restored job commits before it opens a writer, possibly to a new database
-		if err := d.ensureTokenTable(ctx); err != nil {
-			return d.wrap(err)
-		}
+	if err := d.ensureTokenTable(ctx); err != nil {
+		return d.wrap(err)
 	}
 	if err := d.checkTable(ctx); err != nil {
 		return d.wrap(err)
 	}
-	defer d.beginCommit()()
-	if err := d.writeBatches(ctx, batches); err != nil {
-		return d.wrap(err)
-	}
+	d.firstOpen.Do(func() { logUncheckedCommits(ctx, d.name, shard) })
+	d.useSingleTransaction.Store(shard.Owner == "")
 	return nil
 }
+
+// connectOnce replaces open in a restored job, which commits before it opens a writer, possibly to a new database.
+func (d *database) connectOnce(ctx context.Context) error {
+	if d.traits.Load() == nil {
+		if err := d.ensureTokenTable(ctx); err != nil {
+			return err
+		}
+	}
+	return d.checkTable(ctx)
+}
+
+// Abort implements [sink.Sink]. It does nothing, because the rows exist only in the committables.
+func (*database) Abort(context.Context, []sink.Committable) error { return nil }

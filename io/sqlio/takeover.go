@@ -38,7 +38,7 @@ type keyWrite struct {
 	key          string
 	owner        uint64
 	row, element any
-	arrives      bool // the element is new, or had another key
+	gain         int // the change in the number of elements that have the key
 }
 
 // takeoverToken returns the primary key of a key's takeover. It depends on the type that identify hashes, because an
@@ -61,7 +61,8 @@ func (b *upsertBatch) recordTakeovers(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("looking up the keys of new rows: %w", err)
 	}
-	if exists, err := b.anyTakeoverExists(ctx); err != nil || !exists && arrivals == nil {
+	sharesKey := slices.ContainsFunc(b.writes, func(w keyWrite) bool { return w.gain > 1 })
+	if exists, err := b.anyTakeoverExists(ctx); err != nil || !exists && arrivals == nil && !sharesKey {
 		return err
 	}
 
@@ -79,8 +80,12 @@ func (b *upsertBatch) recordTakeovers(ctx context.Context) error {
 		}
 	}
 	for i, w := range b.writes {
-		if t, ok := takeovers[tokens[i]]; ok {
-			takeovers[tokens[i]] = takeover{w.owner, t.displaced}
+		t, exists := takeovers[tokens[i]]
+		if w.gain > 1 { // countDisplaced has covered only the first arrival
+			b.warnOfOverwrite(ctx, w.key)
+			takeovers[tokens[i]] = takeover{w.owner, t.displaced + w.gain - 1}
+		} else if exists {
+			takeovers[tokens[i]] = takeover{w.owner, t.displaced + min(w.gain, 0)}
 		}
 	}
 	return b.storeTakeovers(ctx, takeovers)
@@ -89,7 +94,7 @@ func (b *upsertBatch) recordTakeovers(ctx context.Context) error {
 // arrivalsThatMayDisplace returns the buffered rows with new keys, except those that one cheap query shows to be absent from
 // the table. Usually all are.
 func (b *upsertBatch) arrivalsThatMayDisplace(ctx context.Context) (found []keyWrite, err error) {
-	arrivals := slices.DeleteFunc(slices.Clone(b.writes), func(w keyWrite) bool { return !w.arrives })
+	arrivals := slices.DeleteFunc(slices.Clone(b.writes), func(w keyWrite) bool { return w.gain <= 0 })
 	for chunk := range slices.Chunk(arrivals, b.keysPerCondition()) {
 		p := statementArgs{dialect: b.dialect}
 		where := b.whereKeyIn(&p, rowsOf(chunk))

@@ -41,7 +41,7 @@ func checkTokenTable(ctx context.Context, in querier) error {
 }
 
 // ensureTokenTable creates the token table if necessary and detects the database type.
-func (d *database[T]) ensureTokenTable(ctx context.Context) error {
+func (d *database) ensureTokenTable(ctx context.Context) error {
 	if err := d.db.PingContext(ctx); err != nil {
 		return fmt.Errorf("connecting to the database: %w", err)
 	}
@@ -61,8 +61,8 @@ func (d *database[T]) ensureTokenTable(ctx context.Context) error {
 }
 
 // lookUpCommitTime returns the committed_at value of a batch: its commit time, commitInProgress, or "" if it has no token.
-func lookUpCommitTime(ctx context.Context, tx *sql.Tx, token string) (at string, err error) {
-	err = tx.QueryRowContext(ctx, "SELECT committed_at FROM millrace_commits WHERE token = '"+token+"'").Scan(&at)
+func lookUpCommitTime(ctx context.Context, in querier, token string) (at string, err error) {
+	err = in.QueryRowContext(ctx, "SELECT committed_at FROM millrace_commits WHERE token = '"+token+"'").Scan(&at)
 	if errors.Is(err, sql.ErrNoRows) {
 		return "", nil
 	}
@@ -73,8 +73,8 @@ func lookUpCommitTime(ctx context.Context, tx *sql.Tx, token string) (at string,
 }
 
 // isCommitted reports whether a batch is committed. It returns a misuseError for a partially committed batch.
-func isCommitted(ctx context.Context, tx *sql.Tx, token string) (bool, error) {
-	at, err := lookUpCommitTime(ctx, tx, token)
+func isCommitted(ctx context.Context, db *sql.DB, token string) (bool, error) {
+	at, err := lookUpCommitTime(ctx, db, token)
 	if at == commitInProgress {
 		err = misuseError{fmt.Errorf(`an earlier attempt committed an unknown subset of the rows of this checkpoint, because the function that writes rows ended the transaction prematurely. In MySQL, CREATE, ALTER, DROP and TRUNCATE do that: remove them from the function. A table without transactions, such as MyISAM, has the same effect: convert it with ALTER TABLE ... ENGINE=InnoDB. Then delete those rows, unless the function overwrites them, and run this statement to have all rows written again:
 DELETE FROM millrace_commits WHERE token = '%s'`, token)}

@@ -5,241 +5,172 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"math"
+	"slices"
 	"time"
-
-	"github.com/millrace/millrace/internal/sinkcontract/rejection"
-	"github.com/millrace/millrace/io/internal/commitbuffer"
 )
 
-// maxAttempts is the number of attempts per transaction. The second attempt recovers from a conflict or a lost COMMIT
-// response. It fails if the first attempt is still in progress on the server; the third attempt then finds the tokens
-// that the first one committed.
-const maxAttempts = 3
-
-// maxTransactionRows limits the rows per transaction. A batch that is too large to write before Commit's deadline is
-// still committed eventually, because the next Commit resumes at the first unwritten batchChunk. The commit tokens of
-// the chunks depend on this value, so it must not change.
-const maxTransactionRows = 100_000
-
-// unlimitedRows replaces that limit where all rows need one transaction. It leaves room for additions.
-const unlimitedRows = math.MaxInt / 2
-
-// A batchChunk is the portion of a batch that one transaction writes. It has its own commit token.
-type batchChunk struct {
-	token          string
-	batchToken     string
-	firstRowIndex  int // index of its first row in the batch
-	totalBatchRows int // number of rows in the batch
-	rows           [][]byte
-	// includedChunks is the number of preceding chunks whose changes are in rows; see foldChunks.
-	includedChunks int
-	// ids has the ID of each row if the rows are net changes, and is otherwise nil.
-	ids []rowID
+// A transaction is one attempt at a commit.
+type transaction struct {
+	tx       *sql.Tx
+	strategy strategy
+	attempt  *applyAttempt
+	// writers has parents before their children.
+	writers []*tableWriter
+	// deletesAtOnce is set while all remaining deletions succeed or fail together; see cascades.go.
+	deletesAtOnce bool
 }
 
-func (p batchChunk) idOf(row int) rowID {
-	if p.ids != nil {
-		return p.ids[row]
-	}
-	return rowID{p.batchToken, p.firstRowIndex + row}
-}
-
-// A commitRun is the state that the transactions of one Commit share.
-type commitRun struct {
-	maxRows int // per transaction
-	// mayCleanUp permits the removal of old commit tokens. It is cleared if a chunk was already committed, because another
-	// Commit may look up that chunk's token again.
-	mayCleanUp bool
-}
-
-func splitBatch(b commitbuffer.Batch, maxRows int) (parts []batchChunk) {
-	for from := 0; from < len(b.Elements); from += maxRows {
-		token := b.Token
-		if from > 0 {
-			token = fmt.Sprintf("%s-%d", b.Token, from)
+// attempt writes the commit in one transaction. On error it has no effect, except that the outcome of a COMMIT may be unknown.
+func (c *commit) attempt(ctx context.Context, s strategy) error {
+	x := &transaction{strategy: s, attempt: &applyAttempt{isIsolating: s != inBulk}, deletesAtOnce: s == inBulk}
+	for _, t := range c.tables {
+		if err := t.prepare(ctx, c.tempDir); err != nil {
+			return t.wrap(err)
 		}
-		parts = append(parts, batchChunk{token: token, batchToken: b.Token, firstRowIndex: from, totalBatchRows: len(b.Elements), rows: b.Elements[from:min(from+maxRows, len(b.Elements))]})
+		// The previous commit is read before the transaction, whose snapshot must include it.
+		x.writers = append(x.writers, &tableWriter{tableCommit: t, x: x, span: maxChunkRows, previous: t.lastCommit.Load()})
 	}
-	return parts
-}
-
-// writeBatches writes the batches, usually in one transaction.
-func (d *database[T]) writeBatches(ctx context.Context, batches []commitbuffer.Batch) error {
-	maxRows := maxTransactionRows
-	if d.useSingleTransaction.Load() {
-		maxRows = unlimitedRows
-	}
-	var parts []batchChunk
-	for _, b := range batches {
-		parts = append(parts, splitBatch(b, maxRows)...)
-	}
-	c := &commitRun{maxRows: maxRows, mayCleanUp: true}
-	net := d.netChunks(ctx, parts, maxRows)
-	err := d.writeNetOrAll(ctx, c, net, parts)
-	if !isRowError(err) {
-		return err
+	if c.isEmpty() {
+		return nil
 	}
 
-	isolated := d.writeAroundRejected(ctx, c, net, parts)
-	if isolated == nil || errors.As(isolated, new(*rejection.Error)) || errors.Is(isolated, errExchange) {
-		return isolated
-	}
-	return fmt.Errorf("%w; then, while looking for the rejected row: %w", err, isolated)
-}
-
-// writeNetOrAll writes the net chunks, or the original ones if those are nil or fail.
-func (d *database[T]) writeNetOrAll(ctx context.Context, c *commitRun, net, parts []batchChunk) error {
-	if net != nil {
-		// A constraint, such as a second unique index, may admit the changes only with their intermediate steps.
-		if err := d.writeChunks(ctx, c, net, isolateNothing); err == nil || ctx.Err() != nil || errors.As(err, new(misuseError)) {
-			return err
-		}
-	}
-	return d.writeChunks(ctx, c, parts, isolateNothing)
-}
-
-// writeChunks writes the chunks in transactions of up to c.maxRows rows. It divides only a batch that exceeds that limit.
-func (d *database[T]) writeChunks(ctx context.Context, c *commitRun, parts []batchChunk, mode isolation) error {
-	maxRows := c.maxRows
-	for len(parts) > 0 {
-		n, rows := 1, len(parts[0].rows)
-		for n < len(parts) && rows+len(parts[n].rows) <= maxRows {
-			rows += len(parts[n].rows)
-			n++
-		}
-		if n < len(parts) && n > parts[n].firstRowIndex/maxRows {
-			n -= parts[n].firstRowIndex / maxRows
-		}
-		var err error
-		for range maxAttempts {
-			err = d.tryTransaction(ctx, c, parts[:n], mode)
-			if err == nil || ctx.Err() != nil || !isWorthRetrying(err) {
-				break
-			}
-		}
-		if err != nil {
-			return err
-		}
-		parts = parts[n:]
-	}
-	return nil
-}
-
-func isWorthRetrying(err error) bool {
-	isOfRow := isRowError(err) || errors.As(err, new(*rejection.Error)) || errors.Is(err, errExchange)
-	return !isOfRow && !errors.As(err, new(misuseError)) && !errors.As(err, new(quarantineError))
-}
-
-// tryTransaction writes the chunks in one transaction. On error it has no effect, except that the outcome of a COMMIT
-// may be unknown.
-func (d *database[T]) tryTransaction(ctx context.Context, c *commitRun, parts []batchChunk, mode isolation) error {
-	previous := d.lastCommit.Load() // before the transaction, whose snapshot must include it
-	tx, end, err := d.traits.Load().beginTransaction(ctx, d.db)
+	first := c.tables[0]
+	tx, end, err := first.traits.Load().beginTransaction(ctx, first.db)
 	if err != nil {
 		return fmt.Errorf("beginning a transaction: %w", err)
 	}
 	defer end()
 	defer tx.Rollback() // no-op after Commit
+	x.tx = tx
 
-	isLost, err := warnIfLost(ctx, tx, d.name, previous)
-	if err != nil {
-		return err
-	}
-	if isLost {
-		d.lastCommit.CompareAndSwap(previous, nil)
-	}
-
-	w := d.newRowWriter(ctx, tx, mode)
 	mayBeCommitted := false
 	defer func() {
 		if !mayBeCommitted {
-			w.attempt.restoreOwners(0)
+			x.attempt.restoreOwners(0)
 		}
 	}()
-	written := 0
-	for _, p := range parts {
-		known, err := isCommitted(ctx, tx, p.token)
-		if err != nil {
-			return err
-		}
-		if known {
-			c.mayCleanUp = false
-			continue
-		}
-		if written < p.includedChunks {
-			return errors.New("an earlier attempt has committed some of the changes in the meantime")
-		}
-		if err := d.writeBatchChunk(ctx, w, p); err != nil {
-			return err
-		}
-		written++
-	}
-	if written == 0 {
-		return nil
-	}
-	if err := w.finish(ctx); err != nil {
-		return err
-	}
-
-	now := time.Now()
-	shouldCleanUp := c.mayCleanUp && d.isCleanupDue(now)
-	if shouldCleanUp {
-		if err := removeOldCommitTokens(ctx, tx, d.name, now.Add(-tokenRetention)); err != nil {
-			return err
-		}
+	if err := x.write(withAttempt(ctx, x.attempt)); err != nil {
+		return asMisuseIfTxDone(ctx, err)
 	}
 	mayBeCommitted = true
 	if err := tx.Commit(); err != nil {
 		return fmt.Errorf("committing: %w", err)
 	}
-	d.lastCommit.Store(&acknowledgedCommit{parts[len(parts)-1].token, now})
-	if shouldCleanUp {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.lastCleanup = now
+	for _, w := range x.writers {
+		w.recordCommit()
 	}
 	return nil
 }
 
-func (d *database[T]) isCleanupDue(now time.Time) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return now.Sub(d.lastCleanup) >= cleanupInterval
-}
+// write executes all statements of the transaction.
+func (x *transaction) write(ctx context.Context) error {
+	childrenFirst := slices.Clone(x.writers)
+	slices.Reverse(childrenFirst)
 
-// writeBatchChunk inserts a chunk's commit token with the value commitInProgress, passes the rows to the user's [Apply]
-// function, and marks the token as committed.
-func (d *database[T]) writeBatchChunk(ctx context.Context, w *rowWriter[T], p batchChunk) error {
-	tx := w.tx
-	if err := insertCommitToken(ctx, tx, d.name, p.token, commitInProgress); err != nil {
+	err := runPhases(ctx, x.writers, (*tableWriter).insertTokens, (*tableWriter).deleteEarly, (*tableWriter).writeRows, (*tableWriter).findDeletedKeys)
+	if err != nil {
 		return err
 	}
-	d.traits.Load().commitIfIrreversible(ctx, tx)
-	maxRows := d.MaxRows
-	if maxRows == 0 {
-		maxRows = d.traits.Load().defaultMaxRows
+	if err := x.retryPostponed(ctx); err != nil {
+		return err
 	}
-	for from := 0; from < len(p.rows); from += maxRows {
-		to := min(from+maxRows, len(p.rows))
-		err := w.writeRows(ctx, p, from, to)
-		d.traits.Load().commitIfIrreversible(ctx, tx)
-		if err == nil {
-			err = d.verifyTransaction(ctx, tx, p.token)
+	if err := runPhases(ctx, childrenFirst, (*tableWriter).deleteLate); err != nil {
+		return err
+	}
+	if err := x.resolveConflicts(ctx); err != nil {
+		return err
+	}
+	return runPhases(ctx, x.writers, (*tableWriter).rejectPostponed, (*tableWriter).quarantineRejected, (*tableWriter).markTokens)
+}
+
+// runPhases completes each phase for all tables that have output, before it starts the next.
+func runPhases(ctx context.Context, writers []*tableWriter, phases ...func(*tableWriter, context.Context) error) error {
+	for _, phase := range phases {
+		for _, w := range writers {
+			if len(w.chunks) == 0 {
+				continue
+			}
+			if err := phase(w, ctx); err != nil {
+				return w.wrap(err)
+			}
 		}
-		if errors.As(err, new(*rejection.Error)) { // names its row
+	}
+	return nil
+}
+
+// insertTokens inserts the commit tokens with the value commitInProgress. It fails if another attempt has committed one.
+func (w *tableWriter) insertTokens(ctx context.Context) error {
+	tx := w.x.tx
+	isLost, err := warnIfLost(ctx, tx, w.name, w.previous)
+	if err != nil {
+		return err
+	}
+	if isLost {
+		w.lastCommit.CompareAndSwap(w.previous, nil)
+	}
+	for _, c := range w.chunks {
+		if err := insertCommitToken(ctx, tx, w.name, c.token(), commitInProgress); err != nil {
 			return err
 		}
-		if err != nil {
-			return asMisuseIfTxDone(ctx, fmt.Errorf("writing rows %d to %d of %d: %w", p.firstRowIndex+from+1, p.firstRowIndex+to, p.totalBatchRows, err))
+	}
+	w.traits.Load().commitIfIrreversible(ctx, tx)
+	return nil
+}
+
+// markTokens marks the commit tokens as committed, and occasionally removes old ones.
+func (w *tableWriter) markTokens(ctx context.Context) error {
+	now := time.Now()
+	for _, c := range w.chunks {
+		if err := markCommitted(ctx, w.x.tx, w.name, c.token(), now); err != nil {
+			return err
 		}
 	}
-	return asMisuseIfTxDone(ctx, markCommitted(ctx, tx, d.name, p.token, time.Now()))
+
+	last := w.lastCleanup.Load()
+	w.cleansUp = !w.isRepeated && (last == nil || now.Sub(*last) >= cleanupInterval)
+	if !w.cleansUp {
+		return nil
+	}
+	return removeOldCommitTokens(ctx, w.x.tx, w.name, now.Add(-tokenRetention))
+}
+
+func (w *tableWriter) recordCommit() {
+	now := time.Now()
+	if len(w.chunks) > 0 {
+		w.lastCommit.Store(&acknowledgedCommit{w.chunks[len(w.chunks)-1].token(), now})
+	}
+	if w.cleansUp {
+		w.lastCleanup.Store(&now)
+	}
+}
+
+const rowsSavepoint = "SAVEPOINT millrace_rows"
+
+// underSavepoint calls f, and undoes its statements if it returns a [rowError].
+func (x *transaction) underSavepoint(ctx context.Context, f func() error) error {
+	if _, err := x.tx.ExecContext(ctx, rowsSavepoint); err != nil {
+		return fmt.Errorf("setting a savepoint to find the row that the database rejects: %w", err)
+	}
+	mark := len(x.attempt.replacedOwners)
+	failure := f()
+	if failure != nil && !isRowError(failure) {
+		return failure
+	}
+	if failure != nil {
+		x.attempt.restoreOwners(mark)
+		if _, err := x.tx.ExecContext(ctx, "ROLLBACK TO "+rowsSavepoint); err != nil {
+			return fmt.Errorf("rolling back to a savepoint after the error %q: %w", failure, err)
+		}
+	}
+	if _, err := x.tx.ExecContext(ctx, "RELEASE "+rowsSavepoint); err != nil {
+		return fmt.Errorf("releasing a savepoint: %w", err)
+	}
+	return failure
 }
 
 // verifyTransaction returns an error unless tx is still the transaction that inserted the token. The user's function
 // may have ignored an error that rolled the transaction back, or executed a statement that committed it.
-func (d *database[T]) verifyTransaction(ctx context.Context, tx *sql.Tx, token string) error {
+func (d *database) verifyTransaction(ctx context.Context, tx *sql.Tx, token string) error {
 	if d.traits.Load().endsTransactionsImplicitly {
 		if err := checkSameTransaction(ctx, tx); err != nil {
 			return fmt.Errorf("the database ended the transaction prematurely, but the function that writes rows did not return an error: %w", err)

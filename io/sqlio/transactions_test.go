@@ -101,7 +101,7 @@ func TestAStatementThatCommitsIsAnError(t *testing.T) {
 			// The user applies the fix that the error suggests.
 			creates, f.saved.lines = false, nil
 			_, statement, _ := strings.Cut(err.Error(), "written again:\n")
-			if _, err := s.(*database[string]).db.ExecContext(t.Context(), statement); err != nil {
+			if _, err := s.(*typedSink[string]).db.ExecContext(t.Context(), statement); err != nil {
 				t.Fatal(err)
 			}
 			if err := s.Commit(t.Context(), all); err != nil || !slices.Equal(f.saved.lines, []string{"a", "b"}) {

@@ -13,9 +13,11 @@ const maxPendingBytes = 32 << 20
 
 type writer[T any] struct {
 	*commitbuffer.Writer[T]
-	sink *database[T]
-	// nextFold is the number of buffered rows at which foldIfLarge tries again.
-	nextFold int
+	sink *typedSink[T]
+	// index is nil unless the changes of a key may be out of order.
+	index *keyIndex
+	// compactAt is the number of buffered changes at which superseded ones are removed, or 0 if they are kept.
+	compactAt int
 }
 
 // Write implements [sink.Writer].
@@ -25,16 +27,36 @@ func (w *writer[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
 			return err
 		}
 	}
-	if err := w.foldIfLarge(); err != nil {
+	if err := w.Writer.Write(ctx, v, m); err != nil {
 		return err
 	}
-	return w.Writer.Write(ctx, v, m)
+	if w.index != nil {
+		w.sink.addToIndex(w.index, v)
+	}
+	if len(w.Elements()) != w.compactAt {
+		return nil
+	}
+
+	last, err := w.sink.lastChanges(w.Elements())
+	if err != nil {
+		return err
+	}
+	w.Replace(last)
+	w.compactAt = max(2*len(last), maxChunkRows)
+	return nil
 }
 
 // Prepare implements [sink.Writer].
 func (w *writer[T]) Prepare(ctx context.Context) ([]byte, error) {
-	w.nextFold = 0
-	if u := nettingOf(w.sink.apply).upserter; u != nil && u.checkPending != nil && len(w.Elements()) > 0 {
+	if w.index != nil {
+		settled, err := w.index.settle(w.Elements())
+		if err != nil {
+			return nil, w.sink.wrap(err)
+		}
+		w.Replace(settled)
+		w.index.reset()
+	}
+	if u := w.sink.upserter; u != nil && u.checkPending != nil && len(w.Elements()) > 0 {
 		if err := u.checkPending(ctx); err != nil {
 			return nil, err
 		}
@@ -44,7 +66,7 @@ func (w *writer[T]) Prepare(ctx context.Context) ([]byte, error) {
 
 // awaitCommits blocks until the Commit in progress, if any, has ended. The wait cannot deadlock a checkpoint, because
 // the Commit for the next checkpoint starts only after the writer's Prepare call.
-func (d *database[T]) awaitCommits(ctx context.Context) error {
+func (d *database) awaitCommits(ctx context.Context) error {
 	d.mu.Lock()
 	committing := d.commitDone
 	d.mu.Unlock()
@@ -60,7 +82,7 @@ func (d *database[T]) awaitCommits(ctx context.Context) error {
 }
 
 // beginCommit records that a Commit is in progress. The caller must call the returned function when the Commit ends.
-func (d *database[T]) beginCommit() (ended func()) {
+func (d *database) beginCommit() (ended func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	committing := make(chan struct{})

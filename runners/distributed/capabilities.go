@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/millrace/millrace/internal/sinkcontract/linked"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/needs"
@@ -65,7 +66,10 @@ func (j *job) checkNeeds(p *model.Pipeline) error {
 		r.Declared = j.detectCapabilities()
 	}
 	j.unmet = needs.Unmet(p, r.Capabilities())
-	return j.unmet.Err()
+	if err := j.unmet.Err(); err != nil {
+		return err
+	}
+	return linked.CheckSeparateCommits(j.ctx, r.Logger, p, r.Capabilities().Runner)
 }
 
 // detectCapabilities recognizes an engine by its pipeline options, because the job API does not name the engine.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/internal/rehearsal/protocol"
 	"github.com/millrace/millrace/internal/runner/diagnostics"
+	"github.com/millrace/millrace/internal/sinkcontract/linked"
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxlog"
@@ -87,6 +88,11 @@ func (j *job) openAndRun(ctx context.Context) error {
 	}
 	if err := j.unmet.Err(); err != nil {
 		return err
+	}
+	if j.SaveTo == "" { // a savepoint is the way to the direct runner
+		if err := linked.CheckSeparateCommits(ctx, j.Logger, j.pipeline, "the Kafka runner"); err != nil {
+			return keygroup.MarkPermanent(err)
+		}
 	}
 	from, err := j.compatibleRestoreCheckpoint(ctx)
 	if err != nil {

@@ -39,11 +39,11 @@ func codesTarget(table string) sqlio.Target[locker] {
 	return sqlio.Target[locker]{Table: table, Columns: []string{"id", "code"}, Key: []string{"id"}, Values: values}
 }
 
-// everyUniqueSink tests the sink that folds changes, and the one that does not, on a table with a second unique index.
+// everyUniqueSink tests a mirror, and the sink that tracks the owners of keys, on a table with a second unique index.
 func everyUniqueSink(t *testing.T, test func(t *testing.T, db testDatabase, s sink.Sink[lockerChange])) {
 	for name, open := range map[string]func(*sql.DB) sink.Sink[lockerChange]{
-		"net changes": func(db *sql.DB) sink.Sink[lockerChange] { return codesTarget("codes").MirrorSink(db, "codes") },
-		"all changes": func(db *sql.DB) sink.Sink[lockerChange] {
+		"mirror": func(db *sql.DB) sink.Sink[lockerChange] { return codesTarget("codes").MirrorSink(db, "codes") },
+		"changes": func(db *sql.DB) sink.Sink[lockerChange] {
 			return sqlio.Sink(db, "codes", codesTarget("codes").ApplyChanges(), sqlio.WriteOptions{})
 		},
 	} {
@@ -174,13 +174,15 @@ func TestSinksThatBlockEachOtherAreRecognized(t *testing.T) {
 	wantCodes(t, db.DB, "72")
 }
 
-// mirrorChangesOf returns a function that runs or resumes a job with quarantine, and with a sink for each table.
+// mirrorChangesOf returns a function that runs or resumes a job with quarantine, and with a sink for each table. The
+// sinks are wrapped, so they commit separately.
 func mirrorChangesOf(t *testing.T, db testDatabase, tables map[string][]lockerChange) func() error {
 	dir := t.TempDir()
 	return func() error {
 		var p model.Pipeline
 		for _, table := range slices.Sorted(maps.Keys(tables)) {
-			sqlio.Write(transforms.Create(&p, tables[table]...), db.DB, table, codesTarget(table).ApplyChanges(), sqlio.WriteOptions{})
+			s := sqlio.Sink(db.DB, table, codesTarget(table).ApplyChanges(), sqlio.WriteOptions{})
+			transforms.Write(transforms.Create(&p, tables[table]...), struct{ sink.Sink[lockerChange] }{s})
 		}
 		r := direct.Runner{Parallelism: 1, Checkpoints: direct.Checkpoints{Dir: dir}, Restart: restart.None{}, QuarantineAfter: 1, Logger: slog.New(slog.DiscardHandler)}
 		_, err := r.Run(t.Context(), &p)

@@ -163,14 +163,14 @@ func TestAMirrorReportsTheRowsThatItCannotChange(t *testing.T) {
 			change{Kind: transforms.Insert, New: codedAs(3, "again")},
 		)
 		commit(change{Kind: transforms.Delete, Old: codedAs(4, "a")})
-		wantCodes(t, db.DB, "0b 1a 4a")
+		wantCodes(t, db.DB, "0b 1a 3a 4a")
 		store.Want(t, `{"ID":1,"Code":"long"}`, `{"ID":20,"Code":"moved"}`, `{"ID":3,"Code":"again"}`, `{"ID":4,"Code":"a"}`)
 		if r := store.Rows; len(r) == 4 && (r[0].Effect != rejection.Stale || string(r[0].Key) != `{"ID":1}` || r[3].Effect != rejection.NotDeleted) {
 			t.Errorf("the records are %+v", r)
 		}
 
 		// The deletion of the rejected row removes the stale one.
-		commit(change{Kind: transforms.Delete, Old: codedAs(1, "long")})
+		commit(change{Kind: transforms.Delete, Old: codedAs(1, "long")}, change{Kind: transforms.Delete, Old: codedAs(3, "again")})
 		wantCodes(t, db.DB, "0b 4a")
 	})
 }

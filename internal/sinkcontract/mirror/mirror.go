@@ -21,6 +21,15 @@ type Sink interface {
 	MirrorDestination() *Destination
 }
 
+// A UniqueKeySink is a mirror of a changelog that can do without the transform that stores the rows of each key.
+type UniqueKeySink interface {
+	// AssumeUniqueKeys declares that each key has at most one row whenever the writer prepares, and that each retraction
+	// equals its row. The changes of different rows with one key may then arrive in any order. Only the barriers of the
+	// direct runner give a writer such a consistent input.
+	AssumeUniqueKeys()
+	AssumesUniqueKeys() bool
+}
+
 // A Destination is the external table of a mirror.
 type Destination struct {
 	// Location names the table, as in "table revenue". Server distinguishes tables with the same name, or is "" if the

@@ -12,12 +12,16 @@ import (
 
 // A spillFile is a temporary file of sorted runs. It is never read after a restart, so it is not a stored format.
 type spillFile struct {
+	dir  string
 	file *tempfile.File // nil until the first run
 	ends []int64        // the offset after each run
 	size int64
 }
 
-func spillError(err error) error {
+func (s *spillFile) wrap(err error) error {
+	if s.dir != "" {
+		return fmt.Errorf("buffering the net changes of a commit in %s: %w; free some space there", s.dir, err)
+	}
 	return fmt.Errorf("buffering the net changes of a commit in %s: %w; free some space there, or set TMPDIR to another directory", os.TempDir(), err)
 }
 
@@ -27,9 +31,9 @@ func appendField(dst, field []byte) []byte {
 
 func (s *spillFile) write(sorted []*Change) error {
 	if s.file == nil {
-		f, err := tempfile.Create("changes")
+		f, err := tempfile.CreateIn(s.dir, "changes")
 		if err != nil {
-			return spillError(err)
+			return s.wrap(err)
 		}
 		s.file = f
 	}
@@ -43,7 +47,7 @@ func (s *spillFile) write(sorted []*Change) error {
 		s.size += int64(len(record))
 	}
 	if err := w.Flush(); err != nil {
-		return spillError(err)
+		return s.wrap(err)
 	}
 	s.ends = append(s.ends, s.size)
 	return nil
@@ -54,13 +58,13 @@ func (s *spillFile) readers() (all []func() (*Change, error)) {
 	var start int64
 	for _, end := range s.ends {
 		r := bufio.NewReader(io.NewSectionReader(s.file, start, end-start))
-		all = append(all, func() (*Change, error) { return readChange(r) })
+		all = append(all, func() (*Change, error) { return s.readChange(r) })
 		start = end
 	}
 	return all
 }
 
-func readChange(r *bufio.Reader) (*Change, error) {
+func (s *spillFile) readChange(r *bufio.Reader) (*Change, error) {
 	count, err := binary.ReadVarint(r)
 	if err == io.EOF {
 		return nil, nil
@@ -75,7 +79,7 @@ func readChange(r *bufio.Reader) (*Change, error) {
 		}
 	}
 	if err != nil {
-		return nil, spillError(err)
+		return nil, s.wrap(err)
 	}
 	return c, nil
 }
@@ -95,6 +99,6 @@ func (s *spillFile) close() error {
 		return nil
 	}
 	err := s.file.Close()
-	*s = spillFile{}
+	*s = spillFile{dir: s.dir}
 	return err
 }

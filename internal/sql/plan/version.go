@@ -15,8 +15,10 @@ const (
 	FirstVersion = 1
 	// TablesVersion stores a table of change data capture once, and has the rewrite rules that need no statistics.
 	TablesVersion = 2
-	// LatestVersion is the version of a new job.
-	LatestVersion = TablesVersion
+	// UniqueKeysVersion does not store the rows of a database sink whose key is unique. It needs [Version.HasBarriers].
+	UniqueKeysVersion = 3
+	// LatestVersion is the version of a new job with a state directory.
+	LatestVersion = UniqueKeysVersion
 )
 
 // A Version is the plan version of one script. Finding it may take a connection to Kafka, so that waits until a plan
@@ -26,6 +28,8 @@ type Version struct {
 	Number int
 	// Stored reads the record of the job. It is nil if the pipeline is built without access to the job's state.
 	Stored func() (resolved.Record, error)
+	// HasBarriers is [resolved.StoredJob.HasBarriers].
+	HasBarriers bool
 }
 
 // AtLeast reports whether the script has the features of the given version. A nil Version is the first one.
@@ -42,8 +46,11 @@ func (v *Version) AtLeast(number int) bool {
 func (v *Version) ofStoredJob() int {
 	record, err := v.Stored()
 	syntax.Pos{}.Check(err)
-	if record.IsNew {
+	if record.IsNew && v.HasBarriers {
 		return LatestVersion
+	}
+	if record.IsNew {
+		return TablesVersion
 	}
 	if record.PlanVersion > LatestVersion {
 		syntax.Pos{}.Fail("the job has plan version %d, and this release knows only up to %d; use the release that has run the job", record.PlanVersion, LatestVersion)

@@ -112,6 +112,8 @@ type Output struct {
 	Name string
 	// Omitted has the columns that the connector must not write; see Connector.OmitsColumns. They are NULL in Rows.
 	Omitted []string
+	// HasUniqueKeys is [plan.Result.IsUniqueAtCheckpoints] for the primary key.
+	HasUniqueKeys bool
 }
 
 // Has reports whether the table has an option.

@@ -52,6 +52,7 @@ func (s *Session) ResolveSchemas(p *model.Pipeline, statements []syntax.Statemen
 	s.schemas = schemaChoice{}
 	if job, isKnown := resolved.JobOf(p); isKnown {
 		s.Version.Stored = job.Read
+		s.Version.HasBarriers = job.HasBarriers
 		r.chooseSchemas(job)
 	}
 	r.chooseStorages()

@@ -67,7 +67,9 @@ func (s *Session) Execute(p *model.Pipeline, statement syntax.Statement) {
 		}
 	case *syntax.Insert:
 		t, result := s.addInsertion(p, st)
-		st.Table.Check(t.connector.Write(t.Table, Output{Rows: result.Rows(t.Key), Updating: result.Updating, Name: t.Name + "/write", Omitted: t.omitted}))
+		out := Output{Updating: result.Updating, Name: t.Name + "/write", Omitted: t.omitted, HasUniqueKeys: result.IsUniqueAtCheckpoints(t.Key)}
+		out.Rows = result.Rows(t.Key) // records the plan version, on which the line above may depend
+		st.Table.Check(t.connector.Write(t.Table, out))
 		t.attachSchema(p)
 		writeNetChanges(p)
 		result.DescribeOutput("table "+t.Name, keyWarning(t, result))
@@ -225,7 +227,7 @@ func (s *Session) Insertion(st *syntax.Insert, columns []*expr.Column) (q *plan.
 }
 
 func notNull(e *expr.Expr, column string) *expr.Expr {
-	return expr.New(e.Pos, "not null", e.Type, []*expr.Expr{e}, func(_ *expr.Expr, args []expr.Eval) expr.Eval {
+	return expr.New(e.Pos, plan.NotNullOp, e.Type, []*expr.Expr{e}, func(_ *expr.Expr, args []expr.Eval) expr.Eval {
 		return func(p unsafe.Pointer) value.Value {
 			v := args[0](p)
 			if v.Null {

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/sinkcontract/pending"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
@@ -177,7 +178,7 @@ type Source struct {
 // A Sink holds a sink's prepared output, which is committed once the checkpoint is durable.
 type Sink struct {
 	Name     string
-	Prepared []sink.Committable
+	Prepared []pending.Output
 }
 
 // A File is a file of the checkpoint. Sum is its SHA-256. Tables have none, since each of
@@ -437,8 +438,8 @@ func decodeManifest(b []byte) (*Manifest, error) {
 			return out
 		}),
 		Sinks: mapSlice(e.Sinks, func(s encodedSink) Sink {
-			return Sink{string(s.Name), mapSlice(s.Prepared, func(c encodedPrepared) sink.Committable {
-				return sink.Committable{Shard: sink.Shard{Index: c.Index, Of: c.Of, Resumed: c.Resumed}, Data: c.Data}
+			return Sink{string(s.Name), mapSlice(s.Prepared, func(c encodedPrepared) pending.Output {
+				return pending.Output{Shard: sink.Shard{Index: c.Index, Of: c.Of, Resumed: c.Resumed}, Data: c.Data}
 			})}
 		}),
 		Cells: mapSlice(e.Cells, func(c encodedCell) Cell {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/internal/sinkcontract/pending"
 )
 
 // This file keeps large prepared output out of the manifest, where it would be encoded as base64 and copied several
@@ -19,11 +19,11 @@ const (
 	maxInlineBytes = 64 << 10
 )
 
-func isInline(c *sink.Committable) bool { return len(c.Data) <= maxInlineBytes }
+func isInline(c *pending.Output) bool { return c.Section == nil && len(c.Data) <= maxInlineBytes }
 
 // committables returns the prepared output of all sinks.
-func (m *Manifest) committables() iter.Seq[*sink.Committable] {
-	return func(yield func(*sink.Committable) bool) {
+func (m *Manifest) committables() iter.Seq[*pending.Output] {
+	return func(yield func(*pending.Output) bool) {
 		for _, s := range m.Sinks {
 			for i := range s.Prepared {
 				if !yield(&s.Prepared[i]) {
@@ -43,12 +43,12 @@ func (m *Manifest) needsPreparedFile() bool {
 	return false
 }
 
-func encodePrepared(c sink.Committable) encodedPrepared {
+func encodePrepared(c pending.Output) encodedPrepared {
 	e := encodedPrepared{Index: c.Shard.Index, Of: c.Shard.Of, Resumed: c.Shard.Resumed}
 	if isInline(&c) {
 		e.Data = c.Data
 	} else {
-		e.FileBytes = len(c.Data)
+		e.FileBytes = c.Bytes()
 	}
 	return e
 }
@@ -69,7 +69,11 @@ func (d directory) writePreparedFile(m *Manifest, dir string) error {
 		if isInline(c) {
 			continue
 		}
-		for rest := c.Data; len(rest) > 0; {
+		rest, err := c.Load()
+		if err != nil {
+			return errors.Join(err, f.Close())
+		}
+		for len(rest) > 0 {
 			n := copy(chunk, rest)
 			rest = rest[n:]
 			if _, err := f.Write(chunk[:n]); err != nil {
@@ -96,21 +100,33 @@ func unreadCommittables(sinks []encodedSink) (all []UnreadCommittable) {
 	return all
 }
 
-// readPreparedFile completes the decoded manifest of the checkpoint in dir.
-func (d directory) readPreparedFile(m *Manifest, dir string) error {
+// locatePreparedOutput completes the decoded manifest of the checkpoint in dir. The output stays in the file, because it may
+// not fit in memory, so it can be loaded only while the checkpoint exists.
+func (d directory) locatePreparedOutput(m *Manifest, dir string) error {
 	if len(m.Unread) == 0 {
 		return nil
 	}
-	rest, err := readFile(d.fs, d.join(checkpointsDirName, dir, preparedFileName))
+	path := d.join(checkpointsDirName, dir, preparedFileName)
+	info, err := d.fs.Stat(path)
 	if err != nil {
 		return err
 	}
+	readAt := func(p []byte, offset int64) (int, error) {
+		f, err := d.fs.Open(path)
+		if err != nil {
+			return 0, err
+		}
+		defer f.Close()
+		return f.ReadAt(p, offset)
+	}
+
+	var offset int64
 	for _, c := range m.Unread {
-		if c.bytes > len(rest) {
+		m.Sinks[c.sink].Prepared[c.index].Section = &pending.Section{ReadAt: readAt, Offset: offset, Bytes: c.bytes}
+		offset += int64(c.bytes)
+		if offset > info.Size() {
 			return corruptionError{fmt.Errorf("file %s lacks output of sink %s", preparedFileName, m.Sinks[c.sink].Name)}
 		}
-		m.Sinks[c.sink].Prepared[c.index].Data = rest[:c.bytes:c.bytes]
-		rest = rest[c.bytes:]
 	}
 	m.Unread = nil
 	return nil

@@ -9,16 +9,17 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/sinkcontract/pending"
 	"github.com/millrace/millrace/model/sink"
 )
 
 func largeAndSmallOutput() []Sink {
-	output := func(b byte, n int) sink.Committable {
-		return sink.Committable{Shard: sink.Shard{Of: 1}, Data: bytes.Repeat([]byte{b}, n)}
+	output := func(b byte, n int) pending.Output {
+		return pending.Output{Shard: sink.Shard{Of: 1}, Data: bytes.Repeat([]byte{b}, n)}
 	}
 	return []Sink{
-		{Name: "first", Prepared: []sink.Committable{output('a', 3), output('b', 9*maxInlineBytes)}},
-		{Name: "second", Prepared: []sink.Committable{output('c', maxInlineBytes+1), output('d', 2)}},
+		{Name: "first", Prepared: []pending.Output{output('a', 3), output('b', 9*maxInlineBytes)}},
+		{Name: "second", Prepared: []pending.Output{output('c', maxInlineBytes+1), output('d', 2)}},
 	}
 }
 
@@ -37,6 +38,18 @@ func commitAndCrash(t *testing.T, fs *vfs.MemFS, sinks []Sink) *vfs.MemFS {
 	return synced
 }
 
+func withLoadedOutput(t *testing.T, m *Manifest) *Manifest {
+	t.Helper()
+	for c := range m.committables() {
+		data, err := c.Load()
+		if err != nil {
+			t.Fatal(err)
+		}
+		*c = pending.Output{Shard: c.Shard, Data: data}
+	}
+	return m
+}
+
 func TestLargeOutputIsOutsideTheManifest(t *testing.T) {
 	fs := commitAndCrash(t, vfs.NewCrashableMem(), largeAndSmallOutput())
 	if manifest, err := readFile(fs, pathOf(1, manifestFileName)); err != nil || len(manifest) > maxInlineBytes {
@@ -52,7 +65,7 @@ func TestLargeOutputIsOutsideTheManifest(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, fs := range map[string]vfs.FS{"original": fs, "copy": copied} {
-		m := mustOpen(t, fs).Recovered()
+		m := withLoadedOutput(t, mustOpen(t, fs).Recovered())
 		if m.Format != preparedFileFormat || !reflect.DeepEqual(m.Sinks, largeAndSmallOutput()) {
 			t.Errorf("the %s has format %d, or other output", name, m.Format)
 		}
@@ -89,7 +102,7 @@ func TestStoredOutputOpens(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got []string
-	for c := range found.Manifest.committables() {
+	for c := range withLoadedOutput(t, found.Manifest).committables() {
 		got = append(got, string(c.Data))
 	}
 	if want := []string{"ab", "x", "cde"}; !reflect.DeepEqual(got, want) {

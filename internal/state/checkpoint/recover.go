@@ -1,8 +1,11 @@
 package checkpoint
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"regexp"
@@ -182,7 +185,7 @@ func (d directory) verifyCheckpoint(s *storedCheckpoint) error {
 			return err
 		}
 	}
-	if err := d.readPreparedFile(m, s.dir); err != nil {
+	if err := d.locatePreparedOutput(m, s.dir); err != nil {
 		return err
 	}
 	s.manifest, s.manifestChecksum = m, storedChecksum(b)
@@ -208,14 +211,25 @@ func (d directory) checkFile(f File, names ...string) error {
 	if f.Sum == "" {
 		return nil
 	}
-	b, err := readFile(d.fs, path)
+	sum, err := d.checksumOfFile(path)
 	if err != nil {
 		return err
 	}
-	if checksumOf(b) != f.Sum {
+	if sum != f.Sum {
 		return corruptionError{fmt.Errorf("file %s is corrupt: checksum mismatch", f.Name)}
 	}
 	return nil
+}
+
+// checksumOfFile is checksumOf for a file that may not fit in memory.
+func (d directory) checksumOfFile(path string) (string, error) {
+	f, err := d.fs.Open(path)
+	if err != nil {
+		return "", err
+	}
+	hash := sha256.New()
+	_, err = io.Copy(hash, f)
+	return hex.EncodeToString(hash.Sum(nil)), errors.Join(err, f.Close())
 }
 
 // listFiles lists the files of a checkpoint that is being written.
@@ -234,11 +248,11 @@ func (d directory) listFiles(dir string) ([]File, error) {
 		}
 		f := File{Name: n, Size: info.Size()}
 		if !isImmutableFile(n) {
-			b, err := readFile(d.fs, path)
+			sum, err := d.checksumOfFile(path)
 			if err != nil {
 				return nil, err
 			}
-			f.Sum = checksumOf(b)
+			f.Sum = sum
 		}
 		files = append(files, f)
 	}

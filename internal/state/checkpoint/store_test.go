@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/sinkcontract/pending"
 	_ "github.com/millrace/millrace/internal/testutil/ballast" // reduces GC frequency
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
@@ -121,7 +122,7 @@ func fullManifest() *Manifest {
 			{"read", []source.Split{{ID: "a.log", Position: []byte{0, 255}, Size: 9}, {ID: "b\xff.log"}}, nil, 0, nil, time.Time{}},
 			{"empty", []source.Split{}, nil, 0, nil, time.Time{}},
 		},
-		Sinks: []Sink{{"write", []sink.Committable{
+		Sinks: []Sink{{"write", []pending.Output{
 			{Shard: sink.Shard{Index: 1, Of: 2, Resumed: true}, Data: []byte("tmp-1")},
 			{Shard: sink.Shard{Of: 2}, Data: []byte{}},
 			{Shard: sink.Shard{Of: 2}},

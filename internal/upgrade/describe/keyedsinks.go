@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 )
@@ -29,7 +30,7 @@ func (in *Input) describeDestination() {
 			return
 		}
 		tap.Destination = engine.SharedKeys
-		if in.ExpectsUniqueKeys() {
+		if in.ExpectsUniqueKeys() && !sharesKeysBetweenBarriers(in.Node) {
 			tap.Destination = engine.UniqueKeys
 		}
 	}
@@ -45,6 +46,12 @@ func (in *Input) mirrorsChangesOf(tap *engine.Tap) bool {
 // hasKeyedLedger reports whether the input's ledger follows the keys of its destination.
 func (in *Input) hasKeyedLedger() bool {
 	return slices.ContainsFunc(in.Taps, func(tap *engine.Tap) bool { return tap.Destination != engine.CountsRows })
+}
+
+// sharesKeysBetweenBarriers reports whether the last change that reaches n may not have the row of its key.
+func sharesKeysBetweenBarriers(n *model.Node) bool {
+	s, ok := sinkOf(n).(mirror.UniqueKeySink)
+	return ok && s.AssumesUniqueKeys()
 }
 
 func takesUpserts(n *model.Node) bool {

@@ -15,8 +15,11 @@ type File struct {
 }
 
 // Create creates a file in the system's temporary directory. The purpose is part of its name.
-func Create(purpose string) (*File, error) {
-	f, err := os.CreateTemp("", "millrace-"+purpose+"-")
+func Create(purpose string) (*File, error) { return CreateIn("", purpose) }
+
+// CreateIn is like Create, but uses the given directory unless that is "".
+func CreateIn(dir, purpose string) (*File, error) {
+	f, err := os.CreateTemp(dir, "millrace-"+purpose+"-")
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
@@ -115,7 +116,7 @@ func write(t *script.Table, out script.Output) error {
 			}
 		}
 		return model.KVOf(kv.Key, cells)
-	}, model.Name(out.Name+"/records"))
+	}, model.Name(out.Name+"/records"), func(d *model.Definition) { d.Traits.OneRow = out.HasUniqueKeys })
 	driverName := t.Required("driver")
 	db := open(t)
 	ctx := service.LogContext(out.Rows.Pipeline())
@@ -151,7 +152,11 @@ func write(t *script.Table, out script.Output) error {
 	name := service.StorageName(t)
 	switch {
 	case out.Updating:
-		transforms.Write(transforms.Changes(rows, model.Name(out.Name+"/changes")), target.MirrorSink(db, name), model.Name(out.Name))
+		s := target.MirrorSink(db, name)
+		if out.HasUniqueKeys {
+			s.(mirror.UniqueKeySink).AssumeUniqueKeys()
+		}
+		transforms.Write(transforms.Changes(rows, model.Name(out.Name+"/changes")), s, model.Name(out.Name))
 	case t.Key != nil && isAggregated(out.Rows.Collection()):
 		transforms.Write(rows, target.UniqueSink(db, name), model.Name(out.Name))
 	default: // a later row of a stream is meant to replace the row with its key

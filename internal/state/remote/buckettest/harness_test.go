@@ -19,10 +19,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"gocloud.dev/blob/memblob"
 
+	"github.com/millrace/millrace/internal/sinkcontract/pending"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/remote"
 	_ "github.com/millrace/millrace/internal/testutil/ballast" // reduces GC frequency
-	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/objectstore/blobs"
 )
@@ -157,7 +157,7 @@ func (m *machine) checkpoint(savepoint string, changes map[string]string) uint64
 	id := m.store.NextID()
 	must(m.t, m.store.Commit(&checkpoint.Manifest{
 		ID: id, Savepoint: savepoint, Created: epoch.Add(time.Duration(id) * time.Second),
-		Sinks: []checkpoint.Sink{{Name: "out", Prepared: []sink.Committable{{Data: fmt.Append(nil, id)}}}},
+		Sinks: []checkpoint.Sink{{Name: "out", Prepared: []pending.Output{{Data: fmt.Append(nil, id)}}}},
 	}))
 	m.saved[id] = maps.Clone(m.now)
 	return id

@@ -87,9 +87,16 @@ func (c *CommitTracker) recordCommitProgress(name string) {
 	c.updateSinkReport(name, func(s *runners.CommitReport) { s.Progressed = c.host.Now() })
 }
 
+func (c *CommitTracker) recordCommitEnd(name string) {
+	c.updateSinkReport(name, func(s *runners.CommitReport) {
+		s.Committing = time.Time{}
+		s.Progressed = time.Time{}
+	})
+}
+
 func (c *CommitTracker) recordCommitResult(name string, err error) {
 	c.updateSinkReport(name, func(s *runners.CommitReport) {
-		if s.Committing, s.Progressed = (time.Time{}), (time.Time{}); err == nil || errors.As(err, new(*sink.MissingOutputError)) {
+		if err == nil || errors.As(err, new(*sink.MissingOutputError)) {
 			s.Committed, s.Complete = c.host.Now(), c.watermarks[name]
 		}
 	})

@@ -271,7 +271,10 @@ func (d *directorySaver) Shutdown(cause error) {
 	close(d.requestsClosed)
 }
 
-func (d *directorySaver) Close() error { return errors.Join(d.inboxes.close(), d.spill.close()) }
+func (d *directorySaver) Close() error {
+	d.spilledOutput.Reset()
+	return errors.Join(d.inboxes.close(), d.spill.close())
+}
 
 func (d *directorySaver) Query(read func() error) error { return d.spill.query(read) }
 

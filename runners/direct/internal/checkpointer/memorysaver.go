@@ -13,6 +13,8 @@ import (
 	"github.com/millrace/millrace/internal/runner/env"
 	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
+	"github.com/millrace/millrace/internal/sinkcontract/pending"
+	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -110,19 +112,35 @@ func (u *memorySaver) Settle(err error, left []engine.PreparedOutput) error {
 	if u.Host.Dead() {
 		return err
 	}
-	sinks := u.sinks()
-	for i, n := range sinks {
-		failed := u.runFinalSinkCall(commitTimeout, func(ctx context.Context) error {
-			return n.Spec.(engine.SinkSpec).Commit(ctx, sortByShard(u.notCheckpointed[n]))
-		})
-		if failed != nil {
-			return u.abort(fmt.Errorf("%v: %s: committing: %w", n.Site, n.Name, failed), sinks[i+1:])
-		}
+	if failed := u.commitSinks(); failed != nil {
+		return failed
 	}
 	for _, s := range u.Plan.Stages {
 		u.acknowledge(context.WithoutCancel(u.Context), s.Head, u.splitsToAcknowledge[s.Head])
 	}
 	return err
+}
+
+// commitSinks commits every sink, also without output. After a failure, it aborts the remaining ones.
+func (u *memorySaver) commitSinks() error {
+	output := map[*model.Node][]pending.Output{}
+	for _, n := range u.sinks() {
+		output[n] = u.committablesFor(n)
+	}
+	call := func(n *model.Node, f func(context.Context) error) error {
+		return u.runFinalSinkCall(n, commitTimeout, f)
+	}
+	noQuarantine := func(*model.Node) rejection.Quarantine { return rejection.Quarantine{} }
+
+	remaining := u.sinks()
+	for _, g := range u.groupsOf(output, call) {
+		remaining = slices.DeleteFunc(remaining, func(n *model.Node) bool { return slices.Contains(g.Sinks, n) })
+		n := g.withOutput[0]
+		if err := call(n, func(ctx context.Context) error { return g.commit(ctx, "", noQuarantine) }); err != nil {
+			return u.abort(fmt.Errorf("%v: %s: committing: %w", n.Site, n.Name, err), remaining)
+		}
+	}
+	return nil
 }
 
 func (*memorySaver) Ask(context.Context, control.Request) (control.Response, error) {

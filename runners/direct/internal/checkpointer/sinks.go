@@ -6,15 +6,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/commit"
+	"github.com/millrace/millrace/internal/sinkcontract/linked"
+	"github.com/millrace/millrace/internal/sinkcontract/pending"
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/state/checkpoint"
-	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
@@ -29,12 +30,15 @@ type pendingOutputs struct {
 	Attempt
 	jobState *JobState
 	// notCheckpointed is output that is in no durable checkpoint. It is aborted if the job ends.
-	notCheckpointed map[*model.Node][]sink.Committable
+	notCheckpointed map[*model.Node][]pending.Output
 	// pendingCommit is output in a checkpoint that is or may be durable. It is committed with the next checkpoint or
 	// on restore, and never aborted.
-	pendingCommit map[*model.Node][]sink.Committable
+	pendingCommit map[*model.Node][]pending.Output
 	commitFailed  map[*model.Node]bool           // sinks whose pending commit has failed
 	endedSplits   map[*model.Node][]source.Split // finished splits that are not yet acknowledged to their sources
+
+	// spilledOutput holds the output beyond maxResidentOutputBytes.
+	spilledOutput pending.SpillFile
 
 	inboxes inboxLogs
 }
@@ -42,7 +46,7 @@ type pendingOutputs struct {
 func newPendingOutputs(h *JobState, a Attempt) pendingOutputs {
 	return pendingOutputs{
 		Config: h.Config, Attempt: a, jobState: h,
-		notCheckpointed: map[*model.Node][]sink.Committable{}, pendingCommit: map[*model.Node][]sink.Committable{},
+		notCheckpointed: map[*model.Node][]pending.Output{}, pendingCommit: map[*model.Node][]pending.Output{},
 		commitFailed: map[*model.Node]bool{}, endedSplits: map[*model.Node][]source.Split{},
 	}
 }
@@ -62,17 +66,53 @@ func (o *pendingOutputs) collectPreparedOutput(x *scheduler.PendingCheckpoint) {
 
 func (o *pendingOutputs) addPreparedOutput(list []engine.PreparedOutput) {
 	for _, p := range list {
-		o.notCheckpointed[p.Node] = append(o.notCheckpointed[p.Node], p.Committable)
+		o.notCheckpointed[p.Node] = append(o.notCheckpointed[p.Node], pending.InMemory(p.Committable))
 	}
+	o.spillOutput()
+}
+
+// maxResidentOutputBytes is the prepared output of a sink that stays in memory. A sink prepares many times for one commit
+// while checkpoints are postponed, as during a snapshot.
+const maxResidentOutputBytes = 8 << 20
+
+// tempDir returns the directory for temporary files, or "" if the job has none on a disk.
+func (c Config) tempDir() string {
+	if c.FS != nil && c.FS != vfs.Default {
+		return ""
+	}
+	return c.Dir
+}
+
+// spillOutput moves large output to a file, if its sink can read it in parts.
+func (o *pendingOutputs) spillOutput() {
+	for n, list := range o.notCheckpointed {
+		if o.tempDir() == "" || linked.Of(n) == nil || residentBytes(o.committablesFor(n)) <= maxResidentOutputBytes {
+			continue
+		}
+		for i := range list {
+			if list[i].Section != nil {
+				continue
+			}
+			if err := o.spilledOutput.Move(&list[i], o.tempDir()); err != nil {
+				o.Log.Warn("cannot move uncommitted output to the state directory, so it stays in memory", "sink", n.Name, "error", err)
+				return
+			}
+		}
+	}
+}
+
+func residentBytes(list []pending.Output) (total int) {
+	for _, o := range list {
+		total += len(o.Data)
+	}
+	return total
 }
 
 // reportPreparedBytes tells the scheduler how much memory the pending output takes.
 func (o *pendingOutputs) reportPreparedBytes() {
 	total := 0
 	for _, n := range o.sinks() {
-		for _, c := range o.committablesFor(n) {
-			total += len(c.Data)
-		}
+		total += residentBytes(o.committablesFor(n))
 	}
 	o.Steps.SetPreparedOutputBytes(int64(total))
 }
@@ -86,13 +126,13 @@ func (o *pendingOutputs) markPendingCommit() {
 }
 
 // committablesFor returns the prepared output that sink n will commit with the next checkpoint.
-func (o *pendingOutputs) committablesFor(n *model.Node) []sink.Committable {
+func (o *pendingOutputs) committablesFor(n *model.Node) []pending.Output {
 	return sortByShard(slices.Concat(o.pendingCommit[n], o.notCheckpointed[n]))
 }
 
 // sortByShard sorts by shard, keeping chronological order within each shard.
-func sortByShard(list []sink.Committable) []sink.Committable {
-	slices.SortStableFunc(list, func(a, b sink.Committable) int { return a.Shard.Index - b.Shard.Index })
+func sortByShard(list []pending.Output) []pending.Output {
+	slices.SortStableFunc(list, func(a, b pending.Output) int { return a.Shard.Index - b.Shard.Index })
 	return list
 }
 
@@ -121,8 +161,15 @@ func (o *pendingOutputs) abort(err error, sinks []*model.Node) error {
 		return err
 	}
 	for _, n := range sinks {
-		failed := o.runFinalSinkCall(commitGracePeriod, func(ctx context.Context) error {
-			return n.Spec.(engine.SinkSpec).Abort(ctx, sortByShard(o.notCheckpointed[n]))
+		if linked.Of(n) != nil { // it needs no Abort, and its output may not fit in memory
+			continue
+		}
+		failed := o.runFinalSinkCall(n, commitGracePeriod, func(ctx context.Context) error {
+			prepared, err := pending.LoadAll(sortByShard(o.notCheckpointed[n]))
+			if err != nil {
+				return err
+			}
+			return n.Spec.(engine.SinkSpec).Abort(ctx, prepared)
 		})
 		if failed != nil {
 			err = JoinShutdownError(err, fmt.Errorf("%v: %s: removing uncommitted output: %w", n.Site, n.Name, failed))
@@ -133,38 +180,48 @@ func (o *pendingOutputs) abort(err error, sinks []*model.Node) error {
 
 // commitSinks commits the output that the sinks prepared for m.
 func (d *directorySaver) commitSinks(ctx context.Context, m *checkpoint.Manifest) error {
-	return d.rejected.CommitAll(len(m.Sinks), func(i int, scope rejection.Scope) error {
-		s := m.Sinks[i]
-		n := d.sinkNamed(s.Name)
+	groups := d.groupsIn(ctx, m)
+	return d.rejected.CommitAll(len(groups), func(i int, scope rejection.Scope) error {
+		n := groups[i].withOutput[0]
 		var lost func() string
 		if !d.commitFailed[n] && !d.AllowDropped {
 			lost = func() string { return d.deletedOutputMessage(m) }
 		}
-		err := d.commitSink(rejection.WithQuarantine(ctx, d.rejected.Of(m.ID, n, scope)), m, n, s.Prepared, false, lost)
+		err := d.commitGroup(ctx, m, groups[i], scope, false, lost)
 		if err == nil {
-			delete(d.pendingCommit, n)
-			delete(d.commitFailed, n)
+			d.releaseCommitted(groups[i])
 			return nil
 		}
 		d.commitFailed[n] = true
 		if IsPermanent(err) {
-			err = errors.Join(err, d.store.RecordLostSinkOutput(m.ID, s.Name))
+			err = errors.Join(err, d.store.RecordLostSinkOutput(m.ID, n.Name))
 		}
 		return fmt.Errorf("%v: %s: committing: %w", n.Site, n.Name, err)
 	})
 }
 
-// commitSink commits the output that sink n prepared for m. If the lost argument is nil, this commit may be a retry, so
+// releaseCommitted discards the output that a group has committed.
+func (o *pendingOutputs) releaseCommitted(g sinkGroup) {
+	for _, n := range g.withOutput {
+		delete(o.pendingCommit, n)
+		delete(o.commitFailed, n)
+	}
+	if len(o.pendingCommit) == 0 && len(o.notCheckpointed) == 0 {
+		o.spilledOutput.Reset()
+	}
+}
+
+// commitGroup commits the output that group g prepared for m. If the lost argument is nil, this commit may be a retry, so
 // missing output is assumed to be already committed and consumed. Otherwise missing output is an error, and lost()
 // supplies the explanation. The relocated flag means that the output was prepared for another location, where this sink
 // cannot find it.
-func (d *directorySaver) commitSink(ctx context.Context, m *checkpoint.Manifest, n *model.Node, prepared []sink.Committable, relocated bool, lost func() string) error {
-	d.jobState.Commits.recordCommitStart(n.Name)
-	ctx = stalls.WithProgress(ctx, func() { d.jobState.Commits.recordCommitProgress(n.Name) })
-	err := d.commitWithTimeout(ctx, n.Name, func(ctx context.Context) error {
-		return engine.CallWithRecover(func() error { return n.Spec.(engine.SinkSpec).Commit(ctx, prepared) })
-	})
-	d.jobState.Commits.recordCommitResult(n.Name, err)
+func (d *directorySaver) commitGroup(ctx context.Context, m *checkpoint.Manifest, g sinkGroup, scope rejection.Scope, relocated bool, lost func() string) error {
+	n := g.withOutput[0]
+	quarantineOf := func(n *model.Node) rejection.Quarantine { return d.rejected.Of(m.ID, n, scope) }
+	err := d.caller(ctx)(n, func(ctx context.Context) error { return g.commit(ctx, d.tempDir(), quarantineOf) })
+	for _, member := range g.withOutput {
+		d.jobState.Commits.recordCommitResult(member.Name, err)
+	}
 	switch outcome, missing := commit.Classify(err, commit.Attempt{First: lost != nil, AllowLoss: d.AllowDropped, Relocated: relocated}); outcome {
 	case commit.OutputLost:
 		if commit.MayFindOutputLater(err) {
@@ -203,12 +260,9 @@ func (d *directorySaver) rollbackAdvice(m *checkpoint.Manifest, caveat string) s
 // recommitSinks commits the output that the sinks prepared for the restored checkpoint.
 func (d *directorySaver) recommitSinks() error {
 	from := d.restorePlan.From
-	return d.rejected.CommitAll(len(from.Sinks), func(i int, scope rejection.Scope) error {
-		s := from.Sinks[i]
-		n := d.sinkNamed(s.Name)
-		if n == nil { // the pipeline no longer has the sink, and AllowDropped is set
-			return nil
-		}
+	groups := d.groupsIn(d.Context, from)
+	return d.rejected.CommitAll(len(groups), func(i int, scope rejection.Scope) error {
+		n := groups[i].withOutput[0]
 		var lost func() string
 		relocated := false
 		switch previous := d.restorePlan.PreviousDestination(n); {
@@ -221,8 +275,7 @@ func (d *directorySaver) recommitSinks() error {
 		case slices.Contains(d.store.SinksWithLostOutput(), n.Name):
 			lost = func() string { return d.deletedOutputMessage(from) }
 		}
-		ctx := rejection.WithQuarantine(d.Context, d.rejected.Of(from.ID, n, scope))
-		if err := d.commitSink(ctx, from, n, s.Prepared, relocated, lost); err != nil {
+		if err := d.commitGroup(d.Context, from, groups[i], scope, relocated, lost); err != nil {
 			return fmt.Errorf("%v: %s: committing the output prepared for checkpoint %d: %w", n.Site, n.Name, from.ID, err)
 		}
 		return nil
@@ -258,91 +311,4 @@ func (d *directorySaver) removeUncommittedOutput() error {
 		}
 	}
 	return nil
-}
-
-// Sink commits have timeouts, because a hung sink would block the next checkpoint and the end of the job.
-
-// commitGracePeriod is how long sinks may keep committing after the job has failed or was cancelled.
-const commitGracePeriod = 10 * time.Second
-
-// commitTimeout limits a sink's commit in a job without checkpoints.
-const commitTimeout = 10 * time.Minute
-
-// commitContext returns the context for the commits after a durable checkpoint. It is cancelled commitGracePeriod after
-// the job fails or is cancelled, so that sinks can finish.
-func (d *directorySaver) commitContext() (context.Context, context.CancelFunc) {
-	ctx := context.WithoutCancel(d.Context)
-	if d.Host.Driver != nil {
-		return ctx, func() {}
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(d.Context, func() {
-		grace := time.NewTimer(commitGracePeriod)
-		defer grace.Stop()
-		select {
-		case <-grace.C:
-			cancel(fmt.Errorf("the sink commit did not finish within %v after the job ended; the job ended with: %w", commitGracePeriod, context.Cause(d.Context)))
-		case <-ctx.Done():
-		}
-	})
-	return ctx, func() {
-		stop()
-		cancel(nil)
-	}
-}
-
-// commitWithTimeout calls commit with the checkpoint timeout, and logs warnings while it is slow.
-func (d *directorySaver) commitWithTimeout(ctx context.Context, sink string, commit func(context.Context) error) error {
-	if d.Host.Driver != nil {
-		return commit(ctx)
-	}
-	done, warned := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(warned)
-		d.warnWhileCommitIsSlow(done, sink)
-	}()
-	err := callWithTimeout(ctx, d.Timeout, " (-checkpoint-timeout, or millrace.Options.CheckpointTimeout)", commit)
-	close(done)
-	<-warned
-	return err
-}
-
-// runFinalSinkCall calls f, which commits or aborts a sink at the end of the job, with the given timeout.
-func (o *pendingOutputs) runFinalSinkCall(limit time.Duration, f func(context.Context) error) error {
-	guarded := func(ctx context.Context) error { return engine.CallWithRecover(func() error { return f(ctx) }) }
-	ctx := context.WithoutCancel(o.Context)
-	if o.Host.Driver != nil {
-		return guarded(ctx)
-	}
-	return callWithTimeout(ctx, limit, "", guarded)
-}
-
-// callWithTimeout calls f with a timeout. The option argument names the setting that controls the timeout, and is
-// appended to the error message.
-func callWithTimeout(ctx context.Context, limit time.Duration, option string, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v%s", limit, option))
-	defer cancel()
-	err := f(ctx)
-	if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) {
-		err = fmt.Errorf("%w: %w", cause, err)
-	}
-	return err
-}
-
-// warnWhileCommitIsSlow logs warnings about a slow commit until done is closed.
-func (d *directorySaver) warnWhileCommitIsSlow(done <-chan struct{}, sink string) {
-	start, pause := time.Now(), slowCheckpointThreshold
-	long := time.NewTimer(pause)
-	defer long.Stop()
-	for {
-		select {
-		case <-done:
-			return
-		case <-long.C:
-			d.Log.Warn("a sink's commit is slow", "sink", sink, "age", time.Since(start).Round(time.Millisecond), "time-out", d.Timeout,
-				"to do", "check that the system it writes to responds and keeps up; no other checkpoint starts meanwhile")
-			pause *= 2
-			long.Reset(pause)
-		}
-	}
 }

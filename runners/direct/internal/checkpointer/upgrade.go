@@ -102,7 +102,7 @@ var ErrPrecautionFailed = errors.New("a precautionary rebuild has failed")
 // upgradeTables rebuilds stale state and corrects stale sinks.
 func (d *directorySaver) upgradeTables() error {
 	start := d.Host.Now()
-	d.postponesUpgrade = !d.IsOffline && !d.restorePlan.From.Draining && d.needsSnapshot()
+	d.postponesUpgrade = !d.IsOffline && !d.restorePlan.From.Draining && (d.needsSnapshot() || d.correctsLinkedSinks())
 	err := d.records.Upgrade(upgradeSaver{d})
 	d.unloadedTasks = nil
 	d.reportRebuild(nil)
@@ -120,7 +120,7 @@ func (d *directorySaver) upgradeTables() error {
 	d.beginLoad()
 	d.jobState.upgraded = d.jobState.upgraded || !d.postponesUpgrade
 	if d.load.endsAttempt || d.postponesUpgrade && !d.followsLoad {
-		d.Log.Info("a table or a column is new; the sinks keep their rows until the job has read it")
+		d.Log.Info("the sinks keep their rows until the job has read each table or column that is new")
 		return nil
 	}
 	if u := d.upgrade; len(u.Rebuilt)+len(u.Corrected) > 0 {

@@ -1,6 +1,6 @@
 package scheduler
 
-// A memoryPool is the memory budget of all tasks that can spill. Uncommitted output cannot spill, so state makes room for it.
+// A memoryPool is the memory budget of all tasks that can spill. State makes room for the uncommitted output in memory.
 type memoryPool struct {
 	budgetBytes, residentBytes, peakResidentBytes int64
 	// The encoded size of the output in the writers of sinks, and of that which they have prepared.
@@ -12,6 +12,8 @@ const (
 	outputOverheadFactor = 3
 	// freeOutputBytes exempts the committables that only name files or transactions.
 	freeOutputBytes = 1 << 20
+	// maxBufferedOutputBytes is the output in the writers of a task at which it needs a checkpoint. Prepared output can spill.
+	maxBufferedOutputBytes = 16 << 20
 	// minStateShare is the part of the budget that state always keeps. With less, a task would spill after each batch.
 	minStateShare = 0.25
 )

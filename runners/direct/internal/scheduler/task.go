@@ -161,7 +161,8 @@ func (t *task) step(o stepInput) (r stepResult) {
 	r.skippedRead = t.splits != nil && !o.readSource && o.barrierToInject == 0
 	r.outOfWork = t.splits == nil || r.resumeAfter > 0 || r.needsSplits || r.skippedRead
 	r.asyncCallsAtCapacity, r.alignmentBufferLen, r.overMemoryBudget = t.AsyncCapacity() == 0, t.AlignmentBufferLen(), t.canSpill() && t.Store().OverBudget()
-	r.watermarkAdvancePaused, r.needsCheckpoint = t.Paused(), (t.canSpill() && t.Store().NeedsCheckpointToEvict() || t.TapsAreFull()) && !r.done
+	r.watermarkAdvancePaused = t.Paused()
+	r.needsCheckpoint = !r.done && t.needsCheckpoint()
 	return r
 }
 
@@ -351,6 +352,12 @@ func (t *task) saveStateIncrement(cells int) (saved bool, err error) {
 
 // canSpill reports whether some of the task's state may be spilled to disk.
 func (t *task) canSpill() bool { return t.spillConfig != nil && t.Store().IsSpillable() }
+
+// needsCheckpoint reports whether the task holds too much that only a checkpoint can move to the disk.
+func (t *task) needsCheckpoint() bool {
+	outputIsFull := t.spillConfig != nil && t.BufferedOutputBytes() > maxBufferedOutputBytes
+	return outputIsFull || t.canSpill() && t.Store().NeedsCheckpointToEvict() || t.TapsAreFull()
+}
 
 // stepMeasurements holds the measurements of a scheduling step.
 type stepMeasurements struct {

@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-func TestOnlyBuiltInFunctionsHaveANetting(t *testing.T) {
+func TestOnlyBuiltInFunctionsAreRegistered(t *testing.T) {
 	type row struct{ ID int }
 	a, b := Upsert[row]("a", "id"), Upsert[row]("b", "id")
 	runtime.GC()
-	if x, y := nettingOf(a).upserter, nettingOf(b).upserter; x == nil || y == nil || x == y {
+	if x, y := builtinOf(a).upserter, builtinOf(b).upserter; x == nil || y == nil || x == y {
 		t.Errorf("got the upserters %p and %p, want one for each function", x, y)
 	}
 	for i, own := range []Apply[row]{
@@ -19,8 +19,8 @@ func TestOnlyBuiltInFunctionsHaveANetting(t *testing.T) {
 		func(context.Context, *sql.Tx, []row) error { return nil },
 		func(ctx context.Context, tx *sql.Tx, rows []row) error { return a(ctx, tx, rows) },
 	} {
-		if nettingOf(own).upserter != nil {
-			t.Errorf("function %d has a netting", i)
+		if builtinOf(own).upserter != nil {
+			t.Errorf("function %d is registered", i)
 		}
 	}
 }

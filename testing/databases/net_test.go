@@ -1,0 +1,232 @@
+package databases_test
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
+	"github.com/millrace/millrace/internal/sinkcontract/onerelease"
+	"github.com/millrace/millrace/internal/sinkcontract/rejection"
+	"github.com/millrace/millrace/internal/testutil/rowstore"
+	"github.com/millrace/millrace/io/sqlio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
+)
+
+// watchWrites returns a function that returns the sorted writes to the table codes since its last call, as in "D1 I2 U3".
+func watchWrites(t *testing.T, db testDatabase) (take func() string) {
+	db.exec(t, "CREATE TABLE writes (what varchar(20))")
+	for event, row := range map[string]string{"INSERT": "NEW", "UPDATE": "NEW", "DELETE": "OLD"} {
+		trigger := fmt.Sprintf("CREATE TRIGGER on_%s AFTER %[1]s ON codes FOR EACH ROW ", event)
+		record := fmt.Sprintf("INSERT INTO writes SELECT concat('%.1s', %s.id)", event, row)
+		if db.driver == "mysql" && event == "UPDATE" { // the server may fire the trigger for a row that it does not write
+			record += " FROM dual WHERE OLD.code <> NEW.code"
+		}
+		function := fmt.Sprintf("CREATE FUNCTION on_%s() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN %s; RETURN NULL; END $$; ", event, record)
+		db.exec(t, db.pick(trigger+"BEGIN "+record+"; END", function+trigger+"EXECUTE FUNCTION on_"+event+"()", trigger+record))
+	}
+	return func() string {
+		writes, err := texts(db.DB, "SELECT what FROM writes")
+		check(t, err)
+		db.exec(t, "DELETE FROM writes")
+		slices.Sort(writes)
+		return strings.Join(writes, " ")
+	}
+}
+
+// difference returns the writes that turn one table into another, in the form of watchWrites. A code of 0 is no row.
+func difference(before, after map[int]int) string {
+	var writes []string
+	for id, code := range after {
+		switch {
+		case before[id] == code:
+		case before[id] == 0:
+			writes = append(writes, fmt.Sprint("I", id))
+		case code == 0:
+			writes = append(writes, fmt.Sprint("D", id))
+		default:
+			writes = append(writes, fmt.Sprint("U", id))
+		}
+	}
+	slices.Sort(writes)
+	return strings.Join(writes, " ")
+}
+
+func wantTransition(t *testing.T, db testDatabase, writes string, before, after map[int]int) {
+	t.Helper()
+	if want := difference(before, after); writes != want {
+		t.Fatalf("from %v to %v: the writes are %q, want %q", before, after, writes, want)
+	}
+	var rows []string
+	for _, id := range slices.Sorted(maps.Keys(after)) {
+		if after[id] != 0 {
+			rows = append(rows, fmt.Sprintf("%d%d", id, after[id]))
+		}
+	}
+	wantCodes(t, db.DB, strings.Join(rows, " "))
+}
+
+func TestACommitOfSeveralBatchesWritesOnlyItsNetDifference(t *testing.T) {
+	everyUniqueSink(t, func(t *testing.T, db testDatabase, s sink.Sink[lockerChange]) {
+		takeWrites := watchWrites(t, db)
+		rng := rand.New(rand.NewPCG(1, 1))
+		codes := map[int]int{}
+		for range 30 {
+			before := maps.Clone(codes)
+			var batches []sink.Committable
+			for range 3 {
+				var changes []lockerChange
+				for len(changes) < 6 {
+					id := 1 + rng.IntN(6)
+					code := []int{0, 10*id + 1, 10*id + 2}[rng.IntN(3)]
+					if code != codes[id] {
+						changes = append(changes, recode(id, codes[id], code))
+						codes[id] = code
+					}
+				}
+				batches = append(batches, prepareRows(t, s, changes...)...)
+			}
+			check(t, s.Commit(t.Context(), batches))
+			wantTransition(t, db, takeWrites(), before, codes)
+		}
+	})
+}
+
+// Each version of a row is inserted and retracted by one task, as in a join. The tasks' outputs arrive one after another.
+func TestChangesOfAUniqueKeyMayArriveInAnyOrder(t *testing.T) {
+	db := newDatabase(t, "sqlite")
+	db.exec(t, "CREATE TABLE codes (id int PRIMARY KEY, code int)")
+	takeWrites := watchWrites(t, db)
+	s := codesTarget("codes").MirrorSink(db.DB, "codes")
+	s.(mirror.UniqueKeySink).AssumeUniqueKeys()
+	shard := sink.Shard{Of: 1, Owner: "0123456789abcdef"}
+	_, err := s.Open(t.Context(), shard)
+	wantError(t, err, "planned for the direct runner")
+	w, err := s.Open(onerelease.Declare(t.Context()), shard)
+	check(t, err)
+
+	rng := rand.New(rand.NewPCG(1, 1))
+	codes := map[int]int{}
+	taskOf := map[int]int{}
+	for range 300 {
+		before := maps.Clone(codes)
+		outputs := make([][]lockerChange, 3)
+		for range 6 {
+			id := rng.IntN(3)
+			if codes[id] != 0 {
+				outputs[taskOf[id]] = append(outputs[taskOf[id]], recode(id, codes[id], 0))
+			}
+			codes[id] = rng.IntN(3)
+			taskOf[id] = rng.IntN(len(outputs))
+			if codes[id] != 0 {
+				outputs[taskOf[id]] = append(outputs[taskOf[id]], recode(id, 0, codes[id]))
+			}
+		}
+		for _, c := range slices.Concat(outputs...) {
+			check(t, w.Write(t.Context(), &c, new(model.Meta)))
+		}
+		data, err := w.Prepare(t.Context())
+		check(t, err)
+		if data != nil {
+			check(t, s.Commit(t.Context(), []sink.Committable{{Data: data}}))
+		}
+		wantTransition(t, db, takeWrites(), before, codes)
+	}
+}
+
+// After a restore of an earlier checkpoint, the table may hold any of the rows that the job now replays.
+func TestARowThatReturnsToItsValueCorrectsATableThatIsAhead(t *testing.T) {
+	everyUniqueSink(t, func(t *testing.T, db testDatabase, s sink.Sink[lockerChange]) {
+		db.exec(t, "INSERT INTO codes VALUES (1, 2)")
+		check(t, s.Commit(t.Context(), prepareRows(t, s, recode(1, 1, 2), recode(1, 2, 1))))
+		wantCodes(t, db.DB, "11")
+	})
+}
+
+func TestOnlyTheRowsOfAnExchangeGetTheirIntermediateSteps(t *testing.T) {
+	everyUniqueSink(t, func(t *testing.T, db testDatabase, s sink.Sink[lockerChange]) {
+		db.exec(t, "INSERT INTO codes VALUES (1, 1), (2, 2), (3, 3), (4, 4)")
+		takeWrites := watchWrites(t, db)
+		check(t, s.Commit(t.Context(), prepareRows(t, s,
+			recode(4, 4, 5), recode(4, 5, 4),
+			recode(1, 1, 0), recode(1, 0, 9), recode(2, 2, 1), recode(1, 9, 2),
+			recode(3, 3, 9),
+		)))
+		wantCodes(t, db.DB, "12 21 39 44")
+		if got, want := takeWrites(), "U1 U1 U2 U3"; got != want {
+			t.Errorf("the writes are %q, want %q", got, want)
+		}
+	})
+}
+
+func TestAnExchangeDeletesNoRowOnWhichAnythingDepends(t *testing.T) {
+	for name, dependent := range map[string]string{
+		"column":      "ALTER TABLE codes ADD note int",
+		"foreign key": "CREATE TABLE notes (id int, FOREIGN KEY (id) REFERENCES codes (id) ON DELETE CASCADE)",
+	} {
+		t.Run(name, func(t *testing.T) {
+			everyUniqueSink(t, func(t *testing.T, db testDatabase, s sink.Sink[lockerChange]) {
+				enforceForeignKeys(t, db)
+				db.exec(t, "INSERT INTO codes VALUES (1, 1), (2, 2)", dependent)
+				reload := prepareRows(t, s, recode(1, 1, 0), recode(2, 2, 0), recode(1, 0, 2), recode(2, 0, 1))
+				wantError(t, s.Commit(t.Context(), reload), "rows exchange unique values")
+			})
+		})
+	}
+}
+
+func TestADeferrableConstraintAdmitsAnExchangeAndRejectsADuplicate(t *testing.T) {
+	for _, constraint := range []string{"UNIQUE (code)", "EXCLUDE USING gist (int4range(code, code + 2) WITH &&)"} {
+		db := newDatabase(t, "pgx")
+		db.exec(t, "CREATE TABLE codes (id int PRIMARY KEY, code int, CONSTRAINT apart "+constraint+")", "INSERT INTO codes VALUES (1, 1), (2, 3), (3, 5), (4, 7)")
+		s := codesTarget("codes").MirrorSink(db.DB, "codes")
+		store := new(rowstore.Store)
+		batch := prepareRows(t, s, recode(1, 1, 3), recode(3, 5, 7), recode(2, 3, 1))
+		wantError(t, s.Commit(store.Context(t, rejection.AllRows), batch), "DEFERRABLE")
+		store.Want(t)
+
+		db.exec(t, "ALTER TABLE codes DROP CONSTRAINT apart, ADD "+constraint+" DEFERRABLE")
+		check(t, s.Commit(store.Context(t, rejection.AllRows), batch))
+		wantCodes(t, db.DB, "13 21 35 47")
+		store.Want(t, `{"id":3,"code":7}`)
+	}
+}
+
+// InvalidRows is the scope of the runners that cannot wait for other changes.
+func TestAnAppendedDuplicateWaitsForNoOtherChange(t *testing.T) {
+	everyDialect(t, func(t *testing.T, db testDatabase) {
+		db.exec(t, "CREATE TABLE codes (id int PRIMARY KEY, code int)")
+		target := codesTarget("codes")
+		target.Key = nil
+		s := sqlio.Sink(db.DB, "codes", target.Apply(), sqlio.WriteOptions{})
+		store := new(rowstore.Store)
+		batch := prepareRows(t, s, model.KVOf(1, 1), model.KVOf(2, 1), model.KVOf(2, 2), model.KVOf(3, 1))
+		check(t, s.Commit(store.Context(t, rejection.InvalidRows), batch))
+		wantCodes(t, db.DB, "11 21 31")
+		store.Want(t, `{"id":2,"code":2}`)
+	})
+}
+
+func TestAJobWithoutCheckpointsKeepsOnlyTheLastChangeOfEachKey(t *testing.T) {
+	const updates = 100_010
+	db := newDatabase(t, "sqlite")
+	db.exec(t, "CREATE TABLE codes (id int PRIMARY KEY, code int)")
+	s := codesTarget("codes").MirrorSink(db.DB, "codes")
+	w, err := s.Open(t.Context(), sink.Shard{Of: 1})
+	check(t, err)
+	check(t, w.Write(t.Context(), new(recode(1, 0, 1)), new(model.Meta)))
+	for i := range updates {
+		check(t, w.Write(t.Context(), new(recode(2, i, i+1)), new(model.Meta)))
+	}
+	data, err := w.Prepare(t.Context())
+	check(t, err)
+	if len(data) > 2000 {
+		t.Errorf("the output has %d bytes", len(data))
+	}
+	check(t, s.Commit(t.Context(), []sink.Committable{{Data: data}}))
+	wantCodes(t, db.DB, fmt.Sprint("11 2", updates))
+}

@@ -20,6 +20,22 @@ type Schema struct {
 	Columns []Column `json:"columns"`
 	// Stored names the columns that the table's state has. It is nil if the state has all of them.
 	Stored []string `json:"stored,omitempty"`
+	// Widened is nil while Columns and Stored are those with which that state was created.
+	Widened *Widened `json:"widened,omitempty"`
+}
+
+// Widened describes the state of a table that has outlasted a change of its columns.
+type Widened struct {
+	// Stored has the columns of a row, in the order in which they were added.
+	Stored []Column `json:"stored"`
+	// FirstColumns had all columns of the table when the state was created. A row then had FirstWidth columns.
+	FirstColumns []Column `json:"firstColumns"`
+	FirstWidth   int      `json:"firstWidth"`
+}
+
+// HasAddedColumns reports whether an edit has appended columns to the stored rows. The receiver may be nil.
+func (s *Schema) HasAddedColumns() bool {
+	return s != nil && s.Widened != nil && len(s.Stored) > s.Widened.FirstWidth
 }
 
 // A Column has the name of its type in SQL.
@@ -72,6 +88,8 @@ type Record struct {
 	Schemas []Schema
 	// PlanVersion is the lowest version of any transform that has one, or 0.
 	PlanVersion int
+	// Names includes the names of all sources, if the runner has them.
+	Names []string
 }
 
 // Add includes the values of one transform, which may be nil and 0.

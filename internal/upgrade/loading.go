@@ -20,8 +20,14 @@ func (u *planner) awaitsSources(in *Input) bool {
 	former := u.savedUpstream(in.Node.Name)
 	return slices.ContainsFunc(upstreamNodes(in.collection().Producer), func(n *Node) bool {
 		isNewToSink := in.Mirror && len(former) > 0 && !former[n.Name]
-		return isSource(n) && (u.isNew(n) || isNewToSink) && !hasSeedLabel(n.Revisions)
+		return u.mayBeWidening(n) || isSource(n) && (u.isNew(n) || isNewToSink) && !hasSeedLabel(n.Revisions)
 	})
+}
+
+// mayBeWidening reports whether n stores a table whose rows may lack a column until they are read again. The reread of an
+// earlier edit may still be under way, which only the source's position shows.
+func (u *planner) mayBeWidening(n *Node) bool {
+	return n.Inferred.HasAddedColumns() && !u.IsUnchanged
 }
 
 // savedUpstream returns the names of the transforms that were upstream of the named one.

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
+	"github.com/millrace/millrace/internal/transforms/replica"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/model"
@@ -107,6 +109,9 @@ func (c *capture) logReread(ctx context.Context, reason string) {
 // with stale rows they would add up to a state that never existed.
 func (c *capture) scheduleReread(ctx context.Context, db conn, p *position, err error) error {
 	d := c.resolvableDoubt(err)
+	if (err == nil || d != nil) && c.catchesUpToWiden(*p) { // the new column itself causes a doubt
+		return widenIfCaughtUp(ctx, db, *p)
+	}
 	if d == nil || c.sharedRowType != nil || !p.Streaming {
 		return err
 	}
@@ -132,7 +137,11 @@ func (p position) isComplete() bool { return p.Streaming && p.RereadAt == 0 }
 
 // rereadNow makes the next session start with a reread.
 func (c *capture) rereadNow(ctx context.Context, p *position, d *doubt) {
-	if p.RereadAt == 0 {
+	switch {
+	case p.RereadAt != 0:
+	case d == wideningDue || d == rereadRequested && !c.hasNewRereadLabel(*p):
+		ctxlog.FromContext(ctx).Info("reading the table again, to add columns to its stored rows", "table", c.Table, "slot", c.Slot)
+	default:
 		c.logReread(ctx, d.reason)
 	}
 	p.RereadAt = p.LSN
@@ -140,9 +149,76 @@ func (c *capture) rereadNow(ctx context.Context, p *position, d *doubt) {
 
 var rereadRequested = &doubt{reason: "Options.Reread has a new value"}
 
-// rereadIsRequested reports whether Options.Reread has a value that p has not applied.
+// rereadIsRequested reports whether a reader must start with a reread, because p has not applied Options.Reread.
 func (c *capture) rereadIsRequested(p position) bool {
-	return c.Reread != "" && c.Reread != p.Reread
+	return c.hasNewRereadLabel(p) || c.needsWidening(p) && !c.catchesUpToWiden(p)
+}
+
+// hasNewRereadLabel reports whether the user has asked for a reread.
+func (c *capture) hasNewRereadLabel(p position) bool {
+	label := replica.ParseRereadRequest(c.Reread).Label
+	return label != "" && label != replica.ParseRereadRequest(p.Reread).Label
+}
+
+// appliedRequest returns position.Reread for a reread that follows old. A label stays applied after its option is removed.
+func (c *capture) appliedRequest(old position) string {
+	request := replica.ParseRereadRequest(c.Reread)
+	if request.Label == "" {
+		request.Label = replica.ParseRereadRequest(old.Reread).Label
+	}
+	return request.String()
+}
+
+// needsWidening reports whether an edit has added columns to the rows, and their reread has not begun.
+func (c *capture) needsWidening(p position) bool {
+	return replica.ParseRereadRequest(c.Reread).Width > replica.ParseRereadRequest(p.Reread).Width
+}
+
+// catchesUpToWiden reports whether that reread waits for the stream, because a temporal join needs each version. A shared
+// slot can wait too, because short rows are not stale.
+func (c *capture) catchesUpToWiden(p position) bool {
+	return c.needsWidening(p) && p.isComplete() && replica.ParseRereadRequest(c.Reread).KeepsVersions
+}
+
+var wideningDue = &doubt{reason: "the stored rows lack a column"}
+
+// widenIfCaughtUp returns wideningDue once the stream has passed the start of its connection db, and is near the present.
+// The tolerance grows, so that a job with a constant lag also gets there.
+func widenIfCaughtUp(ctx context.Context, db conn, p position) error {
+	r, err := db.queryRow(ctx, `SELECT (1e6 * extract(epoch FROM greatest(backend_start, now() - interval '2 s' - (now() - backend_start) / 10)))::bigint
+		FROM pg_stat_get_activity(pg_backend_pid())`)
+	if err != nil {
+		return err
+	}
+	micros, err := strconv.ParseInt(r[0], 10, 64)
+	if err != nil || p.Time < model.TimestampOf(time.UnixMicro(micros)) {
+		return err
+	}
+	return wideningDue
+}
+
+// mayHaveShortRows reports whether some rows up to p may lack a column that an edit has added.
+func (c *capture) mayHaveShortRows(p position) bool {
+	return c.needsWidening(p) || replica.ParseRereadRequest(p.Reread).Width > 0 && !p.isComplete()
+}
+
+// MayLackRows keeps a runner from correcting sinks while queries cannot see the short rows.
+func (r *reader[T]) MayLackRows() bool { return r.mayHaveShortRows(r.pos) }
+
+func (r *memberReader) MayLackRows() bool {
+	return r.attempt.sources[r.index].mayHaveShortRows(r.state.position.position)
+}
+
+// ExpectWidening implements sourcegroup.Widening.
+func (m *memberSource) ExpectWidening(saved []source.Split) bool {
+	a := m.sharingAttempt()
+	for _, p := range readPositions(saved) {
+		if a != nil && p.SharedSlot != "" && m.needsWidening(p.position) && !m.catchesUpToWiden(p.position) {
+			a.expectSnapshot()
+			return true
+		}
+	}
+	return false
 }
 
 // prepareRereads returns the positions at which the tables are read again. Like a first start, it creates the
@@ -171,9 +247,7 @@ func (c *capture) prepareRereads(ctx context.Context, db conn, tables []*capture
 		p := &positions[i]
 		p.Rereading = true
 		p.HashesGoKeys = old[i].HashesGoKeys
-		if tables[i].Reread == "" {
-			p.Reread = old[i].Reread
-		}
+		p.Reread = tables[i].appliedRequest(old[i])
 
 		// The differences must be later than all emitted rows, including those of an abandoned reread.
 		p.Time = old[i].rereadRowTime().Add(time.Microsecond)
@@ -186,7 +260,7 @@ func (c *capture) prepareRereads(ctx context.Context, db conn, tables []*capture
 
 // checkLocation keeps a wrong URL or search path from replacing the stored rows with those of another table.
 func (c *capture) checkLocation(ctx context.Context, db conn, old position) error {
-	if c.rereadIsRequested(old) {
+	if c.hasNewRereadLabel(old) {
 		return nil
 	}
 

@@ -38,7 +38,11 @@ func (r Runner) StoredSchemas(ctx context.Context) (resolved.Record, error) {
 		return locate.Schemas(ctx, r.Restore, "")
 	}
 	last := all[len(all)-1]
-	return resolved.Record{Schemas: last.Inferred, PlanVersion: last.PlanVersion}, nil
+	record := resolved.Record{Schemas: last.Inferred, PlanVersion: last.PlanVersion}
+	for _, s := range last.Stages {
+		record.Names = append(record.Names, s.Name)
+	}
+	return record, nil
 }
 
 // readPlansIfPresent needs only the plans topic, because an interrupted upgrade may have deleted the others.

@@ -36,6 +36,13 @@ type Snapshotting interface {
 	NeedsSnapshot(saved []source.Split) bool
 }
 
+// A Widening member keeps its position when an edit adds a column, and reads its table again.
+type Widening interface {
+	// ExpectWidening is called after BeginAttempt. It reports whether the member starts with that read, given its saved splits.
+	// If so, Hold returns false until the read is complete.
+	ExpectWidening(saved []source.Split) bool
+}
+
 // A Successor is a member that takes over from the sources that an upgrade drops. A table with other columns has a new
 // source, which must use the database and the log of the former one.
 type Successor interface {

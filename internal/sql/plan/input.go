@@ -40,8 +40,6 @@ type Input struct {
 	// MayHaveInvalid is set if a column outside the key can be [value.Value.IsInvalid]. The table stores such a value, and
 	// only a query that uses it fails. That error is withheld like any other, so correcting the row in the source is enough.
 	MayHaveInvalid bool
-	// IsStored is set if the connector stores the table. The elements are then its current rows and their retractions.
-	IsStored bool
 	// HasValidKeys is set if the source guarantees that no column of the primary key is NULL.
 	HasValidKeys bool
 	// Rejected, if set, has a [RejectedRow] for each row that the source has skipped.
@@ -54,6 +52,8 @@ type Input struct {
 	// only those that are requested before the job runs.
 	Provide func(column string) expr.Eval
 
+	// stored is set if the connector stores the table. The elements are then its current rows and their retractions.
+	stored *StoredTable
 	// flow is set if the columns are evaluated on a [vector.Cursor]. The output of an operator then has no collection.
 	flow flow
 	// vectorOf returns the position in a batch of a column of a table, or -1. provideVector is that for Provide.
@@ -140,6 +140,8 @@ type Table struct {
 
 	// NeedsHistory is set once a query reads the table whose state could not be computed again from current rows.
 	NeedsHistory bool
+	// JoinedAsOf marks the columns that temporal joins use. It is nil without such a join.
+	JoinedAsOf []bool
 	// OnUse, if set, is called with the columns that each scan evaluates, even if it shares its source.
 	OnUse func(needed []bool)
 
@@ -171,7 +173,7 @@ func (t *Table) inputKind(pos syntax.Pos, p *model.Pipeline) physical.InputKind 
 		pos.Check(cmp.Or(err, ErrReported))
 	}
 	t.kind = new(input.kind())
-	if input.IsStored { // the plan does not depend on who stores the rows
+	if input.stored != nil { // the plan does not depend on who stores the rows
 		t.kind.Updating = false
 	}
 	return *t.kind

@@ -196,6 +196,7 @@ func (j *joinBuilder) interval() model.PCollection[Pair] {
 
 func (j *joinBuilder) temporal() *relation {
 	table := j.Right.Op.(*physical.Versions).Table.(*Table)
+	table.recordTemporalUse(j.Right.Node)
 	input := j.open(table, j.Right.Node, true).input
 	if input.HasNoWatermark {
 		j.AsOf.Fail("the rows of %s have no times, so FOR SYSTEM_TIME AS OF would wait for them forever; "+
@@ -205,13 +206,22 @@ func (j *joinBuilder) temporal() *relation {
 	left := j.leftRows(physical.WhenInputEnds)
 	columns := j.Right.Logical.Defines
 	j.absentRight = nullRow(len(columns))
+	opts := j.options()
+	if input.stored != nil {
+		j.absentRight = nullRow(len(input.stored.Columns))
+		opts = append(opts, func(d *model.Definition) { d.ValueColumns = input.collection.Producer.ValueColumns })
+	}
+
+	// The past value of a column that was added later is unknown, and its current value may be newer than the event.
+	width := input.stored.requiredWidth(table, j.Right.Node)
 	match := j.matcher()
 	pairs := transforms.JoinAsOf(left, versions, func(key, row value.Row, version *value.Row, found bool) Pair {
-		if !found || version == nil || match != nil && !match(key, row, *version) {
+		isKnown := found && version != nil && (width == 0 || version.Len() >= width)
+		if !isKnown || match != nil && !match(key, row, *version) {
 			return Pair{Key: row, Value: j.absentRight}
 		}
 		return Pair{Key: row, Value: *version}
-	}, j.options()...)
+	}, opts...)
 	if input.KeysInOrder {
 		stages.Annotate(checked(pairs).Collection().Producer, stages.KeysInOrder{})
 	}
@@ -235,6 +245,11 @@ func (j *joinBuilder) bindVersions(r *relation) {
 		return
 	}
 	table := versions.Table.(*Table)
+	if input := j.open(table, j.Right.Node, true).input; input.stored != nil {
+		for i, c := range j.Right.Logical.Defines {
+			r.columns[c] = input.column(i)
+		}
+	}
 	r.bindImplicit(table, j.Right.Logical.Defines)
 	r.checkAmbiguities(table, j.Right.Logical.Defines, true)
 }

@@ -46,6 +46,16 @@ func (t *Table) recordUse(n *physical.Node) {
 	}
 }
 
+// recordTemporalUse adds the columns that the right side n of a temporal join evaluates to JoinedAsOf.
+func (t *Table) recordTemporalUse(n *physical.Node) {
+	if t.JoinedAsOf == nil {
+		t.JoinedAsOf = make([]bool, len(t.Columns))
+	}
+	for i, c := range n.Logical.Defines {
+		t.JoinedAsOf[i] = t.JoinedAsOf[i] || n.Needed[c]
+	}
+}
+
 // open adds the source of a table, unless the pipeline has it already and can share it. The node n is a scan of the table.
 func (b *builder) open(t *Table, n *physical.Node, inOrder bool) *openTable {
 	t.recordUse(n)
@@ -82,6 +92,9 @@ func (b *builder) open(t *Table, n *physical.Node, inOrder bool) *openTable {
 	}
 
 	o := &openTable{input: input}
+	if input.stored != nil {
+		o.upserts = input.stored.Versions
+	}
 	if shared {
 		if t.opened == nil {
 			t.opened = map[*model.Pipeline]*openTable{}
@@ -111,8 +124,8 @@ func tableRelation(t *Table, n *physical.Node, input Input) *relation {
 func (b *builder) scan(n *physical.Node, s *physical.Scan) *relation {
 	t := s.Table.(*Table)
 	o := b.open(t, n, s.InOrder)
-	input := o.input
-	if s.StoresRows && !input.IsStored {
+	input := withoutShortRows(o.input, o.input.stored.requiredWidth(t, n))
+	if s.StoresRows && input.stored == nil {
 		input = b.currentRows(t, n, o)
 	}
 	r := tableRelation(t, n, input)
@@ -202,7 +215,7 @@ func (b *builder) keyedRows(t *Table, n *physical.Node, input Input) model.PColl
 	return b.selected(r, layout{exprs: key, isKey: true}, stored, "all")
 }
 
-// versions returns the changes of a table with a primary key. The rows have all columns.
+// versions returns the changes of a table with a primary key. The rows have all columns, except in a [StoredTable].
 func (b *builder) versions(t *Table, n *physical.Node) Upserts {
 	o := b.open(t, n, true)
 	if o.upserts.Collection() != nil {

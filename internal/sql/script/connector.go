@@ -32,10 +32,9 @@ type Connector struct {
 	// Read adds a source with the given transform name. Needed marks the columns that the queries use. If the table has an
 	// event time, it must be the timestamp of each element, and the watermark must trail it by the table's Delay.
 	Read func(p *model.Pipeline, t *Table, name string, needed []bool) (plan.Input, error)
-	// ReadTable, if set, can replace Read for a table with a primary key, if IgnoresUnused holds. It returns the current rows,
-	// whose values may be invalid as in [plan.Input.MayHaveInvalid]. The options are for the transform that stores them. The
-	// source must be able to read the whole table again, because an edit may need other columns.
-	ReadTable func(p *model.Pipeline, t *Table, name string, opts ...model.Option) (model.PCollection[plan.Pair], error)
+	// ReadTable, if set, can replace Read for a table with a primary key, if IgnoresUnused holds. The table has only the stored
+	// columns. The source must be able to read the whole table again, because an edit may need other columns.
+	ReadTable func(p *model.Pipeline, t *Table, use StoredUse) (rows model.PCollection[plan.Pair], versions plan.Upserts, _ error)
 	// Implicit, if set, returns the columns that a query reads only if it names them, and whether the rows have positions.
 	// The input then provides both; see [plan.Input.Provide]. It is not called for a table with a primary key.
 	Implicit func(t *Table) (columns []value.Field, ordered bool)
@@ -48,6 +47,16 @@ type Connector struct {
 	Write func(t *Table, out Output) error
 	// OmitsColumns is set if the destination has its own values for the columns that INSERT INTO does not list.
 	OmitsColumns bool
+}
+
+// A StoredUse describes how Connector.ReadTable reads a table; see [plan.StoredTable].
+type StoredUse struct {
+	// Name is the name for the source. Options are for the transform that stores the rows.
+	Name    string
+	Options []model.Option
+	// IsWidened is set if an edit has appended columns. The source must read the table again whenever their number has grown.
+	IsWidened     bool
+	NeedsVersions bool
 }
 
 // FileConnector is the name of the connector that reads quoted paths and the functions read_csv, read_json and

@@ -33,8 +33,6 @@ type resolver struct {
 	configure  func(*Session)
 
 	stored, server schemaChoice
-	// storedColumns has [resolved.Schema.Stored] of each table.
-	storedColumns map[string][]string
 	// migrated names the tables whose two schemas differ, in the order of the script.
 	migrated []string
 }
@@ -48,13 +46,14 @@ func (s *Session) ResolveSchemas(p *model.Pipeline, statements []syntax.Statemen
 			s.set(set)
 		}
 	}
-	r := &resolver{session: s, statements: statements, configure: configure, stored: schemaChoice{}, server: schemaChoice{}, storedColumns: map[string][]string{}}
+	r := &resolver{session: s, statements: statements, configure: configure, stored: schemaChoice{}, server: schemaChoice{}}
 	s.schemas = schemaChoice{}
-	if job, isKnown := resolved.JobOf(p); isKnown {
+	job, isKnown := resolved.JobOf(p)
+	if isKnown {
 		s.Version.Stored = job.Read
 		r.chooseSchemas(job)
 	}
-	r.chooseStorages()
+	r.chooseStorages(job)
 }
 
 func (r *resolver) chooseSchemas(job resolved.StoredJob) {
@@ -92,7 +91,6 @@ func (r *resolver) addTable(c *syntax.CreateTable, job resolved.StoredJob) {
 		return
 	}
 	r.stored[name] = all[i].Columns
-	r.storedColumns[name] = all[i].Stored
 	if job.IsFrozen {
 		return
 	}

@@ -16,9 +16,18 @@ import (
 // A schema has the columns of a table that declares none.
 type schema []resolved.Column
 
-func schemaOf(t *Table) (s schema) {
-	for i, c := range t.Columns {
-		s = append(s, resolved.Column{Name: c.Name, Type: c.Type.String(), InKey: slices.Contains(t.Key, i)})
+func schemaOf(t *Table) schema {
+	s := columnsOf(t.Columns)
+	for _, i := range t.Key {
+		s[i].InKey = true
+	}
+	return s
+}
+
+// columnsOf returns a schema without a key.
+func columnsOf(fields []value.Field) (s schema) {
+	for _, c := range fields {
+		s = append(s, resolved.Column{Name: c.Name, Type: c.Type.String()})
 	}
 	return s
 }
@@ -49,14 +58,21 @@ func (s schema) String() string {
 	}), ", ")
 }
 
-// setSchema takes the place of infer.
-func (t *declaredTable) setSchema(s schema) {
-	for i, c := range s {
+// fieldsOf inverts columnsOf.
+func (t *declaredTable) fieldsOf(s schema) []value.Field {
+	return lists.Map(s, func(c resolved.Column) value.Field {
 		typ, ok := parseInferredType(c.Type)
 		if !ok {
 			t.Fail("connector", "column %s has the type %s, which a job cannot store; declare the columns of %s", c.Name, c.Type, t.Name)
 		}
-		t.Columns = append(t.Columns, value.Field{Name: c.Name, Type: typ})
+		return value.Field{Name: c.Name, Type: typ}
+	})
+}
+
+// setSchema takes the place of infer.
+func (t *declaredTable) setSchema(s schema) {
+	t.Columns = t.fieldsOf(s)
+	for i, c := range s {
 		if c.InKey {
 			t.Key = append(t.Key, i)
 		}
@@ -68,9 +84,15 @@ func (t *declaredTable) setSchema(s schema) {
 
 // attachSchema stores the schema with the transform that the connector has just added.
 func (t *declaredTable) attachSchema(p *model.Pipeline) {
-	if nodes := p.Nodes(); t.schema != nil && len(nodes) > 0 {
-		resolved.Attach(nodes[len(nodes)-1], resolved.Schema{Table: t.Name, Columns: t.schema, Stored: t.storedNames()})
+	nodes := p.Nodes()
+	if t.schema == nil || len(nodes) == 0 {
+		return
 	}
+	record := resolved.Schema{Table: t.Name, Columns: t.schema}
+	if t.storage != nil {
+		t.storage.record(t.Table, &record)
+	}
+	resolved.Attach(nodes[len(nodes)-1], record)
 }
 
 // usedSchema returns the columns that the statements so far evaluate or write.

@@ -2,9 +2,10 @@ package script
 
 import (
 	"slices"
-	"unsafe"
+	"strings"
 
-	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/resolved"
+	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/naming"
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/syntax"
@@ -16,19 +17,20 @@ import (
 // This file lets a connector store a table itself; see Connector.ReadTable. A row is then stored once, and a table without
 // a column list has only the columns that the script uses.
 //
-// Invariant: all state downstream of such a table can be rebuilt. An edit that needs another column, or the versions of
-// rows, can therefore replace the table with one that is read again.
+// Invariant: an edit of queries never replaces a table, because the state downstream may be impossible to rebuild. A table
+// stays stored once or twice, as it has started, and keeps the names of its transforms when it gains a column.
 
 // A storage describes the state of a table.
 type storage struct {
-	// columns has the indexes of the stored columns, in ascending order.
-	columns []int
+	layout
 	// used is the final value of Table.Used.
 	used []bool
+	// hasVersions is set if a temporal join reads the table.
+	hasVersions bool
 }
 
-// chooseStorages plans the script once, to learn how it uses its tables.
-func (r *resolver) chooseStorages() {
+// chooseStorages plans the script once, to learn how it uses its tables. The job is zero if it is unknown.
+func (r *resolver) chooseStorages(job resolved.StoredJob) {
 	s := r.session
 	if !slices.ContainsFunc(r.statements, s.declaresStorableTable) || !s.Version.AtLeast(plan.TablesVersion) {
 		return
@@ -38,21 +40,62 @@ func (r *resolver) chooseStorages() {
 		return
 	}
 
+	var record resolved.Record
+	if job.Read != nil {
+		record, err = job.Read()
+		syntax.Pos{}.Check(err)
+	}
+
 	s.storages = map[string]*storage{}
 	for name, t := range trial.tables {
-		if t.connector.ReadTable == nil || t.Key == nil || !t.isRead || t.needsAllColumns() || t.queried.NeedsHistory {
+		if t.connector.ReadTable == nil || t.Key == nil || !t.isRead || t.needsAllColumns() {
 			continue
 		}
-		chosen := &storage{used: t.Used}
-		for i, c := range t.Columns {
-			// A column stays after its last use, because removing it would read the table again.
-			if !t.Inferred || t.Used[i] || slices.Contains(r.storedColumns[name], c.Name) {
-				chosen.columns = append(chosen.columns, i)
-			}
+		l, isStoredOnce := t.startingLayout(record)
+		if !isStoredOnce {
+			continue
 		}
-		s.storages[name] = chosen
+		if missing := t.joinedColumnsOutside(l); missing != nil {
+			job.Log.Warn("FOR SYSTEM_TIME AS OF uses columns that the job has not stored, so an event from before the table is read again may find no row",
+				"table", name, "columns", missing, "to do", "if those events matter, first run the former script with a materialized view that uses the columns")
+		}
+		s.storages[name] = &storage{layout: l.widenedFor(t.Table), used: t.Used, hasVersions: t.queried.JoinedAsOf != nil}
 		s.schemas[name] = t.schema // the server's columns may change meanwhile
 	}
+}
+
+// startingLayout returns the layout of the state with which a table of the trial plan starts.
+func (t *declaredTable) startingLayout(job resolved.Record) (_ layout, isStoredOnce bool) {
+	hasSource := func(signature string) bool {
+		return slices.ContainsFunc(job.Names, func(name string) bool { return strings.Contains("/"+name, "/"+t.Name+" "+signature) })
+	}
+
+	// Only a new plan version converts a table that is stored twice, as all tables of the trial plan are.
+	if job.PlanVersion >= plan.TablesVersion && hasSource(t.signature) {
+		return layout{}, false
+	}
+
+	var saved resolved.Schema
+	if i := slices.IndexFunc(job.Schemas, func(s resolved.Schema) bool { return s.Table == t.Name }); i >= 0 && t.Inferred {
+		saved = job.Schemas[i]
+	}
+	if l := t.savedLayout(saved); l.fits(t.Table) && hasSource(l.signature(t.Table)) {
+		return l, true
+	}
+
+	// A declared table saves no layout, because it stores all its columns.
+	l := t.newLayout(saved.Stored)
+	return l, !t.queried.NeedsHistory || hasSource(l.signature(t.Table))
+}
+
+// joinedColumnsOutside returns the columns that temporal joins use and that l lacks.
+func (t *declaredTable) joinedColumnsOutside(l layout) (names []string) {
+	for i, isJoined := range t.queried.JoinedAsOf {
+		if isJoined && fieldIndex(l.stored, t.Columns[i]) < 0 {
+			names = append(names, t.Columns[i].Name)
+		}
+	}
+	return names
 }
 
 func (s *Session) declaresStorableTable(statement syntax.Statement) bool {
@@ -70,28 +113,25 @@ func (t *declaredTable) checkStorage() {
 		return
 	}
 	for i, isUsed := range t.Used {
-		if isUsed && !t.storage.used[i] || t.queried.NeedsHistory {
+		if isUsed && !t.storage.used[i] || t.queried.JoinedAsOf != nil && !t.storage.hasVersions {
 			t.Fail("connector", "internal error: the state of %s lacks what a query needs; add SET plan_version = 1 to the script", t.Name)
 		}
 	}
 }
 
-// storedNames returns the value of [resolved.Schema.Stored].
-func (t *declaredTable) storedNames() []string {
-	if t.storage == nil {
-		return nil
-	}
-	return lists.Map(t.storage.columns, func(i int) string { return t.Columns[i].Name })
-}
-
 // narrowed returns the table with only its stored columns.
 func (t *declaredTable) narrowed() *Table {
-	stored := t.storage.columns
 	narrow := *t.Table
-	narrow.Columns = lists.Map(stored, func(i int) value.Field { return t.Columns[i] })
-	narrow.NotNull = lists.Map(stored, func(i int) bool { return t.NotNull[i] })
-	narrow.Used = lists.Map(stored, func(i int) bool { return t.storage.used[i] })
-	narrow.Key = lists.Map(t.Key, func(i int) int { return slices.Index(stored, i) })
+	narrow.Columns = t.storage.stored
+	narrow.Key = t.keyIn(narrow.Columns)
+	narrow.NotNull = make([]bool, len(narrow.Columns))
+	narrow.Used = make([]bool, len(narrow.Columns))
+	for position, c := range narrow.Columns {
+		if i := fieldIndex(t.Columns, c); i >= 0 {
+			narrow.NotNull[position] = t.NotNull[i]
+			narrow.Used[position] = t.storage.used[i]
+		}
+	}
 	return &narrow
 }
 
@@ -103,17 +143,18 @@ func (t *declaredTable) readStored(p *model.Pipeline, name string) (plan.Input, 
 		d.KeyColumns = lists.Map(narrow.Key, func(i int) string { return labels[i] })
 		d.ValueColumns = labels
 	}
-	rows, err := t.connector.ReadTable(p, narrow, name, naming.TableRows(t.queried.Schema(), t.signature), showColumns)
+	first := logical.Schema{Name: t.Name, Columns: t.storage.firstColumns, Key: t.keyIn(t.storage.firstColumns)}
+	rows, versions, err := t.connector.ReadTable(p, narrow, StoredUse{
+		Name:          name,
+		Options:       []model.Option{naming.TableRows(first, t.signature), showColumns},
+		IsWidened:     t.storage.isWidened(),
+		NeedsVersions: t.storage.hasVersions,
+	})
 	if err != nil {
 		return plan.Input{}, err
 	}
 	t.attachSchema(p)
 
-	evals := make([]expr.Eval, len(t.Columns))
-	for position, i := range t.storage.columns {
-		evals[i] = plan.RowColumn(unsafe.Offsetof(plan.Pair{}.Value), position, t.Columns[i].Type.Kind)
-	}
-	input := plan.InputOf(rows, plan.RejectingInvalid(evals, t.Columns))
-	input.IsStored = true
-	return input, nil
+	stored := &plan.StoredTable{Rows: rows, Versions: versions, Columns: narrow.Columns, MinWidth: t.storage.firstWidth}
+	return stored.Input(t.Columns), nil
 }

@@ -145,10 +145,11 @@ func (s *Session) createTable(c *syntax.CreateTable) {
 		for _, m := range t.Metadata {
 			signature = append(signature, fmt.Sprint("metadata ", m.Column, m.Name))
 		}
-		if t.storage = s.storages[t.Name]; t.storage != nil {
-			signature = append(signature, fmt.Sprint("stored once ", t.storage.columns))
-		}
 		t.signature = naming.Digest(signature...)
+		t.storage = s.storages[t.Name]
+		if t.storage != nil {
+			t.signature = t.storage.signature(t.Table)
+		}
 	}
 	if c.Watermark != nil {
 		s.defineWatermark(t, c)

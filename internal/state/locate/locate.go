@@ -64,6 +64,7 @@ func recordOf(m *checkpoint.Manifest) (r resolved.Record) {
 	}
 	for _, t := range m.Transforms {
 		r.Add(t.Inferred, t.PlanVersion)
+		r.Names = append(r.Names, t.Name)
 	}
 	return r
 }

@@ -107,6 +107,9 @@ func definition[R ~string](edits model.PCollection[model.KV[R, Edit[R]]], format
 		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[R, Edit[R]] {
 			o := &operator[R]{op: op, format: format, cell: cell, scope: s}
 			o.replace, o.emit = tablerows.NewRowReplacer(op, engine.Tee[model.KV[R, R]](outs[0]))
+			if len(outs) > 1 {
+				o.replace = withVersions(o.replace, engine.Tee[model.KV[R, *R]](outs[1]))
+			}
 			return dofn.KeyedCalls[R, Edit[R]]{Process: o.process, Sweep: o.sweep, Replay: o.replay, Packed: o, PackedType: reflect.TypeFor[tablerows.Row[R]]()}
 		},
 	})

@@ -16,14 +16,22 @@ import (
 )
 
 // readTable stores each row once, in its converted form.
-func (g slotGroups) readTable(p *model.Pipeline, t *script.Table, name string, opts ...model.Option) (rows model.PCollection[plan.Pair], _ error) {
+func (g slotGroups) readTable(p *model.Pipeline, t *script.Table, use script.StoredUse) (rows model.PCollection[plan.Pair], versions plan.Upserts, _ error) {
 	o, err := optionsOf(t)
 	if err != nil {
-		return rows, err
+		return rows, versions, err
 	}
+	if use.IsWidened {
+		o.Reread = replica.RereadRequest{Label: o.Reread, Width: len(t.Columns), KeepsVersions: use.NeedsVersions}.String()
+	}
+
 	format := rowFormat{t}
-	edits := pgio.GroupedTextEdits(p, g.groupFor(p, o), sharingOf(t), o, columnsOf(t), format.convert, t.SourceName(name))
-	return replica.Table(edits, format, opts...), nil
+	edits := pgio.GroupedTextEdits(p, g.groupFor(p, o), sharingOf(t), o, columnsOf(t), format.convert, t.SourceName(use.Name))
+	if !use.NeedsVersions {
+		return replica.Table(edits, format, use.Options...), versions, nil
+	}
+	rows, versions = replica.VersionedTable(edits, format, use.Options...)
+	return rows, versions, nil
 }
 
 // A rowFormat implements [replica.Format].
@@ -55,8 +63,16 @@ func (f rowFormat) key(column func(i int) value.Value) value.Row {
 }
 
 func (f rowFormat) Complete(row, stored value.Row, omitted []int) value.Row {
-	b := value.StartRow(nil, len(f.Columns))
-	for i, c := range f.Columns {
+	// If the stored row predates an omitted column, the result stays short until the reread.
+	width := len(f.Columns)
+	for _, i := range omitted {
+		if i >= stored.Len() {
+			width = min(width, i)
+		}
+	}
+
+	b := value.StartRow(nil, width)
+	for i, c := range f.Columns[:width] {
 		v := row.Get(i)
 		if slices.Contains(omitted, i) {
 			v = stored.Get(i)

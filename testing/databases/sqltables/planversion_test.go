@@ -83,7 +83,7 @@ func TestAnEditCanUseAColumnThatWasNotStored(t *testing.T) {
 			d.exec("CREATE TABLE pins (k int REFERENCES result)", "INSERT INTO pins VALUES (1), (2)", "DELETE FROM items WHERE id = 3")
 			runUntil(t, itemsScript(options, "price + length(note)"), dir, "1:13 2:9", result)
 
-			// The column stays, so these edits need no database.
+			// The column stays, so these edits do not read the table again.
 			runUntil(t, itemsScript(options, "price"), dir, "1:10 2:5", result)
 			if log := runUntil(t, itemsScript(options, "length(note)"), dir, "1:3 2:4", result); strings.Contains(log, "snapshot") {
 				t.Errorf("the table was read again:\n%s", log)
@@ -92,7 +92,7 @@ func TestAnEditCanUseAColumnThatWasNotStored(t *testing.T) {
 	}
 }
 
-func TestAnUpgradeOnKafkaReadsAReplacedTableAgain(t *testing.T) {
+func TestAnUpgradeOnKafkaWidensOrReplacesATable(t *testing.T) {
 	d, result := newSales(t)
 	flags := kafkaFlags(t)
 	script := itemsScript("", "price")

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
 
-// This file runs the first attempt after an edit that adds or replaces a source:
+// This file runs the first attempt after an edit that adds or replaces a source, or widens a table:
 //
 //  1. The upgrade rebuilds the state, but defers the corrections of the sinks that depend on the source.
 //  2. The job runs without those sinks, until a checkpoint shows that their sources have loaded.
@@ -21,7 +21,8 @@ import (
 // A sourceLoad tracks the sources that an upgrade waits for. The zero value waits for none.
 type sourceLoad struct {
 	// stages are those upstream of the consumers that wait.
-	stages []*plan.Stage
+	stages  []*plan.Stage
+	delayed delayedOutput
 	// endsAttempt is set if another attempt must follow the load.
 	endsAttempt   bool
 	isComplete    bool
@@ -46,6 +47,7 @@ func newSourceLoad(pl *plan.Plan, consumers []*model.Node, now time.Time) source
 	for _, s := range pl.Stages {
 		if slices.Contains(upstream, s.Head) {
 			l.stages = append(l.stages, s)
+			l.delayed.add(s)
 		}
 	}
 	return l
@@ -83,7 +85,7 @@ func (l *sourceLoad) observe(x *scheduler.PendingCheckpoint, c Config) {
 
 	switch {
 	case loading == nil && unconfirmed == nil:
-		l.isComplete = true
+		l.isComplete = !l.endsAttempt || l.delayed.precedes(x, c.Clock.Now())
 	case !l.endsAttempt:
 	case loading == nil && now.Sub(l.start) >= c.Timeout: // a source without a size that never waits would block its sinks for good
 		l.isComplete = true

@@ -121,6 +121,9 @@ func (d *directorySaver) needsSnapshot() bool {
 			return false
 		}
 		saved, _ := d.restorePlan.Source(s)
+		if w, ok := source.As[sourcegroup.Widening](spec.Reads()); ok && w.ExpectWidening(saved.Splits) {
+			return true
+		}
 		if d.followsLoad { // deferred corrections must not divide the snapshot either
 			saved.Splits = nil
 		}

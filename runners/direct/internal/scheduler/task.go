@@ -118,6 +118,8 @@ type TaskSnapshot struct {
 	Loaded bool
 	// Load qualifies Loaded.
 	Load engine.LoadStatus
+	// NextTimer is the processing time of the earliest timer at the barrier.
+	NextTimer model.Timestamp
 }
 
 // An initialTaskStatus is a task's status before its first step.
@@ -307,7 +309,7 @@ func (t *task) processBarrier(barrier uint64) (processed bool, err error) {
 	}
 	snapshot := t.Snapshot()
 	if snapshot != nil {
-		t.pendingSnapshot = &TaskSnapshot{Snapshot: snapshot, Loaded: t.Status().Loaded, Load: t.LoadStatus()}
+		t.pendingSnapshot = &TaskSnapshot{Snapshot: snapshot, Loaded: t.Status().Loaded, Load: t.LoadStatus(), NextTimer: t.NextProcessingTime()}
 	}
 	return snapshot != nil, nil
 }

@@ -41,8 +41,8 @@ type Version struct {
 	// fingerprint, and older programs do not write them.
 	Destinations map[string]Destination `json:"destinations,omitempty"`
 	Queries      blocks.QueryParts      `json:"queries,omitempty"`
-	// Inferred has the schemas that SQL tables have taken from databases. It is not part of the fingerprint, and older
-	// programs do not write it.
+	// Inferred has the schemas that SQL tables have taken from databases. Only the columns of widened tables are part of the
+	// fingerprint. Older programs do not write it.
 	Inferred []resolved.Schema `json:"inferred,omitempty"`
 	// PlanVersion is that of [resolved.Record]. It is not part of the fingerprint either.
 	PlanVersion int `json:"planVersion,omitempty"`
@@ -124,6 +124,14 @@ func FromJob(job *blocks.Job) (*Version, error) {
 	}
 	h := fnv.New64a()
 	h.Write(v.Encode())
+
+	// A widened table keeps its stages, but a worker with the former columns would store short rows after the reread.
+	record := resolved.RecordOf(job.Plan.Pipeline)
+	for _, s := range record.Schemas {
+		if s.HasAddedColumns() {
+			fmt.Fprintf(h, "%q %q", s.Table, s.Stored)
+		}
+	}
 	v.Fingerprint, v.Places, v.NamesSinks = h.Sum64(), map[string]string{}, true
 	v.neededLevel = levelOf(job.Plan.Pipeline)
 	v.Level = v.neededLevel
@@ -135,7 +143,6 @@ func FromJob(job *blocks.Job) (*Version, error) {
 			v.Places[n.Name] = description
 		}
 	}
-	record := resolved.RecordOf(job.Plan.Pipeline)
 	v.Inferred = record.Schemas
 	v.PlanVersion = record.PlanVersion
 	return v, nil

@@ -56,6 +56,13 @@ func (u *planner) resumesLoad(in *Input) bool {
 func (u *planner) defersCorrections(in *Input) bool {
 	isExistingSink := in.Mirror && !hasStage(in.Node) && len(in.Node.Outputs) == 0 && !u.isNew(in.Node)
 	hasFullLedger := len(in.Untapped) == 0 && len(in.Checks) == 0
-	mayLoseRows := slices.ContainsFunc(in.Origins, func(c *Collection) bool { return !u.retainsRows(c.Producer) })
+	mayLoseRows := slices.ContainsFunc(in.Origins, func(c *Collection) bool { return !u.retainsRows(c.Producer) && !u.outlastsLoad(c) })
 	return isExistingSink && hasFullLedger && !mayLoseRows && u.awaitsSources(in)
+}
+
+// outlastsLoad reports whether a table has its rows after a load, although it would release them at the end of its input, as
+// an aggregation with a delay does. The log of a database ends only with a drain, which waits for the corrections.
+func (u *planner) outlastsLoad(c *Collection) bool {
+	hasRows := isTable(c) && (u.stale.isRebuilt(c.Producer) || u.whyNotReplayable(c) == nil)
+	return hasRows && slices.ContainsFunc(upstreamNodes(c.Producer), func(n *Node) bool { return n.StartsWithSnapshot })
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func TestStoredLayoutsKeepTheSignatureOfTheirTable(t *testing.T) {
-	const signature = "SIGNATURE"
+	const signature = "ff266c576f"
 	const columns = `"columns":[{"name":"tax","type":"integer"},{"name":"id","type":"integer","inKey":true}]`
 	for _, sample := range []string{
 		`{` + columns + `,"stored":["id"]}`,

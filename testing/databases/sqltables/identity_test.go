@@ -126,7 +126,7 @@ func TestWideningSurvivesKillsAndFurtherEdits(t *testing.T) {
 		// The lock keeps the reread from finishing.
 		j.whileLocked(func() {
 			job := j.start(sumCents + sumTax)
-			job.Await("1", j.text("SELECT count(DISTINCT relation) FROM pg_locks WHERE relation = 't'::regclass AND NOT granted"))
+			job.AwaitOutput(wideningLog)
 			job.Kill()
 		})
 		job := j.start(sumCents + sumTax)

@@ -23,8 +23,8 @@ func (r *Result) IsUniqueAtCheckpoints(columns []int) bool {
 		return false
 	}
 
-	// A function of the Go program may not be deterministic, and nothing enforces the key of one of its collections.
-	if len(c.Functions)+len(c.Aggregates) > 0 || slices.ContainsFunc(inputs.tables, func(t *Table) bool { return !t.Decodes }) {
+	// A function of the Go program may not be deterministic, and nothing enforces the key of an input with retractions.
+	if len(c.Functions)+len(c.Aggregates) > 0 || slices.ContainsFunc(inputs.tables, func(t *Table) bool { return t.kind == nil || t.kind.Updating }) {
 		return false
 	}
 	return r.determinesKey(columns) && c.Version.AtLeast(UniqueKeysVersion)

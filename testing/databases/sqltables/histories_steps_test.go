@@ -127,7 +127,7 @@ func (h *history) correctBadRows() {
 	h.logAndExec(fmt.Sprintf("UPDATE orders SET %s WHERE id >= %d", assignments, firstFailingID))
 }
 
-func (h *history) logAndExec(statement string) {
+func (h *setting) logAndExec(statement string) {
 	h.t.Helper()
 	h.t.Log(statement)
 	h.exec(statement)

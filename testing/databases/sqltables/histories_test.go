@@ -35,8 +35,22 @@ const (
 )
 
 // After each random step, the sinks equal PostgreSQL's answers, or the job has stopped with an error that names the cause.
-// The test then follows the error's advice. To repeat the history direct-17, pass -seed 17 -run Histories/direct-17.
+// The test then follows the error's advice. To repeat the history direct-17, pass -seed 17 -run OfMigrations/direct-17.
 func TestHistoriesOfMigrationsEditsAndKills(t *testing.T) {
+	runHistories(t, func(s setting) { (&history{setting: s}).run() })
+}
+
+// A setting has the empty database, the runner and the random choices of one history.
+type setting struct {
+	database
+	*rand.Rand
+	seed      uint64
+	urlFile   string
+	isOnKafka bool
+}
+
+// runHistories runs the histories that the flags select, each as a subtest.
+func runHistories(t *testing.T, run func(setting)) {
 	// The jobs have little work, and would spend most CPU time on idle threads and small collections.
 	t.Setenv("GOMAXPROCS", "1")
 	t.Setenv("GOGC", "400")
@@ -54,15 +68,19 @@ func TestHistoriesOfMigrationsEditsAndKills(t *testing.T) {
 		sqljob.Must(t, os.WriteFile(urlFile, []byte(address.String()), 0o600))
 		lanes = append(lanes, func() {
 			for i := int(taken.Add(1)) - 1; i < total; i = int(taken.Add(1)) - 1 {
-				h := &history{database: *d, urlFile: urlFile, isOnKafka: i < *kafkaHistories}
+				h := setting{database: *d, urlFile: urlFile, isOnKafka: i < *kafkaHistories}
 				runner := "kafka"
 				if !h.isOnKafka {
 					runner = "direct"
 					i -= *kafkaHistories
 				}
-				number := *seed + uint64(i)
-				h.Rand = rand.New(rand.NewPCG(number, uint64(runner[0])))
-				t.Run(fmt.Sprint(runner, "-", number), h.run)
+				h.seed = *seed + uint64(i)
+				h.Rand = rand.New(rand.NewPCG(h.seed, uint64(runner[0])))
+				t.Run(fmt.Sprint(runner, "-", h.seed), func(t *testing.T) {
+					h.t = t
+					t.Cleanup(h.emptyDatabase)
+					run(h)
+				})
 			}
 		})
 	}
@@ -75,10 +93,7 @@ func TestHistoriesOfMigrationsEditsAndKills(t *testing.T) {
 
 // A history is the life of one job, in a database of its own.
 type history struct {
-	database
-	*rand.Rand
-	urlFile   string
-	isOnKafka bool
+	setting
 
 	tables                   []*changingTable
 	orders, shops            *changingTable
@@ -95,12 +110,11 @@ type history struct {
 	isEdited bool
 }
 
-func (h *history) run(t *testing.T) {
-	h.t = t
-	t.Cleanup(h.emptyDatabase)
+func (h *history) run() {
+	h.createWriteLog()
 	h.createTables()
-	h.useNewState()
-	t.Logf("policy: %s\n%s", h.policy, h.script())
+	h.stateFlags = h.newState()
+	h.t.Logf("policy: %s\n%s", h.policy, h.script())
 	h.changeRows()
 	h.settle()
 
@@ -115,7 +129,7 @@ func (h *history) run(t *testing.T) {
 	}
 }
 
-func (h *history) emptyDatabase() {
+func (h *setting) emptyDatabase() {
 	h.exec(`DO $$ DECLARE name text; BEGIN
 		WHILE EXISTS (SELECT FROM pg_replication_slots WHERE database = current_database() AND active) LOOP PERFORM pg_sleep(0.01); END LOOP;
 		PERFORM pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = current_database();
@@ -135,11 +149,12 @@ func kafkaFlags(t testing.TB) []string {
 	return []string{"-runner=kafka", fmt.Sprint("-app=shop", rand.Uint64()), "-key-groups=2", "-transaction-every=50ms", "-checkpoint-every=100ms", "-brokers", brokers}
 }
 
-func (h *history) useNewState() {
-	h.stateFlags = []string{"-state-dir", h.t.TempDir(), "-checkpoint-every=200ms", "-parallelism=2"}
+// newState returns the flags that select the runner and an empty state.
+func (h *setting) newState() []string {
 	if h.isOnKafka {
-		h.stateFlags = kafkaFlags(h.t)
+		return kafkaFlags(h.t)
 	}
+	return []string{"-state-dir", h.t.TempDir(), "-checkpoint-every=200ms", "-parallelism=2"}
 }
 
 func (h *history) launch(script string, flags ...string) *sqljob.Job {
@@ -162,7 +177,8 @@ func (h *history) settle() {
 			h.startedScript = h.script()
 			h.job = h.launch(h.startedScript)
 		}
-		if h.awaitAnswers() {
+		if h.awaitAnswers(h.job, h.startedScript, h.differenceQuery()) {
+			h.checkNetWrites()
 			h.storedScript = h.startedScript
 			h.advisedFlags = nil
 			h.isEdited = slices.ContainsFunc(h.tables, func(t *changingTable) bool { return t.migrated != nil })
@@ -178,17 +194,17 @@ func (h *history) settle() {
 	h.t.Fatalf("the advice does not help:\n%s", h.script())
 }
 
-// awaitAnswers returns false if the job ends first.
-func (h *history) awaitAnswers() bool {
-	difference := h.text(h.differenceQuery())
+// awaitAnswers waits until a query for differences has no rows. It returns false if the job ends first.
+func (h *setting) awaitAnswers(job *sqljob.Job, script, query string) bool {
+	difference := h.text(query)
 	start := time.Now()
-	for !h.job.HasEnded() {
+	for !job.HasEnded() {
 		rows := difference()
 		if rows == "" {
 			return true
 		}
 		if time.Since(start) > stepTimeout {
-			h.t.Fatalf("%s\n%s\n%s", rows, h.startedScript, h.job.Output())
+			h.t.Fatalf("%s\n%s\n%s", rows, script, job.Output())
 		}
 		time.Sleep(100*time.Millisecond + time.Since(start)/10)
 	}
@@ -247,8 +263,8 @@ func (h *history) losesSales(message string) bool {
 }
 
 func (h *history) startAgain() {
-	h.logAndExec("TRUNCATE totals, shares, priced")
-	h.useNewState()
+	h.logAndExec(unwatched + "TRUNCATE totals, shares, priced")
+	h.stateFlags = h.newState()
 }
 
 // upgrade runs both halves of millrace upgrade.
@@ -285,6 +301,6 @@ func (h *history) prepareUpgrade(dir string) *sqljob.Job {
 	sink := h.tables[slices.IndexFunc(h.tables, func(t *changingTable) bool { return t.name == match[2] })]
 	h.logAndExec(fmt.Sprintf("ALTER TABLE %s ADD %s numeric", sink.name, match[1]))
 	half = h.prepareUpgrade(dir)
-	h.logAndExec(fmt.Sprintf("UPDATE %s SET %s = coalesce(%s, %[2]s); ALTER TABLE %[1]s DROP %[3]s", sink.name, sink.server.used, match[1]))
+	h.logAndExec(unwatched + fmt.Sprintf("UPDATE %s SET %s = coalesce(%s, %[2]s); ALTER TABLE %[1]s DROP %[3]s", sink.name, sink.server.used, match[1]))
 	return half
 }

@@ -140,7 +140,9 @@ func (h *history) createSource(name, columns, connector string) *changingTable {
 }
 
 func (h *history) createSink(name, options string) *changingTable {
-	return h.create(&changingTable{name: name, fixedColumns: "k int PRIMARY KEY", options: viaDatabase + options, isSink: true}, "")
+	t := h.create(&changingTable{name: name, fixedColumns: "k int PRIMARY KEY", options: viaDatabase + options, isSink: true}, "")
+	h.watch(name)
+	return t
 }
 
 func (h *history) create(t *changingTable, undeclared string) *changingTable {

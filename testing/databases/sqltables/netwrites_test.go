@@ -1,0 +1,152 @@
+package sqltables_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/internal/testutil/sqljob"
+	"github.com/millrace/millrace/internal/testutil/thorough"
+)
+
+// copyScript returns the statements that copy columns of a table to the table copied_NAME.
+func copyScript(name, columns string) string {
+	return inferredTable(name, viaCDC) + inferredTable("copied_"+name, viaDatabase) +
+		fmt.Sprintf("INSERT INTO copied_%s (%s) SELECT %[2]s FROM %[1]s;\n", name, columns)
+}
+
+func TestChildRowsSurviveARepeatedCommit(t *testing.T) {
+	const changeTeams = "UPDATE users SET team = 2"
+	const passEmail = "UPDATE users SET email = 'new' WHERE id = %d; UPDATE users SET email = 'e%[1]d' WHERE id = %d; " + changeTeams + " WHERE id <> %[2]d"
+	for _, c := range []struct {
+		name, transaction string
+		lockTimeouts      int
+	}{
+		{"an email passes to a higher key", fmt.Sprintf(passEmail, 1, 2), 0},
+		{"an email passes to a lower key", fmt.Sprintf(passEmail, 2, 1), 0},
+		{"three lock timeouts", changeTeams, 3},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			d := newPostgres(t)
+			d.exec("CREATE TABLE teams (id int PRIMARY KEY, name text)", "INSERT INTO teams VALUES (1, 'red'), (2, 'blue')",
+				"CREATE TABLE users (id int PRIMARY KEY, email text UNIQUE, team int)", "INSERT INTO users SELECT i, 'e' || i, 1 FROM generate_series(1, 10) i",
+				"CREATE TABLE members (k int PRIMARY KEY, email text UNIQUE, team text)", "CREATE TABLE notes (k int REFERENCES members ON DELETE CASCADE)")
+			d.createWriteLog()
+			d.watch("members")
+			const query = "SELECT u.id, email, name FROM users u JOIN teams t ON t.id = u.team"
+			answer := d.text("SELECT a::text FROM (" + query + ") a ORDER BY id")
+			members := d.text("SELECT members::text FROM members ORDER BY k")
+			tables := inferredTable("users", viaCDC) + inferredTable("teams", viaCDC) + inferredTable("members", viaDatabase)
+			job := sqljob.Serve(t, tables+"INSERT INTO members "+query, t.TempDir())
+			job.Await(answer(), members)
+
+			d.exec("INSERT INTO notes SELECT k FROM members")
+			d.failStatements(0, c.lockTimeouts, "lock_not_available")
+			d.exec(c.transaction)
+			job.Await(answer(), members)
+			sqljob.Equal(t, d.text("SELECT count(*) FROM notes")(), "10")
+			d.checkNetWrites()
+		})
+	}
+}
+
+func TestALargeReloadWritesOnlyItsDifference(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it loads a large table twice")
+	d := newPostgres(t)
+	load := fmt.Sprintf("INSERT INTO products SELECT i, 1 FROM generate_series(1, %d) i", largeCommitRows)
+	d.exec("CREATE TABLE products (k int PRIMARY KEY, v int)", "CREATE TABLE copied_products (k int PRIMARY KEY, v int, mark text)", load)
+	total := d.text("SELECT coalesce(sum(v), 0) FROM copied_products")
+	job := sqljob.Serve(t, copyScript("products", "k, v"), t.TempDir())
+	job.Await(fmt.Sprint(largeCommitRows), total)
+
+	d.exec("UPDATE copied_products SET mark = 'kept'")
+	d.createWriteLog()
+	d.watch("copied_products")
+	d.exec("TRUNCATE products; " + load + "; UPDATE products SET v = 2 WHERE k = 7")
+	job.Await(fmt.Sprint(largeCommitRows+1), total)
+	job.Stop()
+
+	// Without a deletion, no reader can have seen a fraction of the rows.
+	sqljob.Equal(t, d.text("SELECT count(*) || ' ' || operation FROM writes GROUP BY operation")(), "1 UPDATE")
+	sqljob.Equal(t, d.text("SELECT count(mark) FROM copied_products")(), fmt.Sprint(largeCommitRows))
+}
+
+// newLinkedCopies returns a script that copies three tables into sinks with the same cascading foreign keys.
+func newLinkedCopies(t *testing.T) (*database, string) {
+	d := newPostgres(t)
+	for _, prefix := range []string{"", "copied_"} {
+		d.exec(fmt.Sprintf(`CREATE TABLE %scustomers (k int PRIMARY KEY);
+			CREATE TABLE %[1]sorders (k int PRIMARY KEY, parent int REFERENCES %[1]scustomers ON DELETE CASCADE);
+			CREATE TABLE %[1]sitems (k int PRIMARY KEY, parent int REFERENCES %[1]sorders ON DELETE CASCADE)`, prefix))
+	}
+	d.exec("INSERT INTO customers VALUES (1), (2); INSERT INTO orders VALUES (10, 1); INSERT INTO items VALUES (100, 10), (101, 10)")
+	return d, copyScript("customers", "k") + copyScript("orders", "k, parent") + copyScript("items", "k, parent")
+}
+
+func TestAnOrderKeepsItsItemsWhenItLeavesADeletedCustomer(t *testing.T) {
+	d, script := newLinkedCopies(t)
+	items := d.text("SELECT k FROM copied_items ORDER BY k")
+	job := sqljob.Serve(t, script, t.TempDir())
+	job.Await("100 101", items)
+
+	d.createWriteLog()
+	d.watch("copied_customers")
+	d.watch("copied_orders")
+	d.exec("UPDATE orders SET parent = 2; DELETE FROM customers WHERE k = 1")
+	job.Await("2 2", d.text("SELECT k FROM copied_customers UNION ALL SELECT parent FROM copied_orders"))
+	sqljob.Equal(t, items(), "100 101")
+	sqljob.Equal(t, d.text("SELECT count(*) || ' writes in ' || count(DISTINCT txid) FROM writes")(), "2 writes in 1")
+}
+
+func TestWorkersRefuseSinksWithCascadingForeignKeysBeforeLaunch(t *testing.T) {
+	d, script := newLinkedCopies(t)
+	worker := sqljob.Start(t, script, kafkaFlags(t)...)
+	customers := d.text("SELECT k FROM copied_customers")
+	worker.Await("true", func() string { return fmt.Sprint(worker.HasEnded() || customers() != "") })
+	if customers() != "" {
+		t.Fatal("the worker has written rows")
+	}
+	worker.Fails("foreign key", "copied_orders")
+}
+
+func TestBookingsThatExchangePeriodsAreNotQuarantined(t *testing.T) {
+	d := newPostgres(t)
+	const addConstraint = "ALTER TABLE copied_bookings ADD CONSTRAINT no_overlap EXCLUDE USING gist (int4range(since, until) WITH &&)"
+	d.exec("CREATE TABLE bookings (k int PRIMARY KEY, since int, until int)", "INSERT INTO bookings VALUES (1, 0, 10), (2, 10, 20)",
+		"CREATE TABLE copied_bookings (LIKE bookings INCLUDING ALL)", addConstraint)
+	d.createWriteLog()
+	d.watch("copied_bookings")
+	script := copyScript("bookings", "k, since, until")
+	starts := d.text("SELECT since FROM copied_bookings ORDER BY k")
+	dir := t.TempDir()
+	job := sqljob.Serve(t, script, dir, "-quarantine-after=1", "-restart=none")
+	job.Await("0 10", starts)
+
+	d.exec("UPDATE bookings SET since = 10 - since, until = 30 - until")
+	job.Await("true", func() string { return fmt.Sprint(job.HasEnded() || starts() == "10 0" || quarantined(t, dir) != "") })
+	if job.HasEnded() {
+		sqljob.Contains(t, strings.ToUpper(job.Fails().Output()), "DEFERRABLE")
+		remedy := " DEFERRABLE"
+		if strings.Contains(job.Output(), "INITIALLY DEFERRED") {
+			remedy += " INITIALLY DEFERRED"
+		}
+		d.exec("ALTER TABLE copied_bookings DROP CONSTRAINT no_overlap", addConstraint+remedy)
+		sqljob.Serve(t, script, dir, "-quarantine-after=1", "-restart=none").Await("10 0", starts)
+	}
+	sqljob.Equal(t, quarantined(t, dir), "")
+	sqljob.Equal(t, starts(), "10 0")
+	d.checkNetWrites()
+}
+
+func TestWorkersQuarantineAnAppendedRowWithADuplicateKey(t *testing.T) {
+	d := newPostgres(t)
+	d.exec("CREATE TABLE events (n serial PRIMARY KEY, id int)", "INSERT INTO events (id) VALUES (1), (2), (2), (3)", "CREATE TABLE ids (id int PRIMARY KEY)")
+
+	// The script declares no key, so the sink appends.
+	script := d.table("events", "id int", polledByN) + d.table("ids", "id int", "") + "INSERT INTO ids SELECT id FROM events"
+	worker := sqljob.Start(t, script, append(kafkaFlags(t), "-quarantine-after=1", "-restart=none")...)
+	worker.Await("1 2 3", d.text("SELECT id FROM ids ORDER BY id"))
+	worker.AwaitOutput("are quarantined")
+	worker.Stop()
+	sqljob.Contains(t, worker.Output(), "rows=1 ", `{\"id\":2}`)
+}

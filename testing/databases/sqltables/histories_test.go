@@ -23,6 +23,7 @@ import (
 var (
 	directHistories = flag.Int("histories", 6, "random histories on the direct runner, starting at -seed")
 	kafkaHistories  = flag.Int("kafka-histories", 2, "random histories on the Kafka runner")
+	stepTimeout     = flag.Duration("step-timeout", 90*time.Second, "time in which the sinks of a history must be right after a step")
 )
 
 const (
@@ -31,7 +32,6 @@ const (
 	// replication slot decodes the WAL of all databases.
 	parallelHistories = 6
 	maxErrorsPerStep  = 8
-	stepTimeout       = 90 * time.Second
 )
 
 // After each random step, the sinks equal PostgreSQL's answers, or the job has stopped with an error that names the cause.
@@ -203,7 +203,7 @@ func (h *setting) awaitAnswers(job *sqljob.Job, script, query string) bool {
 		if rows == "" {
 			return true
 		}
-		if time.Since(start) > stepTimeout {
+		if time.Since(start) > *stepTimeout {
 			h.t.Fatalf("%s\n%s\n%s", rows, script, job.Output())
 		}
 		time.Sleep(100*time.Millisecond + time.Since(start)/10)

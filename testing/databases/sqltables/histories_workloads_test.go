@@ -2,6 +2,7 @@ package sqltables_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -78,23 +79,24 @@ func (h *writeHistory) uniqueEmails() workload {
 		}
 
 		// Each user takes the email of the previous one. Only a deferred constraint allows updates in a cycle.
-		emailOf := func(id int) string { return fmt.Sprintf("(SELECT email FROM users WHERE id = %d)", id) }
-		email := fmt.Sprintf("'new%d'", round)
+		emailOf := func(id int) string { return h.text(fmt.Sprint("SELECT email FROM users WHERE id = ", id))() }
+		email := fmt.Sprint("new", round)
 		if deferral != "" && !h.isOnKafka && h.IntN(2) == 0 {
 			email = emailOf(chain[len(chain)-1])
 		}
-		cases := ""
+		var statements []string
 		for _, id := range chain {
-			cases += fmt.Sprintf(" WHEN %d THEN %s", id, email)
+			statements = append(statements, fmt.Sprintf("UPDATE users SET email = '%s' WHERE id = %d", email, id))
 			email = emailOf(id)
+		}
+		if h.IntN(4) == 0 { // the source has no constraint, so its order need not suit the sink
+			slices.Reverse(statements)
 		}
 
 		// Team 3 does not exist, so its users leave the result.
-		return []string{
-			"UPDATE users SET email = CASE id" + cases + " ELSE email END",
+		return append(statements,
 			fmt.Sprintf("UPDATE users SET team = (team + 1) %% %d WHERE id >= %d", 3+h.IntN(2), h.IntN(users)),
-			fmt.Sprintf("UPDATE teams SET name = name || '+' WHERE id = %d", h.IntN(6)),
-		}
+			fmt.Sprintf("UPDATE teams SET name = name || '+' WHERE id = %d", h.IntN(6)))
 	}
 	useCity := func() { members.query = strings.Replace(members.query, "t.name", "t.name || t.city", 1) }
 	return workload{pass, []func(){useCity}}

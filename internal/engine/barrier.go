@@ -159,11 +159,14 @@ func (t *Task) takeSnapshot(id uint64) {
 		s.Watermark = t.hooks.CheckpointWatermark()
 	}
 	t.source.addToSnapshot(s)
-	s.Quarantined, t.quarantine.quarantined = t.quarantine.quarantined, nil
 	var err error
 	if s.Prepared, err = t.Prepare(); err != nil {
 		t.err = err
 	}
+
+	// A sink of net changes writes, and may reject, its elements while it prepares.
+	s.Quarantined = t.quarantine.quarantined
+	t.quarantine.quarantined = nil
 	if d := t.Store(); d != nil {
 		s.Waiting = t.captureStateForCheckpoint(d)
 	}

@@ -115,6 +115,8 @@ type Config struct {
 	Pool func(n *model.Node, port int) Pool
 	// PoisonFilter, if set, enables quarantine of poison elements.
 	PoisonFilter PoisonFilter
+	// DescribeRejection, if set, enables quarantine of the elements that a sink's writer rejects.
+	DescribeRejection RejectionDescriber
 	// Ledger, if set, withholds the retractions of quarantined elements. Without a ledger, the elements of an input with
 	// retractions cannot be quarantined.
 	Ledger QuarantineLedger

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -15,6 +16,20 @@ import (
 // defaultBatchLimit is the batch size limit for topics whose limit is unknown. It is slightly below the brokers'
 // default.
 const defaultBatchLimit = 1_000_012
+
+// BatchBytes returns the size that a producer compares with a topic's limit: that of an uncompressed batch with only r.
+func BatchBytes(r *kgo.Record) int {
+	const (
+		batchHeader  = 65 // with the batch's length in the request
+		recordHeader = 3  // the attributes, and the deltas of the timestamp and the offset
+	)
+	withLength := func(n int) int { return kbin.VarlongLen(int64(n)) + n }
+	size := recordHeader + withLength(len(r.Key)) + withLength(len(r.Value)) + kbin.VarlongLen(int64(len(r.Headers)))
+	for _, h := range r.Headers {
+		size += withLength(len(h.Key)) + withLength(len(h.Value))
+	}
+	return batchHeader + withLength(size)
+}
 
 // BatchLimits caches the maximum batch size of each topic. It is safe for concurrent use.
 type BatchLimits struct {

@@ -16,7 +16,11 @@ type Sink interface {
 // A RecordCollector collects the sink records of a key group for one transaction. It is owned by that key group's goroutine.
 type RecordCollector struct {
 	// Sinks are the sinks that write to this collector.
-	Sinks   map[Sink]bool
+	Sinks map[Sink]bool
+	// Limits are those of the runner's producer. Client has the runner's credentials, to fetch them.
+	Limits *BatchLimits
+	Client *kgo.Client
+
 	Records []*kgo.Record
 	// Bytes estimates the memory used by Records.
 	Bytes int

@@ -18,14 +18,23 @@ const (
 
 var validTopicName = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
 
+func checkTopicName(topic string) error {
+	if !validTopicName.MatchString(topic) {
+		return fmt.Errorf("kafkaio: invalid topic name %q; use only ASCII letters, digits, '.', '_' and '-'", topic)
+	}
+	return nil
+}
+
 // CheckElement returns the reason why r cannot be written, or nil. It implements rejects.Checker.
 func (s *topicSink) CheckElement(ctx context.Context, r Record) error {
 	out, err := s.toClientRecord(&r, new(model.Meta))
 	if err != nil {
 		return err
 	}
-	if s.Topic == "" && !validTopicName.MatchString(out.Topic) {
-		return fmt.Errorf("kafkaio: invalid topic name %q; use only ASCII letters, digits, '.', '_' and '-'", out.Topic)
+	if s.Topic == "" {
+		if err := checkTopicName(out.Topic); err != nil {
+			return err
+		}
 	}
 	size := recordOverheadBytes + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {

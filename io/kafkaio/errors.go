@@ -22,10 +22,12 @@ type errorRemedy struct {
 	advice string
 }
 
+const sizeRemedy = "raise the topic's max.message.bytes. If that is high enough, grant DESCRIBE_CONFIGS on the topic, because the limit is otherwise assumed to be 1 MB. No record may be larger than 64 MiB"
+
 var errorRemedies = []errorRemedy{
 	{[]error{kerr.UnknownTopicOrPartition, kerr.UnknownTopicID}, "there is no such topic: check its name, and whether it was deleted; topics are not created automatically"},
 	{[]error{kerr.InvalidTransactionTimeout}, "TransactionTimeout is higher than the brokers allow: lower it, or raise their transaction.max.timeout.ms"},
-	{[]error{kerr.MessageTooLarge}, "the record exceeds the topic's size limit: raise the topic's max.message.bytes. If that is high enough, grant DESCRIBE_CONFIGS on the topic, because the limit is otherwise assumed to be 1 MB. No record may be larger than 64 MiB. To continue without such records, pass a transforms.DeadLetters to kafkaio.Write or message.Write"},
+	{[]error{kerr.MessageTooLarge}, "the record exceeds the topic's size limit: " + sizeRemedy + ". To continue without such records, pass a transforms.DeadLetters to kafkaio.Write or message.Write"},
 	{[]error{kerr.ClusterAuthorizationFailed}, "permission is missing on the cluster"},
 	{[]error{kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState}, "the credentials were rejected: check the user, the password and the mechanism"},
 }

@@ -1,12 +1,14 @@
 package kafkaio_test
 
 import (
+	"errors"
 	"math/rand/v2"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 )
@@ -85,4 +87,49 @@ func TestWithoutPermissionToSeeTheLimitRecordsAreWritten(t *testing.T) {
 		t.Error(err)
 	}
 	wantError(t, writeNoise(t, opts, 2_000_000, 1, ""), "MESSAGE_TOO_LARGE", "DESCRIBE_CONFIGS")
+}
+
+func isRejection(err error) bool { return errors.As(err, new(*engine.RejectionError)) }
+
+// No size may pass the writer's check and then fail in the producer.
+func TestARecordNearTheLimitIsWrittenOrRejected(t *testing.T) {
+	everyBroker(t, func(t *testing.T, c *testCluster) {
+		p := start(t, kafkaio.WriteOptions{Cluster: c.Cluster, Topic: c.topicThatTakes(t, "20000")})
+		defer p.w.Close()
+		const largest = 20000 - 76
+		for size := largest + 5; size > largest-5; size-- {
+			err := p.w.Write(ctx, &kafkaio.Record{Value: incompressibleBytes(size)}, &model.Meta{})
+			if size > largest && !isRejection(err) || size <= largest && err != nil {
+				t.Errorf("%d bytes: got %v", size, err)
+			}
+		}
+		if _, err := p.w.Prepare(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestOnlyAFaultOfTheRecordIsARejection(t *testing.T) {
+	c := inProcess(t)
+	topic := c.topic(t, 1)
+	p := start(t, kafkaio.WriteOptions{Cluster: c.Cluster, Upserts: true})
+	defer p.w.Close()
+	large := kafkaio.Record{Topic: topic, Key: []byte("k"), Value: make([]byte, 2_000_000)}
+	for name, r := range map[string]kafkaio.Record{"size": large, "key": {Topic: topic}, "topic": {Topic: "a b", Key: large.Key}} {
+		if err := p.w.Write(ctx, &r, &model.Meta{}); !isRejection(err) {
+			t.Errorf("invalid %s: got %v", name, err)
+		}
+	}
+	if prepared, err := p.w.Prepare(ctx); prepared != nil || err != nil {
+		t.Errorf("prepared %q, %v; want no transaction", prepared, err)
+	}
+
+	c.fake.ControlKey(int16(kmsg.DescribeConfigs), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		resp := r.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceName: topic, ResourceType: kmsg.ConfigResourceTypeTopic, ErrorCode: kerr.UnknownServerError.Code}}
+		return resp, nil, true
+	})
+	if err := p.w.Write(ctx, &large, &model.Meta{}); err == nil || isRejection(err) {
+		t.Errorf("with an unknown limit, got %v", err)
+	}
 }

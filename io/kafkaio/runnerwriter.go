@@ -3,6 +3,7 @@ package kafkaio
 import (
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"sync/atomic"
 
@@ -11,7 +12,6 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/kafkautil"
-	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/model"
 )
 
@@ -38,6 +38,7 @@ func (s *topicSink) ClusterID(ctx context.Context) (string, error) {
 type kafkaRunnerWriter struct {
 	sink               *topicSink
 	collector          *kafkautil.RecordCollector
+	admission          admission
 	routingCtx         context.Context
 	keyPartitioner     kgo.TopicPartitioner
 	keylessRecordCount atomic.Uint32 // counts records without a key
@@ -47,7 +48,12 @@ func (s *topicSink) newKafkaRunnerWriter(collector *kafkautil.RecordCollector) *
 	w := &kafkaRunnerWriter{sink: s, collector: collector, keyPartitioner: kgo.StickyKeyPartitioner(s.Partitioner.hashFunc()).ForTopic("")}
 	w.keylessRecordCount.Store(rand.Uint32())
 	w.routingCtx = kafkautil.NewRouteContext(w.partition, s.withRemedy)
+	w.admission = admission{sink: s, limits: collector.Limits, fetchLimit: w.fetchLimit, maxBytes: math.MaxInt32}
 	return w
+}
+
+func (w *kafkaRunnerWriter) fetchLimit(ctx context.Context, topic string) (int32, error) {
+	return w.collector.Limits.Fetch(ctx, w.collector.Client, topic)
 }
 
 func (w *kafkaRunnerWriter) partition(r *kgo.Record, n int) (partition int, err error) {
@@ -72,10 +78,10 @@ func (w *kafkaRunnerWriter) partition(r *kgo.Record, n int) (partition int, err 
 }
 
 // Write implements [sink.Writer].
-func (w *kafkaRunnerWriter) Write(_ context.Context, r *Record, m *model.Meta) error {
-	out, err := w.sink.toClientRecord(r, m)
+func (w *kafkaRunnerWriter) Write(ctx context.Context, r *Record, m *model.Meta) error {
+	out, err := w.admission.admit(ctx, r, m)
 	if err != nil {
-		return rejects.WithRemedy(err)
+		return err
 	}
 	out.Context = w.routingCtx
 	w.collector.Add(out)

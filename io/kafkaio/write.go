@@ -77,7 +77,8 @@ func Write(c model.PCollection[Record], opts WriteOptions, transformOpts ...mode
 // per key may exist at a time, so per-window results must include the window in the key.
 //
 // Cost: each task buffers up to 10,000 unacknowledged records or 64 MiB, and Write blocks above that. A record may
-// be as large as its topic's max.message.bytes before compression, and at most 64 MiB.
+// be as large as its topic's max.message.bytes before compression, and at most 64 MiB. A larger one fails the job, or is
+// quarantined if the runner has quarantine enabled.
 func Sink(opts WriteOptions) sink.Sink[Record] {
 	s := &topicSink{WriteOptions: opts, ids: map[string]*transactionalIDs{}}
 	if s.TransactionTimeout == 0 {
@@ -201,7 +202,7 @@ func (s *topicSink) Open(ctx context.Context, shard sink.Shard) (sink.Writer[Rec
 		return nil, err
 	}
 	s.clusterUnreachable.Store(false)
-	return &writer{sink: s, ownerID: shard.Owner, nonTransactional: s.AtLeastOnce || shard.Owner == ""}, nil
+	return s.newWriter(shard.Owner), nil
 }
 
 // checkTopic verifies that the cluster is reachable and, if Topic is set, that the topic exists. If access is denied,

@@ -13,7 +13,6 @@ import (
 
 	"github.com/millrace/millrace/internal/kafkautil"
 	"github.com/millrace/millrace/internal/sourcecontract/rowcheck"
-	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/model"
 )
 
@@ -30,7 +29,26 @@ type writer struct {
 	firstProduceErr atomic.Pointer[error] // the first produce error
 
 	batchLimits kafkautil.BatchLimits
-	lastTopic   string // the last topic written, whose size limit is known
+	admission   admission
+}
+
+func (s *topicSink) newWriter(owner string) *writer {
+	w := &writer{sink: s, ownerID: owner, nonTransactional: s.AtLeastOnce || owner == ""}
+	w.admission = admission{sink: s, limits: &w.batchLimits, fetchLimit: w.fetchLimit, maxBytes: maxBufferedBytes}
+	return w
+}
+
+// fetchLimit does not begin a transaction, because the cluster would not know one whose only record is rejected.
+func (w *writer) fetchLimit(ctx context.Context, topic string) (int32, error) {
+	if w.client != nil {
+		return w.batchLimits.Fetch(ctx, w.client, topic)
+	}
+	client, err := w.sink.newLazyClient()
+	if err != nil {
+		return 0, err
+	}
+	defer client.Close()
+	return w.batchLimits.Fetch(ctx, client, topic)
 }
 
 // Write implements [sink.Writer]. It blocks while too many records are unacknowledged.
@@ -38,20 +56,14 @@ func (w *writer) Write(ctx context.Context, r *Record, m *model.Meta) error {
 	if err := w.firstProduceErr.Load(); err != nil {
 		return w.withRemedy(*err)
 	}
-	out, err := w.sink.toClientRecord(r, m)
+	out, err := w.admission.admit(ctx, r, m)
 	if err != nil {
-		return rejects.WithRemedy(err)
+		return err
 	}
 	if w.client == nil {
 		if err := w.begin(ctx); err != nil {
 			return err
 		}
-	}
-	if out.Topic != w.lastTopic {
-		if !w.batchLimits.IsCached(out.Topic) {
-			w.batchLimits.Fetch(ctx, w.client, out.Topic)
-		}
-		w.lastTopic = out.Topic
 	}
 	w.currentTxn.Records++
 	w.client.Produce(ctx, out, w.onProduced)

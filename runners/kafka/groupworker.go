@@ -88,7 +88,7 @@ type keyGroupCommitBatch struct {
 func newGroupWorker(s *session, index int) *groupWorker {
 	u := &groupWorker{
 		s: s, index: index, assignedAt: time.Now(), done: make(chan struct{}), replayedChangelog: make(chan *changelog.Reader, 1), wake: newWakeSignal(), pendingCalls: make(chan func()),
-		releaseRequested: make(chan struct{}), sinkRecords: kafkautil.RecordCollector{Sinks: s.transactionalSinks},
+		releaseRequested: make(chan struct{}), sinkRecords: kafkautil.RecordCollector{Sinks: s.transactionalSinks, Limits: &s.batchLimits, Client: s.client},
 	}
 	u.ctx, u.cancel = context.WithCancel(s.ctx)
 	u.fetchQueue.limit = s.bufferSizePerKeyGroup(maxFetchQueueBytes)

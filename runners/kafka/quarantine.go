@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/kafkautil"
 	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
@@ -36,6 +37,9 @@ func (p *quarantineState) initQuarantine(ctx context.Context, a *application) er
 	}
 	p.rules = poison.NewRules()
 	a.blocks.NewPoisonFilter = p.rules.NewTaskFilter
+	if a.quarantinesRejectedRows() {
+		a.blocks.DescribeRejection = p.rules.RejectionDescriber()
+	}
 	_, err := a.ensureTopic(ctx, a.quarantineTopic(), map[string]string{"retention.ms": "-1", maxMessageBytesSetting: requiredTopicSettings[maxMessageBytesSetting]})
 	return err
 }
@@ -73,16 +77,34 @@ func (s *session) quarantineRecords(list []engine.QuarantinedElement) (records [
 	return records
 }
 
-// quarantineRecord returns the Kafka record for r, truncated if too large.
+// quarantineRecord returns the Kafka record for r, truncated to fit the topic, which a user may have created.
 func (s *session) quarantineRecord(r poison.Record) *kgo.Record {
-	value := encodeQuarantined(r)
-	if len(value) > changelog.MaxRecordBytes {
-		const maxTextLen = 16 << 10
-		r.Text = fmt.Sprintf("%.*s... (cut: the record had %d bytes)", maxTextLen, string(r.Element)+r.Text, len(value))
-		r.Element, r.Key, r.Error, r.Next = nil, nil, fmt.Sprintf("%.*s", maxTextLen, r.Error), fmt.Sprintf("%.*s", maxTextLen, r.Next)
-		value = encodeQuarantined(r)
+	topic := s.quarantineTopic()
+	if !s.batchLimits.IsCached(topic) {
+		s.batchLimits.Fetch(s.ctx, s.client, topic)
 	}
-	return &kgo.Record{Topic: s.quarantineTopic(), Key: []byte(r.Transform), Value: value}
+	limit := min(int(s.batchLimits.Limit(topic)), changelog.MaxRecordBytes)
+
+	record := &kgo.Record{Topic: topic, Key: []byte(r.Transform), Value: encodeQuarantined(r)}
+	fullBytes := len(record.Value)
+
+	// JSON needs up to six bytes for a character, so only encoding shows whether a length fits.
+	for length := 16 << 10; length > 0 && kafkautil.BatchBytes(record) > limit; length /= 2 {
+		record.Value = encodeQuarantined(truncateQuarantined(r, length, fullBytes))
+	}
+	return record
+}
+
+// truncateQuarantined limits each field whose size depends on the element to a number of characters.
+func truncateQuarantined(r poison.Record, length, fullBytes int) poison.Record {
+	r.Text = fmt.Sprintf("%.*s... (cut: the record had %d bytes)", length, string(r.Element)+r.Text, fullBytes)
+	r.Element = nil
+	r.Error = fmt.Sprintf("%.*s", length, r.Error)
+	r.Next = fmt.Sprintf("%.*s", length, r.Next)
+	if len(r.Key) > length {
+		r.Key = nil
+	}
+	return r
 }
 
 func encodeQuarantined(r poison.Record) []byte {

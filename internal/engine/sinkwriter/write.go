@@ -132,7 +132,9 @@ func newSinkEmit[T any](s sink.Sink[T], out *shardWriter) engine.Emit[T] {
 		}
 		op.Enter(m, v)
 		if err := to.Write(ctx, v, m); err != nil {
-			op.Fail(m, *v, err)
+			if !engine.QuarantineIfRejected(op, m, v, err) {
+				op.Fail(m, *v, err)
+			}
 			return
 		}
 		op.Counts.Written++

@@ -35,6 +35,8 @@ type Job struct {
 	OriginalNames map[string]string
 	// NewPoisonFilter, if set, returns the poison element filter for a new task.
 	NewPoisonFilter func() engine.PoisonFilter
+	// DescribeRejection is that of [engine.Config].
+	DescribeRejection engine.RejectionDescriber
 	// Ledger, if set, records quarantined elements. All tasks that the job opens share it.
 	Ledger engine.QuarantineLedger
 	// OnRowFailure and MayWithhold are as in [engine.Config]. A runner that sets them must save the failing rows.
@@ -182,6 +184,7 @@ func (j *Job) taskConfig(ctx context.Context, s *plan.Stage, group int, store *b
 	}
 	return engine.Config{
 		PoisonFilter:      screen,
+		DescribeRejection: j.DescribeRejection,
 		EndsByWatermark:   j.EndsByWatermark,
 		Ledger:            j.Ledger,
 		OnRowFailure:      j.OnRowFailure,

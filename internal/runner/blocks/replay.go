@@ -65,6 +65,7 @@ func (j *Job) Replay(ctx context.Context, from *SavedTask, edges map[model.Consu
 	config.Taps = taps
 	config.Ledger = ledger
 	config.PoisonFilter = nil
+	config.DescribeRejection = nil
 	config.TracksInitialLoad = false
 	task, err := engine.NewTask(config)
 	if err != nil {

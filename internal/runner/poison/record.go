@@ -45,6 +45,7 @@ func RecordOf(a engine.QuarantinedElement, now time.Time) Record {
 	r := Record{
 		Transform: e.Transform, Line: e.Site.String(), Error: fmt.Sprint(e.Err), Panic: e.Panic || errors.As(e.Err, new(interface{ Panicked() })),
 		Failures: note.Rule.Failures, Element: note.Element, Text: note.Text, Key: note.Key, Source: a.Source, Split: a.Split, When: now.UTC(),
+		Effect: note.Effect,
 	}
 	if a.Timestamp != model.MinTimestamp {
 		r.Timestamp = a.Timestamp.String()
@@ -79,9 +80,13 @@ func (t *QuarantineCounter) Read() (count int64, transform string, at time.Time)
 // Record counts and logs a quarantined element, and deactivates the rule that matched it. Call it once the element's
 // quarantine record is committed. The given slog.Attr is added to the log message.
 func (t *QuarantineCounter) Record(a engine.QuarantinedElement, rules *Rules, now time.Time, log *slog.Logger, attr slog.Attr) {
-	rule := a.Note.(ElementDescription).Rule
+	note := a.Note.(ElementDescription)
+	rule := note.Rule
 	rules.Deactivate(rule)
 	cause, _, _ := strings.Cut(fmt.Sprint(rule.Err.Err), "\n")
+	if note.Effect != "" {
+		log = log.With("effect", note.Effect)
+	}
 	log.Warn("an element is quarantined, and is missing from the results", "transform", rule.Err.Transform, "line", rule.Err.Site.String(),
 		"element", rule.Err.Element, "failure", cause, "failures", rule.Failures, attr)
 	t.Add(1, rule.Err.Transform, now)

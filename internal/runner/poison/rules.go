@@ -234,6 +234,22 @@ type ElementDescription struct {
 	Element json.RawMessage
 	Text    string
 	Key     json.RawMessage // nil if the element has no key
+	// Effect is set only for an element that a sink has rejected.
+	Effect string
+}
+
+// RejectionDescriber returns the function that describes the elements that sinks reject, or nil if rs is nil.
+func (rs *Rules) RejectionDescriber() engine.RejectionDescriber {
+	if rs == nil {
+		return nil
+	}
+	return func(sink *model.Node, element reflect.Value, rejection *engine.RejectionError) any {
+		// The rule is never activated, because the sink rejects the element again after a restart.
+		err := &model.UserError{Transform: sink.Name, Label: sink.Label, Site: sink.Site, Err: rejection.Reason}
+		description := describeElement(&Rule{FailedElement: engine.FailedElement{Err: err, Node: sink}, Failures: 1}, element)
+		description.Effect = rejection.Effect
+		return description
+	}
 }
 
 func describeElement(r *Rule, v reflect.Value) ElementDescription {

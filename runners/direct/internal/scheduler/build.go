@@ -122,6 +122,7 @@ func (s *Scheduler) taskConfig(t *taskState) engine.Config {
 		Wake:              func() { s.wakeSourceTask(t) },
 		TracksInitialLoad: !s.scriptedTime,
 		PoisonFilter:      s.cfg.Rules.NewTaskFilter(),
+		DescribeRejection: s.cfg.Rules.RejectionDescriber(),
 	}
 	cfg.After, cfg.Random = s.cfg.Host.SimulatedFuncs(t.stage.ID, t.index)
 	if s.stepsTimeLimited {

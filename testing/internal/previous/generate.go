@@ -12,6 +12,8 @@ type testCase struct {
 	args []string
 	// want is the right answer, if the generator knows it. The new version must give it, whatever the old one does.
 	want string
+	// edit is set if the case resumes a job that the old version has stored.
+	edit *jobEdit
 }
 
 // A generator creates cases and their input files. Every seed covers all kinds of cases, and varies their data and options.
@@ -29,6 +31,7 @@ func generate(seed uint64) *generator {
 	g.addValues()
 	g.addQueries("sorted")
 	g.addQueries("skewed")
+	g.addEdits()
 	return g
 }
 
@@ -42,5 +45,5 @@ func (g *generator) appendTo(file, format string, args ...any) {
 }
 
 func (g *generator) addSQL(name, script, want string, flags ...string) {
-	g.cases = append(g.cases, testCase{name, slices.Concat([]string{"sql", "-format=csv"}, flags, []string{script}), want})
+	g.cases = append(g.cases, testCase{name: name, args: slices.Concat([]string{"sql", "-format=csv"}, flags, []string{script}), want: want})
 }

@@ -1,6 +1,7 @@
 // Command previous compares the checkout with the last release. It builds ./program with both, runs the same generated Go
-// pipelines and SQL scripts, and fails on a different answer, a new refusal, or CPU time that has more than doubled. Run
-// it in the root of the repository:
+// pipelines and SQL scripts, and fails on a different answer, a new refusal, or CPU time that has more than doubled. If
+// MILLRACE_POSTGRES names a server, the checkout also resumes edited jobs that the release has stored. Run the command
+// in the root of the repository:
 //
 //	go run ./testing/internal/previous [-old REVISION] [-new REVISION] [-seed N] [-run REGEXP]
 //
@@ -65,8 +66,19 @@ func compareVersions(dir string) error {
 		if !selected.MatchString(t.name) {
 			continue
 		}
-		before, after := c.measure(t)
-		verdict, detail := c.judge(t, before, after)
+		var before, after outcome
+		var verdict verdict
+		var detail string
+		switch {
+		case t.edit == nil:
+			before, after = c.measure(t)
+			verdict, detail = c.judge(t, before, after)
+		case os.Getenv(postgresVariable) == "":
+			fmt.Printf("%-16s %s; enable with: eval $(go run ./testing/services/postgres up)\n", "skipped", t.name)
+			continue
+		default:
+			verdict, detail = c.judgeEdit(t.edit)
+		}
 		cases++
 		oldSeconds += before.seconds
 		newSeconds += after.seconds

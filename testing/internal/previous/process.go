@@ -91,8 +91,13 @@ func run(binary string, t testCase, timeLimit time.Duration) outcome {
 		o.seconds = (state.UserTime() + state.SystemTime()).Seconds()
 	}
 	if err != nil {
-		const shownBytes = 400
-		o.failure = fmt.Sprintf("%v: %q", err, log.String()[max(log.Len()-shownBytes, 0):])
+		o.failure = describeFailure(err, log.String())
 	}
 	return o
+}
+
+// describeFailure returns the error of a process, with the end of its log.
+func describeFailure(err error, log string) string {
+	const shownBytes = 400
+	return fmt.Sprintf("%v: %q", err, log[max(len(log)-shownBytes, 0):])
 }

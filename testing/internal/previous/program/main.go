@@ -1,10 +1,10 @@
 // Command program runs one case of the command previous, which compiles it with each of the two versions:
 //
 //	program sql [FLAGS] SCRIPT
-//	program panes|table [FLAGS]
+//	program panes|table|mirror [FLAGS]
 //
-// Invariant: it uses only the public API of the release eaefd6e8, and its output depends only on its arguments. All
-// pipelines share few element types, so that it compiles quickly.
+// Invariant: it uses only the public API of the release eaefd6e8, and its output depends only on its arguments and
+// its database. All pipelines share few element types, so that it compiles quickly.
 package main
 
 import (
@@ -18,7 +18,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/millrace/millrace/io/tables/dbtable"
 	"github.com/millrace/millrace/io/tables/filetable"
+	"github.com/millrace/millrace/io/tables/pgtable"
 	"github.com/millrace/millrace/local"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/streamsql/sqlcommand"
@@ -74,7 +76,10 @@ func (a *answer) text() (text []byte) {
 func main() {
 	kind, args := os.Args[1], os.Args[2:]
 	if kind == "sql" {
-		os.Exit(sqlcommand.Run(args, os.Stdout, os.Stderr, filetable.Connector()))
+		os.Exit(sqlcommand.Run(args, os.Stdout, os.Stderr, filetable.Connector(), dbtable.Connector(), pgtable.Connector()))
+	}
+	if kind == "mirror" {
+		os.Exit(runMirror(args))
 	}
 
 	var s spec

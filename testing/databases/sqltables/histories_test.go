@@ -47,6 +47,8 @@ type setting struct {
 	seed      uint64
 	urlFile   string
 	isOnKafka bool
+	steps     int
+	timeout   time.Duration // of each step
 }
 
 // runHistories runs the histories that the flags select, each as a subtest.
@@ -68,7 +70,7 @@ func runHistories(t *testing.T, run func(setting)) {
 		sqljob.Must(t, os.WriteFile(urlFile, []byte(address.String()), 0o600))
 		lanes = append(lanes, func() {
 			for i := int(taken.Add(1)) - 1; i < total; i = int(taken.Add(1)) - 1 {
-				h := setting{database: *d, urlFile: urlFile, isOnKafka: i < *kafkaHistories}
+				h := setting{database: *d, urlFile: urlFile, isOnKafka: i < *kafkaHistories, steps: stepsPerHistory, timeout: *stepTimeout}
 				runner := "kafka"
 				if !h.isOnKafka {
 					runner = "direct"
@@ -118,7 +120,7 @@ func (h *history) run() {
 	h.changeRows()
 	h.settle()
 
-	for range stepsPerHistory {
+	for range h.steps {
 		steps := []func(){h.migrate, h.migrate, h.migrate, h.migrateWhileStopped, h.migrateWhileStopped, h.edit, h.edit, h.kill, h.addBadRow}
 		if h.badRowCount > 0 {
 			steps = append(steps, h.correctBadRows)
@@ -199,14 +201,17 @@ func (h *setting) awaitAnswers(job *sqljob.Job, script, query string) bool {
 	difference := h.text(query)
 	start := time.Now()
 	for !job.HasEnded() {
+		asked := time.Now()
 		rows := difference()
 		if rows == "" {
 			return true
 		}
-		if time.Since(start) > *stepTimeout {
+		if time.Since(start) > h.timeout {
 			h.t.Fatalf("%s\n%s\n%s", rows, script, job.Output())
 		}
-		time.Sleep(100*time.Millisecond + time.Since(start)/10)
+
+		// Comparing large tables must leave most of the CPU time to the job.
+		time.Sleep(100*time.Millisecond + max(time.Since(start)/10, 3*time.Since(asked)))
 	}
 	return false
 }

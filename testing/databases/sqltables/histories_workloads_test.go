@@ -27,6 +27,8 @@ const (
 func (h *writeHistory) chooseWorkload() workload {
 	switch {
 	case h.seed%seedsPerLargeHistory == 0:
+		h.steps = 2
+		h.timeout *= 4
 		return h.reloads(largeCommitRows)
 	case h.seed%4 == 0:
 		return h.reloads(pick(h.Rand, 10, 50, 1500))

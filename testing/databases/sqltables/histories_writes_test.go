@@ -56,7 +56,7 @@ func (h *writeHistory) run() {
 	h.t.Log(h.script())
 	h.settle()
 
-	for range stepsPerHistory {
+	for range h.steps {
 		h.beginStep()
 		steps := []func(){h.change, h.change, h.changeWithErrors, h.changeAndKill}
 		if len(h.edits) > 0 {

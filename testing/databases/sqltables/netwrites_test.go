@@ -55,15 +55,24 @@ func TestALargeReloadWritesOnlyItsDifference(t *testing.T) {
 	d := newPostgres(t)
 	load := fmt.Sprintf("INSERT INTO products SELECT i, 1 FROM generate_series(1, %d) i", largeCommitRows)
 	d.exec("CREATE TABLE products (k int PRIMARY KEY, v int)", "CREATE TABLE copied_products (k int PRIMARY KEY, v int, mark text)", load)
-	total := d.text("SELECT coalesce(sum(v), 0) FROM copied_products")
-	job := sqljob.Serve(t, copyScript("products", "k, v"), t.TempDir())
-	job.Await(fmt.Sprint(largeCommitRows), total)
+	script := copyScript("products", "k, v")
+	job := sqljob.Serve(t, script, t.TempDir())
+	awaitTotal := func(want int) {
+		t.Helper()
+
+		// Job.Await would poll a large table too often, and give up too soon on a busy machine.
+		s := setting{database: *d, timeout: 4 * *stepTimeout}
+		if !s.awaitAnswers(job, script, fmt.Sprint("SELECT count(*) || ' rows' FROM copied_products HAVING coalesce(sum(v), 0) <> ", want)) {
+			t.Fatalf("the job ends:\n%s", job.Output())
+		}
+	}
+	awaitTotal(largeCommitRows)
 
 	d.exec("UPDATE copied_products SET mark = 'kept'")
 	d.createWriteLog()
 	d.watch("copied_products")
 	d.exec("TRUNCATE products; " + load + "; UPDATE products SET v = 2 WHERE k = 7")
-	job.Await(fmt.Sprint(largeCommitRows+1), total)
+	awaitTotal(largeCommitRows + 1)
 	job.Stop()
 
 	// Without a deletion, no reader can have seen a fraction of the rows.

@@ -71,12 +71,13 @@ func TestALargeReloadWritesOnlyItsDifference(t *testing.T) {
 	d.exec("UPDATE copied_products SET mark = 'kept'")
 	d.createWriteLog()
 	d.watch("copied_products")
-	d.exec("TRUNCATE products; " + load + "; UPDATE products SET v = 2 WHERE k = 7")
-	awaitTotal(largeCommitRows + 1)
+	const changedRows = largeCommitRows - 100
+	d.exec(fmt.Sprintf("TRUNCATE products; INSERT INTO products SELECT i, 1 + (i <= %d)::int FROM generate_series(1, %d) i", changedRows, largeCommitRows))
+	awaitTotal(largeCommitRows + changedRows)
 	job.Stop()
 
 	// Without a deletion, no reader can have seen a fraction of the rows.
-	sqljob.Equal(t, d.text("SELECT count(*) || ' ' || operation FROM writes GROUP BY operation")(), "1 UPDATE")
+	sqljob.Equal(t, d.text("SELECT count(*) || ' ' || operation FROM writes GROUP BY operation")(), fmt.Sprint(changedRows, " UPDATE"))
 	sqljob.Equal(t, d.text("SELECT count(mark) FROM copied_products")(), fmt.Sprint(largeCommitRows))
 }
 

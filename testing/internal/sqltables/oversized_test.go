@@ -72,3 +72,22 @@ func quarantineSetup(c *cluster, setup string) (flags []string, table string) {
 	flags = []string{"-runner=kafka", "-brokers", c.brokers, "-app=shops", "-key-groups=2", "-transaction-every=20ms"}
 	return flags, strings.Replace(c.table("t", columns, ", to_end = true"), "'in'", "'shops-set-aside'", 1)
 }
+
+func TestACorrectionThatExceedsItsTopicIsQuarantined(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	flags, quarantine := quarantineSetup(c, "direct")
+	flags = append(flags, "-restart=none", "-checkpoint-every=100ms", "-quarantine-after=1")
+	const columns = "id int PRIMARY KEY, v text"
+	tables := c.table("t", "id int PRIMARY KEY, n int", "") + c.table("o", columns, "")
+	rows := func() string {
+		return sqljob.Run(t, c.table("o", columns, ", to_end = true")+"SELECT v FROM o ORDER BY id")
+	}
+	c.produce(`1|{"n": 2}`, `2|{"n": 2000000}`)
+	for _, version := range []struct{ value, want string }{{"n::text", "v\n2\n2000000\n"}, {"repeat('x', n)", "v\nxx\n2000000\n"}} {
+		job := sqljob.Start(t, tables+"INSERT INTO o SELECT id, "+version.value+" FROM t", flags...)
+		job.Await(version.want, rows)
+		job.Stop()
+	}
+	sqljob.Equal(t, sqljob.Run(t, quarantine+"SELECT count(*) FROM t"), "count\n1\n")
+}

@@ -154,6 +154,7 @@ type upgradeSaver struct{ *directorySaver }
 func (d upgradeSaver) Source() rebuild.Source { return d.sourceOf(d.restorePlan.Cells) }
 
 func (d upgradeSaver) NewUpgradeTask(cfg engine.Config) (*engine.Task, error) {
+	cfg.DescribeRejection = d.jobState.Rules.RejectionDescriber()
 	if cfg.Store == nil {
 		t, _, err := d.NewTask(cfg)
 		if err == nil {
@@ -211,6 +212,7 @@ func (d upgradeSaver) Commit(ran func(*model.Node) bool, snapshot func(id uint64
 	totals, stages := d.restorePlan.Totals(), []checkpoint.Stage(nil)
 	for _, s := range snapshots {
 		d.addPreparedOutput(s.Prepared)
+		d.quarantined.Add(s.Quarantined)
 		if totals.AddOperatorCounters(s.Tallies); s.Changes != nil && err == nil {
 			stages = append(stages, checkpointedStage(s.Stage.Head.Name, []*scheduler.TaskSnapshot{{Snapshot: s.Snapshot}}))
 			err = d.store.Apply(s.Changes)
@@ -232,7 +234,7 @@ func (d upgradeSaver) Commit(ran func(*model.Node) bool, snapshot func(id uint64
 		return errors.Join(err, d.store.Postpone())
 	}
 
-	if err = errors.Join(err, d.inboxes.snapshot(d.store)); err == nil {
+	if err = errors.Join(err, d.inboxes.snapshot(d.store), d.quarantined.Write(id)); err == nil {
 		err = d.store.Commit(m)
 	}
 	if err == nil || errors.Is(err, checkpoint.ErrInDoubt) {
@@ -242,7 +244,7 @@ func (d upgradeSaver) Commit(ran func(*model.Node) bool, snapshot func(id uint64
 		d.spill.dirty.Store(false)
 		d.latestManifest = m
 		d.jobState.Commits.recordDurableCheckpoint(m, d.restoredSinkWatermarks())
-		err = d.commitOutput(m)
+		err = errors.Join(d.commitOutput(m), d.quarantined.Publish(id))
 	}
 	if err != nil {
 		return fmt.Errorf("checkpoint %d: %w", id, err)

@@ -101,6 +101,7 @@ func (u *planner) workOf(in *Input) Work {
 		FillsVersions:  u.fillsVersions(in),
 		AwaitsSources:  u.awaitsSources(in),
 		IsDeferred:     u.defersCorrections(in),
+		IsDeferrable:   u.isDeferrable(in),
 		MustKeepRows:   u.spared[in] && u.stale[in] == nil,
 		Revisions:      in.revisions(),
 		Stale:          s.staleReason(),

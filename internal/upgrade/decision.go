@@ -91,6 +91,8 @@ type Work struct {
 	// AwaitsSources is set if the rebuilt rows are provisional, because a source has not been read. They may fail meanwhile.
 	// IsDeferred is set if the input must then receive nothing, and is corrected once its sources have loaded.
 	AwaitsSources, IsDeferred bool
+	// IsDeferrable is set if the runner may treat the input as deferred, as for a sink that commits together with such an input.
+	IsDeferrable bool
 	// MustKeepRows is set if the runner must check that the rebuild gives the input the rows that it has. If not, the runner
 	// discards the rebuild, and decides again with [Evidence.ChangedByRebuild].
 	MustKeepRows bool

@@ -51,13 +51,18 @@ func (u *planner) resumesLoad(in *Input) bool {
 	return u.can.Rebuilds && u.IsUnchanged && saved != nil && saved.Pending
 }
 
-// defersCorrections reports whether a sink receives nothing until its sources have loaded. A later correction can make up for
-// that only if the ledger covers all its input, and the tables then still have their rows.
+// defersCorrections reports whether a sink receives nothing until its sources have loaded.
 func (u *planner) defersCorrections(in *Input) bool {
-	isExistingSink := in.Mirror && !hasStage(in.Node) && len(in.Node.Outputs) == 0 && !u.isNew(in.Node)
+	return !u.isNew(in.Node) && u.isDeferrable(in) && u.awaitsSources(in)
+}
+
+// isDeferrable reports whether a later correction can make up for the input that a sink has missed. The ledger must cover all
+// its input, and the tables must then still have their rows.
+func (u *planner) isDeferrable(in *Input) bool {
+	isSink := in.Mirror && !hasStage(in.Node) && len(in.Node.Outputs) == 0
 	hasFullLedger := len(in.Untapped) == 0 && len(in.Checks) == 0
 	mayLoseRows := slices.ContainsFunc(in.Origins, func(c *Collection) bool { return !u.retainsRows(c.Producer) && !u.outlastsLoad(c) })
-	return isExistingSink && hasFullLedger && !mayLoseRows && u.awaitsSources(in)
+	return isSink && hasFullLedger && !mayLoseRows
 }
 
 // outlastsLoad reports whether a table has its rows after a load, although it would release them at the end of its input, as

@@ -13,7 +13,6 @@ import (
 	"github.com/millrace/millrace/internal/runner/env"
 	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
-	"github.com/millrace/millrace/internal/sinkcontract/pending"
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/model"
@@ -123,17 +122,13 @@ func (u *memorySaver) Settle(err error, left []engine.PreparedOutput) error {
 
 // commitSinks commits every sink, also without output. After a failure, it aborts the remaining ones.
 func (u *memorySaver) commitSinks() error {
-	output := map[*model.Node][]pending.Output{}
-	for _, n := range u.sinks() {
-		output[n] = u.committablesFor(n)
-	}
 	call := func(n *model.Node, f func(context.Context) error) error {
 		return u.runFinalSinkCall(n, commitTimeout, f)
 	}
 	noQuarantine := func(*model.Node) rejection.Quarantine { return rejection.Quarantine{} }
 
 	remaining := u.sinks()
-	for _, g := range u.groupsOf(output, call) {
+	for _, g := range u.groupsOf(u.outputOfAllSinks(), call) {
 		remaining = slices.DeleteFunc(remaining, func(n *model.Node) bool { return slices.Contains(g.Sinks, n) })
 		n := g.withOutput[0]
 		if err := call(n, func(ctx context.Context) error { return g.commit(ctx, "", noQuarantine) }); err != nil {

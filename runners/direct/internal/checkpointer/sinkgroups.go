@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/sinkcontract/pending"
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 )
 
@@ -70,15 +71,38 @@ func (d *directorySaver) caller(ctx context.Context) sinkCaller {
 	}
 }
 
-// correctsLinkedSinks reports whether the upgrade corrects several sinks of one group. It corrects them one after another,
-// so their tables satisfy the foreign keys again only at its end.
-func (d *directorySaver) correctsLinkedSinks() bool {
-	corrected := map[*model.Node][]pending.Output{}
-	for _, in := range d.upgrade.Corrected {
-		corrected[in.Node] = nil
+// linkCorrections keeps the tables of each group consistent during an upgrade. If one of its sinks waits for a source, they
+// all do. Sinks are corrected one after another, so the result reports whether the corrections must share one commit.
+func (d *directorySaver) linkCorrections() (shareCommit bool, _ error) {
+	isCorrected := func(n *model.Node) bool {
+		return linked.Of(n) != nil && slices.ContainsFunc(d.upgrade.Corrected, func(in *describe.Input) bool { return in.Node == n })
 	}
-	mayBeLinked := func(g sinkGroup) bool { return len(g.withOutput) > 1 || g.Err != nil }
-	return len(corrected) > 1 && slices.ContainsFunc(d.groupsOf(corrected, d.caller(d.Context)), mayBeLinked)
+	if !slices.ContainsFunc(d.sinks(), isCorrected) {
+		return false, nil
+	}
+
+	deferred := d.records.DeferredSinks()
+	isDeferred := func(n *model.Node) bool { return slices.Contains(deferred, n) }
+	for _, g := range d.groupsOf(d.outputOfAllSinks(), d.caller(d.Context)) {
+		switch {
+		case g.Err != nil:
+			return false, g.Err
+		case len(g.Sinks) == 1:
+		case slices.ContainsFunc(g.Sinks, isDeferred):
+			d.records.DeferAlso(g.Sinks)
+		case slices.ContainsFunc(g.Sinks, isCorrected):
+			shareCommit = true
+		}
+	}
+	return shareCommit, nil
+}
+
+func (o *pendingOutputs) outputOfAllSinks() map[*model.Node][]pending.Output {
+	output := map[*model.Node][]pending.Output{}
+	for _, n := range o.sinks() {
+		output[n] = o.committablesFor(n)
+	}
+	return output
 }
 
 func (g sinkGroup) commit(ctx context.Context, tempDir string, quarantineOf func(*model.Node) rejection.Quarantine) error {

@@ -102,8 +102,12 @@ var ErrPrecautionFailed = errors.New("a precautionary rebuild has failed")
 // upgradeTables rebuilds stale state and corrects stale sinks.
 func (d *directorySaver) upgradeTables() error {
 	start := d.Host.Now()
-	d.postponesUpgrade = !d.IsOffline && !d.restorePlan.From.Draining && (d.needsSnapshot() || d.correctsLinkedSinks())
-	err := d.records.Upgrade(upgradeSaver{d})
+	shareCommit, err := d.linkCorrections()
+	if err != nil {
+		return err
+	}
+	d.postponesUpgrade = !d.IsOffline && !d.restorePlan.From.Draining && (d.needsSnapshot() || shareCommit)
+	err = d.records.Upgrade(upgradeSaver{d})
 	d.unloadedTasks = nil
 	d.reportRebuild(nil)
 	if rebuild.IsUserError(err) && d.upgrade.Decision.IsPrecautionary {

@@ -24,12 +24,24 @@ func (r *Records) AwaitingConsumers() (consumers []*model.Node) {
 }
 
 func (r *Records) isDeferred(in *describe.Input) bool {
-	return r.canAwaitSources && r.upgrade.Work(in).IsDeferred
+	isPlanned := r.upgrade.Work(in).IsDeferred && slices.Contains(r.upgrade.Corrected, in)
+	return r.canAwaitSources && isPlanned || slices.Contains(r.alsoDeferred, in)
+}
+
+// DeferAlso defers more sinks, as far as they can be corrected later. It must precede [Records.Upgrade].
+func (r *Records) DeferAlso(sinks []*model.Node) {
+	for _, in := range r.upgrade.Inputs {
+		if record := r.inputs[in]; record != nil && slices.Contains(sinks, in.Node) && r.upgrade.Work(in).IsDeferrable {
+			record.Pending = true
+			record.Loading = true
+			r.alsoDeferred = append(r.alsoDeferred, in)
+		}
+	}
 }
 
 // DeferredSinks returns the sinks that the job must run without.
 func (r *Records) DeferredSinks() (sinks []*model.Node) {
-	for _, in := range r.upgrade.Corrected {
+	for _, in := range r.upgrade.Inputs {
 		if r.isDeferred(in) {
 			sinks = append(sinks, in.Node)
 		}
@@ -47,7 +59,7 @@ func (r *Records) MarkLoaded() {
 // Taps returns the taps that the job's tasks must run.
 func (r *Records) Taps() []*engine.Tap {
 	return slices.DeleteFunc(slices.Clone(r.taps), func(tap *engine.Tap) bool {
-		return slices.ContainsFunc(r.upgrade.Corrected, func(in *describe.Input) bool { return r.isDeferred(in) && slices.Contains(in.Taps, tap) })
+		return slices.ContainsFunc(r.upgrade.Inputs, func(in *describe.Input) bool { return r.isDeferred(in) && slices.Contains(in.Taps, tap) })
 	})
 }
 

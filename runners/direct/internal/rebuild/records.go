@@ -31,6 +31,7 @@ type Records struct {
 	// zonedTables holds the tables that have stored a time without its zone in this attempt.
 	zonedTables map[*model.Node]bool
 
+	alsoDeferred []*describe.Input
 	withheldRows []engine.RowFailure
 }
 

@@ -17,7 +17,7 @@ import (
 type columnVersion struct {
 	Number string   `json:"number"`           // attnum
 	Xmin   string   `json:"xmin"`             // of the pg_attribute row
-	File   string   `json:"file"`             // the table's file node
+	File   string   `json:"file"`             // see tableFile
 	Labels []string `json:"labels,omitempty"` // a hash of each enum value, also within other types
 	// Parts has the xmin of each enum value, which shows a renaming that was undone, and the attribute numbers of each
 	// composite type. Older positions lack it and Horizon.
@@ -43,7 +43,7 @@ func (v columnVersion) widens(old columnVersion) bool {
 	return v.Number == old.Number && i >= 0 && slices.Index(types, v.Type) > i
 }
 
-const columnVersionQuery = `SELECT attname, attnum, a.xmin, relfilenode, labels, concat_ws(' ', enums, composites),
+const columnVersionQuery = `SELECT attname, attnum, a.xmin, ` + tableFile + `, labels, concat_ws(' ', enums, composites),
 		pg_snapshot_xmin(pg_current_snapshot())::text::bigint % 4294967296, format_type(atttypid, NULL)
 	FROM pg_attribute a JOIN pg_class c ON c.oid = attrelid, LATERAL (
 		WITH RECURSIVE parts(id) AS (SELECT a.atttypid WHERE a.atttypid >= 16384 -- not built in

@@ -25,6 +25,8 @@ type catalogVersion struct {
 	Columns map[string]columnVersion `json:"columns,omitempty"`
 	// PrimaryKey is the OID of the constraint. It is empty in older positions.
 	PrimaryKey string `json:"primary_key,omitempty"`
+	// Partitions has the direct and indirect partitions of the table, by OID.
+	Partitions map[uint32]partitionVersion `json:"partitions,omitempty"`
 }
 
 // catalogVersionQuery finds memberships in pg_depend, because the catalogs of publications differ between versions. An
@@ -65,9 +67,12 @@ func (c *capture) checkCatalog(ctx context.Context, db conn, t *table, p *positi
 	if err := c.checkChildren(r[8]); err != nil {
 		return err
 	}
-	old, now := p.Catalog, &catalogVersion{c.Publication, r[0], r[1], r[2], strings.Fields(r[3]), r[4], nil, r[11]}
+	old, now := p.Catalog, &catalogVersion{c.Publication, r[0], r[1], r[2], strings.Fields(r[3]), r[4], nil, r[11], nil}
 	if c.storesRows && old != nil && (old.Publication != now.Publication || old.OID != now.OID) {
 		return streamLost("publication %s is not the one that the checkpoint was read through", c.Publication)
+	}
+	if t.isPartitioned && len(now.Memberships) == 0 {
+		return c.unpublishedError()
 	}
 	if mayUseRoot := r[9] == "t"; mayUseRoot || old == nil || old.Xmin != now.Xmin || !slices.Equal(old.Memberships, now.Memberships) {
 		if err := c.checkPublication(ctx, db, t); err != nil {
@@ -75,6 +80,10 @@ func (c *capture) checkCatalog(ctx context.Context, db conn, t *table, p *positi
 		}
 	}
 	if now.Columns, err = c.checkColumns(ctx, db, r[5], p); err != nil {
+		return err
+	}
+	now.Partitions, err = c.checkPartitions(ctx, db, t, *p)
+	if err := c.scheduleReread(ctx, db, p, err); err != nil {
 		return err
 	}
 	if old == nil || old.Publication != now.Publication && old.OID != now.OID { // Options.Publication has changed

@@ -88,6 +88,16 @@ func TestStoredPositionWithHistory(t *testing.T) {
 	}
 }
 
+func TestStoredPositionWithPartitions(t *testing.T) {
+	const stored = `{"cluster":"7","table":16384,"lsn":24000000,"time":"1970-01-01T00:00:00Z",` +
+		`"catalog":{"publication":"p","oid":"16390","xmin":"731","settings":"9e107d9d","memberships":["all"],"file":"0",` +
+		`"partitions":{"16400":{"link":"732"},"16405":{"link":"733","file":"16405","empty_at":23999000}}}}`
+	p, err := parsePosition(source.Split{Position: []byte(stored)})
+	if got := p.toSplit().Position; err != nil || string(got) != stored {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
 func TestStoredPositionWithTypePartsAndGoKeys(t *testing.T) {
 	const stored = `{"cluster":"7","table":16384,"lsn":24000000,"time":"1970-01-01T00:00:00Z",` +
 		`"catalog":{"publication":"p","oid":"16390","xmin":"731","settings":"9e107d9d","memberships":["all"],"file":"16384",` +

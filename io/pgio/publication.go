@@ -69,12 +69,15 @@ func commitPublication(ctx context.Context, db conn, tables []*table) error {
 		return err
 	}
 	for _, t := range tables {
-		trial := "EXPLAIN DELETE FROM ONLY " + t.name
+		trial := "EXPLAIN DELETE FROM " + t.captured()
 		err := db.exec(ctx, trial)
 		if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "42501" { // the owner has revoked its own privilege
 			err = db.exec(ctx, "ROLLBACK TO created; GRANT DELETE ON "+t.name+" TO CURRENT_USER; "+trial)
 		}
 		if e, ok := errors.AsType[*pgconn.PgError](err); ok && (e.Code == "42P10" || e.Code == "55000") {
+			if t.isPartitioned {
+				return fmt.Errorf("a publication would make updates and deletes of a partition fail, so the table was not published (%s: %s); give the partition REPLICA IDENTITY DEFAULT", e.Message, e.Detail)
+			}
 			return fmt.Errorf("a publication would make updates and deletes of the table fail, so the table was not published (%s); run ALTER TABLE %s REPLICA IDENTITY DEFAULT, or replace its virtual generated columns with stored ones", cmp.Or(e.Detail, e.Message), t.name)
 		}
 		if err := db.exec(ctx, "ROLLBACK TO created"); err != nil {
@@ -86,6 +89,9 @@ func commitPublication(ctx context.Context, db conn, tables []*table) error {
 
 // checkPublication verifies that the publication currently includes every change of the table, and every needed column.
 func (c *capture) checkPublication(ctx context.Context, db conn, t *table) error {
+	if t.isPartitioned {
+		return c.checkPartitionedPublication(ctx, db)
+	}
 	rows, err := db.queryRows(ctx, `SELECT attname, NOT to_jsonb(t)->'attnames' ? attname FROM pg_publication JOIN pg_publication_tables t USING (pubname)
 		JOIN pg_attribute ON attrelid = $2 AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
 		WHERE pubname = $1 AND pubinsert AND pubupdate AND pubdelete AND pubtruncate AND to_jsonb(t)->>'rowfilter' IS NULL

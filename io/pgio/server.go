@@ -33,6 +33,7 @@ var sessionParameters = map[string]string{
 	"client_encoding": "UTF8", "DateStyle": "ISO", "IntervalStyle": "postgres", "TimeZone": "UTC",
 	"extra_float_digits": "3", "bytea_output": "hex", "row_security": "off", "synchronous_commit": "local",
 	"statement_timeout": "0", "idle_in_transaction_session_timeout": "0", "client_min_messages": "warning",
+	"jit": "off", // the server overestimates recursive catalog queries, and would compile them at each check
 }
 
 type conn struct{ *pgconn.PgConn }
@@ -136,6 +137,15 @@ type table struct {
 	key           []keyColumn
 	keyOrder      string       // identifies the columns, types and collations of the primary key
 	sharedRowType reflect.Type // see capture
+	isPartitioned bool
+}
+
+// captured returns the table for FROM and LOCK, with its partitions and without inheritance children.
+func (t *table) captured() string {
+	if t.isPartitioned {
+		return t.name
+	}
+	return "ONLY " + t.name
 }
 
 func (t *table) hasKeyColumn(name string) bool {
@@ -167,7 +177,10 @@ type keyColumn struct {
 }
 
 // hasChildren is an SQL condition on the pg_class row c, whose value is the argument of checkChildren.
-const hasChildren = `EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid)`
+const hasChildren = `relkind <> 'p' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid)`
+
+// identityHasKey is an SQL condition on the pg_class row c: its replica identity includes the primary key.
+const identityHasKey = `relreplident IN ('d', 'f') OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indisreplident)`
 
 func (c *capture) checkChildren(exist string) error {
 	if exist == "t" && !c.ExcludeChildren {
@@ -177,10 +190,12 @@ func (c *capture) checkChildren(exist string) error {
 }
 
 func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
-	r, err := db.queryRow(ctx, `SELECT c.oid, c.oid::regclass, relkind = 'r' AND relpersistence = 'p',
-		relreplident IN ('d', 'f') OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indisreplident),
+	r, err := db.queryRow(ctx, `SELECT c.oid, c.oid::regclass, relkind IN ('r', 'p') AND relpersistence = 'p',
+		relkind = 'p' OR `+identityHasKey+`,
 		current_setting('wal_level'), (pg_control_system()).system_identifier, `+hasChildren+`, relpersistence,
-		quote_ident(current_database()) || '.' || relnamespace::regnamespace FROM pg_class c WHERE c.oid = coalesce(to_regclass($1), to_regclass(quote_ident($1)))`, c.Table)
+		quote_ident(current_database()) || '.' || relnamespace::regnamespace, relkind = 'p',
+		(SELECT indexrelid::regclass FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indisvalid AND relkind = 'p')
+		FROM pg_class c WHERE c.oid = coalesce(to_regclass($1), to_regclass(quote_ident($1)))`, c.Table)
 	switch {
 	case err != nil:
 		return nil, err
@@ -189,7 +204,9 @@ func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 	case r[7] == "u":
 		return nil, fmt.Errorf("changes of an unlogged table are not replicated; run ALTER TABLE %s SET LOGGED", r[1])
 	case r[2] != "t":
-		return nil, errors.New("views, temporary tables and partitioned tables cannot be captured; name an ordinary table or a single partition")
+		return nil, errors.New("views, foreign tables and temporary tables cannot be captured; name an ordinary or partitioned table")
+	case r[10] != "":
+		return nil, fmt.Errorf("the primary key does not cover all partitions; add it to each, and attach their indexes with ALTER INDEX %s ATTACH PARTITION", r[10])
 	case r[3] != "t":
 		return nil, fmt.Errorf("the replica identity is not the primary key; run ALTER TABLE %s REPLICA IDENTITY DEFAULT", r[1])
 	case r[4] != "logical":
@@ -198,8 +215,10 @@ func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 	if err := c.checkChildren(r[6]); err != nil {
 		return nil, err
 	}
-	oid, _ := strconv.ParseUint(r[0], 10, 32)
-	t := &table{clusterID: r[5], location: r[8], oid: uint32(oid), name: r[1], sharedRowType: c.sharedRowType}
+	t := &table{clusterID: r[5], location: r[8], oid: parseOID(r[0]), name: r[1], sharedRowType: c.sharedRowType, isPartitioned: r[9] == "t"}
+	if _, err := c.listPartitions(ctx, db, t); err != nil {
+		return nil, err
+	}
 	columns, err := db.queryRows(ctx, `SELECT attname, k.n, format_type(atttypid, atttypmod) || coalesce(' COLLATE ' || nullif(attcollation, 0)::regcollation::text, ''),
 			attnum, attgenerated, EXISTS (SELECT FROM pg_attrdef, regexp_matches(adbin::text, ':varattno (\d+)', 'g') input
 				WHERE adrelid = $1 AND adnum = attnum AND input[1]::int2 <> ALL (conkey)),

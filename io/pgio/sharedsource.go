@@ -208,10 +208,10 @@ func (s *sharedSource) readSnapshots(ctx context.Context, sessions []*session[an
 	var names []string
 	for i, t := range sessions {
 		if !positions[i].Streaming {
-			names = append(names, t.table.name)
+			names = append(names, t.table.captured())
 		}
 	}
-	if err := db.exec(ctx, fmt.Sprintf(beginSnapshot, strings.Join(names, ", ONLY "))); err != nil {
+	if err := db.exec(ctx, fmt.Sprintf(beginSnapshot, strings.Join(names, ", "))); err != nil {
 		return err
 	}
 	exported, err := db.queryRow(ctx, `SELECT pg_export_snapshot()`)

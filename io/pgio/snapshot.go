@@ -20,7 +20,7 @@ const snapshotChunkRows = 32 * maxBatchRows
 // beginSnapshot locks the table before the snapshot is taken, because TRUNCATE is not MVCC-safe. The lock timeout breaks
 // a possible deadlock: a TRUNCATE waits for the planner's lock, a worker's lock request queues behind the TRUNCATE, and
 // the planner waits for the worker.
-const beginSnapshot = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '10s'; SET LOCAL jit = off; LOCK TABLE ONLY %s IN ACCESS SHARE MODE"
+const beginSnapshot = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '10s'; LOCK TABLE %s IN ACCESS SHARE MODE"
 
 // errAlteredBeforeLock is transient, because a new session describes the table again.
 var errAlteredBeforeLock = errors.New("the table was altered while its snapshot was starting")
@@ -75,7 +75,7 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position, exported stri
 		conns[i] = db
 	}
 	planner, workers := conns[0], conns[1:]
-	if err := planner.exec(ctx, fmt.Sprintf(beginSnapshot, s.table.name)); err != nil {
+	if err := planner.exec(ctx, fmt.Sprintf(beginSnapshot, s.table.captured())); err != nil {
 		return p, err
 	}
 	if exported != "" {
@@ -93,7 +93,7 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position, exported stri
 			return p, err
 		}
 	}
-	r, err := planner.queryRow(ctx, `SELECT pg_export_snapshot(), pg_current_snapshot(), pg_relation_filenode($1::oid)`, fmt.Sprint(p.Table))
+	r, err := planner.queryRow(ctx, `SELECT pg_export_snapshot(), pg_current_snapshot(), `+tableFile+` FROM pg_class c WHERE c.oid = $1`, fmt.Sprint(p.Table))
 	if err != nil {
 		return p, err
 	}
@@ -123,7 +123,7 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position, exported stri
 
 	// An error in the planner ends its snapshot. A worker that had yet to import it would then hide that error with its own.
 	for _, db := range workers {
-		if err := db.exec(ctx, fmt.Sprintf(beginSnapshot, s.table.name)+"; SET TRANSACTION SNAPSHOT "+quoteLiteral(r[0])); err != nil {
+		if err := db.exec(ctx, fmt.Sprintf(beginSnapshot, s.table.captured())+"; SET TRANSACTION SNAPSHOT "+quoteLiteral(r[0])); err != nil {
 			return p, err
 		}
 	}
@@ -140,6 +140,9 @@ func (s *session[T]) readSnapshot(ctx context.Context, p position, exported stri
 		})
 	})
 	if err := g.Wait(); err != nil {
+		return p, err
+	}
+	if err := s.checkSnapshotPartitions(ctx, s.table, p); err != nil {
 		return p, err
 	}
 	end := p
@@ -273,7 +276,7 @@ func (t *table) chunkQuery(otherColumns []string, after, last string) (sql strin
 	for _, name := range otherColumns {
 		columns = append(columns, quoteIdentifier(name))
 	}
-	sql = fmt.Sprintf("SELECT %s FROM ONLY %s WHERE true", strings.Join(columns, ", "), t.name)
+	sql = fmt.Sprintf("SELECT %s FROM %s WHERE true", strings.Join(columns, ", "), t.captured())
 	if after != "" {
 		sql += fmt.Sprintf(" AND (%s) > %s", key, t.bindKey(&args, after))
 	}

@@ -131,7 +131,7 @@ type position struct {
 
 	Streaming bool   `json:"streaming,omitempty"` // the snapshot is complete
 	Last      string `json:"last,omitempty"`      // key of the last snapshot row; see appendKey
-	File      string `json:"file,omitempty"`      // the table's file node, which TRUNCATE changes
+	File      string `json:"file,omitempty"`      // see tableFile
 	// Ranges lists the key ranges of the initial snapshot in key order, which is also the order of their MVCC snapshots.
 	// The list is discarded once the stream reaches the LSN in the Until field, because none of those snapshots includes
 	// a later transaction.

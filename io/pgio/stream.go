@@ -44,10 +44,10 @@ type stream[T any] struct {
 	pendingBytes int
 	boundaryDue  bool // the reader of a shared slot may be waiting for a boundary
 
-	relation      *pglogrepl.RelationMessage
-	announced     bool              // the last message described the table
-	baseTypes     map[uint32]string // the built-in base type of each domain, by OID
-	decoder       *decoder[T]       // nil until a row change of the current relation is decoded
+	relations     map[uint32]*relation[T] // by OID; for a partitioned table, all relations of the stream
+	relation      *relation[T]            // of the current change
+	announced     bool                    // the last message described the table, or one of its partitions
+	baseTypes     map[uint32]string       // the built-in base type of each domain, by OID
 	before, after tuple
 
 	replay         replay
@@ -73,6 +73,7 @@ func streamChanges[T any](ctx context.Context, sessions []*session[T], positions
 			t = new(stream[T])
 		}
 		t.session, t.lead, t.db, t.pos, t.baseTypes = session, st, db, positions[i], map[uint32]string{}
+		t.relations = map[uint32]*relation[T]{}
 		st.tables, start = append(st.tables, t), min(start, t.pos.Commit.LSN)
 		if err := t.table.findKeyOperators(ctx, db); err != nil {
 			return err
@@ -300,8 +301,10 @@ func (s *stream[T]) handleLogicalMessage(ctx context.Context, message pglogrepl.
 			s.baseTypes[m.DataType] = m.Name
 		}
 	case *pglogrepl.RelationMessage:
-		if s.announced = m.RelationID == s.pos.Table; s.announced {
-			s.decoder, s.relation = nil, m
+		_, isPartition := s.pos.Catalog.Partitions[m.RelationID]
+		s.announced = m.RelationID == s.pos.Table || isPartition
+		if s.announced || s.table.isPartitioned {
+			s.relations[m.RelationID] = &relation[T]{RelationMessage: m}
 		}
 
 		// The server describes the table again after DDL, which may need a reread before the next change is applied.
@@ -315,17 +318,27 @@ func (s *stream[T]) handleLogicalMessage(ctx context.Context, message pglogrepl.
 	case *pglogrepl.DeleteMessage:
 		return s.handleRowMessage(ctx, Delete, m.RelationID, m.OldTuple, nil, m.OldTupleType == pglogrepl.DeleteMessageTupleTypeOld)
 	case *pglogrepl.TruncateMessage:
-		s.announced = false
-		if !slices.Contains(m.RelationIDs, s.pos.Table) {
-			return nil
-		}
-		if replayed, err := s.recordCommit(); replayed {
-			return err
-		}
-		if !s.inAllSnapshotRanges() && s.countChangeAndCheckUnread() {
-			s.addChange(Change[T]{Op: Truncate})
-		}
+		return s.handleTruncate(ctx, m.RelationIDs)
 	}
+	return nil
+}
+
+func (s *stream[T]) handleTruncate(ctx context.Context, oids []uint32) error {
+	s.announced = false
+	some, all, err := s.truncatedParts(ctx, oids)
+	if err != nil || !some {
+		return err
+	}
+	if replayed, err := s.recordCommit(); replayed || s.inAllSnapshotRanges() {
+		return err
+	}
+	if !s.countChangeAndCheckUnread() {
+		return nil
+	}
+	if !all { // the emitted rows do not record their partitions
+		return s.scheduleReread(ctx, s.db, &s.pos, changesLost("a partition was truncated"))
+	}
+	s.addChange(Change[T]{Op: Truncate})
 	return nil
 }
 

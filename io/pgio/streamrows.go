@@ -32,19 +32,19 @@ func (s *stream[T]) buildRelationDecoder(ctx context.Context) (err error) {
 		}
 		names, oids = append(names, c.Name), append(oids, oid)
 	}
-	if s.decoder, err = newDecoder[T](s.fields, s.table, names, oids); err != nil {
+	if s.relation.decoder, err = newDecoder[T](s.fields, s.table, names, oids); err != nil {
 		return err
 	}
-	if len(s.decoder.fieldsWithoutColumn) > 0 {
+	if len(s.relation.decoder.fieldsWithoutColumn) > 0 {
 		if err := s.checkPublication(ctx, s.db, s.table); err != nil { // the column may exist, but not be published
 			return err
 		}
 		if s.storesRows && s.pos.RereadAt == 0 && s.pos.hasColumnMissingFrom(names) {
 			return changesLost("a change lacks a column that the table has now, because the column was renamed or added")
 		}
-		ctxlog.FromContext(ctx).Warn("some optional fields match no column of the table and will stay nil", "table", s.Table, "fields", s.decoder.fieldsWithoutColumn)
+		ctxlog.FromContext(ctx).Warn("some optional fields match no column of the table and will stay nil", "table", s.Table, "fields", s.relation.decoder.fieldsWithoutColumn)
 	}
-	for _, i := range s.decoder.keyColumnIndexes {
+	for _, i := range s.relation.decoder.keyColumnIndexes {
 		if s.relation.Columns[i].Flags&1 == 0 {
 			return changesLost("the primary key or the replica identity has changed")
 		}
@@ -55,18 +55,14 @@ func (s *stream[T]) buildRelationDecoder(ctx context.Context) (err error) {
 // handleRowMessage handles an insert, update or delete. The old row is nil for an insert. For an update, it is present
 // only if the key changed or the table has REPLICA IDENTITY FULL.
 func (s *stream[T]) handleRowMessage(ctx context.Context, op Op, relation uint32, before, after *pglogrepl.TupleData, full bool) error {
-	announced := s.announced
-	if s.announced = false; relation != s.pos.Table {
-		// The server describes a relation just before its first change, also if it then publishes the change as another's.
-		if announced && !s.inAllSnapshotRanges() {
-			return changesLost("publication %s published changes of the table as those of its partitioned parent; set Options.Publication to a new name", s.Publication)
-		}
-		return nil
+	if isOwn, err := s.ownsRowChange(ctx, relation); err != nil || !isOwn {
+		return err
 	}
+	s.relation = s.relations[relation]
 	if replayed, err := s.recordCommit(); replayed || s.inAllSnapshotRanges() {
 		return err
 	}
-	if s.decoder == nil {
+	if s.relation.decoder == nil {
 		if err := s.buildRelationDecoder(ctx); err != nil {
 			return err
 		}
@@ -92,6 +88,29 @@ func (s *stream[T]) handleRowMessage(ctx context.Context, op Op, relation uint32
 	return s.addRowChange(ctx, op, now, nil)
 }
 
+// ownsRowChange reports whether a row change of a relation is one of the table.
+func (s *stream[T]) ownsRowChange(ctx context.Context, oid uint32) (bool, error) {
+	announced := s.announced
+	s.announced = false
+	if s.table.isPartitioned {
+		return s.isPartition(ctx, oid)
+	}
+
+	// The server describes a relation just before its first change, also if it then publishes the change as another's.
+	if announced && oid != s.pos.Table && !s.inAllSnapshotRanges() {
+		return false, changesLost("publication %s published changes of the table as those of its partitioned parent; set Options.Publication to a new name", s.Publication)
+	}
+	return oid == s.pos.Table, nil
+}
+
+// identityOwner returns the table or partition whose replica identity applies to the current change.
+func (s *stream[T]) identityOwner() string {
+	if s.table.isPartitioned {
+		return quoteIdentifier(s.relation.Namespace) + "." + quoteIdentifier(s.relation.RelationName)
+	}
+	return s.table.name
+}
+
 // loadTuple fills t from data. Unchanged TOAST values come from the old row if it has them.
 func (s *stream[T]) loadTuple(t *tuple, data, old *pglogrepl.TupleData, keyOnly bool) {
 	t.values, t.omitted = t.values[:0], t.omitted[:0]
@@ -102,7 +121,7 @@ func (s *stream[T]) loadTuple(t *tuple, data, old *pglogrepl.TupleData, keyOnly 
 		t.values = append(t.values, c.Data)
 		t.omitted = append(t.omitted, c.DataType == pglogrepl.TupleDataTypeToast || keyOnly && c.DataType == pglogrepl.TupleDataTypeNull)
 	}
-	t.key = s.decoder.appendKey(t.key[:0], t.values)
+	t.key = s.relation.decoder.appendKey(t.key[:0], t.values)
 }
 
 func (s *stream[T]) addRowChange(ctx context.Context, op Op, row, before *tuple) error {
@@ -114,17 +133,17 @@ func (s *stream[T]) addRowChange(ctx context.Context, op Op, row, before *tuple)
 		return err
 	}
 	c := Change[T]{Op: op, KeyHash: hashKey(row.key)}
-	if c.Row, c.Missing, err = s.decoder.decode(row.values, row.omitted); err != nil {
+	if c.Row, c.Missing, err = s.relation.decoder.decode(row.values, row.omitted); err != nil {
 		return s.decodingError(err)
 	}
 	if len(c.Missing) > 0 && op == Insert && s.storesRows && s.pos.RereadAt == 0 {
-		return changesLost("a row's primary key changed, and PostgreSQL omitted the large values of %v; to avoid such rereads, run ALTER TABLE %s REPLICA IDENTITY FULL (%s)", c.Missing, s.table.name, fullIdentityCaveat)
+		return changesLost("a row's primary key changed, and PostgreSQL omitted the large values of %v; to avoid such rereads, run ALTER TABLE %s REPLICA IDENTITY FULL (%s)", c.Missing, s.identityOwner(), fullIdentityCaveat)
 	}
 	if len(c.Missing) > 0 && op != Delete && !s.PartialUpdates {
-		return fmt.Errorf("PostgreSQL omitted the unchanged large values of %v from an update; set Options.PartialUpdates and check Change.Missing, or run ALTER TABLE %s REPLICA IDENTITY FULL (%s) and %s", c.Missing, s.table.name, fullIdentityCaveat, resnapshotAdvice)
+		return fmt.Errorf("PostgreSQL omitted the unchanged large values of %v from an update; set Options.PartialUpdates and check Change.Missing, or run ALTER TABLE %s REPLICA IDENTITY FULL (%s) and %s", c.Missing, s.identityOwner(), fullIdentityCaveat, resnapshotAdvice)
 	}
 	if before != nil {
-		old, _, err := s.decoder.decode(before.values, nil)
+		old, _, err := s.relation.decoder.decode(before.values, nil)
 		if err != nil {
 			return s.decodingError(err)
 		}

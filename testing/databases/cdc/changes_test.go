@@ -319,7 +319,7 @@ func TestUnsuitableTablesAreRejected(t *testing.T) {
 	for want, create := range map[string]string{
 		"does not exist":          "SELECT 1",
 		"no primary key":          "CREATE TABLE items (id int, n int, note text)",
-		"partitioned tables":      "CREATE TABLE items (id int PRIMARY KEY) PARTITION BY HASH (id)",
+		"views":                   "CREATE VIEW items AS SELECT 1 AS id",
 		"field Note matches none": "CREATE TABLE items (id int PRIMARY KEY, n int, note text GENERATED ALWAYS AS ('a') STORED)",
 		"replica identity":        items + "; ALTER TABLE items REPLICA IDENTITY NOTHING",
 	} {

@@ -30,6 +30,7 @@ jobs:
         step: ${{ fromJSON(needs.list.outputs.steps) }}
         include:
           - { step: databases, packages: mariadb-server-core mariadb-client-core }
+          - { step: cdc, packages: pgbouncer }
           - { step: clickhouse, packages: clickhouse-server }
           - { step: queues, packages: mosquitto nats-server rabbitmq-server }
           - { step: buckets, packages: npm }

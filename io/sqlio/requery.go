@@ -15,9 +15,15 @@ func queryAfterMigrations(ctx context.Context, q executor, query string, args ..
 	}
 	for range attempts {
 		rows, err = q.QueryContext(ctx, query, args...)
-		if err == nil || !strings.Contains(err.Error(), "SQLSTATE 0A000") {
+		if err == nil || !isStaleStatement(err) {
 			break
 		}
 	}
 	return rows, err
+}
+
+// isStaleStatement also recognizes the error of a driver that caches only the description of a statement, and has sent
+// formats for the former number of columns.
+func isStaleStatement(err error) bool {
+	return strings.Contains(err.Error(), "SQLSTATE 0A000") || strings.Contains(err.Error(), "SQLSTATE 08P01")
 }

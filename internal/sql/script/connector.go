@@ -27,7 +27,8 @@ type Connector struct {
 	Infer func(t *Table) ([]value.Field, error)
 	// StoresSchema is set if Infer has no other effect, so that a job can keep the columns of its previous start.
 	StoresSchema bool
-	// IgnoresUnused, if set, reports whether Read tolerates an unused column that is missing or has another type.
+	// IgnoresUnused, if set, reports whether Read tolerates an unused column that has another type. A connector that sets it
+	// always tolerates a missing one.
 	IgnoresUnused func(t *Table) bool
 	// Read adds a source with the given transform name. Needed marks the columns that the queries use. If the table has an
 	// event time, it must be the timestamp of each element, and the watermark must trail it by the table's Delay.
@@ -48,6 +49,8 @@ type Connector struct {
 	Write func(t *Table, out Output) error
 	// OmitsColumns is set if the destination has its own values for the columns that INSERT INTO does not list.
 	OmitsColumns bool
+	// GeneratesKeys is set if those columns may be in the primary key. Write then receives the table without its Key.
+	GeneratesKeys bool
 }
 
 // FileConnector is the name of the connector that reads quoted paths and the functions read_csv, read_json and
@@ -66,6 +69,9 @@ type Table struct {
 	Key []int
 	// Inferred is set if the connector has inferred Columns.
 	Inferred bool
+	// CaseInsensitive names the inferred text columns that the database compares ignoring case. Infer may set it. A script
+	// can write them, but not read them.
+	CaseInsensitive []string
 	// FormerColumns is set during Infer to the names of the columns that the job has stored, if any.
 	FormerColumns []string
 	// InOrder is set during Read if the rows may be printed in the order of the input.

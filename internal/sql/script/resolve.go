@@ -149,8 +149,8 @@ func (r *resolver) isSink(table string) bool {
 func (r *resolver) preferStored(choice schemaChoice, reference *Session) schemaChoice {
 	usesSameColumns := func(a, b *declaredTable) bool { return slices.Equal(a.usedSchema(), b.usedSchema()) }
 	for _, name := range r.migrated {
-		isOutdated := len(r.stored[name].without(r.server[name])) > 0
-		if isOutdated && reference.tables[name].needsAllColumns() {
+		outdated := r.stored[name].without(r.server[name])
+		if !reference.tables[name].toleratesOutdated(outdated, r.server[name]) {
 			continue
 		}
 		next := choice.with(name, r.stored[name])

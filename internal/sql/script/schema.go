@@ -16,9 +16,16 @@ import (
 // A schema has the columns of a table that declares none.
 type schema []resolved.Column
 
+// citext replaces text in the stored type of a column of [Table.CaseInsensitive].
+const citext = "citext"
+
 func schemaOf(t *Table) (s schema) {
 	for i, c := range t.Columns {
-		s = append(s, resolved.Column{Name: c.Name, Type: c.Type.String(), InKey: slices.Contains(t.Key, i)})
+		typeName := c.Type.String()
+		if slices.Contains(t.CaseInsensitive, c.Name) {
+			typeName = strings.Replace(typeName, "text", citext, 1)
+		}
+		s = append(s, resolved.Column{Name: c.Name, Type: typeName, InKey: slices.Contains(t.Key, i)})
 	}
 	return s
 }
@@ -52,6 +59,10 @@ func (s schema) String() string {
 // setSchema takes the place of infer.
 func (t *declaredTable) setSchema(s schema) {
 	for i, c := range s {
+		if dimensions, ignoresCase := strings.CutPrefix(c.Type, citext); ignoresCase {
+			t.CaseInsensitive = append(t.CaseInsensitive, c.Name)
+			c.Type = "text" + dimensions
+		}
 		typ, ok := parseInferredType(c.Type)
 		if !ok {
 			t.Fail("connector", "column %s has the type %s, which a job cannot store; declare the columns of %s", c.Name, c.Type, t.Name)
@@ -87,6 +98,22 @@ func (t *declaredTable) usedSchema() (used schema) {
 func (t *declaredTable) needsAllColumns() bool {
 	ignoresUnused := t.connector.IgnoresUnused != nil && t.connector.IgnoresUnused(t.Table)
 	return t.isRead && (!ignoresUnused || t.generated != nil)
+}
+
+// toleratesOutdated reports whether the source works with unused columns that the server lacks, or has with other types.
+func (t *declaredTable) toleratesOutdated(outdated, server schema) bool {
+	if len(outdated) == 0 || !t.needsAllColumns() {
+		return true
+	}
+	hasOtherType := slices.ContainsFunc(outdated, func(c resolved.Column) bool { return slices.Contains(server.names(), c.Name) })
+	return t.connector.IgnoresUnused != nil && t.generated == nil && !hasOtherType
+}
+
+// rejectCaseInsensitive fails if the column ignores case, because its comparisons and groups would differ from the database's.
+func (t *declaredTable) rejectCaseInsensitive(column int) {
+	if name := t.Columns[column].Name; slices.Contains(t.CaseInsensitive, name) {
+		t.Fail("connector", "column %s ignores case, which no type of this dialect does; to read it or use it as a key, declare the columns of %s, with %[1]s as text, and use lower(%[1]s) in queries", name, t.Name)
+	}
 }
 
 // parseInferredType inverts [value.Type.String]. The parser of SQL lacks types that only a database has, such as enum.

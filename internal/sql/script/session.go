@@ -67,10 +67,11 @@ func (s *Session) Execute(p *model.Pipeline, statement syntax.Statement) {
 		}
 	case *syntax.Insert:
 		t, result := s.addInsertion(p, st)
-		st.Table.Check(t.connector.Write(t.Table, Output{Rows: result.Rows(t.Key), Updating: result.Updating, Name: t.Name + "/write", Omitted: t.omitted}))
+		target := t.target(st, result)
+		st.Table.Check(t.connector.Write(target, Output{Rows: result.Rows(target.Key), Updating: result.Updating, Name: t.Name + "/write", Omitted: t.omitted}))
 		t.attachSchema(p)
 		writeNetChanges(p)
-		result.DescribeOutput("table "+t.Name, keyWarning(t, result))
+		result.DescribeOutput("table "+t.Name, keyWarning(target, result))
 	case *syntax.Copy:
 		s.copyTo(p, st)
 	default:
@@ -165,7 +166,7 @@ func (s *Session) insertion(p *model.Pipeline, st *syntax.Insert, explain bool) 
 	return t, q.BuildStatement(p, plan.InsertStatement(t.Name), row, explain)
 }
 
-// omittedColumns returns the columns that a statement leaves to the destination. The key is always written.
+// omittedColumns returns the columns that a statement leaves to the destination.
 func (t *declaredTable) omittedColumns(st *syntax.Insert) (omitted []string) {
 	if st.Columns == nil || !t.connector.OmitsColumns {
 		return nil
@@ -173,15 +174,33 @@ func (t *declaredTable) omittedColumns(st *syntax.Insert) (omitted []string) {
 	columns := t.writableColumns(st)
 	for i, c := range t.Columns {
 		isListed := slices.ContainsFunc(st.Columns, func(name syntax.Name) bool { return columns[indexOf(columns, name)].Name == c.Name })
-		if !isListed && !slices.Contains(t.Key, i) {
+		if !isListed && (t.connector.GeneratesKeys || !slices.Contains(t.Key, i)) {
 			omitted = append(omitted, c.Name)
 		}
 	}
 	return omitted
 }
 
+// target returns the table as a statement writes it. A key that the destination generates identifies no row of the result,
+// so the rows are appended.
+func (t *declaredTable) target(st *syntax.Insert, result *plan.Result) *Table {
+	omitted := t.omittedColumns(st)
+	i := slices.IndexFunc(t.Key, func(i int) bool { return slices.Contains(omitted, t.Columns[i].Name) })
+	if i < 0 {
+		return t.Table
+	}
+	if result.Updating {
+		st.Table.Fail("the result is updating, but the statement omits column %s of the primary key, by which rows are updated and deleted; "+
+			"write that column, or declare written columns that have a unique index as the key, as in CREATE TABLE %s (PRIMARY KEY (%s)) WITH (...)",
+			t.Columns[t.Key[i]].Name, syntax.Quote(t.Name), syntax.Quote(st.Columns[0].Text))
+	}
+	keyless := *t.Table
+	keyless.Key = nil
+	return &keyless
+}
+
 // keyWarning returns a warning if different rows of a result can have the same primary key in its table, or "".
-func keyWarning(t *declaredTable, result *plan.Result) string {
+func keyWarning(t *Table, result *plan.Result) string {
 	if t.Key == nil {
 		return ""
 	}
@@ -274,7 +293,7 @@ func (s *Session) Explain(statement syntax.Statement) string {
 	switch st := statement.(type) {
 	case *syntax.Insert:
 		t, result := s.insertion(&p, st, true)
-		if warning := keyWarning(t, result); warning != "" {
+		if warning := keyWarning(t.target(st, result), result); warning != "" {
 			return result.Plan + "warning: " + warning + "\n" + result.Executor()
 		}
 		return result.Plan + result.Executor()

@@ -130,6 +130,7 @@ func (s *Session) createTable(c *syntax.CreateTable) {
 	}
 	for _, i := range t.Key {
 		t.NotNull[i] = true
+		t.rejectCaseInsensitive(i)
 	}
 	for _, def := range c.Columns {
 		if def.Generated != nil {
@@ -224,6 +225,9 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 		}
 		for i, isNeeded := range t.neededStored(needed) {
 			t.Used[i] = t.Used[i] || isNeeded || slices.Contains(t.Key, i)
+			if isNeeded {
+				t.rejectCaseInsensitive(i)
+			}
 		}
 		t.checkStorage()
 	}

@@ -6,6 +6,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"net/url"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,10 +29,39 @@ func open(t *script.Table) *sql.DB {
 		t.Fail("url", "driver %s rejects the URL: %v", name, redact(err, dsn))
 	}
 	defer probe.Close()
+	if isPgx(probe.Driver()) {
+		dsn = withoutNamedStatements(dsn)
+	}
 	db := sql.OpenDB(connector{probe.Driver(), dsn})
 	db.SetConnMaxIdleTime(time.Minute) // a pipeline has no hook with which to close the database
 	return db
 }
+
+// isPgx reports whether d is version 5 of pgx. Earlier versions register the same name, and have other parameters.
+func isPgx(d driver.Driver) bool {
+	t := reflect.TypeOf(d)
+	return t.Kind() == reflect.Pointer && t.Elem().PkgPath() == "github.com/jackc/pgx/v5/stdlib"
+}
+
+// withoutNamedStatements keeps pgx from preparing statements in the session, which a pooler in transaction mode shares
+// among its clients. The chosen mode encodes values as the default does. The user's own choice takes precedence.
+func withoutNamedStatements(dsn string) string {
+	const setting = "default_query_exec_mode=cache_describe"
+	switch {
+	case strings.Contains(dsn, "default_query_exec_mode"), strings.Contains(dsn, "description_cache_capacity"):
+		return dsn
+	case !strings.HasPrefix(dsn, "postgres://") && !strings.HasPrefix(dsn, "postgresql://"):
+		return setting + " " + dsn // at the end, it could become the value of an empty parameter
+	case strings.HasSuffix(dsn, "?"), strings.HasSuffix(dsn, "&"):
+		return dsn + setting
+	case strings.Contains(userInfo.ReplaceAllString(dsn, ""), "?"):
+		return dsn + "&" + setting
+	}
+	return dsn + "?" + setting
+}
+
+// userInfo matches a URL up to its host, if it has a user. Unlike credentials, it ignores an @ after the host.
+var userInfo = regexp.MustCompile(`^\w+://[^/@]*@`)
 
 // addressParameter matches a parameter that locates a database, in a URL's query or in a list of parameters.
 var addressParameter = regexp.MustCompile(`(?:^|[\s?&])((?:host|port|dbname)\s*=\s*[^\s&]*)`)

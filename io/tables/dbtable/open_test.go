@@ -28,3 +28,18 @@ func TestADatabaseIsIdentifiedWithoutCredentialsAndSettings(t *testing.T) {
 		}
 	}
 }
+
+func TestNamedStatementsAreDisabledInEachFormOfURL(t *testing.T) {
+	const setting = "default_query_exec_mode=cache_describe"
+	for dsn, want := range map[string]string{
+		"postgres://db/shop":            "postgres://db/shop?" + setting,
+		"postgres://db/shop?":           "postgres://db/shop?" + setting,
+		"postgresql://db/shop?user=a@b": "postgresql://db/shop?user=a@b&" + setting,
+		"host=db password=":             setting + " host=db password=",
+		"default_query_exec_mode=exec":  "default_query_exec_mode=exec",
+	} {
+		if got := withoutNamedStatements(dsn); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

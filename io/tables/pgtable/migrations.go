@@ -24,16 +24,9 @@ func checkSchema(t *script.Table, texts []sql.NullString) error {
 	return service.CheckNumbers(t, texts, t.Inferred)
 }
 
-// schemaCheck returns checkSchema for t. A table that skips rows needs all its columns, because skipping would empty it.
+// schemaCheck returns checkSchema for t.
 func schemaCheck(t *script.Table) func([]sql.NullString) error {
-	skips := service.Skips(t)
-	return func(texts []sql.NullString) error {
-		if i := slices.IndexFunc(texts, pgio.IsDropped); skips && i >= 0 {
-			err := fmt.Errorf("table %s: column %s was dropped or renamed; start the job again, so that it takes the current columns from the server", t.Name, t.Columns[i].Name)
-			return transforms.NoDeadLetter(transforms.Permanent(err))
-		}
-		return checkSchema(t, texts)
-	}
+	return func(texts []sql.NullString) error { return checkSchema(t, texts) }
 }
 
 // typeCheck returns [pgio.TextColumns.CheckTypes] for t. A declared type may differ from the server's on purpose, so it is

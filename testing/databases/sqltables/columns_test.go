@@ -81,7 +81,7 @@ func TestDroppingAnInferredColumnFailsOnlyItsQueries(t *testing.T) {
 		return d, job, restart
 	}
 
-	for name, options := range map[string]string{"shared slot": "", "own slot": ", share_slot = false"} {
+	for name, options := range map[string]string{"shared slot": "", "own slot": ", share_slot = false", "skipping invalid rows": ", on_error = 'skip'"} {
 		t.Run(name, func(t *testing.T) {
 			d, job, restart := start(t, options)
 			job.AwaitRow("v/1", `{"id":1,"n":2}`)
@@ -96,11 +96,6 @@ func TestDroppingAnInferredColumnFailsOnlyItsQueries(t *testing.T) {
 			job.Fails("column n was dropped or renamed")
 		})
 	}
-	t.Run("skipping invalid rows", func(t *testing.T) {
-		_, job, restart := start(t, ", on_error = 'skip'")
-		job.Fails("column note was dropped or renamed; start the job again")
-		restart().AwaitRow("v/1", `{"id":1,"n":2}`)
-	})
 }
 
 func TestAMigrationIsNeitherRoundedNorSkipped(t *testing.T) {

@@ -34,11 +34,13 @@ func InferColumns(t *script.Table, columns []ServerColumn, typeOf func(string) v
 	}
 	var fields []value.Field
 	for _, c := range columns {
-		if strings.HasSuffix(strings.TrimSuffix(c.Type, "[]"), "citext") { // its groups would differ from the database's
+		if element := strings.TrimSuffix(c.Type, "[]"); strings.HasSuffix(element, "citext") {
+			// An added column would make * invalid, and thereby hide the other added columns.
 			if isAdded := t.FormerColumns != nil && !slices.Contains(t.FormerColumns, c.Name); isAdded && !c.InKey {
 				continue
 			}
-			return nil, fmt.Errorf("column %s ignores case, which no type of this dialect does; declare the columns of %s, with %[1]s as text, and use lower(%[1]s) in queries", c.Name, t.Name)
+			t.CaseInsensitive = append(t.CaseInsensitive, c.Name)
+			c.Type = "text" + strings.TrimPrefix(c.Type, element)
 		}
 		fields = append(fields, value.Field{Name: c.Name, Type: typeOf(c.Type)})
 		if c.InKey {

@@ -59,6 +59,9 @@ func checkTypes(t *script.Table, server []value.Field, isHarmless func(column in
 		if i < 0 || t.Columns[i].Type.String() == now.Type.String() || isHarmless(i, now.Type) {
 			continue
 		}
+		if slices.Contains(t.CaseInsensitive, now.Name) && now.Type.HasSubtype(value.Opaque) { // see InferColumns
+			continue
+		}
 		remedy := "declare the column with that type, or as text"
 		if t.Inferred {
 			remedy = "start the job again, so that it takes the current types from the server"

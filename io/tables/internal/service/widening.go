@@ -37,6 +37,8 @@ func RowWithWidened(t *script.Table, texts []sql.NullString) (value.Row, error) 
 	for i, c := range t.Columns {
 		v, err := FromText(t, i, texts[i])
 		switch text := texts[i].String; {
+		case !texts[i].Valid && text != "": // the marker of a dropped column, which an edit must not take for NULL
+			value.SetInvalid(b, i)
 		case !t.Used[i] && (wouldRound(c.Type, text) || err != nil && c.Type.Kind.IsNumber() && isDecimal(text)):
 			value.SetInvalid(b, i)
 		case err != nil && !t.Used[i] && t.Inferred && !Skips(t): // the column may have another type by now

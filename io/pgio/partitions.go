@@ -49,9 +49,10 @@ const tableFile = `CASE WHEN c.relkind <> 'p' THEN c.relfilenode::text ELSE (` +
 	SELECT md5(coalesce(string_agg(relfilenode::text, ' ' ORDER BY id), '')) FROM tree JOIN pg_class ON oid = id WHERE relfilenode NOT IN (0, id)) END`
 
 // partitionsQuery lists parents before their partitions. ATTACH updates the pg_attribute row of every user column, so
-// a row from the command that created the system columns shows that the partition was never a table of its own.
+// a row from the command that created the system columns shows that the partition was never a table of its own. With
+// EXISTS in place of the count, the server may join all of pg_attribute with itself.
 const partitionsQuery = partitionTree + `SELECT id, parent, id::regclass, link, nullif(relfilenode, 0),
-		EXISTS (SELECT FROM pg_attribute a, pg_attribute s WHERE a.attrelid = id AND a.attnum > 0 AND s.attrelid = id AND s.attnum = -1
+		(SELECT count(*) > 0 FROM pg_attribute a, pg_attribute s WHERE a.attrelid = id AND a.attnum > 0 AND s.attrelid = id AND s.attnum = -1
 			AND a.xmin = s.xmin AND a.cmin = s.cmin AND a.xmax = '0' AND s.xmax = '0'),
 		has_table_privilege(id, 'SELECT'),
 		CASE WHEN relkind = 'p' THEN '' WHEN relpersistence <> 'p' THEN 'unlogged' WHEN NOT (` + identityHasKey + `) THEN 'identity'

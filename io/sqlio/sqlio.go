@@ -225,6 +225,9 @@ func (d *database) wrap(err error) error {
 	if err == nil || errors.As(err, new(sinkError)) {
 		return err
 	}
+	if state := sqlStateOf(err); state == "42P05" || state == "26000" { // a prepared statement exists already, or is missing
+		err = fmt.Errorf("%w; behind a pooler such as PgBouncer, add default_query_exec_mode=cache_describe to the URL of pgx", err)
+	}
 	origin := "sqlio"
 	if d.mirror != nil {
 		origin = d.mirror.origin

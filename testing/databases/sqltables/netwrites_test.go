@@ -108,6 +108,29 @@ func TestAnOrderKeepsItsItemsWhenItLeavesADeletedCustomer(t *testing.T) {
 	sqljob.Equal(t, d.text("SELECT count(*) || ' writes in ' || count(DISTINCT txid) FROM writes")(), "2 writes in 1")
 }
 
+func TestLinkedSinksStayConsistentThroughEdits(t *testing.T) {
+	d, script := newLinkedCopies(t)
+	d.exec("ALTER TABLE orders ADD cents int DEFAULT 5", "ALTER TABLE copied_orders ADD cents int", "ALTER TABLE copied_items ADD mark text")
+	dir := t.TempDir()
+	run := func(want string) {
+		t.Helper()
+		job := sqljob.Serve(t, script, dir, "-restart=none")
+		job.Await(want, d.text("SELECT concat_ws(':', i.k, o.parent, cents, mark) FROM copied_items i JOIN copied_orders o ON o.k = i.parent ORDER BY i.k"))
+		job.Stop()
+	}
+	run("100:1 101:1")
+	d.exec("UPDATE copied_items SET mark = 'kept'")
+
+	// The sink of orders waits for a new column, while the other tables have a backlog.
+	d.exec("UPDATE orders SET parent = 2; DELETE FROM customers WHERE k = 1; INSERT INTO orders VALUES (11, 2); INSERT INTO items VALUES (102, 11)")
+	script = strings.Replace(script, "(k, parent) SELECT k, parent FROM orders", "(k, parent, cents) SELECT k, parent, cents FROM orders", 1)
+	run("100:2:5:kept 101:2:5:kept 102:2:5")
+
+	// Neither correction satisfies the foreign key without the other.
+	script = strings.NewReplacer("SELECT k FROM customers", "SELECT k + 1 FROM customers", "SELECT k, parent, cents", "SELECT k, parent + 1, cents").Replace(script)
+	run("100:3:5:kept 101:3:5:kept 102:3:5")
+}
+
 func TestWorkersRefuseSinksWithCascadingForeignKeysBeforeLaunch(t *testing.T) {
 	d, script := newLinkedCopies(t)
 	worker := sqljob.Start(t, script, kafkaFlags(t)...)

@@ -81,7 +81,15 @@ type commit struct {
 	// tables has parents before their children.
 	tables  []*tableCommit
 	tempDir string
+
+	// checksImmediately is set once a deferred constraint has failed the COMMIT, which does not reveal the row.
+	checksImmediately bool
+	// hasDiscardedSteps is set once an attempt was repeated because a rejected row would have left its intermediate step.
+	hasDiscardedSteps bool
 }
+
+// errStartOver ends an attempt that has set one of those fields.
+var errStartOver = errors.New("the commit must start over")
 
 func (c *commit) isEmpty() bool {
 	return !slices.ContainsFunc(c.tables, func(t *tableCommit) bool { return len(t.chunks) > 0 })
@@ -101,8 +109,16 @@ func (c *commit) runInParts(ctx context.Context) error {
 	return nil
 }
 
-// run tries the strategies in order.
 func (c *commit) run(ctx context.Context) error {
+	for {
+		if err := c.tryStrategies(ctx); !errors.Is(err, errStartOver) {
+			return err
+		}
+	}
+}
+
+// tryStrategies tries the strategies in order.
+func (c *commit) tryStrategies(ctx context.Context) error {
 	failure := c.runWith(ctx, inBulk)
 	if !isRowError(failure) {
 		return failure
@@ -139,7 +155,7 @@ func retry(ctx context.Context, attempt func() error) (err error) {
 
 // isVerdictOnRows reports whether err is the result of a search among the rows.
 func isVerdictOnRows(err error) bool {
-	return errors.As(err, new(*rejection.Error)) || errors.Is(err, errExchange) || errors.Is(err, errNeedsSteps)
+	return errors.As(err, new(*rejection.Error)) || errors.Is(err, errExchange) || errors.Is(err, errNeedsSteps) || errors.Is(err, errStartOver)
 }
 
 func isWorthRetrying(err error) bool {

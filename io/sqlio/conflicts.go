@@ -3,7 +3,6 @@ package sqlio
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 )
 
@@ -118,11 +117,6 @@ func (w *tableWriter) retryOnce(ctx context.Context) error {
 		}
 		c.isDone = true
 	}
-
-	// A chain that the order has missed, such as rows that precede their parents, is often resolved from its other end.
-	if w.x.strategy == isolating && w.net != nil {
-		slices.Reverse(w.postponed.changes)
-	}
 	return nil
 }
 
@@ -138,7 +132,7 @@ func (w *tableWriter) orderPostponed(ctx context.Context) error {
 	}
 	hasSteps := slices.ContainsFunc(q.changes, func(c *postponedChange) bool { return len(q.byKey[c.key]) > 1 })
 	if !hasSteps {
-		q.changes = releasesFirst(w.keys, q.changes)
+		q.changes = w.releasesFirst(q.changes)
 	}
 	return nil
 }
@@ -183,9 +177,13 @@ func (x *transaction) resolveConflicts(ctx context.Context) error {
 		if err := x.resolveCycles(ctx); err != nil {
 			return err
 		}
-		if x.countPostponed() == before {
-			return nil
+		if x.countPostponed() < before {
+			continue
 		}
+		if x.strategy == isolating && x.hasCycleOfTables() && x.requestSteps() {
+			return errNeedsSteps
+		}
+		return nil
 	}
 }
 
@@ -201,63 +199,3 @@ func (w *tableWriter) rejectPostponed(ctx context.Context) error {
 }
 
 func inChangelogOrder(a, b *postponedChange) int { return a.index - b.index }
-
-// A cellValue is a value of one column.
-type cellValue struct {
-	field int
-	text  string
-}
-
-// movedValues returns the values that a change releases and takes. NULL never conflicts.
-func movedValues(b *upsertBatch, old, now any) (released, taken []cellValue) {
-	textOf := func(row any, field int) string {
-		if row == nil || b.comparableValue(row, field) == nil {
-			return ""
-		}
-		return fmt.Sprintf("%#v", b.comparableValue(row, field))
-	}
-	for i := range b.fields {
-		before := textOf(old, i)
-		after := textOf(now, i)
-		if before != after && before != "" {
-			released = append(released, cellValue{i, before})
-		}
-		if before != after && after != "" {
-			taken = append(taken, cellValue{i, after})
-		}
-	}
-	return released, taken
-}
-
-// releasesFirst moves each change behind those that release the values that it takes. Without it, renumbering a list would
-// need a pass for each row. The columns of the constraint are unknown, so the order is only a guess.
-func releasesFirst(b *upsertBatch, changes []*postponedChange) (ordered []*postponedChange) {
-	releasers := map[cellValue][]*postponedChange{}
-	unvisited := map[*postponedChange][]cellValue{}
-	for _, c := range changes {
-		released, taken := movedValues(b, c.old, c.newRow())
-		unvisited[c] = taken
-		for _, v := range released {
-			releasers[v] = append(releasers[v], c)
-		}
-	}
-
-	var visit func(list []*postponedChange)
-	visit = func(list []*postponedChange) {
-		for _, c := range list {
-			taken, isNew := unvisited[c]
-			if !isNew {
-				continue
-			}
-			delete(unvisited, c)
-			for _, v := range taken {
-				first := releasers[v]
-				delete(releasers, v)
-				visit(first)
-			}
-			ordered = append(ordered, c)
-		}
-	}
-	visit(changes)
-	return ordered
-}

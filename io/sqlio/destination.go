@@ -58,8 +58,7 @@ type mirroredTable struct {
 	upserter *upserter
 	// tableRow converts a pointer to a row of the result into a pointer to a row of the table.
 	tableRow func(any) any
-	// beginCommit applies the backpressure of a commit, because no checkpoint empties the writer during a comparison.
-	beginCommit func() (ended func())
+	sink     *database
 }
 
 // describe returns the destination for a result with rows of the given type.
@@ -91,7 +90,9 @@ func (t mirroredTable) open(ctx context.Context) (mirror.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &keyReader{mirroredTable: t, fromClause: ownRows, batch: &upsertBatch{upsertPlan: plan}, ended: t.beginCommit()}
+
+	// The reader applies the backpressure of a commit, because no checkpoint empties the writer during a comparison.
+	r := &keyReader{mirroredTable: t, fromClause: ownRows, batch: &upsertBatch{upsertPlan: plan}, ended: t.sink.beginCommit()}
 	for _, i := range plan.keyFieldIndexes {
 		column := plan.quotedFieldColumns[i]
 		r.columns = append(r.columns, column)
@@ -205,13 +206,23 @@ func (r *keyReader) storedKey(values []any) mirror.Key {
 
 // Delete implements [mirror.Reader]. It needs no commit token, because a repeated comparison finds what remains.
 func (r *keyReader) Delete(ctx context.Context, keys []mirror.Key) (deleted int64, err error) {
+	var references []sinkReference
+	if peers := r.sink.peers.Load(); peers != nil {
+		if references, err = r.sink.referencesFrom(ctx, *peers); err != nil {
+			return 0, err
+		}
+	}
 	for chunk := range slices.Chunk(keys, keysPerLookup) {
 		params := statementArgs{dialect: r.batch.dialect}
 		var conditions []string
 		for _, key := range chunk {
 			conditions = append(conditions, r.storedKeyCondition(&params, key))
 		}
-		result, err := r.db.ExecContext(ctx, "DELETE FROM "+r.fromClause+" WHERE "+strings.Join(conditions, " OR "), params.args...)
+		selected := " FROM " + r.fromClause + " WHERE " + strings.Join(conditions, " OR ")
+		if err := r.checkNoChildren(ctx, references, selected, params.args); err != nil {
+			return deleted, err
+		}
+		result, err := r.db.ExecContext(ctx, "DELETE"+selected, params.args...)
 		if err != nil {
 			return deleted, fmt.Errorf("deleting the rows that the result lacks: %w", err)
 		}
@@ -222,6 +233,23 @@ func (r *keyReader) Delete(ctx context.Context, keys []mirror.Key) (deleted int6
 		deleted += n
 	}
 	return deleted, nil
+}
+
+// checkNoChildren returns an error if the deletion of the selected rows would cascade to another mirror.
+func (r *keyReader) checkNoChildren(ctx context.Context, references []sinkReference, selected string, args []any) error {
+	for _, ref := range references {
+		if ref.sink == r.sink || !ref.cascades() || !ref.sink.deletesOwnRows() {
+			continue
+		}
+		children, err := queryTexts(ctx, r.db, "SELECT 1"+ref.childrenOf(r.batch.dialect, selected)+" LIMIT 1", args...)
+		if err != nil {
+			return err
+		}
+		if children != nil {
+			return cascadeError("a row", ref.sink)
+		}
+	}
+	return nil
 }
 
 // storedKeyCondition returns an SQL condition that selects exactly a stored key.

@@ -150,7 +150,7 @@ func (t Target[T]) MirrorSink(db *sql.DB, name string) sink.Sink[transforms.Chan
 		keys.count(c.Kind, row, row)
 	}
 
-	table := mirroredTable{db: db, upserter: t.upserter(), tableRow: func(v any) any { return new(t.row(*v.(*T))) }, beginCommit: s.beginCommit}
+	table := mirroredTable{db: db, upserter: t.upserter(), tableRow: func(v any) any { return new(t.row(*v.(*T))) }, sink: s.database}
 	s.destination = table.describe(reflect.TypeFor[T](), t.Ownership)
 	s.destination.Server = t.Database
 	s.destination.DeclareExclusive = "the table option ownership = 'exclusive'"

@@ -2,11 +2,9 @@ package sqlio
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -49,8 +47,15 @@ func (x *transaction) tryTogether(ctx context.Context, selected func(*tableWrite
 		return false, nil
 	}
 
+	// In a cycle of tables, only one of the foreign keys may be deferrable, so each table gets a turn at being the first.
 	x.deletesAtOnce = true
-	err := x.underSavepoint(ctx, func() error { return x.writeDeferred(ctx, changes) })
+	var err error
+	for first := range x.writers {
+		err = x.underSavepoint(ctx, func() error { return x.writeDeferred(ctx, rotated(x.writers, first), rotated(changes, first)) })
+		if !isRowError(err) || !x.hasCycleOfTables() {
+			break
+		}
+	}
 	x.deletesAtOnce = false
 	if isRowError(err) {
 		return false, nil
@@ -64,20 +69,22 @@ func (x *transaction) tryTogether(ctx context.Context, selected func(*tableWrite
 	return err == nil, err
 }
 
+func rotated[E any](list []E, first int) []E { return slices.Concat(list[first:], list[:first]) }
+
 // writeDeferred takes the changes of each writer.
-func (x *transaction) writeDeferred(ctx context.Context, changes [][]rowChange) error {
+func (x *transaction) writeDeferred(ctx context.Context, writers []*tableWriter, changes [][]rowChange) error {
 	if err := x.setConstraints(ctx, "DEFERRED"); err != nil {
 		return err
 	}
 	deleted := make([][]rowChange, len(changes))
-	for i, w := range x.writers {
+	for i, w := range writers {
 		var written []rowChange
 		deleted[i], written = lists.Partition(changes[i], func(c rowChange) bool { return c.deletes() })
 		if err := w.execute(ctx, written); err != nil {
 			return err
 		}
 	}
-	for i, w := range slices.Backward(x.writers) {
+	for i, w := range slices.Backward(writers) {
 		if err := w.execute(ctx, deleted[i]); err != nil {
 			return err
 		}
@@ -100,8 +107,12 @@ func (w *tableWriter) resolveExchange(ctx context.Context) error {
 		return nil
 	}
 	slices.SortFunc(duplicates, inChangelogOrder)
-	if w.deletionsAwaitChildren() {
-		return w.failExchange(duplicates[0])
+	indexes, err := w.readUniqueIndexes(ctx)
+	if err != nil {
+		return err
+	}
+	if isChanged, err := w.resolveKeyChanges(ctx, duplicates, indexes); isChanged || err != nil {
+		return err
 	}
 
 	// A new row releases no value, so it is not part of a cycle.
@@ -111,49 +122,41 @@ func (w *tableWriter) resolveExchange(ctx context.Context) error {
 	case err != nil:
 		return err
 	case !isDecided:
-		return w.guessExchange(ctx, updates)
+		return w.guessExchange(ctx, updates, indexes)
 	case cycles == nil:
 		return nil
 	}
-
-	isWritten, err := w.x.tryTogether(ctx, func(other *tableWriter) []*postponedChange {
-		if other != w {
-			return nil
-		}
-		return cycles
-	})
-	if isWritten || err != nil {
+	if isWritten, err := w.tryCycles(ctx, cycles); isWritten || err != nil {
 		return err
 	}
 	return w.failExchange(cycles[0])
 }
 
-// deletionsAwaitChildren reports whether a cycle may span tables: a new parent takes the unique value of a deleted one,
-// whose children must first move to the new parent.
-func (w *tableWriter) deletionsAwaitChildren() bool {
-	lacksParent := func(c *postponedChange) bool { return c.conflict.cause == brokenReference }
-	return w.postponed.remaining(deletions) != nil && slices.ContainsFunc(w.referrers, func(r referrer) bool {
-		return slices.ContainsFunc(w.x.writerOf(r.child).postponed.remaining(netWrite), lacksParent)
+func (w *tableWriter) tryCycles(ctx context.Context, cycles []*postponedChange) (isWritten bool, _ error) {
+	return w.x.tryTogether(ctx, func(other *tableWriter) []*postponedChange {
+		if other != w {
+			return nil
+		}
+		return cycles
 	})
 }
 
 // guessExchange compares the values of rows, because the database has not permitted a trial.
-func (w *tableWriter) guessExchange(ctx context.Context, updates []*postponedChange) error {
+func (w *tableWriter) guessExchange(ctx context.Context, updates []*postponedChange, indexes []uniqueIndex) error {
+	for _, index := range indexes {
+		cycles := w.findCycles(updates, index)
+		if isWritten, err := w.tryCycles(ctx, cycles); isWritten || err != nil {
+			return err
+		}
+		if index.isExclusion { // only a trial could show that these rows are wrong
+			cycles = slices.DeleteFunc(slices.Clone(updates), func(c *postponedChange) bool { return sqlStateOf(c.conflict) != exclusionViolation })
+		}
+		if len(cycles) > 1 && !index.isDeferrable {
+			return w.failExchange(cycles[0])
+		}
+	}
 	if w.x.requestSteps() {
 		return errNeedsSteps
-	}
-
-	// Values that exclude each other need not be equal, so only a trial could show that such rows are wrong.
-	excluded := slices.DeleteFunc(slices.Clone(updates), func(c *postponedChange) bool { return sqlStateOf(c.conflict) != exclusionViolation })
-	if len(excluded) > 1 {
-		return w.failExchange(excluded[0])
-	}
-	indexes, err := w.keys.describeUniqueIndexes(ctx, w.x.tx, w.upserter.table)
-	if err != nil {
-		return fmt.Errorf("listing the unique indexes of %s: %w", w.upserter.table, err)
-	}
-	if c := findExchange(w.keys, updates, indexes); c != nil {
-		return w.failExchange(c)
 	}
 	return nil
 }
@@ -164,28 +167,8 @@ func (w *tableWriter) failExchange(c *postponedChange) error {
 		return errNeedsSteps
 	}
 	return fmt.Errorf("%w; one is %s: %v; drop that index or constraint or, in PostgreSQL, replace it with a constraint that is "+
-		"DEFERRABLE, or DEFERRABLE INITIALLY DEFERRED if no duplicate needs to be quarantined; the rows are then written",
+		"DEFERRABLE INITIALLY DEFERRED; the rows are then written",
 		errExchange, w.keys.jsonOf(c.row, func(int) bool { return true }), c.conflict)
-}
-
-// describeUniqueIndexes returns a text with the columns and expressions of the table's unique indexes.
-func (r *relation) describeUniqueIndexes(ctx context.Context, tx *sql.Tx, qualified string) (string, error) {
-	schema, table := splitTableName(qualified)
-	var row *sql.Row
-	switch r.dialect {
-	case postgres:
-		row = tx.QueryRowContext(ctx, `SELECT string_agg(pg_get_indexdef(indexrelid, n, true), ' ') FROM pg_index, generate_series(1, indnkeyatts) n
-			WHERE indrelid = $1::text::regclass AND indisunique`, r.fromClause)
-	case mysql:
-		row = tx.QueryRowContext(ctx, `SELECT GROUP_CONCAT(column_name) FROM information_schema.statistics
-			WHERE table_schema = COALESCE(?, DATABASE()) AND table_name = ? AND non_unique = 0`, schema, table)
-	default:
-		row = tx.QueryRowContext(ctx, `SELECT group_concat(coalesce(c.name, (SELECT sql FROM sqlite_master WHERE name = i.name)))
-			FROM pragma_index_list(?) i, pragma_index_info(i.name) c WHERE i."unique"`, table)
-	}
-	var text sql.NullString
-	err := row.Scan(&text)
-	return text.String, err
 }
 
 // storedRow returns the table's row with the key of the given one, or nil if it has none or cannot be scanned. The sink detects
@@ -198,40 +181,4 @@ func (b *upsertBatch) storedRow(ctx context.Context, row any) any {
 		return nil
 	}
 	return stored
-}
-
-// findExchange returns a change that is part of a cycle, or leads to one, in which each row takes a value of the next. It returns
-// nil if there is none. Only the columns that the text of the unique indexes names count.
-func findExchange(b *upsertBatch, changes []*postponedChange, indexes string) *postponedChange {
-	isUnique := make([]bool, len(b.fields))
-	for i, quoted := range b.quotedFieldColumns {
-		isUnique[i] = regexp.MustCompile(`(?i)(^|\W)` + regexp.QuoteMeta(quoted[1:len(quoted)-1]) + `($|\W)`).MatchString(indexes)
-	}
-
-	successors := map[cellValue][]cellValue{}
-	for _, c := range changes {
-		released, taken := movedValues(b, c.old, c.row)
-		for _, v := range released {
-			if i := slices.IndexFunc(taken, func(t cellValue) bool { return t.field == v.field }); i >= 0 && isUnique[v.field] {
-				successors[v] = append(successors[v], taken[i])
-			}
-		}
-	}
-
-	isOnPath := map[cellValue]bool{}
-	var reachesCycle func(v cellValue) bool
-	reachesCycle = func(v cellValue) bool {
-		if onPath, visited := isOnPath[v]; visited {
-			return onPath
-		}
-		isOnPath[v] = true
-		isOnPath[v] = slices.ContainsFunc(successors[v], reachesCycle)
-		return isOnPath[v]
-	}
-	for _, c := range changes {
-		if _, taken := movedValues(b, c.old, c.row); slices.ContainsFunc(taken, reachesCycle) {
-			return c
-		}
-	}
-	return nil
 }

@@ -49,24 +49,10 @@ type tableWriter struct {
 	// span is the number of rows of the next range.
 	span      int
 	postponed changeQueue
-	late      lateDeletions
+	deleted   deletedKeys
 	// rejected has the rows that are not in quarantine yet.
 	rejected          []rejection.Row
 	warnedOfCollision bool
-}
-
-func (w *tableWriter) deleteEarly(ctx context.Context) error {
-	if w.deletesLate() {
-		return nil
-	}
-	return w.writeAll(ctx, deletions)
-}
-
-func (w *tableWriter) deleteLate(ctx context.Context) error {
-	if !w.deletesLate() {
-		return nil
-	}
-	return w.writeAll(ctx, deletions)
 }
 
 func (w *tableWriter) writeRows(ctx context.Context) error {
@@ -183,6 +169,7 @@ func (w *tableWriter) reject(ctx context.Context, c rowChange, failure rowError)
 		}
 	}
 	w.rejected = append(w.rejected, row)
+	w.x.hasRejected = true
 	if len(w.rejected) < rejection.GroupSize {
 		return nil
 	}

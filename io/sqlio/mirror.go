@@ -63,7 +63,7 @@ func Mirror[T any](rows model.PCollection[T], db *sql.DB, opts MirrorOptions, tr
 
 	table := mirroredTable{
 		db: db, upserter: &upserter{table: opts.Table, keyColumns: slices.Clone(opts.Key), row: layoutOf[T]()},
-		tableRow: func(row any) any { return row }, beginCommit: s.beginCommit,
+		tableRow: func(row any) any { return row }, sink: s.database,
 	}
 	s.destination = table.describe(reflect.TypeFor[T](), opts.Ownership)
 	s.destination.DeclareExclusive = "MirrorOptions.Ownership to sqlio.Exclusive"

@@ -149,6 +149,9 @@ type database struct {
 	// firstOpen distinguishes a new process from a restart within one, which keeps lastCommit.
 	firstOpen sync.Once
 
+	// location is the last result of locateTable, and peers has the sinks of the last call of Links. Both may be nil.
+	location atomic.Pointer[tableLocation]
+	peers    atomic.Pointer[[]*database]
 	// lastCleanup is when old tokens were last removed. It is only an optimization.
 	lastCleanup atomic.Pointer[time.Time]
 

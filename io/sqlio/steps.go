@@ -2,6 +2,7 @@ package sqlio
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"slices"
 )
@@ -23,13 +24,23 @@ func (x *transaction) requestSteps() bool {
 	return true
 }
 
+// hasCycleOfTables reports whether rows can refer to each other. A source inserts such rows in steps, first without the reference.
+func (x *transaction) hasCycleOfTables() bool {
+	for i, w := range x.writers {
+		if slices.ContainsFunc(w.referrers, func(r referrer) bool { return slices.Contains(x.writers[:i+1], x.writerOf(r.child)) }) {
+			return true
+		}
+	}
+	return false
+}
+
 func (w *tableWriter) isNeedlessStep(c rowChange) bool {
 	return c.role&steps != 0 && w.x.strategy == withStuckSteps && !w.stuckKeys[w.keys.keyOrEmpty(c.row)]
 }
 
 // allowedSteps returns the roles of the steps that this attempt may write.
 func (w *tableWriter) allowedSteps(ctx context.Context) (role, error) {
-	if w.x.strategy < withStuckSteps || len(w.stuckKeys) == 0 {
+	if w.x.strategy < withStuckSteps || len(w.stuckKeys) == 0 || w.net == nil {
 		return 0, nil
 	}
 	isHarmless, err := w.isReinsertionHarmless(ctx)
@@ -43,30 +54,38 @@ func (w *tableWriter) allowedSteps(ctx context.Context) (role, error) {
 }
 
 // isReinsertionHarmless reports whether deleting and inserting a row in one transaction equals an update: the sink writes all
-// columns, and the table has no trigger and no foreign key that refers to it.
+// columns that are not generated, and the table has no trigger and no foreign key that refers to it.
 func (w *tableWriter) isReinsertionHarmless(ctx context.Context) (bool, error) {
 	table := w.upserter.table
 	current, err := inspectRelation(ctx, w.x.tx, table, "", w.upserter.row) // the plan lacks the columns that were added since
-	if err != nil || len(current.columns) > len(current.fields) {
+	if err != nil {
 		return false, err
 	}
 
 	schema, name := splitTableName(table)
-	dependents := 0
+	var row *sql.Row
 	switch current.dialect {
 	case postgres: // a foreign key to the table is a trigger on its deletions
-		err = w.x.tx.QueryRowContext(ctx, `SELECT COUNT(*) FROM pg_class c WHERE oid = $1::text::regclass AND (relkind <> 'r' OR relhasrules OR relhassubclass
-			OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND (NOT tgisinternal OR tgtype & 8 <> 0)))`, current.fromClause).Scan(&dependents)
-		return dependents == 0, err
+		row = w.x.tx.QueryRowContext(ctx, `SELECT (SELECT COUNT(*) FROM pg_attribute WHERE attrelid = c.oid AND attgenerated <> '' AND NOT attisdropped),
+			relkind <> 'r' OR relhasrules OR relhassubclass OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND (NOT tgisinternal OR tgtype & 8 <> 0))
+			FROM pg_class c WHERE oid = $1::text::regclass`, current.fromClause)
 	case mysql:
-		err = w.x.tx.QueryRowContext(ctx, `SELECT COUNT(*) FROM information_schema.triggers
-			WHERE event_object_schema = COALESCE(?, DATABASE()) AND event_object_table = ?`, schema, name).Scan(&dependents)
+		row = w.x.tx.QueryRowContext(ctx, `SELECT (SELECT COUNT(*) FROM information_schema.columns WHERE table_schema = COALESCE(?, DATABASE()) AND table_name = ? AND generation_expression <> ''),
+			COUNT(*) > 0 FROM information_schema.triggers WHERE event_object_schema = COALESCE(?, DATABASE()) AND event_object_table = ?`, schema, name, schema, name)
 	default:
-		err = w.x.tx.QueryRowContext(ctx, "SELECT COUNT(*) FROM sqlite_master WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE", name).Scan(&dependents)
+		row = w.x.tx.QueryRowContext(ctx, `SELECT (SELECT COUNT(*) FROM pragma_table_xinfo(?) WHERE hidden > 1),
+			COUNT(*) > 0 FROM sqlite_master WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE`, name, name)
 	}
-	if err != nil || dependents > 0 {
+	var generatedColumns int
+	var hasTriggers bool
+	err = row.Scan(&generatedColumns, &hasTriggers)
+	if err != nil || hasTriggers || len(current.columns) > len(current.fields)+generatedColumns {
 		return false, err
 	}
-	keys, err := current.dialect.foreignKeysTo(ctx, w.x.tx, table)
+	at := w.location.Load()
+	if at == nil { // the table was created during the commit
+		return false, nil
+	}
+	keys, err := current.dialect.foreignKeysTo(ctx, w.x.tx, at.name)
 	return keys == nil, err
 }

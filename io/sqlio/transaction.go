@@ -18,6 +18,7 @@ type transaction struct {
 	writers []*tableWriter
 	// deletesAtOnce is set while all remaining deletions succeed or fail together; see cascades.go.
 	deletesAtOnce bool
+	hasRejected   bool
 }
 
 // attempt writes the commit in one transaction. On error it has no effect, except that the outcome of a COMMIT may be unknown.
@@ -34,7 +35,7 @@ func (c *commit) attempt(ctx context.Context, s strategy) error {
 		return nil
 	}
 
-	first := c.tables[0]
+	first := c.tables[slices.IndexFunc(c.tables, func(t *tableCommit) bool { return len(t.chunks) > 0 })]
 	tx, end, err := first.traits.Load().beginTransaction(ctx, first.db)
 	if err != nil {
 		return fmt.Errorf("beginning a transaction: %w", err)
@@ -49,11 +50,27 @@ func (c *commit) attempt(ctx context.Context, s strategy) error {
 			x.attempt.restoreOwners(0)
 		}
 	}()
+	if c.checksImmediately {
+		if err := x.setConstraints(ctx, "IMMEDIATE"); err != nil {
+			return err
+		}
+	}
 	if err := x.write(withAttempt(ctx, x.attempt)); err != nil {
 		return asMisuseIfTxDone(ctx, err)
 	}
+	if x.hasRejected && s >= withStuckSteps && !c.hasDiscardedSteps {
+		c.hasDiscardedSteps = true
+		return errStartOver
+	}
+
 	mayBeCommitted = true
-	if err := tx.Commit(); err != nil {
+	err = tx.Commit()
+	if first.keys != nil && first.keys.dialect == postgres && !c.checksImmediately && isRowError(asRowError(ctx, err)) {
+		mayBeCommitted = false
+		c.checksImmediately = true
+		return errStartOver
+	}
+	if err != nil {
 		return fmt.Errorf("committing: %w", err)
 	}
 	for _, w := range x.writers {
@@ -67,14 +84,16 @@ func (x *transaction) write(ctx context.Context) error {
 	childrenFirst := slices.Clone(x.writers)
 	slices.Reverse(childrenFirst)
 
-	err := runPhases(ctx, x.writers, (*tableWriter).insertTokens, (*tableWriter).deleteEarly, (*tableWriter).writeRows, (*tableWriter).findDeletedKeys)
-	if err != nil {
+	if err := runPhases(ctx, childrenFirst, (*tableWriter).insertTokens, (*tableWriter).deleteEarly); err != nil {
+		return err
+	}
+	if err := runPhases(ctx, x.writers, (*tableWriter).writeRows); err != nil {
 		return err
 	}
 	if err := x.retryPostponed(ctx); err != nil {
 		return err
 	}
-	if err := runPhases(ctx, childrenFirst, (*tableWriter).deleteLate); err != nil {
+	if err := runPhases(ctx, childrenFirst, (*tableWriter).prepareLateDeletions, (*tableWriter).deleteLate); err != nil {
 		return err
 	}
 	if err := x.resolveConflicts(ctx); err != nil {

@@ -3,7 +3,7 @@
 // If an order moves to a new customer and the former customer is deleted, no order of separate commits is right: the order
 // needs its new customer first, and the deletion must follow the move, or it cascades to the order.
 //
-// Invariant: sinks between which a deletion can cascade commit in one transaction, or not at all.
+// Invariant: a commit includes every sink whose rows its deletions could remove, so that it can prevent that.
 package linked
 
 import (
@@ -77,6 +77,8 @@ func LinksTo(ctx context.Context, parent *model.Node, all []*model.Node) ([]Link
 // A Group is a set of sinks that commit in one transaction.
 type Group struct {
 	Sinks []*model.Node
+	// Observed has the sinks that deletions could cascade to, but that need another connection. They are parts without output.
+	Observed []*model.Node
 	// Err is set if the group must not commit.
 	Err error
 }
@@ -89,6 +91,7 @@ func Groups(sinks []*model.Node, linksTo func(*model.Node) ([]Link, error)) []Gr
 		labels[i] = i
 	}
 	errs := make([]error, len(sinks))
+	observed := make([][]*model.Node, len(sinks))
 	for parent, n := range sinks {
 		var links []Link
 		links, errs[parent] = linksTo(n)
@@ -96,8 +99,7 @@ func Groups(sinks []*model.Node, linksTo func(*model.Node) ([]Link, error)) []Gr
 			if l.SharesSession {
 				mergeLabels(labels, labels[parent], labels[l.Child])
 			} else if l.Cascades {
-				errs[parent] = fmt.Errorf("%v with an ON DELETE action, so their sinks must share a transaction, but they connect with different users or default schemas; "+
-					"give both sinks the same URL, or drop the foreign key", l)
+				observed[parent] = append(observed[parent], sinks[l.Child])
 			}
 		}
 	}
@@ -106,6 +108,7 @@ func Groups(sinks []*model.Node, linksTo func(*model.Node) ([]Link, error)) []Gr
 	for i, label := range labels {
 		g := &groups[label]
 		g.Sinks = append(g.Sinks, sinks[i])
+		g.Observed = append(g.Observed, observed[i]...)
 		if g.Err == nil {
 			g.Err = errs[i]
 		}

@@ -122,5 +122,8 @@ func (g sinkGroup) commit(ctx context.Context, tempDir string, quarantineOf func
 	for _, n := range g.Sinks {
 		parts = append(parts, linked.Part{Sink: linked.Of(n), Output: g.output[n], Quarantine: quarantineOf(n)})
 	}
+	for _, n := range g.Observed {
+		parts = append(parts, linked.Part{Sink: linked.Of(n)})
+	}
 	return linked.Of(first).CommitTogether(ctx, parts, tempDir)
 }

@@ -210,19 +210,29 @@ func (c *Comparer) hasLoaded(x *scheduler.PendingCheckpoint, m *mirrorState) boo
 // CompareDue runs the comparisons that are due. The sinks must have committed the latest checkpoint. A failure does
 // not fail the job, because a user who may write a table need not be allowed to read all of it.
 func (c *Comparer) CompareDue(isFinal bool) {
+	var due []*mirrorState
 	for _, m := range c.mirrors {
 		switch {
 		case !m.pending:
 		case isFinal && !m.loaded:
 			mirror.WarnNotCompared(c.Log, m.input.Node, "the job was drained before the comparison")
 		case isFinal || m.loaded && !c.Host.Now().Before(m.retryAt):
-			c.compareMirror(m)
+			due = append(due, m)
 		case !m.loaded && c.Host.Now().After(m.overdueAt):
 			m.overdueAt = c.Host.Now().Add(loadWarningInterval)
 			c.Log.Warn("a mirror's destination is not compared with the result yet, because the input has not loaded",
 				"sink", m.input.Node.Name, "destination", m.destination.Location,
 				"to do", "nothing, if the job is catching up; correct any file that cannot be read; a source that never waits must report Progress.Total or implement source.CaughtUp")
 		}
+	}
+
+	// A foreign key blocks the deletion of stale parents until their stale children are gone. Children usually come later.
+	for before := 0; len(due) != before; {
+		before = len(due)
+		for _, m := range slices.Backward(due) {
+			c.compareMirror(m)
+		}
+		due = slices.DeleteFunc(due, func(m *mirrorState) bool { return !m.pending })
 	}
 }
 

@@ -1,0 +1,199 @@
+package sqlio
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/sinkcontract/linked"
+	"github.com/millrace/millrace/internal/util/lists"
+)
+
+// This file finds the foreign keys between the tables of sinks. A migration can add one at any time, so they are not cached.
+
+// A sinkReference leads from the table of one sink, the parent, to that of another.
+type sinkReference struct {
+	// path has one foreign key, or several if deletions cascade through other tables.
+	path      []foreignKey
+	sink      *database
+	sinkIndex int
+	// sharesSession is set if both sinks have the same privileges, and resolve names alike.
+	sharesSession bool
+	involvesView  bool
+}
+
+func (r sinkReference) last() foreignKey { return r.path[len(r.path)-1] }
+
+// cascades reports whether the deletion of a parent changes what the child's sink has written.
+func (r sinkReference) cascades() bool {
+	fields, _ := r.sink.upserter.row.fields() // the commit reports an invalid row type
+	isWritten := func(column string) bool { return r.involvesView || indexOfColumn(fields, column) >= 0 }
+	return r.last().deletesChildren || r.last().updatesChildren && slices.ContainsFunc(r.last().columns, isWritten)
+}
+
+// childrenOf returns the FROM and WHERE clauses that select the children of some parents, given those clauses for the parents.
+func (r sinkReference) childrenOf(d dialect, parents string) string {
+	for i, k := range r.path {
+		table := d.quoteCatalogName(k.child)
+		if i == len(r.path)-1 && r.involvesView { // the user may have no access to the underlying table
+			table = d.quoteTable(r.sink.upserter.table)
+		}
+		columns := strings.Join(lists.Map(k.columns, d.quote), ", ")
+		parentColumns := strings.Join(lists.Map(k.parentColumns, d.quote), ", ")
+		parents = fmt.Sprintf(" FROM %s WHERE (%s) IN (SELECT %s%s)", table, columns, parentColumns, parents)
+	}
+	return parents
+}
+
+// referencesFrom returns the references to the table of d from the given sinks, which may be nil.
+func (d *database) referencesFrom(ctx context.Context, sinks []*database) ([]sinkReference, error) {
+	if d.upserter == nil {
+		return nil, nil
+	}
+	var search referenceSearch
+	err := retry(ctx, func() error {
+		at, err := d.locateTable(ctx)
+		if err != nil {
+			return err
+		}
+		search = referenceSearch{parent: d, at: at, sinks: sinks, isVisited: map[catalogName]bool{at.name: true}}
+		return search.visit(ctx, at.name, nil)
+	})
+	if err != nil {
+		return nil, d.wrap(fmt.Errorf("listing the foreign keys to %s: %w", d.upserter.table, err))
+	}
+	return search.found, nil
+}
+
+type referenceSearch struct {
+	parent    *database
+	at        tableLocation // of the parent
+	sinks     []*database
+	isVisited map[catalogName]bool
+	found     []sinkReference
+}
+
+// visit follows the foreign keys to the table at the end of a path.
+func (s *referenceSearch) visit(ctx context.Context, table catalogName, path []foreignKey) error {
+	keys, err := s.at.dialect.foreignKeysTo(ctx, s.parent.db, table)
+	if err != nil {
+		return err
+	}
+	for _, k := range keys {
+		longer := append(slices.Clip(path), k)
+		endsCascade, err := s.addSinks(ctx, longer)
+		if err != nil {
+			return err
+		}
+		if endsCascade || !k.deletesChildren || !s.parent.isChangelog || len(s.sinks) == 1 || s.isVisited[k.child] {
+			continue
+		}
+		s.isVisited[k.child] = true
+		if err := s.visit(ctx, k.child, longer); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addSinks adds the sinks that write the table at the end of a path. It reports whether no deletion may cascade to that table.
+func (s *referenceSearch) addSinks(ctx context.Context, path []foreignKey) (endsCascade bool, _ error) {
+	name := path[len(path)-1].child
+	isSame := s.at.dialect.isSameName
+	for i, sink := range s.sinks {
+		if sink == nil || sink.upserter == nil {
+			continue
+		}
+
+		// The names are compared first, so that the outage of an unrelated database has no effect.
+		_, table := splitTableName(sink.upserter.table)
+		known := sink.location.Load()
+		if known != nil {
+			table = known.name.table
+		}
+		if known != nil && !isSame(table, name.table) {
+			continue
+		}
+		at, err := sink.locateTable(ctx)
+		if err != nil && isSame(table, name.table) {
+			return false, err
+		}
+
+		if err == nil && at.database == s.at.database && isSame(at.name.schema, name.schema) && isSame(at.name.table, name.table) {
+			r := sinkReference{path: path, sink: sink, sinkIndex: i, sharesSession: at.session == s.at.session, involvesView: at.isView || s.at.isView}
+			s.found = append(s.found, r)
+			endsCascade = endsCascade || sink.deletesOwnRows()
+		}
+	}
+	return endsCascade, nil
+}
+
+// databaseOf returns nil unless s is a sink of this package.
+func databaseOf(s linked.Sink) *database {
+	if own, ok := s.(interface{ untyped() *database }); ok {
+		return own.untyped()
+	}
+	return nil
+}
+
+func (d *database) untyped() *database { return d }
+
+// Links implements [linked.Sink].
+func (d *database) Links(ctx context.Context, sinks []linked.Sink) (links []linked.Link, _ error) {
+	databases := lists.Map(sinks, databaseOf)
+	d.peers.Store(&databases)
+	references, err := d.referencesFrom(ctx, databases)
+	for _, r := range references {
+		if child := databases[r.sinkIndex]; child != d {
+			links = append(links, linked.Link{
+				Child: r.sinkIndex, ChildTable: child.upserter.table, ParentTable: d.upserter.table,
+				Cascades: r.cascades() && d.isChangelog && child.deletesOwnRows(), SharesSession: r.sharesSession,
+			})
+		}
+	}
+	return links, err
+}
+
+// A referrer is a foreign key from a table of the same commit.
+type referrer struct {
+	sinkReference
+	child *tableCommit
+}
+
+// orderTables finds the referrers of each table, and puts parents before their children. In a cycle, the order is arbitrary.
+func (c *commit) orderTables(ctx context.Context) error {
+	databases := lists.Map(c.tables, func(t *tableCommit) *database { return t.database })
+	for _, t := range c.tables {
+		if len(t.chunks) == 0 || !t.isLinked && !t.isChangelog {
+			continue
+		}
+		references, err := t.referencesFrom(ctx, databases)
+		if err != nil {
+			return err
+		}
+		for _, r := range references {
+			t.referrers = append(t.referrers, referrer{r, c.tables[r.sinkIndex]})
+		}
+	}
+
+	var childrenFirst []*tableCommit
+	isVisited := map[*tableCommit]bool{}
+	var visit func(t *tableCommit)
+	visit = func(t *tableCommit) {
+		if isVisited[t] {
+			return
+		}
+		isVisited[t] = true
+		for _, r := range t.referrers {
+			visit(r.child)
+		}
+		childrenFirst = append(childrenFirst, t)
+	}
+	for _, t := range slices.Backward(c.tables) {
+		visit(t)
+	}
+	slices.Reverse(childrenFirst)
+	c.tables = childrenFirst
+	return nil
+}

@@ -7,11 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/millrace/millrace/internal/util/lists"
 )
 
 // maxParameters is the number of parameters at which a buffered multi-row statement is executed. It is far below the
@@ -22,8 +25,7 @@ const maxParameters = 1000
 type upsertBatch struct {
 	*upsertPlan
 	tx               *sql.Tx
-	params           statementArgs
-	tuples           []string
+	values           []any           // the fields of the buffered rows
 	bufferedKeys     map[string]bool // keys of the buffered rows
 	writes           []keyWrite      // the buffered rows of UpsertChanges
 	deletions        []any           // precede the buffered rows
@@ -35,6 +37,9 @@ type upsertBatch struct {
 }
 
 func (b *upsertBatch) fieldValue(row any, field int) any {
+	if values, isTarget := row.(*[]driver.Value); isTarget && b.dialect != sqlite {
+		return (*values)[field]
+	}
 	v := b.fields[field].of(row)
 	if valuer, ok := v.Addr().Interface().(driver.Valuer); ok {
 		v = reflect.ValueOf(valuer)
@@ -75,7 +80,7 @@ func (b *upsertBatch) comparableValue(row any, field int) any {
 
 // keyOf returns a text that identifies the key of a row.
 func (b *upsertBatch) keyOf(row any) (string, error) {
-	var text []byte
+	text := make([]byte, 0, 64)
 	for _, i := range b.keyFieldIndexes {
 		v := b.comparableValue(row, i)
 		if v == nil {
@@ -87,7 +92,7 @@ func (b *upsertBatch) keyOf(row any) (string, error) {
 		case string:
 			text = strconv.AppendQuote(text, v)
 		default:
-			text = fmt.Appendf(text, "%#v", v)
+			text = append(text, fmt.Sprintf("%#v", v)...)
 		}
 		text = append(text, ',')
 	}
@@ -105,17 +110,51 @@ func (b *upsertBatch) keyOrEmpty(row any) (key string) {
 func (b *upsertBatch) upsert(ctx context.Context, row any) error {
 	key, err := b.keyOf(row)
 	// PostgreSQL rejects a statement that affects a row twice.
-	if err == nil && (b.dialect == postgres && key != "" && b.bufferedKeys[key] || len(b.params.args) >= maxParameters) {
+	if err == nil && (b.dialect == postgres && key != "" && b.bufferedKeys[key] || b.isFull()) {
 		err = b.flush(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	placeholders := make([]string, len(b.fields))
 	for i := range b.fields {
-		placeholders[i] = b.params.bind(b.fieldValue(row, i))
+		b.values = append(b.values, b.fieldValue(row, i))
 	}
-	b.bufferedKeys[key], b.tuples = true, append(b.tuples, "("+strings.Join(placeholders, ", ")+")")
+	b.bufferedKeys[key] = true
+	return nil
+}
+
+func (b *upsertBatch) bufferedRows() int { return len(b.values) / len(b.fields) }
+
+func (b *upsertBatch) isFull() bool {
+	if b.dialect == postgres {
+		return b.bufferedRows() >= maxArrayRows
+	}
+	return len(b.values) >= maxParameters
+}
+
+// sendValues executes the statements for the buffered rows.
+func (b *upsertBatch) sendValues(ctx context.Context) error {
+	source, args, err := b.arraySource(ctx)
+	if err != nil {
+		return err
+	}
+	if source != "" {
+		_, err := b.tx.ExecContext(ctx, b.insertStatement(source), args...)
+		return err
+	}
+
+	width := len(b.fields)
+	rowsPerStatement := (maxParameters + width - 1) / width
+	for values := range slices.Chunk(b.values, rowsPerStatement*width) {
+		p := statementArgs{dialect: b.dialect}
+		var tuples []string
+		for row := range slices.Chunk(values, width) {
+			tuples = append(tuples, "("+strings.Join(lists.Map(row, p.bind), ", ")+")")
+		}
+		if _, err := b.tx.ExecContext(ctx, b.insertStatement("VALUES "+strings.Join(tuples, ", ")), p.args...); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -128,7 +167,7 @@ func (b *upsertBatch) flush(ctx context.Context) error {
 
 // flushUpserts writes the buffered rows, if there are any, after the deletions that precede them.
 func (b *upsertBatch) flushUpserts(ctx context.Context) error {
-	if len(b.tuples) == 0 {
+	if b.bufferedRows() == 0 {
 		return nil
 	}
 	if err := b.flushDeletions(ctx); err != nil {
@@ -137,9 +176,10 @@ func (b *upsertBatch) flushUpserts(ctx context.Context) error {
 	if err := b.recordTakeovers(ctx); err != nil {
 		return err
 	}
-	_, err := b.tx.ExecContext(ctx, b.insertStatement(strings.Join(b.tuples, ", ")), b.params.args...)
-	b.arrivals.Add(uint64(len(b.tuples)))
-	b.params.args, b.tuples, b.writes = nil, nil, nil
+	err := b.sendValues(ctx)
+	b.arrivals.Add(uint64(b.bufferedRows()))
+	b.values = nil
+	b.writes = nil
 	clear(b.bufferedKeys)
 	if err != nil && b.dialect == mysql && strings.Contains(strings.NewReplacer("(", "", ")", "").Replace(err.Error()), "~0 + ") { // the guard in onConflict
 		return causedError{errors.New("a row conflicts with the row of another key in a unique index that differs from the key; use the columns of that index as the key, drop the index, or correct the stored row"), duplicateValue}

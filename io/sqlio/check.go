@@ -36,7 +36,7 @@ func (p *upsertPlan) lacksUniqueKey(ctx context.Context, tx *sql.Tx) bool {
 	if p.onConflict == "" || p.dialect == mysql { // see checkKeyIsUnique
 		return false
 	}
-	nulls := "(NULL" + strings.Repeat(", NULL", len(p.fields)-1) + ")"
+	nulls := "VALUES (NULL" + strings.Repeat(", NULL", len(p.fields)-1) + ")"
 	rows, err := tx.QueryContext(ctx, "EXPLAIN "+p.insertStatement(nulls))
 	if err == nil {
 		err = rows.Close()

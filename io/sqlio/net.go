@@ -1,19 +1,18 @@
 package sqlio
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"math"
 	"slices"
 
-	"github.com/millrace/millrace/internal/sinkcontract/netchanges"
 	"github.com/millrace/millrace/internal/util/stalls"
+	"github.com/millrace/millrace/io/internal/grouping"
 )
 
 // This file reduces the changelog of a whole commit to its net difference.
 //
-// Each side of a change is an event: a row leaves its key, or is written to it. Sorting the events by key reveals the last
+// Each side of a change is an event: a row leaves its key, or is written to it. Grouping the events by key reveals the last
 // one of each key. The result is a role for each event, so the rows stay in the prepared output and keep their order:
 //
 //	change             old side       new side
@@ -62,17 +61,20 @@ type keyEvent struct {
 	identity uint64
 }
 
-// appendTo appends a form that sorts by index.
 func (e keyEvent) appendTo(dst []byte) []byte {
-	dst = binary.BigEndian.AppendUint64(dst, uint64(e.index))
 	dst = append(dst, byte(e.gain))
+	dst = binary.AppendUvarint(dst, uint64(e.index))
 	return binary.AppendUvarint(dst, e.identity)
 }
 
 func decodeKeyEvent(b []byte) keyEvent {
-	identity, _ := binary.Uvarint(b[9:])
-	return keyEvent{index: int(binary.BigEndian.Uint64(b)), gain: int8(b[8]), identity: identity}
+	index, n := binary.Uvarint(b[1:])
+	identity, _ := binary.Uvarint(b[1+n:])
+	return keyEvent{index: int(index), gain: int8(b[0]), identity: identity}
 }
+
+// maxEventBytes is the memory for the events of a commit, about a million. Further ones go to a temporary file.
+const maxEventBytes = 16 << 20
 
 // A netter computes a netDifference.
 type netter struct {
@@ -82,15 +84,14 @@ type netter struct {
 	tracksOwners bool
 	// deletesLate is set if deletions follow the writes, so that a key can have steps before its deletion.
 	deletesLate bool
-	sorter      *netchanges.Buffer
+	events      *grouping.Buffer
 	scratch     []byte
 }
 
 // computeNet nets the table's chunks.
 func (t *tableCommit) computeNet(ctx context.Context, tempDir string) (*netDifference, error) {
-	n := &netter{keys: t.keys, tracksOwners: t.tracksOwners(), deletesLate: t.deletesLate(), sorter: netchanges.New(netchanges.DefaultMemory)}
-	n.sorter.SetDirectory(tempDir)
-	defer n.sorter.Close()
+	n := &netter{keys: t.keys, tracksOwners: t.tracksOwners(), deletesLate: t.deletesLate(), events: grouping.New(maxEventBytes, tempDir)}
+	defer n.events.Close()
 
 	err := t.eachElement(t.chunks, everyPosition, func(position int, _ rowID, element any) error {
 		if position%maxChunkRows == maxChunkRows-1 {
@@ -145,25 +146,21 @@ func (n *netter) addChange(old, now tableRow) error {
 func (n *netter) addEvent(key string, e keyEvent) error {
 	n.scratch = append(n.scratch[:0], key...)
 	n.scratch = e.appendTo(n.scratch)
-	return n.sorter.Add(n.scratch[:len(key)], n.scratch[len(key):], nil, 1)
+	return n.events.Add(n.scratch[:len(key)], n.scratch[len(key):])
 }
 
 func (n *netter) assignRoles() error {
 	if n.tracksOwners {
 		n.gains = make([]int8, len(n.roles))
 	}
-	var key []byte
 	var events []keyEvent
-	err := n.sorter.Scan(func(c *netchanges.Change) {
-		if !bytes.Equal(c.Key, key) {
-			n.assignRolesOfKey(events)
-			events = events[:0]
-			key = append(key[:0], c.Key...)
+	return n.events.Each(func(encoded [][]byte) {
+		events = events[:0]
+		for _, e := range encoded {
+			events = append(events, decodeKeyEvent(e))
 		}
-		events = append(events, decodeKeyEvent(c.Row))
+		n.assignRolesOfKey(events)
 	})
-	n.assignRolesOfKey(events)
-	return err
 }
 
 // assignRolesOfKey takes all events of one key, in order.

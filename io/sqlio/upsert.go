@@ -117,8 +117,8 @@ type upsertPlan struct {
 	roundingTypes   map[string]string // see findRoundingTypes
 }
 
-func (p *upsertPlan) insertStatement(tuples string) string {
-	return "INSERT INTO " + p.fromClause + p.alias + " (" + strings.Join(p.quotedFieldColumns, ", ") + ")" + p.overriding + " VALUES " + tuples + p.onConflict
+func (p *upsertPlan) insertStatement(source string) string {
+	return "INSERT INTO " + p.fromClause + p.alias + " (" + strings.Join(p.quotedFieldColumns, ", ") + ")" + p.overriding + " " + source + p.onConflict
 }
 
 func (u *upserter) apply(ctx context.Context, tx *sql.Tx, add func(*upsertBatch) error) (err error) {
@@ -160,7 +160,7 @@ func (u *upserter) wrap(err error) error {
 
 func (u *upserter) newBatch(plan *upsertPlan, tx *sql.Tx) *upsertBatch {
 	return &upsertBatch{
-		upsertPlan: plan, tx: tx, params: statementArgs{dialect: plan.dialect}, bufferedKeys: map[string]bool{},
+		upsertPlan: plan, tx: tx, bufferedKeys: map[string]bool{},
 		arrivals: &u.arrivals, overwriteWarning: u.overwriteWarning,
 	}
 }

@@ -1,8 +1,11 @@
 package databases_test
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -25,6 +28,7 @@ type shop struct {
 	dir                      string
 	customers, orders, items []lockerChange
 	ownership                sqlio.Ownership
+	quarantineAfter          int
 }
 
 // newShop has customer 1 with order 5, which has item 8.
@@ -53,6 +57,7 @@ func (s *shop) pipeline() *model.Pipeline {
 // run runs or resumes the job.
 func (s *shop) run(t *testing.T) error {
 	r := direct.Runner{Parallelism: 1, Checkpoints: direct.Checkpoints{Dir: s.dir}, Restart: restart.None{}, Logger: slog.New(slog.DiscardHandler)}
+	r.QuarantineAfter = s.quarantineAfter
 	_, err := r.Run(t.Context(), s.pipeline())
 	return err
 }
@@ -142,4 +147,102 @@ func TestARunnerWithSeparateCommitsReportsLinksBeforeItsLaunch(t *testing.T) {
 			t.Errorf("got %v, and the log %q", err, log)
 		}
 	})
+}
+
+func TestLinkedSinksOfUnusualSchemas(t *testing.T) {
+	type changes = []lockerChange
+	const dropKeyOfOrders = "ALTER TABLE orders DROP CONSTRAINT orders_code_fkey, "
+	const cycle = "INSERT INTO orders VALUES (1, 1), (2, 1); ALTER TABLE customers ADD FOREIGN KEY (code) REFERENCES orders"
+	for name, c := range map[string]struct {
+		action, alter     string
+		ownership         sqlio.Ownership
+		customers, orders changes
+		want              string
+		quarantined       int
+	}{
+		"views": {
+			action: "CASCADE", alter: "ALTER TABLE customers RENAME TO c; CREATE VIEW customers AS TABLE c; ALTER TABLE orders RENAME TO o; CREATE VIEW orders AS TABLE o",
+			customers: changes{recode(1, 1, 0), recode(2, 0, 2)}, orders: changes{recode(5, 1, 2)}, want: "22 52 85",
+		},
+		"a cascade through a table without a sink": {
+			action: "CASCADE", alter: "ALTER TABLE orders RENAME TO o; CREATE TABLE orders (LIKE o INCLUDING ALL)",
+			customers: changes{recode(1, 1, 0)}, want: "11 51 85", quarantined: 1,
+		},
+		"a parent changes its key": {
+			action:    "CASCADE ON UPDATE CASCADE",
+			customers: changes{recode(1, 1, 0), recode(2, 0, 1)}, orders: changes{recode(5, 1, 2)}, want: "21 52 85",
+		},
+		"a parent changes its key, and children refer to another column": {
+			action: "CASCADE", alter: dropKeyOfOrders + "ADD FOREIGN KEY (code) REFERENCES customers (code) ON DELETE CASCADE",
+			customers: changes{recode(1, 1, 0), recode(2, 0, 1)}, want: "21 51 85",
+		},
+		"the new parent is a duplicate": {
+			action: "RESTRICT", alter: "INSERT INTO customers VALUES (3, 3)",
+			customers: changes{recode(1, 1, 0), recode(2, 0, 3)}, orders: changes{recode(5, 1, 2)}, want: "11 33 51 85", quarantined: 3,
+		},
+		"an exchange and a duplicate among parents": {
+			action: "RESTRICT", alter: "INSERT INTO customers VALUES (2, 2), (3, 3), (4, 4); ALTER TABLE customers DROP CONSTRAINT customers_code_key, ADD UNIQUE (code) DEFERRABLE",
+			customers: changes{recode(1, 1, 2), recode(2, 2, 1), recode(3, 3, 4)}, want: "12 21 33 44 51 85", quarantined: 1,
+		},
+		"a cycle of tables, in steps": {
+			action: "RESTRICT", alter: cycle,
+			customers: changes{recode(3, 0, 2), recode(3, 2, 6)}, orders: changes{recode(6, 0, 3)}, want: "11 11 21 36 51 63 85",
+		},
+		"a cycle of tables, with a deferrable key to the children": {
+			action: "RESTRICT", alter: cycle + " DEFERRABLE",
+			customers: changes{recode(3, 0, 6)}, orders: changes{recode(6, 0, 3)}, want: "11 11 21 36 51 63 85",
+		},
+		"a cycle of tables, with a deferrable key to the parents": {
+			action: "NO ACTION DEFERRABLE", alter: cycle,
+			customers: changes{recode(3, 0, 6)}, orders: changes{recode(6, 0, 3)}, want: "11 11 21 36 51 63 85",
+		},
+		"an orphan does not block an intended cascade": {
+			action: "CASCADE", ownership: sqlio.Shared,
+			customers: changes{recode(1, 1, 0)}, orders: changes{recode(6, 0, 9)}, quarantined: 1,
+		},
+		"SET NULL in the column of another writer": {
+			action: "CASCADE", alter: dropKeyOfOrders + "ADD agent int DEFAULT 1 REFERENCES customers ON DELETE SET NULL",
+			customers: changes{recode(1, 1, 0)}, want: "51 85",
+		},
+		"an orphan under a deferred key": {
+			action: "NO ACTION DEFERRABLE INITIALLY DEFERRED",
+			orders: changes{recode(6, 0, 9), recode(7, 0, 1)}, want: "11 51 71 85", quarantined: 1,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			db := newDatabase(t, "pgx")
+			dir := newShop(t, db, c.action).dir
+			db.exec(t, cmp.Or(c.alter, "SELECT 1"))
+			s := &shop{db: db, dir: dir, customers: c.customers, orders: c.orders, ownership: c.ownership, quarantineAfter: 1}
+			check(t, s.run(t))
+			wantCodes(t, db.DB, c.want)
+			if got := quarantinedElements(t, filepath.Join(dir, "set-aside")); len(got) != c.quarantined {
+				t.Errorf("%q are quarantined, want %d rows", got, c.quarantined)
+			}
+		})
+	}
+}
+
+// A sequence counts the statements, also those that are rolled back.
+func TestAChainOfRowsNeedsFewStatementsPerRow(t *testing.T) {
+	const rows = 200
+	db := newDatabase(t, "pgx")
+	db.exec(t, "CREATE TABLE codes (id int PRIMARY KEY, code int REFERENCES codes)", "INSERT INTO codes VALUES (1, 1)", "CREATE SEQUENCE statements",
+		"CREATE FUNCTION record() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM nextval('statements'); RETURN NULL; END $$",
+		"CREATE TRIGGER record BEFORE INSERT OR DELETE ON codes EXECUTE FUNCTION record()")
+	var insertions, deletions []lockerChange
+	for _, i := range rand.New(rand.NewPCG(1, 1)).Perm(rows) {
+		insertions = append(insertions, recode(i+2, 0, i+1))
+		deletions = append(deletions, recode(i+2, i+1, 0))
+	}
+	s := sqlio.Sink(db.DB, "codes", codesTarget("codes").ApplyChanges(), sqlio.WriteOptions{MaxRows: 10})
+	check(t, s.Commit(t.Context(), prepareRows(t, s, insertions...)))
+	check(t, s.Commit(t.Context(), prepareRows(t, s, deletions...)))
+	wantCodes(t, db.DB, "11")
+
+	var statements int
+	check(t, db.QueryRow("SELECT last_value FROM statements").Scan(&statements))
+	if statements > 5*rows {
+		t.Errorf("inserting and deleting %d rows took %d statements", rows, statements)
+	}
 }

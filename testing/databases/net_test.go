@@ -1,12 +1,15 @@
 package databases_test
 
 import (
+	"database/sql/driver"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/sinkcontract/onerelease"
@@ -189,7 +192,7 @@ func TestADeferrableConstraintAdmitsAnExchangeAndRejectsADuplicate(t *testing.T)
 		wantError(t, s.Commit(store.Context(t, rejection.AllRows), batch), "DEFERRABLE")
 		store.Want(t)
 
-		db.exec(t, "ALTER TABLE codes DROP CONSTRAINT apart, ADD "+constraint+" DEFERRABLE")
+		db.exec(t, "ALTER TABLE codes DROP CONSTRAINT apart, ADD "+constraint+" DEFERRABLE INITIALLY DEFERRED")
 		check(t, s.Commit(store.Context(t, rejection.AllRows), batch))
 		wantCodes(t, db.DB, "13 21 35 47")
 		store.Want(t, `{"id":3,"code":7}`)
@@ -229,4 +232,65 @@ func TestAJobWithoutCheckpointsKeepsOnlyTheLastChangeOfEachKey(t *testing.T) {
 	}
 	check(t, s.Commit(t.Context(), []sink.Committable{{Data: data}}))
 	wantCodes(t, db.DB, fmt.Sprint("11 2", updates))
+}
+
+// A small commit uses parameters, and a large one arrays.
+func TestValuesDoNotDependOnTheSizeOfACommit(t *testing.T) {
+	type row struct {
+		ID     int
+		Code   string
+		Ratio  float64
+		Amount string
+		At     time.Time
+		Flag   bool
+	}
+	db := newDatabase(t, "pgx")
+	codes := []string{"", "NULL", `"\`, "{a,b}", " é\n", "too long", "a\x00", "');--"}
+	ratios := []float64{0.1, math.Inf(1), math.Inf(-1), math.NaN(), math.Copysign(0, -1), 5e-324, 1e300}
+	var rows []row
+	for i := range 500 {
+		rows = append(rows, row{i, codes[i%len(codes)], ratios[i%len(ratios)], fmt.Sprint(i, ".125"), time.UnixMicro(int64(i-250) * 1e14).Add(time.Microsecond).In(time.FixedZone("", 3600)), i%2 == 0})
+		if i > 20 && (rows[i].Code == "too long" || rows[i].Code == "a\x00") {
+			rows[i].Code = "x"
+		}
+	}
+
+	var results [][]string
+	for _, maxRows := range []int{10, 1000} {
+		table := fmt.Sprint("codes", maxRows)
+		db.exec(t, "CREATE TABLE "+table+" (id int PRIMARY KEY, code varchar(5), ratio float8, amount numeric(9, 2), at timestamptz, flag bool)")
+		s := sqlio.Sink(db.DB, table, sqlio.Upsert[row](table, "id"), sqlio.WriteOptions{MaxRows: maxRows})
+		check(t, s.Commit(new(rowstore.Store).Context(t, rejection.InvalidRows), prepareRows(t, s, rows...)))
+		stored, err := texts(db.DB, "SELECT t::text FROM "+table+" t ORDER BY id")
+		check(t, err)
+		results = append(results, stored)
+	}
+	if len(results[0]) != len(rows)-4 || !slices.Equal(results[0], results[1]) {
+		t.Errorf("parameters wrote\n%q\nand arrays\n%q", results[0], results[1])
+	}
+}
+
+func TestAKeyThatChangesOnlyItsFormKeepsItsRow(t *testing.T) {
+	db := newDatabase(t, "pgx")
+	db.exec(t, "CREATE TABLE codes (id numeric PRIMARY KEY, code int)", "INSERT INTO codes VALUES (1.0, 7)")
+	takeWrites := watchWrites(t, db)
+	target := codesTarget("codes")
+	target.Values = func(l locker) []driver.Value { return []driver.Value{fmt.Sprintf("%.*f", l.Key, 1.0), int64(l.Value)} }
+	s := target.MirrorSink(db.DB, "codes")
+	check(t, s.Commit(t.Context(), prepareRows(t, s, recode(1, 7, 0), recode(2, 0, 7))))
+	check(t, s.Commit(t.Context(), prepareRows(t, s, recode(2, 7, 0), recode(3, 0, 7), recode(3, 7, 0), recode(2, 0, 7))))
+	if got := takeWrites(); got != "U1.00" {
+		t.Errorf("the writes are %q", got)
+	}
+}
+
+func TestARejectedRowLeavesNoIntermediateStep(t *testing.T) {
+	everyUniqueSink(t, func(t *testing.T, db testDatabase, s sink.Sink[lockerChange]) {
+		db.exec(t, "INSERT INTO codes VALUES (1, 1), (2, 2), (3, 3), (4, 4)")
+		store := new(rowstore.Store)
+		batch := prepareRows(t, s, recode(1, 1, 9), recode(2, 2, 1), recode(1, 9, 2), recode(3, 3, 8), recode(3, 8, 4))
+		check(t, s.Commit(store.Context(t, rejection.AllRows), batch))
+		wantCodes(t, db.DB, "12 21 33 44")
+		store.Want(t, `{"id":3,"code":4}`)
+	})
 }

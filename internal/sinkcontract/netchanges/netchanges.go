@@ -41,9 +41,6 @@ type Buffer struct {
 // New returns a buffer with the given memory limit in bytes.
 func New(limit int) *Buffer { return &Buffer{limit: limit, changes: map[string]*Change{}} }
 
-// SetDirectory selects the directory of the temporary file. The default, "", is the system's.
-func (b *Buffer) SetDirectory(dir string) { b.spill.dir = dir }
-
 // changeOverhead approximates the memory of a change besides its bytes.
 const changeOverhead = 160
 
@@ -104,18 +101,6 @@ func (b *Buffer) Flush(write func(key, row, meta []byte, count int64) error) err
 		}
 	}
 	return b.spill.close()
-}
-
-// Scan visits the net change of each row, in the order of keys and rows, and empties the buffer.
-func (b *Buffer) Scan(visit func(*Change)) error {
-	m := b.merge(b.takeSorted())
-	for {
-		c, err := m.next()
-		if c == nil || err != nil {
-			return errors.Join(err, b.spill.close())
-		}
-		visit(c)
-	}
 }
 
 // Close removes the temporary file.

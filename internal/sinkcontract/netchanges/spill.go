@@ -12,16 +12,12 @@ import (
 
 // A spillFile is a temporary file of sorted runs. It is never read after a restart, so it is not a stored format.
 type spillFile struct {
-	dir  string
 	file *tempfile.File // nil until the first run
 	ends []int64        // the offset after each run
 	size int64
 }
 
-func (s *spillFile) wrap(err error) error {
-	if s.dir != "" {
-		return fmt.Errorf("buffering the net changes of a commit in %s: %w; free some space there", s.dir, err)
-	}
+func spillError(err error) error {
 	return fmt.Errorf("buffering the net changes of a commit in %s: %w; free some space there, or set TMPDIR to another directory", os.TempDir(), err)
 }
 
@@ -31,9 +27,9 @@ func appendField(dst, field []byte) []byte {
 
 func (s *spillFile) write(sorted []*Change) error {
 	if s.file == nil {
-		f, err := tempfile.CreateIn(s.dir, "changes")
+		f, err := tempfile.Create("changes")
 		if err != nil {
-			return s.wrap(err)
+			return spillError(err)
 		}
 		s.file = f
 	}
@@ -47,7 +43,7 @@ func (s *spillFile) write(sorted []*Change) error {
 		s.size += int64(len(record))
 	}
 	if err := w.Flush(); err != nil {
-		return s.wrap(err)
+		return spillError(err)
 	}
 	s.ends = append(s.ends, s.size)
 	return nil
@@ -58,13 +54,13 @@ func (s *spillFile) readers() (all []func() (*Change, error)) {
 	var start int64
 	for _, end := range s.ends {
 		r := bufio.NewReader(io.NewSectionReader(s.file, start, end-start))
-		all = append(all, func() (*Change, error) { return s.readChange(r) })
+		all = append(all, func() (*Change, error) { return readChange(r) })
 		start = end
 	}
 	return all
 }
 
-func (s *spillFile) readChange(r *bufio.Reader) (*Change, error) {
+func readChange(r *bufio.Reader) (*Change, error) {
 	count, err := binary.ReadVarint(r)
 	if err == io.EOF {
 		return nil, nil
@@ -79,7 +75,7 @@ func (s *spillFile) readChange(r *bufio.Reader) (*Change, error) {
 		}
 	}
 	if err != nil {
-		return nil, s.wrap(err)
+		return nil, spillError(err)
 	}
 	return c, nil
 }
@@ -99,6 +95,6 @@ func (s *spillFile) close() error {
 		return nil
 	}
 	err := s.file.Close()
-	*s = spillFile{dir: s.dir}
+	*s = spillFile{}
 	return err
 }

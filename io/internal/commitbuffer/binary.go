@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/millrace/millrace/io/internal/stored"
 )
@@ -38,6 +39,7 @@ func decodeBatch(data []byte) (batch Batch, err error) {
 		return batch, err
 	}
 
+	batch.Elements = slices.Grow(batch.Elements, max(0, min(batch.Count, len(rest))))
 	for range batch.Count {
 		size, n := binary.Uvarint(rest)
 		if n <= 0 || size > uint64(len(rest)-n) {

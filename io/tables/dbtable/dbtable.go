@@ -136,8 +136,12 @@ func write(t *script.Table, out script.Output) error {
 	onRename := renameHandler(t, out)
 	target := sqlio.Target[row]{Table: t.Text("table", t.Name), Columns: names, Key: service.KeyNames(t), Values: func(r row) []driver.Value {
 		values := make([]driver.Value, len(names))
-		for _, c := range r.Value {
-			if i, isWritten := positions[c.Column]; isWritten {
+		for i, c := range r.Value {
+			isWritten := true
+			if i >= len(names) || names[i] != c.Column { // a NULL or an edit has shifted the cells
+				i, isWritten = positions[c.Column]
+			}
+			if isWritten {
 				values[i] = parameter(types[i], c.Text, driverName, clocks[i])
 			} else if missing := missingColumn(names, r.Value); missing != "" {
 				onRename(c.Column, missing)

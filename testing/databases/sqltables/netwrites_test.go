@@ -131,6 +131,21 @@ func TestLinkedSinksStayConsistentThroughEdits(t *testing.T) {
 	run("100:3:5:kept 101:3:5:kept 102:3:5")
 }
 
+func TestStaleRowsOfLinkedSinksAreDeletedWithoutCascading(t *testing.T) {
+	d, script := newLinkedCopies(t)
+	d.exec("INSERT INTO copied_customers VALUES (7); INSERT INTO copied_orders VALUES (70, 7); INSERT INTO copied_items VALUES (700, 70)")
+	script = strings.ReplaceAll(script, "driver = 'pgx'", "driver = 'pgx', ownership = 'exclusive'")
+	keys := d.text("SELECT k FROM copied_customers UNION SELECT k FROM copied_orders UNION SELECT k FROM copied_items ORDER BY k")
+	job := sqljob.Serve(t, script, t.TempDir())
+	job.Await("1 2 10 100 101", keys)
+	job.Stop()
+
+	// The result of a new job lacks a customer whose order it has.
+	script = strings.NewReplacer("FROM customers", "FROM customers WHERE k > 1", "slot = '", "slot = 'b").Replace(script)
+	sqljob.Serve(t, script, t.TempDir()).AwaitOutput("would cascade to a row of table copied_orders")
+	sqljob.Equal(t, keys(), "1 2 10 100 101")
+}
+
 func TestWorkersRefuseSinksWithCascadingForeignKeysBeforeLaunch(t *testing.T) {
 	d, script := newLinkedCopies(t)
 	worker := sqljob.Start(t, script, kafkaFlags(t)...)

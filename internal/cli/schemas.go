@@ -32,7 +32,9 @@ func (p *Program) buildOnStoredJob(ctx context.Context, pipeline *model.Pipeline
 		return record, readErr
 	})
 	job := resolved.StoredJob{Read: read, IsFrozen: p.prepareUpgrade != "" || p.Launched, Log: p.Options.logger()}
-	job.HasBarriers = p.Backend.Role().Runner == Direct && *p.Options.StateDir != ""
+
+	// With -restore alone, -plan-diff and EXPLAIN describe a job that will have a state directory.
+	job.HasBarriers = p.Backend.Role().Runner == Direct && (*p.Options.StateDir != "" || *p.Options.Restore != "")
 	withdraw := resolved.Offer(pipeline, job)
 	defer withdraw()
 

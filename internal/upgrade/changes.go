@@ -28,6 +28,9 @@ func (u *planner) report() {
 			u.refuse(in, note(MustRebuild, reason, u.describeTables(in)), u.noRebuildAdvice())
 		case reason != nil:
 			u.reportRebuild(in, reason)
+		case u.subjectOf(in).copiesLedger():
+			c := u.changesOf(in)[0]
+			c.Details = append(c.Details, note(FilledFromLedger))
 		case edit != nil:
 			u.reportPartial(in, edit)
 		default:

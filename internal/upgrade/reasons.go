@@ -105,6 +105,7 @@ var (
 	FromTables            = newReason("from %s")
 	TableOfSize           = newReason("%s (%s)")
 	Filled                = newReason("filled %s")
+	FilledFromLedger      = newReason("filled with the rows that its sink has received")
 	CorrectedAfterLoad    = newReason("it keeps its rows until the new sources have loaded, and is then corrected")
 	CorrectedFrom         = newReason("corrected %s")
 	DestinationIs         = newReason("%s is %s")

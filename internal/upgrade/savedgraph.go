@@ -33,6 +33,10 @@ func savedPathOf(from *Stored, t Transform, in *Input) (origins []string, betwee
 		if isReplacedSeed(up) { // the query has the same inputs as before
 			return
 		}
+		if in.isInKeyStage(up.Name) && len(up.From) == 1 {
+			visit(up.From[0])
+			return
+		}
 		hasState := len(up.From) == 0 || up.HasState
 		onPath := slices.ContainsFunc(in.Edges[1:], func(e Consumer) bool { return e.Node.Name == up.Name })
 		if hasState && !onPath || slices.Contains(in.originNames(), up.Name) {
@@ -79,7 +83,7 @@ func (u *planner) hasOtherPath(in *Input) bool {
 	for _, t := range between {
 		before = append(before, t.Kind)
 	}
-	for _, edge := range in.Edges[1:] {
+	for _, edge := range in.edgesOutsideKeyStage() {
 		now = append(now, edge.Node.Kind)
 	}
 	return origins != nil && !slices.Equal(SortedSet(before), SortedSet(now))
@@ -92,7 +96,7 @@ func (u *planner) hasOtherLogic(in *Input) bool {
 	for _, t := range between {
 		before = append(before, t.Kind+t.Logic)
 	}
-	for _, edge := range in.Edges[1:] {
+	for _, edge := range in.edgesOutsideKeyStage() {
 		now = append(now, edge.Node.Kind+edge.Node.Logic)
 	}
 	return !slices.Equal(SortedSet(before), SortedSet(now))

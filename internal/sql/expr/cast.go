@@ -149,10 +149,16 @@ func (c *Checker) Assign(e *Expr, t value.Type, column string) *Expr {
 	if to != value.Text || t.Precision == 0 {
 		return c.Cast(e, t)
 	}
-	return New(e.Pos, "fit "+t.String(), t, []*Expr{c.Cast(e, value.Text.Type())}, unary(func(v value.Value) value.Value {
+	return New(e.Pos, fitPrefix+t.String(), t, []*Expr{c.Cast(e, value.Text.Type())}, unary(func(v value.Value) value.Value {
 		return orFail(value.ParseInput(t, v.S, time.UTC))
 	}))
 }
+
+// fitPrefix starts the Op of an assignment to a text type with a length, and is followed by that type.
+const fitPrefix = "fit "
+
+// IsFit reports whether e assigns a text to a type with a length.
+func (e *Expr) IsFit() bool { return strings.HasPrefix(e.Op, fitPrefix) }
 
 // Cast converts e to type t.
 func (c *Checker) Cast(e *Expr, t value.Type) *Expr { return c.castWith(value.Parse, e, t) }

@@ -4,7 +4,13 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/logical"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/lists"
 )
+
+// This file proves that the primary key of a sink is unique. The graph of a stored job depends on the answer, so proving
+// more needs a new plan version.
 
 // NotNullOp is the operation that returns its operand, or fails on NULL.
 const NotNullOp = "not null"
@@ -38,24 +44,102 @@ func (r *Result) determinesKey(columns []int) bool {
 		isKnown[copiedColumn(r.exprs[i])] = true
 	}
 
-	// Each round follows at least one more equality of a join.
-	pairs := equalColumns(r.root.Logical)
-	for range pairs {
-		for _, pair := range pairs {
-			if isKnown[pair[0]] || isKnown[pair[1]] {
-				isKnown[pair[0]] = true
-				isKnown[pair[1]] = true
+	areKnown := func(columns []*expr.Column) bool {
+		return !slices.ContainsFunc(columns, func(c *expr.Column) bool { return !isKnown[c] })
+	}
+
+	dependencies := dependenciesOf(r.root.Logical)
+	for before := -1; before < len(isKnown); {
+		before = len(isKnown)
+		for _, d := range dependencies {
+			if !areKnown(d.from) {
+				continue
+			}
+			for _, c := range d.to {
+				isKnown[c] = true
 			}
 		}
 	}
-	return r.root.Keyed && !slices.ContainsFunc(r.root.Key, func(c *expr.Column) bool { return !isKnown[c] })
+	return r.root.Keyed && areKnown(r.root.Key)
 }
 
-// copiedColumn returns the column whose different values stay different in e, or nil.
+// A dependency states that rows that agree in the columns from also agree in the columns to. NULL agrees with NULL.
+type dependency struct{ from, to []*expr.Column }
+
+// dependenciesOf returns dependencies among the columns of n and of the nodes below it. For a group, the latter are those
+// of any one of its rows.
+//
+// Each dependency still holds after an outer join has added a row of NULLs, because its columns from are NULL only if its
+// columns to are. That is not true of a column that a filter equates with a constant.
+func dependenciesOf(n *logical.Node) (all []dependency) {
+	switch op := n.Op.(type) {
+	case *logical.Scan:
+		if key := op.Table.Schema().Key; key != nil {
+			all = append(all, dependency{lists.Map(key, func(i int) *expr.Column { return n.Defines[i] }), n.Defines})
+		}
+	case *logical.Project:
+		for i, e := range op.Exprs {
+			all = append(all, equivalence(n.Defines[i], copiedColumn(e))...)
+		}
+	case *logical.Group:
+		for i, e := range op.Keys {
+			all = append(all, equivalence(n.Defines[i], copiedColumn(e))...)
+		}
+	case *logical.Join:
+		for _, condition := range op.On {
+			left, right, ok := logical.Equality(condition, n.Inputs[0], n.Inputs[1])
+			if ok && op.Kind == logical.InnerJoin {
+				all = append(all, equivalence(copiedColumn(left), copiedColumn(right))...)
+			}
+		}
+	case *logical.Filter, *logical.Over, *logical.Unnest:
+	default: // a union mixes its inputs, and the references to a shared query have the same columns below them
+		return nil
+	}
+
+	for _, input := range n.Inputs {
+		all = append(all, dependenciesOf(input)...)
+	}
+	return all
+}
+
+// equivalence returns the dependencies of two columns that determine each other, unless one is nil.
+func equivalence(a, b *expr.Column) []dependency {
+	if a == nil || b == nil {
+		return nil
+	}
+	both := []*expr.Column{a, b}
+	return []dependency{{both[:1], both}, {both[1:], both}}
+}
+
+// copiedColumn returns the column whose values e maps one-to-one, or nil.
 func copiedColumn(e *expr.Expr) *expr.Column {
-	// A cast between integers fails rather than rounds.
-	if e.Op == NotNullOp || e.IsCast() && e.Type.Kind.IsInteger() && e.Args[0].Type.Kind.IsInteger() {
+	switch {
+	case e.Op == NotNullOp:
 		return copiedColumn(e.Args[0])
+	case e.IsCast() && isLossless(e.Args[0].Type, e.Type):
+		return copiedColumn(e.Args[0])
+	case e.IsFit():
+		// The operand has been cast to text, which hides its own limit.
+		operand := e.Args[0]
+		if operand.IsCast() && isLossless(operand.Args[0].Type, e.Type) {
+			return copiedColumn(operand.Args[0])
+		}
 	}
 	return e.Column
+}
+
+// isLossless reports whether a conversion maps values one-to-one, unless it fails.
+func isLossless(from, to value.Type) bool {
+	isText := to.Equal(value.Text.Type())
+	switch {
+	case from.Kind.IsInteger():
+		return to.Kind.IsInteger() || to.Kind == value.Numeric && to.Scale >= 0 || isText
+	case from.Kind != value.Text || to.Kind != value.Text:
+		return false
+	}
+
+	// Even an assignment cuts trailing spaces, so 'a' and 'a ' are the same varchar(1).
+	fits := to.Precision == 0 || from.Precision > 0 && from.Precision <= to.Precision
+	return isText || from.Subtype == to.Subtype && fits
 }

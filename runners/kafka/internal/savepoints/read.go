@@ -163,6 +163,9 @@ func (f *LocatedCheckpoint) Import(ctx context.Context, job *blocks.Job, dir str
 		return err
 	}
 	defer func() { err = errors.Join(err, p.store.Close()) }()
+	if err := p.fillKeyStages(ctx, f.upgrade); err != nil {
+		return err
+	}
 	for g := range job.Groups {
 		s, err := keygroup.Import(job, g, p)
 		if err == nil {

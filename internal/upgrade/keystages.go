@@ -1,0 +1,49 @@
+package upgrade
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/state/lineage"
+)
+
+// A key stage is the helper that stores the rows of each key on their way to a SQL statement's database sink. Under plan
+// version 3, the same statement has that stage on the Kafka runner, and may lack it on the direct runner. This file keeps
+// a move between the runners from counting as an edit.
+
+// isInKeyStage reports whether the named transform is part of the input's key stage. Either job may have the transform.
+func (in *Input) isInKeyStage(name string) bool {
+	owner, isHelper := lineage.HelperOwner(name)
+	return isHelper && owner == in.Node.Name && isSQL(in.Node) && !in.ReceivesRetractions
+}
+
+// edgesOutsideKeyStage returns the edges upstream of the input, except for those into its key stage.
+func (in *Input) edgesOutsideKeyStage() []Consumer {
+	return slices.DeleteFunc(slices.Clone(in.Edges[1:]), func(e Consumer) bool { return in.isInKeyStage(e.Node.Name) })
+}
+
+// ledgerToCopy returns the ID of the ledger that fills a new key stage on a runner without rebuilds, or 0. The stage must
+// hold the rows that its sink has received, which are those of the sink's ledger.
+func (u *planner) ledgerToCopy(stage *Input) uint32 {
+	if u.can.Rebuilds || !u.isNew(stage.Node) || len(stage.Taps) != 1 {
+		return 0
+	}
+	i := slices.IndexFunc(u.job.Inputs, func(sink *Input) bool { return sink.isInKeyStage(stage.Node.Name) })
+	if i < 0 {
+		return 0
+	}
+	sink := u.subjectOf(u.job.Inputs[i])
+	if !sink.in.HasKeyedLedger || sink.saved == nil || len(sink.saved.Taps) != 1 {
+		return 0
+	}
+
+	// The rows are copied without a migration.
+	saved := sink.saved.Taps[0]
+	if fit := u.evidence.Rows[StoredRows{sink.in.Taps[0], saved.Schema}]; fit.Failure != "" || fit.HasEvolved {
+		return 0
+	}
+	return saved.Ledger
+}
+
+// copiesLedger reports whether the consumer is a key stage that needs no rebuild, as when a job of plan version 3 moves to
+// the Kafka runner.
+func (s subject) copiesLedger() bool { return s.ledgerToCopy(s.in) != 0 }

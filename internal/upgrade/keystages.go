@@ -10,10 +10,15 @@ import (
 // version 3, the same statement has that stage on the Kafka runner, and may lack it on the direct runner. This file keeps
 // a move between the runners from counting as an edit.
 
+// mayHaveKeyStage reports whether the input is the changelog of a SQL statement's mirror.
+func (in *Input) mayHaveKeyStage() bool {
+	return isSQL(in.Node) && in.Node.IsSink && !in.ReceivesRetractions
+}
+
 // isInKeyStage reports whether the named transform is part of the input's key stage. Either job may have the transform.
 func (in *Input) isInKeyStage(name string) bool {
 	owner, isHelper := lineage.HelperOwner(name)
-	return isHelper && owner == in.Node.Name && isSQL(in.Node) && !in.ReceivesRetractions
+	return isHelper && owner == in.Node.Name && in.mayHaveKeyStage()
 }
 
 // edgesOutsideKeyStage returns the edges upstream of the input, except for those into its key stage.
@@ -47,3 +52,13 @@ func (u *planner) ledgerToCopy(stage *Input) uint32 {
 // copiesLedger reports whether the consumer is a key stage that needs no rebuild, as when a job of plan version 3 moves to
 // the Kafka runner.
 func (s subject) copiesLedger() bool { return s.ledgerToCopy(s.in) != 0 }
+
+// isOmittedKeyStage reports whether a saved transform is the key stage of a sink that continues without it, or the unused
+// helper of that sink's changelog. Nothing is lost with their state.
+func (u *planner) isOmittedKeyStage(name string) bool {
+	owner, _ := lineage.HelperOwner(name)
+	isOwner := func(e Consumer) bool { return e.Node.Name == owner }
+	return u.wasMirrorHelper(name) && slices.ContainsFunc(u.job.Inputs, func(in *Input) bool {
+		return in.mayHaveKeyStage() && slices.ContainsFunc(in.Edges, isOwner)
+	})
+}

@@ -155,7 +155,7 @@ func (u *planner) addUnclaimedState(claimed map[string]bool) {
 				claimed[cell] = true
 			}
 		}
-		if !claimed[cell] {
+		if !claimed[cell] && !u.isOmittedKeyStage(name) {
 			u.addChange(Dropped, State, nil, cell)
 			u.markIfDerived(name)
 		}

@@ -35,6 +35,7 @@
 //     changes.
 //   - ae5e195: checkpoint format 5, for a checkpoint taken while a task is partway through a watermark advance.
 //   - 7604610: checkpoint format 6, which stores the elements that JoinWithin buffers for a key in several chunks.
+//   - 8a46baa6: SQL plan version 3, in which a database sink has no stage that stores its rows. It is a job of ./sqlapp.
 //
 // A Kafka runner sample holds a cluster's contents, in cluster.json, after ./kafkaapp has processed half of its
 // input. The 5304bab sample has topic format 1. The e30cf164 sample has format 2, in which the state log refers to
@@ -49,7 +50,7 @@
 //	git worktree add ../../../then COMMIT
 //	go test -run 'Record$/^(keyed|shipped)$' -record ../../../then -version COMMIT
 //
-// For the Kafka runner, use -run 'RecordTopics/^topics$', or ^topics-shipped$.
+// For the Kafka runner, use -run 'RecordTopics/^topics$', or ^topics-shipped$. For ./sqlapp, use -run RecordPlan.
 //
 // For a new kind of state, first add a pipeline to ./program and an entry to the samples list. Recording requires
 // Linux.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/state/inspect"
 	"github.com/millrace/millrace/internal/testutil/sqljob"
 )
 
@@ -120,7 +121,7 @@ func newRoster(t *testing.T, users int) *roster {
 		CREATE TABLE deletions (id int);
 		CREATE FUNCTION log_deletion() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO deletions VALUES (OLD.id); RETURN NULL; END $$;
 		CREATE TRIGGER log AFTER DELETE ON members FOR EACH ROW EXECUTE FUNCTION log_deletion();
-		INSERT INTO teams SELECT i, repeat(md5(i::text), 8) FROM generate_series(0, 7) i`,
+		INSERT INTO teams SELECT i, md5(i::text) FROM generate_series(0, 7) i`,
 		fmt.Sprintf("INSERT INTO users SELECT i, -i, i %% 8 FROM generate_series(1, %d) i", users), "ANALYZE users, teams")
 	return &roster{
 		database:  d,
@@ -148,16 +149,33 @@ func directFlags(dir string, more ...string) []string {
 	return append(more, "-state-dir", dir, "-checkpoint-every=100ms", "-parallelism=3")
 }
 
+// keyStageEntries returns the number of keys that the key stage has in the newest checkpoint.
+func keyStageEntries(t *testing.T, dir string) (n int64) {
+	t.Helper()
+	c, err := inspect.Open(dir)
+	sqljob.Must(t, err)
+	defer c.Close()
+	for _, s := range c.States {
+		summary, err := s.Summarize()
+		sqljob.Must(t, err)
+		if strings.Contains(s.Transform.Name, keyStage) {
+			n += summary.Entries
+		}
+	}
+	return n
+}
+
 func TestEditsAddAndRemoveTheKeyStage(t *testing.T) {
 	for name, end := range map[string]func(*sqljob.Job){"stops": (*sqljob.Job).Stop, "kills": (*sqljob.Job).Kill} {
 		t.Run(name, func(t *testing.T) {
 			r := newRoster(t, 200)
-			flags := directFlags(t.TempDir())
-			step := func(script string, wantsStage bool) {
+			dir := t.TempDir()
+			flags := directFlags(dir)
+			step := func(script string, wantEntries int64) {
 				t.Helper()
 				if name == "kills" {
 					job := sqljob.Start(t, script, flags...)
-					job.AwaitOutput("resum")
+					job.AwaitOutput("restoring from a checkpoint")
 					job.Kill()
 				}
 				job := r.catchUp(script, flags...)
@@ -165,23 +183,21 @@ func TestEditsAddAndRemoveTheKeyStage(t *testing.T) {
 				job.Await("0", r.wrongRows)
 				end(job)
 				sqljob.Equal(t, r.deletions(), "0")
-
-				diff := sqljob.Run(t, planTwo+strings.NewReplacer(planTwo, "", planThree, "").Replace(script), append(flags, "-plan-diff")...)
-				if hasStage := !strings.Contains(diff, "filled from"); hasStage != wantsStage {
-					t.Errorf("%s: has a key stage: %t\n%s", script, hasStage, diff)
+				if got := keyStageEntries(t, dir); got != wantEntries {
+					t.Errorf("%s: the key stage has %d entries, want %d", script, got, wantEntries)
 				}
 			}
 			script := r.script(uniqueMembers)
 			end(r.catchUp(planTwo+script, flags...))
-			step(script, true)
-			step(planThree+script, false)
-			step(r.script(unprovenMembers), true)
-			step(script, false)
+			step(script, 200)
+			step(planThree+script, 0)
+			step(r.script(unprovenMembers), 200)
+			step(script, 0)
 
 			r.tables = strings.Replace(r.tables, "KEY (id)", "KEY (badge)", 1)
-			step(r.script(uniqueMembers), true)
-			step(script, false)
-			step(planTwo+script, true)
+			step(r.script(uniqueMembers), 200)
+			step(script, 0)
+			step(planTwo+script, 200)
 		})
 	}
 }
@@ -200,11 +216,11 @@ func TestAnEditMakesSharedKeysUnique(t *testing.T) {
 }
 
 func TestAJobWithoutAKeyStageMovesToKafkaAndBack(t *testing.T) {
-	r := newRoster(t, 5000) // the stage is filled in two chunks
+	r := newRoster(t, 5000)
+	r.exec("UPDATE teams SET name = repeat(name, 8)") // the stage is then filled in two chunks
 	script := r.script(uniqueMembers)
 	isComplete := func(output string) {
 		t.Helper()
-		t.Log(output)
 		for _, text := range []string{"partial", "unverified", "retraction"} {
 			sqljob.Lacks(t, output, text)
 		}
@@ -222,12 +238,20 @@ func TestAJobWithoutAKeyStageMovesToKafkaAndBack(t *testing.T) {
 
 	// Both workers restore.
 	first := sqljob.Start(t, script, restoring...)
-	second := r.catchUp(script, restoring...)
+	second := sqljob.Start(t, script, restoring...)
 	for _, worker := range []*sqljob.Job{first, second} {
 		worker.AwaitOutput("assigned key groups")
 		worker.Stop()
 		isComplete(worker.Output())
 	}
+
+	// No row has changed yet, so only the restore can have filled the stage.
+	saved := t.TempDir()
+	sqljob.Run(t, script, append(flags, "-save-to", saved)...)
+	sqljob.Equal(t, fmt.Sprint(keyStageEntries(t, saved)), "5000")
+	worker := r.catchUp(script, restoring...)
+	worker.Stop()
+	isComplete(worker.Output())
 
 	script += " WHERE u.id > 0"
 	if upgrade := startUpgrade(t, t.TempDir(), r.script(uniqueMembers), script, flags); upgrade.Wait() != 0 {
@@ -236,10 +260,10 @@ func TestAJobWithoutAKeyStageMovesToKafkaAndBack(t *testing.T) {
 	r.catchUp(script, flags...).Stop()
 
 	// Workers have no whole transactions, so they may have deleted a key for a moment.
-	saved := t.TempDir()
+	saved = t.TempDir()
 	sqljob.Run(t, script, append(flags, "-save-to", saved)...)
 	r.exec("TRUNCATE deletions")
-	t.Log(sqljob.Run(t, script, "-restore", saved, "-plan-diff", "-forbid-rebuild"))
+	sqljob.Run(t, script, "-restore", saved, "-plan-diff", "-strict", "-forbid-rebuild")
 	dir = t.TempDir()
 	job := r.catchUp(script, directFlags(dir, "-restore", saved)...)
 	job.Stop()

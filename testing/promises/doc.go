@@ -35,7 +35,7 @@
 //     changes.
 //   - ae5e195: checkpoint format 5, for a checkpoint taken while a task is partway through a watermark advance.
 //   - 7604610: checkpoint format 6, which stores the elements that JoinWithin buffers for a key in several chunks.
-//   - 8a46baa6: SQL plan version 3, in which a database sink has no stage that stores its rows. It is a job of ./sqlapp.
+//   - 8c6fa04d: SQL plan version 3, in which a database sink has no stage that stores its rows. It is a job of ./sqlapp.
 //
 // A Kafka runner sample holds a cluster's contents, in cluster.json, after ./kafkaapp has processed half of its
 // input. The 5304bab sample has topic format 1. The e30cf164 sample has format 2, in which the state log refers to

@@ -165,6 +165,12 @@ func (c *corrector) deleteSharedKeys(tap *engine.Tap) (err error) {
 	var rows []difference
 	for more := true; more && err == nil; {
 		more = have.next()
+
+		// Such a sink nets a commit by key, so the deletion and the remaining row must be in the same one.
+		isShared := len(rows) > 1 || len(rows) == 1 && rows[0].N < -1
+		if isShared && tap.Destination == engine.SharedKeys {
+			c.to.Postpone()
+		}
 		switch {
 		case len(rows) > 0 && (!more || len(keyOf(have.record)) == 0 || !bytes.Equal(keyOf(have.record), keyOf(rows[0].record))):
 			if len(keyOf(rows[0].record)) > 0 && (len(rows) > 1 || rows[0].N < -1) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/checkpoint"
-	"github.com/millrace/millrace/model"
 )
 
 // A ledger is the ID of a multiset of rows in the state database. Each key is the ID followed by a record
@@ -21,8 +20,6 @@ type ledger uint32
 func (l ledger) prefix() []byte { return binary.BigEndian.AppendUint32(nil, uint32(l)) }
 
 const ledgerIDBytes = 4
-
-var errCorruptLedger = errors.New("the record of the rows that a sink has received is corrupt; restore an earlier checkpoint")
 
 // A ledgerCursor reads a snapshot of a ledger in the order of its records.
 type ledgerCursor struct {
@@ -60,12 +57,8 @@ func (c *ledgerCursor) advanceTo(record []byte) {
 }
 
 func parseLedgerEntry(key, value []byte) (record []byte, count engine.RowCount, err error) {
-	n, size := binary.Varint(value)
-	at, atSize := binary.Varint(value[max(size, 0):])
-	if size <= 0 || atSize <= 0 || len(key) < 2*ledgerIDBytes {
-		return nil, count, errCorruptLedger
-	}
-	return key[ledgerIDBytes:], engine.RowCount{N: n, At: model.Timestamp(at)}, nil
+	row, err := checkpoint.ParseLedgerRow(key, value)
+	return row.Record, engine.RowCount{N: row.Copies, At: row.At}, err
 }
 
 func (c *ledgerCursor) close() error { return errors.Join(c.err, c.entries.Close()) }

@@ -194,11 +194,25 @@ func (t *declaredTable) target(st *syntax.Insert, result *plan.Result) *Table {
 	if result.Updating {
 		st.Table.Fail("the result is updating, but the statement omits column %s of the primary key, by which rows are updated and deleted; "+
 			"write that column, or declare written columns that have a unique index as the key, as in CREATE TABLE %s (PRIMARY KEY (%s)) WITH (...)",
-			t.Columns[t.Key[i]].Name, syntax.Quote(t.Name), syntax.Quote(st.Columns[0].Text))
+			t.Columns[t.Key[i]].Name, syntax.Quote(t.Name), t.suggestedKey(result, omitted))
 	}
 	keyless := *t.Table
 	keyless.Key = nil
 	return &keyless
+}
+
+// suggestedKey lists the written columns that identify a row of the result. It returns a placeholder if none are known to.
+func (t *declaredTable) suggestedKey(result *plan.Result, omitted []string) string {
+	var names []string
+	for _, i := range result.Key {
+		if name := t.Columns[i].Name; !slices.Contains(omitted, name) {
+			names = append(names, syntax.Quote(name))
+		}
+	}
+	if !result.HasKey || names == nil {
+		return "..."
+	}
+	return strings.Join(names, ", ")
 }
 
 // keyWarning returns a warning if different rows of a result can have the same primary key in its table, or "".

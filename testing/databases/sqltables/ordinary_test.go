@@ -73,7 +73,7 @@ func TestTheDatabaseGeneratesAnOmittedKey(t *testing.T) {
 func TestAnUpdatingResultKeepsItsGeneratedKeys(t *testing.T) {
 	d, _ := newSales(t)
 	d.exec("CREATE TABLE totals (id serial PRIMARY KEY, note text UNIQUE, total int)")
-	script := inferredTable("items", viaCDC) + inferredTable("totals", viaDatabase) + "INSERT INTO totals (note, total) SELECT note, sum(n) FROM items GROUP BY note"
+	script := inferredTable("items", viaCDC) + inferredTable("totals", viaDatabase) + "INSERT INTO totals (total, note) SELECT sum(n), note FROM items GROUP BY note"
 	const remedy = "CREATE TABLE totals (PRIMARY KEY (note))"
 	sqljob.Start(t, script).Fails("omits column id", remedy)
 

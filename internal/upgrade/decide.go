@@ -82,6 +82,7 @@ func (u *planner) decideCheckpoint() {
 	if !u.can.Rebuilds {
 		u.reportUnreplayedTables()
 	}
+	u.refuseDoubleCounts()
 
 	u.IsPrecautionary = u.isPrecautionary()
 	u.Suspects = u.suspects()

@@ -181,6 +181,11 @@ var (
 	ExemptUpstream       = newReason("the result is partial, because %s was exempted from a rebuild")
 	DelayedUpstream      = newReason("%s may hold back rows until a window or timer fires")
 
+	// Replaced tables.
+	HoldsReplacedTable    = newReason("table %s replaces the table that it was computed from, so without a rebuild it would count the rows of both")
+	NoExemptionAdvice     = newReason("start without -allow-partial %q")
+	UpgradeReplacedAdvice = newReason("workers do not rebuild state; " + upgradeCommand)
+
 	// Edits of SQL.
 	MovedSides     = newReason("the sides of a join have changed places, and this state cannot follow; to keep it, restore their order, and add new sides last")
 	AmbiguousMatch = newReason("several parts of the edited statement could continue it; " +

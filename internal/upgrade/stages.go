@@ -23,6 +23,7 @@ var stageRules = []func(*planner){
 	(*planner).applyFunctionCheck,
 	(*planner).listEditedStreams,
 	(*planner).attributeStages,
+	(*planner).refuseDoubleCounts,
 }
 
 func (u *planner) decideStages() {

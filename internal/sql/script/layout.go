@@ -12,8 +12,8 @@ import (
 
 // A layout describes the rows of a table that its connector stores.
 //
-// Invariant: an edit only appends to stored. An earlier row is therefore a prefix of a current one, and its length shows
-// which columns it has.
+// Invariant: an edit only appends to stored, or widens its integers. An earlier row is therefore a prefix of a current one, and
+// its length shows which columns it has.
 type layout struct {
 	// stored has the columns of a row. Some may have been dropped from the table since.
 	stored []value.Field
@@ -55,19 +55,30 @@ func (l layout) record(t *Table, s *resolved.Schema) {
 
 func (l layout) isWidened() bool { return len(l.stored) > l.firstWidth }
 
-// fits reports whether the stored columns that t still has have kept their types.
+// fits reports whether the stored columns that t still has can be read with their types in t.
 func (l layout) fits(t *Table) bool {
 	return !slices.ContainsFunc(l.stored, func(c value.Field) bool {
 		i := fieldIndex(t.Columns, c)
-		return i >= 0 && t.Columns[i].Type.String() != c.Type.String()
+		return i >= 0 && !isReadableAs(c.Type, t.Columns[i].Type)
 	})
 }
 
-// widenedFor appends the used columns of t that l lacks.
+// isReadableAs reports whether each value of the stored type is also one of the current type, with the same encoding.
+func isReadableAs(stored, current value.Type) bool {
+	if stored.Kind.IsInteger() && current.Kind.IsInteger() {
+		return stored.Kind <= current.Kind
+	}
+	return stored.String() == current.String()
+}
+
+// widenedFor appends the used columns of t that l lacks, and gives the others their types in t. The layout must fit t.
 func (l layout) widenedFor(t *Table) layout {
+	l.stored = slices.Clone(l.stored)
 	for i, c := range t.Columns {
-		if t.Used[i] && fieldIndex(l.stored, c) < 0 {
-			l.stored = append(slices.Clip(l.stored), c)
+		if position := fieldIndex(l.stored, c); position >= 0 {
+			l.stored[position] = c
+		} else if t.Used[i] {
+			l.stored = append(l.stored, c)
 		}
 	}
 	return l

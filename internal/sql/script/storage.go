@@ -122,7 +122,7 @@ func (t *declaredTable) checkStorage() {
 // narrowed returns the table with only its stored columns.
 func (t *declaredTable) narrowed() *Table {
 	narrow := *t.Table
-	narrow.Columns = t.storage.stored
+	narrow.Columns = slices.Clone(t.storage.stored)
 	narrow.Key = t.keyIn(narrow.Columns)
 	narrow.NotNull = make([]bool, len(narrow.Columns))
 	narrow.Used = make([]bool, len(narrow.Columns))
@@ -130,6 +130,11 @@ func (t *declaredTable) narrowed() *Table {
 		if i := fieldIndex(t.Columns, c); i >= 0 {
 			narrow.NotNull[position] = t.NotNull[i]
 			narrow.Used[position] = t.storage.used[i]
+		}
+
+		// The job ignores a migration of an unused column, whose larger values a later edit may need.
+		if t.Inferred && c.Type.Kind.IsInteger() && !narrow.Used[position] {
+			narrow.Columns[position].Type = value.BigInt.Type()
 		}
 	}
 	return &narrow

@@ -21,6 +21,9 @@ func KeyedTableOf(name string) string {
 	return ""
 }
 
+// StoresKeyedTable reports whether the named SQL transform stores the rows of a table with a primary key.
+func StoresKeyedTable(name string) bool { return strings.HasPrefix(name, KeyedTableOf(name)+"/rows ") }
+
 // RoleOnEitherSide returns the role of an SQL operator, such as "aggregate by orders.shop′ 87682ab0d5", without the parts
 // that depend on its side of a self-join: the primes on its columns, and the digest.
 func RoleOnEitherSide(role string) string {

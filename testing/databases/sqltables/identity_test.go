@@ -3,6 +3,7 @@ package sqltables_test
 import (
 	"cmp"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
@@ -16,6 +17,7 @@ const (
 	sumCentsAndTax = "INSERT INTO totals SELECT shop, sum(cents + tax) FROM t GROUP BY shop"
 	sumTax         = "; INSERT INTO taxes SELECT shop, sum(tax) FROM t GROUP BY shop"
 	priceEvents    = "; INSERT INTO priced SELECT e.n, cents FROM events e LEFT JOIN t FOR SYSTEM_TIME AS OF e.at ON id = item WHERE item > 0"
+	orNone         = " UNION ALL SELECT 'none', 0"
 	emitsLater     = " EMIT AFTER DELAY INTERVAL '1' SECOND"
 	wideningLog    = "to add columns to its stored rows"
 )
@@ -89,7 +91,7 @@ func (j *editedJob) sellThen(statement string) {
 func TestWideningLeavesAnUneditedQueryAlone(t *testing.T) {
 	for name, c := range map[string]struct{ query, before, after string }{
 		"delay": {sumCents + emitsLater, "a:30 b:40", "a:30 b:41"},
-		"union": {sumCents + " UNION ALL SELECT 'none', 0", "a:30 b:40 none:0", "a:30 b:41 none:0"},
+		"union": {sumCents + orNone, "a:30 b:40 none:0", "a:30 b:41 none:0"},
 		"copy":  {"INSERT INTO totals SELECT shop, cents FROM t WHERE id > 1", "a:20 b:40", "a:20 b:41"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -162,7 +164,7 @@ func TestWideningKeepsAnUnusedColumnCurrent(t *testing.T) {
 
 func TestWideningFollowsMigrations(t *testing.T) {
 	onEachKindOfSlot(t, func(t *testing.T, j *editedJob) {
-		const unedited = sumCents + " UNION ALL SELECT 'none', 0"
+		const unedited = sumCents + orNone
 		const sumFee = "; INSERT INTO taxes SELECT shop, sum(fee) FROM t GROUP BY shop"
 		j.create(unedited+sumTax, "a:30 b:40 none:0")
 		j.exec("UPDATE t SET tax = 9", "ALTER TABLE t DROP tax, ADD fee int DEFAULT 7")
@@ -216,7 +218,7 @@ func TestAddingATemporalJoinKeepsTheTable(t *testing.T) {
 }
 
 func TestRemovingATemporalJoinKeepsTheTable(t *testing.T) {
-	const unedited = sumCents + " UNION ALL SELECT 'none', 0"
+	const unedited = sumCents + orNone
 	j := newEditedJob(t, "t", "")
 	j.create(unedited+priceEvents, "a:30 b:40 none:0")
 	j.exec("UPDATE t SET cents = 41 WHERE id = 3")
@@ -225,7 +227,7 @@ func TestRemovingATemporalJoinKeepsTheTable(t *testing.T) {
 }
 
 func TestAddingAJoinWithAStreamKeepsTheTable(t *testing.T) {
-	const unedited = sumCents + " UNION ALL SELECT 'none', 0"
+	const unedited = sumCents + orNone
 	j := newEditedJob(t, "t", "")
 	j.create(unedited, "a:30 b:40 none:0")
 	j.sellThen("UPDATE t SET tax = 5 WHERE id = 1")
@@ -255,4 +257,104 @@ func TestWideningOnKafkaNeedsAnUpgrade(t *testing.T) {
 	add(priceEvents)
 	j.runUntil(script, "1:10 3:11", j.priced)
 	sqljob.Lacks(t, j.writes(), "DELETE")
+}
+
+func TestAWiderIntegerKeepsTheTable(t *testing.T) {
+	onEachKindOfSlot(t, func(t *testing.T, j *editedJob) {
+		const script = sumCents + orNone + sumTax
+		j.create(script, "a:30 b:40 none:0")
+		j.exec("ALTER TABLE t ALTER tax TYPE bigint USING tax * 10", "UPDATE t SET cents = 41, tax = 5000000000 WHERE id = 3")
+		j.runUntil(script, "a:30 b:5000000000", j.taxes)
+
+		j.exec("ALTER TABLE t ALTER id TYPE bigint", "INSERT INTO t VALUES (1, 5000000000, 'c', 1)")
+		j.runUntil(script, "a:30 b:5000000000 c:1", j.taxes)
+		sqljob.Equal(t, j.writes(), "b:41")
+
+		j.exec("DELETE FROM t")
+		j.runUntil(script, "none:0", j.sums, "-forbid-rebuild")
+	})
+}
+
+func TestAWiderIntegerStaysCurrentWhileUnused(t *testing.T) {
+	j := newEditedJob(t, "t", "")
+	j.create(sumCentsAndTax, "a:33 b:44")
+	j.exec("ALTER TABLE t ALTER tax TYPE bigint", "UPDATE t SET cents = 41, tax = 5000000000 WHERE id = 3")
+	j.runUntil(sumCents, "a:30 b:41", j.sums)
+	j.runUntil(sumCentsAndTax, "a:33 b:5000000041", j.sums)
+}
+
+func TestAWiderIntegerContinuesAFailedJob(t *testing.T) {
+	onEachKindOfSlot(t, func(t *testing.T, j *editedJob) {
+		job := j.start(sumCents, "-restart=none")
+		job.Await("a:30 b:40", j.sums)
+		j.exec("ALTER TABLE t ALTER cents TYPE bigint", "UPDATE t SET cents = 5000000000 WHERE id = 3")
+		job.Fails("cents")
+		j.runUntil(sumCents, "a:30 b:5000000000", j.sums)
+
+		j.exec("UPDATE t SET cents = 5 WHERE id = 3", "ALTER TABLE t ALTER cents TYPE int")
+		j.runUntil(sumCents, "a:30 b:5", j.sums)
+	})
+}
+
+const (
+	replaceTable = "ALTER TABLE t ALTER tax TYPE numeric; UPDATE t SET cents = 41 WHERE id = 3"
+	noExemption  = `start without -allow-partial "totals"`
+)
+
+func TestAReplacedTableNeedsARebuild(t *testing.T) {
+	j := newEditedJob(t, "t", "")
+	j.create(sumCents+sumTax, "a:30 b:40")
+	j.exec(replaceTable)
+	j.start(sumCents+sumTax, "-allow-partial=totals").Fails("table t replaces", noExemption)
+	j.runUntil(sumCents+sumTax, "a:30 b:41", j.sums)
+}
+
+func TestAReplacedTableIsRefusedIfNoRebuildIsPossible(t *testing.T) {
+	const script = sumCents + orNone + sumTax
+	for name, remedy := range map[string]func(*editedJob) *sqljob.Job{
+		"new state": func(j *editedJob) *sqljob.Job {
+			j.exec("TRUNCATE totals, taxes")
+			return sqljob.Serve(j.t, j.tables+script, j.t.TempDir())
+		},
+		"new name": func(j *editedJob) *sqljob.Job {
+			j.tables += inferredTable("totals2", viaDatabase+", table = 'totals'")
+			return j.start(strings.Replace(script, "totals", "totals2", 1), "-allow-dropped-state")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			j := newEditedJob(t, "t", "")
+			j.create(script, "a:30 b:40 none:0")
+			j.exec(replaceTable)
+			sqljob.Lacks(t, j.start(script).Fails("a new -state-dir").Output(), "-allow-partial")
+			j.start(script, "-allow-partial=totals").Fails(noExemption)
+
+			job := remedy(j)
+			job.Await("a:30 b:41 none:0", j.sums)
+			j.exec("DELETE FROM t")
+			job.Await("none:0", j.sums)
+		})
+	}
+}
+
+func TestAReplacedTableOnKafkaNeedsAnUpgrade(t *testing.T) {
+	const script = sumCents + sumTax
+	j := newEditedJob(t, "t", "")
+	j.flags = kafkaFlags(t)
+	upgrade := func() {
+		dir := t.TempDir()
+		sqljob.Run(t, j.tables+script, append([]string{"-prepare-upgrade", dir}, j.flags...)...)
+		sqljob.Run(t, j.tables+script, append([]string{"-complete-upgrade", dir}, j.flags...)...)
+	}
+	j.create(script, "a:30 b:40")
+	j.exec("ALTER TABLE t ALTER tax TYPE bigint")
+	upgrade()
+	j.exec("UPDATE t SET tax = 5000000000 WHERE id = 3")
+	j.runUntil(script, "a:3 b:5000000000", j.taxes)
+
+	j.exec(replaceTable)
+	sqljob.Lacks(t, j.start(script).Fails("millrace upgrade").Output(), `-allow-partial "totals"`)
+	j.start(script, "-allow-partial=totals,taxes", "-allow-dropped-state").Fails(noExemption)
+	upgrade()
+	j.exec("DELETE FROM t WHERE id = 1")
+	j.runUntil(script, "a:20 b:41", j.sums)
 }

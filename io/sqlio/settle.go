@@ -1,12 +1,15 @@
 package sqlio
 
 import (
+	"encoding/binary"
 	"fmt"
 	"hash/maphash"
+	"math"
 	"reflect"
 	"slices"
 
 	"github.com/millrace/millrace/io/internal/commitbuffer"
+	"github.com/millrace/millrace/io/internal/grouping"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/transforms"
 )
@@ -26,94 +29,94 @@ import (
 type keyIndex struct {
 	keyCoder, rowCoder *coder.Untyped
 	seed               maphash.Seed
-	numbers            map[string]int32 // the index in keys, by encoded key
-	keys               []keyRows
-	keyOfChange        []int32
-	scratch            []byte
+	// events has an encoded rowEvent for each side of each change. It is smaller than the batch, and never spills.
+	events       *grouping.Buffer
+	changes      int
+	key, scratch []byte
 }
 
-// keyRows describes the changes of one key.
-type keyRows struct {
-	// inserted has the rows that the batch has inserted and not retracted.
-	inserted           []insertedRow
-	retractsEarlierRow bool
-	lastChange         int32
+// A rowEvent inserts or retracts a row.
+type rowEvent struct {
+	rowHash uint64
+	index   int // see eventIndex
 }
 
-type insertedRow struct {
-	hash   uint64
-	change int32
-}
+func (e rowEvent) change() int { return e.index / int(sides) }
 
 // newKeyIndex returns the index for rows of a model.KV type that can be encoded.
 func newKeyIndex(row reflect.Type) *keyIndex {
 	keyCoder, _ := coder.ForFirstField(row)
 	rowCoder, _ := coder.ForType(row)
-	return &keyIndex{keyCoder: keyCoder, rowCoder: rowCoder, seed: maphash.MakeSeed(), numbers: map[string]int32{}}
+	return &keyIndex{keyCoder: keyCoder, rowCoder: rowCoder, seed: maphash.MakeSeed(), events: grouping.New(math.MaxInt, "")}
 }
 
-func (x *keyIndex) reset() {
-	x.numbers = map[string]int32{}
-	x.keys = nil
-	x.keyOfChange = nil
-}
-
-// add records the next change of the batch, given pointers to its rows. The writer has already encoded them without an error.
+// add records the next change of the batch, given pointers to its rows.
 func (x *keyIndex) add(kind transforms.ChangeKind, old, now any) {
-	row := now
-	if kind == transforms.Delete {
-		row = old
-	}
-	x.scratch, _ = x.keyCoder.Append(x.scratch[:0], row)
-	number, isKnown := x.numbers[string(x.scratch)]
-	if !isKnown {
-		number = int32(len(x.keys))
-		x.numbers[string(x.scratch)] = number
-		x.keys = append(x.keys, keyRows{})
-	}
-	k := &x.keys[number]
-	k.lastChange = int32(len(x.keyOfChange))
-	x.keyOfChange = append(x.keyOfChange, number)
-
 	if kind != transforms.Insert {
-		k.retract(x.hash(old))
+		x.addEvent(oldSide, old)
 	}
 	if kind != transforms.Delete {
-		k.inserted = append(k.inserted, insertedRow{x.hash(now), k.lastChange})
+		x.addEvent(newSide, now)
 	}
+	x.changes++
 }
 
-func (x *keyIndex) hash(row any) uint64 {
+// addEvent cannot fail, because the writer has already encoded the row.
+func (x *keyIndex) addEvent(s side, row any) {
+	x.key, _ = x.keyCoder.Append(x.key[:0], row)
 	x.scratch, _ = x.rowCoder.Append(x.scratch[:0], row)
-	return maphash.Bytes(x.seed, x.scratch)
+	rowHash := maphash.Bytes(x.seed, x.scratch)
+	x.scratch = binary.LittleEndian.AppendUint64(x.scratch[:0], rowHash)
+	x.scratch = binary.AppendUvarint(x.scratch, uint64(eventIndex(x.changes, s)))
+	_ = x.events.Add(x.key, x.scratch)
 }
 
-func (k *keyRows) retract(hash uint64) {
-	i := slices.IndexFunc(k.inserted, func(r insertedRow) bool { return r.hash == hash })
-	if i < 0 {
-		k.retractsEarlierRow = true
-		return
-	}
-	k.inserted = slices.Delete(k.inserted, i, i+1)
+func decodeRowEvent(b []byte) rowEvent {
+	index, _ := binary.Uvarint(b[8:])
+	return rowEvent{binary.LittleEndian.Uint64(b), int(index)}
 }
 
-// settle returns a batch in which the last change of each key has that key's row.
-func (x *keyIndex) settle(changes [][]byte) ([][]byte, error) {
-	settled := make([][]byte, 0, len(changes))
-	for i, change := range changes {
-		k := &x.keys[x.keyOfChange[i]]
-		if len(k.inserted) > 1 {
-			return nil, fmt.Errorf("%d rows have the same key, although the query's plan has one row per key; add SET plan_version = 2, and report this", len(k.inserted))
-		}
-		if len(k.inserted) == 0 && !k.retractsEarlierRow {
-			continue
-		}
-		settled = append(settled, change)
-		if int(k.lastChange) == i && len(k.inserted) == 1 && k.inserted[0].change != k.lastChange {
-			settled = append(settled, changes[k.inserted[0].change])
+// remainingRows appends the rows that the events of a key insert and do not retract.
+func remainingRows(inserted []rowEvent, events [][]byte) (_ []rowEvent, retractsEarlierRow bool) {
+	for _, encoded := range events {
+		e := decodeRowEvent(encoded)
+		if e.index == eventIndex(e.change(), newSide) {
+			inserted = append(inserted, e)
+		} else if i := slices.IndexFunc(inserted, func(r rowEvent) bool { return r.rowHash == e.rowHash }); i >= 0 {
+			inserted = slices.Delete(inserted, i, i+1)
+		} else {
+			retractsEarlierRow = true
 		}
 	}
-	return settled, nil
+	return inserted, retractsEarlierRow
+}
+
+// settle modifies the batch, so that the last change of each key has that key's row. It empties the index.
+func (x *keyIndex) settle(changes [][]byte) (_ [][]byte, err error) {
+	var rows []rowEvent
+	var repeated []int
+	_ = x.events.Each(func(events [][]byte) { // it has no file to read
+		var retractsEarlierRow bool
+		rows, retractsEarlierRow = remainingRows(rows[:0], events)
+		switch {
+		case len(rows) > 1:
+			err = fmt.Errorf("%d rows have the same key, although the query's plan has one row per key; add SET plan_version = 2, and report this", len(rows))
+		case len(rows) == 1 && rows[0] != decodeRowEvent(events[len(events)-1]):
+			repeated = append(repeated, rows[0].change())
+		case len(rows) == 0 && !retractsEarlierRow:
+			for _, e := range events {
+				changes[decodeRowEvent(e).change()] = nil
+			}
+		}
+	})
+	x.events = grouping.New(math.MaxInt, "")
+	x.changes = 0
+
+	slices.Sort(repeated)
+	for _, i := range repeated {
+		changes = append(changes, changes[i])
+	}
+	return slices.DeleteFunc(changes, func(c []byte) bool { return c == nil }), err
 }
 
 // lastChanges returns the last change of each key. It bounds the batch of a job without checkpoints by the size of the result.

@@ -54,7 +54,6 @@ func (w *writer[T]) Prepare(ctx context.Context) ([]byte, error) {
 			return nil, w.sink.wrap(err)
 		}
 		w.Replace(settled)
-		w.index.reset()
 	}
 	if u := w.sink.upserter; u != nil && u.checkPending != nil && len(w.Elements()) > 0 {
 		if err := u.checkPending(ctx); err != nil {

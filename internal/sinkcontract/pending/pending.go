@@ -43,10 +43,19 @@ func (o Output) Load() ([]byte, error) {
 		return o.Data, nil
 	}
 	data := make([]byte, o.Section.Bytes)
-	if n, err := o.Section.ReadAt(data, o.Section.Offset); n < len(data) {
-		return nil, fmt.Errorf("reading prepared output: %w", err)
+	return data, o.CopyRange(data, 0)
+}
+
+// CopyRange fills dst with the data from an offset on.
+func (o Output) CopyRange(dst []byte, offset int) error {
+	if o.Section == nil {
+		copy(dst, o.Data[offset:])
+		return nil
 	}
-	return data, nil
+	if n, err := o.Section.ReadAt(dst, o.Section.Offset+int64(offset)); n < len(dst) {
+		return fmt.Errorf("reading prepared output: %w", err)
+	}
+	return nil
 }
 
 // LoadAll returns the committables of the outputs.

@@ -69,13 +69,11 @@ func (d directory) writePreparedFile(m *Manifest, dir string) error {
 		if isInline(c) {
 			continue
 		}
-		rest, err := c.Load()
-		if err != nil {
-			return errors.Join(err, f.Close())
-		}
-		for len(rest) > 0 {
-			n := copy(chunk, rest)
-			rest = rest[n:]
+		for offset := 0; offset < c.Bytes(); offset += len(chunk) {
+			n := min(len(chunk), c.Bytes()-offset)
+			if err := c.CopyRange(chunk[:n], offset); err != nil {
+				return errors.Join(err, f.Close())
+			}
 			if _, err := f.Write(chunk[:n]); err != nil {
 				return errors.Join(err, f.Close())
 			}

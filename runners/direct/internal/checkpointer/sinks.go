@@ -58,6 +58,7 @@ func (o *pendingOutputs) collectPreparedOutput(x *scheduler.PendingCheckpoint) {
 		for _, p := range parts.Tasks {
 			if p != nil {
 				o.addPreparedOutput(p.Prepared)
+				p.Prepared = nil // the snapshot would keep spilled output in memory
 				o.endedSplits[head] = append(o.endedSplits[head], p.Ended...)
 			}
 		}

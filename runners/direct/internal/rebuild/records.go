@@ -183,6 +183,7 @@ func (rec *record) addRows(rows engine.RowCounts) {
 // AddSnapshot records what a task has observed. The node is the first transform of the task's stage.
 func (r *Records) AddSnapshot(head *model.Node, s *engine.Snapshot) {
 	r.Add(s.Taps)
+	s.Taps = nil // the snapshot outlasts the next Flush
 	if s.StoresZonedTimes {
 		r.zonedTables[head] = true
 	}

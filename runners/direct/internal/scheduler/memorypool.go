@@ -13,7 +13,7 @@ const (
 	// freeOutputBytes exempts the committables that only name files or transactions.
 	freeOutputBytes = 1 << 20
 	// maxBufferedOutputBytes is the output in the writers of a task at which it needs a checkpoint. Prepared output can spill.
-	maxBufferedOutputBytes = 16 << 20
+	maxBufferedOutputBytes = 8 << 20
 	// minStateShare is the part of the budget that state always keeps. With less, a task would spill after each batch.
 	minStateShare = 0.25
 )

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/millrace/millrace/internal/util/lists"
 )
@@ -64,6 +66,41 @@ func (d dialect) foreignKeysTo(ctx context.Context, q executor, parent catalogNa
 		k := &keys[len(keys)-1]
 		k.columns = append(k.columns, r[3])
 		k.parentColumns = append(k.parentColumns, r[4])
+	}
+	return keys, err
+}
+
+// slowLookups limits the share of time that commits spend in the catalog of MariaDB or MySQL, which may open every table of
+// the server to find the foreign keys to one.
+type slowLookups struct {
+	mu      sync.Mutex
+	byTable map[catalogName]slowLookup
+}
+
+type slowLookup struct {
+	keys    []foreignKey
+	expires time.Time
+}
+
+const (
+	minSlowLookup = 100 * time.Millisecond
+	// lookupReuseFactor is the time for which a slow lookup is reused, as a multiple of its duration.
+	lookupReuseFactor = 100
+)
+
+func (s *slowLookups) foreignKeysTo(ctx context.Context, d dialect, db *sql.DB, table catalogName) ([]foreignKey, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	start := time.Now()
+	if known := s.byTable[table]; start.Before(known.expires) {
+		return known.keys, nil
+	}
+	keys, err := d.foreignKeysTo(ctx, db, table)
+	if took := time.Since(start); err == nil && d == mysql && took >= minSlowLookup {
+		if s.byTable == nil {
+			s.byTable = map[catalogName]slowLookup{}
+		}
+		s.byTable[table] = slowLookup{keys, start.Add(lookupReuseFactor * took)}
 	}
 	return keys, err
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/util/lists"
 )
 
-// This file finds the foreign keys between the tables of sinks. A migration can add one at any time, so they are not cached.
+// This file finds the foreign keys between the tables of sinks. A migration can add one at any time, so each commit looks.
 
 // A sinkReference leads from the table of one sink, the parent, to that of another.
 type sinkReference struct {
@@ -76,7 +76,7 @@ type referenceSearch struct {
 
 // visit follows the foreign keys to the table at the end of a path.
 func (s *referenceSearch) visit(ctx context.Context, table catalogName, path []foreignKey) error {
-	keys, err := s.at.dialect.foreignKeysTo(ctx, s.parent.db, table)
+	keys, err := s.parent.slowLookups.foreignKeysTo(ctx, s.at.dialect, s.parent.db, table)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"strconv"
+	"time"
 
 	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/io/internal/grouping"
@@ -118,8 +120,8 @@ func (n *netter) addChange(old, now tableRow) error {
 	n.roles = append(n.roles, 0, 0)
 
 	// No row was written with a NULL key, so an old row with such a key needs no deletion.
-	oldKey := n.keys.keyOrEmpty(old.row)
-	newKey := n.keys.keyOrEmpty(now.row)
+	oldKey := n.keyOf(old.row)
+	newKey := n.keyOf(now.row)
 	if oldKey == newKey {
 		arrives.gain = 0
 	} else if oldKey != "" {
@@ -141,6 +143,20 @@ func (n *netter) addChange(old, now tableRow) error {
 		arrives.identity = identify(now.value)
 	}
 	return n.addEvent(newKey, arrives)
+}
+
+// keyOf is keyOrEmpty, with the nanoseconds of times, which only SQLite stores.
+func (n *netter) keyOf(row any) string {
+	key := n.keys.keyOrEmpty(row)
+	if key == "" || n.keys.dialect != sqlite {
+		return key
+	}
+	for _, i := range n.keys.keyFieldIndexes {
+		if t, isTime := n.keys.driverValue(row, i).(time.Time); isTime {
+			key += strconv.Itoa(t.Nanosecond()) + ","
+		}
+	}
+	return key
 }
 
 func (n *netter) addEvent(key string, e keyEvent) error {

@@ -150,8 +150,9 @@ type database struct {
 	firstOpen sync.Once
 
 	// location is the last result of locateTable, and peers has the sinks of the last call of Links. Both may be nil.
-	location atomic.Pointer[tableLocation]
-	peers    atomic.Pointer[[]*database]
+	location    atomic.Pointer[tableLocation]
+	peers       atomic.Pointer[[]*database]
+	slowLookups slowLookups
 	// lastCleanup is when old tokens were last removed. It is only an optimization.
 	lastCleanup atomic.Pointer[time.Time]
 

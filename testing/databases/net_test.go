@@ -294,3 +294,12 @@ func TestARejectedRowLeavesNoIntermediateStep(t *testing.T) {
 		store.Want(t, `{"id":3,"code":4}`)
 	})
 }
+
+func TestKeysThatDifferInNanosecondsStayApartInSQLite(t *testing.T) {
+	type row struct{ At time.Time }
+	db := newDatabase(t, "sqlite")
+	db.exec(t, "CREATE TABLE times (at timestamp PRIMARY KEY)", "CREATE VIEW codes AS SELECT count(*) AS id, ' rows' AS code FROM times")
+	s := sqlio.Sink(db.DB, "times", sqlio.UpsertChanges("times", func(l locker) row { return row{time.Unix(0, int64(l.Key)).UTC()} }, "at"), sqlio.WriteOptions{})
+	check(t, s.Commit(t.Context(), prepareRows(t, s, recode(1, 0, 1), recode(2, 0, 1))))
+	wantCodes(t, db.DB, "2 rows")
+}

@@ -91,12 +91,14 @@ func (a *attempt) execute() (err error) {
 		Context: a.ctx, Caller: a.callerCtx, Steps: a.sched, GroupMembers: a.groupMembers, Between: a.runTasksDuringCommit,
 	})
 	if err != nil {
+		err = checkpointer.UnjoinStop(err)
 		a.stopped, a.setupSucceeded = err == runners.ErrStopped, errors.As(err, new(*model.UserError)) // user code runs on stored tables
 		return err
 	}
 	a.job.openControlSocket()
 	var ended bool
 	a.setupSucceeded, ended, err = a.saver.Resume()
+	err = checkpointer.UnjoinStop(err)
 	if err == nil && a.job.cfg.stopsBeforeReading && !a.saver.AwaitsSources() { // the tasks still run, to take the final checkpoint
 		a.job.stop()
 	}
@@ -113,7 +115,7 @@ func (a *attempt) execute() (err error) {
 func (a *attempt) runTasks() error {
 	err := a.sched.Build(a.saver)
 	if err == nil {
-		err = a.saver.Load(a.sched.Open)
+		err = checkpointer.UnjoinStop(a.saver.Load(a.sched.Open))
 	}
 	loaded := err == nil
 	if loaded {

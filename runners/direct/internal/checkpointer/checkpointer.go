@@ -17,6 +17,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -235,6 +236,16 @@ func JoinShutdownError(err, shutdownErr error) error {
 		return shutdownErr
 	}
 	return errors.Join(err, shutdownErr)
+}
+
+// UnjoinStop returns ErrStopped itself if err joins nothing else, as after a stop during a restore. Callers compare the
+// job's error with ErrStopped, because a stop together with a failure is a failure.
+func UnjoinStop(err error) error {
+	joined, ok := err.(interface{ Unwrap() []error })
+	if !ok || slices.ContainsFunc(joined.Unwrap(), func(e error) bool { return UnjoinStop(e) != runners.ErrStopped }) {
+		return err
+	}
+	return runners.ErrStopped
 }
 
 // StopRequested reports whether a graceful stop was requested.

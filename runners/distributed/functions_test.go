@@ -176,7 +176,7 @@ func TestSchemasComeFromTheNewestRecordOfASavepoint(t *testing.T) {
 		}
 	}
 	all, err := r.StoredSchemas(t.Context())
-	if got := fmt.Sprint(all); err != nil || got != "[{orders [{id bigint true}] []}]" {
+	if got := fmt.Sprint(all); err != nil || got != "[{orders [{id bigint true}] [] <nil>}]" {
 		t.Errorf("got %s, %v", got, err)
 	}
 

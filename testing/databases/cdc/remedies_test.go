@@ -20,7 +20,7 @@ func TestRemediesOfTheFirstStart(t *testing.T) {
 		remedy func(*database)
 	}{
 		"absent table": {func(d *database) { d.Table = "itmes" }, "check Options.Table", func(d *database) { d.Table = "items" }},
-		"view":         {func(d *database) { d.exec("CREATE VIEW v AS TABLE items"); d.Table = "v" }, "name an ordinary table", func(d *database) { d.Table = "items" }},
+		"view":         {func(d *database) { d.exec("CREATE VIEW v AS TABLE items"); d.Table = "v" }, "name an ordinary or partitioned table", func(d *database) { d.Table = "items" }},
 		"no key":       {run("ALTER TABLE items DROP CONSTRAINT items_pkey"), "add a primary key", run("ALTER TABLE items ADD PRIMARY KEY (id)")},
 		"generated key": {
 			run("ALTER TABLE items DROP CONSTRAINT items_pkey, ADD g int GENERATED ALWAYS AS (n) STORED, ADD PRIMARY KEY (id, g)"),

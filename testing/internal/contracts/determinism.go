@@ -30,9 +30,8 @@ type output struct {
 }
 
 func (c *call) addOutput(port int, v any) {
-	if s, isEncodable := snapshotOf(reflect.ValueOf(v)); isEncodable {
-		c.outputs = append(c.outputs, output{s, port})
-	}
+	s, _ := snapshotOf(reflect.ValueOf(v))
+	c.outputs = append(c.outputs, output{s, port})
 }
 
 // sortedOutputs removes the order of the outputs, which a retraction need not repeat.
@@ -52,7 +51,7 @@ func mustBeDeterministic(n *model.Node) bool {
 }
 
 func (c *Checker) beginCall(op *engine.Op, meta *model.Meta, input snapshot, element reflect.Value) {
-	if mustBeDeterministic(op.Node) {
+	if mustBeDeterministic(op.Node) && input != (snapshot{}) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.currentCalls[op] = &call{meta: *meta, input: input, element: pointerToCopy(element.Elem())}

@@ -24,6 +24,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/util/backoff", "internal/util/buildinfo", "internal/util/cgroup", "internal/util/columnname", "internal/util/tempfile", "internal/util/contents", "internal/util/flat", "internal/util/heapgoal", "internal/util/lists", "internal/util/oneline", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/clickhousetest", "internal/testutil/thorough", "internal/testutil/waiting", "internal/util/ctxlog", "internal/util/ctxtime", "internal/util/durable", "internal/util/peek", "internal/util/quota", "internal/util/spreadsheet", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
 	{Packages: []string{"internal/testutil/sqljob"}, Only: []string{"internal/testutil/certs"}},
 	{Packages: []string{"model"}},
+	{Packages: []string{"internal/pace"}, Only: []string{"model"}},
 	{Packages: []string{"internal/sinkcontract/mirror"}, Only: []string{"model"}},    // shared by connectors and runners
 	{Packages: []string{"internal/sinkcontract/rejection"}, Only: []string{"model"}}, // shared by connectors and runners
 	{Packages: []string{"internal/testutil/rowstore"}, Only: []string{"internal/sinkcontract/rejection"}},

@@ -68,6 +68,7 @@ var allScenarios = []scenario{
 	{"", "uncorrected row", uncorrectedRowFails, nil},
 	{"", "failed function", failureEndsABoundedJob, nil},
 	{"", "failed task", failedTaskIsRetriedOrEndsTheJob, nil},
+	{"", "last watermark", lastWatermarkPrecedesTheEnd, nil},
 	{"", "files", filesAreWrittenOnce, nil},
 	{"", "counts and user metrics", finalReportHasCounts, nil},
 	{runners.UnboundedInput, "windows and late rows", windowsFireWhileTheJobRuns, nil},

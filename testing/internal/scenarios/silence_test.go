@@ -24,7 +24,9 @@ func TestDetectSilenceWarnsAboutKeysThatItCannotReport(t *testing.T) {
 		batch, alerts, warnings int
 	}{
 		{"the watermark is held", "a0\nb0\nc0\nb4\nb8\n", 0, 1, 0, 1},
-		{"the input is one batch", "a0\nb0\nc0\nb4\nb8\n", time.Minute, 0, 0, 1},
+		{"the input is one batch", "a0\nb0\nc0\nb4\nb8\n", time.Minute, 0, 2, 0},
+		{"the last batch passes the limit", "a0\nb0\nc0\nb4\nb8\n", time.Minute, 3, 2, 0},
+		{"the limit is within the bound", "a0\nb0\nc0\nb4\nb8\n", 4 * time.Minute, 0, 0, 1},
 		{"the watermark advances", "a0\nb0\nc0\nb4\nb8\n", time.Minute, 1, 2, 0},
 		{"no key is silent", "a0\nb0\nb4\na5\nb8\n", 0, 0, 0, 0},
 	} {
@@ -43,13 +45,8 @@ func TestDetectSilenceWarnsAboutKeysThatItCannotReport(t *testing.T) {
 		for _, tasks := range []int{1, 4} {
 			var log bytes.Buffer
 			_, err := direct.Runner{Parallelism: tasks, SourceBatch: c.batch, Logger: slog.New(slog.NewTextHandler(&log, nil))}.Run(t.Context(), &p)
-			n := int(alerts.Swap(0))
-			wantAlerts, wantWarnings := c.alerts, c.warnings
-			if tasks > 1 && n < c.alerts { // a task that starts late holds the watermark, and the job must then warn
-				wantAlerts, wantWarnings = n, 1
-			}
-			if err != nil || n != wantAlerts || strings.Count(log.String(), "silent keys were not reported") != wantWarnings {
-				t.Errorf("%s, %d tasks: got %d alerts, %v, want %d alerts and %d warnings; the log:\n%s", c.name, tasks, n, err, wantAlerts, wantWarnings, &log)
+			if n := int(alerts.Swap(0)); err != nil || n != c.alerts || strings.Count(log.String(), "silent keys were not reported") != c.warnings {
+				t.Errorf("%s, %d tasks: got %d alerts, %v, want %d alerts and %d warnings; the log:\n%s", c.name, tasks, n, err, c.alerts, c.warnings, &log)
 			}
 		}
 	}

@@ -121,7 +121,10 @@ func (f keyedFunc[K, V, U]) Process(ctx context.Context, e *Keyed[K, V], out Out
 //
 // An element in several windows is processed once in each. An element whose window has expired is dropped and
 // counted. An error fails the job. The output of Process has the timestamp, window and pane of the input element.
-// The elements of a key arrive in unspecified order; a [state.OrderedList] can sort them.
+//
+// The elements of a key arrive in unspecified order, and may be far ahead of the watermark, which fires the timers. In a
+// backlog, a later element can therefore reset a timeout that should have fired. Apply [OrderByTime] upstream, and fn
+// sees its elements and event-time timers in one order of time.
 //
 // When windows such as sessions merge, so does their state, so fn may then use only mergeable cells and no timers.
 // The input must not have retractions.
@@ -150,6 +153,10 @@ func parDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], kin
 	}
 	sides := &keyedSides{}
 	layout, err := checkKeyed(c, fn)
+	var order dofn.TimeOrder
+	if err == nil {
+		order, err = timeOrderFor(c, traits, layout, reflect.TypeFor[V]())
+	}
 	if err != nil {
 		d.Err = err
 		return model.OutputOf[U](c.Pipeline(), sides.addTransform(c, d, reflect.TypeFor[U]()), 0)
@@ -159,6 +166,7 @@ func parDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], kin
 	d.Spec = dofn.NewKeyedExchange(&dofn.KeyedSpec[K, V]{
 		Hash:   hash,
 		Layout: layout,
+		Order:  order,
 		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[K, V] {
 			return keyedDoFnCallbacks(op, outs, s, layout, sides, fn)
 		},

@@ -23,6 +23,7 @@ ignore (
 	./testing/internal/sqlanswers
 	./testing/internal/tables
 	./testing/internal/upgrades
+	./testing/internal/wholejobs
 )
 
 // Without this, go mod tidy would drop what the ignored packages need.

@@ -65,8 +65,8 @@ type Input struct {
 	Columns []string
 	// Convert returns a pointer to the element for a pointer to a value.
 	Convert func(ctx context.Context, value any, deletes bool) (any, error)
-	// Load replaces Convert if each element has all rows of the table. It receives the current ones.
-	Load func(ctx context.Context, values []any) (any, error)
+	// Load replaces Convert if each element has all rows of the table. It receives all changes so far.
+	Load func(ctx context.Context, changes []Record) (any, error)
 	// JSONLines replaces Convert for a table of files. It returns a source of the same elements from JSON lines.
 	JSONLines func() FileSource
 	// IsTable is set if the values are rows that can be deleted, and whose order must be kept.
@@ -80,13 +80,17 @@ type InputSource interface{ ScriptedInputs() []Input }
 
 // DescribeInput attaches a description to the source at or upstream of c.
 func DescribeInput(c *model.Collection, in Input) {
-	if c == nil { // construction has failed
-		return
+	if c != nil { // otherwise construction has failed
+		plan.Annotate(SourceOf(c), in)
 	}
+}
+
+// SourceOf returns the source that c derives from, through the first input of each transform.
+func SourceOf(c *model.Collection) *model.Node {
 	for c.Producer.Class != model.Source {
 		c = c.Producer.Inputs[0]
 	}
-	plan.Annotate(c.Producer, in)
+	return c.Producer
 }
 
 // An Output describes the rows that a sink's destination has. Without one, they are the sink's elements.
@@ -108,7 +112,7 @@ type Output struct {
 // An OutputSink is a sink that describes its own rows. An error is a mistake in its configuration.
 type OutputSink interface{ ScriptedOutput() (Output, error) }
 
-// DescribeOutput attaches a description to the sink that was just added to p.
+// DescribeOutput attaches a description to the sink that was just added to p. Its first description applies.
 func DescribeOutput(p *model.Pipeline, out Output) {
 	if nodes := p.Nodes(); len(nodes) > 0 {
 		plan.Annotate(nodes[len(nodes)-1], out)

@@ -3,7 +3,7 @@
 //
 // Values are untyped here, so that a program compiles no code per element type for its tests.
 //
-// Invariant: nothing in this package affects a job whose context lacks [WithJob].
+// Invariant: a description does no I/O, and does not change the graph that a checkpoint stores.
 package scripted
 
 import (
@@ -122,10 +122,7 @@ func (r *reader[T]) Progress() source.Progress {
 func (r *reader[T]) Watermark() model.Timestamp { return r.watermark }
 func (r *reader[T]) Close() error               { return nil }
 
-type (
-	feedKey struct{}
-	jobKey  struct{}
-)
+type feedKey struct{}
 
 // WithFeed returns the context in which a [MessageSource] reads f. A context reaches the source through any wrapper, such as
 // a decoder.
@@ -138,9 +135,3 @@ func FeedOf(ctx context.Context) *Feed {
 	f, _ := ctx.Value(feedKey{}).(*Feed)
 	return f
 }
-
-// WithJob returns the context of a scripted job.
-func WithJob(ctx context.Context) context.Context { return context.WithValue(ctx, jobKey{}, true) }
-
-// IsJob reports whether ctx belongs to a scripted job, which must not contact a server.
-func IsJob(ctx context.Context) bool { return ctx.Value(jobKey{}) != nil }

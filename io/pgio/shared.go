@@ -66,6 +66,7 @@ func SharedTable[K comparable, T any](s *Slot, table string, key func(T) K, opts
 		return model.Add1[model.KV[K, T]](p, model.Definition{Kind: "pgio.SharedTable", Err: err, Options: opts})
 	}
 	s.source.tables = append(s.source.tables, c)
+	s.describeForScripts(reflect.TypeFor[T]())
 	hash := goKeyHasher(key)
 	p.InScope(p.ScopeName("pgio.SharedTable", opts), func() {
 		changes := transforms.Do(s.changes, func(_ context.Context, e model.Element[tableChange], out transforms.Output[Change[T]]) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -62,6 +63,7 @@ func TestCheckContracts(t *testing.T) {
 			return transforms.CombinePerKey(c, func() model.Combiner[[]int, []int, []int] { return sum }, culprit)
 		}
 	}
+	created := time.Now()
 	set, buffer := map[int]bool{1: true, 2: true}, make([]int, 1)
 
 	for _, c := range []struct {
@@ -91,6 +93,15 @@ func TestCheckContracts(t *testing.T) {
 		{"the zone of a time in a row", "", func(c baskets) baskets {
 			times := transforms.Map(transforms.Table(c), func(basket) time.Time { return time.Unix(0, 0).In(time.FixedZone("CET", 3600)) })
 			return transforms.Map(times, func(at time.Time) basket { return basket{Key: at.Format("MST")} })
+		}},
+		{"the age of a row", "on a later date", ofTable(func() []int { return []int{min(1, max(0, int(time.Since(created).Hours())))} })},
+		{"a random value in a join", "runs again", func(c baskets) baskets {
+			rows := transforms.Table(c)
+			return transforms.JoinByForeignKey(rows, rows, func(string, []int) string { return "a" }, func(string, []int, []int) []int { return []int{rand.Int()} }, culprit)
+		}},
+		{"deleting from a map of any", "modified its input", func(c baskets) baskets {
+			objects := transforms.Map(c, func(basket) map[string]any { return map[string]any{"card": 1} })
+			return transforms.Map(objects, func(o map[string]any) basket { delete(o, "card"); return basket{} }, culprit)
 		}},
 		{"the year in a stream", "", mapping(func(b basket) basket { return model.KVOf(b.Key, []int{time.Now().Year()}) })},
 	} {

@@ -137,6 +137,7 @@ func (t *declaredTable) narrowed() *Table {
 			narrow.Columns[position].Type = value.BigInt.Type()
 		}
 	}
+	narrow.wholeTable = t.Table
 	return &narrow
 }
 

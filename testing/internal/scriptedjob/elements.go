@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"reflect"
-	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/scripted"
@@ -121,17 +120,13 @@ func (in *input) valueOf(r *scripted.Record) (any, error) {
 
 // load returns the element for the rows that the records have added and not deleted.
 func (in *input) load(ctx context.Context, records []*scripted.Record) (any, error) {
-	var rows []any
+	var changes []scripted.Record
 	for _, r := range records {
-		row, err := in.valueOf(r)
+		value, err := in.valueOf(r)
 		if err != nil {
 			return nil, err
 		}
-		if r.Deletes {
-			rows = slices.DeleteFunc(rows, func(other any) bool { return reflect.DeepEqual(row, other) })
-		} else {
-			rows = append(rows, row)
-		}
+		changes = append(changes, scripted.Record{Element: value, Deletes: r.Deletes})
 	}
-	return in.description.Load(ctx, rows)
+	return in.description.Load(ctx, changes)
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/runner/env"
-	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 )
@@ -52,7 +51,7 @@ func (p *process) start(options direct.Checkpoints) error {
 		runner.Checkpoints = options
 		runner.Checkpoints.Dir = "/state"
 	}
-	ctx := engine.WithInterceptor(env.WithDriver(scripted.WithJob(context.Background()), p), p)
+	ctx := engine.WithInterceptor(env.WithDriver(context.Background(), p), p)
 
 	p.until = p.job.elapsed
 	p.job.lastCheckpoint = p.job.elapsed

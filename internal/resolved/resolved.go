@@ -120,7 +120,9 @@ type StoredJob struct {
 	HasBarriers bool
 	// IsScripted is set for a test of the whole program, whose construction must not contact a server.
 	IsScripted bool
-	Log        *slog.Logger
+	// ServerColumns has the test's column definitions for the tables that declare none.
+	ServerColumns map[string]string
+	Log           *slog.Logger
 }
 
 // offers maps each pipeline under construction to its StoredJob. A program's build function passes only the pipeline to SQL.

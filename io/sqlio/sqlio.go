@@ -27,7 +27,6 @@ import (
 	"regexp"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/sinkcontract/onerelease"
@@ -146,8 +145,8 @@ type database struct {
 	location    atomic.Pointer[tableLocation]
 	peers       atomic.Pointer[[]*database]
 	slowLookups slowLookups
-	// lastCleanup is when old tokens were last removed. It is only an optimization.
-	lastCleanup atomic.Pointer[time.Time]
+	// lastCleanup is when old tokens were last removed, in Unix nanoseconds. It is only an optimization.
+	lastCleanup atomic.Int64
 
 	mu sync.Mutex
 	// commitDone is closed when the Commit in progress ends. It is nil if there is none.

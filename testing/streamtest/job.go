@@ -37,7 +37,8 @@ import (
 // except within [Job.WantError]. A connector that is not replaced is an error, unless it uses only local files or memory.
 //
 // In the pipeline's functions, package time follows the script's clock. The build function is called for each process, and
-// sees the real clock. The options are [StartAt], [Parallelism] (1 by default), [CheckVariations] and [CheckContracts].
+// sees the real clock. The options are [StartAt], [ServerColumns], [Parallelism] (1 by default), [CheckVariations] and
+// [CheckContracts].
 func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), opts ...Option) {
 	t.Helper()
 	o := optionsOf(opts)
@@ -57,7 +58,7 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 	}
 	defer running.Close()
 
-	j := &Job{t: t, running: running, next: scriptedjob.Version{Build: build}}
+	j := &Job{t: t, running: running, next: scriptedjob.Version{Build: build, ServerColumns: o.serverColumns}}
 	j.played = variations.Script{Start: start, Date: start}
 	script(j)
 	j.startOnce()
@@ -74,6 +75,17 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 
 // StartAt sets the clock of [RunJob] at the first step. The default is 2025-01-01 00:00 UTC.
 func StartAt(at time.Time) Option { return func(o *options) { o.start = at } }
+
+// ServerColumns gives [RunJob] the columns of a SQL table that takes them from its server. They are written as in CREATE
+// TABLE, such as "id bigint PRIMARY KEY, name text".
+func ServerColumns(table, columns string) Option {
+	return func(o *options) {
+		if o.serverColumns == nil {
+			o.serverColumns = map[string]string{}
+		}
+		o.serverColumns[table] = columns
+	}
+}
 
 // A Job is a program under test; see [RunJob]. Its methods are steps, and must be called from the test's goroutine.
 type Job struct {
@@ -194,7 +206,12 @@ func (j *Job) startOnce() {
 
 func (j *Job) start(build func(*model.Pipeline) error, options direct.Checkpoints) {
 	j.t.Helper()
-	v := scriptedjob.Version{Build: build, Sources: slices.Clone(j.next.Sources), Sinks: slices.Clone(j.next.Sinks)}
+	v := j.next
+	v.Build = build
+	v.Sources = slices.Clone(v.Sources)
+	v.Sinks = slices.Clone(v.Sinks)
+
+	// Later versions keep the replacements that apply to them.
 	for i := range j.next.Sources {
 		j.next.Sources[i].IsOptional = true
 	}

@@ -25,6 +25,7 @@ type options struct {
 	useSynctestClock bool
 	stopAfter        time.Duration
 	start            time.Time
+	serverColumns    map[string]string
 	// The checks are functions, so that a test without their options does not link them.
 	watchContracts func(testing.TB, *model.Pipeline) (_ context.Context, finish func())
 	repeatScripts  func(testing.TB, *model.Pipeline)
@@ -73,8 +74,8 @@ func runPipeline(t testing.TB, p *model.Pipeline, opts []Option) (*jobResult, er
 	t.Helper()
 	o := optionsOf(opts)
 	switch {
-	case !o.start.IsZero():
-		t.Fatal("StartAt applies only to RunJob; the clock of a Script starts at the Unix epoch")
+	case !o.start.IsZero() || o.serverColumns != nil:
+		t.Fatal("StartAt and ServerColumns apply only to RunJob; remove the option")
 	case o.watchContracts != nil && o.run != nil:
 		t.Fatal("CheckContracts needs the direct runner; check the contracts in a separate run without RunBy")
 	}

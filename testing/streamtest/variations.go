@@ -18,7 +18,7 @@ import (
 //
 //   - again, and on a later date
 //   - with a restart after any step
-//   - as one backlog
+//   - as one backlog, and with a watermark that advances as early as it can
 //   - in other orders that the watermark permits
 //   - with several tasks per stage
 //

@@ -105,8 +105,6 @@ type Table struct {
 
 	// IsScripted is set in a test of the whole script, which must not contact a server.
 	IsScripted bool
-	// wholeTable is set if Columns has only the columns that a job stores.
-	wholeTable *Table
 }
 
 // SourceName returns the transform name for a source that can be read again. The stored rows of a table with a primary

@@ -51,6 +51,7 @@ func (s *Session) ResolveSchemas(p *model.Pipeline, statements []syntax.Statemen
 	job, isKnown := resolved.JobOf(p)
 	if isKnown {
 		s.isScripted = job.IsScripted
+		declareServerColumns(statements, job.ServerColumns)
 		s.Version.Stored = job.Read
 		s.Version.HasBarriers = job.HasBarriers
 		r.chooseSchemas(job)

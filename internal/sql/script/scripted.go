@@ -1,7 +1,6 @@
 package script
 
 import (
-	"cmp"
 	"encoding/json"
 	"reflect"
 	"strings"
@@ -9,18 +8,34 @@ import (
 
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/sql/plan"
+	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/lists"
 )
 
-// DeclaredColumns names the table's columns, including those that a job does not store.
-func (t *Table) DeclaredColumns() []string {
-	return lists.Map(cmp.Or(t.wholeTable, t).Columns, func(c value.Field) string { return c.Name })
+// declareServerColumns completes the tables that would take their columns from a server, with those that a test has listed.
+func declareServerColumns(statements []syntax.Statement, columns map[string]string) {
+	for _, statement := range statements {
+		c, isTable := statement.(*syntax.CreateTable)
+		if !isTable || c.Columns != nil || columns[c.Name.Text] == "" {
+			continue
+		}
+		parsed, err := syntax.Parse("CREATE TABLE t (" + columns[c.Name.Text] + ") WITH (connector = '')")
+		if err != nil {
+			c.Name.Fail("the ServerColumns of %s are invalid: %v", c.Name.Text, err)
+		}
+		listed := parsed[0].(*syntax.CreateTable)
+		c.Columns = listed.Columns
+		if c.PrimaryKey == nil {
+			c.PrimaryKey = listed.PrimaryKey
+		}
+	}
 }
 
 // ScriptedOutput describes the table's sink to tests.
 func (t *Table) ScriptedOutput() scripted.Output {
-	return scripted.Output{Name: t.Name, Columns: t.DeclaredColumns(), JSON: t.objectOf}
+	columns := lists.Map(t.Columns, func(c value.Field) string { return c.Name })
+	return scripted.Output{Name: t.Name, Columns: columns, JSON: t.objectOf}
 }
 
 // objectOf converts a pointer to the element of a sink, in any of the forms that connectors write.

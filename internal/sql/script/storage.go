@@ -137,7 +137,6 @@ func (t *declaredTable) narrowed() *Table {
 			narrow.Columns[position].Type = value.BigInt.Type()
 		}
 	}
-	narrow.wholeTable = t.Table
 	return &narrow
 }
 

@@ -62,7 +62,7 @@ func (t *declaredTable) infer(pos syntax.Pos) {
 		pos.Fail("connector %s cannot infer the columns of %s; list them with their types", t.connector.Name, t.Name)
 	}
 	if t.IsScripted && t.infersFromServer() {
-		pos.Fail("table %s takes its columns from a server, which a test does not contact; list them with their types", t.Name)
+		pos.Fail("table %s takes its columns from a server, which a test does not contact; list them in the option streamtest.ServerColumns", t.Name)
 	}
 	columns, err := t.connector.Infer(t.Table)
 	pos.Check(err)

@@ -32,6 +32,8 @@ type Version struct {
 	Build   func(*model.Pipeline) error
 	Sources []SourceDeclaration
 	Sinks   []SinkDeclaration
+	// ServerColumns is that of [resolved.StoredJob].
+	ServerColumns map[string]string
 	// ReadsBoundedSources allows any bounded source that is not replaced.
 	ReadsBoundedSources bool
 }
@@ -62,6 +64,7 @@ type Job struct {
 	partitions   map[string][]*scripted.Partition // by the declared name
 	destinations map[string]*Destination          // by the declared name, or else the transform's
 	readings     map[*scripted.Record]Reading
+	raised       map[string]model.Timestamp // by the declared name
 
 	version Version
 	process *process // the latest one, which may have exited
@@ -81,6 +84,7 @@ func New(t testing.TB, config Config) (*Job, error) {
 		partitions:   map[string][]*scripted.Partition{},
 		destinations: map[string]*Destination{},
 		readings:     map[*scripted.Record]Reading{},
+		raised:       map[string]model.Timestamp{},
 	}, nil
 }
 
@@ -147,10 +151,11 @@ func (j *Job) catchUp(options direct.Checkpoints) error {
 func (j *Job) build(v Version) (*model.Pipeline, error) {
 	p := new(model.Pipeline)
 	withdraw := resolved.Offer(p, resolved.StoredJob{
-		Read:        func() (resolved.Record, error) { return j.stored, nil },
-		HasBarriers: true,
-		IsScripted:  true,
-		Log:         j.config.Log,
+		Read:          func() (resolved.Record, error) { return j.stored, nil },
+		HasBarriers:   true,
+		IsScripted:    true,
+		ServerColumns: v.ServerColumns,
+		Log:           j.config.Log,
 	})
 	defer withdraw()
 	err := v.Build(p)
@@ -184,6 +189,8 @@ const (
 	// BeginBacklog holds the watermarks of all sources until EndBacklog, as if the records in between were read at once.
 	BeginBacklog
 	EndBacklog
+	// RaiseWatermark advances the watermark of a source to the Time of the step's Record, as the records of other keys would.
+	RaiseWatermark
 	// End ends all sources.
 	End
 )
@@ -251,6 +258,8 @@ func (j *Job) changeInput(s Step) {
 		for _, p := range j.partitions[s.Source] {
 			p.Ended = true
 		}
+	case RaiseWatermark:
+		j.raised[s.Source] = s.Record.Time
 	case BeginBacklog, EndBacklog:
 		j.isInBacklog = s.Kind == BeginBacklog
 	case End:

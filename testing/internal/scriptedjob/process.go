@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 )
@@ -121,6 +122,7 @@ func (p *process) Next(choices env.SchedulingChoices) (env.Action, error) {
 	case choices.Phase == env.BarrierComplete:
 		j.lastCheckpoint = j.elapsed
 		j.stored = resolved.RecordOf(p.pipeline)
+		j.stored.Names = lists.Map(p.inputs, func(in *input) string { return in.node.Name })
 		return env.Action{Do: env.CommitCheckpoint}, nil
 	case choices.Ready > 0:
 		return env.Action{Do: env.Step}, nil

@@ -91,6 +91,8 @@ type Reading struct {
 	IsLate               bool
 	// MayBeReordered is set if only the watermark limits the order of the record within its partition.
 	MayBeReordered bool
+	// IsBatch is set if the source is bounded and has no watermark.
+	IsBatch bool
 }
 
 // A reader reads one split of a replacedSource.
@@ -157,6 +159,7 @@ func (r *reader) readRecord(ctx context.Context, emit func(*reflect.Value, model
 		r.job.readings[r.source.feed.LastRead] = Reading{
 			Timestamp:      earliest,
 			Watermark:      r.Watermark(),
+			IsBatch:        r.source.Bounded() && r.Watermark() == model.MinTimestamp,
 			IsLate:         earliest < before,
 			MayBeReordered: !in.description.IsTable && !in.description.FollowsClock && !in.hasNoWatermark(),
 		}
@@ -190,6 +193,9 @@ func (r *reader) updateWatermark() {
 		w = min(w, now.Add(-in.policy.minLag))
 	case in.policy == nil && in.description.FollowsClock && !r.hasRecords() && r.job.elapsed > 0: // the first rows may be older
 		w = now
+	}
+	if raised, ok := r.job.raised[r.source.inputs[0].declaration.Name]; ok {
+		w = max(w, raised)
 	}
 	r.watermark = max(r.watermark, w)
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/pace"
+	"github.com/millrace/millrace/internal/scripted"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/internal/scriptedjob"
 )
 
@@ -28,6 +30,7 @@ const (
 	dateRemedy    = "a function reads the clock, as time.Now and time.Since do; use the element's timestamp or a timer, or transforms.FilterByTime for a table"
 	restartRemedy = "a checkpoint saves only state cells (package model/state), in their encoded form; move any counter, map or cache there from a variable or a field"
 	backlogRemedy = "in a backlog, the watermark advances only after many elements, and processing time hardly at all; put transforms.OrderByTime before a function that sets event-time timers, and use event time instead of processing time"
+	promptRemedy  = "a timer fires before a later element only if the watermark has passed it by then, which depends on the other input; put transforms.OrderByTime before a function with event-time timers or expiry"
 	orderRemedy   = "elements arrive in any order that the watermark permits; put transforms.OrderByTime before a stateful function, sort grouped values, and break ties in comparisons"
 	tasksRemedy   = "each task has only some of the keys, and tasks emit in any order; keep state in state cells instead of variables, make a combiner's Merge agree with its Add, and break ties in comparisons"
 	sinkRemedy    = "different rows have the same key in this sink, so the last one to arrive wins; add the missing column to the sink's key, or choose one row per key before the sink, as transforms.LatestPerKey does"
@@ -63,13 +66,17 @@ func (c *checker) restarts() error {
 		}
 		return c.try(variation{circumstance: circumstance, remedy: restartRemedy, changes: pace.Pace, steps: steps})
 	}
+	return c.atFewestPositions("with a restart after ", restartAfter)
+}
 
-	everywhere := restartAfter("with a restart after every step", c.positions()...)
+// atFewestPositions tries a change at all steps in one run. If that makes a difference, it looks for one step that suffices.
+func (c *checker) atFewestPositions(prefix string, try func(circumstance string, positions ...int) error) error {
+	everywhere := try(prefix+"every step", c.positions()...)
 	if everywhere == nil {
 		return nil
 	}
 	for _, i := range c.positions() {
-		if once := restartAfter("with a restart after "+c.Steps[i].Label, i); once != nil {
+		if once := try(prefix+c.Steps[i].Label, i); once != nil {
 			return once
 		}
 	}
@@ -108,11 +115,50 @@ func (c *checker) tryBacklog(first, last int) error {
 	}
 	begin, end := step{Kind: scriptedjob.BeginBacklog}, step{Kind: scriptedjob.EndBacklog}
 	return c.try(variation{
-		circumstance: fmt.Sprintf("when the input from %s to %s is read as one backlog", c.Steps[first].Label, c.Steps[last].Label),
-		remedy:       backlogRemedy,
-		changes:      pace.Pace | pace.Clock,
-		steps:        slices.Concat(c.Steps[:first], []step{begin, outage}, records, []step{end}, c.Steps[last+1:]),
+		circumstance:    fmt.Sprintf("when the input from %s to %s is read as one backlog", c.Steps[first].Label, c.Steps[last].Label),
+		remedy:          backlogRemedy,
+		ignoresIdleness: true, // a partition with a backlog is never idle
+		changes:         pace.Pace | pace.Clock,
+		steps:           slices.Concat(c.Steps[:first], []step{begin, outage}, records, []step{end}, c.Steps[last+1:]),
 	})
+}
+
+// promptWatermarks is the opposite of a backlog. A short script needs it, because its watermark trails its few records.
+func (c *checker) promptWatermarks() (err error) {
+	// The raise at a step has the highest watermark that makes none of the remaining records late.
+	raises := map[int]step{}
+	earliest := map[string]model.Timestamp{}
+	afterLast := slices.Clone(c.Steps)
+	for i, s := range slices.Backward(c.Steps) {
+		reading := c.baseline.job.ReadingOf(s.Record)
+		if !reading.MayBeReordered || reading.IsBatch {
+			continue
+		}
+		at, hasLater := earliest[s.Source]
+		if !hasLater || reading.Timestamp < at {
+			earliest[s.Source] = reading.Timestamp
+		}
+		raises[i] = step{Kind: scriptedjob.RaiseWatermark, Source: s.Source, Record: &scripted.Record{Time: earliest[s.Source]}}
+		if !hasLater {
+			afterLast = slices.Insert(afterLast, i+1, raises[i])
+		}
+	}
+
+	// All runs must reach the same last watermark, on which results such as those of DetectSilence depend.
+	raised := *c
+	if raised.baseline, err = c.play(variation{steps: afterLast}); err != nil {
+		return fmt.Errorf("%w:\n%w", ErrBaseline, err)
+	}
+	raiseBefore := func(circumstance string, positions ...int) error {
+		steps := slices.Clone(afterLast)
+		for _, i := range positions {
+			if raise, exists := raises[i]; exists {
+				steps = slices.Insert(steps, slices.Index(steps, c.Steps[i]), raise)
+			}
+		}
+		return raised.try(variation{circumstance: circumstance, remedy: promptRemedy, changes: pace.Pace, steps: steps})
+	}
+	return c.atFewestPositions("when the watermark advances before ", raiseBefore)
 }
 
 // otherOrders moves each record ahead by one other record, and as far as it can go.

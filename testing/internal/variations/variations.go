@@ -38,7 +38,7 @@ type variation struct {
 	steps                []step
 	parallelism          int
 	dateShift            time.Duration
-	keepsIdleness        bool
+	ignoresIdleness      bool
 }
 
 type checker struct {
@@ -56,14 +56,14 @@ func Check(t testing.TB, s Script) error {
 	if err := c.removeLateRecords(); err != nil {
 		return err
 	}
-	return c.run(c.repeated, c.laterDate, c.restarts, c.backlog, c.otherOrders, c.severalTasks)
+	return c.run(c.repeated, c.laterDate, c.backlog, c.promptWatermarks, c.restarts, c.otherOrders, c.severalTasks)
 }
 
 // CheckTables is like [Check], but only tests that the transforms which retract their results are deterministic.
 func CheckTables(t testing.TB, s Script) error {
 	c := &checker{t: t, Script: s, matters: func(n *model.Node) bool {
 		retracts := func(c *model.Collection) bool { return c.Windowing.TakenBack != nil }
-		return slices.ContainsFunc(n.Inputs, retracts) && slices.ContainsFunc(n.Outputs, retracts)
+		return (n.Traits.KeepsTable || slices.ContainsFunc(n.Inputs, retracts)) && slices.ContainsFunc(n.Outputs, retracts)
 	}}
 	return c.run(c.repeated, c.laterDate)
 }
@@ -72,7 +72,10 @@ func CheckTables(t testing.TB, s Script) error {
 var ErrBaseline = errors.New("the variations cannot be checked, because the job fails when it reads the script's input again, to its end")
 
 func (c *checker) run(checks ...func() error) (err error) {
-	if c.baseline, err = c.play(variation{steps: c.Steps}); err != nil {
+	if c.baseline == nil {
+		c.baseline, err = c.play(variation{steps: c.Steps})
+	}
+	if err != nil {
 		return fmt.Errorf("%w:\n%w", ErrBaseline, err)
 	}
 	for _, check := range checks {
@@ -86,14 +89,17 @@ func (c *checker) run(checks ...func() error) (err error) {
 // removeLateRecords is needed because a backlog accepts records that live input drops.
 func (c *checker) removeLateRecords() error {
 	c.t.Helper()
-	live, err := c.play(variation{steps: c.Steps, keepsIdleness: true})
+	live, err := c.play(variation{steps: c.Steps})
 	if err != nil {
 		return fmt.Errorf("%w:\n%w", ErrBaseline, err)
 	}
-	onTime := slices.DeleteFunc(slices.Clone(c.Steps), live.isLate)
-	if first := slices.IndexFunc(c.Steps, live.isLate); first >= 0 {
-		c.t.Logf("the variations omit %s behind the watermark, starting with %s", plural.Format(len(c.Steps)-len(onTime), "record"), c.Steps[first].Label)
+	first := slices.IndexFunc(c.Steps, live.isLate)
+	if first < 0 {
+		c.baseline = live
+		return nil
 	}
+	onTime := slices.DeleteFunc(slices.Clone(c.Steps), live.isLate)
+	c.t.Logf("the variations omit %s behind the watermark, starting with %s", plural.Format(len(c.Steps)-len(onTime), "record"), c.Steps[first].Label)
 	c.Steps = onTime
 	return nil
 }
@@ -108,7 +114,7 @@ func (c *checker) play(v variation) (*results, error) {
 		IsDurable:        slices.ContainsFunc(v.steps, func(s step) bool { return s.Kind == scriptedjob.Restart }),
 		Log:              slog.New(slog.DiscardHandler),
 		ReplacesAllSinks: true,
-		IgnoresIdleness:  !v.keepsIdleness,
+		IgnoresIdleness:  v.ignoresIdleness,
 		Interceptor:      r,
 	})
 	if err != nil {
@@ -134,7 +140,7 @@ func (c *checker) try(v variation) error {
 	if err != nil {
 		return fmt.Errorf("the job fails %s:\n%w", v.circumstance, err)
 	}
-	if v.changes&pace.Order != 0 && slices.ContainsFunc(v.steps, varied.isLate) { // the watermark does not permit this order
+	if v.changes != 0 && slices.ContainsFunc(v.steps, varied.isLate) { // the watermark does not permit this variation
 		return nil
 	}
 	for _, d := range compare(c.baseline, varied, v.changes) {

@@ -192,6 +192,33 @@ func TestMistakesAreFound(t *testing.T) {
 	}
 }
 
+func TestTwoRecordsShowATimerWithoutOrder(t *testing.T) {
+	wantFailure(t, func(t testing.TB) {
+		streamtest.RunJob(t, shop{unordered: true}.build, func(job *streamtest.Job) {
+			streamtest.ReplaceSink[Total](job, "totals")
+			streamtest.ReplaceRawSource(job, "orders", 2).Send(0, order("north", 5, 9), order("north", 3, 12))
+		}, streamtest.CheckVariations())
+	}, "timeouts: the results differ when the watermark advances before shop_test.go:", "north 10:00")
+}
+
+func TestOnlyPermittedOrdersAreTried(t *testing.T) {
+	keepFirst := func(t testing.TB, watermark model.Timestamp) {
+		var p model.Pipeline
+		amounts := streamtest.NewStream[amount](&p).Add(10, amount{Key: "a", Value: 1}).Watermark(watermark).Add(20, amount{Key: "a", Value: 2}).End()
+		seen := state.NewValue[bool]("seen")
+		streamtest.Capture(transforms.DoKeyed(amounts, []state.Cell{seen}, func(_ context.Context, e *transforms.Keyed[string, int64], out transforms.Output[string]) error {
+			if !seen.Get(e) {
+				out.Emit(fmt.Sprint(e.Value))
+			}
+			seen.Set(e, true)
+			return nil
+		}))
+		streamtest.Run(t, &p, streamtest.CheckVariations())
+	}
+	keepFirst(t, 15)
+	wantFailure(t, func(t testing.TB) { keepFirst(t, 5) }, "DoKeyed: the results differ when [step 3", "arrives before [step 1")
+}
+
 func TestACrashLosesAndRepeatsNoRow(t *testing.T) {
 	streamtest.RunJob(t, shop{}.build, func(job *streamtest.Job) {
 		orders := streamtest.ReplaceSource[Order](job, "orders")

@@ -110,7 +110,15 @@ func TestALookupTableTakesRows(t *testing.T) {
 }
 
 func TestSQLTakesNoColumnsFromAServer(t *testing.T) {
-	wantFailure(t, func(t testing.TB) {
-		streamtest.RunJob(t, sqlJob(t, "CREATE TABLE sales"+captured+"CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM sales"), func(*streamtest.Job) {})
-	}, "table sales takes its columns from a server")
+	build := sqlJob(t, "CREATE TABLE sales"+captured+"CREATE TABLE copies"+database+"INSERT INTO copies SELECT * FROM sales")
+	script := func(job *streamtest.Job) {
+		copies := streamtest.ReplaceSink[string](job, "copies")
+		streamtest.ReplaceSource[string](job, "sales").Add(`{"id": 1, "cents": 5}`, `{"id": 1}`)
+		job.Checkpoint()
+		copies.Want(t, `{"id":1,"cents":null}`)
+	}
+	wantFailure(t, func(t testing.TB) { streamtest.RunJob(t, build, script) }, "table sales takes its columns from a server", "ServerColumns")
+
+	columns := streamtest.ServerColumns("sales", "id int PRIMARY KEY, cents bigint")
+	streamtest.RunJob(t, build, script, columns, streamtest.ServerColumns("copies", "id int, cents bigint, PRIMARY KEY (id)"))
 }

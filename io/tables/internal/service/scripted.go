@@ -17,7 +17,7 @@ import (
 
 // ScriptedInput returns the description of a table, without a conversion.
 func ScriptedInput(t *script.Table) scripted.Input {
-	return scripted.Input{Name: t.Name, Columns: t.DeclaredColumns()}
+	return scripted.Input{Name: t.Name, Columns: Names(t)}
 }
 
 func scriptedRow(ctx context.Context, t *script.Table, object any) (row value.Row, err error) {

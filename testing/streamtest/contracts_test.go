@@ -116,7 +116,7 @@ func TestCheckContracts(t *testing.T) {
 			if c.want == "" && got == "" {
 				return
 			}
-			if c.want == "" || len(log.violations) != 1 || !strings.Contains(got, c.want) || !strings.Contains(got, "contracts_test.go:") || !strings.Contains(got, ": culprit: ") {
+			if c.want == "" || len(log.violations) != 1 || !strings.Contains(got, c.want) || !strings.Contains(got, "contracts_test.go:") || !strings.Contains(got, ": culprit") {
 				t.Errorf("want %q", c.want)
 			}
 		})

@@ -18,6 +18,7 @@ ignore (
 	./testing/internal/kafkasecurity
 	./testing/internal/lifecycle
 	./testing/internal/mistakes
+	./testing/internal/pace
 	./testing/internal/previous
 	./testing/internal/s3
 	./testing/internal/sqlanswers

@@ -153,7 +153,10 @@ func (t *Task) takeSnapshot(id uint64) {
 	s.Taps = t.TakeTapChanges()
 	s.RowFailures = t.rowFailures.all()
 	s.StoresZonedTimes = t.replayer.storesZonedTimes
-	s.Highest = t.highest
+	s.Highest = model.MinTimestamp
+	for _, op := range t.ops {
+		s.Highest = max(s.Highest, op.highest)
+	}
 	if last := t.LastWatermark(); t.receiver == nil && last > model.MinTimestamp {
 		s.LastWatermark = new(last)
 	}

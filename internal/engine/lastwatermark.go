@@ -42,10 +42,15 @@ func (t *Task) RaiseLastWatermark(at model.Timestamp) {
 
 // recordLastWatermark records the watermark of a split that has been read to its end.
 func (src *Source) recordLastWatermark(r *openSplit) {
-	if src.tracksLastWatermark {
-		src.task.RaiseLastWatermark(r.watermark) // a finished reader may report the end of time
-		src.task.RaiseLastWatermark(r.Watermark())
+	if !src.tracksLastWatermark {
+		return
 	}
+	last := r.Watermark()
+	if last >= model.EndOfGlobalWindow {
+		// Such a reader looks ahead. Read one element at a time, it would have reached the timestamp of its last one.
+		last = src.op.highest
+	}
+	src.task.RaiseLastWatermark(last)
 }
 
 // isLastWatermarkPending reports whether the input has ended, but the receiver has yet to reach the last watermark.

@@ -54,6 +54,8 @@ type Op struct {
 
 	quarantineGate        *QuarantineGate // nil until Op.QuarantineGate is called
 	quarantineCountDeltas []WithheldDelta // changes in the number of quarantined elements that await a retraction
+
+	highest model.Timestamp // see ObserveTimestamp
 }
 
 // Counts holds an operator's element counters. An element that belongs to several windows counts as on time if at least

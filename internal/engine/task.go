@@ -69,8 +69,7 @@ type Task struct {
 
 	replayer    Replayer
 	taps        []*tapProbe
-	rowFailures RowFailures     // see Op.WithholdFailure
-	highest     model.Timestamp // see Snapshot.Highest
+	rowFailures RowFailures // see Op.WithholdFailure
 
 	frozenClock *FrozenClock // nil except in offline jobs
 }
@@ -97,7 +96,6 @@ type sender interface {
 func NewTask(cfg Config) (*Task, error) {
 	t := &Task{
 		cfg:            cfg,
-		highest:        model.MinTimestamp,
 		sentWatermark:  model.MinTimestamp,
 		lateThreshold:  model.MinTimestamp,
 		inputWatermark: model.MinTimestamp,
@@ -148,7 +146,7 @@ func (t *Task) build() error {
 }
 
 func (t *Task) op(n *model.Node) *Op {
-	op := &Op{task: t, Node: n}
+	op := &Op{task: t, Node: n, highest: model.MinTimestamp}
 	t.ops = append(t.ops, op)
 	return op
 }

@@ -28,11 +28,12 @@ var rules = []rule{
 	named(Pace|Clock, "FilterByTime", "SplitAhead", "PeriodicImpulse"),
 	{subject: "`Sample`, `SamplePerKey`", kinds: Pace | Order, matches: samples},
 	named(Pace|Order, "SpreadHotKeys"),
+	named(Pace|Order, "LatestRow"),
 	named(Order, "Deduplicate"),
 	named(Order, "MergeTable"),
 	named(Order, "GroupByKey"),
 	{subject: "`Table`, `LatestPerKey`", kinds: Order, onlyTies: true, matches: keepsLatest},
-	amongTies("UpsertTable", "ExpiringTable", "LatestRow", "JoinAsOf", "FillGaps", "TimeWeightedMean"),
+	amongTies("UpsertTable", "ExpiringTable", "JoinAsOf", "FillGaps", "TimeWeightedMean"),
 	amongTies("GroupIntoSessions", "MatchPattern"),
 }
 

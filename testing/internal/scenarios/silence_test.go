@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
@@ -48,6 +49,22 @@ func TestDetectSilenceWarnsAboutKeysThatItCannotReport(t *testing.T) {
 			if n := int(alerts.Swap(0)); err != nil || n != c.alerts || strings.Count(log.String(), "silent keys were not reported") != c.warnings {
 				t.Errorf("%s, %d tasks: got %d alerts, %v, want %d alerts and %d warnings; the log:\n%s", c.name, tasks, n, err, c.alerts, c.warnings, &log)
 			}
+		}
+	}
+}
+
+// There are enough keys for a task to pause while it advances to the last watermark. The reader of a sequence reports the
+// end of time with its last element, so that element's timestamp is the last watermark.
+func TestDetectSilenceAtTheEndOfASequence(t *testing.T) {
+	const keys, limit = 40_000, 100
+	for _, r := range []direct.Runner{{Parallelism: 1, SourceBatch: 2 * keys}, {Parallelism: 3, SourceBatch: 777}} {
+		var p model.Pipeline
+		numbers := transforms.Read(&p, source.Sequence{To: keys, Count: 1, Per: time.Second, Start: time.Unix(1e9, 0)})
+		beats := transforms.Map(numbers, func(n int64) model.KV[string, string] { return model.KVOf(strconv.FormatInt(n, 10), "") })
+		var alerts atomic.Int64
+		transforms.ForEach(transforms.DetectSilence(beats, limit*time.Second), func(model.KV[string, transforms.Silence]) { alerts.Add(1) })
+		if _, err := r.Run(t.Context(), &p); err != nil || alerts.Load() != keys-limit-1 {
+			t.Errorf("%d tasks: got %d alerts, %v, want %d", r.Parallelism, alerts.Load(), err, keys-limit-1)
 		}
 	}
 }

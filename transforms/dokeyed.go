@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/dofn"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -135,7 +136,11 @@ func (f keyedFunc[K, V, U]) Process(ctx context.Context, e *Keyed[K, V], out Out
 // watermark reaches the end of the window plus the allowed lateness. In the global window, state is kept until the
 // input ends, unless it is cleared or expires earlier.
 func ParDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], fn KeyedDoFn[K, V, U], opts ...model.Option) model.PCollection[U] {
-	return parDoKeyed(c, "ParDoKeyed", model.Traits{}, fn, withRecordedFunction(fn, opts))
+	out := parDoKeyed(c, "ParDoKeyed", model.Traits{}, fn, withRecordedFunction(fn, opts))
+	if added := out.Collection(); added != nil {
+		plan.Annotate(added.Producer, plan.UserTimers{})
+	}
+	return out
 }
 
 func parDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], kind string, traits model.Traits, fn KeyedDoFn[K, V, U], opts []model.Option) model.PCollection[U] {

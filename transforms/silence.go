@@ -49,7 +49,7 @@ func DetectSilence[K comparable, V any](c model.PCollection[model.KV[K, V]], lim
 	return addKeyed(c, &silenceDetector[K, V]{newSilenceCells(limit)}, model.Definition{
 		Kind:      "DetectSilence",
 		Windowing: preservedWindowing(c),
-		Traits:    model.Traits{KeepsKeys: true, AwaitsTime: true},
+		Traits:    model.Traits{KeepsKeys: true, AwaitsTime: true, Implements: "DetectSilence"},
 		Err:       errors.Join(checkDuration("the limit", limit), requireUnwindowed(c, "a silence")),
 		Options:   opts,
 	})

@@ -53,11 +53,11 @@ func amongTies(names ...string) rule {
 }
 
 // samples matches the step that ranks the elements, from which the rest of a sample follows.
-func samples(n *model.Node) bool { return n.Kind == "Rank" }
+func samples(n *model.Node) bool { return n.Traits.Implements == "Sample" }
 
-// keepsLatest matches the aggregation of LatestPerKey, which is the only consumer of WithTimes.
+// keepsLatest matches the aggregation of LatestPerKey, which follows the step that attaches the timestamps.
 func keepsLatest(n *model.Node) bool {
-	return len(n.Inputs) == 1 && n.Inputs[0].Producer.Kind == "WithTimes"
+	return len(n.Inputs) == 1 && n.Inputs[0].Producer.Traits.Implements == "LatestPerKey"
 }
 
 // keepsEarlyPanes matches an aggregation whose early panes are not replaced by the last pane of the same window.
@@ -81,7 +81,7 @@ func finishesEarly(n *model.Node) bool {
 
 // logsIntermediateResults matches a transform that turns results into permanent elements before they are replaced.
 func logsIntermediateResults(n *model.Node) bool {
-	if !n.Traits.EmitsChanges && n.Kind != "EachPane" {
+	if !n.Traits.EmitsChanges && n.Traits.Implements != "EachPane" {
 		return false
 	}
 	w := n.Inputs[0].Windowing

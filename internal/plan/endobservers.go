@@ -2,12 +2,17 @@ package plan
 
 import "slices"
 
+// UserTimers marks a user's function that may have timers.
+type UserTimers struct{}
+
+func (UserTimers) isAnnotation() {}
+
 // ObservesEnd reports whether the timers of s may act differently once its input has ended. The last watermark of its
 // sources must then take effect before that end.
 func (s *Stage) ObservesEnd() bool {
 	n := s.Head
-	hasUserTimers := n.Kind == "ParDoKeyed" && !n.Traits.LooksUp
-	return hasUserTimers || n.Kind == "DetectSilence" || n.Traits.Implements == "ExpiringTable"
+	hasUserTimers := annotationsOf[UserTimers](n) != nil && !n.Traits.LooksUp
+	return hasUserTimers || n.Traits.Implements == "DetectSilence" || n.Traits.Implements == "ExpiringTable"
 }
 
 // EndObservers returns the stages that observe the end and follow the watermark of s, which may include s.

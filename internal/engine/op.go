@@ -290,7 +290,7 @@ func (o *Op) userError(m *model.Meta, v any, err error) *model.UserError {
 	if kv, ok := v.(interface{ AnyKey() any }); ok {
 		e.Key = formatTruncated(kv.AnyKey())
 	}
-	if kv, ok := v.(keyedElement); ok {
+	if kv, ok := asKeyedElement(v); ok {
 		var key any
 		key, v = kv.keyAndValue()
 		e.Key = formatTruncated(key)
@@ -311,7 +311,7 @@ func (o *Op) userError(m *model.Meta, v any, err error) *model.UserError {
 // error messages can still obtain the key.
 func Dereference(p any) any {
 	switch p.(type) {
-	case interface{ AnyKey() any }, keyedElement:
+	case interface{ AnyKey() any }, keyedElement, ShuffledRecord:
 		return p
 	}
 	if v := reflect.ValueOf(p); v.Kind() == reflect.Pointer && !v.IsNil() {

@@ -31,7 +31,6 @@ var rules = []rule{
 	named(Pace|Order, "LatestRow"),
 	named(Order, "Deduplicate"),
 	named(Order, "MergeTable"),
-	named(Order, "GroupByKey"),
 	{subject: "`Table`, `LatestPerKey`", kinds: Order, onlyTies: true, matches: keepsLatest},
 	amongTies("UpsertTable", "ExpiringTable", "JoinAsOf", "FillGaps", "TimeWeightedMean"),
 	amongTies("GroupIntoSessions", "MatchPattern"),

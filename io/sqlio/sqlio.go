@@ -141,10 +141,10 @@ type database struct {
 	// firstOpen distinguishes a new process from a restart within one, which keeps lastCommit.
 	firstOpen sync.Once
 
-	// location is the last result of locateTable, and peers has the sinks of the last call of Links. Both may be nil.
-	location    atomic.Pointer[tableLocation]
-	peers       atomic.Pointer[[]*database]
-	slowLookups slowLookups
+	// location is the *tableLocation from the last call of locateTable, and peers is the []*database of the last call of Links.
+	// Either may be unset. Each atomic.Pointer here adds eight functions to a program.
+	location, peers atomic.Value
+	slowLookups     slowLookups
 	// lastCleanup is when old tokens were last removed, in Unix nanoseconds. It is only an optimization.
 	lastCleanup atomic.Int64
 

@@ -75,7 +75,7 @@ type eventTimeConfig struct {
 }
 
 // isEventTime reports whether t is an event time, and not a marker for a missing one.
-func (s *eventTimeConfig) isEventTime(t model.Timestamp) bool {
+func isEventTime(s *eventTimeConfig, t model.Timestamp) bool {
 	return t > model.MinTimestamp && (t != stamping.ZeroTime || !s.zeroTimeIsMissing)
 }
 
@@ -166,7 +166,7 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 				return
 			}
 		}
-		if e.source.isEventTime(t) {
+		if isEventTime(e.source, t) {
 			if t = e.observeEventTime(t); e.awaitingFirstTime {
 				e.flushIfTimeKnown()
 			}

@@ -25,8 +25,8 @@ type unsortedElement struct {
 // A SortingCell is the state cell in which the elements of a key and window wait until the watermark passes them. It follows
 // the DoFn's own cells, and is checkpointed, spilled, rescaled and migrated with them. Windows must not merge.
 type SortingCell struct {
-	list   state.OrderedList[unsortedElement]
-	layout *binding.Layout // the DoFn's cells and list
+	cell   state.Cell      // see listOf
+	layout *binding.Layout // the DoFn's cells and this one
 	coder  *coder.Untyped
 }
 
@@ -39,7 +39,7 @@ func NewSortingCell(own *binding.Layout, value reflect.Type) (*SortingCell, erro
 	list := state.NewOrderedList[unsortedElement](sortingCellName)
 	recode := func(v any, by []*binding.Recoder) error { return by[0].Recode(&v.(*unsortedElement).Value) }
 	binding.DeclarationOf(list).DeclareEmbeddedTypes(recode, binding.EmbeddedType{Role: "element", Coder: valueCoder})
-	return &SortingCell{list, own.Extended(list), valueCoder}, nil
+	return &SortingCell{&list, own.Extended(list), valueCoder}, nil
 }
 
 // A sorter is one task's access to a SortingCell. Its methods apply to the current window.
@@ -76,24 +76,32 @@ func newSorter(g *keyedOp, cell *SortingCell) *sorter {
 	return s
 }
 
+// listOf returns the sorter's cell. A field or method of this type would make each program with a stateful function compile
+// the list's 85 functions.
+//
+//go:noinline
+func listOf(s *sorter) *state.OrderedList[unsortedElement] {
+	return s.cell.(*state.OrderedList[unsortedElement])
+}
+
 // add buffers an element. The value is a pointer.
 func (s *sorter) add(m *model.Meta, value any) (err error) {
 	s.encoded, err = s.coder.Append(s.encoded[:0], value)
 	if err != nil {
 		return fmt.Errorf("storing the element until the watermark passes it: %w", err)
 	}
-	s.list.Add(s.frame, m.Timestamp, unsortedElement{m.Pane, slices.Clone(s.encoded)})
+	listOf(s).Add(s.frame, m.Timestamp, unsortedElement{m.Pane, slices.Clone(s.encoded)})
 	return nil
 }
 
 // popEarliest removes the elements with the earliest timestamp. They are in arrival order, and valid until the next call.
 func (s *sorter) popEarliest() (model.Timestamp, []unsortedElement) {
-	at, _ := s.list.Earliest(s.frame)
+	at, _ := listOf(s).Earliest(s.frame)
 	s.ties = s.ties[:0]
-	for _, e := range s.list.Range(s.frame, at, at+1) {
+	for _, e := range listOf(s).Range(s.frame, at, at+1) {
 		s.ties = append(s.ties, e)
 	}
-	s.list.ClearRange(s.frame, at, at+1)
+	listOf(s).ClearRange(s.frame, at, at+1)
 	return at, s.ties
 }
 
@@ -102,7 +110,7 @@ func (g *keyedOp) nextRelease(w *keyedWindow) model.Timestamp {
 	if g.sorter == nil {
 		return never
 	}
-	at, ok := g.sorter.list.Earliest(g.sorter.frame)
+	at, ok := listOf(g.sorter).Earliest(g.sorter.frame)
 	if !ok {
 		return never
 	}

@@ -61,7 +61,7 @@ func (s subject) checkDependence(t *testing.T) {
 	onlyTies := true
 	for _, n := range p.Nodes() {
 		// These inner steps of SQL, Suppress and foreign-key joins do vary, but the next step sorts or applies their output.
-		if strings.Contains(n.Name, "/") && (n.Kind == "GroupByKey" || n.Traits.EmitsChanges) {
+		if strings.Contains(n.Name, "/") && n.Traits.EmitsChanges {
 			continue
 		}
 		kinds |= pace.Dependence(n)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -32,17 +33,8 @@ type comparison struct {
 
 // compare returns the transforms whose results differ although their inputs do not, in the order of the pipeline.
 func compare(scripted, varied *results, changes pace.Kinds) []*difference {
-	c := &comparison{scripted: scripted, varied: varied, isExempt: map[*model.Node]bool{}, differs: map[*model.Collection]bool{}}
-	p := scripted.job.Pipeline()
-	for _, n := range p.Nodes() {
-		dependence := pace.Dependence(n)
-		if pace.OnlyTies(n) && !slices.ContainsFunc(n.Inputs, scripted.hasTies) {
-			dependence &^= pace.Order
-		}
-		c.isExempt[n] = dependence&changes != 0 || slices.ContainsFunc(n.Inputs, func(in *model.Collection) bool { return c.isExempt[in.Producer] })
-	}
-
-	for _, n := range p.Nodes() {
+	c := &comparison{scripted: scripted, varied: varied, isExempt: exemptions(scripted, changes), differs: map[*model.Collection]bool{}}
+	for _, n := range scripted.job.Pipeline().Nodes() {
 		if slices.ContainsFunc(n.Outputs, func(out *model.Collection) bool { return len(out.Consumers) > 0 }) {
 			continue
 		}
@@ -56,6 +48,33 @@ func compare(scripted, varied *results, changes pace.Kinds) []*difference {
 	}
 	slices.SortStableFunc(c.causes, func(a, b *difference) int { return a.node.ID - b.node.ID })
 	return c.causes
+}
+
+// exemptions returns the transforms that may differ by definition, and those that inherit such a difference.
+func exemptions(r *results, changes pace.Kinds) map[*model.Node]bool {
+	isExempt := map[*model.Node]bool{}
+	causes := map[*model.Node]map[*model.Node]bool{}
+	for _, n := range r.job.Pipeline().Nodes() {
+		causes[n] = map[*model.Node]bool{}
+		for _, in := range n.Inputs {
+			maps.Copy(causes[n], causes[in.Producer])
+		}
+
+		// A composite such as a foreign-key join turns its own changelog into a table again.
+		if n.Traits.KeepsTable && len(n.Outputs) > 0 && n.Outputs[0].Windowing.TakenBack != nil {
+			maps.DeleteFunc(causes[n], func(cause *model.Node, _ bool) bool { return cause.Traits.EmitsChanges && cause.Site == n.Site })
+		}
+
+		dependence := pace.Dependence(n)
+		if pace.OnlyTies(n) && !slices.ContainsFunc(n.Inputs, r.hasTies) {
+			dependence &^= pace.Order
+		}
+		if dependence&changes != 0 {
+			causes[n][n] = true
+		}
+		isExempt[n] = len(causes[n]) > 0
+	}
+	return isExempt
 }
 
 func (c *comparison) visitInputs(n *model.Node) (anyDiffers bool) {

@@ -104,6 +104,8 @@ type Output struct {
 	// Key identifies a row, by KeyColumns. If it is nil, the sink's own key for upserts applies, if any.
 	Key        func(row any) (string, error)
 	KeyColumns []string
+	// SkipsCommits is set if a row is visible at once, and is written again after a crash.
+	SkipsCommits bool
 	// JSON is set for a SQL table. It returns a row as an object of Columns.
 	JSON    func(row any) string
 	Columns []string

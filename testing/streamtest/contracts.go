@@ -34,7 +34,7 @@ func watchContracts(t testing.TB, p *model.Pipeline) (context.Context, func()) {
 	return engine.WithInterceptor(t.Context(), checker), func() {
 		t.Helper()
 		if !reportViolations(t, checker, p) && hasRepeatableTables(p) {
-			repeatScripts(t, p, checkTables)
+			report(t, repeatScripts(t, p, nil, checkTables))
 		}
 	}
 }

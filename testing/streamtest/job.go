@@ -50,7 +50,11 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 	config := scriptedjob.Config{Start: start, Date: start, Parallelism: o.parallelism, IsDurable: true, Log: log}
 	checker := contracts.NewChecker()
 	if o.watchContracts != nil {
-		config.Interceptor = checker
+		config.Interceptors = append(config.Interceptors, checker)
+	}
+	firstRun, recorder := variations.NewFirstRun(o.parallelism)
+	if o.varyScripts != nil {
+		config.Interceptors = append(config.Interceptors, recorder)
 	}
 	running, err := scriptedjob.New(t, config)
 	if err != nil {
@@ -59,17 +63,17 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 	defer running.Close()
 
 	j := &Job{t: t, running: running, next: scriptedjob.Version{Build: build, ServerColumns: o.serverColumns}}
-	j.played = variations.Script{Start: start, Date: start}
+	j.played = variations.Script{Start: start, Date: start, FirstRun: firstRun, Except: o.mayVary}
 	script(j)
 	j.startOnce()
 	if j.played.Version.Build == nil { // the script expects every start to fail
 		return
 	}
 	if o.watchContracts != nil && !reportViolations(t, checker, running.Pipeline()) && hasRepeatableTables(running.Pipeline()) {
-		checkTables(t, j.played)
+		report(t, checkTables(t, j.played))
 	}
-	if o.repeatScripts != nil {
-		checkVariations(t, j.played)
+	if o.varyScripts != nil {
+		report(t, variations.Check(t, j.played))
 	}
 }
 
@@ -219,6 +223,7 @@ func (j *Job) start(build func(*model.Pipeline) error, options direct.Checkpoint
 		j.next.Sinks[i].IsOptional = true
 	}
 
+	j.played.FirstRun.Start(j.running, v)
 	if err := j.running.Start(v, options); err != nil {
 		j.fail("the job failed at its start", err)
 		return
@@ -247,7 +252,7 @@ func (j *Job) input(s scriptedjob.Step, text string) {
 		}
 	}
 	if j.caught == nil || s.Kind == scriptedjob.Elapse {
-		s.Label = fmt.Sprintf("%v (%s)", model.UserSite(), text)
+		s.Label = fmt.Sprintf("%v (step %d: %s)", model.UserSite(), len(j.played.Steps)+1, text)
 		j.played.Steps = append(j.played.Steps, s)
 	}
 	j.do(s)
@@ -255,6 +260,7 @@ func (j *Job) input(s scriptedjob.Step, text string) {
 
 func (j *Job) do(s scriptedjob.Step) {
 	j.t.Helper()
+	j.played.FirstRun.Do(s)
 	if err := j.running.Do(s); err != nil {
 		j.fail("the job failed", err)
 	}

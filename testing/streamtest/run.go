@@ -28,7 +28,8 @@ type options struct {
 	serverColumns    map[string]string
 	// The checks are functions, so that a test without their options does not link them.
 	watchContracts func(testing.TB, *model.Pipeline) (_ context.Context, finish func())
-	repeatScripts  func(testing.TB, *model.Pipeline)
+	varyScripts    func(testing.TB, *model.Pipeline) error
+	mayVary        []string
 }
 
 func optionsOf(opts []Option) (o options) {
@@ -94,6 +95,12 @@ func runPipeline(t testing.TB, p *model.Pipeline, opts []Option) (*jobResult, er
 			c.beginStep(out)
 		}
 	}
+
+	// The variations come first, so that one of them finds the global variables of user code in their initial state.
+	var difference error
+	if o.varyScripts != nil && p.Err() == nil {
+		difference = o.varyScripts(t, p)
+	}
 	for _, m := range p.Metrics() {
 		m.Reset()
 	}
@@ -103,8 +110,8 @@ func runPipeline(t testing.TB, p *model.Pipeline, opts []Option) (*jobResult, er
 	}
 	err := o.execute(ctx, t, p, out)
 	finishContracts()
-	if err == nil && o.repeatScripts != nil {
-		o.repeatScripts(t, p)
+	if err == nil {
+		report(t, difference)
 	}
 	if err != nil && p.Err() != nil {
 		t.Fatalf("the pipeline has construction errors:\n%v", err)

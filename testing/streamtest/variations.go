@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/testing/internal/variations"
 )
 
-// CheckVariations repeats the script's input after [Run] or [RunJob], as production could deliver it:
+// CheckVariations repeats the script's input in [Run] or [RunJob], as production could deliver it:
 //
 //   - again, and on a later date
 //   - with a restart after any step
@@ -24,43 +24,41 @@ import (
 //
 // The test fails if the final results differ. The failure names the first transform that differs, its line, a key, the
 // smallest such variation and the usual cause. Late input is omitted, and so are the results that depend on the pace by
-// definition, which docs/concepts/pace.md lists.
+// definition, which docs/concepts/pace.md lists. The arguments name further transforms whose results are meant to differ.
 //
 // Each repetition calls the pipeline's functions again, except for sinks, ForEach and Print, and ends all sources at its end.
 // It uses the last version of a [Job], without the script's own crashes and assertions.
-func CheckVariations() Option {
+func CheckVariations(except ...string) Option {
 	return func(o *options) {
-		o.repeatScripts = func(t testing.TB, p *model.Pipeline) {
-			t.Helper()
-			repeatScripts(t, p, checkVariations)
-		}
+		o.mayVary = except
+		o.varyScripts = func(t testing.TB, p *model.Pipeline) error { return repeatScripts(t, p, except, variations.Check) }
 	}
 }
 
-func checkVariations(t testing.TB, s variations.Script) {
+func report(t testing.TB, err error) {
 	t.Helper()
-	if err := variations.Check(t, s); err != nil {
+	if err != nil {
 		t.Error(err)
 	}
 }
 
 // checkTables is the part of CheckContracts that compares runs. It skips a job that cannot be repeated.
-func checkTables(t testing.TB, s variations.Script) {
-	t.Helper()
-	if err := variations.CheckTables(t, s); err != nil && !errors.Is(err, variations.ErrBaseline) {
-		t.Error(err)
+func checkTables(t testing.TB, s variations.Script) error {
+	if err := variations.CheckTables(t, s); !errors.Is(err, variations.ErrBaseline) {
+		return err
 	}
+	return nil
 }
 
-// repeatScripts passes the scripts of a pipeline that has run to a check. The pipeline keeps its captures and metrics.
-func repeatScripts(t testing.TB, p *model.Pipeline, check func(testing.TB, variations.Script)) {
+// repeatScripts passes the scripts of a pipeline to a check. The pipeline keeps its captures and metrics.
+func repeatScripts(t testing.TB, p *model.Pipeline, except []string, check func(testing.TB, variations.Script) error) error {
 	t.Helper()
 	for _, m := range p.Metrics() {
 		defer m.Restore(m.Snapshot())
 	}
 
 	// The test may have derived its elements from the real date.
-	s := variations.Script{Start: initialProcessingTime.Time(), Date: time.Now().Round(0)}
+	s := variations.Script{Start: initialProcessingTime.Time(), Date: time.Now().Round(0), Except: except}
 	s.Version.ReadsBoundedSources = true
 	s.Version.Build = func(into *model.Pipeline) error {
 		*into = *withoutCaptures(p)
@@ -81,7 +79,7 @@ func repeatScripts(t testing.TB, p *model.Pipeline, check func(testing.TB, varia
 		}
 	}
 	s.Steps = slices.Concat(byNumber...)
-	check(t, s)
+	return check(t, s)
 }
 
 // withoutCaptures returns a copy of p whose captures record nothing.

@@ -119,3 +119,17 @@ func (s subject) finalResults(t *testing.T, in schedule) map[string]int {
 	maps.DeleteFunc(counts, func(_ string, n int) bool { return n == 0 })
 	return counts
 }
+
+func TestVariationsReportNoBuiltInTransform(t *testing.T) {
+	for _, s := range slices.Concat(windowSubjects, keyedSubjects, joinSubjects, tableSubjects, listedSubjects, sqlSubjects) {
+		t.Run(s.name, func(t *testing.T) {
+			for seed := range max(1, *seeds/4) {
+				events := randomEvents(rand.New(rand.NewPCG(seed, 0)))
+				events = events[:min(len(events), 8)]
+				var p model.Pipeline
+				streamtest.Capture(s.build(schedule{events, 2, 1, events[len(events)-1].second}.inputs(&p)))
+				streamtest.Run(t, &p, streamtest.CheckVariations())
+			}
+		})
+	}
+}

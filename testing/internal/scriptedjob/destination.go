@@ -1,12 +1,16 @@
 package scriptedjob
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/util/canonical"
+	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/internal/util/typename"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -15,6 +19,7 @@ import (
 // A Destination holds what a sink has committed. It outlasts the processes of a job.
 type Destination struct {
 	description scripted.Output
+	isMirror    bool
 	location    string
 	rows        []*row
 	// byKey has the rows that were written to each key and not removed. The last one has overwritten the others.
@@ -38,10 +43,10 @@ func (o *output) changeOf(m *model.Meta, element any) (c change, err error) {
 	var removed, added any
 	changing, _ := o.sink().(sink.Changing)
 	switch {
-	case o.description.Rows != nil:
-		removed, added = o.description.Rows(element)
 	case m.Pane.Retraction && (o.original == nil || changing != nil && takesRetractions(changing)):
 		removed = element
+	case o.description.Rows != nil:
+		removed, added = o.description.Rows(element)
 	default:
 		added = element
 	}
@@ -133,7 +138,7 @@ func (d *Destination) remove(gone *row) {
 
 	// A database sink does not delete a key that another row has taken over.
 	written := d.byKey[gone.key]
-	isTakenOver := d.description.Rows != nil && slices.ContainsFunc(written, isEqual) && !isEqual(written[len(written)-1])
+	isTakenOver := d.isMirror && slices.ContainsFunc(written, isEqual) && !isEqual(written[len(written)-1])
 	if !isTakenOver {
 		d.removeFirst(func(r *row) bool { return r.key == gone.key })
 	}
@@ -151,6 +156,19 @@ func (d *Destination) HasKeys() bool { return d.description.Key != nil }
 
 // KeyColumns names the key, if the sink knows its columns.
 func (d *Destination) KeyColumns() []string { return d.description.KeyColumns }
+
+// Keys returns the key of each row, for messages.
+func (d *Destination) Keys() (keys []string) {
+	for _, r := range d.rows {
+		var members map[string]json.RawMessage
+		var parts []string
+		if json.Unmarshal([]byte(r.object), &members) == nil { // the key of a SQL row is binary
+			parts = lists.Map(d.KeyColumns(), func(column string) string { return string(members[column]) })
+		}
+		keys = append(keys, cmp.Or(strings.Join(parts, ","), strings.TrimSuffix(r.key, ",")))
+	}
+	return keys
+}
 
 // Uncommitted returns the number of elements that wait for a checkpoint.
 func (d *Destination) Uncommitted() int { return d.uncommitted }

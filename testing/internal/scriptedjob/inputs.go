@@ -170,9 +170,12 @@ func (in *input) hasNoWatermark() bool {
 // check rejects a record that would let a test pass although production never has it.
 func (in *input) check(r *scripted.Record, p *scripted.Partition) error {
 	name := in.declaration.Name
+	object, isText := r.Element.(*string)
 	switch {
 	case r.Deletes && !in.description.IsTable:
 		return fmt.Errorf("the source %q is not a table, so it cannot delete rows", name)
+	case isText && in.columns != nil:
+		return checkMembers(*object, in.columns)
 	case !r.IsWatermark:
 		return nil
 	case in.hasNoWatermark():

@@ -47,7 +47,7 @@ type Config struct {
 	Log         *slog.Logger
 	// ReplacesAllSinks removes every external effect of the job. IgnoresIdleness makes idle splits hold the watermark.
 	ReplacesAllSinks, IgnoresIdleness bool
-	Interceptor                       engine.Interceptor
+	Interceptors                      []engine.Interceptor
 }
 
 // A Job is a sequence of processes that share their input, their state directory and their output.

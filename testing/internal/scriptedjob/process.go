@@ -39,7 +39,7 @@ type process struct {
 }
 
 // maxActions ends a step that never runs out of work.
-const maxActions = 20_000_000
+const maxActions = 5_000_000
 
 var errCrashed = errors.New("the script has crashed the process")
 
@@ -164,8 +164,8 @@ func (p *process) AfterFunc(d time.Duration, f func()) env.Timer {
 
 // WrapInput implements [engine.Interceptor].
 func (p *process) WrapInput(op *engine.Op, port int, emit any) any {
-	if next := p.job.config.Interceptor; next != nil {
-		return next.WrapInput(op, port, emit)
+	for _, i := range p.job.config.Interceptors {
+		emit = i.WrapInput(op, port, emit)
 	}
 	return emit
 }
@@ -175,8 +175,15 @@ func (p *process) WatchOutput(op *engine.Op, port int) func(*model.Meta, any) {
 	if port == 0 {
 		p.ops = append(p.ops, op)
 	}
-	if next := p.job.config.Interceptor; next != nil {
-		return next.WatchOutput(op, port)
+	var watchers []func(*model.Meta, any)
+	for _, i := range p.job.config.Interceptors {
+		if watch := i.WatchOutput(op, port); watch != nil {
+			watchers = append(watchers, watch)
+		}
 	}
-	return nil
+	return func(m *model.Meta, v any) {
+		for _, watch := range watchers {
+			watch(m, v)
+		}
+	}
 }

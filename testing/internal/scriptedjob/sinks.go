@@ -48,12 +48,18 @@ func outputOf(n *model.Node) (out *output, err error) {
 	out = new(output)
 	out.original, _ = n.Spec.(writeSpec)
 	d := &out.description
-	if annotated := annotationsOf[scripted.Output](n); annotated != nil {
-		*d = annotated[0]
-	} else if s, ok := out.sink().(scripted.OutputSink); ok {
+	if s, ok := out.sink().(scripted.OutputSink); ok {
 		if *d, err = s.ScriptedOutput(); err != nil {
 			return nil, fmt.Errorf("%v: %s: %w", n.Site, n.Name, err)
 		}
+	}
+	switch annotated := annotationsOf[scripted.Output](n); {
+	case annotated == nil:
+	case annotated[0].Rows != nil:
+		*d = annotated[0]
+	default: // a SQL table adds its names to the sink's own description
+		table := annotated[0]
+		d.Name, d.Columns, d.KeyColumns, d.JSON = table.Name, table.Columns, table.KeyColumns, table.JSON
 	}
 
 	if d.Type == nil {
@@ -151,7 +157,7 @@ func (p *process) replaceSink(out *output, name string) {
 		return
 	}
 	s := &substitute{output: out, to: to, originalDescription: engine.Describe(out.node)}
-	if _, mirrors := out.sink().(sink.Mirroring); mirrors {
+	if _, to.isMirror = out.sink().(sink.Mirroring); to.isMirror {
 		out.node.Spec = out.original.Redirect(mirroringSubstitute{s})
 	} else {
 		out.node.Spec = out.original.Redirect(s)
@@ -251,6 +257,10 @@ func (w *writer) Write(m *model.Meta, element any) error {
 	c, err := w.sink.changeOf(m, element)
 	if err != nil {
 		return err
+	}
+	if w.sink.description.SkipsCommits {
+		w.sink.to.apply(c)
+		return nil
 	}
 	w.changes = append(w.changes, c)
 	w.sink.to.uncommitted++

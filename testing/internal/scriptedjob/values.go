@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -82,6 +83,20 @@ func toObject(pointer any, columns []string) (*string, error) {
 	}
 	object, err := json.Marshal(members)
 	return new(string(object)), err
+}
+
+// checkMembers rejects a misspelled column, which would otherwise be NULL.
+func checkMembers(object string, columns []string) error {
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal([]byte(object), &members); err != nil {
+		return fmt.Errorf("the row %s is not a JSON object: %w", object, err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		if !slices.ContainsFunc(columns, func(column string) bool { return columnname.Similar(name, column) }) {
+			return fmt.Errorf("the table has no column %q; its columns are %s", name, strings.Join(columns, ", "))
+		}
+	}
+	return nil
 }
 
 // fromObject reverses toObject.

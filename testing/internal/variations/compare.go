@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/pace"
+	"github.com/millrace/millrace/internal/util/oneline"
 	"github.com/millrace/millrace/model"
 )
 
@@ -32,9 +32,9 @@ type comparison struct {
 }
 
 // compare returns the transforms whose results differ although their inputs do not, in the order of the pipeline.
-func compare(scripted, varied *results, changes pace.Kinds) []*difference {
-	c := &comparison{scripted: scripted, varied: varied, isExempt: exemptions(scripted, changes), differs: map[*model.Collection]bool{}}
-	for _, n := range scripted.job.Pipeline().Nodes() {
+func compare(scripted, varied *results, isExempt map[*model.Node]bool) []*difference {
+	c := &comparison{scripted: scripted, varied: varied, isExempt: isExempt, differs: map[*model.Collection]bool{}}
+	for _, n := range scripted.pipeline.Nodes() {
 		if slices.ContainsFunc(n.Outputs, func(out *model.Collection) bool { return len(out.Consumers) > 0 }) {
 			continue
 		}
@@ -50,33 +50,6 @@ func compare(scripted, varied *results, changes pace.Kinds) []*difference {
 	return c.causes
 }
 
-// exemptions returns the transforms that may differ by definition, and those that inherit such a difference.
-func exemptions(r *results, changes pace.Kinds) map[*model.Node]bool {
-	isExempt := map[*model.Node]bool{}
-	causes := map[*model.Node]map[*model.Node]bool{}
-	for _, n := range r.job.Pipeline().Nodes() {
-		causes[n] = map[*model.Node]bool{}
-		for _, in := range n.Inputs {
-			maps.Copy(causes[n], causes[in.Producer])
-		}
-
-		// A composite such as a foreign-key join turns its own changelog into a table again.
-		if n.Traits.KeepsTable && len(n.Outputs) > 0 && n.Outputs[0].Windowing.TakenBack != nil {
-			maps.DeleteFunc(causes[n], func(cause *model.Node, _ bool) bool { return cause.Traits.EmitsChanges && cause.Site == n.Site })
-		}
-
-		dependence := pace.Dependence(n)
-		if pace.OnlyTies(n) && !slices.ContainsFunc(n.Inputs, r.hasTies) {
-			dependence &^= pace.Order
-		}
-		if dependence&changes != 0 {
-			causes[n][n] = true
-		}
-		isExempt[n] = len(causes[n]) > 0
-	}
-	return isExempt
-}
-
 func (c *comparison) visitInputs(n *model.Node) (anyDiffers bool) {
 	for _, in := range n.Inputs {
 		if _, isVisited := c.differs[in]; !isVisited {
@@ -90,8 +63,7 @@ func (c *comparison) visitInputs(n *model.Node) (anyDiffers bool) {
 // visit reports whether a collection differs. If its final results are unknown, its inputs stand for it.
 func (c *comparison) visit(out *model.Collection) bool {
 	n := out.Producer
-	isUnknown := hasAccumulatingPanes(out) && paneOrigin(out) == nil || !canRead(out.Type)
-	if isUnknown || c.isExempt[n] {
+	if !hasKnownResults(out) || c.isExempt[n] {
 		return c.visitInputs(n)
 	}
 	d := differenceOf(n, c.scripted.elements[out.ID], c.varied.elements[out.ID])
@@ -99,6 +71,14 @@ func (c *comparison) visit(out *model.Collection) bool {
 		c.causes = append(c.causes, d)
 	}
 	return d != nil
+}
+
+// messageType matches the types that only pass between the parts of a built-in transform.
+var messageType = regexp.MustCompile(`millrace/internal/transforms/|millrace/transforms\.[a-z]`)
+
+func hasKnownResults(c *model.Collection) bool {
+	hasUntracedPanes := hasAccumulatingPanes(c) && paneOrigin(c) == nil
+	return !hasUntracedPanes && canRead(c.Type) && !messageType.MatchString(c.Type.PkgPath()+"."+c.Type.Name())
 }
 
 func differenceOf(n *model.Node, scripted, varied []element) *difference {
@@ -129,7 +109,7 @@ func countFinal(elements []element) map[result]int {
 func (d *difference) report(v variation) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%v: %s: the results differ %s\n", d.node.Site, d.node.Name, v.circumstance)
-	fmt.Fprintf(&b, "  key:         %s\n", d.example.key)
+	fmt.Fprintf(&b, "  key:         %s\n", oneline.Escape(d.example.key))
 	if d.example.window != model.GlobalWindow {
 		fmt.Fprintf(&b, "  window:      %v\n", d.example.window)
 	}
@@ -155,7 +135,7 @@ func (d *difference) describe(own, other []element) string {
 			continue
 		}
 		delete(counts, e.result)
-		text := e.shown
+		text := oneline.Escape(e.shown)
 		if count < 0 {
 			text += " (retracted, but never emitted)"
 		} else if count > 1 {

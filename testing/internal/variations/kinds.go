@@ -14,7 +14,7 @@ import (
 // This file has a method for each kind of variation. It returns the report of the smallest one that makes a difference.
 
 // maxPositions limits the steps at which a long script is restarted or reordered, so that the cost stays linear.
-const maxPositions = 100
+const maxPositions = 40
 
 // positions returns the indexes of evenly spaced steps.
 func (c *checker) positions() (indexes []int) {
@@ -36,9 +36,11 @@ const (
 	sinkRemedy    = "different rows have the same key in this sink, so the last one to arrive wins; add the missing column to the sink's key, or choose one row per key before the sink, as transforms.LatestPerKey does"
 )
 
-func (c *checker) repeated() error {
-	return c.try(variation{circumstance: "when the same script runs again", remedy: repeatRemedy, steps: c.Steps})
+func repetition(steps []step) variation {
+	return variation{circumstance: "when the same script runs again", remedy: repeatRemedy, steps: steps}
 }
+
+func (c *checker) repeated() error { return c.try(repetition(c.Steps)) }
 
 // laterDate shifts only package time. Processing time stays, so that nothing differs by definition.
 func (c *checker) laterDate() (report error) {
@@ -58,13 +60,27 @@ func (c *checker) laterDate() (report error) {
 	return report
 }
 
+// restarts uses prompt watermarks. Elements that wait for one could otherwise all reach a function in the last process, also
+// because each restart resets the idleness of partitions.
 func (c *checker) restarts() error {
-	restartAfter := func(circumstance string, positions ...int) error {
-		steps := slices.Clone(c.Steps)
-		for _, i := range slices.Backward(positions) {
-			steps = slices.Insert(steps, i+1, step{Kind: scriptedjob.Restart})
+	raises, _ := c.raises()
+	restartingAfter := func(positions ...int) (steps []step) {
+		for i, s := range c.Steps {
+			if raise, exists := raises[i]; exists {
+				steps = append(steps, raise)
+			}
+			if steps = append(steps, s); slices.Contains(positions, i) {
+				steps = append(steps, step{Kind: scriptedjob.Restart})
+			}
 		}
-		return c.try(variation{circumstance: circumstance, remedy: restartRemedy, changes: pace.Pace, steps: steps})
+		return steps
+	}
+	prompt := *c
+	if err := prompt.use(restartingAfter()); err != nil {
+		return err
+	}
+	restartAfter := func(circumstance string, positions ...int) error {
+		return prompt.try(variation{circumstance: circumstance, remedy: restartRemedy, changes: pace.Pace, steps: restartingAfter(positions...)})
 	}
 	return c.atFewestPositions("with a restart after ", restartAfter)
 }
@@ -123,12 +139,12 @@ func (c *checker) tryBacklog(first, last int) error {
 	})
 }
 
-// promptWatermarks is the opposite of a backlog. A short script needs it, because its watermark trails its few records.
-func (c *checker) promptWatermarks() (err error) {
-	// The raise at a step has the highest watermark that makes none of the remaining records late.
-	raises := map[int]step{}
+// raises returns, by the index of a step, the highest watermark that makes none of the remaining records late. It also returns
+// the script with only the last of them for each source, after its record.
+func (c *checker) raises() (raises map[int]step, afterLast []step) {
+	raises = map[int]step{}
 	earliest := map[string]model.Timestamp{}
-	afterLast := slices.Clone(c.Steps)
+	afterLast = slices.Clone(c.Steps)
 	for i, s := range slices.Backward(c.Steps) {
 		reading := c.baseline.job.ReadingOf(s.Record)
 		if !reading.MayBeReordered || reading.IsBatch {
@@ -143,11 +159,17 @@ func (c *checker) promptWatermarks() (err error) {
 			afterLast = slices.Insert(afterLast, i+1, raises[i])
 		}
 	}
+	return raises, afterLast
+}
+
+// promptWatermarks is the opposite of a backlog. A short script needs it, because its watermark trails its few records.
+func (c *checker) promptWatermarks() error {
+	raises, afterLast := c.raises()
 
 	// All runs must reach the same last watermark, on which results such as those of DetectSilence depend.
 	raised := *c
-	if raised.baseline, err = c.play(variation{steps: afterLast}); err != nil {
-		return fmt.Errorf("%w:\n%w", ErrBaseline, err)
+	if err := raised.use(afterLast); err != nil {
+		return err
 	}
 	raiseBefore := func(circumstance string, positions ...int) error {
 		steps := slices.Clone(afterLast)

@@ -16,7 +16,10 @@ import (
 // Collections are identified by their IDs, because each process builds its own pipeline.
 type results struct {
 	job      *scriptedjob.Job
-	elements map[int][]element
+	pipeline *model.Pipeline
+	// hasAllSinks is set if the job's destinations have the names of their transforms. isClosed ends the recording.
+	hasAllSinks, isClosed bool
+	elements              map[int][]element
 	// latestPanes has the last pane of each key and window. currentPanes has the pane that an aggregation is emitting.
 	latestPanes  map[paneKey]*pane
 	currentPanes map[int]*pane
@@ -61,7 +64,7 @@ func (r *results) WatchOutput(op *engine.Op, port int) func(*model.Meta, any) {
 	c := op.Node.Outputs[port]
 	origin, isReadable := paneOrigin(c), canRead(c.Type)
 	return func(m *model.Meta, v any) {
-		if r.job.IsRestoring() { // a restore may pass the rows of a table through its functions again
+		if r.isClosed || r.job.IsRestoring() { // a restore may pass the rows of a table through its functions again
 			return
 		}
 		value := reflect.ValueOf(v).Elem()
@@ -144,12 +147,14 @@ func canRead(t reflect.Type) bool {
 // rowsOf returns the rows of a sink with keys.
 func (r *results) rowsOf(n *model.Node) (rows []element, hasKeys bool) {
 	d := r.job.Destination(n.Name)
-	if d == nil || !d.HasKeys() {
+	if !r.hasAllSinks || d == nil || !d.HasKeys() {
 		return nil, false
 	}
 	values, _ := d.Rows(nil) // cannot fail without a conversion
-	for _, v := range values {
-		rows = append(rows, elementOf(reflect.ValueOf(v)))
+	for i, key := range d.Keys() {
+		row := elementOf(reflect.ValueOf(values[i]))
+		row.key = key
+		rows = append(rows, row)
 	}
 	return rows, true
 }

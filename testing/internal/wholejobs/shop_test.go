@@ -174,6 +174,14 @@ func TestMistakesAreFound(t *testing.T) {
 		}
 		return a
 	}
+	seen := map[amount]bool{}
+	cache := func(a amount) amount {
+		if seen[a] {
+			return amount{Key: a.Key}
+		}
+		seen[a] = true
+		return a
+	}
 	always := func(f func(amount) amount) shop { return shop{newAdjuster: func() func(amount) amount { return f }} }
 
 	for name, c := range map[string]struct {
@@ -186,6 +194,7 @@ func TestMistakesAreFound(t *testing.T) {
 		"a short key":          {shop{shortKey: true}, []string{"a later row with the same key (shop) has replaced it"}},
 		"a local counter":      {shop{newAdjuster: counter}, []string{"adjust: the results differ with a restart after", "state cells"}},
 		"a global counter":     {always(global), []string{"adjust: the results differ when the same script runs again"}},
+		"a global cache":       {always(cache), []string{"adjust: the results differ when the same script runs again"}},
 		"the clock":            {always(recent), []string{"adjust: the results differ when the script runs on a later date, at 2025-02-10"}},
 	} {
 		t.Run(name, func(t *testing.T) { wantFailure(t, c.job.testADay, c.want...) })
@@ -199,6 +208,30 @@ func TestTwoRecordsShowATimerWithoutOrder(t *testing.T) {
 			streamtest.ReplaceRawSource(job, "orders", 2).Send(0, order("north", 5, 9), order("north", 3, 12))
 		}, streamtest.CheckVariations())
 	}, "timeouts: the results differ when the watermark advances before shop_test.go:", "north 10:00")
+}
+
+// Deduplicate may differ by definition, and OrderByTime holds all elements until the end. Neither may hide the counter.
+func TestACounterIsFoundDownstream(t *testing.T) {
+	build := func(p *model.Pipeline) error {
+		topic := kafkaio.Source(kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: []string{"localhost:1"}}, Topics: []string{"amounts"}})
+		amounts := message.Read(p, topic, message.Options[amount]{}, model.Name("amounts"))
+		count := 0
+		ordered := transforms.OrderByTime(transforms.DeduplicateByProcessingTime(amounts, func(a amount) string { return a.Key }, time.Hour), nil)
+		transforms.Print(transforms.Map(ordered, func(amount) string { count++; return fmt.Sprint(count) }, model.Name("number")))
+		return nil
+	}
+	test := func(t testing.TB, except ...string) {
+		streamtest.RunJob(t, build, func(job *streamtest.Job) {
+			amounts := streamtest.ReplaceRawSource(job, "amounts", 2)
+			for _, key := range []string{"a", "b", "c"} {
+				amounts.Send(0, `{"Key": "`+key+`"}`)
+				job.Elapse(time.Second)
+			}
+		}, streamtest.CheckVariations(except...))
+	}
+	wantFailure(t, func(t testing.TB) { test(t) }, "number: the results differ with a restart")
+	wantFailure(t, func(t testing.TB) { test(t, "numbers") }, `no transform "numbers"`, `"number"`)
+	test(t, "number")
 }
 
 func TestOnlyPermittedOrdersAreTried(t *testing.T) {

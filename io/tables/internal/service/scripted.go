@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"database/sql"
+	"log/slog"
 	"time"
 	"unsafe"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/model"
 )
 
@@ -24,7 +26,10 @@ func scriptedRow(ctx context.Context, t *script.Table, object any) (row value.Ro
 	defer value.Catch(&err)
 	plain := *t
 	plain.Metadata = nil // the object has these columns too
-	return NewDecoder(&plain).Decode(ctx, []byte(*object.(*string)))
+
+	// The decoder would warn of each column that a test omits.
+	quiet := ctxlog.WithLogger(ctx, slog.New(slog.DiscardHandler))
+	return NewDecoder(&plain).Decode(quiet, []byte(*object.(*string)))
 }
 
 // ScriptedTexts returns a row as a database would send it.

@@ -151,7 +151,7 @@ func parDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], kin
 		Traits:    traits,
 		Options:   opts,
 	}
-	sides := &keyedSides{}
+	sides := &sideOptions{}
 	layout, err := checkKeyed(c, fn)
 	var order dofn.TimeOrder
 	if err == nil {
@@ -159,7 +159,7 @@ func parDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], kin
 	}
 	if err != nil {
 		d.Err = err
-		return model.OutputOf[U](c.Pipeline(), sides.addTransform(c, d, reflect.TypeFor[U]()), 0)
+		return model.OutputOf[U](c.Pipeline(), sides.addStateful(c, d, reflect.TypeFor[U]()), 0)
 	}
 	hash, _ := hashOf[K]() // checkKeyed has validated K
 	d.Detail = layout.String()
@@ -171,11 +171,11 @@ func parDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], kin
 			return keyedDoFnCallbacks(op, outs, s, layout, sides, fn)
 		},
 	})
-	return model.OutputOf[U](c.Pipeline(), sides.addTransform(c, d, reflect.TypeFor[U]()), 0)
+	return model.OutputOf[U](c.Pipeline(), sides.addStateful(c, d, reflect.TypeFor[U]()), 0)
 }
 
 // keyedDoFnCallbacks returns the functions through which a task calls fn.
-func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s binding.Scope, layout *binding.Layout, sides *keyedSides, fn KeyedDoFn[K, V, U]) (calls dofn.KeyedCalls[K, V]) {
+func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s binding.Scope, layout *binding.Layout, sides *sideOptions, fn KeyedDoFn[K, V, U]) (calls dofn.KeyedCalls[K, V]) {
 	var instanceErr error
 	if i, ok := fn.(KeyedInstancer[K, V, U]); ok {
 		instance := i.Instance()
@@ -183,7 +183,7 @@ func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s b
 		fn = instance
 	}
 	in := &currentElement{}
-	registerLifecycleMethods(op, fn, in)
+	registerLifecycleMethods(op.Context(), op, fn, in)
 	out := newOutput[U](op, in, outs[0])
 	sides.attach(op, outs, s, in)
 	e := &Keyed[K, V]{Scope: s}
@@ -195,6 +195,7 @@ func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s b
 		e.Key, e.Value, e.Meta = from.Key, from.Value, *m
 		return firstError(fn.Process(op.Context(), e, out), in)
 	}
+	calls.ProcessRecord = func(m *model.Meta, record any) error { return calls.Process(m, record.(*engine.KeyedElement[K, V])) }
 	f := &Firing[K]{Scope: s}
 	firing := func(call func(context.Context, *Firing[K], Output[U]) error) func(*model.Meta, *dofn.KeyedFiring) error {
 		return func(m *model.Meta, from *dofn.KeyedFiring) error {

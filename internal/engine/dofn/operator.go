@@ -33,7 +33,7 @@ type keyedOp struct {
 
 	isTimeOrdered bool                                  // see TimeOrder
 	sorter        *sorter                               // nil unless the operator sorts its input
-	processRecord func(m *model.Meta, record any) error // KeyedCalls.Process, for code that is not generic
+	processRecord func(m *model.Meta, record any) error // see KeyedCalls
 
 	watermark, now          model.Timestamp
 	inputEnded              bool          // the watermark has passed the expiry of the global window

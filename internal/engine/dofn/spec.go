@@ -27,6 +27,8 @@ type KeyedSpec[K comparable, V any] struct {
 // is the default Meta of the call's output.
 type KeyedCalls[K comparable, V any] struct {
 	Process func(m *model.Meta, e *engine.KeyedElement[K, V]) error
+	// ProcessRecord is Process for callers that are not generic. Only a DoFn with a [TimeOrder] needs it.
+	ProcessRecord func(m *model.Meta, record any) error
 	// OnTimer is nil if the DoFn has no timers.
 	OnTimer func(m *model.Meta, f *KeyedFiring) error
 	// OnExpiry is nil if the DoFn has no OnWindowExpiration.
@@ -89,7 +91,7 @@ func newKeyedReceiver[K comparable, V any](s *KeyedSpec[K, V], op *engine.Op, ou
 	g, drop := newKeyedOp(op, s.Layout, s.Order, new(backend.Index[K])), engine.NewDroppedEmitter[K, V](op, outs)
 	calls := s.Calls(op, outs, g.frame)
 	g.processBatch = func(batch any) { processKeyedRecords(g, batch, calls.Process, calls.Sweep, drop) }
-	g.processRecord = func(m *model.Meta, record any) error { return calls.Process(m, record.(*engine.KeyedElement[K, V])) }
+	g.processRecord = calls.ProcessRecord
 	g.onReplay, g.packed = calls.Replay, calls.Packed
 	if g.packed != nil {
 		g.configurePackedRows(calls.PackedType)

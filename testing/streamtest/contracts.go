@@ -33,7 +33,9 @@ func watchContracts(t testing.TB, p *model.Pipeline) (context.Context, func()) {
 	checker := contracts.NewChecker()
 	return engine.WithInterceptor(t.Context(), checker), func() {
 		t.Helper()
-		if !reportViolations(t, checker, p) && hasRepeatableTables(p) {
+
+		// A repetition runs on a simulated clock, which must not meet the connections of this run.
+		if !reportViolations(t, checker, p) && hasRetractions(p) && !slices.ContainsFunc(p.Nodes(), contracts.MayUseNetwork) {
 			report(t, repeatScripts(t, p, nil, checkTables))
 		}
 	}
@@ -48,14 +50,11 @@ func reportViolations(t testing.TB, checker *contracts.Checker, p *model.Pipelin
 	return len(violations) > 0
 }
 
-// hasRepeatableTables reports whether p has retractions, and can run again without calls to a service.
-func hasRepeatableTables(p *model.Pipeline) bool {
-	retracts := func(c *model.Collection) bool { return c.Windowing.TakenBack != nil }
-	callsService := func(n *model.Node) bool { return n.Traits.CallsService }
-	return slices.ContainsFunc(p.Collections(), retracts) && !slices.ContainsFunc(p.Nodes(), callsService)
+func hasRetractions(p *model.Pipeline) bool {
+	return slices.ContainsFunc(p.Collections(), func(c *model.Collection) bool { return c.Windowing.TakenBack != nil })
 }
 
-// atAnotherTime calls f on a simulated clock, if a synctest bubble can be started.
+// atAnotherTime calls f on an earlier and a later date, if a synctest bubble can be started.
 func atAnotherTime(t testing.TB, f func()) {
 	runner, canRun := t.(interface {
 		Run(string, func(*testing.T)) bool
@@ -64,9 +63,12 @@ func atAnotherTime(t testing.TB, f func()) {
 		f()
 		return
 	}
+	later := time.Now().Round(0).AddDate(11, 1, 10)
 	runner.Run("contracts", func(t *testing.T) {
 		synctest.Test(t, func(*testing.T) {
 			time.Sleep(40*24*time.Hour + 3*time.Hour + 17*time.Minute) // the bubble starts at midnight on January 1, 2000
+			f()
+			time.Sleep(time.Until(later))
 			f()
 		})
 	})

@@ -94,7 +94,7 @@ func TestCheckContracts(t *testing.T) {
 			times := transforms.Map(transforms.Table(c), func(basket) time.Time { return time.Unix(0, 0).In(time.FixedZone("CET", 3600)) })
 			return transforms.Map(times, func(at time.Time) basket { return basket{Key: at.Format("MST")} })
 		}},
-		{"the age of a row", "on a later date", ofTable(func() []int { return []int{min(1, max(0, int(time.Since(created).Hours())))} })},
+		{"the age of a row", "not deterministic", ofTable(func() []int { return []int{min(1, max(0, int(time.Since(created).Hours())))} })},
 		{"a random value in a join", "runs again", func(c baskets) baskets {
 			rows := transforms.Table(c)
 			return transforms.JoinByForeignKey(rows, rows, func(string, []int) string { return "a" }, func(string, []int, []int) []int { return []int{rand.Int()} }, culprit)

@@ -69,7 +69,7 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 	if j.played.Version.Build == nil { // the script expects every start to fail
 		return
 	}
-	if o.watchContracts != nil && !reportViolations(t, checker, running.Pipeline()) && hasRepeatableTables(running.Pipeline()) {
+	if o.watchContracts != nil && !reportViolations(t, checker, running.Pipeline()) && hasRetractions(running.Pipeline()) {
 		report(t, checkTables(t, j.played))
 	}
 	if o.varyScripts != nil {

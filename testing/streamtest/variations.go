@@ -44,6 +44,7 @@ func report(t testing.TB, err error) {
 
 // checkTables is the part of CheckContracts that compares runs. It skips a job that cannot be repeated.
 func checkTables(t testing.TB, s variations.Script) error {
+	s.Version.ReadsBoundedSources = false
 	if err := variations.CheckTables(t, s); !errors.Is(err, variations.ErrBaseline) {
 		return err
 	}

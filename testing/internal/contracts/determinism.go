@@ -87,6 +87,11 @@ func (c *Checker) checkDeterministic(ctx context.Context, n *model.Node, atAnoth
 	}
 }
 
+// MayUseNetwork reports whether the user's code in n is of a kind that calls services.
+func MayUseNetwork(n *model.Node) bool {
+	return n.Traits.CallsService || hasUserFunction(n) && userCombinerOf(n) == nil && slices.ContainsFunc(plan.FunctionsOf(n), mayBlock)
+}
+
 // mayBlock reports whether a function or DoFn receives a context. It may then use the network, which a simulated clock does not
 // support.
 func mayBlock(fn any) bool {

@@ -42,10 +42,8 @@ var tableWindowing = model.WindowingStrategy{
 	Timestamps: model.Latest,
 }
 
-// rowTraits returns the traits of a transform that stores the rows of a table.
-func rowTraits(name string) model.Traits {
-	return model.Traits{KeepsKeys: true, OneRow: true, Replays: true, Implements: name}
-}
+// rowTraits are the traits of a transform that stores the rows of a table.
+var rowTraits = model.Traits{KeepsKeys: true, OneRow: true, Replays: true}
 
 // isTable reports whether s is the windowing strategy of a table.
 func isTable(s model.WindowingStrategy) bool {

@@ -19,9 +19,9 @@ func TestAnOldPositionWarnsOfAKeyWithSeveralTexts(t *testing.T) {
 		`character varying(9) COLLATE "default"`: "",
 	} {
 		key := []keyColumn{{name: "shop", cast: "bigint"}, {name: "id", cast: cast}}
-		table.capture.warnOfKeyTexts(t.Context(), key, position{})
+		table.warnOfKeyTexts(t.Context(), key, position{})
 		log.Want(warning)
-		table.capture.warnOfKeyTexts(t.Context(), key, position{HashesGoKeys: true})
+		table.warnOfKeyTexts(t.Context(), key, position{HashesGoKeys: true})
 		new(capture).warnOfKeyTexts(t.Context(), key, position{})
 		log.Want("")
 	}

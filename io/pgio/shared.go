@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/millrace/millrace/io/internal/rowvar"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 )
@@ -21,7 +20,7 @@ type Slot struct {
 // A tableChange is a change of the table with the given index in sharedSource.tables.
 type tableChange struct {
 	table  int
-	change Change[any] // without Before, which tables do not need
+	change Change[any]
 }
 
 // A table's state can be dropped while the slot keeps its position. To detect that, the first reader of a slot stores a
@@ -51,12 +50,9 @@ func ShareSlot(p *model.Pipeline, o Options, opts ...model.Option) *Slot {
 // State: two copies of each row, and its key during a reread.
 func SharedTable[K comparable, T any](s *Slot, table string, key func(T) K, opts ...model.Option) (out model.PCollection[model.KV[K, T]]) {
 	p, index, c := s.changes.Pipeline(), len(s.source.tables), &capture{Options: s.source.Options, storesRows: true, slotUse: s.source.slotUse}
-	c.Table = table
-	c.PartialUpdates = true
-	c.sharesSlot = true
-	c.newRow = newSharedRow[T]
+	c.Table, c.PartialUpdates, c.sharedRowType = table, true, reflect.TypeFor[T]()
 	var err error
-	switch c.fields, err = fieldsOf(reflect.TypeFor[T]()); {
+	switch c.fields, err = fieldsOf(c.sharedRowType); {
 	case table == "" || key == nil:
 		err = errors.New("pgio: the table's name and the key function are required")
 	case slices.ContainsFunc(s.source.tables, func(other *capture) bool { return other.Table == table }):
@@ -66,7 +62,6 @@ func SharedTable[K comparable, T any](s *Slot, table string, key func(T) K, opts
 		return model.Add1[model.KV[K, T]](p, model.Definition{Kind: "pgio.SharedTable", Err: err, Options: opts})
 	}
 	s.source.tables = append(s.source.tables, c)
-	s.describeForScripts(reflect.TypeFor[T]())
 	hash := goKeyHasher(key)
 	p.InScope(p.ScopeName("pgio.SharedTable", opts), func() {
 		changes := transforms.Do(s.changes, func(_ context.Context, e model.Element[tableChange], out transforms.Output[Change[T]]) error {
@@ -85,15 +80,4 @@ func SharedTable[K comparable, T any](s *Slot, table string, key func(T) K, opts
 		out = transforms.UpsertTable(upserts(changes, table, key), 0)
 	})
 	return out
-}
-
-// newSharedRow returns a variable whose Take returns a T instead of a *T, because the row becomes part of an element.
-func newSharedRow[T any]() rowvar.Variable {
-	row := new(T)
-	take := func() any {
-		taken := *row
-		*row = *new(T)
-		return taken
-	}
-	return rowvar.Variable{Pointer: row, Take: take}
 }

@@ -45,7 +45,6 @@ type feed struct {
 	bounded, acknowledges bool
 	declared              []runners.Capability
 	acknowledged          atomic.Int64 // a number of batches
-	hasEnded              atomic.Bool  // ends a feed that is not bounded
 
 	mu      sync.Mutex
 	batches []batch
@@ -133,7 +132,7 @@ func (r *feedReader) Read(_ context.Context, _ int, emit func(*row, model.Timest
 		}
 		r.next++
 		return source.Status{}, nil
-	case r.feed.bounded || r.feed.hasEnded.Load():
+	case r.feed.bounded:
 		return source.Status{Done: true}, nil
 	}
 	return source.Status{ResumeAfter: pollInterval}, nil

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/util/timestats"
 	"github.com/millrace/millrace/internal/util/usermetric"
 	"github.com/millrace/millrace/io/compression"
@@ -117,7 +116,6 @@ type Files struct {
 	Err error
 
 	hasEventTimes  bool // see WithEventTimes
-	timeFunc       any  // Source.eventTime, or nil
 	outOfOrderness time.Duration
 	stats          timestats.Source // for followed files
 	storeOnce      sync.Once
@@ -361,11 +359,10 @@ func (s *Files) maxLineBytes() int {
 
 // Open implements [source.Source].
 func (s *Source[T]) Open(ctx context.Context, split source.Split) (source.Reader[T], error) {
-	switch {
-	case scripted.FileOf(ctx) != nil: // a test's file is read once
-	case !s.Bounded():
+	if !s.Bounded() {
 		return openFollowReader(ctx, s, split)
-	case s.Files.readsStdin():
+	}
+	if s.Files.readsStdin() {
 		return openStdinReader(ctx, s, split)
 	}
 	r := new(reader[T])
@@ -384,9 +381,12 @@ func (s *Files) open(ctx context.Context, split *source.Split, o *splitReaderCor
 	if err := s.Validate(); err != nil {
 		return err
 	}
-	p, err := s.startOf(ctx, split)
+	p, err := decodePosition(split.Position)
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.Name, err)
+	}
+	if s.store().isRemote() {
+		p.from = s.store()
 	}
 	in, err := s.openInputAt(ctx, p)
 	if err != nil {

@@ -32,7 +32,6 @@ func main() {
 		fullyJoinedWithin(p)
 		beside(p)
 		files(p)
-		connectors(p)
 		return nil
 	})
 }

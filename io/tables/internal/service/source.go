@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"unsafe"
 
-	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/naming"
 	"github.com/millrace/millrace/internal/sql/plan"
@@ -172,9 +171,7 @@ func Read[M any](p *model.Pipeline, t *script.Table, src source.Source[M], f For
 	case !f.Untimed || !src.Bounded():
 		rows = source.WithWatermarks(rows, w)
 	}
-	elements := transforms.Read(p, source.Source[Element](&orderingSource{rows, t}), name)
-	scripted.DescribeInput(elements.Collection(), scriptedElements(t, eventTime))
-	return elements
+	return transforms.Read(p, source.Source[Element](&orderingSource{rows, t}), name)
 }
 
 // RejectedElement returns the element for a message that is skipped.

@@ -1,2 +1,0 @@
-// Package wholejobs tests streamtest.RunJob with the connectors and with SQL. It has only tests.
-package wholejobs

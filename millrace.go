@@ -38,8 +38,10 @@ type Options struct {
 	//   - "distributed" submits the job to the portable runner that Engine names, which manages the state. It supports
 	//     Work, Parallelism, Progress, ProgressEvery, Logger, Stop, Status, StatusAccess, CheckpointEvery, CheckpointPause,
 	//     CheckpointTimeout, AllowDroppedState, and Restore with the path of a Flink savepoint.
+	//   - "flink" and "spark" are "distributed" with the capabilities of that engine in Engine.Declared.
 	//   - Any other name selects a runner that was added with [runners.Register]. It supports Progress, ProgressEvery, Stop,
-	//     Status and StatusAccess, and receives the options in [runners.Settings].
+	//     Status and StatusAccess, and receives the options in [runners.Settings]. A [runners.Wrapper] supports the
+	//     options of the runner that it wraps.
 	Runner string
 	Engine distributed.Runner
 	Kafka  kafka.Runner

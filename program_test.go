@@ -71,7 +71,7 @@ func TestExitCodes(t *testing.T) {
 		{"parallelism of zero", sums, []string{"-parallelism=0"}, ExitUsage, "at least 1"},
 		{"non-numeric parallelism", sums, []string{"-parallelism=2x"}, ExitUsage, "at least 1"},
 		{"source batch size of zero", sums, []string{"-source-batch=0"}, ExitUsage, "at least 1"},
-		{"an unknown runner", sums, []string{"-runner=spark"}, ExitUsage, "direct, distributed, kafka"},
+		{"an unknown runner", sums, []string{"-runner=storm"}, ExitUsage, "direct, distributed, flink, kafka"},
 		{"an unknown restart strategy", sums, []string{"-restart=often"}, ExitUsage, "allowed: none, fixed, exponential, rate"},
 		{"restarts without a state directory", sums, []string{"-restart=fixed,attempts=3,delay=10s"}, ExitUsage, "-restart needs -state-dir"},
 		{"no restarts, without a state directory", sums, []string{"-restart=none"}, ExitOK, ""},

@@ -66,7 +66,11 @@ func TestFlagsOfARegisteredRunner(t *testing.T) {
 		{"-runner=batch -state-dir=s -sample", ExitUsage, "does not support -state-dir or -sample"},
 		{"-runner=batch -tls-ca=system", ExitUsage, "does not support -tls-ca"},
 		{"-batch-app=weekly", ExitUsage, "-batch-app requires -runner=batch"},
-		{"-runner=other", ExitUsage, "allowed: batch, direct, distributed, kafka"},
+		{"-runner=other", ExitUsage, "allowed: batch, direct, distributed, flink, kafka"},
+		{"-runner=flink -explain -allow-partial=Sum", ExitOK, "stage 0"},
+		{"-runner=flink -h", ExitOK, "  -endpoint address\n"},
+		{"-runner=spark -engine=spark", ExitFailed, "set -endpoint"},
+		{"-runner=spark -engine=flink", ExitUsage, "omit -engine"},
 		{"-engine=spark", ExitUsage, "-engine requires -runner=distributed"},
 	} {
 		if got := main_(t, sums, nil, strings.Fields(c.args)...); got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.want) {
@@ -91,7 +95,7 @@ func TestUnboundedInputIsRefusedBeforeLaunch(t *testing.T) {
 		line = transforms.Read(p, source.Sequence{Unbounded: true}).Collection().Producer.Site.String()
 		return nil
 	}
-	for args, runner := range map[string]string{"-runner=batch": "the batch runner", "-runner=distributed -engine=spark": "Spark"} {
+	for args, runner := range map[string]string{"-runner=batch": "the batch runner", "-runner=distributed -engine=spark": "Spark", "-runner=spark": "Spark"} {
 		for _, explain := range []string{"", " -explain"} {
 			got := main_(t, build, nil, strings.Fields(args+explain)...)
 			if want := line + ": Read: " + runner + " runs only bounded pipelines"; got.code == ExitOK || !strings.HasPrefix(got.stderr, want) {

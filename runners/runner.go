@@ -40,6 +40,14 @@ type Driver interface {
 	Open(Settings) (Runner, error)
 }
 
+// A Wrapper is a [Driver] that extends one of Millrace's runners. A program accepts all flags and options of that runner,
+// which its errors may advise, and passes the configured runner to Open in [Settings.Wrapped].
+type Wrapper interface {
+	Driver
+	// Wraps returns "direct", "kafka" or "distributed".
+	Wraps() string
+}
+
 // Settings are the options of a program that apply to any runner. The fields of millrace.Options with the same names
 // document them. A zero value selects the runner's default.
 type Settings struct {
@@ -50,6 +58,9 @@ type Settings struct {
 	Logger            *slog.Logger
 	// Arguments are the program's command line, from which workers in other processes build the same pipeline.
 	Arguments []string
+	// Wrapped is set for a [Wrapper]. It is a direct.Runner, kafka.Runner or distributed.Runner that has all options of the
+	// program, including those above. Open must return it, a modified copy, or a type that embeds one.
+	Wrapped Runner
 }
 
 var (
@@ -63,7 +74,8 @@ var namePattern = regexp.MustCompile(`^[a-z][a-z0-9]*$`)
 // Register makes a runner available as a value of -runner and of millrace.Options.Runner. Call it from an init function.
 // It panics if the name is taken, or is not a lowercase letter followed by lowercase letters and digits.
 //
-// Package millrace registers "direct", "kafka" and "distributed".
+// Package millrace registers "direct", "kafka" and "distributed". It also accepts "flink" and "spark" for the last, unless
+// a runner is registered with that name.
 func Register(name string, newDriver func() Driver) {
 	registryMu.Lock()
 	defer registryMu.Unlock()

@@ -22,6 +22,29 @@ func (t *Task) markChannelLoaded(channel int) {
 	}
 }
 
+// RestartInitialLoad makes the task wait for the end of another load, because other tasks have restarted without it. A source
+// then waits only for splits that have never caught up.
+func (t *Task) RestartInitialLoad() {
+	if t.receiver != nil && !t.restartLoadOfInputs() {
+		return
+	}
+	t.initialLoadReported = false
+	for _, o := range t.ops {
+		o.initialCallsRecorded = false
+	}
+}
+
+// restartLoadOfInputs reports whether any input has not ended.
+func (t *Task) restartLoadOfInputs() bool {
+	t.in.restartLoad()
+	for port, channels := range t.in.loadingChannels {
+		if channels > 0 && t.hooks.Reloading != nil {
+			t.hooks.Reloading(port)
+		}
+	}
+	return !t.in.allLoaded()
+}
+
 // hasFinishedInitialLoad reports whether the task has emitted all output derived from the sources' initial contents.
 func (t *Task) hasFinishedInitialLoad() bool {
 	if t.receiver == nil {

@@ -80,6 +80,16 @@ func (in *inputChannels) markLoaded(channel int) (port int, loaded bool) {
 	return port, in.loadingChannels[port] == 0
 }
 
+// restartLoad undoes markLoaded for the channels that may deliver more data.
+func (in *inputChannels) restartLoad() {
+	for channel, done := range in.initialLoadDone {
+		if done && !in.isExhausted(channel) {
+			in.initialLoadDone[channel] = false
+			in.loadingChannels[in.portByChannel[channel]]++
+		}
+	}
+}
+
 // isExhausted reports whether a channel reached the end of its input, as opposed to being stopped.
 func (in *inputChannels) isExhausted(channel int) bool {
 	return in.ports[in.portByChannel[channel]].channelWatermarks[in.indexInPort[channel]] == model.MaxTimestamp

@@ -62,6 +62,8 @@ type Hooks struct {
 
 	// Loaded is called when a port has finished its initial load.
 	Loaded func(port int)
+	// Reloading is called when a port starts another initial load.
+	Reloading func(port int)
 	// IsLoading reports whether output of the initial load is still pending. It is called once all ports have loaded.
 	IsLoading func() bool
 	// HasWaitingElements reports whether the operator has received elements that it has not finished processing.

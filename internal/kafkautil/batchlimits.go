@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -31,10 +32,11 @@ func BatchBytes(r *kgo.Record) int {
 	return batchHeader + withLength(size)
 }
 
-// BatchLimits caches the maximum batch size of each topic. It is safe for concurrent use.
+// BatchLimits caches the maximum batch size and the retention of each topic. It is safe for concurrent use.
 type BatchLimits struct {
-	mu              sync.Mutex
-	maxBytesByTopic map[string]int32 // by topic
+	mu               sync.Mutex
+	maxBytesByTopic  map[string]int32
+	retentionByTopic map[string]time.Duration
 }
 
 // Limit returns the maximum batch size of a topic.
@@ -62,6 +64,7 @@ func (l *BatchLimits) IsCached(topic string) bool {
 // because another attempt would have the same result.
 func (l *BatchLimits) Fetch(ctx context.Context, cl *kgo.Client, topic string) (int32, error) {
 	bytes := int32(defaultBatchLimit)
+	var retention time.Duration
 	limited, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
 	err := Retry(limited, func() error {
@@ -73,6 +76,7 @@ func (l *BatchLimits) Fetch(ctx context.Context, cl *kgo.Client, topic string) (
 		if err != nil || config.Err != nil {
 			return cmp.Or(err, config.Err)
 		}
+		retention = retentionOf(config.Configs)
 		for _, c := range config.Configs {
 			if n, err := strconv.ParseInt(c.MaybeValue(), 10, 32); c.Key == "max.message.bytes" && err == nil {
 				bytes = int32(min(max(n, 512), 1<<30)) // the range that the client accepts
@@ -84,8 +88,10 @@ func (l *BatchLimits) Fetch(ctx context.Context, cl *kgo.Client, topic string) (
 	defer l.mu.Unlock()
 	if l.maxBytesByTopic == nil {
 		l.maxBytesByTopic = map[string]int32{}
+		l.retentionByTopic = map[string]time.Duration{}
 	}
 	l.maxBytesByTopic[topic] = bytes
+	l.retentionByTopic[topic] = retention
 	if errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException) {
 		err = nil // the producer reports the cause if it cannot write either
 	}
@@ -97,4 +103,5 @@ func (l *BatchLimits) Clear() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	clear(l.maxBytesByTopic)
+	clear(l.retentionByTopic)
 }

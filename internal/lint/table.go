@@ -32,7 +32,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/sinkcontract/netchanges"}, Only: []string{"internal/util/tempfile"}},
 	{Packages: []string{"internal/sourcecontract/rowcheck"}, Only: []string{"model"}},
 	{Packages: []string{"internal/rehearsal/protocol"}, Only: []string{"model"}},
-	{Packages: []string{"internal/util/typename", "internal/util/slicepool", "internal/util/splitmix"}, Only: []string{}},
+	{Packages: []string{"internal/util/typename", "internal/util/positions", "internal/util/slicepool", "internal/util/splitmix"}, Only: []string{}},
 	{Packages: []string{"model/coder"}, Only: []string{"internal/util/typename"}}, // independent of the pipeline graph
 	{Packages: []string{"internal/state/binding"}},                                // independent of specific state types
 	{Packages: []string{"model/state"}},
@@ -89,7 +89,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/state/remote"}, Only: []string{"internal/state/checkpoint", "objectstore"}}, // independent of file contents
 	{Packages: []string{"internal/state/locate"}, Only: []string{"internal/resolved", "internal/state/backend", "internal/state/checkpoint", "internal/state/remote", "objectstore"}},
 	{Packages: []string{"internal/runner/env"}, Only: []string{"model"}}, // independent of the runners
-	{Packages: []string{"internal/runner/control", "internal/runner/program", "internal/util/httpauth", "internal/util/httplimit"}, Only: []string{}},
+	{Packages: []string{"internal/runner/control", "internal/runner/flinkjar", "internal/runner/program", "internal/util/httpauth", "internal/util/httplimit"}, Only: []string{}},
 	{Packages: []string{"internal/runner/fnapi"}, Only: []string{}},                                                                                             // independent of the protocol's payloads
 	{Packages: []string{"runners"}, Only: []string{"model", "internal/util/plural"}},                                                                            // independent of any specific runner
 	{Packages: []string{"internal/runner/query"}, Except: []string{"transforms", "internal/runner/blocks", "internal/state/checkpoint", "internal/runner/env"}}, // independent of the query transport
@@ -161,6 +161,7 @@ var Table = []Layer{
 	{Packages: []string{"testing/nexmark"}, Only: []string{}},
 	{Packages: []string{"testing/nexmark/loop", "testing/nexmark/oracle"}, Only: []string{"testing/nexmark"}},
 	{Packages: []string{"examples/auctions"}, Except: []string{"testing/nexmark/oracle"}}, // the benchmark runs these pipelines
+	{Packages: []string{"examples/recipes"}},                                              // testing/runnertest runs these pipelines
 	{Packages: []string{"testing/fnengine"}, Only: []string{}},
 	{Packages: []string{"testing/reference"}, Only: []string{"model", "windowing"}},
 	{Packages: []string{"testing/..."}, Together: true},

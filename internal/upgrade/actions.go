@@ -42,7 +42,7 @@ func (u *planner) markStale(stale staleInputs, in *Input, c cause) {
 
 // keepsPartial reports whether the user has exempted an input from rebuilds and corrections.
 func (u *planner) keepsPartial(in *Input) bool {
-	if !isNamedBy(in.Node, u.can.AllowPartial) {
+	if !u.can.MovesState || !isNamedBy(in.Node, u.can.AllowPartial) {
 		return false
 	}
 	return in.Mirror || !u.isNew(in.Node) || u.obstacle(staleInputs{}, in) != nil // a new transform has no state to keep
@@ -60,7 +60,7 @@ func (s staleInputs) isRebuilt(n *Node) bool {
 
 // assignAction adds an input to one of u's lists, if it needs any work.
 func (u *planner) assignAction(in *Input) {
-	isNew := u.isNew(in.Node)
+	isNew := u.isNewInput(in)
 	lacksRecord := u.savedInput(in) == nil
 
 	switch {
@@ -107,7 +107,7 @@ func (u *planner) mustRewrite(in *Input) bool {
 	}
 	s := u.subjectOf(in)
 	resumesRewrite := s.saved != nil && s.saved.Rewrite
-	codeAfterTapsChanged := s.wasRequested() || s.hasOtherChecks() || !u.isNew(in.Node) && s.hasNewRevision()
+	codeAfterTapsChanged := s.wasRequested() || s.hasOtherChecks() || !u.isNewInput(in) && s.hasNewRevision()
 	return resumesRewrite || codeAfterTapsChanged || u.evidence.Doubts[in].InexactLedger
 }
 
@@ -148,7 +148,7 @@ func (u *planner) tablesOf(in *Input) (tables []*Node) {
 // The mirror receives those rows directly.
 func (u *planner) untappedTables(in *Input) (tables []*Node) {
 	for _, c := range in.Untapped {
-		if u.isNew(in.Node) && (u.isReadable(c) || c.Replayable && u.stale.isRebuilt(c.Producer)) && !slices.Contains(tables, c.Producer) {
+		if u.isNewInput(in) && (u.isReadable(c) || c.Replayable && u.stale.isRebuilt(c.Producer)) && !slices.Contains(tables, c.Producer) {
 			tables = append(tables, c.Producer)
 		}
 	}

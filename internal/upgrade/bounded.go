@@ -56,12 +56,19 @@ func boundedRemedy(consumer *Node) *Note {
 }
 
 func (u *planner) boundedEdit(in *Input) (reason, remedy *Note) {
+	return in.boundedEdit(u.job, u.historyOf(in))
+}
+
+func (u *planner) historyOf(in *Input) inputHistory {
+	if u.old.Unknown.Graph {
+		return u.summarizedHistory(in)
+	}
 	origins, between := savedPathOf(u.old, u.savedTransforms[in.Node.Name], in)
-	before := inputHistory{Has: func(n *Node) bool { return u.savedTransforms[n.Name].Name != "" }, Origins: origins}
+	before := inputHistory{Has: u.hasRun, Origins: origins}
 	for _, t := range between {
 		before.Labels = append(before.Labels, t.Revisions...)
 	}
-	return in.boundedEdit(u.job, before)
+	return before
 }
 
 // quoteRevisions returns the labels other than those of selections, in a form that can be compared.

@@ -41,7 +41,7 @@ type causeRule struct {
 	urgency func(subject) urgency
 }
 
-// causeRules lists the rules in the order of their priority. The first rule that applies decides. The doc of each
+// causeRules lists the rules for all runners, in the order of their priority. The first rule that applies decides. The doc of each
 // function has an example, and testing/internal/upgrades/rules_test.go has scenarios.
 var causeRules = []causeRule{
 	{nil, subject.hasNoTable, always(ignored)},
@@ -54,6 +54,7 @@ var causeRules = []causeRule{
 	{note(IncompatibleState), subject.hasIncompatibleState, always(optional)},
 	{note(AmbiguousState), subject.hasAmbiguousTableState, always(optional)},
 	{nil, subject.hasRefusedState, always(ignored)},
+	{note(NewInput), subject.wasAdded, always(required)},
 
 	// The user or an earlier start has declared the input stale.
 	{note(Requested), subject.wasRequested, always(required)},
@@ -79,6 +80,7 @@ var causeRules = []causeRule{
 	{note(OtherTransforms), subject.hasOtherTransforms, always(optional)},
 	{note(OtherCombiner), subject.hasOtherCombinerType, always(optional)},
 	{note(OtherResults), subject.hasOutdatedResults, subject.urgencyOfOtherResults},
+	{note(OtherRows), subject.hasProvenEdit, always(required)},
 
 	// The code may have changed.
 	{note(WasExempted), subject.wasExempted, always(precautionary)},
@@ -118,8 +120,11 @@ func optionalIf(condition func(subject) bool) func(subject) urgency {
 // hasNoTable reports whether no stored row can reach the input. Examples are a count of a stream, and a sum that is added
 // together with its table.
 func (s subject) hasNoTable() bool {
-	return !s.in.isFromTable() || s.startsEmpty(s.in.Node)
+	return !s.in.isFromTable() || s.startsEmpty(s.in.Node) || s.wasAdded() && !s.readsExistingRows(s.in)
 }
+
+// wasAdded reports whether the input is new although its consumer is not, such as a side input of an existing function.
+func (s subject) wasAdded() bool { return s.isAddedInput(s.in) }
 
 // isNewConsumer reports whether the consumer has not run before, such as a sum that is added to an existing table.
 func (s subject) isNewConsumer() bool { return s.isNew(s.in.Node) }
@@ -162,23 +167,21 @@ func (s subject) hasNewRevision() bool {
 // hasEditedStatement is like hasNewRevision, for a script. Its planner derives revisions from the statements.
 func (s subject) hasEditedStatement() bool { return isInScript(s.in.Node) && s.hasNewRevision() }
 
-// newRevisionNote returns the reason why a consumer with a new [model.Revision] is stale.
-func newRevisionNote(n *Node) *Note {
-	if isInScript(n) {
-		return note(EditedStatement)
-	}
-	return note(NewRevision)
-}
+// lacksRecord reports whether the digests of the input would be in the old job's record, but are not.
+func (s subject) lacksRecord() bool { return s.saved == nil && !s.old.TablesKeepDigests }
 
 // wasFedByStream reports whether a version that recorded all inputs from tables did not record this one. An example is a
 // Table that is inserted between a stream and its sum.
 func (s subject) wasFedByStream() bool {
-	return s.saved == nil && s.hasDigests() && (s.in.Node.Traits.KeepsTable || s.isRewired(s.in))
+	return s.lacksRecord() && s.hasDigests() && (s.in.Node.Traits.KeepsTable || s.isRewired(s.in))
 }
 
 // hasOtherOrigins reports whether the input now comes from other transforms, and no digests can show whether the rows
 // are the same. An example is a sink that is moved from one windowed aggregation to another.
 func (s subject) hasOtherOrigins() bool {
+	if !s.can.MovesState && s.followsNewHelper() { // the helper starts empty, and the rows stay as they are
+		return false
+	}
 	hasComparableDigests := s.saved != nil && (s.isVerifiable(s.in) || s.isComparedAfterRebuild())
 	return !hasComparableDigests && s.isRewired(s.in)
 }
@@ -257,7 +260,7 @@ func (s subject) hasMigratedState() bool { return s.hasVerdict(s.in.Node, Migrat
 // hasOtherTransforms reports whether a checkpoint without digests had other kinds of transforms on the way to the
 // consumer, as when a Filter is added.
 func (s subject) hasOtherTransforms() bool {
-	return s.saved == nil && !s.in.Mirror && s.hasOtherPath(s.in)
+	return s.lacksRecord() && !s.in.Mirror && s.hasOtherPath(s.in)
 }
 
 // hasOtherCombinerType reports whether an aggregation has a combiner of another type, such as Max in place of Sum.
@@ -284,7 +287,7 @@ func (s subject) lacksDigests() bool {
 		return false
 	}
 	if s.saved == nil {
-		return !s.hasDigests()
+		return s.lacksRecord() && !s.hasDigests()
 	}
 	return len(s.saved.Checks) == 0 && len(s.in.Checks) > 0
 }
@@ -306,10 +309,18 @@ func (s subject) hasVaryingResults() bool {
 // startsEmpty reports whether n is new, and no rows of existing tables lead to it.
 func (u *planner) startsEmpty(n *Node) bool {
 	return u.isNew(n) && !slices.ContainsFunc(u.job.Inputs, func(in *Input) bool {
-		return in.Node == n && slices.ContainsFunc(in.Origins, func(c *Collection) bool {
-			return changesRows(c) && !u.startsEmpty(c.Producer)
-		})
+		return in.Node == n && u.readsExistingRows(in)
 	})
+}
+
+// readsExistingRows reports whether a table of the input has rows when the job starts.
+func (u *planner) readsExistingRows(in *Input) bool {
+	return slices.ContainsFunc(in.Origins, func(c *Collection) bool { return changesRows(c) && u.hasRows(c) })
+}
+
+// hasRows reports whether an origin has emitted rows, or will be filled before the job starts.
+func (u *planner) hasRows(c *Collection) bool {
+	return !u.isNew(c.Producer) || u.can.MovesState && !u.startsEmpty(c.Producer)
 }
 
 // isRequested reports whether the user has asked to rebuild a transform on the input's paths.
@@ -322,7 +333,17 @@ func (u *planner) savedRevisions(in *Input) string {
 	if saved := u.savedInput(in); saved != nil {
 		return saved.Revisions
 	}
-	var labels []string // a savepoint of another runner describes only the transforms
+	if u.old.Unknown.Graph {
+		feed, _ := u.savedFeed(in.Consumer)
+		return quoteRevisions(feed.Revisions)
+	}
+
+	// The saved path also has the transforms that were removed or renumbered since.
+	consumer := u.savedTransforms[in.Node.Name]
+	if before := u.historyOf(in); before.Origins != nil && !u.isRewired(in) && !slices.ContainsFunc(u.old.Transforms, isReplacedSeed) {
+		return quoteRevisions(slices.Concat(before.Labels, consumer.Revisions))
+	}
+	var labels []string
 	for _, edge := range in.Edges {
 		labels = append(labels, u.savedTransforms[edge.Node.Name].Revisions...)
 	}

@@ -37,11 +37,6 @@ func (u *planner) report() {
 			u.reportPartial(in, u.subjectOf(in).whyPartial())
 		}
 	}
-	for _, in := range u.job.Inputs {
-		if p := u.partial[in.Node.Name]; p != nil && in.Port == 0 {
-			u.changesOf(in)[0].Partial = PartialNote(*p, in.collection().Global)
-		}
-	}
 	u.checkNames("-rebuild", u.can.Rebuild)
 	u.checkNames("-allow-partial", u.can.AllowPartial)
 }
@@ -79,6 +74,9 @@ func (u *planner) reportPartial(in *Input, reason *Note) {
 
 // changesOf returns the entries of the diff that concern an input. It adds one if there is none.
 func (u *planner) changesOf(in *Input) (list []*Change) {
+	if !u.can.MovesState {
+		return []*Change{u.changeOf(in.Node)}
+	}
 	n, what := in.Node, Sink
 	for i := range u.Changes {
 		c := &u.Changes[i]
@@ -129,7 +127,7 @@ func (u *planner) noRebuildAdvice() *Note {
 
 func (u *planner) reportRebuild(in *Input, reason *Note) {
 	action := Filled
-	if in.Mirror && !u.isNew(in.Node) {
+	if in.Mirror && !u.isNewInput(in) {
 		action = CorrectedFrom
 	}
 	list := u.changesOf(in)
@@ -151,7 +149,7 @@ func (u *planner) reportRebuild(in *Input, reason *Note) {
 			c.Details = append(c.Details, detail)
 		}
 	}
-	if name := list[0].Name; !in.Mirror && u.savedInput(in) == nil && u.hasDigests() && !u.isNew(in.Node) && in.isFromTable() && !in.Node.Traits.KeepsTable { // the state came from a stream
+	if name := list[0].Name; !in.Mirror && u.savedInput(in) == nil && u.hasDigests() && !u.isNewInput(in) && in.isFromTable() && !in.Node.Traits.KeepsTable { // the state came from a stream
 		u.addChange(Dropped, State, in.Node, name+lineage.DisplacedSuffix)
 	}
 }

@@ -1,17 +1,24 @@
 package upgrade
 
-import "github.com/millrace/millrace/internal/util/lists"
+import (
+	"cmp"
+
+	"github.com/millrace/millrace/internal/util/lists"
+)
 
 // Capabilities states what a runner can do about an edit, and what the user permits.
 type Capabilities struct {
-	// ComparesJobs is set if the runner has a record of the whole job. Otherwise the descriptions have a single stage.
-	ComparesJobs bool
-	// MovesState is set if the state is in a checkpoint, from which any transform can load any part.
+	// MovesState is set if the state is in a checkpoint, from which any transform can load any part. Otherwise each
+	// stage has a log of its own, and stale results are refused.
 	MovesState bool
 	// Rebuilds is set if the runner can replay the tables of that checkpoint.
 	Rebuilds bool
 	// ForApplication is set if the checkpoint is that of a Kafka application, whose flags the advice must use.
 	ForApplication bool
+	// ForSavepoint is set if the state is in a savepoint of Flink, which no command can rebuild.
+	ForSavepoint bool
+	// ChecksConnectors is set if the runner itself checks that positions and output belong to their sources and sinks.
+	ChecksConnectors bool
 
 	// AllowChangedIO lets sources and sinks resume at another location.
 	AllowChangedIO bool
@@ -53,13 +60,17 @@ type planner struct {
 // has found.
 func Decide(old *Stored, job *Job, evidence Evidence, can Capabilities) Decision {
 	u := newPlanner(old, job, evidence, can)
-	switch {
-	case can.MovesState:
-		u.decideCheckpoint()
-	case can.ComparesJobs:
-		u.decideStages()
-	default:
-		u.decideLoneStage()
+	u.sameExecutable = old.Program != "" && cmp.Or(old.Executable, old.Program) == cmp.Or(job.Executable, job.Program)
+	u.IsUnchanged = old.Program != "" && old.Program == job.Program && (old.Unknown.Graph || hasSameGraph(job, old))
+
+	u.compareStates()
+	u.decideTables()
+	if can.MovesState && !can.Rebuilds {
+		u.reportUnreplayedTables()
+	}
+	u.refuseDoubleCounts()
+	if can.MovesState {
+		u.listWork()
 	}
 	return u.Decision
 }
@@ -72,18 +83,8 @@ func newPlanner(old *Stored, job *Job, evidence Evidence, can Capabilities) *pla
 	}
 }
 
-// decideCheckpoint is [Decide] for the state in a checkpoint.
-func (u *planner) decideCheckpoint() {
-	u.sameExecutable = u.old.Program != "" && u.old.Program == u.job.Program
-	u.IsUnchanged = u.sameExecutable && hasSameGraph(u.job, u.old)
-
-	u.compareStates()
-	u.decideTables()
-	if !u.can.Rebuilds {
-		u.reportUnreplayedTables()
-	}
-	u.refuseDoubleCounts()
-
+// listWork describes how a runner carries out the decision on a checkpoint.
+func (u *planner) listWork() {
 	u.IsPrecautionary = u.isPrecautionary()
 	u.Suspects = u.suspects()
 	u.Verifiable, u.TablesToReplay, u.NeedsReplay = u.verifiable()

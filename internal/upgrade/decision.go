@@ -68,6 +68,8 @@ type Change struct {
 	Partial, Unverified, Remedy *Note
 	// IsReminder is set if an earlier start of the same program has warned about Unverified.
 	IsReminder bool
+	// IsAccepted is set if -allow-partial names the unverified consumer.
+	IsAccepted bool
 }
 
 // A Warning states why the results of a consumer may be wrong.

@@ -65,7 +65,12 @@ func (u *planner) wasMirrorHelper(name string) bool {
 // hasMovedDestination reports whether a mirror writes to another table than before, as after an edit of the SQL option
 // table.
 func (s subject) hasMovedDestination() bool {
-	return hasMoved(s.savedTransforms[s.in.Node.Name], s.in.Node)
+	return hasMoved(s.savedTransforms[s.in.Node.Name], s.in.Node) && !s.hasMovedWithRows()
+}
+
+// hasMovedWithRows reports whether the user states that the rows have been copied, which workers cannot do themselves.
+func (s subject) hasMovedWithRows() bool {
+	return !s.can.MovesState && s.can.AllowChangedIO && s.savedTransforms[s.in.Node.Name].Description != s.in.Node.Description
 }
 
 // hasOtherDestinationKey reports whether a mirror has other key columns than before, as after a column is added to the

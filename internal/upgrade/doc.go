@@ -7,8 +7,9 @@
 //  3. The runner gathers the [Evidence] that takes the program's code or the state, such as a replay of the tables.
 //  4. [Decide] returns a [Decision]. The runner carries it out, and package explain words its notes.
 //
-// To add a rule, add a function to one of the lists: [causeRules] or [unverifiedRules] for a checkpoint, [stageRules] or
-// [staleRules] for Kafka workers, and [loneStageRules] for Flink. Use [editRules] if later starts must keep the note.
+// To add a rule, add a function to one of the lists: [stateRules] if saved state cannot be restored, [causeRules] if an
+// input is stale, and [unverifiedRules] if it may be. Use [editRules] if later starts must keep the note. The lists serve
+// all runners, and [Capabilities] choose between rebuilding a stale input and refusing it.
 // Declare a new [Reason] in reasons.go, with its text.
 //
 // Invariant: a decision depends only on the arguments of Decide, which does not modify them. This package imports no

@@ -22,7 +22,7 @@ type Doubt struct {
 func (u *planner) suspects() (inputs []*Input) {
 	for _, in := range u.job.Inputs {
 		s := u.subjectOf(in)
-		if u.isNew(in.Node) || s.hasPendingCorrections() { // an earlier start has examined a pending input
+		if u.isNewInput(in) || s.hasPendingCorrections() { // an earlier start has examined a pending input
 			continue
 		}
 		if u.stale[in] != nil || u.causes[in].reason != nil {

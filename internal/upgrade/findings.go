@@ -2,7 +2,7 @@ package upgrade
 
 import "slices"
 
-// This file judges what the key groups of the Kafka runner find when they replay their tables through another program.
+// This file judges what key groups find when they compare the digests that they keep with another program.
 
 // A FunctionCheck is the result of checking the functions between tables and their consumers.
 type FunctionCheck struct {
@@ -21,65 +21,6 @@ type Finding struct {
 	WasProcessed bool
 }
 
-// DecideFindings is like [Decide], for a key group that is opened after its job has been accepted.
-func DecideFindings(job *Job, findings []Finding, can Capabilities) Decision {
-	u := newPlanner(&Stored{Exists: true, Transforms: job.Transforms()}, job, Evidence{}, can)
-	for _, f := range findings {
-		u.applyFinding(f)
-	}
-	u.attributeStages()
-	return u.Decision
-}
-
-func (u *planner) applyFunctionCheck() {
-	check := u.evidence.Functions
-	if check == nil {
-		return
-	}
-	untapped := check.Untapped
-	if u.old.Unknown.Digests {
-		untapped = u.undigestedConsumers()
-	}
-	for _, f := range untapped {
-		if u.hasRun(u.nodeNamed(f.Consumer)) {
-			u.applyFinding(f)
-		}
-	}
-	for _, f := range check.Replayed {
-		u.applyFinding(f)
-	}
-}
-
-// undigestedConsumers returns a finding for each consumer of retractions.
-func (u *planner) undigestedConsumers() (findings []Finding) {
-	for _, in := range u.job.Inputs {
-		if slices.ContainsFunc(in.Origins, func(c *Collection) bool { return c.Retracts }) {
-			findings = append(findings, Finding{Consumer: in.Node.Name, Reason: NoDigestsInVersion})
-		}
-	}
-	return findings
-}
-
-// applyFinding rejects a consumer whose functions have changed, and lists any other as unverified.
-func (u *planner) applyFinding(f Finding) {
-	reason := u.reasonOf(f)
-	n := u.nodeNamed(f.Consumer)
-	switch c := u.changeOf(n); {
-	case c.Verdict == Refused || c.Partial != nil:
-	case f.Reason == OtherValuesOf && dependsOnlyOnSQL(n): // SQL is deterministic, so the sink has other columns
-		u.refuseUnlessExempt(c, n, reason, upgradeAdvice(n))
-	case f.Reason == OtherValuesOf, f.Reason == OtherRowsWithUnknownKeys:
-		// With the same keys, later changes still replace the right rows.
-		c.Unverified = note(KeepsFormerValues, reason)
-	case f.provesEdit():
-		u.refuseUnlessExempt(c, n, reason, upgradeAdvice(n))
-	case dependsOnlyOnSQL(n) && u.isUnchangedPart(n):
-	// There is no function to check.
-	default:
-		c.Unverified = note(UncheckedByWorkers, reason)
-	}
-}
-
 func (u *planner) reasonOf(f Finding) *Note {
 	var args []Arg
 	if f.Origin != "" {
@@ -91,7 +32,71 @@ func (u *planner) reasonOf(f Finding) *Note {
 	return note(f.Reason, args...)
 }
 
-// provesEdit reports whether the consumer is known to hold rows that the current functions do not retract.
-func (f Finding) provesEdit() bool {
-	return f.Reason == OtherRowsOf || f.Reason == OtherResults || f.Reason == FailsOnStoredRow && f.WasProcessed
+// DecideFindings is [Decide] for a key group that is opened after its job has been accepted.
+func DecideFindings(job *Job, findings []Finding, can Capabilities) Decision {
+	return Decide(job.Unedited(), job, Evidence{Functions: &FunctionCheck{Replayed: findings}}, can)
+}
+
+// findings returns the findings about the consumer.
+func (s subject) findings() []Finding {
+	check := s.evidence.Functions
+	if check == nil || !s.hasRun(s.in.Node) {
+		return nil
+	}
+	untapped := check.Untapped
+	if s.old.Unknown.Digests {
+		untapped = nil
+		if slices.ContainsFunc(s.in.Origins, func(c *Collection) bool { return c.Retracts }) {
+			untapped = []Finding{{Consumer: s.in.Node.Name, Reason: NoDigestsInVersion}}
+		}
+	}
+	return slices.DeleteFunc(slices.Concat(untapped, check.Replayed), func(f Finding) bool { return f.Consumer != s.in.Node.Name })
+}
+
+// hasProvenEdit is [subject.hasOtherDigests] for the digests that are stored with the tables.
+func (s subject) hasProvenEdit() bool { return s.provenEdit() != nil }
+
+// provenEdit returns the reason why the consumer is known to hold other rows than the program would retract, or nil.
+func (s subject) provenEdit() *Note {
+	for _, f := range s.findings() {
+		if f.provesEdit(s.in.Node) {
+			return s.reasonOf(f)
+		}
+	}
+	return nil
+}
+
+func (f Finding) provesEdit(consumer *Node) bool {
+	switch f.Reason {
+	case OtherRowsOf, OtherResults, EditedSQL, WouldMissRows:
+		return true
+	case FailsOnStoredRow:
+		return f.WasProcessed
+	case OtherValuesOf: // SQL is deterministic, so the sink has other columns
+		return dependsOnlyOnSQL(consumer)
+	}
+	return false
+}
+
+// inconclusiveFinding applies if the key groups could neither prove nor exclude an edit.
+func (s subject) inconclusiveFinding() *Note {
+	all := s.findings()
+	if len(all) == 0 {
+		return nil
+	}
+	n := s.in.Node
+	f := all[len(all)-1] // the result of a replay is the most specific
+
+	// With the same keys, later changes still replace the right rows.
+	hasOtherValues := f.Reason == OtherValuesOf || f.Reason == OtherRowsWithUnknownKeys
+	switch {
+	case !hasOtherValues && dependsOnlyOnSQL(n) && s.hasSameQuery(n):
+		// There is no function to check.
+		return nil
+	case s.can.ForSavepoint:
+		return note(SavepointIsUnverified, s.reasonOf(f), note(StartWithoutSavepointAdvice, Text(n.flagName())))
+	case hasOtherValues:
+		return note(KeepsFormerValues, s.reasonOf(f))
+	}
+	return note(UncheckedByWorkers, s.reasonOf(f))
 }

@@ -8,7 +8,7 @@ import "slices"
 // isHelperOfEarlierRelease reports whether n is a helper transform that may be missing from the checkpoint only because
 // an earlier release of Millrace did not add it.
 func (u *planner) isHelperOfEarlierRelease(n *Node) bool {
-	return (!u.hasDigests() || n.MayStartEmpty) && u.isNew(n) && n.Traits.KeepsTable && slices.ContainsFunc(n.Owners, func(name string) bool {
+	return (u.old.Unknown.Helpers || n.MayStartEmpty) && u.isNew(n) && n.Traits.KeepsTable && slices.ContainsFunc(n.Owners, func(name string) bool {
 		_, known := u.savedTransforms[name]
 		return known
 	})
@@ -17,4 +17,10 @@ func (u *planner) isHelperOfEarlierRelease(n *Node) bool {
 // isFedByNewHelper reports whether one of the origins of an input is such a helper.
 func (u *planner) isFedByNewHelper(in *Input) bool {
 	return slices.ContainsFunc(in.Origins, func(c *Collection) bool { return u.isHelperOfEarlierRelease(c.Producer) })
+}
+
+// followsNewHelper is like isFedByNewHelper, for the origins that are compared with those of the old job.
+func (s subject) followsNewHelper() bool {
+	_, origins := s.originsOf(s.in)
+	return slices.ContainsFunc(origins, func(name string) bool { return s.isHelperOfEarlierRelease(s.nodeNamed(name)) })
 }

@@ -25,15 +25,13 @@ type Matching struct {
 func Match(old *Stored, job *Job, can Capabilities) Matching {
 	names := lists.Map(old.Transforms, func(t Transform) string { return t.Name })
 	m := Matching{Names: lineage.ApplyRenamings(names, job.Renamings)}
-	if !can.MovesState {
-		if !old.Unknown.SinkStages { // otherwise a sink's stage cannot follow the sink
-			matchSinksByFeeds(m.Names, old, job)
-		}
-		return m
+	if !old.Unknown.SinkStages { // otherwise a sink's stage cannot follow the sink
+		matchSinks(m.Names, old, job)
 	}
-
-	matchSinksByGraph(m.Names, old, job)
-	if slices.ContainsFunc(job.Nodes, isSQL) {
+	if can.ChecksConnectors {
+		matchRenamedConsumers(m.Names, old, job)
+	}
+	if can.MovesState && slices.ContainsFunc(job.Nodes, isSQL) {
 		sql := matchSQL(m.Names, old, job, can)
 		m.Unmatched = sql.reasons
 		m.ByPosition = sql.byPosition
@@ -53,10 +51,11 @@ func (m Matching) formerNames() map[string]string {
 	return former
 }
 
-// withNames returns the transforms of s under other names, for the next step of matching.
-func (s *Stored) withNames(now map[string]string) *Stored {
+// WithNames returns a copy of s whose transforms have other names.
+func (s *Stored) WithNames(now map[string]string) *Stored {
 	rename := func(name string) string { return now[name] }
-	renamed := &Stored{Transforms: slices.Clone(s.Transforms)}
+	renamed := new(*s)
+	renamed.Transforms = slices.Clone(s.Transforms)
 	for i := range renamed.Transforms {
 		t := &renamed.Transforms[i]
 		t.Name = rename(t.Name)

@@ -55,7 +55,7 @@ func (u *planner) sharesStateWithStream(in *Input) bool {
 // whyRowsAreMissing returns the reason why an origin cannot supply the rows that a stale input needs, or nil.
 func (u *planner) whyRowsAreMissing(stale staleInputs, in *Input, origin *Collection) *Note {
 	from := origin.Producer
-	exists := !u.isNew(in.Node)
+	exists := !u.isNewInput(in)
 	lacksLedger := exists && in.Mirror && slices.Contains(in.Untapped, origin)
 	isStream := !changesRows(origin)
 
@@ -84,7 +84,7 @@ func (u *planner) whyRowsAreMissing(stale staleInputs, in *Input, origin *Collec
 // findIneffectiveRequest returns a transform between a mirror's taps and its destination that the user wants
 // to run again, if corrections cannot achieve that. It returns nil if there is none.
 func (u *planner) findIneffectiveRequest(in *Input) *Node {
-	if u.isNew(in.Node) || u.mustRewrite(in) {
+	if u.isNewInput(in) || u.mustRewrite(in) {
 		return nil
 	}
 	upstream, before := in.EdgesToTaps, u.savedRevisions(in)
@@ -108,7 +108,7 @@ func (u *planner) isFedOnlyByNew(in *Input) bool {
 func (u *planner) whyNoLedger(in *Input) *Note {
 	saved := u.savedInput(in)
 	switch {
-	case u.isNew(in.Node):
+	case u.isNewInput(in):
 		return nil
 	case saved == nil && u.hasDigests():
 		return note(NoRecordOfElements)

@@ -13,7 +13,7 @@ import (
 func (u *planner) markPartialConsumers() {
 	for _, in := range u.job.Inputs {
 		n := in.Node
-		if n.Class != model.Exchange || !u.isNew(n) && !slices.Contains(u.Rebuilt, in) || u.subjectOf(in).copiesLedger() {
+		if n.Class != model.Exchange || !u.isNewInput(in) && !slices.Contains(u.Rebuilt, in) || u.subjectOf(in).copiesLedger() {
 			continue
 		}
 		for _, c := range in.Origins {
@@ -24,6 +24,21 @@ func (u *planner) markPartialConsumers() {
 				p := u.partial[n.Name]
 				p.Until = max(p.Until, int64(lastPartialStart(in.collection(), until)))
 			}
+		}
+	}
+}
+
+// reportPartialConsumers adds u.partial to the changes.
+func (u *planner) reportPartialConsumers() {
+	for _, in := range u.job.Inputs {
+		p := u.partial[in.Node.Name]
+		if p == nil || in.Port > 0 {
+			continue
+		}
+
+		// A stale input that cannot be filled has a more specific reason already.
+		if c := u.changesOf(in)[0]; u.can.MovesState || c.Partial == nil && c.Verdict != Refused {
+			c.Partial = PartialNote(*p, in.collection().Global)
 		}
 	}
 }

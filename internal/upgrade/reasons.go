@@ -56,6 +56,7 @@ var (
 	MovedDestination      = newReason("its destination has moved, and receives all rows")
 	OtherDestinationKey   = newReason("the key of its destination has changed, so it receives all rows")
 	NewConsumer           = newReason("it is new")
+	NewInput              = newReason("it has a new input")
 	IncompatibleState     = newReason("its types, windows or kind have changed")
 	AmbiguousState        = newReason("it has no name, and its state may belong to another transform")
 	Requested             = newReason("a rebuild was requested")
@@ -216,8 +217,6 @@ var (
 	FormerPartOf          = newReason("a former part of %s")
 
 	// The stages of Kafka workers.
-	StageOfOtherKind      = newReason("it was a %s, and is now a %s")
-	StageInOtherWindows   = newReason("its windows were %s, and are now %s")
 	AmbiguousStage        = newReason("it has no name, and the saved state may be that of another transform of its kind")
 	UnreadableInFlight    = newReason("it may have in-flight elements that cannot be read: %s")
 	Relocated             = newReason("it was %s, and is now %s")
@@ -267,22 +266,15 @@ var (
 	// A stage that restores its own log.
 	SavepointHasOtherStage = newReason("the savepoint has the state of %s in this place; " +
 		"transforms must keep their names and their order, so put %[1]s back, or start without the savepoint")
-	SavepointHasOtherKind    = newReason("the savepoint has the state of a %s, and the transform is now a %s; make it a %[1]s again, or start without the savepoint")
-	SavepointHasOtherWindows = newReason("the transform's windows changed: the savepoint used %s, and they are now %s; " +
-		"use the savepoint's windows again, or start without the savepoint")
 	SavepointHasFewerUnnamed = newReason("there are %s unnamed transforms of this kind, and there were %s in the savepoint, so the state may belong to another one; " +
 		"name the new ones with model.Name")
 	SavepointHasSwappedState = newReason("the savepoint probably has the state of another transform without a name: this transform's input used to feed %s; " +
 		"restore the previous order of the transforms, or start without the savepoint and name them with model.Name")
-	SavepointHasOtherPart = newReason("%s cannot be restored: %s; undo the edit, or start without the savepoint and read the input again")
-	SavepointHasOtherSQL  = newReason("the SQL between %s has been edited, and this runner cannot rebuild its results from the table; " +
-		"undo the edit, or start without the savepoint and read the input again")
-	SavepointLacksReader = newReason("%s is a new consumer of this table, and this runner cannot send it the saved rows; " +
-		"remove it, or start without the savepoint and read the input again")
-	SavepointHasOtherRows       = newReason("%s, and this runner cannot rebuild its results; undo the edit, or %s")
-	SavepointIsUnverified       = newReason("%s; if you have edited a function that feeds it, %s")
-	SavepointWasUnverified      = newReason("an earlier deployment could not be checked for edits")
-	StartWithoutSavepointAdvice = newReason("start without the savepoint and read the input again; " +
+	NoRebuildsAdvice             = newReason("this runner cannot rebuild its results; undo the edit, or %s")
+	RereadWithoutSavepointAdvice = newReason("start without the savepoint and read the input again")
+	SavepointIsUnverified        = newReason("%s; if you have edited a function that feeds it, %s")
+	SavepointWasUnverified       = newReason("an earlier deployment could not be checked for edits")
+	StartWithoutSavepointAdvice  = newReason("start without the savepoint and read the input again; " +
 		"to accept the results as they are, restore with -allow-partial %q (distributed.Runner.AllowPartial)")
 	SavepointIsUnreadable = newReason("the state %s in the savepoint cannot be read: %s")
 	SavepointHasMoreState = newReason("the savepoint has state that the program no longer has: %s; " +

@@ -68,22 +68,13 @@ func (u *planner) hasLostTable(n *Node) bool {
 	return false
 }
 
-// addFeedOrigins is like [planner.savedUpstream], for a record that has feeds in place of the graph.
-func (u *planner) addFeedOrigins(upstream map[string]bool, name string) {
-	for _, feed := range u.savedTransforms[name].Feeds {
-		for _, origin := range feed.Origins {
-			if !upstream[origin] {
-				upstream[origin] = true
-				u.addFeedOrigins(upstream, origin)
-			}
-		}
-	}
-}
-
 // withdrawExemptionAdvice replaces the remedies that offer -allow-partial for a statement.
 func (u *planner) withdrawExemptionAdvice(statement string) {
 	for i := range u.Changes {
 		c := &u.Changes[i]
+		if c.Remedy.equal(note(NoRebuildsAdvice, note(StartWithoutSavepointAdvice, Text(statement)))) {
+			c.Remedy = note(UndoAdvice, u.rereadAdvice())
+		}
 		if c.Remedy == nil || !slices.Contains(c.Remedy.Args, Arg(Text(statement))) {
 			continue
 		}

@@ -54,6 +54,18 @@ func savedPathOf(from *Stored, t Transform, in *Input) (origins []string, betwee
 	return SortedSet(origins), between
 }
 
+// hadOriginsOf reports whether a saved transform had the origins of an input, at the same port.
+func (s *Stored) hadOriginsOf(t Transform, in *Input) bool {
+	switch {
+	case !s.Unknown.Graph:
+		origins, _ := savedPathOf(s, t, in)
+		return slices.Equal(origins, in.originNames())
+	case in.Port < len(t.Feeds):
+		return slices.Equal(t.Feeds[in.Port].Origins, in.feed().Origins)
+	}
+	return slices.Equal(t.StageOrigins[in.Port], in.feed().Origins)
+}
+
 // SortedSet sorts names in place, and returns them without duplicates.
 func SortedSet(names []string) []string {
 	slices.Sort(names)
@@ -68,12 +80,22 @@ func (in *Input) originNames() (names []string) {
 	return SortedSet(names)
 }
 
-// isRewired reports whether an input came from other sources or stateful transforms in the checkpoint. An
-// additional origin does not count if it has no rows yet.
+// isRewired reports whether an input came from other sources or stateful transforms in the old job. An additional origin
+// does not count if it has no rows yet.
 func (u *planner) isRewired(in *Input) bool {
-	before, _ := savedPathOf(u.old, u.savedTransforms[in.Node.Name], in)
-	now := &Input{Origins: slices.DeleteFunc(slices.Clone(in.Origins), func(c *Collection) bool { return u.startsEmpty(c.Producer) })}
-	return before != nil && !slices.Equal(before, now.originNames())
+	before, now := u.originsOf(in)
+	now = slices.DeleteFunc(slices.Clone(now), func(name string) bool { return !u.hasRows(u.nodeNamed(name).Outputs[0]) })
+	return before != nil && !slices.Equal(before, now)
+}
+
+// originsOf returns the sorted names of an input's origins in both jobs. The former are nil if they are unknown.
+func (u *planner) originsOf(in *Input) (before, now []string) {
+	if u.old.Unknown.Graph {
+		saved, _ := u.savedFeed(in.Consumer)
+		return saved.Origins, in.feed().Origins
+	}
+	before, _ = savedPathOf(u.old, u.savedTransforms[in.Node.Name], in)
+	return before, in.originNames()
 }
 
 // hasOtherPath reports whether other kinds of stateless transforms fed an input in the checkpoint.
@@ -91,6 +113,9 @@ func (u *planner) hasOtherPath(in *Input) bool {
 
 // hasOtherLogic reports whether the SQL on the way to an input has changed. It is true if the checkpoint has no record.
 func (u *planner) hasOtherLogic(in *Input) bool {
+	if u.old.Unknown.Graph {
+		return !u.hasSameQuery(in.Node)
+	}
 	_, between := savedPathOf(u.old, u.savedTransforms[in.Node.Name], in)
 	var before, now []string
 	for _, t := range between {

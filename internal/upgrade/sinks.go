@@ -96,22 +96,18 @@ func (n *Node) generatedBase() string {
 	return ""
 }
 
-// matchSinksByGraph matches the unnamed sinks with those of a record that has the whole graph.
-func matchSinksByGraph(now map[string]string, old *Stored, job *Job) {
-	old = old.withNames(now)
+// matchSinks matches the unnamed sinks with those of the old job.
+func matchSinks(now map[string]string, old *Stored, job *Job) {
+	old = old.WithNames(now)
 	isOther := func(name string, n *Node) bool { return isOtherDestination(*findTransform(old.Transforms, name), n) }
 	hasDestination := func(name string, n *Node) bool {
 		saved := findTransform(old.Transforms, name)
-		return saved.Kind == n.Kind && saved.Description != "" && saved.Description == n.Description
+		return !DescriptionsDiffer(saved.Kind, n.Kind) && saved.Description != "" && saved.Description == n.Description
 	}
 	hasInput := func(name string, n *Node) bool {
 		saved := findTransform(old.Transforms, name)
-		return saved.Kind == n.Kind && !n.IsSink && slices.ContainsFunc(job.Inputs, func(in *Input) bool {
-			if in.Node != n {
-				return false
-			}
-			origins, _ := savedPathOf(old, *saved, in)
-			return slices.Equal(origins, in.originNames())
+		return !DescriptionsDiffer(saved.Kind, n.Kind) && !n.IsSink && slices.ContainsFunc(job.Inputs, func(in *Input) bool {
+			return in.Node == n && old.hadOriginsOf(*saved, in)
 		})
 	}
 	hasFunction := func(name string, n *Node) bool {
@@ -120,14 +116,21 @@ func matchSinksByGraph(now map[string]string, old *Stored, job *Job) {
 	matchUnnamedSinks(now, job, isOther, hasDestination, hasFunction, hasInput)
 }
 
-// matchSinksByFeeds is like matchSinksByGraph, for a record that has only the feeds of consumers.
-func matchSinksByFeeds(now map[string]string, old *Stored, job *Job) {
-	all := old.withNames(now).byName()
-	isOther := func(name string, n *Node) bool { return isOtherSink(all[name], n) }
-	hasDestination := func(name string, n *Node) bool { return n.Description != "" && all[name].Description == n.Description }
-	hasInput := func(name string, n *Node) bool {
-		feeds := all[name].Feeds
-		return !n.IsSink && len(feeds) > 0 && slices.Equal(feeds[0].Origins, n.Feeds[0].Origins)
+// matchRenamedConsumers follows the sinks and calls that have only changed their names, for a runner that stores nothing under
+// those names.
+func matchRenamedConsumers(now map[string]string, old *Stored, job *Job) {
+	current := job.Transforms()
+	for _, in := range job.Inputs {
+		n := in.Node
+		if hasStage(n) || slices.Contains(sortedValues(now), n.Name) {
+			continue
+		}
+		renamed := old.WithNames(now)
+		i := slices.IndexFunc(renamed.Transforms, func(t Transform) bool {
+			return t.Kind == n.Kind && t.Description == n.Description && findTransform(current, t.Name) == nil && renamed.hadOriginsOf(t, in)
+		})
+		if i >= 0 {
+			now[old.Transforms[i].Name] = n.Name
+		}
 	}
-	matchUnnamedSinks(now, job, isOther, hasDestination, hasInput)
 }

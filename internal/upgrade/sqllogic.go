@@ -13,7 +13,7 @@ import (
 // returns nil if the checkpoint does not record SQL.
 func (u *planner) originsWithEditedSQL(in *Input) (edited []*Collection) {
 	saved := u.old.Transforms
-	if !u.comparesSQL() || u.old.Unknown.Logic {
+	if !u.comparesSQL() && !u.old.TablesKeepDigests || u.old.Unknown.Logic {
 		return nil
 	}
 	for _, c := range in.Origins {
@@ -30,6 +30,13 @@ func (u *planner) originsWithEditedSQL(in *Input) (edited []*Collection) {
 // hasEditedSQLWithoutDigests reports whether the SQL between a table and the input has changed, and no replay can show
 // whether the rows are the same. An example is a new filter on a savepoint of the Kafka runner.
 func (s subject) hasEditedSQLWithoutDigests() bool {
+	switch {
+	case s.old.Unknown.Graph:
+		return s.hasEditedFeed(s.in)
+	case s.old.TablesKeepDigests:
+		return len(s.originsWithEditedSQL(s.in)) > 0
+	}
+
 	// If all sources are bounded, an edit applies to the rest of the run.
 	lacksRows := s.job.RetainsRows && s.hasReleasedTable()
 	return (s.saved == nil || lacksRows) && s.hasEditedSQL(s.in)

@@ -38,7 +38,7 @@ type sqlMatch struct {
 // matchSQL updates the current names of the saved transforms of SQL statements.
 func matchSQL(now map[string]string, from *Stored, p *Job, can Capabilities) *sqlMatch {
 	m := &sqlMatch{
-		Job: p, old: from.withNames(now), current: p.Transforms(),
+		Job: p, old: from.WithNames(now), current: p.Transforms(),
 		saved: map[*Node]int{}, scopes: map[string]string{}, reasons: map[int]*Note{}, byPosition: map[*Node]bool{},
 		replacesSeeds: mayReplaceSeeds(from, p, can), inheritsVersions: map[*Node]bool{},
 	}

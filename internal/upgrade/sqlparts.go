@@ -87,12 +87,11 @@ func familyOf(t Transform, all []Transform) (family []*Transform) {
 // record is accepted.
 func (u *planner) whyMisplaced(n *Node) *Note {
 	saved := u.savedTransforms[n.Name]
-	if saved.Family == "" || n.Family == "" {
-		return nil
-	}
-
-	if u.hasChangedSides(n) {
+	if saved.SQL != nil && u.hasChangedSides(n) {
 		return note(StateOfOtherPart, Text(saved.SQL.Title))
+	}
+	if saved.Family == "" {
+		return nil
 	}
 
 	p := partGroup{familyOf(saved, u.old.Transforms), familyOf(n.Transform, u.current)}

@@ -18,14 +18,21 @@ func (u *planner) reportEditedStreams() {
 	}
 	for _, in := range u.job.Inputs {
 		effect := cmp.Or(u.missedStream(in), u.editedStream(in))
-		if effect != nil && u.changesOf(in)[0].Partial == nil {
-			u.changesOf(in)[0].Partial = effect
+		if effect == nil {
+			continue
+		}
+		if c := u.changesOf(in)[0]; c.Partial == nil && c.Verdict != Refused {
+			c.Partial = effect
 		}
 	}
 }
 
 // attributeToStatements gives the changes their subjects in the script. It must run after all changes have been added.
 func (u *planner) attributeToStatements() {
+	if !u.can.MovesState {
+		u.attributeStages()
+		return
+	}
 	if !u.comparesSQL() {
 		return
 	}
@@ -41,8 +48,7 @@ func (u *planner) comparesSQL() bool { return u.old.Exists && slices.ContainsFun
 // that the table would have received. Otherwise it returns nil. New stateful transforms are covered by markPartialConsumers.
 func (u *planner) missedStream(in *Input) *Note {
 	n := in.Node
-	_, known := u.savedTransforms[n.Name]
-	if known || !isSQL(n) || n.Class == model.Exchange {
+	if u.hasRun(n) || !isSQL(n) || n.Class == model.Exchange {
 		return nil
 	}
 	isRunningStream := func(c *Collection) bool {
@@ -75,7 +81,10 @@ func (u *planner) editedStream(in *Input) *Note {
 		return note(KeepsWrittenRows)
 	}
 
-	notes := editedAggregates(before.Aggregates, now.Aggregates)
+	var notes []*Note
+	if before.Aggregates != nil || !u.old.Unknown.Graph { // early summaries omit them
+		notes = editedAggregates(before.Aggregates, now.Aggregates)
+	}
 	if before.Filters != now.Filters {
 		notes = append(notes, note(EditedFilters))
 	}
@@ -85,6 +94,12 @@ func (u *planner) editedStream(in *Input) *Note {
 		notes = append(notes, note(UnsharedGeneratedColumn, Text(column)))
 	}
 	return allOf(notes)
+}
+
+// hasSameQuery reports whether all SQL upstream of n is known to be unchanged.
+func (u *planner) hasSameQuery(n *Node) bool {
+	before := u.savedTransforms[n.Name].SQL
+	return n.SQL != nil && before != nil && before.Rows == n.SQL.Rows
 }
 
 // unsharedGeneratedColumn returns the name of a generated column that only one of two operators uses, or "".

@@ -6,76 +6,7 @@ import (
 	"strings"
 )
 
-// This file has the rules of stages.go for SQL.
-
-// refuseMisplacedParts rejects the stateful transforms of SQL that would continue the state of another part of their
-// statement. It marks those as partial whose filters or aggregates on a stream have changed.
-func (u *planner) refuseMisplacedParts() {
-	for _, in := range u.job.Inputs {
-		n := in.Node
-		saved := u.savedTransforms[n.Name]
-		if n.Family == "" || !saved.HasState {
-			continue
-		}
-
-		reason := cmp.Or(u.whyMisplaced(n), u.whyInputHasMoved(in))
-		switch c := u.changeOf(n); {
-		case c.Verdict == Refused:
-		case reason != nil:
-			// The remedy omits -allow-partial, which would give the results of another part.
-			c.refuse(reason, note(UpgradePartsAdvice))
-		case saved.SQL != nil && in.hasStreamOrigin():
-			c.Partial = cmp.Or(c.Partial, editedPart(saved.SQL, n.SQL))
-		}
-	}
-}
-
-// editedPart returns how the results of an edited part over a stream differ from those of a run from scratch, or nil.
-func editedPart(before, now *Operator) *Note {
-	var notes []*Note
-	if before.Aggregates != nil { // earlier releases have not recorded them
-		notes = editedAggregates(before.Aggregates, now.Aggregates)
-	}
-	if before.Filters != now.Filters {
-		notes = append(notes, note(EditedFilters))
-	}
-	return allOf(notes)
-}
-
-// whyInputHasMoved detects swapped parts if their operators are unknown. It returns a reason if an input now has the
-// origins that a similar transform had.
-func (u *planner) whyInputHasMoved(in *Input) *Note {
-	n := in.Node
-	hadOrigins := func(t *Transform) bool {
-		saved := u.savedTransforms[t.Name]
-		return saved.HasState && slices.Equal(saved.StageOrigins[in.Port], n.Feeds[in.Port].Origins)
-	}
-	if !u.old.Unknown.Operators || hadOrigins(&n.Transform) || !slices.ContainsFunc(familyOf(n.Transform, u.current), hadOrigins) {
-		return nil
-	}
-	return note(MovedParts)
-}
-
-// listEditedStreams fills u.FromStreams.
-func (u *planner) listEditedStreams() {
-	if u.old.Program == u.job.Program {
-		return
-	}
-	for _, in := range u.job.Inputs {
-		n := in.Node
-		if in.hasStreamOrigin() && u.hasRun(n) && !u.isUnchangedPart(n) && !slices.Contains(u.FromStreams, n.ref()) {
-			u.FromStreams = append(u.FromStreams, n.ref())
-		}
-	}
-}
-
-// isUnchangedPart reports whether n is known to compute what it did before. The expressions of SQL are known, whereas any
-// change to the executable may affect its Go functions.
-func (u *planner) isUnchangedPart(n *Node) bool {
-	before := u.savedTransforms[n.Name].SQL
-	hasSameSQL := n.SQL != nil && before != nil && before.Rows == n.SQL.Rows
-	return hasSameSQL && (u.old.Executable == u.job.Executable || dependsOnlyOnSQL(n))
-}
+// This file words the changes of stages.go in the terms of SQL.
 
 // attributeStages gives the changes their subjects in the script, and remedies that a script can follow.
 func (u *planner) attributeStages() {
@@ -83,7 +14,7 @@ func (u *planner) attributeStages() {
 		c := &u.Changes[i]
 		c.Subject = u.titleOf(c.Name)
 		switch {
-		case c.Subject == nil || c.Remedy != nil:
+		case c.Subject == nil || c.Remedy != nil || u.can.ForSavepoint:
 		case c.Verdict == Dropped:
 			c.Remedy = note(UpgradeDroppedAdvice)
 		case c.Verdict == Refused && c.What == State:
@@ -112,7 +43,7 @@ func (u *planner) titleOf(name string) *Note {
 
 	// An earlier release has not recorded titles. A name starts with that of its table or view.
 	isGo := func(n *Node) bool { return !isSQL(n) && n.SinkOfStage == "" }
-	if !saved.HasState || slices.ContainsFunc(u.job.Nodes, isGo) {
+	if !saved.HasStage || slices.ContainsFunc(u.job.Nodes, isGo) {
 		return nil
 	}
 	owner, _, _ := strings.Cut(name, "/")

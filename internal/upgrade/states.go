@@ -13,6 +13,10 @@ import (
 
 // compareStates adds a change for each source, sink and state, without regard to tables.
 func (u *planner) compareStates() {
+	if !u.can.MovesState {
+		u.compareStages()
+		return
+	}
 	claimed := map[string]bool{} // by state name
 	for _, n := range u.job.Nodes {
 		switch {
@@ -103,26 +107,15 @@ func (u *planner) compareStateCells(fits []StateFit, claimed map[string]bool) {
 			continue
 		}
 		claimed[fit.Cell] = true
-		switch {
-		case saved.Kind != n.Kind && n.Class != model.Fused: // any asynchronous transform can restore another's in-flight elements
-			u.addChange(Refused, State, n, fit.Cell, note(OtherKind, Text(saved.Kind), Text(n.Kind)))
-		case !hasCompatibleWindows(saved, n):
-			u.addChange(Refused, State, n, fit.Cell, note(OtherWindows, Text(saved.Windows), Text(n.Windows)))
-		case n.IsUnusedHelper:
+		state := u.stateOf(n, StageFit{States: []StateFit{fit}})
+		switch reasons := state.whyRefused(); {
+		case n.IsUnusedHelper && state.otherKind() == nil && state.otherWindows() == nil: // it has no rows
 			u.addChange(Kept, State, n, fit.Cell)
 			continue
-		case u.ambiguityReason(n) != nil: // check before comparing types, because the state may belong to another transform
-			u.addChange(Refused, State, n, fit.Cell, u.ambiguityReason(n))
-		case changedDuringPartialAdvance(saved, n):
-			u.addChange(Refused, State, n, fit.Cell, note(ChangedWhileFiring))
-		case fit.Failure != "":
-			u.addChange(Refused, State, n, fit.Cell, verbatimAll(strings.Split(fit.Failure, "\n"))...)
-		case len(fit.Changes)+len(fit.Added)+len(windowingChanges(saved, n)) > 0:
-			details := append(verbatimAll(fit.Changes), windowingChanges(saved, n)...)
-			for _, a := range fit.Added {
-				details = append(details, note(AddedCell, Text(a)))
-			}
-			u.addChange(Migrated, State, n, fit.Cell, details...)
+		case reasons != nil:
+			u.addChange(Refused, State, n, fit.Cell, reasons...)
+		case state.migrations() != nil:
+			u.addChange(Migrated, State, n, fit.Cell, state.migrations()...)
 			u.Changes[len(u.Changes)-1].Lost = fit.Lost
 		case len(fit.Dropped) == 0:
 			u.addChange(Kept, State, n, fit.Cell)

@@ -18,6 +18,9 @@ type Stored struct {
 	Finished, Draining  bool
 	Transforms          []Transform
 	Unknown             Unknown
+	// TablesKeepDigests is set if the digests of rows are stored with the tables, and not in [History.Tables]. Their
+	// differences are then in [Evidence.Functions].
+	TablesKeepDigests bool
 
 	// The remaining fields are set only for a checkpoint.
 	Sources []SavedSource
@@ -36,8 +39,13 @@ type Unknown struct {
 	Logic bool
 	// Operators stands for [Transform.SQL].
 	Operators bool
-	// Feeds, Readers and Descriptions stand for those fields of [Transform].
-	Feeds, Readers, Descriptions bool
+	// Graph stands for the stateless transforms, [Transform.From], and the kinds of transforms without a stage. The
+	// rules then compare [Transform.Feeds]; see summaries.go.
+	Graph bool
+	// Feeds and Descriptions stand for those fields of [Transform]. They matter only if the graph is unknown.
+	Feeds, Descriptions bool
+	// Helpers is set if the release may not have added the helper transforms that this one adds.
+	Helpers bool
 	// SinkStages is set if the record does not show which sink each buffering stage belongs to.
 	SinkStages bool
 }
@@ -48,7 +56,7 @@ type SavedSource struct {
 	Splits int
 }
 
-// A Transform is the record of a transform. Each runner stores some of the fields.
+// A Transform is the record of a transform.
 type Transform struct {
 	Name, Kind, Site string
 	// Windows describes an aggregation's windowing strategy, which includes Trigger and Lateness. The default trigger is "".
@@ -67,7 +75,7 @@ type Transform struct {
 	// PlanVersion is the version of the SQL plan that has added the transform, or 0.
 	PlanVersion int
 
-	// A checkpoint has the whole graph.
+	// These fields describe the graph.
 
 	// Marks are the identifying features of package lineage, and From the indexes of the transforms that feed this one.
 	Marks []string
@@ -79,7 +87,7 @@ type Transform struct {
 	// Columns names the columns of the SQL rows in the state.
 	Columns map[string][]string
 
-	// The Kafka runner and Flink have summaries of the graph instead.
+	// These fields come from the headers of state logs, and from the summaries of the Kafka runner.
 
 	// Family is equal for the stateful transforms of SQL whose names differ only in a serial number, and otherwise "".
 	Family string
@@ -89,9 +97,6 @@ type Transform struct {
 	Feeds []Feed
 	// SinkOfStage is the sink whose elements this stage buffers, or "".
 	SinkOfStage string
-	// Paths holds a digest for each path with SQL that starts or ends here. Readers names the consumers of a table.
-	Paths   map[string]string
-	Readers []string
 
 	History
 }
@@ -112,6 +117,8 @@ type Feed struct {
 type History struct {
 	// HasState is set if the runner stores state under the transform's name.
 	HasState bool
+	// HasStage is set if the transform starts a stage with a log of its own, as even a reshuffle does.
+	HasStage bool
 	// StageOrigins holds [Feed.Origins] by port, for a transform that has a stage on the Kafka runner. All releases record it.
 	StageOrigins map[int][]string
 	Progress     Progress
@@ -207,6 +214,17 @@ type Operator struct {
 	Use        string
 	// Recomputable is set if the state depends only on VALUES and on stored tables.
 	Recomputable bool
+}
+
+// Unedited returns the record of a job that equals j. A runner that knows only a part of the old job starts from it, so that
+// the unknown parts do not count as edits.
+func (j *Job) Unedited() *Stored {
+	old := &Stored{Exists: true, TablesKeepDigests: true, Transforms: j.Transforms()}
+	for i, n := range j.Nodes {
+		old.Transforms[i].HasStage = hasStage(n)
+		old.Transforms[i].HasState = hasStage(n) && !n.IsStateless
+	}
+	return old
 }
 
 // resumes reports whether a job that starts from s continues to process input.

@@ -14,6 +14,8 @@ import (
 //  4. changes.go describes the outcome in the plan diff.
 //  5. unverified.go adds the consumers that were not checked, or for which a replay is misleading.
 //
+// If the state cannot move, refusals.go replaces steps 2 to 4.
+//
 // Invariant: after a restore, every consumer of a table holds what the current code computes from the table's rows, or
 // the upgrade is rejected, or the plan diff marks the consumer as partial or unverified.
 
@@ -33,9 +35,38 @@ func (u *planner) savedInput(in *Input) *TableInput {
 
 // isNew reports whether n has not run before.
 func (u *planner) isNew(n *Node) bool {
+	saved := u.savedTransforms[n.Name]
+	isReplaced := DescriptionsDiffer(saved.Kind, n.Kind) && n.Class != model.Exchange || isOtherDestination(saved, n)
+
+	// A mirror with another destination starts again only if it can receive all rows.
+	isRefilled := u.can.MovesState && (hasMoved(saved, n) || isRekeyed(saved, n))
+	return !u.hasRun(n) || saved.Unopened || isReplaced || isRefilled
+}
+
+// hasRun reports whether the old job had a source or consumer with n's name.
+func (u *planner) hasRun(n *Node) bool {
 	saved, known := u.savedTransforms[n.Name]
-	return !known || saved.Unopened || saved.Kind != n.Kind && n.Class != model.Exchange || isOtherDestination(saved, n) ||
-		hasMoved(saved, n) || isRekeyed(saved, n)
+	if u.old.Unknown.Graph {
+		_, known = u.savedFeed(Consumer{Node: n})
+	}
+	return known || saved.HasStage
+}
+
+// isNewInput reports whether an input has not received anything before.
+func (u *planner) isNewInput(in *Input) bool { return u.isNew(in.Node) || u.isAddedInput(in) }
+
+// isAddedInput reports whether an existing transform has gained an input, or has not stored that input before.
+func (u *planner) isAddedInput(in *Input) bool {
+	if u.old.Unknown.Graph {
+		_, existed := u.savedFeed(in.Consumer)
+		return !existed && !u.isNew(in.Node)
+	}
+	saved := u.savedTransforms[in.Node.Name]
+	if u.isNew(in.Node) || len(saved.From) == 0 { // early checkpoints do not record the graph
+		return false
+	}
+	wasStateless := saved.Kind != in.Node.Kind && !saved.HasState
+	return in.Port >= len(saved.From) || wasStateless && !in.Mirror
 }
 
 // hasDigests reports whether the version that took the checkpoint recorded what its consumers received.
@@ -44,8 +75,16 @@ func (u *planner) hasDigests() bool { return !u.old.Unknown.Digests }
 // hasVerdict reports whether a state of n has one of the verdicts, without regard to tables.
 func (u *planner) hasVerdict(n *Node, verdicts ...Verdict) bool {
 	return slices.ContainsFunc(u.baseChanges, func(c Change) bool {
-		return c.What == State && TransformOf(c.Name) == n.Name && slices.Contains(verdicts, c.Verdict)
+		return c.What == State && u.ownerOf(c) == n.Name && slices.Contains(verdicts, c.Verdict)
 	})
+}
+
+// ownerOf returns the name of the transform whose state a change concerns.
+func (u *planner) ownerOf(c Change) string {
+	if u.can.MovesState {
+		return TransformOf(c.Name)
+	}
+	return c.Name
 }
 
 // decideTables updates the changes for the consumers of tables.
@@ -59,6 +98,21 @@ func (u *planner) decideTables() {
 		u.causes[in] = u.causeOf(in)
 	}
 
+	if u.can.MovesState {
+		u.planRebuilds()
+	} else {
+		u.refuseStaleInputs()
+	}
+
+	u.reportPartialConsumers()
+	u.reportVersions()
+	u.reportEditedStreams()
+	u.reportUnverified()
+	u.attributeToStatements()
+}
+
+// planRebuilds rebuilds or corrects the stale inputs, and rejects those for which that is impossible or forbidden.
+func (u *planner) planRebuilds() {
 	// Required causes come first, so that an optional one is judged only by the obstacles that it adds.
 	for _, in := range u.job.Inputs {
 		if c := u.causes[in]; c.urgency == required {
@@ -78,10 +132,6 @@ func (u *planner) decideTables() {
 	}
 	u.markPartialConsumers()
 	u.report()
-	u.reportVersions()
-	u.reportEditedStreams()
-	u.reportUnverified()
-	u.attributeToStatements()
 }
 
 // markStaleIfPossible marks an input as stale, unless the upgrade would be rejected because of it, or a precaution would

@@ -22,6 +22,11 @@ func (u *planner) reportVersions() {
 			}
 			continue
 		}
+		hasStoredVersions := in.VersionTable != nil && u.hasRun(in.VersionTable) || u.dropsVersionsOf(in)
+		if !u.can.MovesState && hasStoredVersions && changes[0].Verdict != Refused {
+			u.refuseUnlessExempt(changes[0], in.Node, note(WouldMissVersions), u.upgradeAdvice(in.Node))
+			continue
+		}
 		changes[0].Partial = note(MissedVersions).about(in.Node)
 	}
 }
@@ -33,23 +38,6 @@ func (in *Input) readsStreamOfVersions() bool { return in.HoldsVersions && !in.i
 // fillsVersions reports whether a new temporal join gets the current rows of a table as its first versions.
 func (u *planner) fillsVersions(in *Input) bool {
 	return u.missesVersions(in) && u.can.mayRebuild() && in.VersionTable != nil && u.isReadable(in.VersionTable.Outputs[0])
-}
-
-// refuseUnfilledJoins rejects the new temporal joins that a rebuild could fill. It marks the others as partial.
-func (u *planner) refuseUnfilledJoins() {
-	for _, in := range u.job.Inputs {
-		n := in.Node
-		if !in.readsStreamOfVersions() || u.hasRun(n) || !slices.ContainsFunc(in.Origins, u.wasProduced) {
-			continue
-		}
-		switch c := u.changeOf(n); {
-		case c.Verdict == Refused:
-		case (in.VersionTable == nil || !u.hasRun(in.VersionTable)) && !u.dropsVersionsOf(in):
-			c.Partial = note(MissedVersions).about(n)
-		default:
-			u.refuseUnlessExempt(c, n, note(WouldMissVersions), upgradeAdvice(n))
-		}
-	}
 }
 
 // mayInheritVersions reports whether any temporal join with the input's origins stores the same versions. Versions have all
@@ -104,6 +92,6 @@ func (u *planner) reportInheritedVersions() {
 func (u *planner) dropsVersionsOf(in *Input) bool {
 	n := in.Node
 	return in.mayInheritVersions() && slices.ContainsFunc(u.old.Transforms, func(t Transform) bool {
-		return u.nodeNamed(t.Name) == nil && hasSimilarRole(t.Name, n.Query) && slices.Equal(t.StageOrigins[in.Port], n.Feeds[in.Port].Origins)
+		return u.nodeNamed(t.Name) == nil && hasSimilarRole(t.Name, n.Query) && u.old.hadOriginsOf(t, in)
 	})
 }

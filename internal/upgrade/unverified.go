@@ -16,6 +16,7 @@ var unverifiedRules = []unverifiedRule{
 	subject.ignoredDifference,
 	subject.misleadingRebuild,
 
+	subject.inconclusiveFinding,
 	subject.unverifiedEdit,
 	subject.earlierUnverifiedEdit,
 }
@@ -45,6 +46,7 @@ func (u *planner) reportUnverified() {
 		if c := u.changesOf(in)[0]; c.Verdict != Refused && c.Partial == nil {
 			c.Unverified = why
 			c.IsReminder = u.IsUnchanged && (why.Reason == EarlierEdit || why.Reason == EarlierExemption)
+			c.IsAccepted = u.allowsPartial(in.Node)
 			u.listUnverified(in, why)
 		}
 	}
@@ -73,7 +75,12 @@ func (s subject) firstResult(rules []unverifiedRule) *Note {
 	return nil
 }
 
-func (s subject) unverifiedEdit() *Note { return s.firstResult(editRules) }
+func (s subject) unverifiedEdit() *Note {
+	if s.old.TablesKeepDigests { // the findings name the gaps in those digests
+		return nil
+	}
+	return s.firstResult(editRules)
+}
 
 // earlierUnverifiedEdit applies until the consumer is computed again, or the user accepts its results.
 func (s subject) earlierUnverifiedEdit() *Note {
@@ -114,10 +121,10 @@ func (in *Input) hasStreamOrigin() bool {
 // mayBeEdited reports whether the code between an existing consumer and its origins may have changed. The expressions of
 // SQL are known, whereas any change to a program may affect its Go functions.
 func (s subject) mayBeEdited() bool {
-	if s.IsUnchanged || s.evidence.IsOldProgram || s.isNew(s.in.Node) {
+	if s.IsUnchanged || s.evidence.IsOldProgram || s.isNewInput(s.in) {
 		return false
 	}
-	isQuery := !slices.ContainsFunc(s.in.Edges, func(e Consumer) bool { return !isSQL(e.Node) })
+	isQuery := !slices.ContainsFunc(s.in.Edges, func(e Consumer) bool { return !isSQL(e.Node) && e.Node.SinkOfStage == "" })
 	hasSameFunctions := s.sameExecutable && isQuery || dependsOnlyOnSQL(s.in.Node)
 	return !hasSameFunctions || s.hasOtherLogic(s.in)
 }
@@ -302,6 +309,9 @@ func (s subject) uncheckedFunctions() *Note {
 
 // rereadAdvice is the last resort for SQL. It names the flag that gives the job new state on its runner.
 func (u *planner) rereadAdvice() *Note {
+	if u.can.ForSavepoint {
+		return note(RereadWithoutSavepointAdvice)
+	}
 	if u.can.ForApplication {
 		return note(RereadApplicationAdvice)
 	}

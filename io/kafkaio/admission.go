@@ -28,6 +28,8 @@ type admission struct {
 	// The last topic and its limit spare most records a lookup.
 	topic string
 	limit int
+
+	retention retentionCheck
 }
 
 // admit converts a record for the producer. An error that the record has caused is an [engine.RejectionError].
@@ -35,6 +37,9 @@ func (a *admission) admit(ctx context.Context, r *Record, m *model.Meta) (*kgo.R
 	out, err := a.sink.toClientRecord(r, m)
 	if err == nil {
 		err = a.checkTopicAndSize(ctx, out)
+	}
+	if err == nil && a.retention.hasExpired(out, a.limits) {
+		a.sink.warnOfExpiredRecord(ctx, out, a.retention.period)
 	}
 	if !rejects.CausedByElement(err) {
 		return out, err

@@ -26,7 +26,7 @@ func (j *job) needsOperatorChaining() bool {
 
 // canResubmitWithChaining reports whether the job can be resubmitted with chaining. The caller holds j.mu.
 func (j *job) canResubmitWithChaining() bool {
-	return j.runner.Savepoint != "" && j.runner.Options[optionChaining] == nil && !j.operatorChainingEnabled
+	return j.runner.Savepoint != "" && j.runner.Options[optionChaining] == nil && !j.operatorChainingEnabled && !j.isAttached
 }
 
 // prepareResubmit reports whether the job should be resubmitted with chaining and, if so, resets its state.

@@ -87,6 +87,7 @@ type committerBundle struct {
 	encodedNewCommittables           []byte
 	newCommittables                  [][]byte // the bundle's new committables; encodedNewCommittables has their combined encoding
 	isFirstBundle                    bool
+	isInitialized                    bool // the bundle has the block of the keyGroupInitStep
 	processingTimerFired, inputEnded bool
 }
 
@@ -97,6 +98,7 @@ func (b *committerBundle) processElement(_ int64, value []byte) error {
 	}
 	if len(data) == 0 || bytes.Equal(data, resumeBlock) {
 		b.isFirstBundle = true
+		b.isInitialized = b.isInitialized || len(data) == 0
 		return nil
 	}
 	b.encodedNewCommittables = fnapi.AppendBytes(b.encodedNewCommittables, data)

@@ -14,9 +14,10 @@
 // Start reading at translate.go, which builds the Beam pipeline proto. The runner fuses the pipeline's transforms into
 // stages and sends these to the workers, where stage.go compiles each transform into a value of type step. Each kind of
 // step has a file: keygroupinit.go, reads.go, enumerator.go, unboundedread.go, keyed.go, side.go, sinks.go, commits.go,
-// and scripts.go for scripted test sources. keys.go encodes key groups. Besides elements, steps exchange load marks
-// (loadmarks.go), the watermarks of bounded sources (lastwatermark.go) and resume blocks (restore.go).
-// Runner.Start submits the pipeline, and job.go and health.go monitor it.
+// and scripts.go for scripted test sources. keys.go encodes key groups. Besides elements, steps exchange marks
+// (marks.go), the watermarks of bounded sources (lastwatermark.go) and resume blocks (restore.go).
+// Runner.Start submits the pipeline, and job.go and health.go monitor it. identity.go and attach.go find a job that is
+// already running, and jar.go writes a job that Flink starts by itself.
 // Workers run in the submitting process, in separately started processes (workers.go), or in processes
 // that the runner launches (launch.go). spark.go introduces the differences on Spark.
 package distributed

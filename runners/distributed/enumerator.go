@@ -32,9 +32,10 @@ const saltedKeysMarker = "spread"
 type keepAliveStep struct {
 	transformID, inputName string
 	outs                   outputCollections
+	isOnFlink              bool
 }
 
-func newKeepAliveStep(w *worker, id string, t *pipepb.PTransform) step {
+func newKeepAliveStep(w *worker, p transformPayload, id string, t *pipepb.PTransform) step {
 	outs := outputCollections(t.GetOutputs())
 	switch t.GetSpec().GetUrn() {
 	case urnPairWithRestriction:
@@ -45,7 +46,7 @@ func newKeepAliveStep(w *worker, id string, t *pipepb.PTransform) step {
 	case urnSplitRestrictions:
 		return initialRestrictionStep{outs}
 	}
-	return &keepAliveStep{id, soleInputName(t), outs}
+	return &keepAliveStep{id, soleInputName(t), outs, p.Flink}
 }
 
 // initialRestrictionStep pairs an element with the restriction "first", from which a splittable DoFn recognizes that it
@@ -62,13 +63,24 @@ func (s initialRestrictionStep) processElement(r *bundleContext, at int64, value
 
 func (s *keepAliveStep) processElement(r *bundleContext, at int64, value []byte) error {
 	element, restriction, err := decodeRestriction(value)
+	if err != nil {
+		return err
+	}
+	next := []byte(keepAlivePrefix)
+	if s.isOnFlink {
+		next, err = renewKeepAlive(restriction, r.w.now())
+		if err != nil {
+			return err
+		}
+	}
+
 	r.unsaltedKeys = len(element) == 0
-	if err == nil && string(restriction) == "first" {
+	if string(restriction) == "first" {
 		err = r.send(s.outs.soleCollection(), 0, nil)
 	}
 	r.Resume(&fnapi.BundleApplication{
-		Transform: s.transformID, Input: s.inputName, Time: at, Value: encodeSizedRestriction(element, []byte("second")),
-		After: 365 * 24 * time.Hour, Watermarks: s.outs.outputWatermarks(timestampFromMillis(keepAliveHold)),
+		Transform: s.transformID, Input: s.inputName, Time: at, Value: encodeSizedRestriction(element, next),
+		After: keepAliveInterval, Watermarks: s.outs.outputWatermarks(timestampFromMillis(keepAliveHold)),
 	})
 	return err
 }
@@ -87,14 +99,17 @@ type splitEnumeratorStep struct {
 	transformID                string // transform ID
 	outs                       outputCollections
 	warnedAboutSplitAssignment atomic.Bool
-	sendsLoadMarks             bool        // the source's readers send load marks
-	mustResume                 atomic.Bool // the job is restored, and this is the step's first listing
+	payload                    transformPayload
+	sendsMarks                 bool         // the source's readers send marks
+	isAwaited                  bool         // a side input waits for the source's load
+	nextListing                atomic.Int64 // a model.Timestamp; used only if the timer fires more often
 }
 
 func newSplitEnumeratorStep(w *worker, p transformPayload, id string, outs outputCollections) *splitEnumeratorStep {
-	loads, _ := p.loadPlan(w.job)
-	s := &splitEnumeratorStep{w: w, stage: p.Stage, identity: w.sourceIdentityOf(p), transformID: id, outs: outs, sendsLoadMarks: loads.sendsMarks(p.Stage)}
-	s.mustResume.Store(p.Restored)
+	marks, _ := p.markPlan(w.job)
+	s := &splitEnumeratorStep{w: w, payload: p, stage: p.Stage, identity: w.sourceIdentityOf(p), transformID: id, outs: outs}
+	s.sendsMarks = marks.sendsMarks(p.Stage)
+	s.isAwaited = s.sendsMarks && marks.isAwaited[p.Stage]
 	return s
 }
 
@@ -154,6 +169,7 @@ func (b *splitEnumeratorBundle) finish() error {
 	}
 	var list []source.Split
 	startedAt, complete := b.w.now(), true
+	isEarly := int64(startedAt) < b.nextListing.Load()
 	switch {
 	case b.isFirstBundle && len(state.knownSplitIDs) > 0:
 		return errNotRestored
@@ -162,6 +178,8 @@ func (b *splitEnumeratorBundle) finish() error {
 			return err
 		}
 		b.bundle.AppendToBag(bag, fnapi.AppendBytes(nil, b.identity.appendPrefix(nil)))
+	case isEarly:
+		complete = false
 	case growing != nil:
 		list, complete = b.discoverSplits(growing, state.knownSplitIDs)
 	}
@@ -178,11 +196,8 @@ func (b *splitEnumeratorBundle) finish() error {
 	if err := b.assignSplits(bag, list, state); err != nil {
 		return err
 	}
-	if b.sendsLoadMarks && (b.isFirstBundle || b.mustResume.Swap(false)) {
-		// Groups without splits have no timer, but must send their load marks too.
-		if err := b.bundle.broadcast(b.outs.soleCollection(), nil); err != nil {
-			return err
-		}
+	if err := b.requestMarks(state.splitGroupCount, growing != nil); err != nil {
+		return err
 	}
 	if b.isFirstBundle || len(list) > 0 && len(state.knownSplitIDs) == 0 {
 		hold := int64(beforeEndOfInput) // once there are splits, their readers hold back the watermark instead
@@ -202,6 +217,12 @@ func (b *splitEnumeratorBundle) finish() error {
 				return err
 			}
 		}
+	}
+	if b.isAwaited && every > restartCheckInterval {
+		if !isEarly {
+			b.nextListing.Store(int64(startedAt.Add(every)))
+		}
+		every = restartCheckInterval
 	}
 	b.bundle.Set(b.transformID, processingTimeFamily, b.w.processingTimeTimer(key, every))
 	return nil

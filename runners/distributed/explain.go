@@ -26,6 +26,8 @@ func (r Runner) deliveryGuarantee(o diagnostics.Output) (runners.Level, string) 
 	switch {
 	case o.Sink == nil:
 		repeatReason = "side effects of user code are repeated if the portable runner retries a bundle"
+	case repeatReason == "" && r.declaresSpark():
+		repeatReason = sparkRepeatsCommits + "; " + sparkRepeatsCommitsRemedy
 	case repeatReason == "" && !o.HasUnboundedInput() && r.requestsRetries():
 		repeatReason = "bounded input has no checkpoints, so a job that fails after this sink has committed restarts from scratch (" + optionRetries + ") and writes everything again"
 	}

@@ -21,6 +21,7 @@ import (
 type flinkClient struct {
 	address     string // with http:// or https://
 	jobName     string // unique job name
+	jobID       string // set only after attaching, because the name of a running job need not be unique
 	bearerToken string
 	client      http.Client
 }
@@ -133,13 +134,22 @@ func (j flinkJob) hasEnded() bool {
 	return j.State == "CANCELED" || j.State == "FINISHED" || j.State == "FAILED"
 }
 
+func (f *flinkClient) listJobs(ctx context.Context) ([]flinkJob, error) {
+	var all struct{ Jobs []flinkJob }
+	err := f.request(ctx, http.MethodGet, "/jobs/overview", nil, &all)
+	return all.Jobs, err
+}
+
 // lookUpJob searches for the job by name, because Beam's job service does not expose Flink's job ID.
 func (f *flinkClient) lookUpJob(ctx context.Context) (found flinkJob, err error) {
-	var all struct{ Jobs []flinkJob }
-	if err := f.request(ctx, http.MethodGet, "/jobs/overview", nil, &all); err != nil {
+	all, err := f.listJobs(ctx)
+	if err != nil {
 		return found, err
 	}
-	for _, j := range all.Jobs {
+	for _, j := range all {
+		if f.jobID != "" && j.Jid != f.jobID {
+			continue
+		}
 		// Prefer a running job, because an ended job may have been resubmitted under its name.
 		if j.Name == f.jobName && (found.Jid == "" || found.hasEnded()) {
 			found = j
@@ -151,8 +161,10 @@ func (f *flinkClient) lookUpJob(ctx context.Context) (found flinkJob, err error)
 	return found, nil
 }
 
+type missingJobError struct{ error }
+
 func (f *flinkClient) missingJobError() error {
-	return fmt.Errorf("distributed: Flink at %s has no job %q", f.address, f.jobName)
+	return missingJobError{fmt.Errorf("distributed: Flink at %s has no job %q", f.address, f.jobName)}
 }
 
 // findJob returns the job's REST path and whether the job has ended. A new job may not be listed yet, so it polls until

@@ -154,7 +154,7 @@ func TestJobWhoseStateHasNoDirectoryIsWarned(t *testing.T) {
 		`[{"key":"execution.checkpointing.dir","value":"f"}]`: false,
 		`{"errors":["forbidden"]}`:                            false,
 	} {
-		a := &fakeFlinkServer{map[string][]string{"GET /overview": {"{}"}, "GET /jobmanager/config": {config}}, map[string]string{}, map[string]bool{}}
+		a := &fakeFlinkServer{map[string][]string{"GET /overview": {"{}"}, overview: {"{}"}, "GET /jobmanager/config": {config}}, map[string]string{}, map[string]bool{}}
 		server := httptest.NewServer(a)
 		var log bytes.Buffer
 		s := startJobService(t)

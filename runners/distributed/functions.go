@@ -45,11 +45,11 @@ func (k *keyedStep) tapTable() {
 	if !k.HasRecords {
 		return
 	}
+	k.job = new(*k.job)
+	k.job.AllowPartial = k.AllowPartial
 	for _, t := range digests.Tables(k.job) {
 		if t.Stage.ID == k.Stage {
-			tapped := *k.job
-			tapped.Taps = map[int][]*engine.Tap{k.Stage: t.Taps}
-			k.job = &tapped
+			k.job.Taps = map[int][]*engine.Tap{k.Stage: t.Taps}
 			k.table = t
 		}
 	}
@@ -113,6 +113,21 @@ func (b *keyedBundle) saveDigests(g int, t *keyGroupTask, changes []engine.TapCh
 // errRefused marks a failure that every restart would repeat. The submitting process finds its text in Flink's exceptions.
 var errRefused = errors.New("distributed: the program cannot continue the saved state")
 
+func refusalOf(c upgrade.Change) error {
+	return fmt.Errorf("%w: %s: %s: %s", errRefused, c.Site, c.Name, explain.Refusal(c))
+}
+
+// decideFinding returns the change for the consumer of a finding, or the zero Change if the finding is harmless.
+func decideFinding(job *upgrade.Job, f upgrade.Finding, allowPartial []string) upgrade.Change {
+	for _, c := range upgrade.DecideFindings(job, []upgrade.Finding{f}, blocks.SavepointCapabilities(allowPartial)).Changes {
+		if c.Name == f.Consumer {
+			c.IsReminder = f.Reason == upgrade.SavepointWasUnverified
+			return c
+		}
+	}
+	return upgrade.Change{}
+}
+
 // applyFindings returns an error if a finding refuses the program, and otherwise reports the unverified consumers. It takes and
 // returns the names of those that stay unverified across deployments.
 func (r *bundleContext) applyFindings(transform string, findings []upgrade.Finding, earlier, allowPartial []string) (lasting []string, err error) {
@@ -124,11 +139,11 @@ func (r *bundleContext) applyFindings(transform string, findings []upgrade.Findi
 	}
 
 	for _, f := range findings {
-		c := upgrade.DecideLoneFinding(r.w.unverified.described(), f, allowPartial)
+		c := decideFinding(r.w.unverified.described(), f, allowPartial)
 		switch {
 		case c.Verdict == upgrade.Refused:
-			return nil, fmt.Errorf("%w: %s: %s: %s", errRefused, c.Site, c.Name, explain.Note(c.Details[0]))
-		case c.Unverified != nil:
+			return nil, refusalOf(c)
+		case c.Unverified != nil && !c.IsAccepted:
 			lasting = append(lasting, f.Consumer)
 			r.w.unverified.add(f)
 			r.Counter(transform, metricNamespace, findingMetric(pipeline, f)).Add(1)

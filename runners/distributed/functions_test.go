@@ -150,8 +150,8 @@ func TestStoredRecordsDoNotChange(t *testing.T) {
 	encoded, _ := json.Marshal(record)
 	var job jobRecord
 	job.keepNewest([]byte(storedJobRecord))
-	got := []string{recordStateID, notePart, noteOpenWriter, string(encoded), string(job.encode())}
-	if want := []string{"record", "part", "writing", table, storedJobRecord}; !slices.Equal(got, want) {
+	got := []string{descriptionStateID, recordStateID, notePart, noteOpenWriter, string(encoded), string(job.encode())}
+	if want := []string{"description", "record", "part", "writing", table, storedJobRecord}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

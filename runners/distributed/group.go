@@ -23,9 +23,9 @@ type keyGroupTask struct {
 	record      tableRecord
 	savedRecord []byte // the encoding in the portable runner's state
 
-	load       taskLoad
-	isNew      bool // the task was opened without saved state
-	hasResumed bool // the task has received a resume block
+	marks      *taskMarks // nil if the task neither receives nor sends marks
+	isNew      bool       // the task was opened without saved state
+	hasResumed bool       // the task has received a resume block
 
 	isFirstBundle bool     // this is the key group's first bundle
 	firedTags     []string // tags of the timers that have fired in this bundle

@@ -62,7 +62,7 @@ func TestTheRetainedCheckpointIsLogged(t *testing.T) {
 
 func TestRestorableJobsHaveSafeOptions(t *testing.T) {
 	bounded := map[string]any{"finish_bundle_before_checkpointing": true, "shutdown_sources_after_idle_ms": 0.0, optionRetries: 0.0}
-	unbounded := map[string]any{"finish_bundle_before_checkpointing": true, "shutdown_sources_after_idle_ms": nil, "retain_externalized_checkpoints_on_cancellation": true}
+	unbounded := map[string]any{"finish_bundle_before_checkpointing": true, "shutdown_sources_after_idle_ms": 3.1536e12, "retain_externalized_checkpoints_on_cancellation": true}
 	for _, r := range []Runner{{Flink: "localhost:8081"}, {Savepoint: "/s"}, Runner{}.WithOption("checkpointing_interval", 10000)} {
 		for endless, want := range map[bool]map[string]any{false: bounded, true: unbounded} {
 			var p model.Pipeline

@@ -29,9 +29,9 @@ type job struct {
 	runner           Runner
 	plan             *blocks.Job
 	conn             *grpc.ClientConn
-	client           jobpb.JobServiceClient
-	workers          *workerPool // the workers that run in this process, or nil
-	workerBinaryPath string      // path of the worker binary to stage, or ""
+	client           jobpb.JobServiceClient // nil without an endpoint
+	workers          *workerPool            // the workers that run in this process, or nil
+	workerBinaryPath string                 // path of the worker binary to stage, or ""
 	optionTypes      optionTypes
 	isFlink          bool             // the runner is Flink
 	isSpark          bool             // the runner is Spark
@@ -50,6 +50,12 @@ type job struct {
 	cancel     context.CancelCauseFunc
 	done       chan struct{}
 
+	identity   jobIdentity
+	isAttached bool // the job was already running
+	isJar      bool // the job is written to a jar instead of being submitted
+	// onlyObserves is set if other tools manage the job, so that ending this handle leaves the job running.
+	onlyObserves bool
+
 	mu                      sync.Mutex
 	id                      string // the job service's job ID
 	operatorChainingEnabled bool   // the job was resubmitted with Flink's operator chaining; see prepareResubmit
@@ -67,10 +73,73 @@ type job struct {
 	err              error
 }
 
-// start submits the pipeline.
+// start attaches to the pipeline's running job, or else submits the pipeline.
 func (j *job) start(p *model.Pipeline) error {
-	j.startedAt = time.Now()
-	var err error
+	if err := j.connect(); err != nil {
+		return err
+	}
+	if err := j.checkNeeds(p); err != nil {
+		return err
+	}
+
+	running, err := j.findOwnJob()
+	switch {
+	case err != nil:
+		return err
+	case running != nil:
+		return j.attach(running)
+	case j.client == nil:
+		return fmt.Errorf("distributed: Flink at %s has no running job %q with the sources and sinks of this program; pass the job's arguments, or set -endpoint to submit it", j.runner.Flink, j.identity.Name)
+	}
+
+	if j.flinkREST != nil && hasUnboundedSource(j.plan) {
+		j.warnOfMissingDirectories()
+	}
+	if j.isFlink && j.flinkREST == nil && j.runner.Workers != "" && hasUnboundedSource(j.plan) {
+		j.runner.Logger.Warn("without -flink, this process cannot report the job's failures and restarts; they appear in the logs of Flink and the workers")
+	}
+	if err := j.buildPipeline(); err != nil {
+		return err
+	}
+	if err := j.submit(); err != nil {
+		return err // the engine of an unreachable job service is unknown, so warnings about it would mislead
+	}
+	j.unmet.Warn(j.runner.Logger)
+	if j.isSpark {
+		j.warnOfSparkSettings()
+	}
+	j.runner.logUndetectedEdits()
+	return nil
+}
+
+// connect creates the clients of the job service and of Flink, and detects the engine.
+func (j *job) connect() (err error) {
+	hasService := false
+	if j.runner.Endpoint != "" {
+		j.conn, err = j.runner.Security.Dial(j.runner.Endpoint, nil)
+		if err != nil {
+			return err
+		}
+		j.client = jobpb.NewJobServiceClient(j.conn)
+
+		// Other errors do not matter, because not all runners describe their options.
+		hasService = status.Code(j.fetchRunnerOptions()) != codes.Unavailable
+	}
+
+	switch {
+	case !hasService && j.runner.Flink != "": // attaching needs no job service
+		j.isFlink = true
+	case !j.isFlink && j.runner.Savepoint != "":
+		return fmt.Errorf("distributed: the portable runner at %s is not Flink, so it cannot restore the savepoint %s", j.runner.Endpoint, j.runner.Savepoint)
+	case !j.isFlink && j.runner.Flink != "":
+		return fmt.Errorf("distributed: the portable runner at %s is not Flink, so the Flink REST address %s (-flink) does not apply", j.runner.Endpoint, j.runner.Flink)
+	}
+	j.flinkREST, err = newFlinkClient(j.ctx, &j.runner, j.name)
+	return err
+}
+
+// buildPipeline sets j.pipeline, and starts any workers in this process.
+func (j *job) buildPipeline() (err error) {
 	if j.workerBinaryPath, err = j.runner.workerBinary(runtime.GOOS + "/" + runtime.GOARCH); err != nil {
 		return err
 	}
@@ -78,37 +147,18 @@ func (j *job) start(p *model.Pipeline) error {
 	if err != nil {
 		return err
 	}
-	j.progress = newJobProgress(j.runner, j.plan)
-	if j.workers != nil { // one list, so that this process warns once
-		j.progress.unverified = j.workers.unverified
+	if j.workers != nil {
+		j.identity.Listen = advertisedAddress(j.workers.address, j.runner.Endpoint)
+		j.progress.unverified = j.workers.unverified // one list, so that this process warns once
 	}
 	steps, err := scriptTickCount(j.ctx, j.plan)
 	if err != nil {
 		return err
 	}
-	j.fetchRunnerOptions()
-	if err := j.checkNeeds(p); err != nil {
-		return err
-	}
-	switch {
-	case !j.isFlink && j.runner.Savepoint != "":
-		return fmt.Errorf("distributed: the portable runner at %s is not Flink, so it cannot restore the savepoint %s", j.runner.Endpoint, j.runner.Savepoint)
-	case !j.isFlink && j.runner.Flink != "":
-		return fmt.Errorf("distributed: the portable runner at %s is not Flink, so the Flink REST address %s (-flink) does not apply", j.runner.Endpoint, j.runner.Flink)
-	}
-	if j.flinkREST, err = newFlinkClient(j.ctx, &j.runner, j.name); err != nil {
-		return err
-	}
-	if j.flinkREST != nil && hasUnboundedSource(j.plan) {
-		j.warnOfMissingDirectories()
-	}
 	diagnostics.WarnWindowedTables(j.plan.Plan.Pipeline, j.runner.Logger)
 	diagnostics.WarnSQL(j.plan.Plan.Pipeline, j.runner.Logger)
 	if j.isFlink && j.isRestorable() {
 		diagnostics.WarnUnnamedTransforms(j.plan.Plan.Pipeline, j.runner.Logger)
-	}
-	if j.isFlink && j.flinkREST == nil && j.workers == nil && hasUnboundedSource(j.plan) {
-		j.runner.Logger.Warn("without -flink, this process cannot report the job's failures and restarts; they appear in the logs of Flink and the workers")
 	}
 
 	common := transformPayload{Flink: j.isFlink, Unsaved: j.isFlink && !j.isRestorable(), Restored: j.runner.Savepoint != ""}
@@ -122,14 +172,6 @@ func (j *job) start(p *model.Pipeline) error {
 		common.Settings = settingsOf(j.plan.Plan.Pipeline)
 	}
 	j.pipeline = translate(j.plan, env, j.runner.CheckpointEvery, steps, common)
-	if err := j.submit(); err != nil {
-		return err // the engine of an unreachable job service is unknown, so warnings about it would mislead
-	}
-	j.unmet.Warn(j.runner.Logger)
-	if j.isSpark {
-		j.warnOfSparkSettings()
-	}
-	j.runner.logUndetectedEdits()
 	return nil
 }
 
@@ -166,16 +208,8 @@ func (j *job) jobID() string {
 // monitor waits for the job to end and records its result.
 func (j *job) monitor() {
 	defer close(j.done)
-	stop := context.AfterFunc(j.ctx, j.cancelJob)
 	stopWatching := j.watchFlink()
-	err := j.readMessageStream()
-	if j.prepareResubmit() {
-		if err = j.submit(); err == nil {
-			j.cancelIfStopped()
-			err = j.readMessageStream()
-		}
-	}
-	stop() // do not cancel the job, which may keep running after its job service has exited
+	err := j.awaitEnd()
 	j.awaitStopWithSavepoint()
 	stopWatching()
 	if j.flinkREST != nil && hasUnboundedSource(j.plan) && j.wasAborted() {
@@ -204,6 +238,23 @@ func (j *job) monitor() {
 			j.runner.Logger.Info("after that, " + retainedCheckpointAdvice)
 		}
 	}
+}
+
+// awaitEnd waits for the job to end, and cancels it if its context ends first.
+func (j *job) awaitEnd() error {
+	if j.isFollowedOnFlink() {
+		return j.awaitEndOnFlink()
+	}
+	stop := context.AfterFunc(j.ctx, j.cancelJob)
+	err := j.readMessageStream()
+	if j.prepareResubmit() {
+		if err = j.submit(); err == nil {
+			j.cancelIfStopped()
+			err = j.readMessageStream()
+		}
+	}
+	stop() // do not cancel the job, which may keep running after its job service has exited
+	return err
 }
 
 // wasAborted reports whether the job has failed or has been cancelled.
@@ -281,7 +332,7 @@ func (j *job) connectionLostError(err error) error {
 	consequence := "the job may still be running"
 	switch {
 	case j.isFlink && j.workers == nil:
-		consequence = "the job is still running on Flink; monitor it in Flink's web UI, and end it with: flink cancel"
+		consequence = "the job is still running on Flink; repeat the command with -flink to attach to it, or end it with: flink cancel"
 	case j.isFlink:
 		consequence = "Flink still has the job, but its workers were in this process; end it with: flink cancel"
 	}
@@ -358,6 +409,9 @@ func (j *job) cancelJob() {
 		j.cancelled = err == nil
 		j.mu.Unlock()
 	}
+	if j.isFollowedOnFlink() {
+		return
+	}
 	ctx, cancel = context.WithTimeout(context.WithoutCancel(j.ctx), 10*time.Second)
 	defer cancel()
 	if _, err := j.client.Cancel(ctx, &jobpb.CancelJobRequest{JobId: j.jobID()}); err != nil && !j.hasTerminated() {
@@ -371,6 +425,9 @@ func (j *job) close() error {
 		j.workers.close()
 	}
 	j.flinkREST.close()
+	if j.conn == nil {
+		return nil
+	}
 	return j.conn.Close()
 }
 
@@ -395,10 +452,6 @@ func (j *job) Checkpoint(ctx context.Context, dir string) (path string, err erro
 	}
 	return j.flinkREST.savepoint(ctx, dir)
 }
-
-// errDrainUnsupported is the error for a drain request. Flink cannot drain, because it would wait forever for the unbounded
-// sources to end.
-var errDrainUnsupported = errors.New("distributed: Flink cannot drain a job with Beam sources; stop it without drain, and restore the savepoint")
 
 // StopWithSavepoint implements [runners.Job], in the same way as Checkpoint. Jobs cannot be drained.
 func (j *job) StopWithSavepoint(ctx context.Context, dir string, drain bool) (path string, err error) {
@@ -425,7 +478,13 @@ func (j *job) setStoppedWithSavepoint(halted bool) {
 // Stop implements [runners.Job]. If [Runner.Flink] is set and the job is unbounded, the job stops with a savepoint;
 // otherwise it is cancelled. If the savepoint fails, the job logs the cause and keeps running until a retry succeeds.
 // Cancelling the job's context ends the job without a savepoint.
+// A job that this process only observes keeps running.
 func (j *job) Stop() {
+	if j.onlyObserves {
+		j.runner.Logger.Info("detached from the job, which keeps running on Flink", "job", j.name)
+		j.cancel(runners.ErrStopped)
+		return
+	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.stopRequested || isTerminal(j.state) && !j.needsOperatorChaining() {

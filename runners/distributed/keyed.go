@@ -23,7 +23,7 @@ type keyedStep struct {
 	transformPayload
 	transformID string // transform ID
 	outs        outputCollections
-	loads       *loadPlan
+	marks       *markPlan
 	job         *blocks.Job    // opens the tasks
 	table       *digests.Table // nil unless the step keeps digests
 
@@ -38,8 +38,8 @@ type keyedStep struct {
 }
 
 func newKeyedStep(w *worker, p transformPayload, id string, outs outputCollections) *keyedStep {
-	loads, job := p.loadPlan(w.job)
-	k := &keyedStep{w: w, loads: loads, job: job, transformPayload: p, transformID: id, outs: outs, cachedTasks: map[int]*keyGroupTask{}, trackers: map[int]*failingrows.Tracker{}}
+	marks, job := p.markPlan(w.job)
+	k := &keyedStep{w: w, marks: marks, job: job, transformPayload: p, transformID: id, outs: outs, cachedTasks: map[int]*keyGroupTask{}, trackers: map[int]*failingrows.Tracker{}}
 	k.keepsSourceWatermark = needsSourceWatermarks(w.job.Plan.Stages[p.Stage])
 	k.tapTable()
 	return k
@@ -109,6 +109,9 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 		}
 		t = newKeyGroupTask(task, string(token), len(log))
 		t.failing = failing
+		if err := b.updateDescription(g); err != nil {
+			return nil, errors.Join(err, task.Close())
+		}
 		if err := b.restoreDigests(g, t, log); err != nil {
 			return nil, errors.Join(err, task.Close())
 		}
@@ -121,7 +124,7 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 	if b.keepsSourceWatermark {
 		return t, b.restoreSourceWatermark(g, t)
 	}
-	return t, b.restoreLoad(g, t)
+	return t, b.restoreMarks(g, t)
 }
 
 // openKeyGroup creates the task of a key group. If cached is true, the task is reused between bundles.
@@ -147,8 +150,8 @@ func (b *keyedBundle) processElement(_ int64, value []byte) error {
 		return nil
 	case data[0] == resumeMarker:
 		return b.resume(g, t)
-	case data[0] == loadMarker:
-		return b.receiveLoadMark(g, t, data)
+	case data[0] == markMarker:
+		return t.receiveMark(data)
 	case data[0] == sourceWatermarkMarker:
 		return b.receiveSourceWatermark(g, t, data)
 	case data[0] == watermarkMarker:
@@ -245,7 +248,7 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 		return err
 	}
 	b.saveDigests(g, t, result.Taps)
-	if err := b.reportLoad(g, t); err != nil {
+	if err := b.sendAndSaveMarks(g, t, result.Watermark); err != nil {
 		return err
 	}
 	if b.keepsSourceWatermark && result.Next < model.EndOfGlobalWindow {

@@ -67,7 +67,7 @@ func (j *job) workerEnvironment() (env *pipepb.Environment, err error) {
 		if err != nil {
 			return nil, err
 		}
-		variables := map[string]string{argumentsEnvVar: string(args)}
+		variables := map[string]string{argumentsEnvVar: string(args), launchSettingsEnvVar: j.runner.encodedLaunchSettings()}
 		if schemas := j.encodedSchemas(); schemas != "" {
 			variables[schemasEnvVar] = schemas
 		}
@@ -93,8 +93,9 @@ type Launch struct {
 	// Arguments are the [Runner.Arguments] of the job.
 	Arguments []string
 
-	worker  fnapi.Options
-	schemas string // see job.encodedSchemas
+	worker   fnapi.Options
+	schemas  string // see job.encodedSchemas
+	settings string // encoded launchSettings
 }
 
 // The program's arguments are passed in a pipeline option. Process workers also get them in an environment variable,
@@ -138,6 +139,7 @@ func parseLaunchArgs(ctx context.Context, args []string, connOptions fnapi.Optio
 		l.Arguments = append(l.Arguments, arg.GetStringValue())
 	}
 	l.schemas = cmp.Or(options.GetFields()["beam:option:"+optionSchemas+":v1"].GetStringValue(), os.Getenv(schemasEnvVar))
+	l.settings = cmp.Or(options.GetFields()["beam:option:"+optionLaunchSettings+":v1"].GetStringValue(), os.Getenv(launchSettingsEnvVar))
 	return l, nil
 }
 

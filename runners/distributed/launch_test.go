@@ -131,7 +131,7 @@ func countLaunched(t *testing.T, workers string, prepare func(*launcher)) {
 		Pipeline: translate(l.job.plan, &pipepb.Environment{}, l.job.runner.CheckpointEvery, 0, transformPayload{})}
 	run.Start = func(id string) {
 		l.launch(t, id, func(ctx context.Context, launch *Launch) error {
-			return Runner{KeyGroups: 3, Launch: launch}.Work(ctx, build(launch.Arguments))
+			return Runner{Launch: launch}.Work(ctx, build(launch.Arguments))
 		})
 	}
 	if err := run.Run(); err != nil {
@@ -155,7 +155,7 @@ func TestWorkerEnvironmentInTheJob(t *testing.T) {
 	}{
 		{workers: "host:7070", urn: "external", payload: external("host:7070")},
 		{workers: "docker:7070", urn: "external", payload: external("docker:7070")},
-		{workers: "process:/opt/requests", urn: "process", payload: &pipepb.ProcessPayload{Command: "/opt/requests", Env: map[string]string{"MILLRACE_ARGUMENTS": `["-in","a b"]`}}},
+		{workers: "process:/opt/requests", urn: "process", payload: &pipepb.ProcessPayload{Command: "/opt/requests", Env: map[string]string{"MILLRACE_ARGUMENTS": `["-in","a b"]`, "MILLRACE_LAUNCH": `{"keyGroups":0,"allowDropped":false}`}}},
 		{workers: "docker:example.com:5000/requests:3", urn: "docker", payload: &pipepb.DockerPayload{ContainerImage: "example.com:5000/requests:3"}},
 		{workers: "process:requests", problem: "must begin with /"},
 		{workers: "process:", problem: "HOST:PORT, process:PATH or docker:IMAGE"},

@@ -27,10 +27,10 @@ const (
 type optionTypes map[string]jobpb.PipelineOptionType_Enum
 
 // fetchRunnerOptions fetches the runner's pipeline options and detects Flink and Spark.
-func (j *job) fetchRunnerOptions() {
+func (j *job) fetchRunnerOptions() error {
 	options, err := j.client.DescribePipelineOptions(j.ctx, &jobpb.DescribePipelineOptionsRequest{})
-	if err != nil { // not all runners implement DescribePipelineOptions
-		return
+	if err != nil {
+		return err
 	}
 	j.optionTypes = optionTypes{}
 	for _, o := range options.GetOptions() {
@@ -39,6 +39,7 @@ func (j *job) fetchRunnerOptions() {
 	}
 	_, hasSparkMaster := j.optionTypes["spark_master"]
 	j.isSpark = hasSparkMaster && !j.isFlink
+	return nil
 }
 
 // convertValue converts an option's value to the type that the runner expects. For example, a name such as 2024 is
@@ -73,13 +74,18 @@ func optionText(v any) string {
 	return fmt.Sprint(v)
 }
 
+// stableName returns the name that the user has given to the job.
+func (r *Runner) stableName() string {
+	if given := r.Options[optionJobName]; given != nil {
+		return cmp.Or(optionText(given), r.Name)
+	}
+	return r.Name
+}
+
 // jobName returns the job's name on the runner. It adds a unique suffix if the job must be looked up through Flink's
 // REST API.
 func (r *Runner) jobName() string {
-	name := r.Name
-	if given := r.Options[optionJobName]; given != nil {
-		name = cmp.Or(optionText(given), name)
-	}
+	name := r.stableName()
 	if r.Flink != "" {
 		name += fmt.Sprintf("-%08x", rand.Uint32())
 	}
@@ -88,7 +94,7 @@ func (r *Runner) jobName() string {
 
 // isRestorable reports whether the job's state may be restored, from a Flink checkpoint or a savepoint.
 func (j *job) isRestorable() bool {
-	return hasUnboundedSource(j.plan) || j.runner.Flink != "" || j.runner.Savepoint != "" || j.runner.requestsCheckpoints()
+	return j.isJar || hasUnboundedSource(j.plan) || j.runner.Flink != "" || j.runner.Savepoint != "" || j.runner.requestsCheckpoints()
 }
 
 func (r *Runner) requestsCheckpoints() bool {
@@ -113,6 +119,9 @@ func (j *job) addRestorableOptions(all map[string]any) {
 		// A failing job cannot take a savepoint, so its last checkpoint is the only copy of its state.
 		all["externalized_checkpoints_enabled"] = true
 		all["retain_externalized_checkpoints_on_cancellation"] = true
+
+		// If the user disables checkpoints, Beam ends the impulses by default, which would look like a drain.
+		all["shutdown_sources_after_idle_ms"] = (100 * keepAliveInterval).Milliseconds()
 		return
 	}
 
@@ -140,7 +149,7 @@ func (j *job) pipelineOptions() (*structpb.Struct, error) {
 	if j.isSpark {
 		addSparkOptions(all)
 	}
-	if r.Savepoint != "" {
+	if r.Savepoint != "" && !j.isJar {
 		all["savepoint_path"] = r.Savepoint
 	}
 	if j.isRestorable() {
@@ -152,6 +161,7 @@ func (j *job) pipelineOptions() (*structpb.Struct, error) {
 			args = append(args, a)
 		}
 		all[optionArguments] = args
+		all[optionLaunchSettings] = r.encodedLaunchSettings()
 		if schemas := j.encodedSchemas(); schemas != "" {
 			all[optionSchemas] = schemas
 		}
@@ -164,6 +174,9 @@ func (j *job) pipelineOptions() (*structpb.Struct, error) {
 		return nil, errors.New("distributed: the pipeline option environment_expiration_millis would make sinks wait for finalization callbacks sent to expired workers; remove it")
 	}
 	all[optionJobName] = j.name
+	if j.isFlink {
+		all[optionIdentity] = j.identity.encode()
+	}
 	byURN := map[string]any{}
 	for name, v := range all {
 		byURN["beam:option:"+name+":v1"] = j.optionTypes.convertValue(name, v)

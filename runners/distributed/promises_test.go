@@ -98,6 +98,7 @@ func TestGuarantees(t *testing.T) {
 		{"unbounded input", endless, Runner{}, runners.ExactlyOnce},
 		{"non-replayable source", nonReplayableSource{endless}, Runner{}, runners.AtMostOnce},
 		{"bounded input", &feed{}, Runner{}, runners.ExactlyOnce},
+		{"Spark", &feed{}, Runner{Declared: SparkCapabilities()}, runners.AtLeastOnce},
 		{"bounded input with retries", &feed{}, Runner{}.WithOption(optionRetries, 3), runners.AtLeastOnce},
 		{"unbounded input with retries", endless, Runner{}.WithOption(optionRetries, 3), runners.ExactlyOnce},
 	} {

@@ -42,6 +42,8 @@ type story struct {
 	quarantineDir    string
 	version          string        // distinguishes programs
 	onWorker         func(*worker) // called before a worker starts
+
+	onJob func(*fnengine.Job) // changes the job before it runs
 }
 
 var stories = []story{

@@ -150,6 +150,9 @@ func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func()
 	}
 	job.Steady = s.unsaved || s.steady
 	job.Savepoint = s.savepoint
+	if s.onJob != nil {
+		s.onJob(job)
+	}
 	return job, job.Run()
 }
 

@@ -16,7 +16,7 @@ import (
 // portable runner. The reader stays open and is reused if this worker is asked to resume those splits.
 type splitReaderCache struct {
 	w           *worker
-	loads       *loadPlan
+	marks       *markPlan
 	job         *blocks.Job // opens the readers
 	stage       int
 	identity    sourceIdentity
@@ -32,8 +32,8 @@ type splitReaderCache struct {
 }
 
 func newSplitReaderCache(w *worker, p transformPayload, id string, outs outputCollections) *splitReaderCache {
-	loads, job := p.loadPlan(w.job)
-	return &splitReaderCache{w: w, loads: loads, job: job, stage: p.Stage, identity: w.sourceIdentityOf(p), transformID: id, outs: outs, idleReaders: map[string]*multiSplitReader{}, watermarkOutputs: sourceWatermarkOutputs(w.job, p.Stage, outs)}
+	marks, job := p.markPlan(w.job)
+	return &splitReaderCache{w: w, marks: marks, job: job, stage: p.Stage, identity: w.sourceIdentityOf(p), transformID: id, outs: outs, idleReaders: map[string]*multiSplitReader{}, watermarkOutputs: sourceWatermarkOutputs(w.job, p.Stage, outs)}
 }
 
 // A multiSplitReader reads several splits, interleaved.
@@ -160,6 +160,7 @@ func (s *splitReaderCache) readerFor(encoded []byte, newSplits []source.Split) (
 		newSplits = append(opened, newSplits...)
 	}
 	for _, split := range newSplits {
+		t.EngineTask().RestartInitialLoad() // the split may have been added while the job was stopped
 		if err := t.Add(split); err != nil {
 			return nil, errors.Join(err, t.Close())
 		}

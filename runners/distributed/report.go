@@ -35,7 +35,7 @@ func (j *job) report(err error) runners.Report {
 	}
 	j.health.addTo(&rep, time.Now())
 
-	if hasEnded || !j.isFlink {
+	if hasEnded && !j.isFollowedOnFlink() || !j.isFlink {
 		j.fetchMetrics()
 	}
 	j.progress.addTo(&rep)

@@ -22,7 +22,7 @@ import (
 func TestTheReportOfARunningJobComesFromFlink(t *testing.T) {
 	var p model.Pipeline
 	metric.NewGauge(&p, "queue length")
-	sums := transforms.CombinePerKey(byMinute(numbers(&p, rowFeed(0, 4, 0, true)), model.WindowingStrategy{}), transforms.Sum, model.Name("Sums"))
+	sums := transforms.CombinePerKey(byMinute(numbers(&p, rowFeed(0, 4, 0, true)), model.WindowingStrategy{Lateness: time.Hour, Panes: model.Retracting}), transforms.Sum, model.Name("Sums"))
 	writeRows(sums, &ledger{}, "Output")
 	var logged bytes.Buffer
 	r, planned, err := Runner{Logger: slog.New(slog.NewTextHandler(&logged, nil))}.buildPlan(&p)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runner/fnapi"
 	"github.com/millrace/millrace/model"
 )
 
@@ -23,6 +24,37 @@ var resumeBlock = []byte{resumeMarker}
 // errNotRestored reports that a restored job has received an impulse that the savepoint's job had already processed.
 var errNotRestored = errors.New("distributed: Flink has not restored the savepoint (-restore), and would read input again. " +
 	"If Flink is embedded in the job service, submit the job to a Flink cluster. If the program has a new source, remove it, or start a new job")
+
+// detectRestore marks the bundle as restored if another program has saved one of its split groups. Flink restores the job
+// of a jar by itself, so the submitted payload cannot tell.
+func (b *unboundedReadBundle) detectRestore() error {
+	if !b.payload.HasRecords || b.payload.Restored {
+		return nil
+	}
+	for _, g := range sortedKeys(b.splitGroupsToRead) {
+		if _, isOpen := b.hadBacklog(g); isOpen {
+			continue
+		}
+		splits, err := b.bundle.Get(fnapi.Bag{Transform: b.transformID, Cell: logStateID, Key: b.bundle.encodedKey(g)}).Bytes()
+		if err != nil {
+			return err
+		}
+		encoded, err := readStateLog(b.bundle, b.bundle.recordBag(b.transformID, g))
+		if err != nil {
+			return err
+		}
+
+		// Early releases have saved splits without a record.
+		var saved jobRecord
+		saved.keepNewest(encoded)
+		if len(splits)+len(encoded) > 0 && saved.Program != b.w.program() {
+			b.payload.Restored = true
+			b.mustResume.Store(true)
+			return nil
+		}
+	}
+	return nil
+}
 
 // sendResumeBlocks sends resume blocks in the step's first bundle. Flink creates new steps whenever it restarts a job.
 func (b *unboundedReadBundle) sendResumeBlocks() error {
@@ -54,11 +86,6 @@ func (b *keyedBundle) resume(g int, t *keyGroupTask) error {
 			return err
 		}
 	}
-
-	// A new consumer has missed the marks of a finished load.
-	if b.loads.sendsMarks(b.Stage) {
-		t.load.isPending = true
-	}
 	return nil
 }
 
@@ -79,6 +106,10 @@ func (b *committerBundle) checkOwner() error {
 	notes, err := b.bundle.readNotes(b.transformID, 0)
 	if err != nil {
 		return err
+	}
+	if len(notes) > 0 && b.isInitialized {
+		// A new source has taken the state of the initial impulse, and the sink would replace its earlier output.
+		return errNotRestored
 	}
 	if len(notes) == 2 {
 		for _, s := range b.w.job.Plan.Stages {

@@ -39,7 +39,21 @@ func wantError(t *testing.T, err error, text string) {
 	}
 }
 
+// A restoreFunc has the signature of restoreFrom.
+type restoreFunc func(*testing.T, *fnengine.Job, *model.Pipeline, func() bool) error
+
+// restoreByFlink restores a job that was not submitted with a savepoint, like that of a jar.
+func restoreByFlink(t *testing.T, saved *fnengine.Job, p *model.Pipeline, until func() bool) error {
+	_, err := story{steady: true, savepoint: saved}.byLuck(t, p, restoreSeed, until)
+	return err
+}
+
 func TestTransformsAddedOnRestoreWrite(t *testing.T) {
+	t.Run("with -restore", func(t *testing.T) { checkAddedTransforms(t, restoreFrom) })
+	t.Run("by Flink", func(t *testing.T) { checkAddedTransforms(t, restoreByFlink) })
+}
+
+func checkAddedTransforms(t *testing.T, restore restoreFunc) {
 	var p model.Pipeline
 	var all, sums, lookups ledger
 	f := rowFeed(0, 4, 0, true)
@@ -53,7 +67,7 @@ func TestTransformsAddedOnRestoreWrite(t *testing.T) {
 	writeRows(totals, &sums, "sums")
 	lookUp(minutes, totals, &lookups)
 	lookUp(input, transforms.Table(input), &lookups)
-	err := restoreFrom(t, saved, &p, func() bool { return len(all.lines()) >= 6 && len(sums.lines()) >= 1 && len(lookups.lines()) >= 4 })
+	err := restore(t, saved, &p, func() bool { return len(all.lines()) >= 6 && len(sums.lines()) >= 1 && len(lookups.lines()) >= 4 })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,11 +92,12 @@ func TestAdditionsThatWouldBeWrongAreRefused(t *testing.T) {
 	nothing := func(_, _, _ rows) {}
 	saved := runToSavepoint(t, build(nothing, nothing), untilLines(&l, 8))
 	for want, p := range map[string]*model.Pipeline{
-		"copy is a new consumer of this table":               build(nothing, func(_, table, _ rows) { writeRows(table, &l, "copy") }),
+		"copy: it is new, and would miss the existing rows":  build(nothing, func(_, table, _ rows) { writeRows(table, &l, "copy") }),
 		"would miss the bounded input":                       build(nothing, func(stream, _, file rows) { lookUp(stream, file, &l) }),
 		"sink stream, and the program has copy in its place": build(func(stream, _, _ rows) { writeRows(stream, &l, "copy") }, nothing),
 	} {
 		wantError(t, restoreFrom(t, saved, p, nil), want)
+		wantError(t, restoreByFlink(t, saved, p, nil), want)
 	}
 }
 
@@ -90,6 +105,24 @@ func TestAnIgnoredSavepointFailsTheJob(t *testing.T) {
 	var p model.Pipeline
 	writeRows(numbers(&p, rowFeed(0, 4, 0, false)), &ledger{}, "all")
 	wantError(t, restoreFrom(t, nil, &p, nil), "Flink has not restored the savepoint")
+}
+
+// Flink identifies impulses by position, so a new source may take the state of the one that initializes the sinks.
+func TestARepeatedInitializationFailsTheJob(t *testing.T) {
+	var p model.Pipeline
+	var l ledger
+	writeRows(numbers(&p, rowFeed(0, 4, 0, true)), &l, "all")
+	saved := runToSavepoint(t, &p, untilLines(&l, 4))
+
+	loseState := func(j *fnengine.Job) {
+		all := j.Pipeline.Components.Transforms
+		all["again"] = all["begin"]
+		delete(all, "begin")
+		roots := j.Pipeline.RootTransformIds
+		roots[slices.Index(roots, "begin")] = "again"
+	}
+	_, err := story{steady: true, savepoint: saved, onJob: loseState}.byLuck(t, &p, restoreSeed, nil)
+	wantError(t, err, "Flink has not restored the savepoint")
 }
 
 // A locatedFeed is a feed with a description.

@@ -9,8 +9,6 @@ import (
 	"maps"
 	"time"
 
-	jobpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/jobmanagement_v1"
-
 	"github.com/millrace/millrace/internal/rehearsal/protocol"
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/runner/blocks"
@@ -19,7 +17,7 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// A Runner runs pipelines on a Beam portable runner, such as Flink or Prism. Endpoint must be set.
+// A Runner runs pipelines on a Beam portable runner, such as Flink or Prism. Endpoint must be set to submit a job.
 type Runner struct {
 	// Endpoint is the address of the Beam job service, such as "localhost:8099".
 	Endpoint string
@@ -115,13 +113,31 @@ func (r Runner) Run(ctx context.Context, p *model.Pipeline) (runners.Report, err
 
 // Start submits p and returns once the job service has accepted it. Unless r.Workers is set, the workers run in this
 // process, so the job ends when the process exits or ctx is done.
+//
+// If Flink is already running a job with the same name, a common source and a common destination, Start attaches to that
+// job, or returns an error if it has another executable or other arguments. With r.Flink and without r.Endpoint, Start
+// only attaches, and neither Stop nor the end of ctx ends the job.
 func (r Runner) Start(ctx context.Context, p *model.Pipeline) (runners.Job, error) {
 	if err := protocol.CheckJob(ctx); err != nil {
 		return nil, err
 	}
-	if r.Endpoint == "" {
+	if r.Endpoint == "" && r.Flink == "" {
 		return nil, errors.New("distributed: the job service address is not set; set -endpoint or millrace.Options.Engine.Endpoint to an address such as localhost:8099")
 	}
+	j, err := r.newJob(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	if err := j.start(p); err != nil {
+		j.cancel(err)
+		return nil, errors.Join(err, j.close())
+	}
+	go j.monitor()
+	return j, nil
+}
+
+// newJob plans a job. The caller must eventually cancel it.
+func (r Runner) newJob(ctx context.Context, p *model.Pipeline) (*job, error) {
 	if err := errors.Join(checkNotWorker(), r.checkWorkers()); err != nil {
 		return nil, err
 	}
@@ -133,22 +149,16 @@ func (r Runner) Start(ctx context.Context, p *model.Pipeline) (runners.Job, erro
 	if err != nil {
 		return nil, err
 	}
-	conn, err := r.Security.Dial(r.Endpoint, nil)
-	if err != nil {
-		return nil, err
-	}
-	j := &job{runner: r, name: r.jobName(), plan: plan, conn: conn, client: jobpb.NewJobServiceClient(conn), done: make(chan struct{})}
+	j := &job{runner: r, name: r.jobName(), plan: plan, done: make(chan struct{})}
 	j.health.logger = r.Logger
 	j.stalls = stallDetector{logger: r.Logger, isUnbounded: hasUnboundedSource(j.plan)}
 	j.health.isStarting = r.Flink != ""
 	j.inferred = resolved.RecordOf(p).Schemas
 	j.guarantees = guarantees
 	j.ctx, j.cancel = context.WithCancelCause(ctx)
-	if err := j.start(p); err != nil {
-		j.cancel(err)
-		return nil, errors.Join(err, j.close())
-	}
-	go j.monitor()
+	j.startedAt = time.Now()
+	j.progress = newJobProgress(r, plan)
+	j.identity = j.identify()
 	return j, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,7 +32,8 @@ const perSecond = 2000
 // stories contains the test pipelines by name.
 var stories = map[string]story{"sums": {sums, sumOf}, "totals": {totals, totalOf}, "hottest": {rankDigitsBySum, expectedSlidingSum}}
 
-// pipeline builds the named test pipeline, which reads two sources and writes to the given directory.
+// pipeline builds the named test pipeline, which reads two sources and writes to the given directory. The suffix
+// "+sink" selects a later version, which also writes a copy.
 func pipeline(name, folder string, began time.Time) *model.Pipeline {
 	var p model.Pipeline
 	half := source.Sequence{Unbounded: true, Count: perSecond / 2, Per: time.Second, Start: began}
@@ -39,7 +41,12 @@ func pipeline(name, folder string, began time.Time) *model.Pipeline {
 	odd := transforms.Map(transforms.Read(&p, half), func(n int64) int64 { return 2*n + 1 })
 	numbers := transforms.Flatten(even, odd)
 	byDigit := transforms.Map(numbers, func(n int64) model.KV[int64, int64] { return model.KVOf(n%10, n) })
-	textio.Write(stories[name].build(byDigit, model.TimestampOf(began)), folder+"/results", textio.WriteOptions{})
+	name, hasCopy := strings.CutSuffix(name, "+sink")
+	lines := stories[name].build(byDigit, model.TimestampOf(began))
+	textio.Write(lines, folder+"/results", textio.WriteOptions{})
+	if hasCopy {
+		textio.Write(lines, folder+"/copy", textio.WriteOptions{})
+	}
 	return &p
 }
 

@@ -209,7 +209,7 @@ func (w *worker) newParDoStep(doFnURN string, p transformPayload, id string, t *
 	case urnCheckAttempts: // its sparkInput does the check
 		return flattenStep{}, nil
 	case urnKeepAlive:
-		return newKeepAliveStep(w, id, t), nil
+		return newKeepAliveStep(w, p, id, t), nil
 	case urnSplitEnumerator:
 		return newSplitEnumeratorStep(w, p, id, outs), nil
 	case urnUnboundedRead:

@@ -77,15 +77,15 @@ func (p transformPayload) encode() []byte {
 	return b
 }
 
-// loadPlan returns the submitted job's loadPlan, which may be nil, and a copy of job whose tasks follow it.
-func (p transformPayload) loadPlan(job *blocks.Job) (*loadPlan, *blocks.Job) {
+// markPlan returns the submitted job's markPlan, which may be nil, and a copy of job whose tasks follow it.
+func (p transformPayload) markPlan(job *blocks.Job) (*markPlan, *blocks.Job) {
 	if p.Submission == "" {
 		return nil, job
 	}
-	loads := newLoadPlan(job)
+	marks := newMarkPlan(job)
 	tracking := *job
-	tracking.Loads = loads != nil
-	return loads, &tracking
+	tracking.Loads = marks != nil
+	return marks, &tracking
 }
 
 func decodeTransformPayload(b []byte) (p transformPayload, err error) {
@@ -107,7 +107,7 @@ func stageOutputName(job *blocks.Job, stage, port int) string {
 // A translator builds the Beam pipeline proto for a plan.
 type translator struct {
 	job               *blocks.Job
-	loads             *loadPlan
+	marks             *markPlan
 	unbounded         bool
 	sinkWriteInterval time.Duration    // how often sinks write
 	testStreamTicks   int              // number of TestStream ticks that drive the scripted test sources
@@ -126,7 +126,7 @@ func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ti
 	common.Plan = planFingerprint(job)
 	common.Submission = rand.Text()
 	common.HasRecords = common.Flink && hasUnboundedSource(job)
-	t := &translator{job: job, loads: newLoadPlan(job), unbounded: hasUnboundedSource(job), sinkWriteInterval: every, testStreamTicks: ticks, commonPayload: common, collectionsByStageInput: map[string][]string{}, pipeline: &pipepb.Pipeline{
+	t := &translator{job: job, marks: newMarkPlan(job), unbounded: hasUnboundedSource(job), sinkWriteInterval: every, testStreamTicks: ticks, commonPayload: common, collectionsByStageInput: map[string][]string{}, pipeline: &pipepb.Pipeline{
 		Components:   commonComponents(env),
 		Requirements: []string{"beam:requirement:pardo:stateful:v1"},
 	}}
@@ -253,7 +253,7 @@ func (t *translator) addOutputCollections(stage int) map[string]string {
 		if outs[name] == "" {
 			outs[name] = t.addCollection(fmt.Sprintf("stage%d.%s", stage, name), "block", !t.unbounded)
 			feed := plan.StageInput{From: t.job.Plan.Stages[stage], Port: tail.Port}
-			input := cmp.Or(t.loads.relayOf(tail.To, feed), name)
+			input := cmp.Or(t.marks.relayOf(tail.To, feed), name)
 			t.collectionsByStageInput[input] = append(t.collectionsByStageInput[input], outs[name])
 		}
 	}
@@ -268,7 +268,7 @@ func (t *translator) addOutputCollections(stage int) map[string]string {
 func (t *translator) addKeyGroupInit() {
 	outs := map[string]string{}
 	for _, s := range t.job.Plan.Stages {
-		inputs := sortedKeys(t.loads.relaysOf(s))
+		inputs := sortedKeys(t.marks.relaysOf(s))
 		for port := range t.job.InputWatermarkCount(s.ID) {
 			inputs = append(inputs, stageOutputName(t.job, s.ID, port))
 		}
@@ -325,7 +325,7 @@ func (t *translator) addSplittableDoFn(id, urn string, p transformPayload, outs 
 
 // addStage adds a stage that consumes blocks from other stages.
 func (t *translator) addStage(stage int) {
-	relays := t.loads.relaysOf(t.job.Plan.Stages[stage])
+	relays := t.marks.relaysOf(t.job.Plan.Stages[stage])
 	for _, id := range sortedKeys(relays) {
 		out := t.addCollection(id+".marked", "block", !t.unbounded)
 		t.addParDo(id, urnLoadRelay, transformPayload{Stage: stage, Port: relays[id]}, t.flattenInputs(id), map[string]string{"out": out}, makeStateful)
@@ -384,7 +384,7 @@ func makeStateful(f *pipepb.ParDoPayload) {
 		Spec:     &pipepb.StateSpec_BagSpec{BagSpec: &pipepb.BagStateSpec{ElementCoderId: "bytes"}},
 		Protocol: functionSpec("beam:user_state:bag:v1"),
 	}
-	f.StateSpecs = map[string]*pipepb.StateSpec{logStateID: bag, notesStateID: bag, recordStateID: bag}
+	f.StateSpecs = map[string]*pipepb.StateSpec{logStateID: bag, notesStateID: bag, recordStateID: bag, descriptionStateID: bag}
 	f.TimerFamilySpecs = map[string]*pipepb.TimerFamilySpec{
 		eventTimeFamily:      {TimeDomain: pipepb.TimeDomain_EVENT_TIME, TimerFamilyCoderId: "timer"},
 		processingTimeFamily: {TimeDomain: pipepb.TimeDomain_PROCESSING_TIME, TimerFamilyCoderId: "timer"},

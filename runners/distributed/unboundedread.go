@@ -48,7 +48,7 @@ func (s *unboundedReadStep) processElement(r *bundleContext, at int64, value []b
 }
 
 func (s *unboundedReadStep) begin(r *bundleContext) stepBundle {
-	return &unboundedReadBundle{unboundedReadStep: s, bundle: r, splitGroupsToRead: map[int][]source.Split{}}
+	return &unboundedReadBundle{unboundedReadStep: s, payload: s.payload, bundle: r, splitGroupsToRead: map[int][]source.Split{}}
 }
 
 func (s *unboundedReadStep) hadBacklog(g int) (busy, known bool) {
@@ -79,6 +79,7 @@ func (s *unboundedReadStep) recordBundleDelay(delay time.Duration) bool {
 // An unboundedReadBundle is the per-bundle state of an unboundedReadStep.
 type unboundedReadBundle struct {
 	*unboundedReadStep
+	payload           transformPayload // a copy, which detectRestore completes
 	bundle            *bundleContext
 	splitGroupsToRead map[int][]source.Split // the split groups to read, with their new splits
 	maxTimerDelay     time.Duration          // the largest timer delay
@@ -91,10 +92,16 @@ func (b *unboundedReadBundle) processElement(_ int64, value []byte) error {
 		return err
 	}
 	splits, err := decodeSplits(bytes.Clone(data))
+	if len(splits) == 1 && splits[0].ID == unusedGroupSplitID {
+		return b.sendSourceMarks(g, model.MaxTimestamp, true)
+	}
 	if len(splits) == 1 && b.recordIfListingConfirmation(g, splits[0]) {
 		return err
 	}
 	b.splitGroupsToRead[g] = append(b.splitGroupsToRead[g], splits...)
+	if len(data) == 0 {
+		return b.receiveMarkRequest(g)
+	}
 	return err
 }
 
@@ -132,6 +139,9 @@ const (
 // and byte budgets. Groups that had no backlog after their last read go first, so that the budget they do not use is
 // available to the busy groups.
 func (b *unboundedReadBundle) finish() error {
+	if err := b.detectRestore(); err != nil {
+		return err
+	}
 	if err := b.sendResumeBlocks(); err != nil {
 		return err
 	}
@@ -200,7 +210,7 @@ func (b *unboundedReadBundle) readSplitGroup(g int, timeBudget time.Duration, se
 		return 0, false, err
 	}
 	if len(splits)+len(newSplits) == 0 {
-		return b.reportProgress(g, residual{})
+		return b.reportProgress(g, watermark, residual{})
 	}
 	left, err := b.readWithinBudget(b.bundle, splits, newSplits, timeBudget, sent)
 	if err != nil {
@@ -223,7 +233,7 @@ func (b *unboundedReadBundle) readSplitGroup(g int, timeBudget time.Duration, se
 	}
 	b.bundle.Set(b.transformID, eventTimeFamily, b.w.endOfInputTimer(key, floorMillis(watermark)))
 	b.reportPosition(g, watermark, left.progress)
-	return b.reportProgress(g, left)
+	return b.reportProgress(g, watermark, left)
 }
 
 // reportPosition sets the gauges of a split group.
@@ -239,14 +249,12 @@ func (b *unboundedReadBundle) reportPosition(g int, watermark model.Timestamp, p
 	}
 }
 
-// reportProgress sends a split group's load marks and schedules its acknowledgements. Its results are those of
+// reportProgress sends a split group's marks and schedules its acknowledgements. Its results are those of
 // readSplitGroup.
-func (b *unboundedReadBundle) reportProgress(g int, left residual) (after time.Duration, ended bool, err error) {
+func (b *unboundedReadBundle) reportProgress(g int, watermark model.Timestamp, left residual) (after time.Duration, ended bool, err error) {
 	ended = len(left.splits) == 0
-	if ended || left.isLoaded {
-		if err := b.reportLoad(g); err != nil {
-			return 0, false, err
-		}
+	if err := b.sendSourceMarks(g, watermark, ended || left.isLoaded); err != nil {
+		return 0, false, err
 	}
 	isAcknowledging, err := b.acknowledgeWhenDurable(g, left)
 	if ended && isAcknowledging {

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/internal/upgrade/explain"
 	"github.com/millrace/millrace/model"
@@ -17,6 +18,8 @@ import (
 type unverifiedResults struct {
 	pipeline  *model.Pipeline
 	described func() *upgrade.Job
+	// description returns the stored form of described.
+	description func() (compat.Description, error)
 
 	mu      sync.Mutex
 	logger  *slog.Logger
@@ -33,7 +36,8 @@ func newUnverifiedResults(job *blocks.Job, logger *slog.Logger) *unverifiedResul
 		}
 		return d
 	})
-	return &unverifiedResults{pipeline: job.Plan.Pipeline, described: described, logger: logger, changes: map[string]upgrade.Change{}}
+	description := sync.OnceValues(func() (compat.Description, error) { return compat.DescriptionOf(described()) })
+	return &unverifiedResults{pipeline: job.Plan.Pipeline, described: described, description: description, logger: logger, changes: map[string]upgrade.Change{}}
 }
 
 func (u *unverifiedResults) setLogger(logger *slog.Logger) {
@@ -49,7 +53,7 @@ func (u *unverifiedResults) add(f upgrade.Finding) {
 	if known, ok := u.changes[f.Consumer]; ok && !known.IsReminder {
 		return
 	}
-	c := upgrade.DecideLoneFinding(u.described(), f, nil)
+	c := decideFinding(u.described(), f, nil)
 	u.changes[f.Consumer] = c
 	if !c.IsReminder {
 		u.logger.Warn("restored results are not verified", "transform", c.Name, "at", c.Site, "reason", explain.Note(c.Unverified))
@@ -99,10 +103,13 @@ func (u *unverifiedResults) addFromMetrics(values metricValues) {
 // logUndetectedEdits names the edits that a savepoint has no records for. The submitting process may be unable to read the
 // savepoint, so it logs them for an unchanged program too.
 func (r *Runner) logUndetectedEdits() {
-	if r.Savepoint == "" {
-		return
+	if r.Savepoint != "" {
+		logLimitsOfRestores(r.Logger)
 	}
-	r.Logger.Info("a restore on Flink rebuilds nothing, and may not detect edits to the use of streams and bounded inputs, "+
-		"or to mirrors, combiners, revisions, stored fields and environment variables",
+}
+
+func logLimitsOfRestores(logger *slog.Logger) {
+	logger.Info("a restore on Flink rebuilds nothing, and may not detect edits to the use of streams and bounded inputs, "+
+		"or to stored fields and environment variables; with a savepoint of an earlier release, also those to mirrors, combiners and revisions",
 		"to do", "after such an edit, reprocess the input if earlier rows must reflect it")
 }

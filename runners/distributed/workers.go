@@ -95,6 +95,9 @@ func (r Runner) Work(ctx context.Context, p *model.Pipeline) error {
 	if err := protocol.CheckJob(ctx); err != nil {
 		return err
 	}
+	if err := r.applyLaunchSettings(); err != nil {
+		return err
+	}
 	r, plan, err := r.buildPlan(p)
 	if err != nil {
 		return err

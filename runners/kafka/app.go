@@ -360,6 +360,10 @@ func (a *application) checkTopicSettings(ctx context.Context, names []string) er
 				a.Logger.Warn("a topic keeps up to one segment of deleted records per partition on disk", "topic", topic.Name, "segment bytes", n,
 					"to do", fmt.Sprintf("set its segment.bytes to %d, or as low as the cluster allows", segmentBytes))
 			}
+			if c.Key == uncleanElectionSetting && got == "true" { // only a warning, so that existing applications still start
+				a.Logger.Warn("a topic allows unclean leader election, so the failure of a broker can lose committed state", "topic", topic.Name,
+					"to do", "set its "+uncleanElectionSetting+" to false")
+			}
 			if n, _ := strconv.Atoi(got); want == "" || got == want || c.Key == maxMessageBytesSetting && n >= minMessageSizeLimit {
 				continue
 			}

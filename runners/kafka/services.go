@@ -95,12 +95,15 @@ func isPolicyRejection(err error) bool {
 
 const (
 	segmentBytesSetting = "segment.bytes"
+	// With uncleanElectionSetting, a replica that lacks committed records may become the leader.
+	uncleanElectionSetting = "unclean.leader.election.enable"
 	// managedKafkaSegmentBytes is large enough for the managed Kafka services that enforce a minimum segment size.
 	managedKafkaSegmentBytes = 64 << 20
 )
 
 // createTopicWithSettings creates a topic, unless it exists. Segment settings only affect how soon deleted records leave the
-// disk, so they are relaxed and then omitted if the cluster refuses them.
+// disk, so they are relaxed and then omitted if the cluster refuses them. Unclean leader election is disabled if the cluster
+// allows that setting; otherwise checkTopicSettings warns if it is enabled.
 func (a *application) createTopicWithSettings(ctx context.Context, topic string, partitions int, wanted map[string]string) (err error) {
 	required := maps.Clone(wanted)
 	delete(required, "segment.ms")
@@ -113,11 +116,15 @@ func (a *application) createTopicWithSettings(ctx context.Context, topic string,
 	}
 	var resp kadm.CreateTopicResponse
 	for i, attempt := range attempts {
-		config := map[string]*string{}
+		config := map[string]*string{uncleanElectionSetting: new("false")}
 		for key, value := range attempt {
 			config[key] = &value
 		}
 		resp, err = a.admin.CreateTopic(ctx, int32(partitions), defaultReplication, config, topic)
+		if isPolicyRejection(err) {
+			delete(config, uncleanElectionSetting)
+			resp, err = a.admin.CreateTopic(ctx, int32(partitions), defaultReplication, config, topic)
+		}
 		if err == nil && i > 0 {
 			a.Logger.Info("the cluster refused a topic's segment settings, so deleted records stay on its disks longer", "topic", topic, "settings", fmt.Sprint(attempt))
 		}

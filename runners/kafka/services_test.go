@@ -166,3 +166,22 @@ func TestAWorkerKeepsItsStateWhileTheCoordinatorFailsOver(t *testing.T) {
 		t.Errorf("the worker has rejoined: %s", m.Report().Restart.LastFailure)
 	}
 }
+
+func TestUncleanLeaderElectionIsDisabledOrAWarning(t *testing.T) {
+	const setting = "unclean.leader.election.enable"
+	for isRefused, want := range map[bool]string{false: "false", true: ""} {
+		t.Run("refused "+strconv.FormatBool(isRefused), func(t *testing.T) {
+			w := newKafkaTestEnv(t)
+			w.must(w.cluster.CreateTopic("app-blocks", groups, map[string]string{"retention.ms": "-1", setting: "true"}))
+			w.refuseSettings(func(name string, _ int) bool { return isRefused && name == setting })
+			m := w.start(nil)
+			m.has(groups)
+			if strings.Count(m.said(), "set its "+setting) != 1 {
+				t.Errorf("the log is %s", m.said())
+			}
+			if got := w.topicSetting("app-state", setting); got != want {
+				t.Errorf("the new topic has %s=%q, want %q", setting, got, want)
+			}
+		})
+	}
+}

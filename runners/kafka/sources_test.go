@@ -102,8 +102,41 @@ func TestASplitThatEndsJustBeforeItsKeyGroupMovesIsAcknowledged(t *testing.T) {
 
 // The topic has fewer partitions than there are key groups, and one of them stays empty.
 func TestTopicGrowsAndIdlesAcrossAHandover(t *testing.T) {
-	w := newKafkaTestEnv(t, kfake.SeedTopics(2, "in"))
+	for first := range groups {
+		t.Run(fmt.Sprint("from key group ", first), func(t *testing.T) { growAndIdle(t, first) })
+	}
+}
+
+func (w *kafkaTestEnv) readSinglePartition(p *model.Pipeline) model.PCollection[kafkaio.Record] {
+	return transforms.Read(p, kafkaio.Source(kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: w.brokers}, Topics: []string{"single"}, Start: kafkaio.Earliest()}))
+}
+
+func TestWorkersShareSourcesOfOnePartition(t *testing.T) {
+	w := newKafkaTestEnv(t, kfake.SeedTopics(1, "single"))
 	w.build = func(p *model.Pipeline) {
+		for range 6 {
+			w.readSinglePartition(p)
+			transforms.Create[int64](p, 1)
+		}
+	}
+	for _, m := range []*member{w.start(nil), w.start(nil)} {
+		m.has(groups / 2)
+		w.until("a worker reads three partitions", func() bool {
+			splits := 0
+			for _, s := range m.Report().Sources {
+				splits += len(s.Splits)
+			}
+			return splits == 3
+		})
+	}
+}
+
+func growAndIdle(t *testing.T, firstKeyGroup int) {
+	w := newKafkaTestEnv(t, kfake.SeedTopics(2, "in"), kfake.SeedTopics(1, "single"))
+	w.build = func(p *model.Pipeline) {
+		for range firstKeyGroup {
+			w.readSinglePartition(p)
+		}
 		topic := kafkaio.Source(kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: w.brokers}, Topics: []string{"in"}, Start: kafkaio.Earliest(), RefreshEvery: 50 * time.Millisecond, Group: "readers"})
 		records := transforms.Read(p, source.WithWatermarks(topic, source.Monotonic().IdleAfter(200*time.Millisecond)))
 		partitions := transforms.Map(records, func(r kafkaio.Record) int64 { return int64(r.Partition) })

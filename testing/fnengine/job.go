@@ -177,12 +177,20 @@ func (j *Job) reassignKeys(e *executableStage) {
 	j.renewCacheTokens(e)
 }
 
-// renewCacheTokens replaces a stage's cache tokens.
+// renewCacheTokens replaces a stage's cache tokens. Flink does so only by restarting all stages.
 func (j *Job) renewCacheTokens(e *executableStage) {
+	for _, other := range j.stages {
+		if other == e || j.Flink {
+			j.issueCacheTokens(other)
+		}
+	}
+}
+
+func (j *Job) issueCacheTokens(e *executableStage) {
 	for w := range j.workers {
 		j.nameCounter++
 		e.cacheTokens[w] = fmt.Append(nil, "token", j.nameCounter)
-		if j.Luck.IntN(4) == 0 && !j.Steady {
+		if j.Luck.IntN(4) == 0 && !j.Steady && !j.Flink {
 			e.cacheTokens[w] = nil
 		}
 	}

@@ -51,7 +51,7 @@ func (j *Job) chooseBundles() (list []*bundle) {
 // may get no bundle.
 func (j *Job) readyBundles(e *executableStage) (list []*bundle) {
 	if len(e.cacheTokens) == 0 {
-		j.renewCacheTokens(e)
+		j.issueCacheTokens(e)
 	}
 	queues, due := j.orderedQueues(e), e.firableTimers(j.Now(), j.Flink)
 	keys := map[string]bool{}
@@ -181,7 +181,7 @@ func (j *Job) processBundles(list []*bundle) error {
 			j.Failed++
 			j.Restarts--
 			for _, e := range j.stages {
-				j.renewCacheTokens(e)
+				j.issueCacheTokens(e)
 			}
 		case err != nil || b.fault == faultDiscardResult:
 			j.Failed++

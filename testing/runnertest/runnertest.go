@@ -1,6 +1,6 @@
 // Package runnertest validates a [runners.Runner], like Beam's ValidatesRunner tests. It runs the scenarios that every
 // runner must pass, and those of each capability that the runner declares. For each capability that the runner lacks, it
-// checks the refusal or the warning.
+// checks the refusal or the warning. [CheckLives] compares whole jobs with the direct runner, through restarts and edits.
 //
 // Sources and sinks are in the test's memory, so the runner's workers must run in the test's process.
 //

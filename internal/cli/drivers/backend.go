@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -23,17 +24,33 @@ type Backend struct {
 
 // NewBackend returns a backend with a driver of each registered runner.
 func NewBackend(o Options) Backend {
-	b := Backend{options: o, names: runners.Registered(), drivers: map[string]driver{}}
-	for _, name := range b.names {
+	b := Backend{options: o, drivers: map[string]driver{}}
+	for _, name := range runners.Registered() {
 		registered, _ := runners.NewDriver(name)
-		d, ok := registered.(driver)
-		if !ok {
-			d = newExternalDriver(name, registered)
+		b.drivers[name] = adapt(name, registered)
+	}
+
+	// These names are not in the registry, because a program may register them itself.
+	for _, name := range []string{"flink", "spark"} {
+		if b.drivers[name] == nil {
+			b.drivers[name] = &engineDriver{name: name}
 		}
+	}
+	b.names = slices.Sorted(maps.Keys(b.drivers))
+	for _, d := range b.drivers {
 		d.bind(o)
-		b.drivers[name] = d
 	}
 	return b
+}
+
+func adapt(name string, registered runners.Driver) driver {
+	switch d := registered.(type) {
+	case driver:
+		return d
+	case runners.Wrapper:
+		return newWrapperDriver(name, d)
+	}
+	return newExternalDriver(name, registered)
 }
 
 func (b Backend) name() string { return cmp.Or(*b.options.Name, cli.Direct) }
@@ -58,13 +75,13 @@ func (b Backend) traits() traits {
 func (b Backend) Role() cli.Role {
 	t := b.traits()
 	isWorker := *b.options.Work
-	return cli.Role{Runner: b.name(), Worker: isWorker, NoResults: isWorker || t.noResults, InApplication: t.inApplication}
+	return cli.Role{Runner: cmp.Or(t.extends, b.name()), Worker: isWorker, NoResults: isWorker || t.noResults, InApplication: t.inApplication}
 }
 
 // AddFlags implements [cli.Backend]. It defines -runner, and the flags of all runners.
 func (b Backend) AddFlags(fixed, yielding *flag.FlagSet) {
 	*b.options.Name = b.name()
-	usage := "the `runner`, one of " + strings.Join(b.names, ", ") + ": direct is this process, kafka all processes with the same -app, and distributed Flink or another portable runner (default direct)"
+	usage := "the `runner`, one of " + strings.Join(b.names, ", ") + ": direct is this process, kafka all processes with the same -app, and distributed any portable runner, such as flink or spark (default direct)"
 	fixed.Func("runner", usage, b.selectRunner)
 	for _, name := range b.names {
 		d := b.drivers[name]
@@ -102,7 +119,17 @@ func (b Backend) UsageSections() (sections []cli.UsageSection) {
 	for _, name := range b.names {
 		sections = append(sections, b.drivers[name].traits().usage)
 	}
-	return append(sections, clusterUsage)
+	sections = append(sections, clusterUsage)
+
+	// A runner also has the flags of the runner that it extends.
+	for i, section := range sections {
+		for _, name := range b.names {
+			if slices.Contains(section.Runners, b.drivers[name].traits().extends) {
+				sections[i].Runners = append(slices.Clip(sections[i].Runners), name)
+			}
+		}
+	}
+	return sections
 }
 
 // Configure clears the options that the program set as defaults but that the selected runner does not support. It
@@ -120,7 +147,7 @@ func (b Backend) Configure(setFlags map[string]bool, args []string) error {
 		return err
 	}
 	for _, name := range b.names {
-		if name == b.name() {
+		if name == b.name() || name == selected.traits().extends {
 			continue
 		}
 		if err := b.drivers[name].rejectFlags(setFlags); err != nil {

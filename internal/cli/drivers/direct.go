@@ -23,6 +23,10 @@ func (d *directDriver) Open(s runners.Settings) (runners.Runner, error) {
 	return directRunner{o.Runner(), o.Options}, nil
 }
 
+func (d *directDriver) openForWrapper(s runners.Settings) (runners.Runner, error) {
+	return d.with(s).Runner(), nil
+}
+
 func (d *directDriver) traits() traits {
 	return traits{monitorsItself: true, storedSchemas: d.StoredSchemas, run: d.Run}
 }

@@ -21,14 +21,14 @@ import (
 )
 
 func init() {
-	runners.Register(cli.Distributed, func() runners.Driver { return &distributedDriver{newOptions()} })
+	runners.Register(cli.Distributed, func() runners.Driver { return &distributedDriver{Options: newOptions()} })
 }
 
 var (
 	distributedUsage = cli.UsageSection{
 		Title:   "Flink and other portable runners",
 		Runners: []string{cli.Distributed},
-		Flags:   "endpoint engine flink listen workers worker-binary work engine-option token-file",
+		Flags:   "endpoint engine flink listen workers worker-binary work engine-option token-file jar flink-version beam-jars",
 	}
 	clusterUsage = cli.UsageSection{
 		Title:   "Kafka and portable runners",
@@ -45,9 +45,13 @@ var engines = map[string]func() runners.Capabilities{
 }
 
 // A distributedDriver submits a pipeline to a portable runner such as Flink, or serves one as a worker.
-type distributedDriver struct{ Options }
+type distributedDriver struct {
+	Options
+	jar jarFlags
+}
 
 func (d *distributedDriver) AddFlags(fs *flag.FlagSet) {
+	d.jar.add(fs)
 	e, launched := d.Engine, d.isLaunched()
 	fs.Func("engine", "`name` of the engine behind -endpoint, whose capabilities apply: flink, prism or spark (default detected at launch, and flink for -explain)", func(s string) error {
 		declare, ok := engines[s]
@@ -150,6 +154,9 @@ func (d *distributedDriver) traits() traits {
 	}
 	if *d.Work {
 		t.run = d.runWorker
+	} else if d.jar.name != "" {
+		t.run = d.writeJar
+		t.noResults = true
 	}
 	return t
 }
@@ -166,35 +173,51 @@ func (d *distributedDriver) storedSchemas(ctx context.Context) (resolved.Record,
 
 func (d *distributedDriver) configure(setFlags map[string]bool) error {
 	cli.ClearDefaults(slices.Concat(d.DebugSettings(), d.directOnlySettings()), setFlags)
-	return nil
+	return d.jar.check(d.Options, setFlags)
 }
 
-// rejectFlags accepts the flags other than -engine, because released versions ignore them on the other runners.
-func (*distributedDriver) rejectFlags(setFlags map[string]bool) error {
+// rejectFlags accepts the flags other than -engine and those of jars, because released versions ignore them on the other runners.
+func (d *distributedDriver) rejectFlags(setFlags map[string]bool) error {
+	if d.jar != (jarFlags{}) {
+		return errors.New("-jar, -flink-version and -beam-jars require -runner=distributed")
+	}
 	if setFlags["engine"] {
 		return errors.New("-engine requires -runner=distributed")
 	}
 	return nil
 }
 
+func (d *distributedDriver) openForWrapper(s runners.Settings) (runners.Runner, error) {
+	return d.Open(s)
+}
+
 func (d *distributedDriver) explain(p *model.Pipeline) (string, error) { return d.Engine.Explain(p) }
 
 // runWorker serves as a worker until Stop is closed.
 func (d *distributedDriver) runWorker(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
+	r := *d.Engine
+	r.Logger = *d.Logger
+	r.AllowDropped = r.AllowDropped || *d.AllowDroppedState
+	return d.workUntilStopped(ctx, r, p)
+}
+
+// A worker is a [distributed.Runner], or a runner that embeds one.
+type worker interface {
+	Work(context.Context, *model.Pipeline) error
+}
+
+func (o Options) workUntilStopped(ctx context.Context, r worker, p *model.Pipeline) (runners.Report, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ended := make(chan struct{})
 	defer close(ended)
 	go func() {
 		select {
-		case <-*d.Stop:
+		case <-*o.Stop:
 			cancel()
 		case <-ended:
 		}
 	}()
-	r := *d.Engine
-	r.Logger = *d.Logger
-	r.AllowDropped = r.AllowDropped || *d.AllowDroppedState
 	if err := r.Work(ctx, p); err != nil {
 		return runners.Report{State: runners.Failed}, err
 	}

@@ -56,7 +56,7 @@ func (o Options) with(s runners.Settings) Options {
 func (o Options) isLaunched() bool { return o.Engine.Launch != nil }
 
 // A driver is a [runners.Driver] with access to all options of a program. Millrace's own drivers need that access, because
-// their runners have fields in millrace.Options. An [externalDriver] adapts any other.
+// their runners have fields in millrace.Options. A [wrapperDriver] or an [externalDriver] adapts any other.
 type driver interface {
 	runners.Driver
 	bind(Options)
@@ -72,6 +72,8 @@ type driver interface {
 // traits describe how a program works with a runner.
 type traits struct {
 	usage cli.UsageSection
+	// extends, if set, names another runner whose flags also apply.
+	extends string
 	// fixedFlags lists the driver's flags whose names a program must not reuse, separated by spaces. It must not grow.
 	fixedFlags string
 	// inApplication and noResults are as in [cli.Role].

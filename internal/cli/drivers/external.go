@@ -43,13 +43,17 @@ func (d *externalDriver) unsupported() []cli.Setting {
 }
 
 func (d *externalDriver) unsupportedError(flags string) error {
-	return fmt.Errorf("-runner=%s does not support %s; omit it, and see -runner=%[1]s -h for the runner's own flags", d.name, flags)
+	return fmt.Errorf("-runner=%s does not support %s; omit it, and see -runner=%[1]s -h for the runner's own flags. If the runner delegates to one that has the flag, its driver can implement runners.Wrapper", d.name, flags)
 }
 
 func (d *externalDriver) Open(s runners.Settings) (runners.Runner, error) {
 	if set := describeSetFlags(d.unsupported()); set != "" {
 		return nil, d.unsupportedError(set)
 	}
+	return d.openRegistered(s)
+}
+
+func (d *externalDriver) openRegistered(s runners.Settings) (runners.Runner, error) {
 	r, err := d.driver.Open(s)
 	if err != nil {
 		return nil, fmt.Errorf("-runner=%s: %w", d.name, err)
@@ -85,7 +89,11 @@ func (d *externalDriver) rejectFlags(setFlags map[string]bool) error {
 }
 
 func (d *externalDriver) explain(p *model.Pipeline) (string, error) {
-	r, err := d.Open(d.settings())
+	return d.openAndExplain(d, p)
+}
+
+func (o Options) openAndExplain(d runners.Driver, p *model.Pipeline) (string, error) {
+	r, err := d.Open(o.settings())
 	if err != nil {
 		return "", err
 	}

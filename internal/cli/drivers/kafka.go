@@ -56,7 +56,7 @@ func (d *kafkaDriver) AddFlags(fs *flag.FlagSet) {
 func AddKafkaConnectionFlags(fs *flag.FlagSet) func() kafka.Runner {
 	o := newOptions()
 	all := flag.NewFlagSet("", flag.ContinueOnError)
-	(&distributedDriver{o}).AddFlags(all)
+	(&distributedDriver{Options: o}).AddFlags(all)
 	(&kafkaDriver{o}).AddFlags(all)
 	all.VisitAll(func(f *flag.Flag) {
 		if f.Name == "brokers" || strings.HasPrefix(f.Name, "tls-") || strings.HasPrefix(f.Name, "sasl-") {
@@ -67,6 +67,17 @@ func AddKafkaConnectionFlags(fs *flag.FlagSet) func() kafka.Runner {
 }
 
 func (d *kafkaDriver) Open(s runners.Settings) (runners.Runner, error) {
+	r, err := d.openForWrapper(s)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.(kafka.Runner).Check(); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+func (d *kafkaDriver) openForWrapper(s runners.Settings) (runners.Runner, error) {
 	o := d.with(s)
 	if err := cmp.Or(o.rejectDebugOptions(), o.checkKafka()); err != nil {
 		return nil, err
@@ -115,7 +126,7 @@ func withoutSettings(settings []cli.Setting, flags ...string) []cli.Setting {
 func (o Options) checkKafka() error {
 	set := describeSetFlags(withoutSettings(o.unsupportedKafkaOptions(), "restore", "checkpoint-storage", "quarantine-after", "state-memory"))
 	if set == "" {
-		return o.kafkaRunner().Check()
+		return nil
 	}
 	err := fmt.Errorf("-runner=kafka does not support %s; omit it, or use the direct runner. State is kept in topics, each transaction is durable, and each key group has a goroutine", set)
 	if *o.StateDir != "" {

@@ -57,6 +57,7 @@ func (o *keyedSidesOp) Hooks() engine.Hooks {
 		MayPauseInBatch:     o.mayPauseInBatch,
 		RestoresMidAdvance:  true, // an upgrade may have added the side inputs
 		Loaded:              o.Loaded,
+		Reloading:           o.sides.Reloading,
 		IsLoading:           o.sides.IsLoading,
 		HasWaitingElements:  o.sides.HasWaitingElements,
 		HoldCause:           o.holdCause,

@@ -28,6 +28,8 @@ type SideContents interface {
 type keyedSideContents interface {
 	// track makes the map report changed keys to c.
 	track(c *backend.BroadcastStateTracker)
+	// pool shares entry i with the other tasks of the process.
+	pool(i int)
 }
 
 // An evictedKeyIndex is the index of a key to evict. Eviction passes it to the remove method in place of an element,
@@ -197,44 +199,6 @@ func (s *SideValue[E]) Value() (v E, n int) { return s.single.v, s.single.n }
 func (s *SideValue[E]) add(v any, pane int64) { s.single.add(v.(*E), pane) }
 func (s *SideValue[E]) remove(v any) bool     { return s.single.remove(v.(*E), s.equal) }
 
-// orderedMap is a map that iterates in insertion order, except that deleting a key moves the last key into its place.
-// After evictions it holds only a subset of the keys, in unspecified order.
-type orderedMap[K comparable, C any] struct {
-	index   map[K]int
-	entries []orderedMapEntry[K, C]
-	tracker *backend.BroadcastStateTracker // may be nil
-}
-
-type orderedMapEntry[K comparable, C any] struct {
-	key K
-	c   C
-}
-
-func (m *orderedMap[K, C]) upsert(k *K) (*C, int) {
-	i, ok := m.index[*k]
-	if !ok && m.tracker.HasSpilledKeys() && m.tracker.LoadKey(k) {
-		i, ok = m.index[*k]
-	}
-	if !ok {
-		if m.index == nil {
-			m.index = map[K]int{}
-		}
-		i = len(m.entries)
-		m.index[*k] = i
-		m.entries = append(m.entries, orderedMapEntry[K, C]{key: *k})
-	}
-	return &m.entries[i].c, i
-}
-
-func (m *orderedMap[K, C]) delete(i int) {
-	k, last := m.entries[i].key, len(m.entries)-1
-	m.entries[i] = m.entries[last]
-	m.index[m.entries[i].key] = i
-	m.entries[last] = orderedMapEntry[K, C]{}
-	m.entries = m.entries[:last]
-	delete(m.index, k)
-}
-
 // A SideMap has one value for each key.
 type SideMap[K comparable, V any] struct {
 	equal          EqualFunc
@@ -249,7 +213,7 @@ func NewSideMap[K comparable, V any](equal EqualFunc) *SideMap[K, V] {
 
 // Get returns the value of k.
 func (m *SideMap[K, V]) Get(k K) (v V, ok bool) {
-	if i, ok := m.keyed.index[k]; ok {
+	if i := findKey(&m.keyed, k); i >= 0 {
 		return m.keyed.entries[i].c.v, true
 	}
 	if m.keyed.tracker.HasSpilledKeys() {
@@ -268,13 +232,13 @@ func (m *SideMap[K, V]) Len() int { return len(m.keyed.entries) + m.keyed.tracke
 func (m *SideMap[K, V]) All() iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		for i := range m.keyed.entries {
-			if e := &m.keyed.entries[i]; !yield(e.key, e.c.v) {
+			if e := m.keyed.entries[i]; !yield(e.key, e.c.v) {
 				return
 			}
 		}
 		for s := m.keyed.tracker.Scan(); s.Next(); {
 			kv := &s.Packed.(*savedSide[model.KV[K, V]]).Rows[0].Value
-			if _, inMemory := m.keyed.index[kv.Key]; !inMemory && !yield(kv.Key, kv.Value) {
+			if findKey(&m.keyed, kv.Key) < 0 && !yield(kv.Key, kv.Value) {
 				return
 			}
 		}
@@ -286,7 +250,7 @@ func (m *SideMap[K, V]) All() iter.Seq2[K, V] {
 func (m *SideMap[K, V]) FindDuplicateKey() (k K, n int) {
 	if m.duplicateCount > 0 {
 		for i := range m.keyed.entries {
-			if e := &m.keyed.entries[i]; e.c.n > 1 {
+			if e := m.keyed.entries[i]; e.c.n > 1 {
 				return e.key, e.c.n
 			}
 		}
@@ -296,13 +260,13 @@ func (m *SideMap[K, V]) FindDuplicateKey() (k K, n int) {
 
 // Set sets the value of k.
 func (m *SideMap[K, V]) Set(k K, v V) {
-	s, _ := m.keyed.upsert(&k)
+	s, _ := openKey(&m.keyed, &k, true)
 	*s = singleValue[V]{n: 1, v: v}
 }
 
 func (m *SideMap[K, V]) add(v any, pane int64) {
 	kv := v.(*model.KV[K, V])
-	s, i := m.keyed.upsert(&kv.Key)
+	s, i := openKey(&m.keyed, &kv.Key, true)
 	before := max(s.n, 1)
 	s.add(&kv.Value, pane)
 	m.duplicateCount += s.n - before
@@ -311,23 +275,19 @@ func (m *SideMap[K, V]) add(v any, pane int64) {
 
 func (m *SideMap[K, V]) remove(v any) bool {
 	if i, ok := v.(evictedKeyIndex); ok {
-		m.keyed.delete(int(i))
+		deleteKey(&m.keyed, int(i))
 		return true
 	}
 	kv := v.(*model.KV[K, V])
-	i, ok := m.keyed.index[kv.Key]
-	if !ok && m.keyed.tracker.HasSpilledKeys() && m.keyed.tracker.LoadKey(&kv.Key) {
-		i, ok = m.keyed.index[kv.Key]
-	}
-	if !ok {
+	s, i := openKey(&m.keyed, &kv.Key, false)
+	if s == nil {
 		return false
 	}
-	s := &m.keyed.entries[i].c
 	before := s.n
 	found := s.remove(&kv.Value, m.equal)
 	if s.n == 0 {
 		m.keyed.tracker.RecordDeletion(i, &kv.Key)
-		m.keyed.delete(i)
+		deleteKey(&m.keyed, i)
 		return found
 	}
 	m.duplicateCount += s.n - before
@@ -355,7 +315,7 @@ func NewSideMultimap[K comparable, V any](equal EqualFunc) *SideMultimap[K, V] {
 // Get returns the values of k. Callers may append to the slice without changing the
 // SideMultimap.
 func (m *SideMultimap[K, V]) Get(k K) []V {
-	if i, ok := m.keyed.index[k]; ok {
+	if i := findKey(&m.keyed, k); i >= 0 {
 		return m.keyed.entries[i].c.list.read(&m.sideMatcher)
 	}
 	if m.keyed.tracker.HasSpilledKeys() {
@@ -382,14 +342,14 @@ func (m *SideMultimap[K, V]) Len() int { return len(m.keyed.entries) + m.keyed.t
 func (m *SideMultimap[K, V]) All() iter.Seq2[K, []V] {
 	return func(yield func(K, []V) bool) {
 		for i := range m.keyed.entries {
-			if e := &m.keyed.entries[i]; !yield(e.key, e.c.list.read(&m.sideMatcher)) {
+			if e := m.keyed.entries[i]; !yield(e.key, e.c.list.read(&m.sideMatcher)) {
 				return
 			}
 		}
 		for s := m.keyed.tracker.Scan(); s.Next(); {
 			saved := s.Packed.(*savedSide[model.KV[K, V]])
 			k := saved.Rows[0].Value.Key
-			if _, inMemory := m.keyed.index[k]; !inMemory && !yield(k, valuesOf(saved)) {
+			if findKey(&m.keyed, k) < 0 && !yield(k, valuesOf(saved)) {
 				return
 			}
 		}
@@ -398,13 +358,13 @@ func (m *SideMultimap[K, V]) All() iter.Seq2[K, []V] {
 
 // Add appends a value to k's values.
 func (m *SideMultimap[K, V]) Add(k K, v V) {
-	c, _ := m.keyed.upsert(&k)
+	c, _ := openKey(&m.keyed, &k, true)
 	c.list.add(&v)
 }
 
 func (m *SideMultimap[K, V]) add(v any, pane int64) {
 	kv := v.(*model.KV[K, V])
-	c, i := m.keyed.upsert(&kv.Key)
+	c, i := openKey(&m.keyed, &kv.Key, true)
 	switch {
 	case pane == newestPane: // keep the existing values, because it is unknown which of them the new value replaces
 	case pane < c.pane:
@@ -418,22 +378,18 @@ func (m *SideMultimap[K, V]) add(v any, pane int64) {
 
 func (m *SideMultimap[K, V]) remove(v any) bool {
 	if i, ok := v.(evictedKeyIndex); ok {
-		m.keyed.delete(int(i))
+		deleteKey(&m.keyed, int(i))
 		return true
 	}
 	kv := v.(*model.KV[K, V])
-	i, ok := m.keyed.index[kv.Key]
-	if !ok && m.keyed.tracker.HasSpilledKeys() && m.keyed.tracker.LoadKey(&kv.Key) {
-		i, ok = m.keyed.index[kv.Key]
-	}
-	if !ok {
+	c, i := openKey(&m.keyed, &kv.Key, false)
+	if c == nil {
 		return false
 	}
-	c := &m.keyed.entries[i].c
 	found := c.list.remove(&m.sideMatcher, &kv.Value)
 	if c.list.len() == 0 {
 		m.keyed.tracker.RecordDeletion(i, &kv.Key)
-		m.keyed.delete(i)
+		deleteKey(&m.keyed, i)
 		return found
 	}
 	m.keyed.tracker.RecordChange(i, c.list.len())

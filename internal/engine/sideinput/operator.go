@@ -286,6 +286,16 @@ func (s *Operator) Loaded(port int) {
 	}
 }
 
+// Reloading implements Hooks.Reloading.
+func (s *Operator) Reloading(port int) {
+	s.initialWindowsRecorded = false
+	if port > 0 {
+		s.dispositionCached = false
+		s.replicas[port-1].initialLoadDone = false
+		s.replicas[port-1].readyIfEmpty = false
+	}
+}
+
 // Advance implements [engine.Receiver].
 func (s *Operator) Advance(port int, watermark model.Timestamp) {
 	s.dispositionCached = false
@@ -329,6 +339,7 @@ func (s *Operator) Hooks() engine.Hooks {
 		Restore:            s.RebuildAfterRestore,
 		EvictExcess:        s.EvictExcess,
 		Loaded:             s.Loaded,
+		Reloading:          s.Reloading,
 		IsLoading:          s.IsLoading,
 		HasWaitingElements: s.HasWaitingElements,
 		HoldCause:          func() engine.HoldCause { return engine.HoldCause{Kind: engine.HoldBySideInput} },

@@ -152,8 +152,8 @@ type Replica struct {
 	// unbounded is set if the side input is unbounded and in the global window. That window might otherwise never become
 	// ready, so an element that is not part of a pane makes it ready, as an early pane would.
 	unbounded bool
-	// initialLoadDone is set once the side input has finished its initial load.
-	initialLoadDone bool
+	// awaitsLoad is set if early panes are not read before initialLoadDone, the end of the side input's initial load.
+	awaitsLoad, initialLoadDone bool
 	// mayBeEmpty is set if the side input needs no element to become ready.
 	mayBeEmpty bool
 	// readyIfEmpty is set once the initial load of a possibly empty table has finished.
@@ -184,6 +184,7 @@ type sideWindowState struct {
 	contents SideContents
 	table    *Replica
 	tracker  *backend.BroadcastStateTracker
+	pooled   *backend.Pooled // keeps the contents of a whole pane in the pool
 	// hasPane is set once any pane has arrived. The early field is set once an early pane has arrived.
 	hasPane, early bool
 }
@@ -205,7 +206,7 @@ func (in *SideInput) newReplica(op *engine.Op, port int) *Replica {
 		completeAtEnd:    !w.Grouped || firesAtEnd(w.Strategy.Trigger),
 		unbounded:        (side.Unbounded || isKeptOpen) && engine.IsGlobalWindowFn(w.Strategy.Windows),
 		mayBeEmpty:       in.Empty || isKeptOpen && engine.IsTableStrategy(w.Strategy),
-		initialLoadDone:  !op.Config().TracksInitialLoad || !engine.IsGlobalWindowFn(w.Strategy.Windows) || sharesSource(op.Node.Inputs[0].Producer, side.Producer),
+		awaitsLoad:       op.Config().TracksInitialLoad && engine.IsGlobalWindowFn(w.Strategy.Windows) && !sharesSource(op.Node.Inputs[0].Producer, side.Producer),
 		watermark:        model.MinTimestamp,
 		mainWatermark:    model.MinTimestamp,
 		releasedUntil:    model.MinTimestamp,
@@ -312,7 +313,7 @@ func (t *Replica) openWindowState(m *model.Meta) *sideWindowState {
 }
 
 func (t *Replica) newContents() SideContents {
-	if t.sideInput.Encode == nil {
+	if t.sideInput.Encode == nil || t.sideInput.Whole { // pooled contents must not refer to their task
 		return t.sideInput.newContents(nil)
 	}
 	lists := new(t.op.ListType(t.sideInput.Encode, tables.ElementAtByReflection))
@@ -359,7 +360,10 @@ func (t *Replica) isReady(w model.Window) bool {
 		return false
 	}
 	c := t.windowState(w)
-	return c == nil && t.readyIfEmpty || c != nil && (c.early && t.initialLoadDone || c.hasPane && w.End <= t.watermark)
+	if c == nil {
+		return t.readyIfEmpty
+	}
+	return c.early && (t.initialLoadDone || !t.awaitsLoad) || c.hasPane && w.End <= t.watermark
 }
 
 // markLoaded records that the initial load has finished.

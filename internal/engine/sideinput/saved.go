@@ -2,6 +2,7 @@ package sideinput
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/backend"
@@ -148,7 +149,7 @@ func (s *SideValue[E]) each(from, to int, visit func(v any, pane int64)) int {
 
 func (m *SideMap[K, V]) each(from, to int, visit func(v any, pane int64)) int {
 	for i := from; i < to; i++ {
-		e := &m.keyed.entries[i]
+		e := m.keyed.entries[i]
 		visit(&model.KV[K, V]{Key: e.key, Value: e.c.v}, e.c.pane)
 		for _, v := range e.c.duplicates {
 			visit(&model.KV[K, V]{Key: e.key, Value: v}, e.c.pane)
@@ -160,7 +161,7 @@ func (m *SideMap[K, V]) each(from, to int, visit func(v any, pane int64)) int {
 func (m *SideMultimap[K, V]) each(from, to int, visit func(v any, pane int64)) int {
 	var kv model.KV[K, V]
 	for i := from; i < to; i++ {
-		e := &m.keyed.entries[i]
+		e := m.keyed.entries[i]
 		kv.Key = e.key
 		for _, kv.Value = range e.c.list.read(&m.sideMatcher) {
 			visit(&kv, e.c.pane)
@@ -171,3 +172,18 @@ func (m *SideMultimap[K, V]) each(from, to int, visit func(v any, pane int64)) i
 
 func (m *SideMap[K, V]) track(c *backend.BroadcastStateTracker)      { m.keyed.tracker = c }
 func (m *SideMultimap[K, V]) track(c *backend.BroadcastStateTracker) { m.keyed.tracker = c }
+
+func (m *SideMap[K, V]) pool(i int) {
+	if e := m.keyed.entries[i]; e.pooled == nil && e.c.n == 1 {
+		e.c.duplicates = nil
+		poolKey(&m.keyed, i)
+	}
+}
+
+// An indexed list is not pooled, because a read modifies it.
+func (m *SideMultimap[K, V]) pool(i int) {
+	if e := m.keyed.entries[i]; e.pooled == nil && e.c.list.index == nil {
+		e.c.list.values = slices.Clip(e.c.list.values)
+		poolKey(&m.keyed, i)
+	}
+}

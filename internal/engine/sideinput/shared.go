@@ -75,6 +75,17 @@ func (c *sideWindowState) Track(to *backend.BroadcastStateTracker) {
 	}
 }
 
+// Pool implements [backend.ChunkableValue]. The contents of a whole pane are one chunk, and are replaced instead of modified.
+func (c *sideWindowState) Pool(first int) {
+	switch {
+	case c.table.savedPerKey:
+		c.contents.(keyedSideContents).pool(first)
+	case c.table.sideInput.Whole:
+		c.pooled = c.tracker.Intern(0, c.Len(), &backend.Pooled{Value: c.contents})
+		c.contents = c.pooled.Value.(SideContents)
+	}
+}
+
 func (c *sideWindowState) Forget(i int) { c.contents.remove(evictedKeyIndex(i)) }
 
 func (c *sideWindowState) Len() int { return c.contents.each(0, 0, nil) }

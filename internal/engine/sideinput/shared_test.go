@@ -35,6 +35,7 @@ type sideStage struct {
 	tasks   []*Operator
 	paging  []*backend.SpillConfig
 	saved   []backend.Changes // the changes saved by uncommitted checkpoints
+	pool    backend.Pool      // set if the stage stands for one key group of a distributed runner
 }
 
 // peersNeedingAllWindows simulates peer tasks whose watermarks never pass a window, so they need all windows.
@@ -77,6 +78,7 @@ func (s *sideStage) start(memory ...int64) error {
 	for i, n := range memory {
 		d := backend.NewStore(func(cell string) uint32 { return uint32(1 + slices.Index(sideCellNames, cell)) }, 4, i, len(memory))
 		d.EnableSchemaMigration(func(cell string) []string { return s.schemas[cell] })
+		d.SaveOwnCopy(s.pool)
 		s.paging = append(s.paging, &backend.SpillConfig{Store: s.disk, Bytes: n})
 		if n >= 0 {
 			d.EnableSpilling(s.paging[i])
@@ -328,14 +330,13 @@ func TestSideInputThatLacksAPieceIsRejected(t *testing.T) {
 	}
 }
 
-// The stored sample must never be regenerated.
-func TestStoredPiecesOfSideInputsOpen(t *testing.T) {
+func sideStageFromSample(t *testing.T, file string) (_ *sideStage, shown string) {
 	var sample struct {
 		Schemas map[string][]string
 		Entries map[string]string
 		Shown   string
 	}
-	text, err := os.ReadFile("testdata/sidepieces.json")
+	text, err := os.ReadFile(file)
 	if err = errors.Join(err, json.Unmarshal(text, &sample)); err != nil {
 		t.Fatal(err)
 	}
@@ -345,8 +346,14 @@ func TestStoredPiecesOfSideInputsOpen(t *testing.T) {
 		key, _ := hex.DecodeString(k)
 		s.disk.Durable[string(key)], _ = hex.DecodeString(v)
 	}
+	return s, sample.Shown
+}
+
+// The stored sample must never be regenerated.
+func TestStoredPiecesOfSideInputsOpen(t *testing.T) {
+	s, want := sideStageFromSample(t, "testdata/sidepieces.json")
 	s.mustStart(operatortest.AmpleMemoryBudget, operatortest.AmpleMemoryBudget, operatortest.AmpleMemoryBudget)
-	if got := formatSideInputViews(s.tasks[2], true); got != sample.Shown {
-		t.Errorf("got\n%s, want\n%s", got, sample.Shown)
+	if got := formatSideInputViews(s.tasks[2], true); got != want {
+		t.Errorf("got\n%s, want\n%s", got, want)
 	}
 }

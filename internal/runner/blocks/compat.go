@@ -58,7 +58,7 @@ func ReadIdentity(savedIdentity []byte) (upgrade.Transform, error) {
 	if err != nil {
 		return upgrade.Transform{}, err
 	}
-	return identity.transforms()[0], nil
+	return upgrade.Transform{Name: identity.Stage, Kind: identity.Kind, Windows: identity.Windows, Alike: identity.Alike}, nil
 }
 
 // Describe returns the description of the job, with the features by which logs tell unnamed transforms apart.
@@ -68,6 +68,7 @@ func (j *Job) Describe() *upgrade.Job {
 		head := job.Nodes[s.Head.ID]
 		head.Alike = siblings.featuresByName
 		head.Signature = siblings.headSignature
+		head.Family = j.queryParts[head.Name].Role
 	}
 	for _, in := range job.Inputs {
 		if in.HoldsVersions {

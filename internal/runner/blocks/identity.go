@@ -2,19 +2,12 @@ package blocks
 
 import (
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/backend"
-	"github.com/millrace/millrace/internal/state/lineage"
-	"github.com/millrace/millrace/internal/state/schema"
-	"github.com/millrace/millrace/internal/upgrade"
-	"github.com/millrace/millrace/internal/upgrade/describe"
-	"github.com/millrace/millrace/internal/upgrade/explain"
-	"github.com/millrace/millrace/internal/util/plural"
 	"github.com/millrace/millrace/model"
 )
 
@@ -39,13 +32,11 @@ type logIdentity struct {
 	Parts QueryParts `json:"parts,omitempty"`
 	// Readers lists the consumers of the stage's retractions. It is nil, as opposed to empty, if they were not recorded.
 	Readers []string `json:"readers,omitzero"`
-
-	signature lineage.Signature // signature of the transform; not saved
 }
 
 // newStateIdentity returns the identity of a task whose state is in store.
 func (j *Job) newStateIdentity(s *plan.Stage, store *backend.Store, names map[uint32]string) *logIdentity {
-	identity := &logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Windows: describeWindowing(s.Head), Cells: map[string][]string{}, Alike: j.siblingSignatures[s].featuresByName, signature: j.siblingSignatures[s].headSignature}
+	identity := &logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Windows: describeWindowing(s.Head), Cells: map[string][]string{}, Alike: j.siblingSignatures[s].featuresByName}
 	identity.Logic = j.queryLogic[s.Head.Name]
 	identity.Parts = j.queryParts.Siblings(s.Head.Name)
 	if j.tableReaders != nil {
@@ -96,51 +87,3 @@ func (id *logIdentity) cellsMissingFrom(current *logIdentity) (removedCells []st
 type RefusedError string
 
 func (e RefusedError) Error() string { return string(e) }
-
-// checkCompatible returns an error if a task of the current pipeline cannot restore the saved state that this identity
-// describes. The upgrades argument lists the schema changes of the state cells. If allowDropped is set, state that the
-// pipeline no longer declares is not an error.
-func (id *logIdentity) checkCompatible(current *logIdentity, upgrades []schema.Upgrade, allowDropped bool) error {
-	switch {
-	case id.Unsaved:
-		return errStateNotPersisted
-	case id.Groups != current.Groups:
-		return fmt.Errorf("the savepoint was taken with %s, and the program has %d; the number cannot change for existing state: set it to %d (-key-groups, or distributed.Runner.KeyGroups)", plural.Format(id.Groups, "key group"), current.Groups, id.Groups)
-	}
-
-	old := &upgrade.Stored{Exists: true, Transforms: id.transforms(), Unknown: upgrade.Unknown{Logic: id.Logic == nil, Readers: id.Readers == nil}}
-	job := new(upgrade.Job)
-	for i, t := range current.transforms() {
-		job.Nodes = append(job.Nodes, &upgrade.Node{Transform: t, ID: i})
-	}
-	head := job.Nodes[0]
-	head.Signature = current.signature
-
-	// A missing index is not lost state: only a task that spills has indexes.
-	undeclared := slices.DeleteFunc(id.cellsMissingFrom(current), func(cell string) bool {
-		_, isIndex := backend.IndexedStateName(cell, id.Cells[cell])
-		return isIndex
-	})
-	evidence := upgrade.Evidence{Stages: map[*upgrade.Node]upgrade.StageFit{head: {States: describe.States(upgrades), Undeclared: undeclared}}}
-
-	c := upgrade.Decide(old, job, evidence, upgrade.Capabilities{}).Changes[0]
-	if c.Verdict == upgrade.Refused || c.Verdict == upgrade.Dropped && !allowDropped {
-		return RefusedError(explain.Note(c.Details[0]))
-	}
-	return nil
-}
-
-// transforms describes the stage's first transform, followed by the similar parts of its SQL statement.
-func (id *logIdentity) transforms() []upgrade.Transform {
-	all := []upgrade.Transform{{Name: id.Stage, Kind: id.Kind, Windows: id.Windows, Alike: id.Alike, Paths: id.Logic, Readers: id.Readers}}
-	for _, name := range slices.Sorted(maps.Keys(id.Parts)) {
-		if name == id.Stage {
-			id.Parts[name].AddTo(&all[0])
-			continue
-		}
-		sibling := upgrade.Transform{Name: name}
-		id.Parts[name].AddTo(&sibling)
-		all = append(all, sibling)
-	}
-	return all
-}

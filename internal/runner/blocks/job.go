@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/model"
 )
 
@@ -26,6 +27,8 @@ type Job struct {
 	BatchSize int
 	// AllowDropped lets tasks restore a savepoint with state that the pipeline no longer declares.
 	AllowDropped bool
+	// AllowPartial names the consumers that may continue a savepoint although they are stale.
+	AllowPartial []string
 	// Loads is set if the runner notifies downstream tasks once a task has emitted all input that existed at startup; see
 	// [OutputWatermarkStatus.Loaded].
 	Loads bool
@@ -48,9 +51,12 @@ type Job struct {
 	pendingCalls      *PendingCalls                // see [Job.WithPendingCalls]
 	queryParts        QueryParts                   // nil unless edited queries are rejected
 	queryLogic        map[string]map[string]string // logIdentity.Logic by stage name; see [Job.RejectEditedQueries]
+	pathConsumers     map[string]string            // the consumer at the end of each path in queryLogic
 	tableReaders      map[string][]string          // logIdentity.Readers by stage name
+	described         func() *upgrade.Job          // a shared result of [Job.Describe]
 	siblingSignatures map[*plan.Stage]siblingSignature
 	ports             map[portKey]*exchangePort
+	sideRows          *sidePool
 	// inputWatermarkCounts is the number of input watermarks of each stage; 0 for a source.
 	inputWatermarkCounts []int
 }
@@ -98,7 +104,9 @@ func NewJob(p *model.Pipeline, groups int) (*Job, error) {
 		return nil, err
 	}
 	j := &Job{Plan: pl, Declared: p, Groups: groups, BatchSize: defaultBatchSize, siblingSignatures: siblingsByStage(pl), ports: map[portKey]*exchangePort{}}
+	j.described = sync.OnceValue(j.Describe)
 	var errs []error
+	j.sideRows = newSidePool()
 	for _, n := range p.Nodes() {
 		if n.Class != model.Exchange {
 			continue

@@ -62,6 +62,7 @@ func isStateless(n *model.Node) bool {
 func (j *Job) RejectEditedQueries() {
 	j.queryParts = QueryPartsOf(j.Plan.Pipeline)
 	j.tableReaders = readersByTable(j.Plan.Pipeline)
+	j.pathConsumers = map[string]string{}
 	j.queryLogic = map[string]map[string]string{}
 	for _, n := range j.Plan.Pipeline.Nodes() {
 		if isStateless(n) {
@@ -74,6 +75,7 @@ func (j *Job) RejectEditedQueries() {
 				digest := upgrade.DigestOf(append([]string{logic}, revisions...))
 
 				// Both ends record the path, because a sink has no state, and either end may be restored first.
+				j.pathConsumers[path] = n.Name
 				j.addQueryLogic(table, path, digest)
 				j.addQueryLogic(n.Name, path, digest)
 			}

@@ -52,7 +52,7 @@ func TestStateOfAnEditedQueryIsRejected(t *testing.T) {
 			}
 		}
 		_, err := open(checking("large"), stage, log)
-		if err == nil || !strings.Contains(err.Error(), "and input 1 of sum has been edited") {
+		if err == nil || !strings.Contains(err.Error(), "its input from a table has been edited") {
 			t.Errorf("stage %d of the edited query is restored with: %v", stage, err)
 		}
 	}

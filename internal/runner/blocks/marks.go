@@ -1,13 +1,16 @@
 package blocks
 
 import (
+	"slices"
+
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
 )
 
 // This file supports runners that do not track watermarks themselves. After a bundle, each task publishes its output
-// watermark as a Mark, and each downstream task takes the minimum of its inputs, as in the direct runner. A runner that
-// uses Marks never calls [Task.AdvanceWatermark].
+// watermark as a Mark, and each downstream task takes the minimum of its inputs, as in the direct runner. If a runner
+// also calls [Task.AdvanceWatermark], the higher watermark applies.
 
 // A Mark is a task's output watermark, with its idle and loaded status.
 type Mark struct {
@@ -51,3 +54,14 @@ func (t *Task) ExpectSplits(more bool) {
 
 // EngineTask returns the underlying task, for calls that produce no output.
 func (t *Task) EngineTask() *engine.Task { return t.task }
+
+// AwaitsLoad reports whether a port of s is a side input that becomes ready at the end of its initial load: one in the global
+// window with an unbounded source. The watermark of any other side input shows when it is ready.
+func AwaitsLoad(s *plan.Stage, port int) bool {
+	if port == 0 || !engine.HasSideInputs(s.Head) {
+		return false
+	}
+	side := s.Head.Inputs[port]
+	isUnbounded := func(n *model.Node) bool { return !n.Spec.(engine.SourceSpec).Bounded() }
+	return engine.IsGlobalWindowFn(side.Windowing.Strategy.Windows) && slices.ContainsFunc(engine.SourcesOf(side.Producer), isUnbounded)
+}

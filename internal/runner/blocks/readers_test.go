@@ -57,7 +57,7 @@ func TestStoredReadersRevealANewConsumer(t *testing.T) {
 			t.Errorf("%s with the same readers: %v", path, err)
 		}
 		_, err = openTable(t, sample, append(readers, "added"))
-		if err == nil || !strings.Contains(err.Error(), "added is a new consumer") {
+		if err == nil || !strings.Contains(err.Error(), "added: it is new, and would miss the existing rows") {
 			t.Errorf("%s with another reader: %v", path, err)
 		}
 	}

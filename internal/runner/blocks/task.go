@@ -115,7 +115,7 @@ func (j *Job) open(ctx context.Context, stage, group int, saved savedState, spil
 	t.snapshotHeader = appendIdentity(nil, now.encode(), nil)
 	if saved.identity == nil {
 		t.pendingHeader = t.snapshotHeader
-	} else if err := saved.identity.checkCompatible(now, t.store.Upgrades(), j.AllowDropped); err != nil {
+	} else if err := j.checkHeader(s, saved.identity, now, t.store.Upgrades()); err != nil {
 		return nil, errors.Join(stateReadError(s, err), t.Close())
 	} else if !bytes.Equal(now.encode(), saved.identity.encode()) {
 		t.pendingHeader = appendIdentity(nil, now.encode(), saved.identity.cellsMissingFrom(now))
@@ -135,6 +135,7 @@ func (j *Job) newRestorableTask(ctx context.Context, s *plan.Stage, group int, s
 		names[id] = cell
 		return id
 	}, j.Groups, group, j.Groups)}
+	t.store.SaveOwnCopy(j.sideRows)
 	if spill != nil {
 		spill.task = t
 		t.store.EnableSpilling(&spill.config)

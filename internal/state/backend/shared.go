@@ -11,8 +11,8 @@ import (
 )
 
 // Shared state is broadcast state: every task of a stage holds a copy. If the tasks have [Peers], only the first
-// task saves its copy, in chunks, so a checkpoint writes each change once. Without peers, every task saves whole
-// values.
+// task saves its copy, in chunks, so a checkpoint writes each change once. After [Store.SaveOwnCopy], every
+// task saves such chunks. Otherwise every task saves whole values, the form in which state moves between runners.
 //
 // Invariant: a checkpoint contains the first task's copy of every window that any task needs at the barrier.
 //
@@ -29,6 +29,10 @@ const (
 	headerTag            = 0
 	chunkTag             = 1
 	broadcastChunkMarker = 254 // not a valid schema version
+
+	// ownCopyTagBit is set in the tags of a task's own copy. It makes releases that save whole values reject the chunks. They
+	// would otherwise leave the chunks in place, and later restore both forms.
+	ownCopyTagBit = 2
 )
 
 // Peers represents the other tasks of a stage, if all tasks save to the same store.
@@ -88,6 +92,8 @@ type ChunkableValue interface {
 	// Forget removes entry i from memory without reporting a deletion to the [BroadcastStateTracker]. The last entry moves to
 	// index i.
 	Forget(i int)
+	// Pool may replace the chunk that starts at entry first by the result of [BroadcastStateTracker.Intern].
+	Pool(first int)
 }
 
 // broadcastState holds the additional fields of TaskCells for shared state.
@@ -128,7 +134,11 @@ func OpenBroadcastState(d *Store, decl Declaration, kind TaskKind, sharedKind Sh
 // isSavedByOneTask reports whether one task saves the state on behalf of all tasks.
 func (t *TaskCells) isSavedByOneTask() bool { return t.shared != nil && t.state.peers != nil }
 
-func (d *Store) savesSharedState() bool { return d.lo == 0 }
+func (t *TaskCells) isSavedInChunks() bool {
+	return t.isSavedByOneTask() || t.shared != nil && t.state.pool != nil
+}
+
+func (d *Store) savesSharedState() bool { return d.lo == 0 || d.pool != nil }
 
 // AdvanceExpiredUntil records that the task no longer needs the windows that end at or before the given time. It
 // returns a limit: the task may drop only windows that end at or before it. The task must keep all later windows up to
@@ -157,6 +167,7 @@ type BroadcastStateTracker struct {
 	value          ChunkableValue
 	hasStaleChunks bool // the stored state has chunks that the next save will not overwrite
 	loading        bool // entries being added come from the stored state
+	savesAll       bool // the next save repeats the unchanged chunks, for a snapshot
 
 	// For keyed rows:
 	entries      []broadcastEntry // indexed like the value's entries
@@ -177,8 +188,8 @@ type BroadcastStateTracker struct {
 	savedKeys                int             // key count at the last checkpoint
 	lastResyncEpoch          checkpointEpoch // checkpoint interval in which savedKeys was last compared with the stored key count
 
-	// For unkeyed rows, the number of rows and chunks saved:
-	savedRows, savedChunks int
+	// For unkeyed rows, the end position of each saved chunk:
+	chunkEnds []int
 }
 
 type broadcastEntry struct {
@@ -246,7 +257,8 @@ func (c *BroadcastStateTracker) remove(i int) {
 // RequireFullRewrite records that unkeyed rows changed other than by appending.
 func (c *BroadcastStateTracker) RequireFullRewrite() {
 	if c != nil {
-		c.hasStaleChunks, c.savedRows, c.savedChunks = c.hasStaleChunks || c.savedChunks > 1, 0, 0
+		c.hasStaleChunks = c.hasStaleChunks || len(c.chunkEnds) > 1
+		c.chunkEnds = c.chunkEnds[:0]
 	}
 }
 
@@ -260,6 +272,9 @@ func (c *BroadcastStateTracker) appendKey(dst []byte, key any) []byte {
 
 // appendKeyPrefix appends the prefix of a stored key, ending in tag.
 func (c *BroadcastStateTracker) appendKeyPrefix(dst []byte, tag byte) []byte {
+	if c.cells.state.pool != nil {
+		tag |= ownCopyTagBit
+	}
 	return append(c.cells.state.appendGroupPrefix(dst, c.window, 0), tag)
 }
 
@@ -269,6 +284,7 @@ func (c *BroadcastStateTracker) save() {
 	if c.trimTombstones(); d.savesSharedState() {
 		c.write(&d.frozenChanges)
 	}
+	c.savesAll = false
 	c.hasStaleChunks, c.tombstonesSaved, c.tombstonesSavedEpoch, c.savedKeys = false, len(c.tombstones), d.frozenEpoch, len(c.entries)+c.spilledKeys
 }
 
@@ -286,7 +302,7 @@ func (c *BroadcastStateTracker) write(to *Changes) {
 	}
 	if c.cells.shared.keyCoder == nil {
 		c.writeRows(to)
-		c.writeHeader(to, c.savedChunks, c.savedRows)
+		c.writeHeader(to, len(c.chunkEnds), c.value.Len())
 		return
 	}
 	c.writeKeys(to)
@@ -299,15 +315,26 @@ func (c *BroadcastStateTracker) writeHeader(to *Changes, chunks, rows int) {
 	c.putChunk(to, start, c.value.Pack(0, 0), c.cells.shared.layoutHash, uint64(chunks), uint64(rows))
 }
 
+// writeRows saves the appended rows as a chunk. A snapshot keeps the boundaries of the chunks, so that later changes apply to
+// both the snapshot and the state that it replaces.
 func (c *BroadcastStateTracker) writeRows(to *Changes) {
-	n := c.value.Len()
-	if c.savedChunks > 0 && n == c.savedRows {
-		return
+	first := len(c.chunkEnds)
+	if n := c.value.Len(); first == 0 || n != c.chunkEnds[first-1] {
+		c.chunkEnds = append(c.chunkEnds, n)
 	}
-	start := to.beginKey()
-	to.bytes = binary.BigEndian.AppendUint64(c.appendKeyPrefix(to.bytes, chunkTag), uint64(c.savedChunks))
-	c.putChunk(to, start, c.value.Pack(c.savedRows, n), uint64(c.savedRows))
-	c.savedRows, c.savedChunks = n, c.savedChunks+1
+	if c.savesAll {
+		first = 0
+	}
+	for i := first; i < len(c.chunkEnds); i++ {
+		from := 0
+		if i > 0 {
+			from = c.chunkEnds[i-1]
+		}
+		start := to.beginKey()
+		to.bytes = binary.BigEndian.AppendUint64(c.appendKeyPrefix(to.bytes, chunkTag), uint64(i))
+		c.putChunk(to, start, c.value.Pack(from, c.chunkEnds[i]), uint64(from))
+		c.poolChunk(from)
+	}
 }
 
 func (c *BroadcastStateTracker) writeKeys(to *Changes) {
@@ -318,10 +345,11 @@ func (c *BroadcastStateTracker) writeKeys(to *Changes) {
 	}
 	d := c.cells.state.Store
 	for i, e := range c.entries {
-		if e.modifiedEpoch&^epochSavedBit == d.frozenEpoch && d.saveErr == nil {
+		if (c.savesAll || e.modifiedEpoch&^epochSavedBit == d.frozenEpoch) && d.saveErr == nil {
 			packed, start := c.value.Pack(i, i+1), to.beginKey()
 			to.bytes = c.appendKey(c.appendKeyPrefix(to.bytes, chunkTag), c.value.Key(packed))
 			c.putChunk(to, start, packed, uint64(i))
+			c.poolChunk(i)
 		}
 	}
 }

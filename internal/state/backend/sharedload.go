@@ -65,7 +65,7 @@ func (l *broadcastChunkLoader) missingChunksError() error {
 	return fmt.Errorf("window %v has only %d of its %d chunks", l.state.window, len(l.loadedChunks), l.chunks)
 }
 
-// loadWholeValue loads a whole value that a task without peers saved for itself. The next checkpoint saves it in chunks.
+// loadWholeValue loads a whole value that a task saved for itself. The next checkpoint saves it in chunks.
 func (t *TaskCells) loadWholeValue(w model.Window, value []byte) error {
 	c, isNew := t.Window(w)
 	if !isNew {
@@ -123,7 +123,7 @@ func (t *TaskCells) loadHeader(w model.Window, value []byte) error {
 		return err
 	}
 	l.state, _ = t.Window(w)
-	l.state.saved, t.shared.chunkLoader = t.isSavedByOneTask(), l
+	l.state.saved, t.shared.chunkLoader = t.isSavedInChunks(), l
 	return checkConsumed(t.state.codec.Decode(value, l.state, 0))
 }
 
@@ -144,12 +144,15 @@ func (t *TaskCells) assembleBroadcastChunks(l *broadcastChunkLoader) error {
 		if kept && i < len(c.entries) && p.position != uint64(i) {
 			c.markDirty(&c.entries[i])
 		}
+		if kept && t.shared.keyCoder == nil {
+			c.chunkEnds = append(c.chunkEnds, c.value.Len())
+		}
+		if kept && (i < len(c.entries) || t.shared.keyCoder == nil && len(l.loadedChunks) == 1) {
+			c.poolChunk(i)
+		}
 	}
 	if kept {
 		c.savedKeys = len(c.entries)
-	}
-	if kept && t.shared.keyCoder == nil {
-		c.savedRows, c.savedChunks = c.value.Len(), len(l.loadedChunks)
 	}
 	return nil
 }

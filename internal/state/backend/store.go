@@ -32,6 +32,7 @@ type Store struct {
 	allowsShortRows   bool
 
 	peers           Peers        // nil if the task saves its shared state itself
+	pool            Pool         // see SaveOwnCopy
 	sharedStates    []*TaskCells // the shared states
 	spillableShared []*TaskCells // the shared states that can spill
 	sharedBudget    sharedBudget

@@ -48,7 +48,7 @@ type TaskCell struct {
 	taskCellID
 	modifiedEpoch checkpointEpoch
 	saved         bool
-	tracker       *BroadcastStateTracker // nil unless a single task saves the replicated state for all tasks
+	tracker       *BroadcastStateTracker // nil unless the value is saved in chunks
 
 	older, newer *TaskCell
 }
@@ -107,7 +107,7 @@ func (t *TaskCells) newCell(id taskCellID) *TaskCell {
 		c.modifiedEpoch = t.state.epoch &^ epochSavedBit
 		t.link(c)
 	}
-	if t.isSavedByOneTask() {
+	if t.isSavedInChunks() {
 		c.tracker = &BroadcastStateTracker{cells: t, window: id.window, value: c.V.(ChunkableValue)}
 		c.tracker.value.Track(c.tracker)
 	}
@@ -233,6 +233,9 @@ func (t *TaskCells) freeze() { t.nextToSave = t.oldest }
 func (t *TaskCells) markAllEntriesDirty() {
 	for c := t.oldest; c != nil; c = c.newer {
 		t.markDirty(c)
+		if c.tracker != nil {
+			c.tracker.savesAll = true
+		}
 	}
 }
 
@@ -253,8 +256,8 @@ func (t *TaskCells) load(key, value []byte) error {
 	w, group := decodeWindowPrefix(key), int(binary.BigEndian.Uint16(key[windowBytes:]))
 	switch tag := key[windowBytes+keyGroupBytes:]; {
 	case t.shared != nil && len(tag) > 0:
-		return t.wrapReadError(t.loadBroadcastChunk(w, tag[0], value))
-	case t.isSavedByOneTask():
+		return t.wrapReadError(t.loadBroadcastChunk(w, tag[0]&^ownCopyTagBit, value))
+	case t.isSavedInChunks():
 		return t.wrapReadError(t.loadWholeValue(w, value))
 	}
 	owned := group >= t.state.lo && group < t.state.hi

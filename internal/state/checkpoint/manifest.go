@@ -335,13 +335,7 @@ func mapSlice[A, B any](in []A, f func(A) B) []B {
 func (m *Manifest) encode() ([]byte, error) {
 	b, err := json.MarshalIndent(encodedManifest{
 		Format: m.Format, ID: m.ID, Savepoint: m.Savepoint, Created: m.Created, KeyGroups: m.KeyGroups, Finished: m.Finished, Draining: m.Draining, Program: m.Program,
-		Transforms: mapSlice(m.Transforms, func(t Transform) encodedTransform {
-			e := encodedTransform{binaryString(t.Name), binaryString(t.Kind), binaryString(t.Windows), binaryString(t.Site), binaryString(t.Description), binaryString(t.Target), binaryString(t.Trigger), int64(t.Lateness), nil, mapSlice(t.Marks, func(m string) binaryString { return binaryString(m) }), t.Inputs, t.Totals, t.Columns, t.History}
-			if micros := timestampMicros(t.ExpiredUntil); t.ExpiredUntil > model.MinTimestamp {
-				e.ExpiredUntil = &micros
-			}
-			return e
-		}),
+		Transforms: mapSlice(m.Transforms, encodeTransform),
 		Stages: mapSlice(m.Stages, func(s Stage) encodedStage {
 			return encodedStage{binaryString(s.Name), timestampMicros(s.Watermark), timestampMicros(s.Out), timestampMicros(s.Now), mapSlice(s.Tasks, func(t model.Timestamp) timestampMicros { return timestampMicros(t) }), mapSlice(s.Waiting, func(c string) binaryString { return binaryString(c) }),
 				mapSlice(s.Midway, func(m PartialAdvance) encodedPartialAdvance {
@@ -414,17 +408,7 @@ func decodeManifest(b []byte) (*Manifest, error) {
 	}
 	return &Manifest{
 		Format: e.Format, ID: e.ID, Savepoint: e.Savepoint, Created: e.Created, KeyGroups: e.KeyGroups, Finished: e.Finished, Draining: e.Draining, Program: e.Program,
-		Transforms: mapSlice(e.Transforms, func(t encodedTransform) Transform {
-			out := Transform{
-				Name: string(t.Name), Kind: string(t.Kind), Site: string(t.Site), Description: string(t.Description), Target: string(t.Target),
-				Windows: string(t.Windows), Trigger: string(t.Trigger), Lateness: time.Duration(t.Lateness), ExpiredUntil: model.MinTimestamp,
-				Marks: mapSlice(t.Marks, func(m binaryString) string { return string(m) }), Inputs: t.Inputs, Totals: t.Totals, Columns: t.Columns, History: t.History,
-			}
-			if t.ExpiredUntil != nil {
-				out.ExpiredUntil = model.Timestamp(*t.ExpiredUntil)
-			}
-			return out
-		}),
+		Transforms: mapSlice(e.Transforms, decodeTransform),
 		Stages: mapSlice(e.Stages, func(s encodedStage) Stage {
 			return Stage{string(s.Name), model.Timestamp(s.Watermark), model.Timestamp(s.Out), model.Timestamp(s.Now), mapSlice(s.Tasks, func(t timestampMicros) model.Timestamp { return model.Timestamp(t) }), mapSlice(s.Waiting, func(c binaryString) string { return string(c) }),
 				mapSlice(s.Midway, func(m encodedPartialAdvance) PartialAdvance {

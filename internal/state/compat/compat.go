@@ -32,7 +32,7 @@ type Options struct {
 
 func (o Options) capabilities() upgrade.Capabilities {
 	return upgrade.Capabilities{
-		ComparesJobs: true, MovesState: true, Rebuilds: !o.NoReplay, ForApplication: o.Application.Name != "",
+		MovesState: true, Rebuilds: !o.NoReplay, ForApplication: o.Application.Name != "",
 		AllowChangedIO: o.AllowChangedIO, Rebuild: o.Rebuild, AllowPartial: o.AllowPartial,
 		ForbidRebuild: o.ForbidRebuild, NoPrecautions: o.NoPrecautions, WithholdPartial: o.WithholdPartial,
 	}

@@ -20,6 +20,7 @@ import (
 func readManifest(m *checkpoint.Manifest, sinksCommitted bool) *upgrade.Stored {
 	old := &upgrade.Stored{Exists: m.ID != 0, Program: m.Program, Finished: m.Finished, Draining: m.Draining}
 	old.Unknown = upgrade.Unknown{
+		Helpers:   m.Program == "",
 		Digests:   m.Program == "",
 		Logic:     !slices.ContainsFunc(m.Transforms, func(t checkpoint.Transform) bool { return t.Logic != "" }),
 		Operators: !slices.ContainsFunc(m.Transforms, func(t checkpoint.Transform) bool { return t.SQL != nil }),

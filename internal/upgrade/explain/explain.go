@@ -51,3 +51,15 @@ func word(a upgrade.Arg) string {
 	}
 	return fmt.Sprint(a)
 }
+
+// Refusal words the reasons and the remedy of a change in one line, for a runner without a plan diff.
+func Refusal(c upgrade.Change) string {
+	var parts []string
+	for _, detail := range c.Details {
+		parts = append(parts, Note(detail))
+	}
+	if c.Remedy != nil {
+		parts = append(parts, Note(c.Remedy))
+	}
+	return strings.Join(parts, "; ")
+}

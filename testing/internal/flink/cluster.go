@@ -24,6 +24,9 @@ type Cluster struct {
 	// Hosts, if set, runs the second task manager in a Linux network namespace, which simulates a separate host. This
 	// requires root and the ip command.
 	Hosts bool
+	// Jar, if set, is the absolute path of a job that the cluster runs in application mode, from Savepoint if that is set.
+	// ZooKeeper then replaces the job service at Port.
+	Jar, Savepoint string
 }
 
 const (
@@ -39,6 +42,8 @@ func (c Cluster) component(name string) jvm.Service {
 	switch name {
 	case jobManager:
 		s.Ready = "Rest endpoint listening"
+	case zooKeeper:
+		s.Ready = "binding to port"
 	case jobService:
 		s.Ready = "JobService started"
 	default:
@@ -70,6 +75,9 @@ func (c Cluster) Up() error {
 			return err
 		}
 	}
+	if c.Jar != "" {
+		return c.upApplication(flink)
+	}
 	conf := "--configDir=" + c.Dir
 	if err := c.start(jobManager, "-Xmx768m", flink, "org.apache.flink.runtime.entrypoint.StandaloneSessionClusterEntrypoint", conf); err != nil {
 		return err
@@ -78,8 +86,7 @@ func (c Cluster) Up() error {
 	var starting sync.WaitGroup
 	for i := range c.TaskManagers {
 		starting.Go(func() {
-			name := fmt.Sprint(taskManager, i+1)
-			errs[i] = c.start(name, "-Xmx1g", flink, "org.apache.flink.runtime.taskexecutor.TaskManagerRunner", conf, "-Dtaskmanager.host="+c.address(name), "-Dtaskmanager.bind-host="+c.address(name))
+			errs[i] = c.startTaskManager(i, flink)
 		})
 	}
 	starting.Go(func() {
@@ -88,6 +95,11 @@ func (c Cluster) Up() error {
 	})
 	starting.Wait()
 	return errors.Join(errs...)
+}
+
+func (c Cluster) startTaskManager(i int, classPath string) error {
+	name := fmt.Sprint(taskManager, i+1)
+	return c.start(name, "-Xmx1g", classPath, "org.apache.flink.runtime.taskexecutor.TaskManagerRunner", "--configDir="+c.Dir, "-Dtaskmanager.host="+c.address(name), "-Dtaskmanager.bind-host="+c.address(name))
 }
 
 // start starts a component unless it is running. It first removes leftover temporary files, because a killed task
@@ -158,6 +170,9 @@ heartbeat.timeout: 10000
 execution.checkpointing.dir: file://%[4]s/checkpoints
 execution.checkpointing.savepoint-dir: file://%[4]s/savepoints
 `, c.Port+1, c.Port+2, c.Slots, c.Dir, c.address(jobManager), bind)
+	if c.Jar != "" {
+		text += c.applicationConfig()
+	}
 	return os.WriteFile(filepath.Join(c.Dir, "config.yaml"), []byte(text), 0o644)
 }
 
@@ -165,7 +180,7 @@ execution.checkpointing.savepoint-dir: file://%[4]s/savepoints
 // taskmanager1.
 func (c Cluster) Kill(name string) error { return c.component(name).Kill() }
 
-// Down stops all components, the job manager last.
+// Down stops all components, the job manager and ZooKeeper last.
 func (c Cluster) Down() error {
 	names := []string{jobService}
 	managers, err := filepath.Glob(filepath.Join(c.Dir, taskManager+"*"))
@@ -175,7 +190,7 @@ func (c Cluster) Down() error {
 	for _, m := range managers {
 		names = append(names, filepath.Base(m))
 	}
-	for _, name := range append(names, jobManager) {
+	for _, name := range append(names, jobManager, zooKeeper) {
 		if err := c.component(name).Down(); err != nil {
 			return err
 		}

@@ -20,6 +20,8 @@
 // The kill command simulates a machine failure of jobmanager, taskmanager1, taskmanager2 or jobservice, and up
 // restarts missing processes. The job manager persists only checkpoints, so killing it ends its jobs.
 //
+// With -jar, the cluster runs one job in standalone application mode, and recovers it after the job manager is killed.
+//
 // With -hosts, the second task manager runs in a Linux network namespace that simulates a separate host. The "part"
 // command partitions the network, and the "join" command heals the partition. The -hosts flag requires root, and makes
 // the job manager reachable from other machines:
@@ -50,7 +52,7 @@ func main() {
 }
 
 func run(args []string) error {
-	const usage = "usage: go run ./testing/services/flink up|down|kill|part|join [-dir directory] [-port n] [-version v] [-cluster] [-hosts] [-taskmanagers n] [-slots n] [-clean] [process...]"
+	const usage = "usage: go run ./testing/services/flink up|down|kill|part|join [-dir directory] [-port n] [-version v] [-cluster] [-jar path] [-savepoint path] [-hosts] [-taskmanagers n] [-slots n] [-clean] [process...]"
 	if len(args) == 0 {
 		return errors.New(usage)
 	}
@@ -62,6 +64,8 @@ func run(args []string) error {
 	hosts := flags.Bool("hosts", false, "up -cluster: run the second task manager on a simulated separate host")
 	managers := flags.Int("taskmanagers", 2, "up -cluster: number of task managers")
 	slots := flags.Int("slots", 4, "up -cluster: number of task slots per task manager")
+	jar := flags.String("jar", "", "up: run the jar at this absolute `path` in application mode, with ZooKeeper at -port")
+	savepoint := flags.String("savepoint", "", "up -jar: the `path` of a savepoint to restore")
 	clean := flags.Bool("clean", false, "down: remove the directory")
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
@@ -71,9 +75,12 @@ func run(args []string) error {
 		return err
 	}
 	local := flink.Local{Dir: absDir, Port: *port, Version: *version}
-	c := flink.Cluster{Dir: absDir, Port: *port, Version: *version, TaskManagers: *managers, Slots: *slots, Hosts: *hosts}
+	c := flink.Cluster{Dir: absDir, Port: *port, Version: *version, TaskManagers: *managers, Slots: *slots, Hosts: *hosts, Jar: *jar, Savepoint: *savepoint}
 	switch args[0] {
 	case "up":
+		if *jar != "" {
+			return c.Up()
+		}
 		if *separate {
 			err = c.Up()
 		} else {

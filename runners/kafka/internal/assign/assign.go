@@ -143,7 +143,11 @@ func (t assignmentTable) rebalance(band []int, first int, deltas []int) {
 	slices.SortFunc(inTurn, func(a, b int) int { return cmp.Compare(bits.Reverse(uint(a)), bits.Reverse(uint(b))) })
 	for level := currentLocalStore; level >= noLocalStore; level-- {
 		for _, orphans := range []bool{true, false} {
-			for _, n := range inTurn {
+			order := inTurn
+			if orphans { // members take these in turn, which already separates adjacent key groups
+				order = slices.Sorted(slices.Values(inTurn))
+			}
+			for _, n := range order {
 				from, best := band[n], unowned
 				if orphans != (from == unowned) || from != unowned && deltas[from] >= 0 {
 					continue

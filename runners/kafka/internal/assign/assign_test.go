@@ -103,3 +103,16 @@ func TestKeyGroupsOfADeadMemberAreSpreadImmediately(t *testing.T) {
 		}
 	}
 }
+
+func TestTwoMembersShareAnyNumberOfSplits(t *testing.T) {
+	const groups = 32
+	alone := Member{Owned: Assign(make([]Member, 1), groups)[0].Owns}
+	for name, members := range map[string][]Member{"together": {{}, {}}, "one after the other": {alone, {}}} {
+		owns := Assign(members, groups)[0].Owns
+		for splits := 2; splits <= groups; splits += 2 {
+			if read, _ := slices.BinarySearch(owns, splits); read != splits/2 {
+				t.Errorf("started %s, the first member reads %d of %d splits", name, read, splits)
+			}
+		}
+	}
+}

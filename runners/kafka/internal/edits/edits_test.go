@@ -106,6 +106,8 @@ var otherEdits = []edit{
 	{name: "edit VALUES that join a stream", before: joinsValues("a", "1"), after: joinsValues("a", "2")},
 	{name: "add a column to a captured table", before: keyed("capture", ""), after: keyed("capture", ", note text")},
 	{name: "add a column to the table of a topic", before: keyed("topic", ""), after: keyed("topic", ", note text")},
+	{name: "add a side input over an existing table", before: stream(looksUp(0)), after: stream(looksUp(1))},
+	{name: "rename a ForEach of a table", before: table(forEach("log")), after: table(forEach("audit"))},
 }
 
 var withFunction = insert("SELECT sum(fee(cents)) FROM a", streamsql.Func("fee", func(cents int64) int64 { return cents }))

@@ -116,6 +116,25 @@ func count(c rows) rows {
 	return transforms.CombinePerKey(c, transforms.Counting[int64], model.Name("total"))
 }
 
+func forEach(name string) step {
+	return func(c rows) rows {
+		transforms.ForEachElement(c, func(context.Context, model.Element[row]) error { return nil }, model.Name(name), model.WithRetractions())
+		return c
+	}
+}
+
+// looksUp stores a stream in a table, and applies a stateful function that has that table as each of its side inputs.
+func looksUp(sides int) step {
+	return func(c rows) rows {
+		prices := transforms.Table(c, model.Name("prices"))
+		opts := []model.Option{model.Name("lookup")}
+		for range sides {
+			opts = append(opts, transforms.WithSide(transforms.AsMap(prices)))
+		}
+		return transforms.DoKeyed(c, nil, func(context.Context, *transforms.Keyed[int64, int64], transforms.Output[row]) error { return nil }, opts...)
+	}
+}
+
 func windows(size, lateness time.Duration, panes model.PaneMode) step {
 	return func(c rows) rows {
 		return transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: size}, Lateness: lateness, Panes: panes})

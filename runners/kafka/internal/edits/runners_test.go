@@ -19,7 +19,6 @@ import (
 	"github.com/millrace/millrace/internal/state/lineage"
 	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/internal/upgrade/describe"
-	"github.com/millrace/millrace/internal/upgrade/explain"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
@@ -125,6 +124,15 @@ func onKafkaRestore(_ *testing.T, e edit) *runners.PlanDiff {
 }
 
 func onKafka(t *testing.T, e edit) *runners.PlanDiff {
+	diff := afterVersion(t, e, func(*versions.Version) {})
+	converted := afterVersion(t, e, func(v *versions.Version) { v.Description = nil })
+	if summarize(diff) != summarize(converted) {
+		t.Errorf("%s: the description gives\n%sand the record of an earlier release gives\n%s", e.name, format(diff), format(converted))
+	}
+	return diff
+}
+
+func afterVersion(t *testing.T, e edit, adjust func(*versions.Version)) *runners.PlanDiff {
 	newJob := func(build program, executable string) (*blocks.Job, compat.Options) {
 		p := build.pipeline()
 		job := must(keygroup.NewJob(p, 1, func(*model.Node) bool { return false }))
@@ -133,6 +141,7 @@ func onKafka(t *testing.T, e edit) *runners.PlanDiff {
 	before, o := newJob(e.before, "old")
 	last := must(versions.FromJob(before))
 	last.Program = o.Program
+	adjust(last)
 	last = must(versions.Decode(last.Encode()))
 
 	after, o := newJob(e.after, "new")
@@ -166,6 +175,7 @@ func onFlink(t *testing.T, e edit) *runners.PlanDiff {
 	for _, build := range []program{e.before, e.after} {
 		job := must(blocks.NewJob(build.pipeline(), 1))
 		job.RejectEditedQueries()
+		job.AllowPartial = e.allowPartial
 		for _, s := range job.Plan.Stages {
 			if s.Head.Class == model.Source {
 				continue
@@ -188,11 +198,17 @@ func onFlink(t *testing.T, e edit) *runners.PlanDiff {
 		return diff
 	}
 
+	before := must(blocks.NewJob(e.before.pipeline(), 1))
 	after := must(blocks.NewJob(e.after.pipeline(), 1))
-	for _, f := range changedDigests(must(blocks.NewJob(e.before.pipeline(), 1)), after) {
-		if c := upgrade.DecideLoneFinding(after.Describe(), f, e.allowPartial); c.Verdict == upgrade.Refused {
-			diff.Changes = append(diff.Changes, runners.PlanChange{Verdict: runners.Refused, What: "state", Name: c.Name, Details: []string{explain.Note(c.Details[0])}})
+	after.RejectEditedQueries()
+	can := blocks.SavepointCapabilities(e.allowPartial)
+	decision := must(must(compat.DescriptionOf(before.Describe())).DecideSavepoint(after.Describe(), can))
+	changes := slices.DeleteFunc(decision.Changes, func(c upgrade.Change) bool { return c.Verdict != upgrade.Refused && c.Partial == nil })
+	for _, c := range upgrade.DecideFindings(after.Describe(), changedDigests(before, after), can).Changes {
+		if c.Verdict == upgrade.Refused {
+			changes = append(changes, c)
 		}
 	}
+	compat.SetChanges(diff, upgrade.Decision{Changes: changes})
 	return diff
 }

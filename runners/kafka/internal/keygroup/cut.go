@@ -137,6 +137,7 @@ func (g *Group) finishBundles(p *CommitBatch, last bool) (err error) {
 			}
 			p.broadcasts, s.lastBroadcastWatermark = append(p.broadcasts, frame{watermarkFrame, s.ID, g.index, body}), s.outputWatermark
 		}
+		p.broadcasts = g.appendLoadReport(p.broadcasts, s)
 		s.watermarksChanged, s.ranSinceCommitBatch, s.sentSinceCommitBatch = false, false, false
 	}
 	return nil

@@ -64,6 +64,8 @@ type Group struct {
 
 	deferral transactionDeferral
 
+	loadEpoch, announcedEpoch int64 // see loads.go
+
 	next                  inputPosition
 	openBlock             blocks.DecodedBlock // the partly processed block at next, or the zero value
 	remainingFraction     float64             // see RemainingFraction
@@ -98,6 +100,7 @@ type stage struct {
 	sinkBuf *sinkBuffer
 
 	partSize int // number of received elements to process at once; see step.go
+	load     stageLoad
 
 	watermarksByKeyGroup   []watermarkStatus // the last watermark status received from each key group
 	outputWatermark        watermarkStatus   // this key group's watermark status at the last commit batch
@@ -173,6 +176,9 @@ func (g *Group) open() error {
 		if err := g.restoreLastWatermark(s); err != nil {
 			return err
 		}
+	}
+	if err := g.openLoads(); err != nil {
+		return err
 	}
 	for _, from := range g.stages {
 		for group, m := range from.watermarksByKeyGroup {
@@ -323,6 +329,9 @@ func (g *Group) processFrame(fingerprint uint64, version stageTranslation, sende
 	case f.kind == ackFrame && len(f.body) == 8 && f.number < g.plan.Groups:
 		g.host.Taken(f.number, int64(binary.BigEndian.Uint64(f.body)))
 		return nil
+	case f.kind == epochFrame && len(f.body) == 8:
+		g.receiveLoadEpoch(decodeEpoch(f.body))
+		return nil
 	case f.stage >= len(version):
 		return errUnreadableRecord
 	case version[f.stage].stage < 0: // the stage was removed in an upgrade that allowed dropping its state
@@ -338,7 +347,12 @@ func (g *Group) processFrame(fingerprint uint64, version stageTranslation, sende
 		if s.reader != nil {
 			s.receiveSplitCount(f.number, m[0], f.body[len(appendWatermarkStatuses(nil, m[0])):])
 		}
+		if g.loadEpoch != 0 { // the status may belong to an earlier load
+			m[0].Loaded = m[0].hasEnded()
+		}
 		return g.receiveWatermarkStatus(s, f.number, m[0])
+	case f.kind == loadedFrame && f.number < g.plan.Groups && len(f.body) == 8:
+		return g.receiveLoadReport(s, f.number, decodeEpoch(f.body))
 	case sender == broadcastSender:
 	case f.kind == splitsFrame && s.reader != nil:
 		return g.receiveSplits(s, f.body)

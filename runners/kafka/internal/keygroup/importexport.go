@@ -21,6 +21,8 @@ type SourceProgress struct {
 	Left      []source.Split
 	Known     []string
 	Watermark model.Timestamp
+	// LastWatermark is the highest watermark with which a split has ended, or nil; see [engine.LastWatermark].
+	LastWatermark *model.Timestamp
 }
 
 // An ImportSource is state saved by another runner. Its methods report false for transforms that are new.
@@ -42,11 +44,14 @@ func Import(job *blocks.Job, index int, checkpoint ImportSource) (*Snapshot, err
 	} else if calls != nil {
 		e.Set("calls", mustEncodeJSON(calls))
 	}
+	var placed []placement
 	for _, planned := range job.Plan.Stages {
 		s := &stage{Stage: planned}
 		if spec, reads := s.Head.Spec.(engine.SourceSpec); reads {
 			if r, ok := checkpoint.Reading(planned); ok {
-				importSourceProgress(&e, s, spec, r, index, job.Groups)
+				p := placement{spec, firstKeyGroup(spec, placed, job.Groups), len(r.Left)}
+				placed = append(placed, p)
+				importSourceProgress(&e, s, p, r, index, job.Groups)
 			}
 		} else if sink, _ := bufferedSinkOf(planned); sink != nil {
 			if number, ok := checkpoint.Written(sink); ok {
@@ -64,22 +69,26 @@ func Import(job *blocks.Job, index int, checkpoint ImportSource) (*Snapshot, err
 	return &Snapshot{Step: 1, Values: e}, nil
 }
 
-func importSourceProgress(e *changelog.Entry, s *stage, spec engine.SourceSpec, r SourceProgress, index, groups int) {
+func importSourceProgress(e *changelog.Entry, s *stage, p placement, r SourceProgress, index, groups int) {
 	saved := savedReaderState{Dealt: true, Watermark: int64(r.Watermark)}
 	var assigned []source.Split
 	for n, x := range r.Left {
-		if ownerOfSplit(spec, n, groups) == index {
+		if p.owner(n, groups) == index {
 			assigned = append(assigned, x)
 		}
 	}
 	if index == 0 {
 		saved.Listed, saved.Count = true, len(r.Left)
+		saved.First = p.first
 		for _, id := range r.Known {
 			saved.Known = append(saved.Known, []byte(id))
 		}
 	}
 	e.Set(s.valueName("splits"), append(mustEncodeJSON(toStoredSplits(assigned)), '\n'))
 	e.Set(s.valueName("reader"), mustEncodeJSON(saved))
+	if r.LastWatermark != nil {
+		e.Set(s.valueName(lastWatermarkValueName), mustEncodeJSON(int64(*r.LastWatermark)))
+	}
 }
 
 // takeImportedCalls returns the pending asynchronous calls that Import saved, or nil. It deletes them from the
@@ -130,6 +139,9 @@ func (g *Group) Export(f ExportTarget) error {
 			read := SourceProgress{Left: append(fromStoredSplits(r.saved.Left), r.unopenedSplits()...), Watermark: s.outputWatermark.Watermark}
 			for _, id := range r.saved.Known {
 				read.Known = append(read.Known, string(id))
+			}
+			if s.lastWatermark > model.MinTimestamp {
+				read.LastWatermark = new(s.lastWatermark)
 			}
 			f.Reading(s.Stage, read)
 		}

@@ -58,6 +58,8 @@ type savedReaderState struct {
 	Listed bool     `json:"listed,omitempty"`
 	Count  int      `json:"count,omitempty"`
 	Known  [][]byte `json:"known,omitempty"`
+	// First is the key group of the first split; see placement.go. It is 0 if an earlier release has listed the source.
+	First int `json:"first,omitempty"`
 	// Unopened has an entry for each key group that has not yet reported opening its latest split. The value is the total
 	// number of splits assigned to that key group.
 	Unopened map[int]int `json:"unopened,omitempty"`
@@ -167,7 +169,7 @@ func (g *Group) nextReadTime(s *stage) model.Timestamp {
 	case r.growingSource != nil:
 		due = g.nextListingTime(s)
 	}
-	if r.isDone() || r.spec.Lockstep() {
+	if r.isDone() || r.spec.Lockstep() || g.isPausedForLoad(s) {
 		return due
 	}
 	return min(due, r.resumeAt)
@@ -192,7 +194,7 @@ func (g *Group) Read(now model.Timestamp) error {
 		}
 		g.host.Enter(s.ID)
 		err := engine.CallWithRecover(func() error {
-			if err := g.assignSplits(s); err != nil || r.isDone() || r.spec.Lockstep() || r.resumeAt > g.now {
+			if err := g.assignSplitsOfLoad(s); err != nil || r.isDone() || r.spec.Lockstep() || r.resumeAt > g.now || g.isPausedForLoad(s) {
 				return err
 			}
 			return g.pollSource(s)
@@ -248,9 +250,12 @@ func (g *Group) assignSplits(s *stage) error {
 	if err != nil {
 		return &model.SourceError{Transform: s.Head.Name, Site: s.Head.Site, Err: fmt.Errorf("listing the source's splits: %w", err)}
 	}
+	if first {
+		r.saved.First = firstKeyGroup(r.spec, g.placements(), g.plan.Groups)
+	}
 	splitsByGroup := make([][]source.Split, g.plan.Groups)
 	for _, x := range list {
-		to := ownerOfSplit(r.spec, r.saved.Count, len(splitsByGroup))
+		to := r.placement().owner(r.saved.Count, len(splitsByGroup))
 		splitsByGroup[to] = append(splitsByGroup[to], x)
 		if !first && r.discoveryInterval > 0 {
 			if r.saved.Unopened == nil {
@@ -258,7 +263,7 @@ func (g *Group) assignSplits(s *stage) error {
 			}
 			r.saved.Unopened[to] = 0
 			for n := range r.saved.Count + 1 {
-				if ownerOfSplit(r.spec, n, len(splitsByGroup)) == to {
+				if r.placement().owner(n, len(splitsByGroup)) == to {
 					r.saved.Unopened[to]++
 				}
 			}
@@ -274,14 +279,6 @@ func (g *Group) assignSplits(s *stage) error {
 		}
 	}
 	return nil
-}
-
-// ownerOfSplit returns the key group for the nth split of a source.
-func ownerOfSplit(spec engine.SourceSpec, n, groups int) int {
-	if spec.Lockstep() || engine.MaxWatermarkDrift(spec) > 0 { // one reader must align the watermarks of all these splits, element by element
-		return 0
-	}
-	return n % groups
 }
 
 // listNewSplits returns the unassigned splits. A failed listing of new splits is retried later.

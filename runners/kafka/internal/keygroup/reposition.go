@@ -92,7 +92,7 @@ func (v *SavedValues) Rewind(next int64, sources []string) (e changelog.Entry) {
 	e.Set("next", mustEncodeJSON(next))
 	for _, s := range v.Sources {
 		if slices.Contains(sources, s.Name) {
-			s.saved = savedReaderState{Dealt: s.saved.Dealt, Listed: s.saved.Listed, Count: s.saved.Count, Known: s.saved.Known, Watermark: int64(model.MinTimestamp)}
+			s.saved = savedReaderState{Dealt: s.saved.Dealt, Listed: s.saved.Listed, Count: s.saved.Count, First: s.saved.First, Known: s.saved.Known, Watermark: int64(model.MinTimestamp)}
 			s.WritePositions(&e)
 		}
 	}

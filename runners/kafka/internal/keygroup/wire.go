@@ -37,6 +37,8 @@ const (
 	watermarkFrame              // a stage's watermark status; the number field is the key group
 	ackFrame                    // acknowledges all records before an offset; the number field is the key group
 	ackRequestFrame             // a worker's sources are paused until its records are acknowledged
+	epochFrame                  // starts a load; see loads.go
+	loadedFrame                 // a stage has finished a load; the number field is the key group
 )
 
 type frame struct {

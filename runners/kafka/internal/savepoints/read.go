@@ -196,6 +196,7 @@ func (p *importSource) readSources(ctx context.Context) error {
 			continue
 		}
 		spec, r := s.Head.Spec.(engine.SourceSpec), keygroup.SourceProgress{Watermark: p.restore.Progress(s).Out}
+		r.LastWatermark = p.restore.Progress(s).LastWatermark
 		var unfolded [][]source.Split
 		if folding, ok := source.As[source.Folding](spec.Reads()); ok && !engine.ReadsSplitsConcurrently(spec) {
 			if err := engine.CallWithRecover(func() (err error) {

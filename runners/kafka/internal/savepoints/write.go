@@ -102,6 +102,9 @@ func (f *exportTarget) addStage(m *checkpoint.Manifest, s *plan.Stage) error {
 		m.Sources = append(m.Sources, checkpointedSource(at.Name, readings))
 		for _, r := range readings {
 			at.Out = min(at.Out, r.Watermark)
+			if r.LastWatermark != nil && (at.LastWatermark == nil || *r.LastWatermark > *at.LastWatermark) {
+				at.LastWatermark = r.LastWatermark
+			}
 		}
 		at.Watermark = at.Out
 	}

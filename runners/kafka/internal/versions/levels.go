@@ -3,6 +3,7 @@ package versions
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
 )
@@ -19,6 +20,8 @@ import (
 var formatLevels = []func(*model.Node) bool{
 	// 1: SQL joins without their results, aggregates with tie-breakers or pending terms, optional columns, and failing rows.
 	func(n *model.Node) bool { return plan.OperatorOf(n) != nil },
+	// 2: side inputs in chunks, and the epochs of their loads.
+	engine.HasSideInputs,
 }
 
 // unrecordedLevel is the level that release 7ced5bcc reads and writes, although it records none.

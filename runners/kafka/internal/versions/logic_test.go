@@ -24,6 +24,7 @@ func TestQueriesAreComparedOnceTheyAreRecorded(t *testing.T) {
 
 	// The record of an earlier release has neither the program nor the queries.
 	released, _ := successor(t, query("x", "y"), nil, compat.Options{})
+	released.Description = nil
 	released.Consumers["sum"][0].Logic = nil
 	options := compat.Options{Program: "current"}
 	recorded, diff := successor(t, query("x", "y"), released, options)

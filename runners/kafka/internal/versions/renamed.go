@@ -34,6 +34,7 @@ func (v Version) withCurrentNames(job *blocks.Job, described *upgrade.Job) (_ *V
 			now[s.Name] = now[sink] + SinkStageSuffix
 		}
 	}
+	v.currentNames = now
 	v.renameConsumers(now)
 	v.Stages = slices.Clone(v.Stages)
 	for i, s := range v.Stages {

@@ -1,8 +1,6 @@
 package versions
 
 import (
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -18,7 +16,7 @@ import (
 
 // capabilities returns those of workers.
 func capabilities(o compat.Options) upgrade.Capabilities {
-	return upgrade.Capabilities{ComparesJobs: true, AllowChangedIO: o.AllowChangedIO, AllowPartial: o.AllowPartial}
+	return upgrade.Capabilities{ForApplication: true, AllowChangedIO: o.AllowChangedIO, AllowPartial: o.AllowPartial}
 }
 
 // NewSuccessor returns the Version of job, given the previous version, which may be nil. It also returns how the
@@ -118,62 +116,4 @@ func (v *Version) addSummaries(t *upgrade.Transform) {
 	if sink, ok := strings.CutSuffix(t.Name, SinkStageSuffix); ok {
 		t.SinkOfStage = sink
 	}
-}
-
-// read returns the description of the job that has recorded v.
-func (v *Version) read() (*upgrade.Stored, error) {
-	old := &upgrade.Stored{Exists: true, Program: v.Program, Executable: identityOf(v.Program)}
-	old.Unknown = upgrade.Unknown{
-		Digests:      v.Program == "",
-		Logic:        v.Program == "",
-		Operators:    len(v.Queries) == 0,
-		Feeds:        v.Consumers == nil,
-		Descriptions: len(v.Places) == 0,
-	}
-	for _, name := range v.transformNames() {
-		t, err := v.readTransform(name)
-		if err != nil {
-			return nil, err
-		}
-		old.Transforms = append(old.Transforms, t)
-	}
-	return old, nil
-}
-
-// transformNames returns the names of the stages in their order, followed by those of the other recorded transforms.
-func (v *Version) transformNames() (names []string) {
-	others := slices.AppendSeq(slices.Collect(maps.Keys(v.Places)), maps.Keys(v.Consumers))
-	for _, s := range v.Stages {
-		names = append(names, s.Name)
-		others = append(others, strings.TrimSuffix(s.Name, SinkStageSuffix))
-	}
-	others = slices.DeleteFunc(others, func(name string) bool { return v.StageIndex(name) >= 0 })
-	return append(names, upgrade.SortedSet(others)...)
-}
-
-func (v *Version) readTransform(name string) (t upgrade.Transform, err error) {
-	if i := v.StageIndex(name); i >= 0 {
-		t, err = blocks.ReadIdentity(v.Stages[i].Identity)
-		if err != nil {
-			return t, err
-		}
-		t.HasState = true
-	}
-	t.Name = name
-	t.Description = v.Places[name]
-	v.addSummaries(&t)
-
-	if i := max(v.StageIndex(name), v.StageIndex(name+SinkStageSuffix)); i >= 0 {
-		t.StageOrigins = map[int][]string{}
-		for port := range v.Stages[i].Inputs {
-			t.StageOrigins[port] = v.originsOfStage(i, port)
-		}
-	}
-	if d, ok := v.Destinations[name]; ok {
-		t.Destination = &upgrade.Destination{Location: d.Location, Server: d.Server, Key: d.Key}
-	}
-	if part, ok := v.Queries[name]; ok {
-		part.AddTo(&t)
-	}
-	return t, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/queries"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
@@ -87,6 +88,15 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 			selects(label)(transforms.Async(s, transforms.Calls{AtOnce: 1}, func(_ context.Context, r row) (row, error) { return r, nil }), a, b)
 		}
 	}
+	keeps := func(names ...string) program {
+		return func(s, _, _ rows) {
+			var cells []state.Cell
+			for _, name := range names {
+				cells = append(cells, state.NewValue[int64](name))
+			}
+			transforms.DoKeyed(s, cells, func(context.Context, *transforms.Keyed[int64, int64], transforms.Output[row]) error { return nil }, x)
+		}
+	}
 	writes := func(places ...string) program {
 		return func(stream, a, _ rows) {
 			for _, at := range places {
@@ -129,6 +139,13 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 		{name: "revision upstream", refusal: "revision has changed",
 			before: func(_, a, _ rows) { sum(rekey(a), x) },
 			after:  func(_, a, _ rows) { sum(rekey(a, model.Revision("2")), x) }},
+		{name: "removed revision", refusal: "revision has changed", needsRecord: true,
+			before: func(_, a, _ rows) { sum(rekey(a, model.Revision("2")), x) },
+			after:  func(_, a, _ rows) { sum(a, x) }},
+		{name: "renumbered function with a revision", needsRecord: true,
+			before: func(_, a, _ rows) { sum(rekey(a, model.Revision("2")), x) },
+			after:  func(s, a, _ rows) { rekey(s); sum(rekey(a, model.Revision("2")), x) }},
+		{name: "added cell", text: "is new", before: keeps("a"), after: keeps("a", "b")},
 		{name: "edited selection of a bounded input", refusal: "has been read already", needsRecord: true, before: selects("1"), after: selects("2")},
 		{name: "edited selection after a call", refusal: "has been read already", needsRecord: true, before: calls("1"), after: calls("2")},
 		{name: "new source", before: nothing, after: func(s, _, _ rows) {
@@ -148,16 +165,20 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 				transforms.ForEachElement(a, ignore, model.WithRetractions())
 			}},
 	} {
-		for _, hasConsumers := range []bool{true, false} { // records of earlier releases lack them
-			t.Run(c.name, func(t *testing.T) {
+		for _, form := range []string{"description", "summaries", "stages"} { // earlier releases have recorded less
+			hasConsumers := form != "stages"
+			t.Run(c.name+" from "+form, func(t *testing.T) {
 				record := func(build program) *versions.Version {
 					v, _ := successor(t, build, nil, compat.Options{})
+					if form != "description" {
+						v.Description = nil
+					}
 					if !hasConsumers {
 						v.Consumers = nil
 					}
 					return v
 				}
-				if last := record(c.after); hasConsumers || !strings.Contains(c.refusal, "revision") { // those releases had no model.Revision
+				if last := record(c.after); hasConsumers || !strings.Contains(c.name, "revision") { // those releases had no model.Revision
 					_, diff := successor(t, c.after, last, compat.Options{})
 					if slices.ContainsFunc(diff.Changes, func(c runners.PlanChange) bool { return c.Verdict != runners.Kept || c.Partial != "" }) {
 						t.Errorf("an unchanged program has changes:\n%v", diff)

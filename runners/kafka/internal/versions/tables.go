@@ -7,13 +7,14 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/state/lineage"
 	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/model"
 )
 
-// This file records the inputs of consumers, so that the next version detects those that need a rebuild.
+// This file summarizes the inputs of consumers. Earlier releases store and compare these summaries in place of the description.
 
 // An Input describes an input of a consumer: a stateful transform, a sink or another transform with external effects.
 type Input struct {
@@ -27,9 +28,6 @@ type Input struct {
 	// Logic holds a digest of the SQL between each table and the input, by the table's name.
 	Logic map[string]string `json:"logic,omitempty"`
 }
-
-// reshuffleKind is the kind in the saved identity of a stage that only redistributes.
-const reshuffleKind = "Reshuffle"
 
 // consumersOf returns the value of [Version.Consumers] for job.
 func consumersOf(job *blocks.Job) map[string][]Input {
@@ -65,7 +63,7 @@ func (v *Version) originsOfStage(stage, port int) (names []string) {
 			continue
 		}
 		var identity struct{ Kind string }
-		if i := v.StageIndex(name); i >= 0 && json.Unmarshal(v.Stages[i].Identity, &identity) == nil && identity.Kind == reshuffleKind {
+		if i := v.StageIndex(name); i >= 0 && json.Unmarshal(v.Stages[i].Identity, &identity) == nil && identity.Kind == compat.ReshuffleKind {
 			names = append(names, v.originsOfStage(i, 0)...)
 		} else {
 			names = append(names, name)

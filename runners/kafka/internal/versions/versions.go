@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/model/coder"
 )
 
@@ -29,6 +30,9 @@ type Version struct {
 	// Topics holds the IDs of the blocks and changelog topics.
 	Topics string  `json:"topics"`
 	Stages []Stage `json:"stages"`
+	// Description is what upgrades compare. It is not part of the fingerprint. Older programs ignore it, and compare Places,
+	// Consumers, Destinations and Queries, so those must still be written.
+	Description compat.Description `json:"description,omitempty"`
 	// Places describes the location of each source and sink, by name.
 	Places map[string]string `json:"places,omitempty"`
 	// Consumers describes the inputs of each consumer, by name. It is not part of the fingerprint, and older programs
@@ -62,7 +66,8 @@ type Version struct {
 	// Level is the format level that a release must know to run the application; see levels.go.
 	Level int `json:"level,omitempty"`
 
-	neededLevel int // the level that this version's own pipeline needs; not stored
+	neededLevel  int               // the level that this version's own pipeline needs; not stored
+	currentNames map[string]string // for the transforms in Description, or nil; not stored
 }
 
 // A Stage holds the properties that the next version must be compatible with.
@@ -145,7 +150,10 @@ func FromJob(job *blocks.Job) (*Version, error) {
 	}
 	v.Inferred = record.Schemas
 	v.PlanVersion = record.PlanVersion
-	return v, nil
+
+	var err error
+	v.Description, err = compat.DescriptionOf(job.Describe())
+	return v, err
 }
 
 // CompatibilityKey returns a key shared by all pipeline versions that can run alongside the latest version. The key

@@ -3,6 +3,7 @@ package distributed
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -97,9 +98,65 @@ func TestALoadContinuesAfterARestore(t *testing.T) {
 
 // Savepoints contain these values.
 func TestStoredNotesDoNotChange(t *testing.T) {
-	got := []string{notesStateID, loadPending, loadFinished, string(loadMark{1, 2}.encode()), string(loadMark{0, allGroups}.encode()), string(encodeSourceWatermark(75))}
-	want := []string{"notes", "loading", "loaded", "\xfc\x00\x01\x00\x02", "\xfc\x00\x00\x80\x00", "\xfa\x96\x01"}
+	got := []string{notesStateID, loadPending, loadFinished, string(mark{1, 2, markStatus{75, true}}.encode()), string(encodeSourceWatermark(75))}
+	want := []string{"notes", "loading", "loaded", "\xfc\x00\x01\x00\x02\x00\x00\x00\x00\x00\x00\x00\x4b\x01", "\xfa\x96\x01"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestStoredMarksAreRead(t *testing.T) {
+	notes := []string{"loaded", `{"attempt":"a","sent":{"w":5,"l":true},"listed":true,"received":{"1 Table":[{"w":7},{"w":8,"l":true}]}}`}
+	want := markRecord{"a", markStatus{5, true}, true, map[string][]markStatus{"1 Table": {{7, false}, {8, true}}}}
+	if got, err := decodeMarkRecord(notes, "a"); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v and the error %v, want %+v", got, err, want)
+	}
+
+	earlier := []string{"loading", "\xfc\x00\x00\x80\x00"}
+	if !hasMissedRelay(earlier, 0, false) || hasMissedRelay(earlier, 1, false) {
+		t.Errorf("the notes %q do not show that only feed 0 has ended", earlier)
+	}
+}
+
+func TestABacklogWaitsUntilItsTableHasCaughtUp(t *testing.T) {
+	var p model.Pipeline
+	var lookups ledger
+	keys, table := rowFeed(0, 2, 0, true), rowFeed(0, 2, 3*time.Second, true)
+	lookUp(numbers(&p, keys), transforms.Table(loadingRows(&p, table)), &lookups)
+	saved := runToSavepoint(t, &p, untilLines(&lookups, 2))
+
+	keys.splits = rowFeed(0, 32, 0, true).splits
+	table.splits = keys.splits
+	if err := restoreFrom(t, saved, &p, untilLines(&lookups, 32)); err != nil {
+		t.Fatal(err)
+	}
+	if got := lookups.lines(); slices.Contains(got, "false") {
+		t.Errorf("the lookups found %v", got)
+	}
+}
+
+func TestAQuietSideInputDoesNotHoldBackWindows(t *testing.T) {
+	const hour = 3600
+	for name, input := range map[string]func(*model.Pipeline) rows{
+		"unbounded": func(p *model.Pipeline) rows { return numbers(p, rowFeed(hour, hour+8, 0, true)) },
+		"bounded":   func(p *model.Pipeline) rows { return numbers(p, rowFeed(hour, hour+8, 0, false)) },
+		"shuffled":  func(p *model.Pipeline) rows { return transforms.Reshuffle(numbers(p, rowFeed(hour, hour+8, 0, true))) },
+	} {
+		for seed := range thorough.Size[uint64](2, 6) {
+			var p model.Pipeline
+			var l ledger
+			rules := transforms.AsMap(transforms.Table(numbers(&p, rowFeed(0, 2, 0, true))))
+			sizes := transforms.MapWith(input(&p), rules, func(_ model.KV[string, int], rules transforms.MapView[string, int]) model.KV[string, int] {
+				return model.KVOf("all", rules.Len())
+			})
+			sums := transforms.CombinePerKey(byMinute(sizes, model.WindowingStrategy{}), transforms.Sum)
+			writeRows(transforms.CombinePerKey(sums, transforms.Sum), &l, "sums")
+			if _, err := (story{}).byLuck(t, &p, seed, untilLines(&l, 1)); err != nil {
+				t.Fatalf("%s, seed %d: %.300v", name, seed, err)
+			}
+			if got := l.lines(); !slices.Equal(got, []string{model.KVOf("all", 16).String()}) {
+				t.Errorf("%s, seed %d: the sums are %v", name, seed, got)
+			}
+		}
 	}
 }

@@ -2,28 +2,7 @@ package upgrade
 
 import "slices"
 
-// This file judges the findings of a runner that can neither rebuild results nor compare whole jobs, as on Flink.
-
-// DecideLoneFinding returns the change for the consumer of a finding. The names are those of [Capabilities.AllowPartial].
-func DecideLoneFinding(job *Job, f Finding, allowPartial []string) Change {
-	u := newPlanner(&Stored{Exists: true, Transforms: job.Transforms()}, job, Evidence{}, Capabilities{AllowPartial: allowPartial})
-	n := u.nodeNamed(f.Consumer)
-	c := u.changeOf(n)
-	reason := u.reasonOf(f)
-	remedy := note(StartWithoutSavepointAdvice, Text(n.flagName()))
-	switch {
-	case u.allowsPartial(n):
-		// The user accepts the results.
-	case f.provesEdit():
-		c.refuse(note(SavepointHasOtherRows, reason, remedy), nil)
-	case dependsOnlyOnSQL(n):
-		// There is no function to check, and each stage compares its SQL.
-	default:
-		c.Unverified = note(SavepointIsUnverified, reason, remedy)
-		c.IsReminder = f.Reason == SavepointWasUnverified
-	}
-	return *c
-}
+// This file limits warnings to the consumers that an edited function can affect.
 
 // ExposedConsumers reports for each consumer whether an edited function could make a retraction differ from its row. That is
 // impossible for a sink that directly follows aggregations, which retract the results that they have stored.

@@ -13,7 +13,7 @@ import (
 )
 
 // PurePackages lists the packages that must be deterministic and free of I/O.
-var PurePackages = append(enginePackages(), "internal/state/backend", "internal/state/binding", "internal/state/compat", "internal/state/schema", "internal/upgrade", "internal/upgrade/describe", "internal/upgrade/explain", "model/state", "windowing", "triggers")
+var PurePackages = append(enginePackages(), "internal/state/backend", "internal/state/binding", "internal/state/bytetable", "internal/state/compat", "internal/state/schema", "internal/upgrade", "internal/upgrade/describe", "internal/upgrade/explain", "model/state", "windowing", "triggers")
 
 // enginePackages returns the engine and the packages below it, except for test helpers. It reads [Table], so that a new
 // family of operators cannot escape the checks.

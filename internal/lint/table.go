@@ -49,6 +49,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/resolved"}, Only: []string{"model", "internal/plan"}},
 	{Packages: []string{"internal/scripted"}, Only: []string{"model", "model/source", "internal/plan"}}, // shared by connectors and tests
 	{Packages: []string{"internal/state/schema"}, Only: []string{"model/coder", "internal/state/binding"}},
+	{Packages: []string{"internal/state/bytetable"}, Only: []string{"model"}},
 	{Packages: []string{"internal/state/backend"}, Except: []string{"internal/plan"}}, // independent of operators
 	{Packages: []string{"internal/state/backend/backendtest"}, Only: []string{"internal/state/backend"}},
 	{Packages: []string{"internal/tables"}, Only: []string{"model", "model/coder", "internal/state/backend", "internal/util/flat", "internal/util/peek"}}, // independent of tasks

@@ -27,7 +27,9 @@ func registerCodec[T any](d *cellDeclaration, role string, make func() (*coder.C
 		d.AddError(fmt.Errorf("the %s cannot be encoded: %w", role, err))
 		return codec[T]{}
 	}
-	d.Lends = d.Lends || binding.HasSharedReferences(reflect.TypeOf((*T)(nil)).Elem())
+	t := reflect.TypeOf((*T)(nil)).Elem()
+	d.Lends = d.Lends || binding.HasSharedReferences(t)
+	d.DiffersWhenDecoded = d.DiffersWhenDecoded || !binding.IsPlainData(t)
 	d.Types = append(d.Types, binding.TypeSpec{Role: role, Schema: c.Schema()})
 	return codec[T]{coder: c}
 }

@@ -33,7 +33,7 @@ const (
 	panedPaged       = "internal/engine/aggregation/triggerspill.go"
 	pending          = "internal/engine/async.go"
 	byWindows        = "internal/state/backend/spillwindows.go"
-	sharedPagesFile  = "internal/state/backend/sharedpages.go"
+	windowRecords    = "internal/state/backend/compresswindows.go"
 	lists            = "internal/state/backend/lists.go"
 	parts            = "internal/state/backend/valuechunks.go"
 	windowMergerFile = "internal/state/backend/windowmerger.go"
@@ -160,7 +160,7 @@ var commonMutations = []mutant.Mutation{
 	bug("a dirty entry is evicted without being written", evicts, "	if p.entryEpochs[i]&^entrySavedBit != 0 {\n", "	if p.entryEpochs[i] == 0 {\n"),
 	bug("spilled keys keep stale due times in the index", evicts, "	p.updateDueTimeIndex(i, c)\n", ""),
 	bug("a dirty compressed entry is evicted without being written", compresses, "\tif r.epoch()&^entrySavedBit != 0 {\n", "\tif r.epoch() == 0 {\n"),
-	bug("a checkpoint omits compressed entries", "internal/state/backend/frozenwriter.go", "if !p.isEmpty() {", "if false {"),
+	bug("a checkpoint omits compressed entries", "internal/state/backend/frozenwriter.go", "\tif e.next < e.end {\n\t\te.changes", "\tif false {\n\t\te.changes"),
 }
 
 // Bugs in side inputs that one task checkpoints on behalf of all tasks.
@@ -190,8 +190,8 @@ var windowMutations = []mutant.Mutation{
 		"		if in.disk.readAheadPos++; !here {\n", "		if in.disk.readAheadPos++; here {\n			in.memory.pos++\n			here = false\n		}\n		{\n"),
 	bug("a table is not marked as spilled after an eviction", byWindows, "	t.setHasSpilledEntries(true)\n", ""),
 	bug("a restored table uses an empty Bloom filter", warms, "\t\t\tt.evictedFilter.disabled = true\n", ""),
-	bug("a checkpoint omits compressed entries of window slices", "internal/state/backend/store.go", "d.budget.frozenWriter.freeze(d, &d.budget.pages)", "_ = d"),
-	bug("a dirty compressed entry of a window slice is evicted without being written", sharedPagesFile, "\tif rec.epoch()&^entrySavedBit != 0 {", "	if false {"),
+	bug("a checkpoint omits compressed entries of window slices", "internal/state/backend/store.go", "d.budget.frozenWriter.freeze(d, &d.budget.records)", "_ = d"),
+	bug("a dirty compressed entry of a window slice is evicted without being written", windowRecords, "\tif rec.epoch()&^entrySavedBit != 0 {", "	if false {"),
 	bug("entries are evicted from a table that is being merged", budgetFile, "if !t.beingMerged && t.Len() > 0 {", "if t.Len() > 0 {"),
 	bug("windows are evicted while a checkpoint is in progress", budgetFile, "r.raisedEvictionThreshold) && !d.commitPending &&", "r.raisedEvictionThreshold) &&"),
 	bug("values are spilled as chunks while a checkpoint is in progress", budgetFile, "if !d.commitPending && !r.mergeInProgress {", "if !r.mergeInProgress {"),

@@ -3,6 +3,7 @@ package dofn
 import (
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/internal/keywindows"
@@ -201,6 +202,9 @@ func newKeyedOp(op *engine.Op, own *binding.Layout, order TimeOrder, keys backen
 		if spec.TTL > 0 {
 			g.hasTTL[spec.Clock] = true
 		}
+	}
+	if !slices.ContainsFunc(layout.Specs, func(s *binding.Spec) bool { return s.DiffersWhenDecoded }) {
+		g.keys.CompressEarly()
 	}
 	g.frame = binding.NewFrame(own, (*keyedAccess)(g))
 	if order.Sorting != nil {

@@ -9,16 +9,16 @@ import (
 // A memoryBudget enforces a task's memory limit across all its spillable windows.
 type memoryBudget struct {
 	windowedStates []*spillableWindows
-	sharedPages
+	windowRecords
 	bloomFilterBytes int64 // total size of all tables' Bloom filters
 	// retainedCacheBytes is the total size of the cached list chunks (see valueChunkCache) that remain in memory after
 	// the current eviction.
 	retainedCacheBytes int64
-	// pagesBudget is the memory limit for the pages that hold compressed entries. The limit is not raised until the total
+	// recordBudget is the memory limit for compressed entries. The limit is not raised until the total
 	// number of entries compressed or evicted so far reaches nextRaiseEvictionCount.
-	pagesBudget, nextRaiseEvictionCount int64
-	mergeInProgress                     bool
-	hasEvicted                          bool // an eviction has occurred
+	recordBudget, nextRaiseEvictionCount int64
+	mergeInProgress                      bool
+	hasEvicted                           bool // an eviction has occurred
 	// raisedEvictionThreshold is the eviction threshold in bytes, if it was raised above the budget.
 	raisedEvictionThreshold int64
 }
@@ -27,7 +27,7 @@ func (r *memoryBudget) bytes() (n int64) {
 	for _, p := range r.windowedStates {
 		n += p.bytes()
 	}
-	return n + r.pages.bytes + r.bloomFilterBytes
+	return n + r.records.Bytes() + r.bloomFilterBytes
 }
 
 // shrinkBloomFilters drops Bloom filters until they use at most a third of the task's memory budget. They can exceed
@@ -42,18 +42,18 @@ func (d *Store) shrinkBloomFilters() {
 	}
 }
 
-// shrinkCompressedPages limits the pages of compressed entries to the memory not used by Bloom filters and cached list
+// shrinkRecords limits the compressed entries to the memory not used by Bloom filters and cached list
 // chunks. The chunks take priority, because they are much more expensive to reload than small entries. The limit is
-// raised only occasionally, because resizing the pages rehashes all compressed entries.
-func (d *Store) shrinkCompressedPages() {
+// raised only occasionally, because it would displace the chunks again.
+func (d *Store) shrinkRecords() {
 	r, config := &d.budget, d.spillConfig
 	limit := compressedBudget(max(0, config.Bytes-r.bloomFilterBytes))
 	if evicted := config.Compressed + config.Evicted; evicted >= r.nextRaiseEvictionCount {
-		r.pagesBudget, r.nextRaiseEvictionCount = limit, evicted+config.Bytes/4 // raise the limit again only after enough evictions to fill the pages about four times
+		r.recordBudget, r.nextRaiseEvictionCount = limit, evicted+config.Bytes/4 // raise the limit again only after enough evictions to fill the byte table several times
 	}
 	left := limit - gcOverheadFactor*decodedSizeFactor*r.retainedCacheBytes*3/2
-	r.pagesBudget, r.retainedCacheBytes = min(r.pagesBudget, limit, max(left, r.pagesBudget/2)), 0 // lower the limit by at most half, so that one burst of cache use has a bounded effect
-	r.pages.shrinkTo(r.pagesBudget)
+	r.recordBudget, r.retainedCacheBytes = min(r.recordBudget, limit, max(left, r.recordBudget/2)), 0 // lower the limit by at most half, so that one burst of cache use has a bounded effect
+	r.records.Shrink(r.recordBudget, r.spillRecord)
 }
 
 // hasSpilledEntries reports whether any entries may be spilled.
@@ -87,9 +87,8 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 		for _, p := range r.windowedStates {
 			lost = p.flushLargeEntries() || lost
 		}
-		if r.purgeDroppedTables(); r.pages.isSparse() {
-			d.evictWindows(d.spillConfig.Bytes)
-			lost = true
+		if r.purgeDroppedTables(); r.records.IsSparse() {
+			r.records.Shrink(math.MaxInt64, nil)
 		}
 	}
 	n, budget := r.bytes(), d.spillConfig.Bytes
@@ -98,14 +97,14 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 		limit := budget - budget/8
 		if r.windowedStates[0].kind.Merges { // a few large segments are cheaper than many small ones
 			limit = budget / 8 * 5
-		} else if r.pages.bytes > 0 {
-			limit = budget - max((budget-r.pages.bytes-r.bloomFilterBytes)/8, budget/32)
+		} else if r.records.Bytes() > 0 {
+			limit = budget - max((budget-r.records.Bytes()-r.bloomFilterBytes)/8, budget/32)
 		}
 		filters := r.bloomFilterBytes
 		d.evictWindows(limit)
 		n, lost = r.bytes(), true
 		r.raisedEvictionThreshold = 0
-		if n-(r.bloomFilterBytes-filters) > budget-budget/8 && r.pages.bytes == 0 { // too little was freed, because tables that a WindowMerger is reading cannot be evicted
+		if n-(r.bloomFilterBytes-filters) > budget-budget/8 && r.records.Bytes() == 0 { // too little was freed, because tables that a WindowMerger is reading cannot be evicted
 			r.raisedEvictionThreshold = n + budget/8
 		}
 	}
@@ -122,7 +121,7 @@ func (d *Store) evictWindows(limit int64) {
 	if r.windowedStates[0].hasListValues() {
 		r.forEachEvictableTable((*Table).convertLongListsToValueChunks)
 	}
-	d.shrinkCompressedPages()
+	d.shrinkRecords()
 	busy := int64(0)
 	r.forEachEvictableTable(func(t *Table) {
 		if t.grewSinceEviction {

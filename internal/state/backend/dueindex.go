@@ -155,9 +155,10 @@ func (p *spillableTable) updateIndexedDueTimes(c *Changes, group int, key []byte
 }
 
 // recordEvicted records that a key was evicted, so that its due times must now be read from the index.
-func (p *spillableTable) recordEvicted(group int, at DueTimes) {
+func (p *spillableTable) recordEvicted(hash uint64, at DueTimes) {
+	group := KeyGroup(hash, p.state.keyGroupCount)
 	p.state.spillConfig.Evicted++
-	p.isRestoring = false
+	p.addStoredKey(hash)
 	p.mayHaveSpilled, p.loadCursor = true, nil // restart LoadNextSpilledBatch, which may have passed the key
 	for timeKind, t := range at {
 		x := &p.dueIndexes[timeKind]
@@ -290,7 +291,7 @@ func (t *Table) NextDue(timeKind int) model.Timestamp {
 	if p == nil {
 		return model.MaxTimestamp
 	}
-	_, compressed := p.pages.earliestDueRecord(timeKind, Never-1)
+	_, compressed := p.records.Earliest(timeKind)
 	d, _ := p.earliestSpilledKey(timeKind)
 	switch {
 	case p.state.spillErr != nil:

@@ -83,7 +83,7 @@ const minSizeSampleInterval, initialSamples = 512, 8
 
 // bytes estimates the table's total memory use.
 func (p *spillableTable) bytes() int64 {
-	return p.pages.bytes + int64(p.tombstones[0].hashTable.len()+p.tombstones[1].hashTable.len())*keyTombstoneBytes + p.uncompressedBytes()
+	return p.records.Bytes() + p.stored.filter.bytes() + int64(p.tombstones[0].hashTable.len()+p.tombstones[1].hashTable.len())*keyTombstoneBytes + p.uncompressedBytes()
 }
 
 // uncompressedBytes estimates the size of the uncompressed entries. uncompressedBudget is their limit.
@@ -91,7 +91,9 @@ func (p *spillableTable) uncompressedBytes() int64 {
 	return int64(p.Len())*p.entryBytes() + p.valueBytes(p.totalValueBytes) + gcOverheadFactor*p.indexBytes
 }
 
-func (p *spillableTable) uncompressedBudget() int64 { return p.state.spillConfig.Bytes - p.pages.bytes }
+func (p *spillableTable) uncompressedBudget() int64 {
+	return p.state.spillConfig.Bytes - p.stored.filter.bytes() - min(p.records.Bytes(), p.recordBudget())
+}
 
 // EvictExcess evicts entries if the table exceeds its memory budget. It must not be called while an entry is in use.
 func (t *Table) EvictExcess() {
@@ -100,8 +102,11 @@ func (t *Table) EvictExcess() {
 		return
 	}
 	d := p.state.Store
-	if p.isRestoring {
-		p.continueRestoreScan()
+	if p.stored.readsSinceScan > 0 {
+		p.continueScan()
+	}
+	if p.hot.limit > 0 && p.Len() > p.hot.limit {
+		p.shrinkHotSet()
 	}
 	if p.callsUntilSample--; p.callsUntilSample <= 0 {
 		p.sampleEntrySize()
@@ -114,10 +119,12 @@ func (t *Table) EvictExcess() {
 		return
 	}
 	switch {
-	case d.commitPending && overBudget && p.pages.bytes > 0 && p.sortIndex == nil: // not for ordered tables: queries need the sort index, which is not readable yet
+	case d.commitPending && overBudget && p.records.Bytes() > 0 && p.sortIndex == nil: // not for ordered tables: queries need the sort index, which is not readable yet
 		p.compressColdEntries()
-	case !d.commitPending && (overBudget || p.pages.bytes > 0 && (len(d.pendingChanges.fullBatches) > 0 || p.pages.isSparse())):
+	case !d.commitPending && (overBudget || p.records.Bytes() > 0 && (len(d.pendingChanges.fullBatches) > 0 || p.records.Bytes() > p.recordBudget())):
 		p.evictColdEntries()
+	case !d.commitPending && p.records.IsSparse():
+		p.records.Shrink(math.MaxInt64, nil)
 	}
 }
 
@@ -128,10 +135,10 @@ func (p *spillableTable) evictColdEntries() {
 		d.fail(err)
 		return
 	}
-	if p.pages.shards == nil {
-		p.pages.initShards(d.spillConfig.Bytes)
+	if p.stored.filter.bytes() > d.spillConfig.Bytes/2 { // the budget has been reduced
+		p.stored.filter = bloomFilter{disabled: true}
 	}
-	p.pages.shrinkTo(compressedBudget(d.spillConfig.Bytes))
+	p.shrinkRecords()
 	p.evictByClockAlgorithm(p.evict)
 	rebuild := p.shouldRebuild()
 	if rebuild {
@@ -155,6 +162,13 @@ func (p *spillableTable) evictColdEntries() {
 	}
 }
 
+// shrinkRecords spills the compressed entries that exceed their budget. It frees a little more, so that it is seldom needed.
+func (p *spillableTable) shrinkRecords() {
+	if budget := p.recordBudget(); p.records.Bytes() > budget {
+		p.records.Shrink(budget-min(budget/32, 4<<20), p.spillRecord)
+	}
+}
+
 // writePendingChanges writes the changes buffered since the last checkpoint began to the spill store. It reports
 // whether the write succeeded.
 func (p *spillableTable) writePendingChanges() bool {
@@ -168,14 +182,13 @@ func (p *spillableTable) writePendingChanges() bool {
 	return true
 }
 
-// compressColdEntries is called instead of evictColdEntries during a checkpoint. Compressing an entry into a full page
-// would spill other entries, which is not allowed during a checkpoint, so such an entry stays uncompressed.
+// compressColdEntries is called instead of evictColdEntries during a checkpoint. Nothing may spill then, so the byte table
+// may exceed its budget.
 func (p *spillableTable) compressColdEntries() {
 	triesLeft := 16
 	p.evictByClockAlgorithm(func(i Entry) bool {
-		if p.saveEntry(i); p.tryCompress(i) {
+		if p.compressWithoutSpilling(i) {
 			p.state.spillConfig.Compressed++
-			p.unload(i)
 			triesLeft++
 		} else {
 			triesLeft--
@@ -213,8 +226,8 @@ func (p *spillableTable) evictByClockAlgorithm(evict func(i Entry) bool) {
 		if p.clockHand >= len(p.entryEpochs) {
 			p.clockHand = 0
 		}
-		if n%pagePrefetchLen == 0 && !p.pages.isEmpty() {
-			p.prefetchAtClockHand()
+		if n%recordPrefetchLen == 0 && p.records.Len() > 0 {
+			p.prefetchSlotsFrom(p.clockHand)
 		}
 		i := Entry(p.clockHand)
 		p.clockHand++
@@ -228,17 +241,10 @@ func (p *spillableTable) evictByClockAlgorithm(evict func(i Entry) bool) {
 	}
 }
 
-// pagePrefetchLen is the number of entries whose pages are prefetched together.
-const pagePrefetchLen = 32
-
-func (p *spillableTable) prefetchAtClockHand() {
-	hashes := make([]uint64, 0, pagePrefetchLen)
-	for i := p.clockHand; i < min(p.clockHand+pagePrefetchLen, len(p.entryEpochs)); i++ {
-		if p.referenceCounts[i] == 0 && p.Has(Entry(i)) {
-			hashes = append(hashes, p.hash(Entry(i)))
-		}
-	}
-	p.prefetchSum = p.pages.prefetchForPut(hashes)
+// prefetchSlotsFrom prepares the compression of the entries from the given number.
+func (p *spillableTable) prefetchSlotsFrom(first int) {
+	hashes := p.Keys.slots().hashes[first:]
+	p.prefetchSum = p.records.Prefetch(hashes[:min(len(hashes), recordPrefetchLen)])
 }
 
 // evict removes an entry from the table after compressing it or, failing that, writing it to the spill store if it
@@ -254,12 +260,13 @@ func (p *spillableTable) evict(i Entry) (canContinue bool) {
 	if p.tryCompress(i) {
 		d.spillConfig.Compressed++
 		p.unload(i)
+		p.shrinkRecords()
 		return d.spillErr == nil
 	}
 	if p.entryEpochs[i]&^entrySavedBit != 0 {
 		p.write(i, &d.pendingChanges)
 	}
-	p.recordEvicted(KeyGroup(p.hash(i), d.keyGroupCount), p.indexedDueTimes.timesOfEntry(i))
+	p.recordEvicted(p.hash(i), p.indexedDueTimes.timesOfEntry(i))
 	p.unload(i)
 	return d.saveErr == nil
 }
@@ -274,11 +281,11 @@ func (p *spillableTable) unload(i Entry) {
 }
 
 // shouldRebuild reports whether the table is mostly empty and should be reallocated. A table does not otherwise release
-// its unused capacity, which the compressed pages could use. Tables with entries large enough to be saved as journals
+// its unused capacity, which the byte table could use. Tables with entries large enough to be saved as journals
 // are not rebuilt, because such entries are slow to reload.
 func (p *spillableTable) shouldRebuild() bool {
 	free, budget := len(p.entryEpochs)-p.Len(), p.state.spillConfig.Bytes
-	return free >= p.Len() && int64(free)*p.entryBytes() > budget/4 && p.pages.bytes > budget/16 && p.journals == nil && p.uncompressedBytes() <= budget
+	return free >= p.Len() && int64(free)*p.entryBytes() > budget/4 && p.records.Bytes() > budget/16 && p.journals == nil && p.uncompressedBytes() <= budget
 }
 
 // releaseMemory frees the memory of an empty table.
@@ -304,11 +311,12 @@ func (t *Table) LoadNextSpilledBatch() bool {
 	switch {
 	case p == nil || p.state.spillErr != nil:
 		return false
-	case p.pages.isEmpty():
+	case p.records.Len() == 0:
 		return p.mayHaveSpilled && p.loadNextSpilledBatch()
 	}
-	for n := p.readAheadLimit(); n > 0 && !p.pages.isEmpty() && p.state.spillErr == nil; n-- {
-		p.decompressAt(p.pages.anyRecordLocation())
+	maxBytes := p.bytes() + p.state.spillConfig.Bytes/8
+	for n := p.readAheadLimit(); n > 0 && p.bytes() <= maxBytes && p.records.Len() > 0 && p.state.spillErr == nil; n-- {
+		p.decompressAt(p.records.Oldest())
 	}
 	return true
 }
@@ -352,21 +360,21 @@ func (p *spillableTable) loadNextSpilledBatch() bool {
 // DeleteSpilled deletes all compressed and spilled entries without reading them. The table must have no other entries.
 func (t *Table) DeleteSpilled() {
 	p := t.spill
-	if p == nil || !p.mayHaveSpilled && p.pages.isEmpty() {
+	if p == nil || !p.mayHaveSpilled && p.records.Len() == 0 {
 		return
 	}
 	d := p.state.Store
 	if d.frozenEpoch != 0 {
 		p.saveCompressed(unlimitedBudget)
 	}
-	p.pages.clear()
+	p.records.Clear()
 	p.state.deleteWindow(&d.pendingChanges, model.Window{})
 	for timeKind := range p.dueIndexes {
 		p.dropIndex(&d.pendingChanges, timeKind)
 		p.dueIndexes[timeKind].markExhausted()
 	}
 	p.mayHaveSpilled, p.loadCursor = false, nil
-	p.isRestoring = false
+	p.stored = storedKeys{}
 }
 
 // readAheadLimit returns the number of entries that may be loaded ahead of their use.

@@ -48,7 +48,9 @@ func (f *bloomFilter) add(hash uint64, expected int, maxBytes int64) {
 		if words == 0 { // cap the size: the estimate may be far too high, and other tables need filters too
 			words = 1 + min(expected/bloomKeysPerWord, int(max(0, maxBytes)/wordBytes/4))
 		}
-		if int64(words)*wordBytes > maxBytes {
+		if available := int(maxBytes / wordBytes); 2*available >= words {
+			words = min(words, available)
+		} else {
 			*f = bloomFilter{disabled: true}
 			return
 		}
@@ -68,4 +70,10 @@ func (f *bloomFilter) prefetch(hashes []uint64) (checksum int) {
 		}
 	}
 	return checksum
+}
+
+// remixHash scrambles a key's hash, so that the result is not correlated with the key's group.
+func remixHash(hash uint64) uint64 {
+	hash = nonzeroHash(hash)
+	return (hash ^ hash>>32) * 0x9E3779B97F4A7C15
 }

@@ -156,7 +156,7 @@ func (t *Table) listValueChunkThreshold(i Entry) int {
 	if t.valueChunkCounts[i] == 0 && t.inlineChunksOf(i) == nil && t.owner.kind.Len(t.Values, i) == 1 {
 		return math.MaxInt
 	}
-	return min(t.state.evictedValueChunkThreshold(), maxRecordBytes/4*3)
+	return min(t.state.evictedValueChunkThreshold(), smallEntryBytes/4*3)
 }
 
 // convertLongListsToValueChunks drops idle caches and converts long lists to value chunks, which frees memory far more cheaply than

@@ -232,8 +232,9 @@ func (t *Table) ReadStored(key any, into Values) (found bool, err error) {
 	if b, err = c.keyCoder.Append(b, key); err != nil || t.spill.isDeleted(hash, b[head:]) {
 		return false, err
 	}
-	if _, r := t.spill.pages.find(hash, b[head:]); r != nil {
-		b, _, _ = t.spill.pages.appendValue(nil, r)
+	if at, isCompressed := t.spill.records.find(hash, b[head:]); isCompressed {
+		r := t.spill.records.read(at)
+		b = r.appendValue(nil)
 		found = true
 	} else {
 		b, found, err = c.spillConfig.Store.Get(b, nil)

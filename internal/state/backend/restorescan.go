@@ -3,63 +3,159 @@ package backend
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+
+	"github.com/millrace/millrace/model"
 )
 
-// A restored table starts empty, so that the job starts at once. Until all its keys are back in memory, each unknown key costs a
-// point read, even if it is new. This file loads the table by a scan, which is several times cheaper per key. Point reads
-// set the pace, so a job with little input does not pay for a load that it does not need.
+// A restored table starts empty, so that the job starts at once. Each unknown key then costs a point read, even if it is new.
+// This file scans the stored keys, which is many times cheaper per key. It loads those that fit in memory, and adds the
+// others to a Bloom filter. Point reads set the pace, so a job with little input does not pay for a scan that it does not need.
 
-// scannedKeysPerRead is the number of keys that are scanned for each point read.
-const scannedKeysPerRead = 16
+// storedKeys tells which keys may be only in the spill store.
+type storedKeys struct {
+	// filter has all such keys, or during a scan, those before the cursor.
+	filter bloomFilter
+	cursor []byte // nil unless a scan is in progress
+	// isRestoring is set while the scan has loaded all keys before the cursor, and none has been evicted.
+	isRestoring bool
+	// isUntimed is set if no key that the scan loads has due times, so that it need not decode them.
+	isUntimed bool
 
-// continueRestoreScan loads the next keys of a restored table, if enough point reads have been made and memory is free.
-func (p *spillableTable) continueRestoreScan() {
-	d := p.state.Store
+	readsSinceScan int
+	// readsBeforeRescan is the number of point reads that pay for rebuilding a filter that has overflowed. Many of its
+	// keys may have been deleted.
+	readsBeforeRescan int
+}
 
-	// A scan would block until the commit.
-	if p.readsSinceScan == 0 || d.commitPending || p.readsSinceScan*scannedKeysPerRead < p.readAheadLimit() {
+const (
+	// scannedKeysPerRead is the number of keys that are scanned for each point read.
+	scannedKeysPerRead = 32
+	// scannedBytesPerKey is the size of a value that costs as much as another key.
+	scannedBytesPerKey = 1 << 10
+)
+
+func (p *spillableTable) beginScan() {
+	p.stored = storedKeys{cursor: p.state.appendGroupPrefix(nil, model.Window{}, p.state.lo)}
+}
+
+// needsPointRead reports whether the spill store may have a key that is not in memory.
+func (p *spillableTable) needsPointRead(hash uint64, key []byte) bool {
+	s := &p.stored
+	if !p.mayHaveSpilled {
+		return false
+	}
+	if s.cursor != nil || s.filter.disabled {
+		s.readsSinceScan++
+	}
+	return s.cursor != nil && bytes.Compare(key, s.cursor) >= 0 || s.filter.mayContain(hash)
+}
+
+// addStoredKey records that a key is only in the spill store.
+func (p *spillableTable) addStoredKey(hash uint64) {
+	s := &p.stored
+	s.isRestoring = false
+	if s.filter.disabled {
 		return
 	}
-	p.readsSinceScan = 0
-	if p.bytes() > d.spillConfig.Bytes/4*3 {
+	s.readsBeforeRescan = max(s.filter.keyCount, 1024)
+	s.filter.add(hash, 4*(p.Len()+p.records.Len()), p.state.spillConfig.Bytes/4-s.filter.bytes())
+}
+
+// continueScan scans the next stored keys, if enough point reads have been made.
+func (p *spillableTable) continueScan() {
+	s := &p.stored
+	switch {
+	case p.state.commitPending: // a scan would block until the commit
+		return
+	case s.filter.disabled:
+		if s.readsSinceScan >= s.readsBeforeRescan {
+			p.beginScan()
+		}
+		return
+	case s.readsSinceScan*scannedKeysPerRead < p.readAheadLimit():
 		return
 	}
-	hasLoaded := p.loadNextSpilledBatch()
-	if d.spillErr != nil {
+
+	s.readsSinceScan = 0
+	if err := p.scanNextKeys(); err != nil {
+		p.state.fail(fmt.Errorf("reading %s: %w", p.state.name, err))
+	}
+	if p.state.spillErr != nil || !s.isRestoring {
 		return
 	}
-	if hasLoaded {
+	if s.cursor != nil {
 		p.skipIndexesOfLoadedGroups()
 		return
 	}
 
-	p.isRestoring = false
+	s.isRestoring = false
 	p.mayHaveSpilled = false
-	p.loadCursor = nil
 	for timeKind := range p.dueIndexes {
 		p.dueIndexes[timeKind].markExhausted()
 	}
 }
 
+func (p *spillableTable) scanNextKeys() error {
+	d, s := p.state.Store, &p.stored
+	if s.isRestoring && p.hot.limit > 0 && !s.isUntimed {
+		s.isUntimed = !p.hasSpilledDueKeys()
+	}
+
+	entries, failed := d.spillConfig.Store.Scan(s.cursor, p.state.appendGroupPrefix(nil, model.Window{}, d.hi))
+	keysLeft := p.readAheadLimit()
+	s.cursor = nil
+	for key, value := range entries {
+		if keysLeft <= 0 || d.spillErr != nil {
+			s.cursor = bytes.Clone(key)
+			break
+		}
+		keysLeft -= 1 + len(value)/scannedBytesPerKey
+		if err := p.loadOrFilter(key[len(p.state.prefix):], value); err != nil {
+			return err
+		}
+	}
+	return failed()
+}
+
+func (p *spillableTable) hasSpilledDueKeys() bool {
+	for timeKind := range p.dueIndexes {
+		if d, _ := p.earliestSpilledKey(timeKind); d != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// loadOrFilter processes a scanned entry, whose key starts with its key group.
+func (p *spillableTable) loadOrFilter(key, value []byte) error {
+	if isJournalChunk(value) {
+		return nil
+	}
+	hash, owned, err := p.state.decodeStoredKey(key, p.Keys)
+	if err != nil || !owned || !p.mayBeOnlyOnDisk(hash, key[keyGroupBytes:]) {
+		return err
+	}
+
+	config := p.state.spillConfig
+	switch {
+	case !p.stored.isRestoring || p.bytes() > config.Bytes/4*3:
+		p.addStoredKey(hash)
+	case p.stored.isUntimed && !hasJournal(value) && p.prepareRecords() && p.records.add(nonzeroHash(hash), key[keyGroupBytes:], value, entrySavedBit, NotDue, NotDue):
+		config.Loaded++
+	default:
+		p.decodeIntoEntry(p.insertScratch(hash), value)
+	}
+	return nil
+}
+
 // skipIndexesOfLoadedGroups stops reading the due times of the key groups that the scan has passed. As fewer keys remain on
 // disk, the search for the earliest of them would otherwise read the index entries of nearly all others.
 func (p *spillableTable) skipIndexesOfLoadedGroups() {
-	if !p.isRestoring { // an eviction has ended the scan
-		return
-	}
-	current := int(binary.BigEndian.Uint16(p.loadCursor[len(p.state.prefix):]))
+	current := int(binary.BigEndian.Uint16(p.stored.cursor[len(p.state.prefix):]))
 	for timeKind := range p.dueIndexes {
 		for group := range current - p.state.lo {
 			p.dueIndexes[timeKind].keyGroupCursors[group] = dueIndexCursorAt(Never)
 		}
 	}
-}
-
-// needsPointRead reports whether the spill store may have a stored key that is not in memory, and counts the read.
-func (p *spillableTable) needsPointRead(key []byte) bool {
-	if !p.isRestoring {
-		return p.mayHaveSpilled
-	}
-	p.readsSinceScan++
-	return bytes.Compare(key, p.loadCursor) >= 0
 }

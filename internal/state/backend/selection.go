@@ -35,11 +35,8 @@ func (t *Table) Select(matches func(Entry) bool) *Selection {
 		s.addIfMatching(i)
 		return true
 	})
-	for shard := range p.pages.shards {
-		p.pages.removeRecordsIf(shard, func(r compressedRecord) bool {
-			s.candidates = append(s.candidates, string(r.key()))
-			return false
-		})
+	for at, end := p.records.Oldest(), p.records.End(); at < end; at = p.records.Next(at, end) {
+		s.candidates = append(s.candidates, string(p.records.Read(at).Key))
 	}
 	if p.mayHaveSpilled {
 		s.cursor = p.state.appendGroupPrefix(nil, model.Window{}, p.state.lo)
@@ -133,7 +130,7 @@ func (s *Selection) testStored(key, value []byte) error {
 	// The stored value may be outdated, and the entry may have been loaded since the selection began.
 	if i, isResident := p.Keys.findScratch(hash); isResident {
 		s.addIfMatching(i)
-	} else if _, record := p.pages.find(hash, encoded); record != nil {
+	} else if _, isCompressed := p.records.find(hash, encoded); isCompressed {
 		s.candidates = append(s.candidates, string(encoded))
 	}
 	return nil

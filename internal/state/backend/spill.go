@@ -6,6 +6,7 @@ import (
 	"math"
 	"reflect"
 
+	"github.com/millrace/millrace/internal/state/bytetable"
 	"github.com/millrace/millrace/model"
 )
 
@@ -44,7 +45,8 @@ type SpillConfig struct {
 	// free function is called or becomes unreachable.
 	Allocate func(n int) (b []byte, free func())
 
-	// Compressed, Evicted and Loaded count entries. Resident is the estimated memory use in bytes.
+	// Compressed, Evicted and Loaded count entries, except those of [Table.CompressEarly].
+	// Resident is the estimated memory use in bytes.
 	Compressed, Evicted, Loaded, Resident int64
 	// HasThrashed is set once the budget has been too small for the large entries that are in use; see thrashingGuard.
 	HasThrashed bool
@@ -101,7 +103,7 @@ const (
 
 // Never stands for a time that is never reached. It is later than MaxTimestamp, because work can still be scheduled at
 // MaxTimestamp.
-const Never model.Timestamp = math.MaxInt64
+const Never = bytetable.Never
 
 // NotDue is the DueTimes of a key that is never due.
 var NotDue = DueTimes{Never, Never, Never}
@@ -155,9 +157,8 @@ type spillableTable struct {
 	// enough memory.
 	raisedEvictionThreshold int64
 
-	// isRestoring is set from a restore until all keys are loaded, or one is evicted; see restorescan.go.
-	isRestoring    bool
-	readsSinceScan int
+	stored storedKeys
+	hot    hotSet
 
 	hasIndexedGroups bool // indexBytes has been positive
 
@@ -165,10 +166,10 @@ type spillableTable struct {
 	journalCodec JournalCodec       // nil unless the codec supports journals
 	journals     map[Entry]*journal // journals of in-memory entries
 
-	pages        compressedPages
+	records      recordTable
 	frozenWriter frozenRecordWriter
 
-	key, value, record, dueTimesBuf []byte // scratch
+	key, value, dueTimesBuf []byte // scratch
 }
 
 // OpenSpillable opens keyed state that can spill.
@@ -183,7 +184,6 @@ func OpenSpillable(d *Store, decl Declaration, keys Keys, values Values, listene
 	p.openIndex(index)
 	p.indexOutdated = d.isDueTimeIndexOutdated(decl.Name)
 	p.journalCodec = asJournalCodec(t.state.codec)
-	p.pages = compressedPages{owner: p, allocate: d.spillConfig.Allocate}
 	t.spill = p
 	return t
 }
@@ -200,11 +200,12 @@ func (t *Table) FreeBytes() int64 {
 }
 
 func (p *spillableTable) beginRestore(open func(start, end []byte) Entries, checkCanceled func() error) error {
+	p.beginScan()
 	if p.sortIndex != nil {
 		return p.loadOrdered(open, checkCanceled)
 	}
 	p.mayHaveSpilled = true
-	p.isRestoring = true
+	p.stored.isRestoring = true
 	p.rewindIndex()
 	if !p.indexOutdated {
 		return nil
@@ -215,7 +216,7 @@ func (p *spillableTable) beginRestore(open func(start, end []byte) Entries, chec
 // freeze retains the tombstones of earlier intervals, because the spill store still has those keys if their
 // checkpoint failed.
 func (p *spillableTable) freeze() {
-	p.frozenWriter.freeze(p.state.Store, &p.pages)
+	p.frozenWriter.freeze(p.state.Store, &p.records)
 	p.freezeKeyCounts()
 	if p.tombstones[0].hashTable.len() == 0 {
 		p.tombstones[0], p.tombstones[1] = p.tombstones[1], p.tombstones[0]
@@ -275,24 +276,24 @@ func (p *spillableTable) mayBeOnlyOnDisk(hash uint64, key []byte) bool {
 	if _, inMemory := p.Keys.findScratch(hash); inMemory || p.isDeleted(hash, key) {
 		return false
 	}
-	_, r := p.pages.find(hash, key)
-	return r == nil
+	_, isCompressed := p.records.find(hash, key)
+	return !isCompressed
 }
 
-// loadValue loads the value of the new entry i from the compressed pages or from the spill store, and reports whether a
+// loadValue loads the value of the new entry i from the byte table or from the spill store, and reports whether a
 // value was found. The caller must then mark the entry dirty.
 func (p *spillableTable) loadValue(i Entry) (found bool) {
-	if !p.mayHaveSpilled && p.pages.isEmpty() || p.state.spillErr != nil {
+	if !p.mayHaveSpilled && !p.records.MayContain(p.hash(i)) || p.state.spillErr != nil {
 		return false
 	}
 	p.key = p.state.appendGroupPrefix(p.key[:0], model.Window{}, KeyGroup(p.hash(i), p.state.keyGroupCount))
 	head := len(p.key)
 	var err error
 	p.key, err = p.state.keyCoder.Append(p.key, p.Keys.Key(i))
-	if at, r := p.pages.find(p.hash(i), p.key[head:]); err == nil && r != nil {
-		return p.decompress(i, at, r)
+	if at, isCompressed := p.records.find(p.hash(i), p.key[head:]); err == nil && isCompressed {
+		return p.decompress(i, at)
 	}
-	if err == nil && p.needsPointRead(p.key) && !p.isDeleted(p.hash(i), p.key[head:]) {
+	if err == nil && p.needsPointRead(p.hash(i), p.key) && !p.isDeleted(p.hash(i), p.key[head:]) {
 		p.value, found, err = p.state.get(p.key, p.value[:0], true)
 	}
 	if err != nil {

@@ -20,7 +20,7 @@ type ValueKind struct {
 	// (valuechunks.go).
 	Appends bool
 	// Len is non-nil if the values are append-only lists that are read only by key (lists.go). Short lists of this kind
-	// are compressed (sharedpages.go). Len returns the approximate length of a list, and returns 0 only if the list is
+	// are compressed (compresswindows.go). Len returns the approximate length of a list, and returns 0 only if the list is
 	// empty.
 	Len func(values Values, i Entry) int
 }
@@ -80,9 +80,9 @@ type spillState struct {
 	// (segment), because their values span several records. Only tables that spill in batches use the set. Their other
 	// keys need no spill store read.
 	spilledWithValueChunks map[uint64]bool
-	evictedFilter          bloomFilter   // filter of the evicted keys; valid while hasStoredEntries is true
-	pageRef                *pageTableRef // nil until the table compresses an entry
-	*listState                           // nil unless the table is spillable
+	evictedFilter          bloomFilter // filter of the evicted keys; valid while hasStoredEntries is true
+	recordRef              *tableRef   // nil until the table compresses an entry
+	*listState                         // nil unless the table is spillable
 }
 
 // windowEntryOverheadBytes is the per-entry overhead of a window table's hash index and metadata.
@@ -175,8 +175,8 @@ func (t *Table) recordEvicted(hash uint64) {
 // expectedEvictions estimates how many keys t will evict, assuming that consecutive windows are similar.
 func (t *Table) expectedEvictions() int {
 	keys := t.Len()
-	if t.pageRef != nil {
-		keys += int(t.pageRef.bytes / slotBytes)
+	if t.recordRef != nil {
+		keys += t.recordRef.count
 	}
 	return max(t.owner.lastEvictedCount+t.owner.lastEvictedCount/4, keys/2)
 }
@@ -184,7 +184,7 @@ func (t *Table) expectedEvictions() int {
 // PrefetchStored prefetches the data that [Table.Fetch] needs for the given hashes.
 func (t *Table) PrefetchStored(hashes []uint64) (checksum int) {
 	if t.hasCompressedEntries() {
-		checksum = t.state.budget.pages.prefetch(t.recordHashes(hashes))
+		checksum = t.state.budget.records.Prefetch(t.recordHashes(hashes))
 	}
 	return checksum + t.evictedFilter.prefetch(hashes)
 }
@@ -331,8 +331,8 @@ func (t *Table) shrink(bytes int64) {
 		t.shrinkToSegments(limit)
 	} else {
 		for n := t.Len(); n > 0 && (t.bytes() > limit || n < len(t.entryEpochs)/2) && d.spillErr == nil; n-- {
-			if n%pagePrefetchLen == 0 && t.hasCompressedEntries() {
-				t.prefetchPagesForEviction()
+			if n%recordPrefetchLen == 0 && t.hasCompressedEntries() {
+				t.prefetchSlotsForEviction()
 			}
 			t.evictLast(Entry(n - 1))
 		}
@@ -401,8 +401,8 @@ func (t *Table) unload(i Entry) {
 func (p *spillableWindows) untrack(t *Table) {
 	t.accountBytes(-t.tableValueBytes)
 	p.entryCount, p.totalValueBytes = p.entryCount-int64(t.Len()), p.totalValueBytes-t.cacheBytes
-	if t.pageRef != nil {
-		p.state.budget.untrack(t.pageRef)
+	if t.recordRef != nil {
+		p.state.budget.untrack(t.recordRef)
 	}
 	p.lastEvictedCount = t.evictedFilter.keyCount
 	t.setHasSpilledEntries(false)

@@ -156,7 +156,7 @@ func (d *Store) Freeze() {
 	d.epoch, d.currentEntryEpoch = (d.frozenEpoch+1)|epochSavedBit, d.currentEntryEpoch^3
 	d.frozenChanges, d.pendingChanges = d.pendingChanges, Changes{format: d.pendingChanges.format}
 	d.saveCursor, d.commitPending = 0, true
-	d.budget.frozenWriter.freeze(d, &d.budget.pages) // must run before the windows add their range deletions, which are cheapest as part of the commit
+	d.budget.frozenWriter.freeze(d, &d.budget.records) // must run before the windows add their range deletions, which are cheapest as part of the commit
 	for _, c := range d.states {
 		c.freeze()
 	}

@@ -21,11 +21,11 @@ const (
 	minExcessBytes = 256 << 20
 )
 
-// countLoadedEntry records that an element has loaded entry i. Entries that fit a compressed page are always cheap.
+// countLoadedEntry records that an element has loaded entry i. Small entries are always cheap.
 func (p *spillableTable) countLoadedEntry(i Entry) {
 	p.hasIndexedGroups = p.hasIndexedGroups || p.indexBytes > 0
 	cost := int64(p.valueSizes[i])
-	if p.hasIndexedGroups && cost >= maxRecordBytes {
+	if p.hasIndexedGroups && cost >= smallEntryBytes {
 		cost *= indexCostFactor
 	}
 	p.state.thrashing.loadedBytes += cost

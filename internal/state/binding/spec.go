@@ -35,6 +35,8 @@ type Spec struct {
 	Types []TypeSpec
 	// Lends is set if a read gives user code a way to modify the cell's contents in place, for example through a pointer.
 	Lends bool
+	// DiffersWhenDecoded is set if user code might tell the contents from a decoded copy; see [IsPlainData].
+	DiffersWhenDecoded bool
 	// Slots implements the operations on the state of this kind of cell. It is nil for a timer.
 	Slots CellStateType
 

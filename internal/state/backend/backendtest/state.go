@@ -47,9 +47,19 @@ func (s *State) Open(n int64) *backend.Store {
 		}
 		return ids[cell]
 	}, 4, 0, 1)
-	s.Paging = &backend.SpillConfig{Store: s, Bytes: n}
+	s.Paging = &backend.SpillConfig{Store: s, Bytes: n, Allocate: allocatePoisoning}
 	s.store.EnableSpilling(s.Paging)
 	return s.store
+}
+
+// allocatePoisoning overwrites freed memory, so that a test notices any remaining reference to it.
+func allocatePoisoning(n int) ([]byte, func()) {
+	b := make([]byte, n)
+	return b, func() {
+		for i := range b {
+			b[i] = 0x55
+		}
+	}
 }
 
 // Get implements [backend.SpillStore].

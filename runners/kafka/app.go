@@ -83,12 +83,10 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("opening the directory for local stores (-local-dir, or kafka.Runner.LocalDir): %w", err)
 	}
-	// Tasks get 5/16 of StateMemory. The remainder is for the database, the indexes of the key caches, and state changes
+	// Tasks get 6/16 of StateMemory. The remainder is for the database, and for state changes
 	// that are not yet written to Kafka.
 	if a.StateMemory > 0 {
-		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 16 * 5, Allocate: checkpoint.Allocate, NewCache: func(indexBytes int) blocks.KeyCache {
-			return checkpoint.NewKeyCache(a.localStateDir.NewCachePath(), indexBytes)
-		}}
+		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 16 * 6, Allocate: checkpoint.Allocate}
 		a.memory.OnThrashing = func(transform string) { a.Logger.Warn(backend.ThrashingWarning, "transform", transform) }
 		a.blocks.BatchSize = int(min(max(a.StateMemory/int64(a.KeyGroups*a.KeyGroups)>>12, 32), int64(a.blocks.BatchSize))) // each pair of sending and receiving key groups buffers one batch
 	}

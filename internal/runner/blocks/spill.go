@@ -13,24 +13,13 @@ import (
 // This file lets a task spill state to its on-disk table (table.go). Evicted state is written to the state log as an
 // ordinary entry, so the log stays complete and the table can always be rebuilt from the log. The runner applies log
 // entries to the table once they are durable. Until then, the task reads the evicted state from an overlay of
-// uncommitted writes. An in-memory cache answers most point lookups of keyed state without reading the table.
+// uncommitted writes.
 
 // A SpillTable is an on-disk state table with an overlay of uncommitted writes. Writes go to the overlay, and reads see both.
 type SpillTable interface {
 	TableReader
 	TableWriter
-	// ScanKeys visits the keys in [start, end) until visit returns false. It does not read their values.
-	ScanKeys(start, end []byte, visit func(key []byte) bool) error
 	DiscardOverlay()
-}
-
-// A KeyCache is a write-through cache of a [SpillTable]; see checkpoint.KeyCache.
-type KeyCache interface {
-	TableWriter
-	IsNewState(key []byte) bool
-	Enable(key []byte, scanKeys func(start, end []byte, visit func(key []byte) bool) error) error
-	Get(key, dst []byte, take bool) (value []byte, found, definitive bool)
-	Close()
 }
 
 // A MemoryPool is the memory budget that the spilling tasks of a process share. Each task gets an equal share, and
@@ -39,9 +28,6 @@ type MemoryPool struct {
 	Bytes int64
 	// Allocate allocates memory for compressed entries; see [backend.SpillConfig].
 	Allocate func(n int) (b []byte, free func())
-	// NewCache returns a key cache whose index has the given size. Together, the indexes of all tasks use Bytes/4 of
-	// memory, in addition to the budget.
-	NewCache func(indexBytes int) KeyCache
 
 	// OnThrashing, if set, is called once for each task whose large keys do not fit its share.
 	OnThrashing func(transform string)
@@ -63,18 +49,15 @@ type spiller struct {
 	table              SpillTable
 	pool               *MemoryPool
 	config             backend.SpillConfig
-	isPoolMember       bool     // the task is counted as a member of the pool
-	residentBytesShare int64    // the task's share of the pool's resident bytes
-	cache              KeyCache // nil until the first call of Take
+	isPoolMember       bool  // the task is counted as a member of the pool
+	residentBytesShare int64 // the task's share of the pool's resident bytes
 	// evictionLogEntries holds a log entry for each eviction since the last Finish. unappliedLogEntries holds the
 	// uncommitted eviction entries that have not been written to the table's overlay yet; they are written before the
 	// next read from the table.
 	evictionLogEntries, unappliedLogEntries [][]byte
-	// finishedBundleLogEntry is the log entry of the last finished bundle, until that bundle is committed.
-	finishedBundleLogEntry []byte
-	awaitsCommit           bool
-	thrashingReported      bool
-	uncommittedBytes       int // bytes in uncommitted log entries
+	awaitsCommit                            bool
+	thrashingReported                       bool
+	uncommittedBytes                        int // bytes in uncommitted log entries
 }
 
 // OpenSpilling is like [Job.OpenTable], but the task keeps only part of its state in memory. After each Finish, the
@@ -90,28 +73,7 @@ func (j *Job) OpenSpilling(ctx context.Context, stage, group int, table SpillTab
 	return j.open(ctx, stage, group, saved, s)
 }
 
-func (s *spiller) Get(key, dst []byte) ([]byte, bool, error) { return s.get(key, dst, false) }
-
-// Take implements [backend.TakingSpillStore]. It also enables the key cache for the state cell that the key belongs to,
-// because only state that is read through Take is worth caching.
-func (s *spiller) Take(key, dst []byte) ([]byte, bool, error) {
-	if s.cache == nil {
-		s.cache = s.pool.NewCache(int(s.pool.Bytes / 4 / max(1, s.pool.taskCount.Load())))
-	}
-	if s.cache.IsNewState(key) {
-		if err := cmp.Or(s.updateOverlay(), s.cache.Enable(key, s.table.ScanKeys)); err != nil {
-			return dst, false, err
-		}
-	}
-	return s.get(key, dst, true)
-}
-
-func (s *spiller) get(key, dst []byte, take bool) (value []byte, found bool, err error) {
-	if s.cache != nil {
-		if value, found, definitive := s.cache.Get(key, dst, take); definitive {
-			return value, found, nil
-		}
-	}
+func (s *spiller) Get(key, dst []byte) (value []byte, found bool, err error) {
 	if err := s.updateOverlay(); err != nil {
 		return dst, false, err
 	}
@@ -136,7 +98,7 @@ func (s *spiller) Write(c *backend.Changes) error {
 	s.unappliedLogEntries = append(s.unappliedLogEntries, entry)
 	s.evictionLogEntries = append(s.evictionLogEntries, entry)
 	s.addUncommittedBytes(len(entry))
-	return s.updateCache(entry)
+	return nil
 }
 
 func (s *spiller) updateOverlay() (err error) {
@@ -147,13 +109,6 @@ func (s *spiller) updateOverlay() (err error) {
 	return err
 }
 
-func (s *spiller) updateCache(entry []byte) error {
-	if s.cache == nil {
-		return nil
-	}
-	return ApplyLog(entry, s.cache)
-}
-
 func (s *spiller) addUncommittedBytes(n int) {
 	s.pool.uncommittedBytes.Add(int64(n))
 	s.uncommittedBytes += n
@@ -162,7 +117,7 @@ func (s *spiller) addUncommittedBytes(n int) {
 // finishBundle returns the log entries for the state evicted since the previous bundle. The entry argument is the
 // bundle's own log entry, or nil. In the log, that entry follows the returned entries.
 func (s *spiller) finishBundle(entry []byte) (evicted [][]byte) {
-	evicted, s.evictionLogEntries, s.finishedBundleLogEntry, s.awaitsCommit = s.evictionLogEntries, nil, entry, true
+	evicted, s.evictionLogEntries, s.awaitsCommit = s.evictionLogEntries, nil, true
 	s.addUncommittedBytes(len(entry))
 	return evicted
 }
@@ -194,9 +149,6 @@ func (s *spiller) leavePool() {
 	if s != nil {
 		s.addUncommittedBytes(-s.uncommittedBytes)
 	}
-	if s != nil && s.cache != nil {
-		s.cache.Close()
-	}
 }
 
 // EvictExcess evicts the state that exceeds the task's current share of memory, which other tasks may have reduced.
@@ -224,17 +176,12 @@ func (t *Task) NotifyCommitted() error {
 	if s == nil || !s.awaitsCommit {
 		return nil
 	}
-	err := s.updateCache(s.finishedBundleLogEntry)
-	s.awaitsCommit, s.finishedBundleLogEntry = false, nil
+	s.awaitsCommit = false
 	s.addUncommittedBytes(-s.uncommittedBytes)
 	s.table.DiscardOverlay()
 	s.unappliedLogEntries = slices.Clone(s.evictionLogEntries)
 	for _, entry := range s.evictionLogEntries { // these evictions happened after the committed bundle, so they are still uncommitted
 		s.addUncommittedBytes(len(entry))
-		err = cmp.Or(err, s.updateCache(entry))
-	}
-	if err != nil {
-		return err
 	}
 	t.store.NotifyCommitted()
 	return nil

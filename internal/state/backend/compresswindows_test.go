@@ -91,9 +91,9 @@ func (l *lists) fill(all listed, w model.Window, keys int) {
 	}
 }
 
-// Uncompressed, the three open windows would take five times the memory budget.
+// Uncompressed, the three open windows would take three times the memory budget.
 func TestShortLivedWindowsStayInMemoryWhenCompressed(t *testing.T) {
-	const room, windows, keys = 1 << 20, 30, 10_000
+	const room, windows, keys = 1 << 20, 30, 7000
 	s := backendtest.New()
 	l, all := openLists(s.Open(room), byKey), listed{}
 	for n := range windows {

@@ -19,7 +19,11 @@ const (
 // CompressEarly lets the table compress cold entries before its budget requires that. No code may be able to tell a
 // value from its decoded copy.
 func (t *Table) CompressEarly() {
-	if t.spill != nil {
+	switch {
+	case t.spill == nil:
+	case t.state.spillConfig.Bytes < smallBudgetBytes: // so that simulations reach the limit
+		t.spill.hot.limit = 2
+	default:
 		t.spill.hot.limit = initialHotEntries
 	}
 }

@@ -19,8 +19,7 @@ import (
 // A journal is rewritten once half of it is obsolete. Only spillable state writes journals.
 
 // journalChunkMarker is the first byte of a journal chunk. It is not a valid schema version, so it distinguishes chunks
-// from ordinary values. This works even if the entry that owns the chunk is missing from the store after a call to
-// [TakingSpillStore.Take].
+// from ordinary values.
 const journalChunkMarker = 254
 
 // maxValueBytes is the maximum size of a value in the spill store, whose tables use 31-bit offsets.

@@ -69,8 +69,7 @@ func (p *spillableTable) readJournal(i Entry, value []byte) (size int, err error
 	key, err := p.entryKey(nil, i)
 	var part []byte
 	for err == nil && r.nextChunk < r.chunkCount {
-		// Use Get, because Take requires the key to be written again, and journal chunks are not rewritten. A missing chunk
-		// is read as empty.
+		// A missing chunk is read as empty.
 		if part, _, err = p.state.spillConfig.Store.Get(binary.BigEndian.AppendUint32(key, r.nextChunk), part[:0]); err == nil {
 			err = r.readNextChunk(part)
 		}

@@ -106,7 +106,7 @@ func (t *Table) readValueChunksIntoCache(i Entry, c *valueChunkCache, parts uint
 	p.key, err = cell.keyCoder.Append(cell.appendGroupPrefix(p.key[:0], t.window, KeyGroup(t.hash(i), cell.keyGroupCount)), t.Keys.Key(i))
 	for size, found := len(p.key), false; c.chunkCount < parts && err == nil; c.chunkCount++ {
 		p.key = binary.BigEndian.AppendUint32(p.key[:size], c.chunkCount)
-		if p.value, found, err = cell.get(p.key, p.value[:0], false); err != nil {
+		if p.value, found, err = cell.spillConfig.Store.Get(p.key, p.value[:0]); err != nil {
 			break
 		}
 		if !found {

@@ -32,11 +32,6 @@ func (c *ioCountingStore) Get(key, dst []byte) ([]byte, bool, error) {
 	return c.State.Get(key, dst)
 }
 
-func (c *ioCountingStore) Take(key, dst []byte) ([]byte, bool, error) {
-	c.reads++
-	return c.State.Take(key, dst)
-}
-
 func (c *ioCountingStore) Write(changes *backend.Changes) error {
 	for range changes.Puts() {
 		c.puts++

@@ -22,13 +22,6 @@ type SpillStore interface {
 	Write(c *Changes) error
 }
 
-// A TakingSpillStore is a [SpillStore] with a cheaper read for entries that are about to be overwritten.
-type TakingSpillStore interface {
-	// Take is like Get, for a key that a later Write or the next checkpoint will overwrite or delete. Until that happens,
-	// reads of the key may return an older value, or none.
-	Take(key, dst []byte) (value []byte, found bool, err error)
-}
-
 // SpillConfig configures a [Store] to spill state that exceeds a memory budget and reload it on demand. A task has either
 // one spillable keyed table or spillable windows.
 type SpillConfig struct {
@@ -55,15 +48,6 @@ type SpillConfig struct {
 // EnableSpilling enables spilling for all state opened afterwards.
 func (d *Store) EnableSpilling(p *SpillConfig) {
 	d.spillConfig = p
-	d.takingStore, _ = p.Store.(TakingSpillStore)
-}
-
-// get reads a value from the spill store. The changes argument is true if the entry is about to be modified.
-func (d *Store) get(key, dst []byte, changes bool) (value []byte, found bool, err error) {
-	if d.takingStore != nil && changes && !d.commitPending { // no Take during a checkpoint, which still needs the stored value
-		return d.takingStore.Take(key, dst)
-	}
-	return d.spillConfig.Store.Get(key, dst)
 }
 
 // IsSpillable reports whether any of the store's state is spillable.
@@ -294,7 +278,7 @@ func (p *spillableTable) loadValue(i Entry) (found bool) {
 		return p.decompress(i, at)
 	}
 	if err == nil && p.needsPointRead(p.hash(i), p.key) && !p.isDeleted(p.hash(i), p.key[head:]) {
-		p.value, found, err = p.state.get(p.key, p.value[:0], true)
+		p.value, found, err = p.state.spillConfig.Store.Get(p.key, p.value[:0])
 	}
 	if err != nil {
 		p.state.fail(fmt.Errorf("reading %s of key %s: %w", p.state.name, p.keyText(i), err))

@@ -133,14 +133,6 @@ func isPointerFree(t reflect.Type) bool {
 	return t.Kind() <= reflect.Complex128
 }
 
-// SpillableWindows returns the IDs of the spillable states whose keys start with a window.
-func (d *Store) SpillableWindows() (ids []uint32) {
-	for _, p := range d.budget.windowedStates {
-		ids = append(ids, d.stateIDOf(p.state.name))
-	}
-	return ids
-}
-
 // HasSpilledKeys reports whether any keys may be compressed or spilled. [Table.PrepareForUpdate] and [Table.Fetch] load such keys.
 func (t *Table) HasSpilledKeys() bool { return t.hasStoredEntries || t.hasCompressedEntries() }
 
@@ -220,7 +212,7 @@ func (t *Table) accountAndLoadNewEntry(i Entry) (found bool) {
 		return true
 	}
 	hash := t.hash(i)
-	if !t.evictedFilter.mayContain(hash) && !t.spilledWithValueChunks[hash] || !t.readStoredValue(hash, t.Keys.Key(i), true) {
+	if !t.evictedFilter.mayContain(hash) && !t.spilledWithValueChunks[hash] || !t.readStoredValue(hash, t.Keys.Key(i)) {
 		return false
 	}
 	return t.decodeIntoEntry(i, t.owner.value, true)
@@ -240,7 +232,7 @@ func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
 		}
 		return p.scratchTable.Values, 0, true
 	}
-	if !t.evictedFilter.mayContain(hash) || !t.readStoredValue(hash, key, false) {
+	if !t.evictedFilter.mayContain(hash) || !t.readStoredValue(hash, key) {
 		return nil, 0, false
 	}
 	t.grewSinceEviction = true
@@ -265,14 +257,14 @@ func (t *Table) fetchCompressedRecord(hash uint64, key any) (in Values, i Entry,
 }
 
 // readStoredValue reads the stored value of a key into the scratch buffer.
-func (t *Table) readStoredValue(hash uint64, key any, changes bool) (found bool) {
+func (t *Table) readStoredValue(hash uint64, key any) (found bool) {
 	p, c := t.owner, t.state
 	if c.spillErr != nil {
 		return false
 	}
 	var err error
 	if p.key, err = c.keyCoder.Append(c.appendGroupPrefix(p.key[:0], t.window, KeyGroup(hash, c.keyGroupCount)), key); err == nil {
-		p.value, found, err = c.get(p.key, p.value[:0], changes)
+		p.value, found, err = c.spillConfig.Store.Get(p.key, p.value[:0])
 	}
 	if err != nil {
 		c.fail(fmt.Errorf("reading %s of key %s: %w", c.name, formatTruncated(key), err))

@@ -38,12 +38,11 @@ type Store struct {
 	sharedBudget    sharedBudget
 	committedEpoch  checkpointEpoch // last committed interval as of the last Freeze
 
-	spillConfig   *SpillConfig     // nil if spilling is disabled
-	takingStore   TakingSpillStore // the spill store, if it supports Take
-	commitPending bool             // the last frozen checkpoint may not be committed yet
-	spillErr      error            // first spill store error
-	indexStateIDs []uint32         // state IDs of indexes
-	budget        memoryBudget     // memory accounting for spillable windows
+	spillConfig   *SpillConfig // nil if spilling is disabled
+	commitPending bool         // the last frozen checkpoint may not be committed yet
+	spillErr      error        // first spill store error
+	indexStateIDs []uint32     // state IDs of indexes
+	budget        memoryBudget // memory accounting for spillable windows
 	thrashing     thrashingGuard
 }
 

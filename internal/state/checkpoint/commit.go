@@ -34,11 +34,7 @@ func (s *Store) Postpone() error {
 	if s.closed {
 		return s.errClosed()
 	}
-	err := s.flushSpillBuffer()
-	if err == nil {
-		err = s.ingestPending()
-	}
-	return s.wrapError("postponing a checkpoint", err)
+	return s.wrapError("postponing a checkpoint", s.ingestPending())
 }
 
 func (s *Store) commit(m *Manifest) (*storedCheckpoint, error) {
@@ -53,9 +49,6 @@ func (s *Store) commit(m *Manifest) (*storedCheckpoint, error) {
 	}
 	if s.mayCompact = true; s.workingDB != nil && !s.workingDB.failed.Load() {
 		s.workingDB.compactions.resume()
-	}
-	if err := s.flushSpillBuffer(); err != nil {
-		return nil, err
 	}
 	if err := s.ingestPending(); err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package checkpoint
 import (
 	"context"
 	"io"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -20,8 +21,6 @@ type database interface {
 	iterate(start, end []byte) (iterator, error)
 	// levels describes the tables.
 	levels() levelSizes
-	// reserveCacheMemory reduces the block cache by the given number of bytes, to leave memory for the index of spilled state.
-	reserveCacheMemory(bytes int)
 }
 
 // An iterator is a [pebble.Iterator].
@@ -39,6 +38,24 @@ type iterator interface {
 type pebbleDB struct {
 	*pebble.DB
 	cache *pebble.Cache // referenced by DB
+
+	// The cache starts small, because a scan would fill it with blocks that are not read again.
+	pointReads   atomic.Int64
+	enlargeCache func()
+}
+
+const (
+	// minBlockCacheBytes is the minimum size of the block cache, which should fit the filters and indexes of the tables.
+	minBlockCacheBytes = 16 << 20
+	// readsBeforeFullCache exceeds the point reads of most restores.
+	readsBeforeFullCache = 100_000
+)
+
+func (p *pebbleDB) Get(key []byte) ([]byte, io.Closer, error) {
+	if p.pointReads.Add(1) == readsBeforeFullCache {
+		p.enlargeCache()
+	}
+	return p.DB.Get(key)
 }
 
 // openDatabase opens the database at path, with a cache of its own.
@@ -49,7 +66,8 @@ func openDatabase(path string, o *pebble.Options, cacheBytes int64) (database, e
 	if err != nil {
 		return nil, err
 	}
-	return &pebbleDB{db, o.Cache}, nil
+	release := o.Cache.Reserve(int(max(0, cacheBytes-minBlockCacheBytes)))
+	return &pebbleDB{DB: db, cache: o.Cache, enlargeCache: release}, nil
 }
 
 func (p *pebbleDB) iterate(start, end []byte) (iterator, error) {
@@ -74,5 +92,3 @@ func (p *pebbleDB) levels() levelSizes {
 	}
 	return sizes
 }
-
-func (p *pebbleDB) reserveCacheMemory(bytes int) { p.cache.Reserve(bytes) }

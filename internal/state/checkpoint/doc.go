@@ -18,7 +18,7 @@
 //	checkpoints/last-000000000009 an empty file named after the highest checkpoint ID so far
 //	inbox/NAME                    received messages (package locallog); checkpoints hold a copy
 //	live/                         the tables of the working database
-//	staged/                       tables applied since the last checkpoint, and logs of spilled state
+//	staged/                       tables applied since the last checkpoint
 //	discarded/                    leftovers of an earlier process, being deleted
 //
 // [Open] rebuilds the live/ and staged/ directories from a checkpoint, so neither needs to survive a crash. Only the
@@ -47,17 +47,11 @@
 // # Spilled state
 //
 // [Store.Write] receives a few thousand entries at a time, scattered over the key range. Writing each batch as a table
-// would cause constant compaction. Instead, the entries are appended to log files, which are indexed by a hash table
-// with five bytes per key. A checkpoint sorts the latest record of each key and writes these records as tables. The log
-// files are never part of a checkpoint, so they are not synced and their format may change freely.
-//
-// The hash table uses seven eighths of [Options.CacheBytes]. Keys that do not fit in it are read from the Pebble
-// tables. Each hash bucket has a filter that records such keys, so that looking up a key that does not exist usually
-// needs no disk read. The block cache always gets at least 16 MB.
+// would cause constant compaction. Instead, they join the changes of checkpoints in the write buffer, which reads consult.
 //
 // # Blocks and filters
 //
-// Entries that are neither in memory nor in a log are read by point lookups, so blocks are small. A Bloom filter
+// Entries that are not in memory are read by point lookups, so blocks are small. A Bloom filter
 // with ten bits per key lets most lookups of missing keys skip the blocks. BenchmarkGet, on two busy cores, with two
 // million random 38-byte entries in 30 tables and a cache of about half their size:
 //

@@ -26,7 +26,7 @@ func BenchmarkGet(b *testing.B) {
 		for range part {
 			p = append(p, r.Uint64N(n)*2)
 		}
-		err = errors.Join(err, s.Apply(p), s.ingestPending()) // with Write, reads would be served from the spill logs instead of the tables
+		err = errors.Join(err, s.Apply(p), s.ingestPending()) // with Write, reads would be served from the buffer instead of the tables
 	}
 	if err = errors.Join(err, s.Commit(&Manifest{ID: s.NextID()})); err != nil {
 		b.Fatal(err)

@@ -87,51 +87,50 @@ func (s *Store) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error
 	var failed error
 	seq := func(yield func(key, value []byte) bool) {
 		e := &Entries{store: s}
-		newer := e.open(start, end, false).iterateRange(start, end)
+		newer := e.open(start, end, false).within(start, end)
 		defer func() { failed = e.Close() }()
-		for hasEntry := e.Next(); (hasEntry || newer.key != nil) && e.err == nil; {
-			order := 1
-			if hasEntry {
-				if order = -1; newer.key != nil {
-					order = bytes.Compare(e.Key(), newer.key)
+		hasEntry := e.Next()
+		for i := range newer.order {
+			c := newer.at(i)
+			for ; hasEntry && bytes.Compare(e.Key(), c.key()) <= 0; hasEntry = e.Next() {
+				if !bytes.Equal(e.Key(), c.key()) && !yield(e.Key(), e.Value()) {
+					return
 				}
 			}
-			if order < 0 && !yield(e.Key(), e.Value()) || order >= 0 && !newer.deleted && !yield(newer.key, newer.value) {
+			if e.err != nil || !c.isDeletion() && !yield(c.key(), c.value()) {
 				return
 			}
-			if order >= 0 {
-				newer.next()
-			}
-			if order <= 0 {
-				hasEntry = e.Next()
-			}
+		}
+		for hasEntry && yield(e.Key(), e.Value()) {
+			hasEntry = e.Next()
 		}
 	}
 	return seq, func() error { return failed }
 }
 
-// open opens the database iterator. If includeSpilled is false, the iterator may omit recently spilled changes.
-// Those changes are in the returned sorted runs, and the caller must merge them with the iterator's entries.
-func (e *Entries) open(start, end []byte, includeSpilled bool) sortedRuns {
+// open opens the database iterator. Unless flush is set, the caller must merge the returned changes with its entries.
+func (e *Entries) open(start, end []byte, flush bool) (newer sortedChanges) {
 	s := e.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		e.err = s.errClosed()
-		return nil
+		return newer
 	}
-	if e.err = s.ingestPending(); e.err == nil && (includeSpilled || mayOverlapRange(s.spill.dirtyPrefixes, stateAndGroupPrefix, start, end)) {
-		e.err = s.flushSpillBuffer()
+	if flush {
+		e.err = s.ingestPending()
+	} else {
+		e.err = s.publish()
 	}
 	if e.err != nil {
-		return nil
+		return newer
 	}
 	it, err := s.workingDB.db.iterate(start, end)
 	if err != nil {
 		e.err = s.workingDB.wrapCorruptionError(err)
-		return nil
+		return newer
 	}
 	s.openIterators++
 	e.it, e.workingDB = it, s.workingDB
-	return s.spill.loadRuns()
+	return s.buffer.sorted()
 }

@@ -13,26 +13,31 @@ type sortKey struct {
 	entryIndex uint32
 }
 
-// sortEntries sorts entries by key, and entries with equal keys newest first. It reports whether there are any of those.
-func sortEntries(entries []pendingEntry) (sorted []pendingEntry, hasEqual bool) {
-	return SortedByKey(entries, func(i uint32) []byte { return entries[i].key })
-}
-
 // SortedByKey returns a copy of list in the order of the keys, and reports whether some keys are equal. Of such elements, the
 // last comes first. It radix-sorts eight key bytes at a time in a contiguous array, which is ten times faster than comparing
 // the keys in place.
 func SortedByKey[T any](list []T, keyOf func(i uint32) []byte) (sorted []T, hasEqual bool) {
-	keys := make([]sortKey, len(list))
-	for i := range keys {
-		keys[i].entryIndex = uint32(i)
-	}
-	s := keySorter{keyOf: keyOf, scratch: make([]sortKey, len(keys))}
-	s.sortFromDepth(keys, 0)
+	keys, hasEqual := sortKeys(len(list), keyOf)
 	sorted = make([]T, len(list))
 	for i, k := range keys {
 		sorted[i] = list[k.entryIndex]
 	}
-	return sorted, s.hasEqual
+	return sorted, hasEqual
+}
+
+func sortKeys(count int, keyOf func(i uint32) []byte) (keys []sortKey, hasEqual bool) {
+	keys = make([]sortKey, count)
+	isAscending := true // the changes of a ledger often are
+	for i := range uint32(count) {
+		keys[i].entryIndex = i
+		isAscending = isAscending && (i == 0 || bytes.Compare(keyOf(i-1), keyOf(i)) < 0)
+	}
+	if isAscending {
+		return keys, false
+	}
+	s := keySorter{keyOf: keyOf, scratch: make([]sortKey, count)}
+	s.sortFromDepth(keys, 0)
+	return keys, s.hasEqual
 }
 
 type keySorter struct {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"flag"
 	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -17,12 +16,12 @@ import (
 
 var spillFaultSeeds = flag.Int("ordeals", 6, "the number of seeds for the test of spilling to a failing disk")
 
-// A shortWriteDisk writes the first half of the data when a log write fails, as a real disk may when it fills up.
+// A shortWriteDisk writes the first half of the data when a table write fails, as a real disk may when it fills up.
 type shortWriteDisk struct{ *disk }
 
 func (d shortWriteDisk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := d.disk.Create(name, c)
-	if err != nil || !strings.HasSuffix(name, ".keys") {
+	if err != nil || !strings.HasSuffix(name, ".sst") {
 		return f, err
 	}
 	return shortWriteFile{f.(*diskFile)}, nil
@@ -38,15 +37,12 @@ func (f shortWriteFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// A faultySpillWriter is a spillWriter whose disk fails occasionally. Like a task, it delays writing back the keys that
-// it reads with Take.
+// A faultySpillWriter is a spillWriter whose disk fails occasionally.
 type faultySpillWriter struct {
 	*spillWriter
-	disk *disk
-	// taken contains the keys that were read with Take and must be written back. unsure contains the keys whose changes
-	// may not be visible yet.
-	taken, unsure map[string]bool
-	failures      int
+	disk     *disk
+	unsure   map[string]bool // the keys whose changes may not be visible yet
+	failures int
 }
 
 // hand passes c to the given function, which is Write or Apply, and updates the expected state.
@@ -66,42 +62,22 @@ func (o *faultySpillWriter) hand(to func(Changes) error, c changes) error {
 	return to(c)
 }
 
-// next returns random changes that also overwrite or delete about half of the keys read with Take. If all is true, they
-// cover all those keys.
-func (o *faultySpillWriter) next(all bool) changes {
-	c := o.randomChanges()
-	for _, k := range slices.Sorted(maps.Keys(o.taken)) {
-		switch n := o.IntN(8); {
-		case n == 0:
-			c.deleted = append(c.deleted, k)
-		case n < 4 || all:
-			c.puts = append(c.puts, [2]string{k, o.want[k] + "+"})
-		default:
-			continue
-		}
-		delete(o.taken, k)
-	}
-	return c
-}
-
-// look reads random keys, some with Get and some with Take. A read may fail, but must not return a wrong value.
+// look reads random keys. A read may fail, but must not return a wrong value.
 func (o *faultySpillWriter) look() {
 	o.Helper()
 	for range 40 {
 		k := nthStateKey(1+o.IntN(3), o.IntN(spilledKeyCount))
-		if o.taken[k] || o.unsure[k] {
+		if o.unsure[k] {
 			continue
 		}
-		o.taken[k] = o.IntN(3) == 0
-		v, found, err := o.store.get([]byte(k), nil, o.taken[k])
+		v, found, err := o.store.Get([]byte(k), nil)
 		if w, ok := o.want[k]; err == nil && (found != ok || string(v) != w) {
 			o.Fatalf("%q is %.20q, %t; want %.20q, %t", k, v, found, w, ok)
 		}
 	}
-	maps.DeleteFunc(o.taken, func(_ string, taken bool) bool { return !taken })
 }
 
-// scanAll scans one state and checks the result, ignoring the keys that were read with Take.
+// scanAll scans one state and checks the result.
 func (o *faultySpillWriter) scanAll(cell int) error {
 	o.Helper()
 	start, end := nthStateKey(cell, 0)[:4], nthStateKey(cell+1, 0)[:4]
@@ -113,8 +89,7 @@ func (o *faultySpillWriter) scanAll(cell int) error {
 	if err := failed(); err != nil {
 		return err
 	}
-	maps.DeleteFunc(got, func(k, _ string) bool { return o.taken[k] })
-	maps.DeleteFunc(want, func(k, _ string) bool { return o.taken[k] || k < start || k >= end })
+	maps.DeleteFunc(want, func(k, _ string) bool { return k < start || k >= end })
 	if !maps.Equal(got, want) {
 		o.Fatalf("cell %d: got %q, want %q", cell, sorted(got), sorted(want))
 	}
@@ -135,12 +110,12 @@ func (o *faultySpillWriter) step() {
 	var err error
 	switch o.IntN(6) {
 	case 0:
-		_ = o.hand(o.store.Apply, o.next(true)) // Commit retries a failed Apply
+		_ = o.hand(o.store.Apply, o.randomChanges()) // Commit retries a failed Apply
 		err = o.commit()
 	case 1:
 		err = o.scanAll(1 + o.IntN(3))
 	default:
-		err = o.hand(o.store.Write, o.next(false))
+		err = o.hand(o.store.Write, o.randomChanges())
 	}
 	if err == nil {
 		clear(o.unsure)
@@ -154,13 +129,13 @@ func TestNoReadIsWrongWhileTheDiskFailsNowAndThen(t *testing.T) {
 	failures, seeds := 0, thorough.Size(3, *spillFaultSeeds)
 	for seed := range uint64(seeds) {
 		d := newDisk(vfs.NewCrashableMem())
-		o := &faultySpillWriter{spillWriter: newSpillWriter(t, shortWriteDisk{d}, seed), disk: d, taken: map[string]bool{}, unsure: map[string]bool{}}
+		o := &faultySpillWriter{spillWriter: newSpillWriter(t, shortWriteDisk{d}, seed), disk: d, unsure: map[string]bool{}}
 		for range 2 {
 			o.store.flushThreshold = 1 + o.IntN(20_000)
 			for range 25 {
 				o.step()
 			}
-			o.must(errors.Join(o.hand(o.store.Apply, o.next(true)), o.commit()))
+			o.must(errors.Join(o.hand(o.store.Apply, o.randomChanges()), o.commit()))
 			clear(o.unsure)
 			s, err := recoversTo(d.crash(), expectedCheckpoint{o.store.NextID() - 1, o.want})
 			o.must(err)
@@ -179,7 +154,7 @@ func TestPartiallyRebuiltDatabaseIsNotRead(t *testing.T) {
 	s := mustOpen(t, d)
 	defer s.Close()
 	key := nthStateKey(1, 0)
-	// The range deletion makes Write put the entry in a table instead of a log.
+	// The range deletion makes Write put the entry in a table instead of the buffer.
 	if err := s.Write(changes{drops: [][2]string{{"a", "b"}}, puts: [][2]string{{key, "a value"}}}); err != nil {
 		t.Fatal(err)
 	}
@@ -205,7 +180,7 @@ func TestPartiallyRebuiltDatabaseIsNotRead(t *testing.T) {
 	}
 }
 
-func TestCheckpointsThatFailLeaveNoCopiesOfTheLogs(t *testing.T) {
+func TestCheckpointsThatFailLeaveNoCopiesOfTheBuffer(t *testing.T) {
 	d := newDisk(vfs.NewCrashableMem())
 	s := mustOpen(t, d)
 	defer s.Close()

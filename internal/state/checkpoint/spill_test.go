@@ -33,8 +33,7 @@ type spillWriter struct {
 
 const spilledKeyCount = 150 // the number of keys in each state
 
-// newSpillWriter opens a store with a small budget, so that buckets overflow, sorted runs are written, and logs are
-// compacted.
+// newSpillWriter opens a store with a small budget, so that its buffer is written often.
 func newSpillWriter(t *testing.T, fs vfs.FS, seed uint64) *spillWriter {
 	p := &spillWriter{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), fs: fs, durable: state{}}
 	p.open()
@@ -53,8 +52,6 @@ func (p *spillWriter) open() {
 	var err error
 	p.store, err = Open(p.fs, stateDir, Options{KeyGroups: 8, Logger: quiet, CacheBytes: 1 + p.Int64N(8<<10), Synchronous: true})
 	p.must(err)
-	p.store.spill.maxRunBytes, p.store.spill.minCompactBytes = p.IntN(40_000), p.Int64N(2000)
-	p.store.spill.maxLogBytes = 2000 + p.Int64N(6000)
 	p.want = maps.Clone(p.durable)
 }
 
@@ -75,9 +72,9 @@ func (p *spillWriter) randomChanges() (c changes) {
 		case cell == 2:
 			value = ""
 		case n == 0:
-			value += strings.Repeat("x", maxRecordBytes)
+			value += strings.Repeat("x", 16<<10)
 		case n < 10:
-			value += strings.Repeat("x", typicalRecordBytes)
+			value += strings.Repeat("x", 256)
 		}
 		c.puts = append(c.puts, [2]string{nthStateKey(cell, p.IntN(spilledKeyCount)), value})
 	}
@@ -87,14 +84,14 @@ func (p *spillWriter) randomChanges() (c changes) {
 	return c
 }
 
-// takeSome reads random keys with Take, and returns changes that overwrite or delete them.
-func (p *spillWriter) takeSome() (c changes) {
+// updateSome reads random keys, and returns changes that overwrite or delete them.
+func (p *spillWriter) updateSome() (c changes) {
 	p.Helper()
 	for _, n := range p.Perm(spilledKeyCount)[:30] {
 		k := nthStateKey(1, n)
-		v, found, err := p.store.Take([]byte(k), nil)
+		v, found, err := p.store.Get([]byte(k), nil)
 		if w, ok := p.want[k]; err != nil || found != ok || string(v) != w {
-			p.Fatalf("took %.20q, %t, %v of %q; want %.20q, %t", v, found, err, k, w, ok)
+			p.Fatalf("read %.20q, %t, %v of %q; want %.20q, %t", v, found, err, k, w, ok)
 		}
 		if p.IntN(4) == 0 {
 			c.deleted = append(c.deleted, k)
@@ -160,9 +157,9 @@ func TestSpilledCellsReadLikeAMap(t *testing.T) {
 			case 4:
 				p.scan(1)
 			case 6, 7:
-				p.must(p.store.Write(p.takeSome()))
+				p.must(p.store.Write(p.updateSome()))
 			case 8:
-				p.must(errors.Join(p.store.Apply(p.takeSome()), p.commit()))
+				p.must(errors.Join(p.store.Apply(p.updateSome()), p.commit()))
 			case 5: // simulate an internal Pebble error
 				p.store.workingDB.failed.Store(true)
 				fallthrough
@@ -183,7 +180,7 @@ func TestSpilledCellsSurviveAFullDisk(t *testing.T) {
 		d := newDisk(vfs.NewCrashableMem())
 		p := newSpillWriter(t, d, seed)
 		p.must(errors.Join(p.store.Write(p.changes()), p.commit()))
-		from := p.IntN(120)
+		from := p.IntN(30)
 		f := &fault{from: from, until: from + 1 + p.IntN(10), err: syscall.ENOSPC}
 		d.between(func() { d.before = f.before })
 		var err error
@@ -205,9 +202,6 @@ func TestSpilledCellsSurviveAFullDisk(t *testing.T) {
 	}
 }
 
-// logFiles returns the paths of the logs.
-func logFiles(t *testing.T, fs vfs.FS) []string { return stagedFiles(t, fs, ".keys") }
-
 func stagedFiles(t *testing.T, fs vfs.FS, suffix string) (paths []string) {
 	names, err := fs.List(path.Join(stateDir, stagedDirName))
 	if err != nil {
@@ -221,137 +215,16 @@ func stagedFiles(t *testing.T, fs vfs.FS, suffix string) (paths []string) {
 	return paths
 }
 
-func TestRepeatedlyEvictedKeysDoNotFillTheDisk(t *testing.T) {
-	fs := vfs.NewMem()
-	s := mustOpen(t, fs)
-	s.spill.minCompactBytes = 0
-	var c changes
-	for i := range 100 {
-		c.puts = append(c.puts, [2]string{nthStateKey(1, i), "a value"})
-	}
-	for range 200 {
-		if err := s.Write(c); err != nil {
-			t.Fatal(err)
-		}
-	}
-	small := func(after string) {
-		var size int64
-		for i := range s.spill.logs {
-			size += int64(len(s.spill.logs[i].writeBuffer))
-		}
-		for _, name := range logFiles(t, fs) {
-			info, err := fs.Stat(name)
-			if err != nil {
-				t.Fatal(err)
-			}
-			size += info.Size()
-		}
-		if once := int64(100 * (recordHeaderBytes + 8 + 7)); size == 0 || size > 4*once {
-			t.Errorf("after %s, the logs use %d bytes for %d bytes of entries", after, size, once)
-		}
-	}
-	if small("evictions"); s.tableNameCounter > 0 {
-		t.Errorf("%d tables", s.tableNameCounter)
-	}
-	for range 10 { // simulate keys that are back in memory and are never evicted again
-		if err := errors.Join(s.Apply(c), s.Commit(&Manifest{ID: s.NextID()})); err != nil {
-			t.Fatal(err)
-		}
-	}
-	small("checkpoints")
-	if err := s.Close(); err != nil || len(logFiles(t, fs)) > 0 {
-		t.Errorf("after Close: %v, %v", err, logFiles(t, fs))
-	}
-}
-
-func TestCorruptLogIsAnErrorAndGetsIntoNoCheckpoint(t *testing.T) {
-	fs := vfs.NewMem()
-	s := mustOpen(t, fs)
-	defer s.Close()
-	key := nthStateKey(1, 0)
-	if err := s.Write(changes{puts: [][2]string{{key, "a value"}}}); err != nil {
-		t.Fatal(err)
-	}
-	name := logFiles(t, fs)[0]
-	f, err := fs.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = f.WriteAt([]byte("A"), int64(recordHeaderBytes+len(key)))
-	if err = errors.Join(err, f.Close()); err != nil {
-		t.Fatal(err)
-	}
-	_, _, err = s.Get([]byte(key), nil)
-	for _, err := range []error{err, s.Commit(&Manifest{ID: s.NextID()})} {
-		if err == nil || !strings.Contains(err.Error(), name) {
-			t.Errorf("got %v", err)
-		}
-	}
-}
-
-func TestNewKeysAreKnownWithoutTheTables(t *testing.T) {
-	s := mustOpen(t, vfs.NewMem())
-	defer s.Close()
-	var saved, evicted changes
-	for i := range 1000 {
-		saved.puts = append(saved.puts, [2]string{nthStateKey(1, i), "saved"})
-		evicted.puts = append(evicted.puts, [2]string{nthStateKey(1, 1000+i), "evicted"})
-	}
-	if err := errors.Join(s.Apply(saved), s.Commit(&Manifest{ID: s.NextID()}), s.Write(evicted)); err != nil {
-		t.Fatal(err)
-	}
-	blocks := func() int64 { m := s.workingDB.db.(*pebbleDB).cache.Metrics(); return m.Hits + m.Misses }
-	before := blocks()
-	for i := 2999; i >= 0; i-- {
-		if _, found, err := s.Get([]byte(nthStateKey(1, i)), nil); err != nil || found != (i < 2000) {
-			t.Fatalf("key %d: %t, %v", i, found, err)
-		}
-		if n := blocks() - before; i == 1000 && n > 50 || i == 0 && n < 1000 {
-			t.Errorf("%d blocks were read down to key %d", n, i)
-		}
-	}
-}
-
-// Most checkpoints drop windows. That must not discard the log entries of other cells.
-func TestADroppedWindowLeavesTheLogsAlone(t *testing.T) {
-	s := mustOpen(t, vfs.NewMem())
-	defer s.Close()
-	s.DeclareWindowedStates(2)
-	window := func(n int) string { return fmt.Sprintf("\x00\x00\x00\x02%016d", n) }
-	key := func(w, n int) string { return window(w) + nthStateKey(0, n)[4:] }
-	var evicted changes
-	for i := range 1000 {
-		evicted.puts = append(evicted.puts, [2]string{nthStateKey(1, i), "kept"}, [2]string{key(1, i), "dropped"}, [2]string{key(2, i), "kept"})
-	}
-	drop := changes{drops: [][2]string{{window(1), window(2)}}}
-	if err := errors.Join(s.Write(evicted), s.Apply(drop), s.Commit(&Manifest{ID: s.NextID()})); err != nil {
-		t.Fatal(err)
-	}
-	before := s.workingDB.db.(*pebbleDB).cache.Metrics()
-	for _, put := range evicted.puts {
-		if value, found, err := s.Get([]byte(put[0]), nil); err != nil || found != (put[1] == "kept") {
-			t.Fatalf("%q is %q, %t, %v", put[0], value, found, err)
-		}
-	}
-	if after := s.workingDB.db.(*pebbleDB).cache.Metrics(); after.Hits+after.Misses > before.Hits+before.Misses+50 {
-		t.Errorf("%d blocks were read", after.Hits+after.Misses-before.Hits-before.Misses)
-	}
-	if s.spillLogForKey([]byte(key(2, 0))) == s.spillLogForKey([]byte(key(2, 7))) {
-		t.Error("the key groups of a window share a log")
-	}
-}
-
-// Two tasks spill counters to the same logs. They have more keys than fit in one table or in one read of a log.
+// Two tasks spill counters to the same store. They have more keys than fit in one table.
 func TestTasksPageSideBySide(t *testing.T) {
 	const keys, part, rounds = maxTableKeys + 4000, 1000, 2
 	s := mustOpen(t, vfs.NewMem())
 	defer s.Close()
-	s.spill.minCompactBytes = 0
 	count := func(cell int) error {
 		var c changes
 		for i := range keys * rounds {
 			k := nthStateKey(cell, i%keys)
-			v, _, err := s.Take([]byte(k), nil)
+			v, _, err := s.Get([]byte(k), nil)
 			if c.puts = append(c.puts, [2]string{k, string(v) + "x"}); err == nil && (len(c.puts) == part || i == keys*rounds-1) {
 				err, c = s.Write(c), changes{}
 			}

@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -24,7 +25,7 @@ type Options struct {
 	// Accept, if set, is called with the checkpoint to be restored, before the directory is modified. Open returns
 	// its error.
 	Accept func(Inspection) error
-	// CacheBytes is the memory for the block cache and the index of spilled state; 0 means 8 MiB. The block cache
+	// CacheBytes is the memory for the block cache and the write buffer; 0 means 8 MiB. Each
 	// always gets at least 16 MiB.
 	CacheBytes int64
 	// Synchronous makes checkpoints wait for compactions, so that the files on disk are deterministic.
@@ -38,7 +39,7 @@ type Options struct {
 
 // A Store is an open state directory. It is safe for concurrent use; other calls block during Apply and Commit.
 //
-// Invariant: every change since the last checkpoint is in Store.pending, in Store.spill or in a staged table. The
+// Invariant: every change since the last checkpoint is in Store.buffer or in a staged table. The
 // working database, Store.workingDB, is either nil or holds the last checkpoint plus a prefix of the list of staged tables.
 // It can therefore be discarded and rebuilt at any time.
 type Store struct {
@@ -62,8 +63,7 @@ type Store struct {
 	awaitingDeletion   []string            // old checkpoint directories awaiting deletion
 	baseCheckpoint     *storedCheckpoint   // checkpoint that the working database is based on; nil if it started empty
 	workingDB          *workingDB          // nil if the working database must be rebuilt; assigning this field also requires readMu
-	pending            pendingChanges
-	spill              spillBuffer
+	buffer             writeBuffer
 	flushThreshold     int      // size at which the pending changes are flushed
 	stagedTablePaths   []string // paths of the tables written since the last checkpoint, oldest first
 	ingestedTableCount int      // number of staged tables ingested into the working database
@@ -105,7 +105,6 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 	}
 	log := o.Logger.With("state", dir)
 	s := &Store{directory: directory{newLinkingFS(fs, log), dir}, opts: o, log: log, flushThreshold: pendingBytesFor(o.CacheBytes)}
-	s.spill.setLimits(o.CacheBytes)
 	err := s.open()
 	if err == nil {
 		if s.hasDiscardedFiles {
@@ -251,7 +250,7 @@ func (s *Store) NextID() uint64 {
 // Apply adds one task's changes to the next checkpoint. They are added even if it returns an error; Commit retries
 // the failed write.
 //
-// Cost: Apply copies the changes, and sorts and writes them once about 64 MiB have accumulated.
+// Cost: Apply copies the changes, and sorts and writes them once 16 to 64 MiB have accumulated.
 func (s *Store) Apply(c Changes) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -262,29 +261,23 @@ func (s *Store) Apply(c Changes) error {
 	return s.wrapError("applying changes", s.apply(c))
 }
 
-// errEmptyKey is returned because tables cannot store an empty key.
-var errEmptyKey = errors.New("a change has an empty key")
+// errEmptyKey is returned because tables cannot store an empty key, and lowestKey is reserved.
+var errEmptyKey = errors.New("a change has an empty key, or a reserved one")
 
 func (s *Store) apply(c Changes) error {
 	var failed error
-	staging := func() {
-		if failed == nil && s.pending.size >= s.flushThreshold {
-			failed = s.stagePendingChanges()
-		}
-	}
 	change := func(key, value []byte, deleted bool) {
-		if len(key) == 0 {
+		if bytes.Compare(key, lowestKey) <= 0 {
 			failed = errEmptyKey
 			return
 		}
-		s.pending.addChange(key, value, deleted)
-		staging()
-	}
-	if counted, ok := c.(interface{ Len() int }); ok {
-		s.pending.reserve(counted.Len(), s.flushThreshold)
+		s.buffer.add(key, value, deleted)
+		if failed == nil && s.buffer.size >= s.flushThreshold {
+			failed = s.ingestPending()
+		}
 	}
 	for start, end := range c.Drops() {
-		s.pending.deleteRange(start, end)
+		s.buffer.deleteRange(start, end)
 	}
 	for key := range c.DeletedKeys() {
 		change(key, nil, true)
@@ -293,32 +286,6 @@ func (s *Store) apply(c Changes) error {
 		change(key, value, false)
 	}
 	return failed
-}
-
-// stagePendingChanges writes the pending changes as a staged table.
-func (s *Store) stagePendingChanges() error {
-	if s.pending.isEmpty() {
-		return nil
-	}
-	if err := s.flushSpillBuffer(); err != nil { // spilled changes are older than pending changes, so they are written first
-		return err
-	}
-	path := s.nextTablePath()
-	if err := s.pending.writeTable(s.fs, path, writerOptions()); err != nil {
-		_ = s.fs.Remove(path) // if removal fails, a later table overwrites the file
-		return err
-	}
-	s.tableNameCounter++
-	s.stagedTablePaths = append(s.stagedTablePaths, path)
-	s.hasStagedDrops = s.hasStagedDrops || s.pending.deletesMuch()
-	s.refreshSpillLogs(&s.pending)
-	s.pending = pendingChanges{}
-	return nil
-}
-
-// nextTablePath returns the path of the next table that is staged.
-func (s *Store) nextTablePath() string {
-	return s.join(stagedDirName, fmt.Sprintf("%06d.sst", s.tableNameCounter+1))
 }
 
 // rebuildWorkingDB rebuilds the working database if it is missing or has failed.
@@ -335,16 +302,13 @@ func (s *Store) rebuildWorkingDB() error {
 	if s.workingDB != nil {
 		return nil
 	}
-	l, err := s.openWorkingDB(s.baseCheckpoint, max(s.opts.CacheBytes, int64(s.hashIndexBytes())+minBlockCacheBytes), s.log)
+	l, err := s.openWorkingDB(s.baseCheckpoint, max(s.opts.CacheBytes/2, minBlockCacheBytes), s.log)
 	if err != nil {
 		return err
 	}
 	if s.baseCheckpoint != nil {
 		s.baseCheckpoint.tableIDs = assignTableIDs(s.baseCheckpoint.tableIDs, s.baseCheckpoint.manifest)
 		l.tableIDs = s.baseCheckpoint.tableIDs
-	}
-	if s.spill.freeIndex != nil {
-		l.db.reserveCacheMemory(s.hashIndexBytes())
 	}
 	s.workingDB, s.ingestedTableCount = l, 0
 	if s.mayCompact {
@@ -366,10 +330,18 @@ func (s *Store) EnableCompactions() {
 
 // ingestPending ingests all applied changes into the working database.
 func (s *Store) ingestPending() error {
-	if err := s.stagePendingChanges(); err != nil {
+	// Tables that an earlier call has staged come first, so that retries do not pile up copies of the buffer.
+	if err := s.ingest(); err != nil || s.buffer.isEmpty() {
 		return err
 	}
-	return s.ingest()
+	if err := s.stageBuffer(); err != nil {
+		return err
+	}
+	if err := s.ingest(); err != nil {
+		return err
+	}
+	s.buffer.reset() // no sooner, because Get must find each change in one of the two places
+	return nil
 }
 
 // ingest ingests the staged tables into the working database, rebuilding it first if necessary.
@@ -390,10 +362,9 @@ func (s *Store) ingestStaged() error {
 	if l := s.workingDB; s.ingestedTableCount < len(s.stagedTablePaths) {
 		l.compactions.setDeferred(true)
 		defer func() {
-			spills := s.spill.freeIndex != nil
-			freesSpace := s.hasStagedDrops && !spills
+			freesSpace := s.hasStagedDrops
 			s.hasStagedDrops = false
-			l.compactions.setDeferred(!freesSpace && !l.needsCompaction(spills))
+			l.compactions.setDeferred(!freesSpace && !l.needsCompaction())
 		}()
 	}
 	for s.ingestedTableCount < len(s.stagedTablePaths) {
@@ -419,7 +390,7 @@ type Stats struct {
 func (s *Store) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return Stats{Bytes: s.Bytes(), Pending: int64(s.pending.size), Checkpoints: len(s.checkpoints)}
+	return Stats{Bytes: s.Bytes(), Pending: int64(s.buffer.size), Checkpoints: len(s.checkpoints)}
 }
 
 // Bytes returns Stats.Bytes without blocking.
@@ -438,7 +409,6 @@ func (s *Store) Close() error {
 	s.closed = true
 	s.readMu.Lock()
 	defer s.readMu.Unlock()
-	s.spill.close()
 	s.backgroundRemoval.Wait() // finish before another process can lock the directory
 	var err error
 	if s.workingDB != nil {

@@ -41,7 +41,11 @@ const (
 	blockSize       = 4 << 10
 	bloomBitsPerKey = 10 // Bloom filter bits per key
 	// Pebble's manifest is copied into each checkpoint, so it must stay small.
-	maxPebbleManifest = 1 << 20
+	maxPebbleManifest = 32 << 10
+	// Small tables are merged into a small first level, so that they do not cause the rewriting of all state. A high ratio
+	// between the levels keeps them few.
+	firstLevelBytes = 1 << 20
+	levelSizeRatio  = 100
 )
 
 func pebbleOptions(fs vfs.FS, l *workingDB) *pebble.Options {
@@ -51,6 +55,7 @@ func pebbleOptions(fs vfs.FS, l *workingDB) *pebble.Options {
 		FormatMajorVersion:  formatVersion,
 		MemTableSize:        256 << 10, // small, because nothing is written to the memtable
 		MaxManifestFileSize: maxPebbleManifest,
+		LBaseMaxBytes:       firstLevelBytes,
 		Logger:              pebbleLogger{l},
 		EventListener: &pebble.EventListener{
 			BackgroundError: func(err error) {
@@ -66,6 +71,7 @@ func pebbleOptions(fs vfs.FS, l *workingDB) *pebble.Options {
 			},
 		},
 	}
+	o.Experimental.LevelMultiplier = levelSizeRatio
 	o.Experimental.CompactionScheduler = l.compactions
 	o.Levels[0].BlockSize = blockSize
 	o.Levels[0].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
@@ -146,18 +152,18 @@ func (l *workingDB) ingest(fs vfs.FS, path string) error {
 
 const (
 	// sublevelsBeforeCompaction is the number of L0 sublevels at which a store starts compacting.
-	sublevelsBeforeCompaction = 6
+	sublevelsBeforeCompaction = 8
 	// minBytesBeforeCompaction is the size up to which new tables may exceed the compacted ones.
 	minBytesBeforeCompaction = 32 << 20
 )
 
 // needsCompaction reports whether enough tables have accumulated. Pebble would rewrite the state after every second table.
 //
-// A store that spills produces many overlapping tables, and the spill logs serve most of its reads. Any other store also
+// Each sublevel slows reads. A store also
 // compacts when the new tables take as much space as the rest, which limits its size and the time to restore it.
-func (l *workingDB) needsCompaction(spills bool) bool {
+func (l *workingDB) needsCompaction() bool {
 	sizes := l.db.levels()
-	return sizes.sublevels >= sublevelsBeforeCompaction || !spills && sizes.newBytes >= max(sizes.compactedBytes, minBytesBeforeCompaction)
+	return sizes.sublevels >= sublevelsBeforeCompaction || sizes.newBytes >= max(sizes.compactedBytes, minBytesBeforeCompaction)
 }
 
 // wrapCorruptionError adds the name of the corrupt file and the remedy to a corruption error.

@@ -69,19 +69,6 @@ func (s *State) Get(key, dst []byte) ([]byte, bool, error) {
 	return append(dst, v...), ok, s.Fails
 }
 
-// Take implements [backend.TakingSpillStore]. It corrupts the stored value after reading it, so that a test fails later
-// if the caller does not write or delete the key as required.
-func (s *State) Take(key, dst []byte) ([]byte, bool, error) {
-	if s.lastCheckpointUncommitted {
-		return dst, false, errors.New("a key was taken before the last checkpoint was committed")
-	}
-	v, ok, err := s.Get(key, dst)
-	if ok {
-		s.Now[string(key)] = nil
-	}
-	return v, ok, err
-}
-
 // Scan implements [backend.SpillStore].
 func (s *State) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
 	return func(yield func(k, v []byte) bool) {

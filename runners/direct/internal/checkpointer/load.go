@@ -115,7 +115,6 @@ func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.Spil
 	store.Schemas(func(id uint32, schemas []string) {
 		d.cells[slices.IndexFunc(d.cells, func(cell checkpoint.Cell) bool { return cell.ID == id })].Schemas = schemas
 	})
-	d.store.DeclareWindowedStates(store.SpillableWindows()...)
 	d.unloadedTasks = append(d.unloadedTasks, unloadedTask{t, cfg.Index, cfg.Of, spillConfig})
 	return t, spillConfig, nil
 }

@@ -35,8 +35,6 @@ func (b *spillStore) Get(key, dst []byte) ([]byte, bool, error) {
 	return b.lastCheckpoint.Get(key, dst)
 }
 
-func (b *spillStore) Take(key, dst []byte) ([]byte, bool, error) { return b.store.Take(key, dst) }
-
 func (b *spillStore) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
 	if !b.queryingAfterClose {
 		return b.store.Scan(start, end)

@@ -10,7 +10,6 @@
 package localstate
 
 import (
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -93,21 +92,13 @@ func (d *Dir) open() (err error) {
 		d.leases[g].lastUsed = time.Now()
 		_ = os.RemoveAll(filepath.Join(d.Path, strconv.Itoa(g))) // remove the cache directory that earlier releases created
 	}
-	caches := filepath.Join(d.Path, cacheDirName)
-	_ = os.RemoveAll(caches) // leftovers only take space
-	if err := os.MkdirAll(caches, 0o700); err != nil {
-		return err
-	}
+	_ = os.RemoveAll(filepath.Join(d.Path, cacheDirName)) // likewise
 	if d.db, err = openDatabase(filepath.Join(d.Path, databaseDirName), d.options); err != nil {
 		d.options.OnFailure(err)
 		d.db, err = openDatabase(filepath.Join(d.Path, databaseDirName), d.options) // the failed attempt has removed the directory
 	}
 	return err
 }
-
-// NewCachePath returns a path for the key cache of a task that spills. The path is random, because a task that is stuck
-// in user code may still use its cache after another worker has locked the directory.
-func (d *Dir) NewCachePath() string { return filepath.Join(d.Path, cacheDirName, rand.Text()) }
 
 // acquireDatabase returns the database with a reference that the caller must release. It replaces one that has failed.
 func (d *Dir) acquireDatabase() (*database, error) {

@@ -67,14 +67,6 @@ func (t *table) Get(key, dst []byte) (value []byte, found bool, err error) {
 
 func (t *table) Iterate(start, end []byte) backend.Entries { return t.iterate(start, end) }
 
-func (t *table) ScanKeys(start, end []byte, visit func(key []byte) bool) error {
-	keys := t.iterate(start, end)
-	keys.keysOnly = true
-	for keys.Next() && visit(keys.Key()) {
-	}
-	return keys.Close()
-}
-
 func (t *table) iterate(start, end []byte) *prefixIterator {
 	if t.store.revoked.Load() {
 		return &prefixIterator{err: ErrUnavailable}

@@ -7,6 +7,7 @@ package resolved
 
 import (
 	"log/slog"
+	"slices"
 	"sync"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -71,9 +72,9 @@ type planVersion struct {
 // AttachPlanVersion makes runners store the version of the SQL plan that has added the transform n.
 func AttachPlanVersion(n *model.Node, version int) { plan.Annotate(n, planVersion{number: version}) }
 
-// PlanVersionOf returns the version that is attached to n, or 0.
+// PlanVersionOf returns the version that was attached to n last, or 0.
 func PlanVersionOf(n *model.Node) int {
-	for _, object := range n.Functions {
+	for _, object := range slices.Backward(n.Functions) {
 		if v, ok := object.(planVersion); ok {
 			return v.number
 		}

@@ -74,7 +74,7 @@ func observesVersions(n *model.Node, isChangelog bool) bool {
 		return plan.NetChangesOf(n) == nil || n.Inputs[0].Windowing.TakenBack == nil
 	}
 	switch {
-	case len(n.Outputs) == 0, traits.ExposesMeta, traits.CallsService, traits.AwaitsTime, traits.Expires:
+	case len(n.Outputs) == 0, plan.UsesMeta(n), traits.CallsService, traits.AwaitsTime, traits.Expires:
 		return true
 	case plan.HasComparesTimestamps(n):
 		// A deferred result has the timestamp of its last element, even if that element has not changed it.
@@ -93,6 +93,11 @@ func observesVersions(n *model.Node, isChangelog bool) bool {
 func (t *tableOp) canDeferUpdate() bool {
 	if !t.defersResults || t.rows.Watermark >= model.GlobalWindow.End || t.rows.ChangedKeys() >= maxDeferredKeys {
 		return false
+	}
+
+	// One key must fit in memory anyway. If it exceeds the budget, a result for each element would take quadratic time.
+	if t.rows.ChangedKeys() == 1 && t.pendingElements < engine.MaxPartSize {
+		return true
 	}
 	return t.pendingElements*deferredElementBytes < t.keys.FreeBytes()
 }

@@ -119,6 +119,18 @@ func (c *WindowCall) KeepsValues() bool {
 	return c.aggregate != nil && c.aggregate.KeepsValues() && c.frame.From.Unbounded
 }
 
+// RangeStart reports whether c reads only a frame with RANGE that does not start at the first row. It returns the sort key at
+// which that frame starts, or nil for the current row.
+func (c *WindowCall) RangeStart() (start *expr.Expr, ok bool) {
+	hasFrame := c.aggregate != nil || slices.Contains([]string{"first_value", "last_value", "nth_value"}, c.Name)
+	return c.frame.From.Limit, hasFrame && !c.frame.ByRows && !c.frame.From.Unbounded
+}
+
+// IsPrevious reports whether c returns the value of e in the previous row, and NULL in the first row.
+func (c *WindowCall) IsPrevious(e *expr.Expr) bool {
+	return c.Name == "lag" && c.n == 1 && c.args[0].Equal(e) && c.args[1].IsConst() && c.args[1].Value.Null
+}
+
 // Canonical returns text that identifies the state of c. It is a stored format.
 func (c *WindowCall) Canonical() string {
 	s := fmt.Sprint(c.Name, " ", c.n, " ", c.frame.ByRows)

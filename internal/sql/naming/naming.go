@@ -236,6 +236,15 @@ func (s *Scope) state(kind string, signature []string, inputs ...*physical.Node)
 	return []model.Option{s.Named(kind), DerivedRevision(digest)}
 }
 
+// stateInMode is like state, for an operator that may follow the early and late results of windows. It then holds rows that
+// only those windows can retract, so its name changes with theirs.
+func (s *Scope) stateInMode(m physical.Mode, kind string, signature []string, inputs ...*physical.Node) []model.Option {
+	if m.Follows == nil {
+		return s.state(kind, signature, inputs...)
+	}
+	return []model.Option{s.Named(kind + " " + Digest(slices.Concat(signature, m.Follows.Signatures)...))}
+}
+
 // DerivedRevision marks a transform whose state is computed from tables, so that removing it loses nothing.
 func DerivedRevision(label string) model.Option {
 	return model.Revision(stages.DerivedRevision + label)
@@ -252,7 +261,7 @@ func (s *Scope) Aggregate(a *physical.Aggregate, input *physical.Node) []model.O
 
 	// A stored result is retracted through the new code, so it must have the same columns.
 	switch {
-	case a.Timing == physical.OnEachChange:
+	case a.Timing == physical.OnEachChange || a.Follows != nil:
 		signature = append(signature, lists.Map(a.Calls, (*aggregate.Call).Canonical)...)
 	case a.Emit != nil:
 		signature = append(signature, a.Emit.Signature)
@@ -262,7 +271,7 @@ func (s *Scope) Aggregate(a *physical.Aggregate, input *physical.Node) []model.O
 	if len(a.Keys) > 0 && !input.Updating {
 		kind += " by " + expr.Shorten(strings.Join(lists.Map(a.Keys, (*expr.Expr).Canonical), ", "))
 	}
-	return s.state(kind, signature, input)
+	return s.stateInMode(a.Mode, kind, signature, input)
 }
 
 // overSignature returns the signature of window functions whose stored rows have the given columns.
@@ -274,9 +283,9 @@ func overSignature(o *physical.Over, columns []*expr.Expr) []string {
 func (s *Scope) Over(o *physical.Over, columns []*expr.Expr, input *physical.Node) []model.Option {
 	signature := overSignature(o, columns)
 	if o.Top > 0 {
-		return s.state("top", append(signature, fmt.Sprint(o.Top)), input)
+		return s.stateInMode(o.Mode, "top", append(signature, fmt.Sprint(o.Top)), input)
 	}
-	return s.state("partition", signature, input)
+	return s.stateInMode(o.Mode, "partition", signature, input)
 }
 
 // OverInTimeOrder returns the names of the transforms that collect rows with equal timestamps, order them, and keep
@@ -314,7 +323,7 @@ func (s *Scope) Join(j *physical.Join) []model.Option {
 	case physical.TemporalJoin:
 		kind = "temporal join"
 	}
-	return s.state(kind, append(signature, fmt.Sprint(j.Strict)), j.Left.Node, j.Right.Node)
+	return s.stateInMode(j.Mode, kind, append(signature, fmt.Sprint(j.Strict)), j.Left.Node, j.Right.Node)
 }
 
 // TimeFilter returns the options that name a time filter, whose stored rows have the given columns. On a stream, an edited

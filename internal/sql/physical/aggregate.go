@@ -41,10 +41,10 @@ func (p *Planner) group(n *logical.Node, g *logical.Group, needed logical.Column
 	switch {
 	case a.Windows != nil:
 		w := a.Windows.Op.(*logical.Window).WindowSpec
-		a.Mode = inWindows(windowFn(w), input)
+		a.Mode = p.inWindows(windowFn(w), input)
 		properties.setBounds(a.Windows, w)
-	case hasBound:
-		a.Mode = inWindows(bound.windows(), input)
+	case hasBound && p.canCloseWindows(input):
+		a.Mode = p.inWindows(bound.windows(), input)
 		properties.keepBounds(input, bound.WindowSpec)
 	default:
 		timeKey := growingKey(a.Keys, input)
@@ -54,10 +54,12 @@ func (p *Planner) group(n *logical.Node, g *logical.Group, needed logical.Column
 	}
 
 	p.emit.throttle(&a.Mode)
-	if a.Timing == InWindows {
+	properties.expiry = a.resultExpiry()
+	if a.DropsLateRows() {
 		p.emit.addPanes(&a.Mode)
 		if a.Retracts() {
 			a.Emit = p.emit.Emit
+			properties.expiry = p.emit.expiry()
 		}
 	}
 	properties.Updating = a.Retracts()
@@ -122,7 +124,7 @@ func (p *Planner) aggregateInput(group *logical.Node, a *Aggregate, needed logic
 
 	var withBounds *Node
 	switch {
-	case groupsByWindow && !aggregatesBounds && followsTimestamps(w, input):
+	case groupsByWindow && !aggregatesBounds && followsTimestamps(w, input) && p.canCloseWindows(input):
 		a.Windows = n
 		a.Keys = otherKeys
 		_, a.KeyColumns = lists.Partition(a.KeyColumns, isBound)

@@ -80,9 +80,13 @@ func (p *Planner) join(n *logical.Node, op *logical.Join, needed logical.ColumnS
 	j.inputs = []*Node{j.Left.Node, j.Right.Node}
 	j.useImpliedConditions()
 
+	if planned := j.onBounds(); planned != nil {
+		return planned
+	}
+
 	// The other algorithms discard or do not store rows, so they cannot apply retractions.
 	if !j.Left.Updating && !j.Right.Updating {
-		for _, try := range []func() *Node{j.inWindows, j.lookup, j.interval} {
+		for _, try := range []func() *Node{j.lookup, j.interval} {
 			if planned := try(); planned != nil {
 				return planned
 			}
@@ -152,27 +156,31 @@ func (s JoinSide) matchesOnce() bool {
 
 // regular stores both inputs for as long as the job runs.
 func (j *joinPlanner) regular() *Node {
-	j.Mode = j.withoutWindows(storage{
-		Pos: j.logical.Pos, operator: "the " + string(j.Kind),
-		remedy: "limit the difference of the event times with BETWEEN, join on window_start, or use FOR SYSTEM_TIME AS OF",
-	}, j.inputs...)
+	remedy := "limit the difference of the event times with BETWEEN, join on window_start, or use FOR SYSTEM_TIME AS OF"
+	if slices.ContainsFunc(j.inputs, func(in *Node) bool { return in.Updating && in.expiry != nil }) {
+		remedy = "join early or late results only with other aggregates of the same windows, on window_start; or join before GROUP BY, or remove EMIT AFTER DELAY and ALLOW LATENESS"
+	}
+	j.Mode = j.withoutWindows(storage{Pos: j.logical.Pos, operator: "the " + string(j.Kind), remedy: remedy}, j.inputs...)
 	p := j.properties()
 	p.Updating = j.Retracts()
 	return j.finish(p)
 }
 
-// inWindows applies if a key is the same window bound on both sides.
-func (j *joinPlanner) inWindows() *Node {
+// onBounds applies if a key is the same window bound on both sides.
+func (j *joinPlanner) onBounds() *Node {
 	for i, k := range j.Left.Keys {
 		bound, ok := j.Left.bounds[k.Column]
-		if !ok || bound != j.Right.bounds[j.Right.Keys[i].Column] {
+		if !ok || bound != j.Right.bounds[j.Right.Keys[i].Column] || !j.canCloseWindows(j.inputs...) {
 			continue
 		}
-		j.emit.rejectLateness("a join on window bounds")
-		j.Mode = inWindows(bound.windows(), j.inputs...)
+		j.Mode = j.inWindows(bound.windows(), j.inputs...)
+		if j.DropsLateRows() {
+			j.emit.rejectLateness("a join on window bounds")
+		}
+		p := j.properties()
+		p.expiry = j.resultExpiry()
 
 		// The bounds of an outer side can be NULL.
-		p := j.properties()
 		if j.Kind != logical.FullJoin {
 			p.keepBounds(j.Left.Node, bound.WindowSpec)
 		}

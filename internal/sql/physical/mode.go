@@ -32,8 +32,13 @@ type Mode struct {
 	Timing Timing
 	// Strategy is the windowing strategy of the operator's input. It is unset for InTimeOrder.
 	Strategy model.WindowingStrategy
-	state    stateBound
+	// Follows is the expiry of the input of an operator in windows, if that input is updating.
+	Follows *Expiry
+	state   stateBound
 }
+
+// DropsLateRows reports whether the operator is in windows, and may receive rows after they have expired.
+func (m Mode) DropsLateRows() bool { return m.Timing == InWindows && m.Follows == nil }
 
 // Retracts reports whether the results are updating.
 func (m Mode) Retracts() bool { return m.Strategy.Panes == model.Retracting }
@@ -81,8 +86,11 @@ func closedBy(inputs ...*Node) stateBound {
 	return stateBound{kind: byWatermark, sources: combined(inputs...).sources}
 }
 
-// inWindows returns the mode of an operator whose results wait for the end of their window.
-func inWindows(windows model.WindowFn, inputs ...*Node) Mode {
+// inWindows returns the mode of an operator whose windows the watermark closes; see canCloseWindows.
+func (p *Planner) inWindows(windows model.WindowFn, inputs ...*Node) Mode {
+	if combined(inputs...).Updating {
+		return p.followingPanes(windows, inputs...)
+	}
 	return Mode{Timing: InWindows, Strategy: model.WindowingStrategy{Windows: windows}, state: closedBy(inputs...)}
 }
 

@@ -18,6 +18,8 @@ type Over struct {
 	// Position is the position of the input, or nil. It is not among Stored.
 	Position *expr.Expr
 	Mode
+	// Retention is the microseconds after its last row at which a partition in time order is released, or 0 for never.
+	Retention        int64
 	computesSessions bool
 }
 
@@ -32,16 +34,24 @@ func (p *Planner) over(n *logical.Node, o *Over, input *Node, needed logical.Col
 
 	bound, hasBound := input.boundIn(o.Partition)
 	switch {
-	case hasBound:
-		p.emit.rejectLateness(s.operator)
-		o.Mode = inWindows(bound.windows(), input)
+	case hasBound && p.canCloseWindows(input):
+		o.Mode = p.inWindows(bound.windows(), input)
+		if o.DropsLateRows() {
+			p.emit.rejectLateness(s.operator)
+		}
+		properties.expiry = o.resultExpiry()
 		properties.keepBounds(input, bound.WindowSpec)
 	case o.followsTime(input):
 		p.emit.rejectLateness(s.operator)
+		o.Timing = InTimeOrder
+		properties.keepTimes(input)
+		if reach, ok := o.reach(input); ok {
+			o.retain(reach, input)
+			break
+		}
 		s.isPerKey = !slices.ContainsFunc(o.Calls, (*aggregate.WindowCall).KeepsValues)
 		s.remedy = "limit the frame with ROWS or RANGE"
-		o.Mode = Mode{Timing: InTimeOrder, state: p.withoutWindows(s, input).state}
-		properties.keepTimes(input)
+		o.state = p.withoutWindows(s, input).state
 		p.warnOfGrowingKeys(s.operator, o.Partition, input)
 	default:
 		// A top-N limits the rows of a stream, unless it has ever more partitions.
@@ -89,7 +99,7 @@ func (o *Over) key(n *logical.Node, input *Node, needed logical.ColumnSet) (key 
 
 func (o *Over) explain(*Node) string {
 	text := o.Describe() + "; state: " + o.state.String()
-	if o.Timing == InTimeOrder {
+	if o.Timing == InTimeOrder && o.Retention == 0 {
 		text += " with its frame"
 	}
 	return text

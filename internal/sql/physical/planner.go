@@ -56,6 +56,8 @@ type Planner struct {
 	KindOf func(syntax.Pos, logical.Table) InputKind
 	// DecodesAll, if set, reports whether the source of a table also decodes the columns that a query does not need.
 	DecodesAll func(logical.Table) bool
+	// UsesExpiry reports whether the plan version has the plans of expiry.go. It is called only if a plan depends on that.
+	UsesExpiry func() bool
 	// Shared holds the plans of shared queries. The planners of one pipeline use the same map.
 	Shared map[Sharing]*Shared
 
@@ -81,7 +83,9 @@ func (p *Planner) plan(n *logical.Node, needed logical.ColumnSet) *Node {
 	case *logical.Reference:
 		return p.reference(n, op, needed)
 	case *logical.Filter:
-		return p.filter(p.input(n, 0, needed), n, op.Conditions)
+		input := p.input(n, 0, needed)
+		boundDeduplication(input, op.Conditions, needed)
+		return p.filter(input, n, op.Conditions)
 	case *logical.Project:
 		return p.project(n, op, needed)
 	case *logical.Union:

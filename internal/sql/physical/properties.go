@@ -31,6 +31,8 @@ type Properties struct {
 	times map[*expr.Column]int64
 	// bounds has the window_start and window_end columns whose windows the watermark closes.
 	bounds map[*expr.Column]windowBound
+	// expiry is nil unless the watermark makes the rows final. The bounds of updating rows are of no use without it.
+	expiry *Expiry
 	// growths has the growth of the columns that a projection has computed.
 	growths map[*expr.Column]growth
 	// sources has the tables upstream that are unbounded or have an event time, in sorted order.
@@ -149,7 +151,7 @@ func Micros(n int64) time.Duration { return time.Duration(n) * time.Microsecond 
 // boundIn returns the first of the expressions that is a window bound.
 func (p *Properties) boundIn(keys []*expr.Expr) (windowBound, bool) {
 	for _, k := range keys {
-		if bound, ok := p.bounds[k.Column]; ok && !p.Updating {
+		if bound, ok := p.bounds[k.Column]; ok {
 			return bound, true
 		}
 	}

@@ -112,7 +112,7 @@ func (p *Planner) shared(q *logical.Shared) *Shared {
 	planner := p
 	switch {
 	case q.View != "": // a materialized view does not depend on the statement that reads it
-		planner = &Planner{Settings: p.Settings, Zone: p.Zone, Explains: p.Explains, KindOf: p.KindOf, DecodesAll: p.DecodesAll, Shared: p.Shared}
+		planner = &Planner{Settings: p.Settings, Zone: p.Zone, Explains: p.Explains, KindOf: p.KindOf, DecodesAll: p.DecodesAll, UsesExpiry: p.UsesExpiry, Shared: p.Shared}
 		defer func() { p.Warnings = append(p.Warnings, planner.Warnings...) }()
 	case p.emit != nil && p.emit.AddsPanes():
 		use.emit = p.emit.Emit
@@ -170,6 +170,7 @@ func (p *Planner) union(n *logical.Node, op *logical.Union, needed logical.Colum
 	right := p.input(n, 1, needed)
 	properties := combined(left, right)
 	properties.Mixed = properties.Updating && (left.ReadOnce() || right.ReadOnce())
+	properties.expiry = expiryOf(left, right)
 
 	// A column keeps a property that it has in both inputs.
 	for i, c := range n.Defines {

@@ -35,9 +35,11 @@ func planWindow(n *logical.Node, w *logical.Window, input *Node, needed logical.
 			planned.bounds[n.Defines[1]] = windowBound{WindowSpec: w.WindowSpec, isEnd: true}
 		}
 	default:
-		planned.Op = &Hop{Window: w, Retimes: follows}
+		// Stored jobs have updating rows with their former timestamps, which their retractions must repeat.
+		retimes := follows && !input.Updating
+		planned.Op = &Hop{Window: w, Retimes: retimes}
 		planned.Properties = combined(input)
-		if follows {
+		if retimes {
 			planned.setBounds(n, w.WindowSpec)
 		}
 	}
@@ -54,7 +56,7 @@ func (p *Planner) warnOfDaysInUTC(w *logical.Window) {
 
 // followsTimestamps reports whether the timestamps of the input determine the windows of its rows.
 func followsTimestamps(w *logical.Window, input *Node) bool {
-	if input.Updating {
+	if input.Updating && (input.expiry == nil || w.IsSession()) {
 		return false
 	}
 	if offset, ok := input.times[w.Time.Column]; ok && offset == 0 {

@@ -33,7 +33,7 @@ func (b *builder) aggregate(n *physical.Node, a *physical.Aggregate) *relation {
 
 	b.shuffles = true
 	opts := append(b.names.Aggregate(a, input), showing(a.Keys, logical.References(a.CallColumns)))
-	if a.Timing == physical.InWindows {
+	if a.DropsLateRows() {
 		opts = append(opts, b.lateRows(a.Keys, args)...)
 	}
 	results := transforms.CombinePerKey(rows, func() model.Combiner[value.Row, aggregate.Accumulator, value.Row] { return combiner }, opts...)

@@ -3,6 +3,7 @@ package plan
 import (
 	"reflect"
 
+	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/naming"
 	"github.com/millrace/millrace/internal/sql/physical"
 	"github.com/millrace/millrace/internal/sql/syntax"
@@ -87,6 +88,13 @@ func checked[T any](c model.PCollection[T]) model.PCollection[T] {
 	if c.Collection() == nil {
 		syntax.Pos{}.Check(ErrReported)
 	}
+	return c
+}
+
+// ignoringMeta records that the function that produces c reads only the values of its elements, and returns c. An aggregate
+// upstream may then emit once per checkpoint.
+func ignoringMeta[T any](c model.PCollection[T]) model.PCollection[T] {
+	stages.Annotate(checked(c).Collection().Producer, stages.IgnoresMeta{})
 	return c
 }
 

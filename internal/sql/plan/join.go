@@ -104,7 +104,7 @@ func (j *joinBuilder) options() []model.Option {
 	switch {
 	case j.Algorithm == physical.TemporalJoin:
 		return append(opts, j.lateRows(j.Left.Keys, j.Left.Stored)...)
-	case j.Algorithm == physical.IntervalJoin || j.Timing == physical.InWindows:
+	case j.Algorithm == physical.IntervalJoin || j.DropsLateRows():
 		return append(opts, j.lateRows(j.Left.Keys, j.Left.Stored, j.Right.Stored)...)
 	}
 	return opts

@@ -46,7 +46,7 @@ func (b *builder) over(n *physical.Node, o *physical.Over) *relation {
 func (b *builder) overPartitions(n *physical.Node, o *physical.Over, rows model.PCollection[Pair], e *aggregate.Evaluator) model.PCollection[Pair] {
 	b.shuffles = true
 	opts := b.names.Over(o, e.Columns, n.Inputs[0])
-	if o.Timing == physical.InWindows {
+	if o.DropsLateRows() {
 		opts = append(opts, b.lateRows(o.Partition, e.Columns)...)
 	}
 	var sorted model.PCollection[model.KV[value.Row, []value.Row]]
@@ -56,10 +56,11 @@ func (b *builder) overPartitions(n *physical.Node, o *physical.Over, rows model.
 	} else {
 		sorted = sortGroups(b, transforms.GroupByKey(rows, opts...), e)
 	}
-	return transforms.Do(sorted, func(_ context.Context, group model.Element[model.KV[value.Row, []value.Row]], out transforms.Output[Pair]) error {
+	evaluated := transforms.Do(sorted, func(_ context.Context, group model.Element[model.KV[value.Row, []value.Row]], out transforms.Output[Pair]) error {
 		e.Evaluate(group.Value.Value, func(row, results value.Row) { out.Emit(Pair{Key: row, Value: results}) })
 		return nil
 	}, b.names.Named("over"))
+	return ignoringMeta(evaluated)
 }
 
 func sortGroups(b *builder, groups model.PCollection[model.KV[value.Row, iter.Seq[value.Row]]], e *aggregate.Evaluator) model.PCollection[model.KV[value.Row, []value.Row]] {
@@ -75,11 +76,51 @@ func (b *builder) overInTimeOrder(o *physical.Over, rows model.PCollection[Pair]
 	instants := inWindows(b, rows, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Microsecond}})
 	peers := sortGroups(b, transforms.GroupByKey(instants, append(b.lateRows(o.Partition, e.Columns), peersName)...), e)
 	ordered := transforms.OrderByTime(unwindowed(b, peers), nil, orderName)
-	progress := state.NewValue[aggregate.Partition]("partition")
-	return transforms.DoKeyed(ordered, []state.Cell{progress}, func(_ context.Context, k *transforms.Keyed[value.Row, []value.Row], out transforms.Output[Pair]) error {
-		p := progress.Get(k)
-		e.Append(&p, k.Value, func(row, results value.Row) { out.Emit(Pair{Key: row, Value: results}) })
-		progress.Set(k, p)
-		return nil
-	}, framesName)
+	f := frames{evaluator: e, partition: state.NewValue[aggregate.Partition]("partition")}
+	if o.Retention == 0 {
+		return transforms.DoKeyed(ordered, f.Cells(), f.Process, framesName)
+	}
+
+	// The kind is part of the stored state, which may be from a release without the timer.
+	sameKind := func(d *model.Definition) { d.Kind = "DoKeyed" }
+	expiring := expiringFrames{frames: f, retention: model.Timestamp(o.Retention), idle: state.NewEventTimer("idle")}
+	return transforms.ParDoKeyed(ordered, expiring, framesName, sameKind)
+}
+
+// frames computes window functions from the rows of each timestamp, in order.
+type frames struct {
+	evaluator *aggregate.Evaluator
+	partition state.Value[aggregate.Partition]
+}
+
+func (f frames) Cells() []state.Cell { return []state.Cell{f.partition} }
+
+func (f frames) Process(_ context.Context, k *transforms.Keyed[value.Row, []value.Row], out transforms.Output[Pair]) error {
+	p := f.partition.Get(k)
+	f.evaluator.Append(&p, k.Value, func(row, results value.Row) { out.Emit(Pair{Key: row, Value: results}) })
+	f.partition.Set(k, p)
+	return nil
+}
+
+// expiringFrames also releases idle partitions. It has a timer because a stored cell cannot gain a time to live.
+type expiringFrames struct {
+	frames
+	retention model.Timestamp
+	idle      state.EventTimer
+}
+
+func (f expiringFrames) Cells() []state.Cell { return append(f.frames.Cells(), f.idle) }
+
+func (f expiringFrames) Process(ctx context.Context, k *transforms.Keyed[value.Row, []value.Row], out transforms.Output[Pair]) error {
+	if k.Timestamp < model.GlobalWindow.MaxTimestamp()-f.retention {
+		f.idle.Set(k, k.Timestamp+f.retention)
+	} else {
+		f.idle.Clear(k)
+	}
+	return f.frames.Process(ctx, k, out)
+}
+
+func (f expiringFrames) OnTimer(_ context.Context, firing *transforms.Firing[value.Row], _ transforms.Output[Pair]) error {
+	f.partition.Clear(firing)
+	return nil
 }

@@ -135,6 +135,7 @@ func (q *Query) BuildStatement(p *model.Pipeline, s Statement, columns []*expr.E
 		Warnings: slices.Clone(q.catalog.Warnings),
 	}
 	planner.DecodesAll = q.catalog.decodesAllColumns
+	planner.UsesExpiry = q.catalog.Version.usesExpiry
 	root := planner.Plan(q.Node, columns)
 
 	b := newBuilder(q.catalog, p, s, s.scope)
@@ -187,7 +188,7 @@ func (r *Result) Rows(key []int) model.PCollection[Pair] {
 	rows := r.builder.rows(r.relation, layout{exprs: keys, isKey: true}, layout{exprs: r.exprs})
 	r.recordStatement(rows.Collection().Producer)
 	r.builder.Version.record(rows.Collection().Producer)
-	return rows
+	return r.asResult(rows)
 }
 
 // RowsToConvert is like Rows without a key, for a consumer that copies each word and keeps only parts of other values.
@@ -195,7 +196,7 @@ func (r *Result) RowsToConvert() model.PCollection[Pair] {
 	rows := r.builder.rows(r.relation, layout{isKey: true}, layout{exprs: r.exprs, isNotRetained: areWords(r.exprs...)})
 	r.recordStatement(rows.Collection().Producer)
 	r.builder.Version.record(rows.Collection().Producer)
-	return rows
+	return r.asResult(rows)
 }
 
 // Keep rejects a result that a consumer would store forever. The consumer and the remedy are for the error.

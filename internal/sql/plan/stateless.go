@@ -194,7 +194,7 @@ func (b *builder) unnest(n *physical.Node, u *physical.Unnest) *relation {
 
 // expand returns the stored columns of each row once for each row that the function generates from its arguments.
 func (b *builder) expand(r *relation, stored, args []*expr.Expr, generate func(args value.Row, emit func(value.Row))) model.PCollection[Pair] {
-	return transforms.Do(b.rows(r, layout{exprs: stored}, layout{exprs: args}), func(ctx context.Context, e model.Element[Pair], out transforms.Output[Pair]) error {
+	rows := transforms.Do(b.rows(r, layout{exprs: stored}, layout{exprs: args}), func(ctx context.Context, e model.Element[Pair], out transforms.Output[Pair]) error {
 		count := 0
 		defer b.Interrupt.endSkippedStep()
 		generate(e.Value.Value, func(row value.Row) {
@@ -209,4 +209,5 @@ func (b *builder) expand(r *relation, stored, args []*expr.Expr, generate func(a
 		})
 		return nil
 	}, b.names.Named("expand"))
+	return ignoringMeta(rows)
 }

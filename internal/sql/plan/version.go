@@ -17,8 +17,10 @@ const (
 	TablesVersion = 2
 	// UniqueKeysVersion does not store the rows of a database sink whose key is unique. It needs [Version.HasBarriers].
 	UniqueKeysVersion = 3
-	// LatestVersion is the version of a new job with a state directory.
-	LatestVersion = UniqueKeysVersion
+	// ExpiryVersion releases the early and late results of windows in the operators and sinks that consume them.
+	ExpiryVersion = 4
+	// LatestVersion is the highest version.
+	LatestVersion = ExpiryVersion
 )
 
 // A Version is the plan version of one script. Finding it may take a connection to Kafka, so that waits until a plan
@@ -30,6 +32,10 @@ type Version struct {
 	Stored func() (resolved.Record, error)
 	// HasBarriers is [resolved.StoredJob.HasBarriers].
 	HasBarriers bool
+
+	// isOfNewJob is set if Number was found for a job without state, and may still be raised.
+	isOfNewJob bool
+	recordedAt []*model.Node
 }
 
 // AtLeast reports whether the script has the features of the given version. A nil Version is the first one.
@@ -43,11 +49,30 @@ func (v *Version) AtLeast(number int) bool {
 	return v.Number >= number
 }
 
+// usesExpiry is AtLeast for [ExpiryVersion]. A new job gets that version only here, so that earlier releases can still run
+// the jobs whose plans do not depend on it.
+func (v *Version) usesExpiry() bool {
+	if v.AtLeast(ExpiryVersion) {
+		return true
+	}
+	if v == nil || !v.isOfNewJob {
+		return false
+	}
+
+	// The earlier statements have the same plans in both versions.
+	v.Number = ExpiryVersion
+	for _, n := range v.recordedAt {
+		resolved.AttachPlanVersion(n, v.Number)
+	}
+	return true
+}
+
 func (v *Version) ofStoredJob() int {
 	record, err := v.Stored()
 	syntax.Pos{}.Check(err)
+	v.isOfNewJob = record.IsNew
 	if record.IsNew && v.HasBarriers {
-		return LatestVersion
+		return UniqueKeysVersion
 	}
 	if record.IsNew {
 		return TablesVersion
@@ -62,6 +87,7 @@ func (v *Version) ofStoredJob() int {
 func (v *Version) record(n *model.Node) {
 	if v != nil && v.Number != 0 {
 		resolved.AttachPlanVersion(n, v.Number)
+		v.recordedAt = append(v.recordedAt, n)
 	}
 }
 

@@ -46,6 +46,9 @@ type Connector struct {
 	Measure func(t *Table) *plan.Statistics
 	// Write adds a sink. It returns an error if the output is updating and the table cannot accept that.
 	Write func(t *Table, out Output) error
+	// StoresByKey is set if the sink of a table with a primary key stores each updating row until its window expires, and
+	// windows have no other effect on it.
+	StoresByKey bool
 	// OmitsColumns is set if the destination has its own values for the columns that INSERT INTO does not list.
 	OmitsColumns bool
 	// GeneratesKeys is set if those columns may be in the primary key. Write then receives the table without its Key.

@@ -71,7 +71,7 @@ func (s *Session) Execute(p *model.Pipeline, statement syntax.Statement) {
 		t, result := s.addInsertion(p, st)
 		target := t.target(st, result)
 		out := Output{Updating: result.Updating, Name: t.Name + "/write", Omitted: t.omitted, HasUniqueKeys: result.IsUniqueAtCheckpoints(target.Key)}
-		out.Rows = result.Rows(target.Key) // records the plan version, on which the line above may depend
+		out.Rows = t.sinkRows(target, result) // records the plan version, on which the line above may depend
 		st.Table.Check(t.connector.Write(target, out))
 		t.attachSchema(p)
 		writeNetChanges(p)
@@ -204,6 +204,19 @@ func (t *declaredTable) target(st *syntax.Insert, result *plan.Result) *Table {
 	return &keyless
 }
 
+// storesRows reports whether the sink of the target may keep a copy of the result.
+func (t *declaredTable) storesRows(target *Table, result *plan.Result) bool {
+	return t.connector.StoresByKey && target.Key != nil && result.Updating
+}
+
+// sinkRows returns the input of the target's sink.
+func (t *declaredTable) sinkRows(target *Table, result *plan.Result) model.PCollection[plan.Pair] {
+	if t.storesRows(target, result) {
+		return result.ExpiringRows(target.Key)
+	}
+	return result.Rows(target.Key)
+}
+
 // suggestedKey lists the written columns that identify a row of the result. It returns a placeholder if none are known to.
 func (t *declaredTable) suggestedKey(result *plan.Result, omitted []string) string {
 	var names []string
@@ -312,10 +325,15 @@ func (s *Session) Explain(statement syntax.Statement) string {
 	switch st := statement.(type) {
 	case *syntax.Insert:
 		t, result := s.insertion(&p, st, true)
-		if warning := keyWarning(t.target(st, result), result); warning != "" {
-			return result.Plan + "warning: " + warning + "\n" + result.Executor()
+		target := t.target(st, result)
+		text := result.Plan
+		if t.storesRows(target, result) {
+			text += result.ExplainSink(t.sinkRows(target, result))
 		}
-		return result.Plan + result.Executor()
+		if warning := keyWarning(target, result); warning != "" {
+			text += "warning: " + warning + "\n"
+		}
+		return text + result.Executor()
 	case *syntax.CreateView:
 		query = st.Query
 	case *syntax.Copy:

@@ -22,7 +22,7 @@ import (
 func Connector() streamsql.Option {
 	return func(s *script.Session) {
 		s.Connectors["clickhouse"] = &script.Connector{
-			Name: "clickhouse", Write: write, OmitsColumns: true,
+			Name: "clickhouse", Write: write, StoresByKey: true, OmitsColumns: true,
 			Options: []string{"url", "table", "user", "max_rows", "max_bytes"}, Secrets: []string{"password"},
 		}
 	}

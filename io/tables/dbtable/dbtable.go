@@ -34,7 +34,7 @@ import (
 func Connector() streamsql.Option {
 	return func(s *script.Session) {
 		s.Connectors["database"] = &script.Connector{
-			Name: "database", Infer: infer, StoresSchema: true, Read: read, Reload: reload, Write: write, OmitsColumns: true, GeneratesKeys: true, Secrets: []string{"url"},
+			Name: "database", Infer: infer, StoresSchema: true, Read: read, Reload: reload, Write: write, StoresByKey: true, OmitsColumns: true, GeneratesKeys: true, Secrets: []string{"url"},
 			Options: service.Options("driver", "table", "key", "poll_column", "poll_every", "poll_delay", "lookup_every", "lookup_max_rows", "ownership"),
 		}
 	}

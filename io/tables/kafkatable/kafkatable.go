@@ -32,7 +32,7 @@ func ConnectorWith(formats ...Format) streamsql.Option {
 		"tls_ca", "tls_cert", "sasl_file", "time_unit", "decimal_handling", "unique_record_keys", "registry_url")
 	return func(s *script.Session) {
 		s.Connectors["kafka"] = &script.Connector{
-			Name: "kafka", Read: c.read, Write: c.write,
+			Name: "kafka", Read: c.read, Write: c.write, StoresByKey: true,
 			Options: slices.Concat(options, registryOptions), Secrets: registrySecrets, Metadata: metadataKinds,
 		}
 	}

@@ -1,0 +1,273 @@
+package streamsql_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/internal/resolved"
+	"github.com/millrace/millrace/internal/sql/plan"
+	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/state/inspect"
+	"github.com/millrace/millrace/internal/testutil/thorough"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/streamsql"
+	"github.com/millrace/millrace/testing/streamtest"
+	"github.com/millrace/millrace/transforms"
+)
+
+// expiryTables extends scriptTables. The view s omits the rows that only advance the watermark.
+const expiryTables = `
+CREATE TABLE keyed (line text PRIMARY KEY) WITH (connector = 'keyed');
+CREATE VIEW s AS SELECT * FROM a WHERE id >= 0;
+CREATE VIEW hourly AS SELECT shop, window_start AS w, sum(cents) AS n FROM TUMBLE(s, at, '1 hour') GROUP BY shop, window_start;
+CREATE VIEW peaks AS SELECT shop, window_start AS w, max(cents) AS n FROM TUMBLE(s, at, '1 hour') WHERE cents > 4 GROUP BY shop, window_start;
+CREATE VIEW daily AS SELECT window_start AS w, count(*) AS n FROM TUMBLE(s, at, 'day') GROUP BY window_start;
+CREATE VIEW sliding AS SELECT shop, window_end AS w, count(*) AS n FROM HOP(s, at, '2 hours', '3 hours') GROUP BY shop, window_end;
+CREATE VIEW visits AS SELECT shop, window_end AS w, count(*) AS n FROM SESSION(s, at, '40 min') GROUP BY shop, window_end;
+`
+
+const (
+	early = " EMIT AFTER DELAY '1 ms'"
+	late  = " ALLOW LATENESS '5 hours'"
+
+	topOfWindows   = "SELECT concat(shop, w, n) FROM hourly QUALIFY row_number() OVER (PARTITION BY w ORDER BY n DESC, shop) = 1"
+	unionOfWindows = "SELECT concat(shop, w, n) FROM hourly UNION ALL SELECT concat(w, n) FROM daily"
+)
+
+// keyedConnector has a sink that stores its rows by key, like that of a database.
+func (j *scriptJob) keyedConnector(s *script.Session) {
+	s.Connectors["keyed"] = &script.Connector{Name: "keyed", StoresByKey: true, Write: func(_ *script.Table, out script.Output) error {
+		rows := out.Rows
+		if out.Updating {
+			rows = transforms.LatestRow(rows, model.Name("by key"))
+		}
+		j.collect(transforms.Map(rows, func(row plan.Pair) Line { return row.Value.Get(0).S }))
+		return nil
+	}}
+}
+
+func newExpiryJob(t *testing.T, settings, query string) *scriptJob {
+	j := newScriptJob(t)
+	j.setQuery(settings, query)
+	return j
+}
+
+func (j *scriptJob) setQuery(settings, query string) {
+	j.tables = scriptTables + expiryTables + settings + "INSERT INTO keyed " + query
+	j.program = func(p *model.Pipeline) { streamsql.Script(p, j.tables, j.connector, j.keyedConnector) }
+}
+
+func (j *scriptJob) mustRun() {
+	j.Helper()
+	if err := j.run(anyResult, ""); err != nil {
+		j.Fatal(err)
+	}
+}
+
+// storedKeys counts the keys of all transforms in the last checkpoint, once for each window.
+func (j *scriptJob) storedKeys() (keys int) {
+	j.Helper()
+	c, err := inspect.Open(j.checkpoints.Dir)
+	if err != nil {
+		j.Fatal(err)
+	}
+	defer c.Close()
+	for _, s := range c.States {
+		err := s.Export(func(r *inspect.Record) error {
+			if r.Key != nil {
+				keys++
+			}
+			return nil
+		})
+		if err != nil {
+			j.Fatal(err)
+		}
+	}
+	return keys
+}
+
+const historyDays = 60
+
+// history returns orders in the first four hours of each day, at two new shops per day. Times repeat, and are often exactly an
+// hour apart. Unless isOrdered is set, many orders are late.
+func history(isOrdered bool) (orders []Order) {
+	const step, ordersPerDay = 30 * 60, 8
+	random := rand.New(rand.NewPCG(1, 2))
+	for d := range historyDays {
+		steps := 0
+		for range ordersPerDay {
+			steps += random.IntN(2)
+			if !isOrdered {
+				steps = random.IntN(ordersPerDay)
+			}
+			orders = append(orders, Order{len(orders), fmt.Sprint(d, "-", random.IntN(2), " "), random.IntN(10), at(d*day + steps*step)})
+		}
+	}
+	return orders
+}
+
+// The stored keys after a long history must agree with EXPLAIN, and the result must be that of a bounded run, which releases
+// nothing early.
+func TestStateIsBoundedAsExplainClaims(t *testing.T) {
+	over := func(call, frame string) string {
+		return "SELECT concat(id, ' ', " + call + " OVER (PARTITION BY shop ORDER BY at " + frame + ")) FROM s"
+	}
+	deduplicated := func(columns, condition string) string {
+		return "SELECT concat(" + columns + ") FROM s WINDOW w AS (PARTITION BY shop ORDER BY at) QUALIFY " + condition
+	}
+	const isFirst = "lag(at) OVER w IS NULL OR lag(at) OVER w < at - INTERVAL '30 min'"
+	const byWatermark, perKey, unbounded = "bounded by the watermark", "one entry per key", "UNBOUNDED"
+	const allowed = "SET allow_unbounded_state = true;"
+	const latest = "SET plan_version = 4;"
+
+	type testCase struct{ claim, settings, query string }
+	cases := []testCase{
+		{byWatermark, "", over("count(*)", "RANGE INTERVAL '1' HOUR PRECEDING")},
+		{byWatermark, "", over("avg(cents / 7.0)", "RANGE BETWEEN '1 hour' PRECEDING AND '30 min' PRECEDING")},
+		{byWatermark, "", over("first_value(at)", "RANGE '1 month' PRECEDING")},
+		{byWatermark, "SET timezone = 'Europe/Berlin';", over("max(cents)", "RANGE '1 day' PRECEDING")},
+		{byWatermark, "", over("sum(cents)", "RANGE CURRENT ROW")},
+		{byWatermark, "", "SELECT concat(shop, at) FROM s QUALIFY row_number() OVER (PARTITION BY shop, at ORDER BY at) = 1"},
+		{byWatermark, "", deduplicated("shop, at", isFirst)},
+		{byWatermark, "", deduplicated("shop, at", "coalesce(lag(at) OVER w <= at - INTERVAL '30 min', true)")},
+		{byWatermark, "", "SELECT concat(shop, at) FROM (SELECT *, lag(at) OVER (PARTITION BY shop ORDER BY at) p FROM s) WHERE p IS NULL OR p < at - INTERVAL '30 min'"},
+		{byWatermark, "", "SELECT concat(x.id, ' ', y.id) FROM s x JOIN s y ON x.shop = y.shop AND x.at BETWEEN y.at AND y.at + INTERVAL '1 hour'"},
+		{byWatermark, "", topOfWindows},
+		{byWatermark, "", "SELECT concat(shop, w, n) FROM visits" + late},
+		{byWatermark, latest, unionOfWindows + late},
+		{byWatermark, latest, "SELECT concat(shop, w, n) FROM visits UNION ALL SELECT concat(w, n) FROM daily" + early + late},
+		{byWatermark, latest + allowed, topOfWindows + early},
+		{perKey, "", over("count(*)", "")},
+		{perKey, "", over("rank()", "RANGE '1 hour' PRECEDING")},
+		{perKey, "", over("count(*)", "ROWS 1 PRECEDING")},
+		{perKey, "", deduplicated("shop, at, lag(at) OVER w", isFirst)},
+		{perKey, "", deduplicated("shop, at", "lag(at) OVER w < at - INTERVAL '30 min'")},
+		{perKey, "", deduplicated("shop, at", "("+isFirst+") AND lag(at) OVER w IS NOT NULL")},
+		{perKey, "", "SELECT concat(shop, max(n)) FROM hourly GROUP BY shop"},
+		{unbounded, "", unionOfWindows + late},
+		{unbounded, latest, "SELECT concat(shop, w, n) FROM hourly UNION ALL SELECT concat(id) FROM s" + late},
+		{unbounded, allowed, topOfWindows + late},
+	}
+	for _, query := range []string{
+		topOfWindows,
+		strings.Replace(topOfWindows, "hourly", "sliding", 1),
+		strings.Replace(topOfWindows, "hourly", "visits", 1),
+		"SELECT concat(shop, w, rank() OVER (PARTITION BY w ORDER BY n)) FROM hourly WHERE n % 3 > 0",
+		"SELECT concat(w, min(n), count(DISTINCT n)) FROM (SELECT * FROM hourly UNION ALL SELECT * FROM peaks) GROUP BY w",
+		"SELECT concat(window_start, sum(n)) FROM TUMBLE(hourly, w, '2 hours') WHERE n < 9 GROUP BY window_start",
+		"SELECT concat(window_start, max(n)) FROM HOP(hourly, w, '1 hour', '3 hours') GROUP BY window_start",
+		"SELECT concat(shop, w, h.n, p.n) FROM hourly h FULL JOIN peaks p USING (shop, w)",
+		"SELECT concat(h.shop, h.w, p.shop) FROM hourly h LEFT JOIN peaks p ON h.w = p.w AND h.n / p.n = 1",
+		"SELECT concat(shop, w) FROM hourly JOIN (SELECT w, max(n) AS n FROM hourly GROUP BY w) USING (w, n)",
+		"SELECT concat(shop, w) FROM hourly h WHERE NOT EXISTS (SELECT 1 FROM peaks p WHERE p.w = h.w AND p.n > h.n)",
+	} {
+		clauses := []string{early + late}
+		if thorough.Enabled() {
+			clauses = append(clauses, early, late)
+		}
+		for _, clause := range clauses {
+			cases = append(cases, testCase{byWatermark, "", query + clause})
+		}
+	}
+
+	for _, c := range cases {
+		t.Run(c.settings+c.query, func(t *testing.T) {
+			orders := history(!strings.Contains(c.query, late))
+			j := newExpiryJob(t, c.settings, c.query)
+			half := len(orders)/2 + 3
+			j.add("a", orders[:half]...)
+			j.mustRun()
+			j.add("a", orders[half:]...)
+			j.add("a", Order{ID: -1, At: at(365 * day)})
+			j.mustRun()
+
+			reference := newExpiryJob(t, c.settings, c.query)
+			reference.bounded = true
+			reference.checkpoints.Dir = ""
+			reference.add("a", orders...)
+			reference.mustRun()
+			if got, want := j.result(), reference.result(); got != want || want == "" {
+				t.Errorf("got  %s\nwant %s", got, want)
+			}
+
+			text, err := streamsql.Explain(j.tables, j.connector, j.keyedConnector)
+			claim := byWatermark
+			for _, weaker := range []string{perKey, unbounded} {
+				if strings.Contains(text, weaker) {
+					claim = weaker
+				}
+			}
+
+			// An operator and the sink may each have an entry for each shop.
+			keys := j.storedKeys()
+			holds := map[string]bool{byWatermark: keys == 0, perKey: keys > 0 && keys <= 4*historyDays, unbounded: keys > historyDays}
+			if err != nil || claim != c.claim || !holds[claim] {
+				t.Errorf("want state that is %s, got %d keys, error %v and the plan:\n%s", c.claim, keys, err, text)
+			}
+		})
+	}
+}
+
+func TestATopOfWindowsFollowsEarlyAndLateResults(t *testing.T) {
+	var p model.Pipeline
+	orders := streamtest.NewStream[Order](&p)
+	add(orders, Order{1, "a", 10, at(1)})
+	add(orders.Elapse(6*time.Second).Elapse(6*time.Second), Order{2, "b", 20, at(2)})
+	add(orders.Watermark(at(119)), Order{3, "a", 400, at(3)})
+	add(orders.Watermark(at(120)), Order{4, "b", 5000, at(4)})
+	const sql = perMinute + " QUALIFY row_number() OVER (PARTITION BY window_start ORDER BY sum(cents) DESC) = 1 EMIT AFTER DELAY '5 s' ALLOW LATENESS '1 min'"
+	best := streamsql.Query[Line](&p, "q", sql, stream("orders", orders.End()))
+	type change = transforms.Change[Line]
+	streamtest.Collect(t, transforms.Changes(best)).Want(t, change{Kind: transforms.Insert, New: "a 10"},
+		change{Kind: transforms.Update, Old: "a 10", New: "b 20"}, change{Kind: transforms.Update, Old: "b 20", New: "a 410"})
+	streamtest.Run(t, &p)
+}
+
+func TestOnlyANewJobThatDependsOnExpiryGetsItsVersion(t *testing.T) {
+	const overTable = "CREATE TABLE u (id bigint PRIMARY KEY) WITH (connector = 'log'); INSERT INTO out SELECT concat(id) FROM u;"
+	for _, c := range []struct {
+		stored resolved.Record
+		query  string
+		want   int
+	}{
+		{resolved.Record{IsNew: true}, unionOfWindows + late, 4},
+		{resolved.Record{IsNew: true}, topOfWindows + early, 4},
+		{resolved.Record{IsNew: true}, "SELECT concat(w, n) FROM daily" + late, 2},
+		{resolved.Record{PlanVersion: 2}, unionOfWindows + late, 2},
+		{resolved.Record{}, unionOfWindows + late, 1},
+	} {
+		var p model.Pipeline
+		withdraw := resolved.Offer(&p, resolved.StoredJob{Read: func() (resolved.Record, error) { return c.stored, nil }})
+		j := newExpiryJob(t, overTable, c.query)
+		j.unread = map[string]bool{}
+		j.program(&p)
+		withdraw()
+		if got := resolved.RecordOf(&p).PlanVersion; got != c.want || p.Err() != nil {
+			t.Errorf("%s after %+v: got version %d and error %v, want %d", c.query, c.stored, got, p.Err(), c.want)
+		}
+	}
+}
+
+// An open window has results that the edited query could not retract.
+func TestEditsAboveEarlyAndLateResultsAreRefusedOrReported(t *testing.T) {
+	const inner = "SELECT concat(shop, n) FROM (SELECT * FROM hourly" + late + ") WHERE n > 0 QUALIFY row_number() OVER (PARTITION BY w ORDER BY n DESC) = 1"
+	for _, edit := range [][3]string{
+		{topOfWindows + late, "= 1", "<= 2"},
+		{topOfWindows + late, "(shop,", "(upper(shop),"},
+		{inner, "= 1", "<= 2"},
+		{inner, "n > 0", "n > 15"},
+		{inner, "(shop,", "(upper(shop),"},
+	} {
+		j := newExpiryJob(t, "", edit[0])
+		j.add("a", Order{1, "x", 10, at(1)}, Order{-1, "", 0, at(7200)})
+		j.mustRun()
+		j.setQuery("", strings.Replace(edit[0], edit[1], edit[2], 1))
+		err := j.run(anyResult, "")
+		if !strings.Contains(fmt.Sprint(err), "-allow-dropped-state") && !strings.Contains(j.log.String(), "partial=") {
+			t.Errorf("%q: got error %v\n%s", edit, err, &j.log)
+		}
+	}
+}

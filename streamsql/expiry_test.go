@@ -3,6 +3,7 @@ package streamsql_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -44,7 +45,7 @@ func (j *scriptJob) keyedConnector(s *script.Session) {
 		if out.Updating {
 			rows = transforms.LatestRow(rows, model.Name("by key"))
 		}
-		j.collect(transforms.Map(rows, func(row plan.Pair) Line { return row.Value.Get(0).S }))
+		j.collect(transforms.Map(rows, func(row plan.Pair) Line { return row.Value.Get(0).S }, model.Name("lines")))
 		return nil
 	}}
 }
@@ -164,16 +165,15 @@ func TestStateIsBoundedAsExplainClaims(t *testing.T) {
 		"SELECT concat(shop, w) FROM hourly JOIN (SELECT w, max(n) AS n FROM hourly GROUP BY w) USING (w, n)",
 		"SELECT concat(shop, w) FROM hourly h WHERE NOT EXISTS (SELECT 1 FROM peaks p WHERE p.w = h.w AND p.n > h.n)",
 	} {
-		clauses := []string{early + late}
-		if thorough.Enabled() {
-			clauses = append(clauses, early, late)
-		}
-		for _, clause := range clauses {
+		for _, clause := range []string{early, late, early + late} {
 			cases = append(cases, testCase{byWatermark, "", query + clause})
 		}
 	}
 
-	for _, c := range cases {
+	for i, c := range cases {
+		if i%thorough.Size(3, 1) != 0 {
+			continue
+		}
 		t.Run(c.settings+c.query, func(t *testing.T) {
 			orders := history(!strings.Contains(c.query, late))
 			j := newExpiryJob(t, c.settings, c.query)
@@ -269,5 +269,55 @@ func TestEditsAboveEarlyAndLateResultsAreRefusedOrReported(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), "-allow-dropped-state") && !strings.Contains(j.log.String(), "partial=") {
 			t.Errorf("%q: got error %v\n%s", edit, err, &j.log)
 		}
+	}
+}
+
+func TestAnotherPlanVersionStillCorrectsOpenWindows(t *testing.T) {
+	const query = "SELECT concat('sum ', n) FROM hourly UNION ALL SELECT concat('max ', n) FROM peaks" + late
+	j := newExpiryJob(t, "", query)
+	j.add("a", Order{1, "x", 10, at(1)}, Order{-1, "", 0, at(7200)})
+	j.want("max 10; sum 10", "")
+
+	j.setQuery("SET plan_version = 4;", query)
+	j.add("a", Order{2, "x", 20, at(2)})
+	j.want("max 20; sum 30", "")
+
+	// The stored rows become a table again, so the upgrade repeats them. A sink of upserts would not count them twice.
+	clear(j.rows)
+	j.setQuery("", query)
+	j.add("a", Order{3, "x", 30, at(3)})
+	j.want("max 30; sum 60", "")
+}
+
+func TestAnotherPlanForATopOfWindowsIsRefused(t *testing.T) {
+	const allowed = "SET allow_unbounded_state = true;"
+	for _, settings := range [][2]string{{"", allowed}, {allowed, allowed + "SET plan_version = 4;"}} {
+		j := newExpiryJob(t, settings[0], topOfWindows+late)
+		j.add("a", Order{1, "x", 10, at(1)}, Order{-1, "", 0, at(7200)})
+		j.mustRun()
+		j.setQuery(settings[1], topOfWindows+late)
+		if err := j.run(anyResult, ""); !strings.Contains(fmt.Sprint(err), "-allow-dropped-state") {
+			t.Errorf("%q: got error %v", settings, err)
+		}
+	}
+}
+
+// testdata/expiry has checkpoints of these queries. That of "frames" has no timers. Every later version must continue from
+// them, so never write them again.
+func TestStoredStateThatExpiresOpens(t *testing.T) {
+	const frames = "SELECT sum(cents) OVER (PARTITION BY shop ORDER BY at RANGE '1 hour' PRECEDING) FROM orders"
+	const top = perMinute + " QUALIFY row_number() OVER (PARTITION BY window_start ORDER BY sum(cents) DESC) = 1 ALLOW LATENESS '1 hour'"
+	for sample, c := range map[string]struct{ sql, emitted, want string }{
+		"frames": {frames, "10", "10; 30; 70"},
+		"timers": {frames, "10", "10; 30; 70"},
+		"top":    {"SET plan_version = 4;" + top, "a 10", "a 60; b 15"},
+	} {
+		j := newJob(t)
+		j.orders = []Order{{1, "a", 10, at(1)}, {2, "a", 20, at(61)}}
+		j.rows = map[Line]int{c.emitted: 1}
+		if err := os.CopyFS(j.checkpoints.Dir, os.DirFS("testdata/expiry/"+sample)); err != nil {
+			t.Fatal(err)
+		}
+		j.want(t, c.want, c.sql, Order{3, "b", 15, at(2)}, Order{4, "a", 40, at(62)}, Order{5, "a", 0, at(day)})
 	}
 }

@@ -272,7 +272,7 @@ func findMostSimilarRow(rows []writtenRow, old *writtenRow, candidate func(row, 
 func findEqualRow(rows []writtenRow, old *writtenRow) int {
 	found := -1
 	for i := range rows {
-		if r := &rows[i]; r.Window == old.Window && string(r.Row) == string(old.Row) {
+		if r := &rows[i]; haveSameWindow(r, old) && string(r.Row) == string(old.Row) {
 			if r.At == old.At {
 				return i
 			}
@@ -282,6 +282,18 @@ func findEqualRow(rows []writtenRow, old *writtenRow) int {
 		}
 	}
 	return found
+}
+
+// haveSameWindow reports whether two rows are in one window. A new SQL plan version moves the rows of a sink between the global
+// window and that of their own microsecond, so a retraction must find its row in either.
+func haveSameWindow(a, b *writtenRow) bool {
+	if a.Window == b.Window {
+		return true
+	}
+	if b.Window == model.GlobalWindow {
+		a, b = b, a
+	}
+	return a.Window == model.GlobalWindow && b.Window == model.Window{Start: a.At, End: a.At + 1}
 }
 
 func sameRow(a, b *writtenRow) bool {

@@ -11,7 +11,8 @@ import (
 type Diagnostic struct {
 	Kind     DiagnosticKind `json:"kind"`
 	Severity Severity       `json:"level"`
-	// Subject is the responsible transform, or "". Stage is its index in Report.Stages, or -1.
+	// Subject is the responsible transform, an unavailable input or output, or "". Stage is its index in Report.Stages,
+	// or -1.
 	Subject string    `json:"subject,omitempty"`
 	Stage   int       `json:"stage"`
 	Since   time.Time `json:"since"`
@@ -43,6 +44,7 @@ const (
 	CheckpointsFail      DiagnosticKind = "checkpoints-fail"      // the last checkpoint failed
 	CommitsFail          DiagnosticKind = "commits-fail"          // a sink's last commit failed, and the job retries it without a restart
 	ClusterUnreachable   DiagnosticKind = "cluster-unreachable"   // the cluster does not report on the job
+	ServerUnavailable    DiagnosticKind = "server-unavailable"    // the job waits for the server of a source or sink
 	UploadFails          DiagnosticKind = "shipping-fails"        // the last checkpoint upload failed
 	CommitHangs          DiagnosticKind = "commit-hangs"          // a sink's Commit does not return
 	StepHangs            DiagnosticKind = "step-hangs"            // user code, a source or a sink's Write does not return
@@ -63,7 +65,7 @@ func DiagnosticKinds() []DiagnosticKind {
 	return []DiagnosticKind{
 		RunFails, CheckpointsFail, UploadFails, CommitHangs, StepHangs, CallHangs,
 		WatermarkStalled, FallsBehind, HotKeyFound, ElementsDropped, ElementQuarantined, ResultsLag, TransactionHangs,
-		RetractionsDropped, RetractionsUnmatched, CommitsFail, ClusterUnreachable,
+		RetractionsDropped, RetractionsUnmatched, CommitsFail, ClusterUnreachable, ServerUnavailable,
 	}
 }
 

@@ -51,6 +51,8 @@ type Report struct {
 	Endless bool `json:"endless,omitempty"`
 	// CatchingUp reports that the job is still processing input that existed when the attempt started.
 	CatchingUp bool `json:"catchingUp,omitempty"`
+	// InboxOpen reports that the job has an inbox that stores messages, even while the job restarts.
+	InboxOpen bool `json:"inboxOpen,omitempty"`
 	// Rebuild is the progress of an upgrade that verifies or rebuilds results from tables. It is nil at other times.
 	Rebuild *RebuildReport `json:"rebuild,omitempty"`
 	// Partial lists the transforms that an upgrade started without their earlier input.

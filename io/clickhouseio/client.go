@@ -19,6 +19,7 @@ import (
 
 	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxtime"
+	"github.com/millrace/millrace/internal/util/outage"
 )
 
 // A client makes the requests of a sink.
@@ -161,6 +162,14 @@ var temporaryCodes = []string{
 // hasTooManyPartitions reports that an insert exceeded max_partitions_per_insert_block, which shares its code with overload.
 func (e serverError) hasTooManyPartitions() bool {
 	return e.code == "252" && strings.Contains(e.message, "Too many partitions")
+}
+
+// Unavailable makes a job wait. It excludes the limits on time and memory, which an insert may exceed at each attempt.
+func (e serverError) Unavailable() bool {
+	if e.code == "" {
+		return outage.IsHTTPStatus(e.status)
+	}
+	return e.isTemporary() && e.code != "159" && e.code != "241"
 }
 
 func (e serverError) isTemporary() bool {

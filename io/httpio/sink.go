@@ -23,6 +23,7 @@ import (
 	rowrejection "github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxtime"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/outbox"
@@ -243,7 +244,7 @@ type postClient struct {
 
 func (p *postClient) post(ctx context.Context, key string, body []byte) error {
 	deadline := time.Now().Add(p.retryTimeout)
-	err := errors.New("the server's Retry-After has not elapsed")
+	err := outage.MarkIf(true, errors.New("the server's Retry-After has not elapsed"))
 	delays := backoff.Exponential{First: 100 * time.Millisecond, Max: 10 * time.Second}
 	for failures := 0; ; failures++ {
 		delay := delays.Jittered(failures)
@@ -278,10 +279,11 @@ func (p *postClient) postOnce(ctx context.Context, key string, body []byte) (ret
 	response, err := p.client.Do(r)
 	if err != nil {
 		err = errors.Unwrap(err) // removes the full URL from the message
+		isOutage := outage.IsDisconnection(err)
 		if text := p.redact(r.URL, err.Error()); text != err.Error() {
 			err = errors.New(text)
 		}
-		return ctx.Err() == nil, fmt.Errorf("posting to %s: %w", r.URL.Host, err)
+		return ctx.Err() == nil, fmt.Errorf("posting to %s: %w", r.URL.Host, outage.MarkIf(isOutage, err))
 	}
 	defer response.Body.Close()
 	if p.checkResponse != nil && response.StatusCode/100 == 2 {
@@ -304,7 +306,7 @@ func (p *postClient) postOnce(ctx context.Context, key string, body []byte) (ret
 		return false, rejectedError{fmt.Errorf("%w: %.200q", err, p.redact(r.URL, string(text))), status}
 	case status == 408 || status == 409 || status == 425 || status == 429 || status >= 500:
 		p.applyRetryAfter(response.Header.Get("Retry-After"))
-		return true, err
+		return true, outage.MarkIf(outage.IsHTTPStatus(status), err)
 	case status/100 == 3:
 		return false, fmt.Errorf("%w, and the sink does not follow redirects; check the sink's URL, and use the final one (often https instead of http)", err)
 	}

@@ -85,6 +85,7 @@ type attachedLog struct {
 	acceptsMessages bool
 	logger          *slog.Logger
 	reusedIDs       atomic.Int64
+	scannedOffset   atomic.Int64 // readers have added the IDs before this offset to knownIDs
 	mu              sync.Mutex
 	knownIDs        recentIDs // with RejectReusedIDs, the IDs that this process has appended or found in the log at its start
 }

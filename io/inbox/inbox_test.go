@@ -61,6 +61,7 @@ type service struct {
 	sourceName string
 	// logger, if set, receives the log of the next direct job.
 	logger *slog.Logger
+	server remoteServer
 
 	mu        sync.Mutex
 	committed map[string]string // by delivery key
@@ -95,6 +96,9 @@ func (s *service) pipeline() (*model.Pipeline, *inbox.Inbox) {
 		opts = append(opts, model.Name(s.sourceName))
 	}
 	transforms.Write(message.Read(&p, src, message.Options[string]{Codec: message.Text()}, opts...), outbox.Sink("out", func(_ context.Context, key, word string) error {
+		if err := s.server.call(); err != nil {
+			return err
+		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.committed[key] = word

@@ -260,7 +260,8 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 // beginLogEntry prepares to emit the messages of log entry e. It skips the messages if e is a duplicate, or if e was
 // already processed and is being reread only to rebuild the set of recent IDs.
 func (r *reader) beginLogEntry(e *msglog.Entry) error {
-	if r.inbox.receiver.RejectReusedIDs && e.Offset < r.initialEndOffset {
+	if r.inbox.receiver.RejectReusedIDs && e.Offset < r.initialEndOffset && e.Offset >= r.log.scannedOffset.Load() {
+		r.log.scannedOffset.Store(e.Offset + 1)
 		r.log.remember(e)
 	}
 	duplicate, reused := r.recentIDs.add(e)

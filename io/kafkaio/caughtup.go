@@ -63,6 +63,7 @@ func (f *fetcher) updateEndOffsets(req *kmsg.ListOffsetsRequest) {
 	defer cancel()
 	shards := f.client.RequestSharded(ctx, req)
 	f.failUnknownPartitions(shards)
+	f.reportOutages(shards)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.pollingEndOffsets = false

@@ -57,7 +57,7 @@ func (c Cluster) withRemedy(err error) error {
 	if errors.As(err, &network) || errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("kafkaio: no response from brokers %s: %w: check the addresses, that they are reachable from this machine, that the port is a client listener, and whether it requires TLS", strings.Join(c.Brokers, ", "), err)
 	}
-	return fmt.Errorf("kafkaio: %w", err)
+	return fmt.Errorf("kafkaio: %w", markOutage(err))
 }
 
 // withRemedy adds a remedy to a client error of the source.

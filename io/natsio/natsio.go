@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/io/internal/broker"
 )
 
@@ -41,7 +42,7 @@ func (s Server) validate() error {
 func (s Server) connect() (jetstream.JetStream, error) {
 	conn, err := nats.Connect(s.URL, slices.Concat([]nats.Option{nats.Name("millrace"), nats.Timeout(requestTimeout)}, s.Options, []nats.Option{nats.NoReconnect()})...)
 	if err != nil {
-		return nil, broker.Redact(err)
+		return nil, broker.Redact(outage.MarkIf(errors.Is(err, nats.ErrNoServers), err))
 	}
 	js, err := jetstream.NewWithAPIPrefix(conn, s.apiPrefix(), jetstream.WithPublishAsyncTimeout(requestTimeout))
 	if err != nil {

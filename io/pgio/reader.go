@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/ctxtime"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -160,16 +161,17 @@ func (s *session) sendBatch(ctx context.Context, b *batch) error {
 // starts a new session at its current position, so reconnecting works in the same way as restoring a checkpoint.
 type reader struct {
 	*capture
-	pos        position
-	session    *session // nil while disconnected
-	batch      *batch
-	next       int // index of the next item in batch
-	wake       func()
-	started    bool
-	reconnects int
-	completeAt pglogrepl.LSN // the last position without an unfinished reread, or else the first
-	walEnd     pglogrepl.LSN
-	backlogEnd pglogrepl.LSN
+	pos         position
+	session     *session // nil while disconnected
+	batch       *batch
+	next        int // index of the next item in batch
+	wake        func()
+	started     bool
+	reconnects  int
+	isAvailable bool          // the last report to the job's status
+	completeAt  pglogrepl.LSN // the last position without an unfinished reread, or else the first
+	walEnd      pglogrepl.LSN
+	backlogEnd  pglogrepl.LSN
 }
 
 // startSession runs a session for the table of c in the background.
@@ -204,11 +206,13 @@ func (r *reader) readChanges(ctx context.Context, limit int, emit func(*changeWi
 			case !open:
 				return r.reconnect(ctx)
 			case b == nil && n == 0 && r.caughtUp():
+				r.reportAvailability(ctx, nil)
 				return source.Status{ResumeAfter: pollInterval}, nil
 			case b == nil:
 				return source.Status{}, nil
 			}
 			r.batch, r.next, r.reconnects = b, 0, 0
+			r.reportAvailability(ctx, nil)
 		}
 		b := r.batch
 		for ; r.next < len(b.items) && n < limit; r.next, n = r.next+1, n+1 {
@@ -251,6 +255,14 @@ func (r *reader) caughtUp() bool {
 	return r.pos.isComplete() && backlog != 0 && uint64(r.pos.LSN) >= backlog
 }
 
+// reportAvailability tells the job's status whether the server responds.
+func (r *reader) reportAvailability(ctx context.Context, err error) {
+	if err != nil || !r.isAvailable {
+		outage.FromContext(ctx).Observe("the PostgreSQL slot "+r.Slot, err)
+	}
+	r.isAvailable = err == nil
+}
+
 func (r *reader) reconnect(ctx context.Context) (source.Status, error) {
 	err := r.session.err
 	r.session.cancel()
@@ -259,6 +271,8 @@ func (r *reader) reconnect(ctx context.Context) (source.Status, error) {
 		r.rereadNow(ctx, &r.pos, d)
 		return source.Status{}, nil
 	}
+	err = outage.MarkIf(outage.IsDisconnection(err), err)
+	r.reportAvailability(ctx, err)
 	r.reconnects++
 	if !isTransient(err) || r.reconnects > maxReconnects {
 		return source.Status{}, r.wrapError(err)

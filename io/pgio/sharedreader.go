@@ -69,6 +69,7 @@ func (r *sharedReader) Read(ctx context.Context, limit int, emit func(*tableChan
 		case !open:
 			return r.reconnect(ctx)
 		case b == nil && n == 0 && r.caughtUp():
+			r.reportAvailability(ctx, nil)
 			return source.Status{ResumeAfter: pollInterval}, nil
 		case b == nil:
 			return source.Status{}, nil
@@ -84,6 +85,7 @@ func (r *sharedReader) Read(ctx context.Context, limit int, emit func(*tableChan
 			r.positions = b.boundary
 			r.pos = b.boundary[0]
 			r.reconnects = 0
+			r.reportAvailability(ctx, nil)
 		}
 	}
 	return source.Status{}, nil

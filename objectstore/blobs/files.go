@@ -86,6 +86,11 @@ var (
 	objectNotFoundPattern = regexp.MustCompile(`NoSuchKey|BlobNotFound|No such object|object doesn't exist`)
 )
 
+// IsOutage reports whether err means that the store is overloaded or does not respond.
+func (prefixedBucket) IsOutage(err error) bool {
+	return errors.Is(err, errTimeout) || retryableStatusPattern.MatchString(err.Error())
+}
+
 func (b prefixedBucket) Advice(err error) string {
 	switch text, code := err.Error(), gcerrors.Code(err); {
 	case errors.Is(err, context.Canceled):

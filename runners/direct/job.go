@@ -13,8 +13,10 @@ import (
 	"github.com/millrace/millrace/internal/runner/diagnostics"
 	"github.com/millrace/millrace/internal/runner/env"
 	"github.com/millrace/millrace/internal/runner/inspect"
+	"github.com/millrace/millrace/internal/runner/outagewait"
 	"github.com/millrace/millrace/internal/sinkcontract/onerelease"
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -43,11 +45,13 @@ type job struct {
 	recorderReady chan struct{}
 	recorder      *inspect.Recorder
 	stalls        stalls.Registry // set by sources, and read by the monitor
+	outages       outage.Registry
 
 	// These fields are owned by the job's goroutine, which changes them only between attempts.
 	cfg            Runner
 	jobState       *checkpointer.JobState
 	failures       failureHistory
+	outagePolicy   *outagewait.Policy
 	unmet          runners.UnmetNeeds
 	controlServer  *control.Server // nil if the control socket is not open
 	poisonElements poisonElementTracker
@@ -101,6 +105,7 @@ func (j *job) mergeStopSignals() {
 // run runs p to completion.
 func (j *job) run(ctx context.Context, p *model.Pipeline) {
 	ctx = stalls.WithRegistry(ctxlog.WithLogger(ctx, j.cfg.Logger), &j.stalls)
+	ctx = outage.WithRegistry(ctx, &j.outages)
 	ctx = onerelease.Declare(ctx)
 	report := runners.Report{State: runners.Failed}
 	err := errGoexit
@@ -173,6 +178,10 @@ func (j *job) openSharedState(ctx context.Context, p *model.Pipeline) (err error
 	}
 	j.jobState.QuarantineTally = &j.poisonElements.Tally
 	j.failures = failureHistory{host: host, restartDecider: j.cfg.newRestartDecider(), countsByMessage: map[string]int{}}
+	if host.Driver == nil && !j.cfg.stopsBeforeReading { // simulations and offline upgrades must end
+		j.outagePolicy = outagewait.New(p, j.cfg.Restart, &j.outages)
+	}
+	j.jobState.AwaitsOutages = j.outagePolicy != nil
 	j.cfg.logGuarantees(pl.Pipeline, diagnostics.Guarantees(pl.Pipeline, j.cfg.deliveryGuarantee))
 	j.unmet = j.cfg.unmetNeeds(p)
 	j.unmet.Warn(j.cfg.Logger)

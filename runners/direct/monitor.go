@@ -52,6 +52,7 @@ func (j *job) updateDiagnostics(analyzer *diagnostics.Analyzer) {
 		return
 	}
 	obs.Stalls = j.stalls.List()
+	obs.Outages = j.outages.List()
 	if a != nil {
 		a.logWarnings(&obs)
 	}
@@ -76,6 +77,7 @@ func (j *job) snapshotForDiagnostics() (s diagnostics.Observation, a *attempt) {
 		s.Report, s.Tasks = a.report()
 	}
 	j.addCrossAttemptStats(&s.Report)
+	s.Report.InboxOpen = j.jobState.IsInboxOpen()
 	s.Quarantines = j.jobState.Rules != nil
 	s.QuarantinedIn, s.QuarantinedAt = j.lastQuarantined()
 	return s, a

@@ -84,6 +84,9 @@ const maxCountedFailures = 10_000
 func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, reason string, _ error) {
 	p, now := &j.poisonElements, j.jobState.Host.Now()
 	uptime := now.Sub(a.start)
+	if delay, isOutage := j.awaitOutage(err, uptime); isOutage {
+		return delay, "", err
+	}
 	rows := failingrows.ElementsOf(err)
 	find := a.sched.FailedElement
 	if len(rows) > 0 && rows[0].Digest != "" {

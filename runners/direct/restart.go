@@ -85,12 +85,32 @@ func (f *failureHistory) decideRestart(err error, uptime time.Duration) (delay t
 	return f.restartDecider(f.host.Now(), uptime)
 }
 
+// awaitOutage returns the delay before the next attempt if err is an outage that the job waits out.
+func (j *job) awaitOutage(err error, uptime time.Duration) (delay time.Duration, isOutage bool) {
+	if !isRetryable(err) {
+		return 0, false
+	}
+	transform, delay := j.outagePolicy.Await(err, uptime)
+	if transform == "" {
+		return 0, false
+	}
+	j.jobState.Unavailable[transform] = true
+
+	// The errors' own texts differ in port numbers, and their number has no limit.
+	j.failures.recordFailureAs("the server of "+transform+" was unavailable", err)
+	return delay, true
+}
+
 // recordFailure records a failure for the summary in errorWithHistory.
 func (f *failureHistory) recordFailure(err error) {
+	text, _, _ := strings.Cut(err.Error(), "\n")
+	f.recordFailureAs(text, err)
+}
+
+func (f *failureHistory) recordFailureAs(text string, err error) {
 	if f.firstFailureAt.IsZero() {
 		f.firstFailureAt = f.host.Now()
 	}
-	text, _, _ := strings.Cut(err.Error(), "\n")
 	f.countsByMessage[text]++
 	f.latestFailures = diagnostics.RecordFailure(f.latestFailures, err, f.host.Now())
 }

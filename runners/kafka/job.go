@@ -13,10 +13,13 @@ import (
 
 	"github.com/millrace/millrace/internal/rehearsal/protocol"
 	"github.com/millrace/millrace/internal/runner/diagnostics"
+	"github.com/millrace/millrace/internal/runner/outagewait"
 	"github.com/millrace/millrace/internal/sinkcontract/linked"
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
+	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -39,6 +42,10 @@ type job struct {
 	quarantine           quarantineState
 	warnings             *diagnostics.WarningLogger
 	stalls               stalls.Registry
+	outages              outage.Registry
+	outagePolicy         *outagewait.Policy // nil during maintenance, which must end
+	isResumed            bool               // the application existed before this worker started
+	hasInbox             atomic.Bool        // an inbox receives messages
 
 	mu             sync.Mutex
 	session        *session       // the current session, or nil
@@ -48,6 +55,7 @@ type job struct {
 	failures       []runners.Failure
 	analysis       *diagnostics.Analysis
 	waitingReason  string
+	clusterFailed  bool                       // the cluster has caused the last restart
 	unverified     []runners.UnverifiedReport // the consumers that this worker could not verify when it started
 	err            error
 }
@@ -61,12 +69,14 @@ func newJob(r Runner, p *model.Pipeline) *job {
 
 func (j *job) run(ctx context.Context) {
 	defer close(j.done)
+	ctx = outage.WithRegistry(ctx, &j.outages)
 	err := j.openAndRun(stalls.WithRegistry(ctxlog.WithLogger(ctx, j.Logger), &j.stalls))
 	if ctx.Err() != nil && err != nil {
 		err = context.Cause(ctx)
 	}
 	j.mu.Lock()
 	j.analysis = nil
+	j.hasInbox.Store(false)
 	j.err, j.lastReport.State, j.restartReport.Next = err, runners.Failed, time.Time{}
 	switch err {
 	case nil:
@@ -144,6 +154,11 @@ func (j *job) openAndRun(ctx context.Context) error {
 		mirror.WarnOfEarlierRows(ctx, j.Logger, j.pipeline, "the application is new, and the Kafka runner does not read destinations")
 	}
 	e := j.requestedMaintenance()
+	if e == nil && j.upgrade == nil {
+		j.outagePolicy = outagewait.New(j.pipeline, j.Restart, &j.outages)
+		j.isResumed = len(all) > 1 || from != nil
+		j.hasInbox.Store(slices.ContainsFunc(j.pipeline.Nodes(), func(n *model.Node) bool { return msglog.SourceOf(n) != nil }))
+	}
 	err = j.runSessions(ctx, a, newPipelineVersion(all), e)
 	if restart.IsPermanent(err) && a.wasReplaced(ctx) { // the error's remedy would delete the new application
 		return keygroup.MarkPermanent(fmt.Errorf("%s was reset and started again while this worker was paused or disconnected; the new application needs no repair: restart this worker to join it", a.App))
@@ -205,6 +220,7 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 			faults = 1
 		}
 		delay := backoff.Exponential{First: 100 * time.Millisecond, Max: 5 * time.Second}.After(faults)
+		outageDelay, isOutage := j.awaitOutage(err, time.Since(s.startedAt))
 		switch reason := ""; {
 		case errors.Is(err, kerr.InconsistentGroupProtocol) && e != nil && e.alreadyDone != nil && e.alreadyDone():
 			return nil
@@ -218,6 +234,9 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 			delay = 0
 			j.recordRestart(err, delay)
 		case !errors.As(err, new(pipelineError)):
+			j.recordRestart(err, delay)
+		case isOutage:
+			delay = outageDelay
 			j.recordRestart(err, delay)
 		case !j.processedElement.Load():
 			return err
@@ -237,6 +256,16 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 			return err
 		}
 	}
+}
+
+// awaitOutage returns the delay before the next session if err is an outage that the worker waits out. At an
+// application's first start, a wrong address is more likely.
+func (j *job) awaitOutage(err error, uptime time.Duration) (delay time.Duration, isOutage bool) {
+	if !j.isResumed && !j.processedElement.Load() {
+		return 0, false
+	}
+	transform, delay := j.outagePolicy.Await(err, uptime)
+	return delay, transform != ""
 }
 
 // runSession runs a session.
@@ -299,6 +328,7 @@ func (j *job) recordRestart(err error, delay time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.lastReport.State, j.failures = runners.Restarting, diagnostics.RecordFailure(j.failures, err, time.Now())
+	j.clusterFailed = !errors.As(err, new(pipelineError))
 	j.restartReport = runners.RestartReport{Restarts: j.restartReport.Restarts + 1, LastFailure: err.Error(), Next: time.Now().Add(delay)}
 }
 

@@ -80,6 +80,7 @@ func (j *job) statusSnapshot(now time.Time) diagnostics.Observation {
 		member.Waits, r.Member, r.Now = waitingReason, &member, now
 	}
 	obs.Stalls = j.stalls.List()
+	obs.Outages = j.outages.List()
 	r.SetAside, obs.QuarantinedIn, obs.QuarantinedAt = j.quarantine.Tally.Read()
 	return obs
 }
@@ -89,6 +90,7 @@ func (j *job) Report() runners.Report {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.analysis.Add(&obs.Report, obs.Tasks != nil)
+	obs.Report.InboxOpen = j.hasInbox.Load() && (obs.Report.State == runners.Running || !j.clusterFailed) // the inbox is a topic
 	obs.Report.Unmet = j.unmet
 	obs.Report.Unverified = slices.Clone(j.unverified)
 	return obs.Report

@@ -38,6 +38,15 @@ groups:
           summary: Results are blocked or lost
           description: The diagnostic is {{ $labels.kind }}. The status page and the report give the cause and the remedy.
 
+      - alert: MillraceServerUnavailable
+        expr: millrace_findings{kind="server-unavailable"} > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A source or destination is unavailable
+          description: The job waits, and continues by itself. The status page names the connector, the error and the duration.
+
       - alert: MillraceCheckpointsFail
         expr: millrace_checkpoint_failures_in_a_row > 0
         labels:

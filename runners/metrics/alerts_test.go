@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners/restart"
 )
 
 // within maps each expected alert, without the prefix "Millrace", to its maximum delay after the fault begins.
@@ -59,6 +60,10 @@ var faultScenarios = []struct {
 	{
 		"commits fail", injectedFault{commitsFail: true, runner: func(_ *testing.T, r *direct.Runner) { r.Checkpoints.Tolerate = 100 }}, 2 * minute,
 		within{"CheckpointsFail": minute / 2, "SomethingIsWrong": 2 * minute}, []string{"checkpoints-fail wrong"},
+	},
+	{
+		"the destination is down", injectedFault{sinkIsDown: true, runner: func(_ *testing.T, r *direct.Runner) { r.Restart = restart.Default() }}, 3 * minute,
+		within{"ServerUnavailable": 2 * minute, "SomethingIsWrong": 2 * minute}, []string{"server-unavailable wrong"},
 	},
 	{
 		"a commit hangs", injectedFault{commitTakes: forever}, 6 * minute,

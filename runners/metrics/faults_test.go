@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -48,6 +49,7 @@ type injectedFault struct {
 	callTakes   time.Duration //
 	commitTakes time.Duration //
 	commitsFail bool          //
+	sinkIsDown  bool          // the sink refuses connections
 	killed      bool          // metrics scrapes get no response
 	customers   int64         // the number of customers, who order in rotation and each have keyed state
 
@@ -183,6 +185,9 @@ func (l ledger) Open(context.Context, sink.Shard) (sink.Writer[model.KV[int64, i
 }
 
 func (l ledger) Commit(ctx context.Context, _ []sink.Committable) error {
+	if l.sinkIsDown && l.troubled() {
+		return &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+	}
 	if l.commitsFail && l.troubled() {
 		return errors.New("the ledger refuses")
 	}

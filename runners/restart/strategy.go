@@ -47,6 +47,10 @@ type ExponentialDelay struct {
 	ResetAfter time.Duration
 	// Attempts is the maximum number of consecutive restarts; 0 means no limit.
 	Attempts int
+	// AwaitOutages makes an unbounded job wait without limit while the server of a source or sink is unavailable. Such
+	// failures do not count as Attempts. Network errors are recognized, and any other error with a method
+	// Unavailable() bool that returns true.
+	AwaitOutages bool
 }
 
 // FailureRate restarts a job as long as it fails at most Failures times in any interval of length Within.
@@ -57,8 +61,11 @@ type FailureRate struct {
 
 // Default returns the default strategy for jobs with durable state. The delay starts at one second and doubles up to a
 // minute. After ten consecutive restarts, which take about five minutes, the job fails. Restarts are limited because a
-// process supervisor can detect an exit, but not a job that restarts forever inside the process.
-func Default() Strategy { return ExponentialDelay{Jitter: 0.1, Attempts: 10}.withDefaults() }
+// process supervisor can detect an exit, but not a job that restarts forever inside the process. The limit does not
+// apply to outages, which a new process would not end.
+func Default() Strategy {
+	return ExponentialDelay{Jitter: 0.1, Attempts: 10, AwaitOutages: true}.withDefaults()
+}
 
 func (e ExponentialDelay) withDefaults() ExponentialDelay {
 	if e.Initial == 0 {
@@ -84,7 +91,11 @@ func (f FixedDelay) String() string {
 
 func (e ExponentialDelay) String() string {
 	e = e.withDefaults()
-	return fmt.Sprintf("exponential,initial=%v,max=%v,factor=%v,jitter=%v,reset=%v,attempts=%d", e.Initial, e.Max, e.Factor, e.Jitter, e.ResetAfter, e.Attempts)
+	text := fmt.Sprintf("exponential,initial=%v,max=%v,factor=%v,jitter=%v,reset=%v,attempts=%d", e.Initial, e.Max, e.Factor, e.Jitter, e.ResetAfter, e.Attempts)
+	if e.AwaitOutages {
+		text += ",await-outages=true"
+	}
+	return text
 }
 
 func (f FailureRate) String() string {
@@ -128,7 +139,7 @@ func (f FailureRate) validate() error {
 // or "rate", then settings in any order, all separated by commas:
 //
 //	fixed,attempts=3,delay=10s
-//	exponential,initial=1s,max=1m,factor=2,jitter=0.1,reset=10m,attempts=10
+//	exponential,initial=1s,max=1m,factor=2,jitter=0.1,reset=10m,attempts=10,await-outages=true
 //	rate,failures=3,within=5m,delay=10s
 func Parse(s string) (Strategy, error) {
 	name, rest, hasFields := strings.Cut(s, ",")
@@ -148,6 +159,7 @@ func Parse(s string) (Strategy, error) {
 		set = map[string]any{
 			"initial": &exponential.Initial, "max": &exponential.Max, "factor": &exponential.Factor,
 			"jitter": &exponential.Jitter, "reset": &exponential.ResetAfter, "attempts": &exponential.Attempts,
+			"await-outages": &exponential.AwaitOutages,
 		}
 	case "rate":
 		r = func() Strategy { return rate }
@@ -176,6 +188,9 @@ func setField(set map[string]any, field string) (err error) {
 	case *int:
 		*p, err = strconv.Atoi(value)
 		example = "3"
+	case *bool:
+		*p, err = strconv.ParseBool(value)
+		example = "true"
 	case *float64:
 		*p, err = strconv.ParseFloat(value, 64)
 		example = "1.5"

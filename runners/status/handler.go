@@ -197,6 +197,8 @@ func unreadyReason(r runners.Report) string {
 	switch {
 	case isWaitingToJoin(r): // report ready, because a rolling deployment stops old workers only once new ones are ready
 		return ""
+	case r.InboxOpen && isRecovering(r): // a load balancer must keep sending to the inbox
+		return ""
 	case r.State != runners.Running:
 		return string(r.State)
 	case slices.ContainsFunc(r.Findings, func(f runners.Diagnostic) bool { return f.Kind == runners.ClusterUnreachable }):
@@ -207,6 +209,13 @@ func unreadyReason(r runners.Report) string {
 		return "catching up"
 	}
 	return ""
+}
+
+// isRecovering reports whether a live job has restarted or waits for a server.
+func isRecovering(r runners.Report) bool {
+	isLive := r.State == runners.Starting || r.State == runners.Running || r.State == runners.Restarting
+	isOutage := func(f runners.Diagnostic) bool { return f.Kind == runners.ServerUnavailable }
+	return isLive && (r.Restart.Restarts > 0 || slices.ContainsFunc(r.Findings, isOutage))
 }
 
 // maxReportAge is the age at which a report is no longer sent to clients.

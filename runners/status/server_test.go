@@ -37,6 +37,9 @@ func TestHealthAndReadiness(t *testing.T) {
 		{runners.Report{State: runners.Running, Findings: []runners.Diagnostic{finding}}, 200, 200},
 		{runners.Report{State: runners.Running, Findings: []runners.Diagnostic{finding, stuck}}, 503, 200},
 		{runners.Report{State: runners.Restarting, Findings: []runners.Diagnostic{finding}}, 200, 503},
+		{runners.Report{State: runners.Restarting, InboxOpen: true, Restart: runners.RestartReport{Restarts: 1}}, 200, 200},
+		{runners.Report{State: runners.Running, InboxOpen: true, CatchingUp: true, Restart: runners.RestartReport{Restarts: 1}}, 200, 200},
+		{runners.Report{State: runners.Running, InboxOpen: true, CatchingUp: true}, 200, 503},
 		{runners.Report{State: runners.Finished}, 200, 503},
 		{runners.Report{State: runners.Failed}, 503, 503},
 	} {

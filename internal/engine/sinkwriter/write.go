@@ -197,7 +197,7 @@ func (w *shardWriter) begin() error {
 		err = errors.New("the sink returned neither a writer nor an error")
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %s: opening shard %d of %d: %w", w.op.Node.Site, w.op.Node.Name, w.shard.Index, w.shard.Of, err)
+		return Errorf(w.op.Node, "opening shard %d of %d: %w", w.shard.Index, w.shard.Of, err)
 	}
 	w.writer = to
 	if buffer, ok := to.(engine.SinkBuffer); ok {
@@ -221,7 +221,7 @@ func (w *shardWriter) prepare() ([]byte, error) {
 	}
 	data, err := w.writer.Prepare(w.op.Context())
 	if err != nil {
-		return nil, fmt.Errorf("%s: %s: preparing shard %d of %d: %w", w.op.Node.Site, w.op.Node.Name, w.shard.Index, w.shard.Of, err)
+		return nil, Errorf(w.op.Node, "preparing shard %d of %d: %w", w.shard.Index, w.shard.Of, err)
 	}
 	return data, nil
 }
@@ -237,7 +237,7 @@ func (w *shardWriter) close() error {
 		err = errors.Join(err, w.net.buffer.Close())
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %s: closing shard %d of %d: %w", w.op.Node.Site, w.op.Node.Name, w.shard.Index, w.shard.Of, err)
+		return Errorf(w.op.Node, "closing shard %d of %d: %w", w.shard.Index, w.shard.Of, err)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -53,6 +54,8 @@ type Observation struct {
 	QuarantinedAt time.Time
 	// Stalls are the open transactions that block reading.
 	Stalls []stalls.Stall
+	// Outages lists the unavailable servers.
+	Outages []outage.Outage
 }
 
 // An Analyzer derives diagnostics from observations of a job, across all attempts. It takes the time from the
@@ -424,7 +427,7 @@ func (j *Analyzer) logDiagnostics(diagnostics []runners.Diagnostic, now time.Tim
 	found := map[diagnosticKey]bool{}
 	for _, f := range diagnostics {
 		switch f.Kind {
-		case runners.StepHangs, runners.CallHangs, runners.TransactionHangs, runners.WatermarkStalled, runners.FallsBehind, runners.ResultsLag:
+		case runners.ServerUnavailable, runners.StepHangs, runners.CallHangs, runners.TransactionHangs, runners.WatermarkStalled, runners.FallsBehind, runners.ResultsLag:
 		default:
 			continue
 		}

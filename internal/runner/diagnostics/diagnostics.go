@@ -27,7 +27,8 @@ func (t *analysisPass) diagnostics() []runners.Diagnostic {
 		}
 		list = append(list, t.resultLagDiagnostics(list)...)
 	}
-	return t.dateAndSort(slices.Concat(t.attributeToStalls(list), t.uploadFailureDiagnostics(), t.quarantineDiagnostics()))
+	list = t.attributeToOutages(t.attributeToStalls(list))
+	return t.dateAndSort(slices.Concat(list, t.uploadFailureDiagnostics(), t.quarantineDiagnostics()))
 }
 
 // dateAndSort gives each diagnostic the time at which it first appeared, and sorts the list by severity.

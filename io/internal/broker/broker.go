@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/ctxtime"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -29,7 +30,10 @@ func Reconnect(ctx context.Context, name string, session func(ctx context.Contex
 	var delay time.Duration
 	for {
 		worked, start := false, time.Now()
-		err := Redact(session(ctx, func() { worked = true }))
+		err := Redact(session(ctx, func() {
+			worked = true
+			outage.FromContext(ctx).End(name)
+		}))
 		if worked {
 			lost = time.Now()
 		}
@@ -39,6 +43,8 @@ func Reconnect(ctx context.Context, name string, session func(ctx context.Contex
 		if errors.Is(err, source.ErrChanged) || time.Since(lost) > reconnectTimeout {
 			return err
 		}
+		outage.FromContext(ctx).Observe(name, err)
+
 		// Reset the backoff only after a session that lasted over a second. Two clients with the same ID disconnect each
 		// other, and would otherwise reconnect in a tight loop.
 		if worked && lost.Sub(start) > time.Second {
@@ -65,7 +71,7 @@ func Redact(err error) error {
 		return errors.New("the broker's URL is invalid; percent-encode special characters in its password")
 	}
 	if text := err.Error(); urlUserinfoPattern.MatchString(text) {
-		return errors.New(urlUserinfoPattern.ReplaceAllString(text, "://"))
+		return outage.MarkIf(outage.Is(err), errors.New(urlUserinfoPattern.ReplaceAllString(text, "://")))
 	}
 	return err
 }

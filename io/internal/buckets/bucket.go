@@ -9,6 +9,7 @@ import (
 	"iter"
 	"sync"
 
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/objectstore"
 )
 
@@ -54,7 +55,8 @@ type storeError struct {
 	text  string
 }
 
-func (f storeError) Error() string { return f.text }
+func (f storeError) Error() string     { return f.text }
+func (f storeError) Unavailable() bool { return outage.Is(f.cause) }
 func (f storeError) Is(target error) bool {
 	return target != fs.ErrNotExist && target != io.EOF && target != io.ErrUnexpectedEOF && errors.Is(f.cause, target)
 }
@@ -68,7 +70,11 @@ func (b *Bucket) callStore(ctx context.Context, operation, name string, call fun
 	if err = call(store); err == nil {
 		return nil
 	}
-	if advice := store.Advice(err); advice != "" {
+	advice := store.Advice(err)
+	if classifier, ok := store.(interface{ IsOutage(error) bool }); ok {
+		err = outage.MarkIf(classifier.IsOutage(err), err)
+	}
+	if advice != "" {
 		return storeError{err, fmt.Sprintf("%s %s: %s (%v)", operation, b.url.WithName(name), advice, err)}
 	}
 	return storeError{err, fmt.Sprintf("%s %s: %v", operation, b.url.WithName(name), err)}

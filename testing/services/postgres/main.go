@@ -11,6 +11,7 @@
 // ready, after a few seconds. The down command stops the server and removes its directory. The kill command
 // crashes the server with SIGKILL, and returns when it has restarted and recovered. The backup command copies the
 // server's files, restore returns to that copy, and promote does so on a new timeline, like a failover.
+// The stop command keeps the data, for a later start command.
 //
 // PostgreSQL cannot run as root, so in that case the server runs as the user "nobody".
 //
@@ -34,7 +35,7 @@ func main() {
 }
 
 func run(args []string) error {
-	const usage = "usage: go run ./testing/services/postgres up|kill|backup|restore|promote|down [-dir directory] [-port n]"
+	const usage = "usage: go run ./testing/services/postgres up|kill|stop|start|backup|restore|promote|down [-dir directory] [-port n]"
 	if len(args) == 0 {
 		return errors.New(usage)
 	}
@@ -63,6 +64,10 @@ func run(args []string) error {
 		return nil
 	case "kill":
 		return s.kill()
+	case "stop":
+		return s.control("stop", "-m", "fast")
+	case "start": // a restart reuses the previous options
+		return s.control("restart", "-l", s.filePath("log"))
 	case "backup":
 		return s.replaceWhileStopped("backup", "data", false)
 	case "restore", "promote":

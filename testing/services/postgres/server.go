@@ -191,6 +191,14 @@ func (s server) replaceWhileStopped(to, from string, promote bool) error {
 	return err
 }
 
+// control runs pg_ctl on a directory that up has populated.
+func (s server) control(args ...string) error {
+	if _, err := os.Stat(s.markerFile()); err != nil {
+		return fmt.Errorf("%s has no server; create one with the \"up\" subcommand", s.dir)
+	}
+	return s.runPgCtl(args...)
+}
+
 func (s server) isRunning() bool { return s.runPgCtl("status") == nil }
 
 // runPgCtl runs pg_ctl.

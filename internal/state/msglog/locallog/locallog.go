@@ -55,6 +55,8 @@ type Log interface {
 	BeginCheckpoint()
 	// Snapshot updates the log's copy in store, for the checkpoint in progress. It must not be called concurrently.
 	Snapshot(store *checkpoint.Store, name string) error
+	// Rewind prepares an open log for a job that resumes from the checkpoint in store. Cursors must be closed.
+	Rewind(store *checkpoint.Store, name string) error
 	// SetRejectAppends makes the log reject or accept appends. It waits for appends in progress.
 	SetRejectAppends(reject bool)
 	// Close closes the log, after waiting for appends in progress. Cursors must be closed.

@@ -131,6 +131,26 @@ func Resume(o Options, store *checkpoint.Store, name string) (_ Log, rebuilt boo
 	return l, rebuilt, nil
 }
 
+func (l *pebbleLog) Rewind(store *checkpoint.Store, name string) error {
+	end, saved, err := store.Get(slices.Concat(snapshotKeyPrefix(name), []byte(endOffsetKey)), nil)
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	// The store has lost the entries that were copied after its checkpoint.
+	l.snapshotState = snapshotState{}
+	if saved {
+		l.copiedBefore = decodeOffset(end)
+	}
+
+	// The job may release the checkpoint's position again, which must not count as another retained checkpoint.
+	l.releasedPositions = nil
+	l.wake = nil
+	return nil
+}
+
 // rebuildFromCheckpoint creates the log under a temporary name, so that a crash leaves no partial log.
 func rebuildFromCheckpoint(o Options, store *checkpoint.Store, prefix []byte) error {
 	temporary := o.Dir + ".tmp"

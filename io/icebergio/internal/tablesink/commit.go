@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -86,6 +87,12 @@ func parseRecord(value string) (number uint64, millis int64) {
 // A transientError is a failed catalog request. It has no Unwrap method, because iceberg-go would recognize a conflict
 // and repeat the commit without checking the records.
 type transientError struct{ error }
+
+// Unavailable makes a job wait for a catalog or store that accepts no connections.
+func (e transientError) Unavailable() bool {
+	op, ok := errors.AsType[*net.OpError](e.error)
+	return ok && op.Op == "dial"
+}
 
 // retry repeats f while it returns a transientError, for about ten seconds.
 func retry(ctx context.Context, f func() error) error {

@@ -99,6 +99,7 @@ func (d *directorySaver) commitOutput(m *checkpoint.Manifest) error {
 	if err != nil {
 		return err
 	}
+	d.endRestartOutages()
 	d.jobState.Commits.recordCommitLatency(d.uncommittedReadTimes)
 	d.uncommittedReadTimes = nil
 	d.acknowledgeSources(ctx, m)

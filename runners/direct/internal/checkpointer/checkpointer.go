@@ -97,6 +97,11 @@ type JobState struct {
 	Unverified atomic.Pointer[[]runners.UnverifiedReport]
 	// RebuildProgress is the progress of that work, or nil.
 	RebuildProgress atomic.Pointer[runners.RebuildReport]
+	// AwaitsOutages is set if an unavailable sink does not fail a checkpoint.
+	AwaitsOutages bool
+	// Unavailable has the transforms whose outages have restarted the job since its last commit.
+	Unavailable map[string]bool
+	inboxes     inboxLogs
 	// Commits tracks the commit progress of the sinks.
 	Commits               CommitTracker
 	unpublishedQuarantine quarantine.Unpublished
@@ -104,7 +109,7 @@ type JobState struct {
 
 // Open opens the object store, and copies the checkpoint to restore, if any, into the state directory.
 func Open(ctx context.Context, cfg Config) (h *JobState, err error) {
-	h = &JobState{Config: cfg, unpublishedQuarantine: quarantine.Unpublished{}}
+	h = &JobState{Config: cfg, Unavailable: map[string]bool{}, unpublishedQuarantine: quarantine.Unpublished{}}
 	h.application = compat.ApplicationOf(ctx)
 	if cfg.Dir != "" { // the identity takes a read of the whole executable
 		h.program = program.Identity(ctx)
@@ -122,9 +127,9 @@ func Open(ctx context.Context, cfg Config) (h *JobState, err error) {
 	return h, nil
 }
 
-// Close releases the state directory, and closes the object store.
+// Close closes the inboxes, releases the state directory, and closes the object store.
 func (h *JobState) Close() error {
-	err := h.lease.Close()
+	err := errors.Join(h.inboxes.close(), h.lease.Close())
 	if h.uploads == nil {
 		return err
 	}

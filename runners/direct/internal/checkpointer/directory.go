@@ -58,6 +58,7 @@ type directorySaver struct {
 	draining        bool            // a drain is in progress
 
 	unacknowledged []pendingAcknowledgement // oldest first
+	outage         sinkOutage
 
 	quarantineLedger *poison.Ledger
 	quarantined      quarantine.Elements
@@ -273,7 +274,7 @@ func (d *directorySaver) Shutdown(cause error) {
 
 func (d *directorySaver) Close() error {
 	d.spilledOutput.Reset()
-	return errors.Join(d.inboxes.close(), d.spill.close())
+	return d.spill.close()
 }
 
 func (d *directorySaver) Query(read func() error) error { return d.spill.query(read) }

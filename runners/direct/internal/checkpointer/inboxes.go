@@ -1,8 +1,10 @@
 package checkpointer
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/msglog"
@@ -10,8 +12,16 @@ import (
 	"github.com/millrace/millrace/internal/util/ctxlog"
 )
 
-// inboxLogs holds the message logs of an attempt's inbox sources.
-type inboxLogs []attachedInboxLog
+// inboxLogs holds the message logs of a job's inbox sources. The logs and their listeners outlive a failed attempt, so
+// that senders do not notice a restart.
+type inboxLogs struct {
+	logs     []attachedInboxLog
+	receives bool        // the sources were attached to receive messages
+	isOpen   atomic.Bool // the logs accept messages
+}
+
+// IsInboxOpen reports whether the job has an inbox that accepts messages. It is safe for concurrent use.
+func (h *JobState) IsInboxOpen() bool { return h.inboxes.isOpen.Load() }
 
 type attachedInboxLog struct {
 	locallog.Log
@@ -25,11 +35,32 @@ func (o *pendingOutputs) openInboxes(store *checkpoint.Store, receive bool) erro
 	if err != nil {
 		return permanentError{err}
 	}
+	if store != nil && len(o.inboxes.logs) == len(nodes) && o.inboxes.receives == receive {
+		return o.inboxes.rewind(store)
+	}
+
+	// An earlier attempt may have opened only some logs, or begun a drain.
+	if err := o.inboxes.close(); err != nil {
+		return err
+	}
+	o.inboxes.receives = receive
 	for _, n := range nodes {
 		if err := o.openInbox(msglog.SourceOf(n), store, receive); err != nil {
 			return fmt.Errorf("%v: %s: opening the inbox: %w", n.Site, n.Name, err)
 		}
 	}
+	o.inboxes.setRejectMessages(false)
+	return nil
+}
+
+// rewind prepares the open logs for an attempt that resumes from the checkpoint in store.
+func (list *inboxLogs) rewind(store *checkpoint.Store) error {
+	for _, in := range list.logs {
+		if err := in.Rewind(store, in.name); err != nil {
+			return fmt.Errorf("inbox %s: %w", in.name, err)
+		}
+	}
+	list.setRejectMessages(false)
 	return nil
 }
 
@@ -55,29 +86,37 @@ func (o *pendingOutputs) openInbox(src msglog.Source, store *checkpoint.Store, r
 		o.Log.Warn("the inbox was restored from the checkpoint, and lacks any messages that were acknowledged after it", "inbox", in.name,
 			"to do", "nothing if the job stopped with this checkpoint; otherwise have the senders repeat their messages since then")
 	}
-	if in.detach, err = src.Attach(ctxlog.WithLogger(o.Context, o.Log), in.Log, receive); err != nil {
+	ctx, cancel := context.WithCancel(ctxlog.WithLogger(o.Caller, o.Log))
+	detach, err := src.Attach(ctx, in.Log, receive)
+	if err != nil {
+		cancel()
 		return errors.Join(err, in.Close())
 	}
-	o.inboxes = append(o.inboxes, in)
+	in.detach = func() {
+		cancel()
+		detach()
+	}
+	o.inboxes.logs = append(o.inboxes.logs, in)
 	return nil
 }
 
-func (list inboxLogs) beginCheckpoint() {
-	for _, in := range list {
+func (list *inboxLogs) beginCheckpoint() {
+	for _, in := range list.logs {
 		in.BeginCheckpoint()
 	}
 }
 
 // setRejectMessages makes the inbox sources reject or accept new messages. Inboxes start rejecting messages before a
 // job's last checkpoint, so that the checkpoint contains every acknowledged message.
-func (list inboxLogs) setRejectMessages(reject bool) {
-	for _, in := range list {
+func (list *inboxLogs) setRejectMessages(reject bool) {
+	list.isOpen.Store(!reject && list.receives && len(list.logs) > 0)
+	for _, in := range list.logs {
 		in.SetRejectAppends(reject)
 	}
 }
 
-func (list inboxLogs) snapshot(store *checkpoint.Store) error {
-	for _, in := range list {
+func (list *inboxLogs) snapshot(store *checkpoint.Store) error {
+	for _, in := range list.logs {
 		if err := in.Snapshot(store, in.name); err != nil {
 			return fmt.Errorf("inbox %s: %w", in.name, err)
 		}
@@ -85,11 +124,12 @@ func (list inboxLogs) snapshot(store *checkpoint.Store) error {
 	return nil
 }
 
-func (list inboxLogs) close() (err error) {
+func (list *inboxLogs) close() (err error) {
 	list.setRejectMessages(true)
-	for _, in := range list {
+	for _, in := range list.logs {
 		in.detach()
 		err = errors.Join(err, in.Close())
 	}
+	list.logs = nil
 	return err
 }

@@ -61,8 +61,7 @@ func (d *directorySaver) hasNewTailingSource() bool {
 // runCheckpointLoop completes the checkpoint in progress, if any. It then takes checkpoints until the done channel is
 // closed. When a stop is requested, it takes a final checkpoint and returns ErrStopped.
 func (d *directorySaver) runCheckpointLoop(done <-chan struct{}) error {
-	interval := func() time.Duration { return d.load.checkpointInterval(d.Every, d.Host.Now()) }
-	due := time.NewTimer(interval())
+	due := time.NewTimer(d.checkpointInterval())
 	defer due.Stop()
 	if d.followsLoad && d.postponesUpgrade { // the corrections wait for this checkpoint
 		due.Reset(0)
@@ -85,12 +84,12 @@ func (d *directorySaver) runCheckpointLoop(done <-chan struct{}) error {
 			due.Reset(time.Until(pauseEnd))
 		case <-due.C:
 			start := time.Now()
-			err = d.recordCheckpointResult(d.takeCheckpoint(checkpointPurpose{}, done))
-			if err == nil && d.load.needsNextAttempt() {
+			err = d.recordCheckpointResult(d.takePeriodicCheckpoint(done))
+			if err == nil && d.load.needsNextAttempt() && !d.outage.isAwaited {
 				err = d.endLoad(done)
 			}
 			pauseEnd = time.Now().Add(d.MinPause)
-			due.Reset(max(interval()-time.Since(start), d.MinPause, d.failingRows.Pause(d.Host.Now())))
+			due.Reset(max(d.checkpointInterval()-time.Since(start), d.MinPause, d.failingRows.Pause(d.Host.Now())))
 		}
 	}
 	if err != nil {
@@ -163,6 +162,7 @@ func (d *directorySaver) beginCheckpoint() { d.beginCheckpointFor(checkpointPurp
 // savepoint does not interrupt a task that is firing windows for a watermark advance, because other runners and earlier
 // Millrace versions cannot restore a partly finished advance.
 func (d *directorySaver) beginCheckpointFor(purpose checkpointPurpose) {
+	d.outage.retried = nil
 	d.inboxes.beginCheckpoint()
 	id := d.nextCheckpointID()
 	if purpose.stop {
@@ -216,7 +216,8 @@ func (d *directorySaver) awaitTaskSnapshots(x *scheduler.PendingCheckpoint, done
 
 // recordCheckpointResult records a checkpoint's result. It returns an error if the job must fail.
 func (d *directorySaver) recordCheckpointResult(err error) error {
-	if errors.Is(err, failingrows.ErrPostponed) {
+	d.applyBackpressure(err)
+	if errors.Is(err, failingrows.ErrPostponed) || d.outage.isAwaited {
 		return nil
 	}
 	if err == runners.ErrStopped { // while waiting for the end of a transaction

@@ -10,11 +10,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/sinkwriter"
 	"github.com/millrace/millrace/internal/runner/commit"
 	"github.com/millrace/millrace/internal/sinkcontract/linked"
 	"github.com/millrace/millrace/internal/sinkcontract/pending"
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
@@ -40,12 +42,12 @@ type pendingOutputs struct {
 	// spilledOutput holds the output beyond maxResidentOutputBytes.
 	spilledOutput pending.SpillFile
 
-	inboxes inboxLogs
+	inboxes *inboxLogs // shared by the attempts
 }
 
 func newPendingOutputs(h *JobState, a Attempt) pendingOutputs {
 	return pendingOutputs{
-		Config: h.Config, Attempt: a, jobState: h,
+		Config: h.Config, Attempt: a, jobState: h, inboxes: &h.inboxes,
 		notCheckpointed: map[*model.Node][]pending.Output{}, pendingCommit: map[*model.Node][]pending.Output{},
 		commitFailed: map[*model.Node]bool{}, endedSplits: map[*model.Node][]source.Split{},
 	}
@@ -182,7 +184,8 @@ func (o *pendingOutputs) abort(err error, sinks []*model.Node) error {
 // commitSinks commits the output that the sinks prepared for m.
 func (d *directorySaver) commitSinks(ctx context.Context, m *checkpoint.Manifest) error {
 	groups := d.groupsIn(ctx, m)
-	return d.rejected.CommitAll(len(groups), func(i int, scope rejection.Scope) error {
+	outages, otherFailures := 0, 0
+	err := d.rejected.CommitAll(len(groups), func(i int, scope rejection.Scope) error {
 		n := groups[i].withOutput[0]
 		var lost func() string
 		if !d.commitFailed[n] && !d.AllowDropped {
@@ -194,11 +197,20 @@ func (d *directorySaver) commitSinks(ctx context.Context, m *checkpoint.Manifest
 			return nil
 		}
 		d.commitFailed[n] = true
+		if outage.Is(err) && !IsPermanent(err) {
+			outages++
+		} else {
+			otherFailures++
+		}
 		if IsPermanent(err) {
 			err = errors.Join(err, d.store.RecordLostSinkOutput(m.ID, n.Name))
 		}
-		return fmt.Errorf("%v: %s: committing: %w", n.Site, n.Name, err)
+		return sinkwriter.Errorf(n, "committing: %w", err)
 	})
+	if err != nil && outages > 0 && otherFailures == 0 {
+		return unavailableSinksError{err, m}
+	}
+	return err
 }
 
 // releaseCommitted discards the output that a group has committed.
@@ -220,6 +232,7 @@ func (d *directorySaver) commitGroup(ctx context.Context, m *checkpoint.Manifest
 	n := g.withOutput[0]
 	quarantineOf := func(n *model.Node) rejection.Quarantine { return d.rejected.Of(m.ID, n, scope) }
 	err := d.caller(ctx)(n, func(ctx context.Context) error { return g.commit(ctx, d.tempDir(), quarantineOf) })
+	d.recordSinkAvailability(g, err)
 	for _, member := range g.withOutput {
 		d.jobState.Commits.recordCommitResult(member.Name, err)
 	}
@@ -277,7 +290,7 @@ func (d *directorySaver) recommitSinks() error {
 			lost = func() string { return d.deletedOutputMessage(from) }
 		}
 		if err := d.commitGroup(d.Context, from, groups[i], scope, relocated, lost); err != nil {
-			return fmt.Errorf("%v: %s: committing the output prepared for checkpoint %d: %w", n.Site, n.Name, from.ID, err)
+			return sinkwriter.Errorf(n, "committing the output prepared for checkpoint %d: %w", from.ID, err)
 		}
 		return nil
 	})
@@ -305,7 +318,7 @@ func (d *directorySaver) removeUncommittedOutput() error {
 			return err
 		})
 		if err != nil {
-			return fmt.Errorf("%v: %s: removing uncommitted output of earlier attempts: %w", n.Site, n.Name, err)
+			return sinkwriter.Errorf(n, "removing uncommitted output of earlier attempts: %w", err)
 		}
 		if removed > 0 {
 			d.Log.Info("removed uncommitted output of earlier attempts", "sink", n.Name, "things", removed)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/sinkcontract/linked"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/model"
 )
@@ -86,8 +87,9 @@ func callSink(parent context.Context, n *model.Node, limit time.Duration, option
 	})))
 }
 
+// timeoutError is not an outage, because the commit may be too large for the limit.
 func timeoutError(limit time.Duration, option string) error {
-	return fmt.Errorf("timed out after %v%s", limit, option)
+	return outage.Exclude(fmt.Errorf("timed out after %v%s", limit, option))
 }
 
 // callWithTimeout calls f with a timeout. The option argument names the setting that controls the timeout, and is

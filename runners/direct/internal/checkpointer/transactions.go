@@ -60,6 +60,7 @@ func (d *directorySaver) holdBetweenTransactions(done <-chan struct{}) error {
 	warnAfter := 6 * slowCheckpointThreshold
 	for !d.holdGroups() && !d.draining {
 		d.releaseGroups()
+		d.Steps.PauseSources(false) // only reading can end the transaction
 		select {
 		case <-done:
 			return ErrAttemptEnded

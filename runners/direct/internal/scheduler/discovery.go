@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model"
 )
 
@@ -74,6 +75,7 @@ func (x *splitDiscoverer) discoverSplits() {
 	}
 	x.timeSinceListing = 0
 	added, err := x.stage.splits.AssignNewSplits(x.ctx)
+	outage.FromContext(x.ctx).Observe(x.stage.Head.Name, err)
 	switch {
 	case x.ctx.Err() != nil:
 	case err != nil && x.logSuppressedFor <= 0:

@@ -83,15 +83,26 @@ func (s *Scheduler) signalIfCallsReturned() {
 	}
 }
 
-// isReadingSuspended reports whether the sources must not read, because the job is about to stop. It checks Config.Stop
-// itself, because a short input could end before the checkpointer reacts. After [Scheduler.Stop] without a drain, the
-// sources must run in order to close their splits.
+// isReadingSuspended reports whether the sources must not read, because they are paused or the job is about to stop.
+// It checks Config.Stop itself, because a short input could end before the checkpointer reacts. After [Scheduler.Stop]
+// without a drain, the sources must run in order to close their splits.
 func (s *Scheduler) isReadingSuspended() bool {
 	select {
 	case <-s.cfg.Stop: // a nil channel is never ready
 		return !s.stopping || s.draining
 	default:
-		return s.halt.begun
+		return s.halt.begun || s.sourcesPaused && !s.stopping
+	}
+}
+
+// PauseSources suspends or resumes reading. Barriers still pass.
+func (s *Scheduler) PauseSources(pause bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	resumes := s.sourcesPaused && !pause
+	s.sourcesPaused = pause
+	if resumes {
+		s.enqueueRunnableTasks(s.stages...)
 	}
 }
 

@@ -53,6 +53,7 @@ type Scheduler struct {
 	sourceStoppedEarly        bool          // a source was stopped before its end
 	boundedSourceStoppedEarly bool          // a bounded source was stopped before its end
 	halt                      haltState
+	sourcesPaused             bool          // see PauseSources
 	readStages                []*plan.Stage // see ReadOnlyFrom
 
 	now              model.Timestamp

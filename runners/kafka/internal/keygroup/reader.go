@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
@@ -292,6 +293,7 @@ func (g *Group) listNewSplits(s *stage, first bool) (list []source.Split, err er
 		known[string(id)] = true
 	}
 	found, err := r.growingSource.NewSplits(g.host.Context, func(id string) bool { return known[id] })
+	outage.FromContext(g.host.Context).Observe(s.Head.Name, err)
 	if err != nil {
 		if g.host.Context.Err() == nil && g.now >= r.warnedAt.Add(r.growingSource.RefreshEvery()) {
 			r.warnedAt = g.now

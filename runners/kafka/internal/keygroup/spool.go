@@ -8,8 +8,10 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/sinkwriter"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/commit"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
@@ -212,6 +214,7 @@ func (g *Group) commitSink(s *stage) error {
 		}
 		sp.saved.Prepared, sp.saved.Lost = nil, false
 		sp.quarantine.clear()
+		outage.FromContext(g.host.Context).End(sp.sink.Name)
 	}
 	return nil
 }
@@ -221,7 +224,7 @@ func (g *Group) removeUncommittedOutput(s *stage) error {
 	sp := s.sinkBuf
 	for _, owner := range g.previousOwners {
 		if _, err := sp.sink.Spec.(uncommittedOutputSweeper).Sweep(g.host.Context, owner); err != nil {
-			return fmt.Errorf("%v: %s: removing uncommitted output of an earlier worker: %w", sp.sink.Site, sp.sink.Name, err)
+			return sinkwriter.Errorf(sp.sink, "removing uncommitted output of an earlier worker: %w", err)
 		}
 	}
 	return nil
@@ -252,7 +255,7 @@ func (g *Group) handleCommitError(sp *sinkBuffer, err error) error {
 	if err == nil {
 		return nil
 	}
-	err = fmt.Errorf("%v: %s: committing: %w", sp.sink.Site, sp.sink.Name, err)
+	err = sinkwriter.Errorf(sp.sink, "committing: %w", err)
 	switch outcome, missing := commit.Classify(err, commit.Attempt{First: g.ownershipConfirmed || sp.saved.Lost, AllowLoss: g.plan.AllowLost}); outcome {
 	case commit.Failed:
 		return err

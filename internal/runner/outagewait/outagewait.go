@@ -1,0 +1,79 @@
+// Package outagewait decides which failures a job waits out, and how often it restarts meanwhile. The direct runner and
+// the Kafka runner share it.
+//
+// Invariant: a failure that an element may have caused is never waited out, so that the element can be quarantined.
+package outagewait
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/sinkwriter"
+	"github.com/millrace/millrace/internal/runner/diagnostics"
+	"github.com/millrace/millrace/internal/util/outage"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/restart"
+)
+
+// A Policy restarts one job during outages. A nil Policy waits for no outage.
+type Policy struct {
+	pipeline *model.Pipeline
+	registry *outage.Registry
+	decide   restart.Decider
+}
+
+// New returns nil unless p is unbounded and the strategy, which must be valid, waits for outages.
+func New(p *model.Pipeline, s restart.Strategy, registry *outage.Registry) *Policy {
+	strategy, _ := s.(restart.ExponentialDelay)
+	if !strategy.AwaitOutages || !diagnostics.HasUnboundedSource(p) {
+		return nil
+	}
+	strategy.Attempts = 0
+	decide, _ := restart.NewDecider(strategy)
+	return &Policy{pipeline: p, registry: registry, decide: decide}
+}
+
+// Await handles the failure of an attempt that has run for uptime. If the cause is an outage, Await records it, and
+// returns the affected transform and the delay of the restart. Otherwise the transform is "".
+func (p *Policy) Await(err error, uptime time.Duration) (transform string, delay time.Duration) {
+	if p == nil || restart.IsPermanent(err) {
+		return "", 0
+	}
+	transform, cause := p.attribute(err)
+	if !outage.Is(cause) {
+		return "", 0
+	}
+	delay, _ = p.decide(time.Now(), uptime)
+	p.registry.Record(transform, cause, delay)
+	return transform, delay
+}
+
+// attribute returns the connector that has caused err and its error, or nil.
+func (p *Policy) attribute(err error) (transform string, cause error) {
+	switch e := err.(type) {
+	case *model.SourceError:
+		return e.Transform, e.Err
+	case *sinkwriter.Error:
+		return e.Sink.Name, e.Err
+	case *model.UserError:
+		if !e.Panic && (p.isSink(e.Transform) || errors.As(e.Err, new(interface{ NotCausedByElement() }))) {
+			return e.Transform, e.Err
+		}
+	case interface{ Unwrap() error }:
+		return p.attribute(e.Unwrap())
+	case interface{ Unwrap() []error }: // the later errors come from the shutdown
+		if all := e.Unwrap(); len(all) > 0 {
+			return p.attribute(all[0])
+		}
+	}
+	return "", nil
+}
+
+func (p *Policy) isSink(name string) bool {
+	return slices.ContainsFunc(p.pipeline.Nodes(), func(n *model.Node) bool {
+		_, isSink := n.Spec.(engine.SinkSpec)
+		return isSink && n.Name == name
+	})
+}

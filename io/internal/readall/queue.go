@@ -9,9 +9,11 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/io/internal/buckets"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/transforms"
 )
 
 // A namedFile is a file in a queue. Checkpoints contain it.
@@ -197,6 +199,8 @@ func (q *queues) readChunk(queue int) error {
 		if errors.Is(err, fs.ErrNotExist) && q.allowMissing {
 			ctxlog.FromContext(q.op.Context()).Warn("a named file does not exist, and is skipped", "file", file.String(), "partly read", len(file.Position) > 0)
 			done = true
+		} else if outage.Is(err) {
+			return transforms.NoDeadLetter(fmt.Errorf("reading %v: %w", file, err))
 		} else if err != nil {
 			return fmt.Errorf("reading %v: %w; to continue without this file, set AllowNoFiles, and remove the file if it exists", file, err)
 		}

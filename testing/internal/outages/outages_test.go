@@ -54,7 +54,7 @@ func startChain(t *testing.T, url string) *chain {
 	const plain, keyed = "(id bigint, body text) WITH (connector = ", "(id bigint PRIMARY KEY, body text) WITH (connector = "
 	const database = "'database', driver = 'pgx', url = env('URL'), table = "
 	topic := "'kafka', topic = 'events', brokers = '" + addressOf(kafkaPort) + "'"
-	endpoint := "?endpoint=http://" + addressOf(weedPort) + "&use_path_style=true&region=us-east-1'"
+	endpoint := fmt.Sprintf("?endpoint=http://localhost:%d&use_path_style=true&region=us-east-1'", weedPort)
 	env := []string{
 		"URL=" + url, "HOME=" + t.TempDir(), "AWS_ACCESS_KEY_ID=writer", "AWS_SECRET_ACCESS_KEY=secret",
 		"AWS_EC2_METADATA_DISABLED=true", "AWS_RESPONSE_CHECKSUM_VALIDATION=when_required",
@@ -63,7 +63,7 @@ func startChain(t *testing.T, url string) *chain {
 	for i, job := range []struct{ name, from, to string }{
 		{"HTTP to PostgreSQL", plain + "'http', listen = '" + addressOf(inboxPort) + "'", plain + database + "'received'"},
 		{"PostgreSQL to Kafka", keyed + "'postgres-cdc', url = env('URL'), table = 'received'", keyed + topic},
-		{"Kafka to S3", plain + topic, plain + "'file', path = 's3://files/events.jsonl" + endpoint},
+		{"Kafka to S3", plain + topic, plain + "'file', format = 'json', path = 's3://files/events.jsonl" + endpoint},
 		{"S3 to PostgreSQL", plain + "'file', follow = true, format = 'json', path = 's3://files/events*" + endpoint, plain + database + "'results'"},
 	} {
 		args := []string{

@@ -37,7 +37,7 @@ func eventually(t *testing.T, check func() error) {
 	t.Helper()
 	deadline := time.Now().Add(3 * time.Minute)
 	for err := check(); err != nil; err = check() {
-		if time.Now().After(deadline) {
+		if time.Now().After(deadline) || t.Failed() {
 			t.Fatal(err)
 		}
 		time.Sleep(250 * time.Millisecond)
@@ -108,6 +108,7 @@ type process struct {
 	env, args []string
 	log       *os.File
 	cmd       *exec.Cmd
+	exited    chan struct{}
 	peakKiB   int64
 }
 
@@ -132,11 +133,19 @@ func (p *process) start() {
 	p.cmd.Env = p.env
 	p.cmd.Stderr = p.log
 	must(p.t, p.cmd.Start())
+	p.exited = make(chan struct{})
+	go func() {
+		defer close(p.exited)
+		p.cmd.Wait()
+		if p.cmd.ProcessState.Exited() {
+			p.t.Errorf("%s has ended: %v", p.name, p.cmd.ProcessState)
+		}
+	}()
 }
 
 func (p *process) kill() {
 	p.cmd.Process.Kill()
-	p.cmd.Wait()
+	<-p.exited
 	p.peakKiB = max(p.peakKiB, int64(p.cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss))
 }
 

@@ -25,8 +25,8 @@ var (
 const (
 	// Each outage receives 60 MB.
 	postsPerOutage, eventsPerPost, eventBytes = 120, 500, 1000
-	// maxResidentMiB includes the inbox's database, the clients' buffers and the executable.
-	budgetMiB, maxResidentMiB = 128, 400
+	// marginMiB is that of docs/operations/checkpoints.md. The buffers of two Kafka producers are outside the budget.
+	budgetMiB, marginMiB, producersMiB = 128, 250, 2 * 64
 )
 
 // The jobs form a chain, so each server is the destination of one and the source of the next.
@@ -68,7 +68,7 @@ func startChain(t *testing.T, url string) *chain {
 	} {
 		args := []string{
 			filepath.Join(*programs, "millrace"), "sql", "-state-dir=state", "-checkpoint-every=2s", fmt.Sprintf("-state-memory=%dMB", budgetMiB),
-			"-status=" + addressOf(statusPort+i),
+			"-parallelism=2", "-status=" + addressOf(statusPort+i),
 		}
 		if *strategy != "" {
 			args = append(args, "-restart="+*strategy)
@@ -170,7 +170,11 @@ func TestJobsOutlastOutages(t *testing.T) {
 		t.Logf("%s: each of %d events has arrived once", o.name, c.posted)
 	}
 
-	for _, job := range c.jobs {
+	for i, job := range c.jobs {
+		maxResidentMiB := int64(budgetMiB + marginMiB)
+		if i == postgresToKafka {
+			maxResidentMiB += producersMiB
+		}
 		job.kill()
 		t.Logf("%s: at most %d MiB", job.name, job.peakKiB>>10)
 		if job.peakKiB>>10 > maxResidentMiB {

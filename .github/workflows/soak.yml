@@ -17,7 +17,7 @@ jobs:
       - uses: actions/checkout@v4
       # The step "container" needs a privileged machine.
       - id: list
-        run: echo "steps=$(sed -n 's/^all=//p' .ci/soak | jq -c 'split(" ") - ["container"]')" >>"$GITHUB_OUTPUT"
+        run: echo "steps=$(.ci/soak --list | jq -Rc 'split(" ") - ["container"]')" >>"$GITHUB_OUTPUT"
 
   soak:
     needs: list

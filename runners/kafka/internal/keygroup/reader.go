@@ -58,7 +58,7 @@ type savedReaderState struct {
 	Listed bool     `json:"listed,omitempty"`
 	Count  int      `json:"count,omitempty"`
 	Known  [][]byte `json:"known,omitempty"`
-	// First is the key group of the first split; see placement.go. It is 0 if an earlier release has listed the source.
+	// First is the key group of the first split; see placement.go. It is 0 if the source was listed below format level 2.
 	First int `json:"first,omitempty"`
 	// Unopened has an entry for each key group that has not yet reported opening its latest split. The value is the total
 	// number of splits assigned to that key group.
@@ -250,7 +250,7 @@ func (g *Group) assignSplits(s *stage) error {
 	if err != nil {
 		return &model.SourceError{Transform: s.Head.Name, Site: s.Head.Site, Err: fmt.Errorf("listing the source's splits: %w", err)}
 	}
-	if first {
+	if first && g.plan.spreadsSources() {
 		r.saved.First = firstKeyGroup(r.spec, g.placements(), g.plan.Groups)
 	}
 	splitsByGroup := make([][]source.Split, g.plan.Groups)

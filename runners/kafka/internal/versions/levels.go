@@ -20,12 +20,32 @@ import (
 var formatLevels = []func(*model.Node) bool{
 	// 1: SQL joins without their results, aggregates with tie-breakers or pending terms, optional columns, and failing rows.
 	func(n *model.Node) bool { return plan.OperatorOf(n) != nil },
-	// 2: side inputs in chunks, and the epochs of their loads.
+	// 2: side inputs in chunks, and the epochs of their loads. See also spreadSourcesLevel.
 	engine.HasSideInputs,
 }
 
 // unrecordedLevel is the level that release 7ced5bcc reads and writes, although it records none.
 const unrecordedLevel = 1
+
+// spreadSourcesLevel lets a source start at another key group than 0. That placement is optional, so it never raises the
+// level of an existing application.
+const spreadSourcesLevel = 2
+
+// SpreadsSources reports whether a new source may start at any key group.
+func (v *Version) SpreadsSources() bool { return v.Level >= spreadSourcesLevel }
+
+// chooseInitialLevel adjusts the level of an application's first version, whose pipeline is p.
+func (v *Version) chooseInitialLevel(p *model.Pipeline) {
+	sources := 0
+	for _, n := range p.Nodes() {
+		if n.Class == model.Source {
+			sources++
+		}
+	}
+	if sources > 1 {
+		v.Level = max(v.Level, spreadSourcesLevel)
+	}
+}
 
 // levelOf returns the format level that p needs.
 func levelOf(p *model.Pipeline) int {

@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/runners/kafka/internal/versions"
+	"github.com/millrace/millrace/transforms"
 )
 
 func TestAnApplicationKeepsItsHighestLevel(t *testing.T) {
@@ -50,5 +51,19 @@ func TestAnUnknownLevelIsRejected(t *testing.T) {
 	_, err := versions.Decode([]byte(`{"format":3,"level":1000}`))
 	if err == nil || !strings.Contains(err.Error(), "a newer version of Millrace") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestSpreadingSourcesNeverRaisesTheLevel(t *testing.T) {
+	one := func(_, _, _ rows) {}
+	two := func(stream, _, _ rows) { transforms.Create(stream.Pipeline(), row{}) }
+	existing, _ := successor(t, one, nil, compat.Options{})
+	for wantLevel, last := range map[int]*versions.Version{2: nil, 0: existing} {
+		for range 2 {
+			last, _ = successor(t, two, last, compat.Options{})
+			if last.Level != wantLevel || last.SpreadsSources() != (wantLevel == 2) {
+				t.Errorf("the level is %d with spreading %v, want %d", last.Level, last.SpreadsSources(), wantLevel)
+			}
+		}
 	}
 }

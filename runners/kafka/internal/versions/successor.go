@@ -53,6 +53,7 @@ func compare(job *blocks.Job, last *Version, o compat.Options, functions *upgrad
 	}
 	v.Program = o.Program
 	if last == nil {
+		v.chooseInitialLevel(job.Plan.Pipeline)
 		return v, d, nil
 	}
 	v.inheritLevel(last)

@@ -280,3 +280,7 @@ var (
 	SavepointHasMoreState = newReason("the savepoint has state that the program no longer has: %s; " +
 		"put it back, or allow it to be lost (-allow-dropped-state, or distributed.Runner.AllowDropped)")
 )
+
+// CombinerMayBeRenamed is the warning for an edit that a savepoint cannot tell from a harmless one.
+var CombinerMayBeRenamed = newReason("its combiner has another type; unless you have only renamed the type, its results may be wrong, " +
+	"so start without the savepoint and read the input again")

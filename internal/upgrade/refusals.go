@@ -24,6 +24,8 @@ func (u *planner) refuseStaleInputs() {
 		switch {
 		case reason != nil && u.changeOf(n).Verdict != Refused:
 			u.refuseUnlessExempt(u.changeOf(n), n, reason, remedy)
+		case s.mayHaveRenamedCombiner() && u.changeOf(n).Verdict != Refused:
+			u.changeOf(n).Partial = note(CombinerMayBeRenamed)
 		case s.wasAdded() && u.readsExistingRows(in) && u.changeOf(n).Remedy == nil && !u.can.ForSavepoint:
 			// The stage cannot take another input, so an exemption would not help.
 			u.changeOf(n).Remedy = note(UpgradeReplacedAdvice)
@@ -36,12 +38,19 @@ func (u *planner) refuseStaleInputs() {
 func (s subject) needsRebuild() bool {
 	c := s.causes[s.in]
 	switch {
-	case c.urgency < optional || s.needsAllRows():
+	case c.urgency < optional || s.needsAllRows() || s.mayHaveRenamedCombiner():
 		return false
 	case c.reason.Reason == NewConsumer || c.reason.Reason == NewInput:
 		return s.readsExistingRows(s.in) && !s.isNewHelper() && !s.countsChanges(s.in)
 	}
 	return true
+}
+
+// mayHaveRenamedCombiner reports whether the only cause is the name of the combiner's type, in state that no command can
+// rebuild. The key groups still refuse a combiner that cannot read its accumulators, or gives other results for them.
+func (s subject) mayHaveRenamedCombiner() bool {
+	why := s.causes[s.in].reason
+	return s.can.ForSavepoint && why != nil && why.Reason == OtherCombiner
 }
 
 // needsAllRows reports whether the cause is another destination, which lacks the rows that do not change.
@@ -64,7 +73,7 @@ func (s subject) reportDestination() {
 	}
 
 	c.refuse(note(DestinationNeedsRows, *saved.Destination, *n.Destination), s.upgradeAdvice(n))
-	if saved.Description != n.Description && !s.can.ForSavepoint {
+	if saved.Description != n.Description {
 		c.Remedy = note(UpgradeMirrorAdvice)
 	}
 }

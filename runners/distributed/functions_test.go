@@ -28,6 +28,7 @@ type deployedJob struct {
 	saved   *fnengine.Job
 	log     bytes.Buffer
 	results *unverifiedResults
+	isJar   bool // Flink restores the job by itself
 }
 
 func newDeployedJob(t *testing.T) *deployedJob {
@@ -44,7 +45,7 @@ func (d *deployedJob) deploy(s story, build func(rows) rows) error {
 	s.steady = true
 	s.alone = true
 	s.savepoint = d.saved
-	s.restored = d.saved != nil
+	s.restored = d.saved != nil && !d.isJar
 	s.onWorker = func(w *worker) {
 		d.results = w.unverified
 		d.results.setLogger(slog.New(slog.NewTextHandler(&d.log, nil)))

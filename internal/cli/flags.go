@@ -34,7 +34,7 @@ func (o Options) AddFixedFlags(fs *flag.FlagSet) {
 	}
 	CountFlag(fs, o.SourceBatch, "source-batch", "`number` of elements read between two watermark updates; 1 makes lateness exact, and is slower (default "+batch+")", 1)
 	fs.StringVar(o.StateDir, "state-dir", *o.StateDir, "`directory` for state and checkpoints; the job resumes from its newest checkpoint (default: state only in memory)")
-	bytesFlag(fs, o.StateMemory, "state-memory", "`bytes` of state to keep in memory, such as 256MB or 2GB; except for SQL on files, needs -state-dir (default 1GB, or less under a container's memory limit), or -local-dir on the Kafka runner (default all)")
+	bytesFlag(fs, o.StateMemory, "state-memory", "`bytes` of state to keep in memory, such as 256MB or 2GB; except for SQL on files, needs -state-dir (default 1GB, or less under a container's memory limit), or -local-dir on Kafka and Flink (default all)")
 	DurationFlag(fs, o.CheckpointEvery, "checkpoint-every", "checkpoint `interval`, at least 1ms; the direct runner needs -state-dir (default 10s)", time.Millisecond)
 	DurationFlag(fs, o.CheckpointPause, "checkpoint-pause", "minimum `duration` from the end of one checkpoint to the start of the next; the direct runner needs -state-dir (default none)", 0)
 	DurationFlag(fs, o.CheckpointTimeout, "checkpoint-timeout", "`duration` after which a checkpoint fails, at least 1ms; the direct runner needs -state-dir (default 10m)", time.Millisecond)

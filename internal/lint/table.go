@@ -81,6 +81,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/transforms/replica"}},
 	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}}, // a separate package, because most programs need no sketches
 	{Packages: []string{"internal/state/checkpoint"}, Only: []string{"internal/resolved", "internal/util/durable", "model", "model/source", "model/sink", "internal/sinkcontract/pending"}}, // independent of the engine
+	{Packages: []string{"internal/runner/localdb"}, Only: []string{"internal/state/backend", "internal/state/checkpoint", "internal/runner/blocks"}},
 	{Packages: []string{"internal/state/inspect"}, Only: []string{"model", "model/coder", "internal/state/binding", "internal/state/schema", "internal/state/backend", "internal/state/checkpoint"}},
 	{Packages: []string{"internal/state/msglog"}, Only: []string{"model", "model/source"}},
 	{Packages: []string{"internal/state/msglog/locallog"}, Only: []string{"model/source", "internal/state/checkpoint", "internal/state/msglog"}},
@@ -121,7 +122,7 @@ var Table = []Layer{
 	{Packages: []string{"runners/kafka/internal/changelog"}, Only: []string{}},         // independent of log contents
 	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"internal/resolved", "model", "model/coder", "internal/plan", "internal/engine", "internal/sinkcontract/mirror", "internal/state/lineage", "internal/state/compat", "internal/upgrade", "internal/upgrade/describe", "internal/util/lists", "internal/runner/blocks", "internal/runner/digests", "runners"}},
 	{Packages: []string{"runners/kafka/internal/assign"}, Only: []string{}},
-	{Packages: []string{"runners/kafka/internal/localstate"}, Only: []string{"internal/state/backend", "internal/runner/blocks", "runners/kafka/internal/changelog"}},
+	{Packages: []string{"runners/kafka/internal/localstate"}, Only: []string{"internal/runner/localdb", "internal/runner/blocks", "runners/kafka/internal/changelog"}},
 	{ // independent of the Kafka client
 		Packages: []string{"runners/kafka/internal/keygroup"},
 		Only:     []string{"model", "model/source", "internal/util/quota", "internal/plan", "internal/state/lineage", "internal/engine", "internal/runner/totals", "internal/runner/poison", "internal/runner/blocks", "internal/runner/digests", "internal/runner/failingrows", "internal/runner/commit", "internal/sinkcontract/rejection", "internal/upgrade", "runners/kafka/internal/changelog", "runners/kafka/internal/versions"},

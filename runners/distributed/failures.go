@@ -8,6 +8,15 @@ import (
 	"time"
 )
 
+// lostWorkerMessage is all that Flink reports about a worker that has died.
+const lostWorkerMessage = "client cancelled"
+
+// explainLostWorker adds a remedy to the first line of a failure that the end of a worker has caused.
+func explainLostWorker(text string) string {
+	return strings.Replace(text, lostWorkerMessage, lostWorkerMessage+" (a worker has ended or lost its connection; "+
+		"if it ran out of memory, set or lower -state-memory, or give it more)", 1)
+}
+
 // bundleFailures holds the errors of the most recent failed bundles in this process. One failure makes the portable runner
 // abort other bundles, which then fail too, so only the runner can identify the root cause.
 type bundleFailures struct {

@@ -56,7 +56,7 @@ func (k *keyedStep) tapTable() {
 }
 
 // restoreDigests reads the record of a table's key group, and checks the functions if another program has saved it.
-func (b *keyedBundle) restoreDigests(g int, t *keyGroupTask, log []byte) error {
+func (b *keyedBundle) restoreDigests(g int, t *keyGroupTask, readSaved savedTaskReader) error {
 	if b.table == nil {
 		return nil
 	}
@@ -69,13 +69,13 @@ func (b *keyedBundle) restoreDigests(g int, t *keyGroupTask, log []byte) error {
 		return fmt.Errorf("%v: %s: reading the digests of its rows: %w", head.Site, head.Name, err)
 	}
 	t.savedRecord = encoded
-	if t.record.LogBytes != len(log) {
+	if t.record.LogBytes != t.log.restoredBytes {
 		t.record.Record = digests.Record{}
 	}
 
 	var findings []upgrade.Finding
 	if current := b.w.program(); t.record.Program != current {
-		saved, err := blocks.ReadSavedTask(b.table.Stage, g, [][]byte{log}, nil)
+		saved, err := readSaved()
 		if err != nil {
 			return err
 		}
@@ -102,7 +102,7 @@ func (b *keyedBundle) saveDigests(g int, t *keyGroupTask, changes []engine.TapCh
 		return
 	}
 	t.record.Add(b.table, changes)
-	t.record.LogBytes = t.stateLogBytes
+	t.record.LogBytes = t.log.bytes
 	encoded, _ := json.Marshal(t.record) // strings and integers always have an encoding
 	if !bytes.Equal(encoded, t.savedRecord) {
 		b.bundle.replaceRecord(b.transformID, g, encoded)

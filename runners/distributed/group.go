@@ -14,11 +14,10 @@ import (
 // stores for the key group.
 type keyGroupTask struct {
 	*blocks.Task
-	failing    *failingrows.Tracker
-	cacheToken string // the runner's state cache token for which this cached task is valid
-	// stateLogBytes is the length of the group's state log in bytes, and compactedLogBytes its last known length after compaction.
-	stateLogBytes, compactedLogBytes int
-	reportedCounts                   map[*model.Node]engine.Counts // counts already reported
+	failing        *failingrows.Tracker
+	cacheToken     string // the runner's state cache token for which this cached task is valid
+	log            *stateLog
+	reportedCounts map[*model.Node]engine.Counts // counts already reported
 
 	record      tableRecord
 	savedRecord []byte // the encoding in the portable runner's state
@@ -37,10 +36,16 @@ type keyGroupTask struct {
 
 const unknownTime = math.MinInt64
 
-func newKeyGroupTask(task *blocks.Task, token string, size int) *keyGroupTask {
-	t := &keyGroupTask{Task: task, isNew: size == 0, cacheToken: token, stateLogBytes: size, compactedLogBytes: task.Live, reportedCounts: map[*model.Node]engine.Counts{}, watermark: fnapi.MinTime, nextEventTimer: unknownTime, nextProcessingTimer: unknownTime, watermarkHold: unknownTime}
+func newKeyGroupTask(task *blocks.Task, token string, log *stateLog) *keyGroupTask {
+	t := &keyGroupTask{Task: task, isNew: log.restoredBytes == 0, cacheToken: token, log: log, reportedCounts: map[*model.Node]engine.Counts{}, watermark: fnapi.MinTime, nextEventTimer: unknownTime, nextProcessingTimer: unknownTime, watermarkHold: unknownTime}
 	task.VisitCounts(func(n *model.Node, c engine.Counts) { t.reportedCounts[n] = c })
 	return t
+}
+
+// Close closes the task, and deletes its local copy of the state.
+func (t *keyGroupTask) Close() error {
+	defer t.log.dropTable()
+	return t.Task.Close()
 }
 
 // reportCounts adds the task's counts since the last report to the bundle's metrics.

@@ -70,7 +70,7 @@ func (h *jobHealth) update(now time.Time, s flinkStatus) {
 	for _, e := range slices.Backward(s.exceptions) {
 		if e.Timestamp > h.flink.lastFailureMillis() {
 			h.restarts++
-			h.addFailureLocked(now, e.cause())
+			h.addFailureLocked(now, explainLostWorker(e.cause()))
 		}
 	}
 	h.flink = s

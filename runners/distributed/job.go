@@ -170,6 +170,9 @@ func (j *job) buildPipeline() (err error) {
 	common.QuarantineDir = j.runner.QuarantineDir
 	if mode, _ := j.runner.launchMode(); mode == "" && j.workers == nil { // other workers have the arguments of this process
 		common.Settings = settingsOf(j.plan.Plan.Pipeline)
+		if j.runner.StateMemory > 0 {
+			j.runner.Logger.Info("separately started workers have their own memory budgets", "to do", "pass -state-memory and -local-dir to each -work process")
+		}
 	}
 	j.pipeline = translate(j.plan, env, j.runner.CheckpointEvery, steps, common)
 	return nil
@@ -390,7 +393,7 @@ func (j *job) finalError() error {
 	case j.state == jobpb.JobState_FAILED && strings.Contains(j.lastErrorMessage, unmappedStateMessage):
 		return fmt.Errorf("distributed: the savepoint %s has state that matches no transform of the program: keep the existing transforms, and add new ones after them; do not change whether Flink starts the workers (-workers); a job started by an older version without -parallelism must be restored without it; Flink reports: %s", j.runner.Savepoint, j.lastErrorMessage)
 	case j.state == jobpb.JobState_FAILED:
-		return fmt.Errorf("distributed: the job failed: %s", j.lastErrorMessage)
+		return fmt.Errorf("distributed: the job failed: %s", explainLostWorker(j.lastErrorMessage))
 	}
 	return fmt.Errorf("distributed: the portable runner ended the job in state %s: %s", j.state, j.lastErrorMessage)
 }

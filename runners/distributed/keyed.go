@@ -89,33 +89,13 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 	}
 	isCached := t != nil
 	if !isCached {
-		log, err := readStateLog(b.bundle, b.stateBag(g))
+		var err error
+		t, err = b.openKeyGroup(g, string(token))
 		if err != nil {
 			return nil, err
-		}
-		if len(log) > 0 { // another worker may have set a processing-time timer
-			b.hasProcessingTimer.Store(true)
-		}
-		failing := b.trackerOf(g)
-		task, err := b.openKeyGroup(withholdingJob(b.job, failing), g, log, len(token) > 0)
-		if errors.As(err, new(blocks.RefusedError)) {
-			return nil, fmt.Errorf("%w: %w", errRefused, err)
-		}
-		if err != nil {
-			return nil, err
-		}
-		if err := b.restoreFailingRows(task, failing); err != nil {
-			return nil, errors.Join(err, task.Close())
-		}
-		t = newKeyGroupTask(task, string(token), len(log))
-		t.failing = failing
-		if err := b.updateDescription(g); err != nil {
-			return nil, errors.Join(err, task.Close())
-		}
-		if err := b.restoreDigests(g, t, log); err != nil {
-			return nil, errors.Join(err, task.Close())
 		}
 	}
+	t.log.bundle = b.bundle
 	t.SendEarly = func(list []blocks.Block) error { return b.bundle.sendBlocks(b.w.job, b.outs, list) }
 	b.tasksByKeyGroup[g] = t
 	if err := t.AdvanceProcessingTime(b.w.now()); err != nil || isCached {
@@ -127,13 +107,33 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 	return t, b.restoreMarks(g, t)
 }
 
-// openKeyGroup creates the task of a key group. If cached is true, the task is reused between bundles.
-// Such a task writes no state log if the runner takes no checkpoints.
-func (b *keyedBundle) openKeyGroup(job *blocks.Job, g int, log []byte, cached bool) (*blocks.Task, error) {
-	if b.Unsaved && cached && len(log) == 0 {
-		return job.OpenInMemory(b.w.ctx, b.Stage, g)
+// openKeyGroup restores the task of a key group. If there is a cache token, the task is reused between bundles.
+func (b *keyedBundle) openKeyGroup(g int, token string) (*keyGroupTask, error) {
+	failing := b.trackerOf(g)
+	log := &stateLog{bundle: b.bundle, bag: b.stateBag(g), stage: b.job.Plan.Stages[b.Stage], group: g}
+	task, readSaved, err := log.open(withholdingJob(b.job, failing), b.Unsaved && token != "")
+	if errors.As(err, new(blocks.RefusedError)) {
+		return nil, fmt.Errorf("%w: %w", errRefused, err)
 	}
-	return job.Open(b.w.ctx, b.Stage, g, log)
+	if err != nil {
+		return nil, err
+	}
+	t := newKeyGroupTask(task, token, log)
+	t.failing = failing
+	if !t.isNew { // another worker may have set a processing-time timer
+		b.hasProcessingTimer.Store(true)
+	}
+
+	if err := b.restoreFailingRows(task, failing); err != nil {
+		return nil, errors.Join(err, t.Close())
+	}
+	if err := b.updateDescription(g); err != nil {
+		return nil, errors.Join(err, t.Close())
+	}
+	if err := b.restoreDigests(g, t, readSaved); err != nil {
+		return nil, errors.Join(err, t.Close())
+	}
+	return t, nil
 }
 
 func (b *keyedBundle) processElement(_ int64, value []byte) error {
@@ -171,6 +171,9 @@ func (b *keyedBundle) processElement(_ int64, value []byte) error {
 			}
 		}
 		return t.AdvanceProcessingTime(now)
+	}
+	if err := t.EvictExcess(); err != nil {
+		return err
 	}
 	if err := t.ProcessBlock(data); err != nil {
 		return err
@@ -230,11 +233,7 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 			return err
 		}
 	}
-	fullSnapshot := t.stateLogBytes >= max(minCompactionBytes, min(2*t.compactedLogBytes, t.compactedLogBytes+maxGrowthBeforeCompaction))
-	if fullSnapshot {
-		t.RequestFullSnapshot()
-	}
-	result, err := t.FinishBundle()
+	result, err := t.log.finishBundle(t.Task)
 	if err != nil {
 		return err
 	}
@@ -242,9 +241,6 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 		return err
 	}
 	if err := b.bundle.sendBlocks(b.w.job, b.outs, result.Blocks); err != nil {
-		return err
-	}
-	if err := b.saveState(g, t, result.Log, fullSnapshot); err != nil {
 		return err
 	}
 	b.saveDigests(g, t, result.Taps)
@@ -265,46 +261,6 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 
 func (b *keyedBundle) stateBag(g int) fnapi.Bag {
 	return fnapi.Bag{Transform: b.transformID, Cell: logStateID, Key: b.bundle.encodedKey(g)}
-}
-
-const (
-	// minCompactionBytes is the minimum size at which a state log is compacted, provided that it has doubled since the last
-	// compaction.
-	minCompactionBytes = 64 << 10
-	// maxGrowthBeforeCompaction is the number of bytes by which a large state log may grow between compactions.
-	maxGrowthBeforeCompaction = 256 << 20
-	// maxStateBytes limits the size of a compacted state log, so that the log can still grow without exceeding the
-	// runner's limit for bag state.
-	maxStateBytes = fnapi.MaxBagBytes - 2*maxGrowthBeforeCompaction
-)
-
-// saveState appends changes to a key group's log, or replaces the log if they are a full snapshot.
-func (b *keyedBundle) saveState(g int, t *keyGroupTask, changes []byte, fullSnapshot bool) error {
-	if len(changes) == 0 {
-		return nil
-	}
-	bag := b.stateBag(g)
-	if fullSnapshot {
-		b.bundle.Clear(bag)
-		t.stateLogBytes, t.compactedLogBytes = 0, len(changes)
-	}
-	if t.stateLogBytes += len(changes); fullSnapshot && t.stateLogBytes > maxStateBytes {
-		head := b.w.job.Plan.Stages[b.Stage].Head
-		return fmt.Errorf("%v: %s: the state of key group %d would exceed %d bytes and could not be read back: start a new job with more key groups (-key-groups, or distributed.Runner.KeyGroups), or store less state per key", head.Site, head.Name, g, maxStateBytes)
-	}
-	b.bundle.AppendToBag(bag, fnapi.AppendBytes(nil, changes))
-	return nil
-}
-
-// readStateLog reads the state log of a key group, which the runner stores as a bag of chunks.
-func readStateLog(r *bundleContext, bag fnapi.Bag) (log []byte, err error) {
-	data, err := r.Get(bag).Bytes()
-	for err == nil && len(data) > 0 {
-		var chunk []byte
-		chunk, data, err = fnapi.CutBytes(data)
-		log = append(log, chunk...)
-	}
-	return log, err
 }
 
 // onBundleEnd caches the bundle's tasks, or closes them if the bundle failed or has no cache token.

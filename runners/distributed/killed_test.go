@@ -60,6 +60,11 @@ func testWorkerArgs(name, folder string, began time.Time) []string {
 
 // runTestWorker runs a worker for the test pipeline that the arguments describe.
 func runTestWorker(r distributed.Runner, arguments []string) error {
+	if variant, ok := strings.CutPrefix(arguments[1], "large state"); ok {
+		r.StateMemory = largeStateBudget
+		r.LocalDir = arguments[0]
+		return r.Work(context.Background(), largeStatePipeline(arguments[0], variant != ""))
+	}
 	began, err := time.Parse(time.RFC3339, arguments[2])
 	if err != nil {
 		return err

@@ -159,9 +159,11 @@ func checkNotWorker() error {
 func (l *Launch) runWorker(ctx context.Context, r Runner, plan *blocks.Job) error {
 	o := l.worker
 	w := r.newWorker(ctx, plan)
+	defer w.spill.close()
 	o.Handler = w
 	o.Log = r.Logger.Handler()
 	o.OnStart = func(runnerLog slog.Handler) {
+		w.spill.setLogger(slog.New(runnerLog))
 		w.unverified.setLogger(slog.New(runnerLog))
 		if _, _, isWholeProcess := fnapi.ParseLaunchArgs(os.Args[1:]); isWholeProcess {
 			forwardProgramLog(runnerLog)

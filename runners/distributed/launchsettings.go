@@ -14,12 +14,14 @@ const (
 // launchSettings are the fields of the submitting [Runner] that its launched workers must share. The program's arguments
 // do not determine them, because a registered runner may have set them.
 type launchSettings struct {
-	KeyGroups    int  `json:"keyGroups"`
-	AllowDropped bool `json:"allowDropped"`
+	KeyGroups    int    `json:"keyGroups"`
+	AllowDropped bool   `json:"allowDropped"`
+	StateMemory  int64  `json:"stateMemory,omitempty"`
+	LocalDir     string `json:"localDir,omitempty"`
 }
 
 func (r *Runner) encodedLaunchSettings() string {
-	text, _ := json.Marshal(launchSettings{r.KeyGroups, r.AllowDropped}) // these types always have an encoding
+	text, _ := json.Marshal(launchSettings{r.KeyGroups, r.AllowDropped, r.StateMemory, r.LocalDir}) // these types always have an encoding
 	return string(text)
 }
 
@@ -33,6 +35,8 @@ func (r *Runner) applyLaunchSettings() error {
 		return fmt.Errorf("distributed: invalid settings for a launched worker: %w; do not set the option %s or the variable %s", err, optionLaunchSettings, launchSettingsEnvVar)
 	}
 	r.KeyGroups = s.KeyGroups
+	r.StateMemory = s.StateMemory
+	r.LocalDir = s.LocalDir
 	r.AllowDropped = r.AllowDropped || s.AllowDropped
 	return nil
 }

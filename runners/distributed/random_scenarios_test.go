@@ -37,6 +37,7 @@ type story struct {
 	steady, restored bool
 	savepoint        *fnengine.Job
 	settings         *jobSettings // those of the submitting process
+	stateMemory      int64
 	overflow         overflowMode
 	allowPartial     []string
 	quarantineDir    string

@@ -27,6 +27,8 @@ import (
 var (
 	seeds     = flag.Int("seeds", 50, "how many seeds TestArbitraryPortableRunnerBehavior tries")
 	firstSeed = flag.Int("first-seed", 0, "the first seed to try")
+
+	stateMemory = flag.Int64("state-memory", 0, "the memory budget of all workers of the fake portable runner, in bytes")
 )
 
 // A portable runner may run bundles in any order, retry them, and reassign keys when workers crash. The results must
@@ -101,7 +103,11 @@ func (s story) check(t *testing.T, seed uint64) *fnengine.Job {
 // byLuck runs a pipeline on the fake portable runner, whose random choices depend on seed.
 func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func() bool) (*fnengine.Job, error) {
 	luck := rand.New(rand.NewPCG(seed, 2))
-	r, plan, err := Runner{KeyGroups: 1 + luck.IntN(3), CheckpointEvery: time.Second, AllowDropped: s.allows}.buildPlan(p)
+	r := Runner{KeyGroups: 1 + luck.IntN(3), CheckpointEvery: time.Second, AllowDropped: s.allows, StateMemory: max(s.stateMemory, *stateMemory)}
+	if r.StateMemory > 0 {
+		r.LocalDir = t.TempDir()
+	}
+	r, plan, err := r.buildPlan(p)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,6 +142,7 @@ func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func()
 			s.onWorker(w)
 		}
 		running.Go(func() {
+			defer w.spill.close()
 			if err := fnapi.Run(ctx, fnapi.Options{ID: id, Control: fnengine.Address, Handler: w, Dial: engine.Dial}); err != nil {
 				t.Errorf("worker %s: %v", id, err)
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/fnapi"
+	"github.com/millrace/millrace/internal/runner/localdb"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )
@@ -30,6 +31,12 @@ type Runner struct {
 	// groups mean smaller shuffle batches and more overhead. The number is part of the job's state and cannot change when a
 	// savepoint is restored.
 	KeyGroups int
+	// StateMemory is each worker's approximate memory budget for state, in bytes. State that exceeds it spills to LocalDir,
+	// which must be set. 0 keeps all state in memory. A process that calls [Runner.Work] uses its own values of both fields,
+	// unless the portable runner has launched it.
+	StateMemory int64
+	// LocalDir is a directory on each worker's own disk. It is only a cache, and is not used without StateMemory.
+	LocalDir string
 	// Options are pipeline options for the portable runner, by their Beam names, such as "parallelism".
 	Options map[string]any
 	// CheckpointEvery is the checkpoint interval for unbounded pipelines; 0 means 10 s.
@@ -167,6 +174,9 @@ func (r Runner) buildPlan(p *model.Pipeline) (Runner, *blocks.Job, error) {
 	if r.KeyGroups < 0 || r.KeyGroups > maxKeyGroups {
 		return r, nil, fmt.Errorf("distributed: KeyGroups is %d; it must be from 1 to %d, or 0 for %d", r.KeyGroups, maxKeyGroups, defaultKeyGroups)
 	}
+	if err := r.checkStateMemory(); err != nil {
+		return r, nil, err
+	}
 	r.KeyGroups = cmp.Or(r.KeyGroups, defaultKeyGroups)
 	r.Name = cmp.Or(r.Name, "millrace")
 	r.CheckpointEvery = cmp.Or(r.CheckpointEvery, 10*time.Second)
@@ -177,6 +187,9 @@ func (r Runner) buildPlan(p *model.Pipeline) (Runner, *blocks.Job, error) {
 	plan, err := blocks.NewJob(isolateSinks(p), r.KeyGroups)
 	if err != nil {
 		return r, nil, err
+	}
+	if r.StateMemory > 0 {
+		plan.BatchSize = localdb.Budget(r.StateMemory).BatchSize(plan)
 	}
 	plan.AllowDropped = r.AllowDropped
 	plan.RejectEditedQueries()

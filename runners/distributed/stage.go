@@ -23,8 +23,9 @@ import (
 // A worker executes the stages of a pipeline. It implements [fnapi.Handler]. One worker serves all connections of a
 // process.
 type worker struct {
-	ctx context.Context // canceled when the process stops serving
-	job *blocks.Job
+	ctx   context.Context // canceled when the process stops serving
+	job   *blocks.Job
+	spill *spillStore
 	// watermarkResolution is the resolution of the tasks' watermark estimate; see watermarkTimerSet.
 	watermarkResolution time.Duration
 	now                 func() model.Timestamp
@@ -276,7 +277,7 @@ type bundleContext struct {
 
 // Process implements [fnapi.Processor]. It processes one bundle.
 func (s *stage) Process(b *fnapi.Bundle) error {
-	err := s.process(b)
+	err := s.w.spill.addCause(s.process(b))
 	if err != nil {
 		s.w.recordFailure(b.Context(), err)
 	}

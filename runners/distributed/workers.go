@@ -3,6 +3,7 @@ package distributed
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"net"
@@ -39,6 +40,11 @@ func (r *Runner) startWorkers(ctx context.Context, plan *blocks.Job, onFailure f
 	}
 	w := r.newWorker(ctx, plan)
 	w.onFailure = onFailure
+	if w.spill != nil { // report an unusable directory before a job depends on it
+		if _, err := w.spill.open(); err != nil {
+			return nil, errors.Join(err, listener.Close())
+		}
+	}
 	ws := &workerPool{
 		worker: w, address: listener.Addr().String(), server: grpc.NewServer(options...),
 		pool: fnapi.NewPool(ctx, fnapi.Options{Handler: w, Security: r.Security, Log: r.Logger.Handler()}),
@@ -70,6 +76,7 @@ func advertisedAddress(address, engine string) string {
 // newWorker returns a worker that executes plan until ctx is done.
 func (r *Runner) newWorker(ctx context.Context, plan *blocks.Job) *worker {
 	w := &worker{ctx: ctx, job: plan, unbounded: hasUnboundedSource(plan), watermarkResolution: r.watermarkResolution, maxPendingBytes: maxPendingBytes, failingRowGrace: failingRowGrace, now: func() model.Timestamp { return model.TimestampOf(time.Now()) }}
+	w.spill = r.newSpillStore()
 	w.localLogger = r.Logger
 	w.sinkBufferBytes = sinkBufferBytes
 	w.program = sync.OnceValue(func() string { return digests.ProgramOf(plan.Plan.Pipeline, program.Identity(ctx)) })
@@ -84,6 +91,7 @@ func (r *Runner) newWorker(ctx context.Context, plan *blocks.Job) *worker {
 func (w *workerPool) close() {
 	w.server.Stop()
 	w.pool.Wait()
+	w.spill.close()
 }
 
 // Work serves as a worker for jobs that other processes submit with [Runner.Workers] set. It listens at r.Listen

@@ -20,9 +20,8 @@ import (
 	"github.com/millrace/millrace/internal/kafkautil"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/digests"
+	"github.com/millrace/millrace/internal/runner/localdb"
 	"github.com/millrace/millrace/internal/runner/program"
-	"github.com/millrace/millrace/internal/state/backend"
-	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
@@ -72,9 +71,10 @@ func (a *application) bufferSizePerKeyGroup(defaultSize int) int {
 
 // openStorage opens the worker's storage outside the cluster.
 func (a *application) openStorage(ctx context.Context) (err error) {
+	budget := localdb.Budget(a.StateMemory)
 	if a.LocalDir != "" {
 		a.localStateDir, err = localstate.Open(filepath.Join(a.LocalDir, a.App+"-"+a.id), localstate.Options{
-			Groups: a.KeyGroups, MemoryBytes: cmp.Or(a.StateMemory/8, defaultDatabaseMemory),
+			Groups: a.KeyGroups, MemoryBytes: cmp.Or(budget.DatabaseBytes(), defaultDatabaseMemory),
 			OnFailure: func(err error) {
 				a.Logger.Warn("discarding the local state stores; the next restores read whole changelogs", "error", err, "to do", "check the disk of -local-dir")
 			},
@@ -83,14 +83,9 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("opening the directory for local stores (-local-dir, or kafka.Runner.LocalDir): %w", err)
 	}
-	// Tasks get 5/16 of StateMemory. The remainder is for the database, the indexes of the key caches, and state changes
-	// that are not yet written to Kafka.
-	if a.StateMemory > 0 {
-		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 16 * 5, Allocate: checkpoint.Allocate, NewCache: func(indexBytes int) blocks.KeyCache {
-			return checkpoint.NewKeyCache(a.localStateDir.NewCachePath(), indexBytes)
-		}}
-		a.memory.OnThrashing = func(transform string) { a.Logger.Warn(backend.ThrashingWarning, "transform", transform) }
-		a.blocks.BatchSize = int(min(max(a.StateMemory/int64(a.KeyGroups*a.KeyGroups)>>12, 32), int64(a.blocks.BatchSize))) // each pair of sending and receiving key groups buffers one batch
+	if budget > 0 {
+		a.memory = budget.NewPool(a.localStateDir.Directory, a.Logger)
+		a.blocks.BatchSize = budget.BatchSize(a.blocks)
 	}
 	return a.openBucket(ctx)
 }

@@ -3,6 +3,7 @@ package drivers
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -30,10 +31,18 @@ func NewBackend(o Options) Backend {
 		b.drivers[name] = adapt(name, registered)
 	}
 
+	// The drivers that extend this one need the values of its flags.
+	portable := b.drivers[cli.Distributed].(*distributedDriver)
+	for _, d := range b.drivers {
+		if w, ok := d.(*wrapperDriver); ok && w.wrappedName == cli.Distributed {
+			w.wrapped = portable
+		}
+	}
+
 	// These names are not in the registry, because a program may register them itself.
 	for _, name := range []string{"flink", "spark"} {
 		if b.drivers[name] == nil {
-			b.drivers[name] = &engineDriver{name: name}
+			b.drivers[name] = &engineDriver{portable, name}
 		}
 	}
 	b.names = slices.Sorted(maps.Keys(b.drivers))
@@ -145,6 +154,9 @@ func (b Backend) Configure(setFlags map[string]bool, args []string) error {
 	}
 	if _, err := selected.Open(b.options.settings()); err != nil {
 		return err
+	}
+	if setFlags["local-dir"] && !slices.Contains(clusterUsage.Runners, cmp.Or(selected.traits().extends, b.name())) {
+		return errors.New("-local-dir requires -runner=kafka or -runner=distributed; with the direct runner, set -state-dir")
 	}
 	for _, name := range b.names {
 		if name == b.name() || name == selected.traits().extends {

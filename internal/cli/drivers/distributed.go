@@ -33,7 +33,7 @@ var (
 	clusterUsage = cli.UsageSection{
 		Title:   "Kafka and portable runners",
 		Runners: []string{cli.Kafka, cli.Distributed},
-		Flags:   "key-groups tls-ca tls-cert",
+		Flags:   "key-groups local-dir tls-ca tls-cert",
 	}
 )
 
@@ -117,11 +117,12 @@ func (d *distributedDriver) Open(s runners.Settings) (runners.Runner, error) {
 	if err := o.rejectDebugOptions(); err != nil {
 		return nil, err
 	}
-	if set := describeSetFlags(withoutSettings(o.directOnlySettings(), "allow-partial", "quarantine-after", "quarantine-dir")); set != "" {
+	if set := describeSetFlags(withoutSettings(o.directOnlySettings(), "allow-partial", "quarantine-after", "quarantine-dir", "state-memory")); set != "" {
 		return nil, fmt.Errorf("-runner=distributed does not support %s: the portable runner manages state, checkpoints and restarts, with its own settings; omit the option, or see -engine-option", set)
 	}
 
 	r := *o.Engine
+	r.StateMemory = cmp.Or(*o.StateMemory, r.StateMemory)
 	r.Logger = s.Logger
 	r.CheckpointEvery = s.CheckpointEvery
 	r.Savepoint = cmp.Or(s.Restore, r.Savepoint)
@@ -155,7 +156,7 @@ func (d *distributedDriver) traits() traits {
 	if *d.Work {
 		t.run = d.runWorker
 	} else if d.jar.name != "" {
-		t.run = d.writeJar
+		t.run = d.jarWriter(d)
 		t.noResults = true
 	}
 	return t
@@ -173,6 +174,12 @@ func (d *distributedDriver) storedSchemas(ctx context.Context) (resolved.Record,
 
 func (d *distributedDriver) configure(setFlags map[string]bool) error {
 	cli.ClearDefaults(slices.Concat(d.DebugSettings(), d.directOnlySettings()), setFlags)
+	if setFlags["local-dir"] { // the Kafka driver declares this flag
+		if *d.StateMemory == 0 && d.Engine.StateMemory == 0 {
+			return errors.New("-runner=distributed does not support -local-dir without -state-memory; add a budget, such as -state-memory 256MB")
+		}
+		d.Engine.LocalDir = d.Kafka.LocalDir
+	}
 	return d.jar.check(d.Options, setFlags)
 }
 
@@ -196,6 +203,7 @@ func (d *distributedDriver) explain(p *model.Pipeline) (string, error) { return 
 // runWorker serves as a worker until Stop is closed.
 func (d *distributedDriver) runWorker(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
 	r := *d.Engine
+	r.StateMemory = cmp.Or(*d.StateMemory, r.StateMemory)
 	r.Logger = *d.Logger
 	r.AllowDropped = r.AllowDropped || *d.AllowDroppedState
 	return d.workUntilStopped(ctx, r, p)

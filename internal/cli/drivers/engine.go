@@ -11,7 +11,7 @@ import (
 
 // An engineDriver makes -runner=NAME mean -runner=distributed -engine=NAME. It has no flags of its own.
 type engineDriver struct {
-	distributedDriver
+	*distributedDriver
 	name string // a key of engines
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -36,13 +37,23 @@ func (j *jarFlags) check(o Options, setFlags map[string]bool) error {
 	return nil
 }
 
-func (d *distributedDriver) writeJar(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
-	r, err := d.Open(d.settings())
-	if err == nil {
-		err = r.(distributed.Runner).WriteJar(ctx, p, d.jar.name, d.jar.options)
+// jarWriter returns a function that writes the jar with the runner of the selected driver, which is d or its wrapper.
+func (d *distributedDriver) jarWriter(selected runners.Driver) func(context.Context, *model.Pipeline) (runners.Report, error) {
+	return func(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
+		failed := runners.Report{State: runners.Failed}
+		r, err := selected.Open(d.settings())
+		if err != nil {
+			return failed, err
+		}
+		w, ok := r.(interface {
+			WriteJar(context.Context, *model.Pipeline, string, distributed.JarOptions) error
+		})
+		if !ok {
+			return failed, fmt.Errorf("-runner=%s does not support -jar, because its type %T does not embed a distributed.Runner; use -runner=flink", *d.Name, r)
+		}
+		if err := w.WriteJar(ctx, p, d.jar.name, d.jar.options); err != nil {
+			return failed, err
+		}
+		return runners.Report{State: runners.Finished}, nil
 	}
-	if err != nil {
-		return runners.Report{State: runners.Failed}, err
-	}
-	return runners.Report{State: runners.Finished}, nil
 }

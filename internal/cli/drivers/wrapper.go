@@ -68,6 +68,8 @@ func (d *wrapperDriver) traits() traits {
 	t.run = nil
 	if *d.Work {
 		t.run = d.runWorker
+	} else if portable, ok := d.wrapped.(*distributedDriver); ok && portable.jar.name != "" {
+		t.run = portable.jarWriter(d)
 	}
 	return t
 }

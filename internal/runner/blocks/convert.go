@@ -91,7 +91,7 @@ func (t *Task) currentState() (savedState, error) {
 	if err != nil {
 		return savedState{}, err
 	}
-	return savedState{saved.savedIdentity, saved.times, true, saved.iterate}, nil
+	return savedState{identity: saved.savedIdentity, times: saved.times, exists: true, iterate: saved.iterate}, nil
 }
 
 // importIntoStore loads one task's share of the imported state into a new store, and takes a snapshot of the store. It

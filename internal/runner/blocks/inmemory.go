@@ -13,8 +13,7 @@ import (
 // OpenInMemory creates a task with in-memory state for a key group that has no log.
 func (j *Job) OpenInMemory(ctx context.Context, stage, group int) (*Task, error) {
 	s := j.Plan.Stages[stage]
-	identity := logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Unsaved: true}
-	t := &Task{job: j, loggedTimes: initialTaskTimes, pendingHeader: appendIdentity(nil, identity.encode(), nil)}
+	t := &Task{job: j, loggedTimes: initialTaskTimes, pendingHeader: j.unsavedHeader(stage)}
 	if err := t.buildEngineTask(j.taskConfig(ctx, s, group, nil)); err != nil {
 		return nil, err
 	}
@@ -22,6 +21,17 @@ func (j *Job) OpenInMemory(ctx context.Context, stage, group int) (*Task, error)
 		return nil, errors.Join(err, t.Close())
 	}
 	return t, nil
+}
+
+func (j *Job) unsavedHeader(stage int) []byte {
+	s := j.Plan.Stages[stage]
+	identity := logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Unsaved: true}
+	return appendIdentity(nil, identity.encode(), nil)
+}
+
+// UnsavedLog returns the log for a task whose state is only in a local table.
+func (j *Job) UnsavedLog(stage int) []byte {
+	return newLogEntry(initialTaskTimes, j.unsavedHeader(stage), &backend.Changes{})
 }
 
 // inMemoryLogHeader returns the header entry of an in-memory task on the first call, and nil afterwards.

@@ -75,17 +75,27 @@ type spiller struct {
 	awaitsCommit           bool
 	thrashingReported      bool
 	uncommittedBytes       int // bytes in uncommitted log entries
+
+	writeThrough      func(entry []byte) error // see [Job.OpenWritingThrough]
+	hasWrittenThrough bool                     // since the last Finish
 }
 
 // OpenSpilling is like [Job.OpenTable], but the task keeps only part of its state in memory. After each Finish, the
 // caller must apply the Evictions and Log of the [BundleResult] to the table, and then call [Task.NotifyCommitted]
 // before the next Finish.
 func (j *Job) OpenSpilling(ctx context.Context, stage, group int, table SpillTable, pool *MemoryPool) (*Task, error) {
+	return j.OpenWritingThrough(ctx, stage, group, table, pool, nil)
+}
+
+// OpenWritingThrough is like [Job.OpenSpilling], for a runner that cannot end a bundle when memory is short. Unless write
+// is nil, it receives each eviction at once, and must append the entry to the log and apply it to the table. The table
+// then has uncommitted state, so the runner must discard it if the bundle fails.
+func (j *Job) OpenWritingThrough(ctx context.Context, stage, group int, table SpillTable, pool *MemoryPool, write func(entry []byte) error) (*Task, error) {
 	saved, err := readTableHeader(table)
 	if err != nil {
 		return nil, stateReadError(j.Plan.Stages[stage], err)
 	}
-	s := &spiller{table: table, pool: pool}
+	s := &spiller{table: table, pool: pool, writeThrough: write}
 	s.config = backend.SpillConfig{Store: s, Bytes: pool.Bytes, MaxRewriteBytes: 2 << 10, Allocate: pool.Allocate}
 	return j.open(ctx, stage, group, saved, s)
 }
@@ -133,6 +143,10 @@ func (s *spiller) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() err
 
 func (s *spiller) Write(c *backend.Changes) error {
 	entry := newLogEntry(s.task.loggedTimes, nil, c)
+	if s.writeThrough != nil {
+		s.hasWrittenThrough = true
+		return cmp.Or(s.writeThrough(entry), s.updateCache(entry))
+	}
 	s.unappliedLogEntries = append(s.unappliedLogEntries, entry)
 	s.evictionLogEntries = append(s.evictionLogEntries, entry)
 	s.addUncommittedBytes(len(entry))
@@ -164,6 +178,7 @@ func (s *spiller) addUncommittedBytes(n int) {
 func (s *spiller) finishBundle(entry []byte) (evicted [][]byte) {
 	evicted, s.evictionLogEntries, s.finishedBundleLogEntry, s.awaitsCommit = s.evictionLogEntries, nil, entry, true
 	s.addUncommittedBytes(len(entry))
+	s.hasWrittenThrough = false
 	return evicted
 }
 

@@ -15,6 +15,9 @@ import (
 // which begin with a byte below 0x80.
 var timesKey, identityKey = []byte{0xff, 't'}, []byte{0xff, 'i'}
 
+// runnerValueKey holds the value of [Task.SaveRunnerValue].
+var runnerValueKey = []byte{0xff, 'r'}
+
 // A TableWriter modifies a state table, the replayed form of a state log. It must not retain its arguments.
 type TableWriter interface {
 	Set(key, value []byte) error
@@ -48,6 +51,8 @@ func ApplyLog(log []byte, to TableWriter) error {
 				return to.Delete(m.key)
 			case opIdentity:
 				return to.Set(identityKey, m.key)
+			case opRunnerValue:
+				return to.Set(runnerValueKey, m.key)
 			}
 			return to.Set(m.key, m.value)
 		})
@@ -88,6 +93,12 @@ func SnapshotTable(from TableReader, write func(entry []byte) error) (err error)
 	} else if found {
 		body = appendIdentity(body, encodedIdentity, nil)
 	}
+	runnerValue, _, err := from.Get(runnerValueKey, nil)
+	if err != nil {
+		return err
+	} else if len(runnerValue) > 0 {
+		body = appendLengthPrefixed(append(body, opRunnerValue), runnerValue)
+	}
 	flush := func() error {
 		entry, body = appendLengthPrefixed(entry[:0], body), body[:len(times)]
 		return write(entry)
@@ -111,6 +122,8 @@ type savedState struct {
 	times    TaskTimes
 	exists   bool // the task has been opened before
 	iterate  func(start, end []byte) backend.Entries
+
+	runnerValue []byte
 }
 
 func readTableHeader(from TableReader) (s savedState, err error) {
@@ -120,6 +133,10 @@ func readTableHeader(from TableReader) (s savedState, err error) {
 		return s, err
 	}
 	if s.times, err = visitLogEntry(b, func(logMutation) error { return errCorruptLog }); err != nil {
+		return s, err
+	}
+	s.runnerValue, _, err = from.Get(runnerValueKey, nil)
+	if err != nil {
 		return s, err
 	}
 	b, found, err := from.Get(identityKey, nil)

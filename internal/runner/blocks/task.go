@@ -93,10 +93,9 @@ func (j *Job) Open(ctx context.Context, stage, group int, log ...[]byte) (*Task,
 		return nil, stateReadError(j.Plan.Stages[stage], err)
 	}
 	exists := slices.ContainsFunc(log, func(chunk []byte) bool { return len(chunk) > 0 })
-	t, err := j.open(ctx, stage, group, savedState{saved.savedIdentity, saved.times, exists, saved.iterate}, nil)
+	t, err := j.open(ctx, stage, group, savedState{saved.savedIdentity, saved.times, exists, saved.iterate, saved.runnerValue}, nil)
 	if err == nil {
 		t.Live = saved.size()
-		t.loggedRunnerValue = saved.runnerValue
 	}
 	return t, err
 }
@@ -112,6 +111,7 @@ func (j *Job) open(ctx context.Context, stage, group int, saved savedState, spil
 	if err != nil {
 		return nil, err
 	}
+	t.loggedRunnerValue = saved.runnerValue
 	t.snapshotHeader = appendIdentity(nil, now.encode(), nil)
 	if saved.identity == nil {
 		t.pendingHeader = t.snapshotHeader
@@ -352,8 +352,8 @@ func (t *Task) TakeOutputBlocks() []Block {
 }
 
 // SaveRunnerValue makes each log entry save the result of current, if it has changed. The value is for the runner's own
-// small state, which must be saved together with the task's. SaveRunnerValue returns the value that [Job.Open] has
-// restored. The task must not spill.
+// small state, which must be saved together with the task's. SaveRunnerValue returns the value that the task has
+// restored.
 func (t *Task) SaveRunnerValue(current func() []byte) (restored []byte) {
 	t.runnerValue = current
 	return t.loggedRunnerValue
@@ -432,7 +432,10 @@ func (t *Task) nextLogEntry(now TaskTimes) ([]byte, error) {
 		value = t.runnerValue()
 	}
 	valueHasChanged := !bytes.Equal(value, t.loggedRunnerValue)
-	if !t.HasUnloggedEvictions() && c.Len() == 0 && now == t.loggedTimes && !t.needsFullSnapshot && !valueHasChanged {
+
+	// Evictions lack the header that describes them, so an entry must follow.
+	hasEvicted := t.HasUnloggedEvictions() || t.spill != nil && t.spill.hasWrittenThrough
+	if !hasEvicted && c.Len() == 0 && now == t.loggedTimes && !t.needsFullSnapshot && !valueHasChanged {
 		return nil, nil
 	}
 	header := t.pendingHeader

@@ -10,11 +10,8 @@
 package localstate
 
 import (
-	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -22,7 +19,12 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/runner/localdb"
 )
+
+// ErrUnavailable is the error of a local store whose lease has ended, or whose database has failed.
+var ErrUnavailable = localdb.ErrUnavailable
 
 // Options configure a Dir.
 type Options struct {
@@ -37,15 +39,13 @@ type Options struct {
 
 // A Dir holds the local stores of one worker. It is safe for concurrent use. A nil Dir stores nothing.
 type Dir struct {
-	// Path is the worker's own directory.
-	Path string
+	*localdb.Directory
 
 	options Options
-	unlock  func() error
 	leases  []keyGroupLease
 
 	mu         sync.Mutex
-	db         *database
+	db         *localdb.Database
 	reopenedAt time.Time
 	closed     bool
 }
@@ -58,34 +58,28 @@ type keyGroupLease struct {
 }
 
 const (
-	// maxWorkers is the number of workers that can share a directory.
-	maxWorkers = 256
 	// minReopenInterval limits how often a failing disk is tried again.
 	minReopenInterval = 10 * time.Second
 
-	lockFileName, databaseDirName, cacheDirName = "LOCK", "state1", "caches"
+	databaseDirName = "state1"
 )
 
 // Open locks the first subdirectory of path that no other worker holds.
 func Open(path string, o Options) (*Dir, error) {
-	for i := range maxWorkers {
-		d := &Dir{Path: filepath.Join(path, strconv.Itoa(i)), options: o, leases: make([]keyGroupLease, o.Groups)}
-		if err := os.MkdirAll(d.Path, 0o700); err != nil {
-			return nil, err
-		}
-		lock, err := vfs.Default.Lock(filepath.Join(d.Path, lockFileName))
-		if errors.As(err, new(*fs.PathError)) {
-			return nil, err // an I/O error, not lock contention
-		} else if err != nil {
-			continue
-		}
-		d.unlock = sync.OnceValue(lock.Close)
-		if err := d.open(); err != nil {
-			return nil, errors.Join(err, d.unlock())
-		}
-		return d, nil
+	locked, err := localdb.LockDirectory(path)
+	if err != nil {
+		return nil, err
 	}
-	return nil, fmt.Errorf("no directory in %s can be locked; choose one on a local disk", path)
+	d := &Dir{Directory: locked, options: o, leases: make([]keyGroupLease, o.Groups)}
+	if err := d.open(); err != nil {
+		return nil, errors.Join(err, d.Unlock())
+	}
+	return d, nil
+}
+
+func (d *Dir) openDatabase() (*localdb.Database, error) {
+	o := d.options
+	return localdb.Open(filepath.Join(d.Path, databaseDirName), localdb.Options{MemoryBytes: o.MemoryBytes, OnFailure: o.OnFailure, FS: o.FS})
 }
 
 func (d *Dir) open() (err error) {
@@ -93,38 +87,29 @@ func (d *Dir) open() (err error) {
 		d.leases[g].lastUsed = time.Now()
 		_ = os.RemoveAll(filepath.Join(d.Path, strconv.Itoa(g))) // remove the cache directory that earlier releases created
 	}
-	caches := filepath.Join(d.Path, cacheDirName)
-	_ = os.RemoveAll(caches) // leftovers only take space
-	if err := os.MkdirAll(caches, 0o700); err != nil {
-		return err
-	}
-	if d.db, err = openDatabase(filepath.Join(d.Path, databaseDirName), d.options); err != nil {
+	if d.db, err = d.openDatabase(); err != nil {
 		d.options.OnFailure(err)
-		d.db, err = openDatabase(filepath.Join(d.Path, databaseDirName), d.options) // the failed attempt has removed the directory
+		d.db, err = d.openDatabase() // the failed attempt has removed the directory
 	}
 	return err
 }
 
-// NewCachePath returns a path for the key cache of a task that spills. The path is random, because a task that is stuck
-// in user code may still use its cache after another worker has locked the directory.
-func (d *Dir) NewCachePath() string { return filepath.Join(d.Path, cacheDirName, rand.Text()) }
-
 // acquireDatabase returns the database with a reference that the caller must release. It replaces one that has failed.
-func (d *Dir) acquireDatabase() (*database, error) {
+func (d *Dir) acquireDatabase() (*localdb.Database, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.db.acquire() {
+	if d.db.Acquire() {
 		return d.db, nil
 	}
-	if d.closed || !d.db.isClosed() || time.Since(d.reopenedAt) < minReopenInterval {
+	if d.closed || !d.db.IsClosed() || time.Since(d.reopenedAt) < minReopenInterval {
 		return nil, ErrUnavailable
 	}
 	d.reopenedAt = time.Now()
-	db, err := openDatabase(d.db.path, d.options)
+	db, err := d.openDatabase()
 	if err != nil {
 		return nil, err
 	}
-	if d.db = db; !db.acquire() {
+	if d.db = db; !db.Acquire() {
 		return nil, ErrUnavailable
 	}
 	return db, nil
@@ -139,7 +124,7 @@ func (d *Dir) Close() {
 	defer d.mu.Unlock()
 	if !d.closed {
 		d.closed = true
-		d.db.close(func() { _ = d.unlock() })
+		d.db.Shutdown(func() { _ = d.Unlock() })
 	}
 }
 
@@ -153,15 +138,15 @@ func (d *Dir) ChangelogBytes(group int) int64 {
 	if err != nil {
 		return 0
 	}
-	defer db.release()
+	defer db.Release()
 	p, _ := readPosition(db, group)
 	return p.changelogBytes()
 }
 
-func readPosition(db *database, group int) (p changelogPosition, err error) {
-	b, found, err := db.get(db.DB, databaseKey(group, positionKind, ""), nil)
+func readPosition(db *localdb.Database, group int) (p changelogPosition, err error) {
+	b, found, err := db.Read(db.DB, databaseKey(group, positionKind, ""), nil)
 	if found {
-		err = db.failOnError(json.Unmarshal(b, &p))
+		err = db.FailOnError(json.Unmarshal(b, &p))
 	}
 	return p, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/runner/localdb"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
@@ -35,7 +36,7 @@ type SnapshotOpener func(ref changelog.SnapshotRef, read func(io.Reader) error) 
 // A KeyGroupStore is an exclusive lease on the local store of a key group. The lease ends when another caller acquires it or the
 // database fails; its methods then return [ErrUnavailable]. One goroutine at a time may use it.
 type KeyGroupStore struct {
-	db           *database
+	db           *localdb.Database
 	lease        *keyGroupLease
 	group        int
 	openSnapshot SnapshotOpener
@@ -74,7 +75,7 @@ func (d *Dir) acquireLocked(group int, open SnapshotOpener) (*KeyGroupStore, err
 	if err != nil {
 		return nil, err
 	}
-	defer db.release()
+	defer db.Release()
 	c := &KeyGroupStore{db: db, lease: slot, group: group, openSnapshot: open}
 	if c.position, err = readPosition(db, group); err == nil && c.position.Next == 0 && c.hasKeys() {
 		err = c.clear() // the previous lease holder left a partly loaded snapshot
@@ -87,17 +88,17 @@ func (d *Dir) acquireLocked(group int, open SnapshotOpener) (*KeyGroupStore, err
 }
 
 func (c *KeyGroupStore) hasKeys() bool {
-	all := c.db.iterate(c.db.DB, databaseKey(c.group, positionKind, ""), databaseKey(c.group, kindUpperBound, ""), 0)
+	all := c.db.Iterate(c.db.DB, databaseKey(c.group, positionKind, ""), databaseKey(c.group, kindUpperBound, ""), 0)
 	defer all.Close()
 	return all.Next()
 }
 
 // withDatabase calls f while the database is open, if the lease is held.
 func (c *KeyGroupStore) withDatabase(f func() error) error {
-	if c.revoked.Load() || !c.db.acquire() {
+	if c.revoked.Load() || !c.db.Acquire() {
 		return ErrUnavailable
 	}
-	defer c.db.release()
+	defer c.db.Release()
 	return f()
 }
 
@@ -107,8 +108,8 @@ func (c *KeyGroupStore) IsHeld() bool { return c.withDatabase(func() error { ret
 // write applies the changes that f makes, atomically.
 func (c *KeyGroupStore) write(f func(b *pebble.Batch) error) error {
 	return c.withDatabase(func() error {
-		c.db.writeSlots <- struct{}{}
-		defer func() { <-c.db.writeSlots }()
+		c.db.WriteSlots <- struct{}{}
+		defer func() { <-c.db.WriteSlots }()
 		b := c.db.NewBatch()
 		if err := f(b); err != nil {
 			b.Close()
@@ -120,7 +121,7 @@ func (c *KeyGroupStore) write(f func(b *pebble.Batch) error) error {
 			b.Close()
 			return ErrUnavailable
 		}
-		return c.db.commit(b)
+		return c.db.Commit(b)
 	})
 }
 
@@ -137,7 +138,7 @@ func (c *KeyGroupStore) clear() error {
 		b.Close()
 		return err
 	}
-	return c.db.commit(b)
+	return c.db.Commit(b)
 }
 
 func (c *KeyGroupStore) deleteAll(b *pebble.Batch) error {
@@ -260,7 +261,7 @@ func (c *KeyGroupStore) appendSnapshotRecord(offset int64, h changelog.Header, r
 		return err
 	}
 	// Earlier records will be deleted, so a crash must not roll the local store back to before this record.
-	return c.withDatabase(func() error { _, err := c.db.AsyncFlush(); return c.db.failOnError(err) })
+	return c.withDatabase(func() error { _, err := c.db.AsyncFlush(); return c.db.FailOnError(err) })
 }
 
 // loadSnapshotRecord applies a record of the snapshot that is being loaded. After the last record, the local store is
@@ -286,7 +287,7 @@ func (c *KeyGroupStore) loadSnapshotRecord(h changelog.Header, value []byte, ref
 	}
 	for step := h.Step + 1; step <= l.lastBufferedTransaction; step++ {
 		if err := c.write(func(b *pebble.Batch) error {
-			e, _, err := c.db.get(c.db.DB, c.pendingTransactionKey(step), nil)
+			e, _, err := c.db.Read(c.db.DB, c.pendingTransactionKey(step), nil)
 			if err == nil {
 				_, err = c.apply(b, e, true)
 			}
@@ -329,7 +330,7 @@ func (c *KeyGroupStore) apply(b *pebble.Batch, e changelog.Entry, complete bool)
 			if len(value) == 0 {
 				return b.Delete(key, nil)
 			}
-			if err := blocks.ApplyLog(value, &batchWriter{b, start, len(start)}); err != nil {
+			if err := blocks.ApplyLog(value, localdb.NewTableWriter(b, start)); err != nil {
 				return fmt.Errorf("%w: %s: %w", changelog.ErrCorrupt, name, err)
 			}
 			return b.Set(key, nil, nil)
@@ -362,7 +363,7 @@ func (c *KeyGroupStore) RecoverValues() (changelog.RecoveredState, error) {
 	}
 	return s, c.withDatabase(func() error {
 		prefix := databaseKey(c.group, valueKind, "")
-		values := c.db.iterate(c.db.DB, prefix, databaseKey(c.group, valueKind+1, ""), len(prefix))
+		values := c.db.Iterate(c.db.DB, prefix, databaseKey(c.group, valueKind+1, ""), len(prefix))
 		for values.Next() {
 			if name := string(values.Key()); changelog.IsTaskStateLog(name) {
 				s.Values[name] = nil
@@ -375,7 +376,7 @@ func (c *KeyGroupStore) RecoverValues() (changelog.RecoveredState, error) {
 		}
 		for name := range c.position.Pieces {
 			start, end := keyRangeOfName(c.group, appendedChunkKind, name)
-			chunks := c.db.iterate(c.db.DB, start, end, 0)
+			chunks := c.db.Iterate(c.db.DB, start, end, 0)
 			for chunks.Next() {
 				s.Values[name] = append(s.Values[name], slices.Clone(chunks.Value()))
 			}

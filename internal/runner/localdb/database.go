@@ -1,12 +1,14 @@
-package localstate
+// Package localdb keeps the state tables of tasks (package blocks) in a Pebble database on a worker's disk, so that state
+// can exceed memory. The Kafka runner and the portable runners share it.
+//
+// Invariant: a database is only a cache of state logs. It has no write-ahead log, and any error discards all of it.
+package localdb
 
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"io"
 	"sync"
 	"time"
@@ -16,41 +18,29 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// ErrUnavailable is the error of a local store whose lease has ended, or whose database has failed.
+// ErrUnavailable is the error of a table that has been revoked, or whose database has failed.
 var ErrUnavailable = errors.New("the local state store is not available")
 
-// A database key consists of the key group, one of these kind bytes, and a name.
-const (
-	positionKind           byte = iota
-	valueKind                   // the first chunk of a value
-	appendedChunkKind           // an appended chunk; the hash of the name is followed by a sequence number
-	tableKind                   // a key of a task's state table, after the hash of the table's name
-	pendingTransactionKind      // a transaction's changelog entry, buffered until a snapshot is loaded
-	kindUpperBound
-)
-
-func databaseKey(group int, kind byte, name string) []byte {
-	return append(append(binary.BigEndian.AppendUint16(make([]byte, 0, 64), uint16(group)), kind), name...)
+// Options configure a Database.
+type Options struct {
+	// MemoryBytes is the memory for the block cache and the write buffers.
+	MemoryBytes int64
+	// OnFailure is called when the database is discarded.
+	OnFailure func(error)
+	// FS is the file system of the database; nil means the local disk.
+	FS vfs.FS
 }
 
-// keyRangeOfName returns the range of the keys that belong to a name. Hashes keep the keys short.
-func keyRangeOfName(group int, kind byte, name string) (start, end []byte) {
-	h := fnv.New64a()
-	h.Write([]byte(name))
-	sum := h.Sum64() >> 1 // so that sum+1 does not overflow
-	return binary.BigEndian.AppendUint64(databaseKey(group, kind, ""), sum), binary.BigEndian.AppendUint64(databaseKey(group, kind, ""), sum+1)
-}
-
-// A database is a reference-counted Pebble database. References are counted because a key group that is stuck in user
+// A Database is a reference-counted Pebble database. References are counted because a key group that is stuck in user
 // code may outlive its worker, and Pebble must not be closed while it is in use.
-type database struct {
+type Database struct {
 	*pebble.DB
 	path     string
 	options  Options
 	failedCh chan struct{} // closed by the first failure
-	// writeSlots is a semaphore that limits the number of concurrent Pebble write batches. Otherwise every key group
+	// WriteSlots is a semaphore that limits the number of concurrent Pebble write batches. Otherwise every key group
 	// would hold a batch in memory during a write stall.
-	writeSlots chan struct{}
+	WriteSlots chan struct{}
 
 	mu                             sync.Mutex
 	refCount                       int
@@ -58,10 +48,10 @@ type database struct {
 	onClosed                       func()
 }
 
-// openDatabase opens or creates the database at path. If that fails, it removes the directory.
-func openDatabase(path string, o Options) (*database, error) {
+// Open opens or creates the database at path. If that fails, it removes the directory.
+func Open(path string, o Options) (*Database, error) {
 	o.FS = cmp.Or(o.FS, vfs.Default)
-	db := &database{path: path, options: o, failedCh: make(chan struct{}), writeSlots: make(chan struct{}, 4), refCount: 1}
+	db := &Database{path: path, options: o, failedCh: make(chan struct{}), WriteSlots: make(chan struct{}, 4), refCount: 1}
 	const minMemTable, maxMemTable = 1 << 20, 64 << 20
 	memTable := min(max(o.MemoryBytes/4, minMemTable), maxMemTable)
 	p := &pebble.Options{
@@ -81,12 +71,12 @@ func openDatabase(path string, o Options) (*database, error) {
 	if db.DB, err = pebble.Open(path, p); err != nil {
 		return nil, errors.Join(err, o.FS.RemoveAll(path))
 	}
-	db.release()
+	db.Release()
 	return db, nil
 }
 
-// acquire adds a reference, unless the database has failed or is being closed.
-func (db *database) acquire() bool {
+// Acquire adds a reference, unless the database has failed or is being closed.
+func (db *Database) Acquire() bool {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	if !db.rejectsNewRefs {
@@ -95,8 +85,8 @@ func (db *database) acquire() bool {
 	return !db.rejectsNewRefs
 }
 
-// release removes a reference. If the database has failed or is being closed, removing the last reference closes it.
-func (db *database) release() {
+// Release removes a reference. If the database has failed or is being closed, removing the last reference closes it.
+func (db *Database) Release() {
 	db.mu.Lock()
 	db.refCount--
 	last, failed := db.refCount == 0 && db.rejectsNewRefs, db.failed
@@ -114,7 +104,8 @@ func (db *database) release() {
 	}
 }
 
-func (db *database) isClosed() bool {
+// IsClosed reports whether the last reference to a failed or shut down database has been released.
+func (db *Database) IsClosed() bool {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	return db.closed
@@ -122,7 +113,7 @@ func (db *database) isClosed() bool {
 
 // fail marks the database as failed, so that it accepts no new references. Pebble calls fail with its own locks held,
 // so the database is closed on another goroutine.
-func (db *database) fail(err error) {
+func (db *Database) fail(err error) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	first := !db.rejectsNewRefs
@@ -130,12 +121,12 @@ func (db *database) fail(err error) {
 		db.refCount++
 		db.options.OnFailure(err)
 		close(db.failedCh)
-		go db.release()
+		go db.Release()
 	}
 }
 
-// failOnError discards the database if err is not nil.
-func (db *database) failOnError(err error) error {
+// FailOnError discards the database if err is not nil.
+func (db *Database) FailOnError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -143,11 +134,11 @@ func (db *database) failOnError(err error) error {
 	return fmt.Errorf("%w: %v", ErrUnavailable, err)
 }
 
-// commit applies a batch and closes it. The caller must have a reference.
+// Commit applies a batch and closes it. The caller must have a reference.
 //
-// Pebble stalls a write until its flush succeeds, which on a full disk may be never. If the database fails meanwhile, commit
+// Pebble stalls a write until its flush succeeds, which on a full disk may be never. If the database fails meanwhile, Commit
 // therefore returns, and leaves the batch and a reference to a goroutine.
-func (db *database) commit(b *pebble.Batch) error {
+func (db *Database) Commit(b *pebble.Batch) error {
 	db.mu.Lock()
 	db.refCount++
 	db.mu.Unlock()
@@ -156,29 +147,29 @@ func (db *database) commit(b *pebble.Batch) error {
 	go func() {
 		err := b.Commit(pebble.NoSync)
 		b.Close()
-		db.release()
+		db.Release()
 		done <- err
 	}()
 	select {
 	case err := <-done:
-		return db.failOnError(err)
+		return db.FailOnError(err)
 	case <-db.failedCh:
 		return ErrUnavailable
 	}
 }
 
-// close flushes the database and stops it from accepting new references. It calls done once the database is closed.
-func (db *database) close(done func()) {
+// Shutdown flushes the database and stops it from accepting new references. It calls done once the database is closed.
+func (db *Database) Shutdown(done func()) {
 	db.mu.Lock()
 	if db.onClosed = done; db.closed {
 		done()
 	}
 	db.mu.Unlock()
-	if !db.acquire() {
+	if !db.Acquire() {
 		return
 	}
-	defer db.release()
-	if flushed, err := db.AsyncFlush(); db.failOnError(err) == nil {
+	defer db.Release()
+	if flushed, err := db.AsyncFlush(); db.FailOnError(err) == nil {
 		select {
 		case <-flushed:
 		case <-db.failedCh: // Pebble would retry forever
@@ -189,26 +180,27 @@ func (db *database) close(done func()) {
 	db.rejectsNewRefs = true
 }
 
-// A reader is the database, a snapshot of it, or a batch on top of it.
-type reader interface {
+// A Reader is the database, a snapshot of it, or a batch on top of it.
+type Reader interface {
 	Get(key []byte) ([]byte, io.Closer, error)
 	NewIter(*pebble.IterOptions) (*pebble.Iterator, error)
 }
 
-func (db *database) get(from reader, key, dst []byte) (value []byte, found bool, err error) {
+// Read appends the value of key to dst. The caller must have a reference.
+func (db *Database) Read(from Reader, key, dst []byte) (value []byte, found bool, err error) {
 	v, closer, err := from.Get(key)
 	if err == pebble.ErrNotFound {
 		return dst, false, nil
 	} else if err != nil {
-		return dst, false, db.failOnError(err)
+		return dst, false, db.FailOnError(err)
 	}
 	defer closer.Close()
 	return append(dst, v...), true, nil
 }
 
-// prefixIterator implements backend.Entries for the keys that start with a prefix. It strips the prefix.
-type prefixIterator struct {
-	db       *database // nil if the iterator holds no reference to the database
+// Iterator implements backend.Entries for the keys that start with a prefix. It strips the prefix.
+type Iterator struct {
+	db       *Database // nil if the iterator holds no reference to the database
 	it       *pebble.Iterator
 	prefix   []byte
 	started  bool
@@ -217,55 +209,61 @@ type prefixIterator struct {
 	err      error
 }
 
-// iterate returns the keys in [start, end), without their first skip bytes.
-func (db *database) iterate(from reader, start, end []byte, skip int) *prefixIterator {
-	if !db.acquire() {
-		return &prefixIterator{err: ErrUnavailable}
+// Iterate returns the keys in [start, end), without their first skip bytes.
+func (db *Database) Iterate(from Reader, start, end []byte, skip int) *Iterator {
+	if !db.Acquire() {
+		return &Iterator{err: ErrUnavailable}
 	}
-	e := &prefixIterator{db: db, prefix: start[:skip:skip]}
+	e := &Iterator{db: db, prefix: start[:skip:skip]}
 	if bytes.Compare(start, end) < 0 {
 		e.it, e.err = from.NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
 	}
 	return e
 }
 
-func (e *prefixIterator) Next() bool {
+// Next moves to the next key.
+func (e *Iterator) Next() bool {
 	if e.it != nil && !e.started {
 		return e.load(e.it.First())
 	}
 	return e.it != nil && e.it.Valid() && e.load(e.it.Next())
 }
 
-func (e *prefixIterator) Seek(key []byte) bool {
+// Seek moves forward to the first key that is not less than key.
+func (e *Iterator) Seek(key []byte) bool {
 	if e.it == nil || e.started && (!e.it.Valid() || bytes.Compare(e.Key(), key) >= 0) {
 		return e.it != nil && e.it.Valid() && e.err == nil
 	}
 	return e.load(e.it.SeekGE(append(e.prefix, key...)))
 }
 
-func (e *prefixIterator) load(valid bool) bool {
+func (e *Iterator) load(valid bool) bool {
 	if e.started = true; valid && e.err == nil && !e.keysOnly {
 		e.value, e.err = e.it.ValueAndErr()
 	}
 	return valid && e.err == nil
 }
 
-func (e *prefixIterator) Key() []byte   { return e.it.Key()[len(e.prefix):] }
-func (e *prefixIterator) Value() []byte { return e.value }
+// Key returns the current key.
+func (e *Iterator) Key() []byte { return e.it.Key()[len(e.prefix):] }
 
-func (e *prefixIterator) Close() error {
+// Value returns the current value.
+func (e *Iterator) Value() []byte { return e.value }
+
+// Close releases the iterator, and returns its first error.
+func (e *Iterator) Close() error {
 	if e.it != nil {
 		e.err, e.it = cmp.Or(e.err, e.it.Close()), nil
 	}
 	if db := e.db; db != nil {
-		e.err, e.db = db.failOnError(e.err), nil
-		db.release()
+		e.err, e.db = db.FailOnError(e.err), nil
+		db.Release()
 	}
 	return e.err
 }
 
 // pebbleLog discards Pebble's messages; its errors arrive as events.
-type pebbleLog struct{ db *database }
+type pebbleLog struct{ db *Database }
 
 func (pebbleLog) Infof(string, ...any)  {}
 func (pebbleLog) Errorf(string, ...any) {}

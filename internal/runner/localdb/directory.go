@@ -1,0 +1,56 @@
+package localdb
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+const (
+	// maxWorkers is the number of workers that can share a parent directory.
+	maxWorkers = 256
+
+	lockFileName = "LOCK"
+	cacheDirName = "caches"
+)
+
+// A Directory belongs to one worker until Unlock is called or the process ends.
+type Directory struct {
+	Path   string
+	Unlock func() error
+}
+
+// LockDirectory locks the first subdirectory of parent that no other worker holds, and removes its key caches.
+func LockDirectory(parent string) (*Directory, error) {
+	for i := range maxWorkers {
+		path := filepath.Join(parent, strconv.Itoa(i))
+		if err := os.MkdirAll(path, 0o700); err != nil {
+			return nil, err
+		}
+		lock, err := vfs.Default.Lock(filepath.Join(path, lockFileName))
+		if errors.As(err, new(*fs.PathError)) {
+			return nil, err // an I/O error, not lock contention
+		} else if err != nil {
+			continue
+		}
+
+		caches := filepath.Join(path, cacheDirName)
+		_ = os.RemoveAll(caches) // leftovers only take space
+		if err := os.MkdirAll(caches, 0o700); err != nil {
+			return nil, errors.Join(err, lock.Close())
+		}
+		return &Directory{Path: path, Unlock: sync.OnceValue(lock.Close)}, nil
+	}
+	return nil, fmt.Errorf("no directory in %s can be locked; choose one on a local disk", parent)
+}
+
+// newCachePath returns a path for the key cache of a task that spills. The path is random, because a task that is stuck
+// in user code may still use its cache after another worker has locked the directory.
+func (d *Directory) newCachePath() string { return filepath.Join(d.Path, cacheDirName, rand.Text()) }

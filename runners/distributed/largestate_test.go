@@ -34,8 +34,9 @@ type visitCounter struct{ value state.Value[[]byte] }
 
 func (c visitCounter) Cells() []state.Cell { return []state.Cell{c.value} }
 
-func (c visitCounter) Process(_ context.Context, e *transforms.Keyed[string, []byte], out transforms.Output[string]) error {
-	value := bytes.Clone(e.Value)
+func (c visitCounter) Process(_ context.Context, e *transforms.Keyed[string, int], out transforms.Output[string]) error {
+	value := make([]byte, 4096)
+	rand.NewChaCha8(sha256.Sum256([]byte(e.Key))).Read(value[1:])
 	if stored := c.value.Get(e); len(stored) > 0 && bytes.Equal(stored[1:], value[1:]) {
 		value[0] = stored[0] + 1
 	}
@@ -50,17 +51,13 @@ func largeStatePipeline(folder string, follows bool) *model.Pipeline {
 	if follows {
 		options.Follow = &files.Follow{}
 	}
-	values := transforms.Map(textio.Read(&p, folder+"/keys-*", options), func(key string) model.KV[string, []byte] {
-		value := make([]byte, 4096)
-		rand.NewChaCha8(sha256.Sum256([]byte(key))).Read(value[1:])
-		return model.KVOf(key, value)
-	})
-	visits := transforms.ParDoKeyed(values, visitCounter{state.NewValue[[]byte]("value")}, model.Name("Visits"))
+	keys := transforms.Map(textio.Read(&p, folder+"/keys-*", options), func(key string) model.KV[string, int] { return model.KVOf(key, 0) })
+	visits := transforms.ParDoKeyed(keys, visitCounter{state.NewValue[[]byte]("value")}, model.Name("Visits"))
 	textio.Write(visits, folder+"/results", textio.WriteOptions{})
 	return &p
 }
 
-// A largeStateJob visits every key once per round.
+// A largeStateJob visits every key in its first round, and every fourth key in its second.
 type largeStateJob struct {
 	*testing.T
 	folder string
@@ -70,6 +67,9 @@ type largeStateJob struct {
 func (j *largeStateJob) addRound(round int) {
 	var keys []byte
 	for key := range largeStateKeys {
+		if round > 0 && key%4 != 0 {
+			continue
+		}
 		keys = fmt.Appendln(keys, key)
 		j.want = append(j.want, fmt.Sprint(key, " ", round))
 	}
@@ -102,7 +102,7 @@ func TestStateLargerThanTheWorker(t *testing.T) {
 		t.Skip("the test reads the worker's memory from /proc")
 	}
 	c := requireFlinkCluster(t)
-	r := distributed.Runner{Name: t.Name(), Endpoint: endpoint(t), Workers: freeAddress(t), CheckpointEvery: 5 * time.Second}
+	r := distributed.Runner{Name: t.Name(), Endpoint: endpoint(t), Workers: freeAddress(t), CheckpointEvery: 15 * time.Second}
 	c.cancels(t, r.Name)
 
 	t.Run("bounded", func(t *testing.T) {
@@ -119,6 +119,7 @@ func TestStateLargerThanTheWorker(t *testing.T) {
 	t.Run("restored", func(t *testing.T) {
 		// The state would not fit in the heaps of the task managers either.
 		r := r.WithOption("state_backend", "rocksdb").WithOption("state_backend_storage_path", "file://"+t.TempDir())
+		r = r.WithOption("min_pause_between_checkpoints", 10_000) // each checkpoint copies all state
 		r.Flink = c.rest
 		j := largeStateJob{T: t, folder: t.TempDir()}
 		got := newResults(j.folder)

@@ -184,3 +184,15 @@ func (l *stateLog) dropTable() {
 		l.table.Drop()
 	}
 }
+
+const maxUnconfirmedLogBytes = 8 << 20
+
+// awaitRunner limits the appended bytes that the portable runner has not stored yet. One bundle may evict any amount of
+// state, which would otherwise queue up in the runner's memory.
+func (l *stateLog) awaitRunner(appendedBytes int) {
+	l.bundle.unconfirmedLogBytes += appendedBytes
+	if l.bundle.unconfirmedLogBytes >= maxUnconfirmedLogBytes {
+		l.bundle.AwaitStateWrites()
+		l.bundle.unconfirmedLogBytes = 0
+	}
+}

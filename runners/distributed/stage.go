@@ -268,9 +268,10 @@ func soleInputName(t *pipepb.PTransform) string {
 type bundleContext struct {
 	*stage
 	*fnapi.Bundle
-	stepBundles       map[string]stepBundle // by transform
-	buf               []byte
-	boundedSplitsRead int // number of bounded splits read
+	stepBundles         map[string]stepBundle // by transform
+	buf                 []byte
+	boundedSplitsRead   int // number of bounded splits read
+	unconfirmedLogBytes int // see stateLog.awaitRunner
 	// unsaltedKeys is set if the job has unsalted keys; see evenlySpreadKeys.
 	unsaltedKeys bool
 }

@@ -105,6 +105,9 @@ func (l *stateLog) clear() {
 func (l *stateLog) append(entries []byte) {
 	l.bytes += len(entries)
 	l.bundle.AppendToBag(l.bag, fnapi.AppendBytes(nil, entries))
+	if l.table != nil {
+		l.awaitRunner(len(entries))
+	}
 }
 
 // appendSnapshot appends a part of the snapshot that replaces a cleared log.

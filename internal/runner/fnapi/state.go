@@ -86,6 +86,9 @@ func (b *Bundle) Clear(bag Bag) {
 	b.writeState("clearing", bag, &fnpb.StateRequest{Request: &fnpb.StateRequest_Clear{Clear: &fnpb.StateClearRequest{}}})
 }
 
+// AwaitStateWrites waits until the runner has answered all writes so far.
+func (b *Bundle) AwaitStateWrites() { b.pendingStateWrites.Wait() }
+
 func (b *Bundle) writeState(operation string, bag Bag, r *fnpb.StateRequest) {
 	b.pendingStateWrites.Add(1)
 	b.sendStateRequest(bag, r, func(response *fnpb.StateResponse) {

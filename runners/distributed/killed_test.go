@@ -134,11 +134,16 @@ func checkKills(t *testing.T, r distributed.Runner, name, folder string, began t
 // waitFor waits until ok returns true. If job is not nil, the test fails if the job ends first.
 func waitFor(t *testing.T, job runners.Job, what string, ok func() bool) {
 	t.Helper()
+	waitUpTo(t, 2*time.Minute, job, what, ok)
+}
+
+func waitUpTo(t *testing.T, limit time.Duration, job runners.Job, what string, ok func() bool) {
+	t.Helper()
 	var done <-chan struct{}
 	if job != nil {
 		done = job.Done()
 	}
-	for deadline := time.Now().Add(2 * time.Minute); !ok(); {
+	for deadline := time.Now().Add(limit); !ok(); {
 		select {
 		case <-done:
 			_, err := job.Wait()

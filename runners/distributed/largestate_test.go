@@ -130,13 +130,11 @@ func TestStateLargerThanTheWorker(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for len(got.lines) < len(j.want) {
-				before := len(got.lines)
-				waitFor(t, job, "more results", func() bool {
-					got.look(t)
-					return len(got.lines) > before
-				})
-			}
+			waitUpTo(t, 8*time.Minute, job, "all results", func() bool {
+				time.Sleep(time.Second) // each look sorts all lines
+				got.look(t)
+				return len(got.lines) >= len(j.want)
+			})
 			r.Savepoint, err = job.StopWithSavepoint(t.Context(), "", false)
 			if err != nil {
 				t.Fatal(err)

@@ -157,6 +157,8 @@ taskmanager.memory.task.heap.size: 896m
 taskmanager.memory.framework.off-heap.size: 128m
 taskmanager.memory.task.off-heap.size: 128m
 taskmanager.memory.managed.size: 64m
+# Within so little managed memory, RocksDB would flush constantly.
+state.backend.rocksdb.memory.managed: false
 taskmanager.memory.network.min: 128m
 taskmanager.memory.network.max: 128m
 taskmanager.memory.jvm-metaspace.size: 256m

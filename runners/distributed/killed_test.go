@@ -60,6 +60,11 @@ func testWorkerArgs(name, folder string, began time.Time) []string {
 
 // runTestWorker runs a worker for the test pipeline that the arguments describe.
 func runTestWorker(r distributed.Runner, arguments []string) error {
+	if variant, ok := strings.CutPrefix(arguments[1], "large state"); ok {
+		r.StateMemory = largeStateBudget
+		r.LocalDir = arguments[0]
+		return r.Work(context.Background(), largeStatePipeline(arguments[0], variant != ""))
+	}
 	began, err := time.Parse(time.RFC3339, arguments[2])
 	if err != nil {
 		return err
@@ -129,11 +134,16 @@ func checkKills(t *testing.T, r distributed.Runner, name, folder string, began t
 // waitFor waits until ok returns true. If job is not nil, the test fails if the job ends first.
 func waitFor(t *testing.T, job runners.Job, what string, ok func() bool) {
 	t.Helper()
+	waitUpTo(t, 2*time.Minute, job, what, ok)
+}
+
+func waitUpTo(t *testing.T, limit time.Duration, job runners.Job, what string, ok func() bool) {
+	t.Helper()
 	var done <-chan struct{}
 	if job != nil {
 		done = job.Done()
 	}
-	for deadline := time.Now().Add(2 * time.Minute); !ok(); {
+	for deadline := time.Now().Add(limit); !ok(); {
 		select {
 		case <-done:
 			_, err := job.Wait()

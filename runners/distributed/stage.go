@@ -23,8 +23,9 @@ import (
 // A worker executes the stages of a pipeline. It implements [fnapi.Handler]. One worker serves all connections of a
 // process.
 type worker struct {
-	ctx context.Context // canceled when the process stops serving
-	job *blocks.Job
+	ctx   context.Context // canceled when the process stops serving
+	job   *blocks.Job
+	spill *spillStore
 	// watermarkResolution is the resolution of the tasks' watermark estimate; see watermarkTimerSet.
 	watermarkResolution time.Duration
 	now                 func() model.Timestamp
@@ -267,16 +268,17 @@ func soleInputName(t *pipepb.PTransform) string {
 type bundleContext struct {
 	*stage
 	*fnapi.Bundle
-	stepBundles       map[string]stepBundle // by transform
-	buf               []byte
-	boundedSplitsRead int // number of bounded splits read
+	stepBundles         map[string]stepBundle // by transform
+	buf                 []byte
+	boundedSplitsRead   int // number of bounded splits read
+	unconfirmedLogBytes int // see stateLog.awaitRunner
 	// unsaltedKeys is set if the job has unsalted keys; see evenlySpreadKeys.
 	unsaltedKeys bool
 }
 
 // Process implements [fnapi.Processor]. It processes one bundle.
 func (s *stage) Process(b *fnapi.Bundle) error {
-	err := s.process(b)
+	err := s.w.spill.addCause(s.process(b))
 	if err != nil {
 		s.w.recordFailure(b.Context(), err)
 	}

@@ -82,11 +82,12 @@ func (p *pebbleDB) iterate(start, end []byte) (iterator, error) {
 type levelSizes struct {
 	sublevels                int
 	newBytes, compactedBytes int64
+	pointReads               int64 // since the database was opened
 }
 
 func (p *pebbleDB) levels() levelSizes {
 	m := p.Metrics()
-	sizes := levelSizes{sublevels: int(m.Levels[0].Sublevels), newBytes: m.Levels[0].TablesSize}
+	sizes := levelSizes{sublevels: int(m.Levels[0].Sublevels), newBytes: m.Levels[0].TablesSize, pointReads: p.pointReads.Load()}
 	for _, l := range m.Levels[1:] {
 		sizes.compactedBytes += l.TablesSize
 	}

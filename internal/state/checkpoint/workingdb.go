@@ -153,8 +153,11 @@ func (l *workingDB) ingest(fs vfs.FS, path string) error {
 const (
 	// sublevelsBeforeCompaction is the number of L0 sublevels at which a store starts compacting.
 	sublevelsBeforeCompaction = 8
+	// maxSublevels replaces that number for large tables while there have been few point reads, as during a first load.
+	maxSublevels  = 24
+	fewPointReads = 1000
 	// minBytesBeforeCompaction is the size up to which new tables may exceed the compacted ones.
-	minBytesBeforeCompaction = 32 << 20
+	minBytesBeforeCompaction = 128 << 20
 )
 
 // needsCompaction reports whether enough tables have accumulated. Pebble would rewrite the state after every second table.
@@ -163,7 +166,11 @@ const (
 // compacts when the new tables take as much space as the rest, which limits its size and the time to restore it.
 func (l *workingDB) needsCompaction() bool {
 	sizes := l.db.levels()
-	return sizes.sublevels >= sublevelsBeforeCompaction || sizes.newBytes >= max(sizes.compactedBytes, minBytesBeforeCompaction)
+	limit := sublevelsBeforeCompaction
+	if sizes.newBytes > 16*firstLevelBytes && sizes.pointReads < fewPointReads {
+		limit = maxSublevels
+	}
+	return sizes.sublevels >= limit || sizes.newBytes >= max(sizes.compactedBytes, minBytesBeforeCompaction)
 }
 
 // wrapCorruptionError adds the name of the corrupt file and the remedy to a corruption error.

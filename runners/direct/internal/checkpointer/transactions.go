@@ -72,6 +72,12 @@ func (d *directorySaver) holdBetweenTransactions(done <-chan struct{}) error {
 				return err
 			}
 		case <-time.After(transactionPollInterval):
+			// The caller may have consumed the request of a blocked task, which does not repeat it.
+			if d.Steps.AnyTaskAwaitsCheckpoint() {
+				if err := d.flushState(done); err != nil {
+					return err
+				}
+			}
 		}
 		if time.Since(start) >= warnAfter {
 			warnAfter *= 2

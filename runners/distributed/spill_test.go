@@ -66,18 +66,12 @@ func TestSavepointsOpenWithAndWithoutABudget(t *testing.T) {
 
 	s := story{steady: true, alone: true}
 
-	// Only a task that spills allocates from the pool.
-	var spills atomic.Bool
+	var readsDisk atomic.Bool
 	s.onWorker = func(w *worker) {
 		if w.spill == nil {
 			return
 		}
-		pool := mustOpen(t, w.spill).Pool
-		allocate := pool.Allocate
-		pool.Allocate = func(n int) ([]byte, func()) {
-			spills.Store(true)
-			return allocate(n)
-		}
+		mustOpen(t, w.spill).Pool.OnRead = func() { readsDisk.Store(true) }
 	}
 	for round, budget := range []int64{tinyBudget, tinyBudget, 0, 0, tinyBudget, tinyBudget} {
 		for key := range keys {
@@ -88,7 +82,7 @@ func TestSavepointsOpenWithAndWithoutABudget(t *testing.T) {
 		if err != nil || slices.Contains(l.lines(), "false") {
 			t.Fatalf("round %d: got %q, %v", round, l.lines(), err)
 		}
-		if !spills.Swap(false) && budget > 0 && round > 0 {
+		if !readsDisk.Swap(false) && budget > 0 && round > 0 {
 			t.Errorf("round %d: the state was restored to memory", round)
 		}
 		s.savepoint = saved

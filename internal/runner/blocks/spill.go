@@ -31,6 +31,8 @@ type MemoryPool struct {
 
 	// OnThrashing, if set, is called once for each task whose large keys do not fit its share.
 	OnThrashing func(transform string)
+	// OnRead, if set, is called for each point read of a table.
+	OnRead func()
 
 	taskCount, residentBytes atomic.Int64
 	uncommittedBytes         atomic.Int64 // bytes in the tasks' uncommitted log entries, from evictions and finished bundles
@@ -86,6 +88,9 @@ func (j *Job) OpenWritingThrough(ctx context.Context, stage, group int, table Sp
 }
 
 func (s *spiller) Get(key, dst []byte) (value []byte, found bool, err error) {
+	if s.pool.OnRead != nil {
+		s.pool.OnRead()
+	}
 	if err := s.updateOverlay(); err != nil {
 		return dst, false, err
 	}

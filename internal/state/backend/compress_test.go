@@ -37,7 +37,7 @@ func (c *dueTimeTable) drain(t *testing.T, n int) {
 	}
 }
 
-// countAllocations installs a page allocator that zeroes memory when it is freed. It returns a pointer to the number of
+// countAllocations installs an allocator that zeroes memory when it is freed. It returns a pointer to the number of
 // bytes currently allocated.
 func countAllocations(s *backendtest.State) (bytes *int64) {
 	bytes = new(int64)
@@ -52,7 +52,7 @@ func countAllocations(s *backendtest.State) (bytes *int64) {
 // With compression, three times as many keys fit in memory without spilling. The keys become due in order, and their
 // memory is released.
 func TestSmallEntriesAreCompressedBeforeTheyLeaveMemory(t *testing.T) {
-	const room, keys = 9 << 20, 100_000 // the memory budget is large enough for two shards
+	const room, keys = 9 << 20, 100_000
 	s := backendtest.New()
 	d := s.Open(room)
 	allocated := countAllocations(s)
@@ -62,12 +62,12 @@ func TestSmallEntriesAreCompressedBeforeTheyLeaveMemory(t *testing.T) {
 		t.Fatalf("%+v; the spill store has %d entries", *p, len(s.Now))
 	}
 	if c.drain(t, keys); *allocated > room/16 {
-		t.Errorf("no key is left, and the pages have %d bytes", *allocated)
+		t.Errorf("no key is left, and the byte table has %d bytes", *allocated)
 	}
 }
 
 // Keys that do not fit even when compressed are spilled, as are the keys of a task that must release memory.
-func TestFullPagesSpill(t *testing.T) {
+func TestAFullByteTableSpills(t *testing.T) {
 	const room, keys = 40 << 10, 3000
 	s := backendtest.New()
 	d := s.Open(4 * room)
@@ -76,7 +76,7 @@ func TestFullPagesSpill(t *testing.T) {
 	c.fill(keys)
 	s.Paging.Bytes = room
 	if c.fill(keys); s.Paging.Evicted < keys/4 || s.Paging.Resident > room || *allocated > room {
-		t.Fatalf("%+v; the pages have %d bytes", *s.Paging, *allocated)
+		t.Fatalf("%+v; the byte table has %d bytes", *s.Paging, *allocated)
 	}
 	c.drain(t, keys)
 }
@@ -92,7 +92,7 @@ func (b *writeSizeRecordingStore) Write(c *backend.Changes) error {
 	return b.State.Write(c)
 }
 
-func TestShrinkingPagesAreWrittenIncrementally(t *testing.T) {
+func TestAShrinkingByteTableIsWrittenIncrementally(t *testing.T) {
 	s := backendtest.New()
 	d, backing := s.Open(3<<20), &writeSizeRecordingStore{State: s}
 	s.Paging.Store = backing

@@ -150,7 +150,7 @@ func (t *Table) removeValueChunkCache(i Entry) {
 }
 
 // listValueChunkThreshold returns the minimum size at which the list of entry i is evicted as a value chunk, because it
-// is too long for a compressed page. A list with a single element is never saved as a chunk, because most keys with one
+// is too long to be compressed. A list with a single element is never saved as a chunk, because most keys with one
 // element receive no more.
 func (t *Table) listValueChunkThreshold(i Entry) int {
 	if t.valueChunkCounts[i] == 0 && t.inlineChunksOf(i) == nil && t.owner.kind.Len(t.Values, i) == 1 {

@@ -34,9 +34,9 @@ func TestAJarInApplicationMode(t *testing.T) {
 	if c.program == "" || c.dir == "" {
 		t.Skip("enable with: .ci/soak application")
 	}
+	folder := t.TempDir() // created first, so that it is removed after the job has stopped writing
 	t.Cleanup(func() { c.do(t, "down", "-dir", c.dir) })
 	version := cmp.Or(os.Getenv("FLINK"), "2.1.3")
-	folder := t.TempDir()
 	began := time.Now().UTC().Truncate(time.Second)
 	got := newResults(folder)
 

@@ -184,7 +184,7 @@ var mutations = []mutation{
 	{"a key's old due time stays in the due-time index", []change{{"internal/state/backend/dueindex.go",
 		"\t\tif was[what] < Never {\n\t\t\ts := p.appendDueIndexKey(c, what, was[what], group, key)\n\t\t\tc.deletes = append(c.deletes, s)\n\t\t}\n", ""}}},
 	{"a deleted key is reloaded from the spill store", []change{{"internal/state/backend/spill.go",
-		"p.needsPointRead(p.key) && !p.isDeleted(p.hash(i), p.key[head:]) {", "p.needsPointRead(p.key) && head > 0 {"}}},
+		"p.needsPointRead(p.hash(i), p.key) && !p.isDeleted(p.hash(i), p.key[head:]) {", "p.needsPointRead(p.hash(i), p.key) && head > 0 {"}}},
 	{"spilled keys with due timers are not reloaded", []change{{"internal/engine/internal/timequeue/heap.go",
 		"\tkeys.LoadDueKeys(clock, queued, now)\n", "	_ = queued\n"}}},
 	{"processing-time timers are never queued", []change{{paned,

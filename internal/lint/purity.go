@@ -31,7 +31,7 @@ func enginePackages() (dirs []string) {
 // pureImports lists the standard library packages that pure packages may import. Package maps is excluded because it
 // iterates over maps.
 var pureImports = []string{
-	"bytes", "cmp", "context", "crypto/sha256", "encoding/binary", "errors", "fmt", "hash/fnv", "hash/maphash", "iter", "math", "math/bits",
+	"bytes", "cmp", "context", "crypto/sha256", "container/heap", "encoding", "encoding/binary", "errors", "fmt", "hash/fnv", "hash/maphash", "iter", "math", "math/bits",
 	"reflect", "regexp", "runtime/debug", "slices", "sort", "strconv", "strings", "time", "unicode", "unicode/utf8",
 }
 

@@ -49,6 +49,8 @@ type Host struct {
 	// CommitRejected commits a batch of rejected rows, which consumes no input, and waits for its transaction. It is called
 	// during [Group.NotifyCommitted]. If it is nil, a rejected row is an error.
 	CommitRejected func(*CommitBatch) error
+	// ReadsNoInput is set if no key group reads its sources, as while the application is saved.
+	ReadsNoInput bool
 }
 
 // A Group is an open key group. It is not safe for concurrent use. After an error, it may only be inspected and

@@ -60,6 +60,11 @@ func (g *Group) openLoads() error {
 	if err := g.changelog.readValue(loadEpochValueName, &g.loadEpoch); err != nil {
 		return err
 	}
+
+	// Without input, a new load would never end, and the in-flight elements would stay unprocessed.
+	if g.host.ReadsNoInput && g.loadEpoch != 0 {
+		return nil
+	}
 	g.raiseLoadEpoch(g.announceLoadEpoch())
 	return nil
 }
@@ -104,6 +109,7 @@ func (g *Group) raiseLoadEpoch(epoch int64) {
 		for group, m := range s.watermarksByKeyGroup {
 			s.watermarksByKeyGroup[group].Loaded = m.hasEnded()
 		}
+		s.watermarksChanged = true // the saved statuses must belong to the saved epoch
 		s.propagatedWatermark.Loaded = false
 		s.load.isReported = false
 		if s.reader != nil {

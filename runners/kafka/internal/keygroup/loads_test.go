@@ -86,6 +86,7 @@ type lookupApplication struct {
 	partitions [3][][]byte
 	changelogs [3][]changelog.Record
 	found      map[int]bool
+	isSaving   bool
 }
 
 func startLookups(t *testing.T, seed uint64, keys, table *numberLog) *lookupApplication {
@@ -123,6 +124,7 @@ func (a *lookupApplication) reopen(groups ...int) {
 		saved, err := r.TakeRecoveredState(nil)
 		a.check(err)
 		host := Host{Context: a.t.Context(), Enter: func(int) {}, Taken: func(int, int64) {}, Clock: func() time.Time { return a.now }}
+		host.ReadsNoInput = a.isSaving
 		a.groups[i], err = Open(a.plan, host, i, saved)
 		a.check(err)
 	}
@@ -134,7 +136,7 @@ func (a *lookupApplication) run(steps int) {
 		now := model.TimestampOf(a.now)
 		g := a.groups[a.random.IntN(len(a.groups))]
 		switch action := a.random.IntN(10); {
-		case action == 0:
+		case action == 0 && !a.isSaving:
 			a.check(g.Read(now))
 		case action == 1:
 			a.commit(g, now)
@@ -190,6 +192,44 @@ func TestRunningKeyGroupsWaitForTheTableOfOneThatHasMoved(t *testing.T) {
 			}
 		}
 		if a.run(4000); len(a.found) != keys.size {
+			t.Errorf("seed %d: %d of %d keys were looked up", seed, len(a.found), keys.size)
+		}
+	}
+}
+
+func TestASavingWorkerLooksUpTheElementsInFlight(t *testing.T) {
+	keys, table := &numberLog{size: 5, perRead: 100, isOneSplit: true}, &numberLog{size: 9, perRead: 1}
+	a := startLookups(t, 1, keys, table)
+	a.run(2000)
+
+	keys.size = 9
+	a.now = a.now.Add(time.Second)
+	for _, g := range a.groups {
+		a.check(g.Read(model.TimestampOf(a.now)))
+		a.commit(g, model.TimestampOf(a.now))
+	}
+
+	a.isSaving = true
+	a.reopen(0, 1, 2)
+	if a.run(2000); len(a.found) != keys.size {
+		t.Errorf("%d of %d keys were looked up", len(a.found), keys.size)
+	}
+}
+
+func TestASavingWorkerDoesNotEndAnInterruptedLoad(t *testing.T) {
+	for seed := range uint64(30) {
+		keys, table := &numberLog{size: 5, perRead: 100}, &numberLog{size: 5, perRead: 1}
+		a := startLookups(t, seed, keys, table)
+		a.run(1000)
+		keys.size, table.size = 13, 13
+		a.reopen(0, 1, 2)
+		a.run(a.random.IntN(400))
+
+		for _, a.isSaving = range []bool{true, false} {
+			a.reopen(0, 1, 2)
+			a.run(2000)
+		}
+		if len(a.found) != keys.size {
 			t.Errorf("seed %d: %d of %d keys were looked up", seed, len(a.found), keys.size)
 		}
 	}

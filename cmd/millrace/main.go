@@ -28,6 +28,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	_ "time/tzdata" // SQL names time zones, and a container may have no zone database
 
@@ -37,6 +38,7 @@ import (
 	_ "gocloud.dev/blob/s3blob"
 
 	"github.com/millrace/millrace/cmd/internal/command"
+	"github.com/millrace/millrace/internal/runner/fnapi"
 	_ "github.com/millrace/millrace/io/kafkaio/awsiam"
 	"github.com/millrace/millrace/io/tables/avroformat"
 	"github.com/millrace/millrace/io/tables/clickhousetable"
@@ -51,11 +53,21 @@ import (
 	"github.com/millrace/millrace/streamsql/sqlcommand"
 )
 
-func main() {
-	if len(os.Args) > 1 && os.Args[1] == "sql" { // not in package command, whose tests would link the compiler and every connector
-		os.Exit(sqlcommand.Run(os.Args[2:], os.Stdout, os.Stderr,
-			kafkatable.ConnectorWith(avroformat.Format(), protoformat.Format()),
-			filetable.Connector(), natstable.Connector(), httptable.Connector(), pgtable.Connector(), dbtable.Connector(), clickhousetable.Connector()))
+func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
+
+func run(args []string, stdout, stderr io.Writer) int {
+	if len(args) > 0 && args[0] == "sql" {
+		return runSQL(args[1:], stdout, stderr)
 	}
-	os.Exit(command.Run(os.Args[1:], os.Stdout, os.Stderr))
+	if _, _, isWorker := fnapi.ParseLaunchArgs(args); isWorker { // Flink and Spark pass no subcommand
+		return runSQL(args, stdout, stderr)
+	}
+	return command.Run(args, stdout, stderr)
+}
+
+// runSQL is not in package command, whose tests would link the compiler and every connector.
+func runSQL(args []string, stdout, stderr io.Writer) int {
+	return sqlcommand.Run(args, stdout, stderr,
+		kafkatable.ConnectorWith(avroformat.Format(), protoformat.Format()),
+		filetable.Connector(), natstable.Connector(), httptable.Connector(), pgtable.Connector(), dbtable.Connector(), clickhousetable.Connector())
 }

@@ -21,3 +21,13 @@ func TestTheStoresOfThreeCloudsHaveDrivers(t *testing.T) {
 		}
 	}
 }
+
+// The worker fails before it connects, because it has no options.
+func TestTheArgumentsOfAPortableRunnerStartASQLWorker(t *testing.T) {
+	t.Setenv("PIPELINE_OPTIONS_FILE", "")
+	var out strings.Builder
+	run([]string{"--id=1-1", "--worker=true", "--control_endpoint=unused"}, &out, &out)
+	if !strings.Contains(out.String(), "reading the pipeline options") {
+		t.Error(&out)
+	}
+}

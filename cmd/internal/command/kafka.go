@@ -185,7 +185,7 @@ func runKafkaSavepoint(args []string, stdout, stderr io.Writer) error {
 		}
 		if err := r.SaveWhileRunning(ctx, *to, func(ctx context.Context) error {
 			runnerArgs := []string{"-runner=kafka", "-brokers=" + strings.Join(r.Brokers, ","), "-app=" + r.App, "-save-to=" + *to}
-			program := exec.CommandContext(ctx, f.Arg(0), append(runnerArgs, f.Args()[1:]...)...)
+			program := exec.CommandContext(ctx, f.Arg(0), withFirstFlags(f.Args()[1:], runnerArgs...)...)
 			program.Stdout, program.Stderr = stderr, stderr
 			// Cancel with SIGTERM so that the program can leave the consumer group. If it were killed, the workers could not
 			// rejoin the group until its session timed out.

@@ -75,14 +75,18 @@ func checkNewProgram(words []string, stderr io.Writer) error {
 	return fmt.Errorf("the new program %s cannot build its pipeline (%v), so this run has changed nothing; check its flags and its script, and run the command again", words[0], err)
 }
 
-// commandWithFlag returns a command with an additional first flag. The flags of millrace sql follow its subcommand.
+// commandWithFlag returns a command with an additional first flag.
 func commandWithFlag(words []string, added string) *exec.Cmd {
-	position := 1
-	if len(words) > 1 && words[1] == "sql" {
-		position = 2
+	return exec.Command(words[0], withFirstFlags(words[1:], added)...)
+}
+
+// withFirstFlags adds flags to the arguments of a program. The flags of millrace sql follow its subcommand.
+func withFirstFlags(args []string, added ...string) []string {
+	position := 0
+	if len(args) > 0 && args[0] == "sql" {
+		position = 1
 	}
-	words = slices.Insert(slices.Clone(words), position, added)
-	return exec.Command(words[0], words[1:]...)
+	return slices.Insert(slices.Clone(args), position, added...)
 }
 
 // upgradeFailure returns the advice for a program that has failed. The program has printed the cause.

@@ -27,8 +27,24 @@ type spillStore struct {
 
 	mu      sync.Mutex
 	logger  *slog.Logger
-	scratch *localdb.Scratch // nil before the first use
+	scratch scratchDatabase // nil before the first use
 }
+
+// These interfaces keep Pebble's types out of all that a Runner refers to. Go would instantiate their generic code in every
+// package that uses one.
+type (
+	// A scratchDatabase is a [localdb.Scratch].
+	scratchDatabase interface {
+		Err() error
+		Close()
+	}
+	// A scratchTable is a [localdb.ScratchTable].
+	scratchTable interface {
+		blocks.SpillTable
+		Apply(log []byte) error
+		Drop()
+	}
+)
 
 func (r *Runner) checkStateMemory() error {
 	switch {
@@ -56,21 +72,23 @@ func (s *spillStore) setLogger(logger *slog.Logger) {
 	s.logger = logger
 }
 
-// open returns the database. It replaces one that has failed, so a restarted job continues once the disk works again.
-func (s *spillStore) open() (_ *localdb.Scratch, err error) {
+// openScratch returns the database. It replaces one that has failed, so a restarted job continues once the disk works again.
+func openScratch(s *spillStore) (*localdb.Scratch, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.scratch != nil {
 		if s.scratch.Err() == nil {
-			return s.scratch, nil
+			return s.scratch.(*localdb.Scratch), nil
 		}
 		s.scratch.Close()
+		s.scratch = nil
 	}
-	s.scratch, err = localdb.OpenScratch(s.dir, s.budget, s.logger)
+	scratch, err := localdb.OpenScratch(s.dir, s.budget, s.logger)
 	if err != nil {
 		return nil, s.diskError(err)
 	}
-	return s.scratch, nil
+	s.scratch = scratch
+	return scratch, nil
 }
 
 func (s *spillStore) diskError(err error) error {
@@ -105,7 +123,7 @@ func (s *spillStore) close() {
 // openSpilling is [stateLog.open] under a budget.
 func (l *stateLog) openSpilling(job *blocks.Job, mayStayUnsaved bool) (*blocks.Task, savedTaskReader, error) {
 	w := l.bundle.w
-	scratch, err := w.spill.open()
+	scratch, err := openScratch(w.spill)
 	if err != nil {
 		return nil, nil, err
 	}

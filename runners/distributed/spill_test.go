@@ -113,7 +113,7 @@ func TestABudgetNeedsAUsableDirectory(t *testing.T) {
 
 func mustOpen(t *testing.T, s *spillStore) *localdb.Scratch {
 	t.Helper()
-	scratch, err := s.open()
+	scratch, err := openScratch(s)
 	if err != nil {
 		t.Fatal(err)
 	}

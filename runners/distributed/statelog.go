@@ -7,7 +7,6 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/fnapi"
-	"github.com/millrace/millrace/internal/runner/localdb"
 )
 
 const (
@@ -33,7 +32,7 @@ type stateLog struct {
 	compactedBytes int // the last known length after compaction
 
 	// These fields are set only under a memory budget; see spill.go.
-	table         *localdb.ScratchTable
+	table         scratchTable
 	isOnlyInTable bool // the bag only marks the state as unsaved
 }
 

@@ -41,7 +41,7 @@ func (r *Runner) startWorkers(ctx context.Context, plan *blocks.Job, onFailure f
 	w := r.newWorker(ctx, plan)
 	w.onFailure = onFailure
 	if w.spill != nil { // report an unusable directory before a job depends on it
-		if _, err := w.spill.open(); err != nil {
+		if _, err := openScratch(w.spill); err != nil {
 			return nil, errors.Join(err, listener.Close())
 		}
 	}

@@ -246,6 +246,7 @@ func (b *committerBundle) commit(list []sink.Committable, first bool) error {
 	ctx, endCommit := b.trackCommit(ctx)
 	defer endCommit()
 	err := b.quarantine.commit(ctx, list)
+	b.w.recordCommit(ctx, b.node, err)
 	switch outcome, missing := commit.Classify(err, commit.Attempt{First: first, AllowLoss: b.w.job.AllowDropped}); outcome {
 	case commit.Failed:
 		return commitError(b.node, err)

@@ -40,6 +40,7 @@ func (j *job) report(err error) runners.Report {
 	}
 	j.progress.addTo(&rep)
 	j.stalls.addTo(&rep)
+	j.addOutages(&rep, time.Now())
 
 	switch {
 	case j.flinkREST != nil && rep.Endless:

@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/fnapi"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model"
 )
 
@@ -33,6 +34,8 @@ type worker struct {
 	// The numbers of blocks sent and of end-of-input timers set.
 	sentBlockCount, endTimerCount atomic.Int64
 	failures                      bundleFailures
+	// outages lists the servers for which this worker's connectors and commits wait.
+	outages *outage.Registry
 	// onFailure, if set, receives the errors of failed bundles.
 	onFailure func(error)
 	// localLogger, if set, writes to the log of this process. A bundle's logger writes to that of the portable runner.
@@ -280,6 +283,7 @@ type bundleContext struct {
 func (s *stage) Process(b *fnapi.Bundle) error {
 	err := s.w.spill.addCause(s.process(b))
 	if err != nil {
+		err = s.w.nameOutage(err)
 		s.w.recordFailure(b.Context(), err)
 	}
 	return err

@@ -242,6 +242,7 @@ func (b *unboundedReadBundle) reportPosition(g int, watermark model.Timestamp, p
 		return
 	}
 	n := b.identity.sourceNode
+	b.bundle.reportOutages(b.transformID)
 	b.bundle.setGroupGauge(b.transformID, n, watermarkMetric, g, int64(watermark))
 	if progress.Total > 0 {
 		b.bundle.setGroupGauge(b.transformID, n, doneMetric, g, progress.Done)

@@ -4,9 +4,18 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/runners"
 )
+
+// AttributeToOutages adds outages to the diagnostics of a job that [Analyzer.Analyze] does not observe. It does not modify
+// others.
+func (j *Analyzer) AttributeToOutages(now time.Time, outages []outage.Outage, others []runners.Diagnostic) []runners.Diagnostic {
+	t := &analysisPass{Analyzer: j, Observation: Observation{Outages: outages}, now: now}
+	return t.attributeToOutages(slices.Clone(others))
+}
 
 // attributeToOutages puts the outages before the other diagnostics, which they may have caused.
 func (t *analysisPass) attributeToOutages(others []runners.Diagnostic) []runners.Diagnostic {

@@ -13,9 +13,8 @@ import (
 func TestSignsOfDroppedMessagesAreLoggedOnce(t *testing.T) {
 	log := logtest.Capture(t)
 	synctest.Test(t, func(t *testing.T) {
-		var warned lossWarnings
 		receive := func(resumedAt time.Time, messages int, qos byte) {
-			w := lossWatch{warned: &warned, resumedAt: resumedAt}
+			w := lossWatch{resumedAt: resumedAt}
 			for range messages {
 				w.observe(t.Context(), "a", qos)
 			}
@@ -52,7 +51,7 @@ func TestAStalledInboxIsLogged(t *testing.T) {
 func TestOtherFiltersOfASessionAreLoggedOnce(t *testing.T) {
 	log := logtest.Capture(t)
 	ctx := t.Context()
-	w := newFilterWatch(Options{Topics: []string{"a/+", "b/#", "new"}}, new(lossWarnings), []string{"new"})
+	w := newFilterWatch(Options{Topics: []string{"a/+", "b/#", "new"}}, new(filterNotices), []string{"new"})
 	if n := testing.AllocsPerRun(100, func() { w.observe(ctx, "a/1") }); n > 0 {
 		t.Errorf("a message takes %v allocations", n)
 	}

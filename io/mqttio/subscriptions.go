@@ -25,7 +25,7 @@ type subscriber struct {
 	// subscribed holds the comma-separated fingerprints of the granted filters: one for any address, and one for
 	// the address at which the filter is confirmed. Stored positions may have only the latter. It is set by Open.
 	subscribed atomic.Pointer[string]
-	warned     lossWarnings
+	warned     filterNotices
 }
 
 // subscriptionsSeparator follows the inbox's position. Stored positions may lack it, and then list no subscriptions.

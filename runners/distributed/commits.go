@@ -12,6 +12,8 @@ import (
 
 	"github.com/millrace/millrace/internal/runner/commit"
 	"github.com/millrace/millrace/internal/runner/fnapi"
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 )
@@ -245,6 +247,7 @@ func (b *committerBundle) commit(list []sink.Committable, first bool) error {
 	}
 	ctx, endCommit := b.trackCommit(ctx)
 	defer endCommit()
+	defer addDataWarnings(b.bundle, b.transformID) // no other bundle follows the last commit
 	err := b.quarantine.commit(ctx, list)
 	switch outcome, missing := commit.Classify(err, commit.Attempt{First: first, AllowLoss: b.w.job.AllowDropped}); outcome {
 	case commit.Failed:
@@ -252,7 +255,8 @@ func (b *committerBundle) commit(list []sink.Committable, first bool) error {
 	case commit.OutputLost:
 		return lostOutputError{fmt.Errorf("%w; the output was removed before it was committed, and is lost: allow the loss (-allow-dropped-state, or distributed.Runner.AllowDropped), or restore an earlier savepoint", commitError(b.node, err))}
 	case commit.OutputLossAccepted:
-		b.bundle.Logger(b.transformID).Warn("prepared output is missing; continuing because data loss is allowed", "sink", b.node.Name, "what", missing)
+		log := warncode.OutputLost.Report(ctxlog.WithLogger(ctx, b.bundle.Logger(b.transformID)), b.node.Name)
+		log.Warn("prepared output is missing; continuing because data loss is allowed", "sink", b.node.Name, "what", missing)
 	case commit.AssumedCommitted:
 		b.bundle.Logger(b.transformID).Warn("prepared output is missing; assuming that it was committed and then consumed", "sink", b.node.Name, "what", missing)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/fnapi"
+	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/model"
 )
 
@@ -26,6 +27,8 @@ type worker struct {
 	ctx   context.Context // canceled when the process stops serving
 	job   *blocks.Job
 	spill *spillStore
+	// dataWarnings is also in ctx.
+	dataWarnings *datawarning.Registry
 	// watermarkResolution is the resolution of the tasks' watermark estimate; see watermarkTimerSet.
 	watermarkResolution time.Duration
 	now                 func() model.Timestamp

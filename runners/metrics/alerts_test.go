@@ -57,6 +57,7 @@ var faultScenarios = []struct {
 		"poison is quarantined", injectedFault{poison: true, runner: enableQuarantine}, 2 * minute,
 		within{"ElementSetAside": minute}, []string{"set-aside watch"},
 	},
+	{"an order is lost", injectedFault{losesOrder: true}, 2 * minute, within{"DataWarning": minute / 2}, []string{"data-warning watch"}},
 	{
 		"commits fail", injectedFault{commitsFail: true, runner: func(_ *testing.T, r *direct.Runner) { r.Checkpoints.Tolerate = 100 }}, 2 * minute,
 		within{"CheckpointsFail": minute / 2, "SomethingIsWrong": 2 * minute}, []string{"checkpoints-fail wrong"},

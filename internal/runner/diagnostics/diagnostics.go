@@ -28,7 +28,7 @@ func (t *analysisPass) diagnostics() []runners.Diagnostic {
 		list = append(list, t.resultLagDiagnostics(list)...)
 	}
 	list = t.attributeToOutages(t.attributeToStalls(list))
-	return t.dateAndSort(slices.Concat(list, t.uploadFailureDiagnostics(), t.quarantineDiagnostics()))
+	return t.dateAndSort(slices.Concat(list, t.uploadFailureDiagnostics(), t.quarantineDiagnostics(), t.dataWarningDiagnostics()))
 }
 
 // dateAndSort gives each diagnostic the time at which it first appeared, and sorts the list by severity.

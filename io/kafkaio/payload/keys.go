@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/schemaregistry"
 	"github.com/millrace/millrace/transforms"
 )
@@ -236,11 +238,10 @@ func sameEncoding(a, b *avro.SchemaNode) bool {
 	return slices.EqualFunc(a.Branches, b.Branches, func(x, y avro.SchemaNode) bool { return sameEncoding(&x, &y) })
 }
 
-// A keySchemaMonitor warns once per topic if Debezium's keys still have different schemas after keyCanonicalizer has
+// A keySchemaMonitor warns if Debezium's keys still have different schemas after keyCanonicalizer has
 // converted them. A row may then be stored under two keys.
 type keySchemaMonitor struct {
 	firstSchemaByTopic sync.Map // topic -> the schema prefix of its first key
-	warnedTopics       sync.Map
 }
 
 func (m *keySchemaMonitor) observe(ctx context.Context, topic, key string) {
@@ -260,8 +261,8 @@ func (m *keySchemaMonitor) observe(ctx context.Context, topic, key string) {
 	if first.(string) == schema {
 		return
 	}
-	if _, warned := m.warnedTopics.LoadOrStore(topic, true); !warned {
-		ctxlog.FromContext(ctx).Warn("the schema of the record keys changed, so a row may now be in the table under two keys; with a schema registry, use Format.Registered and check payload.KeyOptions.Subject; "+
+	if log := warncode.ChangesAmbiguous.Report(ctx, topic); log.Enabled(ctx, slog.LevelWarn) {
+		log.Warn("the schema of the record keys changed, so a row may now be in the table under two keys; with a schema registry, use Format.Registered and check payload.KeyOptions.Subject; "+
 			"with plain JSON, set key.converter.schemas.enable=false; if the primary key itself changed, rebuild the table from a new snapshot", "topic", topic)
 	}
 }

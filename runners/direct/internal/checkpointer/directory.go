@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/mirrors"
 	"github.com/millrace/millrace/runners/direct/internal/quarantine"
@@ -101,6 +102,7 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 
 	d.warnOfClockRewind()
 	d.jobState.Restored, d.partial = d.restorePlan.Totals(), partialReports(d.Plan, d.restorePlan)
+	datawarning.FromContext(d.Context).RestoreLosses(d.jobState.Restored.Losses())
 	d.quarantineLedger = poison.NewLedger(d.jobState.Restored)
 	if err = d.retainUsedStateCells(); err == nil {
 		err = d.startUploads()

@@ -72,7 +72,7 @@ var faultScenarios = []struct {
 	},
 	{
 		"commits are slow", injectedFault{commitTakes: 45 * time.Second}, 8 * minute,
-		within{"CommitsAreLate": 8 * minute}, []string{"commit-hangs wrong"},
+		within{"CommitsAreLate": 8 * minute}, []string{"commit-hangs wrong", "results-lag watch"},
 	},
 	{
 		"the code is too slow", injectedFault{parseTakes: 1700 * time.Millisecond}, 9 * minute,

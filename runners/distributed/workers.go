@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/internal/runner/digests"
 	"github.com/millrace/millrace/internal/runner/fnapi"
 	"github.com/millrace/millrace/internal/runner/program"
+	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model"
 )
@@ -78,7 +79,8 @@ func advertisedAddress(address, engine string) string {
 func (r *Runner) newWorker(ctx context.Context, plan *blocks.Job) *worker {
 	w := &worker{job: plan, unbounded: hasUnboundedSource(plan), watermarkResolution: r.watermarkResolution, maxPendingBytes: maxPendingBytes, failingRowGrace: failingRowGrace, now: func() model.Timestamp { return model.TimestampOf(time.Now()) }}
 	w.outages = new(outage.Registry)
-	w.ctx = outage.WithRegistry(ctx, w.outages)
+	w.dataWarnings = datawarning.Of(plan.Plan.Pipeline)
+	w.ctx = datawarning.WithRegistry(outage.WithRegistry(ctx, w.outages), w.dataWarnings)
 	w.spill = r.newSpillStore()
 	w.localLogger = r.Logger
 	w.sinkBufferBytes = sinkBufferBytes

@@ -1,0 +1,175 @@
+// Package reloads makes a side input of periodic loads send and save only the rows that change. A connector passes its loads
+// through [Mark] to transforms.AsSingleton. The graph and its schemas are those of any other singleton.
+//
+// Invariant: a task first sends a whole load, which replaces all rows. It sends differences only under
+// [engine.Config.OwnsSplits], so each applies to the rows that the side input has, and the previous load need not be saved.
+package reloads
+
+import (
+	"crypto/sha256"
+	"maps"
+	"reflect"
+	"sync"
+	"weak"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/sideinput"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/util/contents"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
+)
+
+// A Table holds the parts of a singleton that differ for loads.
+type Table struct {
+	// View is a [sideinput.SideView] of the map type.
+	View any
+	// Differ turns loads into the elements of the view's panes, all with the key struct{}{}.
+	Differ engine.FuseFunc
+}
+
+// Mark declares that each element of c has all rows of a table, and returns c. One task must emit all elements, in the global
+// window, with a trigger that fires a discarding pane for each. They may feed only one side input.
+func Mark[K comparable, V any](c model.PCollection[map[K]V]) model.PCollection[map[K]V] {
+	values, err := coder.ForType(reflect.TypeFor[V]())
+	if err != nil || c.Collection() == nil { // AsSingleton reports the error
+		return c
+	}
+	if !survivesEncoding(reflect.TypeFor[K]()) {
+		return c
+	}
+
+	equal := func(a, b *V) bool {
+		isEqual, err := values.Equal(a, b)
+		return isEqual && err == nil // saving the row reports the error
+	}
+	shared := &sharedMaps[K, V]{byDigest: map[sideinput.Digest]weak.Pointer[map[K]V]{}}
+	plan.Annotate(c.Collection().Producer, plan.EmitsLoads{Table: &Table{
+		View: sideinput.NewLoadsView(sideinput.LoadFuncs[K, V]{Equal: equal, Digest: digestOf[K, V], Share: shared.get}),
+		Differ: func(op *engine.Op, outs [][]any) any {
+			d := &differ[K, V]{op: op, equal: equal, next: engine.Tee[model.KV[struct{}, map[K]V]](outs[0])}
+			return engine.Emit[map[K]V](d.receive)
+		},
+	}})
+	return c
+}
+
+// Of returns the table of a collection that [Mark] has returned, or nil.
+func Of(c model.Input) *Table {
+	if c.Collection() == nil {
+		return nil
+	}
+	table, _ := plan.LoadedTableOf(c.Collection().Producer).(*Table)
+	return table
+}
+
+// survivesEncoding reports whether a decoded key is == to the original. A difference could not replace the row of another key.
+func survivesEncoding(key reflect.Type) bool {
+	_, err := coder.ForKeyType(key)
+	return err == nil && isComparedByValue(key)
+}
+
+// isComparedByValue reports whether t has no pointers, which includes the zone of a time, and no floats, which may be NaN.
+func isComparedByValue(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Interface, reflect.Float32, reflect.Float64, reflect.Complex64, reflect.Complex128:
+		return false
+	case reflect.Array:
+		return isComparedByValue(t.Elem())
+	case reflect.Struct:
+		for i := range t.NumField() {
+			if !isComparedByValue(t.Field(i).Type) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func digestOf[K comparable, V any](key *K, value *V) sideinput.Digest {
+	var buffer [256]byte
+	row := contents.Append(buffer[:0], reflect.ValueOf(key).Elem())
+	row = contents.Append(row, reflect.ValueOf(value).Elem())
+	return sha256.Sum256(row)
+}
+
+// A differ compares each load with the previous one of its task.
+type differ[K comparable, V any] struct {
+	op       *engine.Op
+	equal    func(a, b *V) bool
+	next     engine.Emit[model.KV[struct{}, map[K]V]]
+	previous map[K]V // nil if the next load must be sent whole
+}
+
+func (d *differ[K, V]) receive(m *model.Meta, load *map[K]V) {
+	d.op.Enter(m, load)
+	if d.previous != nil {
+		d.sendDifference(m, *load)
+	} else {
+		d.send(m, *load)
+	}
+	if d.op.Config().OwnsSplits {
+		d.previous = *load
+	}
+}
+
+func (d *differ[K, V]) sendDifference(m *model.Meta, load map[K]V) {
+	changed, deleted := d.compare(load)
+	switch size := len(changed) + len(deleted); {
+	case size == 0:
+	case size >= len(load):
+		d.send(m, load)
+	default:
+		// The trigger fires after an atomic update, so both maps arrive in one pane.
+		d.op.BeginUpdate(model.MinTimestamp)
+		d.send(m, changed)
+		d.send(m, deleted)
+		d.op.EndUpdate()
+	}
+}
+
+func (d *differ[K, V]) compare(load map[K]V) (changed, deleted map[K]V) {
+	changed = map[K]V{}
+	deleted = map[K]V{}
+
+	// The rows are declared once, because they escape.
+	var key K
+	var before, now V
+	var existed bool
+	for key, now = range load {
+		before, existed = d.previous[key]
+		if !existed || !d.equal(&before, &now) {
+			changed[key] = now
+		}
+	}
+	for key, before = range d.previous {
+		if _, stays := load[key]; !stays {
+			deleted[key] = before
+		}
+	}
+	return changed, deleted
+}
+
+func (d *differ[K, V]) send(m *model.Meta, rows map[K]V) {
+	d.next(m, &model.KV[struct{}, map[K]V]{Value: rows})
+}
+
+// sharedMaps holds one Go map for each version of a table that a task of the process reads. Its pointers are weak, so a task
+// need not release a map when it fails.
+type sharedMaps[K comparable, V any] struct {
+	mu       sync.Mutex
+	byDigest map[sideinput.Digest]weak.Pointer[map[K]V]
+}
+
+func (s *sharedMaps[K, V]) get(table sideinput.Digest, build func() map[K]V) *map[K]V {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if rows := s.byDigest[table].Value(); rows != nil {
+		return rows
+	}
+
+	maps.DeleteFunc(s.byDigest, func(_ sideinput.Digest, rows weak.Pointer[map[K]V]) bool { return rows.Value() == nil })
+	rows := new(build())
+	s.byDigest[table] = weak.Make(rows)
+	return rows
+}

@@ -25,6 +25,8 @@ type Digest [sha256.Size]byte
 type LoadFuncs[K comparable, V any] struct {
 	Equal  func(a, b *V) bool
 	Digest func(key *K, value *V) Digest
+	// SortedKeys returns the keys in a fixed order, because the positions of entries are saved.
+	SortedKeys func(rows map[K]V) []K
 	// Share returns the process's map for the table with the given digest. If there is none, it calls build.
 	Share func(table Digest, build func() map[K]V) *map[K]V
 }
@@ -36,10 +38,7 @@ func NewLoadsView[K comparable, V any](funcs LoadFuncs[K, V]) SideView[map[K]V] 
 
 	in := view.Inputs[0]
 	in.keyOfLoad = func(packed any) any {
-		for key := range packed.(*savedSide[map[K]V]).Rows[0].Value {
-			return &key
-		}
-		return nil
+		return &funcs.SortedKeys(packed.(*savedSide[map[K]V]).Rows[0].Value)[0]
 	}
 
 	// An input that has ended before its first load must not pass for an empty table.
@@ -96,7 +95,7 @@ func (t *loadedTable[K, V]) applyPane(v any) error {
 			}
 		}
 	case 2:
-		for key := range pane[1] {
+		for _, key := range t.funcs.SortedKeys(pane[1]) {
 			if i := findKey(&t.keyed, key); i >= 0 {
 				t.deleteEntry(i)
 			}
@@ -110,9 +109,13 @@ func (t *loadedTable[K, V]) applyPane(v any) error {
 
 // add sets the rows of a map, and keeps the other rows.
 func (t *loadedTable[K, V]) add(v any, _ int64) {
+	rows := *v.(*map[K]V)
+
+	// These are declared once, because they escape.
 	var key K
 	var value V
-	for key, value = range *v.(*map[K]V) {
+	for _, key = range t.funcs.SortedKeys(rows) {
+		value = rows[key]
 		if i := findKey(&t.keyed, key); i >= 0 {
 			// An unchanged row stays in the pool, and is not saved again.
 			if t.funcs.Equal(&t.keyed.entries[i].c, &value) {

@@ -6,9 +6,11 @@
 package reloads
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"maps"
 	"reflect"
+	"slices"
 	"sync"
 	"weak"
 
@@ -35,7 +37,10 @@ func Mark[K comparable, V any](c model.PCollection[map[K]V]) model.PCollection[m
 	if err != nil || c.Collection() == nil { // AsSingleton reports the error
 		return c
 	}
-	if !survivesEncoding(reflect.TypeFor[K]()) {
+
+	// A difference can replace a row only if its decoded key is == to the stored one.
+	hash, err := coder.HashOf[K]()
+	if err != nil || !isComparedByValue(reflect.TypeFor[K]()) {
 		return c
 	}
 
@@ -45,7 +50,12 @@ func Mark[K comparable, V any](c model.PCollection[map[K]V]) model.PCollection[m
 	}
 	shared := &sharedMaps[K, V]{byDigest: map[sideinput.Digest]weak.Pointer[map[K]V]{}}
 	plan.Annotate(c.Collection().Producer, plan.EmitsLoads{Table: &Table{
-		View: sideinput.NewLoadsView(sideinput.LoadFuncs[K, V]{Equal: equal, Digest: digestOf[K, V], Share: shared.get}),
+		View: sideinput.NewLoadsView(sideinput.LoadFuncs[K, V]{
+			Equal:      equal,
+			Digest:     digestOf[K, V],
+			SortedKeys: func(rows map[K]V) []K { return keysByHash(rows, hash) },
+			Share:      shared.get,
+		}),
 		Differ: func(op *engine.Op, outs [][]any) any {
 			d := &differ[K, V]{op: op, equal: equal, next: engine.Tee[model.KV[struct{}, map[K]V]](outs[0])}
 			return engine.Emit[map[K]V](d.receive)
@@ -63,12 +73,6 @@ func Of(c model.Input) *Table {
 	return table
 }
 
-// survivesEncoding reports whether a decoded key is == to the original. A difference could not replace the row of another key.
-func survivesEncoding(key reflect.Type) bool {
-	_, err := coder.ForKeyType(key)
-	return err == nil && isComparedByValue(key)
-}
-
 // isComparedByValue reports whether t has no pointers, which includes the zone of a time, and no floats, which may be NaN.
 func isComparedByValue(t reflect.Type) bool {
 	switch t.Kind() {
@@ -84,6 +88,28 @@ func isComparedByValue(t reflect.Type) bool {
 		}
 	}
 	return true
+}
+
+// keysByHash returns the keys in the order of their hashes, which is the same in all processes.
+func keysByHash[K comparable, V any](rows map[K]V, hash func(*K) uint64) []K {
+	keys := slices.AppendSeq(make([]K, 0, len(rows)), maps.Keys(rows))
+	if len(keys) < 2 {
+		return keys
+	}
+
+	type hashedKey struct {
+		hash uint64
+		key  K
+	}
+	hashed := make([]hashedKey, len(keys))
+	for i := range keys {
+		hashed[i] = hashedKey{hash(&keys[i]), keys[i]}
+	}
+	slices.SortFunc(hashed, func(a, b hashedKey) int { return cmp.Compare(a.hash, b.hash) })
+	for i := range hashed {
+		keys[i] = hashed[i].key
+	}
+	return keys
 }
 
 func digestOf[K comparable, V any](key *K, value *V) sideinput.Digest {

@@ -131,7 +131,9 @@ var Table = []Layer{
 	},
 	{Packages: []string{"runners/kafka/internal/savepoints"}, Except: []string{"transforms", "runners/direct", "internal/kafkautil"}}, // independent of the Kafka client
 	{Packages: []string{"runners/kafka"}, Except: []string{"transforms", "runners/direct"}},
-	{Packages: []string{"io/compression", "io/charset", "io/files", "io/folders"}, Only: []string{}}, // file connector options
+	{Packages: []string{"io/compression", "io/charset", "io/folders"}, Only: []string{}}, // file connector options
+	{Packages: []string{"io/internal/failedfiles"}, Only: []string{"model"}},
+	{Packages: []string{"io/files"}, Only: []string{"model", "io/internal/failedfiles"}},
 	{Packages: []string{"io/internal/..."}, Except: []string{"runners/direct"}, Together: true},
 	{Packages: []string{"io/message"}, Only: []string{"model", "model/source", "model/sink", "transforms", "io/internal/..."}},
 	{Packages: []string{"io/message/avrocodec", "io/message/protocodec"}, Only: []string{"io/message"}},

@@ -2,18 +2,16 @@ package readall
 
 import (
 	"errors"
-	"fmt"
-	"io/fs"
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/util/ctxlog"
-	"github.com/millrace/millrace/internal/util/outage"
+	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/buckets"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
-	"github.com/millrace/millrace/transforms"
 )
 
 // A namedFile is a file in a queue. Checkpoints contain it.
@@ -40,6 +38,8 @@ func (f namedFile) path() string {
 	}
 	return f.Name
 }
+
+func (f namedFile) split() source.Split { return source.Split{ID: f.String(), Position: f.Position} }
 
 // A queueRange has the numbers [First, End) of the files in a queue. Checkpoints contain it.
 type queueRange struct {
@@ -93,8 +93,12 @@ type queues struct {
 	queueCells
 	op      *engine.Op
 	scope   state.Scope
-	open    opener
+	opener  opener
 	readers map[int]*fileReader // by queue, for its first file
+
+	// emitFailed is nil without the option files.FailedFiles.
+	emitFailed     engine.Emit[files.FailedFile]
+	quarantineGate *engine.QuarantineGate
 
 	allowMissing bool
 	// isScripted is set if a test controls processing time, so that a timer might never fire.
@@ -196,13 +200,18 @@ func (q *queues) readChunk(queue int) error {
 		number := q.bounds.Get(q.scope).First
 		file := q.files.Get(q.scope, number)
 		done, err := q.readFile(queue, file, &budget)
-		if errors.Is(err, fs.ErrNotExist) && q.allowMissing {
+		if q.op.Failed() { // a downstream transform has failed, and its error takes precedence
+			return nil
+		}
+		if q.isSkipped(file, err) {
 			ctxlog.FromContext(q.op.Context()).Warn("a named file does not exist, and is skipped", "file", file.String(), "partly read", len(file.Position) > 0)
 			done = true
-		} else if outage.Is(err) {
-			return transforms.NoDeadLetter(fmt.Errorf("reading %v: %w", file, err))
 		} else if err != nil {
-			return fmt.Errorf("reading %v: %w; to continue without this file, set AllowNoFiles, and remove the file if it exists", file, err)
+			q.giveUp(queue, file, err)
+			if q.op.Failed() {
+				return nil
+			}
+			done = true
 		}
 
 		if !done {
@@ -223,7 +232,7 @@ func (q *queues) readChunk(queue int) error {
 
 func (q *queues) readFile(queue int, file namedFile, budget *chunkBudget) (done bool, err error) {
 	if q.readers[queue] == nil {
-		r, err := q.open(file)
+		r, err := q.opener.open(file)
 		if r == nil {
 			return true, err
 		}

@@ -103,14 +103,16 @@ func walkReflectValue(v reflect.Value, f func(reflect.Value)) {
 	}
 }
 
+// A pageCase is a scenario that is played for some seconds.
+type pageCase struct {
+	name         string
+	seconds      int
+	story        func(time.Time) runners.Report
+	says, spares string // strings that the page must and must not contain, separated by |
+}
+
 func TestChromiumShowsEachKindOfRun(t *testing.T) {
-	b := browser.Open(t)
-	for _, c := range []struct {
-		name         string
-		seconds      int
-		story        func(time.Time) runners.Report
-		says, spares string // strings that the page must and must not contain, separated by |
-	}{
+	checkPages(t, []pageCase{
 		{"busy", 3604, busyJobReport, "Healthy|complete up to 03:12:41|Lost in the hour|exactly once", "■|▲"},
 		{"stalled", 3604, stalledJobReport, "Error since 02:49:44|23 min behind|payments-2 is silent|Also: One key|stalled since 02:49:44", "Healthy"},
 		{"failing", 3590, failingJobReport, "failed in RiskScore|main.go:131|Items:0|restarting in 10 s", "Healthy|30.0k/s"},
@@ -166,17 +168,14 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 		{"member-paused", 5, paused, "Paused|wait for a key group", "Running"},
 		{"member-restarting", 5, withReportChange(kafkaWorkerReport, withJobState(runners.Restarting)), "waiting to restart|0 of 32", "4.2 MB|Standbys"},
 		{"member-stopped", 1, withReportChange(kafkaWorkerReport, withJobState(runners.Stopped)), "from its last transaction", "heckpoint"},
-		{"script", 40, scriptReport, "materialized view totals\t12 in view\t35.0 kB\t2.0 s|INSERT INTO revenue\t4,995 written\t34.0 kB\t3.0 s|" +
-			"INSERT INTO big_orders\t495 written\t–\t3.0 s|155 kB|exactly once: table revenue, table big_orders", "years|holds results back|Late and lost|Reshuffle|■"},
-		{"script-loading", 15, scriptReport, "no watermark yet|INSERT INTO revenue\t4,995 written\t34.0 kB\t–", "years|Behind the clock"},
-		{"script-hangs", 40, withReportChange(scriptReport, withHungCommit), "■ A commit does not return|waits for the sink|hangs for 20 s", "Healthy|years"},
-		{"script-member", 40, withReportChange(scriptReport, asKafkaWorker), "INSERT INTO revenue\t4,995 written\t2.0 s", "years|155 kB"},
-		{"script-with-go-sink", 40, withReportChange(scriptReport, func(r *runners.Report) {
-			r.Sinks = append(r.Sinks, runners.SinkReport{Name: "Alerts", Elements: 77})
-		}), "The pipeline|Alerts\t–\t77", "in view"},
 		{"long", 12, manyStagesReport, "Join21", "■"},
 		{"splits", 3, manySplits, "5,000 splits, 100 idle|orders-4321 silent", "orders-4999"},
-	} {
+	})
+}
+
+func checkPages(t *testing.T, cases []pageCase) {
+	b := browser.Open(t)
+	for _, c := range cases {
 		r := newServerWithJob(t, Access{})
 		r.play(c.seconds, c.story)
 		b.Navigate(r.URL())

@@ -95,6 +95,19 @@ func TestAnInitialSnapshotHasNoLag(t *testing.T) {
 	}
 }
 
+func TestChromiumShowsAScriptByItsStatements(t *testing.T) {
+	checkPages(t, []pageCase{
+		{"script", 40, scriptReport, "materialized view totals\t12 in view\t35.0 kB\t2.0 s|INSERT INTO revenue\t4,995 written\t34.0 kB\t3.0 s|" +
+			"INSERT INTO big_orders\t495 written\t–\t3.0 s|155 kB|exactly once: table revenue, table big_orders", "years|holds results back|Late and lost|Reshuffle|■"},
+		{"script-loading", 15, scriptReport, "no watermark yet|INSERT INTO revenue\t4,995 written\t34.0 kB\t–", "years|Behind the clock"},
+		{"script-hangs", 40, withReportChange(scriptReport, withHungCommit), "■ A commit does not return|waits for the sink|hangs for 20 s", "Healthy|years"},
+		{"script-member", 40, withReportChange(scriptReport, asKafkaWorker), "INSERT INTO revenue\t4,995 written\t2.0 s", "years|155 kB"},
+		{"script-with-go-sink", 40, withReportChange(scriptReport, func(r *runners.Report) {
+			r.Sinks = append(r.Sinks, runners.SinkReport{Name: "Alerts", Elements: 77})
+		}), "The pipeline|Alerts\t–\t77", "in view"},
+	})
+}
+
 func TestChromiumShowsEachOperatorOfAScriptOnce(t *testing.T) {
 	b, r := browser.Open(t), newServerWithJob(t, Access{})
 	want := func(selector string, texts ...string) {

@@ -21,7 +21,7 @@ function progress(run) {
   // Only the direct runner reports the sizes of stages, and the commits of each sink.
   const hasSizes = run.edges.length > 0 && run.checkpointed, hasCommits = run.commits.length > 0;
   return table(assignStages(run),
-    ["statement", "long", row => html`<p><b>${row.title}</b></p>${trouble(run, row)}`],
+    ["statement", "long", row => html`<b>${row.title}</b>${trouble(run, row)}`],
     ["rows", "number", row => rows(run, row)],
     hasSizes && ["state", "number", row => state(run, row.stages)],
     [run.showsLag ? "behind" : "watermark", "number", row => run.position(watermarkOf(run, row))],

@@ -90,9 +90,11 @@ func (r remoteReader) Read(ctx context.Context, most int, emit func(*int64, mode
 	if err := r.server.ping(ctx); err != nil {
 		return source.Status{}, err
 	}
-	status, err := r.Reader.Read(ctx, most, emit)
-	status.ResumeAfter = max(status.ResumeAfter, 20*time.Millisecond) // each call takes a port
-	return status, err
+	return r.Reader.Read(ctx, most, emit)
+}
+
+func (r remoteReader) AdvanceProcessingTime(now model.Timestamp) {
+	r.Reader.(interface{ AdvanceProcessingTime(model.Timestamp) }).AdvanceProcessingTime(now)
 }
 
 const outagesStory = "outages"

@@ -16,6 +16,9 @@ var (
 	FileTooOld = warning.Define("file-too-old", warning.Lost,
 		"A new file is older than `Follow.Forget`, and is skipped.",
 		"Update the file's modification time, or raise `Follow.Forget`.")
+	FileSkipped = warning.Define("file-skipped", warning.Lost,
+		"`ReadAll` has skipped a missing file because of `AllowNoFiles`, or a failed file whose `files.FailedFiles` has no consumer.",
+		"Restore or repair the file, and send its name again. Keep files until the job has read them.")
 	MessagesRemoved = warning.Define("messages-removed", warning.Lost,
 		"A broker removed messages before the job read them.",
 		"Send the messages again, and raise the retention of the topic or stream.")

@@ -9,7 +9,7 @@ import (
 type FailedFile struct {
 	// Name is the element that named the file, and the key of its rows.
 	Name string
-	// Cause is the text of the error.
+	// Cause is the text of the error, as one line of at most 2,000 characters.
 	Cause string
 	// Rows is the number of rows, including bad rows, that were emitted before the failure. They are not retracted.
 	// Rows is [UnknownRows] if the job resumed within the file, and the part that it had read is no longer readable.

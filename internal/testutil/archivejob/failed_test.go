@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
@@ -179,6 +180,85 @@ func TestFailedFilesHaveACauseAndACount(t *testing.T) {
 			checkFailed(t, got, causes, valuesOf(rows))
 		})
 	}
+}
+
+// A text sink rejects line breaks, and a database rejects NUL, invalid UTF-8 and long values.
+func TestACauseIsOneShortLine(t *testing.T) {
+	type pair struct{ A, B string }
+	t.Chdir(t.TempDir())
+	check(t, os.WriteFile("two errors", []byte("x,y\n1,2\n"), 0o666))
+	check(t, os.WriteFile("long header", []byte(strings.Repeat("x", 10_000)+"\n1\n"), 0o666))
+
+	var failed files.FailedFiles
+	names := transforms.Create(new(model.Pipeline), "two errors", "long header", "a\x00\xff\r")
+	csvio.ReadAll(names, csvio.Options[pair]{}, failed.To())
+	got := valuesOf(streamtest.Collect(t, failed.Collection()))
+	if len(got) != 3 {
+		t.Errorf("got %d failed files, want 3", len(got))
+	}
+	for _, f := range got {
+		if strings.ContainsAny(f.Cause, "\r\n\x00") || !utf8.ValidString(f.Cause) || utf8.RuneCountInString(f.Cause) > 2000 {
+			t.Errorf("%q has the cause %.200q of %d bytes", f.Name, f.Cause, len(f.Cause))
+		}
+	}
+}
+
+func TestAnEmptyNameIsAFailedFile(t *testing.T) {
+	var failed files.FailedFiles
+	formats["text"].read(transforms.Create(new(model.Pipeline), ""), failed.To())
+	got := valuesOf(streamtest.Collect(t, failed.Collection()))
+	if len(got) != 1 || !strings.Contains(got[0].Cause, "name is empty") {
+		t.Errorf("got %+v, want one file with an empty name", got)
+	}
+}
+
+func TestAFileThatNoOutputRecordsIsADataWarning(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, c := range map[string]struct {
+		allowsMissing, collects, consumes bool
+		want                              string
+	}{
+		"allowed":    {allowsMissing: true, want: "file-skipped lost 2"},
+		"unconsumed": {collects: true, want: "file-skipped lost 2"},
+		"consumed":   {collects: true, consumes: true},
+	} {
+		var p model.Pipeline
+		var failed files.FailedFiles
+		var opts []model.Option
+		if c.collects {
+			opts = append(opts, failed.To())
+		}
+		lines := textio.ReadAll(transforms.Create(&p, "a", "b"), textio.Options{AllowNoFiles: c.allowsMissing}, opts...)
+		writeRows(transforms.Keys(lines))
+		if c.consumes {
+			transforms.ForEach(failed.Collection(), func(files.FailedFile) {})
+		}
+		report, err := direct.Runner{Logger: quiet}.Run(t.Context(), &p)
+		check(t, err)
+
+		got := ""
+		for _, w := range report.DataWarnings {
+			got += fmt.Sprint(w.Code, " ", w.Effect, " ", w.Count)
+		}
+		if got != c.want {
+			t.Errorf("%s: got the warnings %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestKafkaRunnerCollectsFailedFiles(t *testing.T) {
+	broker := kfake.MustCluster(kfake.NumBrokers(1))
+	defer broker.Close()
+	uploads := NewUploads(t)
+	var p model.Pipeline
+	uploads.Build(&p)
+	r := kafka.Runner{
+		Brokers: broker.ListenAddrs(), App: "uploads", KeyGroups: 2, CommitEvery: 100 * time.Millisecond,
+		SessionTimeout: time.Minute, Restart: restart.None{}, Logger: quiet,
+	}
+	_, err := r.Run(t.Context(), &p)
+	check(t, err)
+	uploads.Check(t)
 }
 
 // quarantinedIn returns the quarantine records of a state directory as failed files.
@@ -381,6 +461,20 @@ func TestAFailingStoreIsNotAFailedFile(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestAMissingDriverIsNotAFailedFile(t *testing.T) {
+	if slices.Contains(objectstore.Schemes(), "azblob") {
+		t.Fatal("this test needs a scheme without a driver")
+	}
+	err := run(t, func(p *model.Pipeline) {
+		var failed files.FailedFiles
+		formats["text"].read(transforms.Create(p, "azblob://uploads/a"), failed.To())
+		transforms.ForEach(failed.Collection(), func(f files.FailedFile) { t.Errorf("got %+v", f) })
+	})
+	if err == nil || !strings.Contains(err.Error(), "has no driver") {
+		t.Errorf("got %v, want an error about the driver", err)
 	}
 }
 

@@ -4,7 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
+	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/model"
@@ -50,8 +53,7 @@ func (q *queues) giveUp(queue int, file namedFile, cause error) {
 	}
 
 	if q.emitFailed != nil {
-		meta := model.Meta{Timestamp: file.Timestamp, Window: model.GlobalWindow, Pane: model.NoPane}
-		q.emitFailed(&meta, &files.FailedFile{Name: file.Name, Cause: cause.Error(), Rows: element.Rows})
+		q.collect(file, cause, element.Rows)
 		return
 	}
 
@@ -59,6 +61,46 @@ func (q *queues) giveUp(queue int, file namedFile, cause error) {
 	if !q.quarantineGate.QuarantineIfMatched(file.Timestamp, &element) {
 		q.fail(file, element, fmt.Errorf("reading %v: %w; to continue without this file, %s", file, cause, remedyFor(cause)))
 	}
+}
+
+// rejectEmptyName collects an empty name like that of a missing file, or else returns an error.
+func (q *queues) rejectEmptyName(file namedFile) error {
+	cause := errors.New("the file name is empty; remove such elements with transforms.Filter")
+	if q.emitFailed == nil {
+		return cause
+	}
+	q.collect(file, cause, 0)
+	return nil
+}
+
+// collect emits a failed file.
+func (q *queues) collect(file namedFile, cause error, rows int64) {
+	// Without a consumer, the loss would leave no trace.
+	if q.discardsFailed {
+		q.warnOfSkip(file, "a named file cannot be read, and no transform consumes the FailedFiles", "error", cause, "rows read", rows)
+	}
+	meta := model.Meta{Timestamp: file.Timestamp, Window: model.GlobalWindow, Pane: model.NoPane}
+	q.emitFailed(&meta, &files.FailedFile{Name: file.Name, Cause: describeCause(cause), Rows: rows})
+}
+
+// maxCauseRunes limits a cause, which may quote a file's whole header.
+const maxCauseRunes = 2000
+
+// describeCause returns the error as one short line of valid UTF-8 without NUL. A sink that rejected the text would stop
+// the job on the same file again.
+func describeCause(cause error) string {
+	text := strings.NewReplacer("\n", "; ", "\r", " ", "\x00", "\uFFFD").Replace(cause.Error())
+	text = strings.ToValidUTF8(text, "\uFFFD")
+	if utf8.RuneCountInString(text) > maxCauseRunes {
+		return fmt.Sprintf("%.*s…", maxCauseRunes-1, text)
+	}
+	return text
+}
+
+// warnOfSkip reports a file whose remaining rows are lost, and which no output records.
+func (q *queues) warnOfSkip(file namedFile, message string, attributes ...any) {
+	name := file.String()
+	warncode.FileSkipped.Report(q.op.Context(), name).Warn(message, append([]any{"file", name}, attributes...)...)
 }
 
 // isUnrelatedToFile reports whether err could as well have hit any other file.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/dofn"
-	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/buckets"
 	"github.com/millrace/millrace/model"
@@ -99,6 +98,8 @@ type queues struct {
 	// emitFailed is nil without the option files.FailedFiles.
 	emitFailed     engine.Emit[files.FailedFile]
 	quarantineGate *engine.QuarantineGate
+	// discardsFailed is set if no transform consumes the output of emitFailed.
+	discardsFailed bool
 
 	allowMissing bool
 	// isScripted is set if a test controls processing time, so that a timer might never fire.
@@ -109,7 +110,7 @@ type queues struct {
 
 func (q *queues) add(m *model.Meta, e *engine.KeyedElement[int, namedFile]) error {
 	if e.Value.Name == "" {
-		return errors.New("the file name is empty; remove such elements with transforms.Filter")
+		return q.rejectEmptyName(e.Value)
 	}
 	s := q.scope
 	bounds := q.bounds.Get(s)
@@ -204,7 +205,7 @@ func (q *queues) readChunk(queue int) error {
 			return nil
 		}
 		if q.isSkipped(file, err) {
-			ctxlog.FromContext(q.op.Context()).Warn("a named file does not exist, and is skipped", "file", file.String(), "partly read", len(file.Position) > 0)
+			q.warnOfSkip(file, "a named file does not exist, and is skipped", "partly read", len(file.Position) > 0)
 			done = true
 		} else if err != nil {
 			q.giveUp(queue, file, err)

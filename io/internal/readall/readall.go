@@ -110,6 +110,7 @@ func readDefinition(names model.PCollection[string], allowMissing bool, newOpene
 		}
 		if len(outs) > failedfiles.Port {
 			q.emitFailed = engine.Tee[files.FailedFile](outs[failedfiles.Port])
+			q.discardsFailed = len(outs[failedfiles.Port]) == 0
 		}
 		dofn.LoadsByTimers(op)
 		op.OnClose(q.close)

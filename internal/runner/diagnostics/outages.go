@@ -23,7 +23,7 @@ func (t *analysisPass) attributeToOutages(others []runners.Diagnostic) []runners
 	for _, o := range t.Outages {
 		list = append(list, runners.Diagnostic{
 			Kind: runners.ServerUnavailable, Severity: runners.SeverityError, Subject: o.Subject, Stage: t.stageOf(o.Subject), Since: o.Since,
-			What: "Results wait: the server of " + o.Subject + " is unavailable",
+			What: "Results wait: the server of " + t.titleOfName(o.Subject) + " is unavailable",
 			Why:  fmt.Sprintf("Requests have failed for %s, the last with `%s`.", formatDuration(max(0, t.now.Sub(o.Since))), flattenError(o.Err)),
 			ToDo: []string{"Check the server, its address and the network. The job keeps retrying, and continues when the server responds."},
 		})

@@ -262,6 +262,29 @@ func TestChromiumLayoutIsStableWhileNumbersChange(t *testing.T) {
 	}
 }
 
+// Some length of the program's name fills the line exactly, so that one more digit would wrap it.
+func TestChromiumHeaderIsStableForAnyProgramName(t *testing.T) {
+	b, r := browser.Open(t), newServerWithJob(t, Access{})
+	r.play(1, busyJobReport)
+	b.Navigate(r.URL())
+	b.WaitForText(r.now().Format(time.TimeOnly) + " UTC")
+	for _, width := range []int{400, 1000} {
+		b.Resize(width, "light")
+		var unstable []int
+		b.Eval(`[...Array(150).keys()].filter(length => {
+			document.querySelector(".top .program b").textContent = "x".repeat(length);
+			const heights = ["9 s", "59 min 59 s"].map(age => {
+				document.querySelector(".top .age").textContent = "started " + age + " ago";
+				return document.querySelector(".top").offsetHeight;
+			});
+			return heights[0] !== heights[1];
+		})`, &unstable)
+		if len(unstable) > 0 {
+			t.Errorf("at %d pixels, the header's height changes for names of the lengths %v", width, unstable)
+		}
+	}
+}
+
 // If it is not escaped, this text closes an attribute and a tag, and injects an element and a variable.
 const markup = `"'><img class=planted src=x onerror="planted=1"></script>&amp;` + "`<u class=planted>`\n\ndata: x" + "AVeryLongWordWithoutAnyBreakAVeryLongWordWithoutAnyBreak"
 

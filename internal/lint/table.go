@@ -42,7 +42,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/state/binding"}},                                // independent of specific state types
 	{Packages: []string{"model/state"}},
 	{Packages: []string{"model/metric"}, Only: []string{"model", "internal/util/usermetric"}},
-	{Packages: []string{"internal/util/timestats"}, Only: []string{"model", "internal/util/ctxlog"}},
+	{Packages: []string{"internal/util/timestats"}, Only: []string{"model", "internal/warncode"}},
 	{Packages: []string{"internal/util/stamping"}, Only: []string{"model"}},
 	{Packages: []string{"model/source", "model/sink"}, Only: []string{"model", "internal/util/stamping", "internal/util/timestats"}},
 	{Packages: []string{"internal/sinkcontract/pending"}, Only: []string{"model/sink", "internal/util/tempfile"}},

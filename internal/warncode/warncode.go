@@ -19,6 +19,9 @@ var (
 	MessagesRemoved = warning.Define("messages-removed", warning.Lost,
 		"A broker removed messages before the job read them.",
 		"Send the messages again, and raise the retention of the topic or stream.")
+	SessionLost = warning.Define("session-lost", warning.Lost,
+		"An MQTT broker no longer has the job's session, so the messages since the last connection are missing.",
+		"Send the messages again. Keep the client ID, and make the broker store sessions for longer than the job may be down.")
 	MessageIDReused = warning.Define("message-id-reused", warning.Lost,
 		"A message is not processed, because an earlier one had the same ID and different content.",
 		"Make the sender use a new ID for each message, and send the message again.")
@@ -97,4 +100,28 @@ var (
 	OutputColumnsChanged = warning.Define("output-columns-changed", warning.AtRisk,
 		"The columns of a file sink differ from those of its earlier files, so readers may misread them.",
 		"Write to another path.")
+	OutputUnconfirmed = warning.Define("output-unconfirmed", warning.AtRisk,
+		"A sink's prepared output is missing when its commit is repeated, and is assumed to have been committed and consumed.",
+		"Check that the readers have received the output. Otherwise restore an earlier savepoint to write it again.")
+	PartitionUnmarked = warning.Define("partition-unmarked", warning.AtRisk,
+		"Files of a partition are missing, so the partition gets no marker, and its readers may wait for one.",
+		"Check the partition's files, and create the marker if they are complete.")
+	TableNotTransactional = warning.Define("table-not-transactional", warning.AtRisk,
+		"A sink writes to a table without transactions, such as MyISAM, so a failure can repeat rows or commit only some.",
+		"Convert the sink's tables and `millrace_commits` to InnoDB, and restart the job.")
+	HistoryUnverified = warning.Define("history-unverified", warning.AtRisk,
+		"A PostgreSQL server has restarted, and its slot cannot confirm that the server still has the rows that were read.",
+		"Nothing after an ordinary restart. After a restore from a backup, read the table again.")
+	InboxRestored = warning.Define("inbox-restored", warning.AtRisk,
+		"An inbox was restored from a checkpoint, and lacks any messages that were acknowledged after it.",
+		"Nothing if the job stopped with that checkpoint. Otherwise make the senders repeat their later messages.")
+	KeySchemaUnverified = warning.Define("key-schema-unverified", warning.AtRisk,
+		"The record keys of a Kafka topic have several schemas, or their schemas cannot be read, so a table may hold a row twice.",
+		"Set `payload.KeyOptions.SchemaID` to the schema of the stored keys, or grant read access to the key subject.")
+	EventTimeImplausible = warning.Define("event-time-implausible", warning.AtRisk,
+		"Event times look like Unix times in the wrong unit, so rows may be in the wrong windows or dropped as late.",
+		"Correct the conversion of the source or transform that the log line names.")
+	SilenceUnreported = warning.Define("silence-unreported", warning.AtRisk,
+		"The input of `DetectSilence` ended before the watermark passed the limit of silent keys, which have no alert.",
+		"Nothing after a drain. Otherwise give the source a small out-of-orderness bound.")
 )

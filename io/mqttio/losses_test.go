@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/io/internal/broker"
 	"github.com/millrace/millrace/io/internal/logtest"
 )
@@ -64,4 +65,23 @@ func TestOtherFiltersOfASessionAreLoggedOnce(t *testing.T) {
 	w.observe(ctx, "a")
 	w.observe(ctx, "c")
 	log.Want("topic=a")
+}
+
+func TestOnlyAReplacedSessionIsALoss(t *testing.T) {
+	var warnings datawarning.Registry
+	ctx := datawarning.WithRegistry(t.Context(), &warnings)
+	o := Options{Broker: Broker{URL: "tcp://localhost:1883"}, ClientID: "job", Topics: []string{"a"}}
+	var s subscriber
+	s.subscribed.Store(new(""))
+
+	s.beginSession(ctx, o)
+	if got := warnings.List(); got != nil {
+		t.Errorf("the first session has the warnings %+v", got)
+	}
+
+	s.setFilters(o, o.Topics, nil)
+	s.beginSession(ctx, o)
+	if warnings.Losses()["session-lost"] == 0 || len(s.missingFilters(o)) != 1 {
+		t.Errorf("the second session has the warnings %+v, and lacks the filters %q", warnings.List(), s.missingFilters(o))
+	}
 }

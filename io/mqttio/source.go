@@ -121,8 +121,7 @@ func (o Options) runSession(ctx context.Context, in *subscriber, connected func(
 	if connecting.(*mqtt.ConnectToken).SessionPresent() {
 		losses.resumedAt = time.Now()
 	} else {
-		in.setFilters(o, nil, nil)
-		ctxlog.FromContext(ctx).Warn("the MQTT broker started a new session; unless this is the job's first start, queued messages were lost", "client", o.ClientID)
+		in.beginSession(ctx, o)
 	}
 	filters := newFilterWatch(o, &in.warned, in.missingFilters(o))
 	silence := time.AfterFunc(resubscribeAfter, func() { filters.logSilentFilters(ctx) })

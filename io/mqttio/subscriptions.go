@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/inbox"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model/source"
@@ -90,6 +92,18 @@ func (s *subscriber) setFilters(o Options, filters, moved []string) {
 		}
 	}
 	s.subscribed.Store(new(strings.Join(list, ",")))
+}
+
+// beginSession forgets the filters of the previous session, and reports its loss if there was one.
+func (s *subscriber) beginSession(ctx context.Context, o Options) {
+	hadSession := *s.subscribed.Load() != ""
+	s.setFilters(o, nil, nil)
+	if !hadSession {
+		// A first start is healthy. It looks the same as a restart from a position that lists no filters.
+		ctxlog.FromContext(ctx).Info("the MQTT broker started a new session, which lacks any earlier messages", "client", o.ClientID)
+		return
+	}
+	warncode.SessionLost.Report(ctx, o.ClientID).Warn("the MQTT broker started a new session, so the queued messages of the previous one are lost", "client", o.ClientID)
 }
 
 func (o Options) host() string {

@@ -9,13 +9,13 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/schemaregistry"
 	"github.com/millrace/millrace/transforms"
@@ -120,7 +120,7 @@ func (k *keyCanonicalizer) convertersFor(ctx context.Context, topic string, id i
 		return nil, err
 	}
 	if len(converters) > 0 && k.options.SchemaID == 0 {
-		ctxlog.FromContext(ctx).Warn("record keys have a newer schema; converting them to an older schema where possible, to avoid duplicate rows; if the table's checkpoint already holds keys with the newer schema ID, set payload.KeyOptions.SchemaID to that ID",
+		warncode.KeySchemaUnverified.Report(ctx, topic, strconv.Itoa(id)).Warn("record keys have a newer schema; converting them to an older schema where possible, to avoid duplicate rows; if the table's checkpoint already holds keys with the newer schema ID, set payload.KeyOptions.SchemaID to that ID",
 			"topic", topic, "subject", subject, "schema_id", id, "converted_to", converters[0].id)
 	}
 	t.converters.Store(id, converters)
@@ -148,7 +148,7 @@ func (k *keyCanonicalizer) keySubjectVersions(ctx context.Context, topic string,
 		case responseErr == nil, k.options.Subject != "", responseErr.StatusCode != http.StatusNotFound && responseErr.StatusCode != http.StatusForbidden:
 			return "", nil, fmt.Errorf("subject %q: %w", subject, schemaregistry.WithRemedy(err))
 		case responseErr.StatusCode == http.StatusForbidden:
-			ctxlog.FromContext(ctx).Warn("the schema registry denies access to the key subject, so a new key schema would duplicate rows; grant read access", "subject", subject)
+			warncode.KeySchemaUnverified.Report(ctx, subject).Warn("the schema registry denies access to the key subject, so a new key schema would duplicate rows; grant read access", "subject", subject)
 		}
 	}
 	return "", nil, nil

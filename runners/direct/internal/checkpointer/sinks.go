@@ -250,7 +250,7 @@ func (d *directorySaver) commitGroup(ctx context.Context, m *checkpoint.Manifest
 		warncode.OutputLost.Report(d.Context, n.Name).Warn("prepared output is missing, and is discarded as allowed", "sink", n.Name, "things", len(missing.Things), "what", err)
 		return nil
 	case commit.AssumedCommitted:
-		d.Log.Warn("prepared output is missing; assuming that it was committed and then consumed by its readers", "sink", n.Name, "things", len(missing.Things), "what", missing,
+		warncode.OutputUnconfirmed.Report(d.Context, n.Name).Warn("prepared output is missing; assuming that it was committed and then consumed by its readers", "sink", n.Name, "things", len(missing.Things), "what", missing,
 			"to do", "nothing, if its readers consumed it. Otherwise it is lost; to regenerate it, stop and "+d.rollbackAdvice(m, "if it still exists"))
 		return nil
 	}

@@ -270,7 +270,8 @@ func (g *Group) handleCommitError(sp *sinkBuffer, err error) error {
 		}
 		sp.saved.Lost, g.commitImmediately = true, true
 	default:
-		g.plan.Log.Warn("prepared output is missing; assuming that it was committed and then consumed by its readers", "sink", sp.sink.Name, "what", missing)
+		log := warncode.OutputUnconfirmed.Report(ctxlog.WithLogger(g.host.Context, g.plan.Log), sp.sink.Name)
+		log.Warn("prepared output is missing; assuming that it was committed and then consumed by its readers", "sink", sp.sink.Name, "what", missing)
 	}
 	return nil
 }

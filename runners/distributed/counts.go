@@ -27,7 +27,7 @@ var countFields = []struct {
 }
 
 // addCountMetrics adds the change in a node's element counts to the bundle's metrics. It also adds the changes in the
-// user metrics and data warnings.
+// user metrics.
 func addCountMetrics(r *bundleContext, transform string, n *model.Node, before, now engine.Counts) {
 	for _, f := range countFields {
 		if d := *f.of(&now) - *f.of(&before); d != 0 {
@@ -35,7 +35,7 @@ func addCountMetrics(r *bundleContext, transform string, n *model.Node, before, 
 		}
 	}
 	addUserMetrics(r, transform)
-	addDataWarnings(r, transform)
+	r.warningTransform = transform
 }
 
 // countsOf returns the counts of a transform.

@@ -123,6 +123,9 @@ func (b *sinkWriterBundle) finish() error {
 		if err := b.finishGroup(g, b.inputsByKeyGroup[g]); err != nil {
 			return err
 		}
+		if err := b.bundle.syncLosses(&b.payload, b.transformID, g); err != nil {
+			return err
+		}
 	}
 	return nil
 }

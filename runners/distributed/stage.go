@@ -130,6 +130,7 @@ type stage struct {
 	consumers             map[string][]step       // by collection
 	statefulSteps         map[string]statefulStep // by transform
 	closers               []io.Closer
+	storedLosses          lossCache
 }
 
 // Compile implements [fnapi.Handler]. It creates the steps of a fused stage.
@@ -280,6 +281,8 @@ type bundleContext struct {
 	unconfirmedLogBytes int // see stateLog.awaitRunner
 	// unsaltedKeys is set if the job has unsalted keys; see evenlySpreadKeys.
 	unsaltedKeys bool
+	// warningTransform is the transform whose metrics carry the worker's data warnings, or "" if the bundle carries none.
+	warningTransform string
 }
 
 // Process implements [fnapi.Processor]. It processes one bundle.
@@ -325,6 +328,7 @@ func (r *bundleContext) finish() error {
 			return err
 		}
 	}
+	r.addDataWarnings()
 	return nil
 }
 

@@ -169,6 +169,9 @@ func (b *unboundedReadBundle) finish() error {
 		if err != nil {
 			return err
 		}
+		if err := b.bundle.syncLosses(&b.payload, b.transformID, g); err != nil {
+			return err
+		}
 		if !ended {
 			after[g], pause = next, min(pause, next)
 		}

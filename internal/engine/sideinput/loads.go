@@ -7,11 +7,13 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/util/positions"
 	"github.com/millrace/millrace/model"
 )
 
-// This file keeps a singleton whose element is a Go map with all rows of a table. It is saved and pooled by key, like a
-// [SideMap], but each stored chunk is a map, so that the state of an ordinary singleton has the same schema.
+// This file keeps a singleton whose element is a Go map with all rows of a table. It is saved by key, like a [SideMap],
+// but each stored chunk is a map, so that the state of an ordinary singleton has the same schema. The tasks of a process share
+// the rows and the map. Each task has only an index of its own, because tasks may be at different loads.
 //
 // A pane is applied atomically, and has one of two forms:
 //
@@ -21,14 +23,24 @@ import (
 // A Digest identifies a row. The digest of a table is the exclusive or of the digests of its rows.
 type Digest [sha256.Size]byte
 
+// A LoadedRow is a row that the tasks of a process share. It is immutable.
+type LoadedRow[K comparable, V any] = orderedMapEntry[K, digestedValue[V]]
+
+type digestedValue[V any] struct {
+	value  V
+	digest Digest // of the key and the value
+}
+
 // LoadFuncs holds the functions that the tasks of a table share. They must be safe for concurrent use.
 type LoadFuncs[K comparable, V any] struct {
-	Equal  func(a, b *V) bool
-	Digest func(key *K, value *V) Digest
+	Equal func(a, b *V) bool
+	// AppendRow appends bytes that differ for any two rows that are not equal.
+	AppendRow func(dst []byte, key *K, value *V) []byte
 	// SortedKeys returns the keys in a fixed order, because the positions of entries are saved.
 	SortedKeys func(rows map[K]V) []K
-	// Share returns the process's map for the table with the given digest. If there is none, it calls build.
-	Share func(table Digest, build func() map[K]V) *map[K]V
+	// ShareRow and ShareMap return the process's value with the given digest. If there is none, they call build.
+	ShareRow func(row Digest, build func() *LoadedRow[K, V]) *LoadedRow[K, V]
+	ShareMap func(table Digest, build func() *map[K]V) *map[K]V
 }
 
 // NewLoadsView returns the view of a singleton whose panes have the forms above.
@@ -54,24 +66,36 @@ func NewLoadsView[K comparable, V any](funcs LoadFuncs[K, V]) SideView[map[K]V] 
 
 var errNeverLoaded = errors.New("the input has ended before the table was loaded")
 
+// lacksBase reports whether a pane is a difference from a load that this task has not received. A transform that an edit
+// has added receives such panes until the source's task restarts. They must not make a partial table ready.
+func (t *Replica) lacksBase(w model.Window, pane any) bool {
+	return t.sideInput.hasLoads() && t.windowState(w) == nil && t.emptyContents.(loadContents).isDifference(pane)
+}
+
 // loadContents is implemented by loadedTable.
 type loadContents interface {
-	// applyPane applies a pointer to a slice of maps.
+	// A pane is a pointer to a slice of maps.
+	isDifference(pane any) bool
 	applyPane(pane any) error
 }
 
 // A loadedTable holds a task's rows of a table.
 type loadedTable[K comparable, V any] struct {
 	funcs  LoadFuncs[K, V]
-	keyed  orderedMap[K, V]
+	keyed  orderedMap[K, digestedValue[V]]
 	digest Digest
 	shared *map[K]V // nil if there has been no read since the last change
+
+	// These fields are scratch space for the row that is being added. Local variables would escape.
+	key     K
+	value   V
+	encoded []byte
 }
 
 // read returns the rows. A map is never modified, because other tasks may still be at an earlier load.
 func (t *loadedTable[K, V]) read() (map[K]V, error) {
 	if t.shared == nil {
-		t.shared = t.funcs.Share(t.digest, func() map[K]V { return t.rowsIn(0, len(t.keyed.entries)) })
+		t.shared = t.funcs.ShareMap(t.digest, func() *map[K]V { return new(t.rowsIn(0, len(t.keyed.entries))) })
 	}
 	return *t.shared, nil
 }
@@ -79,10 +103,12 @@ func (t *loadedTable[K, V]) read() (map[K]V, error) {
 func (t *loadedTable[K, V]) rowsIn(from, to int) map[K]V {
 	rows := make(map[K]V, to-from)
 	for _, e := range t.keyed.entries[from:to] {
-		rows[e.key] = e.c
+		rows[e.key] = e.c.value
 	}
 	return rows
 }
+
+func (*loadedTable[K, V]) isDifference(pane any) bool { return len(*pane.(*[]map[K]V)) == 2 }
 
 func (t *loadedTable[K, V]) applyPane(v any) error {
 	pane := *v.(*[]map[K]V)
@@ -110,25 +136,32 @@ func (t *loadedTable[K, V]) applyPane(v any) error {
 // add sets the rows of a map, and keeps the other rows.
 func (t *loadedTable[K, V]) add(v any, _ int64) {
 	rows := *v.(*map[K]V)
-
-	// These are declared once, because they escape.
-	var key K
-	var value V
-	for _, key = range t.funcs.SortedKeys(rows) {
-		value = rows[key]
-		if i := findKey(&t.keyed, key); i >= 0 {
-			// An unchanged row stays in the pool, and is not saved again.
-			if t.funcs.Equal(&t.keyed.entries[i].c, &value) {
-				continue
-			}
+	for _, t.key = range t.funcs.SortedKeys(rows) {
+		t.value = rows[t.key]
+		i := findKey(&t.keyed, t.key)
+		switch {
+		case i < 0:
+			i = len(t.keyed.entries)
+			t.keyed.entries = append(t.keyed.entries, t.sharedRow())
+			t.keyed.index.Add(t.keyed.entries[i].hash, i)
+		case t.funcs.Equal(&t.keyed.entries[i].c.value, &t.value): // an unchanged row is not saved again
+			continue
+		default:
 			t.toggleDigest(i)
+			t.keyed.entries[i] = t.sharedRow()
 		}
-
-		stored, i := openKey(&t.keyed, &key, true)
-		*stored = value
 		t.toggleDigest(i)
 		t.keyed.tracker.RecordChange(i, 1)
 	}
+}
+
+// sharedRow returns the process's row for t.key and t.value.
+func (t *loadedTable[K, V]) sharedRow() *LoadedRow[K, V] {
+	t.encoded = t.funcs.AppendRow(t.encoded[:0], &t.key, &t.value)
+	digest := Digest(sha256.Sum256(t.encoded))
+	return t.funcs.ShareRow(digest, func() *LoadedRow[K, V] {
+		return &LoadedRow[K, V]{key: t.key, c: digestedValue[V]{t.value, digest}, hash: positions.Hash(t.key)}
+	})
 }
 
 func (t *loadedTable[K, V]) deleteEntry(i int) {
@@ -139,8 +172,7 @@ func (t *loadedTable[K, V]) deleteEntry(i int) {
 
 // toggleDigest adds entry i to the table's digest, or removes it from the digest.
 func (t *loadedTable[K, V]) toggleDigest(i int) {
-	e := t.keyed.entries[i]
-	for j, b := range t.funcs.Digest(&e.key, &e.c) {
+	for j, b := range t.keyed.entries[i].c.digest {
 		t.digest[j] ^= b
 	}
 	t.shared = nil
@@ -158,8 +190,5 @@ func (t *loadedTable[K, V]) each(from, to int, visit func(v any, pane int64)) in
 
 func (t *loadedTable[K, V]) track(c *backend.BroadcastStateTracker) { t.keyed.tracker = c }
 
-func (t *loadedTable[K, V]) pool(i int) {
-	if t.keyed.entries[i].pooled == nil {
-		poolKey(&t.keyed, i)
-	}
-}
+// pool does nothing, because a row is shared as soon as it arrives.
+func (*loadedTable[K, V]) pool(int) {}

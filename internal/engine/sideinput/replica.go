@@ -256,6 +256,9 @@ func (t *Replica) addToWindows(e *sideInputElement) {
 
 // applyElement applies an element or retraction to its window. A whole pane replaces all contents of the window.
 func (t *Replica) applyElement(m *model.Meta, v any) {
+	if t.lacksBase(m.Window, v) {
+		return
+	}
 	c := t.openWindowState(m)
 	if c == nil {
 		return

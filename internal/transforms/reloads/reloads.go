@@ -7,17 +7,17 @@ package reloads
 
 import (
 	"cmp"
-	"crypto/sha256"
+	"encoding/binary"
 	"maps"
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"weak"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/sideinput"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/util/contents"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -39,8 +39,12 @@ func Mark[K comparable, V any](c model.PCollection[map[K]V]) model.PCollection[m
 	}
 
 	// A difference can replace a row only if its decoded key is == to the stored one.
-	hash, err := coder.HashOf[K]()
+	keys, err := coder.ForKeyType(reflect.TypeFor[K]())
 	if err != nil || !isComparedByValue(reflect.TypeFor[K]()) {
+		return c
+	}
+	hash, err := coder.HashOf[K]()
+	if err != nil {
 		return c
 	}
 
@@ -48,13 +52,13 @@ func Mark[K comparable, V any](c model.PCollection[map[K]V]) model.PCollection[m
 		isEqual, err := values.Equal(a, b)
 		return isEqual && err == nil // saving the row reports the error
 	}
-	shared := &sharedMaps[K, V]{byDigest: map[sideinput.Digest]weak.Pointer[map[K]V]{}}
 	plan.Annotate(c.Collection().Producer, plan.EmitsLoads{Table: &Table{
 		View: sideinput.NewLoadsView(sideinput.LoadFuncs[K, V]{
 			Equal:      equal,
-			Digest:     digestOf[K, V],
+			AppendRow:  func(dst []byte, key *K, value *V) []byte { return appendRow(dst, keys, values, key, value) },
 			SortedKeys: func(rows map[K]V) []K { return keysByHash(rows, hash) },
-			Share:      shared.get,
+			ShareRow:   new(weakPool[sideinput.LoadedRow[K, V]]).get,
+			ShareMap:   new(weakPool[map[K]V]).get,
 		}),
 		Differ: func(op *engine.Op, outs [][]any) any {
 			d := &differ[K, V]{op: op, equal: equal, next: engine.Tee[model.KV[struct{}, map[K]V]](outs[0])}
@@ -112,11 +116,19 @@ func keysByHash[K comparable, V any](rows map[K]V, hash func(*K) uint64) []K {
 	return keys
 }
 
-func digestOf[K comparable, V any](key *K, value *V) sideinput.Digest {
-	var buffer [256]byte
-	row := contents.Append(buffer[:0], reflect.ValueOf(key).Elem())
-	row = contents.Append(row, reflect.ValueOf(value).Elem())
-	return sha256.Sum256(row)
+// unencodableRows counts the rows whose encoding has failed.
+var unencodableRows atomic.Uint64
+
+// appendRow appends the encoding of a row, which is also what the comparison of rows uses.
+func appendRow(dst []byte, keys, values *coder.Untyped, key, value any) []byte {
+	row, err := keys.Append(append(dst, 0), key)
+	if err == nil {
+		row, err = values.Append(row, value)
+	}
+	if err != nil { // saving the row reports the error; until then, the row must not pass for another one
+		return binary.AppendUvarint(append(dst, 1), unencodableRows.Add(1))
+	}
+	return row
 }
 
 // A differ compares each load with the previous one of its task.
@@ -180,22 +192,29 @@ func (d *differ[K, V]) send(m *model.Meta, rows map[K]V) {
 	d.next(m, &model.KV[struct{}, map[K]V]{Value: rows})
 }
 
-// sharedMaps holds one Go map for each version of a table that a task of the process reads. Its pointers are weak, so a task
-// need not release a map when it fails.
-type sharedMaps[K comparable, V any] struct {
+// A weakPool holds the rows or maps that the tasks of a process share. Its pointers are weak, so a task need not release a
+// value when it fails. The zero value is empty.
+type weakPool[T any] struct {
 	mu       sync.Mutex
-	byDigest map[sideinput.Digest]weak.Pointer[map[K]V]
+	byDigest map[sideinput.Digest]weak.Pointer[T]
+	pruneAt  int // the size at which collected values are next removed
 }
 
-func (s *sharedMaps[K, V]) get(table sideinput.Digest, build func() map[K]V) *map[K]V {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if rows := s.byDigest[table].Value(); rows != nil {
-		return rows
+func (p *weakPool[T]) get(digest sideinput.Digest, build func() *T) *T {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if value := p.byDigest[digest].Value(); value != nil {
+		return value
 	}
 
-	maps.DeleteFunc(s.byDigest, func(_ sideinput.Digest, rows weak.Pointer[map[K]V]) bool { return rows.Value() == nil })
-	rows := new(build())
-	s.byDigest[table] = weak.Make(rows)
-	return rows
+	if p.byDigest == nil {
+		p.byDigest = map[sideinput.Digest]weak.Pointer[T]{}
+	}
+	if len(p.byDigest) >= p.pruneAt {
+		maps.DeleteFunc(p.byDigest, func(_ sideinput.Digest, value weak.Pointer[T]) bool { return value.Value() == nil })
+		p.pruneAt = 2 * len(p.byDigest)
+	}
+	value := build()
+	p.byDigest[digest] = weak.Make(value)
+	return value
 }

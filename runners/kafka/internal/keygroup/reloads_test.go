@@ -2,8 +2,10 @@ package keygroup
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
+	"os"
 	"reflect"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/transforms/reloads"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
 	"github.com/millrace/millrace/windowing"
@@ -69,11 +72,12 @@ type reloadingLookups struct {
 	keys  *numberLog
 	table *reloadedTable
 	seen  map[int]map[int]string
+	name  string // of the lookup
 }
 
 func newReloadingLookups(t *testing.T, seed uint64, rows int) *reloadingLookups {
 	keys := &numberLog{size: 1, perRead: 100, isOneSplit: true}
-	return &reloadingLookups{newLookupApplication(t, seed), keys, newReloadedTable(rows), map[int]map[int]string{}}
+	return &reloadingLookups{newLookupApplication(t, seed), keys, newReloadedTable(rows), map[int]map[int]string{}, "lookup"}
 }
 
 // start deploys the pipeline. Without the mark, it has an ordinary singleton, as in earlier releases.
@@ -89,7 +93,7 @@ func (a *reloadingLookups) start(isMarked bool) {
 	transforms.MapWith(shuffled, transforms.AsSingleton(loads), func(kv model.KV[int, int], rows map[int]string) int {
 		a.seen[kv.Key] = rows
 		return 0
-	})
+	}, model.Name(a.name))
 	a.deploy(&p)
 }
 
@@ -186,6 +190,77 @@ func TestLoadsAreAtomicThroughKillsAndMoves(t *testing.T) {
 			if !isVersion {
 				t.Fatalf("seed %d: key %d has found a mixture of loads: %v", seed, key, rows)
 			}
+		}
+	}
+}
+
+func changeThreeRows(rows map[int]string) {
+	delete(rows, 1)
+	rows[2] = "changed"
+	rows[9] = "added"
+}
+
+// sendWithoutReceiving commits the next elements of the sources, which then are in flight.
+func (a *reloadingLookups) sendWithoutReceiving() {
+	a.now = a.now.Add(time.Second)
+	for _, g := range a.groups {
+		a.check(g.Read(model.TimestampOf(a.now)))
+		a.commit(g, model.TimestampOf(a.now))
+	}
+}
+
+// A saving worker reads no load, and looks up the elements in flight in the tables that it has.
+func TestANewLookupIgnoresADifferenceInFlight(t *testing.T) {
+	for seed := range uint64(10) {
+		a := newReloadingLookups(t, seed, 5)
+		a.start(true)
+		a.wantLatest()
+		a.table.edit(changeThreeRows)
+		first := a.keys.size
+		a.keys.size += 10
+		a.sendWithoutReceiving()
+
+		a.name = "new lookup"
+		for _, a.isSaving = range []bool{true, false} {
+			a.start(true)
+			a.run(2000)
+		}
+		for key := first; key < a.keys.size; key++ {
+			if !maps.Equal(a.seen[key], a.table.latest()) {
+				t.Fatalf("seed %d: key %d has found %v, want %v", seed, key, a.seen[key], a.table.latest())
+			}
+		}
+	}
+}
+
+// storedTopics is the form of a stored sample.
+type storedTopics struct {
+	Partitions [3][][]byte
+	Changelogs [3][]changelog.Record
+}
+
+// The sample has five rows in chunks, and the difference of changeThreeRows in flight. It must never be regenerated.
+func TestStoredChunksAndDifferencesAreRead(t *testing.T) {
+	data, err := os.ReadFile("testdata/reloads.json")
+	a := newReloadingLookups(t, 1, 5)
+	a.check(err)
+	var sample storedTopics
+	a.check(json.Unmarshal(data, &sample))
+	a.partitions = sample.Partitions
+	a.changelogs = sample.Changelogs
+	a.table.edit(changeThreeRows)
+	a.now = a.now.Add(time.Hour)
+
+	// A saving worker does not load the table, so the keys in flight find the stored rows.
+	a.isSaving = true
+	a.start(true)
+	a.run(2000)
+	if len(a.seen) != 10 {
+		t.Fatalf("%d keys were looked up, want 10", len(a.seen))
+	}
+	for key, rows := range a.seen {
+		if !maps.Equal(rows, a.table.latest()) {
+			t.Errorf("key %d has found %v, want %v", key, rows, a.table.latest())
 		}
 	}
 }

@@ -271,6 +271,9 @@ func (t *Replica) applyElement(m *model.Meta, v any) {
 		if err := c.contents.(loadContents).applyPane(v); err != nil {
 			t.op.Fail(m, nil, t.sideInput.annotateError(m.Window, err))
 		}
+
+		// The task refers to its last element until the next one, which would keep a whole load in memory.
+		t.op.Enter(m, nil)
 	case t.sideInput.Whole:
 		c.contents = t.newContents()
 		if !m.Pane.Retraction {

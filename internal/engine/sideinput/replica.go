@@ -256,6 +256,9 @@ func (t *Replica) addToWindows(e *sideInputElement) {
 
 // applyElement applies an element or retraction to its window. A whole pane replaces all contents of the window.
 func (t *Replica) applyElement(m *model.Meta, v any) {
+	if t.lacksBase(m.Window, v) {
+		return
+	}
 	c := t.openWindowState(m)
 	if c == nil {
 		return
@@ -268,6 +271,9 @@ func (t *Replica) applyElement(m *model.Meta, v any) {
 		if err := c.contents.(loadContents).applyPane(v); err != nil {
 			t.op.Fail(m, nil, t.sideInput.annotateError(m.Window, err))
 		}
+
+		// The task refers to its last element until the next one, which would keep a whole load in memory.
+		t.op.Enter(m, nil)
 	case t.sideInput.Whole:
 		c.contents = t.newContents()
 		if !m.Pane.Retraction {

@@ -103,21 +103,22 @@ func CountRowsBefore[T any](ctx context.Context, src *Source[T], split source.Sp
 
 	var counted, decoded int64
 	count := func(*T, model.Timestamp) { decoded++ }
-	for !r.done && r.comparePosition(end) < 0 {
+	for !r.done && comparePosition(&r.splitReaderCore, end) < 0 {
 		if _, err := r.Read(ctx, 1, count); err != nil {
 			return 0, err
 		}
 
 		// If skipped lines precede the position, the last call passes it, and returns a row that follows it.
-		if r.comparePosition(end) <= 0 {
+		if comparePosition(&r.splitReaderCore, end) <= 0 {
 			counted = decoded
 		}
 	}
 	return counted, nil
 }
 
-// comparePosition compares the reader's position with another one in the same file.
-func (r *splitReaderCore) comparePosition(other position) int {
+// comparePosition compares the reader's position with another one in the same file. It is not a method, because Go would
+// compile it again for each generic reader that embeds the core.
+func comparePosition(r *splitReaderCore, other position) int {
 	p := r.in.currentPosition()
 	if r.files.Options.Rows { // several rows may share a synthetic offset
 		return cmp.Compare(p.Line, other.Line)

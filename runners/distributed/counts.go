@@ -35,7 +35,6 @@ func addCountMetrics(r *bundleContext, transform string, n *model.Node, before, 
 		}
 	}
 	addUserMetrics(r, transform)
-	r.warningTransform = transform
 }
 
 // countsOf returns the counts of a transform.

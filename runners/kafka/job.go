@@ -19,7 +19,6 @@ import (
 	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxlog"
-	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/model"
@@ -42,7 +41,6 @@ type job struct {
 	knownBlocksTopicGaps map[blocksTopicGap]bool // missing records that earlier sessions encountered; used only by the run method
 	quarantine           quarantineState
 	warnings             *diagnostics.WarningLogger
-	dataWarnings         *datawarning.Registry
 	stalls               stalls.Registry
 	outages              outage.Registry
 	outagePolicy         *outagewait.Policy // nil during maintenance, which must end
@@ -65,7 +63,6 @@ type job struct {
 func newJob(r Runner, p *model.Pipeline) *job {
 	j := &job{Runner: r, pipeline: p, knownBlocksTopicGaps: map[blocksTopicGap]bool{}, stopping: make(chan struct{}), done: make(chan struct{}), sessionChanged: make(chan struct{}), lastReport: runners.Report{State: runners.Starting}}
 	j.unmet = r.unmetNeeds(p)
-	j.dataWarnings = datawarning.Of(p)
 	j.stop = sync.OnceFunc(func() { close(j.stopping) })
 	return j
 }
@@ -73,7 +70,6 @@ func newJob(r Runner, p *model.Pipeline) *job {
 func (j *job) run(ctx context.Context) {
 	defer close(j.done)
 	ctx = outage.WithRegistry(ctx, &j.outages)
-	ctx = datawarning.WithRegistry(ctx, j.dataWarnings)
 	err := j.openAndRun(stalls.WithRegistry(ctxlog.WithLogger(ctx, j.Logger), &j.stalls))
 	if ctx.Err() != nil && err != nil {
 		err = context.Cause(ctx)

@@ -23,12 +23,8 @@ func TestCountsALog(t *testing.T) {
 	if err := build(&p, s); err != nil {
 		t.Fatal(err)
 	}
-	report, err := direct.Runner{}.Run(t.Context(), &p)
-	if err != nil {
+	if err := direct.Run(t.Context(), &p); err != nil {
 		t.Fatal(err)
-	}
-	if len(report.DataWarnings) > 0 {
-		t.Errorf("the job has the data warnings %+v", report.DataWarnings)
 	}
 	counts, err := os.ReadFile(s.out)
 	if err != nil {

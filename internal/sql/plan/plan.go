@@ -12,7 +12,6 @@ import (
 	"errors"
 	"slices"
 
-	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/bind"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/logical"
@@ -105,8 +104,7 @@ type Result struct {
 	builder  *builder
 	relation *relation
 	exprs    []*expr.Expr
-	end      int                    // the number of the pipeline's transforms after the query was built
-	shown    *stages.ShownStatement // nil until the rows are requested
+	end      int // the number of the pipeline's transforms after the query was built
 }
 
 // ErrReported is the error of a query that uses a transform whose construction error the pipeline has recorded.

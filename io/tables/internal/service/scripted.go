@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"database/sql"
+	"log/slog"
 	"time"
 	"unsafe"
 
@@ -10,7 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/util/datawarning"
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/model"
 )
 
@@ -27,7 +28,7 @@ func scriptedRow(ctx context.Context, t *script.Table, object any) (row value.Ro
 	plain.Metadata = nil // the object has these columns too
 
 	// The decoder would warn of each column that a test omits.
-	quiet := datawarning.Mute(ctx)
+	quiet := ctxlog.WithLogger(ctx, slog.New(slog.DiscardHandler))
 	return NewDecoder(&plain).Decode(quiet, []byte(*object.(*string)))
 }
 

@@ -101,6 +101,9 @@ func TestPipelineWritesIntoTheDirectory(t *testing.T) {
 	if got := visibleLines(t, out); !slices.Equal(got, []string{"a", "b", "c"}) {
 		t.Errorf("the directory contains %v", got)
 	}
+	if len(report.DataWarnings) > 0 {
+		t.Errorf("the job has the data warnings %+v", report.DataWarnings)
+	}
 	if len(report.Guarantees) != 1 || report.Guarantees[0].Level != runners.ExactlyOnce {
 		t.Errorf("the report lists the guarantees %v", report.Guarantees)
 	}

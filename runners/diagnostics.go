@@ -11,8 +11,8 @@ import (
 type Diagnostic struct {
 	Kind     DiagnosticKind `json:"kind"`
 	Severity Severity       `json:"level"`
-	// Subject is the responsible transform, an unavailable input or output, or "". Stage is its index in Report.Stages,
-	// or -1.
+	// Subject is the responsible transform, an unavailable input or output, the code of a data warning, or "". Stage is
+	// its index in Report.Stages, or -1.
 	Subject string    `json:"subject,omitempty"`
 	Stage   int       `json:"stage"`
 	Since   time.Time `json:"since"`
@@ -58,6 +58,7 @@ const (
 	RetractionsDropped   DiagnosticKind = "retractions-dropped"   // late retractions were dropped, so results keep old values
 	RetractionsUnmatched DiagnosticKind = "retractions-unmatched" // retractions differ from their elements, so results may keep old values
 	ElementQuarantined   DiagnosticKind = "set-aside"             // an element was quarantined in the last hour
+	DataWarning          DiagnosticKind = "data-warning"          // rows are lost, changed or held back; see package model/warning
 )
 
 // DiagnosticKinds lists all kinds.
@@ -65,7 +66,7 @@ func DiagnosticKinds() []DiagnosticKind {
 	return []DiagnosticKind{
 		RunFails, CheckpointsFail, UploadFails, CommitHangs, StepHangs, CallHangs,
 		WatermarkStalled, FallsBehind, HotKeyFound, ElementsDropped, ElementQuarantined, ResultsLag, TransactionHangs,
-		RetractionsDropped, RetractionsUnmatched, CommitsFail, ClusterUnreachable, ServerUnavailable,
+		RetractionsDropped, RetractionsUnmatched, CommitsFail, ClusterUnreachable, ServerUnavailable, DataWarning,
 	}
 }
 

@@ -40,6 +40,8 @@ type Report struct {
 	Unmet UnmetNeeds `json:"unmet,omitempty"`
 	// Metrics are the user metrics, in the order of their declaration. They span all attempts.
 	Metrics []MetricReport `json:"metrics,omitempty"`
+	// DataWarnings lists the warnings that rows are lost, changed or held back, sorted by code. They span all attempts.
+	DataWarnings []DataWarningReport `json:"dataWarnings,omitempty"`
 	// SQL is nil unless the pipeline has SQL statements.
 	SQL *SQLReport `json:"sql,omitempty"`
 

@@ -15,4 +15,8 @@ type StatementReport struct {
 	Text string `json:"text"`
 	// Plan is the text of EXPLAIN.
 	Plan string `json:"plan"`
+	// Target is the name of the table, materialized view, file or query that has the result.
+	Target string `json:"target,omitempty"`
+	// Output is the name of the transform that writes or publishes the result. It is empty if Go code receives the result.
+	Output string `json:"output,omitempty"`
 }

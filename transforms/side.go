@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/sideinput"
+	"github.com/millrace/millrace/internal/transforms/reloads"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -103,6 +104,9 @@ type sideCollection struct {
 //
 // State: one element per window, in each task.
 func AsSingleton[T any](c model.PCollection[T]) Side[T] {
+	if table := reloads.Of(c); table != nil {
+		return sideOf(c, "AsSingleton", nil, table.View.(sideinput.SideView[T]), table.Differ)
+	}
 	return singleton(c, "AsSingleton", func() (v T, err error) {
 		return v, errors.New("the singleton's window is empty; provide a default with transforms.AsSingletonOr")
 	})
@@ -190,10 +194,14 @@ func Both[A, B any](a Side[A], b Side[B]) Side[Pair[A, B]] {
 // creates the initial contents of a side-input window, given an equality function for values of type Q. The toView
 // function converts those contents to the view of type S.
 func newSide[E, Q any, C sideinput.SideContents, S any](c model.PCollection[E], kind string, err error, empty func(sideinput.EqualFunc) C, toView func(C) (S, error)) Side[S] {
-	view := sideinput.NewSideView[E](reflect.TypeFor[Q](), empty, toView)
+	return sideOf(c, kind, err, sideinput.NewSideView[E](reflect.TypeFor[Q](), empty, toView), nil)
+}
+
+// sideOf returns the Side for a view of c. The last argument is that of collectPanes.
+func sideOf[E, S any](c model.PCollection[E], kind string, err error, view sideinput.SideView[S], addKey engine.FuseFunc) Side[S] {
 	leaf := newSideCollection(c, kind, err, reflect.TypeFor[E](), view.Inputs[0], model.OutputOf[E](c.Pipeline(), nil, 0))
 	if view.Inputs[0].Whole {
-		leaf.in = collectPanes(c, kind)
+		leaf.in = collectPanes(c, kind, addKey)
 	}
 	return Side[S]{sideCollections{leaf}, view}
 }
@@ -324,10 +332,17 @@ func checkSideInputWindowing(c model.Input, kind string) error {
 	return nil
 }
 
-// collectPanes collects the elements of each pane of c into one slice element.
-func collectPanes[E any](c model.PCollection[E], kind string) (out model.PCollection[[]E]) {
+// collectPanes collects the elements of each pane of c into one slice element. If addKey is not nil, it replaces the step
+// that gives all elements the same key.
+func collectPanes[E any](c model.PCollection[E], kind string, addKey engine.FuseFunc) (out model.PCollection[[]E]) {
 	inCompositeScope(c, kind, nil, func() {
-		keyed := addMap(c, "WithVoidKey", func(v E) model.KV[struct{}, E] { return model.KV[struct{}, E]{Value: v} }, nil)
+		var keyed model.PCollection[model.KV[struct{}, E]]
+		if addKey == nil {
+			keyed = addMap(c, "WithVoidKey", func(v E) model.KV[struct{}, E] { return model.KV[struct{}, E]{Value: v} }, nil)
+		} else {
+			p, n := addFused(c, "WithVoidKey", model.Traits{}, false, addKey, reflect.TypeFor[model.KV[struct{}, E]](), nil)
+			keyed = model.OutputOf[model.KV[struct{}, E]](p, n, 0)
+		}
 		out = addMap(GroupByKey(keyed), "Panes", func(g model.KV[struct{}, iter.Seq[E]]) []E { return slices.Collect(g.Value) }, nil)
 	})
 	return out

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/stateful"
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -90,7 +90,7 @@ func (u *unreportedSilences) add(ctx context.Context, n *model.Node, last model.
 	u.earliest, u.latest = min(u.earliest, last), max(u.latest, last)
 	if !u.warned && u.earliest.Add(limit) < u.latest {
 		u.warned = true
-		ctxlog.FromContext(ctx).Warn("silent keys were not reported, because the input ended before the watermark passed their limit",
+		warncode.SilenceUnreported.Report(ctx, n.Name).Warn("silent keys were not reported, because the input ended before the watermark passed their limit",
 			"silent since", u.earliest, "input until", u.latest, "transform", n.Name, "at", n.Site.String(),
 			"to do", "nothing after a drain; otherwise give the source a small out-of-orderness bound, so that its last watermark is close to its last element")
 	}

@@ -234,8 +234,12 @@ func TestAveragePrices(t *testing.T) {
 		table[c.New.Key] = c.New.Value
 		return nil
 	})
-	if err := direct.Run(t.Context(), &p); err != nil {
+	report, err := direct.Runner{}.Run(t.Context(), &p)
+	if err != nil {
 		t.Fatal(err)
+	}
+	if len(report.DataWarnings) > 0 {
+		t.Errorf("the job has the data warnings %+v", report.DataWarnings)
 	}
 	if want := averagePrices(generateEvents(testEventCount())); !maps.Equal(table, want) {
 		t.Errorf("got %v, want %v", table, want)

@@ -86,6 +86,9 @@ func runWith(t *testing.T, r direct.Runner, s Settings, build func(*model.Pipeli
 	if err != nil {
 		t.Fatal(err)
 	}
+	if len(rep.DataWarnings) > 0 {
+		t.Errorf("the job has the data warnings %+v", rep.DataWarnings)
+	}
 	return found, rep.Grouping(grouping)
 }
 

@@ -58,8 +58,16 @@ func TestTheDefaultPublishesItsInvoices(t *testing.T) {
 		{"customer":"ada","product":"unknown","units":1}, {"units":"many"}]`
 	post("1", events)
 	post("1", events)
+	for _, f := range job.Report().Findings {
+		if f.Kind == runners.ServerUnavailable {
+			t.Errorf("the job has the outage %+v", f)
+		}
+	}
 	drain(t, job)
-	<-job.Done()
+	report, _ := job.Wait()
+	if len(report.DataWarnings) > 0 {
+		t.Errorf("the job has the data warnings %+v", report.DataWarnings)
+	}
 	answer, err := job.(runners.Querier).Query(t.Context(), runners.Query{Table: "invoices", Key: "ada"})
 	if err != nil || len(answer.Rows) != 1 || fmt.Sprint(answer.Rows[0].Value) != "95" {
 		t.Errorf("got %+v, %v; want 95 cents", answer, err)

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +17,9 @@ func TestMain(m *testing.M) {
 	}
 	os.Exit(m.Run())
 }
+
+// alertLine matches the log line of a data warning or an outage.
+var alertLine = regexp.MustCompile(`.* (code=|finding=server-unavailable).*`)
 
 // The tutorial states that the result for a minute is printed again when a late line arrives.
 func TestTutorialCommandPrintsACorrectedMinute(t *testing.T) {
@@ -35,9 +39,11 @@ func TestTutorialCommandPrintsACorrectedMinute(t *testing.T) {
 	}
 	cmd := exec.Command(program, strings.Fields(command)...)
 	cmd.Dir, cmd.Env = root, append(os.Environ(), "REQUESTS_MAIN=1")
+	var log strings.Builder
+	cmd.Stderr = &log
 	out, err := cmd.Output()
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || alertLine.MatchString(log.String()) {
+		t.Fatalf("got the error %v and the log\n%s", err, &log)
 	}
 	got := strings.Split(strings.TrimSpace(string(out)), "\n")
 	for _, want := range []string{"[2024-02-29T12:30:00Z, 2024-02-29T12:31:00Z) 200: 3", "[2024-02-29T12:30:00Z, 2024-02-29T12:31:00Z) late 200: 4"} {

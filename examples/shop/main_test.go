@@ -58,6 +58,9 @@ func TestTheDefaultNeedsNoServer(t *testing.T) {
 	must(t, build(&p, "", ""))
 	report, err := direct.Runner{}.Run(t.Context(), &p)
 	must(t, err)
+	if len(report.DataWarnings) > 0 {
+		t.Errorf("the job has the data warnings %+v", report.DataWarnings)
+	}
 	if report.Dropped() != 0 || report.Grouping("revenue").OnTime != 2 || report.Grouping("silences").OnTime != 3 {
 		t.Errorf("got %+v; want two orders, three clicks and no drops", report.Groupings)
 	}

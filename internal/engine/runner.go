@@ -88,6 +88,9 @@ type Config struct {
 	// TracksInitialLoad is set if the runner propagates Message.Loaded. Unbounded side inputs then become ready only after their
 	// initial load.
 	TracksInitialLoad bool
+	// OwnsSplits is set if no other task reads an unbounded split of this task while this task is open, and the runner discards
+	// the task when it rolls back the task's output.
+	OwnsSplits bool
 	// Store keeps the task's state; nil keeps it in memory only.
 	Store *backend.Store
 	// Outbox is the number of messages that a watermark or processing-time advance may send before the task pauses

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"net/url"
@@ -48,6 +49,36 @@ func TestDocCodeMatchesSource(t *testing.T) {
 	}
 }
 
+// shownOutput matches the output of an example in a page, and the name of the example's source file.
+var shownOutput = regexp.MustCompile("(?s)<!-- output: (\\S+) -->\n```text\n(.*?)\n```")
+
+// The output that a page shows is the whole output that go test expects of an example.
+func TestDocOutputMatchesExample(t *testing.T) {
+	pages, err := fs.Glob(module, "docs/*/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range pages {
+		text, err := fs.ReadFile(module, page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range shownOutput.FindAllStringSubmatch(string(text), -1) {
+			source, err := fs.ReadFile(module, m[1])
+			if err != nil {
+				t.Errorf("%s: %v", page, err)
+				continue
+			}
+			uncommented := commentMarker.ReplaceAllString(string(source), "")
+			if !strings.Contains(stripIndentation(uncommented), "utput:\n"+stripIndentation(m[2])+"\n}") {
+				t.Errorf("%s: no example in %s has the output that begins with %q", page, m[1], firstLine(m[2]))
+			}
+		}
+	}
+}
+
+var commentMarker = regexp.MustCompile(`(?m)^\s*//`)
+
 // stripIndentation removes the indentation from each line of code.
 func stripIndentation(code string) string {
 	lines := strings.Split(code, "\n")
@@ -76,6 +107,7 @@ func TestBrokenLinksAreDetected(t *testing.T) {
 
 		"[a](c.md) ![b](c.png \"title\") [`c`](../../b.md)": 3,
 		"[a](b.md#comment) [b](b.md#twice-2) [c](#nowhere)": 3,
+		"[a](a.md)":                 1,
 		"[a]: c.md":                 1,
 		"- a\n  - b\n    [c](c.md)": 1,
 	} {
@@ -132,6 +164,9 @@ func checkLinkTarget(module fs.FS, page, target string) error {
 		file = path.Join(".", u.Path)
 	} else if u.Path != "" {
 		file = path.Join(path.Dir(page), u.Path)
+	}
+	if file == page && u.Path != "" {
+		return errors.New("it names its own page; keep only the anchor, or correct the page")
 	}
 	if _, err := fs.Stat(module, file); err != nil || u.Fragment == "" || path.Ext(file) != ".md" {
 		return err

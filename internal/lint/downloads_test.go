@@ -15,7 +15,7 @@ import (
 
 // lightPackages are the packages that a program for one machine can import without a large download.
 var lightPackages = []string{
-	"local", "transforms", "windowing", "triggers", "queries", "model/state", "model/metric",
+	"local", "transforms", "windowing", "triggers", "queries", "model/state", "model/metric", "model/warning",
 	"io/textio", "io/csvio", "io/jsonio", "io/logs",
 }
 

@@ -1,6 +1,8 @@
 package lint
 
-import "strings"
+import (
+	"strings"
+)
 
 // Module is the path of the module that the table describes.
 const Module = "github.com/millrace/millrace"
@@ -24,9 +26,12 @@ var Table = []Layer{
 	{Packages: []string{"internal/util/backoff", "internal/util/buildinfo", "internal/util/canonical", "internal/util/cgroup", "internal/util/columnname", "internal/util/tempfile", "internal/util/contents", "internal/util/flat", "internal/util/heapgoal", "internal/util/lists", "internal/util/oneline", "internal/util/outage", "internal/util/plural", "internal/testutil/ballast", "internal/testutil/certs", "internal/testutil/clickhousetest", "internal/testutil/thorough", "internal/testutil/waiting", "internal/util/ctxlog", "internal/util/ctxtime", "internal/util/durable", "internal/util/peek", "internal/util/quota", "internal/util/spreadsheet", "internal/util/stalls", "internal/util/usercode", "internal/util/usermetric", "internal/util/valuetext"}, Only: []string{}},
 	{Packages: []string{"internal/testutil/sqljob"}, Only: []string{"internal/testutil/certs"}},
 	{Packages: []string{"model"}},
+	{Packages: []string{"internal/util/datawarning"}, Only: []string{"internal/util/ctxlog"}},
+	{Packages: []string{"model/warning"}, Only: []string{"internal/util/datawarning"}},
+	{Packages: []string{"internal/warncode"}, Only: []string{"model/warning"}}, // shared by connectors and runners
 	{Packages: []string{"internal/pace"}, Only: []string{"model"}},
-	{Packages: []string{"internal/sinkcontract/mirror"}, Only: []string{"model"}},    // shared by connectors and runners
-	{Packages: []string{"internal/sinkcontract/rejection"}, Only: []string{"model"}}, // shared by connectors and runners
+	{Packages: []string{"internal/sinkcontract/mirror"}, Only: []string{"model", "internal/util/ctxlog", "internal/warncode"}}, // shared by connectors and runners
+	{Packages: []string{"internal/sinkcontract/rejection"}, Only: []string{"model"}},                                           // shared by connectors and runners
 	{Packages: []string{"internal/testutil/rowstore"}, Only: []string{"internal/sinkcontract/rejection"}},
 	{Packages: []string{"internal/sinkcontract/onerelease"}, Only: []string{}},
 	{Packages: []string{"internal/sinkcontract/netchanges"}, Only: []string{"internal/util/tempfile"}},
@@ -37,7 +42,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/state/binding"}},                                // independent of specific state types
 	{Packages: []string{"model/state"}},
 	{Packages: []string{"model/metric"}, Only: []string{"model", "internal/util/usermetric"}},
-	{Packages: []string{"internal/util/timestats"}, Only: []string{"model", "internal/util/ctxlog"}},
+	{Packages: []string{"internal/util/timestats"}, Only: []string{"model", "internal/warncode"}},
 	{Packages: []string{"internal/util/stamping"}, Only: []string{"model"}},
 	{Packages: []string{"model/source", "model/sink"}, Only: []string{"model", "internal/util/stamping", "internal/util/timestats"}},
 	{Packages: []string{"internal/sinkcontract/pending"}, Only: []string{"model/sink", "internal/util/tempfile"}},
@@ -78,6 +83,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/transforms/deepcopy", "internal/transforms/stateful"}},
 	{Packages: []string{"internal/transforms/async", "internal/transforms/over", "internal/transforms/patterns", "internal/transforms/tablerows", "internal/transforms/timefilter"}},
 	{Packages: []string{"internal/transforms/foreignkey"}},
+	{Packages: []string{"internal/transforms/reloads"}},
 	{Packages: []string{"transforms"}},
 	{Packages: []string{"internal/transforms/replica"}},
 	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}}, // a separate package, because most programs need no sketches
@@ -98,9 +104,9 @@ var Table = []Layer{
 	{Packages: []string{"internal/runner/trace"}, Only: []string{"model", "internal/util/oneline"}},                                                             // plain data, independent of the engine
 	{Packages: []string{"internal/runner/inspect"}, Only: []string{"model", "model/coder", "internal/util/typename", "internal/util/valuetext", "internal/plan", "internal/engine", "internal/runner/query", "internal/runner/trace"}},
 	{Packages: []string{"queries"}, Only: []string{"model", "model/coder", "internal/engine", "internal/engine/queryable", "internal/runner/query", "runners", "windowing"}},
-	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}},                                                                                                                                                                       // a test pipeline that uses only the public API
-	{Packages: []string{"internal/runner/diagnostics"}, Only: []string{"model", "model/source", "internal/util/timestats", "internal/util/plural", "internal/util/stalls", "internal/util/typename", "triggers", "internal/plan", "internal/state/lineage", "internal/engine", "runners"}}, // independent of any specific runner
-	{Packages: []string{"internal/state/compat"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/env", "internal/runner/control", "internal/state/remote", "objectstore"}},                                                                                      // independent of any specific runner
+	{Packages: []string{"internal/testutil/faultapp"}, Except: []string{"internal/engine", "internal/runner/query"}}, // a test pipeline that uses only the public API
+	{Packages: []string{"internal/runner/diagnostics"}, Only: []string{"internal/util/datawarning", "model", "model/source", "internal/util/timestats", "internal/util/plural", "internal/util/stalls", "internal/util/typename", "triggers", "internal/plan", "internal/state/lineage", "internal/engine", "runners"}}, // independent of any specific runner
+	{Packages: []string{"internal/state/compat"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/env", "internal/runner/control", "internal/state/remote", "objectstore"}},                                                                                                                   // independent of any specific runner
 	{Packages: []string{"runners/needs"}, Only: []string{"model", "model/source", "internal/sinkcontract/mirror", "internal/sourcecontract/sourcegroup", "internal/plan", "internal/engine", "internal/state/msglog", "runners"}},
 	{Packages: []string{"internal/runner/commit"}, Only: []string{"model/sink"}},
 	{Packages: []string{"runners/restart"}, Only: []string{"model", "model/source"}},
@@ -127,19 +133,21 @@ var Table = []Layer{
 	{Packages: []string{"runners/kafka/internal/localstate"}, Only: []string{"internal/runner/localdb", "internal/runner/blocks", "runners/kafka/internal/changelog"}},
 	{ // independent of the Kafka client
 		Packages: []string{"runners/kafka/internal/keygroup"},
-		Only:     []string{"model", "model/source", "internal/util/quota", "internal/plan", "internal/state/lineage", "internal/engine", "internal/engine/sinkwriter", "internal/runner/totals", "internal/runner/poison", "internal/runner/blocks", "internal/runner/digests", "internal/runner/failingrows", "internal/runner/commit", "internal/sinkcontract/rejection", "internal/upgrade", "runners/kafka/internal/changelog", "runners/kafka/internal/versions"},
+		Only:     []string{"internal/util/datawarning", "internal/warncode", "model", "model/source", "internal/util/quota", "internal/plan", "internal/state/lineage", "internal/engine", "internal/engine/sinkwriter", "internal/runner/totals", "internal/runner/poison", "internal/runner/blocks", "internal/runner/digests", "internal/runner/failingrows", "internal/runner/commit", "internal/sinkcontract/rejection", "internal/upgrade", "runners/kafka/internal/changelog", "runners/kafka/internal/versions"},
 	},
 	{Packages: []string{"runners/kafka/internal/savepoints"}, Except: []string{"transforms", "runners/direct", "internal/kafkautil"}}, // independent of the Kafka client
 	{Packages: []string{"runners/kafka"}, Except: []string{"transforms", "runners/direct"}},
-	{Packages: []string{"io/compression", "io/charset", "io/files", "io/folders"}, Only: []string{}}, // file connector options
+	{Packages: []string{"io/compression", "io/charset", "io/folders"}, Only: []string{}}, // file connector options
+	{Packages: []string{"io/internal/failedfiles"}, Only: []string{"model"}},
+	{Packages: []string{"io/files"}, Only: []string{"model", "io/internal/failedfiles"}},
 	{Packages: []string{"io/internal/..."}, Except: []string{"runners/direct"}, Together: true},
 	{Packages: []string{"io/message"}, Only: []string{"model", "model/source", "model/sink", "transforms", "io/internal/..."}},
 	{Packages: []string{"io/message/avrocodec", "io/message/protocodec"}, Only: []string{"io/message"}},
 	{Packages: []string{"io/inbox", "io/outbox"}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/mirrorsink"}, Only: []string{"internal/sinkcontract/mirror"}},
-	{Packages: []string{"io/icebergio/internal/tablesink"}, Only: []string{"internal/util/tempfile", "model", "io/mirrorsink", "model/sink"}},
+	{Packages: []string{"io/icebergio/internal/tablesink"}, Only: []string{"internal/warncode", "internal/util/tempfile", "model", "io/mirrorsink", "model/sink"}},
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},
-	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio", "io/internal/jsondecode", "io/internal/schemaregistry", "io/message", "io/message/avrocodec", "internal/sourcecontract/rowcheck", "internal/util/ctxlog"}}, // a separate package, because most programs need none of its formats
+	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"internal/util/datawarning", "internal/warncode", "model", "transforms", "io/kafkaio", "io/internal/jsondecode", "io/internal/schemaregistry", "io/message", "io/message/avrocodec", "internal/sourcecontract/rowcheck", "internal/util/ctxlog"}}, // a separate package, because most programs need none of its formats
 	{Packages: []string{"internal/sql/syntax", "internal/sql/value"}, Only: []string{"internal/util/usercode"}},
 	{Packages: []string{"internal/sql/vector"}, Only: []string{"model", "internal/sql/value"}},
 	{Packages: []string{"internal/sql/spill"}, Only: []string{"internal/util/flat", "internal/util/usercode"}},
@@ -151,7 +159,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/sql/physical"}, Only: []string{"internal/util/lists", "model", "windowing", "triggers", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical"}}, // plans without transforms
 	{Packages: []string{"internal/sql/naming"}, Only: []string{"internal/util/lists", "model", "internal/plan", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/physical"}},
 	{Packages: []string{"internal/sql/bind"}, Only: []string{"internal/util/lists", "model", "windowing", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/naming"}},
-	{Packages: []string{"internal/sql/plan"}, Only: []string{"internal/resolved", "internal/util/lists", "model", "model/metric", "model/state", "windowing", "internal/plan", "transforms", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind"}}, // compiles to the public transforms
+	{Packages: []string{"internal/sql/plan"}, Only: []string{"internal/resolved", "internal/util/lists", "model", "model/metric", "model/state", "windowing", "internal/plan", "internal/transforms/reloads", "transforms", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind"}}, // compiles to the public transforms
 	{Packages: []string{"internal/sql/script"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
 	{Packages: []string{"internal/sql/console", "streamsql"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
 	{Packages: []string{"io/tables/internal/..."}, Except: []string{"internal/engine", "runners/direct"}, Together: true},

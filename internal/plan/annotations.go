@@ -45,6 +45,19 @@ func LogicOf(n *model.Node) string {
 	return ""
 }
 
+// EmitsLoads marks a transform whose elements are successive loads of one table. Package reloads sets and reads Table.
+type EmitsLoads struct{ Table any }
+
+func (EmitsLoads) isAnnotation() {}
+
+// LoadedTableOf returns the table with which n is marked as [EmitsLoads], or nil.
+func LoadedTableOf(n *model.Node) any {
+	for _, a := range annotationsOf[EmitsLoads](n) {
+		return a.Table
+	}
+	return nil
+}
+
 // MapsBatches marks a FilterMap whose function has a faster form for a batch of elements.
 type MapsBatches struct {
 	// NewMapper returns that form for one task.

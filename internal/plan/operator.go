@@ -37,8 +37,8 @@ type Operator struct {
 	Shown *ShownStatement
 }
 
-// A ShownStatement is a statement as the status page shows it. Plan is the text of EXPLAIN.
-type ShownStatement struct{ Title, Text, Plan string }
+// A ShownStatement is a statement as the status page shows it. It has the fields of runners.StatementReport.
+type ShownStatement struct{ Title, Text, Plan, Target, Output string }
 
 func (*Operator) isAnnotation() {}
 

@@ -193,6 +193,10 @@ func (u *planner) checkNames(flag string, names []string) {
 		}
 	}
 	for _, name := range names {
+		// The buffer no longer exists when a restart repeats the flag.
+		if flag != "-rebuild" && strings.HasSuffix(name, bufferSuffix) {
+			continue
+		}
 		if !slices.ContainsFunc(u.job.Inputs, func(in *Input) bool {
 			edit, _ := u.boundedEdit(in)
 			bounded := edit != nil || slices.ContainsFunc(in.Labels, isSelection) // a restart may repeat the flag

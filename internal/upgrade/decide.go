@@ -69,6 +69,7 @@ func Decide(old *Stored, job *Job, evidence Evidence, can Capabilities) Decision
 		u.reportUnreplayedTables()
 	}
 	u.refuseDoubleCounts()
+	u.refuseLostWaitingElements()
 	if can.MovesState {
 		u.listWork()
 	}

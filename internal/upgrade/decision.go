@@ -31,6 +31,9 @@ type Decision struct {
 	NeedsReplay    bool
 	// Suspects holds the inputs about which the runner should look for a [Doubt] before it acts.
 	Suspects []*Input
+	// DroppedBuffers names the dropped states in which elements may wait for a side input. The runner must look for
+	// [Evidence.Waiting] before it acts.
+	DroppedBuffers []string
 }
 
 // A Verdict is what happens to the state of a source, sink or transform. See runners.Verdict.

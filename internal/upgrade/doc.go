@@ -10,6 +10,7 @@
 // To add a rule, add a function to one of the lists: [stateRules] if saved state cannot be restored, [causeRules] if an
 // input is stale, and [unverifiedRules] if it may be. Use [editRules] if later starts must keep the note. The lists serve
 // all runners, and [Capabilities] choose between rebuilding a stale input and refusing it.
+// State that the user allows to be dropped is still refused if input would be lost with it; see waiting.go.
 // Declare a new [Reason] in reasons.go, with its text.
 //
 // Invariant: a decision depends only on the arguments of Decide, which does not modify them. This package imports no

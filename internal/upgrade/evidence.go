@@ -16,6 +16,8 @@ type Evidence struct {
 	Replay    *Replay
 	Doubts    map[*Input]Doubt
 	Functions *FunctionCheck
+	// Waiting holds those of [Decision.DroppedBuffers] that have elements.
+	Waiting map[string]bool
 	// ChangedByRebuild is an input that has failed the check of [Work.MustKeepRows], or nil.
 	ChangedByRebuild *Input
 }

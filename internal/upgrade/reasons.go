@@ -10,6 +10,7 @@ const (
 		"to read all versions again, read them from a "
 	upgradeCommand  = `stop the workers, and run "millrace upgrade -dir DIR OLD [flags] -- NEW [flags]" with the command lines of an old and a new worker`
 	upgradeOrAccept = "workers do not rebuild state; " + upgradeCommand + "; or accept results that may be wrong "
+	orLoseWaiting   = "or accept their loss (-allow-partial %q)"
 	restoreFirst    = `restore the checkpoint with the program that has written it, stop that worker, and run "millrace upgrade -dir DIR OLD [flags] -- NEW [flags]"`
 )
 
@@ -262,6 +263,17 @@ var (
 	OtherProgram       = newReason("another program has taken the checkpoint")
 	UncheckedByRestore = newReason("%s, and a restore does not compare functions; if you have edited those that feed it, " + restoreFirst)
 	UpgradeFirstAdvice = newReason("workers do not rebuild state; " + restoreFirst)
+
+	// Elements that wait for side inputs.
+	LosesWaitingElements = newReason("it has elements that wait for a side input, and dropping its state would lose them").
+				inSQL("it has rows of the stream that wait for a table to load, and dropping its state would lose them")
+	MayLoseWaitingElements = newReason("elements may be in flight to it or wait for its side input, and dropping its state would lose them").
+				inSQL("rows of the stream may be in flight to it or wait for a table to load, and dropping its state would lose them")
+	ProcessWaitingAdvice  = newReason("run the former program until %s, and then repeat the edit; " + orLoseWaiting)
+	NothingWaits          = newReason(`its progress line no longer shows "wait for side inputs", stop it`)
+	NothingWaitsInWorkers = newReason(`the progress lines of its workers no longer show "wait for side inputs", stop them`)
+	UpgradeWaitingAdvice  = newReason(upgradeCommand + ", which processes them first; " + orLoseWaiting)
+	RestoreWaitingAdvice  = newReason(restoreFirst + "; " + orLoseWaiting)
 
 	// A stage that restores its own log.
 	SavepointHasOtherStage = newReason("the savepoint has the state of %s in this place; " +

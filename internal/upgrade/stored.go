@@ -119,6 +119,8 @@ type History struct {
 	HasState bool
 	// HasStage is set if the transform starts a stage with a log of its own, as even a reshuffle does.
 	HasStage bool
+	// HasSideInputs is set if the state includes a side input, and so may include elements that wait for it.
+	HasSideInputs bool
 	// StageOrigins holds [Feed.Origins] by port, for a transform that has a stage on the Kafka runner. All releases record it.
 	StageOrigins map[int][]string
 	Progress     Progress

@@ -5,10 +5,8 @@ import (
 	"context"
 	"log/slog"
 	"math"
-	"sync"
-	"sync/atomic"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 )
 
 // A valueChange is a way in which the stored value differs from the written one. In a key, most are errors instead.
@@ -31,28 +29,29 @@ var changeWarnings = [valueChangeCount]struct{ message, remedy string }{
 	emptiedNull:      {"ClickHouse stores NULL as an empty value, because the type has no NULL", "use coalesce to confirm it, or add a column that tells them apart"},
 }
 
-// A changeLog warns once of each change in each column of a table. It outlives the inspections of the table.
+// A changeLog reports the changed values of a table.
 type changeLog struct {
 	// hasSQLNulls is set if null differs from an empty value. A nil slice or map of Go does not.
 	hasSQLNulls bool
-	columns     sync.Map // *columnChanges by name
 }
 
 type columnChanges struct {
-	log     *slog.Logger
-	isMuted [valueChangeCount]atomic.Bool
+	changeLog
+	ctx           context.Context
+	table, column string
 }
 
 func (l *changeLog) of(ctx context.Context, table, column string) *columnChanges {
-	c := &columnChanges{log: ctxlog.FromContext(ctx).With("table", table, "column", column)}
-	c.isMuted[emptiedNull].Store(!l.hasSQLNulls)
-	stored, _ := l.columns.LoadOrStore(column, c)
-	return stored.(*columnChanges)
+	return &columnChanges{*l, ctx, table, column}
 }
 
 func (c *columnChanges) report(change valueChange) {
-	if muted := &c.isMuted[change]; !muted.Load() && !muted.Swap(true) {
-		c.log.Warn(changeWarnings[change].message, "to do", changeWarnings[change].remedy)
+	if change == emptiedNull && !c.hasSQLNulls {
+		return
+	}
+	w := changeWarnings[change]
+	if log := warncode.ValueChanged.Report(c.ctx, c.table, c.column, w.message); log.Enabled(c.ctx, slog.LevelWarn) {
+		log.Warn(w.message, "table", c.table, "column", c.column, "to do", w.remedy)
 	}
 }
 
@@ -77,7 +76,7 @@ var limitsOfFloats = map[string]floatLimits{"BFloat16": {4, 1 << 24}, "Float32":
 // checkFloat reports a number with too many digits, or a large one that is rounded. An exact test would have to format
 // every number.
 func (c *columnChanges) checkFloat(text []byte, stored float64, bits int, limits floatLimits) {
-	if c.isMuted[roundedFloat].Load() || math.IsInf(stored, 0) {
+	if math.IsInf(stored, 0) {
 		return
 	}
 	isLong := len(text) > limits.digits && significantDigits(text) > limits.digits

@@ -24,7 +24,7 @@ func TestChangedValuesAreLoggedOnce(t *testing.T) {
 	} {
 		changes := changeLog{hasSQLNulls: true}
 		write := func(value string) {
-			convert := converterFor(c.typ, valueRules{ranges: ranges, changes: changes.of(t.Context(), "t", "c")})
+			convert := converterFor(c.typ, valueRules{ranges: ranges, changes: changes.of(t.Context(), "t", c.typ)})
 			if _, err := convert(nil, []byte(value)); err != nil {
 				t.Fatal(c.typ, err)
 			}

@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"sync"
@@ -21,6 +22,7 @@ import (
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/io/outbox"
@@ -113,8 +115,6 @@ type tableWriter struct {
 	lastVersion atomic.Uint64
 	// runsOnce is set if the job has no checkpoints, so that no restart repeats its inserts.
 	runsOnce atomic.Bool
-	// warnedOfDateKey limits a warning to one. It is not an error, because a table may have only one row per day.
-	warnedOfDateKey atomic.Bool
 	// inspected is the latest result of an inspection. Unlike table, it is kept after an error.
 	inspected atomic.Pointer[table]
 
@@ -419,9 +419,13 @@ func (w *recordWriter) write(ctx context.Context, v any, m *model.Meta) error {
 	}
 	if len(w.sink.Key) > 0 {
 		r.Version, r.Deleted = w.sink.nextVersion(uint64(max(0, time.Now().UnixNano()))), m.Pane.Retraction
-		if i := w.sink.inspected.Load().truncatedDateKey(r.Key); i >= 0 && !w.sink.warnedOfDateKey.Swap(true) {
-			ctxlog.FromContext(ctx).Warn("a Date column in the key of a ClickHouse table receives a time of day, so rows of one day can replace or delete each other",
-				"table", w.sink.Table, "column", w.sink.Key[i], "to do", "truncate the time to midnight in the pipeline, or use a DateTime column")
+
+		// This is not an error, because a table may have only one row per day.
+		if i := w.sink.inspected.Load().truncatedDateKey(r.Key); i >= 0 {
+			if log := warncode.KeyCollision.Report(ctx, w.sink.Table); log.Enabled(ctx, slog.LevelWarn) {
+				log.Warn("a Date column in the key of a ClickHouse table receives a time of day, so rows of one day can replace or delete each other",
+					"table", w.sink.Table, "column", w.sink.Key[i], "to do", "truncate the time to midnight in the pipeline, or use a DateTime column")
+			}
 		}
 	}
 	return w.Writer.Write(ctx, &r, m)

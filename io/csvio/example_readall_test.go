@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/millrace/millrace/io/csvio"
+	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/folders"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
@@ -39,4 +41,26 @@ func ExampleReadAll() {
 	written, _ := fs.Glob(os.DirFS(dir), "out/*/*")
 	fmt.Println(written)
 	// Output: [out/day=2024-02-29/_SUCCESS out/day=2024-02-29/sales.csv]
+}
+
+func ExampleReadAll_failedFiles() {
+	type Sale struct {
+		Cents int `csv:"cents"`
+	}
+	dir, _ := os.MkdirTemp("", "csvio")
+	defer os.RemoveAll(dir)
+	os.WriteFile(dir+"/in.csv", []byte("cents\n250\n120\nfree\n300\n"), 0o666)
+
+	var p model.Pipeline
+	names := transforms.Create(&p, dir+"/in.csv")
+	var failed files.FailedFiles
+	byFile := csvio.ReadAll(names, csvio.Options[Sale]{}, failed.To())
+	transforms.ForEach(failed.Collection(), func(f files.FailedFile) {
+		fmt.Println(filepath.Base(f.Name), "failed after", f.Rows, "rows")
+	})
+	csvio.Write(transforms.Values(byFile), dir+"/out/sales", csvio.WriteOptions{})
+	if _, err := (direct.Runner{}).Run(context.Background(), &p); err != nil {
+		fmt.Println(err)
+	}
+	// Output: in.csv failed after 2 rows
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/timetext"
 )
@@ -160,13 +161,13 @@ func (r *review) conclude() {
 	}
 	path := p.in.File.Path
 	if r.totalsEnd > 0 && p.in.Offset()-r.totalsEnd <= tailBytes {
-		filesource.WarnOnce(r.ctx, r.files, "", "the last line of a file looks like a line of totals, but is read as a row",
+		warncode.InputMisread.Report(r.ctx, r.files.Pattern).Warn("the last line of a file looks like a line of totals, but is read as a row",
 			"file", path, "to do", "remove the line, or filter it out")
 	}
 	for i := range r.columns {
 		c := &r.columns[i]
 		if message, remedy := c.doubt(&p.dialect); message != "" {
-			filesource.WarnOnce(r.ctx, r.files, c.name, message, "file", path, "column", c.name, "to do", remedy)
+			warncode.InputMisread.Report(r.ctx, r.files.Pattern, c.name, message).Warn(message, "file", path, "column", c.name, "to do", remedy)
 		}
 	}
 }

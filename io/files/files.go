@@ -1,5 +1,5 @@
-// Package files defines the options shared by all file sources. It performs no I/O. docs/connectors/files.md describes how
-// files are discovered, followed and identified.
+// Package files defines the options shared by all file sources and ReadAll transforms. It performs no I/O.
+// docs/connectors/files.md describes how files are discovered, followed and identified.
 package files
 
 import "time"

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/util/httpauth"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/inbox"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model/source"
@@ -178,8 +179,8 @@ func (e *Endpoint) parseRequest(q *requestBuffers, r *http.Request, body []byte,
 		return "", newRejection(http.StatusBadRequest, "each event needs the field %q, with a number or a string of 1 to %d bytes; no event was stored", idField, maxIDBytes)
 	}
 	if e.expectsIDs && len(q.messages) > 0 && q.messages[0].ID == "" {
-		if log := e.missingIDLogger.Swap(nil); log != nil {
-			log.Warn("a request has no ID, so its retry would be processed again", "inbox", o.Inbox.Name, "to do", "make the sender set an ID, or correct IDHeader")
+		if ctx := e.jobCtx.Load(); ctx != nil {
+			warncode.MessageIDMissing.Report(*ctx, o.Inbox.Name).Warn("a request has no ID, so its retry would be processed again", "inbox", o.Inbox.Name, "to do", "make the sender set an ID, or correct IDHeader")
 		}
 	}
 	if len(q.messages) > 0 && q.messages[0].ID != id { // the events have their own IDs

@@ -79,8 +79,8 @@ type Endpoint struct {
 	// their own limit, under the key false, so that they cannot lock out the others.
 	bodyBytes  map[bool]*semaphore.Weighted
 	expectsIDs bool // the reported guarantee relies on an ID in every request
-	// missingIDLogger logs the first request that lacks an expected ID, and is then set to nil.
-	missingIDLogger atomic.Pointer[slog.Logger]
+	// jobCtx receives data warnings, because the context of a request is not that of the job.
+	jobCtx atomic.Pointer[context.Context]
 }
 
 // Source returns an endpoint that accepts POST requests. A body may be compressed with gzip. Its content type
@@ -141,7 +141,8 @@ func (o *Options) validate() error {
 // listen starts the endpoint's own server, if it has one.
 func (e *Endpoint) listen(ctx context.Context, _ *inbox.Inbox) (stop func(), err error) {
 	log := ctxlog.FromContext(ctx)
-	if e.missingIDLogger.Store(log); e.opts.Listen == "" {
+	e.jobCtx.Store(&ctx)
+	if e.opts.Listen == "" {
 		return func() {}, nil
 	}
 	listener, err := net.Listen("tcp", e.opts.Listen)

@@ -167,7 +167,7 @@ func TestAReusedKeyIsCountedAndLoggedOrRejected(t *testing.T) {
 		wantResponse(t, e, newPost("1", "Idempotency-Key", "k"), 202, "")
 		wantResponse(t, e, newPost("2", "Idempotency-Key", "new"), 202, "")
 		got, _ := readAll(t, e)
-		if len(got) != 2 || p.Metrics()[0].Value.Load() != 1 || !strings.Contains(logged.String(), `id="/events k" total=1`) {
+		if len(got) != 2 || p.Metrics()[0].Value.Load() != 1 || !strings.Contains(logged.String(), `total=1 code=message-id-reused`) || !strings.Contains(logged.String(), `id="/events k"`) {
 			t.Errorf("reject %v: %d events, %d counted, and the log %q", reject, len(got), p.Metrics()[0].Value.Load(), logged)
 		}
 	}

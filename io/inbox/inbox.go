@@ -15,7 +15,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"regexp"
 	"strconv"
@@ -26,6 +25,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/internal/util/ctxtime"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/metric"
@@ -83,9 +83,8 @@ type Inbox struct {
 type attachedLog struct {
 	msglog.Log
 	acceptsMessages bool
-	logger          *slog.Logger
-	reusedIDs       atomic.Int64
-	scannedOffset   atomic.Int64 // readers have added the IDs before this offset to knownIDs
+	jobCtx          context.Context // receives data warnings
+	scannedOffset   atomic.Int64    // readers have added the IDs before this offset to knownIDs
 	mu              sync.Mutex
 	knownIDs        recentIDs // with RejectReusedIDs, the IDs that this process has appended or found in the log at its start
 }
@@ -102,16 +101,14 @@ func (l *attachedLog) isReused(entryID string) bool {
 	return l.knownIDs.isReused(splitEntryID(entryID))
 }
 
-// reportReusedID counts an entry whose ID was reused. To limit the log, it logs only the 1st, 2nd, 4th and so on.
+// reportReusedID counts an entry whose ID was reused.
 func (in *Inbox) reportReusedID(log *attachedLog, e *msglog.Entry) {
 	if c := in.reusedIDs.Load(); c != nil {
 		c.Inc()
 	}
-	if n := log.reusedIDs.Add(1); n&(n-1) == 0 {
-		id, _ := splitEntryID(e.ID)
-		log.logger.Warn("a message is not processed, because an earlier one had the same ID and different content", "inbox", in.opts.Name,
-			"id", strings.TrimPrefix(id[1:], "0/"), "total", n, "to do", "unless this is a retry, make the sender use a new ID for each message")
-	}
+	id, _ := splitEntryID(e.ID)
+	warncode.MessageIDReused.Report(log.jobCtx, in.opts.Name, id).Warn("a message is not processed, because an earlier one had the same ID and different content", "inbox", in.opts.Name,
+		"id", strings.TrimPrefix(id[1:], "0/"), "to do", "unless this is a retry, make the sender use a new ID for each message")
 }
 
 // New returns an inbox. It does no I/O.

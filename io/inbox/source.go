@@ -10,7 +10,6 @@ import (
 
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/state/msglog"
-	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/metric"
@@ -122,7 +121,7 @@ func (runnerFacade) ReadSideEffects() string { return "" }
 func (r runnerFacade) Attach(ctx context.Context, log msglog.Log, receive bool) (detach func(), err error) {
 	in, stop := r.inbox, func() {}
 	known := recentIDs{retention: in.opts.DeduplicateFor, counts: map[idHash]idCount{}}
-	if !in.attached.CompareAndSwap(nil, &attachedLog{Log: log, acceptsMessages: receive, logger: ctxlog.FromContext(ctx), knownIDs: known}) {
+	if !in.attached.CompareAndSwap(nil, &attachedLog{Log: log, acceptsMessages: receive, jobCtx: ctx, knownIDs: known}) {
 		return nil, errors.New("the inbox is in use by another job; create one for each job")
 	}
 	if receive && in.receiver.Listen != nil {

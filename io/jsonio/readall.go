@@ -8,8 +8,8 @@ import (
 )
 
 // ReadAll reads the files that elements name, and keys each row by that name: PCollection[string] ->
-// PCollection[KV[string, T]]. It decodes rows like [Read], and also accepts a [BadRows]. For names, timestamps and state,
-// see [github.com/millrace/millrace/io/textio.ReadAll].
+// PCollection[KV[string, T]]. It decodes rows like [Read], and also accepts a [BadRows]. For names, failed files,
+// timestamps and state, see [github.com/millrace/millrace/io/textio.ReadAll].
 func ReadAll[T any](names model.PCollection[string], opts Options[T], transformOpts ...model.Option) model.PCollection[model.KV[string, T]] {
 	allowMissing := opts.AllowNoFiles
 	opts.AllowNoFiles = true // one file without rows is not an empty input

@@ -131,8 +131,8 @@ func (f *fetcher) hasStaleTopic(p partitionCursor) bool {
 }
 
 // resetToRecreatedTopic moves the position to the first record of a recreated topic.
-func (r *reader) resetToRecreatedTopic(id kadm.TopicID, from int64) {
-	r.src.logger().Warn("topic was deleted and recreated", "topic", r.topic, "partition", r.partition, "read", r.next, "goingOnAt", from)
+func (r *reader) resetToRecreatedTopic(ctx context.Context, id kadm.TopicID, from int64) {
+	r.src.reportRemoval(ctx, &r.partitionCursor).Warn("topic was deleted and recreated", "topic", r.topic, "partition", r.partition, "read", r.next, "goingOnAt", from)
 	r.partitionCursor.id, r.leaderEpoch = id, -1
 	if r.end >= 0 {
 		r.next = r.end // the bounded range no longer exists

@@ -105,7 +105,7 @@ func (r *reader) checkOffsetsAvailable(ctx context.Context) (end int64, polledAt
 	}
 	done := r.end >= 0 && r.next >= r.end
 	if (r.next < from || r.next > to) && !done {
-		if err := r.skipGap(from, to); err != nil {
+		if err := r.skipGap(ctx, from, to); err != nil {
 			return 0, polledAt, err
 		}
 	}
@@ -158,7 +158,7 @@ func (r *reader) resolveOffsetRange(ctx context.Context, b topicOffsetRanges) (f
 		return 0, 0, recreated, r.src.withRemedy(err)
 	}
 	if recreated {
-		r.resetToRecreatedTopic(b.id, from)
+		r.resetToRecreatedTopic(ctx, b.id, from)
 	}
 	if b.id != (kadm.TopicID{}) {
 		r.partitionCursor.id = b.id // an older broker version may have had no topic IDs
@@ -167,8 +167,8 @@ func (r *reader) resolveOffsetRange(ctx context.Context, b topicOffsetRanges) (f
 }
 
 // skipGap moves the position to the offset that OnGap selects.
-func (r *reader) skipGap(from, to int64) error {
-	next, err := r.src.offsetAfterGap(&r.partitionCursor, from, to)
+func (r *reader) skipGap(ctx context.Context, from, to int64) error {
+	next, err := r.src.offsetAfterGap(ctx, &r.partitionCursor, from, to)
 	if err != nil {
 		return err
 	}
@@ -393,7 +393,7 @@ func (r *reader) handleFetchError(ctx context.Context, err error) error {
 	// again. If the same offset is rejected twice, treat it as lost records.
 	stale := lost == nil && from <= r.next && r.next <= to && r.rejectedOffsetPlusOne != r.next+1
 	if r.rejectedOffsetPlusOne = r.next + 1; !recreated && !stale {
-		if err := r.skipGap(from, to); err != nil {
+		if err := r.skipGap(ctx, from, to); err != nil {
 			return err
 		}
 	}

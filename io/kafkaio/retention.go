@@ -2,12 +2,13 @@ package kafkaio
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/kafkautil"
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 )
 
 // A retentionCheck finds the records that are already older than the retention of their topic, such as the results of a
@@ -27,15 +28,11 @@ func (c *retentionCheck) hasExpired(r *kgo.Record, limits *kafkautil.BatchLimits
 	return c.period > 0 && time.Since(r.Timestamp) > c.period
 }
 
-// warnOfExpiredRecord logs one warning per topic. The record is not an error, because a running consumer still receives it.
+// warnOfExpiredRecord reports a data warning. The record is not an error, because a running consumer still receives it.
 func (s *topicSink) warnOfExpiredRecord(ctx context.Context, r *kgo.Record, retention time.Duration) {
-	if _, warned := s.warnedTopics.Load(r.Topic); warned { // unlike LoadOrStore, this does not allocate
-		return
+	if log := warncode.MessagesAtRisk.Report(ctx, r.Topic); log.Enabled(ctx, slog.LevelWarn) {
+		log.Warn("a record is older than the retention of its topic, so the brokers may delete it within minutes",
+			"topic", r.Topic, "timestamp", r.Timestamp.UTC(), "retention", retention,
+			"to do", "raise the topic's retention.ms, or set its message.timestamp.type to LogAppendTime; then write any deleted results again")
 	}
-	if _, warned := s.warnedTopics.LoadOrStore(r.Topic, true); warned {
-		return
-	}
-	ctxlog.FromContext(ctx).Warn("a record is older than the retention of its topic, so the brokers may delete it within minutes",
-		"topic", r.Topic, "timestamp", r.Timestamp.UTC(), "retention", retention,
-		"to do", "raise the topic's retention.ms, or set its message.timestamp.type to LogAppendTime; then write any deleted results again")
 }

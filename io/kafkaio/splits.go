@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +16,8 @@ import (
 
 	"github.com/millrace/millrace/internal/kafkautil"
 	"github.com/millrace/millrace/internal/scripted"
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -202,7 +205,7 @@ func (s *topicSource) resolveOffsets(ctx context.Context, admin *kadm.Client, cu
 			p.next = at
 		}
 		if p.next < from || p.next > to {
-			if p.next, err = s.offsetAfterGap(p, from, to); err != nil {
+			if p.next, err = s.offsetAfterGap(ctx, p, from, to); err != nil {
 				return err
 			}
 		}
@@ -286,7 +289,7 @@ func ceilMillis(t time.Time) int64 {
 }
 
 // offsetAfterGap returns the offset at which to resume when p.next is outside the available range [from, to).
-func (s *topicSource) offsetAfterGap(p *partitionCursor, from, to int64) (int64, error) {
+func (s *topicSource) offsetAfterGap(ctx context.Context, p *partitionCursor, from, to int64) (int64, error) {
 	next := to // the end is also the right offset if the log was truncated to before p.next
 	switch {
 	case s.OnGap == GapFails:
@@ -295,8 +298,16 @@ func (s *topicSource) offsetAfterGap(p *partitionCursor, from, to int64) (int64,
 	case s.OnGap == GapToEarliest && p.next < from:
 		next = from
 	}
-	s.logger().Warn("skipping records that are no longer in the topic", "topic", p.topic, "partition", p.partition, "wanted", p.next, "first", from, "end", to, "goingOnAt", next)
+	s.reportRemoval(ctx, p).Warn("skipping records that are no longer in the topic", "topic", p.topic, "partition", p.partition, "wanted", p.next, "first", from, "end", to, "goingOnAt", next)
 	return next, nil
+}
+
+// reportRemoval counts a loss at a position, and returns the logger for its details.
+func (s *topicSource) reportRemoval(ctx context.Context, p *partitionCursor) *slog.Logger {
+	if s.Logger != nil {
+		ctx = ctxlog.WithLogger(ctx, s.Logger)
+	}
+	return warncode.MessagesRemoved.Report(ctx, p.splitID(), fmt.Sprint(p.id, p.next))
 }
 
 func lookupListedOffset(l kadm.ListedOffsets, p *partitionCursor) (int64, error) {

@@ -95,7 +95,6 @@ type topicSink struct {
 	WriteOptions
 	checkValue    rowcheck.Func         // nil if every value may replace its key's previous value
 	checkedLimits kafkautil.BatchLimits // the size limits that CheckElement applies
-	warnedTopics  sync.Map              // the names of the topics that have received an expired record
 
 	mu                 sync.Mutex
 	ids                map[string]*transactionalIDs // by owner

@@ -2,12 +2,14 @@ package mqttio
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 )
 
 const (
@@ -17,12 +19,11 @@ const (
 	backlogPeriod = 10 * time.Second
 )
 
-// lossWarnings records the warnings that a source has logged.
-type lossWarnings struct{ qos, backlog, removedFilter, silentFilters atomic.Bool }
+// filterNotices records the notices about filters that a source has logged. They do not concern data.
+type filterNotices struct{ removedFilter, silentFilters atomic.Bool }
 
 // A lossWatch warns of the signs that the broker drops messages of one connection, which MQTT does not report.
 type lossWatch struct {
-	warned *lossWarnings
 	client string
 	// resumedAt is zero if the session is new.
 	resumedAt time.Time
@@ -32,29 +33,29 @@ type lossWatch struct {
 // observe notes a message that is not retained.
 func (w *lossWatch) observe(ctx context.Context, topic string, qos byte) {
 	if qos == 0 {
-		if !w.warned.qos.Load() && !w.warned.qos.Swap(true) {
-			ctxlog.FromContext(ctx).Warn("a message has QoS 0; the MQTT broker drops such messages while the job is down or slow",
+		if log := warncode.MessagesAtRisk.Report(ctx, w.client, "QoS"); log.Enabled(ctx, slog.LevelWarn) {
+			log.Warn("a message has QoS 0; the MQTT broker drops such messages while the job is down or slow",
 				"client", w.client, "topic", topic, "to do", "publish with QoS 1")
 		}
 		return
 	}
 	w.messages++
-	if w.messages == defaultQueueLength && time.Since(w.resumedAt) < backlogPeriod && !w.warned.backlog.Swap(true) {
-		ctxlog.FromContext(ctx).Warn("the resumed session has enough messages to fill a queue of the default size; if it was full, the MQTT broker has dropped messages",
+	if w.messages == defaultQueueLength && time.Since(w.resumedAt) < backlogPeriod {
+		warncode.MessagesAtRisk.Report(ctx, w.client, "backlog").Warn("the resumed session has enough messages to fill a queue of the default size; if it was full, the MQTT broker has dropped messages",
 			"client", w.client, "to do", "check the broker's log, and keep its limit (max_queued_messages in Mosquitto) above the messages of an outage")
 	}
 }
 
 // A filterWatch logs the signs that a resumed session has other filters than the source. MQTT cannot list them.
 type filterWatch struct {
-	warned  *lossWarnings
+	warned  *filterNotices
 	client  string
 	filters []string
 	// isConfirmed is set for each filter that this connection subscribes to, or that was the only match of a message.
 	isConfirmed []atomic.Bool
 }
 
-func newFilterWatch(o Options, warned *lossWarnings, subscribing []string) *filterWatch {
+func newFilterWatch(o Options, warned *filterNotices, subscribing []string) *filterWatch {
 	w := &filterWatch{warned: warned, client: o.ClientID, filters: o.Topics, isConfirmed: make([]atomic.Bool, len(o.Topics))}
 	for i, filter := range o.Topics {
 		w.isConfirmed[i].Store(slices.Contains(subscribing, filter))

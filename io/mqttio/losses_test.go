@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/io/internal/broker"
 	"github.com/millrace/millrace/io/internal/logtest"
 )
@@ -13,9 +14,8 @@ import (
 func TestSignsOfDroppedMessagesAreLoggedOnce(t *testing.T) {
 	log := logtest.Capture(t)
 	synctest.Test(t, func(t *testing.T) {
-		var warned lossWarnings
 		receive := func(resumedAt time.Time, messages int, qos byte) {
-			w := lossWatch{warned: &warned, resumedAt: resumedAt}
+			w := lossWatch{resumedAt: resumedAt}
 			for range messages {
 				w.observe(t.Context(), "a", qos)
 			}
@@ -52,7 +52,7 @@ func TestAStalledInboxIsLogged(t *testing.T) {
 func TestOtherFiltersOfASessionAreLoggedOnce(t *testing.T) {
 	log := logtest.Capture(t)
 	ctx := t.Context()
-	w := newFilterWatch(Options{Topics: []string{"a/+", "b/#", "new"}}, new(lossWarnings), []string{"new"})
+	w := newFilterWatch(Options{Topics: []string{"a/+", "b/#", "new"}}, new(filterNotices), []string{"new"})
 	if n := testing.AllocsPerRun(100, func() { w.observe(ctx, "a/1") }); n > 0 {
 		t.Errorf("a message takes %v allocations", n)
 	}
@@ -65,4 +65,23 @@ func TestOtherFiltersOfASessionAreLoggedOnce(t *testing.T) {
 	w.observe(ctx, "a")
 	w.observe(ctx, "c")
 	log.Want("topic=a")
+}
+
+func TestOnlyAReplacedSessionIsALoss(t *testing.T) {
+	var warnings datawarning.Registry
+	ctx := datawarning.WithRegistry(t.Context(), &warnings)
+	o := Options{Broker: Broker{URL: "tcp://localhost:1883"}, ClientID: "job", Topics: []string{"a"}}
+	var s subscriber
+	s.subscribed.Store(new(""))
+
+	s.beginSession(ctx, o)
+	if got := warnings.List(); got != nil {
+		t.Errorf("the first session has the warnings %+v", got)
+	}
+
+	s.setFilters(o, o.Topics, nil)
+	s.beginSession(ctx, o)
+	if warnings.Losses()["session-lost"] == 0 || len(s.missingFilters(o)) != 1 {
+		t.Errorf("the second session has the warnings %+v, and lacks the filters %q", warnings.List(), s.missingFilters(o))
+	}
 }

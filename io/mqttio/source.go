@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/inbox"
 	"github.com/millrace/millrace/io/internal/broker"
 	"github.com/millrace/millrace/io/message"
@@ -117,12 +117,11 @@ func (o Options) runSession(ctx context.Context, in *subscriber, connected func(
 	if err := awaitToken(ctx, connecting); err != nil {
 		return fmt.Errorf("connecting: %w", err)
 	}
-	losses := lossWatch{warned: &in.warned, client: o.ClientID}
+	losses := lossWatch{client: o.ClientID}
 	if connecting.(*mqtt.ConnectToken).SessionPresent() {
 		losses.resumedAt = time.Now()
 	} else {
-		in.setFilters(o, nil, nil)
-		ctxlog.FromContext(ctx).Warn("the MQTT broker started a new session; unless this is the job's first start, queued messages were lost", "client", o.ClientID)
+		in.beginSession(ctx, o)
 	}
 	filters := newFilterWatch(o, &in.warned, in.missingFilters(o))
 	silence := time.AfterFunc(resubscribeAfter, func() { filters.logSilentFilters(ctx) })
@@ -150,14 +149,13 @@ func (o Options) runSession(ctx context.Context, in *subscriber, connected func(
 		}
 	}()
 	var messages []message.Message
-	var warning sync.Once
 	retained := 0
 	err := broker.StoreInBatches(ctx, received, func(batch []mqtt.Message) error {
 		messages = messages[:0]
 		for _, m := range batch {
 			if m.Retained() {
 				if retained++; retained == manyRetained {
-					ctxlog.FromContext(ctx).Warn("a subscription replayed many retained messages; if they filled the MQTT broker's queue, live messages were lost; "+
+					warncode.MessagesAtRisk.Report(ctx, o.ClientID, "retained").Warn("a subscription replayed many retained messages; if they filled the MQTT broker's queue, live messages were lost; "+
 						"raise the queue's limit (max_queued_messages in Mosquitto) above the number of retained topics", "client", o.ClientID)
 				}
 				continue
@@ -167,7 +165,7 @@ func (o Options) runSession(ctx context.Context, in *subscriber, connected func(
 			next := message.Message{Topic: m.Topic(), Data: m.Payload()}
 			if o.ID != nil {
 				if next.ID = o.ID(next); next.ID == "" {
-					warning.Do(func() { broker.WarnNoID(ctx, in.String()) })
+					broker.WarnNoID(ctx, in.String())
 				}
 			}
 			messages = append(messages, next)

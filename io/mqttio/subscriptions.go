@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/inbox"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model/source"
@@ -25,7 +27,7 @@ type subscriber struct {
 	// subscribed holds the comma-separated fingerprints of the granted filters: one for any address, and one for
 	// the address at which the filter is confirmed. Stored positions may have only the latter. It is set by Open.
 	subscribed atomic.Pointer[string]
-	warned     lossWarnings
+	warned     filterNotices
 }
 
 // subscriptionsSeparator follows the inbox's position. Stored positions may lack it, and then list no subscriptions.
@@ -90,6 +92,18 @@ func (s *subscriber) setFilters(o Options, filters, moved []string) {
 		}
 	}
 	s.subscribed.Store(new(strings.Join(list, ",")))
+}
+
+// beginSession forgets the filters of the previous session, and reports its loss if there was one.
+func (s *subscriber) beginSession(ctx context.Context, o Options) {
+	hadSession := *s.subscribed.Load() != ""
+	s.setFilters(o, nil, nil)
+	if !hadSession {
+		// A first start is healthy. It looks the same as a restart from a position that lists no filters.
+		ctxlog.FromContext(ctx).Info("the MQTT broker started a new session, which lacks any earlier messages", "client", o.ClientID)
+		return
+	}
+	warncode.SessionLost.Report(ctx, o.ClientID).Warn("the MQTT broker started a new session, so the queued messages of the previous one are lost", "client", o.ClientID)
 }
 
 func (o Options) host() string {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/plural"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -22,13 +22,9 @@ type reader struct {
 	backlogEndSequence uint64
 	message            message.Message
 	err                error // permanent, because the delivery that caused the error was consumed
-
-	unloggedSkippedCount uint64 // removed messages that are not logged yet
-	lastWarnedAt         time.Time
 }
 
 func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message, model.Timestamp)) (source.Status, error) {
-	defer r.warnAboutSkippedMessages(ctx)
 	emitted := 0
 	// Limit the messages examined, not only those emitted, so that Read returns promptly if the subject filters reject
 	// most messages.
@@ -118,7 +114,7 @@ func (r *reader) advancePosition(ctx context.Context, d delivery) bool {
 		lost = 0
 	}
 	if r.stream.SkipRemoved {
-		r.unloggedSkippedCount += lost
+		r.warnOfSkippedMessages(ctx, lost, missing)
 	} else if lost > 0 && r.fetcher.filteredMirror.Load() {
 		r.err = fmt.Errorf("%w: retention or a purge trimmed this filtered mirror past the job's position, so messages among the sequence numbers %d to %d may be lost, "+
 			"and its origin does not rule that out or cannot be read; to accept that, set Options.SkipRemoved", source.ErrChanged, r.pos.lastReadSequence+1, missing)
@@ -141,16 +137,17 @@ func (r *reader) advancePosition(ctx context.Context, d delivery) bool {
 // because a job could otherwise never start on a stream that is at its limit.
 func (r *reader) warnOfTrimmedBacklog(ctx context.Context, lastMissing uint64) {
 	if first := r.stream.initialFirstSequence.Load(); first > 0 && lastMissing >= first {
-		ctxlog.FromContext(ctx).Warn("the oldest messages were removed between the start of the job and its first read", "stream", r.stream.Stream,
+		warncode.MessagesRemoved.Report(ctx, r.stream.Stream).Warn("the oldest messages were removed between the start of the job and its first read", "stream", r.stream.Stream,
 			"from", first, "to", lastMissing, "further removals that may go unreported", r.pos.remainingAllowedGaps)
 	}
 }
 
-func (r *reader) warnAboutSkippedMessages(ctx context.Context) {
-	if r.unloggedSkippedCount > 0 && time.Since(r.lastWarnedAt) > 10*time.Second {
-		ctxlog.FromContext(ctx).Warn("skipped messages that were removed before being read", "stream", r.stream.Stream, "messages", r.unloggedSkippedCount, "sequence", r.pos.lastReadSequence)
-		r.unloggedSkippedCount, r.lastWarnedAt = 0, time.Now()
+func (r *reader) warnOfSkippedMessages(ctx context.Context, count, lastMissing uint64) {
+	if count == 0 {
+		return
 	}
+	log := warncode.MessagesRemoved.Report(ctx, r.stream.Stream, strconv.FormatUint(lastMissing, 10))
+	log.Warn("skipped messages that were removed before being read", "stream", r.stream.Stream, "messages", count, "sequence", lastMissing)
 }
 
 func (r *reader) Position() source.Split   { return r.pos.toSplit() }
@@ -186,8 +183,6 @@ func (r *reader) CaughtUp() (ago time.Duration, known bool) {
 }
 
 func (r *reader) Close() error {
-	r.lastWarnedAt = time.Time{}
-	r.warnAboutSkippedMessages(r.fetcher.ctx)
 	r.fetcher.close()
 	return nil
 }

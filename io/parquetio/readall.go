@@ -7,7 +7,7 @@ import (
 )
 
 // ReadAll reads the files that elements name, and keys each row by that name: PCollection[string] ->
-// PCollection[KV[string, T]]. It decodes rows like [Read]. For names, timestamps and state, see
+// PCollection[KV[string, T]]. It decodes rows like [Read]. For names, failed files, timestamps and state, see
 // [github.com/millrace/millrace/io/textio.ReadAll].
 func ReadAll[T any](names model.PCollection[string], opts Options[T], transformOpts ...model.Option) model.PCollection[model.KV[string, T]] {
 	allowMissing := opts.AllowNoFiles

@@ -2,6 +2,7 @@ package parquetio
 
 import (
 	"context"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -10,21 +11,24 @@ import (
 
 	"github.com/parquet-go/parquet-go/format"
 
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/filesource"
 )
 
 // This file warns of values that lose digits when they are read, and of files that may have deleted rows.
 
-// A lossReporter logs a warning about a column, once for each source.
+// A lossReporter reports a data warning about a column.
 type lossReporter func(column, message, remedy string)
 
 // watch enables the warnings about a file that is about to be read.
 func (p *readPlan) watch(ctx context.Context, files *filesource.Files, path string, f *file) {
 	f.root.setReporter(func(column, message, remedy string) {
-		filesource.WarnOnce(ctx, files, column, message, "file", path, "column", column, "to do", remedy)
+		if log := warncode.ValueChanged.Report(ctx, files.Pattern, column, message); log.Enabled(ctx, slog.LevelWarn) {
+			log.Warn(message, "file", path, "column", column, "to do", remedy)
+		}
 	})
 	if !p.ignoresTableLog && isFromIceberg(path, f.Metadata()) {
-		filesource.WarnOnce(ctx, files, "", "a file seems to belong to an Iceberg table, so it may have rows that were deleted or never committed", "file", path,
+		warncode.FilesMisselected.Report(ctx, files.Pattern).Warn("a file seems to belong to an Iceberg table, so it may have rows that were deleted or never committed", "file", path,
 			"to do", "export the current snapshot, or set "+p.limits.language.Pick("IgnoreTableLog", "ignore_table_log")+" to confirm that all rows are wanted")
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -127,7 +127,7 @@ func (c *capture) checkColumns(ctx context.Context, db conn, table string, p *po
 			continue
 		}
 		if v.widens(old) && p.Streaming && !c.storesRows {
-			ctxlog.FromContext(ctx).Warn("a column has a wider type; if the migration had a USING clause, rows that were already read are stale, so "+resnapshotAdvice, "table", table, "column", name)
+			warncode.ChangesMissed.Report(ctx, table, name).Warn("a column has a wider type; if the migration had a USING clause, rows that were already read are stale, so "+resnapshotAdvice, "table", table, "column", name)
 			continue
 		}
 		if differs, err := v.mayDifferFrom(ctx, db, old, table); err != nil {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 )
 
 // A catalogVersion identifies the catalog rows that make the server publish the table. The stream does not report that
@@ -108,7 +108,7 @@ func (c *capture) checkContinuity(ctx context.Context, db conn, name string, p p
 	case old.Xmin != now.Xmin && (old.Settings == now.Settings || c.storesRows):
 		return changesLost("the options of publication %s were set again, so changes may be lost", c.Publication)
 	case old.Xmin != now.Xmin:
-		ctxlog.FromContext(ctx).Warn("the publication has a new owner, name or option; if its publish option was also restricted for a while, changes are lost, so "+resnapshotAdvice, "publication", c.Publication)
+		warncode.ChangesMissed.Report(ctx, c.Publication).Warn("the publication has a new owner, name or option; if its publish option was also restricted for a while, changes are lost, so "+resnapshotAdvice, "publication", c.Publication)
 	case c.storesRows && old.PrimaryKey != "" && old.PrimaryKey != now.PrimaryKey:
 		return changesLost("the primary key was replaced")
 	}
@@ -123,7 +123,7 @@ func (c *capture) checkContinuity(ctx context.Context, db conn, name string, p p
 	if err := checkRewrite(ctx, db, name, p.Table); err != nil {
 		return err
 	}
-	ctxlog.FromContext(ctx).Warn("the table was rewritten or truncated; if it was also unlogged for a while, changes are lost, so "+resnapshotAdvice, "table", name)
+	warncode.ChangesMissed.Report(ctx, name).Warn("the table was rewritten or truncated; if it was also unlogged for a while, changes are lost, so "+resnapshotAdvice, "table", name)
 	return nil
 }
 

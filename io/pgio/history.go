@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 )
 
 // An LSN does not identify a point in history: a server that is restored from a copy writes other transactions at the
@@ -88,6 +89,7 @@ func logServerRestart(ctx context.Context, table string, p position, slot slotSt
 		log.Info("the PostgreSQL server has restarted, or the URL now leads to a replica or a copy of it")
 		return
 	}
+	log = warncode.HistoryUnverified.Report(ctxlog.WithLogger(ctx, log), table, slot.serverStart, p.LSN.String())
 	log.Warn("the PostgreSQL server has restarted, and its slot cannot confirm that it still has the rows that were read",
 		"to do", "nothing after an ordinary restart; after a restore from a backup, set the reread option, or take a new snapshot for pgio.Changes")
 }

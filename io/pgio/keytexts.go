@@ -4,7 +4,7 @@ import (
 	"context"
 	"regexp"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 )
 
 // singleTextType matches the [keyColumn.cast] of the usual types whose equal values have equal texts.
@@ -18,7 +18,7 @@ func (c *capture) warnOfKeyTexts(ctx context.Context, key []keyColumn, p positio
 	}
 	for _, column := range key {
 		if !singleTextType.MatchString(column.cast) {
-			ctxlog.FromContext(ctx).Warn("an earlier release started this table, so it can lose a row whose key changes only its text, such as 1.0 to 1.00",
+			warncode.ChangesMissed.Report(ctx, c.Table, column.name, column.cast).Warn("an earlier release started this table, so it can lose a row whose key changes only its text, such as 1.0 to 1.00",
 				"table", c.Table, "column", column.name, "type", column.cast,
 				"to do", "if keys change in that way, start with an empty state directory; Options.Reread restores lost rows")
 			return

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 )
 
 // A partitioned table is read as one table. Its snapshot queries the root, and its stream has the changes of each
@@ -163,7 +163,7 @@ func (c *capture) checkPartitionRewrite(ctx context.Context, db conn, part parti
 			return err
 		}
 	}
-	ctxlog.FromContext(ctx).Warn("a partition was rewritten or truncated; if it was also unlogged for a while, changes are lost, so "+resnapshotAdvice, "partition", part.name)
+	warncode.ChangesMissed.Report(ctx, part.name).Warn("a partition was rewritten or truncated; if it was also unlogged for a while, changes are lost, so "+resnapshotAdvice, "partition", part.name)
 	return nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/url"
 	"strconv"
-	"sync"
 	"time"
 
 	"gocloud.dev/pubsub"
@@ -98,7 +97,6 @@ func (s subscription) runSession(ctx context.Context, in *inbox.Inbox, connected
 	}()
 	start, topic := time.Now(), urlWithoutQuery(s.url)
 	var messages []message.Message
-	var warning sync.Once
 	err = broker.StoreInBatches(ctx, received, func(batch []*pubsub.Message) error {
 		if batch[0] == nil { // the channel is closed
 			return context.Cause(ctx)
@@ -108,7 +106,7 @@ func (s subscription) runSession(ctx context.Context, in *inbox.Inbox, connected
 			next := message.Message{Topic: topic, Key: m.Metadata[KeyAttribute], Data: m.Body, Attributes: m.Metadata}
 			if s.messageID != nil {
 				if next.ID = s.messageID(m); next.ID == "" {
-					warning.Do(func() { broker.WarnNoID(ctx, in.String()) })
+					broker.WarnNoID(ctx, in.String())
 				}
 			}
 			messages = append(messages, next)

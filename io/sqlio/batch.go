@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,14 +23,14 @@ const maxParameters = 1000
 // An upsertBatch combines consecutive upserts, and consecutive deletions, into multi-row statements. Rows are passed as pointers to structs.
 type upsertBatch struct {
 	*upsertPlan
-	tx               *sql.Tx
-	values           []any           // the fields of the buffered rows
-	bufferedKeys     map[string]bool // keys of the buffered rows
-	writes           []keyWrite      // the buffered rows of UpsertChanges
-	deletions        []any           // precede the buffered rows
-	guard            deletionGuard   // may be nil
-	arrivals         *atomic.Uint64  // that of the upserter
-	overwriteWarning *sync.Once      // that of the upserter
+	tx                *sql.Tx
+	values            []any           // the fields of the buffered rows
+	bufferedKeys      map[string]bool // keys of the buffered rows
+	writes            []keyWrite      // the buffered rows of UpsertChanges
+	deletions         []any           // precede the buffered rows
+	guard             deletionGuard   // may be nil
+	arrivals          *atomic.Uint64  // that of the upserter
+	warnsOfOverwrites bool            // that of the upserter
 	// hasTakeovers caches whether the token table has any takeover, if checkedTakeovers is set.
 	hasTakeovers, checkedTakeovers bool
 }

@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
-	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/stalls"
+	"github.com/millrace/millrace/internal/warncode"
 )
 
 // This file isolates the rows that the database rejects; see package rejection. After a transaction has failed because
@@ -51,8 +51,7 @@ type tableWriter struct {
 	postponed changeQueue
 	deleted   deletedKeys
 	// rejected has the rows that are not in quarantine yet.
-	rejected          []rejection.Row
-	warnedOfCollision bool
+	rejected []rejection.Row
 }
 
 func (w *tableWriter) writeRows(ctx context.Context) error {
@@ -107,9 +106,8 @@ func (w *tableWriter) writeGroup(ctx context.Context, changes []rowChange) error
 
 // warnIfKeysCollide reports rows that fail only in one statement. Written separately, the later one replaces the other.
 func (w *tableWriter) warnIfKeysCollide(ctx context.Context, failure rowError) {
-	if failure.cause == collidingKeys && !w.warnedOfCollision {
-		w.warnedOfCollision = true
-		ctxlog.FromContext(ctx).Warn("sqlio: rows with different keys may have the same key in the database, which keeps only the last; "+
+	if failure.cause == collidingKeys {
+		warncode.KeyCollision.Report(ctx, w.name).Warn("sqlio: rows with different keys may have the same key in the database, which keeps only the last; "+
 			"round or lowercase the key as its column does", "sink", w.name, "error", failure.error)
 	}
 }

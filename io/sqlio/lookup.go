@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/transforms/reloads"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/transforms"
@@ -34,12 +35,12 @@ type LookupOptions struct {
 // by itself; in a batch job, apply [transforms.AsMap] to [Read] instead. A failed load or a duplicate key fails the
 // job.
 //
-// State: all rows, in memory and in checkpoints.
+// State: all rows, in memory and in checkpoints. A load saves only the rows that have changed.
 func Lookup[K comparable, T any](p *model.Pipeline, db *sql.DB, key func(T) K, opts LookupOptions, transformOpts ...model.Option) transforms.Side[map[K]T] {
 	loads := transforms.Read(p, newLookupSource(db, opts, key), transformOpts...)
-	return transforms.AsSingleton(transforms.Window(loads, model.WindowingStrategy{
+	return transforms.AsSingleton(reloads.Mark(transforms.Window(loads, model.WindowingStrategy{
 		Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: model.Discarding,
-	}))
+	})))
 }
 
 // A lookupSource emits one element each time that it loads the table. Unlike [source.Periodic], it does not catch up on

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/transforms"
@@ -35,7 +35,7 @@ type mirrorKeys struct {
 	resumable     string               // the Owner of a writer that may continue the counts, or ""
 	recent, older map[string]int       // the number of rows by key; each has at most maxChunkRows keys
 	sharedSince   map[string]time.Time // the keys with several rows that have not been reported
-	found, logged int                  // the number of keys that stayed shared: in total, and at the last warning
+	found         int                  // the number of keys that stayed shared
 }
 
 // appendKey appends the key of *row in the form that checkpoints store.
@@ -101,9 +101,8 @@ func (k *mirrorKeys) warn(ctx context.Context, after time.Duration) {
 			delete(k.sharedSince, key)
 		}
 	}
-	if example != "" && k.found >= 2*k.logged {
-		k.logged = k.found
-		ctxlog.FromContext(ctx).Warn(k.origin+": several rows have the same key, and the table holds only one of them",
+	if example != "" {
+		warncode.KeyCollision.Report(ctx, k.table, "shared").Warn(k.origin+": several rows have the same key, and the table holds only one of them",
 			"table", k.table, "key", strings.TrimSuffix(example, ","), "times", k.found, "at", k.site.String(),
 			"to do", "unless the key is passing from one row to another, add the columns that distinguish the rows, such as the start of their window, to "+k.keySetting+" and to the table's primary key; "+mirror.DeterminismAdvice)
 	}

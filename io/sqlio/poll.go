@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/rowvar"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -128,7 +129,7 @@ func (s *pollInput) logBlindSpots(ctx context.Context, k *keysetPaginator) error
 	var rows int64
 	err := k.db.QueryRowContext(ctx, "SELECT COUNT(*) FROM "+k.fromClause+" t WHERE "+k.orderColumnsSQL[0]+" IS NULL").Scan(&rows)
 	if rows > 0 {
-		log.Warn("sqlio: rows are not read while the polled column is NULL", "rows", rows, "to do", "set the column in those rows")
+		warncode.PolledColumnNull.Report(ctxlog.WithLogger(ctx, log), s.Describe()).Warn("sqlio: rows are not read while the polled column is NULL", "rows", rows, "to do", "set the column in those rows")
 	}
 	return err
 }

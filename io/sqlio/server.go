@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 )
 
 // A serverTraits holds the database-specific behavior that the sink depends on.
@@ -99,8 +99,11 @@ func (s *serverTraits) commitIfIrreversible(ctx context.Context, tx *sql.Tx) {
 				WHERE s.table_schema = t.table_schema AND s.table_name = t.table_name AND non_unique = 0 GROUP BY index_name HAVING SUM(extra LIKE '%auto_increment%') = 0))`).Scan(&keyless)
 		s.rowsOutliveRollback.Store(keyless)
 		s.checkedEngines.Store(err == nil)
-		ctxlog.FromContext(ctx).Warn("sqlio: the sink writes to a table without transactions, such as MyISAM, so rows may not take effect exactly once; run ALTER TABLE ... ENGINE=InnoDB on its tables and on millrace_commits")
+		warncode.TableNotTransactional.Report(ctx).Warn("sqlio: the sink writes to a table without transactions, such as MyISAM, so rows may not take effect exactly once; run ALTER TABLE ... ENGINE=InnoDB on its tables and on millrace_commits")
 	}
+
+	// The engines are checked once, but every commit has the risk.
+	warncode.TableNotTransactional.Renew(ctx)
 	if s.rowsOutliveRollback.Load() && checkSameTransaction(ctx, tx) == nil {
 		_, _ = tx.ExecContext(ctx, "COMMIT")
 		_, _ = tx.ExecContext(ctx, setSavepointSQL)

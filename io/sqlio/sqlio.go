@@ -138,8 +138,6 @@ type database struct {
 	traits atomic.Pointer[serverTraits]
 	// lastCommit is nil before the first commit of this process, and after its loss has been reported.
 	lastCommit atomic.Pointer[acknowledgedCommit]
-	// firstOpen distinguishes a new process from a restart within one, which keeps lastCommit.
-	firstOpen sync.Once
 
 	// location is the *tableLocation from the last call of locateTable, and peers is the []*database of the last call of Links.
 	// Either may be unset. Each atomic.Pointer here adds eight functions to a program.
@@ -244,7 +242,6 @@ func (d *database) open(ctx context.Context, shard sink.Shard) error {
 	if err := d.checkTable(ctx); err != nil {
 		return d.wrap(err)
 	}
-	d.firstOpen.Do(func() { logUncheckedCommits(ctx, d.name, shard) })
 	d.useSingleTransaction.Store(shard.Owner == "")
 	return nil
 }

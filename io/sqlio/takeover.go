@@ -4,13 +4,14 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"log/slog"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 )
 
 // A takeover records that an element overwrote the row of a key, so that the displaced element's departure does not
@@ -159,13 +160,13 @@ func (b *upsertBatch) countDisplaced(ctx context.Context, arrivals []keyWrite, t
 }
 
 func (b *upsertBatch) warnOfOverwrite(ctx context.Context, key string) {
-	if b.overwriteWarning == nil {
+	if !b.warnsOfOverwrites {
 		return
 	}
-	b.overwriteWarning.Do(func() {
-		ctxlog.FromContext(ctx).Warn("sqlio.UpsertChanges: a new row overwrites another with its key, which is not restored if the new row leaves",
+	if log := warncode.KeyCollision.Report(ctx, b.fromClause); log.Enabled(ctx, slog.LevelWarn) {
+		log.Warn("sqlio.UpsertChanges: a new row overwrites another with its key, which is not restored if the new row leaves",
 			"table", b.fromClause, "key", strings.TrimSuffix(key, ","), "to do", "unless the overwritten row is obsolete, use sqlio.Mirror, or a key that tells the rows apart")
-	})
+	}
 }
 
 // repeats reports whether w writes a stored element again, as a new snapshot does for a whole table. An equal row may

@@ -7,8 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
-	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/internal/warncode"
 )
 
 // The statements in this file inline their values, because placeholder syntax differs between databases. Tokens, sink
@@ -127,14 +126,7 @@ func warnIfLost(ctx context.Context, tx *sql.Tx, name string, c *acknowledgedCom
 	if err != nil || at != "" {
 		return false, err
 	}
-	ctxlog.FromContext(ctx).Warn("sqlio: the database has lost a commit, as after a failover to an asynchronous replica, so the table may lack rows",
+	warncode.CommitLost.Report(ctx, name, c.token).Warn("sqlio: the database has lost a commit, as after a failover to an asynchronous replica, so the table may lack rows",
 		"sink", name, "committed", formatSortableTime(c.at), "to do", "if the sink upserts, restore an earlier savepoint into a new state directory with -restore")
 	return true, nil
-}
-
-// logUncheckedCommits logs the limit of warnIfLost in a new process. A checkpoint has only the tokens of its own batches.
-func logUncheckedCommits(ctx context.Context, name string, shard sink.Shard) {
-	if shard.Resumed {
-		ctxlog.FromContext(ctx).Info("sqlio: commits before the restored checkpoint are not checked; a database that has since returned to an earlier state lacks their rows", "sink", name)
-	}
 }

@@ -26,18 +26,14 @@ func TestACommitThatTheDatabaseLostIsLogged(t *testing.T) {
 	f.saved = *replica
 	commit("c")
 	commit("d")
-	log.Want("has lost a commit")
+	log.Want("code=commit-lost")
 }
 
-func TestANewProcessLogsThatEarlierCommitsAreNotChecked(t *testing.T) {
+func TestAResumedSinkLogsNothing(t *testing.T) {
 	log := logtest.Capture(t)
-	for startsResumed, line := range map[bool]string{false: "", true: "are not checked"} {
-		s := Sink(open(t, &fakeDatabase{versions: mysqlAnswers}), "lines", func(context.Context, *sql.Tx, []string) error { return nil }, WriteOptions{})
-		for _, resumed := range []bool{startsResumed, true} {
-			if _, err := s.Open(t.Context(), sink.Shard{Of: 1, Resumed: resumed}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		log.Want(line)
+	s := Sink(open(t, &fakeDatabase{versions: mysqlAnswers}), "lines", func(context.Context, *sql.Tx, []string) error { return nil }, WriteOptions{})
+	if _, err := s.Open(t.Context(), sink.Shard{Of: 1, Resumed: true}); err != nil {
+		t.Fatal(err)
 	}
+	log.Want("")
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/util/usercode"
@@ -44,14 +43,14 @@ func upsertRows[T any](u *upserter, row func(*T) any) Apply[T] {
 // A [Sink] writes only the net change of each key in a commit, so a key that is deleted and inserted again is updated.
 //
 // Rows may exchange their keys: a deletion is skipped if another row has since been written to its key, also after a
-// restart. An overwritten row is not restored when its successor leaves, and the first one is logged.
+// restart. An overwritten row is not restored when its successor leaves, and raises a data warning.
 // If keys pass between rows in quick succession,
 // use [Mirror], which keeps all rows of a key in state.
 func UpsertChanges[T, R any](table string, row func(T) R, key ...string) Apply[transforms.Change[T]] {
 	if row == nil {
 		return nil // the sink reports a construction error
 	}
-	return upsertChanges(&upserter{table: table, keyColumns: slices.Clone(key), row: layoutOf[R](), overwriteWarning: new(sync.Once)}, row)
+	return upsertChanges(&upserter{table: table, keyColumns: slices.Clone(key), row: layoutOf[R](), warnsOfOverwrites: true}, row)
 }
 
 func upsertChanges[T, R any](u *upserter, row func(T) R) Apply[transforms.Change[T]] {
@@ -103,8 +102,8 @@ type upserter struct {
 	createStatement string                      // see [Target.CreateStatement]
 	checkPending    func(context.Context) error // see [Target.Check]
 	isChecked       atomic.Bool
-	// overwriteWarning is nil for a mirror, which has its own warning.
-	overwriteWarning *sync.Once
+	// warnsOfOverwrites is false for a mirror, which has its own warning.
+	warnsOfOverwrites bool
 }
 
 // An upsertPlan holds the SQL fragments of the upsert statements for one table.
@@ -161,7 +160,7 @@ func (u *upserter) wrap(err error) error {
 func (u *upserter) newBatch(plan *upsertPlan, tx *sql.Tx) *upsertBatch {
 	return &upsertBatch{
 		upsertPlan: plan, tx: tx, bufferedKeys: map[string]bool{},
-		arrivals: &u.arrivals, overwriteWarning: u.overwriteWarning,
+		arrivals: &u.arrivals, warnsOfOverwrites: u.warnsOfOverwrites,
 	}
 }
 

@@ -8,7 +8,10 @@ import (
 
 // ReadAll reads the files that elements name, and keys each line by that name: PCollection[string] ->
 // PCollection[KV[string, string]]. A name is a literal path or bucket URL, not a pattern. A file is read once for each
-// element that names it, and must not change meanwhile. A missing file is an error, unless AllowNoFiles is set.
+// element that names it, and must not change meanwhile.
+//
+// A file that cannot be read fails the job, unless the option [github.com/millrace/millrace/io/files.FailedFiles]
+// collects it or the runner quarantines it. AllowNoFiles skips a missing file.
 //
 // One task reads a file, in order and in chunks, between which checkpoints proceed. After a crash, reading resumes at the
 // checkpointed line.

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/runner/outagewait"
 	"github.com/millrace/millrace/internal/sinkcontract/onerelease"
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/model"
@@ -52,6 +53,7 @@ type job struct {
 	jobState       *checkpointer.JobState
 	failures       failureHistory
 	outagePolicy   *outagewait.Policy
+	dataWarnings   *datawarning.Registry
 	unmet          runners.UnmetNeeds
 	controlServer  *control.Server // nil if the control socket is not open
 	poisonElements poisonElementTracker
@@ -106,6 +108,8 @@ func (j *job) mergeStopSignals() {
 func (j *job) run(ctx context.Context, p *model.Pipeline) {
 	ctx = stalls.WithRegistry(ctxlog.WithLogger(ctx, j.cfg.Logger), &j.stalls)
 	ctx = outage.WithRegistry(ctx, &j.outages)
+	j.dataWarnings = datawarning.Of(p)
+	ctx = datawarning.WithRegistry(ctx, j.dataWarnings)
 	ctx = onerelease.Declare(ctx)
 	report := runners.Report{State: runners.Failed}
 	err := errGoexit

@@ -87,6 +87,7 @@ func (j *job) snapshotForDiagnostics() (s diagnostics.Observation, a *attempt) {
 func (j *job) addCrossAttemptStats(r *runners.Report) {
 	r.Now, r.Endless = j.jobState.Host.Now(), diagnostics.HasUnboundedSource(j.jobState.Plan.Pipeline)
 	r.SetAside, r.Rebuild = j.quarantinedCount(), j.jobState.RebuildProgress.Load()
+	r.DataWarnings = diagnostics.DataWarnings(j.dataWarnings)
 	j.jobState.Commits.Report(r)
 }
 

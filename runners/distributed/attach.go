@@ -1,6 +1,7 @@
 package distributed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ type runningJob struct {
 	name               string
 	flinkID, serviceID string
 	identity           jobIdentity
+	startMillis        int64 // 0 until Flink lists the job
 }
 
 // listRunningJobs returns the unfinished jobs that may have the name of j. It asks the job service too, which takes seconds to
@@ -43,7 +45,7 @@ func (j *job) listRunningJobs() (running []runningJob, err error) {
 		if err != nil {
 			return nil, err
 		}
-		running = append(running, runningJob{name: f.Name, flinkID: f.Jid, identity: id})
+		running = append(running, runningJob{name: f.Name, flinkID: f.Jid, identity: id, startMillis: f.StartMillis})
 	}
 	if j.client == nil || slices.ContainsFunc(running, func(r runningJob) bool { return j.identity.isSameJob(r.identity) }) {
 		return running, nil
@@ -123,6 +125,26 @@ func (j *job) findOwnJob() (*runningJob, error) {
 	}
 	return nil, nil
 }
+
+// yieldToEarlierJob cancels a submitted job if another command has submitted the same job before it. Commands that start at
+// the same moment find no running job, so both submit one. Flink's start times order them in the same way for both
+// commands. It reports whether the check has succeeded.
+func (j *job) yieldToEarlierJob() bool {
+	running, err := j.listRunningJobs()
+	own := slices.IndexFunc(running, func(r runningJob) bool { return r.name == j.name && r.flinkID != "" })
+	if err != nil || own < 0 {
+		return false
+	}
+	for _, r := range running {
+		order := cmp.Or(cmp.Compare(r.startMillis, running[own].startMillis), cmp.Compare(r.flinkID, running[own].flinkID))
+		if r.flinkID != "" && order < 0 && j.identity.isSameJob(r.identity) {
+			j.cancel(fmt.Errorf("%w as %q, so the second job is cancelled; repeat this command to attach to the first", errStartedTwice, r.name))
+		}
+	}
+	return true
+}
+
+var errStartedTwice = errors.New("distributed: another command has started this job at the same time")
 
 func (r runningJob) conflictError(difference string) error {
 	stop := "flink stop " + r.flinkID

@@ -2,6 +2,7 @@ package distributed
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -44,6 +45,40 @@ func flinkWithJob(t *testing.T, identity string, states ...string) (address stri
 	server := httptest.NewServer(&fakeFlinkServer{answers, map[string]string{}, map[string]bool{}})
 	t.Cleanup(server.Close)
 	return server.URL
+}
+
+func TestTheLaterOfTwoSimultaneousJobsIsCancelled(t *testing.T) {
+	for _, c := range []struct {
+		otherID, otherOutput string
+		otherStart           int
+		isCancelled          bool
+	}{
+		{"c", "out", 4, true},
+		{"a", "out", 5, true},
+		{"c", "out", 5, false},
+		{"a", "out", 6, false},
+		{"a", "other", 4, false},
+	} {
+		r := Runner{Flink: "unused", Logger: slog.New(slog.DiscardHandler)}
+		own, ownErr := r.newJob(t.Context(), copyPipeline("in", "out"))
+		other, otherErr := r.newJob(t.Context(), copyPipeline("in", c.otherOutput))
+		if err := errors.Join(ownErr, otherErr); err != nil {
+			t.Fatal(err)
+		}
+
+		const entry = `{"jid":%q,"name":%q,"state":"RUNNING","start-time":%d}`
+		answers := map[string][]string{overview: {fmt.Sprintf(`{"jobs":[`+entry+","+entry+"]}", "b", own.name, 5, c.otherID, other.name, c.otherStart)}}
+		for id, j := range map[string]*job{"b": own, c.otherID: other} {
+			answers["GET /jobs/"+id] = []string{`{"state":"RUNNING"}`}
+			answers["GET /jobs/"+id+"/config"] = []string{fmt.Sprintf(`{"execution-config":{"user-config":{"millraceIdentity":%q}}}`, j.identity.encode())}
+		}
+		own.flinkREST, _ = newFakeFlinkClient(t, answers)
+
+		isChecked := own.yieldToEarlierJob()
+		if cause := context.Cause(own.ctx); !isChecked || errors.Is(cause, errStartedTwice) != c.isCancelled {
+			t.Errorf("%+v: checked is %v, and the job has ended with %v", c, isChecked, cause)
+		}
+	}
 }
 
 func TestARepeatedCommandStartsNoSecondJob(t *testing.T) {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/millrace/millrace/internal/runner/commit"
 	"github.com/millrace/millrace/internal/runner/fnapi"
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 )
@@ -130,6 +132,14 @@ const (
 )
 
 func (b *committerBundle) finish() error {
+	if err := b.advanceCommits(); err != nil {
+		return err
+	}
+	return b.bundle.syncLosses(&b.payload, b.transformID, 0)
+}
+
+// advanceCommits stores the bundle's committables, and commits or schedules those that are due.
+func (b *committerBundle) advanceCommits() error {
 	defer b.reportQuarantinedRows()
 	if b.isFirstBundle && b.payload.Submission != "" && b.w.unbounded {
 		if err := b.checkOwner(); err != nil {
@@ -246,15 +256,18 @@ func (b *committerBundle) commit(list []sink.Committable, first bool) error {
 	ctx, endCommit := b.trackCommit(ctx)
 	defer endCommit()
 	err := b.quarantine.commit(ctx, list)
+	b.w.recordCommit(ctx, b.node, err)
 	switch outcome, missing := commit.Classify(err, commit.Attempt{First: first, AllowLoss: b.w.job.AllowDropped}); outcome {
 	case commit.Failed:
 		return commitError(b.node, err)
 	case commit.OutputLost:
 		return lostOutputError{fmt.Errorf("%w; the output was removed before it was committed, and is lost: allow the loss (-allow-dropped-state, or distributed.Runner.AllowDropped), or restore an earlier savepoint", commitError(b.node, err))}
 	case commit.OutputLossAccepted:
-		b.bundle.Logger(b.transformID).Warn("prepared output is missing; continuing because data loss is allowed", "sink", b.node.Name, "what", missing)
+		log := warncode.OutputLost.Report(ctxlog.WithLogger(ctx, b.bundle.Logger(b.transformID)), b.node.Name)
+		log.Warn("prepared output is missing; continuing because data loss is allowed", "sink", b.node.Name, "what", missing)
 	case commit.AssumedCommitted:
-		b.bundle.Logger(b.transformID).Warn("prepared output is missing; assuming that it was committed and then consumed", "sink", b.node.Name, "what", missing)
+		log := warncode.OutputUnconfirmed.Report(ctxlog.WithLogger(ctx, b.bundle.Logger(b.transformID)), b.node.Name)
+		log.Warn("prepared output is missing; assuming that it was committed and then consumed", "sink", b.node.Name, "what", missing)
 	}
 	return nil
 }

@@ -54,6 +54,7 @@ func (b *committerBundle) reportCommitStatus() {
 	}
 	b.bundle.setGroupGauge(b.transformID, b.node, commitFailsMetric, 0, fails)
 	b.bundle.setGroupGauge(b.transformID, b.node, commitHangsMetric, 0, int64(c.hungFor/time.Second))
+	b.bundle.reportOutages(b.transformID)
 }
 
 // commitStatuses returns the status that the committer of each sink has reported.

@@ -35,6 +35,7 @@ func addCountMetrics(r *bundleContext, transform string, n *model.Node, before, 
 		}
 	}
 	addUserMetrics(r, transform)
+	r.warningTransform = transform
 }
 
 // countsOf returns the counts of a transform.

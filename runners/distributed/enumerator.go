@@ -276,6 +276,7 @@ func (b *splitEnumeratorBundle) discoverSplits(growing source.Growing, known map
 		list, err = growing.NewSplits(ctx, func(id string) bool { return known[id] })
 		return err
 	})
+	b.w.outages.Observe(b.identity.sourceNode.Name, err)
 	if err != nil {
 		b.bundle.Logger(b.transformID).Warn("listing new splits failed; they are not read until a retry succeeds", "source", b.identity.sourceNode.Name, "error", err, "in", growing.RefreshEvery())
 		return nil, false

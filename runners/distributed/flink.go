@@ -125,6 +125,7 @@ func (e *httpStatusError) Error() string { return e.text }
 // A flinkJob is an entry in Flink's list of jobs.
 type flinkJob struct {
 	Jid, Name, State string
+	StartMillis      int64 `json:"start-time"`
 	Tasks            struct{ Created, Scheduled, Deploying, Initializing int }
 }
 

@@ -192,6 +192,7 @@ func (j *job) watchFlink() (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		isOnlyJob := j.isAttached
 		for round := 0; ctxtime.Sleep(ctx, statusInterval); round++ {
 			s, err := j.flinkREST.status(ctx)
 			if err != nil {
@@ -201,6 +202,9 @@ func (j *job) watchFlink() (stop func()) {
 			}
 			j.health.update(time.Now(), s)
 			j.cancelIfRefused(s)
+			if !isOnlyJob && s.state != "INITIALIZING" {
+				isOnlyJob = j.yieldToEarlierJob()
+			}
 			if round%statusesPerMetrics == 0 {
 				values, err := j.flinkREST.metrics(ctx)
 				if err != nil {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/runners"
 )
 
@@ -14,6 +15,8 @@ import (
 // job, so they come from Flink's REST API or from the workers of this process. It is safe for concurrent use.
 type jobHealth struct {
 	logger *slog.Logger
+	// outages lists the unavailable servers that have failed a task.
+	outages outage.Registry
 
 	mu       sync.Mutex
 	failures []loggedFailure // newest first
@@ -47,6 +50,10 @@ func (h *jobHealth) addFailure(now time.Time, text string) {
 }
 
 func (h *jobHealth) addFailureLocked(now time.Time, text string) {
+	if transform, cause := parseOutage(text); cause != nil {
+		h.outages.Record(transform, cause, 0)
+	}
+
 	var f loggedFailure
 	f.Error, _, _ = strings.Cut(text, "\n")
 	if i := slices.IndexFunc(h.failures, func(other loggedFailure) bool { return other.Error == f.Error }); i >= 0 {

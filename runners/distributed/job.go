@@ -215,7 +215,7 @@ func (j *job) monitor() {
 	err := j.awaitEnd()
 	j.awaitStopWithSavepoint()
 	stopWatching()
-	if j.flinkREST != nil && hasUnboundedSource(j.plan) && j.wasAborted() {
+	if j.flinkREST != nil && hasUnboundedSource(j.plan) && j.wasAborted() && !errors.Is(context.Cause(j.ctx), errStartedTwice) {
 		j.logRetainedCheckpoint()
 	}
 	if err == nil && j.logExternalStop() {

@@ -256,7 +256,7 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 		b.bundle.setGroupGauge(b.transformID, b.w.job.Plan.Stages[b.Stage].Head, watermarkMetric, g, int64(max(result.Reached, result.Watermark)))
 	}
 	t.VisitCounts(func(n *model.Node, c engine.Counts) { t.reportCounts(b.bundle, b.transformID, n, c) })
-	return nil
+	return b.bundle.syncLosses(&b.transformPayload, b.transformID, g)
 }
 
 func (b *keyedBundle) stateBag(g int) fnapi.Bag {

@@ -69,6 +69,9 @@ func runTestWorker(r distributed.Runner, arguments []string) error {
 	if err != nil {
 		return err
 	}
+	if arguments[1] == outagesStory {
+		return r.Work(context.Background(), outagesPipeline(arguments[0], began))
+	}
 	return r.Work(context.Background(), pipeline(arguments[1], arguments[0], began))
 }
 

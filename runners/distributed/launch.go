@@ -169,7 +169,7 @@ func (l *Launch) runWorker(ctx context.Context, r Runner, plan *blocks.Job) erro
 			forwardProgramLog(runnerLog)
 		}
 	}
-	return fnapi.Run(ctx, o)
+	return fnapi.Run(w.ctx, o)
 }
 
 // Refuse reports to the portable runner why this process cannot be a worker, so that the job fails with that error.

@@ -143,7 +143,7 @@ func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func()
 		}
 		running.Go(func() {
 			defer w.spill.close()
-			if err := fnapi.Run(ctx, fnapi.Options{ID: id, Control: fnengine.Address, Handler: w, Dial: engine.Dial}); err != nil {
+			if err := fnapi.Run(w.ctx, fnapi.Options{ID: id, Control: fnengine.Address, Handler: w, Dial: engine.Dial}); err != nil {
 				t.Errorf("worker %s: %v", id, err)
 			}
 		})

@@ -9,14 +9,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/distributed"
+	"github.com/millrace/millrace/transforms"
 )
 
 // .ci/soak savepoints also compiles this file into the tests of the release, so it may use only their helpers.
 
 func TestASavepointOfAReleaseResumes(t *testing.T) {
 	const storyVariable = "MILLRACE_TEST_RELEASE_STORY"
+	stories["lookup"] = story{sumsAfterALookup, sumOf}
+	defer delete(stories, "lookup")
 	if args := os.Getenv(storyVariable); args != "" {
 		t.Logf("saved to %s", runUntilSavepoint(t, strings.Split(args, "\n"), ""))
 		return
@@ -40,6 +45,20 @@ func TestASavepointOfAReleaseResumes(t *testing.T) {
 			runUntilSavepoint(t, args, string(path[1]))
 		})
 	}
+}
+
+// sumsAfterALookup multiplies each number by 1, which it takes from a side input. Only the savepoint has those rows after a
+// restore.
+func sumsAfterALookup(numbers model.PCollection[model.KV[int64, int64]], began model.Timestamp) model.PCollection[string] {
+	ticks := transforms.Read(numbers.Pipeline(), source.Sequence{Unbounded: true, Count: 100, Per: time.Second, Start: began.Time()})
+	digits := transforms.Filter(ticks, func(n int64) bool { return n < 10 })
+	rows := transforms.Map(digits, func(digit int64) model.KV[int64, int64] { return model.KVOf(digit, int64(1)) })
+	factors := transforms.AsMap(transforms.Table(rows))
+	products := transforms.MapWith(numbers, factors, func(n model.KV[int64, int64], factors transforms.MapView[int64, int64]) model.KV[int64, int64] {
+		factor, _ := factors.Get(n.Key)
+		return model.KVOf(n.Key, factor*n.Value)
+	})
+	return sums(products, began)
 }
 
 // runUntilSavepoint runs the story of [testWorkerArgs] past the present, checks all its results, and returns a savepoint.

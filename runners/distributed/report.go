@@ -40,6 +40,7 @@ func (j *job) report(err error) runners.Report {
 	}
 	j.progress.addTo(&rep)
 	j.stalls.addTo(&rep)
+	j.addOutages(&rep, time.Now())
 
 	switch {
 	case j.flinkREST != nil && rep.Endless:
@@ -80,6 +81,7 @@ type jobProgress struct {
 	// quarantined covers all attempts, whereas Flink resets the metrics at each restart.
 	quarantined     poison.QuarantineCounter
 	lastQuarantined map[*model.Node]int64
+	dataWarnings    dataWarningTotals
 }
 
 func newJobProgress(r Runner, job *blocks.Job) *jobProgress {
@@ -99,6 +101,7 @@ func (p *jobProgress) update(now time.Time, values metricValues) {
 	defer p.mu.Unlock()
 	p.values = values
 	p.unverified.addFromMetrics(values)
+	p.dataWarnings.update(now, values)
 
 	for _, n := range p.job.Plan.Pipeline.Nodes() {
 		count := values.sum(nodeMetric(n, quarantinedMetric))
@@ -140,6 +143,7 @@ func (p *jobProgress) addTo(rep *runners.Report) {
 	setUserMetrics(rep.Metrics, p.values)
 	rep.SetAside, _, _ = p.quarantined.Read()
 	rep.Unverified = p.unverified.list()
+	rep.DataWarnings = diagnostics.DataWarnings(&p.dataWarnings.registry)
 	if rep.State == runners.Running || rep.State == runners.Restarting {
 		rep.Findings = p.findings
 	}

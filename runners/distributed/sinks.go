@@ -123,6 +123,9 @@ func (b *sinkWriterBundle) finish() error {
 		if err := b.finishGroup(g, b.inputsByKeyGroup[g]); err != nil {
 			return err
 		}
+		if err := b.bundle.syncLosses(&b.payload, b.transformID, g); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -288,6 +291,15 @@ func decodeCommittable(b []byte) (c sink.Committable, rest []byte, err error) {
 var errCorruptCommittable = errors.New("distributed: corrupt committable from the portable runner")
 
 // commitError adds the sink's name and source location to err.
-func commitError(n *model.Node, err error) error {
-	return fmt.Errorf("%v: %s: committing: %w", n.Site, n.Name, err)
+func commitError(n *model.Node, err error) error { return &failedCommit{sink: n, err: err} }
+
+type failedCommit struct {
+	sink *model.Node
+	err  error
 }
+
+func (e *failedCommit) Error() string {
+	return fmt.Sprintf("%v: %s: committing: %v", e.sink.Site, e.sink.Name, e.err)
+}
+
+func (e *failedCommit) Unwrap() error { return e.err }

@@ -17,6 +17,8 @@ import (
 
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/fnapi"
+	"github.com/millrace/millrace/internal/util/datawarning"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model"
 )
 
@@ -26,6 +28,8 @@ type worker struct {
 	ctx   context.Context // canceled when the process stops serving
 	job   *blocks.Job
 	spill *spillStore
+	// dataWarnings is also in ctx.
+	dataWarnings *datawarning.Registry
 	// watermarkResolution is the resolution of the tasks' watermark estimate; see watermarkTimerSet.
 	watermarkResolution time.Duration
 	now                 func() model.Timestamp
@@ -33,6 +37,8 @@ type worker struct {
 	// The numbers of blocks sent and of end-of-input timers set.
 	sentBlockCount, endTimerCount atomic.Int64
 	failures                      bundleFailures
+	// outages lists the servers for which this worker's connectors and commits wait.
+	outages *outage.Registry
 	// onFailure, if set, receives the errors of failed bundles.
 	onFailure func(error)
 	// localLogger, if set, writes to the log of this process. A bundle's logger writes to that of the portable runner.
@@ -124,6 +130,7 @@ type stage struct {
 	consumers             map[string][]step       // by collection
 	statefulSteps         map[string]statefulStep // by transform
 	closers               []io.Closer
+	storedLosses          lossCache
 }
 
 // Compile implements [fnapi.Handler]. It creates the steps of a fused stage.
@@ -274,12 +281,15 @@ type bundleContext struct {
 	unconfirmedLogBytes int // see stateLog.awaitRunner
 	// unsaltedKeys is set if the job has unsalted keys; see evenlySpreadKeys.
 	unsaltedKeys bool
+	// warningTransform is the transform whose metrics carry the worker's data warnings, or "" if the bundle carries none.
+	warningTransform string
 }
 
 // Process implements [fnapi.Processor]. It processes one bundle.
 func (s *stage) Process(b *fnapi.Bundle) error {
 	err := s.w.spill.addCause(s.process(b))
 	if err != nil {
+		err = s.w.nameOutage(err)
 		s.w.recordFailure(b.Context(), err)
 	}
 	return err
@@ -318,6 +328,7 @@ func (r *bundleContext) finish() error {
 			return err
 		}
 	}
+	r.addDataWarnings()
 	return nil
 }
 

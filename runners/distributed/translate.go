@@ -58,8 +58,10 @@ type transformPayload struct {
 	// Settings is nil unless the workers were started separately.
 	Settings *jobSettings `json:"settings,omitempty"`
 	// HasRecords is set if tables and unbounded sources keep the records that an upgrade needs.
-	HasRecords bool         `json:"hasRecords,omitempty"`
-	Overflow   overflowMode `json:"overflow,omitempty"`
+	HasRecords bool `json:"hasRecords,omitempty"`
+	// StoresLosses is set if the transforms declare the bag of losses.go. Those of an earlier release do not.
+	StoresLosses bool         `json:"storesLosses,omitempty"`
+	Overflow     overflowMode `json:"overflow,omitempty"`
 	// AllowPartial and QuarantineDir are those of the submitting [Runner].
 	AllowPartial  []string `json:"allowPartial,omitempty"`
 	QuarantineDir string   `json:"quarantineDir,omitempty"`
@@ -126,6 +128,7 @@ func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ti
 	common.Plan = planFingerprint(job)
 	common.Submission = rand.Text()
 	common.HasRecords = common.Flink && hasUnboundedSource(job)
+	common.StoresLosses = common.HasRecords
 	t := &translator{job: job, marks: newMarkPlan(job), unbounded: hasUnboundedSource(job), sinkWriteInterval: every, testStreamTicks: ticks, commonPayload: common, collectionsByStageInput: map[string][]string{}, pipeline: &pipepb.Pipeline{
 		Components:   commonComponents(env),
 		Requirements: []string{"beam:requirement:pardo:stateful:v1"},
@@ -220,6 +223,7 @@ func (t *translator) addParDo(id, urn string, p transformPayload, in string, out
 	p.Submission = t.commonPayload.Submission
 	p.Settings = t.commonPayload.Settings
 	p.HasRecords = t.commonPayload.HasRecords
+	p.StoresLosses = t.commonPayload.StoresLosses
 	p.Overflow = t.commonPayload.Overflow
 	p.AllowPartial = t.commonPayload.AllowPartial
 	p.QuarantineDir = t.commonPayload.QuarantineDir
@@ -384,7 +388,7 @@ func makeStateful(f *pipepb.ParDoPayload) {
 		Spec:     &pipepb.StateSpec_BagSpec{BagSpec: &pipepb.BagStateSpec{ElementCoderId: "bytes"}},
 		Protocol: functionSpec("beam:user_state:bag:v1"),
 	}
-	f.StateSpecs = map[string]*pipepb.StateSpec{logStateID: bag, notesStateID: bag, recordStateID: bag, descriptionStateID: bag}
+	f.StateSpecs = map[string]*pipepb.StateSpec{logStateID: bag, notesStateID: bag, recordStateID: bag, descriptionStateID: bag, lossesStateID: bag}
 	f.TimerFamilySpecs = map[string]*pipepb.TimerFamilySpec{
 		eventTimeFamily:      {TimeDomain: pipepb.TimeDomain_EVENT_TIME, TimerFamilyCoderId: "timer"},
 		processingTimeFamily: {TimeDomain: pipepb.TimeDomain_PROCESSING_TIME, TimerFamilyCoderId: "timer"},

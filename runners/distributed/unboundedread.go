@@ -169,6 +169,9 @@ func (b *unboundedReadBundle) finish() error {
 		if err != nil {
 			return err
 		}
+		if err := b.bundle.syncLosses(&b.payload, b.transformID, g); err != nil {
+			return err
+		}
 		if !ended {
 			after[g], pause = next, min(pause, next)
 		}
@@ -242,6 +245,7 @@ func (b *unboundedReadBundle) reportPosition(g int, watermark model.Timestamp, p
 		return
 	}
 	n := b.identity.sourceNode
+	b.bundle.reportOutages(b.transformID)
 	b.bundle.setGroupGauge(b.transformID, n, watermarkMetric, g, int64(watermark))
 	if progress.Total > 0 {
 		b.bundle.setGroupGauge(b.transformID, n, doneMetric, g, progress.Done)

@@ -17,6 +17,8 @@ import (
 	"github.com/millrace/millrace/internal/runner/digests"
 	"github.com/millrace/millrace/internal/runner/fnapi"
 	"github.com/millrace/millrace/internal/runner/program"
+	"github.com/millrace/millrace/internal/util/datawarning"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model"
 )
 
@@ -47,7 +49,7 @@ func (r *Runner) startWorkers(ctx context.Context, plan *blocks.Job, onFailure f
 	}
 	ws := &workerPool{
 		worker: w, address: listener.Addr().String(), server: grpc.NewServer(options...),
-		pool: fnapi.NewPool(ctx, fnapi.Options{Handler: w, Security: r.Security, Log: r.Logger.Handler()}),
+		pool: fnapi.NewPool(w.ctx, fnapi.Options{Handler: w, Security: r.Security, Log: r.Logger.Handler()}),
 	}
 	ws.pool.Register(ws.server)
 	go ws.server.Serve(listener) //nolint:errcheck // it ends with Stop
@@ -75,7 +77,10 @@ func advertisedAddress(address, engine string) string {
 
 // newWorker returns a worker that executes plan until ctx is done.
 func (r *Runner) newWorker(ctx context.Context, plan *blocks.Job) *worker {
-	w := &worker{ctx: ctx, job: plan, unbounded: hasUnboundedSource(plan), watermarkResolution: r.watermarkResolution, maxPendingBytes: maxPendingBytes, failingRowGrace: failingRowGrace, now: func() model.Timestamp { return model.TimestampOf(time.Now()) }}
+	w := &worker{job: plan, unbounded: hasUnboundedSource(plan), watermarkResolution: r.watermarkResolution, maxPendingBytes: maxPendingBytes, failingRowGrace: failingRowGrace, now: func() model.Timestamp { return model.TimestampOf(time.Now()) }}
+	w.outages = new(outage.Registry)
+	w.dataWarnings = datawarning.Of(plan.Plan.Pipeline)
+	w.ctx = datawarning.WithRegistry(outage.WithRegistry(ctx, w.outages), w.dataWarnings)
 	w.spill = r.newSpillStore()
 	w.localLogger = r.Logger
 	w.sinkBufferBytes = sinkBufferBytes

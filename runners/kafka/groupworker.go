@@ -155,6 +155,7 @@ func (u *groupWorker) openKeyGroup(saved changelog.RecoveredState) (err error) {
 	s := u.s
 	host := keygroup.Host{Context: kafkautil.WithRecordCollector(u.ctx, &u.sinkRecords), Owner: randomHex(8), Taken: s.onAcknowledged, Enter: u.timeMeter.enterStage, Shares: s.rateLimitShares, Wake: func() { u.readerHasInput.Store(true); u.wake.send() }}
 	host.ReadsNoInput = s.SaveTo != ""
+	host.SideInputLimit = s.sideInputLimit
 	if s.script == nil || s.isFinishingInFlightOnly() { // scripted sources must be deterministic
 		host.Clock = time.Now
 	}

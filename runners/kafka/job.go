@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/model"
@@ -41,6 +42,7 @@ type job struct {
 	knownBlocksTopicGaps map[blocksTopicGap]bool // missing records that earlier sessions encountered; used only by the run method
 	quarantine           quarantineState
 	warnings             *diagnostics.WarningLogger
+	dataWarnings         *datawarning.Registry
 	stalls               stalls.Registry
 	outages              outage.Registry
 	outagePolicy         *outagewait.Policy // nil during maintenance, which must end
@@ -63,6 +65,7 @@ type job struct {
 func newJob(r Runner, p *model.Pipeline) *job {
 	j := &job{Runner: r, pipeline: p, knownBlocksTopicGaps: map[blocksTopicGap]bool{}, stopping: make(chan struct{}), done: make(chan struct{}), sessionChanged: make(chan struct{}), lastReport: runners.Report{State: runners.Starting}}
 	j.unmet = r.unmetNeeds(p)
+	j.dataWarnings = datawarning.Of(p)
 	j.stop = sync.OnceFunc(func() { close(j.stopping) })
 	return j
 }
@@ -70,6 +73,7 @@ func newJob(r Runner, p *model.Pipeline) *job {
 func (j *job) run(ctx context.Context) {
 	defer close(j.done)
 	ctx = outage.WithRegistry(ctx, &j.outages)
+	ctx = datawarning.WithRegistry(ctx, j.dataWarnings)
 	err := j.openAndRun(stalls.WithRegistry(ctxlog.WithLogger(ctx, j.Logger), &j.stalls))
 	if ctx.Err() != nil && err != nil {
 		err = context.Cause(ctx)

@@ -81,6 +81,7 @@ func (j *job) statusSnapshot(now time.Time) diagnostics.Observation {
 	}
 	obs.Stalls = j.stalls.List()
 	obs.Outages = j.outages.List()
+	r.DataWarnings = diagnostics.DataWarnings(j.dataWarnings)
 	r.SetAside, obs.QuarantinedIn, obs.QuarantinedAt = j.quarantine.Tally.Read()
 	return obs
 }

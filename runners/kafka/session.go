@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -41,6 +42,7 @@ type session struct {
 	batchLimits        kafkautil.BatchLimits
 	flow               flowController
 	rateLimitShares    []*quota.Share // by stage
+	sideInputLimit     keygroup.SideInputLimit
 	queries            pendingQueries
 	script             *scriptedInput // nil unless the pipeline has a scripted test source, or the session takes a savepoint
 	maintenance        *maintenanceOp // nil in a normal session
@@ -119,6 +121,7 @@ func newSession(ctx context.Context, j *job, a *application, v pipelineVersion, 
 	s.snapshotSlots = make(chan struct{}, 2)
 	s.queries.initialize()
 	s.rateLimitShares = keygroup.NewRateLimitShares(len(a.blocks.Plan.Stages), a.KeyGroups)
+	s.sideInputLimit = make(keygroup.SideInputLimit, runtime.GOMAXPROCS(0))
 	s.flow.initWindows(a.KeyGroups, a.TransactionEvery, a.bufferSizePerKeyGroup(maxFlowWindowBytes))
 	if s.script = newScriptedInput(a.blocks.Plan); e != nil && e.pausesTimeAndSources {
 		s.script = emptyScriptedInput()

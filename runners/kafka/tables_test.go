@@ -84,11 +84,16 @@ func (s shop) build(p *model.Pipeline, f *feed) {
 // upgradeHalf runs one half of an upgrade with the current pipeline.
 func (w *kafkaTestEnv) upgradeHalf(half func(kafka.Runner, context.Context, *model.Pipeline, string, kafka.OfflineRun) error, dir string) {
 	w.t.Helper()
+	w.must(w.tryUpgradeHalf(half, dir, false))
+}
+
+func (w *kafkaTestEnv) tryUpgradeHalf(half func(kafka.Runner, context.Context, *model.Pipeline, string, kafka.OfflineRun) error, dir string, allowDropped bool) error {
 	p, r := w.pipeline(), w.runner()
 	r.Logger = slog.New(slog.DiscardHandler)
-	w.must(half(r, program.WithArguments(w.t.Context(), w.arguments), p, dir, func(ctx context.Context, stateDir string) error {
-		return direct.Runner{Parallelism: 1, Logger: r.Logger, Checkpoints: direct.Checkpoints{Dir: stateDir}}.Upgrade(ctx, p)
-	}))
+	r.AllowDropped = allowDropped
+	return half(r, program.WithArguments(w.t.Context(), w.arguments), p, dir, func(ctx context.Context, stateDir string) error {
+		return direct.Runner{Parallelism: 1, Logger: r.Logger, Checkpoints: direct.Checkpoints{Dir: stateDir, AllowDropped: allowDropped}}.Upgrade(ctx, p)
+	})
 }
 
 func TestTablePipelineIsUpgraded(t *testing.T) {

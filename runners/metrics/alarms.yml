@@ -134,3 +134,11 @@ groups:
         annotations:
           summary: An element was quarantined in the last hour
           description: It is missing from the results. Inspect it in the directory of -quarantine-dir, fix the code, and send it again.
+
+      - alert: MillraceDataWarning
+        expr: millrace_data_warning_active == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: Rows are lost, changed or held back
+          description: The code is {{ $labels.code }}, and its effect is {{ $labels.effect }}. The status page gives the cause and the remedy.

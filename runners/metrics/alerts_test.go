@@ -57,6 +57,7 @@ var faultScenarios = []struct {
 		"poison is quarantined", injectedFault{poison: true, runner: enableQuarantine}, 2 * minute,
 		within{"ElementSetAside": minute}, []string{"set-aside watch"},
 	},
+	{"an order is lost", injectedFault{losesOrder: true}, 2 * minute, within{"DataWarning": minute / 2}, []string{"data-warning watch"}},
 	{
 		"commits fail", injectedFault{commitsFail: true, runner: func(_ *testing.T, r *direct.Runner) { r.Checkpoints.Tolerate = 100 }}, 2 * minute,
 		within{"CheckpointsFail": minute / 2, "SomethingIsWrong": 2 * minute}, []string{"checkpoints-fail wrong"},
@@ -71,7 +72,7 @@ var faultScenarios = []struct {
 	},
 	{
 		"commits are slow", injectedFault{commitTakes: 45 * time.Second}, 8 * minute,
-		within{"CommitsAreLate": 8 * minute}, []string{"commit-hangs wrong"},
+		within{"CommitsAreLate": 8 * minute}, []string{"commit-hangs wrong", "results-lag watch"},
 	},
 	{
 		"the code is too slow", injectedFault{parseTakes: 1700 * time.Millisecond}, 9 * minute,

@@ -17,6 +17,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
@@ -44,6 +45,7 @@ type injectedFault struct {
 	silent      []string      // these partitions get no more orders
 	late        bool          // every tenth order is an hour old
 	poison      bool          // parse always fails on one particular order
+	losesOrder  bool          // parse reports the loss of one order
 	hiccup      bool          // parse fails once
 	parseTakes  time.Duration //
 	callTakes   time.Duration //
@@ -92,6 +94,9 @@ func (n *faultyJob) pipeline() *model.Pipeline {
 		if o == (order{"orders/0", int64(healthyPeriod/time.Second) + 3}) && (n.poison || n.hiccup) {
 			n.hiccup = false
 			return 0, errors.New("not an order")
+		}
+		if o == (order{"orders/0", int64(healthyPeriod/time.Second) + 3}) && n.losesOrder {
+			warncode.RowSkipped.Report(ctx).Warn("an order is skipped")
 		}
 		time.Sleep(20 * time.Millisecond) // keep the stage slightly busy, so that its scheduling steps stay small
 		return o.Number, n.take(ctx, n.parseTakes)

@@ -95,6 +95,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	for _, x := range r.Metrics {
 		s.exportUserMetric(x)
 	}
+	s.exportDataWarnings(r)
 	s.add(jobRestarts, float64(r.Restart.Restarts))
 	if r.Member != nil {
 		s.exportWorker(r, c.splitLimiter)
@@ -123,6 +124,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 // flinkDiagnosticKinds are the diagnostic kinds that are detected for a job on Flink.
 var flinkDiagnosticKinds = []runners.DiagnosticKind{
 	runners.RunFails, runners.CheckpointsFail, runners.ElementsDropped, runners.RetractionsDropped, runners.RetractionsUnmatched, runners.ElementQuarantined,
+	runners.DataWarning,
 }
 
 // sampleWriter sends values to a scrape.

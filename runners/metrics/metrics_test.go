@@ -81,6 +81,11 @@ func fullyPopulatedReport() runners.Report {
 			{Kind: runners.CallHangs, Severity: runners.SeverityError, Subject: "parse"},
 			{Kind: runners.CallHangs, Severity: runners.SeverityError, Subject: "count"},
 			{Kind: runners.HotKeyFound, Severity: runners.SeverityWarning, Why: "The key is secret."},
+			{Kind: runners.DataWarning, Severity: runners.SeverityWarning, Subject: "file-suspended"},
+		},
+		DataWarnings: []runners.DataWarningReport{
+			{Code: "commit-lost", Effect: "lost", Last: now.Add(-48 * time.Hour)},
+			{Code: "file-suspended", Effect: "held-back", Count: 2, Last: now, Example: "The file is secret."},
 		},
 		Commits: []runners.CommitReport{
 			{Sink: "totals", Committed: now.Add(-20 * time.Second), Complete: noon, Committing: now.Add(-11 * time.Second)},

@@ -1,6 +1,8 @@
 package metrics
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+)
 
 // A metric is a name with its help text and its labels.
 type metric struct {
@@ -50,6 +52,10 @@ var (
 	windowlessElements   = defineCounter("windowless_elements", "Elements dropped because they have no window.", "transform")
 	droppedElementsTotal = defineGauge("dropped_elements", "Elements dropped since the first start of the job. The total is saved with the state.", "transform", "reason")
 	sinkElements         = defineCounter("sink_elements", "Elements written to the sink.", "sink")
+
+	dataWarnings      = defineCounter("data_warnings", "Reports that rows are lost, changed or held back.", "code", "effect")
+	dataWarningActive = defineGauge("data_warning_active", "1 while the status page shows the data warning.", "code", "effect")
+	dataWarningTime   = defineGauge("data_warning_last_timestamp_seconds", "When the data warning was last seen. The time of a loss is saved with the state.", "code", "effect")
 
 	userCounter   = defineCounter("user_events", "A counter that the pipeline declares.", "name")
 	userGauge     = defineGauge("user_value", "A gauge that the pipeline declares.", "name")

@@ -180,8 +180,15 @@ func averageRate(samples []historySample) roundedFloat {
 	return roundedFloat(read / seconds) // unknown if no time has passed
 }
 
+// isSnapshotTime reports whether t is the Unix epoch, or within the microseconds that operators add or subtract. Rows of
+// a table's initial snapshot have that time, which is a placeholder, so its distance from the clock is not a lag.
+func isSnapshotTime(t model.Timestamp) bool {
+	const epoch = model.Timestamp(0)
+	return epoch.Add(-time.Second) < t && t < epoch.Add(time.Second)
+}
+
 func watermarkLag(now time.Time, watermark model.Timestamp) float64 {
-	if watermark <= model.MinTimestamp || watermark >= model.EndOfGlobalWindow {
+	if watermark <= model.MinTimestamp || watermark >= model.EndOfGlobalWindow || isSnapshotTime(watermark) {
 		return missingMeasurement
 	}
 	return (float64(now.UnixMicro()) - float64(watermark)) / 1e6

@@ -103,14 +103,16 @@ func walkReflectValue(v reflect.Value, f func(reflect.Value)) {
 	}
 }
 
+// A pageCase is a scenario that is played for some seconds.
+type pageCase struct {
+	name         string
+	seconds      int
+	story        func(time.Time) runners.Report
+	says, spares string // strings that the page must and must not contain, separated by |
+}
+
 func TestChromiumShowsEachKindOfRun(t *testing.T) {
-	b := browser.Open(t)
-	for _, c := range []struct {
-		name         string
-		seconds      int
-		story        func(time.Time) runners.Report
-		says, spares string // strings that the page must and must not contain, separated by |
-	}{
+	checkPages(t, []pageCase{
 		{"busy", 3604, busyJobReport, "Healthy|complete up to 03:12:41|Lost in the hour|exactly once", "■|▲"},
 		{"stalled", 3604, stalledJobReport, "Error since 02:49:44|23 min behind|payments-2 is silent|Also: One key|stalled since 02:49:44", "Healthy"},
 		{"failing", 3590, failingJobReport, "failed in RiskScore|main.go:131|Items:0|restarting in 10 s", "Healthy|30.0k/s"},
@@ -168,7 +170,12 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 		{"member-stopped", 1, withReportChange(kafkaWorkerReport, withJobState(runners.Stopped)), "from its last transaction", "heckpoint"},
 		{"long", 12, manyStagesReport, "Join21", "■"},
 		{"splits", 3, manySplits, "5,000 splits, 100 idle|orders-4321 silent", "orders-4999"},
-	} {
+	})
+}
+
+func checkPages(t *testing.T, cases []pageCase) {
+	b := browser.Open(t)
+	for _, c := range cases {
 		r := newServerWithJob(t, Access{})
 		r.play(c.seconds, c.story)
 		b.Navigate(r.URL())
@@ -251,6 +258,29 @@ func TestChromiumLayoutIsStableWhileNumbersChange(t *testing.T) {
 			if after := boxes(); !slices.Equal(before, after) {
 				t.Fatalf("at %d pixels, boxes have moved:\n%v\n%v", width, before, after)
 			}
+		}
+	}
+}
+
+// Some length of the program's name fills the line exactly, so that one more digit would wrap it.
+func TestChromiumHeaderIsStableForAnyProgramName(t *testing.T) {
+	b, r := browser.Open(t), newServerWithJob(t, Access{})
+	r.play(1, busyJobReport)
+	b.Navigate(r.URL())
+	b.WaitForText(r.now().Format(time.TimeOnly) + " UTC")
+	for _, width := range []int{400, 1000} {
+		b.Resize(width, "light")
+		var unstable []int
+		b.Eval(`[...Array(150).keys()].filter(length => {
+			document.querySelector(".top .program b").textContent = "x".repeat(length);
+			const heights = ["9 s", "59 min 59 s"].map(age => {
+				document.querySelector(".top .age").textContent = "started " + age + " ago";
+				return document.querySelector(".top").offsetHeight;
+			});
+			return heights[0] !== heights[1];
+		})`, &unstable)
+		if len(unstable) > 0 {
+			t.Errorf("at %d pixels, the header's height changes for names of the lengths %v", width, unstable)
 		}
 	}
 }

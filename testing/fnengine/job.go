@@ -49,6 +49,8 @@ type Job struct {
 	Until func() bool
 	// Savepoint, if set, is a stopped job whose state, timers and pending elements this job restores by transform ID.
 	Savepoint *Job
+	// OnMetrics, if set, receives the metrics of each successful bundle.
+	OnMetrics func([]*pipepb.MonitoringInfo)
 
 	stages                []*executableStage
 	stagesByPriority      []*executableStage // if set, stages in priority order; a stage runs only when all earlier ones are blocked

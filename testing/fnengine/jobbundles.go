@@ -250,6 +250,9 @@ func (b *bundle) sendTimers() {
 func (j *Job) commitBundle(b *bundle, response *fnpb.ProcessBundleResponse) error {
 	e := b.stage
 	b.attempt.Commit()
+	if j.OnMetrics != nil {
+		j.OnMetrics(response.GetMonitoringInfos())
+	}
 	done := map[*element]bool{}
 	for _, x := range b.elements[:b.size] {
 		done[x] = true

@@ -23,8 +23,12 @@ func TestCountsALog(t *testing.T) {
 	if err := build(&p, s); err != nil {
 		t.Fatal(err)
 	}
-	if err := direct.Run(t.Context(), &p); err != nil {
+	report, err := direct.Runner{}.Run(t.Context(), &p)
+	if err != nil {
 		t.Fatal(err)
+	}
+	if len(report.DataWarnings) > 0 {
+		t.Errorf("the job has the data warnings %+v", report.DataWarnings)
 	}
 	counts, err := os.ReadFile(s.out)
 	if err != nil {

@@ -44,7 +44,12 @@ type SideInput struct {
 	newContents   func(EqualFunc) SideContents
 	forEachInPane func(pane any, add func(v any))
 	saved         savedSideType
+	// keyOfLoad is set only by [NewLoadsView]. It returns a pointer to the key of a packed value with one row.
+	keyOfLoad func(packed any) any
 }
+
+// hasLoads reports whether each pane is a load of a table, or the difference between two loads.
+func (in *SideInput) hasLoads() bool { return in.keyOfLoad != nil }
 
 // A Locker is a mutual exclusion lock.
 type Locker interface {
@@ -251,6 +256,9 @@ func (t *Replica) addToWindows(e *sideInputElement) {
 
 // applyElement applies an element or retraction to its window. A whole pane replaces all contents of the window.
 func (t *Replica) applyElement(m *model.Meta, v any) {
+	if t.lacksBase(m.Window, v) {
+		return
+	}
 	c := t.openWindowState(m)
 	if c == nil {
 		return
@@ -259,6 +267,13 @@ func (t *Replica) applyElement(m *model.Meta, v any) {
 		c.tracker.RequireFullRewrite()
 	}
 	switch {
+	case t.sideInput.hasLoads():
+		if err := c.contents.(loadContents).applyPane(v); err != nil {
+			t.op.Fail(m, nil, t.sideInput.annotateError(m.Window, err))
+		}
+
+		// The task refers to its last element until the next one, which would keep a whole load in memory.
+		t.op.Enter(m, nil)
 	case t.sideInput.Whole:
 		c.contents = t.newContents()
 		if !m.Pane.Retraction {

@@ -16,9 +16,14 @@ import (
 func (t *Replica) openState(port int) {
 	op, in := t.op, t.sideInput
 	kind := backend.SharedKind{Freezes: t.publishReleasedWindows, Single: in.Single, RowBytes: int(in.element.Size())}
-	if t.savedPerKey = in.Keyed && !in.Whole; t.savedPerKey { // an element that holds a whole pane replaces all keys, so saving by key would not help
+	switch {
+	case in.hasLoads():
+		kind.Key = in.element.Key()
+		kind.StaysInMemory = true
+	case in.Keyed && !in.Whole: // an element that holds a whole pane replaces all keys, so saving by key would not help
 		kind.Key = in.element.Field(0).Type
 	}
+	t.savedPerKey = kind.Key != nil
 	t.windowStates = backend.OpenBroadcastState(op.Store(), op.DeclareState(engine.SideInputState(port), t.codec()), backend.TaskKind{
 		New:        func() any { return &sideWindowState{contents: t.newContents(), table: t} },
 		Replicated: true,
@@ -96,8 +101,11 @@ func (c *sideWindowState) Unpack(packed any) { c.table.sideInput.saved.load(pack
 
 func (*sideWindowState) Rows(packed any) int { return reflect.ValueOf(packed).Elem().Field(0).Len() }
 
-// Key returns a pointer to the key of the first element in its argument, which must be a *savedSide. It is the
+// Key returns a pointer to the key of the first element in its argument, which must be a *savedSide. For a KV, it is the
 // reflective equivalent of &packed.Rows[0].Value.Key.
-func (*sideWindowState) Key(packed any) any {
+func (c *sideWindowState) Key(packed any) any {
+	if in := c.table.sideInput; in.hasLoads() {
+		return in.keyOfLoad(packed)
+	}
 	return reflect.ValueOf(packed).Elem().Field(0).Index(0).Field(1).Field(0).Addr().Interface()
 }

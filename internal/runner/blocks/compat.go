@@ -58,7 +58,9 @@ func ReadIdentity(savedIdentity []byte) (upgrade.Transform, error) {
 	if err != nil {
 		return upgrade.Transform{}, err
 	}
-	return upgrade.Transform{Name: identity.Stage, Kind: identity.Kind, Windows: identity.Windows, Alike: identity.Alike}, nil
+	t := upgrade.Transform{Name: identity.Stage, Kind: identity.Kind, Windows: identity.Windows, Alike: identity.Alike}
+	_, t.HasSideInputs = identity.Cells[identity.Stage+"/"+engine.SideInputState(1)]
+	return t, nil
 }
 
 // Describe returns the description of the job, with the features by which logs tell unnamed transforms apart.

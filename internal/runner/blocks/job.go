@@ -34,6 +34,8 @@ type Job struct {
 	Loads bool
 	// EndsByWatermark is [engine.Config.EndsByWatermark].
 	EndsByWatermark bool
+	// OwnsSplits is [engine.Config.OwnsSplits].
+	OwnsSplits bool
 	// OriginalNames maps the runner-assigned names of some stages to their original names in the pipeline.
 	OriginalNames map[string]string
 	// NewPoisonFilter, if set, returns the poison element filter for a new task.
@@ -194,6 +196,7 @@ func (j *Job) taskConfig(ctx context.Context, s *plan.Stage, group int, store *b
 		PoisonFilter:      screen,
 		DescribeRejection: j.DescribeRejection,
 		EndsByWatermark:   j.EndsByWatermark,
+		OwnsSplits:        j.OwnsSplits,
 		Ledger:            j.Ledger,
 		OnRowFailure:      j.OnRowFailure,
 		MayWithhold:       j.MayWithhold,

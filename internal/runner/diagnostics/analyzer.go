@@ -394,6 +394,16 @@ func (t *analysisPass) stageOf(name string) int {
 	})
 }
 
+// titleOfName is like [titleOf] for the name of a transform. It returns any other name unchanged.
+func (t *analysisPass) titleOfName(name string) string {
+	for _, n := range t.plan.Pipeline.Nodes() {
+		if n.Name == name {
+			return titleOf(n)
+		}
+	}
+	return name
+}
+
 // nameWithLocation returns the name of a transform with its source location.
 func (t *analysisPass) nameWithLocation(name string) string {
 	for _, n := range t.plan.Pipeline.Nodes() {

@@ -26,5 +26,5 @@ func (j *Analyzer) AnalyzeCounts(now time.Time, s Observation) []runners.Diagnos
 		checkpoints[i].ToDo = []string{"Find the cause in the cluster's list of checkpoints. The job recovers automatically when a checkpoint succeeds."}
 	}
 	return t.dateAndSort(slices.Concat(t.jobFailureDiagnostics(), checkpoints, t.droppedRetractionDiagnostics(),
-		t.unmatchedRetractionDiagnostics(), t.lateDropDiagnostics(), t.quarantineDiagnostics()))
+		t.unmatchedRetractionDiagnostics(), t.lateDropDiagnostics(), t.quarantineDiagnostics(), t.dataWarningDiagnostics()))
 }

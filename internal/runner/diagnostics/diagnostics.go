@@ -28,7 +28,7 @@ func (t *analysisPass) diagnostics() []runners.Diagnostic {
 		list = append(list, t.resultLagDiagnostics(list)...)
 	}
 	list = t.attributeToOutages(t.attributeToStalls(list))
-	return t.dateAndSort(slices.Concat(list, t.uploadFailureDiagnostics(), t.quarantineDiagnostics()))
+	return t.dateAndSort(slices.Concat(list, t.uploadFailureDiagnostics(), t.quarantineDiagnostics(), t.dataWarningDiagnostics()))
 }
 
 // dateAndSort gives each diagnostic the time at which it first appeared, and sorts the list by severity.
@@ -84,7 +84,7 @@ func (t *analysisPass) jobFailureDiagnostics() []runners.Diagnostic {
 	f := runners.Diagnostic{Kind: runners.RunFails, Severity: runners.SeverityError, Subject: last.Transform, Stage: t.stageOf(last.Transform), Since: last.At}
 	in, subject := "", "It"
 	if last.Transform != "" {
-		in, subject = " in "+last.Transform, "`"+last.Line+"`"
+		in, subject = " in "+t.titleOfName(last.Transform), "`"+last.Line+"`"
 	}
 	f.Why = fmt.Sprintf("%s failed with %s, %s, last at %s.", subject, quoteFirstLine(last.Error), plural.Format(last.Times, "time"), t.formatClockTime(last.At))
 	if r.State == runners.Running && (r.Checkpoints.Taken > 0 || r.Member != nil && r.Member.Steps > 0) && t.now.Sub(last.At) >= hangThreshold {
@@ -125,7 +125,7 @@ func (t *analysisPass) hungCommitDiagnostics() (list []runners.Diagnostic) {
 		if age := t.now.Sub(since); !c.Committing.IsZero() && age >= hangThreshold {
 			list = append(list, runners.Diagnostic{
 				Kind: runners.CommitHangs, Severity: runners.SeverityError, Subject: c.Sink, Stage: t.stageOf(c.Sink), Since: since, Stuck: age >= unhealthyHangThreshold,
-				What: "Nothing is committed: the sink " + c.Sink + " does not respond",
+				What: "Nothing is committed: the sink " + t.titleOfName(c.Sink) + " does not respond",
 				Why:  fmt.Sprintf("Its commit of %s has hung since %s, and no other checkpoint starts until it returns. No new results become visible. Nothing is lost.", t.describeRestorePoint(), t.formatClockTime(since)),
 				ToDo: []string{
 					"Check the system that " + t.nameWithLocation(c.Sink) + " writes to. Once it responds, all pending output is committed automatically.",

@@ -4,9 +4,18 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/runners"
 )
+
+// AttributeToOutages adds outages to the diagnostics of a job that [Analyzer.Analyze] does not observe. It does not modify
+// others.
+func (j *Analyzer) AttributeToOutages(now time.Time, outages []outage.Outage, others []runners.Diagnostic) []runners.Diagnostic {
+	t := &analysisPass{Analyzer: j, Observation: Observation{Outages: outages}, now: now}
+	return t.attributeToOutages(slices.Clone(others))
+}
 
 // attributeToOutages puts the outages before the other diagnostics, which they may have caused.
 func (t *analysisPass) attributeToOutages(others []runners.Diagnostic) []runners.Diagnostic {
@@ -14,7 +23,7 @@ func (t *analysisPass) attributeToOutages(others []runners.Diagnostic) []runners
 	for _, o := range t.Outages {
 		list = append(list, runners.Diagnostic{
 			Kind: runners.ServerUnavailable, Severity: runners.SeverityError, Subject: o.Subject, Stage: t.stageOf(o.Subject), Since: o.Since,
-			What: "Results wait: the server of " + o.Subject + " is unavailable",
+			What: "Results wait: the server of " + t.titleOfName(o.Subject) + " is unavailable",
 			Why:  fmt.Sprintf("Requests have failed for %s, the last with `%s`.", formatDuration(max(0, t.now.Sub(o.Since))), flattenError(o.Err)),
 			ToDo: []string{"Check the server, its address and the network. The job keeps retrying, and continues when the server responds."},
 		})

@@ -41,9 +41,9 @@ func NewClock(h Host, read func() (time.Time, time.Duration), log *slog.Logger) 
 
 // Now returns the processing time.
 func (c *Clock) Now() model.Timestamp {
-	wall, elapsed := c.readClocks()
+	wall, elapsed := c.readConsistently()
 	if c.initialized {
-		backwardJump := max(0, elapsed-c.monotonic) - wall.Sub(c.lastWallTime)
+		backwardJump := c.backwardJump(wall, elapsed)
 		c.wallClockOffset = max(0, c.wallClockOffset+backwardJump)
 		if backwardJump >= MinLoggedAdjustment {
 			c.log.Warn("the clock was set back; processing time continues ahead of the clock",
@@ -54,6 +54,24 @@ func (c *Clock) Now() model.Timestamp {
 	c.initialized, c.lastWallTime, c.monotonic = true, wall, elapsed
 	c.lastTimestamp = max(c.lastTimestamp, model.TimestampOf(wall.Add(c.wallClockOffset)))
 	return c.lastTimestamp
+}
+
+// readConsistently repeats a reading that shows an adjustment. A thread that is preempted between the two clocks sees one
+// too, but only a real adjustment persists.
+func (c *Clock) readConsistently() (wall time.Time, elapsed time.Duration) {
+	const maxReadings = 4
+	for range maxReadings {
+		wall, elapsed = c.readClocks()
+		if !c.initialized || c.backwardJump(wall, elapsed).Abs() < MinLoggedAdjustment {
+			break
+		}
+	}
+	return wall, elapsed
+}
+
+// backwardJump returns how far the wall clock has fallen behind the monotonic clock since the last call of Now.
+func (c *Clock) backwardJump(wall time.Time, elapsed time.Duration) time.Duration {
+	return max(0, elapsed-c.monotonic) - wall.Sub(c.lastWallTime)
 }
 
 // WallClockOffset returns how far processing time was ahead of the wall clock when it was last read.

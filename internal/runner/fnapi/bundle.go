@@ -36,6 +36,7 @@ type Bundle struct {
 	timerOutputs       map[logicalStream]*timerOutput
 	residuals          []*fnpb.DelayedBundleApplication
 	pendingStateWrites sync.WaitGroup // unacknowledged state writes
+	pendingStateReads  sync.WaitGroup // unanswered state reads
 	stateWriteErr      atomic.Pointer[stateError]
 	onEnd              []func(error)
 	finalize           func() error
@@ -250,6 +251,7 @@ func (b *Bundle) finish() error {
 
 func (b *Bundle) notifyEnded(err error) {
 	b.pendingStateWrites.Wait() // so that no state write fails after the bundle has ended
+	b.pendingStateReads.Wait()  // a failed bundle may have prefetched state, and the runner rejects requests of ended bundles
 	for _, f := range b.onEnd {
 		f(err)
 	}

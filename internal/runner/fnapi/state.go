@@ -42,9 +42,13 @@ func (b *Bundle) Get(bag Bag) *BagRead {
 func (r *BagRead) requestPage(continuation []byte) {
 	r.responses = make(chan *fnpb.StateResponse, 1)
 	done := r.responses
+	r.b.pendingStateReads.Add(1)
 	r.b.sendStateRequest(r.bag, &fnpb.StateRequest{Request: &fnpb.StateRequest_Get{
 		Get: &fnpb.StateGetRequest{ContinuationToken: continuation},
-	}}, func(response *fnpb.StateResponse) { done <- response })
+	}}, func(response *fnpb.StateResponse) {
+		done <- response
+		r.b.pendingStateReads.Done()
+	})
 }
 
 // Bytes waits for the contents of the bag, and returns its encoded values one after the

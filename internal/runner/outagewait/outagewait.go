@@ -1,5 +1,5 @@
-// Package outagewait decides which failures a job waits out, and how often it restarts meanwhile. The direct runner and
-// the Kafka runner share it.
+// Package outagewait decides which failures a job waits out, and how often it restarts meanwhile. All runners share
+// the decision, but Flink restarts by its own rules.
 //
 // Invariant: a failure that an element may have caused is never waited out, so that the element can be quarantined.
 package outagewait
@@ -38,11 +38,11 @@ func New(p *model.Pipeline, s restart.Strategy, registry *outage.Registry) *Poli
 // Await handles the failure of an attempt that has run for uptime. If the cause is an outage, Await records it, and
 // returns the affected transform and the delay of the restart. Otherwise the transform is "".
 func (p *Policy) Await(err error, uptime time.Duration) (transform string, delay time.Duration) {
-	if p == nil || restart.IsPermanent(err) {
+	if p == nil {
 		return "", 0
 	}
-	transform, cause := p.attribute(err)
-	if !outage.Is(cause) {
+	transform, cause := Find(p.pipeline, err)
+	if cause == nil {
 		return "", 0
 	}
 	delay, _ = p.decide(time.Now(), uptime)
@@ -50,29 +50,39 @@ func (p *Policy) Await(err error, uptime time.Duration) (transform string, delay
 	return transform, delay
 }
 
+// Find returns the transform of p whose unavailable server has caused the failure err, and the transform's error. The
+// error is nil if the failure has another cause.
+func Find(p *model.Pipeline, err error) (transform string, cause error) {
+	transform, cause = attribute(p, err)
+	if restart.IsPermanent(err) || !outage.Is(cause) {
+		return "", nil
+	}
+	return transform, cause
+}
+
 // attribute returns the connector that has caused err and its error, or nil.
-func (p *Policy) attribute(err error) (transform string, cause error) {
+func attribute(p *model.Pipeline, err error) (transform string, cause error) {
 	switch e := err.(type) {
 	case *model.SourceError:
 		return e.Transform, e.Err
 	case *sinkwriter.Error:
 		return e.Sink.Name, e.Err
 	case *model.UserError:
-		if !e.Panic && (p.isSink(e.Transform) || errors.As(e.Err, new(interface{ NotCausedByElement() }))) {
+		if !e.Panic && (isSink(p, e.Transform) || errors.As(e.Err, new(interface{ NotCausedByElement() }))) {
 			return e.Transform, e.Err
 		}
 	case interface{ Unwrap() error }:
-		return p.attribute(e.Unwrap())
+		return attribute(p, e.Unwrap())
 	case interface{ Unwrap() []error }: // the later errors come from the shutdown
 		if all := e.Unwrap(); len(all) > 0 {
-			return p.attribute(all[0])
+			return attribute(p, all[0])
 		}
 	}
 	return "", nil
 }
 
-func (p *Policy) isSink(name string) bool {
-	return slices.ContainsFunc(p.pipeline.Nodes(), func(n *model.Node) bool {
+func isSink(p *model.Pipeline, name string) bool {
+	return slices.ContainsFunc(p.Nodes(), func(n *model.Node) bool {
 		_, isSink := n.Spec.(engine.SinkSpec)
 		return isSink && n.Name == name
 	})

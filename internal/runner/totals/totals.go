@@ -1,5 +1,5 @@
-// Package totals sums the job counters that survive a restart: dropped elements, and quarantined elements that await
-// their retraction. Runners store them with the state.
+// Package totals sums the job counters that survive a restart: dropped elements, quarantined elements that await their
+// retraction, and the times of reported losses. Runners store them with the state.
 //
 // Invariant: the stored totals are the restored totals plus the counters of all tasks at the same checkpoint.
 package totals
@@ -16,6 +16,9 @@ type Total struct {
 	Windowless int64 `json:"windowless,omitempty"`
 	// Withheld counts quarantined elements by the key that an [engine.QuarantineLedger] gave them.
 	Withheld map[string]int64 `json:"withheld,omitempty"`
+	// Lost has the Unix time of the last data warning of each code that means a loss. These times belong to the whole job,
+	// so any transform may hold them, and their sum is the latest time.
+	Lost map[string]int64 `json:"lost,omitempty"`
 }
 
 // AsRestoredCounts returns an engine.Counts whose DroppedRestored and WindowlessRestored fields are set from t.
@@ -26,7 +29,7 @@ func (t Total) AsRestoredCounts() engine.Counts {
 // ByTransform maps transform names to their totals. A total of zero has no entry.
 type ByTransform map[string]Total
 
-// Add adds t to the total of a transform. It does not retain t's map.
+// Add adds t to the total of a transform. It does not retain t's maps.
 func (all ByTransform) Add(name string, t Total) {
 	sum := all[name]
 	sum.Dropped, sum.Windowless = sum.Dropped+t.Dropped, sum.Windowless+t.Windowless
@@ -37,7 +40,13 @@ func (all ByTransform) Add(name string, t Total) {
 		sum.Withheld[key] += n
 	}
 	maps.DeleteFunc(sum.Withheld, func(_ string, n int64) bool { return n == 0 })
-	if sum.Dropped == 0 && sum.Windowless == 0 && len(sum.Withheld) == 0 {
+	for code, second := range t.Lost {
+		if sum.Lost == nil {
+			sum.Lost = map[string]int64{}
+		}
+		sum.Lost[code] = max(sum.Lost[code], second)
+	}
+	if sum.Dropped == 0 && sum.Windowless == 0 && len(sum.Withheld) == 0 && len(sum.Lost) == 0 {
 		delete(all, name)
 	} else {
 		all[name] = sum
@@ -51,6 +60,17 @@ func (all ByTransform) AddAll(other ByTransform) {
 	}
 }
 
+// Losses returns the latest time of each code in the Lost fields of all transforms.
+func (all ByTransform) Losses() map[string]int64 {
+	latest := map[string]int64{}
+	for _, t := range all {
+		for code, second := range t.Lost {
+			latest[code] = max(latest[code], second)
+		}
+	}
+	return latest
+}
+
 // AddOperatorCounters adds the operator counters of one task to the totals.
 func (all ByTransform) AddOperatorCounters(tallies []engine.OperatorCounters) {
 	for _, t := range tallies {
@@ -58,6 +78,6 @@ func (all ByTransform) AddOperatorCounters(tallies []engine.OperatorCounters) {
 		for _, w := range t.Withheld {
 			withheld[w.Key] += w.By
 		}
-		all.Add(t.Transform, Total{t.Dropped, t.Windowless, withheld})
+		all.Add(t.Transform, Total{Dropped: t.Dropped, Windowless: t.Windowless, Withheld: withheld})
 	}
 }

@@ -1,9 +1,12 @@
 package mirror
 
 import (
-	"log/slog"
+	"context"
 	"sync"
 	"time"
+
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 )
 
 const (
@@ -14,7 +17,7 @@ const (
 	maxSharedKeys = 10_000
 )
 
-// SharedKeys warns about keys of a destination that several rows keep sharing. It affects only the log.
+// SharedKeys warns about keys of a destination that several rows keep sharing. It does not affect the rows.
 type SharedKeys struct {
 	// report logs the warning, given one of the keys and their total number.
 	report func(example string, times int)
@@ -27,8 +30,9 @@ type SharedKeys struct {
 }
 
 // NewSharedKeys returns a tracker for the rows that one task sends to a destination.
-func NewSharedKeys(log *slog.Logger, to *Destination) *SharedKeys {
+func NewSharedKeys(ctx context.Context, to *Destination) *SharedKeys {
 	report := func(example string, times int) {
+		log := warncode.KeyCollision.Report(ctx, to.Location, example)
 		log.Warn("several rows have the same key, and the destination holds only one of them",
 			"destination", Describe(to.Location, to.Key), "key", example, "times", times,
 			"to do", "unless the key is passing from one row to another, add the columns that distinguish the rows to the sink's key, which is the PRIMARY KEY in SQL; "+DeterminismAdvice)
@@ -38,9 +42,9 @@ func NewSharedKeys(log *slog.Logger, to *Destination) *SharedKeys {
 
 // NewRevertedKeys is like [NewSharedKeys], for the keys that have reverted to an older row because their latest row was
 // deleted. The older row is stale if a function has dropped its retraction, which nothing else reveals.
-func NewRevertedKeys(log *slog.Logger, to *Destination) *SharedKeys {
+func NewRevertedKeys(ctx context.Context, to *Destination) *SharedKeys {
 	report := func(_ string, times int) { // the encoded key is not readable
-		log.Warn("a deletion has restored an older row with the same key", "destination", Describe(to.Location, to.Key), "times", times,
+		ctxlog.FromContext(ctx).Warn("a deletion has restored an older row with the same key", "destination", Describe(to.Location, to.Key), "times", times,
 			"to do", "nothing, if the result had both rows; "+DeterminismAdvice)
 	}
 	return &SharedKeys{report: report, since: map[string]time.Time{}}

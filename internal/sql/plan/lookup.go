@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/physical"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/transforms/reloads"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
@@ -55,7 +56,7 @@ func (j *joinBuilder) reloading() model.PCollection[Pair] {
 	}, j.names.Named("index"))
 
 	emit := j.matchEmitter()
-	latest := transforms.AsSingleton(inWindows(j.builder, indexes, eachLoad))
+	latest := transforms.AsSingleton(reloads.Mark(inWindows(j.builder, indexes, eachLoad)))
 	return transforms.DoWith(left, latest, func(_ context.Context, e model.Element[Pair], rows rowsByKey, out transforms.Output[Pair]) error {
 		emit(e.Value.Value, rows[e.Value.Key], out)
 		return nil

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"slices"
 
+	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/bind"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/logical"
@@ -104,7 +105,8 @@ type Result struct {
 	builder  *builder
 	relation *relation
 	exprs    []*expr.Expr
-	end      int // the number of the pipeline's transforms after the query was built
+	end      int                    // the number of the pipeline's transforms after the query was built
+	shown    *stages.ShownStatement // nil until the rows are requested
 }
 
 // ErrReported is the error of a query that uses a transform whose construction error the pipeline has recorded.

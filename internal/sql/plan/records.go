@@ -285,6 +285,13 @@ func (r *Result) DescribeOutput(title, warning string) {
 	if len(nodes) > r.end {
 		b.operatorOf(nodes[len(nodes)-1]).Warning = warning
 	}
+
+	// The status page finds the statement's counts, commits and stages through its last transform without outputs.
+	for _, n := range nodes[r.end:] {
+		if r.shown != nil && len(n.Outputs) == 0 {
+			r.shown.Output = n.Name
+		}
+	}
 }
 
 // recordCautions attaches the warnings of the planner to the last of the statement's transforms, which start at the given
@@ -305,5 +312,6 @@ func (r *Result) recordStatement(last *model.Node) {
 	views := b.ViewSources[min(shared.shownViews, len(b.ViewSources)):]
 	shared.shownViews = len(b.ViewSources)
 	text := strings.Join(append(slices.Clip(views), r.query.source), ";\n\n")
-	b.operatorOf(last).Shown = &stages.ShownStatement{Title: b.statement.title, Text: text, Plan: r.Plan}
+	r.shown = &stages.ShownStatement{Title: b.statement.title, Text: text, Plan: r.Plan, Target: b.statement.name}
+	b.operatorOf(last).Shown = r.shown
 }

@@ -50,7 +50,7 @@ type Peers interface {
 func (d *Store) SetPeers(p Peers) {
 	d.peers = p
 	for _, t := range d.sharedStates {
-		if t.shared.keyCoder != nil && d.spillConfig != nil {
+		if t.shared.isEvictable() && d.spillConfig != nil {
 			d.spillableShared = append(d.spillableShared, t)
 		}
 	}
@@ -70,6 +70,8 @@ type SharedKind struct {
 	Single bool
 	// RowBytes is the shallow in-memory size of a row.
 	RowBytes int
+	// StaysInMemory is set if keys must not be evicted, because the value is read as a whole.
+	StaysInMemory bool
 }
 
 // ChunkableValue is a value made of separately savable entries: keys with their rows, or single rows.
@@ -109,6 +111,8 @@ type broadcastState struct {
 	key, value  []byte
 	packed      any
 }
+
+func (s *broadcastState) isEvictable() bool { return s.keyCoder != nil && !s.StaysInMemory }
 
 // OpenBroadcastState opens state that is replicated in every task of a stage.
 func OpenBroadcastState(d *Store, decl Declaration, kind TaskKind, sharedKind SharedKind) *TaskCells {

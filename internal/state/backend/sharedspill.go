@@ -61,7 +61,7 @@ func (d *Store) lastCommittedEpoch() checkpointEpoch {
 }
 
 func (t *TaskCells) canSpill() bool {
-	return t.isSavedByOneTask() && t.shared.keyCoder != nil && t.state.IsSpillable()
+	return t.isSavedByOneTask() && t.shared.isEvictable() && t.state.IsSpillable()
 }
 
 // bytesOf estimates the in-memory size of the given numbers of keys and rows.

@@ -116,11 +116,12 @@ type Transform struct {
 }
 
 // Totals counts a transform's elements that were dropped, assigned to no window (Windowless) or quarantined (Withheld)
-// since the job first started; see package totals.
+// since the job first started. Lost has the times of the job's reported losses. See package totals.
 type Totals struct {
 	Dropped    int64            `json:"dropped,omitempty"`
 	Windowless int64            `json:"windowless,omitempty"`
 	Withheld   map[string]int64 `json:"withheld,omitempty"`
+	Lost       map[string]int64 `json:"lost,omitempty"`
 }
 
 // A Cell describes a named state whose stored keys start with ID. Schemas is its schema history, oldest first, which

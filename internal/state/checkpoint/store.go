@@ -22,6 +22,8 @@ type Options struct {
 	Retain int
 	// Logger receives messages about restored, skipped and rebuilt state; nil means the default logger.
 	Logger *slog.Logger
+	// WarnOfDuplicates, if set, replaces Logger for the warning that sinks will commit results again.
+	WarnOfDuplicates func() *slog.Logger
 	// Accept, if set, is called with the checkpoint to be restored, before the directory is modified. Open returns
 	// its error.
 	Accept func(Inspection) error
@@ -214,7 +216,7 @@ func (s *Store) prepareDirectory(used bool, leftovers []string) error {
 func (s *Store) recordRecovery(notes []commitRecord, leftovers []string) {
 	switch {
 	case s.baseCheckpoint == nil && s.hadCheckpoints(notes, leftovers):
-		s.log.Warn("the checkpoints were removed; starting from scratch: sinks will commit their earlier results again, which duplicates them")
+		s.duplicatesLogger().Warn("the checkpoints were removed; starting from scratch: sinks will commit their earlier results again, which duplicates them")
 		return
 	case s.baseCheckpoint == nil:
 		s.log.Info("no checkpoint; starting from scratch")
@@ -228,9 +230,16 @@ func (s *Store) recordRecovery(notes []commitRecord, leftovers []string) {
 	s.recoveredSinksCommitted, s.sinksWithLostOutput = findCommitStatus(notes, s.baseCheckpoint)
 	s.log.Info("restoring from a checkpoint", "checkpoint", s.baseCheckpoint.id, "created", s.recoveredManifest.Created, "skipped", len(s.skippedCheckpoints))
 	if committed > s.baseCheckpoint.id || len(s.skippedCheckpoints) > 0 {
-		s.log.Warn("falling back to an older checkpoint: sinks will commit the results since then again, which duplicates them",
+		s.duplicatesLogger().Warn("falling back to an older checkpoint: sinks will commit the results since then again, which duplicates them",
 			"checkpoint", s.baseCheckpoint.id, "created", s.recoveredManifest.Created, "newest", max(committed, s.lastID))
 	}
+}
+
+func (s *Store) duplicatesLogger() *slog.Logger {
+	if s.opts.WarnOfDuplicates == nil {
+		return s.log
+	}
+	return s.opts.WarnOfDuplicates()
 }
 
 // Recovered returns the manifest of the restored checkpoint, or nil if the store started empty.

@@ -2,6 +2,8 @@ package compat
 
 import (
 	"context"
+	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
@@ -41,6 +43,29 @@ func (u *Upgrade) Reconsider(doubts map[*describe.Input]upgrade.Doubt) {
 		u.evidence.Doubts[u.job.Inputs[in.ID]] = doubt
 	}
 	u.decide()
+}
+
+// FindWaitingElements looks for elements in the dropped buffers of side inputs, and decides again if there are any.
+func (u *Upgrade) FindWaitingElements(state backend.SpillStore) error {
+	waiting := map[string]bool{}
+	for _, cell := range u.manifest.Cells {
+		if !slices.Contains(u.Decision.DroppedBuffers, cell.Name) {
+			continue
+		}
+		entries, failure := state.Scan(binary.BigEndian.AppendUint32(nil, cell.ID), binary.BigEndian.AppendUint32(nil, cell.ID+1))
+		for range entries {
+			waiting[cell.Name] = true
+			break
+		}
+		if err := failure(); err != nil {
+			return fmt.Errorf("reading %s: %w", cell.Name, err)
+		}
+	}
+	if len(waiting) > 0 {
+		u.evidence.Waiting = waiting
+		u.decide()
+	}
+	return nil
 }
 
 // SamplesMatch reports whether a replay of the sampled key group agrees with the checkpoint's record of an input.

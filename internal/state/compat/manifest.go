@@ -3,6 +3,7 @@ package compat
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
@@ -57,6 +58,7 @@ func readHistory(m *checkpoint.Manifest, t checkpoint.Transform) upgrade.History
 		Unopened: t.Unopened, ZonedTimes: t.ZonedTimes, ZonesChecked: t.ZonesChecked,
 	}
 	h.HasState = slices.ContainsFunc(m.Cells, func(c checkpoint.Cell) bool { return upgrade.TransformOf(c.Name) == t.Name })
+	h.HasSideInputs = slices.ContainsFunc(m.Cells, func(c checkpoint.Cell) bool { return c.Name == t.Name+"/"+engine.SideInputState(1) })
 	if i := slices.IndexFunc(m.Stages, func(s checkpoint.Stage) bool { return s.Name == t.Name }); i >= 0 {
 		s := StageProgress{Stage: m.Stages[i]}
 		h.Progress = upgrade.Progress{IsKnown: true, Watermark: s.Watermark, Out: s.Out, Highest: s.Highest, IsMidway: len(s.Midway) > 0}

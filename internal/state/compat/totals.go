@@ -15,7 +15,21 @@ func (f *RestorePlan) Totals() totals.ByTransform {
 			all.Add(now.Name, totals.Total(saved.Totals))
 		}
 	}
+
+	// A loss outlives the transform that holds its record.
+	if f.From != nil {
+		for _, saved := range f.From.Transforms {
+			f.AddLosses(all, saved.Totals.Lost)
+		}
+	}
 	return all
+}
+
+// AddLosses adds the times of losses to the totals of a transform that a new checkpoint contains.
+func (f *RestorePlan) AddLosses(all totals.ByTransform, losses map[string]int64) {
+	if len(f.Transforms) > 0 {
+		all.Add(f.Transforms[0].Name, totals.Total{Lost: losses})
+	}
 }
 
 // TransformsWithTotals returns a copy of f.Transforms, for a new checkpoint, with the Totals fields set to the given

@@ -131,6 +131,20 @@ func (j *Job) CPUTime() time.Duration {
 	return j.cmd.ProcessState.UserTime() + j.cmd.ProcessState.SystemTime()
 }
 
+// ResidentMegabytes returns the current and the peak resident memory of a running job. It needs Linux.
+func (j *Job) ResidentMegabytes() (now, peak float64) {
+	j.t.Helper()
+	status, err := os.ReadFile("/proc/" + strconv.Itoa(j.cmd.Process.Pid) + "/status")
+	Must(j.t, err)
+	read := func(field string) float64 {
+		_, rest, _ := strings.Cut(string(status), field)
+		kilobytes, err := strconv.ParseFloat(strings.Fields(rest)[0], 64)
+		Must(j.t, err)
+		return kilobytes / 1024
+	}
+	return read("VmRSS:"), read("VmHWM:")
+}
+
 // Kill crashes the job.
 func (j *Job) Kill() {
 	_ = j.cmd.Process.Kill() // it may have ended

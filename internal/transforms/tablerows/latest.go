@@ -1,7 +1,7 @@
 package tablerows
 
 import (
-	"log/slog"
+	"context"
 	"slices"
 	"sort"
 
@@ -10,7 +10,6 @@ import (
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/internal/transforms/stateful"
-	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/model/state"
@@ -98,11 +97,11 @@ func (p LatestRowSelector) Callbacks(op *engine.Op, s state.Scope, next engine.E
 }
 
 // trackKeys returns a tracker of a task's shared keys, or nil if they are not reported.
-func (p LatestRowSelector) trackKeys(op *engine.Op, newTracker func(*slog.Logger, *mirror.Destination) *mirror.SharedKeys) *mirror.SharedKeys {
+func (p LatestRowSelector) trackKeys(op *engine.Op, newTracker func(context.Context, *mirror.Destination) *mirror.SharedKeys) *mirror.SharedKeys {
 	if p.destination == nil {
 		return nil
 	}
-	shared := newTracker(ctxlog.FromContext(op.Context()), p.destination)
+	shared := newTracker(op.Context(), p.destination)
 	op.OnClose(func() error {
 		shared.Close(!op.Failed())
 		return nil

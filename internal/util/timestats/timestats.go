@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
 )
 
@@ -125,7 +125,8 @@ type OutOfOrdernessReporter interface {
 	DisorderBound() (OutOfOrdernessBound, bool)
 }
 
-// UnitChecker warns once about event times that look like Unix times in the wrong unit. The zero value is ready to use.
+// UnitChecker reports event times that look like Unix times in the wrong unit. It reports once, because a Range keeps its
+// extremes, and one wrong time would otherwise renew the warning forever. The zero value is ready to use.
 type UnitChecker struct{ warned atomic.Bool }
 
 const (
@@ -137,14 +138,14 @@ const (
 // IsPlausible reports whether event time t is in a range that [UnitChecker.Check] never warns about.
 func IsPlausible(t model.Timestamp) bool { return t >= year2050/1e3 && t < year3000 }
 
-// Check logs a warning if the event times in r are implausible. The arguments key and name form a log attribute that
+// Check reports a data warning if the event times in r are implausible. The arguments key and name form a log attribute that
 // identifies where the event times came from.
 func (u *UnitChecker) Check(ctx context.Context, r Range, key, name string) {
 	if IsPlausible(r.Earliest) && IsPlausible(r.Latest) || r.Earliest > r.Latest || u.warned.Load() {
 		return
 	}
 	if t, cause := findImplausibleTime(r); cause != "" && !u.warned.Swap(true) {
-		ctxlog.FromContext(ctx).Warn("event times are implausible; they may be Unix times in the wrong unit", key, name, "time", t.String(), "likely cause", cause,
+		warncode.EventTimeImplausible.Report(ctx, key, name).Warn("event times are implausible; they may be Unix times in the wrong unit", key, name, "time", t.String(), "likely cause", cause,
 			"to do", "check the conversion: time.Unix takes seconds, time.UnixMilli milliseconds, and model.Timestamp counts microseconds")
 	}
 }

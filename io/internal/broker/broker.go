@@ -7,6 +7,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/url"
 	"regexp"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/internal/util/outage"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -84,7 +86,7 @@ const BatchSize = 1024
 func StoreInBatches[M any](ctx context.Context, messages <-chan M, store func([]M) error) error {
 	var batch []M
 	warnOfStall := sync.OnceFunc(func() {
-		ctxlog.FromContext(ctx).Warn("the inbox has accepted no message for a minute; a broker can lose messages when its queue is full or its consumer timeout expires",
+		warncode.MessagesAtRisk.Report(ctx, "stalled inbox").Warn("the inbox has accepted no message for a minute; a broker can lose messages when its queue is full or its consumer timeout expires",
 			"to do", "find what delays the job or its checkpoints, or raise Inbox.MaxBytes")
 	})
 	for {
@@ -108,7 +110,9 @@ func StoreInBatches[M any](ctx context.Context, messages <-chan M, store func([]
 	}
 }
 
-// WarnNoID logs that a user's ID function returned no ID, so redelivered messages cannot be deduplicated.
+// WarnNoID reports that a user's ID function returned no ID, so redelivered messages cannot be deduplicated.
 func WarnNoID(ctx context.Context, name string) {
-	ctxlog.FromContext(ctx).Warn("the ID function returned an empty ID; such messages are duplicated if the broker redelivers them", "source", name)
+	if log := warncode.MessageIDMissing.Report(ctx, name); log.Enabled(ctx, slog.LevelWarn) {
+		log.Warn("the ID function returned an empty ID; such messages are duplicated if the broker redelivers them", "source", name)
+	}
 }

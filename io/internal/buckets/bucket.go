@@ -61,6 +61,10 @@ func (f storeError) Is(target error) bool {
 	return target != fs.ErrNotExist && target != io.EOF && target != io.ErrUnexpectedEOF && errors.Is(f.cause, target)
 }
 
+// IsRequestError reports whether err comes from opening a bucket or from a failed request. A missing object is not such
+// an error.
+func IsRequestError(err error) bool { return errors.As(err, new(storeError)) }
+
 // callStore calls the store and annotates any error with the operation and a remedy.
 func (b *Bucket) callStore(ctx context.Context, operation, name string, call func(objectstore.FileBucket) error) error {
 	store, err := b.open(ctx)

@@ -59,7 +59,9 @@ func (u URL) Check() error {
 	case err != nil:
 		return fmt.Errorf("invalid query options in %s: %w", u, err)
 	case !known && driversByScheme[u.Scheme] != "":
-		return fmt.Errorf(`%s is in a bucket, and this program has no driver for it; %s and _ "gocloud.dev/blob/%s"`, u, blobs, driversByScheme[u.Scheme])
+		// The name is valid, and every other object of the store would fail too.
+		missing := fmt.Errorf(`%s is in a bucket, and this program has no driver for it; %s and _ "gocloud.dev/blob/%s"`, u, blobs, driversByScheme[u.Scheme])
+		return storeError{missing, missing.Error()}
 	case !known:
 		return fmt.Errorf("this program has no driver for %s://; s3://, gs:// and azblob:// are available after %s and the matching driver", u.Scheme, blobs)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/compression"
 )
 
@@ -32,7 +33,7 @@ func (s *Files) compareFirstRow(ctx context.Context, names *fileNaming, latest s
 	log := ctxlog.FromContext(ctx).With("earlier file", names.path(latest))
 	start, err := readStart(ctx, names.dest, latest, s.compression(), maxFirstRowBytes)
 	if err == nil && s.HasOtherColumns(start) {
-		log.Warn("the number of columns of a sink has changed, and its files have no header that shows it", "to do", "write to another path")
+		warncode.OutputColumnsChanged.Report(ctxlog.WithLogger(ctx, log), latest).Warn("the number of columns of a sink has changed, and its files have no header that shows it", "to do", "write to another path")
 		return
 	}
 	log.Info("the files of a sink have no header, so reordered or replaced columns are not detected")
@@ -42,7 +43,7 @@ func (s *Files) compareHeader(ctx context.Context, names *fileNaming, latest str
 	// An error is ignored, because consumers may remove the files.
 	start, err := readStart(ctx, names.dest, latest, s.compression(), len(s.Header))
 	if err == nil && !bytes.Equal(start, s.Header) {
-		ctxlog.FromContext(ctx).Warn("the columns of a sink have changed, so its files have different headers", "earlier file", names.path(latest),
+		warncode.OutputColumnsChanged.Report(ctx, names.path(latest)).Warn("the columns of a sink have changed, so its files have different headers", "earlier file", names.path(latest),
 			"header", string(bytes.TrimSpace(s.Header)), "to do", "read the files by column name, or write to another path")
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/stored"
 )
 
@@ -110,7 +110,7 @@ func (b *commitBatch) endsByPartition(ctx context.Context, missing []string) map
 	for partition := range byPartition {
 		dir := strings.TrimSuffix(n.path(string(partition)+n.marking.name), n.marking.name)
 		if slices.ContainsFunc(missing, func(file string) bool { return strings.HasPrefix(file, dir) }) {
-			ctxlog.FromContext(ctx).Warn("files of a partition are missing, so this commit does not mark it as complete", "partition", dir)
+			warncode.PartitionUnmarked.Report(ctx, dir).Warn("files of a partition are missing, so this commit does not mark it as complete", "partition", dir)
 			delete(byPartition, partition)
 		}
 	}

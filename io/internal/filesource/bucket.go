@@ -217,7 +217,7 @@ func (o *objectHandle) fetchBlock(at, size int64) (cachedBlock, error) {
 	case isNotExist(err), err == nil && (now.Version != o.file.Version || now.Size != o.file.Size || !now.Modified.Equal(o.file.Modified)):
 		return cachedBlock{}, objectReplacedError{changedErrorf("%s was replaced or removed while it was being read; %s", o.Name(), changedFileAdvice)}
 	case failed == io.EOF || failed == io.ErrUnexpectedEOF: // readers would mistake these errors for the end of the file
-		return cachedBlock{}, fmt.Errorf("reading %s: the response ended before byte %d of the %d that the store lists; check the network, and that no proxy transforms the object", o.Name(), b.end(), o.file.Size)
+		return cachedBlock{}, shortResponseError{fmt.Errorf("reading %s: the response ended before byte %d of the %d that the store lists; check the network, and that no proxy transforms the object", o.Name(), b.end(), o.file.Size)}
 	case failed != nil:
 		return cachedBlock{}, failed
 	case err != nil:

@@ -13,10 +13,12 @@ import (
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/internal/util/timestats"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/stored"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/model/warning"
 )
 
 // A source that follows its files has one split, whose position lists every file and its offset. Rotation moves
@@ -95,6 +97,7 @@ type fileFollower struct {
 	store          store
 	options        files.Follow
 	log            *slog.Logger
+	warningCtx     context.Context // has log, and the data warnings of the job
 	hasEventTimes  bool
 	outOfOrderness time.Duration
 
@@ -106,7 +109,6 @@ type fileFollower struct {
 	lastScan, lastScanWallTime, nextScan model.Timestamp
 	activeLogPaths                       map[string]bool // paths of the logs being written, from which rotated file names derive
 	untracked                            map[string]untrackedFile
-	warned                               map[string]bool
 
 	lastScanProgress             scanProgress            // progress as of the last scan
 	unclassifiedFiles            map[string]scanProgress // files that the last scan could not classify, by ID
@@ -144,23 +146,17 @@ func (s *Files) newFollower(ctx context.Context, split source.Split) (*fileFollo
 	if s.store().isRemote() { // each scan incurs request charges
 		rules.Every = cmp.Or(rules.Every, 10*time.Second)
 	}
+	log := ctxlog.FromContext(ctx).With("pattern", s.pattern())
 	return &fileFollower{
 		ledger: l, files: s, store: s.store(), options: followWithDefaults(rules),
-		log: ctxlog.FromContext(ctx).With("pattern", s.pattern()), warned: map[string]bool{},
+		log: log, warningCtx: ctxlog.WithLogger(ctx, log),
 		eventTimeStats: timestats.EmptyRange(), now: model.MinTimestamp, nextScan: model.MinTimestamp, lastScanProgress: noScanProgress, earliestUnclassifiedProgress: noScanProgress,
 	}, nil
 }
 
-// warnOnce logs a warning about a file, unless it was logged recently.
-func (f *fileFollower) warnOnce(id, message string, args ...any) {
-	const maxWarnings = 100_000
-	if len(f.warned) >= maxWarnings {
-		clear(f.warned)
-	}
-	if !f.warned[id+message] {
-		f.warned[id+message] = true
-		f.log.Warn(message, args...)
-	}
+// warn reports a data warning about a subject, such as the ID of a file.
+func (f *fileFollower) warn(code warning.Code, subject, message string, args ...any) {
+	code.Report(f.warningCtx, f.files.Pattern, subject, message).Warn(message, args...)
 }
 
 // openWithID opens the file at path, or returns errChangedSinceScan if it does not have the given ID.
@@ -200,7 +196,12 @@ func (f *fileFollower) hasStoppedChanging(s *unchangedPeriod, modified int64) bo
 
 // rebuildQueue queues the files with unread data after a scan.
 func (f *fileFollower) rebuildQueue() {
-	f.reportSuspended(f.countSuspended())
+	suspended := f.countSuspended()
+	f.reportSuspended(suspended)
+	if suspended > 0 {
+		warncode.FileSuspended.Renew(f.warningCtx)
+	}
+
 	f.queue, f.watermarkHold, f.awaitingData = f.queue[:0], model.MaxTimestamp, false
 	for i, e := range f.Files {
 		e.order = i

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/compression"
 )
 
@@ -138,11 +139,11 @@ func (l *directoryScan) resumeInRotatedCopy(e *trackedFile, s *scannedFile) bool
 		return false
 	}
 	if original != nil && original != s && original.Path == oldPath {
-		l.warnOnce("", "a file was rotated by copying and truncating, which loses any line that is written between the two steps",
+		l.warn(warncode.FileRewritten, "", "a file was rotated by copying and truncating, which loses any line that is written between the two steps",
 			"file", oldPath, "to do", "rotate by renaming")
 	}
 	if replacedInPlace {
-		l.log.Warn("a file was replaced by one with the same content; it is not read again", "file", oldPath)
+		l.warn(warncode.FileRewritten, oldPath, "a file was replaced by one with the same content; it is not read again", "file", oldPath)
 	} else if s.Path != oldPath {
 		l.log.Log(l.ctx, level, "a file has the content of a missing file; resuming at that file's offset", "file", s.Path, "was", oldPath)
 	}
@@ -196,7 +197,7 @@ func (l *directoryScan) resumeInTruncatedCopy(e *trackedFile, s *scannedFile) {
 		if err != nil || !e.Mark.matchesHead(s.head) {
 			return err
 		}
-		l.log.Warn("a file is a truncated copy of a missing file; treating them as the same file, so unread lines absent from the copy are lost", "file", s.Path, "was", string(e.Path), "lines read", e.Line)
+		l.warn(warncode.FileRewritten, s.ID, "a file is a truncated copy of a missing file; treating them as the same file, so unread lines absent from the copy are lost", "file", s.Path, "was", string(e.Path), "lines read", e.Line)
 		e.Mark, e.Offset = m, min(e.Offset, m.Bytes)
 		return l.linkToTrackedFile(e, s, c)
 	})

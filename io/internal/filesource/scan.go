@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/internal/stored"
 	"github.com/millrace/millrace/model"
@@ -159,7 +160,7 @@ func (l *directoryScan) listMatchingFiles() ([]Info, error) {
 	g := globber{toleratesRemovals: true}
 	found, err := g.expand(l.files.pattern())
 	for _, err := range g.accessErrors {
-		l.warnOnce(err.Error(), "skipping an inaccessible path; its files are read when it becomes accessible", "error", err)
+		l.warn(warncode.FileInaccessible, err.Error(), "skipping an inaccessible path; its files are read when it becomes accessible", "error", err)
 	}
 	if guard, ok := l.store.(*tableRejectingStore); ok && err == nil {
 		found, err = guard.rejectTableFiles(l.ctx, found, true)
@@ -211,7 +212,7 @@ func (l *directoryScan) withContent(s *scannedFile, use func(fileContent) error)
 	case errors.Is(err, errChangedSinceScan):
 		l.markUnclassified(s.ID)
 	case errors.Is(err, fs.ErrPermission):
-		l.warnOnce(s.ID, "cannot open a file; it will be read when it becomes accessible", "file", s.Path, "error", err)
+		l.warn(warncode.FileInaccessible, s.ID, "cannot open a file; it will be read when it becomes accessible", "file", s.Path, "error", err)
 	default:
 		l.err = err
 	}
@@ -356,7 +357,7 @@ func (l *directoryScan) addNewFiles(lost map[string][]*trackedFile) {
 			l.log.Info("a file was rotated before it was discovered; reading it under its new name", "file", s.Path)
 		}
 		if s.Born != 0 && s.Born < l.Forgotten {
-			l.log.Warn("an old file was modified; if it was read and then forgotten, its lines will be duplicated; raise Follow.Forget", "file", s.Path)
+			l.warn(warncode.FileRewritten, s.ID, "an old file was modified; if it was read and then forgotten, its lines will be duplicated; raise Follow.Forget", "file", s.Path)
 		}
 	}
 }
@@ -365,7 +366,7 @@ func (l *directoryScan) addNewFiles(lost map[string][]*trackedFile) {
 func (l *directoryScan) shouldRead(s *scannedFile) bool {
 	if l.Forgotten != 0 && s.Modified < l.Forgotten {
 		if s.matchesPattern && s.Placed >= l.Looked {
-			l.warnOnce(s.ID, "skipping a new or renamed file that is older than Follow.Forget", "file", s.Path)
+			l.warn(warncode.FileTooOld, s.ID, "skipping a new or renamed file that is older than Follow.Forget", "file", s.Path)
 		}
 		return false
 	}
@@ -408,7 +409,7 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*track
 		l.markUnclassified(s.ID)
 		return false
 	case original != nil && s.matchesPattern:
-		l.log.Warn("a file begins like another existing file; reading both; if it is a copy, exclude it from the pattern", "file", s.Path, "like", original.Path)
+		l.warn(warncode.FileRewritten, s.ID, "a file begins like another existing file; reading both; if it is a copy, exclude it from the pattern", "file", s.Path, "like", original.Path)
 		return true
 	}
 	return original == nil
@@ -441,17 +442,23 @@ func (l *directoryScan) dropMissingFiles(lost []*trackedFile) {
 	}
 	l.Files = slices.DeleteFunc(l.Files, func(e *trackedFile) bool {
 		if e.missedScans < 3 || l.now.Sub(e.firstMissedAt) < l.options.Settle {
-			return e.Done && l.Forgotten != 0 && e.Modified < l.Forgotten
+			isForgotten := e.Done && l.Forgotten != 0 && e.Modified < l.Forgotten
+			if isForgotten && e.Aside {
+				l.warnOfUnrepairedFile(e, "is older than Follow.Forget")
+			}
+			return isForgotten
 		}
 		s := l.byID[string(e.ID)]
 		if s != nil && s.failed || e.awaited == l.now {
 			return false
 		}
 		switch path := string(e.Path); {
+		case e.Aside && l.byPath[path] == nil:
+			l.warnOfUnrepairedFile(e, "was removed")
 		case !e.Done && e.Offset < max(e.Size, e.Mark.Bytes), !e.Done && e.Format != compression.None:
-			l.log.Warn("a file was removed or truncated before it was read to its end; the rest is lost", "file", path, "lines read", e.Line, "bytes read", e.Offset, "size", e.Size)
+			l.warn(warncode.FileRemoved, e.describeProgress(), "a file was removed or truncated before it was read to its end; the rest is lost", "file", path, "lines read", e.Line, "bytes read", e.Offset, "size", e.Size)
 		case l.byPath[path] != nil && e.originalPath() == path && e.Mark.Bytes > 0:
-			l.log.Warn("a file was truncated or replaced, and no copy of it was found; its last lines may be lost, and its new content is read from the beginning", "file", path, "lines read", e.Line)
+			l.warn(warncode.FileRewritten, e.describeProgress(), "a file was truncated or replaced, and no copy of it was found; its last lines may be lost, and its new content is read from the beginning", "file", path, "lines read", e.Line)
 		}
 		return true
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/util/timestats"
 	"github.com/millrace/millrace/internal/util/usermetric"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/buckets"
@@ -116,17 +117,16 @@ type Files struct {
 	// Err is the connector's own option validation error, or nil.
 	Err error
 
-	hasEventTimes  bool // see WithEventTimes
-	timeFunc       any  // Source.eventTime, or nil
-	outOfOrderness time.Duration
-	stats          timestats.Source // for followed files
-	storeOnce      sync.Once
-	cachedStore    store
-	suspended      atomic.Pointer[usermetric.Metric] // nil unless a pipeline follows the files
-	counts         lineCounts
-	warnedMu       sync.Mutex
-	warned         map[string]bool                // warnings already logged, because a split may be reopened
-	listed         atomic.Pointer[listingSummary] // nil before Splits
+	hasEventTimes   bool // see WithEventTimes
+	timeFunc        any  // Source.eventTime, or nil
+	outOfOrderness  time.Duration
+	stats           timestats.Source // for followed files
+	storeOnce       sync.Once
+	cachedStore     store
+	suspended       atomic.Pointer[usermetric.Metric] // nil unless a pipeline follows the files
+	counts          lineCounts
+	hasLoggedGrowth atomic.Bool
+	listed          atomic.Pointer[listingSummary] // nil before Splits
 }
 
 func (s *Files) Validate() error {
@@ -394,7 +394,7 @@ func (s *Files) open(ctx context.Context, split *source.Split, o *splitReaderCor
 	}
 	if p.Offset == 0 {
 		in.warnAboutHeuristics(s.Options.Text, func(message string, args ...any) {
-			WarnOnce(ctx, s, in.File.Path, message, args...)
+			warncode.InputMisread.Report(ctx, in.File.Path, message).Warn(message, args...)
 		})
 	}
 	in.lineCounts = &s.counts
@@ -406,18 +406,4 @@ func (s *Files) open(ctx context.Context, split *source.Split, o *splitReaderCor
 func (s *Files) closeAndWrapError(in *Input, err error) error {
 	in.Close()
 	return fmt.Errorf("%s: %w", s.Name, err)
-}
-
-// isNewWarning records a warning, and reports whether it is the first with this key.
-func (s *Files) isNewWarning(key string) bool {
-	s.warnedMu.Lock()
-	defer s.warnedMu.Unlock()
-	if s.warned[key] {
-		return false
-	}
-	if s.warned == nil {
-		s.warned = map[string]bool{}
-	}
-	s.warned[key] = true
-	return true
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/internal/util/timestats"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -246,7 +247,9 @@ func (f *fileFollower) openFileToRead(ctx context.Context) error {
 		return err
 	}
 	if e.hole = t.in.stream.leadingNULCount; e.Offset == 0 {
-		t.in.warnAboutHeuristics(f.files.Options.Text, func(message string, args ...any) { f.warnOnce(fmt.Sprint(e.ID, " ", e.hole), message, args...) })
+		t.in.warnAboutHeuristics(f.files.Options.Text, func(message string, args ...any) {
+			f.warn(warncode.InputMisread, fmt.Sprint(e.ID, " ", e.hole), message, args...)
+		})
 	}
 	return nil
 }
@@ -294,7 +297,7 @@ func (f *fileFollower) resumeAfterPartialLine(e *trackedFile, c fileContent) err
 	case strings.HasPrefix(added, "\n"), added == "\r\n":
 		e.Offset, e.Line = e.Offset+int64(strings.IndexByte(added, '\n'))+1, e.Line+1
 	case last != '\r':
-		f.log.Warn("an unterminated line was treated as complete and has since grown; its remainder becomes a separate line; raise Follow.Settle", "file", string(e.Path), "line", e.Line+1)
+		f.warn(warncode.LineSplit, e.describeProgress(), "an unterminated line was treated as complete and has since grown; its remainder becomes a separate line; raise Follow.Settle", "file", string(e.Path), "line", e.Line+1)
 	}
 	return nil
 }
@@ -329,7 +332,7 @@ func (f *fileFollower) endReadSession(ctx context.Context, cause error) (err err
 		return nil
 	case errors.Is(failure, fs.ErrPermission):
 		e.backlogEnd = 0
-		f.warnOnce(string(e.ID), "cannot open a file; it will be read when it becomes accessible", "file", string(e.Path), "error", failure)
+		f.warn(warncode.FileInaccessible, string(e.ID), "cannot open a file; it will be read when it becomes accessible", "file", string(e.Path), "error", failure)
 		return nil
 	case failure != nil:
 		return failure
@@ -357,7 +360,7 @@ func (f *fileFollower) endReadSession(ctx context.Context, cause error) (err err
 
 func (f *fileFollower) quarantine(e *trackedFile, cause error) {
 	if !e.Aside || e.retried {
-		f.log.Warn("quarantined a file; if it is repaired, reading resumes after the lines already read", "file", string(e.Path), "lines read", e.Line, "error", cause)
+		f.warn(warncode.FileSuspended, e.describeProgress(), "quarantined a file; if it is repaired, reading resumes after the lines already read", "file", string(e.Path), "lines read", e.Line, "error", cause)
 	}
 	e.Aside, e.Done, e.retried = true, true, false
 }

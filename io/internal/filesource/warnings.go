@@ -3,22 +3,24 @@ package filesource
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/charset"
 )
 
 // This file warns of conditions under which rows can be lost or misread without an error.
 
-// WarnOnce logs a warning, unless the source has logged it for the same subject, such as a file or a column.
-func WarnOnce(ctx context.Context, s *Files, subject, message string, args ...any) {
-	if s.isNewWarning(subject + message) {
-		ctxlog.FromContext(ctx).Warn(message, args...)
-	}
+// describeProgress identifies a file and its position, so that a warning about a later position is logged too.
+func (e *trackedFile) describeProgress() string { return fmt.Sprint(e.ID, " ", e.Offset, " ", e.Mark) }
+
+// warnOfUnrepairedFile reports a quarantined file that is no longer tracked.
+func (l *directoryScan) warnOfUnrepairedFile(e *trackedFile, reason string) {
+	l.warn(warncode.FileRemoved, e.describeProgress(), "a quarantined file "+reason+"; its unread lines are lost", "file", string(e.Path), "lines read", e.Line)
 }
 
 // Buffered returns the number of buffered bytes after the current record. It is small near the end of a file.
@@ -46,7 +48,7 @@ func hasEscapedPrefix(pattern string) bool {
 
 func (s *Files) warnOfEscapedPrefix(ctx context.Context) {
 	if pattern := s.pattern(); hasEscapedPrefix(pattern) {
-		WarnOnce(ctx, s, "", "the Azure driver escapes a character of the pattern, so objects that other tools wrote are not found",
+		warncode.FilesMisselected.Report(ctx, pattern).Warn("the Azure driver escapes a character of the pattern, so objects that other tools wrote are not found",
 			"pattern", pattern, "to do", `unless Millrace wrote the objects, give them names without %, #, ?, " and \`)
 	}
 }
@@ -65,7 +67,7 @@ func (l *directoryScan) warnOfRemovalDuringPause(lost []*trackedFile) {
 
 	// dropMissingFiles reports unread and replaced files.
 	if path := string(newest.Path); newest.Done && l.byPath[path] == nil {
-		l.warnOnce("", "the newest file was removed while the source was not scanning; any data that was written and removed in that time is lost",
+		l.warn(warncode.FileRewritten, "", "the newest file was removed while the source was not scanning; any data that was written and removed in that time is lost",
 			"file", path, "pause", pause.Round(time.Second), "to do", "retain files for longer than the job may be down")
 	}
 }
@@ -79,9 +81,9 @@ func (l *directoryScan) logUncheckedWrite(e *trackedFile, s *scannedFile) {
 	}
 	switch {
 	case s.ID == string(e.ID) && s.Size == e.Size && s.Modified > e.Modified:
-		l.warnOnce(s.ID, "a file was modified without growing; changes to lines that were already read are ignored",
+		l.warn(warncode.FileRewritten, s.ID, "a file was modified without growing; changes to lines that were already read are ignored",
 			"file", s.Path, "to do", "unless the file was only touched, write corrections to a new file")
-	case s.Size > e.Size && l.files.isNewWarning("growth"):
+	case s.Size > e.Size && !l.files.hasLoggedGrowth.Swap(true):
 		l.log.Info("a file has grown; only its new lines are read, so any edit of earlier lines is ignored", "file", s.Path)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/timetext"
 )
 
@@ -51,7 +52,7 @@ func (m *FieldMonitor) watchValue(ctx context.Context, s *structStats, field int
 		return
 	}
 	if layout := timetext.LikelierLayout(w.epochLayout, number); layout != "" {
-		m.logger(ctx).Warn(timetext.WrongUnitWarning, "field", s.path+s.Fields[field].Name, "to do", "use the layout "+layout)
+		m.report(ctx, warncode.InputMisread, s, field).Warn(timetext.WrongUnitWarning, "field", s.path+s.Fields[field].Name, "to do", "use the layout "+layout)
 	}
 	w.epochLayout = ""
 	m.uncheckedUnitCount--
@@ -68,7 +69,7 @@ func (m *FieldMonitor) watchAbsences(ctx context.Context, s *structStats) {
 			m.lacksExpectedField = m.followUps <= maxFollowUps
 		default:
 			w.isExpected = false
-			m.logger(ctx).Warn("JSON records no longer contain this field, so it is zero", "field", s.path+s.Fields[i].Name,
+			m.report(ctx, warncode.ValueMissing, s, i).Warn("JSON records no longer contain this field, so it is zero", "field", s.path+s.Fields[i].Name,
 				"to do", "check whether the sender has renamed it, or add omitempty to its tag if it is optional")
 		}
 	}

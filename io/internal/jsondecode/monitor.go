@@ -12,7 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
+	"github.com/millrace/millrace/model/warning"
 )
 
 const (
@@ -237,14 +238,16 @@ func (m *FieldMonitor) warnAbsentField(ctx context.Context, s *structStats, fiel
 	s.fieldAbsent[field] = false
 	m.absentFieldCount--
 	f := s.Fields[field]
-	m.logger(ctx).Warn("no JSON record so far contains this field, so it is zero; correct its json tag, or add omitempty to the tag if the field is optional",
+	m.report(ctx, warncode.ValueMissing, s, field).Warn("no JSON record so far contains this field, so it is zero; correct its json tag, or add omitempty to the tag if the field is optional",
 		"field", s.path+f.Name, "go_field", fmt.Sprintf("%v.%s", s.Type, s.Type.FieldByIndex(f.Index).Name),
 		"record_keys", strings.Join(s.observedKeys, ", "), "checked", s.objectCount)
 }
 
-func (m *FieldMonitor) logger(ctx context.Context) *slog.Logger {
+// report counts a warning about a field, and returns the logger for its details.
+func (m *FieldMonitor) report(ctx context.Context, code warning.Code, s *structStats, field int) *slog.Logger {
+	log := code.Report(ctx, m.inputName, s.Type.String(), s.path, s.Fields[field].Name)
 	if m.inputName == "" {
-		return ctxlog.FromContext(ctx)
+		return log
 	}
-	return ctxlog.FromContext(ctx).With("input", m.inputName)
+	return log.With("input", m.inputName)
 }

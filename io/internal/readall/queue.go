@@ -2,18 +2,15 @@ package readall
 
 import (
 	"errors"
-	"fmt"
-	"io/fs"
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/dofn"
-	"github.com/millrace/millrace/internal/util/ctxlog"
-	"github.com/millrace/millrace/internal/util/outage"
+	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/buckets"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
-	"github.com/millrace/millrace/transforms"
 )
 
 // A namedFile is a file in a queue. Checkpoints contain it.
@@ -40,6 +37,8 @@ func (f namedFile) path() string {
 	}
 	return f.Name
 }
+
+func (f namedFile) split() source.Split { return source.Split{ID: f.String(), Position: f.Position} }
 
 // A queueRange has the numbers [First, End) of the files in a queue. Checkpoints contain it.
 type queueRange struct {
@@ -93,8 +92,14 @@ type queues struct {
 	queueCells
 	op      *engine.Op
 	scope   state.Scope
-	open    opener
+	opener  opener
 	readers map[int]*fileReader // by queue, for its first file
+
+	// emitFailed is nil without the option files.FailedFiles.
+	emitFailed     engine.Emit[files.FailedFile]
+	quarantineGate *engine.QuarantineGate
+	// discardsFailed is set if no transform consumes the output of emitFailed.
+	discardsFailed bool
 
 	allowMissing bool
 	// isScripted is set if a test controls processing time, so that a timer might never fire.
@@ -105,7 +110,7 @@ type queues struct {
 
 func (q *queues) add(m *model.Meta, e *engine.KeyedElement[int, namedFile]) error {
 	if e.Value.Name == "" {
-		return errors.New("the file name is empty; remove such elements with transforms.Filter")
+		return q.rejectEmptyName(e.Value)
 	}
 	s := q.scope
 	bounds := q.bounds.Get(s)
@@ -196,13 +201,18 @@ func (q *queues) readChunk(queue int) error {
 		number := q.bounds.Get(q.scope).First
 		file := q.files.Get(q.scope, number)
 		done, err := q.readFile(queue, file, &budget)
-		if errors.Is(err, fs.ErrNotExist) && q.allowMissing {
-			ctxlog.FromContext(q.op.Context()).Warn("a named file does not exist, and is skipped", "file", file.String(), "partly read", len(file.Position) > 0)
+		if q.op.Failed() { // a downstream transform has failed, and its error takes precedence
+			return nil
+		}
+		if q.isSkipped(file, err) {
+			q.warnOfSkip(file, "a named file does not exist, and is skipped", "partly read", len(file.Position) > 0)
 			done = true
-		} else if outage.Is(err) {
-			return transforms.NoDeadLetter(fmt.Errorf("reading %v: %w", file, err))
 		} else if err != nil {
-			return fmt.Errorf("reading %v: %w; to continue without this file, set AllowNoFiles, and remove the file if it exists", file, err)
+			q.giveUp(queue, file, err)
+			if q.op.Failed() {
+				return nil
+			}
+			done = true
 		}
 
 		if !done {
@@ -223,7 +233,7 @@ func (q *queues) readChunk(queue int) error {
 
 func (q *queues) readFile(queue int, file namedFile, budget *chunkBudget) (done bool, err error) {
 	if q.readers[queue] == nil {
-		r, err := q.open(file)
+		r, err := q.opener.open(file)
 		if r == nil {
 			return true, err
 		}

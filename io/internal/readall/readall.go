@@ -2,7 +2,8 @@
 //
 // Names are shuffled to a fixed number of queues, which are the keys of a stateful transform. A queue reads its first
 // file in chunks, one per timer call, so that checkpoints and backpressure take effect between them (queue.go). An open
-// file is only a cache of the stored position (reader.go).
+// file is only a cache of the stored position (reader.go). A file that cannot be read leaves its queue through a second
+// output or through quarantine (failure.go).
 //
 // Invariant: the stored position of a file follows exactly the rows that were emitted, and until its last row, the
 // output watermark stays at or before the watermark at which its name was produced.
@@ -11,11 +12,14 @@ package readall
 import (
 	"errors"
 	"hash/crc32"
+	"reflect"
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/internal/failedfiles"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
@@ -32,7 +36,8 @@ type Format[T any] func(name string) source.Source[T]
 // Read returns the rows of the named files, each with the name of its file.
 func Read[T any](names model.PCollection[string], format Format[T], allowMissing bool, opts []model.Option) (rows model.PCollection[model.KV[string, T]]) {
 	p := names.Pipeline()
-	p.InScope(p.ScopeName("ReadAll", opts), func() { rows = read(names, format, allowMissing) })
+	failed, opts := model.PartRequests[failedfiles.Request](opts)
+	p.InScope(p.ScopeName("ReadAll", opts), func() { rows = read(names, format, allowMissing, failed) })
 	return rows
 }
 
@@ -40,8 +45,9 @@ func Read[T any](names model.PCollection[string], format Format[T], allowMissing
 // the same name, so an upgrade can switch between the two.
 func ReadWithBadRows[E, T, B any](names model.PCollection[string], format Format[E], allowMissing bool, unpack func(*E) (T, *B), opts []model.Option) (rows model.PCollection[model.KV[string, T]], bad model.PCollection[B]) {
 	p := names.Pipeline()
+	failed, opts := model.PartRequests[failedfiles.Request](opts)
 	p.InScope(p.ScopeName("ReadAll", opts), func() {
-		all := read(names, format, allowMissing)
+		all := read(names, format, allowMissing, failed)
 		rows = transforms.FilterMap(all, func(e *model.KV[string, E], out *model.KV[string, T]) bool {
 			row, invalid := unpack(&e.Value)
 			*out = model.KVOf(e.Key, row)
@@ -58,13 +64,28 @@ func ReadWithBadRows[E, T, B any](names model.PCollection[string], format Format
 	return rows, bad
 }
 
-func read[T any](names model.PCollection[string], format Format[T], allowMissing bool) model.PCollection[model.KV[string, T]] {
+func read[T any](names model.PCollection[string], format Format[T], allowMissing bool, failed []failedfiles.Request) model.PCollection[model.KV[string, T]] {
 	sample, eventTime := filesource.WithoutEventTimes(format("**")) // any directory may supply a column
 	d := readDefinition(names, allowMissing, func(op *engine.Op, consumers []any) opener { return newOpener(op, format, consumers) })
 	d.Err = errors.Join(d.Err, filesource.ValidateForNames(sample.Files))
 	d.Detail = sample.Files.Name
 	d.Traits.Retimes = eventTime != nil
-	return model.Add1[model.KV[string, T]](names.Pipeline(), d)
+	d.Outputs = []reflect.Type{reflect.TypeFor[model.KV[string, T]]()}
+	p := names.Pipeline()
+	return model.OutputOf[model.KV[string, T]](p, addWithFailedFiles(p, d, failed), 0)
+}
+
+// addWithFailedFiles adds the transform d, with a second output if the user has asked for the failed files.
+func addWithFailedFiles(p *model.Pipeline, d model.Definition, requests []failedfiles.Request) *model.Node {
+	d.Err = errors.Join(d.Err, failedfiles.Check(requests))
+	if len(requests) > 0 {
+		d.Outputs = append(d.Outputs, reflect.TypeFor[files.FailedFile]())
+	}
+	n := p.Add(d)
+	for _, r := range requests {
+		r.Attach(p, n)
+	}
+	return n
 }
 
 // readDefinition adds the transform that assigns names to queues, and returns the one that reads them.
@@ -81,10 +102,15 @@ func readDefinition(names model.PCollection[string], allowMissing bool, newOpene
 	hash, hashErr := coder.HashOf[int]()
 	calls := func(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[int, namedFile] {
 		q := &queues{
-			queueCells: cells, op: op, scope: s, open: newOpener(op, outs[0]), allowMissing: allowMissing,
-			readers:       map[int]*fileReader{},
-			isScripted:    slices.ContainsFunc(p.Nodes(), isScriptedSource),
-			outlivesInput: dofn.OutliveInput(op),
+			queueCells: cells, op: op, scope: s, opener: newOpener(op, outs[0]), allowMissing: allowMissing,
+			readers:        map[int]*fileReader{},
+			isScripted:     slices.ContainsFunc(p.Nodes(), isScriptedSource),
+			outlivesInput:  dofn.OutliveInput(op),
+			quarantineGate: op.QuarantineGate(),
+		}
+		if len(outs) > failedfiles.Port {
+			q.emitFailed = engine.Tee[files.FailedFile](outs[failedfiles.Port])
+			q.discardsFailed = len(outs[failedfiles.Port]) == 0
 		}
 		dofn.LoadsByTimers(op)
 		op.OnClose(q.close)

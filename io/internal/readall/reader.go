@@ -19,25 +19,45 @@ type fileReader struct {
 	offset   func() int64
 	position func() source.Split
 	close    func() error
+
+	// resumedAt is the stored position at which the file was opened, or empty. emitted counts the rows since then.
+	resumedAt []byte
+	emitted   int64
 }
 
-// An opener opens a file at its position. It returns nil for an empty file.
-type opener func(namedFile) (*fileReader, error)
+// An opener has the operations on files that depend on the row type.
+type opener struct {
+	// open opens a file at its position. It returns nil for an empty file.
+	open func(namedFile) (*fileReader, error)
+	// countRowsBefore reads a file again up to its position, without emitting rows.
+	countRowsBefore func(namedFile) (int64, error)
+}
 
 func newOpener[T any](op *engine.Op, format Format[T], consumers []any) opener {
 	next := engine.Tee[model.KV[string, T]](consumers)
 	clients := map[buckets.URL]*buckets.Bucket{}
 	ctx := op.Context()
-	return func(f namedFile) (_ *fileReader, err error) {
+	sourceOf := func(f namedFile) (*filesource.Source[T], func(T) model.Timestamp) {
 		src, eventTime := filesource.WithoutEventTimes(format(f.path()))
 		filesource.ShareBucket(src.Files, clients)
+		return src, eventTime
+	}
+
+	countRowsBefore := func(f namedFile) (int64, error) {
+		src, _ := sourceOf(f)
+		return filesource.CountRowsBefore(ctx, src, f.split())
+	}
+
+	open := func(f namedFile) (_ *fileReader, err error) {
+		src, eventTime := sourceOf(f)
+		opened := &fileReader{resumedAt: f.Position}
 		if len(f.Position) == 0 {
 			f.Position, err = filesource.NamedFilePosition(ctx, src.Files)
 			if f.Position == nil {
 				return nil, err
 			}
 		}
-		r, err := src.Open(ctx, source.Split{ID: f.String(), Position: f.Position})
+		r, err := src.Open(ctx, f.split())
 		if err != nil {
 			return nil, err
 		}
@@ -57,15 +77,16 @@ func newOpener[T any](op *engine.Op, format Format[T], consumers []any) opener {
 					op.ObserveTimestamp(at)
 				}
 			}
+			opened.emitted++
 			next(&meta, &row)
 		}
-		return &fileReader{
-			read:     func(rows int) (source.Status, error) { return r.Read(ctx, rows, emit) },
-			offset:   func() int64 { return filesource.ContentOffset(r) },
-			position: r.Position,
-			close:    r.Close,
-		}, nil
+		opened.read = func(rows int) (source.Status, error) { return r.Read(ctx, rows, emit) }
+		opened.offset = func() int64 { return filesource.ContentOffset(r) }
+		opened.position = r.Position
+		opened.close = r.Close
+		return opened, nil
 	}
+	return opener{open, countRowsBefore}
 }
 
 // A chunk ends at the first of these limits. Its duration includes that of the fused downstream transforms.

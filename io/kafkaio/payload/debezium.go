@@ -7,11 +7,11 @@ import (
 	"log/slog"
 	"reflect"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/millrace/millrace/internal/sourcecontract/rowcheck"
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/datawarning"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
@@ -84,7 +84,7 @@ func (e *Envelope[T]) decodeJSON(d *jsondecode.Decoder, b []byte) error {
 // that do not refer to a single row, are errors.
 //
 // Debezium sends a placeholder for a large column that an update did not change (TOAST in PostgreSQL, LOB in Oracle).
-// If the event's Before row does not supply the value, the placeholder stays in the row and a warning is logged once.
+// If the event's Before row does not supply the value, the placeholder stays in the row, which raises a data warning.
 // Replace it yourself or use [DebeziumTable]: a downstream UpsertTable, MergeTable, Table or ExpiringTable fails the job
 // instead of storing the placeholder. So does [kafkaio.Write] with Upserts. Other sinks write the placeholder.
 func DebeziumRow[T any](f Format[Envelope[T]]) func(context.Context, kafkaio.Record) (model.KV[string, *T], error) {
@@ -110,13 +110,14 @@ func DebeziumPartialRow[T any](f Format[Envelope[T]]) func(context.Context, kafk
 // value is unknown. The row then keeps the placeholder, and a warning is logged once.
 func DebeziumTable[T any](rows model.PCollection[model.KV[string, *T]], lateness time.Duration, opts ...model.Option) model.PCollection[model.KV[string, T]] {
 	columns := placeholderColumnsOf(reflect.TypeFor[T]())
-	var warn sync.Once
+	ctx := datawarning.WithRegistry(context.Background(), datawarning.Of(rows.Pipeline())) // the function below has no context
+	rowType := reflect.TypeFor[T]().String()
 	return transforms.MergeTable(rows, lateness, func(stored, update *T) {
 		if column := columns.fillFromStoredRow(reflect.ValueOf(update), reflect.ValueOf(stored)); column != "" {
-			warn.Do(func() {
-				slog.Warn("Debezium omitted an unchanged column from an update, and the table has no earlier row to copy the value from, so the column holds the placeholder; set REPLICA IDENTITY FULL on the source table and take a new snapshot",
-					"row_type", reflect.TypeFor[T]().String(), "column", column, "placeholder", unavailableValuePlaceholder)
-			})
+			if log := warncode.ValueMissing.Report(ctx, rowType); log.Enabled(ctx, slog.LevelWarn) {
+				log.Warn("Debezium omitted an unchanged column from an update, and the table has no earlier row to copy the value from, so the column holds the placeholder; set REPLICA IDENTITY FULL on the source table and take a new snapshot",
+					"row_type", rowType, "column", column, "placeholder", unavailableValuePlaceholder)
+			}
 		}
 	}, append(slices.Clip(opts), model.Requesting(rowcheck.Skip{}))...)
 }
@@ -124,7 +125,6 @@ func DebeziumTable[T any](rows model.PCollection[model.KV[string, *T]], lateness
 func debeziumRow[T any](f Format[Envelope[T]], partial bool) func(context.Context, kafkaio.Record) (model.KV[string, *T], error) {
 	columns := placeholderColumnsOf(reflect.TypeFor[T]())
 	var keys keySchemaMonitor
-	var warn sync.Once
 	return func(ctx context.Context, r kafkaio.Record) (model.KV[string, *T], error) {
 		change, err := f.Row(ctx, r)
 		keys.observe(ctx, r.Topic, change.Key)
@@ -148,10 +148,10 @@ func debeziumRow[T any](f Format[Envelope[T]], partial bool) func(context.Contex
 		}
 		before := change.Value.Before
 		if column := columns.fillFromBeforeImage(reflect.ValueOf(change.Value.After), reflect.ValueOf(before)); column != "" && !partial {
-			warn.Do(func() {
-				ctxlog.FromContext(ctx).Warn("a row has Debezium's placeholder for an unchanged TOAST or LOB value, which must be replaced before the row is stored; use payload.DebeziumPartialRow, and replace the placeholder with payload.DebeziumTable or your own code",
+			if log := warncode.ValueMissing.Report(ctx, r.Topic); log.Enabled(ctx, slog.LevelWarn) {
+				log.Warn("a row has Debezium's placeholder for an unchanged TOAST or LOB value, which must be replaced before the row is stored; use payload.DebeziumPartialRow, and replace the placeholder with payload.DebeziumTable or your own code",
 					"topic", r.Topic, "partition", r.Partition, "offset", r.Offset, "column", column, "placeholder", unavailableValuePlaceholder)
-			})
+			}
 		}
 		row.Value = change.Value.After
 		return row, nil

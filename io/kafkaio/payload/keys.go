@@ -6,15 +6,17 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/schemaregistry"
 	"github.com/millrace/millrace/transforms"
 )
@@ -118,7 +120,7 @@ func (k *keyCanonicalizer) convertersFor(ctx context.Context, topic string, id i
 		return nil, err
 	}
 	if len(converters) > 0 && k.options.SchemaID == 0 {
-		ctxlog.FromContext(ctx).Warn("record keys have a newer schema; converting them to an older schema where possible, to avoid duplicate rows; if the table's checkpoint already holds keys with the newer schema ID, set payload.KeyOptions.SchemaID to that ID",
+		warncode.KeySchemaUnverified.Report(ctx, topic, strconv.Itoa(id)).Warn("record keys have a newer schema; converting them to an older schema where possible, to avoid duplicate rows; if the table's checkpoint already holds keys with the newer schema ID, set payload.KeyOptions.SchemaID to that ID",
 			"topic", topic, "subject", subject, "schema_id", id, "converted_to", converters[0].id)
 	}
 	t.converters.Store(id, converters)
@@ -146,7 +148,7 @@ func (k *keyCanonicalizer) keySubjectVersions(ctx context.Context, topic string,
 		case responseErr == nil, k.options.Subject != "", responseErr.StatusCode != http.StatusNotFound && responseErr.StatusCode != http.StatusForbidden:
 			return "", nil, fmt.Errorf("subject %q: %w", subject, schemaregistry.WithRemedy(err))
 		case responseErr.StatusCode == http.StatusForbidden:
-			ctxlog.FromContext(ctx).Warn("the schema registry denies access to the key subject, so a new key schema would duplicate rows; grant read access", "subject", subject)
+			warncode.KeySchemaUnverified.Report(ctx, subject).Warn("the schema registry denies access to the key subject, so a new key schema would duplicate rows; grant read access", "subject", subject)
 		}
 	}
 	return "", nil, nil
@@ -236,11 +238,10 @@ func sameEncoding(a, b *avro.SchemaNode) bool {
 	return slices.EqualFunc(a.Branches, b.Branches, func(x, y avro.SchemaNode) bool { return sameEncoding(&x, &y) })
 }
 
-// A keySchemaMonitor warns once per topic if Debezium's keys still have different schemas after keyCanonicalizer has
+// A keySchemaMonitor warns if Debezium's keys still have different schemas after keyCanonicalizer has
 // converted them. A row may then be stored under two keys.
 type keySchemaMonitor struct {
 	firstSchemaByTopic sync.Map // topic -> the schema prefix of its first key
-	warnedTopics       sync.Map
 }
 
 func (m *keySchemaMonitor) observe(ctx context.Context, topic, key string) {
@@ -260,8 +261,8 @@ func (m *keySchemaMonitor) observe(ctx context.Context, topic, key string) {
 	if first.(string) == schema {
 		return
 	}
-	if _, warned := m.warnedTopics.LoadOrStore(topic, true); !warned {
-		ctxlog.FromContext(ctx).Warn("the schema of the record keys changed, so a row may now be in the table under two keys; with a schema registry, use Format.Registered and check payload.KeyOptions.Subject; "+
+	if log := warncode.ChangesAmbiguous.Report(ctx, topic); log.Enabled(ctx, slog.LevelWarn) {
+		log.Warn("the schema of the record keys changed, so a row may now be in the table under two keys; with a schema registry, use Format.Registered and check payload.KeyOptions.Subject; "+
 			"with plain JSON, set key.converter.schemas.enable=false; if the primary key itself changed, rebuild the table from a new snapshot", "topic", topic)
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/columnname"
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/tables/internal/service"
 )
 
@@ -28,7 +28,7 @@ func newLocalClock(ctx context.Context, zone *time.Location, table, column strin
 		if columns, err := list(ctx); err == nil && slices.ContainsFunc(columns, storesInstants) {
 			return
 		}
-		ctxlog.FromContext(ctx).Warn("a local time occurs twice because clocks are set back, so a column without an offset stores two instants as one value",
+		warncode.ValueChanged.Report(ctx, table, column).Warn("a local time occurs twice because clocks are set back, so a column without an offset stores two instants as one value",
 			"table", table, "column", column, "zone", zone.String(), "to do", "use a column with a time zone, or SET timezone = 'UTC' before the table")
 	})}
 }

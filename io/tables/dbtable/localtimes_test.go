@@ -27,7 +27,7 @@ func TestAnAmbiguousLocalTimeWarnsOnce(t *testing.T) {
 		{"pgx", "timestamp(3) with time zone", "2026-10-25 01:00:00", ""},
 		{"sqlite", "datetime", "2026-10-25 01:00:00", ""},
 	} {
-		clock := newLocalClock(t.Context(), berlin, "sales", "at", func(context.Context) ([]service.ServerColumn, error) {
+		clock := newLocalClock(t.Context(), berlin, "sales of "+c.utc, "at", func(context.Context) ([]service.ServerColumn, error) {
 			return []service.ServerColumn{{Name: "At", Type: c.columnType}}, nil
 		})
 		for range 2 {

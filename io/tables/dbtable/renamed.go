@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/util/usercode"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/tables/internal/service"
 )
 
@@ -28,7 +29,7 @@ func renameHandler(t *script.Table, out script.Output) func(stored, missing stri
 		ctx := service.LogContext(out.Rows.Pipeline())
 		warnings := &service.Warnings{Table: t.Name}
 		return func(stored, missing string) {
-			warnings.Warn(ctx, missing, "a row from before an edit has column "+stored+" instead, so this column is NULL until the row is rebuilt or changes",
+			warnings.Warn(ctx, warncode.ValueMissing, missing, "a row from before an edit has column "+stored+" instead, so this column is NULL until the row is rebuilt or changes",
 				"nothing, if the result is computed from tables")
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/spreadsheet"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/internal/filesource"
@@ -197,7 +198,7 @@ type csvDecoder struct {
 func (d *csvDecoder) warnOfJoinedRows() {
 	d.checksQuotes = false
 	line, _, _ := strings.Cut(string(d.in.Raw()), "\n")
-	d.warnOnce(d.ctx, "joined rows", d.path, fmt.Sprintf(
+	d.warn(d.ctx, warncode.InputMisread, "joined rows", d.path, fmt.Sprintf(
 		"a quote joins the line %.60q with the next, although each is a complete row; set quote to '' if quotes are text, or to a double quote to confirm the guess", line))
 }
 

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/syntax"
@@ -36,8 +35,6 @@ type sample struct {
 	files, file, row int
 	spellings        map[string]*spellings // by name in lower case
 	doubts           []doubt
-	// warned has the keys of the logged warnings, so that all readers of the table log each warning once.
-	warned sync.Map
 }
 
 // doubt records an uncertain guess that affects all columns.

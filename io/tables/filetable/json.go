@@ -7,11 +7,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 	"github.com/millrace/millrace/io/jsonio"
@@ -76,7 +75,8 @@ func (j *jsonFormat) sample(ctx context.Context, f filesource.File, rows int, ro
 }
 
 func (j *jsonFormat) source(r *reading) *filesource.Source[value.Row] {
-	input, slots, warned := jsonio.Records(j.path, j.options), map[string]int{}, make([]sync.Once, len(r.slots))
+	input := jsonio.Records(j.path, j.options)
+	slots := map[string]int{}
 	for _, c := range r.Columns {
 		if _, joined := r.aliases[c.Name]; !joined {
 			slots[c.Name] = -1
@@ -100,9 +100,8 @@ func (j *jsonFormat) source(r *reading) *filesource.Source[value.Row] {
 				if err := next(consume); err != nil {
 					for i, seen := range d.seen {
 						if !seen && seesAll && err == io.EOF && d.row != "" {
-							warned[i].Do(func() {
-								ctxlog.FromContext(ctx).Warn("no row has a key for a column, so it is NULL; check its name", "file", in.File.Path, "column", r.slots[i].Name)
-							})
+							log := warncode.ValueMissing.Report(ctx, r.pattern, r.slots[i].Name)
+							log.Warn("no row has a key for a column, so it is NULL; check its name", "file", in.File.Path, "column", r.slots[i].Name)
 						}
 					}
 					return err
@@ -173,10 +172,10 @@ func (d *jsonDecoder) slotOfOtherKey(key string) int {
 	switch {
 	case slot >= 0:
 		d.warnedOfKey = true
-		d.warnOnce(d.ctx, "folded key", d.path, fmt.Sprintf("key %.80s did not occur in the sample, and is read as column %s; if it is another column, set sample_rows to 0", key, d.slots[slot].Name))
+		d.warn(d.ctx, warncode.InputMisread, "folded key", d.path, fmt.Sprintf("key %.80s did not occur in the sample, and is read as column %s; if it is another column, set sample_rows to 0", key, d.slots[slot].Name))
 	case d.selectsAll():
 		d.warnedOfKey = true
-		d.warnOnce(d.ctx, "extra key", d.path, fmt.Sprintf("key %.80s is not read, because it did not occur in the sample; to read it, set sample_rows to 0", key))
+		d.warn(d.ctx, warncode.ColumnIgnored, "extra key", d.path, fmt.Sprintf("key %.80s is not read, because it did not occur in the sample; to read it, set sample_rows to 0", key))
 	}
 	return slot
 }

@@ -2,12 +2,11 @@ package filetable
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/io/internal/filesource"
 )
 
@@ -19,9 +18,8 @@ const (
 
 // sampleKeys returns some rows that have only the named columns, or nil if the files do not store one of those.
 func sampleKeys(ctx context.Context, t *script.Table, f format, files []filesource.File, columns []string) (parts [][]value.Row) {
-	// A reading with its own sample does not use up the warnings that the job logs once.
 	r := &reading{Table: t, sample: new(sample), unionByName: true}
-	ctx = ctxlog.WithLogger(ctx, slog.New(slog.DiscardHandler))
+	ctx = datawarning.Mute(ctx)
 	for _, name := range columns {
 		i := slices.IndexFunc(t.Columns, func(c value.Field) bool { return c.Name == name })
 		if i < 0 {

@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/jsonio"
 	"github.com/millrace/millrace/model"
@@ -25,7 +24,7 @@ func (r *reading) locate(ctx context.Context, f format, row value.Row) string {
 	src := f.source(&search)
 	src.Files.Options.Unsplittable = true
 
-	err := readAll(ctxlog.WithLogger(ctx, slog.New(slog.DiscardHandler)), src)
+	err := readAll(datawarning.Mute(ctx), src)
 	if !errors.Is(err, errFound) {
 		return ""
 	}

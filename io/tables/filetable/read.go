@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/hive"
@@ -246,7 +247,7 @@ func (b *rowBuilder) warnOfExtraColumn(names []string, columns []int) {
 		if b.unionByName { // the file appeared after the sample
 			remedy = "declare the columns in CREATE TABLE"
 		}
-		b.warnOnce(b.ctx, "extra column "+names[i], b.path, fmt.Sprintf("column %s is not read, because the first file lacks it; to read it, %s", names[i], remedy))
+		b.warn(b.ctx, warncode.ColumnIgnored, "extra column "+names[i], b.path, fmt.Sprintf("column %s is not read, because the first file lacks it; to read it, %s", names[i], remedy))
 	}
 }
 

@@ -8,7 +8,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
+	"github.com/millrace/millrace/model/warning"
 )
 
 // A doubt is an uncertain guess. Its message states the guess and the option that changes it.
@@ -18,18 +19,16 @@ type doubt struct {
 	column string
 }
 
-// warnOnce logs a warning, unless the table has logged one with the same key. Decoders may call it although they run
-// speculatively, because a wrong guess of a record's start can at worst cause a needless warning.
-func (r *reading) warnOnce(ctx context.Context, key, path, message string) {
-	if _, logged := r.sample.warned.LoadOrStore(key, true); !logged {
-		ctxlog.FromContext(ctx).Warn(message, "file", path)
-	}
+// warn reports a data warning. Decoders may call it although they run speculatively, because a wrong guess of a record's
+// start can at worst cause a needless warning.
+func (r *reading) warn(ctx context.Context, code warning.Code, key, path, message string) {
+	code.Report(ctx, r.pattern, key).Warn(message, "file", path)
 }
 
 // warnOfDoubts logs the uncertain guesses. Readers call it, because the job's log does not exist during inference.
 func (r *reading) warnOfDoubts(ctx context.Context) {
 	for _, d := range r.doubts {
-		r.warnOnce(ctx, d.message, r.pattern, d.message)
+		r.warn(ctx, warncode.InputMisread, d.message, r.pattern, d.message)
 	}
 }
 
@@ -51,7 +50,7 @@ func (b *rowBuilder) checkNumber(i int, text string, v value.Value) {
 		return
 	}
 	b.warnedOfNumber[i] = true
-	b.warnOnce(b.ctx, "number in "+s.Name, b.path, message)
+	b.warn(b.ctx, warncode.ValueChanged, "number in "+s.Name, b.path, message)
 }
 
 // exactDigits is the number of decimal digits that double precision always keeps.

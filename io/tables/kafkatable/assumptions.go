@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/tables/internal/keyholders"
 )
 
@@ -19,11 +20,11 @@ func (d *decoder) checkAssumptions(ctx context.Context, r *record, v *envelope, 
 			"to do", "if the source may be truncated, set Debezium's skipped.operations=none")
 	}
 	if r.Key == nil && r.Partition > 0 {
-		d.warnings.Warn(ctx, "", "events without record keys are in several partitions, so only their timestamps order the changes of a row",
+		d.warnings.Warn(ctx, warncode.ChangesAmbiguous, "", "events without record keys are in several partitions, so only their timestamps order the changes of a row",
 			"set Debezium's message.key.columns, or use a topic with one partition")
 	}
 	if r.Key == nil && e.Kind == keyholders.Update && v.before == "" {
-		d.warnings.Warn(ctx, "", "an update has neither a record key nor its former row, so that row remains if the update has changed the PRIMARY KEY",
+		d.warnings.Warn(ctx, warncode.ChangesAmbiguous, "", "an update has neither a record key nor its former row, so that row remains if the update has changed the PRIMARY KEY",
 			"set REPLICA IDENTITY FULL on the source table, or Debezium's message.key.columns")
 	}
 
@@ -31,13 +32,13 @@ func (d *decoder) checkAssumptions(ctx context.Context, r *record, v *envelope, 
 	if v.after != "" && slices.Contains(members, "") {
 		for i, member := range members {
 			if member == "" && d.table.Used[i] {
-				d.warnings.Warn(ctx, d.table.Columns[i].Name, "an event lacks a column, which is therefore NULL",
+				d.warnings.Warn(ctx, warncode.ValueMissing, d.table.Columns[i].Name, "an event lacks a column, which is therefore NULL",
 					"nothing, if the event is older than the column; if the column was dropped or renamed, change the declaration")
 			}
 		}
 	}
 	if e.IsUnique && d.deletesAnotherRow(r, v, e.Kind) {
-		d.warnings.Warn(ctx, "", "two rows seem to have shared a record key, and the deletion of one has removed the other",
+		d.warnings.Warn(ctx, warncode.ChangesAmbiguous, "", "two rows seem to have shared a record key, and the deletion of one has removed the other",
 			"set unique_record_keys = false, and read the topic again")
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/columnname"
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/tables/internal/logical"
 	"github.com/millrace/millrace/io/tables/internal/service"
 )
@@ -35,7 +35,6 @@ type debeziumTypes struct {
 
 	schemas     sync.Map // the text of a schema -> []*connectSchema, by column
 	schemaCount atomic.Int64
-	hasWarned   atomic.Bool
 }
 
 // A connectSchema is a schema of Kafka Connect. The zero value means that the type is unknown.
@@ -153,17 +152,17 @@ func (d *debeziumTypes) warnOfLoss(ctx context.Context, c *value.Field, member s
 	switch k := c.Type.Kind; {
 	case member == "" || member == "null":
 	case k == value.JSON && s.Name == logical.DebeziumJSON && member == `"null"`:
-		d.warnings.Warn(ctx, c.Name, logical.JSONNullWarning, logical.JSONNullRemedy)
+		d.warnings.Warn(ctx, warncode.ValueChanged, c.Name, logical.JSONNullWarning, logical.JSONNullRemedy)
 	case k == value.JSON && s.Type == "" && (strings.HasPrefix(member, `"{`) || strings.HasPrefix(member, `"[`)):
-		d.warnings.Warn(ctx, c.Name, "an event without a schema has a JSON document as a string, which is not parsed", "declare the column as text, and cast it to jsonb")
+		d.warnings.Warn(ctx, warncode.InputMisread, c.Name, "an event without a schema has a JSON document as a string, which is not parsed", "declare the column as text, and cast it to jsonb")
 	case s.Type == "" && d.decimals == "precise" && c.Type.Contains(value.Numeric) && (member[0] == '"' || member[0] == '['):
-		d.warnings.Warn(ctx, c.Name, "a decimal has no scale, so it is wrong by a power of ten if the source's scale differs from the declared one, as after a migration",
+		d.warnings.Warn(ctx, warncode.InputMisread, c.Name, "a decimal has no scale, so it is wrong by a power of ten if the source's scale differs from the declared one, as after a migration",
 			"set Debezium's decimal.handling.mode=string, or Kafka Connect's schemas.enable=true")
 	case s.Name == "" && (k == value.Timestamp || k == value.TimestampTZ) && member[0] != '"' && hasLargerUnit(member, unit):
-		d.warnings.Warn(ctx, c.Name, "a timestamp is early in 1970, and would be a recent one in a larger unit", "correct the column's entry in time_unit")
+		d.warnings.Warn(ctx, warncode.InputMisread, c.Name, "a timestamp is early in 1970, and would be a recent one in a larger unit", "correct the column's entry in time_unit")
 	case k == value.Interval && member[0] != '"':
 		if n, err := strconv.ParseInt(member, 10, 64); err == nil && logical.LosesMonths(cmp.Or(s.Name, logical.MicroDuration), n) {
-			d.warnings.Warn(ctx, c.Name, logical.MonthsWarning, logical.MonthsRemedy)
+			d.warnings.Warn(ctx, warncode.ValueChanged, c.Name, logical.MonthsWarning, logical.MonthsRemedy)
 		}
 	}
 }
@@ -276,10 +275,8 @@ func (d *debeziumTypes) numberMember(ctx context.Context, member string, t value
 	if _, err := value.ParseInput(value.Numeric.Type(), text, time.UTC); err != nil {
 		return "", fmt.Errorf("%.40s is not a number; if it is Debezium's default encoding of a decimal, set decimal_handling = 'precise', and declare the column as numeric(precision, scale), exactly as in the source", member)
 	}
-	if !d.hasWarned.Load() && !d.hasWarned.Swap(true) {
-		ctxlog.FromContext(ctx).Warn("a decimal is valid both as digits and as Base64, and is read as digits", "table", d.table.Name,
-			"to do", "set decimal_handling = 'string' or 'precise', like Debezium's decimal.handling.mode")
-	}
+	d.warnings.Warn(ctx, warncode.InputMisread, "", "a decimal is valid both as digits and as Base64, and is read as digits",
+		"set decimal_handling = 'string' or 'precise', like Debezium's decimal.handling.mode")
 	return member, nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/tables/internal/keyholders"
 	"github.com/millrace/millrace/io/tables/internal/logical"
 	"github.com/millrace/millrace/io/tables/internal/service"
@@ -67,7 +68,7 @@ func plainKeyEncoder(column value.Field) func(value.Row) script.Record {
 func (d *decoder) describeUpsert(ctx context.Context, keyObject string, e *service.Element) {
 	if !d.keepsHolders {
 		if e.Deleted && d.infersUniqueKeys && countMembers(keyObject) > len(d.keyColumns) {
-			d.warnings.Warn(ctx, "", "a tombstone has more key columns than the PRIMARY KEY, so it may delete the row of another record key",
+			d.warnings.Warn(ctx, warncode.ChangesAmbiguous, "", "a tombstone has more key columns than the PRIMARY KEY, so it may delete the row of another record key",
 				"set unique_record_keys = false, and read the topic again; or set it to true, if two record keys never share a PRIMARY KEY")
 		}
 		return

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/tables/internal/logical"
 	"github.com/millrace/millrace/io/tables/internal/service"
@@ -65,7 +66,7 @@ func (d *decoder) setMetadata(ctx context.Context, members []string, r *record) 
 			b = append(b, strings.TrimSpace(value.View(r.Key))...)
 		default:
 			if isBinary(r.Key) {
-				d.warnings.Warn(ctx, column.Name, "a binary key is read in hexadecimal, and would be written as that text", "declare the column as bytea")
+				d.warnings.Warn(ctx, warncode.ValueChanged, column.Name, "a binary key is read in hexadecimal, and would be written as that text", "declare the column as bytea")
 			}
 			b = appendText(b, r.Key)
 		}
@@ -83,10 +84,10 @@ func (d *decoder) warnOfHeaders(ctx context.Context, column string, headers []ka
 	const remedy = "to copy such headers, use package kafkaio"
 	for i, h := range headers {
 		if isBinary(h.Value) {
-			d.warnings.Warn(ctx, column, "a binary header is read in hexadecimal, and would be written as that text", remedy)
+			d.warnings.Warn(ctx, warncode.ValueChanged, column, "a binary header is read in hexadecimal, and would be written as that text", remedy)
 		}
 		if slices.ContainsFunc(headers[:i], func(o kafkaio.Header) bool { return o.Key == h.Key }) {
-			d.warnings.Warn(ctx, column, "a record has several headers with one name, and only the last is read", remedy)
+			d.warnings.Warn(ctx, warncode.ValueChanged, column, "a record has several headers with one name, and only the last is read", remedy)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/tables/internal/schemas"
 	"github.com/millrace/millrace/io/tables/internal/service"
@@ -32,7 +33,9 @@ func write(t *script.Table, out script.Output, e encoding) error {
 	}
 
 	ctx := service.LogContext(out.Rows.Pipeline())
-	w.warn = func(column, message, remedy string) { e.warnings.Warn(ctx, column, message, remedy) }
+	w.warn = func(column, message, remedy string) {
+		e.warnings.Warn(ctx, warncode.ValueChanged, column, message, remedy)
+	}
 
 	topic := strings.TrimSpace(t.Required("topic"))
 	records := transforms.Map(out.Rows, func(kv plan.Pair) kafkaio.Record { return w.record(kv) }, model.Name(out.Name+"/records"))

@@ -4,6 +4,7 @@ import {bytes, count, counted, fullName, marks, nanos, nanosAtLeast, none, perce
 import {lastCommit} from "./graph.js";
 import {html, section, table, withCode} from "./html.js";
 import {keyGroups, standbys} from "./member.js";
+import {state} from "./statements.js";
 
 export function details(run) {
   const parts = [sources, sinks, unmet, late, metrics, failures, ...run.member ? [keyGroups, standbys] : []];
@@ -23,6 +24,7 @@ function sources(run) {
     ["source", "long", source => html`<b>${fullName(source.name)}</b><div class="soft">${splitsInWords(run, source)}</div>`],
     ["splits", "wide-only", strip],
     ["read", "number", source => rate(source.counts.perSecond)],
+    run.isScript && run.checkpointed && !run.member && ["state", "number wide-only", source => state(run, [run.stageOf(source.name)])],
     [rest, "number", source => amount(run, source)],
     [watermark, "number", source => run.position(source.watermark)])}
   <details><summary>Each split</summary>${table(splits,
@@ -65,15 +67,22 @@ function sinks(run) {
   if (!names.length && !run.checkpointed) return;
   const given = name => run.sinks.find(sink => sink.name === name)?.elements, commits = run.commits.length > 0;
   const plain = run.countsOnly || run.member;
-  return section("sinks", plain ? "Sinks" : "Sinks and checkpoints", "", html`${names.length > 0 && table(names,
+  // The statements of a script already show the counts and commits of their sinks.
+  return section("sinks", plain ? "Sinks" : "Sinks and checkpoints", "", html`${run.isScript ? guarantees(run) : names.length > 0 && table(names,
     ["sink", "long", name => html`<b>${fullName(name)}</b>`],
     ["guarantee", "", name => run.guarantees.find(guarantee => guarantee.sink === name)?.level ?? none],
     ["written", commits ? "number wide-only" : "number", name => given(name) === undefined ? none : short(given(name))],
     commits && ["last commit", "number", name => run.commitOf(name) ? lastCommit(run, name) : none],
     commits && ["complete up to", "number wide-only", name => run.commitOf(name)?.committed ? run.clock(run.commitOf(name).complete) : none])}
   <details ${!run.guarantees.length && html`hidden`}><summary>Basis of the guarantees</summary>
-    ${run.guarantees.map(({sink, why}) => html`<p class="after"><b>${sink}:</b> ${why}</p>`)}</details>
+    ${run.guarantees.map(({sink, why}) => html`<p class="after"><b>${fullName(sink)}:</b> ${why}</p>`)}</details>
   ${!plain && checkpoints(run)}`);
+}
+
+function guarantees(run) {
+  const levels = [...new Set(run.guarantees.map(guarantee => guarantee.level))];
+  const sinksWith = level => run.guarantees.filter(guarantee => guarantee.level === level).map(guarantee => fullName(guarantee.sink));
+  return levels.map(level => html`<p><b>${level}:</b> ${sinksWith(level).join(", ")}</p>`);
 }
 
 function unmet(run) {
@@ -99,9 +108,11 @@ function checkpoints(run) {
 }
 
 function late(run) {
-  if (!run.groupings.length && !run.windowless.length && !run.setAside) return;
+  // A script has an operator for each table, join and sink, and most of them can never see a late row.
+  const groupings = run.groupings.filter(grouping => !run.isScript || grouping.late > 0 || grouping.dropped > 0);
+  if (!groupings.length && !run.windowless.length && !run.setAside) return;
   const name = full => run.groupings.filter(other => shortName(other.name) === shortName(full)).length > 1 ? full : shortName(full);
-  return section("late", "Late and lost", `in the last ${nanos(run.elapsedNanos)}`, html`${run.groupings.length > 0 && table(run.groupings,
+  return section("late", "Late and lost", `in the last ${nanos(run.elapsedNanos)}`, html`${groupings.length > 0 && table(groupings,
     ["aggregation", "long", grouping => html`<b>${name(grouping.name)}</b>`],
     ["on time", "number", grouping => short(grouping.onTime)],
     ["late, counted", "number", grouping => count(grouping.late)],

@@ -1,6 +1,6 @@
 // The graph of the stages. A stage is a list item that names its inputs, so a screen reader gets the same graph.
 
-import {bytes, counted, marks, nanos, percent, rate, short, shortName, timeOf} from "./format.js";
+import {bytes, counted, marks, nanos, percent, rate, short, shortName, titles} from "./format.js";
 import {html} from "./html.js";
 import {enabled} from "./inspect.js";
 import {layout} from "./layout.js";
@@ -10,7 +10,7 @@ export function graph(run, width) {
   const {boxes, paths, height, form} = layout(run.stages.map(stage => sinksOf(run, stage).length), run.edges, width);
   return html`<section aria-labelledby="plan">
     <div class="heading"><h2 id="plan">The pipeline</h2>
-    <p class="note">Edges show elements per second, and ${run.endless ? "how far the watermark is behind the clock" : "their watermark"}.
+    <p class="note">Edges show elements per second, and ${run.endless ? "how far the watermark is behind the clock" : "their watermark"}${run.isScript && " if it is stalled"}.
       ${run.holds.length > 0 && "Click a stage to see what holds it back."} ${enabled.sampled.length > 0 && "Click an edge to see its elements."}</p></div>
     <div class="graph ${form}" style="height:${height}px">
       <svg aria-hidden="true">${paths.map(({edge, path}) => html`<path class="flow ${held(run, edge) && "held"}" d="${path}"
@@ -30,9 +30,15 @@ function held(run, edge) {
   return run.holds.some(hold => hold.stands && [edge.from, edge.to].every(i => hold.links.some(link => link.stage === i)));
 }
 
+// namesOf returns the names of a stage's transforms. In a script, those without a title have only internal names.
+export function namesOf(run, stage) {
+  const shown = (stage.transforms ?? []).filter((name, i) => i === 0 || !run.isScript || titles.has(name));
+  return new Set(shown.map(shortName));
+}
+
 function stage(run, i, box) {
   const stage = run.stages[i], sinks = sinksOf(run, stage), hold = run.holdOf(i);
-  const [name, ...rest] = new Set((stage.transforms ?? []).map(shortName));
+  const [name, ...rest] = namesOf(run, stage);
   // A numbered name, such as Reshuffle#2, does not tell the user which transform it is.
   const title = stage.line && /#\d+$/.test(name) ? `${name.replace(/#\d+$/, "")} ${stage.line}` : name;
   const then = rest.filter(other => !sinks.some(sink => shortName(sink.name) === other));
@@ -55,9 +61,11 @@ function input(run, edge, y) {
   const from = run.stages[edge.from], stands = held(run, edge), tap = sampled(run, edge);
   // A label has room for a date or a time, but not for both.
   const position = run.position(from.watermark).replace(/^(\d+-\d+-\d+) .*/, "$1");
+  // In a script, nearly all edges have the lag of the sources, and the statements already show it.
+  const showsLag = stands || !run.isScript;
   return html`<li style="top:${y - 19}px">
     <span class="sender one-line"><i class="spoken">from ${shortName(from.transforms?.[0])}, </i>${tap ? html`<button data-tap="${tap}" title="Show samples">${rate(edge.perSecond)}</button>` : rate(edge.perSecond)}</span>
-    <span class="lag ${stands && "wrong"}">${stands && `${run.standsMark} `}${position}${run.endless && Number.isFinite(timeOf(from.watermark)) && html`<i class="spoken"> behind</i>`}</span>
+    ${showsLag && html`<span class="lag ${stands && "wrong"}">${stands && `${run.standsMark} `}${position}${run.endless && Number.isFinite(run.eventTime(from.watermark)) && html`<i class="spoken"> behind</i>`}</span>`}
   </li>`;
 }
 

@@ -1,6 +1,6 @@
 // Watermark holds: the chain from pending results to the split, call, timer or sink that holds them back.
 
-import {duration, shortName, timeOf} from "./format.js";
+import {duration, fullName, shortName, timeOf} from "./format.js";
 import {html, withCode} from "./html.js";
 
 export function holds(run) {
@@ -26,10 +26,10 @@ function choice(run, hold) {
 function link(run, links, i) {
   const {kind, name, stage, watermark, text} = links[i], next = links[i + 1];
   // Each link shows the lag that it adds to the next link's. The last link, the root cause, gets the remaining lag.
-  const adds = (next ? timeOf(next.watermark) : run.endless ? run.now : NaN) - timeOf(watermark);
+  const adds = (next ? run.eventTime(next.watermark) : run.endless ? run.now : NaN) - run.eventTime(watermark);
   return html`<li class="${!next && "cause"}">
     <p class="kind"><span>${i ? "waits for the" : "the"} ${kind === "member" ? "key group" : kind}</span><span>${Number.isFinite(adds) && adds > 50 && `+ ${duration(adds)}`}</span></p>
-    <h3>${run.stages[stage] ? html`<a href="#stage${stage}">${name || kind}</a>` : name || kind}</h3>
+    <h3>${run.stages[stage] ? html`<a href="#stage${stage}">${fullName(name) || kind}</a>` : fullName(name) || kind}</h3>
     <p>${withCode(text)}</p>
   </li>`;
 }

@@ -1,7 +1,7 @@
 // A Kafka-runner worker. Its report has key groups and transactions, but no edges, queues, commits or checkpoints.
 
-import {bytes, count, counted, marks, nanos, none, percent, rate, shortName, sum} from "./format.js";
-import {remark} from "./graph.js";
+import {bytes, count, counted, marks, nanos, none, percent, rate, sum} from "./format.js";
+import {namesOf, remark} from "./graph.js";
 import {html, section, table} from "./html.js";
 
 // memberWaits returns a diagnostic if the worker cannot join.
@@ -107,8 +107,8 @@ export function stages(run) {
     ["active tasks", "number wide-only", stage => count(stage.tasks - stage.ended)]));
 }
 
-function stageCell(run, {transforms, i}) {
-  const [name, ...rest] = new Set((transforms ?? []).map(shortName)), [level, note] = remark(run, i);
+function stageCell(run, stage) {
+  const {i} = stage, [name, ...rest] = namesOf(run, stage), [level, note] = remark(run, i);
   return html`<p id="stage${i}"><b>${name}</b><span class="soft">${rest.length > 0 && `, then ${rest.join(", ")}`}</span></p>
     <p class="remark ${level}">${level in marks && `${marks[level]} `}${note}</p>`;
 }

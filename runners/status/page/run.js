@@ -1,7 +1,8 @@
 // A Run wraps one server event, with helpers shared by the parts of the page. It derives no diagnostics:
 // those, stalled watermarks and silent splits all come from the runner.
 
-import {clock, duration, marks, none, roughly, timeOf} from "./format.js";
+import {foldStages} from "./fold.js";
+import {clock, duration, marks, none, roughly, second, timeOf} from "./format.js";
 
 const lists = ["stages", "edges", "sources", "groupings", "sinks", "windowless", "guarantees", "findings", "holds",
   "commits", "lastDropped", "failures", "tables", "partial", "unverified", "unmet"];
@@ -15,12 +16,16 @@ export class Run {
     for (const name of series) view.history[name] ??= [];
     this.holds = this.holds.filter(hold => hold.links?.length);
     if (this.member) this.member = {keyGroups: [], standbys: [], ...this.member};
+    if (this.sql) foldStages(this);
+    // The statements of a script cover all results of the job. Go code may have other sinks, or receive a query's result.
+    const outputs = this.sql?.statements.map(statement => statement.output) ?? [];
+    this.isScript = outputs.length > 0 && outputs.every(Boolean) && this.sinks.every(sink => this.sql.titles?.[sink.name]);
     this.upgrades = view.upgrades;
     this.program = view.program;
     this.history = view.history;
     this.splitCounts = view.splits ?? [];
     this.progress = view.progress;
-    this.complete = timeOf(view.complete);
+    this.complete = this.eventTime(view.complete);
     this.lastCommit = view.lastCommit;
     this.now = timeOf(view.history.now);
     this.gone = gone;
@@ -30,12 +35,23 @@ export class Run {
     this.countsOnly = !view.report.now && !this.stages.length;
     this.showsLag = this.endless && !this.countsOnly;
     this.checkpointed = this.checkpoints.everyNanos > 0 || this.checkpoints.taken > 0 || this.commits.length > 0;
+    if (this.isScript) this.holds = this.#distinctHolds(outputs);
     // Default to the last window hold, so that the selection is stable while the job is healthy.
     this.hold = this.holds.find(hold => hold.name === picked) ?? this.holds.find(hold => hold.stands)
       ?? this.holds.findLast(hold => hold.links[0].kind === "window") ?? this.holds.at(-1);
     // A stall is never shown as more severe than the worst diagnostic.
     this.mild = this.state === "running" && !gone && !this.findings.some(finding => finding.level === "wrong");
     this.standsMark = this.mild ? marks.watch : marks.wrong;
+  }
+
+  // The results of tables wait for no window, so their holds say nothing until they stall, and then repeat one cause for
+  // each operator. Keep one stalled hold per cause, preferably that of an output.
+  #distinctHolds(outputs) {
+    const causeOf = hold => `${hold.links.at(-1).kind} ${hold.links.at(-1).name}`;
+    const isWindow = hold => hold.links[0].kind === "window";
+    const stalled = this.holds.filter(hold => hold.stands && !isWindow(hold));
+    const candidates = [...stalled.filter(hold => hold.name === hold.links.at(-1).name), ...stalled.filter(hold => outputs.includes(hold.name)), ...stalled];
+    return this.holds.filter(hold => isWindow(hold) || hold === candidates.find(other => causeOf(other) === causeOf(hold)));
   }
 
   // Clear the rates, which the report of an ended attempt still contains.
@@ -47,16 +63,22 @@ export class Run {
   }
 
   clock(time) {
-    return clock(timeOf(time), this.now);
+    return clock(this.eventTime(time), this.now);
   }
 
   since(time) {
     return roughly(this.now - timeOf(time));
   }
 
+  // eventTime parses a watermark. The epoch stands for a table's initial snapshot; see isSnapshotTime in history.go.
+  eventTime(watermark) {
+    const time = timeOf(watermark);
+    return this.endless && Math.abs(time) < second ? -Infinity : time;
+  }
+
   // position formats a watermark: as its lag behind the clock, or as a time.
   position(watermark) {
-    const time = timeOf(watermark);
+    const time = this.eventTime(watermark);
     if (time === Infinity) return "ended";
     if (time === -Infinity || this.countsOnly && time === 0) return none;
     return this.showsLag ? duration(this.now - time) : clock(time, this.now);
@@ -71,6 +93,11 @@ export class Run {
   // finding returns the most severe diagnostic of these kinds.
   finding(...kinds) {
     return this.findings.find(finding => kinds.includes(finding.kind));
+  }
+
+  // stageOf returns the index of a transform's stage, or -1.
+  stageOf(transform) {
+    return this.stages.findIndex(stage => stage.transforms?.includes(transform));
   }
 
   commitOf(sink) {

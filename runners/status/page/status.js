@@ -8,7 +8,7 @@ import {holds} from "./holds.js";
 import {draw, html} from "./html.js";
 import {stages} from "./member.js";
 import {Run} from "./run.js";
-import {statements} from "./sql.js";
+import {statements} from "./statements.js";
 import {headline, verdict} from "./verdict.js";
 
 const main = document.querySelector("main");
@@ -25,7 +25,12 @@ function show() {
   const width = main.clientWidth - parseFloat(style.paddingLeft) - parseFloat(style.paddingRight);
   main.classList.toggle("gone", gone && !run.ended);
   main.classList.toggle("mild", run.mild);
-  draw(main, [verdict(run, width), figures(run), holds(run), run.member && stages(run) || graph(run, width), statements(run), details(run)]);
+  const plan = run.member && stages(run) || graph(run, width);
+  // The author of a script thinks in statements, and needs the stages only to find a bottleneck.
+  const body = run.isScript
+    ? [statements(run), holds(run), html`<details class="stages"><summary>Stages</summary>${plan}</details>`]
+    : [holds(run), plan, statements(run)];
+  draw(main, [verdict(run, width), figures(run), body, details(run)]);
   const {level, word} = headline(run);
   document.title = `${marks[level]} ${word}: ${run.program.name}`;
 }

@@ -99,9 +99,10 @@ export function verdict(run, width) {
   for (const {name, text} of run.unverified) {
     others.push({level: "watch", what: `${name} is unverified`, why: `Its results may differ from those of a run from scratch: ${text}.`});
   }
-  return html`<div class="top">
-    <span><b>${name}</b>${host && ` on ${host}`}${version && `, ${version}`}, started ${run.since(started)} ago${millrace && ` · Millrace ${millrace}`}</span>
-    <span>${run.tables.length > 0 && html`<a href="tables">${counted(run.tables.length, "table")}</a> · `}${run.gone && !run.ended ? "no answer" : run.state} · <b>${clock(run.now, run.now)}</b> UTC</span>
+  return html`<div class="top job">
+    <span class="program"><b>${name}</b>${host && ` on ${host}`}${version && `, ${version}`}${millrace && ` · Millrace ${millrace}`}</span>
+    <span class="age one-line">started ${run.since(started)} ago</span>
+    <span class="one-line">${run.tables.length > 0 && html`<a href="tables">${counted(run.tables.length, "table")}</a> · `}${run.gone && !run.ended ? "no answer" : run.state} · <b>${clock(run.now, run.now)}</b> UTC</span>
   </div>
   <div class="verdict ${!run.showsLag && "bounded"}">
     <div class="says">

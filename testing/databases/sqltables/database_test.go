@@ -45,7 +45,7 @@ func connect(t testing.TB, driver, dsn string) *database {
 	return &database{DB: db, t: t, driver: driver, secret: dsn}
 }
 
-func newSQLite(t *testing.T) *database {
+func newSQLite(t testing.TB) *database {
 	return connect(t, "sqlite", "file:"+filepath.Join(t.TempDir(), "db")+"?_pragma=busy_timeout(30000)&_pragma=journal_mode(wal)&_txlock=immediate")
 }
 

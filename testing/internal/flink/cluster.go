@@ -24,6 +24,9 @@ type Cluster struct {
 	// Hosts, if set, runs the second task manager in a Linux network namespace, which simulates a separate host. This
 	// requires root and the ip command.
 	Hosts bool
+	// InstallBeam, if set, puts Beam on Flink's class path. Otherwise each job uploads it and loads its classes again,
+	// which takes most of a minute on a small machine.
+	InstallBeam bool
 	// Jar, if set, is the absolute path of a job that the cluster runs in application mode, from Savepoint if that is set.
 	// ZooKeeper then replaces the job service at Port.
 	Jar, Savepoint string
@@ -61,7 +64,7 @@ func (c Cluster) Up() error {
 	if err != nil {
 		return err
 	}
-	flink, err := classPathWithoutBeam(jars)
+	flink, service, err := c.classPaths(jars)
 	if err != nil {
 		return err
 	}
@@ -91,7 +94,7 @@ func (c Cluster) Up() error {
 	}
 	starting.Go(func() {
 		args := jobServerArgs(c.Port, fmt.Sprint("localhost:", c.Port+1))
-		errs[c.TaskManagers] = c.start(jobService, "-Xmx1g", jars+"/*", append(args, "--artifacts-dir="+filepath.Join(c.Dir, jobService, "artifacts"))...)
+		errs[c.TaskManagers] = c.start(jobService, "-Xmx1g", service, append(args, "--artifacts-dir="+filepath.Join(c.Dir, jobService, "artifacts"))...)
 	})
 	starting.Wait()
 	return errors.Join(errs...)

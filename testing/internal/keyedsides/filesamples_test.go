@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/folders"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
@@ -29,11 +30,12 @@ func enterEmptyDirectory(t *testing.T, sample string) string {
 	return path
 }
 
-// The sample has a queue with a file that is partly read.
-func TestAStoredQueueOfReadAllResumes(t *testing.T) {
-	const linesRead = 640
-	path := enterEmptyDirectory(t, "testdata/readall.zip")
-	var lines []string
+// linesRead is the position of the queue in the sample of ReadAll.
+const linesRead = 640
+
+// writeSampleLines writes the file that the sample of ReadAll names.
+func writeSampleLines(t *testing.T) (lines []string) {
+	t.Helper()
 	for i := range 800 {
 		lines = append(lines, fmt.Sprintf("%03d", i))
 	}
@@ -43,6 +45,13 @@ func TestAStoredQueueOfReadAllResumes(t *testing.T) {
 	if err := errors.Join(os.WriteFile("lines", []byte(strings.Join(lines, "\n")), 0o666), os.Chtimes("lines", modified, modified)); err != nil {
 		t.Fatal(err)
 	}
+	return lines
+}
+
+// The sample has a queue with a file that is partly read.
+func TestAStoredQueueOfReadAllResumes(t *testing.T) {
+	path := enterEmptyDirectory(t, "testdata/readall.zip")
+	lines := writeSampleLines(t)
 	build := func(names model.PCollection[pair]) model.PCollection[string] {
 		return transforms.Map(textio.ReadAll(transforms.Keys(names), textio.Options{}), func(line model.KV[string, string]) string {
 			if *record { // the job must stop within the file
@@ -64,6 +73,32 @@ func TestAStoredQueueOfReadAllResumes(t *testing.T) {
 		time.Sleep(time.Hour)
 		j.run(t, topic{rows: make([]pair, 1)}, build, lines[linesRead:]...) // the name must come from the state
 	})
+}
+
+func TestAStoredQueueOfReadAllGetsFailedFiles(t *testing.T) {
+	path := enterEmptyDirectory(t, "testdata/readall.zip")
+	lines := writeSampleLines(t)
+	build := func(names model.PCollection[pair]) model.PCollection[string] {
+		var failed files.FailedFiles
+		rows := textio.ReadAll(transforms.Keys(names), textio.Options{}, failed.To())
+		failures := transforms.Map(failed.Collection(), func(f files.FailedFile) string { return fmt.Sprint(f.Name, " ", f.Rows) })
+		return transforms.Flatten(transforms.Values(rows), failures)
+	}
+	resume := func(want ...string) {
+		synctest.Test(t, func(t *testing.T) {
+			j := newJob(t)
+			j.restoreSample(t, path)
+			time.Sleep(time.Hour)
+			j.run(t, topic{rows: make([]pair, 1)}, build, want...)
+		})
+	}
+	resume(lines[linesRead:]...)
+
+	// The rows of the new content say nothing about the rows that were emitted.
+	if err := os.WriteFile("lines", []byte("replaced\n"), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	resume(fmt.Sprint("lines ", files.UnknownRows))
 }
 
 // The sample has the lanes of an open partition, whose only row is committed.

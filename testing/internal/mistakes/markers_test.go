@@ -37,6 +37,15 @@ var markerCases = []mistake{
 }
 
 var readAllCases = []mistake{
+	{"two FailedFiles", func(p *model.Pipeline) {
+		var one, other files.FailedFiles
+		textio.ReadAll(transforms.Create(p, "a"), textio.Options{}, one.To(), other.To())
+	}},
+	{"FailedFiles shared by two transforms", func(p *model.Pipeline) {
+		var failed files.FailedFiles
+		textio.ReadAll(transforms.Create(p, "a"), textio.Options{}, failed.To())
+		textio.ReadAll(transforms.Create(p, "b"), textio.Options{}, failed.To())
+	}},
 	{"Follow", func(p *model.Pipeline) {
 		textio.ReadAll(transforms.Create(p, "a"), textio.Options{Follow: &files.Follow{}})
 	}},

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -43,10 +42,17 @@ func TestDetectSilenceWarnsAboutKeysThatItCannotReport(t *testing.T) {
 		var alerts atomic.Int64
 		silences := transforms.DetectSilence(transforms.KeyBy(lines, func(line string) string { return line[:1] }), 5*time.Minute)
 		transforms.ForEach(silences, func(model.KV[string, transforms.Silence]) { alerts.Add(1) })
+		var reported int64 // the jobs of one pipeline share their data warnings
 		for _, tasks := range []int{1, 4} {
 			var log bytes.Buffer
-			_, err := direct.Runner{Parallelism: tasks, SourceBatch: c.batch, Logger: slog.New(slog.NewTextHandler(&log, nil))}.Run(t.Context(), &p)
-			if n := int(alerts.Swap(0)); err != nil || n != c.alerts || strings.Count(log.String(), "silent keys were not reported") != c.warnings {
+			report, err := direct.Runner{Parallelism: tasks, SourceBatch: c.batch, Logger: slog.New(slog.NewTextHandler(&log, nil))}.Run(t.Context(), &p)
+			before := reported
+			for _, w := range report.DataWarnings {
+				if w.Code == "silence-unreported" {
+					reported = w.Count
+				}
+			}
+			if n := int(alerts.Swap(0)); err != nil || n != c.alerts || int(reported-before) != c.warnings {
 				t.Errorf("%s, %d tasks: got %d alerts, %v, want %d alerts and %d warnings; the log:\n%s", c.name, tasks, n, err, c.alerts, c.warnings, &log)
 			}
 		}

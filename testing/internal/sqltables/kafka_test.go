@@ -207,7 +207,12 @@ func TestAnEditThatNeedsABoundedInputAgainOnTheKafkaRunner(t *testing.T) {
 
 	start("o", "y", "-allow-dropped-state").Fails("bounded input", "give new names to the query")
 	c.produce(`{"id": 2, "shop": "a"}`)
-	start("renamed", "y", "-allow-dropped-state").Await("id,region\n1,x\n2,y\n", results)
+
+	// The workers cannot rule out that rows are in flight to the former join.
+	refusal := start("renamed", "y", "-allow-dropped-state").Fails("millrace upgrade", "/waiting").Output()
+	_, advice, _ := strings.Cut(refusal, `-allow-partial "`)
+	waiting, _, _ := strings.Cut(advice, `"`)
+	start("renamed", "y", "-allow-dropped-state", "-allow-partial", waiting).Await("id,region\n1,x\n2,y\n", results)
 }
 
 func TestKafkaOptions(t *testing.T) {

@@ -46,14 +46,14 @@ CREATE MATERIALIZED VIEW shops AS SELECT shop, count(*) FROM orders GROUP BY sho
 func TestExplainWarnsOnlyOfExpressionsThatCanFail(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("SHOP_URL", "postgres:///shop?host="+dir)
-	warns := func(settings, query string) bool {
+	warns := func(settings, query string, flags ...string) bool {
 		path := filepath.Join(dir, "job.sql")
 		sqljob.Must(t, os.WriteFile(path, fmt.Appendf(nil, `%s
 CREATE TABLE t (id bigint PRIMARY KEY, s text) WITH (connector = 'postgres-cdc', url = env('SHOP_URL'));
 CREATE TABLE o (id bigint, s text) WITH (connector = 'file', path = '%s/o.csv', change_column = 'change');
 INSERT INTO o %s;`, settings, dir, query), 0o600))
 		var out strings.Builder
-		if code := sqlcommand.Run([]string{"-runner=distributed", "-explain", "-f", path}, &out, &out, pgtable.Connector(), filetable.Connector()); code != 0 {
+		if code := sqlcommand.Run(append(flags, "-explain", "-f", path), &out, &out, pgtable.Connector(), filetable.Connector()); code != 0 {
 			t.Fatalf("exit code %d: %s", code, &out)
 		}
 		return strings.Contains(out.String(), "keeps committing")
@@ -76,10 +76,13 @@ INSERT INTO o %s;`, settings, dir, query), 0o600))
 		{"SELECT a.id, b.s FROM t a JOIN t b ON a.s = b.s AND a.id / b.id > 1", true},
 		{"SELECT a.id, b.s FROM t a LEFT JOIN t b ON a.s = b.s AND a.id / b.id > 1", true},
 	} {
-		if got := warns("", c.query); got != c.canFail {
+		if got := warns("", c.query, "-runner=kafka", "-brokers=unused.invalid:9092", "-app=t"); got != c.canFail {
+			t.Errorf("%s: on Kafka, warns is %v, want %v", c.query, got, c.canFail)
+		}
+		if got := warns("", c.query, "-runner=distributed"); got != c.canFail {
 			t.Errorf("%s: warns is %v, want %v", c.query, got, c.canFail)
 		}
-		if warns("SET on_error = 'skip';", c.query) {
+		if warns("SET on_error = 'skip';", c.query, "-runner=distributed") {
 			t.Errorf("%s: the remedy does not remove the warning", c.query)
 		}
 	}

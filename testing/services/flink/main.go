@@ -52,7 +52,7 @@ func main() {
 }
 
 func run(args []string) error {
-	const usage = "usage: go run ./testing/services/flink up|down|kill|part|join [-dir directory] [-port n] [-version v] [-cluster] [-jar path] [-savepoint path] [-hosts] [-taskmanagers n] [-slots n] [-clean] [process...]"
+	const usage = "usage: go run ./testing/services/flink up|down|kill|part|join [-dir directory] [-port n] [-version v] [-cluster] [-jar path] [-savepoint path] [-hosts] [-install-beam] [-taskmanagers n] [-slots n] [-clean] [process...]"
 	if len(args) == 0 {
 		return errors.New(usage)
 	}
@@ -62,6 +62,7 @@ func run(args []string) error {
 	version := flags.String("version", flink.DefaultVersion, "up: the `version` of Flink, for which Beam must have a runner")
 	separate := flags.Bool("cluster", false, "up: start each component as a separate process")
 	hosts := flags.Bool("hosts", false, "up -cluster: run the second task manager on a simulated separate host")
+	installBeam := flags.Bool("install-beam", false, "up -cluster: put Beam on Flink's class path, so that jobs start in seconds")
 	managers := flags.Int("taskmanagers", 2, "up -cluster: number of task managers")
 	slots := flags.Int("slots", 4, "up -cluster: number of task slots per task manager")
 	jar := flags.String("jar", "", "up: run the jar at this absolute `path` in application mode, with ZooKeeper at -port")
@@ -75,7 +76,7 @@ func run(args []string) error {
 		return err
 	}
 	local := flink.Local{Dir: absDir, Port: *port, Version: *version}
-	c := flink.Cluster{Dir: absDir, Port: *port, Version: *version, TaskManagers: *managers, Slots: *slots, Hosts: *hosts, Jar: *jar, Savepoint: *savepoint}
+	c := flink.Cluster{Dir: absDir, Port: *port, Version: *version, TaskManagers: *managers, Slots: *slots, Hosts: *hosts, InstallBeam: *installBeam, Jar: *jar, Savepoint: *savepoint}
 	switch args[0] {
 	case "up":
 		if *jar != "" {

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +16,7 @@ import (
 	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/table"
 
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/mirrorsink"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -111,6 +111,7 @@ func (d *destination) wrap(err error) error {
 // commit interval, it writes them to segments (staged.go). Otherwise it writes the table's Parquet files.
 type writer struct {
 	*destination
+	jobCtx     context.Context // receives data warnings
 	table      *table.Table
 	columns    segmentHeader
 	series     *series
@@ -131,7 +132,7 @@ func (d *destination) open(ctx context.Context, shard sink.Shard) (*writer, erro
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	w := &writer{destination: d}
+	w := &writer{destination: d, jobCtx: ctx}
 	var header *segmentHeader
 	if err := retry(ctx, func() (err error) { w.table, header, err = d.ensureTable(ctx); return err }); err != nil {
 		return nil, err
@@ -183,7 +184,7 @@ func (w *writer) follow() {
 		return
 	}
 	if dropped := columns.droppedColumns(t); dropped != "" {
-		slog.Warn("icebergio: columns were dropped from the table, so their values are discarded; add the columns again, or remove their fields before the job restarts",
+		warncode.ColumnIgnored.Report(w.jobCtx, w.opts.Table, dropped).Warn("icebergio: columns were dropped from the table, so their values are discarded; add the columns again, or remove their fields before the job restarts",
 			"table", w.opts.Table, "columns", dropped)
 	}
 }

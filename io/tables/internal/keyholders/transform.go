@@ -2,11 +2,11 @@ package keyholders
 
 import (
 	"context"
+	"log/slog"
 	"slices"
-	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/transforms"
@@ -23,9 +23,8 @@ func Resolve(changes model.PCollection[model.KV[value.Row, Change]], locate func
 type resolver struct {
 	state state.Value[keyState]
 	// expiry fires when the watermark passes the first early departure, because every partition has then been read that far.
-	expiry    state.EventTimer
-	locate    func(key value.Row) string
-	hasWarned [doubts]atomic.Bool
+	expiry state.EventTimer
+	locate func(key value.Row) string
 }
 
 func (r *resolver) Cells() []state.Cell { return []state.Cell{r.state, r.expiry} }
@@ -42,9 +41,11 @@ func (r *resolver) Process(ctx context.Context, e *transforms.Keyed[value.Row, C
 		r.scheduleExpiry(e, s)
 	}
 
-	if result.doubt != noDoubt && !r.hasWarned[result.doubt].Swap(true) {
+	if result.doubt != noDoubt {
 		w := warnings[result.doubt]
-		ctxlog.FromContext(ctx).Warn(w.message, "row", r.locate(e.Key), "to do", w.remedy)
+		if log := warncode.ChangesAmbiguous.Report(ctx, w.message); log.Enabled(ctx, slog.LevelWarn) {
+			log.Warn(w.message, "row", r.locate(e.Key), "to do", w.remedy)
+		}
 	}
 	if result.Row != "" {
 		out.EmitAt(result.at, result.Upsert)

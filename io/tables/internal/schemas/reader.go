@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/schemaregistry"
 	"github.com/millrace/millrace/transforms"
 )
@@ -92,7 +93,7 @@ func (r *Registry) conversionOf(ctx context.Context, id uint32, writer *Shape, r
 func (r *Registry) historyOf(ctx context.Context, id uint32, subjects []string) (h history, _ error) {
 	versions, err := r.client.OtherVersions(r.request(ctx), int(id), subjects)
 	if schemaregistry.IsRefusal(err) {
-		r.warnings.Warn(ctx, "", "the registry does not list the versions of a schema, so defaults and renamed fields are unknown",
+		r.warnings.Warn(ctx, warncode.InputMisread, "", "the registry does not list the versions of a schema, so defaults and renamed fields are unknown",
 			fmt.Sprintf("let the job read the subject of schema %d; the registry answered: %v", id, err))
 	} else if err != nil {
 		return nil, fmt.Errorf("the versions of schema %d: %w", id, schemaregistry.WithRemedy(err))

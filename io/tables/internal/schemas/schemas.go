@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/schemaregistry"
 	"github.com/millrace/millrace/io/tables/internal/logical"
 	"github.com/millrace/millrace/io/tables/internal/service"
@@ -122,7 +123,9 @@ func (r *Registry) compile(ctx context.Context, schemas []schemaregistry.Schema)
 
 // warner returns a function that uses only the logger of the context, and may outlive it.
 func (r *Registry) warner(ctx context.Context) Warn {
-	return func(column, message, remedy string) { r.warnings.Warn(ctx, column, message, remedy) }
+	return func(column, message, remedy string) {
+		r.warnings.Warn(ctx, warncode.SchemaMismatch, column, message, remedy)
+	}
 }
 
 // request returns the context for requests. Protobuf schemas are requested as descriptors, which need no parser.

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/columnname"
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 	"github.com/millrace/millrace/io/message"
 )
@@ -121,10 +121,10 @@ func (d *Decoder) Row(ctx context.Context, members []string, object string) (val
 		case v.Null && d.table.NotNull[i]:
 			return "", nullColumn(c)
 		case wouldRound(c.Type, members[i]):
-			d.warnings.Warn(ctx, c.Name, "a number is rounded to the scale of its column", "declare the column with a larger scale, and use round() in queries")
+			d.warnings.Warn(ctx, warncode.ValueChanged, c.Name, "a number is rounded to the scale of its column", "declare the column with a larger scale, and use round() in queries")
 		}
 		if warning := d.presence[i].observe(members[i] != ""); warning != "" {
-			ctxlog.FromContext(ctx).Warn(warning+d.suggest(c.Name, object),
+			warncode.ValueMissing.Report(ctx, d.table.Name, c.Name, warning).Warn(warning+d.suggest(c.Name, object),
 				"table", d.table.Name, "column", c.Name, "to do", "unless the column is optional, correct its name")
 		}
 		b = value.Set(b, 0, i, c.Type.Kind, value.Project(c.Type, v))

@@ -3,7 +3,6 @@ package service
 import (
 	"context"
 	"database/sql"
-	"log/slog"
 	"time"
 	"unsafe"
 
@@ -11,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/model"
 )
 
@@ -28,7 +27,7 @@ func scriptedRow(ctx context.Context, t *script.Table, object any) (row value.Ro
 	plain.Metadata = nil // the object has these columns too
 
 	// The decoder would warn of each column that a test omits.
-	quiet := ctxlog.WithLogger(ctx, slog.New(slog.DiscardHandler))
+	quiet := datawarning.Mute(ctx)
 	return NewDecoder(&plain).Decode(quiet, []byte(*object.(*string)))
 }
 

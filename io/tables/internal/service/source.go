@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"sync/atomic"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/scripted"
@@ -18,7 +17,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/tables/internal/keyholders"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/metric"
@@ -194,13 +193,10 @@ func Rejecter(p *model.Pipeline, t *script.Table) func(context.Context, error) e
 			return transforms.Permanent(fmt.Errorf("%w; to continue without such rows, add on_error = 'skip' to the table", err))
 		}
 	}
-	var total atomic.Int64
 	skipped := metric.NewCounter(p, "sql_skipped_rows")
 	return func(ctx context.Context, err error) error {
 		skipped.Inc()
-		if n := total.Add(1); n&(n-1) == 0 { // the 1st, 2nd, 4th and so on
-			ctxlog.FromContext(ctx).Warn("a row is skipped", "error", err, "total", n)
-		}
+		warncode.RowSkipped.Report(ctx, t.Name, err.Error()).Warn("a row is skipped", "error", err)
 		return nil
 	}
 }

@@ -2,56 +2,37 @@ package service
 
 import (
 	"context"
-	"sync"
+	"log/slog"
 
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/warning"
 )
 
-// Warnings logs each warning about a table once. It is safe for concurrent use.
-type Warnings struct {
-	Table string
+// Warnings reports the data warnings of a table.
+type Warnings struct{ Table string }
 
-	mu     sync.RWMutex
-	logged map[[2]string]bool
-}
-
-// Warn logs a message, unless it was logged for the column before. The column may be "".
-func (w *Warnings) Warn(ctx context.Context, column, message, remedy string) {
-	if !w.isFirst([2]string{column, message}) {
+// Warn reports a warning about a column, which may be "". Every row may repeat the call.
+func (w *Warnings) Warn(ctx context.Context, code warning.Code, column, message, remedy string) {
+	log := code.Report(ctx, w.Table, column, message)
+	if !log.Enabled(ctx, slog.LevelWarn) {
 		return
 	}
-	log := ctxlog.FromContext(ctx).With("table", w.Table)
+	log = log.With("table", w.Table)
 	if column != "" {
 		log = log.With("column", column)
 	}
 	log.Warn(message, "to do", remedy)
 }
 
-func (w *Warnings) isFirst(key [2]string) bool {
-	// Every row may repeat a warning, so tasks must not wait for each other.
-	w.mu.RLock()
-	isLogged := w.logged[key]
-	w.mu.RUnlock()
-	if isLogged {
-		return false
-	}
-
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.logged == nil {
-		w.logged = map[[2]string]bool{}
-	}
-	isLogged = w.logged[key]
-	w.logged[key] = true
-	return !isLogged
-}
-
-// LogContext returns a context with the logger of the program that is building p, for functions that receive no context.
+// LogContext returns a context with the data warnings of p and the logger of the program that is building p, for
+// functions that receive no context.
 func LogContext(p *model.Pipeline) context.Context {
+	ctx := datawarning.WithRegistry(context.Background(), datawarning.Of(p))
 	if job, isKnown := resolved.JobOf(p); isKnown && job.Log != nil {
-		return ctxlog.WithLogger(context.Background(), job.Log)
+		return ctxlog.WithLogger(ctx, job.Log)
 	}
-	return context.Background()
+	return ctx
 }

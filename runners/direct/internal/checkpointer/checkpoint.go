@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct/internal/mirrors"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
@@ -179,6 +180,7 @@ func (d *directorySaver) applyTaskSnapshots(x *scheduler.PendingCheckpoint) (err
 // buildManifest describes checkpoint x. The state itself is in the store.
 func (d *directorySaver) buildManifest(x *scheduler.PendingCheckpoint, purpose checkpointPurpose) *checkpoint.Manifest {
 	totals := d.restorePlan.Totals()
+	d.restorePlan.AddLosses(totals, datawarning.FromContext(d.Context).Losses())
 	for _, parts := range x.Stages {
 		for _, p := range parts.Tasks {
 			totals.AddOperatorCounters(p.Tallies)

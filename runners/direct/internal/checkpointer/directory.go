@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -15,6 +16,9 @@ import (
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
+	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/datawarning"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/mirrors"
 	"github.com/millrace/millrace/runners/direct/internal/quarantine"
@@ -85,6 +89,7 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 		KeyGroups: backend.DefaultKeyGroups, Retain: d.Retain, Logger: d.Log, Synchronous: d.Host.Driver != nil,
 		CacheBytes: d.databaseCacheBytes(), Wait: 3 * time.Second,
 		Accept: d.checkCompatibility, Lease: lease,
+		WarnOfDuplicates: func() *slog.Logger { return warncode.OutputRepeated.Report(ctxlog.WithLogger(d.Context, d.Log)) },
 	})
 	if err != nil {
 		return nil, err
@@ -101,6 +106,7 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 
 	d.warnOfClockRewind()
 	d.jobState.Restored, d.partial = d.restorePlan.Totals(), partialReports(d.Plan, d.restorePlan)
+	datawarning.FromContext(d.Context).RestoreLosses(d.jobState.Restored.Losses())
 	d.quarantineLedger = poison.NewLedger(d.jobState.Restored)
 	if err = d.retainUsedStateCells(); err == nil {
 		err = d.startUploads()

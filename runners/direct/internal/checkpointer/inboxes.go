@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/internal/state/msglog/locallog"
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/warncode"
 )
 
 // inboxLogs holds the message logs of a job's inbox sources. The logs and their listeners outlive a failed attempt, so
@@ -83,7 +84,7 @@ func (o *pendingOutputs) openInbox(src msglog.Source, store *checkpoint.Store, r
 		return err
 	}
 	if rebuilt {
-		o.Log.Warn("the inbox was restored from the checkpoint, and lacks any messages that were acknowledged after it", "inbox", in.name,
+		warncode.InboxRestored.Report(ctxlog.WithLogger(o.Caller, o.Log), in.name).Warn("the inbox was restored from the checkpoint, and lacks any messages that were acknowledged after it", "inbox", in.name,
 			"to do", "nothing if the job stopped with this checkpoint; otherwise have the senders repeat their messages since then")
 	}
 	ctx, cancel := context.WithCancel(ctxlog.WithLogger(o.Caller, o.Log))

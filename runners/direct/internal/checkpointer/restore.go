@@ -60,7 +60,7 @@ func (h *JobState) compare(in checkpoint.Inspection) (*compat.Upgrade, error) {
 
 // diffWithReplay returns the diff of u after replaying the tables of its checkpoint, which is at path.
 func (h *JobState) diffWithReplay(ctx context.Context, u *compat.Upgrade, path string) (_ *runners.PlanDiff, err error) {
-	if inputs, _, _ := u.Verifiable(); len(inputs) == 0 && len(u.Suspects) == 0 {
+	if inputs, _, _ := u.Verifiable(); len(inputs) == 0 && len(u.Suspects) == 0 && len(u.Decision.DroppedBuffers) == 0 {
 		return u.Diff, nil
 	}
 	r, err := checkpoint.OpenReader(h.FS, path, backend.DefaultKeyGroups)

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/util/outage"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
@@ -246,10 +247,10 @@ func (d *directorySaver) commitGroup(ctx context.Context, m *checkpoint.Manifest
 		}
 		return permanentError{fmt.Errorf("%w; %s", err, lost())}
 	case commit.OutputLossAccepted:
-		d.Log.Warn("prepared output is missing, and is discarded as allowed", "sink", n.Name, "things", len(missing.Things), "what", err)
+		warncode.OutputLost.Report(d.Context, n.Name).Warn("prepared output is missing, and is discarded as allowed", "sink", n.Name, "things", len(missing.Things), "what", err)
 		return nil
 	case commit.AssumedCommitted:
-		d.Log.Warn("prepared output is missing; assuming that it was committed and then consumed by its readers", "sink", n.Name, "things", len(missing.Things), "what", missing,
+		warncode.OutputUnconfirmed.Report(d.Context, n.Name).Warn("prepared output is missing; assuming that it was committed and then consumed by its readers", "sink", n.Name, "things", len(missing.Things), "what", missing,
 			"to do", "nothing, if its readers consumed it. Otherwise it is lost; to regenerate it, stop and "+d.rollbackAdvice(m, "if it still exists"))
 		return nil
 	}

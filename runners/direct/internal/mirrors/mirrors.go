@@ -19,7 +19,9 @@ import (
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/internal/upgrade/explain"
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/plural"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/rebuild"
@@ -267,12 +269,15 @@ func (c *Comparer) compareMirror(m *mirrorState) {
 	m.pending = false
 	m.record.Unverified = result.Surplus > 0 || result.Missing > 0
 	m.record.Restored = m.record.Restored && m.record.Unverified
+	reportDifference := func(kind string) *slog.Logger {
+		return warncode.DestinationDiffers.Report(ctxlog.WithLogger(c.Context, log), m.input.Node.Name, kind)
+	}
 	if result.Missing > 0 {
-		log.Warn("a mirror's destination lacks rows of the result", "rows", result.Missing,
+		reportDifference("missing").Warn("a mirror's destination lacks rows of the result", "rows", result.Missing,
 			"to do", fmt.Sprintf("start once with -rebuild %q, which writes all rows again", m.input.Node.Name))
 	}
 	if result.Surplus > 0 {
-		log.Warn("a mirror's destination has rows that the result lacks", "rows", result.Surplus, "example", result.Example,
+		reportDifference("surplus").Warn("a mirror's destination has rows that the result lacks", "rows", result.Surplus, "example", result.Example,
 			"to do", surplusRemedy(m, result, otherWriter))
 	}
 	if !m.record.Unverified {

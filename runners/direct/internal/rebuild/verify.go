@@ -39,6 +39,9 @@ func Verify(from Source, u *compat.Upgrade, depth Depth, log *slog.Logger) (*com
 	for _, m := range from.Plan.Pipeline.Metrics() { // a replay is not input
 		defer m.Restore(m.Snapshot())
 	}
+	if err := u.FindWaitingElements(from.State); err != nil {
+		return nil, err
+	}
 	replay, err := replayIfNeeded(from, u, depth, log)
 	if IsUserError(err) && !u.Decision.IsUnchanged {
 		replay, err = replayWithoutRebuiltTables(from, u)

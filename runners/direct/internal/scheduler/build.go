@@ -117,6 +117,7 @@ func (s *Scheduler) taskConfig(t *taskState) engine.Config {
 		Outbox:            s.cfg.Host.Limits.Mailbox * s.cfg.Parallelism,
 		Overflow:          func() error { return s.deliverOverflow(t) },
 		BatchesInMemory:   true,
+		OwnsSplits:        true,
 		Observe:           t.task.recordEngineEvent,
 		Inspector:         s.cfg.Inspector,
 		Wake:              func() { s.wakeSourceTask(t) },

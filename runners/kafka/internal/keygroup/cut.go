@@ -155,6 +155,10 @@ func (g *Group) finishTaskBundle(s *stage) error {
 	if s.reader != nil {
 		s.task.ExpectSplits(s.reader.hasUnopenedSplitsWithoutWatermark())
 	}
+	release := g.host.SideInputLimit.acquire(g.host.Context, s.unsavedSideBytes)
+	defer release()
+	s.unsavedSideBytes = 0
+
 	result, err := s.task.FinishBundle()
 	if err != nil {
 		return err

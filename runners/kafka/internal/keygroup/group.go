@@ -51,6 +51,8 @@ type Host struct {
 	CommitRejected func(*CommitBatch) error
 	// ReadsNoInput is set if no key group reads its sources, as while the application is saved.
 	ReadsNoInput bool
+	// SideInputLimit is shared by the key groups of the worker.
+	SideInputLimit SideInputLimit
 }
 
 // A Group is an open key group. It is not safe for concurrent use. After an error, it may only be inspected and
@@ -104,6 +106,8 @@ type stage struct {
 	partSize int // number of received elements to process at once; see step.go
 	load     stageLoad
 
+	unsavedSideBytes int // size of the side inputs' blocks since the last commit batch; see sidelimit.go
+
 	watermarksByKeyGroup   []watermarkStatus // the last watermark status received from each key group
 	outputWatermark        watermarkStatus   // this key group's watermark status at the last commit batch
 	lastBroadcastWatermark watermarkStatus
@@ -129,6 +133,10 @@ func Open(p *Plan, host Host, index int, saved changelog.RecoveredState) (*Group
 		deferral:      transactionDeferral{windows: aggregationWindows(p.Plan)},
 		partialFrames: map[int][]byte{}, translationsByVersion: map[uint64]stageTranslation{}, outgoingRecords: make([][][]byte, p.Groups), outgoingElements: make([]int64, p.Groups),
 		needsAck: true, dirty: true, commitImmediately: true, // resend acknowledgements and watermark statuses, which this pipeline version may have missed
+	}
+	if p.hasSideInputs() {
+		release := host.SideInputLimit.acquire(host.Context, saved.SnapshotBytes+saved.Since)
+		defer release()
 	}
 	if err := engine.CallWithRecover(g.open); err != nil {
 		return nil, errors.Join(err, g.Close())
@@ -378,6 +386,11 @@ func (g *Group) processBlock(s *stage, as translatedStage, from, sender int, dat
 		if err := g.receiveWatermarkStatus(g.stages[from], sender, initialWatermarkStatus); err != nil {
 			return err
 		}
+	}
+	if isSideInputBlock(s, data) {
+		s.unsavedSideBytes += len(data)
+		release := g.host.SideInputLimit.acquire(g.host.Context, len(data))
+		defer release()
 	}
 	return g.processBlockInParts(s, as, data)
 }

@@ -89,8 +89,12 @@ type lookupApplication struct {
 	isSaving   bool
 }
 
+func newLookupApplication(t *testing.T, seed uint64) *lookupApplication {
+	return &lookupApplication{t: t, random: rand.New(rand.NewPCG(seed, 1)), now: time.Unix(1e9, 0), found: map[int]bool{}}
+}
+
 func startLookups(t *testing.T, seed uint64, keys, table *numberLog) *lookupApplication {
-	a := &lookupApplication{t: t, random: rand.New(rand.NewPCG(seed, 1)), now: time.Unix(1e9, 0), found: map[int]bool{}}
+	a := newLookupApplication(t, seed)
 	var p model.Pipeline
 	side := transforms.AsMap(transforms.Table(transforms.Read[model.KV[int, int]](&p, table)))
 	shuffled := transforms.Reshuffle(transforms.Read[model.KV[int, int]](&p, keys))
@@ -100,11 +104,16 @@ func startLookups(t *testing.T, seed uint64, keys, table *numberLog) *lookupAppl
 		}
 		return 0
 	})
-	job, err := NewJob(&p, len(a.groups), func(*model.Node) bool { return false })
+	a.deploy(&p)
+	return a
+}
+
+// deploy opens all key groups with a pipeline.
+func (a *lookupApplication) deploy(p *model.Pipeline) {
+	job, err := NewJob(p, len(a.groups), func(*model.Node) bool { return false })
 	a.check(err)
 	a.plan = &Plan{Job: job, Versions: []*versions.Version{{}}, Log: slog.New(slog.DiscardHandler)}
 	a.reopen(0, 1, 2)
-	return a
 }
 
 func (a *lookupApplication) check(err error) {

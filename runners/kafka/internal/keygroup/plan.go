@@ -76,6 +76,7 @@ func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*bloc
 	}
 	job.Declared = declared
 	job.EndsByWatermark = true
+	job.OwnsSplits = true
 	job.OriginalNames = numbered
 	job.AllowDropped = true // already checked by package versions
 	// Do not signal the end of the initial input if a test script drives the job, because the script determines the order

@@ -11,7 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/engine/sinkwriter"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/commit"
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/outage"
+	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
@@ -260,7 +262,7 @@ func (g *Group) handleCommitError(sp *sinkBuffer, err error) error {
 	case commit.Failed:
 		return err
 	case commit.OutputLossAccepted:
-		g.plan.Log.Warn("prepared output is missing; continuing without it because -allow-dropped-state is set", "sink", sp.sink.Name, "what", missing)
+		warncode.OutputLost.Report(ctxlog.WithLogger(g.host.Context, g.plan.Log), sp.sink.Name).Warn("prepared output is missing; continuing without it because -allow-dropped-state is set", "sink", sp.sink.Name, "what", missing)
 	case commit.OutputLost:
 		sp.lossErr = MarkPermanent(fmt.Errorf("%w; the prepared output was removed before it was committed, and is lost: allow the loss (-allow-dropped-state), or start from scratch under another -app", err))
 		if sp.saved.Lost {
@@ -268,7 +270,8 @@ func (g *Group) handleCommitError(sp *sinkBuffer, err error) error {
 		}
 		sp.saved.Lost, g.commitImmediately = true, true
 	default:
-		g.plan.Log.Warn("prepared output is missing; assuming that it was committed and then consumed by its readers", "sink", sp.sink.Name, "what", missing)
+		log := warncode.OutputUnconfirmed.Report(ctxlog.WithLogger(g.host.Context, g.plan.Log), sp.sink.Name)
+		log.Warn("prepared output is missing; assuming that it was committed and then consumed by its readers", "sink", sp.sink.Name, "what", missing)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/internal/runner/totals"
 	"github.com/millrace/millrace/internal/state/lineage"
+	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
@@ -30,8 +31,13 @@ func (g *Group) readTotals(name string) (totals.ByTransform, error) {
 	for _, n := range p.Nodes() {
 		kept.Add(n.Name, renamed[n.Name])
 	}
+	g.addLosses(kept, saved.Losses()) // a loss outlives the transform that holds its record
 	g.writeTotals(name, kept)
 	return kept, nil
+}
+
+func (g *Group) addLosses(all totals.ByTransform, losses map[string]int64) {
+	all.Add(g.plan.Plan.Pipeline.Nodes()[0].Name, totals.Total{Lost: losses})
 }
 
 func (g *Group) writeTotals(name string, all totals.ByTransform) {
@@ -44,6 +50,7 @@ func (g *Group) restoreTotals() (err error) {
 	if g.restoredTotals, err = g.readTotals(totalsValueName); err == nil {
 		g.copiedTotals, err = g.readTotals(copiedTotalsValueName)
 	}
+	datawarning.FromContext(g.host.Context).RestoreLosses(g.restoredTotals.Losses())
 	return err
 }
 
@@ -52,6 +59,9 @@ func (g *Group) totals() totals.ByTransform {
 	all := totals.ByTransform{}
 	all.AddAll(g.restoredTotals)
 	g.failing.SaveQuarantined(all)
+
+	// A report has no key group, so each key group of the worker stores it.
+	g.addLosses(all, datawarning.FromContext(g.host.Context).Losses())
 	for _, s := range g.stages {
 		if s.task != nil {
 			all.AddOperatorCounters(s.task.EngineTask().CheckpointedCounters())

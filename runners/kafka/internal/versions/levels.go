@@ -20,7 +20,7 @@ import (
 var formatLevels = []func(*model.Node) bool{
 	// 1: SQL joins without their results, aggregates with tie-breakers or pending terms, optional columns, and failing rows.
 	func(n *model.Node) bool { return plan.OperatorOf(n) != nil },
-	// 2: side inputs in chunks, and the epochs of their loads. See also spreadSourcesLevel.
+	// 2: side inputs in chunks, the epochs of their loads, and the differences of reloaded tables. See also spreadSourcesLevel.
 	engine.HasSideInputs,
 }
 

@@ -44,6 +44,7 @@ func (v *Version) readDescription() (*upgrade.Stored, error) {
 				return nil, err
 			}
 			t.Alike = header.Alike
+			t.HasSideInputs = header.HasSideInputs
 		}
 	}
 	return old, nil

@@ -1,0 +1,133 @@
+// Package warncode defines the data warnings of Millrace's own connectors and runners. Its test generates
+// docs/reference/warning-codes.md.
+//
+// Invariant: a code never changes its name, and a healthy job reports none.
+package warncode
+
+import (
+	"github.com/millrace/millrace/model/warning"
+)
+
+// Rows are lost.
+var (
+	FileRemoved = warning.Define("file-removed", warning.Lost,
+		"A followed file was removed, truncated or forgotten before it was read to its end.",
+		"Write the unread lines to a new file. Keep files until the job has read them.")
+	FileTooOld = warning.Define("file-too-old", warning.Lost,
+		"A new file is older than `Follow.Forget`, and is skipped.",
+		"Update the file's modification time, or raise `Follow.Forget`.")
+	FileSkipped = warning.Define("file-skipped", warning.Lost,
+		"`ReadAll` has skipped a missing file because of `AllowNoFiles`, or a failed file whose `files.FailedFiles` has no consumer.",
+		"Restore or repair the file, and send its name again. Keep files until the job has read them.")
+	MessagesRemoved = warning.Define("messages-removed", warning.Lost,
+		"A broker removed messages before the job read them.",
+		"Send the messages again, and raise the retention of the topic or stream.")
+	SessionLost = warning.Define("session-lost", warning.Lost,
+		"An MQTT broker no longer has the job's session, so the messages since the last connection are missing.",
+		"Send the messages again. Keep the client ID, and make the broker store sessions for longer than the job may be down.")
+	MessageIDReused = warning.Define("message-id-reused", warning.Lost,
+		"A message is not processed, because an earlier one had the same ID and different content.",
+		"Make the sender use a new ID for each message, and send the message again.")
+	RowSkipped = warning.Define("row-skipped", warning.Lost,
+		"A table with `on_error = 'skip'` has skipped an invalid message or row.",
+		"Correct the producer or the table's columns, and send the row again.")
+	CommitLost = warning.Define("commit-lost", warning.Lost,
+		"A database has lost a commit that it had confirmed, as after a failover to an asynchronous replica.",
+		"If the sink upserts, restore an earlier savepoint into a new state directory with `-restore`.")
+	OutputLost = warning.Define("output-lost", warning.Lost,
+		"A sink's prepared output was removed before its commit, and the job is allowed to continue without it.",
+		"Restore an earlier savepoint to write the output again.")
+)
+
+// Rows are changed.
+var (
+	ValueChanged = warning.Define("value-changed", warning.Changed,
+		"The type of a column cannot hold a value, which is rounded, truncated or replaced.",
+		"Use the type that the log line advises, or convert the value in the pipeline.")
+	ValueMissing = warning.Define("value-missing", warning.Changed,
+		"The input lacks a field or column, so its value is NULL, zero or a placeholder.",
+		"Correct the name, declare the field as optional, or make the producer send it.")
+	SchemaMismatch = warning.Define("schema-mismatch", warning.Changed,
+		"The schema of a message does not fit a column, whose value is therefore rounded, replaced or NULL.",
+		"Change the column or the schema as the log line advises.")
+	ColumnIgnored = warning.Define("column-ignored", warning.Changed,
+		"The values of a column are discarded, because the table lacks that column.",
+		"Add the column to the table, or remove it from the rows.")
+	KeyCollision = warning.Define("key-collision", warning.Changed,
+		"Different rows have the same key in the destination, which keeps only one of them.",
+		"Add the columns that distinguish the rows to the key, or convert the key as its column does.")
+	DestinationDiffers = warning.Define("destination-differs", warning.Changed,
+		"The destination of a mirror has other rows than the result.",
+		"Follow the log line, which names the flag or option that corrects the destination.")
+	LineSplit = warning.Define("line-split", warning.Changed,
+		"An unterminated line of a followed file was read as complete, and has since grown.",
+		"Raise `Follow.Settle`, or make the writer write whole lines.")
+)
+
+// Rows are held back.
+var (
+	FileSuspended = warning.Define("file-suspended", warning.HeldBack,
+		"A followed file has invalid content, so its remaining lines are not read.",
+		"Repair the file; reading resumes after the lines already read. `csvio.BadRows` collects invalid CSV rows instead.")
+	FileInaccessible = warning.Define("file-inaccessible", warning.HeldBack,
+		"A followed file or directory cannot be opened.",
+		"Correct its permissions. It is read when it becomes accessible.")
+	PolledColumnNull = warning.Define("polled-column-null", warning.HeldBack,
+		"Rows of a polled table are not read while the polled column is NULL.",
+		"Set the column in those rows.")
+)
+
+// Rows may be lost, repeated or misread.
+var (
+	FileRewritten = warning.Define("file-rewritten", warning.AtRisk,
+		"A followed file was edited, replaced, copied or rotated in a way that can lose or repeat lines.",
+		"Only append to followed files, rotate them by renaming, and keep them for longer than the job may be down.")
+	FilesMisselected = warning.Define("files-misselected", warning.AtRisk,
+		"A pattern may miss objects, or match files that a table format has deleted.",
+		"Follow the log line, which names the pattern or the file.")
+	InputMisread = warning.Define("input-misread", warning.AtRisk,
+		"The input is ambiguous, or does not fit the declared format, so values may be wrong.",
+		"Set the option that the log line names, to correct or confirm the interpretation.")
+	ChangesAmbiguous = warning.Define("changes-ambiguous", warning.AtRisk,
+		"The keys of change events do not identify their rows, so a table may keep or lose a row.",
+		"Give each event the row's primary key as its record key, with one schema.")
+	ChangesMissed = warning.Define("changes-missed", warning.AtRisk,
+		"A PostgreSQL table or publication has changed in a way that replication may not show.",
+		"If the condition in the log line applies, read the table again.")
+	MessagesAtRisk = warning.Define("messages-at-risk", warning.AtRisk,
+		"A broker may drop messages before they are read, without reporting it.",
+		"Change the limit or setting of the broker that the log line names.")
+	MessageIDMissing = warning.Define("message-id-missing", warning.AtRisk,
+		"A message has no ID, so its redelivery would be processed again.",
+		"Make the sender set an ID, or correct the option that extracts it.")
+	OutputColumnsChanged = warning.Define("output-columns-changed", warning.AtRisk,
+		"The columns of a file sink differ from those of its earlier files, so readers may misread them.",
+		"Write to another path.")
+	OutputRepeated = warning.Define("output-repeated", warning.AtRisk,
+		"The latest checkpoint is missing or corrupt, so the sinks commit the results since an earlier one again.",
+		"Remove the duplicates from destinations that append, and check the disk of the state directory.")
+	OutputUnconfirmed = warning.Define("output-unconfirmed", warning.AtRisk,
+		"A sink's prepared output is missing when its commit is repeated, and is assumed to have been committed and consumed.",
+		"Check that the readers have received the output. Otherwise restore an earlier savepoint to write it again.")
+	PartitionUnmarked = warning.Define("partition-unmarked", warning.AtRisk,
+		"Files of a partition are missing, so the partition gets no marker, and its readers may wait for one.",
+		"Check the partition's files, and create the marker if they are complete.")
+	TableNotTransactional = warning.Define("table-not-transactional", warning.AtRisk,
+		"A sink writes to a table without transactions, such as MyISAM, so a failure can repeat rows or commit only some.",
+		"Convert the sink's tables and `millrace_commits` to InnoDB, and restart the job.")
+	HistoryUnverified = warning.Define("history-unverified", warning.AtRisk,
+		"A PostgreSQL server has restarted, and its slot cannot confirm that the server still has the rows that were read.",
+		"Nothing after an ordinary restart. After a restore from a backup, read the table again.")
+	InboxRestored = warning.Define("inbox-restored", warning.AtRisk,
+		"An inbox was restored from a checkpoint, and lacks any messages that were acknowledged after it.",
+		"Nothing if the job stopped with that checkpoint. Otherwise make the senders repeat their later messages.")
+	KeySchemaUnverified = warning.Define("key-schema-unverified", warning.AtRisk,
+		"The record keys of a Kafka topic have several schemas, or their schemas cannot be read, so a table may hold a row twice.",
+		"Set `payload.KeyOptions.SchemaID` to the schema of the stored keys, or grant read access to the key subject.")
+	EventTimeImplausible = warning.Define("event-time-implausible", warning.AtRisk,
+		"Event times look like Unix times in the wrong unit, so rows may be in the wrong windows or dropped as late.",
+		"Correct the conversion of the source or transform that the log line names.")
+	SilenceUnreported = warning.Define("silence-unreported", warning.AtRisk,
+		"The input of `DetectSilence` ended before the watermark passed the limit of silent keys, which have no alert.",
+		"Nothing after a drain. Otherwise give the source a small out-of-orderness bound.")
+)

@@ -40,10 +40,13 @@ func (g *keyedOp) newCodec() (backend.ValueCodec, error) {
 	return keyedCodec{&g.windows.Journals, g, value, identityMapping(g.layout), new(savedKeyedWindow)}, err
 }
 
-// appendKey appends the windows of key k, as a []savedKeyedWindow.
+// appendKey appends the windows of key k, as a short row or a []savedKeyedWindow.
 func (g *keyedOp) appendKey(dst []byte, k backend.Entry) (_ []byte, err error) {
 	if g.isPacked(k) {
 		return g.appendPackedKey(dst, k)
+	}
+	if w := g.shortWindowOf(k); w != nil {
+		return g.appendShortRow(dst, w)
 	}
 	open := g.windows.OpenWindows(k)
 	dst = fields.AppendLen(dst, len(open))
@@ -191,6 +194,7 @@ func (g *keyedOp) restoreCellStates(from *cellMapping, saved [][]byte, w *keyedW
 func (g *keyedOp) rebuildAfterRestore(watermark, now model.Timestamp) {
 	g.watermark, g.now, g.justRestored = watermark, now, true
 	g.inputEnded = watermark >= g.lifetime.Expiry(model.GlobalWindow)
+	g.keys.ExpireUntil(watermark)
 	g.keys.Each(func(k backend.Entry) bool {
 		g.PageIn(k)
 		return true

@@ -108,6 +108,9 @@ func newKeyedReceiver[K comparable, V any](s *KeyedSpec[K, V], op *engine.Op, ou
 func (g *keyedOp) setCallbacks(onTimer, onExpiry func(m *model.Meta, f *KeyedFiring) error) {
 	op := g.op
 	g.onTimer, g.onExpiry = onTimer, onExpiry
+	if g.packed == nil {
+		g.configureSingleCell()
+	}
 	op.AfterFlush(func() {
 		if err := g.frame.End(); err != nil { // state was accessed outside a callback
 			op.Fail(&model.Meta{}, nil, err)

@@ -39,6 +39,8 @@ func (g *keyedOp) Advance(_ int, watermark model.Timestamp) {
 	g.watermark = watermark
 	if g.inputEnded && !g.outlivesInput && !(g.op.Config().RetainsRows && g.op.Node.Traits.Replays) {
 		g.expireUnboundedWindows()
+	} else if g.keys.ExpireUntil(watermark) {
+		g.evictExcess()
 	}
 }
 
@@ -113,7 +115,8 @@ func (g *keyedOp) setEffectiveWindowEnd(w *keyedWindow) {
 func (g *keyedOp) purgeExpiredValues(w *keyedWindow, last bool) {
 	times := [2]model.Timestamp{g.watermark, g.now}
 	for clock, now := range times {
-		if !g.hasTTL[clock] || !last && w.readTimersAndTTLs().nextTTLExpiry[clock] > now {
+		isDue := w.readTimersAndTTLs().nextTTLExpiry[clock] <= now // also for a cell that an upgrade has removed
+		if !isDue && !(last && g.hasTTL[clock]) {
 			continue
 		}
 		expires, slots := never, g.cellStates(w)

@@ -77,15 +77,16 @@ type cellMapping struct {
 }
 
 type mappedCell struct {
-	spec  *binding.Spec // nil for a removed state cell
-	index int
+	spec    *binding.Spec // nil for a removed state cell
+	index   int
+	expires bool // the saved contents have their expiry
 }
 
 // identityMapping returns the cellMapping for data saved by the current version.
 func identityMapping(l *binding.Layout) *cellMapping {
 	k := &cellMapping{}
 	for i, s := range l.Specs {
-		k.cells = append(k.cells, mappedCell{s, i})
+		k.cells = append(k.cells, mappedCell{spec: s, index: i, expires: s.Expires()})
 	}
 	for i := range l.Timers {
 		k.timers = append(k.timers, i)
@@ -116,6 +117,7 @@ func (e keyedCodec) mappingFrom(history []*schema.Schema, u *schema.Upgrade) (*c
 		if err != nil {
 			return nil, fmt.Errorf("the %s %q: %w", part.Kind, part.Name, err)
 		}
+		c.expires = part.Expires
 		mapping.cells = append(mapping.cells, c)
 	}
 	for _, part := range history[0].Timers {
@@ -162,7 +164,7 @@ func (e keyedCodec) mapSavedCell(part schema.StateCellSchema, history []*schema.
 	for _, c := range changes {
 		u.AppendUnique(&u.Changes, fmt.Sprintf("the %s %q: %s", part.Kind, part.Name, c))
 	}
-	return mappedCell{old, i}, nil
+	return mappedCell{spec: old, index: i}, nil
 }
 
 func (e keyedCodec) mapSavedTimer(part schema.TimerSchema, history []*schema.Schema, u *schema.Upgrade) (int, error) {

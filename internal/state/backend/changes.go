@@ -17,7 +17,8 @@ type Changes struct {
 const (
 	chunkedStateFormat = 4 // segments, value chunks, journals, sort indexes, and chunked side inputs
 	chunkedListFormat  = 6 // value chunks and inline chunks of lists that are read by key
-	shortRowsFormat    = 7 // packed rows without their windows
+	shortRowsFormat    = 7 // rows without their windows
+	sweptKeysFormat    = 8 // expiring short rows, without a dueTimeIndex
 )
 
 // Format returns the minimum checkpoint format version that these changes require, or 0 if there is none.

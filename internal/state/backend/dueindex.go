@@ -139,6 +139,9 @@ func (p *spillableTable) setIndexedTimes(i Entry, now DueTimes, c *Changes) {
 
 // updateIndexedDueTimes changes the due times of an encoded key in the index.
 func (p *spillableTable) updateIndexedDueTimes(c *Changes, group int, key []byte, was, now DueTimes) {
+	if p.sweeper != nil {
+		return
+	}
 	for what, at := range now {
 		if was[what] == at {
 			continue
@@ -160,6 +163,10 @@ func (p *spillableTable) recordEvicted(hash uint64, at DueTimes) {
 	p.state.spillConfig.Evicted++
 	p.addStoredKey(hash)
 	p.mayHaveSpilled, p.loadCursor = true, nil // restart LoadNextSpilledBatch, which may have passed the key
+	if p.sweeper != nil {
+		p.sweeper.noteSpilled(group-p.state.lo, at[EventTime])
+		return
+	}
 	for timeKind, t := range at {
 		x := &p.dueIndexes[timeKind]
 		g := &x.keyGroupCursors[group-p.state.lo]

@@ -105,6 +105,9 @@ func (t *Table) EvictExcess() {
 	if p.stored.readsSinceScan > 0 {
 		p.continueScan()
 	}
+	if s := p.sweeper; s != nil && s.nextSlot < s.endSlot && !d.commitPending {
+		p.sweep()
+	}
 	if p.hot.limit > 0 && p.Len() > p.hot.limit {
 		p.shrinkHotSet()
 	}

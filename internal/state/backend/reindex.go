@@ -10,8 +10,11 @@ import (
 
 // This file rebuilds the dueTimeIndex for state saved by another version of the pipeline or of this module.
 
-// indexSchema is the schema of all indexes.
-const indexSchema = `{"index":"when keys are due","version":1}`
+const (
+	indexSchema = `{"index":"when keys are due","version":1}`
+	// emptyIndexSchema is that of a table that sweeps. A later version that needs the index therefore rebuilds it.
+	emptyIndexSchema = `{"index":"none","version":1}`
+)
 
 const indexSuffix = " by time"
 
@@ -22,7 +25,7 @@ func indexStateName(cell string) string { return cell + indexSuffix }
 // that it indexes.
 func IndexedStateName(name string, schemas []string) (cell string, ok bool) {
 	cell, ok = strings.CutSuffix(name, indexSuffix)
-	return cell, ok && slices.Equal(schemas, []string{indexSchema})
+	return cell, ok && len(schemas) == 1 && (schemas[0] == indexSchema || schemas[0] == emptyIndexSchema)
 }
 
 // isDueTimeIndexOutdated reports whether the time index ([DueTimes]) of the most recently opened state must be rebuilt.

@@ -98,7 +98,7 @@ func (p *spillableTable) continueScan() {
 
 func (p *spillableTable) scanNextKeys() error {
 	d, s := p.state.Store, &p.stored
-	if s.isRestoring && p.hot.limit > 0 && !s.isUntimed {
+	if s.isRestoring && p.hot.limit > 0 && p.sweeper == nil && !s.isUntimed {
 		s.isUntimed = !p.hasSpilledDueKeys()
 	}
 
@@ -141,12 +141,21 @@ func (p *spillableTable) loadOrFilter(key, value []byte) error {
 	switch {
 	case !p.stored.isRestoring || p.bytes() > config.Bytes/4*3:
 		p.addStoredKey(hash)
-	case p.stored.isUntimed && !hasJournal(value) && p.prepareRecords() && p.records.add(nonzeroHash(hash), key[keyGroupBytes:], value, entrySavedBit, NotDue, NotDue):
+	case p.loadCompressed(hash, key[keyGroupBytes:], value):
 		config.Loaded++
 	default:
 		p.decodeIntoEntry(p.insertScratch(hash), value)
 	}
 	return nil
+}
+
+// loadCompressed copies a stored entry to the byte table, if its due times are known without decoding it.
+func (p *spillableTable) loadCompressed(hash uint64, key, value []byte) bool {
+	due, isKnown := NotDue, p.stored.isUntimed
+	if p.sweeper != nil && p.hot.limit > 0 {
+		due[EventTime], isKnown = p.sweeper.expiryOf(value)
+	}
+	return isKnown && !hasJournal(value) && p.prepareRecords() && p.records.add(nonzeroHash(hash), key, value, entrySavedBit, due, due)
 }
 
 // skipIndexesOfLoadedGroups stops reading the due times of the key groups that the scan has passed. As fewer keys remain on

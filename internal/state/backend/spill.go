@@ -111,7 +111,7 @@ type SpillListener interface {
 // starts out cold, so that rarely used keys do not displace hot ones.
 //
 // Invariants: the spill store holds the current value of every entry that is not in memory, unless the key has a
-// tombstone. The stored index holds the exact due times of those entries.
+// tombstone. Unless the table sweeps, the stored index holds the exact due times of those entries.
 type spillableTable struct {
 	*Table
 	listener        SpillListener
@@ -140,6 +140,8 @@ type spillableTable struct {
 	// raisedEvictionThreshold is the memory use, in bytes, that triggers the next eviction if the last eviction could not free
 	// enough memory.
 	raisedEvictionThreshold int64
+
+	sweeper *sweeper // nil unless it replaces the dueIndexes
 
 	stored storedKeys
 	hot    hotSet
@@ -190,6 +192,9 @@ func (p *spillableTable) beginRestore(open func(start, end []byte) Entries, chec
 	}
 	p.mayHaveSpilled = true
 	p.stored.isRestoring = true
+	if p.sweeper != nil {
+		return p.beginSweeps()
+	}
 	p.rewindIndex()
 	if !p.indexOutdated {
 		return nil

@@ -42,6 +42,7 @@ type Store struct {
 	commitPending bool         // the last frozen checkpoint may not be committed yet
 	spillErr      error        // first spill store error
 	indexStateIDs []uint32     // state IDs of indexes
+	sweepsKeys    bool         // the index of the spillable table is empty; see sweep.go
 	budget        memoryBudget // memory accounting for spillable windows
 	thrashing     thrashingGuard
 }
@@ -137,8 +138,12 @@ func (d *Store) Schemas(visit func(id uint32, schemas []string)) {
 	for i, id := range d.stateIDs {
 		visit(id, d.schemas[i])
 	}
+	index := indexSchema
+	if d.sweepsKeys {
+		index = emptyIndexSchema
+	}
 	for _, id := range d.indexStateIDs {
-		visit(id, []string{indexSchema})
+		visit(id, []string{index})
 	}
 }
 

@@ -33,10 +33,11 @@ const (
 	// chunkedListsFormat is like stateCellsFormat, but for chunked lists, which releases that support only formats up to 5 would
 	// skip.
 	chunkedListsFormat = 6
-	// shortRowsFormat is like stateCellsFormat, for the short form of the rows of tables.
-	shortRowsFormat = 7
-	// preparedFileFormat is required by prepared output outside the manifest, which older releases would not commit.
+	// preparedFileFormat is required by prepared output outside the manifest, which older releases would not commit. The
+	// short form of keys requires it too.
 	preparedFileFormat = 7
+	// latestFormat is like stateCellsFormat, for expiring keys in the short form, which older releases would never remove.
+	latestFormat = 8
 )
 
 // requiredFormat returns the minimum format version that the next checkpoint requires.
@@ -400,8 +401,8 @@ func decodeManifest(b []byte) (*Manifest, error) {
 	if head.Format < Format {
 		return nil, fmt.Errorf("%w: the checkpoint has format %d, but this version reads format %d", ErrUnsupportedOldVersion, head.Format, Format)
 	}
-	if head.Format > shortRowsFormat {
-		return nil, fmt.Errorf("%w: the checkpoint has format %d, but this version reads formats up to %d", ErrNewerVersion, head.Format, shortRowsFormat)
+	if head.Format > latestFormat {
+		return nil, fmt.Errorf("%w: the checkpoint has format %d, but this version reads formats up to %d", ErrNewerVersion, head.Format, latestFormat)
 	}
 	var e encodedManifest
 	if err := json.Unmarshal(b, &e); err != nil {

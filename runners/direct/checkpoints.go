@@ -62,11 +62,16 @@ type Checkpoints struct {
 	// Rebuild is a comma-separated list of transforms whose results are computed again from their tables before the job
 	// reads input, although no change to them is detected. A sink that mirrors a table receives every row again. See also
 	// [model.Revision].
+	//
+	// A consumer that would count those rows twice is refused, and needs a new name.
 	Rebuild string
 	// ForbidRebuild makes the job refuse to start if it would have to rebuild state or correct a sink.
 	ForbidRebuild bool
 	// AllowPartial is a comma-separated list of consumers of tables that are neither rebuilt nor corrected. Their results
 	// may then be wrong.
+	//
+	// The next start without the name rebuilds the consumer's state if it can. A sink never receives the omitted
+	// corrections, and stays unverified.
 	AllowPartial string
 	// WithholdPartial makes an aggregation that this start adds to an existing stream withhold its first windows, which
 	// lack the earlier input. The setting is saved with the aggregation.

@@ -37,6 +37,9 @@ type savepointWorkerAnnouncement struct {
 // The save function must run a worker of the application with SaveTo set to dir, in this process or another, and must
 // stop that worker when the function's context is done. The other workers pause only if all of them respond, the
 // savepoint worker has started, and it has the same pipeline as they do.
+//
+// If the savepoint worker dies, the others resume after its session timeout, or after 30 s if it had not yet joined
+// the consumer group.
 func (r Runner) SaveWhileRunning(ctx context.Context, dir string, save func(context.Context) error) error {
 	a, err := openExistingApplication(ctx, r)
 	if err != nil {

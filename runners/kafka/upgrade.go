@@ -31,6 +31,10 @@ type OfflineRun func(ctx context.Context, stateDir string) error
 // run. PrepareUpgrade waits until all workers have stopped, saves the application in dir, and records there which rows
 // each sink has received. Workers then refuse to start until [Runner.CompleteUpgrade] has succeeded. After a failure, call
 // PrepareUpgrade again with the same directory.
+//
+// If a stateless function of a table fails on a row, PrepareUpgrade stores the row, skips the function, and writes
+// the row to APP-set-aside. The lock on the application is a record in APP-plans, and lasts until the new state is
+// complete.
 func (r Runner) PrepareUpgrade(ctx context.Context, p *model.Pipeline, dir string, run OfflineRun) error {
 	u, err := openUpgrade(ctx, r, p, dir)
 	if err != nil {
@@ -47,6 +51,10 @@ func (r Runner) PrepareUpgrade(ctx context.Context, p *model.Pipeline, dir strin
 // CompleteUpgrade is the second half of the command millrace upgrade. It rebuilds the state in dir for the new pipeline p,
 // corrects the sinks, and replaces the application's state with the result. After a failure, call
 // CompleteUpgrade again with the same directory.
+//
+// It reads input only if a result depends on a new or replaced source, and then only the sources of such results.
+// The result of an aggregation without a key whose input is empty may reach its sink only when the new workers
+// start. The number of key groups stays the same.
 func (r Runner) CompleteUpgrade(ctx context.Context, p *model.Pipeline, dir string, run OfflineRun) error {
 	u, err := openUpgrade(ctx, r, p, dir)
 	if err != nil {

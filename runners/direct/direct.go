@@ -53,6 +53,25 @@ type Runner struct {
 	// means never. It requires checkpoints, and a Restart that allows QuarantineAfter-1 restarts. Each quarantined
 	// element is written once, as a line of JSON, to a file in QuarantineDir. An empty QuarantineDir means the
 	// subdirectory "set-aside" of the state directory. See docs/operations/bad-rows.md.
+	//
+	// A record has these fields:
+	//
+	//   - transform, line, when: where and when the failure occurred.
+	//   - error, panic, failures: the last error, whether it was a panic, and the number of failures.
+	//   - element, text: the element as JSON, and as text if JSON cannot represent it.
+	//   - key, timestamp, window: the element's metadata.
+	//   - source, split, position, next: the element's origin, omitted downstream of a shuffle or Async.
+	//   - id, effect: for a row that a destination rejects, a unique ID and the effect on the destination.
+	//
+	// Failures are counted in memory, so an element that crashes the process is never quarantined. A row that a
+	// destination rejects is quarantined at its first failure. Quarantine does not apply to:
+	//
+	//   - errors wrapped in transforms.NoDeadLetter, and context cancellation;
+	//   - failures in checkpoints, timers, pane firings or Flush, and in sources outside the event time function;
+	//   - sink errors that are not permanent, except for rejected rows;
+	//   - failures in joins, in MatchPattern, and in aggregations or sinks with retracting input;
+	//   - failures on the retraction of an element that was processed successfully;
+	//   - failures on an element that user code mutates, or that differs between attempts.
 	QuarantineAfter int
 	QuarantineDir   string
 	// Debug enables sampling and the tracing of a key.

@@ -78,6 +78,14 @@ type Runner struct {
 	Drain, SkipBacklog bool
 	// QuarantineAfter, if not 0, is the number of failures on one element in one worker after which the element is
 	// written to the topic APP-set-aside and skipped.
+	//
+	// A row of an updating SQL input that keeps failing is quarantined without a restart, and its record shows the row
+	// only in the error. A key group waits for up to 1,000 such rows of an operator at once; further rows that keep
+	// failing end the job. SaveTo is refused for a quarantined row that has failed before quarantine was enabled, or
+	// whose error equals that of a different row.
+	//
+	// A row that conflicts with other rows of its destination is not quarantined. The sink retries it for ten seconds,
+	// plus SessionTimeout, plus twice CommitEvery, and the worker then fails with the constraint's error.
 	QuarantineAfter int
 	// Restart decides when a worker rejoins after user code, a source or a sink has failed; nil means
 	// [restart.Default]. After a cluster fault, the worker always rejoins.

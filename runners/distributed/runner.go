@@ -20,7 +20,8 @@ import (
 
 // A Runner runs pipelines on a Beam portable runner, such as Flink or Prism. Endpoint must be set to submit a job.
 type Runner struct {
-	// Endpoint is the address of the Beam job service, such as "localhost:8099".
+	// Endpoint is the address of the Beam job service, such as "localhost:8099". A job service for Flink that you
+	// assemble yourself needs slf4j-simple 2.x on its class path.
 	Endpoint string
 	// Declared has the capabilities of the engine behind Endpoint, such as [SparkCapabilities]. If it is not set, Start
 	// detects Flink and Spark, and treats any other engine like Prism. Methods that do no I/O then assume Flink.
@@ -34,16 +35,29 @@ type Runner struct {
 	// StateMemory is each worker's approximate memory budget for state, in bytes. State that exceeds it spills to LocalDir,
 	// which must be set. 0 keeps all state in memory. A process that calls [Runner.Work] uses its own values of both fields,
 	// unless the portable runner has launched it.
+	//
+	// After every restart, the workers fill LocalDir again from Flink, one key group at a time. Flink still stores all
+	// state, unless the job is bounded and has neither checkpoints nor [Runner.Flink]. A savepoint opens with any
+	// budget.
 	StateMemory int64
 	// LocalDir is a directory on each worker's own disk. It is only a cache, and is not used without StateMemory.
 	LocalDir string
 	// Options are pipeline options for the portable runner, by their Beam names, such as "parallelism".
+	//
+	// On Flink, a bounded job buffers up to 128 MiB for each sink, divided among the key groups. Beyond that, it
+	// writes rows as they arrive, and its savepoints cannot be restored. With both "number_of_execution_retries" and
+	// "checkpointing_interval", it instead prepares each full buffer, which keeps it restorable and adds numbered
+	// files. Its checkpoints wait until it has read all its input.
 	Options map[string]any
 	// CheckpointEvery is the checkpoint interval for unbounded pipelines; 0 means 10 s.
 	CheckpointEvery time.Duration
 	// Savepoint is the path, on Flink's machines, of a savepoint or retained checkpoint to restore. KeyGroups must be
 	// unchanged, and new transforms must follow the existing ones; the parallelism may differ. "" starts the job from
 	// scratch. Only a Flink cluster supports savepoints.
+	//
+	// The savepoint has the columns that SQL tables have taken from databases. To use them, the submitting process and
+	// each process that calls [Runner.Work] must be able to read the savepoint, which must be neither compressed nor
+	// incremental. Otherwise the process warns, and takes the current columns.
 	Savepoint string
 	// AllowDropped lets a job restore a savepoint with state that the pipeline no longer uses, and continue if
 	// prepared output is missing at commit time. Otherwise the job fails. It must be set on all workers.
@@ -60,9 +74,13 @@ type Runner struct {
 	// name gets a random suffix. Otherwise
 	// use Flink's own tools to cancel the job and to take savepoints, because Beam's job service can do neither.
 	// Savepoints require a savepoint directory in Flink's configuration.
+	//
+	// Counts and watermarks trail the job by Flink's metrics.fetcher.update-interval. Flink also counts a checkpoint
+	// as failed if it was due while tasks were starting. The job's state is "restarting" until 30 s after its last
+	// failure.
 	Flink string
 	// Listen is the address of this process's worker pool. The portable runner must be able to reach it; "" means a
-	// free port on localhost.
+	// free port on localhost. The process must also be able to connect to any port of the task managers.
 	Listen string
 	// Workers selects external worker processes, which may be restarted. "" runs the workers in this process.
 	//
@@ -71,6 +89,10 @@ type Runner struct {
 	//     program, or Beam's boot program, which downloads and runs this program.
 	//   - "docker:IMAGE" makes the portable runner start a container on each of its machines. The entry point must
 	//     be this program or Beam's boot program. The apache/beam_go_sdk images use the boot program.
+	//
+	// The boot program is built from sdks/go/container in Beam's repository. It downloads WorkerBinary from the job
+	// service's --artifacts-dir, which all task managers must be able to read. Outside Docker, it needs a writable
+	// working directory, and leaves a copy of the program in /tmp for each worker.
 	Workers string
 	// WorkerBinary is the path of the binary to stage for launched workers, where Beam's boot program runs it. "" means
 	// this program, which must then be built for linux/amd64. "none" skips staging, for workers that already have
@@ -81,7 +103,8 @@ type Runner struct {
 	Arguments []string
 	// Launch is set in a worker process that the portable runner has started. See [Launched].
 	Launch *Launch
-	// Security protects the connections in both directions.
+	// Security protects the connections in both directions, as to a job service behind a proxy. Without a certificate for
+	// this process, also set Workers.
 	Security Security
 	// Logger receives the portable runner's messages; nil means slog.Default.
 	Logger *slog.Logger
@@ -124,6 +147,10 @@ func (r Runner) Run(ctx context.Context, p *model.Pipeline) (runners.Report, err
 // If Flink is already running a job with the same name, a common source and a common destination, Start attaches to that
 // job, or returns an error if it has another executable or other arguments. With r.Flink and without r.Endpoint, Start
 // only attaches, and neither Stop nor the end of ctx ends the job.
+//
+// When it attaches, Start warns if settings such as the parallelism differ, and does not apply them. If the job's
+// workers were in a process that has died, this process replaces them at the former address. If two processes with
+// r.Flink submit the job at the same moment, the later one cancels its job and fails.
 func (r Runner) Start(ctx context.Context, p *model.Pipeline) (runners.Job, error) {
 	if err := protocol.CheckJob(ctx); err != nil {
 		return nil, err

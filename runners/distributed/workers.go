@@ -101,7 +101,8 @@ func (w *workerPool) close() {
 
 // Work serves as a worker for jobs that other processes submit with [Runner.Workers] set. It listens at r.Listen
 // until ctx is done. The pipeline p and KeyGroups must match those of the submitted job, including the locations of
-// its sources and sinks. Otherwise the job's bundles fail.
+// its sources and sinks. Otherwise the job's bundles fail. Values that only Go functions use are not compared, and a
+// relative path refers to the worker's directory.
 //
 // If r.Launch is set, Work runs as the launched worker and returns when the portable runner stops it.
 func (r Runner) Work(ctx context.Context, p *model.Pipeline) error {

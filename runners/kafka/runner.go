@@ -25,6 +25,8 @@ import (
 )
 
 // A Runner runs a pipeline as one worker of an application. Brokers and App must be set.
+//
+// SaveWhileRunning, SaveTo and Drain replace the Checkpoint and StopWithSavepoint methods of [runners.Job].
 type Runner struct {
 	// Brokers are the addresses, host:port, of some brokers of the cluster. TLS and SASL are as in kafkaio.Cluster.
 	Brokers []string
@@ -40,6 +42,10 @@ type Runner struct {
 	KeyGroups int
 	// TransactionEvery is the transaction interval; 0 means 500 ms. The latency of a result is about one interval
 	// per aggregation on its path, plus one.
+	//
+	// If all results come from non-merging windows with the default trigger and no allowed lateness, a key group with
+	// little input commits only at the end of a window, or every 10 s by default. This delays source positions and
+	// reported watermarks, but not results.
 	TransactionEvery time.Duration
 	// CommitEvery is the interval between sink commits; 0 means 10 s. Sinks that write to the same cluster commit
 	// with each transaction.

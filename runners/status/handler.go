@@ -25,6 +25,11 @@ type Handler struct {
 // NewHandler returns a handler to mount in your own server. It polls the job's report every second until Close.
 //
 // The only field of access.TLS that it uses is ClientCAs. Your server must request and verify client certificates.
+//
+// Errors have a JSON body such as {"error":"..."}. The status is 400 for an invalid parameter, 404 for a missing
+// table or row, and 501 if the runner does not support queries. A 503 means that the job is starting, slow to
+// respond or at its request limit. Use /tables/NAME?key=KEY for the empty key, and for keys that proxies may
+// rewrite, such as "..".
 func NewHandler(job runners.Job, access Access) (*Handler, error) {
 	if err := access.checkToken(); err != nil {
 		return nil, err

@@ -24,6 +24,8 @@ type ReadOptions struct {
 	Cluster
 	Topics []string
 	// Pattern is a regular expression that must match the whole name of a topic.
+	//
+	// Topics that the user may not describe are ignored.
 	Pattern    string
 	Partitions map[string][]int32
 	// Start is the initial position if there is no checkpoint to restore. Partitions that are added later are read
@@ -33,6 +35,9 @@ type ReadOptions struct {
 	// topics that match Pattern. 0 means 30 seconds. The source also checks before the watermark
 	// advances, so that their records are not late. If RefreshEvery is negative, it never checks,
 	// and reads only the partitions that existed at the first start.
+	//
+	// Discovery adds up to 100 ms of latency, or 1 s with Pattern. It adds one more transaction interval on the Kafka
+	// runner, and 1 to 2 s on Flink. An empty new partition holds the watermark like any idle partition.
 	RefreshEvery time.Duration
 	// ToEnd makes the input bounded: each partition is read up to its end offset at the job's first start.
 	ToEnd bool
@@ -50,6 +55,9 @@ type ReadOptions struct {
 	OnGap Gap
 	// MaxBufferedBytes limits the size of prefetched keys, values and headers; one fetch may exceed it. Batches that
 	// are still compressed count with their compressed size. 0 means 64 MiB.
+	//
+	// The source also holds one decompressed batch per active partition. A retained record keeps its whole batch in
+	// memory, or about 8 MiB if the batch was uncompressed. Record headers and small producer batches slow down reading.
 	MaxBufferedBytes int64
 	// Logger receives warnings about gaps; nil means slog.Default.
 	Logger *slog.Logger

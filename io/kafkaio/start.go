@@ -60,6 +60,9 @@ func (s Start) String() string {
 //
 // Unless the policy is GapFails, a job keeps running when one of its topics is deleted. If the topic is recreated, it
 // is read from its first record.
+//
+// The job notices a deleted topic within about twenty seconds. Until the topic is recreated, its partitions hold the
+// watermark, unless the source's watermarks have IdleAfter.
 type Gap uint8
 
 const (

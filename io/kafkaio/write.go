@@ -53,6 +53,11 @@ type WriteOptions struct {
 
 // Write writes records, as [Sink] describes. Like message.Write, it accepts a transforms.DeadLetters for the records
 // that the sink rejects.
+//
+// The size limit counts 88 bytes per record and 10 per header. If the sink cannot look up the limit because of a fault
+// of the cluster, a record above 1,000,012 bytes fails the job and produces no dead letter. With Upserts, a rejected
+// retraction goes to the dead letters and also deletes its row, provided that the tombstone (the key and headers) fits
+// the topic's limit.
 func Write(c model.PCollection[Record], opts WriteOptions, transformOpts ...model.Option) {
 	s := Sink(opts).(*topicSink)
 	if opts.Upserts {
@@ -75,6 +80,10 @@ func Write(c model.PCollection[Record], opts WriteOptions, transformOpts ...mode
 // With Upserts, the sink accepts retractions, from tables and from windows with Retracting panes. An updated result
 // is a record with the same key. A result that is retracted and not replaced becomes a tombstone. Only one result
 // per key may exist at a time, so per-window results must include the window in the key.
+//
+// A quarantine record has the key and the value in base64, and no id. On the Kafka runner, it has only the start of the
+// element if it would exceed 512 KiB or the limit of the topic APP-set-aside, which must allow at least 1 KiB. If an
+// outage prevents the sink from looking up a topic's size limit, the job fails and quarantines nothing.
 //
 // Cost: each task buffers up to 10,000 unacknowledged records or 64 MiB, and Write blocks above that. A record may
 // be as large as its topic's max.message.bytes before compression, and at most 64 MiB. A larger one fails the job, or is

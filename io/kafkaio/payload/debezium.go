@@ -87,6 +87,9 @@ func (e *Envelope[T]) decodeJSON(d *jsondecode.Decoder, b []byte) error {
 // If the event's Before row does not supply the value, the placeholder stays in the row, which raises a data warning.
 // Replace it yourself or use [DebeziumTable]: a downstream UpsertTable, MergeTable, Table or ExpiringTable fails the job
 // instead of storing the placeholder. So does [kafkaio.Write] with Upserts. Other sinks write the placeholder.
+//
+// The Kafka sink detects placeholders only if T is the element or value type of a collection upstream. REPLICA IDENTITY
+// FULL in PostgreSQL prevents placeholders only in later updates.
 func DebeziumRow[T any](f Format[Envelope[T]]) func(context.Context, kafkaio.Record) (model.KV[string, *T], error) {
 	rowcheck.Register(reflect.TypeFor[kafkaio.Record](), reflect.TypeFor[T](), placeholderCheckFor)
 	return debeziumRow(f, false)

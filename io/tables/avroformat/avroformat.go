@@ -1,6 +1,10 @@
 // Package avroformat adds the formats 'avro' and 'debezium-avro' to the SQL connector 'kafka'. It is a separate package,
 // so that other programs do not link the Avro library. See docs/connectors/kafka.md.
 //
+// If several records of a union have the same fields, their JSON has the record's name in "@type". To write them from a
+// struct, declare "@type" text. Any other value is written to the first branch of its JSON type that accepts it, so a
+// small long may become an int.
+//
 // Invariant: the JSON of a record depends only on its own schema. Package schemas resolves it against the table.
 package avroformat
 

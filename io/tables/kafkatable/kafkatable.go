@@ -1,6 +1,21 @@
 // Package kafkatable is the SQL connector 'kafka', which reads and writes topics through package kafkaio. Records
 // in other formats are converted to and from JSON. See docs/connectors/kafka.md.
 //
+// If a record's schema lacks a column, the reader schema is the nearest earlier version of its subject that has all
+// columns, or else the nearest later one. If no version has all columns, each column uses the nearest version that has
+// it. A soft-deleted version counts only after the others. The fields of a struct follow the same rules, while jsonb
+// has the fields as they were written. A value written by INSERT INTO may lack the columns of the primary key; any
+// other column needs a field.
+//
+// With key_format = 'plain', INSERT INTO writes a key of one scalar column as text. It writes a JSON object for several
+// columns, and for text that is empty or starts with a brace or a double quote.
+//
+// The last of several headers with one name counts. A binary header, or a binary key in a text column, is read in the
+// form \x01ff, and is not converted back when it is written.
+//
+// In Debezium's events, a boolean column also reads integers, as MySQL sends them. Without a schema, a bytea is read
+// from Base64. With a schema, a JSON column that holds null is NULL.
+//
 // Invariant: in a table with a primary key, a record's key and the key columns of its value agree, so that a tombstone
 // deletes the row that its key has written.
 package kafkatable

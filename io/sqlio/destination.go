@@ -14,6 +14,31 @@ import (
 
 // Ownership declares whether a mirrored table has other writers. It determines what happens to rows that the result
 // lacks when the job compares the two; see [Mirror].
+//
+// The direct runner compares the table's keys with the result in these cases:
+//   - The sink is new or renamed, or has a new state directory, and the table is not empty.
+//   - The ownership has become Exclusive.
+//   - The table or the key has changed. The job first writes all rows again, and leaves the former table as it is.
+//   - An upgrade has corrected the sink, or -rebuild names it.
+//   - The job starts with -restore. It then only reports the rows.
+//
+// The comparison waits until the sources have delivered the rows that they had at the start. It also waits for a
+// followed file that cannot be read to its end, and for a polled row that keeps changing. A source that does not report
+// its size must have caught up. A pending comparison survives a restart.
+//
+// A mirror cannot be compared in these cases:
+//   - Its rows come from windows with retracting panes, or from a transform with a side input.
+//   - A transform upstream is partial, or was exempted from a rebuild.
+//   - A transform upstream may hold back the rows of an unbounded source. Examples are Suppress, windows, OrderByTime,
+//     JoinAsOf, a join of expiring tables, and ParDoKeyed with timers.
+//   - The job has no state directory, or runs on the Kafka runner.
+//
+// If such a mirror is new and its table is not empty, the job logs a warning, except on Flink. The direct runner also
+// warns after -restore. A table that receives append-only input is never compared.
+//
+// Cost: the comparison looks up each key of the result, and scans the table's keys, except those of inheritance
+// children. It uses a quarter of -state-memory, and takes several passes if it needs more. Checkpoints pause while it
+// runs, for at most -checkpoint-timeout.
 type Ownership uint8
 
 const (

@@ -32,6 +32,8 @@ type PollOptions struct {
 	// transactions with lower values of Column commit. Delay must exceed the duration of the longest writing transaction,
 	// plus the resolution and clock skew of Column if it is a time. 0 means five seconds. A negative value disables the
 	// delay, which is safe only if rows are committed in the order of Column and Key.
+	//
+	// A row that changes more often than Delay first appears after about twice Delay.
 	Delay time.Duration
 	// PageRows is the maximum number of rows per query; 0 means 5000.
 	PageRows int

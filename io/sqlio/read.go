@@ -23,6 +23,9 @@ type ReadOptions struct {
 	// Query is a SELECT statement without parameters. It is executed as a subquery, once per page.
 	Query string
 	// Key lists columns that are unique together, NOT NULL and indexed in this order, such as the primary key.
+	//
+	// In MySQL, the columns cannot be ENUM, SET, BIT or FLOAT. In PostgreSQL, dates, times, floats and citext are valid
+	// under any session settings.
 	Key []string
 	// PageRows is the maximum number of rows per query; 0 means 5000.
 	PageRows int

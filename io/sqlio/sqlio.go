@@ -74,6 +74,17 @@ func Write[T any](c model.PCollection[T], db *sql.DB, name string, apply Apply[T
 // finds the row by calling apply with fewer rows under a savepoint. To reject a row itself, apply wraps its error in
 // [transforms.Permanent].
 //
+// Finding one rejected row takes up to about 20 attempts, and one attempt per row if all are rejected. These rules
+// apply:
+//   - A row that violates a unique index or a foreign key is quarantined only after the job's other sinks have
+//     committed, because they may write the row that it refers to. The Kafka runner retries such a row, and never
+//     quarantines it.
+//   - A duplicate from a sink that only appends, or from your own function, is quarantined at once on every runner,
+//     because the sink cannot move a later change before it.
+//   - Nothing is quarantined for a deferred constraint of SQLite or behind your own function, a missing partition, or a
+//     NOT NULL column that [Upsert], [UpsertChanges] or [Mirror] does not write. Alter the table instead.
+//   - A trigger's error counts only if it has the code of a constraint, as with RAISE check_violation in PostgreSQL.
+//
 // Cost: the rows between two checkpoints are encoded and stored in the checkpoint. While a
 // transaction is in progress, the sink applies backpressure above 32 MiB of new rows. Without a state directory, all
 // rows are buffered and written at the end of the input.

@@ -18,6 +18,12 @@ import (
 // values or defaults. A row that equals the stored one is not written again.
 //
 // A conflict with the row of another key in a second unique index is an error.
+//
+// Upsert can write a GENERATED ALWAYS AS IDENTITY key, but does not advance its sequence.
+//
+// The database itself detects an unchanged row, so that a job which restores an earlier checkpoint corrects a table
+// that is ahead. BEFORE INSERT triggers and column defaults run for such a row, as for every upsert. MySQL also runs
+// its UPDATE triggers.
 func Upsert[T any](table string, key ...string) Apply[T] {
 	u := &upserter{table: table, keyColumns: slices.Clone(key), row: layoutOf[T]()}
 	return upsertRows(u, func(row *T) any { return row })
@@ -46,6 +52,16 @@ func upsertRows[T any](u *upserter, row func(*T) any) Apply[T] {
 // restart. An overwritten row is not restored when its successor leaves, and raises a data warning.
 // If keys pass between rows in quick succession,
 // use [Mirror], which keeps all rows of a key in state.
+//
+// If no order of the net changes satisfies the constraints, the sink also writes the intermediate rows that it has
+// received. It writes an intermediate deletion only if deleting and inserting equals an update: the sink writes all
+// columns that are not generated, and the table has no trigger and no foreign key that refers to it. If a new parent
+// takes a unique value and the children of a deleted one, and no order works, the sink updates the key of the stored
+// row. That needs ON UPDATE CASCADE, or a foreign key to another column.
+//
+// Cost: a commit groups its keys in 16 MiB of memory and a temporary file, which is in TMPDIR without a state
+// directory. It keeps 2 to 4 bytes per change. It also keeps the changes that wait because of a conflict, and the
+// deleted keys of a table to which a sink refers, or whose keys the database may round or compare without case.
 func UpsertChanges[T, R any](table string, row func(T) R, key ...string) Apply[transforms.Change[T]] {
 	if row == nil {
 		return nil // the sink reports a construction error

@@ -5,6 +5,9 @@
 //
 // See docs/connectors/databases.md.
 //
+// For poolers such as PgBouncer, a table with driver = 'pgx' adds default_query_exec_mode=cache_describe to its url,
+// unless the url sets that parameter or description_cache_capacity.
+//
 // Invariant: names are quoted, values are parameters, and errors contain no password from the URL.
 package dbtable
 

@@ -6,6 +6,9 @@
 // else the column with its name, ignoring case and underscores; the tag `db:"-"` excludes a field. Field types are
 // those that pgx can scan. Use a pointer for a nullable column.
 //
+// A domain is read as its base type, and times are in UTC. A JSON null makes a pointer field nil, and infinity needs a
+// string field.
+//
 // Invariant: each committed change is either reflected in a snapshot row or emitted as a change, never both. The source
 // has one split, so all snapshot rows precede all changes. An MVCC snapshot does not survive a restart, so a restored
 // reader reads the remaining keys in a new MVCC snapshot, which may contain newer rows. The checkpointed position
@@ -35,6 +38,14 @@ type Options struct {
 	// "millrace_" followed by the table's name.
 	Slot string
 	// Publication names the publication, which is created if it is missing. The default is the slot's name.
+	//
+	// Your own publication must publish all changes of the table, and the columns of the key and of all fields. It must
+	// include a partitioned table itself, without publish_via_partition_root, with which PostgreSQL omits the truncation
+	// of a partition.
+	//
+	// From PostgreSQL 18, a table with REPLICA IDENTITY FULL must publish its generated columns. Virtual columns are never
+	// published. Stored ones need publish_generated_columns = stored, which the source sets on publications that it
+	// creates. A key column cannot be generated from columns outside the key.
 	Publication string
 	// SnapshotConnections is the number of key ranges that are read in parallel. The default is 2.
 	SnapshotConnections int
@@ -52,6 +63,9 @@ type Options struct {
 	// replicate values that DDL changes, so [Changes] fails after DDL that may have done so, with an error that has the
 	// migration's ID. The other sources read the table again unless the ID is listed. An ID applies to one migration,
 	// and can be removed after the next checkpoint.
+	//
+	// Altering a field's column can also count as a rewrite if, between the same two catalog checks or while the job is
+	// stopped, the table is truncated or rewritten for another column.
 	AcceptMigrations string
 	// Reread is an operator's command to read the table again and emit the differences. Any text, such as a date,
 	// causes one reread when the job restarts with it, and can then stay or be removed. On a shared slot, it applies to
@@ -89,6 +103,25 @@ type Change[T any] struct {
 }
 
 // Changes reads the rows of a table, and then its changes in commit order: -> PCollection[Change[T]].
+//
+// Changes stores no rows, so it cannot read the table again. It fails after these events:
+//   - The slot is dropped or ahead of the checkpoint, or the publication is dropped.
+//   - The table is recreated, replaced by renaming, or removed from the publication.
+//   - A restore or a failover has lost changes that the job has read, or would make it skip new ones.
+//   - A table with rows is attached as a partition, or a partition is detached, dropped or truncated.
+//   - A migration rewrites a field's column or changes its values; see [Options.AcceptMigrations].
+//
+// It only warns after these events:
+//   - The publication gets a new owner, name or option.
+//   - VACUUM FULL or CLUSTER rewrites a partition. The same holds for those commands and TRUNCATE under a publication
+//     that does not name the table, such as FOR ALL TABLES.
+//   - A column gets a wider integer type.
+//   - The column of a pointer field is dropped or renamed. The field is nil in later changes.
+//
+// An added field or column has its value only in later changes. A row that moves to another partition is a Delete and
+// an Insert. Truncating a partitioned table emits a Truncate with a warning, and fails the job if a partition is added
+// before the source has read the truncation. If the table is truncated, altered or given another primary key while its
+// snapshot is interrupted, the snapshot restarts after a Truncate.
 //
 // State: the LSN, and one primary key for each time that the initial snapshot was resumed. The keys are dropped once
 // the change stream has passed all transactions that the snapshot includes.

@@ -35,6 +35,9 @@ const markState, checkState Op = "mark", "check"
 // checkpoint atomically therefore always holds the result for some commit of the database. In exchange, an interrupted
 // snapshot starts again. See docs/connectors/postgresql.md for the conditions.
 //
+// A reread covers only the affected table, unless its cause concerns the slot or the publication, or arises within a
+// large transaction or a snapshot.
+//
 // State: the LSN, and the catalog version of each table.
 func ShareSlot(p *model.Pipeline, o Options, opts ...model.Option) *Slot {
 	src := &sharedSource{capture: newSlotCapture(o)}
@@ -47,6 +50,11 @@ func ShareSlot(p *model.Pipeline, o Options, opts ...model.Option) *Slot {
 
 // SharedTable is like [Table] for a table of a shared slot: -> PCollection[KV[K, T]]. The table is named as in SQL. The
 // key function must return the row's primary key. A table that an upgrade adds is read at the next start.
+//
+// An upgrade can add, remove or reorder tables that each have a [model.Name]. The other tables keep their state, but
+// emit no change until an added table has been read. The warning that the table "starts without its earlier input" does
+// not apply to its rows. A sink that depends on a new table or field keeps its rows until the job has read it, and then
+// receives the differences in one commit. Rename a table with [model.FormerName].
 //
 // State: two copies of each row, and its key during a reread.
 func SharedTable[K comparable, T any](s *Slot, table string, key func(T) K, opts ...model.Option) (out model.PCollection[model.KV[K, T]]) {

@@ -30,6 +30,13 @@ func Table[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, opt
 // *T]]. The key function must return the row's primary key. A nil value is a deletion, and a TRUNCATE deletes each row.
 // Rows are complete, because unchanged TOAST values are restored from state.
 //
+// Besides the causes in docs/connectors/postgresql.md, these events make the source read the table again:
+//   - VACUUM FULL or CLUSTER of a partition, because it can hide an unlogged period. The same holds for those commands
+//     and TRUNCATE under a publication that does not name the table, such as FOR ALL TABLES.
+//   - A partitioned table is truncated.
+//   - The table is truncated, altered or given another primary key while its snapshot is interrupted.
+//   - An update changes the primary key and omits an unchanged TOAST value.
+//
 // State: one copy of each row, and its key during a reread.
 func Upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K, opts ...model.Option) (out model.PCollection[model.KV[K, *T]]) {
 	p.InScope(p.ScopeName("pgio.Upserts", opts), func() { out = upserts(readForUpserts(p, newCapture[T](o), key), o.Table, key) })

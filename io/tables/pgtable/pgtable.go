@@ -1,6 +1,45 @@
 // Package pgtable is the SQL connector 'postgres-cdc', which reads a PostgreSQL table by change data capture through
 // package pgio. See docs/connectors/postgresql.md.
 //
+// # Slots and publications
+//
+// The shared slot takes the alphabetically first slot option of its tables at the first start. A table keeps its slot
+// and its database when it gets other columns, on the direct and Kafka runners. The log has the statement that drops an
+// unused slot, unless the script has no postgres-cdc table left.
+//
+// A table that the script no longer reads is removed from the publication, unless the script sets the option
+// publication. A job without a state directory leaves nothing on the server. If it is killed, its publication remains
+// until the next such job starts.
+//
+// # Columns from the server
+//
+// These rules also apply to the connector 'database'. A domain has its base type, and postgres-cdc omits generated
+// columns. The job stores the columns only under millrace sql, millrace.Main or local.Main, on the direct runner, the
+// Kafka runner and Flink. Otherwise, with -explain, and for state that has no columns yet, a table has the server's
+// current columns.
+//
+// Migrations have these effects:
+//   - An added column that no statement uses has its default in a sink. An added column stays hidden if it would make
+//     the script invalid, as an ambiguous name does, or if its type is citext.
+//   - If an unused column of postgres-cdc is dropped, renamed or given another type, and the rows have the column, the
+//     table is read again. With on_error = 'skip', another type ends the job, and counts as an edit at the next start.
+//     The migration also counts as an edit if the table has a generated column.
+//   - The same migration of a database source counts as an edit. A running job fails if the column is missing.
+//   - A declared postgres-cdc column fails the job if it cannot hold its new type. In an unused numeric column, a value
+//     with too many decimal places fails only an edit that starts to use it.
+//   - If a written column gets another scale or kind of type, the job fails before a checkpoint has another row, and
+//     the migration counts as an edit. On the Kafka runner, an append-only row that is already computed has the former
+//     type.
+//
+// # Types that SQL lacks
+//
+// A value of an enum can be tested for equality, grouped and written. A value of another type that SQL lacks, such as
+// inet, has the type opaque, and can only be grouped and written. To order either, or to compare an opaque value as the
+// server prints it, cast it to text.
+//
+// A citext column can be written, or left unused. To read it, also through *, or to have it in the primary key, declare
+// the columns with it as text, and use lower in queries.
+//
 // Invariant: the table has the rows that [pgio.Table] would have, and each version has its commit time.
 package pgtable
 

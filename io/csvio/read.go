@@ -48,6 +48,9 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], transformOp
 //
 // Reading allocates memory only for text fields, and rows share short strings that repeat. If a split covers only part
 // of a file, computing the line number for an error takes an extra pass over the file.
+//
+// Partition values are parsed like cells, but without Decimal, Thousands and Null. Do not list partition columns in
+// Columns.
 func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	return newSource(readPlanOf(pattern, &opts), opts.EventTime, opts.OutOfOrderness, nil, nil)
 }

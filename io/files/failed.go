@@ -31,6 +31,9 @@ const UnknownRows = -1
 // outage or denied access to a bucket, fails the job instead.
 //
 // An upgrade can add or remove the option, because it does not change the state.
+//
+// An empty name is collected, as is a file that disappears midway, even with AllowNoFiles. An empty text, CSV or JSON
+// file has no rows, but an empty Parquet or .gz file counts as truncated.
 type FailedFiles struct{ output failedfiles.Output }
 
 // To returns the option that sends failed files to f.

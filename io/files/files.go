@@ -6,6 +6,8 @@ import "time"
 
 // Follow makes a file source unbounded: it keeps reading new files and lines appended to existing ones. Source
 // options take a *Follow; nil reads the files once, and &Follow{} suits logs that are written line by line.
+//
+// A line without an event time is assigned its file's watermark or, if there is none, the file's modification time.
 type Follow struct {
 	// Every is the polling interval. 0 means one second. With many files, the interval is at least one second per
 	// 10,000 files.

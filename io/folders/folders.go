@@ -5,8 +5,8 @@
 //		{Name: "customer", Key: func(s Sale) string { return s.Customer }},
 //	}, csvio.WriteOptions{Suffix: ".csv"})
 //
-// This writes files such as out/day=2024-02-29/customer=ada/sales-00000-of-00004.csv. docs/connectors/writing-files.md
-// describes how keys are escaped.
+// This writes files such as out/day=2024-02-29/customer=ada/sales-00000-of-00004.csv. [Level.Key] describes
+// how keys are escaped.
 //
 // All file connectors accept a [By]. Invariant: every distinct key, whatever its text, maps to its own directory
 // inside the output directory.
@@ -23,6 +23,10 @@ type Level[T any] struct {
 	// is the value alone. It has at most 32 ASCII letters, digits and "_", and starts with a letter.
 	Name string
 	// Key returns the value that selects an element's directory. The value may be any text. Key is called concurrently.
+	//
+	// So that each key has a distinct directory on every file system, its bytes are percent-encoded, except lowercase
+	// ASCII letters, digits, and "-", "_" and "." inside the name. Names that Windows reserves are also escaped, and the
+	// empty key becomes __HIVE_DEFAULT_PARTITION__.
 	Key func(T) string
 	// Window is a layout of package time, such as time.DateOnly. The value is the start of the element's
 	// window. An element of the global window is an error.
@@ -39,5 +43,8 @@ type Level[T any] struct {
 	// and windows have expired and all its files are committed. Later rows for the directory are dropped as late; pass
 	// WriteBy a model.LateData to collect them. The levels up to this one must identify a period, such as a day. Only one
 	// level can have a Marker.
+	//
+	// With Overwrite, the markers of an earlier job are removed at the first commit, before its files. On the direct
+	// runner, an upgrade can add a marker, for the partitions that receive rows from then on. Removing it drops state.
 	Marker string
 }

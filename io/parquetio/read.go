@@ -51,6 +51,9 @@ type Options[T any] struct {
 	MaxPageBytes int64
 	// IgnoreTableLog reads the data files of a Delta Lake, Iceberg or Hudi table as plain Parquet, including the rows
 	// that the table has deleted, updated or never committed. Without it, such files are an error.
+	//
+	// If an Iceberg table's metadata is stored elsewhere, the source warns of a file with Iceberg's schema in its footer,
+	// or with field IDs below a directory named "data".
 	IgnoreTableLog bool
 }
 
@@ -76,6 +79,16 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], transformOp
 // Each pointer field and each string costs an allocation, except that rows share dictionary-encoded strings.
 //
 // A row without an event time is timestamped with its split's watermark, so it is never late.
+//
+// In a partition directory, %XX escapes are decoded, and __HIVE_DEFAULT_PARTITION__ is read as null or the empty
+// string. If a partition name repeats in the path, the innermost directory is used.
+//
+// The source cannot read:
+//   - a column whose codec differs between row groups;
+//   - a footer over 128 MiB, or more than a million columns, row groups and column chunks in total;
+//   - a page header over 16 MiB, a decimal over 512 bytes, or a schema nested more than 100 levels deep;
+//   - 32-bit integer columns written by DuckDB with parquet_version v2, if values differ by 2³¹ or more, or if unsigned
+//     values reach 2³¹.
 func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	all, p := readPlanOf(reflect.TypeFor[T](), pattern, opts.EventTime != nil, Options[any]{
 		TimeColumn: opts.TimeColumn, OutOfOrderness: opts.OutOfOrderness, From: opts.From, Until: opts.Until,

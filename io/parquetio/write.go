@@ -76,6 +76,8 @@ func Write[T any](c model.PCollection[T], path string, opts WriteOptions, transf
 // Columns for pointers, slices and maps are nullable. A value that its column cannot represent fails the job: a string
 // that is not UTF-8, a time outside its unit's range, a duration that is not a multiple of its unit, or a decimal of
 // more than 18 digits.
+//
+// The bounds of a column with a NaN are omitted because readers would use them to skip the NaN in a filter.
 func Sink[T any](path string, opts WriteOptions) sink.Sink[T] { return newSink[T](path, opts) }
 
 // WriteBy writes rows to one directory per day, customer or other key; see [SinkBy].

@@ -30,10 +30,15 @@ type Options struct {
 	LastDay time.Time
 	// Encoding is the character encoding of the files; lines are converted to UTF-8. Auto converts UTF-16 with a
 	// byte order mark and leaves all other bytes unchanged.
+	//
+	// Truncating an open log leaves leading NUL bytes. Unless Encoding is charset.Bytes, the source skips four or more of
+	// them, with a warning.
 	Encoding charset.Encoding
 	// LineEnd selects whether a lone "\r" ends a line: charset.CR for yes, charset.LF for no. By default, the source
 	// inspects the first 64 KiB of each file. If they contain no "\n" but have a "\r" with text on both sides, it treats
 	// "\r" as a line end and logs a warning. This detection is disabled if Encoding is charset.Bytes.
+	//
+	// With Follow, set charset.CR for lines that end in a lone "\r".
 	LineEnd charset.LineEnd
 	// Compression is the compression format of the files. Auto detects it from the first bytes of each file, and
 	// fails if they contradict the file name.
@@ -121,6 +126,10 @@ type Line struct {
 // that were added later but does not read them.
 //
 // Each line costs one allocation.
+//
+// In a bucket, reading a small object takes about six requests, and a stopping job waits up to two minutes for a
+// request in progress. An object with the Content-Encoding gzip or zstd is read as a compressed file. Other encodings
+// are an error.
 func Source(pattern string, opts Options) source.Source[string] {
 	return withEventTimes(filesource.New(opts.sourceFiles(pattern), func(_ context.Context, in *filesource.Input) (filesource.Decoder[string], error) {
 		var text string // reused, because emit takes its address

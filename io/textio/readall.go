@@ -20,6 +20,10 @@ import (
 // file has been read, so a line is late only if it was already late when its name arrived. Follow, OutOfOrderness, and
 // names with windows or retractions are construction errors. See docs/connectors/read-all.md.
 //
+// Waiting names do not slow their source. A side input that is computed from the rows is ready once no name is waiting.
+//
+// A chunk has about 4 MiB, or takes about 100 ms. Resuming in a compressed file decompresses it again from the start.
+//
 // State: the names of the unfinished files, and their positions.
 func ReadAll(names model.PCollection[string], opts Options, transformOpts ...model.Option) model.PCollection[model.KV[string, string]] {
 	return readall.Read(names, func(name string) source.Source[string] { return Source(name, opts) }, opts.AllowNoFiles, transformOpts)

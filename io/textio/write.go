@@ -79,6 +79,8 @@ func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], line 
 //
 // File names and guarantees are as for [Sink]. A directory gets new files at each checkpoint for which it has new
 // lines, including late ones. No file is empty.
+//
+// Each writer buffers up to 16 MiB of rows in memory, and spills the rest to the output disk.
 func SinkBy[T any](path string, by folders.By[T], line func(T) string, opts WriteOptions) sink.Sink[T] {
 	encode := func(dst []byte, v *T) ([]byte, error) {
 		text := line(*v)

@@ -4,6 +4,54 @@
 // It converts between SQL rows and the records of packages csvio, jsonio and parquetio, which list, decompress, parse,
 // resume and commit the files.
 //
+// # Paths
+//
+// A local path that names an existing file is not a pattern: 'a[1].csv' reads that file, and reads a1.csv only if that
+// file does not exist. The same holds for the directory in 'run[1]/*.csv'. An asterisk is always a wildcard. A named
+// pipe is copied to TMPDIR, and may be compressed or Parquet.
+//
+// # Guesses
+//
+// These guesses raise a data warning:
+//   - A first line of years or ascending numbers is a row.
+//   - A title above the header is the header. So is the first line of a single text column, of a file of text that is
+//     not named .csv or .tsv, or one that resembles the rows.
+//   - If two delimiters divide every line, a tab or semicolon is chosen. The comma is chosen if only it shows that the
+//     first line is data.
+//   - If a quote in TSV joins lines that are complete rows, quotes are text, provided that the table is a single file
+//     that is not followed, and a typed column confirms it.
+//   - A column of mostly numbers, times or booleans is text if it has other values, or jsonb if JSON types are mixed.
+//     Formatted numbers such as 1,200, and JSON strings with numbers of different widths, are text too.
+//   - After the sample, +4930 in a number column loses its sign, and a long integer in a double precision column is
+//     rounded.
+//
+// Two guesses keep all input, and have no warning. A single column whose lines all start with a date, time or IP
+// address has no header. A column of codes such as 01067 is text.
+//
+// # Names
+//
+// With union_by_name, and in JSON, each spelling of a name is listed as a column, with the type of its own values. If
+// the query uses only one spelling, that column reads them all. The spellings stay separate, with a warning, if the
+// query uses several, if the table comes from CREATE TABLE without columns, or if the rows of one JSON file differ in
+// spelling. Spellings that occur in one header or one JSON object are always separate columns.
+//
+// # COPY
+//
+// In Parquet, a numeric without a precision becomes a decimal of 18 or 38 digits, with the largest scale among the
+// values in its file. Nothing is rounded. The rows wait in TMPDIR until the scale is known.
+//
+// # Parquet statistics
+//
+// A condition skips no rows:
+//   - in a table that has a primary key or a watermark, or whose source several queries share;
+//   - in a script that skips failing rows;
+//   - by a column whose declared type needs a conversion, such as a number that is read as text;
+//   - by a lower bound on a floating-point column, because statistics omit NaN, which is the largest number;
+//   - by statistics that contradict themselves, such as bounds for values that are all counted as NULL;
+//   - by statistics of a writer with a known fault: text from Arrow C++ or pyarrow before 12, decimals from those
+//     before 4, floating-point numbers from Polars, categorical columns from fastparquet, and any column from Arrow2,
+//     which early versions of Polars used.
+//
 // Invariant: a value that does not fit its column is an error with its file and line, and never NULL. An uncertain
 // guess is a warning with the option that changes it.
 package filetable

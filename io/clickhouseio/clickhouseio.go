@@ -41,6 +41,11 @@ type Options struct {
 	Table string
 	// Key, if set, makes the sink mirror a table by these columns: a row replaces the previous one with its key, and a
 	// retraction deletes it. The ClickHouse table must be a ReplacingMergeTree that is ordered by these columns.
+	//
+	// If the table has both id and _id, the key id means only id. A floating-point key accepts only the shortest form of
+	// each value, so a Float32 key can be 0.1 but not 0.10000000149011612. A FixedString key rejects a short value with
+	// trailing zero bytes, because padding would make it another key. If the server rejects the values of a deleted row,
+	// the sink deletes the row by its key alone.
 	Key []string
 	// MaxRows and MaxBytes limit one insert. 0 means 100,000 rows and 16 MiB of JSON.
 	MaxRows, MaxBytes int
@@ -63,6 +68,32 @@ const maxRowsPerBlock = 1_000_000
 //
 // If the server cannot parse a row, or the row violates a constraint, the commit's error names it. With
 // -quarantine-after, the direct and Kafka runners quarantine the row instead, and the sink inserts the others.
+//
+// Values are converted as follows, also inside an Array, Map or Tuple:
+//   - nil for an Array or Map is an empty one. In SQL, such a NULL raises a warning.
+//   - A date or time must be in ISO 8601, or in Unix seconds for a DateTime, because servers differ in the unit of
+//     other numbers. It must be in the server's range, which for a DateTime begins at 1970-01-01 00:00 UTC.
+//   - A time without an offset is in the column's time zone. A time that the zone skips is rejected.
+//   - A time.Time whose offset has seconds is written to a String in UTC, because RFC 3339 has no such offset.
+//   - A json.RawMessage, or a json or jsonb value of SQL, is written to a String as its JSON text, so a JSON string
+//     keeps its quotes. For any other type, a json.RawMessage is the value that it encodes.
+//   - If the whole row is a json.RawMessage or a map[string]json.RawMessage, each member is the value that it encodes.
+//   - A []byte is its Base64 text.
+//   - Rounding to a floating-point column raises a warning only for a large integer or more than 9 digits (17 for
+//     Float64).
+//
+// A running job accepts rows that it has rejected a second after the table is altered for them.
+//
+// An insert takes one entry of the deduplication window for each partition, or two in a non-replicated table on
+// versions 26.2 to 26.6. The same holds for the table of each materialized view. Each task, or each key group of the
+// Kafka runner, may use an equal share of the window per commit. The server enforces the share through
+// max_partitions_per_insert_block. The sink raises that limit in steps, so the server may log "Too many partitions" for
+// an insert that then succeeds. The steps can waste up to a quarter of the share, or more while failed commits
+// accumulate. Shares do not apply to mirrors, to tables that always count as at least once, or to jobs without
+// checkpoints.
+//
+// Each value that the server cannot parse costs one small request. One query finds the violations of a constraint. If
+// the constraint reads a column that the rows omit, each violation costs an insert.
 //
 // Cost: the rows between two checkpoints are held in memory and stored in the checkpoint's manifest. Each task makes at
 // least one insert per checkpoint in which it has rows.

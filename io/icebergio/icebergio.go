@@ -28,6 +28,15 @@ type WriteOptions struct {
 	Table string
 	// Key lists the top-level columns that identify a row. If Key is set, a row replaces the earlier row with the same
 	// key, and a retraction deletes the key. Otherwise rows are appended.
+	//
+	// To find the old rows, a commit reads the key columns of the files whose bounds for the first key column include a
+	// changed key. Each process reads a file once, and keeps 16 bytes per row in memory, up to 256 MiB. The first commit
+	// after a restart or a compaction is therefore slower. Replaced and deleted rows count until a compaction.
+	//
+	// Beyond that limit, a commit to a table that is unpartitioned, or partitioned only by key columns, reads no files,
+	// and writes a delete for every changed key, including new keys. A commit to any other table reads the remaining files
+	// again. After the partition spec changes to use a column outside the key, each commit reads the older files that have
+	// a changed key, until a compaction.
 	Key []string
 	// PartitionBy lists the partition fields of a new table: "region", "year(at)", "month(at)", "day(at)", "hour(at)",
 	// "bucket(16, id)" or "truncate(4, name)". An existing table keeps its partition spec.
@@ -56,6 +65,16 @@ func Write[T any](c model.PCollection[T], opts WriteOptions, transformOpts ...mo
 //
 // Pointers, slices and maps are optional columns, and nil is NULL. A value that its column cannot represent fails
 // the job.
+//
+// With Key or CommitInterval, one goroutine writes the Parquet files during the commit. Otherwise all tasks write them
+// in parallel, which is faster for a backfill. A writer has one open file, and the rows of other partitions wait in
+// TMPDIR.
+//
+// Files have no bounds for uuid columns, which the Java library misreads, or for float and double columns, because
+// bounds make readers skip NaN.
+//
+// Maintenance can remove a column's former names from the metadata. A job therefore records at startup which column
+// each field matched, in a table property.
 func Sink[T any](opts WriteOptions) sink.Sink[T] {
 	row, err := rowTypeOf(reflect.TypeFor[T](), opts.Key)
 	return tablesink.New(tablesink.Options(opts), tablesink.Format[T]{

@@ -55,6 +55,8 @@ type Options struct {
 	// Without such a Signature, IDHeader or IDField, the job reports its guarantee as at least once.
 	IDField string
 	// RejectReusedIDs responds with 422 if an ID was used for a different body; see [inbox.Receiver.RejectReusedIDs].
+	//
+	// IDs then take twice the memory.
 	RejectReusedIDs bool
 	// Headers lists the request headers to copy into the attributes of each message. They are stored in the inbox.
 	Headers []string
@@ -93,6 +95,12 @@ type Endpoint struct {
 //
 // The endpoint checks only the syntax of JSON. Pass a dead-letter option to message.Read, because otherwise a single
 // event with a field of the wrong type fails the job.
+//
+// An array is one event if the body has other values too, or if the content type is application/x-ndjson or
+// application/jsonl.
+//
+// The source's own server keeps up to 1,024 connections, and handles 250 requests at once. Bodies over 128 KiB share 64
+// MiB, or MaxBodyBytes if that is larger. Further large requests wait, or get 503 on HTTP/2.
 func Source(o Options) *Endpoint {
 	o.MaxBodyBytes, o.Timeout = cmp.Or(o.MaxBodyBytes, 4<<20), cmp.Or(o.Timeout, 30*time.Second)
 	o.MaxDecompressedBytes = cmp.Or(o.MaxDecompressedBytes, 4*o.MaxBodyBytes)

@@ -36,6 +36,9 @@ type SinkOptions[T any] struct {
 	// Name is the prefix of the idempotency keys, and identifies the sink in checkpoints and errors.
 	Name string
 	// URL and Header may contain credentials. They are never logged or stored.
+	//
+	// If a response echoes the URL or a header, each of their words of four or more characters is replaced with asterisks.
+	// Shorter words remain.
 	URL    string
 	Header http.Header
 	// Codec encodes the body; nil means JSON. With another codec, set the Content-Type in Header.
@@ -55,9 +58,11 @@ type SinkOptions[T any] struct {
 	// Retry-After that a commit waits for, and the timeout of a request if Client has none.
 	RetryFor time.Duration
 	// OnReject is called if the server rejects an element with status 400, 410, 413 or 422. If it returns nil, the
-	// element is skipped. If OnReject is nil, the commit fails, and no later element with that key is posted, unless the
-	// job quarantines the element (-quarantine-after). If the server rejects a batch, OnReject is called for each of its
-	// elements.
+	// element is skipped. If the server rejects a batch, OnReject is called for each of its elements.
+	//
+	// If OnReject is nil, the commit fails, and no later element with that key is posted. With -quarantine-after, the
+	// job instead quarantines an element that got 400, 413 or 422. Status 410 still fails the commit, because it
+	// describes the URL and not the element.
 	OnReject func(v T, err error) error
 	// Client makes the requests; nil means a client with a timeout of 30 seconds. Redirects are never followed.
 	Client *http.Client

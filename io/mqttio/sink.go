@@ -34,6 +34,8 @@ type SinkOptions[T any] struct {
 // Sink returns a sink that publishes the elements of each checkpoint with QoS 1, once the checkpoint is durable.
 // Delivery is at least once.
 //
+// The sink connects for each commit, with a random client ID that starts with "millrace".
+//
 // Cost: the messages between two checkpoints are held in memory and stored in the checkpoint.
 func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 	if opts.Codec == nil {

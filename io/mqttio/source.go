@@ -37,6 +37,21 @@ type Options struct {
 // ignores the retained messages that a broker replays on each subscription.
 //
 // Processing is exactly once with [Options.ID], and at least once without it.
+//
+// A restart subscribes again only in these cases:
+//   - The session was lost, or ClientID is new: to all filters, at once.
+//   - A filter is new: to that filter, at once.
+//   - The session delivers nothing for a minute: to all filters.
+//   - The broker's address is new, and it has a session for ClientID: at once to filters with at most 100 retained
+//     messages in total, and to each other filter if it delivers nothing within a minute. A message that matches
+//     several filters counts for none.
+//
+// MQTT cannot show whether two addresses lead to one broker. At a new address, the source therefore counts each
+// filter's retained messages on a temporary connection, with a random client ID that starts with "millrace". If a
+// filter has too many, or the count fails, the source logs a warning and waits.
+//
+// The source warns that the broker may have dropped messages if a resumed session delivers 1,000 within ten seconds, or
+// if the inbox accepts none for a minute.
 func Source(opts Options) source.Source[message.Message] {
 	opts.Inbox.Name, opts.Topics = cmp.Or(opts.Inbox.Name, "mqtt"), slices.Clone(opts.Topics)
 	s := new(subscriber)

@@ -29,6 +29,10 @@ type SinkOptions[T any] struct {
 // messages are published again with the same Nats-Msg-Id. Delivery is therefore exactly once if the job recovers within
 // the stream's duplicate window, two minutes by default, and at least once otherwise.
 //
+// The sink rejects an oversized message, counting 55 bytes of header. It does not detect one if the server is
+// unreachable when the element is written, if a stream's max_msg_size is below 1 KiB or the credentials deny
+// STREAM.LIST, or if a longer message ID adds the last few bytes.
+//
 // Cost: the messages between two checkpoints are held in memory and stored in the checkpoint.
 func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 	if opts.Codec == nil {

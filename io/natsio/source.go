@@ -36,6 +36,14 @@ type Options struct {
 //
 // Reading fails with [source.ErrChanged] if unread messages were removed, or if the stream was recreated or has lost
 // messages that were already read.
+//
+// On NATS 2.9 to 2.11, a restart, an update of the stream and another restart change its creation time. The source
+// accepts a new creation time if the stream has an older message, or if the last message read is newer. Otherwise, once
+// that message is gone, the stream looks like a recreated one, and the job fails. If you then rename the transform, no
+// message is repeated, provided that the stream was not recreated and retention has removed all messages that were
+// read.
+//
+// Cost: the source buffers 512 messages, plus 4 MiB or twice the server's maximum payload.
 func Source(opts Options) source.Source[message.Message] {
 	opts.Subjects = slices.Compact(slices.Sorted(slices.Values(opts.Subjects)))
 	return &stream{Options: opts}

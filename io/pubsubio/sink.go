@@ -35,6 +35,13 @@ type SinkOptions[T any] struct {
 // Sink returns a sink that publishes the elements of each checkpoint once it is durable. Delivery is at least once.
 // A republished message has the same [IDAttribute], by which a receiver can deduplicate.
 //
+// On SQS and SNS, these rules apply:
+//   - A message over 24 KiB is sent in a request of its own, up to 16 at a time.
+//   - The size limit includes attributes and encoding. It is not checked if Customize is set, which may shrink the
+//     message.
+//   - A message that is empty or not UTF-8 is sent as base64. So is one with characters that XML forbids, but on SNS
+//     only after SNS has rejected it. The attribute base64encoded counts toward Amazon's limit of ten attributes.
+//
 // Cost: the messages between two checkpoints are held in memory and stored in the checkpoint.
 func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 	if opts.Codec == nil {

@@ -8,7 +8,7 @@
 // can continue at the next record. Values written by [Write] round-trip through [Read], provided that text is UTF-8 and
 // the Spreadsheet option is off.
 //
-// docs/connectors/csv.md lists the options by CSV dialect.
+// See docs/connectors/csv.md.
 //
 // # Structs
 //

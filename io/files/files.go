@@ -8,6 +8,10 @@ import "time"
 // options take a *Follow; nil reads the files once, and &Follow{} suits logs that are written line by line.
 //
 // A line without an event time is assigned its file's watermark or, if there is none, the file's modification time.
+//
+// If a file is replaced within Settle by one that begins with the same content, the source reads only the new content.
+// It does the same, with a warning, if a file of at least 4 KiB is removed and its content appears under another name
+// within Settle.
 type Follow struct {
 	// Every is the polling interval. 0 means one second. With many files, the interval is at least one second per
 	// 10,000 files.

@@ -75,6 +75,11 @@ func Write[T any](c model.PCollection[T], opts WriteOptions, transformOpts ...mo
 //
 // Maintenance can remove a column's former names from the metadata. A job therefore records at startup which column
 // each field matched, in a table property.
+//
+// On the direct runner, the summary field millrace.watermark of a snapshot is in RFC 3339. The end of the input is
+// 9999-12-31T23:59:59Z. The watermark alone causes no snapshot.
+//
+// A table that is created with a copy of another table's "millrace." properties ignores them.
 func Sink[T any](opts WriteOptions) sink.Sink[T] {
 	row, err := rowTypeOf(reflect.TypeFor[T](), opts.Key)
 	return tablesink.New(tablesink.Options(opts), tablesink.Format[T]{

@@ -49,6 +49,9 @@ type Options[T any] struct {
 	TimeField string
 	// TimeUnit is the unit of a numeric TimeField, measured from the Unix epoch: time.Second, Millisecond,
 	// Microsecond or Nanosecond. A time outside the years 1 to 9999 makes the row bad.
+	//
+	// Unix seconds parsed as milliseconds become times in January 1970. The job warns of such event times, and if the
+	// first value of a time field would be recent in a larger unit.
 	TimeUnit time.Duration
 	// TimeLayout is the layout of the TimeField and of all [time.Time] and [model.Timestamp] fields: a layout of
 	// [time.Parse], or "unix", "unixms", "unixus" or "unixns" for numbers. A struct tag such as `layout:"02.01.2006"`

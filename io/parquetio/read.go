@@ -68,7 +68,7 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], transformOp
 //
 // All footers are checked before any row is read. Each file must have a compatible column for each required field;
 // apart from that, the files' schemas may differ. Columns without a field are not read. A value that does not fit its
-// field fails the job or, if Follow is set, quarantines the file.
+// field fails the job or, if Follow is set, suspends the file.
 //
 // A field without a column takes its value from a Hive partition directory with the field's name, such as
 // day=2024-03-01, if the file's path contains one. Files of a Delta Lake, Iceberg or Hudi table are an error; see

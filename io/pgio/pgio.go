@@ -33,6 +33,8 @@ type Options struct {
 	URL string
 	// Table is the table's name as in SQL, optionally with a schema. If that finds no table, the name keeps its case.
 	// Required, except by [ShareSlot].
+	//
+	// A column of its primary key cannot be generated from columns outside the key.
 	Table string
 	// Slot names the replication slot, which is created if it is missing. Each source needs its own. The default is
 	// "millrace_" followed by the table's name.
@@ -45,7 +47,7 @@ type Options struct {
 	//
 	// From PostgreSQL 18, a table with REPLICA IDENTITY FULL must publish its generated columns. Virtual columns are never
 	// published. Stored ones need publish_generated_columns = stored, which the source sets on publications that it
-	// creates. A key column cannot be generated from columns outside the key.
+	// creates.
 	Publication string
 	// SnapshotConnections is the number of key ranges that are read in parallel. The default is 2.
 	SnapshotConnections int

@@ -38,6 +38,8 @@ const markState, checkState Op = "mark", "check"
 // A reread covers only the affected table, unless its cause concerns the slot or the publication, or arises within a
 // large transaction or a snapshot.
 //
+// A transaction counts as large from 8,192 changes or 2 MiB. A lost connection within it restarts the job.
+//
 // State: the LSN, and the catalog version of each table.
 func ShareSlot(p *model.Pipeline, o Options, opts ...model.Option) *Slot {
 	src := &sharedSource{capture: newSlotCapture(o)}

@@ -85,6 +85,9 @@ func Write[T any](c model.PCollection[T], db *sql.DB, name string, apply Apply[T
 //     NOT NULL column that [Upsert], [UpsertChanges] or [Mirror] does not write. Alter the table instead.
 //   - A trigger's error counts only if it has the code of a constraint, as with RAISE check_violation in PostgreSQL.
 //
+// In MySQL, each transaction uses a new connection. If the server has a table without transactions that has no unique
+// key besides an auto-increment column, a later interrupted transaction fails the job with a recovery statement.
+//
 // Cost: the rows between two checkpoints are encoded and stored in the checkpoint. While a
 // transaction is in progress, the sink applies backpressure above 32 MiB of new rows. Without a state directory, all
 // rows are buffered and written at the end of the input.

@@ -4,6 +4,9 @@
 // It converts between SQL rows and the records of packages csvio, jsonio and parquetio, which list, decompress, parse,
 // resume and commit the files.
 //
+// Invariant: a value that does not fit its column is an error with its file and line, and never NULL. An uncertain
+// guess is a warning with the option that changes it.
+//
 // # Paths
 //
 // A local path that names an existing file is not a pattern: 'a[1].csv' reads that file, and reads a1.csv only if that
@@ -51,9 +54,6 @@
 //   - by statistics of a writer with a known fault: text from Arrow C++ or pyarrow before 12, decimals from those
 //     before 4, floating-point numbers from Polars, categorical columns from fastparquet, and any column from Arrow2,
 //     which early versions of Polars used.
-//
-// Invariant: a value that does not fit its column is an error with its file and line, and never NULL. An uncertain
-// guess is a warning with the option that changes it.
 package filetable
 
 import (

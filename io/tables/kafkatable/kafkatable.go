@@ -1,23 +1,41 @@
 // Package kafkatable is the SQL connector 'kafka', which reads and writes topics through package kafkaio. Records
 // in other formats are converted to and from JSON. See docs/connectors/kafka.md.
 //
+// Invariant: in a table with a primary key, a record's key and the key columns of its value agree, so that a tombstone
+// deletes the row that its key has written.
+//
+// # Schema evolution
+//
 // If a record's schema lacks a column, the reader schema is the nearest earlier version of its subject that has all
 // columns, or else the nearest later one. If no version has all columns, each column uses the nearest version that has
 // it. A soft-deleted version counts only after the others. The fields of a struct follow the same rules, while jsonb
 // has the fields as they were written. A value written by INSERT INTO may lack the columns of the primary key; any
 // other column needs a field.
 //
+// After a schema change, these are errors to which on_error = 'skip' does not apply: a removed field without a default,
+// a value that the column cannot hold, a decimal that it would round, and no value for a NOT NULL column that another
+// version has. A nullable column that no query uses is NULL instead. If a Protobuf enum value is renamed, or a field
+// name moves to another number, each record has the names of its own schema, with a warning.
+//
+// # Keys, tombstones and headers
+//
 // With key_format = 'plain', INSERT INTO writes a key of one scalar column as text. It writes a JSON object for several
 // columns, and for text that is empty or starts with a brace or a double quote.
+//
+// For keep_deletions and FOR SYSTEM_TIME AS OF, a tombstone has the latest event time of its partition. Without
+// keep_deletions, a record that follows it is valid from its own event time, even if that is earlier.
 //
 // The last of several headers with one name counts. A binary header, or a binary key in a text column, is read in the
 // form \x01ff, and is not converted back when it is written.
 //
+// # Debezium
+//
 // In Debezium's events, a boolean column also reads integers, as MySQL sends them. Without a schema, a bytea is read
 // from Base64. With a schema, a JSON column that holds null is NULL.
 //
-// Invariant: in a table with a primary key, a record's key and the key columns of its value agree, so that a tombstone
-// deletes the row that its key has written.
+// A Debezium row that was stored with unique_record_keys = true has no holder until its next event. An update of its
+// key deletes the stored row only if that equals the event's former row. FOR SYSTEM_TIME AS OF still finds the row
+// under the key that it has left.
 package kafkatable
 
 import (

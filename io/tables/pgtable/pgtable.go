@@ -1,6 +1,8 @@
 // Package pgtable is the SQL connector 'postgres-cdc', which reads a PostgreSQL table by change data capture through
 // package pgio. See docs/connectors/postgresql.md.
 //
+// Invariant: the table has the rows that [pgio.Table] would have, and each version has its commit time.
+//
 // # Slots and publications
 //
 // The shared slot takes the alphabetically first slot option of its tables at the first start. A table keeps its slot
@@ -39,8 +41,6 @@
 //
 // A citext column can be written, or left unused. To read it, also through *, or to have it in the primary key, declare
 // the columns with it as text, and use lower in queries.
-//
-// Invariant: the table has the rows that [pgio.Table] would have, and each version has its commit time.
 package pgtable
 
 import (

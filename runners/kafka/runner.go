@@ -25,6 +25,8 @@ import (
 )
 
 // A Runner runs a pipeline as one worker of an application. Brokers and App must be set.
+//
+// SaveWhileRunning, SaveTo and Drain replace the Checkpoint and StopWithSavepoint methods of [runners.Job].
 type Runner struct {
 	// Brokers are the addresses, host:port, of some brokers of the cluster. TLS and SASL are as in kafkaio.Cluster.
 	Brokers []string
@@ -40,6 +42,10 @@ type Runner struct {
 	KeyGroups int
 	// TransactionEvery is the transaction interval; 0 means 500 ms. The latency of a result is about one interval
 	// per aggregation on its path, plus one.
+	//
+	// If all results come from non-merging windows with the default trigger and no allowed lateness, a key group with
+	// little input commits only at the end of a window, or every 10 s by default. This delays source positions and
+	// reported watermarks, but not results.
 	TransactionEvery time.Duration
 	// CommitEvery is the interval between sink commits; 0 means 10 s. Sinks that write to the same cluster commit
 	// with each transaction.
@@ -78,6 +84,14 @@ type Runner struct {
 	Drain, SkipBacklog bool
 	// QuarantineAfter, if not 0, is the number of failures on one element in one worker after which the element is
 	// written to the topic APP-set-aside and skipped.
+	//
+	// A row of an updating SQL input that keeps failing is quarantined without a restart, and its record shows the row
+	// only in the error. A key group waits for up to 1,000 such rows of an operator at once; further rows that keep
+	// failing end the job. SaveTo is refused for a quarantined row that has failed before quarantine was enabled, or
+	// whose error equals that of a different row.
+	//
+	// A row that conflicts with other rows of its destination is not quarantined. The sink retries it for ten seconds,
+	// plus SessionTimeout, plus twice CommitEvery, and the worker then fails with the constraint's error.
 	QuarantineAfter int
 	// Restart decides when a worker rejoins after user code, a source or a sink has failed; nil means
 	// [restart.Default]. After a cluster fault, the worker always rejoins.

@@ -54,6 +54,7 @@ type keyedOp struct {
 	currentFiring     KeyedFiring
 	freeCellStates    [][]binding.CellState // free list of cell states, per state cell
 	freeTimersAndTTLs []*timersAndTTLs      // free list
+	maxFreeListLen    int
 
 	packed           PackedRows // nil unless the transform packs its rows
 	writesShortRows  bool

@@ -56,6 +56,7 @@ func (g *keyedOp) configureSingleCell() {
 	}
 	if g.writesShortRows {
 		g.keys.SetEntrySize(size)
+		g.maxFreeListLen = backend.InitialHotEntries // so many keys are compressed at once, and a recycled value is empty
 	}
 }
 

@@ -195,6 +195,7 @@ func newKeyedOp(op *engine.Op, own *binding.Layout, order TimeOrder, keys backen
 		watermark:      model.MinTimestamp,
 		now:            model.MinTimestamp,
 		freeCellStates: make([][]binding.CellState, len(layout.Specs)),
+		maxFreeListLen: keywindows.MaxFreeListLen,
 	}
 	op.Owner = g
 	g.windows.Lists, g.windows.CellsPerWindow = keywindows.NewLists(g, w, false), len(layout.Specs)

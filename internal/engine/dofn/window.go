@@ -112,7 +112,7 @@ func (g *keyedOp) recycleWindow(w *keyedWindow) {
 // releaseTimersAndTTLs detaches and recycles w's timersAndTTLs.
 func (g *keyedOp) releaseTimersAndTTLs(w *keyedWindow) {
 	timerState := w.timerState
-	if w.timerState = nil; len(g.freeTimersAndTTLs) == keywindows.MaxFreeListLen {
+	if w.timerState = nil; len(g.freeTimersAndTTLs) == g.maxFreeListLen {
 		return
 	}
 	timers := timerState.timers
@@ -155,7 +155,7 @@ func (g *keyedOp) newCellState(i int) (s binding.CellState) {
 }
 
 func (g *keyedOp) recycleCellState(i int, s binding.CellState) {
-	if len(g.freeCellStates[i]) < keywindows.MaxFreeListLen && g.layout.Specs[i].Recycle(s) {
+	if len(g.freeCellStates[i]) < g.maxFreeListLen && g.layout.Specs[i].Recycle(s) {
 		g.freeCellStates[i] = append(g.freeCellStates[i], s)
 	}
 }

@@ -10,8 +10,8 @@ type hotSet struct {
 }
 
 const (
-	// initialHotEntries is few enough for the CPU caches.
-	initialHotEntries = 8192
+	// InitialHotEntries is the first limit of [Table.CompressEarly]. They are few enough for the CPU caches.
+	InitialHotEntries = 8192
 	// maxEarlyCompressedBytes is the encoded size from which an entry stays decoded while the budget allows it.
 	maxEarlyCompressedBytes = 1 << 10
 )
@@ -24,7 +24,7 @@ func (t *Table) CompressEarly() {
 	case t.state.spillConfig.Bytes < smallBudgetBytes: // so that simulations reach the limit
 		t.spill.hot.limit = 2
 	default:
-		t.spill.hot.limit = initialHotEntries
+		t.spill.hot.limit = InitialHotEntries
 	}
 }
 

@@ -30,7 +30,7 @@ type storedKeys struct {
 
 const (
 	// scannedKeysPerRead is the number of keys that are scanned for each point read.
-	scannedKeysPerRead = 32
+	scannedKeysPerRead = 128
 	// scannedBytesPerKey is the size of a value that costs as much as another key.
 	scannedBytesPerKey = 1 << 10
 )

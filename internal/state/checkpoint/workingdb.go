@@ -42,10 +42,10 @@ const (
 	bloomBitsPerKey = 10 // Bloom filter bits per key
 	// Pebble's manifest is copied into each checkpoint, so it must stay small.
 	maxPebbleManifest = 32 << 10
-	// Small tables are merged into a small first level, so that they do not cause the rewriting of all state. A high ratio
-	// between the levels keeps them few.
+	// Small tables are merged into a small first level, so that they do not cause the rewriting of all state. Scattered
+	// updates rewrite each level about levelSizeRatio times as fast as they arrive, but each level slows point reads.
 	firstLevelBytes = 1 << 20
-	levelSizeRatio  = 100
+	levelSizeRatio  = 8
 )
 
 func pebbleOptions(fs vfs.FS, l *workingDB) *pebble.Options {

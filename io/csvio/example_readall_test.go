@@ -62,5 +62,6 @@ func ExampleReadAll_failedFiles() {
 	if _, err := (direct.Runner{}).Run(context.Background(), &p); err != nil {
 		fmt.Println(err)
 	}
-	// Output: in.csv failed after 2 rows
+	// Output:
+	// in.csv failed after 2 rows
 }

@@ -360,7 +360,7 @@ func (f *fileFollower) endReadSession(ctx context.Context, cause error) (err err
 
 func (f *fileFollower) quarantine(e *trackedFile, cause error) {
 	if !e.Aside || e.retried {
-		f.warn(warncode.FileSuspended, e.describeProgress(), "quarantined a file; if it is repaired, reading resumes after the lines already read", "file", string(e.Path), "lines read", e.Line, "error", cause)
+		f.warn(warncode.FileSuspended, e.describeProgress(), "suspended a file; if it is repaired, reading resumes after the lines already read", "file", string(e.Path), "lines read", e.Line, "error", cause)
 	}
 	e.Aside, e.Done, e.retried = true, true, false
 }

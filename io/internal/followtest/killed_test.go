@@ -202,5 +202,5 @@ func TestKilledWhileADirectoryFillsUp(t *testing.T) {
 		t.Fatalf("%d of %d lines were not written exactly once; the output has %d distinct lines:\n%s", wrong, f.lines, len(counts), log)
 	}
 	t.Logf("%d kills, %d restores, %d lines read exactly once, rotations %v, %d truncated files, %d warnings (%d about quarantined files)",
-		*kills, strings.Count(log, "restoring from a checkpoint"), f.lines, f.rotations, len(f.cut), strings.Count(log, "WARN a "), strings.Count(log, "quarantined a file"))
+		*kills, strings.Count(log, "restoring from a checkpoint"), f.lines, f.rotations, len(f.cut), strings.Count(log, "WARN a "), strings.Count(log, "suspended a file"))
 }

@@ -119,7 +119,7 @@ func TestLastWindowOfAJobFiresAndItsLogHasTheWarnings(t *testing.T) {
 		}
 		close(stop)
 		job.Wait()
-		if !strings.Contains(w.log.String(), "quarantined a file") {
+		if !strings.Contains(w.log.String(), "suspended a file") {
 			t.Errorf("the log has:\n%s", &w.log)
 		}
 	})

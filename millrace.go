@@ -37,7 +37,8 @@ type Options struct {
 	//     AllowDroppedState, AllowChangedIO, AllowPartial and ForbidRebuild.
 	//   - "distributed" submits the job to the portable runner that Engine names, which manages the state. It supports
 	//     Work, Parallelism, Progress, ProgressEvery, Logger, Stop, Status, StatusAccess, CheckpointEvery, CheckpointPause,
-	//     CheckpointTimeout, AllowDroppedState, and Restore with the path of a Flink savepoint.
+	//     CheckpointTimeout, StateMemory, AllowDroppedState, AllowPartial, QuarantineAfter with QuarantineDir, and Restore with
+	//     the path of a Flink savepoint.
 	//   - "flink" and "spark" are "distributed" with the capabilities of that engine in Engine.Declared.
 	//   - Any other name selects a runner that was added with [runners.Register]. It supports Progress, ProgressEvery, Stop,
 	//     Status and StatusAccess, and receives the options in [runners.Settings]. A [runners.Wrapper] supports the

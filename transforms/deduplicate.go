@@ -28,7 +28,9 @@ import (
 // To deduplicate for the lifetime of a window, use [Distinct]. If the timestamps are not meaningful, use
 // [DeduplicateByProcessingTime].
 //
-// State: about 200 bytes per key, for the period plus up to an eighth of it, or until the window expires.
+// State: about 200 bytes per key, for the period plus up to an eighth of it, or until the window expires. With a state
+// directory and the global window, a key takes about 50 bytes plus its own size, and if it is spilled, stays on disk for up to
+// half a period longer.
 func Deduplicate[T any, K comparable](c model.PCollection[T], key func(T) K, within time.Duration, opts ...model.Option) model.PCollection[T] {
 	// Use state expiry instead of a timer. For a late element, a timer set relative to the element's timestamp would fire
 	// immediately and end the deduplication period.

@@ -43,7 +43,7 @@ type Option func(*cellDeclaration)
 
 // ExpireAfterEventTime sets an event-time TTL: the contents of a cell expire d after the event time of the call that
 // wrote them. Calls at or after the expiry time do not see the contents. Their memory is released when the watermark
-// reaches the expiry time, or up to d/8 later.
+// reaches the expiry time, or up to d/8 later. If they have been spilled, their disk space may be released d/2 later.
 //
 // In a Value or Combining cell, each write renews the whole cell. In a Map or Set, it renews one entry. In a Bag or
 // Multimap, each value expires individually. In an OrderedList, the TTL counts from the value's timestamp.

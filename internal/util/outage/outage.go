@@ -11,7 +11,6 @@ import (
 	"io"
 	"net"
 	"slices"
-	"strings"
 )
 
 // Is reports whether err means that a server is unreachable, starting, stopping or overloaded. An error can decide that
@@ -27,32 +26,22 @@ func Is(err error) bool {
 	}
 
 	// A driver may try several addresses. A server's answer then outweighs a refused connection.
-	var answer interface{ SQLState() string }
-	if errors.As(err, &answer) {
-		return isOutageState(answer.SQLState())
+	if answer, ok := errors.AsType[postgresError](err); ok {
+		return isPostgresOutage(answer)
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return isConnectionFailure(op)
 	}
-	return errors.As(err, new(*net.DNSError)) || errors.Is(err, driver.ErrBadConn) || errors.Is(err, context.DeadlineExceeded)
+	if errors.As(err, new(*net.DNSError)) || errors.Is(err, driver.ErrBadConn) || errors.Is(err, context.DeadlineExceeded) {
+		return true
+	}
+	return anyInChain(err, hasOutageText)
 }
 
 // isConnectionFailure excludes TLS alerts, occupied ports and malformed addresses, which need another configuration.
 func isConnectionFailure(op *net.OpError) bool {
 	isTransfer := slices.Contains([]string{"dial", "proxyconnect", "read", "readfrom", "write", "writev"}, op.Op)
 	return isTransfer && !errors.As(op.Err, new(*net.AddrError)) && !errors.Is(op.Err, context.Canceled)
-}
-
-func isOutageState(state string) bool {
-	switch state {
-	case "57P01", "57P02", "57P03": // the server is shutting down, has crashed, or is starting
-		return true
-	case "53300": // too many connections
-		return true
-	case "08P01": // a protocol violation
-		return false
-	}
-	return strings.HasPrefix(state, "08")
 }
 
 // IsDisconnection is like [Is], for an error that comes from a connection. An early end of input then counts too, because

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/naming"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/util/outage"
 )
 
 // open returns the table's database without connecting to it.
@@ -134,5 +135,7 @@ func redact(err error, dsn string) error {
 	if text == err.Error() {
 		return err
 	}
-	return errors.New(text)
+
+	// The result does not wrap err, which has the password.
+	return outage.MarkIf(outage.Is(err), errors.New(text))
 }

@@ -1,6 +1,14 @@
 package dbtable
 
-import "testing"
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/internal/util/outage"
+)
 
 func TestADatabaseIsIdentifiedWithoutCredentialsAndSettings(t *testing.T) {
 	// The names of each group belong to one database.
@@ -40,6 +48,16 @@ func TestNamedStatementsAreDisabledInEachFormOfURL(t *testing.T) {
 	} {
 		if got := withoutNamedStatements(dsn); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestARedactedErrorIsStillAnOutage(t *testing.T) {
+	refused := &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+	for cause, want := range map[error]bool{refused: true, errors.New("unknown authority"): false} {
+		err := redact(fmt.Errorf("user=postgres: %w", cause), "postgres://postgres:postgres@db/shop")
+		if outage.Is(err) != want || strings.Contains(err.Error(), "postgres") {
+			t.Errorf("got %q, for which outage.Is returns %v", err, outage.Is(err))
 		}
 	}
 }

@@ -106,7 +106,8 @@ func (c *client) postOnce(ctx context.Context, settings url.Values, encoding str
 	}
 	response, err := c.http.Do(r)
 	if err != nil {
-		return fmt.Errorf("posting to %s: %w", r.URL.Host, errors.Unwrap(err)) // removes the full URL from the message
+		err = errors.Unwrap(err) // removes the full URL from the message
+		return fmt.Errorf("posting to %s: %w", r.URL.Host, outage.MarkIf(outage.IsDisconnection(err), err))
 	}
 	defer response.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(response.Body, 64<<20))

@@ -138,7 +138,7 @@ func (c *commit) runWith(ctx context.Context, s strategy) error {
 	return retry(ctx, func() error {
 		return commitbuffer.CallWithRecover("the function that converts rows", func() (err error) {
 			defer catchFailure(&err)
-			return c.attempt(ctx, s)
+			return c.tables[0].leaveIfReadOnly(ctx, c.attempt(ctx, s))
 		})
 	})
 }

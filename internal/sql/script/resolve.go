@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model"
 )
 
@@ -100,7 +101,14 @@ func (r *resolver) addTable(c *syntax.CreateTable, job resolved.StoredJob) {
 
 	t := r.session.newTable(pos, name, connector, c.Options)
 	t.FormerColumns = r.stored[name].names()
-	t.infer(c.Name.Pos)
+	err = t.tryInfer(c.Name.Pos)
+	if outage.Is(err) {
+		// The job then treats a migration like one that happens while it runs.
+		job.Log.Warn("the server of a table is unavailable, so the job keeps the table's stored columns", "table", name, "error", err)
+		r.server[name] = r.stored[name]
+		return
+	}
+	c.Name.Check(err)
 	r.server[name] = t.schema
 	if !slices.Equal(r.stored[name], t.schema) {
 		r.migrated = append(r.migrated, name)

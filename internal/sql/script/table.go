@@ -57,7 +57,10 @@ func (s *Session) newTable(pos syntax.Pos, name, connector string, options []syn
 	return t
 }
 
-func (t *declaredTable) infer(pos syntax.Pos) {
+func (t *declaredTable) infer(pos syntax.Pos) { pos.Check(t.tryInfer(pos)) }
+
+// tryInfer is like infer, but returns the connector's error.
+func (t *declaredTable) tryInfer(pos syntax.Pos) error {
 	if t.connector.Infer == nil {
 		pos.Fail("connector %s cannot infer the columns of %s; list them with their types", t.connector.Name, t.Name)
 	}
@@ -65,11 +68,14 @@ func (t *declaredTable) infer(pos syntax.Pos) {
 		pos.Fail("table %s takes its columns from a server, which a test does not contact; list them in the option streamtest.ServerColumns", t.Name)
 	}
 	columns, err := t.connector.Infer(t.Table)
-	pos.Check(err)
+	if err != nil {
+		return err
+	}
 	t.Columns, t.NotNull, t.Inferred = columns, make([]bool, len(columns)), true
 	if t.connector.StoresSchema {
 		t.schema = schemaOf(t.Table)
 	}
+	return nil
 }
 
 func (t *declaredTable) defineColumns() {

@@ -2,7 +2,6 @@ package distributed
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -150,10 +149,20 @@ func TestALossIsShownAfterASavepoint(t *testing.T) {
 }
 
 func TestStoredLossesDoNotChange(t *testing.T) {
+	if lossesStateID != "losses" {
+		t.Errorf("the bag has the name %q", lossesStateID)
+	}
+
+	// The bag has one value, which starts with its length.
+	const stored = "\x1a" + `{"row-skipped":1800000000}`
+	losses, err := decodeLosses([]byte(stored))
+	if err != nil || len(losses) != 1 || losses["row-skipped"] != 1_800_000_000 {
+		t.Errorf("got the losses %v and the error %v", losses, err)
+	}
+
 	var r datawarning.Registry
 	r.Record(warncode.RowSkipped.String(), 1, time.Unix(1_800_000_059, 0))
-	encoded, _ := json.Marshal(r.Losses())
-	if got, want := lossesStateID+" "+string(encoded), `losses {"row-skipped":1800000000}`; got != want {
-		t.Errorf("got %s, want %s", got, want)
+	if got := encodeLosses(r.Losses()); string(got) != stored {
+		t.Errorf("got %q, want %q", got, stored)
 	}
 }

@@ -69,9 +69,8 @@ func (r *bundleContext) syncLosses(p *transformPayload, transform string, g int)
 
 	current := r.w.dataWarnings.Losses()
 	if !maps.Equal(stored, current) {
-		encoded, _ := json.Marshal(current) // strings and integers always have an encoding
 		r.Clear(bag)
-		r.AppendToBag(bag, fnapi.AppendBytes(nil, encoded))
+		r.AppendToBag(bag, encodeLosses(current))
 	} else if isCached {
 		return nil
 	}
@@ -85,12 +84,26 @@ func (r *bundleContext) syncLosses(p *transformPayload, transform string, g int)
 	return nil
 }
 
-func (r *bundleContext) readLosses(bag fnapi.Bag) (losses map[string]int64, err error) {
-	encoded, err := readStateLog(r, bag)
-	if err != nil || len(encoded) == 0 {
+func (r *bundleContext) readLosses(bag fnapi.Bag) (map[string]int64, error) {
+	contents, err := r.Get(bag).Bytes()
+	if err != nil || len(contents) == 0 {
 		return nil, err
 	}
-	if err := json.Unmarshal(encoded, &losses); err != nil {
+	return decodeLosses(contents)
+}
+
+// encodeLosses returns the contents of a bag, which has one value.
+func encodeLosses(losses map[string]int64) []byte {
+	encoded, _ := json.Marshal(losses) // strings and integers always have an encoding
+	return fnapi.AppendBytes(nil, encoded)
+}
+
+func decodeLosses(contents []byte) (losses map[string]int64, err error) {
+	encoded, _, err := fnapi.CutBytes(contents)
+	if err == nil {
+		err = json.Unmarshal(encoded, &losses)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("distributed: corrupt record of losses from the portable runner: %w", err)
 	}
 	return losses, nil

@@ -45,6 +45,10 @@ func (d *database) Commit(ctx context.Context, prepared []sink.Committable) erro
 
 // CommitTogether implements [linked.Sink].
 func (d *database) CommitTogether(ctx context.Context, parts []linked.Part, tempDir string) error {
+	return d.whileServerAnswers(ctx, func(ctx context.Context) error { return d.commitParts(ctx, parts, tempDir) })
+}
+
+func (d *database) commitParts(ctx context.Context, parts []linked.Part, tempDir string) error {
 	c := &commit{tempDir: tempDir}
 	for _, p := range parts {
 		t := &tableCommit{database: databaseOf(p.Sink), quarantine: p.Quarantine, isLinked: len(parts) > 1}

@@ -143,7 +143,11 @@ func (d *database) untyped() *database { return d }
 func (d *database) Links(ctx context.Context, sinks []linked.Sink) (links []linked.Link, _ error) {
 	databases := lists.Map(sinks, databaseOf)
 	d.peers.Store(databases)
-	references, err := d.referencesFrom(ctx, databases)
+	var references []sinkReference
+	err := d.whileServerAnswers(ctx, func(ctx context.Context) (err error) {
+		references, err = d.referencesFrom(ctx, databases)
+		return err
+	})
 	for _, r := range references {
 		if child := databases[r.sinkIndex]; child != d {
 			links = append(links, linked.Link{

@@ -18,6 +18,8 @@ type serverTraits struct {
 	// endsTransactionsImplicitly is set if the database can end a transaction silently and keep executing statements. In MySQL,
 	// a deadlock rolls the transaction back, and statements such as CREATE TABLE commit it.
 	endsTransactionsImplicitly bool
+	// isSQLite is set if the database runs in this process, so there is no server to probe.
+	isSQLite bool
 	// rowsOutliveRollback is set once rows were written to a table in which a second attempt would repeat them.
 	rowsOutliveRollback atomic.Bool
 	checkedEngines      atomic.Bool // rowsOutliveRollback is known
@@ -45,6 +47,8 @@ func detectServer(ctx context.Context, db *sql.DB) (*serverTraits, error) {
 		s.endsTransactionsImplicitly = version != "" && '0' <= version[0] && version[0] <= '9' && hasSavepoints(ctx, conn)
 	} else if conn.QueryRowContext(ctx, "SELECT @@VERSION").Scan(&version) == nil && strings.HasPrefix(version, "Microsoft") {
 		s.defaultMaxRows = sqlServerMaxRows
+	} else {
+		s.isSQLite = conn.QueryRowContext(ctx, "SELECT sqlite_version()").Scan(&version) == nil
 	}
 	// The errors above mean either an unsupported statement or a broken connection. A successful query rules out the
 	// latter.

@@ -236,10 +236,10 @@ func (d *database) open(ctx context.Context, shard sink.Shard) error {
 	if d.hasUniqueKeys && !onerelease.IsDeclared(ctx) {
 		return d.wrap(misuseError{errors.New("the query was planned for the direct runner; add SET plan_version = 2")})
 	}
-	if err := d.ensureTokenTable(ctx); err != nil {
+	if err := d.whileServerAnswers(ctx, d.ensureTokenTable); err != nil {
 		return d.wrap(err)
 	}
-	if err := d.checkTable(ctx); err != nil {
+	if err := d.whileServerAnswers(ctx, d.checkTable); err != nil {
 		return d.wrap(err)
 	}
 	d.useSingleTransaction.Store(shard.Owner == "")

@@ -428,7 +428,7 @@ type lastLogMessage struct {
 }
 
 // relogAfter is the minimum interval between log messages for one diagnostic. Without it, a watermark that advances
-// once a minute would flood the log.
+// once a minute would flood the log. It does not apply to a new outage.
 const relogAfter = 10 * time.Minute
 
 // logDiagnostics logs a message when a diagnostic appears and when it is resolved. It skips the kinds of diagnostics
@@ -453,6 +453,11 @@ func (j *Analyzer) logDiagnostics(diagnostics []runners.Diagnostic, now time.Tim
 		if previous.unresolved && !found[s] {
 			previous.unresolved = false
 			j.log.Info("problem resolved", "finding", string(s.kind), "was", previous.summary)
+
+			// The next outage may have another cause, and the log would otherwise claim that the server is available.
+			if s.kind == runners.ServerUnavailable {
+				delete(j.lastLogMessages, s)
+			}
 		}
 	}
 }

@@ -128,7 +128,8 @@ func (w *writer) fail(r *kgo.Record, err error) {
 
 // begin creates the client and, for a transactional writer, begins a transaction.
 func (w *writer) begin(ctx context.Context) (err error) {
-	opts := append(w.sink.producerOptions(w), kgo.WithHooks(w.sink.outageHook(ctx)))
+	hook := w.sink.outageHook(ctx)
+	opts := append(w.sink.producerOptions(w), kgo.WithHooks(hook), kgo.WithLogger(hook))
 	if w.nonTransactional {
 		w.client, err = w.sink.newLazyClient(opts...)
 		return err

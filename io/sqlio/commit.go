@@ -45,7 +45,11 @@ func (d *database) Commit(ctx context.Context, prepared []sink.Committable) erro
 
 // CommitTogether implements [linked.Sink].
 func (d *database) CommitTogether(ctx context.Context, parts []linked.Part, tempDir string) error {
-	return d.whileServerAnswers(ctx, func(ctx context.Context) error { return d.commitParts(ctx, parts, tempDir) })
+	err := d.whileServerAnswers(ctx, func(ctx context.Context) error { return d.commitParts(ctx, parts, tempDir) })
+	if err == nil {
+		d.cancellations.Store(0)
+	}
+	return err
 }
 
 func (d *database) commitParts(ctx context.Context, parts []linked.Part, tempDir string) error {

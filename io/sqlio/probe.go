@@ -12,9 +12,10 @@ import (
 // whileServerAnswers runs call, and cancels it with an outage if the server stops answering. A commit is safe to repeat,
 // because its tokens show whether the server has executed it.
 func (d *database) whileServerAnswers(ctx context.Context, call func(context.Context) error) error {
-	w := outage.Watchdog{Subject: "the database sink " + d.name, Probe: d.probe}
+	w := outage.Watchdog{Subject: "the database sink " + d.name, Probe: d.probe, Cancellations: int(d.cancellations.Load())}
 	err := w.Run(ctx, call)
 	if errors.Is(err, outage.ErrNoAnswer) {
+		d.cancellations.Add(1)
 		return d.wrap(err)
 	}
 	return err

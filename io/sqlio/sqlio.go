@@ -146,6 +146,8 @@ type database struct {
 	// destination is nil unless the sink mirrors a table.
 	destination *mirror.Destination
 
+	// cancellations counts the calls that whileServerAnswers has cancelled since the last commit.
+	cancellations atomic.Int32
 	// useSingleTransaction is set if the job cannot be restored. The sink then writes all rows in a single transaction.
 	useSingleTransaction atomic.Bool
 	// traits describes the database. It is nil until the table of commit tokens is known to exist.

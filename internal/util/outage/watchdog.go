@@ -14,6 +14,7 @@ const (
 	// maxFailedProbes is the number of consecutive failures that cancel a call. One is not enough, because a probe may use a
 	// pooled connection that a firewall has dropped, and database/sql keeps two of those.
 	maxFailedProbes = 3
+	maxDoublings    = 16
 )
 
 // ErrNoAnswer is wrapped by the error of a call that a [Watchdog] has cancelled.
@@ -27,6 +28,9 @@ type Watchdog struct {
 	// Probe sends a trivial request on another connection. It returns nil if it cannot test the server. It should return
 	// when its context ends, because a probe that takes twice its timeout has failed.
 	Probe func(context.Context) error
+	// Cancellations counts the earlier attempts that were cancelled. Each doubles the time until the next cancellation, so a
+	// slow call completes even if the probes wait behind it, as in a proxy with one connection.
+	Cancellations int
 }
 
 // Run returns the result of call, and probes the server while call is slow. If the probes get no answer, Run cancels call
@@ -74,10 +78,11 @@ func (w Watchdog) watch(ctx context.Context, cancelCall context.CancelCauseFunc)
 		}
 
 		failures++
-		if failures == maxFailedProbes {
+		if failures == maxFailedProbes<<min(w.Cancellations, maxDoublings) {
 			cancelCall(err)
-		} else if failures > maxFailedProbes {
-			// The runner gets no error to report, because the driver ignores the cancellation, as MySQL's does in a COMMIT.
+		} else if failures >= maxFailedProbes {
+			// The runner has no error to report. The call continues, or the driver ignores the cancellation, as MySQL's does
+			// in a COMMIT.
 			registry.Record(w.Subject, err, 0)
 		}
 	}

@@ -58,6 +58,24 @@ func TestAWatchdogCancelsACallOnlyIfTheServerIsSilent(t *testing.T) {
 	}
 }
 
+func TestASlowCallCompletesAlthoughTheProbesWaitBehindIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slowCall := func(ctx context.Context) error {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-time.After(10 * time.Minute):
+				return nil
+			}
+		}
+		for w := (Watchdog{Probe: hang}); w.Run(t.Context(), slowCall) != nil; w.Cancellations++ {
+			if w.Cancellations == 5 {
+				t.Fatal("the call is cancelled again and again")
+			}
+		}
+	})
+}
+
 func TestAWatchdogReportsACallThatIgnoresItsCancellation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var registry Registry

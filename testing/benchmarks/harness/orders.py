@@ -30,32 +30,33 @@ def write_orders(path, count):
         database.execute(f"COPY ({query}) TO '{path}'")
 
 
-def measure_sums(*command):
+def cpu_and_sums(measured):
     """Returns the same values as duck.measure."""
-    measured = measure(*command)
     return measured.cpu, [tuple(map(int, measured.output.split()))]
 
 
 def compare(name, count, options, run_own, run_peer):
-    own, peer = [], []
+    own, peer, peaks = [], [], []
     for _ in range(options.rounds):
-        own_cpu, got = run_own()
+        measured = run_own()
+        own_cpu, got = cpu_and_sums(measured)
         peer_cpu, want = run_peer()
         report.require_equal(name, got == want)
         own.append(own_cpu)
         peer.append(peer_cpu)
-    report.row(name, count / median(own) / 1e6, median(peer) / median(own))
+        peaks.append(measured.peak_mib)
+    report.row(name, count / median(own) / 1e6, median(peer) / median(own), max(peaks))
 
 
 def formats(version, options):
     program = version.build(PACKAGE)
     count = int(5_000_000 * options.scale)
-    report.header("input", "million orders per CPU-second", "ratio to DuckDB")
+    report.header("input", "million orders per CPU-second", "ratio to DuckDB", "peak MiB")
     for name, path in report.selected({kind: f"orders.{kind}" for kind in ("csv", "json", "parquet")}, options):
         write_orders(path, count)
         compare(
             name, count, options,
-            lambda: measure_sums(program, "-mode", name, "-in", path),
+            lambda: measure(program, "-mode", name, "-in", path),
             lambda: duck.measure(SUMS.format(path=path)),
         )
         os.remove(path)
@@ -74,11 +75,11 @@ def topic(version, options):
     try:
         control_broker("up")
         measure(*program, "-mode", "fill", "-in", "orders.json")
-        report.header("input", "million orders per CPU-second", "ratio to a consumer loop")
+        report.header("input", "million orders per CPU-second", "ratio to a consumer loop", "peak MiB")
         compare(
             "JSON in Kafka", count, options,
-            lambda: measure_sums(*program, "-mode", "topic"),
-            lambda: measure_sums(*program, "-mode", "loop", "-count", count),
+            lambda: measure(*program, "-mode", "topic"),
+            lambda: cpu_and_sums(measure(*program, "-mode", "loop", "-count", count)),
         )
     finally:
         control_broker("down")

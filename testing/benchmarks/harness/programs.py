@@ -6,6 +6,7 @@ import pathlib
 import shutil
 import subprocess
 import sys
+import tempfile
 import time
 
 BENCHMARKS = pathlib.Path(__file__).resolve().parents[1]
@@ -65,15 +66,22 @@ def await_cpu(process):
 
 
 def measure(*command):
-    """Runs a program to its end. The CPU time includes its startup."""
-    with start(command, stdout=subprocess.PIPE) as process:
-        output = process.stdout.read()
-        return Run(await_cpu(process), output)
+    """Runs a program to its end. The CPU time includes its startup. The peak is sampled, and may miss the last 20 ms."""
+    peak = 0
+    with tempfile.TemporaryFile("w+") as output, start(command, stdout=output) as process:
+        while not os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+            peak = max(peak, peak_mib(process.pid))
+            time.sleep(0.02)
+        cpu = await_cpu(process)
+        output.seek(0)
+        return Run(cpu, output.read(), peak)
 
 
 def peak_mib(pid):
     """Unlike ru_maxrss, VmHWM excludes the memory that this process had when it started the child."""
     status = pathlib.Path(f"/proc/{pid}/status").read_text()
+    if "VmHWM:" not in status:  # the process has ended
+        return 0
     return int(status.split("VmHWM:")[1].split()[0]) // 1024
 
 

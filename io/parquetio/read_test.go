@@ -299,7 +299,7 @@ func TestFollowedFilesAreReadOnceTheyAreComplete(t *testing.T) {
 	// Trailing NULs would make the file look like a copy in progress, and each restart would wait for it again.
 	arrive("b.parquet", bytes.TrimRight(second[:len(second)/2], "\x00"))
 	after(2 * time.Minute)
-	wantErrorContaining(t, errors.New(log.String()), "quarantined", "b.parquet", "truncated")
+	wantErrorContaining(t, errors.New(log.String()), "suspended a file", "b.parquet", "truncated")
 	arrive("b.parquet", second)
 	arrive("c.parquet", fileOf(t, events[20:], 3, 16))
 	after(2 * time.Minute)

@@ -79,7 +79,7 @@ func TestHalfAHeaderAndHalfARecordAreWaitedFor(t *testing.T) {
 		w.add("a", "\"never closed\n")
 		w.reads()
 		w.settles()
-		w.warned("quarantined", "a:5", "never closed")
+		w.warned("suspended a file", "a:5", "never closed")
 	})
 }
 
@@ -94,7 +94,7 @@ func TestCompressedDataIsAwaitedQuarantinedAndRepaired(t *testing.T) {
 		w.warned()
 		w.add("b", "5\n")
 		w.settles("5")
-		w.warned("quarantined", "a.gz is truncated")
+		w.warned("suspended a file", "a.gz is truncated")
 		w.reads()
 		w.warnedAtAStart("a.gz is truncated")
 		if w.restarts {
@@ -114,7 +114,7 @@ func TestCorruptFilesAreQuarantined(t *testing.T) {
 		w.add("a", "1\nfar more than ten bytes\n2\n")
 		w.add("b", "3\n")
 		w.reads("1", "3")
-		w.warned("quarantined", w.path("a"), "limit of 10 bytes")
+		w.warned("suspended a file", w.path("a"), "limit of 10 bytes")
 		w.add("a", "4\n")
 		w.reads()
 		w.warnedAtAStart("limit of 10 bytes")
@@ -124,14 +124,14 @@ func TestCorruptFilesAreQuarantined(t *testing.T) {
 		w.add("c.gz", "no gzip\n")
 		w.reads()
 		w.settles()
-		w.warned("quarantined", "c.gz is named like gzip")
+		w.warned("suspended a file", "c.gz is named like gzip")
 	})
 	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.csv("*")
 		w.add("a", "town,temp\nUlm,1\n")
 		w.add("b", "city,temp\nBonn,2\n")
 		w.reads("{Bonn 2}")
-		w.warned("quarantined", w.path("a"), "city")
+		w.warned("suspended a file", w.path("a"), "city")
 		w.truncate("a")
 		w.add("a", "city,temp\nUlm,1\n")
 		w.reads("{Ulm 1}")

@@ -19,7 +19,7 @@ import (
 func (w *followFixture) warnedAtAStart(cause string) {
 	w.Helper()
 	if w.restarts {
-		w.warned("quarantined", cause)
+		w.warned("suspended a file", cause)
 	}
 	w.warned()
 }
@@ -29,10 +29,10 @@ func TestRestartRetriesQuarantinedFiles(t *testing.T) {
 	w.text("*", textio.Options{MaxLineBytes: 5})
 	w.add("a", "1\ntoo long\n2\n")
 	w.settles("1")
-	w.warned("quarantined")
+	w.warned("suspended a file")
 	w.restart()
 	w.settles()
-	w.warned("quarantined")
+	w.warned("suspended a file")
 	at := w.reader.Position()
 	w.text("*", textio.Options{})
 	w.reader, w.step = w.open(at)

@@ -139,6 +139,9 @@ func (w *world) run(build func(*model.Pipeline)) (runners.Report, error) {
 	for w.awaitEnd != "" && !w.ended && !w.hasEnded(w.awaitEnd) {
 		runtime.Gosched()
 	}
+	for !w.ended && w.isReadingConstants(&p) { // otherwise elements may still wait for one as a side input
+		runtime.Gosched()
+	}
 	if !w.ended {
 		w.lastJob.Stop()
 	}
@@ -154,6 +157,19 @@ func (w *world) hasEnded(prefix string) bool {
 	report := w.lastJob.Report()
 	return report.State == runners.Failed || slices.ContainsFunc(report.Groupings, func(g runners.GroupingReport) bool {
 		return strings.HasPrefix(g.Name, prefix) && g.Watermark >= model.EndOfGlobalWindow
+	})
+}
+
+// isReadingConstants reports whether the job is running, and has yet to finish a Create.
+func (w *world) isReadingConstants(p *model.Pipeline) bool {
+	select {
+	case <-w.lastJob.Done():
+		return false
+	default:
+	}
+	return slices.ContainsFunc(w.lastJob.Report().Sources, func(s runners.SourceReport) bool {
+		isCreate := slices.ContainsFunc(p.Nodes(), func(n *model.Node) bool { return n.Name == s.Name && n.Kind == "Create" })
+		return isCreate && s.Watermark < model.MaxTimestamp
 	})
 }
 

@@ -78,7 +78,7 @@ func newBundle(ctx context.Context, w *worker, id string, d *Descriptor, r *fnpb
 	for id, p := range d.Out {
 		b.outputs[id] = &Output{b: b, port: p}
 	}
-	b.readPos.splittable = len(d.In) == 1
+	b.readPos.splittable = len(d.In) == 1 && len(d.Timers) == 0 // see "Splitting" in the package documentation
 	b.metrics.init(b)
 	return b
 }

@@ -19,4 +19,9 @@
 //
 // All messages use the global window, because Millrace implements windows, triggers and lateness itself. Times are
 // Unix milliseconds, the resolution of the protocol.
+//
+// # Splitting
+//
+// A stage with timers, as every stateful stage has, refuses to split its bundles. Prism splits a slow bundle, and then runs
+// the residual at once, even for a key that the primary still processes. One of the two would overwrite the other's state.
 package fnapi

@@ -300,6 +300,25 @@ func TestSplitting(t *testing.T) {
 	}
 }
 
+func TestABundleOfAStatefulStageIsNotSplit(t *testing.T) {
+	there, on := make(chan struct{}), make(chan struct{})
+	f := start(t, handler{"s": copyAndBlockAt(0, there, on)}, nil)
+	f.engine.Describe(fnengine.Stage{ID: "s", Transform: "t", Bags: []string{"state"}, Timers: []string{"end"}}.Descriptor())
+	a := f.worker.Begin("s", nil)
+	all := []fnengine.KV{{Time: 0, Key: "a"}, {Time: 1, Key: "a"}, {Time: 2, Key: "a"}, {Time: 3, Key: "a"}}
+	f.do(a.Send(fnengine.In, fnengine.Encode(all...)))
+	f.do(a.End())
+	<-there
+
+	got, err := a.Split(fnengine.In, 0.5, int64(len(all)))
+	f.do(err)
+	f.same("splits", len(got.GetChannelSplits()), 0)
+	close(on)
+	_, err = a.Result()
+	f.do(err)
+	f.same("output", fnengine.Decode(a.Output(fnengine.Out)), all)
+}
+
 func TestElementResidualIsResumed(t *testing.T) {
 	f := start(t, handler{"s": func(b *fnapi.Bundle) error {
 		b.Resume(&fnapi.BundleApplication{Transform: "t", Input: "i", Time: 7, Value: fnapi.AppendBytes(fnapi.AppendBytes(nil, []byte("k")), []byte("rest")),

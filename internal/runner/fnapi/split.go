@@ -9,7 +9,7 @@ import (
 
 // readPosition tracks a bundle's current element and the point at which its input was split.
 type readPosition struct {
-	splittable bool // there is only one port, so its elements can be numbered
+	splittable bool // the stage is stateless, and has only one port, so its elements can be numbered
 
 	mu                 sync.Mutex
 	index              int64 // index of the current element, from 0

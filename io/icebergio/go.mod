@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/apache/arrow-go/v18 v18.8.0
 	github.com/apache/iceberg-go v0.7.0
-	github.com/millrace/millrace v0.0.0-20261231061428-7c4131098013
+	github.com/millrace/millrace v0.0.0-20270103143306-4892778ec6cc
 	github.com/parquet-go/parquet-go v0.33.1
 	modernc.org/sqlite v1.57.0
 )

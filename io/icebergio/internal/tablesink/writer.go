@@ -16,11 +16,15 @@ import (
 	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/table"
 
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/mirrorsink"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/model/warning"
 )
+
+var columnDropped = warning.Define("iceberg-column-dropped", warning.Changed,
+	"The values of a column are discarded, because it was dropped from the Iceberg table.",
+	"Add the column again, or remove its field before the job restarts.")
 
 // A destination is the part of the sink that does not depend on the element type. It takes encoded rows (rows.go).
 type destination struct {
@@ -184,7 +188,7 @@ func (w *writer) follow() {
 		return
 	}
 	if dropped := columns.droppedColumns(t); dropped != "" {
-		warncode.ColumnIgnored.Report(w.jobCtx, w.opts.Table, dropped).Warn("icebergio: columns were dropped from the table, so their values are discarded; add the columns again, or remove their fields before the job restarts",
+		columnDropped.Report(w.jobCtx, w.opts.Table, dropped).Warn("icebergio: columns were dropped from the table, so their values are discarded; add the columns again, or remove their fields before the job restarts",
 			"table", w.opts.Table, "columns", dropped)
 	}
 }

@@ -113,6 +113,9 @@ func checkRandomEdits(t *testing.T, seed uint64) {
 		s.add("out")
 	}
 	j := newScriptJob(t)
+	if seed%2 == 1 {
+		j.tables = inPages + j.tables
+	}
 	j.ignored = s.isPartial
 	j.checkpoints.AllowDropped = true
 	for version := range 5 {

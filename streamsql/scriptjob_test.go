@@ -197,8 +197,12 @@ func (j *scriptJob) pipeline(sql string) *model.Pipeline {
 		j.program(&p)
 		return &p
 	}
-	streamsql.Script(&p, j.tables+sql, j.connector, streamsql.AllowUnboundedState())
+	j.addScript(&p, sql)
 	return &p
+}
+
+func (j *scriptJob) addScript(p *model.Pipeline, sql string) {
+	streamsql.Script(p, j.tables+sql, j.connector, streamsql.AllowUnboundedState())
 }
 
 // run runs a script until it has read its logs and has the awaited result.

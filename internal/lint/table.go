@@ -54,6 +54,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/resolved"}, Only: []string{"model", "internal/plan"}},
 	{Packages: []string{"internal/scripted"}, Only: []string{"model", "model/source", "internal/plan"}}, // shared by connectors and tests
 	{Packages: []string{"internal/state/schema"}, Only: []string{"model/coder", "internal/state/binding"}},
+	{Packages: []string{"internal/state/joinpage"}, Only: []string{"model"}},
 	{Packages: []string{"internal/state/bytetable"}, Only: []string{"model"}},
 	{Packages: []string{"internal/state/backend"}, Except: []string{"internal/plan"}}, // independent of operators
 	{Packages: []string{"internal/state/backend/backendtest"}, Only: []string{"internal/state/backend"}},
@@ -89,7 +90,7 @@ var Table = []Layer{
 	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}}, // a separate package, because most programs need no sketches
 	{Packages: []string{"internal/state/checkpoint"}, Only: []string{"internal/resolved", "internal/util/durable", "model", "model/source", "model/sink", "internal/sinkcontract/pending"}}, // independent of the engine
 	{Packages: []string{"internal/runner/localdb"}, Only: []string{"internal/state/backend", "internal/state/checkpoint", "internal/runner/blocks"}},
-	{Packages: []string{"internal/state/inspect"}, Only: []string{"model", "model/coder", "internal/state/binding", "internal/state/schema", "internal/state/backend", "internal/state/checkpoint"}},
+	{Packages: []string{"internal/state/inspect"}, Only: []string{"model", "model/coder", "internal/state/binding", "internal/state/schema", "internal/state/backend", "internal/state/checkpoint", "internal/state/joinpage"}},
 	{Packages: []string{"internal/state/msglog"}, Only: []string{"model", "model/source"}},
 	{Packages: []string{"internal/state/msglog/locallog"}, Only: []string{"model/source", "internal/state/checkpoint", "internal/state/msglog"}},
 	{Packages: []string{"objectstore"}, Only: []string{"internal/util/durable"}},                              // independent of object contents
@@ -159,7 +160,8 @@ var Table = []Layer{
 	{Packages: []string{"internal/sql/physical"}, Only: []string{"internal/util/lists", "model", "windowing", "triggers", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical"}}, // plans without transforms
 	{Packages: []string{"internal/sql/naming"}, Only: []string{"internal/util/lists", "model", "internal/plan", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/physical"}},
 	{Packages: []string{"internal/sql/bind"}, Only: []string{"internal/util/lists", "model", "windowing", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/naming"}},
-	{Packages: []string{"internal/sql/plan"}, Only: []string{"internal/resolved", "internal/util/lists", "model", "model/metric", "model/state", "windowing", "internal/plan", "internal/transforms/reloads", "transforms", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind"}}, // compiles to the public transforms
+	{Packages: []string{"internal/sql/pagedjoin"}, Only: []string{"model", "model/coder", "internal/util/splitmix", "internal/state/backend", "internal/state/joinpage", "internal/engine", "internal/sql/value", "internal/sql/logical"}},
+	{Packages: []string{"internal/sql/plan"}, Only: []string{"internal/sql/pagedjoin", "internal/resolved", "internal/util/lists", "model", "model/metric", "model/state", "windowing", "internal/plan", "internal/transforms/reloads", "transforms", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind"}}, // compiles to the public transforms
 	{Packages: []string{"internal/sql/script"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
 	{Packages: []string{"internal/sql/console", "streamsql"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
 	{Packages: []string{"io/tables/internal/..."}, Except: []string{"internal/engine", "runners/direct"}, Together: true},

@@ -295,8 +295,9 @@ func (s *Scope) OverInTimeOrder(o *physical.Over, columns []*expr.Expr) (peers, 
 	return model.Name(name + " peers"), model.Name(name + " order"), model.Name(name)
 }
 
-// Join returns the options that name a join, whose signature is its keys, stored columns and conditions.
-func (s *Scope) Join(j *physical.Join) []model.Option {
+// Join returns the options that name a join, whose signature is its keys, stored columns and conditions. A paged
+// join stores them in another form.
+func (s *Scope) Join(j *physical.Join, isPaged bool) []model.Option {
 	sideSignature := func(side physical.JoinSide, exprs []*expr.Expr) string {
 		if mayJoin(side.Logical) {
 			return typedList(exprs)
@@ -323,7 +324,11 @@ func (s *Scope) Join(j *physical.Join) []model.Option {
 	case physical.TemporalJoin:
 		kind = "temporal join"
 	}
-	return s.stateInMode(j.Mode, kind, append(signature, fmt.Sprint(j.Strict)), j.Left.Node, j.Right.Node)
+	signature = append(signature, fmt.Sprint(j.Strict))
+	if isPaged {
+		signature = append(signature, "paged")
+	}
+	return s.stateInMode(j.Mode, kind, signature, j.Left.Node, j.Right.Node)
 }
 
 // TimeFilter returns the options that name a time filter, whose stored rows have the given columns. On a stream, an edited

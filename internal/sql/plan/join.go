@@ -7,6 +7,7 @@ import (
 	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/logical"
+	"github.com/millrace/millrace/internal/sql/pagedjoin"
 	"github.com/millrace/millrace/internal/sql/physical"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/model"
@@ -20,6 +21,7 @@ type joinBuilder struct {
 	left, right *relation // right is nil for a temporal join
 	// absentLeft and absentRight have the stored columns of a side as NULL.
 	absentLeft, absentRight value.Row
+	isPaged                 bool // see package pagedjoin
 }
 
 func (b *builder) join(n *physical.Node, op *physical.Join) *relation {
@@ -100,7 +102,7 @@ func (j *joinBuilder) options() []model.Option {
 	if j.Algorithm == physical.RegularJoin && !j.Kind.HasRightColumns() {
 		columns = showing(j.Left.Keys, j.Left.Stored)
 	}
-	opts := append(j.names.Join(j.Join), columns)
+	opts := append(j.names.Join(j.Join, j.isPaged), columns)
 	switch {
 	case j.Algorithm == physical.TemporalJoin:
 		return append(opts, j.lateRows(j.Left.Keys, j.Left.Stored)...)
@@ -146,6 +148,8 @@ func (j *joinBuilder) fullPair(_, left, right value.Row, hasLeft, hasRight bool)
 func (j *joinBuilder) regular(match func(key, left, right value.Row) bool) model.PCollection[Pair] {
 	left := j.leftRows(j.Strategy)
 	right := j.rightRows(j.Strategy)
+	isRepeatable := !slices.ContainsFunc(j.Residual, mayFailOrChange)
+	j.isPaged = isRepeatable && j.Timing == physical.OnEachChange && j.Version.uses(PagedJoinVersion)
 	opts := j.options()
 	if match != nil {
 		opts = append(opts, transforms.On(match))
@@ -163,7 +167,11 @@ func (j *joinBuilder) regular(match func(key, left, right value.Row) bool) model
 	default:
 		pairs = transforms.AntiJoin(left, right, opts...)
 	}
-	if !slices.ContainsFunc(j.Residual, mayFailOrChange) {
+
+	switch {
+	case j.isPaged:
+		pagedjoin.Install(checked(pairs).Collection().Producer, pagedjoin.Spec{Kind: j.Kind, Match: match, Absent: [2]value.Row{j.absentLeft, j.absentRight}})
+	case isRepeatable:
 		stages.Annotate(checked(pairs).Collection().Producer, stages.RepeatableResults{})
 	}
 	return pairs

@@ -19,8 +19,10 @@ const (
 	UniqueKeysVersion = 3
 	// ExpiryVersion releases the early and late results of windows in the operators and sinks that consume them.
 	ExpiryVersion = 4
+	// PagedJoinVersion stores the rows of a join in pages, and not as one value per key.
+	PagedJoinVersion = 5
 	// LatestVersion is the highest version.
-	LatestVersion = ExpiryVersion
+	LatestVersion = PagedJoinVersion
 )
 
 // A Version is the plan version of one script. Finding it may take a connection to Kafka, so that waits until a plan
@@ -49,10 +51,10 @@ func (v *Version) AtLeast(number int) bool {
 	return v.Number >= number
 }
 
-// usesExpiry is AtLeast for [ExpiryVersion]. A new job gets that version only here, so that earlier releases can still run
-// the jobs whose plans do not depend on it.
-func (v *Version) usesExpiry() bool {
-	if v.AtLeast(ExpiryVersion) {
+// uses is AtLeast for [ExpiryVersion] and later ones. A new job gets such a version only here, so that earlier releases can
+// still run the jobs whose plans do not depend on it.
+func (v *Version) uses(number int) bool {
+	if v.AtLeast(number) {
 		return true
 	}
 	if v == nil || !v.isOfNewJob {
@@ -60,7 +62,7 @@ func (v *Version) usesExpiry() bool {
 	}
 
 	// The earlier statements have the same plans in both versions.
-	v.Number = ExpiryVersion
+	v.Number = number
 	for _, n := range v.recordedAt {
 		resolved.AttachPlanVersion(n, v.Number)
 	}

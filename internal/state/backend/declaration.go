@@ -16,6 +16,9 @@ type Declaration struct {
 	Name string
 	// Codec returns the codec for the state's values, or an error if they cannot be encoded.
 	Codec func() (ValueCodec, error)
+	// Hash, if set, replaces the coder's hash of the key that its argument points to. It is for a [Table] with several
+	// entries for each key of the input; see [Store.HashWithinGroup].
+	Hash func(key any) uint64
 }
 
 // A declaredState holds the name, key prefix and codecs shared by all tables of a Declaration.
@@ -25,6 +28,7 @@ type declaredState struct {
 	prefix   []byte
 	windowed bool
 	keyCoder *coder.Untyped
+	hashKey  func(key any) uint64
 	codec    ValueCodec
 }
 
@@ -41,8 +45,12 @@ func (d *Store) registerState(decl Declaration, keys reflect.Type) *declaredStat
 	}
 	id := d.stateIDOf(decl.Name)
 	d.stateIDs = append(d.stateIDs, id)
+	hashKey := decl.Hash
+	if hashKey == nil {
+		hashKey = keyCoder.Hash
+	}
 	return &declaredState{
-		Store: d, name: decl.Name, prefix: binary.BigEndian.AppendUint32(nil, id),
+		Store: d, name: decl.Name, prefix: binary.BigEndian.AppendUint32(nil, id), hashKey: hashKey,
 		keyCoder: keyCoder, codec: withSchemaMigration(d, decl.Name, keyCoder.Schema(), codec),
 	}
 }
@@ -99,7 +107,7 @@ func (c *declaredState) decodeKey(src []byte, keys Keys) (hash uint64, err error
 	if err = checkConsumed(c.keyCoder.Decode(src, k)); err != nil {
 		return 0, fmt.Errorf("reading a key of %s: %w", c.name, err)
 	}
-	return c.keyCoder.Hash(k), nil
+	return c.hashKey(k), nil
 }
 
 // errTrailingBytes reports extra bytes after an encoded value.

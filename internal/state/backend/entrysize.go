@@ -23,6 +23,13 @@ func (t *Table) SetEntrySize(size EntrySize) {
 	}
 }
 
+// SetEncodedSize replaces the estimated size of an entry's value, for an operator that knows it without encoding.
+func (t *Table) SetEncodedSize(i Entry, size int) {
+	if t.spill != nil {
+		t.spill.recordEncodedSize(i, size)
+	}
+}
+
 // SizeOfPackedRow returns the memory of an entry that is one element of an array.
 func SizeOfPackedRow(row reflect.Type) EntrySize {
 	const keyContentsAndPadding = 32

@@ -13,6 +13,19 @@ func KeyGroup(hash uint64, groups int) int {
 	return int(hi)
 }
 
+// HashWithinGroup returns a hash in the key group of the given one, which is otherwise determined by the random bits. The
+// entries of one key thus stay in one task, but do not collide in its hash tables. The Store may be nil.
+func (d *Store) HashWithinGroup(hash, random uint64) uint64 {
+	if d == nil {
+		return random
+	}
+
+	// This inverts KeyGroup. The set bit keeps the division from rounding down into the previous group.
+	group := KeyGroup(hash, d.keyGroupCount)
+	within, _ := bits.Div64(uint64(group), random|1<<32, uint64(d.keyGroupCount))
+	return within
+}
+
 // OwnerOfGroup returns the index of the task that owns a key group, given n tasks. Each task owns a contiguous range.
 func OwnerOfGroup(group, groups, n int) int { return group * n / groups }
 

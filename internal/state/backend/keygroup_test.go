@@ -45,3 +45,14 @@ func TestKeyGroupsFollowTheHash(t *testing.T) {
 		}
 	}
 }
+
+func TestAHashWithinAGroupHasThatGroup(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		groups := rapid.IntRange(1, 1<<15).Draw(t, "groups")
+		hash, random := rapid.Uint64().Draw(t, "hash"), rapid.Uint64().Draw(t, "random")
+		within := NewStore(nil, groups, 0, 1).HashWithinGroup(hash, random)
+		if got, want := KeyGroup(within, groups), KeyGroup(hash, groups); got != want {
+			t.Fatalf("%x is in group %d, want %d", within, got, want)
+		}
+	})
+}

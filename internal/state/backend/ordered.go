@@ -226,7 +226,7 @@ func (t *Table) ReadStored(key any, into Values) (found bool, err error) {
 	if t.spill == nil || !t.spill.mayHaveSpilled {
 		return false, nil
 	}
-	c, hash := t.state, t.state.keyCoder.Hash(key)
+	c, hash := t.state, t.state.hashKey(key)
 	b := c.appendGroupPrefix(nil, model.Window{}, KeyGroup(hash, c.keyGroupCount))
 	head := len(b)
 	if b, err = c.keyCoder.Append(b, key); err != nil || t.spill.isDeleted(hash, b[head:]) {
@@ -294,7 +294,7 @@ func (p *spillableTable) mergeLowestKeys(first []sortIndexEntry, group int, from
 		if err = checkConsumed(p.state.keyCoder.Decode(encoded, key)); err != nil || !inRange(key) {
 			break
 		}
-		if p.isDeleted(p.state.keyCoder.Hash(key), encoded) {
+		if p.isDeleted(p.state.hashKey(key), encoded) {
 			continue
 		}
 		if first = append(first, sortIndexEntry{slices.Clone(entry[head:]), key}); len(first) == limit {

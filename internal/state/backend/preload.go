@@ -116,7 +116,7 @@ func (p *spillableWindows) preloadNextEntry() (read int) {
 		p.state.fail(fmt.Errorf("reading a key of %s: %w", p.state.name, err))
 		return 0
 	}
-	hash := p.state.keyCoder.Hash(k)
+	hash := p.state.hashKey(k)
 	if _, inMemory := t.Keys.findScratch(hash); !inMemory && !t.hasCompressedRecord(hash, k) {
 		t.insertScratch(hash, value)
 	}

@@ -120,8 +120,10 @@ func (p *spillableTable) indexStoredEntry(c *Changes, key, value []byte, change 
 }
 
 // ScanStored visits the stored entries of the key groups in [first, end), until visit returns false. The table must be
-// spillable and have no entries in memory. The visit function must not modify the entry.
+// spillable and have no entries in memory. The visit function must not modify the entry, but may call
+// [Table.ReadStored].
 func (t *Table) ScanStored(first, end int, visit func(i Entry) bool) error {
+	t.spill.mayHaveSpilled = true
 	seq, failed := t.state.spillConfig.Store.Scan(t.state.appendGroupPrefix(nil, model.Window{}, first), t.state.appendGroupPrefix(nil, model.Window{}, end))
 	more := true
 	each := func(i Entry) { more = visit(i) }

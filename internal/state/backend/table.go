@@ -113,6 +113,29 @@ func (t *Table) prepareEntry(i Entry, isNew bool) (known bool) {
 	return known
 }
 
+// PrepareForRead is like [Table.PrepareForUpdate], but leaves the entry clean. It removes a new entry that has no value.
+// The table must hold keyed state.
+func (t *Table) PrepareForRead(i Entry, isNew bool) (known bool) {
+	p := t.spill
+	if !isNew {
+		if p != nil {
+			p.referenceCounts[i] = min(p.referenceCounts[i]+1, maxReferenceCount)
+		}
+		return true
+	}
+
+	t.Values.New(i)
+	if t.state != nil {
+		t.setEntryEpoch(i, t.state.currentEntryEpoch&^entrySavedBit)
+	}
+	if p == nil || !p.loadValue(i) {
+		t.Remove(i)
+		return false
+	}
+	p.referenceCounts[i] = 0
+	return true
+}
+
 // Open returns the entry of a key that is about to be modified, loading it from the spill store if necessary. If the
 // key has no state, known is false.
 func (t *Table) Open(hash uint64, key reflect.Value) (i Entry, known bool) {

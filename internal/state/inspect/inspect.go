@@ -99,6 +99,9 @@ func (c *Checkpoint) newState(cell checkpoint.Cell) (s *State, err error) {
 		if err != nil {
 			return nil, err
 		}
+		if s.isPagedJoin() { // Scan and Lookup merge the entries of a join key
+			parsed.Key = stringCoder.Schema()
+		}
 		s.Schemas = append(s.Schemas, parsed)
 	}
 	for version := range s.Schemas {
@@ -113,7 +116,7 @@ func (c *Checkpoint) newState(cell checkpoint.Cell) (s *State, err error) {
 
 func layoutOf(state string) (backend.Layout, error) {
 	switch name, _, _ := strings.Cut(state, " "); name {
-	case CellsState, WindowsState, "rows":
+	case CellsState, WindowsState, "rows", "join":
 		return backend.ByKey, nil
 	case PendingState, ClosedState, "left", "right":
 		return backend.ByWindow, nil

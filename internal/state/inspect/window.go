@@ -186,6 +186,8 @@ func (s *State) allLaterSchemasSatisfy(version int, predicate func(*schema.Schem
 // Windows decodes an entry. The result does not refer to e, but may refer to its Values and Journal.
 func (s *State) Windows(e *backend.StoredEntry) (windows []Window, err error) {
 	switch {
+	case s.isPagedJoin():
+		windows, err = decodeJoinKey(e.Values)
 	case e.Journal != nil:
 		windows, err = s.replayJournal(e.JournalVersion, e.Journal)
 	case s.Name == CellsState || s.Name == WindowsState:

@@ -31,7 +31,7 @@ func TestAJobKeepsItsPlanVersionUntilTheScriptSetsAnother(t *testing.T) {
 	step("SET plan_version = 2;", "13")
 	step("", "14", "-forbid-rebuild")
 	step("SET plan_version = 1;", "15")
-	sqljob.Serve(t, "SET plan_version = 9;"+script, dir).Fails("from 1 to 4")
+	sqljob.Serve(t, "SET plan_version = 9;"+script, dir).Fails("from 1 to 5")
 }
 
 func TestAConditionMayMoveBelowTheAggregationWhoseResultItGuards(t *testing.T) {

@@ -1,0 +1,209 @@
+package pagedjoin
+
+import (
+	"math/bits"
+	"slices"
+
+	"github.com/millrace/millrace/internal/state/joinpage"
+	"github.com/millrace/millrace/internal/util/splitmix"
+	"github.com/millrace/millrace/model/coder"
+)
+
+// A group is the rows of one join key. Its head is decoded between open and close.
+//
+// A side is a linear hash table: it gains one page at a time, by splitting the pages in turn, and loses one by the inverse.
+// A row's page follows from its hash and the number of pages, so the head needs no directory.
+type group struct {
+	joinpage.Head
+	store *store
+	key   string
+	hash  uint64
+
+	// Scratch space.
+	rows    []joinpage.Row
+	encoded []byte
+	hashed  string
+}
+
+// pageBytes is the mean size above which a side gains a page. Copying a page costs a fraction of reading it from the spill
+// store. The size is not part of the stored format.
+const pageBytes = 512
+
+// hashValue is part of the stored format, as is the hash of any key.
+var hashValue, _ = coder.HashOf[string]()
+
+// open reads the head of a key that is about to change.
+func (g *group) open(key string, hash uint64) {
+	g.decode(key, hash, g.store.readForUpdate(hash, joinpage.Key{JoinKey: key}))
+}
+
+func (g *group) decode(key string, hash uint64, head string) {
+	g.key = key
+	g.hash = hash
+	if head != "" {
+		err := g.Head.Decode(head)
+		if err == nil {
+			return
+		}
+		g.store.fail(joinpage.Key{JoinKey: key}, err)
+	}
+	g.Head = joinpage.Head{Sides: [2]joinpage.Side{{Pages: 1}, {Pages: 1}}}
+}
+
+// close writes the head, or removes a key without rows. Pages merge only here, so that replacing a row moves no others.
+func (g *group) close() {
+	for side := range g.Sides {
+		for g.isSparse(side) && !g.store.hasFailed() {
+			g.merge(side)
+		}
+	}
+
+	key := joinpage.Key{JoinKey: g.key}
+	if g.Sides[0].Rows+g.Sides[1].Rows == 0 {
+		g.store.remove(g.hash, key)
+		return
+	}
+	g.encoded = g.Head.Append(g.encoded[:0])
+	g.store.write(g.hash, key, g.encoded)
+}
+
+// appendRows appends the rows of a page.
+func (g *group) appendRows(dst []joinpage.Row, side, page int) []joinpage.Row {
+	key := joinpage.KeyOfPage(g.key, side, page)
+	encoded := g.Sides[side].Inline
+	if g.Sides[side].Pages > 1 {
+		encoded = g.store.read(g.hash, key)
+	}
+	dst, err := joinpage.AppendRows(dst, encoded)
+	if err != nil {
+		g.store.fail(key, err)
+	}
+	return dst
+}
+
+// setRows replaces the rows of a page.
+func (g *group) setRows(side, page int, rows []joinpage.Row) {
+	g.encoded = joinpage.AppendPage(g.encoded[:0], rows...)
+	if g.Sides[side].Pages == 1 {
+		g.Sides[side].Inline = string(g.encoded)
+		return
+	}
+	g.store.write(g.hash, joinpage.KeyOfPage(g.key, side, page), g.encoded)
+}
+
+// pageOf returns the page of a row. The copies of a value have different hashes, because there may be millions.
+func (g *group) pageOf(side int, value string, copy int) int {
+	pages := g.Sides[side].Pages
+	if pages == 1 {
+		return 0
+	}
+	g.hashed = value
+	hash := splitmix.Hash(hashValue(&g.hashed) + uint64(copy))
+	page := int(hash & (1<<bits.Len(uint(pages-1)) - 1))
+	if page >= pages {
+		return parentOf(page)
+	}
+	return page
+}
+
+// parentOf returns the page from which a page is split.
+func parentOf(page int) int { return page &^ (1 << (bits.Len(uint(page)) - 1)) }
+
+// find reads the page of a row into g.rows. The position of a missing row is -1.
+func (g *group) find(side int, value string, copy int) (page, position int) {
+	page = g.pageOf(side, value, copy)
+	g.rows = g.appendRows(g.rows[:0], side, page)
+	for i := range g.rows {
+		if g.rows[i].Copy == copy && g.rows[i].Value == value {
+			return page, i
+		}
+	}
+	return page, -1
+}
+
+// insert adds a row, and numbers it among its copies.
+func (g *group) insert(side int, row joinpage.Row) {
+	page, first := g.find(side, row.Value, 0)
+	if first >= 0 {
+		g.rows[first].FurtherCopies++
+		row.Copy = g.rows[first].FurtherCopies
+		g.setRows(side, page, g.rows)
+		page, _ = g.find(side, row.Value, row.Copy)
+	}
+	g.rows = append(g.rows, row)
+	g.setRows(side, page, g.rows)
+
+	s := &g.Sides[side]
+	s.Rows++
+	s.Bytes += row.Size()
+	if s.Bytes > s.Pages*pageBytes && s.Rows > s.Pages {
+		g.split(side)
+	}
+	g.store.evictExcess()
+}
+
+// remove removes the last copy of a value, and reports whether there was one.
+func (g *group) remove(side int, value string) (row joinpage.Row, found bool) {
+	page, position := g.find(side, value, 0)
+	if position < 0 {
+		return row, false
+	}
+	if last := g.rows[position].FurtherCopies; last > 0 {
+		g.rows[position].FurtherCopies--
+		g.setRows(side, page, g.rows)
+		page, position = g.find(side, value, last)
+	}
+	if position < 0 {
+		g.store.fail(joinpage.KeyOfPage(g.key, side, page), joinpage.ErrCorrupt)
+		return row, false
+	}
+
+	row = g.rows[position]
+	g.setRows(side, page, slices.Delete(g.rows, position, position+1))
+	g.Sides[side].Rows--
+	g.Sides[side].Bytes -= row.Size()
+	g.store.evictExcess()
+	return row, true
+}
+
+// split adds a page to a side.
+func (g *group) split(side int) {
+	s := &g.Sides[side]
+	added := s.Pages
+	parent := parentOf(added)
+	g.rows = g.appendRows(g.rows[:0], side, parent)
+	s.Pages++
+	s.Inline = ""
+
+	kept := 0
+	for i, row := range g.rows {
+		if g.pageOf(side, row.Value, row.Copy) == parent {
+			g.rows[kept], g.rows[i] = row, g.rows[kept]
+			kept++
+		}
+	}
+	g.setRows(side, parent, g.rows[:kept])
+	g.setRows(side, added, g.rows[kept:])
+}
+
+func (g *group) isSparse(side int) bool {
+	s := &g.Sides[side]
+	return s.Pages > 1 && (2*s.Bytes <= (s.Pages-1)*pageBytes || 2*s.Rows <= s.Pages)
+}
+
+// merge is the inverse of split.
+func (g *group) merge(side int) {
+	s := &g.Sides[side]
+	last := s.Pages - 1
+	parent := parentOf(last)
+	g.rows = g.appendRows(g.rows[:0], side, parent)
+	g.rows = g.appendRows(g.rows, side, last)
+
+	g.store.remove(g.hash, joinpage.KeyOfPage(g.key, side, last))
+	s.Pages--
+	if s.Pages == 1 {
+		g.store.remove(g.hash, joinpage.KeyOfPage(g.key, side, parent))
+	}
+	g.setRows(side, parent, g.rows)
+	g.store.evictExcess()
+}

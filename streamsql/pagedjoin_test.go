@@ -1,0 +1,117 @@
+package streamsql_test
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/internal/resolved"
+	"github.com/millrace/millrace/model"
+)
+
+const inPages = "SET plan_version = 5;"
+
+// paddedJoin has rows of 200 bytes, so that the rows of a shop need several pages. The amounts are not part of its key.
+const paddedJoin = inPages + `CREATE VIEW padded AS SELECT id, shop, cents, lpad(id::text, 200) AS name FROM t;
+	INSERT INTO out SELECT ltrim(l.name) || '-' || coalesce(ltrim(r.name), '0')
+	FROM (SELECT * FROM padded WHERE id < 100) l LEFT JOIN (SELECT * FROM padded WHERE id >= 100) r ON l.shop = r.shop
+	AND l.cents <= r.cents AND l.cents >= r.cents`
+
+// pairsOf returns the result of paddedJoin in which each of the first n left rows has its partner, or none has.
+func pairsOf(n int, hasPartners bool) string {
+	var lines []string
+	for id := range n {
+		partner := 0
+		if hasPartners {
+			partner = 100 + id
+		}
+		lines = append(lines, fmt.Sprint(id, "-", partner))
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "; ")
+}
+
+// newPaddedJoinJob returns a job whose tables have 20 rows each, all in one join key.
+func newPaddedJoinJob(t *testing.T) *scriptJob {
+	j := newScriptJob(t)
+	for id := range 20 {
+		j.add("t", Order{id, "x", id, at(1)}, Order{100 + id, "x", id, at(1)})
+	}
+	return j
+}
+
+// emptyPaddedJoin deletes the rows, with a restart after each step. Each one must be found in its page.
+func (j *scriptJob) emptyPaddedJoin() {
+	j.Helper()
+	for id := range 20 {
+		j.add("t", Order{100 + id, "x", -1, at(2)})
+	}
+	j.want(pairsOf(20, false), paddedJoin)
+	for id := 1; id < 20; id++ {
+		j.add("t", Order{id, "x", -1, at(3)})
+	}
+	j.want("0-0", paddedJoin)
+}
+
+func TestAPagedJoinContinuesAfterRestartsAndEdits(t *testing.T) {
+	j := newPaddedJoinJob(t)
+	j.want(pairsOf(20, true), paddedJoin)
+	j.want(strings.ReplaceAll(pairsOf(20, true), "-", "+"), strings.Replace(paddedJoin, "'-'", "'+'", 1))
+	j.want(pairsOf(20, true), paddedJoin)
+	j.emptyPaddedJoin()
+}
+
+// testdata/joins/pages is a checkpoint of that job. Every later version must continue from it, so never write it again.
+func TestAStoredPagedJoinOpens(t *testing.T) {
+	j := newPaddedJoinJob(t)
+	for line := range strings.SplitSeq(pairsOf(20, true), "; ") {
+		j.rows[line] = 1
+	}
+	if err := os.CopyFS(j.checkpoints.Dir, os.DirFS("testdata/joins/pages")); err != nil {
+		t.Fatal(err)
+	}
+	j.emptyPaddedJoin()
+}
+
+func TestAChangeOfThePlanVersionRebuildsAJoinOfTables(t *testing.T) {
+	for _, settings := range [][2]string{{"", inPages}, {inPages, "SET plan_version = 1;"}} {
+		j := newTableJoinJob(t)
+		j.want(tableJoinRows, settings[0]+tableJoin)
+		j.continueTableJoin(settings[1] + tableJoin)
+	}
+}
+
+func TestAChangeOfThePlanVersionCannotEmptyAJoinOfStreams(t *testing.T) {
+	for _, settings := range [][2]string{{"", inPages}, {inPages, "SET plan_version = 1;"}} {
+		j := newJoiningJob(t)
+		j.want(joinedRows, settings[0]+appendOnlyJoin)
+		j.refuses(settings[1]+appendOnlyJoin, "JOIN of a and b", "undo the edit")
+		j.continueJoin(settings[0] + appendOnlyJoin)
+	}
+}
+
+func TestOnlyANewJobWithAJoinGetsPages(t *testing.T) {
+	for _, c := range []struct {
+		stored resolved.Record
+		sql    string
+		want   int
+	}{
+		{resolved.Record{IsNew: true}, tableJoin, 5},
+		{resolved.Record{IsNew: true}, appendOnlyJoin, 5},
+		{resolved.Record{IsNew: true}, strings.Replace(appendOnlyJoin, "<= b.cents", "< b.cents + 1", 1), 0},
+		{resolved.Record{PlanVersion: 2}, tableJoin, 2},
+		{resolved.Record{}, appendOnlyJoin, 1},
+	} {
+		j := newScriptJob(t)
+		j.unread = map[string]bool{}
+		var p model.Pipeline
+		withdraw := resolved.Offer(&p, resolved.StoredJob{Read: func() (resolved.Record, error) { return c.stored, nil }})
+		j.addScript(&p, c.sql)
+		withdraw()
+		if got := resolved.RecordOf(&p).PlanVersion; got != c.want || p.Err() != nil {
+			t.Errorf("%s after %+v: got version %d and error %v, want %d", c.sql, c.stored, got, p.Err(), c.want)
+		}
+	}
+}

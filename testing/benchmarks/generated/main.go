@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/local"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/testing/benchmarks/internal/usage"
 	"github.com/millrace/millrace/transforms"
 )
 
@@ -88,7 +89,7 @@ func run(ctx context.Context) error {
 		return fmt.Errorf("the job did not stop: %v", err)
 	}
 
-	if b.summary.PeakMiB, err = peakMiB(); err != nil {
+	if b.summary.PeakMiB, err = usage.PeakMiB(); err != nil {
 		return err
 	}
 	return json.NewEncoder(os.Stdout).Encode(b.summary)
@@ -111,7 +112,7 @@ func (b *benchmark) drive(ctx context.Context, job runners.Job) error {
 			}
 		}
 
-		seconds, err := cpuSeconds()
+		seconds, err := usage.CPUSeconds()
 		if err != nil {
 			return err
 		}

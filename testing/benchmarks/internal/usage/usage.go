@@ -1,4 +1,5 @@
-package main
+// Package usage reads the resource usage of the current process. It needs Linux.
+package usage
 
 import (
 	"fmt"
@@ -6,7 +7,8 @@ import (
 	"strings"
 )
 
-func cpuSeconds() (float64, error) {
+// CPUSeconds returns the user and system time of all threads.
+func CPUSeconds() (float64, error) {
 	const userField, systemField, ticksPerSecond = 13, 14, 100
 	stat, err := os.ReadFile("/proc/self/stat")
 	if err != nil {
@@ -18,8 +20,9 @@ func cpuSeconds() (float64, error) {
 	return (user + system) / ticksPerSecond, err
 }
 
-// peakMiB does not use getrusage, whose peak includes the memory of the parent process.
-func peakMiB() (int64, error) {
+// PeakMiB returns the peak resident memory. It does not use getrusage, whose peak includes the memory of the parent
+// process.
+func PeakMiB() (int64, error) {
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {
 		return 0, err

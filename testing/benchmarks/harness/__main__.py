@@ -3,7 +3,7 @@ import argparse
 import os
 import tempfile
 
-from . import cdc, files, generated, orders, views
+from . import cdc, files, generated, largestate, orders, views
 from .programs import Version
 
 BENCHMARKS = {
@@ -15,6 +15,7 @@ BENCHMARKS = {
     "formats": orders.formats,
     "topic": orders.topic,
     "tables": generated.tables,
+    "largestate": largestate.run,
 }
 
 parser = argparse.ArgumentParser(prog="testing/benchmarks/run")
@@ -23,7 +24,7 @@ parser.add_argument("--baseline", metavar="COMMIT", help="also measure this comm
 parser.add_argument("--scale", type=float, default=1, help="multiply the size of the input")
 parser.add_argument("--only", type=lambda text: text.split(","), metavar="QUERY,...", help="run only these queries")
 parser.add_argument("--rounds", type=int, default=3, help="alternating rounds of files, formats, topic and tables")
-parser.add_argument("--state-memory", default="1GB", help="the budget of cdc and views")
+parser.add_argument("--state-memory", help="the budget of cdc and views (1GB), and of largestate (64MB)")
 parser.add_argument("--port", type=int, default=24432, help="the port of the private server")
 options = parser.parse_args()
 for name in options.names:

@@ -88,7 +88,7 @@ def peak_mib(pid):
 def measure_job(millrace, name, options, is_done):
     """Starts or resumes the script NAME.sql, and stops it once is_done returns true."""
     command = [millrace, "sql", "-f", f"{name}.sql", "-state-dir", f"{name}.state"]
-    command += ["-checkpoint-every", "1s", "-state-memory", options.state_memory]
+    command += ["-checkpoint-every", "1s", "-state-memory", options.state_memory or "1GB"]
     log = pathlib.Path(f"{name}.log")
     deadline = time.monotonic() + JOB_TIMEOUT_SECONDS
     with log.open("w") as stderr, start(command, stderr=stderr) as job:

@@ -303,7 +303,7 @@ func TestAFollowedFileIsReadAsItGrows(t *testing.T) {
 				}
 			}
 			if position = r.Position(); bytes.Contains(position.Position, []byte(`"aside"`)) {
-				t.Fatalf("%s: the file was quarantined: %s", layout, position.Position)
+				t.Fatalf("%s: the file was suspended: %s", layout, position.Position)
 			}
 		}
 		for i := range len(text) + 1 {

@@ -135,7 +135,7 @@ func (s *Files) newFollower(ctx context.Context, split source.Split) (*fileFollo
 		return nil, fmt.Errorf("%s: %w", s.Name, err)
 	}
 	for _, e := range l.Files {
-		// Retry quarantined files: the options may have changed, and the earlier warning may no longer be in the
+		// Retry suspended files: the options may have changed, and the earlier warning may no longer be in the
 		// log.
 		if e.Aside {
 			e.Modified-- // makes the first scan treat the file as changed

@@ -61,7 +61,7 @@ type trackedFile struct {
 	Latest model.Timestamp `json:"latest"`
 	// Done is set if there is nothing to read until the file changes.
 	Done bool `json:"done,omitempty"`
-	// Aside is set if the file is quarantined because the data after Offset could not be read.
+	// Aside is set if the file is suspended because the data after Offset could not be read.
 	Aside bool `json:"aside,omitempty"`
 	// Cut is set if the last element was emitted without a line ending.
 	Cut bool `json:"cut,omitempty"`
@@ -75,7 +75,7 @@ type trackedFile struct {
 	waiting        bool // awaiting the rest of a line, a record or compressed data
 	sampled        bool // the first event time has been sampled
 	drained        bool // all available compressed data has been read
-	retried        bool // quarantined by an earlier reader; this reader has not warned yet
+	retried        bool // suspended by an earlier reader; this reader has not warned yet
 	missedScans    int  // consecutive scans that did not find the file
 	firstMissedAt  model.Timestamp
 	secondMissedAt model.Timestamp // time of the second consecutive scan that did not find the file

@@ -205,7 +205,7 @@ func (f *fileFollower) recordEmittedElement() {
 	f.Came = f.Looked
 	if e.Aside {
 		e.Aside = false
-		f.log.Info("resumed reading a quarantined file", "file", string(e.Path), "line", e.Line)
+		f.log.Info("resumed reading a suspended file", "file", string(e.Path), "line", e.Line)
 	}
 }
 
@@ -345,7 +345,7 @@ func (f *fileFollower) endReadSession(ctx context.Context, cause error) (err err
 		e.waiting, e.drained = true, true
 		f.holdWatermark(e)
 	default:
-		f.quarantine(e, cause)
+		f.suspend(e, cause)
 	}
 	// Fingerprint only the bytes that were read, so that a corrupt file still matches after it is repaired. This does not
 	// work with Options.Rows, where offsets are not real byte positions.
@@ -358,7 +358,7 @@ func (f *fileFollower) endReadSession(ctx context.Context, cause error) (err err
 	return nil
 }
 
-func (f *fileFollower) quarantine(e *trackedFile, cause error) {
+func (f *fileFollower) suspend(e *trackedFile, cause error) {
 	if !e.Aside || e.retried {
 		f.warn(warncode.FileSuspended, e.describeProgress(), "suspended a file; if it is repaired, reading resumes after the lines already read", "file", string(e.Path), "lines read", e.Line, "error", cause)
 	}

@@ -18,9 +18,9 @@ import (
 // describeProgress identifies a file and its position, so that a warning about a later position is logged too.
 func (e *trackedFile) describeProgress() string { return fmt.Sprint(e.ID, " ", e.Offset, " ", e.Mark) }
 
-// warnOfUnrepairedFile reports a quarantined file that is no longer tracked.
+// warnOfUnrepairedFile reports a suspended file that is no longer tracked.
 func (l *directoryScan) warnOfUnrepairedFile(e *trackedFile, reason string) {
-	l.warn(warncode.FileRemoved, e.describeProgress(), "a quarantined file "+reason+"; its unread lines are lost", "file", string(e.Path), "lines read", e.Line)
+	l.warn(warncode.FileRemoved, e.describeProgress(), "a suspended file "+reason+"; its unread lines are lost", "file", string(e.Path), "lines read", e.Line)
 }
 
 // Buffered returns the number of buffered bytes after the current record. It is small near the end of a file.

@@ -201,6 +201,6 @@ func TestKilledWhileADirectoryFillsUp(t *testing.T) {
 	if wrong > 0 || len(counts) != f.lines {
 		t.Fatalf("%d of %d lines were not written exactly once; the output has %d distinct lines:\n%s", wrong, f.lines, len(counts), log)
 	}
-	t.Logf("%d kills, %d restores, %d lines read exactly once, rotations %v, %d truncated files, %d warnings (%d about quarantined files)",
+	t.Logf("%d kills, %d restores, %d lines read exactly once, rotations %v, %d truncated files, %d warnings (%d about suspended files)",
 		*kills, strings.Count(log, "restoring from a checkpoint"), f.lines, f.rotations, len(f.cut), strings.Count(log, "WARN a "), strings.Count(log, "suspended a file"))
 }

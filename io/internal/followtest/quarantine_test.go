@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// warnedAtAStart checks that a file is quarantined again if and only if the reader was reopened.
+// warnedAtAStart checks that a file is suspended again if and only if the reader was reopened.
 func (w *followFixture) warnedAtAStart(cause string) {
 	w.Helper()
 	if w.restarts {

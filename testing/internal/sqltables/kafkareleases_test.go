@@ -69,18 +69,25 @@ func TestWorkersOfAReleaseWithALowerLevelTakeTurns(t *testing.T) {
 	a.startWorker(release).Fails("a newer version of Millrace")
 }
 
+// The application has SQL, one source and no side input, so it needs only level 1. Release b1ae837f records that level, and
+// 7ced5bcc does not.
 func TestWorkersOfAReleaseWithTheSameLevelRunAlongside(t *testing.T) {
 	t.Parallel()
-	release := releasedWorker(t, "7ced5bcc")
-	a := joinApplication{application: application{cluster: newCluster(t)}}
-	old := a.startWorker(release)
-	a.processesOrders(old)
+	for _, commit := range []string{"7ced5bcc", "b1ae837f"} {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			release := releasedWorker(t, commit)
+			a := joinApplication{application: application{cluster: newCluster(t)}}
+			old := a.startWorker(release)
+			a.processesOrders(old)
 
-	canary := a.startWorker(os.Args[0])
-	canary.AwaitOutput("assigned key groups")
-	a.processesOrders(canary)
-	canary.Stop()
-	a.processesOrders(old)
-	old.Stop()
-	a.processesOrders(a.startWorker(release))
+			canary := a.startWorker(os.Args[0])
+			canary.AwaitOutput("assigned key groups")
+			a.processesOrders(canary)
+			canary.Stop()
+			a.processesOrders(old)
+			old.Stop()
+			a.processesOrders(a.startWorker(release))
+		})
+	}
 }

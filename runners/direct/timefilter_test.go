@@ -3,7 +3,6 @@ package direct_test
 import (
 	"context"
 	"errors"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -11,11 +10,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
-	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
 	"github.com/millrace/millrace/windowing"
@@ -53,26 +50,6 @@ func TestRowsOfABoundedInputExpireAcrossRestarts(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestATimeFilterOfABoundedInputEndsWithTheJob(t *testing.T) {
-	var p model.Pipeline
-	streamtest.NewStream[int64](&p).Elapse(90 * time.Second).End()
-	valid := validOffers(transforms.Create[int64](&p, 1, 2), 0)
-	streamtest.Collect(t, transforms.Values(valid)).WantFinal(t, model.GlobalWindow, 2)
-	streamtest.Run(t, &p)
-}
-
-func TestOtherRunnersNeedAnUnboundedInputForATimeFilter(t *testing.T) {
-	var p model.Pipeline
-	validOffers(streamtest.NewStream[int64](&p).End(), 0)
-	if _, err := blocks.NewJob(&p, 1); err != nil {
-		t.Fatal(err)
-	}
-	validOffers(transforms.Create[int64](&p, 1), 0)
-	if _, err := blocks.NewJob(&p, 1); err == nil || !strings.Contains(err.Error(), "read the input with an unbounded source") {
-		t.Errorf("got %v", err)
-	}
 }
 
 func TestATimeFilterOfABoundedInputDoesNotStallItsConsumers(t *testing.T) {

@@ -1,4 +1,4 @@
-package diagnostics_test
+package enginetest
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package direct_test
+package source_test
 
 import (
 	"context"

@@ -89,8 +89,9 @@ func (f field) columnIndex(columns []string) int {
 type decoder struct {
 	row                 rowvar.Variable
 	targets             []scanTarget
-	keyColumnIndexes    []int    // columns of the primary key
-	fieldsWithoutColumn []string // optional fields without a column
+	keyColumnIndexes    []int      // columns of the primary key
+	fieldsWithoutColumn []string   // optional fields without a column
+	parser              *rowParser // may be nil
 }
 
 type scanTarget struct {

@@ -10,6 +10,7 @@ import (
 
 // GroupedTextEdits is like [GroupedTextUpserts], but stores no rows. It returns the input of [replica.Table], which has the
 // only copy of them. The function converts a row, in which an omitted value looks like NULL. A deletion needs only its key.
+// The function does not receive the rows that the source has parsed; see parsed.go.
 //
 // Not for users.
 func GroupedTextEdits[R ~string](p *model.Pipeline, g *SlotGroup, sharing Sharing, o Options, columns TextColumns, convert func(texts []sql.NullString, isDeletion bool) (key, row R), opts ...model.Option) (out model.PCollection[model.KV[R, replica.Edit[R]]]) {
@@ -24,7 +25,10 @@ func GroupedTextEdits[R ~string](p *model.Pipeline, g *SlotGroup, sharing Sharin
 			edit.Generation = int64(c.LSN)
 		}
 		var key R
-		if !c.Op.appliesToAllRows() {
+		if parsedKey, row, ok := asParsed(c.Row); ok {
+			key = R(parsedKey)
+			edit.Row = R(row)
+		} else if !c.Op.appliesToAllRows() {
 			isDeletion := c.Op == Delete || c.Op == uncheckedDelete
 			key, edit.Row = convert(c.Row, isDeletion)
 			if len(c.Missing) > 0 && !isDeletion {

@@ -106,7 +106,6 @@ func (s *groupStream) openReader(ctx context.Context, slot *capture) error {
 		c.Publication = slot.Publication
 		c.slotUse = slot.slotUse
 		c.sharesSlot = true
-		c.newRow = newSharedRow[[]sql.NullString]
 		src.tables = append(src.tables, &c)
 		t.hasRows = !t.state.position.Unread
 	}
@@ -232,7 +231,7 @@ func (s *groupStream) addChange(c *tableChange, at model.Timestamp) {
 		at = 0
 	}
 	if !typed.Op.appliesToAllRows() {
-		typed.Row = c.change.Row.([]sql.NullString)
+		typed.Row = moveRow[[]sql.NullString](c.change.Row)
 		if stored := t.state.position; t.alone.hashGoKey != nil && (stored.HashesGoKeys || stored.Unread) {
 			typed.KeyHash = t.alone.hashGoKey(typed.Row)
 		}

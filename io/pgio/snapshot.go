@@ -235,12 +235,13 @@ func (s *session) readSnapshotChunks(ctx context.Context, db conn, base position
 				if d, err = newDecoder(s.newRow, s.fields, s.table, names, oids); err != nil {
 					return s.failOnDoubt(err)
 				}
+				d.parser = s.newRowParser(d)
 			}
 			if b == nil {
 				b, size = &batch{base: base, items: make([]changeWithPosition, 0, maxBatchRows), keys: make([]byte, 0, 12*maxBatchRows)}, 0
 			}
 			values, from := result.Values(), len(b.keys)
-			row, _, err := d.decode(values, nil)
+			row, _, err := d.decodeNewRow(values, nil)
 			if err != nil {
 				return err
 			}

@@ -33,10 +33,12 @@ type capture struct {
 	shardsByKeyHash bool
 	// sharesSlot is set for a table of a shared slot.
 	sharesSlot bool
-	// newRow returns the variable of a decoder. It is newSharedRow if sharesSlot is set, and otherwise rowvar.New.
+	// newRow returns the variable of a decoder. It is newSharedRow for a table of [SharedTable], and otherwise rowvar.New.
 	newRow func() rowvar.Variable
 	// checkTexts is TextColumns.Check.
 	checkTexts func([]sql.NullString) error
+	// newParser is nil unless rows are parsed as they arrive; see parsed.go.
+	newParser func() parseFunc
 	*slotUse
 }
 

@@ -35,6 +35,7 @@ func (s *stream) buildRelationDecoder(ctx context.Context) (err error) {
 	if s.relation.decoder, err = newDecoder(s.newRow, s.fields, s.table, names, oids); err != nil {
 		return err
 	}
+	s.relation.decoder.parser = s.newRowParser(s.relation.decoder)
 	if len(s.relation.decoder.fieldsWithoutColumn) > 0 {
 		if err := s.checkPublication(ctx, s.db, s.table); err != nil { // the column may exist, but not be published
 			return err
@@ -133,7 +134,12 @@ func (s *stream) addRowChange(ctx context.Context, op Op, row, before *tuple) er
 		return err
 	}
 	c := Change[any]{Op: op, KeyHash: hashKey(row.key)}
-	if c.Row, c.Missing, err = s.relation.decoder.decode(row.values, row.omitted); err != nil {
+	if op == Delete {
+		c.Row, c.Missing, err = s.relation.decoder.decode(row.values, row.omitted)
+	} else {
+		c.Row, c.Missing, err = s.relation.decoder.decodeNewRow(row.values, row.omitted)
+	}
+	if err != nil {
 		return s.decodingError(err)
 	}
 	if len(c.Missing) > 0 && op == Insert && s.storesRows && s.pos.RereadAt == 0 {

@@ -14,8 +14,7 @@ func describeForScripts(t *script.Table, c *model.Collection) {
 	if c == nil {
 		return
 	}
-	captured := scripted.SourceOf(c).Spec.(interface{ Reads() any }).Reads()
-	ofTexts := captured.(scripted.InputSource).ScriptedInputs()[0]
+	ofTexts := sourceOf(c).(scripted.InputSource).ScriptedInputs()[0]
 
 	in := service.ScriptedInput(t)
 	in.IsTable = true

@@ -27,6 +27,7 @@ func (g slotGroups) readTable(p *model.Pipeline, t *script.Table, use script.Sto
 
 	format := rowFormat{t}
 	edits := pgio.GroupedTextEdits(p, g.groupFor(p, o), sharingOf(t), o, columnsOf(t), format.convert, t.SourceName(use.Name))
+	parseInSource(format, edits.Collection())
 	describeForScripts(t, edits.Collection())
 	if !use.NeedsVersions {
 		return replica.Table(edits, format, use.Options...), versions, nil
@@ -52,15 +53,19 @@ func (f rowFormat) convert(texts []sql.NullString, isDeletion bool) (key, row va
 	}), ""
 }
 
-// key normalizes the columns of the primary key, so that 1.0 and 1.00 are one key.
 func (f rowFormat) key(column func(i int) value.Value) value.Row {
 	var scratch [64]byte
+	return value.Row(f.buildKey(scratch[:], column))
+}
+
+// buildKey overwrites scratch with a key. It normalizes the columns, so that 1.0 and 1.00 are one key.
+func (f rowFormat) buildKey(scratch []byte, column func(i int) value.Value) []byte {
 	b := value.StartRow(scratch[:0], len(f.Key))
 	for position, i := range f.Key {
 		t := f.Columns[i].Type
 		b = value.Set(b, 0, position, t.Kind, value.Normalize(t, column(i)))
 	}
-	return value.Row(b)
+	return b
 }
 
 func (f rowFormat) Complete(row, stored value.Row, omitted []int) value.Row {

@@ -29,8 +29,8 @@ type storedKeys struct {
 }
 
 const (
-	// scannedKeysPerRead is the number of keys that are scanned for each point read.
-	scannedKeysPerRead = 128
+	// scannedKeysPerRead is the number of keys scanned for each point read. More would save reads, but delay the input.
+	scannedKeysPerRead = 32
 	// scannedBytesPerKey is the size of a value that costs as much as another key.
 	scannedBytesPerKey = 1 << 10
 )

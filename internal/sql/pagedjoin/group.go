@@ -29,6 +29,9 @@ type group struct {
 // store. The size is not part of the stored format.
 const pageBytes = 512
 
+// maxInlineBytes is the size above which even a single row leaves the head, which each change of the other side rewrites.
+const maxInlineBytes = 4 * pageBytes
+
 // hashValue is part of the stored format, as is the hash of any key.
 var hashValue, _ = coder.HashOf[string]()
 
@@ -53,7 +56,7 @@ func (g *group) decode(key string, hash uint64, head string) {
 // close writes the head, or removes a key without rows. Pages merge only here, so that replacing a row moves no others.
 func (g *group) close() {
 	for side := range g.Sides {
-		for g.isSparse(side) && !g.store.hasFailed() {
+		for isSparse(&g.Sides[side]) && !g.store.hasFailed() {
 			g.merge(side)
 		}
 	}
@@ -136,7 +139,7 @@ func (g *group) insert(side int, row joinpage.Row) {
 	s := &g.Sides[side]
 	s.Rows++
 	s.Bytes += row.Size()
-	if s.Bytes > s.Pages*pageBytes && s.Rows > s.Pages {
+	if isFull(s) {
 		g.split(side)
 	}
 	g.store.evictExcess()
@@ -186,9 +189,20 @@ func (g *group) split(side int) {
 	g.setRows(side, added, g.rows[kept:])
 }
 
-func (g *group) isSparse(side int) bool {
-	s := &g.Sides[side]
-	return s.Pages > 1 && (2*s.Bytes <= (s.Pages-1)*pageBytes || 2*s.Rows <= s.Pages)
+// isFull reports whether a side needs another page. Wide rows need no more pages than there are rows.
+func isFull(s *joinpage.Side) bool {
+	if s.Pages == 1 && s.Bytes > maxInlineBytes {
+		return true
+	}
+	return s.Bytes > s.Pages*pageBytes && s.Rows > s.Pages
+}
+
+// isSparse reports whether a side has about twice the pages that it needs.
+func isSparse(s *joinpage.Side) bool {
+	if s.Pages == 1 || s.Pages == 2 && s.Bytes > maxInlineBytes {
+		return false
+	}
+	return 2*s.Bytes <= (s.Pages-1)*pageBytes || 2*s.Rows <= s.Pages
 }
 
 // merge is the inverse of split.

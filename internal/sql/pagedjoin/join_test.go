@@ -127,6 +127,7 @@ func TestAJoinEqualsNestedLoopsAfterEachChange(t *testing.T) {
 		"narrow rows": {sets: 12, rowsPerSet: 8, keys: 1, values: 1000, width: 20},
 		"equal rows":  {sets: 12, rowsPerSet: 8, keys: 1, values: 2, width: 60},
 		"wide rows":   {sets: 8, rowsPerSet: 3, keys: 2, values: 20, width: 700},
+		"huge rows":   {sets: 3, rowsPerSet: 1, keys: 1, values: 20, width: 3000},
 	}
 	for _, s := range specs() {
 		for name, shape := range shapes {

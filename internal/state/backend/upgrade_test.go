@@ -76,7 +76,7 @@ type counts[S any] struct {
 
 func openCounts[S any](d *Store) counts[S] {
 	c := counts[S]{keys: new(Index[string]), slab: NewSlab[S](nil)}
-	c.Table = OpenTable(d, Declaration{"count", PlainCodec(reflect.TypeFor[S]())}, c.keys, c.slab)
+	c.Table = OpenTable(d, Declaration{Name: "count", Codec: PlainCodec(reflect.TypeFor[S]())}, c.keys, c.slab)
 	return c
 }
 
@@ -159,7 +159,7 @@ func TestCellsOfOtherTypesAreRejected(t *testing.T) {
 		t.Errorf("%v, %v", err, d.Err())
 	}
 	d = saved.open()
-	OpenTable(d, Declaration{"count", PlainCodec(reflect.TypeFor[struct{ N int64 }]())}, new(Index[int]), NewSlab[struct{ N int64 }](nil))
+	OpenTable(d, Declaration{Name: "count", Codec: PlainCodec(reflect.TypeFor[struct{ N int64 }]())}, new(Index[int]), NewSlab[struct{ N int64 }](nil))
 	if err := d.Upgrades()[0].Incompatible; fmt.Sprint(err) != "the key was a string and is now an int64; the type of a key must not change" {
 		t.Errorf("%v", err)
 	}

@@ -115,3 +115,37 @@ func TestOnlyANewJobWithAJoinGetsPages(t *testing.T) {
 		}
 	}
 }
+
+func TestARestartGivesEachScriptOfAProgramItsPlan(t *testing.T) {
+	const overTable = `CREATE TABLE u (id bigint PRIMARY KEY) WITH (connector = 'log');
+		CREATE TABLE ids (line text) WITH (connector = 'log'); INSERT INTO ids SELECT concat(id) FROM u;`
+	for _, other := range []string{overTable, "SET plan_version = 1;" + overTable} {
+		for _, scripts := range [][]string{{other, scriptTables + appendOnlyJoin}, {scriptTables + appendOnlyJoin, other}} {
+			build := func(stored resolved.Record) (next resolved.Record, names []string) {
+				j := newScriptJob(t)
+				j.tables = ""
+				j.unread = map[string]bool{}
+				var p model.Pipeline
+				defer resolved.Offer(&p, resolved.StoredJob{Read: func() (resolved.Record, error) { return stored, nil }})()
+				for _, script := range scripts {
+					j.addScript(&p, script)
+				}
+				if err := p.Err(); err != nil {
+					t.Fatal(err)
+				}
+				for _, n := range p.Nodes() {
+					names = append(names, n.Name)
+				}
+				return resolved.RecordOf(&p), names
+			}
+
+			record, want := build(resolved.Record{IsNew: true})
+			for restart := range 2 {
+				var got []string
+				if record, got = build(record); !slices.Equal(got, want) {
+					t.Errorf("%s\nrestart %d has the transforms %q, want %q", scripts, restart, got, want)
+				}
+			}
+		}
+	}
+}

@@ -63,7 +63,7 @@ type Option func(*script.Session)
 func AllowUnboundedState() Option { return func(s *script.Session) { s.AllowUnboundedState = true } }
 
 // PlanVersion selects the version of the planner, like the statement SET plan_version. Under millrace.Main, a new job gets
-// the latest version, and a stored job keeps its own. Other programs build their pipeline before they know the job, and
+// the version it needs, and a stored job keeps its own. Other programs build their pipeline before they know the job, and
 // get version 1 without this option. See docs/sql/plans.md.
 func PlanVersion(version int) Option {
 	return func(s *script.Session) { syntax.Pos{}.Check(s.SetPlanVersion(version)) }

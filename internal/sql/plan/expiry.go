@@ -35,7 +35,7 @@ func (r *Result) ExpiringRows(key []int) model.PCollection[Pair] {
 	b := r.builder
 	unchanged := func(e model.Element[Pair]) Pair { return e.Value }
 	rows = checked(transforms.MapElement(inWindows(b, rows, strategy), unchanged, b.names.Named("expiry")))
-	b.Version.record(rows.Collection().Producer)
+	b.Version.record(b.pipeline, rows.Collection().Producer)
 	return rows
 }
 

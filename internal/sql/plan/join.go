@@ -170,7 +170,9 @@ func (j *joinBuilder) regular(match func(key, left, right value.Row) bool) model
 
 	switch {
 	case j.isPaged:
-		pagedjoin.Install(checked(pairs).Collection().Producer, pagedjoin.Spec{Kind: j.Kind, Match: match, Absent: [2]value.Row{j.absentLeft, j.absentRight}})
+		n := checked(pairs).Collection().Producer
+		pagedjoin.Install(n, pagedjoin.Spec{Kind: j.Kind, Match: match, Absent: [2]value.Row{j.absentLeft, j.absentRight}})
+		j.Version.record(j.pipeline, n) // a view may have no statement that records it
 	case isRepeatable:
 		stages.Annotate(checked(pairs).Collection().Producer, stages.RepeatableResults{})
 	}

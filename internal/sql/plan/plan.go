@@ -189,7 +189,7 @@ func (r *Result) Rows(key []int) model.PCollection[Pair] {
 	}
 	rows := r.builder.rows(r.relation, layout{exprs: keys, isKey: true}, layout{exprs: r.exprs})
 	r.recordStatement(rows.Collection().Producer)
-	r.builder.Version.record(rows.Collection().Producer)
+	r.builder.Version.record(r.builder.pipeline, rows.Collection().Producer)
 	return r.asResult(rows)
 }
 
@@ -197,7 +197,7 @@ func (r *Result) Rows(key []int) model.PCollection[Pair] {
 func (r *Result) RowsToConvert() model.PCollection[Pair] {
 	rows := r.builder.rows(r.relation, layout{isKey: true}, layout{exprs: r.exprs, isNotRetained: areWords(r.exprs...)})
 	r.recordStatement(rows.Collection().Producer)
-	r.builder.Version.record(rows.Collection().Producer)
+	r.builder.Version.record(r.builder.pipeline, rows.Collection().Producer)
 	return r.asResult(rows)
 }
 

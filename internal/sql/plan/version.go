@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 
+	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/syntax"
@@ -35,9 +36,8 @@ type Version struct {
 	// HasBarriers is [resolved.StoredJob.HasBarriers].
 	HasBarriers bool
 
-	// isOfNewJob is set if Number was found for a job without state, and may still be raised.
-	isOfNewJob bool
-	recordedAt []*model.Node
+	// isFound is set if the script has not set Number. isOfNewJob is set if the job has no state, so that it may be raised.
+	isFound, isOfNewJob bool
 }
 
 // AtLeast reports whether the script has the features of the given version. A nil Version is the first one.
@@ -63,15 +63,13 @@ func (v *Version) uses(number int) bool {
 
 	// The earlier statements have the same plans in both versions.
 	v.Number = number
-	for _, n := range v.recordedAt {
-		resolved.AttachPlanVersion(n, v.Number)
-	}
 	return true
 }
 
 func (v *Version) ofStoredJob() int {
 	record, err := v.Stored()
 	syntax.Pos{}.Check(err)
+	v.isFound = true
 	v.isOfNewJob = record.IsNew
 	if record.IsNew && v.HasBarriers {
 		return UniqueKeysVersion
@@ -85,12 +83,41 @@ func (v *Version) ofStoredJob() int {
 	return max(record.PlanVersion, FirstVersion)
 }
 
-// record stores the version with a transform, if any plan has depended on it.
-func (v *Version) record(n *model.Node) {
-	if v != nil && v.Number != 0 {
-		resolved.AttachPlanVersion(n, v.Number)
-		v.recordedAt = append(v.recordedAt, n)
+// record stores the version with a transform of p, if any plan has depended on it.
+func (v *Version) record(p *model.Pipeline, n *model.Node) {
+	if v == nil || v.Number == 0 {
+		return
 	}
+	resolved.AttachPlanVersion(n, v.Number)
+	if v.isFound {
+		stages.Annotate(n, foundVersion{number: v.Number})
+	}
+
+	// At a restart, each script without a setting gets the lowest version that any script has stored. None may therefore
+	// store less than such a script needs.
+	needed := versionNeededBy(p)
+	for _, other := range p.Nodes() {
+		if stored := resolved.PlanVersionOf(other); stored != 0 && stored < needed {
+			resolved.AttachPlanVersion(other, needed)
+		}
+	}
+}
+
+// A foundVersion marks a transform whose script has not set its version.
+type foundVersion struct {
+	stages.Annotation
+	number int
+}
+
+func versionNeededBy(p *model.Pipeline) (highest int) {
+	for _, n := range p.Nodes() {
+		for _, object := range n.Functions {
+			if v, ok := object.(foundVersion); ok {
+				highest = max(highest, v.number)
+			}
+		}
+	}
+	return highest
 }
 
 // Executor returns the last line of EXPLAIN.

@@ -8,7 +8,7 @@ from . import report
 from .programs import BENCHMARKS, CACHE, THREADS, measure
 
 PACKAGE = "testing/benchmarks/largestate"
-KEYS = {"dedup": 5_000_000, "join": 1_000_000}
+KEYS = {"dedup": 5_000_000, "join": 500_000}
 MIN_KEYS = 20
 STATE_MEMORY = "64MB"
 CHECKPOINT_INTERVAL = "5s"

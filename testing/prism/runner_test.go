@@ -1,6 +1,7 @@
 package prism_test
 
 import (
+	"context"
 	"flag"
 	"os/exec"
 	"strings"
@@ -47,5 +48,24 @@ func TestTheModuleImportsOnlyPublicPackages(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", "{{.Imports}} {{.TestImports}} {{.XTestImports}}", "./...").Output()
 	if imports := string(out); err != nil || strings.Contains(imports, "/internal") || !strings.Contains(imports, "/runnertest") {
 		t.Errorf("got the error %v and the imports:\n%s", err, imports)
+	}
+}
+
+// Prism panics if a deadline ends one of its worker's calls.
+func TestADeadlineEndsTheJob(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	p := new(model.Pipeline)
+	transforms.ForEach(transforms.Create(p, 1), func(int) {
+		<-ctx.Done()
+		time.Sleep(100 * time.Millisecond)
+	})
+
+	job, err := open(t, runnertest.Setup{}).Submit(ctx, p)
+	if err == nil {
+		_, err = job.Wait()
+	}
+	if err == nil {
+		t.Error("the job has finished after its deadline")
 	}
 }

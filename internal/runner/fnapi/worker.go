@@ -88,7 +88,7 @@ func Run(ctx context.Context, o Options) error {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	ctx, cancel := context.WithCancelCause(withWorkerID(ctx, o.ID))
+	ctx, cancel := withoutDeadline(withWorkerID(ctx, o.ID))
 	w := &worker{opts: o, ctx: ctx, cancel: cancel, input: newInputBuffer(o.InputLimit),
 		conns: map[string]*grpc.ClientConn{}, dataStreams: map[string]*dataStream{}, stateStreams: map[string]*stateStream{},
 		stages: map[string]*stage{}, bundles: map[string]*Bundle{}, finalizers: map[string]bundleFinalizer{}}
@@ -101,6 +101,17 @@ func Run(ctx context.Context, o Options) error {
 	w.goroutines.Wait()
 	w.logs.close()
 	return errors.Join(err, w.close())
+}
+
+// withoutDeadline returns a context that ends with parent, but has no deadline. gRPC would send the deadline to the
+// runner, and Prism panics if it expires there.
+func withoutDeadline(parent context.Context) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(parent))
+	stop := context.AfterFunc(parent, func() { cancel(context.Cause(parent)) })
+	return ctx, func(cause error) {
+		stop()
+		cancel(cause)
+	}
 }
 
 // withWorkerID returns a context that adds the worker ID to the metadata of outgoing gRPC calls.

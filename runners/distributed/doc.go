@@ -9,7 +9,7 @@
 // Invariant: everything in a worker's memory is either also in the portable runner's state or discarded with the
 // bundle. The runner may therefore retry bundles and move key groups between workers. The exception is Flink without
 // checkpoints, which never retries a bundle or moves a key group, and restarts a failed job from scratch. In that case,
-// stage state is kept only in the worker.
+// stage state is kept only in the worker. Prism does neither, so its worker may keep the blocks in transit.
 //
 // Start reading at translate.go, which builds the Beam pipeline proto. The runner fuses the pipeline's transforms into
 // stages and sends these to the workers, where stage.go compiles each transform into a value of type step. Each kind of
@@ -20,5 +20,5 @@
 // Runner.Start submits the pipeline, and job.go and health.go monitor it. identity.go and attach.go find a job that is
 // already running, and jar.go writes a job that Flink starts by itself.
 // Workers run in the submitting process, in separately started processes (workers.go), or in processes
-// that the runner launches (launch.go). spark.go introduces the differences on Spark.
+// that the runner launches (launch.go). spark.go introduces the differences on Spark, and prismorder.go that on Prism.
 package distributed

@@ -36,6 +36,7 @@ type worker struct {
 	unbounded           bool // the input is unbounded
 	// The numbers of blocks sent and of end-of-input timers set.
 	sentBlockCount, endTimerCount atomic.Int64
+	inTransit                     blocksInTransit // empty except on Prism
 	failures                      bundleFailures
 	// outages lists the servers for which this worker's connectors and commits wait.
 	outages *outage.Registry
@@ -131,11 +132,13 @@ type stage struct {
 	statefulSteps         map[string]statefulStep // by transform
 	closers               []io.Closer
 	storedLosses          lossCache
+	isOnPrism             bool
 }
 
 // Compile implements [fnapi.Handler]. It creates the steps of a fused stage.
 func (w *worker) Compile(d *fnapi.Descriptor) (fnapi.Processor, error) {
 	s := &stage{w: w, collectionByInputPort: map[string]string{}, consumers: map[string][]step{}, statefulSteps: map[string]statefulStep{}}
+	s.isOnPrism = isPrismStage(d)
 	for id, p := range d.In {
 		s.collectionByInputPort[id] = p.PCollection
 	}
@@ -314,7 +317,7 @@ func (s *stage) process(b *fnapi.Bundle) error {
 			if len(s.statefulSteps) > 0 { // only stateful stages receive keyed blocks of elements
 				r.unsaltedKeys = hasUnsaltedKey(in.Value)
 			}
-			err = r.emit(s.collectionByInputPort[in.Transform], in.Time, in.Value)
+			err = r.receive(s.collectionByInputPort[in.Transform], in.Time, in.Value)
 		}
 		if err != nil {
 			return err
@@ -356,7 +359,11 @@ func (r *bundleContext) emit(collection string, at int64, value []byte) error {
 // fired. The real event times are encoded in the data, and timers carry the watermark holds.
 func (r *bundleContext) send(collection string, group int, data []byte) error {
 	r.buf = fnapi.AppendBytes(append(r.buf[:0], r.encodedKey(group)...), data)
-	return r.emit(collection, fnapi.MinTime+r.w.sentBlockCount.Add(1)%earliestTimerOffset, r.buf)
+	at := fnapi.MinTime + r.w.sentBlockCount.Add(1)%earliestTimerOffset
+	if r.isOnPrism {
+		r.w.inTransit.add(blockChannel{collection, group}, at, r.buf)
+	}
+	return r.emit(collection, at, r.buf)
 }
 
 // broadcast sends data to all key groups.

@@ -69,6 +69,7 @@ import (
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/internal/buckets"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/streamsql"
@@ -154,13 +155,19 @@ func formatName(t *script.Table) string {
 	return name
 }
 
-// splitName splits a path such as out/a.csv.gz into out/a, .csv and .gz.
+// splitName splits a path such as out/a.csv.gz into out/a, .csv and .gz. The options of a bucket URL stay in the base.
 func splitName(name string) (base, extension, compressed string) {
+	options := ""
+	if u, isBucket := buckets.Parse(name); isBucket && u.Query != "" {
+		options = "?" + u.Query
+		name = strings.TrimSuffix(name, options)
+	}
+
 	if compression.OfName(name) > compression.None {
 		compressed = path.Ext(name)
 	}
 	name = strings.TrimSuffix(name, compressed)
-	return strings.TrimSuffix(name, path.Ext(name)), path.Ext(name), compressed
+	return strings.TrimSuffix(name, path.Ext(name)) + options, path.Ext(name), compressed
 }
 
 func newFormat(t *script.Table, name, pattern string) format {

@@ -66,6 +66,9 @@ const maxRowsPerBlock = 1_000_000
 // and reports at least once. A commit that would overflow a deduplication window fails, and keeps its rows. Mirroring
 // is exactly once for queries with FINAL, and fails if the table cannot represent it.
 //
+// If a partition column has a DEFAULT with a function such as now(), rand() or dictGet(), the sink reports exactly
+// once from the first row until a row omits that column.
+//
 // If the server cannot parse a row, or the row violates a constraint, the commit's error names it. With
 // -quarantine-after, the direct and Kafka runners quarantine the row instead, and the sink inserts the others.
 //

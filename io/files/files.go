@@ -12,6 +12,18 @@ import "time"
 // If a file is replaced within Settle by one that begins with the same content, the source reads only the new content.
 // It does the same, with a warning, if a file of at least 4 KiB is removed and its content appears under another name
 // within Settle.
+//
+// The source ignores trailing NUL bytes in an uncompressed file until the file has been unchanged for Settle. It has
+// no other protection against a copy tool that preallocates the file or writes it out of order. A disk error, or an
+// inaccessible directory before the first wildcard, fails the job.
+//
+// Some losses leave no trace in the files, so the source warns of their conditions:
+//   - The newest file has disappeared during an outage longer than Settle.
+//   - A file is rotated by copying and truncating. This warning appears once per run.
+//   - A file has a later modification time and the same size.
+//
+// A file that appears and disappears between two scans is never listed. A file that is both edited and extended between
+// two scans counts as extended, because the source does not read it twice.
 type Follow struct {
 	// Every is the polling interval. 0 means one second. With many files, the interval is at least one second per
 	// 10,000 files.

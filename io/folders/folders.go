@@ -27,6 +27,9 @@ type Level[T any] struct {
 	// So that each key has a distinct directory on every file system, its bytes are percent-encoded, except lowercase
 	// ASCII letters, digits, and "-", "_" and "." inside the name. Names that Windows reserves are also escaped, and the
 	// empty key becomes __HIVE_DEFAULT_PARTITION__.
+	//
+	// A key over 200 encoded bytes, or fewer with four or more levels, is truncated and given a hash suffix, so also store
+	// long keys in the row.
 	Key func(T) string
 	// Window is a layout of package time, such as time.DateOnly. The value is the start of the element's
 	// window. An element of the global window is an error.

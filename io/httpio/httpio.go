@@ -56,7 +56,8 @@ type Options struct {
 	IDField string
 	// RejectReusedIDs responds with 422 if an ID was used for a different body; see [inbox.Receiver.RejectReusedIDs].
 	//
-	// IDs then take twice the memory.
+	// IDs then take twice the memory. A reused ID can still get 202 if the two requests overlap or reach different Kafka
+	// workers, or while a restarted job rereads its IDs.
 	RejectReusedIDs bool
 	// Headers lists the request headers to copy into the attributes of each message. They are stored in the inbox.
 	Headers []string

@@ -60,6 +60,8 @@ type SinkOptions[T any] struct {
 	// OnReject is called if the server rejects an element with status 400, 410, 413 or 422. If it returns nil, the
 	// element is skipped. If the server rejects a batch, OnReject is called for each of its elements.
 	//
+	// OnReject also receives an element that cannot be encoded, which is otherwise rejected before the checkpoint.
+	//
 	// If OnReject is nil, the commit fails, and no later element with that key is posted. With -quarantine-after, the
 	// job instead quarantines an element that got 400, 413 or 422. Status 410 still fails the commit, because it
 	// describes the URL and not the element.

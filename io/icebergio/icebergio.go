@@ -47,6 +47,9 @@ type WriteOptions struct {
 	AddColumns bool
 	// CommitInterval is the time for which the rows of successive checkpoints are collected into one snapshot. They
 	// are added earlier if they exceed 256 MiB, and when the job ends or stops. 0 means a snapshot for each checkpoint.
+	//
+	// A checkpoint stages its rows in .staged files in the table's data directory, and the snapshot has one file per
+	// partition. After a crash, the restarted job adds the staged rows.
 	CommitInterval time.Duration
 }
 
@@ -78,6 +81,9 @@ func Write[T any](c model.PCollection[T], opts WriteOptions, transformOpts ...mo
 //
 // On the direct runner, the summary field millrace.watermark of a snapshot is in RFC 3339. The end of the input is
 // 9999-12-31T23:59:59Z. The watermark alone causes no snapshot.
+//
+// Each commit is recorded in the table's properties. Records older than seven days are removed once there are more
+// than 100, and a checkpoint that needs a removed record fails the job.
 //
 // A table that is created with a copy of another table's "millrace." properties ignores them.
 func Sink[T any](opts WriteOptions) sink.Sink[T] {

@@ -49,7 +49,7 @@ type ReadOptions struct {
 	// Group is a consumer group whose offsets show the job's progress. They are committed after each checkpoint or,
 	// without a state directory, when the job ends. [Committed] starts from them, but a job restored from a
 	// checkpoint ignores them. The source does not join the group. If the group has active consumers, its offsets
-	// are left unchanged and the failure is logged.
+	// are left unchanged and the failure is logged. A commit that the cluster denies is also only logged.
 	Group string
 	// OnGap selects what happens when unread records have been deleted.
 	OnGap Gap

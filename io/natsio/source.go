@@ -37,6 +37,15 @@ type Options struct {
 // Reading fails with [source.ErrChanged] if unread messages were removed, or if the stream was recreated or has lost
 // messages that were already read.
 //
+// Messages that expire between the job's first start and its first read cause a warning, if both happen in one
+// process. If the stream already had n deleted messages at the start, the source ignores the first n missing sequence
+// numbers in that backlog. A further removal can then be reported late. It can be missed only after such an expiry,
+// whose warning gives n.
+//
+// If retention or a purge has trimmed a filtered mirror past the job's position, the source checks the origin stream,
+// with STREAM.INFO and STREAM.MSG.GET. Unless SkipRemoved is set, the job fails if the origin cannot prove that no
+// matching message was lost.
+//
 // On NATS 2.9 to 2.11, a restart, an update of the stream and another restart change its creation time. The source
 // accepts a new creation time if the stream has an older message, or if the last message read is newer. Otherwise, once
 // that message is gone, the stream looks like a recreated one, and the job fails. If you then rename the transform, no

@@ -15,6 +15,9 @@ import (
 //
 // If the receiver has rejected the whole batch because of an element, wrap the error in transforms.Permanent. With
 // -quarantine-after, each element is then delivered as a batch with its own key, and the rejected ones are quarantined.
+//
+// The log has the key of the rejected batch. Its elements can be duplicated if the job is killed before the first is
+// quarantined, and the receiver then accepts the whole batch.
 type DeliverBatch[T any] func(ctx context.Context, key string, batch []T) error
 
 // BatchOptions define how a task's elements between two checkpoints are divided into batches.

@@ -48,6 +48,9 @@ type Options struct {
 	// From PostgreSQL 18, a table with REPLICA IDENTITY FULL must publish its generated columns. Virtual columns are never
 	// published. Stored ones need publish_generated_columns = stored, which the source sets on publications that it
 	// creates.
+	//
+	// If such a table has an unpublished generated column, PostgreSQL rejects its updates and deletes while the
+	// publication exists.
 	Publication string
 	// SnapshotConnections is the number of key ranges that are read in parallel. The default is 2.
 	SnapshotConnections int
@@ -114,11 +117,16 @@ type Change[T any] struct {
 //   - A migration rewrites a field's column or changes its values; see [Options.AcceptMigrations].
 //
 // It only warns after these events:
-//   - The publication gets a new owner, name or option.
+//   - The publication gets a new owner, name or option. If its publish option is also toggled between the same two
+//     catalog checks, changes are lost.
 //   - VACUUM FULL or CLUSTER rewrites a partition. The same holds for those commands and TRUNCATE under a publication
-//     that does not name the table, such as FOR ALL TABLES.
-//   - A column gets a wider integer type.
-//   - The column of a pointer field is dropped or renamed. The field is nil in later changes.
+//     that does not name the table, such as FOR ALL TABLES. Such a rewrite can hide a period in which the table was
+//     unlogged, whose changes are lost. Under such a publication, they are also lost if the table is empty at the next
+//     check.
+//   - A column gets a wider integer type. If the migration also changes its values with USING, the rows already read
+//     are stale; start with an empty state directory.
+//   - The column of a pointer field is dropped or renamed. The field is nil in later changes. If the column is renamed
+//     back between two checks, the field is nil in the changes in between.
 //
 // An added field or column has its value only in later changes. A row that moves to another partition is a Delete and
 // an Insert. Truncating a partitioned table emits a Truncate with a warning, and fails the job if a partition is added

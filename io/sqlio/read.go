@@ -20,7 +20,8 @@ import (
 type ReadOptions struct {
 	// Table is a table or view, optionally qualified as "schema.table". It is quoted, so its case matters.
 	Table string
-	// Query is a SELECT statement without parameters. It is executed as a subquery, once per page.
+	// Query is a SELECT statement without parameters. It is executed as a subquery, once per page, so it should not
+	// aggregate.
 	Query string
 	// Key lists columns that are unique together, NOT NULL and indexed in this order, such as the primary key.
 	//

@@ -53,6 +53,10 @@ func upsertRows[T any](u *upserter, row func(*T) any) Apply[T] {
 // If keys pass between rows in quick succession,
 // use [Mirror], which keeps all rows of a key in state.
 //
+// The sink records an overwritten key in the table millrace_commits, so that the earlier row's deletion does not
+// remove the later row. That record lasts for seven days after the last write. Unless the elements are [model.KV]s,
+// the record does not survive a change of their type, and an old row that has only its key is always deleted.
+//
 // If no order of the net changes satisfies the constraints, the sink also writes the intermediate rows that it has
 // received. It writes an intermediate deletion only if deleting and inserting equals an update: the sink writes all
 // columns that are not generated, and the table has no trigger and no foreign key that refers to it. If a new parent

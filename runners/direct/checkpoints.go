@@ -37,16 +37,38 @@ type Checkpoints struct {
 	Retain int
 	// Memory is the approximate limit, in bytes, for the in-memory state of all tasks plus the state backend's
 	// cache; 0 means [DefaultMemory].
+	//
+	// Before spilling, the state backend compresses keys of up to 16 kB, except in fixed and sliding windows with the
+	// default trigger. In JoinWithin, it compresses only short lists. DoKeyed, Deduplicate and tables with deletions do
+	// not wait for the budget to fill. They keep only frequently changed keys decoded, if their state consists of
+	// numbers, strings, arrays and structs without marshaling methods.
+	//
+	// Queue and outbox sinks keep their rows in memory until the commit, and SQL database sinks keep a part of them.
+	// These rows count with three times their encoded size, and state spills to make room. State always keeps a
+	// quarter of its share.
+	//
+	// A task can exceed its share by half during a checkpoint, and without limit after a failed checkpoint. If most
+	// elements would read a large key back from disk, a task logs a warning and keeps extra state in memory. It keeps
+	// as much as fixed and sliding windows need, and otherwise up to its share again or 256 MiB, whichever is more.
+	// The tasks of a stage, or of a Kafka worker, share those 256 MiB.
+	//
+	// After a restart, even a new key costs a read from disk, until the job has scanned its stored
+	// keys. Each such read scans 32 more keys, so a job with 64 million keys is several times slower for its first
+	// two million elements.
 	Memory int64
 
 	// Restore is the checkpoint to start from: a checkpoint directory, a state directory, or a checkpoint storage
 	// URL. The job copies it to Dir, which must not contain state yet, and leaves the original unchanged. A URL
-	// selects the newest checkpoint, unless it ends in #NAME or #NUMBER.
+	// selects the newest checkpoint, unless it ends in #NAME or #NUMBER. If a listed object cannot be read, the
+	// restore fails instead of falling back to an older checkpoint.
 	Restore string
 	// Storage is an object store URL, as accepted by package objectstore. The job uploads each durable checkpoint
 	// there, to survive the loss of the machine. Uploads are asynchronous and never delay or fail a checkpoint. The
 	// URL must not be shared with another state directory; Retain applies to it too. On exit, the job waits up to a
 	// minute for its last upload.
+	//
+	// A job does not start if the URL has unrelated objects or another state directory's checkpoints. Nor does it
+	// start if Dir is a copy, or was superseded by a failover.
 	Storage string
 	// CommitAfterUpload makes sinks commit only after their checkpoint is uploaded. Results are then exactly-once
 	// even if the machine is lost, but wait for the object store. A checkpoint that is not uploaded within Timeout

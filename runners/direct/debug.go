@@ -13,15 +13,19 @@ import (
 
 // Debug enables the recording of elements, for the status page and the commands millrace tap and millrace explain.
 // Everything is off by default, because elements are user data. See docs/operations/debugging.md.
+//
+// Values are shown up to 1,000 bytes, and include unexported fields. The empty string cannot be chosen as a key.
 type Debug struct {
 	// Sample keeps recent input elements of each shuffle and sink.
 	Sample bool
-	// Trace allows choosing a key to trace while the job runs.
+	// Trace allows choosing a key to trace while the job runs. A floating-point sum of the traced key may round
+	// differently.
 	Trace bool
 	// TraceKey is a key to trace from the start of the job, and implies Trace. Give a string key as it is, and any other
 	// key as JSON or in the text format that its type defines.
 	TraceKey string
-	// TraceFile is the file to which the trace is written when the job ends. It needs Trace or TraceKey.
+	// TraceFile is the file to which the trace is written when the job ends. It needs Trace or TraceKey. A new file
+	// is readable only by its owner.
 	TraceFile string
 }
 

@@ -35,7 +35,8 @@ type Runner struct {
 	// StopTimeout is 0. The next start repeats the calls that take longer.
 	StopTimeout time.Duration
 	// SkipBacklog makes a drain by [runners.Job.StopWithSavepoint] end the input at once. By default, a drain first
-	// reads the input that exists when it is requested.
+	// reads the input that exists when it is requested. If the last line of a followed file is unterminated, the drain
+	// waits up to the source's Follow.Settle for the rest of the line.
 	SkipBacklog bool
 	// Progress, if set, is called every ProgressEvery (0 means a second), and once at the end.
 	Progress      func(runners.Report)

@@ -13,6 +13,9 @@ import (
 // Access controls who may read the page, the report and the tables. Health checks and metrics need no
 // authentication. The zero value admits only local clients. If both a token and client certificates are configured,
 // either is sufficient.
+//
+// Without either, a request must also use localhost or a loopback address as its Host. This prevents other websites
+// from reading the page through your browser. An SSH tunnel works; a proxy that forwards another Host needs a token.
 type Access struct {
 	// Token is the secret that clients must send, either as "Authorization: Bearer TOKEN" or as the password in HTTP
 	// Basic authentication with any user name.

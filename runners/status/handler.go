@@ -28,8 +28,16 @@ type Handler struct {
 //
 // Errors have a JSON body such as {"error":"..."}. The status is 400 for an invalid parameter, 404 for a missing
 // table or row, and 501 if the runner does not support queries. A 503 means that the job is starting, slow to
-// respond or at its request limit. Use /tables/NAME?key=KEY for the empty key, and for keys that proxies may
-// rewrite, such as "..".
+// respond or at its request limit, so retry the request. Use /tables/NAME?key=KEY for the empty key, and for keys
+// that proxies may rewrite, such as "..".
+//
+// Routes accept only GET, except for the two that choose a key. These routes need sampling or tracing:
+//
+//	GET  /inspect                         the sampled transforms, and whether tracing is enabled
+//	GET  /samples?transform=NAME          recent samples; add &key=KEY for those of the chosen key
+//	POST /samples?transform=NAME&key=KEY  chooses the key to sample
+//	GET  /trace                           the trace
+//	POST /trace?key=KEY                   chooses the key to trace; an empty key stops tracing
 func NewHandler(job runners.Job, access Access) (*Handler, error) {
 	if err := access.checkToken(); err != nil {
 		return nil, err

@@ -48,6 +48,9 @@ type Runner struct {
 	// writes rows as they arrive, and its savepoints cannot be restored. With both "number_of_execution_retries" and
 	// "checkpointing_interval", it instead prepares each full buffer, which keeps it restorable and adds numbered
 	// files. Its checkpoints wait until it has read all its input.
+	//
+	// If a bounded job exceeds that buffer, a Kafka sink needs a TransactionTimeout as long as the job. Flink needs memory
+	// for all rows of a bounded job's database sinks.
 	Options map[string]any
 	// CheckpointEvery is the checkpoint interval for unbounded pipelines; 0 means 10 s.
 	CheckpointEvery time.Duration
@@ -58,6 +61,14 @@ type Runner struct {
 	// The savepoint has the columns that SQL tables have taken from databases. To use them, the submitting process and
 	// each process that calls [Runner.Work] must be able to read the savepoint, which must be neither compressed nor
 	// incremental. Otherwise the process warns, and takes the current columns.
+	//
+	// Most edits downstream of a table are refused. These cause only a warning, and may leave wrong results:
+	//
+	//   - A function changes only the values that sinks receive. Written rows keep their former values.
+	//   - A function cannot be checked against stored rows, as after retracting windows, a bounded table, a reshuffle or a
+	//     changed row type.
+	//   - A combiner has another type, and gives the same results for the stored accumulators.
+	//   - A mirror has another destination or key. It receives only later changes, so copy the rows first.
 	Savepoint string
 	// AllowDropped lets a job restore a savepoint with state that the pipeline no longer uses, and continue if
 	// prepared output is missing at commit time. Otherwise the job fails. It must be set on all workers.
@@ -67,7 +78,9 @@ type Runner struct {
 	// separate the names.
 	AllowPartial string
 	// QuarantineDir, if set, receives the rows that a sink's destination rejects as invalid, so that the other rows are
-	// committed. It is a directory that all workers share, or the URL of an object store.
+	// committed. It is a directory that all workers share, or the URL of an object store. A repeated commit omits the rows
+	// in its files, so remove a file only once you will no longer restore an earlier checkpoint. Elements on which a function
+	// fails are not quarantined.
 	QuarantineDir string
 	// Flink is the REST address of the JobManager of a Flink cluster, such as "localhost:8081". If it is set, ending the
 	// job also ends it on Flink, the [runners.Job] can take savepoints and reports counts while it runs, and the job

@@ -36,6 +36,10 @@ type Runner struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// App is the application's name, which all its workers share. It names the consumer group, and prefixes topic
 	// names and transactional IDs.
+	//
+	// The group's offsets show whether the cluster has lost committed records. A key group's new owner waits up to 30 s
+	// for the topics to reach them, and otherwise exits. Resetting the offsets disables this check until the next
+	// transaction.
 	App string
 	// KeyGroups is the number of key groups, and so the maximum parallelism. The first worker fixes it for the life
 	// of the application. 0 means the application's existing number, or 32 for a new one.
@@ -46,34 +50,45 @@ type Runner struct {
 	// If all results come from non-merging windows with the default trigger and no allowed lateness, a key group with
 	// little input commits only at the end of a window, or every 10 s by default. This delays source positions and
 	// reported watermarks, but not results.
+	//
+	// All results of one change to a joined row belong to one transaction. Beyond 16 MiB, or 32 MiB for a sink, they
+	// wait in a temporary file in TMPDIR.
 	TransactionEvery time.Duration
 	// CommitEvery is the interval between sink commits; 0 means 10 s. Sinks that write to the same cluster commit
-	// with each transaction.
+	// with each transaction. No output is committed before key group 0 has committed once.
 	CommitEvery time.Duration
 	// SessionTimeout is how long an unresponsive worker keeps its key groups. 0 means 6 s, the minimum that brokers
-	// allow by default.
+	// allow by default. It need not cover the failover of a broker, which takes 9 s by default, because workers retry for
+	// 30 s and the new coordinator restarts the session timers.
 	SessionTimeout time.Duration
 	// StartupTimeout is how long a starting worker waits for a cluster that is unreachable or slow; 0 means a minute.
 	StartupTimeout time.Duration
-	// AllowDropped and AllowChangedIO are as in [direct.Checkpoints].
+	// AllowDropped and AllowChangedIO are as in [direct.Checkpoints]. Even with AllowChangedIO, a sink of sqlio, httpio or
+	// outbox cannot take over from one with another name.
 	AllowDropped, AllowChangedIO bool
 	// AllowPartial is a comma-separated list of consumers of tables that may start although they need a rebuild, which
 	// only an upgrade ([Runner.PrepareUpgrade]) can do. Their results may be wrong.
 	AllowPartial string
 	// LocalDir is a local directory for the key groups' local state stores. A worker with a local store fetches only the
 	// newer changelog records on restore. Several workers may share the directory. It is a cache, and may be lost at any
-	// time.
+	// time. A corrupt store is rebuilt from Kafka.
 	LocalDir string
 	// StateMemory is the worker's approximate memory budget for state, in bytes. State that exceeds the budget spills to
-	// LocalDir, which must be set. If StateMemory is 0, all state is kept in memory.
+	// LocalDir, which must be set. If StateMemory is 0, all state is kept in memory, including state that was spilled.
+	// Before you set it, update any workers whose release lacks this field, because they cannot read spilled state.
 	StateMemory int64
 	// Standbys is the number of other workers that keep a standby replica of each key group. It requires LocalDir.
 	Standbys int
 	// CheckpointStorage is an object store URL. Snapshots of 1 MB or more are stored there instead of in the
-	// cluster. All workers must use the same URL.
+	// cluster. All workers must use the same URL. During an outage of the store, processing continues, but a reassigned
+	// key group waits unless its new owner has a local store for it.
 	CheckpointStorage string
 	// Restore is a checkpoint of the direct runner, as in [direct.Checkpoints]. A new application starts from its
-	// state and positions.
+	// state and positions. KeyGroups must be a power of two up to 128. If the import is interrupted, start the workers
+	// again. Later starts resume from the application's current state, if Restore is empty or names the same checkpoint.
+	//
+	// If another program took the checkpoint, the consumers of tables that depend on Go code are reported as unverified.
+	// That applies to every savepoint of the Kafka runner, which does not record its program.
 	Restore string
 	// SaveTo, if set, makes the job write the application's state to this new state directory and exit. It reads no
 	// input, and waits until all other workers have left.

@@ -61,14 +61,6 @@ type Runner struct {
 	// The savepoint has the columns that SQL tables have taken from databases. To use them, the submitting process and
 	// each process that calls [Runner.Work] must be able to read the savepoint, which must be neither compressed nor
 	// incremental. Otherwise the process warns, and takes the current columns.
-	//
-	// Most edits downstream of a table are refused. These cause only a warning, and may leave wrong results:
-	//
-	//   - A function changes only the values that sinks receive. Written rows keep their former values.
-	//   - A function cannot be checked against stored rows, as after retracting windows, a bounded table, a reshuffle or a
-	//     changed row type.
-	//   - A combiner has another type, and gives the same results for the stored accumulators.
-	//   - A mirror has another destination or key. It receives only later changes, so copy the rows first.
 	Savepoint string
 	// AllowDropped lets a job restore a savepoint with state that the pipeline no longer uses, and continue if
 	// prepared output is missing at commit time. Otherwise the job fails. It must be set on all workers.

@@ -12,12 +12,14 @@ ignore (
 	./examples/metering
 	./examples/sensors
 	./examples/shop
+	./internal/testutil/archivejob
 	./testing/benchmarks
 	./testing/internal/kafkacluster
 	./testing/internal/kafkaproxy
 	./testing/internal/kafkasecurity
 	./testing/internal/lifecycle
 	./testing/internal/mistakes
+	./testing/internal/outages
 	./testing/internal/pace
 	./testing/internal/previous
 	./testing/internal/s3

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/pagedjoin"
 	"github.com/millrace/millrace/internal/sql/physical"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -193,6 +194,7 @@ func TestAResultHasTheTimeOfItsChangeAndNeverAnEarlierOne(t *testing.T) {
 }
 
 func TestAChangeWithMoreResultsThanOnePart(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "joins many rows with each kind of join")
 	const partners = 2*engine.MaxPartSize + 100
 	for _, s := range specs() {
 		var p model.Pipeline

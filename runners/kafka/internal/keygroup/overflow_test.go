@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
@@ -35,6 +36,7 @@ func widePairs(p *model.Pipeline) model.PCollection[model.KV[int, []byte]] {
 }
 
 func TestTheOutputOfALargeChangeWaitsInAFile(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "writes 100 MB")
 	if testing.Short() {
 		t.Skip("takes a minute under the race detector; enable by omitting -short")
 	}
@@ -116,6 +118,7 @@ func (c *orderCounter) Commit(context.Context, []sink.Committable) error {
 func (c *orderCounter) Abort(context.Context, []sink.Committable) error { return nil }
 
 func TestTheOutputOfALargeChangeForASinkWaitsInAFile(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "writes 100 MB")
 	if testing.Short() {
 		t.Skip("takes a minute under the race detector; enable by omitting -short")
 	}

@@ -168,8 +168,15 @@ func filesAreWrittenOnce(t *trial) {
 	lines := transforms.Map(sum(t.read(boundedFeed("a=1 b=2 a=2", "c=1"))), formatRow)
 	textio.Write(lines, filepath.Join(dir, "sharded"), textio.WriteOptions{})
 	textio.Write(lines, filepath.Join(dir, "single"), textio.WriteOptions{Shards: 1})
-	if g := t.run().Guarantees; len(g) != 2 || g[0].Level != runners.ExactlyOnce || g[1].Level != runners.ExactlyOnce {
-		t.Errorf("the guarantees are %v, want exactly once for both sinks", g)
+
+	// A batch runner recomputes lost data instead of restoring a checkpoint, so it may have to repeat a commit.
+	allowed := []runners.Level{runners.ExactlyOnce}
+	if !t.runner().Capabilities().Has(runners.UnboundedInput) {
+		allowed = append(allowed, runners.AtLeastOnce)
+	}
+	g := t.run().Guarantees
+	if len(g) != 2 || !slices.Contains(allowed, g[0].Level) || !slices.Contains(allowed, g[1].Level) {
+		t.Errorf("the guarantees are %v, want one of %v for both sinks", g, allowed)
 	}
 
 	files, err := os.ReadDir(dir)

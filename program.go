@@ -89,7 +89,7 @@ func (p Program) runLaunchedWorker(l *distributed.Launch, stdout, stderr io.Writ
 	fs.Usage = func() {}
 	code := p.run(l.Arguments, cli.NotifyShutdownSignals, stdout, stderr)
 	if code != ExitOK {
-		if err := l.Refuse(context.Background(), errors.New(output.String())); err != nil {
+		if err := l.Refuse(context.Background(), errors.New(strings.TrimSpace(output.String()))); err != nil {
 			fmt.Fprintln(stderr, err)
 		}
 	}

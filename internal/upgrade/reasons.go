@@ -277,7 +277,9 @@ var (
 
 	// A stage that restores its own log.
 	SavepointHasOtherStage = newReason("the savepoint has the state of %s in this place; " +
-		"transforms must keep their names and their order, so put %[1]s back, or start without the savepoint")
+		"transforms must keep their names and their order, so put %[1]s back, or start without the savepoint").
+		inSQL("the savepoint has the state of %s in this place, so the query's windows, keys or joins, or the order of the statements, have changed; " +
+			"undo that edit, or start without the savepoint")
 	SavepointHasFewerUnnamed = newReason("there are %s unnamed transforms of this kind, and there were %s in the savepoint, so the state may belong to another one; " +
 		"name the new ones with model.Name")
 	SavepointHasSwappedState = newReason("the savepoint probably has the state of another transform without a name: this transform's input used to feed %s; " +

@@ -67,7 +67,7 @@ func (j *job) workerEnvironment() (env *pipepb.Environment, err error) {
 		if err != nil {
 			return nil, err
 		}
-		variables := map[string]string{argumentsEnvVar: string(args), launchSettingsEnvVar: j.runner.encodedLaunchSettings()}
+		variables := map[string]string{argumentsEnvVar: string(args), launchSettingsEnvVar: j.runner.encodedLaunchSettings(j.plan.Plan.Pipeline)}
 		if schemas := j.encodedSchemas(); schemas != "" {
 			variables[schemasEnvVar] = schemas
 		}
@@ -96,6 +96,8 @@ type Launch struct {
 	worker   fnapi.Options
 	schemas  string // see job.encodedSchemas
 	settings string // encoded launchSettings
+
+	submittedPaths map[string]string // see launchSettings.Paths
 }
 
 // The program's arguments are passed in a pipeline option. Process workers also get them in an environment variable,
@@ -165,6 +167,7 @@ func (l *Launch) runWorker(ctx context.Context, r Runner, plan *blocks.Job) erro
 	o.OnStart = func(runnerLog slog.Handler) {
 		w.spill.setLogger(slog.New(runnerLog))
 		w.unverified.setLogger(slog.New(runnerLog))
+		l.warnOfRelativePaths(plan.Plan.Pipeline, slog.New(runnerLog))
 		if _, _, isWholeProcess := fnapi.ParseLaunchArgs(os.Args[1:]); isWholeProcess {
 			forwardProgramLog(runnerLog)
 		}
@@ -177,8 +180,17 @@ func (l *Launch) runWorker(ctx context.Context, r Runner, plan *blocks.Job) erro
 // runner stops the worker.
 func (l *Launch) Refuse(ctx context.Context, reason error) error {
 	o := l.worker
-	o.Handler = rejectingHandler{fmt.Errorf("distributed: the program launched by the portable runner cannot be a worker for this job: %w", reason)}
+	o.Handler = rejectingHandler{refusalError(reason)}
 	return fnapi.Run(ctx, o)
+}
+
+// refusalError adds the usual cause of a refusal. The same arguments were valid in the submitting process, so the
+// machine or the working directory differs.
+func refusalError(reason error) error {
+	host, _ := os.Hostname() // the message is useful without these two
+	dir, _ := os.Getwd()
+	return fmt.Errorf("distributed: the program launched by the portable runner cannot be a worker for this job: %w; "+
+		"it runs in %s on %s, so install the job's files and set its environment variables there, and use absolute paths", reason, dir, host)
 }
 
 // A rejectingHandler fails every stage with the same error.

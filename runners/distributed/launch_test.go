@@ -171,7 +171,13 @@ func TestWorkerEnvironmentInTheJob(t *testing.T) {
 		} else if err != nil {
 			t.Error(err)
 		}
-		env, err := (&job{runner: r}).workerEnvironment()
+		var p model.Pipeline
+		transforms.Create(&p, 1)
+		_, plan, err := r.buildPlan(&p)
+		if err != nil {
+			t.Fatal(err)
+		}
+		env, err := (&job{runner: r, plan: plan}).workerEnvironment()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -161,7 +161,7 @@ func (j *job) pipelineOptions() (*structpb.Struct, error) {
 			args = append(args, a)
 		}
 		all[optionArguments] = args
-		all[optionLaunchSettings] = r.encodedLaunchSettings()
+		all[optionLaunchSettings] = r.encodedLaunchSettings(j.plan.Plan.Pipeline)
 		if schemas := j.encodedSchemas(); schemas != "" {
 			all[optionSchemas] = schemas
 		}

@@ -32,7 +32,7 @@ func (j *Job) checkHeader(s *plan.Stage, saved, current *logIdentity, upgrades [
 	case saved.Groups != current.Groups:
 		return fmt.Errorf("the savepoint was taken with %s, and the program has %d; the number cannot change for existing state: set it to %d (-key-groups, or distributed.Runner.KeyGroups)", plural.Format(saved.Groups, "key group"), current.Groups, saved.Groups)
 	case saved.Stage != current.Stage:
-		return refusedFor(upgrade.SavepointHasOtherStage, saved.Stage)
+		return j.refusedFor(s, upgrade.SavepointHasOtherStage, saved.Stage)
 	}
 
 	// Every key group of every stage is checked, and most headers are unchanged.
@@ -58,14 +58,16 @@ func (j *Job) checkHeader(s *plan.Stage, saved, current *logIdentity, upgrades [
 		case c.Verdict == upgrade.Refused:
 			return RefusedError(cmp.Or(explain.Note(c.Subject), c.Name) + ": " + explain.Refusal(c))
 		case c.Verdict == upgrade.Dropped && !j.AllowDropped:
-			return refusedFor(upgrade.SavepointHasMoreState, explain.Refusal(c))
+			return j.refusedFor(s, upgrade.SavepointHasMoreState, explain.Refusal(c))
 		}
 	}
 	return nil
 }
 
-func refusedFor(reason upgrade.Reason, operand string) error {
-	return RefusedError(explain.Note(&upgrade.Note{Reason: reason, Args: []upgrade.Arg{upgrade.Text(operand)}}))
+func (j *Job) refusedFor(s *plan.Stage, reason upgrade.Reason, operand string) error {
+	note := upgrade.Note{Reason: reason, Args: []upgrade.Arg{upgrade.Text(operand)}}
+	note.IsAboutSQL = j.described().Nodes[s.Head.ID].Query != nil
+	return RefusedError(explain.Note(&note))
 }
 
 // convert returns the old job as far as the header shows it. The rest is unknown, and so is taken from the current job.

@@ -59,6 +59,12 @@ func (c Cluster) upApplication(flink string) error {
 	return nil
 }
 
+// runsThisApplication reports whether the job manager was configured for c.Jar and c.Savepoint.
+func (c Cluster) runsThisApplication() bool {
+	config, err := os.ReadFile(filepath.Join(c.Dir, "config.yaml"))
+	return err == nil && strings.HasSuffix(string(config), c.applicationConfig())
+}
+
 // applicationConfig gives each deployment its own cluster ID, because Flink would otherwise recover the former job.
 func (c Cluster) applicationConfig() string {
 	return fmt.Sprintf(`high-availability.type: zookeeper

@@ -77,6 +77,8 @@ func (c Cluster) Up() error {
 		if err := c.configure(); err != nil {
 			return err
 		}
+	} else if c.Jar != "" && !c.runsThisApplication() {
+		return errors.New("the job manager is running with another jar or savepoint; run down first")
 	}
 	if c.Jar != "" {
 		return c.upApplication(flink)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -79,6 +80,9 @@ func (s kafkaService) recreateTopic(words string) {
 }
 
 func TestARestoreDetectsARecreatedInboxTopic(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("kfake assumes slashes in its paths, so on Windows it keeps the records of a deleted topic")
+	}
 	s := newKafkaService(t)
 	j := s.startWorker(s.runner)
 	j.send("a b")

@@ -219,7 +219,9 @@ func TestRotationSchemesDeliverEachLineOnce(t *testing.T) {
 						slices.Sort(w.got)
 						w.has(slices.Sorted(slices.Values(r.written))...)
 						w.settles()
-						if w.log.Len() > 0 && !strings.Contains(scheme.name, "O_APPEND") {
+						// Wine reuses file IDs, so a copy by rsync can look like a modification of the file that it replaces.
+						mayWarn := strings.Contains(scheme.name, "O_APPEND") || scheme.name == "rsync" && runtime.GOOS == "windows"
+						if w.log.Len() > 0 && !mayWarn {
 							t.Errorf("unexpected warnings:\n%s", &w.log)
 						}
 					})

@@ -32,6 +32,10 @@ func Capture(t testing.TB) *Log {
 
 // Write implements [io.Writer].
 func (l *Log) Write(line []byte) (int, error) {
+	// Wine lacks Unix sockets, so every job with a state directory warns about its control socket there.
+	if bytes.Contains(line, []byte("control: socket: winapi error #10047")) {
+		return len(line), nil
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(line)

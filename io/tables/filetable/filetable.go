@@ -13,6 +13,9 @@
 // file does not exist. The same holds for the directory in 'run[1]/*.csv'. An asterisk is always a wildcard. A named
 // pipe is copied to TMPDIR, and may be compressed or Parquet.
 //
+// A sink puts the numbers of shards and parts before the extension. They follow it, as in out.csv-part-00001, if the
+// table sets format and its URL has an endpoint without a dot, such as http://store:9000. Omit format to avoid that.
+//
 // # Guesses
 //
 // These guesses raise a data warning:

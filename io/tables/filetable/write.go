@@ -3,6 +3,7 @@ package filetable
 import (
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -27,10 +28,24 @@ type writing struct {
 // An encoder appends a row to a file. It is stateless, and may call [value.Fail].
 type encoder func(dst []byte, row value.Row) []byte
 
+// outputName splits the path of a sink where the numbers of shards and parts go.
+func outputName(t *script.Table) (base, suffix string) {
+	name := t.Required("path")
+
+	// For a URL such as s3://b/out.csv?endpoint=http://store:9000, b1ae837f needed a format, and appended the numbers to
+	// out.csv. The checkpoints of such jobs list files by those names, and their consumers match them.
+	if t.Has("format") && path.Ext(name) == "" {
+		return name, ""
+	}
+
+	base, extension, compressed := splitName(name)
+	return base, extension + compressed
+}
+
 func write(t *script.Table, f format, out script.Output) error {
-	base, extension, compressed := splitName(t.Required("path"))
+	base, suffix := outputName(t)
 	w := &writing{t, &filesink.Files{Name: script.FileConnector, Path: base, Language: wording.SQL, Options: filesink.Options{
-		Suffix: extension + compressed, Shards: t.Int("shards", 1), Overwrite: t.Bool("overwrite"), MaxFileBytes: int64(t.Int("max_file_bytes", 0)),
+		Suffix: suffix, Shards: t.Int("shards", 1), Overwrite: t.Bool("overwrite"), MaxFileBytes: int64(t.Int("max_file_bytes", 0)),
 	}}, t.Text("change_column", ""), out.IsCopy}
 	switch {
 	case base == "-" || base == "/dev/stdout" || strings.ContainsAny(base, "*"):

@@ -172,6 +172,9 @@ type reader struct {
 	completeAt  pglogrepl.LSN // the last position without an unfinished reread, or else the first
 	walEnd      pglogrepl.LSN
 	backlogEnd  pglogrepl.LSN
+	// catalogCheckIsDue is set from MarkBacklog until the catalog has been checked. Without that check, a drain could end
+	// before the stream's next one.
+	catalogCheckIsDue bool
 }
 
 // startSession runs a session for the table of c in the background.
@@ -194,6 +197,9 @@ func (r *reader) startSession(ctx context.Context, c *capture, run func(context.
 }
 
 func (r *reader) readChanges(ctx context.Context, limit int, emit func(*changeWithPosition)) (source.Status, error) {
+	if r.canCheckCatalog() && r.checkCatalogOnNewConnection(ctx) != nil {
+		r.stopSession() // the next session repeats the check, and reports the error or reconnects
+	}
 	if r.session == nil {
 		p := r.pos
 		r.startSession(ctx, r.capture, func(ctx context.Context, s *session) error { return s.run(ctx, p) })
@@ -315,13 +321,36 @@ func (r *reader) MarkBacklog(ctx context.Context) error {
 	}
 	defer db.close()
 	status, err := r.querySlotStatus(ctx, db)
-	r.backlogEnd = status.walFlushLSN
-
-	// Check the catalog now, or a drain could end before the stream's next check.
-	p := r.pos
-	if err == nil && p.RereadAt == 0 && r.session != nil && r.session.latestSlotStatus.Load() != nil {
-		err = r.checkCatalog(ctx, db, r.session.table, &p)
+	if err != nil {
+		return r.wrapError(err)
 	}
+	r.backlogEnd = status.walFlushLSN
+	r.catalogCheckIsDue = r.catalogCheckIsDue || r.session != nil // a new session starts with a check
+	if !r.canCheckCatalog() {
+		return nil
+	}
+	return r.wrapError(r.checkCatalogAtPosition(ctx, db))
+}
+
+// canCheckCatalog reports whether a check is due, and possible now. It waits for the end of a snapshot, because the
+// session may have read the remaining rows before a migration.
+func (r *reader) canCheckCatalog() bool {
+	return r.catalogCheckIsDue && r.pos.isComplete() && r.session != nil && r.session.latestSlotStatus.Load() != nil
+}
+
+func (r *reader) checkCatalogOnNewConnection(ctx context.Context) error {
+	db, err := r.connect(ctx, false)
+	if err != nil {
+		return err
+	}
+	defer db.close()
+	return r.checkCatalogAtPosition(ctx, db)
+}
+
+// checkCatalogAtPosition fails, or schedules a reread, if the rows that the reader has emitted may be stale.
+func (r *reader) checkCatalogAtPosition(ctx context.Context, db conn) error {
+	p := r.pos
+	err := r.checkCatalog(ctx, db, r.session.table, &p)
 	if d := r.resolvableDoubt(err); d != nil {
 		r.rereadNow(ctx, &p, d)
 		err = nil
@@ -330,13 +359,14 @@ func (r *reader) MarkBacklog(ctx context.Context) error {
 		r.stopSession()
 		r.pos.RereadAt = p.RereadAt
 	}
-	return r.wrapError(err)
+	r.catalogCheckIsDue = err != nil
+	return err
 }
 
 // BacklogRead reports whether the reader has reached the LSN recorded by MarkBacklog. It is false within a transaction, so
 // that a drain does not end with a partial transaction.
 func (r *reader) BacklogRead() bool {
-	return r.pos.isComplete() && r.pos.LSN >= r.backlogEnd && r.pos.Skip == 0
+	return r.pos.isComplete() && r.pos.LSN >= r.backlogEnd && r.pos.Skip == 0 && !r.catalogCheckIsDue
 }
 
 // stopSession discards everything that was received after the position.

@@ -129,7 +129,8 @@ func (r *sharedReader) scheduledReread() (at pglogrepl.LSN) {
 
 func (r *sharedReader) Position() source.Split { return r.source.toSplit(r.positions, r.marked) }
 
-// MarkBacklog also checks the catalog of each table, for the same reason as reader.MarkBacklog.
+// MarkBacklog also checks the catalog of each table; see reader.catalogCheckIsDue. The check never needs to wait, because
+// Read does not return within a snapshot.
 func (r *sharedReader) MarkBacklog(ctx context.Context) error {
 	db, err := r.connect(ctx, false)
 	if err != nil {

@@ -97,6 +97,19 @@ func TestValuesAlteredDuringAnInterruptedSnapshot(t *testing.T) {
 	c.expect("truncate {0 0 }", "snapshot {1 0 c}", "snapshot {2 0 b}")
 }
 
+// The session has read the whole snapshot before the migration, and the job has received only a part of it.
+func TestADrainNoticesValuesAlteredDuringTheSnapshot(t *testing.T) {
+	d := newDatabase(t, items, two)
+	c := consume[item](d)
+	c.take(1)
+	eventually(t, "the stream has passed its first check of the catalog", func() bool {
+		return d.int("SELECT count(*) FROM pg_stat_replication JOIN pg_replication_slots ON pid = active_pid WHERE reply_time IS NOT NULL AND slot_name = '"+d.Slot+"'") == 1
+	})
+
+	d.exec("ALTER TABLE items ALTER note TYPE text USING upper(note)")
+	c.expectError(alteredError)
+}
+
 func TestTableAttachedToAParentThatIsPublishedAsTheRoot(t *testing.T) {
 	const attach, detach = "ALTER TABLE parent ATTACH PARTITION items DEFAULT;", "; ALTER TABLE parent DETACH PARTITION items"
 	for name, sql := range map[string]string{"attached": attach + updateFirst, "truncated": attach + "TRUNCATE items", "detached again": attach + updateFirst + detach} {

@@ -77,10 +77,10 @@ func (p *parser) parseEscapedUnquotedField(at int) (int, error) {
 // parseEscapedQuotedField reads the field whose opening quote is at offset open and returns its end offset.
 func (p *parser) parseEscapedQuotedField(open int) (int, error) {
 	s := fieldSpan{from: len(p.unescapeBuffer), quoted: true, inUnescapeBuffer: true}
-	hasStrayQuote := false
+	oddStrayQuotes := false
 	for at := open + 1; ; at++ {
 		for at == len(p.record) {
-			if err := p.extendRecord(open, hasStrayQuote); err != nil {
+			if err := p.extendRecord(open, oddStrayQuotes); err != nil {
 				return 0, err
 			}
 		}
@@ -98,7 +98,7 @@ func (p *parser) parseEscapedQuotedField(open int) (int, error) {
 			if end == len(p.record) || p.record[end] == p.comma || p.isCommentAt(end) {
 				return p.finishFieldSpan(s, end)
 			}
-			if hasStrayQuote = true; !p.lazyQuotes {
+			if oddStrayQuotes = !oddStrayQuotes; !p.lazyQuotes {
 				return 0, p.textAfterQuoteError(open, at+1)
 			}
 		}

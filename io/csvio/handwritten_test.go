@@ -392,6 +392,7 @@ func FuzzHabits(f *testing.F) {
 	f.Add("a,'b''c', d \r\"e\\\"\",f\\,g,h # i\n,,\n", uint16(0xffff))
 	f.Add("\"a\"b\",\"\",\"c\nd\"\n1,2\n\xff,\"", uint16(0x42))
 	f.Add("a\\\n,\"\\", uint16(0x100))
+	f.Add(`0,"0"0,"0`, uint16(0x42))
 	path := filepath.Join(f.TempDir(), "f")
 	f.Fuzz(func(t *testing.T, content string, bits uint16) {
 		opts := dialectFromBits(bits)

@@ -35,10 +35,15 @@ type shop struct {
 
 // startFaultAppJob starts the job and lets it run for 30 seconds.
 func startFaultAppJob(t *testing.T, r direct.Runner, idleAfter time.Duration) *shop {
-	s := &shop{World: faultapp.NewWorld(30), t: t, log: newCapturingLogger(), disk: &failingFS{FS: vfs.NewMem()}}
+	r.Parallelism = 2
+	return startFaultAppJobIn(t, faultapp.NewWorld(30), r, idleAfter)
+}
+
+func startFaultAppJobIn(t *testing.T, world *faultapp.World, r direct.Runner, idleAfter time.Duration) *shop {
+	s := &shop{World: world, t: t, log: newCapturingLogger(), disk: &failingFS{FS: vfs.NewMem()}}
 	var p model.Pipeline
 	s.BuildPipeline(&p, idleAfter)
-	r.Parallelism, r.Logger, r.Checkpoints.Dir = 2, s.log.Logger, "/state"
+	r.Logger, r.Checkpoints.Dir = s.log.Logger, "/state"
 	r.Checkpoints = r.Checkpoints.On(s.disk)
 	s.Job = r.Start(t.Context(), &p)
 	t.Cleanup(func() {
@@ -175,6 +180,24 @@ func TestEachTroubleIsNamedInTimeAndNothingElseIs(t *testing.T) {
 			})
 		})
 	}
+}
+
+// More tasks are the remedy for a slow sink. The watermarks of a backlog must not keep them from working side by side.
+func TestMoreTasksCatchUpDespiteASlowSink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const tasks = 32 // which can write 160 orders per second, and the backlog in 113 s
+		world := faultapp.NewWorld(30)
+		world.Set(faultapp.SlowSink)
+		time.Sleep(10 * time.Minute)
+
+		s := startFaultAppJobIn(t, world, direct.Runner{Parallelism: tasks}, 0)
+		s.await(2*time.Minute, "the backlog is written", func(r runners.Report) bool {
+			sink := r.Stages[2]
+			return sink.Elements >= 10*60*30
+		})
+		s.Set(faultapp.None)
+		s.closes(0)
+	})
 }
 
 func TestHealthyJobHasMetricsAndNoDiagnostics(t *testing.T) {

@@ -38,7 +38,7 @@ type Timer interface{ Stop() bool }
 type Limits struct {
 	// Batch is the maximum number of records in a message.
 	Batch int
-	// Mailbox is the capacity of a task's message queue. Senders block when the queue is full.
+	// Mailbox is the capacity of a task's message queue, in batches. Senders block when the queue is full.
 	Mailbox int
 	// Messages is the number of messages that a task processes in one scheduling step.
 	Messages int

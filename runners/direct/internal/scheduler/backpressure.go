@@ -42,6 +42,10 @@ type taskLoad struct {
 	bufferedOutputBytes          int64
 }
 
+func (s *Scheduler) hasFullMailbox(t *taskState) bool {
+	return t.mailbox.load >= s.cfg.Host.Limits.Mailbox
+}
+
 func (s *Scheduler) takeMessages(t *taskState) []engine.Message {
 	n := min(t.mailbox.len(), s.cfg.Host.Limits.Messages)
 	if n == 0 || s.isWaitingForCheckpoint(t) || s.isRejectingInput(t) || s.isBackpressuredWhileSnapshotting(t) {
@@ -52,10 +56,9 @@ func (s *Scheduler) takeMessages(t *taskState) []engine.Message {
 		t.stage.overloadedTaskCount++
 		s.overloadedTaskCount++
 	}
-	limit := s.cfg.Host.Limits.Mailbox
-	wasFull := t.mailbox.len() >= limit
+	wasFull := s.hasFullMailbox(t)
 	t.messageBuffer = t.mailbox.take(t.messageBuffer[:0], n)
-	if wasFull && t.mailbox.len() < limit {
+	if wasFull && !s.hasFullMailbox(t) {
 		if t.stage.fullMailboxes--; t.stage.fullMailboxes == 0 {
 			s.enqueueRunnableTasks(t.stage.upstream...)
 		}
@@ -65,9 +68,9 @@ func (s *Scheduler) takeMessages(t *taskState) []engine.Message {
 
 // requeueMessages puts the messages that t did not process in its last scheduling step back into its mailbox.
 func (s *Scheduler) requeueMessages(t *taskState, left []engine.Message) {
-	limit, previousLen := s.cfg.Host.Limits.Mailbox, t.mailbox.len()
+	wasFull := s.hasFullMailbox(t)
 	t.mailbox.putBack(left)
-	if previousLen < limit && t.mailbox.len() >= limit {
+	if !wasFull && s.hasFullMailbox(t) {
 		t.stage.fullMailboxes++
 	}
 }

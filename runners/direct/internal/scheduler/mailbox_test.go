@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/model"
 )
 
 // A mailbox behaves like a slice.
@@ -55,4 +56,31 @@ func TestAMailboxKeepsTheOrder(t *testing.T) {
 			},
 		})
 	})
+}
+
+func TestAWatermarkMergesOnlyIntoTheLastWatermarkOfItsChannel(t *testing.T) {
+	watermark := func(channel int, at model.Timestamp) engine.Message {
+		return engine.Message{Channel: channel, Watermark: at}
+	}
+	for name, between := range map[string]engine.Message{
+		"batch":   {Batch: new(int), Rows: 1},
+		"barrier": {Barrier: 1},
+		"idle":    {Idle: true},
+		"end":     {End: true},
+	} {
+		var m mailbox
+		for _, x := range []engine.Message{watermark(0, 1), watermark(1, 1), watermark(0, 2), between, watermark(0, 3), watermark(1, 4), watermark(0, 5)} {
+			if !m.mergeWatermark(x) {
+				m.put(x)
+			}
+		}
+		if m.load != 1 {
+			t.Errorf("%s: the load is %d, want 1", name, m.load)
+		}
+
+		want := []engine.Message{watermark(0, 2), watermark(1, 4), between, watermark(0, 5)}
+		if got := m.take(nil, m.len()); !slices.Equal(got, want) || m.load != 0 {
+			t.Errorf("%s: took %+v and left a load of %d, want %+v", name, got, m.load, want)
+		}
+	}
 }

@@ -42,7 +42,7 @@ const (
 	// BatchSize is the number of records per message: large enough to amortize the message overhead, and small
 	// enough to stay in the CPU cache.
 	BatchSize = 1024
-	// MailboxLimit is the number of queued messages at which a mailbox blocks its senders. The output of one step
+	// MailboxLimit is the number of queued batches at which a mailbox blocks its senders. The output of one step
 	// may exceed it.
 	MailboxLimit = 16
 	// MessagesPerStep is how many messages a task takes in one step.

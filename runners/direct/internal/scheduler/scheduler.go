@@ -392,8 +392,14 @@ func (s *Scheduler) deliverOutbox(t *taskState, outbox []engine.Envelope) (cause
 }
 
 func (s *Scheduler) deliver(to *taskState, m engine.Message) {
+	// A task that keeps up receives every watermark.
+	if to.mailbox.len() >= s.cfg.Host.Limits.Mailbox && to.mailbox.mergeWatermark(m) {
+		return
+	}
+
+	wasFull := s.hasFullMailbox(to)
 	to.mailbox.put(m)
-	if to.mailbox.len() == s.cfg.Host.Limits.Mailbox {
+	if !wasFull && s.hasFullMailbox(to) {
 		to.stage.fullMailboxes++
 	}
 	s.enqueueIfRunnable(to)

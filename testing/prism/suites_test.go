@@ -31,6 +31,8 @@ func TestSuites(t *testing.T) {
 				// In this test, a timer in one stage sets a timer in the next stage. On Prism, the stages process an Elapse
 				// sequentially.
 				"TestElapseGoesFromTimerToTimer|" +
+				// CheckContracts needs the direct runner, and refuses RunBy, which the overlay bypasses.
+				"TestCheckContracts|" +
 				// This test expects the direct runner's messages.
 				"TestFailureMessages"})
 	}

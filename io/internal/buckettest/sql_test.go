@@ -28,11 +28,11 @@ func TestTheOptionsOfAURLAreNotPartOfTheExtensionInSQL(t *testing.T) {
 			path := u + "/" + name + "?" + options
 			table := fmt.Sprintf("CREATE TABLE t (shop text, cents bigint) WITH (connector = 'file', path = '%s');", path)
 
-			runSQL(t, table + "INSERT INTO t VALUES ('north', 5)")
+			runSQL(t, table+"INSERT INTO t VALUES ('north', 5)")
 			if got := slices.Collect(maps.Keys(objects(t, b))); !slices.Contains(got, name) {
 				t.Errorf("writing to %s gives the objects %q", path, got)
 			}
-			if got := runSQL(t, table + "SELECT * FROM t"); got != "shop,cents\nnorth,5\n" {
+			if got := runSQL(t, table+"SELECT * FROM t"); got != "shop,cents\nnorth,5\n" {
 				t.Errorf("reading %s gives %q", path, got)
 			}
 		}

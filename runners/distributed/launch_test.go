@@ -44,8 +44,9 @@ func newLaunchingRunner(t *testing.T, r Runner, p *model.Pipeline) *launcher {
 	at := &pipepb.ApiServiceDescriptor{Url: fnengine.Address}
 	l.Job = &fnpb.ProvisionInfo{PipelineOptions: options, ControlEndpoint: at, LoggingEndpoint: at, StatusEndpoint: at}
 	t.Cleanup(func() {
-		l.Close()
+		// The test's context has ended, which stops the workers. One that lost its connection first would report an error.
 		l.running.Wait()
+		l.Close()
 		for _, v := range l.Violations() {
 			t.Error("protocol violation:", v)
 		}

@@ -79,7 +79,7 @@ var commonMutations = []mutant.Mutation{
 	// Bugs in the order of commits.
 	bug("sinks commit before the checkpoint is durable", checkpointerFile,
 		"	err = d.store.Commit(m)\n",
-		"	for _, s := range m.Sinks {\n		if err := d.commitSink(d.Context, m, d.sinkNamed(s.Name), s.Prepared, false, nil); err != nil {\n			return err\n		}\n	}\n	err = d.store.Commit(m)\n"),
+		"	for _, g := range d.groupsIn(d.Context, m) {\n		if err := d.commitGroup(d.Context, m, g, 0, false, nil); err != nil {\n			return err\n		}\n	}\n	err = d.store.Commit(m)\n"),
 	bug("a restored checkpoint's prepared output is not recommitted", "runners/direct/internal/checkpointer/directory.go", "if !d.store.SinksCommitted() {", "if false {"),
 	bug("sink commits are recorded before they happen", checkpointerFile,
 		"\td.stats.recordDurable()\n", "\td.stats.recordDurable()\n\tif err := d.store.RecordCommitted(m.ID); err != nil {\n\t\treturn err\n\t}\n"),

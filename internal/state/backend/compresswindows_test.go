@@ -136,10 +136,18 @@ func TestARestartDoesNotReadKeysThatAreCompressedMeanwhile(t *testing.T) {
 }
 
 func TestACheckpointHasTheCompressedKeysOfAWindowThatIsDroppedMeanwhile(t *testing.T) {
+	t.Run("some keys are compressed", func(t *testing.T) { dropDuringCheckpoint(t, 5000) })
+	// Nothing of this window has been saved when it is dropped, yet the next checkpoint must delete its keys.
+	t.Run("all keys are compressed", func(t *testing.T) { dropDuringCheckpoint(t, 100) })
+}
+
+// dropDuringCheckpoint drops the first of two windows, which has droppedKeys keys. The checkpoint in progress must have
+// both windows, and the next one only the second.
+func dropDuringCheckpoint(t *testing.T, droppedKeys int) {
 	const keys = 5000
 	s := backendtest.New()
 	l, all := openLists(s.Open(1<<18), byKey), listed{}
-	l.fill(all, nth(0), keys)
+	l.fill(all, nth(0), droppedKeys)
 	l.fill(all, nth(1), keys)
 	s.Freeze()
 	l.Drop(nth(0))

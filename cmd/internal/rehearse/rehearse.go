@@ -83,7 +83,7 @@ func (r Rehearsal) Run(ctx context.Context, stdout, stderr io.Writer) (outcome O
 	if err != nil {
 		return 0, err
 	}
-	defer func() { err = errors.Join(err, records.close()) }()
+	defer records.close()
 
 	r.Request.Now = model.TimestampOf(time.Now())
 	rep := report{checkpoint: base.Manifest, request: r.Request}

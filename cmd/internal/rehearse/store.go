@@ -10,10 +10,12 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/millrace/millrace/internal/rehearsal/protocol"
+	"github.com/millrace/millrace/internal/runner/localdb"
 	"github.com/millrace/millrace/model"
 )
 
@@ -24,8 +26,10 @@ import (
 // index entry per run, sink, key and window. The index entry's key starts with panePrefix, and its value points to the
 // record of the latest pane.
 type recordStore struct {
-	db      *pebble.DB
-	nextSeq uint64 // sequence number
+	dir     string
+	db      *localdb.Database
+	failure atomic.Pointer[error] // why db has failed
+	nextSeq uint64                // sequence number
 }
 
 const recordKeyPrefix, panePrefix, separator = "e", "p", "\x00"
@@ -39,16 +43,36 @@ const (
 	speculative recordMetadata = 8
 )
 
-type quietLogger struct{ pebble.Logger }
-
-func (quietLogger) Infof(string, ...any) {}
+// recordStoreBytes is the memory for the database's cache and write buffers.
+const recordStoreBytes = 64 << 20
 
 func openRecordStore(dir string) (*recordStore, error) {
-	db, err := pebble.Open(dir, &pebble.Options{DisableWAL: true, MemTableSize: 32 << 20, Logger: quietLogger{pebble.DefaultLogger}})
-	return &recordStore{db: db}, err
+	s := &recordStore{dir: dir}
+	db, err := localdb.Open(dir, localdb.Options{MemoryBytes: recordStoreBytes, OnFailure: func(err error) { s.failure.Store(&err) }})
+	if err != nil {
+		return nil, err
+	}
+	if !db.Acquire() {
+		return nil, s.explain(localdb.ErrUnavailable)
+	}
+	s.db = db
+	return s, nil
 }
 
-func (s *recordStore) close() error { return s.db.Close() }
+func (s *recordStore) close() {
+	closed := make(chan struct{})
+	s.db.Release()
+	s.db.Shutdown(func() { close(closed) })
+	<-closed
+}
+
+// explain replaces err with the cause of the database's failure, if it has failed.
+func (s *recordStore) explain(err error) error {
+	if cause := s.failure.Load(); err != nil && cause != nil {
+		return fmt.Errorf("sorting the output in %s: %w; make room on that disk, or set TMPDIR to another one", s.dir, *cause)
+	}
+	return err
+}
 
 // loadRecordFile adds the records in a file.
 func (s *recordStore) loadRecordFile(ctx context.Context, run int, path string) error {
@@ -74,10 +98,11 @@ func (s *recordStore) loadRecordFile(ctx context.Context, run int, path string) 
 func (s *recordStore) add(run int, r protocol.Record) error {
 	group := strings.Join([]string{strconv.Quote(r.Sink), r.Key, windowText(r.Window)}, separator)
 	s.nextSeq++
+	batch := s.db.NewBatch()
 	key := fmt.Appendf(nil, "%s%s%s%s%s%x", recordKeyPrefix, group, separator, r.Value, separator, s.nextSeq)
 	if r.Replaces {
-		if latest, err := s.replacePane(fmt.Appendf(nil, "%s%d%s", panePrefix, run, group), r.Pane, key); !latest || err != nil {
-			return err
+		if latest, err := s.replacePane(batch, fmt.Appendf(nil, "%s%d%s", panePrefix, run, group), r.Pane, key); !latest || err != nil {
+			return errors.Join(s.explain(err), batch.Close())
 		}
 	}
 	e := recordMetadata(run)
@@ -87,7 +112,10 @@ func (s *recordStore) add(run int, r protocol.Record) error {
 	if r.Speculative {
 		e |= speculative
 	}
-	return s.db.Set(key, []byte{byte(e)}, pebble.NoSync)
+	if err := batch.Set(key, []byte{byte(e)}, nil); err != nil {
+		return errors.Join(err, batch.Close())
+	}
+	return s.explain(s.db.Commit(batch))
 }
 
 func windowText(w model.Window) string {
@@ -100,21 +128,21 @@ func windowText(w model.Window) string {
 // replacePane updates an index entry to point to the record with the given database key. The slot argument is the
 // database key of the index entry. If the entry pointed to the record of an earlier pane, that record is deleted. If it
 // points to a later pane, replacePane changes nothing and returns false.
-func (s *recordStore) replacePane(slot []byte, pane int64, key []byte) (latest bool, err error) {
+func (s *recordStore) replacePane(batch *pebble.Batch, slot []byte, pane int64, key []byte) (latest bool, err error) {
 	if previous, closer, err := s.db.Get(slot); err == nil {
 		defer closer.Close()
 		switch stored := int64(binary.BigEndian.Uint64(previous)); {
 		case stored > pane:
 			return false, nil
 		case stored < pane:
-			if err := s.db.Delete(previous[8:], pebble.NoSync); err != nil {
+			if err := batch.Delete(previous[8:], nil); err != nil {
 				return false, err
 			}
 		}
 	} else if !errors.Is(err, pebble.ErrNotFound) {
 		return false, err
 	}
-	return true, s.db.Set(slot, append(binary.BigEndian.AppendUint64(nil, uint64(pane)), key...), pebble.NoSync)
+	return true, batch.Set(slot, append(binary.BigEndian.AppendUint64(nil, uint64(pane)), key...), nil)
 }
 
 // compareRuns returns the differences by sink name, with up to maxExamples examples of each kind.

@@ -10,7 +10,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -42,6 +44,9 @@ type Database struct {
 	// would hold a batch in memory during a write stall.
 	WriteSlots chan struct{}
 
+	memTableBytes  int64
+	uncheckedBytes atomic.Int64 // written since the backlog of flushes and compactions was last checked
+
 	mu                             sync.Mutex
 	refCount                       int
 	rejectsNewRefs, failed, closed bool
@@ -54,12 +59,14 @@ func Open(path string, o Options) (*Database, error) {
 	db := &Database{path: path, options: o, failedCh: make(chan struct{}), WriteSlots: make(chan struct{}, 4), refCount: 1}
 	const minMemTable, maxMemTable = 1 << 20, 64 << 20
 	memTable := min(max(o.MemoryBytes/4, minMemTable), maxMemTable)
+	db.memTableBytes = memTable
 	p := &pebble.Options{
 		FS: o.FS, DisableWAL: true, FormatMajorVersion: pebble.FormatNewest, Logger: pebbleLog{db},
 		MemTableSize: uint64(memTable), CacheSize: max(o.MemoryBytes, 4*memTable), // the cache's size includes the write buffers
 		L0CompactionThreshold: 12, // each flush spans all keys, so each compaction rewrites a whole level
-		L0StopWritesThreshold: 64, // a stall would stop all key groups
-		EventListener:         &pebble.EventListener{BackgroundError: db.fail, DataCorruption: func(i pebble.DataCorruptionInfo) { db.fail(i.Details) }},
+		// Pebble must never stall a write itself; see awaitRoom.
+		L0StopWritesThreshold: math.MaxInt32, MemTableStopWritesThreshold: math.MaxInt32 - 1,
+		EventListener: &pebble.EventListener{BackgroundError: db.fail, DataCorruption: func(i pebble.DataCorruptionInfo) { db.fail(i.Details) }},
 	}
 	// Store large values in separate blob files. Compactions then seldom rewrite those values, and the keys and Bloom
 	// filters fit in the cache.
@@ -134,30 +141,6 @@ func (db *Database) FailOnError(err error) error {
 	return fmt.Errorf("%w: %v", ErrUnavailable, err)
 }
 
-// Commit applies a batch and closes it. The caller must have a reference.
-//
-// Pebble stalls a write until its flush succeeds, which on a full disk may be never. If the database fails meanwhile, Commit
-// therefore returns, and leaves the batch and a reference to a goroutine.
-func (db *Database) Commit(b *pebble.Batch) error {
-	db.mu.Lock()
-	db.refCount++
-	db.mu.Unlock()
-
-	done := make(chan error, 1)
-	go func() {
-		err := b.Commit(pebble.NoSync)
-		b.Close()
-		db.Release()
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return db.FailOnError(err)
-	case <-db.failedCh:
-		return ErrUnavailable
-	}
-}
-
 // Shutdown flushes the database and stops it from accepting new references. It calls done once the database is closed.
 func (db *Database) Shutdown(done func()) {
 	db.mu.Lock()
@@ -169,7 +152,7 @@ func (db *Database) Shutdown(done func()) {
 		return
 	}
 	defer db.Release()
-	if flushed, err := db.AsyncFlush(); db.FailOnError(err) == nil {
+	if flushed, err := db.StartFlush(); err == nil {
 		select {
 		case <-flushed:
 		case <-db.failedCh: // Pebble would retry forever

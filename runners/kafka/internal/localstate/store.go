@@ -261,7 +261,7 @@ func (c *KeyGroupStore) appendSnapshotRecord(offset int64, h changelog.Header, r
 		return err
 	}
 	// Earlier records will be deleted, so a crash must not roll the local store back to before this record.
-	return c.withDatabase(func() error { _, err := c.db.AsyncFlush(); return c.db.FailOnError(err) })
+	return c.withDatabase(func() error { _, err := c.db.StartFlush(); return err })
 }
 
 // loadSnapshotRecord applies a record of the snapshot that is being loaded. After the last record, the local store is

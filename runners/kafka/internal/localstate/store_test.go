@@ -240,7 +240,6 @@ func TestFullDiskEndsTheLeaseInsteadOfBlocking(t *testing.T) {
 	}))
 	_, c := openCopy(t, Options{FS: fs, OnFailure: func(error) { failures.Add(1) }})
 	full.Store(true)
-	defer full.Store(false) // ends the stalled write
 	var err error
 	for step := uint64(1); err == nil && step < 10_000; step++ {
 		err = put(c, step, string(binary.BigEndian.AppendUint64(nil, step)), strings.Repeat("x", 100_000))

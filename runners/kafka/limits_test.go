@@ -17,13 +17,16 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A blockingService counts its concurrent calls, which return only when done is closed.
+// A blockingService counts its concurrent calls, which return only when done is closed. The call for 0 returns at once.
 type blockingService struct {
 	open atomic.Int64
 	done chan struct{}
 }
 
 func (s *blockingService) call(ctx context.Context, n int64) (int64, error) {
+	if n == 0 {
+		return n, nil
+	}
 	s.open.Add(1)
 	defer s.open.Add(-1)
 	select {
@@ -45,13 +48,15 @@ func (w *kafkaTestEnv) startWorkers(n, keyGroups int) (workers []*member) {
 	return workers
 }
 
-// produceMany writes n empty records to a partition of the topic "in".
-func (w *kafkaTestEnv) produceMany(partition int32, n int) {
-	records := make([]*kgo.Record, n)
-	for i := range records {
-		records[i] = &kgo.Record{Topic: "in", Partition: partition}
+// produceBatches writes n empty records to each partition of the topic "in". If the client flushes manually and has
+// written to the topic before, they form one batch per partition, so a reader gets them together.
+func (w *kafkaTestEnv) produceBatches(client *kgo.Client, partitions, n int) {
+	results := kgo.AbortingFirstErrPromise(client)
+	for i := range partitions * n {
+		client.Produce(w.t.Context(), &kgo.Record{Topic: "in", Partition: int32(i % partitions)}, results.Promise())
 	}
-	w.must(w.client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(w.t.Context(), records...).FirstErr())
+	w.must(client.Flush(w.t.Context()))
+	w.must(results.Err())
 }
 
 func TestAtOnceAppliesToTheWholeApplication(t *testing.T) {
@@ -71,6 +76,11 @@ func TestAtOnceAppliesToTheWholeApplication(t *testing.T) {
 				transforms.Write(transforms.Map(results, func(int64) string { return "done" }), w.ledger)
 			}
 			workers := w.startWorkers(c.workers, 8)
+			// A key group does not read again or learn of a new share until its calls return. So each must have started, and
+			// know its final share, before the calls block.
+			producer := w.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ManualFlushing())
+			w.produceBatches(producer, c.partitions, 1)
+			w.until("each split is being read", func() bool { return len(w.ledger.lines()) == c.partitions })
 			w.until("the key groups without splits have given up their shares", func() bool {
 				var shares []float64
 				for _, m := range workers {
@@ -78,15 +88,13 @@ func TestAtOnceAppliesToTheWholeApplication(t *testing.T) {
 				}
 				return slices.Equal(slices.Sorted(slices.Values(shares)), c.shares)
 			})
-			for p := range c.partitions {
-				w.produceMany(int32(p), each)
-			}
+			w.produceBatches(producer, c.partitions, each)
 			w.until("all slots are used", func() bool { return service.open.Load() >= atOnce })
 			if n := service.open.Load(); n != atOnce {
 				t.Errorf("%d calls are in progress, want %d", n, atOnce)
 			}
 			close(service.done)
-			w.until("all results are committed", func() bool { return len(w.ledger.lines()) == each*c.partitions })
+			w.until("all results are committed", func() bool { return len(w.ledger.lines()) == (1+each)*c.partitions })
 		})
 	}
 }

@@ -141,7 +141,7 @@ var mutations = []mutation{
 		"\tg.retractPanes(o)\n", "	o.panesToRetract = o.panesToRetract[:0]\n"}}},
 	{"a retraction is emitted after the replacement pane", []change{
 		{retracting, "\tg.retractPanes(o)\n", "	before := slices.Clone(o.panesToRetract)\n	o.panesToRetract = o.panesToRetract[:0]\n"},
-		{retracting, "\tif !g.windowsShareAtomicUpdate {\n\t\tg.op.EndUpdate()", "\tnow := slices.Clone(o.panesToRetract)\n\to.panesToRetract = before\n\tg.retractPanes(o)\n\to.panesToRetract = now\n\tif !g.windowsShareAtomicUpdate {\n\t\tg.op.EndUpdate()"}}},
+		{retracting, "\tg.endUpdate() // not deferred", "\tnow := slices.Clone(o.panesToRetract)\n\to.panesToRetract = before\n\tg.retractPanes(o)\n\to.panesToRetract = now\n\tg.endUpdate() // not deferred"}}},
 	{"a pane is suppressed as a duplicate although its window changed", []change{{retracting, "s.Meta.Window != o.window || s.Meta.Timestamp", "s.Meta.Timestamp"}}},
 	{"a pane is emitted although all its elements were retracted", []change{{retracting, "	if o.netCount > 0 {\n", "	{\n"}}},
 	{"a retraction has the pane index of its replacement", []change{{retracting,

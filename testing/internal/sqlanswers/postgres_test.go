@@ -34,14 +34,46 @@ var (
 )
 
 // connect returns a connection to the server, or nil if there is none.
-func connect(t *testing.T) *pgconn.PgConn {
+func connect(t *testing.T) *pgconn.PgConn { return connectTo(t, "") }
+
+// connectWithUnicode is like connect, but selects a new database in which letters beyond ASCII are letters, as they are in
+// Millrace. The server's own locale may be C.
+func connectWithUnicode(t *testing.T) *pgconn.PgConn {
+	admin := connect(t)
+	if admin == nil {
+		return nil
+	}
+	name := fmt.Sprint("unicode_", os.Getpid())
+	for _, sql := range []string{
+		"SET statement_timeout = 0",
+		"CREATE DATABASE " + name + " TEMPLATE template0 ENCODING 'UTF8' LC_COLLATE 'C' LC_CTYPE 'C.UTF-8'",
+	} {
+		if _, _, err := ask(t, admin, sql); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Cleanup(func() {
+		if err := admin.Exec(context.Background(), "DROP DATABASE "+name+" WITH (FORCE)").Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return connectTo(t, name)
+}
+
+// connectTo is like connect. It selects the named database, or that of the server's URL if the name is empty.
+func connectTo(t *testing.T, database string) *pgconn.PgConn {
 	url := os.Getenv("MILLRACE_POSTGRES")
 	if url == "" && *rewrite {
 		t.Fatal("-rewrite needs MILLRACE_POSTGRES")
 	} else if url == "" {
 		return nil
 	}
-	conn, err := pgx.Connect(t.Context(), url)
+	config, err := pgx.ParseConfig(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config.Database = cmp.Or(database, config.Database)
+	conn, err := pgx.ConnectConfig(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -251,7 +283,7 @@ func answerIn(s *script.Session, sql string, parallelism int) (string, error) {
 // Each line of the file has an expression, and after " => " its value and type in PostgreSQL, or "error". A line that
 // starts with SET applies to the lines after it.
 func TestExpressionsEqualPostgreSQL(t *testing.T) {
-	conn, lines, settings := connect(t), []string(nil), ""
+	conn, lines, settings := connectWithUnicode(t), []string(nil), ""
 	for _, line := range storedLines(t, "testdata/expressions.txt", &lines) {
 		if line == "" || strings.HasPrefix(line, "--") || strings.HasPrefix(line, "SET ") {
 			if lines = append(lines, line); strings.HasPrefix(line, "SET ") {

@@ -123,7 +123,11 @@ func (d *database) replicate(checkpoints direct.Checkpoints) (map[string]string,
 }
 
 func TestTheTableEqualsTheDatabaseWhereverItsRowsAre(t *testing.T) {
-	d := newHistory(30_000)
+	size := 30_000
+	if testing.Short() { // the full size takes many minutes with the race detector
+		size = 6000
+	}
+	d := newHistory(size)
 	for name, checkpoints := range map[string]direct.Checkpoints{
 		"without a directory": {},
 		"in memory":           {Dir: t.TempDir(), Every: 20 * time.Millisecond},

@@ -2,6 +2,7 @@ package env
 
 import (
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/model"
@@ -11,12 +12,14 @@ import (
 // back, processing time continues at the rate of the monotonic clock, and stays ahead until the wall clock is set
 // forward again. Timers therefore never wait for the wall clock to catch up.
 //
-// It is not safe for concurrent use. Callers hold the scheduler's lock, or are still opening the job.
+// It is safe for concurrent use: the checkpointer reads it without the scheduler's lock.
 type Clock struct {
 	// readClocks returns the wall time and a monotonic reading, which clock adjustments do not affect.
 	readClocks func() (wall time.Time, passed time.Duration)
 	log        *slog.Logger
 
+	// mu also covers the reading of the clocks. Readings that are applied out of order would look like an adjustment.
+	mu              sync.Mutex
 	initialized     bool
 	lastWallTime    time.Time // wall time at the last call of Now
 	monotonic       time.Duration
@@ -41,6 +44,9 @@ func NewClock(h Host, read func() (time.Time, time.Duration), log *slog.Logger) 
 
 // Now returns the processing time.
 func (c *Clock) Now() model.Timestamp {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
 	wall, elapsed := c.readConsistently()
 	if c.initialized {
 		backwardJump := c.backwardJump(wall, elapsed)
@@ -75,4 +81,8 @@ func (c *Clock) backwardJump(wall time.Time, elapsed time.Duration) time.Duratio
 }
 
 // WallClockOffset returns how far processing time was ahead of the wall clock when it was last read.
-func (c *Clock) WallClockOffset() time.Duration { return c.wallClockOffset }
+func (c *Clock) WallClockOffset() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.wallClockOffset
+}

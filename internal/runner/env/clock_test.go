@@ -2,7 +2,10 @@ package env
 
 import (
 	"log/slog"
+	"runtime"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,5 +34,29 @@ func TestPreemptionBetweenTheClocksIsNotAnAdjustment(t *testing.T) {
 				t.Fatalf("after %v, processing time is %v, and the log has %q", now, got, &log)
 			}
 		}
+	}
+}
+
+func TestConcurrentReadingsAreNotAnAdjustment(t *testing.T) {
+	epoch := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	var readings atomic.Int64
+	read := func() (time.Time, time.Duration) {
+		now := time.Duration(readings.Add(1)) * time.Millisecond
+		runtime.Gosched() // so that another goroutine can apply a later reading first
+		return epoch.Add(now), now
+	}
+	clock := NewClock(Host{}, read, slog.New(slog.DiscardHandler))
+
+	var readers sync.WaitGroup
+	for range 8 {
+		readers.Go(func() {
+			for range 1000 {
+				clock.Now()
+			}
+		})
+	}
+	readers.Wait()
+	if offset := clock.WallClockOffset(); offset != 0 {
+		t.Errorf("processing time is %v ahead of a clock that was never set back", offset)
 	}
 }

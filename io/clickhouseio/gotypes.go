@@ -13,8 +13,8 @@ import (
 // A goType describes how encoding/json encodes the values of a type.
 type goType struct {
 	isMarshaler, pointerIsMarshaler bool
-	// composite has the encoded fields of a struct, except the scalar ones.
-	composite []goField
+	// fields has the encoded fields of a struct, and composite those that are not scalar.
+	fields, composite []goField
 }
 
 // A goField is a field of a struct, or of a struct that it embeds.
@@ -36,7 +36,11 @@ func goTypeOf(t reflect.Type) *goType {
 	if t.Kind() == reflect.Struct {
 		fields := candidateFields(t, nil, nil)
 		for i, f := range fields {
-			if !isScalar(f.typ) && !isHidden(fields, i) {
+			if isHidden(fields, i) {
+				continue
+			}
+			info.fields = append(info.fields, f)
+			if !isScalar(f.typ) {
 				info.composite = append(info.composite, f)
 			}
 		}

@@ -67,7 +67,7 @@ func identifiesBFloat16(stored float64) bool {
 	return bits%step == 0 && max(distance, -distance) >= step
 }
 
-// replacedByte matches the escape that encoding/json writes for invalid UTF-8. It does not escape a valid U+FFFD.
+// replacedByte matches the escape that stands for invalid UTF-8; see [escapeReplacedBytes].
 var replacedByte = regexp.MustCompile(`[^\\](\\\\)*\\ufffd`)
 
 // validKeyText returns a converter that rejects a string with invalid UTF-8.

@@ -97,6 +97,7 @@ func encodeRow(t *table, keyColumns []string, v any) (record, error) {
 		return record{}, err
 	}
 	object = t.correctRow(object, reflect.ValueOf(v))
+	object = escapeReplacedBytes(object, reflect.ValueOf(v))
 	key, missing := appendKey(nil, object, keyColumns)
 	if missing != "" {
 		return record{}, fmt.Errorf("the row lacks the key column %s; add a field for it, without omitempty", missing)

@@ -71,7 +71,9 @@ func TestWrittenJSON(t *testing.T) {
 	want("{\"n\":0,\"text\":\"<a&b> ä\\\"\\n\\\\ufffd\"}\n")(writeAndReadFile(t, jsonio.WriteOptions{}, item{Text: "<a&b> ä\"\n\\ufffd"}))
 	want("[\n{\"a\":1},\n2\n]\n")(writeAndReadFile(t, array, json.RawMessage("{\n\"a\": 1}"), json.RawMessage("2")))
 	want("[]\n")(writeAndReadFile[item](t, array))
-	want("\"a\\ufffd\"\n")(writeAndReadFile(t, jsonio.WriteOptions{ReplaceInvalidUTF8: true}, "a\xff"))
+
+	replaced, _ := json.Marshal("a\xff") // whether U+FFFD is escaped depends on the version of Go
+	want(string(replaced) + "\n")(writeAndReadFile(t, jsonio.WriteOptions{ReplaceInvalidUTF8: true}, "a\xff"))
 }
 
 func TestUnencodableValueIsAPermanentError(t *testing.T) {

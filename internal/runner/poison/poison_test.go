@@ -1,6 +1,7 @@
 package poison
 
 import (
+	"encoding/json"
 	"math"
 	"reflect"
 	"testing"
@@ -41,12 +42,13 @@ func TestFingerprintCoversTheValueWithoutAddresses(t *testing.T) {
 
 func TestTextKeepsDetailsThatJSONLoses(t *testing.T) {
 	type hidden struct{ A, b int }
+	replaced, _ := json.Marshal("a\xff") // whether U+FFFD is escaped depends on the version of Go
 	for _, c := range []struct {
 		v          any
 		json, text string
 	}{
 		{new("<a>"), `"<a>"`, ""},
-		{new("a\xff"), `"a\ufffd"`, `"a\xff"`},
+		{new("a\xff"), string(replaced), `"a\xff"`},
 		{new(math.NaN()), "", "NaN"},
 		{&hidden{1, 2}, `{"A":1}`, "{A:1 b:2}"},
 	} {

@@ -2,7 +2,6 @@ package payload_test
 
 import (
 	"encoding/hex"
-	"encoding/json"
 	"reflect"
 	"strings"
 	"testing"
@@ -132,8 +131,11 @@ func wantError(t *testing.T, err error, say ...string) {
 // Using a schema registry adds no allocations to decoding a record.
 func TestDecodingAllocatesWhatTheDecoderNeeds(t *testing.T) {
 	t.Run("JSON", func(t *testing.T) {
+		// The allocations of json.Unmarshal depend on the version of Go, so the baseline is the format without a registry.
+		plain := payload.JSON[visit]()
 		checkDecodeAllocations(t, withRegisteredSchema(t, payload.JSON[visit](), sr.TypeJSON, jsonSchema), visit{"ann", "/a"}, 5, func(b []byte) error {
-			return json.Unmarshal(b, new(visit))
+			_, err := plain.Value(t.Context(), kafkaio.Record{Value: b})
+			return err
 		})
 	})
 	t.Run("Avro", func(t *testing.T) {

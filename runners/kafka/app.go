@@ -45,6 +45,8 @@ type application struct {
 	// versionsTopicEnd is an offset up to which the plans topic, which lists the pipeline versions, is known to be committed. It
 	// never decreases.
 	versionsTopicEnd atomic.Int64
+	// readingBacklog postpones a requested drain. Runner must not change, because other goroutines copy it.
+	readingBacklog atomic.Bool
 	// The number of brokers in the cluster, and the replication factor of the changelog topic.
 	brokerCount, replicationFactor int
 	// transactionalSinks marks the sinks that write to this cluster, and so join the runner's transactions.

@@ -11,8 +11,9 @@ import (
 // readBacklog runs before a drain. It runs the application on this worker alone, until the sources have read all input
 // that existed when it was called. If readBacklog is interrupted, the application is not drained.
 func (j *job) readBacklog(ctx context.Context, a *application) error {
-	a.Drain = false
-	defer func() { a.Drain = true }()
+	a.readingBacklog.Store(true)
+	defer a.readingBacklog.Store(false)
+
 	all, _, err := a.checkVersionCompatible(ctx)
 	if err != nil {
 		return j.addRemedyToError(err)

@@ -67,7 +67,10 @@ func (a *application) compareVersions(ctx context.Context) (all []*versions.Vers
 	}); err != nil {
 		return nil, nil, keygroup.MarkPermanent(err)
 	}
-	next.Topics, next.Drained = a.id, next.Drained || a.Drain
+	next.Topics = a.id
+	if a.Drain && !a.readingBacklog.Load() {
+		next.Drained = true
+	}
 	diff.App = a.App
 	diff.Checkpoint = uint64(len(all))
 	return append(all, next), diff, nil

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"runtime"
 	"strings"
 	"sync"
@@ -65,13 +66,19 @@ func TestWorkerResultsAreSummed(t *testing.T) {
 	if code, _, stderr := nexmarkCommand(args + " -fill"); code != exitOK {
 		t.Fatalf("exit code %d, %s", code, stderr)
 	}
+
+	// A measurement changes the settings of the Go runtime, so each worker needs its own process.
+	allowChildren(t)
 	var reports [2]report
 	var members sync.WaitGroup
 	for i := range reports {
 		members.Go(func() {
-			code, stdout, stderr := nexmarkCommand(args + " -runner kafka -app pair -key-groups 4 -check=false -json")
-			if err := json.Unmarshal([]byte(stdout), &reports[i]); err != nil || code != exitOK {
-				t.Errorf("exit code %d, %s%s", code, stdout, stderr)
+			var stderr strings.Builder
+			worker := exec.CommandContext(t.Context(), os.Args[0], strings.Fields(args+" -runner kafka -app pair -key-groups 4 -check=false -json")...)
+			worker.Stderr = &stderr
+			stdout, err := worker.Output()
+			if err != nil || json.Unmarshal(stdout, &reports[i]) != nil {
+				t.Errorf("%v, %s%s", err, stdout, &stderr)
 			}
 		})
 	}

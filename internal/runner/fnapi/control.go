@@ -53,6 +53,7 @@ func (w *worker) dispatch(r *fnpb.InstructionRequest) {
 	id := r.GetInstructionId()
 	switch r := r.GetRequest().(type) {
 	case *fnpb.InstructionRequest_ProcessBundle:
+		w.input.addStartingBundles(1)
 		w.goroutines.Go(func() { w.processBundle(id, r.ProcessBundle) })
 	case *fnpb.InstructionRequest_FinalizeBundle:
 		w.goroutines.Go(func() {
@@ -146,6 +147,7 @@ func (w *worker) compile(s *stage, id string) (err error) {
 func (w *worker) processBundle(id string, r *fnpb.ProcessBundleRequest) {
 	s, compileErr := w.compiledStage(r.GetProcessBundleDescriptorId())
 	if s.desc == nil {
+		w.input.addStartingBundles(-1)
 		w.control.respond(id, nil, compileErr)
 		return
 	}
@@ -153,6 +155,7 @@ func (w *worker) processBundle(id string, r *fnpb.ProcessBundleRequest) {
 	// Open the bundle even if its stage was rejected, because a runner sends the input before it reads the response.
 	b := newBundle(w.ctx, w, id, s.desc, r)
 	err := cmp.Or(compileErr, b.open(r.GetElements()))
+	w.input.addStartingBundles(-1)
 	if err == nil {
 		w.mu.Lock()
 		w.bundles[id] = b

@@ -7,6 +7,7 @@ import (
 	"io"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 
 	fnpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/fnexecution_v1"
@@ -178,6 +179,8 @@ func TestInputBeyondTheLimitWaits(t *testing.T) {
 	// sent later.
 	const limit = 64 << 10
 	read := make(chan struct{})
+	startReading := sync.OnceFunc(func() { close(read) })
+	defer startReading() // the worker cannot stop before
 	f := start(t, handler{
 		"copy": copyBundleInput,
 		"late": func(b *fnapi.Bundle) error { <-read; return copyBundleInput(b) },
@@ -199,7 +202,7 @@ func TestInputBeyondTheLimitWaits(t *testing.T) {
 	f.do(a.End())
 	_, err := a.Result()
 	f.do(err)
-	close(read)
+	startReading()
 	for _, a := range late {
 		_, err := a.Result()
 		f.do(err)
@@ -207,6 +210,46 @@ func TestInputBeyondTheLimitWaits(t *testing.T) {
 			t.Errorf("received %d of 3 elements", n)
 		}
 	}
+}
+
+// slowCompiler compiles the stage "slow" only after proceed is closed.
+type slowCompiler struct {
+	handler
+	proceed chan struct{}
+}
+
+func (c slowCompiler) Compile(d *fnapi.Descriptor) (fnapi.Processor, error) {
+	if d.Proto.GetId() == "slow" {
+		<-c.proceed
+	}
+	return c.handler.Compile(d)
+}
+
+func TestInputOfABundleThatStartsSlowlyIsKept(t *testing.T) {
+	const limit = 64 << 10
+	compiler := slowCompiler{handler{"copy": copyBundleInput, "slow": copyBundleInput}, make(chan struct{})}
+	f := start(t, compiler, func(o *fnapi.Options) { o.InputLimit = limit })
+	f.engine.Describe(fnengine.Stage{ID: "copy", Transform: "t"}.Descriptor())
+	f.engine.Describe(fnengine.Stage{ID: "slow", Transform: "t"}.Descriptor())
+	proceed := sync.OnceFunc(func() { close(compiler.proceed) })
+	defer proceed() // the worker cannot stop before
+
+	slow := f.worker.Begin("slow", nil)
+	next := f.worker.Begin("copy", nil) // opens the data stream
+	for range 3 {
+		f.do(slow.Send(fnengine.In, fnengine.Encode(fnengine.KV{Value: strings.Repeat("x", limit)})))
+	}
+	f.do(slow.End())
+
+	// The worker must read all of that input to reach the end of the next bundle.
+	f.do(next.End())
+	_, err := next.Result()
+	f.do(err)
+
+	proceed()
+	_, err = slow.Result()
+	f.do(err)
+	f.same("elements", len(fnengine.Decode(slow.Output(fnengine.Out))), 3)
 }
 
 func TestDataForNoBundleEndsTheWorker(t *testing.T) {

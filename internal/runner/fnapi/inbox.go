@@ -26,17 +26,18 @@ func (b *dataBlock) memorySize() int { return len(b.data) + blockOverhead }
 // the runner. While any bundle is waiting for input, the limit is ignored, because that input may be queued behind data
 // for other bundles.
 type inputBuffer struct {
-	mu             sync.Mutex
-	maxBytes       int
-	bufferedBytes  int
-	unclaimedBytes int // bytes buffered for bundles that have not started
-	blockedBundles int // number of bundles blocked on input
-	spaceAvailable *sync.Cond
-	inboxes        map[string]*bundleInbox
-	endedBundles   map[string]bool // bundles that ended recently, whose data is dropped
-	endedRing      []string
-	endedRingPos   int
-	err            error // why the worker stopped
+	mu              sync.Mutex
+	maxBytes        int
+	bufferedBytes   int
+	unclaimedBytes  int // bytes buffered for bundles that have not started
+	startingBundles int // number of bundles whose instruction has arrived, but that have not claimed their inbox
+	blockedBundles  int // number of bundles blocked on input
+	spaceAvailable  *sync.Cond
+	inboxes         map[string]*bundleInbox
+	endedBundles    map[string]bool // bundles that ended recently, whose data is dropped
+	endedRing       []string
+	endedRingPos    int
+	err             error // why the worker stopped
 }
 
 // A bundleInbox queues the unread blocks of one bundle.
@@ -66,6 +67,13 @@ func (in *inputBuffer) inboxFor(id string) *bundleInbox {
 		in.inboxes[id] = inbox
 	}
 	return inbox
+}
+
+// addStartingBundles adds n to the number of bundles that are about to claim their inbox.
+func (in *inputBuffer) addStartingBundles(n int) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.startingBundles += n
 }
 
 // claimInbox returns the inbox of a starting bundle, and marks it as in use. urls lists the data endpoints that send the
@@ -102,7 +110,9 @@ func (in *inputBuffer) put(url, id string, b dataBlock) error {
 	}
 	inbox := in.inboxFor(id)
 	if !inbox.claimed {
-		if in.unclaimedBytes += b.memorySize(); in.unclaimedBytes > 2*in.maxBytes {
+		in.unclaimedBytes += b.memorySize()
+		// The data may belong to a bundle whose stage is still being compiled.
+		if in.unclaimedBytes > 2*in.maxBytes && in.startingBundles == 0 {
 			return fmt.Errorf("fnapi: the runner sent %d bytes for bundles that it never began, most recently %s", in.unclaimedBytes, id)
 		}
 	}

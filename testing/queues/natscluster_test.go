@@ -20,7 +20,6 @@ import (
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/natsio"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/restart"
 	"github.com/millrace/millrace/transforms"
 )
@@ -62,6 +61,24 @@ func startNATSCluster(t *testing.T) (map[string]*process, jetstream.JetStream) {
 	return nodes, js
 }
 
+// storedBodies returns the messages of a subject, up to a sequence number. It uses no consumer: creating one needs the
+// cluster's metadata leader, whose election can end later than that of the stream's leader.
+func storedBodies(t *testing.T, stream jetstream.Stream, subject string, last uint64) []string {
+	var bodies []string
+	for sequence := uint64(1); sequence <= last; sequence++ {
+		var m *jetstream.RawStreamMsg
+		eventually(t, fmt.Sprint("message ", sequence), func() bool {
+			var err error
+			m, err = stream.GetMsg(t.Context(), sequence)
+			return err == nil
+		})
+		if m.Subject == subject {
+			bodies = append(bodies, string(m.Data))
+		}
+	}
+	return bodies
+}
+
 // A job copies messages within a replicated stream, so each kill interrupts both its source and its sink.
 func TestNATSClusterLeaderKilled(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "waits for leader elections")
@@ -73,11 +90,9 @@ func TestNATSClusterLeaderKilled(t *testing.T) {
 		return err == nil
 	})
 	cluster := natsio.Server{URL: natsClusterURL}
-	subject := func(name string) source.Source[message.Message] {
-		return natsio.Source(natsio.Options{Server: cluster, Stream: "S", Subjects: []string{name}})
-	}
+	input := natsio.Source(natsio.Options{Server: cluster, Stream: "S", Subjects: []string{"s.in"}})
 	var p model.Pipeline
-	transforms.Write(message.Read(&p, subject("s.in"), message.Options[string]{Codec: message.Text()}),
+	transforms.Write(message.Read(&p, input, message.Options[string]{Codec: message.Text()}),
 		natsio.Sink(natsio.SinkOptions[string]{Server: cluster, Subject: func(string) string { return "s.out" }, Codec: message.Text()}))
 	opts := jobOptions(t.TempDir())
 	opts.Restart = restart.None{} // the connectors must outlast an election by themselves
@@ -133,8 +148,7 @@ func TestNATSClusterLeaderKilled(t *testing.T) {
 	stopPublishing()
 	n := <-published
 	await("all copies", func() bool { return info.State.Subjects["s.out"] >= uint64(n) })
-	got, _, err := readBacklog(t, subject("s.out"), firstSplit(t, subject("s.out")), 2*n)
-	must(t, err)
+	got := storedBodies(t, stream, "s.out", info.State.LastSeq)
 	sameElements(t, got, events(0, n))
 	t.Logf("%d messages copied exactly once; in order: %v", n, slices.Equal(got, events(0, n)))
 }

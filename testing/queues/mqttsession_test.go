@@ -22,6 +22,15 @@ import (
 // mqttAlias is another address of mqttBroker.
 var mqttAlias = mqttio.Broker{URL: strings.Replace(mqttBroker.URL, "127.0.0.1", "localhost", 1)}
 
+// connectBriefly connects with the job's client ID, and disconnects. A clean session deletes the job's session.
+func connectBriefly(t *testing.T, cleanSession bool) {
+	c := mqtt.NewClient(mqtt.NewClientOptions().AddBroker(mqttBroker.URL).SetClientID("job").SetCleanSession(cleanSession))
+	connecting := c.Connect()
+	connecting.Wait()
+	must(t, connecting.Error())
+	c.Disconnect(1000)
+}
+
 func TestMQTTRestartSubscribesOnlyToNewFilters(t *testing.T) {
 	log, dir := filepath.Join(t.TempDir(), "broker.log"), t.TempDir()
 	startMosquitto(t, "allow_anonymous true\nmax_queued_messages 1000\nlog_type subscribe\nlog_dest file "+log)
@@ -64,9 +73,7 @@ func TestMQTTSubscribesAgainInALostOrEmptySession(t *testing.T) {
 			thorough.SkipUnlessEnabled(t, "waits for a minute")
 		}
 		for _, clean := range map[string][]bool{"lost": {true}, "empty": {true, false}}[session] {
-			c := mqtt.NewClient(mqtt.NewClientOptions().AddBroker(mqttBroker.URL).SetClientID("job").SetCleanSession(clean))
-			c.Connect().Wait()
-			c.Disconnect(1000)
+			connectBriefly(t, clean)
 		}
 		stop := startCopying(t, mqttSource(), dir)
 		eventually(t, "a message in the "+session+" session", func() bool {
@@ -108,10 +115,10 @@ func TestMQTTSubscribesToAFilterThatAnotherBrokerLacks(t *testing.T) {
 			}
 			run("first")
 
-			// At the new address, the session has only one of the filters.
-			c := subscribe(t, "job", "s/#", func(mqtt.Client, mqtt.Message) {})
-			c.Unsubscribe("t/#").Wait()
-			c.Disconnect(1000)
+			// At the new address, the session has only one of the filters. Unsubscribing from the other would keep its
+			// queued messages, which another broker does not have.
+			connectBriefly(t, true)
+			subscribe(t, "job", "s/#", func(mqtt.Client, mqtt.Message) {}).Disconnect(1000)
 			opts.Broker = mqttAlias
 			opts.ClientID = test.clientID
 			start := time.Now()

@@ -216,7 +216,7 @@ func (o Options) subscribeAtNewAddress(ctx context.Context, client mqtt.Client, 
 	deliveries.confirm(harmless)
 	if len(deferred) > 0 {
 		ctxlog.FromContext(ctx).Warn("the address of the MQTT broker changed, and the source resumes the session there without subscribing to filters that may have many retained messages; "+
-			"if this is another broker, whose session lacks such a filter, its messages are lost for a minute; give the job a new ClientID for another broker", "client", o.ClientID, "filters", deferred)
+			"if this is another broker, whose session lacks such a filter, its messages are lost for a minute or longer; give the job a new ClientID for another broker", "client", o.ClientID, "filters", deferred)
 	}
 	return deferred, nil
 }

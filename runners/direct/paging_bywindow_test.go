@@ -171,7 +171,11 @@ func TestTaskGetsMemoryThatOthersDoNotUse(t *testing.T) {
 	for n := range 4 {
 		sums(sumBy(windowing.Fixed{Size: time.Duration(1+n) * time.Hour})(one))
 	}
-	report, err := direct.Runner{Parallelism: 1, Logger: quietLogger, Checkpoints: direct.Checkpoints{Dir: "state", Memory: 1400 * d.n}.On(vfs.NewMem())}.Run(t.Context(), &p)
+	// Memory is measured after each step. The driver keeps steps short, so that the step that ends the input and
+	// releases the state does not also add most of the keys.
+	driver := &lateCommitDriver{fs: &failingFS{FS: vfs.NewMem()}, now: time.Unix(1e9, 0)}
+	r := direct.Runner{Parallelism: 1, Logger: quietLogger, Checkpoints: direct.Checkpoints{Dir: "state", Memory: 1400 * d.n}}
+	report, err := r.Run(env.WithDriver(t.Context(), driver), &p)
 	if err != nil || !maps.Equal(got, d.want()) {
 		t.Fatalf("%d keys were emitted: %v", len(got), err)
 	}

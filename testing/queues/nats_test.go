@@ -72,8 +72,12 @@ func startNATS(t testing.TB, config jetstream.StreamConfig) *natsStream {
 }
 
 func (s *natsStream) recreate() {
+	// After its last stream is deleted, the server removes the account's directories in the background, and the
+	// creation of a stream meanwhile can fail. A second stream keeps the directories.
+	_, err := s.js.CreateStream(s.t.Context(), jetstream.StreamConfig{Name: "KEEP"})
+	must(s.t, err)
 	must(s.t, s.js.DeleteStream(s.t.Context(), "S"))
-	_, err := s.js.CreateStream(s.t.Context(), s.config)
+	_, err = s.js.CreateStream(s.t.Context(), s.config)
 	must(s.t, err)
 }
 

@@ -22,6 +22,7 @@ ignore (
 	./testing/internal/outages
 	./testing/internal/pace
 	./testing/internal/previous
+	./testing/internal/runnerpages
 	./testing/internal/s3
 	./testing/internal/sqlanswers
 	./testing/internal/tables

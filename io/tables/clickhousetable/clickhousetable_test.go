@@ -7,6 +7,7 @@ import (
 	"time"
 
 	ch "github.com/millrace/millrace/internal/testutil/clickhousetest"
+	"github.com/millrace/millrace/internal/testutil/manual"
 	"github.com/millrace/millrace/io/tables/clickhousetable"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
@@ -46,11 +47,18 @@ func TestAppend(t *testing.T) {
 	}
 }
 
-func TestMirror(t *testing.T) {
-	table := ch.Create(t, ch.Mirrored(t, "shop String, n Int64", "ORDER BY shop"))
-	err := run(t, `CREATE TABLE single (shop text PRIMARY KEY, n bigint)`+with(table)+`
-		INSERT INTO single SELECT shop, count(*) FROM orders GROUP BY shop HAVING count(*) = 1`, streamsql.PrimaryKey("id"))
-	if got := ch.Must(t, "SELECT shop, n FROM "+table+" FINAL WHERE is_deleted = 0"); err != nil || got != "b\t1" {
+func TestThePageMirrorsATable(t *testing.T) {
+	page := manual.Read(t, "connectors/clickhouse.md")
+	definition := page.Block("sql", 1)
+	if ch.IsOld(t) {
+		definition = manual.Replace(t, definition, "(version, is_deleted)", "(version)")
+	}
+	ch.Must(t, definition)
+	t.Cleanup(func() { ch.Must(t, "DROP TABLE single") })
+
+	script := manual.Replace(t, page.Block("sql", 0), "http://localhost:8123", ch.URL())
+	err := run(t, script, streamsql.PrimaryKey("id"))
+	if got := ch.Must(t, page.Find("then `(SELECT .*)` returns")); err != nil || got != "b\t1" {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

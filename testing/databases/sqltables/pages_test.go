@@ -3,27 +3,14 @@ package sqltables_test
 import (
 	"net/url"
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testutil/manual"
 	"github.com/millrace/millrace/internal/testutil/sqljob"
 )
 
 // This file runs the opening examples of the manual's pages on databases, as they are printed.
-
-var pageBlock = regexp.MustCompile("(?s)```(?:sql|text)\n(.*?)```")
-
-// readBlocks returns the SQL and text blocks of a connector's page, in order.
-func readBlocks(t *testing.T, name string) []string {
-	page, err := os.ReadFile("../../../docs/connectors/" + name)
-	sqljob.Must(t, err)
-	var blocks []string
-	for _, match := range pageBlock.FindAllStringSubmatch(string(page), -1) {
-		blocks = append(blocks, match[1])
-	}
-	return blocks
-}
 
 // printedRows returns the rows of a table in psql's format, as database.text returns them when cast to text.
 func printedRows(table string) string {
@@ -38,9 +25,9 @@ func printedRows(table string) string {
 
 func TestThePageOnPostgreSQLRunsWithItsRole(t *testing.T) {
 	d := newPostgres(t)
-	blocks := readBlocks(t, "postgresql.md")
+	page := manual.Read(t, "connectors/postgresql.md")
 	// Block 1 has the settings of the server, which other tests share.
-	script, tables, role, result := blocks[0], blocks[2], blocks[3], blocks[4]
+	script, tables, role, result := page.Block("sql", 0), page.Block("sql", 2), page.Block("sql", 3), page.Block("text", 0)
 
 	// A role belongs to the whole server, so it gets the unique name of the database.
 	d.exec(tables, strings.ReplaceAll(role, "millrace", d.name))
@@ -61,8 +48,8 @@ func TestThePageOnPostgreSQLRunsWithItsRole(t *testing.T) {
 
 func TestThePageOnDatabasesRuns(t *testing.T) {
 	d := newPostgres(t)
-	blocks := readBlocks(t, "databases.md")
-	script, tables := blocks[0], blocks[1]
+	page := manual.Read(t, "connectors/databases.md")
+	script, tables := page.Block("sql", 0), page.Block("sql", 1)
 
 	d.exec(tables, "INSERT INTO orders VALUES (1, 'a', 1, 1), (2, 'b', 2, 2)")
 	totals := d.text("SELECT totals::text FROM totals ORDER BY shop")
@@ -75,8 +62,8 @@ func TestThePageOnDatabasesRuns(t *testing.T) {
 
 func TestThePageOnCommitsRuns(t *testing.T) {
 	d := newPostgres(t)
-	blocks := readBlocks(t, "database-commits.md")
-	script, tables, reload, result := blocks[0], blocks[1], blocks[2], blocks[3]
+	page := manual.Read(t, "connectors/database-commits.md")
+	script, tables, reload, result := page.Block("sql", 0), page.Block("sql", 1), page.Block("sql", 2), page.Block("text", 0)
 
 	d.exec(tables)
 	catalog := d.text("SELECT catalog::text FROM catalog ORDER BY id")

@@ -9,10 +9,12 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testutil/manual"
 	"github.com/millrace/millrace/internal/testutil/sqljob"
 )
 
-func TestEventsAreReceivedAndWindowsArePosted(t *testing.T) {
+// startHook starts an endpoint, and sets HOOK and TOKEN. The function returns the bodies that were posted with the token.
+func startHook(t *testing.T) func() string {
 	var mu sync.Mutex
 	var posted []string
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -23,9 +25,39 @@ func TestEventsAreReceivedAndWindowsArePosted(t *testing.T) {
 			posted = append(posted, string(body))
 		}
 	}))
-	defer server.Close()
+	t.Cleanup(server.Close)
 	t.Setenv("TOKEN", secret)
 	t.Setenv("HOOK", server.URL+"/"+secret)
+	return func() string {
+		mu.Lock()
+		defer mu.Unlock()
+		return strings.Join(posted, "\n")
+	}
+}
+
+func TestThePageOnHTTPRuns(t *testing.T) {
+	posted := startHook(t)
+	page := manual.Read(t, "connectors/http.md")
+	script := manual.Replace(t, page.Block("sql", 0), "localhost:8081", "127.0.0.1:0")
+	events := page.Find(`curl localhost:8081 -H "Authorization: Bearer \$TOKEN" -d '([^']*)'`)
+
+	job := sqljob.Serve(t, script, t.TempDir())
+	address := job.Address("accepting events")
+	job.Await("202 Accepted", func() string {
+		request, err := http.NewRequest(http.MethodPost, "http://"+address, strings.NewReader(events))
+		sqljob.Must(t, err)
+		request.Header.Set("Authorization", "Bearer "+secret)
+		request.Header.Set("Content-Type", "application/x-www-form-urlencoded") // as curl -d does
+		response, err := http.DefaultClient.Do(request)
+		sqljob.Must(t, err)
+		response.Body.Close()
+		return response.Status
+	})
+	job.Await(strings.TrimSpace(page.Block("json", 0)), posted)
+}
+
+func TestEventsAreReceivedAndWindowsArePosted(t *testing.T) {
+	posted := startHook(t)
 	const tables = `
 		CREATE TABLE "Page Views" (id int, at timestamp, WATERMARK FOR at AS at - INTERVAL '10' SECOND)
 		WITH (connector = 'http', listen = '127.0.0.1:0', token = env('TOKEN'), id_field = 'id', on_error = 'skip');
@@ -53,11 +85,7 @@ func TestEventsAreReceivedAndWindowsArePosted(t *testing.T) {
 	// A new column does not affect the stored messages or the open window.
 	job = sqljob.Serve(t, strings.Replace(tables, "id int,", "path text, id int,", 1)+insert, dir)
 	post(job, secret, `[{"id": 1, "at": "2026-01-01 12:00:00"}, {"id": 4, "at": "2026-01-01 12:00:59"}, {"id": 5, "at": "2026-01-01 12:01:30"}]`, "202")
-	job.Await(`{"minute":"2026-01-01T12:00:00","n":2}`, func() string {
-		mu.Lock()
-		defer mu.Unlock()
-		return strings.Join(posted, "\n")
-	})
+	job.Await(`{"minute":"2026-01-01T12:00:00","n":2}`, posted)
 }
 
 func TestARejectedPostFailsOrIsSkipped(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/millrace/millrace/internal/testutil/manual"
 	"github.com/millrace/millrace/internal/testutil/sqljob"
 	"github.com/millrace/millrace/io/tables/natstable"
 	"github.com/millrace/millrace/streamsql/sqlcommand"
@@ -17,12 +18,14 @@ import (
 
 func TestMain(m *testing.M) { sqljob.Main(m, func() { sqlcommand.Main(natstable.Connector()) }) }
 
-func TestNATSTables(t *testing.T) {
-	const secret = "hunter2hunter2"
+const secret = "hunter2hunter2"
+
+// startServer starts a server with the stream S, and sets NATS to its URL.
+func startServer(t *testing.T) (s *server.Server, publish func(subject, data string)) {
 	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: -1, NoSigs: true, JetStream: true, StoreDir: t.TempDir(), Username: "u", Password: secret})
 	sqljob.Must(t, err)
 	s.Start()
-	defer s.Shutdown()
+	t.Cleanup(s.Shutdown)
 	if !s.ReadyForConnections(time.Minute) {
 		t.Fatal("the server has not started")
 	}
@@ -30,15 +33,33 @@ func TestNATSTables(t *testing.T) {
 	t.Setenv("NATS", url)
 	conn, err := nats.Connect(url)
 	sqljob.Must(t, err)
-	defer conn.Close()
+	t.Cleanup(conn.Close)
 	js, err := conn.JetStream()
 	sqljob.Must(t, err)
 	_, err = js.AddStream(&nats.StreamConfig{Name: "S", Subjects: []string{"s.>"}})
 	sqljob.Must(t, err)
-	publish := func(subject, data string) {
+	return s, func(subject, data string) {
 		_, err := js.Publish(subject, []byte(data))
 		sqljob.Must(t, err)
 	}
+}
+
+func TestThePageOnNATSRuns(t *testing.T) {
+	_, publish := startServer(t)
+	publish("s.in.a", `{"n": 1}`)
+	publish("s.in.a", `{"n": 2}`)
+
+	page := manual.Read(t, "connectors/nats.md")
+	query := page.Find(`\$ millrace sql -format csv "([^"]*)"`)
+	_, result, _ := strings.Cut(page.Block("console", 0), query+"\"\n")
+
+	job := sqljob.Serve(t, page.Block("sql", 0), t.TempDir())
+	job.Await(result, func() string { return sqljob.Run(t, query) })
+	job.Stop()
+}
+
+func TestNATSTables(t *testing.T) {
+	s, publish := startServer(t)
 	table := func(name, options string) string {
 		return fmt.Sprintf("CREATE TABLE %s (n int) WITH (connector = 'nats', url = env('NATS'), stream = 'S', %s);", name, options)
 	}

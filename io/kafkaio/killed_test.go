@@ -76,6 +76,7 @@ func fillTopic(folder string) error {
 			return err
 		}
 		if whole {
+			fmt.Println("the input is written") // .ci/soak then starts to restart the broker
 			return os.WriteFile(filepath.Join(folder, "topic"), []byte(address+" "+topic), 0o666)
 		}
 	}
@@ -200,9 +201,10 @@ func waitUntilVisible(cluster kafkaio.Cluster, topics ...string) error {
 	}
 }
 
-// retryOnNetworkError retries ask on network errors, because the broker may still be starting.
+// retryOnNetworkError retries ask on network errors, because the broker may still be starting. The deadline allows for
+// several restarts in a row, since the client's backoff can miss the few seconds between two of them.
 func retryOnNetworkError(ask func() error) error {
-	for deadline := time.Now().Add(time.Minute); ; {
+	for deadline := time.Now().Add(5 * time.Minute); ; {
 		err := ask()
 		var network net.Error
 		if !errors.As(err, &network) || time.Now().After(deadline) {

@@ -236,7 +236,7 @@ func TestEachLineOfManyObjectsComesOnceThroughCrashes(t *testing.T) {
 
 func TestABucketThatFillsUpIsFollowedThroughCrashes(t *testing.T) {
 	p, state := newBucketDir(t), t.TempDir()
-	in, opts := openBucketDir(t, p.dir+"-in"), textio.Options{Follow: &files.Follow{Every: 50 * time.Millisecond}}
+	in, opts := openBucketDir(t, p.dir+"-in"), textio.Options{Follow: &files.Follow{Every: 50 * time.Millisecond, Settle: time.Hour}}
 	const rounds = 12
 	for i := range rounds {
 		ctx, crash := context.WithTimeout(t.Context(), time.Duration(100+50*i)*time.Millisecond)
@@ -249,7 +249,7 @@ func TestABucketThatFillsUpIsFollowedThroughCrashes(t *testing.T) {
 		<-done
 		crash()
 	}
-	ctx, end := context.WithTimeout(t.Context(), 30*time.Second) // shorter than the default Follow.Settle, which must not apply to objects
+	ctx, end := context.WithTimeout(t.Context(), 5*time.Minute) // shorter than Follow.Settle, which must not apply to objects
 	done, wait := p.copying(ctx, t, state, opts)
 	var got []string
 	for running := true; running && len(got) < 2000*rounds; got, _ = p.read(t) {

@@ -136,7 +136,12 @@ func (j job) send(words string) {
 	j.Helper()
 	ctx, cancel := context.WithTimeout(j.Context(), time.Minute)
 	defer cancel()
-	must(j.T, j.in.Append(ctx, messages(words)...))
+	if err := j.in.Append(ctx, messages(words)...); err != nil {
+		// Append waits for a job to run, so the cause of a timeout is usually the job's error.
+		j.cancel()
+		_, jobErr := j.Wait()
+		j.Fatalf("appending: %v; the job: %v", err, jobErr)
+	}
 }
 
 func (j job) checkpoint() {

@@ -72,7 +72,8 @@ func KeepsKeys() model.Option {
 //
 // State: the rows of each key, until they are deleted or their window expires.
 func LatestRow[K comparable, V any](table model.PCollection[model.KV[K, V]], opts ...model.Option) model.PCollection[model.KV[K, V]] {
-	if w := windowingOf(table); w != nil && w.TakenBack == nil {
+	// An invalid input has no windowing. The pipeline then reports only the error of that input.
+	if w := windowingOf(table); w == nil || w.TakenBack == nil {
 		err := errors.New("input is not a table, so no row replaces another; use transforms.LatestPerKey, or add transforms.Table upstream")
 		return model.Add1[model.KV[K, V]](table.Pipeline(), model.Definition{Kind: "LatestRow", Inputs: inputList(table), Err: err, Options: opts})
 	}

@@ -151,7 +151,8 @@ func mix64(x uint64) uint64 {
 
 // newSampleCombiner returns a constructor for the combiner that keeps the n values with the highest ranks.
 func newSampleCombiner[V any, K comparable](n int, c model.PCollection[model.KV[K, V]]) func() model.Combiner[ranked[V], []ranked[V], []V] {
-	retractions := windowingOf(c).Retractions
+	w := windowingOf(c) // nil if an upstream transform is invalid
+	retractions := w != nil && w.Retractions
 	encode, _ := coderForType(reflect.TypeFor[V](), "value") // checkSample has reported any error
 	return func() model.Combiner[ranked[V], []ranked[V], []V] {
 		s := sample[V]{best: top[ranked[V]]{n, func(a, b ranked[V]) int { return cmp.Compare(a.Rank, b.Rank) }}}

@@ -63,7 +63,17 @@ func encodedRowsPipeline[V any](value func(sighting) V, number func(V) int) func
 			return model.KVOf(fmt.Sprint("locker ", kv.Value.N%3), value(kv.Value))
 		})
 		latest := transforms.LatestRow(lockers, model.Name("latest"))
-		simulate.Output(transforms.Map(latest, func(kv model.KV[string, V]) string { return fmt.Sprint(kv.Key, number(kv.Value)) }), simulate.Rows)
+		format := func(kv model.KV[string, V]) string { return fmt.Sprint(kv.Key, number(kv.Value)) }
+		simulate.Output(transforms.Map(latest, format), simulate.Rows)
+
+		// An upgrade rebuilds the state above from its table, which would hide a wrong migration. Fixed windows are
+		// not a table, so the following state can only be migrated.
+		counts := transforms.Count(transforms.Window(words(p, 40), early(model.Retracting)), model.Name("counts"))
+		tallies := transforms.MapElement(counts, func(e model.Element[model.KV[string, int64]]) model.KV[string, V] {
+			key := fmt.Sprint(e.Value.Key, " in ", e.Window)
+			return model.KVOf(key, value(sighting{Word: e.Value.Key, N: int(e.Value.Value)}))
+		})
+		simulate.Output(transforms.Map(transforms.LatestRow(tallies, model.Name("tallies")), format), simulate.Rows)
 
 		often := transforms.Map(transforms.ExpiringTable(spaced(p, 8, 1), spacedRowTTL, model.Name("often")), func(kv model.KV[string, sighting]) model.KV[string, V] {
 			return model.KVOf(kv.Key, value(kv.Value))

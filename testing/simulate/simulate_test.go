@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	_ "github.com/millrace/millrace/internal/testutil/ballast" // reduces garbage collection
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/internal/mutant"
 	"github.com/millrace/millrace/testing/simulate"
 )
@@ -42,7 +43,13 @@ func simulatePipelines(t *testing.T, list []pipeline, first uint64) {
 			if p.later != nil {
 				opts = append(opts, simulate.Upgrade(p.later))
 			}
-			mutant.CrashIfMutationHangs(func() { simulate.Run(t, p.build, opts...) })
+			mutant.CrashIfMutationStalls(func(reportProgress func()) {
+				startProcess := func(pipeline *model.Pipeline) {
+					reportProgress()
+					p.build(pipeline)
+				}
+				simulate.Run(t, startProcess, opts...)
+			})
 		})
 	}
 }

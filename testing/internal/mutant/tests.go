@@ -90,11 +90,21 @@ func (t *TestBinaries) Run(mutation string, args ...string) (out []byte, err err
 }
 
 // CrashIfMutationHangs calls f. If a mutation is enabled and f does not return within a minute, it crashes the process.
+// A hang counts as a detection, so f must be short; see also [CrashIfMutationStalls].
 func CrashIfMutationHangs(f func()) {
-	if os.Getenv(mutationEnv) != "" {
-		defer time.AfterFunc(time.Minute, func() { panic(timeoutMessage) }).Stop()
+	CrashIfMutationStalls(func(func()) { f() })
+}
+
+// CrashIfMutationStalls is like [CrashIfMutationHangs], for a function that runs many cases and may take longer than a
+// minute without any mutation. Each call of reportProgress, from any goroutine, gives f another minute.
+func CrashIfMutationStalls(f func(reportProgress func())) {
+	if os.Getenv(mutationEnv) == "" {
+		f(func() {})
+		return
 	}
-	f()
+	timer := time.AfterFunc(time.Minute, func() { panic(timeoutMessage) })
+	defer timer.Stop()
+	f(func() { timer.Reset(time.Minute) })
 }
 
 const timeoutMessage = "a call did not return within a minute"

@@ -128,9 +128,11 @@ var (
 )
 
 var transformsOfOneInput = map[string]func(c pairs){
-	"Async":                       func(c pairs) { transforms.Async(c, oneCall, succeed) },
-	"AsyncBatches":                func(c pairs) { transforms.AsyncBatches(c, oneCall, 2, succeed) },
+	"Async":        func(c pairs) { transforms.Async(c, oneCall, succeed) },
+	"AsyncBatches": func(c pairs) { transforms.AsyncBatches(c, oneCall, 2, succeed) },
+	//lint:ignore SA1019 existing programs still call it
 	"AsyncBatchesWithDeadLetters": func(c pairs) { transforms.AsyncBatchesWithDeadLetters(c, oneCall, 2, succeed) },
+	//lint:ignore SA1019 existing programs still call it
 	"AsyncWithDeadLetters":        func(c pairs) { transforms.AsyncWithDeadLetters(c, oneCall, succeed) },
 	"Changes":                     func(c pairs) { transforms.Changes(c) },
 	"CombineGlobally":             func(c pairs) { transforms.CombineGlobally(transforms.Values(c), transforms.Sum) },
@@ -195,6 +197,7 @@ var transformsOfOneInput = map[string]func(c pairs){
 	"TimeWeightedMean": func(c pairs) { transforms.TimeWeightedMean(c, everyMinute) },
 	"TryMap":           func(c pairs) { transforms.TryMap(c, succeed) },
 
+	//lint:ignore SA1019 existing programs still call it
 	"TryMapWithDeadLetters": func(c pairs) { transforms.TryMapWithDeadLetters(c, 1, succeed) },
 	"UpsertTable":           func(c pairs) { transforms.UpsertTable(upsertsOf(c), time.Hour) },
 	"Values":                func(c pairs) { transforms.Values(c) },

@@ -14,13 +14,8 @@ package dbtable
 import (
 	"context"
 	"database/sql"
-	"database/sql/driver"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/millrace/millrace/internal/scripted"
-	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
@@ -30,7 +25,6 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/streamsql"
-	"github.com/millrace/millrace/transforms"
 )
 
 // Connector returns the option that registers the connector.
@@ -98,129 +92,4 @@ func withHexBytes(t *script.Table, texts []sql.NullString) []sql.NullString {
 		}
 	}
 	return texts
-}
-
-// A cell is a column that is not NULL. Checkpoints store the rows of a sink, so a cell has its name, which keeps its
-// meaning when the columns change.
-type cell struct{ Column, Text string }
-
-type row = model.KV[value.Row, []cell]
-
-func write(t *script.Table, out script.Output) error {
-	if t.Key == nil && out.Updating {
-		return service.RejectUpdates(t, out, "declare its PRIMARY KEY to update and delete rows")
-	} else if t.Choice("on_error", "fail", "skip") == "skip" {
-		t.Fail("on_error", "INSERT INTO cannot skip the rows that the database rejects; remove the option")
-	}
-	rows := transforms.Map(out.Rows, func(kv plan.Pair) row {
-		cells := make([]cell, 0, len(t.Columns))
-		for i, c := range t.Columns {
-			if v := kv.Value.Get(i); !v.Null {
-				cells = append(cells, cell{c.Name, value.Format(c.Type, v, time.UTC)})
-			}
-		}
-		return model.KVOf(kv.Key, cells)
-	}, model.Name(out.Name+"/records"), func(d *model.Definition) { d.Traits.OneRow = out.HasUniqueKeys })
-	driverName := t.Required("driver")
-	db := open(t)
-	ctx := service.LogContext(out.Rows.Pipeline())
-	listColumns := catalogOf(t, db).columns
-	var names []string
-	var clocks []localClock
-	var types []value.Type
-	positions := map[string]int{}
-	for _, c := range t.Columns {
-		if !slices.Contains(out.Omitted, c.Name) {
-			positions[c.Name] = len(names)
-			names = append(names, c.Name)
-			types = append(types, c.Type)
-			clocks = append(clocks, newLocalClock(ctx, t.Zone, t.Name, c.Name, listColumns))
-		}
-	}
-	onRename := renameHandler(t, out)
-	target := sqlio.Target[row]{Table: t.Text("table", t.Name), Columns: names, Key: service.KeyNames(t), Values: func(r row) []driver.Value {
-		values := make([]driver.Value, len(names))
-		for i, c := range r.Value {
-			isWritten := true
-			if i >= len(names) || names[i] != c.Column { // a NULL or an edit has shifted the cells
-				i, isWritten = positions[c.Column]
-			}
-			if isWritten {
-				values[i] = parameter(types[i], c.Text, driverName, clocks[i])
-			} else if missing := missingColumn(names, r.Value); missing != "" {
-				onRename(c.Column, missing)
-			}
-		}
-		return values
-	}}
-	target.Ownership = ownershipOf(t, out)
-	target.Database = identifyDatabase(t.Required("url"))
-	target.CreateStatement = createStatement(driverName, target.Table, t.Columns, target.Key)
-	target.Check = writtenTypeCheck(t, out, db)
-	name := service.StorageName(t)
-	switch {
-	case out.Updating:
-		s := target.MirrorSink(db, name)
-		if out.HasUniqueKeys {
-			s.(mirror.UniqueKeySink).AssumeUniqueKeys()
-		}
-		transforms.Write(transforms.Changes(rows, model.Name(out.Name+"/changes")), s, model.Name(out.Name))
-	case t.Key != nil && isAggregated(out.Rows.Collection()):
-		transforms.Write(rows, target.UniqueSink(db, name), model.Name(out.Name))
-	default: // a later row of a stream is meant to replace the row with its key
-		sqlio.Write(rows, db, name, target.Apply(), sqlio.WriteOptions{}, model.Name(out.Name))
-	}
-	scripted.DescribeOutput(rows.Pipeline(), scriptedOutput(t))
-	return nil
-}
-
-// ownershipOf returns the option ownership.
-func ownershipOf(t *script.Table, out script.Output) sqlio.Ownership {
-	switch {
-	case !t.Has("ownership"):
-		return sqlio.Undeclared
-	case t.Choice("ownership", "exclusive", "shared") == "shared":
-		return sqlio.Shared
-	case !out.Updating:
-		t.Fail("ownership", "ownership = 'exclusive' needs an updating result, because the job does not keep the rows of an append-only one; remove the option")
-	}
-	return sqlio.Exclusive
-}
-
-// isAggregated reports whether the rows of c derive from a transform that groups by key.
-func isAggregated(c *model.Collection) bool {
-	if c == nil { // construction has failed
-		return false
-	}
-	n := c.Producer
-	return n.Class == model.Exchange && !n.Traits.Reorders || slices.ContainsFunc(n.Inputs, isAggregated)
-}
-
-// parameter converts the text of a cell. Databases parse the types that drivers lack, such as decimals, without loss.
-// A column without an offset is read in the clock's zone, so it must be written in that zone.
-func parameter(t value.Type, text, driverName string, clock localClock) driver.Value {
-	if t.Subtype == value.Bytea {
-		if v, err := value.ParseInput(t, text, time.UTC); err == nil {
-			return v.Bytes()
-		}
-	}
-	if k := t.Kind; k != value.Bool && !k.IsInteger() && k != value.Double && k != value.TimestampTZ {
-		return text
-	}
-	switch v, err := value.ParseInput(t, text, time.UTC); {
-	case err != nil: // the column had another type when the row was stored
-		return text
-	case t.Kind == value.Bool:
-		return v.IsTrue()
-	case t.Kind == value.Double:
-		return v.Float()
-	case t.Kind != value.TimestampTZ:
-		return v.N
-	case strings.Contains(driverName, "mysql"): // the driver would convert a time to its own zone
-		return clock.timeOf(v.N).Format("2006-01-02 15:04:05.999999")
-	case strings.Contains(driverName, "sqlite"): // the stored text has the offset, and is compared as text
-		return time.UnixMicro(v.N).UTC()
-	default:
-		return clock.timeOf(v.N)
-	}
 }

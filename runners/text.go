@@ -57,7 +57,7 @@ func (r Report) String() string {
 	}
 	for _, f := range r.Findings {
 		switch f.Kind {
-		case CommitHangs, StepHangs, CallHangs, TransactionHangs, WatermarkStalled, FallsBehind, ResultsLag: // the other kinds are covered above
+		case ServerUnavailable, CommitHangs, StepHangs, CallHangs, TransactionHangs, WatermarkStalled, FallsBehind, ResultsLag: // the other kinds are covered above
 			fmt.Fprintf(&b, "; for %v: %s", r.Now.Sub(f.Since).Round(time.Second), f.What)
 		}
 	}

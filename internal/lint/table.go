@@ -111,7 +111,7 @@ var Table = []Layer{
 	{Packages: []string{"runners/needs"}, Only: []string{"model", "model/source", "internal/sinkcontract/mirror", "internal/sourcecontract/sourcegroup", "internal/plan", "internal/engine", "internal/state/msglog", "runners"}},
 	{Packages: []string{"internal/runner/commit"}, Only: []string{"model/sink"}},
 	{Packages: []string{"runners/restart"}, Only: []string{"model", "model/source"}},
-	{Packages: []string{"internal/runner/outagewait"}, Only: []string{"model", "internal/util/outage", "internal/engine", "internal/engine/sinkwriter", "internal/runner/diagnostics", "runners/restart"}},
+	{Packages: []string{"internal/runner/outagewait"}, Only: []string{"model", "model/source", "internal/util/outage", "internal/engine", "internal/engine/sinkwriter", "internal/runner/diagnostics", "runners/restart"}},
 	{Packages: []string{"runners/metrics"}, Only: []string{"model", "internal/util/buildinfo", "runners"}},                                                                       // depends on reports, not on specific runners
 	{Packages: []string{"runners/status"}, Only: []string{"model", "internal/util/buildinfo", "internal/util/httplimit", "runners", "internal/runner/trace", "runners/metrics"}}, // depends on reports and query results, not on specific runners
 	{Packages: []string{"internal/runner/poison"}, Only: []string{"model", "internal/engine", "internal/runner/totals"}},                                                         // independent of quarantine storage
@@ -134,7 +134,7 @@ var Table = []Layer{
 	{Packages: []string{"runners/kafka/internal/localstate"}, Only: []string{"internal/runner/localdb", "internal/runner/blocks", "runners/kafka/internal/changelog"}},
 	{ // independent of the Kafka client
 		Packages: []string{"runners/kafka/internal/keygroup"},
-		Only:     []string{"internal/util/datawarning", "internal/warncode", "model", "model/source", "internal/util/quota", "internal/plan", "internal/state/lineage", "internal/engine", "internal/engine/sinkwriter", "internal/runner/totals", "internal/runner/poison", "internal/runner/blocks", "internal/runner/digests", "internal/runner/failingrows", "internal/runner/commit", "internal/sinkcontract/rejection", "internal/upgrade", "runners/kafka/internal/changelog", "runners/kafka/internal/versions"},
+		Only:     []string{"internal/util/datawarning", "internal/warncode", "model", "model/source", "internal/util/quota", "internal/plan", "internal/state/lineage", "internal/engine", "internal/engine/sinkwriter", "internal/runner/totals", "internal/runner/poison", "internal/runner/blocks", "internal/runner/digests", "internal/runner/failingrows", "internal/runner/outagewait", "internal/runner/commit", "internal/sinkcontract/rejection", "internal/upgrade", "runners/kafka/internal/changelog", "runners/kafka/internal/versions"},
 	},
 	{Packages: []string{"runners/kafka/internal/savepoints"}, Except: []string{"transforms", "runners/direct", "internal/kafkautil"}}, // independent of the Kafka client
 	{Packages: []string{"runners/kafka"}, Except: []string{"transforms", "runners/direct"}},

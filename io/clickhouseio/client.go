@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/util/backoff"
@@ -29,10 +30,13 @@ type client struct {
 	http                http.Client
 	// volatileFunctions caches a slow query. Only inspections use it, and they do not overlap.
 	volatileFunctions []string
+	hasDefaultRetries bool        // the user has not chosen retryFor
+	hasConnected      atomic.Bool // a request has succeeded
 }
 
 func newClient(o Options) *client {
 	c := &client{url: o.URL, user: o.User, password: o.Password, retryFor: cmp.Or(o.RetryFor, time.Minute)}
+	c.hasDefaultRetries = o.RetryFor == 0
 	if o.Client != nil {
 		c.http = *o.Client
 	}
@@ -72,11 +76,19 @@ func (c *client) insert(ctx context.Context, settings url.Values, rows []byte) e
 
 // post makes a request, with retries. The server can fail after it has sent status 200, so succeeded checks the body.
 func (c *client) post(ctx context.Context, settings url.Values, encoding string, body []byte, succeeded func(response []byte) bool) error {
-	deadline := time.Now().Add(c.retryFor)
+	start := time.Now()
+	deadline := start.Add(c.retryFor)
 	delays := backoff.Exponential{First: 100 * time.Millisecond, Max: 10 * time.Second}
 	for attempt := 1; ; attempt++ {
 		err := c.postOnce(ctx, settings, encoding, body, succeeded)
-		if e := (serverError{}); err == nil || errors.As(err, &e) && !e.isTemporary() {
+		if err == nil {
+			c.hasConnected.Store(true)
+			return nil
+		}
+		if e := (serverError{}); errors.As(err, &e) && !e.isTemporary() {
+			return err
+		}
+		if !outage.MayRetry(ctx, err, start) && c.hasDefaultRetries {
 			return err
 		}
 		delay := delays.Jittered(attempt)
@@ -184,3 +196,8 @@ var escaper = strings.NewReplacer(`\`, `\\`, "'", `\'`, "`", "\\`")
 
 func quoteName(name string) string { return "`" + escaper.Replace(name) + "`" }
 func quoteText(text string) string { return "'" + escaper.Replace(text) + "'" }
+
+// Endpoint implements [outage.Client].
+func (w *tableWriter) Endpoint() outage.Endpoint {
+	return outage.Endpoint{Address: outage.AddressOfURL(w.client.url), HasConnected: w.client.hasConnected.Load}
+}

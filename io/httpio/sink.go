@@ -55,7 +55,8 @@ type SinkOptions[T any] struct {
 	// fails the commit, and the request is repeated with the next checkpoint or after a restart.
 	CheckResponse func(body []byte) error
 	// RetryFor is how long one request is retried before the commit fails. 0 means a minute. It is also the longest
-	// Retry-After that a commit waits for, and the timeout of a request if Client has none.
+	// Retry-After that a commit waits for, and the timeout of a request if Client has none. With 0, an unbounded job
+	// retries for only ten to twenty seconds if the server is unavailable and has never accepted a request.
 	RetryFor time.Duration
 	// OnReject is called if the server rejects an element with status 400, 410, 413 or 422. If it returns nil, the
 	// element is skipped. If the server rejects a batch, OnReject is called for each of its elements.
@@ -82,6 +83,7 @@ func Sink[T any](o SinkOptions[T]) sink.Sink[T] {
 	}
 	o.Concurrency = cmp.Or(o.Concurrency, 16)
 	p := &postClient{url: o.URL, header: o.Header, checkResponse: o.CheckResponse, retryTimeout: cmp.Or(o.RetryFor, time.Minute)}
+	p.hasDefaultRetries = o.RetryFor == 0
 	if o.Client != nil {
 		p.client = *o.Client
 		p.client.Timeout = cmp.Or(p.client.Timeout, p.retryTimeout)
@@ -123,7 +125,7 @@ func Sink[T any](o SinkOptions[T]) sink.Sink[T] {
 	} else {
 		s = outbox.SinkByKey(o.Name, o.Key, o.Concurrency, func(ctx context.Context, key string, v T) error { return deliver(ctx, key, []T{v}) })
 	}
-	return &validatingSink[T]{s.(outboxSink[T]), o}
+	return &validatingSink[T]{s.(outboxSink[T]), o, p}
 }
 
 // reject passes elements that cannot be delivered to OnReject.
@@ -186,7 +188,17 @@ type outboxSink[T any] interface {
 // A validatingSink adds checks of the URL and of each element's body to an outbox.
 type validatingSink[T any] struct {
 	outboxSink[T]
-	opts SinkOptions[T]
+	opts   SinkOptions[T]
+	client *postClient
+}
+
+// Endpoint implements [outage.Client].
+func (s *validatingSink[T]) Endpoint() outage.Endpoint {
+	endpoint := outage.Endpoint{HasConnected: s.client.hasConnected.Load}
+	if u, err := url.Parse(s.opts.URL); err == nil {
+		endpoint.Address = u.Host
+	}
+	return endpoint
 }
 
 func (s *validatingSink[T]) Validate() error {
@@ -247,10 +259,15 @@ type postClient struct {
 	retryTimeout  time.Duration
 	// retryAfterUnixNanos is the end of the last Retry-After, in Unix nanoseconds. It also applies to later commits.
 	retryAfterUnixNanos atomic.Int64
+	// hasConnected is set once the server has accepted or throttled a request, even if no commit has completed.
+	hasConnected atomic.Bool
+	// hasDefaultRetries is set unless the user has chosen retryTimeout.
+	hasDefaultRetries bool
 }
 
 func (p *postClient) post(ctx context.Context, key string, body []byte) error {
-	deadline := time.Now().Add(p.retryTimeout)
+	start := time.Now()
+	deadline := start.Add(p.retryTimeout)
 	err := outage.MarkIf(true, errors.New("the server's Retry-After has not elapsed"))
 	delays := backoff.Exponential{First: 100 * time.Millisecond, Max: 10 * time.Second}
 	for failures := 0; ; failures++ {
@@ -267,6 +284,9 @@ func (p *postClient) post(ctx context.Context, key string, body []byte) error {
 		}
 		var retry bool
 		if retry, err = p.postOnce(ctx, key, body); !retry {
+			return err
+		}
+		if !outage.MayRetry(ctx, err, start) && p.hasDefaultRetries {
 			return err
 		}
 	}
@@ -293,6 +313,9 @@ func (p *postClient) postOnce(ctx context.Context, key string, body []byte) (ret
 		return ctx.Err() == nil, fmt.Errorf("posting to %s: %w", r.URL.Host, outage.MarkIf(isOutage, err))
 	}
 	defer response.Body.Close()
+	if response.StatusCode/100 == 2 || response.StatusCode == http.StatusTooManyRequests {
+		p.hasConnected.Store(true)
+	}
 	if p.checkResponse != nil && response.StatusCode/100 == 2 {
 		text, err := io.ReadAll(io.LimitReader(response.Body, 64<<20))
 		if err != nil {

@@ -25,6 +25,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/internal/util/ctxtime"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model"
@@ -71,6 +72,7 @@ type Receiver struct {
 type Inbox struct {
 	opts     Options
 	receiver Receiver
+	endpoint outage.Endpoint             // the broker that receiver.Consume reads
 	attached atomic.Pointer[attachedLog] // nil while no job is running
 	now      func() time.Time
 	// lastActiveNanos is when Consume started or a message last arrived, in Unix nanoseconds.

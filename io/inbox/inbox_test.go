@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -62,6 +63,9 @@ type service struct {
 	// logger, if set, receives the log of the next direct job.
 	logger *slog.Logger
 	server remoteServer
+	// address, if set, is the address of the next job's sink.
+	address      string
+	lastProgress atomic.Pointer[string]
 
 	mu        sync.Mutex
 	committed map[string]string // by delivery key
@@ -95,7 +99,7 @@ func (s *service) pipeline() (*model.Pipeline, *inbox.Inbox) {
 	if s.sourceName != "" {
 		opts = append(opts, model.Name(s.sourceName))
 	}
-	transforms.Write(message.Read(&p, src, message.Options[string]{Codec: message.Text()}, opts...), outbox.Sink("out", func(_ context.Context, key, word string) error {
+	out := outbox.Sink("out", func(_ context.Context, key, word string) error {
 		if err := s.server.call(); err != nil {
 			return err
 		}
@@ -103,7 +107,11 @@ func (s *service) pipeline() (*model.Pipeline, *inbox.Inbox) {
 		defer s.mu.Unlock()
 		s.committed[key] = word
 		return nil
-	}))
+	})
+	if s.address != "" {
+		out = addressedSink{out, s.address}
+	}
+	transforms.Write(message.Read(&p, src, message.Options[string]{Codec: message.Text()}, opts...), out)
 	return &p, in
 }
 

@@ -41,7 +41,8 @@ func (s *remoteServer) call() error {
 func (s *service) startWith(strategy restart.Strategy, c direct.Checkpoints) job {
 	p, in := s.pipeline()
 	ctx, cancel := context.WithCancel(s.Context())
-	j := job{s, direct.Runner{Checkpoints: c, Logger: quiet, Restart: strategy, Parallelism: 1}.Start(ctx, p), in, cancel}
+	progress := func(r runners.Report) { s.lastProgress.Store(new(r.String())) }
+	j := job{s, direct.Runner{Checkpoints: c, Logger: quiet, Restart: strategy, Parallelism: 1, Progress: progress}.Start(ctx, p), in, cancel}
 	s.Cleanup(j.crash)
 	return j
 }
@@ -61,6 +62,9 @@ func (j job) expectOutage() {
 	if r := j.Report(); !r.InboxOpen || !strings.Contains(j.outage(), "connection refused") {
 		j.Fatalf("the job is %s, InboxOpen is %v, and the diagnostics are %v", r.State, r.InboxOpen, r.Findings)
 	}
+	if line := j.Report().String(); !strings.Contains(line, "is unavailable") {
+		j.Errorf("the progress line looks healthy: %s", line)
+	}
 }
 
 func (j job) expectRecovery(words string) {
@@ -77,8 +81,10 @@ func TestAJobOutlastsAnOutageAndACrashWithinIt(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		s := newService(t)
 		c := direct.Checkpoints{Dir: filepath.Join(t.TempDir(), "state")}
-		s.server.failWith(errRefused)
 		j := s.startWith(restart.Default(), c)
+		j.send("0")
+		s.await("0", func() { time.Sleep(time.Second) })
+		s.server.failWith(errRefused)
 		j.send("a")
 		time.Sleep(7 * time.Minute)
 		j.expectOutage()
@@ -93,7 +99,7 @@ func TestAJobOutlastsAnOutageAndACrashWithinIt(t *testing.T) {
 			must(t, j.in.TryAppend(t.Context(), "", messages(word)))
 		}
 		j.expectOutage()
-		j.expectRecovery("a b c d")
+		j.expectRecovery("0 a b c d")
 	})
 }
 
@@ -101,21 +107,24 @@ func TestPendingOutputPausesTheSources(t *testing.T) {
 	for _, tolerate := range []int{0, 1000} {
 		inFakeTime(t, func(t *testing.T) {
 			s := newService(t)
-			s.server.failWith(errRefused)
 			j := s.startWith(restart.Default(), direct.Checkpoints{Dir: filepath.Join(t.TempDir(), "state"), Tolerate: tolerate})
+			j.send("a")
+			j.commits("a")
+			before := j.Report().Checkpoints.Taken
+			s.server.failWith(errRefused)
 			for range 10 {
 				must(t, j.in.Append(t.Context(), message.Message{Data: bytes.Repeat([]byte("x"), 1<<20)}))
 				time.Sleep(11 * time.Second)
 			}
-			if r := j.Report(); r.Sources[0].Elements > 4 || r.Checkpoints.Taken > 5 {
+			if r := j.Report(); r.Sources[0].Elements > 1+4 || r.Checkpoints.Taken > before+5 {
 				t.Errorf("the job has read %d MiB, and taken %d checkpoints", r.Sources[0].Elements, r.Checkpoints.Taken)
 			}
 
 			s.server.failWith(nil)
 			time.Sleep(time.Minute)
 			j.crash()
-			if len(s.committed) != 10 {
-				t.Errorf("%d of 10 messages are committed", len(s.committed))
+			if len(s.committed) != 11 {
+				t.Errorf("%d of 11 messages are committed", len(s.committed))
 			}
 		})
 	}
@@ -139,8 +148,12 @@ func TestAJobOutlastsTheOutageOfASource(t *testing.T) {
 		}
 		j := s.startWith(restart.Default(), direct.Checkpoints{Dir: filepath.Join(t.TempDir(), "state")})
 		j.send("a")
+		j.commits("a")
 		s.server.failWith(errRefused)
 		time.Sleep(10 * time.Minute)
+		if line := s.lastProgress.Load(); !strings.Contains(*line, "is unavailable") {
+			t.Errorf("the last progress line looks healthy: %s", *line)
+		}
 		must(t, j.in.TryAppend(t.Context(), "", messages("b")))
 		j.expectOutage()
 		j.expectRecovery("a b")

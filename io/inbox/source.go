@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/state/msglog"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/metric"
@@ -102,6 +103,12 @@ func (r runnerFacade) Log() (name string, maxBytes int64) {
 func (r runnerFacade) Duplicates() string { return r.inbox.receiver.Duplicates }
 func (runnerFacade) Acknowledges() bool   { return true }
 func (runnerFacade) Replayable() bool     { return true }
+
+// SetEndpoint is called by the connectors of brokers, before the job starts.
+func (r runnerFacade) SetEndpoint(e outage.Endpoint) { r.inbox.endpoint = e }
+
+// Endpoint implements [outage.Client].
+func (r runnerFacade) Endpoint() outage.Endpoint { return r.inbox.endpoint }
 
 // MaxAhead is called by package message.
 func (r runnerFacade) MaxAhead() time.Duration { return r.inbox.receiver.MaxAhead }

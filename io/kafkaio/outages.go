@@ -92,3 +92,15 @@ var lostBrokerAnswers = []*kerr.Error{
 func markOutage(err error) error {
 	return outage.MarkIf(slices.ContainsFunc(lostBrokerAnswers, func(answer *kerr.Error) bool { return errors.Is(err, answer) }), err)
 }
+
+func (c Cluster) address() string { return strings.Join(slices.Sorted(slices.Values(c.Brokers)), ",") }
+
+// Endpoint implements [outage.Client].
+func (s *topicSource) Endpoint() outage.Endpoint {
+	return outage.Endpoint{Address: s.Cluster.address()}
+}
+
+// Endpoint implements [outage.Client].
+func (s *topicSink) Endpoint() outage.Endpoint {
+	return outage.Endpoint{Address: s.Cluster.address(), HasConnected: s.hasOpened.Load}
+}

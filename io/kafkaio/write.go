@@ -102,6 +102,7 @@ func Sink(opts WriteOptions) sink.Sink[Record] {
 // topicSink implements the sink.
 type topicSink struct {
 	WriteOptions
+	hasOpened     atomic.Bool           // Open has reached the cluster
 	checkValue    rowcheck.Func         // nil if every value may replace its key's previous value
 	checkedLimits kafkautil.BatchLimits // the size limits that CheckElement applies
 
@@ -211,6 +212,7 @@ func (s *topicSink) Open(ctx context.Context, shard sink.Shard) (sink.Writer[Rec
 		return nil, err
 	}
 	s.clusterUnreachable.Store(false)
+	s.hasOpened.Store(true)
 	return s.newWriter(shard.Owner), nil
 }
 

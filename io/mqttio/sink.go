@@ -11,6 +11,7 @@ import (
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/io/internal/broker"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model/sink"
@@ -50,7 +51,7 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 	}
 	return &broker.Sink[T]{
 		Target: broker.Target{
-			Name: "mqttio", Destination: "MQTT", Err: err,
+			Name: "mqttio", Destination: "MQTT", Address: outage.AddressOfURL(opts.Broker.URL), Err: err,
 			CheckSize:  func(topic string, bodyBytes int) error { return checkPacketSize(topic, bodyBytes, opts.MaxPacketBytes) },
 			Duplicates: "after a failure, messages are republished, and MQTT has no message IDs to deduplicate them",
 			Connect: func(ctx context.Context) (broker.Publisher, error) {

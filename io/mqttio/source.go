@@ -11,6 +11,7 @@ import (
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/inbox"
 	"github.com/millrace/millrace/io/internal/broker"
@@ -63,6 +64,7 @@ func Source(opts Options) source.Source[message.Message] {
 		r.Duplicates = "MQTT messages have no ID, so redelivered ones are duplicated; set mqttio.Options.ID"
 	}
 	s.Inbox = inbox.New(opts.Inbox, r)
+	s.markConnected = broker.DeclareServer(s.Inbox, outage.AddressOfURL(opts.Broker.URL))
 	return s
 }
 
@@ -96,7 +98,10 @@ func (o Options) consumeIntoInbox(ctx context.Context, in *subscriber) error {
 	briefSessions := 0
 	err := broker.Reconnect(ctx, in.String(), func(ctx context.Context, connected func()) error {
 		start, worked := time.Now(), false
-		err := o.runSession(ctx, in, func() { worked = true })
+		err := o.runSession(ctx, in, func() {
+			worked = true
+			in.markConnected()
+		})
 		if briefSessions++; !worked || time.Since(start) > briefSession {
 			briefSessions = 0
 		}

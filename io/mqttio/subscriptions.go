@@ -26,8 +26,9 @@ type subscriber struct {
 	*inbox.Inbox
 	// subscribed holds the comma-separated fingerprints of the granted filters: one for any address, and one for
 	// the address at which the filter is confirmed. Stored positions may have only the latter. It is set by Open.
-	subscribed atomic.Pointer[string]
-	warned     filterNotices
+	subscribed    atomic.Pointer[string]
+	warned        filterNotices
+	markConnected func()
 }
 
 // subscriptionsSeparator follows the inbox's position. Stored positions may lack it, and then list no subscriptions.

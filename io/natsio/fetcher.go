@@ -96,13 +96,15 @@ func (f *fetcher) close() {
 	}
 }
 
-func (f *fetcher) runSession(ctx context.Context, connected func()) error {
+func (f *fetcher) runSession(ctx context.Context, connected func()) (err error) {
 	polledAt := time.Now()
 	js, st, err := f.stream.connectAndLookUp(ctx)
 	if err != nil {
 		return err
 	}
 	defer js.Conn().Close()
+	defer func() { err = markOutage(js.Conn(), err) }()
+
 	// Create the consumer before verifying the stream. If the stream is recreated after the verification, the server
 	// deletes the consumer, so it cannot read the wrong stream.
 	consumer, err := st.CreateConsumer(ctx, jetstream.ConsumerConfig{

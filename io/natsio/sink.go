@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/io/internal/broker"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model/sink"
@@ -45,7 +46,7 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 	limit := &payloadLimit{server: opts.Server}
 	return &broker.Sink[T]{
 		Target: broker.Target{
-			Name: "natsio", Destination: "NATS JetStream", Err: err,
+			Name: "natsio", Destination: "NATS JetStream", Address: opts.Server.address(), Err: err,
 			CheckSize:  limit.check,
 			Duplicates: "after a failure, messages are republished with the same Nats-Msg-Id: exactly once if the job recovers within the stream's duplicate window",
 			Connect: func(context.Context) (broker.Publisher, error) {
@@ -142,10 +143,10 @@ const failoverTimeout = 30 * time.Second
 func (p *publisher) Publish(ctx context.Context, messages []broker.OutgoingMessage) error {
 	clustered, start := p.js.Conn().ConnectedClusterName() != "", time.Now()
 	for {
-		err := p.publishOnce(ctx, messages)
+		err := markOutage(p.js.Conn(), p.publishOnce(ctx, messages))
 		refusal, refused := errors.AsType[*jetstream.APIError](err)
 		permanent := refused && refusal.Code != 503 || errors.Is(err, nats.ErrMaxPayload)
-		if err == nil || !clustered || permanent || time.Since(start) > failoverTimeout {
+		if err == nil || !clustered || permanent || time.Since(start) > failoverTimeout || !outage.MayRetry(ctx, err, start) {
 			return err
 		}
 		select {
@@ -173,7 +174,7 @@ func (p *publisher) publishOnce(ctx context.Context, messages []broker.OutgoingM
 		case <-ack.Ok():
 		case err := <-ack.Err():
 			if errors.Is(err, jetstream.ErrNoStreamResponse) {
-				err = fmt.Errorf("%w; check that a stream includes this subject and has a leader", err)
+				err = explainNoResponse(ctx, p.js, messages[i].Route, err)
 			}
 			return publishError(messages, i, err)
 		case <-ctx.Done():

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model/source"
 )
@@ -154,6 +155,7 @@ func (s *stream) connectAndLookUp(ctx context.Context) (jetstream.JetStream, jet
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	st, err := js.Stream(ctx, s.Stream)
+	err = markOutage(js.Conn(), err)
 	if err == nil && st.CachedInfo().Config.Retention != jetstream.LimitsPolicy {
 		err = fmt.Errorf("the retention policy is %v, which deletes messages on delivery, so they cannot be replayed; "+
 			"read a stream with the policy Limits that has this one as its source", st.CachedInfo().Config.Retention)
@@ -168,7 +170,7 @@ func (s *stream) connectAndLookUp(ctx context.Context) (jetstream.JetStream, jet
 // requireLeader returns an error if the stream had no leader, because a lagging replica may then have supplied info.
 func requireLeader(info *jetstream.StreamInfo) error {
 	if c := info.Cluster; c != nil && c.Leader == "" && len(c.Replicas) > 0 {
-		return errors.New("the stream has no leader; check that a majority of its replicas is running")
+		return outage.MarkIf(true, errors.New("the stream has no leader; check that a majority of its replicas is running"))
 	}
 	return nil
 }

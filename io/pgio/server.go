@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -53,6 +54,9 @@ func (c *capture) connect(ctx context.Context, replication bool) (conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	pg, err := pgconn.ConnectConfig(ctx, config)
+	if err == nil {
+		c.hasConnected.Store(true)
+	}
 	db := conn{pg}
 	if err == nil && db.majorVersion() >= 17 { // older servers would reject it as a session parameter
 		if err = db.exec(ctx, "SET transaction_timeout = 0"); err != nil {
@@ -60,6 +64,11 @@ func (c *capture) connect(ctx context.Context, replication bool) (conn, error) {
 		}
 	}
 	return db, err
+}
+
+// Endpoint implements [outage.Client].
+func (c *capture) Endpoint() outage.Endpoint {
+	return outage.Endpoint{Address: outage.AddressOfDSN(c.URL), HasConnected: c.hasConnected.Load}
 }
 
 // majorVersion returns the server's major version.

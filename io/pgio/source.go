@@ -48,6 +48,7 @@ type slotUse struct {
 	// While that connection holds the replication slot, no other connection can confirm an LSN.
 	streamConfirmation atomic.Pointer[confirmation]
 	activeReaders      atomic.Int32   // readers that have started and are not closed
+	hasConnected       atomic.Bool    // a connection has succeeded
 	temporary          *temporarySlot // nil if the slot is permanent
 }
 

@@ -3,6 +3,7 @@ package pgio
 import (
 	"context"
 
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -22,6 +23,8 @@ func (s *cdcSource[T]) Describe() string        { return s.capture.Describe() }
 func (s *cdcSource[T]) Replayable() bool        { return s.capture.Replayable() }
 func (s *cdcSource[T]) ReadSideEffects() string { return s.capture.ReadSideEffects() }
 func (s *cdcSource[T]) Acknowledges() bool      { return s.capture.Acknowledges() }
+
+func (s *cdcSource[T]) Endpoint() outage.Endpoint { return s.capture.Endpoint() }
 
 func (s *cdcSource[T]) Acknowledge(ctx context.Context, left []source.Split) error {
 	return s.capture.Acknowledge(ctx, left)

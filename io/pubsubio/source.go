@@ -38,18 +38,20 @@ func Source(opts Options) source.Source[message.Message] {
 		q.Set("prefetch_count", strconv.Itoa(2*broker.BatchSize))
 		u.RawQuery = q.Encode()
 	}
-	s := subscription{u, opts.ID}
+	s := subscription{url: u, messageID: opts.ID}
 	if s.messageID == nil && hasStableIDs(u.Scheme) {
 		s.messageID = func(m *pubsub.Message) string { return m.LoggableID }
 	}
-	r := inbox.Receiver{Consume: s.consumeIntoInbox}
+	r := inbox.Receiver{Consume: func(ctx context.Context, in *inbox.Inbox) error { return s.consumeIntoInbox(ctx, in) }}
 	if err != nil {
 		r.Err = fmt.Errorf("pubsubio: %w", err)
 	}
 	if s.messageID == nil {
 		r.Duplicates = "the " + u.Scheme + " driver provides no stable message ID, so redelivered messages are duplicated; set pubsubio.Options.ID"
 	}
-	return inbox.New(opts.Inbox, r)
+	in := inbox.New(opts.Inbox, r)
+	s.markConnected = broker.DeclareServer(in, urlWithoutQuery(u))
+	return in
 }
 
 // hasStableIDs reports whether a driver's LoggableID is unique and stays the same on redelivery. On RabbitMQ, the ID
@@ -60,12 +62,18 @@ func hasStableIDs(scheme string) bool {
 }
 
 type subscription struct {
-	url       *url.URL
-	messageID func(*pubsub.Message) string
+	url           *url.URL
+	messageID     func(*pubsub.Message) string
+	markConnected func()
 }
 
 func (s subscription) consumeIntoInbox(ctx context.Context, in *inbox.Inbox) error {
-	err := broker.Reconnect(ctx, in.String(), func(ctx context.Context, connected func()) error { return s.runSession(ctx, in, connected) })
+	err := broker.Reconnect(ctx, in.String(), func(ctx context.Context, connected func()) error {
+		return s.runSession(ctx, in, func() {
+			s.markConnected()
+			connected()
+		})
+	})
 	return fmt.Errorf("pubsubio: %s: %w", urlWithoutQuery(s.url), err)
 }
 

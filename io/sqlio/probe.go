@@ -47,3 +47,15 @@ func (d *database) isSQLite() bool {
 	}
 	return strings.Contains(strings.ToLower(fmt.Sprintf("%T", d.db.Driver())), "sqlite")
 }
+
+// Endpoint implements [outage.Client].
+func (s *typedSink[T]) Endpoint() outage.Endpoint { return s.database.endpoint() }
+
+func (d *database) endpoint() outage.Endpoint {
+	return outage.Endpoint{Address: outage.AddressOfDatabase(d.db), HasConnected: func() bool { return d.traits.Load() != nil }}
+}
+
+// Endpoint implements [outage.Client].
+func (in sourceInput) Endpoint() outage.Endpoint {
+	return outage.Endpoint{Address: outage.AddressOfDatabase(in.db)}
+}

@@ -19,7 +19,7 @@ func (d *database) leaveIfReadOnly(ctx context.Context, err error) error {
 	if conn, connErr := d.db.Conn(ctx); connErr == nil {
 		_ = conn.Raw(func(any) error { return driver.ErrBadConn })
 	}
-	return outage.MarkIf(true, err)
+	return outage.MarkReadOnly(err)
 }
 
 func isReadOnlyError(err error) bool {
@@ -27,5 +27,6 @@ func isReadOnlyError(err error) bool {
 	return causeOf(err) == notARow && (sqlStateOf(err) == readOnlyTransaction || mysqlReadOnly.MatchString(err.Error()))
 }
 
-// mysqlReadOnly matches ER_READ_ONLY_MODE, and ER_OPTION_PREVENTS_STATEMENT for the options that make a server read-only.
-var mysqlReadOnly = regexp.MustCompile(`\bError 1836\b|\bError 1290\b.*read[-_]only`)
+// mysqlReadOnly matches ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION, ER_READ_ONLY_MODE, and ER_OPTION_PREVENTS_STATEMENT for
+// the options that make a server read-only. The names of options are the same in every language.
+var mysqlReadOnly = regexp.MustCompile(`\bError (1792|1836)\b|\bError 1290\b.*read[-_]only`)

@@ -18,6 +18,7 @@ func (e stateError) SQLState() string { return string(e) }
 func TestASinkWaitsForAReadOnlyServerOnNewConnections(t *testing.T) {
 	for failure, isOutage := range map[error]bool{
 		stateError("25006"): true,
+		errors.New("Error 1792 (25006): Anweisung kann in einer READ ONLY-Transaktion nicht ausgeführt werden"): true,
 		stateError("42501"): false,
 		errors.New("Error 1290 (HY000): The MySQL server is running with the --read-only option so it cannot execute this statement"):        true,
 		errors.New("Error 1290 (HY000): The MySQL server is running with the --secure-file-priv option so it cannot execute this statement"): false,
@@ -35,7 +36,7 @@ func TestASinkWaitsForAReadOnlyServerOnNewConnections(t *testing.T) {
 
 		err := s.Commit(t.Context(), output)
 		isDiscarded := db.Stats().OpenConnections == 0
-		if !errors.Is(err, failure) || outage.Is(err) != isOutage || isDiscarded != isOutage {
+		if !errors.Is(err, failure) || outage.Is(err) != isOutage || outage.IsReadOnly(err) != isOutage || isDiscarded != isOutage {
 			t.Errorf("%v: got %v; outage: %v; connection discarded: %v", failure, err, outage.Is(err), isDiscarded)
 		}
 

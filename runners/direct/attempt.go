@@ -52,7 +52,7 @@ func newAttempt(caller context.Context, j *job) *attempt {
 	a.sched = scheduler.New(scheduler.Config{
 		Context: a.ctx, Cancel: a.cancel, Plan: jobState.Plan, Parallelism: j.cfg.Parallelism, SourceBatch: j.cfg.SourceBatch,
 		Stop: j.cfg.Stop, Host: jobState.Host, Clock: jobState.Clock, Log: jobState.Log, Rules: jobState.Rules, Inspector: j.recorder.BeginAttempt(),
-		GroupMembers: a.groupMembers,
+		GroupMembers: a.groupMembers, OnFirstRead: jobState.Servers.RecordContact,
 	})
 	return a
 }
@@ -67,7 +67,7 @@ func (a *attempt) run() (runners.Report, error) {
 	}
 	a.job.addCrossAttemptStats(&report)
 	report.State = finalJobState(err)
-	err = checkpointer.JoinShutdownError(err, a.reportProgress(report))
+	err = checkpointer.JoinShutdownError(err, a.reportProgress(a.job.withOutages(report)))
 	report.State = finalJobState(err)
 	a.warnings.End(report)
 	return report, err

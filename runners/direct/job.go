@@ -52,7 +52,6 @@ type job struct {
 	cfg            Runner
 	jobState       *checkpointer.JobState
 	failures       failureHistory
-	outagePolicy   *outagewait.Policy
 	dataWarnings   *datawarning.Registry
 	unmet          runners.UnmetNeeds
 	controlServer  *control.Server // nil if the control socket is not open
@@ -183,9 +182,9 @@ func (j *job) openSharedState(ctx context.Context, p *model.Pipeline) (err error
 	j.jobState.QuarantineTally = &j.poisonElements.Tally
 	j.failures = failureHistory{host: host, restartDecider: j.cfg.newRestartDecider(), countsByMessage: map[string]int{}}
 	if host.Driver == nil && !j.cfg.stopsBeforeReading { // simulations and offline upgrades must end
-		j.outagePolicy = outagewait.New(p, j.cfg.Restart, &j.outages)
+		j.jobState.Servers = outagewait.NewHistory(p)
+		j.jobState.OutagePolicy = outagewait.New(p, j.cfg.Restart, &j.outages, j.jobState.Servers)
 	}
-	j.jobState.AwaitsOutages = j.outagePolicy != nil
 	j.cfg.logGuarantees(pl.Pipeline, diagnostics.Guarantees(pl.Pipeline, j.cfg.deliveryGuarantee))
 	j.unmet = j.cfg.unmetNeeds(p)
 	j.unmet.Warn(j.cfg.Logger)
@@ -215,7 +214,11 @@ func (j *job) runAttempts(ctx context.Context) (runners.Report, error) {
 			j.cfg.Logger.Info("the new sources have loaded; correcting the sinks")
 			continue
 		}
-		if err == nil || a.stopped || !started || ctx.Err() != nil || j.jobState.StopRequested() || host.Dead() {
+		refusal := j.jobState.OutagePolicy.Refuse(err)
+		if refusal != nil {
+			err = refusal
+		}
+		if err == nil || refusal != nil || a.stopped || !started || ctx.Err() != nil || j.jobState.StopRequested() || host.Dead() {
 			if err != nil && !a.stopped && ctx.Err() == nil {
 				j.failures.latestFailures = diagnostics.RecordFailure(j.failures.latestFailures, err, host.Now())
 				report.Failures = j.failures.recentFailures()

@@ -102,6 +102,20 @@ func (j *job) Report() runners.Report {
 	return s.Report
 }
 
+// withOutages adds the job's outages to the last report of a failed attempt. While the job restarts, that report is its
+// only sign of progress.
+func (j *job) withOutages(r runners.Report) runners.Report {
+	if r.State != runners.Failed || len(j.outages.List()) == 0 {
+		return r
+	}
+	for _, f := range j.Report().Findings {
+		if f.Kind == runners.ServerUnavailable {
+			r.Findings = append(r.Findings, f)
+		}
+	}
+	return r
+}
+
 // logWarnings logs hot keys and, for an unbounded job, the report's warnings. It also adds to s the attempt's state
 // sizes and the causes of held watermarks.
 func (a *attempt) logWarnings(s *diagnostics.Observation) {

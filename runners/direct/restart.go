@@ -90,7 +90,7 @@ func (j *job) awaitOutage(err error, uptime time.Duration) (delay time.Duration,
 	if !isRetryable(err) {
 		return 0, false
 	}
-	transform, delay := j.outagePolicy.Await(err, uptime)
+	transform, delay := j.jobState.OutagePolicy.Await(err, uptime)
 	if transform == "" {
 		return 0, false
 	}

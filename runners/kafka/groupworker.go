@@ -156,6 +156,8 @@ func (u *groupWorker) openKeyGroup(saved changelog.RecoveredState) (err error) {
 	host := keygroup.Host{Context: kafkautil.WithRecordCollector(u.ctx, &u.sinkRecords), Owner: randomHex(8), Taken: s.onAcknowledged, Enter: u.timeMeter.enterStage, Shares: s.rateLimitShares, Wake: func() { u.readerHasInput.Store(true); u.wake.send() }}
 	host.ReadsNoInput = s.SaveTo != ""
 	host.SideInputLimit = s.sideInputLimit
+	host.Servers = s.job.servers
+	host.OutagePolicy = s.job.outagePolicy
 	if s.script == nil || s.isFinishingInFlightOnly() { // scripted sources must be deterministic
 		host.Clock = time.Now
 	}

@@ -46,8 +46,8 @@ type job struct {
 	stalls               stalls.Registry
 	outages              outage.Registry
 	outagePolicy         *outagewait.Policy // nil during maintenance, which must end
-	isResumed            bool               // the application existed before this worker started
-	hasInbox             atomic.Bool        // an inbox receives messages
+	servers              *outagewait.History
+	hasInbox             atomic.Bool // an inbox receives messages
 
 	mu             sync.Mutex
 	session        *session       // the current session, or nil
@@ -157,10 +157,10 @@ func (j *job) openAndRun(ctx context.Context) error {
 	if len(all) == 1 && from == nil { // the first start, also after a reset
 		mirror.WarnOfEarlierRows(ctx, j.Logger, j.pipeline, "the application is new, and the Kafka runner does not read destinations")
 	}
+	j.servers = outagewait.NewHistory(j.pipeline)
 	e := j.requestedMaintenance()
 	if e == nil && j.upgrade == nil {
-		j.outagePolicy = outagewait.New(j.pipeline, j.Restart, &j.outages)
-		j.isResumed = len(all) > 1 || from != nil
+		j.outagePolicy = outagewait.New(j.pipeline, j.Restart, &j.outages, j.servers)
 		j.hasInbox.Store(slices.ContainsFunc(j.pipeline.Nodes(), func(n *model.Node) bool { return msglog.SourceOf(n) != nil }))
 	}
 	err = j.runSessions(ctx, a, newPipelineVersion(all), e)
@@ -220,11 +220,14 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 		if restart.IsPermanent(err) && !exempt {
 			return err
 		}
+		if refusal := j.outagePolicy.Refuse(err); refusal != nil {
+			return refusal
+		}
 		if faults++; s.transactionCount.Load() > 0 {
 			faults = 1
 		}
 		delay := backoff.Exponential{First: 100 * time.Millisecond, Max: 5 * time.Second}.After(faults)
-		outageDelay, isOutage := j.awaitOutage(err, time.Since(s.startedAt))
+		unavailable, outageDelay := j.outagePolicy.Await(err, time.Since(s.startedAt))
 		switch reason := ""; {
 		case errors.Is(err, kerr.InconsistentGroupProtocol) && e != nil && e.alreadyDone != nil && e.alreadyDone():
 			return nil
@@ -239,7 +242,7 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 			j.recordRestart(err, delay)
 		case !errors.As(err, new(pipelineError)):
 			j.recordRestart(err, delay)
-		case isOutage:
+		case unavailable != "":
 			delay = outageDelay
 			j.recordRestart(err, delay)
 		case !j.processedElement.Load():
@@ -260,16 +263,6 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 			return err
 		}
 	}
-}
-
-// awaitOutage returns the delay before the next session if err is an outage that the worker waits out. At an
-// application's first start, a wrong address is more likely.
-func (j *job) awaitOutage(err error, uptime time.Duration) (delay time.Duration, isOutage bool) {
-	if !j.isResumed && !j.processedElement.Load() {
-		return 0, false
-	}
-	transform, delay := j.outagePolicy.Await(err, uptime)
-	return delay, transform != ""
 }
 
 // runSession runs a session.

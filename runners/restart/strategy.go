@@ -49,7 +49,8 @@ type ExponentialDelay struct {
 	Attempts int
 	// AwaitOutages makes an unbounded job wait without limit while the server of a source or sink is unavailable. Such
 	// failures do not count as Attempts. Network errors are recognized, and any other error with a method
-	// Unavailable() bool that returns true.
+	// Unavailable() bool that returns true. A failure of a server that has never worked at its current address ends the
+	// job instead, because the address is probably wrong.
 	AwaitOutages bool
 }
 

@@ -17,9 +17,11 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/internal/testutil/thorough"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/natsio"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners/restart"
 	"github.com/millrace/millrace/transforms"
 )
@@ -151,4 +153,50 @@ func TestNATSClusterLeaderKilled(t *testing.T) {
 	got := storedBodies(t, stream, "s.out", info.State.LastSeq)
 	sameElements(t, got, events(0, n))
 	t.Logf("%d messages copied exactly once; in order: %v", n, slices.Equal(got, events(0, n)))
+}
+
+func TestNATSWithoutAQuorumIsAnOutage(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "waits for leader elections")
+	nodes, js := startNATSCluster(t)
+	var stream jetstream.Stream
+	eventually(t, "the stream", func() bool {
+		var err error
+		stream, err = js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "S", Subjects: []string{"s.>"}, Replicas: 3, Duplicates: time.Hour})
+		return err == nil
+	})
+	cluster := natsio.Server{URL: natsClusterURL}
+	input := natsio.Source(natsio.Options{Server: cluster, Stream: "S"})
+	splits, err := input.Splits(t.Context(), 1)
+	must(t, err)
+	commitTo := func(subject string) error {
+		output := natsio.Sink(natsio.SinkOptions[string]{Server: cluster, Subject: func(string) string { return subject }, Codec: message.Text()})
+		w, err := output.Open(t.Context(), sink.Shard{Of: 1})
+		must(t, err)
+		must(t, w.Write(t.Context(), new("e"), &model.Meta{}))
+		data, err := w.Prepare(t.Context())
+		must(t, err)
+		return output.Commit(t.Context(), []sink.Committable{{Data: data}})
+	}
+	if err := commitTo("typo"); err == nil || outage.Is(err) {
+		t.Errorf("a subject without a stream: got %v, want an error that is not an outage", err)
+	}
+
+	for name, node := range nodes {
+		if name != "n0" {
+			node.kill()
+		}
+	}
+	if err := commitTo("s.out"); !outage.Is(err) {
+		t.Errorf("committing: %v is not an outage", err)
+	}
+	if _, err := input.Open(t.Context(), splits[0]); !outage.Is(err) {
+		t.Errorf("reading: %v is not an outage", err)
+	}
+
+	nodes["n1"].start()
+	eventually(t, "a leader", func() bool {
+		info, err := stream.Info(t.Context())
+		return err == nil && info.Cluster.Leader != ""
+	})
+	must(t, commitTo("s.out"))
 }

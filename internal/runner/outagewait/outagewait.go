@@ -1,10 +1,12 @@
 // Package outagewait decides which failures a job waits out, and how often it restarts meanwhile. All runners share
 // the decision, but Flink restarts by its own rules.
 //
-// Invariant: a failure that an element may have caused is never waited out, so that the element can be quarantined.
+// Invariants: a job waits only for a server that has worked at its current address (see [History]). A failure that an
+// element may have caused is never waited out, so that the element can be quarantined.
 package outagewait
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"time"
@@ -21,28 +23,47 @@ import (
 type Policy struct {
 	pipeline *model.Pipeline
 	registry *outage.Registry
+	history  *History
 	decide   restart.Decider
 }
 
 // New returns nil unless p is unbounded and the strategy, which must be valid, waits for outages.
-func New(p *model.Pipeline, s restart.Strategy, registry *outage.Registry) *Policy {
+func New(p *model.Pipeline, s restart.Strategy, registry *outage.Registry, history *History) *Policy {
 	strategy, _ := s.(restart.ExponentialDelay)
 	if !strategy.AwaitOutages || !diagnostics.HasUnboundedSource(p) {
 		return nil
 	}
 	strategy.Attempts = 0
 	decide, _ := restart.NewDecider(strategy)
-	return &Policy{pipeline: p, registry: registry, decide: decide}
+	return &Policy{pipeline: p, registry: registry, history: history, decide: decide}
 }
 
-// Await handles the failure of an attempt that has run for uptime. If the cause is an outage, Await records it, and
+// Refuse returns the error with which the job must end, if the failure err comes from an unavailable server that has never
+// worked. Otherwise it returns nil.
+func (p *Policy) Refuse(err error) error {
+	if p == nil {
+		return nil
+	}
+	transform, cause := Find(p.pipeline, err)
+	if cause == nil || p.history.HasWorked(transform, cause) {
+		return nil
+	}
+	return p.history.explain(transform, cause, err)
+}
+
+// Awaits reports whether the job waits for a transform whose call has failed with the given error.
+func (p *Policy) Awaits(transform string, cause error) bool {
+	return p != nil && outage.Is(cause) && p.history.HasWorked(transform, cause)
+}
+
+// Await handles the failure of an attempt that has run for uptime. If the job waits for its cause, Await records it, and
 // returns the affected transform and the delay of the restart. Otherwise the transform is "".
 func (p *Policy) Await(err error, uptime time.Duration) (transform string, delay time.Duration) {
 	if p == nil {
 		return "", 0
 	}
 	transform, cause := Find(p.pipeline, err)
-	if cause == nil {
+	if !p.Awaits(transform, cause) {
 		return "", 0
 	}
 	delay, _ = p.decide(time.Now(), uptime)
@@ -86,4 +107,10 @@ func isSink(p *model.Pipeline, name string) bool {
 		_, isSink := n.Spec.(engine.SinkSpec)
 		return isSink && n.Name == name
 	})
+}
+
+// CommitContext returns the context for a commit of a sink.
+func (p *Policy) CommitContext(ctx context.Context, sink string) context.Context {
+	isUnproven := func() bool { return p != nil && !p.history.HasWorked(sink, nil) }
+	return outage.WithCommit(ctx, outage.Commit{Sink: sink, IsUnproven: isUnproven})
 }

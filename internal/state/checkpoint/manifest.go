@@ -84,6 +84,8 @@ type Manifest struct {
 	// Program identifies the executable and the arguments that the digests in Transforms were last verified with. It is ""
 	// if the checkpoint has no digests.
 	Program string
+	// Servers is the job's history of servers that have worked; see package outagewait. It is optional: nil means unknown.
+	Servers []string
 	Files   []File
 	// Unread lists the prepared output that has no data in Sinks. Only the result of [Decode] has any.
 	Unread []UnreadCommittable
@@ -204,6 +206,7 @@ type encodedManifest struct {
 	Finished   bool               `json:"finished,omitempty"`
 	Draining   bool               `json:"draining,omitempty"`
 	Program    string             `json:"program,omitempty"`
+	Servers    []string           `json:"servers,omitzero"`
 	Transforms []encodedTransform `json:"transforms"`
 	Stages     []encodedStage     `json:"stages"`
 	Sources    []encodedSource    `json:"sources"`
@@ -337,6 +340,7 @@ func mapSlice[A, B any](in []A, f func(A) B) []B {
 func (m *Manifest) encode() ([]byte, error) {
 	b, err := json.MarshalIndent(encodedManifest{
 		Format: m.Format, ID: m.ID, Savepoint: m.Savepoint, Created: m.Created, KeyGroups: m.KeyGroups, Finished: m.Finished, Draining: m.Draining, Program: m.Program,
+		Servers:    m.Servers,
 		Transforms: mapSlice(m.Transforms, encodeTransform),
 		Stages: mapSlice(m.Stages, func(s Stage) encodedStage {
 			return encodedStage{binaryString(s.Name), timestampMicros(s.Watermark), timestampMicros(s.Out), timestampMicros(s.Now), mapSlice(s.Tasks, func(t model.Timestamp) timestampMicros { return timestampMicros(t) }), mapSlice(s.Waiting, func(c string) binaryString { return binaryString(c) }),
@@ -410,6 +414,7 @@ func decodeManifest(b []byte) (*Manifest, error) {
 	}
 	return &Manifest{
 		Format: e.Format, ID: e.ID, Savepoint: e.Savepoint, Created: e.Created, KeyGroups: e.KeyGroups, Finished: e.Finished, Draining: e.Draining, Program: e.Program,
+		Servers:    e.Servers,
 		Transforms: mapSlice(e.Transforms, decodeTransform),
 		Stages: mapSlice(e.Stages, func(s encodedStage) Stage {
 			return Stage{string(s.Name), model.Timestamp(s.Watermark), model.Timestamp(s.Out), model.Timestamp(s.Now), mapSlice(s.Tasks, func(t timestampMicros) model.Timestamp { return model.Timestamp(t) }), mapSlice(s.Waiting, func(c binaryString) string { return string(c) }),

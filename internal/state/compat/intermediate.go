@@ -41,6 +41,7 @@ func (u *Upgrade) forwardsCorrections(n *model.Node) bool {
 // saved descriptions, so that the next start still applies their changes.
 func (u *Upgrade) IntermediateManifest(f *RestorePlan, all totals.ByTransform, stages []checkpoint.Stage, ran func(*model.Node) bool) *checkpoint.Manifest {
 	m := &checkpoint.Manifest{KeyGroups: f.From.KeyGroups, Draining: f.From.Draining, Transforms: f.TransformsWithTotals(all), Stages: slices.Clone(f.From.Stages)}
+	m.Servers = f.From.Servers
 	for i, n := range u.plan.Pipeline.Nodes() {
 		t, saved := &m.Transforms[i], f.transform(n.Name)
 		if source, known := f.Source(&plan.Stage{Head: n}); known && n.Class == model.Source {

@@ -42,6 +42,10 @@ var (
 	mysqlOutage = regexp.MustCompile(`^Error (1040|1053|1203|1226|1927)( \(\w{5}\))?: `)
 )
 
+// wrongServerRole has the errors of pgx for a server that does not match target_session_attrs, as during a failover. The
+// driver writes them itself, so they do not depend on the server's language.
+var wrongServerRole = []string{"read only connection", "connection is not read only", "server is in standby mode", "server is not in hot standby mode"}
+
 // hasOutageText examines one error of a chain. It matches only the start of the text, because the rest may quote a row.
 func hasOutageText(err error) bool {
 	text := err.Error()
@@ -49,6 +53,8 @@ func hasOutageText(err error) bool {
 	case text == "invalid connection": // the driver of MySQL has lost its connection
 		return true
 	case text == "net/http: TLS handshake timeout":
+		return true
+	case slices.Contains(wrongServerRole, text):
 		return true
 	case strings.HasPrefix(text, "failed to connect to `"): // pgx; a proxy closes its connections while its server is down
 		return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)

@@ -24,6 +24,7 @@ func TestErrorsOfPoolersProxiesAndMySQL(t *testing.T) {
 			poolerError("query_wait_timeout"),
 			poolerError("no more connections allowed (max_client_conn)"),
 			fmt.Errorf(pgxPrefix+"%w", errors.Join(io.EOF, io.ErrUnexpectedEOF)),
+			fmt.Errorf(pgxPrefix+"ValidateConnect failed: %w", errors.New("read only connection")),
 			errors.New("invalid connection"),
 			errors.New("Error 1040: Too many connections"),
 			errors.Join(errors.New("rolling back"), errors.New("Error 1053 (08S01): Server shutdown in progress")),

@@ -61,6 +61,14 @@ func MarkIf(isOutage bool, err error) error {
 	return markedError{err, true}
 }
 
+// MarkReadOnly returns the error of a write to a read-only server, and makes [Is] and [IsReadOnly] true for it.
+func MarkReadOnly(err error) error { return readOnlyError{markedError{err, true}} }
+
+// IsReadOnly reports whether err comes from a server that is reachable, but accepts no writes.
+func IsReadOnly(err error) bool { return errors.As(err, new(readOnlyError)) }
+
+type readOnlyError struct{ markedError }
+
 // Exclude returns err, and makes [Is] false for it.
 func Exclude(err error) error { return markedError{err, false} }
 

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
@@ -58,6 +59,15 @@ func Reconnect(ctx context.Context, name string, session func(ctx context.Contex
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// DeclareServer gives an inbox the address of its broker. The inbox can be read without the broker, so its connector must
+// call the returned function when it has connected.
+func DeclareServer(inbox any, address string) (markConnected func()) {
+	var hasConnected atomic.Bool
+	in, _ := source.As[interface{ SetEndpoint(outage.Endpoint) }](inbox)
+	in.SetEndpoint(outage.Endpoint{Address: address, HasConnected: hasConnected.Load})
+	return func() { hasConnected.Store(true) }
 }
 
 var urlUserinfoPattern = regexp.MustCompile(`://[^\s"]*@`)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/model"
@@ -62,6 +63,7 @@ type Sink[T any] struct {
 type Target struct {
 	Name        string // name of the connector's package
 	Destination string
+	Address     string                                  // see [outage.Endpoint]
 	Duplicates  string                                  // see [sink.Repeating]
 	Err         error                                   // an error in the configuration
 	CheckSize   func(route string, bodyBytes int) error // may be nil
@@ -87,6 +89,9 @@ func (s *Target) Repeats() string { return s.Duplicates }
 
 // Describe implements [sink.Described].
 func (s *Target) Describe() string { return s.Destination }
+
+// Endpoint implements [outage.Client].
+func (s *Target) Endpoint() outage.Endpoint { return outage.Endpoint{Address: s.Address} }
 
 func (s *Target) String() string { return s.Destination }
 

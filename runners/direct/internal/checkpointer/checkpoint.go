@@ -205,6 +205,7 @@ func (d *directorySaver) buildManifest(x *scheduler.PendingCheckpoint, purpose c
 		}
 	}
 	m.Sinks = d.preparedSinks()
+	m.Servers = d.jobState.Servers.Facts()
 	d.records.Describe(m)
 	d.mirrors.Describe(m)
 	return m

@@ -27,6 +27,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/control"
 	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/runner/outagewait"
 	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/internal/runner/program"
 	"github.com/millrace/millrace/internal/runner/totals"
@@ -97,8 +98,9 @@ type JobState struct {
 	Unverified atomic.Pointer[[]runners.UnverifiedReport]
 	// RebuildProgress is the progress of that work, or nil.
 	RebuildProgress atomic.Pointer[runners.RebuildReport]
-	// AwaitsOutages is set if an unavailable sink does not fail a checkpoint.
-	AwaitsOutages bool
+	// OutagePolicy decides which unavailable sinks do not fail a checkpoint. It and Servers may be nil.
+	OutagePolicy *outagewait.Policy
+	Servers      *outagewait.History
 	// Unavailable has the transforms whose outages have restarted the job since its last commit.
 	Unavailable map[string]bool
 	inboxes     inboxLogs

@@ -61,8 +61,9 @@ type directorySaver struct {
 	backlogReadDone <-chan struct{} // closed when the backlog is read; nil unless a drain is reading the backlog
 	draining        bool            // a drain is in progress
 
-	unacknowledged []pendingAcknowledgement // oldest first
-	outage         sinkOutage
+	unacknowledged   []pendingAcknowledgement // oldest first
+	outage           sinkOutage
+	savedServerFacts int // see servers.go
 
 	quarantineLedger *poison.Ledger
 	quarantined      quarantine.Elements
@@ -108,7 +109,7 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 	d.jobState.Restored, d.partial = d.restorePlan.Totals(), partialReports(d.Plan, d.restorePlan)
 	datawarning.FromContext(d.Context).RestoreLosses(d.jobState.Restored.Losses())
 	d.quarantineLedger = poison.NewLedger(d.jobState.Restored)
-	if err = d.retainUsedStateCells(); err == nil {
+	if err = cmp.Or(d.restoreServers(), d.retainUsedStateCells()); err == nil {
 		err = d.startUploads()
 	}
 	if err != nil {
@@ -260,6 +261,7 @@ func (d *directorySaver) Settle(err error, left []engine.PreparedOutput) error {
 
 func (d *directorySaver) Shutdown(cause error) {
 	d.reportRebuild(nil)
+	d.saveServers()
 	for _, q := range d.load.drains {
 		q.response <- controlResponse{err: ErrAttemptEnded}
 	}

@@ -50,7 +50,7 @@ func (d *directorySaver) applyBackpressure(result error) {
 	failure, isOutage := errors.AsType[unavailableSinksError](result)
 	wasPaused := d.outage.isPaused
 	d.outage = sinkOutage{
-		isAwaited: isOutage && d.jobState.AwaitsOutages && d.Tolerate == 0,
+		isAwaited: isOutage && d.jobState.OutagePolicy != nil && d.Tolerate == 0,
 		isPaused:  isOutage && d.isPendingOutputFull(),
 	}
 	if d.outage.isPaused && wasPaused {
@@ -101,16 +101,25 @@ func (d *directorySaver) checkpointInterval() time.Duration {
 	return interval
 }
 
-// recordSinkAvailability updates the job's outages with the result of a commit.
+// isSinkOutage reports whether the error of a commit is an outage, as opposed to a sign of a wrong address.
+func (d *directorySaver) isSinkOutage(sink string, err error) bool {
+	return outage.Is(err) && !IsPermanent(err) && d.jobState.Servers.HasWorked(sink, err)
+}
+
+// recordSinkAvailability updates the job's outages and its history of servers with the result of a commit.
 func (d *directorySaver) recordSinkAvailability(g sinkGroup, err error) {
 	registry := outage.FromContext(d.Context)
 	for _, n := range g.withOutput {
+		if err == nil {
+			d.jobState.Servers.RecordCommit(n.Name)
+		}
 		if outage.Is(err) {
 			registry.Record(n.Name, err, d.Every)
 		} else {
 			registry.End(n.Name)
 		}
 	}
+	d.saveServers()
 }
 
 // endRestartOutages ends the outages that have failed earlier attempts. The job has just committed a checkpoint.

@@ -16,9 +16,9 @@ import (
 	"github.com/millrace/millrace/internal/sinkcontract/pending"
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/state/checkpoint"
-	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
@@ -198,7 +198,7 @@ func (d *directorySaver) commitSinks(ctx context.Context, m *checkpoint.Manifest
 			return nil
 		}
 		d.commitFailed[n] = true
-		if outage.Is(err) && !IsPermanent(err) {
+		if d.isSinkOutage(n.Name, err) {
 			outages++
 		} else {
 			otherFailures++
@@ -232,6 +232,7 @@ func (o *pendingOutputs) releaseCommitted(g sinkGroup) {
 func (d *directorySaver) commitGroup(ctx context.Context, m *checkpoint.Manifest, g sinkGroup, scope rejection.Scope, relocated bool, lost func() string) error {
 	n := g.withOutput[0]
 	quarantineOf := func(n *model.Node) rejection.Quarantine { return d.rejected.Of(m.ID, n, scope) }
+	ctx = d.jobState.OutagePolicy.CommitContext(ctx, n.Name)
 	err := d.caller(ctx)(n, func(ctx context.Context) error { return g.commit(ctx, d.tempDir(), quarantineOf) })
 	d.recordSinkAvailability(g, err)
 	for _, member := range g.withOutput {
@@ -321,9 +322,21 @@ func (d *directorySaver) removeUncommittedOutput() error {
 		if err != nil {
 			return sinkwriter.Errorf(n, "removing uncommitted output of earlier attempts: %w", err)
 		}
+		if isSweeper(n) {
+			d.jobState.Servers.RecordContact(n.Name)
+		}
 		if removed > 0 {
 			d.Log.Info("removed uncommitted output of earlier attempts", "sink", n.Name, "things", removed)
 		}
 	}
 	return nil
+}
+
+// isSweeper reports whether the Sweep of n's spec calls the sink.
+func isSweeper(n *model.Node) bool {
+	spec, ok := n.Spec.(interface{ Writes() any })
+	if ok {
+		_, ok = spec.Writes().(sink.Sweeper)
+	}
+	return ok
 }

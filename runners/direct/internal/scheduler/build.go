@@ -43,6 +43,8 @@ type Config struct {
 	Inspector engine.Inspector
 	// GroupMembers has the sources that take part in the protocol of package sourcegroup.
 	GroupMembers map[*model.Node]sourcegroup.Member
+	// OnFirstRead, if set, is called with the name of a source after the first successful read of each of its tasks.
+	OnFirstRead func(transform string)
 }
 
 // An InitialStateProvider supplies the initial splits and state of tasks.
@@ -87,6 +89,7 @@ func (s *Scheduler) Build(from InitialStateProvider) (err error) {
 			s.allocateCacheLinePadding(st)
 			t := &task{lock: newTaskLock(), index: i, stepsTimeLimited: s.stepsTimeLimited, splits: st.splits, bounded: st.bounded, maxElementsPerStep: s.cfg.SourceBatch, readersPadded: s.cfg.Parallelism > 1}
 			t.groupMember = s.cfg.GroupMembers[st.Head]
+			t.onFirstRead = s.cfg.OnFirstRead
 			ts := &taskState{stage: st, index: i, task: t, wakeAt: model.MaxTimestamp}
 			cfg := s.taskConfig(ts)
 			cfg.Pool = pools.poolFor

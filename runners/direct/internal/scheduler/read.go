@@ -42,6 +42,10 @@ func (t *task) readSplits(o stepInput) (resumeAfter time.Duration, err error) {
 	if err != nil {
 		return 0, err
 	}
+	if t.onFirstRead != nil {
+		t.onFirstRead(t.Stage().Head.Name)
+		t.onFirstRead = nil
+	}
 	return t.reportSplitProgress(status)
 }
 

@@ -33,12 +33,13 @@ type task struct {
 	splits                *splits.Assigner
 	groupMember           sourcegroup.Member // nil unless the source is one
 	bounded               bool
-	maxElementsPerStep    int             // maximum elements per step
-	probingSplitWatermark bool            // the task is reading a split's first elements to learn their event times
-	needsSplits           bool            // the task has nothing to read until it gets splits
-	stoppedEarly          bool            // the task was stopped before the end of its input
-	progress              source.Progress // as of the task's last read
-	watermarkSentAt       time.Time       // the last periodic watermark emission
+	maxElementsPerStep    int                    // maximum elements per step
+	onFirstRead           func(transform string) // nil once it has been called
+	probingSplitWatermark bool                   // the task is reading a split's first elements to learn their event times
+	needsSplits           bool                   // the task has nothing to read until it gets splits
+	stoppedEarly          bool                   // the task was stopped before the end of its input
+	progress              source.Progress        // as of the task's last read
+	watermarkSentAt       time.Time              // the last periodic watermark emission
 	// If readersPadded is true, readerPadding is allocated before and after the task's readers, to prevent false sharing.
 	// paddedAssignments counts the split assignments that were padded.
 	readersPadded     bool

@@ -42,7 +42,8 @@ func (g *Group) commitOrPostpone(sp *sinkBuffer, prepared []sink.Committable) er
 	if g.host.CommitRejected != nil {
 		quarantine.Scope = rejection.InvalidRows
 	}
-	err := sp.sink.Spec.(engine.SinkSpec).Commit(rejection.WithQuarantine(g.host.Context, quarantine), prepared)
+	ctx := g.host.OutagePolicy.CommitContext(g.host.Context, sp.sink.Name)
+	err := sp.sink.Spec.(engine.SinkSpec).Commit(rejection.WithQuarantine(ctx, quarantine), prepared)
 	rejected, isRejected := errors.AsType[*rejection.Error](err)
 	if !isRejected || !rejected.Row.Conflicts {
 		sp.postponed = nil

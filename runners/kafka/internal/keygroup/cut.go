@@ -87,6 +87,7 @@ func (g *Group) TakeCommitBatch(c CommitBatchOptions) (p *CommitBatch, err error
 		p.broadcasts = append(p.broadcasts, frame{kind: ackFrame, number: g.index, body: binary.BigEndian.AppendUint64(nil, uint64(g.next.Offset))})
 	}
 	g.changelog.writeValue("next", g.next)
+	g.saveServers()
 	g.changelog.writeValue("unfinished", g.partialFrames)
 	g.writeTotals(totalsValueName, g.totals())
 	g.changelog.writeValue("owners", append(slices.Clip(g.previousOwners), g.host.Owner))

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/digests"
 	"github.com/millrace/millrace/internal/runner/failingrows"
+	"github.com/millrace/millrace/internal/runner/outagewait"
 	"github.com/millrace/millrace/internal/runner/poison"
 	"github.com/millrace/millrace/internal/runner/totals"
 	"github.com/millrace/millrace/internal/util/quota"
@@ -53,6 +54,9 @@ type Host struct {
 	ReadsNoInput bool
 	// SideInputLimit is shared by the key groups of the worker.
 	SideInputLimit SideInputLimit
+	// Servers and OutagePolicy are those of the worker, and may be nil.
+	Servers      *outagewait.History
+	OutagePolicy *outagewait.Policy
 }
 
 // A Group is an open key group. It is not safe for concurrent use. After an error, it may only be inspected and
@@ -149,7 +153,7 @@ func (g *Group) open() error {
 	if err := errors.Join(g.changelog.readValue("next", &g.next), g.changelog.readValue("unfinished", &g.partialFrames), g.changelog.readValue("owners", &g.previousOwners), g.renameSavedStages(), g.restoreTotals()); err != nil {
 		return err
 	}
-	if err := g.restoreFailingRows(); err != nil {
+	if err := errors.Join(g.restoreServers(), g.restoreFailingRows()); err != nil {
 		return err
 	}
 	calls, err := g.takeImportedCalls()

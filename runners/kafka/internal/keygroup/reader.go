@@ -20,6 +20,7 @@ import (
 
 // A sourceReader reads the splits of one source that are assigned to its key group.
 type sourceReader struct {
+	hasRead          bool // a read of this owner has succeeded
 	spec             engine.SourceSpec
 	growingSource    source.Growing // nil unless this key group polls for new splits
 	assignsSplits    bool
@@ -228,7 +229,13 @@ func (g *Group) pollSource(s *stage) error {
 			r.saved.Begun++
 		}
 		before := t.EngineTask().Source().ReadCount()
+		hasSplits := t.EngineTask().Source().OpenSplitCount() > 0
 		status, err := t.Poll(g.readSize.elementsToRead(g.batchSizeForRateLimits(s)))
+		if err == nil && hasSplits && !r.hasRead {
+			r.hasRead = true
+			g.dirty = true // saves the history, also if the source is idle
+			g.host.Servers.RecordContact(s.Head.Name)
+		}
 		polled := t.EngineTask().Source().ReadCount() - before
 		r.saved.Elements, g.readSize.lastReadCount = r.saved.Elements+polled, max(g.readSize.lastReadCount, int(polled))
 		g.deferral.elements += int(polled)

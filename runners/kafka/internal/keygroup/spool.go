@@ -216,6 +216,7 @@ func (g *Group) commitSink(s *stage) error {
 		}
 		sp.saved.Prepared, sp.saved.Lost = nil, false
 		sp.quarantine.clear()
+		g.host.Servers.RecordCommit(sp.sink.Name)
 		outage.FromContext(g.host.Context).End(sp.sink.Name)
 	}
 	return nil

@@ -33,7 +33,7 @@ func ExampleRead() {
 func ExamplePoll() {
 	var p model.Pipeline
 	orders := sqlio.Poll[Order](&p, db, sqlio.PollOptions{
-		Table: "orders", Column: "modified_at", Key: []string{"id"}, Delay: 10 * time.Second,
+		Table: "orders", Column: "modified_at", Key: []string{"id"},
 	})
 	transforms.Print(orders)
 }

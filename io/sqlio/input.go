@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/millrace/millrace/io/internal/dbtx"
 )
 
 // A sourceInput is the table or query of a source.
@@ -14,7 +16,14 @@ type sourceInput struct {
 	db           *sql.DB
 	table, query string
 	row          rowLayout
+	watchdog     *dbtx.Watchdog
 }
+
+func newSourceInput[T any](db *sql.DB, table, query string) sourceInput {
+	return sourceInput{db, table, query, layoutOf[T](), new(dbtx.Watchdog)}
+}
+
+var serverKinds = map[dialect]dbtx.Kind{postgres: dbtx.Postgres, mysql: dbtx.MySQL, sqlite: dbtx.SQLite}
 
 // String returns the table name or a hash of the query. It omits the query's text, which may contain secrets.
 func (in sourceInput) String() string {
@@ -48,12 +57,12 @@ func (in sourceInput) newPaginator(ctx context.Context, order []string) (*keyset
 	return newKeysetPaginator(ctx, in.db, r, order)
 }
 
-// wrapError adds the input's name to an error, if there is one.
-func (in sourceInput) wrapError(err error) error {
-	if err == nil {
-		return nil
+// run runs queries, and cancels them with an outage if the server stops answering. It adds the input's name to an error.
+func (in sourceInput) run(ctx context.Context, queries func(context.Context) error) error {
+	if err := in.watchdog.Run(ctx, in.db, "the database of "+in.String(), queries); err != nil {
+		return fmt.Errorf("sqlio: %v: %w", in, err)
 	}
-	return fmt.Errorf("sqlio: %v: %w", in, err)
+	return nil
 }
 
 func checkNotNegative[N ~int | ~int64](option string, n N) error {

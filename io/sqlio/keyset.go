@@ -19,7 +19,7 @@ type cursor []any
 // A keysetPaginator generates the queries of keyset pagination over a relation.
 type keysetPaginator struct {
 	*relation
-	db                 *sql.DB
+	db                 executor
 	orderColumnNames   []string // names of the ordering columns
 	orderColumnsSQL    []string // the same columns as SQL
 	placeholderFormats []string // format of each column's placeholder
@@ -137,6 +137,22 @@ func (k *keysetPaginator) countRows(ctx context.Context, after, through cursor) 
 	query, args := k.rangeQuery("COUNT(*)", after, through)
 	err = k.db.QueryRowContext(ctx, query, args...).Scan(&n)
 	return n, err
+}
+
+// hasNull reports whether a row has NULL in one of the first n ordering columns.
+func (k *keysetPaginator) hasNull(ctx context.Context, n int) (found bool, err error) {
+	condition := strings.Join(k.orderColumnsSQL[:n], " IS NULL OR ") + " IS NULL"
+	err = k.db.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM "+k.fromClause+" t WHERE "+condition+")").Scan(&found)
+	return found, err
+}
+
+// checkNoNullKeys returns an error if a row is in no range.
+func (k *keysetPaginator) checkNoNullKeys(ctx context.Context) error {
+	found, err := k.hasNull(ctx, len(k.orderColumnsSQL))
+	if found {
+		return k.nullKeyError()
+	}
+	return err
 }
 
 // lastCursor returns the highest cursor that is greater than the given one, or nil.

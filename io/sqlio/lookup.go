@@ -28,8 +28,8 @@ type LookupOptions struct {
 }
 
 // Lookup returns a side input with the rows of a table or query by key, for [transforms.MapWith] and similar
-// transforms. It loads the rows with one query at each start of the job, and then periodically. Each load atomically
-// replaces the previous one, so deleted rows disappear. Main elements wait for the first load.
+// transforms. It loads the rows with one query at each start of the job, and then periodically. Each load is a snapshot,
+// and atomically replaces the previous one, so deleted rows disappear. Main elements wait for the first load.
 //
 // The version that an element sees depends on processing time. The side input is unbounded, so the job does not end
 // by itself; in a batch job, apply [transforms.AsMap] to [Read] instead. A failed load or a duplicate key fails the
@@ -54,7 +54,7 @@ type lookupSource[K comparable, T any] struct {
 }
 
 func newLookupSource[K comparable, T any](db *sql.DB, opts LookupOptions, key func(T) K) *lookupSource[K, T] {
-	s := &lookupSource[K, T]{sourceInput: sourceInput{db, opts.Table, opts.Query, layoutOf[T]()}, opts: opts}
+	s := &lookupSource[K, T]{sourceInput: newSourceInput[T](db, opts.Table, opts.Query), opts: opts}
 	s.tooManyRows = "raise MaxRows, or select fewer rows with Query"
 	if key != nil {
 		s.key = func(_ int, row T) K { return key(row) }
@@ -138,9 +138,13 @@ func (r *lookupReader[K, T]) Read(ctx context.Context, limit int, emit func(*map
 		r.justLoaded, r.nextRefresh = false, r.now.Add(cmp.Or(r.source.opts.Every, time.Minute))
 	}
 	if r.now >= r.nextRefresh && limit > 0 {
-		rows, err := r.source.loadRows(ctx)
+		var rows map[K]T
+		err := r.source.run(ctx, func(ctx context.Context) (err error) {
+			rows, err = r.source.loadRows(ctx)
+			return err
+		})
 		if err != nil {
-			return source.Status{}, r.source.wrapError(err)
+			return source.Status{}, err
 		}
 		r.justLoaded = true
 		emit(&rows, r.now)

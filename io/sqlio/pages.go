@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/io/internal/dbtx"
 	"github.com/millrace/millrace/io/internal/rowvar"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -21,6 +22,8 @@ type position struct {
 	Version int    `json:"sqlio"`
 	After   cursor `json:"after,omitempty"`
 	Through cursor `json:"through,omitempty"`
+	// Digest covers the emitted rows of a split that is read as a snapshot. Such a split ends with the table, not at Through.
+	Digest *dbtx.Digest `json:"digest,omitempty"`
 }
 
 const positionVersion = 1
@@ -31,8 +34,7 @@ func (p position) toSplit(id string, size int64) source.Split {
 	return source.Split{ID: id, Position: encoded, Size: size}
 }
 
-// A pageReader reads a key range with one query per page. It holds no connection between calls, so backpressure
-// never leaves a transaction open.
+// A pageReader reads a key range with one query per page.
 type pageReader struct {
 	input     sourceInput
 	paginator *keysetPaginator
@@ -42,35 +44,38 @@ type pageReader struct {
 	progress source.Progress
 
 	newRow       func() rowvar.Variable
-	rows         []any // results of rowvar.Variable.Take
-	cursors      []any // the cursors of rows, concatenated
-	nextRowIndex int   // index in rows
-	isLastPage   bool  // no rows remain in the range after this page
+	rows         []any         // results of rowvar.Variable.Take
+	cursors      []any         // the cursors of rows, concatenated
+	digests      []dbtx.Digest // for a snapshot, Digest after each of rows
+	nextRowIndex int           // index in rows
+	isLastPage   bool          // no rows remain in the range after this page
 }
 
-func openPageReader(ctx context.Context, in sourceInput, newRow func() rowvar.Variable, order []string, pageRows int, s source.Split) (*pageReader, error) {
-	k, err := in.newPaginator(ctx, order)
-	if err != nil {
-		return nil, in.wrapError(err)
-	}
-	r := &pageReader{input: in, newRow: newRow, paginator: k, id: s.ID, pageRows: cmp.Or(pageRows, defaultPageRows)}
-	isValid := func(c cursor) bool { return c == nil || len(c) == len(k.orderColumnsSQL) }
-	if json.Unmarshal(s.Position, &r.position) != nil || r.Version != positionVersion || !isValid(r.After) || !isValid(r.Through) {
-		return nil, in.wrapError(misuseError{fmt.Errorf("the position of split %q was not written by a source ordered by %q; use the source that wrote it, or start without the checkpoint", s.ID, k.orderColumnNames)})
-	}
-	r.isLastPage = r.Through == nil
-	return r, nil
+func (r *pageReader) open(ctx context.Context, in sourceInput, newRow func() rowvar.Variable, order []string, pageRows int, s source.Split) error {
+	*r = pageReader{input: in, newRow: newRow, id: s.ID, pageRows: cmp.Or(pageRows, defaultPageRows)}
+	return in.run(ctx, func(ctx context.Context) (err error) {
+		if r.paginator, err = in.newPaginator(ctx, order); err != nil {
+			return err
+		}
+		names := r.paginator.orderColumnNames
+		isValid := func(c cursor) bool { return c == nil || len(c) == len(names) }
+		if json.Unmarshal(s.Position, &r.position) != nil || r.Version != positionVersion || !isValid(r.After) || !isValid(r.Through) {
+			return misuseError{fmt.Errorf("the position of split %q was not written by a source ordered by %q; use the source that wrote it, or start without the checkpoint", s.ID, names)}
+		}
+		r.isLastPage = r.Through == nil
+		return nil
+	})
 }
 
 // isExhausted reports whether all rows of the range have been emitted.
 func (r *pageReader) isExhausted() bool { return r.isLastPage && r.nextRowIndex == len(r.rows) }
 
-// emitRows emits up to limit rows, and fetches at most one page.
-func (r *pageReader) emitRows(ctx context.Context, limit int, emit func(row any)) error {
+// emitRows emits up to limit rows, and calls fetch if it needs a page.
+func (r *pageReader) emitRows(ctx context.Context, limit int, fetch func(context.Context) error, emit func(row any)) error {
 	if r.nextRowIndex == len(r.rows) && !r.isLastPage {
-		if err := r.fetchPage(ctx); err != nil {
-			r.rows, r.nextRowIndex = nil, 0
-			return r.input.wrapError(err)
+		if err := r.input.run(ctx, fetch); err != nil {
+			r.rows, r.nextRowIndex, r.isLastPage = nil, 0, false
+			return err
 		}
 	}
 	n := min(limit, len(r.rows)-r.nextRowIndex)
@@ -80,31 +85,43 @@ func (r *pageReader) emitRows(ctx context.Context, limit int, emit func(row any)
 	}
 	if width := len(r.paginator.orderColumnsSQL); n > 0 {
 		r.After = slices.Clone(r.cursors[(r.nextRowIndex-1)*width : r.nextRowIndex*width])
+		if r.Digest != nil {
+			*r.Digest = r.digests[r.nextRowIndex-1]
+		}
 	}
 	r.progress.Done += int64(n)
 	r.progress.Total = max(r.progress.Total, r.progress.Done)
 	return nil
 }
 
-func (r *pageReader) fetchPage(ctx context.Context) error {
+// query returns the mapped columns and the cursor of the rows in (after, through], in order.
+func (r *pageReader) query(ctx context.Context, after, through cursor, limitClause string) (*sql.Rows, error) {
 	k := r.paginator
-	if err := k.checkBounds(ctx, r.After, r.Through); err != nil {
-		return err
-	}
-	row := r.newRow()
 	separator, prefix := ", ", ""
-	if _, isText := row.Pointer.(*[]sql.NullString); isText && k.dialect == sqlite {
+	if r.input.row.columns != nil && k.dialect == sqlite {
 		separator, prefix = ", +", "+" // drivers convert the text of a plain DATETIME column, and hide whether it has an offset
 	}
-	query, args := k.rangeQuery(prefix+strings.Join(k.quotedFieldColumns, separator)+", "+k.cursorSelectList, r.After, r.Through)
-	rows, err := queryAfterMigrations(ctx, k.db, fmt.Sprintf("%s ORDER BY %s LIMIT %d", query, strings.Join(k.orderColumnsSQL, ", "), r.pageRows), args...)
+	query, args := k.rangeQuery(prefix+strings.Join(k.quotedFieldColumns, separator)+", "+k.cursorSelectList, after, through)
+	return queryAfterMigrations(ctx, k.db, query+" ORDER BY "+strings.Join(k.orderColumnsSQL, ", ")+limitClause, args...)
+}
+
+func (r *pageReader) fetchPage(ctx context.Context) error {
+	k, through, row := r.paginator, r.Through, r.newRow()
+	var digester dbtx.Digester
+	if r.Digest != nil {
+		through, digester.Digest = nil, *r.Digest
+	}
+	if err := k.checkBounds(ctx, r.After, through); err != nil {
+		return err
+	}
+	rows, err := r.query(ctx, r.After, through, fmt.Sprint(" LIMIT ", r.pageRows))
 	if err != nil {
 		return err
 	}
 	defer rows.Close()
 	at := make(cursor, len(k.orderColumnsSQL))
 	destinations := append(k.scanDestinations(row.Pointer), at.scanDestinations()...)
-	r.rows, r.cursors, r.nextRowIndex = r.rows[:0], r.cursors[:0], 0
+	r.rows, r.cursors, r.digests, r.nextRowIndex = r.rows[:0], r.cursors[:0], r.digests[:0], 0
 	for rows.Next() {
 		if err := rows.Scan(destinations...); err != nil {
 			return scanError(err)
@@ -116,12 +133,15 @@ func (r *pageReader) fetchPage(ctx context.Context) error {
 			return k.duplicateKeyError()
 		}
 		r.rows, r.cursors = append(r.rows, row.Take()), append(r.cursors, at...)
-	}
-	if err := rows.Err(); err != nil {
-		return err
+		if r.Digest != nil {
+			if err := digester.Add(rows); err != nil {
+				return err
+			}
+			r.digests = append(r.digests, digester.Digest)
+		}
 	}
 	r.isLastPage = len(r.rows) < r.pageRows
-	return nil
+	return rows.Err()
 }
 
 func (r *pageReader) Position() source.Split {

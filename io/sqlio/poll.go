@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
-	"github.com/millrace/millrace/internal/warncode"
+	"github.com/millrace/millrace/io/internal/dbtx"
 	"github.com/millrace/millrace/io/internal/rowvar"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -28,13 +28,17 @@ type PollOptions struct {
 	Key []string
 	// Every is the polling interval; 0 means one second.
 	Every time.Duration
-	// Delay is how long the source waits after it first sees a row before it reads the rows up to that one. The wait lets
-	// transactions with lower values of Column commit. Delay must exceed the duration of the longest writing transaction,
-	// plus the resolution and clock skew of Column if it is a time. 0 means five seconds. A negative value disables the
-	// delay, which is safe only if rows are committed in the order of Column and Key.
-	//
-	// A row that changes more often than Delay first appears after about twice Delay.
+	// Delay is how long the source waits after it first sees a row. It then waits for the transactions that are open, and
+	// reads the rows up to that one. Delay must exceed the resolution and clock skew of Column, and the time by which a writer
+	// takes a value before its transaction. 0 means five seconds, and a negative value means no delay. A row that changes
+	// more often than Delay first appears after about twice Delay.
 	Delay time.Duration
+	// AssumeShortTransactions declares that no writing transaction lasts as long as Delay, so that the source does not wait
+	// for open ones. A replica hides those, and so does MySQL without the privilege PROCESS. There, the source fails unless
+	// this option or Delay is set.
+	AssumeShortTransactions bool
+	// SkipNulls declares that a row is not wanted while its Column is NULL. Otherwise such a row is an error.
+	SkipNulls bool
 	// PageRows is the maximum number of rows per query; 0 means 5000.
 	PageRows int
 }
@@ -49,26 +53,30 @@ func Poll[T any](p *model.Pipeline, db *sql.DB, opts PollOptions, transformOpts 
 // emitted again if its Column has increased. Once the source notices that rows change within Delay, it keeps the versions
 // that each poll sees in memory, up to 100,000, and emits them after Delay even if they have been overwritten.
 //
-// Polling misses the following. Each start logs that, and counts the rows of the last kind:
-//   - a row that becomes visible more than Delay after a row that sorts above it, because of a long transaction, a
-//     clock that was set back, a future-dated row or a reset sequence;
+// The result is a stream of row versions, not a copy of the table. It lacks:
 //   - deletions, and updates that do not increase Column;
 //   - a version of a row that is overwritten or deleted before it is read;
-//   - a row whose Column is NULL, until Column is set.
+//   - rows below a value that was out of order by more than Delay, such as a future time, or that of a sequence which is
+//     reset or cached per session.
 //
 // Rows have no event time; assign one with [source.WithEventTime].
 func PollSource[T any](db *sql.DB, opts PollOptions) source.Source[T] {
-	return &pollSource[T]{pollInput{sourceInput{db, opts.Table, opts.Query, layoutOf[T]()}, opts, append([]string{opts.Column}, opts.Key...)}}
+	return &pollSource[T]{pollInput{newSourceInput[T](db, opts.Table, opts.Query), opts, append([]string{opts.Column}, opts.Key...)}}
 }
 
 type pollSource[T any] struct{ pollInput }
 
 func (s *pollSource[T]) Open(ctx context.Context, split source.Split) (source.Reader[T], error) {
-	r, err := s.openPoller(ctx, rowvar.New[T], split)
-	if err != nil {
+	r := &pollReader[T]{poller{
+		opts: s.opts, pollInterval: cmp.Or(s.opts.Every, time.Second), delay: cmp.Or(s.opts.Delay, 5*time.Second),
+		now: model.MinTimestamp, nextPoll: model.MinTimestamp, nextCheck: model.MinTimestamp,
+	}}
+	if err := r.open(ctx, s.sourceInput, rowvar.New[T], s.orderColumns, s.opts.PageRows, split); err != nil {
 		return nil, err
 	}
-	return &pollReader[T]{*r}, nil
+	r.paginator.excludesNullKeys = true
+	r.highestCursor = r.After
+	return r, nil
 }
 
 type pollReader[T any] struct{ poller }
@@ -107,38 +115,8 @@ func (s *pollInput) Splits(context.Context, int) ([]source.Split, error) {
 	return []source.Split{position{}.toSplit("rows", 0)}, nil
 }
 
-func (s *pollInput) openPoller(ctx context.Context, newRow func() rowvar.Variable, split source.Split) (*poller, error) {
-	pages, err := openPageReader(ctx, s.sourceInput, newRow, s.orderColumns, s.opts.PageRows, split)
-	if err != nil {
-		return nil, err
-	}
-	pages.paginator.excludesNullKeys = true
-	if err := s.logBlindSpots(ctx, pages.paginator); err != nil {
-		return nil, s.wrapError(err)
-	}
-	return &poller{
-		pageReader: *pages, pollInterval: cmp.Or(s.opts.Every, time.Second), delay: cmp.Or(s.opts.Delay, 5*time.Second),
-		highestCursor: pages.After, now: model.MinTimestamp, nextPoll: model.MinTimestamp,
-	}, nil
-}
-
-// logBlindSpots logs the changes that polling misses. Of those, only rows without a value to poll by can be found.
-func (s *pollInput) logBlindSpots(ctx context.Context, k *keysetPaginator) error {
-	log := ctxlog.FromContext(ctx).With("input", s.Describe(), "column", s.opts.Column)
-	log.Info("sqlio: polling misses deletions, updates that do not increase the column, and rows that commit later than the delay",
-		"to do", "if the table has such changes, use change data capture")
-
-	var rows int64
-	err := k.db.QueryRowContext(ctx, "SELECT COUNT(*) FROM "+k.fromClause+" t WHERE "+k.orderColumnsSQL[0]+" IS NULL").Scan(&rows)
-	if rows > 0 {
-		warncode.PolledColumnNull.Report(ctxlog.WithLogger(ctx, log), s.Describe()).Warn("sqlio: rows are not read while the polled column is NULL", "rows", rows, "to do", "set the column in those rows")
-	}
-	return err
-}
-
-// A polledUpperBound is the highest cursor that a poll has seen. All rows up to that cursor are assumed to be
-// committed once PollOptions.Delay has passed.
-// Because the delay is measured on the reader's clock alone, it works for columns of any type.
+// A polledUpperBound is the highest cursor that a poll has seen. All rows up to that cursor are committed once
+// PollOptions.Delay has passed, and the transactions that are open then have ended. This works for columns of any type.
 type polledUpperBound struct {
 	pollNumber        int // sequence number, from 1
 	highestCursor     cursor
@@ -149,15 +127,19 @@ type polledUpperBound struct {
 // maxSeenRows limits the row versions that a poller keeps until PollOptions.Delay has passed.
 const maxSeenRows = 100_000
 
+// maxPendingBounds limits the polls that wait behind a transaction which stays open.
+const maxPendingBounds = 100_000
+
 type seenRow struct {
 	row    any // see pageReader.rows
 	cursor cursor
 }
 
-// A poller reads a growing table. It polls for the highest cursor, waits for PollOptions.Delay, and then extends
-// its pageReader's key range up to that cursor.
+// A poller reads a growing table. It polls for the highest cursor, waits until the rows below it are committed, and then
+// extends its pageReader's key range up to that cursor.
 type poller struct {
 	pageReader
+	opts                PollOptions
 	pollInterval, delay time.Duration
 	now, nextPoll       model.Timestamp
 
@@ -166,6 +148,10 @@ type poller struct {
 	pendingBounds                    []polledUpperBound // oldest first
 	currentBound, lastExhaustedBound polledUpperBound   // the end of the current range, and of the last exhausted range
 	backlogPollNumber                int                // sequence number of the poll made by MarkBacklog
+
+	barrier                    *dbtx.Barrier   // nil unless a bound waits for transactions
+	awaitedPoll, committedPoll int             // the last poll that barrier covers, and the last one that may be read
+	nextCheck, nextWarning     model.Timestamp // of barrier
 
 	// A row that changes more often than PollOptions.Delay is always above the range that is read.
 	expectedDone int64     // progress.Done at the end of the current range, according to the polls
@@ -187,9 +173,16 @@ func (r *poller) AdvanceProcessingTime(now model.Timestamp) {
 
 // poll queries the highest cursor, queues it as a polledUpperBound, and adds the number of new rows to the lag.
 func (r *poller) poll(ctx context.Context) error {
+	if !r.opts.SkipNulls {
+		if found, err := r.paginator.hasNull(ctx, 1); err != nil {
+			return err
+		} else if found {
+			return misuseError{fmt.Errorf("a row has NULL in the polled column %q, so it cannot be read; set the column in such rows, or declare SkipNulls (in SQL, poll_skip_nulls = true)", r.opts.Column)}
+		}
+	}
 	highest, err := r.paginator.lastCursor(ctx, r.highestCursor)
 	if err != nil {
-		return r.input.wrapError(err)
+		return err
 	}
 	var n int64
 	before := len(r.seen)
@@ -198,7 +191,7 @@ func (r *poller) poll(ctx context.Context) error {
 			r.seen, err = r.appendRange(ctx, r.seen, r.highestCursor, highest, maxSeenRows-before)
 		}
 		if err != nil {
-			return r.input.wrapError(err)
+			return err
 		}
 		r.highestCursor, r.progress.Total = highest, r.progress.Total+n
 	}
@@ -213,7 +206,7 @@ func (r *poller) poll(ctx context.Context) error {
 
 // appendRange appends the first rows of (after, through] without moving the reader.
 func (r *poller) appendRange(ctx context.Context, rows []seenRow, after, through cursor, limit int) ([]seenRow, error) {
-	page := pageReader{newRow: r.newRow, paginator: r.paginator, pageRows: limit, position: position{After: after, Through: through}}
+	page := pageReader{input: r.input, newRow: r.newRow, paginator: r.paginator, pageRows: limit, position: position{After: after, Through: through}}
 	err := page.fetchPage(ctx)
 	for i, row := range page.rows {
 		rows = append(rows, seenRow{row, page.cursors[i*len(through):][:len(through)]})
@@ -226,7 +219,7 @@ func (r *poller) appendRange(ctx context.Context, rows []seenRow, after, through
 func (r *poller) loadRange(ctx context.Context, seen []seenRow) error {
 	current, err := r.appendRange(ctx, nil, r.After, r.Through, 2*maxSeenRows)
 	if err != nil || len(current) == 2*maxSeenRows {
-		return r.input.wrapError(err)
+		return err
 	}
 	indexes := map[string]int{} // from 1
 	for i, s := range seen {
@@ -253,23 +246,58 @@ func (r *poller) loadRange(ctx context.Context, seen []seenRow) error {
 	return nil
 }
 
-// nextBoundReadableAt returns when the oldest pending polledUpperBound may be read.
-func (r *poller) nextBoundReadableAt() model.Timestamp {
-	if len(r.pendingBounds) == 0 || r.pendingBounds[0].polledAt == model.MaxTimestamp {
+// delayEndsAt returns when PollOptions.Delay ends for the first bound after a poll.
+func (r *poller) delayEndsAt(poll int) model.Timestamp {
+	i := poll - r.currentBound.pollNumber
+	if i == len(r.pendingBounds) || r.pendingBounds[i].polledAt == model.MaxTimestamp {
 		return model.MaxTimestamp
 	}
-	return r.pendingBounds[0].polledAt.Add(max(r.delay, 0))
+	return r.pendingBounds[i].polledAt.Add(max(r.delay, 0))
+}
+
+// awaitTransactions advances committedPoll, once the transactions have ended that were open after the delay.
+func (r *poller) awaitTransactions(ctx context.Context) error {
+	if r.barrier == nil {
+		for r.delayEndsAt(r.awaitedPoll) <= r.now {
+			r.awaitedPoll++
+		}
+		r.barrier, r.nextWarning = new(dbtx.Barrier), r.now.Add(time.Minute)
+	}
+	bound := r.pendingBounds[r.awaitedPoll-r.currentBound.pollNumber-1]
+	if !r.opts.AssumeShortTransactions && !bound.highestCursor.equal(r.Through) {
+		const declare = "declare that no writing transaction outlasts the delay, with AssumeShortTransactions (in SQL, assume_short_transactions = true)"
+		hasPassed, err := r.barrier.Passed(ctx, r.input.db, serverKinds[r.paginator.dialect])
+		isHidden := errors.Is(err, dbtx.ErrHidden)
+		if isHidden && r.opts.Delay == 0 {
+			return misuseError{fmt.Errorf("polling could miss rows, because %w, or %s", err, declare)}
+		}
+		if !hasPassed && !isHidden {
+			if r.now >= r.nextWarning {
+				ctxlog.FromContext(ctx).Warn("sqlio: polling waits for open transactions", "input", r.input.String(), "transactions", r.barrier.Awaited, "to do", "end them, or "+declare)
+				r.nextWarning = r.now.Add(time.Minute)
+			}
+			r.nextCheck = r.now.Add(min(r.pollInterval, 250*time.Millisecond))
+			return err
+		}
+	}
+	r.barrier, r.committedPoll = nil, r.awaitedPoll
+	return nil
 }
 
 func (r *poller) read(ctx context.Context, limit int, emit func(row any)) (source.Status, error) {
-	if r.now >= r.nextPoll {
-		if err := r.poll(ctx); err != nil {
+	if r.now >= r.nextPoll && len(r.pendingBounds) < maxPendingBounds {
+		if err := r.input.run(ctx, r.poll); err != nil {
+			return source.Status{}, err
+		}
+	}
+	if r.now >= max(r.delayEndsAt(r.committedPoll), r.nextCheck) {
+		if err := r.input.run(ctx, r.awaitTransactions); err != nil {
 			return source.Status{}, err
 		}
 	}
 	var seen []seenRow
 	if r.isExhausted() {
-		for r.nextBoundReadableAt() <= r.now {
+		for r.currentBound.pollNumber < r.committedPoll {
 			r.currentBound, r.pendingBounds = r.pendingBounds[0], r.pendingBounds[1:]
 			r.expectedDone += int64(r.currentBound.newRows)
 			seen, r.seen = append(seen, r.seen[:r.currentBound.seenRows]...), r.seen[r.currentBound.seenRows:]
@@ -279,24 +307,25 @@ func (r *poller) read(ctx context.Context, limit int, emit func(row any)) (sourc
 		}
 	}
 	if len(seen) > 0 {
-		if err := r.loadRange(ctx, seen); err != nil {
+		if err := r.input.run(ctx, func(ctx context.Context) error { return r.loadRange(ctx, seen) }); err != nil {
 			return source.Status{}, err
 		}
 	}
-	if err := r.emitRows(ctx, limit, emit); err != nil || !r.isExhausted() {
+	if err := r.emitRows(ctx, limit, r.fetchPage, emit); err != nil || !r.isExhausted() {
 		return source.Status{}, err
 	}
 	if r.progress.Done < r.expectedDone && r.MayLackRows() { // the row has moved to the range of a later poll
 		r.lastIncompletePoll = r.pollCount
 	}
-	r.keepsRows, r.expectedDone = r.keepsRows || r.delay > 0 && r.progress.Done < r.expectedDone, r.progress.Done
+	r.keepsRows, r.expectedDone = r.keepsRows || r.progress.Done < r.expectedDone, r.progress.Done
 	if r.lastExhaustedBound = r.currentBound; r.highestCursor.equal(r.Through) {
 		r.progress.Total = r.progress.Done // counted rows may have been updated or deleted since
 	}
-	if r.nextBoundReadableAt() <= r.now {
+	checkAt := max(r.delayEndsAt(r.committedPoll), r.nextCheck)
+	if r.currentBound.pollNumber < r.committedPoll || checkAt <= r.now {
 		return source.Status{}, nil
 	}
-	wait := min(r.nextPoll, r.nextBoundReadableAt()).Sub(r.now)
+	wait := min(r.nextPoll, checkAt).Sub(r.now)
 	if n := len(r.pendingBounds); n > 0 && r.pendingBounds[n-1].polledAt == model.MaxTimestamp {
 		wait = 0 // poll again soon: PollOptions.Delay starts only once the clock advances
 	}
@@ -319,7 +348,7 @@ func (r *poller) MayLackRows() bool {
 // MarkBacklog implements [source.Backlogged]. It marks the current last row, up to which a drain reads.
 func (r *poller) MarkBacklog(ctx context.Context) error {
 	r.backlogPollNumber = r.pollCount + 1
-	return r.poll(ctx)
+	return r.input.run(ctx, r.poll)
 }
 
 // BacklogRead implements [source.Backlogged]. It reports whether the reader has reached the mark set by MarkBacklog.

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millrace/millrace/io/internal/dbtx"
 	"github.com/millrace/millrace/io/internal/rowvar"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -30,6 +31,9 @@ type ReadOptions struct {
 	Key []string
 	// PageRows is the maximum number of rows per query; 0 means 5000.
 	PageRows int
+	// AssumeStatic declares that the rows do not change during the read. The source then needs no snapshot, and reads ranges
+	// of Key in parallel. If rows do change, each row that keeps its key is emitted once, as it is when its page is read.
+	AssumeStatic bool
 }
 
 // Read reads a table or query once, as [Source] describes.
@@ -37,16 +41,16 @@ func Read[T any](p *model.Pipeline, db *sql.DB, opts ReadOptions, transformOpts 
 	return transforms.Read(p, Source[T](db, opts), transformOpts...)
 }
 
-// Source returns a bounded source of the rows of a table or query. It divides the keys that exist at the job's first
-// start into ranges with equal numbers of rows, and reads the ranges in parallel. A restored job resumes each range
-// after its last checkpointed key.
+// Source returns a bounded source of one snapshot of a table or query. It has one split, and holds a read-only transaction
+// while it reads. A duplicate or NULL key is an error.
 //
-// The rows are not a snapshot. A row that exists throughout the read and keeps its key is emitted exactly once, with
-// the values that it has when its page is read. A duplicate or NULL key is an error.
+// A snapshot does not survive a restart. A restored job takes a new one, and fails if that disagrees with the rows that
+// the job has emitted. Without a snapshot, the source reads all rows a second time, and fails if they have changed.
+// That applies to MyISAM, to SQLite without WAL, and if the pool has no connection to spare.
 //
 // Rows have no event time; assign one with [source.WithEventTime].
 func Source[T any](db *sql.DB, opts ReadOptions) source.Source[T] {
-	return &rangeSource[T]{rangeInput{sourceInput{db, opts.Table, opts.Query, layoutOf[T]()}, slices.Clone(opts.Key), opts.PageRows}}
+	return &rangeSource[T]{rangeInput{newSourceInput[T](db, opts.Table, opts.Query), slices.Clone(opts.Key), opts.PageRows, opts.AssumeStatic}}
 }
 
 type rangeSource[T any] struct{ rangeInput }
@@ -56,6 +60,7 @@ type rangeInput struct {
 	sourceInput
 	keyColumns []string
 	pageRows   int
+	isStatic   bool
 }
 
 // Validate implements [source.Validator].
@@ -74,35 +79,40 @@ func (s *rangeInput) Describe() string {
 
 func (s *rangeInput) Bounded() bool { return true }
 
-func (s *rangeInput) Splits(ctx context.Context, hint int) ([]source.Split, error) {
+func (s *rangeInput) Splits(ctx context.Context, hint int) (splits []source.Split, err error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
-	k, err := s.newPaginator(ctx, s.keyColumns)
-	if err != nil {
-		return nil, s.wrapError(err)
-	}
-	splits, err := splitIntoKeyRanges(ctx, k, int64(max(hint, 1)), int64(cmp.Or(s.pageRows, defaultPageRows)))
-	return splits, s.wrapError(err)
+	err = s.run(ctx, func(ctx context.Context) (err error) {
+		splits, err = s.splitIntoKeyRanges(ctx, int64(max(hint, 1)))
+		return err
+	})
+	return splits, err
 }
 
-// splitIntoKeyRanges divides the rows into at most n ranges of at least minRows rows. Its bounds are quantiles, which suit
-// every key type and distribution.
-func splitIntoKeyRanges(ctx context.Context, k *keysetPaginator, n, minRows int64) (splits []source.Split, err error) {
-	var left, nulls int64
-	query, _ := k.rangeQuery("COUNT(*), COUNT(CASE WHEN "+strings.Join(k.orderColumnsSQL, " IS NULL OR ")+" IS NULL THEN 1 END)", nil, nil)
-	if err := k.db.QueryRowContext(ctx, query).Scan(&left, &nulls); err != nil {
+// splitIntoKeyRanges divides the rows into at most n ranges of at least a page. Its bounds are quantiles, which suit
+// every key type and distribution. A snapshot is one range, because workers cannot share a transaction.
+func (s *rangeInput) splitIntoKeyRanges(ctx context.Context, n int64) (splits []source.Split, err error) {
+	k, err := s.newPaginator(ctx, s.keyColumns)
+	if err != nil {
 		return nil, err
 	}
-	if nulls > 0 {
-		return nil, k.nullKeyError()
+	if err := k.checkNoNullKeys(ctx); err != nil {
+		return nil, err
+	}
+	left, err := k.countRows(ctx, nil, nil)
+	if err != nil {
+		return nil, err
 	}
 	end, err := k.lastCursor(ctx, nil)
 	if err != nil || end == nil {
 		return nil, err
 	}
+	if !s.isStatic {
+		return []source.Split{position{Through: end, Digest: new(dbtx.Digest)}.toSplit("0", left)}, nil
+	}
 	var after cursor
-	for size := max((left+n-1)/n, minRows); left > size; left -= size {
+	for size := max((left+n-1)/n, int64(cmp.Or(s.pageRows, defaultPageRows))); left > size; left -= size {
 		through, err := k.nthCursor(ctx, after, end, size)
 		if err != nil {
 			return nil, err
@@ -117,20 +127,80 @@ func splitIntoKeyRanges(ctx context.Context, k *keysetPaginator, n, minRows int6
 }
 
 func (s *rangeSource[T]) Open(ctx context.Context, split source.Split) (source.Reader[T], error) {
-	r, err := openPageReader(ctx, s.sourceInput, rowvar.New[T], s.keyColumns, s.pageRows, split)
-	if err != nil {
+	r := new(rangeReader[T])
+	if err := r.open(ctx, s.sourceInput, rowvar.New[T], s.keyColumns, s.pageRows, split); err != nil {
 		return nil, err
 	}
 	r.progress.Total = split.Size
-	return &rangeReader[T]{*r}, nil
+	if s.isStatic {
+		r.Digest = nil
+	}
+	return r, nil
 }
 
-type rangeReader[T any] struct{ pageReader }
+type rangeReader[T any] struct{ snapshotReader }
 
 func (r *rangeReader[T]) Read(ctx context.Context, limit int, emit func(*T, model.Timestamp)) (source.Status, error) {
-	err := r.emitRows(ctx, limit, func(row any) { emit(row.(*T), model.NoTimestamp) })
+	err := r.emitRows(ctx, limit, r.fetch, func(row any) { emit(row.(*T), model.NoTimestamp) })
 	if r.isExhausted() {
 		r.progress.Total = r.progress.Done
 	}
 	return source.Status{Done: r.isExhausted()}, err
+}
+
+// A snapshotReader emits the rows that a table had at one moment, if its position has a Digest.
+type snapshotReader struct {
+	pageReader
+	hasBegun bool
+	snapshot *dbtx.Snapshot // nil if none can be held
+}
+
+func (r *snapshotReader) fetch(ctx context.Context) error {
+	if r.Digest != nil && !r.hasBegun {
+		if r.After == nil { // a table of one page needs no transaction
+			if err := r.fetchPage(ctx); err != nil || r.isLastPage {
+				return err
+			}
+		}
+		if err := r.begin(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.fetchPage(ctx); err != nil || r.Digest == nil || !r.isLastPage {
+		return err
+	}
+	if r.snapshot != nil {
+		return r.Close()
+	}
+	digests := append([]dbtx.Digest{*r.Digest}, r.digests...)
+	return r.verify(ctx, nil, digests[len(r.digests)], "no snapshot can be held; use InnoDB, SQLite's WAL mode or a larger pool, and start without the checkpoint")
+}
+
+// begin takes a snapshot. It continues an earlier one if both have the rows that were emitted.
+func (r *snapshotReader) begin(ctx context.Context) (err error) {
+	k := r.paginator
+	schema, table := splitTableName(r.input.table)
+	r.hasBegun = true
+	if r.snapshot, err = dbtx.Begin(ctx, r.input.db, serverKinds[k.dialect], schema, table); r.snapshot == nil {
+		return err
+	}
+	k.db = r.snapshot
+	if err := k.checkNoNullKeys(ctx); err != nil || r.After == nil {
+		return err
+	}
+	return r.verify(ctx, r.After, *r.Digest, "a restart has ended the snapshot; start without the checkpoint")
+}
+
+// verify compares the rows up to a cursor with a digest. It uses one statement, which is a snapshot in every database.
+func (r *snapshotReader) verify(ctx context.Context, through cursor, want dbtx.Digest, causeAndRemedy string) error {
+	got, err := dbtx.DigestOf(r.query(ctx, nil, through, ""))
+	if err != nil || got == want {
+		return err
+	}
+	return misuseError{fmt.Errorf("rows have changed since the job read them, and %s. To continue with rows of different moments, declare AssumeStatic (in SQL, assume_static = true)", causeAndRemedy)}
+}
+
+func (r *snapshotReader) Close() error {
+	r.snapshot.End()
+	return nil
 }

@@ -53,7 +53,7 @@ func (p *poller) advance(d time.Duration, want ...int64) {
 func TestPollSatisfiesTheSourceContract(t *testing.T) {
 	everyDialect(t, func(t *testing.T, db testDatabase) {
 		db.exec(t, "CREATE TABLE events (id INT PRIMARY KEY, version INT)", "INSERT INTO events VALUES (1, 7), (2, 7), (3, 7), (4, 5), (5, NULL), (6, 8)")
-		opts := sqlio.PollOptions{Table: "events", Column: "version", Key: []string{"id"}, Delay: -1, PageRows: 2}
+		opts := sqlio.PollOptions{Table: "events", Column: "version", Key: []string{"id"}, Delay: -1, PageRows: 2, SkipNulls: true, AssumeShortTransactions: true}
 		sourcetest.Check(t, sqlio.PollSource[item](db.DB, opts), items(1, 2, 3, 4, 6))
 	})
 }
@@ -61,7 +61,7 @@ func TestPollSatisfiesTheSourceContract(t *testing.T) {
 func TestPollWaitsForTransactionsThatCommitOutOfOrder(t *testing.T) {
 	everyDialect(t, func(t *testing.T, db testDatabase) {
 		db.exec(t, "CREATE TABLE events (id INT PRIMARY KEY, version INT)")
-		p := newPoller(t, db, sqlio.PollOptions{Table: "events", Column: "version", Key: []string{"id"}})
+		p := newPoller(t, db, sqlio.PollOptions{Table: "events", Column: "version", Key: []string{"id"}, AssumeShortTransactions: true})
 		p.advance(10 * time.Second)
 
 		db.exec(t, "INSERT INTO events VALUES (5, 20)")
@@ -77,7 +77,7 @@ func TestPollWaitsForTransactionsThatCommitOutOfOrder(t *testing.T) {
 
 		p.open(p.Position())
 		db.exec(t, "INSERT INTO events VALUES (6, 20), (1, 15)", "UPDATE events SET version = 30 WHERE id = 9")
-		p.advance(7*time.Second, 6, 9) // row 1 was committed after the delay, and is missed as documented
+		p.advance(7*time.Second, 6, 9) // row 1 was committed after the delay, and violates the assumption
 		if lag := p.Progress(); lag.Total != lag.Done {
 			t.Errorf("progress is %+v, want no lag", lag)
 		}
@@ -103,7 +103,7 @@ func TestDrainWaitsForRowsWithinTheDelay(t *testing.T) {
 func TestPollRejectsATiedRowWithANullKey(t *testing.T) {
 	everyDialect(t, func(t *testing.T, db testDatabase) {
 		db.exec(t, "CREATE TABLE events (id INT, k INT, version INT)", "INSERT INTO events VALUES (1, 1, 5)")
-		opts := sqlio.PollOptions{Table: "events", Column: "version", Key: []string{"k"}, Delay: -1}
+		opts := sqlio.PollOptions{Table: "events", Column: "version", Key: []string{"k"}, Delay: -1, AssumeShortTransactions: true}
 		resumed := newPoller(t, db, opts)
 		resumed.advance(time.Second, 1)
 		db.exec(t, "INSERT INTO events VALUES (2, NULL, 5), (3, 3, 5)")
@@ -121,7 +121,7 @@ func TestPollEmitsARowThatChangesMoreOftenThanTheDelay(t *testing.T) {
 	type event struct{ ID, Version int64 }
 	everyDialect(t, func(t *testing.T, db testDatabase) {
 		db.exec(t, "CREATE TABLE events (id INT PRIMARY KEY, version INT)", "INSERT INTO events VALUES (0, 0)")
-		src := sqlio.PollSource[event](db.DB, sqlio.PollOptions{Table: "events", Column: "version", Key: []string{"id"}})
+		src := sqlio.PollSource[event](db.DB, sqlio.PollOptions{Table: "events", Column: "version", Key: []string{"id"}, AssumeShortTransactions: true})
 		splits, err := src.Splits(t.Context(), 1)
 		check(t, err)
 		r, err := src.Open(t.Context(), splits[0])

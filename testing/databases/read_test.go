@@ -34,6 +34,8 @@ func TestReadSatisfiesTheSourceContract(t *testing.T) {
 		sourcetest.Check(t, sqlio.Source[item](db.DB, opts), nil)
 		db.exec(t, `INSERT INTO "Odd ?name" VALUES (-9223372036854775807, 'b'), (1, 'b'), (2, ''), (3, 'it''s'), (4, 'b'), (9223372036854775807, 'a')`)
 		sourcetest.Check(t, sqlio.Source[item](db.DB, opts), items(-9223372036854775807, 1, 2, 3, 4, 9223372036854775807))
+		opts.AssumeStatic = true
+		sourcetest.Check(t, sqlio.Source[item](db.DB, opts), items(-9223372036854775807, 1, 2, 3, 4, 9223372036854775807))
 	})
 }
 
@@ -146,7 +148,7 @@ func TestCursorsDoNotDependOnSessionSettings(t *testing.T) {
 	}
 	t.Run("a position moves to a session with other settings", func(t *testing.T) {
 		opts := create(t, "date", "'2024-01-02'|'2024-01-03'")
-		poll := sqlio.PollOptions{Query: opts.Query, Column: "k", Delay: -1}
+		poll := sqlio.PollOptions{Query: opts.Query, Column: "k", Delay: -1, AssumeShortTransactions: true}
 		before, after := newPoller(t, odd, poll), newPoller(t, db, poll)
 		before.advance(time.Second, 0, 1)
 		db.exec(t, "INSERT INTO keys VALUES (2, 0, '2024-01-04')")

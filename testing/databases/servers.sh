@@ -48,7 +48,7 @@ mariadb-up | mysql-up)
 	fi
 	start_server
 	password=$(od -An -N16 -tx1 /dev/urandom | tr -d ' ')
-	echo "CREATE USER test@'127.0.0.1' IDENTIFIED BY '$password'; GRANT ALL ON *.* TO test@'127.0.0.1'" |
+	echo "CREATE USER test@'127.0.0.1' IDENTIFIED BY '$password'; GRANT ALL ON *.* TO test@'127.0.0.1' WITH GRANT OPTION" |
 		client
 	echo "export MILLRACE_MYSQL='test:$password@tcp(127.0.0.1:$3)/' MILLRACE_MYSQL_CRASH='$(realpath "$0") $kind-crash $dir'"
 	;;

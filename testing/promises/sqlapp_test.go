@@ -17,7 +17,7 @@ const (
 	planOptions  = "connector = 'database', driver = 'sqlite', url = file('url')"
 	planScript   = `
 		CREATE TABLE sales (n bigint, id int PRIMARY KEY, shop text, cents int)
-			WITH (` + planOptions + `, poll_column = 'n', poll_every = '20 ms', poll_delay = '0');
+			WITH (` + planOptions + `, poll_column = 'n', poll_every = '20 ms', poll_delay = '0', assume_no_deletes = true);
 		CREATE TABLE totals (shop text PRIMARY KEY, cents bigint) WITH (` + planOptions + `);
 		INSERT INTO totals SELECT shop, sum(cents) FROM sales GROUP BY shop`
 )

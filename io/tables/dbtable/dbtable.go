@@ -16,6 +16,7 @@ import (
 	"database/sql"
 	"slices"
 
+	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
@@ -32,7 +33,8 @@ func Connector() streamsql.Option {
 	return func(s *script.Session) {
 		s.Connectors["database"] = &script.Connector{
 			Name: "database", Infer: infer, StoresSchema: true, Read: read, Reload: reload, Write: write, StoresByKey: true, OmitsColumns: true, GeneratesKeys: true, Secrets: []string{"url"},
-			Options: service.Options("driver", "table", "key", "poll_column", "poll_every", "poll_delay", "lookup_every", "lookup_max_rows", "ownership"),
+			Options: service.Options("driver", "table", "key", "poll_column", "poll_every", "poll_delay", "poll_skip_nulls",
+				"assume_static", "assume_no_deletes", "assume_short_transactions", "lookup_every", "lookup_max_rows", "ownership"),
 		}
 	}
 }
@@ -45,17 +47,14 @@ func read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input
 	}
 	var src source.Source[[]sql.NullString]
 	if poll == "" {
-		service.RejectOptions(t, "without poll_column", "poll_every", "poll_delay", "idle_timeout", "follow_clock", "max_ahead")
+		service.RejectOptions(t, "without poll_column", "poll_every", "poll_delay", "poll_skip_nulls", "assume_no_deletes", "assume_short_transactions", "idle_timeout", "follow_clock", "max_ahead")
 		if key == nil {
 			t.Fail("key", "table %s is read in the order of a unique key; add an option such as key = 'id'", t.Name)
 		}
-		src = sqlio.TextSource(db, sqlio.ReadOptions{Table: table, Key: key}, columns)
+		src = sqlio.TextSource(db, sqlio.ReadOptions{Table: table, Key: key, AssumeStatic: t.Bool("assume_static")}, columns)
 	} else {
-		o := sqlio.PollOptions{Table: table, Column: poll, Key: key, Every: t.Duration("poll_every"), Delay: t.Duration("poll_delay")}
-		if t.Has("poll_delay") && o.Delay == 0 {
-			o.Delay = -1
-		}
-		src = sqlio.TextPollSource(db, o, columns)
+		rejectKeptDeletions(p, t)
+		src = sqlio.TextPollSource(db, pollOptions(t, table, key), columns)
 	}
 	var shown []int // the columns that identify a row in an error
 	for i, c := range columns {
@@ -81,6 +80,27 @@ func read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input
 	input.MayHaveInvalid = t.Key != nil // no other table stores unused columns
 	input.HasNoWatermark = poll != "" && t.EventTime == nil && !t.Has("idle_timeout") && !t.Has("follow_clock")
 	return input, nil
+}
+
+func pollOptions(t *script.Table, table string, key []string) sqlio.PollOptions {
+	service.RejectOptions(t, "with poll_column", "assume_static")
+	o := sqlio.PollOptions{
+		Table: table, Column: t.Required("poll_column"), Key: key, Every: t.Duration("poll_every"), Delay: t.Duration("poll_delay"),
+		AssumeShortTransactions: t.Bool("assume_short_transactions"), SkipNulls: t.Bool("poll_skip_nulls"),
+	}
+	if t.Has("poll_delay") && o.Delay == 0 {
+		o.Delay = -1
+	}
+	return o
+}
+
+// rejectKeptDeletions fails for a polled table that would differ from the database's after a DELETE. A table without a
+// primary key is a stream of row versions, which a deletion does not change.
+func rejectKeptDeletions(p *model.Pipeline, t *script.Table) {
+	job, _ := resolved.JobOf(p) // the old program of an upgrade must still save its job
+	if !t.Bool("assume_no_deletes") && t.Key != nil && !job.IsFrozen {
+		t.Fail("poll_column", "polling cannot see deletions, so table %s would keep deleted rows; if no row is deleted or changes its primary key, add assume_no_deletes = true, and otherwise use the connector 'postgres-cdc'", t.Name)
+	}
 }
 
 // withHexBytes returns the texts of a row with each bytea in its usual form. Drivers return the bytes themselves.

@@ -99,11 +99,3 @@ func TestInvalidFailingAndLateRowsAreWrittenToATable(t *testing.T) {
 		"INSERT INTO totals | row (n=3, at='2026-01-01 00:00:30', cents=30, items=0) of table sales | division by zero",
 		"of sales in INSERT INTO totals | row ((cents / items)=50) | its time is 2026-01-01 00:00:50")
 }
-
-func TestPollingLogsTheRowsThatItMisses(t *testing.T) {
-	d := newSQLite(t)
-	d.exec("CREATE TABLE items (id int PRIMARY KEY, n int)", "INSERT INTO items VALUES (1, 1), (2, NULL)")
-	job := sqljob.Serve(t, d.table("items", "id int PRIMARY KEY", polledByN)+"CREATE MATERIALIZED VIEW v AS SELECT * FROM items", t.TempDir())
-	job.AwaitRow("v/1", `{"id":1}`)
-	sqljob.Contains(t, job.Output(), "polling misses deletions", "the polled column is NULL", "rows=1")
-}

@@ -199,7 +199,7 @@ func TestAnIdleTableDoesNotHoldTheWatermark(t *testing.T) {
 	onEachDatabase(t, func(t *testing.T, d *database) {
 		d.exec("CREATE TABLE busy (id int PRIMARY KEY, at timestamp)", "CREATE TABLE idle (id int PRIMARY KEY, at timestamp)", "CREATE TABLE counts (n int)",
 			"INSERT INTO busy VALUES (1, '2026-01-01 12:00:00'), (2, '2026-01-01 12:01:30')")
-		const columns, poll = "at timestamp, WATERMARK FOR at AS at", ", poll_column = 'id', poll_every = '50 ms', poll_delay = '0'"
+		const columns, poll = "at timestamp, WATERMARK FOR at AS at", ", poll_column = 'id', poll_every = '50 ms', poll_delay = '0', assume_no_deletes = true"
 		sqljob.Serve(t, d.table("busy", columns, poll)+d.table("idle", columns, poll+", idle_timeout = '200 ms'")+d.table("counts", "n int", "")+
 			`CREATE VIEW v AS SELECT * FROM busy UNION ALL SELECT * FROM idle;
 			INSERT INTO counts SELECT count(*) FROM TUMBLE(v, at, INTERVAL '1' MINUTE) GROUP BY window_start`, t.TempDir()).Await("1", d.text("SELECT n FROM counts"))
@@ -218,7 +218,7 @@ func TestAPolledTableIsMirrored(t *testing.T) {
 	onEachDatabase(t, func(t *testing.T, d *database) {
 		d.exec("CREATE TABLE orders (id int PRIMARY KEY, shop text, n int, version int)", "CREATE TABLE totals (shop varchar(9) PRIMARY KEY, n int)",
 			"INSERT INTO orders VALUES (1, 'a', 1, 1), (2, 'b', 2, 2)")
-		input, dir := d.table("orders", "id int PRIMARY KEY, shop text, n int", ", poll_column = 'version', poll_every = '50 ms', poll_delay = '0'"), t.TempDir()
+		input, dir := d.table("orders", "id int PRIMARY KEY, shop text, n int", ", poll_column = 'version', poll_every = '50 ms', poll_delay = '0', assume_no_deletes = true"), t.TempDir()
 		const insert = "INSERT INTO totals SELECT shop, sum(n) FROM orders GROUP BY shop"
 		sqljob.Start(t, input+d.table("totals", "shop text, n int", "")+insert).Fails("the result is updating", "declare its PRIMARY KEY")
 		script, totals := input+d.table("totals", "shop text PRIMARY KEY, n int", "")+insert, d.text("SELECT shop || n FROM totals ORDER BY 1")
@@ -237,7 +237,7 @@ func TestATemporalJoinWithAPolledTableNeedsItsTimes(t *testing.T) {
 			"CREATE TABLE payments (id int PRIMARY KEY, rate_id int, seconds int)", "INSERT INTO payments VALUES (1, 1, 200)",
 			"CREATE TABLE converted (id int PRIMARY KEY, rate int)")
 		const (
-			polled    = ", poll_column = 'seconds', poll_every = '50 ms', poll_delay = '0'"
+			polled    = ", poll_column = 'seconds', poll_every = '50 ms', poll_delay = '0', assume_no_deletes = true"
 			watermark = ", at AS to_timestamp(seconds), WATERMARK FOR at AS at"
 			following = ", follow_clock = '1 second'"
 		)

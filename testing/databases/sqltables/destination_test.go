@@ -22,7 +22,7 @@ const (
 func (d *database) createOrders() string {
 	d.exec("CREATE TABLE orders (id int PRIMARY KEY, shop text, day int, n int, version int)", "CREATE TABLE totals (shop varchar(9) PRIMARY KEY, n int)",
 		"INSERT INTO orders VALUES (1, 'a', 1, 1, 1), (2, 'a', 2, 20, 2), (3, 'b', 1, 3, 3)")
-	return d.table("orders", "id int PRIMARY KEY, shop text, day int, n int", ", poll_column = 'version', poll_every = '50 ms', poll_delay = '0'")
+	return d.table("orders", "id int PRIMARY KEY, shop text, day int, n int", ", poll_column = 'version', poll_every = '50 ms', poll_delay = '0', assume_no_deletes = true")
 }
 
 func (d *database) totals(options string) string {

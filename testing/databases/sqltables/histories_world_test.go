@@ -53,7 +53,7 @@ func (t *changingTable) followServer() {
 }
 
 const (
-	polledByVersion = ", poll_column = 'version', poll_every = '100 ms', poll_delay = '0'"
+	polledByVersion = ", poll_column = 'version', poll_every = '100 ms', poll_delay = '0', assume_no_deletes = true"
 	versionColumn   = ", version bigint DEFAULT nextval('versions')"
 )
 

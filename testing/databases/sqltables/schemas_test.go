@@ -11,7 +11,7 @@ import (
 const (
 	viaCDC      = "connector = 'postgres-cdc'"
 	viaDatabase = "connector = 'database', driver = 'pgx'"
-	polledByN   = ", poll_column = 'n', poll_every = '20 ms', poll_delay = '0'"
+	polledByN   = ", poll_column = 'n', poll_every = '20 ms', poll_delay = '0', assume_no_deletes = true"
 )
 
 // newSales returns a database with one item, which was sold once, and the rows of its table result.

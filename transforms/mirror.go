@@ -12,7 +12,6 @@ import (
 	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
-	"github.com/millrace/millrace/model/sink"
 )
 
 // This file supports external tables that are maintained from a changelog, by a [sink.Mirroring] or any other
@@ -24,13 +23,18 @@ import (
 // mirrorKeyOf returns the function by which a mirroring sink identifies the rows of changelog c. It returns nil if the sink
 // relies on the keys of [model.KV] rows, or if no row is ever deleted.
 func mirrorKeyOf(c model.Input, s any) tablerows.AppendKeyFunc {
-	keyed, ok := s.(interface {
-		MirrorKey() func(dst []byte, row any) ([]byte, error)
-	})
-	if inputs := c.Collection().Producer.Inputs; !ok || len(inputs) == 0 || inputs[0].Windowing.TakenBack == nil {
+	if inputs := c.Collection().Producer.Inputs; len(inputs) == 0 || inputs[0].Windowing.TakenBack == nil {
 		return nil
 	}
-	return keyed.MirrorKey()
+	if own := rowKeysOf(s); own != nil && !own.IsKVKey {
+		return own.Append
+	}
+	if keyed, ok := s.(interface {
+		MirrorKey() func(dst []byte, row any) ([]byte, error)
+	}); ok {
+		return keyed.MirrorKey()
+	}
+	return nil
 }
 
 // prepareForMirroringSink adds the transforms that prepare c for a mirroring sink, and returns the last one. It returns nil if
@@ -45,14 +49,19 @@ func prepareForMirroringSink(c model.Input, edge rowAdapter, s any, opts []model
 	if encode == nil || sinkKey == nil && (unique || key == nil) {
 		return nil
 	}
-	sharded, ok := s.(sink.Sharded)
-	p, config := c.Pipeline(), remainingRowConfig{routeToSingleTask: ok && sharded.Shards() == 1, destination: mirror.OfSink(s)}
+	p, config := c.Pipeline(), remainingRowConfig{routeToSingleTask: hasOneShard(s), destination: mirror.OfSink(s)}
 	inCompositeScope(c, "Mirrored", p.Beside("Write", " by key", opts), func() {
 		if !unique && key != nil { // even if the sink has its own key, because checkpoints hold this state
-			last = addRemainingRowEmitter(c, edge, encode, key, config)
+			byKV := config
+			if sinkKey == nil && c.Collection().Producer.Traits.EmitsChanges {
+				byKV.checkedKey = sinkKeyOf(c, s, key)
+			}
+			last = addRemainingRowEmitter(c, edge, encode, key, byKV)
 			c = outputOf(last)
 		}
-		if config.revealsSharing = true; sinkKey != nil {
+		if sinkKey != nil {
+			config.hasSinkKey = true
+			config.checkedKey = sinkKeyOf(c, s, sinkKey)
 			p.InScope("Mirror", func() { last = addRemainingRowEmitter(c, edge, encode, sinkKey, config) })
 		}
 	})
@@ -61,11 +70,12 @@ func prepareForMirroringSink(c model.Input, edge rowAdapter, s any, opts []model
 
 // remainingRowConfig configures [addRemainingRowEmitter].
 type remainingRowConfig struct {
-	revealsSharing    bool // see tablerows.RemainingRowEmitter
+	hasSinkKey        bool // see tablerows.RemainingRowEmitter
 	routeToSingleTask bool // route all keys to one task, to preserve the order across keys
 	perWindow         bool // rows of different windows are independent, as in the output of Changes
 
 	destination *mirror.Destination // nil unless keys that revert to an older row are reported
+	checkedKey  *tablerows.SinkKey  // nil if rows may keep sharing a key
 }
 
 // remainingRowSpec is the spec of the last transform that [Changes] adds for a rekeyed table, which re-emits a key's
@@ -98,17 +108,13 @@ func addRemainingRowEmitter(c model.Input, edge rowAdapter, encode *coder.Untype
 		if len(last.Outputs[0].Consumers) == 0 { // only mirroring sinks read the changelog
 			return func(*model.Meta, any) {}
 		}
-		log := &changeEncoder{op: op, rowCoder: encode, key: key, perWindow: config.perWindow, next: next}
-		if config.routeToSingleTask {
-			hash, _ := hashOf[string]()
-			log.router = &singleTaskRouter{hash: hash}
-		}
+		log := &changeEncoder{op: op, rowCoder: encode, key: key, perWindow: config.perWindow, router: newSingleTaskRouter(config.routeToSingleTask), next: next}
 		return log.encodeChange
 	})
 	w := preservedWindowing(c)
-	impl := tablerows.NewRemainingRowEmitter(w, encode, config.destination)
+	impl := tablerows.NewRemainingRowEmitter(w, encode, config.destination, config.checkedKey)
 	impl.PerWindow = config.perWindow
-	impl.RevealsSharing = config.revealsSharing
+	impl.HasSinkKey = config.hasSinkKey
 	rows := addKeyed(changes, impl, model.Definition{Kind: "Rows", Windowing: w, Traits: model.Traits{KeepsTable: true, ForwardsChanges: true}})
 	last = addRowDecodingTransform(rows, edge, model.Traits{KeepsAll: true, OneRow: !config.perWindow}, func(c *tablerows.LoggedChange, to any) error { return decodeChange(c, encode, to.(untypedChange)) })
 	if last != nil && config.perWindow {
@@ -123,6 +129,15 @@ type singleTaskRouter struct {
 	hash        func(*string) uint64
 	prefixedKey []byte
 	text        string // aliases prefixedKey; a field, so that hashing it does not allocate
+}
+
+// newSingleTaskRouter returns nil unless isNeeded is set.
+func newSingleTaskRouter(isNeeded bool) *singleTaskRouter {
+	if !isNeeded {
+		return nil
+	}
+	hash, _ := hashOf[string]()
+	return &singleTaskRouter{hash: hash}
 }
 
 func (g *singleTaskRouter) key(key []byte) string {
@@ -197,6 +212,16 @@ func (l *changeEncoder) encodeChange(m *model.Meta, v any) {
 	default:
 		l.emit(m, l.newKey, c)
 	}
+}
+
+// encodeInsertion encodes the insertion of the row that v points to.
+func (l *changeEncoder) encodeInsertion(m *model.Meta, v any) {
+	row, err := l.encodeRow(m, v, &l.newKey)
+	if err != nil {
+		l.op.Fail(m, nil, err)
+		return
+	}
+	l.emit(m, l.newKey, tablerows.LoggedChange{Kind: tablerows.Insert, New: row})
 }
 
 // encodeRow encodes the row that v points to, and stores its key in *key.

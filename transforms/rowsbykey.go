@@ -6,7 +6,6 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
@@ -85,9 +84,9 @@ func LatestRow[K comparable, V any](table model.PCollection[model.KV[K, V]], opt
 	return model.OutputOf[model.KV[K, V]](table.Pipeline(), last, 0)
 }
 
-// addLatestRowByKey adds the transforms that emit the latest row of each key in c, and returns the last one. If the
-// rows go to a mirror's destination, the transforms warn about keys that stay shared.
-func addLatestRowByKey(c model.Input, edge rowAdapter, kind string, opts []model.Option, key tablerows.AppendKeyFunc, to *mirror.Destination) (last *model.Node) {
+// addLatestRowByKey adds the transforms that emit the latest row of each key in c, and returns the last one. Unless
+// sinkKey is nil, the transforms fail if rows keep sharing a key.
+func addLatestRowByKey(c model.Input, edge rowAdapter, kind string, opts []model.Option, key tablerows.AppendKeyFunc, sinkKey *tablerows.SinkKey) (last *model.Node) {
 	encode, err := coderForType(edge.typ, "row")
 	if err != nil {
 		err = fmt.Errorf("%w; rekeyed rows may share a key, so they must be kept in state; if their keys are unique, declare that with transforms.KeepsKeys on the transform that assigns them", err)
@@ -95,7 +94,7 @@ func addLatestRowByKey(c model.Input, edge rowAdapter, kind string, opts []model
 	}
 	w := preservedWindowing(c)
 	inCompositeScope(c, kind, opts, func() {
-		selector := tablerows.NewLatestRowSelector(w, encode, to)
+		selector := tablerows.NewLatestRowSelector(w, encode, sinkKey)
 		rows := addKeyed(changesByKey(c, edge, encode, key, 0), selector, model.Definition{Kind: "Rows", Windowing: w, Traits: model.Traits{OneRow: true, KeepsTable: true, Replays: true, Implements: "LatestRow"}})
 		last = addRowDecoder(rows, edge, encode, model.Traits{KeepsAll: true, OneRow: true})
 	})

@@ -30,7 +30,10 @@ import (
 // If the sink accepts upserts and the rows of a table may have been rekeyed, the latest row of each key wins, as for
 // [Changes].
 //
-// State: none, except for such rekeyed rows. The sink holds the written elements until they are committed.
+// If the sink stores rows by key in a database, a topic or another declared destination, the job fails when different
+// rows of a table, or of a bounded aggregation, keep sharing a key there. See docs/guide/tables.md.
+//
+// State: none, except for such rows. The sink holds the written elements until they are committed.
 func Write[T any](c model.PCollection[T], s sink.Sink[T], opts ...model.Option) {
 	_, keyed := s.(sink.Keyed[T])
 	d, shards := writeDefinition(c, s, keyed, opts)

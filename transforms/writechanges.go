@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/millrace/millrace/internal/sinkcontract/mirror"
+	"github.com/millrace/millrace/internal/transforms/tablerows"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 )
@@ -89,17 +89,30 @@ func resolveRekeyedRows[T any](c model.PCollection[T], s any, opts []model.Optio
 	if c.Collection() == nil {
 		return c
 	}
-	edge, p := rowAdapterFor[T](), c.Pipeline()
-	var last *model.Node
-	if _, mirrors := s.(sink.Mirroring); mirrors {
-		last = prepareForMirroringSink(c, edge, s, opts, func(n *model.Node) model.Input { return model.OutputOf[T](p, n, 0) })
-	} else if keyed, ok := s.(sink.Keyed[T]); ok && sinkAcceptsUpserts(s) && !hasOneRowPerKey(c) && c.Collection().Windowing.TakenBack != nil {
-		last = addLatestRowByKey(c, edge, "RowsByKey", p.Beside("Write", " by key", opts), func(dst []byte, v any) ([]byte, error) { return keyed.AppendKey(dst, v.(*T)), nil }, mirror.OfSink(s))
+	var upsertKey tablerows.AppendKeyFunc
+	if keyed, ok := s.(sink.Keyed[T]); ok && sinkAcceptsUpserts(s) {
+		upsertKey = func(dst []byte, v any) ([]byte, error) { return keyed.AppendKey(dst, v.(*T)), nil }
 	}
+	p := c.Pipeline()
+	last := prepareForKeyedSink(c, rowAdapterFor[T](), s, upsertKey, opts, func(n *model.Node) model.Input { return model.OutputOf[T](p, n, 0) })
 	if last == nil {
 		return c
 	}
 	return model.OutputOf[T](p, last, 0)
+}
+
+// prepareForKeyedSink is the untyped part of [resolveRekeyedRows]. It returns the last transform that it has added, or nil.
+//
+//go:noinline
+func prepareForKeyedSink(c model.Input, edge rowAdapter, s any, upsertKey tablerows.AppendKeyFunc, opts []model.Option, outputOf func(*model.Node) model.Input) *model.Node {
+	if _, mirrors := s.(sink.Mirroring); mirrors {
+		if last := prepareForMirroringSink(c, edge, s, opts, outputOf); last != nil {
+			return last
+		}
+	} else if upsertKey != nil && !hasOneRowPerKey(c) && c.Collection().Windowing.TakenBack != nil {
+		return addLatestRowByKey(c, edge, "RowsByKey", c.Pipeline().Beside("Write", " by key", opts), upsertKey, sinkKeyOf(c, s, upsertKey))
+	}
+	return addDistinctKeyCheck(c, edge, s, upsertKey, opts)
 }
 
 func sinkAcceptsUpserts(s any) bool {

@@ -151,6 +151,9 @@ func (o *Op) FlushBatches() { o.task.Flush() }
 // FirstInputWatermark returns the watermark of the task's first input. The output watermark may lag it.
 func (o *Op) FirstInputWatermark() model.Timestamp { return o.task.in.ports[0].min }
 
+// IsLoading reports whether an input has yet to deliver data that its sources contained when the task started.
+func (o *Op) IsLoading() bool { return !o.task.in.allLoaded() }
+
 // Clock returns the wall-clock time last supplied by the runner, and whether one has been supplied.
 func (o *Op) Clock() (now model.Timestamp, known bool) {
 	return o.task.now.Add(-o.task.clockSkew), o.task.now > model.MinTimestamp

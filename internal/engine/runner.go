@@ -81,6 +81,8 @@ type Config struct {
 	RetainsRows bool
 	// EndsByWatermark is set if the runner fires processing-time timers until the task's output watermark is final.
 	EndsByWatermark bool
+	// MayOmitLoadEnd is set if the runner signals the end of the initial load only to some tasks.
+	MayOmitLoadEnd bool
 	// After and Random replace time.AfterFunc and rand.Int64N in each [AsyncOperator]. After returns the equivalent
 	// of [time.Timer.Stop]. Only simulations set them.
 	After  func(d time.Duration, f func()) (stop func() bool)

@@ -30,8 +30,8 @@ var Table = []Layer{
 	{Packages: []string{"model/warning"}, Only: []string{"internal/util/datawarning"}},
 	{Packages: []string{"internal/warncode"}, Only: []string{"model/warning"}}, // shared by connectors and runners
 	{Packages: []string{"internal/pace"}, Only: []string{"model"}},
-	{Packages: []string{"internal/sinkcontract/mirror"}, Only: []string{"model", "internal/util/ctxlog", "internal/warncode"}}, // shared by connectors and runners
-	{Packages: []string{"internal/sinkcontract/rejection"}, Only: []string{"model"}},                                           // shared by connectors and runners
+	{Packages: []string{"internal/sinkcontract/mirror"}, Only: []string{"model", "internal/util/ctxlog"}}, // shared by connectors and runners
+	{Packages: []string{"internal/sinkcontract/rejection"}, Only: []string{"model"}},                      // shared by connectors and runners
 	{Packages: []string{"internal/testutil/rowstore"}, Only: []string{"internal/sinkcontract/rejection"}},
 	{Packages: []string{"internal/sinkcontract/onerelease"}, Only: []string{}},
 	{Packages: []string{"internal/sinkcontract/netchanges"}, Only: []string{"internal/util/tempfile"}},

@@ -151,3 +151,32 @@ type ChangeBuffer interface {
 	Flush(write func(key, row, meta []byte, count int64) error) error
 	Close() error
 }
+
+// Check marks the transforms of the library that together forward a stream unchanged, or fail. Their output is valid even if
+// their state starts empty.
+type Check struct{}
+
+func (Check) isAnnotation() {}
+
+// StateIsOptional implements describe.OptionalState.
+func (Check) StateIsOptional() {}
+
+// IsCheck reports whether n is marked with [Check].
+func IsCheck(n *model.Node) bool { return len(annotationsOf[Check](n)) > 0 }
+
+// A Result marks the last transform of an SQL query that is inserted into a table with a primary key.
+type Result struct {
+	// HasDistinctKeys is set if the plan proves that no two rows have the same primary key.
+	HasDistinctKeys bool
+}
+
+func (Result) isAnnotation() {}
+
+// ResultOf returns the [Result] of n.
+func ResultOf(n *model.Node) (result Result, ok bool) {
+	all := annotationsOf[Result](n)
+	if len(all) == 0 {
+		return Result{}, false
+	}
+	return all[len(all)-1], true
+}

@@ -12,7 +12,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/url"
 	"sync"
@@ -22,7 +21,6 @@ import (
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/util/ctxlog"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/io/outbox"
@@ -44,7 +42,9 @@ type Options struct {
 	//
 	// If the table has both id and _id, the key id means only id. A floating-point key accepts only the shortest form of
 	// each value, so a Float32 key can be 0.1 but not 0.10000000149011612. A FixedString key rejects a short value with
-	// trailing zero bytes, because padding would make it another key. If the server rejects the values of a deleted row,
+	// trailing zero bytes, because padding would make it another key. A Date key rejects a time of day.
+	//
+	// If the server rejects the values of a deleted row,
 	// the sink deletes the row by its key alone.
 	Key []string
 	// MaxRows and MaxBytes limit one insert. 0 means 100,000 rows and 16 MiB of JSON.
@@ -454,12 +454,10 @@ func (w *recordWriter) write(ctx context.Context, v any, m *model.Meta) error {
 	if len(w.sink.Key) > 0 {
 		r.Version, r.Deleted = w.sink.nextVersion(uint64(max(0, time.Now().UnixNano()))), m.Pane.Retraction
 
-		// This is not an error, because a table may have only one row per day.
-		if i := w.sink.inspected.Load().truncatedDateKey(r.Key); i >= 0 {
-			if log := warncode.KeyCollision.Report(ctx, w.sink.Table); log.Enabled(ctx, slog.LevelWarn) {
-				log.Warn("a Date column in the key of a ClickHouse table receives a time of day, so rows of one day can replace or delete each other",
-					"table", w.sink.Table, "column", w.sink.Key[i], "to do", "truncate the time to midnight in the pipeline, or use a DateTime column")
-			}
+		// Rows of one day would replace or delete each other. A row that an earlier release has written may still be deleted.
+		if i := w.sink.inspected.Load().truncatedDateKey(r.Key); i >= 0 && !r.Deleted {
+			return rejects.WithRemedy(fmt.Errorf("the key column %s of table %s is a Date, but its value has a time of day, so rows of one day would have the same key; "+
+				"truncate the time to midnight in the pipeline, or use a DateTime column", w.sink.Key[i], w.sink.Table))
 		}
 	}
 	return w.Writer.Write(ctx, &r, m)

@@ -97,7 +97,7 @@ func dateConverter(valid timeRange, rules valueRules) converter {
 			return nil, fmt.Errorf("the year or day is not between %s and %s; use a wider type, or NULL for a missing time",
 				valid.first.Format(time.DateOnly), valid.last.Format(time.DateOnly))
 		}
-		if !rules.isKey && hasTimeOfDay(at) { // a key has its own warning
+		if !rules.isKey && hasTimeOfDay(at) { // the writer rejects such a key
 			rules.changes.report(droppedTimeOfDay)
 		}
 		return strconv.AppendQuote(dst, at.Format(time.DateOnly)), nil

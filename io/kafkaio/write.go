@@ -1,6 +1,7 @@
 package kafkaio
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -79,7 +81,8 @@ func Write(c model.PCollection[Record], opts WriteOptions, transformOpts ...mode
 //
 // With Upserts, the sink accepts retractions, from tables and from windows with Retracting panes. An updated result
 // is a record with the same key. A result that is retracted and not replaced becomes a tombstone. Only one result
-// per key may exist at a time, so per-window results must include the window in the key.
+// per key may exist at a time, so per-window results must include the window in the key. The job fails if
+// different rows of a table, or of a bounded aggregation, keep sharing a key.
 //
 // A quarantine record has the key and the value in base64, and no id. On the Kafka runner, it has only the start of the
 // element if it would exceed 512 KiB or the limit of the topic APP-set-aside, which must allow at least 1 KiB. If an
@@ -146,6 +149,15 @@ func (s *topicSink) MirrorDestination() *mirror.Destination {
 		location = "topic " + s.Topic
 	}
 	return &mirror.Destination{Location: location, IsEmpty: s.isEmpty}
+}
+
+// FormatRow implements [mirror.RowFormatter].
+func (*topicSink) FormatRow(row any) string {
+	r := row.(*Record)
+	if !utf8.Valid(r.Key) || !utf8.Valid(r.Value) || bytes.IndexByte(r.Value, 0) >= 0 {
+		return fmt.Sprintf("%.100q=%.500q", r.Key, r.Value)
+	}
+	return fmt.Sprintf("%.100s=%.500s", r.Key, r.Value)
 }
 
 // isEmpty reports whether the topic is known to have no records.

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/util/usercode"
-	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/transforms"
@@ -122,41 +121,31 @@ func (t Target[T]) ApplyChanges() Apply[transforms.Change[T]] {
 	return upsertChanges(t.upserter(), t.row)
 }
 
-// UniqueSink returns a [Sink] for [Target.Apply] whose rows are expected to have distinct keys. Like [Mirror], it logs a
-// warning if a row replaces another. It needs a Key.
+// UniqueSink returns a [Sink] for [Target.Apply] whose rows are expected to have distinct keys. The job fails if two
+// rows of a bounded input share a key. It needs a Key.
 func (t Target[T]) UniqueSink(db *sql.DB, name string) sink.Sink[T] {
 	s := newSink(db, name, t.Apply(), WriteOptions{})
 	d := s.database
-	keys, err := t.keys()
-	d.err = errors.Join(d.err, err)
-	d.mirror = keys
-	d.watch = func(element any) {
-		v := element.(*T)
-		keys.count(transforms.Insert, nil, new(t.row(*v)))
-	}
+	d.err = errors.Join(d.err, t.checkKey())
+	d.hasDistinctRows = true
 	return s
 }
 
-// MirrorSink returns a [Sink] for [Target.ApplyChanges]. As with [Mirror], the job reports rows that share a key, and
+// MirrorSink returns a [Sink] for [Target.ApplyChanges]. As with [Mirror], the job fails if rows keep sharing a key, and
 // compares the table with the result. The input must be the [transforms.Changes] of [model.KV] rows whose keys
 // correspond to Key. Messages name the options of the SQL connector.
 func (t Target[T]) MirrorSink(db *sql.DB, name string) sink.Sink[transforms.Change[T]] {
 	s := newSink(db, name, t.ApplyChanges(), WriteOptions{})
 	d := s.database
-	keys, err := t.keys()
-	d.err = errors.Join(d.err, err, t.Ownership.validate())
-	d.mirror = keys
-	if _, isKV := any(new(T)).(keyed); isKV {
+	d.err = errors.Join(d.err, t.checkKey(), t.Ownership.validate())
+	d.isKVKey = true
+	d.hasDistinctRows = true
+	if _, ok := any(new(T)).(keyed); ok {
 		d.addToIndex = func(x *keyIndex, element any) {
 			c := element.(*transforms.Change[T])
 			x.add(c.Kind, &c.Old, &c.New)
 		}
 		d.lastChanges = func(changes [][]byte) ([][]byte, error) { return lastChanges[T](d.codec, changes) }
-	}
-	d.watch = func(element any) {
-		c := element.(*transforms.Change[T])
-		row := new(t.row(*rowWithKey(c)))
-		keys.count(c.Kind, row, row)
 	}
 
 	table := mirroredTable{db: db, upserter: t.upserter(), tableRow: func(v any) any { return new(t.row(*v.(*T))) }, sink: d}
@@ -167,25 +156,14 @@ func (t Target[T]) MirrorSink(db *sql.DB, name string) sink.Sink[transforms.Chan
 	return s
 }
 
-// keys returns the counter of the rows of each key.
-func (t Target[T]) keys() (*mirrorKeys, error) {
+func (t Target[T]) checkKey() error {
 	if len(t.Key) == 0 {
-		return nil, errors.New("Target.Key is empty; set the columns of the table's primary key")
+		return errors.New("Target.Key is empty; set the columns of the table's primary key")
 	}
-	fields, err := t.upserter().row.fields()
-	if err != nil {
-		return nil, err
-	}
-	plan := &upsertPlan{relation: &relation{fields: fields}}
 	for _, column := range t.Key {
-		i := slices.Index(t.Columns, column)
-		if i < 0 {
-			return nil, fmt.Errorf("the key column %q is not in Target.Columns; add it", column)
+		if !slices.Contains(t.Columns, column) {
+			return fmt.Errorf("the key column %q is not in Target.Columns; add it", column)
 		}
-		plan.keyFieldIndexes = append(plan.keyFieldIndexes, i)
 	}
-	return &mirrorKeys{
-		origin: "sqlio", keySetting: "the declared PRIMARY KEY",
-		table: t.Table, site: model.UserSite(), reader: upsertBatch{upsertPlan: plan}, isKVKey: true,
-	}, nil
+	return nil
 }

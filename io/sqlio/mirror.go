@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"reflect"
 	"slices"
 	"strings"
@@ -39,18 +38,19 @@ type MirrorOptions struct {
 // from a restore. If the result is partial or its rows may be delayed, the runner logs a warning instead.
 //
 // Rows may share a key for a while, as when a key passes from one row to another. The database then holds one of them,
-// and another takes its place when it leaves. If rows share a key for a minute or until a job of the direct runner
-// stops, as when Key omits the window of a windowed result, the job logs a warning with that key.
+// and another takes its place when it leaves. The job fails if different rows share a key for a minute, or at the end of
+// a bounded input. The error shows both rows.
 //
 // State: the current rows of a table, or of open windows with Retracting panes. There is none if the rows are [model.KV]s
-// with unique keys and Key is the column of their Key field. To avoid the state for other rows whose keys never pass
-// between them, use [Write] with UpsertChanges.
+// with unique keys and Key is the column of their Key field. The rows of a bounded, append-only input are stored too.
 func Mirror[T any](rows model.PCollection[T], db *sql.DB, opts MirrorOptions, transformOpts ...model.Option) {
 	apply := upsertChanges(&upserter{table: opts.Table, keyColumns: slices.Clone(opts.Key), row: layoutOf[T]()}, func(row T) T { return row })
 	s := newSink(db, cmp.Or(opts.Name, opts.Table), apply, WriteOptions{})
 	d := s.database
-	var err error
-	if d.mirror, err = opts.keysOf(reflect.TypeFor[T]()); err == nil {
+	d.isMirror = true
+	d.hasDistinctRows = true
+	keys, err := opts.keyReader(d.upserter)
+	if err == nil {
 		err = errors.Unwrap(s.Validate()) // without the package name
 	}
 	if c := rows.Collection(); err == nil && c != nil && c.Windowing.Several != nil {
@@ -60,10 +60,7 @@ func Mirror[T any](rows model.PCollection[T], db *sql.DB, opts MirrorOptions, tr
 		rows.Pipeline().Fail(model.UserSite(), "sqlio.Mirror", err)
 		return
 	}
-	d.watch = func(element any) {
-		c := element.(*transforms.Change[T])
-		d.mirror.count(c.Kind, &c.Old, &c.New)
-	}
+	d.isKVKey = isKV(reflect.TypeFor[T]()) && slices.Equal(keys.keyFieldIndexes, []int{0})
 
 	table := mirroredTable{
 		db: db, upserter: &upserter{table: opts.Table, keyColumns: slices.Clone(opts.Key), row: layoutOf[T]()},
@@ -75,8 +72,8 @@ func Mirror[T any](rows model.PCollection[T], db *sql.DB, opts MirrorOptions, tr
 	transforms.Write(transforms.Changes(rows), s, transformOpts...)
 }
 
-// keysOf returns the keys of the given row type. It reports the mistakes that would otherwise appear only at the first commit.
-func (o MirrorOptions) keysOf(row reflect.Type) (*mirrorKeys, error) {
+// keyReader returns the reader of the keys of u. It reports the mistakes that would otherwise appear only at the first commit.
+func (o MirrorOptions) keyReader(u *upserter) (*upsertBatch, error) {
 	if o.Table == "" || len(o.Key) == 0 {
 		return nil, errors.New("MirrorOptions.Table or Key is empty; set the table's name and the columns of its primary key")
 	}
@@ -86,23 +83,9 @@ func (o MirrorOptions) keysOf(row reflect.Type) (*mirrorKeys, error) {
 	if err := o.Ownership.validate(); err != nil {
 		return nil, err
 	}
-	fields, err := fieldsOf(row)
-	if err != nil {
-		return nil, err
-	}
-	plan, columns := &upsertPlan{relation: &relation{fields: fields}}, fnv.New32a()
-	for _, column := range o.Key {
-		i := indexOfColumn(fields, column)
-		if i < 0 {
-			return nil, fmt.Errorf("%v has no field for the key column %q; add one, or map the rows to a struct with a field per column", row, column)
-		}
-		plan.keyFieldIndexes = append(plan.keyFieldIndexes, i)
-		fmt.Fprintln(columns, column)
-	}
-	isKV := row.PkgPath() == reflect.TypeFor[model.KV[int, int]]().PkgPath() && strings.HasPrefix(row.Name(), "KV[")
-	return &mirrorKeys{
-		origin: "sqlio.Mirror", keySetting: "MirrorOptions.Key",
-		table: o.Table, site: model.UserSite(), reader: upsertBatch{upsertPlan: plan}, prefix: columns.Sum(nil),
-		isKVKey: isKV && slices.Equal(plan.keyFieldIndexes, []int{0}),
-	}, nil
+	return u.keyReader()
+}
+
+func isKV(row reflect.Type) bool {
+	return row.PkgPath() == reflect.TypeFor[model.KV[int, int]]().PkgPath() && strings.HasPrefix(row.Name(), "KV[")
 }

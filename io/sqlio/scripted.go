@@ -1,7 +1,6 @@
 package sqlio
 
 import (
-	"fmt"
 	"reflect"
 
 	"github.com/millrace/millrace/internal/scripted"
@@ -25,17 +24,9 @@ func (d *database) scriptedOutput() (scripted.Output, error) {
 		return removed, d.rowOf(element, newSide).row
 	}
 
-	fields, err := u.row.fields()
+	keys, err := u.keyReader()
 	if err != nil || len(u.keyColumns) == 0 {
 		return out, err
-	}
-	keys := upsertBatch{upsertPlan: &upsertPlan{relation: &relation{fields: fields}}}
-	for _, column := range u.keyColumns {
-		i := indexOfColumn(fields, column)
-		if i < 0 {
-			return out, fmt.Errorf("%v has no field for the key column %q; add one, or correct the key", u.row.Type, column)
-		}
-		keys.keyFieldIndexes = append(keys.keyFieldIndexes, i)
 	}
 	out.Key, out.KeyColumns = keys.keyOf, u.keyColumns
 	return out, nil

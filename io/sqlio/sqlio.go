@@ -24,6 +24,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"reflect"
 	"regexp"
 	"sync"
 	"sync/atomic"
@@ -98,6 +99,7 @@ func Sink[T any](db *sql.DB, name string, apply Apply[T], opts WriteOptions) sin
 func newSink[T any](db *sql.DB, name string, apply Apply[T], opts WriteOptions) *typedSink[T] {
 	codec, err := commitbuffer.NewCodec[T]()
 	d := &database{WriteOptions: opts, builtin: builtinOf(apply), codec: codec, db: db, name: name, err: err}
+	d.elements.typ = reflect.TypeFor[T]()
 	d.elements.decode = func(encoded []byte) (any, error) {
 		element := new(T)
 		return element, codec.Decode(encoded, element)
@@ -119,6 +121,7 @@ func newSink[T any](db *sql.DB, name string, apply Apply[T], opts WriteOptions) 
 
 // elementFuncs are the functions of a commit that depend on the type of elements.
 type elementFuncs struct {
+	typ reflect.Type
 	// decode returns a pointer to an element.
 	decode func(encoded []byte) (any, error)
 	// apply calls a user's own function.
@@ -134,10 +137,8 @@ type database struct {
 	db       *sql.DB
 	name     string
 	err      error
-	// mirror is nil unless the sink reports rows that share a key.
-	mirror *mirrorKeys
-	// watch passes a pointer to an element to mirror, if that is set.
-	watch func(element any)
+	// isMirror is set by [Mirror], whose rows need no conversion. For the other fields, see [mirror.RowKeys].
+	isMirror, isKVKey, hasDistinctRows bool
 	// addToIndex and lastChanges are nil unless the elements are changes of model.KV rows; see settle.go.
 	addToIndex  func(x *keyIndex, element any)
 	lastChanges func(changes [][]byte) ([][]byte, error)
@@ -206,15 +207,6 @@ func (*database) Shards() int { return 1 }
 // Mirrors implements [sink.Mirroring]. It marks the sink as one that applies a table's changes by key.
 func (*database) Mirrors() {}
 
-// MirrorKey returns the function by which [transforms.Write] identifies the rows of the sink's changelog, or nil if it
-// should use the keys of model.KV rows.
-func (d *database) MirrorKey() func(dst []byte, row any) ([]byte, error) {
-	if d.mirror == nil || d.mirror.isKVKey {
-		return nil
-	}
-	return d.mirror.appendKey
-}
-
 // tracksOwners reports whether the sink itself must tell apart the elements that pass through a key; see [keyOwners].
 func (d *database) tracksOwners() bool { return d.isChangelog && d.destination == nil }
 
@@ -239,8 +231,8 @@ func (d *database) wrap(err error) error {
 		err = fmt.Errorf("%w; behind a pooler such as PgBouncer, add default_query_exec_mode=cache_describe to the URL of pgx", err)
 	}
 	origin := "sqlio"
-	if d.mirror != nil {
-		origin = d.mirror.origin
+	if d.isMirror {
+		origin = "sqlio.Mirror"
 	}
 	return sinkError{fmt.Errorf("%s: %s: %w", origin, d.name, err)}
 }

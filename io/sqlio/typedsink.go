@@ -23,16 +23,18 @@ func (s *typedSink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[
 
 func (s *typedSink[T]) untyped() *database { return s.database }
 
-func (s *typedSink[T]) WritesNetChanges() bool  { return s.database.WritesNetChanges() }
-func (s *typedSink[T]) AssumeUniqueKeys()       { s.database.AssumeUniqueKeys() }
-func (s *typedSink[T]) AssumesUniqueKeys() bool { return s.database.AssumesUniqueKeys() }
-func (s *typedSink[T]) WrittenTable() string    { return s.database.WrittenTable() }
-func (s *typedSink[T]) Validate() error         { return s.database.Validate() }
-func (s *typedSink[T]) String() string          { return s.database.String() }
-func (s *typedSink[T]) Describe() string        { return s.database.Describe() }
-func (s *typedSink[T]) SinkName() string        { return s.database.SinkName() }
-func (s *typedSink[T]) Shards() int             { return s.database.Shards() }
-func (s *typedSink[T]) Mirrors()                { s.database.Mirrors() }
+func (s *typedSink[T]) WritesNetChanges() bool   { return s.database.WritesNetChanges() }
+func (s *typedSink[T]) AssumeUniqueKeys()        { s.database.AssumeUniqueKeys() }
+func (s *typedSink[T]) AssumesUniqueKeys() bool  { return s.database.AssumesUniqueKeys() }
+func (s *typedSink[T]) WrittenTable() string     { return s.database.WrittenTable() }
+func (s *typedSink[T]) Validate() error          { return s.database.Validate() }
+func (s *typedSink[T]) String() string           { return s.database.String() }
+func (s *typedSink[T]) Describe() string         { return s.database.Describe() }
+func (s *typedSink[T]) SinkName() string         { return s.database.SinkName() }
+func (s *typedSink[T]) Shards() int              { return s.database.Shards() }
+func (s *typedSink[T]) RowKeys() *mirror.RowKeys { return s.database.RowKeys() }
+func (s *typedSink[T]) FormatRow(row any) string { return s.database.FormatRow(row) }
+func (s *typedSink[T]) Mirrors()                 { s.database.Mirrors() }
 
 func (s *typedSink[T]) Commit(ctx context.Context, prepared []sink.Committable) error {
 	return s.database.Commit(ctx, prepared)

@@ -32,11 +32,7 @@ func newWriter(ctx context.Context, d *database, shard sink.Shard) commitbuffer.
 	if d.lastChanges != nil && shard.Owner == "" {
 		w.compactAt = maxChunkRows
 	}
-	if d.mirror == nil {
-		return w
-	}
-	d.mirror.open(shard)
-	return &mirrorWriter{writer: w, ctx: ctx, shard: shard}
+	return w
 }
 
 // Write implements [commitbuffer.UntypedWriter].

@@ -2,6 +2,8 @@ package databases_test
 
 import (
 	"bytes"
+	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -47,9 +49,26 @@ func toSeatedRows(c seats) model.PCollection[seatedRow] {
 // mirrorSeats mirrors rows by seat. If early is set, it builds the graph of the first release of Mirror.
 func mirrorSeats[T any](rows model.PCollection[T], db testDatabase, early bool) {
 	if early {
-		sqlio.Write(transforms.Changes(rows), db.DB, "seats", sqlio.UpsertChanges("seats", func(row T) T { return row }, "value"), sqlio.WriteOptions{})
+		upsert := upsertSeats[T]()
+		opaque := func(ctx context.Context, tx *sql.Tx, changes []transforms.Change[T]) error {
+			return upsert(ctx, tx, changes)
+		}
+		sqlio.Write(transforms.Changes(rows), db.DB, "seats", opaque, sqlio.WriteOptions{})
 	} else {
 		sqlio.Mirror(rows, db.DB, sqlio.MirrorOptions{Table: "seats", Key: []string{"value"}})
+	}
+}
+
+func upsertSeats[T any]() sqlio.Apply[transforms.Change[T]] {
+	return sqlio.UpsertChanges("seats", func(row T) T { return row }, "value")
+}
+
+// writeSeats writes rows by seat, with Mirror or with UpsertChanges.
+func writeSeats(rows model.PCollection[seatedRow], db testDatabase, withoutMirror bool) {
+	if withoutMirror {
+		sqlio.Write(transforms.Changes(rows), db.DB, "seats", upsertSeats[seatedRow](), sqlio.WriteOptions{})
+	} else {
+		mirrorSeats(rows, db, false)
 	}
 }
 
@@ -157,8 +176,6 @@ func runLogged(t *testing.T, p *model.Pipeline) string {
 	return log.String()
 }
 
-const sharedKeyWarning = "several rows have the same key"
-
 func TestMirrorEqualsTheTableOnceKeysAreUnique(t *testing.T) {
 	seatDatabases(t, func(t *testing.T, db testDatabase) {
 		for seed := range uint64(10) {
@@ -176,14 +193,35 @@ func TestMirrorEqualsTheTableOnceKeysAreUnique(t *testing.T) {
 			var p model.Pipeline
 			mirrorSeats(toSeatedRows(transforms.Table(latestMoves(transforms.Create(&p, moves...)))), db, false)
 			log := runLogged(t, &p)
-			if got, err := texts(db.DB, selectSeats); err != nil || !slices.Equal(got, want) || strings.Contains(log, sharedKeyWarning) {
-				t.Errorf("seed %d: got %q, %v, want %q without a warning; the log:\n%s", seed, got, err, want, log)
+			if got, err := texts(db.DB, selectSeats); err != nil || !slices.Equal(got, want) {
+				t.Errorf("seed %d: got %q, %v, want %q; the log:\n%s", seed, got, err, want, log)
 			}
 		}
 	})
 }
 
-func TestMirrorWarnsAboutRowsThatKeepSharingAKey(t *testing.T) {
+// polledSeats returns the seat of each person in the table moves.
+func polledSeats(p *model.Pipeline, db testDatabase) seats {
+	polled := sqlio.PollSource[move](db.DB, sqlio.PollOptions{Table: "moves", Column: "id", Every: 5 * time.Millisecond, Delay: -1})
+	return transforms.Table(latestMoves(transforms.Read(p, polled)))
+}
+
+func TestUpsertChangesContinuesACheckpointWithoutItsRows(t *testing.T) {
+	seatDatabases(t, func(t *testing.T, db testDatabase) {
+		dir := t.TempDir()
+		db.exec(t, "CREATE TABLE moves (id INT PRIMARY KEY, person INT, seat INT)")
+		db.exec(t, "INSERT INTO moves VALUES (1, 7, 1), (2, 8, 2)")
+		var before, after model.Pipeline
+		mirrorSeats(toSeatedRows(polledSeats(&before, db)), db, true)
+		runUntilSeated(t, &before, db, dir, "7 at 1, 8 at 2")
+
+		db.exec(t, "INSERT INTO moves VALUES (3, 7, 2), (4, 8, 1)")
+		writeSeats(toSeatedRows(polledSeats(&after, db)), db, true)
+		runUntilSeated(t, &after, db, dir, "8 at 1, 7 at 2")
+	})
+}
+
+func TestRowsThatKeepSharingAKeyFailTheJob(t *testing.T) {
 	inWindows := func(panes model.PaneMode) func(seats) seats {
 		return func(c seats) seats {
 			return transforms.LatestPerKey(transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Millisecond}, Panes: panes}))
@@ -196,31 +234,25 @@ func TestMirrorWarnsAboutRowsThatKeepSharingAKey(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			seatDatabases(t, func(t *testing.T, db testDatabase) {
-				for _, secondSeat := range []int{5, 6} {
-					var p model.Pipeline
-					mirrorSeats(toSeatedRows(rows(latestMoves(transforms.Create(&p, move{0, 1, 5}, move{5000, 2, secondSeat})))), db, false)
-					log := runLogged(t, &p)
-					if warned := strings.Contains(log, sharedKeyWarning) && strings.Contains(log, "table=seats key=5 "); warned != (secondSeat == 5) {
-						t.Errorf("with seats 5 and %d, the log is:\n%s", secondSeat, log)
+				for _, withoutMirror := range []bool{false, true} {
+					run := func(secondSeat int) error {
+						db.exec(t, "DELETE FROM seats")
+						var p model.Pipeline
+						writeSeats(toSeatedRows(rows(latestMoves(transforms.Create(&p, move{0, 1, 5}, move{5000, 2, secondSeat})))), db, withoutMirror)
+						_, err := direct.Runner{Parallelism: 4, Logger: slog.New(slog.DiscardHandler)}.Run(t.Context(), &p)
+						return err
+					}
+					check(t, run(6))
+
+					err := run(5)
+					if err == nil || !strings.Contains(err.Error(), "two rows have the same key in table seats with key (value)") {
+						t.Errorf("withoutMirror = %t: got the error %v", withoutMirror, err)
+					}
+					if got, err := texts(db.DB, selectSeats); err != nil || len(got) > 0 {
+						t.Errorf("withoutMirror = %t: the table has %q, %v", withoutMirror, got, err)
 					}
 				}
 			})
 		})
 	}
-}
-
-func TestOnlyUpsertChangesWarnsOfAnOverwrittenRow(t *testing.T) {
-	seatDatabases(t, func(t *testing.T, db testDatabase) {
-		for _, c := range []struct {
-			withoutMirror        bool
-			secondSeat, warnings int
-		}{{true, 5, 1}, {true, 6, 0}, {false, 5, 0}} {
-			db.exec(t, "DELETE FROM seats")
-			var p model.Pipeline
-			mirrorSeats(toSeatedRows(transforms.Table(latestMoves(transforms.Create(&p, move{0, 1, 5}, move{1, 2, c.secondSeat})))), db, c.withoutMirror)
-			if log := runLogged(t, &p); strings.Count(log, "overwrites another") != c.warnings {
-				t.Errorf("%+v: the log is:\n%s", c, log)
-			}
-		}
-	})
 }

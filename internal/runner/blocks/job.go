@@ -34,6 +34,8 @@ type Job struct {
 	Loads bool
 	// EndsByWatermark is [engine.Config.EndsByWatermark].
 	EndsByWatermark bool
+	// SignalsEveryLoad is the opposite of [engine.Config.MayOmitLoadEnd].
+	SignalsEveryLoad bool
 	// OwnsSplits is [engine.Config.OwnsSplits].
 	OwnsSplits bool
 	// OriginalNames maps the runner-assigned names of some stages to their original names in the pipeline.
@@ -196,6 +198,7 @@ func (j *Job) taskConfig(ctx context.Context, s *plan.Stage, group int, store *b
 		PoisonFilter:      screen,
 		DescribeRejection: j.DescribeRejection,
 		EndsByWatermark:   j.EndsByWatermark,
+		MayOmitLoadEnd:    !j.SignalsEveryLoad,
 		OwnsSplits:        j.OwnsSplits,
 		Ledger:            j.Ledger,
 		OnRowFailure:      j.OnRowFailure,

@@ -119,6 +119,9 @@ func inherit(o *stages.Operator, n *model.Node) {
 	}
 	o.Inputs = naming.Digest(tables...)
 	o.Rows = naming.Digest(append(rows, n.Kind, o.Base, o.Part)...)
+	if stages.IsCheck(n) && len(rows) == 1 { // so that a job which lacked the check does not seem edited
+		o.Rows = rows[0]
+	}
 	o.Filters = mergeFilters(n, filters)
 }
 

@@ -3,10 +3,12 @@ package plan
 import (
 	"slices"
 
+	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/model"
 )
 
 // This file proves that the primary key of a sink is unique. The graph of a stored job depends on the answer, so proving
@@ -34,6 +36,16 @@ func (r *Result) IsUniqueAtCheckpoints(columns []int) bool {
 		return false
 	}
 	return r.determinesKey(columns) && c.Version.AtLeast(UniqueKeysVersion)
+}
+
+// RowsForKey is like [Result.Rows], for a table whose primary key has the given columns, which may be nil. The sink checks
+// the keys of a bounded result, unless the plan proves that they are distinct.
+func (r *Result) RowsForKey(columns []int) model.PCollection[Pair] {
+	rows := r.Rows(columns)
+	if columns != nil && !r.Updating {
+		stages.Annotate(rows.Collection().Producer, stages.Result{HasDistinctKeys: r.determinesKey(columns)})
+	}
+	return rows
 }
 
 // determinesKey reports whether rows with different keys differ in the given columns. Unlike [Result.KeyColumnsOutside],

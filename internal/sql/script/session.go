@@ -214,7 +214,7 @@ func (t *declaredTable) sinkRows(target *Table, result *plan.Result) model.PColl
 	if t.storesRows(target, result) {
 		return result.ExpiringRows(target.Key)
 	}
-	return result.Rows(target.Key)
+	return result.RowsForKey(target.Key)
 }
 
 // suggestedKey lists the written columns that identify a row of the result. It returns a placeholder if none are known to.

@@ -1,13 +1,11 @@
 package tablerows
 
 import (
-	"context"
 	"slices"
 	"sort"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/dofn"
-	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
@@ -46,38 +44,39 @@ type EncodedChange = rowChange
 
 // LatestRowSelector is the keyed transform that stores the rows of a key in timestamp order and emits only the latest.
 //
-// Invariant: the last row is the only one emitted and not retracted.
+// Invariant: the last row is the only one emitted and not retracted, except during a collision in a bounded input.
 type LatestRowSelector struct {
 	strategy     model.WindowingStrategy // windowing of the table
 	rows         state.Value[[]writtenRow]
-	cleanupTimer state.EventTimer    // set if a row is in a non-global window
-	destination  *mirror.Destination // nil unless shared keys are reported
+	cleanupTimer state.EventTimer // set if a row is in a non-global window
+	collisions   *collisionCheck  // nil unless the key is that of a sink
 }
 
-// NewLatestRowSelector returns the operator of a table. Unless to is nil, it reports keys that several rows share.
-func NewLatestRowSelector(table *model.Windowing, encode *coder.Untyped, to *mirror.Destination) LatestRowSelector {
-	p := LatestRowSelector{table.Strategy, state.NewValue[[]writtenRow]("rows"), state.NewEventTimer("forgets"), to}
+// NewLatestRowSelector returns the operator of a table. Unless key is nil, it fails if rows keep sharing a key.
+func NewLatestRowSelector(table *model.Windowing, encode *coder.Untyped, key *SinkKey) LatestRowSelector {
+	p := LatestRowSelector{table.Strategy, state.NewValue[[]writtenRow]("rows"), state.NewEventTimer("forgets"), newCollisionCheck(key, encode)}
 	DeclareEncodedRows(p.rows, encode)
 	return p
 }
 
 // Cells returns the state cells.
-func (p LatestRowSelector) Cells() []state.Cell { return []state.Cell{p.rows, p.cleanupTimer} }
+func (p LatestRowSelector) Cells() []state.Cell {
+	return append([]state.Cell{p.rows, p.cleanupTimer}, p.collisions.cells()...)
+}
 
 // Callbacks returns the callbacks of one task.
 func (p LatestRowSelector) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[writtenRow], _ func(model.Timestamp, model.KV[string, rowChange])) dofn.KeyedCalls[string, rowChange] {
 	var before, now writtenRow // declared here, because they escape
-	expire := p.expiryCallback(s)
-	shared := p.trackKeys(op, mirror.NewSharedKeys)
-	return dofn.KeyedCalls[string, rowChange]{
+	expire := p.expiryCallback(op, s)
+	calls := dofn.KeyedCalls[string, rowChange]{
 		Process: func(_ *model.Meta, e *engine.KeyedElement[string, rowChange]) error {
 			c := &e.Value
-			if before, now = p.apply(op, s, c); !sameRow(&before, &now) {
-				emitReplacement(op, next, c.At, &before, &now)
+			before, now = p.apply(op, s, c)
+			if p.collisions != nil && p.watchCollisions(op, s, &before, &now) {
+				return nil
 			}
-			if shared != nil {
-				_, hasIndex := dofn.CellIndexOf(op).(*rowHeap) // only a key with many rows has one
-				shared.Observe(e.Key, hasIndex || len(p.rows.Get(s)) > 1)
+			if !sameRow(&before, &now) {
+				emitReplacement(op, next, c.At, &before, &now)
 			}
 			return nil
 		},
@@ -94,19 +93,44 @@ func (p LatestRowSelector) Callbacks(op *engine.Op, s state.Scope, next engine.E
 			return false
 		},
 	}
+	if p.collisions == nil {
+		return calls
+	}
+
+	rowsOf := func() []writtenRow {
+		stateful.DropCellIndex(op)
+		return p.rows.Get(s)
+	}
+	p.collisions.addTo(&calls.OnTimer, &calls.OnExpiry, op, s, rowsOf, func(m *model.Meta) {
+		written := p.collisions.clear(s)
+		rows := p.rows.Get(s)
+		if p.collisions.IsBounded && written.Some && len(rows) > 0 && !sameRow(&written, &rows[len(rows)-1]) {
+			before, now = written, rows[len(rows)-1]
+			emitReplacement(op, next, m.Timestamp, &before, &now)
+		}
+	})
+	return calls
 }
 
-// trackKeys returns a tracker of a task's shared keys, or nil if they are not reported.
-func (p LatestRowSelector) trackKeys(op *engine.Op, newTracker func(context.Context, *mirror.Destination) *mirror.SharedKeys) *mirror.SharedKeys {
-	if p.destination == nil {
-		return nil
+// watchCollisions follows a change of the current key, given its latest rows before and after. It reports whether the
+// change must be withheld from the sink. After withheld changes, it sets *before to the row that the sink has.
+func (p LatestRowSelector) watchCollisions(op *engine.Op, s state.Scope, before, now *writtenRow) (isWithheld bool) {
+	c := p.collisions
+
+	// A key with a heap has too many rows to compare at each change.
+	_, hasHeap := dofn.CellIndexOf(op).(*rowHeap)
+	switch {
+	case !hasHeap && !c.hasCollision(p.rows.Get(s)):
+		if written := c.clear(s); written.Some && c.IsBounded {
+			*before = written
+		}
+		return false
+	case !before.Some:
+		c.begin(s, *now)
+		return false
 	}
-	shared := newTracker(op.Context(), p.destination)
-	op.OnClose(func() error {
-		shared.Close(!op.Failed())
-		return nil
-	})
-	return shared
+	c.begin(s, *before)
+	return c.IsBounded
 }
 
 // apply applies a change to the rows of the current key, and returns the latest row before and after it.
@@ -144,13 +168,27 @@ func (p LatestRowSelector) saveRows(s state.Scope, rows []writtenRow) {
 }
 
 // expiryCallback returns the timer callback that releases the rows of expired windows.
-func (p LatestRowSelector) expiryCallback(s state.Scope) func(*model.Meta, *dofn.KeyedFiring) error {
-	return func(_ *model.Meta, f *dofn.KeyedFiring) error {
+func (p LatestRowSelector) expiryCallback(op *engine.Op, s state.Scope) func(*model.Meta, *dofn.KeyedFiring) error {
+	return func(m *model.Meta, f *dofn.KeyedFiring) error {
 		rows := p.rows.Get(s)
-		var left []writtenRow
+		var left, expired []writtenRow
 		for i := range rows {
-			if isLast := i == len(rows)-1; p.strategy.Expiry(rows[i].Window) > f.At || isLast && len(left) > 0 {
+			isExpired := p.strategy.Expiry(rows[i].Window) <= f.At
+			if isExpired && p.collisions != nil {
+				expired = append(expired, rows[i])
+			}
+			if isLast := i == len(rows)-1; !isExpired || isLast && len(left) > 0 {
 				left = append(left, rows[i])
+			}
+		}
+
+		if c := p.collisions; c != nil {
+			c.failIfColliding(op, m, expired) // no retraction can follow
+			if c.IsBounded {                  // the row of any later window would collide with these
+				return nil
+			}
+			if !c.hasCollision(left) {
+				c.clear(s)
 			}
 		}
 		p.saveRows(s, left)

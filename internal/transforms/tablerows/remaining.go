@@ -31,9 +31,9 @@ type RemainingRowEmitter struct {
 	// PerWindow is set if all rows of a key have the same window. If it is not set, only rows in the global window may be
 	// moved to the overflow map.
 	PerWindow bool
-	// RevealsSharing is set if an insertion into an occupied key is preceded by an update that repeats the occupant. A
-	// sink can then detect shared keys without storing all keys.
-	RevealsSharing bool
+	// HasSinkKey is set if the key is one that the sink computes, rather than that of a model.KV.
+	HasSinkKey  bool
+	destination *mirror.Destination // nil unless keys that revert to an older row are reported
 }
 
 // moreRows is an entry of the map that holds a key's rows in excess of maxOrderedRows. It counts rows of one window
@@ -48,8 +48,9 @@ type moreRows struct {
 const maxOrderedRows = 16
 
 // NewRemainingRowEmitter returns the operator of a changelog. Unless to is nil, it reports keys that revert to an older row.
-func NewRemainingRowEmitter(table *model.Windowing, encode *coder.Untyped, to *mirror.Destination) RemainingRowEmitter {
-	r := RemainingRowEmitter{LatestRowSelector: NewLatestRowSelector(table, encode, to), overflowRows: state.NewMap[string, moreRows]("more")}
+// Unless key is nil, it fails if rows keep sharing a key.
+func NewRemainingRowEmitter(table *model.Windowing, encode *coder.Untyped, to *mirror.Destination, key *SinkKey) RemainingRowEmitter {
+	r := RemainingRowEmitter{LatestRowSelector: NewLatestRowSelector(table, encode, key), overflowRows: state.NewMap[string, moreRows]("more"), destination: to}
 	DeclareEncodedRows(r.overflowRows, encode)
 	return r
 }
@@ -61,20 +62,15 @@ func (r RemainingRowEmitter) Cells() []state.Cell {
 
 // Callbacks returns the callbacks of one task.
 func (r RemainingRowEmitter) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[loggedChange], _ func(model.Timestamp, model.KV[string, loggedChange])) dofn.KeyedCalls[string, loggedChange] {
-	expire := r.expiryCallback(s)
-	reverted := r.trackKeys(op, mirror.NewRevertedKeys)
+	expire := r.expiryCallback(op, s)
+	reverted := r.trackRevertedKeys(op)
 	var replaced model.Meta
-	return dofn.KeyedCalls[string, loggedChange]{
+	calls := dofn.KeyedCalls[string, loggedChange]{
 		Process: func(_ *model.Meta, e *engine.KeyedElement[string, loggedChange]) error {
 			c := &e.Value
 			m := c.New.Meta()
 			if !c.New.Some {
 				m = c.Old.Meta()
-			}
-			if r.RevealsSharing && c.Kind == Insert && !op.IsBypassed() {
-				if rows := r.rows.Get(s); len(rows) > 0 {
-					repeatRow(next, rows[len(rows)-1], m.Timestamp)
-				}
 			}
 			var left, removed writtenRow
 			if !op.IsBypassed() {
@@ -82,10 +78,13 @@ func (r RemainingRowEmitter) Callbacks(op *engine.Op, s state.Scope, next engine
 			} else if rows := r.rows.Get(s); len(rows) > 0 {
 				left = rows[len(rows)-1]
 			}
+			if r.collisions != nil && !op.IsBypassed() && r.watchCollisions(s, left) {
+				return nil
+			}
 
 			// A sink with its own key deletes only the row that it has written, and a retraction may differ from that row,
 			// as in an "updated at" column.
-			if r.RevealsSharing && c.Kind == Delete && removed.Some {
+			if r.HasSinkKey && c.Kind == Delete && removed.Some {
 				c.Old.Row = removed.Row
 			}
 			replaced = model.Meta{Timestamp: c.Old.At, Pane: c.Old.Pane}
@@ -108,6 +107,53 @@ func (r RemainingRowEmitter) Callbacks(op *engine.Op, s state.Scope, next engine
 			return err
 		},
 	}
+	if c := r.collisions; c != nil {
+		rowsOf := func() []writtenRow { return r.rowsToCompare(s) }
+		c.addTo(&calls.OnTimer, &calls.OnExpiry, op, s, rowsOf, func(*model.Meta) { c.clear(s) })
+	}
+	return calls
+}
+
+// watchCollisions follows a change of the current key, given one of its rows. It reports whether the change must be
+// withheld from the sink. The change that ends a collision always writes the row that remains.
+func (r RemainingRowEmitter) watchCollisions(s state.Scope, row writtenRow) (isWithheld bool) {
+	c := r.collisions
+	if !c.hasCollision(r.rowsToCompare(s)) {
+		c.clear(s)
+		return false
+	}
+	c.begin(s, row)
+	return c.IsBounded
+}
+
+// rowsToCompare returns enough rows of the current key to find a collision. Any two overflow rows differ.
+func (r RemainingRowEmitter) rowsToCompare(s state.Scope) []writtenRow {
+	rows := r.rows.Get(s)
+	if r.overflowRows.Len(s) == 0 {
+		return rows
+	}
+	all := slices.Clip(rows)
+	for k, m := range r.overflowRows.All(s) {
+		m.Last.Row = []byte(k)
+		all = append(all, m.Last)
+		if len(all) == len(rows)+2 {
+			break
+		}
+	}
+	return all
+}
+
+// trackRevertedKeys returns a tracker for one task, or nil if reverted keys are not reported.
+func (r RemainingRowEmitter) trackRevertedKeys(op *engine.Op) *mirror.RevertedKeys {
+	if r.destination == nil {
+		return nil
+	}
+	reverted := mirror.NewRevertedKeys(op.Context(), r.destination)
+	op.OnClose(func() error {
+		reverted.Close(!op.Failed())
+		return nil
+	})
+	return reverted
 }
 
 // repeatRow emits an update from a row to itself, no earlier than at.

@@ -43,6 +43,8 @@ func recodeRows(v any, recoders []*binding.Recoder) (err error) {
 	switch v := v.(type) {
 	case *[]writtenRow:
 		recode(*v, 0)
+	case *[]byte:
+		err = recoders[0].Recode(v)
 	case *[]rowChange:
 		for i := range *v {
 			change(&(*v)[i])

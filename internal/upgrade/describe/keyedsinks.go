@@ -67,6 +67,16 @@ func sinkOf(n *model.Node) any {
 	return nil
 }
 
+// hasOwnKey reports whether the sink n identifies rows by another key than that of a model.KV.
+func hasOwnKey(n *model.Node) bool {
+	if s, ok := sinkOf(n).(mirror.KeyedSink); ok {
+		if keys := s.RowKeys(); keys != nil {
+			return !keys.IsKVKey
+		}
+	}
+	return mirrorKeyOf(n) != nil
+}
+
 // mirrorKeyOf returns the function by which the sink n identifies rows, or nil if it has none of its own.
 func mirrorKeyOf(n *model.Node) func(dst []byte, row any) ([]byte, error) {
 	s, ok := sinkOf(n).(interface {

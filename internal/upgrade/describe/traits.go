@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/util/contents"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/triggers"
@@ -61,14 +60,14 @@ func StoresTimes(n *model.Node) bool {
 	return len(n.Outputs) > 0 && engine.CanReplay(n.Outputs[0]) && contents.NewZoneCheck(n.Outputs[0].Type) != nil
 }
 
-// mayStartEmpty reports whether n is the helper of sqlio.Mirror, which early checkpoints lack although they record all
+// mayStartEmpty reports whether n is the helper of an sqlio sink, which early checkpoints lack although they record all
 // consumers. The helper forwards every change, so without the earlier rows it only fails to restore those rows.
 func mayStartEmpty(n *model.Node) bool { return n.Traits.ForwardsChanges && feedsMirrorKey(n) }
 
 // feedsMirrorKey reports whether a nearest consumer of n is a sink that identifies rows by a key of its own.
 func feedsMirrorKey(n *model.Node) bool {
 	return slices.ContainsFunc(n.Outputs[0].Consumers, func(c model.Consumer) bool {
-		return mirrorKeyOf(c.Node) != nil || !isConsumer(c.Node) && feedsMirrorKey(c.Node)
+		return hasOwnKey(c.Node) || !isConsumer(c.Node) && feedsMirrorKey(c.Node)
 	})
 }
 
@@ -77,12 +76,8 @@ func feedsMirrorKey(n *model.Node) bool {
 type OptionalState interface{ StateIsOptional() }
 
 func hasOptionalState(n *model.Node) bool {
-	for _, fn := range plan.FunctionsOf(n) {
-		if _, ok := fn.(OptionalState); ok {
-			return true
-		}
-	}
-	return false
+	_, isOptional := annotationOf[OptionalState](n)
+	return isOptional
 }
 
 // exclusiveDestinationOf returns a sink's exclusive destination, or "" if it has none.

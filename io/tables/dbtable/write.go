@@ -82,9 +82,7 @@ func write(t *script.Table, out script.Output) error {
 			s.(mirror.UniqueKeySink).AssumeUniqueKeys()
 		}
 		transforms.Write(transforms.Changes(rows, model.Name(out.Name+"/changes")), s, model.Name(out.Name))
-	case t.Key != nil && isAggregated(out.Rows.Collection()):
-		transforms.Write(rows, target.UniqueSink(db, name), model.Name(out.Name))
-	default: // a later row of a stream is meant to replace the row with its key
+	default:
 		sqlio.Write(rows, db, name, target.Apply(), sqlio.WriteOptions{}, model.Name(out.Name))
 	}
 	scripted.DescribeOutput(rows.Pipeline(), scriptedOutput(t))
@@ -102,15 +100,6 @@ func ownershipOf(t *script.Table, out script.Output) sqlio.Ownership {
 		t.Fail("ownership", "ownership = 'exclusive' needs an updating result, because the job does not keep the rows of an append-only one; remove the option")
 	}
 	return sqlio.Exclusive
-}
-
-// isAggregated reports whether the rows of c derive from a transform that groups by key.
-func isAggregated(c *model.Collection) bool {
-	if c == nil { // construction has failed
-		return false
-	}
-	n := c.Producer
-	return n.Class == model.Exchange && !n.Traits.Reorders || slices.ContainsFunc(n.Inputs, isAggregated)
 }
 
 // parameter converts the text of a cell. Databases parse the types that drivers lack, such as decimals, without loss.

@@ -137,27 +137,56 @@ func TestAMirrorThatIsRolledBackAndDeployedAgainIsCompared(t *testing.T) {
 	runUntil(t, second, dir, "a21 c3", d.rowsOf("totals"))
 }
 
-func TestACollisionIsReportedAndAWiderKeyResolvesIt(t *testing.T) {
+func TestAWiderKeyResolvesACollision(t *testing.T) {
 	d, dir := newSQLite(t), t.TempDir()
 	orders := d.createOrders()
 	d.exec("CREATE TABLE days (shop text PRIMARY KEY, day int, n int)")
 	const insert = "INSERT INTO days SELECT shop, day, sum(n) FROM orders GROUP BY shop, day"
-	log := runUntil(t, orders+d.table("days", "shop text PRIMARY KEY, day int, n int", "")+insert, dir, "2", d.text("SELECT count(*) FROM days"))
-	sqljob.Contains(t, log, "several rows have the same key", "PRIMARY KEY")
+	runUntil(t, orders+d.table("days", "shop text PRIMARY KEY, day int, n int", "")+insert, dir, "2", d.text("SELECT count(*) FROM days"))
 
 	// The migration leaves a row whose key is not in the result.
 	d.exec("DROP TABLE days", "CREATE TABLE days (shop text, day int, n int, PRIMARY KEY (shop, day))", "INSERT INTO days VALUES ('a', 0, 21), ('b', NULL, 3)")
 	wider := d.table("days", "shop text, day int, n int, PRIMARY KEY (shop, day)", exclusive)
-	log = runUntil(t, orders+wider+insert, dir, "a1 a20 b3", d.rowsOf("days"))
-	sqljob.Lacks(t, log, "several rows have the same key")
+	runUntil(t, orders+wider+insert, dir, "a1 a20 b3", d.rowsOf("days"))
 }
 
-func TestACollisionInABoundedResultIsReported(t *testing.T) {
-	d := newSQLite(t)
-	d.createOrders()
-	script := d.table("orders", "shop text, day int, n int", ", key = 'id'") + d.totals("") + sumsByShop
-	sqljob.Lacks(t, sqljob.Run(t, script), "several rows have the same key")
-	sqljob.Contains(t, sqljob.Run(t, script+", day"), "several rows have the same key")
+func TestACollisionInABoundedResultFailsTheJobUntilARemedyIsApplied(t *testing.T) {
+	const sums = "SELECT shop, day, sum(n) FROM orders GROUP BY shop, day"
+	const firstSums = "SELECT DISTINCT ON (shop) shop, day, sum(n) FROM orders GROUP BY shop, day ORDER BY shop, day"
+	for name, c := range map[string]struct{ id, query, key, corrected, want string }{
+		"groups, a longer key":  {"id int", sums, "shop, day", sums, "a1 a20 b3"},
+		"groups, DISTINCT ON":   {"id int", sums, "shop", firstSums, "a1 b3"},
+		"a table, a longer key": {"id int PRIMARY KEY", sums, "shop, day", sums, "a1 a20 b3"},
+		"a table, DISTINCT ON":  {"id int PRIMARY KEY", sums, "shop", firstSums, "a1 b3"},
+		"a copy, a longer key":  {"id int", "SELECT shop, day, n FROM orders", "shop, day", "SELECT shop, day, n FROM orders", "a1 a20 b3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, flags := range [][]string{nil, {"-state-dir", t.TempDir(), "-restart", "none"}} {
+				d := newSQLite(t)
+				d.createOrders()
+				script := func(key, query string) string {
+					columns := "shop text, day int, n int, PRIMARY KEY (" + key + ")"
+					d.exec("DROP TABLE IF EXISTS days", "CREATE TABLE days ("+columns+")")
+					return d.table("orders", c.id+", shop text, day int, n int", ", key = 'id'") + d.table("days", columns, "") + "INSERT INTO days " + query
+				}
+				for range 2 {
+					sqljob.Start(t, script("shop", c.query), flags...).Fails("two rows have the same key", `"day":1`, `"day":2`, "PRIMARY KEY", "DISTINCT ON")
+					sqljob.Equal(t, d.rowsOf("days")(), "")
+				}
+				sqljob.Run(t, script(c.key, c.corrected), flags...)
+				sqljob.Equal(t, d.rowsOf("days")(), c.want)
+			}
+		})
+	}
+}
+
+func TestACollisionInABoundedResultFailsAKafkaWorker(t *testing.T) {
+	for _, id := range []string{"id int", "id int PRIMARY KEY"} {
+		d := newSQLite(t)
+		d.createOrders()
+		script := d.table("orders", id+", shop text, day int, n int", ", key = 'id'") + d.totals("") + sumsByShop + ", day"
+		sqljob.Start(t, script, append(kafkaFlags(t), "-restart", "none")...).Fails("two rows have the same key")
+	}
 }
 
 func TestAKeyColumnIsRenamedTogetherWithAFilter(t *testing.T) {

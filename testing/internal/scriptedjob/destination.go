@@ -75,24 +75,24 @@ func (o *output) rowOf(pointer any) (r *row, err error) {
 	return r, err
 }
 
-// netChanges cancels equal rows, for a sink whose changes of one key may arrive in any order.
+// netChanges cancels the rows that are added and then removed, for a sink whose changes of one key may arrive in any order.
+// The other removals concern rows of earlier commits, so they come first.
 func netChanges(changes []change) (net []change) {
-	counts := map[string]int{}
+	added := map[string]int{}
 	for _, c := range changes {
-		if c.removed != nil {
-			counts[c.removed.text]--
-		}
-		if c.added != nil {
-			counts[c.added.text]++
-		}
-	}
-	for _, c := range changes {
-		if c.removed != nil && counts[c.removed.text] < 0 {
+		switch {
+		case c.removed == nil:
+		case added[c.removed.text] > 0:
+			added[c.removed.text]--
+		default:
 			net = append(net, change{removed: c.removed})
 		}
+		if c.added != nil {
+			added[c.added.text]++
+		}
 	}
 	for _, c := range changes {
-		if c.added != nil && counts[c.added.text] > 0 {
+		if c.added != nil && added[c.added.text] > 0 {
 			net = append(net, change{added: c.added})
 		}
 	}

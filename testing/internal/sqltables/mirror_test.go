@@ -97,7 +97,7 @@ func TestAMovedUpsertTopicReceivesAllRows(t *testing.T) {
 	sqljob.Lacks(t, job.Output(), notCompared)
 }
 
-func TestACollisionInAnUpsertTopicIsReportedAndAWiderKeyResolvesIt(t *testing.T) {
+func TestAWiderKeyResolvesACollisionInAnUpsertTopic(t *testing.T) {
 	t.Parallel()
 	c, dir := newCluster(t), t.TempDir()
 	const narrow, wide = "shop text PRIMARY KEY, day int, n bigint", "shop text, day int, n bigint, PRIMARY KEY (shop, day)"
@@ -107,11 +107,9 @@ func TestACollisionInAnUpsertTopicIsReportedAndAWiderKeyResolvesIt(t *testing.T)
 	job := sqljob.Serve(t, input+c.table("o", narrow, "")+insert, dir)
 	c.awaitKeys(`{"shop":"a"}`)
 	job.Stop()
-	sqljob.Contains(t, job.Output(), "several rows have the same key", "PRIMARY KEY")
 
 	// The record with the narrow key gets a tombstone.
 	job = sqljob.Serve(t, input+c.table("o", wide, "")+insert, dir)
 	c.awaitKeys(`{"shop":"a","day":1}`, `{"shop":"a","day":2}`)
 	job.Stop()
-	sqljob.Lacks(t, job.Output(), "several rows have the same key")
 }

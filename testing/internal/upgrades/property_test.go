@@ -218,7 +218,8 @@ func (n node) build(w *world, name string, a, b rows) (out rows) {
 	case "count":
 		w.count(a, n.destination(name))
 	case "owned table": // its coefficient stands for its key columns
-		tableSink{changeSink{n.ownedTable(w, name)}, name, fmt.Sprint("key", n.Coef), mirror.Exclusive}.write(a)
+		distinct := transforms.LatestRow(a, model.Name(name+" distinct")) // rows that share a key would fail the job
+		tableSink{changeSink{n.ownedTable(w, name)}, name, fmt.Sprint("key", n.Coef), mirror.Exclusive}.write(distinct)
 	case "publish":
 		queries.Publish(a, name)
 	default:

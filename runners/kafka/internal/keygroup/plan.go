@@ -76,6 +76,7 @@ func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*bloc
 	}
 	job.Declared = declared
 	job.EndsByWatermark = true
+	job.SignalsEveryLoad = true
 	job.OwnsSplits = true
 	job.OriginalNames = numbered
 	job.AllowDropped = true // already checked by package versions

@@ -69,7 +69,12 @@ func addDistinctKeyCheck(c model.Input, edge rowAdapter, s any, upsertKey tabler
 
 	key := sinkKeyOf(c, s, upsertKey)
 	encode, err := coderForType(edge.typ, "row")
-	if key == nil || err != nil || !needsDistinctKeys(rows, rowKeysOf(s)) {
+	own := rowKeysOf(s)
+	isResult, mayShareKeys := classifyResult(rows, own)
+	if isResult && own != nil && own.RequireDistinct != nil {
+		own.RequireDistinct()
+	}
+	if key == nil || err != nil || !mayShareKeys {
 		return nil
 	}
 	ofElement := &tablerows.SinkKey{
@@ -93,24 +98,25 @@ func addDistinctKeyCheck(c model.Input, edge rowAdapter, s any, upsertKey tabler
 	return last
 }
 
-// needsDistinctKeys reports whether c is a bounded, append-only result whose rows may share a key in the sink. In a
+// classifyResult reports whether c is a bounded, append-only result, and whether its rows may share a key in the sink. In a
 // stream, a later row is meant to replace the earlier one. The sink's own keys may be nil.
-func needsDistinctKeys(c *model.Collection, own *mirror.RowKeys) bool {
+func classifyResult(c *model.Collection, own *mirror.RowKeys) (isResult, mayShareKeys bool) {
 	if c.Unbounded || c.Windowing.TakenBack != nil || c.Windowing.Several != nil {
-		return false
+		return false, false
 	}
 
 	keepsKeys := own == nil || own.IsKVKey
 	for n := c.Producer; ; n = n.Inputs[0].Producer {
 		if result, ok := plan.ResultOf(n); ok {
-			return !result.HasDistinctKeys
+			return true, !result.HasDistinctKeys
 		}
 		if n.Class == model.Exchange && engine.ExchangeOf(n).Aggregates {
 			isGlobal := normalizeStrategy(n.Outputs[0].Windowing.Strategy).Windows == nil
-			return !keepsKeys || !isGlobal || !n.Traits.OneRow
+			return true, !keepsKeys || !isGlobal || !n.Traits.OneRow
 		}
 		if len(n.Inputs) == 0 || n.Class == model.Exchange && !n.Traits.Reorders {
-			return own != nil && own.AreDistinct
+			isResult = own != nil && own.AreDistinct
+			return isResult, isResult
 		}
 		keepsKeys = keepsKeys && n.Traits.KeepsKeys && len(n.Inputs) == 1
 	}

@@ -53,9 +53,6 @@ var (
 	ColumnIgnored = warning.Define("column-ignored", warning.Changed,
 		"The values of a column are discarded, because the table lacks that column.",
 		"Add the column to the table, or remove it from the rows.")
-	KeyCollision = warning.Define("key-collision", warning.Changed,
-		"Different rows have the same key in the destination, which keeps only one of them.",
-		"Add the columns that distinguish the rows to the key, or convert the key as its column does.")
 	DestinationDiffers = warning.Define("destination-differs", warning.Changed,
 		"The destination of a mirror has other rows than the result.",
 		"Follow the log line, which names the flag or option that corrects the destination.")
@@ -72,9 +69,6 @@ var (
 	FileInaccessible = warning.Define("file-inaccessible", warning.HeldBack,
 		"A followed file or directory cannot be opened.",
 		"Correct its permissions. It is read when it becomes accessible.")
-	PolledColumnNull = warning.Define("polled-column-null", warning.HeldBack,
-		"Rows of a polled table are not read while the polled column is NULL.",
-		"Set the column in those rows.")
 )
 
 // Rows may be lost, repeated or misread.
@@ -112,9 +106,6 @@ var (
 	PartitionUnmarked = warning.Define("partition-unmarked", warning.AtRisk,
 		"Files of a partition are missing, so the partition gets no marker, and its readers may wait for one.",
 		"Check the partition's files, and create the marker if they are complete.")
-	TableNotTransactional = warning.Define("table-not-transactional", warning.AtRisk,
-		"A sink writes to a table without transactions, such as MyISAM, so a failure can repeat rows or commit only some.",
-		"Convert the sink's tables and `millrace_commits` to InnoDB, and restart the job.")
 	HistoryUnverified = warning.Define("history-unverified", warning.AtRisk,
 		"A PostgreSQL server has restarted, and its slot cannot confirm that the server still has the rows that were read.",
 		"Nothing after an ordinary restart. After a restore from a backup, read the table again.")

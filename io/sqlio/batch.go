@@ -3,87 +3,45 @@ package sqlio
 import (
 	"context"
 	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"github.com/millrace/millrace/internal/util/lists"
 )
 
-// maxParameters is the number of parameters at which a buffered multi-row statement is executed. It is far below the
-// limits of PostgreSQL, MySQL and SQLite, because binding parameters takes quadratic time in some SQLite drivers.
-const maxParameters = 1000
+const (
+	// maxParameters is the number of parameters at which a buffered multi-row statement is executed. It is far below the
+	// limits of MySQL and SQLite, because binding parameters takes quadratic time in some SQLite drivers.
+	maxParameters = 1000
+	// A statement for PostgreSQL has arrays, which need a parameter per value at worst. It must stay far below 1 GB.
+	maxArrayRows, maxArrayValues, maxStatementBytes = 1000, 60_000, 16 << 20
+)
 
 // An upsertBatch combines consecutive upserts, and consecutive deletions, into multi-row statements. Rows are passed as pointers to structs.
 type upsertBatch struct {
 	*upsertPlan
-	tx                *sql.Tx
-	values            []any           // the fields of the buffered rows
-	bufferedKeys      map[string]bool // keys of the buffered rows
-	writes            []keyWrite      // the buffered rows of UpsertChanges
-	deletions         []any           // precede the buffered rows
-	guard             deletionGuard   // may be nil
-	arrivals          *atomic.Uint64  // that of the upserter
-	warnsOfOverwrites bool            // that of the upserter
+	tx           *sql.Tx
+	values       []any               // the fields of the buffered rows
+	bytes        int                 // of the long ones among those values
+	bufferedKeys map[string]bool     // keys of the buffered rows
+	writes       []keyWrite          // the buffered rows of UpsertChanges
+	deletions    []any               // precede the buffered rows
+	guard        deletionGuard       // may be nil
+	owners       map[string]keyOwner // of the keys that UpsertChanges has written
 	// hasTakeovers caches whether the token table has any takeover, if checkedTakeovers is set.
 	hasTakeovers, checkedTakeovers bool
 }
 
-func (b *upsertBatch) fieldValue(row any, field int) any {
-	if values, isTarget := row.(*[]driver.Value); isTarget && b.dialect != sqlite {
-		return (*values)[field]
-	}
-	v := b.fields[field].of(row)
-	if valuer, ok := v.Addr().Interface().(driver.Valuer); ok {
-		v = reflect.ValueOf(valuer)
-	}
-	if b.dialect == sqlite {
-		// Drivers may store Time.String, which cannot be parsed if the zone has no name, as after a checkpoint.
-		converted, _ := driver.DefaultParameterConverter.ConvertValue(v.Interface())
-		if t, ok := converted.(time.Time); ok {
-			if _, isTarget := row.(*[]driver.Value); isTarget {
-				return t.Format("2006-01-02 15:04:05.999999Z07:00") // a form that SQLite's functions accept
-			}
-			name, offset := t.Zone()
-			if _, err := time.Parse("MST", name); err != nil {
-				return t.In(time.FixedZone("LOC", offset))
-			}
-		}
-	}
-	return v.Interface()
-}
-
-// driverValue returns the value of a field without pointers.
-func (b *upsertBatch) driverValue(row any, field int) any {
-	v, err := driver.DefaultParameterConverter.ConvertValue(b.fieldValue(row, field))
-	if err != nil { // use the raw value, whose type the driver itself may support
-		return b.fieldValue(row, field)
-	}
-	return v
-}
-
-// comparableValue returns the value of a field without pointers and time zones.
-func (b *upsertBatch) comparableValue(row any, field int) any {
-	v := b.driverValue(row, field)
-	if t, ok := v.(time.Time); ok {
-		return t.UnixMicro()
-	}
-	return v
-}
-
 // keyOf returns a text that identifies the key of a row.
-func (b *upsertBatch) keyOf(row any) (string, error) {
+func (p *upsertPlan) keyOf(row any) (string, error) {
 	text := make([]byte, 0, 64)
-	for _, i := range b.keyFieldIndexes {
-		v := b.comparableValue(row, i)
+	for _, i := range p.keyFieldIndexes {
+		v := p.comparableValue(row, i)
 		if v == nil {
-			return "", causedError{fmt.Errorf("the key field %s is NULL, which matches no row; filter such rows upstream of the sink", b.fields[i].name), invalidValue}
+			return "", causedError{fmt.Errorf("the key field %s is NULL, which matches no row; filter such rows upstream of the sink", p.fields[i].name), invalidValue}
 		}
 		switch v := v.(type) { // the common cases of %#v, on which stored takeovers depend
 		case int64:
@@ -99,9 +57,9 @@ func (b *upsertBatch) keyOf(row any) (string, error) {
 }
 
 // keyOrEmpty returns "" for a nil row, and for an invalid key, which fails when its row is written.
-func (b *upsertBatch) keyOrEmpty(row any) (key string) {
+func (p *upsertPlan) keyOrEmpty(row any) (key string) {
 	if row != nil {
-		key, _ = b.keyOf(row)
+		key, _ = p.keyOf(row)
 	}
 	return key
 }
@@ -116,45 +74,46 @@ func (b *upsertBatch) upsert(ctx context.Context, row any) error {
 		return err
 	}
 	for i := range b.fields {
-		b.values = append(b.values, b.fieldValue(row, i))
+		v := b.fieldValue(row, i)
+		switch long := v.(type) {
+		case string:
+			b.bytes += len(long)
+		case []byte:
+			b.bytes += len(long)
+		}
+		b.values = append(b.values, v)
 	}
 	b.bufferedKeys[key] = true
 	return nil
 }
 
-func (b *upsertBatch) bufferedRows() int { return len(b.values) / len(b.fields) }
-
 func (b *upsertBatch) isFull() bool {
 	if b.dialect == postgres {
-		return b.bufferedRows() >= maxArrayRows
+		return len(b.values) >= min(maxArrayRows*len(b.fields), maxArrayValues) || b.bytes >= maxStatementBytes
 	}
 	return len(b.values) >= maxParameters
 }
 
-// sendValues executes the statements for the buffered rows.
-func (b *upsertBatch) sendValues(ctx context.Context) error {
-	source, args, err := b.arraySource(ctx)
-	if err != nil {
-		return err
-	}
-	if source != "" {
-		_, err := b.tx.ExecContext(ctx, b.insertStatement(source), args...)
-		return err
+// insertStatement returns the statement that inserts rows, given their values one after another.
+func (p *upsertPlan) insertStatement(columns []column, values []any) (statement string, args []any) {
+	a := statementArgs{dialect: p.dialect}
+	width := len(columns)
+	names := p.columnList(columns)
+	if p.dialect == postgres {
+		arrays := a.bindArrays(columns, len(values)/width, func(row, column int) any { return values[row*width+column] })
+		casts := castArrays(columns, func(c column) string { return c.sqlType })
+		return fmt.Sprintf("INSERT INTO %s AS stored (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s", p.fromClause, names, casts, arrays), a.args
 	}
 
-	width := len(b.fields)
-	rowsPerStatement := (maxParameters + width - 1) / width
-	for values := range slices.Chunk(b.values, rowsPerStatement*width) {
-		p := statementArgs{dialect: b.dialect}
-		var tuples []string
-		for row := range slices.Chunk(values, width) {
-			tuples = append(tuples, "("+strings.Join(lists.Map(row, p.bind), ", ")+")")
-		}
-		if _, err := b.tx.ExecContext(ctx, b.insertStatement("VALUES "+strings.Join(tuples, ", ")), p.args...); err != nil {
-			return err
-		}
+	var tuples []string
+	for row := range slices.Chunk(values, width) {
+		tuples = append(tuples, "("+strings.Join(lists.Map(row, a.bind), ", ")+")")
 	}
-	return nil
+	alias := ""
+	if p.dialect == sqlite {
+		alias = " AS stored"
+	}
+	return fmt.Sprintf("INSERT INTO %s%s (%s) VALUES %s", p.fromClause, alias, names, strings.Join(tuples, ", ")), a.args
 }
 
 func (b *upsertBatch) flush(ctx context.Context) error {
@@ -166,7 +125,7 @@ func (b *upsertBatch) flush(ctx context.Context) error {
 
 // flushUpserts writes the buffered rows, if there are any, after the deletions that precede them.
 func (b *upsertBatch) flushUpserts(ctx context.Context) error {
-	if b.bufferedRows() == 0 {
+	if len(b.values) == 0 {
 		return nil
 	}
 	if err := b.flushDeletions(ctx); err != nil {
@@ -175,13 +134,57 @@ func (b *upsertBatch) flushUpserts(ctx context.Context) error {
 	if err := b.recordTakeovers(ctx); err != nil {
 		return err
 	}
-	err := b.sendValues(ctx)
-	b.arrivals.Add(uint64(b.bufferedRows()))
-	b.values = nil
+	statement, args := b.insertStatement(b.written, b.values)
+	_, err := b.tx.ExecContext(ctx, statement+b.onConflict, args...)
+	b.arrivals.Add(uint64(len(b.values) / len(b.fields)))
+	b.values = b.values[:0]
+	b.bytes = 0
 	b.writes = nil
 	clear(b.bufferedKeys)
-	if err != nil && b.dialect == mysql && strings.Contains(strings.NewReplacer("(", "", ")", "").Replace(err.Error()), "~0 + ") { // the guard in onConflict
-		return causedError{errors.New("a row conflicts with the row of another key in a unique index that differs from the key; use the columns of that index as the key, drop the index, or correct the stored row"), duplicateValue}
-	}
+	return b.refineCause(err)
+}
+
+// delete buffers the deletion of a row's key, after the buffered upserts.
+func (b *upsertBatch) delete(ctx context.Context, row any) error {
+	err := b.flushUpserts(ctx)
+	b.deletions = append(b.deletions, row)
 	return err
+}
+
+func (b *upsertBatch) flushDeletions(ctx context.Context) (err error) {
+	rows := b.deletions
+	b.deletions = nil
+	for chunk := range slices.Chunk(rows, b.keysPerCondition()) {
+		if b.guard != nil {
+			if chunk, err = b.guard(ctx, chunk); err != nil {
+				return err
+			}
+		}
+		if len(chunk) == 0 {
+			continue
+		}
+		where, args := b.whereKeyIn(chunk)
+		if _, err := b.deleteRows(ctx, b.tx, where, args, len(chunk)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteRows deletes the rows that some keys select. A policy or a trigger can skip a deletion without an error.
+func (p *upsertPlan) deleteRows(ctx context.Context, q executor, where string, args []any, keys int) (deleted int64, _ error) {
+	result, err := q.ExecContext(ctx, "DELETE"+where, args...)
+	if err == nil {
+		deleted, err = result.RowsAffected()
+	}
+	if err != nil || deleted >= int64(keys) {
+		return deleted, err
+	}
+
+	remaining, err := p.queryKeys(ctx, q, where+" LIMIT 1", args)
+	for key := range remaining {
+		err = errors.New("the database has ignored the deletion of the key " + key + "; add a row-level security policy that lets this user " +
+			"DELETE the row, or remove the trigger or rule that keeps it")
+	}
+	return deleted, err
 }

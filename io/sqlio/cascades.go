@@ -2,7 +2,6 @@ package sqlio
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,12 +12,10 @@ import (
 // This file guards the deletions of a commit, which could remove a row of the result in two ways:
 //
 //   - The deletion cascades to a row that has not moved to another parent. It then fails, as it would without ON DELETE.
-//   - The database rounds keys or ignores their case, so a deleted key equals one that the commit writes. It is then omitted.
-//
-// Only the database can compare keys, so all keys here are in the form that it returns.
+//   - The deleted key equals one that the commit writes; see equalkeys.go. The deletion is then omitted.
 
 // A deletionGuard returns those of the rows that may be deleted.
-type deletionGuard func(ctx context.Context, b *upsertBatch, rows []any) ([]any, error)
+type deletionGuard func(ctx context.Context, rows []any) ([]any, error)
 
 func (x *transaction) writerOf(t *tableCommit) *tableWriter {
 	return x.writers[slices.IndexFunc(x.writers, func(w *tableWriter) bool { return w.tableCommit == t })]
@@ -26,31 +23,34 @@ func (x *transaction) writerOf(t *tableCommit) *tableWriter {
 
 // deleteEarly writes the deletions that need not wait for the rows of other tables.
 func (w *tableWriter) deleteEarly(ctx context.Context) error {
-	if w.net == nil || w.deletesLate() && w.x.strategy == inBulk {
+	if w.net == nil || !w.net.has(deletions) {
 		return nil
 	}
-	if w.keys.mayFoldKeys() {
+	waits := w.deletesLate() && w.x.strategy == inBulk
+	if w.net.has(newKey|transient) && (!waits || w.checksOverwrites) {
 		if err := w.findDeletedKeys(ctx); err != nil {
 			return err
 		}
+	}
+	if waits {
+		return nil
 	}
 	if !w.deletesLate() {
 		return w.writeAll(ctx, deletions)
 	}
 
 	// New parents may need the unique values of the deleted ones, and would each fail on their own. deleteLate repeats these deletions.
-	return w.lookUpRows(ctx, netDeletion, func(rows []any) error {
-		b := w.newBatch()
+	return w.lookUpRows(ctx, netDeletion, func(changes []rowChange) error {
+		rows := rowsOfChanges(changes)
 		for _, r := range w.referrers {
 			if !w.canSelectChildren(r) {
 				return nil
 			}
-			if children, err := w.readChildKeys(ctx, b, r, rows); err != nil || len(children) > 0 {
+			if children, err := w.readChildKeys(ctx, r, rows); err != nil || len(children) > 0 {
 				return err
 			}
 		}
-		b.guard = w.guardDeletions
-		b.deletions = rows
+		b := upsertBatch{upsertPlan: w.table, tx: w.x.tx, guard: w.guardDeletions, deletions: rows}
 		return b.flush(ctx)
 	})
 }
@@ -71,13 +71,25 @@ func (w *tableWriter) deleteLate(ctx context.Context) error {
 }
 
 // guardDeletions is the table's [deletionGuard].
-func (w *tableWriter) guardDeletions(ctx context.Context, b *upsertBatch, rows []any) ([]any, error) {
-	_, rows, err := b.partitionByStoredKey(ctx, rows, w.deleted.rewritten)
-	if err != nil || len(rows) == 0 {
-		return nil, err
+func (w *tableWriter) guardDeletions(ctx context.Context, rows []any) ([]any, error) {
+	if len(w.deleted.spared) > 0 {
+		matches, err := w.table.matchKeys(ctx, w.x.tx, rows)
+		if err != nil {
+			return nil, err
+		}
+		var others []any
+		for i, m := range matches {
+			if !w.deleted.spared[m.Text] {
+				others = append(others, rows[i])
+			}
+		}
+		rows = others
+	}
+	if len(rows) == 0 {
+		return nil, nil
 	}
 	for _, r := range w.referrers {
-		if err := w.checkNoCascade(ctx, b, r, rows); err != nil {
+		if err := w.checkNoCascade(ctx, r, rows); err != nil {
 			return nil, err
 		}
 	}
@@ -86,21 +98,20 @@ func (w *tableWriter) guardDeletions(ctx context.Context, b *upsertBatch, rows [
 
 // canSelectChildren reports whether the children have keys, and no view hides the columns of the foreign key.
 func (w *tableWriter) canSelectChildren(r referrer) bool {
-	isVisible := !r.involvesView || w.keys.hasColumns(r.path[0].parentColumns) && r.child.keys.hasColumns(r.last().columns)
+	isVisible := !r.involvesView || w.table.hasColumns(r.path[0].parentColumns) && r.child.table.hasColumns(r.last().columns)
 	return isVisible && !r.child.upserter.inserts
 }
 
 func (p *upsertPlan) hasColumns(names []string) bool {
 	isHidden := func(name string) bool {
-		return !slices.ContainsFunc(p.columns, func(c *sql.ColumnType) bool { return c.Name() == name })
+		return !slices.ContainsFunc(slices.Concat(p.written, p.unwritten), func(c column) bool { return c.name == name })
 	}
 	return !slices.ContainsFunc(names, isHidden)
 }
 
-func (w *tableWriter) readChildKeys(ctx context.Context, b *upsertBatch, r referrer, parents []any) (keySet, error) {
-	p := statementArgs{dialect: b.dialect}
-	query := "SELECT " + r.child.keys.keyColumnList() + r.childrenOf(b.dialect, b.whereKeyIn(&p, parents))
-	keys, err := queryKeySet(ctx, b.tx, query, p.args)
+func (w *tableWriter) readChildKeys(ctx context.Context, r referrer, parents []any) (keySet, error) {
+	where, args := w.table.whereKeyIn(parents)
+	keys, err := r.child.table.queryKeys(ctx, w.x.tx, r.childrenOf(w.table.dialect, where), args)
 	if err != nil {
 		return nil, fmt.Errorf("looking for the rows of %s that refer to deleted rows: %w", r.child.upserter.table, err)
 	}
@@ -108,12 +119,12 @@ func (w *tableWriter) readChildKeys(ctx context.Context, b *upsertBatch, r refer
 }
 
 // checkNoCascade returns an error if the deletion of rows would cascade to a row of a result.
-func (w *tableWriter) checkNoCascade(ctx context.Context, b *upsertBatch, r referrer, rows []any) error {
+func (w *tableWriter) checkNoCascade(ctx context.Context, r referrer, rows []any) error {
 	child := w.x.writerOf(r.child)
 	if !r.cascades() || !w.canSelectChildren(r) || !child.deletesOwnRows() && len(child.postponed.byKey) == 0 {
 		return nil
 	}
-	affected, err := w.readChildKeys(ctx, b, r, rows)
+	affected, err := w.readChildKeys(ctx, r, rows)
 	if err != nil || len(affected) == 0 {
 		return err
 	}
@@ -126,7 +137,8 @@ func (w *tableWriter) checkNoCascade(ctx context.Context, b *upsertBatch, r refe
 	if w.x.deletesAtOnce {
 		exempt = child.deleted.keys
 	} else if child == w {
-		if exempt, err = b.readStoredKeys(ctx, rows); err != nil {
+		where, args := w.table.whereKeyIn(rows)
+		if exempt, err = w.table.queryKeys(ctx, w.x.tx, where, args); err != nil {
 			return err
 		}
 	}
@@ -146,16 +158,9 @@ func cascadeError(row string, child *database) error {
 // checkNoneIsPostponed guards a table whose user may rely on the cascade. That must still wait for the rows that are yet to move.
 func (w *tableWriter) checkNoneIsPostponed(ctx context.Context, affected keySet) error {
 	rows := lists.Map(w.postponed.remaining(netWrite), func(c *postponedChange) any { return c.row })
-	for part := range slices.Chunk(rows, w.keys.keysPerCondition()) {
-		keys, err := w.newBatch().readStoredKeys(ctx, part)
-		if err != nil {
-			return err
-		}
-		for key := range keys {
-			if affected[key] {
-				return causedError{fmt.Errorf("the deletion would cascade to a row of table %s whose update is rejected", w.upserter.table), brokenReference}
-			}
-		}
+	matches, err := w.table.matchKeys(ctx, w.x.tx, rows)
+	if slices.ContainsFunc(matches, func(m keyMatch) bool { return affected[m.Text] }) {
+		return causedError{fmt.Errorf("the deletion would cascade to a row of table %s whose update is rejected", w.upserter.table), brokenReference}
 	}
-	return nil
+	return err
 }

@@ -2,7 +2,8 @@ package sqlio
 
 import (
 	"errors"
-	"regexp"
+	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -10,7 +11,7 @@ import (
 )
 
 // This file decides whether a row has caused an error. It lists the errors that rows cause, so that an unknown error
-// never quarantines a row. Because the package imports no driver, it recognizes some errors by their text.
+// never quarantines a row. It reads their codes and fields, because a server translates its messages.
 
 // A cause is the reason why a statement has failed.
 type cause uint8
@@ -18,13 +19,11 @@ type cause uint8
 const (
 	notARow         cause = iota // an outage, a missing table, a lack of privileges, or anything unknown
 	invalidValue                 // a value that the table does not admit
-	nullValue                    // NULL in a NOT NULL column
 	duplicateValue               // a violation of a unique index or an exclusion constraint
 	brokenReference              // a violation of a foreign key
-	collidingKeys                // a statement affects one row twice
 )
 
-// A causedError has a cause that its text does not show.
+// A causedError has a cause that its code does not show.
 type causedError struct {
 	error
 	cause cause
@@ -37,32 +36,43 @@ func causeOf(err error) cause {
 	if known, ok := errors.AsType[causedError](err); ok {
 		return known.cause
 	}
-	if errors.As(err, new(misuseError)) || errors.As(err, new(interface{ NoDeadLetter() })) {
+	switch {
+	case errors.As(err, new(misuseError)), errors.As(err, new(interface{ NoDeadLetter() })):
 		return notARow
-	}
-	if rejection.IsMarked(err) {
+	case rejection.IsMarked(err):
 		return invalidValue
-	}
-
-	text := err.Error()
-	if strings.Contains(text, "the table millrace_commits") {
-		return notARow
-	}
-	if state := sqlStateOf(err); state != "" {
-		return postgresCause(state, text)
-	}
-	if number := mysqlErrorNumber.FindStringSubmatch(text); number != nil {
-		return mysqlCauses[number[1]]
-	}
-	for _, m := range messageCauses {
-		if m.pattern.MatchString(text) {
-			return m.cause
-		}
+	case mysqlNumberOf(err) != 0:
+		return mysqlCause(mysqlNumberOf(err), fmt.Sprintf("%s", errorField(err, "SQLState")))
+	case sqlStateOf(err) != "":
+		return postgresCause(sqlStateOf(err), err)
+	case sqliteCodeOf(err) != 0:
+		return sqliteCauses[sqliteCodeOf(err)]
+	case strings.Contains(err.Error(), "failed to encode args["), strings.Contains(err.Error(), "sql: converting argument"):
+		return invalidValue // pgx or database/sql cannot convert a value; their errors have neither a type nor a translation
 	}
 	return notARow
 }
 
-const exclusionViolation = "23P01"
+// errorField returns a field of the driver's error within err, or nil. The package imports no driver, so it lacks their types.
+func errorField(err error, names ...string) any {
+	if v := reflect.Indirect(reflect.ValueOf(err)); v.Kind() == reflect.Struct {
+		for _, name := range names {
+			if f, ok := v.Type().FieldByName(name); ok && len(f.Index) == 1 {
+				return v.Field(f.Index[0]).Interface()
+			}
+		}
+	}
+	causes := []error{errors.Unwrap(err)}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		causes = joined.Unwrap()
+	}
+	for _, cause := range causes {
+		if cause != nil && errorField(cause, names...) != nil {
+			return errorField(cause, names...)
+		}
+	}
+	return nil
+}
 
 // sqlStateOf returns the code of an error of PostgreSQL, or "".
 func sqlStateOf(err error) string {
@@ -73,79 +83,94 @@ func sqlStateOf(err error) string {
 	return ""
 }
 
-func postgresCause(state, text string) cause {
+// postgresValueErrors has the functions and source files that report an invalid value with a code that has other uses.
+var postgresValueErrors = []any{
+	"ExecWithCheckOptions",                                                                                       // a policy's WITH CHECK, or a view's CHECK OPTION
+	"ExecOnConflictUpdate",                                                                                       // two rows of one statement have equal keys, and succeed separately
+	"_bt_check_third_page", "indextuple.c", "gist.c", "ginentrypage.c", "spgdoinsert.c", "hashinsert.c", "hio.c", // a value is too large
+	"ltree_io.c", "ltxtquery_io.c", "hstore_io.c", "tsvector.c", "tsvector_parser.c", "tsquery.c", "jsonpath_scan.l", "jsonpath_gram.y",
+}
+
+func postgresCause(state string, err error) cause {
+	routine := errorField(err, "Routine")
 	switch {
-	case state == "2200H": // a sequence is exhausted
+	case state == "2200H", routine == "ExecFindPartition": // a sequence is exhausted, or a partition is missing
 		return notARow
-	case state == "23514" && strings.Contains(text, "no partition of relation"): // like a missing table
-		return notARow
-	case state == "21000":
-		return collidingKeys
-	case state == "44000": // the CHECK OPTION of a view
-		return invalidValue
-	case (state == "42601" || state == "42622") && inputSyntaxError.MatchString(text):
-		return invalidValue
-	case state == "23502":
-		return nullValue
-	case state == "23514", strings.HasPrefix(state, "22"), state == "54000" && strings.Contains(text, "index row"):
-		return invalidValue
-	case state == "23505", state == exclusionViolation:
+	case state == "23505", state == "23P01":
 		return duplicateValue
+	case state == "23502", state == "23514", state == "44000", strings.HasPrefix(state, "22"):
+		return invalidValue
 	case strings.HasPrefix(state, "23"):
 		return brokenReference
+	case slices.Contains(postgresValueErrors, routine), slices.Contains(postgresValueErrors, errorField(err, "File")):
+		return invalidValue
 	}
 	return notARow
 }
 
-// inputSyntaxError matches the types that report an invalid value with the codes of an invalid statement.
-var inputSyntaxError = regexp.MustCompile(`\b(ltree|lquery|ltxtquery) syntax error|syntax error in (tsvector|tsquery|hstore)|label string is too long|of jsonpath input`)
-
-var mysqlErrorNumber = regexp.MustCompile(`\bError (\d{4})(?: \(\w{5}\))?: `)
-
-var mysqlCauses = map[string]cause{
-	"1048": nullValue,       // ER_BAD_NULL_ERROR
-	"1062": duplicateValue,  // ER_DUP_ENTRY
-	"1264": invalidValue,    // ER_WARN_DATA_OUT_OF_RANGE
-	"1265": invalidValue,    // WARN_DATA_TRUNCATED
-	"1292": invalidValue,    // ER_TRUNCATED_WRONG_VALUE
-	"1366": invalidValue,    // ER_TRUNCATED_WRONG_VALUE_FOR_FIELD
-	"1406": invalidValue,    // ER_DATA_TOO_LONG
-	"1451": brokenReference, // ER_ROW_IS_REFERENCED_2
-	"1452": brokenReference, // ER_NO_REFERENCED_ROW_2
-	"3140": invalidValue,    // ER_INVALID_JSON_TEXT
-	"3819": invalidValue,    // ER_CHECK_CONSTRAINT_VIOLATED
-	"4025": invalidValue,    // ER_CONSTRAINT_FAILED, in MariaDB
+// mysqlNumberOf returns the number of an error of MySQL, or 0.
+func mysqlNumberOf(err error) uint16 {
+	number, _ := errorField(err, "Number").(uint16)
+	return number
 }
 
-var messageCauses = []struct {
-	pattern *regexp.Regexp
-	cause   cause
-}{
-	// SQLite
-	{regexp.MustCompile(`NOT NULL constraint failed`), nullValue},
-	{regexp.MustCompile(`UNIQUE constraint failed`), duplicateValue},
-	{regexp.MustCompile(`FOREIGN KEY constraint failed`), brokenReference},
-	{regexp.MustCompile(`CHECK constraint failed|datatype mismatch|cannot store \w+ value in \w+ column|string or blob too big`), invalidValue},
-	// pgx and database/sql check the range of a number before they send it.
-	{regexp.MustCompile(`failed to encode args.* is (greater than maximum|less than minimum) value|uint64 values with high bit set`), invalidValue},
+const mysqlOverflow = 1690
+
+func mysqlCause(number uint16, state string) cause {
+	switch number {
+	case 1022, 1062, 1169, 1586, 1859:
+		return duplicateValue
+	case 1216, 1217, 1451, 1452, 1761, 1762:
+		return brokenReference
+	case 1048, 1263, 1369, 3819, 4025, // NOT NULL, CHECK OPTION and CHECK, whose number in MariaDB is 4025
+		1118, 1264, 1265, 1292, 1365, 1367, 1406, 1411, 1441, 1525, mysqlOverflow, // sizes, numbers and times
+		1300, 1366, 3854, 3988, // character sets
+		1416, 3037, 3616, 3617, 3643, // geometries
+		3140, 3141, 3150, 3151, 3157, // JSON
+		3751, 3752, 3903, 3904, 3905, 3906, 3907: // functional indexes
+		return invalidValue
+	case 1644: // the SIGNAL of a trigger
+		if strings.HasPrefix(state, "22") || strings.HasPrefix(state, "23") {
+			return invalidValue
+		}
+	}
+	return notARow
 }
 
-// exemptUnwrittenColumn marks a NOT NULL violation as not caused by a row, unless it names a column that the sink
-// writes. Another column would reject every new row.
-func (p *upsertPlan) exemptUnwrittenColumn(err error) error {
-	if causeOf(err) != nullValue {
-		return err
+// sqliteCodeOf returns the extended result code of an error of SQLite, or 0.
+func sqliteCodeOf(err error) int {
+	var withCode interface{ Code() int } // modernc.org/sqlite
+	if errors.As(err, &withCode) {
+		return withCode.Code()
 	}
-	text := err.Error()
-	isNamed := func(quoted string) bool {
-		name := regexp.QuoteMeta(quoted[1 : len(quoted)-1])
-		return regexp.MustCompile(`(?i)column ["']` + name + `["']|failed: .*\.` + name + `( \(\d+\))?$`).MatchString(text)
+	if code := reflect.ValueOf(errorField(err, "ExtendedCode")); code.CanInt() { // github.com/mattn/go-sqlite3
+		return int(code.Int())
 	}
-	if !namesColumn.MatchString(text) || slices.ContainsFunc(p.quotedFieldColumns, isNamed) {
-		return err
-	}
-	return causedError{err, notARow}
+	return 0
 }
 
-// namesColumn matches a NOT NULL violation that names its column. That of a PostgreSQL domain does not.
-var namesColumn = regexp.MustCompile(`(?i)column ["']|constraint failed: `)
+const sqliteError = 1 // an invalid statement
+
+var sqliteCauses = map[int]cause{
+	18: invalidValue, 20: invalidValue, // TOOBIG, MISMATCH
+	275: invalidValue, 1299: invalidValue, 3091: invalidValue, // CONSTRAINT_CHECK, _NOTNULL, _DATATYPE
+	1555: duplicateValue, 2067: duplicateValue, 2579: duplicateValue, // CONSTRAINT_PRIMARYKEY, _UNIQUE, _ROWID
+	787: brokenReference, 1811: brokenReference, // CONSTRAINT_FOREIGNKEY, and _TRIGGER, which includes RESTRICT
+}
+
+// refineCause corrects the cause of an error of the upsert statement.
+func (p *upsertPlan) refineCause(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case mysqlNumberOf(err) == mysqlOverflow && strings.Contains(err.Error(), "~"): // the message quotes the guard in onConflict
+		return causedError{errors.New("a row conflicts with the row of another key in a unique index that differs from the key; use the columns of that index as the key, drop the index, or correct the stored row"), duplicateValue}
+	}
+
+	// A NULL in a column that the sink does not write would reject every new row.
+	name := errorField(err, "ColumnName", "Column")
+	if sqlStateOf(err) == "23502" && slices.ContainsFunc(p.unwritten, func(c column) bool { return c.name == name }) {
+		return causedError{err, notARow}
+	}
+	return err
+}

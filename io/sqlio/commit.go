@@ -47,7 +47,7 @@ func (d *database) Commit(ctx context.Context, prepared []sink.Committable) erro
 func (d *database) CommitTogether(ctx context.Context, parts []linked.Part, tempDir string) error {
 	err := d.whileServerAnswers(ctx, func(ctx context.Context) error { return d.commitParts(ctx, parts, tempDir) })
 	if err == nil {
-		d.cancellations.Store(0)
+		d.watchdog.Reset()
 	}
 	return err
 }
@@ -96,7 +96,7 @@ type commit struct {
 	hasDiscardedSteps bool
 }
 
-// errStartOver ends an attempt that has set one of those fields.
+// errStartOver ends an attempt that has set one of those fields, or upserter.changesKeys.
 var errStartOver = errors.New("the commit must start over")
 
 func (c *commit) isEmpty() bool {

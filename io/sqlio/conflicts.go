@@ -15,25 +15,24 @@ import (
 // A postponedChange has conflicted with other rows.
 type postponedChange struct {
 	rowChange
-	key string // "" if the table has no key
-	// old is the row of the key before the commit, or nil if there is none or it is unknown.
-	old      any
+	key      string   // "" if the table has no key
 	conflict rowError // of the last attempt
 	isDone   bool
-}
 
-func (c *postponedChange) newRow() any {
-	if c.deletes() {
-		return nil
-	}
-	return c.row
+	// findBlockers sets the other fields. The stored key is "" for a new row.
+	storedKey string
+	// blockers has the changes that must precede this one, and isDeferrable describes their constraint.
+	blockers     []*postponedChange
+	isDeferrable bool
+	// isExplained is set if the database has shown a row with one of this row's unique values.
+	isExplained bool
 }
 
 // A changeQueue holds the postponed changes of a table.
 type changeQueue struct {
 	changes []*postponedChange
 	byKey   map[string][]*postponedChange // in the order of the changelog
-	// isOrdered is set unless changes were added since releasesFirst.
+	// isOrdered is set unless changes were added since orderPostponed.
 	isOrdered bool
 }
 
@@ -49,7 +48,7 @@ func (q *changeQueue) add(c *postponedChange) {
 }
 
 // removeSuperseded removes the changes that have been written, and the earlier ones of their keys.
-func (q *changeQueue) removeSuperseded(keys *upsertBatch, written []rowChange) {
+func (q *changeQueue) removeSuperseded(keys *upsertPlan, written []rowChange) {
 	if len(q.byKey) == 0 {
 		return
 	}
@@ -77,7 +76,7 @@ func (q *changeQueue) stuck() []*postponedChange { return q.remaining(netWrite |
 
 func (x *transaction) countPostponed() (n int) {
 	for _, w := range x.writers {
-		w.postponed.changes = w.postponed.remaining(netWrite | deletions | steps)
+		w.postponed.changes = w.postponed.remaining(netWrite | deletions | stepWrite)
 		n += len(w.postponed.changes)
 	}
 	return n
@@ -120,44 +119,21 @@ func (w *tableWriter) retryOnce(ctx context.Context) error {
 	return nil
 }
 
-// orderPostponed finds the old rows of the postponed changes, and guesses an order from them.
+// orderPostponed moves each change behind its blockers. Without it, renumbering a list would need a pass for each row.
 func (w *tableWriter) orderPostponed(ctx context.Context) error {
 	q := &w.postponed
-	if q.isOrdered || len(q.byKey) < 2 {
+	hasSteps := slices.ContainsFunc(q.changes, func(c *postponedChange) bool { return len(q.byKey[c.key]) > 1 })
+	if q.isOrdered || len(q.byKey) < 2 || hasSteps {
 		return nil
 	}
 	q.isOrdered = true
-	if err := w.findOldRows(ctx); err != nil {
+	if err := w.findBlockers(ctx, q.changes); err != nil {
 		return err
 	}
-	hasSteps := slices.ContainsFunc(q.changes, func(c *postponedChange) bool { return len(q.byKey[c.key]) > 1 })
-	if !hasSteps {
-		q.changes = w.releasesFirst(q.changes)
-	}
+	w.addTreeBlockers(q.changes)
+	q.changes = reach(q.changes, blockersOf, map[*postponedChange]bool{})
 	return nil
 }
-
-// findOldRows prefers the rows of the changelog to those of the table, whose values may have another form than the new ones.
-func (w *tableWriter) findOldRows(ctx context.Context) error {
-	first := map[string]any{}
-	err := w.eachElement(w.chunks, func(int) bool { return w.isChangelog }, func(_ int, _ rowID, element any) error {
-		old := w.rowOf(element, oldSide).row
-		if key := w.keys.keyOrEmpty(old); w.postponed.byKey[key] != nil && first[key] == nil {
-			first[key] = old
-		}
-		return nil
-	})
-	for _, c := range w.postponed.changes {
-		c.old = first[c.key]
-		if c.old == nil && c.conflict.cause == duplicateValue {
-			c.old = w.newBatch().storedRow(ctx, c.row)
-		}
-	}
-	return err
-}
-
-// newBatch returns a batch for statements outside the net difference.
-func (w *tableWriter) newBatch() *upsertBatch { return w.upserter.newBatch(w.keys.upsertPlan, w.x.tx) }
 
 // resolveConflicts writes the postponed changes. If it returns nil, those that remain are wrong in every order.
 func (x *transaction) resolveConflicts(ctx context.Context) error {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
+	"github.com/millrace/millrace/internal/util/lists"
 )
 
 // Ownership declares whether a mirrored table has other writers. It determines what happens to rows that the result
@@ -108,125 +109,48 @@ func (t mirroredTable) isEmpty(ctx context.Context) (bool, error) {
 
 func (t mirroredTable) open(ctx context.Context) (mirror.Reader, error) {
 	plan, err := t.upserter.readPlan(ctx, t.db)
-	if err != nil {
-		return nil, err
+	if err == nil && plan.dialect == postgres {
+		// The sink has not written the rows of inheritance children, but those of partitions.
+		const only = "SELECT CASE relkind WHEN 'r' THEN 'ONLY ' ELSE '' END || $1::text FROM pg_class WHERE oid = $1::text::regclass"
+		err = t.db.QueryRowContext(ctx, only, plan.fromClause).Scan(&plan.fromClause)
 	}
-	ownRows, err := t.ownRowsClause(ctx, plan)
 	if err != nil {
 		return nil, err
 	}
 
 	// The reader applies the backpressure of a commit, because no checkpoint empties the writer during a comparison.
-	r := &keyReader{mirroredTable: t, fromClause: ownRows, batch: &upsertBatch{upsertPlan: plan}, ended: t.sink.beginCommit()}
-	for _, i := range plan.keyFieldIndexes {
-		column := plan.quotedFieldColumns[i]
-		r.columns = append(r.columns, column)
-		r.storedForms = append(r.storedForms, plan.dialect.storedForm(column))
-	}
-	return r, nil
-}
-
-// ownRowsClause returns the table without its inheritance children, whose rows the sink has not written. It includes partitions.
-func (t mirroredTable) ownRowsClause(ctx context.Context, plan *upsertPlan) (string, error) {
-	if plan.dialect != postgres {
-		return plan.fromClause, nil
-	}
-	var only string
-	err := t.db.QueryRowContext(ctx, "SELECT CASE relkind WHEN 'r' THEN 'ONLY ' ELSE '' END FROM pg_class WHERE oid = $1::text::regclass", plan.fromClause).Scan(&only)
-	return only + plan.fromClause, err
-}
-
-// storedForm returns an expression for a column whose value no driver converts. The value of the expression selects
-// the same row again when it is passed as a parameter.
-func (d dialect) storedForm(column string) string {
-	switch d {
-	case postgres:
-		return column + "::text"
-	case mysql:
-		return "CONCAT(" + column + ")"
-	}
-	return "+" + column // hides the declared type, by which SQLite drivers recognize times
+	return &keyReader{mirroredTable: t, plan: plan, ended: t.sink.beginCommit()}, nil
 }
 
 // A keyReader implements [mirror.Reader].
 type keyReader struct {
 	mirroredTable
-	batch                *upsertBatch // only builds conditions
-	columns, storedForms []string     // of the key
-	fromClause           string
-	ended                func()
+	plan  *upsertPlan
+	ended func()
 }
 
 func (r *keyReader) Close() { r.ended() }
 
 // Find implements [mirror.Reader].
 func (r *keyReader) Find(ctx context.Context, rows []any, found func(mirror.Key)) (missing int, err error) {
-	// Each row has its own SELECT, so that rows which share a stored key are all found.
-	for chunk := range slices.Chunk(rows, keysPerLookup) {
-		params := statementArgs{dialect: r.batch.dialect}
-		var selects []string
-		for _, row := range chunk {
-			selects = append(selects, r.selectKeys()+" WHERE "+r.batch.keyCondition(&params, r.tableRow(row)))
+	matches, err := r.plan.matchKeys(ctx, r.db, lists.Map(rows, r.tableRow))
+	for _, m := range matches {
+		if m.Text == "" {
+			missing++
+			continue
 		}
-		matches := 0
-		err := r.queryKeys(ctx, strings.Join(selects, " UNION ALL "), params.args, func(key mirror.Key) {
-			matches++
-			found(key)
-		})
-		if err != nil {
-			return 0, fmt.Errorf("looking up the keys of the result: %w", err)
-		}
-		missing += max(len(chunk)-matches, 0)
+		found(m.Key)
 	}
-	return missing, nil
+	return missing, err
 }
 
 // Scan implements [mirror.Reader].
 func (r *keyReader) Scan(ctx context.Context, visit func(mirror.Key)) error {
-	if err := r.queryKeys(ctx, r.selectKeys(), nil, visit); err != nil {
+	query := "SELECT " + r.plan.storedForms() + " FROM " + r.plan.fromClause
+	if err := eachRow(ctx, r.db, query, nil, func(values []any) { visit(r.plan.dialect.storedKey(values)) }); err != nil {
 		return fmt.Errorf("listing the keys: %w", err)
 	}
 	return nil
-}
-
-func (r *keyReader) selectKeys() string {
-	return "SELECT " + strings.Join(r.storedForms, ", ") + " FROM " + r.fromClause
-}
-
-// queryKeys runs a query whose columns are the stored forms of the key.
-func (r *keyReader) queryKeys(ctx context.Context, query string, args []any, visit func(mirror.Key)) error {
-	rows, err := r.db.QueryContext(ctx, query, args...)
-	if err != nil {
-		return err
-	}
-	defer rows.Close()
-	pointers := make([]any, len(r.columns))
-	for rows.Next() {
-		values := make([]any, len(r.columns))
-		for i := range values {
-			pointers[i] = &values[i]
-		}
-		if err := rows.Scan(pointers...); err != nil {
-			return err
-		}
-		visit(r.storedKey(values))
-	}
-	return rows.Err()
-}
-
-func (r *keyReader) storedKey(values []any) mirror.Key {
-	texts := make([]string, len(values))
-	for i, v := range values {
-		// Some drivers return text as bytes. Only in SQLite are bytes a type of their own.
-		if bytes, ok := v.([]byte); ok && r.batch.dialect != sqlite {
-			values[i] = string(bytes)
-		}
-		texts[i] = "NULL"
-		if v != nil {
-			texts[i] = fmt.Sprintf("%#v", values[i])
-		}
-	}
-	return mirror.Key{Text: strings.Join(texts, ", "), Values: values}
 }
 
 // Delete implements [mirror.Reader]. It needs no commit token, because a repeated comparison finds what remains.
@@ -238,24 +162,20 @@ func (r *keyReader) Delete(ctx context.Context, keys []mirror.Key) (deleted int6
 		}
 	}
 	for chunk := range slices.Chunk(keys, keysPerLookup) {
-		params := statementArgs{dialect: r.batch.dialect}
+		params := statementArgs{dialect: r.plan.dialect}
 		var conditions []string
 		for _, key := range chunk {
 			conditions = append(conditions, r.storedKeyCondition(&params, key))
 		}
-		selected := " FROM " + r.fromClause + " WHERE " + strings.Join(conditions, " OR ")
+		selected := " FROM " + r.plan.fromClause + " WHERE " + strings.Join(conditions, " OR ")
 		if err := r.checkNoChildren(ctx, references, selected, params.args); err != nil {
 			return deleted, err
 		}
-		result, err := r.db.ExecContext(ctx, "DELETE"+selected, params.args...)
+		n, err := r.plan.deleteRows(ctx, r.db, selected, params.args, len(chunk))
+		deleted += n
 		if err != nil {
 			return deleted, fmt.Errorf("deleting the rows that the result lacks: %w", err)
 		}
-		n, err := result.RowsAffected()
-		if err != nil {
-			return deleted, err
-		}
-		deleted += n
 	}
 	return deleted, nil
 }
@@ -266,7 +186,7 @@ func (r *keyReader) checkNoChildren(ctx context.Context, references []sinkRefere
 		if ref.sink == r.sink || !ref.cascades() || !ref.sink.deletesOwnRows() {
 			continue
 		}
-		children, err := queryTexts(ctx, r.db, "SELECT 1"+ref.childrenOf(r.batch.dialect, selected)+" LIMIT 1", args...)
+		children, err := queryTexts(ctx, r.db, "SELECT 1"+ref.childrenOf(r.plan.dialect, selected)+" LIMIT 1", args...)
 		if err != nil {
 			return err
 		}
@@ -281,14 +201,15 @@ func (r *keyReader) checkNoChildren(ctx context.Context, references []sinkRefere
 func (r *keyReader) storedKeyCondition(params *statementArgs, key mirror.Key) string {
 	var terms []string
 	for i, v := range key.Values {
+		column := r.plan.quotedFieldColumns[r.plan.keyFieldIndexes[i]]
 		if v == nil { // a unique index admits NULL
-			terms = append(terms, r.columns[i]+" IS NULL")
+			terms = append(terms, column+" IS NULL")
 			continue
 		}
 
 		// The first term uses the index. The second is exact even if the database compares text with a number as floats.
-		terms = append(terms, r.columns[i]+" = "+params.bind(v))
-		terms = append(terms, r.storedForms[i]+" = "+params.bind(v))
+		terms = append(terms, column+" = "+params.bind(v))
+		terms = append(terms, r.plan.dialect.storedForm(column)+" = "+params.bind(v))
 	}
 	return strings.Join(terms, " AND ")
 }

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/util/lists"
 )
@@ -64,7 +62,7 @@ func (x *transaction) tryTogether(ctx context.Context, selected func(*tableWrite
 		c.isDone = true
 	}
 	for i, w := range x.writers {
-		w.postponed.removeSuperseded(w.keys, changes[i])
+		w.postponed.removeSuperseded(w.table, changes[i])
 	}
 	return err == nil, err
 }
@@ -93,7 +91,7 @@ func (x *transaction) writeDeferred(ctx context.Context, writers []*tableWriter,
 }
 
 func (x *transaction) setConstraints(ctx context.Context, mode string) error {
-	if x.writers[0].keys.dialect != postgres {
+	if x.writers[0].table.dialect != postgres {
 		return nil
 	}
 	_, err := x.tx.ExecContext(ctx, "SET CONSTRAINTS ALL "+mode)
@@ -102,63 +100,60 @@ func (x *transaction) setConstraints(ctx context.Context, mode string) error {
 
 // resolveExchange is resolveCycles for the cycles that involve the unique values of one table.
 func (w *tableWriter) resolveExchange(ctx context.Context) error {
-	duplicates := slices.DeleteFunc(w.postponed.remaining(netWrite), func(c *postponedChange) bool { return c.conflict.cause != duplicateValue })
+	stuck := w.postponed.stuck()
+	slices.SortFunc(stuck, inChangelogOrder)
+	duplicates, _ := lists.Partition(stuck, func(c *postponedChange) bool { return c.conflict.cause == duplicateValue && !c.deletes() })
 	if len(duplicates) == 0 {
 		return nil
 	}
-	slices.SortFunc(duplicates, inChangelogOrder)
-	indexes, err := w.readUniqueIndexes(ctx)
-	if err != nil {
+	if err := w.findBlockers(ctx, stuck); err != nil {
 		return err
 	}
-	if isChanged, err := w.resolveKeyChanges(ctx, duplicates, indexes); isChanged || err != nil {
+	if isChanged, err := w.resolveKeyChanges(ctx, duplicates); isChanged || err != nil {
 		return err
 	}
 
-	// A new row releases no value, so it is not part of a cycle.
-	updates := slices.DeleteFunc(duplicates, func(c *postponedChange) bool { return c.old == nil })
-	cycles, isDecided, err := w.tryExchange(ctx, updates)
-	switch {
-	case err != nil:
-		return err
-	case !isDecided:
-		return w.guessExchange(ctx, updates, indexes)
-	case cycles == nil:
-		return nil
+	// Updates whose conflicts the catalog does not explain may be one more cycle. A new row releases no value.
+	cycles := findCycles(stuck)
+	unexplained, _ := lists.Partition(duplicates, func(c *postponedChange) bool { return !c.isExplained && c.storedKey != "" })
+	if len(unexplained) > 1 {
+		cycles = append(cycles, unexplained)
 	}
-	if isWritten, err := w.tryCycles(ctx, cycles); isWritten || err != nil {
-		return err
+	for _, cycle := range cycles {
+		if err := w.writeCycle(ctx, cycle); err != nil {
+			return err
+		}
 	}
-	return w.failExchange(cycles[0])
+	return nil
 }
 
-func (w *tableWriter) tryCycles(ctx context.Context, cycles []*postponedChange) (isWritten bool, _ error) {
-	return w.x.tryTogether(ctx, func(other *tableWriter) []*postponedChange {
+// writeCycle uses the first of these that works: a deferrable constraint, the intermediate rows of the source, and
+// reinsertion. It leaves a cycle that has a wrong row.
+func (w *tableWriter) writeCycle(ctx context.Context, cycle []*postponedChange) error {
+	isWritten, err := w.x.tryTogether(ctx, func(other *tableWriter) []*postponedChange {
 		if other != w {
 			return nil
 		}
-		return cycles
+		return cycle
 	})
-}
-
-// guessExchange compares the values of rows, because the database has not permitted a trial.
-func (w *tableWriter) guessExchange(ctx context.Context, updates []*postponedChange, indexes []uniqueIndex) error {
-	for _, index := range indexes {
-		cycles := w.findCycles(updates, index)
-		if isWritten, err := w.tryCycles(ctx, cycles); isWritten || err != nil {
-			return err
-		}
-		if index.isExclusion { // only a trial could show that these rows are wrong
-			cycles = slices.DeleteFunc(slices.Clone(updates), func(c *postponedChange) bool { return sqlStateOf(c.conflict) != exclusionViolation })
-		}
-		if len(cycles) > 1 && !index.isDeferrable {
-			return w.failExchange(cycles[0])
-		}
+	if isWritten || err != nil {
+		return err
 	}
 	if w.x.requestSteps() {
 		return errNeedsSteps
 	}
-	return nil
+
+	keepsRows, err := w.reinsertCycle(ctx, cycle)
+	switch {
+	case isRowError(err) && keepsRows && cycle[0].isExplained && !cycle[0].isDeferrable:
+		return w.failExchange(cycle[0])
+	case isRowError(err):
+		return nil
+	}
+	for _, c := range cycle {
+		w.postponed.removeSuperseded(w.table, []rowChange{c.rowChange})
+	}
+	return err
 }
 
 // failExchange returns the error for a cycle that this attempt cannot write, given one of its changes.
@@ -166,19 +161,6 @@ func (w *tableWriter) failExchange(c *postponedChange) error {
 	if w.x.requestSteps() {
 		return errNeedsSteps
 	}
-	return fmt.Errorf("%w; one is %s: %v; drop that index or constraint or, in PostgreSQL, replace it with a constraint that is "+
-		"DEFERRABLE INITIALLY DEFERRED; the rows are then written",
-		errExchange, w.keys.jsonOf(c.row, func(int) bool { return true }), c.conflict)
-}
-
-// storedRow returns the table's row with the key of the given one, or nil if it has none or cannot be scanned. The sink detects
-// a failed transaction later.
-func (b *upsertBatch) storedRow(ctx context.Context, row any) any {
-	p := statementArgs{dialect: b.dialect}
-	query := "SELECT " + strings.Join(b.quotedFieldColumns, ", ") + b.whereKeyIn(&p, []any{row})
-	stored := reflect.New(reflect.TypeOf(row).Elem()).Interface()
-	if b.tx.QueryRowContext(ctx, query, p.args...).Scan(b.scanDestinations(stored)...) != nil {
-		return nil
-	}
-	return stored
+	return fmt.Errorf("%w, and deleting one of them could lose a row that refers to it; one is %s: %v; drop that index or constraint or, in PostgreSQL, "+
+		"replace it with a constraint that is DEFERRABLE INITIALLY DEFERRED; the rows are then written", errExchange, w.table.jsonOf(c.row, everyField), c.conflict)
 }

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/millrace/millrace/internal/util/lists"
 )
 
 // This file reads foreign keys from a database's catalog.
@@ -105,32 +103,6 @@ func (s *slowLookups) foreignKeysTo(ctx context.Context, d dialect, db *sql.DB, 
 	return keys, err
 }
 
-// queryTexts returns the rows of a query, with "" for NULL.
-func queryTexts(ctx context.Context, q executor, query string, args ...any) (all [][]string, _ error) {
-	rows, err := q.QueryContext(ctx, query, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	columns, err := rows.Columns()
-	if err != nil {
-		return nil, err
-	}
-
-	values := make([]sql.NullString, len(columns))
-	destinations := make([]any, len(columns))
-	for i := range values {
-		destinations[i] = &values[i]
-	}
-	for rows.Next() {
-		if err := rows.Scan(destinations...); err != nil {
-			return nil, err
-		}
-		all = append(all, lists.Map(values, func(v sql.NullString) string { return v.String }))
-	}
-	return all, rows.Err()
-}
-
 // A tableLocation identifies the place of a sink's table. A server has many addresses, so it comes from the server.
 type tableLocation struct {
 	database string
@@ -142,15 +114,15 @@ type tableLocation struct {
 	session string
 }
 
-func (d *database) locateTable(ctx context.Context) (at tableLocation, err error) {
-	if at.dialect, err = d.upserter.loadDialect(ctx, d.db); err != nil {
+func (d *database) locateTable(ctx context.Context, q executor) (at tableLocation, err error) {
+	if at.dialect, err = d.upserter.loadDialect(ctx, q); err != nil {
 		return at, err
 	}
 	schema, table := splitTableName(d.upserter.table)
 	var row *sql.Row
 	switch at.dialect {
 	case postgres:
-		row = d.db.QueryRowContext(ctx, `WITH RECURSIVE chain (id, depth) AS (SELECT to_regclass($1::text)::oid, 0
+		row = q.QueryRowContext(ctx, `WITH RECURSIVE chain (id, depth) AS (SELECT to_regclass($1::text)::oid, 0
 				UNION ALL SELECT (SELECT min(refobjid) FROM pg_depend WHERE classid = 'pg_rewrite'::regclass AND objid = r.oid
 					AND refclassid = 'pg_class'::regclass AND refobjid <> id HAVING count(DISTINCT refobjid) = 1), depth + 1
 				FROM chain JOIN pg_rewrite r ON ev_class = id AND ev_type = '1' AND depth < 16)
@@ -158,9 +130,9 @@ func (d *database) locateTable(ctx context.Context) (at tableLocation, err error
 				COALESCE((SELECT nspname FROM pg_namespace WHERE oid = relnamespace), ''), COALESCE(relname, ''), depth > 0
 			FROM (SELECT * FROM chain ORDER BY depth DESC LIMIT 1) last LEFT JOIN pg_class t ON t.oid = id`, postgres.quoteTable(d.upserter.table))
 	case mysql:
-		row = d.db.QueryRowContext(ctx, "SELECT CONCAT_WS(' ', @@hostname, @@port), CONCAT_WS(' ', CURRENT_USER(), DATABASE()), COALESCE(?, DATABASE(), ''), CONCAT(?), 0", schema, table)
+		row = q.QueryRowContext(ctx, "SELECT CONCAT_WS(' ', @@hostname, @@port), CONCAT_WS(' ', CURRENT_USER(), DATABASE()), COALESCE(?, DATABASE(), ''), CONCAT(?), 0", schema, table)
 	default:
-		row = d.db.QueryRowContext(ctx, "SELECT file, '', '', ?, 0 FROM pragma_database_list WHERE name = 'main'", table)
+		row = q.QueryRowContext(ctx, "SELECT file, '', '', ?, 0 FROM pragma_database_list WHERE name = 'main'", table)
 	}
 	if err := row.Scan(&at.database, &at.session, &at.name.schema, &at.name.table, &at.isView); err != nil {
 		return at, err

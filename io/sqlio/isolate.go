@@ -10,7 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/util/stalls"
-	"github.com/millrace/millrace/internal/warncode"
+	"github.com/millrace/millrace/io/internal/grouping"
 )
 
 // This file isolates the rows that the database rejects; see package rejection. After a transaction has failed because
@@ -25,11 +25,14 @@ type rowError struct {
 
 func (e rowError) Unwrap() error { return e.error }
 
+// errUndo makes underSavepoint roll back.
+var errUndo = rowError{error: errors.New("the statements are undone")}
+
 func isRowError(err error) bool { return errors.As(err, new(rowError)) }
 
 // asRowError returns err as a [rowError] if a row has caused it.
 func asRowError(ctx context.Context, err error) error {
-	if err == nil || ctx.Err() != nil {
+	if err == nil || ctx.Err() != nil || isVerdictOnRows(err) {
 		return err
 	}
 	if c := causeOf(err); c != notARow {
@@ -50,16 +53,20 @@ type tableWriter struct {
 	span      int
 	postponed changeQueue
 	deleted   deletedKeys
+	// newKeys has the index and the key of each change that adds a key, by its stored key.
+	newKeys          *grouping.Buffer
+	checksOverwrites bool
+	// hadRoundedKeys is set if an earlier commit has written a rounded key, and hasRoundedKeys if this one has.
+	hadRoundedKeys, hasRoundedKeys bool
 	// rejected has the rows that are not in quarantine yet.
 	rejected []rejection.Row
 }
 
 func (w *tableWriter) writeRows(ctx context.Context) error {
-	allowed, err := w.allowedSteps(ctx)
-	if err != nil {
-		return err
+	if w.x.strategy >= withStuckSteps && len(w.stuckKeys) > 0 {
+		return w.writeAll(ctx, netWrite|stepWrite)
 	}
-	return w.writeAll(ctx, netWrite|allowed)
+	return w.writeAll(ctx, netWrite)
 }
 
 // writeAll writes the changes with the given roles.
@@ -68,7 +75,9 @@ func (w *tableWriter) writeAll(ctx context.Context, roles role) error {
 		first := changes[0].id
 		last := changes[len(changes)-1].id
 		err := w.writeGroup(ctx, slices.DeleteFunc(changes, w.isNeedlessStep))
-		w.traits.Load().commitIfIrreversible(ctx, w.x.tx)
+		if irreversible := w.traits.Load().checkReversible(ctx, w.x.tx); irreversible != nil {
+			return irreversible
+		}
 		if err == nil && w.upserter == nil {
 			err = w.verifyTransaction(ctx, w.x.tx, w.chunks[0].token())
 		}
@@ -91,7 +100,6 @@ func (w *tableWriter) writeGroup(ctx context.Context, changes []rowChange) error
 		case !isCausedByRow || w.x.strategy == inBulk:
 			return err
 		case n > 1:
-			w.warnIfKeysCollide(ctx, failure)
 			w.span = n / 2
 		default:
 			if err := w.postponeOrReject(ctx, changes[0], failure); err != nil {
@@ -104,14 +112,6 @@ func (w *tableWriter) writeGroup(ctx context.Context, changes []rowChange) error
 	return nil
 }
 
-// warnIfKeysCollide reports rows that fail only in one statement. Written separately, the later one replaces the other.
-func (w *tableWriter) warnIfKeysCollide(ctx context.Context, failure rowError) {
-	if failure.cause == collidingKeys {
-		warncode.KeyCollision.Report(ctx, w.name).Warn("sqlio: rows with different keys may have the same key in the database, which keeps only the last; "+
-			"round or lowercase the key as its column does", "sink", w.name, "error", failure.error)
-	}
-}
-
 // try writes changes. Unless the strategy is inBulk, a [rowError] leaves the transaction as it was.
 func (w *tableWriter) try(ctx context.Context, changes []rowChange) error {
 	if w.x.strategy == inBulk {
@@ -119,13 +119,16 @@ func (w *tableWriter) try(ctx context.Context, changes []rowChange) error {
 	}
 	err := w.x.underSavepoint(ctx, func() error { return w.execute(ctx, changes) })
 	if err == nil {
-		w.postponed.removeSuperseded(w.keys, changes)
+		w.postponed.removeSuperseded(w.table, changes)
 	}
 	return err
 }
 
 func (w *tableWriter) execute(ctx context.Context, changes []rowChange) error {
 	err := asRowError(ctx, w.send(ctx, w.x.tx, changes, w.guardDeletions))
+	if err == nil {
+		err = w.recordNewKeys(ctx, changes)
+	}
 	if err == nil || isRowError(err) {
 		stalls.ReportProgress(ctx)
 	}
@@ -135,10 +138,10 @@ func (w *tableWriter) execute(ctx context.Context, changes []rowChange) error {
 // postponeOrReject handles a change that has failed on its own. The rows of a user's own Apply have no known keys, so their
 // order cannot change.
 func (w *tableWriter) postponeOrReject(ctx context.Context, c rowChange, failure rowError) error {
-	if w.keys == nil || !w.mayBeResolved(failure) {
+	if w.table == nil || !w.mayBeResolved(failure) {
 		return w.reject(ctx, c, failure)
 	}
-	w.postponed.add(&postponedChange{rowChange: c, key: w.keys.keyOrEmpty(c.row), conflict: failure})
+	w.postponed.add(&postponedChange{rowChange: c, key: w.table.keyOrEmpty(c.row), conflict: failure})
 	return nil
 }
 
@@ -151,7 +154,7 @@ func (w *tableWriter) mayBeResolved(failure rowError) bool {
 
 // reject quarantines a change, or returns the error that names it.
 func (w *tableWriter) reject(ctx context.Context, c rowChange, failure rowError) error {
-	if c.role&steps != 0 { // the result does not have the row
+	if c.role == stepWrite { // the result does not have the row
 		return nil
 	}
 	row := rejection.Row{ID: c.quarantineID(), Reason: failure.error, Conflicts: w.mayBeResolved(failure)}
@@ -190,14 +193,14 @@ func (e quarantineError) Unwrap() error { return e.error }
 
 // describe sets the element, key and effect of a rejected row. It shows the columns, unless the Apply is a user's own.
 func (w *tableWriter) describe(r *rejection.Row, c rowChange) {
-	keys := w.keys
+	keys := w.table
 	if keys == nil {
 		r.SetElement(reflect.ValueOf(c.value).Elem().Interface())
 		r.Effect = rejection.NotApplied
 		return
 	}
 
-	r.Element = keys.jsonOf(c.row, func(int) bool { return true })
+	r.Element = keys.jsonOf(c.row, everyField)
 	if len(keys.keyFieldIndexes) == 0 {
 		r.Effect = rejection.Missing
 		return
@@ -209,17 +212,19 @@ func (w *tableWriter) describe(r *rejection.Row, c rowChange) {
 	}
 }
 
+func everyField(int) bool { return true }
+
 // jsonOf returns a JSON object with the selected fields of a row.
-func (b *upsertBatch) jsonOf(row any, isSelected func(field int) bool) json.RawMessage {
+func (p *upsertPlan) jsonOf(row any, isSelected func(field int) bool) json.RawMessage {
 	object := []byte("{")
-	for i, f := range b.fields {
+	for i, f := range p.fields {
 		if !isSelected(i) {
 			continue
 		}
 		if len(object) > 1 {
 			object = append(object, ',')
 		}
-		v := b.driverValue(row, i)
+		v := p.driverValue(row, i)
 		value, err := json.Marshal(v)
 		if err != nil { // such as NaN
 			value, _ = json.Marshal(fmt.Sprint(v))

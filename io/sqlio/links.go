@@ -53,7 +53,7 @@ func (d *database) referencesFrom(ctx context.Context, sinks []*database) ([]sin
 	}
 	var search referenceSearch
 	err := retry(ctx, func() error {
-		at, err := d.locateTable(ctx)
+		at, err := d.locateTable(ctx, d.db)
 		if err != nil {
 			return err
 		}
@@ -115,7 +115,7 @@ func (s *referenceSearch) addSinks(ctx context.Context, path []foreignKey) (ends
 		if known != nil && !isSame(table, name.table) {
 			continue
 		}
-		at, err := sink.locateTable(ctx)
+		at, err := sink.locateTable(ctx, sink.db)
 		if err != nil && isSame(table, name.table) {
 			return false, err
 		}

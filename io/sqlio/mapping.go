@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/util/columnname"
+	"github.com/millrace/millrace/internal/util/lists"
 )
 
 // A field is a struct field that maps to a column.
@@ -97,9 +98,6 @@ type relation struct {
 // inspectRelation reads the columns of a table or, if table is empty, of a query.
 func inspectRelation(ctx context.Context, q executor, table, query string, row rowLayout) (r *relation, err error) {
 	r = new(relation)
-	if r.fields, err = row.fields(); err != nil {
-		return nil, err
-	}
 	if r.dialect, err = detectDialect(ctx, q); err != nil {
 		return nil, err
 	}
@@ -114,41 +112,51 @@ func inspectRelation(ctx context.Context, q executor, table, query string, row r
 	if r.columns, err = rows.ColumnTypes(); err != nil {
 		return nil, fmt.Errorf("listing the columns: %w", err)
 	}
+	_, err = r.matchFields(row, lists.Map(r.columns, (*sql.ColumnType).Name))
+	return r, err
+}
+
+// matchFields sets the fields of a row type and their columns. It returns the index of each in names.
+func (r *relation) matchFields(row rowLayout, names []string) (positions []int, err error) {
+	if r.fields, err = row.fields(); err != nil {
+		return nil, err
+	}
 	for _, f := range r.fields {
-		c, err := r.findColumn(f.column)
+		position, err := findName(names, f.column)
 		if err != nil && row.columns != nil {
 			return nil, fmt.Errorf("%w; correct the name of the column", err)
 		} else if err != nil {
 			return nil, fmt.Errorf("field %s of %v: %w; name its column with a tag such as `db:\"name\"`, or skip it with `db:\"-\"`", f.name, row, err)
 		}
-		quoted := r.dialect.quote(c.Name())
-		if i := slices.Index(r.quotedFieldColumns, quoted); i >= 0 && row.columns != nil {
-			return nil, fmt.Errorf("%s and %s both match column %q; remove one", r.fields[i].name, f.name, c.Name())
+		if i := slices.Index(positions, position); i >= 0 && row.columns != nil {
+			return nil, fmt.Errorf("%s and %s both match column %q; remove one", r.fields[i].name, f.name, names[position])
 		} else if i >= 0 {
-			return nil, fmt.Errorf("fields %s and %s of %v both map to column %q; skip one with `db:\"-\"`", r.fields[i].name, f.name, row, c.Name())
+			return nil, fmt.Errorf("fields %s and %s of %v both map to column %q; skip one with `db:\"-\"`", r.fields[i].name, f.name, row, names[position])
 		}
-		r.quotedFieldColumns = append(r.quotedFieldColumns, quoted)
+		positions = append(positions, position)
+		r.quotedFieldColumns = append(r.quotedFieldColumns, r.dialect.quote(names[position]))
 	}
-	return r, nil
+	return positions, nil
 }
 
-// findColumn finds a column by its exact name, or else ignoring case and underscores.
 func (r *relation) findColumn(name string) (*sql.ColumnType, error) {
-	var names []string
-	var similar []*sql.ColumnType
-	for _, c := range r.columns {
-		if c.Name() == name {
-			return c, nil
-		}
-		if columnname.Similar(c.Name(), name) {
-			similar = append(similar, c)
-		}
-		names = append(names, c.Name())
+	i, err := findName(lists.Map(r.columns, (*sql.ColumnType).Name), name)
+	if err != nil {
+		return nil, err
 	}
+	return r.columns[i], nil
+}
+
+// findName finds a column by its exact name, or else ignoring case and underscores.
+func findName(names []string, name string) (int, error) {
+	if i := slices.Index(names, name); i >= 0 {
+		return i, nil
+	}
+	similar, _ := lists.Partition(names, func(other string) bool { return columnname.Similar(other, name) })
 	if len(similar) != 1 {
-		return nil, fmt.Errorf("the name %q matches %d of the columns %q, but must match exactly one", name, len(similar), names)
+		return 0, fmt.Errorf("the name %q matches %d of the columns %q, but must match exactly one", name, len(similar), names)
 	}
-	return similar[0], nil
+	return slices.Index(names, similar[0]), nil
 }
 
 // indexOfColumn finds the field of a column by its exact name, or else ignoring case and underscores. It may return -1.

@@ -73,7 +73,7 @@ func Mirror[T any](rows model.PCollection[T], db *sql.DB, opts MirrorOptions, tr
 }
 
 // keyReader returns the reader of the keys of u. It reports the mistakes that would otherwise appear only at the first commit.
-func (o MirrorOptions) keyReader(u *upserter) (*upsertBatch, error) {
+func (o MirrorOptions) keyReader(u *upserter) (*upsertPlan, error) {
 	if o.Table == "" || len(o.Key) == 0 {
 		return nil, errors.New("MirrorOptions.Table or Key is empty; set the table's name and the columns of its primary key")
 	}

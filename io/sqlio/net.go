@@ -18,8 +18,8 @@ import (
 // one of each key. The result is a role for each event, so the rows stay in the prepared output and keep their order:
 //
 //	change             old side       new side
-//	delete 1:a         stepDeletion
-//	update 2:b to 3:b  netDeletion    netWrite
+//	delete 1:a
+//	update 2:b to 3:b  netDeletion    netWrite, newKey
 //	insert 1:c                        stepWrite
 //	update 1:c to 1:d                 netWrite
 //
@@ -33,12 +33,14 @@ const (
 	netDeletion
 	// departure deletes the key unless another element has taken it over in an earlier commit; see [keyOwners].
 	departure
-	// The steps are intermediate states. Only rows that exchange unique values need them.
+	// stepWrite is an intermediate state. Only rows that exchange unique values need it.
 	stepWrite
-	stepDeletion
+	// newKey accompanies the netWrite of a key that was not in the result, and that the table must hold apart from all others.
+	newKey
+	// transient accompanies the netDeletion of a key that was not in the result.
+	transient
 
 	deletions = netDeletion | departure
-	steps     = stepWrite | stepDeletion
 )
 
 // A netDifference has the role of each event, by [eventIndex].
@@ -81,18 +83,21 @@ const maxEventBytes = 16 << 20
 // A netter computes a netDifference.
 type netter struct {
 	netDifference
-	keys *upsertBatch
+	keys *upsertPlan
 	// tracksOwners is set unless a transform upstream resolves the rows that share a key.
 	tracksOwners bool
 	// deletesLate is set if deletions follow the writes, so that a key can have steps before its deletion.
 	deletesLate bool
+	// isCompacted is set if the writer may have removed the insertions of keys.
+	isCompacted bool
 	events      *grouping.Buffer
 	scratch     []byte
 }
 
 // computeNet nets the table's chunks.
 func (t *tableCommit) computeNet(ctx context.Context, tempDir string) (*netDifference, error) {
-	n := &netter{keys: t.keys, tracksOwners: t.tracksOwners(), deletesLate: t.deletesLate(), events: grouping.New(maxEventBytes, tempDir)}
+	n := &netter{keys: t.table, tracksOwners: t.tracksOwners(), deletesLate: t.deletesLate(), events: grouping.New(maxEventBytes, tempDir)}
+	n.isCompacted = t.useSingleTransaction.Load()
 	defer n.events.Close()
 
 	err := t.eachElement(t.chunks, everyPosition, func(position int, _ rowID, element any) error {
@@ -121,8 +126,8 @@ func (n *netter) addChange(old, now tableRow) error {
 
 	// No row was written with a NULL key, so an old row with such a key needs no deletion.
 	oldKey := n.keyOf(old.row)
-	newKey := n.keyOf(now.row)
-	if oldKey == newKey {
+	key := n.keyOf(now.row)
+	if oldKey == key {
 		arrives.gain = 0
 	} else if oldKey != "" {
 		if n.tracksOwners && n.keys.isIdentifiable(old) {
@@ -136,13 +141,13 @@ func (n *netter) addChange(old, now tableRow) error {
 	switch {
 	case now.row == nil:
 		return nil
-	case newKey == "": // writing the row reports its invalid key
+	case key == "": // writing the row reports its invalid key
 		n.roles[arrives.index] = netWrite
 		return nil
 	case n.tracksOwners:
 		arrives.identity = identify(now.value)
 	}
-	return n.addEvent(newKey, arrives)
+	return n.addEvent(key, arrives)
 }
 
 // keyOf is keyOrEmpty, with the nanoseconds of times, which only SQLite stores.
@@ -199,12 +204,18 @@ func (n *netter) assignRolesOfKey(events []keyEvent) {
 	case deletion >= 0:
 		// The deletion remains also after an insertion, because the table may have had the key before the job.
 		n.roles[events[deletion].index] = netDeletion
+		if gain >= 0 {
+			n.roles[events[deletion].index] |= transient
+		}
 		if n.deletesLate {
 			n.assignSteps(events[:deletion])
 		}
 	case lastWrite >= 0:
 		index := events[lastWrite].index
 		n.roles[index] = netWrite
+		if gain > 0 || n.isCompacted {
+			n.roles[index] |= newKey
+		}
 		n.assignSteps(events[:lastWrite])
 		if n.tracksOwners {
 			n.gains[index] = int8(min(max(gain, math.MinInt8), math.MaxInt8))
@@ -218,9 +229,8 @@ func (n *netter) assignRolesOfKey(events []keyEvent) {
 
 func (n *netter) assignSteps(events []keyEvent) {
 	for _, e := range events {
-		n.roles[e.index] = stepWrite
-		if e.gain < 0 {
-			n.roles[e.index] = stepDeletion
+		if e.gain >= 0 {
+			n.roles[e.index] = stepWrite
 		}
 	}
 }

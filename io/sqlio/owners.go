@@ -6,9 +6,9 @@ import (
 	"database/sql"
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"weak"
 
@@ -20,8 +20,7 @@ import (
 // A [takeover] is the durable form, for the keys that need one.
 type keyOwners struct {
 	mu            sync.Mutex
-	recent, older map[string]keyOwner // each has at most maxChunkRows keys
-	generation    int                 // of recent
+	recent, older map[string]keyOwner // each has about maxChunkRows keys at most
 }
 
 type keyOwner struct {
@@ -73,24 +72,22 @@ func (o *keyOwners) write(ctx context.Context, b *upsertBatch, r tableRow, gain 
 		return err
 	}
 	owner := identify(r.value)
-	o.setOwner(ctx, b, key, owner)
+	b.owners[key] = keyOwner{owner, weak.Make(b.tx)}
 	if err = b.upsert(ctx, r.row); err == nil && hasTokenTable(ctx) {
 		b.writes = append(b.writes, keyWrite{key, owner, r.row, r.value, gain})
 	}
 	return err
 }
 
-func (o *keyOwners) setOwner(ctx context.Context, b *upsertBatch, key string, owner uint64) {
+// publish adds the owners of a batch that has succeeded. If its transaction fails, the same changes are written again.
+func (o *keyOwners) publish(owners map[string]keyOwner) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.recent == nil || len(o.recent) >= maxChunkRows {
-		o.recent, o.older = map[string]keyOwner{}, o.recent
-		o.generation++
+		o.older = o.recent
+		o.recent = map[string]keyOwner{}
 	}
-	if a := attemptOf(ctx); a != nil && o.recent[key].element != owner {
-		a.logOwner(replacedOwner{o, o.recent, o.generation, key, o.recent[key]})
-	}
-	o.recent[key] = keyOwner{owner, weak.Make(b.tx)}
+	maps.Copy(o.recent, owners)
 }
 
 func (o *keyOwners) ownerOf(key string) keyOwner {
@@ -107,7 +104,7 @@ func (o *keyOwners) adopt(ctx context.Context, b *upsertBatch, r tableRow) error
 	}
 	key := b.keyOrEmpty(r.row)
 	owner := identify(r.value)
-	o.setOwner(ctx, b, key, owner)
+	b.owners[key] = keyOwner{owner, weak.Make(b.tx)}
 	takeovers, err := b.loadTakeovers(ctx, []string{b.takeoverToken(key, r.value)})
 	if err != nil {
 		return err
@@ -119,12 +116,12 @@ func (o *keyOwners) adopt(ctx context.Context, b *upsertBatch, r tableRow) error
 }
 
 // isIdentifiable reports whether an old row shows its element. That of a CDC source may have only its key.
-func (b *upsertBatch) isIdentifiable(old tableRow) bool {
+func (p *upsertPlan) isIdentifiable(old tableRow) bool {
 	if _, isKV := old.value.(keyed); isKV {
 		return true
 	}
-	for i, f := range b.fields {
-		if !slices.Contains(b.keyFieldIndexes, i) && !f.of(old.row).IsZero() {
+	for i, f := range p.fields {
+		if !slices.Contains(p.keyFieldIndexes, i) && !f.of(old.row).IsZero() {
 			return true
 		}
 	}
@@ -142,7 +139,7 @@ func (o *keyOwners) release(ctx context.Context, b *upsertBatch, old tableRow, s
 			return err
 		}
 	}
-	if owner := o.ownerOf(key); sparesOthers && owner != (keyOwner{}) && owner.element != identify(old.value) {
+	if owner := cmp.Or(b.owners[key], o.ownerOf(key)); sparesOthers && owner != (keyOwner{}) && owner.element != identify(old.value) {
 		// An earlier transaction may have failed, or another worker may have written the key since.
 		if owner.tx == weak.Make(b.tx) || !reflect.DeepEqual(b.storedRow(ctx, old.row), old.row) {
 			return nil
@@ -151,64 +148,13 @@ func (o *keyOwners) release(ctx context.Context, b *upsertBatch, old tableRow, s
 	return b.delete(ctx, old.row)
 }
 
-// keyCondition returns an SQL condition that selects the key of a row.
-func (b *upsertBatch) keyCondition(p *statementArgs, row any) string {
-	var terms []string
-	for _, i := range b.keyFieldIndexes {
-		terms = append(terms, b.quotedFieldColumns[i]+" = "+b.bindKey(p, row, i))
+// storedRow returns the table's row with the key of the given one, or nil if it has none or cannot be scanned. The sink detects
+// a failed transaction later.
+func (b *upsertBatch) storedRow(ctx context.Context, row any) any {
+	where, args := b.whereKeyIn([]any{row})
+	stored := reflect.New(reflect.TypeOf(row).Elem()).Interface()
+	if b.tx.QueryRowContext(ctx, "SELECT "+b.columnList(b.written)+where, args...).Scan(b.scanDestinations(stored)...) != nil {
+		return nil
 	}
-	return strings.Join(terms, " AND ")
-}
-
-// bindKey returns an expression for a key field of a row, rounded as the column would round it.
-func (b *upsertBatch) bindKey(p *statementArgs, row any, field int) string {
-	value := p.bind(b.fieldValue(row, field))
-	sqlType := b.roundingTypes[b.quotedFieldColumns[field]]
-	if sqlType == "" {
-		return value
-	}
-	if b.dialect == mysql && strings.HasPrefix(sqlType, "TIME(") {
-		value = "CONCAT(" + value + ")" // MySQL 9.6 casts the bare parameter '03:04:05.6' to 06:00:00
-	}
-	return "CAST(" + value + " AS " + sqlType + ")"
-}
-
-// findRoundingTypes returns the SQL type of each column that may round a number or time, by quoted name. The database
-// rounds a value that it stores, but not one that it compares.
-func (r *relation) findRoundingTypes(ctx context.Context, tx *sql.Tx) (map[string]string, error) {
-	types := map[string]string{}
-	switch r.dialect {
-	case mysql:
-		for _, c := range r.columns {
-			_, scale, _ := c.DecimalSize()
-			switch column, name := r.dialect.quote(c.Name()), c.DatabaseTypeName(); name {
-			case "DECIMAL":
-				types[column] = fmt.Sprintf("DECIMAL(65, %d)", scale)
-			case "DATETIME", "TIMESTAMP":
-				types[column] = fmt.Sprintf("DATETIME(%d)", scale)
-			case "TIME":
-				types[column] = fmt.Sprintf("TIME(%d)", scale)
-			case "DATE":
-				types[column] = name
-			}
-		}
-	case postgres:
-		rows, err := tx.QueryContext(ctx, `WITH RECURSIVE types(name, id, modifier) AS (
-				SELECT attname, atttypid, atttypmod FROM pg_attribute WHERE attrelid = $1::text::regclass
-				UNION ALL SELECT name, typbasetype, typtypmod FROM types JOIN pg_type t ON t.oid = id WHERE typtype = 'd')
-			SELECT name, format_type(id, modifier) FROM types JOIN pg_type t ON t.oid = id WHERE typcategory IN ('N', 'D', 'T') AND modifier >= 0`, r.fromClause)
-		if err != nil {
-			return nil, err
-		}
-		defer rows.Close()
-		for rows.Next() {
-			var name, sqlType string
-			if err := rows.Scan(&name, &sqlType); err != nil {
-				return nil, err
-			}
-			types[r.dialect.quote(name)] = sqlType
-		}
-		return types, rows.Err()
-	}
-	return types, nil
+	return stored
 }

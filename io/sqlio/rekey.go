@@ -1,9 +1,7 @@
 package sqlio
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -14,34 +12,30 @@ import (
 // unique value of the old one, whose deletion waits for children, which in turn need the new row.
 
 // resolveKeyChanges updates the keys of such rows in place. It reports whether it has changed any.
-func (w *tableWriter) resolveKeyChanges(ctx context.Context, duplicates []*postponedChange, indexes []uniqueIndex) (isChanged bool, _ error) {
+func (w *tableWriter) resolveKeyChanges(ctx context.Context, duplicates []*postponedChange) (isChanged bool, _ error) {
 	awaitsChildren := w.deletionsAwaitChildren()
 	if !awaitsChildren && slices.ContainsFunc(w.referrers, w.refersToKey) { // the children are meant to keep the old key
 		return false, nil
 	}
 
 	var blocked *postponedChange
-	for _, index := range indexes {
-		holders := map[string]*postponedChange{}
-		for _, c := range w.postponed.remaining(deletions) {
-			holders[index.valueOf(w.keys, cmp.Or(c.old, c.row))] = c
+	for _, c := range duplicates {
+		i := slices.IndexFunc(c.blockers, func(holder *postponedChange) bool { return holder.deletes() && !holder.isDone })
+		if i < 0 {
+			continue
 		}
-		for _, c := range duplicates {
-			holder := holders[index.valueOf(w.keys, c.row)]
-			if holder == nil || holder.isDone {
-				continue
-			}
-			err := w.x.underSavepoint(ctx, func() error { return asRowError(ctx, w.replaceRow(ctx, holder, c)) })
-			switch {
-			case err == nil: // retrying c then finds its row unchanged
-				holder.isDone = true
-				w.postponed.removeSuperseded(w.keys, []rowChange{holder.rowChange})
-				isChanged = true
-			case !isRowError(err):
-				return false, err
-			case !index.isDeferrable && (c.old != nil || causeOf(err) == brokenReference):
-				blocked = c
-			}
+		holder := c.blockers[i]
+		err := w.x.underSavepoint(ctx, func() error {
+			return asRowError(ctx, w.table.update(ctx, w.x.tx, holder.row, c.row, w.table.allFields()))
+		})
+		switch {
+		case err == nil: // retrying c then finds its row unchanged
+			w.postponed.removeSuperseded(w.table, []rowChange{holder.rowChange})
+			isChanged = true
+		case !isRowError(err):
+			return false, err
+		case !c.isDeferrable && (c.storedKey != "" || causeOf(err) == brokenReference):
+			blocked = c
 		}
 	}
 	if !isChanged && blocked != nil && awaitsChildren {
@@ -60,26 +54,20 @@ func (w *tableWriter) deletionsAwaitChildren() bool {
 
 func (w *tableWriter) refersToKey(r referrer) bool {
 	return slices.ContainsFunc(r.path[0].parentColumns, func(column string) bool {
-		return slices.Contains(w.keys.keyFieldIndexes, indexOfColumn(w.keys.fields, column))
+		return slices.Contains(w.table.keyFieldIndexes, indexOfColumn(w.table.fields, column))
 	})
 }
 
-func (w *tableWriter) replaceRow(ctx context.Context, deletion, insertion *postponedChange) error {
-	if w.keys.overriding != "" {
-		return causedError{errors.New("an identity column cannot be updated"), brokenReference}
-	}
-	all := make([]int, len(w.keys.fields))
-	for i := range all {
-		all[i] = i
-	}
-	return w.newBatch().update(ctx, deletion.row, insertion.row, all)
-}
-
 // update gives the stored row with the key of old the given fields of another row.
-func (b *upsertBatch) update(ctx context.Context, old, now any, fields []int) error {
-	p := statementArgs{dialect: b.dialect}
-	assignments := lists.Map(fields, func(i int) string { return b.quotedFieldColumns[i] + " = " + p.bind(b.fieldValue(now, i)) })
-	statement := "UPDATE " + b.fromClause + " SET " + strings.Join(assignments, ", ") + " WHERE " + b.keyCondition(&p, old)
-	_, err := b.tx.ExecContext(ctx, statement, p.args...)
+func (p *upsertPlan) update(ctx context.Context, q executor, old, now any, fields []int) error {
+	a := &statementArgs{dialect: p.dialect}
+	assignments := lists.Map(fields, func(i int) string {
+		return p.quotedFieldColumns[i] + " = " + a.bindAs(p.written[i], p.fieldValue(now, i), p.written[i].sqlType)
+	})
+	statement := "UPDATE " + p.fromClause + " SET " + strings.Join(assignments, ", ") + " WHERE " + p.keyCondition(a, old, roundedType)
+	_, err := q.ExecContext(ctx, statement, a.args...)
+	if sqlStateOf(err) == "428C9" { // an identity column cannot be updated
+		return causedError{err, brokenReference}
+	}
 	return err
 }

@@ -12,8 +12,8 @@ import (
 
 // This file describes the key of a sink to [transforms.Write], which fails if rows share it.
 
-// keyReader returns a batch that only reads the keys and fields of rows, without a database.
-func (u *upserter) keyReader() (*upsertBatch, error) {
+// keyReader returns a plan that only reads the keys and fields of rows, without a database.
+func (u *upserter) keyReader() (*upsertPlan, error) {
 	fields, err := u.row.fields()
 	if err != nil {
 		return nil, err
@@ -26,7 +26,7 @@ func (u *upserter) keyReader() (*upsertBatch, error) {
 		}
 		plan.keyFieldIndexes = append(plan.keyFieldIndexes, i)
 	}
-	return &upsertBatch{upsertPlan: plan}, nil
+	return plan, nil
 }
 
 // RowKeys implements [mirror.KeyedSink].
@@ -63,13 +63,14 @@ func (d *database) RowKeys() *mirror.RowKeys {
 	return &mirror.RowKeys{
 		Destination: mirror.Describe("table "+u.table, u.keyColumns),
 		Append:      appendKey, IsKVKey: d.isKVKey, AreDistinct: d.hasDistinctRows,
+		RequireDistinct: func() { d.hasBoundedResult = true },
 	}
 }
 
 // FormatRow implements [mirror.RowFormatter], for a sink with RowKeys.
 func (d *database) FormatRow(row any) string {
 	reader, _ := d.upserter.keyReader() // RowKeys has checked it
-	return string(reader.jsonOf(d.tableRowOf(row), func(int) bool { return true }))
+	return string(reader.jsonOf(d.tableRowOf(row), everyField))
 }
 
 // tableRowOf converts a pointer to a row of the pipeline into a pointer to a row of the table.

@@ -4,11 +4,9 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"errors"
 	"fmt"
 	"strings"
-	"sync/atomic"
-
-	"github.com/millrace/millrace/internal/warncode"
 )
 
 // A serverTraits holds the database-specific behavior that the sink depends on.
@@ -20,9 +18,6 @@ type serverTraits struct {
 	endsTransactionsImplicitly bool
 	// isSQLite is set if the database runs in this process, so there is no server to probe.
 	isSQLite bool
-	// rowsOutliveRollback is set once rows were written to a table in which a second attempt would repeat them.
-	rowsOutliveRollback atomic.Bool
-	checkedEngines      atomic.Bool // rowsOutliveRollback is known
 }
 
 const (
@@ -81,37 +76,22 @@ func checkSameTransaction(ctx context.Context, tx *sql.Tx) error {
 	return err
 }
 
-// commitIfIrreversible commits the transaction so far, including its unfinished commit token, if the sink writes to a
-// MySQL table that has neither transactions nor a key that would reject a repeated row. After a failure, the token then
-// stops the next attempt. Errors are ignored, because the sink's next statement also fails.
-func (s *serverTraits) commitIfIrreversible(ctx context.Context, tx *sql.Tx) {
+// checkReversible returns an error if the transaction has written to a MySQL table without transactions. It then commits
+// the unfinished commit token, which stops the next attempt. A failure of these statements also fails the sink's next one.
+func (s *serverTraits) checkReversible(ctx context.Context, tx *sql.Tx) error {
 	if !s.endsTransactionsImplicitly {
-		return
+		return nil
 	}
-	if !s.checkedEngines.Load() {
-		const incompleteRollback = 1196
-		var code int
-		var keyless bool
-		_, _ = tx.ExecContext(ctx, "SAVEPOINT millrace_probe")
-		_, _ = tx.ExecContext(ctx, "ROLLBACK TO millrace_probe")
-		if tx.QueryRowContext(ctx, "SHOW WARNINGS").Scan(new(string), &code, new(string)) != nil || code != incompleteRollback {
-			return
-		}
-		err := tx.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM information_schema.tables t JOIN information_schema.engines USING (engine)
-			WHERE transactions <> 'YES' AND table_type = 'BASE TABLE' AND table_schema NOT IN ('mysql', 'performance_schema') AND (table_name = 'millrace_commits' OR
-			NOT EXISTS (SELECT 1 FROM information_schema.statistics s JOIN information_schema.columns c USING (table_schema, table_name, column_name)
-				WHERE s.table_schema = t.table_schema AND s.table_name = t.table_name AND non_unique = 0 GROUP BY index_name HAVING SUM(extra LIKE '%auto_increment%') = 0))`).Scan(&keyless)
-		s.rowsOutliveRollback.Store(keyless)
-		s.checkedEngines.Store(err == nil)
-		warncode.TableNotTransactional.Report(ctx).Warn("sqlio: the sink writes to a table without transactions, such as MyISAM, so rows may not take effect exactly once; run ALTER TABLE ... ENGINE=InnoDB on its tables and on millrace_commits")
+	const incompleteRollback = 1196
+	var code int
+	_, _ = tx.ExecContext(ctx, "SAVEPOINT millrace_probe")
+	_, _ = tx.ExecContext(ctx, "ROLLBACK TO millrace_probe")
+	if tx.QueryRowContext(ctx, "SHOW WARNINGS").Scan(new(string), &code, new(string)) != nil || code != incompleteRollback {
+		return nil
 	}
-
-	// The engines are checked once, but every commit has the risk.
-	warncode.TableNotTransactional.Renew(ctx)
-	if s.rowsOutliveRollback.Load() && checkSameTransaction(ctx, tx) == nil {
-		_, _ = tx.ExecContext(ctx, "COMMIT")
-		_, _ = tx.ExecContext(ctx, setSavepointSQL)
-	}
+	_, _ = tx.ExecContext(ctx, "COMMIT")
+	return misuseError{errors.New("the sink has written to a table without transactions, such as MyISAM, so a failure could repeat or lose rows; " +
+		"run ALTER TABLE ... ENGINE=InnoDB on its tables and on millrace_commits; the next start says how to complete this commit")}
 }
 
 // beginTransaction starts a transaction. The caller must call end after committing or rolling back.

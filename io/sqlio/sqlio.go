@@ -32,6 +32,7 @@ import (
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/sinkcontract/onerelease"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
+	"github.com/millrace/millrace/io/internal/dbtx"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/transforms"
@@ -82,12 +83,12 @@ func Write[T any](c model.PCollection[T], db *sql.DB, name string, apply Apply[T
 //     quarantines it.
 //   - A duplicate from a sink that only appends, or from your own function, is quarantined at once on every runner,
 //     because the sink cannot move a later change before it.
-//   - Nothing is quarantined for a deferred constraint of SQLite or behind your own function, a missing partition, or a
-//     NOT NULL column that [Upsert], [UpsertChanges] or [Mirror] does not write. Alter the table instead.
+//   - Nothing is quarantined for a deferred constraint of SQLite or behind your own function, a missing partition, a
+//     deletion that the database ignores, rows whose keys it treats as equal, or a NOT NULL column that [Upsert],
+//     [UpsertChanges] or [Mirror] does not write. Alter the table instead.
 //   - A trigger's error counts only if it has the code of a constraint, as with RAISE check_violation in PostgreSQL.
 //
-// In MySQL, each transaction uses a new connection. If the server has a table without transactions that has no unique
-// key besides an auto-increment column, a later interrupted transaction fails the job with a recovery statement.
+// In MySQL, each transaction uses a new connection. A table without transactions is an error.
 //
 // Cost: the rows between two checkpoints are encoded and stored in the checkpoint. While a
 // transaction is in progress, the sink applies backpressure above 32 MiB of new rows. Without a state directory, all
@@ -139,6 +140,8 @@ type database struct {
 	err      error
 	// isMirror is set by [Mirror], whose rows need no conversion. For the other fields, see [mirror.RowKeys].
 	isMirror, isKVKey, hasDistinctRows bool
+	// hasBoundedResult is set if the rows are those of a bounded result, none of which may replace another.
+	hasBoundedResult bool
 	// addToIndex and lastChanges are nil unless the elements are changes of model.KV rows; see settle.go.
 	addToIndex  func(x *keyIndex, element any)
 	lastChanges func(changes [][]byte) ([][]byte, error)
@@ -147,8 +150,7 @@ type database struct {
 	// destination is nil unless the sink mirrors a table.
 	destination *mirror.Destination
 
-	// cancellations counts the calls that whileServerAnswers has cancelled since the last commit.
-	cancellations atomic.Int32
+	watchdog dbtx.Watchdog
 	// useSingleTransaction is set if the job cannot be restored. The sink then writes all rows in a single transaction.
 	useSingleTransaction atomic.Bool
 	// traits describes the database. It is nil until the table of commit tokens is known to exist.

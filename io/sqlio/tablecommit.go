@@ -15,8 +15,8 @@ type tableCommit struct {
 	// isRepeated is set if a chunk was already committed. Another Commit may look up its token again, so old tokens must stay.
 	isRepeated bool
 
-	// keys reads the fields and keys of rows. It is nil for a user's own function.
-	keys *upsertBatch
+	// table is nil for a user's own function. Between transactions, it only reads the fields and keys of rows.
+	table *upsertPlan
 	// referrers has the foreign keys to this table from the tables of the commit, including itself.
 	referrers []referrer
 	// isLinked is set if the commit has other tables.
@@ -39,7 +39,7 @@ type rowChange struct {
 	isHeld bool
 }
 
-func (c *rowChange) deletes() bool { return c.role&(deletions|stepDeletion) != 0 }
+func (c *rowChange) deletes() bool { return c.role&deletions != 0 }
 
 func (c *rowChange) quarantineID() string {
 	if c.isOldHalf {
@@ -69,18 +69,18 @@ func (t *tableCommit) prepare(ctx context.Context, tempDir string) error {
 		t.isRepeated = true
 		t.net = nil
 	}
-	if t.upserter == nil || t.isRepeated && t.chunks == nil && !t.isLinked {
+	if !t.isChangelog || t.net != nil {
 		return nil
 	}
 
-	plan, err := t.upserter.loadPlan(ctx, t.db)
-	if err != nil {
+	var err error
+	if t.table, err = t.upserter.keyReader(); err != nil {
 		return t.upserter.wrap(err)
 	}
-	t.keys = t.upserter.newBatch(plan, nil)
-	if t.isChangelog && t.net == nil {
-		t.net, err = t.computeNet(ctx, tempDir)
+	if t.table.dialect, err = t.upserter.loadDialect(ctx, t.db); err != nil {
+		return err
 	}
+	t.net, err = t.computeNet(ctx, tempDir)
 	return err
 }
 
@@ -88,6 +88,8 @@ func (t *tableCommit) roleAt(position int, s side) role {
 	switch {
 	case t.net != nil:
 		return t.net.roles[eventIndex(position, s)]
+	case s == newSide && t.hasBoundedResult:
+		return netWrite | newKey
 	case s == newSide:
 		return netWrite
 	}
@@ -129,7 +131,7 @@ func (t *tableCommit) eachGroup(roles role, visit func([]rowChange) error) error
 
 // mustAdopt reports whether a quarantined change still makes its element the owner of the stale row; see [keyOwners.adopt].
 func (t *tableCommit) mustAdopt(c *rowChange) bool {
-	return t.tracksOwners() && c.role == netWrite && t.net.gains[c.index] <= 0
+	return t.tracksOwners() && c.role&netWrite != 0 && t.net.gains[c.index] <= 0
 }
 
 // send executes the statements for changes. The guard may be nil.
@@ -137,7 +139,7 @@ func (t *tableCommit) send(ctx context.Context, tx *sql.Tx, changes []rowChange,
 	if t.upserter == nil {
 		return t.elements.apply(ctx, tx, changes)
 	}
-	return t.upserter.apply(ctx, tx, func(b *upsertBatch) error {
+	return t.upserter.applyWith(ctx, t.table, tx, func(b *upsertBatch) error {
 		b.guard = guard
 		b.values = make([]any, 0, len(changes)*len(b.fields))
 		b.bufferedKeys = make(map[string]bool, len(changes))
@@ -152,7 +154,7 @@ func (t *tableCommit) send(ctx context.Context, tx *sql.Tx, changes []rowChange,
 
 func (t *tableCommit) add(ctx context.Context, b *upsertBatch, c *rowChange) error {
 	owners := &t.upserter.owners
-	affectsOwner := t.tracksOwners() && c.role&steps == 0
+	affectsOwner := t.tracksOwners() && c.role != stepWrite
 	switch {
 	case c.isHeld:
 		return owners.adopt(ctx, b, c.tableRow)

@@ -4,14 +4,13 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"log/slog"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/warncode"
+	"github.com/millrace/millrace/internal/util/lists"
 )
 
 // A takeover records that an element overwrote the row of a key, so that the displaced element's departure does not
@@ -28,11 +27,10 @@ const (
 	takeoverFormat = takeoverPrefix + "%x:%d"
 )
 
-// keysPerLookup limits the conditions of a query, which the database evaluates for each row that it finds.
-const keysPerLookup = 100
+// sinkCall is a key in the context of a sink's calls of an Apply. Other callers may have no token table.
+type sinkCall struct{}
 
-// hasTokenTable reports whether a sink has called the Apply. Other callers may have no token table.
-func hasTokenTable(ctx context.Context) bool { return attemptOf(ctx) != nil }
+func hasTokenTable(ctx context.Context) bool { return ctx.Value(sinkCall{}) != nil }
 
 // A keyWrite is a buffered row of UpsertChanges.
 type keyWrite struct {
@@ -58,12 +56,12 @@ func (b *upsertBatch) recordTakeovers(ctx context.Context) error {
 	if len(b.writes) == 0 {
 		return nil
 	}
-	arrivals, err := b.arrivalsThatMayDisplace(ctx)
+	displaced, err := b.findDisplacing(ctx)
 	if err != nil {
 		return fmt.Errorf("looking up the keys of new rows: %w", err)
 	}
 	sharesKey := slices.ContainsFunc(b.writes, func(w keyWrite) bool { return w.gain > 1 })
-	if exists, err := b.anyTakeoverExists(ctx); err != nil || !exists && arrivals == nil && !sharesKey {
+	if exists, err := b.anyTakeoverExists(ctx); err != nil || !exists && displaced == nil && !sharesKey {
 		return err
 	}
 
@@ -75,47 +73,18 @@ func (b *upsertBatch) recordTakeovers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for chunk := range slices.Chunk(arrivals, keysPerLookup) {
-		if err := b.countDisplaced(ctx, chunk, takeovers); err != nil {
-			return fmt.Errorf("looking up the keys of new rows: %w", err)
-		}
+	for _, token := range displaced {
+		takeovers[token] = takeover{displaced: takeovers[token].displaced + 1}
 	}
 	for i, w := range b.writes {
 		t, exists := takeovers[tokens[i]]
-		if w.gain > 1 { // countDisplaced has covered only the first arrival
-			b.warnOfOverwrite(ctx, w.key)
+		if w.gain > 1 { // findDisplacing has covered only the first arrival
 			takeovers[tokens[i]] = takeover{w.owner, t.displaced + w.gain - 1}
 		} else if exists {
 			takeovers[tokens[i]] = takeover{w.owner, t.displaced + min(w.gain, 0)}
 		}
 	}
 	return b.storeTakeovers(ctx, takeovers)
-}
-
-// arrivalsThatMayDisplace returns the buffered rows with new keys, except those that one cheap query shows to be absent from
-// the table. Usually all are.
-func (b *upsertBatch) arrivalsThatMayDisplace(ctx context.Context) (found []keyWrite, err error) {
-	arrivals := slices.DeleteFunc(slices.Clone(b.writes), func(w keyWrite) bool { return w.gain <= 0 })
-	for chunk := range slices.Chunk(arrivals, b.keysPerCondition()) {
-		p := statementArgs{dialect: b.dialect}
-		where := b.whereKeyIn(&p, rowsOf(chunk))
-		var stored int
-		if err := b.tx.QueryRowContext(ctx, "SELECT COUNT(*)"+where, p.args...).Scan(&stored); err != nil {
-			return nil, err
-		}
-		if stored > 0 {
-			found = append(found, chunk...)
-		}
-	}
-	return found, nil
-}
-
-func rowsOf(writes []keyWrite) []any {
-	rows := make([]any, len(writes))
-	for i, w := range writes {
-		rows[i] = w.row
-	}
-	return rows
 }
 
 // anyTakeoverExists reports whether the token table has a takeover. Most have none, which saves a lookup for each key.
@@ -133,40 +102,28 @@ func (b *upsertBatch) anyTakeoverExists(ctx context.Context) (bool, error) {
 	return b.hasTakeovers, nil
 }
 
-// countDisplaced adds the stored rows that the arrivals will overwrite to takeovers. The database matches the keys,
-// because it may round or fold them.
-func (b *upsertBatch) countDisplaced(ctx context.Context, arrivals []keyWrite, takeovers map[string]takeover) error {
-	p := statementArgs{dialect: b.dialect}
-	var cases []string
-	for i, w := range arrivals {
-		cases = append(cases, fmt.Sprintf("WHEN %s THEN %d", b.keyCondition(&p, w.row), i))
-	}
-	where := b.whereKeyIn(&p, rowsOf(arrivals))
-	rows, err := b.tx.QueryContext(ctx, "SELECT CASE "+strings.Join(cases, " ")+" END, "+strings.Join(b.quotedFieldColumns, ", ")+where, p.args...)
-	if err != nil {
-		return err
-	}
-	defer rows.Close()
-	for rows.Next() {
-		i, stored := 0, reflect.New(reflect.TypeOf(arrivals[0].row).Elem()).Interface()
-		err := rows.Scan(append([]any{&i}, b.scanDestinations(stored)...)...) // sets i even if a field is not scannable
-		if w := arrivals[i]; err != nil || !b.repeats(w, stored) {
-			token := b.takeoverToken(w.key, w.element)
-			takeovers[token] = takeover{displaced: takeovers[token].displaced + 1}
-			b.warnOfOverwrite(ctx, w.key)
+// findDisplacing returns the tokens of the buffered rows with new keys that will overwrite another element's row.
+func (b *upsertBatch) findDisplacing(ctx context.Context) (tokens []string, _ error) {
+	arrivals := slices.DeleteFunc(slices.Clone(b.writes), func(w keyWrite) bool { return w.gain <= 0 })
+	for chunk := range slices.Chunk(arrivals, b.keysPerMatch()) {
+		query, args := b.matchQuery(lists.Map(chunk, func(w keyWrite) any { return w.row }), b.columnList(b.written))
+		rows, err := b.tx.QueryContext(ctx, query, args...)
+		if err != nil {
+			return nil, err
+		}
+		for rows.Next() {
+			var n int
+			stored := reflect.New(reflect.TypeOf(chunk[0].row).Elem()).Interface()
+			err := rows.Scan(append([]any{&n}, b.scanDestinations(stored)...)...) // sets n even if a field is not scannable
+			if w := chunk[max(n, -n, 1)-1]; err != nil || !b.repeats(w, stored) {
+				tokens = append(tokens, b.takeoverToken(w.key, w.element))
+			}
+		}
+		if err := rows.Err(); err != nil { // Next has closed the rows
+			return nil, err
 		}
 	}
-	return rows.Err()
-}
-
-func (b *upsertBatch) warnOfOverwrite(ctx context.Context, key string) {
-	if !b.warnsOfOverwrites {
-		return
-	}
-	if log := warncode.KeyCollision.Report(ctx, b.fromClause); log.Enabled(ctx, slog.LevelWarn) {
-		log.Warn("sqlio.UpsertChanges: a new row overwrites another with its key, which is not restored if the new row leaves",
-			"table", b.fromClause, "key", strings.TrimSuffix(key, ","), "to do", "unless the overwritten row is obsolete, use sqlio.Mirror, or a key that tells the rows apart")
-	}
+	return tokens, nil
 }
 
 // repeats reports whether w writes a stored element again, as a new snapshot does for a whole table. An equal row may
@@ -249,7 +206,7 @@ func (b *upsertBatch) storeTakeovers(ctx context.Context, takeovers map[string]t
 		_, err = b.tx.ExecContext(ctx, "INSERT INTO millrace_commits (token, sink, committed_at) VALUES "+strings.Join(tuples, ", "))
 	}
 	if err != nil {
-		return fmt.Errorf("recording overwritten keys in the table millrace_commits: %w", err)
+		return causedError{fmt.Errorf("recording overwritten keys in the table millrace_commits: %w", err), notARow}
 	}
 	return nil
 }

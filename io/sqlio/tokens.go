@@ -29,12 +29,8 @@ const (
 // tokens does not remove such a row.
 const commitInProgress = "begun"
 
-type querier interface {
-	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
-}
-
 // checkTokenTable returns an error if the token table cannot be read.
-func checkTokenTable(ctx context.Context, in querier) error {
+func checkTokenTable(ctx context.Context, in executor) error {
 	var n int
 	return in.QueryRowContext(ctx, "SELECT COUNT(*) FROM millrace_commits WHERE token = ''").Scan(&n)
 }
@@ -60,7 +56,7 @@ func (d *database) ensureTokenTable(ctx context.Context) error {
 }
 
 // lookUpCommitTime returns the committed_at value of a batch: its commit time, commitInProgress, or "" if it has no token.
-func lookUpCommitTime(ctx context.Context, in querier, token string) (at string, err error) {
+func lookUpCommitTime(ctx context.Context, in executor, token string) (at string, err error) {
 	err = in.QueryRowContext(ctx, "SELECT committed_at FROM millrace_commits WHERE token = '"+token+"'").Scan(&at)
 	if errors.Is(err, sql.ErrNoRows) {
 		return "", nil

@@ -7,13 +7,15 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/io/internal/grouping"
 )
 
 // A transaction is one attempt at a commit.
 type transaction struct {
 	tx       *sql.Tx
 	strategy strategy
-	attempt  *applyAttempt
 	// writers has parents before their children.
 	writers []*tableWriter
 	// deletesAtOnce is set while all remaining deletions succeed or fail together; see cascades.go.
@@ -23,13 +25,15 @@ type transaction struct {
 
 // attempt writes the commit in one transaction. On error it has no effect, except that the outcome of a COMMIT may be unknown.
 func (c *commit) attempt(ctx context.Context, s strategy) error {
-	x := &transaction{strategy: s, attempt: &applyAttempt{isIsolating: s != inBulk}, deletesAtOnce: s == inBulk}
+	x := &transaction{strategy: s, deletesAtOnce: s == inBulk}
 	for _, t := range c.tables {
 		if err := t.prepare(ctx, c.tempDir); err != nil {
 			return t.wrap(err)
 		}
 		// The previous commit is read before the transaction, whose snapshot must include it.
-		x.writers = append(x.writers, &tableWriter{tableCommit: t, x: x, span: maxChunkRows, previous: t.lastCommit.Load()})
+		w := &tableWriter{tableCommit: t, x: x, span: maxChunkRows, previous: t.lastCommit.Load(), newKeys: grouping.New(maxEventBytes, c.tempDir)}
+		defer w.newKeys.Close()
+		x.writers = append(x.writers, w)
 	}
 	if c.isEmpty() {
 		return nil
@@ -44,18 +48,15 @@ func (c *commit) attempt(ctx context.Context, s strategy) error {
 	defer tx.Rollback() // no-op after Commit
 	x.tx = tx
 
-	mayBeCommitted := false
-	defer func() {
-		if !mayBeCommitted {
-			x.attempt.restoreOwners(0)
-		}
-	}()
+	if err := x.readPlans(ctx); err != nil {
+		return err
+	}
 	if c.checksImmediately {
 		if err := x.setConstraints(ctx, "IMMEDIATE"); err != nil {
 			return err
 		}
 	}
-	if err := x.write(withAttempt(ctx, x.attempt)); err != nil {
+	if err := x.write(context.WithValue(ctx, sinkCall{}, true)); err != nil {
 		return asMisuseIfTxDone(ctx, err)
 	}
 	if x.hasRejected && s >= withStuckSteps && !c.hasDiscardedSteps {
@@ -63,10 +64,8 @@ func (c *commit) attempt(ctx context.Context, s strategy) error {
 		return errStartOver
 	}
 
-	mayBeCommitted = true
 	err = tx.Commit()
-	if first.keys != nil && first.keys.dialect == postgres && !c.checksImmediately && isRowError(asRowError(ctx, err)) {
-		mayBeCommitted = false
+	if first.table != nil && first.table.dialect == postgres && !c.checksImmediately && isRowError(asRowError(ctx, err)) {
 		c.checksImmediately = true
 		return errStartOver
 	}
@@ -79,6 +78,26 @@ func (c *commit) attempt(ctx context.Context, s strategy) error {
 	return nil
 }
 
+func (x *transaction) readPlans(ctx context.Context) error {
+	for _, w := range x.writers {
+		if w.upserter == nil {
+			continue
+		}
+		plan, err := w.upserter.readPlan(ctx, x.tx)
+		if err != nil {
+			return w.wrap(w.upserter.wrap(err))
+		}
+		w.table = plan
+		roundedAt, err := lookUpCommitTime(ctx, x.tx, w.roundingToken())
+		if err != nil {
+			return w.wrap(err)
+		}
+		w.hadRoundedKeys = roundedAt != ""
+		w.checksOverwrites = w.hadRoundedKeys || w.upserter.changesKeys.Load()
+	}
+	return nil
+}
+
 // write executes all statements of the transaction.
 func (x *transaction) write(ctx context.Context) error {
 	childrenFirst := slices.Clone(x.writers)
@@ -87,7 +106,7 @@ func (x *transaction) write(ctx context.Context) error {
 	if err := runPhases(ctx, childrenFirst, (*tableWriter).insertTokens, (*tableWriter).deleteEarly); err != nil {
 		return err
 	}
-	if err := runPhases(ctx, x.writers, (*tableWriter).writeRows); err != nil {
+	if err := runPhases(ctx, x.writers, (*tableWriter).checkOverwrites, (*tableWriter).writeRows); err != nil {
 		return err
 	}
 	if err := x.retryPostponed(ctx); err != nil {
@@ -99,7 +118,7 @@ func (x *transaction) write(ctx context.Context) error {
 	if err := x.resolveConflicts(ctx); err != nil {
 		return err
 	}
-	return runPhases(ctx, x.writers, (*tableWriter).rejectPostponed, (*tableWriter).quarantineRejected, (*tableWriter).markTokens)
+	return runPhases(ctx, x.writers, (*tableWriter).rejectPostponed, (*tableWriter).quarantineRejected, (*tableWriter).checkNewKeys, (*tableWriter).markTokens)
 }
 
 // runPhases completes each phase for all tables that have output, before it starts the next.
@@ -132,15 +151,18 @@ func (w *tableWriter) insertTokens(ctx context.Context) error {
 			return err
 		}
 	}
-	w.traits.Load().commitIfIrreversible(ctx, tx)
-	return nil
+	return w.traits.Load().checkReversible(ctx, tx)
 }
 
 // markTokens marks the commit tokens as committed, and occasionally removes old ones.
 func (w *tableWriter) markTokens(ctx context.Context) error {
 	now := time.Now()
-	for _, c := range w.chunks {
-		if err := markCommitted(ctx, w.x.tx, w.name, c.token(), now); err != nil {
+	tokens := lists.Map(w.chunks, chunk.token)
+	if w.hasRoundedKeys {
+		tokens = append(tokens, w.roundingToken())
+	}
+	for _, token := range tokens {
+		if err := markCommitted(ctx, w.x.tx, w.name, token, now); err != nil {
 			return err
 		}
 	}
@@ -170,13 +192,11 @@ func (x *transaction) underSavepoint(ctx context.Context, f func() error) error 
 	if _, err := x.tx.ExecContext(ctx, rowsSavepoint); err != nil {
 		return fmt.Errorf("setting a savepoint to find the row that the database rejects: %w", err)
 	}
-	mark := len(x.attempt.replacedOwners)
 	failure := f()
 	if failure != nil && !isRowError(failure) {
 		return failure
 	}
 	if failure != nil {
-		x.attempt.restoreOwners(mark)
 		if _, err := x.tx.ExecContext(ctx, "ROLLBACK TO "+rowsSavepoint); err != nil {
 			return fmt.Errorf("rolling back to a savepoint after the error %q: %w", failure, err)
 		}
@@ -185,6 +205,20 @@ func (x *transaction) underSavepoint(ctx context.Context, f func() error) error 
 		return fmt.Errorf("releasing a savepoint: %w", err)
 	}
 	return failure
+}
+
+// tryQuery runs a query that the database may refuse, and reports whether it has answered.
+func (x *transaction) tryQuery(ctx context.Context, query string, args []any, visit func(values []any)) (isAnswered bool, _ error) {
+	err := x.underSavepoint(ctx, func() error {
+		if eachRow(ctx, x.tx, query, args, visit) != nil {
+			return errUndo // which fails if the transaction has ended
+		}
+		return nil
+	})
+	if isRowError(err) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // verifyTransaction returns an error unless tx is still the transaction that inserted the token. The user's function

@@ -16,6 +16,8 @@ const maxPendingBytes = 32 << 20
 type writer struct {
 	*commitbuffer.Writer
 	sink *database
+	// fields is nil unless the sink converts the elements to structs.
+	fields *upsertPlan
 	// index is nil unless the changes of a key may be out of order.
 	index *keyIndex
 	// compactAt is the number of buffered changes at which superseded ones are removed, or 0 if they are kept.
@@ -25,6 +27,9 @@ type writer struct {
 func newWriter(ctx context.Context, d *database, shard sink.Shard) commitbuffer.UntypedWriter {
 	w := &writer{Writer: d.codec.Writer(), sink: d}
 	w.AllowsBinary = onerelease.IsDeclared(ctx)
+	if u := d.upserter; u != nil && u.row.columns == nil {
+		w.fields, _ = u.keyReader() // the commit reports an invalid row type
+	}
 	if d.hasUniqueKeys {
 		w.index = newKeyIndex(d.destination.Row)
 		return w
@@ -40,6 +45,11 @@ func (w *writer) Write(ctx context.Context, v any, m *model.Meta) error {
 	if w.Bytes >= maxPendingBytes {
 		if err := w.sink.awaitCommits(ctx); err != nil {
 			return err
+		}
+	}
+	if w.fields != nil {
+		if err := w.sink.checkConversion(ctx, w.fields, v); err != nil {
+			return w.sink.wrap(err)
 		}
 	}
 	if err := w.Writer.Write(ctx, v, m); err != nil {

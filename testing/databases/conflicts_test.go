@@ -98,7 +98,9 @@ func TestOnlyADuplicateIsQuarantined(t *testing.T) {
 
 func TestRowsThatExchangeUniqueValuesAreNotQuarantined(t *testing.T) {
 	everyUniqueSink(t, func(t *testing.T, db testDatabase, s sink.Sink[lockerChange]) {
-		db.exec(t, "INSERT INTO codes VALUES (1, 1), (2, 2)")
+		enforceForeignKeys(t, db)
+		db.exec(t, "INSERT INTO codes VALUES (1, 1), (2, 2)",
+			"CREATE TABLE notes (id int, FOREIGN KEY (id) REFERENCES codes (id) ON DELETE CASCADE)", "INSERT INTO notes VALUES (1), (2)")
 		store := new(rowstore.Store)
 		batch := prepareRows(t, s, recode(1, 1, 2), recode(2, 2, 1))
 		err := s.Commit(store.Context(t, rejection.AllRows), batch)
@@ -119,7 +121,8 @@ func TestUpsertTellsAnExchangeFromDuplicates(t *testing.T) {
 		s := sqlio.Sink(db.DB, "codes", sqlio.Upsert[user]("codes", "id"), sqlio.WriteOptions{})
 		store := new(rowstore.Store)
 		ctx := store.Context(t, rejection.AllRows)
-		wantError(t, s.Commit(ctx, prepareRows(t, s, user{1, 2, 1}, user{2, 1, 2})), "rows exchange unique values")
+		check(t, s.Commit(ctx, prepareRows(t, s, user{1, 2, 1}, user{2, 1, 2})))
+		wantCodes(t, db.DB, "12 21 33")
 		store.Want(t)
 
 		// These rows exchange only a value that need not be unique.

@@ -88,7 +88,7 @@ func TestADeletionCascadesOnlyToASharedTable(t *testing.T) {
 	everyDialect(t, func(t *testing.T, db testDatabase) {
 		s := newShop(t, db, "CASCADE")
 		s.customers = []lockerChange{recode(1, 1, 0)}
-		wantError(t, s.run(t), `would cascade to the row with the key ["5"] of table orders`)
+		wantError(t, s.run(t), "would cascade to the row with the key "+db.pick(`5`, `"5"`, `"5"`)+" of table orders")
 		wantCodes(t, db.DB, "11 51 85")
 
 		s.ownership = sqlio.Shared

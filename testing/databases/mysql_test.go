@@ -3,8 +3,6 @@ package databases_test
 import (
 	"context"
 	"database/sql"
-	"errors"
-	"slices"
 	"testing"
 
 	"github.com/millrace/millrace/io/sqlio"
@@ -27,29 +25,28 @@ func TestUpsertNeverUpdatesTheRowOfAnotherKey(t *testing.T) {
 	}
 }
 
-func TestATableWithoutTransactionsNeverGetsARowTwice(t *testing.T) {
+func TestATableWithoutTransactionsIsRefused(t *testing.T) {
 	db := newDatabase(t, "mysql")
-	// The first attempt fails after it has written the row.
-	write := func(statement string) error {
+	dir := t.TempDir()
+	write := func(apply sqlio.Apply[item]) error {
 		var p model.Pipeline
-		failure := errors.New("injected")
-		sqlio.Write(transforms.Create(&p, 1), db.DB, "numbers", func(ctx context.Context, tx *sql.Tx, rows []int) error {
-			_, err := tx.ExecContext(ctx, statement, rows[0])
-			err, failure = errors.Join(err, failure), nil
-			return err
-		}, sqlio.WriteOptions{})
-		_, err := direct.Runner{}.Run(t.Context(), &p)
-		if got, _ := texts(db.DB, "SELECT n FROM numbers"); !slices.Equal(got, []string{"1"}) {
-			t.Errorf("%s: got rows %v", statement, got)
-		}
+		sqlio.Write(transforms.Create(&p, items(1)...), db.DB, "numbers", apply, sqlio.WriteOptions{})
+		_, err := direct.Runner{Checkpoints: direct.Checkpoints{Dir: dir}}.Run(t.Context(), &p)
 		return err
 	}
-	db.exec(t, "CREATE TABLE numbers (n INT PRIMARY KEY) ENGINE=MyISAM")
-	check(t, write("REPLACE INTO numbers VALUES (?)"))
-	for _, columns := range []string{"n INT", "n INT, id INT AUTO_INCREMENT PRIMARY KEY"} {
-		db.exec(t, "DROP TABLE numbers", "CREATE TABLE numbers ("+columns+") ENGINE=MyISAM")
-		wantError(t, write("INSERT INTO numbers (n) VALUES (?)"), "ENGINE=InnoDB")
-		db.exec(t, "ALTER TABLE numbers ENGINE=InnoDB", "DELETE FROM numbers", "DELETE FROM millrace_commits")
-		check(t, write("INSERT INTO numbers (n) VALUES (?)"))
+	db.exec(t, "CREATE TABLE numbers (id INT PRIMARY KEY) ENGINE=MyISAM")
+	wantError(t, write(sqlio.Upsert[item]("numbers", "id")), "ALTER TABLE numbers ENGINE=InnoDB")
+	wantRows(t, db, "SELECT id FROM numbers", "")
+
+	// The table of a user's function is unknown until it has written.
+	insert := func(ctx context.Context, tx *sql.Tx, _ []item) error {
+		_, err := tx.ExecContext(ctx, "INSERT INTO numbers VALUES (1)")
+		return err
 	}
+	wantError(t, write(insert), "ENGINE=InnoDB")
+	db.exec(t, "ALTER TABLE numbers ENGINE=InnoDB")
+	wantError(t, write(insert), "DELETE FROM millrace_commits")
+	db.exec(t, "DELETE FROM numbers", "DELETE FROM millrace_commits")
+	check(t, write(insert))
+	wantRows(t, db, "SELECT id FROM numbers", "1")
 }

@@ -166,26 +166,29 @@ func TestOnlyTheRowsOfAnExchangeGetTheirIntermediateSteps(t *testing.T) {
 	})
 }
 
-func TestAnExchangeDeletesNoRowOnWhichAnythingDepends(t *testing.T) {
-	for name, dependent := range map[string]string{
-		"column":      "ALTER TABLE codes ADD note int",
-		"foreign key": "CREATE TABLE notes (id int, FOREIGN KEY (id) REFERENCES codes (id) ON DELETE CASCADE)",
-	} {
-		t.Run(name, func(t *testing.T) {
-			everyUniqueSink(t, func(t *testing.T, db testDatabase, s sink.Sink[lockerChange]) {
-				enforceForeignKeys(t, db)
-				db.exec(t, "INSERT INTO codes VALUES (1, 1), (2, 2)", dependent)
-				reload := prepareRows(t, s, recode(1, 1, 0), recode(2, 2, 0), recode(1, 0, 2), recode(2, 0, 1))
-				wantError(t, s.Commit(t.Context(), reload), "rows exchange unique values")
-			})
-		})
-	}
+func TestAnExchangeKeepsOtherColumnsAndReferringRows(t *testing.T) {
+	everyUniqueSink(t, func(t *testing.T, db testDatabase, s sink.Sink[lockerChange]) {
+		enforceForeignKeys(t, db)
+		db.exec(t, "ALTER TABLE codes ADD note varchar(9)", "ALTER TABLE codes ADD twice int GENERATED ALWAYS AS (code * 2) "+db.pick("VIRTUAL", "STORED", "STORED"),
+			"INSERT INTO codes (id, code, note) VALUES (1, 1, 'a'), (2, 2, NULL), (3, 3, 'c'), (4, 4, 'd'), (5, 5, 'e'), (6, 6, 'f')",
+			"CREATE TABLE notes (id int, FOREIGN KEY (id) REFERENCES codes (id) ON DELETE CASCADE)", "INSERT INTO notes VALUES (3), (5)")
+
+		// The rows 1 and 2 exchange their codes, and 3, 4 and 5 rotate theirs.
+		var reload []lockerChange
+		for i, code := range []int{2, 1, 4, 5, 3, 6} {
+			reload = append(reload, recode(i+1, i+1, 0), recode(i+1, 0, code))
+		}
+		check(t, s.Commit(t.Context(), prepareRows(t, s, reload...)))
+		wantRows(t, db, "SELECT concat(id, code, coalesce(note, '-'), twice) FROM codes ORDER BY id", "12a4 21-2 34c8 45d10 53e6 66f12")
+		wantRows(t, db, "SELECT id FROM notes ORDER BY id", "3 5")
+	})
 }
 
 func TestADeferrableConstraintAdmitsAnExchangeAndRejectsADuplicate(t *testing.T) {
 	for _, constraint := range []string{"UNIQUE (code)", "EXCLUDE USING gist (int4range(code, code + 2) WITH &&)"} {
 		db := newDatabase(t, "pgx")
-		db.exec(t, "CREATE TABLE codes (id int PRIMARY KEY, code int, CONSTRAINT apart "+constraint+")", "INSERT INTO codes VALUES (1, 1), (2, 3), (3, 5), (4, 7)")
+		db.exec(t, "CREATE TABLE codes (id int PRIMARY KEY, code int, CONSTRAINT apart "+constraint+")", "INSERT INTO codes VALUES (1, 1), (2, 3), (3, 5), (4, 7)",
+			"CREATE TABLE notes (id int REFERENCES codes)", "INSERT INTO notes SELECT id FROM codes")
 		s := codesTarget("codes").MirrorSink(db.DB, "codes")
 		store := new(rowstore.Store)
 		batch := prepareRows(t, s, recode(1, 1, 3), recode(3, 5, 7), recode(2, 3, 1))
@@ -234,7 +237,6 @@ func TestAJobWithoutCheckpointsKeepsOnlyTheLastChangeOfEachKey(t *testing.T) {
 	wantCodes(t, db.DB, fmt.Sprint("11 2", updates))
 }
 
-// A small commit uses parameters, and a large one arrays.
 func TestValuesDoNotDependOnTheSizeOfACommit(t *testing.T) {
 	type row struct {
 		ID     int
@@ -266,7 +268,7 @@ func TestValuesDoNotDependOnTheSizeOfACommit(t *testing.T) {
 		results = append(results, stored)
 	}
 	if len(results[0]) != len(rows)-4 || !slices.Equal(results[0], results[1]) {
-		t.Errorf("parameters wrote\n%q\nand arrays\n%q", results[0], results[1])
+		t.Errorf("small statements wrote\n%q\nand large ones\n%q", results[0], results[1])
 	}
 }
 

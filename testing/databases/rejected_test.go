@@ -46,10 +46,16 @@ func prepareRows[T any](t *testing.T, s sink.Sink[T], rows ...T) []sink.Committa
 
 func wantCodes(t *testing.T, db *sql.DB, want string) {
 	t.Helper()
-	got, err := texts(db, "SELECT concat(id, code) FROM codes ORDER BY id")
+	wantRows(t, testDatabase{DB: db}, "SELECT concat(id, code) FROM codes ORDER BY id", want)
+}
+
+// wantRows compares the results of a single-column query, separated by spaces.
+func wantRows(t *testing.T, db testDatabase, query, want string) {
+	t.Helper()
+	got, err := texts(db.DB, query)
 	check(t, err)
 	if strings.Join(got, " ") != want {
-		t.Errorf("the table has %q, want %q", got, want)
+		t.Errorf("%s: got %q, want %q", query, got, want)
 	}
 }
 
@@ -87,7 +93,6 @@ func TestAFailureThatNoRowCausesQuarantinesNothing(t *testing.T) {
 	for name, create := range map[string]string{
 		"missing table":    "CREATE TABLE other (id int)",
 		"missing column":   "CREATE TABLE codes (id int PRIMARY KEY)",
-		"missing key":      "CREATE TABLE codes (id int, code text)",
 		"unwritten column": "CREATE TABLE codes (id int PRIMARY KEY, code text, other_code int NOT NULL)",
 	} {
 		t.Run(name, func(t *testing.T) {

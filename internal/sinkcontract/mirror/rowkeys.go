@@ -17,6 +17,9 @@ type RowKeys struct {
 	IsKVKey bool
 	// AreDistinct is set if no row is meant to replace another, even in an append-only input.
 	AreDistinct bool
+	// RequireDistinct, if set, is called for a bounded result. The sink then also fails for keys that only its
+	// destination treats as equal.
+	RequireDistinct func()
 }
 
 // A RowFormatter is a sink that shows a row as its destination would store it. The argument is as for [RowKeys].

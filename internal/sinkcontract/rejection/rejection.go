@@ -107,7 +107,7 @@ func (q Quarantine) Check(r Row) error {
 	if q.Scope == AllRows || q.Scope == InvalidRows && !r.Conflicts {
 		return nil
 	}
-	return &Error{Row: r, quarantine: q}
+	return &Error{Row: r, remedy: q.Remedy()}
 }
 
 // GroupSize is the number of rejected rows after which a sink should call [Quarantine.Add], even if it expects more. A
@@ -129,14 +129,20 @@ func (q Quarantine) Add(rows ...Row) error {
 
 // An Error is the failure of a commit because of a row that may not be quarantined.
 type Error struct {
-	Row        Row
-	quarantine Quarantine
+	Row    Row
+	remedy string
+}
+
+// Refuse returns the error for a row that conflicts with others, and must not be quarantined. Its Reason has the remedy.
+func Refuse(r Row) error {
+	r.Conflicts = true
+	return &Error{Row: r, remedy: "the row is not quarantined"}
 }
 
 func (e *Error) Unwrap() error { return e.Row.Reason }
 
 func (e *Error) Error() string {
-	return fmt.Sprintf("the destination rejects the row %s: %v; %s", e.Row.Summary(), e.Row.Reason, e.quarantine.Remedy())
+	return fmt.Sprintf("the destination rejects the row %s: %v; %s", e.Row.Summary(), e.Row.Reason, e.remedy)
 }
 
 // Remedy returns the advice for a rejected row that is not quarantined.

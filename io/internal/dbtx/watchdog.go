@@ -24,6 +24,9 @@ func (w *Watchdog) Run(ctx context.Context, db *sql.DB, subject string, call fun
 	return err
 }
 
+// Reset forgets the cancelled calls, after each of which the watchdog waits longer.
+func (w *Watchdog) Reset() { w.cancellations.Store(0) }
+
 func probe(ctx context.Context, db *sql.DB) error {
 	// SQLite has no server. Another connection may wait for the caller's own lock, or open another in-memory database.
 	if strings.Contains(strings.ToLower(fmt.Sprintf("%T", db.Driver())), "sqlite") {

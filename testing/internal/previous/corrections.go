@@ -1,7 +1,7 @@
 package main
 
 // lastRelease is the default of -old. After a release, set it to that commit, and empty the list of corrections.
-const lastRelease = "b1ae837f"
+const lastRelease = "defe77c6"
 
 // A correction is an intended difference from the last release.
 type correction struct {

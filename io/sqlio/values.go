@@ -1,0 +1,212 @@
+package sqlio
+
+import (
+	"context"
+	"database/sql/driver"
+	"encoding/hex"
+	"fmt"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// This file turns the fields of rows into the arguments of statements.
+//
+// PostgreSQL receives text, which it parses as the column's current type. A driver would convert the value to the type
+// that the column had when the driver first saw the statement.
+
+func (p *upsertPlan) fieldValue(row any, field int) any {
+	if values, isTarget := row.(*[]driver.Value); isTarget && p.dialect != sqlite {
+		return (*values)[field]
+	}
+	v := p.fields[field].of(row)
+	if valuer, ok := v.Addr().Interface().(driver.Valuer); ok {
+		v = reflect.ValueOf(valuer)
+	}
+	if p.dialect == sqlite {
+		// Drivers may store Time.String, which cannot be parsed if the zone has no name, as after a checkpoint.
+		converted, _ := driver.DefaultParameterConverter.ConvertValue(v.Interface())
+		if t, ok := converted.(time.Time); ok {
+			if _, isTarget := row.(*[]driver.Value); isTarget {
+				return t.Format("2006-01-02 15:04:05.999999Z07:00") // a form that SQLite's functions accept
+			}
+			name, offset := t.Zone()
+			if _, err := time.Parse("MST", name); err != nil {
+				return t.In(time.FixedZone("LOC", offset))
+			}
+		}
+	}
+	return v.Interface()
+}
+
+// driverValue returns the value of a field without pointers.
+func (p *upsertPlan) driverValue(row any, field int) any {
+	v, err := driver.DefaultParameterConverter.ConvertValue(p.fieldValue(row, field))
+	if err != nil { // use the raw value, whose type the driver itself may support
+		return p.fieldValue(row, field)
+	}
+	return v
+}
+
+// comparableValue returns the value of a field without pointers and time zones.
+func (p *upsertPlan) comparableValue(row any, field int) any {
+	v := p.driverValue(row, field)
+	if t, ok := v.(time.Time); ok {
+		return t.UnixMicro()
+	}
+	return v
+}
+
+// textOf returns the text of a value, or nil for NULL. It reports false if only the driver can convert the value, such as
+// a slice or a [time.Duration].
+func (c column) textOf(v any) (text any, ok bool) {
+	switch typed := v.(type) {
+	case nil, string:
+		return v, true
+	case int64:
+		return strconv.FormatInt(typed, 10), true
+	case float64:
+		return strconv.FormatFloat(typed, 'f', -1, 64), true
+	case bool:
+		return strconv.FormatBool(typed), true
+	case []byte:
+		if c.sqlType != "bytea" || typed == nil {
+			return nil, typed == nil
+		}
+		return `\x` + hex.EncodeToString(typed), true
+	case time.Time:
+		return typed.Format("2006-01-02 15:04:05.999999Z07:00:00"), c.category == timeCategory && typed.Year() > 0
+	case *time.Time, driver.Valuer:
+	default:
+		if reflect.TypeOf(v).NumMethod() > 0 {
+			return nil, false
+		}
+	}
+	converted, err := driver.DefaultParameterConverter.ConvertValue(v)
+	if err != nil || !driver.IsValue(converted) {
+		return nil, false
+	}
+	return c.textOf(converted)
+}
+
+// bindAs returns an expression for a value of a column, cast to sqlType unless that is "".
+func (a *statementArgs) bindAs(c column, v any, sqlType string) string {
+	if a.dialect == postgres {
+		if text, ok := c.textOf(v); ok {
+			v = text
+		}
+		return "CAST(" + a.bind(v) + " AS " + sqlType + ")"
+	}
+
+	// MySQL compares text with a number as floats, and version 9.6 casts the bare parameter '03:04:05.6' to the time 06:00:00.
+	_, isText := v.(string)
+	value := a.bind(v)
+	if a.dialect == mysql && (c.category == textCategory && !isText || strings.HasPrefix(c.roundingType, "TIME(")) {
+		value = "CONCAT(" + value + ")"
+	}
+	if sqlType == "" {
+		return value
+	}
+	return "CAST(" + value + " AS " + sqlType + ")"
+}
+
+// bindArrays returns a FROM item for PostgreSQL with the given number of rows. It has the text columns v0, v1 and so on,
+// and the row number n. With one array per column, neither the driver nor the server handles a parameter for each value.
+func (a *statementArgs) bindArrays(columns []column, rows int, valueAt func(row, column int) any) string {
+	var arrays, names []string
+	for i, c := range columns {
+		// The subquery hides the number of rows from the planner, which would scan a large table to match a thousand keys.
+		arrays = append(arrays, "(SELECT "+a.bindArray(c, rows, func(row int) any { return valueAt(row, i) })+")")
+		names = append(names, "v"+strconv.Itoa(i))
+	}
+	return "unnest(" + strings.Join(arrays, ", ") + ") WITH ORDINALITY sent (" + strings.Join(names, ", ") + ", n)"
+}
+
+var arrayEscaper = strings.NewReplacer(`"`, `\"`, `\`, `\\`)
+
+func (a *statementArgs) bindArray(c column, rows int, valueAt func(row int) any) string {
+	var array strings.Builder
+	separator := "{"
+	for row := range rows {
+		array.WriteString(separator)
+		separator = ","
+		text, ok := c.textOf(valueAt(row))
+		switch {
+		case !ok:
+			return a.bindElements(c, rows, valueAt)
+		case text == nil:
+			array.WriteString("NULL")
+		default:
+			array.WriteString(`"`)
+			array.WriteString(arrayEscaper.Replace(text.(string)))
+			array.WriteString(`"`)
+		}
+	}
+	array.WriteString("}")
+	return a.bind(array.String()) + "::text::text[]"
+}
+
+// bindElements returns an array with a parameter for each value, so that the driver converts those without a text.
+func (a *statementArgs) bindElements(c column, rows int, valueAt func(row int) any) string {
+	elements := make([]string, rows)
+	for row := range rows {
+		elements[row] = a.bindAs(c, valueAt(row), c.sqlType) + "::text"
+	}
+	return "ARRAY[" + strings.Join(elements, ", ") + "]"
+}
+
+// castArrays returns the columns of bindArrays, each cast to a type.
+func castArrays(columns []column, typeOf func(column) string) string {
+	casts := make([]string, len(columns))
+	for i, c := range columns {
+		casts[i] = fmt.Sprintf("CAST(sent.v%d AS %s)", i, typeOf(c))
+	}
+	return strings.Join(casts, ", ")
+}
+
+// checkConversion converts the new row of an element before a checkpoint has it. Afterwards, a row that cannot be
+// converted would fail every commit, and no edit of the program could remove it.
+func (d *database) checkConversion(ctx context.Context, keys *upsertPlan, element any) (err error) {
+	defer catchFailure(&err)
+	row := d.rowOf(element, newSide).row
+	for i := 0; row != nil && i < len(keys.fields); i++ {
+		if f := keys.fields[i].of(row); f.CanInt() || f.CanFloat() || f.Kind() == reflect.String {
+			if f.Addr().NumMethod() == 0 {
+				continue
+			}
+		}
+		v := keys.fieldValue(row, i)
+		_, err := driver.DefaultParameterConverter.ConvertValue(v)
+		if _, isValuer := v.(driver.Valuer); err != nil && !isValuer {
+			err = d.askDriver(ctx, i, v)
+		}
+		if err != nil {
+			return fmt.Errorf("converting the field %s: %w; convert it in the pipeline, give its type a Value method, or change the type of its column", keys.fields[i].name, err)
+		}
+	}
+	return nil
+}
+
+// askDriver tests whether the driver can convert a value for its column. It skips a field that has passed with that type.
+func (d *database) askDriver(ctx context.Context, field int, v any) error {
+	u := d.upserter
+	if known, _ := u.convertibleTypes.Load(field); known == reflect.TypeOf(v) {
+		return nil
+	}
+	plan, err := u.readPlan(ctx, d.db)
+	if err != nil {
+		return err
+	}
+	args := statementArgs{dialect: plan.dialect}
+	value := args.bindAs(plan.written[field], v, plan.written[field].sqlType)
+	if _, err := queryTexts(ctx, d.db, "SELECT "+value+" IS NULL", args.args...); err != nil {
+		return err
+	}
+
+	// A driver sends a nil slice or map as NULL, whatever its type.
+	if !reflect.ValueOf(v).IsZero() || reflect.TypeOf(v).Kind() == reflect.Struct {
+		u.convertibleTypes.Store(field, reflect.TypeOf(v))
+	}
+	return nil
+}

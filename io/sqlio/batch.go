@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
+	"github.com/millrace/millrace/io/internal/dberror"
 )
 
 const (
@@ -41,7 +43,7 @@ func (p *upsertPlan) keyOf(row any) (string, error) {
 	for _, i := range p.keyFieldIndexes {
 		v := p.comparableValue(row, i)
 		if v == nil {
-			return "", causedError{fmt.Errorf("the key field %s is NULL, which matches no row; filter such rows upstream of the sink", p.fields[i].name), invalidValue}
+			return "", causedError{fmt.Errorf("the key field %s is NULL, which matches no row; filter such rows upstream of the sink", p.fields[i].name), dberror.InvalidValue}
 		}
 		switch v := v.(type) { // the common cases of %#v, on which stored takeovers depend
 		case int64:
@@ -67,7 +69,7 @@ func (p *upsertPlan) keyOrEmpty(row any) (key string) {
 func (b *upsertBatch) upsert(ctx context.Context, row any) error {
 	key, err := b.keyOf(row)
 	// PostgreSQL rejects a statement that affects a row twice.
-	if err == nil && (b.dialect == postgres && key != "" && b.bufferedKeys[key] || b.isFull()) {
+	if err == nil && (b.dialect == dbcatalog.Postgres && key != "" && b.bufferedKeys[key] || b.isFull()) {
 		err = b.flush(ctx)
 	}
 	if err != nil {
@@ -88,20 +90,20 @@ func (b *upsertBatch) upsert(ctx context.Context, row any) error {
 }
 
 func (b *upsertBatch) isFull() bool {
-	if b.dialect == postgres {
+	if b.dialect == dbcatalog.Postgres {
 		return len(b.values) >= min(maxArrayRows*len(b.fields), maxArrayValues) || b.bytes >= maxStatementBytes
 	}
 	return len(b.values) >= maxParameters
 }
 
 // insertStatement returns the statement that inserts rows, given their values one after another.
-func (p *upsertPlan) insertStatement(columns []column, values []any) (statement string, args []any) {
+func (p *upsertPlan) insertStatement(columns []dbcatalog.Column, values []any) (statement string, args []any) {
 	a := statementArgs{dialect: p.dialect}
 	width := len(columns)
 	names := p.columnList(columns)
-	if p.dialect == postgres {
+	if p.dialect == dbcatalog.Postgres {
 		arrays := a.bindArrays(columns, len(values)/width, func(row, column int) any { return values[row*width+column] })
-		casts := castArrays(columns, func(c column) string { return c.sqlType })
+		casts := castArrays(columns, func(c dbcatalog.Column) string { return c.SQLType })
 		return fmt.Sprintf("INSERT INTO %s AS stored (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s", p.fromClause, names, casts, arrays), a.args
 	}
 
@@ -110,7 +112,7 @@ func (p *upsertPlan) insertStatement(columns []column, values []any) (statement 
 		tuples = append(tuples, "("+strings.Join(lists.Map(row, a.bind), ", ")+")")
 	}
 	alias := ""
-	if p.dialect == sqlite {
+	if p.dialect == dbcatalog.SQLite {
 		alias = " AS stored"
 	}
 	return fmt.Sprintf("INSERT INTO %s%s (%s) VALUES %s", p.fromClause, alias, names, strings.Join(tuples, ", ")), a.args
@@ -172,7 +174,7 @@ func (b *upsertBatch) flushDeletions(ctx context.Context) (err error) {
 }
 
 // deleteRows deletes the rows that some keys select. A policy or a trigger can skip a deletion without an error.
-func (p *upsertPlan) deleteRows(ctx context.Context, q executor, where string, args []any, keys int) (deleted int64, _ error) {
+func (p *upsertPlan) deleteRows(ctx context.Context, q dbcatalog.Executor, where string, args []any, keys int) (deleted int64, _ error) {
 	result, err := q.ExecContext(ctx, "DELETE"+where, args...)
 	if err == nil {
 		deleted, err = result.RowsAffected()

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
+	"github.com/millrace/millrace/io/internal/dberror"
 )
 
 // This file finds the postponed changes that wait for each other. An index can have expressions, collations and operators, so
@@ -26,11 +28,11 @@ func (w *tableWriter) findBlockers(ctx context.Context, changes []*postponedChan
 		byStoredKey[c.storedKey] = c
 	}
 
-	duplicates, _ := lists.Partition(changes, func(c *postponedChange) bool { return c.conflict.cause == duplicateValue })
+	duplicates, _ := lists.Partition(changes, func(c *postponedChange) bool { return c.conflict.cause == dberror.DuplicateValue })
 	if len(duplicates) == 0 {
 		return nil
 	}
-	indexes, err := w.table.dialect.readUniqueIndexes(ctx, w.x.tx, w.upserter.table)
+	indexes, err := w.table.dialect.UniqueIndexes(ctx, w.x.tx, w.upserter.table)
 	for _, x := range slices.DeleteFunc(indexes, w.table.isKey) {
 		for chunk := range slices.Chunk(duplicates, min(keysPerLookup, 1+maxParameters/len(w.table.fields))) {
 			if err := w.findHolders(ctx, x, chunk, byStoredKey); err != nil {
@@ -42,7 +44,7 @@ func (w *tableWriter) findBlockers(ctx context.Context, changes []*postponedChan
 }
 
 // findHolders adds the blockers in one index. It ignores an index that the database cannot evaluate outside the table.
-func (w *tableWriter) findHolders(ctx context.Context, x uniqueIndex, changes []*postponedChange, byStoredKey map[string]*postponedChange) error {
+func (w *tableWriter) findHolders(ctx context.Context, x dbcatalog.UniqueIndex, changes []*postponedChange, byStoredKey map[string]*postponedChange) error {
 	a := &statementArgs{dialect: w.table.dialect}
 	selects := make([]string, len(changes))
 	for i, c := range changes {
@@ -54,17 +56,46 @@ func (w *tableWriter) findHolders(ctx context.Context, x uniqueIndex, changes []
 	}
 	_, err := w.x.tryQuery(ctx, strings.Join(selects, " UNION ALL "), a.args, func(values []any) {
 		c := changes[asInt(values[0])]
-		key := w.table.dialect.storedKey(values[1:]).Text
+		key := w.table.storedKey(values[1:]).Text
 		if key == c.storedKey {
 			return
 		}
 		c.isExplained = true
 		if holder := byStoredKey[key]; holder != nil {
 			c.blockers = append(c.blockers, holder)
-			c.isDeferrable = x.isDeferrable
+			c.isDeferrable = x.IsDeferrable
 		}
 	})
 	return err
+}
+
+// isKey reports whether an index consists of the columns of the sink's key.
+func (p *upsertPlan) isKey(x dbcatalog.UniqueIndex) bool {
+	indexed := lists.Map(x.Terms, func(t dbcatalog.IndexTerm) string { return t.Column })
+	key := lists.Map(p.keyFieldIndexes, func(i int) string { return p.written[i].Name })
+	slices.Sort(indexed)
+	slices.Sort(key)
+	return slices.Equal(indexed, key)
+}
+
+// conflictCondition returns an SQL condition for the stored rows that conflict with a row in an index, or "" if the
+// index has nothing that the sink writes. It ignores the other columns.
+func (p *upsertPlan) conflictCondition(a *statementArgs, x dbcatalog.UniqueIndex, row any) string {
+	bindField := func(i int) string { return a.bindAs(p.written[i], p.fieldValue(row, i), roundedType(p.written[i])) }
+	var terms []string
+	for _, t := range x.Terms {
+		if i := slices.IndexFunc(p.written, func(c dbcatalog.Column) bool { return c.Name == t.Column }); i >= 0 {
+			terms = append(terms, fmt.Sprintf("%s %s %s", p.quotedFieldColumns[i], t.Operator, bindField(i)))
+		}
+		if t.Expression != "" {
+			fields := lists.Map(p.allFields(), func(i int) string { return bindField(i) + " AS " + p.quotedFieldColumns[i] })
+			terms = append(terms, fmt.Sprintf("(%s) %s (SELECT %[1]s FROM (SELECT %[3]s) sent)", t.Expression, t.Operator, strings.Join(fields, ", ")))
+		}
+	}
+	if terms != nil && x.Predicate != "" {
+		terms = append(terms, "("+x.Predicate+")")
+	}
+	return strings.Join(terms, " AND ")
 }
 
 // addTreeBlockers adds the blockers from the foreign keys of a table to itself. A new row waits for its parent, and a
@@ -76,10 +107,10 @@ func (w *tableWriter) addTreeBlockers(changes []*postponedChange) {
 		}
 		parents := map[string]*postponedChange{}
 		for _, c := range changes {
-			parents[w.table.textOfColumns(c.row, r.last().parentColumns)] = c
+			parents[w.table.textOfColumns(c.row, r.last().ParentColumns)] = c
 		}
 		for _, c := range changes {
-			switch parent := parents[w.table.textOfColumns(c.row, r.last().columns)]; {
+			switch parent := parents[w.table.textOfColumns(c.row, r.last().Columns)]; {
 			case parent == nil:
 			case parent.deletes():
 				parent.blockers = append(parent.blockers, c)

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
+	"github.com/millrace/millrace/io/internal/dberror"
 )
 
 // This file guards the deletions of a commit, which could remove a row of the result in two ways:
@@ -98,13 +100,13 @@ func (w *tableWriter) guardDeletions(ctx context.Context, rows []any) ([]any, er
 
 // canSelectChildren reports whether the children have keys, and no view hides the columns of the foreign key.
 func (w *tableWriter) canSelectChildren(r referrer) bool {
-	isVisible := !r.involvesView || w.table.hasColumns(r.path[0].parentColumns) && r.child.table.hasColumns(r.last().columns)
+	isVisible := !r.involvesView || w.table.hasColumns(r.path[0].ParentColumns) && r.child.table.hasColumns(r.last().Columns)
 	return isVisible && !r.child.upserter.inserts
 }
 
 func (p *upsertPlan) hasColumns(names []string) bool {
 	isHidden := func(name string) bool {
-		return !slices.ContainsFunc(slices.Concat(p.written, p.unwritten), func(c column) bool { return c.name == name })
+		return !slices.ContainsFunc(slices.Concat(p.written, p.unwritten), func(c dbcatalog.Column) bool { return c.Name == name })
 	}
 	return !slices.ContainsFunc(names, isHidden)
 }
@@ -152,7 +154,7 @@ func (w *tableWriter) checkNoCascade(ctx context.Context, r referrer, rows []any
 
 func cascadeError(row string, child *database) error {
 	return causedError{fmt.Errorf("the deletion would cascade to %s of table %s, which its sink has not deleted; "+
-		"drop the foreign key or, if the cascade is intended, declare the ownership of that table as shared", row, child.upserter.table), brokenReference}
+		"drop the foreign key or, if the cascade is intended, declare the ownership of that table as shared", row, child.upserter.table), dberror.BrokenReference}
 }
 
 // checkNoneIsPostponed guards a table whose user may rely on the cascade. That must still wait for the rows that are yet to move.
@@ -160,7 +162,7 @@ func (w *tableWriter) checkNoneIsPostponed(ctx context.Context, affected keySet)
 	rows := lists.Map(w.postponed.remaining(netWrite), func(c *postponedChange) any { return c.row })
 	matches, err := w.table.matchKeys(ctx, w.x.tx, rows)
 	if slices.ContainsFunc(matches, func(m keyMatch) bool { return affected[m.Text] }) {
-		return causedError{fmt.Errorf("the deletion would cascade to a row of table %s whose update is rejected", w.upserter.table), brokenReference}
+		return causedError{fmt.Errorf("the deletion would cascade to a row of table %s whose update is rejected", w.upserter.table), dberror.BrokenReference}
 	}
 	return err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
 )
 
 // Ownership declares whether a mirrored table has other writers. It determines what happens to rows that the result
@@ -96,11 +97,11 @@ func (t mirroredTable) describe(row reflect.Type, ownership Ownership) *mirror.D
 }
 
 func (t mirroredTable) isEmpty(ctx context.Context) (bool, error) {
-	dialect, err := detectDialect(ctx, t.db)
+	dialect, err := dbcatalog.Detect(ctx, t.db)
 	if err != nil {
 		return false, err
 	}
-	err = t.db.QueryRowContext(ctx, "SELECT 1 FROM "+dialect.quoteTable(t.upserter.table)+" LIMIT 1").Scan(new(int))
+	err = t.db.QueryRowContext(ctx, "SELECT 1 FROM "+dialect.QuoteTable(t.upserter.table)+" LIMIT 1").Scan(new(int))
 	if errors.Is(err, sql.ErrNoRows) {
 		return true, nil
 	}
@@ -109,7 +110,7 @@ func (t mirroredTable) isEmpty(ctx context.Context) (bool, error) {
 
 func (t mirroredTable) open(ctx context.Context) (mirror.Reader, error) {
 	plan, err := t.upserter.readPlan(ctx, t.db)
-	if err == nil && plan.dialect == postgres {
+	if err == nil && plan.dialect == dbcatalog.Postgres {
 		// The sink has not written the rows of inheritance children, but those of partitions.
 		const only = "SELECT CASE relkind WHEN 'r' THEN 'ONLY ' ELSE '' END || $1::text FROM pg_class WHERE oid = $1::text::regclass"
 		err = t.db.QueryRowContext(ctx, only, plan.fromClause).Scan(&plan.fromClause)
@@ -147,7 +148,7 @@ func (r *keyReader) Find(ctx context.Context, rows []any, found func(mirror.Key)
 // Scan implements [mirror.Reader].
 func (r *keyReader) Scan(ctx context.Context, visit func(mirror.Key)) error {
 	query := "SELECT " + r.plan.storedForms() + " FROM " + r.plan.fromClause
-	if err := eachRow(ctx, r.db, query, nil, func(values []any) { visit(r.plan.dialect.storedKey(values)) }); err != nil {
+	if err := dbcatalog.EachRow(ctx, r.db, query, nil, func(values []any) { visit(r.plan.storedKey(values)) }); err != nil {
 		return fmt.Errorf("listing the keys: %w", err)
 	}
 	return nil
@@ -186,7 +187,7 @@ func (r *keyReader) checkNoChildren(ctx context.Context, references []sinkRefere
 		if ref.sink == r.sink || !ref.cascades() || !ref.sink.deletesOwnRows() {
 			continue
 		}
-		children, err := queryTexts(ctx, r.db, "SELECT 1"+ref.childrenOf(r.plan.dialect, selected)+" LIMIT 1", args...)
+		children, err := dbcatalog.QueryTexts(ctx, r.db, "SELECT 1"+ref.childrenOf(r.plan.dialect, selected)+" LIMIT 1", args...)
 		if err != nil {
 			return err
 		}
@@ -209,7 +210,7 @@ func (r *keyReader) storedKeyCondition(params *statementArgs, key mirror.Key) st
 
 		// The first term uses the index. The second is exact even if the database compares text with a number as floats.
 		terms = append(terms, column+" = "+params.bind(v))
-		terms = append(terms, r.plan.dialect.storedForm(column)+" = "+params.bind(v))
+		terms = append(terms, r.plan.storedForm(column)+" = "+params.bind(v))
 	}
 	return strings.Join(terms, " AND ")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/internal/util/stalls"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
 )
 
 // This file handles keys that differ in the pipeline, and are equal in the database, such as Ann and ann:
@@ -207,7 +208,7 @@ func (w *tableWriter) checkOverwrites(ctx context.Context) error {
 		}
 
 		where, args := w.table.whereKeyIn([]any{row})
-		stored, err := queryTexts(ctx, w.x.tx, "SELECT "+w.table.columnList(w.table.written)+where, args...)
+		stored, err := dbcatalog.QueryTexts(ctx, w.x.tx, "SELECT "+w.table.columnList(w.table.written)+where, args...)
 		if err != nil {
 			return err
 		}

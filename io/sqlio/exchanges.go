@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
+	"github.com/millrace/millrace/io/internal/dberror"
 )
 
 // This file handles changes that wait for each other, like rows that exchange their unique values. They conflict in every
@@ -91,7 +93,7 @@ func (x *transaction) writeDeferred(ctx context.Context, writers []*tableWriter,
 }
 
 func (x *transaction) setConstraints(ctx context.Context, mode string) error {
-	if x.writers[0].table.dialect != postgres {
+	if x.writers[0].table.dialect != dbcatalog.Postgres {
 		return nil
 	}
 	_, err := x.tx.ExecContext(ctx, "SET CONSTRAINTS ALL "+mode)
@@ -102,7 +104,7 @@ func (x *transaction) setConstraints(ctx context.Context, mode string) error {
 func (w *tableWriter) resolveExchange(ctx context.Context) error {
 	stuck := w.postponed.stuck()
 	slices.SortFunc(stuck, inChangelogOrder)
-	duplicates, _ := lists.Partition(stuck, func(c *postponedChange) bool { return c.conflict.cause == duplicateValue && !c.deletes() })
+	duplicates, _ := lists.Partition(stuck, func(c *postponedChange) bool { return c.conflict.cause == dberror.DuplicateValue && !c.deletes() })
 	if len(duplicates) == 0 {
 		return nil
 	}

@@ -23,8 +23,6 @@ func newSourceInput[T any](db *sql.DB, table, query string) sourceInput {
 	return sourceInput{db, table, query, layoutOf[T](), new(dbtx.Watchdog)}
 }
 
-var serverKinds = map[dialect]dbtx.Kind{postgres: dbtx.Postgres, mysql: dbtx.MySQL, sqlite: dbtx.SQLite}
-
 // String returns the table name or a hash of the query. It omits the query's text, which may contain secrets.
 func (in sourceInput) String() string {
 	if in.table != "" {

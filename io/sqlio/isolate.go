@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/util/stalls"
+	"github.com/millrace/millrace/io/internal/dberror"
 	"github.com/millrace/millrace/io/internal/grouping"
 )
 
@@ -20,7 +21,7 @@ import (
 // A rowError is the failure of an [Apply] because of one of its rows.
 type rowError struct {
 	error
-	cause cause
+	cause dberror.Cause
 }
 
 func (e rowError) Unwrap() error { return e.error }
@@ -35,7 +36,7 @@ func asRowError(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil || isVerdictOnRows(err) {
 		return err
 	}
-	if c := causeOf(err); c != notARow {
+	if c := causeOf(err); c != dberror.NotARow {
 		return rowError{err, c}
 	}
 	return err
@@ -149,7 +150,7 @@ func (w *tableWriter) postponeOrReject(ctx context.Context, c rowChange, failure
 // can move an update or a deletion before it.
 func (w *tableWriter) mayBeResolved(failure rowError) bool {
 	reordersUpdates := w.upserter != nil && !w.upserter.inserts
-	return failure.cause == brokenReference || failure.cause == duplicateValue && reordersUpdates
+	return failure.cause == dberror.BrokenReference || failure.cause == dberror.DuplicateValue && reordersUpdates
 }
 
 // reject quarantines a change, or returns the error that names it.

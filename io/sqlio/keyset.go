@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/millrace/millrace/io/internal/dbcatalog"
 )
 
 // A cursor holds the values of a row's ordering columns. A nil cursor as a range bound means no limit. Only the
@@ -19,7 +21,7 @@ type cursor []any
 // A keysetPaginator generates the queries of keyset pagination over a relation.
 type keysetPaginator struct {
 	*relation
-	db                 executor
+	db                 dbcatalog.Executor
 	orderColumnNames   []string // names of the ordering columns
 	orderColumnsSQL    []string // the same columns as SQL
 	placeholderFormats []string // format of each column's placeholder
@@ -37,7 +39,7 @@ func newKeysetPaginator(ctx context.Context, db *sql.DB, r *relation, names []st
 		if err != nil {
 			return nil, fmt.Errorf("finding the ordering columns: %w", err)
 		}
-		column := "t." + r.dialect.quote(c.Name())
+		column := "t." + r.dialect.Quote(c.Name())
 		if slices.Contains(k.orderColumnNames, c.Name()) {
 			continue
 		}
@@ -45,11 +47,11 @@ func newKeysetPaginator(ctx context.Context, db *sql.DB, r *relation, names []st
 		// parameter, it must compare equal to the original column value.
 		value, cast, operator := column, "%s", "%s"
 		switch kind := c.DatabaseTypeName(); {
-		case r.dialect == postgres:
+		case r.dialect == dbcatalog.Postgres:
 			if value, operator, err = k.postgresCursor(ctx, &column, kind); err != nil {
 				return nil, fmt.Errorf("finding the type of column %q: %w", c.Name(), err)
 			}
-		case r.dialect == sqlite:
+		case r.dialect == dbcatalog.SQLite:
 			value = "+" + column // make it an expression, because drivers convert the text of a plain DATETIME column
 		case kind == "ENUM" || kind == "SET" || kind == "BIT" || kind == "FLOAT":
 			return nil, fmt.Errorf("column %q has the type %s, for which MySQL's comparisons disagree with its sort order; order by another column", c.Name(), kind)
@@ -96,7 +98,7 @@ func (k *keysetPaginator) postgresCursor(ctx context.Context, operand *string, k
 // cursorCondition returns the SQL condition that compares a row's first len(c) ordering columns with c; op is ">", "<=" or "=".
 func (k *keysetPaginator) cursorCondition(p *statementArgs, op string, c cursor) string {
 	bind := func(i int) string { return fmt.Sprintf(k.placeholderFormats[i], p.bind(c[i])) }
-	if k.dialect != mysql && !strings.Contains(strings.Join(k.operatorFormats, ""), "OPERATOR") {
+	if k.dialect != dbcatalog.MySQL && !strings.Contains(strings.Join(k.operatorFormats, ""), "OPERATOR") {
 		values := make([]string, len(c))
 		for i := range c {
 			values[i] = bind(i)

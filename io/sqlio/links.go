@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sinkcontract/linked"
 	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
 )
 
 // This file finds the foreign keys between the tables of sinks. A migration can add one at any time, so each commit looks.
@@ -15,7 +16,7 @@ import (
 // A sinkReference leads from the table of one sink, the parent, to that of another.
 type sinkReference struct {
 	// path has one foreign key, or several if deletions cascade through other tables.
-	path      []foreignKey
+	path      []dbcatalog.ForeignKey
 	sink      *database
 	sinkIndex int
 	// sharesSession is set if both sinks have the same privileges, and resolve names alike.
@@ -23,27 +24,42 @@ type sinkReference struct {
 	involvesView  bool
 }
 
-func (r sinkReference) last() foreignKey { return r.path[len(r.path)-1] }
+func (r sinkReference) last() dbcatalog.ForeignKey { return r.path[len(r.path)-1] }
 
 // cascades reports whether the deletion of a parent changes what the child's sink has written.
 func (r sinkReference) cascades() bool {
 	fields, _ := r.sink.upserter.row.fields() // the commit reports an invalid row type
 	isWritten := func(column string) bool { return r.involvesView || indexOfColumn(fields, column) >= 0 }
-	return r.last().deletesChildren || r.last().updatesChildren && slices.ContainsFunc(r.last().columns, isWritten)
+	return r.last().DeletesChildren || r.last().UpdatesChildren && slices.ContainsFunc(r.last().Columns, isWritten)
 }
 
 // childrenOf returns the FROM and WHERE clauses that select the children of some parents, given those clauses for the parents.
-func (r sinkReference) childrenOf(d dialect, parents string) string {
+func (r sinkReference) childrenOf(d dbcatalog.Dialect, parents string) string {
 	for i, k := range r.path {
-		table := d.quoteCatalogName(k.child)
+		table := d.QuoteName(k.Child)
 		if i == len(r.path)-1 && r.involvesView { // the user may have no access to the underlying table
-			table = d.quoteTable(r.sink.upserter.table)
+			table = d.QuoteTable(r.sink.upserter.table)
 		}
-		columns := strings.Join(lists.Map(k.columns, d.quote), ", ")
-		parentColumns := strings.Join(lists.Map(k.parentColumns, d.quote), ", ")
-		parents = fmt.Sprintf(" FROM %s WHERE (%s) IN (SELECT %s%s)", table, columns, parentColumns, parents)
+		columns := strings.Join(lists.Map(k.Columns, d.Quote), ", ")
+		ParentColumns := strings.Join(lists.Map(k.ParentColumns, d.Quote), ", ")
+		parents = fmt.Sprintf(" FROM %s WHERE (%s) IN (SELECT %s%s)", table, columns, ParentColumns, parents)
 	}
 	return parents
+}
+
+func (d *database) locateTable(ctx context.Context, q dbcatalog.Executor) (dbcatalog.Location, error) {
+	dialect, err := d.upserter.loadDialect(ctx, q)
+	if err != nil {
+		return dbcatalog.Location{}, err
+	}
+	at, err := dialect.Locate(ctx, q, d.upserter.table)
+	if at.Database == "" { // SQLite in memory
+		at.Database = fmt.Sprintf("%p", d.db)
+	}
+	if err == nil && at.Name.Table != "" {
+		d.location.Store(new(at))
+	}
+	return at, err
 }
 
 // referencesFrom returns the references to the table of d from the given sinks, which may be nil.
@@ -57,8 +73,8 @@ func (d *database) referencesFrom(ctx context.Context, sinks []*database) ([]sin
 		if err != nil {
 			return err
 		}
-		search = referenceSearch{parent: d, at: at, sinks: sinks, isVisited: map[catalogName]bool{at.name: true}}
-		return search.visit(ctx, at.name, nil)
+		search = referenceSearch{parent: d, at: at, sinks: sinks, isVisited: map[dbcatalog.Name]bool{at.Name: true}}
+		return search.visit(ctx, at.Name, nil)
 	})
 	if err != nil {
 		return nil, d.wrap(fmt.Errorf("listing the foreign keys to %s: %w", d.upserter.table, err))
@@ -68,15 +84,15 @@ func (d *database) referencesFrom(ctx context.Context, sinks []*database) ([]sin
 
 type referenceSearch struct {
 	parent    *database
-	at        tableLocation // of the parent
+	at        dbcatalog.Location // of the parent
 	sinks     []*database
-	isVisited map[catalogName]bool
+	isVisited map[dbcatalog.Name]bool
 	found     []sinkReference
 }
 
 // visit follows the foreign keys to the table at the end of a path.
-func (s *referenceSearch) visit(ctx context.Context, table catalogName, path []foreignKey) error {
-	keys, err := s.parent.slowLookups.foreignKeysTo(ctx, s.at.dialect, s.parent.db, table)
+func (s *referenceSearch) visit(ctx context.Context, table dbcatalog.Name, path []dbcatalog.ForeignKey) error {
+	keys, err := s.parent.slowLookups.ForeignKeysTo(ctx, s.at.Dialect, s.parent.db, table)
 	if err != nil {
 		return err
 	}
@@ -86,11 +102,11 @@ func (s *referenceSearch) visit(ctx context.Context, table catalogName, path []f
 		if err != nil {
 			return err
 		}
-		if endsCascade || !k.deletesChildren || !s.parent.isChangelog || len(s.sinks) == 1 || s.isVisited[k.child] {
+		if endsCascade || !k.DeletesChildren || !s.parent.isChangelog || len(s.sinks) == 1 || s.isVisited[k.Child] {
 			continue
 		}
-		s.isVisited[k.child] = true
-		if err := s.visit(ctx, k.child, longer); err != nil {
+		s.isVisited[k.Child] = true
+		if err := s.visit(ctx, k.Child, longer); err != nil {
 			return err
 		}
 	}
@@ -98,30 +114,30 @@ func (s *referenceSearch) visit(ctx context.Context, table catalogName, path []f
 }
 
 // addSinks adds the sinks that write the table at the end of a path. It reports whether no deletion may cascade to that table.
-func (s *referenceSearch) addSinks(ctx context.Context, path []foreignKey) (endsCascade bool, _ error) {
-	name := path[len(path)-1].child
-	isSame := s.at.dialect.isSameName
+func (s *referenceSearch) addSinks(ctx context.Context, path []dbcatalog.ForeignKey) (endsCascade bool, _ error) {
+	name := path[len(path)-1].Child
+	isSame := s.at.Dialect.IsSameName
 	for i, sink := range s.sinks {
 		if sink == nil || sink.upserter == nil {
 			continue
 		}
 
 		// The names are compared first, so that the outage of an unrelated database has no effect.
-		_, table := splitTableName(sink.upserter.table)
-		known, _ := sink.location.Load().(*tableLocation)
+		_, table := dbcatalog.SplitTableName(sink.upserter.table)
+		known, _ := sink.location.Load().(*dbcatalog.Location)
 		if known != nil {
-			table = known.name.table
+			table = known.Name.Table
 		}
-		if known != nil && !isSame(table, name.table) {
+		if known != nil && !isSame(table, name.Table) {
 			continue
 		}
 		at, err := sink.locateTable(ctx, sink.db)
-		if err != nil && isSame(table, name.table) {
+		if err != nil && isSame(table, name.Table) {
 			return false, err
 		}
 
-		if err == nil && at.database == s.at.database && isSame(at.name.schema, name.schema) && isSame(at.name.table, name.table) {
-			r := sinkReference{path: path, sink: sink, sinkIndex: i, sharesSession: at.session == s.at.session, involvesView: at.isView || s.at.isView}
+		if err == nil && at.Database == s.at.Database && isSame(at.Name.Schema, name.Schema) && isSame(at.Name.Table, name.Table) {
+			r := sinkReference{path: path, sink: sink, sinkIndex: i, sharesSession: at.Session == s.at.Session, involvesView: at.IsView || s.at.IsView}
 			s.found = append(s.found, r)
 			endsCascade = endsCascade || sink.deletesOwnRows()
 		}

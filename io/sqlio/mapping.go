@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
 )
 
 // A field is a struct field that maps to a column.
@@ -88,7 +89,7 @@ func isSingleColumnStruct(t reflect.Type) bool {
 
 // A relation is a table or query in a database, with its columns matched to the fields of a row type.
 type relation struct {
-	dialect            dialect
+	dialect            dbcatalog.Dialect
 	fromClause         string // SQL for a FROM clause
 	columns            []*sql.ColumnType
 	fields             []field
@@ -96,12 +97,12 @@ type relation struct {
 }
 
 // inspectRelation reads the columns of a table or, if table is empty, of a query.
-func inspectRelation(ctx context.Context, q executor, table, query string, row rowLayout) (r *relation, err error) {
+func inspectRelation(ctx context.Context, q dbcatalog.Executor, table, query string, row rowLayout) (r *relation, err error) {
 	r = new(relation)
-	if r.dialect, err = detectDialect(ctx, q); err != nil {
+	if r.dialect, err = dbcatalog.Detect(ctx, q); err != nil {
 		return nil, err
 	}
-	if r.fromClause = r.dialect.quoteTable(table); table == "" {
+	if r.fromClause = r.dialect.QuoteTable(table); table == "" {
 		r.fromClause = "(" + strings.TrimRight(query, "; \t\r\n") + "\n)" // the newline ends a trailing comment
 	}
 	rows, err := queryAfterMigrations(ctx, q, "SELECT * FROM "+r.fromClause+" t WHERE 1 = 0")
@@ -134,7 +135,7 @@ func (r *relation) matchFields(row rowLayout, names []string) (positions []int, 
 			return nil, fmt.Errorf("fields %s and %s of %v both map to column %q; skip one with `db:\"-\"`", r.fields[i].name, f.name, row, names[position])
 		}
 		positions = append(positions, position)
-		r.quotedFieldColumns = append(r.quotedFieldColumns, r.dialect.quote(names[position]))
+		r.quotedFieldColumns = append(r.quotedFieldColumns, r.dialect.Quote(names[position]))
 	}
 	return positions, nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/util/stalls"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
 	"github.com/millrace/millrace/io/internal/grouping"
 )
 
@@ -153,7 +154,7 @@ func (n *netter) addChange(old, now tableRow) error {
 // keyOf is keyOrEmpty, with the nanoseconds of times, which only SQLite stores.
 func (n *netter) keyOf(row any) string {
 	key := n.keys.keyOrEmpty(row)
-	if key == "" || n.keys.dialect != sqlite {
+	if key == "" || n.keys.dialect != dbcatalog.SQLite {
 		return key
 	}
 	for _, i := range n.keys.keyFieldIndexes {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/io/internal/dbcatalog"
 	"github.com/millrace/millrace/io/internal/dbtx"
 	"github.com/millrace/millrace/io/internal/rowvar"
 	"github.com/millrace/millrace/model"
@@ -98,7 +99,7 @@ func (r *pageReader) emitRows(ctx context.Context, limit int, fetch func(context
 func (r *pageReader) query(ctx context.Context, after, through cursor, limitClause string) (*sql.Rows, error) {
 	k := r.paginator
 	separator, prefix := ", ", ""
-	if r.input.row.columns != nil && k.dialect == sqlite {
+	if r.input.row.columns != nil && k.dialect == dbcatalog.SQLite {
 		separator, prefix = ", +", "+" // drivers convert the text of a plain DATETIME column, and hide whether it has an offset
 	}
 	query, args := k.rangeQuery(prefix+strings.Join(k.quotedFieldColumns, separator)+", "+k.cursorSelectList, after, through)

@@ -266,7 +266,7 @@ func (r *poller) awaitTransactions(ctx context.Context) error {
 	bound := r.pendingBounds[r.awaitedPoll-r.currentBound.pollNumber-1]
 	if !r.opts.AssumeShortTransactions && !bound.highestCursor.equal(r.Through) {
 		const declare = "declare that no writing transaction outlasts the delay, with AssumeShortTransactions (in SQL, assume_short_transactions = true)"
-		hasPassed, err := r.barrier.Passed(ctx, r.input.db, serverKinds[r.paginator.dialect])
+		hasPassed, err := r.barrier.Passed(ctx, r.input.db, r.paginator.dialect)
 		isHidden := errors.Is(err, dbtx.ErrHidden)
 		if isHidden && r.opts.Delay == 0 {
 			return misuseError{fmt.Errorf("polling could miss rows, because %w, or %s", err, declare)}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millrace/millrace/io/internal/dbcatalog"
 	"github.com/millrace/millrace/io/internal/dbtx"
 	"github.com/millrace/millrace/io/internal/rowvar"
 	"github.com/millrace/millrace/model"
@@ -179,9 +180,9 @@ func (r *snapshotReader) fetch(ctx context.Context) error {
 // begin takes a snapshot. It continues an earlier one if both have the rows that were emitted.
 func (r *snapshotReader) begin(ctx context.Context) (err error) {
 	k := r.paginator
-	schema, table := splitTableName(r.input.table)
+	schema, table := dbcatalog.SplitTableName(r.input.table)
 	r.hasBegun = true
-	if r.snapshot, err = dbtx.Begin(ctx, r.input.db, serverKinds[k.dialect], schema, table); r.snapshot == nil {
+	if r.snapshot, err = dbtx.Begin(ctx, r.input.db, k.dialect, schema, table); r.snapshot == nil {
 		return err
 	}
 	k.db = r.snapshot

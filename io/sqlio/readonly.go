@@ -3,9 +3,10 @@ package sqlio
 import (
 	"context"
 	"database/sql/driver"
-	"regexp"
+	"strings"
 
 	"github.com/millrace/millrace/internal/util/outage"
+	"github.com/millrace/millrace/io/internal/dberror"
 )
 
 // leaveIfReadOnly marks the error of a read-only server as an outage, and discards a connection. During a failover, the
@@ -23,10 +24,11 @@ func (d *database) leaveIfReadOnly(ctx context.Context, err error) error {
 }
 
 func isReadOnlyError(err error) bool {
-	const readOnlyTransaction = "25006"
-	return causeOf(err) == notARow && (sqlStateOf(err) == readOnlyTransaction || mysqlReadOnly.MatchString(err.Error()))
+	switch dberror.MySQLNumber(err) {
+	case 1792, 1836: // ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION, ER_READ_ONLY_MODE
+		return true
+	case 1290: // ER_OPTION_PREVENTS_STATEMENT names the option, which is the same in every language
+		return strings.Contains(err.Error(), "read-only") || strings.Contains(err.Error(), "read_only")
+	}
+	return dberror.SQLState(err) == "25006" // read_only_sql_transaction
 }
-
-// mysqlReadOnly matches ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION, ER_READ_ONLY_MODE, and ER_OPTION_PREVENTS_STATEMENT for
-// the options that make a server read-only. The names of options are the same in every language.
-var mysqlReadOnly = regexp.MustCompile(`\bError (1792|1836)\b|\bError 1290\b.*read[-_]only`)

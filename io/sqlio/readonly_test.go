@@ -15,13 +15,20 @@ type stateError string
 func (e stateError) Error() string    { return "SQLSTATE " + string(e) }
 func (e stateError) SQLState() string { return string(e) }
 
+type mysqlError struct {
+	Number  uint16
+	Message string
+}
+
+func (e *mysqlError) Error() string { return e.Message }
+
 func TestASinkWaitsForAReadOnlyServerOnNewConnections(t *testing.T) {
 	for failure, isOutage := range map[error]bool{
 		stateError("25006"): true,
-		errors.New("Error 1792 (25006): Anweisung kann in einer READ ONLY-Transaktion nicht ausgeführt werden"): true,
+		&mysqlError{1792, "Anweisung kann in einer READ ONLY-Transaktion nicht ausgeführt werden"}: true,
 		stateError("42501"): false,
-		errors.New("Error 1290 (HY000): The MySQL server is running with the --read-only option so it cannot execute this statement"):        true,
-		errors.New("Error 1290 (HY000): The MySQL server is running with the --secure-file-priv option so it cannot execute this statement"): false,
+		&mysqlError{1290, "The MySQL server is running with the --read-only option so it cannot execute this statement"}:        true,
+		&mysqlError{1290, "The MySQL server is running with the --secure-file-priv option so it cannot execute this statement"}: false,
 	} {
 		f := &fakeDatabase{most: 1}
 		db := open(t, f)

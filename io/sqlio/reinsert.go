@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
 )
 
 // This file writes a cycle of updates that no order permits. It deletes some of the rows, which releases their unique
@@ -19,10 +20,10 @@ func (w *tableWriter) reinsertCycle(ctx context.Context, cycle []*postponedChang
 	if err != nil {
 		return false, err
 	}
-	if at.isView { // which may hide columns
+	if at.IsView { // which may hide columns
 		return true, errUndo
 	}
-	referrers, err := w.table.dialect.foreignKeysTo(ctx, w.x.tx, at.name)
+	referrers, err := w.table.dialect.ForeignKeysTo(ctx, w.x.tx, at.Name)
 	if err != nil {
 		return false, err
 	}
@@ -46,15 +47,15 @@ func (w *tableWriter) reinsertCycle(ctx context.Context, cycle []*postponedChang
 }
 
 // isReferredTo reports whether a foreign key may refer to the stored row with the key of row.
-func (w *tableWriter) isReferredTo(ctx context.Context, row any, keys []foreignKey) (isReferred bool, _ error) {
+func (w *tableWriter) isReferredTo(ctx context.Context, row any, keys []dbcatalog.ForeignKey) (isReferred bool, _ error) {
 	d := w.table.dialect
 	where, args := w.table.whereKeyIn([]any{row})
 	for _, k := range keys {
-		query := "SELECT 1" + sinkReference{path: []foreignKey{k}}.childrenOf(d, where)
+		query := "SELECT 1" + sinkReference{path: []dbcatalog.ForeignKey{k}}.childrenOf(d, where)
 		queryArgs := args
-		if d == postgres { // a cascade also reaches the rows that a policy hides
+		if d == dbcatalog.Postgres { // a cascade also reaches the rows that a policy hides
 			a := statementArgs{d, slices.Clone(args)}
-			query += " UNION ALL SELECT 1 WHERE row_security_active(" + a.bind(d.quoteCatalogName(k.child)) + "::text)"
+			query += " UNION ALL SELECT 1 WHERE row_security_active(" + a.bind(d.QuoteName(k.Child)) + "::text)"
 			queryArgs = a.args
 		}
 		isAnswered, err := w.x.tryQuery(ctx, query+" LIMIT 1", queryArgs, func([]any) { isReferred = true })
@@ -67,24 +68,24 @@ func (w *tableWriter) isReferredTo(ctx context.Context, row any, keys []foreignK
 
 func (w *tableWriter) reinsert(ctx context.Context, moved, staying []rowChange) error {
 	p := w.table
-	kept := slices.DeleteFunc(slices.Clone(p.unwritten), func(c column) bool { return c.isGenerated })
+	kept := slices.DeleteFunc(slices.Clone(p.unwritten), func(c dbcatalog.Column) bool { return c.IsGenerated })
 	selected := []string{"1"}
 	for _, c := range kept {
-		form := p.dialect.quote(c.name)
-		if p.dialect != mysql { // whose text lacks digits of a FLOAT
-			form = p.dialect.storedForm(form)
+		form := p.dialect.Quote(c.Name)
+		if p.dialect != dbcatalog.MySQL { // whose text lacks digits of a FLOAT
+			form = p.storedForm(form)
 		}
 		selected = append(selected, form)
 	}
 	lock := " FOR UPDATE" // another writer must not change the kept columns meanwhile
-	if p.dialect == sqlite {
+	if p.dialect == dbcatalog.SQLite {
 		lock = ""
 	}
 
 	var rows [][]any
 	for _, c := range moved {
 		where, args := p.whereKeyIn([]any{c.row})
-		err := eachRow(ctx, w.x.tx, "SELECT "+strings.Join(selected, ", ")+where+lock, args, func(values []any) {
+		err := dbcatalog.EachRow(ctx, w.x.tx, "SELECT "+strings.Join(selected, ", ")+where+lock, args, func(values []any) {
 			rows = append(rows, append(p.valuesOf(c.row), values[1:]...))
 		})
 		if err == nil {

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
+	"github.com/millrace/millrace/io/internal/dberror"
 )
 
 // This file handles a parent whose key changes, which a changelog shows as a deletion and an insertion. The new row needs a
@@ -34,7 +36,7 @@ func (w *tableWriter) resolveKeyChanges(ctx context.Context, duplicates []*postp
 			isChanged = true
 		case !isRowError(err):
 			return false, err
-		case !c.isDeferrable && (c.storedKey != "" || causeOf(err) == brokenReference):
+		case !c.isDeferrable && (c.storedKey != "" || causeOf(err) == dberror.BrokenReference):
 			blocked = c
 		}
 	}
@@ -46,28 +48,28 @@ func (w *tableWriter) resolveKeyChanges(ctx context.Context, duplicates []*postp
 
 // deletionsAwaitChildren reports whether rows that refer to the table lack their new parents.
 func (w *tableWriter) deletionsAwaitChildren() bool {
-	lacksParent := func(c *postponedChange) bool { return c.conflict.cause == brokenReference }
+	lacksParent := func(c *postponedChange) bool { return c.conflict.cause == dberror.BrokenReference }
 	return slices.ContainsFunc(w.referrers, func(r referrer) bool {
 		return slices.ContainsFunc(w.x.writerOf(r.child).postponed.remaining(netWrite), lacksParent)
 	})
 }
 
 func (w *tableWriter) refersToKey(r referrer) bool {
-	return slices.ContainsFunc(r.path[0].parentColumns, func(column string) bool {
+	return slices.ContainsFunc(r.path[0].ParentColumns, func(column string) bool {
 		return slices.Contains(w.table.keyFieldIndexes, indexOfColumn(w.table.fields, column))
 	})
 }
 
 // update gives the stored row with the key of old the given fields of another row.
-func (p *upsertPlan) update(ctx context.Context, q executor, old, now any, fields []int) error {
+func (p *upsertPlan) update(ctx context.Context, q dbcatalog.Executor, old, now any, fields []int) error {
 	a := &statementArgs{dialect: p.dialect}
 	assignments := lists.Map(fields, func(i int) string {
-		return p.quotedFieldColumns[i] + " = " + a.bindAs(p.written[i], p.fieldValue(now, i), p.written[i].sqlType)
+		return p.quotedFieldColumns[i] + " = " + a.bindAs(p.written[i], p.fieldValue(now, i), p.written[i].SQLType)
 	})
 	statement := "UPDATE " + p.fromClause + " SET " + strings.Join(assignments, ", ") + " WHERE " + p.keyCondition(a, old, roundedType)
 	_, err := q.ExecContext(ctx, statement, a.args...)
-	if sqlStateOf(err) == "428C9" { // an identity column cannot be updated
-		return causedError{err, brokenReference}
+	if dberror.SQLState(err) == "428C9" { // an identity column cannot be updated
+		return causedError{err, dberror.BrokenReference}
 	}
 	return err
 }

@@ -3,12 +3,14 @@ package sqlio
 import (
 	"context"
 	"database/sql"
-	"strings"
+
+	"github.com/millrace/millrace/io/internal/dbcatalog"
+	"github.com/millrace/millrace/io/internal/dberror"
 )
 
 // queryAfterMigrations runs a query, also if a column has changed its type. PostgreSQL then rejects the statement that each
 // connection has prepared, and the driver discards that statement.
-func queryAfterMigrations(ctx context.Context, q executor, query string, args ...any) (rows *sql.Rows, err error) {
+func queryAfterMigrations(ctx context.Context, q dbcatalog.Executor, query string, args ...any) (rows *sql.Rows, err error) {
 	attempts := 1
 	if db, isPool := q.(*sql.DB); isPool { // the error aborts a transaction
 		attempts += db.Stats().OpenConnections
@@ -25,5 +27,5 @@ func queryAfterMigrations(ctx context.Context, q executor, query string, args ..
 // isStaleStatement also recognizes the error of a driver that caches only the description of a statement, and has sent
 // formats for the former number of columns.
 func isStaleStatement(err error) bool {
-	return strings.Contains(err.Error(), "SQLSTATE 0A000") || strings.Contains(err.Error(), "SQLSTATE 08P01")
+	return dberror.SQLState(err) == "0A000" || dberror.SQLState(err) == "08P01"
 }

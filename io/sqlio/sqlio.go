@@ -32,6 +32,8 @@ import (
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/sinkcontract/onerelease"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
+	"github.com/millrace/millrace/io/internal/dberror"
 	"github.com/millrace/millrace/io/internal/dbtx"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -161,7 +163,7 @@ type database struct {
 	// location is the *tableLocation from the last call of locateTable, and peers is the []*database of the last call of Links.
 	// Either may be unset. Each atomic.Pointer here adds eight functions to a program.
 	location, peers atomic.Value
-	slowLookups     slowLookups
+	slowLookups     dbcatalog.SlowLookups
 	// lastCleanup is when old tokens were last removed, in Unix nanoseconds. It is only an optimization.
 	lastCleanup atomic.Int64
 
@@ -229,7 +231,7 @@ func (d *database) wrap(err error) error {
 	if err == nil || errors.As(err, new(sinkError)) {
 		return err
 	}
-	if state := sqlStateOf(err); state == "42P05" || state == "26000" { // a prepared statement exists already, or is missing
+	if state := dberror.SQLState(err); state == "42P05" || state == "26000" { // a prepared statement exists already, or is missing
 		err = fmt.Errorf("%w; behind a pooler such as PgBouncer, add default_query_exec_mode=cache_describe to the URL of pgx", err)
 	}
 	origin := "sqlio"

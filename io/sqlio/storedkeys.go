@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
 )
 
 // This file selects rows by their keys. A database may round a key, convert it or ignore its case, so only the database
@@ -24,24 +25,24 @@ type keySet map[string]bool
 
 // keysPerCondition is the most rows to pass to whereKeyIn.
 func (p *upsertPlan) keysPerCondition() int {
-	if len(p.keyFieldIndexes) == 1 || p.dialect == postgres {
+	if len(p.keyFieldIndexes) == 1 || p.dialect == dbcatalog.Postgres {
 		return maxParameters
 	}
 	return keysPerLookup
 }
 
-func roundedType(c column) string { return cmp.Or(c.roundingType, c.sqlType) }
+func roundedType(c dbcatalog.Column) string { return cmp.Or(c.RoundingType, c.SQLType) }
 
 // exactType is the type in which a value keeps the digits that its column may lack.
-func exactType(c column) string {
-	if c.sqlType == "date" {
+func exactType(c dbcatalog.Column) string {
+	if c.SQLType == "date" {
 		return "timestamp"
 	}
-	return c.sqlType
+	return c.SQLType
 }
 
 // keyCondition returns an SQL condition that selects the key of a row.
-func (p *upsertPlan) keyCondition(a *statementArgs, row any, typeOf func(column) string) string {
+func (p *upsertPlan) keyCondition(a *statementArgs, row any, typeOf func(dbcatalog.Column) string) string {
 	return strings.Join(lists.Map(p.keyFieldIndexes, func(i int) string {
 		return p.quotedFieldColumns[i] + " = " + a.bindAs(p.written[i], p.fieldValue(row, i), typeOf(p.written[i]))
 	}), " AND ")
@@ -52,8 +53,8 @@ func (p *upsertPlan) keyColumnList() string {
 }
 
 // bindKeys is bindArrays for the keys of rows. It also returns the columns of the key.
-func (p *upsertPlan) bindKeys(a *statementArgs, rows []any) (arrays string, key []column) {
-	key = lists.Map(p.keyFieldIndexes, func(i int) column { return p.written[i] })
+func (p *upsertPlan) bindKeys(a *statementArgs, rows []any) (arrays string, key []dbcatalog.Column) {
+	key = lists.Map(p.keyFieldIndexes, func(i int) dbcatalog.Column { return p.written[i] })
 	arrays = a.bindArrays(key, len(rows), func(row, column int) any { return p.fieldValue(rows[row], p.keyFieldIndexes[column]) })
 
 	// Drivers cache prepared statements by their text. PostgreSQL would keep the sequential scan that it chose while
@@ -66,7 +67,7 @@ func (p *upsertPlan) whereKeyIn(rows []any) (clauses string, args []any) {
 	a := &statementArgs{dialect: p.dialect}
 	from := " FROM " + p.fromClause + " WHERE "
 	switch i := p.keyFieldIndexes[0]; {
-	case p.dialect == postgres:
+	case p.dialect == dbcatalog.Postgres:
 		arrays, key := p.bindKeys(a, rows)
 		clauses = fmt.Sprintf("%s(%s) IN (SELECT %s FROM %s)", from, p.keyColumnList(), castArrays(key, roundedType), arrays)
 	case len(p.keyFieldIndexes) > 1:
@@ -80,26 +81,26 @@ func (p *upsertPlan) whereKeyIn(rows []any) (clauses string, args []any) {
 
 // storedForm returns an expression for a column whose value no driver converts. The value of the expression selects
 // the same row again when it is passed as a parameter.
-func (d dialect) storedForm(column string) string {
-	switch d {
-	case postgres:
+func (p *upsertPlan) storedForm(column string) string {
+	switch p.dialect {
+	case dbcatalog.Postgres:
 		return column + "::text"
-	case mysql:
+	case dbcatalog.MySQL:
 		return "CONCAT(" + column + ")"
 	}
 	return "+" + column // hides the declared type, by which SQLite drivers recognize times
 }
 
 func (p *upsertPlan) storedForms() string {
-	return strings.Join(lists.Map(p.keyFieldIndexes, func(i int) string { return p.dialect.storedForm(p.quotedFieldColumns[i]) }), ", ")
+	return strings.Join(lists.Map(p.keyFieldIndexes, func(i int) string { return p.storedForm(p.quotedFieldColumns[i]) }), ", ")
 }
 
 // storedKey converts the values of storedForms.
-func (d dialect) storedKey(values []any) mirror.Key {
+func (p *upsertPlan) storedKey(values []any) mirror.Key {
 	texts := make([]string, len(values))
 	for i, v := range values {
 		// Some drivers return text as bytes. Only in SQLite are bytes a type of their own.
-		if bytes, ok := v.([]byte); ok && d != sqlite {
+		if bytes, ok := v.([]byte); ok && p.dialect != dbcatalog.SQLite {
 			values[i] = string(bytes)
 		}
 		switch v := values[i].(type) {
@@ -115,9 +116,9 @@ func (d dialect) storedKey(values []any) mirror.Key {
 }
 
 // queryKeys returns the stored keys that FROM and WHERE clauses select.
-func (p *upsertPlan) queryKeys(ctx context.Context, q executor, clauses string, args []any) (keySet, error) {
+func (p *upsertPlan) queryKeys(ctx context.Context, q dbcatalog.Executor, clauses string, args []any) (keySet, error) {
 	keys := keySet{}
-	return keys, eachRow(ctx, q, "SELECT "+p.storedForms()+clauses, args, func(values []any) { keys[p.dialect.storedKey(values).Text] = true })
+	return keys, dbcatalog.EachRow(ctx, q, "SELECT "+p.storedForms()+clauses, args, func(values []any) { keys[p.storedKey(values).Text] = true })
 }
 
 // A keyMatch is the stored key that the key of a row selects. Its Text is "" if there is none.
@@ -128,14 +129,14 @@ type keyMatch struct {
 }
 
 // matchKeys returns the match of each row.
-func (p *upsertPlan) matchKeys(ctx context.Context, q executor, rows []any) ([]keyMatch, error) {
+func (p *upsertPlan) matchKeys(ctx context.Context, q dbcatalog.Executor, rows []any) ([]keyMatch, error) {
 	matches := make([]keyMatch, 0, len(rows))
 	for chunk := range slices.Chunk(rows, p.keysPerMatch()) {
 		found := make([]keyMatch, len(chunk))
 		query, args := p.matchQuery(chunk, p.storedForms())
-		err := eachRow(ctx, q, query, args, func(values []any) {
+		err := dbcatalog.EachRow(ctx, q, query, args, func(values []any) {
 			n := asInt(values[0])
-			found[max(n, -n)-1] = keyMatch{p.dialect.storedKey(values[1:]), n < 0}
+			found[max(n, -n)-1] = keyMatch{p.storedKey(values[1:]), n < 0}
 		})
 		if err != nil {
 			return nil, fmt.Errorf("looking up keys: %w", err)
@@ -146,7 +147,7 @@ func (p *upsertPlan) matchKeys(ctx context.Context, q executor, rows []any) ([]k
 }
 
 func (p *upsertPlan) keysPerMatch() int {
-	if p.dialect == postgres {
+	if p.dialect == dbcatalog.Postgres {
 		return maxArrayRows
 	}
 	return keysPerLookup
@@ -155,7 +156,7 @@ func (p *upsertPlan) keysPerMatch() int {
 // matchQuery returns a query for the number of each matching row, which is negative if its key is rounded, and some columns.
 func (p *upsertPlan) matchQuery(rows []any, columns string) (query string, args []any) {
 	a := &statementArgs{dialect: p.dialect}
-	if p.dialect == postgres {
+	if p.dialect == dbcatalog.Postgres {
 		arrays, key := p.bindKeys(a, rows)
 		query = fmt.Sprintf("SELECT hit.* FROM %s, LATERAL (SELECT CASE WHEN (%s) = (%s) THEN sent.n ELSE -sent.n END, %s FROM %s WHERE (%[2]s) = (%[6]s) LIMIT 1) hit",
 			arrays, p.keyColumnList(), castArrays(key, exactType), columns, p.fromClause, castArrays(key, roundedType))
@@ -175,7 +176,7 @@ func asInt(v any) int {
 	if n, ok := v.(int64); ok {
 		return int(n)
 	}
-	n, _ := strconv.Atoi(asText(v))
+	n, _ := strconv.Atoi(dbcatalog.AsText(v))
 	return n
 }
 
@@ -186,7 +187,7 @@ func (p *upsertPlan) isExact(row any, m keyMatch) bool {
 // isSpelledAs reports whether the text columns of a stored key have the characters of a row's key, apart from padding.
 func (p *upsertPlan) isSpelledAs(row any, stored mirror.Key) bool {
 	for n, i := range p.keyFieldIndexes {
-		if p.written[i].category != textCategory {
+		if p.written[i].Category != dbcatalog.TextCategory {
 			continue
 		}
 		sent, isText := p.driverValue(row, i).(string)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/io/internal/dberror"
 )
 
 // A takeover records that an element overwrote the row of a key, so that the displaced element's departure does not
@@ -206,7 +207,7 @@ func (b *upsertBatch) storeTakeovers(ctx context.Context, takeovers map[string]t
 		_, err = b.tx.ExecContext(ctx, "INSERT INTO millrace_commits (token, sink, committed_at) VALUES "+strings.Join(tuples, ", "))
 	}
 	if err != nil {
-		return causedError{fmt.Errorf("recording overwritten keys in the table millrace_commits: %w", err), notARow}
+		return causedError{fmt.Errorf("recording overwritten keys in the table millrace_commits: %w", err), dberror.NotARow}
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/warncode"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
 )
 
 // The statements in this file inline their values, because placeholder syntax differs between databases. Tokens, sink
@@ -30,7 +31,7 @@ const (
 const commitInProgress = "begun"
 
 // checkTokenTable returns an error if the token table cannot be read.
-func checkTokenTable(ctx context.Context, in executor) error {
+func checkTokenTable(ctx context.Context, in dbcatalog.Executor) error {
 	var n int
 	return in.QueryRowContext(ctx, "SELECT COUNT(*) FROM millrace_commits WHERE token = ''").Scan(&n)
 }
@@ -56,7 +57,7 @@ func (d *database) ensureTokenTable(ctx context.Context) error {
 }
 
 // lookUpCommitTime returns the committed_at value of a batch: its commit time, commitInProgress, or "" if it has no token.
-func lookUpCommitTime(ctx context.Context, in executor, token string) (at string, err error) {
+func lookUpCommitTime(ctx context.Context, in dbcatalog.Executor, token string) (at string, err error) {
 	err = in.QueryRowContext(ctx, "SELECT committed_at FROM millrace_commits WHERE token = '"+token+"'").Scan(&at)
 	if errors.Is(err, sql.ErrNoRows) {
 		return "", nil

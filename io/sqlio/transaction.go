@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/io/internal/dbcatalog"
 	"github.com/millrace/millrace/io/internal/grouping"
 )
 
@@ -65,7 +66,7 @@ func (c *commit) attempt(ctx context.Context, s strategy) error {
 	}
 
 	err = tx.Commit()
-	if first.table != nil && first.table.dialect == postgres && !c.checksImmediately && isRowError(asRowError(ctx, err)) {
+	if first.table != nil && first.table.dialect == dbcatalog.Postgres && !c.checksImmediately && isRowError(asRowError(ctx, err)) {
 		c.checksImmediately = true
 		return errStartOver
 	}
@@ -210,7 +211,7 @@ func (x *transaction) underSavepoint(ctx context.Context, f func() error) error 
 // tryQuery runs a query that the database may refuse, and reports whether it has answered.
 func (x *transaction) tryQuery(ctx context.Context, query string, args []any, visit func(values []any)) (isAnswered bool, _ error) {
 	err := x.underSavepoint(ctx, func() error {
-		if eachRow(ctx, x.tx, query, args, visit) != nil {
+		if dbcatalog.EachRow(ctx, x.tx, query, args, visit) != nil {
 			return errUndo // which fails if the transaction has ended
 		}
 		return nil

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/millrace/millrace/io/internal/dbcatalog"
 )
 
 // This file turns the fields of rows into the arguments of statements.
@@ -17,14 +19,14 @@ import (
 // that the column had when the driver first saw the statement.
 
 func (p *upsertPlan) fieldValue(row any, field int) any {
-	if values, isTarget := row.(*[]driver.Value); isTarget && p.dialect != sqlite {
+	if values, isTarget := row.(*[]driver.Value); isTarget && p.dialect != dbcatalog.SQLite {
 		return (*values)[field]
 	}
 	v := p.fields[field].of(row)
 	if valuer, ok := v.Addr().Interface().(driver.Valuer); ok {
 		v = reflect.ValueOf(valuer)
 	}
-	if p.dialect == sqlite {
+	if p.dialect == dbcatalog.SQLite {
 		// Drivers may store Time.String, which cannot be parsed if the zone has no name, as after a checkpoint.
 		converted, _ := driver.DefaultParameterConverter.ConvertValue(v.Interface())
 		if t, ok := converted.(time.Time); ok {
@@ -60,7 +62,7 @@ func (p *upsertPlan) comparableValue(row any, field int) any {
 
 // textOf returns the text of a value, or nil for NULL. It reports false if only the driver can convert the value, such as
 // a slice or a [time.Duration].
-func (c column) textOf(v any) (text any, ok bool) {
+func textOf(c dbcatalog.Column, v any) (text any, ok bool) {
 	switch typed := v.(type) {
 	case nil, string:
 		return v, true
@@ -71,12 +73,12 @@ func (c column) textOf(v any) (text any, ok bool) {
 	case bool:
 		return strconv.FormatBool(typed), true
 	case []byte:
-		if c.sqlType != "bytea" || typed == nil {
+		if c.SQLType != "bytea" || typed == nil {
 			return nil, typed == nil
 		}
 		return `\x` + hex.EncodeToString(typed), true
 	case time.Time:
-		return typed.Format("2006-01-02 15:04:05.999999Z07:00:00"), c.category == timeCategory && typed.Year() > 0
+		return typed.Format("2006-01-02 15:04:05.999999Z07:00:00"), c.Category == dbcatalog.TimeCategory && typed.Year() > 0
 	case *time.Time, driver.Valuer:
 	default:
 		if reflect.TypeOf(v).NumMethod() > 0 {
@@ -87,13 +89,28 @@ func (c column) textOf(v any) (text any, ok bool) {
 	if err != nil || !driver.IsValue(converted) {
 		return nil, false
 	}
-	return c.textOf(converted)
+	return textOf(c, converted)
+}
+
+// statementArgs collects the arguments of one statement.
+type statementArgs struct {
+	dialect dbcatalog.Dialect
+	args    []any
+}
+
+// bind adds an argument and returns its placeholder.
+func (p *statementArgs) bind(v any) string {
+	p.args = append(p.args, v)
+	if p.dialect == dbcatalog.Postgres {
+		return "$" + strconv.Itoa(len(p.args))
+	}
+	return "?"
 }
 
 // bindAs returns an expression for a value of a column, cast to sqlType unless that is "".
-func (a *statementArgs) bindAs(c column, v any, sqlType string) string {
-	if a.dialect == postgres {
-		if text, ok := c.textOf(v); ok {
+func (a *statementArgs) bindAs(c dbcatalog.Column, v any, sqlType string) string {
+	if a.dialect == dbcatalog.Postgres {
+		if text, ok := textOf(c, v); ok {
 			v = text
 		}
 		return "CAST(" + a.bind(v) + " AS " + sqlType + ")"
@@ -102,7 +119,7 @@ func (a *statementArgs) bindAs(c column, v any, sqlType string) string {
 	// MySQL compares text with a number as floats, and version 9.6 casts the bare parameter '03:04:05.6' to the time 06:00:00.
 	_, isText := v.(string)
 	value := a.bind(v)
-	if a.dialect == mysql && (c.category == textCategory && !isText || strings.HasPrefix(c.roundingType, "TIME(")) {
+	if a.dialect == dbcatalog.MySQL && (c.Category == dbcatalog.TextCategory && !isText || strings.HasPrefix(c.RoundingType, "TIME(")) {
 		value = "CONCAT(" + value + ")"
 	}
 	if sqlType == "" {
@@ -113,7 +130,7 @@ func (a *statementArgs) bindAs(c column, v any, sqlType string) string {
 
 // bindArrays returns a FROM item for PostgreSQL with the given number of rows. It has the text columns v0, v1 and so on,
 // and the row number n. With one array per column, neither the driver nor the server handles a parameter for each value.
-func (a *statementArgs) bindArrays(columns []column, rows int, valueAt func(row, column int) any) string {
+func (a *statementArgs) bindArrays(columns []dbcatalog.Column, rows int, valueAt func(row, column int) any) string {
 	var arrays, names []string
 	for i, c := range columns {
 		// The subquery hides the number of rows from the planner, which would scan a large table to match a thousand keys.
@@ -125,13 +142,13 @@ func (a *statementArgs) bindArrays(columns []column, rows int, valueAt func(row,
 
 var arrayEscaper = strings.NewReplacer(`"`, `\"`, `\`, `\\`)
 
-func (a *statementArgs) bindArray(c column, rows int, valueAt func(row int) any) string {
+func (a *statementArgs) bindArray(c dbcatalog.Column, rows int, valueAt func(row int) any) string {
 	var array strings.Builder
 	separator := "{"
 	for row := range rows {
 		array.WriteString(separator)
 		separator = ","
-		text, ok := c.textOf(valueAt(row))
+		text, ok := textOf(c, valueAt(row))
 		switch {
 		case !ok:
 			return a.bindElements(c, rows, valueAt)
@@ -148,16 +165,16 @@ func (a *statementArgs) bindArray(c column, rows int, valueAt func(row int) any)
 }
 
 // bindElements returns an array with a parameter for each value, so that the driver converts those without a text.
-func (a *statementArgs) bindElements(c column, rows int, valueAt func(row int) any) string {
+func (a *statementArgs) bindElements(c dbcatalog.Column, rows int, valueAt func(row int) any) string {
 	elements := make([]string, rows)
 	for row := range rows {
-		elements[row] = a.bindAs(c, valueAt(row), c.sqlType) + "::text"
+		elements[row] = a.bindAs(c, valueAt(row), c.SQLType) + "::text"
 	}
 	return "ARRAY[" + strings.Join(elements, ", ") + "]"
 }
 
 // castArrays returns the columns of bindArrays, each cast to a type.
-func castArrays(columns []column, typeOf func(column) string) string {
+func castArrays(columns []dbcatalog.Column, typeOf func(dbcatalog.Column) string) string {
 	casts := make([]string, len(columns))
 	for i, c := range columns {
 		casts[i] = fmt.Sprintf("CAST(sent.v%d AS %s)", i, typeOf(c))
@@ -199,8 +216,8 @@ func (d *database) askDriver(ctx context.Context, field int, v any) error {
 		return err
 	}
 	args := statementArgs{dialect: plan.dialect}
-	value := args.bindAs(plan.written[field], v, plan.written[field].sqlType)
-	if _, err := queryTexts(ctx, d.db, "SELECT "+value+" IS NULL", args.args...); err != nil {
+	value := args.bindAs(plan.written[field], v, plan.written[field].SQLType)
+	if _, err := dbcatalog.QueryTexts(ctx, d.db, "SELECT "+value+" IS NULL", args.args...); err != nil {
 		return err
 	}
 

@@ -8,9 +8,11 @@ import (
 	"fmt"
 	mathrand "math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/millrace/millrace/io/internal/dbcatalog"
+	"github.com/millrace/millrace/io/internal/dberror"
 )
 
 // ErrHidden is wrapped by the error of a [Barrier] that cannot see the open transactions.
@@ -28,13 +30,13 @@ type Barrier struct {
 }
 
 // Passed checks the open transactions, and reports whether the wait is over.
-func (b *Barrier) Passed(ctx context.Context, db *sql.DB, kind Kind) (bool, error) {
+func (b *Barrier) Passed(ctx context.Context, db *sql.DB, kind dbcatalog.Dialect) (bool, error) {
 	var open []string
 	var err error
 	switch kind { // SQLite has one writer at a time, so its transactions commit in order
-	case Postgres:
+	case dbcatalog.Postgres:
 		open, err = openInPostgres(ctx, db)
-	case MySQL:
+	case dbcatalog.MySQL:
 		open, err = openInMySQL(ctx, db)
 	}
 	if errors.Is(err, errStale) {
@@ -58,12 +60,11 @@ func openInPostgres(ctx context.Context, db *sql.DB) ([]string, error) {
 	if err := checkPrimary(ctx, db, "SELECT pg_is_in_recovery()"); err != nil {
 		return nil, err
 	}
-	rows, err := db.QueryContext(ctx, `
+	return listNames(ctx, db, `
 		SELECT format('%s of process %s', virtualxid, pid) FROM pg_locks LEFT JOIN pg_stat_activity a USING (pid)
 		WHERE locktype = 'virtualxid' AND mode = 'ExclusiveLock' AND pid <> pg_backend_pid()
 			AND (a.pid IS NULL OR datname = current_database() AND usesysid IS NOT NULL AND application_name NOT IN ('pg_dump', '`+snapshotName+`'))
 		UNION ALL SELECT format('prepared transaction %s', transaction) FROM pg_prepared_xacts WHERE database = current_database()`)
-	return scanNames(rows, err)
 }
 
 func checkPrimary(ctx context.Context, db *sql.DB, isReplicaQuery string) error {
@@ -112,8 +113,8 @@ func openInMySQL(ctx context.Context, db *sql.DB) ([]string, error) {
 	defer tx.Rollback()
 
 	// A statement has its NOW() before InnoDB lists it, for example while it waits for a table lock.
-	statements, err := scanNames(tx.QueryContext(ctx, `SELECT CONCAT('a statement of connection ', id) FROM information_schema.processlist
-		WHERE command IN ('Query', 'Execute') AND time > 0 AND id <> CONNECTION_ID() AND info NOT LIKE 'SELECT %'`))
+	statements, err := listNames(ctx, tx, `SELECT CONCAT('a statement of connection ', id) FROM information_schema.processlist
+		WHERE command IN ('Query', 'Execute') AND time > 0 AND id <> CONNECTION_ID() AND info NOT LIKE 'SELECT %'`)
 	if err != nil {
 		return nil, err
 	}
@@ -123,9 +124,9 @@ func openInMySQL(ctx context.Context, db *sql.DB) ([]string, error) {
 		return nil, err
 	}
 	marker := rand.Text()
-	open, err := scanNames(tx.QueryContext(ctx, `SELECT IF(trx_query LIKE '%`+marker+`%', '', CONCAT('connection ', trx_mysql_thread_id, ' since ', trx_started))
-		FROM information_schema.innodb_trx WHERE trx_is_read_only = 0 OR trx_mysql_thread_id = CONNECTION_ID()`))
-	if err != nil && strings.HasPrefix(err.Error(), "Error 1227") { // ER_SPECIFIC_ACCESS_DENIED_ERROR
+	open, err := listNames(ctx, tx, `SELECT IF(trx_query LIKE '%`+marker+`%', '', CONCAT('connection ', trx_mysql_thread_id, ' since ', trx_started))
+		FROM information_schema.innodb_trx WHERE trx_is_read_only = 0 OR trx_mysql_thread_id = CONNECTION_ID()`)
+	if dberror.MySQLNumber(err) == 1227 { // ER_SPECIFIC_ACCESS_DENIED_ERROR
 		return nil, fmt.Errorf("%w to this user; run GRANT PROCESS ON *.* for it", ErrHidden)
 	}
 	if err != nil {
@@ -139,17 +140,8 @@ func openInMySQL(ctx context.Context, db *sql.DB) ([]string, error) {
 	return append(statements, slices.Delete(open, own, own+1)...), nil
 }
 
-func scanNames(rows *sql.Rows, err error) (names []string, _ error) {
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	for rows.Next() {
-		var name string
-		if err := rows.Scan(&name); err != nil {
-			return nil, err
-		}
-		names = append(names, name)
-	}
-	return names, rows.Err()
+// listNames returns the results of a query with one column.
+func listNames(ctx context.Context, q dbcatalog.Executor, query string) ([]string, error) {
+	rows, err := dbcatalog.QueryTexts(ctx, q, query)
+	return slices.Concat(rows...), err
 }

@@ -9,16 +9,8 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-)
 
-// A Kind is a family of databases.
-type Kind uint8
-
-// The supported databases. MySQL includes MariaDB.
-const (
-	Postgres Kind = iota
-	MySQL
-	SQLite
+	"github.com/millrace/millrace/io/internal/dbcatalog"
 )
 
 // A Snapshot is a connection in a read-only transaction, in which all queries see the same committed rows. Unlike a
@@ -28,19 +20,19 @@ type Snapshot struct{ *sql.Conn }
 // snapshotName is the application_name of a snapshot in PostgreSQL, which does not show whether a session is read-only.
 const snapshotName = "millrace snapshot"
 
-var beginStatements = map[Kind][]string{
-	Postgres: {
+var beginStatements = map[dbcatalog.Dialect][]string{
+	dbcatalog.Postgres: {
 		"BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY",
 		"SET LOCAL application_name = '" + snapshotName + "'",
 		"SET LOCAL idle_in_transaction_session_timeout = 0", // backpressure leaves the transaction idle
 	},
-	MySQL:  {"SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", "START TRANSACTION READ ONLY"},
-	SQLite: {"BEGIN DEFERRED"},
+	dbcatalog.MySQL:  {"SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", "START TRANSACTION READ ONLY"},
+	dbcatalog.SQLite: {"BEGIN DEFERRED"},
 }
 
 // Begin starts a snapshot for reading a table, or a query if table is empty. It returns nil if the table has no snapshots,
 // or if holding one could block the job itself.
-func Begin(ctx context.Context, db *sql.DB, kind Kind, schema sql.NullString, table string) (*Snapshot, error) {
+func Begin(ctx context.Context, db *sql.DB, kind dbcatalog.Dialect, schema sql.NullString, table string) (*Snapshot, error) {
 	conn, err := db.Conn(ctx)
 	if err != nil {
 		return nil, err
@@ -63,11 +55,11 @@ func Begin(ctx context.Context, db *sql.DB, kind Kind, schema sql.NullString, ta
 	return s, nil
 }
 
-func hasSnapshots(ctx context.Context, conn *sql.Conn, kind Kind, schema sql.NullString, table string) (has bool, err error) {
+func hasSnapshots(ctx context.Context, conn *sql.Conn, kind dbcatalog.Dialect, schema sql.NullString, table string) (has bool, err error) {
 	switch kind {
-	case SQLite: // in the other modes, a reader blocks all writers
+	case dbcatalog.SQLite: // in the other modes, a reader blocks all writers
 		err = conn.QueryRowContext(ctx, "SELECT journal_mode = 'wal' FROM pragma_journal_mode").Scan(&has)
-	case MySQL: // a view or a query has no engine, and may read any table
+	case dbcatalog.MySQL: // a view or a query has no engine, and may read any table
 		const tables = "FROM information_schema.tables WHERE table_schema = COALESCE(?, DATABASE())"
 		const query = "SELECT COALESCE((SELECT MIN(engine = 'InnoDB') " + tables + " AND table_name = ?), NOT EXISTS (SELECT 1 " + tables + " AND engine <> 'InnoDB'))"
 		err = conn.QueryRowContext(ctx, query, schema, table, schema).Scan(&has)

@@ -1,4 +1,4 @@
-package sqlio
+package dbcatalog
 
 import (
 	"context"
@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/internal/util/lists"
 )
 
-// eachRow runs a query, and visits the values of each row.
-func eachRow(ctx context.Context, q executor, query string, args []any, visit func(values []any)) error {
+// EachRow runs a query, and visits the values of each row.
+func EachRow(ctx context.Context, q Executor, query string, args []any, visit func(values []any)) error {
 	rows, err := q.QueryContext(ctx, query, args...)
 	if err != nil {
 		return err
@@ -33,13 +33,14 @@ func eachRow(ctx context.Context, q executor, query string, args []any, visit fu
 	return rows.Err()
 }
 
-// queryTexts returns the rows of a query, with "" for NULL.
-func queryTexts(ctx context.Context, q executor, query string, args ...any) (all [][]string, err error) {
-	err = eachRow(ctx, q, query, args, func(values []any) { all = append(all, lists.Map(values, asText)) })
+// QueryTexts returns the rows of a query, with "" for NULL.
+func QueryTexts(ctx context.Context, q Executor, query string, args ...any) (all [][]string, err error) {
+	err = EachRow(ctx, q, query, args, func(values []any) { all = append(all, lists.Map(values, AsText)) })
 	return all, err
 }
 
-func asText(v any) string {
+// AsText returns the text of a value of [EachRow], or "" for NULL.
+func AsText(v any) string {
 	var text sql.NullString
 	_ = text.Scan(v) // every value of a driver has a text
 	return text.String

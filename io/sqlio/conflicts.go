@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+
+	"github.com/millrace/millrace/internal/util/lists"
 )
 
 // This file finds an order in which the changes of a transaction satisfy the constraints. Changes of different keys reach the
@@ -26,6 +28,10 @@ type postponedChange struct {
 	isDeferrable bool
 	// isExplained is set if the database has shown a row with one of this row's unique values.
 	isExplained bool
+}
+
+func changesOf(list []*postponedChange) []rowChange {
+	return lists.Map(list, func(c *postponedChange) rowChange { return c.rowChange })
 }
 
 // A changeQueue holds the postponed changes of a table.

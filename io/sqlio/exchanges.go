@@ -40,7 +40,7 @@ func (x *transaction) tryTogether(ctx context.Context, selected func(*tableWrite
 	for i, w := range x.writers {
 		list := selected(w)
 		slices.SortFunc(list, inChangelogOrder)
-		changes[i] = lists.Map(list, func(c *postponedChange) rowChange { return c.rowChange })
+		changes[i] = changesOf(list)
 		all = append(all, list...)
 	}
 	if len(all) < 2 {
@@ -121,8 +121,12 @@ func (w *tableWriter) resolveExchange(ctx context.Context) error {
 	if len(unexplained) > 1 {
 		cycles = append(cycles, unexplained)
 	}
+	r, err := w.newReinserter(ctx)
+	if err != nil {
+		return err
+	}
 	for _, cycle := range cycles {
-		if err := w.writeCycle(ctx, cycle); err != nil {
+		if err := w.writeCycle(ctx, cycle, r); err != nil {
 			return err
 		}
 	}
@@ -131,12 +135,12 @@ func (w *tableWriter) resolveExchange(ctx context.Context) error {
 
 // writeCycle uses the first of these that works: a deferrable constraint, the intermediate rows of the source, and
 // reinsertion. It leaves a cycle that has a wrong row.
-func (w *tableWriter) writeCycle(ctx context.Context, cycle []*postponedChange) error {
+func (w *tableWriter) writeCycle(ctx context.Context, cycle []*postponedChange, r *reinserter) error {
 	isWritten, err := w.x.tryTogether(ctx, func(other *tableWriter) []*postponedChange {
 		if other != w {
 			return nil
 		}
-		return cycle
+		return slices.Clone(cycle)
 	})
 	if isWritten || err != nil {
 		return err
@@ -145,16 +149,14 @@ func (w *tableWriter) writeCycle(ctx context.Context, cycle []*postponedChange) 
 		return errNeedsSteps
 	}
 
-	keepsRows, err := w.reinsertCycle(ctx, cycle)
+	keepsRows, err := r.tryCycle(ctx, cycle)
 	switch {
 	case isRowError(err) && keepsRows && cycle[0].isExplained && !cycle[0].isDeferrable:
 		return w.failExchange(cycle[0])
 	case isRowError(err):
 		return nil
 	}
-	for _, c := range cycle {
-		w.postponed.removeSuperseded(w.table, []rowChange{c.rowChange})
-	}
+	w.postponed.removeSuperseded(w.table, changesOf(cycle))
 	return err
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"math"
-	"slices"
 	"strconv"
 	"time"
 
@@ -49,13 +48,13 @@ type netDifference struct {
 	roles []role
 	// gains has, for each netWrite, the change in the number of elements that have its key. It is nil for a mirror.
 	gains []int8
+	// allRoles is the union of roles.
+	allRoles role
 }
 
 func eventIndex(position int, s side) int { return position*int(sides) + int(s) }
 
-func (n *netDifference) has(roles role) bool {
-	return slices.ContainsFunc(n.roles, func(r role) bool { return r&roles != 0 })
-}
+func (n *netDifference) has(roles role) bool { return n.allRoles&roles != 0 }
 
 // A keyEvent is an event of a known key.
 type keyEvent struct {
@@ -115,6 +114,9 @@ func (t *tableCommit) computeNet(ctx context.Context, tempDir string) (*netDiffe
 	}
 	if err := n.assignRoles(); err != nil {
 		return nil, err
+	}
+	for _, r := range n.roles {
+		n.allRoles |= r
 	}
 	return new(n.netDifference), nil
 }

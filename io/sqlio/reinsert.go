@@ -14,43 +14,72 @@ import (
 //
 // Invariant: such a row keeps the columns that the sink does not write, and no other row refers to it.
 
-// reinsertCycle reports whether rows of the cycle had to stay in the table. If it returns a [rowError], it has had no effect.
-func (w *tableWriter) reinsertCycle(ctx context.Context, cycle []*postponedChange) (keepsRows bool, _ error) {
-	at, err := w.locateTable(ctx, w.x.tx)
-	if err != nil {
-		return false, err
-	}
-	if at.IsView { // which may hide columns
-		return true, errUndo
-	}
-	referrers, err := w.table.dialect.ForeignKeysTo(ctx, w.x.tx, at.Name)
-	if err != nil {
-		return false, err
-	}
-	isMoved := map[*postponedChange]bool{}
-	var moved []rowChange
-	for _, c := range cycle {
-		isReferred, err := w.isReferredTo(ctx, c.row, referrers)
-		if err != nil {
-			return false, err
-		}
-		if !isReferred {
-			isMoved[c] = true
-			moved = append(moved, c.rowChange)
-		}
-	}
-
-	staying := lists.Map(reach(cycle, func(c *postponedChange) []*postponedChange {
-		return slices.DeleteFunc(slices.Clone(c.blockers), func(b *postponedChange) bool { return !slices.Contains(cycle, b) })
-	}, isMoved), func(c *postponedChange) rowChange { return c.rowChange })
-	return len(staying) > 0, w.x.underSavepoint(ctx, func() error { return asRowError(ctx, w.reinsert(ctx, moved, staying)) })
+// A reinserter writes the cycles of one table.
+type reinserter struct {
+	*tableWriter
+	isView    bool // a view may hide columns
+	referrers []dbcatalog.ForeignKey
 }
 
-// isReferredTo reports whether a foreign key may refer to the stored row with the key of row.
-func (w *tableWriter) isReferredTo(ctx context.Context, row any, keys []dbcatalog.ForeignKey) (isReferred bool, _ error) {
-	d := w.table.dialect
-	where, args := w.table.whereKeyIn([]any{row})
-	for _, k := range keys {
+func (w *tableWriter) newReinserter(ctx context.Context) (*reinserter, error) {
+	at, err := w.locateTable(ctx, w.x.tx)
+	if err != nil {
+		return nil, err
+	}
+	referrers, err := at.Dialect.ForeignKeysTo(ctx, w.x.tx, at.Name)
+	return &reinserter{w, at.IsView, referrers}, err
+}
+
+// tryCycle moves as few rows as it can. It reports whether any had to stay in the table. If it returns a [rowError], it has
+// had no effect.
+func (r *reinserter) tryCycle(ctx context.Context, cycle []*postponedChange) (keepsRows bool, err error) {
+	err = errUndo
+	var moved []*postponedChange
+	for _, c := range cycle {
+		isReferred, failure := r.isReferredTo(ctx, c.row)
+		if failure != nil {
+			return false, failure
+		}
+		if isReferred {
+			continue
+		}
+
+		// One row breaks a cycle, unless several unique indexes are involved.
+		moved = append(moved, c)
+		if len(moved) == 1 {
+			err = r.tryMoving(ctx, cycle, moved)
+		}
+		if !isRowError(err) {
+			return true, err
+		}
+	}
+	if len(moved) > 1 {
+		err = r.tryMoving(ctx, cycle, moved)
+	}
+	return len(moved) < len(cycle), err
+}
+
+func (r *reinserter) tryMoving(ctx context.Context, cycle, moved []*postponedChange) error {
+	isStaying := map[*postponedChange]bool{}
+	for _, c := range cycle {
+		isStaying[c] = true
+	}
+	for _, c := range moved {
+		delete(isStaying, c)
+	}
+	stayingOf := func(list []*postponedChange) []*postponedChange {
+		staying, _ := lists.Partition(list, func(c *postponedChange) bool { return isStaying[c] })
+		return staying
+	}
+	staying := reach(stayingOf(cycle), func(c *postponedChange) []*postponedChange { return stayingOf(c.blockers) }, map[*postponedChange]bool{})
+	return r.x.underSavepoint(ctx, func() error { return asRowError(ctx, r.reinsert(ctx, changesOf(moved), changesOf(staying))) })
+}
+
+// isReferredTo reports whether a foreign key may refer to the stored row with the key of row, or a view hides it.
+func (r *reinserter) isReferredTo(ctx context.Context, row any) (isReferred bool, _ error) {
+	d := r.table.dialect
+	where, args := r.table.whereKeyIn([]any{row})
+	for _, k := range r.referrers {
 		query := "SELECT 1" + sinkReference{path: []dbcatalog.ForeignKey{k}}.childrenOf(d, where)
 		queryArgs := args
 		if d == dbcatalog.Postgres { // a cascade also reaches the rows that a policy hides
@@ -58,12 +87,12 @@ func (w *tableWriter) isReferredTo(ctx context.Context, row any, keys []dbcatalo
 			query += " UNION ALL SELECT 1 WHERE row_security_active(" + a.bind(d.QuoteName(k.Child)) + "::text)"
 			queryArgs = a.args
 		}
-		isAnswered, err := w.x.tryQuery(ctx, query+" LIMIT 1", queryArgs, func([]any) { isReferred = true })
+		isAnswered, err := r.x.tryQuery(ctx, query+" LIMIT 1", queryArgs, func([]any) { isReferred = true })
 		if err != nil || isReferred || !isAnswered {
 			return true, err
 		}
 	}
-	return false, nil
+	return r.isView, nil
 }
 
 func (w *tableWriter) reinsert(ctx context.Context, moved, staying []rowChange) error {

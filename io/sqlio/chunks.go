@@ -1,6 +1,7 @@
 package sqlio
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 
@@ -33,6 +34,8 @@ type preparedBatch struct {
 	rows   int
 	// elements is nil if the output is in a file.
 	elements [][]byte
+	// formerType is set if an earlier version of the program has written elements of another type.
+	formerType *commitbuffer.TypeError
 }
 
 // A rowID identifies an element of a batch.
@@ -54,14 +57,15 @@ func (d *database) loadBatch(o pending.Output) (commitbuffer.Batch, error) {
 func (d *database) chunksOf(outputs []pending.Output) (chunks []chunk, _ error) {
 	for _, o := range outputs {
 		loaded, err := d.loadBatch(o)
-		if err != nil {
+		formerType, _ := errors.AsType[*commitbuffer.TypeError](err)
+		if err != nil && formerType == nil {
 			return nil, err
 		}
 		if !safeNamePattern.MatchString(loaded.Token) { // the token is interpolated into SQL
 			return nil, fmt.Errorf("the checkpoint contains a batch with the invalid commit token %.120q; restore an earlier checkpoint", loaded.Token)
 		}
 
-		b := &preparedBatch{output: o, token: loaded.Token, rows: len(loaded.Elements)}
+		b := &preparedBatch{output: o, token: loaded.Token, rows: len(loaded.Elements), formerType: formerType}
 		if o.Section == nil {
 			b.elements = loaded.Elements
 		}
@@ -70,6 +74,15 @@ func (d *database) chunksOf(outputs []pending.Output) (chunks []chunk, _ error) 
 		}
 	}
 	return chunks, nil
+}
+
+// quarantineChunk handles an uncommitted chunk of a former type.
+func (t *tableCommit) quarantineChunk(c chunk) error {
+	loaded, err := t.loadBatch(c.batch.output)
+	if len(loaded.Elements) < c.to {
+		return err
+	}
+	return c.batch.formerType.Quarantine(t.quarantine, loaded.Elements[c.from:c.to], func(i int) string { return rowID{c.batch, c.from + i}.String() })
 }
 
 // eachElement decodes and visits the selected elements in order. A position counts the elements of all chunks.

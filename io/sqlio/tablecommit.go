@@ -57,10 +57,13 @@ func (t *tableCommit) prepare(ctx context.Context, tempDir string) error {
 	var uncommitted []chunk
 	for _, c := range t.chunks {
 		known, err := isCommitted(ctx, t.db, c.token())
+		if err == nil && !known && c.batch.formerType != nil {
+			err = t.quarantineChunk(c)
+		}
 		if err != nil {
 			return err
 		}
-		if !known {
+		if !known && c.batch.formerType == nil {
 			uncommitted = append(uncommitted, c)
 		}
 	}

@@ -120,6 +120,16 @@ func TestARowThatCannotBeConvertedNeverReachesACheckpoint(t *testing.T) {
 		wantError(t, s.Commit(store.Context(t, rejection.NoRows), batch), "-quarantine-after 1")
 		check(t, s.Commit(store.Context(t, rejection.InvalidRows), batch))
 		store.Want(t, `{"ID":1,"Code":{"Size":3}}`)
+
+		// The corrected program has another row type. It skips a committed batch, and can keep the rows of another.
+		corrected := codesSink(db.DB)
+		store = new(rowstore.Store)
+		check(t, corrected.Commit(store.Context(t, rejection.NoRows), batch))
+		batch = prepareRows(t, unchecked, nested{2, struct{ Size int }{4}})
+		wantError(t, corrected.Commit(store.Context(t, rejection.NoRows), batch), "start this one once with -quarantine-after 1")
+		check(t, corrected.Commit(store.Context(t, rejection.InvalidRows), batch))
+		check(t, corrected.Commit(store.Context(t, rejection.NoRows), batch))
+		store.Want(t, `{"ID":2,"Code":{"Size":4}}`)
 	})
 }
 

@@ -127,7 +127,7 @@ func (b Codec) Prepare(elements [][]byte, ends []int) []byte {
 // Close implements [UntypedWriter].
 func (w *Writer) Close() error { return nil }
 
-// Open decodes a prepared batch and checks that its schema is compatible.
+// Open decodes a prepared batch and checks that its schema is compatible. With a [TypeError], it still returns the batch.
 func (b Codec) Open(data []byte) (batch Batch, err error) {
 	if batch, err = decodeBatch(data); err != nil {
 		return batch, err
@@ -136,7 +136,7 @@ func (b Codec) Open(data []byte) (batch Batch, err error) {
 		return batch, stored.CorruptError("batch", data, errors.New("its groups do not match its elements"))
 	}
 	if is := b.schema.String(); batch.Schema != is && !b.canDecode(batch.Schema) {
-		return batch, fmt.Errorf("an undelivered batch was written as\n%s\nand would be read as\n%s\nrun the program that wrote it until it is delivered; if its rows cannot be written, add -quarantine-after 1 to that run, which keeps them in a file or topic", batch.Schema, is)
+		return batch, &TypeError{Written: batch.Schema, Current: is}
 	}
 	return batch, nil
 }

@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	directHistories = flag.Int("histories", 6, "random histories on the direct runner, starting at -seed")
+	directHistories = flag.Int("histories", -1, "random histories on the direct runner, starting at -seed; if negative, each test chooses a few")
 	kafkaHistories  = flag.Int("kafka-histories", 2, "random histories on the Kafka runner")
 	stepTimeout     = flag.Duration("step-timeout", 90*time.Second, "time in which the sinks of a history must be right after a step")
 )
@@ -37,7 +37,7 @@ const (
 // After each random step, the sinks equal PostgreSQL's answers, or the job has stopped with an error that names the cause.
 // The test then follows the error's advice. To repeat the history direct-17, pass -seed 17 -run OfMigrations/direct-17.
 func TestHistoriesOfMigrationsEditsAndKills(t *testing.T) {
-	runHistories(t, func(s setting) { (&history{setting: s}).run() })
+	runHistories(t, 6, func(s setting) { (&history{setting: s}).run() })
 }
 
 // A setting has the empty database, the runner and the random choices of one history.
@@ -45,19 +45,23 @@ type setting struct {
 	database
 	*rand.Rand
 	seed      uint64
+	url       url.URL // of the database, for jobs
 	urlFile   string
 	isOnKafka bool
 	steps     int
 	timeout   time.Duration // of each step
 }
 
-// runHistories runs the histories that the flags select, each as a subtest.
-func runHistories(t *testing.T, run func(setting)) {
+// runHistories runs the histories that the flags select, each as a subtest. directCount is the default of -histories.
+func runHistories(t *testing.T, directCount int, run func(setting)) {
 	// The jobs have little work, and would spend most CPU time on idle threads and small collections.
 	t.Setenv("GOMAXPROCS", "1")
 	t.Setenv("GOGC", "400")
 
-	total := *directHistories + *kafkaHistories
+	if *directHistories >= 0 {
+		directCount = *directHistories
+	}
+	total := directCount + *kafkaHistories
 	var taken atomic.Int64
 	user := newQuickUser(t)
 	var lanes []func()
@@ -66,11 +70,10 @@ func runHistories(t *testing.T, run func(setting)) {
 		address, err := url.Parse(os.Getenv("DB"))
 		sqljob.Must(t, err)
 		address.User = user
-		urlFile := filepath.Join(t.TempDir(), "url")
-		sqljob.Must(t, os.WriteFile(urlFile, []byte(address.String()), 0o600))
+		urlFile := writeURL(t, address.String())
 		lanes = append(lanes, func() {
 			for i := int(taken.Add(1)) - 1; i < total; i = int(taken.Add(1)) - 1 {
-				h := setting{database: *d, urlFile: urlFile, isOnKafka: i < *kafkaHistories, steps: stepsPerHistory, timeout: *stepTimeout}
+				h := setting{database: *d, url: *address, urlFile: urlFile, isOnKafka: i < *kafkaHistories, steps: stepsPerHistory, timeout: *stepTimeout}
 				runner := "kafka"
 				if !h.isOnKafka {
 					runner = "direct"
@@ -91,6 +94,13 @@ func runHistories(t *testing.T, run func(setting)) {
 		running.Go(lane)
 	}
 	running.Wait()
+}
+
+// writeURL returns a new file with the URL. Parallel histories cannot pass theirs in the environment.
+func writeURL(t testing.TB, address string) string {
+	path := filepath.Join(t.TempDir(), "url")
+	sqljob.Must(t, os.WriteFile(path, []byte(address), 0o600))
+	return path
 }
 
 // A history is the life of one job, in a database of its own.
@@ -198,7 +208,11 @@ func (h *history) settle() {
 
 // awaitAnswers waits until a query for differences has no rows. It returns false if the job ends first.
 func (h *setting) awaitAnswers(job *sqljob.Job, script, query string) bool {
-	difference := h.text(query)
+	return h.awaitNoDifference(job, script, h.text(query))
+}
+
+// awaitNoDifference is like awaitAnswers for a function that describes the differences.
+func (h *setting) awaitNoDifference(job *sqljob.Job, script string, difference func() string) bool {
 	start := time.Now()
 	for !job.HasEnded() {
 		asked := time.Now()

@@ -8,9 +8,10 @@ import (
 
 // This file has the tables, transactions and edits of a history of writes; see histories_writes_test.go.
 
-// A workload changes the sources and the script of a history.
+// A workload changes the sources, the destination and the script of a history.
 type workload struct {
-	// nextTransaction returns the statements of a random source transaction.
+	// nextTransaction returns the statements of a random source transaction. It may first migrate the destination, or
+	// announce an obstacle.
 	nextTransaction func() []string
 	// edits has the edits that the history has not made yet.
 	edits []func()
@@ -23,21 +24,29 @@ const (
 	seedsPerLargeHistory = 100
 )
 
-// chooseWorkload creates the tables. Any four consecutive seeds have different workloads.
+// workloadCount is the largest number of workloads that suit a runner and a destination.
+const workloadCount = 10
+
+// chooseWorkload creates the tables. Any workloadCount consecutive seeds cover all workloads.
 func (h *writeHistory) chooseWorkload() workload {
-	switch {
-	case h.seed%seedsPerLargeHistory == 0:
+	reloads := func() workload { return h.reloads(pick(h.Rand, 10, 50, 1500)) }
+	workloads := []func() workload{reloads, h.sums, h.uniqueEmails, h.widenedColumn, h.missingPartitions}
+	if !h.isOnKafka { // these need whole transactions
+		workloads = append(workloads, h.linkedCopies, h.collatedKeys, h.exchangingReloads)
+	}
+	if !h.destination.isMySQL() {
+		workloads = append(workloads, h.missingPolicy)
+	}
+	if !h.destination.isMySQL() && !h.isOnKafka {
+		workloads = append(workloads, h.convertedKeys)
+	}
+
+	if h.seed%seedsPerLargeHistory == 0 {
 		h.steps = 2
 		h.timeout *= 4
 		return h.reloads(largeCommitRows)
-	case h.seed%4 == 0:
-		return h.reloads(pick(h.Rand, 10, 50, 1500))
-	case h.seed%4 == 1:
-		return h.sums()
-	case h.seed%4 == 3 && !h.isOnKafka: // the Kafka runner cannot commit several sinks together
-		return h.linkedCopies()
 	}
-	return h.uniqueEmails()
+	return workloads[h.seed%uint64(len(workloads))]()
 }
 
 // reloads replaces all rows of a source in each transaction. Some keys come and go.
@@ -69,8 +78,8 @@ func (h *writeHistory) uniqueEmails() workload {
 	h.addSource("teams", "name text, city text", "SELECT i, 'team' || i, 'city' || i FROM generate_series(0, 2) i")
 	h.addSource("users", "email text, team int", fmt.Sprintf("SELECT i, 'first' || i, i %% 3 FROM generate_series(0, %d) i", users-1))
 	members := &watchedSink{name: "members", columns: "k, email, team", query: "SELECT u.id, email, t.name FROM users u JOIN teams t ON t.id = u.team"}
-	deferral := pick(h.Rand, "", "", "DEFERRABLE INITIALLY DEFERRED")
-	h.addSink(members, "team text, email text NOT NULL UNIQUE "+deferral)
+	deferral := h.destination.inDialect(pick(h.Rand, "", "", "DEFERRABLE INITIALLY DEFERRED"), "")
+	h.addSink(members, "team text, email varchar(20) NOT NULL UNIQUE "+deferral)
 
 	round := 0
 	pass := func() []string {
@@ -112,7 +121,7 @@ func (h *writeHistory) linkedCopies() workload {
 		sink := "parent int"
 		if level > 0 {
 			source += " NOT NULL REFERENCES " + tables[level-1] + " ON DELETE CASCADE"
-			sink += " NOT NULL REFERENCES copied_" + tables[level-1] + " ON DELETE CASCADE"
+			sink += " NOT NULL, FOREIGN KEY (parent) REFERENCES copied_" + tables[level-1] + " (k) ON DELETE CASCADE"
 		}
 		h.addSource(name, source, fmt.Sprintf("SELECT i, i / 2 FROM generate_series(0, %d) i", 4<<level-1))
 		h.addSink(&watchedSink{name: "copied_" + name, columns: "k, parent", query: "SELECT id, parent FROM " + name}, sink)
@@ -169,7 +178,7 @@ func (h *writeHistory) sums() workload {
 	addTemporalJoin := func() {
 		hasSales = true
 		h.exec("CREATE TABLE sales (n serial PRIMARY KEY, item int, expected int, at timestamptz DEFAULT clock_timestamp())")
-		h.declarations += h.declaration("sales (n int, item int, at timestamptz, WATERMARK FOR at AS at)", viaDatabase+polledByN)
+		h.declarations += declaration("sales (n int, item int, at timestamptz, WATERMARK FOR at AS at)", viaDatabase+polledByN, h.urlFile)
 		h.addSink(&watchedSink{
 			name: "priced", columns: "k, v",
 			query:     "SELECT n, cents FROM sales JOIN goods FOR SYSTEM_TIME AS OF sales.at g ON g.id = item",

@@ -3,6 +3,7 @@ package sqltables_test
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -17,42 +18,72 @@ import (
 // The Kafka runner commits parts of source transactions, so a key may leave its result for a moment. There, the test checks
 // only each transaction of the sink, and the rows after each step.
 //
-// To repeat the history direct-17, pass -seed 17 -run OfWrites/direct-17.
+// To repeat the history direct-17, pass -seed 17 -run OfWrites/PostgreSQL/direct-17.
 func TestHistoriesOfWrites(t *testing.T) {
-	runHistories(t, func(s setting) { (&writeHistory{setting: s}).run() })
+	t.Run("PostgreSQL", func(t *testing.T) {
+		runHistories(t, workloadCount, func(s setting) {
+			(&writeHistory{setting: s, destination: s.postgresDestination()}).run()
+		})
+	})
+	t.Run("MySQL", func(t *testing.T) {
+		server := newMySQL(t, "")
+		runHistories(t, workloadCount, func(s setting) {
+			(&writeHistory{setting: s, destination: s.mysqlDestination(server)}).run()
+		})
+	})
 }
 
 // A writeHistory is the life of a job whose sinks have constraints, child rows and another writer.
+// Its sources are in PostgreSQL.
 type writeHistory struct {
 	setting
 	workload
+	destination  *destination
 	declarations string // of the sources
 	sinks        []*watchedSink
 	flags        []string
 	job          *sqljob.Job // nil while it is stopped
+	obstacle     *obstacle   // nil if the current step must succeed without a remedy
 }
 
-// A watchedSink is a table with the key k. Another writer owns its column mark, and the child table NAME_notes.
+// An obstacle must stop the job with an error that has all of the texts. After the remedy, the job must catch up.
+type obstacle struct {
+	texts  []string
+	remedy string // a statement for the destination
+}
+
+// A watchedSink is a table with the key k. The job writes neither its columns mark and created, nor the child table NAME_notes.
 type watchedSink struct {
 	name, columns, query string
 	// reference is the query for PostgreSQL, if it differs.
 	reference string
 	// isDelayed is set if a row may show part of a source transaction.
 	isDelayed bool
+	// keyType is int by default.
+	keyType string
+	// declared has the columns in the script, in parentheses, unless they are inferred.
+	declared string
+	// partitioning ends the table's definition. No foreign key refers to such a table, because MySQL does not permit one.
+	partitioning string
+	// hasNote is the condition of the rows that get a child row. By default, all do.
+	hasNote string
+
+	// staying has the keys that have been in each result since the step began.
+	staying map[string]stayingRow
+	// reinsertable has the keys that the current step may delete and insert again.
+	reinsertable []string
 }
 
-// answer returns a table expression with the rows that the sink should have.
-func (s *watchedSink) answer() string {
-	return fmt.Sprintf("(%s) want (%s)", cmp.Or(s.reference, s.query), s.columns)
+// A stayingRow describes a row at the beginning of a step.
+type stayingRow struct {
+	content    string // empty if the result has changed since
+	othersData string
 }
 
 func (h *writeHistory) run() {
-	h.createWriteLog()
-
-	// This table has the keys that have been in each result since the step began. A row that has changed has no content.
-	h.exec("CREATE UNLOGGED TABLE staying (sink text, k text, content text)")
-	h.workload = h.chooseWorkload()
+	h.destination.createWriteLog()
 	h.flags = h.newState()
+	h.workload = h.chooseWorkload()
 	h.t.Log(h.script())
 	h.settle()
 
@@ -69,22 +100,20 @@ func (h *writeHistory) run() {
 	// The last checkpoint must not write anything wrong either.
 	h.stop()
 	h.checkWrites()
-	sqljob.Equal(h.t, h.text(h.differenceQuery())(), "")
+	sqljob.Equal(h.t, h.differences(), "")
 }
 
-func (h *writeHistory) declaration(table, options string) string {
-	return fmt.Sprintf("CREATE TABLE %s WITH (%s, url = file('%s'));\n", table, options, h.urlFile)
+func declaration(table, options, urlFile string) string {
+	return fmt.Sprintf("CREATE TABLE %s WITH (%s, url = file('%s'));\n", table, options, urlFile)
 }
 
 func (h *writeHistory) addSource(name, columns, rows string) {
 	h.exec(fmt.Sprintf("CREATE TABLE %s (id int PRIMARY KEY, %s); INSERT INTO %[1]s %[3]s", name, columns, rows))
-	h.declarations += h.declaration(name, fmt.Sprintf("%s, slot = '%s_%s'", viaCDC, h.name, name))
+	h.declarations += declaration(name, fmt.Sprintf("%s, slot = '%s_%s'", viaCDC, h.name, name), h.urlFile)
 }
 
 func (h *writeHistory) addSink(s *watchedSink, definition string) {
-	h.logAndExec(fmt.Sprintf("CREATE TABLE %s (k int PRIMARY KEY, %s, mark text)", s.name, definition))
-	h.exec(fmt.Sprintf("CREATE UNLOGGED TABLE %s_notes (k int PRIMARY KEY REFERENCES %[1]s ON DELETE CASCADE)", s.name))
-	h.watch(s.name)
+	h.destination.createSink(s, definition)
 
 	// The order of the statements must not matter.
 	h.sinks = slices.Insert(h.sinks, h.IntN(len(h.sinks)+1), s)
@@ -93,31 +122,46 @@ func (h *writeHistory) addSink(s *watchedSink, definition string) {
 func (h *writeHistory) script() string {
 	text := "SET allow_unbounded_state = true;\n" + h.declarations
 	for _, s := range h.sinks {
-		text += h.declaration(s.name, viaDatabase)
+		text += h.destination.declare(s)
 		text += fmt.Sprintf("INSERT INTO %s (%s) %s;\n", s.name, s.columns, s.query)
 	}
 	return text
 }
 
-// beginStep records the rows of the sinks, and lets the other writer add its data to the new ones.
+// answer returns the rows that a sink should have.
+func (h *writeHistory) answer(s *watchedSink) map[string]string {
+	return h.rowsByKey(cmp.Or(s.reference, s.query))
+}
+
+// beginStep lets the other writer add its data to the new rows of the sinks, and records all rows.
 func (h *writeHistory) beginStep() {
 	if h.isOnKafka {
 		return
 	}
-	h.exec("DELETE FROM staying; DELETE FROM writes")
+	h.destination.asOtherWriter("DELETE FROM writes")
 	for _, s := range h.sinks {
-		h.exec(unwatched + fmt.Sprintf(`INSERT INTO staying SELECT '%s', k, want::text FROM %s;
-			WITH marked AS (UPDATE %[1]s SET mark = 'kept' WHERE mark IS NULL RETURNING k) INSERT INTO %[1]s_notes SELECT k FROM marked;
-			ANALYZE staying`, s.name, s.answer()))
+		h.destination.addOthersData(s)
+		othersData := h.destination.othersData(s)
+		s.reinsertable = nil
+		s.staying = map[string]stayingRow{}
+		for k, content := range h.answer(s) {
+			s.staying[k] = stayingRow{content, othersData[k]}
+		}
 	}
 }
 
 // allowCurrentAnswers permits the writes that lead to the current answers.
 func (h *writeHistory) allowCurrentAnswers() {
 	for _, s := range h.sinks {
-		h.exec(fmt.Sprintf(`DELETE FROM staying s WHERE sink = '%s' AND NOT EXISTS (SELECT FROM %s WHERE want.k::text = s.k);
-			UPDATE staying s SET content = NULL FROM %[2]s WHERE sink = '%[1]s' AND want.k::text = s.k AND (%[3]t OR want::text <> content)`,
-			s.name, s.answer(), s.isDelayed))
+		answer := h.answer(s)
+		for k, row := range s.staying {
+			content, ok := answer[k]
+			if !ok {
+				delete(s.staying, k)
+			} else if s.isDelayed || content != row.content {
+				s.staying[k] = stayingRow{othersData: row.othersData}
+			}
+		}
 	}
 }
 
@@ -131,7 +175,7 @@ func (h *writeHistory) changeWithErrors() {
 	failing := 1 + h.IntN(4)
 	condition := pick(h.Rand, "lock_not_available", "deadlock_detected", "serialization_failure")
 	h.t.Logf("after %d statements, %d fail with %s", passing, failing, condition)
-	h.failStatements(passing, failing, condition)
+	h.destination.failStatements(passing, failing, condition)
 	h.change()
 }
 
@@ -162,7 +206,7 @@ func (h *writeHistory) editAndChange() {
 }
 
 func (h *writeHistory) stop() {
-	h.failStatements(0, 0, "lock_not_available")
+	h.destination.failStatements(0, 0, "lock_not_available")
 
 	// If the sinks were right at its start, the job may not handle signals yet.
 	h.job.Address("status")
@@ -170,49 +214,100 @@ func (h *writeHistory) stop() {
 	h.job = nil
 }
 
-const wrongDeletions = "SELECT sink, k FROM staying INTERSECT SELECT sink, k FROM writes WHERE operation = 'DELETE'"
-
-// settle runs the job until its sinks are right, and checks the writes. Only an injected error may end the job.
+// settle runs the job until its sinks are right, and checks the writes. Only an injected error or an obstacle may end the job.
 func (h *writeHistory) settle() {
 	defer h.checkWrites() // the writes also explain a sink that stays wrong
 
-	// A wrong deletion ends the wait, because its row may never return.
-	differences := fmt.Sprintf("SELECT * FROM (%s) d WHERE NOT EXISTS (%s)", h.differenceQuery(), wrongDeletions)
+	differences := func() string {
+		// A wrong deletion ends the wait, because its row may never return.
+		if slices.ContainsFunc(h.sinks, func(s *watchedSink) bool { return len(h.wrongDeletions(s)) > 0 }) {
+			return ""
+		}
+		return h.differences()
+	}
 	for range maxErrorsPerStep {
 		if h.job == nil {
 			h.job = sqljob.Start(h.t, h.script(), slices.Concat(h.flags, []string{"-restart=none", "-progress=0", "-status=127.0.0.1:0"})...)
 		}
-		if h.awaitAnswers(h.job, h.script(), differences) {
+		if h.awaitNoDifference(h.job, h.script(), differences) {
+			if h.obstacle != nil {
+				h.t.Errorf("the job has not stopped with %q:\n%s", h.obstacle.texts, h.job.Output())
+			}
 			return
 		}
-		output := h.job.Output()
-		if !strings.Contains(logLines.ReplaceAllString(output, ""), transientError) {
-			h.t.Fatalf("the job ends:\n%s", output)
-		}
+		h.handleError(h.job.Output())
 		h.job = nil
 	}
 	h.t.Fatal("the job ends more often than errors were injected")
 }
 
-func (h *writeHistory) differenceQuery() string {
-	var parts []string
-	for _, s := range h.sinks {
-		parts = append(parts, fmt.Sprintf(`SELECT format('%s has %%L, want %%L;', got, want) FROM (SELECT %s FROM %[1]s) got FULL JOIN %[3]s USING (k)
-			WHERE got::text IS DISTINCT FROM want::text`, s.name, s.columns, s.answer()))
+// handleError removes the obstacle that has ended the job. The test fails if the error has no cause in the history.
+func (h *writeHistory) handleError(output string) {
+	message := logLines.ReplaceAllString(output, "")
+	if strings.Contains(message, transientError) {
+		return
 	}
-	return strings.Join(parts, " UNION ALL ") + " LIMIT 10"
+	isMissing := func(text string) bool { return !strings.Contains(message, text) }
+	if h.obstacle == nil || slices.ContainsFunc(h.obstacle.texts, isMissing) {
+		h.t.Fatalf("the job ends (expected obstacle: %v):\n%s", h.obstacle, output)
+	}
+	h.t.Log("the job ends:", message)
+	h.destination.migrate(h.obstacle.remedy)
+	h.obstacle = nil
+}
+
+// differences describes the first rows in which the sinks differ from their answers.
+func (h *writeHistory) differences() string {
+	var found []string
+	for _, s := range h.sinks {
+		got := h.destination.rowsByKey("SELECT " + s.columns + " FROM " + s.name)
+		want := h.answer(s)
+		both := maps.Clone(got)
+		maps.Copy(both, want)
+		for k := range both {
+			if got[k] != want[k] && len(found) < 10 {
+				found = append(found, fmt.Sprintf("%s has (%s), want (%s)", s.name, got[k], want[k]))
+			}
+		}
+	}
+	return strings.Join(found, "; ")
+}
+
+func (h *writeHistory) wrongDeletions(s *watchedSink) (keys []string) {
+	for k := range h.destination.rowsByKey("SELECT k FROM writes WHERE operation = 'DELETE' AND sink = '" + s.name + "'") {
+		if _, ok := s.staying[k]; ok && !slices.Contains(s.reinsertable, k) {
+			keys = append(keys, k)
+		}
+	}
+	return keys
 }
 
 func (h *writeHistory) checkWrites() {
-	h.checkNetWrites()
-	h.forbid("deleted although they stay in the result", wrongDeletions)
-	h.forbid("written although their result is unchanged", "SELECT sink, k FROM staying WHERE content IS NOT NULL INTERSECT SELECT sink, k FROM writes")
 	for _, s := range h.sinks {
-		missingFrom := fmt.Sprintf("SELECT sink, k FROM staying WHERE sink = '%s' EXCEPT SELECT '%[1]s', k::text FROM ", s.name)
-		h.forbid("without the other writer's column", missingFrom+s.name+" WHERE mark = 'kept'")
-		h.forbid("without their child rows", missingFrom+s.name+"_notes")
+		written := h.destination.rowsByKey("SELECT k FROM writes WHERE sink = '" + s.name + "'")
+		othersData := h.destination.othersData(s)
+		var rewritten, damaged []string
+		for k, row := range s.staying {
+			if row.content != "" && written[k] != "" {
+				rewritten = append(rewritten, k)
+			}
+			if othersData[k] != row.othersData {
+				damaged = append(damaged, fmt.Sprintf("(%s), which is now (%s)", row.othersData, othersData[k]))
+			}
+		}
+		h.forbidRows(s, "deleted although they stay in the result", h.wrongDeletions(s))
+		h.forbidRows(s, "written although their result is unchanged", rewritten)
+		h.forbidRows(s, "without their former mark, creation time or child row", damaged)
+		h.destination.checkNetWritesWhere(fmt.Sprintf("sink = '%s' AND k NOT IN ('%s')", s.name, strings.Join(s.reinsertable, "', '")))
 	}
 	if h.t.Failed() {
 		h.t.FailNow()
+	}
+}
+
+func (h *writeHistory) forbidRows(s *watchedSink, fault string, rows []string) {
+	h.t.Helper()
+	if len(rows) > 0 {
+		h.t.Errorf("rows %s: %d of %s, such as %s", fault, len(rows), s.name, slices.Min(rows))
 	}
 }

@@ -63,6 +63,7 @@
 //   - keep the latest row of each key: [LatestRow]
 //   - keep rows for a period of processing time: [FilterByTime]
 //   - reduce the update rate: [Suppress], or [NetChanges] for a sink
+//   - keep the other rows of a mirror's destination: [SharedDestination]
 //   - convert a table to a changelog: [Changes]
 //   - declare that a function maps keys one-to-one: [KeepsKeys]
 //

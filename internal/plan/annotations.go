@@ -180,3 +180,11 @@ func ResultOf(n *model.Node) (result Result, ok bool) {
 	}
 	return all[len(all)-1], true
 }
+
+// SharedDestination marks a sink whose destination may keep rows that the sink's input lacks.
+type SharedDestination struct{}
+
+func (SharedDestination) isAnnotation() {}
+
+// SharesDestination identifies the annotation to package mirror.
+func (SharedDestination) SharesDestination() {}

@@ -14,7 +14,7 @@ func (u *planner) whyLedgerIsIncomplete(in *Input) *Note {
 		return note(RowsNotKept)
 	case !in.HasKeyedLedger: // an unmatched retraction would empty the ledger
 		return note(RowsWithoutKeys)
-	case slices.ContainsFunc(in.Origins, u.hasReleasedRows):
+	case slices.ContainsFunc(in.Origins, u.hasReleasedRows) && !u.awaitsComparison(in): // that ledger predates the release
 		return note(TableHasReleasedRows)
 	}
 	for _, n := range upstreamNodes(in.Node) {

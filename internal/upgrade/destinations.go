@@ -103,3 +103,9 @@ func (u *planner) needsComparison(in *Input) bool {
 	// whose checkpoint lacks the record.
 	return slices.Contains(u.Corrected, in)
 }
+
+// awaitsComparison reports whether the checkpoint has a ledger that the job has yet to compare with the destination.
+func (u *planner) awaitsComparison(in *Input) bool {
+	saved := u.savedTransforms[in.Node.Name].Destination
+	return saved != nil && saved.Unverified && !u.isNew(in.Node)
+}

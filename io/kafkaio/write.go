@@ -172,6 +172,9 @@ func (s *topicSink) isEmpty(ctx context.Context) (bool, error) {
 	defer cl.Close()
 	admin := kadm.NewClient(cl)
 	starts, err := admin.ListStartOffsets(ctx, s.Topic)
+	if errors.Is(errors.Join(err, starts.Error()), kerr.UnknownTopicOrPartition) { // opening the sink reports it
+		return true, nil
+	}
 	if err != nil {
 		return false, err
 	}

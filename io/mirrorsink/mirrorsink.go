@@ -1,6 +1,6 @@
 // Package mirrorsink lets a sink in another module declare that it maintains an external table by key. A runner then
-// writes all rows again if the table or its key changes, and warns if a new destination already has rows. The job fails if
-// different rows keep sharing a key.
+// writes all rows again if the table or its key changes, and stops if a new destination already has rows, unless the
+// write has the option transforms.SharedDestination. The job fails if different rows keep sharing a key.
 //
 // Invariant: such a sink needs no internal package, so it builds with later versions of this module.
 package mirrorsink

@@ -18,7 +18,7 @@ func (r Runner) Capabilities() runners.Capabilities {
 		Runner: "the direct runner without a state directory",
 		Supported: []runners.Capability{
 			runners.UnboundedInput, runners.Inboxes, runners.BoundedTimeFilters, runners.Queries,
-			runners.BoundedAcknowledgements, runners.LiveReports, runners.ScriptedInput,
+			runners.BoundedAcknowledgements, runners.LiveReports, runners.ScriptedInput, runners.MirrorCleanup,
 		},
 	}
 }

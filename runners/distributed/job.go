@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/runner/diagnostics"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/model"
@@ -97,6 +98,11 @@ func (j *job) start(p *model.Pipeline) error {
 	}
 	if j.isFlink && j.flinkREST == nil && j.runner.Workers != "" && hasUnboundedSource(j.plan) {
 		j.runner.Logger.Warn("without -flink, this process cannot report the job's failures and restarts; they appear in the logs of Flink and the workers")
+	}
+	if j.runner.Savepoint == "" {
+		if err := mirror.CheckAllEmpty(j.ctx, p.Nodes(), "this runner does not read destinations"); err != nil {
+			return err
+		}
 	}
 	if err := j.buildPipeline(); err != nil {
 		return err

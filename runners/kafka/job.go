@@ -15,7 +15,6 @@ import (
 	"github.com/millrace/millrace/internal/runner/diagnostics"
 	"github.com/millrace/millrace/internal/runner/outagewait"
 	"github.com/millrace/millrace/internal/sinkcontract/linked"
-	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxlog"
@@ -123,7 +122,7 @@ func (j *job) openAndRun(ctx context.Context) error {
 		return j.addRemedyToError(err)
 	}
 	j.warnings = diagnostics.NewWarningLogger(j.pipeline, j.Logger)
-	j.warnOfUnmetNeeds()
+	j.unmet.Warn(j.Logger)
 	diagnostics.WarnWindowedTables(j.pipeline, j.Logger)
 	diagnostics.WarnUnnamedTransforms(j.pipeline, j.Logger)
 	diagnostics.WarnSQL(j.pipeline, j.Logger)
@@ -147,15 +146,15 @@ func (j *job) openAndRun(ctx context.Context) error {
 			return err
 		}
 	}
-	all, _, err := a.checkVersionCompatible(ctx)
+	all, diff, err := a.checkVersionCompatible(ctx)
 	if err != nil {
 		return j.addRemedyToError(err)
 	}
+	if err := j.checkNewMirrors(ctx, a, all, diff); err != nil {
+		return err
+	}
 	if err := a.handOverSources(ctx, all); err != nil {
 		return j.addRemedyToError(err)
-	}
-	if len(all) == 1 && from == nil { // the first start, also after a reset
-		mirror.WarnOfEarlierRows(ctx, j.Logger, j.pipeline, "the application is new, and the Kafka runner does not read destinations")
 	}
 	j.servers = outagewait.NewHistory(j.pipeline)
 	e := j.requestedMaintenance()
@@ -171,12 +170,6 @@ func (j *job) openAndRun(ctx context.Context) error {
 		j.logExitWithoutElements(err, len(all) == 1)
 	}
 	return err
-}
-
-// warnOfUnmetNeeds omits the cleanup of mirrors, because a mirror has its own warning if its destination may have other rows.
-func (j *job) warnOfUnmetNeeds() {
-	isMirrorCleanup := func(u runners.UnmetNeed) bool { return u.Capability == runners.MirrorCleanup }
-	slices.DeleteFunc(slices.Clone(j.unmet), isMirrorCleanup).Warn(j.Logger)
 }
 
 // logExitWithoutElements logs advice when a worker exits without having processed an element.

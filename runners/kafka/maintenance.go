@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
@@ -193,6 +192,9 @@ func (j *job) restore(ctx context.Context, a *application, from *savepoints.Loca
 	if from == nil {
 		return nil
 	}
+	if err := j.checkRestoredMirrors(ctx, a, from); err != nil {
+		return err
+	}
 	if err := j.runSessions(ctx, a, pipelineVersion{}, &maintenanceOp{
 		activity: "restores the application", completedVerb: "restored", runsBeforeKeyGroups: true, run: func(s *session) error { return s.importCheckpoint(from) },
 		alreadyDone: func() bool { all, _ := a.readPipelineVersions(ctx); return all != nil },
@@ -207,18 +209,7 @@ func (j *job) restore(ctx context.Context, a *application, from *savepoints.Loca
 		return err
 	}
 	j.reportUnverified(from.Diff)
-	j.warnOfUncomparedMirrors(from)
 	return nil
-}
-
-// warnOfUncomparedMirrors logs the comparisons of mirrors that a restore abandons.
-func (j *job) warnOfUncomparedMirrors(from *savepoints.LocatedCheckpoint) {
-	for _, n := range from.UncomparedMirrors() {
-		// An upgrade corrects an existing mirror from the rows that the old program has written, and so leaves no others.
-		if j.upgrade == nil || !savepoints.HasDestination(j.upgrade.savepointDir(), mirror.Of(n)) {
-			mirror.WarnNotCompared(j.Logger, n, "the Kafka runner does not read destinations")
-		}
-	}
 }
 
 // importCheckpoint writes the changelogs, and then the version record. Workers ignore the changelogs until that

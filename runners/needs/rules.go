@@ -98,8 +98,8 @@ var rules = []rule{{
 	isNeededBy:  transform.isExclusiveMirror,
 	neededBy:    "an exclusive mirror",
 	lack:        "does not compare a mirror with its destination",
-	consequence: "rows that the job has not written are not deleted",
-	remedy:      "empty the destination before the first start, or use the direct runner with -state-dir",
+	consequence: "a new job stops unless the destination is empty",
+	remedy:      "empty the destination before the first start, or use the direct runner",
 }, {
 	capability:  runners.Queries,
 	isNeededBy:  func(t transform) bool { return engine.QueryableTableInfoOf(t.Node) != nil },

@@ -2,6 +2,7 @@ package databases_test
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -13,7 +14,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// mirrorTwoSeats runs a bounded pipeline that mirrors two rows, and returns its log.
+// mirrorTwoSeats runs a bounded pipeline that mirrors two rows, and returns its log and its error as text.
 func mirrorTwoSeats(t *testing.T, db testDatabase, dir string, ownership sqlio.Ownership) string {
 	t.Helper()
 	var p model.Pipeline
@@ -21,8 +22,7 @@ func mirrorTwoSeats(t *testing.T, db testDatabase, dir string, ownership sqlio.O
 	sqlio.Mirror(rows, db.DB, sqlio.MirrorOptions{Table: "seats", Key: []string{"value"}, Ownership: ownership})
 	var log bytes.Buffer
 	_, err := direct.Runner{Logger: slog.New(slog.NewTextHandler(&log, nil)), Checkpoints: direct.Checkpoints{Dir: dir}}.Run(t.Context(), &p)
-	check(t, err)
-	return log.String()
+	return fmt.Sprintln(log.String(), err)
 }
 
 func TestMirrorComparesItsTableWhenTheInputEnds(t *testing.T) {
@@ -34,11 +34,11 @@ func TestMirrorComparesItsTableWhenTheInputEnds(t *testing.T) {
 			ownership sqlio.Ownership
 			log, want string
 		}{
-			{"", sqlio.Exclusive, "the job has no state directory", "7 at 1, 8 at 2, 9 at 9"},
-			{t.TempDir(), sqlio.Undeclared, "rows=1 example=9", "7 at 1, 8 at 2, 9 at 9"},
+			{"", sqlio.Undeclared, "such as the one with key 9", "7 at 1, 8 at 2, 9 at 9"},
+			{t.TempDir(), sqlio.Undeclared, "such as the one with key 9", "7 at 1, 8 at 2, 9 at 9"},
 			{t.TempDir(), sqlio.Exclusive, "deleted the rows", "7 at 1, 8 at 2"},
 		} {
-			log := strings.ReplaceAll(mirrorTwoSeats(t, db, step.dir, step.ownership), `"\"9\""`, "9")
+			log := strings.ReplaceAll(mirrorTwoSeats(t, db, step.dir, step.ownership), `"9"`, "9")
 			rows, err := texts(db.DB, selectSeats)
 			check(t, err)
 			if got := strings.Join(rows, ", "); got != step.want || !strings.Contains(log, step.log) {

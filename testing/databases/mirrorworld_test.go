@@ -18,11 +18,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// Fragments of the log messages about comparisons.
-const (
-	lacksRows   = "lacks rows of the result"
-	hasSameKeys = "has the same keys as the result"
-)
+// hasSameKeys is logged after a successful comparison.
+const hasSameKeys = "has the same keys as the result"
 
 // noSeat is the seat of a move that deletes a person.
 const noSeat = -1
@@ -117,6 +114,40 @@ func (w *mirrorWorld) run(build func(*model.Pipeline), table, rows, text string)
 		w.t.Fatalf("after the stop, %s has %q, want %q", table, got, rows)
 	}
 	return report
+}
+
+// fail runs a job twice. Each time, it must stop with the given texts in its error, and leave the wanted rows in people.
+func (w *mirrorWorld) fail(build func(*model.Pipeline), rows string, texts ...string) {
+	w.t.Helper()
+	for range 2 {
+		w.start(build)
+		select {
+		case <-w.job.Done():
+		case <-time.After(30 * time.Second):
+			w.t.Fatalf("the job has not stopped:\n%s", w.logged())
+		}
+		_, err := w.job.Wait()
+		for _, text := range texts {
+			if err == nil || !strings.Contains(err.Error(), text) {
+				w.t.Fatalf("the job ended with %v, want %q", err, text)
+			}
+		}
+		if got := w.rows("people"); got != rows {
+			w.t.Fatalf("people has %q, want %q", got, rows)
+		}
+		w.checkpoints.Restore = ""
+	}
+}
+
+// finish runs a bounded job to its end.
+func (w *mirrorWorld) finish(build func(*model.Pipeline), rows string) {
+	w.t.Helper()
+	w.start(build)
+	_, err := w.job.Wait()
+	check(w.t, err)
+	if got := w.rows("people"); got != rows {
+		w.t.Fatalf("people has %q, want %q", got, rows)
+	}
 }
 
 func (w *mirrorWorld) await(table, rows, text string) {

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
 )
@@ -19,6 +20,7 @@ func TestAMirrorOfAPartialTableDeletesNothing(t *testing.T) {
 	for name, tableComesFirst := range map[string]bool{"added with the table": false, "added later": true} {
 		t.Run(name, func(t *testing.T) {
 			w := newMirrorWorld(t)
+			ownership := sqlio.Exclusive
 			version := func(tables ...string) func(*model.Pipeline) {
 				return func(p *model.Pipeline) {
 					moves := latestMoves(w.moves(p))
@@ -28,7 +30,7 @@ func TestAMirrorOfAPartialTableDeletesNothing(t *testing.T) {
 					}
 					current := currentSeats(moves)
 					for _, table := range tables {
-						w.mirror(current, table, sqlio.Exclusive, model.Name(table))
+						w.mirror(current, table, ownership, model.Name(table))
 					}
 				}
 			}
@@ -39,7 +41,9 @@ func TestAMirrorOfAPartialTableDeletesNothing(t *testing.T) {
 			if tableComesFirst {
 				w.run(version("guests"), "guests", "2=20", "")
 			}
-			w.run(version("guests", "people"), "people", "1=10 2=20", "the result is partial")
+			w.fail(version("guests", "people"), "1=10", "the result is partial", "sqlio.Shared")
+			ownership = sqlio.Shared
+			w.run(version("guests", "people"), "people", "1=10 2=20", "")
 		})
 	}
 }
@@ -78,7 +82,7 @@ func TestAMirrorOfDelayedRowsDeletesNothing(t *testing.T) {
 			w.move(1, 10)
 			w.db.exec(t, "INSERT INTO people VALUES (1, 10)")
 			build := func(p *model.Pipeline) { w.mirror(delayed(latestMoves(w.moves(p))), "people", sqlio.Exclusive) }
-			w.run(build, "people", "1=10", "may hold back rows")
+			w.fail(build, "1=10", "may hold back rows")
 		})
 	}
 }
@@ -145,10 +149,11 @@ func TestAMirrorKeepsTheRowsOfAnotherSinkOfItsJob(t *testing.T) {
 			w.move(1, 10)
 			w.move(2, 20)
 			w.db.exec(t, "INSERT INTO people VALUES (2, 20)")
-			w.run(func(p *model.Pipeline) {
+			ownership := sqlio.Exclusive
+			build := func(p *model.Pipeline) {
 				moves := latestMoves(w.moves(p))
 				all := currentSeats(moves)
-				w.mirror(transforms.Filter(all, func(r locker) bool { return r.Key == 1 }), "people", sqlio.Exclusive)
+				w.mirror(transforms.Filter(all, func(r locker) bool { return r.Key == 1 }), "people", ownership)
 				second := func(c seats) model.PCollection[seatedRow] {
 					return toSeatedRows(transforms.Filter(c, func(r locker) bool { return r.Key == 2 }))
 				}
@@ -161,12 +166,17 @@ func TestAMirrorKeepsTheRowsOfAnotherSinkOfItsJob(t *testing.T) {
 				default:
 					sqlio.Mirror(second(all), w.db.DB, sqlio.MirrorOptions{Table: other, Name: "second", Key: []string{"key"}, Ownership: sqlio.Shared})
 				}
-			}, "people", "1=10 2=20", "also writes to a table of this name")
+			}
+			w.fail(build, "1=10 2=20", "also writes to a table of this name")
+
+			ownership = sqlio.Shared
+			w.move(1, 11)
+			w.run(build, "people", "1=11 2=20", "")
 		})
 	}
 }
 
-func TestARestoredMirrorReportsLaterRowsUntilItIsRebuilt(t *testing.T) {
+func TestARestoredMirrorStopsAtLaterRowsUntilItIsRebuilt(t *testing.T) {
 	w := newMirrorWorld(t)
 	build := func(p *model.Pipeline) { w.mirror(w.seats(p), "people", sqlio.Exclusive) }
 	w.move(1, 10)
@@ -176,18 +186,13 @@ func TestARestoredMirrorReportsLaterRowsUntilItIsRebuilt(t *testing.T) {
 	w.db.exec(t, "INSERT INTO people VALUES (2, 20)")
 	w.checkpoints.Restore = w.checkpoints.Dir
 	w.checkpoints.Dir = t.TempDir()
-	for range 2 {
-		if report := w.run(build, "people", "1=10 2=20", "written after the restored checkpoint"); len(report.Unverified) != 1 {
-			t.Errorf("the unverified results are %v, want the mirror", report.Unverified)
-		}
-		w.checkpoints.Restore = ""
-	}
+	w.fail(build, "1=10 2=20", "as after a restore", `-rebuild "Write"`)
 
 	w.checkpoints.Rebuild = "Write"
 	w.run(build, "people", "1=10", hasSameKeys)
 }
 
-func TestARollbackBySavepointReportsMissingRows(t *testing.T) {
+func TestARollbackBySavepointStopsAtMissingRows(t *testing.T) {
 	w := newMirrorWorld(t)
 	above := func(limit int) func(*model.Pipeline) {
 		return func(p *model.Pipeline) {
@@ -202,20 +207,68 @@ func TestARollbackBySavepointReportsMissingRows(t *testing.T) {
 	w.checkpoints.Dir = t.TempDir()
 	w.run(above(15), "people", "2=20", hasSameKeys)
 	w.checkpoints.Dir = t.TempDir()
-	w.run(above(0), "people", "2=20", lacksRows)
+	w.fail(above(0), "2=20", "lacks 1 row of the result", `-rebuild "Write"`)
 
-	w.checkpoints.Restore = ""
 	w.checkpoints.Rebuild = "Write"
 	w.run(above(0), "people", "1=10 2=20", hasSameKeys)
 }
 
-func TestAMirrorOfASideInputIsNotCompared(t *testing.T) {
+func TestAMirrorOfASideInputNeedsAnEmptyTable(t *testing.T) {
 	w := newMirrorWorld(t)
 	w.move(1, 10)
 	w.db.exec(t, "INSERT INTO people VALUES (9, 90)")
-	w.run(func(p *model.Pipeline) {
+	build := func(p *model.Pipeline) {
 		offset := transforms.AsSingleton(transforms.Create(p, 1))
 		shifted := transforms.MapWith(w.seats(p), offset, func(r locker, by int) locker { return model.KVOf(r.Key, r.Value+by) })
 		w.mirror(shifted, "people", sqlio.Exclusive)
-	}, "people", "1=11 9=90", "a transform with a side input")
+	}
+	w.fail(build, "9=90", "a transform with a side input", "empty it")
+
+	w.db.exec(t, "DELETE FROM people")
+	w.run(build, "people", "1=11", "")
+	w.move(2, 20)
+	w.run(build, "people", "1=11 2=21", "")
+}
+
+func TestARestoreWaitsForItsReplay(t *testing.T) {
+	w := newMirrorWorld(t)
+	build := func(p *model.Pipeline) { w.mirror(w.seats(p), "people", sqlio.Undeclared) }
+	w.move(1, 10)
+	w.run(build, "people", "1=10", "")
+
+	w.move(1, noSeat)
+	w.move(2, 20)
+	w.checkpoints.Restore = w.checkpoints.Dir
+	for range 2 { // the second job finds the changes of the first
+		w.checkpoints.Dir = t.TempDir()
+		w.run(build, "people", "2=20", hasSameKeys)
+	}
+}
+
+func TestABoundedJobIsComparedAtItsEnd(t *testing.T) {
+	for _, hasState := range []bool{true, false} {
+		for answer, want := range map[sqlio.Ownership]string{sqlio.Exclusive: "1=10", sqlio.Shared: "1=10 2=20"} {
+			w := newMirrorWorld(t)
+			forgetState := func() {
+				w.checkpoints = direct.Checkpoints{}
+				if hasState {
+					w.checkpoints.Dir = t.TempDir()
+				}
+			}
+			version := func(ownership sqlio.Ownership, rows ...locker) func(*model.Pipeline) {
+				return func(p *model.Pipeline) {
+					w.mirror(transforms.Table(transforms.CreateList(p, rows)), "people", ownership)
+				}
+			}
+			first, second := model.KVOf(1, 10), model.KVOf(2, 20)
+			for range 2 { // the second job finds the output of the first
+				forgetState()
+				w.finish(version(sqlio.Undeclared, first, second), "1=10 2=20")
+			}
+
+			forgetState()
+			w.fail(version(sqlio.Undeclared, first), "1=10 2=20", "has 1 row that the result lacks", "key 2", "sqlio.Exclusive", "sqlio.Shared")
+			w.finish(version(answer, first), want)
+		}
+	}
 }

@@ -86,7 +86,7 @@ func TestMirrorAppliesTheChangesOfATable(t *testing.T) {
 			Watermark(2).
 			Add(2, model.KVOf("tea", &price{"tea", 3}), model.KVOf("jam", (*price)(nil))).
 			End()
-		sqlio.Mirror(transforms.Values(transforms.UpsertTable(updates, 0)), db.DB, sqlio.MirrorOptions{Table: "prices", Key: []string{"product"}})
+		sqlio.Mirror(transforms.Values(transforms.UpsertTable(updates, 0)), db.DB, sqlio.MirrorOptions{Table: "prices", Key: []string{"product"}, Ownership: sqlio.Shared})
 		_, err := direct.Runner{}.Run(t.Context(), &p)
 		check(t, err)
 		wantPrices(t, db, "oil 9 kept", "tea 3 none")

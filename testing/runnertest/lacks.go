@@ -32,9 +32,7 @@ var examples = map[runners.Capability]example{
 		write(sum(transforms.Table(t.read(new(feed)), name)))
 	}, recoverable},
 	runners.MirrorCleanup: {func(t *trial, name model.Option) {
-		out := newStore()
-		out.counts[model.KVOf("surplus", 1)] = 1
-		writeTo(transforms.Table(t.read(boundedFeed("a=1"))), exclusiveMirror{out}, name)
+		writeTo(transforms.Table(t.read(boundedFeed("a=1"))), exclusiveMirror{newStore()}, name)
 	}, nil},
 	runners.Queries: {func(t *trial, name model.Option) {
 		queries.Publish(sum(t.read(boundedFeed("a=1"))), "sums", name)
@@ -99,9 +97,6 @@ func checkLack(t *trial, capability runners.Capability) {
 		t.Errorf("the report has the unmet needs %v, want %q", got, need)
 	}
 	warnings := t.countWarnings(need.Text, need.Line)
-	if warnings == 0 && capability == runners.MirrorCleanup { // a runner may instead warn when it finds rows in the destination
-		warnings = t.countWarnings("is not compared with the result", need.Line)
-	}
 	if warnings != 1 {
 		t.Errorf("the log has %d warnings for %q, want 1", warnings, need)
 	}

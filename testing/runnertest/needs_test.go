@@ -64,7 +64,6 @@ func TestNeedsFollowFromTheGraph(t *testing.T) {
 func TestTheDirectRunnerWarnsWithoutAStateDirectory(t *testing.T) {
 	inMemory := Config{Open: func(_ *testing.T, s Setup) runners.Runner { return direct.Runner{Logger: s.Logger} }}
 	checkLack(newTrial(t, inMemory), runners.WholeTransactions)
-	checkLack(newTrial(t, inMemory), runners.MirrorCleanup)
 }
 
 func TestTheKafkaRunnerWarnsOnceOfAnExclusiveMirror(t *testing.T) {

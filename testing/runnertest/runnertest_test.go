@@ -114,7 +114,7 @@ func TestAFalseDeclarationFails(t *testing.T) {
 	}
 	for subtest, want := range map[string]string{
 		"whole-transactions": "shows part of a transaction",
-		"mirror-cleanup":     `has committed "a=3 b=2 surplus=1"`,
+		"mirror-cleanup":     "may have rows that the result lacks",
 		"sink-quarantine":    "injected failure",
 		"draining":           "takes no checkpoints",
 		"lacks/inboxes":      "Submit returned the error <nil>",

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -163,5 +164,13 @@ func TestUpgradeContinuesAfterEachKill(t *testing.T) {
 	expect(exitOK, "its revision has changed", slices.Concat([]string{"upgrade", "-dir", t.TempDir()}, former, []string{"--"}, worker("100"))...)
 	process("100", map[string]string{"b2": "101"}, map[string]string{"a": "320", "b": "201"})
 	app = "reprocessed"
+	admin := kadm.NewClient(client)
+	ends, err := admin.ListEndOffsets(t.Context(), "out")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := admin.DeleteRecords(t.Context(), ends.Offsets()); err != nil { // a new application needs an empty topic
+		t.Fatal(err)
+	}
 	process("0", map[string]string{"c1": "1"}, map[string]string{"a": "320", "b": "201", "c": "1"})
 }

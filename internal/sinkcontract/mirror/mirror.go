@@ -7,10 +7,9 @@ package mirror
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"reflect"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/millrace/millrace/model"
 )
@@ -39,7 +38,8 @@ type Destination struct {
 	Key []string
 
 	Ownership Ownership
-	// DeclareExclusive and DeclareShared are the settings that select an Ownership, for messages.
+	// DeclareExclusive and DeclareShared are the settings that select an Ownership, for messages. They are empty if the
+	// connector has no such settings.
 	DeclareExclusive, DeclareShared string
 
 	// IsEmpty reports whether the table is known to have no rows.
@@ -53,7 +53,7 @@ type Destination struct {
 type Ownership uint8
 
 const (
-	// Undeclared means that rows which the result lacks are reported.
+	// Undeclared means that rows which the result lacks stop the job.
 	Undeclared Ownership = iota
 	// Exclusive means that such rows are deleted.
 	Exclusive
@@ -90,7 +90,19 @@ func Of(n *model.Node) *Destination {
 	if !ok {
 		return nil
 	}
-	return OfSink(spec.Writes())
+	d := OfSink(spec.Writes())
+	if d == nil || !slices.ContainsFunc(n.Functions, declaresShared) {
+		return d
+	}
+	shared := *d
+	shared.Ownership = Shared
+	return &shared
+}
+
+// declaresShared reports whether an object of a transform is the annotation of transforms.SharedDestination.
+func declaresShared(object any) bool {
+	_, ok := object.(interface{ SharesDestination() })
+	return ok
 }
 
 // OfSink returns the destination of a sink, or nil unless the sink is a mirror.
@@ -137,45 +149,4 @@ func Describe(location string, key []string) string {
 		return location
 	}
 	return fmt.Sprintf("%s with key (%s)", location, strings.Join(key, ", "))
-}
-
-// probeTimeout limits the delay that an unreachable destination adds to a start. Opening the sink reports the error.
-const probeTimeout = 5 * time.Second
-
-// MayHaveRows reports whether the destination has rows, or cannot be checked.
-func (d *Destination) MayHaveRows(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	empty, err := d.IsEmpty(ctx)
-	return err != nil || !empty
-}
-
-// WarnNotCompared logs that the destination of sink n may have stale rows, and why the job does not look for them.
-func WarnNotCompared(log *slog.Logger, n *model.Node, reason string) {
-	log.Warn("a mirror's destination may have rows that the result lacks, and is not compared with the result",
-		"sink", n.Name, "destination", Of(n).Location, "why", reason, "at", n.Site.String(),
-		"to do", "nothing, if other writers own those rows; otherwise stop the job, empty the destination, and start with new state (another -state-dir or -app)")
-}
-
-// WarnOfEarlierRows warns about each mirror of a table whose destination is not empty. A runner that cannot compare
-// destinations calls it when a job starts without state, before any sink writes.
-func WarnOfEarlierRows(ctx context.Context, log *slog.Logger, p *model.Pipeline, reason string) {
-	for _, n := range p.Nodes() {
-		d := Of(n)
-		if d != nil && d.Ownership != Shared && receivesDeletions(n) && d.MayHaveRows(ctx) {
-			WarnNotCompared(log, n, reason)
-		}
-	}
-}
-
-// receivesDeletions reports whether retractions reach n, directly or as a changelog.
-func receivesDeletions(n *model.Node) bool {
-	for _, in := range n.Inputs {
-		from := in.Producer
-		forwards := from.Class != model.Exchange || from.Traits.ForwardsChanges || from.Traits.Reorders
-		if in.Windowing.TakenBack != nil || forwards && receivesDeletions(from) {
-			return true
-		}
-	}
-	return false
 }

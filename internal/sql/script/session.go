@@ -75,6 +75,7 @@ func (s *Session) Execute(p *model.Pipeline, statement syntax.Statement) {
 		st.Table.Check(t.connector.Write(target, out))
 		t.attachSchema(p)
 		writeNetChanges(p)
+		declareOwnership(p, target)
 		scripted.DescribeOutput(p, target.ScriptedOutput())
 		result.DescribeOutput("table "+t.Name, keyWarning(target, result))
 	case *syntax.Copy:

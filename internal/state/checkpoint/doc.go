@@ -13,6 +13,7 @@
 //	ID                            a unique ID of this directory
 //	COMMITTED                     the checkpoints whose sink output is committed, by checksum
 //	SERVERS                       the servers that have worked for the job (package outagewait)
+//	EMPTY                         the destinations of new mirrors that were empty at the last start
 //	SHIPPING                      the checkpoint storage's ID and this directory's claims (package remote)
 //	checkpoints/000000000007      checkpoint 7: Pebble's files, manifest.json and, for large sink output, prepared.bin
 //	checkpoints/000000000009-v2   checkpoint 9, a savepoint named v2

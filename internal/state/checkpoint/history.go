@@ -40,7 +40,8 @@ type Destination struct {
 	Exclusive bool `json:"exclusive,omitempty"`
 	// Unverified is set if the table must be compared with the result, or differed at the last comparison.
 	Unverified bool `json:"unverified,omitempty"`
-	// Restored is set if the state was copied from another checkpoint, and the table has not matched the result since.
+	// Restored is set if the state was copied from another checkpoint or is drained, and the table has not matched the
+	// result since. The table may then have right rows from input that the state has not read.
 	Restored bool `json:"restored,omitempty"`
 }
 

@@ -24,7 +24,7 @@ import (
 
 // Connector returns the option that registers the connector for the tables of a catalog. The caller owns the catalog.
 func Connector(cat catalog.Catalog) streamsql.Option {
-	options := []string{"table", "partition_by", "properties", "add_columns", "commit_interval"}
+	options := []string{"table", "partition_by", "properties", "add_columns", "commit_interval", "ownership"}
 	return sinktable.Connector("iceberg", options, func(t *sinktable.Table, out sinktable.Output) error { return write(cat, t, out) })
 }
 

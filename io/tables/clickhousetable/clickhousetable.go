@@ -23,7 +23,7 @@ func Connector() streamsql.Option {
 	return func(s *script.Session) {
 		s.Connectors["clickhouse"] = &script.Connector{
 			Name: "clickhouse", Write: write, StoresByKey: true, OmitsColumns: true,
-			Options: []string{"url", "table", "user", "max_rows", "max_bytes"}, Secrets: []string{"password"},
+			Options: []string{"url", "table", "user", "max_rows", "max_bytes", "ownership"}, Secrets: []string{"password"},
 		}
 	}
 }

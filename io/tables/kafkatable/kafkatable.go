@@ -62,7 +62,7 @@ func Connector() streamsql.Option { return ConnectorWith() }
 func ConnectorWith(formats ...Format) streamsql.Option {
 	c := connector{formats}
 	options := service.Options("brokers", "topic", "format", "start", "to_end", "group_id", "keep_deletions", "at_least_once",
-		"tls_ca", "tls_cert", "sasl_file", "time_unit", "decimal_handling", "unique_record_keys", "registry_url")
+		"tls_ca", "tls_cert", "sasl_file", "time_unit", "decimal_handling", "unique_record_keys", "registry_url", "ownership")
 	return func(s *script.Session) {
 		s.Connectors["kafka"] = &script.Connector{
 			Name: "kafka", Read: c.read, Write: c.write, StoresByKey: true,

@@ -14,8 +14,8 @@ const (
 	sumsByShop = "INSERT INTO totals SELECT shop, sum(n) FROM orders GROUP BY shop"
 	exclusive  = ", ownership = 'exclusive'"
 
-	surplusWarning = "has rows that the result lacks"
-	sameKeys       = "has the same keys as the result"
+	oneSurplusRow = "has 1 row that the result lacks"
+	sameKeys      = "has the same keys as the result"
 )
 
 // createOrders creates the tables orders and totals, and returns the declaration of orders.
@@ -51,7 +51,7 @@ func runUntilLogged(t *testing.T, script, dir, text string, flags ...string) str
 	return job.Output()
 }
 
-func TestANewStateDirectoryReportsStaleRowsUntilTheyAreDeleted(t *testing.T) {
+func TestANewStateDirectoryStopsAtStaleRowsUntilTheyAreDeleted(t *testing.T) {
 	onEachDatabase(t, func(t *testing.T, d *database) {
 		orders, totals := d.createOrders(), d.rowsOf("totals")
 		sqljob.Lacks(t, runUntil(t, orders+d.totals("")+sumsByShop, t.TempDir(), "a21 b3", totals), "mirror")
@@ -59,8 +59,7 @@ func TestANewStateDirectoryReportsStaleRowsUntilTheyAreDeleted(t *testing.T) {
 		d.exec("DELETE FROM orders WHERE shop = 'b'")
 		dir := t.TempDir()
 		for range 2 {
-			log := runUntilLogged(t, orders+d.totals("")+sumsByShop, dir, surplusWarning)
-			sqljob.Contains(t, log, "rows=1", "ownership = 'exclusive'")
+			sqljob.Serve(t, orders+d.totals("")+sumsByShop, dir).Fails(oneSurplusRow, `key "b"`, "ownership = 'exclusive'")
 			sqljob.Equal(t, totals(), "a21 b3")
 		}
 
@@ -73,7 +72,7 @@ func TestASharedTableKeepsTheRowsOfOtherWriters(t *testing.T) {
 	d, dir := newSQLite(t), t.TempDir()
 	orders := d.createOrders()
 	d.exec("INSERT INTO totals VALUES ('z', 9)")
-	runUntilLogged(t, orders+d.totals("")+sumsByShop, dir, "ownership = 'shared'")
+	sqljob.Serve(t, orders+d.totals("")+sumsByShop, dir).Fails("ownership = 'shared'")
 
 	job := sqljob.Serve(t, orders+d.totals(", ownership = 'shared'")+sumsByShop, dir)
 	for i, want := range []string{"a21 b4 z9", "a21 b5 z9", "a21 b6 z9"} { // a comparison would follow the second checkpoint
@@ -81,7 +80,6 @@ func TestASharedTableKeepsTheRowsOfOtherWriters(t *testing.T) {
 		job.Await(want, d.rowsOf("totals"))
 	}
 	job.Stop()
-	sqljob.Lacks(t, job.Output(), surplusWarning)
 }
 
 func TestAPendingComparisonWaitsForTheInputAndSurvivesAKill(t *testing.T) {
@@ -106,13 +104,15 @@ func TestAMovedMirrorReceivesAllRowsAndDeletesNoneOfAnotherWriter(t *testing.T) 
 		d.exec("CREATE TABLE other (shop varchar(9) PRIMARY KEY, n int)", "INSERT INTO other VALUES ('b', 99)")
 		runUntil(t, orders+d.totals("")+sumsByShop, dir, "a21 b3", d.rowsOf("totals"))
 
-		moved := orders + d.totals(", table = 'other'") + sumsByShop + " HAVING shop <> 'b' OR sum(n) < 0"
-		sqljob.Contains(t, runUntilLogged(t, moved, dir, surplusWarning), "its destination has moved", "rows=1")
+		moved := func(options string) string {
+			return orders + d.totals(", table = 'other'"+options) + sumsByShop + " HAVING shop <> 'b' OR sum(n) < 0"
+		}
+		sqljob.Serve(t, moved(""), dir).Fails(oneSurplusRow)
 		sqljob.Equal(t, d.rowsOf("other")(), "a21 b99")
 
 		// The first table misses a change, and must catch up after the rollback.
 		d.exec("UPDATE orders SET shop = 'c', version = 4 WHERE id = 3")
-		runUntil(t, moved, dir, "a21 b99 c3", d.rowsOf("other"))
+		runUntil(t, moved(", ownership = 'shared'"), dir, "a21 b99 c3", d.rowsOf("other"))
 		runUntil(t, orders+d.totals(exclusive)+sumsByShop, dir, "a21 c3", d.rowsOf("totals"))
 	})
 }
@@ -199,7 +199,7 @@ func TestAKeyColumnIsRenamedTogetherWithAFilter(t *testing.T) {
 			return orders + d.table("totals", "store text PRIMARY KEY, n int", options) + "INSERT INTO totals SELECT shop, sum(n) FROM orders WHERE n > 3 GROUP BY shop"
 		}
 		totals := d.text("SELECT concat(store, n) FROM totals ORDER BY 1")
-		sqljob.Contains(t, runUntilLogged(t, edited(""), dir, surplusWarning), "rows=1")
+		sqljob.Serve(t, edited(""), dir).Fails(oneSurplusRow)
 		sqljob.Equal(t, totals(), "a20 b3")
 		runUntil(t, edited(exclusive), dir, "a20", totals)
 	})
@@ -212,7 +212,7 @@ func TestNothingIsDeletedWhileRowsAreMissing(t *testing.T) {
 	d.exec("UPDATE totals SET shop = 'z' WHERE shop = 'b'")
 
 	script := orders + d.totals(exclusive) + sumsByShop
-	sqljob.Contains(t, runUntilLogged(t, script, dir, surplusWarning), "lacks rows of the result", "-rebuild", "totals/write")
+	sqljob.Serve(t, script, dir).Fails(oneSurplusRow, "lacks 1 row of the result", "-rebuild", "totals/write")
 	sqljob.Equal(t, d.rowsOf("totals")(), "a21 z3")
 	runUntil(t, script, dir, "a21 b3", d.rowsOf("totals"), "-rebuild", "totals/write")
 }
@@ -223,7 +223,7 @@ func TestASinkDoesNotDeleteTheRowsOfAnotherSinkOfItsJob(t *testing.T) {
 	d.exec("INSERT INTO totals VALUES ('z', 9)")
 	const counts = "SELECT 'orders', count(*) FROM orders"
 	second := d.table("counts", "shop text PRIMARY KEY, n int", ", table = 'totals', ownership = 'shared'") + "INSERT INTO counts " + counts + ";"
-	runUntilLogged(t, orders+second+d.totals(exclusive)+sumsByShop, dir, "combine the two results")
+	sqljob.Serve(t, orders+second+d.totals(exclusive)+sumsByShop, dir).Fails("combine the two results")
 	sqljob.Equal(t, d.rowsOf("totals")(), "a21 b3 orders3 z9")
 	runUntil(t, orders+d.totals(exclusive)+sumsByShop+" UNION ALL "+counts, dir, "a21 b3 orders3", d.rowsOf("totals"), "-allow-dropped-state")
 }

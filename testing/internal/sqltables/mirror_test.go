@@ -14,8 +14,6 @@ import (
 	"github.com/millrace/millrace/internal/testutil/sqljob"
 )
 
-const notCompared = "is not compared with the result"
-
 // rowsOf returns a function that reads an upsert topic as a table.
 func (c *cluster) rowsOf(topic, columns string) func() string {
 	table := strings.Replace(c.table("o", columns, ", to_end = true"), "'out'", "'"+topic+"'", 1)
@@ -53,29 +51,42 @@ func (c *cluster) createTopic(name string) {
 	sqljob.Must(c.t, err)
 }
 
-func TestANewJobWarnsOfTheRecordsInItsUpsertTopic(t *testing.T) {
+func TestANewJobNeedsAnEmptyOrSharedUpsertTopic(t *testing.T) {
 	t.Parallel()
 	for _, runner := range []string{"direct", "kafka"} {
 		t.Run(runner, func(t *testing.T) {
 			c := newCluster(t)
 			const columns = "id int PRIMARY KEY, v int"
-			runAnew := func(app, filter string) string {
+			newJob := func(app, options, filter string) (string, []string) {
 				flags := []string{"-runner", "kafka", "-brokers", c.brokers, "-app", app, "-key-groups", "2"}
 				if runner == "direct" {
 					flags = []string{"-state-dir", t.TempDir()}
 				}
-				return sqljob.Run(t, c.table("t", columns, ", to_end = true")+c.table("o", columns, "")+"INSERT INTO o SELECT * FROM t"+filter, flags...)
+				return c.table("t", columns, ", to_end = true") + c.table("o", columns, options) + "INSERT INTO o SELECT * FROM t" + filter, flags
 			}
 			c.produce(`1|{"v": 1}`, `2|{"v": 2}`)
-			sqljob.Lacks(t, runAnew("first", ""), notCompared)
-			sqljob.Contains(t, runAnew("second", " WHERE id > 1"), notCompared, "topic out", "empty the destination")
+			script, flags := newJob("first", "", "")
+			for range 2 { // a restart is not a new job
+				sqljob.Run(t, script, flags...)
+			}
+
+			script, flags = newJob("second", "", " WHERE id > 1")
+			for range 2 {
+				sqljob.Start(t, script, flags...).Fails("topic out may have rows", "empty it", "ownership = 'shared'")
+			}
+			script, _ = newJob("second", ", ownership = 'exclusive'", " WHERE id > 1")
+			sqljob.Start(t, script, flags...).Fails("cannot delete rows")
+			script, _ = newJob("second", ", ownership = 'shared'", " WHERE id > 1")
+			sqljob.Run(t, script, flags...)
+			sqljob.Equal(t, c.rowsOf("out", columns)(), "1,1 2,2")
 
 			admin := kadm.NewClient(c.client)
 			ends, err := admin.ListEndOffsets(t.Context(), "out")
 			sqljob.Must(t, err)
 			_, err = admin.DeleteRecords(t.Context(), ends.Offsets())
 			sqljob.Must(t, err)
-			sqljob.Lacks(t, runAnew("third", " WHERE id > 1"), notCompared)
+			script, flags = newJob("third", "", " WHERE id > 1")
+			sqljob.Run(t, script, flags...)
 			sqljob.Equal(t, c.rowsOf("out", columns)(), "2,2")
 		})
 	}
@@ -94,7 +105,6 @@ func TestAMovedUpsertTopicReceivesAllRows(t *testing.T) {
 	job = sqljob.Serve(t, strings.Replace(script, "'out'", "'moved'", 1), dir, "-allow-changed-io")
 	job.Await("1,1 2,2", c.rowsOf("moved", columns))
 	job.Stop()
-	sqljob.Lacks(t, job.Output(), notCompared)
 }
 
 func TestAWiderKeyResolvesACollisionInAnUpsertTopic(t *testing.T) {

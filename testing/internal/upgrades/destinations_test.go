@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"os"
+	"path/filepath"
 	"reflect"
 	"strconv"
 	"testing"
@@ -82,20 +84,97 @@ func movedTo(w *world, table string, ownership mirror.Ownership) func(*model.Pip
 	}
 }
 
-func TestAMovedMirrorReportsTheRowsThatItsResultLacks(t *testing.T) {
+// wantFailure runs a version twice, and expects an error with the given texts each time.
+func (w *world) wantFailure(build func(*model.Pipeline), texts ...string) {
+	w.t.Helper()
+	for range 2 {
+		_, err := w.run(build)
+		if err == nil {
+			w.t.Fatalf("the job has not failed:\n%s", w.log.String())
+		}
+		wantText(w.t, err.Error(), texts...)
+	}
+}
+
+func TestAMovedMirrorOfAFinishedJobAsksForTheOwnership(t *testing.T) {
+	for ownership, want := range map[mirror.Ownership][]int64{mirror.Exclusive: {1, 10}, mirror.Shared: {1, 10, 7, 70}} {
+		w := newWorld(t)
+		w.add("orders", 1, 10)
+		w.mustRun(movedTo(w, "old", mirror.Undeclared))
+
+		w.db("new").counts[row{Key: 7, Value: 70}] = 1
+		w.ended = true
+		wantText(t, w.diff(movedTo(w, "new", mirror.Undeclared)).String(), "its destination has moved")
+		w.wantFailure(movedTo(w, "new", mirror.Undeclared), "table new has 1 row that the result lacks", "key 7", "declare its ownership")
+		w.db("new").want(1, 10, 7, 70)
+
+		// The ledger describes only that table.
+		w.db("third").counts[row{Key: 8, Value: 80}] = 1
+		w.wantFailure(movedTo(w, "third", mirror.Exclusive))
+		w.db("third").want(8, 80)
+
+		w.mustRun(movedTo(w, "new", ownership))
+		w.db("new").want(want...)
+
+		// Once the question is settled, the finished job leaves the rows of its successors alone.
+		w.db("new").counts[row{Key: 9, Value: 90}] = 1
+		w.mustRun(movedTo(w, "new", mirror.Exclusive))
+		w.db("new").want(append(want, 9, 90)...)
+	}
+}
+
+// An unreadableSink is a tableSink that cannot read its keys, like an upsert topic.
+type unreadableSink struct{ tableSink }
+
+func (s unreadableSink) MirrorDestination() *mirror.Destination {
+	destination := s.tableSink.MirrorDestination()
+	destination.Open = nil
+	return destination
+}
+
+func toUnreadable(w *world, opts ...model.Option) func(*model.Pipeline) {
+	return func(p *model.Pipeline) {
+		to := unreadableSink{tableSink{changeSink{w.db("rows")}, "out", "id", mirror.Undeclared}}
+		transforms.Write(transforms.Changes(w.table(p, "orders")), sink.Sink[transforms.Change[row]](to), opts...)
+	}
+}
+
+func TestAnUnreadableDestinationMustBeEmptyOrShared(t *testing.T) {
 	w := newWorld(t)
 	w.add("orders", 1, 10)
-	w.mustRun(movedTo(w, "old", mirror.Undeclared))
+	w.db("rows").counts[row{Key: 7, Value: 70}] = 1
+	w.wantFailure(toUnreadable(w), "cannot read the keys", "empty it", "transforms.SharedDestination()")
+	w.db("rows").want(7, 70)
 
-	w.db("new").counts[row{Key: 7, Value: 70}] = 1
-	w.ended = true
-	wantText(t, w.diff(movedTo(w, "new", mirror.Undeclared)).String(), "its destination has moved")
-	report := w.mustRun(movedTo(w, "new", mirror.Undeclared))
-	w.db("new").want(1, 10, 7, 70)
-	if len(report.Unverified) != 1 {
-		t.Fatalf("the report lists %v", report.Unverified)
+	w.mustRun(toUnreadable(w, transforms.SharedDestination()))
+	w.db("rows").want(1, 10, 7, 70)
+}
+
+func TestRowsWrittenBeforeTheFirstCheckpointDoNotStopARestart(t *testing.T) {
+	w := newWorld(t)
+	w.add("orders", 1, 10)
+	w.killAfter.Store(1)
+	if _, err := w.run(toUnreadable(w)); !errors.Is(err, errKilled) {
+		t.Fatal(err)
 	}
-	wantText(t, report.Unverified[0].Text, "table new has 1 row that the result lacks")
+	w.killAfter.Store(-1)
+
+	// A sink without transactions would have written this.
+	w.db("rows").counts[row{Key: 1, Value: 10}] = 1
+	w.mustRun(toUnreadable(w))
+}
+
+func TestTheStoredListOfEmptyDestinationsIsRead(t *testing.T) {
+	w := newWorld(t)
+	w.add("orders", 1, 10)
+	w.db("rows").counts[row{Key: 7, Value: 70}] = 1
+	w.wantFailure(toUnreadable(w), "empty it")
+
+	const sample = `{"checkpoint":0,"destinations":["table rows"]}`
+	if err := os.WriteFile(filepath.Join(w.runner.Checkpoints.Dir, "EMPTY"), []byte(sample), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w.mustRun(toUnreadable(w))
 }
 
 // The output of a checkpoint may delete keys, so it must not reach a table that has rows of another writer.

@@ -85,7 +85,7 @@ type trial struct {
 //
 //   - An unchanged program always starts, and the start never makes a sink less right.
 //   - After an edit, each result equals that of a run from scratch, or it or a transform upstream of it has been named.
-//   - A mirror that is moved or rekeyed equals its table in the end, or the log warns that it was not compared.
+//   - A mirror that is moved or rekeyed equals its table in the end, or the job asks to empty the table.
 func TestResultsAreRightOrNamed(t *testing.T) { forEachSeed(t, checkGuarantees) }
 
 func checkGuarantees(t *testing.T, r *rand.Rand) {
@@ -151,7 +151,7 @@ func (x *trial) start(killAfter int64) {
 	x.runner.Parallelism = 1 + x.r.IntN(3)
 	x.runner.SourceBatch = 1 + x.r.IntN(8)
 	x.killAfter.Store(killAfter)
-	report, err := x.run(x.p.build(x.world))
+	report, err := x.runWithRemedy(x.p.build(x.world))
 	fmt.Fprintf(&x.history, "%v on day %d, killed after %d: %v\n", x.p, x.today.Load(), killAfter, err)
 	if err != nil && !errors.Is(err, errKilled) {
 		x.t.Fatal(x.history.String())
@@ -163,12 +163,6 @@ func (x *trial) start(killAfter int64) {
 		}
 		if c.Partial+c.Unverified != "" {
 			x.markNamed(c.Name)
-		}
-	}
-	for line := range strings.Lines(x.log.String()) {
-		if _, rest, ok := strings.Cut(line, `is not compared with the result" sink=`); ok {
-			x.history.WriteString("\t" + line)
-			x.markNamed(strings.Fields(rest)[0])
 		}
 	}
 	for _, u := range report.Unmatched {

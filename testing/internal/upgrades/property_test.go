@@ -121,21 +121,19 @@ func (n node) ownedTable(w *world, name string) *database {
 	return db
 }
 
-// cleanUncomparedTables removes the surplus row of each table for which the last job has warned that it is not compared.
-// That happens downstream of a transform that delays rows, such as Suppress.
-func (w *world) cleanUncomparedTables() {
-	for line := range strings.Lines(w.log.String()) {
-		if !strings.Contains(line, "may have rows that the result lacks, and is not compared") {
-			continue
-		}
-		for name, db := range w.dbs {
-			if strings.Contains(line, fmt.Sprintf("destination=%q", "table "+name)) {
-				db.mu.Lock()
-				delete(db.counts, row{Key: keys})
-				db.mu.Unlock()
-			}
+// runWithRemedy runs a version. If the job asks for it, it first empties the new tables that cannot be compared, such as
+// those downstream of Suppress.
+func (w *world) runWithRemedy(build func(*model.Pipeline)) (runners.Report, error) {
+	report, err := w.run(build)
+	if err == nil || !strings.Contains(err.Error(), "empty it and start again") {
+		return report, err
+	}
+	for name, db := range w.dbs {
+		if strings.Contains(err.Error(), "table "+name+" may have rows") {
+			clear(db.counts)
 		}
 	}
+	return w.run(build)
 }
 
 // destination returns the name of the database of the sink with the given name.
@@ -328,8 +326,7 @@ func checkRandomUpgrades(t *testing.T, r *rand.Rand) {
 		w.runner.Checkpoints.Memory = []int64{0, 2 << 10}[r.IntN(2)]
 		w.runner.Checkpoints.Every = []time.Duration{time.Hour, time.Millisecond}[r.IntN(2)]
 		w.killAfter.Store(killAfter)
-		report, err := w.run(p.build(w))
-		w.cleanUncomparedTables()
+		report, err := w.runWithRemedy(p.build(w))
 		fmt.Fprintf(&history, "%v, killed after %d: %v\n", p, killAfter, err)
 		for line := range strings.Lines(w.log.String()) {
 			if _, change, ok := strings.Cut(line, "verdict="); ok {

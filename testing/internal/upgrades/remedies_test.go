@@ -250,6 +250,13 @@ func (protectedReader) Delete(context.Context, []mirror.Key) (int64, error) { re
 // runUntilLogged runs a version until its log has the given text, and then stops it gracefully.
 func (w *world) runUntilLogged(build func(*model.Pipeline), text string) {
 	w.t.Helper()
+	if err := w.runUntilLoggedOrFailed(build, text); err != runners.ErrStopped {
+		w.t.Fatalf("while waiting for %q: %v\n%s", text, err, w.log.String())
+	}
+}
+
+func (w *world) runUntilLoggedOrFailed(build func(*model.Pipeline), text string) error {
+	w.t.Helper()
 	hasLogged := func() bool {
 		w.log.Lock()
 		defer w.log.Unlock()
@@ -266,12 +273,16 @@ func (w *world) runUntilLogged(build func(*model.Pipeline), text string) {
 	defer cancel()
 	job := runner.Start(ctx, &p)
 	for !hasLogged() && ctx.Err() == nil {
-		time.Sleep(time.Millisecond)
+		select {
+		case <-job.Done():
+			_, err := job.Wait()
+			return err
+		case <-time.After(time.Millisecond):
+		}
 	}
 	job.Stop()
-	if _, err := job.Wait(); err != runners.ErrStopped {
-		w.t.Fatalf("while waiting for %q: %v\n%s", text, err, w.log.String())
-	}
+	_, err := job.Wait()
+	return err
 }
 
 func TestAComparisonIsRepeatedAfterPermissionsAreGranted(t *testing.T) {
@@ -299,7 +310,7 @@ func TestAComparisonIsRepeatedAfterPermissionsAreGranted(t *testing.T) {
 			}
 			db.counts[row{Key: 7, Value: 70}] = 1
 			w.add("orders", 1, 10)
-			w.runUntilLogged(version, remedy)
+			wantText(t, w.runUntilLoggedOrFailed(version, "has the same keys as the result").Error(), remedy)
 			db.want(1, 10, 7, 70)
 
 			isGranted = true

@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-func wantText(t *testing.T, text string, parts ...string) {
+func wantText(t testing.TB, text string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
 		if !strings.Contains(text, part) {

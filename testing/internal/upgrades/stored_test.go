@@ -241,7 +241,7 @@ func TestStoredDoubtsStayValid(t *testing.T) {
 	w.db("rows").counts = map[row]int{{Key: 1, Value: 10}: 1, {Key: 7, Value: 70}: 1}
 	w.mustRun(version)
 	w.ended = true
-	w.wantUnverified(version, "sum", "after an earlier change to the program")
-	wantText(t, w.log.String(), "written after the restored checkpoint")
+	wantText(t, w.diff(version).String(), "after an earlier change to the program")
+	w.wantFailure(version, "as after a restore")
 	w.db("rows").want(1, 10, 7, 70)
 }

@@ -49,6 +49,9 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, purpos
 	if err := d.quarantined.Write(x.ID); err != nil {
 		return err
 	}
+	if d.draining {
+		d.mirrors.MarkInputCutShort()
+	}
 	m := d.buildManifest(x, purpose)
 	if err := d.Between(); err != nil {
 		return err
@@ -74,7 +77,7 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, purpos
 		return err
 	}
 	d.mirrors.MarkLoaded(x, mirrors.Occasion{
-		IsDraining: d.draining, DefersSinks: d.load.endsAttempt, IsFinal: purpose.final, IsAwaited: purpose.stop || purpose.savepoint != "",
+		IsDraining: d.draining, DefersSinks: d.load.endsAttempt, IsAwaited: purpose.stop || purpose.savepoint != "",
 	})
 	return d.commitOutput(m)
 }
@@ -104,12 +107,20 @@ func (d *directorySaver) commitOutput(m *checkpoint.Manifest) error {
 	d.jobState.Commits.recordCommitLatency(d.uncommittedReadTimes)
 	d.uncommittedReadTimes = nil
 	d.acknowledgeSources(ctx, m)
-	d.mirrors.CompareDue(m.Finished)
+	if m.Finished {
+		// After an error, the commit stays unrecorded, which makes the next start repeat the comparisons.
+		if err := d.mirrors.CompareAtEnd(); err != nil {
+			return errors.Join(err, d.rejected.Publish(), d.quarantined.Publish(m.ID))
+		}
+	}
 	err = d.store.RecordCommitted(m.ID)
 	if err == nil {
 		err = d.rejected.Publish()
 	}
-	return errors.Join(err, d.quarantined.Publish(m.ID))
+	if err := errors.Join(err, d.quarantined.Publish(m.ID)); err != nil {
+		return err
+	}
+	return d.mirrors.CompareDue()
 }
 
 func (d *directorySaver) End(err error) error {

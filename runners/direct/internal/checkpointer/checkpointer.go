@@ -90,6 +90,8 @@ type JobState struct {
 	failedPrecautions int
 	// restoreUnrecorded is set from a restore until the job has taken a checkpoint of its own.
 	restoreUnrecorded bool
+	// emptyDestinations is used only without a state directory.
+	emptyDestinations emptyDestinations
 	// program identifies the executable and its arguments.
 	program string
 	// application is set if the job is a step of millrace upgrade.

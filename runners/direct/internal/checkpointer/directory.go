@@ -100,7 +100,9 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 		d.reportRebuild(nil)
 		return nil, JoinShutdownError(err, d.store.Close())
 	}
-	d.mirrors = d.newComparer(d.upgrade, d.records)
+	d.mirrors = d.newComparer(d.upgrade)
+	d.mirrors.Records = d.records
+	d.mirrors.CheckEmptyOnce = d.checkEmptyOnce
 	d.failingRows = failingrows.NewJobTracker(failingrows.Policy{Grace: failingrows.MinGrace, MaxPostponement: d.Timeout})
 	d.rejected.Directory = d.quarantineDirectory(d.store.ID())
 	d.quarantined = quarantine.Elements{Directory: d.rejected.Directory, Unpublished: d.jobState.unpublishedQuarantine}
@@ -204,8 +206,10 @@ func (d *directorySaver) Resume() (resumed, ended bool, err error) {
 		return false, false, err
 	}
 	if from == nil {
-		d.mirrors.Select()
-		return false, false, d.removeUncommittedOutput()
+		if err := d.removeUncommittedOutput(); err != nil {
+			return false, false, err
+		}
+		return false, false, d.mirrors.Select()
 	}
 	d.jobState.Commits.recordDurableCheckpoint(from, d.restoredSinkWatermarks())
 	if !d.store.SinksCommitted() {
@@ -222,7 +226,9 @@ func (d *directorySaver) Resume() (resumed, ended bool, err error) {
 		d.Log.Info("the pipeline has already finished; remove the state directory to run it again", "dir", d.Dir)
 	}
 	if err == nil && !from.Finished {
-		d.mirrors.Select()
+		err = d.mirrors.Select()
+	}
+	if err == nil && !from.Finished {
 		err = d.upgradeTables()
 	}
 	return true, from.Finished, err
@@ -239,7 +245,9 @@ func (d *directorySaver) recommitRestoredCheckpoint(from *checkpoint.Manifest) e
 	}
 	d.acknowledgeSources(d.Context, from)
 	if from.Finished {
-		d.mirrors.WarnOfInterruption(from)
+		if err := d.mirrors.CompleteFinished(); err != nil {
+			return err
+		}
 	}
 	if err := d.store.RecordCommitted(from.ID); err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 
@@ -12,12 +13,13 @@ import (
 	"github.com/millrace/millrace/internal/runner/control"
 	"github.com/millrace/millrace/internal/runner/env"
 	"github.com/millrace/millrace/internal/runner/failingrows"
-	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct/internal/mirrors"
+	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 	"github.com/millrace/millrace/runners/direct/internal/splits"
 )
 
@@ -28,6 +30,8 @@ type memorySaver struct {
 	pendingOutputs
 	failures            liveFailures
 	splitsToAcknowledge map[*model.Node][]source.Split // split positions to acknowledge, for sources that accept acknowledgements
+	mirrors             *mirrors.Comparer              // nil unless a mirror is compared at the end
+	final               *scheduler.PendingCheckpoint
 }
 
 // ErrNoDirectory is returned for all requests to a job without a state directory.
@@ -39,6 +43,10 @@ func (u *memorySaver) Splits(s *plan.Stage) (*splits.Assigner, error) {
 
 func (u *memorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.SpillConfig, error) {
 	cfg.OnRowFailure = u.failures.add
+	if u.mirrors != nil {
+		cfg.Taps = u.mirrors.PendingTaps()
+		cfg.MaxTappedBytes = math.MaxInt // there is no checkpoint to take the rows earlier
+	}
 	t, err := engine.NewTask(cfg)
 	return t, nil, err
 }
@@ -78,6 +86,7 @@ func (u *memorySaver) End(err error) error {
 		return err
 	}
 	x, failed := u.Steps.FinalCheckpoint(1)
+	u.final = x
 	u.collectPreparedOutput(x)
 	if failed != nil {
 		return failed
@@ -117,6 +126,9 @@ func (u *memorySaver) Settle(err error, left []engine.PreparedOutput) error {
 	for _, s := range u.Plan.Stages {
 		u.acknowledge(context.WithoutCancel(u.Context), s.Head, u.splitsToAcknowledge[s.Head])
 	}
+	if failed := u.compareMirrors(u.final, err != nil); failed != nil {
+		return permanentError{failed} // another attempt would write all output again
+	}
 	return err
 }
 
@@ -143,7 +155,9 @@ func (*memorySaver) Ask(context.Context, control.Request) (control.Response, err
 }
 
 func (u *memorySaver) Resume() (resumed, ended bool, err error) {
-	mirror.WarnOfEarlierRows(u.Context, u.Log, u.Plan.Pipeline, "the job has no state directory (-state-dir)")
+	if err := u.selectMirrors(); err != nil {
+		return false, false, err
+	}
 	return false, false, u.openInboxes(nil, true)
 }
 

@@ -1,11 +1,13 @@
 // Package mirrors compares mirrors with their destinations. A comparison runs between the commit of one checkpoint and the
 // start of the next, because only then does a ledger hold exactly the rows that its sink has committed.
 //
-// Invariant: checkpoints mark a destination as unverified until a comparison finds no difference.
+// Invariant: checkpoints mark a destination as unverified until a comparison finds no difference. A difference that the
+// job cannot remove stops the job, and so stops each later start until the user applies a remedy.
 package mirrors
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -19,9 +21,7 @@ import (
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/internal/upgrade/explain"
-	"github.com/millrace/millrace/internal/util/ctxlog"
-	"github.com/millrace/millrace/internal/util/plural"
-	"github.com/millrace/millrace/internal/warncode"
+	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/rebuild"
@@ -37,13 +37,20 @@ type Comparer struct {
 	Records *rebuild.Records
 	// IsRestored is set if the job has taken no checkpoint since a restore.
 	IsRestored bool
-	Host       env.Host
-	Log        *slog.Logger
+	// IsOffline is set if the job upgrades the state of the Kafka runner, and so never completes a comparison.
+	IsOffline bool
+	// Quarantines is set if sinks may quarantine rows, which their destinations then lack.
+	Quarantines bool
+	Host        env.Host
+	Log         *slog.Logger
 
+	// CheckEmptyOnce calls check, unless it has passed for the sink in an attempt that began at the same checkpoint. Such
+	// an attempt may have written to the destination.
+	CheckEmptyOnce func(sink *model.Node, check func() error) error
 	// Call runs a comparison with a time limit, and cancels it once IsStopping holds.
 	Call       func(func(context.Context) error) error
 	IsStopping func() bool
-	// Report receives each mirror that differs from its destination.
+	// Report receives each mirror whose differences from its destination may be right.
 	Report func(runners.UnverifiedReport)
 
 	mirrors []*mirrorState
@@ -62,57 +69,102 @@ type mirrorState struct {
 	sawInitialLoad, loaded bool
 	// retryAt is the earliest time for another comparison after a failure.
 	retryAt time.Time
+	// failures counts the failed comparisons, except for outages.
+	failures int
+	// hadCollision is set once a comparison has found different rows with one stored key.
+	hadCollision bool
 	// overdueAt is the time of the next warning that the input has not loaded.
 	overdueAt time.Time
 }
 
-// comparisonRetryDelay is the pause after a failed comparison, during which checkpoints proceed.
-const comparisonRetryDelay = 10 * time.Minute
+// comparisonRetryDelay is the pause after an outage, and the time for which rows may share a key. Checkpoints proceed meanwhile.
+const comparisonRetryDelay = time.Minute
+
+// maxFailures is the number of failed comparisons that stops the job. A deadlock or a lock timeout rarely repeats.
+const maxFailures = 3
 
 // loadWarningInterval is the time between warnings that a comparison is still waiting for its input.
 const loadWarningInterval = 10 * time.Minute
 
-// Select decides which mirrors to compare. It must be called after the output of the restored checkpoint
-// is committed, and before the attempt writes to a sink.
-func (c *Comparer) Select() {
+// Select decides which mirrors to compare. It fails if a destination needs a comparison that is impossible. It must be
+// called after the output of the restored checkpoint is committed, and before the attempt writes to a sink.
+func (c *Comparer) Select() error {
+	var errs []error
 	for _, in := range c.Upgrade.Inputs {
-		destination := mirror.Of(in.Node)
-		if destination == nil {
-			continue
+		if destination := mirror.Of(in.Node); destination != nil {
+			errs = append(errs, c.selectMirror(in, destination))
 		}
-		if !in.IsFromTable() {
-			if destination.Ownership == mirror.Exclusive { // the user expects deletions
-				mirror.WarnNotCompared(c.Log, in.Node, "its input is append-only, and the job does not keep those rows")
-			}
-			continue
-		}
-		m := &mirrorState{input: in, destination: destination, record: compat.DescribeDestination(destination)}
-		m.pending = c.shouldCompare(m)
-		m.record.Unverified = m.pending
-		m.record.Restored = m.pending && c.mayPredateDestination(in)
-		m.overdueAt = c.Host.Now().Add(loadWarningInterval)
-		c.mirrors = append(c.mirrors, m)
 	}
+	return errors.Join(errs...)
 }
 
-// shouldCompare reports whether a mirror needs a comparison. It warns if the comparison is needed but impossible.
-func (c *Comparer) shouldCompare(m *mirrorState) bool {
+func (c *Comparer) selectMirror(in *describe.Input, destination *mirror.Destination) (err error) {
+	if !in.IsFromTable() {
+		if destination.Ownership == mirror.Exclusive && c.Upgrade.Work(in).Comparison.IsNew { // the user expects deletions
+			return c.checkEmpty(in.Node, "its input is append-only, and the job does not keep those rows")
+		}
+		return nil
+	}
+	m := &mirrorState{input: in, destination: destination, record: compat.DescribeDestination(destination)}
+	m.pending, err = c.shouldCompare(m)
+	m.record.Unverified = m.pending
+	m.record.Restored = m.pending && c.mayPredateDestination(in)
+	m.overdueAt = c.Host.Now().Add(loadWarningInterval)
+	c.mirrors = append(c.mirrors, m)
+	return err
+}
+
+// shouldCompare reports whether a mirror needs a comparison, and can have one.
+func (c *Comparer) shouldCompare(m *mirrorState) (bool, error) {
 	comparison := c.Upgrade.Work(m.input).Comparison
-	isRestored := c.IsRestored
-	if m.destination.Ownership == mirror.Shared || !isRestored && !comparison.IsNeeded {
-		return false
+	if m.destination.Ownership == mirror.Shared || !c.IsRestored && !comparison.IsNeeded {
+		return false, nil
 	}
-	isNew := comparison.IsNew
-	reason := c.whyNotComparable(m)
+	if reason := c.whyNotComparable(m); reason != "" {
+		return false, c.checkWithoutComparison(m, reason)
+	}
+	if !comparison.IsNew {
+		return true, nil
+	}
+
+	// Opening the sink reports an unreachable destination.
+	hasRows, err := m.destination.HasRows(c.Context)
+	return hasRows || err != nil, nil
+}
+
+// checkWithoutComparison returns an error if a destination may have rows that the mirror has never accounted for. The
+// rows that it has written itself need no comparison, because corrections and replays delete them by key.
+func (c *Comparer) checkWithoutComparison(m *mirrorState, reason string) error {
+	n := m.input.Node
+	comparison := c.Upgrade.Work(m.input).Comparison
+	saved := comparison.Saved
 	switch {
-	case isNew && !m.destination.MayHaveRows(c.Context):
-		return false
-	case reason == "":
-		return true
-	case isNew || m.record.Exclusive, isRestored && comparison.Saved != nil:
-		mirror.WarnNotCompared(c.Log, m.input.Node, reason)
+	case comparison.IsNew:
+		return c.checkEmpty(n, reason)
+	case saved == nil:
+	case c.IsRestored || saved.Restored:
+		c.Log.Warn("a mirror's destination may have rows from after the restored checkpoint, and is not compared with the result",
+			"sink", n.Name, "destination", m.destination.Location, "why", reason, "at", n.Site.String(),
+			"to do", "nothing, if the sources deliver the same input again; otherwise empty the destination, and start with new state")
+	case saved.Unverified || m.record.Exclusive && !saved.Exclusive:
+		return mirror.Errorf(n, "%s is due for a comparison with the result, but %s; undo the last edit; or empty it, and start with new state; or, to keep its rows, %s",
+			m.destination.Location, reason, m.destination.SharedAdvice())
 	}
-	return false
+	return nil
+}
+
+func (c *Comparer) checkEmpty(n *model.Node, reason string) error {
+	return c.CheckEmptyOnce(n, func() error { return mirror.CheckEmpty(c.Context, n, reason) })
+}
+
+// PendingTaps returns the taps whose ledgers the comparisons need.
+func (c *Comparer) PendingTaps() (taps []*engine.Tap) {
+	for _, m := range c.mirrors {
+		if m.pending {
+			taps = append(taps, m.input.Taps...)
+		}
+	}
+	return taps
 }
 
 // mayPredateDestination reports whether a mirror's state comes from a restore, so that its destination may have right
@@ -126,6 +178,9 @@ func (c *Comparer) mayPredateDestination(in *describe.Input) bool {
 
 // whyNotComparable returns the reason why a mirror cannot be compared with its destination, or "".
 func (c *Comparer) whyNotComparable(m *mirrorState) string {
+	if c.IsOffline && c.Upgrade.Work(m.input).Comparison.IsNew {
+		return "the Kafka runner does not read destinations"
+	}
 	if m.destination.Open == nil {
 		return "the sink cannot read the keys of its destination"
 	}
@@ -142,9 +197,16 @@ func (c *Comparer) Describe(manifest *checkpoint.Manifest) {
 	}
 }
 
+// MarkInputCutShort records that the input may end before it is loaded, as in a drain. A comparison then deletes nothing.
+func (c *Comparer) MarkInputCutShort() {
+	for _, m := range c.mirrors {
+		m.record.Restored = m.pending
+	}
+}
+
 // An Occasion describes the job at a checkpoint.
 type Occasion struct {
-	IsDraining, IsFinal bool
+	IsDraining bool
 	// DefersSinks is set if the next attempt corrects some sinks.
 	DefersSinks bool
 	// IsAwaited is set for a stop or a savepoint.
@@ -154,12 +216,10 @@ type Occasion struct {
 // MarkLoaded determines which mirrors may be compared after checkpoint x.
 func (c *Comparer) MarkLoaded(x *scheduler.PendingCheckpoint, o Occasion) {
 	switch {
-	case o.IsDraining: // the input may end before it is loaded
+	case o.IsDraining:
 		c.setLoaded(false)
 	case o.DefersSinks: // their ledgers are outdated
 		c.setLoaded(false)
-	case o.IsFinal:
-		c.setLoaded(true)
 	case o.IsAwaited: // a comparison would delay the response
 		c.setLoaded(false)
 	case describe.RetainsRows(c.Plan.Pipeline): // otherwise all sources are bounded, and the final checkpoint follows
@@ -209,16 +269,13 @@ func (c *Comparer) hasLoaded(x *scheduler.PendingCheckpoint, m *mirrorState) boo
 	return !signalMayBeEarly || !hasWaitingElements
 }
 
-// CompareDue runs the comparisons that are due. The sinks must have committed the latest checkpoint. A failure does
-// not fail the job, because a user who may write a table need not be allowed to read all of it.
-func (c *Comparer) CompareDue(isFinal bool) {
+// CompareDue runs the comparisons that are due while the job runs. The sinks must have committed the latest checkpoint.
+func (c *Comparer) CompareDue() error {
 	var due []*mirrorState
 	for _, m := range c.mirrors {
 		switch {
 		case !m.pending:
-		case isFinal && !m.loaded:
-			mirror.WarnNotCompared(c.Log, m.input.Node, "the job was drained before the comparison")
-		case isFinal || m.loaded && !c.Host.Now().Before(m.retryAt):
+		case m.loaded && !c.Host.Now().Before(m.retryAt):
 			due = append(due, m)
 		case !m.loaded && c.Host.Now().After(m.overdueAt):
 			m.overdueAt = c.Host.Now().Add(loadWarningInterval)
@@ -227,84 +284,84 @@ func (c *Comparer) CompareDue(isFinal bool) {
 				"to do", "nothing, if the job is catching up; correct any file that cannot be read; a source that never waits must report Progress.Total or implement source.CaughtUp")
 		}
 	}
+	return c.compareAll(due, false)
+}
+
+// CompareAtEnd runs all pending comparisons. The sinks must have committed the job's final output.
+func (c *Comparer) CompareAtEnd() error {
+	due := slices.DeleteFunc(slices.Clone(c.mirrors), func(m *mirrorState) bool { return !m.pending })
+	return c.compareAll(due, true)
+}
+
+// CompleteFinished runs the comparisons that were pending at the final checkpoint of the restored job.
+func (c *Comparer) CompleteFinished() error {
+	for _, in := range c.Upgrade.Inputs {
+		destination := mirror.Of(in.Node)
+		work := c.Upgrade.Work(in)
+		saved := work.Comparison.Saved
+		if destination == nil || destination.Ownership == mirror.Shared || saved == nil || !saved.Unverified {
+			continue
+		}
+
+		// A finished job corrects no sink, so the ledger of an edited one does not describe its destination.
+		if work.Comparison.IsNew || work.Saved == nil || slices.Contains(c.Upgrade.Corrected, in) {
+			return mirror.Errorf(in.Node, "the job has finished without a successful comparison of %s with the result, and the program has changed since; "+
+				"undo all edits except that of the ownership, or start with a new state directory", saved.Location)
+		}
+		if err := c.selectMirror(in, destination); err != nil {
+			return err
+		}
+	}
+	return c.CompareAtEnd()
+}
+
+// compareAll compares the mirrors, and returns the errors that stop the job.
+func (c *Comparer) compareAll(due []*mirrorState, isFinal bool) error {
+	var errs []error
+	failures := map[*mirrorState]error{}
 
 	// A foreign key blocks the deletion of stale parents until their stale children are gone. Children usually come later.
 	for before := 0; len(due) != before; {
 		before = len(due)
 		for _, m := range slices.Backward(due) {
-			c.compareMirror(m)
+			result, err := c.readDifferences(m)
+			failures[m] = err
+			if err == nil {
+				errs = append(errs, c.judge(m, result, isFinal))
+			}
 		}
-		due = slices.DeleteFunc(due, func(m *mirrorState) bool { return !m.pending })
+		due = slices.DeleteFunc(due, func(m *mirrorState) bool { return failures[m] == nil })
 	}
+	for _, m := range due {
+		errs = append(errs, c.handleFailure(m, failures[m], isFinal))
+	}
+	return errors.Join(errs...)
 }
 
-// WarnOfInterruption reports the comparisons that a finished job may not have completed.
-func (c *Comparer) WarnOfInterruption(final *checkpoint.Manifest) {
-	for _, t := range final.Transforms {
-		i := slices.IndexFunc(c.Sinks, func(n *model.Node) bool { return n.Name == t.Name && mirror.Of(n) != nil })
-		if t.Destination != nil && t.Destination.Unverified && i >= 0 {
-			mirror.WarnNotCompared(c.Log, c.Sinks[i], "the job was interrupted after its final checkpoint")
-		}
-	}
-}
-
-// compareMirror compares one mirror, and logs the result.
-func (c *Comparer) compareMirror(m *mirrorState) {
-	log := c.Log.With("sink", m.input.Node.Name, "destination", m.destination.Location)
-	otherWriter := c.findOtherWriter(m)
-	result, err := c.readDifferences(m, m.record.Exclusive && !m.record.Restored && otherWriter == "")
-	if result.Deleted > 0 {
-		log.Info("deleted the rows of a mirror's destination that the result lacks", "rows", result.Deleted, "example", result.Example)
-	}
-	if err != nil {
-		m.retryAt = c.Host.Now().Add(comparisonRetryDelay)
-		if !c.IsStopping() && c.Context.Err() == nil {
-			log.Warn("comparing a mirror with its destination failed, so the destination may have rows that the result lacks", "failure", err,
-				"to do", fmt.Sprintf("correct the cause; the job tries again after %v, and at each start", comparisonRetryDelay))
-		}
-		return
-	}
-
-	// Differences keep the record unverified, so that the next start applies a remedy or repeats the warning.
-	m.pending = false
-	m.record.Unverified = result.Surplus > 0 || result.Missing > 0
-	m.record.Restored = m.record.Restored && m.record.Unverified
-	reportDifference := func(kind string) *slog.Logger {
-		return warncode.DestinationDiffers.Report(ctxlog.WithLogger(c.Context, log), m.input.Node.Name, kind)
-	}
-	if result.Missing > 0 {
-		reportDifference("missing").Warn("a mirror's destination lacks rows of the result", "rows", result.Missing,
-			"to do", fmt.Sprintf("start once with -rebuild %q, which writes all rows again", m.input.Node.Name))
-	}
-	if result.Surplus > 0 {
-		reportDifference("surplus").Warn("a mirror's destination has rows that the result lacks", "rows", result.Surplus, "example", result.Example,
-			"to do", surplusRemedy(m, result, otherWriter))
-	}
-	if !m.record.Unverified {
-		log.Info("a mirror's destination has the same keys as the result")
-		return
-	}
-	c.Report(runners.UnverifiedReport{
-		Name: m.input.Node.Name,
-		Text: fmt.Sprintf("%s has %s that the result lacks, and lacks %s of the result; the log has the remedy",
-			m.destination.Location, plural.Format(result.Surplus, "row"), plural.Format(result.Missing, "row")),
-	})
-}
-
-// surplusRemedy returns the advice for surplus rows that were not deleted.
-func surplusRemedy(m *mirrorState, result rebuild.Comparison, otherWriter string) string {
-	to := m.destination
+// handleFailure returns the error for a failed comparison, or nil if a later checkpoint or start repeats the comparison.
+func (c *Comparer) handleFailure(m *mirrorState, failure error, isFinal bool) error {
+	n := m.input.Node
+	isOutage := outage.Is(failure) && !errors.Is(failure, context.DeadlineExceeded) // a slow comparison would stay slow
 	switch {
-	case otherWriter != "":
-		return fmt.Sprintf("%s also writes to a table of this name, so nothing is deleted; combine the two results in one sink, or set %s", otherWriter, to.DeclareShared)
-	case m.record.Restored && m.record.Exclusive:
-		return fmt.Sprintf("the rows may have been written after the restored checkpoint, so they are kept; to delete them, start once with -rebuild %q", m.input.Node.Name)
-	case !m.record.Exclusive:
-		return fmt.Sprintf("if only this job writes to the table, set %s and restart, which deletes the rows; if other writers own them, set %s", to.DeclareExclusive, to.DeclareShared)
-	case result.Missing > 0:
-		return "restore the missing rows first; nothing is deleted while rows are missing"
+	case !isFinal && (c.IsStopping() || c.Context.Err() != nil):
+		return nil
+	case isOutage:
+		m.retryAt = c.Host.Now().Add(comparisonRetryDelay)
+	default:
+		m.failures++
 	}
-	return "the destination ignored their deletion; check its triggers and row-level permissions, and restart"
+	if !isFinal && m.failures < maxFailures {
+		c.Log.Warn("comparing a mirror with its destination failed, and will be repeated", "sink", n.Name, "destination", m.destination.Location, "failure", failure)
+		return nil
+	}
+
+	// A job with a state directory restarts after a final checkpoint only to repeat the comparison.
+	err := fmt.Errorf("comparing %s with the result: %w; correct the cause and start again or, to keep any rows that the result lacks, %s",
+		m.destination.Location, failure, m.destination.SharedAdvice())
+	if isFinal && isOutage {
+		return fmt.Errorf("%v: %s: %w", n.Site, n.Name, err)
+	}
+	return mirror.Errorf(n, "%w", err)
 }
 
 // findOtherWriter returns the name of another sink that may have the same destination as m, or "".
@@ -317,8 +374,9 @@ func (c *Comparer) findOtherWriter(m *mirrorState) string {
 	return ""
 }
 
-// readDifferences runs a comparison. A request to stop the job cancels it.
-func (c *Comparer) readDifferences(m *mirrorState, deletes bool) (result rebuild.Comparison, err error) {
+// readDifferences runs a comparison, which deletes the surplus rows if that is safe. A request to stop the job cancels it.
+func (c *Comparer) readDifferences(m *mirrorState) (result rebuild.Comparison, err error) {
+	deletes := m.record.Exclusive && !m.record.Restored && c.findOtherWriter(m) == ""
 	err = c.Call(func(ctx context.Context) error {
 		reader, err := m.destination.Open(ctx)
 		if err != nil {
@@ -328,5 +386,9 @@ func (c *Comparer) readDifferences(m *mirrorState, deletes bool) (result rebuild
 		result, err = c.Records.Compare(ctx, m.input, reader, deletes)
 		return err
 	})
+	if result.Deleted > 0 {
+		c.Log.Info("deleted the rows of a mirror's destination that the result lacks",
+			"sink", m.input.Node.Name, "destination", m.destination.Location, "rows", result.Deleted, "example", result.Example)
+	}
 	return result, err
 }

@@ -29,6 +29,15 @@ type Comparison struct {
 	Missing int64
 	// Deleted is the number of rows that were deleted. They do not count as Surplus.
 	Deleted int64
+	// Collision is a stored key that different rows of the ledger have, or nil.
+	Collision *Collision
+}
+
+// A Collision is a pair of rows that the destination stores under one key.
+type Collision struct {
+	Key string
+	// Rows are pointers.
+	Rows [2]any
 }
 
 const (
@@ -107,6 +116,9 @@ func (c *comparer) run(ctx context.Context, rows int64) error {
 		if err != nil {
 			return err
 		}
+		if err := c.findCollision(ctx, claimed); err != nil {
+			return err
+		}
 		if err := c.findSurplus(ctx, partition, claimed); err != nil {
 			return err
 		}
@@ -128,6 +140,55 @@ func (c *comparer) claimKeys(ctx context.Context, partition uint64) (claimed []u
 	})
 	slices.Sort(claimed)
 	return claimed, err
+}
+
+// findCollision looks for different rows with one stored key. It reads the ledger only if a hash was claimed twice.
+func (c *comparer) findCollision(ctx context.Context, claimed []uint64) error {
+	repeated := map[uint64]bool{}
+	for i := 1; i < len(claimed) && len(repeated) < rowsPerLookup; i++ {
+		if claimed[i] == claimed[i-1] {
+			repeated[claimed[i]] = true
+		}
+	}
+	if len(repeated) == 0 {
+		return nil
+	}
+
+	findRepeatedKey := func(rows []any) (text string, isFound bool, err error) {
+		_, err = c.to.Find(ctx, rows, func(key mirror.Key) {
+			if repeated[maphash.String(c.seed, key.Text)] {
+				text = key.Text
+				isFound = true
+			}
+		})
+		return text, isFound, err
+	}
+	firstRows := map[string]any{}
+	return c.eachBatch(func(rows []any) error {
+		if c.result.Collision != nil {
+			return nil
+		}
+		if _, isFound, err := findRepeatedKey(rows); err != nil || !isFound {
+			return err
+		}
+
+		// Only the lookup of a single row shows which key belongs to it.
+		for i, row := range rows {
+			key, isFound, err := findRepeatedKey(rows[i : i+1])
+			if err != nil {
+				return err
+			}
+			if !isFound {
+				continue
+			}
+			if first, ok := firstRows[key]; ok && !reflect.DeepEqual(first, row) {
+				c.result.Collision = &Collision{Key: key, Rows: [2]any{first, row}}
+				return nil
+			}
+			firstRows[key] = row
+		}
+		return nil
+	})
 }
 
 // findSurplus counts or deletes the unclaimed keys of a partition.

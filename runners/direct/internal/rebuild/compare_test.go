@@ -4,12 +4,13 @@ import (
 	"context"
 	"maps"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 )
 
-// A keySet is a destination in memory, whose rows are their keys.
+// A keySet is a destination in memory, whose keys are its rows in lower case.
 type keySet struct {
 	keys            map[string]bool
 	largestDeletion int
@@ -17,7 +18,7 @@ type keySet struct {
 
 func (s *keySet) Find(_ context.Context, rows []any, found func(mirror.Key)) (missing int, err error) {
 	for _, row := range rows {
-		if key := row.(string); s.keys[key] {
+		if key := strings.ToLower(row.(string)); s.keys[key] {
 			found(mirror.Key{Text: key})
 		} else {
 			missing++
@@ -80,5 +81,22 @@ func TestAComparisonExceedsItsMemory(t *testing.T) {
 				t.Errorf("got %d partitions and %d keys at once, want 9 and at most 11", comparer.partitions, to.largestDeletion)
 			}
 		})
+	}
+}
+
+func TestAComparisonFindsDifferentRowsWithOneStoredKey(t *testing.T) {
+	compare := func(ledger ...any) *Collision {
+		to := &keySet{keys: map[string]bool{"ann": true, "bo": true}}
+		comparer := &comparer{to: to, maxBytes: 1000, eachBatch: func(visit func([]any) error) error { return visit(ledger) }}
+		if err := comparer.run(t.Context(), int64(len(ledger))); err != nil {
+			t.Fatal(err)
+		}
+		return comparer.result.Collision
+	}
+	if got := compare("Ann", "Bo", "ann"); got == nil || *got != (Collision{"ann", [2]any{"Ann", "ann"}}) {
+		t.Errorf("got %v, want Ann and ann", got)
+	}
+	if got := compare("Ann", "Bo", "Ann"); got != nil {
+		t.Errorf("equal rows collide: %v", got)
 	}
 }

@@ -320,6 +320,7 @@ func (t *task) processBarrier(barrier uint64) (processed bool, err error) {
 func (t *task) beginFinalSnapshot(id uint64) error {
 	if t.Store() == nil {
 		t.pendingSnapshot = t.statelessSnapshot()
+		t.pendingSnapshot.Taps = t.TakeTapChanges()
 	} else if err := t.SnapshotFinished(id); err != nil {
 		return err
 	} else {

@@ -3,11 +3,8 @@ package savepoints
 import (
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
-	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/upgrade/describe"
@@ -44,13 +41,4 @@ func (f *LocatedCheckpoint) UncomparedMirrors() (sinks []*model.Node) {
 		}
 	}
 	return sinks
-}
-
-// HasDestination reports whether the savepoint in dir is known to have a mirror with the given table and key.
-func HasDestination(dir string, d *mirror.Destination) bool {
-	c, err := checkpoint.Find(vfs.Default, dir, backend.DefaultKeyGroups)
-	return err == nil && slices.ContainsFunc(c.Manifest.Transforms, func(t checkpoint.Transform) bool {
-		saved := t.Destination
-		return saved != nil && saved.Location == d.Location && saved.Server == d.Server && slices.Equal(saved.Key, d.Key)
-	})
 }

@@ -1,10 +1,13 @@
 package inbox_test
 
 import (
+	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/runner/outagewait"
 	"github.com/millrace/millrace/internal/util/outage"
@@ -121,6 +124,31 @@ func TestARestoredJobKeepsItsHistoryOfServers(t *testing.T) {
 		time.Sleep(time.Minute)
 		j.expectOutage()
 		j.expectRecovery("a b")
+	})
+}
+
+func TestAStoredFileOfServersIsRead(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		s := newService(t)
+		s.address = "db:5432"
+		s.server.failWith(outage.MarkReadOnly(errRefused))
+		c := direct.Checkpoints{Dir: filepath.Join(t.TempDir(), "state")}
+		j := s.startWith(restart.Default(), c)
+		j.send("a")
+		j.expectFailure("has never written")
+
+		const sample = `["reached db:5432","wrote db:5432"]`
+		file, err := vfs.Default.Create(filepath.Join(c.Dir, "SERVERS"), vfs.WriteCategoryUnspecified)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = file.Write([]byte(sample))
+		if err := errors.Join(err, file.Close()); err != nil {
+			t.Fatal(err)
+		}
+		j = s.startWith(restart.Default(), c)
+		time.Sleep(time.Minute)
+		j.expectRecovery("a")
 	})
 }
 

@@ -127,7 +127,12 @@ func (w *tableWriter) keepRewrittenRow(ctx context.Context, row any, stored stri
 
 // recordNewKeys follows the writing of changes. It records the stored key of each new one, for checkNewKeys.
 func (w *tableWriter) recordNewKeys(ctx context.Context, changes []rowChange) error {
-	added := slices.DeleteFunc(slices.Clone(changes), func(c rowChange) bool { return c.role&newKey == 0 || c.isHeld })
+	var added []rowChange
+	for _, c := range changes {
+		if c.role&newKey != 0 && !c.isHeld {
+			added = append(added, c)
+		}
+	}
 	if len(added) == 0 {
 		return nil
 	}
@@ -135,6 +140,7 @@ func (w *tableWriter) recordNewKeys(ctx context.Context, changes []rowChange) er
 	if err != nil {
 		return err
 	}
+	var record []byte
 	for i, m := range matches {
 		c := added[i]
 		if m.Text == "" {
@@ -148,7 +154,8 @@ func (w *tableWriter) recordNewKeys(ctx context.Context, changes []rowChange) er
 			return errStartOver
 		}
 		w.hasRoundedKeys = w.hasRoundedKeys || m.isRounded
-		record := append(binary.BigEndian.AppendUint64(nil, uint64(c.index)), w.table.keyOrEmpty(c.row)...)
+		record = binary.BigEndian.AppendUint64(record[:0], uint64(c.index))
+		record = append(record, w.table.keyOrEmpty(c.row)...)
 		if err := w.newKeys.Add([]byte(m.Text), record); err != nil {
 			return err
 		}

@@ -97,22 +97,25 @@ func (p *upsertPlan) storedForms() string {
 
 // storedKey converts the values of storedForms.
 func (p *upsertPlan) storedKey(values []any) mirror.Key {
-	texts := make([]string, len(values))
+	text := make([]byte, 0, 64)
 	for i, v := range values {
 		// Some drivers return text as bytes. Only in SQLite are bytes a type of their own.
 		if bytes, ok := v.([]byte); ok && p.dialect != dbcatalog.SQLite {
 			values[i] = string(bytes)
 		}
+		if i > 0 {
+			text = append(text, ", "...)
+		}
 		switch v := values[i].(type) {
 		case nil:
-			texts[i] = "NULL"
+			text = append(text, "NULL"...)
 		case string:
-			texts[i] = strconv.Quote(v)
+			text = strconv.AppendQuote(text, v)
 		default:
-			texts[i] = fmt.Sprintf("%#v", v)
+			text = append(text, fmt.Sprintf("%#v", v)...)
 		}
 	}
-	return mirror.Key{Text: strings.Join(texts, ", "), Values: values}
+	return mirror.Key{Text: string(text), Values: values}
 }
 
 // queryKeys returns the stored keys that FROM and WHERE clauses select.

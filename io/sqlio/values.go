@@ -60,25 +60,19 @@ func (p *upsertPlan) comparableValue(row any, field int) any {
 	return v
 }
 
-// textOf returns the text of a value, or nil for NULL. It reports false if only the driver can convert the value, such as
-// a slice or a [time.Duration].
-func textOf(c dbcatalog.Column, v any) (text any, ok bool) {
+// plainValue returns v as a value that appendText accepts, or nil for NULL. It reports false if only the driver can convert
+// the value, such as a slice or a [time.Duration].
+func plainValue(c dbcatalog.Column, v any) (plain any, ok bool) {
 	switch typed := v.(type) {
-	case nil, string:
+	case nil, string, int64, float64, bool:
 		return v, true
-	case int64:
-		return strconv.FormatInt(typed, 10), true
-	case float64:
-		return strconv.FormatFloat(typed, 'f', -1, 64), true
-	case bool:
-		return strconv.FormatBool(typed), true
 	case []byte:
-		if c.SQLType != "bytea" || typed == nil {
-			return nil, typed == nil
+		if typed == nil {
+			return nil, true
 		}
-		return `\x` + hex.EncodeToString(typed), true
+		return v, c.SQLType == "bytea"
 	case time.Time:
-		return typed.Format("2006-01-02 15:04:05.999999Z07:00:00"), c.Category == dbcatalog.TimeCategory && typed.Year() > 0
+		return v, c.Category == dbcatalog.TimeCategory && typed.Year() > 0
 	case *time.Time, driver.Valuer:
 	default:
 		if reflect.TypeOf(v).NumMethod() > 0 {
@@ -89,7 +83,23 @@ func textOf(c dbcatalog.Column, v any) (text any, ok bool) {
 	if err != nil || !driver.IsValue(converted) {
 		return nil, false
 	}
-	return textOf(c, converted)
+	return plainValue(c, converted)
+}
+
+func appendText(dst []byte, plain any) []byte {
+	switch v := plain.(type) {
+	case string:
+		return append(dst, v...)
+	case int64:
+		return strconv.AppendInt(dst, v, 10)
+	case float64:
+		return strconv.AppendFloat(dst, v, 'f', -1, 64)
+	case []byte:
+		return hex.AppendEncode(append(dst, `\x`...), v)
+	case time.Time:
+		return v.AppendFormat(dst, "2006-01-02 15:04:05.999999Z07:00:00")
+	}
+	return fmt.Append(dst, plain)
 }
 
 // statementArgs collects the arguments of one statement.
@@ -110,8 +120,8 @@ func (p *statementArgs) bind(v any) string {
 // bindAs returns an expression for a value of a column, cast to sqlType unless that is "".
 func (a *statementArgs) bindAs(c dbcatalog.Column, v any, sqlType string) string {
 	if a.dialect == dbcatalog.Postgres {
-		if text, ok := textOf(c, v); ok {
-			v = text
+		if plain, ok := plainValue(c, v); ok && plain != nil {
+			v = string(appendText(nil, plain))
 		}
 		return "CAST(" + a.bind(v) + " AS " + sqlType + ")"
 	}
@@ -140,28 +150,35 @@ func (a *statementArgs) bindArrays(columns []dbcatalog.Column, rows int, valueAt
 	return "unnest(" + strings.Join(arrays, ", ") + ") WITH ORDINALITY sent (" + strings.Join(names, ", ") + ", n)"
 }
 
-var arrayEscaper = strings.NewReplacer(`"`, `\"`, `\`, `\\`)
-
 func (a *statementArgs) bindArray(c dbcatalog.Column, rows int, valueAt func(row int) any) string {
-	var array strings.Builder
-	separator := "{"
+	array := append(make([]byte, 0, 16*rows), '{')
+	var text []byte
 	for row := range rows {
-		array.WriteString(separator)
-		separator = ","
-		text, ok := textOf(c, valueAt(row))
+		plain, ok := plainValue(c, valueAt(row))
 		switch {
 		case !ok:
 			return a.bindElements(c, rows, valueAt)
-		case text == nil:
-			array.WriteString("NULL")
+		case plain == nil:
+			array = append(array, "NULL"...)
 		default:
-			array.WriteString(`"`)
-			array.WriteString(arrayEscaper.Replace(text.(string)))
-			array.WriteString(`"`)
+			text = appendText(text[:0], plain)
+			array = appendQuotedElement(array, text)
 		}
+		array = append(array, ',')
 	}
-	array.WriteString("}")
-	return a.bind(array.String()) + "::text::text[]"
+	array[len(array)-1] = '}'
+	return a.bind(string(array)) + "::text::text[]"
+}
+
+func appendQuotedElement(dst, text []byte) []byte {
+	dst = append(dst, '"')
+	for _, c := range text {
+		if c == '"' || c == '\\' {
+			dst = append(dst, '\\')
+		}
+		dst = append(dst, c)
+	}
+	return append(dst, '"')
 }
 
 // bindElements returns an array with a parameter for each value, so that the driver converts those without a text.

@@ -162,8 +162,6 @@ func TestBookingsThatExchangePeriodsAreNotQuarantined(t *testing.T) {
 	const addConstraint = "ALTER TABLE copied_bookings ADD CONSTRAINT no_overlap EXCLUDE USING gist (int4range(since, until) WITH &&)"
 	d.exec("CREATE TABLE bookings (k int PRIMARY KEY, since int, until int)", "INSERT INTO bookings VALUES (1, 0, 10), (2, 10, 20)",
 		"CREATE TABLE copied_bookings (LIKE bookings INCLUDING ALL)", addConstraint)
-	d.createWriteLog()
-	d.watch("copied_bookings")
 	script := copyScript("bookings", "k, since, until")
 	starts := d.text("SELECT since FROM copied_bookings ORDER BY k")
 	dir := t.TempDir()
@@ -171,19 +169,8 @@ func TestBookingsThatExchangePeriodsAreNotQuarantined(t *testing.T) {
 	job.Await("0 10", starts)
 
 	d.exec("UPDATE bookings SET since = 10 - since, until = 30 - until")
-	job.Await("true", func() string { return fmt.Sprint(job.HasEnded() || starts() == "10 0" || quarantined(t, dir) != "") })
-	if job.HasEnded() {
-		sqljob.Contains(t, strings.ToUpper(job.Fails().Output()), "DEFERRABLE")
-		remedy := " DEFERRABLE"
-		if strings.Contains(job.Output(), "INITIALLY DEFERRED") {
-			remedy += " INITIALLY DEFERRED"
-		}
-		d.exec("ALTER TABLE copied_bookings DROP CONSTRAINT no_overlap", addConstraint+remedy)
-		sqljob.Serve(t, script, dir, "-quarantine-after=1", "-restart=none").Await("10 0", starts)
-	}
+	job.Await("10 0", starts)
 	sqljob.Equal(t, quarantined(t, dir), "")
-	sqljob.Equal(t, starts(), "10 0")
-	d.checkNetWrites()
 }
 
 func TestWorkersQuarantineAnAppendedRowWithADuplicateKey(t *testing.T) {

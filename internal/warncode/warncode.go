@@ -53,9 +53,6 @@ var (
 	ColumnIgnored = warning.Define("column-ignored", warning.Changed,
 		"The values of a column are discarded, because the table lacks that column.",
 		"Add the column to the table, or remove it from the rows.")
-	DestinationDiffers = warning.Define("destination-differs", warning.Changed,
-		"The destination of a mirror has other rows than the result.",
-		"Follow the log line, which names the flag or option that corrects the destination.")
 	LineSplit = warning.Define("line-split", warning.Changed,
 		"An unterminated line of a followed file was read as complete, and has since grown.",
 		"Raise `Follow.Settle`, or make the writer write whole lines.")

@@ -18,37 +18,37 @@ import (
 // lacks when the job compares the two; see [Mirror].
 //
 // The direct runner compares the table's keys with the result in these cases:
-//   - The sink is new or renamed, or has a new state directory, and the table is not empty.
+//   - The sink is new or renamed, or the job has new state or none, and the table is not empty.
 //   - The ownership has become Exclusive.
 //   - The table or the key has changed. The job first writes all rows again, and leaves the former table as it is.
 //   - An upgrade has corrected the sink, or -rebuild names it.
-//   - The job starts with -restore. It then only reports the rows.
+//   - The job starts with -restore. It then deletes nothing until -rebuild names the sink.
 //
 // The comparison waits until the sources have delivered the rows that they had at the start. It also waits for a
 // followed file that cannot be read to its end, and for a polled row that keeps changing. A source that does not report
-// its size must have caught up. A pending comparison survives a restart.
+// its size must have caught up. A difference that the job may not remove stops the job at each start, with a remedy.
 //
 // A mirror cannot be compared in these cases:
 //   - Its rows come from windows with retracting panes, or from a transform with a side input.
 //   - A transform upstream is partial, or was exempted from a rebuild.
 //   - A transform upstream may hold back the rows of an unbounded source. Examples are Suppress, windows, OrderByTime,
 //     JoinAsOf, a join of expiring tables, and ParDoKeyed with timers.
-//   - The job has no state directory, or runs on the Kafka runner.
+//   - The job runs on the Kafka runner, Flink or Spark.
 //
-// If such a mirror is new and its table is not empty, the job logs a warning, except on Flink. The direct runner also
-// warns after -restore. A table that receives append-only input is never compared.
+// If such a mirror is new, the job stops before it writes, unless the table is empty or Shared. A table that receives
+// append-only input is never compared, and must be empty only if it is Exclusive.
 //
 // Cost: the comparison looks up each key of the result, and scans the table's keys, except those of inheritance
 // children. It uses a quarter of -state-memory, and takes several passes if it needs more. Checkpoints pause while it
-// runs, for at most -checkpoint-timeout.
+// runs, for at most -checkpoint-timeout. Without a state directory, the job keeps the rows in memory for the comparison.
 type Ownership uint8
 
 const (
-	// Undeclared logs a warning with the number of such rows.
+	// Undeclared stops the job if the table has such rows. The error shows their number and one key.
 	Undeclared = Ownership(mirror.Undeclared)
 	// Exclusive declares that only this sink writes to the table. The job deletes such rows.
 	Exclusive = Ownership(mirror.Exclusive)
-	// Shared declares that other writers own such rows. The job does not look for them.
+	// Shared declares that the table may keep such rows, as those of other writers. The job does not look for them.
 	Shared = Ownership(mirror.Shared)
 )
 

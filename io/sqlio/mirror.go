@@ -33,9 +33,9 @@ type MirrorOptions struct {
 // It writes [transforms.Changes] with [UpsertChanges], and has the guarantees of [Sink].
 //
 // If Table or Key changes, the direct runner writes all rows again. When the mirror is new, has changed in that way, or
-// has been corrected or restored, the runner compares the table's keys with the result once the input has loaded. It logs
-// the number of rows that the result lacks, and deletes them only if Ownership is [Exclusive] and the state does not come
-// from a restore. If the result is partial or its rows may be delayed, the runner logs a warning instead.
+// has been corrected or restored, the runner compares the table's keys with the result once the input has loaded. If the
+// table has rows that the result lacks, the job stops until [Ownership] is declared. A new mirror that cannot be compared
+// needs a table that is empty or [Shared].
 //
 // Rows may share a key for a while, as when a key passes from one row to another. The database then holds one of them,
 // and another takes its place when it leaves. The job fails if different rows share a key for a minute, or at the end of

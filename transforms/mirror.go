@@ -214,16 +214,6 @@ func (l *changeEncoder) encodeChange(m *model.Meta, v any) {
 	}
 }
 
-// encodeInsertion encodes the insertion of the row that v points to.
-func (l *changeEncoder) encodeInsertion(m *model.Meta, v any) {
-	row, err := l.encodeRow(m, v, &l.newKey)
-	if err != nil {
-		l.op.Fail(m, nil, err)
-		return
-	}
-	l.emit(m, l.newKey, tablerows.LoggedChange{Kind: tablerows.Insert, New: row})
-}
-
 // encodeRow encodes the row that v points to, and stores its key in *key.
 func (l *changeEncoder) encodeRow(m *model.Meta, v any, key *[]byte) (row tablerows.EncodedRow, err error) {
 	row = tablerows.EncodedRow{Some: true, At: m.Timestamp, Said: m.Timestamp, Window: m.Window, Pane: m.Pane}

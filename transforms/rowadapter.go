@@ -42,15 +42,15 @@ var encodedRowWindowing = model.WindowingStrategy{Windows: windowing.Global{}}
 
 // addRowEncodingTransform adds a transform that converts the elements of c to keyed values of type V. The make argument returns a task's
 // per-element function.
-func addRowEncodingTransform[V any](c model.Input, edge rowAdapter, make func(op *engine.Op, next engine.Emit[model.KV[string, V]]) func(m *model.Meta, v any)) model.PCollection[model.KV[string, V]] {
-	return model.Add1[model.KV[string, V]](c.Pipeline(), model.Definition{
+func addRowEncodingTransform[K comparable, V any](c model.Input, edge rowAdapter, make func(op *engine.Op, next engine.Emit[model.KV[K, V]]) func(m *model.Meta, v any)) model.PCollection[model.KV[K, V]] {
+	return model.Add1[model.KV[K, V]](c.Pipeline(), model.Definition{
 		Kind:      "RowChanges",
 		Class:     model.Fused,
 		Inputs:    inputList(c),
 		Settles:   true,
 		Windowing: &model.Windowing{Strategy: encodedRowWindowing, Assigned: true},
 		Spec: rowFusedSpec(func(op *engine.Op, outs [][]any) any {
-			process := make(op, engine.Tee[model.KV[string, V]](outs[0]))
+			process := make(op, engine.Tee[model.KV[K, V]](outs[0]))
 			return edge.toTypedEmit(func(m *model.Meta, v any) {
 				op.Enter(m, v)
 				process(m, v)

@@ -85,12 +85,12 @@ func addDistinctKeyCheck(c model.Input, edge rowAdapter, s any, upsertKey tabler
 
 	first := len(c.Pipeline().Nodes())
 	inCompositeScope(c, "DistinctKeys", c.Pipeline().Beside("Write", " keys", opts), func() {
-		insertions := addRowEncodingTransform(c, edge, func(op *engine.Op, next engine.Emit[model.KV[string, tablerows.LoggedChange]]) func(*model.Meta, any) {
-			log := &changeEncoder{op: op, rowCoder: encode, key: ofElement.Append, router: newSingleTaskRouter(hasOneShard(s)), next: next}
-			return log.encodeInsertion
+		check := tablerows.NewDistinctKeyCheck(ofElement, encode)
+		byDigest := addRowEncodingTransform(c, edge, func(op *engine.Op, next engine.Emit[model.KV[uint64, tablerows.CheckedRow]]) func(*model.Meta, any) {
+			return check.NewEncoder(op, hasOneShard(s), next)
 		})
-		checked := addKeyed(insertions, tablerows.NewDistinctKeyCheck(ofElement, encode), model.Definition{Kind: "DistinctKeys", Windowing: preservedWindowing(c)})
-		last = addRowDecoder(checked, edge, encode, model.Traits{KeepsAll: true})
+		checked := addKeyed(byDigest, check, model.Definition{Kind: "DistinctKeys", Windowing: preservedWindowing(c)})
+		last = addRowDecodingTransform(checked, edge, model.Traits{KeepsAll: true}, check.DecodeRow)
 	})
 	for _, n := range c.Pipeline().Nodes()[first:] {
 		plan.Annotate(n, plan.Check{})

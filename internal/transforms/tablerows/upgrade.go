@@ -43,13 +43,17 @@ func recodeRows(v any, recoders []*binding.Recoder) (err error) {
 	switch v := v.(type) {
 	case *[]writtenRow:
 		recode(*v, 0)
-	case *[]byte:
-		err = recoders[0].Recode(v)
+	case *[][]byte:
+		for i := 0; i < len(*v) && err == nil; i++ {
+			err = recoders[0].Recode(&(*v)[i])
+		}
 	case *[]rowChange:
 		for i := range *v {
 			change(&(*v)[i])
 		}
-	case *rowChange: // this case and the next migrate elements in flight between tasks
+	case *checkedRow: // this case and the next two migrate elements in flight between tasks
+		err = recoders[0].Recode(&v.encoded.Row)
+	case *rowChange:
 		change(v)
 	case *loggedChange:
 		for _, row := range []*writtenRow{&v.Old, &v.New} {

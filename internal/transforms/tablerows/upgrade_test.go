@@ -27,6 +27,8 @@ func TestRowsInElementsFollowTheirType(t *testing.T) {
 		row := func() writtenRow { return writtenRow{Some: true, Row: []byte{a, b}} }
 		return []any{
 			&rowChange{Side: 1, Old: []writtenRow{row()}, New: []writtenRow{row()}},
+			&checkedRow{encoded: row()},
+			&[][]byte{row().Row, row().Row},
 			&loggedChange{Kind: Insert, New: row()},
 			&loggedChange{Kind: Delete, Old: row()},
 		}

@@ -9,3 +9,10 @@ func Hash(x uint64) uint64 {
 	x = (x ^ x>>27) * 0x94d049bb133111eb
 	return x ^ x>>31
 }
+
+// Invert returns the integer that has the given [Hash].
+func Invert(hash uint64) uint64 {
+	x := (hash ^ hash>>31 ^ hash>>62) * 0x319642b2d24d8ec3
+	x = (x ^ x>>27 ^ x>>54) * 0x96de1b173f119089
+	return (x ^ x>>30 ^ x>>60) - 0x9e3779b97f4a7c15
+}

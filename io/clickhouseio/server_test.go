@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -14,7 +13,6 @@ import (
 	"time"
 
 	ch "github.com/millrace/millrace/internal/testutil/clickhousetest"
-	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/clickhouseio"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model"
@@ -349,18 +347,29 @@ func TestKeysAreNotTruncated(t *testing.T) {
 	wantRows(t, "SELECT count() FROM "+o.Table+" FINAL", "2")
 }
 
-func TestATimeOfDayInADateKeyIsReported(t *testing.T) {
-	o := options(ch.Create(t, ch.Mirrored(t, "shop String, day Date", "ORDER BY (shop, day)")), "shop", "day")
-	var log strings.Builder
-	ctx := ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&log, nil)))
-	w, err := clickhouseio.Sink[row](o).Open(ctx, sink.Shard{Of: 1})
-	must(t, err)
-	for hour := range 3 {
-		must(t, w.Write(ctx, &row{"shop": "a,b", "day": time.Date(2024, 5, 1, hour, 0, 0, 0, time.FixedZone("", 7200))}, &model.Meta{}))
-		if got := strings.Count(log.String(), "column=day"); got != min(hour, 1) {
-			t.Errorf("after a row for %d:00, the log has %d warnings:\n%s", hour, got, &log)
-		}
+func TestATimeOfDayInADateKeyIsRejected(t *testing.T) {
+	create := func(dayType string) clickhouseio.Options {
+		return options(ch.Create(t, ch.Mirrored(t, "shop String, day "+dayType, "ORDER BY (shop, day)")), "shop", "day")
 	}
+	at := func(hour int) row {
+		return row{"shop": "a,b", "day": time.Date(2024, 5, 1, hour, 0, 0, 0, time.FixedZone("", 7200))}
+	}
+	o := create("Date")
+	_, err := prepare(t, o, at(1))
+	wantError(t, err, "the key column day of table "+o.Table+" is a Date, but its value has a time of day")
+
+	// The first remedy truncates the time.
+	write(t, o, at(0))
+	wantRows(t, "SELECT day FROM "+o.Table+" FINAL", "2024-05-01")
+
+	// A row that an earlier release has written can still be deleted.
+	w, err := clickhouseio.Sink[row](o).Open(t.Context(), sink.Shard{Of: 1})
+	must(t, err)
+	must(t, w.Write(t.Context(), new(at(1)), &model.Meta{Pane: model.Pane{Retraction: true}}))
+
+	o = create("DateTime")
+	write(t, o, at(0), at(1))
+	wantRows(t, "SELECT count() FROM "+o.Table+" FINAL", "2")
 }
 
 func TestARunningWriterUsesTheAlteredTable(t *testing.T) {

@@ -61,6 +61,7 @@ func prepareForMirroringSink(c model.Input, edge rowAdapter, s any, opts []model
 		}
 		if sinkKey != nil {
 			config.hasSinkKey = true
+			config.sinkMatchesRows = rowKeysOf(s) != nil && config.destination == nil // sqlio.UpsertChanges
 			config.checkedKey = sinkKeyOf(c, s, sinkKey)
 			p.InScope("Mirror", func() { last = addRemainingRowEmitter(c, edge, encode, sinkKey, config) })
 		}
@@ -71,6 +72,7 @@ func prepareForMirroringSink(c model.Input, edge rowAdapter, s any, opts []model
 // remainingRowConfig configures [addRemainingRowEmitter].
 type remainingRowConfig struct {
 	hasSinkKey        bool // see tablerows.RemainingRowEmitter
+	sinkMatchesRows   bool // likewise
 	routeToSingleTask bool // route all keys to one task, to preserve the order across keys
 	perWindow         bool // rows of different windows are independent, as in the output of Changes
 
@@ -115,6 +117,7 @@ func addRemainingRowEmitter(c model.Input, edge rowAdapter, encode *coder.Untype
 	impl := tablerows.NewRemainingRowEmitter(w, encode, config.destination, config.checkedKey)
 	impl.PerWindow = config.perWindow
 	impl.HasSinkKey = config.hasSinkKey
+	impl.SinkMatchesRows = config.sinkMatchesRows
 	rows := addKeyed(changes, impl, model.Definition{Kind: "Rows", Windowing: w, Traits: model.Traits{KeepsTable: true, ForwardsChanges: true}})
 	last = addRowDecodingTransform(rows, edge, model.Traits{KeepsAll: true, OneRow: !config.perWindow}, func(c *tablerows.LoggedChange, to any) error { return decodeChange(c, encode, to.(untypedChange)) })
 	if last != nil && config.perWindow {

@@ -221,6 +221,29 @@ func TestUpsertChangesContinuesACheckpointWithoutItsRows(t *testing.T) {
 	})
 }
 
+// On the Kafka runner, the operator that stores the rows of each key starts empty in a job that lacked it.
+func TestTheRetractionOfARowFromBeforeTheOperatorSparesItsSuccessor(t *testing.T) {
+	seatDatabases(t, func(t *testing.T, db testDatabase) {
+		db.exec(t, "INSERT INTO seats VALUES (8, 1)")
+		var p model.Pipeline
+		moves := transforms.Create(&p, model.KVOf(8, 1), model.KVOf(7, 1), model.KVOf(8, 2)) // with equal timestamps
+		calls := 0
+		afterFirst := transforms.Filter(transforms.Table(moves), func(locker) bool {
+			calls++
+			return calls > 1
+		})
+		writeSeats(toSeatedRows(afterFirst), db, true)
+		_, err := direct.Runner{Parallelism: 1}.Run(t.Context(), &p)
+		check(t, err)
+
+		got, err := texts(db.DB, selectSeats)
+		check(t, err)
+		if want := []string{"7 at 1", "8 at 2"}; !slices.Equal(got, want) {
+			t.Errorf("the table has %q, want %q", got, want)
+		}
+	})
+}
+
 func TestRowsThatKeepSharingAKeyFailTheJob(t *testing.T) {
 	inWindows := func(panes model.PaneMode) func(seats) seats {
 		return func(c seats) seats {

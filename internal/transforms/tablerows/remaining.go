@@ -32,8 +32,11 @@ type RemainingRowEmitter struct {
 	// moved to the overflow map.
 	PerWindow bool
 	// HasSinkKey is set if the key is one that the sink computes, rather than that of a model.KV.
-	HasSinkKey  bool
-	destination *mirror.Destination // nil unless keys that revert to an older row are reported
+	HasSinkKey bool
+	// SinkMatchesRows is set if the sink records which row it has written to each key. A retraction that equals no stored row
+	// is then left to the sink, which also has the rows from before this operator was added to the job.
+	SinkMatchesRows bool
+	destination     *mirror.Destination // nil unless keys that revert to an older row are reported
 }
 
 // moreRows is an entry of the map that holds a key's rows in excess of maxOrderedRows. It counts rows of one window
@@ -84,7 +87,7 @@ func (r RemainingRowEmitter) Callbacks(op *engine.Op, s state.Scope, next engine
 
 			// A sink with its own key deletes only the row that it has written, and a retraction may differ from that row,
 			// as in an "updated at" column.
-			if r.HasSinkKey && c.Kind == Delete && removed.Some {
+			if r.HasSinkKey && !r.SinkMatchesRows && c.Kind == Delete && removed.Some {
 				c.Old.Row = removed.Row
 			}
 			replaced = model.Meta{Timestamp: c.Old.At, Pane: c.Old.Pane}
@@ -205,7 +208,9 @@ func (r RemainingRowEmitter) findReplacedRow(op *engine.Op, s state.Scope, rows 
 	if i := findEqualRow(rows, old); i >= 0 || r.removeOverflowRow(s, old) {
 		return *old, i
 	}
-	countIfUnmatched(op, rows, -1, old)
+	if !r.SinkMatchesRows {
+		countIfUnmatched(op, rows, -1, old)
+	}
 	all := slices.Clip(rows)
 	if r.overflowRows.Len(s) <= maxSearchedRows {
 		for k, m := range r.overflowRows.All(s) {

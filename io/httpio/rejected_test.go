@@ -1,6 +1,7 @@
 package httpio_test
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -11,9 +12,11 @@ import (
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/testutil/rowstore"
 	"github.com/millrace/millrace/io/httpio"
+	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/outbox"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/transforms"
 )
 
 func TestRejectedElementsAreQuarantinedOnRequest(t *testing.T) {
@@ -74,4 +77,99 @@ func TestRejectedElementsAreQuarantinedOnRequest(t *testing.T) {
 			t.Errorf("the server has accepted %q, want a and c", bodyByKey)
 		}
 	}
+}
+
+// A pickyCodec calls fail for the element "bad".
+type pickyCodec struct {
+	message.Codec[string]
+	fail func() error
+}
+
+func (c pickyCodec) Marshal(v string) ([]byte, error) {
+	if v == "bad" {
+		return nil, c.fail()
+	}
+	return []byte(v), nil
+}
+
+func TestAStoredElementThatCannotBeEncodedIsQuarantinedOnRequest(t *testing.T) {
+	invalid := func() error { return errors.New("invalid") }
+	panics := func() error { panic("bug") }
+	for name, c := range map[string]struct {
+		fail     func() error
+		onReject func(string, error) error
+		batch    *outbox.BatchOptions[string]
+		isOutage bool
+	}{
+		"an error":              {fail: invalid},
+		"an error in a batch":   {fail: invalid, batch: &outbox.BatchOptions[string]{}},
+		"OnReject returns it":   {fail: invalid, onReject: func(_ string, err error) error { return err }},
+		"a panic":               {fail: panics},
+		"a panic with OnReject": {fail: panics, onReject: func(string, error) error { return nil }},
+		"an outage":             {fail: func() error { return transforms.NoDeadLetter(invalid()) }, isOutage: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var posted []byte
+			server := handlerTransport(func(_ http.ResponseWriter, r *http.Request) {
+				body, _ := io.ReadAll(r.Body)
+				posted = append(posted, body...)
+			})
+			o := httpio.SinkOptions[string]{Name: "events", URL: "http://localhost", Client: &http.Client{Transport: server}, Batch: c.batch}
+			w, err := httpio.Sink(o).Open(t.Context(), sink.Shard{Of: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, v := range []string{"a", "bad", "c"} {
+				err = errors.Join(err, w.Write(t.Context(), &v, &model.Meta{}))
+			}
+			data, prepareErr := w.Prepare(t.Context())
+			if err := errors.Join(err, prepareErr); err != nil {
+				t.Fatal(err)
+			}
+
+			o.Codec = pickyCodec{fail: c.fail}
+			o.OnReject = c.onReject
+			edited := httpio.Sink(o)
+			store := new(rowstore.Store)
+			commit := func(scope rejection.Scope) error {
+				return edited.Commit(store.Context(t, scope), []sink.Committable{{Data: data}})
+			}
+			if c.isOutage {
+				if commit(rejection.AllRows) == nil {
+					t.Error("the commit has succeeded")
+				}
+				store.Want(t)
+				return
+			}
+
+			err = commit(rejection.NoRows)
+			if err == nil || !strings.Contains(err.Error(), `"bad"`) || !strings.Contains(err.Error(), "-quarantine-after 1") {
+				t.Fatalf("got the error %v, want the element and the remedy", err)
+			}
+			if err := commit(rejection.InvalidRows); err != nil {
+				t.Fatal(err)
+			}
+			store.Want(t, `"bad"`)
+			if got := strings.NewReplacer("[", "", "]", "").Replace(string(posted)); got != "ac" {
+				t.Errorf("the server has received %s, want a and c", posted)
+			}
+		})
+	}
+}
+
+func TestACodecPanicsBeforeTheCheckpointDespiteOnReject(t *testing.T) {
+	s := httpio.Sink(httpio.SinkOptions[string]{
+		Name: "events", URL: "http://localhost",
+		Codec: pickyCodec{fail: func() error { panic("bug") }}, OnReject: func(string, error) error { return nil },
+	})
+	w, err := s.Open(t.Context(), sink.Shard{Of: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if recover() == nil {
+			t.Error("Write has not called the codec")
+		}
+	}()
+	_ = w.Write(t.Context(), new("bad"), &model.Meta{})
 }

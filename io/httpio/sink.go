@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/millrace/millrace/internal/engine"
 	rowrejection "github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/util/backoff"
 	"github.com/millrace/millrace/internal/util/ctxtime"
@@ -61,7 +62,8 @@ type SinkOptions[T any] struct {
 	// OnReject is called if the server rejects an element with status 400, 410, 413 or 422. If it returns nil, the
 	// element is skipped. If the server rejects a batch, OnReject is called for each of its elements.
 	//
-	// OnReject also receives an element that cannot be encoded, which is otherwise rejected before the checkpoint.
+	// OnReject also receives an element that cannot be encoded, which is otherwise rejected before the checkpoint. If it
+	// returns that error, the element can be quarantined.
 	//
 	// If OnReject is nil, the commit fails, and no later element with that key is posted. With -quarantine-after, the
 	// job instead quarantines an element that got 400, 413 or 422. Status 410 still fails the commit, because it
@@ -104,9 +106,14 @@ func Sink[T any](o SinkOptions[T]) sink.Sink[T] {
 		var parts [][]byte
 		var posted []T
 		for _, v := range batch {
-			if part, err := o.Codec.Marshal(v); err == nil {
+			var part []byte
+			var failure error
+			if err := engine.CallWithRecover(func() error { part, failure = o.Codec.Marshal(v); return nil }); err != nil {
+				return encodingError(v, err) // a panic is a bug, for which OnReject must not skip the element
+			}
+			if failure == nil {
 				parts, posted = append(parts, part), append(posted, v)
-			} else if err := o.reject(fmt.Errorf("encoding the element: %w", err), v); err != nil {
+			} else if err := o.reject(encodingError(v, failure), v); err != nil {
 				return err
 			}
 		}
@@ -126,6 +133,14 @@ func Sink[T any](o SinkOptions[T]) sink.Sink[T] {
 		s = outbox.SinkByKey(o.Name, o.Key, o.Concurrency, func(ctx context.Context, key string, v T) error { return deliver(ctx, key, []T{v}) })
 	}
 	return &validatingSink[T]{s.(outboxSink[T]), o, p}
+}
+
+// encodingError returns the error for a checkpointed element that the codec cannot encode, as after an edit. The element may
+// be quarantined, unless the codec has marked err with transforms.NoDeadLetter.
+func encodingError(element any, err error) error {
+	var row rowrejection.Row
+	row.SetElement(element)
+	return rowrejection.Mark(fmt.Errorf("encoding the element %s: %w", row.Summary(), err))
 }
 
 // reject passes elements that cannot be delivered to OnReject.
@@ -219,19 +234,22 @@ func (s *validatingSink[T]) checkBody(v T) error {
 
 func (s *validatingSink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], error) {
 	w, err := s.outboxSink.Open(ctx, shard)
-	if err != nil || s.opts.OnReject != nil { // OnReject also receives the elements that cannot be encoded
-		return w, err
+	if err != nil {
+		return nil, err
 	}
-	return &validatingWriter[T]{w, s.checkBody}, nil
+	return &validatingWriter[T]{w, s.checkBody, s.opts.OnReject != nil}, nil
 }
 
 type validatingWriter[T any] struct {
 	sink.Writer[T]
 	check func(T) error
+	// hasOnReject is set if the commit passes encoding errors to OnReject. The check then only exposes a panic.
+	hasOnReject bool
 }
 
 func (w *validatingWriter[T]) Write(ctx context.Context, v *T, m *model.Meta) error {
-	if err := w.check(*v); rejects.CausedByElement(err) { // after an outage, the commit encodes the element again
+	err := w.check(*v)
+	if rejects.CausedByElement(err) && !w.hasOnReject { // after an outage, the commit encodes the element again
 		return rejects.WithRemedy(err)
 	}
 	return w.Writer.Write(ctx, v, m)

@@ -32,7 +32,8 @@ type SinkOptions[T any] struct {
 //
 // The sink rejects an oversized message, counting 55 bytes of header. It does not detect one if the server is
 // unreachable when the element is written, if a stream's max_msg_size is below 1 KiB or the credentials deny
-// STREAM.LIST, or if a longer message ID adds the last few bytes.
+// STREAM.LIST, or if a longer message ID adds the last few bytes. It also rejects a subject that exceeds
+// max_control_line, except by the last few bytes. An undetected message is rejected at its commit.
 //
 // Cost: the messages between two checkpoints are held in memory and stored in the checkpoint.
 func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
@@ -44,6 +45,7 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 		err = errors.New("the Subject function is nil; set it to choose each element's subject")
 	}
 	limit := &payloadLimit{server: opts.Server}
+	subjects := &subjectLimit{server: opts.Server}
 	return &broker.Sink[T]{
 		Target: broker.Target{
 			Name: "natsio", Destination: "NATS JetStream", Address: opts.Server.address(), Err: err,
@@ -60,7 +62,7 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 			if !validSubject(subject, false) {
 				return "", fmt.Errorf("invalid subject %q; it must have no whitespace, wildcards or empty tokens", subject)
 			}
-			return subject, nil
+			return subject, subjects.check(subject)
 		},
 	}
 }
@@ -143,7 +145,11 @@ const failoverTimeout = 30 * time.Second
 func (p *publisher) Publish(ctx context.Context, messages []broker.OutgoingMessage) error {
 	clustered, start := p.js.Conn().ConnectedClusterName() != "", time.Now()
 	for {
-		err := markOutage(p.js.Conn(), p.publishOnce(ctx, messages))
+		err := p.publishOnce(ctx, messages)
+		if err != nil && hasExceededControlLine(p.js.Conn()) {
+			return p.rejectLongestSubject(messages)
+		}
+		err = markOutage(p.js.Conn(), err)
 		refusal, refused := errors.AsType[*jetstream.APIError](err)
 		permanent := refused && refusal.Code != 503 || errors.Is(err, nats.ErrMaxPayload)
 		if err == nil || !clustered || permanent || time.Since(start) > failoverTimeout || !outage.MayRetry(ctx, err, start) {

@@ -13,10 +13,12 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/util/plural"
 	"github.com/millrace/millrace/internal/util/stalls"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
@@ -52,6 +54,8 @@ func Sink[T any](name string, deliver Deliver[T]) sink.Sink[T] {
 // SinkByKey is like [Sink], but delivers elements in parallel, up to the limit in the concurrency argument. Elements
 // with the same ordering key are delivered one at a time, in the order in which their task wrote them. If the sink
 // follows a transform with the same key, this is the order in which the transform emitted them.
+//
+// The function orderingKey is called both before the checkpoint and at the commit.
 func SinkByKey[T any](name string, orderingKey func(T) string, concurrency int, deliver Deliver[T]) sink.Sink[T] {
 	o := Sink(name, deliver).(*outbox[T])
 	o.concurrency = max(concurrency, 1)
@@ -113,9 +117,15 @@ func (o *committer) Describe() string { return o.name }
 // SinkName returns the name that identifies the sink across upgrades.
 func (o *committer) SinkName() string { return o.name }
 
-type writer struct{ *commitbuffer.Writer }
+type writer struct {
+	*commitbuffer.Writer
+	orderingKey func(v any) string // may be nil
+}
 
 func (w writer) Write(ctx context.Context, v any, m *model.Meta) error {
+	if w.orderingKey != nil {
+		w.orderingKey(v) // a panic must keep the element out of the checkpoint
+	}
 	return rejects.WithRemedy(w.Writer.Write(ctx, v, m))
 }
 
@@ -142,11 +152,14 @@ func (o *committer) Commit(ctx context.Context, prepared []sink.Committable) err
 			if end = i + 1; len(ends) > 0 {
 				end, ends = ends[0], ends[1:]
 			}
-			lane, err := o.deliveryLaneOf(c.Shard, b.Elements[i])
+			d := delivery{&b, i, end, &delivered[i]}
+			lane, err := o.deliveryLaneOf(ctx, c.Shard, d)
 			if err != nil {
 				return fmt.Errorf("outbox: %s: %w", o.name, err)
 			}
-			lanes[lane] = append(lanes[lane], delivery{&b, i, end, &delivered[i]})
+			if lane != noLane {
+				lanes[lane] = append(lanes[lane], d)
+			}
 		}
 		tokens, shards = append(tokens, b.Token), max(shards, c.Shard.Of)
 	}
@@ -175,21 +188,41 @@ type delivery struct {
 	delivered  *atomic.Int64
 }
 
-// deliveryLaneOf returns the index of the ordered delivery queue (lane) for an element. The index is derived from the
-// hash of the element's key or, without a key function, from its shard.
-func (o *committer) deliveryLaneOf(shard sink.Shard, encoded []byte) (lane int, err error) {
+// keyOf returns the idempotency key of a delivery.
+func (o *committer) keyOf(d delivery) string {
+	return fmt.Sprintf("%s-%s-%d", o.name, d.from.Token, d.start)
+}
+
+// noLane is the lane of a quarantined element.
+const noLane = -1
+
+// deliveryLaneOf returns the index of the ordered delivery queue (lane) for a delivery. The index is derived from the
+// hash of its element's key or, without a key function, from its shard. If the key function panics, the element is
+// rejected.
+func (o *committer) deliveryLaneOf(ctx context.Context, shard sink.Shard, d delivery) (lane int, err error) {
 	if o.orderingKey == nil {
 		return shard.Index, nil
 	}
+	q := rejection.QuarantineOf(ctx)
+	if !q.IsEmpty() && q.Holds(o.keyOf(d)) {
+		return noLane, nil
+	}
+
 	v := o.newElement()
-	if err := o.codec.Decode(encoded, v); err != nil {
+	if err := o.codec.Decode(d.from.Elements[d.start], v); err != nil {
 		return 0, err
 	}
 	err = commitbuffer.CallWithRecover("the key function", func() error {
 		lane = int(crc32.ChecksumIEEE([]byte(o.orderingKey(v))) % uint32(o.concurrency))
 		return nil
 	})
-	return lane, err
+	if err == nil {
+		return lane, nil
+	}
+
+	row := rejection.Row{ID: o.keyOf(d), Reason: fmt.Errorf("computing its ordering key: %w", err), Effect: rejection.Missing}
+	row.SetElement(reflect.ValueOf(v).Elem().Interface())
+	return noLane, q.Add(row)
 }
 
 func (o *committer) deliverAll(ctx context.Context, deliveries []delivery, shards int) error {
@@ -202,7 +235,7 @@ func (o *committer) deliverAll(ctx context.Context, deliveries []delivery, shard
 			continue
 		}
 		lane.Index = i
-		key := fmt.Sprintf("%s-%s-%d", o.name, d.from.Token, d.start)
+		key := o.keyOf(d)
 		err := batch.load(d.from.Elements[d.start:d.end])
 		if err == nil {
 			err = o.deliverAccepted(ctx, key, batch, d.end-d.start)

@@ -31,7 +31,7 @@ func (o *outbox[T]) Open(context.Context, sink.Shard) (sink.Writer[T], error) {
 	if o.batching != nil {
 		return &batchWriter[T]{batcher{batching: o.batching, codec: o.codec, indexByKey: map[string]int{}}}, nil
 	}
-	return commitbuffer.Typed[T](writer{o.codec.Writer()}), nil
+	return commitbuffer.Typed[T](writer{o.codec.Writer(), o.orderingKey}), nil
 }
 
 // CheckElement implements rejects.Checker. It also calls the key function, whose panic would block the commit.

@@ -30,11 +30,12 @@ func reviewLargeOrders(p *model.Pipeline) {
 // The job publishes each order of more than 100,000 cents for review. In place of the fake, a program imports the driver,
 // gocloud.dev/pubsub/gcppubsub.
 func Example() {
-	service := registerFakeService("gcppubsub",
+	service := fakeGoogle
+	service.bodies = []string{
 		`{"Customer": "ann", "Cents": 250000}`,
 		`{"Customer": "bob", "Cents": 900}`,
 		`{"Customer": "eve", "Cents": 120000}`,
-	)
+	}
 	dir, err := os.MkdirTemp("", "state")
 	if err != nil {
 		log.Fatal(err)

@@ -17,8 +17,15 @@ type fakeService struct {
 	published chan string
 }
 
-func registerFakeService(scheme string, bodies ...string) *fakeService {
-	s := &fakeService{bodies, make(chan string, 100)}
+// A scheme can be registered only once.
+var (
+	fakeGoogle = registerFakeService("gcppubsub")
+	fakeRabbit = registerFakeService("rabbit")
+	_          = registerFakeService("awssns")
+)
+
+func registerFakeService(scheme string) *fakeService {
+	s := &fakeService{published: make(chan string, 100)}
 	pubsub.DefaultURLMux().RegisterSubscription(scheme, s)
 	pubsub.DefaultURLMux().RegisterTopic(scheme, s)
 	return s

@@ -22,9 +22,17 @@ var amazonRejection = regexp.MustCompile(`\b(InvalidMessageContents|InvalidParam
 // They would reject every message.
 var wrongDestination = regexp.MustCompile(`(?i)\b(TopicArn|TargetArn|QueueUrl|UnsupportedOperation|invalid resource name|not valid for this queue type)\b`)
 
+// An invalidMessageError is the error for a message that fails before it is sent.
+type invalidMessageError struct{ error }
+
+func (e invalidMessageError) Unwrap() error { return e.error }
+
 // isRejection reports whether err is caused by a message of the request, and not by an outage, a wrong URL or missing
 // permissions.
 func isRejection(err error) bool {
+	if errors.As(err, new(invalidMessageError)) {
+		return true
+	}
 	if err == nil || wrongDestination.MatchString(err.Error()) {
 		return false
 	}

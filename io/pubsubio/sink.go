@@ -28,12 +28,16 @@ type SinkOptions[T any] struct {
 	// Codec encodes the elements; nil means [message.JSON].
 	Codec message.Codec[T]
 	// Customize, if set, is called concurrently to modify each message before it is sent. RabbitMQ requires it,
-	// because only [pubsub.Message.BeforeSend] can make a message persistent.
+	// because only [pubsub.Message.BeforeSend] can make a message persistent. If it panics, the message is rejected at
+	// its commit.
 	Customize func(*pubsub.Message)
 }
 
 // Sink returns a sink that publishes the elements of each checkpoint once it is durable. Delivery is at least once.
 // A republished message has the same [IDAttribute], by which a receiver can deduplicate.
+//
+// Before the checkpoint, the sink rejects a RabbitMQ routing key over 255 bytes. Unless Customize is set, it also rejects
+// a body over 8 MiB or a key over 1,024 bytes on Google Pub/Sub, and a key over 128 bytes on an Amazon FIFO queue or topic.
 //
 // On SQS and SNS, these rules apply:
 //   - A message over 24 KiB is sent in a request of its own, up to 16 at a time.
@@ -74,14 +78,14 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 		},
 		Marshal: func(v T) ([]byte, error) {
 			data, err := opts.Codec.Marshal(v)
-			if err != nil || !isAmazon(u) || opts.Customize != nil || len(data) <= maxBatchedBytes { // Customize may shrink the message
-				return data, err
+			if err != nil {
+				return nil, err
 			}
 			o := broker.OutgoingMessage{ID: strings.Repeat("0", minIDBytes), Data: data}
 			if opts.Key != nil {
 				o.Route = opts.Key(v)
 			}
-			return data, checkAmazonSize(u, newMessage(u, o))
+			return data, checkBeforeCheckpoint(u, o, opts.Customize)
 		},
 		Route: func(v T) (key string, err error) {
 			if opts.Key != nil {
@@ -160,19 +164,27 @@ func (p publisher) send(ctx context.Context, sequence []broker.OutgoingMessage) 
 		send = p.sendToAmazon
 	}
 	for _, o := range sequence {
-		m := newMessage(p.url, o)
-		err := commitbuffer.CallWithRecover("the Customize function", func() error {
-			if p.customize != nil {
-				p.customize(m)
-			}
-			return send(ctx, m)
-		})
+		m, err := p.finalMessage(o)
 		if err != nil {
+			return invalidMessageError{err}
+		}
+		if err := commitbuffer.CallWithRecover("a callback of the message", func() error { return send(ctx, m) }); err != nil {
 			return err
 		}
 		p.sent.Store(o.ID, true)
 	}
 	return nil
+}
+
+// finalMessage customizes and checks a message.
+func (p publisher) finalMessage(o broker.OutgoingMessage) (*pubsub.Message, error) {
+	m := newMessage(p.url, o)
+	if p.customize != nil {
+		if err := commitbuffer.CallWithRecover("the function", func() error { p.customize(m); return nil }); err != nil {
+			return nil, fmt.Errorf("SinkOptions.Customize: %w", err)
+		}
+	}
+	return m, checkRoutingKey(p.url, m)
 }
 
 func newMessage(u *url.URL, o broker.OutgoingMessage) *pubsub.Message {

@@ -14,11 +14,14 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/sinkcontract/rejection"
+	"github.com/millrace/millrace/internal/testutil/rowstore"
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/mqttio"
 	"github.com/millrace/millrace/io/natsio"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners/restart"
 	"github.com/millrace/millrace/transforms"
 )
@@ -86,6 +89,43 @@ func TestNATSSinkWritesOnceBothSizeLimitsAreRaised(t *testing.T) {
 	wantRemedy(t, writeWithLimits(2000, 2000), "raise max_payload")
 	wantRemedy(t, writeWithLimits(4000, 2000), "raise max_msg_size")
 	must(t, writeWithLimits(4000, 4000))
+}
+
+func TestNATSSinkRejectsASubjectOverTheControlLine(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "waits for the timeouts of two commits")
+	long := strings.Repeat("x", 5000)
+	start := func(maxControlLine int32) (sink.Sink[string], jetstream.Stream) {
+		options := natsOptions(t.TempDir(), nil)
+		options.MaxControlLine = maxControlLine
+		_, address, js := embedNATS(t, options)
+		stream, err := js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: "S", Subjects: []string{"s.>"}})
+		must(t, err)
+		return natsio.Sink(natsio.SinkOptions[string]{Server: address, Subject: func(v string) string { return "s." + v }, Codec: message.Text()}), stream
+	}
+	strict, stream := start(4096)
+	wantRemedy(t, writeWithoutCommit(t, strict, long), "raise max_control_line")
+
+	// The raised limit admits the subject to a checkpoint.
+	lenient, _ := start(8192)
+	w, err := lenient.Open(t.Context(), sink.Shard{})
+	must(t, err)
+	for _, v := range []string{"a", long, "c"} {
+		must(t, w.Write(t.Context(), &v, new(model.Meta)))
+	}
+	data, err := w.Prepare(t.Context())
+	must(t, err)
+	prepared := []sink.Committable{{Data: data}}
+	must(t, lenient.Commit(t.Context(), prepared))
+
+	store := new(rowstore.Store)
+	wantRemedy(t, strict.Commit(store.Context(t, rejection.NoRows), prepared), "-quarantine-after 1")
+	must(t, strict.Commit(store.Context(t, rejection.InvalidRows), prepared))
+	store.Want(t, (`"` + long)[:500])
+	info, err := stream.Info(t.Context())
+	must(t, err)
+	if info.State.Msgs != 2 {
+		t.Errorf("the stream has %d messages, want 2", info.State.Msgs)
+	}
 }
 
 func TestNATSReadsOnceItMayPullMessages(t *testing.T) {

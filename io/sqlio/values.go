@@ -123,7 +123,7 @@ func (a *statementArgs) bindAs(c dbcatalog.Column, v any, sqlType string) string
 		if plain, ok := plainValue(c, v); ok && plain != nil {
 			v = string(appendText(nil, plain))
 		}
-		return "CAST(" + a.bind(v) + " AS " + sqlType + ")"
+		return c.Cast(a.bind(v), sqlType)
 	}
 
 	// MySQL compares text with a number as floats, and version 9.6 casts the bare parameter '03:04:05.6' to the time 06:00:00.
@@ -194,7 +194,7 @@ func (a *statementArgs) bindElements(c dbcatalog.Column, rows int, valueAt func(
 func castArrays(columns []dbcatalog.Column, typeOf func(dbcatalog.Column) string) string {
 	casts := make([]string, len(columns))
 	for i, c := range columns {
-		casts[i] = fmt.Sprintf("CAST(sent.v%d AS %s)", i, typeOf(c))
+		casts[i] = c.Cast("sent.v"+strconv.Itoa(i), typeOf(c))
 	}
 	return strings.Join(casts, ", ")
 }

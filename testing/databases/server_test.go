@@ -169,6 +169,20 @@ func TestPoliciesNeverSkipAChangeSilently(t *testing.T) {
 	store.Want(t, `{"id":2,"code":9}`)
 }
 
+func TestAUserWritesColumnsWhoseTypesItMayNotName(t *testing.T) {
+	db := newDatabase(t, "pgx")
+	private := newDatabase(t, "pgx")
+	private.exec(t, "CREATE TYPE digit AS ENUM ('1', '2', '3')")
+	var schema string
+	check(t, private.QueryRow("SELECT current_schema").Scan(&schema))
+	db.exec(t, fmt.Sprintf("CREATE TABLE codes (id %s.digit PRIMARY KEY, code %[1]s.digit UNIQUE)", schema), "CREATE POLICY everything ON codes USING (true)")
+
+	s := codesTarget("codes").MirrorSink(asRestrictedUser(t, db).DB, "codes")
+	check(t, commitChanges(t, s, recode(1, 0, 1), recode(2, 0, 2), recode(3, 0, 3)))
+	check(t, commitChanges(t, s, recode(1, 1, 2), recode(2, 2, 1), recode(3, 3, 0)))
+	wantCodes(t, db.DB, "12 21")
+}
+
 func TestAnExchangeKeepsTheReferringRowsThatAPolicyHides(t *testing.T) {
 	db := newDatabase(t, "pgx")
 	db.exec(t, "CREATE TABLE codes (id int PRIMARY KEY, code int UNIQUE)", "CREATE POLICY everything ON codes USING (true)", "INSERT INTO codes VALUES (1, 1), (2, 2)",

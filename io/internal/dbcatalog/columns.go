@@ -22,6 +22,16 @@ type Column struct {
 	IsGenerated  bool
 	// IsRequired is set for a NOT NULL column without a default in SQLite, whose errors have no field for the column.
 	IsRequired bool
+	// parser is set if the user may not name the type, whose schema is private. It has the SQL before and after a text.
+	parser [2]string
+}
+
+// Cast returns an expression of PostgreSQL that converts a value to sqlType, which is one of the column's types.
+func (c Column) Cast(value, sqlType string) string {
+	if c.parser[0] != "" {
+		return c.parser[0] + value + c.parser[1]
+	}
+	return "CAST(" + value + " AS " + sqlType + ")"
 }
 
 // Some categories of columns.
@@ -41,7 +51,9 @@ func (d Dialect) Columns(ctx context.Context, q Executor, table string) ([]Colum
 		rows, err = QueryTexts(ctx, q, `WITH RECURSIVE types (number, name, generated, id, modifier) AS (
 				SELECT attnum, attname, attgenerated, atttypid, atttypmod FROM pg_attribute WHERE attrelid = $1::text::regclass AND attnum > 0 AND NOT attisdropped
 				UNION ALL SELECT number, name, generated, typbasetype, typtypmod FROM types JOIN pg_type t ON t.oid = id WHERE typtype = 'd')
-			SELECT name, typcategory::text, format_type(id, -1), CASE WHEN typcategory IN ('N', 'D', 'T') THEN format_type(id, modifier) END, generated::text, ''
+			SELECT name, typcategory::text, format_type(id, -1), CASE WHEN typcategory IN ('N', 'D', 'T') THEN format_type(id, modifier) END, generated::text, '',
+				CASE WHEN NOT has_schema_privilege(typnamespace, 'USAGE') THEN (SELECT format('(jsonb_populate_record(NULL::%s, jsonb_build_object(%L, ', reltype::regtype, name)
+					FROM pg_class WHERE oid = $1::text::regclass) END
 			FROM types JOIN pg_type t ON t.oid = id WHERE typtype <> 'd' ORDER BY number`, d.QuoteTable(table))
 	case d == MySQL:
 		rows, err = QueryTexts(ctx, q, "SHOW COLUMNS FROM "+d.QuoteTable(table))
@@ -58,7 +70,11 @@ func (d Dialect) Columns(ctx context.Context, q Executor, table string) ([]Colum
 		if d == MySQL {
 			return mysqlColumn(r[0], r[1], r[5])
 		}
-		return Column{Name: r[0], Category: r[1], SQLType: r[2], RoundingType: r[3], IsGenerated: r[4] != "", IsRequired: r[5] != ""}
+		c := Column{Name: r[0], Category: r[1], SQLType: r[2], RoundingType: r[3], IsGenerated: r[4] != "", IsRequired: r[5] != ""}
+		if d == Postgres {
+			c.parser = [2]string{r[6], "::text)))." + d.Quote(c.Name)}
+		}
+		return c
 	}), nil
 }
 

@@ -129,31 +129,41 @@ func (s *rangeInput) splitIntoKeyRanges(ctx context.Context, n int64) (splits []
 
 func (s *rangeSource[T]) Open(ctx context.Context, split source.Split) (source.Reader[T], error) {
 	r := new(rangeReader[T])
-	if err := r.open(ctx, s.sourceInput, rowvar.New[T], s.keyColumns, s.pageRows, split); err != nil {
+	if err := r.rows.open(ctx, s.sourceInput, rowvar.New[T], s.keyColumns, s.pageRows, split); err != nil {
 		return nil, err
 	}
-	r.progress.Total = split.Size
+	r.rows.progress.Total = split.Size
 	if s.isStatic {
-		r.Digest = nil
+		r.rows.Digest = nil
 	}
 	return r, nil
 }
 
-type rangeReader[T any] struct{ snapshotReader }
+// A rangeReader forwards to a field, because Go would compile all embedded methods again for each row type.
+type rangeReader[T any] struct{ rows snapshotReader }
 
 func (r *rangeReader[T]) Read(ctx context.Context, limit int, emit func(*T, model.Timestamp)) (source.Status, error) {
-	err := r.emitRows(ctx, limit, r.fetch, func(row any) { emit(row.(*T), model.NoTimestamp) })
-	if r.isExhausted() {
-		r.progress.Total = r.progress.Done
-	}
-	return source.Status{Done: r.isExhausted()}, err
+	return r.rows.read(ctx, limit, func(row any) { emit(row.(*T), model.NoTimestamp) })
 }
+
+func (r *rangeReader[T]) Position() source.Split     { return r.rows.Position() }
+func (r *rangeReader[T]) Watermark() model.Timestamp { return r.rows.Watermark() }
+func (r *rangeReader[T]) Progress() source.Progress  { return r.rows.Progress() }
+func (r *rangeReader[T]) Close() error               { return r.rows.Close() }
 
 // A snapshotReader emits the rows that a table had at one moment, if its position has a Digest.
 type snapshotReader struct {
 	pageReader
 	hasBegun bool
 	snapshot *dbtx.Snapshot // nil if none can be held
+}
+
+func (r *snapshotReader) read(ctx context.Context, limit int, emit func(row any)) (source.Status, error) {
+	err := r.emitRows(ctx, limit, r.fetch, emit)
+	if r.isExhausted() {
+		r.progress.Total = r.progress.Done
+	}
+	return source.Status{Done: r.isExhausted()}, err
 }
 
 func (r *snapshotReader) fetch(ctx context.Context) error {

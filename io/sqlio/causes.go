@@ -2,6 +2,7 @@ package sqlio
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -39,6 +40,8 @@ func (p *upsertPlan) refineCause(err error) error {
 		return nil
 	case dberror.MySQLNumber(err) == dberror.MySQLOverflow && strings.Contains(err.Error(), "~"): // the message quotes the guard in onConflict
 		return causedError{errors.New("a row conflicts with the row of another key in a unique index that differs from the key; use the columns of that index as the key, drop the index, or correct the stored row"), dberror.DuplicateValue}
+	case dberror.SQLState(err) == insufficientPrivilege && p.lacksPolicy():
+		return causedError{fmt.Errorf("%w; this user needs row-level security policies for SELECT, INSERT and UPDATE", err), dberror.NotARow}
 	}
 
 	// A NULL in a column that the sink does not write would reject every new row.
@@ -47,4 +50,12 @@ func (p *upsertPlan) refineCause(err error) error {
 		return causedError{err, dberror.NotARow}
 	}
 	return err
+}
+
+const insufficientPrivilege = "42501"
+
+// lacksPolicy reports whether row-level security refuses rows whatever their values.
+func (p *upsertPlan) lacksPolicy() bool {
+	s := p.security
+	return s.DeniesAll(dbcatalog.Insert) || p.onConflict != "" && (s.DeniesAll(dbcatalog.Select) || s.DeniesAll(dbcatalog.Update))
 }

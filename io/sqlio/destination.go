@@ -22,6 +22,7 @@ import (
 //   - The ownership has become Exclusive.
 //   - The table or the key has changed. The job first writes all rows again, and leaves the former table as it is.
 //   - An upgrade has corrected the sink, or -rebuild names it.
+//   - A new key has selected a stored row, in a table that rounds or converts keys.
 //   - The job starts with -restore. It then deletes nothing until -rebuild names the sink.
 //
 // The comparison waits until the sources have delivered the rows that they had at the start. It also waits for a
@@ -92,7 +93,7 @@ type mirroredTable struct {
 func (t mirroredTable) describe(row reflect.Type, ownership Ownership) *mirror.Destination {
 	return &mirror.Destination{
 		Location: "table " + t.upserter.table, Key: t.upserter.keyColumns, Ownership: mirror.Ownership(ownership),
-		IsEmpty: t.isEmpty, Open: t.open, Row: row,
+		IsEmpty: t.isEmpty, Open: t.open, Row: row, TakeDoubt: func() bool { return t.sink.hasDoubt.Swap(false) },
 	}
 }
 

@@ -57,8 +57,8 @@ type tableWriter struct {
 	// newKeys has the index and the key of each change that adds a key, by its stored key.
 	newKeys          *grouping.Buffer
 	checksOverwrites bool
-	// hadRoundedKeys is set if an earlier commit has written a rounded key, and hasRoundedKeys if this one has.
-	hadRoundedKeys, hasRoundedKeys bool
+	// keyChanges describes the new keys of this commit, and earlierKeyChanges those of earlier ones.
+	keyChanges, earlierKeyChanges keyChange
 	// rejected has the rows that are not in quarantine yet.
 	rejected []rejection.Row
 }

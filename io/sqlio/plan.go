@@ -19,6 +19,7 @@ type upsertPlan struct {
 	keyFieldIndexes []int // indexes in fields
 	// written has the column of each field, and unwritten the other columns.
 	written, unwritten []dbcatalog.Column
+	security           dbcatalog.RowSecurity
 	onConflict         string
 	arrivals           *atomic.Uint64 // that of the upserter
 }
@@ -68,8 +69,8 @@ func (u *upserter) readPlan(ctx context.Context, q dbcatalog.Executor) (*upsertP
 		}
 		p.keyFieldIndexes = append(p.keyFieldIndexes, slices.Index(positions, position))
 	}
-	if u.inserts {
-		return p, nil
+	if p.security, err = d.RowSecurity(ctx, q, u.table); err != nil || u.inserts {
+		return p, err
 	}
 	p.onConflict = p.conflictClause()
 	if d == dbcatalog.MySQL { // which would silently insert duplicates

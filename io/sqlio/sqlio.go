@@ -152,6 +152,9 @@ type database struct {
 	// destination is nil unless the sink mirrors a table.
 	destination *mirror.Destination
 
+	// hasDoubt is set if a new key has selected a stored row that may belong to another key.
+	hasDoubt atomic.Bool
+
 	watchdog dbtx.Watchdog
 	// useSingleTransaction is set if the job cannot be restored. The sink then writes all rows in a single transaction.
 	useSingleTransaction atomic.Bool

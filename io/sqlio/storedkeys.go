@@ -161,7 +161,7 @@ func (p *upsertPlan) matchQuery(rows []any, columns string) (query string, args 
 	a := &statementArgs{dialect: p.dialect}
 	if p.dialect == dbcatalog.Postgres {
 		arrays, key := p.bindKeys(a, rows)
-		query = fmt.Sprintf("SELECT hit.* FROM %s, LATERAL (SELECT CASE WHEN (%s) = (%s) THEN sent.n ELSE -sent.n END, %s FROM %s WHERE (%[2]s) = (%[6]s) LIMIT 1) hit",
+		query = fmt.Sprintf("SELECT hit.* FROM %s, LATERAL (SELECT CASE WHEN (%s) = (%s) THEN millrace_rows.n ELSE -millrace_rows.n END, %s FROM %s WHERE (%[2]s) = (%[6]s) LIMIT 1) hit",
 			arrays, p.keyColumnList(), castArrays(key, exactType), columns, p.fromClause, castArrays(key, roundedType))
 		return query, a.args
 	}
@@ -183,21 +183,31 @@ func asInt(v any) int {
 	return n
 }
 
-func (p *upsertPlan) isExact(row any, m keyMatch) bool {
-	return !m.isRounded && p.isSpelledAs(row, m.Key)
-}
+// A keyChange is a set of ways in which a stored key differs from the key of a row.
+type keyChange uint8
 
-// isSpelledAs reports whether the text columns of a stored key have the characters of a row's key, apart from padding.
-func (p *upsertPlan) isSpelledAs(row any, stored mirror.Key) bool {
+const (
+	rounded   keyChange = 1 << iota
+	converted           // the database has parsed or padded a text, such as 007
+	respelled           // a text column has an equal text, such as Ann for ann
+)
+
+func (p *upsertPlan) changeOfKey(row any, m keyMatch) (change keyChange) {
+	if m.isRounded {
+		change = rounded
+	}
 	for n, i := range p.keyFieldIndexes {
-		if p.written[i].Category != dbcatalog.TextCategory {
+		sent, isText := p.driverValue(row, i).(string)
+		if !isText {
 			continue
 		}
-		sent, isText := p.driverValue(row, i).(string)
-		text, isStoredText := stored.Values[n].(string)
-		if isText && isStoredText && strings.TrimRight(sent, " ") != strings.TrimRight(text, " ") {
-			return false
+		switch stored := dbcatalog.AsText(m.Values[n]); {
+		case sent == stored:
+		case p.written[i].Category == dbcatalog.TextCategory && strings.TrimRight(sent, " ") != strings.TrimRight(stored, " "):
+			change |= respelled
+		default:
+			change |= converted
 		}
 	}
-	return true
+	return change
 }

@@ -43,6 +43,9 @@ func (d *database) ensureTokenTable(ctx context.Context) error {
 	}
 	if checkTokenTable(ctx, d.db) != nil {
 		_, created := d.db.ExecContext(ctx, createTokenTableSQL)
+		if created != nil && isReadOnlyError(created) {
+			return d.leaveIfReadOnly(ctx, fmt.Errorf("creating the table millrace_commits: %w; use the address of the primary", created))
+		}
 		if created != nil {
 			if err := checkTokenTable(ctx, d.db); err != nil { // another process may have created it concurrently
 				return fmt.Errorf("the table millrace_commits can neither be read (%w) nor created (%w); have an administrator create it and grant this user SELECT, INSERT and DELETE on it:\n%s", err, created, createTokenTableSQL)

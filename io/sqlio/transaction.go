@@ -89,12 +89,6 @@ func (x *transaction) readPlans(ctx context.Context) error {
 			return w.wrap(w.upserter.wrap(err))
 		}
 		w.table = plan
-		roundedAt, err := lookUpCommitTime(ctx, x.tx, w.roundingToken())
-		if err != nil {
-			return w.wrap(err)
-		}
-		w.hadRoundedKeys = roundedAt != ""
-		w.checksOverwrites = w.hadRoundedKeys || w.upserter.changesKeys.Load()
 	}
 	return nil
 }
@@ -104,7 +98,7 @@ func (x *transaction) write(ctx context.Context) error {
 	childrenFirst := slices.Clone(x.writers)
 	slices.Reverse(childrenFirst)
 
-	if err := runPhases(ctx, childrenFirst, (*tableWriter).insertTokens, (*tableWriter).deleteEarly); err != nil {
+	if err := runPhases(ctx, childrenFirst, (*tableWriter).insertTokens, (*tableWriter).readKeyMarks, (*tableWriter).checkHiddenRows, (*tableWriter).deleteEarly); err != nil {
 		return err
 	}
 	if err := runPhases(ctx, x.writers, (*tableWriter).checkOverwrites, (*tableWriter).writeRows); err != nil {
@@ -159,8 +153,10 @@ func (w *tableWriter) insertTokens(ctx context.Context) error {
 func (w *tableWriter) markTokens(ctx context.Context) error {
 	now := time.Now()
 	tokens := lists.Map(w.chunks, chunk.token)
-	if w.hasRoundedKeys {
-		tokens = append(tokens, w.roundingToken())
+	for change, token := range w.keyMarks() {
+		if w.keyChanges&change != 0 {
+			tokens = append(tokens, token)
+		}
 	}
 	for _, token := range tokens {
 		if err := markCommitted(ctx, w.x.tx, w.name, token, now); err != nil {

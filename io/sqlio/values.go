@@ -147,7 +147,7 @@ func (a *statementArgs) bindArrays(columns []dbcatalog.Column, rows int, valueAt
 		arrays = append(arrays, "(SELECT "+a.bindArray(c, rows, func(row int) any { return valueAt(row, i) })+")")
 		names = append(names, "v"+strconv.Itoa(i))
 	}
-	return "unnest(" + strings.Join(arrays, ", ") + ") WITH ORDINALITY sent (" + strings.Join(names, ", ") + ", n)"
+	return "unnest(" + strings.Join(arrays, ", ") + ") WITH ORDINALITY millrace_rows (" + strings.Join(names, ", ") + ", n)"
 }
 
 func (a *statementArgs) bindArray(c dbcatalog.Column, rows int, valueAt func(row int) any) string {
@@ -194,7 +194,7 @@ func (a *statementArgs) bindElements(c dbcatalog.Column, rows int, valueAt func(
 func castArrays(columns []dbcatalog.Column, typeOf func(dbcatalog.Column) string) string {
 	casts := make([]string, len(columns))
 	for i, c := range columns {
-		casts[i] = c.Cast("sent.v"+strconv.Itoa(i), typeOf(c))
+		casts[i] = c.Cast("millrace_rows.v"+strconv.Itoa(i), typeOf(c))
 	}
 	return strings.Join(casts, ", ")
 }

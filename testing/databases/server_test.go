@@ -169,6 +169,34 @@ func TestPoliciesNeverSkipAChangeSilently(t *testing.T) {
 	store.Want(t, `{"id":2,"code":9}`)
 }
 
+func TestAMissingPolicyQuarantinesNothingAndHidesNoRow(t *testing.T) {
+	db := newDatabase(t, "pgx")
+	db.exec(t, "CREATE TABLE codes (id int PRIMARY KEY, code int)", "INSERT INTO codes VALUES (1, 1)")
+	s := codesTarget("codes").MirrorSink(asRestrictedUser(t, db).DB, "codes")
+	wantError(t, commitChanges(t, s, recode(2, 0, 2)), "needs row-level security policies")
+	wantError(t, commitChanges(t, s, recode(1, 1, 0)), "may hide the deleted row")
+
+	db.exec(t, "CREATE POLICY limited ON codes USING (id > 1)")
+	deletions := prepareRows(t, s, recode(1, 1, 0), recode(3, 3, 0)) // the table lacks row 3, as after a restore
+	wantError(t, s.Commit(t.Context(), deletions), `may hide the deleted row {"id":1`)
+	db.exec(t, "ALTER POLICY limited ON codes USING (true)")
+	check(t, s.Commit(t.Context(), deletions))
+	wantCodes(t, db.DB, "")
+}
+
+func TestTheNamesOfATableDoNotClashWithThoseOfStatements(t *testing.T) {
+	type row struct{ N, V0 int }
+	everyDialect(t, func(t *testing.T, db testDatabase) {
+		for _, table := range []string{"sent", "hit"} {
+			db.exec(t, "CREATE TABLE "+table+" (n int PRIMARY KEY, v0 int)")
+			s := sqlio.Sink(db.DB, table, sqlio.UpsertChanges(table, func(l locker) row { return row{l.Key, l.Value} }, "n"), sqlio.WriteOptions{})
+			check(t, commitChanges(t, s, recode(7, 0, 1), recode(8, 0, 2)))
+			check(t, commitChanges(t, s, recode(7, 1, 0)))
+			wantRows(t, db, "SELECT concat(n, v0) FROM "+table, "82")
+		}
+	})
+}
+
 func TestAUserWritesColumnsWhoseTypesItMayNotName(t *testing.T) {
 	db := newDatabase(t, "pgx")
 	private := newDatabase(t, "pgx")

@@ -47,6 +47,8 @@ type Destination struct {
 	// Open returns a reader for rows of type Row. It is nil if the table's keys cannot be read.
 	Open func(context.Context) (Reader, error)
 	Row  reflect.Type
+	// TakeDoubt, if set, reports whether a commit since its last call may have overwritten the row of another key.
+	TakeDoubt func() bool
 }
 
 // Ownership declares whether a destination has other writers.

@@ -245,7 +245,7 @@ func keyWarning(t *Table, result *plan.Result) string {
 	for _, i := range t.Key {
 		key = append(key, t.Columns[i].Name)
 	}
-	return fmt.Sprintf("rows of the query that differ in (%s) can have the same PRIMARY KEY (%s) of %s, and would replace each other; "+
+	return fmt.Sprintf("rows of the query that differ in (%s) can have the same PRIMARY KEY (%s) of %s, and would then replace each other or fail the job; "+
 		"add (%[1]s) to the primary key, or make the query return one row per key", missing, strings.Join(key, ", "), t.Name)
 }
 

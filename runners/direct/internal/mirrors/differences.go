@@ -27,6 +27,7 @@ func (c *Comparer) judge(m *mirrorState, result rebuild.Comparison, isFinal bool
 	switch {
 	case result.Surplus == 0 && result.Missing == 0:
 		m.record.Unverified = false
+		m.hadCollision = false
 		m.record.Restored = false
 		c.Log.Info("a mirror's destination has the same keys as the result", "sink", n.Name, "destination", location)
 	case m.record.Restored && !isFinal && readsInbox(n):
@@ -53,10 +54,13 @@ func (c *Comparer) judgeCollision(m *mirrorState, collision *rebuild.Collision, 
 	}
 	return mirror.Errorf(m.input.Node, "two rows have the same key in %s, which stores it as %s: %s and %s; "+
 		"use a longer key or a column type that distinguishes them, or keep one row for each key, as DISTINCT ON does in SQL",
-		mirror.Describe(m.destination.Location, m.destination.Key), collision.Key, formatRow(collision.Rows[0]), formatRow(collision.Rows[1]))
+		mirror.Describe(m.destination.Location, m.destination.Key), collision.Key, formatRow(m.input.Node, collision.Rows[0]), formatRow(m.input.Node, collision.Rows[1]))
 }
 
-func formatRow(row any) string {
+func formatRow(sink *model.Node, row any) string {
+	if formatter, ok := sink.Spec.(interface{ Writes() any }).Writes().(mirror.RowFormatter); ok {
+		return formatter.FormatRow(row)
+	}
 	text, err := json.Marshal(row)
 	if err != nil {
 		return fmt.Sprintf("%.500v", row)

@@ -193,6 +193,7 @@ func (c *Comparer) whyNotComparable(m *mirrorState) string {
 // Describe adds the destinations to a manifest, whose transforms must be those of the pipeline.
 func (c *Comparer) Describe(manifest *checkpoint.Manifest) {
 	for _, m := range c.mirrors {
+		c.followDoubt(m)
 		manifest.Transforms[m.input.Node.ID].Destination = new(m.record)
 	}
 }
@@ -273,6 +274,7 @@ func (c *Comparer) hasLoaded(x *scheduler.PendingCheckpoint, m *mirrorState) boo
 func (c *Comparer) CompareDue() error {
 	var due []*mirrorState
 	for _, m := range c.mirrors {
+		c.followDoubt(m)
 		switch {
 		case !m.pending:
 		case m.loaded && !c.Host.Now().Before(m.retryAt):
@@ -285,6 +287,18 @@ func (c *Comparer) CompareDue() error {
 		}
 	}
 	return c.compareAll(due, false)
+}
+
+// followDoubt requests a comparison if the sink may have overwritten a row. Only the result shows whether it has both keys.
+func (c *Comparer) followDoubt(m *mirrorState) {
+	to := m.destination
+	if to.Ownership == mirror.Shared || to.TakeDoubt == nil || !to.TakeDoubt() {
+		return
+	}
+	if describe.RetainsRows(c.Plan.Pipeline) && c.whyNotComparable(m) == "" {
+		m.pending = true
+		m.record.Unverified = true
+	}
 }
 
 // CompareAtEnd runs all pending comparisons. The sinks must have committed the job's final output.

@@ -25,7 +25,6 @@ func init() {
 	}
 	topics["queues"] = queueMistakes()
 	nonConstructionErrors["io/internal/broker"] = "connection errors"
-	nonConstructionErrors["io/pubsubio.subscription.consumeIntoInbox"] = "connection errors"
 	for _, f := range []string{"client.post", "client.postOnce", "inspect", "table.checkMirror", "table.windowError", "tableWriter.insert", "tableWriter.wrap"} {
 		nonConstructionErrors["io/clickhouseio."+f] = "of the server or its table"
 	}

@@ -318,7 +318,12 @@ func TestAReplacedTableIsRefusedIfNoRebuildIsPossible(t *testing.T) {
 		},
 		"new name": func(j *editedJob) *sqljob.Job {
 			j.tables += inferredTable("totals2", viaDatabase+", table = 'totals'")
-			return j.start(strings.Replace(script, "totals", "totals2", 1), "-allow-dropped-state")
+			renamed := strings.Replace(script, "totals", "totals2", 1)
+
+			// The new sink cannot be compared with the rows of the former one.
+			j.start(renamed, "-allow-dropped-state").Fails("empty it")
+			j.exec("TRUNCATE totals")
+			return j.start(renamed, "-allow-dropped-state")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

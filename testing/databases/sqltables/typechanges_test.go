@@ -75,8 +75,8 @@ func TestTheDatabaseTellsAnExchangeFromDuplicates(t *testing.T) {
 		return job, d, dir
 	}
 	t.Run("exchange", func(t *testing.T) {
-		job, _, dir := start(t, "(lower(name))", "name = CASE id WHEN 1 THEN 'bob' ELSE 'ann' END")
-		job.AwaitOutput("rows exchange unique values")
+		job, d, dir := start(t, "(lower(name))", "name = CASE id WHEN 1 THEN 'bob' ELSE 'ann' END")
+		job.Await("bob ann", d.text("SELECT name FROM result WHERE id < 3 ORDER BY id"))
 		sqljob.Equal(t, quarantined(t, dir), "")
 	})
 	t.Run("duplicates", func(t *testing.T) {

@@ -31,7 +31,7 @@ func (w *tableWriter) findDeletedKeys(ctx context.Context) error {
 		if m.Text == "" {
 			return nil
 		}
-		if c.role&transient == 0 || w.table.changeOfKey(c.row, m) == 0 {
+		if w.ownsStoredRow(c, m) {
 			w.deleted.keys[m.Text] = true
 		}
 		w.deleted.spared[m.Text] = !w.deleted.keys[m.Text]
@@ -47,6 +47,20 @@ func (w *tableWriter) findDeletedKeys(ctx context.Context) error {
 		}
 		return w.keepRewrittenRow(ctx, c.row, m.Text)
 	})
+}
+
+// ownsStoredRow reports whether a deletion may remove the row that its key selects. A key that was not in the result has
+// a row only if the job repeats its input. A mirror leaves a doubtful row to the comparison.
+func (w *tableWriter) ownsStoredRow(c rowChange, m keyMatch) bool {
+	if c.role&transient == 0 {
+		return true
+	}
+	change := w.table.changeOfKey(c.row, m)
+	if change == 0 || w.destination == nil {
+		return change&respelled == 0
+	}
+	w.hasDoubt.Store(true)
+	return false
 }
 
 // checkHiddenRows returns an error if a policy may hide a row that the commit deletes. Only an upsert reveals such a row.

@@ -73,6 +73,17 @@ func TestAKeyThatTheDatabaseConvertsKeepsItsRow(t *testing.T) {
 	wantRows(t, db, selectNotedCodes, id+"2kept")
 }
 
+func TestARepeatedChangelogDeletesItsConvertedKey(t *testing.T) {
+	everyDialect(t, func(t *testing.T, db testDatabase) {
+		db.exec(t, "CREATE TABLE codes (id int PRIMARY KEY, code int)", "INSERT INTO codes VALUES (7, 1)")
+		target := codesTarget("codes")
+		target.Values = func(l locker) []driver.Value { return []driver.Value{"007", int64(l.Value)} }
+		s := sqlio.Sink(db.DB, "codes", target.ApplyChanges(), sqlio.WriteOptions{})
+		check(t, commitChanges(t, s, recode(7, 0, 1), recode(7, 1, 0)))
+		wantCodes(t, db.DB, "")
+	})
+}
+
 func TestANumberSelectsOnlyItsOwnTextKey(t *testing.T) {
 	everyDialect(t, func(t *testing.T, db testDatabase) {
 		db.exec(t, "CREATE TABLE codes (id varchar(9) PRIMARY KEY, code int)", "INSERT INTO codes VALUES ('other', 1), ('0', 2)")

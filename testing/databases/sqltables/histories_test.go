@@ -186,6 +186,10 @@ func (h *history) stop() {
 func (h *history) settle() {
 	for range maxErrorsPerStep {
 		if h.job == nil {
+			// Sinks that are already right would not show whether the runner accepts the script.
+			if h.text(h.differenceQuery())() == "" {
+				h.changeRows()
+			}
 			h.startedScript = h.script()
 			h.job = h.launch(h.startedScript)
 		}

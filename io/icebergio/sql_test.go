@@ -31,7 +31,12 @@ INSERT INTO totals SELECT shelf, count(*) FROM latest GROUP BY shelf`
 	o := newOptions(t)
 	check(runSQL(o, sql, item{1, "c"}, item{2, "b"}, item{3, "a"}, item{1, "a"}))
 	wantRows(t, o, `{"n":1,"shelf":"b"}`, `{"n":2,"shelf":"a"}`)
-	check(runSQL(o, sql, item{1, "a"}))
+
+	// A new job would keep the row of shelf b, which its result lacks.
+	if err := runSQL(o, sql, item{1, "a"}); err == nil || !strings.Contains(err.Error(), "ownership = 'shared'") {
+		t.Errorf("got error %v, want one that asks for the ownership", err)
+	}
+	check(runSQL(o, strings.Replace(sql, "WITH (", "WITH (ownership = 'shared', ", 1), item{1, "a"}))
 	wantRows(t, o, `{"n":1,"shelf":"a"}`, `{"n":1,"shelf":"b"}`)
 	if m := load(o).Metadata(); m.Version() != 3 || m.Properties()["owner"] != "me" || m.PartitionSpecByID(0).NumFields() != 2 {
 		t.Errorf("version %d, properties %v, spec %v", m.Version(), m.Properties(), m.PartitionSpec())
@@ -61,7 +66,7 @@ func TestSQLTypes(t *testing.T) {
 }
 
 func TestSQLMistakesAndTheirRemedies(t *testing.T) {
-	const valid = `CREATE TABLE t (shelf text PRIMARY KEY, n numeric(38,2)) WITH (connector = 'iceberg', table = 'shop.items');
+	const valid = `CREATE TABLE t (shelf text PRIMARY KEY, n numeric(38,2)) WITH (connector = 'iceberg', ownership = 'shared', table = 'shop.items');
 INSERT INTO t SELECT shelf, count(*) FROM latest GROUP BY shelf`
 	o := newOptions(t)
 	for want, edit := range map[string][2]string{

@@ -100,11 +100,16 @@ type Table struct {
 	// That function calls [value.Fail] instead of returning NULL.
 	EventTime func(columns []expr.Eval) expr.Eval
 	Delay     time.Duration
+	// HasLocalEventTime is set if the event time is a timestamp without a zone. EventTimeMetadata is the name of its
+	// metadata, if it is a METADATA column.
+	HasLocalEventTime bool
+	EventTimeMetadata string
 	// Zone is the time zone of a timestamptz without an offset.
 	Zone *time.Location
 
 	options   map[string]option
 	signature string // of the stored rows, if the table has a primary key
+	asQueried *plan.Table
 
 	// IsScripted is set in a test of the whole script, which must not contact a server.
 	IsScripted bool
@@ -115,6 +120,9 @@ type Table struct {
 func (t *Table) SourceName(name string) model.Option {
 	return model.Name(strings.TrimSpace(name + " " + t.signature))
 }
+
+// IsJoinedAsOf reports whether a temporal join reads the table. The result is final only once the job runs.
+func (t *Table) IsJoinedAsOf() bool { return t.asQueried != nil && t.asQueried.JoinedAsOf != nil }
 
 type option struct {
 	syntax.Pos

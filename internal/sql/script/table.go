@@ -185,6 +185,12 @@ func (s *Session) defineWatermark(t *declaredTable, c *syntax.CreateTable) {
 	if e.Column != column {
 		c.Watermark.Fail("write the watermark as %s - INTERVAL '5' SECOND, with the delay by which rows can be out of order", syntax.Quote(column.Name))
 	}
+	t.HasLocalEventTime = column.Type.Kind == value.Timestamp
+	for _, m := range t.Metadata {
+		if m.Column == t.eventTime {
+			t.EventTimeMetadata = m.Name
+		}
+	}
 	t.EventTime = func(columns []expr.Eval) expr.Eval {
 		at := t.evals(columns)[t.eventTime]
 		return func(p unsafe.Pointer) value.Value {
@@ -209,6 +215,7 @@ func (t *declaredTable) evals(stored []expr.Eval) []expr.Eval {
 // planned returns the table as queries read it.
 func (t *declaredTable) planned(shared bool) *plan.Table {
 	table := &plan.Table{Name: t.Name, Key: t.Key, Shared: shared, Signature: t.signature}
+	t.asQueried = table
 	for _, c := range t.columns {
 		table.Columns = append(table.Columns, value.Field{Name: c.Name, Type: c.Type})
 	}

@@ -132,6 +132,9 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 	if err != nil {
 		return err
 	}
+	if e.Deleted {
+		e.ChangedAt = d.timeOfDeletion(r, &event)
+	}
 	if !d.debezium {
 		d.describeUpsert(ctx, keyObject, e)
 		return nil

@@ -68,6 +68,7 @@ func (d *decoder) describe(ctx context.Context, r *record, v *envelope, keyObjec
 	e.FormerRow, err = d.movedRow(ctx, v, members, e.Event.IsPartial)
 	if e.FormerRow != "" {
 		e.Event.Kind = keyholders.Move
+		e.ChangedAt = d.timeOfDeletion(r, v)
 	}
 	return err
 }

@@ -22,8 +22,13 @@
 // With key_format = 'plain', INSERT INTO writes a key of one scalar column as text. It writes a JSON object for several
 // columns, and for text that is empty or starts with a brace or a double quote.
 //
-// For keep_deletions and FOR SYSTEM_TIME AS OF, a tombstone has the latest event time of its partition. Without
-// keep_deletions, a record that follows it is valid from its own event time, even if that is earlier.
+// In a table that FOR SYSTEM_TIME AS OF reads, a tombstone has the timestamp of its record, and a deletion of Debezium has
+// its source.ts_ms. If an update changes the key and advances the event time, the former key is deleted at that event time.
+// A deletion does not advance the watermark. If its time is before that watermark or a preceding row of its key, it has the
+// latest event time of its partition instead. It is never earlier than the rows that its partition had before a restart.
+//
+// In other tables, a deletion has the latest event time of its partition, which matters only for keep_deletions. Without
+// keep_deletions, a record that follows a deletion is valid from its own event time, even if that is earlier.
 //
 // The last of several headers with one name counts. A binary header, or a binary key in a text column, is read in the
 // form \x01ff, and is not converted back when it is written.

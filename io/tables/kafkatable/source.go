@@ -28,8 +28,9 @@ type record struct {
 	invalid error
 
 	// These fields belong to the reader, and outlast a record.
-	inserts recentInserts
-	scratch []byte
+	inserts  recentInserts
+	deletion lastDeletion
+	scratch  []byte
 }
 
 // A recordSource converts the records of a topic. It fetches schemas itself, and does not leave that to the decoder,

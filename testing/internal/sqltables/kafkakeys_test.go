@@ -78,7 +78,7 @@ func TestATemporalJoinWithALocalTime(t *testing.T) {
 	sqljob.Equal(t, sqljob.Run(t, script("at")), "rate\n7\n")
 }
 
-// The tombstone has the time of the record before it, which is 9 s.
+// The tombstone's own timestamp is years before its row, so it has the time of the record before it, which is 9 s.
 func TestATemporalJoinAfterATombstone(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct{ second, want string }{
@@ -91,7 +91,9 @@ func TestATemporalJoinAfterATombstone(t *testing.T) {
 			version := func(key, second string, n int) string {
 				return fmt.Sprintf(`%s|{"at": "2026-01-01 00:00:%s", "n": %d}`, key, second, n)
 			}
-			c.produce(version("a", "01", 1), version("b", "09", 0), "a|", version("a", test.second, 2))
+			c.produce(version("a", "01", 1), version("b", "09", 0))
+			c.produceAll(&kgo.Record{Topic: "in", Key: []byte("a"), Timestamp: time.Unix(1, 0)})
+			c.produce(version("a", test.second, 2))
 			for _, second := range []int{2, 6, 9, 10, 12, 20} {
 				event := fmt.Appendf(nil, `{"id": "a", "at": "2026-01-01 00:00:%02d"}`, second)
 				sqljob.Must(t, c.client.ProduceSync(context.Background(), &kgo.Record{Topic: "out", Value: event}).FirstErr())

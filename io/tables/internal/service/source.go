@@ -36,6 +36,10 @@ type Element struct {
 	Deleted bool
 	// EventTime is the value of the table's event-time column, or NoTimestamp.
 	EventTime model.Timestamp
+	// ChangedAt is the time at which a deletion or a change of the key has happened, or 0 if that is unknown.
+	ChangedAt model.Timestamp
+	// MovedAt is set in the deletion of a FormerRow, to the event time of the row that has replaced it. It is otherwise 0.
+	MovedAt model.Timestamp
 	// Event is set for [SharedKeyInput].
 	Event keyholders.Event
 	// FormerRow, if not empty, is the row that an update has removed from its primary key. [Read] emits its deletion first,
@@ -116,7 +120,8 @@ type Format[M any] struct {
 }
 
 // Read adds a source of the table's rows. Without an event time, a row has the latest timestamp so far among the
-// messages of its split, so that the last message of a key wins. A deletion likewise has the latest event time so far.
+// messages of its split, so that the last message of a key wins. A deletion likewise has the latest event time so far,
+// except in a table that a temporal join reads; see deletionTimer.
 func Read[M any](p *model.Pipeline, t *script.Table, src source.Source[M], f Format[M], name model.Option) model.PCollection[Element] {
 	if s, ok := source.As[interface{ DeclareMetrics(*model.Pipeline) }](src); ok {
 		s.DeclareMetrics(p)
@@ -266,6 +271,10 @@ func (r *decodingReader[M]) Read(ctx context.Context, limit int, emit func(*Elem
 		keep, r.err = r.source.decode(ctx, m, &r.element)
 		if r.err == nil && r.element.FormerRow != "" {
 			r.extra = Element{Row: r.element.FormerRow, Deleted: true, EventTime: model.NoTimestamp, Event: r.element.Event}
+			r.extra.ChangedAt = r.element.ChangedAt
+			if r.element.EventTime != model.NoTimestamp {
+				r.extra.MovedAt = r.element.EventTime
+			}
 			emit(&r.extra, at)
 		}
 		if keep {
@@ -296,19 +305,24 @@ func (s *orderingSource) Open(ctx context.Context, split source.Split) (source.R
 	if latest != model.MinTimestamp {
 		latest = latest.Add(s.table.Delay)
 	}
-	return &orderingReader{r, latest}, nil
+	return &orderingReader{r, latest, newDeletionTimer(s.table, latest)}, nil
 }
 
 type orderingReader struct {
 	source.Reader[Element]
 	latest model.Timestamp
+	// deletions is nil if a deletion has the latest timestamp.
+	deletions *deletionTimer
 }
 
 func (r *orderingReader) Unwrap() any { return r.Reader }
 
 func (r *orderingReader) Read(ctx context.Context, limit int, emit func(*Element, model.Timestamp)) (source.Status, error) {
 	return r.Reader.Read(ctx, limit, func(e *Element, at model.Timestamp) {
-		if r.latest = max(r.latest, at); e.EventTime == model.NoTimestamp {
+		r.latest = max(r.latest, at)
+		if r.deletions != nil && !e.Rejected {
+			at = r.deletions.timestampOf(e, at, r.latest)
+		} else if e.EventTime == model.NoTimestamp {
 			at = r.latest
 		}
 		emit(e, at)

@@ -67,18 +67,6 @@ func TestKeysThatFollowTheTimeOfAStream(t *testing.T) {
 	}
 }
 
-func TestWindowsOfWholeDaysWarnInAnotherZone(t *testing.T) {
-	for _, c := range []struct {
-		zone, size string
-		warns      bool
-	}{{"Europe/Berlin", "1 day", true}, {"Asia/Tokyo", "7 days", true}, {"Europe/Berlin", "1 hour", false}, {"UTC", "1 day", false}, {"Etc/UTC", "1 day", false}} {
-		got, err := planOnly(t, "SET timezone = '"+c.zone+"'; INSERT INTO out SELECT count(*)::text FROM TUMBLE(a, at, INTERVAL '"+c.size+"') GROUP BY window_start")
-		if err != nil || strings.Contains(got, "start at midnight in UTC") != c.warns {
-			t.Errorf("%+v: got %q and error %v", c, got, err)
-		}
-	}
-}
-
 func TestATemporalJoinDoesNotCompareALocalTimeWithAnInstant(t *testing.T) {
 	script := func(zone, eventTime string) string {
 		return "SET timezone = '" + zone + `';

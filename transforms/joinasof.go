@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/transforms/stateful"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -58,7 +59,14 @@ func JoinAsOf[K comparable, A, B, R any](c model.PCollection[model.KV[K, A]], ta
 			err = errors.Join(err, fmt.Errorf("HistoryRetention is %v; it must not be negative", history))
 		}
 	}
-	return joinByTime(c, table, "JoinAsOf", err, newAsOf[A, B](valid, history),
+
+	var timeOf func(A) model.Timestamp
+	earlier, opts := model.PartRequests[plan.EarlierTime[A]](opts)
+	for _, e := range earlier {
+		timeOf = e.Of
+		history += e.Lag
+	}
+	return joinByTime(c, table, "JoinAsOf", err, newAsOf[A, B](valid, history, timeOf),
 		func(k K, a A, b B, _, found bool) R { return fn(k, a, b, found) }, opts)
 }
 
@@ -138,14 +146,16 @@ type asOf[A, B any] struct {
 	versionCleanupTimer state.EventTimer // fires when the first version can be discarded
 	maxVersionLifetime  time.Duration    // maximum lifetime of a version; 0 means unlimited
 	nilMeansDeletion    bool             // a nil version is a deletion
+	// timeOf is that of [plan.EarlierTime], or nil.
+	timeOf func(A) model.Timestamp
 }
 
-func newAsOf[A, B any](valid, history time.Duration) *asOf[A, B] {
+func newAsOf[A, B any](valid, history time.Duration, timeOf func(A) model.Timestamp) *asOf[A, B] {
 	return &asOf[A, B]{
 		state.NewOrderedList[A]("waiting"), state.NewOrderedList[B]("versions"),
 		state.NewValue[model.Timestamp]("complete"), history,
 		state.NewEventTimer("due"), state.NewEventTimer("replaced"),
-		valid, reflect.TypeFor[B]().Kind() == reflect.Pointer,
+		valid, reflect.TypeFor[B]().Kind() == reflect.Pointer, timeOf,
 	}
 }
 
@@ -162,14 +172,25 @@ func (j *asOf[A, B]) Cells() []state.Cell {
 func (*asOf[A, B]) lateRule() engine.LateRule { return engine.DropsAfterHistory }
 
 func (j *asOf[A, B]) processLeft(s state.Scope, at, watermark model.Timestamp, a A, _ emitJoined[A, B]) bool {
-	if j.isBeforeHistory(s, at, watermark) || at < watermark.Add(-j.historyRetention) && j.versionMayBeDiscarded(s, at) {
-		return false
+	if at < watermark {
+		asOf := j.lookupTime(at, a)
+		if j.isBeforeHistory(s, asOf, watermark) || asOf < watermark.Add(-j.historyRetention) && j.versionMayBeDiscarded(s, asOf) {
+			return false
+		}
 	}
 	if first, ok := j.pendingElements.Earliest(s); !ok || at < first {
 		j.setJoinTimer(s, at) // for a late element, the timer fires at once
 	}
 	j.pendingElements.Add(s, at, a)
 	return true
+}
+
+// lookupTime returns the time of the version for an element with the given timestamp.
+func (j *asOf[A, B]) lookupTime(at model.Timestamp, a A) model.Timestamp {
+	if j.timeOf == nil {
+		return at
+	}
+	return j.timeOf(a)
 }
 
 func (j *asOf[A, B]) processRight(s state.Scope, at, watermark model.Timestamp, b B, inOrder bool, _ emitJoined[A, B]) bool {
@@ -310,21 +331,26 @@ func (j *asOf[A, B]) joinWaitingBefore(s state.Scope, before model.Timestamp, li
 	last := model.MinTimestamp
 	var valid B
 	found := false
-	changes := model.MinTimestamp // the version found last remains valid until this time
+
+	// The version found last is valid from one of these times until the other.
+	since := model.MinTimestamp
+	changes := model.MinTimestamp
 	for at, a := range j.pendingElements.Range(s, model.MinTimestamp, before) {
 		if limit--; limit < 0 && at > last {
 			before = at
 			break
 		}
-		if last = at; at >= changes {
+		last = at
+		if asOf := j.lookupTime(at, a); asOf < since || asOf >= changes {
+			since = asOf
 			found, changes = false, before
-			for from, b := range j.versions.Range(s, j.versionSearchStart(s, at), model.MaxTimestamp+1) {
-				if from > at {
+			for from, b := range j.versions.Range(s, j.versionSearchStart(s, asOf), model.MaxTimestamp+1) {
+				if from > asOf {
 					changes = min(changes, from)
 					break
 				}
 				valid, changes = b, j.versionExpiry(from, b)
-				if found = at < changes; !found {
+				if found = asOf < changes; !found {
 					changes = before
 				}
 			}

@@ -40,7 +40,7 @@ func (k *joinedKey[B]) advance(to model.Timestamp) {
 }
 
 func TestJoinAsOfKeepsTheVersionsThatMayBeNeeded(t *testing.T) {
-	by := newAsOf[string, string](0, 0)
+	by := newAsOf[string, string](0, 0, nil)
 	k := newJoinedKey(by)
 	for at := model.Timestamp(10); at <= 50; at += 10 {
 		by.processRight(k, at, 0, "v", false, k.emit)
@@ -63,7 +63,7 @@ func TestJoinAsOfKeepsTheVersionsThatMayBeNeeded(t *testing.T) {
 
 // A key uses no memory once its last version has expired or is a deletion.
 func TestJoinAsOfForgetsKeys(t *testing.T) {
-	ends := newAsOf[string, string](30*time.Microsecond, 0)
+	ends := newAsOf[string, string](30*time.Microsecond, 0, nil)
 	k := newJoinedKey(ends)
 	ends.processRight(k, 10, 0, "v", false, k.emit)
 	ends.processRight(k, 20, 0, "w", false, k.emit)
@@ -79,7 +79,7 @@ func TestJoinAsOfForgetsKeys(t *testing.T) {
 		t.Errorf("in the end: %v, %v", k.Timers(), k.Err())
 	}
 
-	deletes := newAsOf[string, *string](0, 0)
+	deletes := newAsOf[string, *string](0, 0, nil)
 	d := newJoinedKey(deletes)
 	deletes.processRight(d, 10, 0, new("v"), false, d.emit)
 	deletes.processRight(d, 20, 0, nil, false, d.emit)

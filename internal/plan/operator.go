@@ -23,6 +23,8 @@ type Operator struct {
 	Aggregates map[string]string
 	// Constant is set if all rows upstream are in the script, as those of VALUES are.
 	Constant bool
+	// HasLocalDays is set if the statement has windows of days in a time zone, which earlier releases computed in UTC.
+	HasLocalDays bool
 
 	// Inputs is a digest of the tables of each input. Filters is a digest of the conditions upstream. Rows is a digest of
 	// everything that determines the transform's output. Use is a digest of the columns that the query computes from that

@@ -238,7 +238,9 @@ var (
 	UpgradeAdvice          = newReason(upgradeOrAccept + "(-allow-partial %q, or kafka.Runner.AllowPartial)").inSQL(upgradeOrAccept + "(-allow-partial %q)")
 	UpgradeMirrorAdvice    = newReason(upgradeCommand + ", adding -allow-changed-io to the latter; " +
 		"or, if you have copied the rows, start the workers with -allow-changed-io")
-	UpgradePartsAdvice   = newReason("undo the edit; or " + upgradeCommand + ", which moves the state with its part of the statement")
+	UpgradePartsAdvice = newReason("undo the edit; or " + upgradeCommand + ", which moves the state with its part of the statement")
+	UTCDaysAdvice      = newReason("if an earlier release has started the job, its windows of days are in UTC; " +
+		"to continue them, add SET day_windows = 'utc' at the start of the script")
 	UpgradeDroppedAdvice = newReason("if it was renamed or moved, or is computed from tables, " + upgradeCommand)
 	UpgradeStateAdvice   = newReason("undo the edit; or, if it is computed from tables, " + upgradeCommand + "; " +
 		"or read all input again, with a new -app and empty target tables")

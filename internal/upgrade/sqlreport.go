@@ -29,6 +29,7 @@ func (u *planner) reportEditedStreams() {
 
 // attributeToStatements gives the changes their subjects in the script. It must run after all changes have been added.
 func (u *planner) attributeToStatements() {
+	defer u.adviseOnDayWindows()
 	if !u.can.MovesState {
 		u.attributeStages()
 		return
@@ -38,6 +39,28 @@ func (u *planner) attributeToStatements() {
 	}
 	for i := range u.Changes {
 		u.attribute(&u.Changes[i])
+	}
+}
+
+// adviseOnDayWindows extends the remedies if the job has new state in local days. An earlier release has stored the same
+// query with days in UTC, under another name.
+func (u *planner) adviseOnDayWindows() {
+	isNewInLocalDays := func(n *Node) bool {
+		return isSQL(n) && n.Query.HasLocalDays && n.Class == model.Exchange && u.isNew(n)
+	}
+	if !u.old.Exists || !slices.ContainsFunc(u.job.Nodes, isNewInLocalDays) {
+		return
+	}
+	for i := range u.Changes {
+		c := &u.Changes[i]
+		if c.Verdict != Dropped && c.Verdict != Refused {
+			continue
+		}
+		remedies := []*Note{note(UTCDaysAdvice)}
+		if c.Remedy != nil {
+			remedies = append(remedies, c.Remedy)
+		}
+		c.Remedy = allOf(remedies)
 	}
 }
 

@@ -24,6 +24,8 @@ type Catalog struct {
 	Parameters map[string]*expr.Expr
 	// Now is the value of now() in all statements. It is zero if the job may be built again, as with stored state.
 	Now time.Time
+	// HasUTCDayWindows is set by SET day_windows = 'utc'.
+	HasUTCDayWindows bool
 
 	relations map[string]*named
 }

@@ -49,6 +49,7 @@ func (b *binder) window(t *syntax.Table, outer *scope) from {
 	w.Calendar = b.calendar(t, w.Time)
 	if !w.IsCalendar() {
 		w.WindowSpec = b.windowSpec(t, function)
+		w.Calendar = b.localDays(t, w)
 	}
 
 	table := cmp.Or(t.Input.Alias.Text, t.Input.Name.Text)
@@ -109,12 +110,35 @@ func (b *binder) calendar(t *syntax.Table, at *expr.Expr) model.SlicingWindowFn 
 	return windows
 }
 
-// isOneMonth does not use scalar, which would add e to the hash that names the state of early and late results.
 func (b *binder) isOneMonth(e *syntax.Expr) bool {
-	const role = "the size"
-	size := b.Coerce(b.expr(e, &clause{name: role, scope: &scope{}}), value.Interval, role).Constant(role)
 	month, _ := value.Parse(value.Interval.Type(), "1 month", nil)
-	return size == month
+	return b.intervalOf(e) == month
+}
+
+// intervalOf does not use scalar, which would add e to the hash that names the state of early and late results.
+func (b *binder) intervalOf(e *syntax.Expr) value.Value {
+	const role = "the size"
+	return b.Coerce(b.expr(e, &clause{name: role, scope: &scope{}}), value.Interval, role).Constant(role)
+}
+
+// localDays returns the windows of a TUMBLE or HOP that advances by days in a time zone. Otherwise it returns nil.
+func (b *binder) localDays(t *syntax.Table, w *logical.Window) model.SlicingWindowFn {
+	if w.IsSession() || w.Time.Type.Kind != value.TimestampTZ || b.HasUTCDayWindows || !value.DiffersFromUTC(b.Zone) {
+		return nil
+	}
+
+	// As in PostgreSQL's arithmetic, 24 hours are not a day. An offset in hours already places the windows relative to UTC.
+	if b.intervalOf(t.Args[1]).N != 0 || w.Offset%value.Day != 0 {
+		return nil
+	}
+	if w.Size%value.Day != 0 {
+		t.Args[2].Fail("a window that slides by days in the time zone %v must have a size of whole days; for a fixed length, write the slide in hours", b.Zone)
+	}
+	days := windowing.Days{Zone: b.Zone}
+	if w.Size == value.Day {
+		return days
+	}
+	return logical.LocalDays{Zone: b.Zone, Days: days, Size: w.Size / value.Day, Slide: w.Slide / value.Day, Offset: w.Offset / value.Day}
 }
 
 // windowSpec binds the intervals of a window. The slide of a TUMBLE is its size.

@@ -164,7 +164,8 @@ func (o *Over) IsRowNumber() bool { return o.Calls[0].Name == "row_number" }
 // A WindowSpec describes the windows of TUMBLE, HOP or SESSION, in microseconds. Sessions have only a gap.
 type WindowSpec struct {
 	Size, Slide, Offset, Gap int64
-	// Calendar, if not nil, replaces the other fields. It is a tumbling window of package windowing, such as Days.
+	// Calendar, if not nil, determines the bounds. It is LocalDays, or a tumbling window of package windowing, such as Days.
+	// If the query has given intervals, the other fields have their lengths with 24 hours in a day. Otherwise they are 0.
 	Calendar model.SlicingWindowFn
 }
 
@@ -179,6 +180,9 @@ func (w WindowSpec) IsTumbling() bool { return !w.IsSession() && w.Size == w.Sli
 
 // LastStart returns the start of the last window that begins at or before t.
 func (w WindowSpec) LastStart(t int64) int64 {
+	if days, ok := w.Calendar.(LocalDays); ok {
+		return int64(days.Last(model.Timestamp(t)).Start)
+	}
 	if w.IsCalendar() {
 		return int64(w.Calendar.Slice(model.Timestamp(t)).Start)
 	}
@@ -187,6 +191,9 @@ func (w WindowSpec) LastStart(t int64) int64 {
 
 // End returns the end of the window that begins at the given time.
 func (w WindowSpec) End(start int64) int64 {
+	if days, ok := w.Calendar.(LocalDays); ok {
+		return int64(days.Last(model.Timestamp(start)).End)
+	}
 	if w.IsCalendar() {
 		return int64(w.Calendar.Slice(model.Timestamp(start)).End)
 	}

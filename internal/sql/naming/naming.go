@@ -323,6 +323,9 @@ func (s *Scope) Join(j *physical.Join, isPaged bool) []model.Option {
 		signature = append(signature, fmt.Sprint(j.Least, j.Most))
 	case physical.TemporalJoin:
 		kind = "temporal join"
+		if j.Lag > 0 {
+			signature = append(signature, j.AsOf.Canonical(), fmt.Sprint(j.Lag))
+		}
 	}
 	signature = append(signature, fmt.Sprint(j.Strict))
 	if isPaged {

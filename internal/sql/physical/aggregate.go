@@ -113,7 +113,6 @@ func (p *Planner) aggregateInput(group *logical.Node, a *Aggregate, needed logic
 	if !isWindow {
 		return p.input(group, 0, needed)
 	}
-	p.warnOfDaysInUTC(w)
 	needed = group.NeededFromInput(0, needed)
 	input := p.input(n, 0, needed)
 

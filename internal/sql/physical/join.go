@@ -38,6 +38,8 @@ type Join struct {
 	Mode
 	// Least and Most bound the right timestamp minus the left one in an interval join, in microseconds.
 	Least, Most int64
+	// Lag is how much the time of a temporal join may precede the left timestamp, in microseconds.
+	Lag int64
 }
 
 // A JoinSide is one input of a join.

@@ -13,7 +13,7 @@ import (
 
 // interval applies if the conditions bound the difference of the event times in both directions.
 func (j *joinPlanner) interval() *Node {
-	if !j.Left.Unbounded && !j.Right.Unbounded {
+	if !j.Left.Unbounded && !j.Right.Unbounded && !j.keepsTimes {
 		return nil
 	}
 	least, most := int64(math.MinInt64), int64(math.MaxInt64)
@@ -46,6 +46,14 @@ func (j *joinPlanner) interval() *Node {
 		p.keepTimes(j.Left.Node)
 	case j.Kind == logical.InnerJoin && least >= 0:
 		p.keepTimes(j.Right.Node)
+	}
+
+	// An unmatched row has the end of its interval. The times of an outer side can be NULL.
+	if j.Kind != logical.FullJoin {
+		p.addLags(j.Left.Node, max(most, 0))
+	}
+	if j.Kind == logical.InnerJoin {
+		p.addLags(j.Right.Node, max(-least, 0))
 	}
 	return filtered(j.finish(p), j.logical, rest)
 }
@@ -97,12 +105,18 @@ func (j *joinPlanner) temporal() *Node {
 	if !isTable || scan.Table.Schema().Key == nil {
 		j.AsOf.Fail("FOR SYSTEM_TIME AS OF needs a table with a primary key, not a view or a stream; declare the key")
 	}
-	if offset, ok := j.Left.timeOffset(j.AsOf); !ok || offset != 0 || j.Left.Updating {
+	lag, isEventTime := j.Left.lagOf(j.AsOf)
+	if !isEventTime && !j.Left.Unbounded {
+		j.replanLeftWithTimes()
+		lag, isEventTime = j.Left.lagOf(j.AsOf)
+	}
+	if !isEventTime || j.Left.Updating {
 		j.AsOf.Fail("FOR SYSTEM_TIME AS OF needs the event-time column of an append-only stream (%s)", j.EventTimeOption)
 	}
 	schema := scan.Table.Schema()
 	j.checkTimesAreComparable(schema)
 	j.Algorithm = TemporalJoin
+	j.Lag = lag
 	j.lookUpByPrimaryKey(schema.Key)
 	j.Right.Node = &Node{Logical: right, Op: &Versions{scan.Table}, Properties: tableProperties(right, schema, j.KindOf(right.Pos, scan.Table))}
 	j.Right.Needed = j.needed.With(j.On...) // a migration of these columns must stop the job
@@ -114,16 +128,28 @@ func (j *joinPlanner) temporal() *Node {
 	p.Unbounded = both.Unbounded
 	p.sources = both.sources
 	planned := j.finish(p)
+	if lag > 0 { // the timestamp does not have the time
+		j.Left.Stored = j.Left.Logical.Needed(logical.UsedBy(j.Left.Stored...).With(j.AsOf))
+	}
 
 	// All queries of a pipeline share the versions, which therefore have all columns. The implicit ones are optional.
 	j.Right.Stored = logical.References(right.Defines[:right.Op.(*logical.Scan).Table.Schema().Explicit()])
 	return planned
 }
 
+// replanLeftWithTimes plans the left input with interval joins. Bounded inputs otherwise get a regular join, which emits
+// its rows at the end and so loses their event times.
+func (j *joinPlanner) replanLeftWithTimes() {
+	outer := j.keepsTimes
+	j.keepsTimes = true
+	j.Left.Node = j.input(j.logical, 0, j.needed)
+	j.keepsTimes = outer
+}
+
 // checkTimesAreComparable rejects a temporal join of a local time with an instant. The join compares the timestamps of
 // elements, and that of a timestamp column is its value in UTC. A conversion could not keep the order when clocks go back.
 func (j *joinPlanner) checkTimesAreComparable(table logical.Schema) {
-	if !j.hasLocalZone() {
+	if !value.DiffersFromUTC(j.Zone) {
 		return
 	}
 	versionTime := "the times of the changes of " + table.Name

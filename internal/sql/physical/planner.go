@@ -6,7 +6,6 @@
 package physical
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -63,6 +62,8 @@ type Planner struct {
 
 	emit       *emitClauses // of the enclosing query, or nil
 	belowState bool         // the node that is being planned feeds a stateful operator, or is one
+	// keepsTimes is set while an input is planned whose event times its parent needs, even if the input is bounded.
+	keepsTimes bool
 }
 
 // Plan returns the plan that computes the given expressions on the rows of n.
@@ -91,7 +92,6 @@ func (p *Planner) plan(n *logical.Node, needed logical.ColumnSet) *Node {
 	case *logical.Union:
 		return p.union(n, op, needed)
 	case *logical.Window:
-		p.warnOfDaysInUTC(op)
 		return planWindow(n, op, p.input(n, 0, needed), needed)
 	case *logical.Unnest:
 		return p.unnest(n, op, needed)
@@ -115,18 +115,6 @@ func (p *Planner) warn(format string, args ...any) {
 	if !slices.Contains(p.Warnings, warning) {
 		p.Warnings = append(p.Warnings, warning)
 	}
-}
-
-// hasLocalZone reports whether the statement's time zone differs from UTC in winter or in summer. UTC has several names.
-func (p *Planner) hasLocalZone() bool {
-	const recentYear = 2025
-	for _, month := range []time.Month{time.January, time.July} {
-		_, offset := time.Date(recentYear, month, 1, 0, 0, 0, 0, cmp.Or(p.Zone, time.UTC)).Zone()
-		if offset != 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // input plans the i'th input of n.

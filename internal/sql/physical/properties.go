@@ -29,6 +29,8 @@ type Properties struct {
 
 	// times has the columns that equal the timestamp of their element plus a constant, which is in microseconds.
 	times map[*expr.Column]int64
+	// lags has the event-time columns that may precede the timestamp of their element, by at most so many microseconds.
+	lags map[*expr.Column]int64
 	// bounds has the window_start and window_end columns whose windows the watermark closes.
 	bounds map[*expr.Column]windowBound
 	// expiry is nil unless the watermark makes the rows final. The bounds of updating rows are of no use without it.
@@ -73,6 +75,7 @@ func joinSources(sources []source) string {
 // combined returns the properties that hold for any operator on the given inputs. The operator then adds its own.
 func combined(inputs ...*Node) Properties {
 	p := Properties{times: map[*expr.Column]int64{}, bounds: map[*expr.Column]windowBound{}, growths: map[*expr.Column]growth{}}
+	p.lags = map[*expr.Column]int64{}
 	for _, in := range inputs {
 		maps.Copy(p.growths, in.growths)
 		p.Updating = p.Updating || in.Updating
@@ -89,6 +92,7 @@ func combined(inputs ...*Node) Properties {
 func (p Properties) clone() Properties {
 	p.Key = slices.Clone(p.Key)
 	p.times = maps.Clone(p.times)
+	p.lags = maps.Clone(p.lags)
 	p.bounds = maps.Clone(p.bounds)
 	p.growths = maps.Clone(p.growths)
 	return p
@@ -103,13 +107,41 @@ func (p *Properties) keepKey(input *Node) {
 // keepTimes records that each row has the timestamp of a row of an input.
 func (p *Properties) keepTimes(input *Node) {
 	p.times = input.times
+	p.lags = maps.Clone(input.lags)
 	p.bounds = input.bounds
+}
+
+// addLags records that the timestamp of each row follows that of a row of an input by at most the given microseconds.
+func (p *Properties) addLags(input *Node, most int64) {
+	for c, offset := range input.times {
+		if offset == 0 {
+			p.lags[c] = most
+		}
+	}
+	for c, lag := range input.lags {
+		p.lags[c] = lag + most
+	}
+}
+
+// lagOf reports whether e is an event time that is not after the timestamp, and returns by how much it may be earlier.
+func (p *Properties) lagOf(e *expr.Expr) (int64, bool) {
+	if offset, ok := p.timeOffset(e); ok {
+		return 0, offset == 0
+	}
+	if e.IsCast() && e.Type.Kind == value.TimestampTZ && !e.DependsOnZone() {
+		return p.lagOf(e.Args[0])
+	}
+	lag, ok := p.lags[e.Column]
+	return lag, ok
 }
 
 // alias gives a column the properties of the column that it copies.
 func (p *Properties) alias(c, of *expr.Column) {
 	if offset, ok := p.times[of]; ok {
 		p.times[c] = offset
+	}
+	if lag, ok := p.lags[of]; ok {
+		p.lags[c] = lag
 	}
 	if bound, ok := p.bounds[of]; ok {
 		p.bounds[c] = bound
@@ -128,6 +160,9 @@ type windowBound struct {
 
 // windows returns the largest fixed windows that have all rows with the same bound, and no window boundary inside.
 func (w windowBound) windows() model.WindowFn {
+	if w.IsCalendar() && !w.IsTumbling() {
+		return windowing.Days{Zone: zoneOf(w.WindowSpec)}
+	}
 	if w.IsCalendar() {
 		return w.Calendar
 	}

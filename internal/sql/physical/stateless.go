@@ -91,6 +91,8 @@ type Shared struct {
 type Sharing struct {
 	query *logical.Shared
 	emit  *logical.Emit
+	// keepsTimes is that of the planner.
+	keepsTimes bool
 }
 
 // A Reference reads the result of a shared query.
@@ -117,6 +119,7 @@ func (p *Planner) shared(q *logical.Shared) *Shared {
 	case p.emit != nil && p.emit.AddsPanes():
 		use.emit = p.emit.Emit
 	}
+	use.keepsTimes = planner.keepsTimes
 	if p.Shared[use] == nil {
 		p.Shared[use] = &Shared{Query: q, Root: planner.planShared(q)}
 	}
@@ -179,6 +182,11 @@ func (p *Planner) union(n *logical.Node, op *logical.Union, needed logical.Colum
 		other, isRightTime := right.times[r]
 		if isLeftTime && isRightTime && offset == other {
 			properties.times[c] = offset
+		}
+		leftLag, isLeftLagging := left.lagOf(op.Exprs[0][i])
+		rightLag, isRightLagging := right.lagOf(op.Exprs[1][i])
+		if isLeftLagging && isRightLagging {
+			properties.lags[c] = max(leftLag, rightLag)
 		}
 		if bound, ok := left.bounds[l]; ok && bound == right.bounds[r] {
 			properties.bounds[c] = bound

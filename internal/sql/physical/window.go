@@ -46,12 +46,14 @@ func planWindow(n *logical.Node, w *logical.Window, input *Node, needed logical.
 	return planned
 }
 
-// warnOfDaysInUTC warns about windows of whole days that the user probably expects to start at local midnight.
-func (p *Planner) warnOfDaysInUTC(w *logical.Window) {
-	hasWholeDays := !w.IsSession() && !w.IsCalendar() && w.Slide%value.Day == 0 && w.Offset == 0
-	if hasWholeDays && w.Time.Type.Kind == value.TimestampTZ && p.hasLocalZone() {
-		p.warn("windows of whole days start at midnight in UTC, not in %v; for local days, write TUMBLE(table, %v, 'day')", p.Zone, w.Time)
+// HasLocalDays reports whether n assigns windows that the query has given as intervals of days in a time zone.
+func (n *Node) HasLocalDays() bool {
+	source := n.Logical
+	if a, ok := n.Op.(*Aggregate); ok && a.Windows != nil {
+		source = a.Windows
 	}
+	w, ok := source.Op.(*logical.Window)
+	return ok && w.IsCalendar() && w.Size > 0
 }
 
 // followsTimestamps reports whether the timestamps of the input determine the windows of its rows.
@@ -68,17 +70,48 @@ func followsTimestamps(w *logical.Window, input *Node) bool {
 	if !ok || inner.isEnd || !inner.IsTumbling() || w.IsSession() {
 		return false
 	}
-	if inner.IsCalendar() || w.IsCalendar() {
-		return daysAreWithin(inner.WindowSpec, w.WindowSpec)
+	if daysAreWithin(inner.WindowSpec, w.WindowSpec) {
+		return true
 	}
-	return w.Size%inner.Size == 0 && w.Slide%inner.Size == 0 && (w.Offset-inner.Offset)%inner.Size == 0
+
+	// Units such as 'month' have no size.
+	if inner.Size == 0 || w.Size == 0 {
+		return false
+	}
+	isMultiple := w.Size%inner.Size == 0 && w.Slide%inner.Size == 0 && (w.Offset-inner.Offset)%inner.Size == 0
+	switch {
+	case inner.IsCalendar():
+		return isMultiple && zoneOf(inner.WindowSpec) == zoneOf(w.WindowSpec)
+	case w.IsCalendar():
+		return isMultiple && hasOffsetsInStepsOf(zoneOf(w.WindowSpec), inner.Size)
+	}
+	return isMultiple
+}
+
+// zoneOf returns the time zone of calendar windows, or nil.
+func zoneOf(w logical.WindowSpec) *time.Location {
+	if zoned, ok := w.Calendar.(interface{ TimeZone() *time.Location }); ok {
+		return zoned.TimeZone()
+	}
+	return nil
+}
+
+// hasOffsetsInStepsOf reports whether each offset of a zone from UTC is a multiple of step, which is in microseconds. It
+// considers only recent years, because nearly every zone once had the mean time of its city.
+func hasOffsetsInStepsOf(zone *time.Location, step int64) bool {
+	const firstYear, lastYear = 2000, 2040
+	for t := time.Date(firstYear, 1, 1, 0, 0, 0, 0, zone); t.Year() <= lastYear; t = t.AddDate(0, 1, 0) {
+		if _, seconds := t.Zone(); int64(seconds)*value.Second%step != 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // daysAreWithin reports whether the inner windows are days, and the outer ones are calendar windows in the same zone.
 func daysAreWithin(inner, outer logical.WindowSpec) bool {
 	days, ok := inner.Calendar.(windowing.Days)
-	zoned, isZoned := outer.Calendar.(interface{ TimeZone() *time.Location })
-	return ok && isZoned && days.Zone == zoned.TimeZone() && days.Offset == 0
+	return ok && days.Zone == zoneOf(outer) && days.Offset == 0
 }
 
 func windowFn(w logical.WindowSpec) model.WindowFn {

@@ -14,13 +14,14 @@ import (
 // A builder adds the transforms of one statement.
 type builder struct {
 	*Catalog
-	pipeline    *model.Pipeline
-	statement   Statement
-	names       *naming.Scope
-	recorded    int         // the number of the pipeline's transforms that record has visited
-	late        []*lateRows // of the operator that is being built
-	shuffles    bool        // a transform that reorders the rows has been added
-	usesBatches bool        // an operator runs on column batches
+	pipeline     *model.Pipeline
+	statement    Statement
+	names        *naming.Scope
+	recorded     int         // the number of the pipeline's transforms that record has visited
+	late         []*lateRows // of the operator that is being built
+	shuffles     bool        // a transform that reorders the rows has been added
+	usesBatches  bool        // an operator runs on column batches
+	hasLocalDays bool        // a window of local days has been built
 	// filtered is the input of the latest filter, with that filter's conditions; see [builder.rangesOf].
 	filtered filteredNode
 }
@@ -34,6 +35,7 @@ func newBuilder(c *Catalog, p *model.Pipeline, s Statement, prefix string) *buil
 // The order in which transforms are added is a stored format on Flink, and determines the serial numbers in names.
 func (b *builder) build(n *physical.Node) *relation {
 	first := len(b.pipeline.Nodes())
+	b.hasLocalDays = b.hasLocalDays || n.HasLocalDays()
 	r := b.buildOperator(n)
 	r.mixed = n.Mixed
 	b.usesBatches = b.usesBatches || r.input.flow != nil

@@ -222,6 +222,10 @@ func (j *joinBuilder) temporal() *relation {
 		opts = append(opts, func(d *model.Definition) { d.ValueColumns = input.collection.Producer.ValueColumns })
 	}
 
+	if j.Lag > 0 {
+		opts = append(opts, j.earlierTime())
+	}
+
 	// The past value of a column that was added later is unknown, and its current value may be newer than the event.
 	width := input.stored.requiredWidth(table, j.Right.Node)
 	match := j.matcher()
@@ -246,6 +250,16 @@ func (j *joinBuilder) temporal() *relation {
 		r.require(func(p unsafe.Pointer) value.Value { return value.OfBool(!key(p).Null) })
 	}
 	return r
+}
+
+// earlierTime returns the option of a temporal join whose time may precede the timestamps of its rows. The rows keep those
+// timestamps, because the watermark may have passed the earlier time.
+func (j *joinBuilder) earlierTime() model.Option {
+	rows := newRelation(Input{})
+	rows.bind(logical.ColumnsOf(j.Left.Stored), nil)
+	asOf := rows.eval(j.AsOf)
+	timeOf := func(row value.Row) model.Timestamp { return model.Timestamp(asOf(unsafe.Pointer(&Pair{Key: row})).N) }
+	return model.Requesting(stages.EarlierTime[value.Row]{Of: timeOf, Lag: physical.Micros(j.Lag)})
 }
 
 // bindVersions completes the columns of the right side in r, if they are the stored rows of a table.

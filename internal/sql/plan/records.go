@@ -55,6 +55,7 @@ func (b *builder) record() {
 			continue
 		}
 		o := &stages.Operator{Statement: b.statement.name, InScript: b.statement.inScript, Generated: map[string]string{}}
+		o.HasLocalDays = b.hasLocalDays
 		b.splitName(o, n.Name)
 		inherit(o, n)
 		stages.Annotate(n, inheritSidedFilters(n))
@@ -104,6 +105,7 @@ func inherit(o *stages.Operator, n *model.Node) {
 		if from == nil { // a collection of the Go program
 			continue
 		}
+		o.HasLocalDays = o.HasLocalDays || from.HasLocalDays
 		o.Tables = append(o.Tables, from.Tables...)
 		maps.Copy(o.Generated, from.Generated)
 		tables = append(tables, naming.Digest(from.Tables...))

@@ -126,13 +126,17 @@ func (b *builder) hop(n *physical.Node, w *physical.Hop) *relation {
 	spec := w.WindowSpec
 	rows := b.expand(input, stored, []*expr.Expr{w.Time}, func(args value.Row, emit func(value.Row)) {
 		t := args.Word(0)
-		for s := spec.LastStart(t.N); !t.Null && s+spec.Size > t.N; s -= spec.Slide {
+		for s := spec.LastStart(t.N); !t.Null && spec.End(s) > t.N; s = spec.LastStart(s - 1) {
 			emit(value.RowOf([]value.Kind{start.Type.Kind}, value.Value{N: s}))
 		}
 	})
-	rows = WithLogic(rows, fmt.Sprint(spec.Size, spec.Slide))
+	logic := fmt.Sprint(spec.Size, spec.Slide)
+	if spec.IsCalendar() {
+		logic = fmt.Sprint(spec.Calendar)
+	}
+	rows = WithLogic(rows, logic)
 	if w.Retimes {
-		lastTimestamp := func(kv Pair) model.Timestamp { return model.Timestamp(kv.Value.Word(0).N + spec.Size - 1) }
+		lastTimestamp := func(kv Pair) model.Timestamp { return model.Timestamp(spec.End(kv.Value.Word(0).N) - 1) }
 		rows = transforms.WithTimestamps(unwindowed(b, rows), lastTimestamp, b.names.Named("hop"))
 	}
 	r := relationOf(rows, logical.ColumnsOf(stored), []*expr.Column{start})

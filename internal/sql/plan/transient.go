@@ -30,6 +30,7 @@ func (c *Catalog) rewritten(q bind.Query) *logical.Node {
 	isOverTables := !inputs.dependsOnHistory && !inputs.limitsRules && !q.ReadsClock()
 
 	rewriter := c.Rewriter
+	rewriter.IsUnbounded = isUnbounded
 	switch {
 	case c.Transient && !c.SkipsFailingRows && hasStaticInput():
 		return rewriter.RewriteTransient(q.Node, results)
@@ -75,6 +76,17 @@ func (t *Table) isStatic() bool {
 	var err error
 	defer syntax.Catch(&err) // planning reports it, and DESCRIBE does not need the table
 	return t.inputKind(syntax.Pos{}, new(model.Pipeline)) == physical.InputKind{}
+}
+
+// isUnbounded reports whether n reads a table that never ends.
+func isUnbounded(n *logical.Node) bool {
+	return slices.ContainsFunc(reachOf(n).tables, (*Table).isUnbounded)
+}
+
+func (t *Table) isUnbounded() bool {
+	var err error
+	defer syntax.Catch(&err) // planning reports it
+	return t.ReadsRejected || t.inputKind(syntax.Pos{}, new(model.Pipeline)).Unbounded
 }
 
 // sharesSource reports whether all queries of a pipeline read t from one source, which must then have all columns.

@@ -29,6 +29,7 @@ import (
 // A condition above must not enter the right input of an outer join: a left row would then lose its match and appear
 // with NULLs, instead of being removed. A condition in ON must not enter the left input, whose rows appear even without a
 // match. A temporal join needs all versions, because a version that fails the condition still replaces the previous one.
+// A condition on the current time does not enter the stream of a temporal join, because it would retract rows.
 const PushFilterIntoJoin Rule = "PushFilterIntoJoin"
 
 func pushFilterIntoJoin(r *Rewriter, n *logical.Node, conditions []*expr.Expr) *logical.Node {
@@ -36,7 +37,10 @@ func pushFilterIntoJoin(r *Rewriter, n *logical.Node, conditions []*expr.Expr) *
 	if !ok || j.Kind == logical.FullJoin {
 		return nil
 	}
-	left, above := lists.Partition(conditions, n.Inputs[0].Covers)
+	left, above := lists.Partition(conditions, func(c *expr.Expr) bool {
+		retracts := j.AsOf != nil && c.ReadsClock() && r.IsUnbounded != nil && r.IsUnbounded(n)
+		return n.Inputs[0].Covers(c) && !retracts
+	})
 
 	var right []*expr.Expr
 	if j.AsOf == nil {

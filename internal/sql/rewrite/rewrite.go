@@ -71,6 +71,8 @@ func appendNames(names []Rule, onlyTransient bool) []Rule {
 type Rewriter struct {
 	// Disabled lists rules to omit. Tests use it to show that a rule does not change results.
 	Disabled []Rule
+	// IsUnbounded reports whether a plan reads a table that never ends. Nil means that none does.
+	IsUnbounded func(*logical.Node) bool
 
 	isTransient  bool
 	totalColumns map[*expr.Column]bool // the results of isTotalColumn

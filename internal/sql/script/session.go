@@ -90,6 +90,11 @@ func (s *Session) set(st *syntax.Set) {
 	switch st.Name.Text {
 	case "timezone":
 		st.Value.Check(value.Try(func() { s.Zone = value.LoadZone(text) }))
+	case "day_windows":
+		if text != "local" && text != "utc" {
+			st.Value.Fail("day_windows must be 'local' or 'utc'")
+		}
+		s.HasUTCDayWindows = text == "utc"
 	case "allow_unbounded_state":
 		v, err := value.Parse(value.Bool.Type(), text, nil)
 		st.Value.Check(err)
@@ -103,7 +108,7 @@ func (s *Session) set(st *syntax.Set) {
 		number, _ := strconv.Atoi(text)
 		st.Value.Check(s.SetPlanVersion(number))
 	default:
-		st.Name.Fail("setting %s does not exist%s", st.Name.Text, syntax.Suggest(st.Name.Text, []string{"timezone", "allow_unbounded_state", "on_error", planVersionSetting}))
+		st.Name.Fail("setting %s does not exist%s", st.Name.Text, syntax.Suggest(st.Name.Text, []string{"timezone", "day_windows", "allow_unbounded_state", "on_error", planVersionSetting}))
 	}
 }
 

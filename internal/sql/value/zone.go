@@ -136,3 +136,19 @@ func LiteralZone(name string) *time.Location {
 	}
 	return ConversionZone(name)
 }
+
+// DiffersFromUTC reports whether a zone has another time than UTC in winter or in summer. UTC has several names, and nil is
+// one of them.
+func DiffersFromUTC(zone *time.Location) bool {
+	const recentYear = 2025
+	if zone == nil {
+		return false
+	}
+	for _, month := range []time.Month{time.January, time.July} {
+		_, offset := time.Date(recentYear, month, 1, 0, 0, 0, 0, zone).Zone()
+		if offset != 0 {
+			return true
+		}
+	}
+	return false
+}

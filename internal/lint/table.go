@@ -47,6 +47,7 @@ var Table = []Layer{
 	{Packages: []string{"model/source", "model/sink"}, Only: []string{"model", "internal/util/stamping", "internal/util/timestats"}},
 	{Packages: []string{"internal/sinkcontract/pending"}, Only: []string{"model/sink", "internal/util/tempfile"}},
 	{Packages: []string{"internal/sinkcontract/linked"}, Only: []string{"model", "internal/sinkcontract/pending", "internal/sinkcontract/rejection"}},
+	{Packages: []string{"internal/sinkcontract/abandoned"}, Only: []string{"model/sink"}},
 	{Packages: []string{"internal/sourcecontract/sourcegroup"}, Only: []string{"model/source"}}, // shared by connectors and the direct runner
 	{Packages: []string{"windowing", "triggers"}, Only: []string{"model", "internal/util/plural"}},
 	{Packages: []string{"internal/plan"}, Only: []string{"model", "internal/util/typename"}}, // independent of execution

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// transactionalIDs is the pool of Kafka transactional IDs that a process uses for one state directory. IDs are reused,
+// transactionalIDs is the pool of Kafka transactional IDs that a process uses for one shard. IDs are reused,
 // because the cluster retains each ID for a week. Reuse is delayed, because a job that restores a checkpoint commits
 // the checkpoint's transactions again by ID.
 //

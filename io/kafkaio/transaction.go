@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,6 +33,21 @@ type transaction struct {
 const transactionVersion = 1
 
 func (t transaction) encode() []byte { return stored.Encode(t) }
+
+func decodeTransactions(list []sink.Committable) ([]transaction, error) {
+	all := make([]transaction, len(list))
+	for i, c := range list {
+		if err := stored.Decode("transaction", c.Data, transactionVersion, &all[i]); err != nil {
+			return nil, fmt.Errorf("kafkaio: %w", err)
+		}
+	}
+	return all, nil
+}
+
+// isSame ignores Records, which a listed transaction lacks.
+func (t transaction) isSame(other transaction) bool {
+	return t.ID == other.ID && t.Producer == other.Producer && t.Epoch == other.Epoch
+}
 
 // transactionalOptions returns the options of a transactional producer. The client retries if a new connection is
 // closed immediately. That would normally indicate wrong TLS settings or credentials, but Open has already connected
@@ -105,11 +119,9 @@ func (s *topicSink) commitOrAbortAll(ctx context.Context, prepared []sink.Commit
 	if len(prepared) == 0 {
 		return nil
 	}
-	all := make([]transaction, len(prepared))
-	for i, c := range prepared {
-		if err := stored.Decode("transaction", c.Data, transactionVersion, &all[i]); err != nil {
-			return fmt.Errorf("kafkaio: %w", err)
-		}
+	all, err := decodeTransactions(prepared)
+	if err != nil {
+		return err
 	}
 	cl, err := s.newLazyClient(pinIdempotentEndTxnVersions())
 	if err != nil {
@@ -141,76 +153,34 @@ func (s *topicSink) commitOrAbortAll(ctx context.Context, prepared []sink.Commit
 	return errors.Join(errs...)
 }
 
-// Sweep implements [sink.Sweeper]. It aborts transactions left open by earlier attempts, because they block
-// read_committed consumers. Clusters older than Kafka 3.0 cannot list transactions, so there they stay open until
-// they time out.
-func (s *topicSink) Sweep(ctx context.Context, owner string) (int, error) {
-	cl, err := s.newCheckedClient(ctx)
-	if err != nil {
-		return 0, err
-	}
-	defer cl.Close()
-	admin := kadm.NewClient(cl)
-	known, err := admin.ApiVersions(ctx)
-	if err != nil {
-		return 0, fmt.Errorf("querying the brokers' API versions: %w", s.withRemedy(err))
-	}
-	for _, b := range known {
-		if _, ok := b.KeyMaxVersion(kmsg.ListTransactions.Int16()); b.Err == nil && !ok {
-			return 0, nil
-		}
-	}
-	open, err := admin.ListTransactions(ctx, nil, []string{"Ongoing"})
-	if err != nil {
-		return 0, fmt.Errorf("listing transactions: %w", s.withRemedy(err))
-	}
-	n := 0
-	for id, t := range open {
-		if !strings.HasPrefix(id, s.transactionalIDPrefix(owner)) || t.State != "Ongoing" {
-			continue
-		}
-		limited, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
-		err := s.fenceProducer(limited, cl, id)
-		late := limited.Err() != nil && ctx.Err() == nil
-		cancel()
-		if late { // a partition may have no leader; the cluster eventually aborts the transaction
-			slog.Warn("cannot abort the transaction of a dead process; consumers are blocked until it times out", "transaction", id, "error", err)
-		} else if err != nil {
-			return n, fmt.Errorf("aborting transaction %s: %w", id, s.withRemedy(err))
-		}
-		s.transactionalIDsOf(owner).recordFenced(id)
-		n++
-	}
-	return n, nil
-}
-
-// fenceProducer aborts the open transaction of an ID and fences its producer.
-func (s *topicSink) fenceProducer(ctx context.Context, cl *kgo.Client, id string) error {
-	return kafkautil.Retry(ctx, func() error {
-		req := kmsg.NewPtrInitProducerIDRequest()
-		req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(s.TransactionTimeout.Milliseconds())
-		req.ProducerID, req.ProducerEpoch = -1, -1
-		resp, err := req.RequestWith(ctx, cl)
-		if err != nil {
-			return err
-		}
-		return kerr.ErrorForCode(resp.ErrorCode)
-	})
-}
-
 // transactionalIDPrefix returns the transactional ID prefix for a state directory.
 func (s *topicSink) transactionalIDPrefix(owner string) string {
 	return s.Transactions + "-" + owner + "-"
 }
 
-// transactionalIDsOf returns the transactional IDs that this process uses for a state directory.
-func (s *topicSink) transactionalIDsOf(owner string) *transactionalIDs {
+// A shardID identifies the writers of one shard of a state directory.
+type shardID struct {
+	owner string
+	index int
+}
+
+// transactionalIDsOf returns the transactional IDs that this process uses for a shard. They have the form
+// PREFIX-OWNER-SHARD.RANDOM-NUMBER.
+func (s *topicSink) transactionalIDsOf(shard shardID) *transactionalIDs {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ids[owner] == nil {
-		s.ids[owner] = &transactionalIDs{prefix: fmt.Sprintf("%s%08x", s.transactionalIDPrefix(owner), rand.Uint32()), freedOnCommit: map[string][]string{}}
+	if s.ids[shard] == nil {
+		prefix := fmt.Sprintf("%s%d.%08x", s.transactionalIDPrefix(shard.owner), shard.index, rand.Uint32())
+		s.ids[shard] = &transactionalIDs{prefix: prefix, freedOnCommit: map[string][]string{}}
 	}
-	return s.ids[owner]
+	return s.ids[shard]
+}
+
+// shardOf returns the shard in one of an owner's transactional IDs. The IDs of earlier releases have none.
+func (s *topicSink) shardOf(owner, id string) (shard shardID, ok bool) {
+	number, _, ok := strings.Cut(strings.TrimPrefix(id, s.transactionalIDPrefix(owner)), ".")
+	index, err := strconv.Atoi(number)
+	return shardID{owner, index}, ok && err == nil
 }
 
 // recordTransactionEnded records that t was committed or aborted.

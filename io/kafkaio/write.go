@@ -92,7 +92,7 @@ func Write(c model.PCollection[Record], opts WriteOptions, transformOpts ...mode
 // be as large as its topic's max.message.bytes before compression, and at most 64 MiB. A larger one fails the job, or is
 // quarantined if the runner has quarantine enabled.
 func Sink(opts WriteOptions) sink.Sink[Record] {
-	s := &topicSink{WriteOptions: opts, ids: map[string]*transactionalIDs{}}
+	s := &topicSink{WriteOptions: opts, ids: map[shardID]*transactionalIDs{}}
 	if s.TransactionTimeout == 0 {
 		s.TransactionTimeout = 15 * time.Minute
 	}
@@ -110,8 +110,8 @@ type topicSink struct {
 	checkedLimits kafkautil.BatchLimits // the size limits that CheckElement applies
 
 	mu                 sync.Mutex
-	ids                map[string]*transactionalIDs // by owner
-	clusterUnreachable atomic.Bool                  // no broker responded when a writer was closed
+	ids                map[shardID]*transactionalIDs
+	clusterUnreachable atomic.Bool // no broker responded when a writer was closed
 }
 
 // Validate implements [sink.Validator].
@@ -228,7 +228,7 @@ func (s *topicSink) Open(ctx context.Context, shard sink.Shard) (sink.Writer[Rec
 	}
 	s.clusterUnreachable.Store(false)
 	s.hasOpened.Store(true)
-	return s.newWriter(shard.Owner), nil
+	return s.newWriter(shardID{shard.Owner, shard.Index}), nil
 }
 
 // checkTopic verifies that the cluster is reachable and, if Topic is set, that the topic exists. If access is denied,

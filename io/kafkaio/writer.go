@@ -20,7 +20,7 @@ import (
 // while the previous one waits for its checkpoint to complete. A non-transactional writer keeps one client.
 type writer struct {
 	sink             *topicSink
-	ownerID          string
+	shard            shardID
 	nonTransactional bool // records are written without transactions
 
 	client          *kgo.Client           // nil until there is a record to write
@@ -32,8 +32,8 @@ type writer struct {
 	admission   admission
 }
 
-func (s *topicSink) newWriter(owner string) *writer {
-	w := &writer{sink: s, ownerID: owner, nonTransactional: s.AtLeastOnce || owner == ""}
+func (s *topicSink) newWriter(shard shardID) *writer {
+	w := &writer{sink: s, shard: shard, nonTransactional: s.AtLeastOnce || shard.owner == ""}
 	w.admission = admission{sink: s, limits: &w.batchLimits, fetchLimit: w.fetchLimit, maxBytes: maxBufferedBytes}
 	return w
 }
@@ -134,7 +134,7 @@ func (w *writer) begin(ctx context.Context) (err error) {
 		w.client, err = w.sink.newLazyClient(opts...)
 		return err
 	}
-	for ids := w.sink.transactionalIDsOf(w.ownerID); ; {
+	for ids := w.sink.transactionalIDsOf(w.shard); ; {
 		w.currentTxn = transaction{Version: transactionVersion, ID: ids.acquire()}
 		w.txnStartedAt = time.Now().Round(0)
 		unanswered := new(kafkautil.UnansweredRequests)

@@ -87,7 +87,8 @@ type committerBundle struct {
 	*sinkCommitter
 	bundle                           *bundleContext
 	encodedNewCommittables           []byte
-	newCommittables                  [][]byte // the bundle's new committables; encodedNewCommittables has their combined encoding
+	newCommittables                  [][]byte           // the bundle's new committables; encodedNewCommittables has their combined encoding
+	listed                           []sink.Committable // see abandoned.go
 	isFirstBundle                    bool
 	isInitialized                    bool // the bundle has the block of the keyGroupInitStep
 	processingTimerFired, inputEnded bool
@@ -102,6 +103,9 @@ func (b *committerBundle) processElement(_ int64, value []byte) error {
 		b.isFirstBundle = true
 		b.isInitialized = b.isInitialized || len(data) == 0
 		return nil
+	}
+	if listed, ok := bytes.CutPrefix(data, listedPrefix); ok {
+		return b.receiveListed(listed)
 	}
 	b.encodedNewCommittables = fnapi.AppendBytes(b.encodedNewCommittables, data)
 	b.newCommittables = append(b.newCommittables, bytes.Clone(data)) // data is valid only during the call
@@ -157,6 +161,9 @@ func (b *committerBundle) advanceCommits() error {
 	}
 	if len(b.encodedNewCommittables) > 0 {
 		b.bundle.AppendToBag(bag, b.encodedNewCommittables)
+	}
+	if err := b.abortAbandoned(bag); err != nil {
+		return err
 	}
 	if b.isFirstBundle || len(b.encodedNewCommittables) > 0 && !b.inputEnded {
 		b.bundle.Set(b.transformID, eventTimeFamily, b.w.endOfInputTimer(key, beforeEndOfInput))

@@ -38,6 +38,7 @@ type story struct {
 	savepoint        *fnengine.Job
 	settings         *jobSettings // those of the submitting process
 	stateMemory      int64
+	job              string // see transformPayload.Job
 	overflow         overflowMode
 	allowPartial     []string
 	quarantineDir    string

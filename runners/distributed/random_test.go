@@ -127,7 +127,7 @@ func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func()
 		Engine: engine, Luck: luck, Workers: 1 + luck.IntN(3), Flink: flink, Until: until,
 		Pipeline: translate(plan, &pipepb.Environment{}, r.CheckpointEvery, 0, transformPayload{
 			Flink: flink, Unsaved: s.unsaved, Restored: s.restored, Settings: s.settings,
-			Overflow: s.overflow, AllowPartial: s.allowPartial, QuarantineDir: s.quarantineDir,
+			Overflow: s.overflow, AllowPartial: s.allowPartial, QuarantineDir: s.quarantineDir, Job: s.job,
 		}),
 	}
 	// Each worker behaves like a separate process: it shares no mutable state.

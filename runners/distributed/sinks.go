@@ -53,6 +53,9 @@ type sinkWriterStep struct {
 
 	mu     sync.Mutex
 	shards map[int]*boundedShard // by key group; only those that no bundle is using
+
+	// listedWith maps a key group to the cache token with which it has last listed its uncommitted output.
+	listedWith sync.Map
 }
 
 func (s *sinkWriterStep) processElement(r *bundleContext, at int64, value []byte) error {
@@ -119,6 +122,9 @@ func (b *sinkWriterBundle) onTimer(timer *fnapi.Timer, family string) error {
 }
 
 func (b *sinkWriterBundle) finish() error {
+	if err := b.listUncommitted(); err != nil {
+		return err
+	}
 	for _, g := range sortedKeys(b.inputsByKeyGroup) {
 		if err := b.finishGroup(g, b.inputsByKeyGroup[g]); err != nil {
 			return err
@@ -192,8 +198,12 @@ type sinkWriter struct {
 	reportedCounts map[*model.Node]engine.Counts
 }
 
-func (s *sinkWriterStep) openWriter(g int, resumed bool, firstPrepare uint64) (*sinkWriter, error) {
-	t, err := s.w.job.NewSinkTask(s.w.ctx, s.payload.Stage, g, blocks.Attempt{Resumed: resumed, FirstPrepare: firstPrepare, Owner: s.payload.Owner})
+func (b *sinkWriterBundle) openWriter(g int, resumed bool, firstPrepare uint64) (*sinkWriter, error) {
+	owner, err := b.ownerOf(g)
+	if err != nil {
+		return nil, err
+	}
+	t, err := b.w.job.NewSinkTask(b.w.ctx, b.payload.Stage, g, blocks.Attempt{Resumed: resumed, FirstPrepare: firstPrepare, Owner: owner})
 	if err != nil {
 		return nil, err
 	}

@@ -66,7 +66,8 @@ type transformPayload struct {
 	AllowPartial  []string `json:"allowPartial,omitempty"`
 	QuarantineDir string   `json:"quarantineDir,omitempty"`
 	// These fields are set only for sinks. Owner identifies the job to the sink, and Every is the interval between
-	// writes.
+	// writes. Job is a digest of the job's name, or "" if an earlier release has submitted the job.
+	Job   string        `json:"job,omitempty"`
 	Owner string        `json:"owner,omitempty"`
 	Every time.Duration `json:"every,omitempty"`
 }
@@ -354,7 +355,7 @@ func committerOutputName(stage int) string { return fmt.Sprint("commit", stage) 
 func (t *translator) addSink(stage int) {
 	var owner [8]byte
 	rand.Read(owner[:])
-	p := transformPayload{Stage: stage, Owner: hex.EncodeToString(owner[:]), Every: t.sinkWriteInterval}
+	p := transformPayload{Stage: stage, Owner: hex.EncodeToString(owner[:]), Every: t.sinkWriteInterval, Job: t.commonPayload.Job}
 	prepared := t.addCollection(fmt.Sprint("prepared", stage), "block", !t.unbounded)
 	t.collectionsByStageInput[committerOutputName(stage)] = append(t.collectionsByStageInput[committerOutputName(stage)], prepared)
 	t.addParDo(fmt.Sprint("write", stage), urnWrite, p, t.flattenInputs(stageOutputName(t.job, stage, 0)), map[string]string{"out": prepared}, makeStateful)

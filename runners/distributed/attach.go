@@ -19,8 +19,8 @@ import (
 
 // This file attaches a program to its running job on Flink, so that a repeated command does not repeat the output.
 
-// A runningJob has the ID of either Flink or the job service, depending on where it was found.
-type runningJob struct {
+// A listedJob has the ID of either Flink or the job service, depending on where it was found.
+type listedJob struct {
 	name               string
 	flinkID, serviceID string
 	identity           jobIdentity
@@ -29,7 +29,7 @@ type runningJob struct {
 
 // listRunningJobs returns the unfinished jobs that may have the name of j. It asks the job service too, which takes seconds to
 // pass a job to Flink.
-func (j *job) listRunningJobs() (running []runningJob, err error) {
+func (j *job) listRunningJobs() (running []listedJob, err error) {
 	var onFlink []flinkJob
 	if j.flinkREST != nil {
 		onFlink, err = j.flinkREST.listJobs(j.ctx)
@@ -45,25 +45,37 @@ func (j *job) listRunningJobs() (running []runningJob, err error) {
 		if err != nil {
 			return nil, err
 		}
-		running = append(running, runningJob{name: f.Name, flinkID: f.Jid, identity: id, startMillis: f.StartMillis})
+		running = append(running, listedJob{name: f.Name, flinkID: f.Jid, identity: id, startMillis: f.StartMillis})
 	}
-	if j.client == nil || slices.ContainsFunc(running, func(r runningJob) bool { return j.identity.isSameJob(r.identity) }) {
+	if j.client == nil || slices.ContainsFunc(running, func(r listedJob) bool { return j.identity.isSameJob(r.identity) }) {
 		return running, nil
 	}
 
+	submitted, err := j.listSubmittedJobs()
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range submitted {
+		// The job service notices the end of a job late, so Flink's list takes precedence.
+		isListed := slices.ContainsFunc(onFlink, func(f flinkJob) bool { return f.Name == s.GetJobName() })
+		if !isListed && !isTerminal(s.GetState()) {
+			running = append(running, listedJob{name: s.GetJobName(), serviceID: s.GetJobId(), identity: submittedIdentity(s)})
+		}
+	}
+	return running, nil
+}
+
+// listSubmittedJobs returns the jobs of the job service, including the last ones that have ended.
+func (j *job) listSubmittedJobs() ([]*jobpb.JobInfo, error) {
 	submitted, err := j.client.GetJobs(j.ctx, &jobpb.GetJobsRequest{})
 	if err != nil && status.Code(err) != codes.Unimplemented {
 		return nil, fmt.Errorf("distributed: listing the jobs of the job service at %s: %w", j.runner.Endpoint, err)
 	}
-	for _, s := range submitted.GetJobInfo() {
-		// The job service notices the end of a job late, so Flink's list takes precedence.
-		isListed := slices.ContainsFunc(onFlink, func(f flinkJob) bool { return f.Name == s.GetJobName() })
-		if !isListed && !isTerminal(s.GetState()) {
-			text := s.GetPipelineOptions().GetFields()["beam:option:"+optionIdentity+":v1"].GetStringValue()
-			running = append(running, runningJob{name: s.GetJobName(), serviceID: s.GetJobId(), identity: decodeIdentity(text)})
-		}
-	}
-	return running, nil
+	return submitted.GetJobInfo(), nil
+}
+
+func submittedIdentity(s *jobpb.JobInfo) jobIdentity {
+	return decodeIdentity(s.GetPipelineOptions().GetFields()["beam:option:"+optionIdentity+":v1"].GetStringValue())
 }
 
 // initializationTimeout limits the wait for a job's parameters, which Flink lacks while it initializes the job.
@@ -96,7 +108,7 @@ func (f *flinkClient) identityOf(ctx context.Context, job flinkJob) (jobIdentity
 }
 
 // findOwnJob returns the running job of this program, or nil. It returns an error if another version is running.
-func (j *job) findOwnJob() (*runningJob, error) {
+func (j *job) findOwnJob() (*listedJob, error) {
 	if !j.isFlink {
 		return nil, nil
 	}
@@ -131,7 +143,7 @@ func (j *job) findOwnJob() (*runningJob, error) {
 // commands. It reports whether the check has succeeded.
 func (j *job) yieldToEarlierJob() bool {
 	running, err := j.listRunningJobs()
-	own := slices.IndexFunc(running, func(r runningJob) bool { return r.name == j.name && r.flinkID != "" })
+	own := slices.IndexFunc(running, func(r listedJob) bool { return r.name == j.name && r.flinkID != "" })
 	if err != nil || own < 0 {
 		return false
 	}
@@ -146,7 +158,7 @@ func (j *job) yieldToEarlierJob() bool {
 
 var errStartedTwice = errors.New("distributed: another command has started this job at the same time")
 
-func (r runningJob) conflictError(difference string) error {
+func (r listedJob) conflictError(difference string) error {
 	stop := "flink stop " + r.flinkID
 	if r.flinkID == "" {
 		stop = "flink list, then flink stop"
@@ -158,12 +170,12 @@ func (r runningJob) conflictError(difference string) error {
 	if r.identity.Listen != "" {
 		upgrade += "; the savepoint needs the job's workers, so the former command must be running"
 	}
-	return fmt.Errorf("distributed: the job %q is already running %s, so a second job would repeat its output. To upgrade it, %s. "+
-		"To run both, give this one another name (-engine-option job_name=NAME)", r.name, difference, upgrade)
+	return fmt.Errorf("distributed: the job %q is already running %s, so a second job would repeat its output. To upgrade it, %s. %s. "+
+		"To run both, give this one %s", r.name, difference, upgrade, addedInputAdvice, anotherName)
 }
 
 // attach makes j the handle of a running job.
-func (j *job) attach(r *runningJob) (err error) {
+func (j *job) attach(r *listedJob) (err error) {
 	j.name = r.name
 	j.id = r.serviceID
 	j.runner.Savepoint = r.identity.Savepoint

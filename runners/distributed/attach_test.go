@@ -102,7 +102,7 @@ func TestARepeatedCommandStartsNoSecondJob(t *testing.T) {
 		"another executable":  {running: stored, from: "in", to: "out", want: "flink stop a"},
 		"another savepoint":   {running: own, from: "in", to: "out", restore: "/s", want: "not started from the savepoint"},
 		"another name":        {running: own, from: "in", to: "out", name: "mill", submits: true},
-		"another source":      {running: own, from: "other", to: "out", submits: true},
+		"another source":      {running: own, from: "other", to: "out", want: "flink stop a"},
 		"another destination": {running: own, from: "in", to: "other", submits: true},
 		"an earlier release":  {from: "in", to: "out", want: "destinations are unknown", submits: true},
 	} {

@@ -7,7 +7,6 @@ import (
 	"github.com/millrace/millrace/internal/sinkcontract/linked"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
-	"github.com/millrace/millrace/runners/needs"
 )
 
 // FlinkCapabilities returns the declaration of Apache Flink.
@@ -65,7 +64,7 @@ func (j *job) checkNeeds(p *model.Pipeline) error {
 	if !r.isDeclared() {
 		r.Declared = j.detectCapabilities()
 	}
-	j.unmet = needs.Unmet(p, r.Capabilities())
+	j.unmet = r.unmetNeeds(p)
 	if err := j.unmet.Err(); err != nil {
 		return err
 	}

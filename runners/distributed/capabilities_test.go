@@ -37,3 +37,12 @@ func TestSparkIsDetectedAndRunsOnlyBoundedInput(t *testing.T) {
 		t.Errorf("with streaming=true, got the error %v", err)
 	}
 }
+
+func TestExplainStatesTheLimitOfQuarantine(t *testing.T) {
+	for dir, want := range map[string]bool{"": false, "/quarantine": true} {
+		text, err := Runner{QuarantineDir: dir}.Explain(copyPipeline("in", "out"))
+		if err != nil || strings.Contains(text, "-quarantine-after: all functions: Flink cannot quarantine elements") != want {
+			t.Errorf("with the directory %q, got %v and:\n%s", dir, err, text)
+		}
+	}
+}

@@ -62,6 +62,9 @@ func (c cluster) up(t *testing.T) (wait func()) {
 	t.Helper()
 	var out bytes.Buffer
 	cmd := exec.Command(c.program, "up", "-cluster", "-dir", c.dir, "-port", c.port, "-version", os.Getenv("MILLRACE_TEST_FLINK_VERSION"))
+	if os.Getenv("MILLRACE_TEST_FLINK_HAS_BEAM") == "true" {
+		cmd.Args = append(cmd.Args, "-install-beam")
+	}
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

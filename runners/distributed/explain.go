@@ -44,5 +44,21 @@ func (r Runner) Explain(p *model.Pipeline) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return needs.Unmet(p, r.Capabilities()).Explain(diagnostics.ExplainPlan(pl, guarantees))
+	return r.unmetNeeds(p).Explain(diagnostics.ExplainPlan(pl, guarantees))
+}
+
+// unmetNeeds returns the unmet needs of the pipeline's transforms, and that of the runner's quarantine.
+func (r Runner) unmetNeeds(p *model.Pipeline) runners.UnmetNeeds {
+	c := r.Capabilities()
+	unmet := needs.Unmet(p, c)
+	if r.QuarantineDir == "" || c.Has(runners.Quarantine) {
+		return unmet
+	}
+	return append(unmet, runners.UnmetNeed{
+		Capability: runners.Quarantine,
+		Transform:  "all functions",
+		Line:       "-quarantine-after",
+		Text:       c.Runner + " cannot quarantine elements, so an element on which a function fails cannot be skipped",
+		Remedy:     "handle the error in the function, or send the element to a dead-letter output",
+	})
 }

@@ -52,21 +52,23 @@ func newFlinkClient(ctx context.Context, r *Runner, name string) (*flinkClient, 
 	return f, f.request(ctx, http.MethodGet, "/overview", nil, nil)
 }
 
-// warnOfMissingDirectories checks that Flink has directories for checkpoints and savepoints.
-func (j *job) warnOfMissingDirectories() {
+// readFlinkDirectories sets j.savepointDir, and warns if Flink lacks a directory for checkpoints or savepoints.
+func (j *job) readFlinkDirectories() {
 	var settings []struct{ Key, Value string }
 	if err := j.flinkREST.request(j.ctx, http.MethodGet, "/jobmanager/config", nil, &settings); err != nil {
 		return // a proxy may hide the configuration
 	}
-	isSet := map[string]bool{}
+	values := map[string]string{}
 	for _, s := range settings {
-		isSet[s.Key] = s.Value != ""
+		values[s.Key] = s.Value
 	}
+	checkpointDir := cmp.Or(values["execution.checkpointing.dir"], values["state.checkpoints.dir"])
+	j.savepointDir = cmp.Or(values["execution.checkpointing.savepoint-dir"], values["state.savepoints.dir"])
 
-	if !isSet["execution.checkpointing.dir"] && !isSet["state.checkpoints.dir"] && j.runner.Options["state_backend_storage_path"] == nil {
+	if checkpointDir == "" && j.runner.Options["state_backend_storage_path"] == nil {
 		j.runner.Logger.Warn("Flink has no checkpoint directory, so the state of a task is limited to 5 MB. Above that, checkpoints fail and Flink restarts the job repeatedly. Set execution.checkpointing.dir (state.checkpoints.dir before Flink 1.20) in Flink's configuration", "flink", j.runner.Flink)
 	}
-	if !isSet["execution.checkpointing.savepoint-dir"] && !isSet["state.savepoints.dir"] {
+	if j.savepointDir == "" {
 		j.runner.Logger.Warn("Flink has no savepoint directory, so a signal cannot stop the job with a savepoint. Set execution.checkpointing.savepoint-dir (state.savepoints.dir before Flink 1.20) in Flink's configuration", "flink", j.runner.Flink)
 	}
 }

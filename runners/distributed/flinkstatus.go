@@ -1,7 +1,6 @@
 package distributed
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,6 +64,9 @@ type flinkCheckpoints struct {
 			ID      uint64
 			Message string `json:"failure_message"`
 		}
+		Restored struct {
+			Path string `json:"external_path"`
+		}
 		Savepoint struct {
 			ID   uint64
 			Path string `json:"external_path"`
@@ -101,6 +103,15 @@ func (c flinkCheckpoints) finalSavepoint() string {
 		return s.Path
 	}
 	return ""
+}
+
+// retainedCheckpoint returns the path of the last checkpoint, or "" if it cannot be restored.
+func (c flinkCheckpoints) retainedCheckpoint() string {
+	last := c.Latest.Completed
+	if last.Discarded || strings.HasPrefix(last.Path, "<") { // Flink has a placeholder for a checkpoint in memory
+		return ""
+	}
+	return last.Path
 }
 
 func (c flinkCheckpoints) report() runners.CheckpointReport {
@@ -239,6 +250,9 @@ const retainedCheckpointAdvice = "resume with -restore and the newest directory 
 
 func (j *job) logFinalSavepoint(path string) {
 	j.runner.Logger.Info("job stopped with a savepoint; resume from it with -restore", "savepoint", path)
+	if !j.onlyObserves {
+		j.writeStartRecords(path)
+	}
 }
 
 // logExternalStop reports whether another client, such as flink stop, has stopped the job, and logs the savepoint. Beam's
@@ -262,14 +276,16 @@ func (j *job) logRetainedCheckpoint() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(j.ctx), 3*requestTimeout)
 	defer cancel()
 	c, err := j.flinkREST.finalCheckpoints(ctx)
-	last := c.Latest.Completed
-	path := cmp.Or(last.Path, j.runner.Savepoint)
+	path := c.retainedCheckpoint()
+	if c.Latest.Completed.Path == "" {
+		path = j.runner.Savepoint
+	}
 	switch {
 	case err != nil:
 		j.runner.Logger.Warn("failed to look up the job's last checkpoint; "+retainedCheckpointAdvice, "error", err)
 	case c.finalSavepoint() != "":
 		j.logFinalSavepoint(c.finalSavepoint())
-	case path == "", last.Discarded, strings.HasPrefix(path, "<"): // Flink has a placeholder for a checkpoint in memory
+	case path == "":
 		j.runner.Logger.Warn("the job ended without a savepoint, and Flink has retained no checkpoint")
 	default:
 		j.runner.Logger.Warn("the job ended without a savepoint; resume from its last checkpoint with -restore", "checkpoint", path)

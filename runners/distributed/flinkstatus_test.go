@@ -60,7 +60,7 @@ func TestAMissingSavepointDirectoryIsReportedAtLaunch(t *testing.T) {
 		f, _ := newFakeFlinkClient(t, map[string][]string{"GET /jobmanager/config": {`[{"key":"` + key + `","value":"/d"}]`}})
 		var log bytes.Buffer
 		j := &job{ctx: t.Context(), flinkREST: f, runner: Runner{Logger: slog.New(slog.NewTextHandler(&log, nil))}}
-		j.warnOfMissingDirectories()
+		j.readFlinkDirectories()
 		if strings.Contains(log.String(), "no savepoint directory") != want {
 			t.Errorf("%s: the log is\n%s", key, &log)
 		}

@@ -46,11 +46,11 @@ const (
 func (h *jobHealth) addFailure(now time.Time, text string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.addFailureLocked(now, text)
+	h.addFailureLocked(now, now, text)
 }
 
-func (h *jobHealth) addFailureLocked(now time.Time, text string) {
-	if transform, cause := parseOutage(text); cause != nil {
+func (h *jobHealth) addFailureLocked(at, now time.Time, text string) {
+	if transform, cause := parseOutage(text); cause != nil && now.Sub(at) < recoveryTime {
 		h.outages.Record(transform, cause, 0)
 	}
 
@@ -60,14 +60,14 @@ func (h *jobHealth) addFailureLocked(now time.Time, text string) {
 		f = h.failures[i]
 		h.failures = slices.Delete(h.failures, i, i+1)
 	}
-	f.At = now
+	f.At = at
 	f.Times++
 	if now.Sub(f.loggedAt) >= failureLogInterval {
 		f.loggedAt = now
 		h.logger.Error("a task of the job failed", "times", f.Times, "error", text)
 	}
 	h.failures = slices.Insert(h.failures[:min(len(h.failures), maxReportedFailures-1)], 0, f)
-	h.unhealthyUntil = now.Add(recoveryTime)
+	h.unhealthyUntil = at.Add(recoveryTime)
 }
 
 // update records the status that Flink reports.
@@ -77,11 +77,21 @@ func (h *jobHealth) update(now time.Time, s flinkStatus) {
 	for _, e := range slices.Backward(s.exceptions) {
 		if e.Timestamp > h.flink.lastFailureMillis() {
 			h.restarts++
-			h.addFailureLocked(now, explainLostWorker(e.cause()))
+			h.addFailureLocked(h.failureTime(now, e), now, explainLostWorker(e.cause()))
 		}
 	}
 	h.flink = s
 	h.isStarting = h.isStarting && (s.state == "INITIALIZING" || s.state == "CREATED" || s.hasWaitingTasks)
+}
+
+// failureTime returns when a new exception has occurred. The first status has the job's whole history. Later exceptions are
+// recent, so they do not depend on Flink's clock.
+func (h *jobHealth) failureTime(now time.Time, e flinkException) time.Time {
+	at := time.UnixMilli(e.Timestamp)
+	if h.flink.state == "" && at.Before(now) {
+		return at
+	}
+	return now
 }
 
 // hasFlinkStatus reports whether Flink has ever returned the job's status.

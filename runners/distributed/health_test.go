@@ -16,7 +16,7 @@ func TestAJobThatFlinkKeepsRestartingIsNotRunning(t *testing.T) {
 	f, _ := newFakeFlinkClient(t, map[string][]string{
 		overview:                  {jobOverviewJSON("a sums-1 RUNNING")},
 		"GET /jobs/a/status":      {`{"status":"RUNNING"}`},
-		"GET /jobs/a/exceptions":  {`{"exceptionHistory":{"entries":[{"timestamp":2,` + trace + `},{"timestamp":1,` + trace + `}]}}`},
+		"GET /jobs/a/exceptions":  {`{"exceptionHistory":{"entries":[{"timestamp":1000000,` + trace + `},{"timestamp":999000,` + trace + `}]}}`},
 		"GET /jobs/a/checkpoints": {`{"counts":{"completed":3},"latest":{"completed":{"id":4},"failed":null}}`},
 	})
 	var log bytes.Buffer
@@ -37,6 +37,21 @@ func TestAJobThatFlinkKeepsRestartingIsNotRunning(t *testing.T) {
 	}
 	if strings.Count(log.String(), `error="main.go:9: Map: panic\nstack"`) != 1 {
 		t.Errorf("the log is\n%s", &log)
+	}
+}
+
+func TestAMonitorIsReadyAfterAnOldFailure(t *testing.T) {
+	now := time.Unix(1000, 0)
+	for age, want := range map[time.Duration]runners.State{time.Second: runners.Restarting, recoveryTime: runners.Running} {
+		failedAt := now.Add(-age)
+		h := jobHealth{logger: slog.New(slog.DiscardHandler), isStarting: true}
+		h.update(now, flinkStatus{state: "RUNNING", exceptions: []flinkException{{"lost a task manager", failedAt.UnixMilli()}}})
+
+		rep := runners.Report{State: runners.Running}
+		h.addTo(&rep, now)
+		if rep.State != want || len(rep.Failures) != 1 || !rep.Failures[0].At.Equal(failedAt) {
+			t.Errorf("%v after a failure: got %s and %+v, want %s", age, rep.State, rep.Failures, want)
+		}
 	}
 }
 

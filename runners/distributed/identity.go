@@ -20,16 +20,18 @@ const (
 )
 
 // A jobIdentity lets a program recognize its job on Flink. The name alone does not suffice, because unrelated jobs share the
-// default name. Later releases read the JSON encoding from running jobs.
+// default name. Later releases read the JSON encoding from running jobs, and so does the main class of a jar; see package
+// flinkjar.
 type jobIdentity struct {
 	Name string `json:"name"`
-	// Sources and Destinations have digests of the locations, because all users of the cluster can see them.
-	Sources      []string `json:"sources"`
+	// Destinations has digests of the locations, because all users of the cluster can see them.
 	Destinations []string `json:"destinations"`
+	Unbounded    bool     `json:"unbounded,omitempty"`
 	// Version is a digest of the executable, its own arguments and the pipeline.
 	Version string `json:"version"`
 	// Settings is a digest of the runner's settings that only a submission applies.
-	Settings  string `json:"settings"`
+	Settings string `json:"settings"`
+	// Savepoint is the one that the command has named. The job may have continued from later state.
 	Savepoint string `json:"savepoint,omitempty"`
 	// Submitter is the processToken of the submitting process, or "" if Flink has started the job by itself.
 	Submitter string `json:"submitter,omitempty"`
@@ -41,18 +43,19 @@ var processToken = rand.Text()
 
 func (j *job) identify() jobIdentity {
 	r := &j.runner
-	id := jobIdentity{Name: r.stableName(), Savepoint: r.Savepoint, Submitter: processToken}
+	id := jobIdentity{Name: r.stableName(), Unbounded: hasUnboundedSource(j.plan), Savepoint: r.Savepoint, Submitter: processToken}
 	settings := settingsOf(j.plan.Plan.Pipeline)
+	var sources []string
 	for _, n := range j.plan.Plan.Pipeline.Nodes() {
 		location := engine.Describe(n)
 		switch {
 		case n.Class == model.Source:
-			id.Sources = append(id.Sources, digestOf(cmp.Or(location, n.Name)))
+			sources = append(sources, digestOf(cmp.Or(location, n.Name)))
 		case location != "":
 			id.Destinations = append(id.Destinations, digestOf(location))
 		}
 	}
-	id.Version = digestOf(fmt.Sprintln(program.Identity(j.ctx), planFingerprint(j.plan), settings.Logic, id.Sources, id.Destinations))
+	id.Version = digestOf(fmt.Sprintln(program.Identity(j.ctx), planFingerprint(j.plan), settings.Logic, sources, id.Destinations))
 	id.Settings = digestOf(fmt.Sprintln(r.Workers, r.Listen, r.Options, r.CheckpointEvery, r.AllowDropped, r.AllowPartial, r.QuarantineDir))
 	return id
 }
@@ -75,6 +78,12 @@ func decodeIdentity(text string) (id jobIdentity) {
 	return id
 }
 
+// choosesState reports whether a command names the state to restore, and is not merely a repetition of the command that has
+// started an earlier run, as by a supervisor.
+func (id jobIdentity) choosesState(earlier jobIdentity) bool {
+	return id.Savepoint != "" && (id.Savepoint != earlier.Savepoint || id.Version != earlier.Version)
+}
+
 // isSameJob reports whether running both jobs would repeat output. Their versions may differ.
 func (id jobIdentity) isSameJob(other jobIdentity) bool {
 	if id.Name != other.Name {
@@ -84,9 +93,5 @@ func (id jobIdentity) isSameJob(other jobIdentity) bool {
 		// One process may start several pipelines that differ only in their closures.
 		return id.Version == other.Version && id.Submitter != other.Submitter
 	}
-	return intersects(id.Sources, other.Sources) && intersects(id.Destinations, other.Destinations)
-}
-
-func intersects(a, b []string) bool {
-	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
+	return slices.ContainsFunc(id.Destinations, func(d string) bool { return slices.Contains(other.Destinations, d) })
 }

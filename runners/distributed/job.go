@@ -51,9 +51,11 @@ type job struct {
 	cancel     context.CancelCauseFunc
 	done       chan struct{}
 
-	identity   jobIdentity
-	isAttached bool // the job was already running
-	isJar      bool // the job is written to a jar instead of being submitted
+	identity jobIdentity
+	// savepointDir is Flink's savepoint directory, or "" if it is unknown or the job is bounded.
+	savepointDir string
+	isAttached   bool // the job was already running
+	isJar        bool // the job is written to a jar instead of being submitted
 	// onlyObserves is set if other tools manage the job, so that ending this handle leaves the job running.
 	onlyObserves bool
 
@@ -83,6 +85,10 @@ func (j *job) start(p *model.Pipeline) error {
 		return err
 	}
 
+	if j.flinkREST != nil && j.identity.Unbounded {
+		j.readFlinkDirectories()
+	}
+
 	running, err := j.findOwnJob()
 	switch {
 	case err != nil:
@@ -90,11 +96,11 @@ func (j *job) start(p *model.Pipeline) error {
 	case running != nil:
 		return j.attach(running)
 	case j.client == nil:
-		return fmt.Errorf("distributed: Flink at %s has no running job %q with the sources and sinks of this program; pass the job's arguments, or set -endpoint to submit it", j.runner.Flink, j.identity.Name)
+		return fmt.Errorf("distributed: Flink at %s has no running job %q with a destination of this program; pass the job's arguments, or set -endpoint to submit it", j.runner.Flink, j.identity.Name)
 	}
 
-	if j.flinkREST != nil && hasUnboundedSource(j.plan) {
-		j.warnOfMissingDirectories()
+	if err := j.continuePredecessor(); err != nil {
+		return err
 	}
 	if j.isFlink && j.flinkREST == nil && j.runner.Workers != "" && hasUnboundedSource(j.plan) {
 		j.runner.Logger.Warn("without -flink, this process cannot report the job's failures and restarts; they appear in the logs of Flink and the workers")
@@ -110,6 +116,7 @@ func (j *job) start(p *model.Pipeline) error {
 	if err := j.submit(); err != nil {
 		return err // the engine of an unreachable job service is unknown, so warnings about it would mislead
 	}
+	j.writeStartRecords("")
 	j.unmet.Warn(j.runner.Logger)
 	if j.isSpark {
 		j.warnOfSparkSettings()
@@ -169,6 +176,7 @@ func (j *job) buildPipeline() (err error) {
 
 	common := transformPayload{Flink: j.isFlink, Unsaved: j.isFlink && !j.isRestorable(), Restored: j.runner.Savepoint != ""}
 	common.Spark = j.isSpark
+	common.Job = digestOf(j.identity.Name)
 	common.Overflow = j.overflowMode()
 	if j.runner.AllowPartial != "" {
 		common.AllowPartial = lists.Map(strings.Split(j.runner.AllowPartial, ","), strings.TrimSpace)

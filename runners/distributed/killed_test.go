@@ -65,6 +65,9 @@ func runTestWorker(r distributed.Runner, arguments []string) error {
 		r.LocalDir = arguments[0]
 		return r.Work(context.Background(), largeStatePipeline(arguments[0], variant != ""))
 	}
+	if arguments[1] == copyStory {
+		return r.Work(context.Background(), topicCopy(arguments[2:]...))
+	}
 	began, err := time.Parse(time.RFC3339, arguments[2])
 	if err != nil {
 		return err

@@ -55,7 +55,7 @@ func TestAnOutageThatFailsABundleIsReported(t *testing.T) {
 		j, w := jobAndWorker(t)
 		err := w.nameOutage(c.failure(nodeNamed(j.plan.Plan.Pipeline, "Output")))
 		trace := fmt.Sprintf("java.lang.RuntimeException: Error received from SDK harness for instruction 7: %v\n\tat a.B", err)
-		j.health.update(time.Now(), flinkStatus{exceptions: []flinkException{{Stacktrace: trace, Timestamp: 1}}})
+		j.health.update(time.Now(), flinkStatus{exceptions: []flinkException{{Stacktrace: trace, Timestamp: time.Now().UnixMilli()}}})
 
 		got := strings.Join(reportedOutages(j), "\n")
 		isNamed := strings.HasPrefix(got, c.want+": ") && strings.Contains(got, errConnectionRefused.Error())

@@ -26,7 +26,7 @@ type Runner struct {
 	// Declared has the capabilities of the engine behind Endpoint, such as [SparkCapabilities]. If it is not set, Start
 	// detects Flink and Spark, and treats any other engine like Prism. Methods that do no I/O then assume Flink.
 	Declared runners.Capabilities
-	// Name is the job name; "" means "millrace".
+	// Name is the job name; "" means "millrace". On Flink, jobs that share a destination need different names.
 	Name string
 	// KeyGroups is the number of key groups; 0 means 32. It limits the parallelism of a stage across the cluster. More
 	// groups mean smaller shuffle batches and more overhead. The number is part of the job's state and cannot change when a
@@ -55,8 +55,8 @@ type Runner struct {
 	// CheckpointEvery is the checkpoint interval for unbounded pipelines; 0 means 10 s.
 	CheckpointEvery time.Duration
 	// Savepoint is the path, on Flink's machines, of a savepoint or retained checkpoint to restore. KeyGroups must be
-	// unchanged, and new transforms must follow the existing ones; the parallelism may differ. "" starts the job from
-	// scratch. Only a Flink cluster supports savepoints.
+	// unchanged, and new transforms must follow the existing ones; the parallelism may differ. "" continues the job's last
+	// run, or starts a new job; see [Runner.Start]. Only a Flink cluster supports savepoints.
 	//
 	// The savepoint has the columns that SQL tables have taken from databases. To use them, the submitting process and
 	// each process that calls [Runner.Work] must be able to read the savepoint, which must be neither compressed nor
@@ -149,9 +149,12 @@ func (r Runner) Run(ctx context.Context, p *model.Pipeline) (runners.Report, err
 // Start submits p and returns once the job service has accepted it. Unless r.Workers is set, the workers run in this
 // process, so the job ends when the process exits or ctx is done.
 //
-// If Flink is already running a job with the same name, a common source and a common destination, Start attaches to that
-// job, or returns an error if it has another executable or other arguments. With r.Flink and without r.Endpoint, Start
-// only attaches, and neither Stop nor the end of ctx ends the job.
+// If Flink is already running a job with the same name and a common destination, Start attaches to that job, or returns an
+// error if it has another executable or other arguments. With r.Flink and without r.Endpoint, Start only attaches, and
+// neither Stop nor the end of ctx ends the job.
+//
+// If such a job has ended and p is unbounded, Start continues from that job's final savepoint or last checkpoint, or returns
+// an error that says how to continue. r.Savepoint takes precedence, unless the same program has already run from it.
 //
 // When it attaches, Start warns if settings such as the parallelism differ, and does not apply them. If the job's
 // workers were in a process that has died, this process replaces them at the former address. If two processes with

@@ -36,6 +36,7 @@ type jobService struct {
 	submitted *jobpb.PrepareJobRequest
 	// refuses returns the job's failure message, or "" if the job succeeds.
 	refuses func(*jobpb.PrepareJobRequest) string
+	listed  []*jobpb.JobInfo
 }
 
 const stagingToken = "for this job"
@@ -61,6 +62,10 @@ func (s *jobService) Prepare(_ context.Context, r *jobpb.PrepareJobRequest) (*jo
 		s.files = append(s.files, env.GetDependencies()...)
 	}
 	return &jobpb.PrepareJobResponse{ArtifactStagingEndpoint: &pipepb.ApiServiceDescriptor{Url: s.address}, StagingSessionToken: stagingToken}, nil
+}
+
+func (s *jobService) GetJobs(context.Context, *jobpb.GetJobsRequest) (*jobpb.GetJobsResponse, error) {
+	return &jobpb.GetJobsResponse{JobInfo: s.listed}, nil
 }
 
 func (s *jobService) DescribePipelineOptions(context.Context, *jobpb.DescribePipelineOptionsRequest) (*jobpb.DescribePipelineOptionsResponse, error) {

@@ -128,12 +128,8 @@ func (d *distributedDriver) Open(s runners.Settings) (runners.Runner, error) {
 	r.Savepoint = cmp.Or(s.Restore, r.Savepoint)
 	r.AllowDropped = r.AllowDropped || s.AllowDroppedState
 	r.AllowPartial = cmp.Or(*o.AllowPartial, r.AllowPartial)
-	r.QuarantineDir = cmp.Or(*o.QuarantineDir, r.QuarantineDir)
-	switch {
-	case *o.QuarantineAfter > 0 && r.QuarantineDir == "":
-		return nil, errors.New("-runner=distributed does not support -quarantine-after without -quarantine-dir; set it to a directory that all workers share")
-	case *o.QuarantineAfter == 0 && *o.QuarantineDir != "":
-		return nil, errors.New("-runner=distributed does not support -quarantine-dir without -quarantine-after; add -quarantine-after 1")
+	if err := o.applyQuarantineFlags(&r); err != nil {
+		return nil, err
 	}
 	if s.Parallelism > 0 {
 		r = r.WithOption("parallelism", s.Parallelism)
@@ -145,6 +141,18 @@ func (d *distributedDriver) Open(s runners.Settings) (runners.Runner, error) {
 		r = r.WithOption("checkpoint_timeout_millis", o.CheckpointTimeout.Milliseconds())
 	}
 	return r, nil
+}
+
+func (o Options) applyQuarantineFlags(r *distributed.Runner) error {
+	r.QuarantineDir = cmp.Or(*o.QuarantineDir, r.QuarantineDir)
+	switch {
+	case *o.QuarantineAfter > 0 && r.QuarantineDir == "":
+		return errors.New("-runner=distributed does not support -quarantine-after without -quarantine-dir; set it to a directory that all workers share. " +
+			"The runner then skips the rows that a sink rejects, but not the elements on which a function fails")
+	case *o.QuarantineAfter == 0 && *o.QuarantineDir != "":
+		return errors.New("-runner=distributed does not support -quarantine-dir without -quarantine-after; add -quarantine-after 1")
+	}
+	return nil
 }
 
 func (d *distributedDriver) traits() traits {
@@ -198,7 +206,13 @@ func (d *distributedDriver) openForWrapper(s runners.Settings) (runners.Runner, 
 	return d.Open(s)
 }
 
-func (d *distributedDriver) explain(p *model.Pipeline) (string, error) { return d.Engine.Explain(p) }
+func (d *distributedDriver) explain(p *model.Pipeline) (string, error) {
+	r := *d.Engine
+	if err := d.applyQuarantineFlags(&r); err != nil {
+		return "", err
+	}
+	return r.Explain(p)
+}
 
 // runWorker serves as a worker until Stop is closed.
 func (d *distributedDriver) runWorker(ctx context.Context, p *model.Pipeline) (runners.Report, error) {

@@ -6,6 +6,7 @@ package flinkjar
 
 import (
 	"archive/zip"
+	_ "embed"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,7 +18,12 @@ import (
 	"strings"
 )
 
-const mainClass = "org.apache.beam.runners.flink.FlinkPipelineRunner"
+const beamMainClass = "org.apache.beam.runners.flink.FlinkPipelineRunner"
+
+// mainClass is compiled from Main.java. It looks for another run of the job, and then calls beamMainClass.
+//
+//go:embed Main.class
+var mainClass []byte
 
 // A Job has a pipeline and its options, in the JSON encoding of their protocol buffers.
 type Job struct{ Pipeline, Options []byte }
@@ -38,8 +44,8 @@ func Write(name string, job Job, libraries string) error {
 	if err := errors.Join(m.merge(job, jars), f.Chmod(0o644), f.Close()); err != nil {
 		return err
 	}
-	if !m.written[strings.ReplaceAll(mainClass, ".", "/")+".class"] {
-		return fmt.Errorf("%s lacks the class %s; it must have Beam's Flink runner and its dependencies", libraries, mainClass)
+	if !m.written[strings.ReplaceAll(beamMainClass, ".", "/")+".class"] {
+		return fmt.Errorf("%s lacks the class %s; it must have Beam's Flink runner and its dependencies", libraries, beamMainClass)
 	}
 	return os.Rename(f.Name(), name)
 }
@@ -67,7 +73,8 @@ type merger struct {
 
 func (m *merger) merge(job Job, jars []string) error {
 	err := errors.Join(
-		m.add("META-INF/MANIFEST.MF", []byte("Manifest-Version: 1.0\r\nMulti-Release: true\r\nMain-Class: "+mainClass+"\r\n\r\n")),
+		m.add("META-INF/MANIFEST.MF", []byte("Manifest-Version: 1.0\r\nMulti-Release: true\r\nMain-Class: millrace.Main\r\n\r\n")),
+		m.add("millrace/Main.class", mainClass),
 		m.add("BEAM-PIPELINE/pipeline-manifest.json", []byte(`{"defaultJobName":"job"}`)),
 		m.add("BEAM-PIPELINE/job/pipeline.json", job.Pipeline),
 		m.add("BEAM-PIPELINE/job/pipeline-options.json", job.Options),

@@ -4,12 +4,36 @@ import (
 	"archive/zip"
 	"bytes"
 	"errors"
+	"flag"
 	"io/fs"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"testing/fstest"
 )
+
+var update = flag.Bool("update", false, "rewrite Main.class")
+
+func TestTheMainClassMatchesItsSource(t *testing.T) {
+	jars := os.Getenv("MILLRACE_TEST_FLINK_JARS")
+	if jars == "" {
+		t.Skip("enable with a JDK 17 and the variables that this prints: go run ./testing/services/flink up -cluster; .ci/soak once does it")
+	}
+	dir := t.TempDir()
+	if out, err := exec.Command("javac", "--release", "11", "-proc:none", "-cp", jars+"/*", "-d", dir, "Main.java").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	compiled, err := os.ReadFile(dir + "/millrace/Main.class")
+	if err == nil && *update {
+		err = os.WriteFile("Main.class", compiled, 0o644)
+	} else if err == nil && !bytes.Equal(compiled, mainClass) {
+		err = errors.New("Main.class is outdated; run this test with -update")
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
 
 // writeLibrary writes a jar whose files contain the name of the jar.
 func writeLibrary(t *testing.T, name string, files ...string) {
@@ -47,7 +71,7 @@ func TestLibrariesAreMerged(t *testing.T) {
 	defer jar.Close()
 	for name, want := range map[string]string{
 		"A.class": "a.jar", "META-INF/services/S": "a.jar\nb.jar\n", "BEAM-PIPELINE/job/pipeline.json": "{}",
-		"META-INF/A.SF": "", "org/apache/flink/F.class": "",
+		"millrace/Main.class": string(mainClass), "META-INF/A.SF": "", "org/apache/flink/F.class": "",
 	} {
 		if got, err := fs.ReadFile(jar, name); string(got) != want {
 			t.Errorf("%s has %q, %v; want %q", name, got, err, want)

@@ -23,6 +23,11 @@ const entryPointPOM = `<project><modelVersion>4.0.0</modelVersion><groupId>millr
 // distributionJar matches the libraries of Flink itself. An application's jar must bring all others.
 var distributionJar = regexp.MustCompile(`^(flink|slf4j|commons|kryo|chill|minlog|objenesis|reflectasm|snakeyaml-engine|snappy|lz4|javassist|jsr305|async-profiler)`)
 
+func distributionClassPath(flink string) string {
+	jars := slices.DeleteFunc(filepath.SplitList(flink), func(jar string) bool { return !distributionJar.MatchString(filepath.Base(jar)) })
+	return strings.Join(jars, string(filepath.ListSeparator))
+}
+
 // upApplication starts the missing components of a cluster in standalone application mode, with high availability.
 func (c Cluster) upApplication(flink string) error {
 	// The entry point of a minor version's first release works with the later ones.
@@ -32,8 +37,7 @@ func (c Cluster) upApplication(flink string) error {
 	if err != nil {
 		return err
 	}
-	jars := slices.DeleteFunc(filepath.SplitList(flink), func(jar string) bool { return !distributionJar.MatchString(filepath.Base(jar)) })
-	classPath := strings.Join(append(jars, entryPoint+"/*"), string(filepath.ListSeparator))
+	classPath := distributionClassPath(flink) + string(filepath.ListSeparator) + entryPoint + "/*"
 
 	config := filepath.Join(c.Dir, "zoo.cfg")
 	text := fmt.Appendf(nil, "clientPortAddress=127.0.0.1\nclientPort=%d\ndataDir=%s/zookeeper/data\nadmin.enableServer=false\n", c.Port, c.Dir)

@@ -60,7 +60,7 @@ func (c Cluster) component(name string) jvm.Service {
 
 // Up starts the components that are not running.
 func (c Cluster) Up() error {
-	jars, err := fetchJars(c.Version)
+	jars, err := FetchJars(c.Version)
 	if err != nil {
 		return err
 	}

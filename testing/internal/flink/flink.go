@@ -23,8 +23,8 @@ var pom string
 // DefaultVersion is the newest version of Flink for which Beam has a runner.
 const DefaultVersion = "2.1.3"
 
-// fetchJars returns the directory with the jars of a Flink version and of Beam's runner for it.
-func fetchJars(version string) (string, error) {
+// FetchJars returns the directory with the jars of a Flink version and of Beam's runner for it.
+func FetchJars(version string) (string, error) {
 	version = cmp.Or(version, DefaultVersion)
 	parts := strings.Split(version, ".")
 	if len(parts) != 3 {
@@ -45,7 +45,7 @@ func (l Local) service() jvm.Service { return jvm.JobService("Flink", l.Dir) }
 
 // FetchDefaultJars downloads the jars that Up needs, unless they are cached.
 func FetchDefaultJars() error {
-	_, err := fetchJars(DefaultVersion)
+	_, err := FetchJars(DefaultVersion)
 	return err
 }
 
@@ -54,7 +54,7 @@ func (l Local) Up() error {
 	if err := os.MkdirAll(l.Dir, 0o755); err != nil {
 		return err
 	}
-	jars, err := fetchJars(l.Version)
+	jars, err := FetchJars(l.Version)
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@
 // restarts missing processes. The job manager persists only checkpoints, so killing it ends its jobs.
 //
 // With -jar, the cluster runs one job in standalone application mode, and recovers it after the job manager is killed.
+// The run command instead submits a jar to a running -cluster, as "flink run --detached" does.
 //
 // With -hosts, the second task manager runs in a Linux network namespace that simulates a separate host. The "part"
 // command partitions the network, and the "join" command heals the partition. The -hosts flag requires root, and makes
@@ -52,7 +53,7 @@ func main() {
 }
 
 func run(args []string) error {
-	const usage = "usage: go run ./testing/services/flink up|down|kill|part|join [-dir directory] [-port n] [-version v] [-cluster] [-jar path] [-savepoint path] [-hosts] [-install-beam] [-taskmanagers n] [-slots n] [-clean] [process...]"
+	const usage = "usage: go run ./testing/services/flink up|down|kill|run|part|join [-dir directory] [-port n] [-version v] [-cluster] [-jar path] [-savepoint path] [-hosts] [-install-beam] [-taskmanagers n] [-slots n] [-clean] [process...]"
 	if len(args) == 0 {
 		return errors.New(usage)
 	}
@@ -65,8 +66,8 @@ func run(args []string) error {
 	installBeam := flags.Bool("install-beam", false, "up -cluster: put Beam on Flink's class path, so that jobs start in seconds")
 	managers := flags.Int("taskmanagers", 2, "up -cluster: number of task managers")
 	slots := flags.Int("slots", 4, "up -cluster: number of task slots per task manager")
-	jar := flags.String("jar", "", "up: run the jar at this absolute `path` in application mode, with ZooKeeper at -port")
-	savepoint := flags.String("savepoint", "", "up -jar: the `path` of a savepoint to restore")
+	jar := flags.String("jar", "", "up: run the jar at this absolute `path` in application mode, with ZooKeeper at -port; run: the jar to submit")
+	savepoint := flags.String("savepoint", "", "up -jar, run: the `path` of a savepoint to restore")
 	clean := flags.Bool("clean", false, "down: remove the directory")
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
@@ -92,12 +93,19 @@ func run(args []string) error {
 		}
 		fmt.Printf("export MILLRACE_TEST_ENGINE=localhost:%d\nexport MILLRACE_TEST_FLINK_DIR=%s\n", *port, absDir)
 		if *separate {
+			jars, err := flink.FetchJars(*version)
+			if err != nil {
+				return err
+			}
 			fmt.Printf("export MILLRACE_TEST_FLINK=localhost:%d\nexport MILLRACE_TEST_FLINK_VERSION=%s\n", *port+1, *version)
+			fmt.Printf("export MILLRACE_TEST_FLINK_JARS=%q\nexport MILLRACE_TEST_FLINK_HAS_BEAM=%t\n", jars, *installBeam)
 		}
 		if *hosts {
 			fmt.Printf("export MILLRACE_TEST_FLINK_HOST=%s\n", flink.SecondHostNamespace)
 		}
 		return nil
+	case "run":
+		return c.Run(os.Stdout)
 	case "part":
 		return flink.PartitionNetwork()
 	case "join":

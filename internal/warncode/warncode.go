@@ -54,18 +54,21 @@ var (
 		"The values of a column are discarded, because the table lacks that column.",
 		"Add the column to the table, or remove it from the rows.")
 	LineSplit = warning.Define("line-split", warning.Changed,
-		"An unterminated line of a followed file was read as complete, and has since grown.",
-		"Raise `Follow.Settle`, or make the writer write whole lines.")
+		"A writer has continued the last line of a followed file that was rotated or declared complete.",
+		"Make the writer finish its line before a rotation. If it pauses within lines, do not set `Follow.AssumeComplete`.")
 )
 
 // Rows are held back.
 var (
 	FileSuspended = warning.Define("file-suspended", warning.HeldBack,
-		"A followed file has invalid content, so its remaining lines are not read.",
+		"A followed file has invalid content, so its remaining lines are not read and hold the watermark.",
 		"Repair the file; reading resumes after the lines already read. `csvio.BadRows` collects invalid CSV rows instead.")
 	FileInaccessible = warning.Define("file-inaccessible", warning.HeldBack,
-		"A followed file or directory cannot be opened.",
+		"A followed file or directory cannot be opened, and holds the watermark.",
 		"Correct its permissions. It is read when it becomes accessible.")
+	LineUnterminated = warning.Define("line-unterminated", warning.HeldBack,
+		"The last record of a followed file may be incomplete, so it is not read and holds the watermark.",
+		"End the record and its line. If files are complete when they appear, set `Follow.AssumeComplete`, or `assume_complete` in SQL.")
 )
 
 // Rows may be lost, repeated or misread.

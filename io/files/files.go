@@ -13,7 +13,15 @@ import "time"
 // It does the same, with a warning, if a file of at least 4 KiB is removed and its content appears under another name
 // within Settle.
 //
-// The source ignores trailing NUL bytes in an uncompressed file until the file has been unchanged for Settle. It has
+// If a file is replaced by an edited version of itself, the job fails after Settle, because rows that were emitted
+// cannot be withdrawn. A replacement counts as edited if it repeats at least half of the file's first eight rows. It also
+// does if rows cannot be compared: for Parquet, and for a file with a header or in a bucket that had a single row.
+//
+// A last line without a line ending waits, and holds the watermark, until it is known to be complete. That is so in a
+// bucket and at the end of compressed data. After Settle, it is also so for a whole JSON value, in a log that has
+// been rotated, and with AssumeComplete.
+//
+// The source ignores trailing NUL bytes in an uncompressed file until the file is known to be complete. It has
 // no other protection against a copy tool that preallocates the file or writes it out of order. A disk error, or an
 // inaccessible directory before the first wildcard, fails the job.
 //
@@ -28,16 +36,24 @@ type Follow struct {
 	// Every is the polling interval. 0 means one second. With many files, the interval is at least one second per
 	// 10,000 files.
 	Every time.Duration
-	// Settle is how long a file must stay unchanged to count as complete. If a file ends partway through a line, a record
-	// or compressed data, the source waits this long for the remainder. 0 means a minute.
+	// Settle is how long the source waits for a file to stop changing. After that, a Parquet file is read, truncated
+	// compressed data suspends its file, and an unterminated last line raises a warning. 0 means a minute.
 	Settle time.Duration
-	// Delay is the maximum expected time between a line's event time and the moment the line is written. The watermark
-	// lags the wall clock by at least Delay plus OutOfOrderness. Once no input has arrived for the duration of Delay, the
-	// watermark advances with the wall clock so that the last window fires. For hourly files, Delay must exceed an hour.
-	// 0 means one minute.
+	// AssumeComplete declares that a writer never pauses for Settle within a line, as when finished files are moved
+	// into the directory. An unterminated last line is then read after Settle.
+	AssumeComplete bool
+	// Reread reads an edited file again from the beginning, instead of failing the job. Use it if repeated rows are
+	// harmless, as in a table with a key.
+	Reread bool
+	// Delay is the minimum lag of the watermark behind the wall clock, in addition to OutOfOrderness. It keeps one
+	// writer's lines from making those of a slower writer late, and never advances the watermark. 0 means one minute, or
+	// FollowClock if that is shorter.
 	Delay time.Duration
-	// IgnoreClock derives the watermark from event times alone, for files whose times are unrelated to the wall
-	// clock. The last window then stays open until later lines arrive.
+	// FollowClock advances the watermark to the wall clock minus FollowClock, once all files have been read and no line
+	// has arrived for that long, so that the last window fires. A line that is then written more than FollowClock after
+	// its event time may be late, so for hourly files it must exceed an hour. With 0, the watermark waits for the next line.
+	FollowClock time.Duration
+	// IgnoreClock removes the lag of Delay, so that the watermark reaches the latest event time at once.
 	IgnoreClock bool
 	// Forget is how long a file is tracked after its last write. It bounds the source's state if files are never removed.
 	// A newly discovered file whose last write is older than Forget is skipped, except when the source starts for the

@@ -76,6 +76,9 @@ func (d *decoder) read() error {
 		if line = jsondecode.Trim(line); len(line) == 0 {
 			continue
 		}
+		if d.in.MayGrow() && d.in.LineEnding() == "" && !isWholeValue(line) {
+			return filesource.ErrIncompleteRecord
+		}
 		checkUTF8 := d.in.MaybeInvalidUTF8() || !d.cursorChecksUTF8
 		var f *fieldError
 		if !isCRI(line) {
@@ -92,6 +95,12 @@ func (d *decoder) read() error {
 	}
 }
 
+// isWholeValue reports whether line is a JSON value that further input cannot extend, as it can a number.
+func isWholeValue(line []byte) bool {
+	last := line[len(line)-1]
+	return (last < '0' || last > '9') && json.Valid(line)
+}
+
 // inputError converts a line-too-long error to a bad row, and returns other cursor errors unchanged.
 func (d *decoder) inputError(err error) error {
 	if _, long := errors.AsType[*filesource.TooLongError](err); !long {
@@ -100,6 +109,9 @@ func (d *decoder) inputError(err error) error {
 	bad := d.rowError(d.in.Raw(), fieldErrorf("", "line is longer than %d bytes; raise %s if this is expected", d.maxRecordBytes, d.language.Pick("MaxRecordBytes", "max_record_bytes")))
 	if err := d.in.Discard(); err != nil {
 		return err
+	}
+	if d.in.MayGrow() && d.in.LineEnding() == "" {
+		return filesource.ErrIncompleteRecord
 	}
 	return bad
 }

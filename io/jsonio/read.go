@@ -155,7 +155,7 @@ func newReadPlan(row reflect.Type, pattern string, hasEventTime bool, o Options[
 		Name: "jsonio", ZeroTimeIsMissing: hasEventTime, Pattern: pattern, Format: p.describeFormat(), Err: errors.Join(shapeErr, p.jsonDecoder.Err(), timeErr, layoutErr), Check: p.onFilesListed, AnyUnsplittable: p.unsplittable.Load,
 		Options: filesource.Options{
 			Compression: o.Compression, AllowNoFiles: o.AllowNoFiles, MaxLineBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes,
-			Unsplittable: o.Layout > Lines, Follow: o.Follow, Text: filesource.Text{Encoding: o.Encoding, Sniff: p.rejectNonJSON, CheckUTF8: true},
+			Unsplittable: o.Layout > Lines, SelfDelimited: true, Follow: o.Follow, Text: filesource.Text{Encoding: o.Encoding, Sniff: p.rejectNonJSON, CheckUTF8: true},
 		},
 	}
 	return p

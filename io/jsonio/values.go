@@ -186,7 +186,7 @@ func (v *valueReader) peek() (c byte, err error) {
 func (v *valueReader) readRow() (_ []byte, err error) {
 	for s := v.initialScanner; ; {
 		end, ok := s.findValueEnd(v.buffered)
-		if !ok && v.atEOF && !s.inArray && s.depth == 0 && !s.inString {
+		if !ok && v.atEOF && !s.inArray && s.depth == 0 && !s.inString && !v.in.MayGrow() {
 			end, ok = len(v.buffered), true
 		}
 		switch {

@@ -306,13 +306,18 @@ func TestFollowedFilesAreReadOnceTheyAreComplete(t *testing.T) {
 	after(2 * time.Minute)
 	wantEqual(t, got, events)
 
-	// A file is quarantined at its second row. A replacement with the same name may begin with a different row.
+	// A file is quarantined at its second row. Its remaining rows need a new name, because a replacement could repeat the first.
 	later := tagged(36)[30:]
 	got = nil
 	arrive("d.parquet", withFooter(t, fileOf(t, later[:3], 1, 16), func(m *format.FileMetaData) { m.RowGroups[1].Columns[0].MetaData.TotalCompressedSize = 0 }))
 	after(2 * time.Minute)
 	wantEqual(t, got, later[:1])
-	arrive("d.parquet", fileOf(t, later[1:], 1, 16))
+	arrive("d.parquet", fileOf(t, later, 1, 16))
+	after(2 * time.Minute)
+	after(2 * time.Minute)
+	wantErrorContaining(t, errors.New(log.String()), "d.parquet was rewritten")
+	must(t, os.Remove(dir+"/d.parquet"))
+	arrive("e.parquet", fileOf(t, later[1:], 1, 16))
 	after(2 * time.Minute)
 	after(2 * time.Minute)
 	wantEqual(t, got, later)

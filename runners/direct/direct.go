@@ -36,7 +36,7 @@ type Runner struct {
 	StopTimeout time.Duration
 	// SkipBacklog makes a drain by [runners.Job.StopWithSavepoint] end the input at once. By default, a drain first
 	// reads the input that exists when it is requested. If the last line of a followed file is unterminated, the drain
-	// waits up to the source's Follow.Settle for the rest of the line.
+	// waits up to the source's Follow.Settle for the rest of the line, and then ends without an incomplete line.
 	SkipBacklog bool
 	// Progress, if set, is called every ProgressEvery (0 means a second), and once at the end.
 	Progress      func(runners.Report)

@@ -9,7 +9,7 @@ import (
 // This file implements source.Backlogged for followed files. The backlog is measured at the first directory scan after
 // MarkBacklog that can classify every file as new, renamed or copied. It consists of the bytes that each file has at
 // that scan. It includes unterminated last lines, and files that can only be read whole, so a drain waits until those
-// lines and files are complete or have stopped changing.
+// lines and files are complete or have stopped changing. A line that is then still incomplete is reported, and not read.
 
 // A backlogState records when MarkBacklog was called and whether the backlog's size is known.
 type backlogState struct {
@@ -32,6 +32,6 @@ func (f *fileFollower) isBacklogRead() bool {
 		}
 	}
 	return !slices.ContainsFunc(f.Files, func(e *trackedFile) bool {
-		return e.backlogEnd > 0 && !e.Done && (e.Offset < e.backlogEnd || e.isCompressed() || f.files.Options.Rows)
+		return e.backlogEnd > 0 && !e.Done && !e.stalled && (e.Offset < e.backlogEnd || e.isCompressed() || f.files.Options.Rows)
 	})
 }

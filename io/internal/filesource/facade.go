@@ -51,7 +51,7 @@ type followerFacade struct{ f *fileFollower }
 
 func (r *followerFacade) AdvanceProcessingTime(now model.Timestamp) { r.f.AdvanceProcessingTime(now) }
 func (r *followerFacade) SetAhead(by time.Duration)                 { r.f.SetAhead(by) }
-func (r *followerFacade) MayLackRows() bool                         { return r.f.hasUnreadableFile() }
+func (r *followerFacade) MayLackRows() bool                         { return r.f.hasUnreadableData() }
 func (r *followerFacade) CaughtUp() (time.Duration, bool)           { return r.f.CaughtUp() }
 func (r *followerFacade) MarkBacklog(context.Context) error         { r.f.markBacklog(); return nil }
 func (r *followerFacade) BacklogRead() bool                         { return r.f.isBacklogRead() }

@@ -166,7 +166,7 @@ var errChangedSinceScan = errors.New("the file has changed since the last scan")
 type liveFile struct {
 	fileContent
 	expectedFingerprint fingerprint
-	// mayGrow is set if the file may still be appended to.
+	// mayGrow is set unless the file is known to be complete.
 	mayGrow bool
 	// ioErr is the last I/O error, as opposed to a decoding error.
 	ioErr error
@@ -196,16 +196,3 @@ func (l *liveFile) ReadAt(p []byte, at int64) (int, error) {
 
 // Close does nothing: several streams read a live file, and the follower closes it.
 func (l *liveFile) Close() error { return nil }
-
-// errIncompleteRecord reports that the rest of a record has not been written yet.
-var errIncompleteRecord = errors.New("incomplete record")
-
-// ExtendRecord is like [Cursor.ExtendRecord], but in a file that is still being written, the end of the content does not end the
-// record.
-func (in *Input) ExtendRecord() error {
-	err := in.Cursor.ExtendRecord()
-	if err == io.EOF && in.File.live != nil && in.File.live.mayGrow {
-		return errIncompleteRecord
-	}
-	return err
-}

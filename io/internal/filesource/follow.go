@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
@@ -31,17 +30,21 @@ const (
 )
 
 func followWithDefaults(f files.Follow) files.Follow {
-	f.Every, f.Settle, f.Delay = cmp.Or(f.Every, time.Second), cmp.Or(f.Settle, time.Minute), cmp.Or(f.Delay, time.Minute)
+	f.Every = cmp.Or(f.Every, time.Second)
+	f.Settle = cmp.Or(f.Settle, time.Minute)
+	f.Delay = cmp.Or(f.Delay, min(f.FollowClock, time.Minute), time.Minute)
 	return f
 }
 
 func validateFollow(f *files.Follow) error {
 	switch {
 	case f == nil:
-	case min(f.Every, f.Settle, f.Delay, f.Forget) < 0:
+	case min(f.Every, f.Settle, f.Delay, f.FollowClock, f.Forget) < 0:
 		return errors.New("a duration in Follow is negative; 0 means the default")
 	case f.IgnoreClock && f.Delay != 0:
 		return errors.New("both Follow.Delay and Follow.IgnoreClock are set; set only one")
+	case f.IgnoreClock && f.FollowClock != 0:
+		return errors.New("both Follow.FollowClock and Follow.IgnoreClock are set; set only one")
 	case f.Forget != 0 && f.Forget <= followWithDefaults(*f).Settle:
 		return fmt.Errorf("Follow.Forget is %v, but a file is complete only after %v; make it longer than the longest pause between writes to a file", f.Forget, followWithDefaults(*f).Settle)
 	}
@@ -117,7 +120,10 @@ type fileFollower struct {
 	queue         fileQueue
 	watermarkHold model.Timestamp // minimum event time of the files awaiting data
 	awaitingData  bool            // some file is awaiting data
+	repairHold    model.Timestamp // like watermarkHold, for the files that await a repair
 	readSession   fileReadSession
+
+	hasInaccessiblePath bool // since the last scan, permission was denied for a path that may have unread data
 
 	reportedSuspended int64 // see reportSuspended
 
@@ -202,7 +208,12 @@ func (f *fileFollower) rebuildQueue() {
 		warncode.FileSuspended.Renew(f.warningCtx)
 	}
 
+	if f.hasInaccessiblePath {
+		warncode.FileInaccessible.Renew(f.warningCtx)
+	}
+
 	f.queue, f.watermarkHold, f.awaitingData = f.queue[:0], model.MaxTimestamp, false
+	f.repairHold = model.MaxTimestamp
 	for i, e := range f.Files {
 		e.order = i
 		if e.NULs > 1 { // a copy in progress may have its original's modification time
@@ -210,10 +221,18 @@ func (f *fileFollower) rebuildQueue() {
 			e.quiet.sawChange = true
 		}
 		settled := f.hasStoppedChanging(&e.quiet, e.Modified)
+		if e.stalled && !f.isComplete(e) {
+			warncode.LineUnterminated.Renew(f.warningCtx)
+			f.holdUntilRepair(e)
+			continue
+		}
+		e.stalled = false
 		if e.waiting && (settled || e.isCompressed() && !e.drained && e.quiet.since < f.lastScan) {
 			e.waiting = false
 		}
 		switch {
+		case e.Done && e.Aside:
+			f.holdUntilRepair(e)
 		case e.Done:
 		case e.missedScans > 0 || e.waiting || f.files.Options.OnlyComplete && !settled:
 			f.holdWatermark(e)
@@ -224,61 +243,11 @@ func (f *fileFollower) rebuildQueue() {
 	heap.Init(&f.queue)
 }
 
-// holdWatermark holds back the watermark so that the unread data of file e will not be late.
-func (f *fileFollower) holdWatermark(e *trackedFile) {
-	at := e.Latest
-	if at == model.MinTimestamp && e.before != nil {
-		at = e.before.eventTime
-	}
-	f.watermarkHold, f.awaitingData = min(f.watermarkHold, at), true
-}
-
-// advanceWatermark advances the watermark. The watermark does not pass the event time of any file with unread or
-// pending data, or any time for which lines may still be written (see Follow.Delay).
-func (f *fileFollower) advanceWatermark() {
-	if !f.hasEventTimes || f.lastScanProgress.wallTime == model.MinTimestamp {
-		return
-	}
-	w := f.Latest
-	if clock := f.lastScanWallTime.Add(-f.options.Delay); !f.options.IgnoreClock && w > model.MinTimestamp {
-		// Advance the watermark to the wall clock only after input has stopped arriving, because the arriving files may be
-		// a backfill of old data.
-		if idle := clock >= model.Timestamp(f.Came/1e3); idle || clock < w {
-			w = clock
-		}
-	}
-	f.lastScanProgress.eventTime = w
-	w = min(w, f.watermarkHold, f.earliestUnclassifiedProgress.eventTime)
-	if len(f.queue) > 0 {
-		w = min(w, f.queue[0].Latest)
-	}
-	if f.readSession.tracked != nil {
-		w = min(w, f.readSession.tracked.Latest)
-	}
-	f.ledger.Watermark = max(f.ledger.Watermark, w.Add(-f.outOfOrderness))
-}
-
 // AdvanceProcessingTime implements [source.Clocked].
 func (f *fileFollower) AdvanceProcessingTime(now model.Timestamp) { f.now = now }
 
 // SetAhead implements [source.Corrected]. It records how far processing time is ahead of the wall clock.
 func (f *fileFollower) SetAhead(by time.Duration) { f.processingTimeOffset = by }
-
-// CaughtUp implements [source.CaughtUp]. It returns how long ago all available data was known to have been read.
-func (f *fileFollower) CaughtUp() (time.Duration, bool) {
-	ago := f.now.Sub(f.lastScan)
-	known := f.earliestUnclassifiedProgress.wallTime > model.MinTimestamp
-	if known && f.earliestUnclassifiedProgress.wallTime < f.lastScanWallTime {
-		ago += f.lastScanWallTime.Sub(f.earliestUnclassifiedProgress.wallTime)
-	}
-	return ago, known && !f.awaitingData && len(f.queue) == 0 && f.readSession.tracked == nil
-}
-
-func (f *fileFollower) hasUnreadableFile() bool {
-	return slices.ContainsFunc(f.Files, func(e *trackedFile) bool { return e.Aside })
-}
-
-func (f *fileFollower) Watermark() model.Timestamp { return f.ledger.Watermark }
 
 func (f *fileFollower) Position() source.Split {
 	l := f.ledger

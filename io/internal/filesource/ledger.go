@@ -51,6 +51,8 @@ type trackedFile struct {
 	// Start, if not empty, holds checksums of short prefixes of the file. They identify a partial copy that is too short
 	// to compare with the fingerprint in Mark.
 	Start prefixChecksums `json:"start,omitempty"`
+	// Rows identifies an edited version of the file. It is empty in the positions of older releases.
+	Rows rowSample `json:"rows,omitempty"`
 	// NULs is the number of NUL bytes at the end of an uncompressed file, which may be preallocated space that is not yet
 	// written. The fingerprint in Mark excludes them.
 	NULs int64 `json:"nuls,omitempty"`
@@ -73,6 +75,8 @@ type trackedFile struct {
 	backlogEnd     int64         // file size at the time of MarkBacklog
 	quiet          unchangedPeriod
 	waiting        bool // awaiting the rest of a line, a record or compressed data
+	stalled        bool // still waiting after Follow.Settle
+	hasSuccessor   bool // rotated, and a new file at Origin has content
 	sampled        bool // the first event time has been sampled
 	drained        bool // all available compressed data has been read
 	retried        bool // suspended by an earlier reader; this reader has not warned yet

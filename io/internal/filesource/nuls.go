@@ -41,7 +41,7 @@ func (f *fileFollower) codeUnitSize(head []byte) int64 {
 	return int64(stored.codeUnitSize())
 }
 
-// hideTrailingNULs hides the open file's trailing NULs until the file stops changing, after which they count as content.
+// hideTrailingNULs hides the open file's trailing NULs until the file is complete, after which they count as content.
 func (f *fileFollower) hideTrailingNULs(e *trackedFile, head []byte) (fileContent, error) {
 	file := f.readSession.file
 	c := file.fileContent

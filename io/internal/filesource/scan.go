@@ -68,6 +68,7 @@ func (f *fileFollower) scanFiles(ctx context.Context) error {
 	l := &directoryScan{fileFollower: f, ctx: ctx, byID: map[string]*scannedFile{}, byPath: map[string]*scannedFile{}, newUnclassifiedFiles: map[string]scanProgress{}}
 	l.symlinksByTarget, l.accessDenied, l.rotationSchemes = map[string]string{}, map[*trackedFile]bool{}, map[rotationScheme]bool{}
 	f.lastScan, f.lastScanWallTime = f.now, f.now.Add(-f.processingTimeOffset)
+	f.hasInaccessiblePath = false
 	if err := l.listFiles(); err != nil {
 		return err
 	}
@@ -87,6 +88,7 @@ func (f *fileFollower) scanFiles(ctx context.Context) error {
 	}
 	l.warnOfRemovalDuringPause(lost)
 	l.dropMissingFiles(lost)
+	l.findSuccessors()
 	f.Began, f.Looked = cmp.Or(f.Began, unixNanos(f.lastScanWallTime)), unixNanos(f.lastScanWallTime)
 	f.nextScan = f.now.Add(max(f.options.Every, scanIntervalPerFile*time.Duration(len(l.scannedFiles))))
 	f.unclassifiedFiles, f.earliestUnclassifiedProgress, f.lastScanProgress.wallTime = l.newUnclassifiedFiles, minScanProgress(l.newUnclassifiedFiles), f.lastScanWallTime
@@ -160,7 +162,8 @@ func (l *directoryScan) listMatchingFiles() ([]Info, error) {
 	g := globber{toleratesRemovals: true}
 	found, err := g.expand(l.files.pattern())
 	for _, err := range g.accessErrors {
-		l.warn(warncode.FileInaccessible, err.Error(), "skipping an inaccessible path; its files are read when it becomes accessible", "error", err)
+		l.hasInaccessiblePath = true
+		l.warn(warncode.FileInaccessible, err.Error(), "an inaccessible path holds the watermark; its files are read when it becomes accessible", "error", err)
 	}
 	if guard, ok := l.store.(*tableRejectingStore); ok && err == nil {
 		found, err = guard.rejectTableFiles(l.ctx, found, true)
@@ -180,6 +183,7 @@ func (l *directoryScan) markAccessDenied(deniedDirs map[string]bool) {
 			l.addFile(file, false)
 		} else if errors.Is(err, fs.ErrPermission) || deniedDirs[dir] && l.byPath[string(e.Path)] == nil {
 			l.accessDenied[e] = true
+			l.hasInaccessiblePath = true
 		}
 	}
 }
@@ -212,6 +216,9 @@ func (l *directoryScan) withContent(s *scannedFile, use func(fileContent) error)
 	case errors.Is(err, errChangedSinceScan):
 		l.markUnclassified(s.ID)
 	case errors.Is(err, fs.ErrPermission):
+		if s.matchesPattern || l.isRotatedSinceStart(s) {
+			l.hasInaccessiblePath = true
+		}
 		l.warn(warncode.FileInaccessible, s.ID, "cannot open a file; it will be read when it becomes accessible", "file", s.Path, "error", err)
 	default:
 		l.err = err
@@ -306,6 +313,8 @@ func (l *directoryScan) linkToTrackedFile(e *trackedFile, s *scannedFile, c file
 		// Compressed data is always read from the start, so wait until the file stops changing.
 		e.waiting = e.waiting && s.format != compression.None
 		e.drained = false
+		e.stalled = false
+		e.Rows = l.sampleRows(s, sampledRows)
 	}
 	if origin := e.originalPath(); origin != s.Path && e.Path != "" {
 		e.Origin = stored.Path(origin)
@@ -339,7 +348,7 @@ func (l *directoryScan) addNewFiles(lost map[string][]*trackedFile) {
 		if !l.ensureFormatDetected(s) {
 			continue
 		}
-		if !l.isNewFile(s, lost, untracked.unchanged) {
+		if !l.isNewFile(s, lost, untracked) {
 			l.untracked[s.ID] = untracked
 			continue
 		}
@@ -370,11 +379,17 @@ func (l *directoryScan) shouldRead(s *scannedFile) bool {
 		}
 		return false
 	}
-	return s.matchesPattern || l.Began != 0 && s.Modified > l.Began && l.activeLogOf(s.Path) != ""
+	return s.matchesPattern || l.isRotatedSinceStart(s)
+}
+
+// isRotatedSinceStart reports whether s is named like a rotated log, and was written after the first scan.
+func (l *directoryScan) isRotatedSinceStart(s *scannedFile) bool {
+	return l.Began != 0 && s.Modified > l.Began && l.activeLogOf(s.Path) != ""
 }
 
 // isNewFile reports whether s should now be read from the beginning.
-func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*trackedFile, unchanged unchangedPeriod) bool {
+func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*trackedFile, seen untrackedFile) bool {
+	unchanged := seen.unchanged
 	settled, lost := l.hasStoppedChanging(&unchanged, s.Modified), lostByStem[pathStem(s.Path)]
 	// Frequent log rotation may delete an archive before Follow.Settle has elapsed. An archive whose name fits a known
 	// rotation scheme is therefore read as soon as a scan finds it unchanged.
@@ -393,7 +408,7 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*track
 	if s.format != compression.None { // an archive may have any name and directory
 		lost = slices.Concat(lost, l.copySources.missingByHeadChecksum[checksum(s.head)])
 	}
-	if e := l.truncatedCopyOf(s, lost); e != nil {
+	if e := l.truncatedCopyOf(s, lost); e != nil && (!watched || s.Path != string(e.Path)) {
 		if l.deferClassification(e, s); watched {
 			l.resumeInTruncatedCopy(e, s)
 		}
@@ -401,6 +416,9 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*track
 	}
 	if e := l.trackedFileBeingRewritten(s, lost); e != nil && !watched && !l.store.isRemote() {
 		l.deferClassification(e, s)
+		return false
+	}
+	if l.holdIfEdited(s, lost, seen) {
 		return false
 	}
 	original, conclusive := l.findCopySource(s)
@@ -437,7 +455,9 @@ func (l *directoryScan) dropMissingFiles(lost []*trackedFile) {
 			}
 		}
 	}
-	if safeTime := min(l.lastScanWallTime, minScanProgress(l.newUnclassifiedFiles).wallTime); l.options.Forget > 0 && safeTime > model.MinTimestamp {
+	// The files in an inaccessible directory must not become too old before they are listed.
+	safeTime := min(l.lastScanWallTime, minScanProgress(l.newUnclassifiedFiles).wallTime)
+	if l.options.Forget > 0 && safeTime > model.MinTimestamp && !l.hasInaccessiblePath {
 		l.Forgotten = max(l.Forgotten, unixNanos(safeTime.Add(-l.options.Forget)))
 	}
 	l.Files = slices.DeleteFunc(l.Files, func(e *trackedFile) bool {

@@ -2,9 +2,7 @@ package filesource
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"time"
 
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/io/compression"
@@ -23,10 +21,9 @@ func (s *Files) describeForScripts() scripted.Files {
 	}
 
 	d.EventTime = s.timeFunc
-	d.Watermarks = source.BoundedOutOfOrderness(s.outOfOrderness)
+	d.Watermarks = source.BoundedOutOfOrderness(s.outOfOrderness).FollowClock(follow.FollowClock)
 	if !follow.IgnoreClock {
-		d.MinLag = cmp.Or(follow.Delay, time.Minute) + s.outOfOrderness
-		d.Watermarks = d.Watermarks.FollowClock(d.MinLag)
+		d.MinLag = followWithDefaults(*follow).Delay + s.outOfOrderness
 	}
 	return d
 }

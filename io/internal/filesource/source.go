@@ -38,6 +38,11 @@ type Options struct {
 	// OnlyComplete is set if the format cannot be read incrementally. A followed file is then read only once it has
 	// been unchanged for Follow.Settle.
 	OnlyComplete bool
+	// SelfDelimited is set if the decoder can tell whether a record without a line ending is complete. If
+	// [Input.MayGrow] is true, it returns [ErrIncompleteRecord] for one that is not.
+	SelfDelimited bool
+	// HeaderLines is the number of lines before the first row, which different files may have in common.
+	HeaderLines int
 	// Rows is set for formats that are not line-based: the decoder reads the file directly and counts rows
 	// (rows.go).
 	Rows bool

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/util/stamping"
@@ -35,6 +34,7 @@ type fileReadSession struct {
 	file         *liveFile
 	in           *Input
 	elementCount int
+	settled      bool // the file has been unchanged for Follow.Settle
 	// unterminatedLineEnd is the file size if the file's last line is read even though it has no line ending. Otherwise it is -1.
 	unterminatedLineEnd int64
 }
@@ -230,7 +230,8 @@ func (f *fileFollower) openFileToRead(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.file = &liveFile{fileContent: fileContent{h, e.Size, e.Format}, expectedFingerprint: e.Mark, mayGrow: !f.hasStoppedChanging(&e.quiet, e.Modified)}
+	t.file = &liveFile{fileContent: fileContent{h, e.Size, e.Format}, expectedFingerprint: e.Mark, mayGrow: !f.isComplete(e)}
+	t.settled = f.hasStoppedChanging(&e.quiet, e.Modified)
 	end, err := f.readableEndOffset()
 	if err != nil {
 		t.file.ioErr = err
@@ -272,34 +273,14 @@ func (f *fileFollower) readableEndOffset() (end int64, err error) {
 	if t.unterminatedLineEnd = -1; e.isCompressed() || f.files.Options.Rows {
 		return e.Size, nil
 	}
-	if end, err = c.lastLineEnd(e.Offset, f.files.Options.Text); err != nil || end == e.Size || t.file.mayGrow {
+	if end, err = c.lastLineEnd(e.Offset, f.files.Options.Text); err != nil || end == c.size {
 		return end, err
 	}
-	t.unterminatedLineEnd = e.Size
-	return e.Size, nil
-}
-
-// resumeAfterPartialLine handles a file that has grown since its unterminated last line was emitted. It skips the line
-// ending if one was appended, and otherwise warns that the line was emitted in two pieces.
-func (f *fileFollower) resumeAfterPartialLine(e *trackedFile, c fileContent) error {
-	if !e.Cut {
-		return nil
+	if ok, err := f.mayReadLastLine(c, head); !ok || err != nil {
+		return end, err
 	}
-	b, actualEnd, err := c.bytesBefore(e.Offset+2, 3)
-	if err != nil || actualEnd <= e.Offset {
-		return err
-	}
-	last, added := b[0], string(b[len(b)-int(actualEnd-e.Offset):])
-	if n := len(b) - len(added); n > 0 {
-		last = b[n-1]
-	}
-	switch e.Cut = false; {
-	case strings.HasPrefix(added, "\n"), added == "\r\n":
-		e.Offset, e.Line = e.Offset+int64(strings.IndexByte(added, '\n'))+1, e.Line+1
-	case last != '\r':
-		f.warn(warncode.LineSplit, e.describeProgress(), "an unterminated line was treated as complete and has since grown; its remainder becomes a separate line; raise Follow.Settle", "file", string(e.Path), "line", e.Line+1)
-	}
-	return nil
+	t.unterminatedLineEnd = c.size
+	return c.size, nil
 }
 
 // shouldSwitchFile reports whether to close the open file so that another can be read. A file that cannot be reopened
@@ -332,6 +313,7 @@ func (f *fileFollower) endReadSession(ctx context.Context, cause error) (err err
 		return nil
 	case errors.Is(failure, fs.ErrPermission):
 		e.backlogEnd = 0
+		f.hasInaccessiblePath = true
 		f.warn(warncode.FileInaccessible, string(e.ID), "cannot open a file; it will be read when it becomes accessible", "file", string(e.Path), "error", failure)
 		return nil
 	case failure != nil:
@@ -341,15 +323,21 @@ func (f *fileFollower) endReadSession(ctx context.Context, cause error) (err err
 		return nil
 	case cause == io.EOF && (e.isCompressed() || t.in.File.Size == e.Size):
 		e.Done, e.Aside = true, false
-	case cause == io.EOF, errors.Is(cause, errIncompleteRecord), e.isCompressed() && t.file.mayGrow:
+	case cause == io.EOF, errors.Is(cause, ErrIncompleteRecord), e.isCompressed() && t.file.mayGrow:
 		e.waiting, e.drained = true, true
 		f.holdWatermark(e)
+		e.stalled = t.settled
+		if e.stalled {
+			f.warnOfUnterminatedLine(e)
+			f.holdUntilRepair(e)
+		}
 	default:
 		f.suspend(e, cause)
 	}
-	// Fingerprint only the bytes that were read, so that a corrupt file still matches after it is repaired. This does not
-	// work with Options.Rows, where offsets are not real byte positions.
-	if e.Aside && e.Done && (e.Offset == 0 || !f.files.Options.Rows) || e.isCompressed() && e.Offset > e.Mark.Bytes {
+	// Fingerprint only the bytes that were read, so that a file still matches after its corrupt or unterminated record is
+	// repaired. This does not work with Options.Rows, where offsets are not real byte positions.
+	awaitsRepair := e.Aside && e.Done || e.stalled
+	if awaitsRepair && (e.Offset == 0 || !f.files.Options.Rows) || e.isCompressed() && e.Offset > e.Mark.Bytes {
 		m, err := t.file.fingerprintPrefix(e.Offset)
 		if m.Bytes == e.Offset && err == nil {
 			e.Mark = m
@@ -363,4 +351,5 @@ func (f *fileFollower) suspend(e *trackedFile, cause error) {
 		f.warn(warncode.FileSuspended, e.describeProgress(), "suspended a file; if it is repaired, reading resumes after the lines already read", "file", string(e.Path), "lines read", e.Line, "error", cause)
 	}
 	e.Aside, e.Done, e.retried = true, true, false
+	f.holdUntilRepair(e)
 }

@@ -41,8 +41,10 @@ func TestAnUnreadableDirectoryDoesNotStopOtherInput(t *testing.T) {
 			w.reads("4")
 			w.settles()
 			w.warned("permission denied", w.path("a"))
+			w.caughtUpIs(false)
 			w.must(os.Chmod(w.path("a"), 0o777))
 			w.reads("3") // the offset was kept
+			w.caughtUpIs(true)
 		})
 	}
 }

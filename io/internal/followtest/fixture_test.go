@@ -179,6 +179,13 @@ func (w *followFixture) add(name, text string) {
 	w.touch(name, w.now)
 }
 
+// save replaces the content of a file, in place.
+func (w *followFixture) save(name, text string) {
+	w.Helper()
+	w.must(os.WriteFile(w.path(name), []byte(text), 0o666))
+	w.touch(name, w.now)
+}
+
 func appendTo(path, text string) error {
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o666)
 	if err != nil {

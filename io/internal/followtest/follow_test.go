@@ -45,24 +45,6 @@ func TestNewAndGrowingFiles(t *testing.T) {
 	})
 }
 
-func TestHalfALineIsWaitedFor(t *testing.T) {
-	withAndWithoutRestarts(t, func(w *followFixture) {
-		w.text("*", textio.Options{})
-		w.add("a", "one\ntw")
-		w.reads("one")
-		w.add("a", "o\nthree")
-		w.reads("two")
-		w.settles("three")
-		w.add("a", "\r\nfo") // the delayed line ending must not produce an empty line
-		w.reads()
-		w.settles("fo")
-		w.warned()
-		w.add("a", "ur\n")
-		w.reads("ur")
-		w.warned("was treated as complete", w.path("a"), "line=4")
-	})
-}
-
 func TestHalfAHeaderAndHalfARecordAreWaitedFor(t *testing.T) {
 	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.csv("*")
@@ -79,7 +61,9 @@ func TestHalfAHeaderAndHalfARecordAreWaitedFor(t *testing.T) {
 		w.add("a", "\"never closed\n")
 		w.reads()
 		w.settles()
-		w.warned("suspended a file", "a:5", "never closed")
+		w.warned("is unterminated", w.path("a"))
+		w.add("a", "for long\",4\n")
+		w.reads("{never closed\nfor long 4}")
 	})
 }
 
@@ -365,10 +349,11 @@ func TestFollowingSourceContract(t *testing.T) {
 	w.add("a.csv", "city,temp\n\"New\nYork\",1\nUlm,2\n")
 	w.add("b.csv", "temp,city\n3,Bonn")
 	later := sourcetest.Now(noon.Add(time.Hour))
+	complete := &files.Follow{AssumeComplete: true}
 	lines := []string{"10:00 a", "", "10:02 a", "10:04 a", "10:01 b", "10:03 b"}
-	sourcetest.Check(t, textio.Source(w.path("*.log*"), textio.Options{Follow: &files.Follow{}}), lines, later)
-	sourcetest.Check(t, textio.Source(w.path("*.log*"), textio.Options{Follow: &files.Follow{}, EventTime: clockTime}), lines, later)
-	sourcetest.Check(t, csvio.Source(w.path("*.csv"), csvio.Options[row]{Follow: &files.Follow{}}), []row{{"New\nYork", 1}, {"Ulm", 2}, {"Bonn", 3}}, later)
+	sourcetest.Check(t, textio.Source(w.path("*.log*"), textio.Options{Follow: complete}), lines, later)
+	sourcetest.Check(t, textio.Source(w.path("*.log*"), textio.Options{Follow: complete, EventTime: clockTime}), lines, later)
+	sourcetest.Check(t, csvio.Source(w.path("*.csv"), csvio.Options[row]{Follow: complete}), []row{{"New\nYork", 1}, {"Ulm", 2}, {"Bonn", 3}}, later)
 }
 
 // The stored position is after two lines of app.log and one line of old.gz. The files created here are copies, with
@@ -429,6 +414,7 @@ func TestAFormatThatIsReadWholeWaitsUntilTheFileHasSettled(t *testing.T) {
 func TestErrorsInFollow(t *testing.T) {
 	for want, f := range map[string]files.Follow{
 		"negative": {Every: -1}, "set only one": {Delay: 1, IgnoreClock: true}, "Follow.Forget is 1s": {Forget: time.Second},
+		"both Follow.FollowClock and": {FollowClock: 1, IgnoreClock: true},
 	} {
 		v, _ := source.As[source.Validator](textio.Source("*", textio.Options{Follow: &f}))
 		if err := v.Validate(); err == nil || !strings.Contains(err.Error(), want) {
@@ -463,6 +449,7 @@ func TestHalfALineIsWaitedForInEveryEncoding(t *testing.T) {
 		w.reads("one")
 		w.add("a", "\nthree\rf")
 		w.reads("two", "three")
-		w.settles("f")
+		w.add("a", "our\r")
+		w.settles("four")
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/textio"
 )
 
@@ -36,8 +37,9 @@ func TestAShortFileInPlaceOfALongOne(t *testing.T) {
 		w.truncate("app.log")
 		w.add("app.log", lines[0]+"\n")
 		w.reads()
-		w.settles(lines[0])
-		w.warned("truncated or replaced")
+		w.failsAsRewritten("app.log")
+		w.remove("app.log")
+		w.restart()
 	})
 }
 
@@ -81,9 +83,9 @@ func TestACopyWhoseSizeIsSetFirst(t *testing.T) {
 	})
 }
 
-func TestNULsAtTheEndOfASettledFileAreContent(t *testing.T) {
+func TestNULsAtTheEndOfACompleteFileAreContent(t *testing.T) {
 	withAndWithoutRestarts(t, func(w *followFixture) {
-		w.text("*", textio.Options{})
+		w.text("*", textio.Options{Follow: &files.Follow{AssumeComplete: true}})
 		w.add("a", "1\n2\x00\x00")
 		w.reads("1")
 		w.settles("2\x00\x00")

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -41,7 +42,7 @@ func (w *followFixture) behindTheClock(d time.Duration) {
 
 func TestBacklogIsOnTimeAndThenTheWatermarkFollowsTheClock(t *testing.T) {
 	withAndWithoutRestarts(t, func(w *followFixture) {
-		w.text("*", textio.Options{EventTime: clockTime, OutOfOrderness: time.Second})
+		w.text("*", textio.Options{EventTime: clockTime, OutOfOrderness: time.Second, Follow: &files.Follow{FollowClock: time.Minute}})
 		w.settles()
 		w.watermarkIs(model.MinTimestamp) // old files may still be copied in
 		w.add("a", "09:00\n09:30\n09:40\n")
@@ -61,7 +62,7 @@ func TestBacklogIsOnTimeAndThenTheWatermarkFollowsTheClock(t *testing.T) {
 
 func TestIncompleteInputHoldsTheWatermark(t *testing.T) {
 	withAndWithoutRestarts(t, func(w *followFixture) {
-		w.text("*", textio.Options{EventTime: clockTime, Follow: &files.Follow{Settle: time.Hour}})
+		w.text("*", textio.Options{EventTime: clockTime, Follow: &files.Follow{Settle: time.Hour, FollowClock: time.Minute}})
 		first, rest := gzipped("11:00\n", "11:01\n")
 		w.add("a.gz", first)
 		w.add("b", "11:50\n")
@@ -84,6 +85,53 @@ func TestATimeInTheFutureMakesNothingLate(t *testing.T) {
 	})
 }
 
+func TestHourlyFilesAreOnTimeAfterAQuietHour(t *testing.T) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
+		w.text("*", textio.Options{EventTime: clockTime})
+		w.add("11", "11:00\n11:59\n")
+		w.reads("11:00", "11:59")
+		w.after(time.Hour)
+		w.settles()
+		w.watermarkIs(clockTime("11:59"))
+		w.add("12", "12:00\n12:59\n")
+		w.reads("12:00", "12:59")
+	})
+}
+
+func (w *followFixture) caughtUpIs(want bool) {
+	w.Helper()
+	if _, got := w.reader.(source.CaughtUp).CaughtUp(); got != want {
+		w.Fatalf("CaughtUp is %v, want %v", got, want)
+	}
+}
+
+func TestASuspendedFileHoldsTheWatermarkUntilItIsRepairedOrRemoved(t *testing.T) {
+	for _, isRepaired := range []bool{true, false} {
+		w := newFollowFixture(t)
+		w.text("*", textio.Options{EventTime: clockTime, MaxLineBytes: 10, Follow: &files.Follow{FollowClock: time.Minute}})
+		w.add("a", "09:00\n09:01 is too long\n09:02\n")
+		w.add("b", "10:00\n")
+		w.settles("09:00", "10:00")
+		w.restart()
+		w.settles()
+		w.watermarkIs(clockTime("09:00"))
+		w.caughtUpIs(false)
+
+		if isRepaired {
+			w.save("a", "09:00\n09:01\n09:02\n")
+			w.reads("09:01", "09:02")
+		} else {
+			w.remove("a")
+		}
+		w.settles()
+		w.behindTheClock(time.Minute)
+		w.caughtUpIs(true)
+		if len(w.late) > 0 {
+			t.Errorf("late: %q", w.late)
+		}
+	}
+}
+
 func TestTheClockCanBeIgnored(t *testing.T) {
 	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{EventTime: clockTime, Follow: &files.Follow{IgnoreClock: true}})
@@ -98,9 +146,9 @@ func TestLastWindowOfAJobFiresAndItsLogHasTheWarnings(t *testing.T) {
 		w := newFollowFixture(t)
 		w.now = time.Now()
 		w.add("a", "one\none\n")
-		w.add("b.gz", "no gzip")
+		w.add("b", "\x00\x00\x00\x00one\n")
 		var p model.Pipeline
-		lines := textio.Read(&p, w.path("*"), textio.Options{Follow: &files.Follow{}, EventTime: func(string) model.Timestamp { return model.TimestampOf(w.now) }})
+		lines := textio.Read(&p, w.path("*"), textio.Options{Follow: &files.Follow{FollowClock: time.Minute}, EventTime: func(string) model.Timestamp { return model.TimestampOf(w.now) }})
 		fired := make(chan int64, 1)
 		counts := transforms.Count(transforms.Window(lines, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}))
 		transforms.ForEachElement(counts, func(_ context.Context, e model.Element[model.KV[string, int64]]) error {
@@ -111,7 +159,7 @@ func TestLastWindowOfAJobFiresAndItsLogHasTheWarnings(t *testing.T) {
 		job := direct.Runner{Parallelism: 3, Stop: stop, Logger: slog.New(slog.NewTextHandler(&w.log, nil))}.Start(t.Context(), &p)
 		select {
 		case n := <-fired:
-			if took := time.Since(w.now); n != 2 || took < 2*time.Minute || took > 2*time.Minute+5*time.Second {
+			if took := time.Since(w.now); n != 3 || took < 2*time.Minute || took > 2*time.Minute+5*time.Second {
 				t.Errorf("the count is %d, after %v", n, took)
 			}
 		case <-time.After(5 * time.Minute):
@@ -119,7 +167,7 @@ func TestLastWindowOfAJobFiresAndItsLogHasTheWarnings(t *testing.T) {
 		}
 		close(stop)
 		job.Wait()
-		if !strings.Contains(w.log.String(), "suspended a file") {
+		if !strings.Contains(w.log.String(), "begins with NUL bytes") {
 			t.Errorf("the log has:\n%s", &w.log)
 		}
 	})

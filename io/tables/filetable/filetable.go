@@ -122,7 +122,8 @@ func Connector() streamsql.Option {
 var (
 	commonOptions = []string{
 		"path", "format", "sample_rows", "all_text", "union_by_name", "encoding", "max_record_bytes", "allow_no_files", "split", "on_error",
-		"follow", "follow_delay", "ignore_clock", "change_column", "overwrite", "shards", "max_file_bytes",
+		"follow", "follow_delay", "follow_clock", "ignore_clock", "assume_complete", "reread",
+		"change_column", "overwrite", "shards", "max_file_bytes",
 	}
 	csvOptions = []string{
 		"delimiter", "header", "quote", "escape", "comment", "skip_lines", "null_values", "trim_space", "lazy_quotes",
@@ -194,15 +195,30 @@ func newFormat(t *script.Table, name, pattern string) format {
 }
 
 func follow(t *script.Table) *files.Follow {
-	if t.Bool("follow") {
-		return &files.Follow{Delay: t.Duration("follow_delay"), IgnoreClock: t.Bool("ignore_clock")}
+	if !t.Bool("follow") {
+		for _, option := range []string{"follow_delay", "follow_clock", "ignore_clock", "assume_complete", "reread"} {
+			if t.Has(option) {
+				t.Fail(option, "option %s needs the option follow", option)
+			}
+		}
+		return nil
 	}
-	for _, option := range []string{"follow_delay", "ignore_clock"} {
-		if t.Has(option) {
-			t.Fail(option, "option %s needs the option follow", option)
+
+	for _, option := range []string{"follow_delay", "follow_clock"} {
+		if t.Has(option) && t.Bool("ignore_clock") {
+			t.Fail(option, "options %s and ignore_clock are both set; set only one", option)
 		}
 	}
-	return nil
+
+	// A row that is read again only replaces itself, if the table has a key and neither versions nor changes.
+	isRereadHarmless := t.Key != nil && t.EventTime == nil && !t.Has("change_column")
+	return &files.Follow{
+		Delay:          t.Duration("follow_delay"),
+		FollowClock:    t.Duration("follow_clock"),
+		IgnoreClock:    t.Bool("ignore_clock"),
+		AssumeComplete: t.Bool("assume_complete"),
+		Reread:         t.Bool("reread") || !t.Has("reread") && isRereadHarmless,
+	}
 }
 
 func encoding(t *script.Table) charset.Encoding {

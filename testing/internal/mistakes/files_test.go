@@ -46,6 +46,7 @@ var places = []mistake{
 	{"negative Follow.Every", follow(files.Follow{Every: -1})},
 	{"Follow.Forget too short", follow(files.Follow{Forget: time.Second})},
 	{"Follow.Delay with IgnoreClock", follow(files.Follow{Delay: time.Hour, IgnoreClock: true})},
+	{"Follow.FollowClock with IgnoreClock", follow(files.Follow{FollowClock: time.Hour, IgnoreClock: true})},
 	{"WriteBy without levels", writeBy(nil, itself)},
 	{"WriteBy with a nil line function", writeBy(folders.By[string]{{Name: "key", Key: itself}}, nil)},
 	{"WriteBy with invalid levels", writeBy(folders.By[string]{

@@ -20,7 +20,7 @@ func archiveTo(dir string) func(*model.Pipeline) error {
 		var bad csvio.BadRows
 		totals := csvio.Read(p, "totals/*.csv", csvio.Options[Total]{
 			EventTime: func(t Total) model.Timestamp { return model.TimestampOf(t.Hour) },
-			Follow:    &files.Follow{},
+			Follow:    &files.Follow{FollowClock: time.Minute},
 		}, bad.To(), model.Name("totals"))
 		transforms.Print(bad.Collection(), model.Name("bad"))
 

@@ -1,0 +1,132 @@
+package followtest
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/io/csvio"
+	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/textio"
+	"github.com/millrace/millrace/model/source"
+)
+
+// failsAsRewritten checks that the reader emits nothing, and fails within three minutes because of the named file.
+func (w *followFixture) failsAsRewritten(name string) {
+	w.Helper()
+	for range 18 {
+		w.now = w.now.Add(10 * time.Second)
+		_, err := w.step()
+		w.has()
+		if err == nil {
+			continue
+		}
+		if !errors.Is(err, source.ErrChanged) || !strings.Contains(err.Error(), w.path(name)+" was rewritten") {
+			w.Fatal(err)
+		}
+		w.log.Reset()
+		return
+	}
+	w.Fatalf("the reader has not failed; the log has:\n%s", &w.log)
+}
+
+// reopenWith continues at the reader's position, with the source that start follows.
+func (w *followFixture) reopenWith(start func()) {
+	at := w.reader.Position()
+	w.must(w.reader.Close())
+	start()
+	w.must(w.reader.Close())
+	w.reader, w.step = w.open(at)
+}
+
+// cities returns a CSV file with n rows, and those rows.
+func cities(n int) (text string, rows []string) {
+	text = "city,temp\n"
+	for i := range n {
+		text += fmt.Sprintf("c%d,100\n", i)
+		rows = append(rows, fmt.Sprintf("{c%d 100}", i))
+	}
+	return text, rows
+}
+
+func TestAFileWithACorrectedCellIsNotReadAgain(t *testing.T) {
+	editors := map[string]func(w *followFixture, text string){
+		"in place":      func(w *followFixture, text string) { w.save("a.csv", text) },
+		"with CRLF":     func(w *followFixture, text string) { w.save("a.csv", strings.ReplaceAll(text, "\n", "\r\n")) },
+		"by renaming":   func(w *followFixture, text string) { w.save(".new", text); w.move(".new", "a.csv") },
+		"with a backup": func(w *followFixture, text string) { w.move("a.csv", "a.csv~"); w.save("a.csv", text) },
+		"the header first": func(w *followFixture, text string) {
+			w.save("a.csv", "city,temp\n")
+			w.reads()
+			w.save("a.csv", text)
+		},
+	}
+	for editor, save := range editors {
+		for _, c := range []struct {
+			rows, row int
+			value     string
+		}{{1, 0, "101"}, {2, 0, "101"}, {2, 1, "1000"}, {20, 3, "1"}, {2000, 0, "101"}, {2000, 1000, "1"}, {2000, 1000, "1000"}, {2000, 1999, "101"}} {
+			t.Run(fmt.Sprint(editor, " ", c), func(t *testing.T) {
+				w := newFollowFixture(t)
+				w.csv("*.csv")
+				text, rows := cities(c.rows)
+				w.add("a.csv", text)
+				w.reads(rows...)
+				checkpoint := w.reader.Position()
+				save(w, strings.Replace(text, fmt.Sprintf("c%d,100", c.row), fmt.Sprintf("c%d,%s", c.row, c.value), 1))
+				w.failsAsRewritten("a.csv")
+
+				// Both remedies continue from the checkpoint.
+				if editor == "with a backup" {
+					w.move("a.csv~", "a.csv")
+				} else {
+					w.save("a.csv", text)
+				}
+				w.add("b.csv", "city,temp\nUlm,1\n")
+				w.reader, w.step = w.open(checkpoint)
+				w.settles("{Ulm 1}")
+
+				w.remove("a.csv")
+				w.reader, w.step = w.open(checkpoint)
+				w.settles("{Ulm 1}")
+			})
+		}
+	}
+}
+
+func TestRereadReadsAnEditedFileAgain(t *testing.T) {
+	w := newFollowFixture(t)
+	w.csv("*")
+	w.add("a", "city,temp\nUlm,1\nEms,2\n")
+	w.reads("{Ulm 1}", "{Ems 2}")
+	w.save("a", "city,temp\nUlm,1\nEms,3\n")
+	w.reads()
+	w.warned("code=file-suspended", "was rewritten", "Follow.Reread")
+	w.failsAsRewritten("a")
+
+	w.reopenWith(func() {
+		follow(w, csvio.Source(w.path("*"), csvio.Options[row]{Follow: &files.Follow{Reread: true}}))
+	})
+	w.settles("{Ulm 1}", "{Ems 3}")
+}
+
+func TestAFileWithOnlyNewRowsIsReadInPlaceOfAnother(t *testing.T) {
+	w := newFollowFixture(t)
+	w.csv("*")
+	w.add("a", "city,temp\nUlm,1\nEms,2\n")
+	w.reads("{Ulm 1}", "{Ems 2}")
+	w.save("a", "city,temp\nUlm,3\nEms,4\n")
+	w.reads("{Ulm 3}", "{Ems 4}")
+	w.settles()
+}
+
+// The stored position is after the three lines of app.log, and has their sample.
+func TestStoredSampleIdentifiesAnEditedFile(t *testing.T) {
+	w := newFollowFixture(t)
+	w.add("app.log", "uno\ntwo\nthree\n")
+	w.text("*", textio.Options{})
+	w.reader, w.step = w.open(source.Split{ID: "files", Position: w.sample("followed-2.json", "/logs")})
+	w.failsAsRewritten("app.log")
+}

@@ -9,6 +9,9 @@ import (
 
 // whileWriting runs a query under a simulated clock, and saves each version of a.csv a quiet period after the previous one.
 func whileWriting(t *testing.T, versions []string, query func(t *testing.T)) {
+	// The first command starts the signal handling of the runtime, which must not belong to a synctest bubble.
+	run("SELECT 1")
+
 	synctest.Test(t, func(t *testing.T) {
 		inDirectory(t, nil)
 		save := func(content string) {

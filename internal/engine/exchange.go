@@ -260,6 +260,7 @@ func (l *ExchangeWriter) batchLimit() int {
 
 func (l *ExchangeWriter) sendMessage(task int, m Message) {
 	m.Channel, m.Port, m.Idle, m.Loaded = l.channel, l.port, l.task.idle, l.task.initialLoadReported
+	m.IdleUntil = l.task.idleUntil
 	m.HasAccumulators = l.sendsAccumulators
 	m.Last = l.task.last
 	l.sentRecords += int64(m.Rows)

@@ -55,17 +55,24 @@ func (in *inputChannels) advance(channel int, t model.Timestamp) (port int, adva
 func (in *inputChannels) watermarkAfter(m Message) model.Timestamp {
 	w := *in.mainWatermarks()
 	w.channelWatermarks, w.idle = slices.Clone(w.channelWatermarks), slices.Clone(w.idle)
+	w.idleLimits = slices.Clone(w.idleLimits)
 	w.advance(m.Channel, m.Watermark)
 	if m.Idle {
-		w.setIdle(m.Channel, true)
+		w.setIdle(m.Channel, m.IdleUntil)
 	}
 	return w.min
 }
 
-// setIdle records whether a channel is idle. It returns the channel's port and whether that port's watermark advanced.
-func (in *inputChannels) setIdle(channel int, idle bool) (port int, advanced bool) {
+// setIdle records that a channel is idle up to a limit. Its results are those of advance.
+func (in *inputChannels) setIdle(channel int, limit model.Timestamp) (port int, advanced bool) {
 	port = in.portByChannel[channel]
-	return port, in.ports[port].setIdle(in.indexInPort[channel], idle)
+	return port, in.ports[port].setIdle(in.indexInPort[channel], limit)
+}
+
+// setActive records that a channel is not idle. Its results are those of advance.
+func (in *inputChannels) setActive(channel int) (port int, advanced bool) {
+	port = in.portByChannel[channel]
+	return port, in.ports[port].setActive(in.indexInPort[channel])
 }
 
 // markLoaded records that a channel has delivered all data that its sources contained when the job started. It returns

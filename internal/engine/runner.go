@@ -25,8 +25,9 @@ type Message struct {
 	Watermark model.Timestamp
 	// Last takes effect once all channels have reached the end of their input.
 	Last LastWatermark
-	// Idle marks the channel idle until its next message. An idle channel does not hold back the watermark.
-	Idle bool
+	// Idle marks the channel idle until its next message. An idle channel lets the watermark pass, up to IdleUntil.
+	Idle      bool
+	IdleUntil model.Timestamp
 	// Loaded is set once the channel has sent all data that its sources held when the job started. It stays set in
 	// later messages.
 	Loaded bool

@@ -17,6 +17,7 @@ type Source struct {
 	readers              []*openSplit
 	readSinceWatermark   int             // elements read from the current split since the last watermark emission
 	idleTimeout          time.Duration   // idle timeout of splits; 0 means never
+	idleTarget           model.Timestamp // the watermark that idle splits should confirm; see idleness.go
 	expectsMoreSplits    bool            // the task may be assigned more splits after finishing its current ones
 	maxDrift             time.Duration   // maximum event-time skew between splits; 0 means no limit
 	slowestPeerWatermark model.Timestamp // lowest split watermark among the other tasks
@@ -34,6 +35,7 @@ type Source struct {
 func newSource(t *Task) Source {
 	return Source{
 		task:                      t,
+		idleTarget:                model.MinTimestamp,
 		slowestPeerWatermark:      model.MaxTimestamp,
 		unassignedSplitsWatermark: model.MinTimestamp,
 		watermarkCap:              model.MaxTimestamp,
@@ -80,6 +82,8 @@ func (src *Source) addSplit(s Split, reassigned bool) {
 		return
 	}
 	rd := &openSplit{SplitReader: r, id: s.ID, watermark: model.MinTimestamp, emptySince: model.MaxTimestamp, resumeAt: model.MaxTimestamp}
+	rd.idleAt = model.MaxTimestamp
+	rd.idleLimit = newIdleLimit()
 	rd.timekeeper, _ = source.As[source.Timekeeper](r.untypedReader)
 	rd.clocked, _ = source.As[source.Clocked](r.untypedReader)
 	rd.caughtUp, _ = source.As[source.CaughtUp](r.untypedReader)
@@ -314,6 +318,7 @@ func (src *Source) watermark() model.Timestamp {
 	for _, r := range src.readers {
 		r.watermark = r.Watermark()
 		highest = max(highest, r.watermark)
+		src.RaiseIdleTarget(r.watermark)
 		if !r.idle {
 			w = min(w, r.watermark)
 		}
@@ -321,6 +326,7 @@ func (src *Source) watermark() model.Timestamp {
 	if src.hasOnlyIdleSplits() { // the same rule as for idle channels, see watermarkTracker
 		w = highest
 	}
+	w = min(w, src.idleUntil())
 	src.uncappedWatermark = w
 	return min(w, src.watermarkCap)
 }

@@ -20,10 +20,13 @@ type openSplit struct {
 	// emptySince is the processing time since which the split has returned no elements, or MaxTimestamp if the last
 	// read returned some.
 	emptySince model.Timestamp
+	// idleAt is the processing time at which the split will become idle, or MaxTimestamp if it is not at its end.
+	idleAt model.Timestamp
 	// resumeAt is the processing time at which a reader that implements [source.Clocked] will have elements again, or
 	// MaxTimestamp if the reader is not waiting.
 	resumeAt        model.Timestamp
 	idle            bool
+	idleLimit       idleLimit
 	caughtUp        source.CaughtUp  // optional interface, or nil
 	incomplete      incompleteReader // optional interface, or nil
 	initialLoadDone bool             // the initial contents have been read
@@ -57,13 +60,7 @@ func (src *Source) pollSplit(r *openSplit, limit int) (source.Status, error) {
 	if r.clocked != nil && st.ResumeAfter > 0 {
 		r.resumeAt = src.task.now.Add(max(st.ResumeAfter, time.Microsecond))
 	}
-	switch {
-	case src.op.Counts.Read > before || st.ResumeAfter <= 0:
-		r.emptySince, r.idle = model.MaxTimestamp, false
-	case src.task.now > model.MinTimestamp:
-		r.emptySince = min(r.emptySince, src.task.now)
-		r.idle = src.idleTimeout > 0 && src.task.now >= r.emptySince.Add(src.idleTimeout)
-	}
+	src.updateIdleness(r, err == nil && src.op.Counts.Read == before && st.ResumeAfter > 0)
 	if err == nil {
 		r.updateLoaded(src.op.Counts.Read-before, st.ResumeAfter > 0, st.Done)
 		src.initialLoadPresumed = src.initialLoadPresumed || r.isLoadPresumed()
@@ -74,24 +71,13 @@ func (src *Source) pollSplit(r *openSplit, limit int) (source.Status, error) {
 	return st, err
 }
 
-// hasOnlyIdleSplits reports whether all of the task's splits are idle and no splits are waiting to be assigned. A task
-// without splits counts as idle only if its source may discover more splits; otherwise the task finishes instead.
-func (src *Source) hasOnlyIdleSplits() bool {
-	for _, r := range src.readers {
-		if !r.idle {
-			return false
-		}
-	}
-	return (len(src.readers) > 0 || src.expectsMoreSplits) && src.unassignedSplitsWatermark == model.MaxTimestamp
-}
-
 // nextReaderWakeup is the next processing time at which a reader has elements or a split becomes idle.
 func (src *Source) nextReaderWakeup() model.Timestamp {
 	next := model.MaxTimestamp
 	for _, r := range src.readers {
 		next = min(next, r.resumeAt)
-		if src.idleTimeout > 0 && !r.idle && r.emptySince < model.MaxTimestamp {
-			next = min(next, r.emptySince.Add(src.idleTimeout))
+		if !r.idle {
+			next = min(next, r.idleAt)
 		}
 	}
 	return next

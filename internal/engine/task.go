@@ -31,6 +31,7 @@ type Task struct {
 	lateThreshold        model.Timestamp // elements before this time are late in some downstream task; never less than sentWatermark
 	last                 LastWatermark   // of the main input, or of a source's own splits
 	idle                 bool            // the idle status last reported downstream
+	idleUntil            model.Timestamp // the limit of that status; see Message.IdleUntil
 	initialLoadReported  bool            // the end of the initial load has been reported downstream; see Message.Loaded
 	senders              []sender
 	preAggregators       []*PreAggregator // among the senders
@@ -209,7 +210,7 @@ func (t *Task) receive(m Message) {
 // processMessage applies the fields of m in order: batch, watermark, status, barrier and end of input.
 func (t *Task) processMessage(m Message) {
 	if !m.Idle && !m.End && !t.pause.paused {
-		t.advancePortWatermark(t.in.setIdle(m.Channel, false))
+		t.advancePortWatermark(t.in.setActive(m.Channel))
 	}
 	if t.in.portByChannel[m.Channel] == 0 {
 		t.last.merge(m.Last)
@@ -248,7 +249,7 @@ func (t *Task) processMessage(m Message) {
 		t.markChannelLoaded(m.Channel)
 	}
 	if m.Idle && t.err == nil {
-		t.advancePortWatermark(t.in.setIdle(m.Channel, true))
+		t.advancePortWatermark(t.in.setIdle(m.Channel, m.IdleUntil))
 	}
 	if t.pause.deferIfPaused(m) {
 		return
@@ -373,6 +374,7 @@ func (t *Task) forwardWatermark() {
 	if t.checkStoreFailure() {
 		return
 	}
+	limitChanged := t.updateIdleLimit()
 	if w > t.sentWatermark {
 		for _, s := range t.senders {
 			s.flush(w)
@@ -382,7 +384,7 @@ func (t *Task) forwardWatermark() {
 			return // the watermark messages already carried the idle and initial-load status
 		}
 	}
-	if t.idle != wasIdle || load {
+	if t.idle != wasIdle || limitChanged || load {
 		for _, s := range t.senders {
 			s.broadcastStatus()
 		}

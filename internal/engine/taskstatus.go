@@ -22,7 +22,9 @@ type TaskStatus struct {
 	// Idle is set if the task does not hold back downstream watermarks. Loaded is set once it has finished its
 	// initial load.
 	Idle, Loaded bool
-	Calls        PendingCallStats
+	// IdleUntil is the watermark at which an idle task holds back downstream watermarks again.
+	IdleUntil model.Timestamp
+	Calls     PendingCallStats
 }
 
 // PendingCallStats summarizes a task's outstanding asynchronous calls.
@@ -50,6 +52,7 @@ type CallLimits struct {
 // Status returns the task's current status. It is cheaper than processing a message.
 func (t *Task) Status() TaskStatus {
 	s := TaskStatus{In: model.MaxTimestamp, Held: model.MaxTimestamp, Due: model.MaxTimestamp, Idle: t.idle, Loaded: t.initialLoadReported || t.done || !t.cfg.TracksInitialLoad}
+	s.IdleUntil = t.idleUntil
 	if t.receiver != nil && !t.done {
 		s.In, s.Held, s.Due = t.in.mainWatermarks().min, t.receiver.Hold(), t.receiver.NextWatermark()
 	}

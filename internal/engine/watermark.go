@@ -7,10 +7,13 @@ import "github.com/millrace/millrace/model"
 //
 // If all channels are idle, the watermark is their maximum, so that it does not depend on which became idle last.
 // Idle channels at MaxTimestamp are excluded from that maximum, or the watermark would jump to the end of time.
+//
+// In either case, the watermark does not pass the limit of an idle channel; see idleness.go.
 type watermarkTracker struct {
 	channelWatermarks []model.Timestamp
 	idle              []bool
-	idleCount         int // number of idle channels
+	idleLimits        []model.Timestamp // valid for idle channels
+	idleCount         int               // number of idle channels
 	min               model.Timestamp
 	beforeEnd         model.Timestamp // min before the input ended, or as restored
 }
@@ -19,6 +22,7 @@ func newWatermarkTracker(channels int) *watermarkTracker {
 	w := &watermarkTracker{
 		channelWatermarks: make([]model.Timestamp, channels),
 		idle:              make([]bool, channels),
+		idleLimits:        make([]model.Timestamp, channels),
 		min:               model.MinTimestamp,
 		beforeEnd:         model.MinTimestamp,
 	}
@@ -45,7 +49,7 @@ func (w *watermarkTracker) advance(i int, t model.Timestamp) bool {
 		return false
 	}
 	w.channelWatermarks[i] = t
-	if old > w.min { // only a channel that holds the minimum back can raise it
+	if old > w.min && !w.idle[i] { // only a channel that holds the minimum back can raise it
 		return false
 	}
 	return w.recomputeMinimum()
@@ -62,25 +66,45 @@ func (w *watermarkTracker) advanceAll(t model.Timestamp) bool {
 	return w.recomputeMinimum()
 }
 
-// setIdle records whether channel i is idle and reports whether the minimum rose.
-func (w *watermarkTracker) setIdle(i int, idle bool) bool {
-	if w.idle[i] == idle {
+// setIdle records that channel i is idle up to a limit, and reports whether the minimum rose.
+func (w *watermarkTracker) setIdle(i int, limit model.Timestamp) bool {
+	if !w.idle[i] {
+		w.idle[i] = true
+		w.idleCount++
+	}
+	w.idleLimits[i] = limit
+	return w.recomputeMinimum()
+}
+
+// setActive records that channel i is not idle, and reports whether the minimum rose.
+func (w *watermarkTracker) setActive(i int) bool {
+	if !w.idle[i] {
 		return false
 	}
-	w.idle[i] = idle
-	if idle {
-		w.idleCount++
-	} else {
-		w.idleCount--
-	}
+	w.idle[i] = false
+	w.idleCount--
 	return w.recomputeMinimum()
+}
+
+// idleUntil is the lowest limit of the idle channels, or MaxTimestamp if there are none.
+func (w *watermarkTracker) idleUntil() model.Timestamp {
+	until := model.MaxTimestamp
+	for i, limit := range w.idleLimits {
+		if w.idle[i] {
+			until = min(until, max(limit, w.channelWatermarks[i]))
+		}
+	}
+	return until
 }
 
 // recomputeMinimum computes the minimum from the channels, and reports whether it rose.
 func (w *watermarkTracker) recomputeMinimum() bool {
 	lo := w.minActive()
-	if lo == model.MaxTimestamp && w.idleCount > 0 {
-		lo = w.maxIdle()
+	if w.idleCount > 0 {
+		if lo == model.MaxTimestamp {
+			lo = w.maxIdle()
+		}
+		lo = min(lo, w.idleUntil())
 	}
 	advanced := lo > w.min
 	w.min = max(w.min, lo)

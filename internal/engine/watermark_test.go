@@ -17,17 +17,20 @@ func TestWatermarkIsTheMinimumOverTheChannels(t *testing.T) {
 		for i := range channels {
 			channels[i] = model.MinTimestamp
 		}
-		idle := map[int]bool{}
+		idleUntil := map[int]model.Timestamp{} // of the idle channels
 		want := model.MinTimestamp
 		channel := rapid.IntRange(0, n-1)
 		// expect advances the expected watermark and reports whether it changed.
 		expect := func() bool {
 			var active, idling []model.Timestamp
+			limit := model.MaxTimestamp
 			for i, c := range channels {
+				until, isIdle := idleUntil[i]
 				switch {
 				case c == model.MaxTimestamp:
-				case idle[i]:
+				case isIdle:
 					idling = append(idling, c)
+					limit = min(limit, max(c, until))
 				default:
 					active = append(active, c)
 				}
@@ -39,6 +42,7 @@ func TestWatermarkIsTheMinimumOverTheChannels(t *testing.T) {
 			case len(idling) > 0:
 				now = slices.Max(idling)
 			}
+			now = min(now, limit)
 			rose := now > want
 			want = max(want, now)
 			return rose
@@ -52,10 +56,17 @@ func TestWatermarkIsTheMinimumOverTheChannels(t *testing.T) {
 				}
 			},
 			"idle": func(t *rapid.T) {
-				i, to := channel.Draw(t, "channel"), rapid.Bool().Draw(t, "to")
-				idle[i] = to
-				if rose, should := w.setIdle(i, to), expect(); rose != should {
-					t.Fatalf("setIdle(%d, %t) returned rose=%t; the minimum is %v", i, to, rose, want)
+				i, until := channel.Draw(t, "channel"), drawChannelTime(t, "until")
+				idleUntil[i] = until
+				if rose, should := w.setIdle(i, until), expect(); rose != should {
+					t.Fatalf("setIdle(%d, %v) returned rose=%t; the minimum is %v", i, until, rose, want)
+				}
+			},
+			"active": func(t *rapid.T) {
+				i := channel.Draw(t, "channel")
+				delete(idleUntil, i)
+				if rose, should := w.setActive(i), expect(); rose != should {
+					t.Fatalf("setActive(%d) returned rose=%t; the minimum is %v", i, rose, want)
 				}
 			},
 			"": func(t *rapid.T) {

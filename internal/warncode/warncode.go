@@ -69,6 +69,9 @@ var (
 	LineUnterminated = warning.Define("line-unterminated", warning.HeldBack,
 		"The last record of a followed file may be incomplete, so it is not read and holds the watermark.",
 		"End the record and its line. If files are complete when they appear, set `Follow.AssumeComplete`, or `assume_complete` in SQL.")
+	EventTimeAhead = warning.Define("event-time-ahead", warning.HeldBack,
+		"An event time is further ahead of the clock than `MaxAhead`. Its row is kept, but its window closes only at that time.",
+		"Correct the producer, or divert such rows with `transforms.SplitAhead`. If the times are right, raise `MaxAhead` or `max_ahead`.")
 )
 
 // Rows may be lost, repeated or misread.

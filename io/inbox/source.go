@@ -110,7 +110,10 @@ func (r runnerFacade) SetEndpoint(e outage.Endpoint) { r.inbox.endpoint = e }
 // Endpoint implements [outage.Client].
 func (r runnerFacade) Endpoint() outage.Endpoint { return r.inbox.endpoint }
 
-// MaxAhead is called by package message.
+// External implements [source.External].
+func (runnerFacade) External() {}
+
+// MaxAhead is called by package source.
 func (r runnerFacade) MaxAhead() time.Duration { return r.inbox.receiver.MaxAhead }
 
 // Refused records that a sender was told to retry. Package httpio calls it too.

@@ -180,6 +180,9 @@ func (s *topicSource) describeInput() string {
 	return description
 }
 
+// External implements [source.External].
+func (*topicSource) External() {}
+
 // Bounded implements source.Source.
 func (s *topicSource) Bounded() bool { return s.ToEnd }
 

@@ -161,10 +161,6 @@ type outcome[M, T any] struct {
 
 func withTimesAndWatermarks[T any](src source.Source[T], at func(T) model.Timestamp, w source.Watermarks) source.Source[T] {
 	if at == nil {
-		// The default applies only if w has no MaxAhead, and is a strategy that supports one.
-		if s, ok := source.As[interface{ MaxAhead() time.Duration }](src); ok && w == w.MaxAhead(0) && w.MaxAhead(s.MaxAhead()).Validate() == nil {
-			w = w.MaxAhead(s.MaxAhead())
-		}
 		return source.WithWatermarks(src, w)
 	}
 	return source.WithEventTime(src, at, w)

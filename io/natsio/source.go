@@ -65,6 +65,9 @@ type stream struct {
 	initialFirstSequence atomic.Uint64
 }
 
+// External implements [source.External].
+func (*stream) External() {}
+
 func (s *stream) Bounded() bool  { return s.ToEnd }
 func (s *stream) Tails() bool    { return s.Latest }
 func (s *stream) String() string { return "NATS stream " + s.Stream }

@@ -17,6 +17,9 @@ type cdcSource[T any] struct {
 	hashGoKey func(T) uint32 // nil if there is no key function
 }
 
+// External implements [source.External].
+func (*cdcSource[T]) External() {}
+
 func (s *cdcSource[T]) Bounded() bool           { return s.capture.Bounded() }
 func (s *cdcSource[T]) Validate() error         { return s.capture.Validate() }
 func (s *cdcSource[T]) Describe() string        { return s.capture.Describe() }

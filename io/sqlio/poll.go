@@ -106,6 +106,9 @@ func (s *pollInput) Describe() string {
 	return fmt.Sprintf("sql: %v polled by %s", s.sourceInput, strings.Join(s.orderColumns, ", "))
 }
 
+// External implements [source.External].
+func (*pollInput) External() {}
+
 func (s *pollInput) Bounded() bool { return false }
 
 func (s *pollInput) Splits(context.Context, int) ([]source.Split, error) {

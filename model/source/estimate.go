@@ -1,6 +1,7 @@
 package source
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"time"
@@ -21,9 +22,7 @@ type watermarkEstimator struct {
 	delay          time.Duration
 	latestObserved model.Timestamp
 
-	// Event times after maxPlausibleTime, which is the clock plus maxAhead, do not advance the watermark.
-	maxPlausibleTime model.Timestamp
-	maxAhead         time.Duration
+	ahead timestats.AheadLimit
 
 	// While the split has no data, the watermark trails the clock by clockLag.
 	clockLag       time.Duration
@@ -33,7 +32,7 @@ type watermarkEstimator struct {
 	// For a watermark based on processing time:
 	clockSet          bool            // processing time has been set
 	restoredClockLead model.Timestamp // how far the restored watermark was ahead of the first processing time
-	clockSkew         time.Duration   // how far processing time is ahead of the wall clock; also used to compute e.maxPlausibleTime
+	clockSkew         time.Duration   // how far processing time is ahead of the wall clock
 	hasEventTimes     bool            // some element had an event time of its own
 
 	eventTimeRange timestats.Range // range of event times seen by this reader
@@ -52,7 +51,7 @@ type untypedReader interface {
 }
 
 // restoreFromSplit initializes e from the position of a split of s, and sets e.initialSplit to the wrapped source's split.
-func (e *watermarkEstimator) restoreFromSplit(s *eventTimeConfig, split *Split) error {
+func (e *watermarkEstimator) restoreFromSplit(ctx context.Context, s *eventTimeConfig, split *Split) error {
 	if err := s.Validate(); err != nil {
 		return err
 	}
@@ -62,8 +61,8 @@ func (e *watermarkEstimator) restoreFromSplit(s *eventTimeConfig, split *Split) 
 	}
 	w := s.watermarks
 	*e = watermarkEstimator{
-		basis: w.basis, delay: w.delay, maxAhead: w.maxAhead, clockLag: w.clockLag,
-		latestObserved: latest, hasEventTimes: timed, maxPlausibleTime: model.MaxTimestamp, clock: model.MinTimestamp,
+		basis: w.basis, delay: w.delay, ahead: s.aheadLimit(ctx), clockLag: w.clockLag,
+		latestObserved: latest, hasEventTimes: timed, clock: model.MinTimestamp,
 		eventTimeRange:       timestats.EmptyRange(),
 		delayHistogram:       timestats.DelayHistogram{Allowed: model.Timestamp(w.delay.Microseconds())},
 		firstEventTimeSearch: firstEventTimeSearch{source: s, initialSplit: *split},
@@ -87,7 +86,7 @@ func (e *watermarkEstimator) attachReader(r untypedReader, s firstEventTimeScann
 	if reopenable, ok := As[reopenableSource](e.source.inner); ok && reopenable.Repeats() {
 		e.scanner = s
 	}
-	if needsClock = e.basis == processingTime || e.maxAhead > 0 || e.clockLag > 0; needsClock {
+	if needsClock = e.basis == processingTime || e.ahead.IsEnabled() || e.clockLag > 0; needsClock {
 		e.clockedReader, _ = As[Clocked](r)
 		e.caughtUpReader, _ = As[CaughtUp](r)
 	}
@@ -97,13 +96,16 @@ func (e *watermarkEstimator) attachReader(r untypedReader, s firstEventTimeScann
 // observeEventTime records an element's event time and returns its timestamp.
 func (e *watermarkEstimator) observeEventTime(t model.Timestamp) model.Timestamp {
 	e.hasEventTimes = true
-	e.eventTimeRange.Add(min(t, model.MaxTimestamp))
+	t = min(t, model.MaxTimestamp)
+
+	// In the statistics, one such time would make all later elements look out of order.
+	if e.ahead.Exclude(t) {
+		return t
+	}
+	e.eventTimeRange.Add(t)
 	e.delayHistogram.Add(e.eventTimeRange.Latest - t)
-	if t > e.latestObserved {
-		t = min(t, model.MaxTimestamp)
-		if e.basis == eventTimes && t <= e.maxPlausibleTime {
-			e.latestObserved = t
-		}
+	if e.basis == eventTimes {
+		e.latestObserved = max(e.latestObserved, t)
 	}
 	return t
 }
@@ -118,7 +120,7 @@ func (e *watermarkEstimator) observeBatch(times []model.Timestamp) {
 		earliest, latest = min(earliest, t), max(latest, t)
 		disorder = max(disorder, max(before, latest)-t)
 	}
-	if len(times) > 0 && earliest > stamping.ZeroTime && latest <= min(e.maxPlausibleTime, model.MaxTimestamp) && disorder <= e.delayHistogram.Allowed {
+	if len(times) > 0 && earliest > stamping.ZeroTime && latest <= e.ahead.Horizon() && disorder <= e.delayHistogram.Allowed {
 		e.eventTimeRange = timestats.Range{Earliest: min(e.eventTimeRange.Earliest, earliest), Latest: max(before, latest), Disorder: max(e.eventTimeRange.Disorder, disorder)}
 		e.delayHistogram.Elements += int64(len(times))
 		if e.hasEventTimes = true; e.basis == eventTimes {
@@ -138,7 +140,7 @@ func (e *watermarkEstimator) observeBatch(times []model.Timestamp) {
 // defaultTimestamp returns the timestamp for an element without an event time, which is normally the watermark w. If
 // every event time so far was too far in the future (see [Watermarks.MaxAhead]), it returns the current time.
 func (e *watermarkEstimator) defaultTimestamp(w model.Timestamp) model.Timestamp {
-	if w == model.MinTimestamp && e.hasEventTimes && e.maxAhead > 0 {
+	if w == model.MinTimestamp && e.hasEventTimes && e.ahead.IsEnabled() {
 		return e.clock
 	}
 	return w
@@ -158,6 +160,7 @@ func (e *watermarkEstimator) afterRead(status Status, err error) (Status, error)
 	}
 	e.source.stats.Report(e.splitLocation, e.eventTimeRange, &e.delayHistogram)
 	e.source.stats.Check(e.ctx, e.eventTimeRange, "split", e.initialSplit.ID)
+	e.ahead.Report(e.ctx, "split", e.initialSplit.ID)
 	e.ctx = nil
 	return status, err
 }
@@ -184,9 +187,7 @@ func (e *watermarkEstimator) advanceProcessingTime(now model.Timestamp) {
 	}
 	if e.basis == eventTimes {
 		e.clock = now.Add(-e.clockSkew)
-		if e.maxAhead > 0 {
-			e.maxPlausibleTime = e.clock.Add(e.maxAhead)
-		}
+		e.ahead.SetClock(e.clock)
 		return
 	}
 	if rewind := e.latestObserved.Sub(now); !e.clockSet && rewind > clockSkewTolerance {

@@ -19,8 +19,8 @@ import (
 // If the timestamp function returns [model.NoTimestamp], the element gets the split's watermark as its timestamp, so it
 // is not late and does not advance the watermark. If the pipeline has event-time windows and the split has had no event
 // time yet, the element waits for the split's first event time and gets the resulting watermark. Event times are capped
-// at [model.MaxTimestamp]. A single element far in the future advances the watermark and makes later elements late; use
-// [Watermarks.MaxAhead] if the timestamps cannot be trusted.
+// at [model.MaxTimestamp]. For an unbounded connector, an element far in the future does not advance the watermark; see
+// [Watermarks.MaxAhead].
 //
 // The watermark starts at MinTimestamp and never decreases. It is stored in the split's position, so a restored reader
 // has the same watermark. The timestamps of src are ignored. Its watermarks are ignored too, unless the strategy is
@@ -142,7 +142,7 @@ func wrapNewSplits(inner []Split, err error) ([]Split, error) {
 func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error) {
 	clocked := new(clockedReader[T])
 	r, e, at := &clocked.eventTimeReader, &clocked.estimator, s.timestampOf
-	err := e.restoreFromSplit(&s.eventTimeConfig, &split)
+	err := e.restoreFromSplit(ctx, &s.eventTimeConfig, &split)
 	if err == nil {
 		r.inner, err = s.src.Open(ctx, e.initialSplit)
 	}

@@ -60,7 +60,7 @@ func (s *firstEventTimeSearch) shouldBuffer() bool { return s.awaitingFirstTime 
 
 // findFirstEventTime looks ahead for the first event time. It returns false after an error.
 func (e *watermarkEstimator) findFirstEventTime() bool {
-	e.latestObserved = e.scanForFirstEventTime(e.maxPlausibleTime)
+	e.latestObserved = e.scanForFirstEventTime(e.ahead.Horizon())
 	e.awaitingFirstTime = e.err != nil
 	return !e.awaitingFirstTime
 }

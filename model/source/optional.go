@@ -44,8 +44,11 @@ type Corrected interface {
 
 // An Idling source has splits that may go idle while others still produce elements.
 //
-// A split is idle once its Reads have returned nothing for IdleAfter of processing time, and is excluded from the
-// watermark until its next element. The watermark does not regress for a reactivated split; it waits until the
+// A split is idle once its Reads have returned nothing for IdleAfter of processing time, and only while its reader sees
+// that it is at its end ([CaughtUp]). The watermark passes an idle split as far as the other splits had come before that
+// sighting. So a split that is unassigned, restoring or unreadable holds the watermark.
+//
+// The watermark does not regress for a reactivated split; it waits until the
 // split's own watermark catches up, and the split's older elements are late. If all splits are idle, the watermark
 // stays at the highest split watermark.
 type Idling interface {

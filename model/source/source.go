@@ -19,8 +19,10 @@
 //
 // Optional interfaces add capabilities. A runner finds them with [As], which looks through wrappers. Sources may be
 // [Idling] (idle splits), [Concurrent] (all splits read at once), [Growing] and [Partitioned] (split discovery),
-// [Aligned] (watermark alignment), [Acknowledging] (offset commits), [Tailing] (start at the latest position) or a
-// [Validator]. Readers may be a [Splitter] (dynamic splitting), [Clocked] (processing time), [Backlogged] (draining)
+// [Aligned] (watermark alignment), [Acknowledging] (offset commits), [Tailing] (start at the latest position),
+// [External] (untrusted event times) or a [Validator].
+//
+// Readers may be a [Splitter] (dynamic splitting), [Clocked] (processing time), [Backlogged] (draining)
 // or [Waking] (data notification). A [Filler] reads in batches.
 //
 // [Sequence] and [Periodic] are ready-made sources and serve as examples. Package testing/sourcetest checks a source

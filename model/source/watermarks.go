@@ -16,6 +16,7 @@ type Watermarks struct {
 	delay       time.Duration
 	idleTimeout time.Duration
 	maxAhead    time.Duration // 0 means no limit
+	hasMaxAhead bool          // otherwise the source determines the limit
 	maxDrift    time.Duration // 0 means no limit
 	// While a split has no data, the watermark trails the clock by clockLag; 0 means that it does not advance.
 	clockLag time.Duration
@@ -82,9 +83,11 @@ func (w Watermarks) FollowClock(d time.Duration) Watermarks {
 
 // MaxAhead returns a copy of w that ignores event times more than d ahead of the clock, so that a bad timestamp does
 // not make later elements late. Such an element keeps its timestamp, so its window stays open until the watermark
-// reaches that future time; use transforms.SplitAhead to divert such elements. 0 means no limit.
+// reaches that future time; use transforms.SplitAhead to divert such elements. They raise the data warning
+// event-time-ahead. 0 means no limit. The default is [DefaultMaxAhead] for unbounded connectors, and otherwise no limit.
 func (w Watermarks) MaxAhead(d time.Duration) Watermarks {
 	w.maxAhead = d
+	w.hasMaxAhead = true
 	return w
 }
 

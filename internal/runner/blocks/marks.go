@@ -19,6 +19,8 @@ type Mark struct {
 	// Idle is set if the task does not hold back downstream watermarks until it emits again. Loaded is set once it
 	// has emitted all input that existed at startup.
 	Idle, Loaded bool
+	// IdleUntil is how far downstream watermarks may pass an idle task.
+	IdleUntil model.Timestamp
 }
 
 // OutputWatermarkStatus returns the task's output watermark and status. The runner must deliver the result to downstream tasks only
@@ -28,7 +30,7 @@ func (t *Task) OutputWatermarkStatus() Mark {
 	if watermark == model.MaxTimestamp {
 		return Mark{Watermark: watermark, Loaded: true}
 	}
-	return Mark{watermark, s.Idle, s.Loaded}
+	return Mark{Watermark: watermark, Idle: s.Idle, IdleUntil: s.IdleUntil, Loaded: s.Loaded}
 }
 
 // ProcessUpstreamWatermark processes the watermark and status of one key group of an upstream stage. The input argument
@@ -37,9 +39,9 @@ func (t *Task) OutputWatermarkStatus() Mark {
 func (t *Task) ProcessUpstreamWatermark(input, group int, m Mark) error {
 	channel, out := input*t.job.Groups+group, t.task.Watermark()
 	if channel == 0 { // remember the status of channel 0, because all blocks are delivered on that channel
-		t.firstInputIdle = m.Idle
+		t.firstInput = m
 	}
-	if err := t.task.Receive(engine.Message{Channel: channel, Watermark: m.Watermark, Idle: m.Idle, Loaded: m.Loaded}); err != nil {
+	if err := t.task.Receive(engine.Message{Channel: channel, Watermark: m.Watermark, Idle: m.Idle, IdleUntil: m.IdleUntil, Loaded: m.Loaded}); err != nil {
 		return err
 	}
 	return t.encodeOutputBlocks(out)

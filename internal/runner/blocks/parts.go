@@ -31,7 +31,7 @@ func (t *Task) ProcessPart(b *DecodedBlock, limit int) error {
 	out := t.task.Watermark()
 	t.Taken += int64(to - from)
 	t.task.FilterPoison(b.port, part)
-	if err := t.task.Receive(engine.Message{Port: b.port, Batch: part, Rows: to - from, Watermark: model.MinTimestamp, Idle: t.firstInputIdle}); err != nil {
+	if err := t.task.Receive(engine.Message{Port: b.port, Batch: part, Rows: to - from, Watermark: model.MinTimestamp, Idle: t.firstInput.Idle, IdleUntil: t.firstInput.IdleUntil}); err != nil {
 		return err
 	}
 	return t.encodeOutputBlocks(out)

@@ -52,7 +52,7 @@ type Task struct {
 	snapshotHeader, pendingHeader []byte
 	outputBlocks                  []Block
 	watermarkCap                  model.Timestamp // caps a source task's watermark during Finish
-	firstInputIdle                bool            // the upstream task on input channel 0 is idle; see [Task.ProcessUpstreamWatermark]
+	firstInput                    Mark            // the status of the upstream task on input channel 0; see [Task.ProcessUpstreamWatermark]
 }
 
 // TaskTimes holds a task's input watermark, output watermark and processing time. A reopened task resumes from them.

@@ -61,6 +61,18 @@ func (s elementSource) Splits(context.Context, int) ([]source.Split, error) {
 	return s.of.feed.Splits(), nil
 }
 
+// An externalElementSource replaces a connector.
+type externalElementSource struct{ elementSource }
+
+func (externalElementSource) External() {}
+
+func (s externalElementSource) MaxAhead() time.Duration {
+	if own, ok := source.As[interface{ MaxAhead() time.Duration }](s.of.inputs[0].original); ok {
+		return own.MaxAhead()
+	}
+	return 0
+}
+
 // ZeroTimeIsMissing implements [stamping.RowSource].
 func (s elementSource) ZeroTimeIsMissing() bool {
 	rows, ok := source.As[stamping.RowSource](s.of.inputs[0].original)

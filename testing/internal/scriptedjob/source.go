@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/sourcecontract/untyped"
+	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -40,6 +41,9 @@ func (p *process) newSource(inputs []*input) *replacedSource {
 		return s
 	}
 	s.converted = elementSource{s}
+	if _, isExternal := source.As[source.External](first.original); isExternal {
+		s.converted = externalElementSource{elementSource{s}}
+	}
 	if first.policy != nil {
 		s.converted = first.policy.applyTo(s.converted)
 	}
@@ -71,6 +75,7 @@ func (s *replacedSource) Splits(ctx context.Context, hint int) ([]source.Split, 
 func (s *replacedSource) Open(ctx context.Context, split source.Split) (_ source.Reader[reflect.Value], err error) {
 	r := &reader{source: s, job: s.process.job, id: split.ID, wake: func() {}, watermark: model.MinTimestamp}
 	r.earliest, r.latest = model.MaxTimestamp, model.MinTimestamp
+	ctx = stamping.WithScriptedClock(ctx)
 	if s.converted != nil {
 		r.Reader, err = s.converted.Open(ctx, split)
 	} else {

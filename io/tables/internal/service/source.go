@@ -166,7 +166,10 @@ func Read[M any](p *model.Pipeline, t *script.Table, src source.Source[M], f For
 		*e = rejected
 		return true, nil
 	}}
-	w := source.BoundedOutOfOrderness(t.Delay).IdleAfter(t.Duration("idle_timeout")).FollowClock(t.Duration("follow_clock")).MaxAhead(t.Duration("max_ahead"))
+	w := source.BoundedOutOfOrderness(t.Delay).IdleAfter(t.Duration("idle_timeout")).FollowClock(t.Duration("follow_clock"))
+	if t.Has("max_ahead") {
+		w = w.MaxAhead(t.Duration("max_ahead"))
+	}
 	if f.Untimed && src.Bounded() {
 		w = source.AtEnd()
 	}

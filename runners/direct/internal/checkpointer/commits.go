@@ -139,22 +139,24 @@ func (c *CommitTracker) Report(r *runners.Report) {
 	}
 }
 
-// sinkWatermarks returns each sink's watermark at checkpoint x, ignoring idle tasks.
+// sinkWatermarks returns each sink's watermark at checkpoint x, by the same rule as for a task's input.
 func (d *directorySaver) sinkWatermarks(x *scheduler.PendingCheckpoint) map[string]model.Timestamp {
 	return d.minWatermarkBySink(func(s *plan.Stage) model.Timestamp {
-		lowest, highestIdle := model.MaxTimestamp, model.MaxTimestamp
+		lowest, highestIdle, limit := model.MaxTimestamp, model.MaxTimestamp, model.MaxTimestamp
 		for _, p := range x.Stages[s.ID].Tasks {
-			switch {
-			case !p.Idle:
+			if !p.Idle {
 				lowest = min(lowest, p.Out)
-			case highestIdle == model.MaxTimestamp || p.Out > highestIdle:
+				continue
+			}
+			limit = min(limit, max(p.Out, p.IdleUntil))
+			if highestIdle == model.MaxTimestamp || p.Out > highestIdle {
 				highestIdle = p.Out
 			}
 		}
 		if lowest == model.MaxTimestamp {
-			return highestIdle
+			lowest = highestIdle
 		}
-		return lowest
+		return min(lowest, limit)
 	})
 }
 

@@ -192,6 +192,7 @@ func (s *Scheduler) linkStages() {
 		}
 	}
 	s.linkJoinedSources()
+	s.linkIdlePeers()
 	s.linkSideInputs()
 }
 

@@ -62,6 +62,7 @@ func (s *Scheduler) deliverWithoutEnd(to *taskState, m engine.Message) {
 		c.isKeptOpen = true
 		m.End = false
 		m.Idle = true
+		m.IdleUntil = model.MaxTimestamp
 	}
 
 	// All of a bounded input belongs to its initial load, including the results that its end causes.
@@ -92,6 +93,7 @@ func (s *Scheduler) updateOpenInputs() {
 				c.hasDeliveredBarrier = true
 				m.Barrier = s.pendingCheckpoint.ID
 				m.Idle = true
+				m.IdleUntil = model.MaxTimestamp
 			default:
 				continue
 			}

@@ -82,9 +82,10 @@ type stage struct {
 	// Source stages only.
 	splits                    *splits.Assigner
 	bounded, isScriptedSource bool
-	joinedSources             []*stage // the other sources that this source is joined with
-	openedSplits              int      // splits that the source's tasks have opened and reported downstream
-	tasksBeforeBarrier        int      // tasks that have not processed the pending barrier
+	joinedSources             []*stage          // the other sources that this source is joined with
+	idlePeers                 *engine.IdlePeers // nil unless the source has an idle timeout
+	openedSplits              int               // splits that the source's tasks have opened and reported downstream
+	tasksBeforeBarrier        int               // tasks that have not processed the pending barrier
 
 	// Three task counts: tasks with a full mailbox, tasks that have accepted elements beyond their capacity for
 	// asynchronous calls, and tasks with a full barrier alignment buffer (backpressure.go).
@@ -121,6 +122,7 @@ type taskState struct {
 	watermarkRate   watermarkRateTracker
 	readingBacklog  bool // a drain is waiting for the task to read its backlog
 	discovery       discoveryWatermarks
+	idleness        taskIdleness
 
 	load    taskLoad
 	barrier barrierState
@@ -155,6 +157,7 @@ func (s *Scheduler) markAllRunnable() {
 		r := t.task.statusAfterRestore()
 		s.deliverOutbox(t, r.outbox)
 		t.wakeAt, t.watermarkRate.watermark, t.hasAsyncResults = r.wakeAt, r.watermark, r.hasPendingAsyncCalls
+		t.idleness.target = model.MinTimestamp
 		t.discovery = discoveryWatermarks{model.MinTimestamp, model.MaxTimestamp}
 		if spec, ok := t.stage.Head.Spec.(engine.SourceSpec); ok && engine.DiscoveryInterval(spec) > 0 && !s.scriptedTime {
 			t.discovery.confirmed = model.MinTimestamp
@@ -315,6 +318,10 @@ func (s *Scheduler) stepInput(t *taskState) stepInput {
 	o.stopping, o.draining, o.resumeEviction, o.barrierPending = s.stopping, s.draining, s.consumeDurableNotification(t), s.isBarrierPending(t)
 	o.reportBacklogRead = s.backlogRead != nil && t.stage.splits != nil && !t.stage.isScriptedSource
 	o.interruptForBarrier, o.watermarkCap = s.shouldInterruptForBarrier(t), t.discovery.confirmed
+	o.idleTarget = s.idleTarget(t.stage)
+	if o.readSource {
+		t.idleness.target = o.idleTarget
+	}
 	o.stats, o.sampleKeys, o.memoryLimitBytes = t.stats.nextStepStats(), t.stats.sampleKeys, s.memory.limitFor(&t.load)
 	return o
 }
@@ -360,7 +367,9 @@ func (s *Scheduler) applyStepResult(t *taskState, r *stepResult) {
 	} else {
 		t.watermarkRate.recordStep(r.stats.watermark)
 	}
+	t.idleness.isIdle = r.stats.status.Idle
 	s.scheduleTaskWakeup(t, r)
+	s.wakeIdleSplits(t, r)
 	s.throttleSourceIfAhead(t)
 	s.updateMemoryUsage(t, r)
 	s.updateCheckpointProgress(t, r)

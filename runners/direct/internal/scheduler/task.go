@@ -56,6 +56,7 @@ type stepInput struct {
 	readSource        bool
 	maxElements       int             // maximum elements to read
 	watermarkCap      model.Timestamp // upper bound for a source's watermark
+	idleTarget        model.Timestamp // the watermark that idle splits should confirm
 	reportBacklogRead bool            // if true, report whether the source has read its backlog
 	stopping          bool
 	draining          bool // treat the input as ended
@@ -113,8 +114,9 @@ type TaskSnapshot struct {
 	// Unknown is the error that prevented the task from reporting all positions in Splits, or nil. It is set only for a
 	// task without a state store. With a state store, such an error fails the job.
 	Unknown error
-	// Idle reports that the task did not hold back downstream watermarks.
-	Idle bool
+	// Idle reports that the task let downstream watermarks pass, up to IdleUntil.
+	Idle      bool
+	IdleUntil model.Timestamp
 	// Loaded reports that a running task has finished its initial load, possibly just after the barrier.
 	Loaded bool
 	// Load qualifies Loaded.
@@ -157,6 +159,10 @@ func (t *task) step(o stepInput) (r stepResult) {
 	if saved {
 		r.snapshot, t.pendingSnapshot = t.pendingSnapshot, nil
 		r.snapshot.Idle = o.stats.status.Idle || o.stats.awaitsSplits
+		r.snapshot.IdleUntil = model.MaxTimestamp
+		if o.stats.status.Idle {
+			r.snapshot.IdleUntil = o.stats.status.IdleUntil
+		}
 	}
 	r.done, r.stoppedEarly, r.inputEnded = t.Done(), t.stoppedEarly, t.IsAwaitingFinalResults()
 	r.wakeAt, r.needsSplits, r.uncappedWatermark = t.NextProcessingTime(), t.needsSplits, t.Source().UncappedWatermark()
@@ -184,6 +190,7 @@ func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
 	}
 	t.SetAhead(o.clockOffset)
 	t.Source().SetWatermarkCap(o.watermarkCap)
+	t.Source().RaiseIdleTarget(o.idleTarget)
 	if err := t.processMessages(o); err != nil {
 		return false, err
 	}

@@ -124,7 +124,7 @@ func (g *Group) finishBundles(p *CommitBatch, last bool) (err error) {
 		}
 		g.saveLastWatermark(s)
 		if s.watermarksChanged {
-			g.changelog.entry.Set(s.valueName("marks"), appendWatermarkStatuses(nil, s.watermarksByKeyGroup...))
+			g.changelog.entry.Set(s.valueName("marks"), g.encodeSavedStatuses(s))
 		}
 		// A key group that receives elements marks the sender as active. An idle stage that has sent elements must
 		// therefore announce its idleness again.
@@ -136,6 +136,7 @@ func (g *Group) finishBundles(p *CommitBatch, last bool) (err error) {
 			if s.reader != nil {
 				body = s.reader.appendSplitCount(body)
 			}
+			body = g.appendIdleLimits(body, s.outputWatermark)
 			p.broadcasts, s.lastBroadcastWatermark = append(p.broadcasts, frame{watermarkFrame, s.ID, g.index, body}), s.outputWatermark
 		}
 		p.broadcasts = g.appendLoadReport(p.broadcasts, s)
@@ -186,7 +187,7 @@ func (g *Group) snapshot() (*Snapshot, error) {
 		e.Set(name, g.changelog.lastLoggedValues[name])
 	}
 	for _, s := range g.stages {
-		e.Set(s.valueName("marks"), appendWatermarkStatuses(nil, s.watermarksByKeyGroup...))
+		e.Set(s.valueName("marks"), g.encodeSavedStatuses(s))
 		switch {
 		case s.sinkBuf != nil:
 			e.Set(s.valueName("spool"), s.sinkBuf.blocks.chunks...)

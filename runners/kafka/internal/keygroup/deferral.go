@@ -102,6 +102,9 @@ func (g *Group) canSkipTransaction(c CommitBatchOptions) (bool, error) {
 		if previous := s.outputWatermarkAtBatch; now.Idle != previous.Idle || now.Loaded && !previous.Loaded || d.reachesWindowEnd(previous.Watermark, now.Watermark) {
 			return false, nil
 		}
+		if now.Idle && d.reachesWindowEnd(s.outputWatermarkAtBatch.IdleUntil, now.IdleUntil) {
+			return false, nil
+		}
 	}
 	return true, nil
 }

@@ -76,7 +76,16 @@ func (g *Group) sourceWatermarkWithHold(s *stage, local blocks.Mark) blocks.Mark
 	if r.localWatermark = local; !g.holdsSourceWatermark(s) {
 		return local
 	}
-	return blocks.Mark{Watermark: r.confirmedWatermark.Watermark, Idle: r.confirmedWatermark.Idle && local.Idle, Loaded: local.Loaded}
+	held := blocks.Mark{Watermark: r.confirmedWatermark.Watermark, Loaded: local.Loaded}
+	if local.Idle {
+		// The confirmed watermark ignores this key group's idle splits, so their limit must be applied here.
+		held.Watermark = min(held.Watermark, local.IdleUntil)
+	}
+	if local.Idle && r.confirmedWatermark.Idle {
+		held.Idle = true
+		held.IdleUntil = local.IdleUntil
+	}
+	return held
 }
 
 // appendSplitCount appends to a source's encoded watermark status the number of splits that the watermark takes into
@@ -89,10 +98,11 @@ func (r *sourceReader) appendSplitCount(b []byte) []byte {
 // receiveSplitCount decodes the split count that follows a key group's watermark status m, and records whether the key
 // group has opened all splits assigned to it. Workers of earlier versions send no count. For them, any status other
 // than initialWatermarkStatus is taken to mean that the splits are open.
-func (s *stage) receiveSplitCount(group int, m watermarkStatus, rest []byte) {
-	opened, n := binary.Uvarint(rest)
+func (s *stage) receiveSplitCount(group int, m watermarkStatus, b []byte) (rest []byte) {
+	opened, n := binary.Uvarint(b)
 	if want, pending := s.reader.saved.Unopened[group]; pending && (n > 0 && int(opened) >= want || n == 0 && m != initialWatermarkStatus) {
 		delete(s.reader.saved.Unopened, group)
 		s.ranSinceCommitBatch = true
 	}
+	return b[max(n, 0):]
 }

@@ -72,6 +72,8 @@ type Group struct {
 
 	deferral transactionDeferral
 
+	hasIdleTimeout bool // of any source
+
 	loadEpoch, announcedEpoch int64 // see loads.go
 
 	next                  inputPosition
@@ -138,6 +140,7 @@ func Open(p *Plan, host Host, index int, saved changelog.RecoveredState) (*Group
 		partialFrames: map[int][]byte{}, translationsByVersion: map[uint64]stageTranslation{}, outgoingRecords: make([][][]byte, p.Groups), outgoingElements: make([]int64, p.Groups),
 		needsAck: true, dirty: true, commitImmediately: true, // resend acknowledgements and watermark statuses, which this pipeline version may have missed
 	}
+	g.hasIdleTimeout = p.hasIdleTimeout()
 	if p.hasSideInputs() {
 		release := host.SideInputLimit.acquire(host.Context, saved.SnapshotBytes+saved.Since)
 		defer release()
@@ -171,9 +174,11 @@ func (g *Group) open() error {
 		st := &stage{Stage: s, watermarksByKeyGroup: slices.Repeat([]watermarkStatus{initialWatermarkStatus}, g.plan.Groups), outputWatermark: initialWatermarkStatus, lastBroadcastWatermark: initialWatermarkStatus, propagatedWatermark: initialWatermarkStatus.Mark, ranSinceCommitBatch: true}
 		g.stages = append(g.stages, st)
 		if b := g.changelog.takeRestoredValue(st.valueName("marks")); b != nil {
-			if err := decodeWatermarkStatuses(b, st.watermarksByKeyGroup); err != nil {
+			rest, err := decodeWatermarkStatuses(b, st.watermarksByKeyGroup)
+			if err != nil {
 				return err
 			}
+			g.decodeIdleLimits(rest, st.watermarksByKeyGroup)
 		}
 		g.updateRateLimitWeight(st)
 		if err := g.openStage(job, st); err != nil {
@@ -355,12 +360,14 @@ func (g *Group) processFrame(fingerprint uint64, version stageTranslation, sende
 	switch {
 	case f.kind == watermarkFrame && f.number < g.plan.Groups:
 		var m [1]watermarkStatus
-		if decodeWatermarkStatuses(f.body, m[:]) != nil {
+		rest, err := decodeWatermarkStatuses(f.body, m[:])
+		if err != nil {
 			return errUnreadableRecord
 		}
 		if s.reader != nil {
-			s.receiveSplitCount(f.number, m[0], f.body[len(appendWatermarkStatuses(nil, m[0])):])
+			rest = s.receiveSplitCount(f.number, m[0], rest)
 		}
+		g.decodeIdleLimits(rest, m[:])
 		if g.loadEpoch != 0 { // the status may belong to an earlier load
 			m[0].Loaded = m[0].hasEnded()
 		}
@@ -425,9 +432,17 @@ func (g *Group) propagateWatermarkStatus(from *stage, group int) error {
 	if from.reader != nil {
 		return g.deliverWatermarkStatus(from, group, from.watermarksByKeyGroup[group].Mark)
 	}
-	all := blocks.Mark{Watermark: model.MaxTimestamp, Idle: !from.hasEnded(), Loaded: true}
+	all := blocks.Mark{Watermark: model.MaxTimestamp, Idle: !from.hasEnded(), IdleUntil: model.MaxTimestamp, Loaded: true}
 	for _, m := range from.watermarksByKeyGroup {
-		all = blocks.Mark{Watermark: min(all.Watermark, m.Watermark), Idle: all.Idle && (m.Idle || m.hasEnded()), Loaded: all.Loaded && m.Loaded}
+		all.Watermark = min(all.Watermark, m.Watermark)
+		all.Loaded = all.Loaded && m.Loaded
+		if !m.hasEnded() {
+			all.Idle = all.Idle && m.Idle
+			all.IdleUntil = min(all.IdleUntil, m.IdleUntil)
+		}
+	}
+	if !all.Idle {
+		all.IdleUntil = 0
 	}
 	if all == from.propagatedWatermark {
 		return nil

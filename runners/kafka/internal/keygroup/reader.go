@@ -22,7 +22,8 @@ import (
 type sourceReader struct {
 	hasRead          bool // a read of this owner has succeeded
 	spec             engine.SourceSpec
-	growingSource    source.Growing // nil unless this key group polls for new splits
+	growingSource    source.Growing    // nil unless this key group polls for new splits
+	idlePeers        *engine.IdlePeers // nil unless the source has an idle timeout
 	assignsSplits    bool
 	saved            savedReaderState
 	splits           []source.Split // all assigned splits
@@ -91,6 +92,7 @@ func fromStoredSplits(list []storedSplit) (out []source.Split) {
 func (g *Group) openReader(job *blocks.Job, s *stage, spec engine.SourceSpec) (err error) {
 	r := &sourceReader{spec: spec, assignsSplits: g.index == 0, needsAck: true, resumeAt: model.MinTimestamp, listedAt: model.MinTimestamp, warnedAt: model.MinTimestamp, acknowledgedAt: model.MinTimestamp}
 	r.saved.Watermark = int64(model.MinTimestamp)
+	r.idlePeers = engine.IdlePeersOf(g.plan.Plan, s.Stage)
 	if s.reader = r; r.assignsSplits {
 		r.growingSource, r.discoveryInterval = engine.GrowingSourceOf(spec), engine.DiscoveryInterval(spec)
 	}
@@ -228,6 +230,7 @@ func (g *Group) pollSource(s *stage) error {
 			}
 			r.saved.Begun++
 		}
+		g.updateIdleTarget(s)
 		before := t.EngineTask().Source().ReadCount()
 		hasSplits := t.EngineTask().Source().OpenSplitCount() > 0
 		status, err := t.Poll(g.readSize.elementsToRead(g.batchSizeForRateLimits(s)))

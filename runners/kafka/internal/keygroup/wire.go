@@ -163,15 +163,15 @@ func appendWatermarkStatuses(b []byte, statuses ...watermarkStatus) []byte {
 	return b
 }
 
-func decodeWatermarkStatuses(b []byte, into []watermarkStatus) error {
+func decodeWatermarkStatuses(b []byte, into []watermarkStatus) (rest []byte, err error) {
 	var last model.Timestamp
 	for i := range into {
 		delta, n := binary.Varint(b[min(1, len(b)):])
 		if n <= 0 {
-			return MarkPermanent(fmt.Errorf("%w: only %d of %d watermarks are present", changelog.ErrCorrupt, i, len(into)))
+			return nil, MarkPermanent(fmt.Errorf("%w: only %d of %d watermarks are present", changelog.ErrCorrupt, i, len(into)))
 		}
 		last += model.Timestamp(delta)
 		into[i], b = watermarkStatus{blocks.Mark{Watermark: last, Idle: b[0]&1 != 0, Loaded: b[0]&2 != 0}, b[0]&4 != 0}, b[1+n:]
 	}
-	return nil
+	return b, nil
 }

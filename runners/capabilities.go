@@ -19,7 +19,7 @@ const (
 	BoundedTimeFilters      Capability = "bounded-time-filters"     // rows of a bounded input keep expiring after its end
 	Recovery                Capability = "recovery"                 // an unbounded job resumes from its stored state after a failure
 	WholeTransactions       Capability = "whole-transactions"       // a commit never divides a transaction of a source database
-	CompleteCommits         Capability = "complete-commits"         // nothing is committed while an SQL expression fails on a row
+	CompleteCommits         Capability = "complete-commits"         // commits wait, and the job continues, while an SQL expression fails on a row
 	EditDetection           Capability = "edit-detection"           // a resumed job detects changed Go functions downstream of a table
 	MirrorCleanup           Capability = "mirror-cleanup"           // an exclusive mirror deletes rows that the result lacks
 	Queries                 Capability = "queries"                  // the job is a [Querier]

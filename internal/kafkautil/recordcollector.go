@@ -11,12 +11,14 @@ import (
 type Sink interface {
 	// ClusterID returns the ID of the sink's cluster. It returns an error if the sink's topic does not exist.
 	ClusterID(ctx context.Context) (string, error)
+	// NewRoute returns the Context for the records that the sink adds to a collector.
+	NewRoute(*RecordCollector) context.Context
 }
 
 // A RecordCollector collects the sink records of a key group for one transaction. It is owned by that key group's goroutine.
 type RecordCollector struct {
-	// Sinks are the sinks that write to this collector.
-	Sinks map[Sink]bool
+	// Sinks has the transform names of the sinks that write to this collector.
+	Sinks map[Sink]string
 	// Limits are those of the runner's producer. Client has the runner's credentials, to fetch them.
 	Limits *BatchLimits
 	Client *kgo.Client
@@ -49,7 +51,7 @@ func WithRecordCollector(ctx context.Context, o *RecordCollector) context.Contex
 
 // RecordCollectorFor returns the collector in ctx for the sink s, or nil if s must use its own producer.
 func RecordCollectorFor(ctx context.Context, s Sink) *RecordCollector {
-	if o, ok := ctx.Value(recordCollectorKey{}).(*RecordCollector); ok && o.Sinks[s] {
+	if o, ok := ctx.Value(recordCollectorKey{}).(*RecordCollector); ok && o.Sinks[s] != "" {
 		return o
 	}
 	return nil
@@ -59,6 +61,7 @@ func RecordCollectorFor(ctx context.Context, s Sink) *RecordCollector {
 // how to explain a write error.
 type Route struct {
 	context.Context
+	Sink Sink
 	// Partition returns the partition of r in a topic with n partitions. It must be safe for concurrent use.
 	Partition func(r *kgo.Record, n int) (int, error)
 	// Explain adds a remedy to a write error.
@@ -66,6 +69,6 @@ type Route struct {
 }
 
 // NewRouteContext returns a record Context that carries a Route with the given functions.
-func NewRouteContext(partition func(r *kgo.Record, n int) (int, error), explain func(error) error) context.Context {
-	return &Route{context.Background(), partition, explain}
+func NewRouteContext(s Sink, partition func(r *kgo.Record, n int) (int, error), explain func(error) error) context.Context {
+	return &Route{context.Background(), s, partition, explain}
 }

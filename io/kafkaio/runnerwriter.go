@@ -34,6 +34,11 @@ func (s *topicSink) ClusterID(ctx context.Context) (string, error) {
 	return m.Cluster, s.withRemedy(err)
 }
 
+// NewRoute implements [kafkautil.Sink].
+func (s *topicSink) NewRoute(collector *kafkautil.RecordCollector) context.Context {
+	return s.newKafkaRunnerWriter(collector).routingCtx
+}
+
 // A kafkaRunnerWriter passes the records of one key group to the Kafka runner.
 type kafkaRunnerWriter struct {
 	sink               *topicSink
@@ -47,7 +52,7 @@ type kafkaRunnerWriter struct {
 func (s *topicSink) newKafkaRunnerWriter(collector *kafkautil.RecordCollector) *kafkaRunnerWriter {
 	w := &kafkaRunnerWriter{sink: s, collector: collector, keyPartitioner: kgo.StickyKeyPartitioner(s.Partitioner.hashFunc()).ForTopic("")}
 	w.keylessRecordCount.Store(rand.Uint32())
-	w.routingCtx = kafkautil.NewRouteContext(w.partition, s.withRemedy)
+	w.routingCtx = kafkautil.NewRouteContext(s, w.partition, s.withRemedy)
 	w.admission = admission{sink: s, limits: collector.Limits, fetchLimit: w.fetchLimit, maxBytes: math.MaxInt32}
 	return w
 }

@@ -12,8 +12,8 @@ import (
 
 // This file saves the rows of a [failingrows.Tracker] in the state log of their task.
 
-// failingRowGrace is how long a row may fail. It is longer than on the other runners, because a task cannot tell whether its
-// inputs are still loading.
+// failingRowGrace is how long a row may fail that an earlier release has stored. The job has committed results without that row,
+// and reads on to its correction.
 const failingRowGrace = 10 * time.Minute
 
 // trackerOf returns the failing rows of a key group. The step keeps them even if it cannot cache the task, because their
@@ -23,8 +23,9 @@ func (k *keyedStep) trackerOf(g int) *failingrows.Tracker {
 	defer k.mu.Unlock()
 	if k.trackers[g] == nil {
 		policy := failingrows.Policy{
-			Grace:      k.w.failingRowGrace,
-			AfterGrace: "to continue, correct the row in its source; each restart of the job reads on for that time",
+			Grace: failingRowGrace,
+			AfterGrace: "this runner cannot wait for its correction, so make the expression accept the row, as with nullif or try_cast, " +
+				"or add SET on_error = 'skip'; then restore the job from its latest checkpoint",
 			AfterInput: "correct the row in its source, or edit the query, and run the job again",
 		}
 		k.trackers[g] = failingrows.NewTracker(k.w.job.Plan.Pipeline, k.w.job, g, policy, k.w.job.Plan.Stages[k.Stage])
@@ -61,7 +62,7 @@ func (b *keyedBundle) restoreFailingRows(task *blocks.Task, failing *failingrows
 	return nil
 }
 
-// checkFailingRows returns an error if a row has failed for too long. Otherwise it adds the time of the next check to result.
+// checkFailingRows returns an error if a checkpoint after this bundle could commit results that lack a row. Otherwise it adds the time of the next check to result.
 func (b *keyedBundle) checkFailingRows(t *keyGroupTask, result *blocks.BundleResult) error {
 	hasEnded := func(int) bool { return result.Reached >= model.EndOfGlobalWindow }
 	if err := t.failing.CheckCommit(hasEnded); err != nil {
@@ -69,8 +70,11 @@ func (b *keyedBundle) checkFailingRows(t *keyGroupTask, result *blocks.BundleRes
 	}
 
 	// Bounded input ends anyway, and its results are committed only then.
-	if !b.w.unbounded || b.w.scriptedTime || t.failing.NextCheck() == model.MaxTimestamp {
+	if !b.w.unbounded || b.w.scriptedTime {
 		return nil
+	}
+	if err := t.failing.CheckNoNewRows(); err != nil || t.failing.NextCheck() == model.MaxTimestamp {
+		return err
 	}
 	hasLoaded := func(int) bool { return true }
 	if err := t.failing.Check(b.w.now(), hasLoaded, b.bundle.Logger(b.transformID)); err != nil {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/util/usercode"
@@ -66,15 +65,15 @@ func TestAFailingRowAtTheEndOfTheInputFailsTheJob(t *testing.T) {
 	}
 }
 
-func TestAFailingRowThatStaysFailsAnUnboundedJob(t *testing.T) {
+func TestAnUnboundedJobCommitsNothingWithoutAFailingRow(t *testing.T) {
 	for seed := range uint64(3) {
 		var results ledger
-		s := story{calm: true, alone: true, grace: 30 * time.Second}
+		s := story{calm: true, alone: true}
 		_, err := s.byLuck(t, divideByRows(&results, "key 7", true), seed, func() bool { return false })
-		if err == nil || !strings.Contains(err.Error(), "key 7: division by zero; the results have lacked this row for 30s") {
+		if err == nil || !strings.Contains(err.Error(), "division by zero; this runner cannot wait for its correction") {
 			t.Errorf("seed %d: the job ended with %v", seed, err)
 		}
-		if lines := results.lines(); len(lines) != 19 {
+		if lines := results.lines(); len(lines) > 0 {
 			t.Errorf("seed %d: the job committed %q", seed, lines)
 		}
 	}

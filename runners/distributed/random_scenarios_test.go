@@ -31,8 +31,6 @@ type story struct {
 	// plain makes the job use the unsalted keys of older versions.
 	plain    bool
 	restarts int // the number of bundle failures that the job tolerates; see fnengine.Job
-	// grace is how long a withheld row may fail.
-	grace time.Duration
 	// steady emulates Flink between failures. savepoint is the job to restore, and restored is set if one was requested.
 	steady, restored bool
 	savepoint        *fnengine.Job

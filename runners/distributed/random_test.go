@@ -135,7 +135,6 @@ func (s story) byLuck(t *testing.T, p *model.Pipeline, seed uint64, until func()
 		w := r.newWorker(program.WithArguments(ctx, []string{s.version}), plan)
 		w.maxPendingBytes = 60
 		w.sinkBufferBytes = 60
-		w.failingRowGrace = s.grace
 		w.unsaltedKeys = s.plain
 		w.now = func() model.Timestamp { return timestampFromMillis(job.Now()) }
 		if s.onWorker != nil {

@@ -49,7 +49,6 @@ type worker struct {
 	// maxPendingBytes limits the total size of a sink's committables whose commit has failed.
 	maxPendingBytes int
 	sinkBufferBytes int
-	failingRowGrace time.Duration
 	// program identifies the code of this worker; see [digests.ProgramOf].
 	program    func() string
 	unverified *unverifiedResults

@@ -77,7 +77,7 @@ func advertisedAddress(address, engine string) string {
 
 // newWorker returns a worker that executes plan until ctx is done.
 func (r *Runner) newWorker(ctx context.Context, plan *blocks.Job) *worker {
-	w := &worker{job: plan, unbounded: hasUnboundedSource(plan), watermarkResolution: r.watermarkResolution, maxPendingBytes: maxPendingBytes, failingRowGrace: failingRowGrace, now: func() model.Timestamp { return model.TimestampOf(time.Now()) }}
+	w := &worker{job: plan, unbounded: hasUnboundedSource(plan), watermarkResolution: r.watermarkResolution, maxPendingBytes: maxPendingBytes, now: func() model.Timestamp { return model.TimestampOf(time.Now()) }}
 	w.outages = new(outage.Registry)
 	w.dataWarnings = datawarning.Of(plan.Plan.Pipeline)
 	w.ctx = datawarning.WithRegistry(outage.WithRegistry(ctx, w.outages), w.dataWarnings)

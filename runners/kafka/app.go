@@ -49,8 +49,8 @@ type application struct {
 	readingBacklog atomic.Bool
 	// The number of brokers in the cluster, and the replication factor of the changelog topic.
 	brokerCount, replicationFactor int
-	// transactionalSinks marks the sinks that write to this cluster, and so join the runner's transactions.
-	transactionalSinks map[kafkautil.Sink]bool
+	// transactionalSinks has the names of the sinks that write to this cluster, and so join the runner's transactions.
+	transactionalSinks map[kafkautil.Sink]string
 	// The local state stores, the memory budget of tasks that spill, and the object store for snapshots. Each is nil
 	// unless configured.
 	localStateDir *localstate.Dir
@@ -123,7 +123,7 @@ func inspectApplication(ctx context.Context, r Runner, p *model.Pipeline, create
 	if err := cmp.Or(r.Check(), p.Err()); err != nil {
 		return nil, err
 	}
-	a := &application{Runner: r, transactionalSinks: map[kafkautil.Sink]bool{}}
+	a := &application{Runner: r, transactionalSinks: map[kafkautil.Sink]string{}}
 	a.program = digests.ProgramOf(p, program.Identity(ctx))
 	if a.client, err = r.newClient(); err != nil {
 		return nil, err
@@ -187,7 +187,7 @@ func asKafkaSink(n *model.Node) (s kafkautil.Sink, ok bool) {
 
 func (a *application) writesInTransaction(n *model.Node) bool {
 	s, ok := asKafkaSink(n)
-	return ok && a.transactionalSinks[s]
+	return ok && a.transactionalSinks[s] != ""
 }
 
 func (a *application) buildPlan(ctx context.Context, p *model.Pipeline, cluster string) (err error) {
@@ -197,7 +197,9 @@ func (a *application) buildPlan(ctx context.Context, p *model.Pipeline, cluster 
 			if err != nil {
 				return fmt.Errorf("%v: %s: %w", n.Site, n.Name, err)
 			}
-			a.transactionalSinks[s] = id == cluster && id != ""
+			if id == cluster && id != "" {
+				a.transactionalSinks[s] = n.Name
+			}
 		}
 	}
 	a.blocks, err = keygroup.NewJob(p, cmp.Or(a.KeyGroups, defaultKeyGroups), a.writesInTransaction)

@@ -13,7 +13,7 @@ func (Runner) Capabilities() runners.Capabilities {
 	return runners.Capabilities{
 		Runner: "the Kafka runner",
 		Supported: []runners.Capability{
-			runners.UnboundedInput, runners.Inboxes, runners.Recovery, runners.EditDetection, runners.Queries,
+			runners.UnboundedInput, runners.Inboxes, runners.Recovery, runners.CompleteCommits, runners.EditDetection, runners.Queries,
 			runners.BoundedAcknowledgements, runners.SinkQuarantine, runners.Quarantine, runners.LiveReports, runners.ScriptedInput,
 		},
 		Remedies: map[runners.Capability]string{

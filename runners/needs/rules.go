@@ -80,9 +80,9 @@ var rules = []rule{{
 	capability:          runners.CompleteCommits,
 	isNeededBy:          func(t transform) bool { return t.hasFallibleExpression() && t.isUnbounded() && t.feedsSink() },
 	neededBy:            "an SQL expression that can fail, on an unbounded input that is updated",
-	lack:                "keeps committing if an expression fails on a row",
-	consequence:         "committed results would lack a failing row until it is corrected",
-	remedy:              "use the direct runner with -state-dir, replace a cast with try_cast, or accept the omission with SET on_error = 'skip'",
+	lack:                "cannot wait for the correction of a row on which an expression fails",
+	consequence:         "a row that fails even for a moment fails the job",
+	remedy:              "make the expression accept every row, as with nullif or try_cast, omit such rows with SET on_error = 'skip', or use the direct runner or the Kafka runner",
 	concernsStoredState: true,
 	ofStatement:         true,
 }, {

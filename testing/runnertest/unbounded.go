@@ -148,12 +148,15 @@ func commitsWaitForAFailingRow(t *trial) {
 	began := time.Now()
 	in.add(2, "a=5")
 	t.awaitRows(out, "a=20")
-	in.add(3, "b=0 c=2")
+	in.add(3, "a=0")
+	if t.runner().Capabilities().Has(runners.WholeTransactions) { // otherwise another key may overtake the failing row
+		in.add(3, "c=2")
+	}
 	time.Sleep(min(5*time.Since(began), 3*time.Second))
 	t.wantRows(out, "a=20")
 
-	in.add(4, "b=10")
-	t.awaitRows(out, "a=20 b=10 c=50")
+	in.add(4, "a=10 c=2")
+	t.awaitRows(out, "a=10 c=50")
 }
 
 func editIsRebuiltOrRefused(t *trial) {

@@ -60,6 +60,8 @@ func (s syntheticState) Puts() iter.Seq2[[]byte, []byte] {
 	}
 }
 
+var peakMemory = regexp.MustCompile(`VmHWM:\s*(\d+)`)
+
 // TestStateOfLargeCheckpoint runs each variant of the command in a separate process, and logs its duration and memory
 // use.
 func TestStateOfLargeCheckpoint(t *testing.T) {
@@ -69,7 +71,7 @@ func TestStateOfLargeCheckpoint(t *testing.T) {
 			t.Fail()
 		}
 		status, _ := os.ReadFile("/proc/self/status") // only Linux has it
-		os.Stdout.Write(status)
+		os.Stdout.Write(peakMemory.Find(status))      // other lines could contain a number that the test counts
 		return
 	}
 	dir, keys := filepath.Join(t.TempDir(), "state"), *checkpointMB*1_000_000/largeValueBytes/largeWindows
@@ -105,7 +107,7 @@ func TestStateOfLargeCheckpoint(t *testing.T) {
 			t.Fatalf("%s: want %q %d times: %v\n%s", c.name, c.want, c.count, err, out)
 		}
 		peakKB := 0
-		if m := regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(out); m != nil {
+		if m := peakMemory.FindSubmatch(out); m != nil {
 			peakKB, _ = strconv.Atoi(string(m[1]))
 		}
 		if t.Logf("%s: %v, peak memory %d MB", c.name, took.Round(time.Millisecond), peakKB>>10); peakKB > 512<<10 {

@@ -135,7 +135,7 @@ func (f *Rows) logExample(log *slog.Logger) {
 		return
 	}
 	f.Named[i].isExample = true
-	log.Warn(rowWarning, "failure", f.Named[i].failure.Err,
+	log.Warn("a row fails, and the results lack it until it changes", "failure", f.Named[i].failure.Err,
 		"to do", "nothing, if the input is still loading; otherwise correct the row in its source, or edit the query")
 }
 

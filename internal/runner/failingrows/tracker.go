@@ -3,9 +3,11 @@
 //
 // The direct runner has one Tracker for the job, and postpones its checkpoints, so it never stores such a row (job.go).
 //
-// On the Kafka runner and on Flink, key groups have no common commit point, and the retraction of such a row may depend on
-// the commits of other key groups. A key group therefore keeps committing, and fails only if a row stays for a while. Each
-// new Tracker starts that time anew, so a restarted job reads on to the correction.
+// On the Kafka runner, key groups have no common commit point, and the retraction of such a row may depend on the commits of
+// other key groups. A key group therefore keeps committing its state while the sinks wait, and fails only if a row stays for
+// a while. Each new Tracker starts that time anew, so a restarted job reads on to the correction.
+//
+// On Flink, a task can delay neither checkpoints nor sinks, so a row of an unbounded job may not outlast its bundle.
 //
 // Invariant: state that has withheld a row, or its retraction, becomes durable only together with [Tracker.Saved].
 package failingrows
@@ -32,8 +34,6 @@ const (
 	checkInterval = time.Second
 	// warningDelay keeps the rows that fail for only a few commits out of the log.
 	warningDelay = 2 * time.Second
-
-	rowWarning = "a row fails, and the results lack it until it changes"
 )
 
 // A Policy has the settings of a runner.
@@ -67,6 +67,7 @@ type withholder struct {
 	node            *model.Node
 	stage           int
 	hasRestoredRows bool
+	restoredCount   int64 // see CheckNoNewRows
 	wasLogged       bool
 }
 
@@ -110,6 +111,7 @@ func (t *Tracker) Restore(saved Saved, log *slog.Logger) {
 		rows.keepAges(w.Rows)
 		w.Rows = rows
 		w.hasRestoredRows = !w.isEmpty()
+		w.restoredCount = w.count()
 		delete(renamed, w.node.Name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(renamed)) {
@@ -150,6 +152,11 @@ func (t *Tracker) withholderOf(n *model.Node) *withholder {
 func (t *Tracker) HasRestoredRows(n *model.Node) bool {
 	w := t.withholderOf(n)
 	return w != nil && w.hasRestoredRows
+}
+
+// HasRows reports whether a row of a stage fails.
+func (t *Tracker) HasRows(stage int) bool {
+	return slices.ContainsFunc(t.withholders, func(w *withholder) bool { return w.stage == stage && w.count() > 0 })
 }
 
 // MayWithhold implements engine.Config.MayWithhold.
@@ -201,7 +208,7 @@ func (t *Tracker) Check(now model.Timestamp, hasLoaded func(stage int) bool, log
 		oldest := w.oldest()
 		age := oldest.age
 		if age >= t.policy.Grace {
-			return w.errorWith(oldest.Error, fmt.Sprintf("the results have lacked this row for %v; %s", age, t.policy.AfterGrace))
+			return w.errorWith(oldest.Error, fmt.Sprintf("this row has failed for %v; %s", age, t.policy.AfterGrace))
 		}
 		if age >= warningDelay && !w.wasLogged {
 			w.wasLogged = true
@@ -209,7 +216,7 @@ func (t *Tracker) Check(now model.Timestamp, hasLoaded func(stage int) bool, log
 			if t.policy.Quarantine != nil {
 				effect = "it is quarantined"
 			}
-			log.Warn(rowWarning, "transform", w.node.Name, "group", t.group, "rows", w.count(), "failure", oldest.Error,
+			log.Warn("a row fails, and no results are committed until it changes", "transform", w.node.Name, "group", t.group, "rows", w.count(), "failure", oldest.Error,
 				"to do", fmt.Sprintf("correct the row in its source; %s if the row stays for %v", effect, t.policy.Grace))
 		}
 	}
@@ -227,6 +234,17 @@ func (t *Tracker) CheckCommit(hasEnded func(stage int) bool) error {
 			return w.errorWith(w.Others.Error, "the query fails on the retraction of a row that it has accepted before an edit; undo the edit, or make the query handle the row")
 		case count > 0 && hasEnded(w.stage):
 			return w.errorWith(w.oldest().Error, "the input has ended, and the results lack this row; "+t.policy.AfterInput)
+		}
+	}
+	return nil
+}
+
+// CheckNoNewRows returns an error if more rows fail than were restored and have not been retracted.
+func (t *Tracker) CheckNoNewRows() error {
+	for _, w := range t.withholders {
+		w.restoredCount = min(w.restoredCount, w.count())
+		if w.count() > w.restoredCount {
+			return w.errorWith(w.oldest().Error, t.policy.AfterGrace)
 		}
 	}
 	return nil

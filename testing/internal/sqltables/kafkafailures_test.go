@@ -12,14 +12,21 @@ import (
 
 const sharesQuery = "SELECT shop, sum(cents / items) FROM t GROUP BY shop"
 
-// withFailingRow returns a stopped application that withholds the row with the ID 2.
+const rowFails = "a row fails, and no results are committed"
+
+// withFailingRow returns a stopped application in which the row with the ID 2 fails. It has committed the total 50, and holds
+// back the later rows, of which each key group has some.
 func withFailingRow(t *testing.T) application {
 	a := application{cluster: newCluster(t)}
-	a.produce(`2|{"shop": "a", "cents": 8, "items": 0}`, `1|{"shop": "a", "cents": 100, "items": 2}`)
+	a.produce(`1|{"shop": "a", "cents": 100, "items": 2}`)
 	job := a.start(sharesQuery, "-status", "127.0.0.1:0")
-	job.AwaitOutput("a row fails, and the results lack it")
 	job.Await("shop,total\na,50\n", a.totals)
+	a.produce(`2|{"shop": "a", "cents": 8, "items": 0}`)
+	job.AwaitOutput(rowFails)
 	sqljob.Contains(t, job.Get("/metrics"), "millrace_failing_rows{")
+	for id := 10; id < 20; id++ {
+		a.produce(fmt.Sprintf(`%d|{"shop": "b", "cents": 1, "items": 1}`, id))
+	}
 	job.Stop()
 	return a
 }
@@ -30,10 +37,20 @@ func TestAFailingRowEndsAKafkaJobUntilItIsCorrected(t *testing.T) {
 	a := withFailingRow(t)
 	a.start(sharesQuery, "-restart", "none").Fails("division by zero", "id=2", "correct the row in its source")
 	a.start(sharesQuery, "-save-to", filepath.Join(t.TempDir(), "state")).Fails("division by zero", "would lack this row")
+	sqljob.Equal(t, a.totals(), "shop,total\na,50\n")
 
 	a.produce(`2|{"shop": "a", "cents": 8, "items": 1}`)
-	a.runUntil(sharesQuery, "a,58\n")
+	a.runUntil(sharesQuery, "a,58\nb,10\n")
 	a.succeeds(sharesQuery, "-save-to", filepath.Join(t.TempDir(), "state"))
+}
+
+func TestAnEditThatAcceptsAFailingRowReleasesTheResults(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts a process for each step of an upgrade")
+	t.Parallel()
+	a := withFailingRow(t)
+	edited := strings.Replace(sharesQuery, "cents / items", "coalesce(cents / nullif(items, 0), cents)", 1)
+	a.upgrade(sharesQuery, edited)
+	a.runUntil(edited, "a,58\nb,10\n")
 }
 
 func TestAnUpgradeToTheSameProgramKeepsItsFailingRows(t *testing.T) {
@@ -42,9 +59,9 @@ func TestAnUpgradeToTheSameProgramKeepsItsFailingRows(t *testing.T) {
 	a := withFailingRow(t)
 	a.upgrade(sharesQuery, sharesQuery)
 	job := a.start(sharesQuery, "-quarantine-after", "1")
-	job.AwaitOutput("a row fails, and the results lack it")
+	job.AwaitOutput(rowFails)
 	a.produce(`2|{"shop": "a", "cents": 8, "items": 1}`)
-	job.Await("shop,total\na,58\n", a.totals)
+	job.Await("shop,total\na,58\nb,10\n", a.totals)
 	job.AwaitOutput("the failing rows were retracted")
 	job.Stop()
 }
@@ -65,7 +82,9 @@ func TestFailingRowsThatAreRetractedDoNotEndAKafkaJob(t *testing.T) {
 			}
 			produceAll(0)
 			a.produce(`-1|{"shop": "b", "cents": 1, "items": 1}`)
-			a.runUntil(query, "b,1\n")
+			job := a.start(query)
+			job.AwaitOutput(rowFails)
+			job.Stop()
 			produceAll(1)
 			a.runUntil(query, fmt.Sprintf("a,%d\nb,1\n", rows))
 			a.succeeds(query, "-save-to", filepath.Join(t.TempDir(), "state"))
@@ -93,12 +112,11 @@ func TestFailingRowsMoveWithTheirKeyGroups(t *testing.T) {
 			a.produce(fmt.Sprintf(`%d|{"shop": "a", "cents": 1, "items": %d}`, id, items))
 		}
 	}
-	const warning = "a row fails, and the results lack it"
 	produceAll(0)
 	first := a.start(sharesQuery)
-	first.AwaitOutput(warning)
+	first.AwaitOutput(rowFails)
 	second := a.start(sharesQuery)
-	second.AwaitOutput(warning)
+	second.AwaitOutput(rowFails)
 
 	produceAll(1)
 	second.Await(fmt.Sprintf("shop,total\na,%d\n", rows), a.totals)
@@ -119,7 +137,7 @@ func TestWorkersQuarantineOnlyTheRowsThatKeepFailing(t *testing.T) {
 	a := application{cluster: newCluster(t)}
 	a.produce(`1|{"shop": "a", "cents": 100, "items": 0}`, `2|{"shop": "a", "cents": 8, "items": 0}`)
 	job := a.start(sharesQuery, "-quarantine-after", "1")
-	job.AwaitOutput("a row fails, and the results lack it")
+	job.AwaitOutput(rowFails)
 	a.produce(`1|{"shop": "a", "cents": 100, "items": 2}`)
 	job.AwaitOutput("an element is quarantined")
 	job.Stop()

@@ -36,7 +36,7 @@ CREATE MATERIALIZED VIEW shops AS SELECT shop, count(*) FROM orders GROUP BY sho
 	sqljob.Equal(t, explain(true, "-state-dir="+filepath.Join(dir, "state")), "")
 	sqljob.Equal(t, explain(true, "-runner=distributed"), `
   job.sql:4: table orders: Flink does not keep the transactions of a database whole
-  job.sql:4: the query of totals: Flink keeps committing if an expression fails on a row
+  job.sql:4: the query of totals: Flink cannot wait for the correction of a row on which an expression fails
   job.sql:5: materialized view shops: Flink does not answer queries
 `)
 	sqljob.Contains(t, explain(true, onKafka...), "the Kafka runner does not keep the transactions of a database whole")
@@ -56,7 +56,7 @@ INSERT INTO o %s;`, settings, dir, query), 0o600))
 		if code := sqlcommand.Run(append(flags, "-explain", "-f", path), &out, &out, pgtable.Connector(), filetable.Connector()); code != 0 {
 			t.Fatalf("exit code %d: %s", code, &out)
 		}
-		return strings.Contains(out.String(), "keeps committing")
+		return strings.Contains(out.String(), "cannot wait for the correction")
 	}
 
 	for _, c := range []struct {

@@ -82,6 +82,9 @@ func (g *Group) TakeCommitBatch(c CommitBatchOptions) (p *CommitBatch, err error
 	if err := g.saveFailingRows(); err != nil {
 		return nil, err
 	}
+	if err := g.holdOrReleaseRecords(); err != nil {
+		return nil, err
+	}
 	g.resetTransactionDeferral()
 	if g.needsAck {
 		p.broadcasts = append(p.broadcasts, frame{kind: ackFrame, number: g.index, body: binary.BigEndian.AppendUint64(nil, uint64(g.next.Offset))})
@@ -122,6 +125,7 @@ func (g *Group) finishBundles(p *CommitBatch, last bool) (err error) {
 		if err != nil {
 			return err
 		}
+		s.outputWatermark.completeness = g.completenessOf(s)
 		g.saveLastWatermark(s)
 		if s.watermarksChanged {
 			g.changelog.entry.Set(s.valueName("marks"), g.encodeSavedStatuses(s))
@@ -130,7 +134,8 @@ func (g *Group) finishBundles(p *CommitBatch, last bool) (err error) {
 		// therefore announce its idleness again.
 		changed := s.outputWatermark != s.lastBroadcastWatermark || s.reader != nil && s.reader.openedSplitCount != s.reader.lastBroadcastSplitCount
 		changesRateLimits := s.outputWatermark.Idle != s.lastBroadcastWatermark.Idle && g.batchSizeForRateLimits(s) > 0 // a change in idleness redistributes the rate limits; see limits.go
-		if changed && (s.outputWatermark.hasEnded() || s.outputWatermark.sinkHasCommitted || changesRateLimits || g.hasRemoteConsumers(s)) || s.sentSinceCommitBatch && s.outputWatermark.Idle {
+		isAwaited := s.outputWatermark.hasEnded() || s.outputWatermark.sinkHasCommitted || changesRateLimits || g.hasRemoteConsumers(s) || g.mustAnnounceCompleteness(s)
+		if changed && isAwaited || s.sentSinceCommitBatch && s.outputWatermark.Idle {
 			p.broadcasts = g.appendLastWatermark(p.broadcasts, s)
 			body := appendWatermarkStatuses(nil, s.outputWatermark)
 			if s.reader != nil {
@@ -185,6 +190,9 @@ func (g *Group) snapshot() (*Snapshot, error) {
 	var tables []string
 	for _, name := range slices.Sorted(maps.Keys(g.changelog.lastLoggedValues)) {
 		e.Set(name, g.changelog.lastLoggedValues[name])
+	}
+	if len(g.held.records) > 0 {
+		e.Set(heldRecordsValueName, g.held.records)
 	}
 	for _, s := range g.stages {
 		e.Set(s.valueName("marks"), g.encodeSavedStatuses(s))

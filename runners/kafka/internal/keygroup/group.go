@@ -50,6 +50,11 @@ type Host struct {
 	// CommitRejected commits a batch of rejected rows, which consumes no input, and waits for its transaction. It is called
 	// during [Group.NotifyCommitted]. If it is nil, a rejected row is an error.
 	CommitRejected func(*CommitBatch) error
+	// SinkRecords may be nil if no sink writes in the runner's transactions.
+	SinkRecords SinkRecords
+	// ReleasesHeldOutput lets the sinks write although a row fails. An upgrade sets it, because it corrects each sink on the
+	// assumption that the sink has all earlier output.
+	ReleasesHeldOutput bool
 	// ReadsNoInput is set if no key group reads its sources, as while the application is saved.
 	ReadsNoInput bool
 	// SideInputLimit is shared by the key groups of the worker.
@@ -90,6 +95,7 @@ type Group struct {
 	digests                      map[*digests.Table]*digests.Record
 
 	failing *failingrows.Tracker
+	held    heldOutput
 
 	// Contents of the next commit batch.
 	outgoingRecords   [][][]byte // records by key group
@@ -159,6 +165,7 @@ func (g *Group) open() error {
 	if err := errors.Join(g.restoreServers(), g.restoreFailingRows()); err != nil {
 		return err
 	}
+	g.held.records = g.changelog.takeRestoredValue(heldRecordsValueName)
 	calls, err := g.takeImportedCalls()
 	if err != nil {
 		return err
@@ -488,6 +495,9 @@ func (g *Group) runTask(s *stage, f func(*blocks.Task) error) error {
 }
 
 func (g *Group) sendBlocks(from *stage, list []blocks.Block) {
+	if len(list) > 0 {
+		g.announceLackingOutput(from)
+	}
 	for _, b := range list {
 		f := frame{blockFrame, b.Stage, from.ID, b.Data}
 		if to := g.stages[b.Stage].sinkBuf; to != nil && to.bypassesShuffle {

@@ -103,6 +103,9 @@ func (g *Group) takeImportedCalls() (calls *blocks.PendingCalls, err error) {
 
 // AreSinksCommitted reports whether the sinks have committed all elements that they have received.
 func (g *Group) AreSinksCommitted() bool {
+	if g.mustHoldOutput() { // the sinks cannot commit, and the failing row prevents the export
+		return true
+	}
 	return !slices.ContainsFunc(g.stages, func(s *stage) bool {
 		return s.sinkBuf != nil && (s.sinkBuf.hasAtLeast(1) || s.sinkBuf.saved.Prepared != nil || !s.sinkBuf.saved.Written)
 	})

@@ -117,7 +117,7 @@ func (g *Group) flushSinkBuffer(s *stage, last bool) error {
 	}
 	canFlush := g.ownershipConfirmed && sp.saved.Prepared == nil && (g.index == 0 || s.watermarksByKeyGroup[0].sinkHasCommitted)
 	isDue := inputEnded || last || g.now >= sp.nextFlushAt || sp.hasAtLeast(sinkBufferFlushBytes)
-	if needsFlush && (canFlush && isDue || g.mayExtendCommit(s)) {
+	if needsFlush && (canFlush && isDue || g.mayExtendCommit(s)) && !g.mustHoldOutput() {
 		if err := g.writeToSink(s); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package keygroup
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -132,6 +133,7 @@ type watermarkStatus struct {
 	blocks.Mark
 	// sinkHasCommitted reports that a sink has committed at least once.
 	sinkHasCommitted bool
+	completeness     completeness
 }
 
 var (
@@ -145,14 +147,18 @@ func (m watermarkStatus) hasEnded() bool { return m.Watermark == model.MaxTimest
 func (m watermarkStatus) merge(later watermarkStatus) watermarkStatus {
 	later.Watermark, later.Loaded, later.sinkHasCommitted = max(m.Watermark, later.Watermark), m.Loaded || later.Loaded, m.sinkHasCommitted || later.sinkHasCommitted
 	later.Idle = later.Idle && !later.hasEnded()
+	later.completeness = cmp.Or(later.completeness, m.completeness)
 	return later
 }
+
+// completenessShift is the position of the completeness in the flags of an encoded status.
+const completenessShift = 3
 
 // appendWatermarkStatuses encodes each watermark as a delta from the previous one, which is usually small.
 func appendWatermarkStatuses(b []byte, statuses ...watermarkStatus) []byte {
 	var last model.Timestamp
 	for _, m := range statuses {
-		var flags byte
+		flags := byte(m.completeness) << completenessShift
 		for i, set := range []bool{m.Idle, m.Loaded, m.sinkHasCommitted} {
 			if set {
 				flags |= 1 << i
@@ -171,7 +177,7 @@ func decodeWatermarkStatuses(b []byte, into []watermarkStatus) (rest []byte, err
 			return nil, MarkPermanent(fmt.Errorf("%w: only %d of %d watermarks are present", changelog.ErrCorrupt, i, len(into)))
 		}
 		last += model.Timestamp(delta)
-		into[i], b = watermarkStatus{blocks.Mark{Watermark: last, Idle: b[0]&1 != 0, Loaded: b[0]&2 != 0}, b[0]&4 != 0}, b[1+n:]
+		into[i], b = watermarkStatus{blocks.Mark{Watermark: last, Idle: b[0]&1 != 0, Loaded: b[0]&2 != 0}, b[0]&4 != 0, completeness(b[0] >> completenessShift)}, b[1+n:]
 	}
 	return b, nil
 }

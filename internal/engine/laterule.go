@@ -1,6 +1,11 @@
 package engine
 
-import "github.com/millrace/millrace/model"
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/model"
+)
 
 // A LateRule identifies the setting that decides when an exchange drops a late element, so that diagnostics can name it.
 type LateRule uint8
@@ -17,3 +22,19 @@ const (
 
 // LateRuleOf returns the rule by which n drops late elements.
 func LateRuleOf(n *model.Node) LateRule { return ExchangeOf(n).Late }
+
+// checkLateRows fails the task if it has dropped elements although it must not; see [plan.ForbidsLateRows]. It is called only
+// at a snapshot and at the end, because the source must read on to learn how far out of order its input is.
+func (t *Task) checkLateRows() {
+	if t.receiver == nil || t.err != nil {
+		return
+	}
+	n := t.cfg.Stage.Head
+	dropped := t.ops[slices.IndexFunc(t.ops, func(op *Op) bool { return op.Node == n })].Counts.Dropped
+	if dropped == 0 {
+		return
+	}
+	if err := plan.LateRowsError(n, dropped); err != nil {
+		t.err = &model.UserError{Transform: n.Name, Label: n.Label, Site: n.Site, Err: err}
+	}
+}

@@ -88,6 +88,22 @@ func (WithholdsFailures) isAnnotation() {}
 // HasWithholdsFailures reports whether n is marked with [WithholdsFailures].
 func HasWithholdsFailures(n *model.Node) bool { return len(annotationsOf[WithholdsFailures](n)) > 0 }
 
+// ForbidsLateRows marks an exchange that must fail if it has dropped a late element, before its results become final.
+type ForbidsLateRows struct {
+	// Explain returns the error.
+	Explain func(dropped int64) error
+}
+
+func (ForbidsLateRows) isAnnotation() {}
+
+// LateRowsError returns the error for the elements that n has dropped, or nil if n is not marked with [ForbidsLateRows].
+func LateRowsError(n *model.Node, dropped int64) error {
+	for _, a := range annotationsOf[ForbidsLateRows](n) {
+		return a.Explain(dropped)
+	}
+	return nil
+}
+
 // ComparesTimestamps marks a transform of a table whose result depends on the timestamps of the current rows.
 type ComparesTimestamps struct{}
 

@@ -47,7 +47,9 @@ type Deployment struct {
 // those of the direct runner. The runner needs [runners.UnboundedInput] and [runners.Recovery]. No other capability
 // affects these results, so no difference is tolerated.
 //
-// The subtests are recipe/NAME and generated/SEED.
+// Another life has idle partitions, and loses a worker. None of its events may be late.
+//
+// The subtests are recipe/NAME, generated/SEED and idle/SEED.
 func CheckLives(t *testing.T, c LifeConfig) {
 	for _, r := range allRecipes {
 		if r.isQuick || !c.Quick {
@@ -57,6 +59,10 @@ func CheckLives(t *testing.T, c LifeConfig) {
 	for i := range c.Generated {
 		seed := c.Seed + uint64(i)
 		t.Run(fmt.Sprint("generated/", seed), func(t *testing.T) { checkLife(t, c, generate(t, seed), seed) })
+	}
+	for i := range max(c.Generated, 1) {
+		seed := c.Seed + uint64(i)
+		t.Run(fmt.Sprint("idle/", seed), func(t *testing.T) { checkIdleLife(t, c, seed) })
 	}
 }
 
@@ -71,6 +77,7 @@ type subject func(events, updates rows) []rows
 type life struct {
 	*testing.T
 	subject subject
+	build   func() *model.Pipeline
 	start   StartFunc
 	input   *lifeInput
 	sinks   map[string]*store // by the name of the transform
@@ -123,6 +130,7 @@ var lifeSteps = []struct {
 
 func newLife(t *testing.T, s subject, seed uint64, start StartFunc) *life {
 	l := &life{T: t, subject: s, start: start, input: newLifeInput(seed), sinks: map[string]*store{}, parallelism: 1, abort: func() {}}
+	l.build = l.pipeline
 	t.Cleanup(l.kill)
 	return l
 }
@@ -160,13 +168,16 @@ func (l *life) write(name string, c rows) {
 	writeTo(c, l.sinks[name], model.Name(name))
 }
 
+func (l *life) deploymentContext() context.Context {
+	// The executable is the same, so the arguments distinguish the edited program.
+	return program.WithArguments(l.Context(), []string{fmt.Sprint(l.isEdited)})
+}
+
 func (l *life) deploy() {
 	l.Helper()
-
-	// The executable is the same, so the arguments distinguish the edited program.
-	ctx, abort := context.WithCancel(program.WithArguments(l.Context(), []string{fmt.Sprint(l.isEdited)}))
+	ctx, abort := context.WithCancel(l.deploymentContext())
 	l.abort = abort
-	jobs, err := l.start(ctx, Deployment{Build: l.pipeline, Parallelism: l.parallelism, Logger: slog.New(slog.NewTextHandler(&l.log, nil))})
+	jobs, err := l.start(ctx, Deployment{Build: l.build, Parallelism: l.parallelism, Logger: slog.New(slog.NewTextHandler(&l.log, nil))})
 	l.jobs = jobs
 	if err != nil {
 		l.fail("the job did not start: %v", err)

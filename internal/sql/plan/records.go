@@ -60,6 +60,7 @@ func (b *builder) record() {
 		inherit(o, n)
 		stages.Annotate(n, inheritSidedFilters(n))
 		stages.Annotate(n, o)
+		b.forbidLateRows(n)
 		if len(b.Functions)+len(b.Aggregates) > 0 {
 			stages.Annotate(n, goFunctions{})
 		}

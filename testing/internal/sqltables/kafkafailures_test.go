@@ -140,9 +140,9 @@ func TestWorkersQuarantineOnlyTheRowsThatKeepFailing(t *testing.T) {
 	job.AwaitOutput(rowFails)
 	a.produce(`1|{"shop": "a", "cents": 100, "items": 2}`)
 	job.AwaitOutput("an element is quarantined")
+	job.Await("shop,total\na,50\n", a.totals)
 	job.Stop()
 	sqljob.Lacks(t, job.Output(), "rejoins")
-	sqljob.Equal(t, a.totals(), "shop,total\na,50\n")
 	records := strings.Replace(a.table("t", "error text", ", to_end = true"), "'in'", "'shops-set-aside'", 1)
 	sqljob.Equal(t, sqljob.Run(t, records+"SELECT error LIKE '%id=2%' AS stayed FROM t"), "stayed\ntrue\n")
 

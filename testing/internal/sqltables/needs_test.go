@@ -76,8 +76,8 @@ INSERT INTO o %s;`, settings, dir, query), 0o600))
 		{"SELECT a.id, b.s FROM t a JOIN t b ON a.s = b.s AND a.id / b.id > 1", true},
 		{"SELECT a.id, b.s FROM t a LEFT JOIN t b ON a.s = b.s AND a.id / b.id > 1", true},
 	} {
-		if got := warns("", c.query, "-runner=kafka", "-brokers=unused.invalid:9092", "-app=t"); got != c.canFail {
-			t.Errorf("%s: on Kafka, warns is %v, want %v", c.query, got, c.canFail)
+		if warns("", c.query, "-runner=kafka", "-brokers=unused.invalid:9092", "-app=t") {
+			t.Errorf("%s: the Kafka runner warns, although it can wait", c.query)
 		}
 		if got := warns("", c.query, "-runner=distributed"); got != c.canFail {
 			t.Errorf("%s: warns is %v, want %v", c.query, got, c.canFail)

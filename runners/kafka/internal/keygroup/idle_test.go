@@ -34,8 +34,8 @@ func TestTheFirstKeyGroupThatWakesDoesNotOvertakeTheOthers(t *testing.T) {
 		says  blocks.Mark
 		want  model.Timestamp
 	}{
-		{0, blocks.Mark{Watermark: 10, Idle: true}, model.MinTimestamp},
-		{1, blocks.Mark{Watermark: 10, Idle: true}, 10},
+		{0, blocks.Mark{Watermark: 10, Idle: true, IdleUntil: 10}, model.MinTimestamp},
+		{1, blocks.Mark{Watermark: 10, Idle: true, IdleUntil: 10}, 10},
 		{0, blocks.Mark{Watermark: 50}, 10},
 		{1, blocks.Mark{Watermark: 40}, 40},
 	} {

@@ -55,6 +55,9 @@ type Follow struct {
 	FollowClock time.Duration
 	// IgnoreClock removes the lag of Delay, so that the watermark reaches the latest event time at once.
 	IgnoreClock bool
+	// MaxAhead is how far an event time may be ahead of the wall clock and still advance the watermark. A line beyond
+	// that is kept, and raises a warning. 0 means source.DefaultMaxAhead.
+	MaxAhead time.Duration
 	// Forget is how long a file is tracked after its last write. It bounds the source's state if files are never removed.
 	// A newly discovered file whose last write is older than Forget is skipped, except when the source starts for the
 	// first time. If a file is written to after it was forgotten, it is read again from the beginning. 0 tracks files for

@@ -27,6 +27,9 @@ func (f *facade) Repeats() bool                           { return f.Files.Repea
 func (f *facade) Forgets() string                         { return f.Files.Forgets() }
 func (f *facade) Newer(cutoff time.Time) []string         { return f.Files.Newer(cutoff) }
 
+// External implements [source.External].
+func (f *facade) External() {}
+
 func (f *facade) DeclareMetrics(p *model.Pipeline) { f.Files.declareMetrics(p) }
 
 func (f *facade) ZeroTimeIsMissing() bool { return f.Files.ZeroTimeIsMissing }

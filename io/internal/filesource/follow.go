@@ -39,7 +39,7 @@ func followWithDefaults(f files.Follow) files.Follow {
 func validateFollow(f *files.Follow) error {
 	switch {
 	case f == nil:
-	case min(f.Every, f.Settle, f.Delay, f.FollowClock, f.Forget) < 0:
+	case min(f.Every, f.Settle, f.Delay, f.FollowClock, f.MaxAhead, f.Forget) < 0:
 		return errors.New("a duration in Follow is negative; 0 means the default")
 	case f.IgnoreClock && f.Delay != 0:
 		return errors.New("both Follow.Delay and Follow.IgnoreClock are set; set only one")
@@ -103,6 +103,7 @@ type fileFollower struct {
 	warningCtx     context.Context // has log, and the data warnings of the job
 	hasEventTimes  bool
 	outOfOrderness time.Duration
+	ahead          timestats.AheadLimit
 
 	decoder decoderFuncs
 
@@ -155,7 +156,7 @@ func (s *Files) newFollower(ctx context.Context, split source.Split) (*fileFollo
 	log := ctxlog.FromContext(ctx).With("pattern", s.pattern())
 	return &fileFollower{
 		ledger: l, files: s, store: s.store(), options: followWithDefaults(rules),
-		log: log, warningCtx: ctxlog.WithLogger(ctx, log),
+		log: log, warningCtx: ctxlog.WithLogger(ctx, log), ahead: aheadLimit(ctx, rules),
 		eventTimeStats: timestats.EmptyRange(), now: model.MinTimestamp, nextScan: model.MinTimestamp, lastScanProgress: noScanProgress, earliestUnclassifiedProgress: noScanProgress,
 	}, nil
 }

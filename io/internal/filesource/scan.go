@@ -69,6 +69,7 @@ func (f *fileFollower) scanFiles(ctx context.Context) error {
 	l.symlinksByTarget, l.accessDenied, l.rotationSchemes = map[string]string{}, map[*trackedFile]bool{}, map[rotationScheme]bool{}
 	f.lastScan, f.lastScanWallTime = f.now, f.now.Add(-f.processingTimeOffset)
 	f.hasInaccessiblePath = false
+	f.discardTimesAhead()
 	if err := l.listFiles(); err != nil {
 		return err
 	}

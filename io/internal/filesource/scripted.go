@@ -22,6 +22,9 @@ func (s *Files) describeForScripts() scripted.Files {
 
 	d.EventTime = s.timeFunc
 	d.Watermarks = source.BoundedOutOfOrderness(s.outOfOrderness).FollowClock(follow.FollowClock)
+	if follow.MaxAhead > 0 {
+		d.Watermarks = d.Watermarks.MaxAhead(follow.MaxAhead)
+	}
 	if !follow.IgnoreClock {
 		d.MinLag = followWithDefaults(*follow).Delay + s.outOfOrderness
 	}

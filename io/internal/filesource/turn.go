@@ -105,6 +105,7 @@ func (f *fileFollower) read(ctx context.Context, limit int) (source.Status, erro
 	if err := ctx.Err(); err != nil || f.now == model.MinTimestamp {
 		return source.Status{ResumeAfter: time.Millisecond}, err
 	}
+	f.ahead.SetClock(f.now.Add(-f.processingTimeOffset))
 	defer func() {
 		f.advanceWatermark()
 		f.files.stats.Report(timestats.SplitLocation{}, f.eventTimeStats, &f.delays)
@@ -116,6 +117,7 @@ func (f *fileFollower) read(ctx context.Context, limit int) (source.Status, erro
 			before := f.readSession.elementCount
 			err = f.decoder.emit(min(limit, elementsBeforeFileSwitch-before%elementsBeforeFileSwitch))
 			limit -= f.readSession.elementCount - before
+			f.ahead.Report(f.warningCtx, "file", string(f.readSession.tracked.Path))
 			if err != nil || f.shouldSwitchFile() {
 				err = f.endReadSession(ctx, err)
 			}
@@ -183,7 +185,9 @@ func (f *fileFollower) startReadSession(ctx context.Context, e *trackedFile, ele
 // recordSampledTime records the event time of an element that is not yet emitted.
 func (f *fileFollower) recordSampledTime(t model.Timestamp) {
 	e := f.readSession.tracked
-	e.Latest = max(e.Latest, f.normalizeEventTime(t, e))
+	if t := f.normalizeEventTime(t, e); t <= f.ahead.Horizon() {
+		e.Latest = max(e.Latest, t)
+	}
 }
 
 // normalizeEventTime clamps t, the event time of an element of e, and supplies a missing year.
@@ -212,7 +216,11 @@ func (f *fileFollower) recordEmittedElement() {
 // outputTimestamp returns the output timestamp for an element with event time t.
 func (f *fileFollower) outputTimestamp(t model.Timestamp) model.Timestamp {
 	e := f.readSession.tracked
-	if t = f.normalizeEventTime(t, e); t > model.MinTimestamp {
+	t = f.normalizeEventTime(t, e)
+	if f.ahead.Exclude(t) {
+		return t
+	}
+	if t > model.MinTimestamp {
 		e.Latest, f.Latest = max(e.Latest, t), max(f.Latest, t)
 		f.eventTimeStats = timestats.Range{Earliest: min(f.eventTimeStats.Earliest, t), Latest: max(f.eventTimeStats.Latest, t), Disorder: max(f.eventTimeStats.Disorder, e.Latest-t)}
 		f.delays.Allowed = model.Timestamp(f.outOfOrderness.Microseconds())

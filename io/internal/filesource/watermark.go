@@ -1,15 +1,40 @@
 package filesource
 
 import (
+	"context"
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/util/stamping"
+	"github.com/millrace/millrace/internal/util/timestats"
+	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
 )
 
 // The watermark of followed files never passes an unread line. Only a file that has been read to its end does not hold it.
 
 func (f *fileFollower) Watermark() model.Timestamp { return f.ledger.Watermark }
+
+func aheadLimit(ctx context.Context, options files.Follow) timestats.AheadLimit {
+	if options.MaxAhead > 0 {
+		return timestats.ChosenAheadLimit(options.MaxAhead)
+	}
+	return timestats.DefaultAheadLimit(source.DefaultMaxAhead, stamping.IsClockScripted(ctx))
+}
+
+// discardTimesAhead forgets the event times that a position has from a reader without the present limit.
+func (f *fileFollower) discardTimesAhead() {
+	reached := f.ledger.Watermark
+	if f.Latest > f.ahead.Horizon() {
+		f.Latest = reached
+	}
+	for _, e := range f.Files {
+		if e.Latest > f.ahead.Horizon() {
+			e.Latest = reached
+		}
+	}
+}
 
 // unreadEventTime returns a lower bound of the event times in the unread data of e, without out-of-orderness.
 func (e *trackedFile) unreadEventTime() model.Timestamp {

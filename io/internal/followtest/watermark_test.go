@@ -132,6 +132,38 @@ func TestASuspendedFileHoldsTheWatermarkUntilItIsRepairedOrRemoved(t *testing.T)
 	}
 }
 
+func TestARowOf2099IsReportedAndMakesNothingLate(t *testing.T) {
+	timeOf := func(line string) model.Timestamp {
+		if line == "2099" {
+			return model.TimestampOf(time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC))
+		}
+		return clockTime(line)
+	}
+	for _, mode := range []files.Follow{{}, {IgnoreClock: true}} {
+		withAndWithoutRestarts(t, func(w *followFixture) {
+			w.text("*", textio.Options{EventTime: timeOf, Follow: &mode})
+			w.add("a", "2099\n09:00\n")
+			w.settles("2099", "09:00")
+			w.warned("code=event-time-ahead", w.path("a"))
+			w.watermarkIs(clockTime("09:00"))
+			w.add("a", "09:01\n")
+			w.reads("09:01")
+		})
+	}
+
+	// A position from a reader with a wider limit does not keep the watermark at the clock.
+	w := newFollowFixture(t)
+	w.text("*", textio.Options{EventTime: timeOf, Follow: &files.Follow{MaxAhead: 100 * 365 * 24 * time.Hour}})
+	w.add("a", "2099\n")
+	w.reads("2099")
+	w.behindTheClock(time.Minute)
+	reached := w.reader.Watermark()
+	w.reopenWith(func() { w.text("*", textio.Options{EventTime: timeOf}) })
+	w.settles()
+	w.watermarkIs(reached)
+	w.warned()
+}
+
 func TestTheClockCanBeIgnored(t *testing.T) {
 	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{EventTime: clockTime, Follow: &files.Follow{IgnoreClock: true}})

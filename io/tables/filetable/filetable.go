@@ -62,6 +62,7 @@ package filetable
 import (
 	"context"
 	"errors"
+	"math"
 	"path"
 	"slices"
 	"strings"
@@ -122,7 +123,7 @@ func Connector() streamsql.Option {
 var (
 	commonOptions = []string{
 		"path", "format", "sample_rows", "all_text", "union_by_name", "encoding", "max_record_bytes", "allow_no_files", "split", "on_error",
-		"follow", "follow_delay", "follow_clock", "ignore_clock", "assume_complete", "reread",
+		"follow", "follow_delay", "follow_clock", "ignore_clock", "max_ahead", "assume_complete", "reread",
 		"change_column", "overwrite", "shards", "max_file_bytes",
 	}
 	csvOptions = []string{
@@ -196,7 +197,7 @@ func newFormat(t *script.Table, name, pattern string) format {
 
 func follow(t *script.Table) *files.Follow {
 	if !t.Bool("follow") {
-		for _, option := range []string{"follow_delay", "follow_clock", "ignore_clock", "assume_complete", "reread"} {
+		for _, option := range []string{"follow_delay", "follow_clock", "ignore_clock", "max_ahead", "assume_complete", "reread"} {
 			if t.Has(option) {
 				t.Fail(option, "option %s needs the option follow", option)
 			}
@@ -210,12 +211,18 @@ func follow(t *script.Table) *files.Follow {
 		}
 	}
 
+	maxAhead := t.Duration("max_ahead")
+	if t.Has("max_ahead") && maxAhead == 0 { // no limit, as for other connectors
+		maxAhead = math.MaxInt64
+	}
+
 	// A row that is read again only replaces itself, if the table has a key and neither versions nor changes.
 	isRereadHarmless := t.Key != nil && t.EventTime == nil && !t.Has("change_column")
 	return &files.Follow{
 		Delay:          t.Duration("follow_delay"),
 		FollowClock:    t.Duration("follow_clock"),
 		IgnoreClock:    t.Bool("ignore_clock"),
+		MaxAhead:       maxAhead,
 		AssumeComplete: t.Bool("assume_complete"),
 		Reread:         t.Bool("reread") || !t.Has("reread") && isRereadHarmless,
 	}

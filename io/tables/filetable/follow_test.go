@@ -2,6 +2,7 @@ package filetable_test
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,5 +63,16 @@ func TestAFollowedTableDoesNotRepeatAnEditedFile(t *testing.T) {
 	})
 	whileWriting(t, versions, func(t *testing.T) {
 		expect(t, table+", reread = true); SELECT n FROM t LIMIT 4", "n / 10 / 20 / 10 / 21")
+	})
+}
+
+func TestARowOf2099DoesNotDropTheLaterRowsOfAFollowedTable(t *testing.T) {
+	const first = "at,n\n1999-12-31 10:00:10,1\n2099-01-01 00:00:00,100\n"
+	whileWriting(t, []string{first, first + "1999-12-31 10:00:20,2\n1999-12-31 10:01:00,4\n"}, func(t *testing.T) {
+		out, log, _ := run(`CREATE TABLE t (at timestamp, n int, WATERMARK FOR at AS at) WITH (connector = 'file', path = 'a.csv', follow = true);
+			SELECT sum(n) FROM TUMBLE(t, at, INTERVAL '1' MINUTE) GROUP BY window_start LIMIT 1`)
+		if out != "sum\n3\n" || !strings.Contains(log, "far ahead of the clock") {
+			t.Errorf("the result is %q, and the log has:\n%s", out, log)
+		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/testutil/thorough"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 )
 
@@ -206,9 +207,10 @@ func TestOnlyRowsThatKeepFailingAreQuarantined(t *testing.T) {
 	j := newScriptJob(t)
 	j.bounded = true
 	for id := range 50 {
-		j.add("t", Order{ID: id, Cents: 0, At: 1})
+		at := model.Timestamp(2 * id)
+		j.add("t", Order{ID: id, Cents: 0, At: at})
 		if id >= 3 {
-			j.add("t", Order{ID: id, Cents: 100, At: 2})
+			j.add("t", Order{ID: id, Cents: 100, At: at + 1})
 		}
 	}
 

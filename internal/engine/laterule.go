@@ -2,9 +2,12 @@ package engine
 
 import (
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/util/timestats"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
 )
 
 // A LateRule identifies the setting that decides when an exchange drops a late element, so that diagnostics can name it.
@@ -31,10 +34,32 @@ func (t *Task) checkLateRows() {
 	}
 	n := t.cfg.Stage.Head
 	dropped := t.ops[slices.IndexFunc(t.ops, func(op *Op) bool { return op.Node == n })].Counts.Dropped
-	if dropped == 0 {
+	rule, isForbidden := plan.ForbidsLateRowsOf(n)
+	if dropped == 0 || !isForbidden {
 		return
 	}
-	if err := plan.LateRowsError(n, dropped); err != nil {
+
+	var sources []plan.BoundedSource
+	for _, src := range SourcesOf(n) {
+		spec := src.Spec.(SourceSpec)
+		if !spec.Bounded() {
+			return
+		}
+		sources = append(sources, plan.BoundedSource{Node: src, NeededDelay: neededDelay(spec)})
+	}
+	if err := rule.Explain(dropped, sources); err != nil {
 		t.err = &model.UserError{Transform: n.Name, Label: n.Label, Site: n.Site, Err: err}
 	}
+}
+
+// neededDelay returns [plan.BoundedSource.NeededDelay].
+func neededDelay(spec SourceSpec) time.Duration {
+	reporter, ok := source.As[timestats.OutOfOrdernessReporter](spec.Reads())
+	if !ok {
+		return 0
+	}
+	if bound, ok := reporter.DisorderBound(); ok && bound.Needed > bound.Allowed {
+		return bound.Needed
+	}
+	return 0
 }

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/model"
 )
@@ -88,20 +89,27 @@ func (WithholdsFailures) isAnnotation() {}
 // HasWithholdsFailures reports whether n is marked with [WithholdsFailures].
 func HasWithholdsFailures(n *model.Node) bool { return len(annotationsOf[WithholdsFailures](n)) > 0 }
 
-// ForbidsLateRows marks an exchange that must fail if it has dropped a late element, before its results become final.
+// ForbidsLateRows marks an exchange that must not drop late elements if all its sources are bounded.
 type ForbidsLateRows struct {
-	// Explain returns the error.
-	Explain func(dropped int64) error
+	// Explain returns the error for dropped elements, or nil if they are acceptable after all.
+	Explain func(dropped int64, sources []BoundedSource) error
+}
+
+// A BoundedSource is a source of a transform that has dropped late elements.
+type BoundedSource struct {
+	Node *model.Node
+	// NeededDelay is how far its input is out of order, or 0 if its watermark allows for that.
+	NeededDelay time.Duration
 }
 
 func (ForbidsLateRows) isAnnotation() {}
 
-// LateRowsError returns the error for the elements that n has dropped, or nil if n is not marked with [ForbidsLateRows].
-func LateRowsError(n *model.Node, dropped int64) error {
+// ForbidsLateRowsOf returns that annotation of n, if it has one.
+func ForbidsLateRowsOf(n *model.Node) (ForbidsLateRows, bool) {
 	for _, a := range annotationsOf[ForbidsLateRows](n) {
-		return a.Explain(dropped)
+		return a, true
 	}
-	return nil
+	return ForbidsLateRows{}, false
 }
 
 // ComparesTimestamps marks a transform of a table whose result depends on the timestamps of the current rows.

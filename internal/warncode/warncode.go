@@ -54,8 +54,8 @@ var (
 		"The values of a column are discarded, because the table lacks that column.",
 		"Add the column to the table, or remove it from the rows.")
 	LineSplit = warning.Define("line-split", warning.Changed,
-		"A writer has continued the last line of a followed file that was rotated or declared complete.",
-		"Make the writer finish its line before a rotation. If it pauses within lines, do not set `Follow.AssumeComplete`.")
+		"A writer has continued the last line of a followed file that `Follow.AssumeComplete` declared complete.",
+		"If the writer pauses within lines, do not set `Follow.AssumeComplete`, or `assume_complete` in SQL.")
 )
 
 // Rows are held back.
@@ -67,8 +67,8 @@ var (
 		"A followed file or directory cannot be opened, and holds the watermark.",
 		"Correct its permissions. It is read when it becomes accessible.")
 	LineUnterminated = warning.Define("line-unterminated", warning.HeldBack,
-		"The last record of a followed file may be incomplete, so it is not read and holds the watermark.",
-		"End the record and its line. If files are complete when they appear, set `Follow.AssumeComplete`, or `assume_complete` in SQL.")
+		"The last record of a followed file may be incomplete, so it is not read. Windows and joins that need the source wait for it.",
+		"Append a line break to the file. If files are complete when they appear, set `Follow.AssumeComplete`, or `assume_complete` in SQL.")
 	EventTimeAhead = warning.Define("event-time-ahead", warning.HeldBack,
 		"An event time is further ahead of the clock than `MaxAhead`. Its row is kept, but its window closes only at that time.",
 		"Correct the producer, or divert such rows with `transforms.SplitAhead`. If the times are right, raise `MaxAhead` or `max_ahead`.")
@@ -77,10 +77,10 @@ var (
 // Rows may be lost, repeated or misread.
 var (
 	FileRewritten = warning.Define("file-rewritten", warning.AtRisk,
-		"A followed file was edited, replaced, copied or rotated in a way that can lose or repeat lines.",
+		"Another program truncated, removed or rewrote a followed file, so lines may be lost. With `Follow.Reread` or `Follow.Forget`, lines may be repeated.",
 		"Only append to followed files, rotate them by renaming, and keep them for longer than the job may be down.")
 	FilesMisselected = warning.Define("files-misselected", warning.AtRisk,
-		"A pattern may miss objects, or match files that a table format has deleted.",
+		"A pattern may miss objects, or match a copy of a file, or files that a table format has deleted.",
 		"Follow the log line, which names the pattern or the file.")
 	InputMisread = warning.Define("input-misread", warning.AtRisk,
 		"The input is ambiguous, or does not fit the declared format, so values may be wrong.",

@@ -163,13 +163,9 @@ func untypedOptions[T any](o *Options[T]) Options[any] {
 func placeholderEventTime(any) model.Timestamp { return model.MinTimestamp }
 
 func fileSourceOptions(o Options[any], text filesource.Text) filesource.Options {
-	headerLines := o.SkipLines
-	if o.Columns == nil {
-		headerLines++
-	}
 	return filesource.Options{
 		Compression: o.Compression, AllowNoFiles: o.AllowNoFiles,
 		MaxLineBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes,
-		Unsplittable: !o.SingleLineRecords, Text: text, Follow: o.Follow, HeaderLines: headerLines,
+		Unsplittable: !o.SingleLineRecords, Text: text, Follow: o.Follow,
 	}
 }

@@ -13,13 +13,13 @@ import "time"
 // It does the same, with a warning, if a file of at least 4 KiB is removed and its content appears under another name
 // within Settle.
 //
-// If a file is replaced by an edited version of itself, the job fails after Settle, because rows that were emitted
-// cannot be withdrawn. A replacement counts as edited if it repeats at least half of the file's first eight rows. It also
-// does if rows cannot be compared: for Parquet, and for a file with a header or in a bucket that had a single row.
+// If a file has any other content in place of rows that were read, and was not rotated, the job fails after Settle,
+// because rows that were emitted cannot be withdrawn. A file that stays empty or absent for Settle starts again.
 //
 // A last line without a line ending waits, and holds the watermark, until it is known to be complete. That is so in a
 // bucket and at the end of compressed data. After Settle, it is also so for a whole JSON value, in a log that has
-// been rotated, and with AssumeComplete.
+// been rotated, and with AssumeComplete. If a writer then continues the line, the job fails, unless Reread or
+// AssumeComplete is set.
 //
 // The source ignores trailing NUL bytes in an uncompressed file until the file is known to be complete. It has
 // no other protection against a copy tool that preallocates the file or writes it out of order. A disk error, or an
@@ -28,10 +28,11 @@ import "time"
 // Some losses leave no trace in the files, so the source warns of their conditions:
 //   - The newest file has disappeared during an outage longer than Settle.
 //   - A file is rotated by copying and truncating. This warning appears once per run.
-//   - A file has a later modification time and the same size.
+//   - A file is written again with the same size and the same first and last 4 KiB, and the source has no checksum of
+//     the rest. That applies to Parquet in a bucket, and to a file that only an older release has read.
 //
-// A file that appears and disappears between two scans is never listed. A file that is both edited and extended between
-// two scans counts as extended, because the source does not read it twice.
+// A file that appears and disappears between two scans is never listed. If a local file above 256 KiB grows in place,
+// the source compares only the first and last 4 KiB of its earlier content.
 type Follow struct {
 	// Every is the polling interval. 0 means one second. With many files, the interval is at least one second per
 	// 10,000 files.
@@ -42,8 +43,8 @@ type Follow struct {
 	// AssumeComplete declares that a writer never pauses for Settle within a line, as when finished files are moved
 	// into the directory. An unterminated last line is then read after Settle.
 	AssumeComplete bool
-	// Reread reads an edited file again from the beginning, instead of failing the job. Use it if repeated rows are
-	// harmless, as in a table with a key.
+	// Reread reads a rewritten file from the beginning, instead of failing the job. Use it if repeated rows are
+	// harmless, as in a table with a key, or if a rewritten file has only new rows, as a log that is rotated without a copy.
 	Reread bool
 	// Delay is the minimum lag of the watermark behind the wall clock, in addition to OutOfOrderness. It keeps one
 	// writer's lines from making those of a slower writer late, and never advances the watermark. 0 means one minute, or

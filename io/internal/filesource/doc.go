@@ -25,6 +25,7 @@
 // A source that follows its files has a single split (follow.go). The position of that split, called the ledger, lists
 // the files and their read offsets. A periodic directory scan (scan.go) updates the ledger from the file system, and
 // the reader alternates between the files (turn.go). Unread data holds the watermark (watermark.go), as does a last
-// line that may be incomplete (unterminated.go). An edited file is not read again (edited.go). The store interface (store.go) lists and opens files. To keep
-// checkpoints small, many unstarted splits can be stored as one range of file names (fold.go).
+// line that may be incomplete (unterminated.go). A rewritten file is not read again (edited.go, digest.go). The store
+// interface (store.go) lists and opens files. To keep checkpoints small, many unstarted splits can be stored as one
+// range of file names (fold.go).
 package filesource

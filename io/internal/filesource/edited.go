@@ -1,80 +1,25 @@
 package filesource
 
 import (
-	"bytes"
-	"encoding/binary"
 	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/internal/warncode"
 )
 
-// New content at the path of a tracked file is either a new file, as after the truncation of a log, or an edited version
-// of the tracked file. Reading an edited version would repeat rows, and skipping it would lose its corrections, so the
-// job fails. The two cases are distinguished by a sample of the file's first rows.
-
-const (
-	// sampledRows is the size of a rowSample. Each row adds about five bytes per file to a checkpoint.
-	sampledRows      = 8
-	rowChecksumBytes = 4
-)
+// Content does not show whether the replacement of a file has corrected rows or new ones: a correction may change every
+// row, and new rows may equal old ones. Reading corrected rows would repeat them, and skipping new rows would lose them.
+// Other content at the path of a file that has been read therefore fails the job, unless the file was rotated.
 
 // backupSuffixes are added to a file's name by editors that keep its previous version, which looks like a rotation.
 var backupSuffixes = []string{"~", ".bak", ".orig"}
 
-// A rowSample holds the checksums of the first distinct lines after a file's header.
-type rowSample []byte
-
-func (r rowSample) len() int { return len(r) / rowChecksumBytes }
-
-func (r rowSample) contains(sum []byte) bool {
-	for other := range slices.Chunk(r, rowChecksumBytes) {
-		if bytes.Equal(other, sum) {
-			return true
-		}
-	}
-	return false
-}
-
-// countShared returns the number of rows that both samples have.
-func (r rowSample) countShared(other rowSample) (n int) {
-	for sum := range slices.Chunk(r, rowChecksumBytes) {
-		if other.contains(sum) {
-			n++
-		}
-	}
-	return n
-}
-
-// sampleRows returns the sample of up to limit complete lines among the first bytes of s.
-func (l *directoryScan) sampleRows(s *scannedFile, limit int) (sample rowSample) {
-	if l.files.Options.Rows {
-		return nil
-	}
-	number := 0
-	for line := range bytes.Lines(s.writtenPrefix()) {
-		if sample.len() == limit || !bytes.HasSuffix(line, []byte("\n")) {
-			break
-		}
-		number++
-
-		// An editor may change line endings, the byte order mark and quoting. Lines with only brackets occur in any
-		// indented JSON file.
-		line = bytes.Trim(line, "\ufeff\x00\r\n\t ,[]{}")
-		line = bytes.ReplaceAll(line, []byte(`"`), nil)
-		sum := binary.BigEndian.AppendUint32(nil, checksum(line))
-		if number > l.files.Options.HeaderLines && len(line) > 0 && !sample.contains(sum) {
-			sample = append(sample, sum...)
-		}
-	}
-	return sample
-}
-
-// previousVersionsOf returns the tracked files that had the path of s, and from which rows have been emitted. The argument
+// previousVersionOf returns the tracked file that s has replaced after rows were emitted from it, or nil. The argument
 // lost holds tracked files that the scan did not find.
-func (l *directoryScan) previousVersionsOf(s *scannedFile, lost []*trackedFile) (versions []*trackedFile) {
+func (l *directoryScan) previousVersionOf(s *scannedFile, lost []*trackedFile) *trackedFile {
+	var versions []*trackedFile
 	for _, e := range lost {
-		if !l.foundTrackedFile(e) && string(e.Path) == s.Path {
+		if !l.foundTrackedFile(e) && string(e.Path) == s.Path && !l.wasRotatedAway(e, s) {
 			versions = append(versions, e)
 		}
 	}
@@ -83,63 +28,68 @@ func (l *directoryScan) previousVersionsOf(s *scannedFile, lost []*trackedFile) 
 			versions = append(versions, backup.tracked)
 		}
 	}
-	return slices.DeleteFunc(versions, func(e *trackedFile) bool { return e.Offset == 0 && e.Line == 0 })
+	for _, e := range versions {
+		if e.Offset > 0 || e.Line > 0 {
+			return e
+		}
+	}
+	return nil
 }
 
-// isEditedVersion reports whether s would repeat rows of tracked file e.
-func (l *directoryScan) isEditedVersion(e *trackedFile, s *scannedFile) bool {
-	if e.Mark.Bytes >= checksumSampleBytes && e.Mark.matchesHead(s.head) && e.Rows.len() == 0 && !hasLeadingNULs(s.head) {
-		return true // the rows are too long to sample, or the position was stored without a sample
+// wasRotatedAway reports whether rotation explains that s has the path of e, although no file has all of e's content.
+func (l *directoryScan) wasRotatedAway(e *trackedFile, s *scannedFile) bool {
+	// Rotation reuses the names of archives, but for content that begins differently.
+	if l.activeLogOf(s.Path) != "" {
+		return !e.Mark.matchesHead(s.head) || hasLeadingNULs(s.head)
 	}
 
-	// A corrected single row looks like a new one. A log is routinely replaced, but a table or document is not.
-	isLog := !l.files.Options.Rows && l.files.Options.HeaderLines == 0 && !l.store.isRemote() && e.Line > 0
-	if e.Rows.len() < 2 && !isLog {
-		return true
-	}
-
-	// Inserted rows shift the others, so the replacement has a larger sample.
-	rows := l.sampleRows(s, 8*sampledRows)
-	shared := e.Rows.countShared(rows)
-	return shared > 0 && 2*shared >= min(e.Rows.len(), rows.len())
+	// An archive that follows e shows that rotation has since deleted e, or has copied e without its last lines.
+	discoveredLater := l.Files[slices.Index(l.Files, e)+1:]
+	return slices.ContainsFunc(l.scannedFiles, func(archive *scannedFile) bool {
+		if pathStem(archive.Path) != pathStem(s.Path) || l.activeLogOf(archive.Path) != s.Path {
+			return false
+		}
+		if archive.tracked != nil {
+			return archive.Modified > e.Modified && slices.Contains(discoveredLater, archive.tracked)
+		}
+		return archive.Modified > e.Modified || l.truncatedCopyOf(archive, []*trackedFile{e}) != nil
+	})
 }
 
-// holdIfEdited reports whether s must not be read, because it is or may become an edited version of a tracked file. In
-// the first case, the scan fails once Follow.Settle has passed.
-func (l *directoryScan) holdIfEdited(s *scannedFile, lost []*trackedFile, seen untrackedFile) bool {
-	if l.options.Reread {
+// isSuperseded reports whether s has the path of e, but Follow.Reread has since read another version from that path. If
+// that edit is undone, the rows of e must be read again too.
+func (l *directoryScan) isSuperseded(e *trackedFile, s *scannedFile) bool {
+	if !l.options.Reread || e.missedScans == 0 || s.Path != string(e.Path) {
 		return false
 	}
-	for _, e := range l.previousVersionsOf(s, lost) {
-		if l.isEditedVersion(e, s) {
-			l.deferClassification(e, s)
-			l.rejectEditedFile(e, s, seen)
-			return true
-		}
-
-		// A file that is being saved may have only its header so far.
-		lacksRows := len(s.writtenPrefix()) < checksumSampleBytes && l.sampleRows(s, 1).len() == 0
-		if lacksRows && !l.hasStoppedChanging(&seen.unchanged, s.Modified) {
-			l.deferClassification(e, s)
-			return true
-		}
-	}
-	return false
+	discoveredLater := l.Files[slices.Index(l.Files, e)+1:]
+	return slices.ContainsFunc(discoveredLater, func(other *trackedFile) bool { return other.Path == e.Path })
 }
 
-// rejectEditedFile fails the scan. On a local disk it first waits for Follow.Settle, because the rotated copy of e may
-// still appear, which would make s a new file.
-func (l *directoryScan) rejectEditedFile(e *trackedFile, s *scannedFile, seen untrackedFile) {
+// holdIfRewritten reports whether s must not be read, because it has replaced a tracked file. It also fails the scan.
+// On a local disk it first waits for Follow.Settle, because a rotated copy may still appear, which would make s a new file.
+func (l *directoryScan) holdIfRewritten(s *scannedFile, lost []*trackedFile, seen untrackedFile) bool {
+	e := l.previousVersionOf(s, lost)
+	if e == nil || l.options.Reread {
+		return false
+	}
+	l.deferClassification(e, s)
+
 	restore := "restore its previous content"
 	if string(e.Path) != s.Path {
 		restore = fmt.Sprintf("rename %s back", e.Path)
 	}
 	option := l.files.language().Pick("Follow.Reread", "reread")
-	err := changedErrorf("%s was rewritten after rows were read from it, and reading it again would repeat them; "+
-		"%s or remove it, and write further rows to a file with a new name; to read all its rows again, set %s", s.Path, restore, option)
-	if l.store.isRemote() || l.now.Sub(seen.firstSeen) >= l.options.Settle {
+	err := changedErrorf("%s was rewritten after rows were read from it, and no rotated copy was found, so reading it could repeat them; "+
+		"%s or remove it, and write further rows to a file with a new name; if it has only new rows, or repeated rows are harmless, set %s",
+		s.Path, restore, option)
+
+	// A mirroring tool may deliver a rotated copy shortly after the new log, which does not deserve a warning.
+	switch waited := l.now.Sub(seen.firstSeen); {
+	case l.store.isRemote() || waited >= l.options.Settle:
 		l.err = err
-		return
+	case waited >= l.options.Settle/2:
+		l.warn(warncode.FileSuspended, e.describeProgress(), "a rewritten file is not read, and will fail the job", "error", err)
 	}
-	l.warn(warncode.FileSuspended, e.describeProgress(), "a rewritten file is not read, and will fail the job", "within", l.options.Settle, "error", err)
+	return true
 }

@@ -78,6 +78,27 @@ func (c fileContent) bytesBefore(end int64, n int) (last []byte, actualEnd int64
 // decompress is like bytesBefore for a compressed file. The third result is the error that stopped the decompressor,
 // which is io.EOF at the end of intact data.
 func (c fileContent) decompress(end int64, n int) (last []byte, actualEnd int64, stop, failure error) {
+	tail := tailWriter{limit: n}
+	stop, failure = c.decompressTo(&tail, end)
+	return tail.last, tail.written, stop, failure
+}
+
+// A tailWriter keeps the last bytes that are written to it.
+type tailWriter struct {
+	limit   int
+	last    []byte
+	written int64
+}
+
+func (w *tailWriter) Write(p []byte) (int, error) {
+	w.written += int64(len(p))
+	w.last = append(w.last, p[max(0, len(p)-w.limit):]...)
+	w.last = w.last[:copy(w.last, w.last[max(0, len(w.last)-w.limit):])]
+	return len(p), nil
+}
+
+// decompressTo writes the content before the given offset to w, which must not fail. Its errors are those of decompress.
+func (c fileContent) decompressTo(w io.Writer, end int64) (stop, failure error) {
 	stored := &rawFileReader{file: c.Handle, size: c.size}
 	var z io.Reader
 	var err error
@@ -91,14 +112,13 @@ func (c fileContent) decompress(end int64, n int) (last []byte, actualEnd int64,
 		z = d
 	}
 	buf := make([]byte, min(end, 64<<10))
-	for err == nil && actualEnd < end {
+	for done := int64(0); err == nil && done < end; {
 		var k int
-		k, err = z.Read(buf[:min(int64(len(buf)), end-actualEnd)])
-		actualEnd += int64(k)
-		last = append(last, buf[max(0, k-n):k]...)
-		last = last[:copy(last, last[max(0, len(last)-n):])]
+		k, err = z.Read(buf[:min(int64(len(buf)), end-done)])
+		done += int64(k)
+		w.Write(buf[:k])
 	}
-	return last, actualEnd, err, stored.err
+	return err, stored.err
 }
 
 func (c fileContent) readHead() ([]byte, error) {
@@ -166,6 +186,8 @@ var errChangedSinceScan = errors.New("the file has changed since the last scan")
 type liveFile struct {
 	fileContent
 	expectedFingerprint fingerprint
+	// digest is the tracked file's digest, which reading extends.
+	digest *digest
 	// mayGrow is set unless the file is known to be complete.
 	mayGrow bool
 	// ioErr is the last I/O error, as opposed to a decoding error.

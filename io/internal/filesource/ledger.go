@@ -51,8 +51,9 @@ type trackedFile struct {
 	// Start, if not empty, holds checksums of short prefixes of the file. They identify a partial copy that is too short
 	// to compare with the fingerprint in Mark.
 	Start prefixChecksums `json:"start,omitempty"`
-	// Rows identifies an edited version of the file. It is empty in the positions of older releases.
-	Rows rowSample `json:"rows,omitempty"`
+	// Digest covers the content that has been read, which may extend beyond Offset. It is empty in the positions of older
+	// releases.
+	Digest digest `json:"digest,omitzero"`
 	// NULs is the number of NUL bytes at the end of an uncompressed file, which may be preallocated space that is not yet
 	// written. The fingerprint in Mark excludes them.
 	NULs int64 `json:"nuls,omitempty"`
@@ -72,11 +73,12 @@ type trackedFile struct {
 	order          int
 	hole           int64         // the number of leading NULs; set once the file has been opened
 	before         *scanProgress // scan progress before the file appeared; nil if an earlier reader found the file
+	editedVersion  Info          // the last version of the file that did not match Digest
 	backlogEnd     int64         // file size at the time of MarkBacklog
 	quiet          unchangedPeriod
 	waiting        bool // awaiting the rest of a line, a record or compressed data
 	stalled        bool // still waiting after Follow.Settle
-	hasSuccessor   bool // rotated, and a new file at Origin has content
+	hasSuccessor   bool // rotated, and the active log has content
 	sampled        bool // the first event time has been sampled
 	drained        bool // all available compressed data has been read
 	retried        bool // suspended by an earlier reader; this reader has not warned yet
@@ -117,7 +119,7 @@ func decodeLedger(b []byte) (l ledger, err error) {
 		return ledger{}, fmt.Errorf("%w; if Follow was enabled after the checkpoint was taken, use a new state directory", err)
 	}
 	isInvalid := func(e *trackedFile) bool {
-		return e == nil || e.Path == "" || e.Offset < 0 || e.Line < 0 || e.Size < 0 || e.Mark.Bytes < 0 || e.NULs < 0 || e.NULs > e.Size || !e.Format.Valid()
+		return e == nil || e.Path == "" || e.Offset < 0 || e.Line < 0 || e.Size < 0 || e.Mark.Bytes < 0 || e.Digest.Bytes < 0 || e.NULs < 0 || e.NULs > e.Size || !e.Format.Valid()
 	}
 	if l.Files == nil || l.Current < 0 || l.Current > len(l.Files) || slices.ContainsFunc(l.Files, isInvalid) {
 		return ledger{}, stored.CorruptError("position", b, errors.New("not a valid list of followed files"))

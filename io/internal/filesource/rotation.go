@@ -7,6 +7,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/compression"
@@ -143,7 +144,7 @@ func (l *directoryScan) resumeInRotatedCopy(e *trackedFile, s *scannedFile) bool
 			"file", oldPath, "to do", "rotate by renaming")
 	}
 	if replacedInPlace {
-		l.warn(warncode.FileRewritten, oldPath, "a file was replaced by one with the same content; it is not read again", "file", oldPath)
+		l.log.Info("a file was replaced by one with the same content; it is not read again", "file", oldPath)
 	} else if s.Path != oldPath {
 		l.log.Log(l.ctx, level, "a file has the content of a missing file; resuming at that file's offset", "file", s.Path, "was", oldPath)
 	}
@@ -155,7 +156,10 @@ func (l *directoryScan) resumeInRotatedCopy(e *trackedFile, s *scannedFile) bool
 func (l *directoryScan) truncatedCopyOf(s *scannedFile, lost []*trackedFile) *trackedFile {
 	for _, e := range lost {
 		switch {
-		case l.foundTrackedFile(e) || len(s.writtenPrefix()) < checksumSampleBytes || e.Mark.Bytes <= checksumSampleBytes || !e.Mark.matchesHead(s.head):
+		case l.foundTrackedFile(e):
+		case l.isSmallTruncatedCopy(e, s):
+			return e
+		case len(s.writtenPrefix()) < checksumSampleBytes || e.Mark.Bytes <= checksumSampleBytes || !e.Mark.matchesHead(s.head):
 		case s.format != compression.None:
 			// If a log begins with NULs, all its rotated files have the same first bytes, so compare the full fingerprint.
 			var m fingerprint
@@ -167,6 +171,16 @@ func (l *directoryScan) truncatedCopyOf(s *scannedFile, lost []*trackedFile) *tr
 		}
 	}
 	return nil
+}
+
+// isSmallTruncatedCopy reports whether s is an incomplete copy of e that is too short to compare with e's fingerprint.
+// Another generation of the log may begin alike, so s must also be dated like the last write to e.
+func (l *directoryScan) isSmallTruncatedCopy(e *trackedFile, s *scannedFile) bool {
+	head := s.writtenPrefix()
+	if len(head) == 0 || len(head) >= e.Mark.headLength() || len(e.Start) == 0 || !e.Start.mayMatch(head) {
+		return false
+	}
+	return l.activeLogOf(s.Path) == string(e.Path) && time.Duration(s.Modified-e.Modified).Abs() <= time.Second
 }
 
 // trackedFileBeingRewritten searches the tracked files that the scan did not find. It returns the file that s may be in
@@ -194,11 +208,14 @@ func (l *directoryScan) deferClassification(e *trackedFile, s *scannedFile) {
 func (l *directoryScan) resumeInTruncatedCopy(e *trackedFile, s *scannedFile) {
 	l.withContent(s, func(c fileContent) error {
 		m, err := c.fingerprintPrefix(e.Mark.Bytes)
-		if err != nil || !e.Mark.matchesHead(s.head) {
+		if err != nil {
 			return err
 		}
 		l.warn(warncode.FileRewritten, s.ID, "a file is a truncated copy of a missing file; treating them as the same file, so unread lines absent from the copy are lost", "file", s.Path, "was", string(e.Path), "lines read", e.Line)
 		e.Mark, e.Offset = m, min(e.Offset, m.Bytes)
+		if e.Digest.Bytes > m.Bytes {
+			e.Digest = digest{} // reading computes it again
+		}
 		return l.linkToTrackedFile(e, s, c)
 	})
 }

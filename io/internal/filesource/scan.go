@@ -274,9 +274,15 @@ func (l *directoryScan) linkIfSameContent(e *trackedFile, s *scannedFile) bool {
 		return true
 	}
 	l.withContent(s, func(c fileContent) (err error) {
-		matches := e.Mark.matchesHead(s.head)
+		matches := e.Mark.matchesHead(s.head) && !l.isSuperseded(e, s)
 		if matches && (s.format == compression.None || !e.isUnchanged(s.Info)) {
 			matches, err = c.matchesFingerprint(e.Mark)
+		}
+		if matches && err == nil {
+			matches, err = l.keepsReadContent(e, s, c)
+		}
+		if matches && err == nil {
+			matches, err = l.keepsLastLine(e, s, c)
 		}
 		if matches && err == nil {
 			return l.linkToTrackedFile(e, s, c)
@@ -305,7 +311,6 @@ func (l *directoryScan) linkToTrackedFile(e *trackedFile, s *scannedFile, c file
 		} else if n := int64(len(s.head)); m.Bytes < n {
 			m = fingerprint{n, checksum(s.head), checksum(s.head)}
 		}
-		l.logUncheckedWrite(e, s)
 		if e.quiet.started {
 			e.quiet = unchangedPeriod{started: true, sawChange: s.ID == string(e.ID), since: l.now}
 		}
@@ -315,7 +320,6 @@ func (l *directoryScan) linkToTrackedFile(e *trackedFile, s *scannedFile, c file
 		e.waiting = e.waiting && s.format != compression.None
 		e.drained = false
 		e.stalled = false
-		e.Rows = l.sampleRows(s, sampledRows)
 	}
 	if origin := e.originalPath(); origin != s.Path && e.Path != "" {
 		e.Origin = stored.Path(origin)
@@ -419,7 +423,7 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*track
 		l.deferClassification(e, s)
 		return false
 	}
-	if l.holdIfEdited(s, lost, seen) {
+	if l.holdIfRewritten(s, lost, seen) {
 		return false
 	}
 	original, conclusive := l.findCopySource(s)
@@ -428,7 +432,7 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*track
 		l.markUnclassified(s.ID)
 		return false
 	case original != nil && s.matchesPattern:
-		l.warn(warncode.FileRewritten, s.ID, "a file begins like another existing file; reading both; if it is a copy, exclude it from the pattern", "file", s.Path, "like", original.Path)
+		l.warn(warncode.FilesMisselected, s.ID, "a file begins like another existing file; reading both; if it is a copy, exclude it from the pattern", "file", s.Path, "like", original.Path)
 		return true
 	}
 	return original == nil
@@ -479,7 +483,7 @@ func (l *directoryScan) dropMissingFiles(lost []*trackedFile) {
 		case !e.Done && e.Offset < max(e.Size, e.Mark.Bytes), !e.Done && e.Format != compression.None:
 			l.warn(warncode.FileRemoved, e.describeProgress(), "a file was removed or truncated before it was read to its end; the rest is lost", "file", path, "lines read", e.Line, "bytes read", e.Offset, "size", e.Size)
 		case l.byPath[path] != nil && e.originalPath() == path && e.Mark.Bytes > 0:
-			l.warn(warncode.FileRewritten, e.describeProgress(), "a file was truncated or replaced, and no copy of it was found; its last lines may be lost, and its new content is read from the beginning", "file", path, "lines read", e.Line)
+			l.warn(warncode.FileRewritten, e.describeProgress(), "a file was truncated or replaced, and no copy of it was found; any lines written since the last scan are lost, and its new content is read from the beginning", "file", path, "lines read", e.Line)
 		}
 		return true
 	})

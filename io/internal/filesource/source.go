@@ -41,8 +41,6 @@ type Options struct {
 	// SelfDelimited is set if the decoder can tell whether a record without a line ending is complete. If
 	// [Input.MayGrow] is true, it returns [ErrIncompleteRecord] for one that is not.
 	SelfDelimited bool
-	// HeaderLines is the number of lines before the first row, which different files may have in common.
-	HeaderLines int
 	// Rows is set for formats that are not line-based: the decoder reads the file directly and counts rows
 	// (rows.go).
 	Rows bool

@@ -22,6 +22,7 @@ type contentStream struct {
 	content         io.Reader
 	releaseDecoder  func() // releases the decoder
 	leadingNULCount int64  // the number of leading NULs that were skipped
+	decompressed    int64  // the content offset in a followed compressed file
 	// peeked is content buffered by peekHead but not yet returned by Read, and peekErr is the error that followed it.
 	peeked  []byte
 	peekErr error
@@ -91,6 +92,14 @@ func (s *contentStream) Read(p []byte) (int, error) {
 func (s *contentStream) read(p []byte) (int, error) {
 	n, err := s.content.Read(p)
 	if n > 0 && s.file.live != nil {
+		end := s.raw.offset
+		if s.file.Format != compression.None {
+			s.decompressed += int64(n)
+			end = s.decompressed
+		}
+		if err := s.file.live.recordRead(p[:n], end-int64(n)); err != nil {
+			return 0, err
+		}
 		return n, nil // return the data before the corruption; the error will recur
 	}
 	if err != nil && err != io.EOF {

@@ -30,11 +30,12 @@ const (
 
 // A fileReadSession is one uninterrupted period of reading a followed file.
 type fileReadSession struct {
-	tracked      *trackedFile
-	file         *liveFile
-	in           *Input
-	elementCount int
-	settled      bool // the file has been unchanged for Follow.Settle
+	tracked       *trackedFile
+	file          *liveFile
+	in            *Input
+	elementCount  int
+	initialDigest digest // the file's digest before this session
+	settled       bool   // the file has been unchanged for Follow.Settle
 	// unterminatedLineEnd is the file size if the file's last line is read even though it has no line ending. Otherwise it is -1.
 	unterminatedLineEnd int64
 }
@@ -164,7 +165,7 @@ func (f *fileFollower) nextFile(ctx context.Context) (*trackedFile, int, error) 
 // startReadSession opens tracked file e for reading. If the file's first event time is unknown, startReadSession only
 // determines that time and closes the file again, without emitting elements.
 func (f *fileFollower) startReadSession(ctx context.Context, e *trackedFile, elements int) error {
-	f.readSession = fileReadSession{tracked: e, elementCount: elements}
+	f.readSession = fileReadSession{tracked: e, elementCount: elements, initialDigest: e.Digest}
 	err := f.openFileToRead(ctx)
 	if err == nil {
 		err = f.decoder.begin(ctx, f.readSession.in)
@@ -238,7 +239,7 @@ func (f *fileFollower) openFileToRead(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.file = &liveFile{fileContent: fileContent{h, e.Size, e.Format}, expectedFingerprint: e.Mark, mayGrow: !f.isComplete(e)}
+	t.file = &liveFile{fileContent: fileContent{h, e.Size, e.Format}, expectedFingerprint: e.Mark, digest: &e.Digest, mayGrow: !f.isComplete(e)}
 	t.settled = f.hasStoppedChanging(&e.quiet, e.Modified)
 	end, err := f.readableEndOffset()
 	if err != nil {
@@ -248,6 +249,13 @@ func (f *fileFollower) openFileToRead(ctx context.Context) error {
 	if e.Mark.Bytes == 0 {
 		head, _ := fileContent{h, e.Size, e.Format}.readHead()
 		if _, err := detectCompression(string(e.Path), head, f.files.Options.Compression); err != nil && !e.isCompressed() {
+			return err
+		}
+	}
+
+	// A decoder of rows reads only parts of its file. Reading the other parts is cheap only on a local disk.
+	if f.files.Options.Rows && !f.store.isRemote() && !e.isCompressed() {
+		if err := t.file.digestUpTo(e.Mark.Bytes); err != nil {
 			return err
 		}
 	}
@@ -275,7 +283,7 @@ func (f *fileFollower) readableEndOffset() (end int64, err error) {
 	if c, err = f.hideTrailingNULs(e, head); err != nil {
 		return 0, err
 	}
-	if err := f.resumeAfterPartialLine(e, c); err != nil {
+	if err := f.resumeAfterPartialLine(e, c, head); err != nil {
 		return 0, err
 	}
 	if t.unterminatedLineEnd = -1; e.isCompressed() || f.files.Options.Rows {
@@ -350,6 +358,13 @@ func (f *fileFollower) endReadSession(ctx context.Context, cause error) (err err
 		if m.Bytes == e.Offset && err == nil {
 			e.Mark = m
 		}
+	}
+	if awaitsRepair && e.Digest.Bytes > e.Mark.Bytes {
+		d, err := t.file.extendDigest(t.initialDigest, e.Mark.Bytes)
+		if err != nil {
+			return err
+		}
+		e.Digest = d
 	}
 	return nil
 }

@@ -71,19 +71,3 @@ func (l *directoryScan) warnOfRemovalDuringPause(lost []*trackedFile) {
 			"file", path, "pause", pause.Round(time.Second), "to do", "retain files for longer than the job may be down")
 	}
 }
-
-// logUncheckedWrite logs a write to a file whose fingerprint omits bytes that were already read. Growth is ordinary, and
-// only reading the whole file again could show an edit that accompanies it.
-func (l *directoryScan) logUncheckedWrite(e *trackedFile, s *scannedFile) {
-	hasUncheckedLines := e.Size > 2*checksumSampleBytes && e.Offset > checksumSampleBytes
-	if !hasUncheckedLines || e.NULs > 0 || e.Aside || e.isCompressed() {
-		return
-	}
-	switch {
-	case s.ID == string(e.ID) && s.Size == e.Size && s.Modified > e.Modified:
-		l.warn(warncode.FileRewritten, s.ID, "a file was modified without growing; changes to lines that were already read are ignored",
-			"file", s.Path, "to do", "unless the file was only touched, write corrections to a new file")
-	case s.Size > e.Size && !l.files.hasLoggedGrowth.Swap(true):
-		l.log.Info("a file has grown; only its new lines are read, so any edit of earlier lines is ignored", "file", s.Path)
-	}
-}

@@ -187,24 +187,26 @@ func TestCopyAndTruncate(t *testing.T) {
 }
 
 func TestACopyThatLacksTheLastLines(t *testing.T) {
-	withAndWithoutRestarts(t, func(w *followFixture) {
-		w.text("*", textio.Options{})
-		lines, text := numbered("old", 2000)
-		w.add("app.log", text+"between\n")
-		w.reads(append(lines, "between")...)
+	forEachFileSize(t, func(w *followFixture, _ []string, text string) {
 		w.add("app.log.1", text)
+		w.add("app.log", "between\n")
+		w.reads("between")
 		w.truncate("app.log")
-		w.reads()
+		w.add("app.log", "new\n")
+		w.reads("new")
 		w.settles()
 		w.warned("is a truncated copy", "app.log.1")
 	})
 }
 
-func TestTruncationWithoutACopy(t *testing.T) {
+func TestTruncationWithoutACopyNeedsReread(t *testing.T) {
 	forEachFileSize(t, func(w *followFixture, _ []string, _ string) {
-		w.truncate("app.log") // indistinguishable from a new file that reuses the inode
+		w.truncate("app.log") // indistinguishable from an edit of every line
 		lines, longer := numbered("new", 3000)
 		w.add("app.log", longer)
+		w.failsAsRewritten("app.log")
+
+		w.reopenWith(func() { w.text("app.log", textio.Options{Follow: &files.Follow{Reread: true}}) })
 		w.reads(lines...)
 		w.settles()
 		w.warned("truncated or replaced", "app.log")
@@ -249,7 +251,7 @@ func TestACopyThatStaysIsReadWithAWarning(t *testing.T) {
 		w.add("a.gz", gz("1\n"))
 		w.reads("1")
 		w.settles("1")
-		w.warned("begins like another existing file", "a.gz")
+		w.warned("code=files-misselected", "begins like another existing file", "a.gz")
 	})
 }
 
@@ -266,7 +268,7 @@ func TestReappearingFileIsNotReadAgain(t *testing.T) {
 		w.add(".new", text)
 		w.move(".new", "b")
 		w.reads()
-		w.warned("replaced by one with the same content")
+		w.settles()
 	})
 }
 

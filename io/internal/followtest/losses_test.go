@@ -1,8 +1,6 @@
 package followtest
 
 import (
-	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -29,16 +27,31 @@ func TestRemovingTheNewestFileDuringAnOutageWarns(t *testing.T) {
 	w.warned("removed while the source was not scanning", "b.log")
 }
 
-func TestAnEditInPlaceWarns(t *testing.T) {
-	w := newFollowFixture(t)
-	w.text("app.log", textio.Options{})
-	lines, text := numbered("old", 4000)
-	w.add("app.log", text)
-	w.reads(lines...)
-	w.must(os.WriteFile(w.path("app.log"), []byte(strings.Replace(text, lines[2000], strings.ToUpper(lines[2000]), 1)), 0o666))
-	w.touch("app.log", w.now)
-	w.settles()
-	w.warned("modified without growing")
+func TestRotationMayDeleteALogDuringAnOutage(t *testing.T) {
+	forEachFileSize(t, func(w *followFixture, _ []string, _ string) {
+		w.move("app.log", "app.log.1")
+		w.add("app.log", "second\n")
+		w.reads("second")
+
+		// Both known files are deleted, and their names are reused.
+		w.now = w.now.Add(time.Hour)
+		w.save("app.log.1", "fourth\n")
+		w.now = w.now.Add(time.Hour)
+		w.save("app.log", "fifth\n")
+		w.reads("fourth", "fifth")
+		w.settles()
+		w.warned("code=file-rewritten", "no copy of it was found")
+	})
+}
+
+func TestALogThatStaysEmptyStartsAgain(t *testing.T) {
+	forEachFileSize(t, func(w *followFixture, _ []string, _ string) {
+		w.truncate("app.log")
+		w.settles()
+		w.warned("code=file-rewritten", "no copy of it was found")
+		w.add("app.log", "new\n")
+		w.reads("new")
+	})
 }
 
 func TestRotationByCopyingWarnsOnce(t *testing.T) {
@@ -63,8 +76,8 @@ func TestGrowthThatCanHideAnEditIsLoggedOnce(t *testing.T) {
 	w := newFollowFixture(t)
 	w.ctx = t.Context()
 	w.text("app.log", textio.Options{})
-	for _, want := range []string{"", `INFO msg="a file has grown`, ""} {
-		lines, text := numbered("line", 4000)
+	for _, want := range []string{"", `INFO msg="a large file has grown`, ""} {
+		lines, text := numbered("line", 40_000)
 		w.add("app.log", text)
 		w.reads(lines...)
 		log.Want(want)

@@ -26,13 +26,6 @@ func TestALongerVersionIsCopiedSlowlyOverAFile(t *testing.T) {
 }
 
 func TestAShortFileInPlaceOfALongOne(t *testing.T) {
-	forEachFileSize(t, func(w *followFixture, _ []string, _ string) {
-		w.truncate("app.log")
-		w.add("app.log", "new\n")
-		w.reads("new") // the content identifies the file as new
-		w.settles()
-		w.warned("truncated or replaced")
-	})
 	forEachFileSize(t, func(w *followFixture, lines []string, _ string) {
 		w.truncate("app.log")
 		w.add("app.log", lines[0]+"\n")

@@ -1,6 +1,8 @@
 package followtest
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -71,6 +73,72 @@ func TestTheLastLineOfARotatedLogIsCompleteOnceItsWriterHasMoved(t *testing.T) {
 		w.add("app.log", "three\n")
 		w.reads("two", "three")
 	})
+}
+
+func TestTheLastLineOfALogThatWasRotatedBeforeTheStartIsComplete(t *testing.T) {
+	withAndWithoutRestarts(t, func(w *followFixture) {
+		w.add("app.log.2.gz", gz("one"))
+		w.add("app.log.1", "two")
+		w.add("app.log", "three\n")
+		w.text("app.log*", textio.Options{})
+		w.now = w.now.Add(time.Hour)
+		w.reads("three", "two", "one")
+		w.caughtUpIs(true)
+	})
+}
+
+func TestContinuingALineThatWasReadFailsTheJob(t *testing.T) {
+	w := newFollowFixture(t)
+	w.text("app.log", textio.Options{})
+	w.add("app.log", "one\ntw")
+	w.reads("one")
+	w.move("app.log", "app.log.1")
+	w.add("app.log", "three\n")
+	w.settles("three", "tw")
+	checkpoint := w.reader.Position()
+
+	w.add("app.log.1", "o\n")
+	w.now = w.now.Add(time.Second)
+	_, err := w.step()
+	if !errors.Is(err, source.ErrChanged) || !strings.Contains(err.Error(), "line 2 of "+w.path("app.log.1")+" was continued") {
+		t.Fatal(err)
+	}
+	w.has()
+
+	// Both remedies continue from the checkpoint.
+	w.save("app.log.1", "one\ntw\n")
+	w.reader, w.step = w.open(checkpoint)
+	w.settles()
+	w.warned()
+
+	w.save("app.log.1", "one\ntwo\n")
+	w.text("app.log", textio.Options{Follow: &files.Follow{AssumeComplete: true}})
+	w.reader, w.step = w.open(checkpoint)
+	w.reads("o")
+	w.warned("code=line-split")
+}
+
+func TestRereadReadsAFileWhoseLastCellWasExtended(t *testing.T) {
+	w := newFollowFixture(t)
+	w.text("*", textio.Options{Follow: &files.Follow{AssumeComplete: true, Reread: true}})
+	w.add("a", "1,1\n2,12")
+	w.settles("1,1", "2,12")
+	w.save("a", "1,1\n2,123")
+	w.settles("1,1", "2,123")
+}
+
+func TestALateLineEndingDoesNotSplitALine(t *testing.T) {
+	for _, c := range []struct{ line, cr, rest string }{{"a", "\r", "\nb\n"}, {"\xff\xfea\x00", "\r\x00", "\n\x00b\x00\n\x00"}} {
+		w := newFollowFixture(t)
+		w.text("*", textio.Options{Follow: &files.Follow{AssumeComplete: true}})
+		w.add("a", c.line)
+		w.settles("a")
+		w.add("a", c.cr)
+		w.reads()
+		w.add("a", c.rest)
+		w.reads("b")
+		w.warned()
+	}
 }
 
 func TestOnlyAWholeJSONValueNeedsNoLineEnding(t *testing.T) {

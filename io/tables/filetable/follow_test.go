@@ -1,6 +1,7 @@
 package filetable_test
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -52,6 +53,23 @@ func TestAFollowedTableWaitsForTheEndOfARow(t *testing.T) {
 	})
 	whileWriting(t, []string{"id,n\n2,12"}, func(t *testing.T) {
 		expect(t, table+", assume_complete = true); SELECT n FROM t LIMIT 1", "n / 12")
+	})
+}
+
+func TestAJoinWaitsForTheLastRowOfALookupFile(t *testing.T) {
+	const script = `CREATE TABLE t (id int PRIMARY KEY, n int) WITH (connector = 'file', path = 'a.csv', follow = true%s);
+		SELECT n FROM (VALUES (2)) AS v (id) LEFT JOIN t USING (id) LIMIT 1`
+	const unterminated = "id,n\n1,10\n2,20"
+	whileWriting(t, []string{unterminated, unterminated + "\n"}, func(t *testing.T) {
+		out, log, _ := run(fmt.Sprintf(script, ""))
+		if !strings.Contains(out, "20") || !strings.Contains(log, "append a line break") || !strings.Contains(log, "assume_complete") {
+			t.Errorf("the result is %q, and the log has:\n%s", out, log)
+		}
+	})
+	whileWriting(t, []string{unterminated}, func(t *testing.T) {
+		if out, log, _ := run(fmt.Sprintf(script, ", assume_complete = true")); !strings.Contains(out, "20") {
+			t.Errorf("the result is %q, and the log has:\n%s", out, log)
+		}
 	})
 }
 

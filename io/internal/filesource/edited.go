@@ -88,7 +88,7 @@ func (l *directoryScan) holdIfRewritten(s *scannedFile, lost []*trackedFile, see
 	switch waited := l.now.Sub(seen.firstSeen); {
 	case l.store.isRemote() || waited >= l.options.Settle:
 		l.err = err
-	case waited >= l.options.Settle/2:
+	case waited >= l.options.Settle/2 || l.hasStoppedChanging(&seen.unchanged, s.Modified):
 		l.warn(warncode.FileSuspended, e.describeProgress(), "a rewritten file is not read, and will fail the job", "error", err)
 	}
 	return true

@@ -121,6 +121,7 @@ type fileFollower struct {
 	queue         fileQueue
 	watermarkHold model.Timestamp // minimum event time of the files awaiting data
 	awaitingData  bool            // some file is awaiting data
+	waitingBytes  int64           // the unread bytes of the files that wait for the end of a record
 	repairHold    model.Timestamp // like watermarkHold, for the files that await a repair
 	readSession   fileReadSession
 
@@ -215,6 +216,7 @@ func (f *fileFollower) rebuildQueue() {
 
 	f.queue, f.watermarkHold, f.awaitingData = f.queue[:0], model.MaxTimestamp, false
 	f.repairHold = model.MaxTimestamp
+	f.waitingBytes = 0
 	for i, e := range f.Files {
 		e.order = i
 		if e.NULs > 1 { // a copy in progress may have its original's modification time
@@ -224,12 +226,16 @@ func (f *fileFollower) rebuildQueue() {
 		settled := f.hasStoppedChanging(&e.quiet, e.Modified)
 		if e.stalled && !f.isComplete(e) {
 			warncode.LineUnterminated.Renew(f.warningCtx)
+			f.waitingBytes += e.unreadBytes()
 			f.holdUntilRepair(e)
 			continue
 		}
 		e.stalled = false
 		if e.waiting && (settled || e.isCompressed() && !e.drained && e.quiet.since < f.lastScan) {
 			e.waiting = false
+		}
+		if e.waiting {
+			f.waitingBytes += e.unreadBytes()
 		}
 		switch {
 		case e.Done && e.Aside:
@@ -268,8 +274,9 @@ func (f *fileFollower) unreadBytes() (n int64) {
 	return n
 }
 
+// Progress counts a waiting line as unread, because the initial load ends when Done reaches the first Total.
 func (f *fileFollower) Progress() source.Progress {
-	return source.Progress{Done: f.ledger.Read, Total: f.ledger.Read + f.unreadBytes()}
+	return source.Progress{Done: f.ledger.Read, Total: f.ledger.Read + f.unreadBytes() + f.waitingBytes}
 }
 
 func (f *fileFollower) Close() error {

@@ -341,6 +341,7 @@ func (f *fileFollower) endReadSession(ctx context.Context, cause error) (err err
 		e.Done, e.Aside = true, false
 	case cause == io.EOF, errors.Is(cause, ErrIncompleteRecord), e.isCompressed() && t.file.mayGrow:
 		e.waiting, e.drained = true, true
+		f.waitingBytes += e.unreadBytes()
 		f.holdWatermark(e)
 		e.stalled = t.settled
 		if e.stalled {

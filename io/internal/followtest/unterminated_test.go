@@ -29,6 +29,32 @@ func TestHalfARowWaitsHoweverLongItsWriterPauses(t *testing.T) {
 	})
 }
 
+// A side input is ready when the progress is complete or the reader has caught up.
+func TestTheInitialLoadIncludesAnUnterminatedRow(t *testing.T) {
+	w := newFollowFixture(t)
+	w.csv("*")
+	isLoaded := func(want bool) {
+		t.Helper()
+		p := w.reader.(interface{ Progress() source.Progress }).Progress()
+		if (p.Done >= p.Total) != want {
+			t.Errorf("the progress is %+v", p)
+		}
+		w.caughtUpIs(want)
+	}
+	w.add("a", "city,temp\nUlm,1\nEms,2")
+	w.after(time.Second)
+	isLoaded(false)
+	w.reads("{Ulm 1}")
+	isLoaded(false)
+	w.settles()
+	isLoaded(false)
+	w.warned("code=line-unterminated", "joins", "append a line break", "Follow.AssumeComplete")
+
+	w.add("a", "\n")
+	w.reads("{Ems 2}")
+	isLoaded(true)
+}
+
 func TestHalfALineCanBeRemoved(t *testing.T) {
 	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{})

@@ -56,9 +56,8 @@ func TestAFollowedTableWaitsForTheEndOfARow(t *testing.T) {
 	})
 }
 
-func TestAJoinWaitsForTheLastRowOfALookupFile(t *testing.T) {
-	const script = `CREATE TABLE t (id int PRIMARY KEY, n int) WITH (connector = 'file', path = 'a.csv', follow = true%s);
-		SELECT n FROM (VALUES (2)) AS v (id) LEFT JOIN t USING (id) LIMIT 1`
+func TestTheWarningOfAnUnterminatedRowNamesBothRemedies(t *testing.T) {
+	const script = "CREATE TABLE t (id int, n int) WITH (connector = 'file', path = 'a.csv', follow = true%s); SELECT n FROM t LIMIT 2"
 	const unterminated = "id,n\n1,10\n2,20"
 	whileWriting(t, []string{unterminated, unterminated + "\n"}, func(t *testing.T) {
 		out, log, _ := run(fmt.Sprintf(script, ""))

@@ -127,6 +127,7 @@ var Table = []Layer{
 	{Packages: []string{"runners/direct/internal/mirrors"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/fnapi", "internal/runner/diagnostics"}},                                                                                                                                                                                                   // independent of commits
 	{Packages: []string{"runners/direct/internal/checkpointer"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/fnapi", "internal/runner/diagnostics"}},                                                                                                                                                                                              // independent of scheduling
 	{Packages: []string{"runners/direct", "runners/distributed"}},
+	{Packages: []string{"internal/testutil/ontime"}, Except: []string{"internal/engine"}}, // a test job that uses only the public API
 	{Packages: []string{"savepoint"}},
 	{Packages: []string{"internal/kafkautil"}, Only: []string{"internal/util/stalls"}}, // independent of pipelines
 	{Packages: []string{"runners/kafka/internal/changelog"}, Only: []string{}},         // independent of log contents

@@ -75,8 +75,10 @@ type Inbox struct {
 	endpoint outage.Endpoint             // the broker that receiver.Consume reads
 	attached atomic.Pointer[attachedLog] // nil while no job is running
 	now      func() time.Time
-	// lastActiveNanos is when Consume started or a message last arrived, in Unix nanoseconds.
+	// lastActiveNanos is when Consume started or connected, or an append last ended, in Unix nanoseconds.
 	lastActiveNanos  atomic.Int64
+	activeAppends    atomic.Int64
+	isDisconnected   atomic.Bool                    // the connector knows that it cannot receive messages
 	reusedIDs        atomic.Pointer[metric.Counter] // nil unless message.Read has declared it
 	lastRefusedNanos atomic.Int64                   // when a sender was last told to retry
 	parseScripted    recordParser
@@ -175,7 +177,11 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 		return nil
 	}
 	arrived := in.now()
-	in.lastActiveNanos.Store(arrived.UnixNano())
+	in.activeAppends.Add(1)
+	defer func() {
+		in.markActive()
+		in.activeAppends.Add(-1)
+	}()
 	entries := entriesOf(batchID, messages, model.TimestampOf(arrived))
 	for i := range entries {
 		if e := &entries[i]; in.receiver.RejectReusedIDs && log.isReused(e.ID) {

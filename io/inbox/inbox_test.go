@@ -433,7 +433,10 @@ func TestTheWatermarkFollowsTheClockOnlyWhenTheQueueIsQuiet(t *testing.T) {
 		}
 		_, err := r.Read(t.Context(), 10, func(*message.Message, model.Timestamp) {})
 		must(t, err)
-		_, known := r.(source.CaughtUp).CaughtUp()
+		ago, known := r.(source.CaughtUp).CaughtUp()
+		if known && ago != 5*time.Second {
+			t.Errorf("the reader was caught up %v ago, although newer messages may be in transit", ago)
+		}
 		got, now = append(got, known), now.Add(time.Second)
 	}
 	if want := []bool{5: true, 11: true}; !slices.Equal(got, want) {

@@ -107,6 +107,12 @@ func (runnerFacade) Replayable() bool     { return true }
 // SetEndpoint is called by the connectors of brokers, before the job starts.
 func (r runnerFacade) SetEndpoint(e outage.Endpoint) { r.inbox.endpoint = e }
 
+// SetConnected is called by the connectors of brokers. The silence of a queue counts only while it is connected.
+func (r runnerFacade) SetConnected(isConnected bool) {
+	r.inbox.markActive()
+	r.inbox.isDisconnected.Store(!isConnected)
+}
+
 // Endpoint implements [outage.Client].
 func (r runnerFacade) Endpoint() outage.Endpoint { return r.inbox.endpoint }
 
@@ -168,6 +174,7 @@ func (in *Inbox) Open(ctx context.Context, s source.Split) (source.Reader[messag
 	if err != nil {
 		return nil, err
 	}
+	requestedAt := in.now()
 	_, end, err := log.Bounds(ctx)
 	if err != nil {
 		return nil, err
@@ -177,6 +184,9 @@ func (in *Inbox) Open(ctx context.Context, s source.Split) (source.Reader[messag
 		return nil, err
 	}
 	r := &reader{inbox: in, log: log, cursor: cursor, position: p, endOffset: end, initialEndOffset: end, pollInterval: 10 * time.Millisecond, recentIDs: recentIDs{retention: in.opts.DeduplicateFor, counts: map[idHash]idCount{}}}
+	if _, isLocal := log.Log.(localLog); !isLocal {
+		r.remoteEnd = newEndWatch(ctx, log, in.now, endSighting{end, requestedAt})
+	}
 	if end > 0 { // senders are retrying what they could not deliver while the job was down
 		runnerFacade{in}.Refused()
 	}
@@ -197,6 +207,7 @@ type reader struct {
 	backlogEndOffset int64
 	pollInterval     time.Duration
 	recentIDs        recentIDs
+	remoteEnd        *endWatch // nil for a localLog
 
 	entries []msglog.Entry // polled, and not yet fully emitted
 	// decoder holds the remaining messages of entries[0], once the reader has begun to emit them.
@@ -211,7 +222,7 @@ type reader struct {
 func (r *reader) consume(ctx context.Context, in *Inbox) {
 	ctx, r.cancelConsume = context.WithCancel(context.WithoutCancel(ctx))
 	r.consumeDone = make(chan struct{})
-	in.lastActiveNanos.Store(in.now().UnixNano())
+	in.markActive()
 	go func() {
 		defer close(r.consumeDone)
 		defer func() {
@@ -318,28 +329,13 @@ func (r *reader) MarkBacklog(ctx context.Context) (err error) {
 // BacklogRead implements [source.Backlogged]. It reports whether the backlog marked by MarkBacklog has been read.
 func (r *reader) BacklogRead() bool { return r.position.Next >= r.backlogEndOffset }
 
-// queueIdleThreshold is how long a queue must deliver nothing to count as empty.
-const queueIdleThreshold = 5 * time.Second
-
-// CaughtUp implements [source.CaughtUp]. An empty inbox is not enough, because the external queue that feeds it may
-// still hold messages. After downtime, the watermark must not advance with the wall clock until that queue has
-// delivered its backlog. The same holds for senders that were told to retry.
-func (r *reader) CaughtUp() (ago time.Duration, known bool) {
-	now := r.inbox.now()
-	if now.Sub(time.Unix(0, r.inbox.lastRefusedNanos.Load())) < queueIdleThreshold {
-		if log, ok := r.log.Log.(interface{ Full() bool }); ok && log.Full() { // a retry would be refused too
-			runnerFacade{r.inbox}.Refused()
-		}
-		return 0, false
-	}
-	idle := r.cancelConsume == nil || now.Sub(time.Unix(0, r.inbox.lastActiveNanos.Load())) >= queueIdleThreshold
-	return 0, idle && r.position.Next >= r.endOffset
-}
-
 func (r *reader) Close() error {
 	if r.cancelConsume != nil {
 		r.cancelConsume()
 		<-r.consumeDone
+	}
+	if r.remoteEnd != nil {
+		r.remoteEnd.stop()
 	}
 	return r.cursor.Close()
 }

@@ -2,8 +2,10 @@ package kafkaio
 
 import (
 	"context"
+	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/kafkautil"
@@ -12,6 +14,15 @@ import (
 // This file determines whether a reader has caught up with its partition. An empty fetch response does not prove
 // that: a broker also sends one to a throttled client, or when other partitions fill the response. The fetcher
 // therefore polls the leaders for end offsets and compares them with the reader's position.
+//
+// The end offset of a reader of committed records stops at the first open transaction, and hides the committed records of
+// other producers after it. Such a reader was at the end only once it has passed a high watermark.
+
+// A highWatermark is the end of a partition including open transactions, and the time at which it was requested.
+type highWatermark struct {
+	offset   int64
+	polledAt time.Time
+}
 
 const (
 	// endPollInterval is the minimum interval between end offset requests. They are sent that often only while a reader
@@ -30,12 +41,13 @@ func (f *fetcher) pollEndOffsets() {
 		return
 	}
 	f.pollingEndOffsets, f.lastEndOffsetPoll = true, time.Now()
-	req := f.endOffsetsRequest()
-	f.backgroundRequests.Go(func() { f.updateEndOffsets(req) })
+	req := f.endOffsetsRequest(f.readUncommitted)
+	uncommittedReq := f.endOffsetsRequest(true)
+	f.backgroundRequests.Go(func() { f.updateEndOffsets(req, uncommittedReq) })
 }
 
 // endOffsetsRequest builds a request for the end offsets of all partitions that have readers.
-func (f *fetcher) endOffsetsRequest() *kmsg.ListOffsetsRequest {
+func (f *fetcher) endOffsetsRequest(uncommitted bool) *kmsg.ListOffsetsRequest {
 	const latest = -1
 	topics := map[string][]kmsg.ListOffsetsRequestTopicPartition{}
 	for k := range f.queues {
@@ -45,7 +57,7 @@ func (f *fetcher) endOffsetsRequest() *kmsg.ListOffsetsRequest {
 	}
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1 // a consumer, not a replica
-	if !f.readUncommitted {
+	if !uncommitted {
 		req.IsolationLevel = 1
 	}
 	for name, partitions := range topics {
@@ -56,17 +68,55 @@ func (f *fetcher) endOffsetsRequest() *kmsg.ListOffsetsRequest {
 	return req
 }
 
-// updateEndOffsets sends req and records the end offsets. Partitions whose leader does not respond are unchanged.
-func (f *fetcher) updateEndOffsets(req *kmsg.ListOffsetsRequest) {
+// updateEndOffsets records the end offsets and high watermarks. Partitions whose leader does not respond are unchanged.
+func (f *fetcher) updateEndOffsets(req, uncommittedReq *kmsg.ListOffsetsRequest) {
 	polledAt := time.Now()
 	ctx, cancel := context.WithTimeout(f.ctx, kafkautil.RequestTimeout)
 	defer cancel()
+
+	// The requests are concurrent, so that an unreachable broker delays the poll only once.
+	var uncommittedShards []kgo.ResponseShard
+	var second sync.WaitGroup
+	if !f.readUncommitted {
+		second.Go(func() { uncommittedShards = f.client.RequestSharded(ctx, uncommittedReq) })
+	}
 	shards := f.client.RequestSharded(ctx, req)
 	f.failUnknownPartitions(shards)
 	f.reportOutages(shards)
+	second.Wait()
+	if f.readUncommitted {
+		uncommittedShards = shards
+	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.pollingEndOffsets = false
+	f.forEachListedOffset(shards, func(q *partitionQueue, offset int64) {
+		q.advanceEndOffset(offset)
+		q.endOffsetPolledAt.Store(&polledAt)
+	})
+	f.forEachListedOffset(uncommittedShards, func(q *partitionQueue, offset int64) {
+		q.recordHighWatermark(highWatermark{offset, polledAt})
+	})
+}
+
+// recordHighWatermark updates stableAt. The caller holds the fetcher's lock.
+func (q *partitionQueue) recordHighWatermark(latest highWatermark) {
+	end := q.endOffset.Load()
+	switch awaited := q.unstableEnd; {
+	case end >= latest.offset:
+		q.stableAt.Store(&latest.polledAt)
+		q.unstableEnd = nil
+	case awaited == nil:
+		q.unstableEnd = &latest
+	case end >= awaited.offset: // with overlapping transactions, the end offset never reaches the latest high watermark
+		q.stableAt.Store(&awaited.polledAt)
+		q.unstableEnd = &latest
+	}
+}
+
+// forEachListedOffset calls fn for each partition with a reader whose leader has answered.
+func (f *fetcher) forEachListedOffset(shards []kgo.ResponseShard, fn func(q *partitionQueue, offset int64)) {
 	for _, shard := range shards {
 		resp, ok := shard.Resp.(*kmsg.ListOffsetsResponse)
 		if shard.Err != nil || !ok {
@@ -75,8 +125,7 @@ func (f *fetcher) updateEndOffsets(req *kmsg.ListOffsetsRequest) {
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				if q := f.queues[partitionKey{t.Topic, p.Partition}]; q != nil && p.ErrorCode == 0 && p.Offset >= 0 {
-					q.advanceEndOffset(p.Offset)
-					q.endOffsetPolledAt.Store(&polledAt)
+					fn(q, p.Offset)
 				}
 			}
 		}
@@ -122,9 +171,9 @@ func (r *reader) CaughtUp() (ago time.Duration, known bool) {
 	if r.queue == nil { // the topic was deleted
 		return time.Since(r.deletedAt), true
 	}
-	polledAt := r.queue.endOffsetPolledAt.Load() // load before the end offset, so that the offset is at least as recent
-	if polledAt == nil || r.isLagging() {
+	stableAt := r.queue.stableAt.Load() // load before the end offset, so that the offset is at least as recent
+	if stableAt == nil || r.isLagging() {
 		return 0, false
 	}
-	return time.Since(*polledAt), true
+	return time.Since(*stableAt), true
 }

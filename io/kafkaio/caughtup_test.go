@@ -27,7 +27,13 @@ func TestAReaderKnowsWhetherItHasCaughtUp(t *testing.T) {
 	if _, err := pollUntilRecords(t, r); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, func() bool { _, known := caught.CaughtUp(); return known })
+	waitFor(t, func() bool {
+		if _, err := drain(r); err != nil {
+			t.Fatal(err)
+		}
+		_, known := caught.CaughtUp()
+		return known
+	})
 	c.fake.Close()
 	waitFor(t, func() bool { ago, known := caught.CaughtUp(); return known && ago > 2*time.Second })
 	waitFor(t, func() bool { // the backlog is unknown, so the partition must not be treated as idle

@@ -72,6 +72,10 @@ type partitionQueue struct {
 	endOffset atomic.Int64
 	// endOffsetPolledAt is the time of the last successful end offset request, or nil.
 	endOffsetPolledAt atomic.Pointer[time.Time]
+	// stableAt is the time of the last request whose high watermark endOffset has reached, or nil. unstableEnd is the next
+	// such request, while an open transaction keeps endOffset below its result.
+	stableAt    atomic.Pointer[time.Time]
+	unstableEnd *highWatermark
 	// emptyOffsets is a range of offsets at the end of the partition that has no visible records. The reader has not
 	// skipped the range yet.
 	emptyOffsets        atomic.Pointer[trailingNonDataOffsets]

@@ -257,7 +257,7 @@ func TestTheEndDoesNotWaitForATransactionThatIsOpen(t *testing.T) {
 			return writer
 		}
 		aborted := begin("aborted")
-		begin("open")
+		unfinished := begin("open")
 		if err := aborted.EndTransaction(t.Context(), kgo.TryAbort); err != nil {
 			t.Fatal(err)
 		}
@@ -279,6 +279,19 @@ func TestTheEndDoesNotWaitForATransactionThatIsOpen(t *testing.T) {
 		want(t, got, "a")
 		opts.ToEnd = false
 		_, r = open(t, opts)
+		waitFor(t, func() bool { // the reader must pass the aborted record, and then wait
+			status, err := r.Read(t.Context(), 10, func(*kafkaio.Record, model.Timestamp) {})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return status.ResumeAfter > 0
+		})
+		if _, known := r.(source.CaughtUp).CaughtUp(); known {
+			t.Error("the reader is caught up, although the open transaction may hide committed records")
+		}
+		if err := unfinished.EndTransaction(t.Context(), kgo.TryAbort); err != nil {
+			t.Fatal(err)
+		}
 		waitFor(t, func() bool { // the reader must catch up, or the partition would hold back the watermark
 			if _, err := drain(r); err != nil {
 				t.Fatal(err)

@@ -65,6 +65,7 @@ func Source(opts Options) source.Source[message.Message] {
 	}
 	s.Inbox = inbox.New(opts.Inbox, r)
 	s.markConnected = broker.DeclareServer(s.Inbox, outage.AddressOfURL(opts.Broker.URL))
+	broker.SetConnected(s.Inbox, false)
 	return s
 }
 
@@ -150,6 +151,7 @@ func (o Options) runSession(ctx context.Context, in *subscriber, connected func(
 	// Subscribe in the background. Before acknowledging the subscription, the broker may send more queued messages than
 	// the channel holds, so they must be consumed concurrently.
 	subscribed := make(chan bool, 1)
+	defer broker.SetConnected(in.Inbox, false)
 	go func() {
 		missing := in.missingFilters(o)
 		moved := in.movedFilters(o)
@@ -160,6 +162,7 @@ func (o Options) runSession(ctx context.Context, in *subscriber, connected func(
 		if err == nil && len(moved) > 0 {
 			moved, err = o.subscribeAtNewAddress(ctx, client, in, deliveries)
 		}
+		broker.SetConnected(in.Inbox, err == nil)
 		subscribed <- err == nil
 		if err == nil && (len(missing) == 0 || len(moved) > 0) {
 			err = o.verifySession(ctx, client, in, deliveries)

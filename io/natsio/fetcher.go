@@ -281,7 +281,9 @@ func (f *fetcher) pollStreamState(ctx context.Context, js jetstream.JetStream, s
 		if info.Created.UnixNano() != f.deliveredPosition.streamCreatedNanos || info.State.LastSeq < expected {
 			return errors.New("the stream's state was reset")
 		}
-		f.recordStreamInfo(info, polledAt)
+		if requireLeader(info) == nil { // a lagging replica does not show the stream's end
+			f.recordStreamInfo(info, polledAt)
+		}
 		if !f.mu.TryLock() { // a delivery is in progress, or the reader is backpressured
 			stalls = 0
 			continue

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -59,7 +60,8 @@ type timedChange struct {
 type memberState struct {
 	position memberPosition
 	progress source.Progress
-	caughtUp bool
+	// endSeenAt is when the stream was last known to be at its end. It is zero while the member is not caught up.
+	endSeenAt time.Time
 	// backlogRead is the number of the last request whose backlog has been published.
 	backlogRead int
 }

@@ -195,7 +195,12 @@ func (r *memberReader) Progress() source.Progress  { return r.state.progress }
 
 // CaughtUp implements [source.CaughtUp]. A member also waits while the group reads another table, which must not count
 // as the end of its initial load.
-func (r *memberReader) CaughtUp() (time.Duration, bool) { return 0, r.state.caughtUp }
+func (r *memberReader) CaughtUp() (time.Duration, bool) {
+	if r.state.endSeenAt.IsZero() {
+		return 0, false
+	}
+	return time.Since(r.state.endSeenAt), true
+}
 
 func (r *memberReader) MarkBacklog(context.Context) error {
 	r.backlogMark = r.attempt.requestBacklogMark()

@@ -193,11 +193,17 @@ func (s *groupStream) readTransactions(ctx context.Context) error {
 		return nil
 	}
 
+	var endSeenAt time.Time
+	if now := time.Now(); status.ResumeAfter > 0 {
+		if ago, known := r.CaughtUp(); known {
+			endSeenAt = now.Add(-ago)
+		}
+	}
 	progress := r.Progress()
 	for i, t := range s.tables {
 		t.state.position = memberPosition{position: r.positions[i], SharedSlot: r.Slot}
 		t.state.progress = progress
-		t.state.caughtUp = status.ResumeAfter > 0
+		t.state.endSeenAt = endSeenAt
 		t.hasRows = true
 		if r.BacklogRead() {
 			t.state.backlogRead = s.backlogMark
@@ -249,7 +255,7 @@ func (s *groupStream) publishPart() {
 	progress.Done = min(progress.Done, progress.Total-1) // without a lag, the tables would count as loaded
 	for _, t := range s.tables {
 		t.state.progress = progress
-		t.state.caughtUp = false
+		t.state.endSeenAt = time.Time{}
 	}
 	s.publish(false)
 }

@@ -64,7 +64,7 @@ type session struct {
 	err              error
 	cancel           func()
 	wake             func()
-	backlogEndLSN    atomic.Uint64              // end of the WAL when the session began
+	firstSlotStatus  atomic.Pointer[slotStatus] // has the end of the WAL when the session began
 	latestSlotStatus atomic.Pointer[slotStatus] // nil until connected
 }
 
@@ -127,7 +127,7 @@ func (s *session) checkPosition(ctx context.Context, db conn, p *position) (err 
 	}
 	logServerRestart(ctx, s.Table, *p, status, db.majorVersion())
 	p.Location = s.table.location // the table may have been moved, or its database renamed
-	s.backlogEndLSN.Store(uint64(status.walFlushLSN))
+	s.firstSlotStatus.Store(&status)
 	return nil
 }
 
@@ -175,6 +175,8 @@ type reader struct {
 	// catalogCheckIsDue is set from MarkBacklog until the catalog has been checked. Without that check, a drain could end
 	// before the stream's next one.
 	catalogCheckIsDue bool
+	// reachedStatus is the latest slot status whose end of the WAL the reader has passed, and awaitedStatus the next one.
+	reachedStatus, awaitedStatus *slotStatus
 }
 
 // startSession runs a session for the table of c in the background.
@@ -194,6 +196,7 @@ func (r *reader) startSession(ctx context.Context, c *capture, run func(context.
 		close(s.batches)
 	}()
 	r.session = s
+	r.awaitedStatus = nil // after a failover, the WAL may end earlier
 }
 
 func (r *reader) readChanges(ctx context.Context, limit int, emit func(*changeWithPosition)) (source.Status, error) {
@@ -257,8 +260,32 @@ func (r *reader) receiveBatch(wait bool) (b *batch, open bool) {
 
 // caughtUp reports whether the reader has emitted everything that existed when the session began.
 func (r *reader) caughtUp() bool {
-	backlog := r.session.backlogEndLSN.Load()
-	return r.pos.isComplete() && backlog != 0 && uint64(r.pos.LSN) >= backlog
+	return r.pos.isComplete() && r.hasReached(r.session.firstSlotStatus.Load())
+}
+
+func (r *reader) hasReached(s *slotStatus) bool { return s != nil && r.pos.LSN >= s.walFlushLSN }
+
+// CaughtUp implements [source.CaughtUp]. A silent stream proves nothing, because the server may be unreachable or still
+// decoding. The reader must have passed an end of the WAL that the server has reported.
+func (r *reader) CaughtUp() (ago time.Duration, known bool) {
+	if r.session == nil || !r.caughtUp() {
+		return 0, false
+	}
+	if r.reachedStatus == nil {
+		r.reachedStatus = r.session.firstSlotStatus.Load()
+	}
+
+	// The awaited status stays fixed, because the reader may never reach the latest one of a busy server.
+	if r.hasReached(r.awaitedStatus) {
+		r.reachedStatus = r.awaitedStatus
+		r.awaitedStatus = nil
+	}
+	if r.awaitedStatus == nil {
+		r.awaitedStatus = r.session.latestSlotStatus.Load()
+	}
+
+	// An asynchronous commit is visible before its WAL is flushed.
+	return time.Since(r.reachedStatus.requestedAt) + idleWatermarkLag, true
 }
 
 // reportAvailability tells the job's status whether the server responds.
@@ -287,7 +314,7 @@ func (r *reader) reconnect(ctx context.Context) (source.Status, error) {
 		ctxlog.FromContext(ctx).Warn("reading from PostgreSQL failed; reconnecting", "slot", r.Slot, "error", err)
 	}
 
-	// A reader that waits counts as caught up, so the next session pauses instead.
+	// The next session pauses before it connects.
 	return source.Status{}, nil
 }
 

@@ -368,11 +368,13 @@ type slotStatus struct {
 	walFlushLSN, confirmedFlushLSN, restartLSN pglogrepl.LSN
 	timeline                                   int32
 	serverStart                                string
+	requestedAt                                time.Time // by the local clock
 }
 
 func (c *capture) querySlotStatus(ctx context.Context, db conn) (s slotStatus, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	requestedAt := time.Now()
 	r, err := db.queryRow(ctx, `SELECT (extract(epoch FROM now()) * 1e6)::bigint, pg_current_wal_flush_lsn(), confirmed_flush_lsn, restart_lsn,
 		wal_status, plugin = 'pgoutput' AND database = current_database(), ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int,
 		`+serverStart+` FROM pg_replication_slots WHERE slot_name = $1`, c.Slot)
@@ -390,7 +392,7 @@ func (c *capture) querySlotStatus(ctx context.Context, db conn) (s slotStatus, e
 	}
 	micros, err := strconv.ParseInt(r[0], 10, 64)
 	timeline, err2 := strconv.ParseInt(r[6], 10, 32)
-	return slotStatus{time.UnixMicro(micros), parseLSN(r[1]), parseLSN(r[2]), parseLSN(r[3]), int32(timeline), r[7]}, errors.Join(err, err2)
+	return slotStatus{time.UnixMicro(micros), parseLSN(r[1]), parseLSN(r[2]), parseLSN(r[3]), int32(timeline), r[7], requestedAt}, errors.Join(err, err2)
 }
 
 // checkSlot verifies that the replication slot still has all changes after position p. The server would silently skip

@@ -2,6 +2,7 @@ package pgio
 
 import (
 	"context"
+	"time"
 
 	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/model"
@@ -87,5 +88,6 @@ func (r *typedReader[T]) Watermark() model.Timestamp            { return r.untyp
 func (r *typedReader[T]) Progress() source.Progress             { return r.untyped.Progress() }
 func (r *typedReader[T]) MarkBacklog(ctx context.Context) error { return r.untyped.MarkBacklog(ctx) }
 func (r *typedReader[T]) BacklogRead() bool                     { return r.untyped.BacklogRead() }
+func (r *typedReader[T]) CaughtUp() (time.Duration, bool)       { return r.untyped.CaughtUp() }
 func (r *typedReader[T]) MayLackRows() bool                     { return r.untyped.MayLackRows() }
 func (r *typedReader[T]) Close() error                          { return r.untyped.Close() }

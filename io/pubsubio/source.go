@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"gocloud.dev/pubsub"
@@ -38,7 +39,7 @@ func Source(opts Options) source.Source[message.Message] {
 		q.Set("prefetch_count", strconv.Itoa(2*broker.BatchSize))
 		u.RawQuery = q.Encode()
 	}
-	s := subscription{url: u, messageID: opts.ID}
+	s := &subscription{url: u, messageID: opts.ID}
 	if s.messageID == nil && hasStableIDs(u.Scheme) {
 		s.messageID = func(m *pubsub.Message) string { return m.LoggableID }
 	}
@@ -51,6 +52,7 @@ func Source(opts Options) source.Source[message.Message] {
 	}
 	in := inbox.New(opts.Inbox, r)
 	s.markConnected = broker.DeclareServer(in, urlWithoutQuery(u))
+	broker.SetConnected(in, false)
 	return in
 }
 
@@ -65,19 +67,27 @@ type subscription struct {
 	url           *url.URL
 	messageID     func(*pubsub.Message) string
 	markConnected func()
+	// hasFailed is set if the last session ended with an error, also across restarts of the job in this process.
+	hasFailed atomic.Bool
 }
 
-func (s subscription) consumeIntoInbox(ctx context.Context, in *inbox.Inbox) error {
+// connectionTimeout is longer than the connection timeouts of all drivers. Drivers do not report a successful connection,
+// so a session without messages counts as connected once it has lasted that long.
+const connectionTimeout = 2 * time.Minute
+
+func (s *subscription) consumeIntoInbox(ctx context.Context, in *inbox.Inbox) error {
 	err := broker.Reconnect(ctx, in.String(), func(ctx context.Context, connected func()) error {
-		return s.runSession(ctx, in, func() {
+		err := s.runSession(ctx, in, func() {
 			s.markConnected()
 			connected()
 		})
+		s.hasFailed.Store(ctx.Err() == nil)
+		return err
 	})
 	return fmt.Errorf("pubsubio: %s: %w", urlWithoutQuery(s.url), err)
 }
 
-func (s subscription) runSession(ctx context.Context, in *inbox.Inbox, connected func()) error {
+func (s *subscription) runSession(ctx context.Context, in *inbox.Inbox, connected func()) error {
 	// The context must outlive this session, because some drivers keep it to refresh credentials.
 	sub, err := pubsub.OpenSubscription(context.WithoutCancel(ctx), s.url.String())
 	if err != nil {
@@ -88,14 +98,7 @@ func (s subscription) runSession(ctx context.Context, in *inbox.Inbox, connected
 	received := make(chan *pubsub.Message, broker.BatchSize)
 	go func() {
 		defer close(received)
-		for {
-			m, err := sub.Receive(ctx)
-			if err != nil {
-				fail(err)
-				return
-			}
-			received <- m
-		}
+		fail(s.receive(ctx, sub, in, received))
 	}()
 	defer func() {
 		fail(nil)
@@ -131,12 +134,35 @@ func (s subscription) runSession(ctx context.Context, in *inbox.Inbox, connected
 		connected()
 		return nil
 	})
-	// Drivers do not report a successful connection. Assume that a session was connected if it lasted longer than the
-	// drivers' connection timeouts, even if it received no messages.
-	if time.Since(start) > 2*time.Minute {
+	if time.Since(start) > connectionTimeout {
 		connected()
 	}
 	return err
+}
+
+// receive passes on messages until an error occurs, and tells the inbox whether the subscription is connected.
+func (s *subscription) receive(ctx context.Context, sub *pubsub.Subscription, in *inbox.Inbox, received chan<- *pubsub.Message) error {
+	defer broker.SetConnected(in, false)
+
+	// Most drivers open a subscription without contacting the service, so that alone does not end an outage.
+	if s.hasFailed.Load() {
+		probeCtx, cancel := context.WithTimeout(ctx, connectionTimeout)
+		defer cancel()
+		m, err := sub.Receive(probeCtx)
+		if err == nil {
+			received <- m
+		} else if probeCtx.Err() == nil || ctx.Err() != nil {
+			return err
+		}
+	}
+	broker.SetConnected(in, true)
+	for {
+		m, err := sub.Receive(ctx)
+		if err != nil {
+			return err
+		}
+		received <- m
+	}
 }
 
 // requestRedelivery requests prompt redelivery of a message that was not stored.

@@ -124,6 +124,7 @@ type polledUpperBound struct {
 	pollNumber        int // sequence number, from 1
 	highestCursor     cursor
 	newRows, seenRows int             // rows since the previous bound, and how many of them are in poller.seen
+	requestedAt       model.Timestamp // last processing time before the poll
 	polledAt          model.Timestamp // first processing time after the poll; MaxTimestamp until the clock advances
 }
 
@@ -199,7 +200,7 @@ func (r *poller) poll(ctx context.Context) error {
 		r.highestCursor, r.progress.Total = highest, r.progress.Total+n
 	}
 	r.pollCount++
-	m := polledUpperBound{r.pollCount, r.highestCursor, int(n), len(r.seen) - before, model.MaxTimestamp}
+	m := polledUpperBound{r.pollCount, r.highestCursor, int(n), len(r.seen) - before, r.now, model.MaxTimestamp}
 	if r.delay < 0 {
 		m.polledAt = r.now
 	}
@@ -340,7 +341,7 @@ func (r *poller) CaughtUp() (time.Duration, bool) {
 	if r.lastExhaustedBound.pollNumber == 0 || !r.isExhausted() {
 		return 0, false
 	}
-	return r.now.Sub(r.lastExhaustedBound.polledAt), true
+	return r.now.Sub(r.lastExhaustedBound.requestedAt), true
 }
 
 // MayLackRows reports whether an initial row may be unread, because it keeps changing. A mirror then deletes nothing.

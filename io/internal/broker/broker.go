@@ -70,6 +70,13 @@ func DeclareServer(inbox any, address string) (markConnected func()) {
 	return func() { hasConnected.Store(true) }
 }
 
+// SetConnected tells an inbox whether its connector can receive messages. While it cannot, the inbox holds the watermark,
+// because messages may be waiting at the broker.
+func SetConnected(inbox any, isConnected bool) {
+	in, _ := source.As[interface{ SetConnected(bool) }](inbox)
+	in.SetConnected(isConnected)
+}
+
 var urlUserinfoPattern = regexp.MustCompile(`://[^\s"]*@`)
 
 // Redact removes the credentials of URLs from err.

@@ -29,13 +29,14 @@ func LateRuleOf(n *model.Node) LateRule { return ExchangeOf(n).Late }
 // checkLateRows fails the task if it has dropped elements although it must not; see [plan.ForbidsLateRows]. It is called only
 // at a snapshot and at the end, because the source must read on to learn how far out of order its input is.
 func (t *Task) checkLateRows() {
-	if t.receiver == nil || t.err != nil {
+	n := t.cfg.Stage.Head
+	rule, isForbidden := plan.ForbidsLateRowsOf(n)
+	if !isForbidden || t.err != nil {
 		return
 	}
-	n := t.cfg.Stage.Head
-	dropped := t.ops[slices.IndexFunc(t.ops, func(op *Op) bool { return op.Node == n })].Counts.Dropped
-	rule, isForbidden := plan.ForbidsLateRowsOf(n)
-	if dropped == 0 || !isForbidden {
+	head := t.ops[slices.IndexFunc(t.ops, func(op *Op) bool { return op.Node == n })]
+	dropped := head.Counts.Dropped
+	if dropped == 0 {
 		return
 	}
 

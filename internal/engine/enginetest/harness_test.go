@@ -3,6 +3,7 @@ package enginetest
 import (
 	"context"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"slices"
 
@@ -43,6 +44,8 @@ type harnessSplitAssigner struct {
 	stopped bool             // the source is unbounded, so the harness stops it
 	limit   int              // the maximum number of elements per scheduling step
 	batch   int              // elements read from a split between watermarks; 0 means the same as the limit field
+	// idleTarget is nil unless the source has an idle timeout.
+	idleTarget func() model.Timestamp
 }
 
 type poolKey struct {
@@ -120,9 +123,22 @@ func newHarness(p *model.Pipeline, l layout, rng *rand.Rand) (*harness, error) {
 			if err := h.feed(spec, tasks, l); err != nil {
 				return nil, err
 			}
+			if peers := engine.IdlePeersOf(pl, s); peers != nil {
+				h.feeds[len(h.feeds)-1].idleTarget = func() model.Timestamp { return peers.Target(h.sourceWatermarks) }
+			}
 		}
 	}
 	return h, nil
+}
+
+func (h *harness) sourceWatermarks(s *plan.Stage) iter.Seq2[model.Timestamp, bool] {
+	return func(yield func(model.Timestamp, bool) bool) {
+		for _, t := range h.tasks[s.ID] {
+			if !yield(t.Watermark(), t.Status().Idle) {
+				return
+			}
+		}
+	}
 }
 
 func (h *harness) pool(n *model.Node, port int) engine.Pool {
@@ -173,6 +189,9 @@ func (f *harnessSplitAssigner) read(i, limit int) error {
 		floor = model.MinTimestamp
 	}
 	t.Source().SetUnassignedSplitsWatermark(floor)
+	if f.idleTarget != nil {
+		t.Source().RaiseIdleTarget(f.idleTarget())
+	}
 	status, err := t.Source().Poll(limit, max(limit, f.batch))
 	if err == nil && status.ResumeAfter > 0 && f.stopped && len(f.waiting) == 0 {
 		return t.Source().EndSource(true)

@@ -51,9 +51,11 @@ func TestIdlenessTestDetectsMutations(t *testing.T) {
 			return func(m *engine.Message) {
 				idle[m.Channel] = idle[m.Channel] || m.Idle
 				m.Idle = idle[m.Channel]
+				m.IdleUntil = model.MaxTimestamp
 			}
 		}(),
-		"all tasks are idle from the start":       func(m *engine.Message) { m.Idle = true },
+		"all tasks are idle from the start":       func(m *engine.Message) { m.Idle, m.IdleUntil = true, model.MaxTimestamp },
+		"the limit of an idle message is dropped": func(m *engine.Message) { m.IdleUntil = model.MinTimestamp },
 		"the batch of an idle message is dropped": func(m *engine.Message) { m.Batch = batchUnless(m.Batch, m.Idle) },
 	} {
 		b := newIdlenessFixture(t, pipeline)
@@ -210,6 +212,11 @@ func parseScriptTime(t *testing.T, s string) model.Timestamp {
 
 // settle reads all available input and processes all of its effects.
 func (b *idlenessFixture) settle(t *testing.T) {
+	b.readAll(t)
+	b.readAll(t) // idle splits confirm the watermarks that the others have reached
+}
+
+func (b *idlenessFixture) readAll(t *testing.T) {
 	for _, f := range b.h.feeds {
 		for i, task := range f.tasks {
 			for range len(b.taps) + 2 {

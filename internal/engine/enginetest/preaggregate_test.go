@@ -225,6 +225,7 @@ func TestALateTriggerCountsTheElementsOfAnAccumulator(t *testing.T) {
 
 	step(0)
 	step(10)
+	step(10) // the idle split confirms the watermark of the other source
 	quiet.values = make([]number, 3)
 	quiet.waiting = []model.Timestamp{2, 3, 4}
 	step(11)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -43,14 +44,15 @@ func (o *RecordCollector) Take() ([]byte, error) {
 	return encoded.Bytes(), nil
 }
 
-// PutBack inserts concatenated results of Take before the collected records.
+// PutBack inserts concatenated results of Take before the collected records. Of the upserts, it keeps only the last of each
+// key, because the earlier ones are the results that were held back.
 func (o *RecordCollector) PutBack(encoded []byte) error {
 	routes := map[string]context.Context{}
 	for s, name := range o.Sinks {
 		routes[name] = s.NewRoute(o)
 	}
 
-	later := o.TakeRecords()
+	var all []*kgo.Record
 	for decoder := json.NewDecoder(bytes.NewReader(encoded)); decoder.More(); {
 		var held heldRecord
 		if err := decoder.Decode(&held); err != nil {
@@ -63,10 +65,27 @@ func (o *RecordCollector) PutBack(encoded []byte) error {
 		for _, h := range held.Headers {
 			r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(h.Key), Value: h.Value})
 		}
-		o.Add(r)
+		all = append(all, r)
 	}
-	for _, r := range later {
+	for _, r := range withoutReplaced(append(all, o.TakeRecords()...)) {
 		o.Add(r)
 	}
 	return nil
+}
+
+func withoutReplaced(records []*kgo.Record) (kept []*kgo.Record) {
+	type row struct{ topic, key string }
+	isReplaced := map[row]bool{}
+	for _, r := range slices.Backward(records) {
+		if r.Context.(*Route).Sink.WritesUpserts() {
+			id := row{r.Topic, string(r.Key)}
+			if isReplaced[id] {
+				continue
+			}
+			isReplaced[id] = true
+		}
+		kept = append(kept, r)
+	}
+	slices.Reverse(kept)
+	return kept
 }

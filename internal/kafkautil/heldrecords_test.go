@@ -8,7 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-type routedSink struct{ Sink }
+type routedSink struct {
+	Sink
+	upserts bool
+}
+
+func (s *routedSink) WritesUpserts() bool { return s.upserts }
 
 func (s *routedSink) NewRoute(*RecordCollector) context.Context { return NewRouteContext(s, nil, nil) }
 
@@ -31,6 +36,18 @@ func TestStoredRecordsPrecedeTheCollectedOnes(t *testing.T) {
 	encoded, err := collector.Take()
 	if err != nil || !strings.HasPrefix(string(encoded), storedRecords) || len(collector.Records) > 0 {
 		t.Errorf("the records are stored as %s, with the error %v", encoded, err)
+	}
+}
+
+func TestAHeldUpsertThatHasBeenReplacedIsNotWritten(t *testing.T) {
+	sink := &routedSink{upserts: true}
+	collector := RecordCollector{Sinks: map[Sink]string{sink: "out"}}
+	collector.Add(&kgo.Record{Topic: "totals", Key: []byte("a"), Value: []byte("85"), Context: sink.NewRoute(&collector)})
+	if err := collector.PutBack([]byte(storedRecords)); err != nil {
+		t.Fatal(err)
+	}
+	if r := collector.Records; len(r) != 2 || r[0].Key != nil || string(r[1].Value) != "85" {
+		t.Errorf("the collector has %+v", r)
 	}
 }
 

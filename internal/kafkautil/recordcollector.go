@@ -13,6 +13,8 @@ type Sink interface {
 	ClusterID(ctx context.Context) (string, error)
 	// NewRoute returns the Context for the records that the sink adds to a collector.
 	NewRoute(*RecordCollector) context.Context
+	// WritesUpserts reports whether a record replaces the earlier ones with its key.
+	WritesUpserts() bool
 }
 
 // A RecordCollector collects the sink records of a key group for one transaction. It is owned by that key group's goroutine.

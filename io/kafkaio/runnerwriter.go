@@ -39,6 +39,9 @@ func (s *topicSink) NewRoute(collector *kafkautil.RecordCollector) context.Conte
 	return s.newKafkaRunnerWriter(collector).routingCtx
 }
 
+// WritesUpserts implements [kafkautil.Sink].
+func (s *topicSink) WritesUpserts() bool { return s.Upserts }
+
 // A kafkaRunnerWriter passes the records of one key group to the Kafka runner.
 type kafkaRunnerWriter struct {
 	sink               *topicSink

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
 
-// This file keeps the failing rows that key groups withhold from being lost in a savepoint.
+// This file keeps the quarantined rows that key groups withhold from being lost in a savepoint.
 //
 // A new program computes the results of those rows during its upgrade, or refuses to start. An upgrade that returns to the
 // old program computes nothing, so the key groups get their failing rows back.

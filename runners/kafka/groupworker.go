@@ -156,7 +156,6 @@ func (u *groupWorker) openKeyGroup(saved changelog.RecoveredState) (err error) {
 	host := keygroup.Host{Context: kafkautil.WithRecordCollector(u.ctx, &u.sinkRecords), Owner: randomHex(8), Taken: s.onAcknowledged, Enter: u.timeMeter.enterStage, Shares: s.rateLimitShares, Wake: func() { u.readerHasInput.Store(true); u.wake.send() }}
 	host.ReadsNoInput = s.SaveTo != ""
 	host.SinkRecords = &u.sinkRecords
-	host.ReleasesHeldOutput = s.upgrade != nil
 	host.SideInputLimit = s.sideInputLimit
 	host.Servers = s.job.servers
 	host.OutagePolicy = s.job.outagePolicy

@@ -250,9 +250,14 @@ func (t *Tracker) CheckNoNewRows() error {
 	return nil
 }
 
-// CheckExport returns an error if results that are saved without the Tracker would lack a row for good.
+// CheckExport returns an error if a row fails, or if results that are saved without the Tracker would lack a quarantined row for
+// good.
 func (t *Tracker) CheckExport(isRecomputed func(*model.Node) bool) error {
 	for _, w := range t.withholders {
+		if w.count() > 0 {
+			return w.errorWith(w.oldest().Error, "the saved results would lack this row; correct the row in its source, and run the workers until they have read the correction; "+
+				"or pass -quarantine-after 1 to this program, which first commits the results without the row")
+		}
 		if rows := w.outsideLedger(); !rows.isEmpty() && !isRecomputed(w.node) {
 			return w.errorWith(rows.example(), "the saved results would lack this row; correct the row in its source, and run the workers until they have read the correction")
 		}

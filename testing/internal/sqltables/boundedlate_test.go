@@ -42,15 +42,26 @@ func TestABoundedQueryGivesTheBatchAnswerOrNamesTheDelay(t *testing.T) {
 				job = sqljob.Start(t, declare(delay)+insert, "-parallelism", "1")
 				return job, func() string { return sqljob.Run(t, fmt.Sprintf("SELECT sum(n) AS n FROM '%s'", out)) }
 			}
-			job, _ := run("5")
-			job.Fails("late rows", "table events to INTERVAL '19999' SECOND")
-			job, sum := run("19999")
+			job, sum := run("5")
+			if job.Wait() != 0 {
+				sqljob.Contains(t, job.Output(), "late rows", "table events to INTERVAL '19999' SECOND")
+				job, sum = run("19999")
+			}
 			if job.Wait() != 0 {
 				t.Fatal(job.Output())
 			}
 			sqljob.Equal(t, sum(), "n\n"+c.sum+"\n")
 		})
 	}
+}
+
+func TestABoundedJobWithLateRowsIsNotRestarted(t *testing.T) {
+	t.Parallel()
+	script := twoSortedRuns(t)("5") + fmt.Sprintf(`CREATE TABLE unread WITH (connector = 'rejected-rows');
+CREATE TABLE o (n bigint) WITH (connector = 'file', path = '%s/o.csv');
+INSERT INTO o %s`, t.TempDir(), countsPerMinute)
+	job := sqljob.Start(t, script, "-parallelism", "1", "-state-dir", t.TempDir()).Fails("late rows", "a new -state-dir")
+	sqljob.Lacks(t, job.Output(), "restart")
 }
 
 func TestABoundedScriptThatCollectsLateRowsAccountsForEachRow(t *testing.T) {

@@ -44,25 +44,41 @@ func TestAFailingRowEndsAKafkaJobUntilItIsCorrected(t *testing.T) {
 	a.succeeds(sharesQuery, "-save-to", filepath.Join(t.TempDir(), "state"))
 }
 
+func TestNoRecordOfAKafkaJobShowsASumThatLacksARow(t *testing.T) {
+	t.Parallel()
+	a := application{cluster: newCluster(t)}
+	a.produce(`1|{"shop": "a", "cents": 100, "items": 1}`, `2|{"shop": "a", "cents": 100, "items": 2}`)
+	job := a.start(sharesQuery)
+	job.Await("shop,total\na,150\n", a.totals)
+	a.produce(`1|{"shop": "a", "cents": 100, "items": 0}`)
+	job.AwaitOutput(rowFails)
+	a.produce(`1|{"shop": "a", "cents": 100, "items": 10}`)
+	job.Await("shop,total\na,60\n", a.totals)
+	job.Stop()
+
+	history := a.table("o", "shop text, total bigint", ", to_end = true")
+	sqljob.Contains(t, sqljob.Run(t, history+"SELECT total FROM o"), "150\n60\n")
+}
+
 func TestAnEditThatAcceptsAFailingRowReleasesTheResults(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "it starts a process for each step of an upgrade")
 	t.Parallel()
 	a := withFailingRow(t)
 	edited := strings.Replace(sharesQuery, "cents / items", "coalesce(cents / nullif(items, 0), cents)", 1)
-	a.upgrade(sharesQuery, edited)
+	a.start(sharesQuery, "-prepare-upgrade", t.TempDir()).Fails("would lack this row", "-quarantine-after 1")
+	sqljob.Equal(t, a.totals(), "shop,total\na,50\n")
+	a.upgrade(sharesQuery, edited, "-quarantine-after", "1")
 	a.runUntil(edited, "a,58\nb,10\n")
 }
 
-func TestAnUpgradeToTheSameProgramKeepsItsFailingRows(t *testing.T) {
+func TestAnUpgradeToTheSameProgramKeepsItsQuarantinedRows(t *testing.T) {
 	thorough.SkipUnlessEnabled(t, "it starts a process for each step of an upgrade")
 	t.Parallel()
 	a := withFailingRow(t)
-	a.upgrade(sharesQuery, sharesQuery)
-	job := a.start(sharesQuery, "-quarantine-after", "1")
-	job.AwaitOutput(rowFails)
+	a.upgrade(sharesQuery, sharesQuery, "-quarantine-after", "1")
+	job := a.start(sharesQuery)
 	a.produce(`2|{"shop": "a", "cents": 8, "items": 1}`)
 	job.Await("shop,total\na,58\nb,10\n", a.totals)
-	job.AwaitOutput("the failing rows were retracted")
 	job.Stop()
 }
 

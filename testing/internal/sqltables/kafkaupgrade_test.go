@@ -48,10 +48,10 @@ func (a application) succeeds(query string, flags ...string) string {
 }
 
 // upgrade runs the programs as millrace upgrade does, and returns the log of the old one.
-func (a application) upgrade(oldQuery, newQuery string) string {
+func (a application) upgrade(oldQuery, newQuery string, oldFlags ...string) string {
 	a.t.Helper()
 	dir := a.t.TempDir()
-	log := a.succeeds(oldQuery, "-prepare-upgrade", dir)
+	log := a.succeeds(oldQuery, append(oldFlags, "-prepare-upgrade", dir)...)
 	sqljob.Lacks(a.t, log, "the upgrade is complete")
 	sqljob.Lacks(a.t, log, "a result may differ")
 	a.start(oldQuery).Fails("is being upgraded", "millrace upgrade -dir "+dir)

@@ -76,3 +76,19 @@ func TestIdlePartitionsOfAKilledWorkerHoldTheWatermark(t *testing.T) {
 	survivor.Await("n,count\n80,10\n", windows)
 	survivor.Stop()
 }
+
+func TestAKafkaJobWithDaysInUTCIsToldHowToContinue(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	script := "SET timezone = 'America/New_York';" + c.table("t", "at timestamptz, WATERMARK FOR at AS at", "") + c.table("o", "n bigint", "") +
+		"INSERT INTO o SELECT count(*) FROM TUMBLE(t, at, INTERVAL '1' DAY) GROUP BY window_start"
+	start := func(script string) *sqljob.Job {
+		return sqljob.Start(t, script, "-runner", "kafka", "-brokers", c.brokers, "-app", "days", "-key-groups", "2")
+	}
+	const inUTC = "SET day_windows = 'utc';"
+	c.produce(`{"at": "2026-01-01 09:00:00Z"}`, `{"at": "2026-01-02 09:00:00Z"}`)
+	job := start(inUTC + script)
+	job.Await("n\n1\n", func() string { return sqljob.Run(t, c.table("o", "n bigint", ", to_end = true")+"SELECT * FROM o") })
+	job.Stop()
+	start(script).Fails("SET day_windows = 'utc'")
+}

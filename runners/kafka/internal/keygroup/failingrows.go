@@ -21,8 +21,8 @@ func (g *Group) restoreFailingRows() error {
 	}
 	policy := failingrows.Policy{
 		Grace:      g.plan.FailingRowGrace,
-		AfterGrace: "to continue, correct the row in its source and restart, or edit the query and run millrace upgrade",
-		AfterInput: "edit the query and run millrace upgrade, or correct the row in its source and use a new -app",
+		AfterGrace: "to continue, correct the row in its source and restart, or edit the query and run millrace upgrade, with -quarantine-after 1 for the old program",
+		AfterInput: "edit the query and run millrace upgrade, with -quarantine-after 1 for the old program; or correct the row in its source and use a new -app",
 	}
 	if g.host.CommitRejected != nil { // the user has requested quarantine
 		policy.Quarantine = func(e engine.QuarantinedElement) {

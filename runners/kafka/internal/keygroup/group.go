@@ -52,9 +52,6 @@ type Host struct {
 	CommitRejected func(*CommitBatch) error
 	// SinkRecords may be nil if no sink writes in the runner's transactions.
 	SinkRecords SinkRecords
-	// ReleasesHeldOutput lets the sinks write although a row fails. An upgrade sets it, because it corrects each sink on the
-	// assumption that the sink has all earlier output.
-	ReleasesHeldOutput bool
 	// ReadsNoInput is set if no key group reads its sources, as while the application is saved.
 	ReadsNoInput bool
 	// SideInputLimit is shared by the key groups of the worker.

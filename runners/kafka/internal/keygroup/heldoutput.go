@@ -86,9 +86,6 @@ func (g *Group) mustAnnounceCompleteness(s *stage) bool {
 
 // mustHoldOutput reports whether the results of the application may lack a row.
 func (g *Group) mustHoldOutput() bool {
-	if g.host.ReleasesHeldOutput {
-		return false
-	}
 	return slices.ContainsFunc(g.stages, func(s *stage) bool { return s.isLackingAnywhere() || g.failing.HasRows(s.ID) })
 }
 
@@ -119,14 +116,15 @@ func (g *Group) holdOrReleaseRecords() error {
 	}
 
 	// A full buffer pauses the sources, so the correction would never be read.
-	if len(h.records) >= maxSinkBufferBytes || g.isSinkBufferFull() {
+	isFull := len(h.records) >= maxSinkBufferBytes || g.isSinkBufferFull()
+	if isFull && !g.host.ReadsNoInput {
 		return fmt.Errorf("key group %d has held back %d MiB of results while an SQL expression fails on a row, and can hold no more; %s",
 			g.index, maxSinkBufferBytes>>20, heldOutputAdvice)
 	}
 	return nil
 }
 
-const heldOutputAdvice = "make the expression accept every row, as with nullif or try_cast, or add SET on_error = 'skip'; then run millrace upgrade"
+const heldOutputAdvice = "make the expression accept every row, as with nullif or try_cast, or add SET on_error = 'skip'; then run millrace upgrade, with -quarantine-after 1 for the old program"
 
 func (g *Group) releaseRecords() error {
 	if len(g.held.records) == 0 {

@@ -61,9 +61,9 @@ func JoinAsOf[K comparable, A, B, R any](c model.PCollection[model.KV[K, A]], ta
 	}
 
 	var timeOf func(A) model.Timestamp
-	earlier, opts := model.PartRequests[plan.EarlierTime[A]](opts)
+	earlier, opts := model.PartRequests[plan.EarlierTime](opts)
 	for _, e := range earlier {
-		timeOf = e.Of
+		timeOf = e.Of.(func(A) model.Timestamp)
 		history += e.Lag
 	}
 	return joinByTime(c, table, "JoinAsOf", err, newAsOf[A, B](valid, history, timeOf),

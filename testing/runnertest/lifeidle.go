@@ -156,10 +156,13 @@ func (l *idleLife) addEvents() {
 		l.addEvent(i)
 	}
 
-	// The last event is in the first topic, and off the end of a window; see lifeInput.endBatch.
-	for l.addEvent(0); l.clock%idleWindowSeconds != 5; {
+	// Both topics end in the same window, because on a portable runner a whole source is never idle. They also end off its
+	// bounds; see lifeInput.endBatch.
+	for l.clock%idleWindowSeconds != 3 {
 		l.addEvent(0)
 	}
+	l.addEvent(len(l.first))
+	l.addEvent(0)
 }
 
 func (l *idleLife) addEvent(partition int) {

@@ -259,7 +259,7 @@ func (j *joinBuilder) earlierTime() model.Option {
 	rows.bind(logical.ColumnsOf(j.Left.Stored), nil)
 	asOf := rows.eval(j.AsOf)
 	timeOf := func(row value.Row) model.Timestamp { return model.Timestamp(asOf(unsafe.Pointer(&Pair{Key: row})).N) }
-	return model.Requesting(stages.EarlierTime[value.Row]{Of: timeOf, Lag: physical.Micros(j.Lag)})
+	return model.Requesting(stages.EarlierTime{Of: timeOf, Lag: physical.Micros(j.Lag)})
 }
 
 // bindVersions completes the columns of the right side in r, if they are the stored rows of a table.

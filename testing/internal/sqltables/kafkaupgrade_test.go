@@ -101,10 +101,12 @@ func TestAnApplicationThatIsStuckOnARowIsUpgraded(t *testing.T) {
 	a.produce(`1|{"shop": "a", "cents": 100, "items": 2}`)
 	a.runUntil(before, "a,50\n")
 	a.produce(`2|{"shop": "a", "cents": 7, "items": 0}`, `3|{"shop": "b", "cents": 9, "items": 0}`, `4|{"shop": "b", "cents": 40, "items": 2}`)
-	a.runUntil(before, "a,50\nb,20\n")
+	job := a.start(before)
+	job.AwaitOutput(rowFails)
+	job.Stop()
 	a.start(after).Fails("millrace upgrade")
 
-	a.upgrade(before, after)
+	a.upgrade(before, after, "-quarantine-after", "1")
 	a.runUntil(after, "a,57\nb,29\n")
 
 	// The rows on which the old query has failed are retracted like any other.

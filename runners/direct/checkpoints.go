@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/util/cgroup"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -126,7 +127,7 @@ func (r Runner) checkpointerConfig(pl *plan.Plan, host env.Host) checkpointer.Co
 	case host.Driver != nil:
 		c.fs = host.Driver.FS()
 	default:
-		c.fs = vfs.Default
+		c.fs = checkpoint.PrivateDisk
 	}
 	if c.Memory <= 0 {
 		if c.Memory = DefaultMemory; host.Driver == nil { // a simulation must not depend on the machine

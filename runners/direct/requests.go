@@ -10,13 +10,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/queryable"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/runner/control"
 	"github.com/millrace/millrace/internal/runner/query"
+	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/checkpointer"
 )
@@ -144,7 +143,7 @@ func (j *job) attemptRetainedForQueries() (*attempt, error) {
 
 // openControlSocket opens the control socket. The job must have locked the state directory. A failure is logged but not fatal.
 func (j *job) openControlSocket() {
-	if j.controlServer != nil || j.stateDir == "" || j.jobState.FS != vfs.Default {
+	if j.controlServer != nil || j.stateDir == "" || !checkpoint.IsLocalDisk(j.jobState.FS) {
 		return
 	}
 	var err error

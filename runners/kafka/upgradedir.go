@@ -179,7 +179,7 @@ func (u *upgrade) writeProgress() error {
 		return err
 	}
 	path := filepath.Join(u.dir, progressFileName)
-	if err := os.WriteFile(path+".tmp", content, 0o644); err != nil {
+	if err := os.WriteFile(path+".tmp", content, 0o600); err != nil {
 		return err
 	}
 	if err := durable.Sync(os.OpenFile(path+".tmp", os.O_WRONLY, 0)); err != nil {

@@ -93,6 +93,7 @@ var ErrInDoubt = errors.New("cannot confirm that the checkpoint is durable")
 // Open opens or creates the state directory dir and restores its newest intact checkpoint. If it fails, the
 // directory is unchanged. It returns this package's errors or file system errors.
 func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
+	fs = private(fs)
 	if o.KeyGroups <= 0 {
 		return nil, fmt.Errorf("state directory %s: Options.KeyGroups is %d; it must be positive", dir, o.KeyGroups)
 	}

@@ -36,7 +36,7 @@ func CheckCopyDestination(fs vfs.FS, dir string) error {
 // next multiple of a million, so that they do not collide with the IDs of the original job. CopyTo fails if dir already
 // has checkpoints. After any other failure or a crash, dir is a state directory without checkpoints.
 func (t Transfer) CopyTo(fs vfs.FS, dir string) (err error) {
-	to := directory{fs, dir}
+	to := directory{private(fs), dir}
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("state directory %s: %w", dir, err)

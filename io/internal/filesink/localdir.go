@@ -134,6 +134,13 @@ func (d localDir) publish(_ context.Context, f preparedFile, overwrite bool) err
 			return err
 		}
 	}
+
+	// The user may have restricted who can read the file that this one replaces.
+	if replaced, err := os.Stat(final); err == nil && replaced.Mode().IsRegular() {
+		if err := os.Chmod(temporary, replaced.Mode().Perm()); err != nil && !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, fs.ErrPermission) {
+			return err
+		}
+	}
 	return os.Rename(temporary, final)
 }
 

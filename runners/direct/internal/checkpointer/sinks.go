@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/sinkwriter"
 	"github.com/millrace/millrace/internal/runner/commit"
@@ -81,7 +79,7 @@ const maxResidentOutputBytes = 8 << 20
 
 // tempDir returns the directory for temporary files, or "" if the job has none on a disk.
 func (c Config) tempDir() string {
-	if c.FS != nil && c.FS != vfs.Default {
+	if c.FS != nil && !checkpoint.IsLocalDisk(c.FS) {
 		return ""
 	}
 	return c.Dir
